@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/model"
 )
 
 const clusterName = "default"
@@ -124,7 +125,7 @@ func summarizeCluster(s *summary, c *api.Cluster, managers []*api.Node, rotation
 		s.linef("Snapshot interval", "%d", r.SnapshotInterval)
 		s.linef("Entries kept", "%d", r.LogEntriesForSlowFollowers)
 		if r.HeartbeatTick != 0 || r.ElectionTick != 0 {
-			s.linef("Raft ticks", "heartbeat %d, election %d (for stock managers; those of this release keep their own)", r.HeartbeatTick, r.ElectionTick)
+			s.linef("Raft ticks", "%s", raftTicks(r))
 		}
 	}
 	locked := "no"
@@ -216,4 +217,14 @@ func managerAddress(ctx context.Context, control api.ControlClient) (string, err
 		}
 	}
 	return cmp.Or(leader, reachable, other, "MANAGER:4242"), nil
+}
+
+// raftTicks says which ticks managers keep, and what the spec says if that is out of their range.
+func raftTicks(r *api.RaftConfig) string {
+	heartbeat, election := model.RaftTicks(r)
+	kept := fmt.Sprintf("heartbeat %d, election %d", heartbeat, election)
+	if h, e := cmp.Or(r.GetHeartbeatTick(), heartbeat), cmp.Or(r.GetElectionTick(), election); h != heartbeat || e != election {
+		return fmt.Sprintf("%s (the nearest to %d and %d that managers keep)", kept, h, e)
+	}
+	return kept
 }

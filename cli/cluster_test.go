@@ -141,9 +141,8 @@ func TestSettingsOfTheSwarmAreChanged(t *testing.T) {
 		s := newSwarm(t, 1, 0)
 		s.ctl("cluster", "update", "--snapshot-interval", "5000", "--keep-entries", "100", "--keep-snapshots", "2", "--heartbeat-tick", "2", "--election-tick", "20",
 			"--taskhistory", "3", "--certexpiry", "24h", "--external-ca", "protocol=cfssl,url=https://ca.test/sign,cacert="+root+",label=x", "--external-ca", `"protocol=CFSSL","url=https://other.test/a,b"`).
-			expect(t, ExitOK, clusterID+"\n", "Note: the raft ticks are stored for stock managers; managers of this release keep their own.\n")
-		s.ctl("cluster", "inspect").expect(t, ExitOK, "heartbeat 2, election 20 (for stock managers; those of this release keep their own)")
-		s.ctl("cluster", "update", "--help").expect(t, ExitOK, "without a leader; stored for stock managers, those of this release keep their own ticks")
+			expect(t, ExitOK, clusterID+"\n", "Raft ticks from now on: heartbeat 2, election 20.\n")
+		s.ctl("cluster", "inspect").expect(t, ExitOK, "heartbeat 2, election 20\n")
 		spec := s.clusterNow().Spec
 		if r := spec.Raft; r.SnapshotInterval != 5000 || r.LogEntriesForSlowFollowers != 100 || r.KeepOldSnapshots != 2 || r.HeartbeatTick != 2 || r.ElectionTick != 20 {
 			t.Errorf("raft settings are %v", r)
@@ -397,4 +396,19 @@ func TestACertificateHasSomeTimeLeftOrHasExpired(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", left, got, want)
 		}
 	}
+}
+
+func TestTicksOutOfRangeAreStoredAndTheNearestAreNamed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t, 1, 0)
+		for _, c := range []struct{ heartbeat, election, want string }{
+			{"0", "0", "heartbeat 1, election 10.\n"},
+			{"1", "3", "heartbeat 1, election 10 (the nearest to 1 and 3 that managers keep)"},
+			{"9", "25", "heartbeat 3, election 25 (the nearest to 9 and 25 that managers keep)"},
+			{"1", "4294967295", "heartbeat 1, election 250 (the nearest to 1 and 4294967295 that managers keep)"},
+		} {
+			s.ctl("cluster", "update", "--heartbeat-tick", c.heartbeat, "--election-tick", c.election).expect(t, ExitOK, c.want)
+		}
+	})
 }

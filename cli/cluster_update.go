@@ -56,7 +56,7 @@ func (a *app) clusterUpdate() *cobra.Command {
 		}
 		fmt.Fprintln(a.Out, updated.Id)
 		if c.Flags().Changed("heartbeat-tick") || c.Flags().Changed("election-tick") {
-			fmt.Fprintln(a.Err, "Note: the raft ticks are stored for stock managers; managers of this release keep their own.")
+			fmt.Fprintf(a.Err, "Raft ticks from now on: %s.\n", raftTicks(updated.GetSpec().GetRaft()))
 		}
 		if is := updated.GetSpec().GetEncryptionConfig().GetAutoLockManagers(); is && (!was || f.rotateUnlockKey) {
 			return a.printUnlockKey(c.Context(), false)
@@ -99,8 +99,8 @@ func (f *clusterFlags) register(c *cobra.Command) {
 	flags.Uint64Var(&f.snapshotInterval, "snapshot-interval", 0, "managers write a snapshot every `N` entries of the log")
 	flags.Uint64Var(&f.keepSnapshots, "keep-snapshots", 0, "managers keep `N` snapshots beside the newest")
 	flags.Uint64Var(&f.entries, "keep-entries", 0, "managers keep `N` entries behind a snapshot, so that one that lags need not load it")
-	flags.Uint32Var(&f.heartbeatTick, "heartbeat-tick", 0, "the leader says every `N` ticks that it leads; stored for stock managers, those of this release keep their own ticks")
-	flags.Uint32Var(&f.electionTick, "election-tick", 0, "managers elect after `N` ticks without a leader; stored for stock managers, those of this release keep their own ticks")
+	flags.Uint32Var(&f.heartbeatTick, "heartbeat-tick", 0, "the leader says every `N` ticks of 80 ms that it leads: 1 to a tenth of --election-tick")
+	flags.Uint32Var(&f.electionTick, "election-tick", 0, "managers elect after `N` ticks of 80 ms without a leader: 10 to 250; more for links or machines that stall")
 	flags.StringSliceVar(&f.rotate, "rotate-join-token", nil, "make a new join token for `ROLE` worker or manager; the old one is refused from then on")
 	flags.BoolVar(&f.rotateUnlockKey, "rotate-unlock-key", false, "make a new unlock key and print it")
 }

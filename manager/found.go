@@ -21,8 +21,6 @@ const (
 	heartbeatPeriod = 5 * time.Second
 	snapshotEntries = 10_000
 	keepEntries     = 500
-	electionTicks   = 10
-	heartbeatTicks  = 1
 )
 
 // Founding is what the first manager of a new swarm knows and nobody else: the
@@ -120,7 +118,7 @@ func newCluster(id *ca.Identity, founding *Founding) (*api.Cluster, error) {
 		Spec: &api.ClusterSpec{
 			Annotations:      &api.Annotations{Name: model.ClusterName},
 			Orchestration:    &api.OrchestrationConfig{TaskHistoryRetentionLimit: taskHistory},
-			Raft:             &api.RaftConfig{SnapshotInterval: snapshotEntries, LogEntriesForSlowFollowers: keepEntries, HeartbeatTick: heartbeatTicks, ElectionTick: electionTicks},
+			Raft:             &api.RaftConfig{SnapshotInterval: snapshotEntries, LogEntriesForSlowFollowers: keepEntries, HeartbeatTick: model.HeartbeatTicks, ElectionTick: model.ElectionTicks},
 			Dispatcher:       &api.DispatcherConfig{HeartbeatPeriod: durationpb.New(heartbeatPeriod)},
 			CaConfig:         &api.CAConfig{NodeCertExpiry: durationpb.New(ca.DefaultLifetime)},
 			TaskDefaults:     &api.TaskDefaults{},

@@ -308,7 +308,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	group.Go(func() error { return m.leadWhenElected(ctx) })
 	group.Go(func() error { m.watchLeader(ctx); return nil })
 	group.Go(func() error { m.announce(ctx); return nil })
-	group.Go(func() error { m.followCluster(ctx, m.tuner()); return nil })
+	group.Go(func() error { m.followCluster(ctx, m.tune); return nil })
 	group.Go(func() error { m.gossip(ctx); return nil })
 	group.Go(func() error { return m.divergence.Run(ctx) })
 	err := group.Wait()

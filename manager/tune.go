@@ -2,9 +2,9 @@ package manager
 
 import (
 	"context"
-	"log/slog"
 
 	"skep/api"
+	"skep/model"
 	"skep/raft"
 	"skep/store"
 )
@@ -31,40 +31,18 @@ func (m *Manager) followCluster(ctx context.Context, see func(*api.Cluster)) {
 	}
 }
 
-// tuner has raft do what the cluster object says of it. Ticks are for all managers to count alike at any moment,
-// a change of the object is not there on all at once: they stay, and that is said.
-func (m *Manager) tuner() func(*api.Cluster) {
-	var said ticks
-	return func(cluster *api.Cluster) {
-		spec := cluster.GetSpec().GetRaft()
-		m.raft.Load().Tune(tuningOf(spec))
-		if wanted := ticksOf(spec); wanted != said {
-			if said = wanted; wanted != (ticks{heartbeatTicks, electionTicks}) {
-				m.cfg.Log.Warn("the cluster object says other ticks of raft than this release has; they stay as they are",
-					slog.Any("heartbeat", wanted.heartbeat), slog.Any("election", wanted.election))
-			}
-		}
-	}
+// tune has raft do what the cluster object says of it.
+func (m *Manager) tune(cluster *api.Cluster) {
+	m.raft.Load().Tune(tuningOf(cluster.GetSpec().GetRaft()))
 }
 
 func tuningOf(spec *api.RaftConfig) raft.Tuning {
+	heartbeat, election := model.RaftTicks(spec)
 	return raft.Tuning{
 		SnapshotEntries: spec.GetSnapshotInterval(),
 		KeepSnapshots:   spec.GetKeepOldSnapshots(),
 		KeepEntries:     spec.GetLogEntriesForSlowFollowers(),
+		ElectionTicks:   int(election),
+		HeartbeatTicks:  int(heartbeat),
 	}
-}
-
-// ticks are how often a leader shows itself, and how long it is waited for.
-type ticks struct{ heartbeat, election uint32 }
-
-func ticksOf(spec *api.RaftConfig) ticks {
-	t := ticks{spec.GetHeartbeatTick(), spec.GetElectionTick()}
-	if t.heartbeat == 0 {
-		t.heartbeat = heartbeatTicks
-	}
-	if t.election == 0 {
-		t.election = electionTicks
-	}
-	return t
 }

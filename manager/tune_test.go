@@ -3,13 +3,10 @@ package manager_test
 import (
 	"bytes"
 	"fmt"
-	"log/slog"
-	"strings"
 	"testing"
 	"testing/synctest"
 
 	"skep/api"
-	"skep/internal/logtest"
 	"skep/model"
 	"skep/store"
 	"skep/vfs"
@@ -20,8 +17,7 @@ func TestWhatTheClusterSaysOfRaftHoldsWithoutARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := founder(t)
 		disk := vfs.NewMem()
-		log := &logtest.Buffer{}
-		cfg.FS, cfg.Log = disk, slog.New(slog.NewTextHandler(log, nil))
+		cfg.FS = disk
 		m, _ := lead(t, cfg)
 		write := func(name string) (snapshots int) {
 			for i := range 200 {
@@ -60,15 +56,6 @@ func TestWhatTheClusterSaysOfRaftHoldsWithoutARestart(t *testing.T) {
 		}
 		if got := write("after"); got < 3 || got > 5 {
 			t.Errorf("there are %d snapshots, want more than the two that there always are, and not more than five", got)
-		}
-		const said = "other ticks of raft"
-		if strings.Contains(log.String(), said) {
-			t.Error("the ticks that it has are said to be others")
-		}
-		configure(&api.RaftConfig{HeartbeatTick: 2, ElectionTick: 20})
-		configure(&api.RaftConfig{SnapshotInterval: 77, HeartbeatTick: 2, ElectionTick: 20})
-		if got := strings.Count(log.String(), said); got != 1 {
-			t.Errorf("that ticks stay as they are is said %d times, want once", got)
 		}
 	})
 }

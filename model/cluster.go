@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"time"
 
 	"skep/api"
@@ -34,15 +35,26 @@ func CheckCluster(spec *api.ClusterSpec) error {
 	return checkRaft(spec.GetRaft())
 }
 
-// checkRaft checks ticks; 0 is the default of 1 and 10.
+// The ticks of raft: a leader shows itself every HeartbeatTicks and is missed after ElectionTicks,
+// unless the cluster's spec says more. MaxElectionTicks bounds that, since it takes a leader to
+// change the spec again.
+const (
+	HeartbeatTicks   = 1
+	ElectionTicks    = 10
+	MaxElectionTicks = 250
+)
+
+// RaftTicks returns the ticks that managers keep for a spec, which may be nil: election within
+// ElectionTicks and MaxElectionTicks, heartbeat within 1 and a tenth of that, rounded up. What is
+// outside is not refused: stock managers, whose ticks are longer, accept and store it.
+func RaftTicks(r *api.RaftConfig) (heartbeat, election uint32) {
+	election = min(max(r.GetElectionTick(), ElectionTicks), MaxElectionTicks)
+	return min(max(r.GetHeartbeatTick(), HeartbeatTicks), (election+ElectionTicks-1)/ElectionTicks), election
+}
+
+// checkRaft checks ticks; 0 is the default.
 func checkRaft(r *api.RaftConfig) error {
-	heartbeat, election := r.GetHeartbeatTick(), r.GetElectionTick()
-	if heartbeat == 0 {
-		heartbeat = 1
-	}
-	if election == 0 {
-		election = 10
-	}
+	heartbeat, election := cmp.Or(r.GetHeartbeatTick(), HeartbeatTicks), cmp.Or(r.GetElectionTick(), ElectionTicks)
 	if election <= heartbeat {
 		return Errorf(Invalid, "cluster.raft.election_tick is %d and heartbeat_tick %d: managers would elect anew between two heartbeats; make the first several times the second", election, heartbeat)
 	}

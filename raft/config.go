@@ -119,7 +119,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.HeartbeatTicks == 0 {
 		c.HeartbeatTicks = 1
 	}
-	t := Tuning{c.SnapshotEntries, c.KeepSnapshots, c.KeepEntries}.withDefaults()
+	t := c.tuning().withDefaults()
 	c.SnapshotEntries, c.KeepSnapshots, c.KeepEntries = t.SnapshotEntries, t.KeepSnapshots, t.KeepEntries
 	if c.SnapshotBytes == 0 {
 		c.SnapshotBytes = 64 << 20

@@ -27,7 +27,8 @@
 // refused. The id of a member that was removed never comes back, and [Node.Run] of one that learns that
 // it was removed returns [ErrRemoved]. A leader hands over before it ends, when its disk stalls for
 // longer than an election takes, and when its state machine does for five times as long. One whose
-// process ended ([Node.ReportGone]) is succeeded at once, others when their silence is noticed.
+// process ended ([Node.ReportGone]) is succeeded at once, others when their silence is noticed,
+// which [Node.Tune] can put off.
 //
 // A member that came back with an older disk than it had stops: Run returns an error that says so
 // as soon as one other member is reached that heard what it had, or was told by who led then. After

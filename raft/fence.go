@@ -252,7 +252,7 @@ func (l *loop) guard() error {
 	waiting := l.gate.held
 	l.gate.open, l.gate.held, l.gate.vouched = true, nil, nil
 	for _, m := range waiting {
-		if l.ticks-m.at > l.cfg.ElectionTicks {
+		if l.ticks-m.at > l.electionTicks() {
 			continue // its sender has given up
 		}
 		if err := l.stepMessage(m.Message); err != nil {

@@ -51,6 +51,7 @@ func aLoop(t *testing.T, d *datadriven.TestData) *loop {
 		group = Mixed
 	}
 	n := &Node{cfg: Config{Group: group, ElectionTicks: 10}, id: 1}
+	n.Tune(Tuning{})
 	l := &loop{Node: n, commit: uint64(number(t, d, "commit"))}
 	l.term, l.last = uint64(number(t, d, "term")), uint64(number(t, d, "last"))
 	m := &membership{conf: &raftpb.ConfState{Voters: list(t, d, "voters")}, removed: list(t, d, "removed")}
@@ -199,6 +200,7 @@ func TestOnlyWhatMembersSayOfOthersIsRemembered(t *testing.T) {
 func TestWhatADeposedLeaderHadNotSyncedIsNotNoted(t *testing.T) {
 	t.Parallel()
 	n := &Node{id: 1, cfg: Config{ElectionTicks: 10, HeartbeatTicks: 1, Log: slog.New(slog.DiscardHandler)}}
+	n.Tune(Tuning{})
 	disk := etcdraft.NewMemoryStorage()
 	first := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(1)), Term: new(uint64(1)), ConfState: &raftpb.ConfState{Voters: []uint64{1}}}}
 	if err := disk.ApplySnapshot(first); err != nil {

@@ -45,6 +45,7 @@ type loop struct {
 	proposals
 
 	changes   changes
+	clock     clock
 	ticks     int
 	heard     int                 // the tick at which the leader was heard of last
 	progress  map[uint64]progress // of the others, while it leads
@@ -101,7 +102,7 @@ func (n *Node) runLoop(ctx context.Context) error {
 			l.Wake() // for gather, which looks whether there was a call
 		case <-ticker.C:
 			if l.gate.open || l.leads() {
-				l.raw.Tick()
+				l.tickRaft()
 			}
 			l.tickReads()
 			l.tickOthers()

@@ -40,7 +40,7 @@ func New(cfg Config) (*Node, error) {
 
 		maxUncommitted: maxUncommitted,
 	}
-	n.Tune(Tuning{cfg.SnapshotEntries, cfg.KeepSnapshots, cfg.KeepEntries})
+	n.Tune(cfg.tuning())
 	if err := n.open(); err != nil {
 		return nil, err
 	}

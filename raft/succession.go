@@ -39,7 +39,7 @@ func (l *loop) succeed() {
 		return
 	}
 	// By the next tick the others have heard of it, too.
-	l.succession = succession{open: true, leader: l.lead, since: l.ticks + 1, ends: l.ticks + l.cfg.ElectionTicks, term: l.term}
+	l.succession = succession{open: true, leader: l.lead, since: l.ticks + 1, ends: l.ticks + l.electionTicks(), term: l.term}
 }
 
 // heirs returns how many voters are left but for who is gone or away, and which of them this member
@@ -65,7 +65,7 @@ func (l *loop) tickSuccession() {
 	case l.term > s.term: // somebody asks for votes, perhaps this one: nobody is to come between
 		s.since, s.term = l.ticks+turnTicks, l.term
 	case l.gate.open && l.ticks >= s.since:
-		each := max(1, min(turnTicks, (l.cfg.ElectionTicks-1)/heirs))
+		each := max(1, min(turnTicks, (l.electionTicks()-1)/heirs))
 		if (l.ticks-s.since)%(each*heirs) == each*turn {
 			_ = l.raw.Campaign() // it fails while a change of membership is not applied yet
 		}

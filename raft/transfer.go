@@ -59,7 +59,7 @@ func (l *loop) setMembers(m *membership) {
 // tickOthers does what the clock of a member with others calls for.
 func (l *loop) tickOthers() {
 	l.ticks++
-	if l.lead != etcdraft.None && !l.leads() && l.ticks-l.heard > 2*l.cfg.ElectionTicks && !l.members.Load().voter(l.id) {
+	if l.lead != etcdraft.None && !l.leads() && l.ticks-l.heard > 2*l.electionTicks() && !l.members.Load().voter(l.id) {
 		_ = l.raw.ForgetLeader() // who has no vote elects nobody, and would follow one that is gone for ever
 	}
 	leads := l.leads() && len(l.members.Load().members) > 1
@@ -72,10 +72,10 @@ func (l *loop) tickOthers() {
 		return
 	}
 	l.promote()
-	if l.ticks%l.cfg.ElectionTicks == 0 && l.mem.lacking() {
+	if l.ticks%l.electionTicks() == 0 && l.mem.lacking() {
 		l.wantSnapshot() // the one that was due did not get there
 	}
-	if why := l.hindrance(); why != "" && l.transfers.shed+l.cfg.ElectionTicks <= l.ticks {
+	if why := l.hindrance(); why != "" && l.transfers.shed+l.electionTicks() <= l.ticks {
 		l.transfers.shed = l.ticks
 		if to := l.heir(); to != 0 {
 			l.cfg.Log.Warn("the raft leader is held up; it hands over", "raft.id", l.id, "to", to, "why", why)
@@ -101,8 +101,6 @@ func (l *loop) hindrance() string {
 	return ""
 }
 
-func (n *Node) electionTime() time.Duration { return time.Duration(n.cfg.ElectionTicks) * n.cfg.Tick }
-
 func (l *loop) stalled(since interface{ Load() int64 }, limit time.Duration) bool {
 	at := since.Load()
 	return at != 0 && time.Duration(l.since()-at) > limit
@@ -124,11 +122,11 @@ func (l *loop) observe() {
 		if !known || pr.RecentActive {
 			p.at = l.ticks
 		}
-		silent := l.ticks-p.at > l.cfg.ElectionTicks
+		silent := l.ticks-p.at > l.electionTicks()
 		p.seen = p.seen || pr.RecentActive || silent
 		p.active = p.seen && !silent
 		if p.learner {
-			p.learn(was, l.commit, l.ticks, l.cfg.ElectionTicks)
+			p.learn(was, l.commit, l.ticks, l.electionTicks())
 		}
 		news = news || p.active != was.active || p.seen != was.seen
 		next[id] = p

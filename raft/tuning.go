@@ -11,6 +11,17 @@ type Tuning struct {
 	KeepSnapshots uint64
 	// KeepEntries is how many entries before a snapshot stay in the log, as in Config.
 	KeepEntries uint64
+	// ElectionTicks is how long a follower waits for its leader, and a leader for a majority, if that
+	// is longer than Config says. Members need not agree on it: who is less patient gets no votes.
+	ElectionTicks int
+	// HeartbeatTicks is how long a leader stays silent at most while ElectionTicks has the others wait
+	// longer. It never sends fewer heartbeats in an election time than Config says. Default: 1.
+	HeartbeatTicks int
+}
+
+// tuning returns what a member starts with.
+func (c Config) tuning() Tuning {
+	return Tuning{SnapshotEntries: c.SnapshotEntries, KeepSnapshots: c.KeepSnapshots, KeepEntries: c.KeepEntries}
 }
 
 func (t Tuning) withDefaults() Tuning {
@@ -24,8 +35,8 @@ func (t Tuning) withDefaults() Tuning {
 	return t
 }
 
-// Tune takes the place of what Config or an earlier call said. The next snapshot is the first
-// that heeds it.
+// Tune takes the place of what Config or an earlier call said. The next tick and the next snapshot
+// are the first that heed it.
 func (n *Node) Tune(t Tuning) {
 	t = t.withDefaults()
 	n.tuning.Store(&t)

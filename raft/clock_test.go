@@ -1,0 +1,49 @@
+package raft_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"skep/raft"
+)
+
+func TestALeaderSendsHeartbeatsAsOftenAsItIsTunedTo(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 1, 2, usual)
+		for _, c := range []struct{ heartbeat, election, in100Ticks int }{
+			{0, 0, 100}, {1, 50, 100}, {2, 40, 50}, {5, 50, 20}, {20, 50, 20}, {1, 3, 100},
+		} {
+			for _, r := range g.running {
+				r.node.Tune(raft.Tuning{HeartbeatTicks: c.heartbeat, ElectionTicks: c.election})
+			}
+			before := g.net.sent(raftpb.MsgHeartbeat)
+			<-time.After(8 * time.Second) // of the bubble
+			if got := g.net.sent(raftpb.MsgHeartbeat) - before; got < c.in100Ticks-2 || got > c.in100Ticks+2 {
+				t.Errorf("%+v: %d heartbeats", c, got)
+			}
+		}
+	})
+}
+
+func TestAMemberThatIsLessPatientThanTheOthersDisturbsNobody(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 1, 3, usual)
+		was := g.leader().node.Status()
+		for _, id := range g.others(g.follower()) {
+			g.running[id].node.Tune(raft.Tuning{HeartbeatTicks: 25, ElectionTicks: 250})
+		}
+		asked := g.net.sent(raftpb.MsgPreVote)
+		<-time.After(time.Minute) // of the bubble
+		if g.net.sent(raftpb.MsgPreVote) == asked {
+			t.Error("nobody lost patience")
+		}
+		if is := g.leader().node.Status(); is.ID != was.ID || is.Term != was.Term {
+			t.Errorf("%x leads in term %d, want %x in term %d", is.ID, is.Term, was.ID, was.Term)
+		}
+	})
+}
