@@ -28,11 +28,11 @@ const (
 )
 
 // divergence compares what managers hold at the same index of the log, every digestInterval
-// entries, and ends the one that is wrong: the one that differs from most of the members, or,
+// entries, and ends the one that is wrong: the one that differs from most of the voters, or,
 // where there are no most, from the leader. That one's Run returns an error.
 type divergence struct {
 	self     func() uint64
-	members  func() (ids []uint64, leader uint64)
+	members  func() jury
 	announce func(index uint64, hash []byte)
 	log      *slog.Logger
 
@@ -42,6 +42,15 @@ type divergence struct {
 	applied  uint64 // the newest state that was reached here
 	wake     chan struct{}
 }
+
+// jury are the raft ids of the members. Learners are judged and do not judge: their state may be
+// a copy of the leader's.
+type jury struct {
+	voters, learners []uint64
+	leader           uint64
+}
+
+func (j jury) size() int { return len(j.voters) + len(j.learners) }
 
 // captured is the state after entry index.
 type captured struct {
@@ -56,7 +65,12 @@ type opinions struct {
 	said  bool
 }
 
-func newDivergence(self func() uint64, members func() ([]uint64, uint64), announce func(uint64, []byte), log *slog.Logger) *divergence {
+// disputed reports whether they differ and may still have to be judged, however far the log has got meanwhile.
+func (o *opinions) disputed() bool {
+	return !o.since.IsZero() && time.Since(o.since) < 2*digestPatience
+}
+
+func newDivergence(self func() uint64, members func() jury, announce func(uint64, []byte), log *slog.Logger) *divergence {
 	return &divergence{
 		self: self, members: members, announce: announce, log: log,
 		opinions: map[uint64]*opinions{}, wake: make(chan struct{}, 1),
@@ -67,7 +81,7 @@ func newDivergence(self func() uint64, members func() ([]uint64, uint64), announ
 // be alone. It does not wait: a manager that falls behind leaves some out.
 func (d *divergence) reached(index uint64, state func() *store.Snapshot) {
 	var now *store.Snapshot
-	if ids, _ := d.members(); len(ids) != 1 { // at a start they are not known yet
+	if d.members().size() != 1 { // at a start they are not known yet
 		now = state()
 	}
 	d.mu.Lock()
@@ -78,8 +92,8 @@ func (d *divergence) reached(index uint64, state func() *store.Snapshot) {
 		d.captured = d.captured[1:]
 	}
 	d.applied = max(d.applied, index)
-	for i := range d.opinions {
-		if !d.near(i) {
+	for i, o := range d.opinions {
+		if !d.near(i) && !o.disputed() {
 			delete(d.opinions, i)
 		}
 	}
@@ -111,13 +125,13 @@ func (d *divergence) near(index uint64) bool {
 }
 
 // note keeps an opinion, if it is one of an index at which states are compared and near what is
-// applied here. What another member says never moves that: no index, however large, drops others.
+// applied here, or disputed. What another member says never moves that: no index, however large, drops others.
 func (d *divergence) note(from, index uint64, hash []byte) {
-	if index%digestInterval != 0 || !d.near(index) {
-		return
-	}
 	o := d.opinions[index]
 	if o == nil {
+		if index%digestInterval != 0 || !d.near(index) {
+			return
+		}
 		o = &opinions{of: map[uint64][]byte{}}
 		d.opinions[index] = o
 	}
@@ -142,7 +156,7 @@ func (d *divergence) Run(ctx context.Context) error {
 			if !ok {
 				break
 			}
-			if ids, _ := d.members(); len(ids) < 2 {
+			if d.members().size() < 2 {
 				continue // with nobody to compare with
 			}
 			next, err := digest.NextAtEase(c.state, resting(ctx, slice))
@@ -197,7 +211,7 @@ func (d *divergence) next() (c captured, ok bool) {
 // judge returns an error if this manager is wrong at any index.
 func (d *divergence) judge() error {
 	self := d.self()
-	members, leader := d.members()
+	members := d.members()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for index, o := range d.opinions {
@@ -205,7 +219,7 @@ func (d *divergence) judge() error {
 		if !ok {
 			continue
 		}
-		v := weigh(members, leader, self, o.of)
+		v := weigh(members.voters, members.leader, self, o.of)
 		switch {
 		case !v.differ:
 		case v.wrong == "" && !v.settled && o.since.IsZero():
@@ -216,7 +230,7 @@ func (d *divergence) judge() error {
 			if v.most {
 				log.Error("other managers hold another state at the same place of the log than this one and most; they stop by themselves: remove them from the swarm and let them join again")
 			} else {
-				log.Error("other managers hold another state at the same place of the log than this one, and no most agree: the leader's counts, and who differs from it stops by itself; keep its state directory for a report, remove it from the swarm and let it join again", "raft.leader", fmt.Sprintf("%x", leader))
+				log.Error("other managers hold another state at the same place of the log than this one, and no most agree: the leader's counts, and who differs from it stops by itself; keep its state directory for a report, remove it from the swarm and let it join again", "raft.leader", fmt.Sprintf("%x", members.leader))
 			}
 		case v.wrong != "" && (v.settled || time.Since(o.since) >= digestPatience && !o.since.IsZero()):
 			return fmt.Errorf("this manager's state after entry %d of the raft log is %x, and %s: it stops, since what it answers may be wrong; keep its state directory for a report, remove it from the swarm and let it join again", index, own, v.wrong)

@@ -28,12 +28,16 @@ type comparing struct {
 }
 
 // newComparing begins n managers, with raft ids from 1 on; 1 leads.
-func newComparing(ctx context.Context, n int) *comparing {
+func newComparing(ctx context.Context, n int) *comparing { return newComparingWithLearners(ctx, n, 0) }
+
+// newComparingWithLearners is newComparing where the last ones have no vote.
+func newComparingWithLearners(ctx context.Context, n, learners int) *comparing {
 	c := &comparing{}
 	ids := make([]uint64, n)
+	members := jury{voters: ids[:n-learners], learners: ids[n-learners:], leader: 1}
 	for i := range n {
 		ids[i] = uint64(i + 1)
-		d := newDivergence(func() uint64 { return ids[i] }, func() ([]uint64, uint64) { return ids, 1 }, func(index uint64, hash []byte) {
+		d := newDivergence(func() uint64 { return ids[i] }, func() jury { return members }, func(index uint64, hash []byte) {
 			for j, other := range c.compares {
 				if i != j {
 					other.heard(ids[i], index, hash)
@@ -147,7 +151,7 @@ func TestALargeStateIsHashedAtEaseAndOnlyOnce(t *testing.T) {
 			defer mu.Unlock()
 			return slices.Clone(all)
 		}
-		d := newDivergence(func() uint64 { return 1 }, func() ([]uint64, uint64) { return []uint64{1, 2}, 1 },
+		d := newDivergence(func() uint64 { return 1 }, func() jury { return jury{voters: []uint64{1, 2}, leader: 1} },
 			func(index uint64, _ []byte) {
 				mu.Lock()
 				defer mu.Unlock()
@@ -234,6 +238,39 @@ func TestOfThreeManagersWithOneAwayForLongTheFollowerThatDiffersStops(t *testing
 		g.apply(t, 1, digestInterval, 10, 1)
 		if err := <-g.ended[1]; err == nil || !strings.Contains(err.Error(), "the leader's is") {
 			t.Errorf("the follower ended with %v", err)
+		}
+	})
+}
+
+func TestADifferenceIsJudgedThoughTheLogRunsOn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		g := newComparing(ctx, 3)
+		g.members = g.members[:2]
+		for from, begun := uint64(0), time.Now(); len(g.ended[1]) == 0; from += digestInterval {
+			if time.Since(begun) > 2*digestPatience {
+				t.Fatal("the follower that differs goes on")
+			}
+			g.apply(t, from+1, from+digestInterval, 10, 1)
+			<-time.After(digestPatience / digestsKept / 2) // of the bubble
+		}
+	})
+}
+
+func TestALearnerThatHasTheStateOfAWrongLeaderStopsWithIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		g := newComparingWithLearners(ctx, 4, 1)
+		g.apply(t, 1, digestInterval, 10, 0, 3)
+		<-time.After(2 * digestPatience) // of the bubble
+		for i, want := range []bool{true, false, false, true} {
+			if stopped := len(g.ended[i]) > 0; stopped != want {
+				t.Errorf("manager %d stopped: %t, want %t", i, stopped, want)
+			}
 		}
 	})
 }
@@ -354,10 +391,10 @@ func TestAManagerThatIsAloneHashesNothing(t *testing.T) {
 		var mu sync.Mutex
 		members, told := []uint64{1}, 0
 		d := newDivergence(func() uint64 { return 1 },
-			func() ([]uint64, uint64) {
+			func() jury {
 				mu.Lock()
 				defer mu.Unlock()
-				return members, 1
+				return jury{voters: members, leader: 1}
 			},
 			func(uint64, []byte) {
 				mu.Lock()

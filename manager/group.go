@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"slices"
 
 	"skep/api"
 	"skep/control/rotator"
@@ -37,13 +38,16 @@ func (g group) Learners() []uint64 { return g.status().Learners }
 // Removed are the raft ids of those who were members.
 func (g group) Removed() []uint64 { return g.status().Removed }
 
-// opinionated are the raft ids of the members, and of who leads.
-func (g group) opinionated() (ids []uint64, leader uint64) {
+// jury returns who compares states.
+func (g group) jury() jury {
 	status := g.status()
+	j := jury{learners: status.Learners, leader: status.Leader}
 	for _, member := range status.Members {
-		ids = append(ids, member.GetRaftId())
+		if id := member.GetRaftId(); !slices.Contains(j.learners, id) {
+			j.voters = append(j.voters, id)
+		}
 	}
-	return ids, status.Leader
+	return j
 }
 
 // Changed returns a channel that is closed when something of that may have changed.

@@ -143,7 +143,7 @@ func New(cfg Config) (*Manager, error) {
 	}
 	m := &Manager{cfg: cfg, forcing: cfg.ForceNew, stopping: make(chan struct{}), removed: make(chan struct{}), conns: conns{dial: cfg.Dial}}
 	m.store = store.New(store.Config{Now: cfg.Now, Logger: cfg.Log, Metrics: cfg.Metrics})
-	m.divergence = newDivergence(group{m}.ID, group{m}.opinionated, func(index uint64, hash []byte) { m.transport.Announce(index, hash) }, cfg.Log)
+	m.divergence = newDivergence(group{m}.ID, group{m}.jury, func(index uint64, hash []byte) { m.transport.Announce(index, hash) }, cfg.Log)
 	m.replica = &replica{store: m.store, compare: m.divergence.reached}
 	if cfg.Metrics != nil {
 		var err error
