@@ -32,6 +32,8 @@ import (
 	"skep/rpc"
 	"skep/rpc/caserver"
 	"skep/rpc/dispatcher"
+	"skep/rpc/logbroker"
+	"skep/rpc/resourceapi"
 	"skep/store"
 )
 
@@ -79,16 +81,23 @@ func newOffice(t *testing.T, managers int, sockets bool) *office {
 	}
 	o := &office{t: t, store: store.NewLocal(store.Config{}), root: root, signer: signer, tokens: rootCA.GetJoinTokens(), known: map[string]bool{}}
 	o.fill(rootCA)
+	newID := func() string { return model.NewID(rand.Reader) }
 	var leader *grpc.ClientConn
 	for i, name := range []string{"m1", "m2"}[:managers] {
 		id := o.identity(name, swarmID, api.NodeRole_MANAGER)
 		d := dispatcher.New(dispatcher.Config{
-			Store: o.store, NodeID: name, NewID: func() string { return model.NewID(rand.Reader) },
+			Store: o.store, NodeID: name, NewID: newID,
 			Peers: func() ([]*api.WeightedPeer, <-chan struct{}) { return nil, nil },
 		})
+		logs := logbroker.New(logbroker.Config{Store: o.store, NewID: newID, Leading: func() (bool, <-chan struct{}) { return i == 0, nil }})
 		register := []func(grpc.ServiceRegistrar){
 			caserver.New(caserver.Config{Store: o.store, ClusterID: swarmID}).Register,
-			func(r grpc.ServiceRegistrar) { api.RegisterDispatcherServer(r, d) },
+			func(r grpc.ServiceRegistrar) {
+				api.RegisterDispatcherServer(r, d)
+				api.RegisterLogsServer(r, logs)
+				api.RegisterLogBrokerServer(r, logs)
+				api.RegisterResourceAllocatorServer(r, &resourceapi.Server{Store: o.store, NewID: newID})
+			},
 		}
 		l, err := rpc.ListenRemote("127.0.0.1:0")
 		if err != nil {
@@ -121,13 +130,16 @@ func newOffice(t *testing.T, managers int, sockets bool) *office {
 	return o
 }
 
-// fill makes nodes, and a task and a volume for each.
+// fill makes two networks, nodes, and a task and a volume for each.
 func (o *office) fill(rootCA *api.RootCA) {
 	o.t.Helper()
 	objects := []store.Object{&api.Cluster{
 		Id: swarmID, RootCa: rootCA, Spec: &api.ClusterSpec{Annotations: &api.Annotations{Name: "default"}},
 		BlacklistedCertificates: map[string]*api.BlacklistedCertificate{"removed": {}},
 	}}
+	for _, id := range []string{"attachable", "closed"} {
+		objects = append(objects, &api.Network{Id: id, Spec: &api.NetworkSpec{Annotations: &api.Annotations{Name: id}, Attachable: id == "attachable"}})
+	}
 	for _, id := range []string{"m1", "m2", "m3", "worker", "other", "demoted"} {
 		o.known[id] = true
 		role := api.NodeRole_WORKER
@@ -296,11 +308,15 @@ func (v *visit) register() (*api.SessionMessage, error) {
 	return stream.Recv()
 }
 
+// other is another node, at the leader.
+func (v *visit) other() *visit {
+	return v.visit(asker{id: "other", org: swarmID, role: api.NodeRole_WORKER}, 0)
+}
+
 // foreign is a session of another node, which has registered at the leader.
 func (v *visit) foreign() string {
 	v.t.Helper()
-	other := v.visit(asker{id: "other", org: swarmID, role: api.NodeRole_WORKER}, 0)
-	message, err := other.register()
+	message, err := v.other().register()
 	if err != nil {
 		v.t.Fatal(err)
 	}
@@ -463,6 +479,13 @@ func acts() map[string]func(*visit) (string, error) {
 		"task statuses in another's":   others((*visit).reportTasks),
 		"volume status in its session": own((*visit).reportVolumes),
 		"volume status in another's":   others((*visit).reportVolumes),
+
+		"attach to an attachable network": func(v *visit) (string, error) { return v.attachTo("attachable") },
+		"attach to another network":       func(v *visit) (string, error) { return v.attachTo("closed") },
+		"detach its own":                  func(v *visit) (string, error) { return v.detachThatOf(v.node) },
+		"detach another's":                func(v *visit) (string, error) { return v.detachThatOf("other") },
+		"logs for its subscription":       (*visit).publishOwn,
+		"logs for another's":              func(v *visit) (string, error) { return "published", v.publish(v.foreignSubscription()) },
 	}
 }
 

@@ -1,0 +1,100 @@
+package rpc_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"google.golang.org/grpc"
+
+	"skep/api"
+	"skep/store"
+)
+
+// attachTo asks for a place on a network, and says which node got it.
+func (v *visit) attachTo(network string) (string, error) {
+	r, err := v.ResourceAllocator.AttachNetwork(v.ctx, &api.AttachNetworkRequest{Config: &api.NetworkAttachmentConfig{Target: network}})
+	task, _ := v.store.Read().Tasks.Get(r.GetAttachmentId())
+	return "attached on " + task.GetNodeId(), err
+}
+
+// detachThatOf ends an attachment that a node has.
+func (v *visit) detachThatOf(node string) (string, error) {
+	const id = "attachment"
+	if err := v.store.Update(v.ctx, func(tx *store.Tx) error {
+		return tx.Create(&api.Task{Id: id, NodeId: node, Spec: &api.TaskSpec{Runtime: &api.TaskSpec_Attachment{Attachment: &api.NetworkAttachmentSpec{}}}})
+	}); err != nil {
+		v.t.Fatal(err)
+	}
+	_, err := v.ResourceAllocator.DetachNetwork(v.ctx, &api.DetachNetworkRequest{AttachmentId: id})
+	if _, there := v.store.Read().Tasks.Get(id); there {
+		return "still attached", err
+	}
+	return "detached", nil
+}
+
+// follow has a manager follow the logs of a node's task at the leader.
+func (o *office) follow(node string) grpc.ServerStreamingClient[api.SubscribeLogsMessage] {
+	o.t.Helper()
+	v := o.visit(asker{id: "m3", org: swarmID, role: api.NodeRole_MANAGER}, 0)
+	stream, err := v.Logs.SubscribeLogs(v.ctx, &api.SubscribeLogsRequest{
+		Selector: &api.LogSelector{TaskIds: []string{"task of " + node}}, Options: &api.LogSubscriptionOptions{Follow: true},
+	})
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	return stream
+}
+
+// listen returns the first subscription that the node is told of.
+func (v *visit) listen() (*api.SubscriptionMessage, error) {
+	stream, err := v.LogBroker.ListenSubscriptions(v.ctx, &api.ListenSubscriptionsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	return stream.Recv()
+}
+
+// foreignSubscription is one that another node was told of.
+func (v *visit) foreignSubscription() string {
+	v.t.Helper()
+	v.follow("other")
+	told, err := v.other().listen()
+	if err != nil {
+		v.t.Fatal(err)
+	}
+	return told.GetId()
+}
+
+// publish sends a line of its own task.
+func (v *visit) publish(subscription string) error {
+	stream, err := v.LogBroker.PublishLogs(v.ctx)
+	if err != nil {
+		return err
+	}
+	line := &api.LogMessage{Context: &api.LogContext{NodeId: v.node, TaskId: "task of " + v.node}, Data: []byte("a line")}
+	err = stream.Send(&api.PublishLogsMessage{SubscriptionId: subscription, Messages: []*api.LogMessage{line}, Close: true})
+	if err != nil && !errors.Is(err, io.EOF) { // at EOF the answer says why
+		return err
+	}
+	_, err = stream.CloseAndRecv()
+	return err
+}
+
+// publishOwn answers the first subscription that it is told of, while there is an older one for another node.
+func (v *visit) publishOwn() (string, error) {
+	v.foreignSubscription()
+	reader := v.follow(v.node)
+	told, err := v.listen()
+	if err != nil {
+		return "", err
+	}
+	if err := v.publish(told.GetId()); err != nil {
+		return "", err
+	}
+	read, err := reader.Recv()
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%s of %s", read.GetMessages()[0].GetData(), told.GetSelector().GetTaskIds()[0]), nil
+}
