@@ -26,3 +26,14 @@ func external(t *testing.T, ts *testscript.TestScript, neg bool, args []string) 
 	ts.Check(os.WriteFile(ts.MkAbs(args[1]), root.PEM(), 0o600))
 	ts.Setenv("EXTERNAL", cfssltest.Start(t, cfssltest.Config{Root: root, Key: key, Clients: []*ca.Root{trusted, root}}).URL)
 }
+
+// newRoot writes a root that no swarm knows, and its key.
+func newRoot(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: newroot CERT KEY")
+	}
+	root, key, err := ca.NewRoot(time.Now())
+	ts.Check(err)
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), root.PEM(), 0o600))
+	ts.Check(os.WriteFile(ts.MkAbs(args[1]), key, 0o600))
+}

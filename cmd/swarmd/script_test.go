@@ -125,6 +125,7 @@ func scripts(t *testing.T, dir string) testscript.Params {
 			"deserted": deserted,
 			"load":     loads.command,
 			"visit":    visited.command,
+			"newroot":  newRoot,
 			"external": func(ts *testscript.TestScript, neg bool, args []string) { external(t, ts, neg, args) },
 		},
 	}
