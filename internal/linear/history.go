@@ -68,9 +68,10 @@ func (o Op) String() string {
 // History is what clients did, in the order in which they did it. The zero value is
 // empty; it is safe for concurrent use.
 type History struct {
-	mu    sync.Mutex
-	clock int64
-	ops   []*Op
+	mu     sync.Mutex
+	clock  int64
+	ops    []*Op
+	writes int // that were acknowledged
 }
 
 // Pending is an operation that has begun.
@@ -92,23 +93,24 @@ func (h *History) Begin(op Op) Pending {
 
 // Done notes that the operation was carried out, and the object's version after it;
 // value is what was read.
-func (p Pending) Done(version uint64, value string) {
-	p.end(done)
-	p.op.version, p.op.read = version, value
-}
+func (p Pending) Done(version uint64, value string) { p.end(done, version, value) }
 
 // Refused notes that the state of the object forbade it: it exists, or does not, or has
 // another version.
-func (p Pending) Refused() { p.end(refused) }
+func (p Pending) Refused() { p.end(refused, 0, "") }
 
 // Never notes that the operation is known not to have been carried out, and never to be.
-func (p Pending) Never() { p.end(never) }
+func (p Pending) Never() { p.end(never, 0, "") }
 
-func (p Pending) end(o outcome) {
+func (p Pending) end(o outcome, version uint64, read string) {
 	p.history.mu.Lock()
 	defer p.history.mu.Unlock()
 	p.history.clock++
 	p.op.ended, p.op.outcome = p.history.clock, o
+	p.op.version, p.op.read = version, read
+	if o == done && p.op.Kind != Read {
+		p.history.writes++
+	}
 }
 
 // Len is how many operations began.
@@ -120,13 +122,9 @@ func (h *History) Len() int {
 
 // Writes counts the creates and updates that were acknowledged.
 func (h *History) Writes() int {
-	count := 0
-	for _, op := range h.all() {
-		if op.Kind != Read && op.outcome == done {
-			count++
-		}
-	}
-	return count
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.writes
 }
 
 // all copies what matters, in order of the beginnings.
@@ -139,6 +137,18 @@ func (h *History) all() []Op {
 			continue
 		}
 		out = append(out, *op)
+	}
+	return out
+}
+
+// denied copies the creates that are said not to have been carried out.
+func (h *History) denied() (out []Op) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, op := range h.ops {
+		if op.Kind == Create && (op.outcome == never || op.outcome == refused) {
+			out = append(out, *op)
+		}
 	}
 	return out
 }
@@ -163,6 +173,7 @@ type Object struct {
 
 // Present checks that every acknowledged write is there: an object is as the newest
 // write left it that was acknowledged, or as a newer one did of which nobody was told.
+// And no object is there of which every writer was told that nothing was done.
 func (h *History) Present(objects map[string]Object) error {
 	newest := make(map[string]Op)
 	maybe := make(map[string]bool)
@@ -173,6 +184,11 @@ func (h *History) Present(objects map[string]Object) error {
 			maybe[op.Key+"\x00"+op.Value] = true
 		case op.outcome == done && op.version > newest[op.Key].version:
 			newest[op.Key] = op
+		}
+	}
+	for _, op := range h.denied() {
+		if is, there := objects[op.Key]; there && newest[op.Key].outcome != done && !maybe[op.Key+"\x00"+is.Value] {
+			return fmt.Errorf("%s is there, as %q; %s", op.Key, is.Value, op)
 		}
 	}
 	var lost []string

@@ -119,6 +119,20 @@ func TestALostWriteIsFound(t *testing.T) {
 	}
 }
 
+func TestACreateThatWasDoneThoughItsClientWasToldOtherwiseIsFound(t *testing.T) {
+	t.Parallel()
+	var h linear.History
+	create, is := linear.Op{Key: "a", Kind: linear.Create, Value: "one"}, map[string]linear.Object{"a": {Value: "one", Version: 10}}
+	h.Begin(create).Never()
+	if h.Present(is) == nil {
+		t.Error("it passes")
+	}
+	h.Begin(create)
+	if err := h.Present(is); err != nil {
+		t.Errorf("after another try that was not answered: %v", err)
+	}
+}
+
 func TestRandomHistoriesOfOneCopyPass(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(50) {
