@@ -43,10 +43,12 @@ type fault struct {
 func faults() []fault {
 	return []fault{
 		{"kill -9", (*Node).Kill, 500 * time.Millisecond, func(s *Swarm, n *Node) error { return s.Start(n) }},
-		{"SIGSTOP", (*Node).Stop, stopped, func(_ *Swarm, n *Node) error { return n.Signal(syscall.SIGCONT) }},
+		{"SIGSTOP", (*Node).Stop, stopped, resume},
 		{"partition", (*Node).CutOff, 2 * time.Second, func(_ *Swarm, n *Node) error { return n.Heal() }},
 	}
 }
+
+func resume(_ *Swarm, n *Node) error { return n.Signal(syscall.SIGCONT) }
 
 // Faults 1, 14 and 20: whatever happens to the leader, writes go through again within
 // 3 s, the history of all clients is that of a single copy, and tasks do not notice.
@@ -78,6 +80,14 @@ func TestALeaderIsLostAgainAndAgain(t *testing.T) {
 			if err := same(ctx, s, tasks); err != nil {
 				t.Fatalf("%s, round %d: %v", f.name, i+1, err)
 			}
+		}
+	}
+	if !testing.Short() { // longer than connections and sessions are kept for
+		if _, err := round(ctx, s, l, fault{"long stop", (*Node).Stop, 30 * time.Second, resume}, 0, 1); err != nil {
+			t.Fatal(err)
+		}
+		if err := same(ctx, s, tasks); err != nil {
+			t.Fatal(err)
 		}
 	}
 	finish()
@@ -115,7 +125,7 @@ func load(ctx context.Context, t *testing.T, s *Swarm) (l *Load, finish func()) 
 	return l, ended
 }
 
-// round hurts the leader once and returns how long it took until the next write.
+// round hurts the leader once and returns how long it took until the next write through each of the others.
 func round(ctx context.Context, s *Swarm, l *Load, f fault, i, total int) (time.Duration, error) {
 	leader, err := s.Leader(ctx, nil)
 	if err != nil {
@@ -132,15 +142,10 @@ func round(ctx context.Context, s *Swarm, l *Load, f fault, i, total int) (time.
 		return 0, err
 	}
 	// From now on: what starting nft took, up to 0.2 s on a busy machine, is no time without a leader.
-	began, next := time.Now(), l.Next()
-	var wait time.Duration
-	select {
-	case acknowledged := <-next:
-		wait = acknowledged.Sub(began)
-	case <-time.After(30 * time.Second):
-		return 0, fmt.Errorf("no write was acknowledged for 30 s after %s; clients were told:\n%s", leader.Name, l.told())
-	case <-ctx.Done():
-		return 0, context.Cause(ctx)
+	began := time.Now()
+	wait, err := l.await(ctx, without(l.sockets, leader.Socket)...)
+	if err != nil {
+		return 0, err
 	}
 	if err := pause(ctx, f.lasts-time.Since(began)); err != nil {
 		return 0, err
@@ -153,12 +158,28 @@ func round(ctx context.Context, s *Swarm, l *Load, f fault, i, total int) (time.
 		return 0, err
 	}
 	whole := time.Since(mended)
+	if _, err := l.await(ctx, leader.Socket); err != nil {
+		return 0, err
+	}
 	after, err := s.Leader(ctx, nil)
 	if err != nil {
 		return 0, err
 	}
 	say("%-10s %3d/%-3d  %-14s %12v %12v %10d", f.name, i+1, total, leader.Name+" → "+after.Name, ms(wait), ms(whole), l.History.Writes()-writes)
 	return wait, nil
+}
+
+// await returns how long it takes until a write is acknowledged through each of the sockets.
+func (l *Load) await(ctx context.Context, sockets ...string) (time.Duration, error) {
+	began := time.Now()
+	select {
+	case acknowledged := <-l.Next(sockets...):
+		return acknowledged.Sub(began), nil
+	case <-time.After(30 * time.Second):
+		return 0, fmt.Errorf("for 30 s no write was acknowledged through one of %s; clients were told:\n%s", sockets, l.told())
+	case <-ctx.Done():
+		return 0, context.Cause(ctx)
+	}
 }
 
 // same checks that exactly the tasks of before run, as the processes of before.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -42,6 +43,7 @@ type Load struct {
 
 	mu      sync.Mutex
 	after   time.Time
+	missing []string // sockets
 	waiting chan time.Time
 }
 
@@ -63,25 +65,34 @@ func (l *Load) Run(ctx context.Context) error {
 	return nil
 }
 
-// Next returns when a write was acknowledged that began after now. Only one caller can
-// wait at a time.
-func (l *Load) Next() <-chan time.Time {
+// Next returns when a write that began after now was acknowledged through each of the sockets, or
+// through any if none is named. Only one caller can wait at a time.
+func (l *Load) Next(sockets ...string) <-chan time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	waiting := make(chan time.Time, 1)
-	l.after, l.waiting = time.Now(), waiting
+	l.after, l.missing, l.waiting = time.Now(), sockets, waiting
 	return waiting
 }
 
-func (l *Load) acknowledged(began time.Time) {
+func (l *Load) acknowledged(socket string, began time.Time) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.waiting != nil && began.After(l.after) {
+	if l.waiting == nil || !began.After(l.after) {
+		return
+	}
+	if l.missing = without(l.missing, socket); len(l.missing) == 0 {
 		l.waiting <- now
 		l.waiting = nil
 	}
 }
+
+func without(sockets []string, socket string) []string {
+	return slices.DeleteFunc(slices.Clone(sockets), func(s string) bool { return s == socket })
+}
+
+func (l *Load) socketOf(client int) string { return l.sockets[client%len(l.sockets)] }
 
 // Renew makes the registers of a round. It needs a healthy swarm.
 func (l *Load) Renew(ctx context.Context, round string, control api.ControlClient) error {
@@ -109,7 +120,7 @@ func (l *Load) Renew(ctx context.Context, round string, control api.ControlClien
 }
 
 func (l *Load) client(ctx context.Context, id int) error {
-	conn, err := client.DialSocket(l.sockets[id%len(l.sockets)])
+	conn, err := client.DialSocket(l.socketOf(id))
 	if err != nil {
 		return err
 	}
@@ -153,7 +164,7 @@ func (l *Load) do(ctx context.Context, op linear.Op, f func(context.Context) (*a
 	c, err := f(ctx)
 	l.end(p, c, err)
 	if err == nil && op.Kind != linear.Read {
-		l.acknowledged(began)
+		l.acknowledged(l.socketOf(op.Client), began)
 	}
 	return c
 }
