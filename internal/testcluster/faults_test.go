@@ -58,6 +58,31 @@ func TestAKilledLeaderIsReplacedBeforeItsSilenceCouldBeNoticed(t *testing.T) {
 	})
 }
 
+// Fault 1 of the reliability promises.
+func TestFiveOrSevenManagersOutliveTheLargestMinorityWithinTwoSeconds(t *testing.T) {
+	t.Parallel()
+	for _, managers := range []int{5, 7} {
+		t.Run(fmt.Sprint(managers), func(t *testing.T) {
+			t.Parallel()
+			testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
+				c.Managers(managers)
+				w := c.Writers(managers, c.Names()...)
+				c.Wait(time.Duration(500+c.Rand.IntN(1000)) * time.Millisecond)
+				old := c.AwaitLeader()
+				others := c.Others(old)
+				for _, i := range c.Rand.Perm(len(others))[:managers/2-1] {
+					c.Kill(others[i])
+				}
+				c.Kill(old)
+				within(c, failover, func() {
+					c.AwaitAnotherLeader(old, failover)
+					w.Next(failover)
+				})
+			})
+		})
+	}
+}
+
 // within fails the test if f takes longer than limit.
 func within(c *testcluster.Cluster, limit time.Duration, f func()) {
 	c.T().Helper()
@@ -285,13 +310,14 @@ func TestALeaderPausedFor30SecondsNeitherAcknowledgesNorServesStaleReads(t *test
 		w := c.Writers(12, "m1", "m2", "m3")
 		c.Wait(time.Second)
 		old := c.AwaitLeader()
-		resume := c.Machine(old).Pause(30 * time.Second)
+		resume, until := c.Machine(old).Pause(30*time.Second), time.Now().Add(30*time.Second)
 		within(c, testcluster.WriteGap, func() {
 			c.AwaitAnotherLeader(old, testcluster.WriteGap)
 			w.Next(testcluster.WriteGap)
 		})
 		c.Wait(20 * time.Second)
 		refuses(c, old)
+		c.Wait(time.Until(until))
 		resume()
 		c.Await(old+" answers again", 30*time.Second, func() error { return read(c, old) })
 		kept()

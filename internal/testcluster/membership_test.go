@@ -258,6 +258,9 @@ func TestAfterAForceNewClusterWorkersComeBackAndNoTaskRestarts(t *testing.T) {
 			c.T().Errorf("%s leads after the old member came back, want m3", leader)
 		}
 		kept()
+		for _, name := range []string{"w1", "w2"} { // ready is what they were before, too
+			c.DeployOn("node.hostname=="+name, "on-"+name, 1)
+		}
 		if got := len(c.Nodes()); got > nodes {
 			c.T().Errorf("the swarm has %d nodes and had %d", got, nodes)
 		}
@@ -372,10 +375,10 @@ func TestAPromoteDemoteRemoveStormEndsInWhatWasAsked(t *testing.T) {
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
 		c.Workers(2)
-		w := c.Writers(4, "m1", "m2", "m3")
-		next := 3
-		refused := make(map[string]int)
-		for range 12 {
+		c.Writers(4, "m1", "m2", "m3")
+		const steps = 12
+		next, refused := 3, 0
+		for range steps {
 			names := running(c)
 			name := names[c.Rand.IntN(len(names))]
 			var err error
@@ -402,13 +405,16 @@ func TestAPromoteDemoteRemoveStormEndsInWhatWasAsked(t *testing.T) {
 				c.Heal()
 			}
 			if err != nil {
-				refused[err.Error()]++
+				refused++
 				c.Logf("refused: %v", err)
 			}
 			c.Wait(time.Duration(c.Rand.IntN(4000)) * time.Millisecond)
 		}
 		c.AwaitConverged(2 * time.Minute)
-		_ = w
+		if refused > steps/2 {
+			c.T().Errorf("%d of %d steps were refused: that was no storm", refused, steps)
+		}
+		c.DeployOn("node.role==manager", "after", 1)
 	})
 }
 

@@ -117,9 +117,6 @@ func (w *Writers) Next(limit time.Duration) time.Duration {
 	}
 }
 
-// Acked returns how many writes were acknowledged so far.
-func (w *Writers) Acked() int { return w.History.Writes() }
-
 // Failures returns the errors that the writers got, each once.
 func (w *Writers) Failures() []string {
 	return append(w.failed(true), w.Unadvised()...)
