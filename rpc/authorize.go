@@ -51,7 +51,7 @@ func errNoCertificate(m *method) error {
 // authorize returns the caller of m as it may act, or an error of kind Denied.
 // The certificate and the store must both give a role: a demoted manager still
 // holds its old certificate and acts as a worker, a promoted worker has yet to
-// fetch its new one.
+// fetch its new one. The one exception is promotedMeanwhile.
 func (s *server) authorize(id Identity, m *method) (Identity, error) {
 	if m.open || id.Local {
 		return id, nil
@@ -101,8 +101,8 @@ func (m *method) amongManagers() bool {
 // promotedMeanwhile reports whether id, whom the store does not know as a manager, may have
 // become one while this manager was away, or before it joined: it must learn of its leader
 // from the leader. Whoever follows another one, or leads, knows all managers. A worker was
-// promoted if its certificate is newer than the one in the store; that of a manager that was
-// demoted is not.
+// promoted if its certificate is newer than the one in the store. What the swarm gave to
+// a manager before it was demoted is older; ADR 9 has the limits of that.
 func (s *server) promotedMeanwhile(id Identity) bool {
 	if s.cfg.Leadership == nil {
 		return false

@@ -8,7 +8,8 @@
 //   - Who calls comes from the verified certificate, or is this machine's own
 //     identity for the unix socket. Whether they may is asked of the
 //     certificate and of the store, for each request, and again for each message
-//     that goes out on a stream.
+//     that goes out on a stream. Only in raft, and while it follows nobody else, does a manager
+//     take the certificate's word for a manager that is newer than its store.
 //   - A stream ends when its caller, or the manager that passes it on, is removed or
 //     demoted so that it may not have it any more, at once, also when nothing is said
 //     on it: with PermissionDenied, or Canceled where the handler waits for a message.

@@ -15,7 +15,8 @@ import (
 // alone starts. It lives for ca.MinLifetime, so that the node renews it as usual once
 // there is a leader; nothing is written. It is refused for a node that is no
 // manager in that state. A manager that was removed meanwhile and does not know it
-// gains nothing: the others ask their own state.
+// gains nothing: the others ask their own state. One that was demoted may be heard by
+// who has no leader, but is no member whose vote counts.
 func (i *Issuer) SelfIssue(ctx context.Context, s *store.Snapshot, cert *ca.Certificate) (*ca.Root, *ca.Certificate, error) {
 	cluster, ok := s.Clusters.Get(i.cfg.ClusterID)
 	if !ok {
