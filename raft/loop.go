@@ -238,6 +238,7 @@ func (l *loop) handle(rd etcdraft.Ready) {
 			// raft passes on what was meant for the leader. It is the sender's to say: it asks
 			// again as soon as it knows who leads, and nobody else is heard in its name.
 		default:
+			l.lighten(m)
 			others = append(others, m)
 		}
 	}

@@ -36,6 +36,7 @@ type network struct {
 	jitter time.Duration
 	seen   map[raftpb.MessageType]int
 
+	entryBytes         int // that were sent
 	breakAfter         int // chunks of a snapshot, then the connection breaks
 	snapshots, resumed int // that came whole; attempts that went on
 }
@@ -146,6 +147,9 @@ func (n *network) send(l link, m *raftpb.Message) {
 	defer n.mu.Unlock()
 	if m != nil {
 		n.seen[m.GetType()]++
+		for _, e := range m.GetEntries() {
+			n.entryBytes += len(e.GetData())
+		}
 	}
 	queue := n.links[l]
 	if queue == nil {

@@ -1,0 +1,35 @@
+package raft_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"skep/vfs"
+)
+
+func TestAMemberThatIsSlowToTakeASnapshotIsSentLargeEntriesOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 1, 1, short)
+		g.apply(numbered(1, 100)...)
+		g.join(2)
+		slow := g.disks[2].Inject(vfs.Rule{Op: vfs.OpSync, Delay: time.Second})
+		<-time.After(500 * time.Millisecond) // of the bubble
+		large := strings.Repeat("x", 100_000)
+		g.apply(large)
+		<-time.After(10 * time.Second) // of the bubble
+		slow.Remove()
+		g.settle("it has all", nil)
+		if !slices.Contains(g.running[2].contents(), large) {
+			t.Error("it lacks the entry")
+		}
+		g.net.set(func() {
+			if times := g.net.entryBytes / len(large); times != 1 {
+				t.Errorf("the entry was sent %d times", times)
+			}
+		})
+	})
+}
