@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
@@ -17,7 +15,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
 	"skep/api"
 )
@@ -34,7 +31,6 @@ const (
 	restartBar     = 2 * time.Second
 	snapshotMemory = 1.3
 	snapshotTimes  = 2
-	limitTimes     = 1.4 // 1 / 0.7 of a physical limit counts as met where that forbids the bar
 )
 
 // state measures what many tasks cost a manager that takes snapshots under load, is
@@ -70,7 +66,7 @@ func (s *suite) state(ctx context.Context) error {
 		return err
 	}
 	for range stateRounds {
-		for _, part := range []func(context.Context) error{m.snapshot, m.steady, m.reading, m.join} {
+		for _, part := range []func(context.Context) error{m.snapshot, m.steady, m.join} {
 			if err := part(ctx); err != nil {
 				return err
 			}
@@ -85,10 +81,9 @@ type stateful struct {
 	services []string
 	before   map[string]placed
 	// What its writes and its memory were like, one of each round: while nothing else happened, until
-	// a snapshot was written, while a process that it has nothing to do with read the same state, and
-	// while another manager joined.
-	idle, snapshots, readings, joins observations
-	joined                           latencies // how long each took until it answered
+	// a snapshot was written, and while another manager joined.
+	idle, snapshots, joins observations
+	joined                 latencies // how long each took until it answered
 }
 
 // check looks whether the tasks are what they were, as a manager sees them.
@@ -158,35 +153,6 @@ func (m *stateful) nextSnapshot(ctx context.Context) (o observed, err error) {
 func (m *stateful) steady(ctx context.Context) error {
 	o, err := m.undisturbed(ctx, func(ctx context.Context) error { return sleep(ctx, stateIdle) })
 	m.idle = append(m.idle, o)
-	return err
-}
-
-// reading watches while a process that has nothing to do with the manager reads the same state and decodes it
-// on the same processors, which is the least that a new manager has to do.
-func (m *stateful) reading(ctx context.Context) (err error) {
-	dir := filepath.Join(m.dir, "copy")
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(m.dir, "state"))); err != nil {
-		return err
-	}
-	snapshots, err := filepath.Glob(filepath.Join(dir, "raft", "snapshots", "*.snap"))
-	if err != nil {
-		return err
-	}
-	for _, old := range snapshots[:max(0, len(snapshots)-1)] { // all would be read
-		if err := os.Remove(old); err != nil {
-			return err
-		}
-	}
-	unix.Sync() // the copy is not to be written to the disk meanwhile
-	o, err := m.undisturbed(ctx, func(ctx context.Context) error {
-		said, err := exec.CommandContext(ctx, m.suite.swarmd, "debug", "snapshot", "verify", "--state-dir", dir).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("check failed: read the snapshot: %w: %s", err, said)
-		}
-		return nil
-	})
-	m.readings = append(m.readings, o)
 	return err
 }
 
@@ -263,20 +229,13 @@ func (m *stateful) compare() error {
 		Detail: fmt.Sprintf("median of %d, max %s", len(m.joined), round(m.joined.percentile(1)))}); err != nil {
 		return err
 	}
-	least := m.readings.p99()
-	if err := m.report(result{Params: "write p99, another process reads the state", Value: milliseconds(least), Unit: "ms",
-		Detail: "by round " + m.readings.spread()}); err != nil {
-		return err
-	}
 	steady, usual := m.idle.steady(), m.idle.p99()
 	for _, during := range []struct {
 		name string
 		observations
-		bar  string
-		most time.Duration
 	}{
-		{"a snapshot", m.snapshots, "≤ 2 × idle", snapshotTimes * usual},
-		{"a new manager", m.joins, "≤ 2 × idle or 1.4 × reading the state", max(snapshotTimes*usual, time.Duration(limitTimes*float64(least)))},
+		{"a snapshot", m.snapshots},
+		{"a new manager", m.joins},
 	} {
 		peak, slow := during.peak(), during.p99()
 		memory := float64(peak) / float64(steady)
@@ -287,7 +246,7 @@ func (m *stateful) compare() error {
 		}
 		if err := m.report(result{Params: "write p99, " + during.name, Value: milliseconds(slow), Unit: "ms",
 			Detail: fmt.Sprintf("by round %s; idle %s", during.spread(), m.idle.spread())}.against(milliseconds(usual)).
-			promise(during.bar, slow <= during.most)); err != nil {
+			promise("≤ 2 × idle", slow <= snapshotTimes*usual)); err != nil {
 			return err
 		}
 	}
