@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -78,6 +79,9 @@ type Config struct {
 	Metrics *prometheus.Registry
 	// Log takes what an operator wants to know; nil discards.
 	Log *slog.Logger
+	// Govern, if not nil, runs beside the node until ctx ends, to suit the process to it. alone
+	// reports whether the node is the only manager of its swarm just now.
+	Govern func(ctx context.Context, alone func() bool)
 	// Machine is what the node runs on; the zero value is this machine.
 	Machine Machine
 }

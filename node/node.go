@@ -103,7 +103,19 @@ func Run(ctx context.Context, cfg Config) error {
 	if n.dir, err = openStateDir(n.machine, cfg.StateDir); err != nil {
 		return err
 	}
+	if cfg.Govern != nil {
+		var governing sync.WaitGroup
+		defer governing.Wait()
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		governing.Go(func() { cfg.Govern(ctx, n.alone) })
+	}
 	return errors.Join(ignoreCanceled(n.run(ctx)), n.dir.release())
+}
+
+func (n *node) alone() bool {
+	m := n.manager.Load()
+	return m != nil && m.Joined() && m.Alone()
 }
 
 func (n *node) run(ctx context.Context) (err error) {

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"time"
+
+	"skep/processors"
 )
 
 // A process that does one thing after the other is faster with one processor. For a goroutine that
@@ -52,11 +54,16 @@ func (d *demand) lasts(now time.Time, needed bool) bool {
 
 // useProcessors gives the process as many processors as it has use for until ctx ends, and then all.
 // GOMAXPROCS overrides it.
-func useProcessors(ctx context.Context) {
+//
+// A manager that is alone keeps its one processor while its disk syncs, if that is quick: it has nothing to
+// send meanwhile, and to give it away and get it back is a tenth of a write.
+func useProcessors(ctx context.Context, alone func() bool) {
 	if os.Getenv("GOMAXPROCS") != "" || runtime.GOMAXPROCS(0) == 1 {
 		return
 	}
 	defer runtime.SetDefaultGOMAXPROCS()
+	var slack slack
+	defer slack.widen(false)
 	ticker := time.NewTicker(processorLook)
 	defer ticker.Stop()
 	state := []metrics.Sample{{Name: "/sched/latencies:seconds"}, {Name: "/gc/heap/live:bytes"}}
@@ -81,9 +88,23 @@ func useProcessors(ctx context.Context) {
 				runtime.GOMAXPROCS(1)
 			}
 			all = lasts
+			slack.widen(!all && alone())
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// slack is the timer slack of the process.
+type slack struct{ undo func() }
+
+func (s *slack) widen(want bool) {
+	switch {
+	case want && s.undo == nil:
+		s.undo = processors.WidenSlack()
+	case !want && s.undo != nil:
+		s.undo()
+		s.undo = nil
 	}
 }
 

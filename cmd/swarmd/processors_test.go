@@ -52,7 +52,7 @@ func TestAProcessHasTheProcessorsThatItHasUseFor(t *testing.T) {
 	t.Cleanup(func() { runtime.GOMAXPROCS(all) })
 	t.Setenv("GOMAXPROCS", "")
 	synctest.Test(t, func(t *testing.T) {
-		go useProcessors(t.Context())
+		go useProcessors(t.Context(), func() bool { return false })
 		time.Sleep(2*processorCalm + processorLook/2) // between two looks
 		if got := runtime.GOMAXPROCS(0); got != 1 {
 			t.Errorf("with nothing to do it has %d processors, want 1", got)
