@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"strings"
 	"testing"
@@ -48,6 +49,8 @@ func (r replica) Lead(term uint64) {
 }
 
 func (r replica) Snapshot() (raft.Snapshot, error) { return r.Read(), nil }
+
+func (r replica) Restore(from io.Reader, rest func()) error { return r.RestoreAtEase(from, rest) }
 
 func key() [32]byte { return [32]byte{1, 2, 3} }
 
