@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"skep/raft/snap"
+	"skep/vfs"
 )
 
 // due decides when the applier takes a snapshot.
@@ -105,6 +106,8 @@ func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot
 	}
 	n.snapshotSize.Store(uint64(size))
 	n.metrics.snapshots.Observe(time.Since(began).Seconds())
+	release := vfs.Hold(n.cfg.FS, n.snapshots.Path, n.logDir())
+	defer n.group.Go(func() error { release(ctx); return nil })
 	n.incoming.mu.Lock() // none is installed meanwhile
 	defer n.incoming.mu.Unlock()
 	previous := n.mem.snapshotIndex()

@@ -15,8 +15,7 @@ type FS interface {
 	Open(name string) (File, error)
 	// OpenReadWrite opens the named file, which must exist, for reading and writing.
 	OpenReadWrite(name string) (File, error)
-	// Remove removes the named file or empty directory. A large file may take some tenths of a
-	// second, so that other writes are not held up.
+	// Remove removes the named file or empty directory.
 	Remove(name string) error
 	// RemoveAll removes name and all it contains. It is no error if there is nothing.
 	RemoveAll(name string) error

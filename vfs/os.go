@@ -28,7 +28,7 @@ func openOS(name string, flag int) (File, error) {
 	return osFile{f}, nil
 }
 
-func (osFS) Remove(name string) error { return remove(filepath.FromSlash(name)) }
+func (osFS) Remove(name string) error { return os.Remove(filepath.FromSlash(name)) }
 
 func (osFS) RemoveAll(name string) error { return os.RemoveAll(filepath.FromSlash(name)) }
 

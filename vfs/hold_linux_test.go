@@ -2,16 +2,16 @@ package vfs_test
 
 import (
 	"bytes"
-	"errors"
 	"io"
-	"io/fs"
 	"os"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"skep/vfs"
 )
 
-func TestALargeFileThatIsRemovedStaysWholeForWhoStillHasIt(t *testing.T) {
+func TestALargeFileIsGivenBackInPiecesUnlessSomebodyStillHasIt(t *testing.T) {
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()
@@ -28,12 +28,17 @@ func TestALargeFileThatIsRemovedStaysWholeForWhoStillHasIt(t *testing.T) {
 	must(err)
 	defer open.Close()
 	must(os.Link(names[1], dir+"/backup"))
+	release := vfs.Hold(vfs.OS(), dir)
 	for _, name := range names {
 		must(vfs.OS().Remove(name))
-		if _, err := os.Stat(name); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("%s is still there: %v", name, err)
-		}
 	}
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		release(t.Context())
+		if took := time.Since(began); took != 4*time.Millisecond {
+			t.Errorf("it took %s, want the two rests between the three pieces of one file", took)
+		}
+	})
 	if got, err := io.ReadAll(open); !bytes.Equal(got, content) {
 		t.Errorf("who had it open reads %d of %d bytes: %v", len(got), len(content), err)
 	}
