@@ -12,7 +12,7 @@ import (
 // How many nanoseconds late Linux may wake a thread that sleeps: its timer slack, see prctl(2).
 const (
 	usualSlack = 50_000
-	wideSlack  = 1_000_000
+	wideSlack  = 1_000_001 // which no operator would set, so that theirs is told from it
 )
 
 // WidenSlack lets all threads of this process sleep a millisecond longer than they ask for, until

@@ -52,8 +52,12 @@ func TestTheSlackIsWidenedForAllThreadsOrNoneAndCanBeUndone(t *testing.T) {
 	}
 	undo()
 	want("undone,", func() {}, before)
-	defer WidenSlack()()
-	want("reset,", ResetSlack, before)
+	want("inherited and reset,", func() {
+		if err := unix.Prctl(unix.PR_SET_TIMERSLACK, wideSlack, 0, 0, 0); err != nil {
+			t.Error(err)
+		}
+		ResetSlack()
+	}, []int{usualSlack})
 }
 
 // mayChangeOthers reports whether this process may read, and so write, the slack of its parent, and
