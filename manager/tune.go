@@ -33,7 +33,9 @@ func (m *Manager) followCluster(ctx context.Context, see func(*api.Cluster)) {
 
 // tune has raft do what the cluster object says of it.
 func (m *Manager) tune(cluster *api.Cluster) {
-	m.raft.Load().Tune(tuningOf(cluster.GetSpec().GetRaft()))
+	node := m.raft.Load()
+	node.Tune(tuningOf(cluster.GetSpec().GetRaft()))
+	m.transport.SetTimeout(node.ElectionTime())
 }
 
 func tuningOf(spec *api.RaftConfig) raft.Tuning {

@@ -10,7 +10,8 @@ import (
 // electionTicks returns for how many ticks a silent leader is waited for at present, at least.
 func (n *Node) electionTicks() int { return max(n.cfg.ElectionTicks, n.tuning.Load().ElectionTicks) }
 
-func (n *Node) electionTime() time.Duration { return time.Duration(n.electionTicks()) * n.cfg.Tick }
+// ElectionTime returns how long a silent leader is waited for at present, at least.
+func (n *Node) ElectionTime() time.Duration { return time.Duration(n.electionTicks()) * n.cfg.Tick }
 
 // clock paces the library. That counts to the Config.ElectionTicks it was made with, for good: to
 // wait longer it is given only some of the ticks.

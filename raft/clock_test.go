@@ -47,3 +47,23 @@ func TestAMemberThatIsLessPatientThanTheOthersDisturbsNobody(t *testing.T) {
 		}
 	})
 }
+
+func TestHeirsThatAreTunedForSlowLinksLeaveEachOtherTimeForTheVotes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 1, 3, usual)
+		for _, r := range g.running {
+			r.node.Tune(raft.Tuning{ElectionTicks: 100})
+		}
+		g.net.set(func() { g.net.delay = 200 * time.Millisecond })
+		old := g.leader().node.ID()
+		g.halt(old)
+		<-time.After(time.Second) // of the bubble: its last heartbeats arrive
+		began := time.Now()
+		g.gone(old, g.others(old)...)
+		g.leader()
+		if took := time.Since(began); took > 2*time.Second {
+			t.Errorf("another leads after %s, want one round of votes", took)
+		}
+	})
+}

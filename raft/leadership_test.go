@@ -322,7 +322,6 @@ func TestAMixedGroupKeepsToWhatStockManagersKnow(t *testing.T) {
 func TestReadsThatWereGivenUpAreForgotten(t *testing.T) {
 	t.Parallel()
 	n := &Node{cfg: Config{ElectionTicks: 10}, events: newMailbox[event](), done: make(chan struct{})}
-	n.Tune(Tuning{})
 	l := &loop{Node: n}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -119,7 +119,7 @@ func (l *loop) tickReads() {
 			delete(l.reads.asked, round)
 		}
 	}
-	if l.reads.ticks++; l.reads.ticks >= max(l.electionTicks()/2, 1) && len(l.reads.asked) > 0 {
+	if l.reads.ticks++; l.reads.ticks >= max(l.cfg.ElectionTicks/2, 1) && len(l.reads.asked) > 0 {
 		l.askAgain()
 	}
 }

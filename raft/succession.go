@@ -59,13 +59,14 @@ func (l *loop) tickSuccession() {
 		return
 	}
 	turn, heirs := l.heirs()
+	alone := turnTicks * l.electionTicks() / l.cfg.ElectionTicks // who is tuned to wait longer has slower votes
 	switch {
 	case l.lead != etcdraft.None, l.ticks >= s.ends, turn < 0:
 		*s = succession{}
 	case l.term > s.term: // somebody asks for votes, perhaps this one: nobody is to come between
-		s.since, s.term = l.ticks+turnTicks, l.term
+		s.since, s.term = l.ticks+alone, l.term
 	case l.gate.open && l.ticks >= s.since:
-		each := max(1, min(turnTicks, (l.electionTicks()-1)/heirs))
+		each := max(1, min(alone, (l.electionTicks()-1)/heirs))
 		if (l.ticks-s.since)%(each*heirs) == each*turn {
 			_ = l.raw.Campaign() // it fails while a change of membership is not applied yet
 		}

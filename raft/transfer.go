@@ -72,7 +72,7 @@ func (l *loop) tickOthers() {
 		return
 	}
 	l.promote()
-	if l.ticks%l.electionTicks() == 0 && l.mem.lacking() {
+	if l.ticks%l.cfg.ElectionTicks == 0 && l.mem.lacking() {
 		l.wantSnapshot() // the one that was due did not get there
 	}
 	if why := l.hindrance(); why != "" && l.transfers.shed+l.electionTicks() <= l.ticks {
@@ -93,9 +93,9 @@ func (l *loop) hindrance() string {
 	switch {
 	case l.Full() != nil:
 		return "its disk is full"
-	case l.stalled(&l.busy, l.electionTime()):
+	case l.stalled(&l.busy, l.ElectionTime()):
 		return "its disk stalls"
-	case l.stalled(&l.applying, patience*l.electionTime()):
+	case l.stalled(&l.applying, patience*l.ElectionTime()):
 		return "its state machine stalls"
 	}
 	return ""
@@ -241,13 +241,13 @@ func (l *loop) transfer(t *transfer) error {
 }
 
 // HandOver lets another member lead, if this one leads and another can: best before this one
-// ends. It takes at most about one election time.
+// ends. It takes at most about one election time of its Config, however it is tuned.
 func (n *Node) HandOver(ctx context.Context) {
 	k, members := n.known.Load(), n.members.Load()
 	if k.lead != n.id || len(members.conf.GetVoters()) < 2 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.electionTime())
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(n.cfg.ElectionTicks)*n.cfg.Tick)
 	defer cancel()
 	if err := n.TransferLeadership(ctx, 0); err != nil {
 		n.cfg.Log.Info("this manager led and could not hand over", "raft.id", n.id, "error", err)

@@ -64,7 +64,7 @@ func (s *Store) End() {
 	s.strand(model.Unknown, lostInFlight)
 }
 
-// strandedLimit is how long the next leader is waited for: much longer than an election takes.
+// strandedLimit is how long the next leader is waited for: much longer than an election takes by default.
 const strandedLimit = 4 * time.Second
 
 const lostInFlight = "outcome unknown: leadership was lost while the write was under way; read and try again"

@@ -115,9 +115,6 @@ type Config struct {
 	// StockSnapshot returns the state at index as a stock manager reads it: an
 	// encoded api.Snapshot. Nil: snapshots cannot be sent to such managers.
 	StockSnapshot func(index uint64) (io.ReadCloser, error)
-	// Timeout is how long a connection may acknowledge nothing: about the time of an
-	// election. Default: 800 ms.
-	Timeout time.Duration
 	// Log takes changes of what is reachable. Default: discarded.
 	Log *slog.Logger
 	// Metrics is where metrics are registered while Run runs. Default: none.
@@ -133,9 +130,6 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.Elsewhere == nil {
 		c.Elsewhere = func() []string { return nil }
-	}
-	if c.Timeout == 0 {
-		c.Timeout = defaultTimeout
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

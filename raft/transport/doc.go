@@ -18,7 +18,7 @@
 //     itself that it is when it connects, where another member reaches it, where it answered in
 //     another's place, and at [Config.Elsewhere]. So members find each other as soon as one way
 //     between each of them and the rest is known to either end.
-//   - A connection on which nothing is acknowledged for [Config.Timeout], and for as long as
+//   - A connection on which nothing is acknowledged for [Transport.SetTimeout], and for as long as
 //     its bytes take at one Mbit/s, counts as broken, whatever TCP thinks of it. While a member
 //     is away new connections are tried beside those that hang, at most a second apart.
 //   - A snapshot that is interrupted goes on where it was, with the same bytes. What is sent

@@ -94,7 +94,7 @@ func (t *Transport) identified(ctx context.Context, nodeID, addr string) error {
 
 // watch notices that nothing is acknowledged.
 type watch struct {
-	timeout time.Duration
+	timeout func() time.Duration
 
 	mu    sync.Mutex
 	timer *time.Timer
@@ -110,7 +110,7 @@ type watch struct {
 type asked struct{ number, bytes uint64 }
 
 // newWatch returns a watch that calls silent when nothing is acknowledged any more.
-func newWatch(timeout time.Duration, silent func()) *watch {
+func newWatch(timeout func() time.Duration, silent func()) *watch {
 	w := &watch{timeout: timeout, timer: time.AfterFunc(time.Hour, silent)}
 	w.timer.Stop()
 	return w
@@ -130,7 +130,7 @@ func (w *watch) sending(bytes int, idle bool) uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sent += uint64(bytes)
-	due := time.Since(w.at) >= w.timeout/8 || w.sent-w.last.bytes >= batchBytes
+	due := time.Since(w.at) >= defaultTimeout/8 || w.sent-w.last.bytes >= batchBytes
 	if idle {
 		due = len(w.asked) == 0
 	}
@@ -166,6 +166,6 @@ func (w *watch) answered(number uint64) {
 func (w *watch) arm() {
 	if !w.over {
 		bytes := w.asked[0].bytes - w.acked
-		w.timer.Reset(w.timeout + time.Duration(bytes*uint64(time.Second)/allowance))
+		w.timer.Reset(w.timeout() + time.Duration(bytes*uint64(time.Second)/allowance))
 	}
 }

@@ -333,8 +333,8 @@ func (p *member) serve(ctx context.Context, l *link) error {
 	if l.stock {
 		return p.serveStock(ctx, l)
 	}
-	w := newWatch(p.t.cfg.Timeout, func() {
-		l.cancel(fmt.Errorf("it acknowledged nothing for %s", p.t.cfg.Timeout))
+	w := newWatch(p.t.timeout, func() {
+		l.cancel(fmt.Errorf("it acknowledged nothing for %s", p.t.timeout()))
 	})
 	defer w.stop()
 	ended := make(chan error, 1)
@@ -356,7 +356,7 @@ func (p *member) serve(ctx context.Context, l *link) error {
 		for range ended {
 		}
 	}()
-	idle := time.NewTicker(p.t.cfg.Timeout / 2)
+	idle := time.NewTicker(defaultTimeout / 2)
 	defer idle.Stop()
 	for {
 		if addr := *p.addr.Load(); addr != l.addr && addr != l.basis {

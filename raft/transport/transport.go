@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -21,6 +22,7 @@ type Transport struct {
 	cfg     Config
 	metrics *metrics
 	started atomic.Bool
+	waits   atomic.Int64 // of SetTimeout
 
 	mu      sync.Mutex
 	peers   map[uint64]*member
@@ -35,6 +37,14 @@ func New(cfg Config) (*Transport, error) {
 		return nil, err
 	}
 	return &Transport{cfg: cfg, metrics: newMetrics(), peers: map[uint64]*member{}, changed: make(chan struct{}, 1)}, nil
+}
+
+// SetTimeout says how long a connection may acknowledge nothing from now on: the time of an election,
+// 800 ms at first and at least.
+func (t *Transport) SetTimeout(d time.Duration) { t.waits.Store(int64(d)) }
+
+func (t *Transport) timeout() time.Duration {
+	return max(defaultTimeout, time.Duration(t.waits.Load()))
 }
 
 // Bind says for whom the transport works, where the member can be made only after its

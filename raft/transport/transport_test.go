@@ -151,6 +151,22 @@ func TestASilentConnectionIsNoticedWithinAnElectionAndReplaced(t *testing.T) {
 	})
 }
 
+func TestASilentConnectionIsKeptForAsLongAsAnElectionIsSetToTake(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n, a, _ := pair(t)
+		a.tr.SetTimeout(4 * time.Second)
+		n.set(func() { n.dead["host2"] = true })
+		for _, want := range []bool{true, false} {
+			time.Sleep(3 * time.Second)
+			synctest.Wait()
+			if got := a.sees(2); got != want {
+				t.Fatalf("the connection counts: %t, want %t", got, want)
+			}
+		}
+	})
+}
+
 func TestASnapshotArrives(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
