@@ -13,7 +13,7 @@ import (
 const (
 	shrinkBytes = 1 << 20
 	shrinkSteps = 64
-	shrinkRest  = 2 * time.Millisecond
+	shrinkRest  = 10 * time.Millisecond
 )
 
 // Hold keeps the space of the large files in dirs until release is called, which must be once. That gives

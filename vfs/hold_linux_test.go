@@ -35,7 +35,7 @@ func TestALargeFileIsGivenBackInPiecesUnlessSomebodyStillHasIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		release(t.Context())
-		if took := time.Since(began); took != 4*time.Millisecond {
+		if took := time.Since(began); took != 20*time.Millisecond {
 			t.Errorf("it took %s, want the two rests between the three pieces of one file", took)
 		}
 	})
