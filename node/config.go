@@ -79,9 +79,9 @@ type Config struct {
 	Metrics *prometheus.Registry
 	// Log takes what an operator wants to know; nil discards.
 	Log *slog.Logger
-	// Govern, if not nil, runs beside the node until ctx ends, to suit the process to it. alone
-	// reports whether the node is the only manager of its swarm just now.
-	Govern func(ctx context.Context, alone func() bool)
+	// Govern, if not nil, runs beside the node until ctx ends, to suit the process to it. onlySyncs
+	// reports whether the node is a manager that has no entries to send while its disk syncs: it follows, or is alone.
+	Govern func(ctx context.Context, onlySyncs func() bool)
 	// Machine is what the node runs on; the zero value is this machine.
 	Machine Machine
 }

@@ -108,14 +108,14 @@ func Run(ctx context.Context, cfg Config) error {
 		defer governing.Wait()
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
-		governing.Go(func() { cfg.Govern(ctx, n.alone) })
+		governing.Go(func() { cfg.Govern(ctx, n.onlySyncs) })
 	}
 	return errors.Join(ignoreCanceled(n.run(ctx)), n.dir.release())
 }
 
-func (n *node) alone() bool {
+func (n *node) onlySyncs() bool {
 	m := n.manager.Load()
-	return m != nil && m.Joined() && m.Alone()
+	return m != nil && m.Joined() && (!m.Leading() || m.Alone())
 }
 
 func (n *node) run(ctx context.Context) (err error) {

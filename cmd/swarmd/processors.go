@@ -55,9 +55,9 @@ func (d *demand) lasts(now time.Time, needed bool) bool {
 // useProcessors gives the process as many processors as it has use for until ctx ends, and then all.
 // GOMAXPROCS overrides it.
 //
-// A manager that is alone keeps its one processor while its disk syncs, if that is quick: it has nothing to
+// A manager that leads no others keeps its one processor while its disk syncs, if that is quick: it has no entries to
 // send meanwhile, and to give it away and get it back is a tenth of a write.
-func useProcessors(ctx context.Context, alone func() bool) {
+func useProcessors(ctx context.Context, onlySyncs func() bool) {
 	if os.Getenv("GOMAXPROCS") != "" || runtime.GOMAXPROCS(0) == 1 {
 		return
 	}
@@ -88,7 +88,7 @@ func useProcessors(ctx context.Context, alone func() bool) {
 				runtime.GOMAXPROCS(1)
 			}
 			all = lasts
-			slack.widen(!all && alone())
+			slack.widen(!all && onlySyncs())
 		case <-ctx.Done():
 			return
 		}
