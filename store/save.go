@@ -85,27 +85,34 @@ type place struct {
 // placed returns the objects of a table in the order of their IDs. It calls rest after each bout of work: with many
 // objects it would keep others from a processor for longer than a write may take.
 func placed(t table, rest func()) []place {
-	const bout = 1024 // objects, or comparisons
+	step := inBouts(rest)
 	objects := make([]place, 0, t.count())
 	for o := range t.all() {
 		var first [8]byte
 		copy(first[:], o.GetId())
 		objects = append(objects, place{binary.BigEndian.Uint64(first[:]), o})
-		if len(objects)%bout == 0 {
-			rest()
-		}
+		step()
 	}
-	compared := 0
 	slices.SortFunc(objects, func(a, b place) int {
-		if compared++; compared%bout == 0 {
-			rest()
-		}
+		step()
 		if a.begins != b.begins {
 			return cmp.Compare(a.begins, b.begins)
 		}
 		return cmp.Compare(a.object.GetId(), b.object.GetId())
 	})
 	return objects
+}
+
+// inBouts returns what is to be called after each small step, such as a look at an object: it calls rest after
+// so many that to ask for the time costs nothing beside them.
+func inBouts(rest func()) (step func()) {
+	const bout = 1024
+	steps := 0
+	return func() {
+		if steps++; steps%bout == 0 {
+			rest()
+		}
+	}
 }
 
 type counter struct {
@@ -124,7 +131,7 @@ func (c *counter) Write(p []byte) (int, error) {
 func (s *Store) Restore(r io.Reader) error { return s.RestoreAtEase(r, nil) }
 
 // RestoreAtEase is Restore with one processor: it does one piece of work after the other and calls rest between
-// them. Most take some milliseconds; each table of all tasks is one piece. A nil rest is Restore.
+// them. Nearly all take a millisecond or two. A nil rest is Restore.
 func (s *Store) RestoreAtEase(r io.Reader, rest func()) error {
 	next, err := load(bufio.NewReaderSize(r, 64<<10), rest)
 	if err != nil {
@@ -333,9 +340,9 @@ func (b recordBatch) decode() recordBatch {
 // fill makes the tables of the tasks, at the same time or, if rest is not nil, one after the other.
 func (s *Snapshot) fill(tasks []*api.Task, rest func()) {
 	var group sync.WaitGroup
-	do := group.Go
+	do, step := group.Go, func() {}
 	if rest != nil {
-		do = func(table func()) { table(); rest() }
+		do, step = func(table func()) { table(); rest() }, inBouts(rest)
 	}
 	do(func() {
 		s.Tasks.objects = hamt.Collect(xxhash.Sum64String, len(tasks), func(yield func(string, *api.Task) bool) {
@@ -343,14 +350,15 @@ func (s *Snapshot) fill(tasks []*api.Task, rest func()) {
 				if !yield(t.Id, t) {
 					return
 				}
+				step()
 			}
 		})
 	})
-	do(func() { s.slots = collectSlots(tasks) })
+	do(func() { s.slots = collectSlots(tasks, step) })
 	do(func() {
-		nodes := grouped(tasks, (*api.Task).GetNodeId)
+		nodes := grouped(tasks, (*api.Task).GetNodeId, step)
 		delete(nodes, "")
-		s.byNode = collect(xxhash.Sum64String, nodes)
+		s.byNode = collect(xxhash.Sum64String, nodes, step)
 	})
 	group.Wait()
 }

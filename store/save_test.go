@@ -72,6 +72,24 @@ func TestAStateThatIsRestoredAtEaseIsTheSame(t *testing.T) {
 	}
 }
 
+func TestTheTablesOfManyTasksAreMadeWithRests(t *testing.T) {
+	t.Parallel()
+	const tasks = 10_000
+	s := store.NewLocal(store.Config{})
+	for i := range uint64(tasks) {
+		must(t, s.Update(t.Context(), create(&api.Task{Id: fmt.Sprint("t", i), ServiceId: "s1", NodeId: "n1", Slot: i})))
+	}
+	from, rests := bytes.NewReader(saved(t, s.Read())), 0
+	must(t, store.New(store.Config{}).RestoreAtEase(from, func() {
+		if from.Len() == 0 {
+			rests++
+		}
+	}))
+	if want := 3 * tasks / 1000; rests < want {
+		t.Errorf("it rested %d times after all was read, want %d: once for a thousand tasks in each of three tables", rests, want)
+	}
+}
+
 func TestASavedStateIsRestoredWithItsNamesAndLookUps(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{Freeze: true})
