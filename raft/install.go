@@ -47,7 +47,7 @@ func (n *Node) OpenSnapshot(index uint64) (*OutgoingSnapshot, error) {
 		ID:      fmt.Sprintf("%x-%x-%x", n.id, r.Meta.Term, r.Meta.Index),
 		Meta:    &raftpb.SnapshotMetadata{Index: &r.Meta.Index, Term: &r.Meta.Term, ConfState: r.Meta.Conf},
 		Members: r.Meta.Members, Removed: r.Meta.Removed,
-		State: &seekable{Reader: r, pace: pace{stop: n.done}},
+		State: &seekable{Reader: r, pace: pace{stop: n.done, caused: paceSent}},
 	}, nil
 }
 
