@@ -107,7 +107,11 @@ func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot
 	n.snapshotSize.Store(uint64(size))
 	n.metrics.snapshots.Observe(time.Since(began).Seconds())
 	release := vfs.Hold(n.cfg.FS, n.snapshots.Path, n.logDir())
-	defer n.group.Go(func() error { release(ctx); return nil })
+	defer n.group.Go(func() error {
+		n.awaitLearners(ctx)
+		release(ctx)
+		return nil
+	})
 	n.incoming.mu.Lock() // none is installed meanwhile
 	defer n.incoming.mu.Unlock()
 	previous := n.mem.snapshotIndex()
@@ -131,6 +135,23 @@ func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot
 	}
 	n.cfg.Log.Debug("raft snapshot written", "raft.index", meta.Index, "bytes", size, "took", time.Since(began))
 	return nil
+}
+
+// learnerGrace is how long old files keep their space for the sake of a learner, at most.
+const learnerGrace = 5 * time.Second
+
+// awaitLearners returns when no member is catching up, after learnerGrace, or when ctx ends. To send a
+// snapshot is enough for a disk beside the log: it need not discard old files in the same second.
+func (n *Node) awaitLearners(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, learnerGrace)
+	defer cancel()
+	for changed := n.Changed(); len(n.members.Load().conf.GetLearners()) > 0; changed = n.Changed() {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // described returns what raft is told of a snapshot. Its data is the name of its file.
