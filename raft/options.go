@@ -29,7 +29,7 @@ func (c Config) options(id uint64, storage etcdraft.Storage, applied uint64) *et
 		PreVote:                   true,
 		DisableProposalForwarding: true,
 		StepDownOnRemoval:         true,
-		MaxSizePerMsg:             1 << 20,
+		MaxSizePerMsg:             256 << 10, // a heartbeat waits for one, and a learner is sent one at a time
 		MaxInflightMsgs:           1024,
 		MaxInflightBytes:          64 << 20,
 		MaxCommittedSizePerReady:  maxApplying,

@@ -104,6 +104,11 @@ func (r *reach) get(id uint64) (reachable, known bool) {
 // ID returns the raft id of this member.
 func (n *Node) ID() uint64 { return n.id }
 
+// Learner reports whether a member of the group has no vote yet.
+func (n *Node) Learner(id uint64) bool {
+	return slices.Contains(n.members.Load().conf.GetLearners(), id)
+}
+
 // Step takes a message from another member. It never waits. What is not for this member, is
 // of no member that it knows and asks for its vote, or should never travel, is dropped. Its error
 // is [ErrRemoved] if the sender was removed, which must then be told so.

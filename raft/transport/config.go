@@ -60,6 +60,8 @@ type Host interface {
 	OpenSnapshot(index uint64) (*Outgoing, error)
 	// Removed says that a member answered that this one was removed from the group.
 	Removed()
+	// Learner reports whether a member has no vote yet, so that no write waits for it.
+	Learner(id uint64) bool
 	// Had returns all that the member knows of what members had on their disks.
 	Had() []*skep.Had
 	// Told says what a member answers that members had, this one among them, when a

@@ -358,6 +358,7 @@ func (p *member) serve(ctx context.Context, l *link) error {
 	}()
 	idle := time.NewTicker(defaultTimeout / 2)
 	defer idle.Stop()
+	var backlog throttle
 	for {
 		if addr := *p.addr.Load(); addr != l.addr && addr != l.basis {
 			return errMoved
@@ -382,6 +383,9 @@ func (p *member) serve(ctx context.Context, l *link) error {
 			return l.why(<-ended)
 		}
 		p.t.metrics.sent.Add(float64(len(request.GetMessages())))
+		if p.t.cfg.Host.Learner(p.id) {
+			backlog.sent(ctx, bytes)
+		}
 	}
 }
 

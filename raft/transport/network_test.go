@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -189,6 +190,7 @@ type manager struct {
 	tr      *transport.Transport
 	srv     *raftserver.Raft
 	stopped func()
+	learner atomic.Uint64 // the member that it takes for one
 
 	raft        api.RaftServer
 	replication skep.ReplicationServer // nil: it is a stock manager
@@ -338,7 +340,9 @@ func (m *manager) ReportReachable(id uint64) { m.set(func() { m.reachable[id] = 
 func (m *manager) ReportUnreachable(id uint64) {
 	m.set(func() { m.reachable[id] = false; m.lost++ })
 }
-func (m *manager) ReportGone(id uint64) { m.set(func() { m.ended = append(m.ended, id) }) }
+func (m *manager) ReportGone(id uint64)   { m.set(func() { m.ended = append(m.ended, id) }) }
+func (m *manager) Learner(id uint64) bool { return m.learner.Load() == id }
+
 func (m *manager) Had() []*skep.Had {
 	m.mu.Lock()
 	defer m.mu.Unlock()
