@@ -15,14 +15,17 @@ const (
 	wideSlack  = 1_000_001 // which no operator would set, so that theirs is told from it
 )
 
-// WidenSlack lets all threads of this process sleep a millisecond longer than they ask for, until
-// undo is called. That is meant for the one with which Go takes processors from goroutines in system
-// calls: a call that is shorter then keeps its own.
+// WidenSlack lets all threads of this process sleep a millisecond longer than they ask for, or, if
+// wide is false, undoes that. It is meant for the one with which Go takes processors from goroutines in
+// system calls: a call that is shorter then keeps its own.
 //
 // It does nothing without CAP_SYS_NICE, or where the operator has set another slack than the usual one.
-func WidenSlack() (undo func()) {
-	replaceSlack(usualSlack, wideSlack)
-	return func() { replaceSlack(wideSlack, usualSlack) }
+func WidenSlack(wide bool) {
+	if wide {
+		replaceSlack(usualSlack, wideSlack)
+	} else {
+		replaceSlack(wideSlack, usualSlack)
+	}
 }
 
 // ResetSlack undoes for the calling thread what it has inherited of WidenSlack, so that the programs

@@ -62,15 +62,14 @@ func useProcessors(ctx context.Context, onlySyncs func() bool) {
 		return
 	}
 	defer runtime.SetDefaultGOMAXPROCS()
-	var slack slack
-	defer slack.widen(false)
+	defer processors.WidenSlack(false)
 	ticker := time.NewTicker(processorLook)
 	defer ticker.Stop()
 	state := []metrics.Sample{{Name: "/sched/latencies:seconds"}, {Name: "/gc/heap/live:bytes"}}
 	metrics.Read(state)
 	waited := total(state[0].Value.Float64Histogram())
 	looked := time.Now()
-	d, all := demand{last: looked, calm: processorCalm}, true
+	d, all, wide := demand{last: looked, calm: processorCalm}, true, false
 	for {
 		select {
 		case <-ticker.C:
@@ -88,23 +87,13 @@ func useProcessors(ctx context.Context, onlySyncs func() bool) {
 				runtime.GOMAXPROCS(1)
 			}
 			all = lasts
-			slack.widen(!all && onlySyncs())
+			if want := !all && onlySyncs(); want != wide {
+				wide = want
+				processors.WidenSlack(wide)
+			}
 		case <-ctx.Done():
 			return
 		}
-	}
-}
-
-// slack is the timer slack of the process.
-type slack struct{ undo func() }
-
-func (s *slack) widen(want bool) {
-	switch {
-	case want && s.undo == nil:
-		s.undo = processors.WidenSlack()
-	case !want && s.undo != nil:
-		s.undo()
-		s.undo = nil
 	}
 }
 
