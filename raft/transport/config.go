@@ -39,8 +39,8 @@ const (
 	// hadBytes is about what a Had takes in a batch.
 	hadBytes = 32
 
-	// defaultTimeout is about an election's time.
-	defaultTimeout = 800 * time.Millisecond
+	// minTimeout is the least patience with a connection: about a usual election.
+	minTimeout = 800 * time.Millisecond
 	// allowance is what a slow link is assumed to carry, in bytes a second: one Mbit/s.
 	allowance = 128 << 10
 )

@@ -130,7 +130,7 @@ func (w *watch) sending(bytes int, idle bool) uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sent += uint64(bytes)
-	due := time.Since(w.at) >= defaultTimeout/8 || w.sent-w.last.bytes >= batchBytes
+	due := time.Since(w.at) >= minTimeout/8 || w.sent-w.last.bytes >= batchBytes
 	if idle {
 		due = len(w.asked) == 0
 	}

@@ -356,7 +356,7 @@ func (p *member) serve(ctx context.Context, l *link) error {
 		for range ended {
 		}
 	}()
-	idle := time.NewTicker(defaultTimeout / 2)
+	idle := time.NewTicker(minTimeout / 2)
 	defer idle.Stop()
 	var backlog throttle
 	for {

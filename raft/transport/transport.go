@@ -44,7 +44,7 @@ func New(cfg Config) (*Transport, error) {
 func (t *Transport) SetTimeout(d time.Duration) { t.waits.Store(int64(d)) }
 
 func (t *Transport) timeout() time.Duration {
-	return max(defaultTimeout, time.Duration(t.waits.Load()))
+	return max(minTimeout, time.Duration(t.waits.Load()))
 }
 
 // Bind says for whom the transport works, where the member can be made only after its
