@@ -39,6 +39,8 @@ const (
 	// hadBytes is about what a Had takes in a batch.
 	hadBytes = 32
 
+	// noticeGap is how long after a notice that went alone the next ones wait for something to go with.
+	noticeGap = 5 * time.Millisecond
 	// minTimeout is the least patience with a connection: about a usual election.
 	minTimeout = 800 * time.Millisecond
 	// allowance is what a slow link is assumed to carry, in bytes a second: one Mbit/s.

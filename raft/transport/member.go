@@ -359,16 +359,28 @@ func (p *member) serve(ctx context.Context, l *link) error {
 	idle := time.NewTicker(minTimeout / 2)
 	defer idle.Stop()
 	var backlog throttle
+	var gap <-chan time.Time // nil when noticeGap is over
 	for {
 		if addr := *p.addr.Load(); addr != l.addr && addr != l.basis {
 			return errMoved
 		}
-		request, bytes := p.batch()
+		var request *skep.MessagesRequest
+		var bytes int
+		switch {
+		case !p.queue.onlyNotice():
+			request, bytes = p.batch()
+		case gap == nil:
+			request, bytes = p.batch()
+			gap = time.After(noticeGap)
+		}
 		if request == nil {
 			select {
 			case <-p.queue.wake:
 				continue
 			case <-p.moved:
+				continue
+			case <-gap:
+				gap = nil
 				continue
 			case <-idle.C:
 				request = &skep.MessagesRequest{}

@@ -35,6 +35,13 @@ func (f *fifo) push(m *raftpb.Message, size int) bool {
 	return true
 }
 
+// dropNotice removes the last message if it is a notice.
+func (f *fifo) dropNotice() {
+	if last := len(f.messages) - 1; last >= 0 && notice(f.messages[last]) {
+		f.messages, f.sizes, f.bytes = f.messages[:last], f.sizes[:last], f.bytes-f.sizes[last]
+	}
+}
+
 // take moves messages to batch until it has batchBytes, at least one if batch is empty.
 func (f *fifo) take(batch []*raftpb.Message, bytes int) ([]*raftpb.Message, int) {
 	n := 0
@@ -61,6 +68,8 @@ func (q *queue) put(m *raftpb.Message) bool {
 	to := &q.bulk
 	if urgent(m.GetType()) {
 		to = &q.urgent
+	} else {
+		to.dropNotice() // m tells what is committed, too
 	}
 	ok := to.push(m, size)
 	q.mu.Unlock()
@@ -116,6 +125,13 @@ func (q *queue) take() (batch []*raftpb.Message, hashes []*skep.StateHash, bytes
 	return batch, hashes, bytes
 }
 
+// onlyNotice reports whether a notice is all that waits.
+func (q *queue) onlyNotice() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.bulk.messages) == 1 && notice(q.bulk.messages[0]) && len(q.urgent.messages)+len(q.hashes) == 0 && !q.tell
+}
+
 // drop empties the queue.
 func (q *queue) drop() {
 	q.mu.Lock()
@@ -126,6 +142,12 @@ func (q *queue) drop() {
 // urgent reports whether a message goes before entries. A follower's answers are all in one
 // queue, so that they keep their order.
 func urgent(t raftpb.MessageType) bool { return t != raftpb.MsgApp }
+
+// notice reports whether a message brings no entries, only how far the log is committed. raft sends one
+// after each commit, and it is answered: those are half of the messages of a client that writes alone.
+func notice(m *raftpb.Message) bool {
+	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 && m.GetCommit() > 0
+}
 
 // sizeOf returns a bound of a message's encoded size that is cheap to tell.
 func sizeOf(m *raftpb.Message) int {
