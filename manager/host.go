@@ -20,8 +20,8 @@ var (
 )
 
 // OpenSnapshot opens a snapshot to send.
-func (h host) OpenSnapshot(index uint64) (*transport.Outgoing, error) {
-	s, err := h.Node.OpenSnapshot(index)
+func (h host) OpenSnapshot(to, index uint64) (*transport.Outgoing, error) {
+	s, err := h.Node.OpenSnapshot(to, index)
 	if err != nil {
 		return nil, err
 	}

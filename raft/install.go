@@ -31,8 +31,9 @@ type OutgoingSnapshot struct {
 	State io.ReadSeekCloser
 }
 
-// OpenSnapshot opens the newest snapshot, which must not be older than index.
-func (n *Node) OpenSnapshot(index uint64) (*OutgoingSnapshot, error) {
+// OpenSnapshot opens the newest snapshot, which must not be older than index, for the member to.
+// It is read with rests, and with longer ones for a learner: writes may wait for one that votes.
+func (n *Node) OpenSnapshot(to, index uint64) (*OutgoingSnapshot, error) {
 	n.incoming.mu.Lock() // the file stays until it is open
 	defer n.incoming.mu.Unlock()
 	newest := n.mem.snapshotIndex()
@@ -43,11 +44,15 @@ func (n *Node) OpenSnapshot(index uint64) (*OutgoingSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+	p := pace{stop: n.done}
+	if n.Learner(to) {
+		p.caused = sendCost
+	}
 	return &OutgoingSnapshot{
 		ID:      fmt.Sprintf("%x-%x-%x", n.id, r.Meta.Term, r.Meta.Index),
 		Meta:    &raftpb.SnapshotMetadata{Index: &r.Meta.Index, Term: &r.Meta.Term, ConfState: r.Meta.Conf},
 		Members: r.Meta.Members, Removed: r.Meta.Removed,
-		State: &seekable{Reader: r, pace: pace{stop: n.done, caused: paceSent}},
+		State: &seekable{Reader: r, pace: p},
 	}, nil
 }
 
@@ -76,7 +81,8 @@ func (s *seekable) Seek(offset int64, whence int) (int64, error) {
 		}
 		s.at = 0
 	}
-	if _, err := io.CopyN(io.Discard, s, offset-s.at); err != nil {
+	skipped, err := io.CopyN(io.Discard, s.Reader, offset-s.at) // without rests: the receiver waits, and not for ever
+	if s.at += skipped; err != nil {
 		return s.at, fmt.Errorf("seek in a raft snapshot: %w", err)
 	}
 	return s.at, nil

@@ -2,6 +2,7 @@ package raft_test
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -331,4 +332,41 @@ func TestAPowerCutAtAnyStepOfASnapshotThatComesIsSurvived(t *testing.T) {
 	if behind == 0 {
 		t.Error("no power cut left a log that has not got to the snapshot")
 	}
+}
+
+func TestASnapshotIsSentToALearnerWithLongerRestsAndResumedWithNone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 1, 1, short)
+		g.apply(numbered(1, 100)...)
+		const voter, learner = 1, 2
+		n := g.leader().node
+		if err := n.AddMember(t.Context(), member(learner)); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		for to, want := range map[uint64]time.Duration{voter: time.Millisecond, learner: 4 * time.Millisecond} {
+			out, err := n.OpenSnapshot(to, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = out.State.Close() })
+			afterWork := func(do func() error) time.Duration {
+				<-time.After(time.Millisecond) // of the bubble
+				began := time.Now()
+				if err := do(); err != nil {
+					t.Fatal(err)
+				}
+				return time.Since(began)
+			}
+			read := func() error { _, err := out.State.Read(make([]byte, 1)); return err }
+			afterWork(read)
+			if got := afterWork(read); got != want {
+				t.Errorf("for member %d it rests %v after a millisecond, want %v", to, got, want)
+			}
+			if got := afterWork(func() error { _, err := out.State.Seek(10, io.SeekStart); return err }); got != 0 {
+				t.Errorf("for member %d it rests %v in a seek, want not at all", to, got)
+			}
+		}
+	})
 }

@@ -216,7 +216,7 @@ func (n *network) deliver(l link, m *raftpb.Message) {
 // snapshot sends the snapshot of a MsgSnap in chunks, each of which takes as long as a
 // message, in as many attempts as it takes while both members are there.
 func (n *network) snapshot(l link, from *raft.Node, m *raftpb.Message) {
-	out, err := from.OpenSnapshot(m.GetSnapshot().GetMetadata().GetIndex())
+	out, err := from.OpenSnapshot(m.GetTo(), m.GetSnapshot().GetMetadata().GetIndex())
 	if err != nil {
 		from.ReportSnapshot(l.to, false)
 		return

@@ -7,14 +7,14 @@ const (
 	// then, at most.
 	paceWork = 200 * time.Microsecond
 	paceRest = 5 * time.Millisecond
-	// paceSent is how much work follows from reading a snapshot for another member, in times as much:
-	// it is sent, received, and written there.
-	paceSent = 3
 )
 
-// pace makes whoever works on a snapshot rest as long as it works: nobody waits for that work, and
-// it would have all the processors and the disk for longer than a write may take. Where the
-// network or the disk is what takes long, the rest is short beside it.
+// sendCost is the work of sending, receiving and writing a piece of a snapshot, where that of reading it is 1.
+const sendCost = 3
+
+// pace makes whoever works on a snapshot rest as long as it works, and as others work because of it: it would
+// have all the processors and the disk for longer than a write may take. To wait for the network or the
+// disk counts as work, which is why a rest is bounded.
 type pace struct {
 	stop <-chan struct{} // ends a rest
 	// caused is how many times as much work elsewhere follows from this, for which it rests too.

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestWorkOnASnapshotRestsAsLongAsItTakesAndNeverForLong(t *testing.T) {
+func TestWorkOnASnapshotRestsInProportionAndNeverForLong(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		work, rest time.Duration

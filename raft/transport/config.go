@@ -58,8 +58,8 @@ type Host interface {
 	ReportReachable(id uint64)
 	// ReportSnapshot says what became of the snapshot of a MsgSnap.
 	ReportSnapshot(id uint64, ok bool)
-	// OpenSnapshot opens the snapshot at index, or a newer one. The transport closes it.
-	OpenSnapshot(index uint64) (*Outgoing, error)
+	// OpenSnapshot opens the snapshot at index, or a newer one, for the member to. The transport closes it.
+	OpenSnapshot(to, index uint64) (*Outgoing, error)
 	// Removed says that a member answered that this one was removed from the group.
 	Removed()
 	// Learner reports whether a member has no vote yet, so that no write waits for it.

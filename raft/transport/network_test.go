@@ -427,7 +427,7 @@ type state struct{ *bytes.Reader }
 func (state) Close() error { return nil }
 
 // OpenSnapshot returns the newest snapshot at index or later.
-func (m *manager) OpenSnapshot(index uint64) (*transport.Outgoing, error) {
+func (m *manager) OpenSnapshot(_, index uint64) (*transport.Outgoing, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.opened++

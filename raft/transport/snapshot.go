@@ -200,7 +200,7 @@ type outgoing struct {
 
 func (p *member) openSnapshot(m *raftpb.Message) (*outgoing, error) {
 	index := m.GetSnapshot().GetMetadata().GetIndex()
-	out, err := p.t.cfg.Host.OpenSnapshot(index)
+	out, err := p.t.cfg.Host.OpenSnapshot(p.id, index)
 	if err != nil {
 		return nil, fmt.Errorf("open the snapshot at %d: %w", index, err)
 	}
