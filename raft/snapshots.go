@@ -106,9 +106,12 @@ func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot
 	}
 	n.snapshotSize.Store(uint64(size))
 	n.metrics.snapshots.Observe(time.Since(began).Seconds())
+	forLearner := n.mem.lacking() && n.known.Load().lead == n.id
 	release := vfs.Hold(n.cfg.FS, n.snapshots.Path, n.logDir())
 	defer n.group.Go(func() error {
-		n.awaitLearners(ctx)
+		if forLearner {
+			n.awaitLearners(ctx)
+		}
 		release(ctx)
 		return nil
 	})
@@ -140,8 +143,8 @@ func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot
 // learnerGrace is how long old files keep their space for the sake of a learner, at most.
 const learnerGrace = 5 * time.Second
 
-// awaitLearners returns when no member is catching up, after learnerGrace, or when ctx ends. To send a
-// snapshot is enough for a disk beside the log: it need not discard old files in the same second.
+// awaitLearners returns when no member is catching up, after learnerGrace, or when ctx ends. A sync of
+// the log should not wait behind both the snapshot that is sent and the files that are discarded.
 func (n *Node) awaitLearners(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, learnerGrace)
 	defer cancel()
