@@ -131,7 +131,8 @@ func (c *counter) Write(p []byte) (int, error) {
 func (s *Store) Restore(r io.Reader) error { return s.RestoreAtEase(r, nil) }
 
 // RestoreAtEase is Restore with one processor: it does one piece of work after the other and calls rest between
-// them. Nearly all take a millisecond or two. A nil rest is Restore.
+// them. Most take a millisecond or two; to make one map of what was gathered for it is one piece.
+// A nil rest is Restore.
 func (s *Store) RestoreAtEase(r io.Reader, rest func()) error {
 	next, err := load(bufio.NewReaderSize(r, 64<<10), rest)
 	if err != nil {

@@ -85,8 +85,8 @@ func TestTheTablesOfManyTasksAreMadeWithRests(t *testing.T) {
 			rests++
 		}
 	}))
-	if want := 3 * tasks / 1000; rests < want {
-		t.Errorf("it rested %d times after all was read, want %d: once for a thousand tasks in each of three tables", rests, want)
+	if want := 6 * tasks / 1024; rests < want {
+		t.Errorf("it rested %d times after all was read, want %d: after each 1024 tasks in six passes", rests, want)
 	}
 }
 
