@@ -29,7 +29,7 @@ func (c Config) options(id uint64, storage etcdraft.Storage, applied uint64) *et
 		PreVote:                   true,
 		DisableProposalForwarding: true,
 		StepDownOnRemoval:         true,
-		MaxSizePerMsg:             256 << 10, // a heartbeat waits for one, and a learner is sent one at a time
+		MaxSizePerMsg:             256 << 10, // small: a heartbeat waits for one, and a backlog is throttled between two
 		MaxInflightMsgs:           1024,
 		MaxInflightBytes:          64 << 20,
 		MaxCommittedSizePerReady:  maxApplying,

@@ -396,7 +396,7 @@ func (p *member) serve(ctx context.Context, l *link) error {
 		}
 		p.t.metrics.sent.Add(float64(len(request.GetMessages())))
 		if p.t.cfg.Host.Learner(p.id) {
-			backlog.sent(ctx, bytes)
+			backlog.wait(ctx, bytes)
 		}
 	}
 }

@@ -9,7 +9,7 @@ const (
 	// throttleRate is how fast a learner is sent what it lacks, in bytes a second.
 	throttleRate = 32 << 20
 	// throttleMost is how long one connection waits for that in all. A learner that has not caught up by
-	// then is sent all that it takes: the log may grow faster than throttleRate.
+	// then gets the rest at full speed: the log may grow faster than throttleRate.
 	throttleMost = 2 * time.Second
 )
 
@@ -17,15 +17,15 @@ const (
 // would have the leader's processors and link for longer than a write may take.
 type throttle struct{ waited time.Duration }
 
-// sent waits for as long as a batch of that size is to take, or until ctx ends.
-func (t *throttle) sent(ctx context.Context, bytes int) {
+// wait returns after the time that a batch of that size has at throttleRate, or when ctx ends.
+func (t *throttle) wait(ctx context.Context, bytes int) {
 	if bytes < batchBytes/2 || t.waited >= throttleMost { // small batches are of one that keeps up
 		return
 	}
-	wait := time.Duration(bytes) * time.Second / throttleRate
-	t.waited += wait
+	d := time.Duration(bytes) * time.Second / throttleRate
+	t.waited += d
 	select {
-	case <-time.After(wait):
+	case <-time.After(d):
 	case <-ctx.Done():
 	}
 }

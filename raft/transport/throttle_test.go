@@ -15,7 +15,7 @@ func TestOnlyALearnersBacklogIsSpreadOutAndNotForEver(t *testing.T) {
 		messages, bytes int
 		want            time.Duration
 	}{
-		"a voter is waited for":        {false, 32, 256 << 10, 0},
+		"a voter that lacks 8 MiB":     {false, 32, 256 << 10, 0},
 		"a learner that keeps up":      {true, 32, 1 << 10, 0},
 		"a learner that lacks 8 MiB":   {true, 32, 256 << 10, 250 * time.Millisecond},
 		"a log that outgrows the rate": {true, 320, 256 << 10, 2 * time.Second},
