@@ -15,12 +15,12 @@ const (
 	wideSlack  = 1_000_001 // which no operator would set, so that theirs is told from it
 )
 
-// WidenSlack lets all threads of this process sleep a millisecond longer than they ask for, or, if
+// SetWideSlack lets all threads of this process sleep a millisecond longer than they ask for, or, if
 // wide is false, undoes that. It is meant for the one with which Go takes processors from goroutines in
 // system calls: a call that is shorter then keeps its own.
 //
 // It does nothing without CAP_SYS_NICE, or where the operator has set another slack than the usual one.
-func WidenSlack(wide bool) {
+func SetWideSlack(wide bool) {
 	if wide {
 		replaceSlack(usualSlack, wideSlack)
 	} else {
@@ -28,7 +28,7 @@ func WidenSlack(wide bool) {
 	}
 }
 
-// ResetSlack undoes for the calling thread what it has inherited of WidenSlack, so that the programs
+// ResetSlack undoes for the calling thread what it has inherited of SetWideSlack, so that the programs
 // that it starts do not. The goroutine must be locked to the thread.
 func ResetSlack() { replaceSlackOf(strconv.Itoa(unix.Gettid()), wideSlack, usualSlack) }
 

@@ -44,13 +44,13 @@ func TestTheSlackIsWidenedForAllThreadsOrNoneAndCanBeUndone(t *testing.T) {
 			t.Errorf("%s threads have %v, want %v", when, got, slack)
 		}
 	}
-	WidenSlack(true)
+	SetWideSlack(true)
 	if mayChangeOthers() {
 		want("widened,", func() {}, []int{wideSlack})
 	} else {
 		want("without the right,", func() {}, before)
 	}
-	WidenSlack(false)
+	SetWideSlack(false)
 	want("undone,", func() {}, before)
 	want("inherited and reset,", func() {
 		if err := unix.Prctl(unix.PR_SET_TIMERSLACK, wideSlack, 0, 0, 0); err != nil {

@@ -62,7 +62,7 @@ func useProcessors(ctx context.Context, onlySyncs func() bool) {
 		return
 	}
 	defer runtime.SetDefaultGOMAXPROCS()
-	defer processors.WidenSlack(false)
+	defer processors.SetWideSlack(false)
 	ticker := time.NewTicker(processorLook)
 	defer ticker.Stop()
 	state := []metrics.Sample{{Name: "/sched/latencies:seconds"}, {Name: "/gc/heap/live:bytes"}}
@@ -89,7 +89,7 @@ func useProcessors(ctx context.Context, onlySyncs func() bool) {
 			all = lasts
 			if want := !all && onlySyncs(); want != wide {
 				wide = want
-				processors.WidenSlack(wide)
+				processors.SetWideSlack(wide)
 			}
 		case <-ctx.Done():
 			return
