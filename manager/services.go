@@ -70,7 +70,7 @@ func (m *Manager) newServices(external *ca.External) services {
 			External:        external,
 			Now:             m.cfg.Now,
 		}),
-		watch:  watchapi.New(watchapi.Config{Store: m.store, Stop: m.stopping}),
+		watch:  watchapi.New(watchapi.Config{Store: m.store, ReadBarrier: m.Leadership().ReadBarrier, Stop: m.stopping}),
 		health: &raftserver.Health{},
 		insight: insight.New(insight.Config{
 			Store: m.store, ClusterID: cluster, Now: m.cfg.Now,

@@ -10,7 +10,7 @@
 //     that reads too slowly, or whose history is gone, ends with kind Exhausted;
 //     resuming from a version that is no longer kept is a Precondition. In both
 //     cases the client lists again and watches anew. A version that this manager
-//     has not reached yet is Unavailable.
+//     has not reached, even after asking the leader for a second, is Unavailable.
 //   - resume_from gives all that came after that version, then goes on live.
 //   - No event holds the data of a secret, a private key, a gossip key, an unlock
 //     key or a join token.

@@ -1,6 +1,9 @@
 package watchapi
 
 import (
+	"context"
+	"time"
+
 	"google.golang.org/grpc"
 
 	"skep/api"
@@ -12,9 +15,14 @@ import (
 // read costs less than a megabyte.
 const DefaultLimit = 8192
 
+// barrierTimeout is how long a watch waits for this manager to reach its version.
+const barrierTimeout = time.Second
+
 // Config is what a Server needs. Store is required.
 type Config struct {
 	Store *store.Store
+	// ReadBarrier returns when Store has all that was acknowledged before. Nil: it always has.
+	ReadBarrier func(context.Context) error
 	// Limit is how many changes may wait for one watch; 0 is DefaultLimit.
 	Limit int
 	// Stop, when closed, ends all watches with kind Unavailable. Nil never does.
@@ -24,9 +32,10 @@ type Config struct {
 // Server serves Watch. Create it with New.
 type Server struct {
 	api.UnimplementedWatchServer
-	store *store.Store
-	limit int
-	stop  <-chan struct{}
+	store   *store.Store
+	barrier func(context.Context) error
+	limit   int
+	stop    <-chan struct{}
 }
 
 // New returns a server over cfg.Store.
@@ -34,7 +43,7 @@ func New(cfg Config) *Server {
 	if cfg.Limit == 0 {
 		cfg.Limit = DefaultLimit
 	}
-	return &Server{store: cfg.Store, limit: cfg.Limit, stop: cfg.Stop}
+	return &Server{store: cfg.Store, barrier: cfg.ReadBarrier, limit: cfg.Limit, stop: cfg.Stop}
 }
 
 // Watch sends what is asked for until the client goes, the manager stops, or the
@@ -47,7 +56,7 @@ func (s *Server) Watch(r *api.WatchRequest, stream grpc.ServerStreamingServer[ap
 	var past []store.Commit
 	var sub *store.Subscription
 	if from := r.GetResumeFrom(); from != nil {
-		if past, sub, err = s.store.Since(from.GetIndex(), s.limit, w.keys()...); err != nil {
+		if past, sub, err = s.since(stream.Context(), from.GetIndex(), w.keys()); err != nil {
 			return err
 		}
 	} else {
@@ -76,6 +85,18 @@ func (s *Server) Watch(r *api.WatchRequest, stream grpc.ServerStreamingServer[ap
 			return err
 		}
 	}
+}
+
+// since is Store.Since, also for a version that the leader has acknowledged a moment ago.
+func (s *Server) since(ctx context.Context, version uint64, keys []store.Key) ([]store.Commit, *store.Subscription, error) {
+	past, sub, err := s.store.Since(version, s.limit, keys...)
+	if model.KindOf(err) != model.Unavailable || s.barrier == nil {
+		return past, sub, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
+	defer cancel()
+	_ = s.barrier(ctx) // if the version is still missing, Since says so
+	return s.store.Since(version, s.limit, keys...)
 }
 
 // send sends a message for each commit that has something for the watch.

@@ -270,3 +270,29 @@ func TestNoRequestBreaksAWatch(t *testing.T) {
 		cancel()
 	}
 }
+
+func TestAWatchFromAVersionThatHasNotComeYetAsksTheLeader(t *testing.T) {
+	t.Parallel()
+	for name, answers := range map[string]bool{"which answers": true, "which is silent": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s, stop := store.New(store.Config{}), make(chan struct{})
+				close(stop)
+				server := watchapi.New(watchapi.Config{Store: s, Stop: stop, ReadBarrier: func(ctx context.Context) error {
+					if !answers {
+						<-ctx.Done()
+						return ctx.Err()
+					}
+					s.Applied(7, 1)
+					return nil
+				}})
+				to := &stream{ctx: t.Context()}
+				err := server.Watch(&api.WatchRequest{ResumeFrom: &api.Version{Index: 7}}, to)
+				if live := len(to.lines) > 0; live != answers || model.KindOf(err) != model.Unavailable {
+					t.Errorf("live %v, ended with %v; want live %v, and Unavailable", live, err, answers)
+				}
+			})
+		})
+	}
+}
