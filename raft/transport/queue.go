@@ -14,6 +14,7 @@ type queue struct {
 	urgent fifo
 	bulk   fifo
 	hashes []*skep.StateHash
+	change uint64        // the last entry that changes the membership, until its commit is on its way
 	tell   bool          // what the host knows of the others is new
 	wake   chan struct{} // has one element when there may be something
 }
@@ -70,6 +71,11 @@ func (q *queue) put(m *raftpb.Message) bool {
 		to = &q.urgent
 	} else {
 		to.dropNotice() // m tells what is committed, too
+		for _, e := range m.GetEntries() {
+			if e.GetType() == raftpb.EntryConfChange {
+				q.change = e.GetIndex()
+			}
+		}
 	}
 	ok := to.push(m, size)
 	q.mu.Unlock()
@@ -121,15 +127,22 @@ func (q *queue) take() (batch []*raftpb.Message, hashes []*skep.StateHash, bytes
 	defer q.mu.Unlock()
 	batch, bytes = q.urgent.take(batch, bytes)
 	batch, bytes = q.bulk.take(batch, bytes)
+	for _, m := range batch {
+		if m.GetType() == raftpb.MsgApp && m.GetCommit() >= q.change {
+			q.change = 0
+		}
+	}
 	hashes, q.hashes = q.hashes, nil
 	return batch, hashes, bytes
 }
 
-// onlyNotice reports whether a notice is all that waits.
+// onlyNotice reports whether all that waits is a notice that can. That of a change of membership cannot:
+// the member may be about to be cut off, or to be asked to lead.
 func (q *queue) onlyNotice() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.bulk.messages) == 1 && notice(q.bulk.messages[0]) && len(q.urgent.messages)+len(q.hashes) == 0 && !q.tell
+	return len(q.bulk.messages) == 1 && notice(q.bulk.messages[0]) && q.change == 0 &&
+		len(q.urgent.messages)+len(q.hashes) == 0 && !q.tell
 }
 
 // drop empties the queue.
@@ -145,6 +158,7 @@ func urgent(t raftpb.MessageType) bool { return t != raftpb.MsgApp }
 
 // notice reports whether a message brings no entries, only how far the log is committed. raft sends one
 // after each commit, and it is answered: those are half of the messages of a client that writes alone.
+// A probe without entries looks the same; it, too, is answered as well by the answer to a later MsgApp.
 func notice(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 && m.GetCommit() > 0
 }

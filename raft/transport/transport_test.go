@@ -82,6 +82,11 @@ func TestACommitIsToldAtOnceAndThoseRightAfterItWithWhatFollows(t *testing.T) {
 		send(raftpb.MsgApp, 7)
 		time.Sleep(5 * time.Millisecond)
 		came("when nothing followed", "1:7")
+		send(raftpb.MsgApp, 8, &raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Index: new(uint64(9))})
+		send(raftpb.MsgApp, 9)
+		came("of a change of membership", "1:8", "1:9")
+		send(raftpb.MsgApp, 10)
+		came("after that change")
 	})
 }
 
