@@ -149,6 +149,12 @@ func addresses(s raft.Status) (itself string, others []string) {
 // Alone reports whether this manager has no others.
 func (m *Manager) Alone() bool { return len(group{m}.Members()) < 2 }
 
+// LeadsLearner reports whether this manager leads, and another has no vote yet.
+func (m *Manager) LeadsLearner() bool {
+	node := m.raft.Load()
+	return node != nil && m.Leading() && len(node.Status().Learners) > 0
+}
+
 // ErrNobodyLeads is what Leave returns when it heard of no leader until the end.
 var ErrNobodyLeads = errors.New("no manager leads")
 

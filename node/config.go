@@ -79,11 +79,18 @@ type Config struct {
 	Metrics *prometheus.Registry
 	// Log takes what an operator wants to know; nil discards.
 	Log *slog.Logger
-	// Govern, if not nil, runs beside the node until ctx ends, to suit the process to it. onlySyncs
-	// reports whether the node is a manager that has no entries to send while its disk syncs: it follows, or is alone.
-	Govern func(ctx context.Context, onlySyncs func() bool)
+	// Govern, if not nil, runs beside the node until ctx ends, to suit the process to it.
+	Govern func(context.Context, Activity)
 	// Machine is what the node runs on; the zero value is this machine.
 	Machine Machine
+}
+
+// Activity tells what a node is doing. Its functions do not wait, and may be called from any goroutine.
+type Activity struct {
+	// OnlySyncs reports whether it is a manager that has no entries to send while its disk syncs: it follows, or is alone.
+	OnlySyncs func() bool
+	// LeadsLearner reports whether it is the leader of a new manager that is catching up.
+	LeadsLearner func() bool
 }
 
 // check refuses what cannot work, before anything is written or opened.

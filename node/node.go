@@ -108,7 +108,7 @@ func Run(ctx context.Context, cfg Config) error {
 		defer governing.Wait()
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
-		governing.Go(func() { cfg.Govern(ctx, n.onlySyncs) })
+		governing.Go(func() { cfg.Govern(ctx, Activity{OnlySyncs: n.onlySyncs, LeadsLearner: n.leadsLearner}) })
 	}
 	return errors.Join(ignoreCanceled(n.run(ctx)), n.dir.release())
 }
@@ -116,6 +116,11 @@ func Run(ctx context.Context, cfg Config) error {
 func (n *node) onlySyncs() bool {
 	m := n.manager.Load()
 	return m != nil && m.Joined() && (!m.Leading() || m.Alone())
+}
+
+func (n *node) leadsLearner() bool {
+	m := n.manager.Load()
+	return m != nil && m.LeadsLearner()
 }
 
 func (n *node) run(ctx context.Context) (err error) {

@@ -61,7 +61,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 			if err != nil {
 				return err
 			}
-			cfg.Govern = useProcessors
+			cfg.Govern = govern
 			return node.Run(c.Context(), cfg)
 		},
 	}

@@ -21,6 +21,9 @@ import (
 // needed: garbage is bounded by gcBytes, but for what collecting without end would cost. That is more for a
 // busy process: each collection looks through all that is live, and every write has its share of it. It may
 // allocate three times that, up to gcBytesMost: with 150 MiB alive 512 clients write a twentieth more for it.
+//
+// A leader may allocate gcBytesMost, too, while a new manager catches up. That mostly puts a collection off until
+// afterwards: beside the work on a snapshot it holds up writes twice as long as alone.
 const (
 	gcPercent   = 200
 	gcBytes     = 128 << 20
@@ -38,17 +41,21 @@ const (
 func pressure(was, allocated uint64) uint64 { return max(allocated, was*9/10) }
 
 // gcFor returns the percentage for a live heap of a process under that pressure.
-func gcFor(live, allocates uint64) int {
+func gcFor(live, allocates uint64, leadsLearner bool) int {
 	live = max(live, 1<<20)
 	if allocates < busyBytes {
-		return min(max(int(100*gcBytes/live), gcLeast), gcPercent)
+		garbage := uint64(gcBytes)
+		if leadsLearner {
+			garbage = gcBytesMost
+		}
+		return min(max(int(100*garbage/live), gcLeast), gcPercent)
 	}
 	garbage := min(max(3*live, gcBytes), gcBytesMost)
 	return max(int(100*garbage/live), gcLeastBusy)
 }
 
 // collectGarbage keeps the collector's percentage right until ctx ends. GOGC overrides it.
-func collectGarbage(ctx context.Context) {
+func collectGarbage(ctx context.Context, leadsLearner func() bool) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -74,7 +81,7 @@ func collectGarbage(ctx context.Context) {
 		if allocates >= busyBytes {
 			largePages()
 		}
-		want := gcFor(heap[0].Value.Uint64(), allocates)
+		want := gcFor(heap[0].Value.Uint64(), allocates, leadsLearner())
 		allocated = heap[1].Value.Uint64()
 		// Setting it stops the world for a moment.
 		if want < now*9/10 || want > now*11/10 {

@@ -24,8 +24,17 @@ func TestHowMuchGarbageThereMayBe(t *testing.T) {
 		{"up to 192 MiB", 128 * mib, 20 * mib, 150},
 		{"and as much as a large heap has", 1024 * mib, 20 * mib, 100},
 	} {
-		if got := gcFor(c.live, c.allocates); got != c.want {
+		if got := gcFor(c.live, c.allocates, false); got != c.want {
 			t.Errorf("%s: got %d %%, want %d %%", c.name, got, c.want)
+		}
+	}
+}
+
+func TestALeaderPutsOffCollectingALargeHeapWhileANewManagerCatchesUp(t *testing.T) {
+	t.Parallel()
+	for live, want := range map[uint64]int{10 << 20: 200, 128 << 20: 150} {
+		if got := gcFor(live, 1<<20, true); got != want {
+			t.Errorf("with %d MiB alive: got %d %%, want %d %%", live>>20, got, want)
 		}
 	}
 }

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 
 	"skep/agent/exec/process"
+	"skep/node"
 )
 
 func main() {
@@ -18,9 +20,16 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// A second signal ends the program at once.
 	context.AfterFunc(ctx, stop)
-	go collectGarbage(ctx)
 	if err := command().ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(1)
 	}
+}
+
+// govern suits Go's runtime to what the node is doing, until ctx ends.
+func govern(ctx context.Context, a node.Activity) {
+	var group sync.WaitGroup
+	group.Go(func() { collectGarbage(ctx, a.LeadsLearner) })
+	group.Go(func() { useProcessors(ctx, a.OnlySyncs) })
+	group.Wait()
 }
