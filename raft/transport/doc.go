@@ -25,7 +25,7 @@
 //     and not acknowledged is bounded, and shrinks on a slow link.
 //   - A learner of ours is sent a backlog of entries at 32 MiB a second, for the first 64 MiB of a connection.
 //     Voters are not throttled.
-//   - A MsgApp without entries, be it a probe, gives way to a MsgApp that follows it. When one has gone alone to
+//   - A MsgApp without entries, even a probe, gives way to a MsgApp that follows it. When one has gone alone to
 //     a manager of ours, the next may wait 5 ms for any other message, unless the membership is changing.
 //
 // With a manager of ours that is skep.v1.Replication: one stream of batches, gathered while

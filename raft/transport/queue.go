@@ -136,8 +136,8 @@ func (q *queue) take() (batch []*raftpb.Message, hashes []*skep.StateHash, bytes
 	return batch, hashes, bytes
 }
 
-// onlyNotice reports whether all that waits is a notice that can. That of a change of membership cannot:
-// the member may be about to be cut off, or to be asked to lead.
+// onlyNotice reports whether all that is queued is a notice that may be held back. That of a change of
+// membership may not: the member may be about to be cut off, or to be asked to lead.
 func (q *queue) onlyNotice() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -158,7 +158,7 @@ func urgent(t raftpb.MessageType) bool { return t != raftpb.MsgApp }
 
 // notice reports whether a message brings no entries, only how far the log is committed. raft sends one
 // after each commit, and it is answered: those are half of the messages of a client that writes alone.
-// A probe without entries looks the same; it, too, is answered as well by the answer to a later MsgApp.
+// A probe without entries looks the same; it may be dropped too, since a later MsgApp draws an answer.
 func notice(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 && m.GetCommit() > 0
 }
