@@ -108,7 +108,7 @@ linters:
     generated: strict
     rules:
       # Commands print, wait and exit.
-      - path: (^|/)(cmd|examples|tools|internal/recode|peer)/
+      - path: (^|/)(cmd|examples|tools|internal/testing/recode|peer)/
         linters: [forbidigo]
       # archtest holds time.Sleep in tests to synctest bubbles; os.Exit ends TestMain.
       - path: _test\.go$

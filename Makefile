@@ -42,7 +42,7 @@ race: ## Run the tests under the race detector.
 
 .PHONY: sim
 sim: ## Run the simulator of the loops over SEEDS seeds (10000 take a quarter of an hour).
-	$(GO) test -count=1 -timeout=0 ./internal/sim -seeds $${SEEDS:-10000}
+	$(GO) test -count=1 -timeout=0 ./internal/testing/sim -seeds $${SEEDS:-10000}
 
 .PHONY: rollout
 rollout: ## Update a service of a real swarm under load and kill its leaders: no request is lost (a minute).
@@ -54,7 +54,7 @@ test-docker: ## Run the docker executor against an engine of its own (needs root
 
 .PHONY: interop
 interop: build ## Check against the public SwarmKit module, and drive our binaries with it.
-	$(GO) build -o $(BIN)/ ./internal/recode
+	$(GO) build -o $(BIN)/ ./internal/testing/recode
 	cd test/interop && SKEP_BIN=$(BIN) $(GO) test -count=1 ./...
 
 .PHONY: test-engines

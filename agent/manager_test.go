@@ -17,7 +17,7 @@ import (
 	"skep/agent/exec"
 	"skep/agent/exec/fake"
 	"skep/api"
-	"skep/internal/inproc"
+	"skep/internal/testing/inproc"
 )
 
 // manager is the other end, played by a test: it does what it is told, right or

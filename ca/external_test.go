@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/cfssltest"
+	"skep/internal/testing/cfssltest"
 	"skep/model"
 )
 

@@ -24,7 +24,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/inproc"
+	"skep/internal/testing/inproc"
 	"skep/model"
 	"skep/rpc"
 	"skep/rpc/controlapi"

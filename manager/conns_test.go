@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
-	"skep/internal/memnet"
+	"skep/internal/testing/memnet"
 	"skep/model"
 	"skep/rpc"
 )

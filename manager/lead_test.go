@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/memnet"
+	"skep/internal/testing/memnet"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"

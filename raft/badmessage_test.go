@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 	"skep/raft"
 )
 

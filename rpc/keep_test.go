@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/client"
-	"skep/internal/logtest"
+	"skep/internal/testing/logtest"
 )
 
 // Fault 47 of the reliability promises: the socket is removed while a node answers there, and its

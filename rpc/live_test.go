@@ -16,7 +16,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
-	"skep/internal/memnet"
+	"skep/internal/testing/memnet"
 	"skep/model"
 	"skep/store"
 )

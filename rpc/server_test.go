@@ -20,7 +20,7 @@ import (
 
 	"skep/api"
 	"skep/client"
-	"skep/internal/logtest"
+	"skep/internal/testing/logtest"
 	"skep/model"
 )
 

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"skep/api"
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 	"skep/store"
 )
 

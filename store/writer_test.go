@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 )
 
 // What is written by hand is what the protobuf runtime writes, to the byte and with the same refusals.

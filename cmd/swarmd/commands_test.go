@@ -20,7 +20,7 @@ import (
 
 	"skep/api"
 	"skep/client"
-	"skep/internal/script"
+	"skep/internal/testing/script"
 )
 
 // alive PID… says whether processes run at this moment.

@@ -8,7 +8,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"skep/ca"
-	"skep/internal/cfssltest"
+	"skep/internal/testing/cfssltest"
 )
 
 // external ROOT FILE starts an external CA that trusts the swarm whose root is in ROOT. It writes its own root to FILE and

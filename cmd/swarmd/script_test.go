@@ -17,7 +17,7 @@ import (
 	"skep/agent/exec/process"
 	"skep/cli"
 	"skep/examples/csi-dir/driver"
-	"skep/internal/script"
+	"skep/internal/testing/script"
 )
 
 // The test binary plays every program of a script: swarmd, the parents of its

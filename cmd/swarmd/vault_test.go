@@ -6,7 +6,7 @@ import (
 	"net"
 	"os"
 
-	"skep/internal/vaulttest"
+	"skep/internal/testing/vaulttest"
 )
 
 // vault is a plugin that provides secrets, on the socket that is its argument. A secret with the label once is

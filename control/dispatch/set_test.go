@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/control/dispatch"
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 	"skep/model"
 	"skep/store"
 )

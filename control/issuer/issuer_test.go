@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/cfssltest"
+	"skep/internal/testing/cfssltest"
 	"skep/loop"
 	"skep/model"
 	"skep/store"

@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 	"skep/model"
 	"skep/store"
 )

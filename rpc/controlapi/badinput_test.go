@@ -7,7 +7,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 	"skep/rpc/controlapi"
 	"skep/store"
 )

@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 	"skep/model"
 )
 

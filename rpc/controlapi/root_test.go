@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/cfssltest"
+	"skep/internal/testing/cfssltest"
 	"skep/rpc/controlapi"
 	"skep/store"
 )

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 	"skep/model"
 	"skep/rpc"
 )

@@ -14,7 +14,7 @@ import (
 	"skep/agent"
 	"skep/agent/exec/fake"
 	"skep/api"
-	"skep/internal/inproc"
+	"skep/internal/testing/inproc"
 	"skep/rpc"
 	"skep/rpc/dispatcher"
 	"skep/store"

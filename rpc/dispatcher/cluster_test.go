@@ -17,7 +17,7 @@ import (
 	"skep/agent/exec"
 	"skep/agent/exec/fake"
 	"skep/api"
-	"skep/internal/inproc"
+	"skep/internal/testing/inproc"
 	"skep/model"
 	"skep/rpc"
 	"skep/rpc/dispatcher"

@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/sim"
+	"skep/internal/testing/sim"
 	"skep/loop/looptest"
 	"skep/model"
 	"skep/rpc/insight"

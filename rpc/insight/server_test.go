@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 	"skep/model"
 	"skep/raft"
 	"skep/rpc/insight"

@@ -19,7 +19,7 @@ import (
 	"skep/agent"
 	"skep/agent/exec/fake"
 	"skep/api"
-	"skep/internal/inproc"
+	"skep/internal/testing/inproc"
 	"skep/model"
 	"skep/rpc"
 	"skep/rpc/dispatcher"

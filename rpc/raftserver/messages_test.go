@@ -22,7 +22,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 	"skep/model"
 	"skep/raft/transport"
 	"skep/rpc"

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 	"skep/model"
 	"skep/rpc/raftserver"
 	"skep/store"

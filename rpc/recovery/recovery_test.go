@@ -19,7 +19,7 @@ import (
 	"skep/ca"
 	"skep/client"
 	"skep/control/issuer"
-	"skep/internal/badinput"
+	"skep/internal/testing/badinput"
 	"skep/loop"
 	"skep/model"
 	"skep/rpc"

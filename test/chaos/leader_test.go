@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"skep/internal/linear"
+	"skep/internal/testing/linear"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 
 	"skep/api"
 	"skep/client"
-	"skep/internal/linear"
+	"skep/internal/testing/linear"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"skep/gossip"
-	"skep/internal/script"
+	"skep/internal/testing/script"
 )
 
 // image is what containers run. No registry has the name, so that a pull fails at once and what is there is used.

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"skep/internal/vaulttest"
+	"skep/internal/testing/vaulttest"
 )
 
 const usage = `usage: peer                 serve on port 8080, until SIGTERM

@@ -1,0 +1,97 @@
+package sim_test
+
+import (
+	"errors"
+	"flag"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"skep/internal/testing/sim"
+)
+
+var (
+	seeds = flag.Uint64("seeds", usualSeeds, "run `N` seeds")
+	first = flag.Uint64("first", 1, "begin with this `SEED`")
+	steps = flag.Int("steps", 500, "let `N` things happen in each")
+	seed  = flag.Uint64("seed", 0, "run this `SEED` alone")
+	show  = flag.String("show", "", "with -seed: print its story, and after each line what has changed of the tasks that `REGEXP` matches")
+)
+
+func TestSeeds(t *testing.T) {
+	t.Parallel()
+	if *seed != 0 {
+		story, err := sim.Run(*seed, *steps)
+		if *show != "" {
+			tellAgain(t, story, regexp.MustCompile(*show))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	var next atomic.Uint64
+	next.Store(*first - 1)
+	var all sync.WaitGroup
+	for range 2 {
+		all.Go(func() {
+			for n := next.Add(1); n < *first+*seeds && !t.Failed(); n = next.Add(1) {
+				if _, err := sim.Run(n, *steps); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+// tellAgain lets a story happen once more.
+func tellAgain(t *testing.T, story string, shown *regexp.Regexp) {
+	c := sim.NewCluster()
+	before := ""
+	for line := range strings.Lines(story) {
+		c.Draw(t, line)
+		var now strings.Builder
+		for l := range strings.Lines(c.Text()) {
+			if shown.MatchString(l) {
+				now.WriteString("    " + l)
+			}
+		}
+		t.Log(strings.TrimSpace(line))
+		if now.String() != before {
+			before = now.String()
+			t.Log("\n" + before)
+		}
+	}
+}
+
+func TestAFailureTellsItsStoryAndHowToRepeatIt(t *testing.T) {
+	t.Parallel()
+	var f error = &sim.Failure{Seed: 7, Steps: 3, Err: errors.New("two tasks run in web.1"), Story: "node a\nservice web\n", State: "web.1 t1 on a RUNNING\n"}
+	for _, want := range []string{"seed 7, step 3: two tasks run in web.1", "go test ./internal/testing/sim -run TestSeeds -seed 7 -steps 3\n", "node a\nservice web\n", "web.1 t1 on a RUNNING\n"} {
+		if !strings.Contains(f.Error(), want) {
+			t.Errorf("got %s\nwithout %q", f, want)
+		}
+	}
+}
+
+// BenchmarkStep measures what one thing that happens costs, with all checks.
+func BenchmarkStep(b *testing.B) {
+	for seed := uint64(1); b.Loop(); seed++ {
+		if _, err := sim.Run(seed, *steps); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N**steps), "µs/step")
+}
+
+func TestTheSameSeedTellsTheSameStory(t *testing.T) {
+	t.Parallel()
+	once, _ := sim.Run(7, 200)
+	again, _ := sim.Run(7, 200)
+	if once != again || once == "" {
+		t.Errorf("got\n%s\nand then\n%s", once, again)
+	}
+}
