@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 	"google.golang.org/grpc"
+
+	"skep/internal/version"
 )
 
 // Streams are the files a command reads and writes.
@@ -71,7 +72,7 @@ the working directory if that is yours, and at /var/run/swarmd.sock.
   swarmctl service create hello --process ./hello -p 8080 -- --greeting hi
   swarmctl service ls
   swarmctl task ls -o json`,
-		Version:       version(),
+		Version:       version.String(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          knownVerb,
@@ -90,7 +91,7 @@ the working directory if that is yours, and at /var/run/swarmd.sock.
 	root.AddCommand(a.service(), a.job(), a.task(), a.node(), a.cluster(), a.network(), a.secret(), a.config(), a.volume(),
 		&cobra.Command{
 			Use: "version", Short: "Print the version", Args: arguments(0, 0),
-			Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version()) },
+			Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version.String()) },
 		})
 	explain(root)
 	return root
@@ -100,11 +101,4 @@ the working directory if that is yours, and at /var/run/swarmd.sock.
 func terminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-func version() string {
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
-		return info.Main.Version
-	}
-	return "(devel)"
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"runtime/debug"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api"
+	"skep/internal/version"
 	"skep/model"
 	"skep/node"
 )
@@ -47,7 +47,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
   swarmd --state-dir /var/lib/swarmd --join-addr 192.0.2.10:4242 --join-token SWMTKN-1-…
   swarmd --state-dir /var/lib/swarmd --unlock-key-file /run/keys/swarm
   swarmd --listen-remote-api 127.0.0.1:0 --state-dir ./state --listen-control-api ./swarmd.sock`,
-		Version: version(),
+		Version: version.String(),
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return fmt.Errorf("swarmd takes flags only, no %q\nSee 'swarmd --help'", args[0])
@@ -150,7 +150,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		ForceNewCluster: o.forceNew,
 		ListenMetrics:   o.listenMetrics,
 		ListenDebug:     o.listenDebug,
-		Version:         version(),
+		Version:         version.String(),
 		Metrics:         registry,
 		Log:             slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level})),
 	}, nil
@@ -168,11 +168,4 @@ func (o options) checkNetworks() error {
 		return fmt.Errorf("--data-path-port %d: choose a port from 1024 to 49151", o.dataPathPort)
 	}
 	return nil
-}
-
-func version() string {
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
-		return info.Main.Version
-	}
-	return "(devel)"
 }

@@ -1,0 +1,2 @@
+// Package version identifies the build of the running program.
+package version
