@@ -13,6 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/version"
 )
 
 const (
@@ -35,7 +36,7 @@ func (a *app) dial() (grpc.ClientConnInterface, error) {
 	conn, err := grpc.NewClient("unix:"+path,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
-		grpc.WithUserAgent("swarmctl/"+version()))
+		grpc.WithUserAgent("swarmctl/"+version.String()))
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", path, err)
 	}
