@@ -16,8 +16,7 @@ import (
 	"skep/api"
 )
 
-// bare is the least that a server can do: the yardstick that managers are held
-// against. It answers calls with nothing and keeps streams open.
+// bare is the baseline server. It returns empty responses and keeps streams open.
 type bare struct {
 	api.UnimplementedHealthServer
 	api.UnimplementedDispatcherServer
@@ -43,7 +42,7 @@ func (bare) Tasks(_ *api.TasksRequest, stream grpc.ServerStreamingServer[api.Tas
 	return holdOpen(stream, &api.TasksMessage{})
 }
 
-// holdOpen sends one message and keeps the stream open until the client leaves.
+// holdOpen sends one message and keeps the stream open until the client disconnects.
 func holdOpen[M any](stream grpc.ServerStreamingServer[M], first *M) error {
 	if err := stream.Send(first); err != nil {
 		return err
@@ -52,7 +51,7 @@ func holdOpen[M any](stream grpc.ServerStreamingServer[M], first *M) error {
 	return stream.Context().Err()
 }
 
-// durable answers an empty call when a small record of it is on the disk.
+// durable syncs a small record to disk before it responds.
 type durable struct {
 	bare
 	log *syncedFile
@@ -89,8 +88,8 @@ func echoServerCommand() *cobra.Command {
 			return server.Serve(listener)
 		},
 	}
-	c.Flags().StringVar(&socket, "socket", "", "where to listen")
-	c.Flags().StringVar(&log, "log", "", "file that each call appends to, with fdatasync, before it is answered")
+	c.Flags().StringVar(&socket, "socket", "", "unix socket to listen on")
+	c.Flags().StringVar(&log, "log", "", "file to append to and sync before each response")
 	return c
 }
 
@@ -107,7 +106,7 @@ func bareServerCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			// Whoever started this waits for a socket that takes connections.
+			// The parent process waits for this socket to accept connections.
 			signal, err := net.Listen("unix", ready)
 			if err != nil {
 				return errors.Join(err, listener.Close())
@@ -120,16 +119,16 @@ func bareServerCommand() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&dir, "dir", "", "directory of the certificates")
-	c.Flags().StringVar(&listen, "listen", "", "where to listen")
-	c.Flags().StringVar(&ready, "ready", "", "socket that is there once it listens")
+	c.Flags().StringVar(&listen, "listen", "", "TCP address to listen on")
+	c.Flags().StringVar(&ready, "ready", "", "unix socket to create once the server is listening")
 	return c
 }
 
-// bareServer is a bare server in another process, and who makes the certificates of its clients.
+// bareServer is a baseline server in a child process.
 type bareServer struct {
 	child
-	addr string
-	yard *yard
+	addr      string
+	authority *authority
 }
 
 // startBare starts a bare server, whose certificates are in dir.
@@ -137,7 +136,7 @@ func startBare(ctx context.Context, dir string) (b bareServer, err error) {
 	if b.addr, err = freeAddr(); err != nil {
 		return b, err
 	}
-	if b.yard, err = newYard(dir); err != nil {
+	if b.authority, err = newAuthority(dir); err != nil {
 		return b, err
 	}
 	ready := filepath.Join(dir, "ready.sock")
@@ -145,7 +144,7 @@ func startBare(ctx context.Context, dir string) (b bareServer, err error) {
 	return b, err
 }
 
-// stockTLS is mutual TLS as grpc-go brings it.
+// stockTLS returns grpc-go's standard mutual TLS credentials.
 func stockTLS(dir string) (credentials.TransportCredentials, error) {
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "swarm-node.crt"), filepath.Join(dir, "swarm-node.key"))
 	if err != nil {

@@ -18,7 +18,7 @@ func certsCommand() *cobra.Command {
 	var socket, addr string
 	var n int
 	c := &cobra.Command{
-		Use: "certs", Short: "Have many new nodes' certificates issued", Args: cobra.NoArgs,
+		Use: "certs", Short: "Measure how fast a manager issues node certificates", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			p, err := dialSocket(socket, 1)
 			if err != nil {
@@ -34,17 +34,16 @@ func certsCommand() *cobra.Command {
 	}
 	c.Flags().StringVarP(&socket, "socket", "s", ".skep/swarmd.sock", "socket of the manager")
 	c.Flags().StringVar(&addr, "addr", "127.0.0.1:4242", "remote address of the manager")
-	c.Flags().IntVar(&n, "count", 1000, "how many certificates")
+	c.Flags().IntVar(&n, "count", 1000, "number of certificates")
 	return c
 }
 
 func certsResult(n int, took time.Duration) result {
 	return result{Bench: "certs", Params: fmt.Sprintf("count=%d", n), Value: took.Seconds(), Unit: "s",
-		Detail: "over 8 connections", Check: "every certificate is held against the root"}
+		Detail: "over 8 connections", Check: "every certificate is verified against the root CA"}
 }
 
-// measureCerts asks for n certificates over a few connections and waits for each.
-// Keys and requests are made before the time is taken.
+// measureCerts requests n certificates concurrently. Key generation is not timed.
 func measureCerts(ctx context.Context, control api.ControlClient, addr string, n int) (time.Duration, error) {
 	token, err := workerToken(ctx, control)
 	if err != nil {

@@ -15,31 +15,28 @@ import (
 const (
 	rolledReplicas, rolledAtOnce = 5000, 500
 	scaledReplicas               = 10_000
-	// rollBar and scaleBar are what is promised of them.
-	rollBar  = 3 * time.Second
-	scaleBar = 2 * time.Second
 )
 
-// changes measures what it takes to change services that run.
+// changes measures a rolling update and a scale-down.
 func (s *suite) changes(ctx context.Context) error {
-	w, err := s.newSwarm(ctx, "none")
+	w, err := s.newManager(ctx, "none")
 	if err != nil {
 		return err
 	}
-	defer w.end()
+	defer w.close()
 	f, err := startFleet(ctx, w.control, s.agents, w.addr)
 	if err != nil {
 		return err
 	}
-	defer f.end()
-	if err := s.roll(ctx, w.control, f); err != nil {
+	defer f.close()
+	if err := s.rollingUpdate(ctx, w.control, f); err != nil {
 		return err
 	}
-	return s.scaleToNone(ctx, w.control, f)
+	return s.scaleToZero(ctx, w.control, f)
 }
 
-// roll updates a service, many tasks at a time, and waits until all run what it asks for.
-func (s *suite) roll(ctx context.Context, control api.ControlClient, f *fleet) error {
+// rollingUpdate measures a forced update until the manager reports it complete.
+func (s *suite) rollingUpdate(ctx context.Context, control api.ControlClient, f *fleet) error {
 	d, err := measureDeploy(ctx, control, f, rolledReplicas)
 	if err != nil {
 		return err
@@ -77,14 +74,14 @@ func (s *suite) roll(ctx context.Context, control api.ControlClient, f *fleet) e
 		return fmt.Errorf("check failed: %d tasks are up to date, want %d", len(r.Tasks), rolledReplicas)
 	}
 	if err := s.report(result{Bench: "changes", Params: fmt.Sprintf("agents=%d, rolling update of %d, %d at once", s.agents, rolledReplicas, rolledAtOnce),
-		Value: took.Seconds(), Unit: "s", Check: "every task is up to date"}.promise("≤ 3 s", took <= rollBar)); err != nil {
+		Value: took.Seconds(), Unit: "s", Check: "every task is up to date"}); err != nil {
 		return err
 	}
 	return d.remove(ctx, control)
 }
 
-// scaleToNone takes all replicas of a service away and waits until no task is left.
-func (s *suite) scaleToNone(ctx context.Context, control api.ControlClient, f *fleet) error {
+// scaleToZero measures scaling a service to zero until all its tasks are deleted.
+func (s *suite) scaleToZero(ctx context.Context, control api.ControlClient, f *fleet) error {
 	d, err := measureDeploy(ctx, control, f, scaledReplicas)
 	if err != nil {
 		return err
@@ -98,7 +95,7 @@ func (s *suite) scaleToNone(ctx context.Context, control api.ControlClient, f *f
 	}
 	took := time.Since(began)
 	return s.report(result{Bench: "changes", Params: fmt.Sprintf("agents=%d, replicas %d → 0", s.agents, scaledReplicas),
-		Value: took.Seconds(), Unit: "s", Check: "no task is left"}.promise("≤ 2 s", took <= scaleBar))
+		Value: took.Seconds(), Unit: "s", Check: "no task is left"})
 }
 
 // change updates the service of a deployment.

@@ -14,7 +14,7 @@ func deployCommand() *cobra.Command {
 	var socket, addr string
 	var agents, replicas int
 	c := &cobra.Command{
-		Use: "deploy", Short: "Run one service on many simulated agents until every replica runs", Args: cobra.NoArgs,
+		Use: "deploy", Short: "Measure deploying one service on simulated agents", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			p, err := dialSocket(socket, 1)
 			if err != nil {
@@ -26,7 +26,7 @@ func deployCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer f.end()
+			defer f.close()
 			d, err := measureDeploy(c.Context(), control, f, replicas)
 			if err != nil {
 				return err
@@ -34,17 +34,17 @@ func deployCommand() *cobra.Command {
 			if err := d.result(agents, replicas).print(c.OutOrStdout(), c.ErrOrStderr()); err != nil {
 				return err
 			}
-			return d.remove(c.Context(), control) // while the agents are there
+			return d.remove(c.Context(), control) // the agents must still be connected
 		},
 	}
 	c.Flags().StringVarP(&socket, "socket", "s", ".skep/swarmd.sock", "socket of the manager")
 	c.Flags().StringVar(&addr, "addr", "127.0.0.1:4242", "remote address of the manager")
-	c.Flags().IntVar(&agents, "agents", 100, "how many agents")
-	c.Flags().IntVar(&replicas, "replicas", 1000, "how many replicas")
+	c.Flags().IntVar(&agents, "agents", 100, "number of agents")
+	c.Flags().IntVar(&replicas, "replicas", 1000, "number of replicas")
 	return c
 }
 
-// deployment is one service and how long it took until all of it was seen running.
+// deployment is a service and the time until all its replicas were running.
 type deployment struct {
 	service *api.Service
 	took    time.Duration
@@ -52,11 +52,11 @@ type deployment struct {
 
 func (d deployment) result(agents, replicas int) result {
 	return result{Bench: "deploy", Params: fmt.Sprintf("agents=%d, replicas=%d", agents, replicas), Value: d.took.Seconds(), Unit: "s",
-		Detail: fmt.Sprintf("%.0f tasks/s", float64(replicas)/d.took.Seconds()), Check: "every replica runs, one in a slot, spread evenly over the agents"}
+		Detail: fmt.Sprintf("%.0f tasks/s", float64(replicas)/d.took.Seconds()), Check: "one running task per slot, spread evenly over the agents"}
 }
 
-// measureDeploy creates a service and waits until the manager says that all of
-// its replicas run; then it looks where they are.
+// measureDeploy creates a service, waits until the manager reports all replicas
+// running, and verifies their placement.
 func measureDeploy(ctx context.Context, control api.ControlClient, f *fleet, replicas int) (deployment, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
@@ -83,12 +83,10 @@ func measureDeploy(ctx context.Context, control api.ControlClient, f *fleet, rep
 	return d, nil
 }
 
-// awaitRunning asks for the number of running tasks until it is n.
+// awaitRunning polls until n tasks are running. The interval is 2% of the elapsed
+// time, which bounds the measurement error without overloading a slow manager.
 func awaitRunning(ctx context.Context, control api.ControlClient, id string, n uint64) error {
-	pause := 10 * time.Millisecond
-	if n <= 10 {
-		pause = 500 * time.Microsecond
-	}
+	start := time.Now()
 	for {
 		r, err := control.ListServiceStatuses(ctx, &api.ListServiceStatusesRequest{Services: []string{id}})
 		if err != nil {
@@ -100,8 +98,8 @@ func awaitRunning(ctx context.Context, control api.ControlClient, id string, n u
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%d of %d tasks run: %w", running, n, ctx.Err())
-		case <-time.After(pause):
+			return fmt.Errorf("%d of %d tasks are running: %w", running, n, ctx.Err())
+		case <-time.After(max(500*time.Microsecond, time.Since(start)/50)):
 		}
 	}
 }
@@ -117,7 +115,7 @@ func (d deployment) check(ctx context.Context, control api.ControlClient, f *fle
 		case t.GetStatus().GetState() != api.TaskState_RUNNING:
 			return fmt.Errorf("task %s is %s", t.Id, t.GetStatus().GetState())
 		case !f.nodes[t.NodeId]:
-			return fmt.Errorf("task %s is on node %q, which is none of the agents", t.Id, t.NodeId)
+			return fmt.Errorf("task %s is on node %q, which is not a simulated agent", t.Id, t.NodeId)
 		case slots[t.Slot]:
 			return fmt.Errorf("slot %d has two tasks", t.Slot)
 		}
@@ -127,10 +125,10 @@ func (d deployment) check(ctx context.Context, control api.ControlClient, f *fle
 	if len(r.Tasks) != replicas {
 		return fmt.Errorf("%d tasks instead of %d", len(r.Tasks), replicas)
 	}
-	least, most := replicas/len(f.nodes), (replicas+len(f.nodes)-1)/len(f.nodes)
+	minimum, maximum := replicas/len(f.nodes), (replicas+len(f.nodes)-1)/len(f.nodes)
 	for node, n := range perNode {
-		if n < least || n > most {
-			return fmt.Errorf("node %s has %d tasks, an even spread is %d to %d", node, n, least, most)
+		if n < minimum || n > maximum {
+			return fmt.Errorf("node %s has %d tasks, an even spread is %d to %d", node, n, minimum, maximum)
 		}
 	}
 	return nil

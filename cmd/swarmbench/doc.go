@@ -1,8 +1,7 @@
-// Command swarmbench puts load on a manager and measures it against what the
-// machine can do. It speaks the docker.swarmkit.v1 contract only, so any manager
-// that does can be measured; "suite" starts one of ours for each measurement.
+// Command swarmbench benchmarks swarm managers. It uses only the
+// docker.swarmkit.v1 API, so it can drive both Skep and a stock Docker manager.
 //
-// Every measurement checks its result and reports no number when the check fails.
-// It prints one line of JSON on standard output, and a line for people on
-// standard error.
+// Each benchmark verifies its outcome. A failed correctness check is an error;
+// a slow result is not. Each figure is printed as one line of JSON on standard
+// output and as text on standard error.
 package main

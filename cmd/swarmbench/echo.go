@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"time"
@@ -21,13 +19,13 @@ import (
 func echoCommand() *cobra.Command {
 	var seconds float64
 	c := &cobra.Command{
-		Use: "echo", Short: "Measure the limits: fdatasync, and empty calls between two processes", Args: cobra.NoArgs,
+		Use: "echo", Short: "Measure this machine's baselines: fdatasync and empty gRPC calls", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			l, err := newLimits(c.Context())
+			l, err := newBaselines(c.Context())
 			if err != nil {
 				return err
 			}
-			defer l.end()
+			defer l.close()
 			d := time.Duration(seconds * float64(time.Second))
 			for _, n := range []int{1, 64, 512} {
 				calls, err := l.emptyCalls(n)
@@ -35,11 +33,11 @@ func echoCommand() *cobra.Command {
 					return err
 				}
 				defer calls.conns.close()
-				demands := []*demand{calls}
+				workloads := []*workload{calls}
 				if n == 1 {
-					demands = append(demands, l.appends, l.durable)
+					workloads = append(workloads, l.appends, l.durable)
 				}
-				if err := inTurn(c.Context(), n, d, demands...); err != nil {
+				if err := interleave(c.Context(), n, d, workloads...); err != nil {
 					return err
 				}
 				results := []result{{Params: fmt.Sprintf("empty calls, clients=%d", n), Value: calls.rate(), Unit: "calls/s", Detail: calls.calls.String()}}
@@ -62,36 +60,35 @@ func echoCommand() *cobra.Command {
 	return c
 }
 
-// limits are what the machine can do: demands on servers that do as little as can be.
-type limits struct {
+// baselines are minimal workloads that show what the machine itself can do.
+type baselines struct {
 	dir     string
 	file    *syncedFile
 	servers []child
 	// appends are small appends with fdatasync, by one client.
-	appends *demand
-	// durable are calls of one client that are answered after an fdatasync. One takes longer than
-	// an append and an empty call together, since a disk that rests between two calls, and
-	// a processor that waits for it, wake up more slowly than in a loop of nothing else.
-	durable *demand
+	appends *workload
+	// durable are calls by one client that return after an fdatasync. They are slower
+	// than an append plus an empty call, because the disk and CPU idle between calls.
+	durable *workload
 }
 
-func newLimits(ctx context.Context) (*limits, error) {
-	l := &limits{}
+func newBaselines(ctx context.Context) (*baselines, error) {
+	l := &baselines{}
 	if err := l.start(ctx); err != nil {
-		l.end()
+		l.close()
 		return nil, err
 	}
 	return l, nil
 }
 
-func (l *limits) start(ctx context.Context) (err error) {
+func (l *baselines) start(ctx context.Context) (err error) {
 	if l.dir, err = os.MkdirTemp("", "swarmbench"); err != nil {
 		return err
 	}
 	if l.file, err = newSyncedFile(filepath.Join(l.dir, "sync")); err != nil {
 		return err
 	}
-	l.appends = &demand{conns: pool{nil}, call: func(context.Context, *grpc.ClientConn) error { return l.file.append() }}
+	l.appends = &workload{conns: pool{nil}, call: func(context.Context, *grpc.ClientConn) error { return l.file.append() }}
 	for socket, args := range map[string][]string{l.socket("echo"): nil, l.socket("durable"): {"--log", filepath.Join(l.dir, "log")}} {
 		server, err := startSelf(ctx, socket, append([]string{"echo-server", "--socket", socket}, args...)...)
 		if err != nil {
@@ -103,22 +100,22 @@ func (l *limits) start(ctx context.Context) (err error) {
 	return err
 }
 
-func (l *limits) socket(name string) string { return filepath.Join(l.dir, name+".sock") }
+func (l *baselines) socket(name string) string { return filepath.Join(l.dir, name+".sock") }
 
 // emptyCalls are calls between two processes that do nothing.
-func (l *limits) emptyCalls(clients int) (*demand, error) {
+func (l *baselines) emptyCalls(clients int) (*workload, error) {
 	return emptyCalls(l.socket("echo"), clients)
 }
 
-func emptyCalls(socket string, clients int) (*demand, error) {
+func emptyCalls(socket string, clients int) (*workload, error) {
 	p, err := dialSocket(socket, clients)
-	return &demand{conns: p, call: func(ctx context.Context, conn *grpc.ClientConn) error {
+	return &workload{conns: p, call: func(ctx context.Context, conn *grpc.ClientConn) error {
 		_, err := api.NewHealthClient(conn).Check(ctx, &api.HealthCheckRequest{})
 		return err
 	}}, err
 }
 
-func (l *limits) end() {
+func (l *baselines) close() {
 	if l.durable != nil {
 		l.durable.conns.close()
 	}
@@ -126,17 +123,17 @@ func (l *limits) end() {
 		s.stop()
 	}
 	if l.file != nil {
-		_ = l.file.Close() // nobody reads it
+		_ = l.file.Close() // scratch data
 	}
 	removeTemporary(l.dir)
 }
 
 // removeTemporary removes a directory that was made for one measurement.
 func removeTemporary(dir string) {
-	_ = os.RemoveAll(dir) // it is in the temporary directory: nobody misses what stays
+	_ = os.RemoveAll(dir) // best effort
 }
 
-// syncedFile takes small records as a log does whose space was set aside before.
+// syncedFile imitates a preallocated write-ahead log.
 type syncedFile struct {
 	*os.File
 	mu     sync.Mutex
@@ -144,7 +141,7 @@ type syncedFile struct {
 	record [512]byte
 }
 
-// syncedBytes is how much space is set aside; then records replace the first ones.
+// syncedBytes is the preallocated size. Writes wrap around at the end.
 const syncedBytes = 16 << 20
 
 func newSyncedFile(name string) (*syncedFile, error) {
@@ -173,73 +170,4 @@ func (s *syncedFile) append() error {
 	}
 	s.end = (s.end + int64(len(s.record))) % syncedBytes
 	return unix.Fdatasync(int(s.Fd()))
-}
-
-// child is another process.
-type child struct {
-	pid  int
-	stop func()
-}
-
-// startSelf starts this program again as a server and returns when its socket is
-// there.
-func startSelf(ctx context.Context, socket string, args ...string) (child, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return child{}, err
-	}
-	return start(ctx, socket, self, args...)
-}
-
-// startWriting starts this program again, and has it write to out.
-func startWriting(ctx context.Context, out *os.File, args ...string) (child, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return child{}, err
-	}
-	cmd := exec.CommandContext(ctx, self, args...)
-	cmd.Stdout = out
-	return launch(cmd)
-}
-
-// start starts a program and returns when the socket that it serves is there.
-func start(ctx context.Context, socket, program string, args ...string) (child, error) {
-	c, err := launch(exec.CommandContext(ctx, program, args...))
-	if err != nil {
-		return child{}, err
-	}
-	if err := awaitSocket(ctx, socket, 10*time.Second); err != nil {
-		c.stop()
-		return child{}, err
-	}
-	return c, nil
-}
-
-// launch starts a program.
-func launch(cmd *exec.Cmd) (child, error) {
-	cmd.Stderr = os.Stderr
-	if err := cmd.Start(); err != nil {
-		return child{}, err
-	}
-	return child{pid: cmd.Process.Pid, stop: func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it was killed: that is its result
-	}}, nil
-}
-
-// awaitSocket returns when something serves the socket.
-func awaitSocket(ctx context.Context, path string, limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for {
-		conn, err := (&net.Dialer{}).DialContext(ctx, "unix", path)
-		if err == nil {
-			return conn.Close()
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("nothing serves %s after %s: %w", path, limit, err)
-		case <-time.After(time.Millisecond):
-		}
-	}
 }

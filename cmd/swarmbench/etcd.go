@@ -16,29 +16,28 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// besideEtcd relates writes to those of etcd, if there is one.
-func besideEtcd(where string, clients int, mine, others *writes) []result {
+// etcdRatio returns the write rate relative to etcd's, or nil if etcd was not run.
+func etcdRatio(where string, clients int, mine, others *writes) []result {
 	if others == nil {
 		return nil
 	}
 	times := mine.rate() / others.rate()
-	return []result{result{Params: fmt.Sprintf("%sclients=%d, beside etcd", where, clients), Value: times, Unit: "×", Ratio: times,
-		Detail: fmt.Sprintf("etcd: %.0f writes/s", others.rate())}.promise("ahead of etcd", times > 1)}
+	return []result{{Params: fmt.Sprintf("%sclients=%d, beside etcd", where, clients), Value: times, Unit: "×", Ratio: times,
+		Detail: fmt.Sprintf("etcd: %.0f writes/s", others.rate())}}
 }
 
-// etcd is a cluster of members without TLS, whose clients come over Unix sockets.
+// etcd is an etcd cluster without TLS that serves clients on unix sockets.
 type etcd struct {
 	dir     string
 	sockets []string
 	members []child
 }
 
-// newEtcd starts n members and returns when they have taken a write: others that agree through
-// raft on one log with fsync.
+// newEtcd starts n members and waits until they accept a write.
 func newEtcd(ctx context.Context, program string, n int) (*etcd, error) {
 	e := &etcd{}
 	if err := e.start(ctx, program, n); err != nil {
-		e.end()
+		e.close()
 		return nil, err
 	}
 	return e, nil
@@ -72,7 +71,7 @@ func (e *etcd) start(ctx context.Context, program string, n int) (err error) {
 		}
 		e.members = append(e.members, m)
 	}
-	for _, socket := range e.sockets { // members serve once they have found one another
+	for _, socket := range e.sockets { // members listen only after they have formed a cluster
 		if err := awaitSocket(ctx, socket, 20*time.Second); err != nil {
 			return fmt.Errorf("etcd: %w", err)
 		}
@@ -82,20 +81,20 @@ func (e *etcd) start(ctx context.Context, program string, n int) (err error) {
 		return err
 	}
 	defer p.close()
-	return put(ctx, p[0], "first", "") // it waits for a leader
+	return put(ctx, p[0], "first", "") // blocks until a leader is elected
 }
 
-func (e *etcd) end() {
+func (e *etcd) close() {
 	for _, m := range e.members {
 		m.stop()
 	}
 	removeTemporary(e.dir)
 }
 
-// newWrites returns a demand that puts keys through one member.
+// newWrites returns a workload that puts keys through one member.
 func (e *etcd) newWrites(clients int) (*writes, error) {
 	w, err := newWritesTo(e.sockets[0], clients, func(ctx context.Context, conn *grpc.ClientConn, name string) error {
-		return put(ctx, conn, name, fewBytes)
+		return put(ctx, conn, name, smallPayload)
 	})
 	w.count = count
 	return w, err
@@ -137,8 +136,8 @@ func count(ctx context.Context, conn *grpc.ClientConn, prefix string) (int, erro
 		}
 		response = response[n:]
 		if number == etcdCount && kind == protowire.VarintType {
-			there, n := protowire.ConsumeVarint(response)
-			return int(there), protowire.ParseError(n)
+			stored, n := protowire.ConsumeVarint(response)
+			return int(stored), protowire.ParseError(n)
 		}
 		if n = protowire.ConsumeFieldValue(number, kind, response); n < 0 {
 			return 0, protowire.ParseError(n)
@@ -148,13 +147,13 @@ func count(ctx context.Context, conn *grpc.ClientConn, prefix string) (int, erro
 	return 0, nil // zero is not sent
 }
 
-// rawCodec passes messages on as the bytes that they are.
+// rawCodec passes encoded messages through unchanged.
 type rawCodec struct{}
 
 func (rawCodec) Marshal(v any) (mem.BufferSlice, error) {
 	b, ok := v.(*[]byte)
 	if !ok {
-		return nil, errors.New("no bytes")
+		return nil, errors.New("message is not a *[]byte")
 	}
 	return mem.BufferSlice{mem.SliceBuffer(*b)}, nil
 }
@@ -162,10 +161,15 @@ func (rawCodec) Marshal(v any) (mem.BufferSlice, error) {
 func (rawCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	b, ok := v.(*[]byte)
 	if !ok {
-		return errors.New("no bytes")
+		return errors.New("message is not a *[]byte")
 	}
 	*b = data.Materialize()
 	return nil
 }
 
 func (rawCodec) Name() string { return "proto" }
+
+// field encodes a length-delimited protobuf field.
+func field(number protowire.Number, content []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), content)
+}

@@ -42,18 +42,18 @@ func TestAWriteThatBeganBeforeTheKillIsNotTheNextOne(t *testing.T) {
 
 func TestTasksAreTheSameOrTheFirstDifferenceIsNamed(t *testing.T) {
 	t.Parallel()
-	runs := placed{"n1", api.TaskState_RUNNING, api.TaskState_RUNNING}
-	failed := placed{"n1", api.TaskState_FAILED, api.TaskState_SHUTDOWN}
-	before := map[string]placed{"a": runs, "b": runs}
+	runs := taskState{"n1", api.TaskState_RUNNING, api.TaskState_RUNNING}
+	failed := taskState{"n1", api.TaskState_FAILED, api.TaskState_SHUTDOWN}
+	before := map[string]taskState{"a": runs, "b": runs}
 	for name, c := range map[string]struct {
-		after map[string]placed
+		after map[string]taskState
 		same  bool
 	}{
-		"unchanged":   {map[string]placed{"a": runs, "b": runs}, true},
-		"one is gone": {map[string]placed{"a": runs}, false},
-		"one failed":  {map[string]placed{"a": runs, "b": failed}, false},
-		"one more":    {map[string]placed{"a": runs, "b": runs, "c": runs}, false},
-		"replaced":    {map[string]placed{"a": runs, "c": runs}, false},
+		"unchanged":   {map[string]taskState{"a": runs, "b": runs}, true},
+		"one is gone": {map[string]taskState{"a": runs}, false},
+		"one failed":  {map[string]taskState{"a": runs, "b": failed}, false},
+		"one more":    {map[string]taskState{"a": runs, "b": runs, "c": runs}, false},
+		"replaced":    {map[string]taskState{"a": runs, "c": runs}, false},
 	} {
 		if err := sameTasks(before, c.after); (err == nil) != c.same {
 			t.Errorf("%s: got %v", name, err)
@@ -61,14 +61,14 @@ func TestTasksAreTheSameOrTheFirstDifferenceIsNamed(t *testing.T) {
 	}
 }
 
-func TestASessionCountsForItsAgentOnceItsFirstMessageIsThere(t *testing.T) {
+func TestSessionCountsAfterFirstMessage(t *testing.T) {
 	t.Parallel()
 	var s sessions
 	began := time.Now()
 	if n, _ := s.after(began); n != 0 {
 		t.Errorf("%d agents have a session before any had one", n)
 	}
-	s.noting(nil, "a").(notingConn).begun()
+	s.track(nil, "a").(trackedConn).begun()
 	n, last := s.after(began)
 	if n != 1 || !last.After(began) {
 		t.Errorf("got %d agents, the last at %v", n, last)

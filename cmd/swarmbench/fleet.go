@@ -22,8 +22,8 @@ import (
 // joiners is how many simulated agents join at once.
 const joiners = 64
 
-// fleet is a number of simulated agents: real certificates, a connection and a
-// session each, tasks that run nothing.
+// fleet is a set of simulated agents. Each has a real certificate, connection
+// and session, and a fake executor.
 type fleet struct {
 	nodes    map[string]bool
 	sessions sessions
@@ -31,8 +31,7 @@ type fleet struct {
 	ended    sync.WaitGroup
 }
 
-// startFleet joins n agents to the swarm of the managers at addrs and returns when
-// it lists all of them as ready. An agent whose session ends asks any of them.
+// startFleet joins n agents to the managers at addrs and waits until all are ready.
 func startFleet(ctx context.Context, control api.ControlClient, n int, addrs ...string) (*fleet, error) {
 	token, err := workerToken(ctx, control)
 	if err != nil {
@@ -46,17 +45,17 @@ func startFleet(ctx context.Context, control api.ControlClient, n int, addrs ...
 	f := &fleet{nodes: map[string]bool{}, stop: stop}
 	for i, id := range identities {
 		f.nodes[id.NodeID()] = true
-		managers, away := client.NewManagers(addrs...), ""
+		managers, previous := client.NewManagers(addrs...), ""
 		a, err := agent.New(agent.Config{
 			NodeID: id.NodeID(), Executor: fake.New(fake.Config{}), Hostname: fmt.Sprintf("bench-%d", i),
 			Connect: func(context.Context) (grpc.ClientConnInterface, agent.Done, error) {
-				addr, _ := managers.Pick(rand.Float64(), away) // it always knows some
+				addr, _ := managers.Pick(rand.Float64(), previous) // addrs is not empty
 				conn, err := client.Dial(addr, id.ClientCredentials(ca.ManagerOU))
 				if err != nil {
 					return nil, nil, err
 				}
-				return f.sessions.noting(conn, id.NodeID()), func(registered bool, _ error) {
-					away = addr // as a node of ours does: whoever did not go on is asked last
+				return f.sessions.track(conn, id.NodeID()), func(registered bool, _ error) {
+					previous = addr // like swarmd, prefer another manager next time
 					if registered {
 						managers.Succeeded(addr)
 					} else {
@@ -67,19 +66,19 @@ func startFleet(ctx context.Context, control api.ControlClient, n int, addrs ...
 			},
 		})
 		if err != nil {
-			f.end()
+			f.close()
 			return nil, err
 		}
-		f.ended.Go(func() { _ = a.Run(run) }) // it ends when the fleet does
+		f.ended.Go(func() { _ = a.Run(run) }) // returns when the fleet is closed
 	}
 	if err := f.awaitReady(ctx, control); err != nil {
-		f.end()
+		f.close()
 		return nil, err
 	}
 	return f, nil
 }
 
-func (f *fleet) end() {
+func (f *fleet) close() {
 	f.stop()
 	f.ended.Wait()
 }
@@ -104,7 +103,7 @@ func (f *fleet) awaitReady(ctx context.Context, control api.ControlClient) error
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("only %d of %d agents are ready", ready, len(f.nodes))
-		case <-time.After(50 * time.Millisecond):
+		case <-time.After(50*time.Millisecond + time.Duration(len(f.nodes))*200*time.Microsecond): // a long list is expensive
 		}
 	}
 }
@@ -120,7 +119,7 @@ func workerToken(ctx context.Context, control api.ControlClient) (ca.Token, erro
 	return ca.ParseToken(r.Clusters[0].GetRootCa().GetJoinTokens().GetWorker())
 }
 
-// joinAll gets n identities, many at once.
+// joinAll obtains n node identities concurrently.
 func joinAll(ctx context.Context, addr string, token ca.Token, n int) ([]*ca.Identity, error) {
 	joiner := &client.Joiner{Managers: client.NewManagers(addr), Version: "swarmbench"}
 	root, err := joiner.DownloadRoot(ctx, token.Digest)

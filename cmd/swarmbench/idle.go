@@ -2,19 +2,13 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"skep/api"
-	"skep/ca"
-	"skep/client"
-	"skep/model"
-	"skep/vfs"
 )
 
 func idleCommand() *cobra.Command {
@@ -22,10 +16,10 @@ func idleCommand() *cobra.Command {
 	var agents, pid int
 	var seconds float64
 	c := &cobra.Command{
-		Use: "idle", Short: "Measure what agents that only send heartbeats cost, beside a bare mTLS server", Args: cobra.NoArgs,
+		Use: "idle", Short: "Measure the memory and CPU that idle agents cost a manager", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			d := time.Duration(seconds * float64(time.Second))
-			yard, err := measureBare(c.Context(), agents, d)
+			baseline, err := measureBare(c.Context(), agents, d)
 			if err != nil {
 				return err
 			}
@@ -38,7 +32,7 @@ func idleCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			for _, r := range got.results(agents, yard) {
+			for _, r := range got.results(agents, baseline) {
 				if err := r.print(c.OutOrStdout(), c.ErrOrStderr()); err != nil {
 					return err
 				}
@@ -48,33 +42,31 @@ func idleCommand() *cobra.Command {
 	}
 	c.Flags().StringVarP(&socket, "socket", "s", ".skep/swarmd.sock", "socket of the manager")
 	c.Flags().StringVar(&addr, "addr", "127.0.0.1:4242", "remote address of the manager")
-	c.Flags().IntVar(&agents, "agents", 1000, "how many agents")
+	c.Flags().IntVar(&agents, "agents", 1000, "number of agents")
 	c.Flags().IntVar(&pid, "pid", 0, "process ID of the manager")
-	c.Flags().Float64Var(&seconds, "seconds", 15, "how long it is watched")
+	c.Flags().Float64Var(&seconds, "seconds", 15, "duration of the measurement")
 	return c
 }
 
-// load is what a server costs with its connections open.
+// load is the resource usage of a server with idle agents.
 type load struct {
 	perAgent float64 // bytes of memory beyond the server without agents
-	core     float64 // part of a core
+	core     float64 // fraction of one core
 }
 
-func (l load) results(agents int, yard load) []result {
+func (l load) results(agents int, baseline load) []result {
 	params := fmt.Sprintf("agents=%d", agents)
 	const check = "all agents ready before and after"
 	return []result{
-		result{Bench: "idle", Params: params + ", memory", Value: l.perAgent / 1024, Unit: "KiB/agent", Check: check}.against(yard.perAgent / 1024),
-		result{Bench: "idle", Params: params + ", CPU", Value: l.core, Unit: "cores", Check: check}.against(yard.core),
+		result{Bench: "idle", Params: params + ", memory", Value: l.perAgent / 1024, Unit: "KiB/agent", Check: check}.against(baseline.perAgent / 1024),
+		result{Bench: "idle", Params: params + ", CPU", Value: l.core, Unit: "cores", Check: check}.against(baseline.core),
 	}
 }
 
-// settle is how long a server may work off the stampede of connections before it
-// is watched.
+// settle is the delay between connecting the agents and starting to measure.
 const settle = 3 * time.Second
 
-// watchLoad looks at a process with its agents connected. before is its memory
-// without them.
+// watchLoad samples a process for d. before is its resident size without agents.
 func watchLoad(ctx context.Context, pid, agents int, before int64, d time.Duration) (load, error) {
 	if err := sleep(ctx, settle); err != nil {
 		return load{}, err
@@ -111,7 +103,7 @@ func measureIdle(ctx context.Context, control api.ControlClient, addr string, pi
 	if err != nil {
 		return load{}, err
 	}
-	defer f.end()
+	defer f.close()
 	l, err := watchLoad(ctx, pid, agents, before.rss, d)
 	if err != nil {
 		return l, err
@@ -119,8 +111,7 @@ func measureIdle(ctx context.Context, control api.ControlClient, addr string, pi
 	return l, f.awaitReady(ctx, control)
 }
 
-// measureBare holds the same connections, streams and calls against a server that
-// does nothing.
+// measureBare measures the same connections, streams and calls on the baseline server.
 func measureBare(ctx context.Context, agents int, d time.Duration) (load, error) {
 	dir, err := os.MkdirTemp("", "swarmbench")
 	if err != nil {
@@ -137,7 +128,7 @@ func measureBare(ctx context.Context, agents int, d time.Duration) (load, error)
 		return load{}, err
 	}
 	run, stop := context.WithCancel(ctx)
-	clients, err := server.yard.connect(run, server.addr, agents)
+	clients, err := server.authority.connect(run, server.addr, agents)
 	defer func() {
 		stop()
 		clients.Wait()
@@ -146,90 +137,4 @@ func measureBare(ctx context.Context, agents int, d time.Duration) (load, error)
 		return load{}, err
 	}
 	return watchLoad(ctx, server.pid, agents, before.rss, d)
-}
-
-// yard makes the certificates of a bare server and its clients.
-type yard struct {
-	root    *ca.Root
-	signer  *ca.Signer
-	cluster string
-}
-
-func newYard(dir string) (*yard, error) {
-	root, key, err := ca.NewRoot(time.Now())
-	if err != nil {
-		return nil, err
-	}
-	signer, err := ca.NewSigner(root, key)
-	if err != nil {
-		return nil, err
-	}
-	y := &yard{root: root, signer: signer, cluster: model.NewID(rand.Reader)}
-	cert, err := y.issue(api.NodeRole_MANAGER)
-	if err != nil {
-		return nil, err
-	}
-	return y, ca.NewFiles(vfs.OS(), dir).Save(root, cert)
-}
-
-func (y *yard) issue(role api.NodeRole) (*ca.Certificate, error) {
-	key, err := ca.NewKey()
-	if err != nil {
-		return nil, err
-	}
-	request, err := key.Request()
-	if err != nil {
-		return nil, err
-	}
-	chain, err := y.signer.Sign(request, ca.Subject{NodeID: model.NewID(rand.Reader), Org: y.cluster, Role: role}, time.Now(), time.Hour)
-	if err != nil {
-		return nil, err
-	}
-	return ca.NewCertificate(y.root, chain, key)
-}
-
-// heartbeat is how often an agent shows that it is there.
-const heartbeat = 5 * time.Second
-
-// connect opens n connections with three streams and a heartbeat each.
-func (y *yard) connect(ctx context.Context, addr string, n int) (*sync.WaitGroup, error) {
-	clients := &sync.WaitGroup{}
-	for range n {
-		cert, err := y.issue(api.NodeRole_WORKER)
-		if err != nil {
-			return clients, err
-		}
-		conn, err := client.Dial(addr, ca.NewIdentity(y.root, cert, nil).ClientCredentials(ca.ManagerOU))
-		if err != nil {
-			return clients, err
-		}
-		d := api.NewDispatcherClient(conn)
-		session, err := d.Session(ctx, &api.SessionRequest{})
-		if err == nil {
-			_, err = session.Recv()
-		}
-		assignments, err2 := d.Assignments(ctx, &api.AssignmentsRequest{})
-		if err2 == nil {
-			_, err2 = assignments.Recv()
-		}
-		tasks, err3 := d.Tasks(ctx, &api.TasksRequest{})
-		if err3 == nil {
-			_, err3 = tasks.Recv()
-		}
-		for _, err := range []error{err, err2, err3} {
-			if err != nil {
-				_ = conn.Close()
-				return clients, err
-			}
-		}
-		clients.Go(func() {
-			defer conn.Close()
-			for sleep(ctx, heartbeat) == nil {
-				if _, err := d.Heartbeat(ctx, &api.HeartbeatRequest{}); err != nil {
-					return
-				}
-			}
-		})
-	}
-	return clients, nil
 }

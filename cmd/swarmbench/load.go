@@ -2,12 +2,15 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 )
 
@@ -17,10 +20,24 @@ const maxConnections = 8
 // pool is a few connections that many clients share.
 type pool []*grpc.ClientConn
 
+// socketCredentials returns TLS credentials if the server on a unix socket offers
+// TLS. A stock manager requires it, so Skep is measured with it too.
+func socketCredentials(path string) credentials.TransportCredentials {
+	// File permissions protect the socket; there is no host name to verify.
+	config := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}
+	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "unix", path, config)
+	if err != nil {
+		return insecure.NewCredentials()
+	}
+	_ = conn.Close()
+	return credentials.NewTLS(config)
+}
+
 func dialSocket(path string, clients int) (pool, error) {
+	creds := socketCredentials(path)
 	var p pool
 	for range min(clients, maxConnections) {
-		conn, err := grpc.NewClient("unix:"+path, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		conn, err := grpc.NewClient("unix:"+path, grpc.WithTransportCredentials(creds),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))
 		if err != nil {
 			p.close()
@@ -33,67 +50,67 @@ func dialSocket(path string, clients int) (pool, error) {
 
 func (p pool) close() {
 	for _, conn := range p {
-		_ = conn.Close() // nothing is left to lose
+		_ = conn.Close()
 	}
 }
 
-// demand is what clients ask of one server, each as fast as it is answered, and what came of it.
-type demand struct {
+// workload is a call that clients repeat in a closed loop, with its measurements.
+type workload struct {
 	conns pool
 	call  func(ctx context.Context, conn *grpc.ClientConn) error
 
-	calls    latencies     // that were answered while it was measured
-	took     time.Duration // how long that was
-	answered int           // all calls, also before and after
+	calls     latencies     // calls completed within the measured intervals
+	took      time.Duration // total length of the measured intervals
+	completed int           // all successful calls, including warm-up
 }
 
-// rate returns answered calls a second.
-func (l *demand) rate() float64 { return float64(len(l.calls)) / l.took.Seconds() }
+// rate returns completed calls per second.
+func (l *workload) rate() float64 { return float64(len(l.calls)) / l.took.Seconds() }
 
 const (
-	turnTime = 250 * time.Millisecond
-	// breather is left to a server to finish what is no part of an answer before another's turn.
-	breather = 50 * time.Millisecond
-	// warmUp is when calls are made that do not count: until all clients wait for their answers.
+	interval = 250 * time.Millisecond
+	// coolDown lets one server finish background work before the next is measured.
+	coolDown = 50 * time.Millisecond
+	// warmUp is the unmeasured time at the start of each interval.
 	warmUp = 50 * time.Millisecond
 )
 
-// inTurn lets n clients put each demand on its server for d, a short turn at a time: a machine
-// that is shared is twice as quick in one second as in the next, and this is to meet all alike.
-func inTurn(ctx context.Context, n int, d time.Duration, demands ...*demand) error {
-	order := slices.Clone(demands)
-	for took := time.Duration(0); took < d; took += turnTime {
+// interleave runs each workload with n clients for a total of d. It alternates
+// between them in short intervals, so that machine noise affects all equally.
+func interleave(ctx context.Context, n int, d time.Duration, workloads ...*workload) error {
+	order := slices.Clone(workloads)
+	for took := time.Duration(0); took < d; took += interval {
 		for _, l := range order {
-			if err := sleep(ctx, breather); err != nil {
+			if err := sleep(ctx, coolDown); err != nil {
 				return err
 			}
-			if err := l.turn(ctx, n); err != nil {
+			if err := l.runInterval(ctx, n); err != nil {
 				return err
 			}
 		}
-		order = append(order[1:], order[0]) // what one leaves behind all the same is not always the next one's burden
+		order = append(order[1:], order[0]) // rotate the order
 	}
 	return nil
 }
 
-// turn returns when all calls are answered; the first error ends it.
-func (l *demand) turn(ctx context.Context, n int) error {
+// runInterval measures one interval and waits for the calls in flight.
+func (l *workload) runInterval(ctx context.Context, n int) error {
 	var mu sync.Mutex
 	var failed error
 	var wait sync.WaitGroup
 	from := time.Now().Add(warmUp)
-	until := from.Add(turnTime)
+	until := from.Add(interval)
 	for i := range n {
 		wait.Go(func() {
 			var mine latencies
 			var err error
-			answered := 0
+			completed := 0
 			for now := time.Now(); err == nil && ctx.Err() == nil && now.Before(until); {
 				began := now
 				err = l.call(ctx, l.conns[i%len(l.conns)])
 				now = time.Now()
 				if err == nil {
-					answered++
+					completed++
 				}
 				if err == nil && now.After(from) && now.Before(until) {
 					mine = append(mine, now.Sub(began))
@@ -102,14 +119,14 @@ func (l *demand) turn(ctx context.Context, n int) error {
 			mu.Lock()
 			defer mu.Unlock()
 			l.calls = append(l.calls, mine...)
-			l.answered += answered
+			l.completed += completed
 			if failed == nil {
 				failed = err
 			}
 		})
 	}
 	wait.Wait()
-	l.took += turnTime
+	l.took += interval
 	if failed == nil {
 		failed = ctx.Err()
 	}

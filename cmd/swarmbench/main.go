@@ -15,7 +15,7 @@ func main() {
 	defer stop()
 	root := &cobra.Command{
 		Use:   "swarmbench",
-		Short: "Measure a manager against the limits of the machine",
+		Short: "Benchmark a swarm manager",
 		Example: `  swarmbench echo
   swarmbench writes --socket .skep/swarmd.sock --clients 64
   swarmbench deploy --socket .skep/swarmd.sock --addr 127.0.0.1:4242 --agents 1000 --replicas 10000
@@ -25,7 +25,8 @@ func main() {
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	root.AddCommand(echoCommand(), echoServerCommand(), bareServerCommand(), writesCommand(), deployCommand(), idleCommand(), certsCommand(), failoverCommand(), writersCommand(), suiteCommand())
+	root.AddCommand(echoCommand(), echoServerCommand(), bareServerCommand(), writesCommand(), deployCommand(),
+		idleCommand(), certsCommand(), failoverCommand(), writersCommand(), suiteCommand(), compareCommand())
 	if err := root.ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(1)

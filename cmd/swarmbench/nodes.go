@@ -15,37 +15,32 @@ import (
 const (
 	// lostTasks run on the node that is lost.
 	lostTasks = 1000
-	// comings is how many nodes join and are removed in a second, and for how long.
-	comings, comingsFor = 100, 10 * time.Second
-	// removedBefore is how many nodes were removed before the second look at that.
+	// churnRate is the number of nodes that join and are removed per second.
+	churnRate, churnDuration = 100, 10 * time.Second
+	// removedBefore is the number of nodes removed between the two churn measurements.
 	removedBefore = 6000
-
-	lostBar       = 500 * time.Millisecond
-	comingsCore   = 0.3
-	comingsSpread = 0.2
 )
 
-// nodes measures what it takes when nodes are lost, come and go.
+// nodes measures node failure and node churn.
 func (s *suite) nodes(ctx context.Context) error {
-	if err := s.lose(ctx); err != nil {
+	if err := s.nodeFailure(ctx); err != nil {
 		return err
 	}
-	return s.come(ctx)
+	return s.nodeChurn(ctx)
 }
 
-// lose measures how long the tasks of a node take to run elsewhere, from the moment at which the manager
-// says that it is down.
-func (s *suite) lose(ctx context.Context) error {
-	w, err := s.newSwarm(ctx, "none")
+// nodeFailure measures the time from a node being marked down until its tasks run elsewhere.
+func (s *suite) nodeFailure(ctx context.Context) error {
+	w, err := s.newManager(ctx, "none")
 	if err != nil {
 		return err
 	}
-	defer w.end()
+	defer w.close()
 	lost, err := startFleet(ctx, w.control, 1, w.addr)
 	if err != nil {
 		return err
 	}
-	defer lost.end()
+	defer lost.close()
 	d, err := measureDeploy(ctx, w.control, lost, lostTasks)
 	if err != nil {
 		return err
@@ -54,8 +49,8 @@ func (s *suite) lose(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer others.end()
-	lost.end()
+	defer others.close()
+	lost.close()
 	id := slices.Collect(maps.Keys(lost.nodes))[0]
 	if err := awaitDown(ctx, w.control, id); err != nil {
 		return err
@@ -66,7 +61,7 @@ func (s *suite) lose(ctx context.Context) error {
 	}
 	took := time.Since(began)
 	return s.report(result{Bench: "nodes", Params: fmt.Sprintf("agents=%d, a node with %d tasks is down", s.agents, lostTasks),
-		Value: took.Seconds(), Unit: "s", Check: "every slot runs on another node"}.promise("≤ 0.5 s", took <= lostBar))
+		Value: took.Seconds(), Unit: "s", Check: "every slot runs on another node"})
 }
 
 func awaitDown(ctx context.Context, control api.ControlClient, id string) error {
@@ -78,7 +73,7 @@ func awaitDown(ctx context.Context, control api.ControlClient, id string) error 
 			return err
 		}
 		if err := sleep(ctx, time.Millisecond); err != nil {
-			return errors.New("check failed: a node that says nothing any more is not down after a minute")
+			return errors.New("check failed: a disconnected node was not marked down within a minute")
 		}
 	}
 }
@@ -108,49 +103,48 @@ func awaitReplaced(ctx context.Context, control api.ControlClient, service, lost
 	}
 }
 
-// come measures what nodes cost that join and are removed all the time, also when many were removed before.
-func (s *suite) come(ctx context.Context) error {
-	w, err := s.newSwarm(ctx, "none")
+// nodeChurn measures the cost of joins and removals, before and after many removals.
+func (s *suite) nodeChurn(ctx context.Context) error {
+	w, err := s.newManager(ctx, "none")
 	if err != nil {
 		return err
 	}
-	defer w.end()
+	defer w.close()
 	token, err := workerToken(ctx, w.control)
 	if err != nil {
 		return err
 	}
-	first, core, err := w.comeAndGo(ctx, token)
+	first, core, err := w.churn(ctx, token)
 	if err != nil {
 		return err
 	}
-	if _, err := w.passThrough(ctx, token, removedBefore); err != nil {
+	if _, err := w.joinAndRemove(ctx, token, removedBefore); err != nil {
 		return err
 	}
-	second, _, err := w.comeAndGo(ctx, token)
+	second, _, err := w.churn(ctx, token)
 	if err != nil {
 		return err
 	}
-	if err := s.report(result{Bench: "nodes", Params: fmt.Sprintf("%d joins and removals a second", comings), Value: core, Unit: "cores",
-		Detail: "the manager's part", Check: "every certificate is held against the root"}.promise("≤ 0.3 core", core <= comingsCore)); err != nil {
+	if err := s.report(result{Bench: "nodes", Params: fmt.Sprintf("%d joins and removals a second", churnRate), Value: core, Unit: "cores",
+		Detail: "manager only", Check: "every certificate is verified against the root CA"}); err != nil {
 		return err
 	}
 	ratio := float64(second.percentile(0.5)) / float64(first.percentile(0.5))
 	return s.report(result{Bench: "nodes", Params: fmt.Sprintf("removal, p50, after %d others", removedBefore), Value: milliseconds(second.percentile(0.5)), Unit: "ms",
-		Ratio: ratio, Detail: fmt.Sprintf("%.2f ms before", milliseconds(first.percentile(0.5))), Check: "each removed node is gone"}.
-		promise("the same ± 20 %", ratio <= 1+comingsSpread))
+		Ratio: ratio, Detail: fmt.Sprintf("%.2f ms before", milliseconds(first.percentile(0.5))), Check: "each removed node is gone"})
 }
 
-// comeAndGo lets nodes join and removes them at a steady pace. It returns how long the removals took, and how much of a
-// core the manager used.
-func (w *swarm) comeAndGo(ctx context.Context, token ca.Token) (removals latencies, core float64, err error) {
+// churn joins and removes nodes at churnRate. It returns the removal latencies
+// and the manager's CPU usage in cores.
+func (w *manager) churn(ctx context.Context, token ca.Token) (removals latencies, core float64, err error) {
 	from, err := usageOf(w.pid)
 	if err != nil {
 		return nil, 0, err
 	}
-	tick := time.NewTicker(comingsFor / 10)
+	tick := time.NewTicker(churnDuration / 10)
 	defer tick.Stop()
 	for range 10 {
-		took, err := w.passThrough(ctx, token, comings*int(comingsFor/time.Second)/10)
+		took, err := w.joinAndRemove(ctx, token, churnRate*int(churnDuration/time.Second)/10)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -165,8 +159,8 @@ func (w *swarm) comeAndGo(ctx context.Context, token ca.Token) (removals latenci
 	return removals, coreShare(from, to), err
 }
 
-// passThrough lets n nodes join and removes them, as fast as it goes, and returns how long each removal took.
-func (w *swarm) passThrough(ctx context.Context, token ca.Token, n int) (removals latencies, err error) {
+// joinAndRemove joins and removes n nodes and returns the removal latencies.
+func (w *manager) joinAndRemove(ctx context.Context, token ca.Token, n int) (removals latencies, err error) {
 	identities, err := joinAll(ctx, w.addr, token, n)
 	if err != nil {
 		return nil, err

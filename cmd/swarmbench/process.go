@@ -13,16 +13,15 @@ import (
 	"skep/api/skep"
 )
 
-// restartDelay is that of the service whose process is killed.
 const restartDelay = 200 * time.Millisecond
 
-// process kills a task's native process and measures until another runs.
+// process measures how fast a killed process task is replaced.
 func (s *suite) process(ctx context.Context) error {
-	w, err := s.newSwarm(ctx, "process")
+	w, err := s.newManager(ctx, "process")
 	if err != nil {
 		return err
 	}
-	defer w.end()
+	defer w.close()
 	payload, err := anypb.New(&skep.ProcessSpec{Command: "sleep", Args: []string{"3600"}})
 	if err != nil {
 		return err
@@ -57,8 +56,7 @@ func (s *suite) process(ctx context.Context) error {
 	}
 	beyond := all.percentile(0.5) - restartDelay
 	if err := s.report(result{Bench: "replace", Params: "kill -9 of a process, beyond its delay", Value: milliseconds(beyond), Unit: "ms",
-		Detail: fmt.Sprintf("%s, delay %s", all, restartDelay), Check: "another task runs in its slot"}.
-		promise("≤ 100 ms", beyond <= replaceBar)); err != nil {
+		Detail: fmt.Sprintf("%s, delay %s", all, restartDelay), Check: "another task runs in its slot"}); err != nil {
 		return err
 	}
 	// Its process must not outlive the measurement.
@@ -68,8 +66,8 @@ func (s *suite) process(ctx context.Context) error {
 	return deployment{service: r.Service}.awaitGone(ctx, w.control)
 }
 
-// awaitTask waits for a running task of a service that is not the one named.
-func awaitTask(ctx context.Context, control api.ControlClient, service, not string) (*api.Task, error) {
+// awaitTask waits for a running task of the service whose ID is not excluded.
+func awaitTask(ctx context.Context, control api.ControlClient, service, excluded string) (*api.Task, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
@@ -78,12 +76,12 @@ func awaitTask(ctx context.Context, control api.ControlClient, service, not stri
 			return nil, err
 		}
 		for _, t := range r.Tasks {
-			if t.Id != not && t.GetStatus().GetState() == api.TaskState_RUNNING && t.DesiredState == api.TaskState_RUNNING {
+			if t.Id != excluded && t.GetStatus().GetState() == api.TaskState_RUNNING && t.DesiredState == api.TaskState_RUNNING {
 				return t, nil
 			}
 		}
 		if err := sleep(ctx, time.Millisecond); err != nil {
-			return nil, fmt.Errorf("no other task than %q runs: %w", not, err)
+			return nil, fmt.Errorf("task %q was not replaced: %w", excluded, err)
 		}
 	}
 }

@@ -12,11 +12,11 @@ import (
 // clockTicks is the unit of CPU times in /proc, 1/100 s on every Linux machine.
 const clockTicks = 100
 
-// usage is what a process has used so far.
+// usage is a sample of a process's resource usage.
 type usage struct {
-	rss int64 // bytes
-	cpu time.Duration
-	at  time.Time
+	rss, peakRSS int64 // bytes
+	cpu          time.Duration
+	at           time.Time
 }
 
 func usageOf(pid int) (usage, error) {
@@ -26,19 +26,20 @@ func usageOf(pid int) (usage, error) {
 		return u, err
 	}
 	for line := range strings.Lines(string(status)) {
-		if value, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		name, value, _ := strings.Cut(line, ":")
+		if field := map[string]*int64{"VmRSS": &u.rss, "VmHWM": &u.peakRSS}[name]; field != nil {
 			kb, err := strconv.ParseInt(strings.Fields(value)[0], 10, 64)
 			if err != nil {
 				return u, err
 			}
-			u.rss = kb << 10
+			*field = kb << 10
 		}
 	}
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return u, err
 	}
-	// The name in parentheses may hold spaces; what follows it does not.
+	// Skip the parenthesized command name, which may contain spaces.
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	const userTime, systemTime = 11, 12
 	for _, i := range []int{userTime, systemTime} {
@@ -51,7 +52,7 @@ func usageOf(pid int) (usage, error) {
 	return u, nil
 }
 
-// coreShare is the part of one core used between two looks.
+// coreShare returns the CPU usage between two samples, in cores.
 func coreShare(from, to usage) float64 { return float64(to.cpu-from.cpu) / float64(to.at.Sub(from.at)) }
 
 const megabyte = 1 << 20

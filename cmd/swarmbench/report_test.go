@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestPercentilesAreThoseOfAllCalls(t *testing.T) {
+func TestPercentile(t *testing.T) {
 	t.Parallel()
 	var l latencies
 	for i := 100; i > 0; i-- {
@@ -24,19 +24,19 @@ func TestPercentilesAreThoseOfAllCalls(t *testing.T) {
 	}
 }
 
-func TestAResultIsOneLineOfJSONAndOneForPeople(t *testing.T) {
+func TestResultPrintsJSONAndText(t *testing.T) {
 	t.Parallel()
 	r := result{Bench: "writes", Params: "clients=64", Value: 9000, Unit: "writes/s", Check: "all listed"}.
-		against(18_000).promise("≥ 0.3 × empty calls", true)
+		against(18_000)
 	var out, human strings.Builder
 	if err := r.print(&out, &human); err != nil {
 		t.Fatal(err)
 	}
-	var back result
-	if err := json.Unmarshal([]byte(out.String()), &back); err != nil || back != r {
-		t.Errorf("JSON %q reads back as %+v, %v; want %+v", out.String(), back, err, r)
+	var decoded result
+	if err := json.Unmarshal([]byte(out.String()), &decoded); err != nil || decoded != r {
+		t.Errorf("JSON %q reads back as %+v, %v; want %+v", out.String(), decoded, err, r)
 	}
-	for _, want := range []string{"writes", "clients=64", "9000", "0.50 × limit 18000", "✓ ≥ 0.3 × empty calls"} {
+	for _, want := range []string{"writes", "clients=64", "9000", "0.50 × baseline 18000"} {
 		if !strings.Contains(human.String(), want) {
 			t.Errorf("%q lacks %q", human.String(), want)
 		}
@@ -46,9 +46,9 @@ func TestAResultIsOneLineOfJSONAndOneForPeople(t *testing.T) {
 	}
 }
 
-func TestTheMiddleOfSeveralRoundsCounts(t *testing.T) {
+func TestMedianOfRounds(t *testing.T) {
 	t.Parallel()
-	got := middle([]result{{Value: 3, Ratio: 0.3}, {Value: 9, Ratio: 0.9, Detail: "p50"}, {Value: 12, Ratio: 1.2}})
+	got := median([]result{{Value: 3, Ratio: 0.3}, {Value: 9, Ratio: 0.9, Detail: "p50"}, {Value: 12, Ratio: 1.2}})
 	if got.Value != 9 || got.Detail != "p50, 3 rounds, ratios 0.30 to 1.20" {
 		t.Errorf("got %+v", got)
 	}

@@ -9,18 +9,16 @@ import (
 	"google.golang.org/grpc"
 )
 
-// sessions knows when each agent was last given a session. The agents say so
-// themselves: a manager lists a node as ready before the node has noticed that
-// another one leads.
+// sessions records when each agent last opened a session. This is tracked on the
+// agent side, because a node stays listed as ready across a leader change.
 type sessions struct {
 	mu   sync.Mutex
 	last map[string]time.Time
 }
 
-// noting returns conn, on which the sessions of node are noted. What counts is the
-// first message of a session.
-func (s *sessions) noting(conn grpc.ClientConnInterface, node string) grpc.ClientConnInterface {
-	return notingConn{conn, func() {
+// track wraps conn to record the first message of each of the node's sessions.
+func (s *sessions) track(conn grpc.ClientConnInterface, node string) grpc.ClientConnInterface {
+	return trackedConn{conn, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.last == nil {
@@ -30,7 +28,7 @@ func (s *sessions) noting(conn grpc.ClientConnInterface, node string) grpc.Clien
 	}}
 }
 
-// after returns how many agents were given a session after t, and when the last was.
+// after returns the number of sessions opened after t, and the time of the latest.
 func (s *sessions) after(t time.Time) (n int, last time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,25 +43,25 @@ func (s *sessions) after(t time.Time) (n int, last time.Time) {
 	return n, last
 }
 
-type notingConn struct {
+type trackedConn struct {
 	grpc.ClientConnInterface
 	begun func()
 }
 
-func (c notingConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+func (c trackedConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	stream, err := c.ClientConnInterface.NewStream(ctx, desc, method, opts...)
 	if err != nil || !strings.HasSuffix(method, "Dispatcher/Session") {
 		return stream, err
 	}
-	return &notingStream{ClientStream: stream, begun: sync.OnceFunc(c.begun)}, nil
+	return &trackedStream{ClientStream: stream, begun: sync.OnceFunc(c.begun)}, nil
 }
 
-type notingStream struct {
+type trackedStream struct {
 	grpc.ClientStream
 	begun func()
 }
 
-func (s *notingStream) RecvMsg(m any) error {
+func (s *trackedStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
 	if err == nil {
 		s.begun()

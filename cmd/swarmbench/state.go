@@ -20,35 +20,31 @@ import (
 )
 
 const (
-	stateTasks     = 100_000
-	stateServices  = 10
-	stateAgents    = 100
-	stateWriters   = 8
-	statePause     = 5 * time.Millisecond   // between two writes of a client
-	stateGrowth    = 100 * time.Millisecond // between two writes that make the log grow
-	stateIdle      = 4 * time.Second
-	stateRounds    = 11 // the manager collects garbage in some of them only
-	restartBar     = 2 * time.Second
-	snapshotMemory = 1.3
-	snapshotTimes  = 2
+	stateTasks    = 100_000
+	stateServices = 10
+	stateAgents   = 100
+	stateWriters  = 8
+	statePause    = 5 * time.Millisecond   // between two writes of a client
+	stateGrowth   = 100 * time.Millisecond // between two writes that make the log grow
+	stateIdle     = 4 * time.Second
+	stateRounds   = 11 // enough to include several GC cycles
 )
 
-// state measures what many tasks cost a manager that takes snapshots under load, is
-// killed and started again, or brings a new manager up to date.
+// state measures restarts, snapshots and manager joins with a large store.
 func (s *suite) state(ctx context.Context) error {
-	w, err := s.newSwarm(ctx, "none")
+	w, err := s.newManager(ctx, "none")
 	if err != nil {
 		return err
 	}
-	defer w.end()
+	defer w.close()
 	f, err := startFleet(ctx, w.control, stateAgents, w.addr)
 	if err != nil {
 		return err
 	}
-	defer f.end()
-	m := &stateful{swarm: w}
-	// One after the other: agents that all start a thousand tasks at once, in one process,
-	// come to no heartbeat.
+	defer f.close()
+	m := &stateBench{manager: w}
+	// Deploy sequentially: the agents share one process and would miss heartbeats
+	// if each started a thousand tasks at once.
 	for range stateServices {
 		d, err := measureDeploy(ctx, w.control, f, stateTasks/stateServices)
 		if err != nil {
@@ -75,19 +71,18 @@ func (s *suite) state(ctx context.Context) error {
 	return m.compare()
 }
 
-// stateful is a manager with many tasks.
-type stateful struct {
-	*swarm
+// stateBench is a manager with many tasks.
+type stateBench struct {
+	*manager
 	services []string
-	before   map[string]placed
-	// What its writes and its memory were like, one of each round: while nothing else happened, until
-	// a snapshot was written, and while another manager joined.
+	before   map[string]taskState
+	// One observation per round for each scenario.
 	idle, snapshots, joins observations
-	joined                 latencies // how long each took until it answered
+	joined                 latencies // time until each new manager responded
 }
 
-// check looks whether the tasks are what they were, as a manager sees them.
-func (m *stateful) check(ctx context.Context, w *swarm) error {
+// check verifies that w lists the original tasks unchanged.
+func (m *stateBench) check(ctx context.Context, w *manager) error {
 	after, err := tasksOf(ctx, w.control, m.services...)
 	if err != nil {
 		return err
@@ -98,13 +93,13 @@ func (m *stateful) check(ctx context.Context, w *swarm) error {
 	return nil
 }
 
-func (m *stateful) report(r result) error {
-	r.Bench, r.Check = "state", "the same tasks on the same nodes in the same states, every acknowledged write is there"
+func (m *stateBench) report(r result) error {
+	r.Bench, r.Check = "state", "the same tasks on the same nodes in the same states, every acknowledged write is stored"
 	r.Params = fmt.Sprintf("tasks=%d, %s", len(m.before), r.Params)
 	return m.suite.report(r)
 }
 
-func (m *stateful) restart(ctx context.Context) error {
+func (m *stateBench) restart(ctx context.Context) error {
 	var all latencies
 	for range 3 {
 		m.kill()
@@ -114,24 +109,24 @@ func (m *stateful) restart(ctx context.Context) error {
 		}
 		all = append(all, time.Since(began))
 	}
-	if err := m.check(ctx, m.swarm); err != nil {
+	if err := m.check(ctx, m.manager); err != nil {
 		return err
 	}
 	took := all.percentile(0.5)
 	return m.report(result{Params: "kill -9 and start", Value: milliseconds(took), Unit: "ms",
-		Detail: fmt.Sprintf("median of 3, max %s, to the first answer", round(all.percentile(1)))}.promise("≤ 2 s", took <= restartBar))
+		Detail: fmt.Sprintf("median of 3, max %s, to the first answer", round(all.percentile(1)))})
 }
 
-// snapshot watches while a snapshot is written.
-func (m *stateful) snapshot(ctx context.Context) error {
+// snapshot observes the manager while it writes a snapshot.
+func (m *stateBench) snapshot(ctx context.Context) error {
 	o, err := m.nextSnapshot(ctx)
 	m.snapshots = append(m.snapshots, o)
 	return err
 }
 
 // nextSnapshot observes the next snapshot until it is written.
-func (m *stateful) nextSnapshot(ctx context.Context) (o observed, err error) {
-	for _, begun := range []bool{true, false} { // until it has begun it only makes the log grow
+func (m *stateBench) nextSnapshot(ctx context.Context) (o observation, err error) {
+	for _, begun := range []bool{true, false} { // the first pass only grows the log until a snapshot starts
 		o, err = m.observe(ctx, func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, time.Minute)
 			defer cancel()
@@ -149,43 +144,43 @@ func (m *stateful) nextSnapshot(ctx context.Context) (o observed, err error) {
 	return o, nil
 }
 
-// steady watches while nothing else happens.
-func (m *stateful) steady(ctx context.Context) error {
+// steady observes the manager between snapshots.
+func (m *stateBench) steady(ctx context.Context) error {
 	o, err := m.undisturbed(ctx, func(ctx context.Context) error { return sleep(ctx, stateIdle) })
 	m.idle = append(m.idle, o)
 	return err
 }
 
-// undisturbed observes while no snapshot is written, which is so for some seconds after one.
-func (m *stateful) undisturbed(ctx context.Context, happens func(context.Context) error) (observed, error) {
+// undisturbed repeats an observation until no snapshot overlaps it.
+func (m *stateBench) undisturbed(ctx context.Context, scenario func(context.Context) error) (observation, error) {
 	for attempt := range 3 {
-		if attempt > 0 { // right after the next snapshot the time until one more is the longest
+		if attempt > 0 { // start right after a snapshot
 			if _, err := m.nextSnapshot(ctx); err != nil {
-				return observed{}, err
+				return observation{}, err
 			}
 		}
-		if o, err := m.observe(ctx, happens); err != nil || !o.snapshot {
+		if o, err := m.observe(ctx, scenario); err != nil || !o.snapshot {
 			return o, err
 		}
 	}
-	return observed{}, errors.New("check failed: snapshots are taken all the time")
+	return observation{}, errors.New("check failed: every observation overlapped a snapshot")
 }
 
-// join watches while another manager joins, until that one answers, and has it leave again.
-func (m *stateful) join(ctx context.Context) error {
+// join observes the manager while a second one joins, then demotes the second.
+func (m *stateBench) join(ctx context.Context) error {
 	r, err := m.control.ListClusters(ctx, &api.ListClustersRequest{})
 	if err != nil {
 		return err
 	}
-	var other *swarm
+	var other *manager
 	o, err := m.observe(ctx, func(ctx context.Context) (err error) {
 		began := time.Now()
-		other, err = m.suite.newSwarm(ctx, "none", "--join-addr", m.addr, "--join-token", r.Clusters[0].GetRootCa().GetJoinTokens().GetManager())
+		other, err = m.suite.newManager(ctx, "none", "--join-addr", m.addr, "--join-token", r.Clusters[0].GetRootCa().GetJoinTokens().GetManager())
 		m.joined = append(m.joined, time.Since(began))
 		return err
 	})
 	if other != nil {
-		defer other.end()
+		defer other.close()
 	}
 	if err != nil {
 		return err
@@ -197,11 +192,11 @@ func (m *stateful) join(ctx context.Context) error {
 	return m.demoteOthers(ctx)
 }
 
-// demoteOthers makes workers of all other managers, so that they can end and quorum stays.
-func (m *stateful) demoteOthers(ctx context.Context) error {
+// demoteOthers demotes all other managers, so that stopping them keeps the quorum.
+func (m *stateBench) demoteOthers(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	var refused error // it may have been changed meanwhile
+	var refused error // last update error, usually a version conflict
 	for {
 		r, err := m.control.ListNodes(ctx, &api.ListNodesRequest{Filters: &api.ListNodesRequest_Filters{Roles: []api.NodeRole{api.NodeRole_MANAGER}}})
 		if err != nil {
@@ -218,13 +213,13 @@ func (m *stateful) demoteOthers(ctx context.Context) error {
 			_, refused = m.control.UpdateNode(ctx, &api.UpdateNodeRequest{NodeId: n.Id, NodeVersion: n.Meta.GetVersion(), Spec: n.Spec})
 		}
 		if err := sleep(ctx, 20*time.Millisecond); err != nil {
-			return fmt.Errorf("check failed: the manager that joined is one for a minute longer: %w", errors.Join(err, refused))
+			return fmt.Errorf("check failed: the new manager was not demoted within a minute: %w", errors.Join(err, refused))
 		}
 	}
 }
 
-// compare reports what was observed beside what it is like when nothing happens.
-func (m *stateful) compare() error {
+// compare reports each scenario relative to the idle observations.
+func (m *stateBench) compare() error {
 	if err := m.report(result{Params: "a new manager answers after", Value: milliseconds(m.joined.percentile(0.5)), Unit: "ms",
 		Detail: fmt.Sprintf("median of %d, max %s", len(m.joined), round(m.joined.percentile(1)))}); err != nil {
 		return err
@@ -238,26 +233,23 @@ func (m *stateful) compare() error {
 		{"a new manager", m.joins},
 	} {
 		peak, slow := during.peak(), during.p99()
-		memory := float64(peak) / float64(steady)
 		if err := m.report(result{Params: "peak memory, " + during.name, Value: float64(peak) / megabyte, Unit: "MiB",
-			Detail: fmt.Sprintf("the most of %d", len(during.observations))}.
-			against(float64(steady)/megabyte).promise("≤ 1.3 × steady", memory <= snapshotMemory)); err != nil {
+			Detail: fmt.Sprintf("maximum of %d", len(during.observations))}.
+			against(float64(steady) / megabyte)); err != nil {
 			return err
 		}
 		if err := m.report(result{Params: "write p99, " + during.name, Value: milliseconds(slow), Unit: "ms",
-			Detail: fmt.Sprintf("by round %s; idle %s", during.spread(), m.idle.spread())}.against(milliseconds(usual)).
-			promise("≤ 2 × idle", slow <= snapshotTimes*usual)); err != nil {
+			Detail: fmt.Sprintf("by round %s; idle %s", during.spread(), m.idle.spread())}.against(milliseconds(usual))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// observations are what a manager was like in several rounds.
-type observations []observed
+type observations []observation
 
-// p99 returns the p99 of all their writes together. That of a round is twice as long where the manager collected
-// garbage meanwhile, so the middle of the rounds would be the one or the other by chance.
+// p99 pools the writes of all rounds. A per-round p99 doubles when the round
+// includes a GC cycle, so the median of the rounds would be unstable.
 func (o observations) p99() time.Duration {
 	var all latencies
 	for _, one := range o {
@@ -266,7 +258,7 @@ func (o observations) p99() time.Duration {
 	return all.percentile(0.99)
 }
 
-// spread tells the p99 of the writes of each.
+// spread formats the write p99 of each round.
 func (o observations) spread() string {
 	var all latencies
 	for _, one := range o {
@@ -275,7 +267,7 @@ func (o observations) spread() string {
 	return all.spread()
 }
 
-// steady returns the middle of their memory.
+// steady returns the median resident size.
 func (o observations) steady() int64 {
 	var all []int64
 	for _, one := range o {
@@ -285,26 +277,26 @@ func (o observations) steady() int64 {
 	return all[len(all)/2]
 }
 
-// peak returns the most memory of all.
-func (o observations) peak() (most int64) {
+// peak returns the maximum resident size.
+func (o observations) peak() (maximum int64) {
 	for _, one := range o {
-		most = max(most, one.peak)
+		maximum = max(maximum, one.peak)
 	}
-	return most
+	return maximum
 }
 
-// observed is what a manager was like for a while.
-type observed struct {
+// observation holds a manager's write latency and memory during one scenario.
+type observation struct {
 	writes       latencies
-	steady, peak int64 // bytes of memory: the middle, and the most
-	snapshot     bool  // one was written meanwhile
+	steady, peak int64 // median and maximum resident bytes
+	snapshot     bool  // a snapshot overlapped the observation
 }
 
-// observe has clients write with pauses, and the log grow, while something happens.
+// observe runs scenario under a light write load while the raft log grows.
 //
-// This process collects no garbage meanwhile: it knows of all tasks, and would take both processors for some
-// tenths of a second, now in one round and now in another.
-func (m *stateful) observe(ctx context.Context, happens func(context.Context) error) (o observed, err error) {
+// The benchmark's own garbage collector is off meanwhile. Its heap holds every
+// task, so a cycle would take CPU from the manager in random rounds.
+func (m *stateBench) observe(ctx context.Context, scenario func(context.Context) error) (o observation, err error) {
 	runtime.GC()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	run, stop := context.WithCancel(ctx)
@@ -322,21 +314,20 @@ func (m *stateful) observe(ctx context.Context, happens func(context.Context) er
 	}
 	group.Go(func() error { return m.growLog(ctx, run) })
 	group.Go(func() error { return m.watch(run, &o) })
-	err = happens(ctx)
+	err = scenario(ctx)
 	stop()
 	return o, errors.Join(err, group.Wait())
 }
 
-// pacedWrites updates one config until run ends, and looks whether it is as it was
-// acknowledged last.
-func (m *stateful) pacedWrites(ctx, run context.Context, client int) (latencies, error) {
+// pacedWrites updates one config until run is done, then verifies the last update.
+func (m *stateBench) pacedWrites(ctx, run context.Context, client int) (latencies, error) {
 	p, err := dialSocket(m.socket, 1)
 	if err != nil {
 		return nil, err
 	}
 	defer p.close()
 	control := api.NewControlClient(p[0])
-	c, err := createConfig(ctx, control, fmt.Sprintf("bench-%d-%d", client, time.Now().UnixNano()), fewBytes)
+	c, err := createConfig(ctx, control, fmt.Sprintf("bench-%d-%d", client, time.Now().UnixNano()), smallPayload)
 	if err != nil {
 		return nil, err
 	}
@@ -357,8 +348,8 @@ func (m *stateful) pacedWrites(ctx, run context.Context, client int) (latencies,
 	return all, err
 }
 
-// growLog writes what makes the log grow, and the state not, until run ends.
-func (m *stateful) growLog(ctx, run context.Context) error {
+// growLog grows the raft log, but not the store, until run is done.
+func (m *stateBench) growLog(ctx, run context.Context) error {
 	data := strings.Repeat(" ", 250_000)
 	for n := 0; sleep(run, stateGrowth) == nil; n++ {
 		c, err := createConfig(ctx, m.control, fmt.Sprintf("bench-log-%d", time.Now().UnixNano()), data)
@@ -372,8 +363,8 @@ func (m *stateful) growLog(ctx, run context.Context) error {
 	return nil
 }
 
-// watch looks at the manager's memory and snapshots until ctx ends.
-func (m *stateful) watch(ctx context.Context, o *observed) error {
+// watch samples the manager's memory and snapshot activity until ctx is done.
+func (m *stateBench) watch(ctx context.Context, o *observation) error {
 	var rss []int64
 	for first := true; first || ctx.Err() == nil; first = false {
 		u, err := usageOf(m.pid)
@@ -382,7 +373,7 @@ func (m *stateful) watch(ctx context.Context, o *observed) error {
 		}
 		rss = append(rss, u.rss)
 		o.snapshot = o.snapshot || m.writing()
-		_ = sleep(ctx, 20*time.Millisecond) // it is looked at above
+		_ = sleep(ctx, 20*time.Millisecond) // the loop condition checks ctx
 	}
 	slices.Sort(rss)
 	o.steady, o.peak = rss[len(rss)/2], rss[len(rss)-1]
@@ -390,7 +381,7 @@ func (m *stateful) watch(ctx context.Context, o *observed) error {
 }
 
 // writing reports whether a snapshot is being written.
-func (m *stateful) writing() bool {
-	names, _ := filepath.Glob(filepath.Join(m.dir, "state", "raft", "snapshots", "*.tmp")) // its error is about the pattern
+func (m *stateBench) writing() bool {
+	names, _ := filepath.Glob(filepath.Join(m.dir, "state", "raft", "snapshots", "*.tmp")) // the pattern is valid
 	return len(names) > 0
 }

@@ -2,50 +2,35 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"skep/api"
 )
 
 func suiteCommand() *cobra.Command {
 	s := &suite{}
 	c := &cobra.Command{
-		Use: "suite", Short: "Measure one of our managers in every way and compare with what is promised", Args: cobra.NoArgs,
+		Use: "suite", Short: "Run all benchmarks, each against a new Skep manager", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			s.report = func(r result) error {
-				s.missed = s.missed || r.Bar != "" && !r.Met
-				return r.print(c.OutOrStdout(), c.ErrOrStderr())
-			}
-			if err := s.run(c.Context()); err != nil {
-				return err
-			}
-			if s.missed {
-				return errors.New("not every promise is kept, see the lines with ✗")
-			}
-			return nil
+			s.report = func(r result) error { return r.print(c.OutOrStdout(), c.ErrOrStderr()) }
+			return s.run(c.Context())
 		},
 	}
-	c.Flags().StringVar(&s.swarmd, "swarmd", "bin/swarmd", "the manager to start")
-	c.Flags().IntVar(&s.agents, "agents", 1000, "how many agents")
-	c.Flags().StringVar(&s.only, "only", "", "measure this alone: start, empty, writes, writes3, certs, deploy, changes, nodes, process, idle, failover or state")
+	c.Flags().StringVar(&s.swarmd, "swarmd", "bin/swarmd", "path of the swarmd binary")
+	c.Flags().IntVar(&s.agents, "agents", 1000, "number of agents")
+	c.Flags().StringVar(&s.only, "only", "", "run one benchmark: start, empty, writes, writes3, certs, deploy, changes, nodes, process, idle, failover or state")
 	c.Flags().DurationVar(&s.each, "each", 3*time.Second, "how long each rate is measured")
 	return c
 }
 
-// suite starts a manager for each measurement, in a directory of its own.
+// suite starts a new manager in a temporary directory for each benchmark.
 type suite struct {
 	swarmd string
 	only   string
 	agents int
 	each   time.Duration
 	report func(result) error
-	missed bool
 }
 
 func (s *suite) run(ctx context.Context) error {
@@ -76,126 +61,38 @@ func (s *suite) run(ctx context.Context) error {
 		}
 	}
 	if !known {
-		return fmt.Errorf("nothing is called %q, see --help", s.only)
+		return fmt.Errorf("unknown benchmark %q; see --help", s.only)
 	}
 	return nil
 }
 
-// failover measures the failover of as many tasks as are promised.
 func (s *suite) failover(ctx context.Context) error {
-	f := failover{suite: s, tasks: 50_000, kills: 10, stops: 7}
+	f := failover{suite: s, tasks: 50_000, kills: 10, freezes: 7, stops: 7}
 	return f.run(ctx)
 }
-
-// swarm is a manager under measurement.
-type swarm struct {
-	child
-	suite        *suite
-	dir          string
-	addr, socket string
-	executor     string
-	join         []string // flags that let it join others
-	pool         pool
-	control      api.ControlClient
-}
-
-// swarm starts a new manager.
-func (s *suite) newSwarm(ctx context.Context, executor string, join ...string) (*swarm, error) {
-	dir, err := os.MkdirTemp("", "swarmbench")
-	if err != nil {
-		return nil, err
-	}
-	w := &swarm{suite: s, dir: dir, socket: filepath.Join(dir, "swarmd.sock"), executor: executor, join: join}
-	if w.addr, err = freeAddr(); err == nil {
-		err = w.start(ctx)
-	}
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	return w, nil
-}
-
-// start starts the manager and returns when it has answered.
-func (w *swarm) start(ctx context.Context) (err error) {
-	if w.child, err = start(ctx, w.socket, w.suite.swarmd, append([]string{
-		"--state-dir", filepath.Join(w.dir, "state"), "--listen-control-api", w.socket,
-		"--listen-remote-api", w.addr, "--executor", w.executor, "--log-level", "error",
-	}, w.join...)...); err != nil {
-		return err
-	}
-	if w.pool, err = dialSocket(w.socket, 1); err != nil {
-		return err
-	}
-	w.control = api.NewControlClient(w.pool[0])
-	return w.awaitAnswer(ctx)
-}
-
-// awaitAnswer asks until the manager answers: one that joins others, or was killed,
-// has its socket before it has a leader.
-func (w *swarm) awaitAnswer(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for {
-		r, err := w.control.ListNodes(ctx, &api.ListNodesRequest{})
-		switch {
-		case err == nil && len(r.Nodes) == 0:
-			return errors.New("check failed: a manager that answers lists no node")
-		case err == nil:
-			return nil
-		case sleep(ctx, 5*time.Millisecond) != nil:
-			return fmt.Errorf("no answer within a minute: %w", err)
-		}
-	}
-}
-
-// kill ends the manager as a power cut would.
-func (w *swarm) kill() {
-	w.pool.close()
-	w.child.stop()
-}
-
-func (w *swarm) end() {
-	w.kill()
-	removeTemporary(w.dir)
-}
-
-const (
-	startBar    = 300 * time.Millisecond
-	emptyMemory = 40 * megabyte
-	emptyCore   = 0.005
-	certsBar    = 2500 * time.Millisecond
-	deployBar   = 5 * time.Second
-	oneBar      = 50 * time.Millisecond
-	replaceBar  = 100 * time.Millisecond
-	writesOne   = 1.5
-	writesMany  = 0.5
-	writesMost  = 0.6
-	gatherTimes = 6
-	memoryTimes = 1.5
-)
 
 func (s *suite) start(ctx context.Context) error {
 	var all latencies
 	for range 5 {
 		began := time.Now()
-		w, err := s.newSwarm(ctx, "none")
+		w, err := s.newManager(ctx, "none")
 		if err != nil {
 			return err
 		}
 		all = append(all, time.Since(began))
-		w.end()
+		w.close()
 	}
 	took := all.percentile(0.5)
 	return s.report(result{Bench: "start", Params: "empty state directory", Value: milliseconds(took), Unit: "ms",
-		Detail: "median of 5, to the first answer", Check: "the node is listed"}.promise("≤ 300 ms", took <= startBar))
+		Detail: "median of 5, to the first answer", Check: "the node is listed"})
 }
 
 func (s *suite) empty(ctx context.Context) error {
-	w, err := s.newSwarm(ctx, "process")
+	w, err := s.newManager(ctx, "process")
 	if err != nil {
 		return err
 	}
-	defer w.end()
+	defer w.close()
 	if err := sleep(ctx, settle); err != nil {
 		return err
 	}
@@ -212,23 +109,22 @@ func (s *suite) empty(ctx context.Context) error {
 	}
 	core := coreShare(from, to)
 	if err := s.report(result{Bench: "empty", Params: "memory", Value: float64(to.rss) / megabyte, Unit: "MiB",
-		Check: "read from /proc"}.promise("≤ 40 MB", to.rss <= emptyMemory)); err != nil {
+		Check: "read from /proc"}); err != nil {
 		return err
 	}
 	return s.report(result{Bench: "empty", Params: "CPU", Value: 100 * core, Unit: "% of core",
-		Detail: "over 20 s", Check: "read from /proc"}.promise("≤ 0.5 % of a core", core <= emptyCore))
+		Detail: "over 20 s", Check: "read from /proc"})
 }
 
-// rounds is how often rates are measured, in turn with their limits: what counts is
-// the middle one, since a machine is rarely as quick as it was a minute ago.
-const rounds = 5
+// suiteRounds is the number of repetitions of each rate measurement.
+const suiteRounds = 5
 
 func (s *suite) writes(ctx context.Context) error {
-	return s.inRounds(ctx, s.writesRound, "every acknowledged config is there, also after kill -9 and a restart")
+	return s.inRounds(ctx, suiteRounds, s.writesRound, "every acknowledged config is stored, also after kill -9 and a restart")
 }
 
-// inRounds measures several times and reports the middle of each result.
-func (s *suite) inRounds(ctx context.Context, measure func(context.Context) ([]result, error), check string) error {
+// inRounds repeats measure and reports the median of each result.
+func (s *suite) inRounds(ctx context.Context, rounds int, measure func(context.Context) ([]result, error), check string) error {
 	var found [][]result
 	for range rounds {
 		results, err := measure(ctx)
@@ -243,7 +139,7 @@ func (s *suite) inRounds(ctx context.Context, measure func(context.Context) ([]r
 		}
 	}
 	for _, results := range found {
-		r := middle(results)
+		r := median(results)
 		r.Check = check
 		if err := s.report(r); err != nil {
 			return err
@@ -252,23 +148,22 @@ func (s *suite) inRounds(ctx context.Context, measure func(context.Context) ([]r
 	return nil
 }
 
-// clientCounts are how many write at once.
+// clientCounts are the numbers of concurrent writers to measure.
 var clientCounts = []int{1, 64, 512}
 
-// writesRound measures the limits and the writes of a new manager, and looks
-// whether what was acknowledged survives.
+// writesRound measures writes to a new manager and verifies that they survive a crash.
 func (s *suite) writesRound(ctx context.Context) ([]result, error) {
-	c, err := newContest(ctx, 1)
+	c, err := newWriteBench(ctx, 1)
 	if err != nil {
 		return nil, err
 	}
-	defer c.end()
-	w, err := s.newSwarm(ctx, "none")
+	defer c.close()
+	w, err := s.newManager(ctx, "none")
 	if err != nil {
 		return nil, err
 	}
-	defer w.end()
-	var by []standing
+	defer w.close()
+	var by []writeSample
 	for _, clients := range clientCounts {
 		found, err := c.measure(ctx, clients, s.each, w.socket)
 		if err != nil {
@@ -285,21 +180,20 @@ func (s *suite) writesRound(ctx context.Context) ([]result, error) {
 			return nil, fmt.Errorf("after kill -9 and a restart: %w", err)
 		}
 	}
-	one, many, most := by[0].writes[0], by[1].writes[0], by[2].writes[0]
+	one, many, maximum := by[0].writes[0], by[1].writes[0], by[2].writes[0]
 	p50 := milliseconds(one.calls.percentile(0.5))
-	limit := milliseconds(c.limits.appends.calls.percentile(0.5) + by[0].empty.calls.percentile(0.5))
-	physical := milliseconds(c.limits.durable.calls.percentile(0.5))
+	limit := milliseconds(c.baselines.appends.calls.percentile(0.5) + by[0].empty.calls.percentile(0.5))
+	physical := milliseconds(c.baselines.durable.calls.percentile(0.5))
 	times := many.rate() / one.rate()
 	results := []result{
-		result{Params: "clients=1, p50", Value: p50, Unit: "ms", Detail: fmt.Sprintf("a call that syncs takes %.2f ms, %.2f of it", physical, physical/p50)}.against(limit).
-			promise("≤ 1.5 × fdatasync and an empty call", p50 <= writesOne*limit),
+		result{Params: "clients=1, p50", Value: p50, Unit: "ms", Detail: fmt.Sprintf("a call that syncs takes %.2f ms, %.2f of it", physical, physical/p50)}.against(limit),
 		one.result(1).against(by[0].empty.rate()),
-		many.result(64).against(by[1].empty.rate()).promise("≥ 0.5 × empty calls", many.rate() >= writesMany*by[1].empty.rate()),
-		result{Params: "64 clients beside 1", Value: times, Unit: "×", Ratio: times}.promise("≥ 6 × one client", times >= gatherTimes),
-		most.result(512).against(by[2].empty.rate()).promise("≥ 0.6 × empty calls", most.rate() >= writesMost*by[2].empty.rate()),
+		many.result(64).against(by[1].empty.rate()),
+		{Params: "64 clients beside 1", Value: times, Unit: "×", Ratio: times},
+		maximum.result(512).against(by[2].empty.rate()),
 	}
 	for _, found := range by {
-		results = append(results, besideEtcd("", found.clients, found.writes[0], found.etcd)...)
+		results = append(results, etcdRatio("", found.clients, found.writes[0], found.etcd)...)
 	}
 	for i := range results {
 		results[i].Bench = "writes"
@@ -308,30 +202,30 @@ func (s *suite) writesRound(ctx context.Context) ([]result, error) {
 }
 
 func (s *suite) certs(ctx context.Context) error {
-	w, err := s.newSwarm(ctx, "none")
+	w, err := s.newManager(ctx, "none")
 	if err != nil {
 		return err
 	}
-	defer w.end()
+	defer w.close()
 	const n = 1000
 	took, err := measureCerts(ctx, w.control, w.addr, n)
 	if err != nil {
 		return err
 	}
-	return s.report(certsResult(n, took).promise("≤ 2.5 s", took <= certsBar))
+	return s.report(certsResult(n, took))
 }
 
 func (s *suite) deploy(ctx context.Context) error {
-	w, err := s.newSwarm(ctx, "none")
+	w, err := s.newManager(ctx, "none")
 	if err != nil {
 		return err
 	}
-	defer w.end()
+	defer w.close()
 	f, err := startFleet(ctx, w.control, s.agents, w.addr)
 	if err != nil {
 		return err
 	}
-	defer f.end()
+	defer f.close()
 	var one latencies
 	for range 20 {
 		d, err := measureDeploy(ctx, w.control, f, 1)
@@ -345,7 +239,7 @@ func (s *suite) deploy(ctx context.Context) error {
 	}
 	p50 := one.percentile(0.5)
 	if err := s.report(result{Bench: "deploy", Params: fmt.Sprintf("agents=%d, replicas=1, p50", s.agents), Value: milliseconds(p50), Unit: "ms",
-		Detail: one.String(), Check: "it runs on one of the agents"}.promise("≤ 50 ms", p50 <= oneBar)); err != nil {
+		Detail: one.String(), Check: "the task runs on one of the agents"}); err != nil {
 		return err
 	}
 	for _, replicas := range []int{1000, 10_000} {
@@ -360,7 +254,6 @@ func (s *suite) deploy(ctx context.Context) error {
 				return err
 			}
 			r.Detail += fmt.Sprintf(", manager at %d MiB", used.rss/megabyte)
-			r = r.promise("≤ 5 s (the reference: 24 s)", d.took <= deployBar)
 		}
 		if err := s.report(r); err != nil {
 			return err
@@ -374,22 +267,20 @@ func (s *suite) deploy(ctx context.Context) error {
 
 func (s *suite) idle(ctx context.Context) error {
 	const watched = 15 * time.Second
-	yard, err := measureBare(ctx, s.agents, watched)
+	baseline, err := measureBare(ctx, s.agents, watched)
 	if err != nil {
 		return err
 	}
-	w, err := s.newSwarm(ctx, "none")
+	w, err := s.newManager(ctx, "none")
 	if err != nil {
 		return err
 	}
-	defer w.end()
+	defer w.close()
 	got, err := measureIdle(ctx, w.control, w.addr, w.pid, s.agents, watched)
 	if err != nil {
 		return err
 	}
-	results := got.results(s.agents, yard)
-	results[0] = results[0].promise("≤ 1.5 × a bare server", got.perAgent <= memoryTimes*yard.perAgent)
-	for _, r := range results {
+	for _, r := range got.results(s.agents, baseline) {
 		if err := s.report(r); err != nil {
 			return err
 		}

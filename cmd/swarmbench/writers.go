@@ -17,9 +17,8 @@ import (
 	"skep/api"
 )
 
-// writers write through the socket of each manager, one after the other, and start
-// anew when it fails. They are a process of their own: in this one a write would have to
-// wait for a thousand agents that connect again.
+// writers runs one sequential writer per manager. They run in a child process so
+// that they do not queue behind the goroutines of reconnecting agents.
 type writers struct {
 	prefix string
 	child  child
@@ -33,39 +32,38 @@ type writers struct {
 // ack is one acknowledged write.
 type ack struct{ began, at time.Time }
 
-// writePause is how long a client waits between two writes, so that the load is
-// not what is measured.
+// writePause is the delay between a client's writes. It keeps the load low.
 const writePause = 2 * time.Millisecond
 
-func startWriters(ctx context.Context, t trio) (*writers, error) {
+func startWriters(ctx context.Context, t cluster) (*writers, error) {
 	w := &writers{prefix: fmt.Sprintf("bench-%d-", time.Now().UnixNano()), names: map[string]bool{}}
 	args := []string{"writers", "--prefix", w.prefix}
 	for _, m := range t {
 		args = append(args, m.socket)
 	}
-	said, out, err := os.Pipe()
+	output, out, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	w.child, err = startWriting(ctx, out, args...)
-	_ = out.Close() // it is the child's
+	w.child, err = startWithOutput(ctx, out, args...)
+	_ = out.Close() // the child has its own descriptor
 	if err != nil {
-		return nil, errors.Join(err, said.Close())
+		return nil, errors.Join(err, output.Close())
 	}
 	w.read.Go(func() {
-		defer said.Close()
-		w.listen(said)
+		defer output.Close()
+		w.readAcks(output)
 	})
 	return w, nil
 }
 
-// listen takes what the process says until it ends.
-func (w *writers) listen(said io.Reader) {
-	for lines := bufio.NewScanner(said); lines.Scan(); {
+// readAcks records the child's output until the child exits.
+func (w *writers) readAcks(output io.Reader) {
+	for lines := bufio.NewScanner(output); lines.Scan(); {
 		var began, at int64
 		var name string
 		if _, err := fmt.Sscan(lines.Text(), &began, &at, &name); err != nil {
-			return // it was stopped in the middle of a line
+			return // killed in the middle of a line
 		}
 		w.mu.Lock()
 		w.acked = append(w.acked, ack{time.Unix(0, began), time.Unix(0, at)})
@@ -80,7 +78,7 @@ func writersCommand() *cobra.Command {
 		Use: "writers SOCKET...", Hidden: true, Short: "Write through each socket, and print when a write began, when it was acknowledged, and its name",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, sockets []string) error {
-			out := &locked{Writer: c.OutOrStdout()}
+			out := &syncWriter{Writer: c.OutOrStdout()}
 			var all sync.WaitGroup
 			for i, socket := range sockets {
 				p, err := dialSocket(socket, 1)
@@ -98,41 +96,40 @@ func writersCommand() *cobra.Command {
 			return nil
 		},
 	}
-	c.Flags().StringVar(&prefix, "prefix", "bench-", "what the names of all configs begin with")
+	c.Flags().StringVar(&prefix, "prefix", "bench-", "prefix of the config names")
 	return c
 }
 
-// locked lets one write at a time.
-type locked struct {
+// syncWriter serializes writes.
+type syncWriter struct {
 	mu sync.Mutex
 	io.Writer
 }
 
-func (l *locked) Write(p []byte) (int, error) {
+func (l *syncWriter) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.Writer.Write(p)
 }
 
-// writeOnce creates one config. What fails is not tried again: whether it was applied
-// may be unknown, and another name is another write.
+// writeOnce creates one config. A failed write is not retried, since it may have been applied.
 func writeOnce(ctx context.Context, conn *grpc.ClientConn, name string, out io.Writer) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	began := time.Now()
-	if _, err := createConfig(ctx, api.NewControlClient(conn), name, fewBytes); err != nil {
-		conn.ResetConnectBackoff() // its manager may be back
+	if _, err := createConfig(ctx, api.NewControlClient(conn), name, smallPayload); err != nil {
+		conn.ResetConnectBackoff() // the manager may have restarted
 		return
 	}
 	fmt.Fprintf(out, "%d %d %s\n", began.UnixNano(), time.Now().UnixNano(), name)
 }
 
-func (w *writers) end() {
+func (w *writers) close() {
 	w.child.stop()
 	w.read.Wait()
 }
 
-// awaitAfter returns when the first write that began after t was acknowledged.
+// awaitAfter waits for a write that began after t and returns its acknowledgement time.
 func (w *writers) awaitAfter(ctx context.Context, t time.Time) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -153,7 +150,7 @@ func (w *writers) firstAfter(t time.Time) (time.Time, bool) {
 }
 
 func firstAfter(acked []ack, t time.Time) (time.Time, bool) {
-	// They are in the order of their arrival, and few have arrived since.
+	// acked is sorted by acknowledgement time.
 	i, _ := slices.BinarySearchFunc(acked, t, func(a ack, t time.Time) int { return a.at.Compare(t) })
 	for _, a := range acked[i:] {
 		if a.began.After(t) {
@@ -163,8 +160,7 @@ func firstAfter(acked []ack, t time.Time) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// longestGap returns the longest time between two acknowledgements from one time
-// to another.
+// longestGap returns the longest time without an acknowledgement in [from, to].
 func (w *writers) longestGap(from, to time.Time) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -181,18 +177,18 @@ func longestGap(acked []ack, from, to time.Time) time.Duration {
 	return max(longest, to.Sub(last))
 }
 
-// check looks whether every acknowledged write is there.
+// check verifies that every acknowledged write is stored.
 func (w *writers) check(ctx context.Context, control api.ControlClient) error {
 	r, err := control.ListConfigs(ctx, &api.ListConfigsRequest{Filters: &api.ListConfigsRequest_Filters{NamePrefixes: []string{w.prefix}}})
 	if err != nil {
 		return err
 	}
-	there := make(map[string]bool, len(r.Configs))
+	stored := make(map[string]bool, len(r.Configs))
 	for _, c := range r.Configs {
-		there[c.GetSpec().GetAnnotations().GetName()] = true
+		stored[c.GetSpec().GetAnnotations().GetName()] = true
 	}
 	for name := range w.names {
-		if !there[name] {
+		if !stored[name] {
 			return fmt.Errorf("check failed: the write of %s was acknowledged and is lost", name)
 		}
 	}

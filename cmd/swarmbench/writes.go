@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"skep/api"
 )
@@ -19,20 +18,20 @@ func writesCommand() *cobra.Command {
 	var clients int
 	var seconds float64
 	c := &cobra.Command{
-		Use: "writes", Short: "Create configs over the socket as fast as they are acknowledged", Args: cobra.NoArgs,
-		Long: "Create configs over the socket as fast as they are acknowledged. Several managers are\nmeasured in turn, a moment at a time, so that a busy machine meets them alike.",
+		Use: "writes", Short: "Measure write throughput", Args: cobra.NoArgs,
+		Long: "Create configs as fast as the manager acknowledges them. Several managers are\nmeasured in alternating short intervals, so that noise affects them equally.",
 		RunE: func(c *cobra.Command, _ []string) error {
-			l, err := newLimits(c.Context())
+			l, err := newBaselines(c.Context())
 			if err != nil {
 				return err
 			}
-			defer l.end()
+			defer l.close()
 			calls, err := l.emptyCalls(clients)
 			if err != nil {
 				return err
 			}
 			defer calls.conns.close()
-			demands := []*demand{calls}
+			workloads := []*workload{calls}
 			var all []*writes
 			for _, socket := range sockets {
 				w, err := newWrites(socket, clients)
@@ -40,9 +39,9 @@ func writesCommand() *cobra.Command {
 					return err
 				}
 				defer w.conns.close()
-				all, demands = append(all, w), append(demands, &w.demand)
+				all, workloads = append(all, w), append(workloads, &w.workload)
 			}
-			if err := inTurn(c.Context(), clients, time.Duration(seconds*float64(time.Second)), demands...); err != nil {
+			if err := interleave(c.Context(), clients, time.Duration(seconds*float64(time.Second)), workloads...); err != nil {
 				return err
 			}
 			for i, w := range all {
@@ -60,16 +59,16 @@ func writesCommand() *cobra.Command {
 			return nil
 		},
 	}
-	c.Flags().StringArrayVarP(&sockets, "socket", "s", []string{".skep/swarmd.sock"}, "socket of the manager, or of several beside one another")
-	c.Flags().IntVar(&clients, "clients", 64, "how many clients write at once")
-	c.Flags().Float64Var(&seconds, "seconds", 3, "how long they write")
+	c.Flags().StringArrayVarP(&sockets, "socket", "s", []string{".skep/swarmd.sock"}, "control socket of the manager; repeat to compare managers")
+	c.Flags().IntVar(&clients, "clients", 64, "number of concurrent clients")
+	c.Flags().Float64Var(&seconds, "seconds", 3, "duration of the measurement")
 	return c
 }
 
-// writes are a demand for writes, each under a name of its own.
+// writes is a workload that creates uniquely named objects.
 type writes struct {
-	demand
-	prefix string // of their names
+	workload
+	prefix string // name prefix
 	next   atomic.Int64
 	count  func(ctx context.Context, conn *grpc.ClientConn, prefix string) (int, error)
 }
@@ -77,13 +76,13 @@ type writes struct {
 func newWritesTo(socket string, clients int, write func(ctx context.Context, conn *grpc.ClientConn, name string) error) (*writes, error) {
 	p, err := dialSocket(socket, clients)
 	w := &writes{prefix: fmt.Sprintf("bench-%d-", time.Now().UnixNano())}
-	w.demand = demand{conns: p, call: func(ctx context.Context, conn *grpc.ClientConn) error {
+	w.workload = workload{conns: p, call: func(ctx context.Context, conn *grpc.ClientConn) error {
 		return write(ctx, conn, w.prefix+strconv.FormatInt(w.next.Add(1), 10))
 	}}
 	return w, err
 }
 
-// newWrites returns a demand that creates configs.
+// newWrites returns a workload that creates configs.
 func newWrites(socket string, clients int) (*writes, error) {
 	w, err := newWritesTo(socket, clients, write)
 	w.count = countConfigs
@@ -95,11 +94,11 @@ func (w *writes) result(clients int) result {
 		Detail: w.calls.String(), Check: "every acknowledged config is listed"}
 }
 
-// check looks whether all that was acknowledged is there.
+// check verifies that every acknowledged write is stored.
 func (w *writes) check(ctx context.Context, conn *grpc.ClientConn) error {
-	there, err := w.count(ctx, conn, w.prefix)
-	if err == nil && there != w.answered {
-		err = fmt.Errorf("check failed: %d writes were acknowledged, %d are there", w.answered, there)
+	stored, err := w.count(ctx, conn, w.prefix)
+	if err == nil && stored != w.completed {
+		err = fmt.Errorf("check failed: %d writes were acknowledged, %d are stored", w.completed, stored)
 	}
 	return err
 }
@@ -109,33 +108,12 @@ func countConfigs(ctx context.Context, conn *grpc.ClientConn, prefix string) (in
 	return len(r.GetConfigs()), err
 }
 
-// fewBytes is what most configs hold here.
-const fewBytes = "a few bytes"
+// smallPayload is the data of a benchmark config.
+const smallPayload = "a few bytes"
 
-// write creates a config as put puts a key into etcd: neither client makes objects of what it is
-// answered, since that is no work of whom it asks.
 func write(ctx context.Context, conn *grpc.ClientConn, name string) error {
-	// Of CreateConfigRequest, ConfigSpec and Annotations.
-	const spec, annotations, data, theName protowire.Number = 1, 1, 2, 1
-	request := field(spec, field(annotations, field(theName, []byte(name))), field(data, []byte(fewBytes)))
-	var response []byte
-	if err := conn.Invoke(ctx, api.Control_CreateConfig_FullMethodName, &request, &response, grpc.ForceCodecV2(rawCodec{})); err != nil {
-		return fmt.Errorf("create a config: %w", err)
-	}
-	return nil
-}
-
-// field encodes a field that holds bytes, text, or a message with these fields.
-func field(number protowire.Number, content ...[]byte) []byte {
-	size := 0
-	for _, c := range content {
-		size += len(c)
-	}
-	b := protowire.AppendVarint(protowire.AppendTag(make([]byte, 0, size+4), number, protowire.BytesType), uint64(size))
-	for _, c := range content {
-		b = append(b, c...)
-	}
-	return b
+	_, err := createConfig(ctx, api.NewControlClient(conn), name, smallPayload)
+	return err
 }
 
 func createConfig(ctx context.Context, control api.ControlClient, name, data string) (*api.Config, error) {
