@@ -1,5 +1,4 @@
-# `make help` lists what there is. Everything here needs Go, make and, for
-# `race`, a C compiler; the tools are built from the modules under tools/.
+# `make help` lists the targets. Development tools are built from the modules under tools/.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
@@ -7,8 +6,13 @@ SHELL := /bin/bash
 
 GO ?= go
 BIN := $(CURDIR)/bin
+PREFIX ?= /usr/local
+ARCHS ?= amd64 arm64
 
-# Commands as far as they are there, and the hand-written modules beside the main one.
+VERSION := $(shell sed -n 's/^const Number = "\(.*\)"/\1/p' internal/version/version.go)
+COMMIT := $(shell git describe --always --abbrev=7 --dirty=.dirty --exclude='*' 2>/dev/null)
+GO_LDFLAGS := -X skep/internal/version.commit=$(COMMIT)
+
 COMMANDS := $(patsubst %/main.go,./%,$(wildcard cmd/*/main.go examples/*/main.go))
 MODULES := tools/protogen test/interop test/chaos test/engines
 
@@ -17,12 +21,24 @@ VULN := $(GO) tool -modfile=$(CURDIR)/tools/govulncheck/go.mod govulncheck
 
 .PHONY: help
 help: ## List the targets.
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-22s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## Build all packages, and the commands into bin/.
-	$(GO) build ./...
-	$(if $(COMMANDS),$(GO) build -o $(BIN)/ $(COMMANDS))
+build: ## Build the commands into bin/.
+	$(GO) build -ldflags '$(GO_LDFLAGS)' -o $(BIN)/ $(COMMANDS)
+
+.PHONY: install
+install: build ## Install swarmd, swarmctl, completions and systemd units under PREFIX.
+	packaging/stage bin "$(PREFIX)" "$(DESTDIR)$(PREFIX)"
+
+.PHONY: dist
+dist: build ## Write static archives, Debian packages and checksums to dist/.
+	GO=$(GO) VERSION=$(VERSION) GO_LDFLAGS='$(GO_LDFLAGS)' packaging/dist $(ARCHS)
+
+.PHONY: test-install
+test-install: ## Run a service from the package, the archive and `make install` (needs dpkg, systemd-analyze).
+	$(MAKE) dist ARCHS=$$($(GO) env GOHOSTARCH)
+	packaging/test
 
 .PHONY: run
 run: build ## Run a swarm of this machine with examples/hello; Ctrl-C stops both.
@@ -76,12 +92,14 @@ chaos-short: build ## The same in three minutes: 3 times each.
 	$(call CHAOS,$${CHAOS_ROUNDS:-3}) -short -timeout=15m .
 
 .PHONY: bench
-bench: build ## Run the benchmarks beside the code, then hold a manager against its promises; all of it, whatever is missed.
-	status=0; \
-	$(GO) test -run='^$$' -bench=. -benchmem ./... || status=1; \
-	SKEP_SESSIONS=1000000 $(GO) test -count=1 -v -run=TestNothingIsLeftOfSessions ./rpc/dispatcher || status=1; \
-	$(BIN)/swarmbench suite --swarmd $(BIN)/swarmd || status=1; \
-	exit $$status
+bench: build ## Run the Go benchmarks and swarmbench's suite.
+	$(GO) test -run='^$$' -bench=. -benchmem ./...
+	$(BIN)/swarmbench suite --swarmd $(BIN)/swarmd
+
+.PHONY: bench-compare
+bench-compare: build ## Run swarmbench against Skep and Docker Engine 26, interleaved (needs root, docker.io).
+	tools/get-engine 26 $(BIN)/engine26
+	PATH=$(BIN)/engine26/bin:$$PATH unshare --net sh -c 'ip link set lo up && exec $(BIN)/swarmbench compare $(BENCH_FLAGS)'
 
 .PHONY: vet
 vet: ## Run go vet on every module.
@@ -105,5 +123,5 @@ vuln: ## Look for known vulnerabilities (needs the network; no part of check).
 	$(VULN) ./...
 
 .PHONY: clean
-clean: ## Remove what build made.
-	rm -rf $(BIN)
+clean: ## Remove bin/ and dist/.
+	rm -rf $(BIN) dist

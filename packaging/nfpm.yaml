@@ -1,0 +1,27 @@
+# packaging/dist sets the variables and runs nfpm in the staging directory.
+name: skep
+arch: ${ARCH}
+version: ${VERSION}
+section: admin
+maintainer: Skep maintainers
+license: Apache-2.0
+description: |
+  Swarm manager compatible with Docker Swarm
+  Skep schedules containers and native processes on a cluster of machines.
+suggests:
+  - docker.io | docker-ce
+contents:
+  - {src: bin/*, dst: /usr/bin/}
+  - {src: lib/systemd/system/*, dst: /usr/lib/systemd/system/}
+  - {src: share/bash-completion/completions/*, dst: /usr/share/bash-completion/completions/}
+  - {src: share/fish/vendor_completions.d/*, dst: /usr/share/fish/vendor_completions.d/}
+  - {src: share/zsh/site-functions/*, dst: /usr/share/zsh/vendor-completions/}
+  - {src: share/doc/skep/LICENSE, dst: /usr/share/doc/skep/copyright}
+  - src: share/doc/skep/swarmd.env
+    dst: /etc/default/swarmd
+    type: config|noreplace
+    file_info:
+      mode: 0600 # may hold a join token
+scripts:
+  postinstall: ../debian/postinst
+  preremove: ../debian/prerm
