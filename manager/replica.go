@@ -73,7 +73,7 @@ func (r *replica) End() { r.store.End() }
 
 func (r *replica) Snapshot() (raft.Snapshot, error) { return r.store.Read(), nil }
 
-func (r *replica) Restore(from io.Reader, rest func()) error {
+func (r *replica) Restore(from io.Reader, _ func()) error {
 	r.placed = false
-	return r.store.RestoreAtEase(from, rest)
+	return r.store.Restore(from)
 }

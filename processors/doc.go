@@ -1,13 +1,22 @@
-// Package processors knows how many processors this process may use, and how soon it takes them from
-// system calls.
+// Package processors exists for source compatibility only.
 //
-// How many it uses at a moment, which is what runtime.GOMAXPROCS tells, can be fewer: a calm swarmd has
-// one (docs/adr/0013-processors.md). Whoever sizes something by their number takes All.
+// Deprecated: Skep does not change GOMAXPROCS or the timer slack. Use
+// [runtime.GOMAXPROCS].
 package processors
 
 import "runtime"
 
-var all = runtime.GOMAXPROCS(0)
+// All returns runtime.GOMAXPROCS(0).
+//
+// Deprecated: Use [runtime.GOMAXPROCS].
+func All() int { return runtime.GOMAXPROCS(0) }
 
-// All returns the number that Go found when the program started: at least 1, within the quota of its container.
-func All() int { return all }
+// SetWideSlack does nothing.
+//
+// Deprecated: Remove the call.
+func SetWideSlack(bool) {}
+
+// ResetSlack does nothing.
+//
+// Deprecated: Remove the call.
+func ResetSlack() {}

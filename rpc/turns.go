@@ -2,9 +2,8 @@ package rpc
 
 import (
 	"net"
+	"runtime"
 	"sync/atomic"
-
-	"skep/processors"
 )
 
 // Turns let as many goroutines work at once as there are processors, but for one that others
@@ -16,7 +15,7 @@ import (
 type Turns chan struct{}
 
 // NewTurns returns turns of which nobody has one.
-func NewTurns() Turns { return make(Turns, max(1, processors.All()-1)) }
+func NewTurns() Turns { return make(Turns, max(1, runtime.GOMAXPROCS(0)-1)) }
 
 // Do calls work when it is its turn. work must not wait for anybody.
 func (t Turns) Do(work func()) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/spf13/cobra"
 
 	"skep/api"
@@ -61,7 +62,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 			if err != nil {
 				return err
 			}
-			cfg.Govern = govern
+			configureGC(cfg.Log, memlimit.FromCgroup)
 			return node.Run(c.Context(), cfg)
 		},
 	}

@@ -1,68 +1,39 @@
 package main
 
 import (
-	"bytes"
-	"os"
+	"io/fs"
+	"log/slog"
+	"math"
+	"runtime/debug"
 	"testing"
-	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-func TestHowMuchGarbageThereMayBe(t *testing.T) {
-	t.Parallel()
-	const mib = 1 << 20
-	for _, c := range []struct {
-		name            string
-		live, allocates uint64
-		want            int
+func TestConfigureGC(t *testing.T) {
+	// The values that the runtime has before configureGC is called.
+	const percent, unlimited = 77, math.MaxInt64
+	for name, c := range map[string]struct {
+		gogc, gomemlimit string
+		cgroupErr        error
+		wantPercent      int
+		wantLimit        int64
 	}{
-		{"nothing is known yet", 0, 0, 200},
-		{"a small heap may double and double again", 10 * mib, mib, 200},
-		{"a larger heap may allocate 128 MiB", 128 * mib, mib, 100},
-		{"but not without end", 4096 * mib, mib, 30},
-		{"a busy process may allocate 128 MiB, however small its heap is", 32 * mib, 20 * mib, 400},
-		{"three times a larger heap", 48 * mib, 20 * mib, 300},
-		{"up to 192 MiB", 128 * mib, 20 * mib, 150},
-		{"and as much as a large heap has", 1024 * mib, 20 * mib, 100},
+		"cgroup limit":      {wantPercent: 200, wantLimit: 8e9},
+		"no limit":          {cgroupErr: memlimit.ErrNoLimit, wantPercent: 200, wantLimit: unlimited},
+		"unreadable cgroup": {cgroupErr: fs.ErrPermission, wantPercent: 200, wantLimit: unlimited},
+		"GOGC":              {gogc: "77", wantPercent: percent, wantLimit: 8e9},
+		"GOMEMLIMIT":        {gomemlimit: "off", wantPercent: 200, wantLimit: unlimited},
 	} {
-		if got := gcFor(c.live, c.allocates, false); got != c.want {
-			t.Errorf("%s: got %d %%, want %d %%", c.name, got, c.want)
-		}
-	}
-}
-
-func TestALeaderPutsOffCollectingALargeHeapWhileANewManagerCatchesUp(t *testing.T) {
-	t.Parallel()
-	for live, want := range map[uint64]int{10 << 20: 200, 128 << 20: 150} {
-		if got := gcFor(live, 1<<20, true); got != want {
-			t.Errorf("with %d MiB alive: got %d %%, want %d %%", live>>20, got, want)
-		}
-	}
-}
-
-func TestABurstIsOverAfterSomeSeconds(t *testing.T) {
-	t.Parallel()
-	allocates := pressure(0, 100<<20)
-	looks := 0
-	for ; allocates >= busyBytes; looks++ {
-		allocates = pressure(allocates, 1<<20)
-	}
-	if took := time.Duration(looks) * gcLook; took < 5*time.Second || took > 15*time.Second {
-		t.Errorf("a process that allocated 100 MiB at once counts as busy for %v", took)
-	}
-}
-
-// Of the parts of memory in /proc/self/smaps those that are to have large pages are flagged "hg".
-func TestTheHeapGrowsIntoLargePages(t *testing.T) {
-	t.Parallel()
-	if _, err := os.Stat("/sys/kernel/mm/transparent_hugepage"); err != nil {
-		t.Skip("this system has no large pages: ", err)
-	}
-	takeLargePages()
-	maps, err := os.ReadFile("/proc/self/smaps")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Contains(maps, []byte(" hg ")) {
-		t.Error("no memory of this process is to have large pages")
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("GOGC", c.gogc)
+			t.Setenv("GOMEMLIMIT", c.gomemlimit)
+			oldPercent, oldLimit := debug.SetGCPercent(percent), debug.SetMemoryLimit(unlimited)
+			configureGC(slog.New(slog.DiscardHandler), func() (uint64, error) { return 10e9, c.cgroupErr })
+			gotPercent, gotLimit := debug.SetGCPercent(oldPercent), debug.SetMemoryLimit(oldLimit)
+			if gotPercent != c.wantPercent || gotLimit != c.wantLimit {
+				t.Errorf("got %d%% and %d bytes, want %d%% and %d bytes", gotPercent, gotLimit, c.wantPercent, c.wantLimit)
+			}
+		})
 	}
 }

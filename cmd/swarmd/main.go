@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 
 	"skep/agent/exec/process"
-	"skep/node"
 )
 
 func main() {
@@ -24,12 +22,4 @@ func main() {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(1)
 	}
-}
-
-// govern suits Go's runtime to what the node is doing, until ctx ends.
-func govern(ctx context.Context, a node.Activity) {
-	var group sync.WaitGroup
-	group.Go(func() { collectGarbage(ctx, a.LeadsLearner) })
-	group.Go(func() { useProcessors(ctx, a.OnlySyncs) })
-	group.Wait()
 }

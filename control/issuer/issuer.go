@@ -3,6 +3,7 @@ package issuer
 import (
 	"bytes"
 	"context"
+	"runtime"
 	"sync"
 	"time"
 
@@ -10,7 +11,6 @@ import (
 	"skep/ca"
 	"skep/loop"
 	"skep/model"
-	"skep/processors"
 	"skep/store"
 )
 
@@ -55,7 +55,7 @@ func New(cfg Config) *Issuer {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Issuer{cfg: cfg, turns: make(chan struct{}, processors.All())}
+	return &Issuer{cfg: cfg, turns: make(chan struct{}, runtime.GOMAXPROCS(0))}
 }
 
 // Loop returns the loop over node IDs.

@@ -14,8 +14,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"skep/processors"
 )
 
 // parentName is what a parent is called, in its arguments and in ps.
@@ -45,7 +43,6 @@ func ParentMain() int {
 	// The kernel kills the process when the thread that made it ends, not the
 	// parent as a whole: this thread stays.
 	runtime.LockOSThread()
-	processors.ResetSlack()
 	if err := parentMain(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
