@@ -1,18 +1,13 @@
-// Package chaos runs a swarm of real processes, three managers and two workers,
-// each in a network namespace of its own, hurts it, and looks at what its users see.
+// Package chaos injects faults into a swarm of real processes: three managers
+// and two workers, each in its own network namespace.
 //
-// While 64 clients write through the sockets of all three managers, the leader is
-// killed, stopped for five seconds, or cut off from everybody, again and again. Of
-// each round one line says how long it took until a write was acknowledged that began
-// after the fault. What must hold: that time is at most 3 s each and 1.5 s in the
-// median, every acknowledged write is there on every manager, the whole history is
-// linearizable, and no task was restarted: neither its object nor its process changed.
+// While 64 clients write through all managers, the leader is repeatedly killed,
+// suspended or partitioned. The tests verify that writes resume, that every
+// manager has every acknowledged write, that the history is linearizable, and
+// that no task restarted. Recovery times are reported but not asserted.
 //
-// `make chaos` runs 50 rounds of each kind, `make chaos-short` a few; CHAOS_ROUNDS
-// says how many. It needs root, `ip` and `nft`, and says so when it lacks them. The
-// namespaces bear the process ID of the run, so that runs do not meet; they and all
-// that runs in them are gone when it ends, also by Ctrl-C. After a failure the logs of
-// the nodes stay, in a directory that it names.
-//
-// It is a module of its own, since `make test` must need neither root nor minutes.
+// `make chaos` runs 50 rounds of each fault and `make chaos-short` runs 3;
+// CHAOS_ROUNDS overrides both. They need root, ip and nft. Namespace names include
+// the process ID, so runs do not collide. A failed run keeps the nodes' logs and
+// prints their directory.
 package chaos

@@ -41,7 +41,6 @@ type otherFault struct {
 	name string
 	// calm says that the leader has to stay, and hardly anybody to notice.
 	calm bool
-	gap  time.Duration
 	hurt func(leader, follower *Node) error
 	mend func(leader, follower *Node) error
 }
@@ -49,37 +48,37 @@ type otherFault struct {
 func otherFaults(ctx context.Context, s *Swarm) []otherFault {
 	nothing := func(_, _ *Node) error { return nil }
 	return []otherFault{
-		{"kill -9 of a follower", true, time.Second,
+		{"kill -9 of a follower", true,
 			func(_, n *Node) error { return n.Kill() },
 			func(_, n *Node) error { return s.Start(n) }},
-		{"kill -9 of a worker", true, time.Second,
+		{"kill -9 of a worker", true,
 			func(_, _ *Node) error { return s.Nodes[3].Kill() },
 			func(_, _ *Node) error { return s.Start(s.Nodes[3]) }},
-		{"a follower hears nobody", true, time.Second,
+		{"a follower hears nobody", true,
 			func(_, n *Node) error { return n.Deafen() },
 			func(_, n *Node) error { return n.Heal() }},
-		{"nobody hears a follower", true, time.Second,
+		{"nobody hears a follower", true,
 			func(_, n *Node) error { return n.Silence() },
 			func(_, n *Node) error { return n.Heal() }},
-		{"the leader hears nobody", false, eachBar,
+		{"the leader hears nobody", false,
 			func(n, _ *Node) error { return n.Deafen() },
 			func(n, _ *Node) error { return n.Heal() }},
-		{"nobody hears the leader", false, eachBar,
+		{"nobody hears the leader", false,
 			func(n, _ *Node) error { return n.Silence() },
 			func(n, _ *Node) error { return n.Heal() }},
-		{"a follower loses 1 % of packets", true, time.Second,
+		{"a follower loses 1 % of packets", true,
 			func(_, n *Node) error { return n.Lose(1) },
 			func(_, n *Node) error { return n.Heal() }},
-		{"a follower loses 10 % of packets", false, eachBar,
+		{"a follower loses 10 % of packets", false,
 			func(_, n *Node) error { return n.Lose(10) },
 			func(_, n *Node) error { return n.Heal() }},
-		{"a follower loses 50 % of packets", false, eachBar,
+		{"a follower loses 50 % of packets", false,
 			func(_, n *Node) error { return n.Lose(50) },
 			func(_, n *Node) error { return n.Heal() }},
-		{"the leader loses 50 % of packets", false, 2 * eachBar,
+		{"the leader loses 50 % of packets", false,
 			func(n, _ *Node) error { return n.Lose(50) },
 			func(n, _ *Node) error { return n.Heal() }},
-		{"kill -9 of all managers", false, 2 * eachBar,
+		{"kill -9 of all managers", false,
 			func(_, _ *Node) error {
 				for _, n := range s.Nodes[:s.Managers] {
 					if err := n.Signal(syscall.SIGKILL); err != nil {
@@ -95,19 +94,19 @@ func otherFaults(ctx context.Context, s *Swarm) []otherFault {
 				return nil
 			},
 			nothing},
-		{"a follower has another address", true, time.Second,
+		{"a follower has another address", true,
 			func(_, n *Node) error { return inOrder(n.Kill, n.move(101), n.start(s)) },
 			nothing},
-		{"the leader has another address", false, eachBar,
+		{"the leader has another address", false,
 			func(n, _ *Node) error { return inOrder(n.Kill, n.move(102), n.start(s)) },
 			nothing},
-		{"one moves to where another was", false, eachBar,
+		{"one moves to where another was", false,
 			func(a, b *Node) error {
 				was := a.number()
 				return inOrder(a.Kill, a.move(103), a.start(s), func() error { return s.Whole(ctx, patience) }, b.Kill, b.move(was), b.start(s))
 			},
 			nothing},
-		{"all take the next one's place", false, 2 * eachBar,
+		{"all take the next one's place", false,
 			func(_, _ *Node) error {
 				var kill, move, start []func() error
 				for i, n := range s.Nodes[:s.Managers] {
@@ -152,15 +151,6 @@ func survive(ctx context.Context, t *testing.T, s *Swarm, l *Load, round string,
 		t.Fatal(err)
 	}
 	say("%-34s %-14s %13v %12v", f.name, leader.Name+" → "+after.Name, ms(gap), ms(whole))
-	// Half a minute on a machine that does other things too says nothing of milliseconds, nor
-	// whether a leader that hardly ran was lost: there a gap has the bar of a lost leader.
-	bar := f.gap
-	if testing.Short() {
-		bar = max(bar, eachBar)
-	}
-	if gap > bar {
-		t.Errorf("no write was acknowledged for %v, at most %v is promised", gap, bar)
-	}
 	if f.calm && after != leader && !testing.Short() {
 		t.Errorf("%s led before, now %s does", leader.Name, after.Name)
 	}

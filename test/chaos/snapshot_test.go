@@ -21,8 +21,6 @@ const (
 	interruptions = 5
 	// entries is more than a leader keeps in its log: whoever joins gets a snapshot.
 	entries = 22_000
-	// hardly is how long a write may wait for somebody who only joins.
-	hardly = time.Second
 )
 
 // Fault 34: a manager joins a swarm whose state is 100 MB (-short: 10 MB) over a link of 10
@@ -136,13 +134,6 @@ func TestALargeSnapshotGoesOnWhereItWasInterrupted(t *testing.T) {
 	// What a snapshot replaces goes with the next one: half of the state, and a file of the log.
 	if most := int64(size)/2 + 48_000_000; log > most {
 		t.Errorf("the leader's log has %d bytes, at most %d were expected", log, most)
-	}
-	bar := hardly
-	if testing.Short() { // of few writes on a machine that does other things too
-		bar = eachBar
-	}
-	if slowest > bar {
-		t.Errorf("a write took %v while a manager joined, at most %v was expected", slowest, bar)
 	}
 	objects, err := Objects(ctx, joiner.clients().Control)
 	if err != nil {

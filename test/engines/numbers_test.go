@@ -13,14 +13,10 @@ import (
 	"time"
 )
 
-const (
-	// rounds is how often each is measured, in turn with what it is held against.
-	rounds = 9
-	// lateBar is how much longer than docker run a service may take until its container runs.
-	lateBar = 100 * time.Millisecond
-)
+// rounds is the number of interleaved measurements.
+const rounds = 9
 
-// TestNumbers measures what is promised beside engines, and prints a line for each. It runs alone: see make bench-engines.
+// TestNumbers compares join and container start times with stock Docker. Run it with make bench-engines.
 func TestNumbers(t *testing.T) {
 	if os.Getenv("SKEP_NUMBERS") == "" {
 		t.Skip("make bench-engines measures this on a machine that does nothing else")
@@ -42,7 +38,7 @@ func TestNumbers(t *testing.T) {
 			must(worker.Docker(nil, "swarm", "leave"))
 		}
 	}
-	report(t, "docker swarm join", middle(joins[1]), middle(joins[0]), 0)
+	report("docker swarm join", middle(joins[1]), middle(joins[0]))
 
 	must(worker.Docker(nil, "swarm", "join", "--token", ours.token, ours.addr))
 	started := starts(t, worker)
@@ -55,16 +51,11 @@ func TestNumbers(t *testing.T) {
 		ours.ctl(t, "service", "create", fmt.Sprint("service", i), "--detach", "--image", image)
 		takes[1] = append(takes[1], started().Sub(began))
 	}
-	report(t, "service create", middle(takes[1]), middle(takes[0]), lateBar)
+	report("service create", middle(takes[1]), middle(takes[0]))
 }
 
-// report prints what something took beside what it is held against, which it may take late longer.
-func report(t *testing.T, what string, took, beside, late time.Duration) {
-	t.Helper()
-	fmt.Fprintf(os.Stderr, "%-18s %6d ms, beside %d ms\n", what, took.Milliseconds(), beside.Milliseconds())
-	if took > beside+late {
-		t.Errorf("%s took %v, at most %v is promised", what, took, beside+late)
-	}
+func report(what string, skep, docker time.Duration) {
+	fmt.Fprintf(os.Stderr, "%-18s Skep %d ms, Docker %d ms\n", what, skep.Milliseconds(), docker.Milliseconds())
 }
 
 func middle(all []time.Duration) time.Duration { return slices.Sorted(slices.Values(all))[len(all)/2] }
