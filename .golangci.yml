@@ -3,6 +3,7 @@
 version: "2"
 
 run:
+  build-tags: [slow]
   allow-parallel-runners: true # two checkouts may be checked at once
 
 linters:

@@ -77,6 +77,10 @@ interop: build ## Check against the public SwarmKit module, and drive our binari
 test-engines: build ## Let real Docker Engines join as workers (needs root, docker.io, docker-registry, ip, iptables).
 	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -count=1 -parallel=3 -timeout=30m ./...
 
+.PHONY: test-engines-slow
+test-engines-slow: build ## Run the engine scripts that take minutes each.
+	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -parallel=1 -timeout=60m -run=TestSlow .
+
 .PHONY: bench-engines
 bench-engines: build ## Measure joining and starting beside what an engine does by itself.
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestNumbers .
