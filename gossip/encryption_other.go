@@ -2,5 +2,5 @@
 
 package gossip
 
-// CheckEncryption returns nil: nothing is known of this kernel.
+// CheckEncryption returns nil: the check is only implemented on Linux.
 func CheckEncryption() error { return nil }

@@ -26,7 +26,7 @@ func keys(times ...uint64) []*api.EncryptionKey {
 	return all
 }
 
-func TestTheSecondOldestKeyIsSentWith(t *testing.T) {
+func TestSecondOldestKeyIsPrimary(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		times []uint64
@@ -57,19 +57,19 @@ func known(t *testing.T, state []byte) string {
 	if err := proto.Unmarshal(m.GetData(), &all); err != nil {
 		t.Fatal(err)
 	}
-	var seats []string
+	var entries []string
 	for _, e := range all.GetNetworks() {
 		text := e.GetNodeName() + "@" + e.GetNetworkId()
 		if e.GetLeaving() {
 			text = "-" + text
 		}
-		seats = append(seats, text)
+		entries = append(entries, text)
 	}
-	slices.Sort(seats)
-	return strings.Join(seats, " ")
+	slices.Sort(entries)
+	return strings.Join(entries, " ")
 }
 
-func TestTheRelayHandsOnWhoIsWhere(t *testing.T) {
+func TestRelaySharesMemberships(t *testing.T) {
 	t.Parallel()
 	r := newRelay("seed")
 	event := func(kind networkdb.NetworkEvent_Type, at uint64, node, network string) []byte {
@@ -77,9 +77,9 @@ func TestTheRelayHandsOnWhoIsWhere(t *testing.T) {
 	}
 	join, leave := networkdb.NetworkEvent_JOIN, networkdb.NetworkEvent_LEAVE
 	for _, step := range []struct {
-		why  string
-		take []byte
-		want string
+		why    string
+		handle []byte
+		want   string
 	}{
 		{"an engine joins a network", event(join, 3, "a", "back"), "a@back"},
 		{"another says what it knows", pack(networkdb.Message_PUSH_PULL, &networkdb.PushPull{Networks: []*networkdb.NetworkEntry{
@@ -91,14 +91,14 @@ func TestTheRelayHandsOnWhoIsWhere(t *testing.T) {
 		{"one leaves who was never there", event(leave, 8, "d", "back"), "a@back a@front b@back c@back"},
 		{"noise", []byte("\x08\x01\x12\xff"), "a@back a@front b@back c@back"},
 	} {
-		if to, answer := r.take(step.take); to != "" || answer != nil {
+		if to, reply := r.handle(step.handle); to != "" || reply != nil {
 			t.Errorf("%s: it is answered, and nobody waits for that", step.why)
 		}
 		if got := known(t, r.state()); got != step.want {
 			t.Errorf("%s: got %q, want %q", step.why, got, step.want)
 		}
 	}
-	if r.tidy(map[string]bool{"b": true, "c": true}); known(t, r.state()) != "b@back c@back" {
+	if r.prune(map[string]bool{"b": true, "c": true}); known(t, r.state()) != "b@back c@back" {
 		t.Errorf("after a is gone: %q", known(t, r.state()))
 	}
 	if r.time() <= 8 {
@@ -106,53 +106,53 @@ func TestTheRelayHandsOnWhoIsWhere(t *testing.T) {
 	}
 }
 
-func TestAnEngineThatTalksNonsenseFillsNoMemory(t *testing.T) {
+func TestRelayMemoryIsBounded(t *testing.T) {
 	t.Parallel()
-	r, first := newRelay("seed"), strings.Repeat("0", longestSeat-1)
-	r.note(&networkdb.NetworkEntry{NodeName: "a", NetworkId: strings.Repeat("x", longestSeat)})
-	if len(r.seats) != 0 {
+	r, first := newRelay("seed"), strings.Repeat("0", maxKeyLen-1)
+	r.record(&networkdb.NetworkEntry{NodeName: "a", NetworkId: strings.Repeat("x", maxKeyLen)})
+	if len(r.entries) != 0 {
 		t.Error("it remembers a network with a name that none has")
 	}
-	for i := range mostSeats + 1 {
-		r.note(&networkdb.NetworkEntry{NodeName: "a", NetworkId: fmt.Sprintf("%0*d", longestSeat-1, i), LamportTime: math.MaxUint32})
+	for i := range maxEntries + 1 {
+		r.record(&networkdb.NetworkEntry{NodeName: "a", NetworkId: fmt.Sprintf("%0*d", maxKeyLen-1, i), LamportTime: math.MaxUint32})
 	}
 	if size := len(r.state()); size >= 20<<20 {
 		t.Errorf("its state has %d bytes, more than others take", size)
 	}
-	r.note(&networkdb.NetworkEntry{NodeName: "a", NetworkId: first, LamportTime: math.MaxUint64, Leaving: true})
-	if len(r.seats) != mostSeats || !r.seats[seat{"a", first}].GetLeaving() {
-		t.Errorf("it remembers %d seats, want %d and what is new of them", len(r.seats), mostSeats)
+	r.record(&networkdb.NetworkEntry{NodeName: "a", NetworkId: first, LamportTime: math.MaxUint64, Leaving: true})
+	if len(r.entries) != maxEntries || !r.entries[membership{"a", first}].GetLeaving() {
+		t.Errorf("it remembers %d seats, want %d and what is new of them", len(r.entries), maxEntries)
 	}
 }
 
-func TestWhatEndedLongAgoIsForgotten(t *testing.T) {
+func TestRelayTombstonesExpire(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRelay("seed")
 		for i, leaving := range []bool{false, true} {
-			r.note(&networkdb.NetworkEntry{NodeName: "a", NetworkId: "back", LamportTime: uint64(i + 1), Leaving: leaving})
+			r.record(&networkdb.NetworkEntry{NodeName: "a", NetworkId: "back", LamportTime: uint64(i + 1), Leaving: leaving})
 		}
-		r.note(&networkdb.NetworkEntry{NodeName: "a", NetworkId: "front"})
+		r.record(&networkdb.NetworkEntry{NodeName: "a", NetworkId: "front"})
 		for _, step := range []struct {
 			later time.Duration
 			want  string
 		}{{time.Hour, "-a@back a@front"}, {time.Second, "a@front"}} {
 			time.Sleep(step.later)
-			if r.tidy(map[string]bool{"a": true}); known(t, r.state()) != step.want {
+			if r.prune(map[string]bool{"a": true}); known(t, r.state()) != step.want {
 				t.Errorf("%v later: got %q, want %q", step.later, known(t, r.state()), step.want)
 			}
 		}
 	})
 }
 
-func TestWhoAsksForTablesIsAnswered(t *testing.T) {
+func TestBulkSyncGetsReply(t *testing.T) {
 	t.Parallel()
 	ask := func(unsolicited bool) (string, []byte) {
-		return newRelay("seed").take(pack(networkdb.Message_BULK_SYNC,
+		return newRelay("seed").handle(pack(networkdb.Message_BULK_SYNC,
 			&networkdb.BulkSync{Unsolicited: unsolicited, NodeName: "a", Networks: []string{"back"}}))
 	}
-	if to, answer := ask(true); to != "a" || len(answer) == 0 {
-		t.Errorf("answered %q with %d bytes", to, len(answer))
+	if to, reply := ask(true); to != "a" || len(reply) == 0 {
+		t.Errorf("answered %q with %d bytes", to, len(reply))
 	}
 	if to, _ := ask(false); to != "" {
 		t.Errorf("an answer is answered to %q: that would never end", to)
@@ -160,7 +160,7 @@ func TestWhoAsksForTablesIsAnswered(t *testing.T) {
 }
 
 // Two seeds find each other, hand on what they know, follow new keys and make room for an engine.
-func TestSeedsMeet(t *testing.T) {
+func TestSeedsDiscoverEachOther(t *testing.T) {
 	t.Parallel()
 	hosts := []string{"127.0.77.1", "127.0.77.2"}
 	seeds := make([]*Seed, 2)
@@ -171,7 +171,7 @@ func TestSeedsMeet(t *testing.T) {
 		seeds[i].SetKeys(keys(1, 2, 3))
 		go func() { seeds[i].Run(ctx); ended <- struct{}{} }()
 	}
-	seeds[0].relay.note(&networkdb.NetworkEntry{NodeName: "seed1", NetworkId: "back", LamportTime: 3})
+	seeds[0].relay.record(&networkdb.NetworkEntry{NodeName: "seed1", NetworkId: "back", LamportTime: 3})
 	until(t, "they meet", func() bool { seeds[0].Look(); return strings.Contains(known(t, seeds[1].relay.state()), "seed1@back") })
 	for _, s := range seeds {
 		s.SetKeys(keys(2, 3, 4))
@@ -184,7 +184,7 @@ func TestSeedsMeet(t *testing.T) {
 
 // A peer that takes a call and says nothing holds up the seed for a while, and what is to be done meanwhile no longer
 // than that.
-func TestASeedThatEndsCallsNobodyElse(t *testing.T) {
+func TestStoppingSeedSkipsRemainingPeers(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -228,21 +228,21 @@ func TestASeedKeepsItsKeysWhenItIsGivenNone(t *testing.T) {
 }
 
 // An engine on the manager's machine lets others in just as well: that is no fault.
-func TestAnEngineOnTheSameMachineIsTheWayIn(t *testing.T) {
+func TestSeedWaitsWhilePortIsInUse(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.79.1:17946")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	said := make(chan string, 10)
+	logged := make(chan string, 10)
 	s := New(Config{Name: "seed", Host: "127.0.79.1", Port: 17946, Peers: func() []string { return nil },
-		Log: slog.New(slog.NewTextHandler(lines(said), nil))})
+		Log: slog.New(slog.NewTextHandler(lines(logged), nil))})
 	s.SetKeys(keys(1, 2, 3))
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { s.Run(ctx); close(ended) }()
-	if line := <-said; !strings.Contains(line, "level=INFO") || !strings.Contains(line, "another program listens") {
+	if line := <-logged; !strings.Contains(line, "level=INFO") || !strings.Contains(line, "gossip port is in use") {
 		t.Errorf("it says %s", line)
 	}
 	cancel()
@@ -277,15 +277,15 @@ func until(t *testing.T, what string, is func() bool) {
 }
 
 // A manager behind a machine that translates addresses listens at those that it has.
-func TestAnAddressOfAnotherMachineIsListenedForEverywhere(t *testing.T) {
+func TestNonLocalHostBindsAllInterfaces(t *testing.T) {
 	t.Parallel()
 	for host, want := range map[string]string{
 		"127.0.0.1": "127.0.0.1 127.0.0.1",
 		"localhost": "127.0.0.1 127.0.0.1",
 		"192.0.2.1": "192.0.2.1 0.0.0.0", // for documentation: nobody has it
 	} {
-		known, listens, err := New(Config{Name: "seed", Host: host, Port: freePort(t)}).addresses()
-		if got := known + " " + listens; got != want || err != nil {
+		known, bind, err := New(Config{Name: "seed", Host: host, Port: freePort(t)}).addresses()
+		if got := known + " " + bind; got != want || err != nil {
 			t.Errorf("%s: %s (%v), want %s", host, got, err, want)
 		}
 	}

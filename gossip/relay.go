@@ -9,78 +9,79 @@ import (
 	"skep/api/networkdb"
 )
 
-// remembered is how long a relay knows that a node left a network, lest old news bring it back. Engines
-// remember it for half an hour.
-const remembered = time.Hour
+// tombstoneTTL is how long a relay remembers that a node left a network, so that a
+// stale message cannot add it back. Engines use 30 minutes.
+const tombstoneTTL = time.Hour
 
-// What a relay remembers is what engines say, and one of them may talk nonsense without end. Beyond this many seats, or
-// letters in the names of one, it is not remembered: engines learn it from each other, later. All of it together has to be
-// less than the 20 MiB of state that members take from each other.
-const mostSeats, longestSeat = 1 << 17, 128
+// maxEntries and maxKeyLen bound the memory that a faulty engine can consume, and keep
+// the state below memberlist's 20 MiB limit. Engines learn dropped entries from each
+// other.
+const maxEntries, maxKeyLen = 1 << 17, 128
 
-// relay knows which engine is on which network, and tells others.
+// relay tracks which engine is on which network and shares that with its peers.
 type relay struct {
 	name string
 
-	mu    sync.Mutex
-	clock uint64 // the latest time of anybody
-	seats map[seat]news
+	mu      sync.Mutex
+	clock   uint64 // highest Lamport time seen
+	entries map[membership]entry
 }
 
-// news is what was said last, and when it came.
-type news struct {
+// entry is the latest known state of a membership.
+type entry struct {
 	*networkdb.NetworkEntry
-	came time.Time
+	received time.Time
 }
 
-// seat is a node on a network.
-type seat struct{ node, network string }
+// membership identifies a node on a network.
+type membership struct{ node, network string }
 
 func newRelay(name string) *relay {
-	return &relay{name: name, seats: map[seat]news{}}
+	return &relay{name: name, entries: map[membership]entry{}}
 }
 
-// note takes what is newer than what is known. That somebody left who was not there is not worth a note: others
-// would hand it on for ever.
-func (r *relay) note(e *networkdb.NetworkEntry) {
+// record stores e if it is newer than the known entry. It drops a leave for an unknown
+// membership, which would otherwise circulate forever.
+func (r *relay) record(e *networkdb.NetworkEntry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.clock = max(r.clock, e.GetLamportTime())
-	at := seat{e.GetNodeName(), e.GetNetworkId()}
-	known, ok := r.seats[at]
+	at := membership{e.GetNodeName(), e.GetNetworkId()}
+	known, ok := r.entries[at]
 	if ok && known.GetLamportTime() < e.GetLamportTime() ||
-		!ok && !e.GetLeaving() && len(r.seats) < mostSeats && len(at.node)+len(at.network) <= longestSeat {
-		r.seats[at] = news{e, time.Now()}
+		!ok && !e.GetLeaving() && len(r.entries) < maxEntries && len(at.node)+len(at.network) <= maxKeyLen {
+		r.entries[at] = entry{e, time.Now()}
 	}
 }
 
-// tidy drops nodes that are no members, of which others ignore what is said, and who left a network long ago.
-func (r *relay) tidy(members map[string]bool) {
+// prune drops expired tombstones and the entries of nodes that are not in members.
+func (r *relay) prune(members map[string]bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for at, said := range r.seats {
-		if !members[at.node] || said.GetLeaving() && time.Since(said.came) > remembered {
-			delete(r.seats, at)
+	for at, e := range r.entries {
+		if !members[at.node] || e.GetLeaving() && time.Since(e.received) > tombstoneTTL {
+			delete(r.entries, at)
 		}
 	}
 }
 
-// state is all that is known, as members exchange it.
+// state encodes all entries as a push/pull message.
 func (r *relay) state() []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := &networkdb.PushPull{LamportTime: r.clock + 1, NodeName: r.name}
-	for _, said := range r.seats {
-		all.Networks = append(all.Networks, said.NetworkEntry)
+	for _, e := range r.entries {
+		all.Networks = append(all.Networks, e.NetworkEntry)
 	}
 	return pack(networkdb.Message_PUSH_PULL, all)
 }
 
-// take learns from a message. If it has to be answered, it returns to whom and with what.
-func (r *relay) take(data []byte) (to string, answer []byte) {
+// handle processes a message and returns the recipient and payload of the reply, if
+// any.
+func (r *relay) handle(data []byte) (to string, reply []byte) {
 	var m networkdb.Message
 	if decode(data, &m) != nil {
-		return "", nil // of a later version, or noise
+		return "", nil // malformed, or from a newer version
 	}
 	switch m.GetType() {
 	case networkdb.Message_COMPOUND:
@@ -96,7 +97,7 @@ func (r *relay) take(data []byte) (to string, answer []byte) {
 	case networkdb.Message_BULK_SYNC:
 		var sync networkdb.BulkSync
 		if decode(m.GetData(), &sync) == nil && sync.GetUnsolicited() {
-			// Whoever sends one waits for the answer for half a minute and does nothing else meanwhile.
+			// The sender blocks for up to 30 seconds until it gets a reply.
 			return sync.GetNodeName(), pack(networkdb.Message_BULK_SYNC, &networkdb.BulkSync{
 				LamportTime: r.time(), NodeName: r.name, Networks: sync.GetNetworks()})
 		}
@@ -106,20 +107,20 @@ func (r *relay) take(data []byte) (to string, answer []byte) {
 	return "", nil
 }
 
-// learn notes who is on which network.
+// learn records the network memberships in m.
 func (r *relay) learn(m *networkdb.Message) {
 	switch m.GetType() {
 	case networkdb.Message_NETWORK_EVENT:
 		var e networkdb.NetworkEvent
 		if decode(m.GetData(), &e) == nil {
-			r.note(&networkdb.NetworkEntry{NetworkId: e.GetNetworkId(), NodeName: e.GetNodeName(),
+			r.record(&networkdb.NetworkEntry{NetworkId: e.GetNetworkId(), NodeName: e.GetNodeName(),
 				LamportTime: e.GetLamportTime(), Leaving: e.GetType() == networkdb.NetworkEvent_LEAVE})
 		}
 	case networkdb.Message_PUSH_PULL:
 		var all networkdb.PushPull
 		if decode(m.GetData(), &all) == nil {
 			for _, e := range all.GetNetworks() {
-				r.note(e)
+				r.record(e)
 			}
 		}
 	}
@@ -131,18 +132,18 @@ func (r *relay) time() uint64 {
 	return r.clock + 1
 }
 
-// decode reads a message without what is unknown in it, which would be kept and handed on.
+// decode discards unknown fields, which would otherwise be stored and relayed.
 func decode(data []byte, m proto.Message) error {
 	return proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, m)
 }
 
-// pack returns a message as it is sent.
+// pack encodes m in a message envelope.
 func pack(kind networkdb.Message_Type, m proto.Message) []byte {
 	data, err := proto.Marshal(m)
 	if err == nil {
 		data, err = proto.Marshal(&networkdb.Message{Type: kind, Data: data})
 	}
-	if err != nil { // a name that is no UTF-8, which no message brought
+	if err != nil { // only for invalid UTF-8, which decode rejects
 		return nil
 	}
 	return data

@@ -21,31 +21,31 @@ import (
 )
 
 const (
-	// Port is where engines look for each other, on TCP and UDP.
+	// Port is the engines' gossip port, on TCP and UDP.
 	Port = 7946
-	// Subsystem names the keys of the gossip among those of the cluster.
+	// Subsystem identifies the gossip keys among the cluster's network keys.
 	Subsystem = "networking:gossip"
 
-	// again is how often a seed that cannot listen tries to, and one that can looks for
-	// peers that it does not know.
-	again = 30 * time.Second
-	// answering is how long a peer may take to answer: the seed does nothing else meanwhile, not even end.
-	answering = 3 * time.Second
-	// parting is how long a seed takes to say that it goes.
-	parting = 500 * time.Millisecond
+	// retryInterval is the time between attempts to listen or to join missing peers.
+	retryInterval = 30 * time.Second
+	// peerTimeout bounds an exchange with a peer, which also delays shutdown.
+	peerTimeout = 3 * time.Second
+	// leaveTimeout bounds the leave broadcast on shutdown.
+	leaveTimeout = 500 * time.Millisecond
 )
 
-// Config is what a Seed is made of. All but Port and Log is required.
+// Config configures a Seed. Port and Log are optional.
 type Config struct {
-	// Name is unique among all members and stays the same when the seed starts again: the
-	// node's ID.
+	// Name is the member name. It must be unique and stable across restarts, like a node
+	// ID.
 	Name string
-	// Host is the address that engines know the manager by. The seed listens there, or, if it is not one of this machine,
-	// at all that this machine has.
+	// Host is the manager's advertised address. The seed listens on it, or on all
+	// interfaces if it is not a local address.
 	Host string
-	// Port is where, also at its peers; zero is the constant Port.
+	// Port is the port of the seed and its peers. It defaults to the constant Port.
 	Port int
-	// Peers returns the addresses of engines and other managers, which may be gone.
+	// Peers returns the addresses of engines and other managers. They need not be
+	// reachable.
 	Peers func() []string
 	// Log may be nil.
 	Log *slog.Logger
@@ -57,14 +57,14 @@ type Seed struct {
 	relay *relay
 
 	mu      sync.Mutex
-	keys    [][]byte      // the one to send with first
-	changed chan struct{} // closed when keys or peers are others
+	keys    [][]byte      // primary key first
+	changed chan struct{} // closed when the keys or peers change
 	members *memberlist.Memberlist
 
-	answers sync.WaitGroup
+	replies sync.WaitGroup
 }
 
-// New returns a seed that says nothing before it is Run and has keys.
+// New returns a seed. It listens once Run and SetKeys have been called.
 func New(cfg Config) *Seed {
 	cfg.Port = cmp.Or(cfg.Port, Port)
 	if cfg.Log == nil {
@@ -73,7 +73,8 @@ func New(cfg Config) *Seed {
 	return &Seed{cfg: cfg, relay: newRelay(cfg.Name), changed: make(chan struct{})}
 }
 
-// SetKeys gives the seed the swarm's keys, of which it takes those of its subsystem. If there are none, it keeps what it has.
+// SetKeys installs the gossip keys among keys. If there are none, the current keys
+// stay.
 func (s *Seed) SetKeys(keys []*api.EncryptionKey) {
 	next := ring(keys)
 	s.mu.Lock()
@@ -85,7 +86,7 @@ func (s *Seed) SetKeys(keys []*api.EncryptionKey) {
 	s.wake()
 }
 
-// Look lets the seed look for peers now.
+// Look makes the seed contact missing peers immediately.
 func (s *Seed) Look() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,8 +98,8 @@ func (s *Seed) wake() {
 	s.changed = make(chan struct{})
 }
 
-// ring returns the keys of the gossip, the one to send with first: the second oldest, which also those have that
-// are one step of a rotation behind or ahead.
+// ring returns the gossip keys with the primary key first. The primary is the second
+// oldest key, which peers one rotation behind or ahead also have.
 func ring(keys []*api.EncryptionKey) [][]byte {
 	var own []*api.EncryptionKey
 	for _, k := range keys {
@@ -117,28 +118,29 @@ func ring(keys []*api.EncryptionKey) [][]byte {
 	return ring
 }
 
-// Run is a member until ctx ends. What keeps it from being one is told once, and tried again.
+// Run runs the seed until ctx is canceled. It retries after errors and does not log
+// repeats.
 func (s *Seed) Run(ctx context.Context) {
-	told := ""
+	lastErr := ""
 	for ctx.Err() == nil {
 		keys, changed := s.state()
 		if len(keys) > 0 {
-			if err := s.join(ctx, keys); err != nil && err.Error() != told {
-				told = err.Error()
-				s.tell(err)
+			if err := s.join(ctx, keys); err != nil && err.Error() != lastErr {
+				lastErr = err.Error()
+				s.logError(err)
 			}
 		}
-		await(ctx, again, changed)
+		await(ctx, retryInterval, changed)
 	}
 }
 
-func (s *Seed) tell(err error) {
+func (s *Seed) logError(err error) {
 	if errors.Is(err, syscall.EADDRINUSE) {
-		s.cfg.Log.Info("another program listens where engines look for each other: an engine on this machine does the same for them",
+		s.cfg.Log.Info("gossip port is in use; assuming that a local engine serves it",
 			"host", s.cfg.Host, "port", s.cfg.Port)
 		return
 	}
-	s.cfg.Log.Warn("engines cannot find each other through this manager; it is tried again",
+	s.cfg.Log.Warn("gossip seed failed, so engines cannot discover each other through this manager; retrying",
 		"host", s.cfg.Host, "port", s.cfg.Port, "error", err)
 }
 
@@ -148,49 +150,49 @@ func (s *Seed) state() (keys [][]byte, changed <-chan struct{}) {
 	return s.keys, s.changed
 }
 
-// join is a member with these keys, and those that follow, until ctx ends.
+// join takes part in the gossip cluster until ctx is canceled.
 func (s *Seed) join(ctx context.Context, keys [][]byte) error {
 	keyring, err := memberlist.NewKeyring(keys, keys[0])
 	if err != nil {
 		return fmt.Errorf("use the swarm's gossip keys: %w", err)
 	}
 	cfg := memberlist.DefaultLANConfig()
-	host, listens, err := s.addresses()
+	host, bind, err := s.addresses()
 	if err != nil {
 		return fmt.Errorf("listen for engines: %w", err)
 	}
-	cfg.Name, cfg.BindAddr, cfg.AdvertiseAddr = s.cfg.Name, listens, host
+	cfg.Name, cfg.BindAddr, cfg.AdvertiseAddr = s.cfg.Name, bind, host
 	cfg.BindPort, cfg.AdvertisePort = s.cfg.Port, s.cfg.Port
 	cfg.Keyring = keyring
 	cfg.Delegate = delegate{s}
-	cfg.TCPTimeout = answering
+	cfg.TCPTimeout = peerTimeout
 	cfg.Logger = log.New(logWriter{s.cfg.Log}, "", 0)
 	members, err := memberlist.Create(cfg)
 	if err != nil {
 		return fmt.Errorf("listen for engines: %w", err)
 	}
 	s.setMembers(members)
-	defer s.answers.Wait()
-	defer func() { _ = members.Shutdown() }() // it was told that it ends
+	defer s.replies.Wait()
+	defer func() { _ = members.Shutdown() }()
 	defer s.setMembers(nil)
 	for {
 		keys, changed := s.state()
-		if err := turn(keyring, keys); err != nil {
+		if err := rotateKeyring(keyring, keys); err != nil {
 			return err
 		}
-		s.relay.tidy(names(members))
-		s.meet(ctx, members, changed)
-		await(ctx, again, changed)
+		s.relay.prune(names(members))
+		s.joinPeers(ctx, members, changed)
+		await(ctx, retryInterval, changed)
 		if ctx.Err() != nil {
-			_ = members.Leave(parting) // those that do not hear it notice
+			_ = members.Leave(leaveTimeout) // peers that miss the broadcast detect the failure
 			return nil
 		}
 	}
 }
 
-// addresses returns the address that engines know the host by, and the one to listen at: all there are, if the first is that
-// of a machine that translates addresses. It tries to listen, as memberlist keeps only the words of why it could not.
-func (s *Seed) addresses() (known, listens string, err error) {
+// addresses returns the advertise and bind addresses, which differ behind NAT. It tries
+// to listen itself because memberlist does not wrap the errors it returns.
+func (s *Seed) addresses() (known, bind string, err error) {
 	ip, err := net.ResolveIPAddr("ip", s.cfg.Host)
 	if err != nil {
 		return "", "", err
@@ -213,8 +215,9 @@ func (s *Seed) setMembers(m *memberlist.Memberlist) {
 	s.members = m
 }
 
-// turn makes the ring that of keys: new ones are there before one of them is sent with, and old ones go last.
-func turn(ring *memberlist.Keyring, keys [][]byte) error {
+// rotateKeyring updates ring to keys: it adds new keys, switches the primary, and then
+// removes old keys.
+func rotateKeyring(ring *memberlist.Keyring, keys [][]byte) error {
 	for _, k := range keys {
 		if err := ring.AddKey(k); err != nil {
 			return fmt.Errorf("add a gossip key: %w", err)
@@ -233,9 +236,9 @@ func turn(ring *memberlist.Keyring, keys [][]byte) error {
 	return nil
 }
 
-// meet asks the peers that are no members yet. Engines look for a manager at times only, and one that
-// starts again would be without them for as long. It stops when there is something else to do.
-func (s *Seed) meet(ctx context.Context, members *memberlist.Memberlist, changed <-chan struct{}) {
+// joinPeers contacts the peers that are not members yet, because engines are slow to
+// rediscover a restarted manager. It returns early if changed is closed.
+func (s *Seed) joinPeers(ctx context.Context, members *memberlist.Memberlist, changed <-chan struct{}) {
 	known := map[string]bool{s.cfg.Host: true}
 	for _, m := range members.Members() {
 		known[m.Addr.String()] = true
@@ -248,7 +251,7 @@ func (s *Seed) meet(ctx context.Context, members *memberlist.Memberlist, changed
 		}
 	}
 	if len(missing) > 1 {
-		missing = append(missing, missing[0]) // the first learns of the networks of the last
+		missing = append(missing, missing[0]) // so that the first peer learns the networks of the others
 	}
 	for _, peer := range missing {
 		select {
@@ -259,7 +262,7 @@ func (s *Seed) meet(ctx context.Context, members *memberlist.Memberlist, changed
 		default:
 		}
 		if _, err := members.Join([]string{peer}); err != nil {
-			s.cfg.Log.Debug("a peer was not found", "error", err)
+			s.cfg.Log.Debug("failed to join a gossip peer", "error", err)
 		}
 	}
 }
@@ -272,7 +275,7 @@ func names(members *memberlist.Memberlist) map[string]bool {
 	return names
 }
 
-// await returns after d, or when c is closed or ctx ends before.
+// await waits until d has passed, c is closed or ctx is canceled.
 func await(ctx context.Context, d time.Duration, c <-chan struct{}) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -283,16 +286,16 @@ func await(ctx context.Context, d time.Duration, c <-chan struct{}) {
 	}
 }
 
-// delegate connects the relay with the membership. It implements memberlist.Delegate.
+// delegate adapts the relay to memberlist.Delegate.
 type delegate struct{ *Seed }
 
 func (d delegate) NodeMeta(int) []byte               { return nil }
 func (d delegate) GetBroadcasts(int, int) [][]byte   { return nil }
 func (d delegate) LocalState(bool) []byte            { return d.relay.state() }
-func (d delegate) MergeRemoteState(b []byte, _ bool) { d.relay.take(b) }
+func (d delegate) MergeRemoteState(b []byte, _ bool) { d.relay.handle(b) }
 
 func (d delegate) NotifyMsg(b []byte) {
-	to, answer := d.relay.take(b)
+	to, reply := d.relay.handle(b)
 	if to == "" {
 		return
 	}
@@ -302,21 +305,21 @@ func (d delegate) NotifyMsg(b []byte) {
 	if members == nil {
 		return
 	}
-	// Not from here: messages are handled one after the other. It has a time limit of its own.
-	d.answers.Go(func() {
+	// NotifyMsg must not block, so reply in the background. peerTimeout bounds the send.
+	d.replies.Go(func() {
 		for _, m := range members.Members() {
 			if m.Name == to {
-				_ = members.SendReliable(m, answer) // who does not get it asks again
+				_ = members.SendReliable(m, reply) // the peer retries
 			}
 		}
 	})
 }
 
-// logWriter takes the lines of memberlist, which begin with their level in brackets. Most of them are
-// about peers that are not there at the moment: nothing that an operator of the manager could mend.
+// logWriter logs memberlist's output at debug level. It is mostly about unreachable
+// peers.
 type logWriter struct{ log *slog.Logger }
 
 func (w logWriter) Write(line []byte) (int, error) {
-	w.log.Debug("gossip", "says", strings.TrimSpace(string(line)))
+	w.log.Debug("gossip", "message", strings.TrimSpace(string(line)))
 	return len(line), nil
 }
