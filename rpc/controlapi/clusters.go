@@ -17,33 +17,32 @@ func (s *Server) GetCluster(_ context.Context, r *api.GetClusterRequest) (*api.G
 	if err != nil {
 		return nil, err
 	}
-	return &api.GetClusterResponse{Cluster: shownCluster(head, c)}, nil
+	return &api.GetClusterResponse{Cluster: clusterResponse(head, c)}, nil
 }
 
-// ListClusters returns the cluster, if it meets the filters, without its keys.
+// ListClusters returns the cluster without its keys, if it matches the filters.
 func (s *Server) ListClusters(_ context.Context, r *api.ListClustersRequest) (*api.ListClustersResponse, error) {
 	f := r.GetFilters()
 	head := s.store.Read()
 	clusters := list(named(head.Clusters, f.GetNames()), func(c *api.Cluster) bool {
 		a := c.GetSpec().GetAnnotations()
-		return holdAll(f, c.GetId(), a.GetName(), a.GetLabels())
+		return matchAll(f, c.GetId(), a.GetName(), a.GetLabels())
 	})
 	for i, c := range clusters {
-		clusters[i] = shownCluster(head, c)
+		clusters[i] = clusterResponse(head, c)
 	}
 	return &api.ListClustersResponse{Clusters: clusters}, nil
 }
 
-// UpdateCluster replaces the spec of the cluster and, on request, makes new join
-// tokens or a new unlock key; the old ones are worth nothing from then on. A spec that
-// says so begins or ends a rotation of the root, see planRoot; one that locks the
-// managers makes their unlock key, one that does not drops it.
+// UpdateCluster replaces the cluster spec and, on request, rotates the join tokens or
+// the unlock key. The new spec may start or cancel a root rotation (see planRoot) and
+// turn autolock on or off.
 func (s *Server) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest) (*api.UpdateClusterResponse, error) {
 	if err := model.CheckCluster(r.GetSpec()); err != nil {
 		return nil, err
 	}
-	// Keys are made and external CAs asked before the transaction, from the state that
-	// the request is about. If that is not the state any more, the update is a conflict.
+	// Key generation and calls to external CAs are too slow for a transaction. They run
+	// first, against the requested version; any other version is a conflict.
 	var root *api.RootCA
 	base, ok := s.store.Proposed().Clusters.Get(r.GetClusterId())
 	planned := ok && r.GetClusterVersion() != nil && base.GetMeta().GetVersion().GetIndex() == r.GetClusterVersion().GetIndex()
@@ -53,12 +52,12 @@ func (s *Server) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest)
 			return nil, err
 		}
 	}
-	c, err := change(ctx, s, r.GetClusterId(), r.GetClusterVersion(), func(_ *store.Tx, old *api.Cluster) (*api.Cluster, error) {
+	c, err := update(ctx, s, r.GetClusterId(), r.GetClusterVersion(), func(_ *store.Tx, old *api.Cluster) (*api.Cluster, error) {
 		if !planned {
 			return nil, model.Errorf(model.Conflict, "update out of sequence: cluster %.80q was changed since it was read; read it again and repeat the change", old.GetId())
 		}
 		c := model.Shallow(old)
-		c.Spec, c.RootCa = bound(withoutSigner(r.GetSpec()), root), root
+		c.Spec, c.RootCa = pinExternalCAs(withoutSigner(r.GetSpec()), root), root
 		if err := lockManagers(c, r.GetRotation().GetManagerUnlockKey()); err != nil {
 			return nil, err
 		}
@@ -67,11 +66,11 @@ func (s *Server) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest)
 	if err != nil {
 		return nil, err
 	}
-	return &api.UpdateClusterResponse{Cluster: shownCluster(s.store.Read(), c)}, nil
+	return &api.UpdateClusterResponse{Cluster: clusterResponse(s.store.Read(), c)}, nil
 }
 
-// withoutSigner returns spec without the signing certificate and key: they are an
-// order, what came of it stands in the cluster's root.
+// withoutSigner returns spec without the signing certificate and key, which are stored
+// in the cluster's RootCA instead.
 func withoutSigner(spec *api.ClusterSpec) *api.ClusterSpec {
 	config := spec.GetCaConfig()
 	if len(config.GetSigningCaCert())+len(config.GetSigningCaKey()) == 0 {
@@ -83,18 +82,19 @@ func withoutSigner(spec *api.ClusterSpec) *api.ClusterSpec {
 	return spec
 }
 
-// bound returns spec with today's root at the external CAs that name none, if it is being replaced. They sign
-// for the swarm's own root, and do not have the key of the next one: every certificate would fail.
-func bound(spec *api.ClusterSpec, root *api.RootCA) *api.ClusterSpec {
+// pinExternalCAs sets ca_cert to the current root on external CAs that have none, if a
+// rotation is in progress. Otherwise they would later be asked to sign for the new
+// root, whose key they do not have.
+func pinExternalCAs(spec *api.ClusterSpec, root *api.RootCA) *api.ClusterSpec {
 	config := spec.GetCaConfig()
-	nameless := func(c *api.ExternalCA) bool { return len(c.GetCaCert()) == 0 }
-	if root.GetRootRotation() == nil || !slices.ContainsFunc(config.GetExternalCas(), nameless) {
+	unpinned := func(c *api.ExternalCA) bool { return len(c.GetCaCert()) == 0 }
+	if root.GetRootRotation() == nil || !slices.ContainsFunc(config.GetExternalCas(), unpinned) {
 		return spec
 	}
 	config, spec = model.Shallow(config), model.Shallow(spec)
 	config.ExternalCas = slices.Clone(config.ExternalCas)
 	for i, c := range config.ExternalCas {
-		if nameless(c) {
+		if unpinned(c) {
 			config.ExternalCas[i] = model.Shallow(c)
 			config.ExternalCas[i].CaCert = root.GetCaCert()
 		}
@@ -103,12 +103,12 @@ func bound(spec *api.ClusterSpec, root *api.RootCA) *api.ClusterSpec {
 	return spec
 }
 
-// lockManagers gives c, which is a copy of the caller's own, the unlock key that its
-// spec asks for: none, the one it has, or another one if rotate says so.
+// lockManagers creates, rotates or removes the unlock key according to c's spec. It
+// modifies c.
 func lockManagers(c *api.Cluster, rotate bool) error {
 	locked := c.GetSpec().GetEncryptionConfig().GetAutoLockManagers()
 	if rotate && !locked {
-		return model.Errorf(model.Precondition, "there is no unlock key to rotate: the managers are not locked; set encryption_config.auto_lock_managers, which makes one")
+		return model.Errorf(model.Precondition, "there is no unlock key to rotate: autolock is off; set encryption_config.auto_lock_managers to create one")
 	}
 	var others []*api.EncryptionKey
 	for _, k := range c.GetUnlockKeys() {
@@ -130,7 +130,7 @@ func lockManagers(c *api.Cluster, rotate bool) error {
 	return nil
 }
 
-// rotateTokens makes new join tokens in c, which is a copy of the caller's own.
+// rotateTokens replaces the requested join tokens. It modifies c.
 func (s *Server) rotateTokens(c *api.Cluster, rotation *api.KeyRotation) error {
 	if !rotation.GetWorkerJoinToken() && !rotation.GetManagerJoinToken() {
 		return nil
@@ -158,9 +158,9 @@ func (s *Server) rotateTokens(c *api.Cluster, rotation *api.KeyRotation) error {
 	return nil
 }
 
-// shownCluster returns what may be known of the cluster, with the nodes that were
-// removed, and with defaults where it has no settings of its own.
-func shownCluster(head *store.Snapshot, c *api.Cluster) *api.Cluster {
+// clusterResponse returns c with keys redacted, removed nodes listed and defaults
+// filled in.
+func clusterResponse(head *store.Snapshot, c *api.Cluster) *api.Cluster {
 	shown := model.WithRemovedNodes(model.RedactCluster(c), head.Resources.All())
 	if len(shown.DefaultAddressPool) == 0 {
 		shown.DefaultAddressPool = []string{model.DefaultAddressPool}

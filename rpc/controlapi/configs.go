@@ -29,21 +29,21 @@ func (s *Server) GetConfig(_ context.Context, r *api.GetConfigRequest) (*api.Get
 	return &api.GetConfigResponse{Config: config}, nil
 }
 
-// ListConfigs returns the configs that meet the filters, with their data.
+// ListConfigs returns the configs that match the filters, with their data.
 func (s *Server) ListConfigs(_ context.Context, r *api.ListConfigsRequest) (*api.ListConfigsResponse, error) {
 	configs := list(s.store.Read().Configs.All(), func(o *api.Config) bool {
 		a := o.GetSpec().GetAnnotations()
-		return holdAny(r.GetFilters(), o.GetId(), a.GetName(), a.GetLabels())
+		return matchAny(r.GetFilters(), o.GetId(), a.GetName(), a.GetLabels())
 	})
 	return &api.ListConfigsResponse{Configs: configs}, nil
 }
 
-// UpdateConfig changes the labels of a config, and nothing else of it can change.
+// UpdateConfig updates the labels of a config. All other fields are immutable.
 func (s *Server) UpdateConfig(ctx context.Context, r *api.UpdateConfigRequest) (*api.UpdateConfigResponse, error) {
 	if r.GetSpec() == nil {
 		return nil, model.CheckConfigUpdate(nil, nil)
 	}
-	config, err := change(ctx, s, r.GetConfigId(), r.GetConfigVersion(), func(_ *store.Tx, old *api.Config) (*api.Config, error) {
+	config, err := update(ctx, s, r.GetConfigId(), r.GetConfigVersion(), func(_ *store.Tx, old *api.Config) (*api.Config, error) {
 		if err := model.CheckConfigUpdate(old.GetSpec(), r.GetSpec()); err != nil {
 			return nil, err
 		}
@@ -58,7 +58,7 @@ func (s *Server) UpdateConfig(ctx context.Context, r *api.UpdateConfigRequest) (
 	return &api.UpdateConfigResponse{Config: config}, nil
 }
 
-// RemoveConfig forgets a config that no service uses, see checkUnused.
+// RemoveConfig deletes a config that no service uses.
 func (s *Server) RemoveConfig(ctx context.Context, r *api.RemoveConfigRequest) (*api.RemoveConfigResponse, error) {
 	err := remove(ctx, s, r.GetConfigId(), func(tx *store.Tx, config *api.Config) error {
 		return checkUnused(tx.Snapshot, config, config.GetSpec().GetAnnotations().GetName(), tx.ServicesUsingConfig(config.GetId()), model.ConfigsOf)

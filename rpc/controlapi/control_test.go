@@ -135,7 +135,7 @@ func clearTimes(m protoreflect.Message) {
 
 // No answer to any request holds a secret, a private key, a gossip key or an
 // unlock key.
-func TestNoAnswerHoldsASecret(t *testing.T) {
+func TestResponsesContainNoSecrets(t *testing.T) {
 	t.Parallel()
 	for _, r := range goodRequests(t) {
 		method := strings.TrimSuffix(string(r.ProtoReflect().Descriptor().Name()), "Request")

@@ -10,7 +10,7 @@ import (
 	"skep/store"
 )
 
-// CreateExtension stores a new kind of resources. It never changes after.
+// CreateExtension registers a new resource kind. Extensions are immutable.
 func (s *Server) CreateExtension(ctx context.Context, r *api.CreateExtensionRequest) (*api.CreateExtensionResponse, error) {
 	if err := model.CheckExtension(r.GetAnnotations()); err != nil {
 		return nil, err
@@ -18,11 +18,11 @@ func (s *Server) CreateExtension(ctx context.Context, r *api.CreateExtensionRequ
 	name := r.GetAnnotations().GetName()
 	for kind := store.KindNode; kind <= store.KindResource; kind++ {
 		if strings.EqualFold(name, kind.String()) {
-			return nil, model.Errorf(model.Exists, "extension %q is the name of a kind that is built in; choose another name", name)
+			return nil, model.Errorf(model.Exists, "extension %q has the name of a built-in kind; choose another name", name)
 		}
 	}
 	if model.InternalKind(name) {
-		return nil, model.Errorf(model.Invalid, "extension %.80q has a name of those that are the swarm's own; choose another name", name)
+		return nil, model.Errorf(model.Invalid, "extension name %.80q is reserved; choose another name", name)
 	}
 	extension := &api.Extension{Id: s.newID(), Annotations: r.GetAnnotations(), Description: r.GetDescription()}
 	if err := model.CheckWellFormed("extension", extension); err != nil {
@@ -43,12 +43,12 @@ func (s *Server) GetExtension(_ context.Context, r *api.GetExtensionRequest) (*a
 	return &api.GetExtensionResponse{Extension: extension}, nil
 }
 
-// RemoveExtension forgets an extension that has no resources.
+// RemoveExtension deletes an extension that has no resources.
 func (s *Server) RemoveExtension(ctx context.Context, r *api.RemoveExtensionRequest) (*api.RemoveExtensionResponse, error) {
 	err := remove(ctx, s, r.GetExtensionId(), func(tx *store.Tx, extension *api.Extension) error {
 		name := extension.GetAnnotations().GetName()
 		if model.InternalKind(name) {
-			return model.Errorf(model.Invalid, "extension %.80q is the swarm's own: it would be made again; leave it", name)
+			return model.Errorf(model.Invalid, "extension %.80q is managed by the swarm: it cannot be removed; only remove extensions that you created", name)
 		}
 		var users []string
 		for o := range tx.ResourcesOf(name) {
@@ -58,7 +58,7 @@ func (s *Server) RemoveExtension(ctx context.Context, r *api.RemoveExtensionRequ
 			return nil
 		}
 		slices.Sort(users)
-		return model.Errorf(model.Invalid, "extension %q is in use by the following resource(s): %s. Nothing would say what they are; remove them first", name, listed(users))
+		return model.Errorf(model.Invalid, "extension %q is in use by the following resource(s): %s; remove them first", name, quoteNames(users))
 	})
 	if err != nil {
 		return nil, err

@@ -8,7 +8,8 @@ import (
 	"skep/store"
 )
 
-// filters is what the filters of all kinds have in common. A nil message has none.
+// filters holds the filter fields common to all kinds. A nil message matches
+// everything.
 type filters interface {
 	GetNames() []string
 	GetNamePrefixes() []string
@@ -16,25 +17,25 @@ type filters interface {
 	GetLabels() map[string]string
 }
 
-// holdAll reports whether an object meets every sort of filter that is set.
-func holdAll(f filters, id, name string, labels map[string]string) bool {
+// matchAll reports whether an object matches every filter field that is set.
+func matchAll(f filters, id, name string, labels map[string]string) bool {
 	return among(f.GetNames(), name) &&
 		amongPrefixes(f.GetNamePrefixes(), name) &&
 		amongPrefixes(f.GetIdPrefixes(), id) &&
-		labelled(f.GetLabels(), labels)
+		hasLabels(f.GetLabels(), labels)
 }
 
-// holdAny reports whether an object meets one sort of filter that is set, if any
-// is, and has the labels.
-func holdAny(f filters, id, name string, labels map[string]string) bool {
-	none := len(f.GetNames())+len(f.GetNamePrefixes())+len(f.GetIdPrefixes()) == 0
-	return labelled(f.GetLabels(), labels) && (none ||
+// matchAny reports whether an object has the labels and matches one of the other filter
+// fields, if any is set.
+func matchAny(f filters, id, name string, labels map[string]string) bool {
+	unfiltered := len(f.GetNames())+len(f.GetNamePrefixes())+len(f.GetIdPrefixes()) == 0
+	return hasLabels(f.GetLabels(), labels) && (unfiltered ||
 		slices.Contains(f.GetNames(), name) ||
 		hasPrefix(f.GetNamePrefixes(), name) ||
 		hasPrefix(f.GetIdPrefixes(), id))
 }
 
-// among reports whether v is one of wanted, or nothing is.
+// among reports whether wanted is empty or contains v.
 func among[V comparable](wanted []V, v V) bool {
 	return len(wanted) == 0 || slices.Contains(wanted, v)
 }
@@ -47,9 +48,9 @@ func hasPrefix(prefixes []string, v string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(v, p) })
 }
 
-// labelled reports whether labels has every wanted key with its value; an empty
-// value stands for any.
-func labelled(wanted, labels map[string]string) bool {
+// hasLabels reports whether labels contains all of wanted. An empty wanted value
+// matches any value.
+func hasLabels(wanted, labels map[string]string) bool {
 	for k, v := range wanted {
 		if have, ok := labels[k]; !ok || v != "" && have != v {
 			return false
@@ -58,8 +59,8 @@ func labelled(wanted, labels map[string]string) bool {
 	return true
 }
 
-// named yields the objects that may have one of the names: those, looked up, or
-// all if there are none. A look-up does not regard case, filters do.
+// named looks up objects by name, or yields all objects if names is empty. The lookup
+// ignores case, so the caller must still filter.
 func named[T store.Object](t store.Table[T], names []string) iter.Seq[T] {
 	if len(names) == 0 {
 		return t.All()
@@ -73,7 +74,7 @@ func named[T store.Object](t store.Table[T], names []string) iter.Seq[T] {
 	}
 }
 
-// list collects what is kept, each object once, ordered by ID.
+// list returns the objects that keep accepts, deduplicated and ordered by ID.
 func list[T store.Object](objects iter.Seq[T], keep func(T) bool) []T {
 	var kept []T
 	for o := range objects {

@@ -10,8 +10,7 @@ import (
 	"skep/store"
 )
 
-// CreateNetwork stores a new network, with the subnets and VXLAN IDs that the cluster gives it. There is one
-// ingress network at most.
+// CreateNetwork stores a network and allocates its subnets and VXLAN IDs.
 func (s *Server) CreateNetwork(ctx context.Context, r *api.CreateNetworkRequest) (*api.CreateNetworkResponse, error) {
 	if err := model.CheckNetwork(r.GetSpec()); err != nil {
 		return nil, err
@@ -42,7 +41,7 @@ func checkOneIngress(s *store.Snapshot, spec *api.NetworkSpec) error {
 	}
 	for n := range s.Networks.All() {
 		if n.GetSpec().GetIngress() {
-			return model.Errorf(model.Exists, "ingress network %q already exists: a port that is published on every node goes one way; remove that network first, or leave ingress out", n.GetSpec().GetAnnotations().GetName())
+			return model.Errorf(model.Exists, "ingress network %q already exists: a swarm can only have one; remove it first, or create a regular network", n.GetSpec().GetAnnotations().GetName())
 		}
 	}
 	return nil
@@ -57,22 +56,22 @@ func (s *Server) GetNetwork(_ context.Context, r *api.GetNetworkRequest) (*api.G
 	return &api.GetNetworkResponse{Network: n}, nil
 }
 
-// ListNetworks returns the networks that meet the filters.
+// ListNetworks returns the networks that match the filters.
 func (s *Server) ListNetworks(_ context.Context, r *api.ListNetworksRequest) (*api.ListNetworksResponse, error) {
 	f := r.GetFilters()
 	networks := list(named(s.store.Read().Networks, f.GetNames()), func(n *api.Network) bool {
 		a := n.GetSpec().GetAnnotations()
-		return holdAll(f, n.GetId(), a.GetName(), a.GetLabels())
+		return matchAll(f, n.GetId(), a.GetName(), a.GetLabels())
 	})
 	return &api.ListNetworksResponse{Networks: networks}, nil
 }
 
-// RemoveNetwork forgets a network that nobody uses, by ID only.
+// RemoveNetwork deletes an unused network, by ID only.
 func (s *Server) RemoveNetwork(ctx context.Context, r *api.RemoveNetworkRequest) (*api.RemoveNetworkResponse, error) {
 	err := remove(ctx, s, r.GetNetworkId(), func(tx *store.Tx, n *api.Network) error {
 		name := n.GetSpec().GetAnnotations().GetName()
 		if n.GetSpec().GetAnnotations().GetLabels()[model.PredefinedLabel] == "true" {
-			return model.Errorf(model.Precondition, "network %.80q is predefined: every node has it by itself; leave it", name)
+			return model.Errorf(model.Precondition, "network %.80q is predefined: it cannot be removed; only remove networks that you created", name)
 		}
 		if n.GetSpec().GetIngress() {
 			return checkIngressUnused(tx.Snapshot, name)
@@ -89,7 +88,7 @@ func checkIngressUnused(s *store.Snapshot, name string) error {
 	for v := range s.Services.All() {
 		for _, p := range v.GetSpec().GetEndpoint().GetPorts() {
 			if p.GetPublishMode() == api.PortConfig_INGRESS {
-				return model.Errorf(model.Precondition, "ingress network %.80q is in use by service %q, which publishes port %s through it; remove that first", name, v.GetSpec().GetAnnotations().GetName(), model.PortText(p))
+				return model.Errorf(model.Precondition, "ingress network %.80q is in use by service %q, which publishes port %s through it; remove the port or the service first", name, v.GetSpec().GetAnnotations().GetName(), model.PortText(p))
 			}
 		}
 	}
@@ -100,18 +99,18 @@ func checkNetworkUnused(s *store.Snapshot, n *api.Network) error {
 	name := n.GetSpec().GetAnnotations().GetName()
 	for v := range s.Services.All() {
 		if attached(v.GetSpec().GetTask().GetNetworks(), n) || attached(v.GetSpec().GetNetworks(), n) {
-			return model.Errorf(model.Precondition, "network %.80q is in use by service %q; update or remove that first", name, v.GetSpec().GetAnnotations().GetName())
+			return model.Errorf(model.Precondition, "network %.80q is in use by service %q; update or remove the service first", name, v.GetSpec().GetAnnotations().GetName())
 		}
 	}
 	for t := range s.Tasks.All() {
 		if model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState()) && attached(t.GetSpec().GetNetworks(), n) {
-			return model.Errorf(model.Precondition, "network %.80q is in use by task %s; end that first", name, t.GetId())
+			return model.Errorf(model.Precondition, "network %.80q is in use by task %s; stop the task first", name, t.GetId())
 		}
 	}
 	return nil
 }
 
-// attached reports whether one of the attachments names a network, by its ID or its name.
+// attached reports whether an attachment refers to n by ID or name.
 func attached(attachments []*api.NetworkAttachmentConfig, n *api.Network) bool {
 	return slices.ContainsFunc(attachments, func(a *api.NetworkAttachmentConfig) bool {
 		return a.GetTarget() == n.GetId() || a.GetTarget() == n.GetSpec().GetAnnotations().GetName()

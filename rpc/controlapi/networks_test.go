@@ -9,7 +9,7 @@ import (
 )
 
 // Where engines cannot encrypt, a network that needs it is refused, unless somebody says that they can.
-func TestAnEncryptedNetworkNeedsAKernelThatCan(t *testing.T) {
+func TestEncryptedNetworkNeedsKernelSupport(t *testing.T) {
 	t.Parallel()
 	cannot := func() error { return model.Errorf(model.Precondition, "no ESP") }
 	for name, test := range map[string]struct {

@@ -14,15 +14,15 @@ import (
 
 const (
 	orphanMessage = "Task belonged to a node that has been deleted"
-	// One transaction orphans at most this much, so that it stays well below what
-	// a log entry may hold and a stock manager takes.
-	orphansAtOnce     = 150
-	orphanBytesAtOnce = 1 << 20
+	// These limits keep a transaction well below the maximum entry size of both Skep and
+	// stock managers.
+	maxOrphansPerTx     = 150
+	maxOrphanBytesPerTx = 1 << 20
 )
 
-// RemoveNode forgets a node, refuses its certificate from now on and gives its
-// tasks up. A node with many tasks takes several transactions, the first of
-// which removes it: should a later one fail, the same request ends the work.
+// RemoveNode deletes a node, revokes its certificate and orphans its tasks. A node with
+// many tasks takes several transactions, of which the first deletes the node. If a
+// later one fails, repeating the request finishes the job.
 func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveNodeRequest) (*api.RemoveNodeResponse, error) {
 	members := s.membersByNode()
 	more := false
@@ -37,18 +37,18 @@ func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveNodeRequest) (*api
 		if err := checkRemoval(n, members, r.GetForce()); err != nil {
 			return err
 		}
-		if err := refuseCertificate(tx, n); err != nil {
+		if err := revokeCertificate(tx, n); err != nil {
 			return err
 		}
 		if err := tx.Delete(n); err != nil {
 			return err
 		}
-		more, err = orphanSome(tx, r.GetNodeId())
+		more, err = orphanBatch(tx, r.GetNodeId())
 		return err
 	})
 	for err == nil && more {
 		err = s.store.Update(ctx, func(tx *store.Tx) (failed error) {
-			more, failed = orphanSome(tx, r.GetNodeId())
+			more, failed = orphanBatch(tx, r.GetNodeId())
 			return failed
 		})
 	}
@@ -62,28 +62,28 @@ func checkRemoval(n *api.Node, members map[string]*api.RaftMember, force bool) e
 	_, member := members[n.GetId()]
 	if member {
 		if n.GetSpec().GetDesiredRole() == api.NodeRole_WORKER {
-			return model.Errorf(model.Precondition, "node %.80q is a manager that is being demoted, and is still a member of raft: remove it when it has left; its status says what it waits for", n.GetId())
+			return model.Errorf(model.Precondition, "node %.80q is being demoted and is still a member of raft: its status shows the reason; remove it once the demotion completes", n.GetId())
 		}
 		return model.Errorf(model.Precondition, "node %.80q is a manager: it has to be demoted before it can be removed; update its role to worker first", n.GetId())
 	}
 	if n.GetStatus().GetState() == api.NodeStatus_READY && !force {
-		return model.Errorf(model.Precondition, "node %.80q is not down and can't be removed: its agent was heard of just now; stop it and wait until the node is down, or use force", n.GetId())
+		return model.Errorf(model.Precondition, "node %.80q is not down and can't be removed: its agent is still connected; stop it and wait until the node is down, or use force", n.GetId())
 	}
 	return nil
 }
 
-// refuseCertificate remembers that the node was removed, so that its certificate is
-// not trusted any more. What is remembered is an object of its own: neither a
-// request nor the next removal costs more as removals add up.
-func refuseCertificate(tx *store.Tx, n *api.Node) error {
+// revokeCertificate records the node as removed, so that its certificate is rejected.
+// Each record is a separate object, which keeps the cost of lookups and removals
+// constant.
+func revokeCertificate(tx *store.Tx, n *api.Node) error {
 	if _, ok := tx.Extensions.Named(model.RemovedNodeKind); !ok {
 		extension := &api.Extension{Id: model.RemovedNodeKind, Annotations: &api.Annotations{Name: model.RemovedNodeKind},
-			Description: "Nodes that were removed from the swarm, until their certificates are worth nothing."}
+			Description: "Nodes removed from the swarm, kept until their certificates expire."}
 		if err := tx.Create(extension); err != nil {
 			return err
 		}
 	}
-	end := timestamppb.New(tx.Now()) // of a node that never got a certificate
+	end := timestamppb.New(tx.Now()) // for a node that never had a certificate
 	if chain := n.GetCertificate().GetCertificate(); len(chain) > 0 {
 		end = expiry(chain)
 	}
@@ -92,7 +92,7 @@ func refuseCertificate(tx *store.Tx, n *api.Node) error {
 		return err
 	}
 	if _, taken := tx.Resources.Named(n.GetId()); taken {
-		// By a resource of a user, which keeps its name. Removed nodes are found by ID.
+		// A user's resource has this name. Removed nodes are looked up by ID anyway.
 		removed.Annotations.Name = model.RemovedNodeKind + "." + n.GetId()
 	}
 	if _, known := tx.Resources.Get(n.GetId()); known {
@@ -101,22 +101,23 @@ func refuseCertificate(tx *store.Tx, n *api.Node) error {
 	return tx.Create(removed)
 }
 
-// expiry returns when a node's certificate (PEM), and those before it, will have ended, nil when that cannot be told:
-// then it is refused for ever.
+// expiry returns when a node's PEM certificate and its predecessors have all expired.
+// It returns nil, meaning never, if the certificate cannot be parsed.
 func expiry(certificate []byte) *timestamppb.Timestamp {
 	cert, err := ca.Leaf(certificate)
 	if err != nil {
 		return nil
 	}
-	// One that the node had before may end later: when it was made they may have lasted as long as they do by default.
+	// An earlier certificate with the default lifetime may outlast this one.
 	if longest := cert.NotBefore.Add(ca.DefaultLifetime); longest.After(cert.NotAfter) {
 		return timestamppb.New(longest)
 	}
 	return timestamppb.New(cert.NotAfter)
 }
 
-// orphanSome gives up tasks of a node that is gone, and reports whether there are more.
-func orphanSome(tx *store.Tx, nodeID string) (more bool, err error) {
+// orphanBatch orphans one batch of a removed node's tasks and reports whether more
+// remain.
+func orphanBatch(tx *store.Tx, nodeID string) (more bool, err error) {
 	var orphans []*api.Task
 	size := 0
 	for t := range tx.TasksOn(nodeID) {
@@ -124,7 +125,7 @@ func orphanSome(tx *store.Tx, nodeID string) (more bool, err error) {
 			continue
 		}
 		size += proto.Size(t)
-		if len(orphans) > 0 && (len(orphans) == orphansAtOnce || size > orphanBytesAtOnce) {
+		if len(orphans) > 0 && (len(orphans) == maxOrphansPerTx || size > maxOrphanBytesPerTx) {
 			more = true
 			break
 		}

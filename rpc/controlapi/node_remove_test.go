@@ -23,7 +23,7 @@ import (
 
 // A node with more tasks than one transaction may write is removed all the same,
 // and each task is given up.
-func TestTheTasksOfARemovedNodeAreGivenUpInChunks(t *testing.T) {
+func TestRemoveNodeOrphansTasksInBatches(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `
 		cluster id: "c" spec { annotations { name: "default" } }
@@ -44,7 +44,7 @@ func TestTheTasksOfARemovedNodeAreGivenUpInChunks(t *testing.T) {
 
 // A removal that was cut short after its first transaction is ended by the same
 // request; after that there is nothing left to remove.
-func TestARemovalThatWasCutShortCanBeRepeated(t *testing.T) {
+func TestInterruptedRemoveNodeCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `cluster id: "c" spec { annotations { name: "default" } }`)
 	runOn(t, s, "n", 200, 0)
@@ -62,7 +62,7 @@ func TestARemovalThatWasCutShortCanBeRepeated(t *testing.T) {
 
 // A removed node is an object of its own, and the cluster shows it together with
 // those that it lists itself.
-func TestARemovedNodeIsRememberedUntilItsCertificateEnds(t *testing.T) {
+func TestRemovedNodeIsRecordedUntilCertificateExpires(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `
 		cluster id: "c" spec { annotations { name: "default" } } blacklisted_certificates { key: "listed" value { expiry { seconds: 7 } } }
@@ -123,7 +123,7 @@ func TestARemovedNodeIsRememberedUntilItsCertificateEnds(t *testing.T) {
 }
 
 // Whether the first node is removed or the thousandth, what is written is the same.
-func TestARemovalCostsNoMoreAsRemovalsAddUp(t *testing.T) {
+func TestRemoveNodeCostIsConstant(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `cluster id: "c" spec { annotations { name: "default" } }`)
 	server := newServer(s)
@@ -158,7 +158,7 @@ func TestARemovalCostsNoMoreAsRemovalsAddUp(t *testing.T) {
 
 // A resource that a user gave a node's name neither keeps the node from being
 // removed nor passes for the memory of its removal.
-func TestAResourceOfTheSameNameIsNoRemovedNode(t *testing.T) {
+func TestRemoveNodeWithConflictingResourceName(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `
 		cluster   id: "c" spec { annotations { name: "default" } }
@@ -183,7 +183,7 @@ func TestAResourceOfTheSameNameIsNoRemovedNode(t *testing.T) {
 
 // What remembers removed nodes is read like any resource, and written by nobody
 // else.
-func TestUsersCannotWriteTheSwarmsOwnResources(t *testing.T) {
+func TestInternalResourcesAreReadOnly(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `
 		cluster   id: "c" spec { annotations { name: "default" } }

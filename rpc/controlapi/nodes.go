@@ -19,14 +19,14 @@ func (s *Server) GetNode(_ context.Context, r *api.GetNodeRequest) (*api.GetNode
 	return &api.GetNodeResponse{Node: withManagerStatus(n, s.membersByNode())}, nil
 }
 
-// ListNodes returns the nodes that meet the filters. Names are hostnames, labels
-// those of the engine, node_labels those that users gave.
+// ListNodes returns the nodes that match the filters. Names match the hostname, labels
+// match engine labels, and node_labels match the labels in the spec.
 func (s *Server) ListNodes(_ context.Context, r *api.ListNodesRequest) (*api.ListNodesResponse, error) {
 	f := r.GetFilters()
 	nodes := list(s.store.Read().Nodes.All(), func(n *api.Node) bool {
 		d := n.GetDescription()
-		return holdAll(f, n.GetId(), d.GetHostname(), d.GetEngine().GetLabels()) &&
-			labelled(f.GetNodeLabels(), n.GetSpec().GetAnnotations().GetLabels()) &&
+		return matchAll(f, n.GetId(), d.GetHostname(), d.GetEngine().GetLabels()) &&
+			hasLabels(f.GetNodeLabels(), n.GetSpec().GetAnnotations().GetLabels()) &&
 			among(f.GetMemberships(), n.GetSpec().GetMembership()) &&
 			among(f.GetRoles(), n.GetRole())
 	})
@@ -37,21 +37,20 @@ func (s *Server) ListNodes(_ context.Context, r *api.ListNodesRequest) (*api.Lis
 	return &api.ListNodesResponse{Nodes: nodes}, nil
 }
 
-// UpdateNode replaces the spec of a node. A manager is demoted only if the others
-// can go on without it.
+// UpdateNode replaces the spec of a node. It rejects a demotion that would lose quorum.
 func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateNodeRequest) (*api.UpdateNodeResponse, error) {
 	if err := model.CheckNode(r.GetSpec()); err != nil {
 		return nil, err
 	}
 	members, learners := s.membersByNode(), s.learners()
-	n, err := change(ctx, s, r.GetNodeId(), r.GetNodeVersion(), func(tx *store.Tx, old *api.Node) (*api.Node, error) {
-		was, wanted := old.GetSpec().GetDesiredRole(), r.GetSpec().GetDesiredRole()
+	n, err := update(ctx, s, r.GetNodeId(), r.GetNodeVersion(), func(tx *store.Tx, old *api.Node) (*api.Node, error) {
+		before, wanted := old.GetSpec().GetDesiredRole(), r.GetSpec().GetDesiredRole()
 		switch {
-		case was == api.NodeRole_MANAGER && wanted == api.NodeRole_WORKER:
+		case before == api.NodeRole_MANAGER && wanted == api.NodeRole_WORKER:
 			if err := checkDemotion(tx.Snapshot, old, members, learners); err != nil {
 				return nil, err
 			}
-		case was == api.NodeRole_WORKER && wanted == api.NodeRole_MANAGER:
+		case before == api.NodeRole_WORKER && wanted == api.NodeRole_MANAGER:
 			if err := s.promotable(old); err != nil {
 				return nil, err
 			}
@@ -66,8 +65,7 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateNodeRequest) (*api
 	return &api.UpdateNodeResponse{Node: withManagerStatus(n, members)}, nil
 }
 
-// checkDemotion refuses what would leave the cluster without a manager, or
-// without a majority of reachable ones.
+// checkDemotion rejects demoting the last manager or one that is needed for quorum.
 func checkDemotion(s *store.Snapshot, n *api.Node, members map[string]*api.RaftMember, learners []uint64) error {
 	managers := 0
 	for other := range s.Nodes.All() {
@@ -90,7 +88,7 @@ func (s *Server) membersByNode() map[string]*api.RaftMember {
 	return members
 }
 
-// withManagerStatus returns n, or a copy that says what raft knows of it.
+// withManagerStatus returns n with its raft status, copying n if necessary.
 func withManagerStatus(n *api.Node, members map[string]*api.RaftMember) *api.Node {
 	m, ok := members[n.GetId()]
 	if !ok && n.GetManagerStatus() == nil {

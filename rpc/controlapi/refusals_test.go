@@ -35,7 +35,7 @@ const (
 
 // Every service that cannot work is refused when it is created, with the code that clients go by and a sentence that
 // names what is wrong. The rows stand in the order of the checks: of several faults the first is told.
-func TestAServiceThatCannotWorkIsRefused(t *testing.T) {
+func TestInvalidServiceIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name  string
@@ -144,7 +144,7 @@ func TestAServiceThatCannotRunYetIsAccepted(t *testing.T) {
 }
 
 // The same for requests about everything else that users write.
-func TestARequestThatCannotWorkIsRefused(t *testing.T) {
+func TestInvalidRequestIsRejected(t *testing.T) {
 	t.Parallel()
 	const first = `{ index: 1 }`
 	for _, c := range []struct {
@@ -188,7 +188,7 @@ func TestARequestThatCannotWorkIsRefused(t *testing.T) {
 		{"a config in use", "RemoveConfig", `config_id: "config"`, codes.InvalidArgument, `"hello"`},
 
 		{"an extension without name", "CreateExtension", ``, codes.InvalidArgument, "annotations.name"},
-		{"an extension that is built in", "CreateExtension", `annotations { name: "Secret" }`, codes.AlreadyExists, "built in"},
+		{"an extension that is built in", "CreateExtension", `annotations { name: "Secret" }`, codes.AlreadyExists, "built-in"},
 		{"an extension that is there", "CreateExtension", `annotations { name: "route" }`, codes.AlreadyExists, "route already exists"},
 		{"an extension of the swarm's own", "CreateExtension", `annotations { name: "skep.x" }`, codes.InvalidArgument, "skep.x"},
 		{"an extension without ID to get", "GetExtension", ``, codes.InvalidArgument, "extension ID is empty"},

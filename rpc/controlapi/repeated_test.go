@@ -12,7 +12,7 @@ import (
 
 // What a request costs follows from what there is, not from how often it asks for it.
 // The test is alone while it measures: it is not parallel.
-func TestAskingForTheSameAgainAndAgainCostsOnce(t *testing.T) {
+func TestRepeatedIDsAreDeduplicated(t *testing.T) {
 	const tasks, times, most = 1000, 20_000, 32 << 20
 	all := []store.Object{&api.Service{Id: "s", Spec: &api.ServiceSpec{
 		Annotations: &api.Annotations{Name: "s"}, Mode: &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{}},

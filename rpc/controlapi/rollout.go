@@ -15,32 +15,32 @@ type Rollout struct {
 	services *Server
 }
 
-// Rollout returns what pauses and resumes rolling updates.
+// Rollout returns the server that pauses and resumes rolling updates.
 func (s *Server) Rollout() skep.RolloutServer { return &Rollout{services: s} }
 
-// Pause stops a rolling update, or the way back from one, where it is.
+// Pause pauses a rolling update or rollback.
 func (r *Rollout) Pause(ctx context.Context, req *skep.PauseRolloutRequest) (*skep.PauseRolloutResponse, error) {
 	svc, err := r.edit(ctx, req.GetServiceId(), func(tx *store.Tx, svc *api.Service) (*api.UpdateStatus, error) {
 		if status, ok := model.Paused(svc); ok {
 			return status, nil
 		}
-		return nil, model.Errorf(model.Precondition, "no update of service %.80q is under way, so there is nothing to pause: look at its update status", svc.GetSpec().GetAnnotations().GetName())
+		return nil, model.Errorf(model.Precondition, "service %.80q has no update in progress, so there is nothing to pause: check its update status", svc.GetSpec().GetAnnotations().GetName())
 	})
 	return &skep.PauseRolloutResponse{Service: model.RedactService(svc)}, err
 }
 
-// Resume lets a rolling update that is paused go on. What failed before counts no more.
+// Resume continues a paused update. Earlier task failures no longer count against it.
 func (r *Rollout) Resume(ctx context.Context, req *skep.ResumeRolloutRequest) (*skep.ResumeRolloutResponse, error) {
 	svc, err := r.edit(ctx, req.GetServiceId(), func(tx *store.Tx, svc *api.Service) (*api.UpdateStatus, error) {
 		if status, ok := model.Resumed(svc, tx.Now()); ok {
 			return status, nil
 		}
-		return nil, model.Errorf(model.Precondition, "no update of service %.80q is paused, so there is nothing to resume: look at its update status", svc.GetSpec().GetAnnotations().GetName())
+		return nil, model.Errorf(model.Precondition, "service %.80q has no paused update, so there is nothing to resume: check its update status", svc.GetSpec().GetAnnotations().GetName())
 	})
 	return &skep.ResumeRolloutResponse{Service: model.RedactService(svc)}, err
 }
 
-// edit replaces the update status of a service, and nothing else of it.
+// edit replaces the update status of a service.
 func (r *Rollout) edit(ctx context.Context, id string, f func(*store.Tx, *api.Service) (*api.UpdateStatus, error)) (*api.Service, error) {
 	var written *api.Service
 	err := r.services.store.Update(ctx, func(tx *store.Tx) error {

@@ -12,7 +12,7 @@ import (
 	"skep/model"
 )
 
-func TestAnUpdateIsPausedAndResumedWhereItIs(t *testing.T) {
+func TestPauseAndResumeUpdate(t *testing.T) {
 	t.Parallel()
 	const (
 		pause  = "pause"

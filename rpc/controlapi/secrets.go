@@ -10,8 +10,8 @@ import (
 	"skep/store"
 )
 
-// CreateSecret stores a new secret, with its data or with the driver that gives it
-// for each task. The answer does not hold the data, nor does any other.
+// CreateSecret stores a secret, whose value is its data or comes from a driver. The
+// response omits the data.
 func (s *Server) CreateSecret(ctx context.Context, r *api.CreateSecretRequest) (*api.CreateSecretResponse, error) {
 	if err := model.CheckSecret(r.GetSpec()); err != nil {
 		return nil, err
@@ -37,12 +37,12 @@ func (s *Server) GetSecret(_ context.Context, r *api.GetSecretRequest) (*api.Get
 	return &api.GetSecretResponse{Secret: model.RedactSecret(secret)}, nil
 }
 
-// ListSecrets returns the secrets that meet the filters, without their data and
-// without those that the cluster keeps for itself.
+// ListSecrets returns the secrets that match the filters, without their data. Internal
+// secrets are not listed.
 func (s *Server) ListSecrets(_ context.Context, r *api.ListSecretsRequest) (*api.ListSecretsResponse, error) {
 	secrets := list(s.store.Read().Secrets.All(), func(o *api.Secret) bool {
 		a := o.GetSpec().GetAnnotations()
-		return !o.GetInternal() && holdAny(r.GetFilters(), o.GetId(), a.GetName(), a.GetLabels())
+		return !o.GetInternal() && matchAny(r.GetFilters(), o.GetId(), a.GetName(), a.GetLabels())
 	})
 	for i, o := range secrets {
 		secrets[i] = model.RedactSecret(o)
@@ -50,12 +50,12 @@ func (s *Server) ListSecrets(_ context.Context, r *api.ListSecretsRequest) (*api
 	return &api.ListSecretsResponse{Secrets: secrets}, nil
 }
 
-// UpdateSecret changes the labels of a secret, and nothing else of it can change.
+// UpdateSecret updates the labels of a secret. All other fields are immutable.
 func (s *Server) UpdateSecret(ctx context.Context, r *api.UpdateSecretRequest) (*api.UpdateSecretResponse, error) {
 	if r.GetSpec() == nil {
 		return nil, model.CheckSecretUpdate(nil, nil)
 	}
-	secret, err := change(ctx, s, r.GetSecretId(), r.GetSecretVersion(), func(_ *store.Tx, old *api.Secret) (*api.Secret, error) {
+	secret, err := update(ctx, s, r.GetSecretId(), r.GetSecretVersion(), func(_ *store.Tx, old *api.Secret) (*api.Secret, error) {
 		if err := model.CheckSecretUpdate(old.GetSpec(), r.GetSpec()); err != nil {
 			return nil, err
 		}
@@ -70,7 +70,7 @@ func (s *Server) UpdateSecret(ctx context.Context, r *api.UpdateSecretRequest) (
 	return &api.UpdateSecretResponse{Secret: model.RedactSecret(secret)}, nil
 }
 
-// RemoveSecret forgets a secret that no service and no volume uses, see checkUnused.
+// RemoveSecret deletes a secret that no service or volume uses.
 func (s *Server) RemoveSecret(ctx context.Context, r *api.RemoveSecretRequest) (*api.RemoveSecretResponse, error) {
 	err := remove(ctx, s, r.GetSecretId(), func(tx *store.Tx, secret *api.Secret) error {
 		if err := checkNoVolumeNeeds(tx.Snapshot, secret); err != nil {
@@ -84,7 +84,7 @@ func (s *Server) RemoveSecret(ctx context.Context, r *api.RemoveSecretRequest) (
 	return &api.RemoveSecretResponse{}, nil
 }
 
-// relabelled returns annotations as old with the labels of a.
+// relabelled returns a copy of old with the labels of a.
 func relabelled(old, a *api.Annotations) *api.Annotations {
 	if old == nil {
 		return &api.Annotations{Labels: a.GetLabels()}
@@ -94,30 +94,31 @@ func relabelled(old, a *api.Annotations) *api.Annotations {
 	return old
 }
 
-// checkUnused refuses to remove a secret or config that users refer to, or services that are
-// being updated: these may have to go back to what they were. What only ended tasks had, or a service
-// before an update that is over, may go: who rotates a secret removes the old one after the update.
+// checkUnused rejects removing a secret or config that a service uses, or would need to
+// roll back an unfinished update. References from finished tasks and completed updates
+// do not count, so a rotated secret can be removed.
 func checkUnused(s *store.Snapshot, o store.Object, name string, users iter.Seq[*api.Service], references func(*api.TaskSpec) iter.Seq[model.Reference]) error {
 	if names := namesOf(users); len(names) > 0 {
-		return model.Errorf(model.Invalid, "%s %.80q is in use by the following service(s): %s. Their tasks could not start without it; update or remove them first", store.KindOf(o), name, listed(names))
+		return model.Errorf(model.Invalid, "%s %.80q is in use by the following service(s): %s; update or remove them first", store.KindOf(o), name, quoteNames(names))
 	}
 	names := namesOf(func(yield func(*api.Service) bool) {
 		for v := range s.Services.All() {
 			for r := range references(v.GetPreviousSpec().GetTask()) {
-				if r.ID == o.GetId() && mayGoBack(s, v) && !yield(v) {
+				if r.ID == o.GetId() && mayRollBack(s, v) && !yield(v) {
 					return
 				}
 			}
 		}
 	})
 	if len(names) > 0 {
-		return model.Errorf(model.Invalid, "%s %.80q is in use by the following service(s), which are being updated: %s. They could not go back without it; let the update come to its end first", store.KindOf(o), name, listed(names))
+		return model.Errorf(model.Invalid, "%s %.80q is in use by the following service(s), which are being updated: %s. A rollback would need it; wait for the update to finish", store.KindOf(o), name, quoteNames(names))
 	}
 	return nil
 }
 
-// mayGoBack reports whether an update of a service is not over. One that was just asked for has no status yet.
-func mayGoBack(s *store.Snapshot, v *api.Service) bool {
+// mayRollBack reports whether v has an unfinished update, including one so recent that
+// it has no status yet.
+func mayRollBack(s *store.Snapshot, v *api.Service) bool {
 	if v.GetUpdateStatus() != nil {
 		return model.Updating(v) || model.UpdatePaused(v)
 	}
@@ -129,7 +130,7 @@ func mayGoBack(s *store.Snapshot, v *api.Service) bool {
 	return false
 }
 
-// namesOf returns the names of services, each once.
+// namesOf returns the sorted, unique names of services.
 func namesOf(services iter.Seq[*api.Service]) []string {
 	var names []string
 	for v := range services {

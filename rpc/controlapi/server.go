@@ -9,34 +9,35 @@ import (
 	"skep/store"
 )
 
-// Config is what a Server needs. Store and NewID are required.
+// Config configures a Server. Store and NewID are required.
 type Config struct {
 	Store *store.Store
-	// NewID makes the IDs of new objects.
+	// NewID generates object IDs.
 	NewID func() string
-	// CheckTemplates reports templates of a service's tasks that cannot be
-	// expanded, with kind Invalid. Nil checks none.
+	// CheckTemplates returns an Invalid error if a service's templates cannot be expanded.
+	// Nil skips the check.
 	CheckTemplates func(*api.ServiceSpec) error
-	// CheckDriver reports, with kind Precondition, that a driver of secrets cannot be asked here. It is
-	// called outside every transaction. Nil is that there are none.
+	// CheckDriver returns a Precondition error if a secret driver is unavailable. It is
+	// called outside transactions. Nil rejects all drivers.
 	CheckDriver func(ctx context.Context, name string) error
-	// CheckEncryption reports, with kind Precondition, that engines cannot encrypt a network. It is called outside every
-	// transaction. Nil is that they can.
+	// CheckEncryption returns a Precondition error if engines cannot encrypt a network. It
+	// is called outside transactions. Nil skips the check.
 	CheckEncryption func() error
-	// Members lists the raft members, from which the manager status of nodes and
-	// the rules for demotion and removal come. Nil is none.
+	// Members lists the raft members, for manager status and for the demotion and removal
+	// checks. It may be nil.
 	Members func() []*api.RaftMember
-	// Learners lists the raft IDs of the members that do not vote yet. Nil is none.
+	// Learners lists the raft IDs of non-voting members. It may be nil.
 	Learners func() []uint64
-	// Promotable says why a node may not become a manager. It is called inside a
-	// transaction: no I/O, no calls of the store. Nil is model.CheckPromotion.
+	// Promotable returns an error if a node may not become a manager. It runs inside a
+	// transaction and must not do I/O or call the store. It defaults to
+	// model.CheckPromotion.
 	Promotable func(*api.Node) error
-	// NewJoinToken makes a join token for the root certificates caCert (PEM). Nil
-	// refuses rotations as Unimplemented.
+	// NewJoinToken creates a join token for the PEM root bundle caCert. If it is nil,
+	// token rotation is Unimplemented.
 	NewJoinToken func(caCert []byte) (string, error)
-	// External asks external CAs. Nil refuses specs that need one as Unimplemented.
+	// External is the client for external CAs. If it is nil, they are Unimplemented.
 	External ExternalCA
-	// Now is the wall clock of certificates; nil is time.Now.
+	// Now is the clock for certificates. It defaults to time.Now.
 	Now func() time.Time
 }
 
@@ -79,7 +80,7 @@ func New(cfg Config) *Server {
 	}
 	if s.checkDriver == nil {
 		s.checkDriver = func(_ context.Context, name string) error {
-			return model.Errorf(model.Precondition, "driver %q is not there: this manager has no plugins; give the data itself", name)
+			return model.Errorf(model.Precondition, "driver %q not found: this manager has no plugins; supply the secret's data instead", name)
 		}
 	}
 	if s.canEncrypt == nil {
@@ -96,43 +97,42 @@ func New(cfg Config) *Server {
 	}
 	if s.newJoinToken == nil {
 		s.newJoinToken = func([]byte) (string, error) {
-			return "", model.Errorf(model.Unimplemented, "this manager cannot make join tokens; leave rotation out")
+			return "", model.Errorf(model.Unimplemented, "this manager cannot create join tokens; omit the rotation")
 		}
 	}
 	return s
 }
 
-// find returns the object that a request is about.
+// find returns the object with the given ID, or an error for the client.
 func find[T store.Object](s *store.Snapshot, id string) (T, error) {
-	var none T
-	kind := store.KindOf(none)
+	var zero T
+	kind := store.KindOf(zero)
 	if err := checkID(kind, id); err != nil {
-		return none, err
+		return zero, err
 	}
 	if o, ok := store.Get[T](s, id); ok {
 		return o, nil
 	}
-	return none, model.Errorf(model.NotFound, "%s %.80q not found: it never was, or has been removed; list those there are", kind, id)
+	return zero, model.Errorf(model.NotFound, "%s %.80q not found; check the ID", kind, id)
 }
 
 func checkID(kind store.Kind, id string) error {
 	if id == "" {
-		return model.Errorf(model.Invalid, "invalid argument: the %s ID is empty, so nothing says which %s is meant; set it", kind, kind)
+		return model.Errorf(model.Invalid, "invalid argument: the %s ID is empty; specify the %s by its ID", kind, kind)
 	}
 	return nil
 }
 
-// change writes what f makes of the object that a request is about, if it still
-// has the version that the request names. f gets the stored object and returns a
-// changed copy.
-func change[T store.Object](ctx context.Context, s *Server, id string, version *api.Version, f func(tx *store.Tx, old T) (T, error)) (T, error) {
-	var none, written T
-	kind := store.KindOf(none)
+// update replaces an object with the modified copy that f returns, provided that the
+// object still has the given version.
+func update[T store.Object](ctx context.Context, s *Server, id string, version *api.Version, f func(tx *store.Tx, old T) (T, error)) (T, error) {
+	var zero, written T
+	kind := store.KindOf(zero)
 	if err := checkID(kind, id); err != nil {
-		return none, err
+		return zero, err
 	}
 	if version == nil {
-		return none, model.Errorf(model.Invalid, "invalid argument: the update of %s %.80q has no version, so nothing says which state it was made from; send the version that was read", kind, id)
+		return zero, model.Errorf(model.Invalid, "invalid argument: the update of %s %.80q has no version; send the version that was read", kind, id)
 	}
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		old, err := find[T](tx.Snapshot, id)
@@ -148,19 +148,19 @@ func change[T store.Object](ctx context.Context, s *Server, id string, version *
 		return tx.Update(written)
 	})
 	if err != nil {
-		return none, err
+		return zero, err
 	}
 	return written, nil
 }
 
-// remove removes the object that a request is about, unless refuse objects.
-func remove[T store.Object](ctx context.Context, s *Server, id string, refuse func(tx *store.Tx, o T) error) error {
+// remove deletes an object unless check returns an error.
+func remove[T store.Object](ctx context.Context, s *Server, id string, check func(tx *store.Tx, o T) error) error {
 	return s.store.Update(ctx, func(tx *store.Tx) error {
 		o, err := find[T](tx.Snapshot, id)
 		if err != nil {
 			return err
 		}
-		if err := refuse(tx, o); err != nil {
+		if err := check(tx, o); err != nil {
 			return err
 		}
 		return tx.Delete(o)

@@ -11,10 +11,9 @@ import (
 	"skep/store"
 )
 
-// UpdateService gives a service another spec, or on request the one before; the
-// orchestrator then replaces its tasks. The version of the spec becomes the
-// version that the service had, so that it differs from those of all its tasks.
-// An update of a job runs it again, unless it is only about how many tasks run at once.
+// UpdateService replaces a service's spec or rolls it back. The new spec version is the
+// service's version before the update, which differs from the spec version of every
+// existing task. Updating a job reruns it, unless only its concurrency changed.
 func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest) (*api.UpdateServiceResponse, error) {
 	if err := s.checkService(r.GetSpec()); err != nil {
 		return nil, err
@@ -28,9 +27,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 	case api.UpdateServiceRequest_PREVIOUS:
 		next = rolledBack
 	default:
-		return nil, model.Errorf(model.Invalid, "rollback is %d, which this version does not know: send NONE or PREVIOUS", r.GetRollback())
+		return nil, model.Errorf(model.Invalid, "unknown rollback value %d: send NONE or PREVIOUS", r.GetRollback())
 	}
-	service, err := change(ctx, s, r.GetServiceId(), r.GetServiceVersion(), func(tx *store.Tx, old *api.Service) (*api.Service, error) {
+	service, err := update(ctx, s, r.GetServiceId(), r.GetServiceVersion(), func(tx *store.Tx, old *api.Service) (*api.Service, error) {
 		v, err := next(tx, old)
 		if err != nil {
 			return nil, err
@@ -49,13 +48,13 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 	return &api.UpdateServiceResponse{Service: model.RedactService(service)}, nil
 }
 
-// updated returns old with another spec.
+// updated returns a copy of old with a new spec.
 func updated(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (*api.Service, error) {
-	if err := checkUnchanging(old.GetSpec(), spec); err != nil {
+	if err := checkImmutable(old.GetSpec(), spec); err != nil {
 		return nil, err
 	}
 	portsChanged := !proto.Equal(old.GetSpec().GetEndpoint(), spec.GetEndpoint())
-	if err := checkSurroundings(s, old.GetId(), spec, portsChanged); err != nil {
+	if err := checkAgainstCluster(s, old.GetId(), spec, portsChanged); err != nil {
 		return nil, err
 	}
 	v := model.Shallow(old)
@@ -65,29 +64,29 @@ func updated(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (*api.S
 	return v, nil
 }
 
-// rolledBack returns old with its previous spec, and the other way round.
+// rolledBack returns a copy of old with its current and previous specs swapped.
 func rolledBack(tx *store.Tx, old *api.Service) (*api.Service, error) {
 	if old.GetPreviousSpec() == nil {
-		return nil, model.Errorf(model.Precondition, "service %.80q has no previous spec: it was not updated since it was created, or was rolled back; update it to what it should be", old.GetSpec().GetAnnotations().GetName())
+		return nil, model.Errorf(model.Precondition, "service %.80q has no previous spec: it was never updated, or was already rolled back; update it instead", old.GetSpec().GetAnnotations().GetName())
 	}
 	portsChanged := !proto.Equal(old.GetSpec().GetEndpoint(), old.GetPreviousSpec().GetEndpoint())
-	if err := checkSurroundings(tx.Snapshot, old.GetId(), old.GetPreviousSpec(), portsChanged); err != nil {
-		return nil, model.Errorf(model.Precondition, "the previous spec does not fit the cluster any more: %w", err)
+	if err := checkAgainstCluster(tx.Snapshot, old.GetId(), old.GetPreviousSpec(), portsChanged); err != nil {
+		return nil, model.Errorf(model.Precondition, "the previous spec is no longer valid in this cluster: %w", err)
 	}
 	return model.RolledBack(old, tx.Now(), "manually requested rollback"), nil
 }
 
-// checkUnchanging refuses changes of what a service is made with.
-func checkUnchanging(old, spec *api.ServiceSpec) error {
-	if was, is := old.GetAnnotations().GetName(), spec.GetAnnotations().GetName(); was != is {
-		return model.Errorf(model.Unimplemented, "service %.80q cannot be renamed to %.80q: its name is part of its tasks'; create another service", was, is)
+// checkImmutable rejects changes to fields that are fixed at creation.
+func checkImmutable(old, spec *api.ServiceSpec) error {
+	if before, after := old.GetAnnotations().GetName(), spec.GetAnnotations().GetName(); before != after {
+		return model.Errorf(model.Unimplemented, "service %.80q cannot be renamed to %.80q: task names are derived from it; create another service", before, after)
 	}
-	if was, is := model.ModeName(old), model.ModeName(spec); was != is {
-		return model.Errorf(model.Unimplemented, "the mode of a service cannot change from %s to %s: its tasks are counted in another way; create another service", was, is)
+	if before, after := model.ModeName(old), model.ModeName(spec); before != after {
+		return model.Errorf(model.Unimplemented, "the mode of a service cannot change from %s to %s; create another service", before, after)
 	}
 	sameOfTasks := sameNetworks(old.GetTask().GetNetworks(), spec.GetTask().GetNetworks())
 	if sameOfTasks && !sameNetworks(old.GetNetworks(), spec.GetNetworks()) {
-		return model.Errorf(model.Unimplemented, "the deprecated networks of a service cannot change: they are attached with its tasks; set task.networks")
+		return model.Errorf(model.Unimplemented, "the deprecated networks of a service cannot change; set task.networks instead")
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"skep/store"
 )
 
-// GetService returns a service, on request with every default written out.
+// GetService returns a service, with defaults filled in on request.
 func (s *Server) GetService(_ context.Context, r *api.GetServiceRequest) (*api.GetServiceResponse, error) {
 	service, err := find[*api.Service](s.store.Read(), r.GetServiceId())
 	if err != nil {
@@ -23,13 +23,13 @@ func (s *Server) GetService(_ context.Context, r *api.GetServiceRequest) (*api.G
 	return &api.GetServiceResponse{Service: model.RedactService(service)}, nil
 }
 
-// ListServices returns the services that meet the filters. A runtime is
-// "container", "attachment" or the kind of a generic one.
+// ListServices returns the services that match the filters. A runtime is "container",
+// "attachment" or the kind of a generic runtime.
 func (s *Server) ListServices(_ context.Context, r *api.ListServicesRequest) (*api.ListServicesResponse, error) {
 	f := r.GetFilters()
 	services := list(named(s.store.Read().Services, f.GetNames()), func(v *api.Service) bool {
 		a := v.GetSpec().GetAnnotations()
-		return holdAll(f, v.GetId(), a.GetName(), a.GetLabels()) &&
+		return matchAll(f, v.GetId(), a.GetName(), a.GetLabels()) &&
 			among(f.GetRuntimes(), model.RuntimeOf(v.GetSpec().GetTask()))
 	})
 	for i, v := range services {
@@ -38,7 +38,7 @@ func (s *Server) ListServices(_ context.Context, r *api.ListServicesRequest) (*a
 	return &api.ListServicesResponse{Services: services}, nil
 }
 
-// CreateService stores a new service. A job's first run begins now.
+// CreateService stores a service. A job starts its first iteration immediately.
 func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest) (*api.CreateServiceResponse, error) {
 	if err := s.checkService(r.GetSpec()); err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 		if model.Job(r.GetSpec()) {
 			service.JobStatus = &api.JobStatus{JobIteration: &api.Version{}, LastExecution: timestamppb.New(tx.Now())}
 		}
-		if err := checkSurroundings(tx.Snapshot, service.GetId(), r.GetSpec(), true); err != nil {
+		if err := checkAgainstCluster(tx.Snapshot, service.GetId(), r.GetSpec(), true); err != nil {
 			return nil, err
 		}
 		return service, nil
@@ -59,7 +59,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 	return &api.CreateServiceResponse{Service: model.RedactService(service)}, nil
 }
 
-// RemoveService forgets a service; its tasks are then ended.
+// RemoveService deletes a service. The orchestrator then stops its tasks.
 func (s *Server) RemoveService(ctx context.Context, r *api.RemoveServiceRequest) (*api.RemoveServiceResponse, error) {
 	if err := remove(ctx, s, r.GetServiceId(), func(*store.Tx, *api.Service) error { return nil }); err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (s *Server) RemoveService(ctx context.Context, r *api.RemoveServiceRequest)
 	return &api.RemoveServiceResponse{}, nil
 }
 
-// checkService checks what does not depend on the cluster.
+// checkService validates a spec without reading the store.
 func (s *Server) checkService(spec *api.ServiceSpec) error {
 	if err := model.CheckService(spec); err != nil {
 		return err
@@ -75,9 +75,9 @@ func (s *Server) checkService(spec *api.ServiceSpec) error {
 	return s.checkTemplates(spec)
 }
 
-// checkSurroundings checks what a spec needs of other objects. Ports that did not
-// change are not checked against those of others again.
-func checkSurroundings(s *store.Snapshot, id string, spec *api.ServiceSpec, portsChanged bool) error {
+// checkAgainstCluster validates a spec against other objects. It only looks for port
+// conflicts if portsChanged is set.
+func checkAgainstCluster(s *store.Snapshot, id string, spec *api.ServiceSpec, portsChanged bool) error {
 	if err := checkNetworks(s, spec); err != nil {
 		return err
 	}

@@ -7,14 +7,14 @@ import (
 	"skep/store"
 )
 
-// ListServiceStatuses counts the tasks of each service that is asked for, in the
-// order asked; of one that does not exist there are none.
+// ListServiceStatuses returns task counts in request order. An unknown service has zero
+// counts.
 func (s *Server) ListServiceStatuses(_ context.Context, r *api.ListServiceStatusesRequest) (*api.ListServiceStatusesResponse, error) {
 	snapshot := s.store.Read()
 	statuses := make([]*api.ListServiceStatusesResponse_ServiceStatus, len(r.GetServices()))
 	counted := make(map[string]*api.ListServiceStatusesResponse_ServiceStatus, min(len(statuses), snapshot.Services.Len()))
 	for i, id := range r.GetServices() {
-		if counted[id] == nil { // one may be asked for a million times
+		if counted[id] == nil { // a request may repeat an ID many times
 			counted[id] = statusOf(snapshot, id)
 		}
 		statuses[i] = counted[id]
@@ -22,8 +22,8 @@ func (s *Server) ListServiceStatuses(_ context.Context, r *api.ListServiceStatus
 	return &api.ListServiceStatusesResponse{Statuses: statuses}, nil
 }
 
-// statusOf counts over the look-up of the service's tasks, without copies. Of a
-// job only the tasks of its current iteration count as desired or completed.
+// statusOf counts a service's tasks. For a job, only tasks of the current iteration
+// count as desired or completed.
 func statusOf(s *store.Snapshot, id string) *api.ListServiceStatusesResponse_ServiceStatus {
 	status := &api.ListServiceStatusesResponse_ServiceStatus{ServiceId: id}
 	service, ok := s.Services.Get(id)

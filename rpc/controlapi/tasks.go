@@ -19,8 +19,8 @@ func (s *Server) GetTask(_ context.Context, r *api.GetTaskRequest) (*api.GetTask
 	return &api.GetTaskResponse{Task: model.RedactTask(t)}, nil
 }
 
-// ListTasks returns the tasks that meet the filters. Names are those that
-// model.TaskName makes, labels those of the service.
+// ListTasks returns the tasks that match the filters. Names match model.TaskName and
+// labels match the service's labels.
 func (s *Server) ListTasks(_ context.Context, r *api.ListTasksRequest) (*api.ListTasksResponse, error) {
 	f, snapshot := r.GetFilters(), s.store.Read()
 	tasks := list(candidates(snapshot, f), func(t *api.Task) bool {
@@ -28,7 +28,7 @@ func (s *Server) ListTasks(_ context.Context, r *api.ListTasksRequest) (*api.Lis
 		if len(f.GetNames())+len(f.GetNamePrefixes()) > 0 {
 			name = model.TaskName(t)
 		}
-		return holdAll(f, t.GetId(), name, t.GetServiceAnnotations().GetLabels()) &&
+		return matchAll(f, t.GetId(), name, t.GetServiceAnnotations().GetLabels()) &&
 			among(f.GetServiceIds(), t.GetServiceId()) &&
 			among(f.GetNodeIds(), t.GetNodeId()) &&
 			among(f.GetDesiredStates(), t.GetDesiredState()) &&
@@ -41,8 +41,8 @@ func (s *Server) ListTasks(_ context.Context, r *api.ListTasksRequest) (*api.Lis
 	return &api.ListTasksResponse{Tasks: tasks}, nil
 }
 
-// RemoveTask forgets a task; its agent stops it. A service that wants it makes
-// another one.
+// RemoveTask deletes a task. Its agent stops it, and the orchestrator replaces it if
+// needed.
 func (s *Server) RemoveTask(ctx context.Context, r *api.RemoveTaskRequest) (*api.RemoveTaskResponse, error) {
 	if err := remove(ctx, s, r.GetTaskId(), func(*store.Tx, *api.Task) error { return nil }); err != nil {
 		return nil, err
@@ -50,17 +50,17 @@ func (s *Server) RemoveTask(ctx context.Context, r *api.RemoveTaskRequest) (*api
 	return &api.RemoveTaskResponse{}, nil
 }
 
-// candidates yields the tasks that may meet f, from the narrowest look-up there is.
+// candidates yields the tasks that may match f, using an index where possible.
 func candidates(s *store.Snapshot, f *api.ListTasksRequest_Filters) iter.Seq[*api.Task] {
 	lookUp, ids := s.TasksOf, f.GetServiceIds()
 	if len(ids) == 0 {
 		lookUp, ids = s.TasksOn, f.GetNodeIds()
 	}
-	// No look-up finds what belongs to no service, or to no node.
+	// The indexes omit tasks without a service or node.
 	if len(ids) == 0 || slices.Contains(ids, "") {
 		return s.Tasks.All()
 	}
-	ids = slices.Compact(slices.Sorted(slices.Values(ids))) // one may be asked for a million times
+	ids = slices.Compact(slices.Sorted(slices.Values(ids))) // a request may repeat an ID many times
 	return func(yield func(*api.Task) bool) {
 		for _, id := range ids {
 			for t := range lookUp(id) {

@@ -9,7 +9,7 @@ import (
 	"skep/store"
 )
 
-// CreateVolume stores a new volume, which its driver makes afterwards.
+// CreateVolume stores a volume. Its driver provisions it asynchronously.
 func (s *Server) CreateVolume(ctx context.Context, r *api.CreateVolumeRequest) (*api.CreateVolumeResponse, error) {
 	if err := model.CheckVolume(r.GetSpec()); err != nil {
 		return nil, err
@@ -21,7 +21,7 @@ func (s *Server) CreateVolume(ctx context.Context, r *api.CreateVolumeRequest) (
 			secrets = append(secrets, model.Reference{ID: used.GetSecret()})
 			if secret, _ := tx.Secrets.Get(used.GetSecret()); secret.GetSpec().GetDriver() != nil {
 				return nil, model.Errorf(model.Invalid,
-					"secret %.80q cannot be for a volume: its driver %.80q gives it to tasks only; name one whose value the swarm stores",
+					"secret %.80q cannot be used by a volume: its driver %.80q only serves tasks; use a secret stored in the swarm",
 					secret.GetSpec().GetAnnotations().GetName(), secret.GetSpec().GetDriver().GetName())
 			}
 		}
@@ -40,30 +40,30 @@ func (s *Server) CreateVolume(ctx context.Context, r *api.CreateVolumeRequest) (
 func (s *Server) GetVolume(_ context.Context, r *api.GetVolumeRequest) (*api.GetVolumeResponse, error) {
 	v, ok := s.store.Read().Volumes.Get(r.GetVolumeId())
 	if !ok {
-		return nil, model.Errorf(model.NotFound, "volume %.80q not found: it never was, or has been removed; list those there are", r.GetVolumeId())
+		return nil, model.Errorf(model.NotFound, "volume %.80q not found; check the ID", r.GetVolumeId())
 	}
 	return &api.GetVolumeResponse{Volume: v}, nil
 }
 
-// ListVolumes returns the volumes that meet the filters.
+// ListVolumes returns the volumes that match the filters.
 func (s *Server) ListVolumes(_ context.Context, r *api.ListVolumesRequest) (*api.ListVolumesResponse, error) {
 	f := r.GetFilters()
 	volumes := list(named(s.store.Read().Volumes, f.GetNames()), func(v *api.Volume) bool {
 		a := v.GetSpec().GetAnnotations()
-		return holdAll(f, v.GetId(), a.GetName(), a.GetLabels()) &&
+		return matchAll(f, v.GetId(), a.GetName(), a.GetLabels()) &&
 			among(f.GetGroups(), v.GetSpec().GetGroup()) &&
 			among(f.GetDrivers(), v.GetSpec().GetDriver().GetName())
 	})
 	return &api.ListVolumesResponse{Volumes: volumes}, nil
 }
 
-// UpdateVolume changes the labels and the availability of a volume, and nothing else of it can change. One that
-// is drained loses the tasks that use it.
+// UpdateVolume updates the labels and availability of a volume. All other fields are
+// immutable. Draining a volume stops the tasks that use it.
 func (s *Server) UpdateVolume(ctx context.Context, r *api.UpdateVolumeRequest) (*api.UpdateVolumeResponse, error) {
 	if r.GetSpec() == nil {
 		return nil, model.CheckVolumeUpdate(nil, nil)
 	}
-	volume, err := change(ctx, s, r.GetVolumeId(), r.GetVolumeVersion(), func(_ *store.Tx, old *api.Volume) (*api.Volume, error) {
+	volume, err := update(ctx, s, r.GetVolumeId(), r.GetVolumeVersion(), func(_ *store.Tx, old *api.Volume) (*api.Volume, error) {
 		if err := model.CheckVolumeUpdate(old.GetSpec(), r.GetSpec()); err != nil {
 			return nil, err
 		}
@@ -79,8 +79,9 @@ func (s *Server) UpdateVolume(ctx context.Context, r *api.UpdateVolumeRequest) (
 	return &api.UpdateVolumeResponse{Volume: volume}, nil
 }
 
-// RemoveVolume has the driver delete a volume that is published to no node; the volume goes when it has. With
-// force it is forgotten at once, whoever uses it, and what the driver has of it stays.
+// RemoveVolume marks an unpublished volume for deletion by its driver. With force it
+// deletes the object immediately, even if in use, and leaves the driver's storage
+// behind.
 func (s *Server) RemoveVolume(ctx context.Context, r *api.RemoveVolumeRequest) (*api.RemoveVolumeResponse, error) {
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		v, err := find[*api.Volume](tx.Snapshot, r.GetVolumeId())
@@ -91,7 +92,7 @@ func (s *Server) RemoveVolume(ctx context.Context, r *api.RemoveVolumeRequest) (
 			return tx.Delete(v)
 		case slices.ContainsFunc(v.GetPublishStatus(), func(p *api.VolumePublishStatus) bool { return p.GetNodeId() != "" }):
 			return model.Errorf(model.Precondition,
-				"volume is still in use: %.80q is published to a node, or on its way back from one; drain it first, and wait until it is free",
+				"volume is still in use: %.80q is published to a node, or is being unpublished; drain it first, and wait until it is free",
 				v.GetSpec().GetAnnotations().GetName())
 		case v.GetPendingDelete():
 			return nil
@@ -106,11 +107,11 @@ func (s *Server) RemoveVolume(ctx context.Context, r *api.RemoveVolumeRequest) (
 	return &api.RemoveVolumeResponse{}, nil
 }
 
-// checkNoVolumeNeeds refuses to remove a secret without which a driver could neither bring a volume nor delete it.
+// checkNoVolumeNeeds rejects removing a secret that a volume's driver needs.
 func checkNoVolumeNeeds(s *store.Snapshot, secret *api.Secret) error {
 	for v := range s.Volumes.All() {
 		if slices.ContainsFunc(v.GetSpec().GetSecrets(), func(r *api.VolumeSecret) bool { return r.GetSecret() == secret.GetId() }) {
-			return model.Errorf(model.Invalid, "secret %.80q is in use by volume %.80q: its driver needs it to the end; remove the volume first",
+			return model.Errorf(model.Invalid, "secret %.80q is in use by volume %.80q: its driver needs the secret to publish and delete it; remove the volume first",
 				secret.GetSpec().GetAnnotations().GetName(), v.GetSpec().GetAnnotations().GetName())
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // What a driver gives to a task cannot be given to the driver of a volume: there is no task to ask for.
-func TestAVolumeCannotUseASecretThatADriverGives(t *testing.T) {
+func TestVolumeRejectsDriverSecret(t *testing.T) {
 	t.Parallel()
 	server := newServer(newStore(t, `secret id: "lent" spec { annotations { name: "lent" } driver { name: "vault" } }`))
 	request := parse(t, &api.CreateVolumeRequest{}, `spec {

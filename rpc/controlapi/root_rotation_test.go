@@ -30,7 +30,7 @@ import (
 //	                prints what the cluster's root is then, or the error
 //
 // Of a root that the swarm made itself it prints "new".
-func TestTheRootThatAnUpdateAsksFor(t *testing.T) {
+func TestUpdateClusterPlansRoot(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/root", func(t *testing.T, path string) {
 		r := newRoots(t)

@@ -11,8 +11,7 @@ import (
 	"skep/store"
 )
 
-// checkNetworks refuses to attach tasks to the ingress network by hand: ports
-// that are published do that.
+// checkNetworks rejects explicit attachments to the ingress network.
 func checkNetworks(s *store.Snapshot, spec *api.ServiceSpec) error {
 	for _, attachments := range [][]*api.NetworkAttachmentConfig{spec.GetTask().GetNetworks(), spec.GetNetworks()} {
 		for _, a := range attachments {
@@ -21,14 +20,14 @@ func checkNetworks(s *store.Snapshot, spec *api.ServiceSpec) error {
 				network, ok = s.Networks.Named(a.GetTarget())
 			}
 			if ok && network.GetSpec().GetIngress() {
-				return model.Errorf(model.Invalid, "the service names the ingress network %.80q: tasks are attached to it when they publish ports; leave it out of networks", a.GetTarget())
+				return model.Errorf(model.Invalid, "the service cannot attach to the ingress network %.80q: tasks are attached automatically when they publish ports; remove it from networks", a.GetTarget())
 			}
 		}
 	}
 	return nil
 }
 
-// checkIngress refuses ports in ingress mode where there is no ingress network.
+// checkIngress rejects ingress-mode ports if there is no ingress network.
 func checkIngress(s *store.Snapshot, e *api.EndpointSpec) error {
 	i := slices.IndexFunc(e.GetPorts(), func(p *api.PortConfig) bool { return p.GetPublishMode() == api.PortConfig_INGRESS })
 	if i < 0 {
@@ -39,12 +38,11 @@ func checkIngress(s *store.Snapshot, e *api.EndpointSpec) error {
 			return nil
 		}
 	}
-	return model.Errorf(model.Precondition, "port %s is published in ingress mode, and this cluster has no ingress network: nothing would carry it from every node to the tasks; publish it on the tasks' own nodes with mode=host", model.PortText(e.GetPorts()[i]))
+	return model.Errorf(model.Precondition, "port %s is published in ingress mode, but this cluster has no ingress network; create one, or publish the port with mode=host", model.PortText(e.GetPorts()[i]))
 }
 
-// checkPorts refuses a published port that another service holds. In ingress mode
-// it is taken on every node; two services may publish the same one in host mode,
-// and are then never placed on one node.
+// checkPorts rejects a published port that conflicts with another service. Two services
+// may share a host-mode port, and the scheduler then keeps them on different nodes.
 func checkPorts(s *store.Snapshot, id string, e *api.EndpointSpec) error {
 	wanted := make(map[port]*api.PortConfig)
 	for _, p := range e.GetPorts() {
@@ -65,14 +63,14 @@ func checkPorts(s *store.Snapshot, id string, e *api.EndpointSpec) error {
 				if !ok || want.GetPublishMode() == api.PortConfig_HOST && p.GetPublishMode() == api.PortConfig_HOST {
 					continue
 				}
-				return model.Errorf(model.Invalid, "port %s is already in use by service %q (%s), and one of the two is published in ingress mode, which takes it on every node; publish another port", model.PortText(want), other.GetSpec().GetAnnotations().GetName(), other.GetId())
+				return model.Errorf(model.Invalid, "port %s is already in use by service %q (%s): a port in ingress mode is reserved on every node; publish another port", model.PortText(want), other.GetSpec().GetAnnotations().GetName(), other.GetId())
 			}
 		}
 	}
 	return nil
 }
 
-// port is what only one service may have in ingress mode.
+// port identifies a published port.
 type port struct {
 	number   uint32
 	protocol api.PortConfig_Protocol
@@ -80,8 +78,8 @@ type port struct {
 
 func portOf(p *api.PortConfig) port { return port{p.GetPublishedPort(), p.GetProtocol()} }
 
-// checkReferences checks that the secrets and configs a task refers to exist, by
-// the names it calls them. The error lists all that do not.
+// checkReferences verifies that the secrets and configs of a task exist under the
+// referenced names.
 func checkReferences(s *store.Snapshot, spec *api.TaskSpec) error {
 	process, err := model.Process(spec)
 	if err != nil {
@@ -109,7 +107,8 @@ func filesOf(files []*skep.FileReference) []model.Reference {
 	return references
 }
 
-// checkExist checks that nameOf knows every reference, and by its name.
+// checkExist returns an error that lists the references with an unknown ID or a wrong
+// name.
 func checkExist(what string, references []model.Reference, nameOf func(id string) (string, bool)) error {
 	var missing []string
 	for _, r := range references {
@@ -128,16 +127,16 @@ func checkExist(what string, references []model.Reference, nameOf func(id string
 	if len(missing) == 0 {
 		return nil
 	}
-	return model.Errorf(model.Invalid, "%ss not found: %s. A task would wait for them for ever; create them, or refer to ones that exist by ID and name", what, listed(missing))
+	return model.Errorf(model.Invalid, "%ss not found: %s; create them, or refer to existing ones by ID and name", what, quoteNames(missing))
 }
 
-// listed joins names for an error, the first ten of them.
-func listed(names []string) string {
-	const most = 10
+// quoteNames formats up to ten names for an error message.
+func quoteNames(names []string) string {
+	const limit = 10
 	more := ""
-	if len(names) > most {
-		more = fmt.Sprintf(" and %d more", len(names)-most)
-		names = names[:most]
+	if len(names) > limit {
+		more = fmt.Sprintf(" and %d more", len(names)-limit)
+		names = names[:limit]
 	}
 	quoted := make([]string, len(names))
 	for i, name := range names {
