@@ -7,15 +7,14 @@ import (
 	"strings"
 )
 
-// documentation is an address that nobody has (RFC 5737). Connecting a UDP socket
-// to it sends nothing and tells which source address the default route has.
-const documentation = "192.0.2.1:9"
+// routeProbeAddr is reserved for documentation (RFC 5737). Connecting a UDP socket to
+// it sends nothing and reveals the source address of the default route.
+const routeProbeAddr = "192.0.2.1:9"
 
-// advertised returns the address that other nodes reach this one at: what was
-// given, else the default route's source address, else loopback, with the port
-// that it listens on. alone is true when it found no better than loopback, where
-// no other machine reaches it.
-func advertised(given string, listener net.Addr) (addr string, alone bool, err error) {
+// advertiseAddr returns the address at which other nodes reach this one. It prefers the
+// given address, then the listener's, then the source address of the default route.
+// loopbackOnly is true if it had to fall back to loopback.
+func advertiseAddr(given string, listener net.Addr) (addr string, loopbackOnly bool, err error) {
 	_, port, err := net.SplitHostPort(listener.String())
 	if err != nil {
 		return "", false, fmt.Errorf("listening address %s: %w", listener, err)
@@ -35,7 +34,7 @@ func advertised(given string, listener net.Addr) (addr string, alone bool, err e
 	return net.JoinHostPort("127.0.0.1", port), true, nil
 }
 
-// splitAdvertised parts an address into host and port, "" if it has none.
+// splitAdvertised splits an address whose port is optional.
 func splitAdvertised(given string) (host, port string) {
 	if host, port, err := net.SplitHostPort(given); err == nil {
 		return host, port
@@ -43,7 +42,7 @@ func splitAdvertised(given string) (host, port string) {
 	return strings.Trim(given, "[]"), ""
 }
 
-// checkAdvertised refuses an address that no other machine can connect to.
+// checkAdvertised rejects an address that other machines cannot connect to.
 func checkAdvertised(given string) error {
 	if given == "" {
 		return nil
@@ -53,18 +52,18 @@ func checkAdvertised(given string) error {
 	case host == "":
 		return fmt.Errorf("--advertise-remote-api %s has no host: give an address or a name of this machine", given)
 	case ip != nil && ip.IsUnspecified():
-		return fmt.Errorf("--advertise-remote-api %s: no machine can connect to that; give an address or a name of this machine", given)
+		return fmt.Errorf("--advertise-remote-api %s is a wildcard address: give an address or a name of this machine", given)
 	case ip == nil && strings.ContainsAny(host, " :/"):
-		return fmt.Errorf("--advertise-remote-api %q is not an address: write it HOST or HOST:PORT", given)
+		return fmt.Errorf("--advertise-remote-api %q is not an address: use HOST or HOST:PORT", given)
 	case port == "0":
-		return fmt.Errorf("--advertise-remote-api %s: port 0 is none; leave the port out for the one that is listened on", given)
+		return fmt.Errorf("--advertise-remote-api %s: invalid port 0; omit the port to advertise the listening port", given)
 	}
 	return nil
 }
 
-// defaultSource is the source address of the default route, nil if there is none.
+// defaultSource returns the source address of the default route, or nil.
 func defaultSource() net.IP {
-	conn, err := net.Dial("udp", documentation)
+	conn, err := net.Dial("udp", routeProbeAddr)
 	if err != nil {
 		return nil
 	}

@@ -17,22 +17,22 @@ import (
 	"skep/model"
 )
 
-// connect reaches a manager for sessions, when there is no connection that stands: this node's own, if it runs one that has joined
-// the others. Until then only they can say what this node is to be; so it is when the last
-// session with its own came to nothing: the others may have given it up.
+// connect opens a connection for the agent's sessions. It prefers the local manager
+// once that has joined the raft group. After a failed local session it tries a remote
+// manager, because the local one may have been removed from the group.
 func (n *node) connect(ctx context.Context) (grpc.ClientConnInterface, agent.Done, error) {
 	select {
-	case <-n.playing: // before, there may be nobody to ask but the manager that is about to run here
+	case <-n.roleStarted: // until then the only manager may be the one about to start here
 	case <-ctx.Done():
 		return nil, nil, context.Cause(ctx)
 	}
-	if m := n.manager.Load(); m != nil && m.Joined() && !n.ownFailed.Swap(false) {
+	if m := n.manager.Load(); m != nil && m.Joined() && !n.localFailed.Swap(false) {
 		return n.connectLocal()
 	}
 	return n.connectRemote(ctx)
 }
 
-// connectLocal reaches this node's own manager over the socket.
+// connectLocal connects to the local manager over the control socket.
 func (n *node) connectLocal() (grpc.ClientConnInterface, agent.Done, error) {
 	conn, err := client.DialSocket(n.cfg.Socket, grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 		return n.machine.Dial(ctx, "unix", n.cfg.Socket)
@@ -41,14 +41,13 @@ func (n *node) connectLocal() (grpc.ClientConnInterface, agent.Done, error) {
 		return nil, nil, err
 	}
 	return conn, func(registered bool, _ error) {
-		n.ownFailed.Store(!registered)
+		n.localFailed.Store(!registered)
 		_ = conn.Close()
 	}, nil
 }
 
-// connectRemote reaches one of the other managers that this node knows, but the one that was the
-// last to fail only if there is no other. One that registered the node is a good one,
-// however that session ended.
+// connectRemote connects to one of the known managers. A manager that registered the
+// node counts as healthy, however the session ended.
 func (n *node) connectRemote(context.Context) (grpc.ClientConnInterface, agent.Done, error) {
 	addr, ok := n.managers.Pick(rand.Float64(), n.avoided()...)
 	if !ok {
@@ -63,19 +62,18 @@ func (n *node) connectRemote(context.Context) (grpc.ClientConnInterface, agent.D
 			n.managers.Succeeded(addr)
 		} else {
 			n.managers.Failed(addr)
-			n.noteRefusal(err)
+			n.recordSessionError(err)
 		}
-		n.away = ""
-		if !registered || silent(err) {
-			n.away = addr
+		n.lastFailed = ""
+		if !registered || unreachable(err) {
+			n.lastFailed = addr
 		}
 		_ = conn.Close()
 	}, nil
 }
 
-// avoided are the managers to ask only if there is no other: the one that was the last to fail, and
-// this node's own, which is in the list as others have it. While that one has not joined the others it
-// has no leader, and could only send this node on.
+// avoided returns the managers to try only as a last resort: the one that failed last,
+// and the local one, which has no leader to forward to until it has joined the group.
 func (n *node) avoided() []string {
 	var own []string
 	others := 0
@@ -87,22 +85,21 @@ func (n *node) avoided() []string {
 		}
 	}
 	if others < 2 {
-		return own // whoever fails is asked again rather than oneself
+		return own // retrying the only remote manager is better than trying the local one
 	}
-	return append(own, n.away)
+	return append(own, n.lastFailed)
 }
 
-// silent reports whether what ended a session was not said by a manager, but that none
-// answers.
-func silent(err error) bool {
+// unreachable reports whether err is a transport failure rather than a manager's
+// response.
+func unreachable(err error) bool {
 	_, advised := model.Advised(err)
 	code := status.Code(err)
 	return code == codes.Unavailable && !advised || code == codes.DeadlineExceeded
 }
 
-// noteRefusal keeps why a session came to nothing: whoever asks this node for what only a
-// manager answers is told, too.
-func (n *node) noteRefusal(err error) {
+// recordSessionError stores why registration failed, for status and error messages.
+func (n *node) recordSessionError(err error) {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return
 	}
@@ -111,13 +108,12 @@ func (n *node) noteRefusal(err error) {
 	if errors.As(err, &answer) {
 		why = answer.GRPCStatus()
 	}
-	n.refused.Store(why)
+	n.sessionErr.Store(why)
 }
 
-// denied says why the managers do not take this node for one of theirs, "" if they do or do
-// not say.
+// denied returns the managers' reason for rejecting this node's identity, or "".
 func (n *node) denied() string {
-	if why := n.refused.Load(); why.Code() == codes.PermissionDenied {
+	if why := n.sessionErr.Load(); why.Code() == codes.PermissionDenied {
 		return why.Message()
 	}
 	return ""
@@ -125,7 +121,7 @@ func (n *node) denied() string {
 
 // dialManager returns a connection to the manager at addr with this node's certificate.
 func (n *node) dialManager(addr string) (*grpc.ClientConn, error) {
-	return client.Dial(addr, heeding{n.identity.ClientCredentials(ca.ManagerOU), n.foreign}, grpc.WithContextDialer(n.dialTCP))
+	return client.Dial(addr, rootWatchingCreds{n.identity.ClientCredentials(ca.ManagerOU), n.unknownRoot}, grpc.WithContextDialer(n.dialTCP))
 }
 
 func (n *node) dialTCP(ctx context.Context, addr string) (net.Conn, error) {

@@ -57,7 +57,7 @@ func TestAManagerThatRegisteredTheNodeIsPreferred(t *testing.T) {
 	}
 }
 
-func TestAManagerThatJustDidNotAnswerIsLeftForLast(t *testing.T) {
+func TestLastFailedManagerIsTriedLast(t *testing.T) {
 	t.Parallel()
 	const a, b = "127.0.0.1:1", "127.0.0.1:2"
 	advised, err := status.New(codes.Unavailable, "no leader").WithDetails(&errdetails.RetryInfo{})
@@ -82,7 +82,7 @@ func TestAManagerThatJustDidNotAnswerIsLeftForLast(t *testing.T) {
 			n := knowing(t, a, b)
 			again := 0
 			for range 100 {
-				n.away, n.managers = "", client.NewManagers(a, b)
+				n.lastFailed, n.managers = "", client.NewManagers(a, b)
 				first := pick(t, n, test.registered, test.ended)
 				if pick(t, n, true, nil) == first {
 					again++
@@ -103,12 +103,12 @@ func TestAManagerThatJustDidNotAnswerIsLeftForLast(t *testing.T) {
 
 // A manager that the others have given up, or have not taken in yet, is in its own list: it would
 // wait for a leader that it does not have.
-func TestANodesOwnManagerIsAskedOnlyIfThereIsNoOther(t *testing.T) {
+func TestLocalManagerIsLastResort(t *testing.T) {
 	t.Parallel()
 	const own, a, b = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"
 	for name, test := range map[string]struct {
 		known, picked []string
-		away          string
+		lastFailed    string
 	}{
 		"two others":                         {[]string{own, a, b}, []string{a, b}, ""},
 		"two others, one of which just fell": {[]string{own, a, b}, []string{a}, b},
@@ -121,7 +121,7 @@ func TestANodesOwnManagerIsAskedOnlyIfThereIsNoOther(t *testing.T) {
 			n.addr.Store(new(own))
 			picked := map[string]bool{}
 			for range 100 {
-				n.away, n.managers = test.away, client.NewManagers(test.known...)
+				n.lastFailed, n.managers = test.lastFailed, client.NewManagers(test.known...)
 				picked[pick(t, n, true, nil)] = true
 			}
 			if got := slices.Sorted(maps.Keys(picked)); !slices.Equal(got, test.picked) {
@@ -132,12 +132,12 @@ func TestANodesOwnManagerIsAskedOnlyIfThereIsNoOther(t *testing.T) {
 }
 
 // Who renews the certificate may have begun before the address is known.
-func TestAManagerThatKnowsNoOtherIsKnownToThoseWhoAskAlready(t *testing.T) {
+func TestSeedManagerListUpdatesInPlace(t *testing.T) {
 	t.Parallel()
 	n := knowing(t)
 	asks := n.joiner()
-	n.knowItself("127.0.0.1:1")
-	n.knowItself("127.0.0.1:2")
+	n.seedManagerList("127.0.0.1:1")
+	n.seedManagerList("127.0.0.1:2")
 	if got := asks.Managers.String(); got != "127.0.0.1:1" {
 		t.Errorf("it asks %q, want the first address", got)
 	}

@@ -14,25 +14,26 @@ import (
 	"skep/vfs"
 )
 
-// format is the version of the layout of a state directory. A newer swarmd reads
-// older ones; an older one refuses newer ones.
+// format is the layout version of the state directory. swarmd opens older formats and
+// rejects newer ones.
 const format = 1
 
 const (
-	stateFile = "state.json"
-	lockName  = "lock"
-	ownFiles  = "a Skep state directory has a " + stateFile
-	// newSuffix marks a file that is to take another's place.
+	stateFile    = "state.json"
+	lockName     = "lock"
+	stateDirHint = "a Skep state directory has a " + stateFile
+	// newSuffix marks the temporary file of an atomic write.
 	newSuffix = ".new"
 )
 
-// state is what state.json holds: what a node must know before it can ask anybody.
+// state is the content of state.json: what a node needs before it can contact a
+// manager.
 type state struct {
 	Format int `json:"format"`
-	// Managers are the addresses of the managers it knew last, sorted.
+	// Managers are the last known manager addresses, sorted.
 	Managers []string `json:"managers"`
-	// RaftID is what this node is called in the managers' group, since it has a log;
-	// 0 on a worker. Without its log it must not come back under that name.
+	// RaftID is the node's raft member ID, or 0 if it has no raft log. A member that has
+	// lost its log must not rejoin under the same ID.
 	RaftID uint64 `json:"raft_id,omitempty"`
 }
 
@@ -41,12 +42,12 @@ type stateDir struct {
 	fs   vfs.FS
 	path string
 	lock io.Closer
-	// editing is held from reading state.json to writing it.
+	// editing serializes read-modify-write cycles on state.json.
 	editing sync.Mutex
 }
 
-// openStateDir makes or opens a state directory and locks it. It changes nothing
-// in a directory that is not ours.
+// openStateDir creates or opens a state directory and locks it. It leaves a directory
+// with foreign content untouched.
 func openStateDir(machine Machine, name string) (*stateDir, error) {
 	name, err := filepath.Abs(name)
 	if err != nil {
@@ -57,7 +58,7 @@ func openStateDir(machine Machine, name string) (*stateDir, error) {
 		return nil, err
 	}
 	if err := vfs.MakeDir(d.fs, d.path); err != nil {
-		return nil, fmt.Errorf("make the state directory: %w", err)
+		return nil, fmt.Errorf("create the state directory: %w", err)
 	}
 	if d.lock, err = machine.Lock(d.join(lockName)); err != nil {
 		return nil, err
@@ -68,7 +69,7 @@ func openStateDir(machine Machine, name string) (*stateDir, error) {
 	return d, nil
 }
 
-// check refuses directories of somebody else and of another version.
+// check rejects a directory with foreign content or a newer format.
 func (d *stateDir) check() error {
 	names, err := d.fs.List(d.path)
 	switch {
@@ -84,7 +85,7 @@ func (d *stateDir) check() error {
 	s, err := d.load()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%s is not empty and not ours: %s; give --state-dir an empty or a new directory", d.path, ownFiles)
+		return fmt.Errorf("%s is not empty and is not a state directory: %s; give --state-dir an empty or a new directory", d.path, stateDirHint)
 	case err != nil:
 		return err
 	case s.Format > format:
@@ -93,14 +94,14 @@ func (d *stateDir) check() error {
 	return nil
 }
 
-// release gives the directory up.
+// release unlocks the directory.
 func (d *stateDir) release() error { return d.lock.Close() }
 
 func (d *stateDir) join(elem ...string) string {
 	return path.Join(append([]string{d.path}, elem...)...)
 }
 
-// has reports whether there is a file or directory of that name.
+// has reports whether the named file or directory exists.
 func (d *stateDir) has(elem ...string) (bool, error) {
 	_, err := d.fs.Stat(d.join(elem...))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -116,12 +117,12 @@ func (d *stateDir) load() (state, error) {
 		return s, err
 	}
 	if err := json.Unmarshal(data, &s); err != nil || s.Format < 1 {
-		return s, fmt.Errorf("%s is damaged or not ours (%s); restore it, or start over with an empty --state-dir", d.join(stateFile), ownFiles)
+		return s, fmt.Errorf("%s is damaged or was not written by swarmd (%s); restore it, or start over with an empty --state-dir", d.join(stateFile), stateDirHint)
 	}
 	return s, nil
 }
 
-// edit changes state.json, if f says that there is something to change.
+// edit applies f to state.json and saves the result if f returns true.
 func (d *stateDir) edit(f func(*state) bool) error {
 	d.editing.Lock()
 	defer d.editing.Unlock()
@@ -132,7 +133,7 @@ func (d *stateDir) edit(f func(*state) bool) error {
 	return d.save(s)
 }
 
-// save replaces state.json by a whole new file.
+// save atomically replaces state.json.
 func (d *stateDir) save(s state) error {
 	s.Format = format
 	slices.Sort(s.Managers)
@@ -143,7 +144,6 @@ func (d *stateDir) save(s state) error {
 	return d.write(append(data, '\n'), stateFile)
 }
 
-// read returns the content of a file.
 func (d *stateDir) read(elem ...string) ([]byte, error) {
 	file, err := d.fs.Open(d.join(elem...))
 	if err != nil {
@@ -153,7 +153,7 @@ func (d *stateDir) read(elem ...string) ([]byte, error) {
 	return data, errors.Join(err, file.Close())
 }
 
-// write writes a file so that after a crash either the old or the new content is there.
+// write replaces a file atomically and durably.
 func (d *stateDir) write(data []byte, elem ...string) error {
 	name := d.join(elem...)
 	file, err := d.fs.Create(name + newSuffix)
@@ -174,9 +174,8 @@ func (d *stateDir) write(data []byte, elem ...string) error {
 	return d.fs.SyncDir(path.Dir(name))
 }
 
-// setAside gives a directory another name, in place of what had that name before. It is no
-// error if there is none.
-func (d *stateDir) setAside(name, other string) error {
+// rename renames a directory, replacing the target. A missing source is not an error.
+func (d *stateDir) rename(name, other string) error {
 	found, err := d.has(name)
 	if err != nil || !found {
 		return err
@@ -190,7 +189,7 @@ func (d *stateDir) setAside(name, other string) error {
 	return d.fs.SyncDir(d.path)
 }
 
-// remove removes a file or directory with all in it; it is no error if there is none.
+// remove durably removes a file or directory tree, if it exists.
 func (d *stateDir) remove(elem ...string) error {
 	name := d.join(elem...)
 	if err := d.fs.RemoveAll(name); err != nil {

@@ -16,11 +16,11 @@ func onDisk(disk *vfs.Mem) Machine {
 	return Machine{FS: disk, Lock: func(string) (io.Closer, error) { return io.NopCloser(nil), nil }}
 }
 
-// TestTheStateOfANodeSurvivesAPowerCutAtAnyStep cuts the power before each operation on the disk
+// TestNodeStateSurvivesPowerLoss cuts the power before each operation on the disk
 // from the making of a state directory on: what is left opens, with what was last written or with what
 // was being written.
 // Fault 5 of the reliability promises: what a node knows of itself.
-func TestTheStateOfANodeSurvivesAPowerCutAtAnyStep(t *testing.T) {
+func TestNodeStateSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
 	before, after := state{}, state{}
@@ -56,7 +56,7 @@ func TestTheStateOfANodeSurvivesAPowerCutAtAnyStep(t *testing.T) {
 }
 
 // Fault 10 of the reliability promises: what a node knows of itself.
-func TestTheStateOfANodeStaysAsItIsWhileTheDiskIsFull(t *testing.T) {
+func TestNodeStateUnchangedOnFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
 	d, err := openStateDir(onDisk(disk), "/state")
@@ -69,7 +69,7 @@ func TestTheStateOfANodeStaysAsItIsWhileTheDiskIsFull(t *testing.T) {
 	next := func(s *state) bool { s.RaftID = 8; return true }
 	for _, op := range []vfs.Op{vfs.OpCreate, vfs.OpWrite, vfs.OpSync, vfs.OpRename} {
 		fault := disk.Inject(vfs.Rule{Op: op, Err: syscall.ENOSPC})
-		if err := d.edit(next); !errors.Is(err, syscall.ENOSPC) || !full(err) {
+		if err := d.edit(next); !errors.Is(err, syscall.ENOSPC) || !diskFull(err) {
 			t.Errorf("no space for a %s: %v", op, err)
 		}
 		fault.Remove()

@@ -1,11 +1,9 @@
-// Package node is one machine of a swarm: its identity on disk, its socket, an
-// agent always, and a manager when its certificate says so.
+// Package node runs one member of a swarm. It owns the state directory, the node's
+// identity and the control socket. It always runs an agent, and also runs a manager
+// while the node's certificate has the manager role.
 //
-// Run blocks until its context ends, stops everything that it started in order
-// (tasks if asked, agent, servers, manager) and returns. The state directory
-// belongs to one process at a time; a directory that is not ours, or that a newer
-// version wrote, is left untouched. The socket answers skep.v1.Local on every
-// node, and the whole control API where a manager runs.
-//
-// Nothing here decides about services or tasks.
+// Run blocks until its context is canceled, then stops the tasks (if configured), the
+// agent, the manager and the servers. One process at a time owns a state directory. A
+// directory with foreign content or a newer format is left untouched. The control
+// socket serves skep.v1.Local on every node and the full control API on managers.
 package node

@@ -10,32 +10,32 @@ import (
 	"time"
 )
 
-// forcedFile notes when this node was made the only manager of its swarm.
+// forcedFile records when --force-new-cluster took effect.
 const forcedFile = "forced"
 
-// force says whether this manager is to be made the only one of its swarm. That happens once,
-// however often the node is started like that, as by a unit file: managers that joined afterwards
-// would lose what they have acknowledged, and go on beside the new group. unforced then says what
-// was not done. Whoever really wants it again removes the note.
-func (n *node) force(ctx context.Context) (force bool, unforced string, err error) {
+// shouldForceNew reports whether --force-new-cluster applies, or else why it is
+// ignored. The flag takes effect only once because it may be left in a unit file:
+// forcing again would split the group from managers that joined since, and lose writes
+// they acknowledged.
+func (n *node) shouldForceNew(ctx context.Context) (force bool, ignoredReason string, err error) {
 	if !n.cfg.ForceNewCluster {
 		return false, "", nil
 	}
 	switch when, err := n.dir.read(forcedFile); {
 	case err == nil:
-		unforced = fmt.Sprintf("--force-new-cluster is ignored: it has made this manager the only one of its swarm before (%s), and others may have joined since: take it off the command line; to force it once more, without them, remove %s and start again",
+		ignoredReason = fmt.Sprintf("--force-new-cluster is ignored: it was already applied (%s), and other managers may have joined since: remove the flag; to apply it again and drop those managers, remove %s and restart",
 			strings.TrimSpace(string(when)), n.dir.join(forcedFile))
-		n.cfg.Log.WarnContext(ctx, "this manager was forced to be the only one before, and is not again", slog.String("reason", unforced))
-		return false, unforced, nil
+		n.cfg.Log.WarnContext(ctx, "ignoring --force-new-cluster", slog.String("reason", ignoredReason))
+		return false, ignoredReason, nil
 	case !errors.Is(err, fs.ErrNotExist):
-		return false, "", fmt.Errorf("look whether this manager was forced to be the only one before: %w", err)
+		return false, "", fmt.Errorf("check for an earlier --force-new-cluster: %w", err)
 	}
-	// Who was promoted, or removed, meanwhile has no log and joins the others.
+	// A node that was promoted or removed since it started has no log and must join.
 	had, err := n.dir.has(raftDir)
-	return had || !n.played, "", err
+	return had || !n.hadRole, "", err
 }
 
-// noteForced notes that this node was made the only manager, before any other can join.
-func (n *node) noteForced() error {
+// recordForced writes forcedFile. It runs before any other manager can join.
+func (n *node) recordForced() error {
 	return n.dir.write([]byte(n.cfg.Now().UTC().Format(time.RFC3339)+"\n"), forcedFile)
 }

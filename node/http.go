@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// serveHTTP serves handler at addr until ctx ends. The returned function does it;
-// an address that cannot be listened on is an error at once.
+// serveHTTP listens on addr and returns a function that serves handler until ctx is
+// canceled.
 func serveHTTP(ctx context.Context, flag, addr string, handler http.Handler) (run func() error, err error) {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
 	if err != nil {
@@ -36,7 +36,7 @@ func (n *node) metricsHandler() http.Handler {
 	return mux
 }
 
-// debugHandler has no command line: keys and tokens may be on it.
+// debugHandler serves pprof without /cmdline, which could reveal keys and tokens.
 func debugHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestTheDebugServerDoesNotTellTheCommandLine(t *testing.T) {
+func TestDebugServerHidesCommandLine(t *testing.T) {
 	t.Parallel()
 	for path, want := range map[string]int{"/debug/pprof/cmdline": http.StatusNotFound, "/debug/pprof/heap": http.StatusOK} {
 		r := httptest.NewRecorder()

@@ -17,13 +17,12 @@ import (
 
 const (
 	certificatesDir = "certificates"
-	// foundingKey is the root's private key, kept from the founding of a swarm until
-	// the cluster object that holds it is durable.
-	foundingKey = "swarm-root-ca.key"
+	// bootstrapKeyFile holds the root CA key of a new swarm until the cluster object that
+	// contains the key is durable.
+	bootstrapKeyFile = "swarm-root-ca.key"
 )
 
-// loadIdentity takes who this node is from its state directory. member is false
-// when nothing there says that it ever belonged to a swarm.
+// loadIdentity loads the node's certificate. member is false for a new node.
 func (n *node) loadIdentity(ctx context.Context) (member bool, err error) {
 	root, cert, err := n.files.Load(n.cfg.Now())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -33,41 +32,39 @@ func (n *node) loadIdentity(ctx context.Context) (member bool, err error) {
 		return false, err
 	}
 	if err := cert.Valid(n.cfg.Now()); err != nil {
-		// That happens to a node that was down for long, and to one whose clock is wrong or was
-		// ahead when the certificate was issued. It goes on with its tasks and asks for another,
-		// see obtain.
-		n.cfg.Log.WarnContext(ctx, "this node has to have a new certificate before it can talk to the managers", slog.Any("error", err))
+		// The node was down for a long time, or a clock is or was wrong. It keeps running its
+		// tasks while obtainCertificate gets a new certificate.
+		n.cfg.Log.WarnContext(ctx, "certificate is not valid; renewing it before connecting to the managers", slog.Any("error", err))
 	}
 	if n.cfg.JoinToken != "" {
-		n.cfg.Log.InfoContext(ctx, "this node is a member already; its join token is ignored", slog.String("node.id", cert.NodeID))
+		n.cfg.Log.InfoContext(ctx, "ignoring the join token: this node is already a member", slog.String("node.id", cert.NodeID))
 	}
-	if n.rootKey, err = n.dir.read(certificatesDir, foundingKey); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return false, fmt.Errorf("read the key of the swarm that is being founded: %w", err)
+	if n.rootKey, err = n.dir.read(certificatesDir, bootstrapKeyFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, fmt.Errorf("read the root CA key of the new swarm: %w", err)
 	}
 	n.identity = ca.NewIdentity(root, cert, n.cfg.Now)
 	return true, nil
 }
 
-// checkNew refuses to make another node out of one that has lost its identity.
+// checkNew prevents a node that lost its certificates from starting as a new node.
 func (n *node) checkNew() error {
 	for _, dir := range []string{raftDir, workerDir} {
 		if found, err := n.dir.has(dir); err == nil && found {
-			return fmt.Errorf("%s is missing, but %s holds what a node left: restore the certificates from a backup, or start over with an empty --state-dir",
+			return fmt.Errorf("%s is missing, but %s holds a node's state: restore the certificates from a backup, or start over with an empty --state-dir",
 				n.dir.join(certificatesDir), n.dir.join(dir))
 		}
 	}
 	return nil
 }
 
-// obtainIdentity makes this node a member: of the swarm that it is told to join,
-// else of one that it founds.
+// obtainIdentity joins the swarm at JoinAddr, or initializes a new swarm.
 func (n *node) obtainIdentity(ctx context.Context) (err error) {
 	var root *ca.Root
 	var cert *ca.Certificate
 	if n.cfg.JoinAddr != "" {
 		root, cert, err = n.join(ctx)
 	} else {
-		root, cert, n.rootKey, err = n.found()
+		root, cert, n.rootKey, err = n.bootstrap()
 	}
 	if err != nil {
 		return err
@@ -76,28 +73,28 @@ func (n *node) obtainIdentity(ctx context.Context) (err error) {
 	return nil
 }
 
-func (n *node) manages() bool { return n.identity.Role() == api.NodeRole_MANAGER }
+func (n *node) isManager() bool { return n.identity.Role() == api.NodeRole_MANAGER }
 
-// found makes the root of a new swarm and this node's own certificate. The root's
-// key is on disk before the certificate that says that this node is a member.
-func (n *node) found() (*ca.Root, *ca.Certificate, []byte, error) {
+// bootstrap creates the root CA of a new swarm and this node's certificate. The root
+// key is written first, because the certificate marks the node as a member.
+func (n *node) bootstrap() (*ca.Root, *ca.Certificate, []byte, error) {
 	root, rootKey, cert, err := ca.Bootstrap(model.NewID(rand.Reader), model.NewID(rand.Reader), n.cfg.Now(), ca.DefaultLifetime)
 	if err != nil {
 		return nil, nil, nil, err
 	}
 	if err := vfs.MakeDir(n.machine.FS, n.dir.join(certificatesDir)); err != nil {
-		return nil, nil, nil, fmt.Errorf("make the certificates directory: %w", err)
+		return nil, nil, nil, fmt.Errorf("create the certificates directory: %w", err)
 	}
-	if err := n.dir.write(rootKey, certificatesDir, foundingKey); err != nil {
-		return nil, nil, nil, fmt.Errorf("keep the root's key until the swarm is founded: %w", err)
+	if err := n.dir.write(rootKey, certificatesDir, bootstrapKeyFile); err != nil {
+		return nil, nil, nil, fmt.Errorf("save the root CA key of the new swarm: %w", err)
 	}
 	return root, cert, rootKey, n.files.Save(root, cert)
 }
 
-// join asks the manager at the join address for an identity.
+// join requests a certificate from the manager at JoinAddr.
 func (n *node) join(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 	if n.cfg.JoinToken == "" {
-		return nil, nil, errors.New("--join-addr without --join-token: this node is no member of a swarm yet; 'swarmctl cluster join-token worker' on a manager prints the token")
+		return nil, nil, errors.New("--join-addr without --join-token: this node has not joined a swarm yet; 'swarmctl cluster join-token worker' on a manager prints the token")
 	}
 	token, err := ca.ParseToken(n.cfg.JoinToken)
 	if err != nil {
@@ -109,7 +106,7 @@ func (n *node) join(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 		return nil, nil, ctx.Err()
 	}
 	if model.KindOf(err) == model.Invalid {
-		err = fmt.Errorf("%w; 'swarmctl cluster join-token worker', or manager, on a manager prints the one of today", err)
+		err = fmt.Errorf("%w; 'swarmctl cluster join-token worker' (or manager) on a manager prints the current token", err)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("join the swarm at %s: %w", n.cfg.JoinAddr, err)
@@ -124,22 +121,23 @@ func (n *node) joiner() *client.Joiner {
 	return &client.Joiner{Managers: n.managers, Version: n.cfg.Version, Now: n.cfg.Now, Log: n.cfg.Log, Dial: n.dialTCP}
 }
 
-// raftKeys returns the keys of the raft log, a new one for a manager that has no log yet.
+// raftKeys returns the raft log's encryption keys, and creates one if there is no log
+// yet.
 func (n *node) raftKeys() (ca.RaftKeys, error) {
 	keys, err := n.files.RaftKeys()
 	if err != nil {
 		return keys, err
 	}
-	had, err := n.dir.load()
+	saved, err := n.dir.load()
 	if err != nil {
 		return keys, err
 	}
 	found, err := n.dir.has(raftDir)
 	switch {
 	case err != nil:
-		return keys, fmt.Errorf("look for the log of the swarm: %w", err)
-	case !found && had.RaftID != 0 && n.rootKey == nil:
-		return keys, fmt.Errorf("the log of the swarm is missing: %s is gone, and this manager is a member of its group (%x) that must not forget what it has voted for: restore it from a backup, or have this node demoted and removed by another manager ('swarmctl node demote' and 'node rm') and join again with an empty --state-dir", n.dir.join(raftDir), had.RaftID)
+		return keys, fmt.Errorf("check for the raft log: %w", err)
+	case !found && saved.RaftID != 0 && n.rootKey == nil:
+		return keys, fmt.Errorf("the raft log is missing: %s does not exist, and raft member %x cannot safely rejoin without it: restore it from a backup, or demote and remove this node on another manager ('swarmctl node demote' and 'node rm') and join again with an empty --state-dir", n.dir.join(raftDir), saved.RaftID)
 	case keys.Write() != nil:
 		return keys, nil
 	case found:

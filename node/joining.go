@@ -11,13 +11,13 @@ import (
 	"skep/rpc"
 )
 
-// joining answers on the socket while the node waits to be let in.
-type joining struct {
+// joiningServer serves the control socket while the node is joining.
+type joiningServer struct {
 	skep.UnimplementedLocalServer
 	addr, version string
 }
 
-func (j joining) Status(context.Context, *skep.StatusRequest) (*skep.StatusResponse, error) {
+func (j joiningServer) Status(context.Context, *skep.StatusRequest) (*skep.StatusResponse, error) {
 	return &skep.StatusResponse{
 		State:    skep.StatusResponse_JOINING,
 		Managers: []string{j.addr},
@@ -26,20 +26,20 @@ func (j joining) Status(context.Context, *skep.StatusRequest) (*skep.StatusRespo
 	}, nil
 }
 
-// Unlock is for a manager that is locked, which this one is not.
-func (j joining) Unlock(context.Context, *skep.UnlockRequest) (*skep.UnlockResponse, error) {
+// Unlock fails because the node is not locked.
+func (j joiningServer) Unlock(context.Context, *skep.UnlockRequest) (*skep.UnlockResponse, error) {
 	return nil, errNotLocked()
 }
 
-func (j joining) refuse(string) error {
-	return model.Errorf(model.Unavailable, "this node is still joining the swarm of the manager at %s: it has no tasks yet and cannot answer for the swarm; ask that manager, or wait", j.addr)
+func (j joiningServer) refuse(string) error {
+	return model.Errorf(model.Unavailable, "this node is still joining the swarm of the manager at %s: wait, or send the request to that manager", j.addr)
 }
 
-// serveJoining serves the socket until stop.
+// serveJoining serves the control socket until stop is called.
 func (n *node) serveJoining() (stop func() error, err error) {
-	j := joining{addr: n.cfg.JoinAddr, version: n.cfg.Version}
+	j := joiningServer{addr: n.cfg.JoinAddr, version: n.cfg.Version}
 	var group errgroup.Group
-	end, err := n.answer(&group, rpc.Config{
+	end, err := n.serveSocket(&group, rpc.Config{
 		Credentials: rpc.LocalCredentials(nil),
 		Local:       func() rpc.Identity { return rpc.Identity{} },
 		Unknown:     j.refuse,
@@ -51,7 +51,7 @@ func (n *node) serveJoining() (stop func() error, err error) {
 		return nil, err
 	}
 	return func() error {
-		if err := end(drainLimit); err != nil {
+		if err := end(drainTimeout); err != nil {
 			return err
 		}
 		return group.Wait()

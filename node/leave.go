@@ -14,64 +14,64 @@ import (
 	"skep/model"
 )
 
-// leaveLimit is how long the other managers may take to let this one go.
-const leaveLimit = 15 * time.Second
+// leaveTimeout bounds the removal of this manager from the raft group.
+const leaveTimeout = 15 * time.Second
 
-// departure is one try to take this node out of the swarm.
-type departure struct {
+// leaveAttempt is one attempt to leave the swarm.
+type leaveAttempt struct {
 	manager *manager.Manager // nil for a worker
-	// said is what the node is busy with, with place for all of it; it is closed at the end.
-	said chan string
-	// over is closed at the end, and err is set by then.
-	over chan struct{}
+	// progress has capacity for every message and is closed when the attempt finishes.
+	progress chan string
+	// done is closed after err is set.
+	done chan struct{}
 	err  error
 }
 
-func newDeparture(m *manager.Manager) *departure {
+func newLeaveAttempt(m *manager.Manager) *leaveAttempt {
 	const steps = 4
-	return &departure{manager: m, said: make(chan string, steps), over: make(chan struct{})}
+	return &leaveAttempt{manager: m, progress: make(chan string, steps), done: make(chan struct{})}
 }
 
-// Leave takes this node out of the swarm, and goes on with that when whoever asked is gone.
-// What it has on disk of the swarm goes when everything that uses it has ended, after the answer.
-func (l local) Leave(r *skep.LeaveRequest, stream grpc.ServerStreamingServer[skep.LeaveProgress]) error {
+// Leave removes this node from the swarm, and continues if the client disconnects. The
+// node's state is deleted after the response, once all components have stopped.
+func (l localServer) Leave(r *skep.LeaveRequest, stream grpc.ServerStreamingServer[skep.LeaveProgress]) error {
 	n := l.n
 	m := n.manager.Load()
-	if (m != nil || n.manages()) && !r.GetForce() {
-		return model.Errorf(model.Precondition, "this node is a manager: demote it first with 'swarmctl node demote' on another manager, so that the others go on without it; if it is the last one, leaving ends the swarm: use --force")
+	if (m != nil || n.isManager()) && !r.GetForce() {
+		return model.Errorf(model.Precondition, "this node is a manager: demote it first with 'swarmctl node demote' on another manager; if it is the last manager, leaving destroys the swarm: use --force")
 	}
-	d := newDeparture(m)
+	d := newLeaveAttempt(m)
 	if !n.leaving.CompareAndSwap(nil, d) {
-		return model.Errorf(model.Precondition, "this node is leaving already")
+		return model.Errorf(model.Precondition, "this node is already leaving")
 	}
-	n.departures <- d // it has place for one, and there is one
+	n.leaveRequests <- d // never blocks: n.leaving admits one attempt at a time
 	for {
 		select {
-		case text, more := <-d.said:
+		case text, more := <-d.progress:
 			if !more {
 				return d.err
 			}
-			_ = stream.Send(&skep.LeaveProgress{Message: text}) // nobody may be left to hear it
+			_ = stream.Send(&skep.LeaveProgress{Message: text}) // the client may have disconnected
 		case <-stream.Context().Done():
 			return context.Cause(stream.Context())
 		}
 	}
 }
 
-// leaveWhenAsked carries out what Leave begins, until the node has left or ctx ends.
-func (n *node) leaveWhenAsked(ctx context.Context) {
+// handleLeaveRequests runs leave attempts until one succeeds or ctx is canceled.
+func (n *node) handleLeaveRequests(ctx context.Context) {
 	for {
 		select {
-		case d := <-n.departures:
+		case d := <-n.leaveRequests:
 			d.err = n.leave(ctx, d)
 			if d.err == nil {
 				close(n.left)
 			} else {
-				n.cfg.Log.WarnContext(ctx, "this node was to leave the swarm and stays in it", slog.Any("error", d.err))
+				n.cfg.Log.WarnContext(ctx, "failed to leave the swarm", slog.Any("error", d.err))
 				n.leaving.Store(nil)
 			}
-			close(d.said)
-			close(d.over)
+			close(d.progress)
+			close(d.done)
 		case <-n.left:
 			return
 		case <-ctx.Done():
@@ -80,35 +80,36 @@ func (n *node) leaveWhenAsked(ctx context.Context) {
 	}
 }
 
-// leave fails only before anything has changed: the others may refuse, and nothing that runs here
-// is to end for that. Once they have let this node go it does not come back. Where nobody leads
-// nobody refuses: those who are left may have begun without it.
-func (n *node) leave(ctx context.Context, d *departure) error {
-	if m := d.manager; m != nil && !m.Alone() && n.denied() == "" { // whoever was removed has nobody to ask
-		d.said <- "leaving the other managers"
-		limited, cancel := context.WithTimeout(ctx, leaveLimit)
+// leave removes the node from the raft group and stops its tasks. It can only fail
+// before anything has changed, so a refusal by the leader stops no task. Without a
+// leader the node leaves anyway: the other managers may have formed a new group.
+func (n *node) leave(ctx context.Context, d *leaveAttempt) error {
+	if m := d.manager; m != nil && !m.Alone() && n.denied() == "" { // a removed node cannot ask
+		d.progress <- "leaving the raft group"
+		limited, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
 		switch err := m.Leave(limited); {
-		case errors.Is(err, manager.ErrNobodyLeads) && ctx.Err() == nil && n.manager.Load() == m: // else it has fallen meanwhile
-			d.said <- "no manager leads that could let it go: where it is still counted, demote and remove it"
+		case errors.Is(err, manager.ErrNobodyLeads) && ctx.Err() == nil && n.manager.Load() == m: // otherwise the manager has stopped
+			d.progress <- "no leader is reachable: if other managers still list this node, demote and remove it there"
 		case err != nil:
-			return fmt.Errorf("leave the other managers: %w", err)
+			return fmt.Errorf("leave the raft group: %w", err)
 		}
 	}
-	d.said <- "stopping its tasks"
+	d.progress <- "stopping tasks"
 	n.stopTasks(ctx)
-	d.said <- "removing what it has of the swarm"
+	d.progress <- "removing swarm state"
 	return nil
 }
 
-// awaitDeparture waits while this node is about to leave and ctx goes on, and reports whether it has left.
-func (n *node) awaitDeparture(ctx context.Context) (left bool) {
+// awaitLeave waits for a leave attempt in progress and reports whether the node has
+// left.
+func (n *node) awaitLeave(ctx context.Context) (left bool) {
 	d := n.leaving.Load()
 	if d == nil {
 		return false
 	}
 	select {
-	case <-d.over:
+	case <-d.done:
 	case <-ctx.Done():
 	}
 	select {
@@ -119,11 +120,11 @@ func (n *node) awaitDeparture(ctx context.Context) (left bool) {
 	}
 }
 
-// forget removes all that the node has of the swarm, once nothing uses it any more.
-func (n *node) forget() error {
+// deleteState deletes the node's swarm state. All components must have stopped.
+func (n *node) deleteState() error {
 	for _, name := range []string{raftDir, removedDir, workerDir, tasksDir, forcedFile, certificatesDir} {
 		if err := n.dir.remove(name); err != nil {
-			return fmt.Errorf("remove what is left of the swarm: %w", err)
+			return fmt.Errorf("remove swarm state: %w", err)
 		}
 	}
 	n.cfg.Log.Info("this node has left the swarm", slog.String("node.id", n.identity.NodeID()))

@@ -12,13 +12,13 @@ import (
 	"skep/rpc"
 )
 
-// local answers on the socket what concerns this machine only.
-type local struct {
+// localServer implements skep.v1.Local for a running node.
+type localServer struct {
 	skep.UnimplementedLocalServer
 	n *node
 }
 
-func (l local) Status(context.Context, *skep.StatusRequest) (*skep.StatusResponse, error) {
+func (l localServer) Status(context.Context, *skep.StatusRequest) (*skep.StatusResponse, error) {
 	n := l.n
 	m := n.manager.Load()
 	r := &skep.StatusResponse{
@@ -41,36 +41,35 @@ func (l local) Status(context.Context, *skep.StatusRequest) (*skep.StatusRespons
 	case m != nil && m.Waits() == "":
 		r.Leader = m.Leading()
 		if err := n.expired(); err != nil {
-			r.Message = "asks for a new certificate: " + err.Error()
+			r.Message = "renewing the certificate: " + err.Error()
 		}
 	case n.stalled.Load() != nil:
 		r.State = skep.StatusResponse_STARTING
 		r.Message = *n.stalled.Load()
 	case n.expired() != nil:
 		r.State = skep.StatusResponse_STARTING
-		r.Message = "asks for a new certificate: " + n.expired().Error()
+		r.Message = "renewing the certificate: " + n.expired().Error()
 	case m != nil:
 		r.State = skep.StatusResponse_STARTING
 		r.Message = m.Waits()
 	case !n.registered.Load():
 		r.State = skep.StatusResponse_STARTING
-		r.Message = "not registered with a manager; tries " + n.managers.String()
-		if why := n.refused.Load(); why != nil {
+		r.Message = "not registered with a manager; trying " + n.managers.String()
+		if why := n.sessionErr.Load(); why != nil {
 			r.Message += ": " + why.Message()
 		}
 	}
 	return r, nil
 }
 
-// Unlock is for a manager that is locked, which this one is not.
-func (l local) Unlock(context.Context, *skep.UnlockRequest) (*skep.UnlockResponse, error) {
+// Unlock fails because the node is not locked.
+func (l localServer) Unlock(context.Context, *skep.UnlockRequest) (*skep.UnlockResponse, error) {
 	return nil, errNotLocked()
 }
 
-// registerLocal adds this machine's own service.
-func (n *node) registerLocal(r grpc.ServiceRegistrar) { skep.RegisterLocalServer(r, local{n: n}) }
+func (n *node) registerLocal(r grpc.ServiceRegistrar) { skep.RegisterLocalServer(r, localServer{n: n}) }
 
-// socketConfig is what every server of the socket has.
+// socketConfig returns the base configuration of the control socket's server.
 func (n *node) socketConfig() rpc.Config {
 	addr := "127.0.0.1:0"
 	if a := n.addr.Load(); a != nil {
@@ -86,7 +85,7 @@ func (n *node) socketConfig() rpc.Config {
 	}
 }
 
-// notManager answers what only managers can.
+// notManager returns the error for a method that this node does not serve.
 func (n *node) notManager(fullMethod string) error {
 	if n.manager.Load() != nil {
 		return model.Errorf(model.Unimplemented, "%s is not served here", fullMethod)
@@ -95,7 +94,7 @@ func (n *node) notManager(fullMethod string) error {
 		return model.Errorf(model.Unavailable, "%s", *why)
 	}
 	text := fmt.Sprintf("this node is a worker and cannot answer %s: ask a manager (%s)", fullMethod[strings.LastIndexByte(fullMethod, '/')+1:], n.managers)
-	if why := n.refused.Load(); why != nil {
+	if why := n.sessionErr.Load(); why != nil {
 		text += "; it has no session with them: " + why.Message()
 	}
 	return model.Errorf(model.Precondition, "%s", text)

@@ -6,12 +6,11 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"os"
 
 	"skep/agent"
 	"skep/agent/exec"
@@ -21,26 +20,25 @@ import (
 	"skep/vfs"
 )
 
-// dialTimeout bounds how long another machine may take to accept a connection.
 const dialTimeout = 5 * time.Second
 
-// Machine is what a node needs of the machine it runs on: a disk, a network, and
-// something that runs tasks. Fields that are nil are those of the real one. A test
-// gives each of its nodes a machine in memory.
+// Machine abstracts the disk, the network and the executor, so that tests can run nodes
+// in memory. Nil fields use the real machine.
 type Machine struct {
-	// FS is where the state directory is.
+	// FS holds the state directory.
 	FS vfs.FS
-	// Lock makes the named file and holds it until what it returns is closed. Its
-	// error says that another process does.
+	// Lock creates the named file and locks it until the result is closed. It fails if
+	// another process holds the lock.
 	Lock func(name string) (io.Closer, error)
-	// ListenLocal listens on the socket of that path, ListenRemote on "host:port".
-	// Both must offer SetDeadline, see rpc.Lend.
+	// ListenLocal listens on a unix socket and ListenRemote on "host:port". Both listeners
+	// must implement SetDeadline; see rpc.Lend.
 	ListenLocal, ListenRemote func(addr string) (net.Listener, error)
-	// Dial connects: network is "tcp" or "unix".
+	// Dial opens a "tcp" or "unix" connection.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Executor runs tasks, in place of the one that Config.Executor names.
+	// Executor overrides Config.Executor.
 	Executor exec.Executor
-	// Storage keeps the agent's tasks; nil is a database in the state directory.
+	// Storage persists the agent's tasks. It defaults to a database in the state
+	// directory.
 	Storage agent.Storage
 }
 
@@ -63,22 +61,20 @@ func (m Machine) withDefaults(log *slog.Logger) Machine {
 	return m
 }
 
-// lockFile locks a file of the machine, as long as it is open. The file stays
-// when the lock is given up: removing it could unlock what somebody else has just
-// locked.
+// lockFile takes an exclusive lock on a file. The file is never removed, because
+// another process may have just locked it.
 func lockFile(name string) (io.Closer, error) {
 	lock, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("lock the state directory: %w", err)
 	}
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		_ = lock.Close() // it is not ours
+		_ = lock.Close()
 		return nil, fmt.Errorf("state directory %s is in use by another swarmd; stop that one, or give this one a --state-dir of its own", filepath.Dir(name))
 	}
 	return lock, nil
 }
 
-// executor returns what runs the node's tasks.
 func (n *node) executor() (exec.Executor, error) {
 	switch {
 	case n.machine.Executor != nil:
@@ -95,13 +91,13 @@ func (n *node) executor() (exec.Executor, error) {
 	})
 }
 
-// openTasks opens what keeps the agent's tasks. close gives it up.
+// openTasks opens the agent's task database.
 func (n *node) openTasks() (storage agent.Storage, close func() error, err error) {
 	if n.machine.Storage != nil {
 		return n.machine.Storage, func() error { return nil }, nil
 	}
 	if err := os.MkdirAll(n.dir.join(workerDir), 0o700); err != nil {
-		return nil, nil, fmt.Errorf("make the agent's directory: %w", err)
+		return nil, nil, fmt.Errorf("create the agent's directory: %w", err)
 	}
 	db, err := agent.OpenBolt(filepath.Join(n.dir.join(workerDir), tasksFile))
 	if err != nil {

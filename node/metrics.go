@@ -2,13 +2,13 @@ package node
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// registerMetrics registers what this node is.
+// registerMetrics registers gauges for the node's identity and role.
 func (n *node) registerMetrics() error {
 	if n.cfg.Metrics == nil {
 		return nil
 	}
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "swarm_node_info", Help: "Always 1; the labels say which node of which swarm this is.",
+		Name: "swarm_node_info", Help: "Always 1; the labels identify the node and its swarm.",
 		ConstLabels: prometheus.Labels{"swarm_id": n.identity.ClusterID(), "node_id": n.identity.NodeID()},
 	})
 	info.Set(1)

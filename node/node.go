@@ -26,65 +26,64 @@ import (
 
 const (
 	raftDir = "raft"
-	// removedDir is the log of a manager that was removed from its group.
+	// removedDir holds the log of a manager that was removed from the raft group.
 	removedDir = "raft.removed"
 	workerDir  = "worker"
 	volumesDir = "volumes"
 	tasksFile  = "tasks.db"
 	tasksDir   = "tasks"
 	imagesDir  = "images"
-	// stopTasksLimit is how long tasks may take to stop when the node does; what is
-	// left then is killed.
-	stopTasksLimit = 30 * time.Second
+	// stopTasksTimeout is how long tasks get to stop on shutdown before they are killed.
+	stopTasksTimeout = 30 * time.Second
 )
 
-// node is one run of a node.
+// node holds the state of one call to Run.
 type node struct {
 	cfg         Config
 	machine     Machine
 	dir         *stateDir
 	files       *ca.Files
 	identity    *ca.Identity
-	rootKey     []byte           // set while a swarm that this node founds has no cluster object yet
-	managers    *client.Managers // the same once the parts run: several use it
+	rootKey     []byte           // set until a new swarm's cluster object is durable
+	managers    *client.Managers // shared; never reassigned once components run
 	renewer     *ca.Renewer
 	agent       *agent.Agent
 	grpcMetrics *rpc.Metrics
-	// socket is open as long as the node runs; who answers there changes.
+	// socket is the control socket. It stays open while successive servers use it.
 	socket net.Listener
-	// remote is the manager's port, as far as it was opened before the manager runs.
+	// remote is the remote API listener, if it was opened ahead of the manager.
 	remote net.Listener
-	// manager is nil while this node is none.
+	// manager is nil unless a manager is running.
 	manager    atomic.Pointer[manager.Manager]
-	addr       atomic.Pointer[string] // what others reach the manager at
+	addr       atomic.Pointer[string] // the manager's advertised address
 	registered atomic.Bool
-	// ownFailed is set when the last session with its own manager came to nothing.
-	ownFailed atomic.Bool
-	// stalled is what keeps the node from being what its certificate says, nil if nothing does.
+	// localFailed is set if the last session with the local manager failed to register.
+	localFailed atomic.Bool
+	// stalled is the reason why the node cannot assume its role, or nil.
 	stalled atomic.Pointer[string]
-	// away is the manager that was the last not to answer, only for the agent's goroutine.
-	away string
-	// refused is why the last session with another manager came to nothing, nil since one
-	// came about.
-	refused atomic.Pointer[status.Status]
-	// foreign has something in it when a manager was met that the trusted root does not
-	// vouch for.
-	foreign chan struct{}
-	// playing is closed when the node has begun to be what its certificate says.
-	playing  chan struct{}
-	playOnce sync.Once
-	// left is closed when the node has left the swarm, by its own wish.
+	// lastFailed is the manager that last failed to respond. Only the agent's goroutine
+	// uses it.
+	lastFailed string
+	// sessionErr is why the last remote registration failed. A successful session clears
+	// it.
+	sessionErr atomic.Pointer[status.Status]
+	// unknownRoot signals that a manager presented a certificate from an untrusted root.
+	unknownRoot chan struct{}
+	// roleStarted is closed once the node first runs as a worker or manager.
+	roleStarted chan struct{}
+	roleOnce    sync.Once
+	// left is closed once a Leave request has succeeded.
 	left chan struct{}
-	// leaving is the try to leave that is under way or has succeeded, and departures has it
-	// until it begins.
-	leaving    atomic.Pointer[departure]
-	departures chan *departure
-	played     bool // it has been a manager or a worker before, since it was started
-	fresh      bool // it joined as a manager in this run, and is none of the group yet
+	// leaving is the current or successful leave attempt. leaveRequests passes it to
+	// handleLeaveRequests.
+	leaving       atomic.Pointer[leaveAttempt]
+	leaveRequests chan *leaveAttempt
+	hadRole       bool // the node has run as a worker or manager in this process
+	joiningRaft   bool // it joined with a manager token in this process and has no raft log yet
 }
 
-// Run runs a node until ctx ends, which is no error, or until it cannot go on.
-// Errors are for an operator: what is wrong and what to do.
+// Run runs a node until ctx is canceled, the node leaves the swarm, or a fatal error
+// occurs. It returns nil in the first two cases.
 func Run(ctx context.Context, cfg Config) error {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -95,7 +94,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.check(); err != nil {
 		return err
 	}
-	n := &node{cfg: cfg, machine: cfg.Machine.withDefaults(cfg.Log), playing: make(chan struct{}), left: make(chan struct{}), departures: make(chan *departure, 1), foreign: make(chan struct{}, 1)}
+	n := &node{cfg: cfg, machine: cfg.Machine.withDefaults(cfg.Log), roleStarted: make(chan struct{}), left: make(chan struct{}), leaveRequests: make(chan *leaveAttempt, 1), unknownRoot: make(chan struct{}, 1)}
 	if cfg.Metrics != nil {
 		n.grpcMetrics = rpc.NewMetrics(cfg.Metrics)
 	}
@@ -132,7 +131,7 @@ func (n *node) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	// Given to a node that is a member, the join address is where it may find managers that moved.
+	// An existing member also tries JoinAddr, in case the managers have moved.
 	n.managers = client.NewManagers(append(known.Managers, n.cfg.JoinAddr)...)
 	n.files = ca.NewFiles(n.machine.FS, n.dir.join(certificatesDir))
 	member, err := n.loadIdentity(ctx)
@@ -145,8 +144,8 @@ func (n *node) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if member && n.manages() || !member && n.cfg.JoinAddr == "" {
-		// Before a swarm is founded: a port that is taken leaves nothing behind.
+	if member && n.isManager() || !member && n.cfg.JoinAddr == "" {
+		// Listen before initializing a swarm, so that a port conflict leaves no state behind.
 		if n.remote, err = n.machine.ListenRemote(n.cfg.Listen); err != nil {
 			return err
 		}
@@ -156,7 +155,7 @@ func (n *node) run(ctx context.Context) (err error) {
 		if err := n.becomeMember(ctx); err != nil {
 			return err
 		}
-		n.fresh = n.manages()
+		n.joiningRaft = n.isManager()
 	}
 	if err := n.registerMetrics(); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
@@ -170,22 +169,22 @@ func (n *node) run(ctx context.Context) (err error) {
 	}
 	select {
 	case <-n.left:
-		return n.forget()
+		return n.deleteState()
 	default:
 		return nil
 	}
 }
 
-// closeRemote closes the manager's port if no manager has taken it.
+// closeRemote closes the remote API listener unless a manager has taken it over.
 func (n *node) closeRemote() {
 	if n.remote != nil {
-		_ = n.remote.Close() // nobody has used it
+		_ = n.remote.Close()
 		n.remote = nil
 	}
 }
 
-// becomeMember obtains an identity. What it takes to join may last: the socket
-// answers meanwhile.
+// becomeMember obtains an identity. Joining can be slow, so the control socket reports
+// status in the meantime.
 func (n *node) becomeMember(ctx context.Context) error {
 	if n.cfg.JoinAddr == "" {
 		return n.obtainIdentity(ctx)
@@ -197,8 +196,8 @@ func (n *node) becomeMember(ctx context.Context) error {
 	return errors.Join(n.obtainIdentity(ctx), stop())
 }
 
-// newAgent makes the agent and the renewer. close frees what the agent works on,
-// once it has ended.
+// newAgent creates the agent and the certificate renewer. Call close after the agent
+// has stopped.
 func (n *node) newAgent() (close func() error, err error) {
 	executor, err := n.executor()
 	if err != nil {
@@ -215,7 +214,7 @@ func (n *node) newAgent() (close func() error, err error) {
 	close = func() error { return errors.Join(closeExecutor(), closeStorage()) }
 	n.renewer = ca.NewRenewer(ca.RenewerConfig{
 		Identity: n.identity, Files: n.files, Rand: rand.Float64, Log: n.cfg.Log,
-		Obtain: n.obtain,
+		Obtain: n.obtainCertificate,
 	})
 	n.agent, err = agent.New(agent.Config{
 		NodeID: n.identity.NodeID(), Executor: executor, Storage: storage,
@@ -229,13 +228,13 @@ func (n *node) newAgent() (close func() error, err error) {
 	return close, nil
 }
 
-// notify takes what a session says of this node and its managers.
+// notify applies a session message: the manager list, the root CA and the node's role.
 func (n *node) notify(m *api.SessionMessage) {
 	n.registered.Store(m != nil)
 	if m == nil { // the session has ended
 		return
 	}
-	n.refused.Store(nil)
+	n.sessionErr.Store(nil)
 	n.managers.Set(m.GetManagers())
 	n.trust(m.GetRootCA())
 	var addrs []string
@@ -249,11 +248,11 @@ func (n *node) notify(m *api.SessionMessage) {
 		s.Managers = addrs
 		return true
 	}); err != nil {
-		n.cfg.Log.Warn("the list of managers was not saved", slog.Any("error", err))
+		n.cfg.Log.Warn("failed to save the list of managers", slog.Any("error", err))
 	}
-	if is := m.GetNode(); is != nil {
-		role := is.GetRole()
-		if role != n.identity.Role() || is.GetCertificate().GetStatus().GetState() == api.IssuanceStatus_ROTATE {
+	if self := m.GetNode(); self != nil {
+		role := self.GetRole()
+		if role != n.identity.Role() || self.GetCertificate().GetStatus().GetState() == api.IssuanceStatus_ROTATE {
 			n.renewer.Renew(role)
 		}
 	}
@@ -265,8 +264,8 @@ func (n *node) tlsInfo() *api.NodeTLSInfo {
 	return &api.NodeTLSInfo{TrustRoot: root.PEM(), CertIssuerSubject: subject, CertIssuerPublicKey: key}
 }
 
-// serve runs all parts until ctx ends or one of them falls, and ends them in
-// order: tasks if asked, agent, and then what answers, with the manager.
+// serve runs all components until ctx is canceled or one fails. It then stops the tasks
+// (if configured), the agent, and finally the manager and the servers.
 func (n *node) serve(ctx context.Context) error {
 	base, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
@@ -277,25 +276,25 @@ func (n *node) serve(ctx context.Context) error {
 	}
 	agentCtx, stopAgent := context.WithCancel(base)
 	defer stopAgent()
-	group.Go(func() error { return ignoreCanceled(n.play(base)) })
+	group.Go(func() error { return ignoreCanceled(n.runRole(base)) })
 	agentEnded := make(chan struct{})
 	group.Go(func() error {
 		defer close(agentEnded)
 		return ignoreCanceled(n.agent.Run(agentCtx))
 	})
-	n.keepIdentity(agentCtx, group.Go)
-	group.Go(func() error { n.leaveWhenAsked(base); return nil })
-	n.cfg.Log.InfoContext(ctx, "swarmd runs", slog.String("node.id", n.identity.NodeID()), slog.String("role", ca.OU(n.identity.Role())),
+	n.maintainIdentity(agentCtx, group.Go)
+	group.Go(func() error { n.handleLeaveRequests(base); return nil })
+	n.cfg.Log.InfoContext(ctx, "swarmd started", slog.String("node.id", n.identity.NodeID()), slog.String("role", ca.OU(n.identity.Role())),
 		slog.String("socket", n.cfg.Socket))
 
 	select {
 	case <-ctx.Done():
-		n.awaitDeparture(base) // the others may have let it go already
+		n.awaitLeave(base) // the node may already be out of the raft group
 		if n.cfg.StopTasks {
 			n.stopTasks(base)
 		}
 	case <-n.left:
-	case <-base.Done(): // a part has fallen; group.Wait says which
+	case <-base.Done(): // a component failed; group.Wait returns its error
 	}
 	stopAgent()
 	<-agentEnded
@@ -304,10 +303,10 @@ func (n *node) serve(ctx context.Context) error {
 }
 
 func (n *node) stopTasks(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, stopTasksLimit)
+	ctx, cancel := context.WithTimeout(ctx, stopTasksTimeout)
 	defer cancel()
 	if err := n.agent.StopTasks(ctx); err != nil {
-		n.cfg.Log.WarnContext(ctx, "not every task stopped as it should", slog.Any("error", err))
+		n.cfg.Log.WarnContext(ctx, "failed to stop some tasks", slog.Any("error", err))
 	}
 }
 

@@ -35,8 +35,8 @@ func machine(t *testing.T) node.Config {
 
 // running is a node that runs, and leads.
 type running struct {
-	local skep.LocalClient
-	stop  func() error
+	localServer skep.LocalClient
+	stop        func() error
 }
 
 // start runs a node until stop is called or the test ends, and waits until it leads.
@@ -53,7 +53,7 @@ func start(t *testing.T, cfg node.Config) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &running{local: skep.NewLocalClient(conn)}
+	r := &running{localServer: skep.NewLocalClient(conn)}
 	r.stop = sync.OnceValue(func() error {
 		_ = conn.Close()
 		cancel()
@@ -72,7 +72,7 @@ func start(t *testing.T, cfg node.Config) *running {
 }
 
 // refused runs a node that cannot start, and returns why.
-func refused(t *testing.T, cfg node.Config) string {
+func sessionErr(t *testing.T, cfg node.Config) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -83,13 +83,13 @@ func refused(t *testing.T, cfg node.Config) string {
 	return err.Error()
 }
 
-func TestANodeIsTheSameAfterEachStart(t *testing.T) {
+func TestIdentitySurvivesRestart(t *testing.T) {
 	t.Parallel()
 	cfg := machine(t)
 	var id, cluster string
 	for range 3 {
 		r := start(t, cfg)
-		is, err := r.local.Status(t.Context(), &skep.StatusRequest{})
+		is, err := r.localServer.Status(t.Context(), &skep.StatusRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +106,7 @@ func TestANodeIsTheSameAfterEachStart(t *testing.T) {
 	}
 }
 
-func TestAClockThatDoesNotFitTheRootIsNamed(t *testing.T) {
+func TestClockOutsideRootValidityIsReported(t *testing.T) {
 	t.Parallel()
 	cfg := machine(t)
 	if err := start(t, cfg).stop(); err != nil {
@@ -123,7 +123,7 @@ func TestAClockThatDoesNotFitTheRootIsNamed(t *testing.T) {
 		t.Run(c.why, func(t *testing.T) {
 			cfg := cfg
 			cfg.Now = func() time.Time { return time.Now().Add(c.shift) }
-			got := refused(t, cfg)
+			got := sessionErr(t, cfg)
 			for _, want := range c.want {
 				if !strings.Contains(got, want) {
 					t.Errorf("it says %q, without %q", got, want)
@@ -140,7 +140,7 @@ func TestAClockThatDoesNotFitTheRootIsNamed(t *testing.T) {
 }
 
 // A power cut may come at any moment of the first start.
-func TestAFoundingThatWasCutOffIsFinishedByTheNextStart(t *testing.T) {
+func TestInterruptedBootstrapResumes(t *testing.T) {
 	t.Parallel()
 	founded := machine(t)
 	if err := start(t, founded).stop(); err != nil {
@@ -182,7 +182,7 @@ func TestAStateDirectoryWithoutItsCertificatesIsLeftAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := contents(t, cfg.StateDir)
-	if got := refused(t, cfg); !strings.Contains(got, certificates+" is missing") || !strings.Contains(got, "--state-dir") {
+	if got := sessionErr(t, cfg); !strings.Contains(got, certificates+" is missing") || !strings.Contains(got, "--state-dir") {
 		t.Errorf("it says %q", got)
 	}
 	if after := contents(t, cfg.StateDir); after != before {
@@ -190,7 +190,7 @@ func TestAStateDirectoryWithoutItsCertificatesIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestWhatCannotWorkIsRefusedBeforeAnythingIsWritten(t *testing.T) {
+func TestInvalidConfigWritesNothing(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		why    string
@@ -198,19 +198,19 @@ func TestWhatCannotWorkIsRefusedBeforeAnythingIsWritten(t *testing.T) {
 		want   string
 	}{
 		{"an executor that is none", func(c *node.Config) { c.Executor = "podman" }, `--executor "podman": choose`},
-		{"no address to listen on", func(c *node.Config) { c.Listen = "here" }, `--listen-remote-api "here" is not an address: write it HOST:PORT`},
-		{"no address to join", func(c *node.Config) { c.JoinAddr = "there" }, `--join-addr "there" is not an address: write it HOST:PORT`},
-		{"an address that is every address", func(c *node.Config) { c.Advertise = "0.0.0.0" }, "--advertise-remote-api 0.0.0.0: no machine can connect to that"},
-		{"the same of IPv6", func(c *node.Config) { c.Advertise = "[::]:4242" }, "--advertise-remote-api [::]:4242: no machine can connect to that"},
+		{"no address to listen on", func(c *node.Config) { c.Listen = "here" }, `--listen-remote-api "here" is not an address: use HOST:PORT`},
+		{"no address to join", func(c *node.Config) { c.JoinAddr = "there" }, `--join-addr "there" is not an address: use HOST:PORT`},
+		{"an address that is every address", func(c *node.Config) { c.Advertise = "0.0.0.0" }, "--advertise-remote-api 0.0.0.0 is a wildcard address"},
+		{"the same of IPv6", func(c *node.Config) { c.Advertise = "[::]:4242" }, "--advertise-remote-api [::]:4242 is a wildcard address"},
 		{"an address without a host", func(c *node.Config) { c.Advertise = ":4242" }, "has no host"},
 		{"an address with a scheme", func(c *node.Config) { c.Advertise = "tcp://a:1" }, "is not an address"},
-		{"an address without a port", func(c *node.Config) { c.Advertise = "a:0" }, "port 0 is none"},
+		{"an address without a port", func(c *node.Config) { c.Advertise = "a:0" }, "invalid port 0"},
 	} {
 		t.Run(c.why, func(t *testing.T) {
 			t.Parallel()
 			cfg := machine(t)
 			c.change(&cfg)
-			if got := refused(t, cfg); !strings.Contains(got, c.want) {
+			if got := sessionErr(t, cfg); !strings.Contains(got, c.want) {
 				t.Errorf("it says %q, want %q", got, c.want)
 			}
 			if _, err := os.Stat(cfg.StateDir); !os.IsNotExist(err) {

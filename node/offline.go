@@ -12,15 +12,15 @@ import (
 	"skep/vfs"
 )
 
-// Offline is the state directory of a node that does not run, for a reader. No swarmd
-// starts on it until it is closed.
+// Offline is a read-only handle on the state directory of a stopped node. swarmd cannot
+// start on the directory until the handle is closed.
 type Offline struct {
 	dir  *stateDir
 	lock *os.File
 }
 
-// OpenOffline opens a state directory and changes nothing in it. It refuses one that a
-// swarmd uses, and what is none.
+// OpenOffline opens a state directory read-only. It fails if the directory is in use or
+// is not a state directory.
 func OpenOffline(name string) (*Offline, error) {
 	name, err := filepath.Abs(name)
 	if err != nil {
@@ -32,25 +32,25 @@ func OpenOffline(name string) (*Offline, error) {
 	}
 	o.lock, err = os.Open(o.dir.join(lockName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s is not the state directory of a node: %s; name one with --state-dir", name, ownFiles)
+		return nil, fmt.Errorf("%s is not the state directory of a node: %s; name one with --state-dir", name, stateDirHint)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("lock the state directory: %w", err)
 	}
 	if err := unix.Flock(int(o.lock.Fd()), unix.LOCK_SH|unix.LOCK_NB); err != nil {
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			err = fmt.Errorf("swarmd runs on state directory %s: stop it first, or look at a copy of the directory", name)
+			err = fmt.Errorf("state directory %s is in use by swarmd: stop it first, or inspect a copy of the directory", name)
 		}
 		return nil, errors.Join(err, o.lock.Close())
 	}
 	return o, nil
 }
 
-// RaftDir is where the raft log and its snapshots are.
+// RaftDir returns the directory of the raft log and snapshots.
 func (o *Offline) RaftDir() string { return o.dir.join(raftDir) }
 
-// CertificatesDir is where the node's certificate and key are.
+// CertificatesDir returns the directory of the node's certificate and key.
 func (o *Offline) CertificatesDir() string { return o.dir.join(certificatesDir) }
 
-// Close lets a swarmd start again.
+// Close unlocks the directory.
 func (o *Offline) Close() error { return o.lock.Close() }

@@ -10,36 +10,37 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// stallRetry is when what keeps a node from being what its certificate says is tried again.
+// stallRetry is the delay between attempts to assume a role.
 const stallRetry = 5 * time.Second
 
-// stall is for what has failed with err: it calls again every now and then, until that fails no more or
-// ctx ends. The node runs its tasks meanwhile, and says on the socket what it cannot do and why.
-func (n *node) stall(ctx context.Context, text string, err error, again func() error) error {
+// stall handles err by calling retry periodically until it succeeds or ctx is canceled.
+// Meanwhile tasks keep running and the control socket reports text and the latest
+// error.
+func (n *node) stall(ctx context.Context, text string, err error, retry func() error) error {
 	defer n.stalled.Store(nil)
-	note := func(err error) {
+	report := func(err error) {
 		err = fmt.Errorf("%s: %w", text, err)
 		why := err.Error()
 		n.stalled.Store(&why)
-		n.cfg.Log.ErrorContext(ctx, "this node is not yet what it is to be", slog.Any("error", err), slog.Duration("retry", stallRetry))
+		n.cfg.Log.ErrorContext(ctx, "cannot assume the node's role", slog.Any("error", err), slog.Duration("retry", stallRetry))
 	}
-	note(err)
+	report(err)
 	var group errgroup.Group
-	stop, err := n.answer(&group, n.socketConfig(), n.registerLocal)
+	stop, err := n.serveSocket(&group, n.socketConfig(), n.registerLocal)
 	if err != nil {
 		return err
 	}
-	n.playOnce.Do(func() { close(n.playing) })
+	n.roleOnce.Do(func() { close(n.roleStarted) })
 	for await(ctx, stallRetry, n.left, nil) {
-		if n.awaitDeparture(ctx) {
+		if n.awaitLeave(ctx) {
 			<-ctx.Done()
 			break
 		}
-		err := again()
+		err := retry()
 		if err == nil {
 			break
 		}
-		note(err)
+		report(err)
 	}
-	return errors.Join(stop(endedLimit), group.Wait())
+	return errors.Join(stop(abortTimeout), group.Wait())
 }

@@ -15,20 +15,19 @@ import (
 	"skep/model"
 )
 
-// followPause is between two looks for a root that managers may have and this node
-// does not trust yet.
-const followPause = 5 * time.Second
+// rootLookupInterval is the minimum time between two lookups of a new root CA.
+const rootLookupInterval = 5 * time.Second
 
-// keepIdentity does what this node's certificate and root need over time, until ctx
-// ends: renewal, the way to a new root, and telling the managers of both.
-func (n *node) keepIdentity(ctx context.Context, run func(func() error)) {
+// maintainIdentity starts the goroutines that renew the certificate, follow root
+// rotations and report both to the managers.
+func (n *node) maintainIdentity(ctx context.Context, run func(func() error)) {
 	run(func() error { return ignoreCanceled(n.renewer.Run(ctx)) })
 	run(func() error { n.followRoot(ctx); return nil })
-	run(func() error { n.tellIdentity(ctx); return nil })
+	run(func() error { n.reportIdentity(ctx); return nil })
 }
 
-// tellIdentity has the managers told whenever the certificate or the root is another.
-func (n *node) tellIdentity(ctx context.Context) {
+// reportIdentity refreshes the node description when the certificate or root changes.
+func (n *node) reportIdentity(ctx context.Context) {
 	for {
 		changed := n.identity.Changed()
 		select {
@@ -40,48 +39,49 @@ func (n *node) tellIdentity(ctx context.Context) {
 	}
 }
 
-// obtain gets this node a new certificate in the way that its old one allows. One that
-// is valid is shown. One that has expired, or is yet to begin, no manager takes: the node
-// shows that it has the key. A manager that reaches no other takes what its own log allows, for as
-// long as it needs to be let in: that is how managers that were all down for too long
-// find each other again, and how one that is alone starts.
-func (n *node) obtain(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
+// obtainCertificate gets a new certificate. A valid certificate is renewed over mutual
+// TLS. With one that has expired or is not yet valid, the node proves possession of its
+// key instead. A manager that reaches no peer issues itself a short-lived certificate
+// from its own log, which lets a swarm restart after all its managers' certificates
+// have expired.
+func (n *node) obtainCertificate(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 	if n.expired() == nil {
 		return n.renew(ctx)
 	}
 	if root, cert, err := n.files.Load(n.cfg.Now()); err == nil && cert.Valid(n.cfg.Now()) == nil {
-		// The clock was wrong and is right again: what this node issued itself meanwhile
-		// was never written.
+		// The clock has been corrected, and the certificate on disk is valid again.
+		// Self-issued certificates are never saved.
 		n.identity.Replace(root, cert)
 		return n.renew(ctx)
 	}
 	select {
-	case <-n.playing: // a manager has to know first which address is its own
+	case <-n.roleStarted: // a manager must know its own address first
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	}
 	m := n.manager.Load()
-	root, cert, err := n.recover(ctx)
+	root, cert, err := n.recoverCertificate(ctx)
 	if err == nil || m == nil || model.KindOf(err) == model.Denied {
 		return root, cert, err
 	}
-	root, cert, itself := m.SelfIssue(ctx)
-	if itself != nil {
-		return nil, nil, errors.Join(err, itself)
+	root, cert, selfErr := m.SelfIssue(ctx)
+	if selfErr != nil {
+		return nil, nil, errors.Join(err, selfErr)
 	}
-	n.cfg.Log.WarnContext(ctx, "this manager's certificate is not valid now and no other manager renews it; it has issued itself one for an hour",
+	n.cfg.Log.WarnContext(ctx, "certificate is not valid and no other manager renewed it; using a self-issued certificate for one hour",
 		slog.String("node.id", cert.NodeID), slog.Any("error", err))
 	n.identity.Replace(root, cert)
 	return n.renew(ctx)
 }
 
-// renew asks for the next certificate with the one that this node has. A manager asks another one, if
-// there is any: that takes the certificate only if both clocks agree. By itself, a leader whose clock
-// is behind would replace its certificate with one that all others take for long expired.
+// renew requests a new certificate using the current one. A manager prefers to ask a
+// peer, which only accepts the request if their clocks roughly agree. Otherwise a
+// leader with a slow clock would issue itself a certificate that its peers consider
+// expired.
 func (n *node) renew(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 	key, err := n.files.NextKey()
 	if err != nil {
-		return nil, nil, err // what could not be kept is not asked for
+		return nil, nil, err // do not request a certificate for a key that cannot be saved
 	}
 	j := n.joiner()
 	if addr := n.addr.Load(); addr != nil && n.manager.Load() != nil {
@@ -92,11 +92,11 @@ func (n *node) renew(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 	return j.Renew(ctx, n.identity, key)
 }
 
-// expired says what is wrong with the certificate in time, nil if it is valid.
+// expired returns an error if the certificate has expired or is not yet valid.
 func (n *node) expired() error { return n.identity.Certificate().Valid(n.cfg.Now()) }
 
-// recover asks the other managers for a certificate in place of one that is not valid.
-func (n *node) recover(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
+// recoverCertificate asks the other managers to replace an invalid certificate.
+func (n *node) recoverCertificate(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 	own := ""
 	if addr := n.addr.Load(); addr != nil {
 		own = *addr
@@ -109,38 +109,38 @@ func (n *node) recover(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 	j.Managers = client.NewManagers(others...)
 	root, cert, err := j.Recover(ctx, n.identity, n.identity.Certificate().Key())
 	if model.KindOf(err) == model.Denied {
-		// The managers may have signed a newer certificate that was never kept here.
+		// The managers may have issued a newer certificate that this node never saved.
 		if asked, ok := n.files.AskedKey(); ok {
-			if root, cert, again := j.Recover(ctx, n.identity, asked); again == nil {
+			if root, cert, retryErr := j.Recover(ctx, n.identity, asked); retryErr == nil {
 				return root, cert, nil
 			}
 		}
 	}
 	if err != nil {
-		return nil, nil, errors.Join(err, n.expired()) // the kind is that of the answer
+		return nil, nil, errors.Join(err, n.expired()) // err comes first so that it determines the kind
 	}
 	return root, cert, nil
 }
 
-// trust makes a root that a manager sent the trusted one, if it is this swarm's.
+// trust adopts a root bundle sent by a manager, if it belongs to this swarm.
 func (n *node) trust(bundle []byte) {
 	changed, err := n.identity.Trust(n.files, bundle)
 	switch {
-	case full(err):
-		n.cfg.Log.Error("the swarm's new root certificate is not trusted yet, since the disk of the state directory is full; free some space", slog.String("dir", n.dir.path), slog.Any("error", err))
+	case diskFull(err):
+		n.cfg.Log.Error("cannot save the new root certificate: the disk of the state directory is full; free some space", slog.String("dir", n.dir.path), slog.Any("error", err))
 	case err != nil:
-		n.cfg.Log.Warn("the root certificate that a manager sent is not trusted", slog.Any("error", err))
+		n.cfg.Log.Warn("rejected the root certificate sent by a manager", slog.Any("error", err))
 	case changed:
-		n.cfg.Log.Info("this node trusts the swarm's new root certificate", slog.String("digest", ca.HashOf(bundle)))
+		n.cfg.Log.Info("adopted the swarm's new root certificate", slog.String("digest", ca.HashOf(bundle)))
 	}
 }
 
-// followRoot looks, until ctx ends, for a new root whenever a manager turned out to be
-// none that the trusted root vouches for: this node was away when the root was replaced.
+// followRoot looks up the current root whenever a manager presents a certificate from
+// an unknown one. That happens if the node was offline during a root rotation.
 func (n *node) followRoot(ctx context.Context) {
 	for {
 		select {
-		case <-n.foreign:
+		case <-n.unknownRoot:
 		case <-ctx.Done():
 			return
 		}
@@ -149,9 +149,9 @@ func (n *node) followRoot(ctx context.Context) {
 		case err == nil:
 			n.trust(next.Root().PEM())
 		case ctx.Err() == nil:
-			n.cfg.Log.WarnContext(ctx, "a manager's certificate comes from a root that this node does not trust, and no manager shows one that it could", slog.Any("error", err))
+			n.cfg.Log.WarnContext(ctx, "a manager's certificate is signed by an unknown root, and no verifiable new root was found", slog.Any("error", err))
 		}
-		timer := time.NewTimer(followPause)
+		timer := time.NewTimer(rootLookupInterval)
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
@@ -160,25 +160,25 @@ func (n *node) followRoot(ctx context.Context) {
 	}
 }
 
-// heeding are credentials that notice managers whom the trusted root does not vouch
-// for.
-type heeding struct {
+// rootWatchingCreds signals unknownRoot when a handshake fails with an unknown
+// authority.
+type rootWatchingCreds struct {
 	credentials.TransportCredentials
-	foreign chan<- struct{}
+	unknownRoot chan<- struct{}
 }
 
-// ClientHandshake is that of the credentials within.
-func (h heeding) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+// ClientHandshake implements credentials.TransportCredentials.
+func (h rootWatchingCreds) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := h.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	var unknown x509.UnknownAuthorityError
 	if errors.As(err, &unknown) {
 		select {
-		case h.foreign <- struct{}{}:
+		case h.unknownRoot <- struct{}{}:
 		default:
 		}
 	}
 	return conn, info, err
 }
 
-// Clone returns h: it has no state of its own.
-func (h heeding) Clone() credentials.TransportCredentials { return h }
+// Clone returns h, which is immutable.
+func (h rootWatchingCreds) Clone() credentials.TransportCredentials { return h }

@@ -14,7 +14,7 @@ import (
 	"skep/vfs"
 )
 
-// debugOptions are the flags of all commands below debug.
+// debugOptions are the flags shared by the debug subcommands.
 type debugOptions struct {
 	stateDir, keyFile, format string
 }
@@ -23,27 +23,27 @@ func debugCommand() *cobra.Command {
 	var o debugOptions
 	c := &cobra.Command{
 		Use:   "debug",
-		Short: "Look into what a stopped manager has on disk",
-		Long: `These commands read the raft log and the snapshots of a manager that does not
-run. They write nothing, and show no secrets: data of secrets and configs, values of
-environment variables, registry credentials, keys and tokens are left out.
+		Short: "Inspect the state of a stopped manager",
+		Long: `Inspect the raft log and snapshots of a stopped manager. These commands are
+read-only. They redact secret and config data, environment values, registry
+credentials, keys and tokens.
 
-If the manager is locked they ask for the swarm's unlock key, unless
---unlock-key-file names a file or $SWARM_UNLOCK_KEY holds it.`,
+For a locked manager they prompt for the unlock key, unless --unlock-key-file or
+$SWARM_UNLOCK_KEY is set.`,
 		Example: `  swarmd debug log verify --state-dir /var/lib/swarmd
   swarmd debug snapshot dump --state-dir /var/lib/swarmd`,
 		Args: noSuchCommand,
 		RunE: help,
 	}
 	f := c.PersistentFlags()
-	f.StringVarP(&o.stateDir, "state-dir", "d", "/var/lib/swarmd", "`DIR` that swarmd keeps everything in")
+	f.StringVarP(&o.stateDir, "state-dir", "d", "/var/lib/swarmd", "state `DIR` of the manager")
 	f.StringVar(&o.keyFile, "unlock-key-file", "", "`FILE` with the swarm's unlock key, for a locked manager")
-	f.StringVarP(&o.format, "output", "o", "text", "`FORMAT` is text, or json: one object a line, with proto field names")
+	f.StringVarP(&o.format, "output", "o", "text", "output `FORMAT`: text, or json (one object per line, with proto field names)")
 	c.AddCommand(o.logCommand(), o.snapshotCommand())
 	return c
 }
 
-// noSuchCommand and help are for a command that only holds others.
+// noSuchCommand rejects arguments to a command that only groups subcommands.
 func noSuchCommand(c *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return fmt.Errorf("unknown command %q for %q\nSee '%s --help'", args[0], c.CommandPath(), c.CommandPath())
@@ -53,7 +53,7 @@ func noSuchCommand(c *cobra.Command, args []string) error {
 
 func help(c *cobra.Command, _ []string) error { return c.Help() }
 
-// run is a command that is told the raft directory and where to print.
+// run returns a cobra handler that opens the raft directory and passes it to do.
 func (o *debugOptions) run(do func(p *printer, d *offline.Dir) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) (err error) {
 		if o.format != "text" && o.format != "json" {
@@ -75,12 +75,12 @@ func (o *debugOptions) run(do func(p *printer, d *offline.Dir) error) func(*cobr
 }
 
 func (o *debugOptions) logCommand() *cobra.Command {
-	c := &cobra.Command{Use: "log", Short: "Look into the raft log", Args: noSuchCommand, RunE: help}
+	c := &cobra.Command{Use: "log", Short: "Inspect the raft log", Args: noSuchCommand, RunE: help}
 	start, end := uint64(0), uint64(math.MaxUint64)
 	dump := &cobra.Command{
 		Use:   "dump",
 		Short: "Print the entries of the raft log",
-		Long: `Prints one line for each entry: as text what it does, as json all of it. If the
+		Long: `Print one line per entry: a summary as text, or the full entry as JSON. If the
 log is damaged, the entries before the damage are printed, then the error.`,
 		Example: `  swarmd debug log dump --state-dir /var/lib/swarmd --start 100 --end 200
   swarmd debug log dump -o json | jq 'select(.request.action[]?.service)'`,
@@ -94,13 +94,13 @@ log is damaged, the entries before the damage are printed, then the error.`,
 	})
 	dump.Flags().Uint64Var(&start, "start", start, "`INDEX` of the first entry to print")
 	dump.Flags().Uint64Var(&end, "end", end, "`INDEX` of the last entry to print")
-	dump.Flags().Lookup("end").DefValue = "0" // none is printed
+	dump.Flags().Lookup("end").DefValue = "0" // hides the default in the help
 	verify := &cobra.Command{
 		Use:   "verify",
-		Short: "Check that the raft log is as it was written",
-		Long: `Reads all of the raft log, decodes each entry and says what is there, or names the
-file and the offset of what is damaged and ends with status 1. An unfinished write at
-the end is what a crash leaves: it is told, and no damage.`,
+		Short: "Check the integrity of the raft log",
+		Long: `Decode every entry of the raft log and print a summary. If the log is damaged,
+print the file and offset and exit with status 1. An incomplete final write is
+normal after a crash: it is reported, but is not an error.`,
 		Example: `  swarmd debug log verify --state-dir /var/lib/swarmd`,
 		Args:    cobra.NoArgs,
 		RunE:    o.run(verifyLog),
@@ -110,13 +110,13 @@ the end is what a crash leaves: it is told, and no damage.`,
 }
 
 func (o *debugOptions) snapshotCommand() *cobra.Command {
-	c := &cobra.Command{Use: "snapshot", Short: "Look into the raft snapshots", Args: noSuchCommand, RunE: help}
+	c := &cobra.Command{Use: "snapshot", Short: "Inspect the raft snapshots", Args: noSuchCommand, RunE: help}
 	var index uint64
 	dump := &cobra.Command{
 		Use:   "dump",
-		Short: "Print the state that a snapshot holds",
-		Long: `Prints the members of the managers' group and all objects of the newest snapshot,
-or of the one that --index names: as text a line for each, as json all of it.`,
+		Short: "Print the contents of a snapshot",
+		Long: `Print the raft members and all objects in the newest snapshot, or in the one
+selected by --index: a summary as text, or the full objects as JSON.`,
 		Example: `  swarmd debug snapshot dump --state-dir /var/lib/swarmd
   swarmd debug snapshot dump --index 12000 -o json | jq 'select(.kind == "service")'`,
 		Args: cobra.NoArgs,
@@ -125,9 +125,9 @@ or of the one that --index names: as text a line for each, as json all of it.`,
 	dump.Flags().Uint64Var(&index, "index", 0, "`INDEX` of the snapshot (default: the newest)")
 	verify := &cobra.Command{
 		Use:   "verify",
-		Short: "Check that the snapshots are as they were written",
-		Long: `Reads all snapshots and all objects in them and says what is there, or names the
-file and the offset of what is damaged and ends with status 1.`,
+		Short: "Check the integrity of the snapshots",
+		Long: `Decode every snapshot and print a summary. If a snapshot is damaged, print the
+file and offset and exit with status 1.`,
 		Example: `  swarmd debug snapshot verify --state-dir /var/lib/swarmd`,
 		Args:    cobra.NoArgs,
 		RunE:    o.run(verifySnapshots),
@@ -143,14 +143,14 @@ func dumpLog(p *printer, notes io.Writer, d *offline.Dir, start, end uint64) err
 		if e.GetIndex() < start || e.GetIndex() > end {
 			continue
 		}
-		said, bad := offline.Decode(e)
-		if bad != nil {
-			err = errors.Join(err, bad)
+		decoded, decodeErr := offline.Decode(e)
+		if decodeErr != nil {
+			err = errors.Join(err, decodeErr)
 		}
-		p.entry(e, said, bad)
+		p.entry(e, decoded, decodeErr)
 	}
 	if cut := found.Cut; cut != nil {
-		fmt.Fprintf(notes, "Note: %s\n", torn(cut))
+		fmt.Fprintf(notes, "Note: %s\n", describeTornWrite(cut))
 	}
 	return err
 }
@@ -158,15 +158,15 @@ func dumpLog(p *printer, notes io.Writer, d *offline.Dir, start, end uint64) err
 func verifyLog(p *printer, d *offline.Dir) error {
 	found, err := d.Log()
 	for _, e := range found.Entries {
-		if _, bad := offline.Decode(e); bad != nil {
-			err = errors.Join(err, bad)
+		if _, decodeErr := offline.Decode(e); decodeErr != nil {
+			err = errors.Join(err, decodeErr)
 		}
 	}
 	p.verified(logReport(found), err)
 	return err
 }
 
-// verifySnapshots checks all, whatever is wrong with one.
+// verifySnapshots checks every snapshot, continuing after errors.
 func verifySnapshots(p *printer, d *offline.Dir) error {
 	indexes, err := d.Snapshots()
 	if err != nil {
@@ -207,8 +207,8 @@ func dumpSnapshot(p *printer, d *offline.Dir, index uint64) error {
 	return nil
 }
 
-// place returns where an error says that the damage is.
-func place(err error) (file string, offset int64, ok bool) {
+// damageLocation extracts the file and offset from a seal.DamageError.
+func damageLocation(err error) (file string, offset int64, ok bool) {
 	var damage *seal.DamageError
 	if !errors.As(err, &damage) {
 		return "", 0, false

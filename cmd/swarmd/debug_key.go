@@ -16,8 +16,7 @@ import (
 // unlockKeyVariable is the environment variable that may hold the unlock key.
 const unlockKeyVariable = "SWARM_UNLOCK_KEY"
 
-// raftKeys returns the keys of the raft log. If the key file is locked it takes the unlock
-// key from the file that is named, the environment, or whoever sits at the terminal.
+// raftKeys returns the raft log's encryption keys, unlocking the key file if necessary.
 func raftKeys(dir, keyFile string, prompt io.Writer) (ca.RaftKeys, error) {
 	files := ca.NewFiles(vfs.ReadOnly(vfs.OS()), dir)
 	keys, err := files.RaftKeys()
@@ -35,12 +34,12 @@ func raftKeys(dir, keyFile string, prompt io.Writer) (ca.RaftKeys, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return keys, fmt.Errorf("%w: this node has no identity yet", err)
 	case err == nil && keys.Write() == nil:
-		return keys, fmt.Errorf("the key file in %s holds no key of a raft log: this node is no manager", dir)
+		return keys, fmt.Errorf("the key file in %s holds no raft log key: this node is not a manager", dir)
 	}
 	return keys, err
 }
 
-// unlockKey returns the key that was given, or asks whoever sits at the terminal.
+// unlockKey returns the key from keyFile or the environment, or prompts for it.
 func unlockKey(keyFile string, prompt io.Writer) ([]byte, error) {
 	key, err := givenUnlockKey("", keyFile)
 	if err != nil || !key.IsZero() {
@@ -60,9 +59,8 @@ func unlockKey(keyFile string, prompt io.Writer) ([]byte, error) {
 	return key.Bytes(), err
 }
 
-// givenUnlockKey returns the key that a flag holds, or the file that one names, else the
-// environment; none if there is none. Errors do not show what was given: it may be a key
-// with a typing error.
+// givenUnlockKey returns the key from text, file or the environment, or a zero key if
+// none is set. Errors omit the input, which may be a mistyped key.
 func givenUnlockKey(text, file string) (ca.UnlockKey, error) {
 	from := "--unlock-key"
 	switch {

@@ -20,62 +20,63 @@ import (
 	"skep/store"
 )
 
-// printer prints tables for people, or lines of JSON for programs.
+// printer writes either a table or JSON lines.
 type printer struct {
 	out   io.Writer
 	json  bool
 	table *tabwriter.Writer
-	err   error // the first
+	err   error // first error
 }
 
 func newPrinter(out io.Writer, asJSON bool) *printer {
 	return &printer{out: out, json: asJSON, table: tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}
 }
 
-// flush prints what is left, and returns the first error of all.
+// flush writes buffered rows and returns any output error.
 func (p *printer) flush() error { return errors.Join(p.err, p.table.Flush()) }
 
-// row prints a row of a table, and nothing to a program.
+// row prints a table row. It does nothing in JSON mode.
 func (p *printer) row(cells ...string) {
 	if p.json {
 		return
 	}
 	for i, cell := range cells {
-		cells[i] = strings.Join(strings.Fields(cell), " ") // whatever is in it
+		cells[i] = strings.Join(strings.Fields(cell), " ") // tabs and newlines would break the table
 	}
-	p.note(fmt.Fprintln(p.table, strings.Join(cells, "\t")))
+	p.recordErr(fmt.Fprintln(p.table, strings.Join(cells, "\t")))
 }
 
-// line prints a line of JSON, and nothing to a person.
+// line prints value as JSON. It does nothing in table mode.
 func (p *printer) line(value any) {
 	if !p.json {
 		return
 	}
 	text, err := json.Marshal(value)
 	if err != nil {
-		p.note(0, err)
+		p.recordErr(0, err)
 		return
 	}
-	p.note(fmt.Fprintf(p.out, "%s\n", text))
+	p.recordErr(fmt.Fprintf(p.out, "%s\n", text))
 }
 
-func (p *printer) note(_ int, err error) {
+func (p *printer) recordErr(_ int, err error) {
 	if p.err == nil {
 		p.err = err
 	}
 }
 
-// message is m in JSON.
+// message encodes m in JSON mode.
 func (p *printer) message(m proto.Message) json.RawMessage {
 	if !p.json {
 		return nil
 	}
 	text, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(m)
-	p.note(0, err)
+	p.recordErr(0, err)
 	return text
 }
 
-// jsonEntry is an entry of the log as programs see it. Raft ids are in hexadecimal, as in logs.
+// jsonEntry is the JSON form of a log entry. Raft IDs are hexadecimal, as in swarmd's
+// logs.
 type jsonEntry struct {
 	Index   uint64          `json:"index"`
 	Term    uint64          `json:"term"`
@@ -100,30 +101,30 @@ func member(m *api.RaftMember) jsonMember {
 
 func hex(id uint64) string { return strconv.FormatUint(id, 16) }
 
-func (p *printer) entry(e *raftpb.Entry, said offline.Entry, bad error) {
+func (p *printer) entry(e *raftpb.Entry, decoded offline.Entry, decodeErr error) {
 	line := jsonEntry{Index: e.GetIndex(), Term: e.GetTerm(), Bytes: len(e.GetData())}
 	var what []string
 	switch {
-	case bad != nil:
-		line.Type, line.Error = "unreadable", bad.Error()
+	case decodeErr != nil:
+		line.Type, line.Error = "unreadable", decodeErr.Error()
 		what = []string{line.Error}
-	case said.Change != nil:
-		line.Type, line.RaftID = "membership", hex(said.Change.GetNodeId())
-		line.Change = changeName(said.Change.GetType())
+	case decoded.Change != nil:
+		line.Type, line.RaftID = "membership", hex(decoded.Change.GetNodeId())
+		line.Change = changeName(decoded.Change.GetType())
 		what = []string{line.Change + " " + line.RaftID}
-		if said.Member.GetNodeId() != "" {
-			m := member(said.Member)
+		if decoded.Member.GetNodeId() != "" {
+			m := member(decoded.Member)
 			line.Member = &m
 			what[0] += " (node " + m.NodeID + ", " + m.Addr + ")"
 		}
-	case said.Request != nil:
-		line.Type, line.Request = "write", p.message(said.Request)
-		for _, a := range said.Request.GetAction() {
+	case decoded.Request != nil:
+		line.Type, line.Request = "write", p.message(decoded.Request)
+		for _, a := range decoded.Request.GetAction() {
 			what = append(what, action(a))
 		}
 	default:
 		line.Type = "empty"
-		what = []string{"the beginning of a leader's term"}
+		what = []string{"start of a leader's term"}
 	}
 	p.line(line)
 	p.row(strconv.FormatUint(line.Index, 10), strconv.FormatUint(line.Term, 10), line.Type, strconv.Itoa(line.Bytes), strings.Join(what, "; "))
@@ -147,12 +148,12 @@ func action(a *api.StoreAction) string {
 	verb := strings.ToLower(strings.TrimPrefix(a.GetAction().String(), "STORE_ACTION_"))
 	o := offline.Target(a)
 	if o == nil {
-		return verb + " something that this release does not know"
+		return verb + " an object of unknown kind"
 	}
 	return strings.TrimSpace(strings.Join([]string{verb, store.KindOf(o).String(), o.GetId(), name(o), state(o)}, " "))
 }
 
-// name returns what people call an object, if it says so.
+// name returns the display name of an object, or "".
 func name(o store.Object) string {
 	switch o := o.(type) {
 	case *api.Task:
@@ -169,14 +170,14 @@ func name(o store.Object) string {
 	return store.NameOf(o)
 }
 
-// state returns what an object is doing, if it does anything.
+// state summarizes the status of a task or node.
 func state(o store.Object) string {
 	switch o := o.(type) {
 	case *api.Task:
 		if o.GetStatus() == nil {
 			return ""
 		}
-		return fmt.Sprintf("%s, wanted %s", o.GetStatus().GetState(), o.GetDesiredState())
+		return fmt.Sprintf("%s, desired %s", o.GetStatus().GetState(), o.GetDesiredState())
 	case *api.Node:
 		if o.GetStatus() == nil {
 			return ""
@@ -221,7 +222,7 @@ func (p *printer) object(o store.Object) {
 	p.row(kind, o.GetId(), name(o), state(o))
 }
 
-// report is what a check found.
+// report is the result of a verify command.
 type report struct {
 	text   string
 	notes  []string
@@ -238,16 +239,16 @@ func (p *printer) verified(r report, err error) {
 	}
 	if err != nil {
 		fields["error"] = err.Error()
-		if file, offset, ok := place(err); ok {
+		if file, offset, ok := damageLocation(err); ok {
 			fields["file"], fields["offset"] = file, offset
 		}
 	} else if !p.json {
-		p.note(fmt.Fprintf(p.out, "ok: %s\n", r.text))
+		p.recordErr(fmt.Fprintf(p.out, "ok: %s\n", r.text))
 	}
 	p.line(fields)
 	for _, note := range r.notes {
 		if !p.json {
-			p.note(fmt.Fprintf(p.out, "note: %s\n", note))
+			p.recordErr(fmt.Fprintf(p.out, "note: %s\n", note))
 		}
 	}
 }
@@ -265,7 +266,7 @@ func logReport(found *wal.Inspection) report {
 	r.fields["term"], r.fields["commit"] = found.State.Term, found.State.Commit
 	r.fields["raft_id"], r.fields["node_id"] = hex(found.ID), found.Owner
 	if found.Behind > 0 {
-		r.notes = append(r.notes, fmt.Sprintf("the log has not got to the snapshot at %d, which came from another manager: the next start begins it anew there, nothing is missing", found.Behind))
+		r.notes = append(r.notes, fmt.Sprintf("the log ends before the snapshot at %d, which came from another manager: no data is missing, and the next start resets the log to that index", found.Behind))
 		r.fields["behind"] = found.Behind
 	}
 	old := 0
@@ -278,10 +279,10 @@ func logReport(found *wal.Inspection) report {
 		r.notes = append(r.notes, count(old, "segment")+" sealed with the key that is being replaced")
 	}
 	if found.Cut != nil {
-		r.notes = append(r.notes, torn(found.Cut))
+		r.notes = append(r.notes, describeTornWrite(found.Cut))
 	}
 	for _, file := range found.Unused {
-		r.notes = append(r.notes, file+" is no part of the log")
+		r.notes = append(r.notes, file+" is not part of the log")
 	}
 	return r
 }
@@ -293,9 +294,9 @@ func count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// torn says what a crash left.
-func torn(cut *wal.Cut) string {
-	return fmt.Sprintf("%s ends, from offset %d on, with a write that was not finished and was never acknowledged: the next start cuts it off", cut.File, cut.Offset)
+// describeTornWrite describes an incomplete write at the end of the log.
+func describeTornWrite(cut *wal.Cut) string {
+	return fmt.Sprintf("%s ends with an incomplete, unacknowledged write at offset %d: the next start truncates it", cut.File, cut.Offset)
 }
 
 func snapshotReport(file string, index uint64, m snap.Meta, s *store.Snapshot) report {

@@ -1,3 +1,2 @@
-// Command swarmd makes this machine a node of a swarm: an agent always, a manager
-// on the machine that founds the swarm.
+// Command swarmd runs a swarm node, as a worker or a manager.
 package main

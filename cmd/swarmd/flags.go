@@ -17,7 +17,7 @@ import (
 	"skep/node"
 )
 
-// options are the flags as they were typed.
+// options holds the raw flag values.
 type options struct {
 	stateDir, socket, listen, advertise string
 	joinAddr, joinToken                 string
@@ -35,15 +35,15 @@ func command() *cobra.Command {
 	var o options
 	c := &cobra.Command{
 		Use:   "swarmd",
-		Short: "Run a node of a swarm",
-		Long: `swarmd makes this machine a node of a swarm. Without --join-addr and without
-state from an earlier run it founds a swarm of its own, of which this machine is
-the manager and the first worker. It stops cleanly on SIGINT and SIGTERM; tasks
-keep running and are found again by the next start, unless --stop-tasks is given.
+		Short: "Run a swarm node",
+		Long: `Run this machine as a swarm node. On its first start swarmd joins the swarm at
+--join-addr or, without that flag, initializes a new swarm and becomes its manager.
+It shuts down on SIGINT and SIGTERM. Tasks keep running and are adopted on the next
+start, unless --stop-tasks is set.
 
-A manager that is locked needs the swarm's unlock key when it starts. It is taken
-from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one swarmd waits until
-'swarmctl cluster unlock' brings it.`,
+A locked manager needs the swarm's unlock key to start. The key is read
+from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one swarmd waits for
+'swarmctl cluster unlock'.`,
 		Example: `  swarmd --state-dir /var/lib/swarmd
   swarmd --state-dir /var/lib/swarmd --join-addr 192.0.2.10:4242 --join-token SWMTKN-1-…
   swarmd --state-dir /var/lib/swarmd --unlock-key-file /run/keys/swarm
@@ -51,7 +51,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 		Version: version.String(),
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return fmt.Errorf("swarmd takes flags only, no %q\nSee 'swarmd --help'", args[0])
+				return fmt.Errorf("unexpected argument %q: swarmd takes flags only\nSee 'swarmd --help'", args[0])
 			}
 			return nil
 		},
@@ -71,27 +71,27 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	})
 	f := c.Flags()
 	f.SortFlags = false
-	f.StringVarP(&o.stateDir, "state-dir", "d", "/var/lib/swarmd", "`DIR` for everything the node keeps")
+	f.StringVarP(&o.stateDir, "state-dir", "d", "/var/lib/swarmd", "`DIR` for the node's persistent state")
 	f.StringVar(&o.socket, "listen-control-api", "/var/run/swarmd.sock", "unix socket `PATH` of the control API")
-	f.StringVar(&o.listen, "listen-remote-api", "0.0.0.0:4242", "`ADDRESS` that other nodes connect to (port 0: any free one)")
-	f.StringVar(&o.advertise, "advertise-remote-api", "", "`ADDRESS` given to other nodes (default: that of the default route, else loopback)")
-	f.StringVar(&o.joinAddr, "join-addr", "", "join the swarm of the manager at `ADDRESS`; a member looks there for managers that have moved")
-	f.StringVar(&o.joinToken, "join-token", "", "`TOKEN` to join with, which a member does not need, see 'swarmctl cluster join-token worker'")
-	f.StringVar(&o.availability, "availability", "active", "`MODE` in which it begins: active, pause or drain")
-	f.StringVar(&o.hostname, "hostname", "", "`NAME` of this node (default: the machine's)")
-	f.StringVar(&o.generic, "generic-node-resources", "", "other resources `KIND=VALUE` of this node: fpga=2,gpu=U1,gpu=U2")
-	f.StringVar(&o.executor, "executor", "process", "`EXECUTOR` of tasks: process, docker or none")
-	f.StringVar(&o.pluginDir, "plugin-dir", "/run/docker/plugins", "`DIR` with the sockets NAME.sock of plugins: storage drivers and secret providers")
-	f.StringVar(&o.gossip, "gossip", "auto", "whether Docker Engines find each other through this manager, on port 7946: auto, on or off")
-	f.BoolVar(&o.autolock, "autolock", false, "lock the managers of the swarm that is founded, see 'swarmctl cluster unlock-key'")
-	f.StringVar(&o.unlockKey, "unlock-key", "", "`KEY` that opens a locked manager; others can see it here, $"+unlockKeyVariable+" or a file are better")
+	f.StringVar(&o.listen, "listen-remote-api", "0.0.0.0:4242", "`ADDRESS` to listen on for other nodes (port 0 picks a free port)")
+	f.StringVar(&o.advertise, "advertise-remote-api", "", "`ADDRESS` advertised to other nodes (default: the source address of the default route, or loopback)")
+	f.StringVar(&o.joinAddr, "join-addr", "", "`ADDRESS` of a manager to join; on an existing member, an additional manager address to try")
+	f.StringVar(&o.joinToken, "join-token", "", "`TOKEN` for the first join, from 'swarmctl cluster join-token'")
+	f.StringVar(&o.availability, "availability", "active", "initial availability `MODE`: active, pause or drain")
+	f.StringVar(&o.hostname, "hostname", "", "`NAME` of this node (default: the machine's hostname)")
+	f.StringVar(&o.generic, "generic-node-resources", "", "user-defined resources as `KIND=VALUE`, such as fpga=2,gpu=U1,gpu=U2")
+	f.StringVar(&o.executor, "executor", "process", "`EXECUTOR` that runs tasks: process, docker or none")
+	f.StringVar(&o.pluginDir, "plugin-dir", "/run/docker/plugins", "`DIR` with the sockets (NAME.sock) of CSI drivers and secret providers")
+	f.StringVar(&o.gossip, "gossip", "auto", "`MODE` of the gossip seed on port 7946, which Docker Engines use to discover each other: auto, on or off")
+	f.BoolVar(&o.autolock, "autolock", false, "require an unlock key to restart the managers of a new swarm; see 'swarmctl cluster unlock-key'")
+	f.StringVar(&o.unlockKey, "unlock-key", "", "unlock `KEY` of a locked manager; visible in the process list, so prefer $"+unlockKeyVariable+" or a file")
 	f.StringVar(&o.unlockKeyFile, "unlock-key-file", "", "`FILE` that holds the unlock key")
-	f.StringSliceVar(&o.addressPools, "default-addr-pool", nil, "`NETWORK` from which networks of the swarm that is founded get their subnets, can be repeated (default 10.0.0.0/8)")
-	f.Uint32Var(&o.subnetSize, "default-addr-pool-mask-length", model.DefaultSubnetSize, "`BITS` of these subnets that are fixed")
-	f.Uint32Var(&o.dataPathPort, "data-path-port", model.DefaultVXLANPort, "UDP `PORT` that nodes of the swarm that is founded send the traffic of its networks to")
-	f.BoolVar(&o.forceNew, "force-new-cluster", false, "once, make a swarm of this manager alone, with all it knows, when most of the others are lost for good; ignored at later starts")
+	f.StringSliceVar(&o.addressPools, "default-addr-pool", nil, "`CIDR` range from which a new swarm allocates subnets; repeatable (default 10.0.0.0/8)")
+	f.Uint32Var(&o.subnetSize, "default-addr-pool-mask-length", model.DefaultSubnetSize, "prefix length of allocated subnets, in `BITS`")
+	f.Uint32Var(&o.dataPathPort, "data-path-port", model.DefaultVXLANPort, "UDP `PORT` for the overlay traffic of a new swarm")
+	f.BoolVar(&o.forceNew, "force-new-cluster", false, "recover from a lost quorum by making this node the only manager; ignored on later starts")
 	f.BoolVar(&o.stopTasks, "stop-tasks", false, "stop this node's tasks when swarmd stops")
-	f.StringVarP(&o.logLevel, "log-level", "l", "info", "least `LEVEL` that is logged: debug, info, warn or error")
+	f.StringVarP(&o.logLevel, "log-level", "l", "info", "minimum log `LEVEL`: debug, info, warn or error")
 	f.StringVar(&o.listenMetrics, "listen-metrics", "", "`ADDRESS` that serves Prometheus metrics over HTTP at /metrics")
 	f.StringVar(&o.listenDebug, "listen-debug", "", "`ADDRESS` that serves profiles over HTTP at /debug/pprof/")
 	c.AddCommand(debugCommand())
@@ -109,9 +109,9 @@ func (o options) config(log io.Writer) (node.Config, error) {
 	}
 	switch {
 	case o.joinAddr == "" && o.joinToken != "":
-		return node.Config{}, fmt.Errorf("--join-token without --join-addr: say which manager to join")
+		return node.Config{}, fmt.Errorf("--join-token without --join-addr: specify the manager to join")
 	case o.joinAddr != "" && o.autolock:
-		return node.Config{}, fmt.Errorf("--autolock with --join-addr: it is for the first manager of a swarm; 'swarmctl cluster update --autolock' locks managers that run")
+		return node.Config{}, fmt.Errorf("--autolock with --join-addr: the flag only applies to a new swarm; use 'swarmctl cluster update --autolock' on an existing one")
 	}
 	unlock, err := givenUnlockKey(o.unlockKey, o.unlockKeyFile)
 	if err != nil {
@@ -124,7 +124,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 	if err != nil {
 		return node.Config{}, fmt.Errorf("--generic-node-resources: %w", err)
 	}
-	var registry *prometheus.Registry // nil where nobody can ask: to count costs each write a little
+	var registry *prometheus.Registry // nil disables metrics, which have a small cost per write
 	if o.listenMetrics != "" {
 		registry = prometheus.NewRegistry()
 		registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -157,10 +157,10 @@ func (o options) config(log io.Writer) (node.Config, error) {
 	}, nil
 }
 
-// checkNetworks checks what a new swarm's networks are made from.
+// checkNetworks validates the network flags of a new swarm.
 func (o options) checkNetworks() error {
 	if o.joinAddr != "" && len(o.addressPools) > 0 {
-		return fmt.Errorf("--default-addr-pool with --join-addr: the first manager of a swarm chooses its address pools; leave it out")
+		return fmt.Errorf("--default-addr-pool with --join-addr: the flag only applies to a new swarm; omit it")
 	}
 	if err := model.CheckAddressPools(o.addressPools, o.subnetSize); err != nil {
 		return fmt.Errorf("--default-addr-pool: %w", err)

@@ -11,12 +11,12 @@ import (
 )
 
 func main() {
-	// Every task's process has a small parent of its own: this program again.
+	// The process executor re-executes this binary as the supervisor of each task.
 	if process.IsParent() {
 		os.Exit(process.ParentMain())
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// A second signal ends the program at once.
+	// Restore default signal handling, so that a second signal exits immediately.
 	context.AfterFunc(ctx, stop)
 	if err := command().ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)

@@ -200,7 +200,7 @@ func TestAManagerWhoseRaftDirWasDeletedSaysSoAndJoinsAnew(t *testing.T) {
 		}
 		c.Restart(name)
 		err := c.Machine(name).Ended(10 * time.Second)
-		if err == nil || !strings.Contains(err.Error(), "the log of the swarm is missing") {
+		if err == nil || !strings.Contains(err.Error(), "the raft log is missing") {
 			c.T().Fatalf("swarmd without its raft directory ends with %v, want an error that says so", err)
 		}
 		w.Next(testcluster.WriteGap)

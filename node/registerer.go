@@ -6,17 +6,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// lease is a registerer whose metrics can all be taken back: a node may run several
-// managers, one after the other, whose metrics have the same names.
-type lease struct {
+// scopedRegisterer tracks its collectors so that they can be unregistered together. A
+// node that is promoted a second time registers the same metric names again.
+type scopedRegisterer struct {
 	prometheus.Registerer
 
 	mu         sync.Mutex
 	collectors []prometheus.Collector
 }
 
-// Register registers a collector until end.
-func (l *lease) Register(c prometheus.Collector) error {
+// Register implements prometheus.Registerer.
+func (l *scopedRegisterer) Register(c prometheus.Collector) error {
 	if err := l.Registerer.Register(c); err != nil {
 		return err
 	}
@@ -26,8 +26,8 @@ func (l *lease) Register(c prometheus.Collector) error {
 	return nil
 }
 
-// MustRegister is Register for what cannot fail.
-func (l *lease) MustRegister(collectors ...prometheus.Collector) {
+// MustRegister implements prometheus.Registerer.
+func (l *scopedRegisterer) MustRegister(collectors ...prometheus.Collector) {
 	for _, c := range collectors {
 		if err := l.Register(c); err != nil {
 			panic(err)
@@ -35,8 +35,7 @@ func (l *lease) MustRegister(collectors ...prometheus.Collector) {
 	}
 }
 
-// end takes all back.
-func (l *lease) end() {
+func (l *scopedRegisterer) unregisterAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.collectors {

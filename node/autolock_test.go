@@ -96,7 +96,7 @@ func (l *lockable) run(t *testing.T, cfg manager.Config) {
 	keeper := &locker{
 		files: l.files, rotate: l.manager.RotateRaftKey, renewed: l.identity.Changed,
 		renew: func() { renewer.Renew(api.NodeRole_MANAGER) },
-		log:   slog.New(slog.DiscardHandler), turned: make(chan struct{}, 1),
+		log:   slog.New(slog.DiscardHandler), lockChanged: make(chan struct{}, 1),
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var parts sync.WaitGroup
@@ -108,7 +108,7 @@ func (l *lockable) run(t *testing.T, cfg manager.Config) {
 	})
 	parts.Go(func() { _ = renewer.Run(ctx) }) // it ends with ctx
 	parts.Go(func() { keeper.follow(ctx, l.manager.Store(), l.identity.ClusterID()) })
-	parts.Go(func() { keeper.mend(ctx) })
+	parts.Go(func() { keeper.rotateExposedKeys(ctx) })
 	if err := l.manager.AwaitServing(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -256,12 +256,12 @@ func exposed(t *testing.T, image *vfs.Mem, key ca.UnlockKey) string {
 	return ""
 }
 
-// Fault 37. TestAPowerCutWhileTheLockChangesLeavesOneKeyThatOpens cuts the power before every
+// Fault 37. TestUnlockKeyChangeSurvivesPowerLoss cuts the power before every
 // operation on the disk while the swarm's unlock key is made, replaced and dropped under
 // load, each with all that follows from it. What is left opens with exactly one of the old
 // and the new key, and when that is one, has nothing in the clear. A manager that starts on some of
 // these goes on to what the swarm wants.
-func TestAPowerCutWhileTheLockChangesLeavesOneKeyThatOpens(t *testing.T) {
+func TestUnlockKeyChangeSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		random := mathrand.New(mathrand.NewPCG(1, 37))
@@ -367,12 +367,12 @@ func TestAPowerCutWhileTheLockChangesLeavesOneKeyThatOpens(t *testing.T) {
 				t.Fatal(err)
 			}
 			// Keys that were in the clear are worth nothing any more; others stay.
-			fresh := step.old.IsZero()
-			if replaced := *before.Current != *after.Current; replaced != fresh {
-				t.Errorf("%s: the log has a new key: %t, want %t", step.name, replaced, fresh)
+			joiningRaft := step.old.IsZero()
+			if replaced := *before.Current != *after.Current; replaced != joiningRaft {
+				t.Errorf("%s: the log has a new key: %t, want %t", step.name, replaced, joiningRaft)
 			}
-			if renewed := !bytes.Equal(cert, l.identity.Certificate().PEM()); renewed != fresh {
-				t.Errorf("%s: the node has a new key: %t, want %t", step.name, renewed, fresh)
+			if renewed := !bytes.Equal(cert, l.identity.Certificate().PEM()); renewed != joiningRaft {
+				t.Errorf("%s: the node has a new key: %t, want %t", step.name, renewed, joiningRaft)
 			}
 		}
 	})

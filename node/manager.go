@@ -1,0 +1,214 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+
+	"skep/api"
+	"skep/ca"
+	"skep/manager"
+	"skep/raft"
+	"skep/rpc"
+)
+
+// runManager runs a manager for as long as the node has that role.
+func (n *node) runManager(ctx context.Context) error {
+	ctx, end := n.roleContext(ctx, api.NodeRole_MANAGER)
+	defer end()
+	remote, err := n.listenRemote(ctx)
+	if err != nil {
+		return ignoreCanceled(err)
+	}
+	metrics := &scopedRegisterer{Registerer: n.cfg.Metrics}
+	defer metrics.unregisterAll()
+	m, err := n.newManager(ctx, remote.Addr(), metrics)
+	if err != nil {
+		return errors.Join(err, remote.Close())
+	}
+	defer n.clearManager()
+	err = n.serveManager(ctx, m, remote)
+	switch {
+	case n.awaitLeave(ctx): // the state is deleted on exit
+		return nil
+	case !n.isManager():
+		return nil // runWorker deletes the manager state
+	case errors.Is(err, raft.ErrRemoved):
+		return n.archiveRaftLog(ctx)
+	}
+	return err
+}
+
+func (n *node) clearManager() {
+	n.manager.Store(nil)
+	n.addr.Store(nil)
+}
+
+// listenRemote returns the remote API listener. If the port is in use after a
+// promotion, the node keeps running its tasks and retries until ctx is canceled.
+func (n *node) listenRemote(ctx context.Context) (net.Listener, error) {
+	if l := n.remote; l != nil {
+		n.remote = nil
+		return l, nil
+	}
+	l, err := n.machine.ListenRemote(n.cfg.Listen)
+	if err == nil {
+		return l, nil
+	}
+	err = n.stall(ctx, "this node was promoted but cannot listen on the manager port; retrying", err, func() (err error) {
+		l, err = n.machine.ListenRemote(n.cfg.Listen)
+		return err
+	})
+	if err == nil && l == nil {
+		err = ctx.Err()
+	}
+	return l, err
+}
+
+func (n *node) newManager(ctx context.Context, listening net.Addr, metrics *scopedRegisterer) (*manager.Manager, error) {
+	addr, loopbackOnly, err := advertiseAddr(n.cfg.Advertise, listening)
+	if err != nil {
+		return nil, err
+	}
+	if loopbackOnly {
+		n.cfg.Log.WarnContext(ctx, "no default route: advertising a loopback address that other machines cannot reach; set --advertise-remote-api", slog.String("addr", addr))
+	}
+	if err := n.adoptUnlockKey(ctx, addr); err != nil {
+		return nil, err
+	}
+	keys, err := n.raftKeys()
+	if err != nil {
+		return nil, err
+	}
+	if err := n.checkAddrConflict(addr); err != nil {
+		return nil, err
+	}
+	n.seedManagerList(addr)
+	force, ignoredReason, err := n.shouldForceNew(ctx)
+	if err != nil {
+		return nil, err
+	}
+	cfg := manager.Config{
+		Identity: n.identity, FS: n.machine.FS, Dir: n.dir.join(raftDir), RaftKey: *keys.Write(), OldRaftKeys: keys.Read(),
+		Addr: addr, Now: n.cfg.Now, Log: n.cfg.Log, Version: n.cfg.Version,
+		Dial: n.dialManager, Connect: n.machine.Dial, Managers: n.otherManagers(addr), Opened: n.raftOpened, Refused: n.denied, Settled: !n.joiningRaft,
+		ForceNew: force, Forced: n.recordForced, Unforced: ignoredReason, PluginDir: n.cfg.PluginDir, Gossip: gossipEnabled(n.cfg.Gossip, addr),
+	}
+	if n.cfg.Metrics != nil {
+		cfg.Metrics = metrics
+	}
+	if n.rootKey != nil {
+		cfg.Founding = &manager.Founding{
+			RootKey: n.rootKey, Availability: n.cfg.Availability,
+			AddressPools: n.cfg.AddressPools, SubnetSize: n.cfg.SubnetSize, DataPathPort: n.cfg.DataPathPort,
+		}
+		if n.cfg.AutoLock {
+			if cfg.Founding.UnlockKey, err = ca.NewUnlockKey(); err != nil {
+				return nil, err
+			}
+		}
+	}
+	m, err := manager.New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	n.hadRole = true
+	n.addr.Store(&addr)
+	n.manager.Store(m)
+	return m, nil
+}
+
+// serveManager runs m and its servers until ctx is canceled or one of them fails. The
+// servers stop last, because a leadership transfer needs them.
+func (n *node) serveManager(ctx context.Context, m *manager.Manager, remote net.Listener) error {
+	running, end := context.WithCancel(context.WithoutCancel(ctx))
+	defer end()
+	group, running := errgroup.WithContext(running)
+	gate := &rpc.Gate{}
+	cfg := n.socketConfig()
+	cfg.Leadership, cfg.Addr, cfg.Gate = m.Leadership(), *n.addr.Load(), gate
+	stopLocal, err := n.serveSocket(group, cfg, n.registerLocal, m.RegisterLocal)
+	if err != nil {
+		return errors.Join(err, remote.Close())
+	}
+	server, err := n.remoteServer(m, gate)
+	if err != nil {
+		return errors.Join(err, stopLocal(abortTimeout), remote.Close())
+	}
+	n.roleOnce.Do(func() { close(n.roleStarted) })
+	group.Go(func() error {
+		if err := server.Serve(remote); !errors.Is(err, grpc.ErrServerStopped) {
+			return err
+		}
+		return nil
+	})
+	ran := make(chan struct{})
+	group.Go(func() error {
+		defer close(ran)
+		return m.Run(running)
+	})
+	if n.rootKey != nil {
+		group.Go(func() error { return n.removeBootstrapKey(running, m) })
+	}
+	n.startLocker(running, m, group.Go)
+	select {
+	case <-ctx.Done():
+		n.quiesce(m, gate)
+	case <-running.Done(): // a component failed; group.Wait returns its error
+	}
+	end()
+	<-ran
+	drain(server, abortTimeout)
+	// If the node is leaving, keep the control socket open for progress messages. The
+	// agent reports its stopping tasks to the remaining managers.
+	n.clearManager()
+	n.awaitLeave(ctx)
+	err = stopLocal(abortTimeout)
+	return errors.Join(ignoreCanceled(group.Wait()), err)
+}
+
+// quiesce transfers leadership, if possible, and waits for in-flight requests, so that
+// stopping the manager fails none of them.
+func (n *node) quiesce(m *manager.Manager, gate *rpc.Gate) {
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	defer cancel()
+	m.HandOver(ctx)
+	gate.Close(ctx)
+}
+
+func (n *node) remoteServer(m *manager.Manager, gate *rpc.Gate) (*grpc.Server, error) {
+	return rpc.NewServer(rpc.Config{
+		Credentials: n.identity.ServerCredentials(),
+		Authorizer:  rpc.NewMembers(m.Store(), n.identity.ClusterID()),
+		Leadership:  m.Leadership(),
+		Addr:        *n.addr.Load(),
+		Gate:        gate,
+		Now:         n.cfg.Now,
+		Log:         n.cfg.Log,
+		Metrics:     n.grpcMetrics,
+	}, m.Register)
+}
+
+// removeBootstrapKey deletes bootstrapKeyFile once the store holds the root key.
+func (n *node) removeBootstrapKey(ctx context.Context, m *manager.Manager) error {
+	if err := m.AwaitServing(ctx); err != nil {
+		return ignoreCanceled(err)
+	}
+	if err := n.dir.remove(certificatesDir, bootstrapKeyFile); err != nil {
+		return fmt.Errorf("remove the temporary root CA key: %w", err)
+	}
+	n.rootKey = nil
+	return nil
+}
+
+// gossipEnabled resolves a Config.Gossip mode for a manager that advertises addr.
+func gossipEnabled(mode, addr string) bool {
+	host, err := netip.ParseAddrPort(addr)
+	return mode == "on" || mode == "auto" && (err != nil || !host.Addr().IsLoopback())
+}

@@ -1,0 +1,97 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"syscall"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+
+	"skep/api"
+)
+
+// runRole runs the node as a worker or a manager, following the role in its
+// certificate, until ctx is canceled.
+func (n *node) runRole(ctx context.Context) error {
+	for ctx.Err() == nil {
+		var err error
+		if n.isManager() {
+			err = n.runManager(ctx)
+		} else {
+			err = n.runWorker(ctx)
+		}
+		switch {
+		case err != nil && diskFull(err) && n.started():
+			// A running node keeps supervising its tasks. At startup the error is fatal instead,
+			// so that the operator sees it.
+			if err := n.stall(ctx, "the disk of the state directory, "+n.dir.path+", is full: this node cannot run as a manager or change its role; free some space and it will retry", err, func() error { return nil }); err != nil {
+				return err
+			}
+		case err != nil:
+			return err
+		}
+		if n.awaitLeave(ctx) {
+			<-ctx.Done()
+		}
+	}
+	return nil
+}
+
+// roleContext returns a context that is canceled when the node no longer has the given
+// role. The caller must call end.
+func (n *node) roleContext(ctx context.Context, role api.NodeRole) (_ context.Context, end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for {
+			changed := n.identity.Changed()
+			if n.identity.Role() != role {
+				cancel()
+			}
+			select {
+			case <-changed:
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return ctx, func() { cancel(); watching.Wait() }
+}
+
+// runWorker serves the control socket for as long as the node is a worker.
+func (n *node) runWorker(parent context.Context) error {
+	n.closeRemote()
+	n.hadRole = true
+	if err := n.deleteManagerState(parent); err != nil {
+		return err
+	}
+	ctx, end := n.roleContext(parent, api.NodeRole_WORKER)
+	defer end()
+	group, ctx := errgroup.WithContext(ctx)
+	stop, err := n.serveSocket(group, n.socketConfig(), func(r grpc.ServiceRegistrar) { n.registerLocal(r) })
+	if err != nil {
+		return err
+	}
+	n.joiningRaft = false
+	n.roleOnce.Do(func() { close(n.roleStarted) })
+	<-ctx.Done()
+	n.awaitLeave(parent)
+	err = stop(drainTimeout)
+	return errors.Join(ignoreCanceled(group.Wait()), err)
+}
+
+func diskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// started reports whether the node has run as a worker or manager yet.
+func (n *node) started() bool {
+	select {
+	case <-n.roleStarted:
+		return true
+	default:
+		return false
+	}
+}
