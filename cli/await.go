@@ -8,34 +8,32 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// interval is how often is asked how far something is that no watch tells of.
-const interval = 250 * time.Millisecond
+// pollInterval is the time between status requests while a command waits.
+const pollInterval = 250 * time.Millisecond
 
-// operation is what goes on in a swarm after a command has begun it.
+// operation is an asynchronous change that a command started and waits for.
 type operation struct {
-	// name is what lines of progress begin with, what what is waited for: "node two is
-	// a manager".
+	// name prefixes progress lines. what completes "waiting for": "node two to become a worker".
 	name, what string
-	// see is the command that shows how far it is.
+	// see is the command that shows the operation's status.
 	see   string
 	flags waitFlags
-	// look says how far it is.
-	look func(context.Context) (step, error)
+	// poll returns the current progress.
+	poll func(context.Context) (step, error)
 }
 
-// step is how far an operation is.
+// step is the progress of an operation.
 type step struct {
 	text      string
-	done, all int // parts, if they are counted
+	done, all int // for the progress bar; zero if there is nothing to count
 	reached   bool
 }
 
 func (s step) String() string    { return s.text }
 func (s step) parts() (int, int) { return s.done, s.all }
 
-// await asks how far o is until it is done, cannot get there any more, or the
-// time is up. Interrupting it stops only the waiting. A manager that goes away is
-// waited for.
+// await polls o until it completes, fails or times out. It keeps polling while the manager is
+// unavailable. Cancelling ctx stops the wait, not the operation.
 func (a *app) await(ctx context.Context, o operation) error {
 	waiting, cancel := context.WithTimeout(ctx, o.flags.timeout)
 	defer cancel()
@@ -43,7 +41,7 @@ func (a *app) await(ctx context.Context, o operation) error {
 	defer p.end()
 	var last step
 	for {
-		now, err := o.look(waiting)
+		now, err := o.poll(waiting)
 		switch {
 		case err == nil:
 			last = now
@@ -52,24 +50,24 @@ func (a *app) await(ctx context.Context, o operation) error {
 				return nil
 			}
 		case status.Code(err) == codes.Unavailable && waiting.Err() == nil:
-			last.text = "waits for a manager: " + a.text(err)
+			last.text = "waiting for a manager: " + a.text(err)
 			p.report(last)
 		// The manager may notice the deadline before we do.
-		case waiting.Err() != nil, status.Code(err) == codes.DeadlineExceeded: // said below
+		case waiting.Err() != nil, status.Code(err) == codes.DeadlineExceeded: // reported below
 		default:
 			return err
 		}
 		select {
-		case <-time.After(interval):
+		case <-time.After(pollInterval):
 			continue
 		case <-waiting.Done():
 		}
 		if ctx.Err() != nil {
-			return exitf(ExitInterrupted, "interrupted; the operation goes on in the background, see '%s'", o.see)
+			return exitf(ExitInterrupted, "interrupted; the operation continues in the background, see '%s'", o.see)
 		}
-		return exitf(ExitTimeout, "it is not so after %s that %s: %s\nThe operation goes on, see '%s'.", o.flags.timeout, o.what, last, o.see)
+		return exitf(ExitTimeout, "timed out after %s waiting for %s: %s\nThe operation continues, see '%s'.", o.flags.timeout, o.what, last, o.see)
 	}
 }
 
-// absent reports whether err says that a server does not know the method.
-func absent(err error) bool { return status.Code(err) == codes.Unimplemented }
+// isUnimplemented reports whether the server lacks the method, as older and stock managers may.
+func isUnimplemented(err error) bool { return status.Code(err) == codes.Unimplemented }

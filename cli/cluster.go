@@ -17,7 +17,7 @@ import (
 const clusterName = "default"
 
 func (a *app) cluster() *cobra.Command {
-	return noun("cluster", "Look at the swarm as a whole, and change its settings",
+	return commandGroup("cluster", "Manage the swarm",
 		a.clusterHealth(), a.clusterInspect(), a.clusterList(), a.clusterUpdate(), a.clusterJoinToken(),
 		a.clusterRotateCA(), a.clusterUnlockKey(), a.clusterUnlock(), a.clusterLeave())
 }
@@ -41,7 +41,7 @@ func (a *app) clusters(control api.ControlClient) finder[*api.Cluster] {
 func (a *app) clusterList() *cobra.Command {
 	var quiet bool
 	c := &cobra.Command{
-		Use: "ls", Aliases: []string{"list"}, Short: "List the swarm", Args: arguments(0, 0),
+		Use: "ls", Aliases: []string{"list"}, Short: "List clusters", Args: arguments(0, 0),
 		Example: "  swarmctl cluster ls\n  swarmctl cluster ls -q",
 		RunE: func(c *cobra.Command, _ []string) error {
 			control, err := a.control()
@@ -58,13 +58,13 @@ func (a *app) clusterList() *cobra.Command {
 			})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print IDs only")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
 	return c
 }
 
 func (a *app) clusterInspect() *cobra.Command {
 	return &cobra.Command{
-		Use: "inspect [NAME]", Short: "Show the swarm's settings", Args: arguments(0, 1),
+		Use: "inspect [NAME]", Short: "Display the swarm's settings", Args: arguments(0, 1),
 		Example: "  swarmctl cluster inspect\n  swarmctl cluster inspect -o json",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
@@ -88,19 +88,18 @@ func (a *app) clusterInspect() *cobra.Command {
 	}
 }
 
-// rotation says how far the replacement of the root certificate is; "" when there
-// is none.
+// rotation describes the root CA rotation in progress, or returns "" if there is none.
 func (a *app) rotation(ctx context.Context, c *api.Cluster) string {
 	if c.GetRootCa().GetRootRotation() == nil {
 		return ""
 	}
 	insight, err := a.insight()
 	if err != nil {
-		return "under way"
+		return "in progress"
 	}
 	h, err := insight.ClusterHealth(ctx, &skep.ClusterHealthRequest{})
-	if err != nil || h.RootRotation == nil { // it may have ended just now
-		return "under way"
+	if err != nil || h.RootRotation == nil { // the rotation may have just finished
+		return "in progress"
 	}
 	return rotationText(h.RootRotation, true)
 }
@@ -110,7 +109,7 @@ func summarizeCluster(s *summary, c *api.Cluster, managers []*api.Node, rotation
 	s.line("ID", c.Id)
 	s.line("Name", spec.GetAnnotations().GetName())
 	s.linef("Task history", "%d", spec.GetOrchestration().GetTaskHistoryRetentionLimit())
-	if p := spec.GetDispatcher().GetHeartbeatPeriod(); p.AsDuration() > 0 { // else that of the manager
+	if p := spec.GetDispatcher().GetHeartbeatPeriod(); p.AsDuration() > 0 { // zero means the manager's default
 		s.line("Heartbeat period", p.AsDuration().String())
 	}
 	if e := spec.GetCaConfig().GetNodeCertExpiry(); e != nil {
@@ -150,7 +149,7 @@ func clusterArg(args []string) string {
 	return clusterName
 }
 
-// orNew returns what p points to, made if there is none.
+// orNew returns *p, allocating it first if it is nil.
 func orNew[T any](p **T) *T {
 	if *p == nil {
 		*p = new(T)
@@ -161,7 +160,7 @@ func orNew[T any](p **T) *T {
 func (a *app) clusterJoinToken() *cobra.Command {
 	var quiet bool
 	c := &cobra.Command{
-		Use: "join-token worker|manager", Short: "Print the command that joins a machine",
+		Use: "join-token worker|manager", Short: "Print the command that joins a node to the swarm",
 		Args: arguments(1, 1), ValidArgs: []string{"worker", "manager"},
 		Example: "  swarmctl cluster join-token worker\n  TOKEN=$(swarmctl cluster join-token -q worker)",
 		RunE: func(c *cobra.Command, args []string) error {
@@ -180,7 +179,7 @@ func (a *app) clusterJoinToken() *cobra.Command {
 			case "manager":
 				token = tokens.GetManager()
 			default:
-				return fmt.Errorf("no role %q: choose worker or manager", args[0])
+				return fmt.Errorf("invalid role %q: choose worker or manager", args[0])
 			}
 			if quiet {
 				fmt.Fprintln(a.Out, token)
@@ -194,12 +193,11 @@ func (a *app) clusterJoinToken() *cobra.Command {
 			return nil
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print the token only")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display the token")
 	return c
 }
 
-// managerAddress is where a new node joins: the leader's, else that of a manager
-// that is reachable, else any manager's.
+// managerAddress returns a join address. It prefers the leader, then a reachable manager.
 func managerAddress(ctx context.Context, control api.ControlClient) (string, error) {
 	r, err := control.ListNodes(ctx, &api.ListNodesRequest{})
 	if err != nil {
@@ -219,12 +217,12 @@ func managerAddress(ctx context.Context, control api.ControlClient) (string, err
 	return cmp.Or(leader, reachable, other, "MANAGER:4242"), nil
 }
 
-// raftTicks says which ticks managers keep, and what the spec says if that is out of their range.
+// raftTicks describes the ticks in effect, and the configured ones if they were clamped.
 func raftTicks(r *api.RaftConfig) string {
 	heartbeat, election := model.RaftTicks(r)
 	kept := fmt.Sprintf("heartbeat %d, election %d", heartbeat, election)
 	if h, e := cmp.Or(r.GetHeartbeatTick(), heartbeat), cmp.Or(r.GetElectionTick(), election); h != heartbeat || e != election {
-		return fmt.Sprintf("%s (the nearest to %d and %d that managers keep)", kept, h, e)
+		return fmt.Sprintf("%s (clamped from %d and %d)", kept, h, e)
 	}
 	return kept
 }

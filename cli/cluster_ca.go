@@ -19,12 +19,12 @@ import (
 	"skep/ca"
 )
 
-// stall is how long a rotation may stand still before nodes are named that give
-// no reason.
-const stall = 10 * time.Second
+// rotationStall is how long a rotation may make no progress before healthy pending nodes are
+// listed too.
+const rotationStall = 10 * time.Second
 
-// namedNodes is how many nodes a line of progress names.
-const namedNodes = 3
+// maxListedNodes limits the node names in a progress line.
+const maxListedNodes = 3
 
 func (a *app) clusterRotateCA() *cobra.Command {
 	var certFile, keyFile string
@@ -32,32 +32,32 @@ func (a *app) clusterRotateCA() *cobra.Command {
 	var cancel bool
 	var waiting waitFlags
 	c := &cobra.Command{
-		Use: "rotate-ca [NAME] [flags]", Short: "Replace the root certificate, and wait until every node has a new one", Args: arguments(0, 1),
-		Long: `Replace the root certificate, and wait until every node has a certificate of the
-new one; then print its digest.
+		Use: "rotate-ca [NAME] [flags]", Short: "Rotate the root CA", Args: arguments(0, 1),
+		Long: `Rotate the root CA, wait until every node has a certificate signed by the new
+root, and print the root's digest.
 
-With no flags the swarm makes the new root itself. Nodes and tasks go on
-meanwhile. A node that is down holds it up until it is back or removed. Join
-tokens are made anew with the root: ask 'swarmctl cluster join-token' for them.`,
+Without flags, the swarm generates the new root. Tasks keep running. A node that
+is down blocks the rotation until it returns or is removed. The join tokens
+change with the root: get the new ones with 'swarmctl cluster join-token'.`,
 		Example: `  swarmctl cluster rotate-ca
   swarmctl cluster rotate-ca --ca-cert root.pem --ca-key root.key
   swarmctl cluster rotate-ca --ca-cert root.pem --external-ca protocol=cfssl,url=https://ca.example.com/sign,cacert=root.pem
   swarmctl cluster rotate-ca --cancel`,
 	}
-	c.Flags().StringVar(&certFile, "ca-cert", "", "rotate to the root in `FILE`, PEM")
-	c.Flags().StringVar(&keyFile, "ca-key", "", "its key in `FILE`, PEM; not needed with --external-ca")
-	c.Flags().StringArrayVar(&external, "external-ca", nil, "have certificates of --ca-cert signed by `CA`: protocol=cfssl,url=URL[,cacert=FILE][,KEY=VALUE]")
-	c.Flags().BoolVar(&cancel, "cancel", false, "go back to the root that is being replaced")
+	c.Flags().StringVar(&certFile, "ca-cert", "", "PEM `FILE` with the new root certificate")
+	c.Flags().StringVar(&keyFile, "ca-key", "", "PEM `FILE` with the new root's key (not needed with --external-ca)")
+	c.Flags().StringArrayVar(&external, "external-ca", nil, "External `CA` that signs for --ca-cert: protocol=cfssl,url=URL[,cacert=FILE][,KEY=VALUE]")
+	c.Flags().BoolVar(&cancel, "cancel", false, "Cancel the rotation in progress and keep the current root")
 	waiting.registerDetach(c.Flags())
 	waiting.registerTimeout(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		switch {
 		case cancel && (certFile != "" || len(external) > 0):
-			return usageError(c, errors.New("--cancel goes back to the root that is there: --ca-cert and --external-ca exclude it"))
+			return usageError(c, errors.New("--cancel cannot be combined with --ca-cert or --external-ca"))
 		case keyFile != "" && certFile == "" && !cancel:
-			return usageError(c, errors.New("--ca-key is the key of --ca-cert: give both"))
+			return usageError(c, errors.New("--ca-key requires --ca-cert"))
 		case certFile == "" && slices.ContainsFunc(external, func(v string) bool { return v != "" }):
-			return usageError(c, errors.New("--external-ca has the key of --ca-cert: give both; without --ca-cert the swarm makes a root whose key only its managers have"))
+			return usageError(c, errors.New("--external-ca requires --ca-cert: an external CA cannot sign for a root that the swarm generates"))
 		}
 		control, err := a.control()
 		if err != nil {
@@ -84,7 +84,7 @@ tokens are made anew with the root: ask 'swarmctl cluster join-token' for them.`
 		}
 		switch {
 		case cancel && cluster.GetRootCa().GetRootRotation() == nil:
-			return errors.New("there is nothing to cancel: the root certificate is not being replaced")
+			return errors.New("nothing to cancel: no root CA rotation is in progress")
 		case cancel:
 			config.SigningCaCert = cluster.GetRootCa().GetCaCert()
 		case certFile != "":
@@ -103,11 +103,10 @@ tokens are made anew with the root: ask 'swarmctl cluster join-token' for them.`
 	return c
 }
 
-// finishRotation waits until the root is what an update asked for, and prints its
-// digest.
+// finishRotation waits for the rotation of c to complete and prints the new root's digest.
 func (a *app) finishRotation(ctx context.Context, c *api.Cluster, flags waitFlags) error {
 	rotation := c.GetRootCa().GetRootRotation()
-	if rotation == nil { // nothing to wait for: the root stays, or was changed at once
+	if rotation == nil { // the root is unchanged, or was replaced immediately
 		fmt.Fprintln(a.Out, c.GetRootCa().GetCaCertHash())
 		return nil
 	}
@@ -120,60 +119,59 @@ func (a *app) finishRotation(ctx context.Context, c *api.Cluster, flags waitFlag
 	if err != nil {
 		return err
 	}
-	r := rotating{target: target, since: time.Now()}
+	r := rotationTracker{target: target, since: time.Now()}
 	err = a.await(ctx, operation{
-		name: "root certificate", what: "every node has a certificate of the new root", see: "swarmctl cluster health", flags: flags,
-		look: func(ctx context.Context) (step, error) {
+		name: "root certificate", what: "the root CA rotation", see: "swarmctl cluster health", flags: flags,
+		poll: func(ctx context.Context) (step, error) {
 			h, err := insight.ClusterHealth(ctx, &skep.ClusterHealthRequest{})
 			if err != nil {
 				return step{}, err
 			}
-			return r.look(time.Now(), h)
+			return r.poll(time.Now(), h)
 		},
 	})
 	switch {
-	case absent(err):
-		return exitf(ExitError, "the root certificate is being replaced, but this manager does not say how far it is: %s\nSee 'swarmctl cluster inspect'.", status.Convert(err).Message())
+	case isUnimplemented(err):
+		return exitf(ExitError, "the rotation has started, but this manager cannot report its progress: %s\nSee 'swarmctl cluster inspect'.", status.Convert(err).Message())
 	case err == nil:
 		fmt.Fprintln(a.Out, target)
 	}
 	return err
 }
 
-// rotating is a rotation that is waited for.
-type rotating struct {
+// rotationTracker follows a rotation to the root with the target digest.
+type rotationTracker struct {
 	target string
-	// have nodes had their certificate at since, which was news.
+	// have is the number of rotated nodes; it last changed at since.
 	have  uint32
 	since time.Time
 }
 
-// look says how far it is at now.
-func (r *rotating) look(now time.Time, h *skep.ClusterHealthResponse) (step, error) {
+func (r *rotationTracker) poll(now time.Time, h *skep.ClusterHealthResponse) (step, error) {
 	p := h.GetRootRotation()
 	switch {
 	case p == nil && h.GetRootDigest() == r.target:
-		return step{text: "every node has a certificate of the new root", done: 1, all: 1, reached: true}, nil
+		return step{text: "all nodes rotated", done: 1, all: 1, reached: true}, nil
 	case p == nil:
-		return step{}, exitf(ExitFailed, "the rotation was cancelled meanwhile: the root certificate is %s still", h.GetRootDigest())
+		return step{}, exitf(ExitFailed, "the rotation was cancelled: the root certificate is still %s", h.GetRootDigest())
 	case p.RootDigest != r.target:
-		return step{}, exitf(ExitFailed, "another rotation has replaced this one: it goes to root certificate %s", p.RootDigest)
+		return step{}, exitf(ExitFailed, "the rotation was superseded by a rotation to root certificate %s", p.RootDigest)
 	}
 	if p.Converged != r.have {
 		r.have, r.since = p.Converged, now
 	}
-	return step{text: rotationText(p, now.Sub(r.since) >= stall), done: int(p.Converged), all: int(p.Nodes)}, nil
+	return step{text: rotationText(p, now.Sub(r.since) >= rotationStall), done: int(p.Converged), all: int(p.Nodes)}, nil
 }
 
-// rotationText says how far a rotation is, and which nodes have a reason to take
-// long; with all, also others that are waited for.
+// rotationText describes a rotation's progress and lists the blocked nodes. With all, it also
+// lists nodes that are merely pending.
 func rotationText(p *skep.RootRotationProgress, all bool) string {
-	text := fmt.Sprintf("%d/%d nodes have certificates of the new root", p.Converged, p.Nodes)
+	text := fmt.Sprintf("%d/%d nodes rotated", p.Converged, p.Nodes)
 	var names []string
 	for _, n := range p.Waiting {
 		name := cmp.Or(n.Hostname, n.NodeId)
 		switch {
-		case len(names) == namedNodes:
+		case len(names) == maxListedNodes:
 		case n.Reason != "":
 			names = append(names, fmt.Sprintf("%s (%s)", name, n.Reason))
 		case all:
@@ -183,7 +181,7 @@ func rotationText(p *skep.RootRotationProgress, all bool) string {
 	if len(names) == 0 {
 		return text
 	}
-	text += "; waits for " + strings.Join(names, ", ")
+	text += "; waiting for " + strings.Join(names, ", ")
 	if more := int(p.Nodes-p.Converged) - len(names); more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}

@@ -19,12 +19,11 @@ import (
 
 func (a *app) clusterHealth() *cobra.Command {
 	return &cobra.Command{
-		Use: "health", Short: "Say whether the swarm can lose a manager, and what is wrong", Args: arguments(0, 0),
-		Long: `Say whether the swarm can lose a manager, and what is wrong.
+		Use: "health", Short: "Check the health and fault tolerance of the managers", Args: arguments(0, 0),
+		Long: `Check the health and fault tolerance of the managers.
 
-The exit status is 0 when all is as well as this number of managers allows, 3
-when three managers or more can lose none, and 7 when nothing can be changed
-because no manager leads.`,
+The exit status is 3 if a swarm of three or more managers cannot tolerate another
+failure, 7 if there is no leader, and 0 otherwise.`,
 		Example: "  swarmctl cluster health\n  swarmctl cluster health -o json",
 		RunE: func(c *cobra.Command, _ []string) error {
 			insight, err := a.insight()
@@ -52,8 +51,8 @@ because no manager leads.`,
 	}
 }
 
-// leaderless is what can be said when no manager leads: what this one knows, and
-// why. It is nil when this one does not answer either.
+// leaderless builds a health report from the local node's status, for use when there is no leader.
+// It returns nil if the local node does not respond either.
 func (a *app) leaderless(ctx context.Context, reason error) *skep.ClusterHealthResponse {
 	local, err := a.local()
 	if err != nil {
@@ -65,15 +64,15 @@ func (a *app) leaderless(ctx context.Context, reason error) *skep.ClusterHealthR
 	}
 	h := &skep.ClusterHealthResponse{
 		State:   skep.ClusterHealthResponse_NO_QUORUM,
-		Verdict: "The swarm cannot be changed: no manager leads it.",
+		Verdict: "The swarm cannot be changed: it has no leader.",
 		Problems: []*skep.Problem{{
-			Severity: skep.Problem_CRITICAL, What: "no manager leads", Why: a.text(reason),
-			Next: "start the managers that are missing; if they are lost for good, start one that is left with 'swarmd --force-new-cluster'",
+			Severity: skep.Problem_CRITICAL, What: "there is no leader", Why: a.text(reason),
+			Next: "start the missing managers; if they are permanently lost, restart a remaining one with 'swarmd --force-new-cluster'",
 		}},
 	}
 	if node.State == skep.StatusResponse_LOCKED {
 		h.Verdict = "This manager is locked."
-		h.Problems[0].What, h.Problems[0].Next = "this manager cannot read what it has on disk", "give it the unlock key: 'swarmctl cluster unlock'"
+		h.Problems[0].What, h.Problems[0].Next = "this manager cannot decrypt its state", "unlock it with 'swarmctl cluster unlock'"
 	}
 	if node.Addr != "" {
 		h.Managers = append(h.Managers, &skep.ManagerHealth{NodeId: node.NodeId, Addr: node.Addr, Version: node.Version, Reachability: skep.ManagerHealth_REACHABLE})
@@ -84,12 +83,11 @@ func (a *app) leaderless(ctx context.Context, reason error) *skep.ClusterHealthR
 		}
 	}
 	if node.Message != "" && !strings.Contains(h.Problems[0].Why, node.Message) {
-		h.Problems = append(h.Problems, &skep.Problem{Severity: skep.Problem_NOTE, What: "this node says what it waits for", Why: node.Message})
+		h.Problems = append(h.Problems, &skep.Problem{Severity: skep.Problem_NOTE, What: "this node is not ready", Why: node.Message})
 	}
 	return h
 }
 
-// printHealth prints one screen, or JSON.
 func (a *app) printHealth(now time.Time, h *skep.ClusterHealthResponse) error {
 	if a.format == "json" {
 		data, err := marshalJSON(h)
@@ -106,7 +104,7 @@ func (a *app) printHealth(now time.Time, h *skep.ClusterHealthResponse) error {
 		}
 	}
 	if p := h.RootRotation; p != nil {
-		fmt.Fprintf(a.Out, "\nThe root certificate is being replaced: %s\n", rotationText(p, true))
+		fmt.Fprintf(a.Out, "\nRoot CA rotation in progress: %s\n", rotationText(p, true))
 	}
 	for _, p := range h.Problems {
 		fmt.Fprintf(a.Out, "\n%s: %s\n", severity(p.Severity), p.What)
@@ -126,12 +124,12 @@ func healthColumns(now time.Time) []column[*skep.ManagerHealth] {
 		{"STATUS", func(m *skep.ManagerHealth) string { return healthStatus(now, m) }},
 		{"ADDRESS", (*skep.ManagerHealth).GetAddr},
 		{"BEHIND", func(m *skep.ManagerHealth) string {
-			if m.RaftId == 0 { // nothing is known of its log
+			if m.RaftId == 0 { // log position unknown
 				return ""
 			}
 			return strconv.FormatUint(m.Behind, 10)
 		}},
-		{"CERTIFICATE", func(m *skep.ManagerHealth) string { return until(now, m.CertificateExpiresAt) }},
+		{"CERTIFICATE", func(m *skep.ManagerHealth) string { return timeLeft(now, m.CertificateExpiresAt) }},
 		{"VERSION", (*skep.ManagerHealth).GetVersion},
 	}
 }
@@ -152,13 +150,13 @@ func healthStatus(now time.Time, m *skep.ManagerHealth) string {
 		s = "Unknown"
 	}
 	if m.Learner {
-		s += ", catches up"
+		s += ", catching up"
 	}
 	return s
 }
 
-// until says when a certificate ends: "89 days left".
-func until(now time.Time, t *timestamppb.Timestamp) string {
+// timeLeft formats the time until t: "89 days left".
+func timeLeft(now time.Time, t *timestamppb.Timestamp) string {
 	switch {
 	case t == nil:
 		return ""
@@ -175,7 +173,7 @@ func severity(s skep.Problem_Severity) string {
 	return title(s)
 }
 
-// indent keeps what has several lines below where it began.
+// indent aligns the continuation lines of a problem's text with its first line.
 func indent(text string) string {
 	return strings.Join(slices.Collect(strings.Lines(text)), "        ")
 }

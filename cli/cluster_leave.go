@@ -18,17 +18,17 @@ import (
 func (a *app) clusterLeave() *cobra.Command {
 	var force bool
 	c := &cobra.Command{
-		Use: "leave", Short: "Take the node of this socket out of the swarm", Args: arguments(0, 0),
-		Long: `Take the node of this socket out of the swarm: its tasks are stopped, and what it
-has of the swarm on disk is removed.
+		Use: "leave", Short: "Leave the swarm", Args: arguments(0, 0),
+		Long: `Remove the local node from the swarm. Its tasks are stopped and its swarm state is
+deleted from disk.
 
-Demote a manager first with 'swarmctl node demote', so that the others agree
-without it. With --force it asks the leader itself, and leaves without an answer
-when it has heard of none for 15 seconds. When the last manager leaves, the swarm ends with
-its services, secrets and certificates.`,
+Demote a manager first with 'swarmctl node demote', so that it no longer counts
+towards the quorum. With --force, a manager asks the leader to remove it, and
+leaves anyway after 15 seconds without a leader. When the last manager leaves,
+the swarm is destroyed with its services, secrets and certificates.`,
 		Example: "  swarmctl cluster leave\n  swarmctl cluster leave --force",
 	}
-	c.Flags().BoolVarP(&force, "force", "f", false, "also a manager, without asking")
+	c.Flags().BoolVarP(&force, "force", "f", false, "Leave without confirmation, even if this node is a manager")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		local, err := a.local()
 		if err != nil {
@@ -39,7 +39,7 @@ its services, secrets and certificates.`,
 			return err
 		}
 		if (node.Manager || node.State == skep.StatusResponse_LOCKED) && !force {
-			if force, err = a.mayLeave(c.Context(), node); err != nil {
+			if force, err = a.confirmLeave(c.Context(), node); err != nil {
 				return err
 			}
 		}
@@ -48,32 +48,32 @@ its services, secrets and certificates.`,
 	return c
 }
 
-// mayLeave asks whether a manager shall leave, if there is somebody to ask.
-func (a *app) mayLeave(ctx context.Context, node *skep.StatusResponse) (bool, error) {
-	loss, last := a.loss(ctx, node)
+// confirmLeave asks the user to confirm that a manager should leave. It fails without a terminal.
+func (a *app) confirmLeave(ctx context.Context, node *skep.StatusResponse) (bool, error) {
+	leaveImpact, last := a.leaveImpact(ctx, node)
 	in, ok := a.In.(*os.File)
-	if !ok || !term.IsTerminal(int(in.Fd())) || !terminal(a.Err) {
-		next := fmt.Sprintf("Demote it first with 'swarmctl node demote %s', or give --force.", node.NodeId)
+	if !ok || !term.IsTerminal(int(in.Fd())) || !isTerminal(a.Err) {
+		next := fmt.Sprintf("Demote it first with 'swarmctl node demote %s', or use --force.", node.NodeId)
 		if last {
-			next = "If that is what you want, give --force."
+			next = "Use --force to leave anyway."
 		}
-		return false, fmt.Errorf("this node is a manager: %s\n%s", loss, next)
+		return false, fmt.Errorf("this node is a manager: %s\n%s", leaveImpact, next)
 	}
-	yes, err := confirm(a.In, a.Err, fmt.Sprintf("This node is a manager: %s\nLeave the swarm?", loss))
+	yes, err := confirm(a.In, a.Err, fmt.Sprintf("This node is a manager: %s\nLeave the swarm?", leaveImpact))
 	switch {
 	case err != nil:
 		return false, err
 	case !yes:
-		return false, errors.New("nothing was done")
+		return false, errors.New("cancelled")
 	}
 	return true, nil
 }
 
-// loss says what the swarm loses with this manager, and whether it is the last.
-func (a *app) loss(ctx context.Context, node *skep.StatusResponse) (text string, last bool) {
-	const unknown = "how the others go on without it is not known, since no manager leads."
+// leaveImpact fetches the cluster's health and returns [describeLeave] for the local manager.
+func (a *app) leaveImpact(ctx context.Context, node *skep.StatusResponse) (text string, last bool) {
+	const unknown = "the effect on the quorum is unknown because there is no leader."
 	if node.State == skep.StatusResponse_LOCKED {
-		return "it is locked, and what it has on disk is lost.", true
+		return "it is locked, and leaving deletes its state.", true
 	}
 	insight, err := a.insight()
 	if err != nil {
@@ -83,12 +83,12 @@ func (a *app) loss(ctx context.Context, node *skep.StatusResponse) (text string,
 	if err != nil {
 		return unknown, false
 	}
-	return lossOf(h, node.NodeId)
+	return describeLeave(h, node.NodeId)
 }
 
-// lossOf says what the swarm loses with the manager of a node, and whether it is
-// the last.
-func lossOf(h *skep.ClusterHealthResponse, nodeID string) (text string, last bool) {
+// describeLeave describes how a manager's departure affects the quorum, and reports whether it is
+// the last manager.
+func describeLeave(h *skep.ClusterHealthResponse, nodeID string) (text string, last bool) {
 	voters, present, counted := int(h.Voters), 0, false
 	for _, m := range h.Managers {
 		switch {
@@ -105,18 +105,18 @@ func lossOf(h *skep.ClusterHealthResponse, nodeID string) (text string, last boo
 	needed := voters/2 + 1
 	switch {
 	case voters == 0:
-		return "it is the only one. The swarm ends with it: its services, secrets, configs and certificates are lost, and no worker can be reached any more.", true
+		return "it is the only one. Leaving destroys the swarm with its services, secrets, configs and certificates, and disconnects all workers.", true
 	case present < needed:
-		return fmt.Sprintf("of the %s that are left, %d must be there and only %d can be reached, so nothing could be changed any more.", plural(voters, "manager", "managers"), needed, present), false
+		return fmt.Sprintf("the swarm would lose its quorum (%s remaining, %d needed, %d reachable).", plural(voters, "manager", "managers"), needed, present), false
 	case present == needed && voters == 1:
-		return "the only one that is left cannot be lost then.", false
+		return "only one manager would remain.", false
 	case present == needed:
-		return fmt.Sprintf("the %d that are left cannot lose another one then.", voters), false
+		return fmt.Sprintf("the remaining %d could not tolerate a failure.", voters), false
 	}
-	return fmt.Sprintf("the %d that are left can lose %d then.", voters, present-needed), false
+	return fmt.Sprintf("the remaining %d could lose %d.", voters, present-needed), false
 }
 
-// confirm asks a question to which no is the answer unless yes is typed.
+// confirm asks a yes/no question. The default is no.
 func confirm(in io.Reader, out io.Writer, question string) (bool, error) {
 	fmt.Fprintf(out, "%s [y/N] ", question)
 	answer, err := bufio.NewReader(in).ReadString('\n')
@@ -127,7 +127,7 @@ func confirm(in io.Reader, out io.Writer, question string) (bool, error) {
 	return answer == "y" || answer == "yes", nil
 }
 
-// leave asks the node to leave and tells what it is busy with.
+// leave asks the node to leave and prints its progress.
 func (a *app) leave(ctx context.Context, local skep.LocalClient, force bool) error {
 	stream, err := local.Leave(ctx, &skep.LeaveRequest{Force: force})
 	if err != nil {
@@ -144,7 +144,7 @@ func (a *app) leave(ctx context.Context, local skep.LocalClient, force bool) err
 			fmt.Fprintln(a.Out, "This node has left the swarm.")
 			return nil
 		case ctx.Err() != nil:
-			return exitf(ExitInterrupted, "interrupted; the node goes on leaving")
+			return exitf(ExitInterrupted, "interrupted; the node is still leaving")
 		case err != nil:
 			return err
 		}

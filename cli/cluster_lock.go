@@ -23,17 +23,16 @@ const unlockVariable = "SWARM_UNLOCK_KEY"
 func (a *app) clusterUnlockKey() *cobra.Command {
 	var quiet, rotate bool
 	c := &cobra.Command{
-		Use: "unlock-key [NAME]", Short: "Print the key that unlocks managers when they start", Args: arguments(0, 1),
-		Long: `Print the key that unlocks managers when they start.
+		Use: "unlock-key [NAME]", Short: "Display or rotate the unlock key", Args: arguments(0, 1),
+		Long: `Display or rotate the unlock key.
 
-Managers are locked once 'swarmctl cluster update --autolock' was said. Keep the
-key where no manager's disk is: without it, a manager that was stopped cannot
-start again. A key that was replaced still unlocks managers that have not heard
-of the new one.`,
+After 'swarmctl cluster update --autolock', a manager needs this key to restart.
+Do not store it on a manager's disk. A manager that was down during a rotation
+still needs the previous key.`,
 		Example: "  swarmctl cluster unlock-key\n  swarmctl cluster unlock-key -q --rotate > key",
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print the key only")
-	c.Flags().BoolVar(&rotate, "rotate", false, "make a new key first")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display the key")
+	c.Flags().BoolVar(&rotate, "rotate", false, "Rotate the unlock key")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		control, err := a.control()
 		if err != nil {
@@ -44,7 +43,7 @@ of the new one.`,
 			return err
 		}
 		if !cluster.GetSpec().GetEncryptionConfig().GetAutoLockManagers() {
-			return errors.New("there is no unlock key: managers are not locked; 'swarmctl cluster update --autolock' locks them and prints it")
+			return errors.New("there is no unlock key: autolock is disabled; enable it with 'swarmctl cluster update --autolock'")
 		}
 		if rotate {
 			_, err := a.updateCluster(c.Context(), control, cluster, proto.CloneOf(cluster.Spec), &api.KeyRotation{ManagerUnlockKey: true})
@@ -57,13 +56,12 @@ of the new one.`,
 	return c
 }
 
-// printUnlockKey prints the key that is valid now.
 func (a *app) printUnlockKey(ctx context.Context, quiet bool) error {
 	conn, err := a.dial()
 	if err != nil {
 		return err
 	}
-	r, err := api.NewCAClient(patient{conn, a.Err}).GetUnlockKey(ctx, &api.GetUnlockKeyRequest{})
+	r, err := api.NewCAClient(retryingConn{conn, a.Err}).GetUnlockKey(ctx, &api.GetUnlockKeyRequest{})
 	if err != nil {
 		return fmt.Errorf("read the unlock key: %w", err)
 	}
@@ -72,29 +70,29 @@ func (a *app) printUnlockKey(ctx context.Context, quiet bool) error {
 	case err != nil:
 		return err
 	case key.IsZero():
-		return errors.New("there is no unlock key: managers are not locked")
+		return errors.New("there is no unlock key: autolock is disabled")
 	case quiet:
 		fmt.Fprintln(a.Out, key.Reveal())
 		return nil
 	}
 	fmt.Fprintln(a.Out, "Unlock key:", key.Reveal())
-	fmt.Fprintln(a.Err, "Keep it where no manager's disk is: a manager that starts waits for it, see 'swarmctl cluster unlock --help'.")
+	fmt.Fprintln(a.Err, "Store this key safely, not on a manager's disk. Managers need it to restart; see 'swarmctl cluster unlock --help'.")
 	return nil
 }
 
 func (a *app) clusterUnlock() *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
-		Use: "unlock", Short: "Unlock the manager of this socket, and wait until it runs",
-		Long: `Unlock the manager of this socket, and wait until it runs.
+		Use: "unlock", Short: "Unlock the local manager",
+		Long: `Unlock the local manager and wait until it is running.
 
-The key is taken from $` + unlockVariable + `, else asked for on a terminal, else
-read from standard input. It is no argument: others could see it there. On a
-manager that runs, 'swarmctl cluster unlock-key' prints it.`,
+The key is read from $` + unlockVariable + `, a terminal prompt or standard input, in
+that order. It is not accepted as an argument, which other users could see. To
+get the key, run 'swarmctl cluster unlock-key' on a running manager.`,
 		Example: "  swarmctl cluster unlock\n  swarmctl cluster unlock < key",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return errors.New("the key is no argument, since others could see it there: it is asked for, or read from standard input")
+				return errors.New("do not pass the key as an argument, where other users can see it: enter it at the prompt or on standard input")
 			}
 			return nil
 		},
@@ -106,7 +104,7 @@ manager that runs, 'swarmctl cluster unlock-key' prints it.`,
 		if err != nil {
 			return err
 		}
-		// Nobody looks for a key that is not needed.
+		// Check first, to avoid prompting for a key that is not needed.
 		before, err := local.Status(c.Context(), &skep.StatusRequest{})
 		if err != nil {
 			return err
@@ -122,18 +120,18 @@ manager that runs, 'swarmctl cluster unlock-key' prints it.`,
 			return err
 		}
 		return a.await(c.Context(), operation{
-			name: "manager", what: "the manager runs", see: "swarmctl cluster health", flags: waiting,
-			look: func(ctx context.Context) (step, error) {
+			name: "manager", what: "the manager to start", see: "swarmctl cluster health", flags: waiting,
+			poll: func(ctx context.Context) (step, error) {
 				r, err := local.Status(ctx, &skep.StatusRequest{})
-				return starting(r), err
+				return startupStep(r), err
 			},
 		})
 	}
 	return c
 }
 
-// starting says how far a node is that was unlocked.
-func starting(r *skep.StatusResponse) step {
+// startupStep returns the startup progress of an unlocked node.
+func startupStep(r *skep.StatusResponse) step {
 	switch r.GetState() {
 	case skep.StatusResponse_RUNNING, skep.StatusResponse_UNKNOWN:
 		return step{text: "unlocked", reached: true}
@@ -141,11 +139,11 @@ func starting(r *skep.StatusResponse) step {
 		if r.GetMessage() != "" {
 			return step{text: r.GetMessage()}
 		}
-		return step{text: "starts"}
+		return step{text: "starting"}
 	}
 }
 
-// unlockKey reads the key from where it is safe.
+// unlockKey returns the key from env if that is set, and otherwise reads it from standard input.
 func (a *app) unlockKey(env string) (string, error) {
 	text := env
 	if in, ok := a.In.(*os.File); text == "" && ok && term.IsTerminal(int(in.Fd())) {
@@ -157,18 +155,18 @@ func (a *app) unlockKey(env string) (string, error) {
 		}
 		text = string(typed)
 	} else if text == "" {
-		const most = 4 << 10 // more is no key
-		read, err := io.ReadAll(io.LimitReader(a.In, most))
+		const maxInput = 4 << 10
+		read, err := io.ReadAll(io.LimitReader(a.In, maxInput))
 		if err != nil {
 			return "", fmt.Errorf("read the unlock key from standard input: %w", err)
 		}
 		text = string(read)
 	}
 	text = strings.TrimSpace(text)
-	// People paste the whole line.
+	// Accept the whole line that unlock-key prints.
 	text = strings.TrimSpace(strings.TrimPrefix(text, "Unlock key:"))
 	if text == "" {
-		return "", fmt.Errorf("no unlock key was given: type it, hand it to standard input, or set %s", unlockVariable)
+		return "", fmt.Errorf("no unlock key was given: enter it at the prompt, pass it on standard input, or set %s", unlockVariable)
 	}
 	key, err := ca.ParseUnlockKey(text)
 	return key.Reveal(), err

@@ -30,7 +30,7 @@ func noLeader() error {
 	return status.Error(codes.Unavailable, "no manager leads: host-m2 (10.0.0.2:4242) and host-m3 (10.0.0.3:4242) are unreachable\nStart one of them")
 }
 
-func TestHealthIsOneScreenAndAnExitStatus(t *testing.T) {
+func TestHealthOutputAndExitStatus(t *testing.T) {
 	bubble(t, 3, 1, func(t *testing.T, s *swarm) {
 		r := s.ctl("cluster", "health")
 		const want = `The swarm can lose 1 of its 3 managers.
@@ -49,13 +49,13 @@ host-m3   Reachable  10.0.0.3:4242  0                    v1
 		s.ctl("cluster", "health").expect(t, ExitFailed,
 			"The swarm cannot lose another manager: 2 of 3 managers are reachable and 2 are needed.\n",
 			"host-m3   Unreachable (5 minutes ago)  10.0.0.3:4242  42 ",
-			"\nCritical: manager host-m3 is unreachable since 1999-12-31T23:55:00Z\n  why:  the leader", "\n  next: start swarmd on host-m3")
+			"\nCritical: manager host-m3 is unreachable since 1999-12-31T23:55:00Z\n  why:  the leader", "\n  next: restart swarmd on host-m3")
 		s.locked(func() { s.raft.Members[1].Reachability = api.RaftMemberStatus_UNREACHABLE })
 		s.ctl("cluster", "health").expect(t, ExitUnavailable, "The swarm cannot be changed: 1 of 3 managers is reachable and 2 are needed.")
 	})
 }
 
-func TestHealthIsJSONWithTheSameExitStatus(t *testing.T) {
+func TestHealthJSON(t *testing.T) {
 	bubble(t, 3, 0, func(t *testing.T, s *swarm) {
 		s.locked(func() { s.raft.Members[2].Reachability = api.RaftMemberStatus_UNREACHABLE })
 		r := s.ctl("cluster", "health", "-o", "json")
@@ -74,21 +74,21 @@ func TestHealthIsJSONWithTheSameExitStatus(t *testing.T) {
 	})
 }
 
-func TestHealthWithoutALeaderTellsWhatThisManagerKnows(t *testing.T) {
+func TestHealthWithoutLeader(t *testing.T) {
 	bubble(t, 3, 0, func(t *testing.T, s *swarm) {
 		s.locked(func() { s.err, s.node.Leader, s.node.Message = noLeader(), false, "no manager leads yet" })
 		s.ctl("cluster", "health").expect(t, ExitUnavailable,
-			"The swarm cannot be changed: no manager leads it.\n",
+			"The swarm cannot be changed: it has no leader.\n",
 			"m1         Reachable  10.0.0.1:4242", "(unknown)  Unknown    10.0.0.2:4242", "(unknown)  Unknown    10.0.0.3:4242",
-			"\nCritical: no manager leads\n  why:  no manager leads: host-m2 (10.0.0.2:4242)", "\n        Start one of them\n", "  next: start the managers that are missing",
-			"\nNote: this node says what it waits for\n  why:  no manager leads yet\n")
+			"\nCritical: there is no leader\n  why:  no manager leads: host-m2 (10.0.0.2:4242)", "\n        Start one of them\n", "  next: start the missing managers",
+			"\nNote: this node is not ready\n  why:  no manager leads yet\n")
 		s.ctl("cluster", "health", "-o", "json").expect(t, ExitUnavailable, `"state": "NO_QUORUM"`)
 		s.locked(func() { s.node.State = skep.StatusResponse_LOCKED })
-		s.ctl("cluster", "health").expect(t, ExitUnavailable, "This manager is locked.\n", "  next: give it the unlock key: 'swarmctl cluster unlock'")
+		s.ctl("cluster", "health").expect(t, ExitUnavailable, "This manager is locked.\n", "  next: unlock it with 'swarmctl cluster unlock'")
 	})
 }
 
-func TestHealthShowsCertificatesAndTheRotationOfTheRoot(t *testing.T) {
+func TestHealthShowsRootRotation(t *testing.T) {
 	bubble(t, 1, 5, func(t *testing.T, s *swarm) {
 		root := newRoot(t)
 		s.editNode("m1", func(n *api.Node) { n.Certificate = &api.Certificate{Certificate: root} })
@@ -97,12 +97,12 @@ func TestHealthShowsCertificatesAndTheRotationOfTheRoot(t *testing.T) {
 		s.editNode("w4", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
 		s.ctl("cluster", "health").expect(t, ExitOK,
 			"The swarm cannot lose its only manager.\n", "7305 days left",
-			"\nThe root certificate is being replaced: 1/6 nodes have certificates of the new root; waits for host-w4 (it is down), host-w1, host-w2 and 2 more\n",
-			"\nWarning: the new root certificate waits for node host-w4\n")
+			"\nRoot CA rotation in progress: 1/6 nodes rotated; waiting for host-w4 (it is down), host-w1, host-w2 and 2 more\n",
+			"\nWarning: the root CA rotation is blocked by node host-w4\n")
 	})
 }
 
-func TestInspectShowsManagersRootAndLock(t *testing.T) {
+func TestClusterInspect(t *testing.T) {
 	bubble(t, 3, 1, func(t *testing.T, s *swarm) {
 		s.locked(func() { s.raft.Members[2].Reachability = api.RaftMemberStatus_UNREACHABLE })
 		s.ctl("cluster", "inspect").expect(t, ExitOK,
@@ -113,7 +113,7 @@ func TestInspectShowsManagersRootAndLock(t *testing.T) {
 			c.RootCa.RootRotation, c.RootCa.CaKey = &api.RootRotation{CaCert: newRoot(t), CaKey: []byte("KEY")}, []byte("KEY")
 		})
 		s.converge("w1")
-		s.ctl("cluster", "inspect").expect(t, ExitOK, "Root rotation:         1/4 nodes have certificates of the new root; waits for host-m1, host-m2, host-m3\n", "Autolock:              yes")
+		s.ctl("cluster", "inspect").expect(t, ExitOK, "Root rotation:         1/4 nodes rotated; waiting for host-m1, host-m2, host-m3\n", "Autolock:              yes")
 		r := s.ctl("cluster", "inspect", "-o", "json")
 		r.expect(t, ExitOK, `"auto_lock_managers": true`, `"root_rotation": {`)
 		if strings.Contains(r.out, "ca_key") {
@@ -122,7 +122,7 @@ func TestInspectShowsManagersRootAndLock(t *testing.T) {
 	})
 }
 
-func TestTheTokenComesWithAManagerThatIsReachable(t *testing.T) {
+func TestJoinTokenUsesReachableManager(t *testing.T) {
 	bubble(t, 3, 0, func(t *testing.T, s *swarm) {
 		s.ctl("cluster", "join-token", "manager").expect(t, ExitOK, "swarmd --join-addr 10.0.0.1:4242 --join-token SWMTKN-m\n")
 		s.locked(func() { s.raft.Leader, s.raft.Members[2].Reachability = 0, api.RaftMemberStatus_UNREACHABLE })
@@ -131,7 +131,7 @@ func TestTheTokenComesWithAManagerThatIsReachable(t *testing.T) {
 	})
 }
 
-func TestSettingsOfTheSwarmAreChanged(t *testing.T) {
+func TestClusterUpdate(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join(t.TempDir(), "root.pem")
 	if err := os.WriteFile(root, []byte("ROOT"), 0o600); err != nil {
@@ -141,7 +141,7 @@ func TestSettingsOfTheSwarmAreChanged(t *testing.T) {
 		s := newSwarm(t, 1, 0)
 		s.ctl("cluster", "update", "--snapshot-interval", "5000", "--keep-entries", "100", "--keep-snapshots", "2", "--heartbeat-tick", "2", "--election-tick", "20",
 			"--taskhistory", "3", "--certexpiry", "24h", "--external-ca", "protocol=cfssl,url=https://ca.test/sign,cacert="+root+",label=x", "--external-ca", `"protocol=CFSSL","url=https://other.test/a,b"`).
-			expect(t, ExitOK, clusterID+"\n", "Raft ticks from now on: heartbeat 2, election 20.\n")
+			expect(t, ExitOK, clusterID+"\n", "Raft ticks in effect: heartbeat 2, election 20.\n")
 		s.ctl("cluster", "inspect").expect(t, ExitOK, "heartbeat 2, election 20\n")
 		spec := s.clusterNow().Spec
 		if r := spec.Raft; r.SnapshotInterval != 5000 || r.LogEntriesForSlowFollowers != 100 || r.KeepOldSnapshots != 2 || r.HeartbeatTick != 2 || r.ElectionTick != 20 {
@@ -162,11 +162,11 @@ func TestSettingsOfTheSwarmAreChanged(t *testing.T) {
 	})
 }
 
-func TestAnExternalCAIsReadOrRefusedWithItsForm(t *testing.T) {
+func TestParseExternalCA(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]string{
-		"url=https://a":                               `no protocol ""`,
-		"protocol=acme,url=https://a":                 `no protocol "acme"`,
+		"url=https://a":                               `unsupported protocol ""`,
+		"protocol=acme,url=https://a":                 `unsupported protocol "acme"`,
 		"protocol=cfssl":                              `url "" does not begin with https://`,
 		"protocol=cfssl,url=http://a":                 `url "http://a" does not begin with https://`,
 		"protocol=cfssl,nonsense":                     `"nonsense" is not KEY=VALUE`,
@@ -179,12 +179,12 @@ func TestAnExternalCAIsReadOrRefusedWithItsForm(t *testing.T) {
 	}
 }
 
-func TestLockingManagersPrintsTheKeyThatUnlocksThem(t *testing.T) {
+func TestAutolockPrintsUnlockKey(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
-		s.ctl("cluster", "unlock-key").expect(t, ExitError, "managers are not locked; 'swarmctl cluster update --autolock'")
+		s.ctl("cluster", "unlock-key").expect(t, ExitError, "autolock is disabled; enable it with 'swarmctl cluster update --autolock'")
 		r := s.ctl("cluster", "update", "--autolock")
 		const first = goodKey
-		r.expect(t, ExitOK, clusterID+"\nUnlock key: "+first+"\n", "Keep it where no manager's disk is")
+		r.expect(t, ExitOK, clusterID+"\nUnlock key: "+first+"\n", "Store this key safely")
 		s.ctl("cluster", "update", "--autolock").expect(t, ExitError, "no changes detected")
 		if r := s.ctl("cluster", "unlock-key", "-q"); r.out != first+"\n" || r.errs != "" {
 			t.Errorf("got %q and %q, want the key alone", r.out, r.errs)
@@ -201,7 +201,7 @@ func TestLockingManagersPrintsTheKeyThatUnlocksThem(t *testing.T) {
 	})
 }
 
-func TestUnlockingTakesTheKeyFromStandardInputAndWaits(t *testing.T) {
+func TestUnlockReadsStdinAndWaits(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		s.with(t.Context(), goodKey, "cluster", "unlock").expect(t, ExitError, "this node is not locked")
 		s.locked(func() { s.node.State = skep.StatusResponse_LOCKED })
@@ -214,7 +214,7 @@ func TestUnlockingTakesTheKeyFromStandardInputAndWaits(t *testing.T) {
 			s.with(t.Context(), typed, "cluster", "unlock").expect(t, ExitError, want)
 		}
 		r := s.with(t.Context(), "", "cluster", "unlock", goodKey)
-		r.expect(t, ExitError, "the key is no argument")
+		r.expect(t, ExitError, "do not pass the key as an argument")
 		if strings.Contains(r.errs, goodKey) {
 			t.Errorf("the key is repeated: %s", r.errs)
 		}
@@ -227,7 +227,7 @@ func TestUnlockingTakesTheKeyFromStandardInputAndWaits(t *testing.T) {
 	})
 }
 
-func TestTheVariableWithTheKeyComesFirst(t *testing.T) {
+func TestUnlockPrefersEnvironment(t *testing.T) {
 	t.Parallel()
 	a := &app{Streams: Streams{In: strings.NewReader(wrongKey)}}
 	if got, err := a.unlockKey(goodKey); err != nil || got != goodKey {
@@ -235,7 +235,7 @@ func TestTheVariableWithTheKeyComesFirst(t *testing.T) {
 	}
 }
 
-func TestANewRootIsWaitedForNodeByNode(t *testing.T) {
+func TestRotateCAReportsProgress(t *testing.T) {
 	bubble(t, 1, 2, func(t *testing.T, s *swarm) {
 		s.after(1*time.Second, func() { s.converge("m1") })
 		s.after(2*time.Second, func() { s.converge("w1") })
@@ -248,27 +248,27 @@ func TestANewRootIsWaitedForNodeByNode(t *testing.T) {
 		start := time.Now()
 		r := s.ctl("cluster", "rotate-ca")
 		r.expect(t, ExitOK, s.clusterNow().RootCa.CaCertHash+"\n",
-			": 0/3 nodes have certificates of the new root\n", ": 1/3 nodes", ": 2/3 nodes have certificates of the new root\n",
-			": 2/3 nodes have certificates of the new root; waits for host-w2 (it is down)\n",
-			"waits for a manager: no manager leads", ": 2/3 nodes",
+			": 0/3 nodes rotated\n", ": 1/3 nodes", ": 2/3 nodes rotated\n",
+			": 2/3 nodes rotated; waiting for host-w2 (it is down)\n",
+			"waiting for a manager: no manager leads", ": 2/3 nodes",
 			// It has no reason any more, but nothing has moved for ten seconds.
-			": 2/3 nodes have certificates of the new root; waits for host-w2\n",
-			": 3/3 nodes", "every node has a certificate of the new root\n")
+			": 2/3 nodes rotated; waiting for host-w2\n",
+			": 3/3 nodes", "all nodes rotated\n")
 		if waited := time.Since(start); waited < 18*time.Second || waited > 19*time.Second {
 			t.Errorf("it came back after %s, want 18s", waited)
 		}
 	})
 }
 
-func TestARotationThatTakesLongIsLeftToTheSwarm(t *testing.T) {
+func TestRotateCATimeout(t *testing.T) {
 	bubble(t, 1, 2, func(t *testing.T, s *swarm) {
 		s.ctl("cluster", "rotate-ca", "--timeout", "12s").expect(t, ExitTimeout,
-			"Error: it is not so after 12s that every node has a certificate of the new root: 0/3 nodes have certificates of the new root; waits for host-m1, host-w1, host-w2\nThe operation goes on, see 'swarmctl cluster health'.")
+			"Error: timed out after 12s waiting for the root CA rotation: 0/3 nodes rotated; waiting for host-m1, host-w1, host-w2\nThe operation continues, see 'swarmctl cluster health'.")
 		target := ca.HashOf(s.clusterNow().RootCa.RootRotation.CaCert)
 		if r := s.ctl("cluster", "rotate-ca", "--cancel"); r.status != ExitOK || r.out != ca.HashOf([]byte("OLD"))+"\n" {
 			t.Errorf("exit status %d, got %q, want the digest of the old root", r.status, r.out+r.errs)
 		}
-		s.ctl("cluster", "rotate-ca", "--cancel").expect(t, ExitError, "there is nothing to cancel")
+		s.ctl("cluster", "rotate-ca", "--cancel").expect(t, ExitError, "nothing to cancel")
 		r := s.ctl("cluster", "rotate-ca", "--detach")
 		if now := ca.HashOf(s.clusterNow().RootCa.RootRotation.CaCert); r.status != ExitOK || r.out != now+"\n" || now == target {
 			t.Errorf("exit status %d, got %q, want the digest of another new root at once", r.status, r.out)
@@ -276,16 +276,16 @@ func TestARotationThatTakesLongIsLeftToTheSwarm(t *testing.T) {
 	})
 }
 
-func TestAnotherRotationOrItsEndEndsTheWaiting(t *testing.T) {
+func TestRotateCASupersededOrCancelled(t *testing.T) {
 	bubble(t, 1, 2, func(t *testing.T, s *swarm) {
 		s.after(2*time.Second, func() { s.editCluster(func(c *api.Cluster) { c.RootCa.RootRotation.CaCert = newRoot(t) }) })
-		s.ctl("cluster", "rotate-ca").expect(t, ExitFailed, "another rotation has replaced this one: it goes to root certificate sha256:")
+		s.ctl("cluster", "rotate-ca").expect(t, ExitFailed, "superseded by a rotation to root certificate sha256:")
 		s.after(2*time.Second, func() { s.editCluster(func(c *api.Cluster) { c.RootCa.RootRotation = nil }) })
-		s.ctl("cluster", "rotate-ca").expect(t, ExitFailed, "the rotation was cancelled meanwhile: the root certificate is "+ca.HashOf([]byte("OLD")))
+		s.ctl("cluster", "rotate-ca").expect(t, ExitFailed, "the rotation was cancelled: the root certificate is still "+ca.HashOf([]byte("OLD")))
 	})
 }
 
-func TestARootThatIsGivenIsRotatedTo(t *testing.T) {
+func TestRotateCAToGivenRoot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cert, key := filepath.Join(dir, "c"), filepath.Join(dir, "k")
@@ -305,14 +305,14 @@ func TestARootThatIsGivenIsRotatedTo(t *testing.T) {
 		if got := s.clusterNow().Spec.CaConfig.ExternalCas; len(got) != 1 || got[0].Url != "https://a/b" {
 			t.Errorf("external CAs are %v, want the one that was given", got)
 		}
-		s.ctl("cluster", "rotate-ca", "--ca-key", key).expect(t, ExitError, "--ca-key is the key of --ca-cert")
-		s.ctl("cluster", "rotate-ca", "--external-ca", "protocol=cfssl,url=https://a/b").expect(t, ExitError, "--external-ca has the key of --ca-cert")
-		s.ctl("cluster", "rotate-ca", "--cancel", "--ca-cert", cert).expect(t, ExitError, "--cancel goes back")
+		s.ctl("cluster", "rotate-ca", "--ca-key", key).expect(t, ExitError, "--ca-key requires --ca-cert")
+		s.ctl("cluster", "rotate-ca", "--external-ca", "protocol=cfssl,url=https://a/b").expect(t, ExitError, "--external-ca requires --ca-cert")
+		s.ctl("cluster", "rotate-ca", "--cancel", "--ca-cert", cert).expect(t, ExitError, "--cancel cannot be combined")
 		s.ctl("cluster", "rotate-ca", "--ca-cert", filepath.Join(dir, "none")).expect(t, ExitError, "--ca-cert: open ")
 	})
 }
 
-func TestAWorkerLeavesAndTellsHow(t *testing.T) {
+func TestWorkerLeave(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		s.locked(func() { s.node.NodeId, s.node.Manager, s.node.Leader, s.node.Addr = "w1", false, false, "" })
 		r := s.ctl("cluster", "leave")
@@ -323,10 +323,10 @@ func TestAWorkerLeavesAndTellsHow(t *testing.T) {
 	})
 }
 
-func TestAManagerLeavesWithForceOnly(t *testing.T) {
+func TestManagerLeaveRequiresForce(t *testing.T) {
 	bubble(t, 3, 0, func(t *testing.T, s *swarm) {
 		s.with(t.Context(), "y\n", "cluster", "leave").expect(t, ExitError,
-			"Error: this node is a manager: the 2 that are left cannot lose another one then.\nDemote it first with 'swarmctl node demote m1', or give --force.\n")
+			"Error: this node is a manager: the remaining 2 could not tolerate a failure.\nDemote it first with 'swarmctl node demote m1', or use --force.\n")
 		if len(s.left) != 0 {
 			t.Errorf("it was asked to leave: %v", s.left)
 		}
@@ -334,32 +334,32 @@ func TestAManagerLeavesWithForceOnly(t *testing.T) {
 	})
 }
 
-func TestTheLastManagerEndsTheSwarm(t *testing.T) {
+func TestLastManagerLeave(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
-		s.ctl("cluster", "leave").expect(t, ExitError, "it is the only one. The swarm ends with it", "\nIf that is what you want, give --force.\n")
+		s.ctl("cluster", "leave").expect(t, ExitError, "it is the only one. Leaving destroys the swarm", "\nUse --force to leave anyway.\n")
 	})
 }
 
-func TestInterruptingLeaveSaysThatItGoesOn(t *testing.T) {
+func TestLeaveInterrupted(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		defer cancel()
-		s.with(ctx, "", "cluster", "leave", "--force").expect(t, ExitInterrupted, "interrupted; the node goes on leaving")
+		s.with(ctx, "", "cluster", "leave", "--force").expect(t, ExitInterrupted, "interrupted; the node is still leaving")
 	})
 }
 
-func TestWhatIsLostWithAManagerIsSaid(t *testing.T) {
+func TestDescribeLeave(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		why                   string
 		managers, unreachable int
 		want                  string
 	}{
-		{"the last takes all with it", 1, 0, "The swarm ends with it"},
-		{"of two one is left", 2, 0, "the only one that is left cannot be lost"},
-		{"three become two", 3, 0, "the 2 that are left cannot lose another one"},
-		{"five become four", 5, 0, "the 4 that are left can lose 1 then"},
-		{"without it the rest is too few", 3, 1, "of the 2 managers that are left, 2 must be there and only 1 can be reached"},
+		{"the last takes all with it", 1, 0, "Leaving destroys the swarm"},
+		{"of two one is left", 2, 0, "only one manager would remain"},
+		{"three become two", 3, 0, "the remaining 2 could not tolerate a failure"},
+		{"five become four", 5, 0, "the remaining 4 could lose 1"},
+		{"without it the rest is too few", 3, 1, "lose its quorum (2 managers remaining, 2 needed, 1 reachable)"},
 	} {
 		h := &skep.ClusterHealthResponse{Voters: uint32(c.managers)}
 		for i := range c.managers {
@@ -372,13 +372,13 @@ func TestWhatIsLostWithAManagerIsSaid(t *testing.T) {
 			}
 			h.Managers = append(h.Managers, m)
 		}
-		if got, last := lossOf(h, "m"); !strings.Contains(got, c.want) || last != (c.managers == 1) {
+		if got, last := describeLeave(h, "m"); !strings.Contains(got, c.want) || last != (c.managers == 1) {
 			t.Errorf("%s: got %q and that it is the last: %v; want %q", c.why, got, last, c.want)
 		}
 	}
 }
 
-func TestNoIsTheAnswerUnlessYesIsTyped(t *testing.T) {
+func TestConfirmDefaultsToNo(t *testing.T) {
 	t.Parallel()
 	for typed, want := range map[string]bool{"y\n": true, "YES\n": true, "": false, "\n": false, "no\n": false, "yep\n": false} {
 		var out strings.Builder
@@ -388,25 +388,25 @@ func TestNoIsTheAnswerUnlessYesIsTyped(t *testing.T) {
 	}
 }
 
-func TestACertificateHasSomeTimeLeftOrHasExpired(t *testing.T) {
+func TestTimeLeft(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	for left, want := range map[time.Duration]string{-1: "expired", 0: "expired", time.Minute: "1 minute left", 49 * time.Hour: "2 days left"} {
-		if got := until(now, timestamppb.New(now.Add(left))); got != want {
+		if got := timeLeft(now, timestamppb.New(now.Add(left))); got != want {
 			t.Errorf("%s: got %q, want %q", left, got, want)
 		}
 	}
 }
 
-func TestTicksOutOfRangeAreStoredAndTheNearestAreNamed(t *testing.T) {
+func TestRaftTicksAreClamped(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm(t, 1, 0)
 		for _, c := range []struct{ heartbeat, election, want string }{
 			{"0", "0", "heartbeat 1, election 10.\n"},
-			{"1", "3", "heartbeat 1, election 10 (the nearest to 1 and 3 that managers keep)"},
-			{"9", "25", "heartbeat 3, election 25 (the nearest to 9 and 25 that managers keep)"},
-			{"1", "4294967295", "heartbeat 1, election 250 (the nearest to 1 and 4294967295 that managers keep)"},
+			{"1", "3", "heartbeat 1, election 10 (clamped from 1 and 3)"},
+			{"9", "25", "heartbeat 3, election 25 (clamped from 9 and 25)"},
+			{"1", "4294967295", "heartbeat 1, election 250 (clamped from 1 and 4294967295)"},
 		} {
 			s.ctl("cluster", "update", "--heartbeat-tick", c.heartbeat, "--election-tick", c.election).expect(t, ExitOK, c.want)
 		}

@@ -19,7 +19,7 @@ import (
 func (a *app) clusterUpdate() *cobra.Command {
 	var f clusterFlags
 	c := &cobra.Command{
-		Use: "update [NAME] [flags]", Short: "Change the swarm's settings", Args: arguments(0, 1),
+		Use: "update [NAME] [flags]", Short: "Update the swarm's settings", Args: arguments(0, 1),
 		Example: `  swarmctl cluster update --heartbeatperiod 2s
   swarmctl cluster update --rotate-join-token worker
   swarmctl cluster update --autolock
@@ -56,7 +56,7 @@ func (a *app) clusterUpdate() *cobra.Command {
 		}
 		fmt.Fprintln(a.Out, updated.Id)
 		if c.Flags().Changed("heartbeat-tick") || c.Flags().Changed("election-tick") {
-			fmt.Fprintf(a.Err, "Raft ticks from now on: %s.\n", raftTicks(updated.GetSpec().GetRaft()))
+			fmt.Fprintf(a.Err, "Raft ticks in effect: %s.\n", raftTicks(updated.GetSpec().GetRaft()))
 		}
 		if is := updated.GetSpec().GetEncryptionConfig().GetAutoLockManagers(); is && (!was || f.rotateUnlockKey) {
 			return a.printUnlockKey(c.Context(), false)
@@ -66,14 +66,14 @@ func (a *app) clusterUpdate() *cobra.Command {
 	return c
 }
 
-// updateCluster changes a cluster that has not changed since it was read.
+// updateCluster writes spec. It fails if the cluster has changed since c was read.
 func (a *app) updateCluster(ctx context.Context, control api.ControlClient, c *api.Cluster, spec *api.ClusterSpec, rotation *api.KeyRotation) (*api.Cluster, error) {
 	r, err := control.UpdateCluster(ctx, &api.UpdateClusterRequest{
 		ClusterId: c.Id, ClusterVersion: c.GetMeta().GetVersion(), Spec: spec, Rotation: rotation})
 	return r.GetCluster(), err
 }
 
-// clusterFlags are the settings of a swarm.
+// clusterFlags are the flags of cluster update.
 type clusterFlags struct {
 	history                                  int64
 	expiry, heartbeat                        time.Duration
@@ -89,23 +89,23 @@ type clusterFlags struct {
 
 func (f *clusterFlags) register(c *cobra.Command) {
 	flags := c.Flags()
-	flags.Int64Var(&f.history, "taskhistory", 0, "keep `N` tasks of each slot that have ended")
-	flags.DurationVar(&f.heartbeat, "heartbeatperiod", 0, "nodes say every `TIME` that they are there; one that is silent for three is down")
-	flags.DurationVar(&f.expiry, "certexpiry", 0, "certificates of nodes are valid for `TIME`, 1h at least")
-	flags.StringVar(&f.logDriver, "log-driver", "", "log `DRIVER` of tasks that name none")
-	f.logOptions = pairs(flags, "log-opt", "", "option `KEY=VALUE` of that log driver")
-	flags.BoolVar(&f.autolock, "autolock", false, "managers ask for the unlock key when they start; --autolock=false ends that")
-	flags.StringArrayVar(&f.externalCAs, "external-ca", nil, "have certificates signed by `CA`: protocol=cfssl,url=URL[,cacert=FILE][,KEY=VALUE]; an empty one ends that")
-	flags.Uint64Var(&f.snapshotInterval, "snapshot-interval", 0, "managers write a snapshot every `N` entries of the log")
-	flags.Uint64Var(&f.keepSnapshots, "keep-snapshots", 0, "managers keep `N` snapshots beside the newest")
-	flags.Uint64Var(&f.entries, "keep-entries", 0, "managers keep `N` entries behind a snapshot, so that one that lags need not load it")
-	flags.Uint32Var(&f.heartbeatTick, "heartbeat-tick", 0, "the leader says every `N` ticks of 80 ms that it leads: 1 to a tenth of --election-tick")
-	flags.Uint32Var(&f.electionTick, "election-tick", 0, "managers elect after `N` ticks of 80 ms without a leader: 10 to 250; more for links or machines that stall")
-	flags.StringSliceVar(&f.rotate, "rotate-join-token", nil, "make a new join token for `ROLE` worker or manager; the old one is refused from then on")
-	flags.BoolVar(&f.rotateUnlockKey, "rotate-unlock-key", false, "make a new unlock key and print it")
+	flags.Int64Var(&f.history, "taskhistory", 0, "Keep `N` finished tasks per slot")
+	flags.DurationVar(&f.heartbeat, "heartbeatperiod", 0, "`TIME` between node heartbeats; a node that misses three is down")
+	flags.DurationVar(&f.expiry, "certexpiry", 0, "Validity `TIME` of node certificates (minimum 1h)")
+	flags.StringVar(&f.logDriver, "log-driver", "", "Default logging `DRIVER` for tasks")
+	f.logOptions = pairs(flags, "log-opt", "", "Option `KEY=VALUE` for the default logging driver")
+	flags.BoolVar(&f.autolock, "autolock", false, "Require the unlock key to start a manager (disable with --autolock=false)")
+	flags.StringArrayVar(&f.externalCAs, "external-ca", nil, "External `CA` that signs node certificates: protocol=cfssl,url=URL[,cacert=FILE][,KEY=VALUE]; empty to remove")
+	flags.Uint64Var(&f.snapshotInterval, "snapshot-interval", 0, "Take a raft snapshot every `N` log entries")
+	flags.Uint64Var(&f.keepSnapshots, "keep-snapshots", 0, "Keep `N` additional raft snapshots")
+	flags.Uint64Var(&f.entries, "keep-entries", 0, "Keep `N` log entries before a snapshot for slow followers")
+	flags.Uint32Var(&f.heartbeatTick, "heartbeat-tick", 0, "Send a raft heartbeat every `N` ticks of 80 ms (1 to a tenth of --election-tick)")
+	flags.Uint32Var(&f.electionTick, "election-tick", 0, "Start an election after `N` ticks of 80 ms without a leader (10 to 250); raise for slow links or hosts")
+	flags.StringSliceVar(&f.rotate, "rotate-join-token", nil, "Rotate the join token for `ROLE` (worker or manager)")
+	flags.BoolVar(&f.rotateUnlockKey, "rotate-unlock-key", false, "Rotate the unlock key and print the new one")
 }
 
-// apply changes in spec what was given.
+// apply copies the flags that were set into spec.
 func (f *clusterFlags) apply(c *cobra.Command, spec *api.ClusterSpec) error {
 	raft := func() *api.RaftConfig { return orNew(&spec.Raft) }
 	for flag, set := range map[string]func(){
@@ -135,10 +135,10 @@ func (f *clusterFlags) apply(c *cobra.Command, spec *api.ClusterSpec) error {
 	return err
 }
 
-// rotation says which keys are to be made anew; nil if none is.
+// rotation returns the keys to rotate, or nil if there are none.
 func (f *clusterFlags) rotation() (*api.KeyRotation, error) {
 	if len(f.rotate) == 0 && !f.rotateUnlockKey {
-		return nil, nil //nolint:nilnil // nil is the request for none
+		return nil, nil //nolint:nilnil // nil means no rotation
 	}
 	rotation := &api.KeyRotation{ManagerUnlockKey: f.rotateUnlockKey}
 	for _, role := range f.rotate {
@@ -148,13 +148,13 @@ func (f *clusterFlags) rotation() (*api.KeyRotation, error) {
 		case "manager":
 			rotation.ManagerJoinToken = true
 		default:
-			return nil, fmt.Errorf("--rotate-join-token: no role %q: choose worker or manager", role)
+			return nil, fmt.Errorf("--rotate-join-token: invalid role %q: choose worker or manager", role)
 		}
 	}
 	return rotation, nil
 }
 
-// parseExternalCAs reads all values of --external-ca; an empty one is none.
+// parseExternalCAs parses the values of --external-ca, skipping empty ones.
 func parseExternalCAs(values []string) ([]*api.ExternalCA, error) {
 	var cas []*api.ExternalCA
 	for _, v := range values {
@@ -170,8 +170,7 @@ func parseExternalCAs(values []string) ([]*api.ExternalCA, error) {
 	return cas, nil
 }
 
-// parseExternalCA reads "protocol=cfssl,url=URL[,cacert=FILE][,KEY=VALUE]", which
-// is a line of CSV: a value may be quoted.
+// parseExternalCA parses the CSV record "protocol=cfssl,url=URL[,cacert=FILE][,KEY=VALUE]".
 func parseExternalCA(v string) (*api.ExternalCA, error) {
 	const form = "protocol=cfssl,url=https://HOST/PATH[,cacert=FILE][,KEY=VALUE]"
 	fields, err := csv.NewReader(strings.NewReader(v)).Read()
@@ -184,7 +183,7 @@ func parseExternalCA(v string) (*api.ExternalCA, error) {
 		key, value, ok := strings.Cut(field, "=")
 		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
 		if !ok || key == "" {
-			return nil, fmt.Errorf("%q is not KEY=VALUE; give %s", field, form)
+			return nil, fmt.Errorf("%q is not KEY=VALUE; use %s", field, form)
 		}
 		switch strings.ToLower(key) {
 		case "protocol":
@@ -193,7 +192,7 @@ func parseExternalCA(v string) (*api.ExternalCA, error) {
 			ca.Url = value
 		case "cacert":
 			if ca.CaCert, err = os.ReadFile(value); err != nil {
-				return nil, fmt.Errorf("the root that the CA signs with: %w", err)
+				return nil, fmt.Errorf("read cacert: %w", err)
 			}
 		default:
 			if ca.Options == nil {
@@ -204,9 +203,9 @@ func parseExternalCA(v string) (*api.ExternalCA, error) {
 	}
 	switch {
 	case !strings.EqualFold(protocol, "cfssl"):
-		return nil, fmt.Errorf("no protocol %q: there is cfssl; give %s", protocol, form)
+		return nil, fmt.Errorf("unsupported protocol %q; use %s", protocol, form)
 	case !strings.HasPrefix(ca.Url, "https://"):
-		return nil, fmt.Errorf("url %q does not begin with https://: certificates are asked for over TLS only; give %s", ca.Url, form)
+		return nil, fmt.Errorf("url %q does not begin with https://; use %s", ca.Url, form)
 	}
 	return ca, nil
 }

@@ -13,8 +13,8 @@ import (
 func (a *app) config() *cobra.Command {
 	name := func(c *api.Config) string { return c.GetSpec().GetAnnotations().GetName() }
 	template := func(c *api.Config) string { return c.GetSpec().GetTemplating().GetName() }
-	return dataNoun[*api.Config]{
-		kind: "config", short: "Manage configs: bytes that tasks read as files", argument: "CONFIG",
+	return dataCommands[*api.Config]{
+		kind: "config", short: "Manage configs", argument: "CONFIG",
 		finder: a.configs,
 		create: func(ctx context.Context, control api.ControlClient, c content) (*api.Config, error) {
 			r, err := control.CreateConfig(ctx, &api.CreateConfigRequest{Spec: &api.ConfigSpec{

@@ -19,11 +19,11 @@ import (
 const (
 	localSocket  = ".skep/swarmd.sock"
 	systemSocket = "/var/run/swarmd.sock"
-	// A list of 100,000 tasks is larger than gRPC's usual 4 MiB.
+	// A list of 100,000 tasks exceeds gRPC's default limit of 4 MiB.
 	maxMessage = 1 << 30
 )
 
-// dial connects to the node's socket, once for each run.
+// dial returns the connection to the node's socket, creating it on first use.
 func (a *app) dial() (grpc.ClientConnInterface, error) {
 	if a.conn != nil {
 		return a.conn, nil
@@ -41,7 +41,7 @@ func (a *app) dial() (grpc.ClientConnInterface, error) {
 		return nil, fmt.Errorf("connect to %s: %w", path, err)
 	}
 	a.conn = conn
-	a.close = func() { _ = conn.Close() } // the process ends; nothing is left to lose
+	a.close = func() { _ = conn.Close() } // the process is about to exit
 	return a.conn, nil
 }
 
@@ -50,7 +50,7 @@ func (a *app) control() (api.ControlClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	return api.NewControlClient(patient{conn, a.Err}), nil
+	return api.NewControlClient(retryingConn{conn, a.Err}), nil
 }
 
 func (a *app) rollout() (skep.RolloutClient, error) {
@@ -58,7 +58,7 @@ func (a *app) rollout() (skep.RolloutClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	return skep.NewRolloutClient(patient{conn, a.Err}), nil
+	return skep.NewRolloutClient(retryingConn{conn, a.Err}), nil
 }
 
 func (a *app) local() (skep.LocalClient, error) {
@@ -91,9 +91,8 @@ func (a *app) watch(ctx context.Context, entries ...*api.WatchRequest_WatchEntry
 	return stream, err
 }
 
-// findSocket returns the first socket of the places that swarmctl looks at. A
-// socket below the working directory counts only when it belongs to the caller:
-// anybody may have put one into a shared directory.
+// findSocket returns the path of the control socket. A socket under the working directory is used
+// only if the caller owns it, because another user could have planted one in a shared directory.
 func findSocket(flag, env string, stat func(string) (fs.FileInfo, error)) (string, error) {
 	if flag != "" {
 		return flag, nil
@@ -102,23 +101,23 @@ func findSocket(flag, env string, stat func(string) (fs.FileInfo, error)) (strin
 		return env, nil
 	}
 	tried := []string{}
-	for _, place := range []struct {
-		path string
-		mine bool
+	for _, candidate := range []struct {
+		path    string
+		mustOwn bool
 	}{{localSocket, true}, {systemSocket, false}} {
-		info, err := stat(place.path)
+		info, err := stat(candidate.path)
 		switch {
 		case err != nil:
-			tried = append(tried, place.path+" (not there)")
+			tried = append(tried, candidate.path+" (not found)")
 		case info.Mode()&fs.ModeSocket == 0:
-			tried = append(tried, place.path+" (not a socket)")
-		case place.mine && !ownedByCaller(info):
-			tried = append(tried, place.path+" (belongs to somebody else)")
+			tried = append(tried, candidate.path+" (not a socket)")
+		case candidate.mustOwn && !ownedByCaller(info):
+			tried = append(tried, candidate.path+" (owned by another user)")
 		default:
-			return place.path, nil
+			return candidate.path, nil
 		}
 	}
-	return "", exitf(ExitUnavailable, "no node found: tried %s\nStart one with 'make run' or 'swarmd', or name its socket with --socket or SWARM_SOCKET.",
+	return "", exitf(ExitUnavailable, "no node found: tried %s\nStart swarmd, or specify its socket with --socket or SWARM_SOCKET.",
 		strings.Join(tried, ", "))
 }
 

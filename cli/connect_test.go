@@ -28,7 +28,7 @@ func (f file) ModTime() time.Time { return time.Time{} }
 func (f file) IsDir() bool        { return false }
 func (f file) Sys() any           { return &syscall.Stat_t{Uid: uint32(f.uid)} }
 
-func TestTheSocketIsLookedForInOrder(t *testing.T) {
+func TestFindSocket(t *testing.T) {
 	t.Parallel()
 	mine := file{fs.ModeSocket, os.Getuid()}
 	foreign := file{fs.ModeSocket, os.Getuid() + 1}
@@ -41,8 +41,8 @@ func TestTheSocketIsLookedForInOrder(t *testing.T) {
 		{why: "then the environment", env: "b", files: map[string]file{localSocket: mine}, want: "b"},
 		{why: "then the working directory", files: map[string]file{localSocket: mine, systemSocket: foreign}, want: localSocket},
 		{why: "unless that socket is somebody else's", files: map[string]file{localSocket: foreign, systemSocket: foreign}, want: systemSocket},
-		{why: "a file is no socket", files: map[string]file{localSocket: {0, os.Getuid()}}, want: "!" + localSocket + " (not a socket), " + systemSocket + " (not there)"},
-		{why: "nothing is there", want: "!Start one with 'make run'"},
+		{why: "a file is no socket", files: map[string]file{localSocket: {0, os.Getuid()}}, want: "!" + localSocket + " (not a socket), " + systemSocket + " (not found)"},
+		{why: "nothing is there", want: "!Start swarmd"},
 	} {
 		got, err := findSocket(c.flag, c.env, func(path string) (fs.FileInfo, error) {
 			if f, ok := c.files[path]; ok {
@@ -60,7 +60,7 @@ func TestTheSocketIsLookedForInOrder(t *testing.T) {
 	}
 }
 
-func TestExitStatusSaysHowACommandEnded(t *testing.T) {
+func TestExitStatus(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		err  error

@@ -16,11 +16,11 @@ import (
 	"skep/model"
 )
 
-// dataNoun is what secrets and configs have in common: named bytes that are
-// created from a file and never change.
-type dataNoun[T object] struct {
+// dataCommands builds the commands shared by secrets and configs: immutable data created from a
+// file.
+type dataCommands[T object] struct {
 	kind, short string
-	argument    string // what a help text calls it
+	argument    string // placeholder in usage lines
 	finder      func(api.ControlClient) finder[T]
 	create      func(ctx context.Context, control api.ControlClient, c content) (T, error)
 	remove      func(ctx context.Context, control api.ControlClient, id string) error
@@ -30,19 +30,19 @@ type dataNoun[T object] struct {
 	hasDriver   bool
 }
 
-// content is what a secret or config is made of.
+// content holds the spec fields of a new secret or config.
 type content struct {
 	annotations *api.Annotations
 	data        []byte
-	driver      *api.Driver // nil: the data is the content
-	templating  *api.Driver // nil: it is taken as it is
+	driver      *api.Driver // nil unless a plugin provides the data
+	templating  *api.Driver // nil unless the data is a template
 }
 
-func (d dataNoun[T]) command(a *app) *cobra.Command {
-	return noun(d.kind, d.short, d.createCommand(a), d.listCommand(a), d.inspectCommand(a), d.removeCommand(a))
+func (d dataCommands[T]) command(a *app) *cobra.Command {
+	return commandGroup(d.kind, d.short, d.createCommand(a), d.listCommand(a), d.inspectCommand(a), d.removeCommand(a))
 }
 
-func (d dataNoun[T]) createCommand(a *app) *cobra.Command {
+func (d dataCommands[T]) createCommand(a *app) *cobra.Command {
 	var name, file, driver, templating string
 	var template bool
 	var labels *map[string]string
@@ -63,7 +63,7 @@ func (d dataNoun[T]) createCommand(a *app) *cobra.Command {
 				file = rest[0]
 			}
 			if driver != "" && file != "" {
-				return fmt.Errorf("the content is given twice: driver %s provides it; leave FILE out, or --driver", driver)
+				return fmt.Errorf("the content is given twice: driver %s provides it; omit either FILE or --driver", driver)
 			}
 			if template {
 				templating = cmp.Or(templating, model.TemplateDriver)
@@ -78,30 +78,30 @@ func (d dataNoun[T]) createCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			made, err := d.create(c.Context(), control, content{
+			created, err := d.create(c.Context(), control, content{
 				annotations: &api.Annotations{Name: name, Labels: *labels},
-				data:        data, driver: named(driver), templating: named(templating),
+				data:        data, driver: driverNamed(driver), templating: driverNamed(templating),
 			})
 			if err != nil {
 				return err
 			}
-			fmt.Fprintln(a.Out, made.GetId())
+			fmt.Fprintln(a.Out, created.GetId())
 			return nil
 		},
 	}
-	c.Flags().StringVar(&name, "name", "", "its `NAME`, if not given as an argument")
-	c.Flags().StringVarP(&file, "file", "f", "", "read the content from `FILE` (-: standard input)")
-	labels = pairs(c.Flags(), "label", "l", "label `KEY=VALUE`")
-	c.Flags().BoolVar(&template, "template", false, "expand {{.Service.Name}} and its like for each task")
-	c.Flags().StringVar(&templating, "template-driver", "", "the same, as other tools write it: `DRIVER` is golang")
+	c.Flags().StringVar(&name, "name", "", "`NAME`, if not given as an argument")
+	c.Flags().StringVarP(&file, "file", "f", "", "Read the content from `FILE` (- for standard input)")
+	labels = pairs(c.Flags(), "label", "l", "Set a label `KEY=VALUE`")
+	c.Flags().BoolVar(&template, "template", false, "Expand templates such as {{.Service.Name}} for each task")
+	c.Flags().StringVar(&templating, "template-driver", "", "Template `DRIVER`; golang is the same as --template")
 	if d.hasDriver {
-		c.Flags().StringVarP(&driver, "driver", "d", "", "have the plugin `DRIVER` of the managers provide the content for each task")
+		c.Flags().StringVarP(&driver, "driver", "d", "", "Secret `DRIVER`: a manager plugin that provides the content for each task")
 	}
 	return c
 }
 
-// named is the driver of that name, nil if there is no name.
-func named(driver string) *api.Driver {
+// driverNamed returns a driver reference, or nil if the name is empty.
+func driverNamed(driver string) *api.Driver {
 	if driver == "" {
 		return nil
 	}
@@ -128,13 +128,13 @@ func nameArg(flag string, args []string) (name string, rest []string, err error)
 	case len(args) > 0:
 		return args[0], args[1:], nil
 	}
-	return "", nil, fmt.Errorf("a name is missing: give it as an argument or with --name")
+	return "", nil, fmt.Errorf("a name is missing: pass it as an argument or with --name")
 }
 
-func (d dataNoun[T]) listCommand(a *app) *cobra.Command {
+func (d dataCommands[T]) listCommand(a *app) *cobra.Command {
 	var quiet bool
 	c := &cobra.Command{
-		Use: "ls", Aliases: []string{"list"}, Short: "List " + d.kind + "s, the newest first", Args: arguments(0, 0),
+		Use: "ls", Aliases: []string{"list"}, Short: "List " + d.kind + "s", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			control, err := a.control()
 			if err != nil {
@@ -149,13 +149,13 @@ func (d dataNoun[T]) listCommand(a *app) *cobra.Command {
 			return list(a, quiet, items, append(d.columns, column[T]{"CREATED", func(v T) string { return age(now, d.created(v)) }}))
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print IDs only")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
 	return c
 }
 
-func (d dataNoun[T]) inspectCommand(a *app) *cobra.Command {
+func (d dataCommands[T]) inspectCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "inspect " + d.argument, Short: "Show one " + d.kind, Args: arguments(1, 1),
+		Use: "inspect " + d.argument, Short: "Display details of a " + d.kind, Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
 			if err != nil {
@@ -170,9 +170,9 @@ func (d dataNoun[T]) inspectCommand(a *app) *cobra.Command {
 	}
 }
 
-func (d dataNoun[T]) removeCommand(a *app) *cobra.Command {
+func (d dataCommands[T]) removeCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "rm " + d.argument + "…", Aliases: []string{"remove"}, Short: "Remove " + d.kind + "s that no service uses", Args: arguments(1, -1),
+		Use: "rm " + d.argument + "…", Aliases: []string{"remove"}, Short: "Remove one or more " + d.kind + "s", Args: arguments(1, -1),
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
 			if err != nil {

@@ -1,12 +1,10 @@
-// Package cli is swarmctl: a command for each verb, a file for each noun.
+// Package cli implements swarmctl.
 //
-// It reads and changes a swarm through the control API on a node's unix socket
-// and holds no state of its own. Data goes to standard output, progress and
-// warnings to standard error. Tables are for people; "-o json" is protojson with
-// proto field names, one array for a list and one object for an inspect, and
-// stays stable. Names, IDs and unique prefixes of either are accepted wherever
-// an object is named. A request of which a manager says that nothing was done, as
-// while another is elected, is made again for a few seconds; any other is made once.
+// Commands call the control API on a node's unix socket and keep no state. Data goes to
+// standard output; progress and warnings go to standard error. Tables are meant for people.
+// "-o json" is stable: protojson with proto field names, an array for a list and an object
+// for an inspect. An object can be given by name, ID or a unique prefix of either.
 //
-// The exit status says how a command ended: see [ExitStatus].
+// A request is retried for a few seconds only if the manager reports that it had no effect,
+// such as during an election. See [ExitStatus] for exit statuses.
 package cli

@@ -13,27 +13,27 @@ import (
 
 // The exit statuses of swarmctl. They are part of its interface.
 const (
-	ExitOK          = 0   // the final state was reached
-	ExitError       = 1   // wrong usage, or any error without a status of its own
-	ExitFailed      = 3   // it converged to a failure
-	ExitTimeout     = 4   // the time ran out; the operation goes on
-	ExitNotFound    = 5   // what was named does not exist
-	ExitConflict    = 6   // the object changed meanwhile
-	ExitUnavailable = 7   // no manager, no leader or no quorum answers
-	ExitInterrupted = 130 // interrupted; the operation goes on
+	ExitOK          = 0   // success
+	ExitError       = 1   // invalid usage or any other error
+	ExitFailed      = 3   // the operation failed or was rolled back
+	ExitTimeout     = 4   // timed out; the operation continues
+	ExitNotFound    = 5   // the object does not exist
+	ExitConflict    = 6   // the object was modified concurrently
+	ExitUnavailable = 7   // no manager, leader or quorum is available
+	ExitInterrupted = 130 // interrupted; the operation continues
 )
 
 const exitHelp = `Exit status:
-  0    done: the final state was reached
-  1    wrong usage, or an error without a status of its own
-  3    it converged to a failure
-  4    the time ran out; the operation goes on
-  5    what was named does not exist
-  6    the object changed meanwhile: look again and repeat
-  7    no manager, no leader or no quorum answers
-  130  interrupted; the operation goes on`
+  0    Success
+  1    Invalid usage or any other error
+  3    The operation failed or was rolled back
+  4    Timed out; the operation continues
+  5    The object does not exist
+  6    The object was modified concurrently; try again
+  7    No manager, leader or quorum is available
+  130  Interrupted; the operation continues`
 
-// exitError is an error that brings its exit status along.
+// exitError is an error with a specific exit status.
 type exitError struct {
 	status int
 	text   string
@@ -45,7 +45,7 @@ func exitf(status int, format string, args ...any) error {
 	return &exitError{status: status, text: fmt.Sprintf(format, args...)}
 }
 
-// ExitStatus returns the exit status that err stands for.
+// ExitStatus returns the exit status for err.
 func ExitStatus(err error) int {
 	var exit *exitError
 	switch {
@@ -73,25 +73,25 @@ func ExitStatus(err error) int {
 	return ExitError
 }
 
-// text returns what a person should read of err: a gRPC error without its frame.
+// text formats err for the user, without gRPC's "rpc error: code = ..." prefix.
 func (a *app) text(err error) string {
-	var framed interface {
+	var grpcErr interface {
 		error
 		GRPCStatus() *status.Status
 	}
-	if !errors.As(err, &framed) {
+	if !errors.As(err, &grpcErr) {
 		return err.Error()
 	}
-	s := framed.GRPCStatus()
-	// What wraps it says what was being done.
-	doing, _ := strings.CutSuffix(err.Error(), framed.Error())
-	// gRPC says so when there is no connection, and in no other way.
+	s := grpcErr.GRPCStatus()
+	// Keep the context that wrapping errors added.
+	prefix, _ := strings.CutSuffix(err.Error(), grpcErr.Error())
+	// gRPC identifies a failed connection only by this text.
 	if reason, ok := strings.CutPrefix(s.Message(), "connection error: desc = "); ok && s.Code() == codes.Unavailable {
 		if plain, err := strconv.Unquote(reason); err == nil {
 			reason = plain
 		}
-		return fmt.Sprintf("%sno node answers at %s: %s\nIs swarmd running there? Name another socket with --socket or SWARM_SOCKET.",
-			doing, a.path, strings.TrimPrefix(reason, "transport: Error while dialing: "))
+		return fmt.Sprintf("%scannot connect to swarmd at %s: %s\nIs swarmd running? Specify another socket with --socket or SWARM_SOCKET.",
+			prefix, a.path, strings.TrimPrefix(reason, "transport: Error while dialing: "))
 	}
-	return doing + s.Message()
+	return prefix + s.Message()
 }

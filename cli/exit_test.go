@@ -8,12 +8,12 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-func TestAnErrorOfAManagerIsReadWithoutItsFrame(t *testing.T) {
+func TestErrorTextOmitsGRPCPrefix(t *testing.T) {
 	t.Parallel()
 	a := &app{path: "swarmd.sock"}
 	notFound := status.Error(codes.NotFound, "secret x not found")
 	noConnection := status.Error(codes.Unavailable, `connection error: desc = "transport: Error while dialing: refused"`)
-	const hint = "no node answers at swarmd.sock: refused\nIs swarmd running there? Name another socket with --socket or SWARM_SOCKET."
+	const hint = "cannot connect to swarmd at swarmd.sock: refused\nIs swarmd running? Specify another socket with --socket or SWARM_SOCKET."
 	for _, c := range []struct {
 		err  error
 		want string

@@ -13,26 +13,32 @@ import (
 
 func (a *app) taskExplain() *cobra.Command {
 	return &cobra.Command{
-		Use: "explain TASK", Short: "Say why a task does not run, and what would help", Args: arguments(1, 1),
-		Long: `Say why a task does not run, and what would help.
+		Use: "explain TASK", Short: "Explain why a task is not running", Args: arguments(1, 1),
+		Long: `Explain why a task is not running and how to fix it.
 
-With -o json these fields say it; one that is empty is left out:
+Fields of -o json (empty fields are omitted):
 
-  cause       NONE: it runs                        RESTART_DELAY: the one before it ended just now
-              NO_NODE: no node takes it            STARTING: its node is about to start it
-              NETWORK: it lacks a network          PREDECESSOR: the one before it has yet to stop
-              NODE_DOWN: its node is down          STOPPED: it was told to stop
-              SECRET: a driver owes it a secret    VOLUME: a volume has yet to come to its node
-              ENDED: it has ended                  GIVEN_UP: the same, and it is not restarted any more
-                                                   UPDATE_PAUSED: the same, and its update waits for you
-  verdict     the cause in a sentence
-  since       when it came to its state
-  next_try    when it is started, if it waits for that time
-  next        what to do
-  nodes       how many nodes were asked to take it
-  exclusions  why they do not: text, nodes, and alone, which is how many nothing else keeps from it
-  nearest     the nodes that lack least: node_id, hostname, lacks
-  attempts    how those before it ended, the last one first: task_id, node_id, ended_at, state, error`,
+  cause       NONE           The task is running
+              NO_NODE        No node can run the task
+              NETWORK        Waiting for a network or an address
+              SECRET         Waiting for a secret driver
+              VOLUME         Waiting for a volume to be published to the node
+              PREDECESSOR    Waiting for the previous task to stop
+              RESTART_DELAY  Waiting for the restart delay
+              STARTING       The node is starting the task
+              NODE_DOWN      The node is down
+              STOPPED        The task is being stopped
+              ENDED          The task has exited
+              GIVEN_UP       The task has exited and will not be restarted
+              UPDATE_PAUSED  The task has exited and its update is paused
+  verdict     The cause as a sentence
+  since       When the task entered its state
+  next_try    When the restart delay expires
+  next        Suggested action
+  nodes       Number of nodes considered
+  exclusions  Why nodes were rejected: text, nodes, alone (nodes with no other reason)
+  nearest     The closest matches: node_id, hostname, lacks
+  attempts    Earlier tasks of the slot, newest first: task_id, node_id, ended_at, state, error`,
 		Example: "  swarmctl task explain web.3\n  swarmctl task explain web.3 -o json",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
@@ -58,17 +64,17 @@ With -o json these fields say it; one that is empty is left out:
 
 func (a *app) serviceExplain() *cobra.Command {
 	return &cobra.Command{
-		Use: "explain SERVICE", Short: "Say why a service is not what it should be", Args: arguments(1, 1),
-		Long: `Say why a service is not what it should be.
+		Use: "explain SERVICE", Short: "Explain why a service has not converged", Args: arguments(1, 1),
+		Long: `Explain why a service has not converged.
 
-With -o json these fields say it; one that is empty is left out:
+Fields of -o json (empty fields are omitted):
 
-  verdict   how many of its tasks run
-  update    where its update stands
-  next      what to do
-  tasks     those that do not run, as 'swarmctl task explain' has them; the first 20
-  more      how many more of them there are
-  left_out  the nodes without a task, where it has one on every node: node_id, hostname, lacks`,
+  verdict      Task counts as a sentence
+  update       Status of the latest update
+  next         Suggested action
+  tasks        The first 20 tasks that are not running, as in 'swarmctl task explain'
+  more         Number of further tasks that are not running
+  left_out     Nodes without a task of a global service: node_id, hostname, lacks`,
 		Example: "  swarmctl service explain web",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
@@ -97,7 +103,7 @@ With -o json these fields say it; one that is empty is left out:
 					explainTask(s, t, time.Now())
 				}
 				if e.More > 0 {
-					s.linef("More", "%d tasks that do not run either", e.More)
+					s.linef("More", "%d other tasks are not running", e.More)
 				}
 				for _, n := range e.LeftOut {
 					s.line("Not on "+cmp.Or(n.Hostname, n.NodeId), "it "+strings.Join(n.Lacks, ", "))
@@ -114,17 +120,17 @@ func explainTask(s *summary, e *skep.TaskExplanation, now time.Time) {
 	for _, x := range e.Exclusions {
 		text := x.Text
 		if x.Alone > 0 && len(e.Exclusions) > 1 {
-			text += fmt.Sprintf(", %d of them for nothing else", x.Alone)
+			text += fmt.Sprintf(" (the only reason on %d)", x.Alone)
 		}
 		s.line("Reason", text)
 	}
 	for _, n := range e.Nearest {
 		s.line("Node "+cmp.Or(n.Hostname, n.NodeId), strings.Join(n.Lacks, ", "))
 	}
-	if len(e.Nearest) == 0 { // they say it already
+	if len(e.Nearest) == 0 { // otherwise the node lines already show it
 		s.line("Next", e.Next)
 	}
 	for _, t := range e.Attempts {
-		s.line("Before", strings.TrimSpace(fmt.Sprintf("%s %s %s", t.State, age(now, t.EndedAt), t.Error)))
+		s.line("Previous", strings.TrimSpace(fmt.Sprintf("%s %s %s", t.State, age(now, t.EndedAt), t.Error)))
 	}
 }

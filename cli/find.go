@@ -11,18 +11,18 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// query is what every List request can filter by.
+// query holds the filters that every List request supports.
 type query struct {
 	names, namePrefixes, idPrefixes []string
 }
 
-// finder finds objects of one kind by what a person types.
+// finder resolves a name, ID or prefix to an object of one kind.
 type finder[T object] struct {
 	kind string
 	name func(T) string
 	get  func(ctx context.Context, id string) (T, error)
 	list func(ctx context.Context, q query) ([]T, error)
-	// short, if set, finds what a short name means at this moment.
+	// short, if set, resolves a kind-specific short name such as "web.3".
 	short func(ctx context.Context, name string) (found T, ok bool, err error)
 }
 
@@ -74,8 +74,8 @@ func (f finder[T]) ambiguous(arg string, matches []T) error {
 		f.kind, arg, len(matches), strings.Join(names, ", "))
 }
 
-// each runs do for every named object and goes on after an error; the first
-// error decides the exit status, the others are printed as they come.
+// each calls do for every named object, continuing after errors. It returns the first error and
+// prints the others.
 func each[T object](ctx context.Context, a *app, f finder[T], args []string, do func(T) error) error {
 	var first error
 	for _, arg := range args {

@@ -19,7 +19,7 @@ import (
 )
 
 func (a *app) job() *cobra.Command {
-	return noun("job", "Run what is to end", a.jobRun(), a.jobList(), a.jobPs(), a.jobRemove())
+	return commandGroup("job", "Manage jobs", a.jobRun(), a.jobList(), a.jobPs(), a.jobRemove())
 }
 
 func (a *app) jobRun() *cobra.Command {
@@ -28,12 +28,14 @@ func (a *app) jobRun() *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
 		Use:   "run NAME [--image IMAGE | --process CMD] [flags] [-- ARGS…]",
-		Short: "Run a job and wait until it has completed",
-		Long: `Run a job and wait until it has completed. What fails is tried again, three times unless
---restart-max-attempts says otherwise (0: for ever). The exit status is 0 if all completed and 3 if some never will.
+		Short: "Run a job and wait for it to complete",
+		Long: `Run a job and wait for it to complete.
 
-A job stays, with what came of it, until it is removed. Without --image and --process the one of that name
-runs again.`,
+A failed task is retried three times; --restart-max-attempts changes that (0 for
+no limit). The exit status is 0 if all tasks complete and 3 if one fails permanently.
+
+A job and its results are kept until it is removed. Without --image or --process,
+the existing job of that name runs again.`,
 		Example: `  swarmctl job run migrate --image shop:7 -- ./migrate
   swarmctl job run sums --process ./sums --times 100 --max-concurrent 10 --restart-max-attempts 3
   swarmctl job run clean --process ./clean --global
@@ -42,24 +44,24 @@ runs again.`,
 	flags := newSpecFlags(c.Flags())
 	for _, name := range []string{"mode", "replicas"} {
 		if err := c.Flags().MarkHidden(name); err != nil {
-			panic(err) // there is no such flag
+			panic(err) // the flag is defined above
 		}
 	}
-	c.Flags().Uint64Var(&times, "times", 1, "complete `N` times")
-	c.Flags().BoolVar(&global, "global", false, "complete once on every node")
+	c.Flags().Uint64Var(&times, "times", 1, "Run `N` tasks to completion")
+	c.Flags().BoolVar(&global, "global", false, "Run one task on every node")
 	waiting.register(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		before, after := splitAtDash(c, args)
 		if len(before) != 1 {
-			return usageError(c, fmt.Errorf("name one job; got %d arguments", len(before)))
+			return usageError(c, fmt.Errorf("expected one job, got %d arguments", len(before)))
 		}
 		control, err := a.control()
 		if err != nil {
 			return err
 		}
 		if !c.Flags().Changed("image") && !c.Flags().Changed("process") {
-			if other := changedBeside(c, "detach", "timeout", "stable"); other != "" || len(after) > 0 {
-				return fmt.Errorf("a job runs again as it was: leave out %s, or change it with 'swarmctl service update %s'", cmp.Or(other, "what stands after --"), before[0])
+			if other := changedExcept(c, "detach", "timeout", "stable"); other != "" || len(after) > 0 {
+				return fmt.Errorf("an existing job reruns unchanged: omit %s, or change it with 'swarmctl service update %s'", cmp.Or(other, "the arguments after --"), before[0])
 			}
 			return a.runAgain(c.Context(), control, before[0], waiting)
 		}
@@ -70,7 +72,7 @@ runs again.`,
 		}
 		if global {
 			if c.Flags().Changed("times") {
-				return fmt.Errorf("--times and --global exclude each other: on every node it completes once")
+				return fmt.Errorf("--times cannot be combined with --global, which runs one task on every node")
 			}
 			spec.Mode = &api.ServiceSpec_GlobalJob{GlobalJob: &api.GlobalJob{}}
 		}
@@ -88,8 +90,8 @@ runs again.`,
 	return c
 }
 
-// changedBeside returns a flag of a command that was given and is none of these, "" if there is none.
-func changedBeside(c *cobra.Command, flags ...string) string {
+// changedExcept returns a flag that was set and is not among flags, or "" if there is none.
+func changedExcept(c *cobra.Command, flags ...string) string {
 	other := ""
 	c.LocalNonPersistentFlags().Visit(func(f *pflag.Flag) {
 		if !slices.Contains(flags, f.Name) {
@@ -107,7 +109,7 @@ func (a *app) jobs(control api.ControlClient) finder[*api.Service] {
 	f.get = func(ctx context.Context, id string) (*api.Service, error) {
 		s, err := get(ctx, id)
 		if err == nil && !model.Job(s.GetSpec()) {
-			err = status.Errorf(codes.NotFound, "%s is a service that runs for ever, not a job", serviceName(s))
+			err = status.Errorf(codes.NotFound, "%s is a long-running service, not a job", serviceName(s))
 		}
 		return s, err
 	}
@@ -118,16 +120,16 @@ func (a *app) jobs(control api.ControlClient) finder[*api.Service] {
 	return f
 }
 
-// runAgain runs a job that there is.
+// runAgain starts a new iteration of an existing job.
 func (a *app) runAgain(ctx context.Context, control api.ControlClient, name string, waiting waitFlags) error {
 	s, err := a.services(control).find(ctx, name)
 	switch {
 	case status.Code(err) == codes.NotFound || ExitStatus(err) == ExitNotFound:
-		return fmt.Errorf("there is no job %s to run again; what shall a new one run? Give --image IMAGE for a container or --process CMD for a native process", name)
+		return fmt.Errorf("there is no job %s to run again; to create it, specify --image IMAGE for a container or --process CMD for a native process", name)
 	case err != nil:
 		return err
 	case !model.Job(s.GetSpec()):
-		return fmt.Errorf("%s is a service that runs for ever, not a job: restart it with 'swarmctl service restart %[1]s'", name)
+		return fmt.Errorf("%s is a long-running service, not a job: restart it with 'swarmctl service restart %[1]s'", name)
 	}
 	again, err := updateService(ctx, control, s, s.Spec, api.UpdateServiceRequest_NONE)
 	if err != nil {
@@ -168,35 +170,35 @@ func (a *app) jobList() *cobra.Command {
 					return fmt.Sprintf("%s/%d", completed, counts[s.Id].GetCompletedTasks()+counts[s.Id].GetDesiredTasks())
 				}},
 				{"RUNNING", func(s *api.Service) string { return strconv.FormatUint(counts[s.Id].GetRunningTasks(), 10) }},
-				{"BEGUN", func(s *api.Service) string { return age(now, s.GetJobStatus().GetLastExecution()) }},
-				{"RUNS", func(s *api.Service) string { return shortened(workload(s.GetSpec().GetTask())) }},
+				{"STARTED", func(s *api.Service) string { return age(now, s.GetJobStatus().GetLastExecution()) }},
+				{"RUNS", func(s *api.Service) string { return truncate(workload(s.GetSpec().GetTask())) }},
 			})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print IDs only")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
 	return c
 }
 
 func (a *app) jobPs() *cobra.Command {
-	c := a.psOf(a.jobs, lastTries)
-	c.Use, c.Short = "ps JOB…", "List the tasks of jobs"
+	c := a.psCommand(a.jobs, lastAttempts)
+	c.Use, c.Short = "ps JOB…", "List the tasks of one or more jobs"
 	return c
 }
 
-// lastTries leaves out all but the last task of each place: how that ended is what came of the job there.
-func lastTries(tasks []*api.Task, all bool) []*api.Task {
+// lastAttempts keeps only the newest task of each slot, unless all is set.
+func lastAttempts(tasks []*api.Task, all bool) []*api.Task {
 	last := map[string]*api.Task{}
 	for _, t := range tasks {
-		place := shortTaskName(t)
-		if before := last[place]; before == nil || model.ByCreation(before, t) < 0 {
-			last[place] = t
+		slot := shortTaskName(t)
+		if before := last[slot]; before == nil || model.ByCreation(before, t) < 0 {
+			last[slot] = t
 		}
 	}
 	return slices.DeleteFunc(tasks, func(t *api.Task) bool { return !all && last[shortTaskName(t)] != t })
 }
 
 func (a *app) jobRemove() *cobra.Command {
-	c := a.removeOf(a.jobs)
-	c.Use, c.Short = "rm JOB…", "Remove jobs and what came of them"
+	c := a.serviceRemoveCommand(a.jobs)
+	c.Use, c.Short = "rm JOB…", "Remove one or more jobs"
 	return c
 }

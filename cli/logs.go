@@ -20,10 +20,10 @@ import (
 	"skep/model"
 )
 
-// stampLayout is RFC 3339 with as many digits in each line.
+// stampLayout is RFC 3339 with a fixed width.
 const stampLayout = "2006-01-02T15:04:05.000000000Z07:00"
 
-// logFlags choose a part of what tasks wrote, and how it is printed.
+// logFlags select and format log lines.
 type logFlags struct {
 	follow, stdout, stderr, timestamps, raw bool
 	tail                                    uint32
@@ -32,16 +32,16 @@ type logFlags struct {
 
 func (f *logFlags) register(c *cobra.Command) {
 	flags := c.Flags()
-	flags.BoolVarP(&f.follow, "follow", "f", false, "go on with what is written from now on")
-	flags.Uint32Var(&f.tail, "tail", 0, "only the last `N` lines of each task (0: all)")
-	flags.StringVar(&f.since, "since", "", "only what was written since a `TIME`: 2026-01-02T15:04:05Z, or 10m for ten minutes ago")
-	flags.BoolVar(&f.stdout, "stdout", false, "only what was written to the standard output")
-	flags.BoolVar(&f.stderr, "stderr", false, "only what was written to the standard error")
-	flags.BoolVarP(&f.timestamps, "timestamps", "t", false, "begin each line with its time")
-	flags.BoolVar(&f.raw, "raw", false, "do not say which task a line is from")
+	flags.BoolVarP(&f.follow, "follow", "f", false, "Follow log output")
+	flags.Uint32Var(&f.tail, "tail", 0, "Show only the last `N` lines of each task (0 for all)")
+	flags.StringVar(&f.since, "since", "", "Show logs since `TIME`: a timestamp (2026-01-02T15:04:05Z) or an age (10m)")
+	flags.BoolVar(&f.stdout, "stdout", false, "Show only standard output")
+	flags.BoolVar(&f.stderr, "stderr", false, "Show only standard error")
+	flags.BoolVarP(&f.timestamps, "timestamps", "t", false, "Show timestamps")
+	flags.BoolVar(&f.raw, "raw", false, "Do not prefix lines with the task name")
 }
 
-// options are what managers make of the flags.
+// options converts the flags to subscription options.
 func (f *logFlags) options(now time.Time) (*api.LogSubscriptionOptions, error) {
 	o := &api.LogSubscriptionOptions{Follow: f.follow}
 	if f.tail > 0 {
@@ -57,19 +57,19 @@ func (f *logFlags) options(now time.Time) (*api.LogSubscriptionOptions, error) {
 		return o, nil
 	}
 	at, err := time.Parse(time.RFC3339Nano, f.since)
-	if ago, wrong := time.ParseDuration(f.since); wrong == nil {
+	if ago, parseErr := time.ParseDuration(f.since); parseErr == nil {
 		at, err = now.Add(-ago), nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("--since %q is neither a time, such as 2026-01-02T15:04:05Z, nor how long ago, such as 10m", f.since)
+		return nil, fmt.Errorf("--since %q is neither a timestamp, such as 2026-01-02T15:04:05Z, nor a duration, such as 10m", f.since)
 	}
 	o.Since = timestamppb.New(at)
 	return o, nil
 }
 
 func (a *app) serviceLogs() *cobra.Command {
-	return a.logsOf(&cobra.Command{
-		Use: "logs SERVICE…", Short: "Print what the tasks of services wrote",
+	return a.logsCommand(&cobra.Command{
+		Use: "logs SERVICE…", Short: "Fetch the logs of one or more services",
 		Example: "  swarmctl service logs --follow --tail 10 web\n  swarmctl service logs --since 5m --stderr web db",
 	}, func(ctx context.Context, control api.ControlClient, arg string, selector *api.LogSelector) error {
 		service, err := a.services(control).find(ctx, arg)
@@ -82,8 +82,8 @@ func (a *app) serviceLogs() *cobra.Command {
 }
 
 func (a *app) taskLogs() *cobra.Command {
-	return a.logsOf(&cobra.Command{
-		Use: "logs TASK…", Short: "Print what tasks wrote; of one task just that",
+	return a.logsCommand(&cobra.Command{
+		Use: "logs TASK…", Short: "Fetch the logs of one or more tasks",
 		Example: "  swarmctl task logs --follow hello.1\n  swarmctl task logs --tail 20 web.1 web.2",
 	}, func(ctx context.Context, control api.ControlClient, arg string, selector *api.LogSelector) error {
 		task, err := a.tasks(control).find(ctx, arg)
@@ -95,8 +95,8 @@ func (a *app) taskLogs() *cobra.Command {
 	})
 }
 
-// logsOf completes a command that prints what the tasks wrote that add selects, argument by argument.
-func (a *app) logsOf(c *cobra.Command, add func(context.Context, api.ControlClient, string, *api.LogSelector) error) *cobra.Command {
+// logsCommand makes c a logs command. It calls add to put each argument into the selector.
+func (a *app) logsCommand(c *cobra.Command, add func(context.Context, api.ControlClient, string, *api.LogSelector) error) *cobra.Command {
 	var flags logFlags
 	c.Args = arguments(1, -1)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -117,7 +117,7 @@ func (a *app) logsOf(c *cobra.Command, add func(context.Context, api.ControlClie
 	return c
 }
 
-// logs prints what the selected tasks wrote. To follow goes on where it was when another manager leads.
+// logs prints the logs of the selected tasks. With --follow it resumes after a leader change.
 func (a *app) logs(ctx context.Context, control api.ControlClient, selector *api.LogSelector, flags logFlags) error {
 	options, err := flags.options(time.Now())
 	if err != nil {
@@ -131,20 +131,20 @@ func (a *app) logs(ctx context.Context, control api.ControlClient, selector *api
 	for failed := time.Now(); ; {
 		began := time.Now()
 		err := p.copy(ctx, api.NewLogsClient(conn), &api.SubscribeLogsRequest{Selector: selector, Options: options})
-		// The contract calls it a warning, but not all was printed.
+		// The protocol calls this a warning, but the output is incomplete.
 		if missing, ok := strings.CutPrefix(status.Convert(err).Message(), "warning: "); ok {
 			return exitf(ExitError, "%s", missing)
 		}
-		if time.Since(began) > patience {
+		if time.Since(began) > retryBudget {
 			failed = time.Now()
 		}
 		delay, advised := model.Advised(err)
-		if !flags.follow || !advised || time.Since(failed) > patience {
+		if !flags.follow || !advised || time.Since(failed) > retryBudget {
 			return err
 		}
 		options = p.resume(options)
 		select {
-		case <-time.After(max(delay, interval)):
+		case <-time.After(max(delay, pollInterval)):
 		case <-ctx.Done():
 			return err
 		}
@@ -158,36 +158,36 @@ type logPrinter struct {
 	flags    logFlags
 	prefixes map[string]prefix // by task
 	widest   int
-	// newest is when the last line of each task was written, printed what of that an earlier stream
-	// brought.
+	// newest is the timestamp of each task's last printed line. printed is its value at the last
+	// reconnect.
 	newest, printed map[string]time.Time
-	// held are the lines that are yet to be printed, size about how many bytes they take.
+	// held buffers lines for sorting; size is their approximate memory use.
 	held []*api.LogMessage
 	size int
 }
 
-// prefix says which task a line is from.
+// prefix labels the lines of one task.
 type prefix struct {
 	text   string
 	colour int
 }
 
-// colours are those of terminals that can be read on dark and on bright: cyan, yellow, green, magenta,
-// blue and red.
+// colours are ANSI codes that are legible on dark and light backgrounds: cyan, yellow, green,
+// magenta, blue and red.
 var colours = [...]int{36, 33, 32, 35, 34, 31}
 
-// Lines of tasks on several nodes come one node after the other, and are read in the order of time. For that they are
-// held back: until the stream ends, but no longer than patientHold and no more than heldBytes. Who follows waits for
-// what there is already, and no longer than liveHold; after that each line is printed as it comes.
+// Lines arrive node by node and are buffered to be sorted by time. The buffer is flushed when the
+// stream ends, after batchHold, or at heldBytes. With --follow, only the backlog is buffered, for
+// liveHold; later lines are printed as they arrive.
 const (
-	patientHold = 3 * time.Second
-	liveHold    = 300 * time.Millisecond
-	heldBytes   = 16 << 20
-	// heldLine is about what a line takes beside its text.
+	batchHold = 3 * time.Second
+	liveHold  = 300 * time.Millisecond
+	heldBytes = 16 << 20
+	// heldLine is the approximate memory overhead of a buffered line.
 	heldLine = 300
 )
 
-// copy prints what a stream brings.
+// copy subscribes to logs and prints them until the stream ends.
 func (p *logPrinter) copy(ctx context.Context, logs api.LogsClient, request *api.SubscribeLogsRequest) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var receiver sync.WaitGroup
@@ -197,32 +197,32 @@ func (p *logPrinter) copy(ctx context.Context, logs api.LogsClient, request *api
 	if err != nil {
 		return err
 	}
-	came := make(chan []*api.LogMessage)
-	var end error // set before came is closed
+	batches := make(chan []*api.LogMessage)
+	var end error // set before batches is closed
 	receiver.Go(func() {
-		defer close(came)
+		defer close(batches)
 		for {
-			some, err := stream.Recv()
+			batch, err := stream.Recv()
 			if err != nil {
 				end = err
 				return
 			}
 			select {
-			case came <- some.GetMessages():
+			case batches <- batch.GetMessages():
 			case <-ctx.Done():
 				end = ctx.Err()
 				return
 			}
 		}
 	})
-	follow, live, longest := request.GetOptions().GetFollow(), false, patientHold
+	follow, live, longest := request.GetOptions().GetFollow(), false, batchHold
 	if follow {
 		longest = liveHold
 	}
-	var enough <-chan time.Time // nil while nothing is held
+	var flush <-chan time.Time // nil while nothing is held
 	for {
 		select {
-		case some, more := <-came:
+		case batch, more := <-batches:
 			if !more {
 				if ctx.Err() != nil {
 					return end
@@ -232,17 +232,17 @@ func (p *logPrinter) copy(ctx context.Context, logs api.LogsClient, request *api
 				}
 				return end
 			}
-			p.hold(some)
+			p.hold(batch)
 			switch {
 			case live:
 				err = p.release(ctx, len(p.held))
 			case p.size > heldBytes:
 				err = p.release(ctx, (len(p.held)+1)/2)
-			case enough == nil:
-				enough = time.After(longest)
+			case flush == nil:
+				flush = time.After(longest)
 			}
-		case <-enough:
-			enough, live = nil, follow
+		case <-flush:
+			flush, live = nil, follow
 			err = p.release(ctx, len(p.held))
 		}
 		if err != nil {
@@ -251,14 +251,14 @@ func (p *logPrinter) copy(ctx context.Context, logs api.LogsClient, request *api
 	}
 }
 
-func (p *logPrinter) hold(some []*api.LogMessage) {
-	p.held = append(p.held, some...)
-	for _, m := range some {
+func (p *logPrinter) hold(batch []*api.LogMessage) {
+	p.held = append(p.held, batch...)
+	for _, m := range batch {
 		p.size += heldLine + len(m.GetData())
 	}
 }
 
-// release prints the oldest n lines of those that are held back.
+// release prints the n oldest buffered lines.
 func (p *logPrinter) release(ctx context.Context, n int) error {
 	slices.SortStableFunc(p.held, func(a, b *api.LogMessage) int {
 		return a.GetTimestamp().AsTime().Compare(b.GetTimestamp().AsTime())
@@ -273,7 +273,7 @@ func (p *logPrinter) release(ctx context.Context, n int) error {
 	return nil
 }
 
-// resume returns options for what was not printed yet.
+// resume returns options that request the lines not yet printed.
 func (p *logPrinter) resume(options *api.LogSubscriptionOptions) *api.LogSubscriptionOptions {
 	if len(p.newest) == 0 {
 		return options
@@ -303,11 +303,11 @@ func (p *logPrinter) print(ctx context.Context, m *api.LogMessage) error {
 		line = append(at.AppendFormat(line, stampLayout), ' ')
 	}
 	if !p.flags.raw {
-		line = append(line, p.prefix(ctx, m.GetContext(), terminal(out) && os.Getenv("NO_COLOR") == "")...)
+		line = append(line, p.prefix(ctx, m.GetContext(), isTerminal(out) && os.Getenv("NO_COLOR") == "")...)
 	}
 	line = append(line, m.GetData()...)
 	if !p.flags.raw && line[len(line)-1] != '\n' {
-		line = append(line, '\n') // the next one is perhaps another's
+		line = append(line, '\n') // the next line may be from another task
 	}
 	_, err := out.Write(line)
 	return err
@@ -328,7 +328,7 @@ func (p *logPrinter) prefix(ctx context.Context, of *api.LogContext, coloured bo
 	return text
 }
 
-// nameOf looks up task and node; one that is gone has its ID.
+// nameOf returns "task@node", using IDs for objects that no longer exist.
 func (p *logPrinter) nameOf(ctx context.Context, of *api.LogContext) string {
 	task, node := of.GetTaskId(), of.GetNodeId()
 	if p.noResolve {

@@ -68,7 +68,7 @@ func withWeb(s *swarm) {
 	})
 }
 
-func TestEachLineSaysWhoseItIsAndWhatIsMissingIsSaidAtTheEnd(t *testing.T) {
+func TestLogsPrefixLinesAndReportGaps(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		withWeb(s)
 		trouble := wrote("t1", 3, "trouble\n")
@@ -90,7 +90,7 @@ func TestEachLineSaysWhoseItIsAndWhatIsMissingIsSaidAtTheEnd(t *testing.T) {
 	})
 }
 
-func TestLinesOfSeveralTasksAreInTheOrderOfTime(t *testing.T) {
+func TestLogsAreSortedByTime(t *testing.T) {
 	for _, follow := range []string{"--follow=false", "--follow"} {
 		t.Run(follow, func(t *testing.T) {
 			bubble(t, 1, 0, func(t *testing.T, s *swarm) {
@@ -125,8 +125,8 @@ func (w *times) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestWhoListensToTasksThatNeverPauseIsNotKeptWaiting(t *testing.T) {
-	for follow, longest := range map[bool]time.Duration{true: liveHold, false: patientHold} {
+func TestLogsFlushUnderContinuousOutput(t *testing.T) {
+	for follow, longest := range map[bool]time.Duration{true: liveHold, false: batchHold} {
 		synctest.Test(t, func(t *testing.T) {
 			conn, came := &inproc.Conn{}, &times{}
 			api.RegisterLogsServer(conn, talk{say: func(stream grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error {
@@ -154,7 +154,7 @@ func TestWhoListensToTasksThatNeverPauseIsNotKeptWaiting(t *testing.T) {
 	}
 }
 
-func TestWhoFollowsGoesOnWhereHeWasWhenAnotherManagerLeads(t *testing.T) {
+func TestLogsFollowResumesAfterLeaderChange(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		withWeb(s)
 		electing, err := status.New(codes.Unavailable, "the leader went away").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Second)})
@@ -177,7 +177,7 @@ func TestWhoFollowsGoesOnWhereHeWasWhenAnotherManagerLeads(t *testing.T) {
 	})
 }
 
-func TestWhoFollowsIsToldWhenNobodyLeads(t *testing.T) {
+func TestLogsFollowFailsWithoutLeader(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		withWeb(s)
 		nobody, err := status.New(codes.Unavailable, "the swarm has no leader").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Second)})
@@ -193,7 +193,7 @@ func TestWhoFollowsIsToldWhenNobodyLeads(t *testing.T) {
 	})
 }
 
-func TestAPrefixHasAColourOnATerminalOnly(t *testing.T) {
+func TestLogPrefixColour(t *testing.T) {
 	t.Parallel()
 	p := &logPrinter{app: &app{noResolve: true}, prefixes: make(map[string]prefix)}
 	for _, c := range []struct {
@@ -212,7 +212,7 @@ func TestAPrefixHasAColourOnATerminalOnly(t *testing.T) {
 	}
 }
 
-func TestSinceIsATimeOrHowLongAgo(t *testing.T) {
+func TestLogsSince(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
 	for since, want := range map[string]string{

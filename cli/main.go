@@ -31,8 +31,8 @@ type app struct {
 	path      string // of the socket that conn is for
 }
 
-// Main runs swarmctl with args (without the program's name) until it is done or
-// ctx ends, and returns the exit status.
+// Main runs swarmctl with args, which exclude the program name, and returns the exit status.
+// Cancelling ctx interrupts the command.
 func Main(ctx context.Context, args []string, streams Streams) int {
 	a := &app{Streams: streams, close: func() {}}
 	defer func() { a.close() }()
@@ -52,7 +52,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 			err = exitf(ExitInterrupted, "interrupted")
 		}
 	}
-	if err != nil && err.Error() != "" { // with no text, what was printed says it
+	if err != nil && err.Error() != "" { // an empty error only sets the exit status
 		fmt.Fprintln(a.Err, "Error:", a.text(err))
 	}
 	return ExitStatus(err)
@@ -62,10 +62,10 @@ func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "swarmctl",
 		Short: "Control a swarm",
-		Long: `swarmctl controls a swarm through the socket of a node.
+		Long: `swarmctl controls a swarm through a node's control socket.
 
-It looks for the socket at --socket, in SWARM_SOCKET, at .skep/swarmd.sock below
-the working directory if that is yours, and at /var/run/swarmd.sock.
+It uses the first of: --socket, $SWARM_SOCKET, .skep/swarmd.sock in the working
+directory (if you own it), and /var/run/swarmd.sock.
 
 ` + exitHelp,
 		Example: `  swarmctl service create web --image nginx --replicas 3
@@ -75,7 +75,7 @@ the working directory if that is yours, and at /var/run/swarmd.sock.
 		Version:       version.String(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		Args:          knownVerb,
+		Args:          rejectUnknownCommand,
 		PersistentPreRunE: func(*cobra.Command, []string) error {
 			if a.format != "table" && a.format != "json" {
 				return fmt.Errorf("unknown output %q: choose table or json", a.format)
@@ -85,20 +85,19 @@ the working directory if that is yours, and at /var/run/swarmd.sock.
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	flags := root.PersistentFlags()
-	flags.StringVarP(&a.socket, "socket", "s", "", "`SOCKET` of the node (env SWARM_SOCKET)")
-	flags.StringVarP(&a.format, "output", "o", "table", "`FORMAT` is table, or json with proto field names")
-	flags.BoolVarP(&a.noResolve, "no-resolve", "n", false, "print IDs, do not look up names")
+	flags.StringVarP(&a.socket, "socket", "s", "", "Path of the node's control `SOCKET` (env SWARM_SOCKET)")
+	flags.StringVarP(&a.format, "output", "o", "table", "Output `FORMAT`: table or json")
+	flags.BoolVarP(&a.noResolve, "no-resolve", "n", false, "Do not map IDs to names")
 	root.AddCommand(a.service(), a.job(), a.task(), a.node(), a.cluster(), a.network(), a.secret(), a.config(), a.volume(),
 		&cobra.Command{
 			Use: "version", Short: "Print the version", Args: arguments(0, 0),
 			Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version.String()) },
 		})
-	explain(root)
+	addUsageHints(root)
 	return root
 }
 
-// terminal reports whether w is a terminal.
-func terminal(w io.Writer) bool {
+func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }

@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) network() *cobra.Command {
-	return noun("network", "Manage networks that tasks on different nodes share",
+	return commandGroup("network", "Manage networks",
 		a.networkCreate(), a.networkList(), a.networkInspect(), a.networkIPAM(), a.networkRemove())
 }
 
@@ -35,12 +35,12 @@ func (a *app) networks(control api.ControlClient) finder[*api.Network] {
 
 func networkName(n *api.Network) string { return n.GetSpec().GetAnnotations().GetName() }
 
-// subnetFlags are the parts of a network's subnets, the first of each belonging together.
+// subnetFlags holds parallel lists: the nth gateway and range belong to the nth subnet.
 type subnetFlags struct{ subnets, gateways, ranges []string }
 
 func (f subnetFlags) configs() ([]*api.IPAMConfig, error) {
 	if len(f.gateways) > len(f.subnets) || len(f.ranges) > len(f.subnets) {
-		return nil, fmt.Errorf("--gateway and --ip-range belong to a --subnet: give as many of those")
+		return nil, fmt.Errorf("each --gateway and --ip-range requires its own --subnet")
 	}
 	configs := make([]*api.IPAMConfig, len(f.subnets))
 	for i, subnet := range f.subnets {
@@ -62,8 +62,10 @@ func (a *app) networkCreate() *cobra.Command {
 	var labels, options *map[string]string
 	c := &cobra.Command{
 		Use: "create [NAME]", Short: "Create a network", Args: arguments(0, 1),
-		Long: `Create a network that spans the nodes. Without --subnet it gets one of the swarm's address pools.
-Tasks of Docker Engines can be on it; native processes use the network of their node.`,
+		Long: `Create a network that spans the nodes.
+
+Without --subnet, a subnet is allocated from the swarm's address pools. Only
+containers can attach to it; native processes use their node's network.`,
 		Example: "  swarmctl network create back\n  swarmctl network create back --subnet 10.7.0.0/20 --attachable\n  swarmctl network create mesh --ingress --subnet 10.9.0.0/16\n" +
 			"  swarmctl network create lan --driver macvlan --config-from lan-settings",
 		RunE: func(c *cobra.Command, args []string) error {
@@ -93,21 +95,21 @@ Tasks of Docker Engines can be on it; native processes use the network of their 
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&name, "name", "", "its `NAME`, if not given as an argument")
-	f.StringArrayVar(&subnets.subnets, "subnet", nil, "`SUBNET` of its own, 10.7.0.0/20; can be repeated")
-	f.StringArrayVar(&subnets.gateways, "gateway", nil, "`ADDRESS` of the gateway of a subnet (default: the first)")
-	f.StringArrayVar(&subnets.ranges, "ip-range", nil, "part `RANGE` of a subnet that tasks get addresses from")
-	f.BoolVar(&spec.Attachable, "attachable", false, "let containers that are no tasks join it")
-	f.BoolVar(&spec.Internal, "internal", false, "no way out of it")
-	f.BoolVar(&spec.Ingress, "ingress", false, "published ports go through it; a swarm has one such network")
-	f.BoolVar(&spec.Ipv6Enabled, "ipv6", false, "IPv6, too; it needs a subnet for that")
-	labels = pairs(f, "label", "l", "label `KEY=VALUE`")
-	f.StringVar(&driver, "driver", "", "`DRIVER` on the nodes: overlay (the default), or bridge, ipvlan or macvlan for a network that each node has for itself")
-	f.StringVar(&from, "config-from", "", "take the settings on each node from its `NETWORK`, made there with --config-only")
-	options = pairs(f, "opt", "", "option `KEY[=VALUE]` of the driver: encrypted, for traffic between the nodes")
+	f.StringVar(&name, "name", "", "`NAME`, if not given as an argument")
+	f.StringArrayVar(&subnets.subnets, "subnet", nil, "`SUBNET` in CIDR format; can be repeated")
+	f.StringArrayVar(&subnets.gateways, "gateway", nil, "Gateway `ADDRESS` of a subnet (default: its first address)")
+	f.StringArrayVar(&subnets.ranges, "ip-range", nil, "Allocate task addresses from this `RANGE` of a subnet")
+	f.BoolVar(&spec.Attachable, "attachable", false, "Allow standalone containers to attach")
+	f.BoolVar(&spec.Internal, "internal", false, "Restrict external access to the network")
+	f.BoolVar(&spec.Ingress, "ingress", false, "Create the routing-mesh network; a swarm has only one")
+	f.BoolVar(&spec.Ipv6Enabled, "ipv6", false, "Enable IPv6 (requires an IPv6 subnet)")
+	labels = pairs(f, "label", "l", "Set a label `KEY=VALUE`")
+	f.StringVar(&driver, "driver", "", "Network `DRIVER`: overlay (default), or node-local bridge, ipvlan or macvlan")
+	f.StringVar(&from, "config-from", "", "Copy the configuration from this config-only `NETWORK` on each node")
+	options = pairs(f, "opt", "", "Driver option `KEY[=VALUE]`, such as encrypted")
 	f.Var(f.Lookup("opt").Value, "opts", "")
-	_ = f.MarkHidden("opts") // the reference's name for it
-	f.StringVar(&ipamDriver, "ipam-driver", "", "`DRIVER` that gives addresses (default: the managers themselves)")
+	_ = f.MarkHidden("opts") // SwarmKit's name for the flag
+	f.StringVar(&ipamDriver, "ipam-driver", "", "IP address management `DRIVER` (default: built in)")
 	return c
 }
 
@@ -133,7 +135,7 @@ func (a *app) networkList() *cobra.Command {
 			})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print IDs only")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
 	return c
 }
 
@@ -147,7 +149,7 @@ func subnetsOf(n *api.Network) []string {
 
 func (a *app) networkInspect() *cobra.Command {
 	return &cobra.Command{
-		Use: "inspect NETWORK", Short: "Show one network", Args: arguments(1, 1),
+		Use: "inspect NETWORK", Short: "Display details of a network", Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
 			if err != nil {
@@ -183,7 +185,7 @@ func (a *app) networkInspect() *cobra.Command {
 
 func (a *app) networkIPAM() *cobra.Command {
 	return &cobra.Command{
-		Use: "ipam", Short: "Show what of the subnets and addresses is in use, and by whom", Args: arguments(0, 0),
+		Use: "ipam", Short: "Display subnet and address usage", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
 			insight, err := a.insight()
 			if err != nil {
@@ -220,7 +222,7 @@ func (a *app) networkIPAM() *cobra.Command {
 
 func (a *app) networkRemove() *cobra.Command {
 	return &cobra.Command{
-		Use: "rm NETWORK…", Aliases: []string{"remove"}, Short: "Remove networks that no service uses", Args: arguments(1, -1),
+		Use: "rm NETWORK…", Aliases: []string{"remove"}, Short: "Remove one or more networks", Args: arguments(1, -1),
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
 			if err != nil {

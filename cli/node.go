@@ -16,12 +16,12 @@ import (
 )
 
 func (a *app) node() *cobra.Command {
-	return noun("node", "Manage nodes",
+	return commandGroup("node", "Manage nodes",
 		a.nodeList(), a.nodeInspect(), a.nodeUpdate(), a.nodeRemove(),
-		a.nodeAvailability("activate", "Let nodes take tasks", "active", api.NodeSpec_ACTIVE),
-		a.nodeAvailability("pause", "Keep the tasks of nodes but give them no new ones", "paused", api.NodeSpec_PAUSE),
+		a.nodeAvailability("activate", "Allow new tasks on one or more nodes", "active", api.NodeSpec_ACTIVE),
+		a.nodeAvailability("pause", "Stop scheduling new tasks on one or more nodes", "paused", api.NodeSpec_PAUSE),
 		a.nodePromote(), a.nodeDemote(),
-		a.nodeAvailability("drain", "Move the tasks of nodes elsewhere", "drained", api.NodeSpec_DRAIN),
+		a.nodeAvailability("drain", "Move all tasks off one or more nodes", "drained", api.NodeSpec_DRAIN),
 	)
 }
 
@@ -83,7 +83,7 @@ func (a *app) nodeList() *cobra.Command {
 			})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print IDs only")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
 	return c
 }
 
@@ -101,7 +101,7 @@ func managerStatus(n *api.Node) string {
 func (a *app) nodeInspect() *cobra.Command {
 	var all bool
 	c := &cobra.Command{
-		Use: "inspect NODE", Short: "Show one node and its tasks", Args: arguments(1, 1),
+		Use: "inspect NODE", Short: "Display details of a node and its tasks", Args: arguments(1, 1),
 		Example: "  swarmctl node inspect host-1\n  swarmctl node inspect host-1 --all",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
@@ -120,10 +120,10 @@ func (a *app) nodeInspect() *cobra.Command {
 				return err
 			}
 			fmt.Fprintln(a.Out)
-			return a.printTasks(c.Context(), control, current(r.Tasks, all), false)
+			return a.printTasks(c.Context(), control, activeTasks(r.Tasks, all), false)
 		},
 	}
-	c.Flags().BoolVarP(&all, "all", "a", false, "also tasks that have ended")
+	c.Flags().BoolVarP(&all, "all", "a", false, "Include stopped tasks")
 	return c
 }
 
@@ -165,7 +165,7 @@ func genericText(g *api.GenericResource) string {
 
 // editNode changes the spec of a node.
 func editNode(ctx context.Context, control api.ControlClient, n *api.Node, edit func(*api.NodeSpec)) error {
-	return amend(n, func(n *api.Node) error {
+	return retryOnConflict(n, func(n *api.Node) error {
 		spec := proto.CloneOf(n.GetSpec())
 		if spec == nil {
 			spec = &api.NodeSpec{}
@@ -179,16 +179,16 @@ func editNode(ctx context.Context, control api.ControlClient, n *api.Node, edit 
 	})
 }
 
-// amend writes a change of an object that was read. Managers note on objects what becomes of them, which is no reason to
-// refuse the change: when such a note came first the object is read again. If that fails the refusal stands.
-func amend[T interface{ GetMeta() *api.Meta }](object T, write func(T) error, read func() (T, error)) error {
+// retryOnConflict calls write, and after a version conflict reads the object and tries again:
+// status updates by the managers also change the version. If read fails, the conflict is returned.
+func retryOnConflict[T interface{ GetMeta() *api.Meta }](object T, write func(T) error, read func() (T, error)) error {
 	for {
 		err := write(object)
 		if status.Code(err) != codes.Aborted {
 			return err
 		}
-		now, lost := read()
-		if lost != nil || now.GetMeta().GetVersion().GetIndex() == object.GetMeta().GetVersion().GetIndex() {
+		now, readErr := read()
+		if readErr != nil || now.GetMeta().GetVersion().GetIndex() == object.GetMeta().GetVersion().GetIndex() {
 			return err
 		}
 		object = now
@@ -218,7 +218,7 @@ func (a *app) nodeUpdate() *cobra.Command {
 	var replace, add *map[string]string
 	var remove []string
 	c := &cobra.Command{
-		Use: "update NODE", Short: "Change a node's labels", Args: arguments(1, 1),
+		Use: "update NODE", Short: "Update a node's labels", Args: arguments(1, 1),
 		Example: "  swarmctl node update host-1 --label-add zone=a --label-rm old",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
@@ -230,7 +230,7 @@ func (a *app) nodeUpdate() *cobra.Command {
 				return err
 			}
 			if !c.Flags().Changed("label") && len(*add) == 0 && len(remove) == 0 {
-				return fmt.Errorf("nothing to change: give --label-add, --label-rm or --label")
+				return fmt.Errorf("nothing to change: specify --label-add, --label-rm or --label")
 			}
 			return editNode(c.Context(), control, n, func(s *api.NodeSpec) {
 				if s.Annotations == nil {
@@ -243,9 +243,9 @@ func (a *app) nodeUpdate() *cobra.Command {
 			})
 		},
 	}
-	add = pairs(c.Flags(), "label-add", "", "add or change a label `KEY=VALUE`")
-	c.Flags().StringSliceVar(&remove, "label-rm", nil, "remove a label `KEY`")
-	replace = pairs(c.Flags(), "label", "", "replace all labels by `KEY=VALUE`")
+	add = pairs(c.Flags(), "label-add", "", "Add or update a label `KEY=VALUE`")
+	c.Flags().StringSliceVar(&remove, "label-rm", nil, "Remove a label by `KEY`")
+	replace = pairs(c.Flags(), "label", "", "Replace all labels with `KEY=VALUE`")
 	return c
 }
 
@@ -264,12 +264,11 @@ func editLabels(labels *map[string]string, add map[string]string, remove []strin
 func (a *app) nodeRemove() *cobra.Command {
 	var force bool
 	c := &cobra.Command{
-		Use: "rm NODE…", Aliases: []string{"remove"}, Short: "Remove nodes that have left or are down", Args: arguments(1, -1),
+		Use: "rm NODE…", Aliases: []string{"remove"}, Short: "Remove one or more nodes from the swarm", Args: arguments(1, -1),
 		Long: `Remove nodes that have left or are down.
 
-Demote a manager first with 'swarmctl node demote', also one that is down: it
-leaves the group of managers then, and can be removed as a worker. A worker that
-has left counts as down after three heartbeats, 15 seconds by default.`,
+Demote a manager first with 'swarmctl node demote', even if it is down. A worker
+that has left is marked down after three missed heartbeats, 15 seconds by default.`,
 		Example: "  swarmctl node rm host-1\n  swarmctl node demote host-2 && swarmctl node rm host-2",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
@@ -285,6 +284,6 @@ has left counts as down after three heartbeats, 15 seconds by default.`,
 			})
 		},
 	}
-	c.Flags().BoolVarP(&force, "force", "f", false, "also a node that is ready")
+	c.Flags().BoolVarP(&force, "force", "f", false, "Remove a node even if it is not down")
 	return c
 }

@@ -49,7 +49,7 @@ func (s *swarm) becomes(id string, role api.NodeRole) func() {
 	return func() { s.editNode(id, func(n *api.Node) { n.Role = role }) }
 }
 
-func TestAPromotedNodeIsWaitedForUntilItVotes(t *testing.T) {
+func TestPromoteWaitsForVoter(t *testing.T) {
 	bubble(t, 1, 1, func(t *testing.T, s *swarm) {
 		s.after(1*time.Second, s.becomes("w1", api.NodeRole_MANAGER))
 		s.after(2*time.Second, func() { s.join("w1", 2, 40) })
@@ -58,8 +58,8 @@ func TestAPromotedNodeIsWaitedForUntilItVotes(t *testing.T) {
 		s.after(5*time.Second, func() { s.member("w1", func(m *insight.Member) { m.Learner = false }) })
 		start := time.Now()
 		r := s.ctl("node", "promote", "host-w1")
-		r.expect(t, ExitOK, "host-w1: gets the certificate of a manager\n", "host-w1: joins the other managers\n", "host-w1: catches up: 60 entries to go\n",
-			"host-w1: catches up: 1 entry to go\n", "host-w1: catches up\n", "host-w1: is a manager and votes\n")
+		r.expect(t, ExitOK, "host-w1: obtaining a manager certificate\n", "host-w1: joining the raft group\n", "host-w1: catching up: 60 entries to go\n",
+			"host-w1: catching up: 1 entry to go\n", "host-w1: catching up\n", "host-w1: is a voting manager\n")
 		if waited := time.Since(start); waited != 5*time.Second || r.out != "" {
 			t.Errorf("it came back after %s with %q, want 5s and nothing", waited, r.out)
 		}
@@ -67,7 +67,7 @@ func TestAPromotedNodeIsWaitedForUntilItVotes(t *testing.T) {
 	})
 }
 
-func TestWhatManagersNoteOnANodeIsNoReasonToRefuseAChange(t *testing.T) {
+func TestNodeUpdateRetriesOnConflict(t *testing.T) {
 	bubble(t, 1, 1, func(t *testing.T, s *swarm) {
 		s.meanwhile = func() { s.editNode("w1", func(n *api.Node) { n.Status.Message = "registered" }) }
 		s.ctl("node", "drain", "w1").expect(t, ExitOK)
@@ -77,19 +77,19 @@ func TestWhatManagersNoteOnANodeIsNoReasonToRefuseAChange(t *testing.T) {
 	})
 }
 
-func TestAPromotionThatIsUnderWayIsWaitedForOnly(t *testing.T) {
+func TestPromoteAlreadyInProgress(t *testing.T) {
 	bubble(t, 1, 1, func(t *testing.T, s *swarm) {
 		s.ctl("node", "promote", "w1", "--detach").expect(t, ExitOK)
 		version := s.nodeNow("w1").Meta.Version.Index
 		s.ctl("node", "promote", "w1", "--timeout", "3s").expect(t, ExitTimeout,
-			"Error: it is not so after 3s that node host-w1 is a manager that votes: gets the certificate of a manager\nThe operation goes on, see 'swarmctl node inspect host-w1'.")
+			"Error: timed out after 3s waiting for node host-w1 to become a voting manager: obtaining a manager certificate\nThe operation continues, see 'swarmctl node inspect host-w1'.")
 		if n := s.nodeNow("w1"); n.Meta.Version.Index != version || n.Spec.DesiredRole != api.NodeRole_MANAGER {
 			t.Errorf("the node was written again: %v", n)
 		}
 	})
 }
 
-func TestSeveralNodesArePromotedSideBySide(t *testing.T) {
+func TestPromoteSeveralNodes(t *testing.T) {
 	bubble(t, 1, 2, func(t *testing.T, s *swarm) {
 		for i, id := range []string{"w1", "w2"} {
 			s.after(time.Second, s.becomes(id, api.NodeRole_MANAGER))
@@ -97,14 +97,14 @@ func TestSeveralNodesArePromotedSideBySide(t *testing.T) {
 			s.after(2*time.Second, func() { s.member(id, func(m *insight.Member) { m.Learner = false }) })
 		}
 		start := time.Now()
-		s.ctl("node", "promote", "w1", "w2", "nobody").expect(t, ExitNotFound, "host-w1: is a manager and votes\n", "host-w2: is a manager and votes\n", `node "nobody" not found`)
+		s.ctl("node", "promote", "w1", "w2", "nobody").expect(t, ExitNotFound, "host-w1: is a voting manager\n", "host-w2: is a voting manager\n", `node "nobody" not found`)
 		if waited := time.Since(start); waited != 2*time.Second {
 			t.Errorf("it took %s, want 2s for both", waited)
 		}
 	})
 }
 
-func TestWhatComesBetweenAPromotionIsSaid(t *testing.T) {
+func TestPromoteReportsObstacles(t *testing.T) {
 	bubble(t, 1, 1, func(t *testing.T, s *swarm) {
 		s.editNode("w1", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
 		s.after(1*time.Second, func() { s.locked(func() { s.err = noLeader() }) })
@@ -112,34 +112,34 @@ func TestWhatComesBetweenAPromotionIsSaid(t *testing.T) {
 		s.after(3*time.Second, func() {
 			s.editNode("w1", func(n *api.Node) { n.Spec.DesiredRole = api.NodeRole_WORKER })
 		})
-		s.ctl("node", "promote", "w1").expect(t, ExitFailed, "host-w1: waits for the node: it is down\n", "host-w1: waits for a manager: no manager leads", "Error: node host-w1 was demoted meanwhile")
+		s.ctl("node", "promote", "w1").expect(t, ExitFailed, "host-w1: waiting for the node: it is down\n", "host-w1: waiting for a manager: no manager leads", "Error: node host-w1 was demoted while waiting")
 		s.after(time.Second, func() { s.write(func(tx *store.Tx) error { return tx.Remove(store.KindNode, "w1") }) })
-		s.ctl("node", "promote", "w1").expect(t, ExitNotFound, "Error: node host-w1 was removed meanwhile")
+		s.ctl("node", "promote", "w1").expect(t, ExitNotFound, "Error: node host-w1 was removed while waiting")
 	})
 }
 
-func TestInterruptingTheWaitingLeavesTheOperationAlone(t *testing.T) {
+func TestPromoteInterrupted(t *testing.T) {
 	bubble(t, 1, 1, func(t *testing.T, s *swarm) {
 		ctx, cancel := context.WithCancel(t.Context())
 		s.after(time.Second, cancel)
-		s.with(ctx, "", "node", "promote", "w1").expect(t, ExitInterrupted, "interrupted; the operation goes on in the background, see 'swarmctl node inspect host-w1'")
+		s.with(ctx, "", "node", "promote", "w1").expect(t, ExitInterrupted, "interrupted; the operation continues in the background, see 'swarmctl node inspect host-w1'")
 		if s.nodeNow("w1").Spec.DesiredRole != api.NodeRole_MANAGER {
 			t.Error("the promotion was taken back")
 		}
 	})
 }
 
-func TestADemotedManagerIsWaitedForUntilItIsAWorker(t *testing.T) {
+func TestDemoteWaitsForWorker(t *testing.T) {
 	bubble(t, 3, 1, func(t *testing.T, s *swarm) {
 		s.after(1*time.Second, func() { s.locked(func() { s.raft.Leader = 2 }) })
 		s.after(2*time.Second, func() { s.depart("m1") })
 		s.after(3*time.Second, s.becomes("m1", api.NodeRole_WORKER))
-		s.ctl("node", "demote", "m1").expect(t, ExitOK, "host-m1: hands over the lead\n", "host-m1: leaves the other managers\n", "host-m1: has left the other managers\n", "host-m1: is a worker\n")
+		s.ctl("node", "demote", "m1").expect(t, ExitOK, "host-m1: transferring leadership\n", "host-m1: leaving the raft group\n", "host-m1: left the raft group\n", "host-m1: is a worker\n")
 		s.ctl("node", "demote", "w1").expect(t, ExitError, "Error: node host-w1 is already a worker\n")
 	})
 }
 
-func TestTheNodeWhoseSocketThisIsMayBeDemoted(t *testing.T) {
+func TestDemoteLocalNode(t *testing.T) {
 	bubble(t, 3, 0, func(t *testing.T, s *swarm) {
 		s.after(time.Second, func() {
 			s.locked(func() {
@@ -147,17 +147,17 @@ func TestTheNodeWhoseSocketThisIsMayBeDemoted(t *testing.T) {
 				s.err = status.Error(codes.FailedPrecondition, "this node is a worker and cannot answer GetNode: ask a manager")
 			})
 		})
-		s.ctl("node", "demote", "m1").expect(t, ExitOK, "host-m1: hands over the lead\n", "host-m1: is a worker\n")
+		s.ctl("node", "demote", "m1").expect(t, ExitOK, "host-m1: transferring leadership\n", "host-m1: is a worker\n")
 	})
 }
 
-func TestAManagerThatIsNeededStays(t *testing.T) {
+func TestDemoteProtectsQuorum(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		s.ctl("node", "demote", "m1").expect(t, ExitError, "Error: attempting to demote the last manager of the swarm")
 	})
 }
 
-func TestNodesAreListedWithWhatTheyAreAmongTheManagers(t *testing.T) {
+func TestNodeList(t *testing.T) {
 	bubble(t, 3, 1, func(t *testing.T, s *swarm) {
 		s.locked(func() { s.raft.Members[2].Reachability = api.RaftMemberStatus_UNREACHABLE })
 		want := `ID  HOSTNAME  STATUS  AVAILABILITY  ROLE     MANAGER STATUS  ADDRESS
@@ -172,7 +172,7 @@ w1  host-w1   Ready   Active        Worker
 	})
 }
 
-func TestSeveralNodesAreRemovedAndThoseThatCannotAreNamed(t *testing.T) {
+func TestNodeRemoveContinuesAfterError(t *testing.T) {
 	bubble(t, 3, 2, func(t *testing.T, s *swarm) {
 		s.editNode("w1", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
 		r := s.ctl("node", "rm", "w1", "w2", "m2")

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
-// object is what every listed thing has.
+// object is a swarm object with an ID.
 type object interface {
 	proto.Message
 	GetId() string
@@ -77,7 +77,7 @@ func inspect(a *app, m proto.Message, lines func(*summary)) error {
 	return s.w.Flush()
 }
 
-// summary writes lines of a name and a value; empty values leave no line.
+// summary writes "name: value" lines and skips empty values.
 type summary struct{ w *tabwriter.Writer }
 
 func (s *summary) line(name, value string) {
@@ -102,9 +102,7 @@ func (s *summary) labels(name string, labels map[string]string) {
 	}
 }
 
-// trimmer takes the spaces off the ends of lines, which a table pads its last
-// cells with. It is written to in whole lines or parts of one, and flushed by the
-// line's end.
+// trimmer is a writer that strips the trailing spaces with which tabwriter pads lines.
 type trimmer struct {
 	w      io.Writer
 	spaces int
@@ -132,8 +130,8 @@ func (t *trimmer) Write(p []byte) (int, error) {
 
 func table(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 4, 2, ' ', 0) }
 
-// marshalJSON writes m with proto field names. protojson varies its white space
-// on purpose, so it is laid out again.
+// marshalJSON encodes m with proto field names. It reindents the result because protojson
+// randomizes its white space.
 func marshalJSON(m proto.Message) ([]byte, error) {
 	raw, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(m)
 	if err != nil {
@@ -161,7 +159,7 @@ func writeJSONArray[T proto.Message](w io.Writer, items []T) error {
 	return encoder.Encode(all)
 }
 
-// age says how long ago t was, in one unit: "12 seconds ago".
+// age formats the time since t in its largest unit: "12 seconds ago".
 func age(now time.Time, t *timestamppb.Timestamp) string {
 	if t == nil {
 		return ""
@@ -180,7 +178,7 @@ func age(now time.Time, t *timestamppb.Timestamp) string {
 	return "just now"
 }
 
-// bytesText says a size as people do: "512MiB".
+// bytesText formats a size in binary units: "512MiB".
 func bytesText(n int64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
 	v, i := float64(n), 0

@@ -10,7 +10,7 @@ import (
 	"skep/api"
 )
 
-func TestATableKeepsItsColumnsWhenCellsAreEmpty(t *testing.T) {
+func TestTableWithEmptyCells(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	a := &app{Streams: Streams{Out: &out}, format: "table"}
@@ -35,7 +35,7 @@ b                two words
 	}
 }
 
-func TestAListIsIDsOrOneJSONArray(t *testing.T) {
+func TestListQuietAndJSON(t *testing.T) {
 	t.Parallel()
 	items := []*api.Config{{Id: "a", Spec: &api.ConfigSpec{Annotations: &api.Annotations{Name: "<x>"}}}, {Id: "b"}}
 	for _, c := range []struct {
@@ -60,7 +60,7 @@ func TestAListIsIDsOrOneJSONArray(t *testing.T) {
 	}
 }
 
-func TestAnAgeIsSaidInOneUnit(t *testing.T) {
+func TestAge(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1_000_000, 0)
 	for _, c := range []struct {
@@ -79,7 +79,7 @@ func TestAnAgeIsSaidInOneUnit(t *testing.T) {
 	}
 }
 
-func TestSizesAreSaidAsPeopleDo(t *testing.T) {
+func TestBytesText(t *testing.T) {
 	t.Parallel()
 	for n, want := range map[int64]string{0: "0B", 1023: "1023B", 1024: "1KiB", 1536: "1.5KiB", 512 << 20: "512MiB", 24 << 30: "24GiB"} {
 		if got := bytesText(n); got != want {

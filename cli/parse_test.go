@@ -9,7 +9,7 @@ import (
 	"skep/api"
 )
 
-func TestPortsAreParsedInBothSpellings(t *testing.T) {
+func TestParsePorts(t *testing.T) {
 	t.Parallel()
 	host := api.PortConfig_HOST
 	for _, c := range []struct {
@@ -43,7 +43,7 @@ func TestPortsAreParsedInBothSpellings(t *testing.T) {
 	}
 }
 
-func TestQuantitiesAreParsedExactlyOrRefused(t *testing.T) {
+func TestParseQuantities(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		parse func(string) (int64, error)
@@ -82,7 +82,7 @@ func TestQuantitiesAreParsedExactlyOrRefused(t *testing.T) {
 	}
 }
 
-func FuzzWhatAUserTypesIsParsedOrRefused(f *testing.F) {
+func FuzzFlagParsers(f *testing.F) {
 	for _, seed := range []string{"8080:80/tcp", "web:80:8080", "512m", "nofile=1:2", "/tmp:size=1m,mode=700,ro", "gpu=2", "a:b"} {
 		f.Add(seed)
 	}
@@ -108,7 +108,7 @@ func FuzzWhatAUserTypesIsParsedOrRefused(f *testing.F) {
 	})
 }
 
-func TestAFileOfATaskHasANameAModeAndAnOwner(t *testing.T) {
+func TestParseFileRef(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		in   string

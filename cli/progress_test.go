@@ -41,7 +41,7 @@ func parseTasks(t *testing.T, lines string) []*api.Task {
 	return tasks
 }
 
-func TestProgressSaysWhenAServiceIsThereAndWhenItNeverWillBe(t *testing.T) {
+func TestProgress(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		why, tasks, want, failure string

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestLoginsComeFromDocker(t *testing.T) {
+func TestRegistryAuth(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("DOCKER_CONFIG", dir)
 	t.Setenv("PATH", dir)

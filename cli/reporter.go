@@ -12,28 +12,28 @@ import (
 )
 
 const (
-	// Progress that is not on a terminal says something once in so much time at most, and at least.
-	calm     = time.Second
-	silence  = 30 * time.Second
-	barWidth = 30
+	// Bounds on the time between progress lines when the output is not a terminal.
+	minLineInterval = time.Second
+	maxLineInterval = 30 * time.Second
+	barWidth        = 30
 )
 
-// reporter shows progress: one line that is written over on a terminal; elsewhere
-// a line with a time for a change, once a second at most, and for every half minute without one.
+// reporter prints progress. On a terminal it redraws one line. Otherwise it prints a timestamped
+// line on each change, at most once a second, and repeats it every 30 seconds.
 type reporter struct {
 	out  io.Writer
 	name string
 	live bool
 
-	mu    sync.Mutex
-	shown string
-	said  string // of what was shown, elsewhere than on a terminal
-	at    time.Time
-	again *time.Timer
+	mu      sync.Mutex
+	shown   string
+	printed string // the last text printed, when not on a terminal
+	at      time.Time
+	timer   *time.Timer
 }
 
 func newReporter(out io.Writer, name string) *reporter {
-	return &reporter{out: out, name: name, live: terminal(out)}
+	return &reporter{out: out, name: name, live: isTerminal(out)}
 }
 
 // shown is how far something is, in words and, if they are counted, in parts.
@@ -53,32 +53,32 @@ func (r *reporter) report(p shown) {
 	r.shown = text
 	if r.live {
 		line := []rune(r.name + bar(p.parts()) + " " + text)
-		// A line that is too long would wrap, and what is on a wrapped line stays.
+		// Truncate: a wrapped line cannot be redrawn.
 		fmt.Fprintf(r.out, "\r\x1b[K%s", string(line[:min(len(line), width(r.out)-1)]))
 		return
 	}
-	if rest := calm - time.Since(r.at); rest > 0 {
-		r.printAfter(rest)
+	if remaining := minLineInterval - time.Since(r.at); remaining > 0 {
+		r.printAfter(remaining)
 		return
 	}
 	r.print()
 }
 
-// print writes a line and comes back when there was silence for long. r.mu is held.
+// print writes a line and schedules its repetition. The caller holds r.mu.
 func (r *reporter) print() {
-	r.said, r.at = r.shown, time.Now()
+	r.printed, r.at = r.shown, time.Now()
 	fmt.Fprintf(r.out, "%s %s: %s\n", r.at.Format(time.RFC3339), r.name, r.shown)
-	r.printAfter(silence)
+	r.printAfter(maxLineInterval)
 }
 
 func (r *reporter) printAfter(d time.Duration) {
-	if r.again != nil {
-		r.again.Stop()
+	if r.timer != nil {
+		r.timer.Stop()
 	}
-	r.again = time.AfterFunc(d, func() {
+	r.timer = time.AfterFunc(d, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.again != nil {
+		if r.timer != nil {
 			r.print()
 		}
 	})
@@ -88,14 +88,14 @@ func (r *reporter) printAfter(d time.Duration) {
 func (r *reporter) end() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.again != nil {
-		r.again.Stop()
-		r.again = nil
+	if r.timer != nil {
+		r.timer.Stop()
+		r.timer = nil
 	}
 	switch {
 	case r.live && r.shown != "":
 		fmt.Fprintln(r.out)
-	case !r.live && r.said != r.shown:
+	case !r.live && r.printed != r.shown:
 		fmt.Fprintf(r.out, "%s %s: %s\n", time.Now().Format(time.RFC3339), r.name, r.shown)
 	}
 }
@@ -108,13 +108,13 @@ func bar(done, all int) string {
 	return " [" + strings.Repeat("=", full) + strings.Repeat(" ", barWidth-full) + "]"
 }
 
-// width is how many columns the terminal has.
+// width returns the number of terminal columns.
 func width(w io.Writer) int {
 	if f, ok := w.(*os.File); ok {
 		if columns, _, err := term.GetSize(int(f.Fd())); err == nil && columns > 0 {
 			return columns
 		}
 	}
-	const usual = 80
-	return usual
+	const defaultWidth = 80
+	return defaultWidth
 }

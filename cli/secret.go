@@ -14,8 +14,8 @@ func (a *app) secret() *cobra.Command {
 	name := func(s *api.Secret) string { return s.GetSpec().GetAnnotations().GetName() }
 	driver := func(s *api.Secret) string { return s.GetSpec().GetDriver().GetName() }
 	template := func(s *api.Secret) string { return s.GetSpec().GetTemplating().GetName() }
-	return dataNoun[*api.Secret]{
-		kind: "secret", short: "Manage secrets: bytes that only the tasks that need them see", argument: "SECRET", hasDriver: true,
+	return dataCommands[*api.Secret]{
+		kind: "secret", short: "Manage secrets", argument: "SECRET", hasDriver: true,
 		finder: a.secrets,
 		create: func(ctx context.Context, control api.ControlClient, c content) (*api.Secret, error) {
 			r, err := control.CreateSecret(ctx, &api.CreateSecretRequest{Spec: &api.SecretSpec{

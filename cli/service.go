@@ -17,7 +17,7 @@ import (
 )
 
 func (a *app) service() *cobra.Command {
-	c := noun("service", "Run and change services",
+	c := commandGroup("service", "Manage services",
 		a.serviceCreate(), a.serviceList(), a.servicePs(), a.serviceInspect(), a.serviceExplain(), a.serviceLogs(), a.serviceUpdate(), a.serviceRollback(), a.servicePause(), a.serviceResume(), a.serviceRestart(), a.serviceScale(), a.serviceWait(), a.serviceRemove())
 	c.Aliases = []string{"svc"}
 	return c
@@ -46,19 +46,19 @@ func (a *app) serviceCreate() *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
 		Use:   "create [NAME] (--image IMAGE | --process CMD) [flags] [-- ARGS…]",
-		Short: "Create a service and wait until it runs",
-		Long: `Create a service and wait until it runs.
+		Short: "Create a new service",
+		Long: `Create a new service and wait until it is running.
 
-Some labels of a service change how it is run:
+These service labels change how it runs:
 
-  ` + model.BackoffLabel + `=5m   each restart waits twice as long as the last one, up to this time
-  ` + model.UpdateDeadlineLabel + `=2m   a new task that does not run after this time has failed (default 10m)
-  ` + model.StrategyLabel + `=binpack     its tasks fill one node after the other, and leave room for large ones`,
+  ` + model.BackoffLabel + `=5m   Double the restart delay after each failure, up to this limit
+  ` + model.UpdateDeadlineLabel + `=2m   Count an updated task as failed if it is not running by then
+  ` + model.StrategyLabel + `=binpack     Fill one node before using the next`,
 		Example: `  swarmctl service create web --image nginx:1.27 --replicas 3
   swarmctl service create hello --process ./hello -p 0:8080 --replicas 3 -- --greeting hi
   swarmctl service create worker --process ./worker --secret db-password --restart-condition failure --detach`,
 	}
-	c.Flags().StringVar(&name, "name", "", "its `NAME`, if not given as an argument")
+	c.Flags().StringVar(&name, "name", "", "`NAME`, if not given as an argument")
 	flags := newSpecFlags(c.Flags())
 	waiting.register(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -68,7 +68,7 @@ Some labels of a service change how it is run:
 			return err
 		}
 		if len(rest) > 0 {
-			return usageError(c, fmt.Errorf("%q is one argument too many: arguments of the process come after --", rest[0]))
+			return usageError(c, fmt.Errorf("unexpected argument %q: use --image for the image, and put the task's arguments after --", rest[0]))
 		}
 		control, err := a.control()
 		if err != nil {
@@ -83,7 +83,7 @@ Some labels of a service change how it is run:
 			return err
 		}
 		if d.spec.Task.Runtime == nil {
-			return fmt.Errorf("what shall it run? Give --image IMAGE for a container or --process CMD for a native process")
+			return fmt.Errorf("nothing to run: specify --image IMAGE for a container or --process CMD for a native process")
 		}
 		r, err := control.CreateService(c.Context(), &api.CreateServiceRequest{Spec: d.spec})
 		if err != nil {
@@ -95,7 +95,7 @@ Some labels of a service change how it is run:
 	return c
 }
 
-// splitAtDash parts what stands before "--" from what comes after it.
+// splitAtDash splits the positional arguments at "--".
 func splitAtDash(c *cobra.Command, args []string) (before, after []string) {
 	if n := c.ArgsLenAtDash(); n >= 0 {
 		return args[:n], args[n:]
@@ -108,19 +108,19 @@ func (a *app) serviceUpdate() *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
 		Use:   "update SERVICE [flags] [-- ARGS…]",
-		Short: "Change a service and wait until it runs as changed",
+		Short: "Update a service",
 		Example: `  swarmctl service update web --image nginx:1.28
   swarmctl service update hello --env GREETING=hi --replicas 5
   swarmctl service update hello --force`,
 	}
 	flags := newSpecFlags(c.Flags())
 	flags.registerUpdateOnly(c.Flags())
-	c.Flags().BoolVar(&force, "force", false, "replace the tasks even if nothing changed")
+	c.Flags().BoolVar(&force, "force", false, "Replace the tasks even if nothing changed")
 	waiting.register(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		before, after := splitAtDash(c, args)
 		if len(before) != 1 {
-			return usageError(c, fmt.Errorf("name one service; got %d arguments", len(before)))
+			return usageError(c, fmt.Errorf("expected one service, got %d arguments", len(before)))
 		}
 		control, err := a.control()
 		if err != nil {
@@ -153,7 +153,7 @@ func (a *app) serviceUpdate() *cobra.Command {
 func (a *app) serviceScale() *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
-		Use: "scale SERVICE=N…", Short: "Set how many replicas services have", Args: arguments(1, -1),
+		Use: "scale SERVICE=N…", Short: "Scale one or more replicated services", Args: arguments(1, -1),
 		Example: "  swarmctl service scale web=5 worker=0",
 	}
 	waiting.register(c.Flags())
@@ -166,8 +166,7 @@ func (a *app) serviceScale() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		// All are asked for before any is waited for: a service that cannot get
-		// there keeps no other from its size.
+		// Scale all services before waiting, so that a stalled one does not block the others.
 		var ids []string
 		for _, g := range goals {
 			s, err := a.scale(c.Context(), control, g)
@@ -187,7 +186,7 @@ func (a *app) serviceScale() *cobra.Command {
 	return c
 }
 
-// scaleGoal is how many replicas a service shall have.
+// scaleGoal is a parsed SERVICE=N argument.
 type scaleGoal struct {
 	service  string
 	replicas uint64
@@ -203,44 +202,44 @@ func parseScale(v string) (scaleGoal, error) {
 	return scaleGoal{name, replicas}, nil
 }
 
-// scale writes how many replicas a service shall have, and returns what is stored.
+// scale sets a service's replica count and returns the updated service.
 func (a *app) scale(ctx context.Context, control api.ControlClient, g scaleGoal) (*api.Service, error) {
 	s, err := a.services(control).find(ctx, g.service)
 	if err != nil {
 		return nil, err
 	}
 	if s.GetSpec().GetReplicated() == nil {
-		return nil, fmt.Errorf("service %s has no number of replicas: it is not in replicated mode", serviceName(s))
+		return nil, fmt.Errorf("cannot scale service %s: it is not in replicated mode", serviceName(s))
 	}
 	spec := proto.CloneOf(s.Spec)
 	spec.GetReplicated().Replicas = g.replicas
 	return updateService(ctx, control, s, spec, api.UpdateServiceRequest_NONE)
 }
 
-// updateService gives a service, as it was read, another spec, or the one before. Unlike a change of a node, which is made
-// again to what there is now, it is refused when somebody else has changed the spec meanwhile.
+// updateService replaces or rolls back a service's spec. It retries after a concurrent status
+// change, but fails if the spec has changed since it was read.
 func updateService(ctx context.Context, control api.ControlClient, read *api.Service, spec *api.ServiceSpec, rollback api.UpdateServiceRequest_Rollback) (*api.Service, error) {
 	var updated *api.Service
-	err := amend(read, func(s *api.Service) error {
+	err := retryOnConflict(read, func(s *api.Service) error {
 		r, err := control.UpdateService(ctx, &api.UpdateServiceRequest{ServiceId: s.Id, ServiceVersion: s.GetMeta().GetVersion(), Spec: spec, Rollback: rollback})
 		updated = r.GetService()
 		return err
 	}, func() (*api.Service, error) {
 		now, err := control.GetService(ctx, &api.GetServiceRequest{ServiceId: read.Id})
 		if err == nil && !proto.Equal(now.Service.Spec, read.Spec) {
-			err = errors.New("somebody else has changed it")
+			err = errors.New("the spec was modified concurrently")
 		}
 		return now.GetService(), err
 	})
 	return updated, err
 }
 
-func (a *app) serviceRemove() *cobra.Command { return a.removeOf(a.services) }
+func (a *app) serviceRemove() *cobra.Command { return a.serviceRemoveCommand(a.services) }
 
-// removeOf is the command that removes what find finds.
-func (a *app) removeOf(find func(api.ControlClient) finder[*api.Service]) *cobra.Command {
+// serviceRemoveCommand builds the rm command for services or jobs.
+func (a *app) serviceRemoveCommand(find func(api.ControlClient) finder[*api.Service]) *cobra.Command {
 	return &cobra.Command{
-		Use: "rm SERVICE…", Aliases: []string{"remove"}, Short: "Remove services and their tasks", Args: arguments(1, -1),
+		Use: "rm SERVICE…", Aliases: []string{"remove"}, Short: "Remove one or more services", Args: arguments(1, -1),
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
 			if err != nil {
@@ -288,12 +287,12 @@ func (a *app) serviceList() *cobra.Command {
 				{"REPLICAS", func(s *api.Service) string {
 					return fmt.Sprintf("%d/%d", counts[s.Id].GetRunningTasks(), counts[s.Id].GetDesiredTasks())
 				}},
-				{"RUNS", func(s *api.Service) string { return shortened(workload(s.GetSpec().GetTask())) }},
+				{"RUNS", func(s *api.Service) string { return truncate(workload(s.GetSpec().GetTask())) }},
 				{"ERROR", func(s *api.Service) string { return problems[s.Id] }},
 			})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print IDs only")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
 	return c
 }
 
@@ -357,7 +356,7 @@ func serviceMode(s *api.Service) string {
 	return ""
 }
 
-// workload says what a task runs: its image, or its process and arguments.
+// workload returns a task's image, or its command line if it is a process.
 func workload(spec *api.TaskSpec) string {
 	if c := spec.GetContainer(); c != nil {
 		return c.Image
@@ -372,22 +371,22 @@ func workload(spec *api.TaskSpec) string {
 	return ""
 }
 
-// shortened leaves room beside a long command; inspect shows all of it.
-func shortened(text string) string {
-	const most = 40
-	if r := []rune(oneLine(text)); len(r) > most {
-		return string(r[:most-1]) + "…"
+// truncate shortens text to fit a table column.
+func truncate(text string) string {
+	const maximum = 40
+	if r := []rune(oneLine(text)); len(r) > maximum {
+		return string(r[:maximum-1]) + "…"
 	}
 	return text
 }
 
-func (a *app) servicePs() *cobra.Command { return a.psOf(a.services, current) }
+func (a *app) servicePs() *cobra.Command { return a.psCommand(a.services, activeTasks) }
 
-// psOf is the command that lists the tasks of what find finds, those that which picks unless all are asked for.
-func (a *app) psOf(find func(api.ControlClient) finder[*api.Service], which func(tasks []*api.Task, all bool) []*api.Task) *cobra.Command {
+// psCommand builds the ps command for services or jobs. which selects the tasks to show.
+func (a *app) psCommand(find func(api.ControlClient) finder[*api.Service], which func(tasks []*api.Task, all bool) []*api.Task) *cobra.Command {
 	var all, quiet bool
 	c := &cobra.Command{
-		Use: "ps SERVICE…", Short: "List the tasks of services", Args: arguments(1, -1),
+		Use: "ps SERVICE…", Short: "List the tasks of one or more services", Args: arguments(1, -1),
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
 			if err != nil {
@@ -407,7 +406,7 @@ func (a *app) psOf(find func(api.ControlClient) finder[*api.Service], which func
 			return a.printTasks(c.Context(), control, which(r.Tasks, all), quiet)
 		},
 	}
-	c.Flags().BoolVarP(&all, "all", "a", false, "also tasks that have ended")
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print IDs only")
+	c.Flags().BoolVarP(&all, "all", "a", false, "Include stopped tasks")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
 	return c
 }

@@ -229,7 +229,7 @@ func absolute(command string) string {
 }
 
 func (f *specFlags) general() {
-	define(f, pairs(f.set, "label", "l", "label `KEY=VALUE`"), "label", func(d *draft, v map[string]string) error {
+	define(f, pairs(f.set, "label", "l", "Set a label `KEY=VALUE`"), "label", func(d *draft, v map[string]string) error {
 		d.spec.Annotations.Labels = v
 		return nil
 	})
@@ -388,12 +388,12 @@ func (f *specFlags) registerUpdateOnly(set *pflag.FlagSet) {
 		c.CapabilityDrop = append(c.CapabilityDrop, v...)
 		return nil
 	}))
-	add := pairs(set, "label-add", "", "add or change a label `KEY=VALUE`")
+	add := pairs(set, "label-add", "", "Add or update a label `KEY=VALUE`")
 	define(f, add, "label-add", func(d *draft, add map[string]string) error {
 		editLabels(&d.spec.Annotations.Labels, add, nil)
 		return nil
 	})
-	f.texts("label-rm", "", "remove a label `KEY`", func(d *draft, remove []string) error {
+	f.texts("label-rm", "", "Remove a label by `KEY`", func(d *draft, remove []string) error {
 		editLabels(&d.spec.Annotations.Labels, nil, remove)
 		return nil
 	})

@@ -12,7 +12,7 @@ import (
 	"skep/api/skep"
 )
 
-func TestAProcessThatBecomesAContainerLeavesNoSecretBehind(t *testing.T) {
+func TestSwitchToImageDropsProcessSecrets(t *testing.T) {
 	t.Parallel()
 	d := newDraft(&api.ServiceSpec{}, nil, nil)
 	d.process = &skep.ProcessSpec{Command: "web", Secrets: []*skep.FileReference{{Id: "secret1"}}}
@@ -48,7 +48,7 @@ func draftOf(t *testing.T, args ...string) (*draft, error) {
 	return d, flags.apply(t.Context(), d, nil)
 }
 
-func TestFlagsSayWhatAContainerHasAroundIt(t *testing.T) {
+func TestContainerFlags(t *testing.T) {
 	t.Parallel()
 	for flags, want := range map[string]string{
 		"--host db:192.0.2.7 --host six:2001:db8::1":                `hosts: "192.0.2.7 db" hosts: "2001:db8::1 six"`,
@@ -79,7 +79,7 @@ func TestFlagsSayWhatAContainerHasAroundIt(t *testing.T) {
 	}
 }
 
-func TestFlagsSayHowAServiceIsUpdatedRestartedAndLogged(t *testing.T) {
+func TestLifecycleFlags(t *testing.T) {
 	t.Parallel()
 	d, err := draftOf(t, "--image", "web", "--log-driver", "syslog", "--log-opt", "tag=web", "--ports", "http:80/tcp:8080",
 		"--restart-condition", "failure", "--restart-delay", "1s", "--restart-max-attempts", "3", "--restart-window", "9s",
@@ -105,7 +105,7 @@ func TestFlagsSayHowAServiceIsUpdatedRestartedAndLogged(t *testing.T) {
 	}
 }
 
-func TestCapabilitiesAndFilesAreAddedAndRemovedOneByOne(t *testing.T) {
+func TestAddAndRemoveCapabilitiesAndFiles(t *testing.T) {
 	t.Parallel()
 	set := pflag.NewFlagSet("update", pflag.ContinueOnError)
 	flags := newSpecFlags(set)
@@ -130,13 +130,13 @@ func TestCapabilitiesAndFilesAreAddedAndRemovedOneByOne(t *testing.T) {
 	}
 }
 
-func TestFlagsThatCannotBeMeantAreRefused(t *testing.T) {
+func TestInvalidSpecFlags(t *testing.T) {
 	t.Parallel()
 	for flags, want := range map[string]string{
 		"--image web --host db":                   "--host: \"db\" is not NAME:ADDRESS",
 		"--image web --host db:here":              "--host: \"db:here\" is not NAME:ADDRESS",
 		"--image web --isolation none":            "--isolation: no mode \"none\"",
-		"--image web --health-retries 3000000000": "--health-retries: 3000000000 is too many",
+		"--image web --health-retries 3000000000": "--health-retries: 3000000000 is too large",
 		"--image web --health-http /":             "only native processes have that",
 		"--process web --dns 192.0.2.1":           "only containers have that",
 		"--process web --platform linux/":         "--platform: \"linux/\" is not OS[/ARCHITECTURE]",
@@ -148,7 +148,7 @@ func TestFlagsThatCannotBeMeantAreRefused(t *testing.T) {
 	}
 }
 
-func TestFlagsSayWhereTasksGoAndWhatTheyMayUse(t *testing.T) {
+func TestPlacementFlags(t *testing.T) {
 	t.Parallel()
 	d, err := draftOf(t, "--process", "web", "--spread", "node.labels.zone", "--platform", "linux/arm64", "--platform", "windows", "--swap-limit", "-1", "--health-tcp", "--no-healthcheck")
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 func (a *app) serviceInspect() *cobra.Command {
 	var all bool
 	c := &cobra.Command{
-		Use: "inspect SERVICE", Short: "Show one service and its tasks", Args: arguments(1, 1),
+		Use: "inspect SERVICE", Short: "Display details of a service and its tasks", Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
 			if err != nil {
@@ -33,10 +33,10 @@ func (a *app) serviceInspect() *cobra.Command {
 				return err
 			}
 			fmt.Fprintln(a.Out)
-			return a.printTasks(c.Context(), control, current(r.Tasks, all), false)
+			return a.printTasks(c.Context(), control, activeTasks(r.Tasks, all), false)
 		},
 	}
-	c.Flags().BoolVarP(&all, "all", "a", false, "also tasks that have ended")
+	c.Flags().BoolVarP(&all, "all", "a", false, "Include stopped tasks")
 	return c
 }
 
@@ -59,10 +59,10 @@ func summarizeService(s *summary, svc *api.Service) {
 	summarizeResources(s, "Reserved", task.GetResources().GetReservations())
 	summarizeResources(s, "Limit", task.GetResources().GetLimits())
 	summarizeRestart(s, task.GetRestart())
-	s.line("Updates", rulesText(spec.GetUpdate()))
-	s.line("Rollbacks", rulesText(spec.GetRollback()))
+	s.line("Updates", updateConfigText(spec.GetUpdate()))
+	s.line("Rollbacks", updateConfigText(spec.GetRollback()))
 	for _, p := range spec.GetEndpoint().GetPorts() {
-		s.line("Port", publication(p))
+		s.line("Port", publishedPortText(p))
 	}
 }
 
@@ -87,12 +87,12 @@ func summarizePlacement(s *summary, p *api.Placement) {
 		s.line("Platform", strings.TrimSuffix(platform.Os+"/"+platform.Architecture, "/"))
 	}
 	if p.GetMaxReplicas() != 0 {
-		s.linef("Most on a node", "%d", p.MaxReplicas)
+		s.linef("Max per node", "%d", p.MaxReplicas)
 	}
 }
 
-// rulesText says how a rolling update goes: "2 at once, start-first, 5s between two, pause on failure".
-func rulesText(u *api.UpdateConfig) string {
+// updateConfigText formats u: "2 at once, start-first, 5s delay, pause on failure".
+func updateConfigText(u *api.UpdateConfig) string {
 	if u == nil {
 		return ""
 	}
@@ -101,8 +101,8 @@ func rulesText(u *api.UpdateConfig) string {
 		text = fmt.Sprintf("%d at once", u.Parallelism)
 	}
 	text += ", " + strings.ReplaceAll(strings.ToLower(u.Order.String()), "_", "-")
-	if rest := u.Delay.AsDuration(); rest != 0 {
-		text += fmt.Sprintf(", %s between two", rest)
+	if delay := u.Delay.AsDuration(); delay != 0 {
+		text += fmt.Sprintf(", %s delay", delay)
 	}
 	text += fmt.Sprintf(", %s on failure", strings.ToLower(u.FailureAction.String()))
 	if u.MaxFailureRatio != 0 {
@@ -111,7 +111,8 @@ func rulesText(u *api.UpdateConfig) string {
 	return text
 }
 
-// stopText says how a process is stopped: "SIGTERM after 5s, killed after 10s more"; "" if as any other.
+// stopText formats a process's stop settings: "SIGTERM after 5s, killed after 10s more". It
+// returns "" for the defaults.
 func stopText(p *skep.ProcessSpec) string {
 	if p.StopSignal == "" && p.StopDelay == nil && p.StopGrace == nil {
 		return ""
@@ -143,7 +144,7 @@ func summarizeRestart(s *summary, r *api.RestartPolicy) {
 	s.line("Restart", text)
 }
 
-// summarizeWorkload says in what surroundings a task runs.
+// summarizeWorkload prints the container or process settings of a task.
 func summarizeWorkload(s *summary, task *api.TaskSpec) {
 	var p skep.ProcessSpec
 	if c := task.GetContainer(); c != nil {
@@ -170,7 +171,7 @@ func summarizeWorkload(s *summary, task *api.TaskSpec) {
 	summarizeVolumes(s, task)
 }
 
-// fileText names a secret or config, and its file if that is called otherwise.
+// fileText returns the name of a secret or config, and its target if that differs.
 func fileText(r *skep.FileReference) string {
 	if r.Target == r.Name {
 		return r.Name
@@ -190,9 +191,9 @@ func probeText(h *skep.HealthCheck) string {
 	return ""
 }
 
-// publication says where a port is found: "web: 8080 → 80/tcp".
-func publication(p *api.PortConfig) string {
-	text := "any free one"
+// publishedPortText formats a port mapping: "web: 8080 → 80/tcp".
+func publishedPortText(p *api.PortConfig) string {
+	text := "any free port"
 	if p.PublishedPort != 0 {
 		text = strconv.FormatUint(uint64(p.PublishedPort), 10)
 	}

@@ -8,7 +8,7 @@ import (
 	"skep/api"
 )
 
-func TestInspectShowsWhatFlagsAskedFor(t *testing.T) {
+func TestServiceInspect(t *testing.T) {
 	t.Parallel()
 	d, err := draftOf(t, "--process", "web", "--stop-delay", "5s", "--stop-grace-period", "20s", "--update-parallelism", "2", "--update-order", "start-first",
 		"--update-delay", "1s", "--update-on-failure", "rollback", "--update-max-failure-ratio", "0.25", "--spread", "node.labels.zone", "--platform", "linux", "--replicas-max-per-node", "3")
@@ -23,8 +23,8 @@ func TestInspectShowsWhatFlagsAskedFor(t *testing.T) {
 	}
 	got := strings.Join(strings.Fields(out.String()), " ")
 	for _, want := range []string{
-		"Stop: SIGTERM after 5s, killed after 20s more", "Spread over: node.labels.zone", "Platform: linux", "Most on a node: 3",
-		"Updates: 2 at once, start-first, 1s between two, rollback on failure of more than 25%",
+		"Stop: SIGTERM after 5s, killed after 20s more", "Spread over: node.labels.zone", "Platform: linux", "Max per node: 3",
+		"Updates: 2 at once, start-first, 1s delay, rollback on failure of more than 25%",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("it shows %q, without %q", got, want)

@@ -12,14 +12,14 @@ import (
 )
 
 func (a *app) serviceRollback() *cobra.Command {
-	return a.onServices("rollback", "Give services the spec that they had before", "  swarmctl service rollback web",
+	return a.rolloutCommand("rollback", "Revert one or more services to their previous spec", "  swarmctl service rollback web",
 		func(ctx context.Context, control api.ControlClient, s *api.Service) (*api.Service, error) {
 			return updateService(ctx, control, s, s.Spec, api.UpdateServiceRequest_PREVIOUS)
 		})
 }
 
 func (a *app) serviceRestart() *cobra.Command {
-	return a.onServices("restart", "Replace the tasks of services, as an update would", "  swarmctl service restart web worker",
+	return a.rolloutCommand("restart", "Restart one or more services with a rolling update", "  swarmctl service restart web worker",
 		func(ctx context.Context, control api.ControlClient, s *api.Service) (*api.Service, error) {
 			spec := proto.CloneOf(s.Spec)
 			if spec.Task == nil {
@@ -31,7 +31,7 @@ func (a *app) serviceRestart() *cobra.Command {
 }
 
 func (a *app) serviceResume() *cobra.Command {
-	return a.onServices("resume", "Let paused updates of services go on", "  swarmctl service resume web",
+	return a.rolloutCommand("resume", "Resume the paused update of one or more services", "  swarmctl service resume web",
 		func(ctx context.Context, _ api.ControlClient, s *api.Service) (*api.Service, error) {
 			rollout, err := a.rollout()
 			if err != nil {
@@ -42,8 +42,9 @@ func (a *app) serviceResume() *cobra.Command {
 		})
 }
 
-// onServices is a command that asks something of each service it names, and then waits for them all.
-func (a *app) onServices(verb, short, example string, ask func(context.Context, api.ControlClient, *api.Service) (*api.Service, error)) *cobra.Command {
+// rolloutCommand builds a command that calls change for each named service and then waits for all
+// of them.
+func (a *app) rolloutCommand(verb, short, example string, change func(context.Context, api.ControlClient, *api.Service) (*api.Service, error)) *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{Use: verb + " SERVICE…", Short: short, Args: arguments(1, -1), Example: example}
 	waiting.register(c.Flags())
@@ -52,17 +53,17 @@ func (a *app) onServices(verb, short, example string, ask func(context.Context, 
 		if err != nil {
 			return err
 		}
-		var asked []*api.Service
+		var changed []*api.Service
 		err = each(c.Context(), a, a.services(control), args, func(s *api.Service) error {
-			s, err := ask(c.Context(), control, s)
+			s, err := change(c.Context(), control, s)
 			if err != nil {
 				return err
 			}
 			fmt.Fprintln(a.Out, s.Id)
-			asked = append(asked, s)
+			changed = append(changed, s)
 			return nil
 		})
-		for _, s := range asked {
+		for _, s := range changed {
 			if err == nil {
 				err = a.wait(c.Context(), control, s, waiting)
 			}
@@ -74,8 +75,8 @@ func (a *app) onServices(verb, short, example string, ask func(context.Context, 
 
 func (a *app) servicePause() *cobra.Command {
 	return &cobra.Command{
-		Use: "pause SERVICE…", Short: "Stop updates of services where they are", Args: arguments(1, -1),
-		Long: "Stop updates of services where they are: what was replaced stays so, and the rest stays as it\nwas. 'swarmctl service resume' lets them go on, 'swarmctl service rollback' takes them back.",
+		Use: "pause SERVICE…", Short: "Pause the update of one or more services", Args: arguments(1, -1),
+		Long: "Pause the update of one or more services. Each task keeps its current version.\nContinue with 'swarmctl service resume', or revert with 'swarmctl service rollback'.",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
 			if err != nil {

@@ -46,7 +46,7 @@ func parseClusterVolume(v string) (*skep.VolumeMount, error) {
 	return m, nil
 }
 
-// summarizeVolumes says which volumes tasks have, and what they call them.
+// summarizeVolumes prints the cluster volumes of a task.
 func summarizeVolumes(s *summary, task *api.TaskSpec) {
 	for _, m := range model.VolumeMounts(task) {
 		text := m.Source

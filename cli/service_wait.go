@@ -9,7 +9,7 @@ import (
 func (a *app) serviceWait() *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
-		Use: "wait SERVICE…", Short: "Wait until services run as asked", Args: arguments(1, -1),
+		Use: "wait SERVICE…", Short: "Wait for one or more services to converge", Args: arguments(1, -1),
 		Example: "  swarmctl service wait --timeout 1m web",
 	}
 	waiting.registerTimeout(c.Flags())

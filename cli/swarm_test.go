@@ -124,7 +124,7 @@ func (s *swarm) members() []*api.RaftMember {
 // after lets something happen some time from now: a little earlier, so that who
 // looks at that moment has it behind him.
 func (s *swarm) after(d time.Duration, happen func()) {
-	time.AfterFunc(d-interval/5, happen)
+	time.AfterFunc(d-pollInterval/5, happen)
 }
 
 func (s *swarm) locked(change func()) {

@@ -16,7 +16,7 @@ import (
 )
 
 func (a *app) task() *cobra.Command {
-	return noun("task", "Look at tasks", a.taskList(), a.taskInspect(), a.taskExplain(), a.taskRemove(), a.taskLogs())
+	return commandGroup("task", "Manage tasks", a.taskList(), a.taskInspect(), a.taskExplain(), a.taskRemove(), a.taskLogs())
 }
 
 func (a *app) tasks(control api.ControlClient) finder[*api.Task] {
@@ -41,11 +41,11 @@ func (a *app) tasks(control api.ControlClient) finder[*api.Task] {
 	return f
 }
 
-// inSlot returns the task that the name of a slot, "web.3", means: the newest
-// one that is meant to run, else the newest of the history.
+// inSlot resolves a slot name such as "web.3" to its newest active task, or to its newest task if
+// none is active.
 func inSlot(name string, tasks []*api.Task) (*api.Task, bool) {
 	tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool { return shortTaskName(t) != name })
-	if live := current(slices.Clone(tasks), false); len(live) > 0 {
+	if live := activeTasks(slices.Clone(tasks), false); len(live) > 0 {
 		tasks = live
 	}
 	if len(tasks) == 0 {
@@ -70,16 +70,16 @@ func (a *app) taskList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.printTasks(c.Context(), control, current(r.Tasks, all), quiet)
+			return a.printTasks(c.Context(), control, activeTasks(r.Tasks, all), quiet)
 		},
 	}
-	c.Flags().BoolVarP(&all, "all", "a", false, "also tasks that have ended")
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print IDs only")
+	c.Flags().BoolVarP(&all, "all", "a", false, "Include stopped tasks")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
 	return c
 }
 
-// current leaves out tasks that are not meant to run any more, unless all is asked for.
-func current(tasks []*api.Task, all bool) []*api.Task {
+// activeTasks drops tasks that were shut down, unless all is set.
+func activeTasks(tasks []*api.Task, all bool) []*api.Task {
 	if all {
 		return tasks
 	}
@@ -120,7 +120,7 @@ func (a *app) printTasks(ctx context.Context, control api.ControlClient, tasks [
 	})
 }
 
-// taskProblem is what keeps a task from running, or how it ended.
+// taskProblem returns the task's error or the reason it was stopped.
 func taskProblem(t *api.Task) string {
 	s := t.GetStatus()
 	switch {
@@ -144,11 +144,11 @@ func shortTaskName(t *api.Task) string {
 	if short, ok := strings.CutSuffix(t.GetAnnotations().GetName(), "."+t.Id); ok {
 		return short
 	}
-	place := strconv.FormatUint(t.Slot, 10)
+	slot := strconv.FormatUint(t.Slot, 10)
 	if t.Slot == 0 {
-		place = t.NodeId
+		slot = t.NodeId
 	}
-	return cmp.Or(t.GetServiceAnnotations().GetName(), t.ServiceId) + "." + place
+	return cmp.Or(t.GetServiceAnnotations().GetName(), t.ServiceId) + "." + slot
 }
 
 func portTexts(ports []*api.PortConfig) []string {
@@ -161,7 +161,7 @@ func portTexts(ports []*api.PortConfig) []string {
 
 func (a *app) taskInspect() *cobra.Command {
 	return &cobra.Command{
-		Use: "inspect TASK", Short: "Show one task", Args: arguments(1, 1),
+		Use: "inspect TASK", Short: "Display details of a task", Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
 			if err != nil {
@@ -204,7 +204,7 @@ func summarizeTask(s *summary, t *api.Task, now time.Time) {
 
 func (a *app) taskRemove() *cobra.Command {
 	return &cobra.Command{
-		Use: "rm TASK…", Aliases: []string{"remove"}, Short: "Remove tasks; those of a service are made anew",
+		Use: "rm TASK…", Aliases: []string{"remove"}, Short: "Remove one or more tasks; their service replaces them",
 		Args: arguments(1, -1),
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()

@@ -2,7 +2,7 @@ package cli
 
 import "testing"
 
-func TestTheNameOfASlotMeansItsTaskOfNow(t *testing.T) {
+func TestSlotNameResolvesToCurrentTask(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ why, tasks, name, want string }{
 		{why: "nothing is there", name: "web.1"},
@@ -26,15 +26,15 @@ func TestTheNameOfASlotMeansItsTaskOfNow(t *testing.T) {
 	}
 }
 
-func TestACellStaysInItsRow(t *testing.T) {
+func TestCellIsOneLine(t *testing.T) {
 	t.Parallel()
 	if got, want := oneLine("sh -c\n\techo  one\n"), "sh -c echo one"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got, want := shortened("a command of which nobody wants to read more than this"), "a command of which nobody wants to read…"; got != want {
+	if got, want := truncate("a command of which nobody wants to read more than this"), "a command of which nobody wants to read…"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got, want := shortened("hello --name x"), "hello --name x"; got != want {
+	if got, want := truncate("hello --name x"), "hello --name x"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

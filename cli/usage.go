@@ -9,51 +9,50 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// likeness is how many letters may differ between what was typed and what is
-// suggested instead.
-const likeness = 2
+// maxEditDistance limits how far a suggestion may be from what the user typed.
+const maxEditDistance = 2
 
-// noun makes the command that groups the verbs of one kind of object.
-func noun(use, short string, verbs ...*cobra.Command) *cobra.Command {
+// commandGroup returns a command that only holds subcommands.
+func commandGroup(use, short string, subcommands ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{
 		Use: use, Short: short,
-		Args: knownVerb,
+		Args: rejectUnknownCommand,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(verbs...)
+	c.AddCommand(subcommands...)
 	return c
 }
 
-// knownVerb refuses a word that is no command, and names those that are like it.
-func knownVerb(c *cobra.Command, args []string) error {
+// rejectUnknownCommand fails on any argument and suggests similar subcommands.
+func rejectUnknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	c.SuggestionsMinimumDistance = likeness
+	c.SuggestionsMinimumDistance = maxEditDistance
 	err := fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath())
-	if like := c.SuggestionsFor(args[0]); len(like) > 0 {
-		err = fmt.Errorf("%w: did you mean %s?", err, strings.Join(like, " or "))
+	if similar := c.SuggestionsFor(args[0]); len(similar) > 0 {
+		err = fmt.Errorf("%w: did you mean %s?", err, strings.Join(similar, " or "))
 	}
 	return err
 }
 
-// arguments takes from least to most arguments; most < 0 is any number.
-func arguments(least, most int) cobra.PositionalArgs {
+// arguments validates the argument count. A negative maximum means no limit.
+func arguments(minimum, maximum int) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		switch {
-		case len(args) < least && len(args) == 0:
+		case len(args) < minimum && len(args) == 0:
 			return errors.New("an argument is missing")
-		case len(args) < least:
-			return fmt.Errorf("%d arguments are needed, got %d", least, len(args))
-		case most >= 0 && len(args) > most:
-			return fmt.Errorf("%q is one argument too many", args[most])
+		case len(args) < minimum:
+			return fmt.Errorf("%d arguments are needed, got %d", minimum, len(args))
+		case maximum >= 0 && len(args) > maximum:
+			return fmt.Errorf("unexpected argument %q", args[maximum])
 		}
 		return nil
 	}
 }
 
-// explain makes wrong usage of c, and of all below it, point to the usage.
-func explain(c *cobra.Command) {
+// addUsageHints makes usage errors of c and its subcommands point to the help.
+func addUsageHints(c *cobra.Command) {
 	c.Flags().SortFlags = false
 	c.SetFlagErrorFunc(usageError)
 	if check := c.Args; check != nil {
@@ -64,20 +63,20 @@ func explain(c *cobra.Command) {
 			return nil
 		}
 	}
-	for _, below := range c.Commands() {
-		explain(below)
+	for _, sub := range c.Commands() {
+		addUsageHints(sub)
 	}
 }
 
-// valueOf says what a flag takes, "" where its parser says it better.
-func valueOf(flag *pflag.Flag) string {
+// expectedValue describes a flag's valid values, or returns "" to keep the parser's own error.
+func expectedValue(flag *pflag.Flag) string {
 	switch flag.Value.Type() {
 	case "uint64":
-		return "a number from 0 up"
+		return "a non-negative integer"
 	case "int64", "float32":
 		return "a number"
 	case "duration":
-		return "a time, such as 30s or 5m"
+		return "a duration, such as 30s or 5m"
 	case "bool":
 		return "true or false"
 	case "pairs":
@@ -86,11 +85,11 @@ func valueOf(flag *pflag.Flag) string {
 	return ""
 }
 
-// usageError adds to err how c is used.
+// usageError appends the usage of c to err.
 func usageError(c *cobra.Command, err error) error {
 	var invalid *pflag.InvalidValueError
 	if errors.As(err, &invalid) {
-		if wants := valueOf(invalid.GetFlag()); wants != "" {
+		if wants := expectedValue(invalid.GetFlag()); wants != "" {
 			err = fmt.Errorf("--%s: %q is not %s", invalid.GetFlag().Name, invalid.GetValue(), wants)
 		}
 	}
@@ -100,8 +99,8 @@ func usageError(c *cobra.Command, err error) error {
 	return fmt.Errorf("%w\nUsage: %s\nSee '%s --help'", err, c.UseLine(), c.CommandPath())
 }
 
-// pairs defines a flag that takes KEY=VALUE, or KEY for an empty value, several times. Commas are the value's own, as those of
-// routing rules are.
+// pairs defines a repeatable KEY[=VALUE] flag. Unlike pflag's map flag it does not split at
+// commas, which are common in routing rules.
 func pairs(set *pflag.FlagSet, name, short, usage string) *map[string]string {
 	value := make(map[string]string)
 	set.VarP(pairsValue(value), name, short, usage)

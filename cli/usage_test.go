@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestWrongUsagePointsToTheRightOne(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		args []string
@@ -15,11 +15,11 @@ func TestWrongUsagePointsToTheRightOne(t *testing.T) {
 		{[]string{"servce", "ls"}, []string{`unknown command "servce" for "swarmctl": did you mean service?`, "See 'swarmctl --help'"}},
 		{[]string{"service", "destroy"}, []string{`unknown command "destroy" for "swarmctl service"`, "See 'swarmctl service --help'"}},
 		{[]string{"service", "inspect"}, []string{"an argument is missing", "Usage: swarmctl service inspect SERVICE", "See 'swarmctl service inspect --help'"}},
-		{[]string{"service", "inspect", "a", "b"}, []string{`"b" is one argument too many`, "Usage: swarmctl service inspect SERVICE"}},
-		{[]string{"node", "ls", "extra"}, []string{`"extra" is one argument too many`, "See 'swarmctl node ls --help'"}},
+		{[]string{"service", "inspect", "a", "b"}, []string{`unexpected argument "b"`, "Usage: swarmctl service inspect SERVICE"}},
+		{[]string{"node", "ls", "extra"}, []string{`unexpected argument "extra"`, "See 'swarmctl node ls --help'"}},
 		{[]string{"task", "ls", "--nope"}, []string{"unknown flag: --nope", "See 'swarmctl task ls --help'"}},
-		{[]string{"service", "update", "web", "--replicas", "-1"}, []string{`Error: --replicas: "-1" is not a number from 0 up`, "Usage: swarmctl service update SERVICE"}},
-		{[]string{"service", "update", "web", "--update-delay", "5"}, []string{`Error: --update-delay: "5" is not a time, such as 30s or 5m`}},
+		{[]string{"service", "update", "web", "--replicas", "-1"}, []string{`Error: --replicas: "-1" is not a non-negative integer`, "Usage: swarmctl service update SERVICE"}},
+		{[]string{"service", "update", "web", "--update-delay", "5"}, []string{`Error: --update-delay: "5" is not a duration, such as 30s or 5m`}},
 		{[]string{"node", "update", "a", "--label-add", "=b"}, []string{`Error: --label-add: "=b" is not KEY=VALUE`}},
 		{[]string{"task", "ls", "-o", "yaml"}, []string{`unknown output "yaml": choose table or json`}},
 	} {
@@ -42,7 +42,7 @@ func TestWrongUsagePointsToTheRightOne(t *testing.T) {
 }
 
 // A help text that names a type of Go, or repeats an empty default, was forgotten.
-func TestHelpSaysWhatAFlagTakes(t *testing.T) {
+func TestHelpNamesFlagValues(t *testing.T) {
 	t.Parallel()
 	for _, command := range [][]string{
 		{}, {"service", "create"}, {"service", "update"}, {"service", "scale"}, {"service", "wait"}, {"task", "logs"}, {"node", "update"},

@@ -13,11 +13,11 @@ import (
 )
 
 func (a *app) volume() *cobra.Command {
-	return noun("volume", "Manage volumes: storage that drivers bring to the nodes of the tasks that use it",
+	return commandGroup("volume", "Manage cluster volumes",
 		a.volumeCreate(), a.volumeList(), a.volumeInspect(), a.volumeUpdate(),
-		a.volumeAvailability("activate", "Let tasks use volumes", "active", api.VolumeSpec_ACTIVE),
-		a.volumeAvailability("pause", "Keep the tasks of volumes but give them no new ones", "paused", api.VolumeSpec_PAUSE),
-		a.volumeAvailability("drain", "Stop the tasks that use volumes", "drained", api.VolumeSpec_DRAIN),
+		a.volumeAvailability("activate", "Allow new tasks to use one or more volumes", "active", api.VolumeSpec_ACTIVE),
+		a.volumeAvailability("pause", "Prevent new tasks from using one or more volumes", "paused", api.VolumeSpec_PAUSE),
+		a.volumeAvailability("drain", "Stop the tasks that use one or more volumes", "drained", api.VolumeSpec_DRAIN),
 		a.volumeRemove(),
 	)
 }
@@ -65,11 +65,10 @@ func (a *app) volumeList() *cobra.Command {
 			})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print IDs only")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
 	return c
 }
 
-// volumeStatus says where a volume is, in a few words.
 func volumeStatus(v *api.Volume) string {
 	on := len(slices.DeleteFunc(slices.Clone(v.PublishStatus), func(p *api.VolumePublishStatus) bool { return p.NodeId == "" }))
 	switch {
@@ -87,7 +86,7 @@ func volumeStatus(v *api.Volume) string {
 
 func (a *app) volumeInspect() *cobra.Command {
 	return &cobra.Command{
-		Use: "inspect VOLUME", Short: "Show one volume, and where it is", Args: arguments(1, 1),
+		Use: "inspect VOLUME", Short: "Display details of a volume", Args: arguments(1, 1),
 		Example: "  swarmctl volume inspect data",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
@@ -122,9 +121,9 @@ func summarizeVolume(s *summary, v *api.Volume, nodes map[string]string) {
 	if size := info.GetCapacityBytes(); size > 0 {
 		s.line("Size", bytesText(size))
 	}
-	s.line("Driver's ID", info.GetVolumeId())
+	s.line("Driver volume ID", info.GetVolumeId())
 	for _, t := range info.GetAccessibleTopology() {
-		s.labels("Usable at", t.GetSegments())
+		s.labels("Topology", t.GetSegments())
 	}
 	for _, p := range v.PublishStatus {
 		if p.NodeId == "" {
@@ -141,7 +140,7 @@ func summarizeVolume(s *summary, v *api.Volume, nodes map[string]string) {
 
 // editVolume changes the spec of a volume.
 func editVolume(ctx context.Context, control api.ControlClient, v *api.Volume, edit func(*api.VolumeSpec)) error {
-	return amend(v, func(v *api.Volume) error {
+	return retryOnConflict(v, func(v *api.Volume) error {
 		spec := proto.CloneOf(v.GetSpec())
 		edit(spec)
 		_, err := control.UpdateVolume(ctx, &api.UpdateVolumeRequest{VolumeId: v.Id, VolumeVersion: v.GetMeta().GetVersion(), Spec: spec})
@@ -156,7 +155,7 @@ func (a *app) volumeUpdate() *cobra.Command {
 	var add *map[string]string
 	var remove []string
 	c := &cobra.Command{
-		Use: "update VOLUME", Short: "Change a volume's labels", Args: arguments(1, 1),
+		Use: "update VOLUME", Short: "Update a volume's labels", Args: arguments(1, 1),
 		Example: "  swarmctl volume update data --label-add tier=gold --label-rm old",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
@@ -164,7 +163,7 @@ func (a *app) volumeUpdate() *cobra.Command {
 				return err
 			}
 			if len(*add) == 0 && len(remove) == 0 {
-				return fmt.Errorf("nothing to change: give --label-add or --label-rm")
+				return fmt.Errorf("nothing to change: specify --label-add or --label-rm")
 			}
 			v, err := a.volumes(control).find(c.Context(), args[0])
 			if err != nil {
@@ -173,8 +172,8 @@ func (a *app) volumeUpdate() *cobra.Command {
 			return editVolume(c.Context(), control, v, func(s *api.VolumeSpec) { editLabels(&s.Annotations.Labels, *add, remove) })
 		},
 	}
-	add = pairs(c.Flags(), "label-add", "", "add or change a label `KEY=VALUE`")
-	c.Flags().StringSliceVar(&remove, "label-rm", nil, "remove a label `KEY`")
+	add = pairs(c.Flags(), "label-add", "", "Add or update a label `KEY=VALUE`")
+	c.Flags().StringSliceVar(&remove, "label-rm", nil, "Remove a label by `KEY`")
 	return c
 }
 
@@ -200,12 +199,12 @@ func (a *app) volumeAvailability(verb, short, already string, want api.VolumeSpe
 func (a *app) volumeRemove() *cobra.Command {
 	var force bool
 	c := &cobra.Command{
-		Use: "rm VOLUME…", Aliases: []string{"remove"}, Short: "Remove volumes that no task uses, with all that is in them", Args: arguments(1, -1),
-		Long: `Remove volumes that no task uses, with all that is in them.
+		Use: "rm VOLUME…", Aliases: []string{"remove"}, Short: "Remove one or more volumes", Args: arguments(1, -1),
+		Long: `Remove one or more unused volumes and delete their data.
 
-With --force the swarm forgets a volume at once, whoever uses it and whatever its
-driver says. What is in it stays where the driver keeps it: a new volume with the
-same name finds it again, if the driver works that way.`,
+With --force, the volume is removed from the swarm immediately, even if it is in
+use, without calling its driver. The data stays in the storage backend; depending
+on the driver, a new volume with the same name finds it again.`,
 		Example: "  swarmctl volume drain data && swarmctl volume rm data\n  swarmctl volume rm --force lost",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
@@ -221,6 +220,6 @@ same name finds it again, if the driver works that way.`,
 			})
 		},
 	}
-	c.Flags().BoolVarP(&force, "force", "f", false, "forget it at once, also when it is in use or its driver is gone")
+	c.Flags().BoolVarP(&force, "force", "f", false, "Remove a volume even if it is in use or its driver is gone")
 	return c
 }

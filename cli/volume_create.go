@@ -57,17 +57,17 @@ func (a *app) volumeCreate() *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&name, "name", "", "its `NAME`, if not given as an argument")
-	f.StringVarP(&driver, "driver", "d", "", "`DRIVER` that makes it: the name of its socket in --plugin-dir")
-	options = pairs(f, "opt", "", "option `KEY=VALUE` of the driver")
-	f.StringVar(&group, "group", "", "`GROUP` that it belongs to; services may ask for any volume of one")
-	f.StringVar(&scope, "scope", "single", "`SCOPE` is single or multi: on how many nodes it may be in use at once")
-	f.StringVar(&sharing, "sharing", "none", "`SHARING` is none (one task at a time), readonly, onewriter or all")
-	f.StringVar(&kind, "type", "mount", "`TYPE` is mount, for a file system, or block, for a device")
-	f.StringVar(&size, "required-bytes", "", "least `SIZE`, 10g")
-	f.StringVar(&limit, "limit-bytes", "", "most `SIZE`, 20g")
-	f.StringArrayVar(&secrets, "secret", nil, "secret that the driver needs, `KEY=SECRET` with the driver's name for it")
-	labels = pairs(f, "label", "l", "label `KEY=VALUE`")
+	f.StringVar(&name, "name", "", "`NAME`, if not given as an argument")
+	f.StringVarP(&driver, "driver", "d", "", "Volume `DRIVER`: the name of a CSI plugin")
+	options = pairs(f, "opt", "", "Driver option `KEY=VALUE`")
+	f.StringVar(&group, "group", "", "Volume `GROUP`; a service can request any volume of a group")
+	f.StringVar(&scope, "scope", "single", "Access `SCOPE`: single (one node at a time) or multi")
+	f.StringVar(&sharing, "sharing", "none", "Access `SHARING`: none (one task at a time), readonly, onewriter or all")
+	f.StringVar(&kind, "type", "mount", "Access `TYPE`: mount (file system) or block (device)")
+	f.StringVar(&size, "required-bytes", "", "Minimum `SIZE`, such as 10g")
+	f.StringVar(&limit, "limit-bytes", "", "Maximum `SIZE`, such as 20g")
+	f.StringArrayVar(&secrets, "secret", nil, "Pass a secret to the driver as `KEY=SECRET`")
+	labels = pairs(f, "label", "l", "Set a label `KEY=VALUE`")
 	return c
 }
 
@@ -78,7 +78,7 @@ func parseAccess(scope, sharing, kind string) (*api.VolumeAccessMode, error) {
 	case "multi":
 		mode.Scope = api.VolumeAccessMode_MULTI_NODE
 	default:
-		return nil, fmt.Errorf("--scope: no scope %q: choose single or multi", scope)
+		return nil, fmt.Errorf("--scope: invalid value %q: choose single or multi", scope)
 	}
 	switch sharing {
 	case "none":
@@ -89,7 +89,7 @@ func parseAccess(scope, sharing, kind string) (*api.VolumeAccessMode, error) {
 	case "all":
 		mode.Sharing = api.VolumeAccessMode_ALL
 	default:
-		return nil, fmt.Errorf("--sharing: no sharing %q: choose none, readonly, onewriter or all", sharing)
+		return nil, fmt.Errorf("--sharing: invalid value %q: choose none, readonly, onewriter or all", sharing)
 	}
 	switch kind {
 	case "mount":
@@ -97,23 +97,23 @@ func parseAccess(scope, sharing, kind string) (*api.VolumeAccessMode, error) {
 	case "block":
 		mode.AccessType = &api.VolumeAccessMode_Block{Block: &api.VolumeAccessMode_BlockVolume{}}
 	default:
-		return nil, fmt.Errorf("--type: no type %q: choose mount or block", kind)
+		return nil, fmt.Errorf("--type: invalid value %q: choose mount or block", kind)
 	}
 	return mode, nil
 }
 
-func parseCapacity(least, most string) (c *api.CapacityRange, err error) {
-	if least == "" && most == "" {
+func parseCapacity(minimum, maximum string) (c *api.CapacityRange, err error) {
+	if minimum == "" && maximum == "" {
 		return nil, nil
 	}
 	c = &api.CapacityRange{}
-	if least != "" {
-		if c.RequiredBytes, err = parseBytes(least); err != nil {
+	if minimum != "" {
+		if c.RequiredBytes, err = parseBytes(minimum); err != nil {
 			return nil, err
 		}
 	}
-	if most != "" {
-		c.LimitBytes, err = parseBytes(most)
+	if maximum != "" {
+		c.LimitBytes, err = parseBytes(maximum)
 	}
 	return c, err
 }

@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 )
 
-func TestAVolumeOfAServiceIsNamedWithItsTarget(t *testing.T) {
+func TestParseClusterVolume(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string]*skep.VolumeMount{
 		"data":              {Source: "data"},
@@ -28,7 +28,7 @@ func TestAVolumeOfAServiceIsNamedWithItsTarget(t *testing.T) {
 	}
 }
 
-func TestWhoMayUseAVolumeIsSaidInWords(t *testing.T) {
+func TestParseAccess(t *testing.T) {
 	t.Parallel()
 	got, err := parseAccess("multi", "onewriter", "block")
 	want := &api.VolumeAccessMode{Scope: api.VolumeAccessMode_MULTI_NODE, Sharing: api.VolumeAccessMode_ONE_WRITER,

@@ -81,11 +81,11 @@ func (a *app) wait(ctx context.Context, control api.ControlClient, svc *api.Serv
 		}
 		if last.failure != "" && !last.done {
 			p.report(last)
-			look := "'swarmctl " + kind + " ps --all " + name + "'"
+			poll := "'swarmctl " + kind + " ps --all " + name + "'"
 			if last.failed != "" {
-				look += " and 'swarmctl task logs " + last.failed + "'"
+				poll += " and 'swarmctl task logs " + last.failed + "'"
 			}
-			return false, exitf(ExitFailed, "%s %s does not %s: %s\nSee %s.", kind, name, verb, last.failure, look)
+			return false, exitf(ExitFailed, "%s %s does not %s: %s\nSee %s.", kind, name, verb, last.failure, poll)
 		}
 		// A program that ends at once runs for a moment, too. What was reported
 		// lately is watched from now on: the report of its end may be on its way.
@@ -153,9 +153,9 @@ func probed(svc *api.Service) bool {
 // follow calls look with the service and its tasks, first as they are and then
 // after every change, until look says that it has seen enough. A manager that
 // goes away is waited for, and a watch that fell behind is begun anew.
-func (a *app) follow(ctx context.Context, control api.ControlClient, id string, look func(*api.Service, []*api.Task) (bool, error)) error {
+func (a *app) follow(ctx context.Context, control api.ControlClient, id string, poll func(*api.Service, []*api.Task) (bool, error)) error {
 	for {
-		done, err := a.followOnce(ctx, control, id, look)
+		done, err := a.followOnce(ctx, control, id, poll)
 		if code := status.Code(err); done || err != nil && code != codes.Unavailable && code != codes.ResourceExhausted {
 			return err
 		}
@@ -167,7 +167,7 @@ func (a *app) follow(ctx context.Context, control api.ControlClient, id string, 
 	}
 }
 
-func (a *app) followOnce(ctx context.Context, control api.ControlClient, id string, look func(*api.Service, []*api.Task) (bool, error)) (bool, error) {
+func (a *app) followOnce(ctx context.Context, control api.ControlClient, id string, poll func(*api.Service, []*api.Task) (bool, error)) (bool, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	all := api.WatchActionKind_WATCH_ACTION_CREATE | api.WatchActionKind_WATCH_ACTION_UPDATE | api.WatchActionKind_WATCH_ACTION_REMOVE
@@ -191,7 +191,7 @@ func (a *app) followOnce(ctx context.Context, control api.ControlClient, id stri
 		tasks[t.Id] = t
 	}
 	for {
-		if done, err := look(svc, slices.Collect(maps.Values(tasks))); done || err != nil {
+		if done, err := poll(svc, slices.Collect(maps.Values(tasks))); done || err != nil {
 			return done, err
 		}
 		m, err := stream.Recv()

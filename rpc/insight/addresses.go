@@ -7,7 +7,7 @@ import (
 	"skep/control/allocator"
 )
 
-// Addresses says what of the swarm's subnets and addresses is in use. It looks at every task.
+// Addresses reports subnet and address usage. It scans every task.
 func (s *Server) Addresses(context.Context, *skep.AddressesRequest) (*skep.AddressesResponse, error) {
 	pools, spaces := allocator.Usage(s.cfg.Store.Read())
 	r := &skep.AddressesResponse{}

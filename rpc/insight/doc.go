@@ -1,11 +1,9 @@
-// Package insight serves Insight: what a swarm knows about itself and the contract has
-// no words for.
+// Package insight serves the Insight API: diagnostics that docker.swarmkit.v1 lacks.
 //
-//   - ClusterHealth: whether the swarm can lose a manager, and what to do about what is
-//     wrong. Only the leader knows how far the others are, so it answers.
-//   - ExplainTask, ExplainService: why a task does not run, and what would help. The answer
-//     follows from the state alone, at the time of asking.
-//   - Addresses: who has which part of the swarm's subnets.
+//   - ClusterHealth reports the managers' fault tolerance and problems. The leader serves
+//     it, because only the leader tracks the progress of the other members.
+//   - ExplainTask and ExplainService report why tasks are not running.
+//   - Addresses reports subnet and address usage.
 //
-// It reads the committed state, and what raft says of the members. It writes nothing.
+// All methods are read-only and use the committed state and the raft status.
 package insight

@@ -19,35 +19,35 @@ import (
 )
 
 const (
-	maxExplained = 20 // tasks of a service, and nodes that have none of them
+	maxExplained = 20 // tasks, and nodes without a task, per service
 	maxAttempts  = 5
 	maxNearest   = 3
 )
 
-// ExplainTask says why a task is what it is.
+// ExplainTask reports why a task is in its current state.
 func (s *Server) ExplainTask(_ context.Context, r *skep.ExplainTaskRequest) (*skep.TaskExplanation, error) {
 	snapshot := s.cfg.Store.Read()
 	t, ok := snapshot.Tasks.Get(r.GetTaskId())
 	if !ok {
-		return nil, model.Errorf(model.NotFound, "task %.80q not found: it never was, or has been removed; list those there are", r.GetTaskId())
+		return nil, model.Errorf(model.NotFound, "task %.80q not found", r.GetTaskId())
 	}
 	return ExplainTask(s.cfg.Now(), snapshot, t), nil
 }
 
-func nearest(misses []scheduler.Miss, most int) []*skep.NearMiss {
+func nearest(misses []scheduler.Miss, limit int) []*skep.NearMiss {
 	var out []*skep.NearMiss
-	for _, m := range misses[:min(len(misses), most)] {
+	for _, m := range misses[:min(len(misses), limit)] {
 		out = append(out, &skep.NearMiss{NodeId: m.Node.GetId(), Hostname: m.Node.GetDescription().GetHostname(), Lacks: m.Lacks})
 	}
 	return out
 }
 
-// ExplainTask says at now why a task is what it is, from the state alone.
+// ExplainTask explains the state of t in snapshot s at time now.
 func ExplainTask(now time.Time, s *store.Snapshot, t *api.Task) *skep.TaskExplanation {
 	return explainTask(now, s, t, func() *scheduler.Reporter { return scheduler.NewReporter(s) })
 }
 
-// explainTask asks for a reporter only if the task needs one, as it costs as much as the cluster is large.
+// explainTask calls reporter only for pending tasks, because building one scans the whole cluster.
 func explainTask(now time.Time, s *store.Snapshot, t *api.Task, reporter func() *scheduler.Reporter) *skep.TaskExplanation {
 	e := &skep.TaskExplanation{TaskId: t.GetId(), Name: model.TaskName(t), Since: timestamppb.New(model.CameToItsState(t))}
 	for _, o := range slices.Backward(orchestrator.Before(s, t)) {
@@ -58,20 +58,20 @@ func explainTask(now time.Time, s *store.Snapshot, t *api.Task, reporter func() 
 	node, known := s.Nodes.Get(t.GetNodeId())
 	down := t.GetNodeId() != "" && (!known || node.GetStatus().GetState() == api.NodeStatus_DOWN)
 	name := cmp.Or(node.GetDescription().GetHostname(), t.GetNodeId())
-	say := func(cause skep.TaskExplanation_Cause, next, verdict string, args ...any) {
+	set := func(cause skep.TaskExplanation_Cause, next, verdict string, args ...any) {
 		e.Cause, e.Next, e.Verdict = cause, next, fmt.Sprintf(verdict, args...)
 	}
 	switch state := t.GetStatus().GetState(); {
 	case model.Terminal(state):
 		explainEnd(now, s, t, e)
 	case t.GetDesiredState() > api.TaskState_COMPLETE:
-		say(skep.TaskExplanation_STOPPED, "", "It is told to stop: %s.", cmp.Or(model.WhyStopped(t), "its service has no place for it any more"))
+		set(skep.TaskExplanation_STOPPED, "", "The task is being stopped: %s.", cmp.Or(model.WhyStopped(t), "its slot was removed"))
 	case down:
-		say(skep.TaskExplanation_NODE_DOWN, "start "+name+" again, or wait: its tasks are run elsewhere", "Its node %s is down, so nobody can tell whether it runs.", name)
+		set(skep.TaskExplanation_NODE_DOWN, "restart "+name+", or wait for its tasks to be rescheduled", "Node %s is down, so the task's state is unknown.", name)
 	case state == api.TaskState_RUNNING:
-		say(skep.TaskExplanation_NONE, "", "It runs on %s.", name)
+		set(skep.TaskExplanation_NONE, "", "The task is running on %s.", name)
 	case state == api.TaskState_NEW:
-		say(skep.TaskExplanation_NETWORK, "", "It waits for the allocator: %s.", cmp.Or(t.GetStatus().GetErr(), "its turn is next"))
+		set(skep.TaskExplanation_NETWORK, "", "The task is waiting for the allocator: %s.", cmp.Or(t.GetStatus().GetErr(), "queued"))
 	case state == api.TaskState_PENDING:
 		explainPlacement(t, e, reporter().On(t))
 	case explainWait(now, s, t, e), explainVolumes(s, t, e, name):
@@ -81,64 +81,64 @@ func explainTask(now time.Time, s *store.Snapshot, t *api.Task, reporter func() 
 	return e
 }
 
-// explainEnd is about a task that runs no more.
+// explainEnd explains a task in a terminal state.
 func explainEnd(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExplanation) {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	name, failed := svc.GetSpec().GetAnnotations().GetName(), t.GetStatus().GetState() != api.TaskState_COMPLETE && model.WhyStopped(t) == ""
-	e.Cause, e.Verdict = skep.TaskExplanation_ENDED, fmt.Sprintf("It has ended: %s.", how(attempt(t)))
+	e.Cause, e.Verdict = skep.TaskExplanation_ENDED, fmt.Sprintf("The task has exited: %s.", outcome(attempt(t)))
 	switch {
 	case failed && model.UpdatePaused(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex():
 		e.Cause = skep.TaskExplanation_UPDATE_PAUSED
-		e.Verdict += " The update that brought it is paused."
-		e.Next = decide(svc)
+		e.Verdict += " The update that created it is paused."
+		e.Next = pausedUpdateAdvice(svc)
 	case orchestrator.GivenUp(s, t):
 		e.Cause = skep.TaskExplanation_GIVEN_UP
-		e.Verdict += " It is not restarted any more: that is the restart policy of its service."
-		e.Next = fmt.Sprintf("'swarmctl service restart %s' tries again", name)
+		e.Verdict += " The restart policy allows no further attempt."
+		e.Next = fmt.Sprintf("retry with 'swarmctl service restart %s'", name)
 		if model.Job(svc.GetSpec()) {
-			e.Next = fmt.Sprintf("'swarmctl job run %s' tries again", name)
+			e.Next = fmt.Sprintf("retry with 'swarmctl job run %s'", name)
 		}
 	default:
-		explainWait(now, s, t, e) // its node refused it before it was to start
+		explainWait(now, s, t, e) // the node may have rejected the task during the restart delay
 	}
 }
 
-// explainWait is about a task that is not to run yet. It reports false for one that may.
+// explainWait explains a task whose start is being held back. It returns false for other tasks.
 func explainWait(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExplanation) bool {
 	other, until := orchestrator.Waits(s, t, now)
 	switch {
 	case other != nil:
 		e.Cause = skep.TaskExplanation_PREDECESSOR
-		e.Verdict = fmt.Sprintf("It waits until task %s, which it replaces, has stopped.", other.GetId())
+		e.Verdict = fmt.Sprintf("The task is waiting for its predecessor %s to stop.", other.GetId())
 	case !until.IsZero():
 		last := attempt(t)
 		if !model.Terminal(t.GetStatus().GetState()) && len(e.Attempts) > 0 {
 			last = e.Attempts[0]
 		}
 		e.Cause, e.NextTry = skep.TaskExplanation_RESTART_DELAY, timestamppb.New(until)
-		e.Verdict = fmt.Sprintf("The last try has ended (%s); the next try is in %s.", how(last), until.Sub(now).Round(time.Second))
+		e.Verdict = fmt.Sprintf("The last attempt exited (%s); the next attempt is in %s.", outcome(last), until.Sub(now).Round(time.Second))
 		if svc, _ := s.Services.Get(t.GetServiceId()); model.UpdatePaused(svc) {
-			e.Next = decide(svc)
+			e.Next = pausedUpdateAdvice(svc)
 		}
 	case t.GetStatus().GetState() == api.TaskState_ASSIGNED && t.GetStatus().GetErr() != "":
-		e.Cause, e.Verdict = skep.TaskExplanation_SECRET, fmt.Sprintf("It %s.", t.GetStatus().GetErr())
+		e.Cause, e.Verdict = skep.TaskExplanation_SECRET, fmt.Sprintf("The task cannot start: %s.", t.GetStatus().GetErr())
 	default:
 		return false
 	}
 	return true
 }
 
-// explainStart is about a task that its node is to start.
+// explainStart explains a task that its node is starting.
 func explainStart(t *api.Task, e *skep.TaskExplanation, node string) {
 	status := t.GetStatus()
 	e.Cause = skep.TaskExplanation_STARTING
-	e.Verdict = fmt.Sprintf("Node %s is about to start it: %s.", node, cmp.Or(status.GetErr(), status.GetMessage(), strings.ToLower(status.GetState().String())))
+	e.Verdict = fmt.Sprintf("Node %s is starting the task: %s.", node, cmp.Or(status.GetErr(), status.GetMessage(), strings.ToLower(status.GetState().String())))
 	if p, err := model.Process(t.GetSpec()); err == nil && p.GetHealth() != nil && status.GetState() == api.TaskState_STARTING && status.GetErr() == "" {
-		e.Verdict = fmt.Sprintf("Node %s has started it, and its health check has yet to succeed.", node)
+		e.Verdict = fmt.Sprintf("Node %s has started the task and is waiting for its health check.", node)
 	}
 }
 
-// explainPlacement is about a task that no node has taken.
+// explainPlacement explains a pending task.
 func explainPlacement(t *api.Task, e *skep.TaskExplanation, r scheduler.Report) {
 	e.Cause, e.Nodes = skep.TaskExplanation_NO_NODE, uint32(r.Nodes)
 	for _, reason := range r.Reasons {
@@ -147,28 +147,28 @@ func explainPlacement(t *api.Task, e *skep.TaskExplanation, r scheduler.Report) 
 	e.Nearest = nearest(r.Misses, maxNearest)
 	switch {
 	case r.Fits > 0:
-		e.Verdict = "It is about to be given a node."
+		e.Verdict = "The task is about to be scheduled."
 	case r.Nodes == 0:
-		e.Verdict, e.Next = "There is no node that it could run on.", "join one: 'swarmctl cluster join-token worker' prints how"
+		e.Verdict, e.Next = "There are no nodes to run the task.", "add a node: see 'swarmctl cluster join-token worker'"
 	default:
-		e.Verdict = fmt.Sprintf("None of %d nodes takes it.", r.Nodes)
+		e.Verdict = fmt.Sprintf("None of the %d nodes can run the task.", r.Nodes)
 		if r.Nodes == 1 {
-			e.Verdict = "The only node does not take it."
+			e.Verdict = "The only node cannot run the task."
 		}
 		near := e.Nearest[0]
 		name := cmp.Or(near.Hostname, near.NodeId)
-		e.Next = fmt.Sprintf("%s comes nearest; it %s", name, strings.Join(near.Lacks, ", and "))
+		e.Next = fmt.Sprintf("%s is the closest match; it %s", name, strings.Join(near.Lacks, ", and "))
 		if t.GetNodeId() != "" {
-			e.Verdict, e.Next = fmt.Sprintf("Its node %s does not take it.", name), ""
+			e.Verdict, e.Next = fmt.Sprintf("Node %s cannot run the task.", name), ""
 		}
 		if is := r.Misses[0].Node; len(near.Lacks) == 1 && is.GetStatus().GetState() == api.NodeStatus_READY && is.GetSpec().GetAvailability() != api.NodeSpec_ACTIVE {
-			e.Next = fmt.Sprintf("'swarmctl node activate %s' lets it take tasks again", name)
+			e.Next = fmt.Sprintf("activate the node with 'swarmctl node activate %s'", name)
 		}
 	}
 }
 
-// how says how a task ended: its state, and the error or why it was stopped.
-func how(a *skep.Attempt) string {
+// outcome formats an attempt's final state and error.
+func outcome(a *skep.Attempt) string {
 	if a.Error == "" {
 		return a.State
 	}

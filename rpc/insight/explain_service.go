@@ -16,12 +16,12 @@ import (
 	"skep/store"
 )
 
-// ExplainService says why a service is not what it should be.
+// ExplainService reports why a service has not converged.
 func (s *Server) ExplainService(_ context.Context, r *skep.ExplainServiceRequest) (*skep.ServiceExplanation, error) {
 	snapshot := s.cfg.Store.Read()
 	svc, ok := snapshot.Services.Get(r.GetServiceId())
 	if !ok {
-		return nil, model.Errorf(model.NotFound, "service %.80q not found: it never was, or has been removed; list those there are", r.GetServiceId())
+		return nil, model.Errorf(model.NotFound, "service %.80q not found", r.GetServiceId())
 	}
 	return explainService(s.cfg.Now(), snapshot, svc), nil
 }
@@ -72,7 +72,7 @@ func explainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.Se
 	}
 	e.More = uint32(len(not) - len(e.Tasks))
 	if model.UpdatePaused(svc) {
-		e.Next = decide(svc)
+		e.Next = pausedUpdateAdvice(svc)
 	}
 	if model.Everywhere(svc.GetSpec()) {
 		e.LeftOut = leftOut(s, svc, reporter())
@@ -94,13 +94,13 @@ func placeOf(svc *api.Service, t *api.Task) place {
 	return place{slot: t.GetSlot()}
 }
 
-// decide says what is to be done about a paused update.
-func decide(svc *api.Service) string {
+// pausedUpdateAdvice returns the suggested action for a paused update.
+func pausedUpdateAdvice(svc *api.Service) string {
 	name := svc.GetSpec().GetAnnotations().GetName()
-	return fmt.Sprintf("'swarmctl service rollback %s' takes the update back, 'swarmctl service resume %[1]s' goes on with it", name)
+	return fmt.Sprintf("revert with 'swarmctl service rollback %s', or continue with 'swarmctl service resume %[1]s'", name)
 }
 
-// leftOut returns the nodes on which a service that has a task on every node has none, with what they lack.
+// leftOut returns the nodes that have no task of a global service, with the reasons.
 func leftOut(s *store.Snapshot, svc *api.Service, reporter *scheduler.Reporter) []*skep.NearMiss {
 	has := map[string]bool{}
 	for t := range s.TasksOf(svc.GetId()) {

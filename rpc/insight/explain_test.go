@@ -19,7 +19,7 @@ import (
 )
 
 // A test draws a cluster, lets the loops settle, and asks about every task that is not history, or that is the last of it.
-func TestWhyATaskDoesNotRun(t *testing.T) {
+func TestExplainTask(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/explain", explainFile)
 }
@@ -64,7 +64,7 @@ func write(b *strings.Builder, e *skep.TaskExplanation) {
 	}
 }
 
-func TestAServiceIsExplainedByTheTasksThatDoNotRun(t *testing.T) {
+func TestExplainServiceLimitsTasks(t *testing.T) {
 	t.Parallel()
 	c := sim.NewCluster()
 	c.Draw(t, "node a cpu=1\nservice web replicas=30 cpu=1")
@@ -81,7 +81,7 @@ func TestAServiceIsExplainedByTheTasksThatDoNotRun(t *testing.T) {
 }
 
 // Why a driver gives no secret stands in the status of the task, where the dispatcher writes it.
-func TestATaskThatWaitsForASecretSaysWhy(t *testing.T) {
+func TestExplainTaskWaitingForSecret(t *testing.T) {
 	t.Parallel()
 	c := sim.NewCluster()
 	c.Draw(t, "node a\nservice web")
@@ -95,12 +95,12 @@ func TestATaskThatWaitsForASecretSaysWhy(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := insight.ExplainTask(c.Now(), c.Store.Read(), task)
-	if want := `It waits for secret db: driver "vault" does not answer in time.`; e.Cause != skep.TaskExplanation_SECRET || e.Verdict != want {
+	if want := `The task cannot start: waits for secret db: driver "vault" does not answer in time.`; e.Cause != skep.TaskExplanation_SECRET || e.Verdict != want {
 		t.Errorf("got %v: %s\nwant %s", e.Cause, e.Verdict, want)
 	}
 }
 
-func TestATaskSaysSinceWhenItWaits(t *testing.T) {
+func TestExplainTaskSince(t *testing.T) {
 	t.Parallel()
 	c := sim.NewCluster()
 	c.Draw(t, "node a cpu=1\nservice web cpu=2")
@@ -115,7 +115,7 @@ func TestATaskSaysSinceWhenItWaits(t *testing.T) {
 	}
 }
 
-func TestAServiceCountsPlacesNotTasks(t *testing.T) {
+func TestExplainServiceCountsSlots(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ drawn, changed, want string }{
 		{"node a\nservice web replicas=2 update.order=start-first\ntask t1 a RUNNING\ntask t2 a RUNNING", "service web cpu=100", "2 of its 2 tasks run."},
@@ -138,7 +138,7 @@ func TestAServiceCountsPlacesNotTasks(t *testing.T) {
 	}
 }
 
-func TestAServiceSaysOnWhichNodesItHasNoTask(t *testing.T) {
+func TestExplainGlobalServiceListsSkippedNodes(t *testing.T) {
 	t.Parallel()
 	c := sim.NewCluster()
 	c.Draw(t, "node a zone=x\nnode b zone=y\nnode c zone=x availability=drain\nservice each mode=global constraint=node.labels.zone==x")

@@ -14,21 +14,19 @@ import (
 )
 
 const (
-	// lag is how many entries a manager may be behind without a word: a busy leader
-	// always has some under way.
-	lag = 5000
-	// lateRenewal is the part of a certificate's validity that is left when it is
-	// late: nodes renew theirs when half to four fifths of it are over.
+	// maxLag is how many entries a follower may trail before a warning. A busy leader always has some
+	// in flight.
+	maxLag = 5000
+	// lateRenewal is the remaining fraction of a certificate's lifetime at which renewal is overdue.
+	// Nodes renew after 50 to 80% of it.
 	lateRenewal = 0.15
-	// lateRoot is how long before its end the root is to be replaced: every node
-	// needs a new certificate first.
+	// lateRoot is how long before the root expires a rotation is advised.
 	lateRoot = 90 * 24 * time.Hour
-	// manyVoters is more managers than a swarm gains by.
+	// manyVoters is the largest recommended number of managers.
 	manyVoters = 7
 )
 
-// Judge says how the swarm's managers are, what is wrong and what to do about it,
-// from what raft, the cluster and the nodes say at now. The cluster may be nil.
+// Judge evaluates the health of the managers at time now. The cluster may be nil.
 func Judge(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.Node]) *skep.ClusterHealthResponse {
 	f := gather(now, raft, cluster, nodes)
 	r := &skep.ClusterHealthResponse{
@@ -53,47 +51,46 @@ func Judge(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.N
 	r.Quorum = r.Voters/2 + 1
 	r.CanLose = max(present, r.Quorum) - r.Quorum
 
-	j := judgement{facts: f, response: r, present: present}
-	j.quorum()
-	j.reachability()
-	j.certificates()
-	j.places()
-	j.progress()
-	j.size()
-	slices.SortStableFunc(j.response.Problems, func(x, y *skep.Problem) int { return cmp.Compare(y.Severity, x.Severity) })
-	j.conclude()
+	h := healthCheck{facts: f, response: r, present: present}
+	h.checkQuorum()
+	h.checkReachability()
+	h.checkCertificates()
+	h.checkSharedHosts()
+	h.checkTransitions()
+	h.checkSize()
+	slices.SortStableFunc(h.response.Problems, func(x, y *skep.Problem) int { return cmp.Compare(y.Severity, x.Severity) })
+	h.conclude()
 	return r
 }
 
-// judgement is one that is being made.
-type judgement struct {
+// healthCheck accumulates a health report.
+type healthCheck struct {
 	facts
 	response *skep.ClusterHealthResponse
-	// present is how many of those that vote are reachable.
+	// present is the number of reachable voters.
 	present uint32
 }
 
-func (j *judgement) problem(severity skep.Problem_Severity, what, why, next string) {
-	j.response.Problems = append(j.response.Problems, &skep.Problem{Severity: severity, What: what, Why: why, Next: next})
+func (h *healthCheck) problem(severity skep.Problem_Severity, what, why, next string) {
+	h.response.Problems = append(h.response.Problems, &skep.Problem{Severity: severity, What: what, Why: why, Next: next})
 }
 
-// quorum is about whether the swarm can decide anything.
-func (j *judgement) quorum() {
-	if r := j.response; j.present < r.Quorum {
-		j.problem(skep.Problem_CRITICAL,
-			"the managers cannot agree on anything",
-			fmt.Sprintf("%s reachable and %d are needed; nothing can be changed until then, and tasks go on as they are", ofVoters(j.present, r.Voters), r.Quorum),
-			"start the managers that are missing; if they are lost for good, start one that is left with 'swarmd --force-new-cluster'")
+func (h *healthCheck) checkQuorum() {
+	if r := h.response; h.present < r.Quorum {
+		h.problem(skep.Problem_CRITICAL,
+			"the managers have lost quorum",
+			fmt.Sprintf("%s reachable and %d are needed; the swarm cannot be changed, but tasks keep running", ofVoters(h.present, r.Voters), r.Quorum),
+			"start the missing managers; if they are permanently lost, restart a remaining one with 'swarmd --force-new-cluster'")
 	}
 }
 
-// reachability is about managers that are not there, or not with the others yet.
-func (j *judgement) reachability() {
+// checkReachability reports managers that are unreachable, lagging or still joining.
+func (h *healthCheck) checkReachability() {
 	severity := skep.Problem_WARNING
-	if j.response.CanLose == 0 {
+	if h.response.CanLose == 0 {
 		severity = skep.Problem_CRITICAL
 	}
-	for _, m := range j.managers {
+	for _, m := range h.managers {
 		switch behind := m.Behind; {
 		case m.Reachability == skep.ManagerHealth_UNREACHABLE:
 			what := fmt.Sprintf("manager %s is unreachable", m.name())
@@ -102,31 +99,31 @@ func (j *judgement) reachability() {
 			}
 			s := severity
 			if m.Learner {
-				s = skep.Problem_WARNING // it is not counted on
+				s = skep.Problem_WARNING // learners do not count towards the quorum
 			}
-			j.problem(s, what,
-				fmt.Sprintf("the leader gets no answer from %s: swarmd does not run there, or the network between them is cut", m.Addr),
-				fmt.Sprintf("start swarmd on %[1]s again; if it is lost for good: 'swarmctl node demote %[1]s', then 'swarmctl node rm --force %[1]s'", m.name()))
+			h.problem(s, what,
+				fmt.Sprintf("the leader gets no response from %s: swarmd is not running there, or the network is partitioned", m.Addr),
+				fmt.Sprintf("restart swarmd on %[1]s; if it is permanently lost, run 'swarmctl node demote %[1]s', then 'swarmctl node rm --force %[1]s'", m.name()))
 		case m.Learner && m.reachable():
-			j.problem(skep.Problem_NOTE,
+			h.problem(skep.Problem_NOTE,
 				fmt.Sprintf("manager %s does not vote yet", m.name()),
-				"it is new and catches up with the others first"+entriesLeft(behind),
-				"wait; it votes by itself once it has caught up")
+				"it is catching up with the raft log"+entriesLeft(behind),
+				"wait; it becomes a voter once it has caught up")
 		case !m.reachable():
-			j.problem(skep.Problem_NOTE, fmt.Sprintf("it is not known whether manager %s is reachable", m.name()),
-				"the leader has begun to lead just now", "ask again in a moment")
-		case behind > lag:
-			j.problem(skep.Problem_WARNING,
+			h.problem(skep.Problem_NOTE, fmt.Sprintf("it is not known whether manager %s is reachable", m.name()),
+				"the leader was just elected", "try again in a moment")
+		case behind > maxLag:
+			h.problem(skep.Problem_WARNING,
 				fmt.Sprintf("manager %s is %d entries behind", m.name(), behind),
-				"its disk or its network is slower than what the others write; until it has caught up it helps little if another is lost",
-				fmt.Sprintf("look at the disk and the network of %s", m.name()))
+				"its disk or network cannot keep up; if another manager fails, writes may have to wait for it",
+				fmt.Sprintf("check the disk and network of %s", m.name()))
 		}
 	}
-	for _, name := range j.absent {
-		j.problem(skep.Problem_NOTE,
-			fmt.Sprintf("node %s is to be a manager and is none yet", name),
-			"it has not got its new certificate, or has not joined the other managers with it",
-			fmt.Sprintf("see 'swarmctl node inspect %s', and the log of swarmd there if it stays so", name))
+	for _, name := range h.absent {
+		h.problem(skep.Problem_NOTE,
+			fmt.Sprintf("the promotion of node %s is not complete", name),
+			"it has not received its manager certificate or has not joined the raft group",
+			fmt.Sprintf("if this persists, check 'swarmctl node inspect %s' and that node's swarmd log", name))
 	}
 }
 
@@ -140,44 +137,44 @@ func entriesLeft(behind uint64) string {
 	return fmt.Sprintf(": %d entries are left", behind)
 }
 
-// certificates is about those that end soon.
-func (j *judgement) certificates() {
-	for _, m := range j.managers {
+// checkCertificates reports expired and expiring certificates.
+func (h *healthCheck) checkCertificates() {
+	for _, m := range h.managers {
 		if m.certificate == nil {
 			continue
 		}
 		validity := m.certificate.NotAfter.Sub(m.certificate.NotBefore)
-		switch left := m.certificate.NotAfter.Sub(j.now); {
+		switch left := m.certificate.NotAfter.Sub(h.now); {
 		case left <= 0:
-			j.problem(skep.Problem_CRITICAL,
+			h.problem(skep.Problem_CRITICAL,
 				fmt.Sprintf("the certificate of manager %s has expired", m.name()),
-				"the others refuse it with that, and it could not renew it in time",
-				fmt.Sprintf("check the clock of %[1]s and restart swarmd there: it asks for a new one", m.name()))
+				"it was not renewed in time, and the other managers now reject it",
+				fmt.Sprintf("check the clock of %[1]s and restart swarmd there to request a new certificate", m.name()))
 		case float64(left) < lateRenewal*float64(validity):
-			j.problem(skep.Problem_WARNING,
-				fmt.Sprintf("the certificate of manager %s expires in %s", m.name(), span(left)),
-				"it should have renewed it by now; after that the others refuse it",
-				fmt.Sprintf("see the log of swarmd on %s for why it could not", m.name()))
+			h.problem(skep.Problem_WARNING,
+				fmt.Sprintf("the certificate of manager %s expires in %s", m.name(), durationText(left)),
+				"renewal is overdue, and the other managers will reject an expired certificate",
+				fmt.Sprintf("check the swarmd log on %s for renewal errors", m.name()))
 		}
 	}
-	if j.root == nil {
+	if h.root == nil {
 		return
 	}
-	switch left := j.root.NotAfter.Sub(j.now); {
+	switch left := h.root.NotAfter.Sub(h.now); {
 	case left <= 0:
-		j.problem(skep.Problem_CRITICAL, "the root certificate of the swarm has expired",
-			"no node trusts another with it", "check the clocks of the managers")
-	case left < lateRoot && j.rotation == nil:
-		j.problem(skep.Problem_WARNING, "the root certificate of the swarm expires in "+span(left),
-			"no node trusts another once it has", "replace it: 'swarmctl cluster rotate-ca'")
+		h.problem(skep.Problem_CRITICAL, "the root certificate of the swarm has expired",
+			"no node trusts another with it", "nodes can no longer authenticate each other")
+	case left < lateRoot && h.rotation == nil:
+		h.problem(skep.Problem_WARNING, "the root certificate of the swarm expires in "+durationText(left),
+			"after that, nodes cannot authenticate each other", "rotate it with 'swarmctl cluster rotate-ca'")
 	}
 }
 
-// places is about managers that one event takes away together.
-func (j *judgement) places() {
+// checkSharedHosts reports managers that would fail together.
+func (h *healthCheck) checkSharedHosts() {
 	hosts := map[string][]string{}
 	var names []string
-	for _, m := range j.managers {
+	for _, m := range h.managers {
 		host, _, err := net.SplitHostPort(m.Addr)
 		if err != nil || m.Learner || !m.reachable() {
 			continue
@@ -189,24 +186,24 @@ func (j *judgement) places() {
 	}
 	slices.Sort(names)
 	for _, host := range names {
-		there := hosts[host]
-		if len(there) < 2 {
+		colocated := hosts[host]
+		if len(colocated) < 2 {
 			continue
 		}
-		severity, why := skep.Problem_NOTE, "they are lost together; the others go on without them"
-		if len(there) > int(j.response.CanLose) {
-			severity, why = skep.Problem_WARNING, fmt.Sprintf("they are lost together, and the swarm can lose %d", j.response.CanLose)
+		severity, why := skep.Problem_NOTE, "they would fail together, but the others would keep the quorum"
+		if len(colocated) > int(h.response.CanLose) {
+			severity, why = skep.Problem_WARNING, fmt.Sprintf("they would fail together, and the swarm can lose %d", h.response.CanLose)
 		}
-		j.problem(severity, fmt.Sprintf("managers %s share the host %s", and(there), host), why,
-			"run each manager on a machine of its own")
+		h.problem(severity, fmt.Sprintf("managers %s share the host %s", joinNames(colocated), host), why,
+			"run each manager on a separate machine")
 	}
 }
 
-// progress is about what goes on and should end.
-func (j *judgement) progress() {
+// checkTransitions reports unfinished upgrades and blocked root rotations.
+func (h *healthCheck) checkTransitions() {
 	versions := map[string][]string{}
 	var known []string
-	for _, m := range j.managers {
+	for _, m := range h.managers {
 		if m.Version == "" {
 			continue
 		}
@@ -218,66 +215,66 @@ func (j *judgement) progress() {
 	if len(known) > 1 {
 		slices.Sort(known)
 		for i, v := range known {
-			known[i] = v + " on " + and(versions[v])
+			known[i] = v + " on " + joinNames(versions[v])
 		}
-		j.problem(skep.Problem_NOTE, "the managers run different versions", strings.Join(known, ", "),
-			"finish the upgrade, one manager after another")
+		h.problem(skep.Problem_NOTE, "the managers run different versions", strings.Join(known, ", "),
+			"finish the upgrade, one manager at a time")
 	}
-	if j.rotation == nil {
+	if h.rotation == nil {
 		return
 	}
-	for _, n := range j.rotation.Waiting {
+	for _, n := range h.rotation.Waiting {
 		if n.Reason == "" {
 			continue
 		}
 		name := cmp.Or(n.Hostname, n.NodeId)
-		j.problem(skep.Problem_WARNING,
-			fmt.Sprintf("the new root certificate waits for node %s", name), n.Reason,
-			fmt.Sprintf("put that right on %[1]s, or remove it from the swarm: 'swarmctl node rm --force %[1]s'", name))
+		h.problem(skep.Problem_WARNING,
+			fmt.Sprintf("the root CA rotation is blocked by node %s", name), n.Reason,
+			fmt.Sprintf("repair %[1]s, or remove it with 'swarmctl node rm --force %[1]s'", name))
 	}
 }
 
-// size is about how many managers there are.
-func (j *judgement) size() {
-	const third = "have three: promote nodes with 'swarmctl node promote', or join machines with what 'swarmctl cluster join-token manager' prints"
-	switch voters := j.response.Voters; {
-	case slices.ContainsFunc(j.managers, func(m *manager) bool { return m.Learner && m.reachable() }):
-		// Their number is about to be another.
+// checkSize advises on the number of managers.
+func (h *healthCheck) checkSize() {
+	const addManagers = "run three managers: use 'swarmctl node promote' or 'swarmctl cluster join-token manager'"
+	switch voters := h.response.Voters; {
+	case slices.ContainsFunc(h.managers, func(m *manager) bool { return m.Learner && m.reachable() }):
+		// The number of voters is about to change.
 	case voters == 1:
-		j.problem(skep.Problem_NOTE, "there is one manager",
-			"when it is lost, the swarm cannot be changed any more; tasks go on", third)
+		h.problem(skep.Problem_NOTE, "there is one manager",
+			"if it fails, the swarm cannot be changed, but tasks keep running", addManagers)
 	case voters == 2:
-		j.problem(skep.Problem_WARNING, "two managers are worse than one",
-			"both are needed, so that the swarm stands still when either is lost", third)
+		h.problem(skep.Problem_WARNING, "two managers are worse than one",
+			"the swarm loses quorum if either one fails", addManagers)
 	case voters%2 == 0:
-		j.problem(skep.Problem_NOTE, fmt.Sprintf("%d managers can lose no more than %d can", voters, voters-1),
-			"an even number adds nothing: a majority needs one more", "promote one more node, or demote one")
+		h.problem(skep.Problem_NOTE, fmt.Sprintf("%d managers tolerate no more failures than %d", voters, voters-1),
+			"an even number only increases the quorum", "promote one more node, or demote one")
 	case voters > manyVoters:
-		j.problem(skep.Problem_NOTE, fmt.Sprintf("there are %d managers", voters),
-			fmt.Sprintf("each change waits for %d of them; more than seven make the swarm slower, not safer", j.response.Quorum), "demote some")
+		h.problem(skep.Problem_NOTE, fmt.Sprintf("there are %d managers", voters),
+			fmt.Sprintf("each write waits for %d of them; more than seven slow the swarm down", h.response.Quorum), "demote some managers")
 	}
 }
 
-// conclude says it in one sentence.
-func (j *judgement) conclude() {
-	r := j.response
-	voters, missing := r.Voters, r.Voters-j.present
+// conclude sets the overall state and verdict.
+func (h *healthCheck) conclude() {
+	r := h.response
+	voters, missing := r.Voters, r.Voters-h.present
 	switch {
 	case voters == 0:
-		r.State, r.Verdict = skep.ClusterHealthResponse_UNKNOWN, "It is not known which managers there are."
+		r.State, r.Verdict = skep.ClusterHealthResponse_UNKNOWN, "The raft membership is unknown."
 		return
-	case j.present < r.Quorum:
+	case h.present < r.Quorum:
 		r.State = skep.ClusterHealthResponse_NO_QUORUM
-		r.Verdict = fmt.Sprintf("The swarm cannot be changed: %s reachable and %d are needed.", ofVoters(j.present, voters), r.Quorum)
+		r.Verdict = fmt.Sprintf("The swarm cannot be changed: %s reachable and %d are needed.", ofVoters(h.present, voters), r.Quorum)
 		return
 	case voters == 1:
 		r.Verdict = "The swarm cannot lose its only manager."
 	case voters == 2:
-		r.Verdict = "The swarm cannot lose a manager: 2 managers need both."
+		r.Verdict = "The swarm cannot lose a manager: the quorum needs both."
 	case r.CanLose == 0:
-		r.Verdict = fmt.Sprintf("The swarm cannot lose another manager: %s reachable and %d are needed.", ofVoters(j.present, voters), r.Quorum)
+		r.Verdict = fmt.Sprintf("The swarm cannot lose another manager: %s reachable and %d are needed.", ofVoters(h.present, voters), r.Quorum)
 	case missing > 0:
-		r.Verdict = fmt.Sprintf("The swarm can lose %d more: %s reachable and %d are needed.", r.CanLose, ofVoters(j.present, voters), r.Quorum)
+		r.Verdict = fmt.Sprintf("The swarm can lose %d more: %s reachable and %d are needed.", r.CanLose, ofVoters(h.present, voters), r.Quorum)
 	default:
 		r.Verdict = fmt.Sprintf("The swarm can lose %d of its %d managers.", r.CanLose, voters)
 	}
@@ -291,7 +288,7 @@ func (j *judgement) conclude() {
 	}
 }
 
-// ofVoters is "2 of 3 managers are".
+// ofVoters formats "2 of 3 managers are".
 func ofVoters(n, all uint32) string {
 	verb := "are"
 	if n == 1 {
@@ -300,16 +297,16 @@ func ofVoters(n, all uint32) string {
 	return fmt.Sprintf("%d of %d managers %s", n, all, verb)
 }
 
-// and joins names as a sentence does.
-func and(names []string) string {
+// joinNames formats "a, b and c".
+func joinNames(names []string) string {
 	if len(names) < 2 {
 		return strings.Join(names, "")
 	}
 	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }
 
-// span says a time in one unit, rounded down.
-func span(d time.Duration) string {
+// durationText formats d in its largest unit, rounded down.
+func durationText(d time.Duration) string {
 	for _, unit := range []struct {
 		size time.Duration
 		name string

@@ -165,7 +165,7 @@ func selfSigned(t *testing.T, from, to time.Time) (subject, key, bundle []byte) 
 	return c.RawSubject, c.RawSubjectPublicKeyInfo, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-func TestHealthIsJudged(t *testing.T) {
+func TestJudge(t *testing.T) {
 	t.Parallel()
 	datadriven.RunTest(t, "testdata/health.txt", func(t *testing.T, d *datadriven.TestData) string {
 		s := draw(t, d.Input)
@@ -189,7 +189,7 @@ func TestHealthIsJudged(t *testing.T) {
 	})
 }
 
-func TestHealthTellsWhatRaftKnowsOfEachManager(t *testing.T) {
+func TestHealthIncludesRaftStatus(t *testing.T) {
 	t.Parallel()
 	s := draw(t, `swarm autolock root=300d/3650d
 		gamma unreachable since=2h behind=40
@@ -220,7 +220,7 @@ func TestHealthTellsWhatRaftKnowsOfEachManager(t *testing.T) {
 	}
 }
 
-func TestARotationNamesTwentyNodesAndThoseWithAReasonFirst(t *testing.T) {
+func TestRotationListsBlockedNodesFirst(t *testing.T) {
 	t.Parallel()
 	text := "swarm rotating\nm leader new-root\n"
 	for i := range 30 {
@@ -236,7 +236,7 @@ func TestARotationNamesTwentyNodesAndThoseWithAReasonFirst(t *testing.T) {
 	}
 }
 
-func TestNothingIsJudgedWithoutACluster(t *testing.T) {
+func TestJudgeWithoutCluster(t *testing.T) {
 	t.Parallel()
 	r := insight.Judge(now(), insight.Raft{}, nil, slices.Values([]*api.Node{nil, {Id: "n", Certificate: &api.Certificate{Certificate: []byte("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")}}}))
 	if r.State != skep.ClusterHealthResponse_UNKNOWN || r.Verdict == "" || r.CanLose != 0 {

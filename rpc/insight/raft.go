@@ -6,7 +6,7 @@ import (
 	"skep/raft"
 )
 
-// RaftOf returns what a member of the group says of it.
+// RaftOf converts a member's raft status.
 func RaftOf(s raft.Status) Raft {
 	out := Raft{Leader: s.Leader, Term: s.Term, Commit: s.Commit}
 	for _, m := range s.Members {

@@ -10,22 +10,21 @@ import (
 	"skep/store"
 )
 
-// Config is what a server needs; all of it is required.
+// Config configures a Server. All fields are required.
 type Config struct {
 	Store *store.Store
 	// ClusterID is the ID of the cluster object.
 	ClusterID string
-	// Raft returns what raft knows now. It does not wait. Where it does not say since
-	// when a member is unreachable, the server says since when it has seen it so.
+	// Raft returns the current raft status without blocking. The server fills in a zero
+	// Member.UnreachableSince from its own observations.
 	Raft func() Raft
 	// Changed returns a channel that is closed when reachability may have changed.
 	Changed func() <-chan struct{}
-	// Now is the wall clock, against which certificates are held.
+	// Now returns the wall-clock time.
 	Now func() time.Time
 }
 
-// Raft is what the leader knows of the group at one moment. It belongs to the
-// server.
+// Raft is the leader's view of the raft group. The server may modify it.
 type Raft struct {
 	// Leader is a raft ID, zero if none is known.
 	Leader       uint64
@@ -37,12 +36,12 @@ type Raft struct {
 type Member struct {
 	RaftID       uint64
 	NodeID, Addr string
-	// Learner gets the log and does not vote.
+	// Learner is set for a member that receives the log but does not vote.
 	Learner      bool
 	Reachability api.RaftMemberStatus_Reachability
-	// UnreachableSince is when the leader lost it; zero if that is not known.
+	// UnreachableSince is when the leader lost contact, or zero if unknown.
 	UnreachableSince time.Time
-	// Match is the last entry that it is known to have.
+	// Match is the highest log index known to be replicated to the member.
 	Match uint64
 }
 
@@ -52,15 +51,14 @@ type Server struct {
 	cfg Config
 
 	mu sync.Mutex
-	// lost says since when members are unreachable, by raft ID.
-	lost map[uint64]time.Time
+	// unreachableSince is keyed by raft ID.
+	unreachableSince map[uint64]time.Time
 }
 
 // New returns a server.
-func New(cfg Config) *Server { return &Server{cfg: cfg, lost: map[uint64]time.Time{}} }
+func New(cfg Config) *Server { return &Server{cfg: cfg, unreachableSince: map[uint64]time.Time{}} }
 
-// Run remembers since when members are unreachable, until ctx ends. It runs while
-// this manager leads: nobody else knows.
+// Run records when members become unreachable, until ctx is done. Only the leader runs it.
 func (s *Server) Run(ctx context.Context) error {
 	defer s.forget()
 	for {
@@ -77,33 +75,33 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	clear(s.lost)
+	clear(s.unreachableSince)
 }
 
-// view is what raft knows now, with since when members are unreachable.
+// view returns the current raft status with UnreachableSince filled in.
 func (s *Server) view() Raft {
 	raft, now := s.cfg.Raft(), s.cfg.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	lost := make(map[uint64]time.Time, len(s.lost))
+	unreachableSince := make(map[uint64]time.Time, len(s.unreachableSince))
 	for i, m := range raft.Members {
 		if m.Reachability != api.RaftMemberStatus_UNREACHABLE || m.RaftID == raft.Leader {
 			continue
 		}
-		since, ok := s.lost[m.RaftID]
+		since, ok := s.unreachableSince[m.RaftID]
 		if !ok {
 			since = now
 		}
-		lost[m.RaftID] = since
+		unreachableSince[m.RaftID] = since
 		if m.UnreachableSince.IsZero() {
 			raft.Members[i].UnreachableSince = since
 		}
 	}
-	s.lost = lost
+	s.unreachableSince = unreachableSince
 	return raft
 }
 
-// ClusterHealth judges the managers as they are now.
+// ClusterHealth reports the current health of the managers.
 func (s *Server) ClusterHealth(context.Context, *skep.ClusterHealthRequest) (*skep.ClusterHealthResponse, error) {
 	snapshot := s.cfg.Store.Read()
 	cluster, _ := snapshot.Clusters.Get(s.cfg.ClusterID)

@@ -47,7 +47,7 @@ func serve(t testing.TB, s swarm) *insight.Server {
 	return insight.New(insight.Config{Store: db, ClusterID: s.cluster.Id, Raft: func() insight.Raft { return s.raft }, Now: now, Changed: func() <-chan struct{} { return nil }})
 }
 
-func TestTheServerAnswersFromItsStoreAndRaft(t *testing.T) {
+func TestClusterHealth(t *testing.T) {
 	t.Parallel()
 	s := draw(t, "swarm rotating\na leader\nb voter\nc voter\nd promoted")
 	s.cluster.RootCa.CaKey, s.cluster.RootCa.JoinTokens = []byte("KEY"), &api.JoinTokens{Worker: "TOKEN", Manager: "TOKEN"}
@@ -65,7 +65,7 @@ func TestTheServerAnswersFromItsStoreAndRaft(t *testing.T) {
 	}
 }
 
-func TestNoRequestBreaksTheServer(t *testing.T) {
+func TestMalformedRequests(t *testing.T) {
 	t.Parallel()
 	s := draw(t, "a leader\nb voter\nc voter")
 	badinput.Try(t, &skep.Insight_ServiceDesc, func(t testing.TB) badinput.Server {
@@ -107,7 +107,7 @@ func (g *group) turn(i int, reachability api.RaftMemberStatus_Reachability) {
 	g.changed = make(chan struct{})
 }
 
-func TestTheLeaderRemembersSinceWhenItHasLostAManager(t *testing.T) {
+func TestUnreachableSince(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := draw(t, "a leader\nb voter\nc voter")
@@ -159,7 +159,7 @@ func TestTheLeaderRemembersSinceWhenItHasLostAManager(t *testing.T) {
 	})
 }
 
-func TestWhatRaftSaysIsTakenAsItIs(t *testing.T) {
+func TestRaftOf(t *testing.T) {
 	t.Parallel()
 	member := func(id uint64, r api.RaftMemberStatus_Reachability) *api.RaftMember {
 		return &api.RaftMember{RaftId: id, NodeId: fmt.Sprint("n", id), Addr: fmt.Sprint("a", id), Status: &api.RaftMemberStatus{Reachability: r, Leader: id == 7}}

@@ -16,21 +16,21 @@ import (
 	"skep/ca"
 )
 
-// maxWaiting is how many nodes a rotation names.
+// maxWaiting limits the pending nodes listed for a root rotation.
 const maxWaiting = 20
 
-// facts are what is judged: the managers, and what else the judgement looks at.
+// facts are the inputs of the health checks.
 type facts struct {
 	now      time.Time
 	managers []*manager
-	// absent are nodes that are to be managers and are no members, by name.
+	// absent names the promoted nodes that are not yet raft members.
 	absent []string
 	root   *x509.Certificate // nil if it cannot be read
-	// rotation is nil while the root stays.
+	// rotation is nil unless a root rotation is in progress.
 	rotation *skep.RootRotationProgress
 }
 
-// manager is a member with what its node says.
+// manager combines a raft member with data from its node object.
 type manager struct {
 	*skep.ManagerHealth
 	certificate *x509.Certificate // nil if it cannot be read
@@ -40,13 +40,13 @@ func (m *manager) name() string { return cmp.Or(m.Hostname, m.NodeId, m.Addr) }
 
 func (m *manager) reachable() bool { return m.Reachability == skep.ManagerHealth_REACHABLE }
 
-// gather puts together what is known. It walks over the nodes once.
+// gather collects the facts in one pass over the nodes.
 func gather(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.Node]) facts {
 	f := facts{now: now}
 	f.root, _ = ca.Leaf(cluster.GetRootCa().GetCaCert())
 	members := make(map[string]*manager, len(raft.Members))
 	for _, m := range raft.Members {
-		members[m.NodeID] = &manager{ManagerHealth: health(raft, m)}
+		members[m.NodeID] = &manager{ManagerHealth: memberHealth(raft, m)}
 		f.managers = append(f.managers, members[m.NodeID])
 	}
 	target, _ := ca.Leaf(cluster.GetRootCa().GetRootRotation().GetCaCert())
@@ -55,7 +55,7 @@ func gather(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.
 	}
 	for n := range nodes {
 		if target != nil {
-			count(f.rotation, target, n)
+			countRotation(f.rotation, target, n)
 		}
 		m, ok := members[n.GetId()]
 		switch {
@@ -75,7 +75,7 @@ func gather(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.
 	slices.Sort(f.absent)
 	if f.rotation != nil {
 		slices.SortFunc(f.rotation.Waiting, func(x, y *skep.WaitingNode) int {
-			// Those that have a reason first: they are what is looked for.
+			// List blocked nodes first, so that they survive truncation.
 			return cmp.Or(strings.Compare(y.Reason, x.Reason), strings.Compare(x.Hostname, y.Hostname), strings.Compare(x.NodeId, y.NodeId))
 		})
 		f.rotation.Waiting = f.rotation.Waiting[:min(len(f.rotation.Waiting), maxWaiting)]
@@ -83,8 +83,8 @@ func gather(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.
 	return f
 }
 
-// health is what raft says of a member.
-func health(raft Raft, m Member) *skep.ManagerHealth {
+// memberHealth converts a member's raft status.
+func memberHealth(raft Raft, m Member) *skep.ManagerHealth {
 	h := &skep.ManagerHealth{
 		NodeId: m.NodeID, Addr: m.Addr, RaftId: m.RaftID,
 		Leader: m.RaftID == raft.Leader, Learner: m.Learner,
@@ -105,10 +105,9 @@ func health(raft Raft, m Member) *skep.ManagerHealth {
 	return h
 }
 
-// count adds a node to the progress of a rotation. It is through when what issued
-// its certificate is the new root: the same subject and key, also where the old
-// root has signed that.
-func count(progress *skep.RootRotationProgress, target *x509.Certificate, n *api.Node) {
+// countRotation adds n to a rotation's progress. A node has rotated when its certificate's issuer
+// has the subject and key of the new root, which also covers the cross-signed intermediate.
+func countRotation(progress *skep.RootRotationProgress, target *x509.Certificate, n *api.Node) {
 	progress.Nodes++
 	info := n.GetDescription().GetTlsInfo()
 	if bytes.Equal(info.GetCertIssuerSubject(), target.RawSubject) && bytes.Equal(info.GetCertIssuerPublicKey(), target.RawSubjectPublicKeyInfo) {
@@ -120,9 +119,9 @@ func count(progress *skep.RootRotationProgress, target *x509.Certificate, n *api
 	case n.GetStatus().GetState() == api.NodeStatus_DOWN:
 		waiting.Reason = "it is down"
 	case certificate.GetState() == api.IssuanceStatus_FAILED:
-		waiting.Reason = "its certificate was refused: " + cmp.Or(certificate.GetErr(), "no reason is given")
+		waiting.Reason = "its certificate was refused: " + cmp.Or(certificate.GetErr(), "no reason given")
 	case n.GetStatus().GetState() == api.NodeStatus_DISCONNECTED:
-		waiting.Reason = "it has left its manager and is not back yet"
+		waiting.Reason = "it is disconnected"
 	}
 	progress.Waiting = append(progress.Waiting, waiting)
 }

@@ -11,7 +11,7 @@ import (
 	"skep/store"
 )
 
-// explainVolumes is about a task whose node cannot start it before a volume is there. It reports false if all are.
+// explainVolumes explains a task that is waiting for a volume. It returns false for other tasks.
 func explainVolumes(s *store.Snapshot, t *api.Task, e *skep.TaskExplanation, node string) bool {
 	if t.GetStatus().GetState() >= api.TaskState_READY {
 		return false
@@ -22,13 +22,13 @@ func explainVolumes(s *store.Snapshot, t *api.Task, e *skep.TaskExplanation, nod
 		p := model.PublishedTo(v, t.GetNodeId())
 		switch {
 		case p.GetMessage() != "":
-			e.Verdict = fmt.Sprintf("It waits for volume %s, which does not come to node %s: %s.", name, node, p.GetMessage())
+			e.Verdict = fmt.Sprintf("The task is waiting for volume %s, which cannot be published to node %s: %s.", name, node, p.GetMessage())
 		case p.GetState() != api.VolumePublishStatus_PUBLISHED:
-			e.Verdict = fmt.Sprintf("It waits for volume %s to come to node %s.", name, node)
+			e.Verdict = fmt.Sprintf("The task is waiting for volume %s to be published to node %s.", name, node)
 			for _, other := range v.GetPublishStatus() {
 				if other != p && other.GetNodeId() != "" && model.Exclusive(v) {
 					on, _ := s.Nodes.Get(other.GetNodeId())
-					e.Verdict = strings.TrimSuffix(e.Verdict, ".") + fmt.Sprintf(", once node %s has given it up.", cmp.Or(on.GetDescription().GetHostname(), other.GetNodeId()))
+					e.Verdict = strings.TrimSuffix(e.Verdict, ".") + fmt.Sprintf(", once node %s has released it.", cmp.Or(on.GetDescription().GetHostname(), other.GetNodeId()))
 				}
 			}
 		default:
