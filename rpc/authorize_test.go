@@ -16,7 +16,7 @@ import (
 	"skep/store"
 )
 
-func TestWhoMayCallWhat(t *testing.T) {
+func TestAuthorizationByRole(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.node(t, "manager", api.NodeRole_MANAGER)
@@ -99,7 +99,7 @@ func TestADemotedManagerActsAsAWorker(t *testing.T) {
 	}
 }
 
-func TestRightsEndAtOnceOnALiveConnection(t *testing.T) {
+func TestRevocationAppliesToOpenConnections(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.node(t, "m2", api.NodeRole_MANAGER)
@@ -123,7 +123,7 @@ func TestRightsEndAtOnceOnALiveConnection(t *testing.T) {
 	}
 }
 
-func TestAStreamTellsNothingMoreToWhoLostItsRights(t *testing.T) {
+func TestRevokedStreamSendsNothing(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.node(t, "m2", api.NodeRole_MANAGER)
@@ -152,7 +152,7 @@ func TestAStreamTellsNothingMoreToWhoLostItsRights(t *testing.T) {
 	}
 }
 
-func TestTheCallerIsTheOneOfTheCertificate(t *testing.T) {
+func TestCallerComesFromCertificate(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.node(t, "m2", api.NodeRole_MANAGER)

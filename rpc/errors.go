@@ -16,19 +16,19 @@ import (
 	"skep/model"
 )
 
-// What ErrorInfo details of Skep carry.
+// Values used in ErrorInfo details.
 const (
 	// ErrorDomain is the domain of every ErrorInfo.
 	ErrorDomain = "skep"
-	// OutcomeUnknown is the reason of an Unknown error: whether the request was
-	// carried out cannot be told. Read before trying again.
+	// OutcomeUnknown is the reason of an Unknown error: the request may or may not have been
+	// applied. Read the object before retrying.
 	OutcomeUnknown = "OUTCOME_UNKNOWN"
 )
 
-// retryDelay is what an Unavailable error advises: about the time of an election.
+// retryDelay is the delay suggested with Unavailable errors, roughly one election.
 const retryDelay = 500 * time.Millisecond
 
-// maxMessage is how many bytes of an error's text are sent.
+// maxMessage is the maximum length of an error message, in bytes.
 const maxMessage = 4 << 10
 
 // CodeOf returns the gRPC code of a kind of error.
@@ -59,7 +59,7 @@ func CodeOf(kind model.Kind) codes.Code {
 	return codes.Internal
 }
 
-// statusOf turns a handler's error into what goes over the wire.
+// statusOf converts a handler's error to a gRPC status.
 func statusOf(err error) error {
 	if err == nil {
 		return nil
@@ -77,34 +77,34 @@ func statusOf(err error) error {
 		}
 	}
 	kind := model.KindOf(err)
-	st := status.New(CodeOf(kind), sayable(err.Error()))
+	st := status.New(CodeOf(kind), sanitizeMessage(err.Error()))
 	switch kind {
 	case model.Unavailable:
-		st = detailed(st, &errdetails.RetryInfo{RetryDelay: durationpb.New(retryDelay)})
+		st = withDetail(st, &errdetails.RetryInfo{RetryDelay: durationpb.New(retryDelay)})
 	case model.Unknown:
-		st = detailed(st, &errdetails.ErrorInfo{Reason: OutcomeUnknown, Domain: ErrorDomain})
+		st = withDetail(st, &errdetails.ErrorInfo{Reason: OutcomeUnknown, Domain: ErrorDomain})
 	default:
 	}
 	return st.Err()
 }
 
-// Later is an error that says that nothing was done, and that another try before delay would be told the
-// same. Who passes the request on does not make that try.
+// Later returns an Unavailable error for a request that had no effect and should not be
+// retried before delay. Forwarding managers do not retry it if delay is LeaderWait or more.
 func Later(delay time.Duration, format string, args ...any) error {
-	st := status.New(codes.Unavailable, sayable(fmt.Sprintf(format, args...)))
-	return detailed(st, &errdetails.RetryInfo{RetryDelay: durationpb.New(delay)}).Err()
+	st := status.New(codes.Unavailable, sanitizeMessage(fmt.Sprintf(format, args...)))
+	return withDetail(st, &errdetails.RetryInfo{RetryDelay: durationpb.New(delay)}).Err()
 }
 
-// sayable cuts what a header of HTTP/2 would not carry. Errors quote what a
-// client sent, and that may be anything.
-func sayable(text string) string {
+// sanitizeMessage makes text fit in an HTTP/2 trailer. Errors may quote arbitrary client
+// input.
+func sanitizeMessage(text string) string {
 	if len(text) > maxMessage {
 		text = text[:maxMessage] + "…"
 	}
 	return strings.ToValidUTF8(text, "\uFFFD")
 }
 
-func detailed(st *status.Status, detail protoadapt.MessageV1) *status.Status {
+func withDetail(st *status.Status, detail protoadapt.MessageV1) *status.Status {
 	if with, err := st.WithDetails(detail); err == nil {
 		return with
 	}

@@ -19,18 +19,18 @@ import (
 	"skep/model"
 )
 
-// retryPause is how long a request waits before it is passed on again to the same leader.
+// retryPause is the delay before a request is forwarded to the same leader again.
 const retryPause = 50 * time.Millisecond
 
-// errHere says that this manager came to lead before the request was passed on, or after an
-// answer that nothing was done: then it is served here.
-var errHere = errors.New("this manager leads now")
+// errServeLocally means that this manager became the leader before the request had any
+// effect, and should handle it.
+var errServeLocally = errors.New("this manager is now the leader")
 
-// errReplaced ends a call whose leader leads no more.
-var errReplaced = errors.New("another manager leads now")
+// errLeaderChanged cancels a call to a former leader.
+var errLeaderChanged = errors.New("the leader changed")
 
-// passed is a call of the leader. Who opened it ends it.
-type passed struct {
+// leaderCall is an outgoing call to the leader. The caller of open must call end.
+type leaderCall struct {
 	grpc.ClientStream
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
@@ -38,29 +38,29 @@ type passed struct {
 	watcher sync.WaitGroup
 }
 
-// The states of a call: what happens first ends the opening.
+// States of a leaderCall. It moves from opening to exactly one of the others.
 const (
 	opening int32 = iota
 	opened
 	replaced
 )
 
-func newPassed(ctx context.Context) *passed {
-	p := &passed{}
+func newLeaderCall(ctx context.Context) *leaderCall {
+	p := &leaderCall{}
 	p.ctx, p.cancel = context.WithCancelCause(ctx)
 	return p
 }
 
-// end ends the call and what belongs to it.
-func (p *passed) end() {
+// end cancels the call and waits for its watcher.
+func (p *leaderCall) end() {
 	p.cancel(nil)
 	p.watcher.Wait()
 }
 
-// watch ends a call of leader when another manager leads: while it is opened at once, later
-// after as much time as after says then. A connection to a machine that is gone may say so much later, or
-// never.
-func (s *server) watch(p *passed, leader LeaderInfo, after func() time.Duration) {
+// cancelOnLeaderChange cancels p when leader is replaced: immediately if p is still
+// opening, otherwise after the delay that after returns. A connection to a dead host would
+// take much longer to fail.
+func (s *server) cancelOnLeaderChange(p *leaderCall, leader LeaderInfo, after func() time.Duration) {
 	for {
 		now, changed := s.cfg.Leadership.Leader()
 		if now != leader && now != (LeaderInfo{}) {
@@ -81,52 +81,51 @@ func (s *server) watch(p *passed, leader LeaderInfo, after func() time.Duration)
 			return
 		}
 	}
-	p.cancel(errReplaced)
+	p.cancel(errLeaderChanged)
 }
 
-// failed returns what became of a call that err ended.
-func (p *passed) failed(err error) error {
-	if err != nil && status.Code(err) == codes.Canceled && errors.Is(context.Cause(p.ctx), errReplaced) {
-		return status.Error(codes.Unavailable, errReplaced.Error())
+// failed converts a cancellation caused by a leader change to Unavailable.
+func (p *leaderCall) failed(err error) error {
+	if err != nil && status.Code(err) == codes.Canceled && errors.Is(context.Cause(p.ctx), errLeaderChanged) {
+		return status.Error(codes.Unavailable, errLeaderChanged.Error())
 	}
 	return err
 }
 
-// open begins a call of a method at the leader. Where it fails nothing was sent: it is tried
-// again, with the next leader if there is another, until the request's time is over. The error
-// is errHere when the next leader is this manager. The call ends that much later than the
-// leadership of whom it was made of.
-func (s *server) open(ctx context.Context, f *forward, m *method, after func() time.Duration) (*passed, error) {
+// open starts a call to the leader. Nothing has been sent at this point, so it retries
+// until f.until, following leader changes. It returns errServeLocally if this manager
+// becomes the leader. See cancelOnLeaderChange for after.
+func (s *server) open(ctx context.Context, f *forward, m *method, after func() time.Duration) (*leaderCall, error) {
 	desc := &grpc.StreamDesc{StreamName: m.name, ServerStreams: m.serverStreams, ClientStreams: m.clientStreams}
 	for {
-		if now, changed := s.cfg.Leadership.Leader(); now != (LeaderInfo{}) { // it may have stood in line
+		if now, changed := s.cfg.Leadership.Leader(); now != (LeaderInfo{}) { // f may be stale after queueing
 			f.leader, f.changed = now, changed
 		}
 		if f.leader.Self {
-			return nil, errHere
+			return nil, errServeLocally
 		}
 		conn, err := s.cfg.Leadership.Connect(f.leader)
 		if err == nil {
-			p := newPassed(s.outgoing(ctx, f.caller))
-			p.watcher.Go(func() { s.watch(p, f.leader, after) })
+			p := newLeaderCall(s.outgoing(ctx, f.caller))
+			p.watcher.Go(func() { s.cancelOnLeaderChange(p, f.leader, after) })
 			p.ClientStream, err = conn.NewStream(p.ctx, desc, m.full, grpc.ForceCodecV2(s.codec))
 			if !p.state.CompareAndSwap(opening, opened) {
-				err = status.Error(codes.Unavailable, errReplaced.Error())
+				err = status.Error(codes.Unavailable, errLeaderChanged.Error())
 			}
 			if err == nil {
 				return p, nil
 			}
 			p.end()
 		}
-		if status.Code(err) != codes.Unavailable && status.Code(err) != codes.Unknown || !s.again(ctx, f) {
-			return nil, s.unreached(f, err)
+		if status.Code(err) != codes.Unavailable && status.Code(err) != codes.Unknown || !s.waitToRetry(ctx, f) {
+			return nil, s.unreachableError(f, err)
 		}
 	}
 }
 
-// again waits for another try, and says whether there is one. After it the leader may be this
-// manager.
-func (s *server) again(ctx context.Context, f *forward) bool {
+// waitToRetry pauses, refreshes f.leader and reports whether to retry. The new leader may
+// be this manager.
+func (s *server) waitToRetry(ctx context.Context, f *forward) bool {
 	timer := time.NewTimer(retryPause)
 	defer timer.Stop()
 	select {
@@ -147,35 +146,35 @@ func (s *server) again(ctx context.Context, f *forward) bool {
 	return true
 }
 
-func (s *server) unreached(f *forward, err error) error {
+func (s *server) unreachableError(f *forward, err error) error {
 	if code := status.Code(err); code == codes.Canceled || code == codes.DeadlineExceeded {
 		return err
 	}
-	return model.Errorf(model.Unavailable, "the leader, manager %s at %s, cannot be reached from this one: nothing was done; try again: %s",
+	return model.Errorf(model.Unavailable, "the leader, manager %s at %s, cannot be reached from this manager: nothing was done; try again: %s",
 		f.leader.NodeID, f.leader.Addr, status.Convert(err).Message())
 }
 
-// forwardUnary has the leader answer a request. The error is errHere when this manager is to.
+// forwardUnary returns the leader's response, or errServeLocally.
 func (s *server) forwardUnary(ctx context.Context, f *forward, m *method, req any) (any, error) {
 	for {
 		resp := &frame{}
-		err := s.ask(ctx, f, m, req, resp)
+		err := s.invoke(ctx, f, m, req, resp)
 		switch {
 		case err == nil:
 			return resp, nil
-		case errors.Is(err, errHere):
+		case errors.Is(err, errServeLocally):
 			return nil, err
-		case nothingDone(err) && s.again(ctx, f):
+		case safeToRetry(err) && s.waitToRetry(ctx, f):
 			continue
-		case brokeOff(err) && m.writes():
-			return nil, model.Errorf(model.Unknown, "outcome unknown: the connection to the leader at %s broke off after the request was sent; read and try again", f.leader.Addr)
+		case isTransportError(err) && m.writes():
+			return nil, model.Errorf(model.Unknown, "outcome unknown: the connection to the leader at %s was lost after the request was sent; check whether it was applied before retrying", f.leader.Addr)
 		}
-		return nil, s.ended(f, err)
+		return nil, s.forwardError(f, err)
 	}
 }
 
-// ask asks the leader once.
-func (s *server) ask(ctx context.Context, f *forward, m *method, req, resp any) error {
+// invoke makes a single unary call to the leader.
+func (s *server) invoke(ctx context.Context, f *forward, m *method, req, resp any) error {
 	call, err := s.open(ctx, f, m, func() time.Duration { return LeaderWait })
 	if err != nil {
 		return err
@@ -187,36 +186,36 @@ func (s *server) ask(ctx context.Context, f *forward, m *method, req, resp any) 
 	if err := call.RecvMsg(resp); err != nil {
 		return call.failed(err)
 	}
-	header, _ := call.Header() // it came with the answer
+	header, _ := call.Header() // cannot fail once a response has arrived
 	_ = grpc.SetHeader(ctx, header)
 	_ = grpc.SetTrailer(ctx, call.Trailer())
 	return nil
 }
 
-// nothingDone reports whether an answer says that nothing was done and another try may go
-// better: it advises one, or comes from a manager that does not lead.
-func nothingDone(err error) bool {
-	if st := status.Convert(err); st.Code() == codes.ResourceExhausted && strings.Contains(st.Message(), loopText) {
+// safeToRetry reports whether the request had no effect and may succeed soon: the error
+// suggests a short retry delay, or comes from a manager that is not the leader.
+func safeToRetry(err error) bool {
+	if st := status.Convert(err); st.Code() == codes.ResourceExhausted && strings.Contains(st.Message(), notLeaderText) {
 		return true
 	}
 	delay, advised := model.Advised(err)
 	return advised && delay < LeaderWait
 }
 
-// brokeOff reports whether the connection and not the leader answered.
-func brokeOff(err error) bool {
+// isTransportError reports whether err came from the connection, not from the leader.
+func isTransportError(err error) bool {
 	_, advised := model.Advised(err)
 	return status.Code(err) == codes.Unavailable && !advised
 }
 
-// writes reports whether it matters if a request of m was carried out without an answer.
+// writes reports whether m is a write that is unsafe to repeat blindly.
 func (m *method) writes() bool {
 	return m.service == api.Control_ServiceDesc.ServiceName || m.service == api.RaftMembership_ServiceDesc.ServiceName ||
 		m.service == api.ResourceAllocator_ServiceDesc.ServiceName || m.service == skep.Rollout_ServiceDesc.ServiceName
 }
 
-// forwardStream has the leader serve a stream. It ends with the caller's, or with the leader's.
-// The error is errHere when this manager is to serve it: what was read of it so far is in f.
+// forwardStream relays a stream to the leader until either side closes it. If it returns
+// errServeLocally, f.read holds any request already received.
 func (s *server) forwardStream(ss grpc.ServerStream, f *forward, m *method) error {
 	ctx, cancel := context.WithCancel(ss.Context())
 	defer cancel()
@@ -226,46 +225,46 @@ func (s *server) forwardStream(ss grpc.ServerStream, f *forward, m *method) erro
 			return err
 		}
 	}
-	s.passing.Add(1)
-	defer s.passing.Add(-1)
-	soon := func() time.Duration {
-		if f.entrant != nil && !f.entrant.served() {
-			return 0 // others wait for its turn, and the leader that was is not going to answer
+	s.forwarding.Add(1)
+	defer s.forwarding.Add(-1)
+	cancelDelay := func() time.Duration {
+		if f.queued != nil && !f.queued.released() {
+			return 0 // free the session slot: the old leader will not respond
 		}
-		return Spread(f.caller.NodeID, int(s.passing.Load()))
+		return Spread(f.caller.NodeID, int(s.forwarding.Load()))
 	}
 	for {
-		call, err := s.open(ctx, f, m, soon)
+		call, err := s.open(ctx, f, m, cancelDelay)
 		if err != nil {
 			return err
 		}
-		told, err := s.relay(ss, f, m, call, cancel)
+		responded, err := s.relay(ss, f, m, call, cancel)
 		call.end()
-		if !told && f.read != nil && nothingDone(err) && s.again(ctx, f) {
+		if !responded && f.read != nil && safeToRetry(err) && s.waitToRetry(ctx, f) {
 			continue
 		}
-		return s.ended(f, err)
+		return s.forwardError(f, err)
 	}
 }
 
-// relay serves a stream through a call of the leader, and says whether the caller was told
-// anything.
-func (s *server) relay(ss grpc.ServerStream, f *forward, m *method, call *passed, cancel context.CancelFunc) (told bool, _ error) {
+// relay copies messages between ss and call, and reports whether it sent anything to the
+// client.
+func (s *server) relay(ss grpc.ServerStream, f *forward, m *method, call *leaderCall, cancel context.CancelFunc) (responded bool, _ error) {
 	if f.read == nil {
-		// It ends when the caller has nothing more to say, or with the stream, right after the handler,
-		// which cannot wait for it: gRPC offers no end to RecvMsg but that of the stream's context, and
-		// then tells the caller Canceled in place of the answer.
-		go passOn(ss, call, cancel)
+		// This goroutine exits when the client half-closes or just after the handler returns. The
+		// handler cannot wait for it: RecvMsg can only be interrupted by canceling the stream, and
+		// the client would then see Canceled instead of the response.
+		go relayRequests(ss, call, cancel)
 	} else if err := send(call, f.read); err != nil {
 		return false, call.failed(err)
 	}
 	header, err := call.Header()
 	if err == nil && len(header) > 0 {
-		told = true
-		err = ss.SendHeader(header) // the leader may say nothing else for long
+		responded = true
+		err = ss.SendHeader(header) // the first message may take a long time
 	}
 	if err != nil {
-		return told, call.failed(err)
+		return responded, call.failed(err)
 	}
 	for {
 		resp := &frame{}
@@ -274,9 +273,9 @@ func (s *server) relay(ss grpc.ServerStream, f *forward, m *method, call *passed
 			if errors.Is(err, io.EOF) {
 				return true, nil
 			}
-			return told, call.failed(err)
+			return responded, call.failed(err)
 		}
-		told = true
+		responded = true
 		if err := ss.SendMsg(resp); err != nil {
 			return true, err
 		}
@@ -287,8 +286,7 @@ func (s *server) relay(ss grpc.ServerStream, f *forward, m *method, call *passed
 	}
 }
 
-// send says all that a caller who says one thing has to say. What else may come of it, the
-// answer tells.
+// send sends the only request of a call. After io.EOF, RecvMsg returns the real error.
 func send(stream grpc.ClientStream, request any) error {
 	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) {
 		return err
@@ -296,22 +294,22 @@ func send(stream grpc.ClientStream, request any) error {
 	return stream.CloseSend()
 }
 
-// replay gives a stream back what was read of it.
+// replay returns a stream that first yields the request consumed by forwardStream.
 func (s *server) replay(f *forward, ss grpc.ServerStream) grpc.ServerStream {
 	if f.read == nil {
 		return ss
 	}
-	return &replayed{ServerStream: ss, codec: s.codec, read: f.read}
+	return &replayStream{ServerStream: ss, codec: s.codec, read: f.read}
 }
 
-// replayed is a stream whose first message was read before.
-type replayed struct {
+// replayStream is a stream whose first message has already been received.
+type replayStream struct {
 	grpc.ServerStream
-	codec frames
+	codec frameCodec
 	read  *frame
 }
 
-func (r *replayed) RecvMsg(m any) error {
+func (r *replayStream) RecvMsg(m any) error {
 	if r.read == nil {
 		return r.ServerStream.RecvMsg(m)
 	}
@@ -323,35 +321,35 @@ func (r *replayed) RecvMsg(m any) error {
 	return nil
 }
 
-// passOn hands the leader what a caller says.
-func passOn(ss grpc.ServerStream, stream grpc.ClientStream, cancel context.CancelFunc) {
+// relayRequests copies the client's messages to the leader.
+func relayRequests(ss grpc.ServerStream, stream grpc.ClientStream, cancel context.CancelFunc) {
 	for {
 		request := &frame{}
 		err := ss.RecvMsg(request)
 		switch {
 		case errors.Is(err, io.EOF):
-			_ = stream.CloseSend() // the leader's answer tells
+			_ = stream.CloseSend() // relay reports any error
 			return
 		case err != nil:
 			cancel()
 			return
 		}
 		if stream.SendMsg(request) != nil {
-			return // the leader's answer tells why
+			return // relay reports the error
 		}
 	}
 }
 
-// ended says what became of a request whose leader went away, or is none any more.
-func (s *server) ended(f *forward, err error) error {
+// forwardError converts the loss of the leader to a retryable error.
+func (s *server) forwardError(f *forward, err error) error {
 	if err == nil {
 		return nil
 	}
-	if status.Code(err) == codes.ResourceExhausted && nothingDone(err) {
-		return model.Errorf(model.Unavailable, "manager %s at %s does not lead any more: nothing was done; try again", f.leader.NodeID, f.leader.Addr)
+	if status.Code(err) == codes.ResourceExhausted && safeToRetry(err) {
+		return model.Errorf(model.Unavailable, "manager %s at %s is no longer the leader: nothing was done; try again", f.leader.NodeID, f.leader.Addr)
 	}
-	if brokeOff(err) {
-		return model.Errorf(model.Unavailable, "the leader at %s went away: try again", f.leader.Addr)
+	if isTransportError(err) {
+		return model.Errorf(model.Unavailable, "lost the connection to the leader at %s: try again", f.leader.Addr)
 	}
 	return err
 }

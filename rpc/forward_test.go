@@ -156,7 +156,7 @@ func TestARequestIsForwardedWithItsCallerHeadersAndDeadline(t *testing.T) {
 	}
 }
 
-func TestErrorsOfTheLeaderPassWithTheirDetails(t *testing.T) {
+func TestForwardingKeepsErrorDetails(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	m.served[0].remove = func(context.Context) error { return model.Errorf(model.Unknown, "the disk broke") }
@@ -233,7 +233,7 @@ func TestStreamsAreForwardedBothWays(t *testing.T) {
 	}
 }
 
-func TestTheLeadersAnswerArrivesThoughTheCallerHasMoreToSay(t *testing.T) {
+func TestLeaderResponseArrivesWhileClientIsSending(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	c := dial(t, m.addrs[1], m.identity(t, "worker", org, api.NodeRole_WORKER))
@@ -290,22 +290,22 @@ func TestACallerWithoutRightsIsRefusedThroughAFollowerToo(t *testing.T) {
 	}
 }
 
-func TestTheSocketsCallerIsTheManagerItselfAtTheLeader(t *testing.T) {
+func TestSocketCallerIsForwardedAsManager(t *testing.T) {
 	t.Parallel()
 	md := func(id Identity) metadata.MD {
 		out, _ := metadata.FromOutgoingContext((&server{cfg: Config{Addr: "m2:1"}}).outgoing(t.Context(), id))
 		return out
 	}
 	direct := Identity{NodeID: "m2", Org: org, Roles: []string{ca.ManagerOU}}
-	if got := forwarded(md(Identity{NodeID: "m2", Local: true}), direct); got.NodeID != "m2" || got.Forwarder != "" {
+	if got := forwardedIdentity(md(Identity{NodeID: "m2", Local: true}), direct); got.NodeID != "m2" || got.Forwarder != "" {
 		t.Errorf("of the socket: %+v", got)
 	}
-	if got := forwarded(md(Identity{Addr: "10.0.0.9:1"}), direct); got.NodeID != "" || got.Org != "" || len(got.Roles) != 0 || got.Forwarder != "m2" {
+	if got := forwardedIdentity(md(Identity{Addr: "10.0.0.9:1"}), direct); got.NodeID != "" || got.Org != "" || len(got.Roles) != 0 || got.Forwarder != "m2" {
 		t.Errorf("without a certificate: %+v", got)
 	}
 }
 
-func TestARequestGoesOnceAroundOnly(t *testing.T) {
+func TestRequestIsForwardedOnlyOnce(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	m.served[2].remove = func(context.Context) error { return nil }
@@ -359,7 +359,7 @@ func TestAWriteWhoseAnswerIsLostHasAnUnknownOutcomeAndIsNotRepeated(t *testing.T
 	}
 }
 
-func TestLocalMethodsAreNotPassedOn(t *testing.T) {
+func TestLocalMethodsAreNotForwarded(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.node(t, "m2", api.NodeRole_MANAGER)
@@ -375,7 +375,7 @@ func TestLocalMethodsAreNotPassedOn(t *testing.T) {
 	}
 }
 
-func TestAReadIsJudgedByTheStateThatItReads(t *testing.T) {
+func TestReadIsAuthorizedAfterBarrier(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	m.places[1].barrier = func(ctx context.Context) error { // this manager learns of the removal only now
@@ -386,7 +386,7 @@ func TestAReadIsJudgedByTheStateThatItReads(t *testing.T) {
 	}
 }
 
-func TestWhoSaysForWhomItAsksAndIsNoManagerIsRefusedOrNobody(t *testing.T) {
+func TestNonManagerCannotForward(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	m.served[0].sessions = func(grpc.ServerStreamingServer[api.SessionMessage]) error { return nil }
@@ -412,7 +412,7 @@ func TestWhoSaysForWhomItAsksAndIsNoManagerIsRefusedOrNobody(t *testing.T) {
 				if err == nil {
 					_, err = session.Recv()
 				}
-				if status.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), "only a manager of this swarm may") {
+				if status.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), "cannot forward requests") {
 					t.Errorf("%s, %s, %s: a session ends with %v", who, place, what, err)
 				}
 				if _, err := c.NodeCA.IssueNodeCertificate(ctx, &api.IssueNodeCertificateRequest{}); err != nil {
@@ -425,7 +425,7 @@ func TestWhoSaysForWhomItAsksAndIsNoManagerIsRefusedOrNobody(t *testing.T) {
 	}
 }
 
-func TestWhoGivesUpAtAFollowerGivesUpAtTheLeader(t *testing.T) {
+func TestCancellationReachesLeader(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	began, ended := make(chan struct{}), make(chan error)
@@ -465,7 +465,7 @@ func TestWhoGivesUpAtAFollowerGivesUpAtTheLeader(t *testing.T) {
 	}
 }
 
-func TestHeadersAndTrailersOfTheLeaderComeBackOnStreamsToo(t *testing.T) {
+func TestForwardedStreamKeepsHeadersAndTrailers(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	m.served[0].sessions = func(s grpc.ServerStreamingServer[api.SessionMessage]) error {
@@ -491,7 +491,7 @@ func TestHeadersAndTrailersOfTheLeaderComeBackOnStreamsToo(t *testing.T) {
 	}
 }
 
-func TestAStreamWhoseLeaderGoesAwayAdvisesAnotherTry(t *testing.T) {
+func TestLeaderLossIsRetryableOnStreams(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	m.served[0].sessions = func(s grpc.ServerStreamingServer[api.SessionMessage]) error {
@@ -514,7 +514,7 @@ func TestAStreamWhoseLeaderGoesAwayAdvisesAnotherTry(t *testing.T) {
 	}
 	m.lead(2)
 	_ = (*m.places[1].link.Load()).Close()
-	if _, err := session.Recv(); !nothingDone(err) {
+	if _, err := session.Recv(); !safeToRetry(err) {
 		t.Errorf("the stream ends with %v", err)
 	}
 	session, err = c.Dispatcher.Session(t.Context(), &api.SessionRequest{})
@@ -526,7 +526,7 @@ func TestAStreamWhoseLeaderGoesAwayAdvisesAnotherTry(t *testing.T) {
 	}
 }
 
-func TestWhatIsPassedOnIsNotLookedInto(t *testing.T) {
+func TestForwardedMessagesAreNotDecoded(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	const unknown = "\xf2\xbb\x04\x03new" // field 9150 of a newer version
@@ -548,7 +548,7 @@ func TestWhatIsPassedOnIsNotLookedInto(t *testing.T) {
 		{"nothing", "", unknown, codes.OK},
 		{"what is no message is for the leader to refuse", "\x12\x7f", "", codes.Internal},
 	} {
-		stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, api.Dispatcher_Session_FullMethodName, grpc.ForceCodecV2(newFrames()))
+		stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, api.Dispatcher_Session_FullMethodName, grpc.ForceCodecV2(newFrameCodec()))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -561,7 +561,7 @@ func TestWhatIsPassedOnIsNotLookedInto(t *testing.T) {
 		}
 	}
 	// Also by the one that comes to lead meanwhile.
-	r := &replayed{codec: newFrames(), read: &frame{data: []byte("\x12\x7f")}}
+	r := &replayStream{codec: newFrameCodec(), read: &frame{data: []byte("\x12\x7f")}}
 	if err := r.RecvMsg(&api.SessionRequest{}); status.Code(err) != codes.Internal {
 		t.Errorf("read again, what is no message gives %v", err)
 	}

@@ -6,16 +6,16 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// frame is a message that is passed on as it came, without a look inside.
+// frame is an encoded message that is forwarded without decoding.
 type frame struct{ data []byte }
 
-// frames is the codec of the wire contract, which leaves frames as they are.
-type frames struct{ encoding.CodecV2 }
+// frameCodec is the protobuf codec, except that it passes frames through unchanged.
+type frameCodec struct{ encoding.CodecV2 }
 
-func newFrames() frames { return frames{encoding.GetCodecV2(proto.Name)} }
+func newFrameCodec() frameCodec { return frameCodec{encoding.GetCodecV2(proto.Name)} }
 
 // Marshal encodes v.
-func (c frames) Marshal(v any) (mem.BufferSlice, error) {
+func (c frameCodec) Marshal(v any) (mem.BufferSlice, error) {
 	if f, ok := v.(*frame); ok {
 		return mem.BufferSlice{mem.SliceBuffer(f.data)}, nil
 	}
@@ -23,9 +23,9 @@ func (c frames) Marshal(v any) (mem.BufferSlice, error) {
 }
 
 // Unmarshal decodes data into v.
-func (c frames) Unmarshal(data mem.BufferSlice, v any) error {
+func (c frameCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	if f, ok := v.(*frame); ok {
-		f.data = data.Materialize() // what data is made of is used again
+		f.data = data.Materialize() // copy: gRPC reuses the buffers
 		return nil
 	}
 	return c.CodecV2.Unmarshal(data, v)

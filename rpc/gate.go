@@ -13,120 +13,121 @@ import (
 	"skep/model"
 )
 
-// Gate knows which requests are under way, so that a manager can end without failing one:
-// servers that share a gate let no new ones in once it is closed. Its streams then end one node
-// after the other, so that not all turn to other managers at once. Requests that are answered by
-// any manager alone (raft's own, health) pass beside the gate. The zero Gate is open.
+// Gate drains the requests of one or more servers for a graceful shutdown. A closed gate
+// rejects new requests and cancels streams at staggered times, so that nodes do not all
+// reconnect together. Local methods, such as raft and health checks, bypass it. The zero
+// Gate is open.
 type Gate struct {
-	mu      sync.Mutex
-	inside  int
-	idle    chan struct{} // nil while the gate is open; closed when nobody is inside any more
-	streams map[*attended]struct{}
-	parted  chan struct{} // closed when the gate is and no stream is left
+	mu       sync.Mutex
+	inFlight int
+	idle     chan struct{} // nil until Close; closed when no request is in flight
+	streams  map[*gatedStream]struct{}
+	drained  chan struct{} // nil until Close; closed when no stream is left
 }
 
-// attended is a stream that a gate ends.
-type attended struct {
-	node string // whose it is
-	cut  context.CancelCauseFunc
-	due  *time.Timer
+// gatedStream is a stream that Close cancels.
+type gatedStream struct {
+	node  string
+	abort context.CancelCauseFunc
+	due   *time.Timer
 }
 
-// Close lets nobody in any more, and returns when those inside are answered and all streams have
-// ended, or ctx ends. Who comes later is told that nothing was done. Call it once.
+// Close rejects new requests with Unavailable, then waits until running requests and
+// streams have finished or ctx is done. Call it once.
 func (g *Gate) Close(ctx context.Context) {
 	g.mu.Lock()
 	g.idle = make(chan struct{})
-	if g.inside == 0 {
+	if g.inFlight == 0 {
 		close(g.idle)
 	}
-	g.parted = make(chan struct{})
+	g.drained = make(chan struct{})
 	if len(g.streams) == 0 {
-		close(g.parted)
+		close(g.drained)
 	}
-	g.dismiss()
+	g.cancelStreams()
 	g.mu.Unlock()
-	for _, over := range []chan struct{}{g.idle, g.parted} {
+	for _, done := range []chan struct{}{g.idle, g.drained} {
 		select {
-		case <-over:
+		case <-done:
 		case <-ctx.Done():
 		}
 	}
 }
 
-// enter lets a request in. It is to leave when it is answered.
+// enter admits a unary request. The caller must call leave afterwards.
 func (g *Gate) enter() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.idle != nil {
 		return errStopping()
 	}
-	g.inside++
+	g.inFlight++
 	return nil
 }
 
 func (g *Gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.inside--; g.inside == 0 && g.idle != nil {
+	if g.inFlight--; g.inFlight == 0 && g.idle != nil {
 		close(g.idle)
 	}
 }
 
-// attend lets a stream of node in, which cut ends.
-func (g *Gate) attend(node string, cut context.CancelCauseFunc) (*attended, error) {
+// addStream admits a stream of node. The caller must call removeStream afterwards.
+func (g *Gate) addStream(node string, abort context.CancelCauseFunc) (*gatedStream, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.idle != nil {
 		return nil, errStopping()
 	}
-	a := &attended{node: node, cut: cut}
+	a := &gatedStream{node: node, abort: abort}
 	if g.streams == nil {
-		g.streams = make(map[*attended]struct{})
+		g.streams = make(map[*gatedStream]struct{})
 	}
 	g.streams[a] = struct{}{}
 	return a, nil
 }
 
-// dismiss has all streams end, those of a node together.
-func (g *Gate) dismiss() {
+// cancelStreams schedules the cancellation of all streams, each node's at the same time.
+func (g *Gate) cancelStreams() {
 	for a := range g.streams {
-		a.due = time.AfterFunc(Spread(a.node, len(g.streams)), func() { a.cut(errElsewhere) })
+		a.due = time.AfterFunc(Spread(a.node, len(g.streams)), func() { a.abort(errTryAnotherManager) })
 	}
 }
 
-// part returns what the caller of a stream is told that ended with err.
-func (g *Gate) part(a *attended, err error) error {
+// removeStream unregisters a stream that returned err, and returns the error for its
+// client.
+func (g *Gate) removeStream(a *gatedStream, err error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if delete(g.streams, a); g.parted != nil && len(g.streams) == 0 {
-		close(g.parted)
+	if delete(g.streams, a); g.drained != nil && len(g.streams) == 0 {
+		close(g.drained)
 	}
 	if a.due != nil {
 		a.due.Stop()
 	}
 	if g.idle != nil && err != nil {
-		return errElsewhere
+		return errTryAnotherManager
 	}
 	return err
 }
 
-// errElsewhere ends the streams of a manager that stops. It does not advise to try again, which
-// nodes would do over the same connection.
-var errElsewhere = status.Error(codes.Unavailable, "this manager is stopping: ask another one")
+// errTryAnotherManager terminates streams during shutdown. It carries no RetryInfo, which
+// would make agents retry on the same connection.
+var errTryAnotherManager = status.Error(codes.Unavailable, "this manager is stopping: use another manager")
 
-// errJoining sends nodes to another manager, as errElsewhere does.
-var errJoining = status.Error(codes.Unavailable, "this manager has not joined the others yet: ask another one")
+// errJoining also makes agents switch managers.
+var errJoining = status.Error(codes.Unavailable, "this manager has not joined the raft cluster yet: use another manager")
 
 func errStopping() error {
-	return model.Errorf(model.Unavailable, "this manager is stopping, nothing was done: ask another one, or this one when it is back")
+	return model.Errorf(model.Unavailable, "this manager is stopping, nothing was done: use another manager, or retry after it restarts")
 }
 
-// keptOut returns what a request is told that a closed gate did not let in. A node is sent elsewhere;
-// a manager that passes on what a node asks tries again, with the next leader.
-func (m *method) keptOut(ctx context.Context, err error) error {
-	if md, _ := metadata.FromIncomingContext(ctx); m.service == api.Dispatcher_ServiceDesc.ServiceName && !passedOn(md) {
-		return errElsewhere
+// shutdownError returns the error for a request rejected by a closed gate. Agents are sent
+// to another manager. Other clients, including forwarding managers, get the retryable err.
+func (m *method) shutdownError(ctx context.Context, err error) error {
+	if md, _ := metadata.FromIncomingContext(ctx); m.service == api.Dispatcher_ServiceDesc.ServiceName && !isForwarded(md) {
+		return errTryAnotherManager
 	}
 	return err
 }

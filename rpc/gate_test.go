@@ -16,7 +16,7 @@ import (
 	"skep/model"
 )
 
-func TestAGateClosesWhenThoseInsideAreAnswered(t *testing.T) {
+func TestGateWaitsForRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var g Gate
@@ -40,7 +40,7 @@ func TestAGateClosesWhenThoseInsideAreAnswered(t *testing.T) {
 	})
 }
 
-func TestAGateThatNobodyIsInsideOfClosesAtOnce(t *testing.T) {
+func TestIdleGateClosesImmediately(t *testing.T) {
 	t.Parallel()
 	var g Gate
 	g.Close(t.Context())
@@ -49,7 +49,7 @@ func TestAGateThatNobodyIsInsideOfClosesAtOnce(t *testing.T) {
 	}
 }
 
-func TestClosingAGateIsNotHeldUpForEver(t *testing.T) {
+func TestGateCloseHonorsContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var g Gate
@@ -66,7 +66,7 @@ func TestClosingAGateIsNotHeldUpForEver(t *testing.T) {
 	})
 }
 
-func TestStreamsOfAClosedGateEndOneNodeAfterTheOther(t *testing.T) {
+func TestGateStaggersStreamCancellation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const nodes = 100
@@ -79,13 +79,13 @@ func TestStreamsOfAClosedGateEndOneNodeAfterTheOther(t *testing.T) {
 			ctx, cut := context.WithCancelCause(t.Context())
 			defer cut(nil)
 			for range 2 {
-				stream, err := g.attend(fmt.Sprint("n", i), cut)
+				stream, err := g.addStream(fmt.Sprint("n", i), cut)
 				if err != nil {
 					t.Fatal(err)
 				}
 				streams.Go(func() {
 					<-ctx.Done()
-					if err := g.part(stream, ctx.Err()); status.Code(err) != codes.Unavailable {
+					if err := g.removeStream(stream, ctx.Err()); status.Code(err) != codes.Unavailable {
 						t.Errorf("its caller is told %v, want to ask another manager", err)
 					}
 					mu.Lock()
@@ -95,20 +95,20 @@ func TestStreamsOfAClosedGateEndOneNodeAfterTheOther(t *testing.T) {
 			}
 		}
 		g.Close(t.Context())
-		if took := time.Since(began); took == 0 || took > spreadMost {
+		if took := time.Since(began); took == 0 || took > maxSpread {
 			t.Errorf("the gate was closed after %s, want it when the last stream has ended", took)
 		}
 		streams.Wait()
 		if len(ended) < nodes/2 {
 			t.Errorf("%d nodes ended at %d times", nodes, len(ended))
 		}
-		if _, err := g.attend("late", nil); model.KindOf(err) != model.Unavailable {
+		if _, err := g.addStream("late", nil); model.KindOf(err) != model.Unavailable {
 			t.Errorf("who comes late is told %v", err)
 		}
 	})
 }
 
-func TestANodeIsSentElsewhereAndAManagerTriesAgain(t *testing.T) {
+func TestShutdownErrorDependsOnCaller(t *testing.T) {
 	t.Parallel()
 	session := &method{service: api.Dispatcher_ServiceDesc.ServiceName}
 	passed := metadata.NewIncomingContext(t.Context(), metadata.Pairs(metaRedirect, "m2:4242"))
@@ -117,7 +117,7 @@ func TestANodeIsSentElsewhereAndAManagerTriesAgain(t *testing.T) {
 		method  *method
 		advised bool
 	}{{t.Context(), session, false}, {passed, session, true}, {t.Context(), &method{service: "Control"}, true}} {
-		err := statusOf(c.method.keptOut(c.ctx, errStopping()))
+		err := statusOf(c.method.shutdownError(c.ctx, errStopping()))
 		if _, advised := model.Advised(err); advised != c.advised || status.Code(err) != codes.Unavailable {
 			t.Errorf("%s is told %v, advised to try again: %t, want %t", c.method.service, err, advised, c.advised)
 		}

@@ -11,34 +11,31 @@ import (
 	"skep/model"
 )
 
-// handshakesPerPeer is how many connections of one address shake hands at once;
-// more wait for their turn. Who opens many and says nothing delays only itself,
-// and of a thousand nodes behind one address the first are done before the last
-// have begun.
+// handshakesPerPeer limits concurrent handshakes per IP address, so that a client with many
+// silent connections delays only itself.
 const handshakesPerPeer = 64
 
-// politely wraps credentials so that no peer takes more than its share of
-// handshakes, and all of them together leave the processors to others, too: a thousand
-// nodes come at once when another manager leads.
-type politely struct {
+// handshakeLimiter limits concurrent TLS handshakes per peer, and their total CPU use. Many
+// nodes connect at once after a failover.
+type handshakeLimiter struct {
 	credentials.TransportCredentials
-	turns Turns
+	cpu Turns
 
 	mu    sync.Mutex
-	peers map[string]*waiters
+	peers map[string]*peerSlots
 }
 
-// waiters are the connections of one peer's address.
-type waiters struct {
+// peerSlots is the handshake semaphore of one IP address.
+type peerSlots struct {
 	free  chan struct{}
-	users int // connections that shake hands or wait; guarded by politely.mu
+	users int // running and waiting handshakes; guarded by handshakeLimiter.mu
 }
 
-func newPolitely(c credentials.TransportCredentials) *politely {
-	return &politely{TransportCredentials: c, turns: NewTurns(), peers: make(map[string]*waiters)}
+func newHandshakeLimiter(c credentials.TransportCredentials) *handshakeLimiter {
+	return &handshakeLimiter{TransportCredentials: c, cpu: NewTurns(), peers: make(map[string]*peerSlots)}
 }
 
-func (p *politely) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (p *handshakeLimiter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	addr := raw.RemoteAddr().String()
 	if host, _, err := net.SplitHostPort(addr); err == nil {
 		addr = host
@@ -50,34 +47,34 @@ func (p *politely) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 	select {
 	case t.free <- struct{}{}:
 	case <-timer.C:
-		return nil, nil, model.Errorf(model.Exhausted, "%s opens connections faster than it finishes them", addr)
+		return nil, nil, model.Errorf(model.Exhausted, "too many concurrent handshakes from %s", addr)
 	}
 	defer func() { <-t.free }()
-	shaking := think(raw, p.turns)
-	defer shaking.end()
-	conn, info, err := p.TransportCredentials.ServerHandshake(shaking)
+	throttled := throttle(raw, p.cpu)
+	defer throttled.end()
+	conn, info, err := p.TransportCredentials.ServerHandshake(throttled)
 	if err != nil {
 		return nil, nil, fmt.Errorf("connection from %s: %w", addr, err)
 	}
 	return conn, info, nil
 }
 
-// Clone returns p: its turns are counted in one place.
-func (p *politely) Clone() credentials.TransportCredentials { return p }
+// Clone returns p, so that clones share its limits.
+func (p *handshakeLimiter) Clone() credentials.TransportCredentials { return p }
 
-func (p *politely) enter(addr string) *waiters {
+func (p *handshakeLimiter) enter(addr string) *peerSlots {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.peers[addr]
 	if t == nil {
-		t = &waiters{free: make(chan struct{}, handshakesPerPeer)}
+		t = &peerSlots{free: make(chan struct{}, handshakesPerPeer)}
 		p.peers[addr] = t
 	}
 	t.users++
 	return t
 }
 
-func (p *politely) leave(addr string, t *waiters) {
+func (p *handshakeLimiter) leave(addr string, t *peerSlots) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if t.users--; t.users == 0 {

@@ -46,11 +46,11 @@ func (p *patient) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 	return nil, nil, err
 }
 
-func TestNoPeerTakesMoreThanItsShareOfHandshakes(t *testing.T) {
+func TestHandshakesAreLimitedPerPeer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		under, free := &patient{begun: make(chan string, 1000)}, make(chan struct{})
-		p := newPolitely(under)
+		p := newHandshakeLimiter(under)
 		ended := make(chan error, 1000)
 		shake := func(addr string) {
 			_, _, err := p.ServerHandshake(from{addr: addr, free: free})
@@ -105,11 +105,11 @@ func (c *thinker) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 	return nil, nil, err
 }
 
-func TestOfAllWhoShakeHandsOnlySoManyWorkThatAProcessorIsLeftForOthers(t *testing.T) {
+func TestHandshakesLeaveOneProcessorFree(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		under, free := &thinker{}, make(chan struct{})
-		p := newPolitely(under)
+		p := newHandshakeLimiter(under)
 		var all sync.WaitGroup
 		for i := range 10 {
 			all.Go(func() { _, _, _ = p.ServerHandshake(from{addr: fmt.Sprintf("10.0.0.%d:1", i), free: free}) })

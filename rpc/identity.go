@@ -13,8 +13,7 @@ import (
 	"skep/model"
 )
 
-// Identity is who makes a request. The zero value is a caller without a
-// certificate.
+// Identity describes the caller of a request. The zero value is an anonymous caller.
 type Identity struct {
 	// NodeID is the common name of the caller's certificate, empty without one.
 	NodeID string
@@ -24,17 +23,16 @@ type Identity struct {
 	Roles []string
 	// Addr is the address the request came from.
 	Addr string
-	// Local is true for requests over the unix socket: they are this node's own.
+	// Local is true for control socket requests, which act as this node.
 	Local bool
 	// NotBefore and NotAfter bound the validity of the certificate; zero for local callers.
 	NotBefore, NotAfter time.Time
-	// Forwarder is the manager that passed the request on for the caller, empty when the
-	// caller itself connected.
+	// Forwarder is the ID of the forwarding manager, or empty for a direct request.
 	Forwarder string
 
-	// forger is the node that says it passes a request on, and is no manager.
-	forger string
-	// byManager is whether who connected has a manager's certificate.
+	// untrustedForwarder is the ID of a non-manager that claims to forward the request.
+	untrustedForwarder string
+	// byManager is true if the direct peer has a manager certificate.
 	byManager bool
 }
 
@@ -44,14 +42,12 @@ func (id Identity) Is(role string) bool { return slices.Contains(id.Roles, role)
 
 type callerKey struct{}
 
-// WithCaller returns a context whose requests are made by id: for servers in
-// this process and for tests of handlers.
+// WithCaller returns a context that carries id, for in-process calls and tests.
 func WithCaller(ctx context.Context, id Identity) context.Context {
 	return context.WithValue(ctx, callerKey{}, id)
 }
 
-// Caller returns who makes the request of this context, the zero Identity when
-// nobody is known.
+// Caller returns the identity carried by ctx, or the zero Identity.
 func Caller(ctx context.Context) Identity {
 	id, _ := ctx.Value(callerKey{}).(Identity)
 	return id
@@ -61,7 +57,7 @@ func Caller(ctx context.Context) Identity {
 func (s *server) identify(ctx context.Context) (Identity, error) {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return Identity{}, model.Errorf(model.Internal, "a request without a connection")
+		return Identity{}, model.Errorf(model.Internal, "request has no peer information")
 	}
 	switch auth := p.AuthInfo.(type) {
 	case localPeer:
@@ -76,29 +72,28 @@ func (s *server) identify(ctx context.Context) (Identity, error) {
 		id.byManager = id.Is(ca.ManagerOU)
 		md, ok := metadata.FromIncomingContext(ctx)
 		switch {
-		case ok && s.passesOn(id, md):
-			return forwarded(md, id), nil
-		case ok && speaksForOthers(md):
-			// Neither whom it names, nor itself: a manager that was demoted a moment ago
-			// still passes on what others ask, and they must not get what is its own.
-			return Identity{Addr: id.Addr, forger: id.NodeID, byManager: id.byManager}, nil
+		case ok && s.forwardedByManager(id, md):
+			return forwardedIdentity(md, id), nil
+		case ok && claimsIdentity(md):
+			// Treat the request as anonymous. A manager that was just demoted may still be forwarding,
+			// and its clients must not inherit its identity.
+			return Identity{Addr: id.Addr, untrustedForwarder: id.NodeID, byManager: id.byManager}, nil
 		}
 		return id, nil
 	}
 	return Identity{Addr: p.Addr.String()}, nil
 }
 
-// passesOn reports whether the caller is a manager that makes a request for somebody else.
-// What others say of that kind makes them nobody.
-func (s *server) passesOn(id Identity, md metadata.MD) bool {
-	if !passedOn(md) || !id.Is(ca.ManagerOU) {
+// forwardedByManager reports whether the request was forwarded and id is a current manager.
+func (s *server) forwardedByManager(id Identity, md metadata.MD) bool {
+	if !isForwarded(md) || !id.Is(ca.ManagerOU) {
 		return false
 	}
-	role, err := s.member(id)
+	role, err := s.storedRole(id)
 	return err == nil && role == api.NodeRole_MANAGER
 }
 
-// Self returns the identity that a node gives to callers of its own socket.
+// Self returns a function for Config.Local that reports the node's current identity.
 func Self(identity *ca.Identity, addr string) func() Identity {
 	return func() Identity {
 		cert := identity.Certificate()

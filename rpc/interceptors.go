@@ -13,8 +13,8 @@ import (
 	"skep/model"
 )
 
-// serveUnary keeps a panic of a handler to its own request. Between it and the handler are observeUnary
-// and admitUnary: a chain of interceptors makes functions anew for each request.
+// serveUnary recovers from panics, then runs observeUnary and admitUnary. It calls them
+// directly because gRPC's interceptor chain allocates for every request.
 func (s *server) serveUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (resp any, err error) {
 	defer s.recover(info.FullMethod, &err)
 	return s.observeUnary(ctx, req, info, next)
@@ -27,9 +27,9 @@ func (s *server) recoverStream(srv any, ss grpc.ServerStream, info *grpc.StreamS
 
 func (s *server) recover(fullMethod string, err *error) {
 	if p := recover(); p != nil {
-		s.cfg.Log.Error("a request panicked", slog.String("rpc.method", fullMethod), slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
+		s.cfg.Log.Error("request handler panicked", slog.String("rpc.method", fullMethod), slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
 		s.cfg.Metrics.panicked(fullMethod)
-		*err = statusOf(model.Errorf(model.Internal, "%s failed inside the manager: its log says more: please report it", fullMethod))
+		*err = statusOf(model.Errorf(model.Internal, "internal error in %s: see the manager's log and report this bug", fullMethod))
 	}
 }
 
@@ -37,20 +37,20 @@ func (s *server) recover(fullMethod string, err *error) {
 func (s *server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	if m := s.methods[info.FullMethod]; m != nil && m.route != Local && s.cfg.Gate != nil {
 		if err := s.cfg.Gate.enter(); err != nil {
-			return nil, m.keptOut(ctx, err)
+			return nil, m.shutdownError(ctx, err)
 		}
 		defer s.cfg.Gate.leave()
 	}
-	ctx, elsewhere, err := s.admit(ctx, info.FullMethod)
+	ctx, fwd, err := s.admit(ctx, info.FullMethod)
 	if err != nil {
 		return nil, err
 	}
-	if elsewhere != nil {
-		resp, err := s.forwardUnary(ctx, elsewhere, s.methods[info.FullMethod], req)
-		if !errors.Is(err, errHere) {
+	if fwd != nil {
+		resp, err := s.forwardUnary(ctx, fwd, s.methods[info.FullMethod], req)
+		if !errors.Is(err, errServeLocally) {
 			return resp, err
 		}
-		if ctx, err = s.here(ctx, info.FullMethod); err != nil {
+		if ctx, err = s.authorizeLocally(ctx, info.FullMethod); err != nil {
 			return nil, err
 		}
 	}
@@ -58,60 +58,59 @@ func (s *server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 }
 
 func (s *server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	m, cut := s.methods[info.FullMethod], cutOf(ss.Context())
-	if m == nil || m.route == Local || s.cfg.Gate == nil || cut == nil {
+	m, abort := s.methods[info.FullMethod], abortFunc(ss.Context())
+	if m == nil || m.route == Local || s.cfg.Gate == nil || abort == nil {
 		return s.routeStream(srv, ss, info, next)
 	}
 	id, err := s.identify(ss.Context())
 	if err != nil {
 		return err
 	}
-	stream, err := s.cfg.Gate.attend(id.NodeID, cut)
+	stream, err := s.cfg.Gate.addStream(id.NodeID, abort)
 	if err != nil {
-		return m.keptOut(ss.Context(), err)
+		return m.shutdownError(ss.Context(), err)
 	}
-	return s.cfg.Gate.part(stream, s.routeStream(srv, ss, info, next))
+	return s.cfg.Gate.removeStream(stream, s.routeStream(srv, ss, info, next))
 }
 
 // routeStream identifies, authorizes and routes, then calls the handler.
 func (s *server) routeStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	ctx, elsewhere, err := s.admit(ss.Context(), info.FullMethod)
+	ctx, fwd, err := s.admit(ss.Context(), info.FullMethod)
 	if err != nil {
 		return err
 	}
 	if info.FullMethod == api.Dispatcher_Session_FullMethodName {
-		e, err := s.entrance.enter(Caller(ctx).NodeID, ss)
+		e, err := s.queue.acquire(Caller(ctx).NodeID, ss)
 		if err != nil {
 			return err
 		}
-		defer e.leave()
+		defer e.release()
 		ss = e
-		if elsewhere != nil {
-			elsewhere.entrant = e
+		if fwd != nil {
+			fwd.queued = e
 		}
 	}
-	if elsewhere != nil {
-		// The leader is the first to know who may still. Whoever connected here ends with its certificate.
-		stream := &callerStream{ServerStream: ss, ctx: ctx, stays: func() error { return nil }}
-		err := s.forwardStream(stream, elsewhere, s.methods[info.FullMethod])
-		if !errors.Is(err, errHere) {
+	if fwd != nil {
+		// The leader reauthorizes forwarded streams. expiringConn handles certificate expiry.
+		stream := &callerStream{ServerStream: ss, ctx: ctx, reauthorize: func() error { return nil }}
+		err := s.forwardStream(stream, fwd, s.methods[info.FullMethod])
+		if !errors.Is(err, errServeLocally) {
 			return err
 		}
-		if ctx, err = s.here(ctx, info.FullMethod); err != nil {
+		if ctx, err = s.authorizeLocally(ctx, info.FullMethod); err != nil {
 			return err
 		}
-		ss = s.replay(elsewhere, ss)
+		ss = s.replay(fwd, ss)
 	}
 	id := Caller(ctx)
-	stays := func() error { return s.stays(ss.Context(), id, info.FullMethod) }
-	return s.living(ctx, stays, func() error {
-		return next(srv, &callerStream{ServerStream: ss, ctx: ctx, stays: stays})
+	reauthorize := func() error { return s.reauthorize(ss.Context(), id, info.FullMethod) }
+	return s.whileAuthorized(ctx, reauthorize, func() error {
+		return next(srv, &callerStream{ServerStream: ss, ctx: ctx, reauthorize: reauthorize})
 	})
 }
 
-// stays returns nil while the caller of a stream may still call its method, as who it
-// was when it began.
-func (s *server) stays(ctx context.Context, began Identity, fullMethod string) error {
+// reauthorize checks that the caller that opened a stream may still use it.
+func (s *server) reauthorize(ctx context.Context, began Identity, fullMethod string) error {
 	m := s.methods[fullMethod]
 	if m == nil {
 		return nil
@@ -121,28 +120,27 @@ func (s *server) stays(ctx context.Context, began Identity, fullMethod string) e
 		return err
 	}
 	if id.Forwarder != began.Forwarder {
-		return model.Errorf(model.Denied, "node %s, which passes on what node %s asks, is no manager any more: ask another manager", began.Forwarder, began.NodeID)
+		return model.Errorf(model.Denied, "node %s, which forwards requests for node %s, is no longer a manager: connect to another manager", began.Forwarder, began.NodeID)
 	}
 	_, err = s.authorize(id, m)
 	return err
 }
 
-// forward is a request that another manager answers.
+// forward is the state of a request being forwarded to the leader.
 type forward struct {
 	caller  Identity
 	leader  LeaderInfo
 	changed <-chan struct{}
-	// until is when the request has waited for a leader long enough.
+	// until is the deadline for finding a leader.
 	until time.Time
-	// read is what was read of a stream on which the caller says one thing.
+	// read is the request of a server-streaming call, kept for retries.
 	read *frame
-	// entrant is set for the session of a node.
-	entrant *entrant
+	// queued is set for Session streams.
+	queued *queuedStream
 }
 
-// here returns the context of a request that was to be passed on and is served by this
-// manager after all: it leads now, and so it is the one who judges.
-func (s *server) here(ctx context.Context, fullMethod string) (context.Context, error) {
+// authorizeLocally authorizes a request whose forwarding returned errServeLocally.
+func (s *server) authorizeLocally(ctx context.Context, fullMethod string) (context.Context, error) {
 	id, err := s.authorize(Caller(ctx), s.methods[fullMethod])
 	if err != nil {
 		return nil, err
@@ -150,28 +148,28 @@ func (s *server) here(ctx context.Context, fullMethod string) (context.Context, 
 	return WithCaller(ctx, id), nil
 }
 
-// admit returns the context of a request that may be made, and where it is answered, nil for
-// here.
+// admit returns a context that carries the caller, and a non-nil forward if the request
+// must go to the leader.
 func (s *server) admit(ctx context.Context, fullMethod string) (context.Context, *forward, error) {
 	id, err := s.identify(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	m := s.methods[fullMethod]
-	if m == nil { // not registered: the handler of unknown methods answers
+	if m == nil { // handled by s.unknown
 		return WithCaller(ctx, id), nil, nil
 	}
 	if m.route == Leader && s.cfg.Leadership != nil {
-		// The leader judges: it is the first to know who may.
-		if err := s.presentable(id, m); err != nil {
+		// Full authorization is left to the leader, which has the latest state.
+		if err := s.precheck(id, m); err != nil {
 			return nil, nil, err
 		}
 		if m.service == api.Dispatcher_ServiceDesc.ServiceName && !s.cfg.Leadership.Joined() {
-			return nil, nil, errJoining // a node that waits here does not hear from the others what it is now
+			return nil, nil, errJoining // an agent waiting here would miss a change of its role
 		}
-		elsewhere, err := s.toLeader(ctx, id)
-		if elsewhere != nil || err != nil {
-			return WithCaller(ctx, id), elsewhere, err
+		fwd, err := s.toLeader(ctx, id)
+		if fwd != nil || err != nil {
+			return WithCaller(ctx, id), fwd, err
 		}
 	}
 	if id, err = s.authorize(id, m); err != nil {
@@ -181,7 +179,7 @@ func (s *server) admit(ctx context.Context, fullMethod string) (context.Context,
 		if err := s.read(ctx, m); err != nil {
 			return nil, nil, err
 		}
-		// The store is as new as the answer now, and knows who has lost its rights.
+		// The read barrier may have applied the caller's removal or demotion.
 		if id, err = s.authorize(id, m); err != nil {
 			return nil, nil, err
 		}
@@ -189,16 +187,16 @@ func (s *server) admit(ctx context.Context, fullMethod string) (context.Context,
 	return WithCaller(ctx, id), nil, nil
 }
 
-// callerStream is a stream whose context knows the caller, and on which a caller that
-// has lost its rights is told nothing more: streams last for months.
+// callerStream carries the caller in its context and reauthorizes it before every send,
+// because streams can stay open for months.
 type callerStream struct {
 	grpc.ServerStream
-	ctx   context.Context
-	stays func() error
+	ctx         context.Context
+	reauthorize func() error
 }
 
 func (s *callerStream) SendMsg(m any) error {
-	if err := s.stays(); err != nil {
+	if err := s.reauthorize(); err != nil {
 		return err
 	}
 	return s.ServerStream.SendMsg(m)
@@ -211,12 +209,12 @@ func (s *server) unknown(_ any, stream grpc.ServerStream) error {
 	if s.cfg.Unknown != nil {
 		return s.cfg.Unknown(fullMethod)
 	}
-	return model.Errorf(model.Unimplemented, "%s is not served here", fullMethod)
+	return model.Errorf(model.Unimplemented, "%s is not served by this node", fullMethod)
 }
 
-// nobody is the authorizer of a server that has none: no node is known.
-type nobody struct{}
+// denyAll is the default Authorizer. It rejects every node.
+type denyAll struct{}
 
-func (nobody) ClusterID() string                      { return "" }
-func (nobody) Node(string) (api.NodeRole, bool, bool) { return api.NodeRole_WORKER, false, true }
-func (nobody) Certified(string) time.Time             { return time.Time{} }
+func (denyAll) ClusterID() string                      { return "" }
+func (denyAll) Node(string) (api.NodeRole, bool, bool) { return api.NodeRole_WORKER, false, true }
+func (denyAll) Certified(string) time.Time             { return time.Time{} }

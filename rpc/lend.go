@@ -7,30 +7,29 @@ import (
 	"time"
 )
 
-// deadlineListener is a listener whose Accept can be told to end.
+// deadlineListener is a listener whose Accept can be interrupted.
 type deadlineListener interface {
 	net.Listener
 	SetDeadline(time.Time) error
 }
 
-// Loan is a listener that one server uses before another does. Close ends it and
-// leaves what it was lent from open; Return makes that usable again.
+// Loan lets a server use a listener temporarily. Close interrupts Accept but leaves the
+// underlying listener open.
 type Loan struct {
-	*arrivals
+	*trackingListener
 	from deadlineListener
 }
 
-// Lend lends a listener of this package to a server. Nobody else may use it until
-// Return.
+// Lend wraps a listener created by this package. l must not be used until Return.
 func Lend(l net.Listener) (*Loan, error) {
 	from, ok := l.(deadlineListener)
 	if !ok {
-		return nil, fmt.Errorf("lend a listener: a %T cannot be told to end", l)
+		return nil, fmt.Errorf("lend listener: %T does not support deadlines", l)
 	}
-	return &Loan{arrivals: newArrivals(&lent{deadlineListener: from}), from: from}, nil
+	return &Loan{trackingListener: newTrackingListener(&lent{deadlineListener: from}), from: from}, nil
 }
 
-// Return ends the loan, once the server that used it has ended.
+// Return makes the underlying listener usable again. Call it after the server has stopped.
 func (l *Loan) Return() error { return l.from.SetDeadline(time.Time{}) }
 
 type lent struct {
@@ -44,12 +43,12 @@ func (l *lent) Accept() (net.Conn, error) {
 		return conn, err
 	}
 	if err == nil {
-		_ = conn.Close() // who it is will try again, and reach the next server
+		_ = conn.Close() // the client will retry and reach the next server
 	}
 	return nil, net.ErrClosed
 }
 
-// Close ends an Accept that waits.
+// Close interrupts a pending Accept.
 func (l *lent) Close() error {
 	l.closed.Store(true)
 	return l.SetDeadline(time.Unix(1, 0))

@@ -16,31 +16,31 @@ import (
 
 const (
 	socketMode = 0o660
-	// maxSocketPath is what the system's socket address has room for.
+	// maxSocketPath is the size of sockaddr_un.sun_path without the terminator.
 	maxSocketPath = 107
 	probeTimeout  = time.Second
 )
 
-// ListenLocal makes the unix socket path with mode 0660, and its directory with
-// mode 0700 if there is none. The socket of a process that has ended is replaced;
-// one that somebody serves, or any other file, is refused. Close removes the
-// socket if it is still this one, and closes connections that speak no HTTP/2 yet.
+// ListenLocal creates a unix socket with mode 0660 and, if needed, its directory with mode
+// 0700. It replaces a stale socket, but fails if the socket is in use or path is another
+// kind of file. Close removes the socket unless it has been replaced, and closes
+// connections that have not finished the HTTP/2 handshake.
 func ListenLocal(path string) (net.Listener, error) {
 	if len(path) > maxSocketPath {
-		return nil, model.Errorf(model.Invalid, "socket %s: its path has %d bytes, the system takes at most %d: choose a shorter one with --listen-control-api",
+		return nil, model.Errorf(model.Invalid, "socket path %s is %d bytes long, but at most %d are allowed: choose a shorter one with --listen-control-api",
 			path, len(path), maxSocketPath)
 	}
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the directory of socket %s: %w", path, err)
+		return nil, fmt.Errorf("create directory for socket %s: %w", path, err)
 	}
-	// Of two that start at once, one looks and binds, then the other looks.
+	// The lock makes probing and binding atomic when two processes start together.
 	unlock, err := lockDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("listen on socket %s: %w", path, err)
 	}
 	defer unlock()
-	if err := clearSocket(path); err != nil {
+	if err := removeStaleSocket(path); err != nil {
 		return nil, err
 	}
 	bound, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
@@ -55,11 +55,11 @@ func ListenLocal(path string) (net.Listener, error) {
 	if l.file, err = os.Lstat(path); err != nil {
 		return nil, errors.Join(fmt.Errorf("listen on socket %s: %w", path, err), l.Close())
 	}
-	return newArrivals(l), nil
+	return newTrackingListener(l), nil
 }
 
-// clearSocket removes a socket that nobody serves.
-func clearSocket(path string) error {
+// removeStaleSocket removes the socket at path if no process listens on it.
+func removeStaleSocket(path string) error {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -67,17 +67,17 @@ func clearSocket(path string) error {
 	case err != nil:
 		return fmt.Errorf("listen on socket %s: %w", path, err)
 	case info.Mode().Type() != fs.ModeSocket:
-		return model.Errorf(model.Precondition, "socket %s: there is a file of another kind with that name, and it is left alone: remove it, or choose another path with --listen-control-api", path)
+		return model.Errorf(model.Precondition, "%s exists and is not a socket: remove it, or choose another path with --listen-control-api", path)
 	}
 	conn, err := net.DialTimeout("unix", path, probeTimeout)
 	switch {
 	case err == nil:
-		_ = conn.Close() // it was only to see whether somebody is there
+		_ = conn.Close()
 		fallthrough
 	case errors.Is(err, syscall.EAGAIN), errors.Is(err, os.ErrDeadlineExceeded):
-		return model.Errorf(model.Precondition, "socket %s is served by another process: stop that one, or choose another path with --listen-control-api", path)
+		return model.Errorf(model.Precondition, "socket %s is in use by another process: stop it, or choose another path with --listen-control-api", path)
 	case !errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("socket %s: it exists, and whether it is served cannot be told: %w", path, err)
+		return fmt.Errorf("check whether socket %s is in use: %w", path, err)
 	}
 	if err := os.Remove(path); err != nil {
 		return fmt.Errorf("remove the stale socket %s: %w", path, err)
@@ -85,7 +85,7 @@ func clearSocket(path string) error {
 	return nil
 }
 
-// lockDir takes the advisory lock of a directory until unlock.
+// lockDir takes an exclusive advisory lock on dir.
 func lockDir(dir string) (unlock func(), err error) {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -94,10 +94,10 @@ func lockDir(dir string) (unlock func(), err error) {
 	if err := syscall.Flock(int(d.Fd()), syscall.LOCK_EX); err != nil {
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", dir, err), d.Close())
 	}
-	return func() { _ = d.Close() }, nil // closing unlocks; nothing was written
+	return func() { _ = d.Close() }, nil // closing releases the lock
 }
 
-// localListener removes its socket when it is closed, and only its own.
+// localListener removes its socket file on Close, unless the file has been replaced.
 type localListener struct {
 	*net.UnixListener
 	path string
@@ -116,17 +116,17 @@ func (l *localListener) Close() error {
 	return l.err
 }
 
-// ListenRemote listens on a TCP address, "host:port". Close closes connections that
-// speak no HTTP/2 yet, too.
+// ListenRemote listens on the TCP address "host:port". Close also closes connections that
+// have not finished the HTTP/2 handshake.
 func ListenRemote(addr string) (net.Listener, error) {
 	l, err := net.Listen("tcp", addr)
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, model.Errorf(model.Precondition, "address %s is taken by another process: stop that one, or choose another with --listen-remote-api", addr)
+		return nil, model.Errorf(model.Precondition, "address %s is in use by another process: stop it, or choose another address with --listen-remote-api", addr)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return nil, model.Errorf(model.Precondition, "address %s is none of this machine's: choose another with --listen-remote-api", addr)
+		return nil, model.Errorf(model.Precondition, "address %s does not belong to this machine: choose another with --listen-remote-api", addr)
 	case err != nil:
 		return nil, fmt.Errorf("listen on %s: %w", addr, err)
 	}
-	return newArrivals(l.(*net.TCPListener)), nil
+	return newTrackingListener(l.(*net.TCPListener)), nil
 }

@@ -24,7 +24,7 @@ import (
 )
 
 // Fault 47 of the reliability promises: its permissions.
-func TestTheSocketIsMadeForItsOwnerAndGroup(t *testing.T) {
+func TestSocketPermissions(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "made")
 	path := filepath.Join(dir, "swarmd.sock")
@@ -46,7 +46,7 @@ func TestTheSocketIsMadeForItsOwnerAndGroup(t *testing.T) {
 }
 
 // Fault 47 of the reliability promises.
-func TestWhatStandsInTheSocketsPlace(t *testing.T) {
+func TestExistingFileAtSocketPath(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name string
@@ -70,22 +70,22 @@ func TestWhatStandsInTheSocketsPlace(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { _ = l.Close() })
-		}, "served by another process"},
+		}, "in use by another process"},
 		{"a file", func(t *testing.T, path string) {
 			if err := os.WriteFile(path, []byte("precious"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-		}, "file of another kind"},
+		}, "is not a socket"},
 		{"a directory", func(t *testing.T, path string) {
 			if err := os.Mkdir(path, 0o700); err != nil {
 				t.Fatal(err)
 			}
-		}, "file of another kind"},
+		}, "is not a socket"},
 		{"a link to a file", func(t *testing.T, path string) {
 			if err := os.Symlink("/etc/hosts", path); err != nil {
 				t.Fatal(err)
 			}
-		}, "file of another kind"},
+		}, "is not a socket"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -139,11 +139,11 @@ func TestClosingLeavesTheSocketOfASuccessor(t *testing.T) {
 	}
 }
 
-// TestWhoeverStartsWhereASocketWasRemovedGetsOneOfItsOwn removes the socket of a server that runs. Who
+// TestListenAfterSocketWasDeleted removes the socket of a server that runs. Who
 // is connected stays so; whoever starts there next gets a socket of its own, with its own mode, and
 // the first one's end does not take it away.
 // Fault 47 of the reliability promises.
-func TestWhoeverStartsWhereASocketWasRemovedGetsOneOfItsOwn(t *testing.T) {
+func TestListenAfterSocketWasDeleted(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "s")
 	listen := func() (end func(), calls *atomic.Int64) {
@@ -203,10 +203,10 @@ func TestWhoeverStartsWhereASocketWasRemovedGetsOneOfItsOwn(t *testing.T) {
 	}
 }
 
-// TestASocketOfSomebodyElse puts the socket of another user there: one whose process has ended
+// TestSocketOwnedByAnotherUser puts the socket of another user there: one whose process has ended
 // is replaced by one that is this process's, one that is served is left alone.
 // Fault 47 of the reliability promises: a foreign owner.
-func TestASocketOfSomebodyElse(t *testing.T) {
+func TestSocketOwnedByAnotherUser(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
 		t.Skip("only root can give a socket to another user")
@@ -234,7 +234,7 @@ func TestASocketOfSomebodyElse(t *testing.T) {
 		}
 		owner := info.Sys().(*syscall.Stat_t).Uid
 		if served {
-			if err == nil || !strings.Contains(err.Error(), "served by another process") || owner != other {
+			if err == nil || !strings.Contains(err.Error(), "in use by another process") || owner != other {
 				t.Errorf("the socket that somebody else serves: error %v, and its owner is %d", err, owner)
 			}
 			continue
@@ -264,10 +264,10 @@ func TestAnOccupiedPortIsNamed(t *testing.T) {
 	l := loopback(t)
 	defer l.Close()
 	_, err := ListenRemote(l.Addr().String())
-	if err == nil || !strings.Contains(err.Error(), "is taken") || !strings.Contains(err.Error(), "--listen-remote-api") {
+	if err == nil || !strings.Contains(err.Error(), "is in use") || !strings.Contains(err.Error(), "--listen-remote-api") {
 		t.Errorf("error %v", err)
 	}
-	if _, err := ListenRemote("192.0.2.1:0"); err == nil || !strings.Contains(err.Error(), "none of this machine's") {
+	if _, err := ListenRemote("192.0.2.1:0"); err == nil || !strings.Contains(err.Error(), "does not belong to this machine") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -13,21 +13,20 @@ import (
 const (
 	// tlsHandshake is the first byte of a TLS connection; plain HTTP/2 begins with 'P'.
 	tlsHandshake = 0x16
-	// localBuffer is what a connection of the unix socket reads at once.
+	// localBuffer is the read buffer size of a control socket connection.
 	localBuffer = 16 << 10
 )
 
-// localPeer marks connections of the unix socket. The file's permissions are
-// what guards it.
+// localPeer marks control socket connections. File permissions are their only access
+// control.
 type localPeer struct{ credentials.CommonAuthInfo }
 
 // AuthType is "local".
 func (localPeer) AuthType() string { return "local" }
 
-// LocalCredentials serves the unix socket: plain HTTP/2, or TLS as the
-// reference's CLI speaks it, whichever the client begins with. secure is the
-// node's ca.Identity.ServerCredentials, nil while it has no certificate: then
-// only plain HTTP/2 is taken.
+// LocalCredentials returns credentials for the control socket. They accept plain HTTP/2 and
+// also TLS, which SwarmKit's swarmctl uses. secure is the node's
+// ca.Identity.ServerCredentials. If it is nil, TLS is rejected.
 func LocalCredentials(secure credentials.TransportCredentials) credentials.TransportCredentials {
 	return &localCredentials{secure: secure}
 }
@@ -36,8 +35,7 @@ type localCredentials struct {
 	secure credentials.TransportCredentials
 }
 
-// ServerHandshake looks at the first byte. The deadline until which the client must
-// have said it, and all that begins a connection of HTTP/2, is the server's.
+// ServerHandshake detects TLS from the first byte. The gRPC server sets the read deadline.
 func (c *localCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn := &peekedConn{Conn: raw, r: bufio.NewReaderSize(raw, localBuffer)}
 	first, err := conn.r.Peek(1)
@@ -49,7 +47,7 @@ func (c *localCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 		return conn, local, nil
 	}
 	if c.secure == nil {
-		return nil, nil, errors.New("accept a local connection: it speaks TLS, and this node has no certificate yet")
+		return nil, nil, errors.New("accept a local connection: cannot use TLS: this node has no certificate yet")
 	}
 	secured, _, err := c.secure.ServerHandshake(conn)
 	return secured, local, err
@@ -69,7 +67,7 @@ func (c *localCredentials) OverrideServerName(string) error {
 	return errors.New("the server name of a socket is fixed")
 }
 
-// peekedConn reads what was looked at first.
+// peekedConn reads through the buffer that holds the peeked byte.
 type peekedConn struct {
 	net.Conn
 	r *bufio.Reader

@@ -10,13 +10,13 @@ import (
 	"skep/store"
 )
 
-// Members is the Authorizer that asks a store, as committed here.
+// Members is an Authorizer backed by the local store's committed state.
 type Members struct {
 	store     *store.Store
 	clusterID string
 }
 
-// NewMembers returns the members of the cluster whose object a store holds.
+// NewMembers returns an Authorizer for the given cluster.
 func NewMembers(s *store.Store, clusterID string) *Members {
 	return &Members{store: s, clusterID: clusterID}
 }
@@ -24,7 +24,7 @@ func NewMembers(s *store.Store, clusterID string) *Members {
 // ClusterID returns the organization that certificates must carry.
 func (m *Members) ClusterID() string { return m.clusterID }
 
-// Node returns what the store knows of a node.
+// Node implements Authorizer.
 func (m *Members) Node(id string) (role api.NodeRole, known, removed bool) {
 	head := m.store.Read()
 	if node, ok := head.Nodes.Get(id); ok {
@@ -39,7 +39,7 @@ func (m *Members) Node(id string) (role api.NodeRole, known, removed bool) {
 	return role, known, removed
 }
 
-// Certified returns when the certificate begins that the store has of a node.
+// Certified implements Authorizer.
 func (m *Members) Certified(id string) time.Time {
 	node, _ := m.store.Read().Nodes.Get(id)
 	leaf, err := ca.Leaf(node.GetCertificate().GetCertificate())
@@ -49,12 +49,12 @@ func (m *Members) Certified(id string) time.Time {
 	return leaf.NotBefore
 }
 
-// maxFollowed is how many changes wait for who follows; after more, all are asked about.
-const maxFollowed = 4096
+// maxPendingChanges is the size of Follow's queue. On overflow all nodes are rechecked.
+const maxPendingChanges = 4096
 
-// Follow tells of nodes that come, go or change their role, as committed here.
+// Follow reports nodes that are added, removed or change role.
 func (m *Members) Follow(ctx context.Context, changed func(nodeID string)) {
-	_, sub := m.store.Subscribe(maxFollowed, store.KindKey(store.KindNode), store.ObjectKey(store.KindCluster, m.clusterID), store.KindKey(store.KindResource))
+	_, sub := m.store.Subscribe(maxPendingChanges, store.KindKey(store.KindNode), store.ObjectKey(store.KindCluster, m.clusterID), store.KindKey(store.KindResource))
 	defer sub.Close()
 	changed("")
 	for {
@@ -80,22 +80,22 @@ func (m *Members) Follow(ctx context.Context, changed func(nodeID string)) {
 func rightsChanged(c store.Change, changed func(nodeID string)) {
 	switch c.Kind {
 	case store.KindNode:
-		was, _ := c.Old.(*api.Node)
-		is, _ := c.New.(*api.Node)
-		if was == nil || is == nil || was.GetRole() != is.GetRole() {
+		before, _ := c.Old.(*api.Node)
+		after, _ := c.New.(*api.Node)
+		if before == nil || after == nil || before.GetRole() != after.GetRole() {
 			changed(c.ID())
 		}
 	case store.KindResource:
-		was, _ := c.Old.(*api.Resource)
-		is, _ := c.New.(*api.Resource)
-		if was.GetKind() == model.RemovedNodeKind || is.GetKind() == model.RemovedNodeKind {
+		before, _ := c.Old.(*api.Resource)
+		after, _ := c.New.(*api.Resource)
+		if before.GetKind() == model.RemovedNodeKind || after.GetKind() == model.RemovedNodeKind {
 			changed(c.ID())
 		}
 	case store.KindCluster:
-		was, _ := c.Old.(*api.Cluster)
-		is, _ := c.New.(*api.Cluster)
-		for id := range is.GetBlacklistedCertificates() {
-			if _, known := was.GetBlacklistedCertificates()[id]; !known {
+		before, _ := c.Old.(*api.Cluster)
+		after, _ := c.New.(*api.Cluster)
+		for id := range after.GetBlacklistedCertificates() {
+			if _, known := before.GetBlacklistedCertificates()[id]; !known {
 				changed(id)
 			}
 		}

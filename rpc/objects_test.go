@@ -489,10 +489,10 @@ func acts() map[string]func(*visit) (string, error) {
 	}
 }
 
-// TestTheTableOfWhoMayCallWhatOwnAndOthersObjects runs the cells of the table that depend on
+// TestObjectAuthorizationMatrix runs the cells of the table that depend on
 // whose object it is with the real servers, at the leader and through a follower. The door's
 // cells are TestTheTableOfWhoMayCallWhat.
-func TestTheTableOfWhoMayCallWhatOwnAndOthersObjects(t *testing.T) {
+func TestObjectAuthorizationMatrix(t *testing.T) {
 	t.Parallel()
 	tried := map[string]bool{}
 	datadriven.RunTest(t, filepath.Join("testdata", "whose_object"), func(t *testing.T, d *datadriven.TestData) string {

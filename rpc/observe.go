@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Metrics counts requests under the names that dashboards for gRPC servers know.
-// A nil Metrics counts nothing.
+// Metrics counts requests under the conventional grpc_server_* names. A nil *Metrics is
+// valid and records nothing.
 type Metrics struct {
 	started, handled, received, sent, panics *prometheus.CounterVec
 	seconds                                  *prometheus.HistogramVec
@@ -28,13 +28,13 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		return c
 	}
 	m := &Metrics{
-		started:  counter("grpc_server_started_total", "RPCs that a client began.", labels...),
-		handled:  counter("grpc_server_handled_total", "RPCs that ended, by code.", append(labels[:3:3], "grpc_code")...),
+		started:  counter("grpc_server_started_total", "RPCs started.", labels...),
+		handled:  counter("grpc_server_handled_total", "RPCs completed, by status code.", append(labels[:3:3], "grpc_code")...),
 		received: counter("grpc_server_msg_received_total", "Messages received from clients.", labels...),
 		sent:     counter("grpc_server_msg_sent_total", "Messages sent to clients.", labels...),
 		panics:   counter("skep_rpc_panics_total", "Requests that panicked.", "grpc_service", "grpc_method"),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "grpc_server_handling_seconds", Help: "Time until an RPC ended.", Buckets: prometheus.DefBuckets,
+			Name: "grpc_server_handling_seconds", Help: "RPC duration in seconds.", Buckets: prometheus.DefBuckets,
 		}, labels),
 	}
 	registry.MustRegister(m.seconds)
@@ -49,8 +49,7 @@ func (m *Metrics) panicked(fullMethod string) {
 	m.panics.WithLabelValues(service, name).Inc()
 }
 
-// series are those of one method. To look them up by their labels for each request would be a
-// twentieth of what a small write costs.
+// series caches one method's metrics to avoid label lookups on every request.
 type series struct {
 	started, received, sent, ok prometheus.Counter
 	seconds                     prometheus.Observer
@@ -72,13 +71,13 @@ type call struct {
 	kind   string
 	method *method
 	began  time.Time
-	series *series // nil: nobody counts
+	series *series // nil if metrics are disabled
 }
 
 func (s *server) begin(kind, fullMethod string) call {
 	c := call{s: s, kind: kind, method: s.methods[fullMethod], began: time.Now()}
-	if c.method == nil { // a label must not be the client's choice
-		c.method = &s.stranger
+	if c.method == nil { // clients must not control label values
+		c.method = &s.unregistered
 	}
 	if s.cfg.Metrics != nil {
 		c.series = c.method.series.Load()
@@ -115,8 +114,8 @@ func (c *call) end(ctx context.Context, err error) error {
 		c.series.seconds.Observe(time.Since(c.began).Seconds())
 	}
 	if err != nil && c.s.cfg.Log.Enabled(ctx, slog.LevelDebug) {
-		id, _ := c.s.identify(ctx) // the caller's context is further inside
-		c.s.cfg.Log.DebugContext(ctx, "a request was refused", slog.String("rpc.service", c.method.service), slog.String("rpc.method", c.method.name),
+		id, _ := c.s.identify(ctx) // ctx does not carry the caller at this layer
+		c.s.cfg.Log.DebugContext(ctx, "request failed", slog.String("rpc.service", c.method.service), slog.String("rpc.method", c.method.name),
 			slog.String("node.id", id.NodeID), slog.Duration("took", time.Since(c.began)), slog.Any("error", err))
 	}
 	return err

@@ -11,50 +11,50 @@ import (
 	"skep/model"
 )
 
-// Route says which manager answers a method.
+// Route selects the manager that handles a method.
 type Route uint8
 
 const (
-	// Leader is for what writes, sessions, the CA, membership: the leader answers.
+	// Leader methods are handled by the leader: writes, sessions, the CA and membership.
 	Leader Route = iota + 1
-	// Read is for what only reads: the manager that was asked answers, from a
-	// state at least as new as the moment of asking.
+	// Read methods are linearizable reads, handled by any manager.
 	Read
-	// Local is for what concerns the one process that was asked.
+	// Local methods are handled by the receiving process and never forwarded.
 	Local
 )
 
-// LeaderWait is how long a request waits for a leader at most.
+// LeaderWait is the maximum time a request waits for a leader.
 const LeaderWait = 4 * time.Second
 
-// Leadership is what this package needs to know of raft.
+// Leadership is the raft state needed for routing.
 type Leadership interface {
-	// Leader returns who leads as far as this manager knows, and a channel that
-	// is closed when that may have changed.
+	// Leader returns the last known leader, and a channel that is closed when it may have
+	// changed.
 	Leader() (LeaderInfo, <-chan struct{})
-	// ReadBarrier returns when what Store.Read returns is at least as new as
-	// everything that was acknowledged anywhere before the call.
+	// ReadBarrier waits until the local store has every write acknowledged before the call.
 	ReadBarrier(ctx context.Context) error
 	// Connect returns a connection to the leader, with this manager's certificate.
 	Connect(leader LeaderInfo) (grpc.ClientConnInterface, error)
-	// Joined reports whether this manager is one of the group. Until then it can have no leader.
+	// Joined reports whether this manager is a raft member. It has no leader until then.
 	Joined() bool
-	// Absence says why nobody leads and what to do, empty if that is not known.
+	// Absence explains why there is no leader and what to do. It is empty if unknown.
 	Absence() string
 }
 
-// LeaderInfo is who leads. The zero value is nobody.
+// LeaderInfo identifies the leader. The zero value means there is none.
 type LeaderInfo struct {
-	// Self is true when it is this manager and it may write.
+	// Self is true if this manager is the leader and ready for writes.
 	Self bool
-	// NodeID and Addr are those of the leader, empty when nobody leads.
+	// NodeID and Addr are the leader's node ID and address.
 	NodeID, Addr string
 }
 
-// loopText is what tells that a request was passed on to a manager that does not lead.
-const loopText = "passed on to a manager that does not lead"
+// notLeaderText marks the error for a request forwarded to a non-leader. Other managers,
+// including older versions, match on it, so it must not change.
+const notLeaderText = "passed on to a manager that does not lead"
 
-// toLeader returns where the leader is that answers a request of id, nil if it is here.
+// toLeader waits for a leader and returns the forwarding state, or nil if this manager is
+// the leader.
 func (s *server) toLeader(ctx context.Context, id Identity) (*forward, error) {
 	leader, _ := s.cfg.Leadership.Leader()
 	if leader.Self {
@@ -65,17 +65,17 @@ func (s *server) toLeader(ctx context.Context, id Identity) (*forward, error) {
 	if err != nil || leader.Self {
 		return nil, err
 	}
-	// Also of a manager that is unknown here: the request would go on as the manager's own,
-	// with its rights, or as nobody's. Only managers pass on, so that others make no loop.
-	if md, ok := metadata.FromIncomingContext(ctx); ok && passedOn(md) && id.byManager {
-		return nil, model.Errorf(model.Exhausted, "the request was %s: manager %s at %s does; try again", loopText, leader.NodeID, leader.Addr)
+	// Never forward twice, even for a manager missing from the local store: the request would
+	// lose its original identity. Non-managers do not forward and cannot cause a loop.
+	if md, ok := metadata.FromIncomingContext(ctx); ok && isForwarded(md) && id.byManager {
+		return nil, model.Errorf(model.Exhausted, "the request was %s: the leader is manager %s at %s; try again", notLeaderText, leader.NodeID, leader.Addr)
 	}
 	f.leader = leader
 	_, f.changed = s.cfg.Leadership.Leader()
 	return f, nil
 }
 
-// awaitLeader returns who leads, as soon as somebody does.
+// awaitLeader waits until a leader is known or the deadline passes.
 func (s *server) awaitLeader(ctx context.Context, until time.Time) (LeaderInfo, error) {
 	leader, changed := s.cfg.Leadership.Leader()
 	if leader != (LeaderInfo{}) {
@@ -95,7 +95,7 @@ func (s *server) awaitLeader(ctx context.Context, until time.Time) (LeaderInfo, 
 	}
 }
 
-// read returns when what is read here is as new as the method wants it.
+// read runs the read barrier for Read methods.
 func (s *server) read(ctx context.Context, m *method) error {
 	if m.route != Read || s.cfg.Leadership == nil {
 		return nil
@@ -109,12 +109,12 @@ func (s *server) read(ctx context.Context, m *method) error {
 }
 
 func (s *server) noLeader(err error) error {
-	why := s.cfg.Leadership.Absence()
-	if why == "" {
-		why = "the managers that can reach each other are no majority, or this one is still starting: look at \"swarmctl node ls\" and at the managers' logs"
+	cause := s.cfg.Leadership.Absence()
+	if cause == "" {
+		cause = "a majority of managers is unreachable, or this manager is still starting: check \"swarmctl node ls\" and the managers' logs"
 	}
-	if errors.Is(err, context.DeadlineExceeded) { // that is how long it was waited for one
-		return model.Errorf(model.Unavailable, "the swarm has no leader: %s, then try again", why)
+	if errors.Is(err, context.DeadlineExceeded) { // LeaderWait expired; err adds nothing
+		return model.Errorf(model.Unavailable, "the swarm has no leader: %s, then try again", cause)
 	}
-	return model.Errorf(model.Unavailable, "the swarm has no leader: %s, then try again: %w", why, err)
+	return model.Errorf(model.Unavailable, "the swarm has no leader: %s, then try again: %w", cause, err)
 }

@@ -5,8 +5,8 @@ import (
 	"skep/api/skep"
 )
 
-// routeOf returns the route of a method by its full name, 0 when it has none.
-// Each method has its line: what a new method needs is a decision, not a default.
+// routeOf returns a method's route, or 0 if it has none. There is deliberately no default,
+// so that every new method gets an explicit decision.
 func routeOf(fullMethod string) Route {
 	switch fullMethod {
 	case api.Control_GetNode_FullMethodName,

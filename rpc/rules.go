@@ -12,17 +12,17 @@ import (
 	"skep/api"
 )
 
-// method is what the interceptors know of one RPC method.
+// method holds the authorization rule and route of an RPC method.
 type method struct {
 	full          string // "/docker.swarmkit.v1.Control/GetNode"
 	service, name string
-	open          bool     // anyone may call it, also without a certificate
-	roles         []string // else: the roles that may
+	open          bool     // callable without a certificate
+	roles         []string // allowed roles, unless open
 	route         Route
 
 	serverStreams, clientStreams bool
 
-	series atomic.Pointer[series] // nil until the first request that is counted
+	series atomic.Pointer[series] // created on first use
 }
 
 // methodsOf reads the rule of each method of a service from its descriptor and
@@ -34,7 +34,7 @@ func methodsOf(service string) ([]*method, error) {
 	}
 	desc, ok := found.(protoreflect.ServiceDescriptor)
 	if !ok {
-		return nil, fmt.Errorf("serve %s: it is no service", service)
+		return nil, fmt.Errorf("serve %s: not a service", service)
 	}
 	var methods []*method
 	for i := range desc.Methods().Len() {
@@ -42,11 +42,11 @@ func methodsOf(service string) ([]*method, error) {
 		m := &method{full: "/" + service + "/" + string(md.Name()), service: service, name: string(md.Name())}
 		rule, ok := proto.GetExtension(md.Options(), api.E_TlsAuthorization).(*api.TLSAuthorization)
 		if !ok || rule == nil || (!rule.GetInsecure() && len(rule.GetRoles()) == 0) {
-			return nil, fmt.Errorf("serve %s: it does not say who may call it: give it the option tls_authorization", m.full)
+			return nil, fmt.Errorf("serve %s: no authorization rule: add the tls_authorization option", m.full)
 		}
 		m.open, m.roles = rule.GetInsecure(), rule.GetRoles()
 		if m.route = routeOf(m.full); m.route == 0 {
-			return nil, fmt.Errorf("serve %s: it has no route: give it a line in rpc/routes.go", m.full)
+			return nil, fmt.Errorf("serve %s: no route: add it to rpc/routes.go", m.full)
 		}
 		m.serverStreams, m.clientStreams = md.IsStreamingServer(), md.IsStreamingClient()
 		methods = append(methods, m)
@@ -54,7 +54,7 @@ func methodsOf(service string) ([]*method, error) {
 	return methods, nil
 }
 
-// splitMethod cuts "/service/method".
+// splitMethod splits "/service/method".
 func splitMethod(full string) (service, name string) {
 	service, name, _ = strings.Cut(strings.TrimPrefix(full, "/"), "/")
 	return service, name

@@ -41,7 +41,7 @@ func TestEveryMethodOfTheContractHasARuleAndARoute(t *testing.T) {
 	}
 }
 
-func TestWhoWritesIsRoutedToTheLeader(t *testing.T) {
+func TestWritesAreRoutedToLeader(t *testing.T) {
 	t.Parallel()
 	methods, err := methodsOf("docker.swarmkit.v1.Control")
 	if err != nil {
@@ -60,15 +60,15 @@ func TestWhoWritesIsRoutedToTheLeader(t *testing.T) {
 
 func TestAMethodWithoutARuleDoesNotStart(t *testing.T) {
 	t.Parallel()
-	_, err := NewServer(Config{Credentials: insecure.NewCredentials(), Authorizer: nobody{}}, func(r grpc.ServiceRegistrar) {
+	_, err := NewServer(Config{Credentials: insecure.NewCredentials(), Authorizer: denyAll{}}, func(r grpc.ServiceRegistrar) {
 		healthpb.RegisterHealthServer(r, healthpb.UnimplementedHealthServer{})
 	})
-	if err == nil || !strings.Contains(err.Error(), "/grpc.health.v1.Health/Check: it does not say who may call it") {
+	if err == nil || !strings.Contains(err.Error(), "/grpc.health.v1.Health/Check: no authorization rule") {
 		t.Errorf("error %v", err)
 	}
 }
 
-func TestAServerNeedsToKnowWhoMayCall(t *testing.T) {
+func TestServerRequiresAuthorizer(t *testing.T) {
 	t.Parallel()
 	if _, err := NewServer(Config{}); err == nil {
 		t.Error("a server without credentials was made")

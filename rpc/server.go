@@ -14,89 +14,84 @@ import (
 )
 
 const (
-	// MaxReceive is the largest message that a server takes.
+	// MaxReceive is the maximum size of a request message, in bytes.
 	MaxReceive = 4 << 20
 	// DefaultMaxStreams bounds the concurrent streams of one connection.
 	DefaultMaxStreams = 256
 
-	// TLS connections and those of the unix socket buffer what they read
-	// themselves, so gRPC reads unbuffered. Writes are gathered in a buffer
-	// that idle connections give back.
+	// TLS and control socket connections already buffer reads. Idle connections return their
+	// write buffer to a pool.
 	readBuffer  = 0
 	writeBuffer = 16 << 10
-	// streamWindow and window are how many bytes of a stream, and of all, a client may send ahead.
-	// gRPC would fit them to the link by itself, up to 16 MB, and for that sends a ping after almost
-	// every message and waits for its answer: half of all packets, where messages are small.
+	// Flow control windows per stream and per connection. They are static because gRPC's
+	// dynamic sizing sends a ping after almost every small message.
 	streamWindow, window = 1 << 20, 4 << 20
 	// Requests are handled on this many goroutines that stay, with the stacks that
 	// requests need; growing a new one's was a twelfth of the cost of a small
 	// write. Streams hold theirs as long as they last; what finds none free gets a
 	// new one: there are as many as clients that write at once, on a busy day.
 	streamWorkers = 512
-	// connectTimeout bounds how long a new connection may take until it speaks HTTP/2.
+	// connectTimeout limits the TLS and HTTP/2 handshakes.
 	connectTimeout = 20 * time.Second
-	// A connection that is silent for keepaliveTime is asked for a sign of life; one
-	// that gives none within keepaliveTimeout is closed, and its requests end.
+	// An idle connection is pinged after keepaliveTime, and closed if the peer does not respond
+	// within keepaliveTimeout.
 	keepaliveTime    = 10 * time.Second
 	keepaliveTimeout = 5 * time.Second
-	// clientPings is how often a client may ask the same at most.
+	// clientPings is the minimum interval between client pings.
 	clientPings = 2 * time.Second
 )
 
-// Config is what a server is made of.
+// Config configures a server.
 type Config struct {
 	// Credentials serve TLS connections: ca.Identity.ServerCredentials for the
 	// remote port, LocalCredentials for the unix socket. Required.
 	Credentials credentials.TransportCredentials
-	// Authorizer judges callers with certificates. Required unless every caller
-	// is local.
+	// Authorizer looks up remote callers. Required unless every caller is local.
 	Authorizer Authorizer
-	// Local is the identity of callers over the unix socket: this node's own.
-	// Local is set on what it returns. Nil means that such callers are nobody.
+	// Local returns the identity of control socket callers; the server sets its Local field. If
+	// nil, those callers are anonymous.
 	Local func() Identity
-	// Addr is where other managers reach this one: it signs what it passes on to the leader.
+	// Addr is this manager's advertised address, sent with forwarded requests.
 	Addr string
-	// Leadership routes. Nil answers everything here, at once.
+	// Leadership routes requests. If nil, all requests are handled locally.
 	Leadership Leadership
-	// Gate is closed to end without failing requests; servers may share one. Nil lets all in.
+	// Gate, if set, drains requests on shutdown. Servers may share one.
 	Gate *Gate
-	// Unknown answers methods that are not registered, for instance with the
-	// sentence that this node is a worker. Nil is Unimplemented.
+	// Unknown returns the error for unregistered methods. The default is Unimplemented.
 	Unknown func(fullMethod string) error
 	// MaxStreams bounds the concurrent streams of one connection; 0 is DefaultMaxStreams.
 	MaxStreams uint32
-	// Now is the wall clock that certificates are held against; nil is time.Now.
+	// Now is the clock for certificate expiry. The default is time.Now.
 	Now func() time.Time
-	// Log takes errors of handlers at debug, panics at error; nil discards.
+	// Log, if set, receives handler errors at debug level and panics at error level.
 	Log *slog.Logger
-	// Metrics counts requests; nil counts nothing. Servers may share one.
+	// Metrics, if set, counts requests. Servers may share one.
 	Metrics *Metrics
 }
 
 // server is the interceptors' state.
 type server struct {
-	cfg      Config
-	methods  map[string]*method
-	live     *live
-	passing  atomic.Int64 // streams that are passed on
-	codec    frames
-	entrance *entrance
-	// stranger stands for all methods that are not registered.
-	stranger method
+	cfg        Config
+	methods    map[string]*method
+	revoker    *revoker
+	forwarding atomic.Int64 // number of streams being forwarded
+	codec      frameCodec
+	queue      *sessionQueue
+	// unregistered holds the metrics of all unregistered methods.
+	unregistered method
 }
 
-// NewServer returns a server with the services that register adds. It fails
-// when a method has no rule or no route. Serve it, and Stop it: Stop returns when
-// its handlers have.
+// NewServer returns a server with the services that register adds. It fails if a method has
+// no authorization rule or no route. The server's Stop method waits for handlers.
 func NewServer(cfg Config, register ...func(grpc.ServiceRegistrar)) (*grpc.Server, error) {
 	if cfg.Credentials == nil {
-		return nil, errors.New("new server: it has no credentials")
+		return nil, errors.New("new server: no credentials")
 	}
 	if cfg.Authorizer == nil && cfg.Local == nil {
-		return nil, errors.New("new server: it has no authorizer")
+		return nil, errors.New("new server: no authorizer")
 	}
 	if cfg.Authorizer == nil {
-		cfg.Authorizer = nobody{}
+		cfg.Authorizer = denyAll{}
 	}
 	if cfg.MaxStreams == 0 {
 		cfg.MaxStreams = DefaultMaxStreams
@@ -112,11 +107,11 @@ func NewServer(cfg Config, register ...func(grpc.ServiceRegistrar)) (*grpc.Serve
 		workers = 0 // it is no manager's, and is asked for little
 	}
 	s := &server{
-		cfg: cfg, methods: make(map[string]*method), live: newLive(cfg.Authorizer), codec: newFrames(), entrance: newEntrance(),
-		stranger: method{service: "unknown", name: "unknown"},
+		cfg: cfg, methods: make(map[string]*method), revoker: newRevoker(cfg.Authorizer), codec: newFrameCodec(), queue: newSessionQueue(),
+		unregistered: method{service: "unknown", name: "unknown"},
 	}
 	g := grpc.NewServer(
-		grpc.Creds(newPolitely(&lapsing{TransportCredentials: cfg.Credentials, now: cfg.Now})),
+		grpc.Creds(newHandshakeLimiter(&expiringCredentials{TransportCredentials: cfg.Credentials, now: cfg.Now})),
 		grpc.InTapHandle(s.tap),
 		grpc.ForceServerCodecV2(s.codec),
 		grpc.MaxRecvMsgSize(MaxReceive),
@@ -142,16 +137,16 @@ func NewServer(cfg Config, register ...func(grpc.ServiceRegistrar)) (*grpc.Serve
 	for name := range services {
 		names = append(names, name)
 	}
-	slices.Sort(names) // the same fault gives the same error
-	var faults []error
+	slices.Sort(names) // for a deterministic error
+	var errs []error
 	for _, name := range names {
 		methods, err := methodsOf(name)
-		faults = append(faults, err)
+		errs = append(errs, err)
 		for _, m := range methods {
 			s.methods[m.full] = m
 		}
 	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		g.Stop()
 		return nil, fmt.Errorf("new server: %w", err)
 	}

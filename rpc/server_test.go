@@ -69,7 +69,7 @@ func TestAPanicFailsItsOwnRequestOnly(t *testing.T) {
 	}
 }
 
-func TestErrorsBecomeCodesAndSayWhetherToTryAgain(t *testing.T) {
+func TestErrorCodesAndRetryInfo(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		err  error
@@ -134,7 +134,7 @@ func TestAMessageThatIsTooLargeIsRefused(t *testing.T) {
 	}
 }
 
-func TestAMethodThatIsNotServedSaysSo(t *testing.T) {
+func TestUnregisteredMethod(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.node(t, "m2", api.NodeRole_MANAGER)
@@ -143,7 +143,7 @@ func TestAMethodThatIsNotServedSaysSo(t *testing.T) {
 		code    codes.Code
 		want    string
 	}{
-		"by default":  {nil, codes.Unimplemented, "/docker.swarmkit.v1.Control/GetNode is not served here"},
+		"by default":  {nil, codes.Unimplemented, "/docker.swarmkit.v1.Control/GetNode is not served by this node"},
 		"on a worker": {func(string) error { return model.Errorf(model.Precondition, "this node is a worker") }, codes.FailedPrecondition, "this node is a worker"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -175,7 +175,7 @@ func TestRequestsAreCounted(t *testing.T) {
 		_, err = stream.Recv()
 	}
 	want := `
-# HELP grpc_server_handled_total RPCs that ended, by code.
+# HELP grpc_server_handled_total RPCs completed, by status code.
 # TYPE grpc_server_handled_total counter
 grpc_server_handled_total{grpc_code="OK",grpc_method="Check",grpc_service="docker.swarmkit.v1.Health",grpc_type="unary"} 1
 grpc_server_handled_total{grpc_code="OK",grpc_method="Watch",grpc_service="docker.swarmkit.v1.Watch",grpc_type="server_stream"} 1

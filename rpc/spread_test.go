@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-func TestTheMoreStreamsEndTogetherTheLongerTheyTakeUpToABound(t *testing.T) {
+func TestSpreadGrowsWithStreamCount(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		streams     int
 		least, most time.Duration
 	}{
-		{0, spreadEach, 2 * spreadEach},
-		{1, spreadEach, 2 * spreadEach},
-		{100, spreadAfter, spreadAfter + 100*spreadEach},
-		{1_000_000, spreadAfter, spreadAfter + spreadMost},
+		{0, spreadPerStream, 2 * spreadPerStream},
+		{1, spreadPerStream, 2 * spreadPerStream},
+		{100, spreadOffset, spreadOffset + 100*spreadPerStream},
+		{1_000_000, spreadOffset, spreadOffset + maxSpread},
 	} {
 		longest := time.Duration(0)
 		for i := range 1000 {

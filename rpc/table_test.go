@@ -172,7 +172,7 @@ func callers(t *testing.T) []*caller {
 func (c *caller) try(ctx context.Context, at int, m *method) string {
 	ctx, cancel := context.WithTimeout(c.context(ctx), time.Minute)
 	defer cancel()
-	stream, err := c.conns[at].NewStream(ctx, &grpc.StreamDesc{ServerStreams: m.serverStreams, ClientStreams: m.clientStreams}, m.full, grpc.ForceCodecV2(newFrames()))
+	stream, err := c.conns[at].NewStream(ctx, &grpc.StreamDesc{ServerStreams: m.serverStreams, ClientStreams: m.clientStreams}, m.full, grpc.ForceCodecV2(newFrameCodec()))
 	if err == nil {
 		if err = stream.SendMsg(&frame{}); err == nil || errors.Is(err, io.EOF) {
 			_ = stream.CloseSend() // the answer tells
@@ -181,23 +181,23 @@ func (c *caller) try(ctx context.Context, at int, m *method) string {
 	}
 	st := status.Convert(err)
 	switch {
-	case st.Code() == codes.Unimplemented && strings.Contains(st.Message(), "is not served here"):
+	case st.Code() == codes.Unimplemented && strings.Contains(st.Message(), "is not served by this node"):
 		return "not offered"
 	case st.Code() == codes.Unimplemented:
 		return "let in"
 	case st.Code() == codes.PermissionDenied:
 		return "denied"
-	case st.Code() == codes.ResourceExhausted && strings.Contains(st.Message(), loopText):
+	case st.Code() == codes.ResourceExhausted && strings.Contains(st.Message(), notLeaderText):
 		return "denied" // who says that it passes a request on to a follower gets no further
-	case brokeOff(err):
+	case isTransportError(err):
 		return "no handshake"
 	}
 	return fmt.Sprintf("%v", err)
 }
 
-// TestTheTableOfWhoMayCallWhat runs each row of the table for every method of its group and
+// TestMethodAuthorizationMatrix runs each row of the table for every method of its group and
 // every caller, at the leader and through a follower that passes on, over TLS.
-func TestTheTableOfWhoMayCallWhat(t *testing.T) {
+func TestMethodAuthorizationMatrix(t *testing.T) {
 	t.Parallel()
 	all := callers(t)
 	tried := map[string]bool{}

@@ -118,7 +118,7 @@ func refused(context.Context, string) (net.Conn, error) { return nil, errors.New
 // silent is a machine without power: nobody says that it is not there.
 func silent(ctx context.Context, _ string) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }
 
-func TestAFollowerThatComesToLeadServesWhatItCouldNotPassOn(t *testing.T) {
+func TestNewLeaderServesPendingRequestLocally(t *testing.T) {
 	t.Parallel()
 	for how, reach := range map[string]func(context.Context, string) (net.Conn, error){"refused": refused, "silent": silent} {
 		for _, kind := range []string{"unary", "server stream", "client stream"} {
@@ -141,7 +141,7 @@ func TestAFollowerThatComesToLeadServesWhatItCouldNotPassOn(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBePassedOnGoesToTheNextLeader(t *testing.T) {
+func TestPendingRequestGoesToNextLeader(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"unary", "server stream", "client stream"} {
 		t.Run(kind, func(t *testing.T) {
@@ -160,7 +160,7 @@ func TestWhatCannotBePassedOnGoesToTheNextLeader(t *testing.T) {
 	}
 }
 
-func TestALeaderThatDidNothingIsAskedUntilThisManagerLeads(t *testing.T) {
+func TestForwardingRetriesUntilElected(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"unary", "server stream"} {
 		t.Run(kind, func(t *testing.T) {
@@ -183,7 +183,7 @@ func TestALeaderThatDidNothingIsAskedUntilThisManagerLeads(t *testing.T) {
 	}
 }
 
-func TestWhatWasNotAppliedEndsWithAdviceToTryAgain(t *testing.T) {
+func TestUnappliedRequestIsRetryable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		leads := &place{}
@@ -203,7 +203,7 @@ func TestWhatWasNotAppliedEndsWithAdviceToTryAgain(t *testing.T) {
 	})
 }
 
-func TestAWriteAtALeaderThatIsGoneHasAnUnknownOutcomeOnceAnotherLeads(t *testing.T) {
+func TestWriteToDeadLeaderHasUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	for what, next := range map[string]LeaderInfo{"another": newLeader, "this one": itself} {
 		t.Run(what, func(t *testing.T) {
@@ -216,7 +216,7 @@ func TestAWriteAtALeaderThatIsGoneHasAnUnknownOutcomeOnceAnotherLeads(t *testing
 				time.AfterFunc(time.Second, func() { f.elect(next) })
 				began := time.Now()
 				err := f.requests()["unary"](t.Context())
-				if !outcomeUnknown(err) || !strings.Contains(err.Error(), "outcome unknown: the connection to the leader at m1:4242 broke off") || f.calls.Load() != 0 {
+				if !outcomeUnknown(err) || !strings.Contains(err.Error(), "outcome unknown: the connection to the leader at m1:4242 was lost") || f.calls.Load() != 0 {
 					t.Errorf("error %v, %d calls here", err, f.calls.Load())
 				}
 				if took := time.Since(began); took != time.Second+LeaderWait {
@@ -227,7 +227,7 @@ func TestAWriteAtALeaderThatIsGoneHasAnUnknownOutcomeOnceAnotherLeads(t *testing
 	}
 }
 
-func TestALeaderThatHandsOverAnswersWhatItWasAsked(t *testing.T) {
+func TestRequestCompletesDuringLeadershipTransfer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		leads := &place{}
@@ -251,7 +251,7 @@ func TestALeaderThatHandsOverAnswersWhatItWasAsked(t *testing.T) {
 	})
 }
 
-func TestAStreamAtALeaderThatIsGoneEndsWhenAnotherLeads(t *testing.T) {
+func TestStreamToDeadLeaderIsCanceled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		leads := &place{}
@@ -276,14 +276,14 @@ func TestAStreamAtALeaderThatIsGoneEndsWhenAnotherLeads(t *testing.T) {
 		began := time.Now()
 		_, err = s.Recv()
 		took := time.Since(began)
-		if _, advised := model.Advised(err); !advised || took < 2*time.Second || took > 2*time.Second+2*spreadEach {
+		if _, advised := model.Advised(err); !advised || took < 2*time.Second || took > 2*time.Second+2*spreadPerStream {
 			t.Errorf("after %v it ends with %v", took, err)
 		}
 	})
 }
 
 // Those who were asking a leader that does not answer hold up nobody once there is another.
-func TestALeaderThatIsGoneKeepsNoNodesTurn(t *testing.T) {
+func TestDeadLeaderDoesNotHoldSessionSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		leads := &place{}
@@ -296,19 +296,19 @@ func TestALeaderThatIsGoneKeepsNoNodesTurn(t *testing.T) {
 		f := newFollower(t, bubbled(t, leads, mute))
 		f.conns[newLeader.Addr] = reached(t, bubbled(t, leads, next))
 		ended := make(chan error)
-		for range 3 * entering {
+		for range 3 * maxSessionSetups {
 			go func() { ended <- f.requests()["server stream"](t.Context()) }()
 		}
-		<-time.After(turn / 2)
+		<-time.After(sessionSetupTimeout / 2)
 		began, served := time.Now(), 0
 		f.elect(newLeader)
-		for range 3 * entering {
+		for range 3 * maxSessionSetups {
 			if <-ended == nil {
 				served++
 			}
 		}
-		if took := time.Since(began); took > 0 || served != 2*entering {
-			t.Errorf("%d were served after %v, want the %d who waited for their turn to be at once", served, took, 2*entering)
+		if took := time.Since(began); took > 0 || served != 2*maxSessionSetups {
+			t.Errorf("%d were served after %v, want the %d who waited for their turn to be at once", served, took, 2*maxSessionSetups)
 		}
 	})
 }

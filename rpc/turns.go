@@ -6,48 +6,46 @@ import (
 	"sync/atomic"
 )
 
-// Turns let as many goroutines work at once as there are processors, but for one that others
-// may have; the rest stand in line.
+// Turns is a semaphore for CPU-bound work that leaves one processor free.
 //
-// The Go scheduler runs goroutines in the order in which they became ready. A thousand that one
-// event wakes, each with a fraction of a millisecond to do, hold up everything else for as long
-// as all of them take: a leader's heartbeats among it, and another manager stands for election.
+// The Go scheduler has no priorities. Without a limit, an event that wakes a goroutine for
+// every node can delay raft heartbeats long enough to trigger an election.
 type Turns chan struct{}
 
-// NewTurns returns turns of which nobody has one.
+// NewTurns returns a semaphore with all slots free.
 func NewTurns() Turns { return make(Turns, max(1, runtime.GOMAXPROCS(0)-1)) }
 
-// Do calls work when it is its turn. work must not wait for anybody.
+// Do calls work while holding a slot. work must not block.
 func (t Turns) Do(work func()) {
 	t <- struct{}{}
 	defer func() { <-t }()
 	work()
 }
 
-// thinking is a connection whose handshake has a turn while it does not wait for the other side.
-type thinking struct {
+// throttledConn holds a CPU slot during a handshake, except while blocked in Read.
+type throttledConn struct {
 	net.Conn
-	turns Turns
-	done  atomic.Bool
+	cpu  Turns
+	done atomic.Bool
 }
 
-// think takes the first turn, which end gives back.
-func think(raw net.Conn, turns Turns) *thinking {
-	turns <- struct{}{}
-	return &thinking{Conn: raw, turns: turns}
+// throttle acquires a slot. Call end after the handshake to release it.
+func throttle(raw net.Conn, cpu Turns) *throttledConn {
+	cpu <- struct{}{}
+	return &throttledConn{Conn: raw, cpu: cpu}
 }
 
-func (c *thinking) end() {
+func (c *throttledConn) end() {
 	c.done.Store(true)
-	<-c.turns
+	<-c.cpu
 }
 
 // Read reads from the connection.
-func (c *thinking) Read(p []byte) (int, error) {
+func (c *throttledConn) Read(p []byte) (int, error) {
 	if c.done.Load() {
 		return c.Conn.Read(p)
 	}
-	<-c.turns
-	defer func() { c.turns <- struct{}{} }()
+	<-c.cpu
+	defer func() { c.cpu <- struct{}{} }()
 	return c.Conn.Read(p)
 }

@@ -14,9 +14,9 @@ import (
 	"skep/store"
 )
 
-// Assignments sends the node what it should have: all of it, unless it says that it
-// holds just that (model.HoldingMetadata), then each change.
-// Changes that come while a message is being sent go together in the next.
+// Assignments streams a node's complete assignment set, then incremental changes. The
+// complete set is skipped if model.HoldingMetadata shows that the node already has it.
+// Changes that arrive during a send are batched into the next message.
 func (d *Dispatcher) Assignments(request *api.AssignmentsRequest, stream grpc.ServerStreamingServer[api.AssignmentsMessage]) error {
 	holding := metadata.ValueFromIncomingContext(stream.Context(), model.HoldingMetadata)
 	return d.assign(stream.Context(), request.GetSessionId(), strings.Join(holding, ""), func(_ *dispatch.Set, messages []*api.AssignmentsMessage) error {
@@ -29,12 +29,12 @@ func (d *Dispatcher) Assignments(request *api.AssignmentsRequest, stream grpc.Se
 	})
 }
 
-// Tasks is Assignments for workers from before it: the whole list of tasks
-// whenever one of them changes, without secrets and configs.
+// Tasks is the legacy form of Assignments. It sends the full task list on every change,
+// without secrets or configs.
 func (d *Dispatcher) Tasks(request *api.TasksRequest, stream grpc.ServerStreamingServer[api.TasksMessage]) error {
 	return d.assign(stream.Context(), request.GetSessionId(), "", func(set *dispatch.Set, messages []*api.AssignmentsMessage) error {
 		for _, message := range messages {
-			if message.GetType() == api.AssignmentsMessage_COMPLETE || aboutTasks(message) {
+			if message.GetType() == api.AssignmentsMessage_COMPLETE || hasTaskChanges(message) {
 				return stream.Send(&api.TasksMessage{Tasks: set.Tasks()})
 			}
 		}
@@ -42,7 +42,7 @@ func (d *Dispatcher) Tasks(request *api.TasksRequest, stream grpc.ServerStreamin
 	})
 }
 
-func aboutTasks(message *api.AssignmentsMessage) bool {
+func hasTaskChanges(message *api.AssignmentsMessage) bool {
 	for _, change := range message.GetChanges() {
 		if change.GetAssignment().GetTask() != nil {
 			return true
@@ -51,35 +51,35 @@ func aboutTasks(message *api.AssignmentsMessage) bool {
 	return false
 }
 
-// assign calls send with what the caller's node lacks, which has what holding
-// sums up, until its session, its stream or ctx ends.
+// assign calls send with assignment updates until the session ends, the stream is replaced
+// or ctx is done. holding is the digest of the node's current assignments.
 func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*dispatch.Set, []*api.AssignmentsMessage) error) error {
 	caller, err := callerOf(ctx)
 	if err != nil {
 		return err
 	}
-	s, taken, err := d.sessions.openAssignments(caller.NodeID, id, time.Now())
+	s, replaced, err := d.sessions.openAssignments(caller.NodeID, id, time.Now())
 	if err != nil {
 		return err
 	}
-	snapshot, tasks := d.store.SubscribeWhere(dispatch.Matters, waiting, store.NodeTasks(s.node), store.NodeVolumes(s.node))
+	snapshot, tasks := d.store.SubscribeWhere(dispatch.Matters, maxPendingChanges, store.NodeTasks(s.node), store.NodeVolumes(s.node))
 	defer tasks.Close()
-	needs := needs{store: d.store}
-	defer needs.close()
-	drivers := drivers{dispatcher: d, session: s}
-	defer drivers.close()
+	deps := dependencyWatcher{store: d.store}
+	defer deps.close()
+	fetcher := secretFetcher{dispatcher: d, session: s}
+	defer fetcher.close()
 
 	set := dispatch.NewSet(s.node)
 	var messages []*api.AssignmentsMessage
-	d.turns.Do(func() { messages = set.Resume(snapshot, holding) })
-	if drivers.await(ctx, set, snapshot) {
-		d.turns.Do(func() { messages = set.Resume(snapshot, holding) })
+	d.cpu.Do(func() { messages = set.Resume(snapshot, holding) })
+	if fetcher.await(ctx, set, snapshot) {
+		d.cpu.Do(func() { messages = set.Resume(snapshot, holding) })
 	}
 	for {
-		drivers.follow(ctx, set)
-		// Needs that are new are watched from a snapshot that is as new, so that
-		// nothing falls between.
-		if snapshot := needs.follow(set); snapshot != nil {
+		fetcher.follow(ctx, set)
+		// Resolve new dependencies against their subscription's snapshot, so that no change is
+		// missed.
+		if snapshot := deps.follow(set); snapshot != nil {
 			messages = append(messages, set.Resolve(snapshot)...)
 		}
 		if err := send(set, messages); err != nil {
@@ -88,37 +88,36 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-taken:
-			return model.Errorf(model.Conflict, "node %s opened its assignments again", s.node)
+		case <-replaced:
+			return model.Errorf(model.Conflict, "node %s opened another assignment stream", s.node)
 		case <-s.ended:
-			return s.why
+			return s.cause
 		case <-tasks.Ready():
-			d.turns.Do(func() { // what comes meanwhile comes along
+			d.cpu.Do(func() { // includes commits made while waiting for a slot
 				if commits, resync := tasks.Take(); resync {
 					messages = set.Sync(tasks.Resync())
 				} else {
 					messages = set.Apply(d.store.Read(), commits)
 				}
 			})
-		case <-needs.ready():
-			messages = set.Resolve(needs.take())
-		case gift := <-drivers.gave:
-			messages = drivers.take(set, d.store.Read(), gift)
+		case <-deps.ready():
+			messages = set.Resolve(deps.take())
+		case result := <-fetcher.results:
+			messages = fetcher.take(set, d.store.Read(), result)
 		}
 	}
 }
 
-// needs watches the secrets and configs of one set. A node without any costs
-// nothing, and a change of one concerns only the nodes that have it.
-type needs struct {
+// dependencyWatcher subscribes to just the secrets and configs that one node uses.
+type dependencyWatcher struct {
 	store   *store.Store
 	version uint64
 	watched *store.Subscription
 }
 
-// follow watches the needs of set. If they are others than before it returns
-// the snapshot from which it does.
-func (n *needs) follow(set *dispatch.Set) *store.Snapshot {
+// follow resubscribes if the dependencies of set changed. It returns the new subscription's
+// snapshot, or nil.
+func (n *dependencyWatcher) follow(set *dispatch.Set) *store.Snapshot {
 	if set.NeedsVersion() == n.version {
 		return nil
 	}
@@ -128,26 +127,26 @@ func (n *needs) follow(set *dispatch.Set) *store.Snapshot {
 		return nil
 	}
 	var snapshot *store.Snapshot
-	snapshot, n.watched = n.store.Subscribe(waiting, keys...)
+	snapshot, n.watched = n.store.Subscribe(maxPendingChanges, keys...)
 	return snapshot
 }
 
-func (n *needs) ready() <-chan struct{} {
+func (n *dependencyWatcher) ready() <-chan struct{} {
 	if n.watched == nil {
 		return nil
 	}
 	return n.watched.Ready()
 }
 
-// take returns the state to look the needs up in.
-func (n *needs) take() *store.Snapshot {
+// take drains the subscription and returns the current state.
+func (n *dependencyWatcher) take() *store.Snapshot {
 	if _, resync := n.watched.Take(); resync {
 		return n.watched.Resync()
 	}
 	return n.store.Read()
 }
 
-func (n *needs) close() {
+func (n *dependencyWatcher) close() {
 	if n.watched != nil {
 		n.watched.Close()
 		n.watched = nil

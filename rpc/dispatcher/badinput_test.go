@@ -29,9 +29,9 @@ func sensible(err error) bool {
 	return false
 }
 
-// TestNothingThatAWorkerSendsHarmsAManager gives every method of the service
+// TestMalformedWorkerRequests gives every method of the service
 // requests with each field missing, wrong or huge.
-func TestNothingThatAWorkerSendsHarmsAManager(t *testing.T) {
+func TestMalformedWorkerRequests(t *testing.T) {
 	t.Parallel()
 	requests := []proto.Message{
 		&api.HeartbeatRequest{SessionId: "session1"},

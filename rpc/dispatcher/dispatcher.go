@@ -18,79 +18,77 @@ import (
 )
 
 const (
-	// defaultPeriod is the time between heartbeats if the cluster does not say.
+	// defaultPeriod is the heartbeat period unless the cluster spec sets one.
 	defaultPeriod = 5 * time.Second
-	// maxJitter is by how much a period differs at most, so that the heartbeats of
-	// many nodes spread. A short period differs by a tenth.
+	// maxJitter caps the heartbeat jitter, which is otherwise a tenth of the period.
 	maxJitter = 500 * time.Millisecond
-	// missed is how many periods without a message make a node DOWN.
-	missed = 3
-	// chunk is how many objects one transaction writes at most.
-	chunk = 500
-	// waiting is how many changes wait for one stream at most; a stream that is
-	// further behind is brought up to date from a snapshot.
-	waiting = 1000
+	// maxMissedHeartbeats is the number of silent periods after which a node is DOWN.
+	maxMissedHeartbeats = 3
+	// batchSize is the maximum number of objects written in one transaction.
+	batchSize = 500
+	// maxPendingChanges is the size of a stream's queue. On overflow the stream resyncs from a
+	// snapshot.
+	maxPendingChanges = 1000
 )
 
-// Config is what a Dispatcher is made of.
+// Config configures a Dispatcher.
 type Config struct {
-	// Store is the manager's. Required.
+	// Store is the cluster state. Required.
 	Store *store.Store
-	// NodeID is the manager's own node, which signs what it applies. Required.
+	// NodeID is this manager's ID, recorded as AppliedBy in task statuses. Required.
 	NodeID string
-	// Peers returns the managers that nodes may talk to, and a channel that is
-	// closed when they are others. Required.
+	// Peers returns the managers that nodes may connect to, and a channel that is closed when
+	// the list changes. Required.
 	Peers func() (managers []*api.WeightedPeer, changed <-chan struct{})
-	// NewID makes session IDs. Required.
+	// NewID generates session IDs. Required.
 	NewID func() string
-	// Provide asks the driver of a secret for its value for a task, as secrets.Plugins does. It is called
-	// outside every lock, for many tasks at once. Nil: no secret comes from a driver.
+	// Provide fetches a secret's value for a task from its driver; see secrets.Plugins. It is
+	// called concurrently, with no lock held. If nil, secret drivers are unsupported.
 	Provide func(ctx context.Context, secret *api.Secret, task *api.Task) (*api.Secret, error)
-	// Random, in [0, 1), spreads heartbeats; nil is math/rand.
+	// Random returns a number in [0, 1) for heartbeat jitter. The default is rand.Float64.
 	Random func() float64
-	// Log takes nodes that come and go; nil discards.
+	// Log is optional.
 	Log *slog.Logger
-	// Metrics gets swarm_dispatcher_scheduling_delay_seconds; nil keeps none.
+	// Metrics, if set, registers swarm_dispatcher_scheduling_delay_seconds.
 	Metrics prometheus.Registerer
 }
 
-// Dispatcher is the service. Make one with New, register it with
-// api.RegisterDispatcherServer, and Run it while the manager leads.
+// Dispatcher implements api.DispatcherServer. Call Run while the manager is the leader.
 type Dispatcher struct {
 	api.UnimplementedDispatcherServer
 	cfg      Config
 	store    *store.Store
 	log      *slog.Logger
 	sessions *sessions
-	turns    rpc.Turns // to find out what a node lacks
-	news     atomic.Pointer[news]
+	cpu      rpc.Turns // limits concurrent assignment computations
+	info     atomic.Pointer[clusterInfo]
 	delay    prometheus.Observer
 }
 
-// news is what every node is told of the cluster, until it changes.
-type news struct {
+// clusterInfo is an immutable copy of the cluster settings sent to every node.
+type clusterInfo struct {
 	managers []*api.WeightedPeer
 	keys     []*api.EncryptionKey
 	root     []byte
 	period   time.Duration
-	// changed is closed when there are others.
+	// changed is closed when a newer clusterInfo replaces this one.
 	changed chan struct{}
 }
 
-// New returns a Dispatcher that answers Unavailable until Run.
+// New returns a Dispatcher. Its RPCs return Unavailable until Run is called.
 func New(cfg Config) *Dispatcher {
 	if cfg.Random == nil {
 		cfg.Random = rand.Float64
 	}
 	if cfg.Provide == nil {
 		cfg.Provide = func(context.Context, *api.Secret, *api.Task) (*api.Secret, error) {
-			return nil, model.Errorf(model.Unimplemented, "this manager asks no drivers")
+			return nil, model.Errorf(model.Unimplemented, "secret drivers are not enabled on this manager")
 		}
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	d := &Dispatcher{cfg: cfg, store: cfg.Store, log: cfg.Log, sessions: newSessions(cfg.NewID), turns: rpc.NewTurns()}
+	d := &Dispatcher{cfg: cfg, store: cfg.Store, log: cfg.Log, sessions: newSessions(cfg.NewID), cpu: rpc.NewTurns()}
 	delay := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "swarm_dispatcher_scheduling_delay_seconds",
 		Help:    "Time from the creation of a task until it runs.",
@@ -100,20 +98,19 @@ func New(cfg Config) *Dispatcher {
 		cfg.Metrics.MustRegister(delay)
 	}
 	d.delay = delay
-	d.news.Store(&news{period: defaultPeriod, changed: make(chan struct{})})
+	d.info.Store(&clusterInfo{period: defaultPeriod, changed: make(chan struct{})})
 	return d
 }
 
-// Run serves nodes until ctx ends; then every session ends. It may be called
-// again for another term. It returns an error when the store cannot be written
-// though ctx goes on.
+// Run serves nodes until ctx is done, then closes all sessions. It may be called again for
+// a later term. It returns an error if a store write fails permanently.
 func (d *Dispatcher) Run(ctx context.Context) error {
-	snapshot, changes := d.store.Subscribe(waiting, store.KindKey(store.KindCluster), store.KindKey(store.KindNode))
+	snapshot, changes := d.store.Subscribe(maxPendingChanges, store.KindKey(store.KindCluster), store.KindKey(store.KindNode))
 	defer changes.Close()
 	managers, peersChanged := d.cfg.Peers()
 	d.publish(snapshot, managers)
-	d.sessions.open(time.Now(), expected(snapshot), 2*missed*d.news.Load().period)
-	defer d.sessions.close(model.Errorf(model.Conflict, "node must disconnect: this manager does not lead any more"))
+	d.sessions.open(time.Now(), expected(snapshot), 2*maxMissedHeartbeats*d.info.Load().period)
+	defer d.sessions.close(model.Errorf(model.Conflict, "node must disconnect: this manager is no longer the leader"))
 
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -140,7 +137,7 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	}
 }
 
-// AwaitOpen returns nil when Run serves nodes.
+// AwaitOpen waits until Run accepts sessions.
 func (d *Dispatcher) AwaitOpen(ctx context.Context) error { return d.sessions.awaitOpen(ctx) }
 
 // expected returns the nodes that a new leader waits for.
@@ -154,7 +151,7 @@ func expected(s *store.Snapshot) []string {
 	return nodes
 }
 
-// changed passes on what changed in the cluster and its nodes.
+// changed notifies sessions of changes to the cluster and to nodes.
 func (d *Dispatcher) changed(changes *store.Subscription, managers []*api.WeightedPeer) {
 	commits, resync := changes.Take()
 	if resync {
@@ -174,23 +171,23 @@ func (d *Dispatcher) changed(changes *store.Subscription, managers []*api.Weight
 	}
 }
 
-// publish makes the news those of snapshot, if they are any.
+// publish replaces d.info if its contents changed.
 func (d *Dispatcher) publish(snapshot *store.Snapshot, managers []*api.WeightedPeer) {
-	is := &news{managers: managers, period: defaultPeriod, changed: make(chan struct{})}
-	for cluster := range snapshot.Clusters.All() { // there is one
-		is.keys = cluster.GetNetworkBootstrapKeys()
-		is.root = cluster.GetRootCa().GetCaCert()
+	next := &clusterInfo{managers: managers, period: defaultPeriod, changed: make(chan struct{})}
+	for cluster := range snapshot.Clusters.All() { // there is only one
+		next.keys = cluster.GetNetworkBootstrapKeys()
+		next.root = cluster.GetRootCa().GetCaCert()
 		if period := cluster.GetSpec().GetDispatcher().GetHeartbeatPeriod().AsDuration(); period > 0 {
-			is.period = period
+			next.period = period
 		}
 	}
-	if was := d.news.Load(); !was.same(is) {
-		d.news.Store(is)
-		close(was.changed)
+	if prev := d.info.Load(); !prev.same(next) {
+		d.info.Store(next)
+		close(prev.changed)
 	}
 }
 
-func (n *news) same(m *news) bool {
+func (n *clusterInfo) same(m *clusterInfo) bool {
 	return n.period == m.period && string(n.root) == string(m.root) &&
 		slices.EqualFunc(n.managers, m.managers, equal[*api.WeightedPeer]) &&
 		slices.EqualFunc(n.keys, m.keys, equal[*api.EncryptionKey])
@@ -198,20 +195,20 @@ func (n *news) same(m *news) bool {
 
 func equal[M proto.Message](a, b M) bool { return proto.Equal(a, b) }
 
-// period returns how long a node is to wait until its next heartbeat.
+// period returns the heartbeat period with jitter applied.
 func (d *Dispatcher) period() time.Duration {
-	period := d.news.Load().period
+	period := d.info.Load().period
 	jitter := min(maxJitter, period/10)
 	return period - jitter + time.Duration(d.cfg.Random()*float64(2*jitter))
 }
 
-// markDown writes that nodes are DOWN. What cannot be written now comes up again.
+// markDown marks nodes as DOWN. Transient write failures are rescheduled.
 func (d *Dispatcher) markDown(ctx context.Context, nodes []string) error {
-	for some := range slices.Chunk(nodes, chunk) {
+	for batch := range slices.Chunk(nodes, batchSize) {
 		err := d.store.Update(ctx, func(tx *store.Tx) error {
-			for _, id := range some {
+			for _, id := range batch {
 				node, ok := tx.Nodes.Get(id)
-				// One that came back meanwhile wrote READY before this, or will after.
+				// A node that has a session again has written READY, or is about to.
 				if !ok || node.GetStatus().GetState() == api.NodeStatus_DOWN || d.sessions.has(id) {
 					continue
 				}
@@ -224,7 +221,7 @@ func (d *Dispatcher) markDown(ctx context.Context, nodes []string) error {
 				if err := tx.Update(node); err != nil {
 					return err
 				}
-				d.log.Info("node is down: its heartbeats ceased", "node.id", id)
+				d.log.Info("node is down: heartbeat timed out", "node.id", id)
 			}
 			return nil
 		})
@@ -232,7 +229,7 @@ func (d *Dispatcher) markDown(ctx context.Context, nodes []string) error {
 		case ctx.Err() != nil:
 			return nil
 		case model.KindOf(err) == model.Unavailable || model.KindOf(err) == model.Unknown:
-			d.sessions.retry(time.Now(), some)
+			d.sessions.retry(time.Now(), batch)
 		case err != nil:
 			return err
 		}

@@ -82,7 +82,7 @@ func TestANewSessionOfANodeEndsItsOldOne(t *testing.T) {
 	})
 }
 
-func TestAnotherMachineTakesNoSessionThatLasts(t *testing.T) {
+func TestSecondMachineCannotTakeLiveSession(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		first := c.client("n1")
 		defer first.stop()
@@ -131,7 +131,7 @@ func TestASessionIsResumedByItsID(t *testing.T) {
 	})
 }
 
-func TestWhoRegistersTooOftenHasToWait(t *testing.T) {
+func TestRegistrationIsRateLimited(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -163,7 +163,7 @@ func TestAnUnknownNodeIsNotRegistered(t *testing.T) {
 	})
 }
 
-func TestBeforeItLeadsAManagerServesNobody(t *testing.T) {
+func TestUnavailableBeforeRun(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.stop()
 		n := c.client("n1")
@@ -256,7 +256,7 @@ func TestAnyMessageOfASessionCountsAsAHeartbeat(t *testing.T) {
 	})
 }
 
-func TestOneForeignItemIsRefusedAlone(t *testing.T) {
+func TestForeignTaskIsRejectedIndividually(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -278,7 +278,7 @@ func TestOneForeignItemIsRefusedAlone(t *testing.T) {
 	})
 }
 
-func TestAStateNeverGoesBackAndIsOneThatANodeMayReport(t *testing.T) {
+func TestInvalidStateTransitionsAreIgnored(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -314,7 +314,7 @@ func TestAStateNeverGoesBackAndIsOneThatANodeMayReport(t *testing.T) {
 	})
 }
 
-func TestAnEndlessErrorOfATaskIsCutShort(t *testing.T) {
+func TestLongTaskErrorIsTruncated(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -351,7 +351,7 @@ func TestAReportThatIsTooLargeForOneEntryIsSplit(t *testing.T) {
 	})
 }
 
-func TestVolumesThatANodeLetGoOfAreUnpublished(t *testing.T) {
+func TestReleasedVolumesAreUnpublished(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -380,7 +380,7 @@ func TestVolumesThatANodeLetGoOfAreUnpublished(t *testing.T) {
 
 // The managers took the volume back from a node that was lost, and gave it to the node anew: to detach it for what the
 // node says of the first time would take it from the tasks that use it now.
-func TestAVolumeThatTheNodeIsToHaveIsNotTakenFromIt(t *testing.T) {
+func TestStaleUnpublishIsIgnored(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -400,7 +400,7 @@ func TestAVolumeThatTheNodeIsToHaveIsNotTakenFromIt(t *testing.T) {
 	})
 }
 
-func TestWhoOpensAssignmentsAgainAndAgainLosesItsSession(t *testing.T) {
+func TestReopeningAssignmentsTooOftenEndsSession(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -424,7 +424,7 @@ func TestWhoOpensAssignmentsAgainAndAgainLosesItsSession(t *testing.T) {
 	})
 }
 
-func TestAStreamThatNobodyReadsIsBroughtUpToDateWithoutAGap(t *testing.T) {
+func TestSlowStreamResyncsWithoutGap(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -471,7 +471,7 @@ func TestAStreamThatNobodyReadsIsBroughtUpToDateWithoutAGap(t *testing.T) {
 	})
 }
 
-func TestWorkersFromBeforeAssignmentsGetTheListOfTasks(t *testing.T) {
+func TestLegacyTasksStream(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()

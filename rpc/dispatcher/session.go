@@ -15,23 +15,23 @@ import (
 	"skep/store"
 )
 
-// Session registers the caller's node and keeps it informed: a message at once,
-// and whenever node, managers, network keys or root CA are others.
+// Session registers the calling node. It sends a message immediately and whenever the node,
+// the managers, the network keys or the root CA change.
 func (d *Dispatcher) Session(request *api.SessionRequest, stream grpc.ServerStreamingServer[api.SessionMessage]) error {
 	ctx := stream.Context()
-	s, taken, err := d.register(ctx, request)
+	s, replaced, err := d.register(ctx, request)
 	if err != nil {
 		return err
 	}
-	var said *api.Node
-	var told *news
+	var sentNode *api.Node
+	var sentInfo *clusterInfo
 	for {
 		node, ok := d.store.Read().Nodes.Get(s.node)
 		if !ok {
 			d.sessions.wake(s.node, true)
 			return errRemoved(s.node)
 		}
-		if now := d.news.Load(); now != told || !model.SameToItself(node, said) {
+		if now := d.info.Load(); now != sentInfo || !model.SameToItself(node, sentNode) {
 			err := stream.Send(&api.SessionMessage{
 				SessionId:            s.id,
 				Node:                 node,
@@ -42,22 +42,22 @@ func (d *Dispatcher) Session(request *api.SessionRequest, stream grpc.ServerStre
 			if err != nil {
 				return err
 			}
-			said, told = node, now
+			sentNode, sentInfo = node, now
 		}
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-taken:
-			return model.Errorf(model.Conflict, "node %s continues its session elsewhere", s.node)
+		case <-replaced:
+			return model.Errorf(model.Conflict, "node %s resumed its session on another stream", s.node)
 		case <-s.ended:
-			return s.why
+			return s.cause
 		case <-s.wake:
-		case <-told.changed:
+		case <-sentInfo.changed:
 		}
 	}
 }
 
-// register gives the caller's node a session, and makes it READY.
+// register creates or resumes the caller's session and marks the node READY.
 func (d *Dispatcher) register(ctx context.Context, request *api.SessionRequest) (*session, <-chan struct{}, error) {
 	caller, err := callerOf(ctx)
 	if err != nil {
@@ -69,17 +69,17 @@ func (d *Dispatcher) register(ctx context.Context, request *api.SessionRequest) 
 	if err := model.CheckWellFormed("description", request.GetDescription()); err != nil {
 		return nil, nil, err
 	}
-	// Until its first heartbeat a node goes by the period that it knew before.
-	grace := missed * max(d.news.Load().period, defaultPeriod)
-	s, taken, err := d.sessions.enter(caller.NodeID, request.GetSessionId(), host(caller.Addr), time.Now(), grace)
+	// The node learns the current period only from its first heartbeat.
+	grace := maxMissedHeartbeats * max(d.info.Load().period, defaultPeriod)
+	s, replaced, err := d.sessions.enter(caller.NodeID, request.GetSessionId(), host(caller.Addr), time.Now(), grace)
 	if err != nil {
 		return nil, nil, err
 	}
-	// After the session is known: markDown looks at that in its transaction.
+	// The session must exist before this write: markDown checks for it in its transaction.
 	_, err = store.Edit(ctx, d.store, caller.NodeID, nil, func(node *api.Node) error {
 		node.Status = &api.NodeStatus{State: api.NodeStatus_READY, Addr: host(caller.Addr)}
-		if is := request.GetDescription(); is != nil && !proto.Equal(node.GetDescription(), is) {
-			node.Description = is
+		if description := request.GetDescription(); description != nil && !proto.Equal(node.GetDescription(), description) {
+			node.Description = description
 		}
 		return nil
 	})
@@ -87,24 +87,24 @@ func (d *Dispatcher) register(ctx context.Context, request *api.SessionRequest) 
 		d.sessions.end(s, err)
 		return nil, nil, err
 	}
-	return s, taken, nil
+	return s, replaced, nil
 }
 
-// Heartbeat says that the caller's node is there, and is answered with the time
-// until its next.
+// Heartbeat keeps the caller's session alive and returns the delay until the next
+// heartbeat.
 func (d *Dispatcher) Heartbeat(ctx context.Context, request *api.HeartbeatRequest) (*api.HeartbeatResponse, error) {
 	caller, err := callerOf(ctx)
 	if err != nil {
 		return nil, err
 	}
 	period := d.period()
-	if err := d.sessions.heartbeat(caller.NodeID, request.GetSessionId(), time.Now(), missed*period); err != nil {
+	if err := d.sessions.heartbeat(caller.NodeID, request.GetSessionId(), time.Now(), maxMissedHeartbeats*period); err != nil {
 		return nil, err
 	}
 	return &api.HeartbeatResponse{Period: durationpb.New(period)}, nil
 }
 
-// find returns the caller's session if it is id.
+// find returns the caller's session, which must have the given ID.
 func (d *Dispatcher) find(ctx context.Context, id string) (*session, error) {
 	caller, err := callerOf(ctx)
 	if err != nil {
@@ -116,7 +116,7 @@ func (d *Dispatcher) find(ctx context.Context, id string) (*session, error) {
 func callerOf(ctx context.Context) (rpc.Identity, error) {
 	caller := rpc.Caller(ctx)
 	if caller.NodeID == "" {
-		return caller, model.Errorf(model.Denied, "only a node of the cluster has a session: the caller shows no certificate")
+		return caller, model.Errorf(model.Denied, "a session requires a node certificate")
 	}
 	return caller, nil
 }

@@ -15,7 +15,7 @@ import (
 
 // Fault 42 of the reliability promises: of sessions that came and went nothing is left, be they
 // thousands, or the million that SKEP_SESSIONS asks for.
-func TestNothingIsLeftOfSessionsThatCameAndWent(t *testing.T) {
+func TestSessionsDoNotLeak(t *testing.T) {
 	const nodes, inARow = 100, 3 // a node that registers oftener has to wait
 	sessions := 12_000
 	if wanted := os.Getenv("SKEP_SESSIONS"); wanted != "" {

@@ -15,23 +15,22 @@ import (
 	"skep/store"
 )
 
-// maxText is how much of a message or an error of a task is kept, in bytes.
+// maxText is the maximum stored length of a task's message or error, in bytes.
 const maxText = 4 << 10
 
 type statusUpdate = api.UpdateTaskStatusRequest_TaskStatusUpdate
 
-// UpdateTaskStatus takes what the caller's node reports of its tasks, and
-// answers when that is committed. Tasks of other nodes are refused, with an
-// error of kind Denied after the rest is done; unknown tasks, and statuses that
-// are older than or equal to what is known, are ignored.
+// UpdateTaskStatus stores the statuses reported by the calling node and returns after the
+// commit. Unknown tasks and stale statuses are ignored. Tasks of other nodes cause a Denied
+// error, after the remaining updates have been applied.
 func (d *Dispatcher) UpdateTaskStatus(ctx context.Context, request *api.UpdateTaskStatusRequest) (*api.UpdateTaskStatusResponse, error) {
 	s, err := d.find(ctx, request.GetSessionId())
 	if err != nil {
 		return nil, err
 	}
 	var refused refusals
-	for some := range slices.Chunk(request.GetUpdates(), chunk) {
-		if err := d.writeStatuses(ctx, s.node, some, &refused); err != nil {
+	for batch := range slices.Chunk(request.GetUpdates(), batchSize) {
+		if err := d.writeStatuses(ctx, s.node, batch, &refused); err != nil {
 			return nil, err
 		}
 	}
@@ -41,7 +40,7 @@ func (d *Dispatcher) UpdateTaskStatus(ctx context.Context, request *api.UpdateTa
 	return &api.UpdateTaskStatusResponse{}, nil
 }
 
-// refusals are the items of a request that were not carried out.
+// refusals collects the errors of a request's rejected items.
 type refusals struct {
 	first error
 	more  int
@@ -62,8 +61,8 @@ func (r *refusals) err() error {
 	return r.first
 }
 
-// writeStatuses is one transaction; if that is too large it is two, down to the
-// one item that is too large by itself, which is refused.
+// writeStatuses applies updates in one transaction, and bisects it if it is too large. A
+// single update that is too large is rejected.
 func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*statusUpdate, refused *refusals) error {
 	var denied refusals
 	var ran []*api.Task
@@ -74,7 +73,7 @@ func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*
 				continue
 			}
 			if old.GetNodeId() != node {
-				denied.add(model.Errorf(model.Denied, "task %s is not one of node %s", old.GetId(), node))
+				denied.add(model.Errorf(model.Denied, "task %s is not assigned to node %s", old.GetId(), node))
 				continue
 			}
 			status := d.accept(tx, old, update.GetStatus())
@@ -115,33 +114,32 @@ func (d *Dispatcher) writeStatuses(ctx context.Context, node string, updates []*
 	return nil
 }
 
-// accept returns the status as it is to be stored, nil for one that is not: the
-// state never goes back, and only those states are taken that a node can report
-// of a task that is assigned to it.
+// accept returns the status to store, or nil to ignore the report. A task's state never
+// moves backwards, and a node may report only ACCEPTED through REJECTED.
 func (d *Dispatcher) accept(tx *store.Tx, task *api.Task, reported *api.TaskStatus) *api.TaskStatus {
-	was, state := task.GetStatus(), reported.GetState()
+	prev, state := task.GetStatus(), reported.GetState()
 	if _, known := api.TaskState_name[int32(state)]; !known || state < api.TaskState_ACCEPTED || state > api.TaskState_REJECTED {
 		return nil
 	}
-	if was.GetState() < api.TaskState_ASSIGNED || state < was.GetState() {
+	if prev.GetState() < api.TaskState_ASSIGNED || state < prev.GetState() {
 		return nil
 	}
 	status := model.Shallow(reported)
-	status.Message, status.Err = clip(status.GetMessage()), clip(status.GetErr())
+	status.Message, status.Err = truncate(status.GetMessage()), truncate(status.GetErr())
 	if status.GetTimestamp() != nil && !status.GetTimestamp().IsValid() {
-		status.Timestamp = nil // nobody could print it
+		status.Timestamp = nil // it would break JSON encoding
 	}
-	// Who applied it, and when, is ours to say and makes no difference.
-	status.AppliedBy, status.AppliedAt = was.GetAppliedBy(), was.GetAppliedAt()
-	if proto.Equal(status, was) {
+	// AppliedBy and AppliedAt are set by the manager, so leave them out of the comparison.
+	status.AppliedBy, status.AppliedAt = prev.GetAppliedBy(), prev.GetAppliedAt()
+	if proto.Equal(status, prev) {
 		return nil
 	}
 	status.AppliedBy, status.AppliedAt = d.cfg.NodeID, timestamppb.New(tx.Now())
 	return status
 }
 
-// clip keeps the beginning of a text that is too long.
-func clip(text string) string {
+// truncate cuts text to maxText bytes at a character boundary.
+func truncate(text string) string {
 	if len(text) <= maxText {
 		return text
 	}
@@ -152,19 +150,19 @@ func clip(text string) string {
 	return strings.Clone(text[:cut]) + "…"
 }
 
-// UpdateVolumeStatus takes which volumes the caller's node has let go of, and
-// answers when that is committed. Volumes that are unknown, published nowhere, or not
-// asked back from the node are ignored: what it says of those is about an earlier time. Those that only other nodes have are refused, and the rest of the
-// request is taken: the error, of kind Denied, names the first.
+// UpdateVolumeStatus records the volumes that the calling node has unpublished and returns
+// after the commit. It ignores stale reports: volumes that are unknown, not published, or
+// not PENDING_NODE_UNPUBLISH. Volumes published only on other nodes cause a Denied error,
+// after the remaining updates have been applied.
 func (d *Dispatcher) UpdateVolumeStatus(ctx context.Context, request *api.UpdateVolumeStatusRequest) (*api.UpdateVolumeStatusResponse, error) {
 	s, err := d.find(ctx, request.GetSessionId())
 	if err != nil {
 		return nil, err
 	}
 	var refused refusals
-	for some := range slices.Chunk(request.GetUpdates(), chunk) {
+	for batch := range slices.Chunk(request.GetUpdates(), batchSize) {
 		err := d.store.Update(ctx, func(tx *store.Tx) error {
-			for _, update := range some {
+			for _, update := range batch {
 				volume, ok := tx.Volumes.Get(update.GetId())
 				if !ok || !update.GetUnpublished() || len(volume.GetPublishStatus()) == 0 {
 					continue

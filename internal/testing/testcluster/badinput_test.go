@@ -223,9 +223,9 @@ func call(ctx context.Context, over grpc.ClientConnInterface, method protoreflec
 func judge(err error, undecodable bool) string {
 	st := status.Convert(err)
 	switch {
-	case strings.Contains(st.Message(), "failed inside the manager"):
+	case strings.Contains(st.Message(), "internal error in "):
 		return "it panicked"
-	case strings.Contains(st.Message(), "is not served here"):
+	case strings.Contains(st.Message(), "is not served by this node"):
 		return "it is not offered"
 	case len(st.Message()) > 4<<10:
 		return fmt.Sprintf("the text has %d bytes", len(st.Message()))

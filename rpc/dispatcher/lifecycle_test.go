@@ -39,7 +39,7 @@ func TestANodeThatRegistersIsReadyAndKnowsItsCluster(t *testing.T) {
 	})
 }
 
-func TestARegistrationThatSaysNothingNewWritesNothing(t *testing.T) {
+func TestUnchangedRegistrationWritesNothing(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		c.untilNode("n1", api.NodeStatus_READY)
@@ -74,7 +74,7 @@ func TestATaskRunsStopsAndIsRemoved(t *testing.T) {
 	})
 }
 
-func TestAllTransitionsOfABusyMomentReachTheManagerInOneGo(t *testing.T) {
+func TestStatusUpdatesAreBatched(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		defer m.stop()
@@ -123,7 +123,7 @@ func TestAnAgentThatRestartsAdoptsWhatStillRuns(t *testing.T) {
 	})
 }
 
-func TestANodeWhoseHeartbeatsCeaseIsDownAndComesBack(t *testing.T) {
+func TestHeartbeatTimeoutAndRecovery(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		defer m.stop()
@@ -257,7 +257,7 @@ func TestSecretsReachATaskBeforeItStartsAndAreTakenBackAfter(t *testing.T) {
 	})
 }
 
-func TestAMessageFollowsWhateverNodesAreToldOf(t *testing.T) {
+func TestSessionReportsClusterChanges(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		defer m.stop()
@@ -311,7 +311,7 @@ func TestARemovedNodeLosesItsSessionAtOnce(t *testing.T) {
 	})
 }
 
-func TestLeavingStopsWhatRuns(t *testing.T) {
+func TestLeaveStopsTasks(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", func(*api.Task) fake.Script { return fake.Script{Stopping: time.Second} })
 		defer m.stop()
@@ -331,7 +331,7 @@ func TestLeavingStopsWhatRuns(t *testing.T) {
 	})
 }
 
-func TestLeavingInAHurryTerminates(t *testing.T) {
+func TestForcedLeaveTerminatesTasks(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", func(*api.Task) fake.Script { return fake.Script{Stopping: time.Hour} })
 		defer m.stop()

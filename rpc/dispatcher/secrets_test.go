@@ -22,7 +22,7 @@ func (m *machine) reads(task, secret string) string {
 	return string(got.GetSpec().GetData())
 }
 
-func TestADriverGivesEachTaskItsOwnValueAndItIsTakenBack(t *testing.T) {
+func TestDriverSecretsArePerTaskAndRevoked(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.drive(func(_ context.Context, secret, task string) (string, bool, error) {
 			return secret + " for " + task, true, nil
@@ -63,7 +63,7 @@ func TestADriverIsAskedOnceForASecretInTwoFiles(t *testing.T) {
 
 // A driver that hangs, or does not know the secret, keeps those tasks waiting that need it, and their
 // status says why. All others run, and those too once it answers.
-func TestADriverThatGivesNothingKeepsOnlyItsOwnTasksWaiting(t *testing.T) {
+func TestFailingDriverDelaysOnlyItsTasks(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.drive(func(ctx context.Context, secret, _ string) (string, bool, error) {
 			if secret == "hangs" {
@@ -101,7 +101,7 @@ func TestADriverThatGivesNothingKeepsOnlyItsOwnTasksWaiting(t *testing.T) {
 
 // A task that has begun keeps what it needs to start when another manager leads: that one asks the driver
 // before it sends the first message, which replaces all that a node has.
-func TestATaskThatIsAboutToStartKeepsItsSecretThroughAChangeOfLeader(t *testing.T) {
+func TestStartingTaskKeepsSecretAcrossFailover(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.drive(func(context.Context, string, string) (string, bool, error) { return "hush", true, nil })
 		m := c.machine("n1", func(*api.Task) fake.Script { return fake.Script{Preparing: time.Minute} })
@@ -123,7 +123,7 @@ func TestATaskThatIsAboutToStartKeepsItsSecretThroughAChangeOfLeader(t *testing.
 }
 
 // The value may be another by then, and the stored secret, by which nodes say what they hold, still the same.
-func TestWhatADriverGivesTheNextLeaderIsWhatTheTaskStartsWith(t *testing.T) {
+func TestTaskUsesSecretFetchedByNewLeader(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		gives := func(value string) driver {
 			return func(context.Context, string, string) (string, bool, error) { return value, false, nil }
@@ -145,7 +145,7 @@ func TestWhatADriverGivesTheNextLeaderIsWhatTheTaskStartsWith(t *testing.T) {
 }
 
 // What the driver's words are for is people: they are cut like any status.
-func TestALongExcuseOfADriverIsCut(t *testing.T) {
+func TestLongDriverErrorIsTruncated(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.drive(func(context.Context, string, string) (string, bool, error) {
 			return "", false, errors.New(strings.Repeat("long ", 10_000))

@@ -15,7 +15,7 @@ import (
 
 // A server that waited for whoever connects and says nothing would be stopped by
 // the first port scan for as long as it likes.
-func TestWhoSaysNothingDoesNotHoldUpTheEnd(t *testing.T) {
+func TestSilentClientDoesNotDelayStop(t *testing.T) {
 	t.Parallel()
 	const patience = connectTimeout / 4 // far less than a handshake may take
 	s := newSwarm(t)

@@ -9,11 +9,11 @@ import (
 	"skep/model"
 )
 
-// What a manager that passes a request on says of it, by the names of the contract. A caller
-// without a certificate is forwarded with empty fields, so that nobody takes it for the
-// manager; a request of the manager's own socket without any but metaRedirect.
+// Metadata keys of forwarded requests, as defined by SwarmKit. An anonymous caller is
+// forwarded with empty certificate fields so that it is not mistaken for the manager. A
+// control socket request has no certificate fields and acts as the manager itself.
 const (
-	metaRedirect  = "redirect" // the address of the manager that passes it on
+	metaRedirect  = "redirect" // address of the forwarding manager
 	metaForwarded = "forwarded_cert"
 	metaNode      = "forwarded_cert_cn"
 	metaOrg       = "forwarded_cert_org"
@@ -21,9 +21,9 @@ const (
 	metaAddr      = "remote_addr"
 )
 
-// forwarded returns who a manager says that it asks for, and whether it says so. It is to be
-// asked only when the caller is a manager.
-func forwarded(md metadata.MD, direct Identity) Identity {
+// forwardedIdentity returns the original caller named in md, or direct if there is none.
+// direct must be a verified manager.
+func forwardedIdentity(md metadata.MD, direct Identity) Identity {
 	if first(md, metaForwarded) != "true" {
 		return direct
 	}
@@ -33,13 +33,13 @@ func forwarded(md metadata.MD, direct Identity) Identity {
 	}
 }
 
-// passedOn reports whether a request says that a manager passed it on, whoever says so.
-func passedOn(md metadata.MD) bool {
+// isForwarded reports whether md claims that the request was forwarded.
+func isForwarded(md metadata.MD) bool {
 	return len(md.Get(metaRedirect)) > 0 || len(md.Get(metaForwarded)) > 0
 }
 
-// speaksForOthers reports whether a request says who makes it, beside the certificate.
-func speaksForOthers(md metadata.MD) bool {
+// claimsIdentity reports whether md names an original caller.
+func claimsIdentity(md metadata.MD) bool {
 	return len(md.Get(metaForwarded))+len(md.Get(metaNode))+len(md.Get(metaOrg))+len(md.Get(metaRole)) > 0
 }
 
@@ -50,13 +50,13 @@ func first(md metadata.MD, key string) string {
 	return ""
 }
 
-// outgoing returns the context in which a request of id is passed on.
+// outgoing returns the context for forwarding a request on behalf of id.
 func (s *server) outgoing(ctx context.Context, id Identity) context.Context {
 	md := metadata.MD{}
 	if in, ok := metadata.FromIncomingContext(ctx); ok {
-		for _, own := range []string{ca.VersionMetadata, model.HoldingMetadata} {
-			if said := in.Get(own); len(said) > 0 {
-				md.Set(own, said...)
+		for _, key := range []string{ca.VersionMetadata, model.HoldingMetadata} {
+			if values := in.Get(key); len(values) > 0 {
+				md.Set(key, values...)
 			}
 		}
 	}

@@ -19,7 +19,7 @@ import (
 
 // Fault 47 of the reliability promises: the socket is removed while a node answers there, and its
 // directory with it.
-func TestASocketThatIsKeptIsThereAgainAfterItWasRemoved(t *testing.T) {
+func TestDeletedSocketIsRecreated(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "run")
 	path := filepath.Join(dir, "s")
@@ -66,13 +66,13 @@ func TestASocketThatIsKeptIsThereAgainAfterItWasRemoved(t *testing.T) {
 			t.Errorf("%s has mode %v (%v), want %v", name, info.Mode(), err, want)
 		}
 	}
-	if !strings.Contains(log.String(), "the socket was removed; there is a new one") {
+	if !strings.Contains(log.String(), "recreated deleted socket") {
 		t.Errorf("the log says %q", log)
 	}
 }
 
 // Fault 47 of the reliability promises: something else is there.
-func TestWhatTookThePlaceOfASocketThatIsKeptIsLeftAlone(t *testing.T) {
+func TestReplacedSocketIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "s")
 	socket, err := KeepLocal(path, slog.New(slog.DiscardHandler))
@@ -82,7 +82,7 @@ func TestWhatTookThePlaceOfASocketThatIsKeptIsLeftAlone(t *testing.T) {
 	if err := errors.Join(os.Remove(path), os.WriteFile(path, []byte("precious"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	socket.(*kept).look()
+	socket.(*recreatingListener).recreateIfMissing()
 	if err := socket.Close(); err != nil {
 		t.Error(err)
 	}

@@ -138,7 +138,7 @@ func (b *bubble) role(t *testing.T, id string, role api.NodeRole) {
 	})
 }
 
-func TestIdleStreamsEndAtOnceWithTheRightsOfTheirCaller(t *testing.T) {
+func TestRevocationCancelsIdleStreams(t *testing.T) {
 	t.Parallel()
 	removal := func(id string) func(*testing.T, *bubble) {
 		return func(t *testing.T, b *bubble) {
@@ -198,7 +198,7 @@ func TestIdleStreamsEndAtOnceWithTheRightsOfTheirCaller(t *testing.T) {
 					b.begin(t, test.stream, "caller", bubbleAddr0, id): test.direct,
 					b.begin(t, test.stream, "caller", bubbleAddr1, id): test.through,
 				}
-				<-time.After(2 * turn) // the two wait for each other
+				<-time.After(2 * sessionSetupTimeout) // the two wait for each other
 				began := time.Now()
 				test.happens(t, b)
 				time.Sleep(5 * time.Second)
@@ -223,7 +223,7 @@ func TestIdleStreamsEndAtOnceWithTheRightsOfTheirCaller(t *testing.T) {
 	}
 }
 
-func TestAStreamWhoseCallerDoesNotReadEndsToo(t *testing.T) {
+func TestRevocationCancelsBlockedStreams(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBubble(t)
@@ -252,7 +252,7 @@ func TestAStreamWhoseCallerDoesNotReadEndsToo(t *testing.T) {
 	})
 }
 
-func TestAConnectionEndsWithTheCertificateOfItsClient(t *testing.T) {
+func TestConnectionClosesWhenCertificateExpires(t *testing.T) {
 	t.Parallel()
 	for name, addr := range map[string]string{"at the leader": bubbleAddr0, "through a follower": bubbleAddr1} {
 		t.Run(name, func(t *testing.T) {
@@ -280,7 +280,7 @@ func TestAConnectionEndsWithTheCertificateOfItsClient(t *testing.T) {
 	}
 }
 
-func TestAConnectionWhoseOtherEndIsGoneIsClosed(t *testing.T) {
+func TestConnectionToDeadPeerIsClosed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBubble(t)

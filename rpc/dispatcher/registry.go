@@ -11,31 +11,30 @@ import (
 )
 
 const (
-	// A node may register this often until a registration has lasted for calm, and
-	// open this many streams of assignments in one session within the same time.
+	// A node may register maxRegistrations times until one registration has lasted for
+	// rateWindow. A session may open maxOpens assignment streams per rateWindow.
 	maxRegistrations = 3
 	maxOpens         = 10
-	calm             = 8 * time.Second
-	// retryDown is when a DOWN that could not be written is tried again.
+	rateWindow       = 8 * time.Second
+	// retryDown is the delay before retrying a failed write of the DOWN state.
 	retryDown = time.Second
 )
 
-// session is one node that is here. What it needs beyond memory, the streams
-// themselves, belongs to gRPC.
+// session is the state of a registered node.
 type session struct {
 	id, node string
-	// addr is where the node registered from, without port; empty when nobody knows.
+	// addr is the host the node registered from, or empty if unknown.
 	addr string
-	// ended is closed when it is over; why is set before.
+	// ended is closed when the session ends, after cause is set.
 	ended chan struct{}
-	why   error
-	// wake is readable when the node's object may have changed.
+	cause error
+	// wake signals that the node object may have changed.
 	wake chan struct{}
 
-	// Guarded by the mutex of sessions.
+	// The remaining fields are guarded by sessions.mu.
 
-	// grace is how long the node may be silent. It follows from the period that the
-	// node was told last: of a shorter one it learns with its next heartbeat.
+	// grace is the heartbeat timeout. It is based on the period last sent to the node, which
+	// may be longer than the cluster's current one.
 	grace time.Duration
 	// Closed when a newer stream takes over.
 	messages, assignments chan struct{}
@@ -43,27 +42,27 @@ type session struct {
 	opened                time.Time
 }
 
-// member is what is known of a node, with or without a session.
+// member holds a node's registration history and its session, if any.
 type member struct {
 	session    *session
 	registered time.Time
 	attempts   int
 }
 
-// sessions is who is here. All methods are quick and never wait, so that they
-// may be called in a transaction; none calls the store.
+// sessions is the registry of node sessions. Except for awaitOpen, its methods neither
+// block nor use the store, so they may be called inside a transaction.
 type sessions struct {
 	newID func() string
-	// sooner is readable when next has become earlier.
+	// sooner signals that the next expiry has moved earlier.
 	sooner chan struct{}
 
 	mu      sync.Mutex
 	running bool
-	// opened is closed while a term runs.
+	// opened is closed when a leadership term starts, and replaced when it ends.
 	opened  chan struct{}
 	members map[string]*member
 	live    dispatch.Liveness
-	// due is what next returned last.
+	// due is the earliest expiry that Run knows of.
 	due time.Time
 }
 
@@ -71,7 +70,7 @@ func newSessions(newID func() string) *sessions {
 	return &sessions{newID: newID, sooner: make(chan struct{}, 1), opened: make(chan struct{}), members: make(map[string]*member)}
 }
 
-// open begins a term, in which nodes have until grace to come back.
+// open starts a term. The given nodes expire unless they register within grace.
 func (r *sessions) open(now time.Time, nodes []string, grace time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,7 +81,7 @@ func (r *sessions) open(now time.Time, nodes []string, grace time.Duration) {
 	close(r.opened)
 }
 
-// awaitOpen waits until a term runs.
+// awaitOpen waits for a term to start.
 func (r *sessions) awaitOpen(ctx context.Context) error {
 	r.mu.Lock()
 	opened := r.opened
@@ -95,28 +94,29 @@ func (r *sessions) awaitOpen(ctx context.Context) error {
 	}
 }
 
-// close ends the term, and all sessions one after the other: to wake a thousand streams at once, only
-// for them to wait, would keep the processors from the election. Until its session ends, a node is
-// told of its tasks what this manager learns as a follower.
-func (r *sessions) close(why error) {
+// close ends the term. Sessions end at staggered times so that reconnecting nodes do not
+// slow the election. Until its session ends, a node keeps receiving the assignment changes
+// that this manager applies as a follower.
+func (r *sessions) close(cause error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.running = false
 	r.opened = make(chan struct{})
 	for node, m := range r.members {
 		if s := m.session; s != nil {
-			s.why = why
+			s.cause = cause
 			time.AfterFunc(rpc.Spread(node, len(r.members)), func() { close(s.ended) })
 		}
 	}
 	clear(r.members)
 }
 
-// enter gives node a session, the one named by id if it is its current one, and
-// a channel that is closed when another stream takes its place. While the session of a
-// node lasts, another machine gets none in its name: it is a copy, and the two would take
-// the session from each other for ever. A node that has moved names its session, or waits
-// until it has ended.
+// enter resumes the node's session if id matches, and otherwise creates one. The returned
+// channel is closed when another Session stream takes over.
+//
+// A new session from a different address is rejected while the old one is alive. Two
+// machines with a copied state directory would otherwise evict each other forever. A node
+// that changed address must resume its session or wait for it to expire.
 func (r *sessions) enter(node, id, addr string, now time.Time, grace time.Duration) (*session, <-chan struct{}, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -130,15 +130,15 @@ func (r *sessions) enter(node, id, addr string, now time.Time, grace time.Durati
 	}
 	if s := m.session; s == nil || s.id != id {
 		if s != nil && s.addr != addr && s.addr != "" && addr != "" {
-			return nil, nil, rpc.Later(calm, "node %s has a session from %s, and this is %s: if the state directory was copied, remove the copy and join it with an empty one; if the node has moved, it is let in as soon as the session has ended", node, s.addr, addr)
+			return nil, nil, rpc.Later(rateWindow, "node %s has a session from %s, but this request is from %s: if the state directory was copied, delete the copy and join again; if the address changed, the node can register once its old session expires", node, s.addr, addr)
 		}
-		if now.Sub(m.registered) > calm {
+		if now.Sub(m.registered) > rateWindow {
 			m.attempts = 0
 		}
 		if m.attempts++; m.attempts > maxRegistrations {
-			return nil, nil, rpc.Later(calm, "node %s registers too often: %d times within %v; is its state directory in use twice?", node, m.attempts, calm)
+			return nil, nil, rpc.Later(rateWindow, "node %s registers too often: %d times within %v; check whether two nodes use copies of one state directory", node, m.attempts, rateWindow)
 		}
-		m.end(model.Errorf(model.Conflict, "node %s has registered anew", node))
+		m.end(model.Errorf(model.Conflict, "node %s registered a new session", node))
 		m.registered = now
 		m.session = &session{id: r.newID(), node: node, grace: grace, ended: make(chan struct{}), wake: make(chan struct{}, 1)}
 	}
@@ -148,7 +148,7 @@ func (r *sessions) enter(node, id, addr string, now time.Time, grace time.Durati
 	return m.session, m.session.messages, nil
 }
 
-// takeOver closes the channel of the stream before and makes one for the next.
+// takeOver closes the previous stream's channel and creates one for its successor.
 func takeOver(stream *chan struct{}) {
 	if *stream != nil {
 		close(*stream)
@@ -156,14 +156,14 @@ func takeOver(stream *chan struct{}) {
 	*stream = make(chan struct{})
 }
 
-// find returns the session of node if it is id, and counts as a beat.
+// find returns the node's session, which must have the given ID. It counts as a heartbeat.
 func (r *sessions) find(node, id string, now time.Time) (*session, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lookUp(node, id, now)
 }
 
-// heartbeat is find for a node that is told how long it may be silent from now on.
+// heartbeat records a heartbeat and sets the session's new timeout.
 func (r *sessions) heartbeat(node, id string, now time.Time, grace time.Duration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -185,15 +185,14 @@ func (r *sessions) lookUp(node, id string, now time.Time) (*session, error) {
 	case m == nil || m.session == nil:
 		return nil, model.Errorf(model.NotFound, "node %s is not registered", node)
 	case m.session.id != id:
-		return nil, model.Errorf(model.Invalid, "session invalid: node %s has another one", node)
+		return nil, model.Errorf(model.Invalid, "session invalid: node %s has a different session", node)
 	}
 	r.beat(node, now, m.session.grace)
 	return m.session, nil
 }
 
-// openAssignments is find for the one stream of assignments of a session. A
-// node that opens it again and again cannot be helped by another stream: its
-// session ends.
+// openAssignments replaces the session's assignment stream. If the node reopens the stream
+// too often, the session is terminated to force a clean start.
 func (r *sessions) openAssignments(node, id string, now time.Time) (*session, <-chan struct{}, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -201,11 +200,11 @@ func (r *sessions) openAssignments(node, id string, now time.Time) (*session, <-
 	if err != nil {
 		return nil, nil, err
 	}
-	if now.Sub(s.opened) > calm {
+	if now.Sub(s.opened) > rateWindow {
 		s.opens, s.opened = 0, now
 	}
 	if s.opens++; s.opens > maxOpens {
-		err := model.Errorf(model.Conflict, "node %s opened its assignments %d times within %v: it must register anew", node, s.opens, calm)
+		err := model.Errorf(model.Conflict, "node %s opened its assignment stream %d times within %v: it must register again", node, s.opens, rateWindow)
 		r.members[node].end(err)
 		return nil, nil, err
 	}
@@ -214,24 +213,24 @@ func (r *sessions) openAssignments(node, id string, now time.Time) (*session, <-
 }
 
 // end ends s if it is still the session of its node.
-func (r *sessions) end(s *session, why error) {
+func (r *sessions) end(s *session, cause error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if m := r.members[s.node]; m != nil && m.session == s {
-		m.end(why)
+		m.end(cause)
 	}
 }
 
-func (m *member) end(why error) {
+func (m *member) end(cause error) {
 	if m.session != nil {
-		m.session.why = why
+		m.session.cause = cause
 		close(m.session.ended)
 		m.session = nil
 	}
 }
 
-// lasts reports whether s is the session of its node in this term.
-func (r *sessions) lasts(s *session) bool {
+// isCurrent reports whether s is its node's session in the current term.
+func (r *sessions) isCurrent(s *session) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := r.members[s.node]
@@ -244,7 +243,7 @@ func (r *sessions) has(node string) bool {
 	return r.members[node] != nil && r.members[node].session != nil
 }
 
-// wake has the node looked at; one that is gone is forgotten.
+// wake signals the node's Session stream. If gone is true, it drops the node instead.
 func (r *sessions) wake(node string, gone bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -260,7 +259,7 @@ func (r *sessions) wake(node string, gone bool) {
 	m.wake()
 }
 
-// wakeAll has all nodes looked at.
+// wakeAll signals every Session stream.
 func (r *sessions) wakeAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -279,7 +278,7 @@ func (m *member) wake() {
 	}
 }
 
-// next returns when expire is due, zero when nobody is waited for.
+// next returns the earliest expiry, or zero if no node is tracked.
 func (r *sessions) next() time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -287,21 +286,21 @@ func (r *sessions) next() time.Time {
 	return r.due
 }
 
-// expire ends the sessions of nodes whose time is over, and returns these.
+// expire ends the sessions of nodes that timed out and returns their IDs.
 func (r *sessions) expire(now time.Time) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	nodes := r.live.Step(now)
 	for _, node := range nodes {
 		if m := r.members[node]; m != nil {
-			m.end(model.Errorf(model.Conflict, "node %s sent no heartbeat in time", node))
+			m.end(model.Errorf(model.Conflict, "heartbeat of node %s timed out", node))
 			delete(r.members, node)
 		}
 	}
 	return nodes
 }
 
-// retry has expire return nodes again, if they do not come back before.
+// retry makes nodes expire again after retryDown, unless they register first.
 func (r *sessions) retry(now time.Time, nodes []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -324,5 +323,5 @@ func (r *sessions) beat(node string, now time.Time, grace time.Duration) {
 }
 
 func errNotRunning() error {
-	return model.Errorf(model.Unavailable, "this manager does not serve nodes at the moment; try again")
+	return model.Errorf(model.Unavailable, "the dispatcher is not running on this manager; try again")
 }

@@ -11,7 +11,7 @@ import (
 	"skep/store"
 )
 
-func TestOnlyWhoKnowsAllNodesSaysThatOneWasRemoved(t *testing.T) {
+func TestOnlyLeaderReportsUnknownNodeAsRemoved(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.write(t, func(tx *store.Tx) error {
@@ -30,14 +30,14 @@ func TestOnlyWhoKnowsAllNodesSaysThatOneWasRemoved(t *testing.T) {
 	for name, test := range tests {
 		l := &term{leader: test.leader}
 		srv := &server{cfg: Config{Authorizer: NewMembers(s.store, org), Now: time.Now, Leadership: l}}
-		_, err := srv.member(Identity{NodeID: test.node, Org: org, Roles: []string{ca.ManagerOU}})
+		_, err := srv.storedRole(Identity{NodeID: test.node, Org: org, Roles: []string{ca.ManagerOU}})
 		if model.KindOf(err) != model.Denied || strings.Contains(err.Error(), "was removed from the swarm") != test.removed {
 			t.Errorf("%s: it is told %v; that it was removed: want %t", name, err, test.removed)
 		}
 	}
 }
 
-func TestWithoutALeaderWhoMayHaveBeenPromotedMeanwhileIsHeard(t *testing.T) {
+func TestLeaderlessManagerAcceptsRecentlyPromotedPeer(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	certificate := s.identity(t, "worker", org, api.NodeRole_WORKER).Certificate()
