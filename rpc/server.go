@@ -26,11 +26,6 @@ const (
 	// Flow control windows per stream and per connection. They are static because gRPC's
 	// dynamic sizing sends a ping after almost every small message.
 	streamWindow, window = 1 << 20, 4 << 20
-	// Requests are handled on this many goroutines that stay, with the stacks that
-	// requests need; growing a new one's was a twelfth of the cost of a small
-	// write. Streams hold theirs as long as they last; what finds none free gets a
-	// new one: there are as many as clients that write at once, on a busy day.
-	streamWorkers = 512
 	// connectTimeout limits the TLS and HTTP/2 handshakes.
 	connectTimeout = 20 * time.Second
 	// An idle connection is pinged after keepaliveTime, and closed if the peer does not respond
@@ -102,10 +97,6 @@ func NewServer(cfg Config, register ...func(grpc.ServiceRegistrar)) (*grpc.Serve
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	workers := uint32(streamWorkers)
-	if cfg.Leadership == nil {
-		workers = 0 // it is no manager's, and is asked for little
-	}
 	s := &server{
 		cfg: cfg, methods: make(map[string]*method), revoker: newRevoker(cfg.Authorizer), codec: newFrameCodec(), queue: newSessionQueue(),
 		unregistered: method{service: "unknown", name: "unknown"},
@@ -120,7 +111,6 @@ func NewServer(cfg Config, register ...func(grpc.ServiceRegistrar)) (*grpc.Serve
 		grpc.WriteBufferSize(writeBuffer),
 		grpc.StaticStreamWindowSize(streamWindow),
 		grpc.StaticConnWindowSize(window),
-		grpc.NumStreamWorkers(workers),
 		grpc.ConnectionTimeout(connectTimeout),
 		grpc.WaitForHandlers(true),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepaliveTime, Timeout: keepaliveTimeout}),
