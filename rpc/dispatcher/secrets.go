@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/control/dispatch"
+	"skep/internal/backoff"
 	"skep/model"
 	"skep/store"
 )
@@ -102,7 +103,8 @@ func (d *secretFetcher) close() {
 // fetch retries until it has all of a task's driver-backed secrets or the task is running.
 // It records failures in the task's status.
 func (d *secretFetcher) fetch(ctx context.Context, id string) {
-	for pause := minFetchDelay; d.dispatcher.sessions.isCurrent(d.session); pause = min(2*pause, maxFetchDelay) {
+	retry := backoff.Backoff{Initial: minFetchDelay, Max: maxFetchDelay}
+	for d.dispatcher.sessions.isCurrent(d.session) {
 		snapshot := d.dispatcher.store.Read()
 		task, ok := snapshot.Tasks.Get(id)
 		if !ok || task.GetStatus().GetState() >= api.TaskState_RUNNING {
@@ -120,9 +122,7 @@ func (d *secretFetcher) fetch(ctx context.Context, id string) {
 			return
 		}
 		d.dispatcher.recordSecretError(ctx, id, err)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if retry.Wait(ctx) != nil {
 			return
 		}
 	}
