@@ -183,8 +183,9 @@ func TestTheNextLeaderSendsANodeOnlyWhatItLacks(t *testing.T) {
 		c.create(&api.Secret{Id: "s1", Spec: &api.SecretSpec{}}, &api.Config{Id: "s1", Spec: &api.ConfigSpec{}}, task("t1", "n1", "s1"), task("t2", "n1"))
 		change := func(f func()) {
 			c.stop()
-			f()
+			// Sessions outlive the term by rpc.Spread, and would still deliver the change.
 			pass(time.Second)
+			f()
 			c.lead()
 			pass(10 * time.Second)
 		}
@@ -207,6 +208,32 @@ func TestTheNextLeaderSendsANodeOnlyWhatItLacks(t *testing.T) {
 		c.untilState("t2", api.TaskState_SHUTDOWN)
 		c.desire("t1", api.TaskState_SHUTDOWN) // a change after a stream that began with nothing
 		c.untilState("t1", api.TaskState_SHUTDOWN)
+	})
+}
+
+func TestFormerLeaderDeliversChangesUntilTheSessionEnds(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		c.create(task("t1", "n1"))
+		n := c.client("n1")
+		defer n.stop()
+		first, _, err := n.session("")
+		if err != nil {
+			c.Fatal(err)
+		}
+		conn := c.conn("n1")
+		defer conn.Close()
+		stream, err := api.NewDispatcherClient(conn).Assignments(c.Context(), &api.AssignmentsRequest{SessionId: first.GetSessionId()})
+		if err != nil {
+			c.Fatal(err)
+		}
+		if _, err := stream.Recv(); err != nil {
+			c.Fatal(err)
+		}
+		c.stop()
+		c.desire("t1", api.TaskState_SHUTDOWN)
+		if message, err := stream.Recv(); len(message.GetChanges()) != 1 {
+			c.Errorf("got %v, %v; want the change to t1", message, err)
+		}
 	})
 }
 
