@@ -27,12 +27,12 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// CA tells what anybody may know about the cluster's root, and managers what only they may.
+// CA serves the cluster's root certificate and, to managers, the unlock key.
 type CAClient interface {
-	// GetRootCACertificate returns the root, for a node that joins; it checks it against the
+	// GetRootCACertificate returns the root certificate. A joining node verifies it against the
 	// digest in its token.
 	GetRootCACertificate(ctx context.Context, in *GetRootCACertificateRequest, opts ...grpc.CallOption) (*GetRootCACertificateResponse, error)
-	// GetUnlockKey returns the key with which a manager unlocks what it has on disk.
+	// GetUnlockKey returns the key that decrypts a locked manager's state.
 	GetUnlockKey(ctx context.Context, in *GetUnlockKeyRequest, opts ...grpc.CallOption) (*GetUnlockKeyResponse, error)
 }
 
@@ -68,12 +68,12 @@ func (c *cAClient) GetUnlockKey(ctx context.Context, in *GetUnlockKeyRequest, op
 // All implementations must embed UnimplementedCAServer
 // for forward compatibility.
 //
-// CA tells what anybody may know about the cluster's root, and managers what only they may.
+// CA serves the cluster's root certificate and, to managers, the unlock key.
 type CAServer interface {
-	// GetRootCACertificate returns the root, for a node that joins; it checks it against the
+	// GetRootCACertificate returns the root certificate. A joining node verifies it against the
 	// digest in its token.
 	GetRootCACertificate(context.Context, *GetRootCACertificateRequest) (*GetRootCACertificateResponse, error)
-	// GetUnlockKey returns the key with which a manager unlocks what it has on disk.
+	// GetUnlockKey returns the key that decrypts a locked manager's state.
 	GetUnlockKey(context.Context, *GetUnlockKeyRequest) (*GetUnlockKeyResponse, error)
 	mustEmbedUnimplementedCAServer()
 }
@@ -177,15 +177,14 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// NodeCA gives a node its certificate: it asks, then waits until it is signed. It needs no
-// certificate for either.
+// NodeCA issues node certificates. A node submits a request and then waits for it to be signed.
+// Neither call requires a client certificate.
 type NodeCAClient interface {
-	// IssueNodeCertificate asks for a certificate. With a certificate of the cluster it renews
-	// that node's; otherwise the token admits a new node and gives it a role. INVALID_ARGUMENT
-	// for a token that does not fit.
+	// IssueNodeCertificate submits a certificate request. A caller with a cluster certificate renews
+	// it. Otherwise the token admits a new node and determines its role. An invalid token returns
+	// INVALID_ARGUMENT.
 	IssueNodeCertificate(ctx context.Context, in *IssueNodeCertificateRequest, opts ...grpc.CallOption) (*IssueNodeCertificateResponse, error)
-	// NodeCertificateStatus waits until the certificate is ISSUED, FAILED or to ROTATE, and
-	// returns it.
+	// NodeCertificateStatus blocks until the certificate's state is ISSUED, FAILED or ROTATE.
 	NodeCertificateStatus(ctx context.Context, in *NodeCertificateStatusRequest, opts ...grpc.CallOption) (*NodeCertificateStatusResponse, error)
 }
 
@@ -221,15 +220,14 @@ func (c *nodeCAClient) NodeCertificateStatus(ctx context.Context, in *NodeCertif
 // All implementations must embed UnimplementedNodeCAServer
 // for forward compatibility.
 //
-// NodeCA gives a node its certificate: it asks, then waits until it is signed. It needs no
-// certificate for either.
+// NodeCA issues node certificates. A node submits a request and then waits for it to be signed.
+// Neither call requires a client certificate.
 type NodeCAServer interface {
-	// IssueNodeCertificate asks for a certificate. With a certificate of the cluster it renews
-	// that node's; otherwise the token admits a new node and gives it a role. INVALID_ARGUMENT
-	// for a token that does not fit.
+	// IssueNodeCertificate submits a certificate request. A caller with a cluster certificate renews
+	// it. Otherwise the token admits a new node and determines its role. An invalid token returns
+	// INVALID_ARGUMENT.
 	IssueNodeCertificate(context.Context, *IssueNodeCertificateRequest) (*IssueNodeCertificateResponse, error)
-	// NodeCertificateStatus waits until the certificate is ISSUED, FAILED or to ROTATE, and
-	// returns it.
+	// NodeCertificateStatus blocks until the certificate's state is ISSUED, FAILED or ROTATE.
 	NodeCertificateStatus(context.Context, *NodeCertificateStatusRequest) (*NodeCertificateStatusResponse, error)
 	mustEmbedUnimplementedNodeCAServer()
 }

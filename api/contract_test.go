@@ -78,7 +78,7 @@ func messageTypes(list protoreflect.MessageDescriptors) (types []protoreflect.Me
 	return types
 }
 
-func TestEveryMethodSaysWhoMayCallIt(t *testing.T) {
+func TestEveryMethodHasAuthorization(t *testing.T) {
 	t.Parallel()
 	known := []string{"swarm-manager", "swarm-worker"}
 	methods := 0

@@ -22,12 +22,11 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// AssignmentAction says to have it like this, or to have it no more.
 type AssignmentChange_AssignmentAction int32
 
 const (
 	AssignmentChange_UPDATE AssignmentChange_AssignmentAction = 0
-	// Of what is removed only the ID counts; for a volume all of it is there.
+	// Only the ID is significant, except for volumes, which are sent in full.
 	AssignmentChange_REMOVE AssignmentChange_AssignmentAction = 1
 )
 
@@ -70,13 +69,12 @@ func (AssignmentChange_AssignmentAction) EnumDescriptor() ([]byte, []int) {
 	return file_api_dispatcher_proto_rawDescGZIP(), []int{12, 0}
 }
 
-// Type says whether a message stands for itself.
 type AssignmentsMessage_Type int32
 
 const (
-	// All that the node is to have: what is not in it goes.
+	// The full set. The agent removes anything not listed.
 	AssignmentsMessage_COMPLETE AssignmentsMessage_Type = 0
-	// What differs from the set that applies_to names.
+	// Changes relative to the set identified by applies_to.
 	AssignmentsMessage_INCREMENTAL AssignmentsMessage_Type = 1
 )
 
@@ -119,11 +117,10 @@ func (AssignmentsMessage_Type) EnumDescriptor() ([]byte, []int) {
 	return file_api_dispatcher_proto_rawDescGZIP(), []int{13, 0}
 }
 
-// SessionRequest is an agent that introduces itself.
 type SessionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Description *NodeDescription       `protobuf:"bytes,1,opt,name=description,proto3" json:"description,omitempty"`
-	// A session to go on with; empty, or one that is not known, starts another.
+	// The session to resume. An empty or unknown ID starts a new session.
 	SessionId     string `protobuf:"bytes,2,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -173,16 +170,16 @@ func (x *SessionRequest) GetSessionId() string {
 	return ""
 }
 
-// SessionMessage is all that an agent must know beside its assignments.
+// SessionMessage carries the cluster state that an agent needs besides its assignments.
 type SessionMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// To be named in all further calls.
+	// Required in all subsequent calls.
 	SessionId string `protobuf:"bytes,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// The agent's own node, as stored.
 	Node *Node `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
-	// Where else the agent may turn to.
+	// Managers that the agent may connect to.
 	Managers []*WeightedPeer `protobuf:"bytes,3,rep,name=managers,proto3" json:"managers,omitempty"`
-	// For traffic between nodes; the highest lamport_time counts.
+	// Keys for traffic between nodes, ordered by lamport_time.
 	NetworkBootstrapKeys []*EncryptionKey `protobuf:"bytes,4,rep,name=network_bootstrap_keys,json=networkBootstrapKeys,proto3" json:"network_bootstrap_keys,omitempty"`
 	// Trusted roots, PEM.
 	RootCA        []byte `protobuf:"bytes,5,opt,name=RootCA,proto3" json:"RootCA,omitempty"`
@@ -255,7 +252,6 @@ func (x *SessionMessage) GetRootCA() []byte {
 	return nil
 }
 
-// HeartbeatRequest is a sign of life.
 type HeartbeatRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	SessionId     string                 `protobuf:"bytes,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
@@ -300,10 +296,9 @@ func (x *HeartbeatRequest) GetSessionId() string {
 	return ""
 }
 
-// HeartbeatResponse says when to send the next.
 type HeartbeatResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// From now; varies a little so that agents spread.
+	// Delay until the next heartbeat, with jitter.
 	Period        *durationpb.Duration `protobuf:"bytes,1,opt,name=period,proto3" json:"period,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -346,7 +341,6 @@ func (x *HeartbeatResponse) GetPeriod() *durationpb.Duration {
 	return nil
 }
 
-// UpdateTaskStatusRequest says what became of some tasks.
 type UpdateTaskStatusRequest struct {
 	state         protoimpl.MessageState                      `protogen:"open.v1"`
 	SessionId     string                                      `protobuf:"bytes,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
@@ -399,7 +393,6 @@ func (x *UpdateTaskStatusRequest) GetUpdates() []*UpdateTaskStatusRequest_TaskSt
 	return nil
 }
 
-// UpdateTaskStatusResponse says that it is stored.
 type UpdateTaskStatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -436,7 +429,6 @@ func (*UpdateTaskStatusResponse) Descriptor() ([]byte, []int) {
 	return file_api_dispatcher_proto_rawDescGZIP(), []int{5}
 }
 
-// UpdateVolumeStatusRequest says what became of some volumes.
 type UpdateVolumeStatusRequest struct {
 	state         protoimpl.MessageState                          `protogen:"open.v1"`
 	SessionId     string                                          `protobuf:"bytes,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
@@ -489,7 +481,6 @@ func (x *UpdateVolumeStatusRequest) GetUpdates() []*UpdateVolumeStatusRequest_Vo
 	return nil
 }
 
-// UpdateVolumeStatusResponse says that it is stored.
 type UpdateVolumeStatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -526,7 +517,6 @@ func (*UpdateVolumeStatusResponse) Descriptor() ([]byte, []int) {
 	return file_api_dispatcher_proto_rawDescGZIP(), []int{7}
 }
 
-// TasksRequest asks for the node's tasks.
 type TasksRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	SessionId     string                 `protobuf:"bytes,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
@@ -571,7 +561,7 @@ func (x *TasksRequest) GetSessionId() string {
 	return ""
 }
 
-// TasksMessage holds all tasks of the node from ASSIGNED on.
+// TasksMessage holds all of the node's tasks in state ASSIGNED or later.
 type TasksMessage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tasks         []*Task                `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
@@ -616,7 +606,6 @@ func (x *TasksMessage) GetTasks() []*Task {
 	return nil
 }
 
-// AssignmentsRequest asks for the node's assignments.
 type AssignmentsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	SessionId     string                 `protobuf:"bytes,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
@@ -661,7 +650,7 @@ func (x *AssignmentsRequest) GetSessionId() string {
 	return ""
 }
 
-// Assignment is something that a node is to have.
+// Assignment is an object delivered to a node.
 type Assignment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Item:
@@ -776,7 +765,7 @@ func (*Assignment_Config) isAssignment_Item() {}
 
 func (*Assignment_Volume) isAssignment_Item() {}
 
-// AssignmentChange says what is to become of one assignment.
+// AssignmentChange adds, updates or removes one assignment.
 type AssignmentChange struct {
 	state         protoimpl.MessageState            `protogen:"open.v1"`
 	Assignment    *Assignment                       `protobuf:"bytes,1,opt,name=assignment,proto3" json:"assignment,omitempty"`
@@ -829,16 +818,16 @@ func (x *AssignmentChange) GetAction() AssignmentChange_AssignmentAction {
 	return AssignmentChange_UPDATE
 }
 
-// AssignmentsMessage is a step from one set of assignments to the next, in less than 4 MiB.
+// AssignmentsMessage updates a node's assignment set. It is smaller than 4 MiB.
 type AssignmentsMessage struct {
 	state protoimpl.MessageState  `protogen:"open.v1"`
 	Type  AssignmentsMessage_Type `protobuf:"varint,1,opt,name=type,proto3,enum=docker.swarmkit.v1.AssignmentsMessage_Type" json:"type,omitempty"`
-	// The results_in of the message before; empty in the first. A gap means that a message is
-	// missing: ask again.
+	// The results_in of the previous message, or empty in the first. On a mismatch the agent must
+	// reopen the stream.
 	AppliesTo string `protobuf:"bytes,2,opt,name=applies_to,json=appliesTo,proto3" json:"applies_to,omitempty"`
-	// A counter of this stream, in decimal.
+	// A per-stream sequence number, in decimal.
 	ResultsIn string `protobuf:"bytes,3,opt,name=results_in,json=resultsIn,proto3" json:"results_in,omitempty"`
-	// In an order that need not matter: take secrets and configs before tasks.
+	// Unordered. Agents apply secrets and configs before tasks.
 	Changes       []*AssignmentChange `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -959,7 +948,7 @@ func (x *UpdateTaskStatusRequest_TaskStatusUpdate) GetStatus() *TaskStatus {
 type UpdateVolumeStatusRequest_VolumeStatusUpdate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The node no longer uses it, so that the controller may take it back.
+	// The node has released the volume, so the controller may unpublish it.
 	Unpublished   bool `protobuf:"varint,2,opt,name=unpublished,proto3" json:"unpublished,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

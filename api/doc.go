@@ -1,7 +1,6 @@
-// Package api is the wire contract docker.swarmkit.v1: messages, enums and
-// services, a .proto file for each subject, and the Go made from them.
+// Package api contains the docker.swarmkit.v1 protocol definitions and the code generated from
+// them. Validation and other logic live in package model.
 //
-// Words only: rules about them live in package model. Field numbers and names
-// are those of the contract and never change; fields of our own never enter
-// these messages (see package skep for those). Unknown fields survive a round trip.
+// Field names and numbers match SwarmKit's and never change. Skep adds no fields to these
+// messages; its extensions are in package skep. Unknown fields survive a round trip.
 package api

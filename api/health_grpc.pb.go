@@ -26,10 +26,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Health tells whether parts of a manager work.
+// Health reports the status of a manager's components.
 type HealthClient interface {
-	// Check answers with the status of a service: "" is the whole, "Raft" the part in the group,
-	// "ControlAPI" the local socket. NOT_FOUND for another.
+	// Check returns the status of "" (the server), "Raft" or "ControlAPI". Other names return
+	// NOT_FOUND.
 	Check(ctx context.Context, in *HealthCheckRequest, opts ...grpc.CallOption) (*HealthCheckResponse, error)
 }
 
@@ -55,10 +55,10 @@ func (c *healthClient) Check(ctx context.Context, in *HealthCheckRequest, opts .
 // All implementations must embed UnimplementedHealthServer
 // for forward compatibility.
 //
-// Health tells whether parts of a manager work.
+// Health reports the status of a manager's components.
 type HealthServer interface {
-	// Check answers with the status of a service: "" is the whole, "Raft" the part in the group,
-	// "ControlAPI" the local socket. NOT_FOUND for another.
+	// Check returns the status of "" (the server), "Raft" or "ControlAPI". Other names return
+	// NOT_FOUND.
 	Check(context.Context, *HealthCheckRequest) (*HealthCheckResponse, error)
 	mustEmbedUnimplementedHealthServer()
 }

@@ -22,7 +22,6 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// LogStream says where a message was written.
 type LogStream int32
 
 const (
@@ -72,16 +71,16 @@ func (LogStream) EnumDescriptor() ([]byte, []int) {
 	return file_api_logbroker_proto_rawDescGZIP(), []int{0}
 }
 
-// LogSubscriptionOptions say which messages are wanted.
+// LogSubscriptionOptions filters log messages.
 type LogSubscriptionOptions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// None is all.
+	// Empty selects all streams.
 	Streams []LogStream `protobuf:"varint,1,rep,name=streams,proto3,enum=docker.swarmkit.v1.LogStream" json:"streams,omitempty"`
-	// Goes on with what is written from now on, also by tasks that start later.
+	// Keep streaming new output, including that of tasks started later.
 	Follow bool `protobuf:"varint,2,opt,name=follow,proto3" json:"follow,omitempty"`
-	// 0 is all; -(N+1) is the last N lines.
+	// 0 selects all lines; -(N+1) selects the last N.
 	Tail int64 `protobuf:"varint,3,opt,name=tail,proto3" json:"tail,omitempty"`
-	// Nothing older.
+	// Skip messages older than this.
 	Since         *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -145,7 +144,7 @@ func (x *LogSubscriptionOptions) GetSince() *timestamppb.Timestamp {
 	return nil
 }
 
-// LogSelector says whose messages are wanted: of all that any field names. Empty is
+// LogSelector selects the tasks that match any of its fields. An empty selector returns
 // INVALID_ARGUMENT.
 type LogSelector struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -207,7 +206,7 @@ func (x *LogSelector) GetTaskIds() []string {
 	return nil
 }
 
-// LogContext says where a message comes from.
+// LogContext identifies the source of a message.
 type LogContext struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ServiceId     string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
@@ -268,7 +267,7 @@ func (x *LogContext) GetTaskId() string {
 	return ""
 }
 
-// LogAttr is a detail that a log driver adds.
+// LogAttr is an attribute added by a log driver.
 type LogAttr struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -321,11 +320,11 @@ func (x *LogAttr) GetValue() string {
 	return ""
 }
 
-// LogMessage is a piece of what a task wrote, mostly a line.
+// LogMessage is a chunk of task output, usually one line.
 type LogMessage struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Context *LogContext            `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// When the engine took it.
+	// When the engine captured the message.
 	Timestamp     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
 	Stream        LogStream              `protobuf:"varint,3,opt,name=stream,proto3,enum=docker.swarmkit.v1.LogStream" json:"stream,omitempty"`
 	Data          []byte                 `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
@@ -399,7 +398,6 @@ func (x *LogMessage) GetAttrs() []*LogAttr {
 	return nil
 }
 
-// SubscribeLogsRequest asks for messages.
 type SubscribeLogsRequest struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	Selector      *LogSelector            `protobuf:"bytes,1,opt,name=selector,proto3" json:"selector,omitempty"`
@@ -452,7 +450,7 @@ func (x *SubscribeLogsRequest) GetOptions() *LogSubscriptionOptions {
 	return nil
 }
 
-// SubscribeLogsMessage holds some messages, in the order of each task.
+// SubscribeLogsMessage is a batch of messages, ordered within each task.
 type SubscribeLogsMessage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Messages      []*LogMessage          `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
@@ -497,7 +495,6 @@ func (x *SubscribeLogsMessage) GetMessages() []*LogMessage {
 	return nil
 }
 
-// ListenSubscriptionsRequest asks for the subscriptions that concern the caller.
 type ListenSubscriptionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -534,13 +531,13 @@ func (*ListenSubscriptionsRequest) Descriptor() ([]byte, []int) {
 	return file_api_logbroker_proto_rawDescGZIP(), []int{7}
 }
 
-// SubscriptionMessage is a subscription that begins or ends.
+// SubscriptionMessage opens or closes a subscription.
 type SubscriptionMessage struct {
 	state    protoimpl.MessageState  `protogen:"open.v1"`
 	Id       string                  `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Selector *LogSelector            `protobuf:"bytes,2,opt,name=selector,proto3" json:"selector,omitempty"`
 	Options  *LogSubscriptionOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
-	// It ends; the other fields but id are empty.
+	// Closes the subscription. Only id is also set.
 	Close         bool `protobuf:"varint,4,opt,name=close,proto3" json:"close,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -610,7 +607,7 @@ type PublishLogsMessage struct {
 	// The same in all messages of a stream.
 	SubscriptionId string        `protobuf:"bytes,1,opt,name=subscription_id,json=subscriptionId,proto3" json:"subscription_id,omitempty"`
 	Messages       []*LogMessage `protobuf:"bytes,2,rep,name=messages,proto3" json:"messages,omitempty"`
-	// The node has nothing more for it.
+	// The node has no more messages for the subscription.
 	Close         bool `protobuf:"varint,3,opt,name=close,proto3" json:"close,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -667,7 +664,6 @@ func (x *PublishLogsMessage) GetClose() bool {
 	return false
 }
 
-// PublishLogsResponse says that all was taken.
 type PublishLogsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

@@ -26,10 +26,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Logs is how users read what tasks write.
+// Logs streams task output to clients.
 type LogsClient interface {
-	// SubscribeLogs streams messages of the tasks that are selected. Without follow it ends when
-	// every node has sent what it has, with an error when some could not.
+	// SubscribeLogs streams the logs of the selected tasks. Without follow, the stream closes once
+	// every node has finished, with an error if some logs were unavailable.
 	SubscribeLogs(ctx context.Context, in *SubscribeLogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SubscribeLogsMessage], error)
 }
 
@@ -64,10 +64,10 @@ type Logs_SubscribeLogsClient = grpc.ServerStreamingClient[SubscribeLogsMessage]
 // All implementations must embed UnimplementedLogsServer
 // for forward compatibility.
 //
-// Logs is how users read what tasks write.
+// Logs streams task output to clients.
 type LogsServer interface {
-	// SubscribeLogs streams messages of the tasks that are selected. Without follow it ends when
-	// every node has sent what it has, with an error when some could not.
+	// SubscribeLogs streams the logs of the selected tasks. Without follow, the stream closes once
+	// every node has finished, with an error if some logs were unavailable.
 	SubscribeLogs(*SubscribeLogsRequest, grpc.ServerStreamingServer[SubscribeLogsMessage]) error
 	mustEmbedUnimplementedLogsServer()
 }
@@ -140,10 +140,9 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// LogBroker is how agents deliver what their tasks write.
+// LogBroker collects task output from agents.
 type LogBrokerClient interface {
-	// ListenSubscriptions tells a node which logs are asked for: those that are open, then new
-	// ones.
+	// ListenSubscriptions streams the node's open subscriptions, followed by new ones.
 	ListenSubscriptions(ctx context.Context, in *ListenSubscriptionsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SubscriptionMessage], error)
 	// PublishLogs delivers messages for one subscription. PERMISSION_DENIED for messages of
 	// another node.
@@ -194,10 +193,9 @@ type LogBroker_PublishLogsClient = grpc.ClientStreamingClient[PublishLogsMessage
 // All implementations must embed UnimplementedLogBrokerServer
 // for forward compatibility.
 //
-// LogBroker is how agents deliver what their tasks write.
+// LogBroker collects task output from agents.
 type LogBrokerServer interface {
-	// ListenSubscriptions tells a node which logs are asked for: those that are open, then new
-	// ones.
+	// ListenSubscriptions streams the node's open subscriptions, followed by new ones.
 	ListenSubscriptions(*ListenSubscriptionsRequest, grpc.ServerStreamingServer[SubscriptionMessage]) error
 	// PublishLogs delivers messages for one subscription. PERMISSION_DENIED for messages of
 	// another node.

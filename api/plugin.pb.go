@@ -4,8 +4,8 @@
 // 	protoc        (unknown)
 // source: api/plugin.proto
 
-// Method options that say who may call what. They never travel on the wire:
-// the server reads them from the descriptors when it starts.
+// Authorization options for RPC methods. They are not sent on the wire: the server reads them
+// from the descriptors at startup.
 
 package api
 
@@ -25,13 +25,13 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// TLSAuthorization is the rule of one RPC method.
+// TLSAuthorization is the access policy of an RPC method.
 type TLSAuthorization struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Organizational units of which the caller's certificate must carry one:
-	// "swarm-worker", "swarm-manager".
+	// The caller's certificate must have one of these organizational units: "swarm-worker",
+	// "swarm-manager".
 	Roles []string `protobuf:"bytes,1,rep,name=roles,proto3" json:"roles,omitempty"`
-	// True for methods that anyone may call, also without a certificate.
+	// Allow any caller, even without a certificate.
 	Insecure      bool `protobuf:"varint,2,opt,name=insecure,proto3" json:"insecure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -94,7 +94,7 @@ var file_api_plugin_proto_extTypes = []protoimpl.ExtensionInfo{
 
 // Extension fields to descriptorpb.MethodOptions.
 var (
-	// The rule of this method. A server refuses to start with a method that has none.
+	// Required on every method. The server does not start otherwise.
 	//
 	// optional docker.protobuf.plugin.TLSAuthorization tls_authorization = 73626345;
 	E_TlsAuthorization = &file_api_plugin_proto_extTypes[0]

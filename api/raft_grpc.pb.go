@@ -28,15 +28,15 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Raft is what managers say to each other about the log.
+// Raft carries raft messages between managers.
 type RaftClient interface {
 	// ProcessRaftMessage delivers a message. NOT_FOUND tells a sender that it has been removed
 	// and should stop.
 	ProcessRaftMessage(ctx context.Context, in *ProcessRaftMessageRequest, opts ...grpc.CallOption) (*ProcessRaftMessageResponse, error)
-	// StreamRaftMessage delivers one message in parts, of which each carries a piece of the
-	// snapshot; for what is too large for one call.
+	// StreamRaftMessage delivers a message that is too large for one call. Each request carries a
+	// chunk of the snapshot.
 	StreamRaftMessage(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[StreamRaftMessageRequest, StreamRaftMessageResponse], error)
-	// ResolveAddress says where a member is reached.
+	// ResolveAddress returns a member's address.
 	ResolveAddress(ctx context.Context, in *ResolveAddressRequest, opts ...grpc.CallOption) (*ResolveAddressResponse, error)
 }
 
@@ -85,15 +85,15 @@ func (c *raftClient) ResolveAddress(ctx context.Context, in *ResolveAddressReque
 // All implementations must embed UnimplementedRaftServer
 // for forward compatibility.
 //
-// Raft is what managers say to each other about the log.
+// Raft carries raft messages between managers.
 type RaftServer interface {
 	// ProcessRaftMessage delivers a message. NOT_FOUND tells a sender that it has been removed
 	// and should stop.
 	ProcessRaftMessage(context.Context, *ProcessRaftMessageRequest) (*ProcessRaftMessageResponse, error)
-	// StreamRaftMessage delivers one message in parts, of which each carries a piece of the
-	// snapshot; for what is too large for one call.
+	// StreamRaftMessage delivers a message that is too large for one call. Each request carries a
+	// chunk of the snapshot.
 	StreamRaftMessage(grpc.ClientStreamingServer[StreamRaftMessageRequest, StreamRaftMessageResponse]) error
-	// ResolveAddress says where a member is reached.
+	// ResolveAddress returns a member's address.
 	ResolveAddress(context.Context, *ResolveAddressRequest) (*ResolveAddressResponse, error)
 	mustEmbedUnimplementedRaftServer()
 }
@@ -213,12 +213,12 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// RaftMembership is how managers come and go.
+// RaftMembership adds and removes raft members.
 type RaftMembershipClient interface {
-	// Join makes the caller a member. The leader dials it back first and refuses one that it
-	// cannot reach.
+	// Join adds the caller as a member. The leader first dials the caller back and rejects it if it
+	// is unreachable.
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinResponse, error)
-	// Leave ends the membership of a manager; FAILED_PRECONDITION when no quorum would be left.
+	// Leave removes a member. It returns FAILED_PRECONDITION if that would lose quorum.
 	Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.CallOption) (*LeaveResponse, error)
 }
 
@@ -254,12 +254,12 @@ func (c *raftMembershipClient) Leave(ctx context.Context, in *LeaveRequest, opts
 // All implementations must embed UnimplementedRaftMembershipServer
 // for forward compatibility.
 //
-// RaftMembership is how managers come and go.
+// RaftMembership adds and removes raft members.
 type RaftMembershipServer interface {
-	// Join makes the caller a member. The leader dials it back first and refuses one that it
-	// cannot reach.
+	// Join adds the caller as a member. The leader first dials the caller back and rejects it if it
+	// is unreachable.
 	Join(context.Context, *JoinRequest) (*JoinResponse, error)
-	// Leave ends the membership of a manager; FAILED_PRECONDITION when no quorum would be left.
+	// Leave removes a member. It returns FAILED_PRECONDITION if that would lose quorum.
 	Leave(context.Context, *LeaveRequest) (*LeaveResponse, error)
 	mustEmbedUnimplementedRaftMembershipServer()
 }

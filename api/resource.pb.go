@@ -21,12 +21,10 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// AttachNetworkRequest says which network is wanted, and for whom.
 type AttachNetworkRequest struct {
-	state  protoimpl.MessageState   `protogen:"open.v1"`
-	Config *NetworkAttachmentConfig `protobuf:"bytes,1,opt,name=config,proto3" json:"config,omitempty"`
-	// The engine's name for it.
-	ContainerId   string `protobuf:"bytes,2,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	Config        *NetworkAttachmentConfig `protobuf:"bytes,1,opt,name=config,proto3" json:"config,omitempty"`
+	ContainerId   string                   `protobuf:"bytes,2,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -75,10 +73,9 @@ func (x *AttachNetworkRequest) GetContainerId() string {
 	return ""
 }
 
-// AttachNetworkResponse is the place on the network.
 type AttachNetworkResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// ID of the task that stands for it.
+	// ID of the attachment task.
 	AttachmentId  string `protobuf:"bytes,1,opt,name=attachment_id,json=attachmentId,proto3" json:"attachment_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -121,7 +118,6 @@ func (x *AttachNetworkResponse) GetAttachmentId() string {
 	return ""
 }
 
-// DetachNetworkRequest names the place to give back.
 type DetachNetworkRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AttachmentId  string                 `protobuf:"bytes,1,opt,name=attachment_id,json=attachmentId,proto3" json:"attachment_id,omitempty"`
@@ -166,7 +162,6 @@ func (x *DetachNetworkRequest) GetAttachmentId() string {
 	return ""
 }
 
-// DetachNetworkResponse says that it is given back.
 type DetachNetworkResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

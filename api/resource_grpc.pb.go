@@ -27,12 +27,11 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ResourceAllocator lets a container outside of services join a network of the cluster.
+// ResourceAllocator attaches standalone containers to swarm networks.
 type ResourceAllocatorClient interface {
-	// AttachNetwork asks for a place on an attachable network: a task without a service on the
-	// caller's node.
+	// AttachNetwork creates an attachment task on the caller's node. The network must be attachable.
 	AttachNetwork(ctx context.Context, in *AttachNetworkRequest, opts ...grpc.CallOption) (*AttachNetworkResponse, error)
-	// DetachNetwork gives it back.
+	// DetachNetwork removes an attachment.
 	DetachNetwork(ctx context.Context, in *DetachNetworkRequest, opts ...grpc.CallOption) (*DetachNetworkResponse, error)
 }
 
@@ -68,12 +67,11 @@ func (c *resourceAllocatorClient) DetachNetwork(ctx context.Context, in *DetachN
 // All implementations must embed UnimplementedResourceAllocatorServer
 // for forward compatibility.
 //
-// ResourceAllocator lets a container outside of services join a network of the cluster.
+// ResourceAllocator attaches standalone containers to swarm networks.
 type ResourceAllocatorServer interface {
-	// AttachNetwork asks for a place on an attachable network: a task without a service on the
-	// caller's node.
+	// AttachNetwork creates an attachment task on the caller's node. The network must be attachable.
 	AttachNetwork(context.Context, *AttachNetworkRequest) (*AttachNetworkResponse, error)
-	// DetachNetwork gives it back.
+	// DetachNetwork removes an attachment.
 	DetachNetwork(context.Context, *DetachNetworkRequest) (*DetachNetworkResponse, error)
 	mustEmbedUnimplementedResourceAllocatorServer()
 }

@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Version is the format of the rest.
+// Version identifies the snapshot format.
 type Snapshot_Version int32
 
 const (
@@ -182,11 +182,11 @@ func (x *StoreSnapshot) GetVolumes() []*Volume {
 	return nil
 }
 
-// ClusterSnapshot is the group that replicates it.
+// ClusterSnapshot holds the raft membership.
 type ClusterSnapshot struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Members []*RaftMember          `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
-	// IDs of former members, which are never let in again.
+	// Raft IDs of removed members, which can never rejoin.
 	Removed       []uint64 `protobuf:"varint,2,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -236,7 +236,7 @@ func (x *ClusterSnapshot) GetRemoved() []uint64 {
 	return nil
 }
 
-// Snapshot is what a snapshot of raft holds on the wire: all state as of one entry of the log.
+// Snapshot is the wire format of a raft snapshot: the full state at one log index.
 type Snapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       Snapshot_Version       `protobuf:"varint,1,opt,name=version,proto3,enum=docker.swarmkit.v1.Snapshot_Version" json:"version,omitempty"`

@@ -77,38 +77,38 @@ func (ResourceType) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{0}
 }
 
-// TaskState is a task's life. The observed state only moves up; the numbers leave room between
-// the steps. As a desired state it is one of READY, RUNNING, COMPLETE, SHUTDOWN and REMOVE.
+// TaskState is a stage in a task's life cycle. The observed state never decreases. Valid desired
+// states are READY, RUNNING, COMPLETE, SHUTDOWN and REMOVE.
 type TaskState int32
 
 const (
-	// Made by the orchestrator.
+	// Created by the orchestrator.
 	TaskState_NEW TaskState = 0
-	// Has what it needs of the allocator; waits for a node.
+	// Allocated and waiting to be scheduled.
 	TaskState_PENDING TaskState = 64
-	// Has a node, written by the scheduler. From here on resources are held.
+	// Scheduled on a node, whose resources it now holds.
 	TaskState_ASSIGNED TaskState = 192
-	// The agent has it. All later states but ORPHANED come from there.
+	// Received by the agent, which reports all later states except ORPHANED.
 	TaskState_ACCEPTED TaskState = 256
-	// What it needs is being fetched.
+	// Fetching the image and other dependencies.
 	TaskState_PREPARING TaskState = 320
-	// Could start.
+	// Ready to start.
 	TaskState_READY TaskState = 384
-	// Is being started, or not healthy yet.
+	// Starting, or not yet healthy.
 	TaskState_STARTING TaskState = 448
-	// Runs and is healthy.
+	// Running and healthy.
 	TaskState_RUNNING TaskState = 512
-	// Ended by itself with success.
+	// Exited successfully.
 	TaskState_COMPLETE TaskState = 576
-	// Was asked to end and did.
+	// Stopped on request.
 	TaskState_SHUTDOWN TaskState = 640
-	// Ended by itself without success, or became unhealthy.
+	// Exited with an error, or became unhealthy.
 	TaskState_FAILED TaskState = 704
 	// Could not be started.
 	TaskState_REJECTED TaskState = 768
-	// Desired only: end, then delete the record.
+	// Desired state only: stop the task, then delete it.
 	TaskState_REMOVE TaskState = 800
-	// Its node is gone or was silent too long; how it ended is not known.
+	// The node was removed or has been down for too long. The outcome is unknown.
 	TaskState_ORPHANED TaskState = 832
 )
 
@@ -175,7 +175,7 @@ func (TaskState) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{1}
 }
 
-// NodeRole says what a node does in the cluster. Managers run tasks too.
+// NodeRole is a node's role. Managers also run tasks.
 type NodeRole int32
 
 const (
@@ -222,7 +222,6 @@ func (NodeRole) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{2}
 }
 
-// Reachability says whether a manager can be reached from the leader.
 type RaftMemberStatus_Reachability int32
 
 const (
@@ -272,17 +271,16 @@ func (RaftMemberStatus_Reachability) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{14, 0}
 }
 
-// State says whether the node's agent is heard from.
 type NodeStatus_State int32
 
 const (
-	// Not heard from since the leader began to lead.
+	// The node has not contacted the current leader yet.
 	NodeStatus_UNKNOWN NodeStatus_State = 0
 	// Missed its heartbeats; its tasks are replaced elsewhere.
 	NodeStatus_DOWN NodeStatus_State = 1
 	// Has a session.
 	NodeStatus_READY NodeStatus_State = 2
-	// Left its session in order; looking for another manager.
+	// Closed its session cleanly and is reconnecting.
 	NodeStatus_DISCONNECTED NodeStatus_State = 3
 )
 
@@ -329,19 +327,18 @@ func (NodeStatus_State) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{15, 0}
 }
 
-// Type says what is mounted.
 type Mount_Type int32
 
 const (
-	// A path of the node.
+	// A host path.
 	Mount_BIND Mount_Type = 0
-	// A volume of the engine, made when it is missing.
+	// An engine volume, created if missing.
 	Mount_VOLUME Mount_Type = 1
-	// Memory.
+	// An in-memory file system.
 	Mount_TMPFS Mount_Type = 2
-	// A named pipe of Windows.
+	// A Windows named pipe.
 	Mount_NPIPE Mount_Type = 3
-	// A Volume of the cluster, through its CSI plugin.
+	// A CSI cluster volume.
 	Mount_CLUSTER Mount_Type = 4
 )
 
@@ -390,8 +387,7 @@ func (Mount_Type) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{17, 0}
 }
 
-// Consistency says how far host and container may see different content; only some platforms
-// care.
+// Consistency is the cache consistency between host and container. Most platforms ignore it.
 type Mount_Consistency int32
 
 const (
@@ -444,7 +440,7 @@ func (Mount_Consistency) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{17, 1}
 }
 
-// Propagation says how mounts made later travel between host and container, as in mount(2).
+// Propagation is the mount propagation mode; see mount(2).
 type Mount_BindOptions_Propagation int32
 
 const (
@@ -503,12 +499,12 @@ func (Mount_BindOptions_Propagation) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{17, 0, 0}
 }
 
-// RestartCondition says which ends lead to a new task. Jobs take ANY as ON_FAILURE.
+// RestartCondition selects which terminated tasks are replaced. Jobs treat ANY as ON_FAILURE.
 type RestartPolicy_RestartCondition int32
 
 const (
 	RestartPolicy_NONE RestartPolicy_RestartCondition = 0
-	// All but COMPLETE.
+	// Any terminal state except COMPLETE.
 	RestartPolicy_ON_FAILURE RestartPolicy_RestartCondition = 1
 	RestartPolicy_ANY        RestartPolicy_RestartCondition = 2
 )
@@ -554,7 +550,7 @@ func (RestartPolicy_RestartCondition) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{18, 0}
 }
 
-// FailureAction says what to do when too many new tasks fail.
+// FailureAction is taken when too many updated tasks fail.
 type UpdateConfig_FailureAction int32
 
 const (
@@ -604,12 +600,12 @@ func (UpdateConfig_FailureAction) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{19, 0}
 }
 
-// UpdateOrder says which of the two tasks of a slot goes first.
+// UpdateOrder determines whether the old task stops before the new one starts.
 type UpdateConfig_UpdateOrder int32
 
 const (
 	UpdateConfig_STOP_FIRST UpdateConfig_UpdateOrder = 0
-	// For a moment both run.
+	// The old and new tasks overlap briefly.
 	UpdateConfig_START_FIRST UpdateConfig_UpdateOrder = 1
 )
 
@@ -652,7 +648,6 @@ func (UpdateConfig_UpdateOrder) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{19, 1}
 }
 
-// UpdateState says where the update, or the way back, stands.
 type UpdateStatus_UpdateState int32
 
 const (
@@ -714,7 +709,7 @@ func (UpdateStatus_UpdateState) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{20, 0}
 }
 
-// AddressFamily says which kind of addresses; the numbers are those of IP's versions.
+// AddressFamily is the IP version.
 type IPAMConfig_AddressFamily int32
 
 const (
@@ -764,7 +759,6 @@ func (IPAMConfig_AddressFamily) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{25, 0}
 }
 
-// Protocol says what the port speaks.
 type PortConfig_Protocol int32
 
 const (
@@ -814,13 +808,12 @@ func (PortConfig_Protocol) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{26, 0}
 }
 
-// PublishMode says where the published port is open.
 type PortConfig_PublishMode int32
 
 const (
-	// On every node, and leads to any task of the service.
+	// Published on every node and balanced across the service's tasks.
 	PortConfig_INGRESS PortConfig_PublishMode = 0
-	// On the task's node only, and leads to that task.
+	// Published only on the task's node.
 	PortConfig_HOST PortConfig_PublishMode = 1
 )
 
@@ -863,20 +856,19 @@ func (PortConfig_PublishMode) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{26, 1}
 }
 
-// State says what is to be done for the certificate.
 type IssuanceStatus_State int32
 
 const (
 	IssuanceStatus_UNKNOWN IssuanceStatus_State = 0
-	// Asked for again by a node that has one; is signed at once.
+	// A renewal, which is signed immediately.
 	IssuanceStatus_RENEW IssuanceStatus_State = 1
-	// Asked for by a new node; is signed once the node is accepted.
+	// A new node's request, which is signed once the node is accepted.
 	IssuanceStatus_PENDING IssuanceStatus_State = 2
 	// Signed.
 	IssuanceStatus_ISSUED IssuanceStatus_State = 3
-	// Refused; err says why.
+	// Rejected; see err.
 	IssuanceStatus_FAILED IssuanceStatus_State = 4
-	// The node must ask for a new one: the root is being replaced.
+	// The node must renew because the root is being rotated.
 	IssuanceStatus_ROTATE IssuanceStatus_State = 5
 )
 
@@ -927,7 +919,6 @@ func (IssuanceStatus_State) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{31, 0}
 }
 
-// CAProtocol says how it is spoken to.
 type ExternalCA_CAProtocol int32
 
 const (
@@ -971,7 +962,6 @@ func (ExternalCA_CAProtocol) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{33, 0}
 }
 
-// Algorithm is what the key is for.
 type EncryptionKey_Algorithm int32
 
 const (
@@ -1015,7 +1005,6 @@ func (EncryptionKey_Algorithm) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{46, 0}
 }
 
-// Algorithm says how the data is sealed.
 type MaybeEncryptedRecord_Algorithm int32
 
 const (
@@ -1065,7 +1054,6 @@ func (MaybeEncryptedRecord_Algorithm) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{54, 0}
 }
 
-// SeccompMode says where the profile comes from.
 type Privileges_SeccompOpts_SeccompMode int32
 
 const (
@@ -1115,7 +1103,6 @@ func (Privileges_SeccompOpts_SeccompMode) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{56, 2, 0}
 }
 
-// AppArmorMode is the engine's profile, or none.
 type Privileges_AppArmorOpts_AppArmorMode int32
 
 const (
@@ -1162,7 +1149,7 @@ func (Privileges_AppArmorOpts_AppArmorMode) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{56, 3, 0}
 }
 
-// Scope says on how many nodes a volume may be in use.
+// Scope limits how many nodes may use the volume at once.
 type VolumeAccessMode_Scope int32
 
 const (
@@ -1209,17 +1196,17 @@ func (VolumeAccessMode_Scope) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{58, 0}
 }
 
-// Sharing says how many tasks may use a volume.
+// Sharing limits how many tasks may use the volume at once.
 type VolumeAccessMode_Sharing int32
 
 const (
 	// One task.
 	VolumeAccessMode_NONE VolumeAccessMode_Sharing = 0
-	// Any number that only read.
+	// Any number of readers.
 	VolumeAccessMode_READ_ONLY VolumeAccessMode_Sharing = 1
-	// Any number, one of which writes.
+	// Any number of readers and one writer.
 	VolumeAccessMode_ONE_WRITER VolumeAccessMode_Sharing = 2
-	// Any number.
+	// Any number of readers and writers.
 	VolumeAccessMode_ALL VolumeAccessMode_Sharing = 3
 )
 
@@ -1266,7 +1253,6 @@ func (VolumeAccessMode_Sharing) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{58, 1}
 }
 
-// State is the next step of the way in, and out again.
 type VolumePublishStatus_State int32
 
 const (
@@ -1274,9 +1260,9 @@ const (
 	VolumePublishStatus_PENDING_PUBLISH VolumePublishStatus_State = 0
 	// The node may stage and use it.
 	VolumePublishStatus_PUBLISHED VolumePublishStatus_State = 1
-	// The node must give it up first.
+	// The node must unpublish it.
 	VolumePublishStatus_PENDING_NODE_UNPUBLISH VolumePublishStatus_State = 2
-	// The controller must take it back.
+	// The controller must unpublish it.
 	VolumePublishStatus_PENDING_UNPUBLISH VolumePublishStatus_State = 3
 )
 
@@ -1382,11 +1368,11 @@ func (VolumeCapability_AccessMode_Mode) EnumDescriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{67, 2, 0}
 }
 
-// Version is the state of an object: which commit wrote it. An update names the version that it
-// was made from, and is refused as out of sequence when the object has another by then.
+// Version identifies the write that last changed an object. An update that carries a stale
+// version is rejected as out of sequence.
 type Version struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Grows with every write; the versions of two objects may be compared.
+	// Increases with every write and is comparable across objects.
 	Index         uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1429,7 +1415,7 @@ func (x *Version) GetIndex() uint64 {
 	return 0
 }
 
-// IndexEntry is one entry of a custom index: objects are found by key and value in Watch.
+// IndexEntry is an entry in a custom index, which Watch can filter on.
 type IndexEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1482,13 +1468,13 @@ func (x *IndexEntry) GetVal() string {
 	return ""
 }
 
-// Annotations are what a user says about an object.
+// Annotations hold an object's user-defined name and labels.
 type Annotations struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unique among objects of its kind, whatever the case of its letters. Services and networks:
-	// letters, digits, "-" and "_", at most 63. Secrets and configs: "." too, at most 64.
+	// Unique per kind, ignoring case. Service and network names have up to 63 letters, digits, "-"
+	// and "_". Secret and config names have up to 64 and may also contain ".".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Free key-value pairs. Keys under "skep." are Skep's own.
+	// Arbitrary key-value pairs. The "skep." prefix is reserved.
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Custom indexes in which the object is found.
 	Indices       []*IndexEntry `protobuf:"bytes,4,rep,name=indices,proto3" json:"indices,omitempty"`
@@ -1547,7 +1533,7 @@ func (x *Annotations) GetIndices() []*IndexEntry {
 	return nil
 }
 
-// NamedGenericResource is one particular piece of a resource: "gpu" "UUID-1".
+// NamedGenericResource is one identifiable unit of a resource, such as gpu=UUID-1.
 type NamedGenericResource struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -1600,7 +1586,7 @@ func (x *NamedGenericResource) GetValue() string {
 	return ""
 }
 
-// DiscreteGenericResource is a number of equal pieces of a resource: 4 of "ssd".
+// DiscreteGenericResource is a count of interchangeable units, such as ssd=4.
 type DiscreteGenericResource struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -1653,8 +1639,8 @@ func (x *DiscreteGenericResource) GetValue() int64 {
 	return 0
 }
 
-// GenericResource is a resource that only its users know the meaning of. A node offers either
-// form; a task reserves discrete ones and is assigned either.
+// GenericResource is a user-defined resource. Nodes advertise either form. Tasks reserve discrete
+// counts and may be assigned either form.
 type GenericResource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Resource:
@@ -1737,7 +1723,7 @@ func (*GenericResource_NamedResourceSpec) isGenericResource_Resource() {}
 
 func (*GenericResource_DiscreteResourceSpec) isGenericResource_Resource() {}
 
-// Resources are what a node has, or what a task takes.
+// Resources describes a node's capacity or a task's requirements.
 type Resources struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Billionths of a core: 1.5 cores are 1500000000. A task's is 0 (none) or at least 1000000.
@@ -1800,16 +1786,16 @@ func (x *Resources) GetGeneric() []*GenericResource {
 	return nil
 }
 
-// ResourceRequirements are what a task may use at most, and what is set aside for it.
+// ResourceRequirements holds a task's limits and reservations.
 type ResourceRequirements struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Enforced on the node; of no interest to the scheduler.
+	// Enforced on the node and ignored by the scheduler.
 	Limits *Resources `protobuf:"bytes,1,opt,name=limits,proto3" json:"limits,omitempty"`
-	// Held on the node from ASSIGNED until the task ends.
+	// Counted against the node from ASSIGNED until the task terminates.
 	Reservations *Resources `protobuf:"bytes,2,opt,name=reservations,proto3" json:"reservations,omitempty"`
-	// Swap beside memory in bytes; -1 is unlimited, unset is the engine's choice.
+	// Swap in addition to memory, in bytes; -1 is unlimited. Defaults to the engine's setting.
 	SwapBytes *wrapperspb.Int64Value `protobuf:"bytes,3,opt,name=swap_bytes,json=swapBytes,proto3" json:"swap_bytes,omitempty"`
-	// 0 to 100; unset is the node's own.
+	// 0 to 100. Defaults to the node's setting.
 	MemorySwappiness *wrapperspb.Int64Value `protobuf:"bytes,4,opt,name=memory_swappiness,json=memorySwappiness,proto3" json:"memory_swappiness,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1873,8 +1859,8 @@ func (x *ResourceRequirements) GetMemorySwappiness() *wrapperspb.Int64Value {
 	return nil
 }
 
-// Platform is what a program was built for. An empty field matches every platform; x86_64 is
-// amd64, aarch64 is arm64.
+// Platform is an operating system and architecture. An empty field matches anything. x86_64
+// equals amd64, and aarch64 equals arm64.
 type Platform struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "amd64", "arm64", …
@@ -1929,7 +1915,7 @@ func (x *Platform) GetOs() string {
 	return ""
 }
 
-// PluginDescription is something that a node can do through a plugin.
+// PluginDescription identifies a plugin available on a node.
 type PluginDescription struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "Network", "Volume", "Log", "Authorization", "Runtime", …
@@ -1984,7 +1970,7 @@ func (x *PluginDescription) GetName() string {
 	return ""
 }
 
-// EngineDescription is what runs the tasks of a node.
+// EngineDescription describes the engine that runs a node's tasks.
 type EngineDescription struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	EngineVersion string                 `protobuf:"bytes,1,opt,name=engine_version,json=engineVersion,proto3" json:"engine_version,omitempty"`
@@ -2046,14 +2032,13 @@ func (x *EngineDescription) GetPlugins() []*PluginDescription {
 	return nil
 }
 
-// NodeDescription is what an agent says of its machine, with each session; the dispatcher
-// stores it.
+// NodeDescription is reported by the agent when it opens a session.
 type NodeDescription struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Not unique: nodes are told apart by ID.
+	// Not necessarily unique.
 	Hostname string    `protobuf:"bytes,1,opt,name=hostname,proto3" json:"hostname,omitempty"`
 	Platform *Platform `protobuf:"bytes,2,opt,name=platform,proto3" json:"platform,omitempty"`
-	// The whole machine, not what is left of it.
+	// Total capacity, including reserved resources.
 	Resources *Resources         `protobuf:"bytes,3,opt,name=resources,proto3" json:"resources,omitempty"`
 	Engine    *EngineDescription `protobuf:"bytes,4,opt,name=engine,proto3" json:"engine,omitempty"`
 	TlsInfo   *NodeTLSInfo       `protobuf:"bytes,5,opt,name=tls_info,json=tlsInfo,proto3" json:"tls_info,omitempty"`
@@ -2143,8 +2128,8 @@ func (x *NodeDescription) GetCsiInfo() []*NodeCSIInfo {
 	return nil
 }
 
-// NodeTLSInfo says whom a node trusts and who issued its certificate; shows how far a root
-// rotation has come.
+// NodeTLSInfo holds a node's trust root and certificate issuer. It is used to track root
+// rotation.
 type NodeTLSInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Trusted roots, PEM.
@@ -2208,11 +2193,11 @@ func (x *NodeTLSInfo) GetCertIssuerPublicKey() []byte {
 	return nil
 }
 
-// NodeCSIInfo is what a CSI plugin says of the node it runs on.
+// NodeCSIInfo is the node information reported by a CSI plugin.
 type NodeCSIInfo struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	PluginName string                 `protobuf:"bytes,1,opt,name=plugin_name,json=pluginName,proto3" json:"plugin_name,omitempty"`
-	// The plugin's name for the node, not the cluster's.
+	// The plugin's ID for the node, which differs from the swarm node ID.
 	NodeId string `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// 0 is no limit.
 	MaxVolumesPerNode  int64     `protobuf:"varint,3,opt,name=max_volumes_per_node,json=maxVolumesPerNode,proto3" json:"max_volumes_per_node,omitempty"`
@@ -2279,12 +2264,12 @@ func (x *NodeCSIInfo) GetAccessibleTopology() *Topology {
 	return nil
 }
 
-// RaftMemberStatus is how a manager sees another one.
+// RaftMemberStatus is a member's status as seen by another manager.
 type RaftMemberStatus struct {
 	state        protoimpl.MessageState        `protogen:"open.v1"`
 	Leader       bool                          `protobuf:"varint,1,opt,name=leader,proto3" json:"leader,omitempty"`
 	Reachability RaftMemberStatus_Reachability `protobuf:"varint,2,opt,name=reachability,proto3,enum=docker.swarmkit.v1.RaftMemberStatus_Reachability" json:"reachability,omitempty"`
-	// Why, when it cannot be reached.
+	// The reason the member is unreachable.
 	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2341,11 +2326,11 @@ func (x *RaftMemberStatus) GetMessage() string {
 	return ""
 }
 
-// NodeStatus is what the dispatcher knows of a node.
+// NodeStatus is a node's liveness as seen by the dispatcher.
 type NodeStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State NodeStatus_State       `protobuf:"varint,1,opt,name=state,proto3,enum=docker.swarmkit.v1.NodeStatus_State" json:"state,omitempty"`
-	// Why, for people.
+	// Human-readable reason for the state.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// IP address from which the agent was last seen; constraints see it as node.ip.
 	Addr          string `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`
@@ -2450,13 +2435,13 @@ func (x *Image) GetReference() string {
 	return ""
 }
 
-// Mount is something that a container sees in its file system.
+// Mount is a file system mount in a container.
 type Mount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Type  Mount_Type             `protobuf:"varint,1,opt,name=type,proto3,enum=docker.swarmkit.v1.Mount_Type" json:"type,omitempty"`
 	// A path, a volume's name, or for CLUSTER a name or "group:NAME". Templates are expanded.
 	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
-	// Path in the container; one mount for each.
+	// Path in the container. Must be unique.
 	Target        string               `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
 	Readonly      bool                 `protobuf:"varint,4,opt,name=readonly,proto3" json:"readonly,omitempty"`
 	Consistency   Mount_Consistency    `protobuf:"varint,8,opt,name=consistency,proto3,enum=docker.swarmkit.v1.Mount_Consistency" json:"consistency,omitempty"`
@@ -2553,15 +2538,15 @@ func (x *Mount) GetTmpfsOptions() *Mount_TmpfsOptions {
 	return nil
 }
 
-// RestartPolicy says what happens after a task of a service has ended.
+// RestartPolicy controls the replacement of terminated tasks.
 type RestartPolicy struct {
 	state     protoimpl.MessageState         `protogen:"open.v1"`
 	Condition RestartPolicy_RestartCondition `protobuf:"varint,1,opt,name=condition,proto3,enum=docker.swarmkit.v1.RestartPolicy_RestartCondition" json:"condition,omitempty"`
-	// Between the end of one task and the start of the next; unset is 5 s.
+	// Delay before the replacement starts. Defaults to 5 s.
 	Delay *durationpb.Duration `protobuf:"bytes,2,opt,name=delay,proto3" json:"delay,omitempty"`
-	// Restarts of one slot within window; 0 is no limit.
+	// Maximum restarts per slot within window; 0 is unlimited.
 	MaxAttempts uint64 `protobuf:"varint,3,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
-	// How far back attempts count; unset or 0 is since the last change of the spec.
+	// Period over which attempts are counted. Defaults to the time since the spec last changed.
 	Window        *durationpb.Duration `protobuf:"bytes,4,opt,name=window,proto3" json:"window,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2625,17 +2610,17 @@ func (x *RestartPolicy) GetWindow() *durationpb.Duration {
 	return nil
 }
 
-// UpdateConfig says how a new spec replaces an old one.
+// UpdateConfig controls a rolling update.
 type UpdateConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Slots at a time; 0 is all at once.
+	// Number of slots updated concurrently; 0 is unlimited.
 	Parallelism uint64 `protobuf:"varint,1,opt,name=parallelism,proto3" json:"parallelism,omitempty"`
-	// Between the end of one slot and the start of the next.
+	// Delay between finishing one slot and starting the next.
 	Delay         *durationpb.Duration       `protobuf:"bytes,2,opt,name=delay,proto3" json:"delay,omitempty"`
 	FailureAction UpdateConfig_FailureAction `protobuf:"varint,3,opt,name=failure_action,json=failureAction,proto3,enum=docker.swarmkit.v1.UpdateConfig_FailureAction" json:"failure_action,omitempty"`
-	// How long after it runs a new task's failure still counts; unset is 5 s.
+	// How long a new task is monitored for failure after it starts. Defaults to 5 s.
 	Monitor *durationpb.Duration `protobuf:"bytes,4,opt,name=monitor,proto3" json:"monitor,omitempty"`
-	// 0 to 1: more failed of those to replace is a failure of the update.
+	// Fraction of tasks, from 0 to 1, that may fail before failure_action is taken.
 	MaxFailureRatio float32                  `protobuf:"fixed32,5,opt,name=max_failure_ratio,json=maxFailureRatio,proto3" json:"max_failure_ratio,omitempty"`
 	Order           UpdateConfig_UpdateOrder `protobuf:"varint,6,opt,name=order,proto3,enum=docker.swarmkit.v1.UpdateConfig_UpdateOrder" json:"order,omitempty"`
 	unknownFields   protoimpl.UnknownFields
@@ -2714,13 +2699,13 @@ func (x *UpdateConfig) GetOrder() UpdateConfig_UpdateOrder {
 	return UpdateConfig_STOP_FIRST
 }
 
-// UpdateStatus says how far a service's update has come. Written by the orchestrator.
+// UpdateStatus is the progress of an update or rollback. Set by the orchestrator.
 type UpdateStatus struct {
 	state       protoimpl.MessageState   `protogen:"open.v1"`
 	State       UpdateStatus_UpdateState `protobuf:"varint,1,opt,name=state,proto3,enum=docker.swarmkit.v1.UpdateStatus_UpdateState" json:"state,omitempty"`
 	StartedAt   *timestamppb.Timestamp   `protobuf:"bytes,2,opt,name=started_at,json=startedAt,proto3" json:"started_at,omitempty"`
 	CompletedAt *timestamppb.Timestamp   `protobuf:"bytes,3,opt,name=completed_at,json=completedAt,proto3" json:"completed_at,omitempty"`
-	// Why, for people.
+	// Human-readable reason for the state.
 	Message       string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2784,12 +2769,12 @@ func (x *UpdateStatus) GetMessage() string {
 	return ""
 }
 
-// ContainerStatus is how the engine sees a task's container.
+// ContainerStatus is the engine's view of a task's container.
 type ContainerStatus struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ContainerId string                 `protobuf:"bytes,1,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
 	Pid         int32                  `protobuf:"varint,2,opt,name=pid,proto3" json:"pid,omitempty"`
-	// Once it has ended; 128 plus the number of the signal that ended it.
+	// Set after exit. 128+N if killed by signal N.
 	ExitCode      int32 `protobuf:"varint,3,opt,name=exit_code,json=exitCode,proto3" json:"exit_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2891,13 +2876,13 @@ func (x *PortStatus) GetPorts() []*PortConfig {
 	return nil
 }
 
-// TaskStatus is what is observed of a task. Its agent writes it from ACCEPTED on.
+// TaskStatus is a task's observed status. The agent reports it from ACCEPTED on.
 type TaskStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// When the state was observed, by the clock of who observed it.
+	// When the state was observed, on the observer's clock.
 	Timestamp *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
 	State     TaskState              `protobuf:"varint,2,opt,name=state,proto3,enum=docker.swarmkit.v1.TaskState" json:"state,omitempty"`
-	// What is going on, or why the task waits.
+	// Human-readable progress.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// Why it failed, or why it cannot be placed.
 	Err string `protobuf:"bytes,4,opt,name=err,proto3" json:"err,omitempty"`
@@ -2905,11 +2890,11 @@ type TaskStatus struct {
 	//
 	//	*TaskStatus_Container
 	RuntimeStatus isTaskStatus_RuntimeStatus `protobuf_oneof:"runtime_status"`
-	// Where host-mode ports ended up.
+	// The host-mode ports that were bound.
 	PortStatus *PortStatus `protobuf:"bytes,6,opt,name=port_status,json=portStatus,proto3" json:"port_status,omitempty"`
-	// ID of the manager that took the report.
+	// ID of the manager that stored the status.
 	AppliedBy string `protobuf:"bytes,7,opt,name=applied_by,json=appliedBy,proto3" json:"applied_by,omitempty"`
-	// When it did, by its clock.
+	// When the status was stored, on that manager's clock.
 	AppliedAt     *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=applied_at,json=appliedAt,proto3" json:"applied_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3025,9 +3010,9 @@ type NetworkAttachmentConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ID of the network; AttachNetwork takes a name too.
 	Target string `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
-	// Further names by which others on that network find the task.
+	// Additional DNS names for the task on this network.
 	Aliases []string `protobuf:"bytes,2,rep,name=aliases,proto3" json:"aliases,omitempty"`
-	// Addresses to take; empty is any free one.
+	// Requested addresses. Allocated automatically if empty.
 	Addresses            []string          `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	DriverAttachmentOpts map[string]string `protobuf:"bytes,4,rep,name=driver_attachment_opts,json=driverAttachmentOpts,proto3" json:"driver_attachment_opts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields        protoimpl.UnknownFields
@@ -3096,13 +3081,13 @@ func (x *NetworkAttachmentConfig) GetDriverAttachmentOpts() map[string]string {
 type IPAMConfig struct {
 	state  protoimpl.MessageState   `protogen:"open.v1"`
 	Family IPAMConfig_AddressFamily `protobuf:"varint,1,opt,name=family,proto3,enum=docker.swarmkit.v1.IPAMConfig_AddressFamily" json:"family,omitempty"`
-	// As CIDR.
+	// In CIDR notation.
 	Subnet string `protobuf:"bytes,2,opt,name=subnet,proto3" json:"subnet,omitempty"`
-	// Where addresses are taken from: a CIDR inside subnet.
+	// The CIDR within subnet that addresses are allocated from.
 	Range string `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
 	// An address inside subnet.
 	Gateway string `protobuf:"bytes,4,opt,name=gateway,proto3" json:"gateway,omitempty"`
-	// Address by the name of what holds it; never given out.
+	// Addresses excluded from allocation, keyed by name.
 	Reserved      map[string]string `protobuf:"bytes,5,rep,name=reserved,proto3" json:"reserved,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3173,14 +3158,14 @@ func (x *IPAMConfig) GetReserved() map[string]string {
 	return nil
 }
 
-// PortConfig is a port that is reachable from outside.
+// PortConfig is a published port.
 type PortConfig struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Protocol PortConfig_Protocol    `protobuf:"varint,2,opt,name=protocol,proto3,enum=docker.swarmkit.v1.PortConfig_Protocol" json:"protocol,omitempty"`
-	// Inside the task.
+	// The port that the task listens on.
 	TargetPort uint32 `protobuf:"varint,3,opt,name=target_port,json=targetPort,proto3" json:"target_port,omitempty"`
-	// Outside; 0 is any free one (30000 to 32767 in ingress mode).
+	// The external port. 0 picks a free one (30000 to 32767 in ingress mode).
 	PublishedPort uint32                 `protobuf:"varint,4,opt,name=published_port,json=publishedPort,proto3" json:"published_port,omitempty"`
 	PublishMode   PortConfig_PublishMode `protobuf:"varint,5,opt,name=publish_mode,json=publishMode,proto3,enum=docker.swarmkit.v1.PortConfig_PublishMode" json:"publish_mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3305,7 +3290,7 @@ func (x *Driver) GetOptions() map[string]string {
 	return nil
 }
 
-// IPAMOptions says how addresses of a network are given out.
+// IPAMOptions configures address allocation for a network.
 type IPAMOptions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Driver        *Driver                `protobuf:"bytes,1,opt,name=driver,proto3" json:"driver,omitempty"`
@@ -3358,7 +3343,7 @@ func (x *IPAMOptions) GetConfigs() []*IPAMConfig {
 	return nil
 }
 
-// Peer is a manager as agents reach it.
+// Peer is a manager's node ID and address.
 type Peer struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -3412,7 +3397,7 @@ func (x *Peer) GetAddr() string {
 	return ""
 }
 
-// WeightedPeer is a manager, and how often to choose it beside the others.
+// WeightedPeer is a manager with a relative selection weight.
 type WeightedPeer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Peer          *Peer                  `protobuf:"bytes,1,opt,name=peer,proto3" json:"peer,omitempty"`
@@ -3465,7 +3450,7 @@ func (x *WeightedPeer) GetWeight() int64 {
 	return 0
 }
 
-// IssuanceStatus says how far a certificate has come.
+// IssuanceStatus is the progress of a certificate request.
 type IssuanceStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	State         IssuanceStatus_State   `protobuf:"varint,1,opt,name=state,proto3,enum=docker.swarmkit.v1.IssuanceStatus_State" json:"state,omitempty"`
@@ -3518,8 +3503,8 @@ func (x *IssuanceStatus) GetErr() string {
 	return ""
 }
 
-// AcceptancePolicy says which nodes are let in without being asked for. Superseded by join
-// tokens, kept for old clusters.
+// AcceptancePolicy controls automatic node admission. Superseded by join tokens and kept for old
+// clusters.
 type AcceptancePolicy struct {
 	state         protoimpl.MessageState                  `protogen:"open.v1"`
 	Policies      []*AcceptancePolicy_RoleAdmissionPolicy `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
@@ -3564,14 +3549,14 @@ func (x *AcceptancePolicy) GetPolicies() []*AcceptancePolicy_RoleAdmissionPolicy
 	return nil
 }
 
-// ExternalCA is a certificate authority outside of the cluster that signs for it.
+// ExternalCA is an external service that signs node certificates.
 type ExternalCA struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Protocol ExternalCA_CAProtocol  `protobuf:"varint,1,opt,name=protocol,proto3,enum=docker.swarmkit.v1.ExternalCA_CAProtocol" json:"protocol,omitempty"`
 	// Where to send requests; https only.
 	Url     string            `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
 	Options map[string]string `protobuf:"bytes,3,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The root that it signs with, PEM; empty is the cluster's own.
+	// The CA's root certificate, PEM. Defaults to the cluster's root.
 	CaCert        []byte `protobuf:"bytes,4,opt,name=ca_cert,json=caCert,proto3" json:"ca_cert,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3635,7 +3620,7 @@ func (x *ExternalCA) GetCaCert() []byte {
 	return nil
 }
 
-// CAConfig says what the cluster's certificates are like.
+// CAConfig configures certificate issuance.
 type CAConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Validity of a node's certificate; at least 1 h, unset is 2160 h (90 days).
@@ -3645,7 +3630,7 @@ type CAConfig struct {
 	SigningCaCert []byte `protobuf:"bytes,3,opt,name=signing_ca_cert,json=signingCaCert,proto3" json:"signing_ca_cert,omitempty"`
 	// Its key, PEM; may be empty with an external CA. Never returned.
 	SigningCaKey []byte `protobuf:"bytes,4,opt,name=signing_ca_key,json=signingCaKey,proto3" json:"signing_ca_key,omitempty"`
-	// Changed to another number: rotate to a new root of the cluster's own making.
+	// Changing this value rotates to a newly generated root.
 	ForceRotate   uint64 `protobuf:"varint,5,opt,name=force_rotate,json=forceRotate,proto3" json:"force_rotate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3716,10 +3701,9 @@ func (x *CAConfig) GetForceRotate() uint64 {
 	return 0
 }
 
-// OrchestrationConfig says how much the orchestrator remembers.
 type OrchestrationConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ended tasks kept for each slot or node; negative keeps all.
+	// Terminated tasks kept per slot or node. A negative value keeps all.
 	TaskHistoryRetentionLimit int64 `protobuf:"varint,1,opt,name=task_history_retention_limit,json=taskHistoryRetentionLimit,proto3" json:"task_history_retention_limit,omitempty"`
 	unknownFields             protoimpl.UnknownFields
 	sizeCache                 protoimpl.SizeCache
@@ -3762,7 +3746,7 @@ func (x *OrchestrationConfig) GetTaskHistoryRetentionLimit() int64 {
 	return 0
 }
 
-// TaskDefaults is for tasks whose spec says nothing else.
+// TaskDefaults apply to tasks whose spec leaves them unset.
 type TaskDefaults struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	LogDriver     *Driver                `protobuf:"bytes,1,opt,name=log_driver,json=logDriver,proto3" json:"log_driver,omitempty"`
@@ -3807,10 +3791,9 @@ func (x *TaskDefaults) GetLogDriver() *Driver {
 	return nil
 }
 
-// DispatcherConfig says how agents are watched.
 type DispatcherConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Between two heartbeats of an agent; three missed ones make a node DOWN. Unset is 5 s.
+	// Agent heartbeat interval. Three missed heartbeats mark a node DOWN. Defaults to 5 s.
 	HeartbeatPeriod *durationpb.Duration `protobuf:"bytes,1,opt,name=heartbeat_period,json=heartbeatPeriod,proto3" json:"heartbeat_period,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -3853,14 +3836,13 @@ func (x *DispatcherConfig) GetHeartbeatPeriod() *durationpb.Duration {
 	return nil
 }
 
-// RaftConfig says how managers replicate.
 type RaftConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Log entries between two snapshots.
 	SnapshotInterval uint64 `protobuf:"varint,1,opt,name=snapshot_interval,json=snapshotInterval,proto3" json:"snapshot_interval,omitempty"`
-	// Snapshots kept beside the newest.
+	// Snapshots kept in addition to the newest.
 	KeepOldSnapshots uint64 `protobuf:"varint,2,opt,name=keep_old_snapshots,json=keepOldSnapshots,proto3" json:"keep_old_snapshots,omitempty"`
-	// Entries kept behind a snapshot, so that a manager that lags need not load it.
+	// Entries kept after compaction so that slow followers can catch up without a snapshot.
 	LogEntriesForSlowFollowers uint64 `protobuf:"varint,3,opt,name=log_entries_for_slow_followers,json=logEntriesForSlowFollowers,proto3" json:"log_entries_for_slow_followers,omitempty"`
 	// Ticks between two heartbeats of the leader.
 	HeartbeatTick uint32 `protobuf:"varint,4,opt,name=heartbeat_tick,json=heartbeatTick,proto3" json:"heartbeat_tick,omitempty"`
@@ -3935,10 +3917,10 @@ func (x *RaftConfig) GetElectionTick() uint32 {
 	return 0
 }
 
-// EncryptionConfig says how managers protect what they have on disk.
+// EncryptionConfig configures encryption at rest on managers.
 type EncryptionConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A manager that starts asks for the unlock key first.
+	// Require the unlock key when a manager starts.
 	AutoLockManagers bool `protobuf:"varint,1,opt,name=auto_lock_managers,json=autoLockManagers,proto3" json:"auto_lock_managers,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -4027,7 +4009,7 @@ func (x *SpreadOver) GetSpreadDescriptor() string {
 	return ""
 }
 
-// PlacementPreference says where tasks should go if it can be done; the first one weighs most.
+// PlacementPreference is a soft scheduling rule. Earlier preferences take precedence.
 type PlacementPreference struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Preference:
@@ -4094,7 +4076,7 @@ type PlacementPreference_Spread struct {
 
 func (*PlacementPreference_Spread) isPlacementPreference_Preference() {}
 
-// Placement says where the tasks of a service may and should go.
+// Placement controls which nodes run a service's tasks.
 type Placement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "KEY==VALUE" or "KEY!=VALUE", all of which must hold. Keys: node.id, node.hostname,
@@ -4102,9 +4084,9 @@ type Placement struct {
 	// engine.labels.NAME.
 	Constraints []string               `protobuf:"bytes,1,rep,name=constraints,proto3" json:"constraints,omitempty"`
 	Preferences []*PlacementPreference `protobuf:"bytes,2,rep,name=preferences,proto3" json:"preferences,omitempty"`
-	// Any of them will do; none is all. Set by the client from the image.
+	// Supported platforms; empty allows all. The client derives them from the image.
 	Platforms []*Platform `protobuf:"bytes,3,rep,name=platforms,proto3" json:"platforms,omitempty"`
-	// Most tasks of the service on one node; 0 is no limit.
+	// Maximum tasks of the service per node; 0 is unlimited.
 	MaxReplicas   uint64 `protobuf:"varint,4,opt,name=max_replicas,json=maxReplicas,proto3" json:"max_replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4168,7 +4150,7 @@ func (x *Placement) GetMaxReplicas() uint64 {
 	return 0
 }
 
-// JoinTokens are what a new node shows to join in a role: "SWMTKN-1-DIGEST-SECRET".
+// JoinTokens admit new nodes. The format is "SWMTKN-1-DIGEST-SECRET".
 type JoinTokens struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
@@ -4221,7 +4203,7 @@ func (x *JoinTokens) GetManager() string {
 	return ""
 }
 
-// RootCA is the cluster's root certificate and what belongs to it.
+// RootCA holds the cluster's root certificate, key and join tokens.
 type RootCA struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// PEM; empty with an external CA. Never returned.
@@ -4311,13 +4293,12 @@ func (x *RootCA) GetLastForcedRotation() uint64 {
 	return 0
 }
 
-// Certificate is a node's certificate and its way there. The node writes the request, the CA
-// the rest.
+// Certificate holds a node's certificate request and the issued certificate.
 type Certificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The role that it is for; becomes its organizational unit.
+	// Becomes the certificate's organizational unit.
 	Role NodeRole `protobuf:"varint,1,opt,name=role,proto3,enum=docker.swarmkit.v1.NodeRole" json:"role,omitempty"`
-	// The request, PEM. Only its key counts: names come from the cluster.
+	// The request, PEM. Only the public key is used; the CA sets the subject.
 	Csr    []byte          `protobuf:"bytes,2,opt,name=csr,proto3" json:"csr,omitempty"`
 	Status *IssuanceStatus `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
 	// PEM, with intermediates.
@@ -4393,7 +4374,7 @@ func (x *Certificate) GetCn() string {
 	return ""
 }
 
-// EncryptionKey is a key that the cluster hands to a subsystem.
+// EncryptionKey is a key distributed to a subsystem.
 type EncryptionKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "networking:gossip", "networking:ipsec", "swarm-manager".
@@ -4464,13 +4445,12 @@ func (x *EncryptionKey) GetLamportTime() uint64 {
 	return 0
 }
 
-// ManagerStatus is a node's part as a manager. Filled in when it is asked for, from the raft
-// members; never stored.
+// ManagerStatus is a node's raft status. It is computed on read and never stored.
 type ManagerStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Not the node's ID: a member that leaves and joins again has another.
+	// Differs from the node ID, and changes if the manager leaves and rejoins.
 	RaftId uint64 `protobuf:"varint,1,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
-	// Where other managers reach it.
+	// The manager's advertised address.
 	Addr          string                        `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`
 	Leader        bool                          `protobuf:"varint,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	Reachability  RaftMemberStatus_Reachability `protobuf:"varint,4,opt,name=reachability,proto3,enum=docker.swarmkit.v1.RaftMemberStatus_Reachability" json:"reachability,omitempty"`
@@ -4536,12 +4516,12 @@ func (x *ManagerStatus) GetReachability() RaftMemberStatus_Reachability {
 	return RaftMemberStatus_UNKNOWN
 }
 
-// FileTarget is a file in the task.
+// FileTarget is the file that a secret or config is exposed as.
 type FileTarget struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Below /run/secrets for a secret; a path is taken from there, or as it is when absolute.
+	// An absolute path or, for a secret, a path relative to /run/secrets.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Owner, as a number in text; empty is the engine's default.
+	// Numeric owner ID. Defaults to the engine's setting.
 	Uid string `protobuf:"bytes,2,opt,name=uid,proto3" json:"uid,omitempty"`
 	Gid string `protobuf:"bytes,3,opt,name=gid,proto3" json:"gid,omitempty"`
 	// Permission bits.
@@ -4608,7 +4588,7 @@ func (x *FileTarget) GetMode() uint32 {
 	return 0
 }
 
-// RuntimeTarget makes no file: the engine itself uses the config, as a credential spec.
+// RuntimeTarget passes a config to the engine, as a credential spec, without creating a file.
 type RuntimeTarget struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4645,11 +4625,11 @@ func (*RuntimeTarget) Descriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{49}
 }
 
-// SecretReference hands a secret to a task.
+// SecretReference exposes a secret to a task.
 type SecretReference struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	SecretId string                 `protobuf:"bytes,1,opt,name=secret_id,json=secretId,proto3" json:"secret_id,omitempty"`
-	// Must be the name of secret_id; shown where the ID is not.
+	// Must match the name of secret_id.
 	SecretName string `protobuf:"bytes,2,opt,name=secret_name,json=secretName,proto3" json:"secret_name,omitempty"`
 	// Types that are valid to be assigned to Target:
 	//
@@ -4729,11 +4709,11 @@ type SecretReference_File struct {
 
 func (*SecretReference_File) isSecretReference_Target() {}
 
-// ConfigReference hands a config to a task.
+// ConfigReference exposes a config to a task.
 type ConfigReference struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	ConfigId string                 `protobuf:"bytes,1,opt,name=config_id,json=configId,proto3" json:"config_id,omitempty"`
-	// Must be the name of config_id; shown where the ID is not.
+	// Must match the name of config_id.
 	ConfigName string `protobuf:"bytes,2,opt,name=config_name,json=configName,proto3" json:"config_name,omitempty"`
 	// Types that are valid to be assigned to Target:
 	//
@@ -4829,10 +4809,10 @@ func (*ConfigReference_File) isConfigReference_Target() {}
 
 func (*ConfigReference_Runtime) isConfigReference_Target() {}
 
-// BlacklistedCertificate belongs to a node that was removed: calls with it are refused.
+// BlacklistedCertificate revokes the certificate of a removed node.
 type BlacklistedCertificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// When the certificate ends, after which the entry may go.
+	// When the certificate expires. The entry can be deleted afterwards.
 	Expiry        *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=expiry,proto3" json:"expiry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4875,21 +4855,21 @@ func (x *BlacklistedCertificate) GetExpiry() *timestamppb.Timestamp {
 	return nil
 }
 
-// HealthConfig says how to tell that a container serves.
+// HealthConfig configures a container's health check.
 type HealthConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: as the image says. Otherwise its first word is "NONE", "CMD" (program and arguments
-	// follow) or "CMD-SHELL" (a command line follows).
+	// The first element is "NONE", "CMD" (followed by a program and arguments) or "CMD-SHELL"
+	// (followed by a command line). Defaults to the image's check.
 	Test []string `protobuf:"bytes,1,rep,name=test,proto3" json:"test,omitempty"`
-	// Between two probes; unset is the image's. This and the other times are 0 or at least 1 ms.
+	// Time between probes. Defaults to the image's. All durations must be 0 or at least 1 ms.
 	Interval *durationpb.Duration `protobuf:"bytes,2,opt,name=interval,proto3" json:"interval,omitempty"`
-	// Longest time for one probe.
+	// Timeout of each probe.
 	Timeout *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
-	// Failures in a row that make it unhealthy.
+	// Consecutive failures before the container is unhealthy.
 	Retries int32 `protobuf:"varint,4,opt,name=retries,proto3" json:"retries,omitempty"`
 	// Time after the start in which failures do not count.
 	StartPeriod *durationpb.Duration `protobuf:"bytes,5,opt,name=start_period,json=startPeriod,proto3" json:"start_period,omitempty"`
-	// Between two probes in that time.
+	// Time between probes during start_period.
 	StartInterval *durationpb.Duration `protobuf:"bytes,6,opt,name=start_interval,json=startInterval,proto3" json:"start_interval,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4967,8 +4947,8 @@ func (x *HealthConfig) GetStartInterval() *durationpb.Duration {
 	return nil
 }
 
-// MaybeEncryptedRecord is a record of raft's files as stock managers write them. Skep's own
-// files are another format.
+// MaybeEncryptedRecord is the on-disk raft record of Docker's managers. Skep uses a different
+// format.
 type MaybeEncryptedRecord struct {
 	state         protoimpl.MessageState         `protogen:"open.v1"`
 	Algorithm     MaybeEncryptedRecord_Algorithm `protobuf:"varint,1,opt,name=algorithm,proto3,enum=docker.swarmkit.v1.MaybeEncryptedRecord_Algorithm" json:"algorithm,omitempty"`
@@ -5029,13 +5009,13 @@ func (x *MaybeEncryptedRecord) GetNonce() []byte {
 	return nil
 }
 
-// RootRotation is the root that the cluster is moving to.
+// RootRotation is the target of a root rotation in progress.
 type RootRotation struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	CaCert []byte                 `protobuf:"bytes,1,opt,name=ca_cert,json=caCert,proto3" json:"ca_cert,omitempty"`
 	// PEM; empty with an external CA.
 	CaKey []byte `protobuf:"bytes,2,opt,name=ca_key,json=caKey,proto3" json:"ca_key,omitempty"`
-	// The new root signed by the old one, so that nodes that trust only that accept new
+	// The new root signed by the old one, so that nodes that still trust only the old root accept new
 	// certificates.
 	CrossSignedCaCert []byte `protobuf:"bytes,3,opt,name=cross_signed_ca_cert,json=crossSignedCaCert,proto3" json:"cross_signed_ca_cert,omitempty"`
 	unknownFields     protoimpl.UnknownFields
@@ -5093,14 +5073,14 @@ func (x *RootRotation) GetCrossSignedCaCert() []byte {
 	return nil
 }
 
-// Privileges are what a container may do beyond, or short of, the usual.
+// Privileges holds a container's security options.
 type Privileges struct {
 	state          protoimpl.MessageState     `protogen:"open.v1"`
 	CredentialSpec *Privileges_CredentialSpec `protobuf:"bytes,1,opt,name=credential_spec,json=credentialSpec,proto3" json:"credential_spec,omitempty"`
 	SelinuxContext *Privileges_SELinuxContext `protobuf:"bytes,2,opt,name=selinux_context,json=selinuxContext,proto3" json:"selinux_context,omitempty"`
 	Seccomp        *Privileges_SeccompOpts    `protobuf:"bytes,3,opt,name=seccomp,proto3" json:"seccomp,omitempty"`
 	Apparmor       *Privileges_AppArmorOpts   `protobuf:"bytes,4,opt,name=apparmor,proto3" json:"apparmor,omitempty"`
-	// Nothing it runs gains privileges, as with setuid.
+	// Prevent processes from gaining privileges, for example through setuid.
 	NoNewPrivileges bool `protobuf:"varint,5,opt,name=no_new_privileges,json=noNewPrivileges,proto3" json:"no_new_privileges,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -5171,12 +5151,12 @@ func (x *Privileges) GetNoNewPrivileges() bool {
 	return false
 }
 
-// JobStatus says which run of a job counts.
+// JobStatus identifies the current run of a job.
 type JobStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Tasks of other iterations are of earlier runs.
+	// Tasks with a different iteration belong to earlier runs.
 	JobIteration *Version `protobuf:"bytes,1,opt,name=job_iteration,json=jobIteration,proto3" json:"job_iteration,omitempty"`
-	// When this run was asked for.
+	// When this run was requested.
 	LastExecution *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=last_execution,json=lastExecution,proto3" json:"last_execution,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5226,7 +5206,7 @@ func (x *JobStatus) GetLastExecution() *timestamppb.Timestamp {
 	return nil
 }
 
-// VolumeAccessMode says who may use a volume at once, and how they see it.
+// VolumeAccessMode controls how a volume is shared and presented.
 type VolumeAccessMode struct {
 	state   protoimpl.MessageState   `protogen:"open.v1"`
 	Scope   VolumeAccessMode_Scope   `protobuf:"varint,1,opt,name=scope,proto3,enum=docker.swarmkit.v1.VolumeAccessMode_Scope" json:"scope,omitempty"`
@@ -5325,10 +5305,10 @@ func (*VolumeAccessMode_Block) isVolumeAccessMode_AccessType() {}
 
 func (*VolumeAccessMode_Mount) isVolumeAccessMode_AccessType() {}
 
-// VolumeSecret is a secret that the CSI plugin is given.
+// VolumeSecret is a secret passed to the CSI plugin.
 type VolumeSecret struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The plugin's name for it.
+	// The key that the plugin expects.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// ID of the secret.
 	Secret        string `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
@@ -5380,14 +5360,14 @@ func (x *VolumeSecret) GetSecret() string {
 	return ""
 }
 
-// VolumePublishStatus says how far a volume is published to one node.
+// VolumePublishStatus is a volume's publication state on one node.
 type VolumePublishStatus struct {
 	state  protoimpl.MessageState    `protogen:"open.v1"`
 	NodeId string                    `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	State  VolumePublishStatus_State `protobuf:"varint,2,opt,name=state,proto3,enum=docker.swarmkit.v1.VolumePublishStatus_State" json:"state,omitempty"`
 	// From the controller, for the plugin on the node.
 	PublishContext map[string]string `protobuf:"bytes,3,rep,name=publish_context,json=publishContext,proto3" json:"publish_context,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Why it does not get further.
+	// The error that blocks progress, if any.
 	Message       string `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5451,15 +5431,15 @@ func (x *VolumePublishStatus) GetMessage() string {
 	return ""
 }
 
-// VolumeInfo is what the CSI plugin says of a volume that it made.
+// VolumeInfo is returned by the CSI plugin when it creates a volume.
 type VolumeInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	CapacityBytes int64                  `protobuf:"varint,1,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
 	// From the controller, for the plugin on the node.
 	VolumeContext map[string]string `protobuf:"bytes,2,rep,name=volume_context,json=volumeContext,proto3" json:"volume_context,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The plugin's name for it.
+	// The plugin's ID for the volume.
 	VolumeId string `protobuf:"bytes,3,opt,name=volume_id,json=volumeId,proto3" json:"volume_id,omitempty"`
-	// Where it can be used: on a node with any of them.
+	// The volume is accessible from nodes in any of these topologies.
 	AccessibleTopology []*Topology `protobuf:"bytes,4,rep,name=accessible_topology,json=accessibleTopology,proto3" json:"accessible_topology,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -5523,7 +5503,7 @@ func (x *VolumeInfo) GetAccessibleTopology() []*Topology {
 	return nil
 }
 
-// CapacityRange says how large a volume must and may be; 0 is no bound.
+// CapacityRange bounds a volume's size; 0 is unbounded.
 type CapacityRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RequiredBytes int64                  `protobuf:"varint,1,opt,name=required_bytes,json=requiredBytes,proto3" json:"required_bytes,omitempty"`
@@ -5576,12 +5556,12 @@ func (x *CapacityRange) GetLimitBytes() int64 {
 	return 0
 }
 
-// VolumeAssignment is a volume as an agent needs it.
+// VolumeAssignment holds the data that an agent needs to mount a volume.
 type VolumeAssignment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cluster's name for the volume.
+	// The swarm's ID for the volume.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The plugin's name for the volume.
+	// The plugin's ID for the volume.
 	VolumeId       string            `protobuf:"bytes,2,opt,name=volume_id,json=volumeId,proto3" json:"volume_id,omitempty"`
 	Driver         *Driver           `protobuf:"bytes,3,opt,name=driver,proto3" json:"driver,omitempty"`
 	VolumeContext  map[string]string `protobuf:"bytes,4,rep,name=volume_context,json=volumeContext,proto3" json:"volume_context,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -5679,7 +5659,7 @@ type VolumeAttachment struct {
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// The mount's source as in the spec: a name or a group.
 	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
-	// The mount's target, which tells mounts apart.
+	// The mount's target, which is unique within the task.
 	Target        string `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5736,12 +5716,12 @@ func (x *VolumeAttachment) GetTarget() string {
 	return ""
 }
 
-// TopologyRequirement says where a volume must be usable.
+// TopologyRequirement constrains where a volume is provisioned.
 type TopologyRequirement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In at least one of them.
+	// The volume must be accessible from at least one of these.
 	Requisite []*Topology `protobuf:"bytes,1,rep,name=requisite,proto3" json:"requisite,omitempty"`
-	// Those to try first, in order.
+	// Tried first, in order.
 	Preferred     []*Topology `protobuf:"bytes,2,rep,name=preferred,proto3" json:"preferred,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5791,7 +5771,7 @@ func (x *TopologyRequirement) GetPreferred() []*Topology {
 	return nil
 }
 
-// Topology is a place, as the plugin names it: "zone" "a", "rack" "7".
+// Topology is a plugin-defined location, such as zone=a, rack=7.
 type Topology struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Segments      map[string]string      `protobuf:"bytes,1,rep,name=segments,proto3" json:"segments,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -5836,7 +5816,7 @@ func (x *Topology) GetSegments() map[string]string {
 	return nil
 }
 
-// VolumeCapability is an access mode in the words of the CSI specification.
+// VolumeCapability mirrors the CSI message of the same name.
 type VolumeCapability struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to AccessType:
@@ -5931,13 +5911,13 @@ func (*VolumeCapability_Mount) isVolumeCapability_AccessType() {}
 type Mount_BindOptions struct {
 	state       protoimpl.MessageState        `protogen:"open.v1"`
 	Propagation Mount_BindOptions_Propagation `protobuf:"varint,1,opt,name=propagation,proto3,enum=docker.swarmkit.v1.Mount_BindOptions_Propagation" json:"propagation,omitempty"`
-	// Leaves out what is mounted below the path.
+	// Exclude submounts.
 	Nonrecursive bool `protobuf:"varint,2,opt,name=nonrecursive,proto3" json:"nonrecursive,omitempty"`
-	// Makes the path on the host when it is missing.
+	// Create the host path if it is missing.
 	Createmountpoint bool `protobuf:"varint,3,opt,name=createmountpoint,proto3" json:"createmountpoint,omitempty"`
-	// Read-only at the top, as it was below.
+	// Apply read-only to the top-level mount only.
 	Readonlynonrecursive bool `protobuf:"varint,4,opt,name=readonlynonrecursive,proto3" json:"readonlynonrecursive,omitempty"`
-	// Read-only all the way down, or an error.
+	// Apply read-only to all submounts, or fail.
 	Readonlyforcerecursive bool `protobuf:"varint,5,opt,name=readonlyforcerecursive,proto3" json:"readonlyforcerecursive,omitempty"`
 	unknownFields          protoimpl.UnknownFields
 	sizeCache              protoimpl.SizeCache
@@ -6011,11 +5991,11 @@ func (x *Mount_BindOptions) GetReadonlyforcerecursive() bool {
 // VolumeOptions is for VOLUME.
 type Mount_VolumeOptions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Does not fill a new volume with what the image has at the target.
+	// Do not populate a new volume from the image.
 	Nocopy bool `protobuf:"varint,1,opt,name=nocopy,proto3" json:"nocopy,omitempty"`
-	// For a volume that is made.
+	// Used when the volume is created.
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// For a volume that is made.
+	// Used when the volume is created.
 	DriverConfig *Driver `protobuf:"bytes,3,opt,name=driver_config,json=driverConfig,proto3" json:"driver_config,omitempty"`
 	// Path inside the volume that is mounted instead of its root.
 	Subpath       string `protobuf:"bytes,4,opt,name=subpath,proto3" json:"subpath,omitempty"`
@@ -6086,9 +6066,9 @@ type Mount_TmpfsOptions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 0 is no limit.
 	SizeBytes int64 `protobuf:"varint,1,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// Permission bits; 0 is 1777 octal.
+	// Permission bits; defaults to 1777 octal.
 	Mode uint32 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
-	// Further flags as in mount(8), separated by commas.
+	// Extra mount(8) options, as JSON ([["exec"],["uid","1"]] or null) or separated by commas.
 	Options       string `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6210,7 +6190,7 @@ func (x *AcceptancePolicy_RoleAdmissionPolicy) GetSecret() *AcceptancePolicy_Rol
 type AcceptancePolicy_RoleAdmissionPolicy_Secret struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	// "bcrypt", the only one that is taken.
+	// Must be "bcrypt".
 	Alg           string `protobuf:"bytes,2,opt,name=alg,proto3" json:"alg,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6439,7 +6419,7 @@ func (x *Privileges_SELinuxContext) GetLevel() string {
 	return ""
 }
 
-// SeccompOpts says which system calls are allowed.
+// SeccompOpts configures system call filtering.
 type Privileges_SeccompOpts struct {
 	state protoimpl.MessageState             `protogen:"open.v1"`
 	Mode  Privileges_SeccompOpts_SeccompMode `protobuf:"varint,1,opt,name=mode,proto3,enum=docker.swarmkit.v1.Privileges_SeccompOpts_SeccompMode" json:"mode,omitempty"`
@@ -6493,7 +6473,7 @@ func (x *Privileges_SeccompOpts) GetProfile() []byte {
 	return nil
 }
 
-// AppArmorOpts says whether the engine's AppArmor profile applies.
+// AppArmorOpts enables or disables the engine's AppArmor profile.
 type Privileges_AppArmorOpts struct {
 	state         protoimpl.MessageState               `protogen:"open.v1"`
 	Mode          Privileges_AppArmorOpts_AppArmorMode `protobuf:"varint,1,opt,name=mode,proto3,enum=docker.swarmkit.v1.Privileges_AppArmorOpts_AppArmorMode" json:"mode,omitempty"`
@@ -6538,7 +6518,7 @@ func (x *Privileges_AppArmorOpts) GetMode() Privileges_AppArmorOpts_AppArmorMode
 	return Privileges_AppArmorOpts_DEFAULT
 }
 
-// BlockVolume is seen as a device.
+// BlockVolume is presented as a device.
 type VolumeAccessMode_BlockVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -6575,10 +6555,10 @@ func (*VolumeAccessMode_BlockVolume) Descriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{58, 0}
 }
 
-// MountVolume is seen as a file system.
+// MountVolume is presented as a file system.
 type VolumeAccessMode_MountVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "ext4", …; empty is the plugin's choice.
+	// "ext4", …; defaults to the plugin's choice.
 	FsType        string   `protobuf:"bytes,1,opt,name=fs_type,json=fsType,proto3" json:"fs_type,omitempty"`
 	MountFlags    []string `protobuf:"bytes,2,rep,name=mount_flags,json=mountFlags,proto3" json:"mount_flags,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6629,7 +6609,7 @@ func (x *VolumeAccessMode_MountVolume) GetMountFlags() []string {
 	return nil
 }
 
-// BlockVolume is seen as a device.
+// BlockVolume is presented as a device.
 type VolumeCapability_BlockVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -6666,7 +6646,7 @@ func (*VolumeCapability_BlockVolume) Descriptor() ([]byte, []int) {
 	return file_api_types_proto_rawDescGZIP(), []int{67, 0}
 }
 
-// MountVolume is seen as a file system.
+// MountVolume is presented as a file system.
 type VolumeCapability_MountVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FsType        string                 `protobuf:"bytes,1,opt,name=fs_type,json=fsType,proto3" json:"fs_type,omitempty"`
@@ -6719,7 +6699,6 @@ func (x *VolumeCapability_MountVolume) GetMountFlags() []string {
 	return nil
 }
 
-// AccessMode says who may use it at once.
 type VolumeCapability_AccessMode struct {
 	state         protoimpl.MessageState           `protogen:"open.v1"`
 	Mode          VolumeCapability_AccessMode_Mode `protobuf:"varint,1,opt,name=mode,proto3,enum=docker.swarmkit.v1.VolumeCapability_AccessMode_Mode" json:"mode,omitempty"`

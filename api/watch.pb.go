@@ -21,7 +21,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// WatchActionKind says what happened to an object. The numbers may be added up.
+// WatchActionKind is the type of a change. The values are bit flags.
 type WatchActionKind int32
 
 const (
@@ -341,7 +341,7 @@ func (x *SelectBySlot) GetSlot() uint64 {
 // SelectByCustom finds objects in a custom index.
 type SelectByCustom struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of a resource; empty for other objects.
+	// The resource kind; empty for other objects.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Key of an IndexEntry.
 	Index         string `protobuf:"bytes,2,opt,name=index,proto3" json:"index,omitempty"`
@@ -617,7 +617,6 @@ type SelectBy_Id struct {
 }
 
 type SelectBy_IdPrefix struct {
-	// The ID begins with it.
 	IdPrefix string `protobuf:"bytes,2,opt,name=id_prefix,json=idPrefix,proto3,oneof"`
 }
 
@@ -631,12 +630,12 @@ type SelectBy_NamePrefix struct {
 }
 
 type SelectBy_Custom struct {
-	// The index has that value.
+	// Exact match on a custom index.
 	Custom *SelectByCustom `protobuf:"bytes,5,opt,name=custom,proto3,oneof"`
 }
 
 type SelectBy_CustomPrefix struct {
-	// The index has a value that begins with it.
+	// Prefix match on a custom index.
 	CustomPrefix *SelectByCustom `protobuf:"bytes,6,opt,name=custom_prefix,json=customPrefix,proto3,oneof"`
 }
 
@@ -677,7 +676,7 @@ type SelectBy_ReferencedConfigId struct {
 }
 
 type SelectBy_Kind struct {
-	// Of a resource.
+	// The resource kind.
 	Kind string `protobuf:"bytes,15,opt,name=kind,proto3,oneof"`
 }
 
@@ -713,15 +712,14 @@ func (*SelectBy_ReferencedConfigId) isSelectBy_By() {}
 
 func (*SelectBy_Kind) isSelectBy_By() {}
 
-// WatchRequest says what to follow, and from where on.
 type WatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A change that any of them matches is sent.
+	// A change is sent if it matches any entry.
 	Entries []*WatchRequest_WatchEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
-	// The version of a message that was received: what came after it is sent first. An error when
-	// that is no longer known; list again then. Unset starts from now.
+	// Replay the changes after this version. If they are no longer available, the call fails and the
+	// client must list again. If unset, the watch starts now.
 	ResumeFrom *Version `protobuf:"bytes,2,opt,name=resume_from,json=resumeFrom,proto3" json:"resume_from,omitempty"`
-	// Sends what an object was before, too.
+	// Include the previous object in update events.
 	IncludeOldObject bool `protobuf:"varint,3,opt,name=include_old_object,json=includeOldObject,proto3" json:"include_old_object,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -782,7 +780,7 @@ func (x *WatchRequest) GetIncludeOldObject() bool {
 type WatchMessage struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Events []*WatchMessage_Event  `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
-	// To resume from.
+	// Can be passed as resume_from.
 	Version       *Version `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -835,11 +833,11 @@ func (x *WatchMessage) GetVersion() *Version {
 // WatchEntry asks for changes of one kind of object.
 type WatchRequest_WatchEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "node", "service", …; another word is the kind of a resource.
+	// "node", "service" and so on. Any other value is a resource kind.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	// Which changes: the sum of their numbers.
+	// A bit mask of actions.
 	Action WatchActionKind `protobuf:"varint,2,opt,name=action,proto3,enum=docker.swarmkit.v1.WatchActionKind" json:"action,omitempty"`
-	// All must hold.
+	// All filters must match.
 	Filters       []*SelectBy `protobuf:"bytes,3,rep,name=filters,proto3" json:"filters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -900,9 +898,9 @@ func (x *WatchRequest_WatchEntry) GetFilters() []*SelectBy {
 type WatchMessage_Event struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Action WatchActionKind        `protobuf:"varint,1,opt,name=action,proto3,enum=docker.swarmkit.v1.WatchActionKind" json:"action,omitempty"`
-	// As it is after; of what was removed, as it was last.
+	// The object after the change, or its last state if it was removed.
 	Object *Object `protobuf:"bytes,2,opt,name=object,proto3" json:"object,omitempty"`
-	// Only for updates, and only when asked for.
+	// Set for updates if include_old_object is true.
 	OldObject     *Object `protobuf:"bytes,3,opt,name=old_object,json=oldObject,proto3" json:"old_object,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

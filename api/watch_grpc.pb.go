@@ -26,10 +26,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Watch is how a client follows the store.
+// Watch streams store changes to clients.
 type WatchClient interface {
-	// Watch streams changes: first an empty message, which says that nothing is missed from now
-	// on, then one for each commit with something in it that was asked for.
+	// Watch sends an empty message once the watch is established, then one message per commit with
+	// matching changes.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchMessage], error)
 }
 
@@ -64,10 +64,10 @@ type Watch_WatchClient = grpc.ServerStreamingClient[WatchMessage]
 // All implementations must embed UnimplementedWatchServer
 // for forward compatibility.
 //
-// Watch is how a client follows the store.
+// Watch streams store changes to clients.
 type WatchServer interface {
-	// Watch streams changes: first an empty message, which says that nothing is missed from now
-	// on, then one for each commit with something in it that was asked for.
+	// Watch sends an empty message once the watch is established, then one message per commit with
+	// matching changes.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchMessage]) error
 	mustEmbedUnimplementedWatchServer()
 }

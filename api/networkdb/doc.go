@@ -1,3 +1,3 @@
-// Package networkdb has the messages in which Docker Engines tell each other who is on
-// which network, as far as a member that is on none has to know them.
+// Package networkdb contains the subset of Docker's network gossip messages that a gossip seed
+// needs.
 package networkdb

@@ -1,3 +1,2 @@
-// Package skep is skep.v1: the messages and services that are Skep's own,
-// beside the contract in package api.
+// Package skep contains skep.v1: Skep's extensions to the SwarmKit protocol in package api.
 package skep

@@ -23,36 +23,36 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Cause is what a task that does not run waits for, or what ended it.
+// Cause is the reason a task is not running.
 type TaskExplanation_Cause int32
 
 const (
 	TaskExplanation_UNKNOWN TaskExplanation_Cause = 0
-	// It runs.
+	// The task is running.
 	TaskExplanation_NONE TaskExplanation_Cause = 1
-	// It lacks a network or an address.
+	// Waiting for a network or an address.
 	TaskExplanation_NETWORK TaskExplanation_Cause = 2
-	// No node takes it.
+	// No node is eligible.
 	TaskExplanation_NO_NODE TaskExplanation_Cause = 3
-	// Its node has yet to start it.
+	// The node has not started the task yet.
 	TaskExplanation_STARTING TaskExplanation_Cause = 4
-	// Its node is down, so nobody can tell.
+	// The node is down, so the task's state is unknown.
 	TaskExplanation_NODE_DOWN TaskExplanation_Cause = 5
-	// The task before it in its place has yet to stop.
+	// Waiting for the previous task in the slot to stop.
 	TaskExplanation_PREDECESSOR TaskExplanation_Cause = 6
-	// The task before it failed, and it is not time yet for another try.
+	// Waiting for the restart delay.
 	TaskExplanation_RESTART_DELAY TaskExplanation_Cause = 7
-	// It ended by itself.
+	// Exited on its own.
 	TaskExplanation_ENDED TaskExplanation_Cause = 8
-	// It was told to stop.
+	// Stopped on request.
 	TaskExplanation_STOPPED TaskExplanation_Cause = 9
-	// A driver has yet to give a secret that it needs.
+	// Waiting for a secret driver.
 	TaskExplanation_SECRET TaskExplanation_Cause = 13
-	// It ended, and nothing takes its place: the restart policy of its service has no other try.
+	// Terminated, and the restart policy allows no more attempts.
 	TaskExplanation_GIVEN_UP TaskExplanation_Cause = 11
-	// It ended, and the update that brought it waits for somebody to decide.
+	// Terminated, and the update that created it is paused.
 	TaskExplanation_UPDATE_PAUSED TaskExplanation_Cause = 12
-	// Its node waits for one of its volumes.
+	// Waiting for a volume.
 	TaskExplanation_VOLUME TaskExplanation_Cause = 10
 )
 
@@ -123,13 +123,13 @@ type ClusterHealthResponse_State int32
 
 const (
 	ClusterHealthResponse_UNKNOWN ClusterHealthResponse_State = 0
-	// All is as it should be, for as many managers as there are.
+	// No problems.
 	ClusterHealthResponse_HEALTHY ClusterHealthResponse_State = 1
-	// It can lose as many managers as its size allows, and there are problems.
+	// There are problems, but fault tolerance is intact.
 	ClusterHealthResponse_WARNING ClusterHealthResponse_State = 2
-	// There are three managers or more, and it can lose none.
+	// The cluster has at least three managers but cannot tolerate a failure.
 	ClusterHealthResponse_CRITICAL ClusterHealthResponse_State = 3
-	// Too few managers are there to agree on anything.
+	// A majority of managers is unreachable.
 	ClusterHealthResponse_NO_QUORUM ClusterHealthResponse_State = 4
 )
 
@@ -370,25 +370,25 @@ func (x *ExplainServiceRequest) GetServiceId() string {
 	return ""
 }
 
-// TaskExplanation is one task, as it is and as it came to be so.
+// TaskExplanation describes a task's state and history.
 type TaskExplanation struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	TaskId string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Cause  TaskExplanation_Cause  `protobuf:"varint,3,opt,name=cause,proto3,enum=skep.v1.TaskExplanation_Cause" json:"cause,omitempty"`
-	// In one sentence: "No node takes it."
+	// A one-sentence summary.
 	Verdict string `protobuf:"bytes,4,opt,name=verdict,proto3" json:"verdict,omitempty"`
-	// Since when it is in the state that it is in.
+	// When the task entered its current state.
 	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
-	// When it will run, if it waits for that time.
+	// When a delayed task will start.
 	NextTry *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=next_try,json=nextTry,proto3" json:"next_try,omitempty"`
-	// What to do, empty if nothing needs to be done.
+	// The suggested action, if any.
 	Next string `protobuf:"bytes,7,opt,name=next,proto3" json:"next,omitempty"`
-	// With NO_NODE: how many nodes there are, why they do not take it, and those that lack least.
+	// For NO_NODE: the node count, why nodes were excluded, and the closest matches.
 	Nodes      uint32       `protobuf:"varint,8,opt,name=nodes,proto3" json:"nodes,omitempty"`
 	Exclusions []*Exclusion `protobuf:"bytes,9,rep,name=exclusions,proto3" json:"exclusions,omitempty"`
 	Nearest    []*NearMiss  `protobuf:"bytes,10,rep,name=nearest,proto3" json:"nearest,omitempty"`
-	// How earlier tasks of its place ended, the newest first; five at most.
+	// Up to five earlier tasks of the same slot, newest first.
 	Attempts      []*Attempt `protobuf:"bytes,11,rep,name=attempts,proto3" json:"attempts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -501,13 +501,13 @@ func (x *TaskExplanation) GetAttempts() []*Attempt {
 	return nil
 }
 
-// Exclusion is one reason why nodes do not take a task.
+// Exclusion is one reason why nodes are ineligible for a task.
 type Exclusion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "insufficient resources on 2 nodes"
 	Text  string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
 	Nodes uint32 `protobuf:"varint,2,opt,name=nodes,proto3" json:"nodes,omitempty"`
-	// How many of them nothing else keeps from it.
+	// How many of those nodes are excluded for this reason only.
 	Alone         uint32 `protobuf:"varint,3,opt,name=alone,proto3" json:"alone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -564,12 +564,12 @@ func (x *Exclusion) GetAlone() uint32 {
 	return 0
 }
 
-// NearMiss is a node that lacks little.
+// NearMiss is a node that is almost eligible.
 type NearMiss struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	NodeId   string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	Hostname string                 `protobuf:"bytes,2,opt,name=hostname,proto3" json:"hostname,omitempty"`
-	// "lacks 212 MiB of the 512 MiB of memory that the task reserves"
+	// The unmet requirements, in human-readable form.
 	Lacks         []string `protobuf:"bytes,3,rep,name=lacks,proto3" json:"lacks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -626,13 +626,13 @@ func (x *NearMiss) GetLacks() []string {
 	return nil
 }
 
-// Attempt is a task that has ended.
+// Attempt is a terminated task.
 type Attempt struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TaskId  string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	NodeId  string                 `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	EndedAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=ended_at,json=endedAt,proto3" json:"ended_at,omitempty"`
-	// How: the state, and the error or why it was stopped.
+	// The final state, and the error or stop reason.
 	State         string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	Error         string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -708,18 +708,17 @@ type ServiceExplanation struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ServiceId string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// In one sentence: "2 of 3 tasks run."
+	// A one-sentence summary.
 	Verdict string `protobuf:"bytes,3,opt,name=verdict,proto3" json:"verdict,omitempty"`
-	// Where its update stands, empty if it never had one.
+	// The update status. Empty if the service was never updated.
 	Update string `protobuf:"bytes,4,opt,name=update,proto3" json:"update,omitempty"`
-	// Tasks that should run and do not, the first 20.
+	// The first 20 tasks that should be running but are not.
 	Tasks []*TaskExplanation `protobuf:"bytes,5,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	// How many more of them there are.
+	// The number of such tasks beyond the first 20.
 	More uint32 `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
-	// Of a service that has a task on every node: nodes that have none, and why. Those that lack least first, 20 at
-	// most.
+	// For a global service: up to 20 nodes without a task, closest matches first.
 	LeftOut []*NearMiss `protobuf:"bytes,7,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
-	// What to do, empty if nothing needs to be done.
+	// The suggested action, if any.
 	Next          string `protobuf:"bytes,8,opt,name=next,proto3" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -850,28 +849,27 @@ func (*ClusterHealthRequest) Descriptor() ([]byte, []int) {
 type ClusterHealthResponse struct {
 	state protoimpl.MessageState      `protogen:"open.v1"`
 	State ClusterHealthResponse_State `protobuf:"varint,1,opt,name=state,proto3,enum=skep.v1.ClusterHealthResponse_State" json:"state,omitempty"`
-	// In one sentence: "The swarm can lose 1 of its 3 managers."
+	// A one-sentence summary.
 	Verdict string `protobuf:"bytes,2,opt,name=verdict,proto3" json:"verdict,omitempty"`
-	// By hostname, then by node ID.
+	// Sorted by hostname, then by node ID.
 	Managers []*ManagerHealth `protobuf:"bytes,3,rep,name=managers,proto3" json:"managers,omitempty"`
-	// Managers that vote, and how many of them must be there to agree.
+	// The number of voting managers and the size of a majority.
 	Voters uint32 `protobuf:"varint,4,opt,name=voters,proto3" json:"voters,omitempty"`
 	Quorum uint32 `protobuf:"varint,5,opt,name=quorum,proto3" json:"quorum,omitempty"`
-	// How many of those that vote and are there may be lost at this moment.
+	// How many more voters can fail without losing quorum.
 	CanLose uint32 `protobuf:"varint,6,opt,name=can_lose,json=canLose,proto3" json:"can_lose,omitempty"`
-	// Of raft.
+	// The raft term and commit index.
 	Term        uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
 	CommitIndex uint64 `protobuf:"varint,8,opt,name=commit_index,json=commitIndex,proto3" json:"commit_index,omitempty"`
 	// Node ID of the leader.
 	LeaderNodeId string `protobuf:"bytes,9,opt,name=leader_node_id,json=leaderNodeId,proto3" json:"leader_node_id,omitempty"`
-	// Managers ask for the unlock key when they start.
+	// Managers require the unlock key to start.
 	Autolock bool `protobuf:"varint,10,opt,name=autolock,proto3" json:"autolock,omitempty"`
-	// Digest of the root certificate that is trusted, as it stands in join tokens
-	// before the encoding: "sha256:HEX".
+	// Digest of the trusted root certificate: "sha256:HEX". Join tokens encode the same digest.
 	RootDigest string `protobuf:"bytes,11,opt,name=root_digest,json=rootDigest,proto3" json:"root_digest,omitempty"`
 	// Set while the root certificate is being replaced.
 	RootRotation *RootRotationProgress `protobuf:"bytes,12,opt,name=root_rotation,json=rootRotation,proto3" json:"root_rotation,omitempty"`
-	// The worst first.
+	// Most severe first.
 	Problems      []*Problem `protobuf:"bytes,13,rep,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1002,23 +1000,23 @@ type ManagerHealth struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	NodeId   string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	Hostname string                 `protobuf:"bytes,2,opt,name=hostname,proto3" json:"hostname,omitempty"`
-	// Where other managers reach it.
+	// The manager's advertised address.
 	Addr   string `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`
 	RaftId uint64 `protobuf:"varint,4,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
 	Leader bool   `protobuf:"varint,5,opt,name=leader,proto3" json:"leader,omitempty"`
-	// It gets the log and does not vote yet.
+	// The manager receives the log but does not vote yet.
 	Learner bool `protobuf:"varint,6,opt,name=learner,proto3" json:"learner,omitempty"`
-	// From the leader.
+	// As seen by the leader.
 	Reachability ManagerHealth_Reachability `protobuf:"varint,7,opt,name=reachability,proto3,enum=skep.v1.ManagerHealth_Reachability" json:"reachability,omitempty"`
-	// Set while it is unreachable, if the leader saw it being lost.
+	// Set if the current leader saw the manager become unreachable.
 	UnreachableSince *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=unreachable_since,json=unreachableSince,proto3" json:"unreachable_since,omitempty"`
-	// Last entry of the log that it is known to have.
+	// The highest log index known to be replicated to the manager.
 	MatchIndex uint64 `protobuf:"varint,9,opt,name=match_index,json=matchIndex,proto3" json:"match_index,omitempty"`
-	// Committed entries that it is not known to have.
+	// The number of committed entries after match_index.
 	Behind uint64 `protobuf:"varint,10,opt,name=behind,proto3" json:"behind,omitempty"`
-	// When its certificate ends; unset if the certificate is not known.
+	// Unset if the certificate is unknown.
 	CertificateExpiresAt *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=certificate_expires_at,json=certificateExpiresAt,proto3" json:"certificate_expires_at,omitempty"`
-	// Of its daemon; empty if unknown.
+	// The swarmd version; empty if unknown.
 	Version       string `protobuf:"bytes,12,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1142,10 +1140,10 @@ type RootRotationProgress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Digest of the new root certificate: "sha256:HEX".
 	RootDigest string `protobuf:"bytes,1,opt,name=root_digest,json=rootDigest,proto3" json:"root_digest,omitempty"`
-	// Nodes, and how many of them have a certificate of the new root.
+	// The node count, and how many nodes have a certificate issued by the new root.
 	Nodes     uint32 `protobuf:"varint,2,opt,name=nodes,proto3" json:"nodes,omitempty"`
 	Converged uint32 `protobuf:"varint,3,opt,name=converged,proto3" json:"converged,omitempty"`
-	// Those that have none, by name; the first 20.
+	// The first 20 remaining nodes, sorted by name.
 	Waiting       []*WaitingNode `protobuf:"bytes,4,rep,name=waiting,proto3" json:"waiting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1209,12 +1207,12 @@ func (x *RootRotationProgress) GetWaiting() []*WaitingNode {
 	return nil
 }
 
-// WaitingNode is one that has no certificate of the new root yet.
+// WaitingNode is a node without a certificate from the new root.
 type WaitingNode struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	NodeId   string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	Hostname string                 `protobuf:"bytes,2,opt,name=hostname,proto3" json:"hostname,omitempty"`
-	// Why it may take long, in words: "it is down". Empty if it only takes its time.
+	// Why the node is blocked. Empty if it is expected to renew normally.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1428,12 +1426,12 @@ func (x *AddressesResponse) GetNetworks() []*NetworkAddresses {
 	return nil
 }
 
-// AddressPool is where new networks get their subnets from.
+// AddressPool is a range from which network subnets are allocated.
 type AddressPool struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`                            // 10.0.0.0/8
-	SubnetBits    uint32                 `protobuf:"varint,2,opt,name=subnet_bits,json=subnetBits,proto3" json:"subnet_bits,omitempty"` // that are fixed in each subnet
-	Subnets       uint64                 `protobuf:"varint,3,opt,name=subnets,proto3" json:"subnets,omitempty"`                         // that there are
+	SubnetBits    uint32                 `protobuf:"varint,2,opt,name=subnet_bits,json=subnetBits,proto3" json:"subnet_bits,omitempty"` // prefix length of each subnet
+	Subnets       uint64                 `protobuf:"varint,3,opt,name=subnets,proto3" json:"subnets,omitempty"`                         // total capacity
 	Used          uint64                 `protobuf:"varint,4,opt,name=used,proto3" json:"used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1497,16 +1495,16 @@ func (x *AddressPool) GetUsed() uint64 {
 	return 0
 }
 
-// NetworkAddresses says who has the addresses of a network.
+// NetworkAddresses is the address usage of a network.
 type NetworkAddresses struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NetworkId     string                 `protobuf:"bytes,1,opt,name=network_id,json=networkId,proto3" json:"network_id,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Subnets       []string               `protobuf:"bytes,3,rep,name=subnets,proto3" json:"subnets,omitempty"`
-	Size          uint64                 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`         // addresses that can be given
-	Tasks         uint64                 `protobuf:"varint,5,opt,name=tasks,proto3" json:"tasks,omitempty"`       // that tasks have
+	Size          uint64                 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`         // allocatable addresses
+	Tasks         uint64                 `protobuf:"varint,5,opt,name=tasks,proto3" json:"tasks,omitempty"`       // task addresses
 	Services      uint64                 `protobuf:"varint,6,opt,name=services,proto3" json:"services,omitempty"` // virtual IPs
-	Nodes         uint64                 `protobuf:"varint,7,opt,name=nodes,proto3" json:"nodes,omitempty"`       // their load balancers
+	Nodes         uint64                 `protobuf:"varint,7,opt,name=nodes,proto3" json:"nodes,omitempty"`       // node load balancer addresses
 	Waiting       uint64                 `protobuf:"varint,8,opt,name=waiting,proto3" json:"waiting,omitempty"`   // tasks that wait for an address, a port or a network
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

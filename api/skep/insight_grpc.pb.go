@@ -29,16 +29,16 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Insight answers what a person asks of a swarm: how it is, and why.
+// Insight provides diagnostics for operators.
 type InsightClient interface {
-	// ClusterHealth says whether the swarm can lose a manager, and what to do about
-	// what is wrong. Only the leader knows how far the others are, so it answers.
+	// ClusterHealth reports fault tolerance and current problems. The leader serves it, because only
+	// the leader knows each member's replication progress.
 	ClusterHealth(ctx context.Context, in *ClusterHealthRequest, opts ...grpc.CallOption) (*ClusterHealthResponse, error)
-	// ExplainTask says why a task is what it is, and what would help it.
+	// ExplainTask explains a task's state and suggests a remedy.
 	ExplainTask(ctx context.Context, in *ExplainTaskRequest, opts ...grpc.CallOption) (*TaskExplanation, error)
-	// ExplainService says why a service is not what it should be, if it is not.
+	// ExplainService explains why a service has not converged.
 	ExplainService(ctx context.Context, in *ExplainServiceRequest, opts ...grpc.CallOption) (*ServiceExplanation, error)
-	// Addresses says what of the swarm's subnets and addresses is in use.
+	// Addresses reports subnet and address usage.
 	Addresses(ctx context.Context, in *AddressesRequest, opts ...grpc.CallOption) (*AddressesResponse, error)
 }
 
@@ -94,16 +94,16 @@ func (c *insightClient) Addresses(ctx context.Context, in *AddressesRequest, opt
 // All implementations must embed UnimplementedInsightServer
 // for forward compatibility.
 //
-// Insight answers what a person asks of a swarm: how it is, and why.
+// Insight provides diagnostics for operators.
 type InsightServer interface {
-	// ClusterHealth says whether the swarm can lose a manager, and what to do about
-	// what is wrong. Only the leader knows how far the others are, so it answers.
+	// ClusterHealth reports fault tolerance and current problems. The leader serves it, because only
+	// the leader knows each member's replication progress.
 	ClusterHealth(context.Context, *ClusterHealthRequest) (*ClusterHealthResponse, error)
-	// ExplainTask says why a task is what it is, and what would help it.
+	// ExplainTask explains a task's state and suggests a remedy.
 	ExplainTask(context.Context, *ExplainTaskRequest) (*TaskExplanation, error)
-	// ExplainService says why a service is not what it should be, if it is not.
+	// ExplainService explains why a service has not converged.
 	ExplainService(context.Context, *ExplainServiceRequest) (*ServiceExplanation, error)
-	// Addresses says what of the swarm's subnets and addresses is in use.
+	// Addresses reports subnet and address usage.
 	Addresses(context.Context, *AddressesRequest) (*AddressesResponse, error)
 	mustEmbedUnimplementedInsightServer()
 }

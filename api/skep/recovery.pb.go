@@ -4,8 +4,7 @@
 // 	protoc        (unknown)
 // source: api/skep/recovery.proto
 
-// How a node that is known comes back when its certificate has expired, and what is
-// remembered of one that was removed.
+// Recovery of nodes with expired certificates, and records of removed nodes.
 
 package skep
 
@@ -83,7 +82,7 @@ func (x *RecoveryRequest) GetCsr() []byte {
 type RecoveryResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// The node's certificate, PEM, with what leads to the root; unset: it is yet to be signed.
+	// The certificate chain, PEM. Unset if it has not been signed yet.
 	Certificate   []byte `protobuf:"bytes,2,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -137,7 +136,7 @@ func (x *RecoveryResponse) GetCertificate() []byte {
 // are the node's ID.
 type RemovedNode struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// When its last certificate ends; unset: that is not known, and it is never forgotten.
+	// When the node's last certificate expires. If unset, the record is kept forever.
 	CertificateExpiry *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=certificate_expiry,json=certificateExpiry,proto3" json:"certificate_expiry,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache

@@ -4,8 +4,7 @@
 // - protoc             (unknown)
 // source: api/skep/recovery.proto
 
-// How a node that is known comes back when its certificate has expired, and what is
-// remembered of one that was removed.
+// Recovery of nodes with expired certificates, and records of removed nodes.
 
 package skep
 
@@ -29,16 +28,14 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Recovery gives a node whose certificate expired while it was down a new one. An
-// expired certificate passes no handshake, so it is asked without one.
+// Recovery renews the certificate of a node that was down when it expired. An expired certificate
+// fails the TLS handshake, so no client certificate is required.
 type RecoveryClient interface {
-	// Renew takes a certificate request for a node that the swarm still knows. The
-	// certificate is then asked for with NodeCA.NodeCertificateStatus, as after
-	// NodeCA.IssueNodeCertificate. It ends with PERMISSION_DENIED when the swarm does not
-	// know such a node with such a key, whatever the reason.
+	// Renew submits a certificate request for an existing node, which then waits with
+	// NodeCA.NodeCertificateStatus. An unknown node and a wrong key both return the same
+	// PERMISSION_DENIED error.
 	//
-	// If the certificate that was issued for that key is valid, the node never got it, and
-	// the answer has it.
+	// If a valid certificate was already issued for the key, the response contains it.
 	Renew(ctx context.Context, in *RecoveryRequest, opts ...grpc.CallOption) (*RecoveryResponse, error)
 }
 
@@ -64,16 +61,14 @@ func (c *recoveryClient) Renew(ctx context.Context, in *RecoveryRequest, opts ..
 // All implementations must embed UnimplementedRecoveryServer
 // for forward compatibility.
 //
-// Recovery gives a node whose certificate expired while it was down a new one. An
-// expired certificate passes no handshake, so it is asked without one.
+// Recovery renews the certificate of a node that was down when it expired. An expired certificate
+// fails the TLS handshake, so no client certificate is required.
 type RecoveryServer interface {
-	// Renew takes a certificate request for a node that the swarm still knows. The
-	// certificate is then asked for with NodeCA.NodeCertificateStatus, as after
-	// NodeCA.IssueNodeCertificate. It ends with PERMISSION_DENIED when the swarm does not
-	// know such a node with such a key, whatever the reason.
+	// Renew submits a certificate request for an existing node, which then waits with
+	// NodeCA.NodeCertificateStatus. An unknown node and a wrong key both return the same
+	// PERMISSION_DENIED error.
 	//
-	// If the certificate that was issued for that key is valid, the node never got it, and
-	// the answer has it.
+	// If a valid certificate was already issued for the key, the response contains it.
 	Renew(context.Context, *RecoveryRequest) (*RecoveryResponse, error)
 	mustEmbedUnimplementedRecoveryServer()
 }

@@ -4,8 +4,7 @@
 // 	protoc        (unknown)
 // source: api/skep/replication.proto
 
-// What Skep's managers say to each other about the log. With a stock manager they use
-// docker.swarmkit.v1.Raft.
+// The raft transport between Skep managers. Docker's managers use docker.swarmkit.v1.Raft.
 
 package skep
 
@@ -26,18 +25,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// MessagesRequest is a batch. The first one of a stream has a hello.
+// MessagesRequest is a batch of messages. The first batch of a stream must set hello.
 type MessagesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Hello *Hello                 `protobuf:"bytes,1,opt,name=hello,proto3" json:"hello,omitempty"`
-	// In the order in which raft made them, but for those that overtake: what decides
-	// elections and shows that a leader is there goes before entries.
+	// In raft's order, except that votes and heartbeats may overtake appends.
 	Messages []*raftpb.Message `protobuf:"bytes,2,rep,name=messages,proto3" json:"messages,omitempty"`
 	Hashes   []*StateHash      `protobuf:"bytes,3,rep,name=hashes,proto3" json:"hashes,omitempty"`
-	// Unless zero the receiver answers with it when it has taken all up to here. It
-	// grows along a stream.
+	// If nonzero, the receiver echoes this value after queuing the batch. It increases within a
+	// stream.
 	Ack uint64 `protobuf:"varint,4,opt,name=ack,proto3" json:"ack,omitempty"`
-	// All that the sender knows of what members had: with a hello, and when it knows more.
+	// The sender's durability records. Sent with hello and whenever they change.
 	Had           []*Had `protobuf:"bytes,5,rep,name=had,proto3" json:"had,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -108,15 +106,15 @@ func (x *MessagesRequest) GetHad() []*Had {
 	return nil
 }
 
-// Had says what a member once had on its disk: it said so itself, to somebody who led, or to
-// whom it gave its vote, in that term. A member that has less now has come back with an old disk.
+// Had is a durability record: a term and log index that a member acknowledged to a leader or
+// candidate. A member that now has less was restored from an old disk.
 type Had struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The raft id of the member.
 	Member uint64 `protobuf:"varint,1,opt,name=member,proto3" json:"member,omitempty"`
-	// The term in which it said so.
+	// The term of the acknowledgement.
 	Term uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	// How far its log reached then. 0: nothing is known but the term.
+	// The acknowledged log index, or 0 if only the term is known.
 	Index         uint64 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -173,13 +171,13 @@ func (x *Had) GetIndex() uint64 {
 	return 0
 }
 
-// Hello says whose messages follow and whom they are meant for, as raft ids.
+// Hello identifies the sender and receiver by raft ID.
 type Hello struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	From  uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
 	To    uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
-	// Where the sender says that it is reached, HOST:PORT: a place to look for it until the group's own record is right
-	// again. "" says nothing.
+	// The sender's advertised HOST:PORT, if any. It is a hint for use while the address in the raft
+	// membership is stale.
 	Addr          string `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -236,12 +234,13 @@ func (x *Hello) GetAddr() string {
 	return ""
 }
 
-// MessagesResponse answers. The first one of a stream has no ack: the receiver is ready.
+// MessagesResponse acknowledges batches. The first response has no ack and signals that the
+// receiver is ready.
 type MessagesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The latest MessagesRequest.ack that was seen.
 	Ack uint64 `protobuf:"varint,1,opt,name=ack,proto3" json:"ack,omitempty"`
-	// In the first one: all that the receiver knows of what members had.
+	// The receiver's durability records. Set in the first response only.
 	Had           []*Had `protobuf:"bytes,2,rep,name=had,proto3" json:"had,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -291,7 +290,7 @@ func (x *MessagesResponse) GetHad() []*Had {
 	return nil
 }
 
-// StateHash is what the state of the sender amounts to after it applied the entry at index.
+// StateHash is a digest of the sender's state after applying the entry at index.
 type StateHash struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -344,7 +343,6 @@ func (x *StateHash) GetHash() []byte {
 	return nil
 }
 
-// SnapshotRequest is a part of a snapshot.
 type SnapshotRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Part:
@@ -443,16 +441,16 @@ func (*SnapshotRequest_Chunk) isSnapshotRequest_Part() {}
 
 func (*SnapshotRequest_End) isSnapshotRequest_Part() {}
 
-// SnapshotHeader says which snapshot comes.
+// SnapshotHeader starts a snapshot transfer.
 type SnapshotHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where this is the same, so are all bytes of the state.
+	// Snapshots with the same ID have identical content.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Of the state, in bytes. 0: not known yet.
+	// Size of the state in bytes, or 0 if unknown.
 	Size uint64 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
-	// The MsgSnap that brings it. Its snapshot has metadata and no data.
+	// The MsgSnap, with snapshot metadata but no data.
 	Message *raftpb.Message `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
-	// The group as of the snapshot.
+	// The membership at the snapshot's index.
 	Members       []*api.RaftMember `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
 	Removed       []uint64          `protobuf:"varint,5,rep,packed,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -527,7 +525,7 @@ func (x *SnapshotHeader) GetRemoved() []uint64 {
 // SnapshotChunk is a piece of the state.
 type SnapshotChunk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where it begins. Chunks follow on each other without gaps.
+	// Byte offset of data. Chunks must be contiguous.
 	Offset uint64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
 	// At most 1 MiB.
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
@@ -591,7 +589,7 @@ func (x *SnapshotChunk) GetCrc() uint32 {
 // SnapshotEnd follows the last chunk.
 type SnapshotEnd struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of the whole state, in bytes.
+	// Total size of the state in bytes.
 	Size uint64 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
 	// CRC-32C of the whole state.
 	Crc           uint32 `protobuf:"fixed32,2,opt,name=crc,proto3" json:"crc,omitempty"`
@@ -643,12 +641,11 @@ func (x *SnapshotEnd) GetCrc() uint32 {
 	return 0
 }
 
-// SnapshotResponse says how much the receiver has.
 type SnapshotResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In bytes. In the first answer: where to begin.
+	// Bytes received so far. The sender resumes at the offset in the first response.
 	Offset uint64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
-	// The snapshot is complete and raft has it.
+	// The snapshot is complete and was passed to raft.
 	Done          bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,8 +4,7 @@
 // - protoc             (unknown)
 // source: api/skep/replication.proto
 
-// What Skep's managers say to each other about the log. With a stock manager they use
-// docker.swarmkit.v1.Raft.
+// The raft transport between Skep managers. Docker's managers use docker.swarmkit.v1.Raft.
 
 package skep
 
@@ -30,17 +29,16 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Replication carries raft's messages and snapshots from one manager to another. Each
-// direction between two managers is a stream of its own, opened by the one that sends.
+// Replication carries raft messages and snapshots. The sender opens each stream, so two managers
+// have one stream per direction.
 type ReplicationClient interface {
-	// Messages carries batches of raft's messages for as long as the connection lasts. It
-	// ends with NOT_FOUND "raft: member was removed from the cluster" when the sender was
-	// removed, with PERMISSION_DENIED when it speaks for another member, and with
-	// FAILED_PRECONDITION when the receiver is not the member that it is meant for.
+	// Messages streams batches of raft messages. It fails with NOT_FOUND "raft: member was removed
+	// from the cluster" if the sender was removed, PERMISSION_DENIED if the sender uses another
+	// member's ID, and FAILED_PRECONDITION if the receiver is not the addressed member.
 	Messages(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[MessagesRequest, MessagesResponse], error)
-	// Snapshot carries one snapshot: a header, chunks from the offset on that the receiver
-	// answers, and an end. The same snapshot goes on where it was interrupted: DATA_LOSS
-	// means that a part arrived damaged, and that it should be sent again.
+	// Snapshot transfers one snapshot: a header, chunks starting at the offset that the receiver
+	// returns, and an end marker. An interrupted transfer resumes. DATA_LOSS means that data was
+	// corrupted and should be resent.
 	Snapshot(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[SnapshotRequest, SnapshotResponse], error)
 }
 
@@ -82,17 +80,16 @@ type Replication_SnapshotClient = grpc.BidiStreamingClient[SnapshotRequest, Snap
 // All implementations must embed UnimplementedReplicationServer
 // for forward compatibility.
 //
-// Replication carries raft's messages and snapshots from one manager to another. Each
-// direction between two managers is a stream of its own, opened by the one that sends.
+// Replication carries raft messages and snapshots. The sender opens each stream, so two managers
+// have one stream per direction.
 type ReplicationServer interface {
-	// Messages carries batches of raft's messages for as long as the connection lasts. It
-	// ends with NOT_FOUND "raft: member was removed from the cluster" when the sender was
-	// removed, with PERMISSION_DENIED when it speaks for another member, and with
-	// FAILED_PRECONDITION when the receiver is not the member that it is meant for.
+	// Messages streams batches of raft messages. It fails with NOT_FOUND "raft: member was removed
+	// from the cluster" if the sender was removed, PERMISSION_DENIED if the sender uses another
+	// member's ID, and FAILED_PRECONDITION if the receiver is not the addressed member.
 	Messages(grpc.BidiStreamingServer[MessagesRequest, MessagesResponse]) error
-	// Snapshot carries one snapshot: a header, chunks from the offset on that the receiver
-	// answers, and an end. The same snapshot goes on where it was interrupted: DATA_LOSS
-	// means that a part arrived damaged, and that it should be sent again.
+	// Snapshot transfers one snapshot: a header, chunks starting at the offset that the receiver
+	// returns, and an end marker. An interrupted transfer resumes. DATA_LOSS means that data was
+	// corrupted and should be resent.
 	Snapshot(grpc.BidiStreamingServer[SnapshotRequest, SnapshotResponse]) error
 	mustEmbedUnimplementedReplicationServer()
 }

@@ -27,14 +27,13 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Rollout stops a rolling update on its way and lets it go on. It changes how far the update is
-// (Service.update_status), never what the service is.
+// Rollout pauses and resumes rolling updates. It changes Service.update_status, never the spec.
 type RolloutClient interface {
-	// Pause stops an update, or the way back from one, where it is: what was replaced stays so, and the
-	// rest stays as it was. FAILED_PRECONDITION if none is under way.
+	// Pause suspends an update or rollback, leaving all tasks as they are. It returns
+	// FAILED_PRECONDITION if none is in progress.
 	Pause(ctx context.Context, in *PauseRolloutRequest, opts ...grpc.CallOption) (*PauseRolloutResponse, error)
-	// Resume lets an update go on that was paused, by somebody or because its tasks failed. What has failed
-	// so far is forgiven. FAILED_PRECONDITION if none is paused.
+	// Resume continues an update that was paused manually or by failures, and resets its failure
+	// count. It returns FAILED_PRECONDITION if none is paused.
 	Resume(ctx context.Context, in *ResumeRolloutRequest, opts ...grpc.CallOption) (*ResumeRolloutResponse, error)
 }
 
@@ -70,14 +69,13 @@ func (c *rolloutClient) Resume(ctx context.Context, in *ResumeRolloutRequest, op
 // All implementations must embed UnimplementedRolloutServer
 // for forward compatibility.
 //
-// Rollout stops a rolling update on its way and lets it go on. It changes how far the update is
-// (Service.update_status), never what the service is.
+// Rollout pauses and resumes rolling updates. It changes Service.update_status, never the spec.
 type RolloutServer interface {
-	// Pause stops an update, or the way back from one, where it is: what was replaced stays so, and the
-	// rest stays as it was. FAILED_PRECONDITION if none is under way.
+	// Pause suspends an update or rollback, leaving all tasks as they are. It returns
+	// FAILED_PRECONDITION if none is in progress.
 	Pause(context.Context, *PauseRolloutRequest) (*PauseRolloutResponse, error)
-	// Resume lets an update go on that was paused, by somebody or because its tasks failed. What has failed
-	// so far is forgiven. FAILED_PRECONDITION if none is paused.
+	// Resume continues an update that was paused manually or by failures, and resets its failure
+	// count. It returns FAILED_PRECONDITION if none is paused.
 	Resume(context.Context, *ResumeRolloutRequest) (*ResumeRolloutResponse, error)
 	mustEmbedUnimplementedRolloutServer()
 }

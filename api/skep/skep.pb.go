@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: api/skep/skep.proto
 
-// What is Skep's own and no part of the docker.swarmkit.v1 contract.
+// Skep's extensions to the docker.swarmkit.v1 API.
 
 package skep
 
@@ -25,20 +25,19 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// What the node does.
 type StatusResponse_State int32
 
 const (
-	// From a node that does not say it.
+	// Not reported.
 	StatusResponse_UNKNOWN StatusResponse_State = 0
-	// It asks a manager for its certificate.
+	// Requesting a certificate.
 	StatusResponse_JOINING StatusResponse_State = 1
-	// It is a manager that needs the unlock key to read what it has on disk.
+	// Waiting for the unlock key.
 	StatusResponse_LOCKED StatusResponse_State = 2
-	// It has a certificate, and its agent and manager are not ready yet.
+	// Starting the agent and manager.
 	StatusResponse_STARTING StatusResponse_State = 3
 	StatusResponse_RUNNING  StatusResponse_State = 4
-	// It was asked to leave the swarm.
+	// Leaving the swarm.
 	StatusResponse_LEAVING StatusResponse_State = 5
 )
 
@@ -99,24 +98,23 @@ type ProcessSpec struct {
 	Args []string `protobuf:"bytes,2,rep,name=args,proto3" json:"args,omitempty"`
 	// Additional environment, "NAME=value". Templates are expanded.
 	Env []string `protobuf:"bytes,3,rep,name=env,proto3" json:"env,omitempty"`
-	// Working directory, absolute; empty is one of the task's own. Templates are
-	// expanded.
+	// Absolute working directory. Defaults to a per-task directory. Templates are expanded.
 	Directory string `protobuf:"bytes,4,opt,name=directory,proto3" json:"directory,omitempty"`
-	// "user" or "user:group", by name or number; empty is the agent's own.
+	// "user" or "user:group", by name or number. Defaults to the agent's user.
 	User string `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
-	// Name of the signal that asks it to end; empty is "SIGTERM".
+	// Defaults to "SIGTERM".
 	StopSignal string `protobuf:"bytes,6,opt,name=stop_signal,json=stopSignal,proto3" json:"stop_signal,omitempty"`
-	// How long it may take after that signal before it is killed; unset is 10 s.
+	// Time between the stop signal and SIGKILL. Defaults to 10 s.
 	StopGrace *durationpb.Duration `protobuf:"bytes,7,opt,name=stop_grace,json=stopGrace,proto3" json:"stop_grace,omitempty"`
-	// How long the signal waits after SHUTDOWN is seen; unset is 0.
+	// Delay between the shutdown request and the stop signal. Defaults to 0.
 	StopDelay *durationpb.Duration `protobuf:"bytes,8,opt,name=stop_delay,json=stopDelay,proto3" json:"stop_delay,omitempty"`
-	// Secrets and configs that it reads as files. Their IDs stand in
-	// TaskSpec.resource_references too.
+	// Secrets and configs exposed as files. Their IDs must also appear in
+	// TaskSpec.resource_references.
 	Secrets []*FileReference `protobuf:"bytes,9,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	Configs []*FileReference `protobuf:"bytes,10,rep,name=configs,proto3" json:"configs,omitempty"`
-	// Unset: it is healthy as soon as it runs.
+	// If unset, the process is healthy as soon as it starts.
 	Health *HealthCheck `protobuf:"bytes,11,opt,name=health,proto3" json:"health,omitempty"`
-	// Volumes of the cluster that it uses.
+	// Cluster volumes.
 	Volumes       []*VolumeMount `protobuf:"bytes,12,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -236,15 +234,15 @@ func (x *ProcessSpec) GetVolumes() []*VolumeMount {
 	return nil
 }
 
-// VolumeMount gives a process a volume of the cluster. It finds the path in its
-// environment, as SKEP_VOLUME_TARGET.
+// VolumeMount attaches a cluster volume to a process. The path is passed in the environment
+// variable SKEP_VOLUME_<TARGET>.
 type VolumeMount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the volume, or "group:NAME" for one of a group.
 	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
-	// What the process calls it, which tells mounts apart; empty is the source's name.
+	// A name that is unique within the task. Defaults to the source's name.
 	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
-	// Whether it only reads. That counts for who may use the volume at once.
+	// Counts the process as a reader under the volume's sharing mode.
 	Readonly      bool `protobuf:"varint,3,opt,name=readonly,proto3" json:"readonly,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -301,14 +299,14 @@ func (x *VolumeMount) GetReadonly() bool {
 	return false
 }
 
-// FileReference hands one secret or config to a process as a file.
+// FileReference exposes a secret or config to a process as a file.
 type FileReference struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// File name below the task's secrets or configs directory; empty is name.
+	// File name below the task's secrets or configs directory; defaults to name.
 	Target string `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
-	// Permission bits; 0 is 0400.
+	// Permission bits; defaults to 0400.
 	Mode          uint32 `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -372,7 +370,7 @@ func (x *FileReference) GetMode() uint32 {
 	return 0
 }
 
-// HealthCheck says how to tell that a process serves.
+// HealthCheck configures a process's health probe.
 type HealthCheck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Probe:
@@ -381,15 +379,14 @@ type HealthCheck struct {
 	//	*HealthCheck_Http
 	//	*HealthCheck_Tcp
 	Probe isHealthCheck_Probe `protobuf_oneof:"probe"`
-	// Time between probes; unset is 10 s. Until the first success they come at most
+	// Time between probes; defaults to 10 s. Until the first success they come at most
 	// 250 ms apart.
 	Interval *durationpb.Duration `protobuf:"bytes,4,opt,name=interval,proto3" json:"interval,omitempty"`
-	// Longest time for one probe; unset is 5 s.
-	Timeout *durationpb.Duration `protobuf:"bytes,5,opt,name=timeout,proto3" json:"timeout,omitempty"`
-	// Failures in a row that make it unhealthy; 0 is 3. Before the first success it
-	// has as many intervals.
+	Timeout  *durationpb.Duration `protobuf:"bytes,5,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Consecutive failures before the process is unhealthy. Defaults to 3. A starting process has
+	// this many intervals to pass its first probe.
 	Retries uint32 `protobuf:"varint,6,opt,name=retries,proto3" json:"retries,omitempty"`
-	// Time after the start in which failures do not count; unset is 0.
+	// Time after the start in which failures do not count; defaults to 0.
 	StartPeriod   *durationpb.Duration `protobuf:"bytes,7,opt,name=start_period,json=startPeriod,proto3" json:"start_period,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -561,7 +558,7 @@ type HTTPProbe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path on the task's port, "/healthz".
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// 0 is the task's first port.
+	// Defaults to the task's first port.
 	Port          uint32 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -613,7 +610,7 @@ func (x *HTTPProbe) GetPort() uint32 {
 
 type TCPProbe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 0 is the task's first port.
+	// Defaults to the task's first port.
 	Port          uint32 `protobuf:"varint,1,opt,name=port,proto3" json:"port,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -698,13 +695,13 @@ type StatusResponse struct {
 	ClusterId string                 `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// True when this node runs a manager.
 	Manager bool `protobuf:"varint,3,opt,name=manager,proto3" json:"manager,omitempty"`
-	// True when that manager leads.
+	// True when that manager is the leader.
 	Leader bool `protobuf:"varint,4,opt,name=leader,proto3" json:"leader,omitempty"`
 	// Addresses of the managers this node knows.
 	Managers []string `protobuf:"bytes,5,rep,name=managers,proto3" json:"managers,omitempty"`
 	// Version of the daemon.
 	Version string `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
-	// What the node is busy with or waits for, in a sentence; empty when all is well.
+	// What the node is doing or waiting for. Empty in normal operation.
 	Message string               `protobuf:"bytes,7,opt,name=message,proto3" json:"message,omitempty"`
 	State   StatusResponse_State `protobuf:"varint,8,opt,name=state,proto3,enum=skep.v1.StatusResponse_State" json:"state,omitempty"`
 	// Address at which others reach this manager; empty on a worker.
@@ -889,7 +886,7 @@ func (*UnlockResponse) Descriptor() ([]byte, []int) {
 
 type LeaveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Also a manager. The last one ends the swarm by leaving.
+	// Required on a manager. Removing the last manager destroys the swarm.
 	Force         bool `protobuf:"varint,1,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -934,7 +931,7 @@ func (x *LeaveRequest) GetForce() bool {
 
 type LeaveProgress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What the node is busy with, in a sentence.
+	// The current step, in human-readable form.
 	Message       string `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: api/skep/skep.proto
 
-// What is Skep's own and no part of the docker.swarmkit.v1 contract.
+// Skep's extensions to the docker.swarmkit.v1 API.
 
 package skep
 
@@ -30,19 +30,16 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Local answers on the unix socket of a node in each of its states. It is not
-// served over TCP.
+// Local is served on a node's unix socket in every node state, and never over TCP.
 type LocalClient interface {
-	// Status says what this node is and does.
+	// Status returns the node's identity and state.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
-	// Unlock hands a locked manager the key to what it has on disk, and returns when
-	// that could be read with it. INVALID_ARGUMENT for a key that does not fit,
-	// FAILED_PRECONDITION on a node that is not locked.
+	// Unlock decrypts a locked manager's state. It returns INVALID_ARGUMENT for a wrong key and
+	// FAILED_PRECONDITION if the node is not locked.
 	Unlock(ctx context.Context, in *UnlockRequest, opts ...grpc.CallOption) (*UnlockResponse, error)
-	// Leave takes this node out of the swarm: its tasks are stopped, a manager leaves
-	// the group, and what the node has of the swarm on disk is removed. The stream says
-	// what it is busy with and ends when the node has left. FAILED_PRECONDITION on a
-	// manager unless force is set.
+	// Leave removes this node from the swarm: it stops its tasks, leaves raft and deletes its swarm
+	// state. The stream reports progress and closes on completion. A manager returns
+	// FAILED_PRECONDITION unless force is set.
 	Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LeaveProgress], error)
 }
 
@@ -97,19 +94,16 @@ type Local_LeaveClient = grpc.ServerStreamingClient[LeaveProgress]
 // All implementations must embed UnimplementedLocalServer
 // for forward compatibility.
 //
-// Local answers on the unix socket of a node in each of its states. It is not
-// served over TCP.
+// Local is served on a node's unix socket in every node state, and never over TCP.
 type LocalServer interface {
-	// Status says what this node is and does.
+	// Status returns the node's identity and state.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
-	// Unlock hands a locked manager the key to what it has on disk, and returns when
-	// that could be read with it. INVALID_ARGUMENT for a key that does not fit,
-	// FAILED_PRECONDITION on a node that is not locked.
+	// Unlock decrypts a locked manager's state. It returns INVALID_ARGUMENT for a wrong key and
+	// FAILED_PRECONDITION if the node is not locked.
 	Unlock(context.Context, *UnlockRequest) (*UnlockResponse, error)
-	// Leave takes this node out of the swarm: its tasks are stopped, a manager leaves
-	// the group, and what the node has of the swarm on disk is removed. The stream says
-	// what it is busy with and ends when the node has left. FAILED_PRECONDITION on a
-	// manager unless force is set.
+	// Leave removes this node from the swarm: it stops its tasks, leaves raft and deletes its swarm
+	// state. The stream reports progress and closes on completion. A manager returns
+	// FAILED_PRECONDITION unless force is set.
 	Leave(*LeaveRequest, grpc.ServerStreamingServer[LeaveProgress]) error
 	mustEmbedUnimplementedLocalServer()
 }
