@@ -10,33 +10,31 @@ import (
 	"skep/api"
 )
 
-// HoldingMetadata is the gRPC metadata in which our own agents say, when they ask for
-// their assignments, what they hold: a Holding as text. A manager that would send just
-// that sends no more than what changes from then on. Stock engines do not send it, and
-// stock managers do not read it.
+// HoldingMetadata is the gRPC metadata key under which a Skep agent sends its Holding when it
+// requests assignments. If the digest matches the manager's, the manager skips the initial full
+// set. Docker's agents and managers do not use it.
 const HoldingMetadata = "skep-holding"
 
-// Holding sums up what a node has: its tasks as they were assigned, the status of each, and
-// its secrets, configs and volumes. It is the sum of the parts in any order. Different nodes
-// have the same one only by an accident of 128 bits; a node could bring one about, and would
-// deceive nobody but itself.
+// Holding is an order-independent 128-bit digest of a node's assignments: its tasks and their
+// statuses, secrets, configs and volumes. It need not resist forgery, because a collision affects
+// only the node that sent it.
 type Holding [2]uint64
 
-// Plus returns the sum of two parts.
+// Plus combines two digests.
 func (h Holding) Plus(part Holding) Holding { return Holding{h[0] + part[0], h[1] + part[1]} }
 
 // String returns 32 hexadecimal digits.
 func (h Holding) String() string { return fmt.Sprintf("%016x%016x", h[0], h[1]) }
 
-// Summer makes the parts of holdings. Specs that are one object are looked at once. The
-// zero value is ready; it is for one goroutine at a time.
+// Summer computes the Holding of individual assignments, caching task specs by pointer. The zero
+// value is ready to use. It is not safe for concurrent use.
 type Summer struct {
 	specs      map[*api.TaskSpec]Holding
 	item, spec []byte
 }
 
-// Task returns the part of a task with a status. The managers' bookkeeping does not count: the
-// task's version, and by whom and when its status was written.
+// Task returns the digest of a task and its status. It excludes the fields that managers
+// maintain: Meta, AppliedBy and AppliedAt.
 func (s *Summer) Task(task *api.Task, status *api.TaskStatus) Holding {
 	spec, known := s.specs[task.GetSpec()]
 	if !known {
@@ -72,8 +70,7 @@ func (s *Summer) Task(task *api.Task, status *api.TaskStatus) Holding {
 	return sumOf(b)
 }
 
-// Object returns the part of a secret or config, which is known by the write that made it
-// what it is.
+// Object returns the digest of a secret or config, based on its ID and version.
 func (s *Summer) Object(id string, meta *api.Meta) Holding {
 	s.item = appendText(s.item[:0], id)
 	s.item = appendMessage(s.item, meta.GetVersion())
@@ -81,7 +78,7 @@ func (s *Summer) Object(id string, meta *api.Meta) Holding {
 	return sumOf(s.item)
 }
 
-// Volume returns the part of a volume that is published to the node.
+// Volume returns the digest of a volume assignment.
 func (s *Summer) Volume(v *api.VolumeAssignment) Holding {
 	s.item = appendMessage(s.item[:0], v)
 	return sumOf(s.item)
@@ -100,7 +97,7 @@ func appendText(b []byte, texts ...string) []byte {
 	return b
 }
 
-// appendMessage appends m behind its size, by which one that is absent differs from an empty one.
+// appendMessage appends a presence byte, the length and the encoding of m.
 func appendMessage[M interface {
 	comparable
 	proto.Message
@@ -112,7 +109,7 @@ func appendMessage[M interface {
 	begin := len(b) + 4
 	b = append(b, 1, 0, 0, 0)
 	b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(b, m)
-	if err != nil { // text that is no UTF-8, which neither the wire nor the store lets in
+	if err != nil { // invalid UTF-8, which gRPC and the store both reject
 		b = fmt.Append(b, err)
 	}
 	size := len(b) - begin

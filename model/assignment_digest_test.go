@@ -11,9 +11,9 @@ import (
 	"skep/model"
 )
 
-// TestEveryFieldOfATaskCountsInWhatANodeHolds keeps a field that is added to the contract
+// TestHoldingCoversEveryTaskField keeps a field that is added to the contract
 // from being forgotten: a node would go without the change.
-func TestEveryFieldOfATaskCountsInWhatANodeHolds(t *testing.T) {
+func TestHoldingCoversEveryTaskField(t *testing.T) {
 	t.Parallel()
 	sum := func(task *api.Task) model.Holding {
 		var summer model.Summer

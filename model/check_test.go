@@ -50,7 +50,7 @@ func TestSpecsAreChecked(t *testing.T) {
 }
 
 // A nil spec, and one with nothing in it, are errors and no panic.
-func TestASpecThatIsNotThereIsAnError(t *testing.T) {
+func TestNilSpecIsInvalid(t *testing.T) {
 	t.Parallel()
 	for name, err := range map[string]error{
 		"no service":       model.CheckService(nil),

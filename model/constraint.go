@@ -7,22 +7,21 @@ import (
 	"skep/api"
 )
 
-// Constraint is one placement constraint, parsed: what of a node is compared,
-// with which value, and whether they must be equal or must differ.
+// Constraint is a parsed placement constraint.
 type Constraint struct {
 	attribute attribute
-	label     string // the label's own name, for the two label attributes
+	label     string // for nodeLabel and engineLabel
 	value     string
-	differ    bool
+	negated   bool
 	address   netip.Prefix // attribute nodeIP: the value as an address or network
 	text      string
 }
 
-// attribute is what of a node a constraint compares.
+// attribute is the node property that a constraint tests.
 type attribute uint8
 
 const (
-	noAttribute attribute = iota // a key that no node has: never met
+	noAttribute attribute = iota // unknown key; never matches
 	nodeID
 	nodeHostname
 	nodeIP
@@ -38,10 +37,8 @@ const (
 	engineLabelPrefix = "engine.labels."
 )
 
-// ParseConstraints parses placement constraints of the form key==value or
-// key!=value. The error has kind Invalid and names the constraint and what is
-// wrong with it. A well-formed constraint with a key that is not known parses,
-// and is met by no node.
+// ParseConstraints parses constraints of the form key==value or key!=value. Errors have kind
+// Invalid. A constraint with an unknown key is valid but matches no node.
 func ParseConstraints(texts []string) ([]Constraint, error) {
 	if len(texts) == 0 {
 		return nil, nil
@@ -59,10 +56,10 @@ func ParseConstraints(texts []string) ([]Constraint, error) {
 
 func parseConstraint(text string) (Constraint, error) {
 	key, value, found := strings.Cut(text, "==")
-	differ := false
+	negated := false
 	if !found {
 		key, value, found = strings.Cut(text, "!=")
-		differ = true
+		negated = true
 	}
 	if !found {
 		return Constraint{}, Errorf(Invalid, "constraint %q has no operator: write key==value or key!=value", text)
@@ -74,9 +71,9 @@ func parseConstraint(text string) (Constraint, error) {
 	}
 	if !validConstraintValue(value) {
 		return Constraint{}, Errorf(Invalid,
-			"constraint %q: value %q is not valid: it may not be empty and may hold letters, digits, spaces and :-_.*()?+[]\\^$|/", text, value)
+			"constraint %q: value %q is not valid: it must be non-empty and contain only letters, digits, spaces and :-_.*()?+[]\\^$|/", text, value)
 	}
-	c := Constraint{value: value, differ: differ, text: text}
+	c := Constraint{value: value, negated: negated, text: text}
 	c.attribute, c.label = attributeOf(key)
 	if c.attribute == nodeIP {
 		c.address = parseAddressOrNetwork(value)
@@ -84,8 +81,8 @@ func parseConstraint(text string) (Constraint, error) {
 	return c, nil
 }
 
-// attributeOf finds what a key names. Keys are compared without regard to case,
-// the names of labels with it.
+// attributeOf splits a key into an attribute and a label name. Only the label name is
+// case-sensitive.
 func attributeOf(key string) (attribute, string) {
 	switch lower := strings.ToLower(key); {
 	case lower == "node.id":
@@ -108,9 +105,8 @@ func attributeOf(key string) (attribute, string) {
 	return noAttribute, ""
 }
 
-// Matches reports whether node meets the constraint. What a node does not have
-// compares as the empty string; a key that no node has, and an address that is
-// none, are never met, whichever the operator.
+// Matches reports whether node satisfies the constraint. A missing attribute compares as the
+// empty string. An unknown key or an invalid IP address never matches, with either operator.
 func (c Constraint) Matches(node *api.Node) bool {
 	switch c.attribute {
 	case noAttribute:
@@ -121,10 +117,10 @@ func (c Constraint) Matches(node *api.Node) bool {
 	return c.compare(c.Of(node))
 }
 
-// Known reports whether there are nodes that have what is compared at all.
+// Known reports whether the constraint's key is a recognized node attribute.
 func (c Constraint) Known() bool { return c.attribute != noAttribute }
 
-// Of returns what node has where the constraint looks, "" if nothing.
+// Of returns node's value for the constraint's key, or "" if it has none.
 func (c Constraint) Of(node *api.Node) string {
 	switch c.attribute {
 	case nodeID:
@@ -154,7 +150,7 @@ func (c Constraint) Of(node *api.Node) string {
 func (c Constraint) String() string { return c.text }
 
 func (c Constraint) compare(have string) bool {
-	return strings.EqualFold(have, c.value) != c.differ
+	return strings.EqualFold(have, c.value) != c.negated
 }
 
 func (c Constraint) compareAddress(have string) bool {
@@ -163,11 +159,11 @@ func (c Constraint) compareAddress(have string) bool {
 	}
 	addr, err := netip.ParseAddr(have)
 	inside := err == nil && c.address.Contains(addr.Unmap().WithZone(""))
-	return inside != c.differ
+	return inside != c.negated
 }
 
-// parseAddressOrNetwork returns the network that text names, an address being a
-// network of one; the zero Prefix when it names none.
+// parseAddressOrNetwork parses a CIDR or a single address. It returns the zero Prefix for invalid
+// input.
 func parseAddressOrNetwork(text string) netip.Prefix {
 	if addr, err := netip.ParseAddr(text); err == nil {
 		addr = addr.Unmap().WithZone("")
@@ -180,11 +176,11 @@ func parseAddressOrNetwork(text string) netip.Prefix {
 }
 
 func validConstraintKey(key string) bool {
-	if len(key) < 2 || !letter(key[0]) && key[0] != '_' {
+	if len(key) < 2 || !isLetter(key[0]) && key[0] != '_' {
 		return false
 	}
 	for i := 1; i < len(key); i++ {
-		if !letter(key[i]) && !digit(key[i]) && strings.IndexByte("-_.", key[i]) < 0 {
+		if !isLetter(key[i]) && !isDigit(key[i]) && strings.IndexByte("-_.", key[i]) < 0 {
 			return false
 		}
 	}
@@ -196,30 +192,27 @@ func validConstraintValue(value string) bool {
 		return false
 	}
 	for i := range len(value) {
-		if !letter(value[i]) && !digit(value[i]) && strings.IndexByte(":-_ \t\n\f\r.*()?+[]\\^$|/", value[i]) < 0 {
+		if !isLetter(value[i]) && !isDigit(value[i]) && strings.IndexByte(":-_ \t\n\f\r.*()?+[]\\^$|/", value[i]) < 0 {
 			return false
 		}
 	}
 	return true
 }
 
-func letter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' }
+func isLetter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' }
 
-func digit(c byte) bool { return '0' <= c && c <= '9' }
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// Anchor returns what a node must have to meet the constraint, in a form that
-// Anchors lists for nodes that have it, so that constraints can be looked up by
-// what a node has. There is none for a constraint that asks for a difference or
-// a network.
+// Anchor returns an index key for the constraint. [Anchors] yields the same key for every
+// matching node. Inequality and IP constraints have no key.
 func (c Constraint) Anchor() (anchor string, ok bool) {
-	if c.differ || c.attribute == nodeIP {
+	if c.negated || c.attribute == nodeIP {
 		return "", false
 	}
 	return c.attribute.anchor(c.label, c.value), true
 }
 
-// Anchors calls yield with the anchor of every constraint that node can meet
-// and that has one and whose value is not empty.
+// Anchors yields the index key of every equality constraint that node satisfies.
 func Anchors(node *api.Node, yield func(anchor string)) {
 	platform := node.GetDescription().GetPlatform()
 	yield(nodeID.anchor("", node.GetId()))
@@ -239,5 +232,5 @@ func (a attribute) anchor(label, value string) string {
 	return string(rune('a'+a)) + label + "\x00" + foldCase(value)
 }
 
-// foldCase maps strings that strings.EqualFold holds equal to one.
+// foldCase maps strings that are equal under strings.EqualFold to the same value.
 func foldCase(s string) string { return strings.ToLower(strings.ToUpper(s)) }

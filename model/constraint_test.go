@@ -93,7 +93,7 @@ func TestANodeWithoutDescriptionComparesAsEmpty(t *testing.T) {
 	}
 }
 
-func TestAMalformedConstraintSaysWhatIsWrong(t *testing.T) {
+func TestMalformedConstraintErrors(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"":                "no operator",

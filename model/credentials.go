@@ -6,21 +6,22 @@ import (
 	"skep/api"
 )
 
-// KeepCredentials returns the next spec of a service with the registry credentials of the one before, if it says
-// nothing of them: whoever read that spec was not shown any. They are for one registry, and go to no other.
+// KeepCredentials returns next with old's registry credentials if next has none. Reads redact
+// credentials, so a read-modify-write would otherwise drop them. They are never carried over to a
+// different registry.
 func KeepCredentials(old, next *api.ServiceSpec) *api.ServiceSpec {
-	was, is := old.GetTask().GetContainer(), next.GetTask().GetContainer()
-	if was.GetPullOptions() == nil || is == nil || is.GetPullOptions() != nil || registryOf(was) != registryOf(is) {
+	before, after := old.GetTask().GetContainer(), next.GetTask().GetContainer()
+	if before.GetPullOptions() == nil || after == nil || after.GetPullOptions() != nil || registryOf(before) != registryOf(after) {
 		return next
 	}
-	next, is = Shallow(next), Shallow(is)
-	is.PullOptions = was.GetPullOptions()
+	next, after = Shallow(next), Shallow(after)
+	after.PullOptions = before.GetPullOptions()
 	next.Task = Shallow(next.Task)
-	next.Task.Runtime = &api.TaskSpec_Container{Container: is}
+	next.Task.Runtime = &api.TaskSpec_Container{Container: after}
 	return next
 }
 
-// registryOf returns the host that a container's image comes from, "" if that cannot be told.
+// registryOf returns the image's registry host, or "" if the reference is invalid.
 func registryOf(c *api.ContainerSpec) string {
 	name, err := reference.ParseNormalizedNamed(c.GetImage())
 	if err != nil {

@@ -35,7 +35,7 @@ func TestCredentialsStayWithTheirRegistry(t *testing.T) {
 	}
 }
 
-func TestNoReadShowsCredentials(t *testing.T) {
+func TestCredentialsAreRedacted(t *testing.T) {
 	t.Parallel()
 	svc := &api.Service{Id: "web", Spec: image("r.example/web:2", "key"), PreviousSpec: image("r.example/web:1", "old")}
 	shown := model.RedactService(svc)

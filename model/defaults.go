@@ -8,19 +8,19 @@ import (
 	"skep/api"
 )
 
-// What holds where a spec says nothing.
+// Defaults for unset service spec fields.
 const (
 	DefaultStopGrace        = 10 * time.Second
 	DefaultRestartDelay     = 5 * time.Second
 	DefaultRestartCondition = api.RestartPolicy_ANY
 	DefaultUpdateMonitor    = 5 * time.Second
-	// DefaultUpdateParallelism holds where there is no update block; in one that
-	// there is, 0 means all at once.
+	// DefaultUpdateParallelism applies when there is no UpdateConfig. Within an UpdateConfig, 0 means
+	// unlimited.
 	DefaultUpdateParallelism = 1
 )
 
-// WithDefaults returns spec with every default written out, for people who want
-// to see them. spec itself stays as it is; what did not change is shared.
+// WithDefaults returns a copy of spec with all defaults filled in. The copy shares unchanged
+// submessages with spec.
 func WithDefaults(spec *api.ServiceSpec) *api.ServiceSpec {
 	full := &api.ServiceSpec{}
 	if spec != nil {

@@ -1,6 +1,6 @@
-// Package model holds the pure rules on api objects: task states, slots,
-// constraints, resources and spec checks, the kinds of errors, and IDs.
+// Package model implements the logic on api objects: spec validation, task states, constraints,
+// resources, error kinds and IDs.
 //
-// Everything here is total and deterministic: no clock, no randomness of its
-// own, no I/O, no goroutine. Objects passed in are never changed.
+// Its functions are deterministic. They do no I/O, take time and randomness as arguments, and
+// never modify the objects passed to them.
 package model

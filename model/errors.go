@@ -5,43 +5,42 @@ import (
 	"fmt"
 )
 
-// Kind is the closed set of what can go wrong, in the words of the domain.
-// rpc maps each to one gRPC code, in one place.
+// Kind classifies an error. Package rpc maps each kind to a gRPC code.
 type Kind uint8
 
 const (
-	// Internal is the kind of every error that states none.
+	// Internal is the kind of unclassified errors.
 	Internal Kind = iota
-	// Invalid: the request itself is wrong and will be wrong again.
+	// Invalid means the request is malformed; retrying will not help.
 	Invalid
-	// NotFound: what it names does not exist.
+	// NotFound means a referenced object does not exist.
 	NotFound
-	// Exists: what it would create exists, or its name is taken.
+	// Exists means the object or its name already exists.
 	Exists
-	// Conflict: the object changed since it was read; read it again.
+	// Conflict means the object changed since it was read.
 	Conflict
-	// Precondition: the request is fine, the state of the cluster refuses it.
+	// Precondition means the cluster's current state does not allow the request.
 	Precondition
-	// Denied: the caller may not do this.
+	// Denied means the caller is not authorized.
 	Denied
-	// Unavailable: nothing was done; the same request may succeed later.
+	// Unavailable means the request had no effect and may be retried.
 	Unavailable
-	// Unknown: it cannot be told whether the request was carried out.
+	// Unknown means the request may or may not have taken effect.
 	Unknown
-	// Unimplemented: this version does not do that.
+	// Unimplemented means this version does not support the request.
 	Unimplemented
-	// Exhausted: it is larger, or asks more often, than is allowed.
+	// Exhausted means a size or rate limit was exceeded.
 	Exhausted
 )
 
-// Error is an error with a kind. Its text is for people: what, why, what to do next.
+// Error is an error with a Kind and a user-facing message.
 type Error struct {
 	Kind Kind
 	text string
 	err  error
 }
 
-// Errorf makes an error of kind; %w wraps as in fmt.Errorf.
+// Errorf is like fmt.Errorf but attaches a Kind.
 func Errorf(kind Kind, format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
 	return &Error{Kind: kind, text: err.Error(), err: errors.Unwrap(err)}

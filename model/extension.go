@@ -18,7 +18,7 @@ func CheckResource(a *api.Annotations, kind string) error {
 		return err
 	}
 	if kind == "" {
-		return Errorf(Invalid, "resource %.80q has no kind: nothing says what it is; set kind to the name of an extension", a.GetName())
+		return Errorf(Invalid, "resource %.80q has no kind: set kind to the name of an extension", a.GetName())
 	}
 	return CheckWellFormed("resource.annotations", a)
 }

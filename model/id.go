@@ -10,16 +10,15 @@ const IDLength = 25
 
 const (
 	digits = "0123456789abcdefghijklmnopqrstuvwxyz"
-	// A number of 136 bits whose highest is set has this many digits in base 36.
+	// idDigits is the base-36 length of a 136-bit number with its top bit set.
 	idDigits = 27
-	// Digits are taken off a number in groups of five: 36⁵ is below 2³², so that a
-	// group costs one pass over the number.
+	// Each division pass yields five digits, because 36⁵ fits in 32 bits.
 	group     = 5
 	groupSize = 36 * 36 * 36 * 36 * 36
 )
 
-// NewID makes an object ID from 17 bytes of random: base 36, lower case, 25
-// characters. It panics when random fails, which crypto/rand.Reader never does.
+// NewID returns a 25-character base-36 ID built from 17 random bytes. It panics if reading fails,
+// which cannot happen with crypto/rand.Reader.
 func NewID(random io.Reader) string {
 	var raw [20]byte // a whole number of limbs; the first three bytes stay 0
 	if _, err := io.ReadFull(random, raw[3:]); err != nil {
@@ -42,7 +41,7 @@ func NewID(random io.Reader) string {
 			rest /= 36
 		}
 	}
-	// The first digit is hardly random and the last is one too many.
+	// Drop the first digit, which has little entropy, and truncate to IDLength.
 	first := len(text) - idDigits + 1
 	return string(text[first : first+IDLength])
 }

@@ -9,7 +9,7 @@ import (
 	"skep/model"
 )
 
-func TestWhatADemotionLeavesIsCountedByWhoVotes(t *testing.T) {
+func TestDemotionCountsOnlyVoters(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		members string // a capital letter votes, another learns; one with ! after it cannot be reached
@@ -18,15 +18,15 @@ func TestWhatADemotionLeavesIsCountedByWhoVotes(t *testing.T) {
 		says    string // "": it may be
 	}{
 		"the second of two":                             {"AB", "", "B", ""},
-		"the only one":                                  {"A", "", "A", "attempting to demote the last manager of the swarm: nobody would be left"},
+		"the only one":                                  {"A", "", "A", "attempting to demote the last manager of the swarm: promote another node first"},
 		"one of three while another is away":            {"ABC!", "", "B", `demoting node "B" would leave 1 reachable managers of 2 (0 more are being demoted)`},
 		"the one that is away":                          {"ABC!", "", "C", ""},
 		"a learner that is away, of two":                {"Ac!d!", "", "c", ""},
 		"the other one too":                             {"Ac!d!", "c", "d", ""},
 		"one of three while a learner is there":         {"ABC!d", "", "B", `demoting node "B" would leave 1 reachable managers of 2 (0 more are being demoted)`},
 		"one of two while two learners are away":        {"ABc!d!", "", "B", ""},
-		"the only one that votes":                       {"Acd", "c", "A", "every other one is being demoted (1) or takes part in no decision yet (2); promote another node"},
-		"the last of two, as the other is demoted":      {"AB", "B", "A", "every other one is being demoted (1) or takes part in no decision yet (0)"},
+		"the only one that votes":                       {"Acd", "c", "A", "the others are being demoted (1) or still catching up (2); promote another node"},
+		"the last of two, as the other is demoted":      {"AB", "B", "A", "the others are being demoted (1) or still catching up (0)"},
 		"a learner while the voters have lost a member": {"AB!c", "", "c", "would leave 1 reachable managers of 2"},
 		"one that is no member":                         {"AB", "", "X", `node "X" is not a member of raft`},
 	} {

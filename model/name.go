@@ -5,7 +5,7 @@ import "strings"
 const (
 	maxNameLength       = 63
 	maxObjectNameLength = 64
-	maxFreeNameLength   = 253 // extensions and resources: any text, but a name
+	maxFreeNameLength   = 253 // for names that may contain any character
 )
 
 // CheckName checks the name of a service or network: letters and digits, with
@@ -15,8 +15,8 @@ func CheckName(what, name string) error {
 	if err := checkNameLength(what, name, maxNameLength); err != nil {
 		return err
 	}
-	if !wellNamed(name, "-_") {
-		return Errorf(Invalid, "%s name %.80q is not valid: it may hold letters, digits, '-' and '_', and starts and ends with a letter or digit; choose another name", what, name)
+	if !validName(name, "-_") {
+		return Errorf(Invalid, "%s name %.80q is not valid: use only letters, digits, '-' and '_', and start and end with a letter or digit", what, name)
 	}
 	return nil
 }
@@ -27,25 +27,25 @@ func CheckObjectName(what, name string) error {
 	if err := checkNameLength(what, name, maxObjectNameLength); err != nil {
 		return err
 	}
-	if !wellNamed(name, "-_.") {
-		return Errorf(Invalid, "%s name %.80q is not valid: it may hold letters, digits, '-', '_' and '.', and starts and ends with a letter or digit; choose another name", what, name)
+	if !validName(name, "-_.") {
+		return Errorf(Invalid, "%s name %.80q is not valid: use only letters, digits, '-', '_' and '.', and start and end with a letter or digit", what, name)
 	}
 	return nil
 }
 
-func checkNameLength(what, name string, most int) error {
+func checkNameLength(what, name string, limit int) error {
 	switch {
 	case name == "":
-		return Errorf(Invalid, "%s has no name: objects are found by name; set annotations.name", what)
-	case len(name) > most:
-		return Errorf(Invalid, "%s name %.80q is too long: it has %d characters and may have %d; choose a shorter one", what, name, len(name), most)
+		return Errorf(Invalid, "%s has no name: set annotations.name", what)
+	case len(name) > limit:
+		return Errorf(Invalid, "%s name %.80q is too long: %d characters, maximum %d", what, name, len(name), limit)
 	}
 	return nil
 }
 
-// wellNamed reports whether name starts and ends with an ASCII letter or digit
-// and has nothing but those and the characters of inner between.
-func wellNamed(name, inner string) bool {
+// validName reports whether name is ASCII alphanumeric, allowing the characters in inner except
+// at either end.
+func validName(name, inner string) bool {
 	for i := range len(name) {
 		c := name[i]
 		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' {
@@ -58,7 +58,7 @@ func wellNamed(name, inner string) bool {
 	return name != ""
 }
 
-// Variable makes name fit to be part of the name of a variable.
+// Variable converts name for use in an environment variable name.
 func Variable(name string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

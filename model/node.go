@@ -8,18 +8,17 @@ import (
 	"skep/api"
 )
 
-// CheckNode checks the spec of a node. Its errors have kind Invalid. A node may
-// have any name, or none: it is shown by the hostname that it reports.
+// CheckNode validates a node spec. Errors have kind Invalid. The name is optional and
+// unrestricted, because nodes are displayed by hostname.
 func CheckNode(spec *api.NodeSpec) error {
 	if spec == nil {
-		return Errorf(Invalid, "node has no spec: nothing says what to set; set spec")
+		return Errorf(Invalid, "node spec is required")
 	}
 	return CheckWellFormed("node", spec)
 }
 
-// SameToItself reports whether two versions of a node are the same to the node,
-// which knows itself what it reports: status and description are no news to it,
-// nor is bookkeeping.
+// SameToItself reports whether a and b are equal apart from Meta, Status and Description. An
+// agent need not be notified of changes to those fields.
 func SameToItself(a, b *api.Node) bool {
 	if a == b || a == nil || b == nil {
 		return a == b
@@ -30,10 +29,10 @@ func SameToItself(a, b *api.Node) bool {
 	return proto.Equal(a, b)
 }
 
-// OverlayDriver is the name of the driver of networks that span nodes.
+// OverlayDriver is the driver for multi-host networks.
 const OverlayDriver = "overlay"
 
-// BuildsOverlays reports whether the engine of a node says that it can be on networks that span nodes.
+// BuildsOverlays reports whether n's engine supports overlay networks.
 func BuildsOverlays(n *api.Node) bool {
 	return slices.ContainsFunc(n.GetDescription().GetEngine().GetPlugins(), func(p *api.PluginDescription) bool {
 		return p.GetType() == "Network" && p.GetName() == OverlayDriver

@@ -9,7 +9,7 @@ import (
 	"skep/model"
 )
 
-func TestWhatANodeReportsIsNoNewsToIt(t *testing.T) {
+func TestSameToItselfIgnoresReportedFields(t *testing.T) {
 	t.Parallel()
 	node := parse(&api.Node{}, `id: "n" spec { availability: ACTIVE }`)
 	for change, want := range map[string]bool{

@@ -6,11 +6,11 @@ import (
 	"skep/api"
 )
 
-// Outdated reports whether task runs something else than service now asks for,
-// so that an update has to replace it. node is where the task runs, nil if it is
-// nowhere. A task whose spec differs is still up to date when what differs makes
-// no difference to it: how its image would be pulled, once it has been, or
-// constraints that its node meets, or that are nothing to a task which is not to run any more.
+// Outdated reports whether an update of service must replace task. node is the task's node, or
+// nil if it has none.
+//
+// Two differences are ignored: pull options once the image has been pulled, and placement if the
+// node satisfies the new constraints or the task is shutting down.
 func Outdated(service *api.Service, task *api.Task, node *api.Node) bool {
 	if v := task.GetSpecVersion(); v != nil && service.GetSpecVersion() != nil && v.GetIndex() == service.GetSpecVersion().GetIndex() {
 		return false
@@ -23,8 +23,8 @@ func Outdated(service *api.Service, task *api.Task, node *api.Node) bool {
 	if want == nil || have == nil {
 		return want != have
 	}
-	stays := !Wanted(task.GetDesiredState()) || node != nil && MeetsConstraints(node, want.GetPlacement())
-	if !proto.Equal(want.GetPlacement(), have.GetPlacement()) && stays {
+	ignorePlacement := !Wanted(task.GetDesiredState()) || node != nil && MeetsConstraints(node, want.GetPlacement())
+	if !proto.Equal(want.GetPlacement(), have.GetPlacement()) && ignorePlacement {
 		have = Shallow(have)
 		have.Placement = want.GetPlacement()
 	}

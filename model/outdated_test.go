@@ -45,7 +45,7 @@ func TestATaskIsOutdatedWhenAnUpdateHasToReplaceIt(t *testing.T) {
 	}
 }
 
-func TestDefaultsAreWrittenOutIntoACopy(t *testing.T) {
+func TestWithDefaultsReturnsCopy(t *testing.T) {
 	t.Parallel()
 	spec := parse(&api.ServiceSpec{}, `task { container { image: "web" } } update { parallelism: 0 order: START_FIRST } replicated { }`)
 	before := proto.Clone(spec)

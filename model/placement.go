@@ -7,11 +7,12 @@ import (
 	"skep/api"
 )
 
-// RuntimeContainer is the runtime of nodes that list none.
+// RuntimeContainer is the runtime of container tasks, and the default for nodes that advertise
+// none.
 const RuntimeContainer = "container"
 
-// StrategyLabel is the label in a service's annotations that says which of the nodes that suit its tasks takes the
-// next one: with "spread", and without the label, the one that has fewest; with "binpack" the fullest.
+// StrategyLabel is the service label that selects the scheduling strategy: "spread" (the default)
+// prefers the node with the fewest tasks, and "binpack" the fullest node.
 const StrategyLabel = "skep.strategy"
 
 const (
@@ -19,22 +20,22 @@ const (
 	strategyBinpack = "binpack"
 )
 
-// Packs reports whether the tasks of a service are to fill one node after the other.
+// Packs reports whether s uses the binpack strategy.
 func Packs(s *api.Service) bool {
 	return s.GetSpec().GetAnnotations().GetLabels()[StrategyLabel] == strategyBinpack
 }
 
-// maxLevels is how many labels the tasks of a service can be spread over, one within the other.
+// maxLevels is the maximum nesting depth of spread preferences.
 const maxLevels = 8
 
-// Level is a label, of nodes or of their engines, that tasks are spread over.
+// Level is a node or engine label that tasks are spread over.
 type Level struct {
 	attribute attribute
 	label     string
 }
 
-// Levels returns what a placement spreads tasks over, the outermost first. What is no label, and what was
-// named before, makes no level.
+// Levels returns p's spread levels, outermost first. It skips duplicates and descriptors that are
+// not labels.
 func Levels(p *api.Placement) []Level {
 	var levels []Level
 	for _, preference := range p.GetPreferences() {
@@ -51,7 +52,7 @@ func levelOf(p *api.PlacementPreference) (Level, bool) {
 	return Level{attribute, label}, label != ""
 }
 
-// Value returns what a node has for the label, "" if it has none.
+// Value returns node's value for the label, or "" if it has none.
 func (l Level) Value(node *api.Node) string {
 	if l.attribute == engineLabel {
 		return node.GetDescription().GetEngine().GetLabels()[l.label]
@@ -72,15 +73,15 @@ func checkPreferences(preferences []*api.PlacementPreference) error {
 	return nil
 }
 
-// Suits reports whether a node is one for such tasks: it has their runtime, is of a platform that they
-// run on, and meets their constraints. What it has room for, and whether it takes tasks now, is another matter.
+// Suits reports whether node satisfies spec's runtime, platforms and constraints. It does not
+// consider resources or availability.
 func Suits(node *api.Node, spec *api.TaskSpec) bool {
 	p := spec.GetPlacement()
 	return HasRuntime(node, RuntimeOf(spec)) && RunsOn(node.GetDescription().GetPlatform(), p.GetPlatforms()) && MeetsConstraints(node, p)
 }
 
-// HasRuntime looks at the plugins of type Runtime that a node lists, whatever their case; a node that lists none
-// is a stock engine, which takes containers.
+// HasRuntime reports whether node advertises runtime, ignoring case. A node that advertises none
+// is a Docker Engine and runs containers.
 func HasRuntime(node *api.Node, runtime string) bool {
 	listed := false
 	for _, p := range node.GetDescription().GetEngine().GetPlugins() {
@@ -94,8 +95,8 @@ func HasRuntime(node *api.Node, runtime string) bool {
 	return !listed && strings.EqualFold(runtime, RuntimeContainer)
 }
 
-// MeetsConstraints reports whether a node meets the constraints of a placement. None meets one that cannot
-// be read.
+// MeetsConstraints reports whether node satisfies all of p's constraints. It returns false if one
+// is malformed.
 func MeetsConstraints(node *api.Node, p *api.Placement) bool {
 	constraints, err := ParseConstraints(p.GetConstraints())
 	return err == nil && !slices.ContainsFunc(constraints, func(c Constraint) bool { return !c.Matches(node) })

@@ -6,9 +6,8 @@ import (
 	"skep/api"
 )
 
-// Architecture returns the one name, in lower case, under which equal
-// architectures compare equal: engines report the kernel's names (x86_64,
-// aarch64), image registries and Go use others (amd64, arm64).
+// Architecture returns the canonical name of an architecture. Engines report kernel names
+// (x86_64, aarch64), while registries and Go use amd64 and arm64.
 func Architecture(name string) string {
 	switch lower := strings.ToLower(name); lower {
 	case "x86_64", "x86-64":
@@ -20,8 +19,8 @@ func Architecture(name string) string {
 	}
 }
 
-// RunsOn reports whether a task built for any of the listed platforms runs on a
-// node of platform have. An empty list, and an empty field in it, accept all.
+// RunsOn reports whether platform have matches any listed platform. An empty list or field
+// matches anything.
 func RunsOn(have *api.Platform, listed []*api.Platform) bool {
 	for _, want := range listed {
 		if (want.GetOs() == "" || strings.EqualFold(want.GetOs(), have.GetOs())) &&

@@ -6,7 +6,7 @@ import (
 	"skep/api"
 )
 
-func TestPlatformsThatAreOneByTwoNamesAreOne(t *testing.T) {
+func TestPlatformAliases(t *testing.T) {
 	t.Parallel()
 	engine := &api.Platform{Os: "linux", Architecture: "x86_64"}
 	for _, c := range []struct {

@@ -2,7 +2,7 @@ package model
 
 import "skep/api"
 
-// RedactSecret returns secret without its data, which no answer ever holds.
+// RedactSecret returns secret without its data.
 func RedactSecret(secret *api.Secret) *api.Secret {
 	if secret.GetSpec() == nil {
 		return secret
@@ -13,9 +13,8 @@ func RedactSecret(secret *api.Secret) *api.Secret {
 	return secret
 }
 
-// RedactCluster returns what those may know of the cluster who may read it: no
-// private keys, gossip keys or unlock keys. A field that is not named here does
-// not leave the manager. Join tokens are shown.
+// RedactCluster returns c without private, gossip or unlock keys. Join tokens are kept. Fields
+// are allowlisted so that new ones stay hidden by default.
 func RedactCluster(c *api.Cluster) *api.Cluster {
 	return &api.Cluster{
 		Id:                      c.GetId(),
@@ -53,8 +52,7 @@ func redactRoot(root *api.RootCA) *api.RootCA {
 	return root
 }
 
-// RedactService returns svc without the credentials for registries, which only engines need to know. Most
-// services have none and are returned as they are.
+// RedactService returns svc without registry credentials. It copies svc only if there are any.
 func RedactService(svc *api.Service) *api.Service {
 	if !hasCredentials(svc.GetSpec().GetTask()) && !hasCredentials(svc.GetPreviousSpec().GetTask()) {
 		return svc
@@ -64,7 +62,7 @@ func RedactService(svc *api.Service) *api.Service {
 	return svc
 }
 
-// RedactTask returns t likewise.
+// RedactTask returns t without registry credentials.
 func RedactTask(t *api.Task) *api.Task {
 	if !hasCredentials(t.GetSpec()) {
 		return t

@@ -6,12 +6,11 @@ import (
 	"skep/api"
 )
 
-// Reference is a secret or config that a task reads. Name is empty where only
-// the ID is said, as in resource references.
+// Reference identifies a secret or config used by a task. Name is empty for resource references.
 type Reference struct{ ID, Name string }
 
-// SecretsOf lists the secrets that a task refers to: those of its container and
-// those among its resource references. One may be listed more than once.
+// SecretsOf yields the secrets in spec's container and resource references, possibly with
+// duplicates.
 func SecretsOf(spec *api.TaskSpec) iter.Seq[Reference] {
 	return func(yield func(Reference) bool) {
 		for _, s := range spec.GetContainer().GetSecrets() {
@@ -19,11 +18,11 @@ func SecretsOf(spec *api.TaskSpec) iter.Seq[Reference] {
 				return
 			}
 		}
-		resources(spec, api.ResourceType_SECRET, yield)
+		yieldResources(spec, api.ResourceType_SECRET, yield)
 	}
 }
 
-// ConfigsOf lists the configs that a task refers to, as SecretsOf does secrets.
+// ConfigsOf is like SecretsOf for configs.
 func ConfigsOf(spec *api.TaskSpec) iter.Seq[Reference] {
 	return func(yield func(Reference) bool) {
 		for _, c := range spec.GetContainer().GetConfigs() {
@@ -31,14 +30,14 @@ func ConfigsOf(spec *api.TaskSpec) iter.Seq[Reference] {
 				return
 			}
 		}
-		resources(spec, api.ResourceType_CONFIG, yield)
+		yieldResources(spec, api.ResourceType_CONFIG, yield)
 	}
 }
 
-// SecretFor is the ID of a secret whose value is for one task alone, which a driver gives.
+// SecretFor returns the ID of a driver-provided secret that is specific to one task.
 func SecretFor(secret, task string) string { return secret + "." + task }
 
-func resources(spec *api.TaskSpec, of api.ResourceType, yield func(Reference) bool) {
+func yieldResources(spec *api.TaskSpec, of api.ResourceType, yield func(Reference) bool) {
 	for _, r := range spec.GetResourceReferences() {
 		if r.GetResourceType() == of && !yield(Reference{ID: r.GetResourceId()}) {
 			return

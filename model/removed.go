@@ -12,32 +12,31 @@ import (
 )
 
 const (
-	// RemovedNodeKind is the kind of the resources, and the name of the extension,
-	// that remember removed nodes. The ID of such a resource is the node's.
+	// RemovedNodeKind is the extension name and resource kind of removed-node tombstones. A tombstone
+	// has the node's ID.
 	RemovedNodeKind = internalPrefix + "removed-node"
-	// ForgetRemovedAfter is how long a removed node is remembered after its last
-	// certificate has ended.
+	// ForgetRemovedAfter is how long a tombstone is kept after the node's last certificate expires.
 	ForgetRemovedAfter = 7 * 24 * time.Hour
-	// internalPrefix begins the names of extensions that are Skep's own.
+	// internalPrefix is reserved for Skep's own extensions.
 	internalPrefix = "skep."
 )
 
-// InternalKind reports whether a kind of resources is Skep's own: users may read
-// its resources and not write them.
+// InternalKind reports whether a resource kind is reserved by Skep and therefore read-only for
+// users.
 func InternalKind(kind string) bool { return strings.HasPrefix(kind, internalPrefix) }
 
-// NewRemovedNode returns what is remembered of a node whose last certificate ends
-// at expiry; nil is for ever.
+// NewRemovedNode returns the tombstone for a node whose last certificate expires at expiry. With
+// a nil expiry it is kept forever.
 func NewRemovedNode(nodeID string, expiry *timestamppb.Timestamp) (*api.Resource, error) {
 	payload, err := anypb.New(&skep.RemovedNode{CertificateExpiry: expiry})
 	if err != nil {
-		return nil, Errorf(Internal, "remember that node %s was removed: %w", nodeID, err)
+		return nil, Errorf(Internal, "record removal of node %s: %w", nodeID, err)
 	}
 	return &api.Resource{Id: nodeID, Annotations: &api.Annotations{Name: nodeID}, Kind: RemovedNodeKind, Payload: payload}, nil
 }
 
-// RemovedNodeExpiry returns when the last certificate of a removed node ends, nil
-// when that is not known. removed is false when r does not remember a node.
+// RemovedNodeExpiry returns the certificate expiry in a tombstone, or nil if it is unknown.
+// removed is false if r is not a tombstone.
 func RemovedNodeExpiry(r *api.Resource) (expiry *timestamppb.Timestamp, removed bool) {
 	if r.GetKind() != RemovedNodeKind {
 		return nil, false
@@ -49,28 +48,27 @@ func RemovedNodeExpiry(r *api.Resource) (expiry *timestamppb.Timestamp, removed 
 	return node.GetCertificateExpiry(), true
 }
 
-// WithRemovedNodes returns c with its list of refused certificates as the
-// contract knows it: what it holds itself, and the nodes that resources remember.
-// c is not changed.
+// WithRemovedNodes returns c with the tombstones in resources added to BlacklistedCertificates,
+// where SwarmKit clients expect them. It does not modify c.
 func WithRemovedNodes(c *api.Cluster, resources func(yield func(*api.Resource) bool)) *api.Cluster {
-	var refused map[string]*api.BlacklistedCertificate
+	var revoked map[string]*api.BlacklistedCertificate
 	for r := range resources {
 		expiry, removed := RemovedNodeExpiry(r)
 		if !removed {
 			continue
 		}
-		if refused == nil {
-			refused = make(map[string]*api.BlacklistedCertificate)
+		if revoked == nil {
+			revoked = make(map[string]*api.BlacklistedCertificate)
 			for cn, b := range c.GetBlacklistedCertificates() {
-				refused[cn] = b
+				revoked[cn] = b
 			}
 		}
-		refused[r.GetId()] = &api.BlacklistedCertificate{Expiry: expiry}
+		revoked[r.GetId()] = &api.BlacklistedCertificate{Expiry: expiry}
 	}
-	if refused == nil {
+	if revoked == nil {
 		return c
 	}
 	c = Shallow(c)
-	c.BlacklistedCertificates = refused
+	c.BlacklistedCertificates = revoked
 	return c
 }

@@ -9,13 +9,12 @@ import (
 	"skep/api"
 )
 
-// Generic resources are what a node has beside CPU and memory, by kind: either a
-// number of them (discrete: fpga=2) or a set of names (named: gpu=U1,gpu=U2). A
-// task asks for a number of a kind; what it is given of a named kind are names.
+// Generic resources are user-defined node resources. Each kind is either discrete (fpga=2) or
+// named (gpu=U1,gpu=U2). Tasks always request a count; for a named kind they are assigned
+// specific names.
 
-// ParseGenericResources parses kind=number and kind=name items separated by
-// commas, as in "fpga=2,gpu=U1,gpu=U2". A kind is either a number, said once,
-// or names, each said once; the error has kind Invalid.
+// ParseGenericResources parses a list such as "fpga=2,gpu=U1,gpu=U2". Each kind has either one
+// count or a set of distinct names. Errors have kind Invalid.
 func ParseGenericResources(text string) ([]*api.GenericResource, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil
@@ -50,30 +49,29 @@ func ParseGenericResources(text string) ([]*api.GenericResource, error) {
 	return parsed, nil
 }
 
-// DiscreteResource makes a number of a kind.
+// DiscreteResource returns a resource with the given count.
 func DiscreteResource(kind string, number int64) *api.GenericResource {
 	return &api.GenericResource{Resource: &api.GenericResource_DiscreteResourceSpec{
 		DiscreteResourceSpec: &api.DiscreteGenericResource{Kind: kind, Value: number}}}
 }
 
-// NamedResource makes one named resource of a kind.
+// NamedResource returns a single named resource.
 func NamedResource(kind, name string) *api.GenericResource {
 	return &api.GenericResource{Resource: &api.GenericResource_NamedResourceSpec{
 		NamedResourceSpec: &api.NamedGenericResource{Kind: kind, Value: name}}}
 }
 
-// GenericUse counts which generic resources of a node are taken. The zero value
-// has none taken. It may be asked for more than the node has (a node's
-// description can shrink under its tasks): then nothing of that kind is left.
+// GenericUse tracks the generic resources in use on a node. The zero value is empty. Usage may
+// exceed capacity if the node's description shrinks.
 type GenericUse struct {
 	numbers map[string]int64
 	names   map[[2]string]int // by kind and name
 }
 
-// Take counts assigned as taken.
+// Take marks assigned as in use.
 func (u *GenericUse) Take(assigned []*api.GenericResource) { u.add(assigned, 1) }
 
-// Give counts assigned, taken before, as free again.
+// Give releases resources passed to Take.
 func (u *GenericUse) Give(assigned []*api.GenericResource) { u.add(assigned, -1) }
 
 func (u *GenericUse) add(assigned []*api.GenericResource, sign int) {
@@ -97,15 +95,14 @@ func (u *GenericUse) add(assigned []*api.GenericResource, sign int) {
 	}
 }
 
-// Equal reports whether the same is taken in both.
+// Equal reports whether u and other record the same usage.
 func (u *GenericUse) Equal(other *GenericUse) bool {
 	return maps.Equal(u.numbers, other.numbers) && maps.Equal(u.names, other.names)
 }
 
-// Fits reports whether a node that has described, of which u is taken, can give
-// what a task wants.
+// Fits reports whether want is available on a node with capacity described and usage u.
 func (u *GenericUse) Fits(described, want []*api.GenericResource) bool {
-	for kind, number := range wanted(want) {
+	for kind, number := range countByKind(want) {
 		if u.free(described, kind) < number {
 			return false
 		}
@@ -113,16 +110,15 @@ func (u *GenericUse) Fits(described, want []*api.GenericResource) bool {
 	return true
 }
 
-// Claim chooses what a task that wants so much is given of a node that has
-// described, of which u is taken: numbers for discrete kinds, and the first free
-// names, in the order of the description, for named ones. It does not Take them.
-// It reports false when the node has not enough.
+// Claim selects resources that satisfy want: counts for discrete kinds, and the first free names
+// in described for named kinds. It returns false if there are too few. The caller must Take the
+// result.
 func (u *GenericUse) Claim(described, want []*api.GenericResource) ([]*api.GenericResource, bool) {
 	if !u.Fits(described, want) {
 		return nil, false
 	}
 	var claimed []*api.GenericResource
-	totals := wanted(want)
+	totals := countByKind(want)
 	for _, kind := range slices.Sorted(maps.Keys(totals)) {
 		number := totals[kind]
 		for _, r := range described {
@@ -140,7 +136,7 @@ func (u *GenericUse) Claim(described, want []*api.GenericResource) ([]*api.Gener
 	return claimed, true
 }
 
-// free counts what is left of a kind, named or discrete.
+// free returns the available count of kind.
 func (u *GenericUse) free(described []*api.GenericResource, kind string) int64 {
 	free := -u.numbers[kind]
 	for _, r := range described {
@@ -155,9 +151,8 @@ func (u *GenericUse) free(described []*api.GenericResource, kind string) int64 {
 	return free
 }
 
-// wanted sums what is asked for by kind. A named resource in a request counts as
-// one of its kind: only numbers can be asked for. What is not positive asks for nothing.
-func wanted(want []*api.GenericResource) map[string]int64 {
+// countByKind totals a request. A named resource counts as one, and negative counts are ignored.
+func countByKind(want []*api.GenericResource) map[string]int64 {
 	if len(want) == 0 {
 		return nil
 	}

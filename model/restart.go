@@ -7,38 +7,38 @@ import (
 	"skep/api"
 )
 
-// BackoffLabel is the label in a service's annotations that has each restart of a task wait twice as long as the last
-// one. Its value is the longest wait, "5m"; after a task that ran for longer than that they begin anew.
+// BackoffLabel is the service label that makes the restart delay double after each failure. Its
+// value is the maximum delay, such as "5m". A task that runs longer than that resets the backoff.
 const BackoffLabel = "skep.restart.backoff"
 
-// TriesLabel is the label in the annotations of a task that says how many before it have failed in a row.
+// TriesLabel is the task label that counts the consecutive failures preceding the task.
 const TriesLabel = "skep.tries"
 
-// longestWait returns up to how long restarts of a service are put off, 0 if each waits as long as any other.
-func longestWait(s *api.Service) time.Duration {
-	longest, err := time.ParseDuration(s.GetSpec().GetAnnotations().GetLabels()[BackoffLabel])
+// maxRestartDelay returns the value of BackoffLabel, or 0 if backoff is disabled.
+func maxRestartDelay(s *api.Service) time.Duration {
+	maxDelay, err := time.ParseDuration(s.GetSpec().GetAnnotations().GetLabels()[BackoffLabel])
 	if err != nil {
 		return 0
 	}
-	return longest
+	return maxDelay
 }
 
-// TriesAfter returns how many tasks have failed in a row when last, which is over, is replaced: 0 if that makes no
-// difference to the service, or if last had lasted.
+// TriesAfter returns the consecutive failure count for the replacement of last. It is 0 if
+// backoff is disabled or last ran long enough to reset it.
 func TriesAfter(s *api.Service, last *api.Task) int {
-	longest := longestWait(s)
-	if longest == 0 {
+	maxDelay := maxRestartDelay(s)
+	if maxDelay == 0 {
 		return 0
 	}
 	before, _ := strconv.Atoi(last.GetAnnotations().GetLabels()[TriesLabel]) // 0 if there is none
-	// It was made when the one before it ended, and waited first.
-	if lasted := CameToItsState(last).Sub(last.GetMeta().GetCreatedAt().AsTime()) - delayAfter(s, before); lasted > longest {
+	// A task is created before its restart delay, which does not count as run time.
+	if ran := StateChangedAt(last).Sub(last.GetMeta().GetCreatedAt().AsTime()) - delayAfter(s, before); ran > maxDelay {
 		return 0
 	}
 	return before + 1
 }
 
-// RestartDelay returns how long the task that replaces last waits after its end.
+// RestartDelay returns the delay between last terminating and its replacement starting.
 func RestartDelay(s *api.Service, last *api.Task) time.Duration {
 	return delayAfter(s, TriesAfter(s, last))
 }
@@ -48,9 +48,9 @@ func delayAfter(s *api.Service, tries int) time.Duration {
 	if d := s.GetSpec().GetTask().GetRestart().GetDelay(); d != nil {
 		delay = d.AsDuration()
 	}
-	longest := longestWait(s)
-	for ; tries > 1 && delay > 0 && delay < longest; tries-- {
-		delay = min(2*delay, longest)
+	maxDelay := maxRestartDelay(s)
+	for ; tries > 1 && delay > 0 && delay < maxDelay; tries-- {
+		delay = min(2*delay, maxDelay)
 	}
 	return delay
 }

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Advised returns whether a manager's answer promises that nothing was carried out and
-// advises to try again (Unavailable with google.rpc.RetryInfo), and after which delay.
+// Advised returns the retry delay if err is Unavailable with google.rpc.RetryInfo. Managers
+// return such an error only for requests that had no effect.
 func Advised(err error) (time.Duration, bool) {
 	st := status.Convert(err)
 	if st.Code() != codes.Unavailable {

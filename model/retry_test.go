@@ -13,7 +13,7 @@ import (
 	"skep/model"
 )
 
-func TestOnlyAnUnavailableManagerThatSaysWhenAdvisesAnotherTry(t *testing.T) {
+func TestAdvisedRequiresRetryInfo(t *testing.T) {
 	t.Parallel()
 	with := func(code codes.Code) error {
 		st, err := status.New(code, "no leader").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Second)})

@@ -18,7 +18,7 @@ const (
 // CheckSecret checks the spec of a new secret. Its errors have kind Invalid.
 func CheckSecret(spec *api.SecretSpec) error {
 	if spec == nil {
-		return Errorf(Invalid, "secret has no spec: nothing says what it is; set spec")
+		return Errorf(Invalid, "secret spec is required")
 	}
 	if err := CheckObjectName("secret", spec.GetAnnotations().GetName()); err != nil {
 		return err
@@ -33,7 +33,7 @@ func CheckSecret(spec *api.SecretSpec) error {
 	case driver == nil:
 		return checkSize("secret", len(spec.GetData()), MaxSecretSize)
 	case driver.GetName() == "":
-		return Errorf(Invalid, "secret.driver has no name: nothing says who provides the data; set its name, or give data instead of a driver")
+		return Errorf(Invalid, "secret.driver has no name: set the name, or provide data instead of a driver")
 	case len(spec.GetData()) > 0:
 		return Errorf(Invalid, "secret has data and a driver, %.80q: only one of them can provide what tasks get; leave the other out", driver.GetName())
 	default:
@@ -41,12 +41,12 @@ func CheckSecret(spec *api.SecretSpec) error {
 	}
 }
 
-// TemplateDriver is the name of the one templating driver, which package template is.
+// TemplateDriver is the only supported templating driver. Package template implements it.
 const TemplateDriver = "golang"
 
 func checkTemplating(what string, driver *api.Driver) error {
 	if driver != nil && driver.GetName() != TemplateDriver {
-		return Errorf(Invalid, "%s.templating is %.80q: no node could expand that; write %q, or leave it out to have the data as it is", what, driver.GetName(), TemplateDriver)
+		return Errorf(Invalid, "%s.templating is %.80q: the only supported driver is %q", what, driver.GetName(), TemplateDriver)
 	}
 	return nil
 }
@@ -54,7 +54,7 @@ func checkTemplating(what string, driver *api.Driver) error {
 // CheckConfig checks the spec of a new config. Its errors have kind Invalid.
 func CheckConfig(spec *api.ConfigSpec) error {
 	if spec == nil {
-		return Errorf(Invalid, "config has no spec: nothing says what it is; set spec")
+		return Errorf(Invalid, "config spec is required")
 	}
 	if err := CheckObjectName("config", spec.GetAnnotations().GetName()); err != nil {
 		return err
@@ -68,18 +68,18 @@ func CheckConfig(spec *api.ConfigSpec) error {
 	return checkSize("config", len(spec.GetData()), MaxConfigSize)
 }
 
-func checkSize(what string, size, most int) error {
-	if size == 0 || size > most {
-		return Errorf(Invalid, "%s data has %d bytes: it has from 1 to %d; give other data", what, size, most)
+func checkSize(what string, size, limit int) error {
+	if size == 0 || size > limit {
+		return Errorf(Invalid, "%s data has %d bytes: must be between 1 and %d bytes", what, size, limit)
 	}
 	return nil
 }
 
-// CheckSecretUpdate checks that an update of a secret changes labels only. What
-// is not sent, as the data by a client that read the secret, is no change.
+// CheckSecretUpdate verifies that an update changes only labels. Omitted fields count as
+// unchanged, because reads redact the data.
 func CheckSecretUpdate(old, spec *api.SecretSpec) error {
 	if spec == nil {
-		return Errorf(Invalid, "secret update has no spec: nothing says what to change; set spec")
+		return Errorf(Invalid, "secret spec is required")
 	}
 	if err := CheckWellFormed("secret", spec); err != nil {
 		return err
@@ -96,7 +96,7 @@ func CheckSecretUpdate(old, spec *api.SecretSpec) error {
 // CheckConfigUpdate is CheckSecretUpdate for a config.
 func CheckConfigUpdate(old, spec *api.ConfigSpec) error {
 	if spec == nil {
-		return Errorf(Invalid, "config update has no spec: nothing says what to change; set spec")
+		return Errorf(Invalid, "config spec is required")
 	}
 	if err := CheckWellFormed("config", spec); err != nil {
 		return err
@@ -107,20 +107,20 @@ func CheckConfigUpdate(old, spec *api.ConfigSpec) error {
 	return checkOnlyLabels("config", old.GetAnnotations(), spec.GetAnnotations(), old.GetData(), spec.GetData())
 }
 
-// checkSameDriver checks that a driver is the one that it was. One that is not sent is no change.
-func checkSameDriver(field string, was, is *api.Driver) error {
-	if is.GetName() == "" || proto.Equal(was, is) {
+// checkSameDriver rejects a changed driver. An omitted driver counts as unchanged.
+func checkSameDriver(field string, before, after *api.Driver) error {
+	if after.GetName() == "" || proto.Equal(before, after) {
 		return nil
 	}
-	return Errorf(Invalid, "%s cannot change from %.80q to %.80q: tasks rely on it; only labels may; create another and update the services that use it", field, was.GetName(), is.GetName())
+	return Errorf(Invalid, "%s cannot change from %.80q to %.80q: only labels may be updated; create a replacement and update the services that use it", field, before.GetName(), after.GetName())
 }
 
-func checkOnlyLabels(what string, was, is *api.Annotations, oldData, newData []byte) error {
-	if is.GetName() != was.GetName() {
-		return Errorf(Invalid, "%s %.80q cannot be renamed to %.80q: only labels may change; create another", what, was.GetName(), is.GetName())
+func checkOnlyLabels(what string, before, after *api.Annotations, oldData, newData []byte) error {
+	if after.GetName() != before.GetName() {
+		return Errorf(Invalid, "%s %.80q cannot be renamed to %.80q: only labels may change", what, before.GetName(), after.GetName())
 	}
 	if len(newData) > 0 && !bytes.Equal(oldData, newData) {
-		return Errorf(Invalid, "the data of %s %.80q cannot change: tasks rely on it; only labels may; create another and update the services that use it", what, was.GetName())
+		return Errorf(Invalid, "the data of %s %.80q cannot change: only labels may be updated; create a replacement and update the services that use it", what, before.GetName())
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"skep/model"
 )
 
-func TestASpecThatWouldNotFitIntoTheLogIsRefusedWithTheWayOut(t *testing.T) {
+func TestOversizedSpecIsRejected(t *testing.T) {
 	t.Parallel()
 	spec := func(env int) *api.ServiceSpec {
 		return &api.ServiceSpec{

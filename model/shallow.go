@@ -15,8 +15,8 @@ import (
 //	t.Status = model.Shallow(old.Status)
 //	t.Status.State = api.TaskState_RUNNING
 //
-// m may be encoded by others meanwhile: what the protobuf runtime keeps in a
-// message for itself (type information, the size it had last) is not read.
+// It is safe to marshal m concurrently: Shallow does not read the protobuf
+// runtime's internal fields, such as the size cache.
 func Shallow[M proto.Message](m M) M {
 	if t, ok := any(m).(*api.Task); ok {
 		return any(shallowTask(t)).(M)
@@ -35,7 +35,8 @@ func Shallow[M proto.Message](m M) M {
 	return out
 }
 
-// shallowTask is Shallow for what is copied more often than all else. A test fails if a field is forgotten.
+// shallowTask avoids reflection for the most frequently copied type. A test verifies that it
+// covers every field.
 func shallowTask(t *api.Task) *api.Task {
 	c := &api.Task{
 		Id: t.Id, Meta: t.Meta, Annotations: t.Annotations,

@@ -11,7 +11,7 @@ import (
 )
 
 // Whatever a message has, its copy shares.
-func TestShallowCopiesAllThereIs(t *testing.T) {
+func TestShallowCopiesEveryField(t *testing.T) {
 	t.Parallel()
 	for _, m := range []proto.Message{&api.Task{}, &api.Node{}} {
 		all := reflect.ValueOf(m).Elem()

@@ -9,7 +9,7 @@ import (
 	"skep/api"
 )
 
-// Terminal reports whether a task in state s has ended for good.
+// Terminal reports whether s is a final state.
 func Terminal(s api.TaskState) bool { return s > api.TaskState_RUNNING }
 
 // HoldsResources reports whether a task in state s counts against its node.
@@ -17,20 +17,20 @@ func HoldsResources(s api.TaskState) bool {
 	return s >= api.TaskState_ASSIGNED && s <= api.TaskState_RUNNING
 }
 
-// Wanted reports whether a task is meant to run, for ever or until it completes, or to be made ready to run.
+// Wanted reports whether desired is a state before SHUTDOWN, such as READY, RUNNING or COMPLETE.
 func Wanted(desired api.TaskState) bool { return desired <= api.TaskState_COMPLETE }
 
-// TaskName is the name of a task: its own if it has one, else that of its
-// service, its slot (its node, where tasks have no slots) and its ID.
+// TaskName returns t's explicit name, or SERVICE.SLOT.ID. Global tasks use the node ID as the
+// slot.
 func TaskName(t *api.Task) string {
 	if name := t.GetAnnotations().GetName(); name != "" {
 		return name
 	}
-	place := t.GetNodeId()
-	if t.GetSlot() != 0 || place == "" { // the slots of jobs begin with 0
-		place = strconv.FormatUint(t.GetSlot(), 10)
+	slot := t.GetNodeId()
+	if t.GetSlot() != 0 || slot == "" { // job slots start at 0
+		slot = strconv.FormatUint(t.GetSlot(), 10)
 	}
-	return t.GetServiceAnnotations().GetName() + "." + place + "." + t.GetId()
+	return t.GetServiceAnnotations().GetName() + "." + slot + "." + t.GetId()
 }
 
 // ByCreation orders tasks by when they were created, then by ID.
@@ -40,16 +40,16 @@ func ByCreation(a, b *api.Task) int {
 		strings.Compare(a.GetId(), b.GetId()))
 }
 
-// CameToItsState is when a task came to the state it is in: by the clock of the
-// managers where it is known, else by that of its node.
-func CameToItsState(t *api.Task) time.Time {
+// StateChangedAt returns when t entered its current state, preferring the manager's clock to the
+// node's.
+func StateChangedAt(t *api.Task) time.Time {
 	if at := t.GetStatus().GetAppliedAt(); at != nil {
 		return at.AsTime()
 	}
 	return t.GetStatus().GetTimestamp().AsTime()
 }
 
-// HostPorts returns the ports that t publishes on its node alone.
+// HostPorts returns t's host-mode ports.
 func HostPorts(t *api.Task) []*api.PortConfig {
 	ports := t.GetEndpoint().GetPorts()
 	if len(ports) == 0 {
@@ -63,3 +63,8 @@ func HostPorts(t *api.Task) []*api.PortConfig {
 	}
 	return host
 }
+
+// CameToItsState returns when t entered its current state.
+//
+// Deprecated: Use [StateChangedAt].
+func CameToItsState(t *api.Task) time.Time { return StateChangedAt(t) }

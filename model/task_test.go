@@ -25,7 +25,7 @@ func TestTasksAreInTheOrderOfTheirCreation(t *testing.T) {
 	}
 }
 
-func TestATaskCameToItsStateWhenTheManagersSaySo(t *testing.T) {
+func TestStateChangedAtPrefersManagerClock(t *testing.T) {
 	t.Parallel()
 	for status, want := range map[string]int64{
 		`timestamp { seconds: 1 } applied_at { seconds: 2 }`: 2,
@@ -33,7 +33,7 @@ func TestATaskCameToItsStateWhenTheManagersSaySo(t *testing.T) {
 		``:                                                   0,
 	} {
 		task := &api.Task{Status: parse(&api.TaskStatus{}, status)}
-		if got := model.CameToItsState(task).Unix(); got != want {
+		if got := model.StateChangedAt(task).Unix(); got != want {
 			t.Errorf("status %q: got %d, want %d", status, got, want)
 		}
 	}

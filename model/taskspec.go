@@ -37,7 +37,7 @@ func checkTask(spec *api.TaskSpec) error {
 	}
 	for i, c := range spec.GetPlacement().GetConstraints() {
 		if len(c) > maxConstraintLength {
-			return Errorf(Invalid, "task.placement.constraints.%d, %.80q…, is too long: it has %d characters and may have %d; compare with something shorter", i, c, len(c), maxConstraintLength)
+			return Errorf(Invalid, "task.placement.constraints.%d, %.80q…, is too long: %d characters, maximum %d", i, c, len(c), maxConstraintLength)
 		}
 	}
 	if _, err := ParseConstraints(spec.GetPlacement().GetConstraints()); err != nil {
@@ -59,21 +59,21 @@ func checkRuntime(spec *api.TaskSpec) error {
 	case *api.TaskSpec_Generic:
 		return checkGeneric(spec, r.Generic)
 	case *api.TaskSpec_Attachment:
-		return Errorf(Unimplemented, "the task has the attachment runtime: a service cannot be made of network attachments; use a container or a process")
+		return Errorf(Unimplemented, "services cannot use the attachment runtime: use a container or a process")
 	}
-	return Errorf(Invalid, "the task has no runtime: nothing says what to run; set task.container or task.generic")
+	return Errorf(Invalid, "the task has no runtime: set task.container or task.generic")
 }
 
 func checkGeneric(spec *api.TaskSpec, g *api.GenericRuntimeSpec) error {
 	kind := g.GetKind()
 	if len(kind) < minRuntimeKind {
-		return Errorf(Invalid, "task.generic.kind is %q: a runtime's kind has at least %d characters; name one, such as %q", kind, minRuntimeKind, ProcessKind)
+		return Errorf(Invalid, "task.generic.kind is %q: must have at least %d characters, such as %q", kind, minRuntimeKind, ProcessKind)
 	}
 	if strings.EqualFold(kind, "container") || strings.EqualFold(kind, "attachment") {
 		return Errorf(Invalid, "task.generic.kind is %q: that runtime is built in; set task.%s instead", kind, strings.ToLower(kind))
 	}
 	if g.GetPayload().GetTypeUrl() == "" || len(g.GetPayload().GetValue()) == 0 {
-		return Errorf(Invalid, "task.generic.payload is empty: a %.80q task needs a description with a type URL and a value; set both", kind)
+		return Errorf(Invalid, "task.generic.payload is empty: a %.80q task requires a type URL and a value", kind)
 	}
 	if kind == ProcessKind {
 		return checkProcess(spec)
@@ -81,27 +81,27 @@ func checkGeneric(spec *api.TaskSpec, g *api.GenericRuntimeSpec) error {
 	return nil
 }
 
-// checkResources checks limits or reservations. Only counts can be asked for:
-// which named ones a task gets is the scheduler's choice.
+// checkResources validates limits or reservations. Generic resources must be counts, because the
+// scheduler picks the names.
 func checkResources(path string, r *api.Resources) error {
 	if cpu := r.GetNanoCpus(); cpu != 0 && cpu < minNanoCPUs {
-		return Errorf(Invalid, "%s.nano_cpus is %d: the smallest share is 0.001 of a core; give at least %d, or 0 for none", path, cpu, minNanoCPUs)
+		return Errorf(Invalid, "%s.nano_cpus is %d: must be at least %d (0.001 CPU), or 0 for none", path, cpu, minNanoCPUs)
 	}
 	if mem := r.GetMemoryBytes(); mem != 0 && mem < minMemoryBytes {
-		return Errorf(Invalid, "%s.memory_bytes is %d: nothing runs in less than 4 MiB; give at least %d, or 0 for none", path, mem, minMemoryBytes)
+		return Errorf(Invalid, "%s.memory_bytes is %d: must be at least %d (4 MiB), or 0 for none", path, mem, minMemoryBytes)
 	}
 	seen := make(map[string]bool, len(r.GetGeneric()))
 	for i, g := range r.GetGeneric() {
 		discrete := g.GetDiscreteResourceSpec()
 		switch kind := discrete.GetKind(); {
 		case discrete == nil:
-			return Errorf(Invalid, "%s.generic.%d is not a count: a task asks for a number of a kind, the scheduler chooses which; use discrete_resource_spec", path, i)
+			return Errorf(Invalid, "%s.generic.%d is not a count: tasks cannot request resources by name; use discrete_resource_spec", path, i)
 		case kind == "":
-			return Errorf(Invalid, "%s.generic.%d has no kind: nothing says what is counted; set its kind", path, i)
+			return Errorf(Invalid, "%s.generic.%d has no kind", path, i)
 		case discrete.GetValue() < 0:
-			return Errorf(Invalid, "%s.generic.%d asks for %d of %.80q: a count is not negative; give 0 or more", path, i, discrete.GetValue(), kind)
+			return Errorf(Invalid, "%s.generic.%d requests %d of %.80q: the count must not be negative", path, i, discrete.GetValue(), kind)
 		case seen[kind]:
-			return Errorf(Invalid, "%s.generic asks for %.80q twice: the counts would not be told apart; give one sum", path, kind)
+			return Errorf(Invalid, "%s.generic requests %.80q twice: combine the counts", path, kind)
 		default:
 			seen[kind] = true
 		}
@@ -109,11 +109,10 @@ func checkResources(path string, r *api.Resources) error {
 	return nil
 }
 
-// checkResourceReferences checks that each reference names something.
 func checkResourceReferences(spec *api.TaskSpec) error {
 	for i, r := range spec.GetResourceReferences() {
 		if r.GetResourceId() == "" {
-			return Errorf(Invalid, "task.resource_references.%d has no ID: it refers to nothing; set resource_id", i)
+			return Errorf(Invalid, "task.resource_references.%d has no ID: set resource_id", i)
 		}
 	}
 	return nil

@@ -9,40 +9,40 @@ import (
 	"skep/api"
 )
 
-// UpdateDeadlineLabel is the label in a service's annotations that says how long a new task of a
-// rolling update may take until it runs: "2m". After that it counts as failed.
+// UpdateDeadlineLabel is the service label that limits how long an updated task may take to reach
+// RUNNING, such as "2m". A slower task counts as failed.
 const UpdateDeadlineLabel = "skep.update.deadline"
 
-// DefaultUpdateDeadline holds where a service has no such label.
+// DefaultUpdateDeadline applies when UpdateDeadlineLabel is not set.
 const DefaultUpdateDeadline = 10 * time.Minute
 
-// RanLabel is the label in the annotations of a task that an update made which says since when it
-// ran, as [RanNote] has it: its status says only when it came to the state that it is in now.
+// RanLabel is the task label that records when an updated task reached RUNNING, in the format of
+// [RanNote]. The status keeps only the latest transition.
 const RanLabel = "skep.ran"
 
-// Updating reports whether a rolling update of a service, or the way back from one, is under way.
+// Updating reports whether an update or rollback is in progress.
 func Updating(s *api.Service) bool {
 	state := s.GetUpdateStatus().GetState()
 	return state == api.UpdateStatus_UPDATING || RollingBack(s)
 }
 
-// RollingBack reports whether a service is on its way back to what it was.
+// RollingBack reports whether a rollback is in progress.
 func RollingBack(s *api.Service) bool {
 	return s.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_STARTED
 }
 
-// UpdatePaused reports whether an update of a service, or the way back, waits for somebody to decide.
+// UpdatePaused reports whether an update or rollback is paused.
 func UpdatePaused(s *api.Service) bool {
 	state := s.GetUpdateStatus().GetState()
 	return state == api.UpdateStatus_PAUSED || state == api.UpdateStatus_ROLLBACK_PAUSED
 }
 
-// WasRollingBack reports whether what is paused is the way back from an update.
+// WasRollingBack reports whether a rollback is paused.
 func WasRollingBack(s *api.Service) bool {
 	return s.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_PAUSED
 }
 
-// UpdateRules returns what a rolling update of a service goes by, with defaults written out.
+// UpdateRules returns the update or rollback config in effect, with defaults filled in.
 func UpdateRules(s *api.Service) *api.UpdateConfig {
 	if RollingBack(s) {
 		return updateWithDefaults(s.GetSpec().GetRollback())
@@ -50,7 +50,7 @@ func UpdateRules(s *api.Service) *api.UpdateConfig {
 	return updateWithDefaults(s.GetSpec().GetUpdate())
 }
 
-// UpdateDeadline returns how long a new task of a rolling update may take until it runs.
+// UpdateDeadline returns how long an updated task may take to reach RUNNING.
 func UpdateDeadline(s *api.Service) time.Duration {
 	if d, err := time.ParseDuration(s.GetSpec().GetAnnotations().GetLabels()[UpdateDeadlineLabel]); err == nil && d > 0 {
 		return d
@@ -58,15 +58,16 @@ func UpdateDeadline(s *api.Service) time.Duration {
 	return DefaultUpdateDeadline
 }
 
-// RanNote says since when a task runs, by the clock of the managers and by that of its node, both as RFC 3339.
+// RanNote returns the RanLabel value for a running task: its start time on the manager's clock
+// and on the node's, in RFC 3339 format.
 func RanNote(t *api.Task) string {
-	return CameToItsState(t).Format(time.RFC3339Nano) + " " + t.GetStatus().GetTimestamp().AsTime().Format(time.RFC3339Nano)
+	return StateChangedAt(t).Format(time.RFC3339Nano) + " " + t.GetStatus().GetTimestamp().AsTime().Format(time.RFC3339Nano)
 }
 
-// RanAt returns when a task came to run; the zero time if it never did, or nobody noted it.
+// RanAt returns when t reached RUNNING, or the zero time if that was not recorded.
 func RanAt(t *api.Task) time.Time {
 	if t.GetStatus().GetState() == api.TaskState_RUNNING {
-		return CameToItsState(t)
+		return StateChangedAt(t)
 	}
 	text, _, _ := strings.Cut(t.GetAnnotations().GetLabels()[RanLabel], " ")
 	at, err := time.Parse(time.RFC3339Nano, text)
@@ -76,8 +77,8 @@ func RanAt(t *api.Task) time.Time {
 	return at
 }
 
-// RanFor returns how long a task ran that has ended, by the clock of its node: what it reports may take its time to
-// arrive. It is 0 if the task never ran, or nobody noted it.
+// RanFor returns how long a terminated task ran, or 0 if its start was not recorded. It uses the
+// node's clock because status reports can be delayed.
 func RanFor(t *api.Task) time.Duration {
 	_, text, _ := strings.Cut(t.GetAnnotations().GetLabels()[RanLabel], " ")
 	from, err := time.Parse(time.RFC3339Nano, text)
@@ -87,7 +88,7 @@ func RanFor(t *api.Task) time.Duration {
 	return t.GetStatus().GetTimestamp().AsTime().Sub(from)
 }
 
-// Paused returns the status of an update, or of the way back, that is stopped where it is; false if none is under way.
+// Paused returns the status that pauses s's update or rollback, and false if none is in progress.
 func Paused(s *api.Service) (*api.UpdateStatus, bool) {
 	status := &api.UpdateStatus{State: api.UpdateStatus_PAUSED, Message: "update paused on request", StartedAt: s.GetUpdateStatus().GetStartedAt()}
 	if RollingBack(s) {
@@ -96,8 +97,8 @@ func Paused(s *api.Service) (*api.UpdateStatus, bool) {
 	return status, Updating(s)
 }
 
-// Resumed returns the status of an update that goes on at now; false if none is paused. What failed before
-// counts no more.
+// Resumed returns the status that resumes s's update or rollback, and false if none is paused.
+// Failures before now no longer count.
 func Resumed(s *api.Service, now time.Time) (*api.UpdateStatus, bool) {
 	status := &api.UpdateStatus{State: api.UpdateStatus_UPDATING, Message: "update in progress", StartedAt: timestamppb.New(now)}
 	if WasRollingBack(s) {
@@ -106,8 +107,8 @@ func Resumed(s *api.Service, now time.Time) (*api.UpdateStatus, bool) {
 	return status, UpdatePaused(s)
 }
 
-// RolledBack returns a service, which has a previous spec, with that one, and the other way round. The
-// version of a spec is its own each time: it tells tasks that the way back makes from those that were there before.
+// RolledBack returns s with its spec and previous spec swapped. The restored spec gets a new
+// version, which distinguishes the rollback's tasks from the original ones.
 func RolledBack(s *api.Service, now time.Time, why string) *api.Service {
 	v := Shallow(s)
 	v.Spec, v.PreviousSpec = s.GetPreviousSpec(), s.GetSpec()

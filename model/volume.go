@@ -10,7 +10,7 @@ import (
 // Whether its secrets exist is checked in the transaction that stores it.
 func CheckVolume(spec *api.VolumeSpec) error {
 	if spec == nil {
-		return Errorf(Invalid, "volume has no spec: nothing says what it is; set spec")
+		return Errorf(Invalid, "volume spec is required")
 	}
 	if err := CheckObjectName("volume", spec.GetAnnotations().GetName()); err != nil {
 		return err
@@ -20,15 +20,15 @@ func CheckVolume(spec *api.VolumeSpec) error {
 	}
 	switch {
 	case spec.GetDriver().GetName() == "":
-		return Errorf(Invalid, "volume.driver has no name: nothing says who provides the volume; name a driver")
+		return Errorf(Invalid, "volume.driver has no name: specify a CSI plugin")
 	case spec.GetAccessMode() == nil:
-		return Errorf(Invalid, "volume.access_mode is empty: nothing says who may use it at once; set scope and sharing")
+		return Errorf(Invalid, "volume.access_mode is empty: set scope and sharing")
 	case spec.GetAccessMode().GetAccessType() == nil:
-		return Errorf(Invalid, "volume.access_mode has no access type: nothing says how it is used; set block or mount")
+		return Errorf(Invalid, "volume.access_mode has no access type: set block or mount")
 	}
 	for i, s := range spec.GetSecrets() {
 		if s.GetKey() == "" || s.GetSecret() == "" {
-			return Errorf(Invalid, "volume.secrets.%d is incomplete: a driver's secret has a key and the ID of a secret; set both", i)
+			return Errorf(Invalid, "volume.secrets.%d is incomplete: a key and a secret ID are required", i)
 		}
 	}
 	return checkCapacity(spec.GetCapacityRange())
@@ -37,10 +37,10 @@ func CheckVolume(spec *api.VolumeSpec) error {
 func checkCapacity(c *api.CapacityRange) error {
 	required, limit := c.GetRequiredBytes(), c.GetLimitBytes()
 	if required < 0 || limit < 0 {
-		return Errorf(Invalid, "volume.capacity_range is %d to %d bytes: a size is not negative; give 0 or more", required, limit)
+		return Errorf(Invalid, "volume.capacity_range is %d to %d bytes: sizes must not be negative", required, limit)
 	}
 	if limit != 0 && required > limit {
-		return Errorf(Invalid, "volume.capacity_range asks for %d bytes or more and for %d or less: no volume is both; raise the limit",
+		return Errorf(Invalid, "volume.capacity_range requires %d bytes, which exceeds its limit of %d",
 			required, limit)
 	}
 	return nil
@@ -50,7 +50,7 @@ func checkCapacity(c *api.CapacityRange) error {
 // availability only.
 func CheckVolumeUpdate(old, spec *api.VolumeSpec) error {
 	if spec == nil {
-		return Errorf(Invalid, "volume update has no spec: nothing says what to change; set spec")
+		return Errorf(Invalid, "volume spec is required")
 	}
 	if err := CheckWellFormed("volume", spec); err != nil {
 		return err
@@ -75,5 +75,5 @@ func CheckVolumeUpdate(old, spec *api.VolumeSpec) error {
 		return nil
 	}
 	return Errorf(Invalid,
-		"volume.%s cannot change: the driver made the volume with it; only labels and availability may; create another volume", field)
+		"volume.%s cannot change: only labels and availability may be updated; create another volume", field)
 }

@@ -8,25 +8,25 @@ import (
 	"skep/api/skep"
 )
 
-// VolumeMount is a volume of the cluster that a task asks for.
+// VolumeMount is a task's request for a cluster volume.
 type VolumeMount struct {
 	// Source is the name of a volume, or "group:NAME" for one of a group.
 	Source string
-	// Target tells the mounts of a task apart: a path in a container, a name for a process.
+	// Target is unique within a task: a path for a container, or a name for a process.
 	Target   string
 	ReadOnly bool
 }
 
 const groupPrefix = "group:"
 
-// Group returns the group that the volume is to be of; not ok if the source names the volume itself.
+// Group returns the requested volume group, and false if Source names a single volume.
 func (m VolumeMount) Group() (group string, ok bool) { return strings.CutPrefix(m.Source, groupPrefix) }
 
-// GroupSource is what a mount calls any volume of a group.
+// GroupSource returns the mount source that selects any volume in group.
 func GroupSource(group string) string { return groupPrefix + group }
 
-// VolumeMounts lists the volumes of the cluster that a task asks for. Those of a process that cannot be
-// decoded are none: it will never run.
+// VolumeMounts returns the cluster volumes that spec requests. An undecodable process spec yields
+// none, since it cannot run.
 func VolumeMounts(spec *api.TaskSpec) []VolumeMount {
 	var mounts []VolumeMount
 	for _, m := range spec.GetContainer().GetMounts() {
@@ -41,12 +41,12 @@ func VolumeMounts(spec *api.TaskSpec) []VolumeMount {
 	return mounts
 }
 
-// targetOf is what a process calls a volume.
+// targetOf returns m's target, which defaults to the volume or group name.
 func targetOf(m *skep.VolumeMount) string {
 	return cmp.Or(m.GetTarget(), strings.TrimPrefix(m.GetSource(), groupPrefix))
 }
 
-// UsesVolume reports whether t, which is in state s, was given a volume and may still have it.
+// UsesVolume reports whether t holds the volume while in state s.
 func UsesVolume(t *api.Task, s api.TaskState, volumeID string) bool {
 	if !HoldsResources(s) {
 		return false
@@ -59,18 +59,18 @@ func UsesVolume(t *api.Task, s api.TaskState, volumeID string) bool {
 	return false
 }
 
-// NodeLost reports whether nobody can tell what happens on a node, as it is down or gone.
+// NodeLost reports whether n is down or has been removed (nil).
 func NodeLost(n *api.Node) bool {
 	return n == nil || n.GetStatus().GetState() == api.NodeStatus_DOWN
 }
 
-// Exclusive reports whether a volume can be published to one node at a time.
+// Exclusive reports whether v can be published to only one node at a time.
 func Exclusive(v *api.Volume) bool {
 	m := v.GetSpec().GetAccessMode()
 	return m.GetScope() == api.VolumeAccessMode_SINGLE_NODE || m.GetSharing() == api.VolumeAccessMode_NONE
 }
 
-// PublishedTo returns how far a volume is on its way to a node, or back; nil if it has nothing to do with it.
+// PublishedTo returns v's publish status on a node, or nil if there is none.
 func PublishedTo(v *api.Volume, nodeID string) *api.VolumePublishStatus {
 	for _, p := range v.GetPublishStatus() {
 		if p.GetNodeId() == nodeID {
@@ -80,7 +80,8 @@ func PublishedTo(v *api.Volume, nodeID string) *api.VolumePublishStatus {
 	return nil
 }
 
-// WithPublished returns a copy of v with p in the place of what it has for the node; nil takes that away.
+// WithPublished returns a copy of v with the node's publish status set to p, or removed if p is
+// nil.
 func WithPublished(v *api.Volume, nodeID string, p *api.VolumePublishStatus) *api.Volume {
 	next := Shallow(v)
 	next.PublishStatus = make([]*api.VolumePublishStatus, 0, len(v.GetPublishStatus())+1)
@@ -98,11 +99,11 @@ func WithPublished(v *api.Volume, nodeID string, p *api.VolumePublishStatus) *ap
 	return next
 }
 
-// CSINodeIDKey is the key in a volume's publish context that holds the driver's own name for the node. It is for
-// managers, and no part of what the driver is told.
+// CSINodeIDKey is the publish context key under which managers store the plugin's node ID. It is
+// not passed to the plugin.
 const CSINodeIDKey = "skep.csi.node-id"
 
-// DriverOn returns what a storage driver says of a node, nil if it does not run there.
+// DriverOn returns a CSI plugin's information about n, or nil if the plugin does not run there.
 func DriverOn(n *api.Node, driver string) *api.NodeCSIInfo {
 	for _, info := range n.GetDescription().GetCsiInfo() {
 		if info.GetPluginName() == driver {

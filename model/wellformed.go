@@ -14,24 +14,23 @@ import (
 // MaxDuration bounds every duration in a spec, so that sums of a few never overflow.
 const MaxDuration = 100 * 365 * 24 * time.Hour
 
-// CheckWellFormed checks what holds for the values of every spec, whatever they
-// mean: enum numbers are ones this version knows, durations lie between 0 and
-// MaxDuration, numbers are finite, text is UTF-8. what begins the path in the
-// error ("service"). A nil message is well formed.
+// CheckWellFormed applies the checks common to all specs: enum values are known, durations are
+// between 0 and MaxDuration, floats are finite and strings are UTF-8. what prefixes the field
+// path in errors. A nil message is valid.
 func CheckWellFormed(what string, m proto.Message) error {
 	if m == nil || !m.ProtoReflect().IsValid() {
 		return nil
 	}
-	if f := faultOf(m.ProtoReflect()); f != nil {
+	if f := checkMessage(m.ProtoReflect()); f != nil {
 		return Errorf(Invalid, "%s.%s %s", what, f.path, f.text)
 	}
 	return nil
 }
 
-// fault is what is wrong and, built on the way up, where.
-type fault struct{ path, text string }
+// violation describes an invalid value. Its path is built as the recursion unwinds.
+type violation struct{ path, text string }
 
-func (f *fault) under(name string) *fault {
+func (f *violation) under(name string) *violation {
 	if f == nil {
 		return nil
 	}
@@ -43,12 +42,12 @@ func (f *fault) under(name string) *fault {
 	return f
 }
 
-func faultOf(m protoreflect.Message) *fault {
-	if !m.IsValid() { // a nil pointer among others: it cannot arrive over the wire
-		return &fault{text: "is nil: leave it out, or set it"}
+func checkMessage(m protoreflect.Message) *violation {
+	if !m.IsValid() { // a nil list element, which only in-process callers can pass
+		return &violation{text: "must not be nil"}
 	}
 	if d, ok := m.Interface().(*durationpb.Duration); ok {
-		return durationFault(d)
+		return checkDuration(d)
 	}
 	fields := m.Descriptor().Fields() // in order, so that the same spec gives the same error
 	for i := range fields.Len() {
@@ -56,20 +55,20 @@ func faultOf(m protoreflect.Message) *fault {
 		if !m.Has(field) {
 			continue
 		}
-		if f := fieldFault(field, m.Get(field)); f != nil {
+		if f := checkField(field, m.Get(field)); f != nil {
 			return f.under(string(field.Name()))
 		}
 	}
 	return nil
 }
 
-func fieldFault(field protoreflect.FieldDescriptor, v protoreflect.Value) *fault {
+func checkField(field protoreflect.FieldDescriptor, v protoreflect.Value) *violation {
 	switch {
 	case field.IsMap():
-		var found *fault
+		var found *violation
 		v.Map().Range(func(k protoreflect.MapKey, v protoreflect.Value) bool {
-			if found = valueFault(field.MapKey(), k.Value()); found == nil {
-				found = valueFault(field.MapValue(), v)
+			if found = checkValue(field.MapKey(), k.Value()); found == nil {
+				found = checkValue(field.MapValue(), v)
 			}
 			return found == nil
 		})
@@ -77,43 +76,43 @@ func fieldFault(field protoreflect.FieldDescriptor, v protoreflect.Value) *fault
 	case field.IsList():
 		list := v.List()
 		for i := range list.Len() {
-			if f := valueFault(field, list.Get(i)); f != nil {
+			if f := checkValue(field, list.Get(i)); f != nil {
 				return f.under(strconv.Itoa(i))
 			}
 		}
 		return nil
 	}
-	return valueFault(field, v)
+	return checkValue(field, v)
 }
 
-func valueFault(field protoreflect.FieldDescriptor, v protoreflect.Value) *fault {
+func checkValue(field protoreflect.FieldDescriptor, v protoreflect.Value) *violation {
 	switch field.Kind() {
 	case protoreflect.MessageKind, protoreflect.GroupKind:
-		return faultOf(v.Message())
+		return checkMessage(v.Message())
 	case protoreflect.EnumKind:
 		if field.Enum().Values().ByNumber(v.Enum()) == nil {
-			return &fault{text: "is " + strconv.Itoa(int(v.Enum())) + ", which this version does not know: use one of the values of " + string(field.Enum().Name())}
+			return &violation{text: "is " + strconv.Itoa(int(v.Enum())) + ", which is unknown to this version: use one of the values of " + string(field.Enum().Name())}
 		}
 	case protoreflect.StringKind:
 		if !utf8.ValidString(v.String()) {
-			return &fault{text: "is not valid UTF-8: text is UTF-8; encode it so"}
+			return &violation{text: "is not valid UTF-8"}
 		}
 	case protoreflect.FloatKind, protoreflect.DoubleKind:
 		if math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0) {
-			return &fault{text: "is not a finite number: give one"}
+			return &violation{text: "must be a finite number"}
 		}
 	}
 	return nil
 }
 
-func durationFault(d *durationpb.Duration) *fault {
+func checkDuration(d *durationpb.Duration) *violation {
 	switch {
 	case d.CheckValid() != nil:
-		return &fault{text: "is no duration: seconds and nanoseconds are out of range or have different signs; send a normalised one"}
+		return &violation{text: "is not a valid duration: seconds and nanoseconds are out of range or have different signs"}
 	case d.GetSeconds() < 0 || d.GetNanos() < 0:
-		return &fault{text: "is negative: give a duration of 0 or more"}
+		return &violation{text: "must not be negative"}
 	case d.GetSeconds() > int64(MaxDuration/time.Second):
-		return &fault{text: "is longer than 100 years: give a shorter one"}
+		return &violation{text: "must not exceed 100 years"}
 	}
 	return nil
 }

@@ -152,7 +152,7 @@ func TestInvalidRequestIsRejected(t *testing.T) {
 		code                  codes.Code
 		words                 string
 	}{
-		{"a service without spec", "CreateService", ``, codes.InvalidArgument, "no spec"},
+		{"a service without spec", "CreateService", ``, codes.InvalidArgument, "spec is required"},
 		{"an update without ID", "UpdateService", `spec { ` + good + ` }`, codes.InvalidArgument, "service ID is empty"},
 		{"an update without version", "UpdateService", `service_id: "web" spec { ` + good + ` }`, codes.InvalidArgument, "no version"},
 		{"a service that gets another name", "UpdateService", `service_id: "web" service_version ` + first + ` spec { ` + good + ` }`, codes.Unimplemented, "renamed"},
@@ -163,9 +163,9 @@ func TestInvalidRequestIsRejected(t *testing.T) {
 		{"a cluster of another name", "UpdateCluster", `cluster_id: "cluster" cluster_version ` + first + ` spec { annotations { name: "prod" } }`, codes.InvalidArgument, "cluster name"},
 		{"certificates of less than an hour", "UpdateCluster", `cluster_id: "cluster" cluster_version ` + first + ` spec { annotations { name: "default" } ca_config { node_cert_expiry { seconds: 3599 } } }`, codes.InvalidArgument, "node_cert_expiry"},
 		{"heartbeats back in time", "UpdateCluster", `cluster_id: "cluster" cluster_version ` + first + ` spec { annotations { name: "default" } dispatcher { heartbeat_period { seconds: -1 } } }`, codes.InvalidArgument, "heartbeat_period"},
-		{"an admission secret of another algorithm", "UpdateCluster", `cluster_id: "cluster" cluster_version ` + first + ` spec { annotations { name: "default" } acceptance_policy { policies { secret { alg: "md5" } } } }`, codes.InvalidArgument, "only bcrypt"},
+		{"an admission secret of another algorithm", "UpdateCluster", `cluster_id: "cluster" cluster_version ` + first + ` spec { annotations { name: "default" } acceptance_policy { policies { secret { alg: "md5" } } } }`, codes.InvalidArgument, "use bcrypt"},
 
-		{"a secret without spec", "CreateSecret", ``, codes.InvalidArgument, "no spec"},
+		{"a secret without spec", "CreateSecret", ``, codes.InvalidArgument, "spec is required"},
 		{"a secret without name", "CreateSecret", `spec { data: "x" }`, codes.InvalidArgument, "annotations.name"},
 		{"a secret of a bad name", "CreateSecret", `spec { annotations { name: "x-" } data: "x" }`, codes.InvalidArgument, `secret name "x-"`},
 		{"a secret without data", "CreateSecret", `spec { annotations { name: "x" } }`, codes.InvalidArgument, "secret data"},
@@ -205,7 +205,7 @@ func TestInvalidRequestIsRejected(t *testing.T) {
 		{"a resource that gets another name", "UpdateResource", `resource_id: "resource" resource_version ` + first + ` annotations { name: "x" }`, codes.InvalidArgument, "renamed"},
 		{"no resource to remove", "RemoveResource", ``, codes.InvalidArgument, "resource ID is empty"},
 
-		{"a volume without spec", "CreateVolume", ``, codes.InvalidArgument, "no spec"},
+		{"a volume without spec", "CreateVolume", ``, codes.InvalidArgument, "spec is required"},
 		{"a volume without driver", "CreateVolume", `spec { annotations { name: "x" } access_mode { block { } } }`, codes.InvalidArgument, "volume.driver"},
 		{"a volume that nobody may use", "CreateVolume", `spec { annotations { name: "x" } driver { name: "nfs" } }`, codes.InvalidArgument, "volume.access_mode"},
 		{"a volume that cannot be used", "CreateVolume", `spec { annotations { name: "x" } driver { name: "nfs" } access_mode { } }`, codes.InvalidArgument, "volume.access_mode"},
