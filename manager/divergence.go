@@ -12,142 +12,142 @@ import (
 )
 
 const (
-	// digestInterval is how many entries lie between two comparisons of states.
+	// digestInterval is the number of log entries between state comparisons.
 	digestInterval = 256
-	// digestsKept bounds how many indexes are compared at a time, and how many states wait.
+	// digestsKept limits both the open comparisons and the states queued for hashing.
 	digestsKept = 16
-	// digestWindow is how far behind and ahead of what is applied here opinions are kept.
+	// digestWindow is the distance from the applied index within which digests are kept.
 	digestWindow = digestsKept * digestInterval
 	// digestSlice is how many objects are hashed at a time, digestRest how long nothing is then. The
 	// first digest after a start is one of everything, just when agents and clients come back: its
 	// slices are smaller, so that it has a twentieth of a processor. Later ones are of some hundred
 	// objects.
 	digestSlice, firstSlice, digestRest = 250, 50, 10 * time.Millisecond
-	// digestPatience is how long the opinion of a third manager is waited for.
-	digestPatience = 10 * time.Second
+	// tieBreakTimeout is how long to wait for the remaining voters' digests after a mismatch.
+	tieBreakTimeout = 10 * time.Second
 )
 
-// divergence compares what managers hold at the same index of the log, every digestInterval
-// entries, and ends the one that is wrong: the one that differs from most of the voters, or,
-// where there are no most, from the leader. That one's Run returns an error.
+// divergence compares the managers' states every digestInterval entries. Run returns an error on
+// a manager that differs from a majority of voters or, if there is no majority, from the leader.
 type divergence struct {
 	self     func() uint64
-	members  func() jury
+	members  func() roster
 	announce func(index uint64, hash []byte)
 	log      *slog.Logger
 
-	mu       sync.Mutex
-	captured []captured // states that are to be hashed, the oldest first
-	opinions map[uint64]*opinions
-	applied  uint64 // the newest state that was reached here
-	wake     chan struct{}
+	mu          sync.Mutex
+	pending     []checkpoint // waiting to be hashed, oldest first
+	comparisons map[uint64]*comparison
+	applied     uint64 // highest index passed to capture
+	wake        chan struct{}
 }
 
-// jury are the raft ids of the members. Learners are judged and do not judge: their state may be
-// a copy of the leader's.
-type jury struct {
+// roster holds the members' raft IDs. Learners are checked, but their digests do not count,
+// because their state may be a copy of the leader's.
+type roster struct {
 	voters, learners []uint64
 	leader           uint64
 }
 
-func (j jury) size() int { return len(j.voters) + len(j.learners) }
+func (j roster) size() int { return len(j.voters) + len(j.learners) }
 
-// captured is the state after entry index.
-type captured struct {
+// checkpoint is the state after applying the entry at index.
+type checkpoint struct {
 	index uint64
 	state *store.Snapshot
 }
 
-// opinions are what members hold at one index.
-type opinions struct {
-	of    map[uint64][]byte
-	since time.Time // when the first two differed
-	said  bool
+// comparison collects the members' digests for one index.
+type comparison struct {
+	digests map[uint64][]byte
+	since   time.Time // when a mismatch was first seen
+	logged  bool
 }
 
-// disputed reports whether they differ and may still have to be judged, however far the log has got meanwhile.
-func (o *opinions) disputed() bool {
-	return !o.since.IsZero() && time.Since(o.since) < 2*digestPatience
+// disputed reports whether a recent mismatch still awaits a verdict. Such a comparison is kept
+// even outside digestWindow.
+func (o *comparison) disputed() bool {
+	return !o.since.IsZero() && time.Since(o.since) < 2*tieBreakTimeout
 }
 
-func newDivergence(self func() uint64, members func() jury, announce func(uint64, []byte), log *slog.Logger) *divergence {
+func newDivergence(self func() uint64, members func() roster, announce func(uint64, []byte), log *slog.Logger) *divergence {
 	return &divergence{
 		self: self, members: members, announce: announce, log: log,
-		opinions: map[uint64]*opinions{}, wake: make(chan struct{}, 1),
+		comparisons: map[uint64]*comparison{}, wake: make(chan struct{}, 1),
 	}
 }
 
-// reached takes the state after entry index, one at which states are compared, unless this manager is known to
-// be alone. It does not wait: a manager that falls behind leaves some out.
-func (d *divergence) reached(index uint64, state func() *store.Snapshot) {
+// capture queues the state at index for hashing, unless this is the only manager. It never
+// blocks: if hashing falls behind, the oldest state is dropped.
+func (d *divergence) capture(index uint64, state func() *store.Snapshot) {
 	var now *store.Snapshot
-	if d.members().size() != 1 { // at a start they are not known yet
+	if d.members().size() != 1 { // 0 at startup, before the members are known
 		now = state()
 	}
 	d.mu.Lock()
 	if now != nil {
-		d.captured = append(d.captured, captured{index, now})
+		d.pending = append(d.pending, checkpoint{index, now})
 	}
-	if len(d.captured) > digestsKept {
-		d.captured = d.captured[1:]
+	if len(d.pending) > digestsKept {
+		d.pending = d.pending[1:]
 	}
 	d.applied = max(d.applied, index)
-	for i, o := range d.opinions {
-		if !d.near(i) && !o.disputed() {
-			delete(d.opinions, i)
+	for i, o := range d.comparisons {
+		if !d.inWindow(i) && !o.disputed() {
+			delete(d.comparisons, i)
 		}
 	}
 	d.mu.Unlock()
-	d.ring()
+	d.notify()
 }
 
-// heard takes what another member holds.
-func (d *divergence) heard(from, index uint64, hash []byte) {
+// receive records another member's digest.
+func (d *divergence) receive(from, index uint64, hash []byte) {
 	d.mu.Lock()
-	d.note(from, index, hash)
+	d.record(from, index, hash)
 	d.mu.Unlock()
-	d.ring()
+	d.notify()
 }
 
-func (d *divergence) ring() {
+func (d *divergence) notify() {
 	select {
 	case d.wake <- struct{}{}:
 	default:
 	}
 }
 
-// near reports whether an index is not too far from what is applied here to keep opinions of it.
-func (d *divergence) near(index uint64) bool {
+// inWindow reports whether index is within digestWindow of the applied index.
+func (d *divergence) inWindow(index uint64) bool {
 	if index > d.applied {
 		return index-d.applied <= digestWindow
 	}
 	return d.applied-index < digestWindow
 }
 
-// note keeps an opinion, if it is one of an index at which states are compared and near what is
-// applied here, or disputed. What another member says never moves that: no index, however large, drops others.
-func (d *divergence) note(from, index uint64, hash []byte) {
-	o := d.opinions[index]
+// record stores a digest, ignoring indexes that are not being compared. The window depends only
+// on the local applied index, so a peer cannot evict digests by sending a large one.
+func (d *divergence) record(from, index uint64, hash []byte) {
+	o := d.comparisons[index]
 	if o == nil {
-		if index%digestInterval != 0 || !d.near(index) {
+		if index%digestInterval != 0 || !d.inWindow(index) {
 			return
 		}
-		o = &opinions{of: map[uint64][]byte{}}
-		d.opinions[index] = o
+		o = &comparison{digests: map[uint64][]byte{}}
+		d.comparisons[index] = o
 	}
-	o.of[from] = hash
+	o.digests[from] = hash
 }
 
-// Run hashes and compares until ctx ends, or until this manager is the one that is wrong.
+// Run hashes and compares states until ctx is done or this manager has diverged.
 func (d *divergence) Run(ctx context.Context) error {
 	var digest store.Digest
 	slice := firstSlice
-	patience := time.NewTicker(digestPatience / 2)
-	defer patience.Stop()
+	ticker := time.NewTicker(tieBreakTimeout / 2)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-d.wake:
-		case <-patience.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return nil
 		}
@@ -157,7 +157,7 @@ func (d *divergence) Run(ctx context.Context) error {
 				break
 			}
 			if d.members().size() < 2 {
-				continue // with nobody to compare with
+				continue
 			}
 			next, err := digest.NextAtEase(c.state, resting(ctx, slice))
 			switch {
@@ -170,10 +170,10 @@ func (d *divergence) Run(ctx context.Context) error {
 			hash := digest.Bytes()
 			d.announce(c.index, hash)
 			d.mu.Lock()
-			d.note(d.self(), c.index, hash)
+			d.record(d.self(), c.index, hash)
 			d.mu.Unlock()
 		}
-		if err := d.judge(); err != nil {
+		if err := d.check(); err != nil {
 			return err
 		}
 	}
@@ -197,43 +197,43 @@ func resting(ctx context.Context, slice int) func() error {
 	}
 }
 
-func (d *divergence) next() (c captured, ok bool) {
+func (d *divergence) next() (c checkpoint, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.captured) == 0 {
+	if len(d.pending) == 0 {
 		return c, false
 	}
-	c = d.captured[0]
-	d.captured = d.captured[1:]
+	c = d.pending[0]
+	d.pending = d.pending[1:]
 	return c, true
 }
 
-// judge returns an error if this manager is wrong at any index.
-func (d *divergence) judge() error {
+// check returns an error if this manager has diverged at any index.
+func (d *divergence) check() error {
 	self := d.self()
 	members := d.members()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for index, o := range d.opinions {
-		own, ok := o.of[self]
+	for index, o := range d.comparisons {
+		own, ok := o.digests[self]
 		if !ok {
 			continue
 		}
-		v := weigh(members.voters, members.leader, self, o.of)
+		v := compareDigests(members.voters, members.leader, self, o.digests)
 		switch {
 		case !v.differ:
-		case v.wrong == "" && !v.settled && o.since.IsZero():
+		case v.reason == "" && !v.settled && o.since.IsZero():
 			o.since = time.Now()
-		case v.wrong == "" && v.settled && !o.said:
-			o.said = true
+		case v.reason == "" && v.settled && !o.logged:
+			o.logged = true
 			log := d.log.With("raft.index", index, "raft.ids", fmt.Sprintf("%x", v.others))
-			if v.most {
-				log.Error("other managers hold another state at the same place of the log than this one and most; they stop by themselves: remove them from the swarm and let them join again")
+			if v.majority {
+				log.Error("other managers have diverged from the majority and will exit: remove them from the swarm and join them again")
 			} else {
-				log.Error("other managers hold another state at the same place of the log than this one, and no most agree: the leader's counts, and who differs from it stops by itself; keep its state directory for a report, remove it from the swarm and let it join again", "raft.leader", fmt.Sprintf("%x", members.leader))
+				log.Error("manager states have diverged and there is no majority: managers that differ from the leader will exit; keep their state directories for a bug report, remove them from the swarm and join them again", "raft.leader", fmt.Sprintf("%x", members.leader))
 			}
-		case v.wrong != "" && (v.settled || time.Since(o.since) >= digestPatience && !o.since.IsZero()):
-			return fmt.Errorf("this manager's state after entry %d of the raft log is %x, and %s: it stops, since what it answers may be wrong; keep its state directory for a report, remove it from the swarm and let it join again", index, own, v.wrong)
+		case v.reason != "" && (v.settled || time.Since(o.since) >= tieBreakTimeout && !o.since.IsZero()):
+			return fmt.Errorf("this manager has diverged: its state after entry %d of the raft log is %x, but %s; keep its state directory for a bug report, remove it from the swarm and join it again", index, own, v.reason)
 		case o.since.IsZero():
 			o.since = time.Now()
 		}
@@ -241,26 +241,26 @@ func (d *divergence) judge() error {
 	return nil
 }
 
-// verdict is what opinions amount to, for one manager.
+// verdict is the outcome of a comparison for one manager.
 type verdict struct {
-	differ  bool
-	others  []uint64 // who holds another state than this manager
-	wrong   string   // why this manager is wrong, "" while it is not known to be
-	most    bool     // most members hold what this manager does
-	settled bool     // no opinion that is not there yet can change that
+	differ   bool
+	others   []uint64 // voters whose digest differs from this manager's
+	reason   string   // evidence that this manager has diverged, if any
+	majority bool     // a majority of voters agrees with this manager
+	settled  bool     // outstanding digests cannot change the outcome
 }
 
-// weigh judges what members hold at one index.
-func weigh(members []uint64, leader, self uint64, of map[uint64][]byte) (v verdict) {
-	own := of[self]
-	agree, heard := 0, 0
+// compareDigests evaluates the voters' digests for one index from self's point of view.
+func compareDigests(members []uint64, leader, self uint64, digests map[uint64][]byte) (v verdict) {
+	own := digests[self]
+	agree, reported := 0, 0
 	count := map[string]int{}
 	for _, id := range members {
-		hash, ok := of[id]
+		hash, ok := digests[id]
 		if !ok || !store.Comparable(own, hash) {
 			continue
 		}
-		heard++
+		reported++
 		if count[string(hash)]++; bytes.Equal(hash, own) {
 			agree++
 		} else {
@@ -272,19 +272,19 @@ func weigh(members []uint64, leader, self uint64, of map[uint64][]byte) (v verdi
 		return v
 	}
 	if agree*2 > len(members) {
-		v.most, v.settled = true, true
+		v.majority, v.settled = true, true
 		return v
 	}
 	for hash, n := range count {
 		if n*2 > len(members) && hash != string(own) {
-			v.wrong, v.settled = fmt.Sprintf("%d of %d managers agree that it is %x", n, len(members), hash), true
+			v.reason, v.settled = fmt.Sprintf("%d of %d managers agree that it is %x", n, len(members), hash), true
 			return v
 		}
 	}
-	// There are no most, and may never be.
-	v.settled = heard == len(members)
-	if lead, ok := of[leader]; ok && leader != self && store.Comparable(own, lead) && !bytes.Equal(lead, own) {
-		v.wrong = fmt.Sprintf("the leader's is %x, and no majority agrees on another", lead)
+	// There is no majority, so the leader breaks the tie.
+	v.settled = reported == len(members)
+	if lead, ok := digests[leader]; ok && leader != self && store.Comparable(own, lead) && !bytes.Equal(lead, own) {
+		v.reason = fmt.Sprintf("the leader's is %x, and no majority agrees on another", lead)
 	}
 	return v
 }

@@ -34,18 +34,18 @@ func newComparing(ctx context.Context, n int) *comparing { return newComparingWi
 func newComparingWithLearners(ctx context.Context, n, learners int) *comparing {
 	c := &comparing{}
 	ids := make([]uint64, n)
-	members := jury{voters: ids[:n-learners], learners: ids[n-learners:], leader: 1}
+	members := roster{voters: ids[:n-learners], learners: ids[n-learners:], leader: 1}
 	for i := range n {
 		ids[i] = uint64(i + 1)
-		d := newDivergence(func() uint64 { return ids[i] }, func() jury { return members }, func(index uint64, hash []byte) {
+		d := newDivergence(func() uint64 { return ids[i] }, func() roster { return members }, func(index uint64, hash []byte) {
 			for j, other := range c.compares {
 				if i != j {
-					other.heard(ids[i], index, hash)
+					other.receive(ids[i], index, hash)
 				}
 			}
 		}, slog.New(slog.DiscardHandler))
 		c.compares = append(c.compares, d)
-		c.members = append(c.members, &replica{store: store.New(store.Config{}), compare: d.reached})
+		c.members = append(c.members, &replica{store: store.New(store.Config{}), compare: d.capture})
 		c.ended = append(c.ended, make(chan error, 1))
 	}
 	for i, d := range c.compares {
@@ -94,7 +94,7 @@ func (c *comparing) apply(t *testing.T, from, to, canary uint64, wrong ...int) {
 }
 
 // Fault 50 of the reliability promises.
-func TestTheManagerWhoseStateDiffersStopsWithinOneInterval(t *testing.T) {
+func TestDivergedManagerExitsWithinOneInterval(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		managers int
@@ -128,7 +128,7 @@ func TestTheManagerWhoseStateDiffersStopsWithinOneInterval(t *testing.T) {
 					t.Errorf("%v stopped, want %v", stopped, c.stops)
 				}
 				for _, i := range c.stops {
-					if err := stopped[i]; err == nil || !strings.Contains(err.Error(), c.why) || !strings.Contains(err.Error(), "let it join again") {
+					if err := stopped[i]; err == nil || !strings.Contains(err.Error(), c.why) || !strings.Contains(err.Error(), "join it again") {
 						t.Errorf("manager %d ended with %v, want %q and what to do", i, err, c.why)
 					}
 				}
@@ -151,13 +151,13 @@ func TestALargeStateIsHashedAtEaseAndOnlyOnce(t *testing.T) {
 			defer mu.Unlock()
 			return slices.Clone(all)
 		}
-		d := newDivergence(func() uint64 { return 1 }, func() jury { return jury{voters: []uint64{1, 2}, leader: 1} },
+		d := newDivergence(func() uint64 { return 1 }, func() roster { return roster{voters: []uint64{1, 2}, leader: 1} },
 			func(index uint64, _ []byte) {
 				mu.Lock()
 				defer mu.Unlock()
 				all = append(all, index)
 			}, slog.New(slog.DiscardHandler))
-		r := &replica{store: store.New(store.Config{}), compare: d.reached}
+		r := &replica{store: store.New(store.Config{}), compare: d.capture}
 		ended := make(chan error, 1)
 		go func() { ended <- d.Run(ctx) }()
 		next := uint64(1)
@@ -173,7 +173,7 @@ func TestALargeStateIsHashedAtEaseAndOnlyOnce(t *testing.T) {
 		}
 		r.compare = nil // as the state was at the start
 		apply(objects)
-		r.compare = d.reached
+		r.compare = d.capture
 		apply(digestInterval)
 		synctest.Wait()
 		if len(told()) > 0 {
@@ -192,7 +192,7 @@ func TestALargeStateIsHashedAtEaseAndOnlyOnce(t *testing.T) {
 		}
 		other := store.New(store.Config{})
 		r.store = other
-		r.placed = false
+		r.lastValid = false
 		apply(digestInterval)
 		cancel() // in the middle of work
 		if err := <-ended; err != nil {
@@ -201,7 +201,7 @@ func TestALargeStateIsHashedAtEaseAndOnlyOnce(t *testing.T) {
 	})
 }
 
-func TestOfThreeManagersWithOneAwayTheFollowerThatDiffersWaitsForTheThirdFirst(t *testing.T) {
+func TestDivergenceWaitsForTieBreaker(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -228,7 +228,7 @@ func TestOfThreeManagersWithOneAwayTheFollowerThatDiffersWaitsForTheThirdFirst(t
 	})
 }
 
-func TestOfThreeManagersWithOneAwayForLongTheFollowerThatDiffersStops(t *testing.T) {
+func TestLeaderBreaksTieAfterTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -242,7 +242,7 @@ func TestOfThreeManagersWithOneAwayForLongTheFollowerThatDiffersStops(t *testing
 	})
 }
 
-func TestADifferenceIsJudgedThoughTheLogRunsOn(t *testing.T) {
+func TestDisputeOutlivesDigestWindow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -250,23 +250,23 @@ func TestADifferenceIsJudgedThoughTheLogRunsOn(t *testing.T) {
 		g := newComparing(ctx, 3)
 		g.members = g.members[:2]
 		for from, begun := uint64(0), time.Now(); len(g.ended[1]) == 0; from += digestInterval {
-			if time.Since(begun) > 2*digestPatience {
+			if time.Since(begun) > 2*tieBreakTimeout {
 				t.Fatal("the follower that differs goes on")
 			}
 			g.apply(t, from+1, from+digestInterval, 10, 1)
-			<-time.After(digestPatience / digestsKept / 2) // of the bubble
+			<-time.After(tieBreakTimeout / digestsKept / 2) // of the bubble
 		}
 	})
 }
 
-func TestALearnerThatHasTheStateOfAWrongLeaderStopsWithIt(t *testing.T) {
+func TestLearnerDigestsDoNotCount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		g := newComparingWithLearners(ctx, 4, 1)
 		g.apply(t, 1, digestInterval, 10, 0, 3)
-		<-time.After(2 * digestPatience) // of the bubble
+		<-time.After(2 * tieBreakTimeout) // of the bubble
 		for i, want := range []bool{true, false, false, true} {
 			if stopped := len(g.ended[i]) > 0; stopped != want {
 				t.Errorf("manager %d stopped: %t, want %t", i, stopped, want)
@@ -275,7 +275,7 @@ func TestALearnerThatHasTheStateOfAWrongLeaderStopsWithIt(t *testing.T) {
 	})
 }
 
-func TestNoIndexThatAMemberNamesEndsTheComparison(t *testing.T) {
+func TestPeerCannotEvictDigests(t *testing.T) {
 	t.Parallel()
 	for name, indexes := range map[string][]uint64{
 		"the largest of all":         {math.MaxUint64},
@@ -293,12 +293,12 @@ func TestNoIndexThatAMemberNamesEndsTheComparison(t *testing.T) {
 				g := newComparing(ctx, 3)
 				for _, d := range g.compares {
 					for _, index := range indexes {
-						d.heard(3, index, []byte("x"))
+						d.receive(3, index, []byte("x"))
 					}
 				}
 				g.apply(t, 1, digestInterval, 10, 1)
 				for _, index := range indexes {
-					g.compares[0].heard(3, index, []byte("x"))
+					g.compares[0].receive(3, index, []byte("x"))
 				}
 				select {
 				case err := <-g.ended[1]:
@@ -311,22 +311,22 @@ func TestNoIndexThatAMemberNamesEndsTheComparison(t *testing.T) {
 				d := g.compares[0]
 				d.mu.Lock()
 				defer d.mu.Unlock()
-				if n := len(d.opinions[digestInterval].of); n != 3 || len(d.opinions) > 2*digestsKept+1 {
-					t.Errorf("%d of 3 opinions are kept, of %d indexes", n, len(d.opinions))
+				if n := len(d.comparisons[digestInterval].digests); n != 3 || len(d.comparisons) > 2*digestsKept+1 {
+					t.Errorf("%d of 3 opinions are kept, of %d indexes", n, len(d.comparisons))
 				}
 			})
 		})
 	}
 }
 
-func TestWhoCountsIsSaidWhenManagersDiffer(t *testing.T) {
+func TestDivergenceIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		members int
 		says    string
 	}{
-		"of two the leader":  {2, "no most agree: the leader's counts, and who differs from it stops by itself; keep its state directory for a report, remove it"},
-		"of three the other": {3, "than this one and most; they stop by themselves: remove them"},
+		"of two the leader":  {2, "there is no majority: managers that differ from the leader will exit; keep their state directories"},
+		"of three the other": {3, "diverged from the majority and will exit: remove them"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -376,14 +376,14 @@ func TestARestoredStateIsComparedFromTheNextIntervalOn(t *testing.T) {
 			default:
 			}
 		}
-		if n := len(g.compares[0].opinions[3*digestInterval].of); n != 3 {
+		if n := len(g.compares[0].comparisons[3*digestInterval].digests); n != 3 {
 			t.Errorf("%d managers were compared, want 3", n)
 		}
 	})
 }
 
 // A manager that is alone has nobody to compare with, and hashes nothing until another one joins.
-func TestAManagerThatIsAloneHashesNothing(t *testing.T) {
+func TestSingleManagerSkipsHashing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -391,17 +391,17 @@ func TestAManagerThatIsAloneHashesNothing(t *testing.T) {
 		var mu sync.Mutex
 		members, told := []uint64{1}, 0
 		d := newDivergence(func() uint64 { return 1 },
-			func() jury {
+			func() roster {
 				mu.Lock()
 				defer mu.Unlock()
-				return jury{voters: members, leader: 1}
+				return roster{voters: members, leader: 1}
 			},
 			func(uint64, []byte) {
 				mu.Lock()
 				defer mu.Unlock()
 				told++
 			}, slog.New(slog.DiscardHandler))
-		r := &replica{store: store.New(store.Config{}), compare: d.reached}
+		r := &replica{store: store.New(store.Config{}), compare: d.capture}
 		ended := make(chan error, 1)
 		go func() { ended <- d.Run(ctx) }()
 		reach := func(index uint64, want int) {

@@ -1,17 +1,15 @@
-// Package manager wires raft, store, loops and servers of one manager together
-// and owns their goroutines.
+// Package manager assembles a manager from raft, the store, the control loops and the RPC
+// servers, and owns their goroutines. All persistent state is in the store, and therefore in the
+// raft log.
 //
-// Every manager replicates and answers reads. What runs only while leading is one
-// list of parts, each a blocking Run(ctx): they start together after the swarm is
-// founded and this leader has applied all that its log held at its election, and
-// end together when leadership ends or one of them falls; nothing is started or
-// stopped by name elsewhere. When one falls, which is logged, another manager leads
-// and this one follows. If none can, it starts all of them again: the swarm's tasks
-// and its data are there still, and what cannot be done without a leader would not be
-// done by a manager that has ended either. It does so at once the first time, then
-// after pauses from 1 s to 30 s, until they have run for a minute; meanwhile whoever
-// asks is told what fell. Only what no start could mend ends the manager: that its
-// log holds no swarm.
+// Every manager replicates the log and serves reads. The leader also runs the leader components:
+// the dispatcher, the insight server and the control loops. They start together once the leader
+// has applied all entries from earlier terms and the swarm is initialized. They stop together
+// when leadership is lost or one of them fails.
 //
-// A manager holds no state of its own: all is in the store, and so in raft's log.
+// After a component fails, the manager tries to transfer leadership. If it cannot, it restarts
+// the components, because exiting would not help the swarm. The first restart is immediate; later
+// ones back off from 1 s to 30 s until the components have run for a minute. Meanwhile requests
+// report the failure. The manager exits only on a permanent error, such as a log without a
+// cluster object.
 package manager

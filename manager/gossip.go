@@ -10,18 +10,18 @@ import (
 	"skep/model"
 )
 
-// newSeed returns the way by which engines find each other here. They ask at the address that they know this
-// manager by.
+// newSeed returns the gossip seed through which Docker Engines discover each other. Engines
+// expect it on the manager's advertised host.
 func (m *Manager) newSeed() *gossip.Seed {
 	host, _, err := net.SplitHostPort(m.cfg.Addr)
 	if err != nil {
-		return nil // it has been checked where it was given
+		return nil // the caller has already validated Addr
 	}
-	return gossip.New(gossip.Config{Name: m.cfg.Identity.NodeID(), Host: host, Peers: m.gossips, Log: m.cfg.Log})
+	return gossip.New(gossip.Config{Name: m.cfg.Identity.NodeID(), Host: host, Peers: m.gossipPeers, Log: m.cfg.Log})
 }
 
-// gossip runs the seed, which follows the swarm's keys, until ctx ends.
-func (m *Manager) gossip(ctx context.Context) {
+// runGossip runs the seed and keeps its keys current until ctx is done.
+func (m *Manager) runGossip(ctx context.Context) {
 	if m.seed == nil {
 		return
 	}
@@ -33,8 +33,8 @@ func (m *Manager) gossip(ctx context.Context) {
 	follower.Wait()
 }
 
-// gossips returns where others may be who take part: the managers, and the engines that are there.
-func (m *Manager) gossips() []string {
+// gossipPeers returns the hosts of the managers and of all ready engines.
+func (m *Manager) gossipPeers() []string {
 	var hosts []string
 	for _, member := range m.raft.Load().Status().Members {
 		if host, _, err := net.SplitHostPort(member.GetAddr()); err == nil {

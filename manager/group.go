@@ -10,8 +10,8 @@ import (
 	"skep/rpc/raftserver"
 )
 
-// group is the raft group as those see it who change its members. Before this manager has
-// joined it has none.
+// group exposes raft membership to the components that change it. It is empty until this manager
+// has joined.
 type group struct{ m *Manager }
 
 var (
@@ -26,22 +26,22 @@ func (g group) status() raft.Status {
 	return raft.Status{}
 }
 
-// ID is the raft id of this manager.
+// ID returns this manager's raft ID.
 func (g group) ID() uint64 { return g.status().ID }
 
-// Members are all members, with what is known of each.
+// Members returns all members and their status.
 func (g group) Members() []*api.RaftMember { return g.status().Members }
 
-// Learners are the raft ids of those that do not vote yet.
+// Learners returns the raft IDs of non-voting members.
 func (g group) Learners() []uint64 { return g.status().Learners }
 
-// Removed are the raft ids of those who were members.
+// Removed returns the raft IDs of former members.
 func (g group) Removed() []uint64 { return g.status().Removed }
 
-// jury returns who compares states.
-func (g group) jury() jury {
+// roster returns the members that take part in the divergence check.
+func (g group) roster() roster {
 	status := g.status()
-	j := jury{learners: status.Learners, leader: status.Leader}
+	j := roster{learners: status.Learners, leader: status.Leader}
 	for _, member := range status.Members {
 		if id := member.GetRaftId(); !slices.Contains(j.learners, id) {
 			j.voters = append(j.voters, id)
@@ -50,7 +50,7 @@ func (g group) jury() jury {
 	return j
 }
 
-// Changed returns a channel that is closed when something of that may have changed.
+// Changed returns a channel that is closed when the raft status may have changed.
 func (g group) Changed() <-chan struct{} {
 	if node := g.m.raft.Load(); node != nil {
 		return node.Changed()
@@ -63,17 +63,17 @@ func (g group) AddMember(ctx context.Context, member *api.RaftMember) error {
 	return g.do(func(n *raft.Node) error { return n.AddMember(ctx, member) })
 }
 
-// UpdateMember gives a member another address.
+// UpdateMember changes a member's address.
 func (g group) UpdateMember(ctx context.Context, member *api.RaftMember) error {
 	return g.do(func(n *raft.Node) error { return n.UpdateMember(ctx, member) })
 }
 
-// RemoveMember removes a member, for ever.
+// RemoveMember removes a member permanently.
 func (g group) RemoveMember(ctx context.Context, id uint64) error {
 	return g.do(func(n *raft.Node) error { return n.RemoveMember(ctx, id) })
 }
 
-// TransferLeadership makes another manager lead.
+// TransferLeadership transfers leadership to another member.
 func (g group) TransferLeadership(ctx context.Context, to uint64) error {
 	return g.do(func(n *raft.Node) error { return n.TransferLeadership(ctx, to) })
 }
@@ -83,4 +83,13 @@ func (g group) do(f func(*raft.Node) error) error {
 		return f(node)
 	}
 	return errNoLog()
+}
+
+// Alone reports whether this is the only manager.
+func (m *Manager) Alone() bool { return len(group{m}.Members()) < 2 }
+
+// LeadsLearner reports whether this manager is the leader and the cluster has a learner.
+func (m *Manager) LeadsLearner() bool {
+	node := m.raft.Load()
+	return node != nil && m.Leading() && len(node.Status().Learners) > 0
 }

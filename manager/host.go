@@ -11,12 +11,12 @@ import (
 	"skep/rpc/raftserver"
 )
 
-// host is the raft member as its transport and its server see it.
+// host adapts a raft node to the transport and the raft server.
 type host struct{ *raft.Node }
 
 var (
 	_ transport.Host    = host{}
-	_ raftserver.Member = late{}
+	_ raftserver.Member = lazyMember{}
 )
 
 // OpenSnapshot opens a snapshot to send.
@@ -28,7 +28,7 @@ func (h host) OpenSnapshot(to, index uint64) (*transport.Outgoing, error) {
 	return &transport.Outgoing{ID: s.ID, Meta: s.Meta, Members: s.Members, Removed: s.Removed, State: s.State}, nil
 }
 
-// ReceiveSnapshot takes a snapshot that another member sends.
+// ReceiveSnapshot starts or resumes receiving a snapshot.
 func (h host) ReceiveSnapshot(m *raftpb.Message, header transport.Header) (raftserver.Incoming, error) {
 	s, err := h.Node.ReceiveSnapshot(m, raft.SnapshotHeader{ID: header.ID, Members: header.Members, Removed: header.Removed})
 	if err != nil {
@@ -37,27 +37,27 @@ func (h host) ReceiveSnapshot(m *raftpb.Message, header transport.Header) (rafts
 	return incoming{s}, nil
 }
 
-// incoming is a snapshot that comes, as the server sees it.
+// incoming adapts raft.IncomingSnapshot to raftserver.Incoming.
 type incoming struct{ *raft.IncomingSnapshot }
 
-// Offset is how much of the state is there.
+// Offset returns the number of bytes already received.
 func (i incoming) Offset() uint64 { return uint64(i.IncomingSnapshot.Offset()) } //nolint:gosec // never negative
 
-// Close keeps what is there: the raft member does, until another snapshot comes.
+// Close does nothing: raft keeps partial data until a different snapshot arrives.
 func (incoming) Close() error { return nil }
 
-// late is the raft member of a manager whose log is there only once it has joined.
-type late struct{ m *Manager }
+// lazyMember delegates to the raft node, which exists only after this manager has joined.
+type lazyMember struct{ m *Manager }
 
-func (l late) node() (host, error) {
+func (l lazyMember) node() (host, error) {
 	if node := l.m.raft.Load(); node != nil {
 		return host{node}, nil
 	}
 	return host{}, errNoLog()
 }
 
-// ID is the raft id, 0 while there is none.
-func (l late) ID() uint64 {
+// ID returns the raft ID, or 0 before joining.
+func (l lazyMember) ID() uint64 {
 	h, err := l.node()
 	if err != nil {
 		return 0
@@ -65,8 +65,8 @@ func (l late) ID() uint64 {
 	return h.ID()
 }
 
-// Step takes a message.
-func (l late) Step(ctx context.Context, m *raftpb.Message) error {
+// Step implements raftserver.Member.
+func (l lazyMember) Step(ctx context.Context, m *raftpb.Message) error {
 	h, err := l.node()
 	if err != nil {
 		return err
@@ -74,18 +74,18 @@ func (l late) Step(ctx context.Context, m *raftpb.Message) error {
 	return h.Step(ctx, m)
 }
 
-// Meet has a leader answered that is no member yet.
-func (l late) Meet(id uint64, nodeID string) { l.m.transport.Meet(id, nodeID) }
+// Meet implements raftserver.Member.
+func (l lazyMember) Meet(id uint64, nodeID string) { l.m.transport.Meet(id, nodeID) }
 
-// ReportReachable notes that a member is there.
-func (l late) ReportReachable(id uint64) {
+// ReportReachable implements raftserver.Member.
+func (l lazyMember) ReportReachable(id uint64) {
 	if h, err := l.node(); err == nil {
 		h.ReportReachable(id)
 	}
 }
 
-// Had returns what is known here of what members had.
-func (l late) Had() []*skep.Had {
+// Had implements raftserver.Member.
+func (l lazyMember) Had() []*skep.Had {
 	h, err := l.node()
 	if err != nil {
 		return nil
@@ -93,15 +93,15 @@ func (l late) Had() []*skep.Had {
 	return h.Had()
 }
 
-// Told passes on what a member knows of that.
-func (l late) Told(id uint64, had []*skep.Had) {
+// Told implements raftserver.Member.
+func (l lazyMember) Told(id uint64, had []*skep.Had) {
 	if h, err := l.node(); err == nil {
 		h.Told(id, had)
 	}
 }
 
-// ReceiveSnapshot takes a snapshot that another member sends.
-func (l late) ReceiveSnapshot(m *raftpb.Message, header transport.Header) (raftserver.Incoming, error) {
+// ReceiveSnapshot implements raftserver.Member.
+func (l lazyMember) ReceiveSnapshot(m *raftpb.Message, header transport.Header) (raftserver.Incoming, error) {
 	h, err := l.node()
 	if err != nil {
 		return nil, err

@@ -138,9 +138,9 @@ func (s *swarm) end() {
 // faulty gives a manager a leader's part that falls whenever something is sent to the channel.
 func faulty(m *Manager) chan<- error {
 	errs := make(chan error)
-	real := m.parts
-	m.parts = func() []part {
-		return append(real(), part{"canary", func(ctx context.Context) error {
+	real := m.components
+	m.components = func() []component {
+		return append(real(), component{"canary", func(ctx context.Context) error {
 			select {
 			case err := <-errs:
 				return err
@@ -154,7 +154,7 @@ func faulty(m *Manager) chan<- error {
 
 var errDied = errors.New("the canary died")
 
-func TestAManagerWhoseLeadersPartFallsLetsAnotherLeadAndFollows(t *testing.T) {
+func TestComponentFailureTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm()
@@ -191,11 +191,11 @@ func TestAManagerWhoseLeadersPartFallsLetsAnotherLeadAndFollows(t *testing.T) {
 			t.Error(err)
 		}
 		// It has connections to the members only.
-		was, err := m1.conns.to("10.0.0.9:4242")
+		was, err := m1.conns.get("10.0.0.9:4242")
 		if err != nil {
 			t.Fatal(err)
 		}
-		is, err := m1.conns.to("10.0.0.2:4242")
+		is, err := m1.conns.get("10.0.0.2:4242")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -203,7 +203,7 @@ func TestAManagerWhoseLeadersPartFallsLetsAnotherLeadAndFollows(t *testing.T) {
 		if err := m1.AwaitServing(within(t, 10*time.Second)); err != nil {
 			t.Errorf("it does not lead again when it is elected: %v", err)
 		}
-		<-time.After(answerLimit + time.Second)
+		<-time.After(drainTimeout + time.Second)
 		if !isClosed(was) || isClosed(is) {
 			t.Errorf("closed: the connection to where no member is %t, the one to a member %t; want the first alone", isClosed(was), isClosed(is))
 		}
@@ -217,18 +217,18 @@ func within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-func TestTheOnlyManagerStartsTheLeadersPartsAgainAfterPausesAndSaysWhatFell(t *testing.T) {
+func TestSingleManagerRestartsComponentsWithBackoff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm()
 		defer s.end()
 		var fall chan<- error
 		m := s.add(t, "m1", "10.0.0.1", func(m *Manager) { fall = faulty(m) })
-		for i, want := range []time.Duration{0, fellFirst, 2 * fellFirst, 4 * fellFirst, 8 * fellFirst, 16 * fellFirst, fellLast, fellLast} {
+		for i, want := range []time.Duration{0, minRestartDelay, 2 * minRestartDelay, 4 * minRestartDelay, 8 * minRestartDelay, 16 * minRestartDelay, maxRestartDelay, maxRestartDelay} {
 			if err := m.AwaitServing(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			fell := time.Now()
+			failure := time.Now()
 			fall <- errDied
 			synctest.Wait()
 			if want > 0 {
@@ -239,25 +239,25 @@ func TestTheOnlyManagerStartsTheLeadersPartsAgainAfterPausesAndSaysWhatFell(t *t
 			if err := m.AwaitServing(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if pause := time.Since(fell); pause < want || pause > want+time.Second/2 {
+			if pause := time.Since(failure); pause < want || pause > want+time.Second/2 {
 				t.Errorf("fall %d: it leads again after %v, want %v", i, pause, want)
 			}
 		}
 		// Errors that are far between have little to do with each other.
-		<-time.After(fellSeldom + time.Second)
-		fell := time.Now()
+		<-time.After(stableAfter + time.Second)
+		failure := time.Now()
 		fall <- context.Canceled // whatever its error is: nobody has stopped it
 		synctest.Wait()
 		if err := m.AwaitServing(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if pause := time.Since(fell); pause > fellFirst/2 || m.Waits() != "" {
+		if pause := time.Since(failure); pause > minRestartDelay/2 || m.Waits() != "" {
 			t.Errorf("long after the others it leads again after %v and waits since %q", pause, m.Waits())
 		}
 	})
 }
 
-func TestALogWithoutASwarmEndsTheManager(t *testing.T) {
+func TestLogWithoutClusterIsFatal(t *testing.T) {
 	t.Parallel()
 	m := ofItself(t)
 	if err := m.raft.Load().Close(); err != nil {
@@ -269,7 +269,7 @@ func TestALogWithoutASwarmEndsTheManager(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := m.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "holds no cluster") {
+	if err := m.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "contains no cluster") {
 		t.Errorf("it ends with %v", err)
 	}
 }

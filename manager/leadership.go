@@ -13,15 +13,14 @@ import (
 	"skep/rpc"
 )
 
-// leadership is what rpc needs to know of raft.
+// leadership implements rpc.Leadership.
 type leadership struct{ m *Manager }
 
-// Leader says who leads. This manager does from when it has founded the swarm,
-// if need be, and its leader's parts run.
+// Leader returns the current leader. This manager counts as leader only once its leader
+// components are running.
 func (l leadership) Leader() (rpc.LeaderInfo, <-chan struct{}) { return l.m.leader.get() }
 
-// ReadBarrier waits until the store has what raft's read point asks for. Nothing
-// can be read of a swarm that is being founded.
+// ReadBarrier waits until the store has applied raft's read index and the swarm is initialized.
 func (l leadership) ReadBarrier(ctx context.Context) error {
 	node := l.m.raft.Load()
 	if node == nil {
@@ -39,43 +38,43 @@ func (l leadership) ReadBarrier(ctx context.Context) error {
 
 // Connect returns the connection to the leader that forwarded requests share.
 func (l leadership) Connect(leader rpc.LeaderInfo) (grpc.ClientConnInterface, error) {
-	return l.m.conns.to(leader.Addr)
+	return l.m.conns.get(leader.Addr)
 }
 
 func (l leadership) Joined() bool { return l.m.Joined() }
 
-// Absence says why nobody leads, as far as this manager can tell.
+// Absence explains why there is no leader, or returns "" if the reason is unknown.
 func (l leadership) Absence() string {
 	node := l.m.raft.Load()
 	if node == nil {
 		return l.m.Waits()
 	}
 	if why := l.m.cfg.Refused(); why != "" {
-		return "the other managers refuse this one: " + why
+		return "the other managers reject this one: " + why
 	}
-	if fell, _ := l.m.fell.get(); fell != "" {
-		return fell
+	if failure, _ := l.m.failure.get(); failure != "" {
+		return failure
 	}
-	var away []string
+	var unreachable []string
 	status := node.Status()
 	for _, member := range status.Members {
 		if member.GetStatus().GetReachability() == api.RaftMemberStatus_UNREACHABLE {
-			away = append(away, fmt.Sprintf("%s at %s", l.m.nameOf(member.GetNodeId()), member.GetAddr()))
+			unreachable = append(unreachable, fmt.Sprintf("%s at %s", l.m.nameOf(member.GetNodeId()), member.GetAddr()))
 		}
 	}
-	if len(away) == 0 {
+	if len(unreachable) == 0 {
 		return ""
 	}
-	slices.Sort(away)
-	why := fmt.Sprintf("of %d managers this one cannot reach %s: start them, or mend the network between them",
-		len(status.Members), strings.Join(away, ", "))
+	slices.Sort(unreachable)
+	why := fmt.Sprintf("of %d managers this one cannot reach %s: start them, or restore the network between them",
+		len(status.Members), strings.Join(unreachable, ", "))
 	if l.m.cfg.Unforced != "" {
 		why += "; " + l.m.cfg.Unforced
 	}
 	return why
 }
 
-// nameOf is what people call a node.
+// nameOf returns a node's hostname, falling back to its ID.
 func (m *Manager) nameOf(id string) string {
 	if n, ok := m.store.Read().Nodes.Get(id); ok && n.GetDescription().GetHostname() != "" {
 		return n.GetDescription().GetHostname()
@@ -84,12 +83,10 @@ func (m *Manager) nameOf(id string) string {
 }
 
 func errNoLog() error {
-	return model.Errorf(model.Unavailable, "this manager is joining the others and has no log yet")
+	return model.Errorf(model.Unavailable, "this manager is still joining and has no raft log yet")
 }
 
-// watchLeader keeps what leadership says until ctx ends: this manager when its leader's
-// parts run, else the member that raft names, if it is another. It also gives up connections to
-// where no member is any more.
+// watchLeader keeps m.leader current and retires connections to former members until ctx is done.
 func (m *Manager) watchLeader(ctx context.Context) {
 	node := m.raft.Load()
 	for ctx.Err() == nil {
@@ -100,7 +97,7 @@ func (m *Manager) watchLeader(ctx context.Context) {
 		for _, member := range node.Status().Members {
 			members[member.GetAddr()] = true
 		}
-		m.conns.keep(members)
+		m.conns.retain(members)
 		select {
 		case <-changed:
 		case <-served:

@@ -19,7 +19,7 @@ import (
 
 // A hand-over leaves no goroutine, timer or lock behind, and what is as it should be is not written
 // again: not a node, not a task, not the cluster.
-func TestAManagerLeadsAHundredTimesAndNothingIsLeftOrWritten(t *testing.T) { //nolint:paralleltest // it counts goroutines
+func TestRepeatedElectionsLeakAndWriteNothing(t *testing.T) { //nolint:paralleltest // it counts goroutines
 	synctest.Test(t, func(t *testing.T) {
 		m := ofItself(t)
 		ctx, cancel := context.WithCancel(t.Context())

@@ -29,56 +29,54 @@ import (
 	"skep/vfs"
 )
 
-// Config is what a Manager is made of. Identity, FS, Dir, RaftKey and Addr are required.
+// Config configures a Manager. Identity, FS, Dir, RaftKey and Addr are required.
 type Config struct {
-	// Identity is the node's. Its role is manager.
+	// Identity must have the manager role.
 	Identity *ca.Identity
-	// FS and Dir are where the raft log is, RaftKey what it is encrypted with.
+	// FS and Dir locate the raft log, which is encrypted with RaftKey.
 	FS      vfs.FS
 	Dir     string
 	RaftKey [ca.RaftKeySize]byte
-	// OldRaftKeys are other keys that the log may be encrypted with, while a rotation to
-	// RaftKey is not finished.
+	// OldRaftKeys decrypt data written before an unfinished rotation to RaftKey.
 	OldRaftKeys [][ca.RaftKeySize]byte
-	// Addr is the address that other nodes reach this manager at.
+	// Addr is the advertised address.
 	Addr string
-	// Founding is set until the swarm is founded, by its first manager only. A manager
-	// that neither founds nor has a log joins the others.
+	// Founding is set on the first manager until the swarm is initialized. A manager without Founding
+	// or a raft log joins an existing cluster.
 	Founding *Founding
-	// Dial returns a connection to the manager at an address with this node's certificate.
-	// Nil: there are no others.
+	// Dial connects to another manager with this node's certificate. It may be nil for a single
+	// manager.
 	Dial func(addr string) (*grpc.ClientConn, error)
-	// Connect makes connections to external CAs, where nil is TCP, and looks whether anybody is there
-	// where a manager was, which nil does not.
+	// Connect opens raw connections to external CAs and probes unreachable peers. If nil, CAs are
+	// dialed over TCP and peers are not probed.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Managers are addresses at which others may be, which this one asks to let it join, and at
-	// which it looks for members that are not where the group's record has them.
+	// Managers returns the known manager addresses. They are used to join and to find members whose
+	// recorded address is stale.
 	Managers func() []string
-	// Opened is told this manager's raft id when its log is there. Nil: nobody is.
+	// Opened, if set, is called with the raft ID once the log exists.
 	Opened func(raftID uint64) error
-	// Settled is set for a node that has been part of the swarm before: what the others refuse to take into
-	// their group is asked for again, since a node that works is not to end for it.
+	// Settled marks a node that was already in the swarm. It retries a rejected join instead of
+	// exiting, so that a failed promotion does not stop a working node.
 	Settled bool
-	// ForceNew makes this manager the only one of its group, when quorum is gone for good. Forced is
-	// told when that is done, and before any other can join: whoever sets ForceNew afterwards loses
-	// those who have. Nil: nobody is.
+	// ForceNew removes all other members, to recover from a permanent loss of quorum. Forced, if set,
+	// is called on completion, before any other manager can join. The caller must not set ForceNew on
+	// later starts, which would remove the new members.
 	ForceNew bool
 	Forced   func() error
-	// Unforced says why ForceNew is not set though it was asked for, "" that it was not.
+	// Unforced explains why a requested --force-new-cluster was not applied, if so.
 	Unforced string
-	// PluginDir holds the sockets NAME.sock of plugins: storage drivers (CSI) and secret providers.
+	// PluginDir contains the NAME.sock sockets of CSI and secret plugins.
 	PluginDir string
-	// Gossip lets the engines among the workers find each other through this manager.
+	// Gossip runs a gossip seed for Docker Engine workers.
 	Gossip bool
-	// Version is what this manager says it runs.
+	// Version is reported to other managers.
 	Version string
-	// Refused says why the other managers do not take this node for one of theirs, as far as
-	// it was told; "" or nil is that they do.
+	// Refused, if set, returns why the other managers reject this node, or "" if they do not.
 	Refused func() string
-	// Now is the wall clock of certificates and stored times; nil is time.Now.
+	// Now is the clock for certificates and stored timestamps. It defaults to time.Now.
 	Now func() time.Time
 	Log *slog.Logger
-	// Metrics takes the manager's metrics; nil means none.
+	// Metrics is optional.
 	Metrics prometheus.Registerer
 }
 
@@ -87,36 +85,35 @@ type Manager struct {
 	cfg     Config
 	store   *store.Store
 	replica *replica
-	// raft is nil until there is a log: a manager that joins is told who it is.
-	raft      atomic.Pointer[raft.Node]
-	transport *transport.Transport
-	conns     conns
-	// divergence compares the state with that of the others.
+	// raft is nil until this manager has joined and received its raft ID.
+	raft       atomic.Pointer[raft.Node]
+	transport  *transport.Transport
+	conns      peerPools
 	divergence *divergence
 	metrics    *loop.Metrics
-	// serving is whether this manager leads and answers what only a leader may.
+	// serving is true while this manager is the leader and accepts leader requests.
 	serving watched[bool]
-	// leader is who leads, this manager only when it serves.
+	// leader is the current leader. It is this manager only while serving is true.
 	leader watched[rpc.LeaderInfo]
-	// waits says what a manager without a log waits for.
-	waits watched[string]
-	// parts is all that runs only while leading, made anew for each time.
-	parts func() []part
-	// fell says which of them has fallen, until this manager leads again or another does.
-	fell watched[string]
-	// forcing is set until the first leadership of a group that was forced.
+	// joinStatus describes the progress of joining. It is empty once joined.
+	joinStatus watched[string]
+	// components returns the leader components for a new term.
+	components func() []component
+	// failure describes the last component failure, until a leader is serving again.
+	failure watched[string]
+	// forcing is true until Config.ForceNew has been carried out.
 	forcing bool
-	// stopping is closed when Run is about to end.
+	// stopping is closed when Run starts to shut down.
 	stopping chan struct{}
-	// removed is closed when the others have taken this manager out of their group.
+	// removed is closed when this manager is removed from raft.
 	removed  chan struct{}
 	services services
 	issuer   *issuer.Issuer
-	seed     *gossip.Seed // nil: engines find each other elsewhere
+	seed     *gossip.Seed // nil unless Config.Gossip is set
 }
 
-// New opens the raft log, if there is one, and restores the state it holds. Its errors are
-// for an operator: they name the file and what to do.
+// New opens the raft log, if one exists, and restores the store from it. Its errors are suitable
+// for showing to an operator.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -126,7 +123,7 @@ func New(cfg Config) (*Manager, error) {
 	}
 	if cfg.Dial == nil {
 		cfg.Dial = func(addr string) (*grpc.ClientConn, error) {
-			return nil, fmt.Errorf("reach the manager at %s: this one reaches no others", addr)
+			return nil, fmt.Errorf("connect to the manager at %s: no dialer is configured", addr)
 		}
 	}
 	if cfg.Managers == nil {
@@ -141,10 +138,10 @@ func New(cfg Config) (*Manager, error) {
 	if cfg.Opened == nil {
 		cfg.Opened = func(uint64) error { return nil }
 	}
-	m := &Manager{cfg: cfg, forcing: cfg.ForceNew, stopping: make(chan struct{}), removed: make(chan struct{}), conns: conns{dial: cfg.Dial}}
+	m := &Manager{cfg: cfg, forcing: cfg.ForceNew, stopping: make(chan struct{}), removed: make(chan struct{}), conns: peerPools{dial: cfg.Dial}}
 	m.store = store.New(store.Config{Now: cfg.Now, Logger: cfg.Log, Metrics: cfg.Metrics})
-	m.divergence = newDivergence(group{m}.ID, group{m}.jury, func(index uint64, hash []byte) { m.transport.Announce(index, hash) }, cfg.Log)
-	m.replica = &replica{store: m.store, compare: m.divergence.reached}
+	m.divergence = newDivergence(group{m}.ID, group{m}.roster, func(index uint64, hash []byte) { m.transport.Announce(index, hash) }, cfg.Log)
+	m.replica = &replica{store: m.store, compare: m.divergence.capture}
 	if cfg.Metrics != nil {
 		var err error
 		if m.metrics, err = loop.NewMetrics(cfg.Metrics); err != nil {
@@ -163,14 +160,14 @@ func New(cfg Config) (*Manager, error) {
 		return nil, err
 	}
 	if cfg.ForceNew && !exists {
-		return nil, fmt.Errorf("--force-new-cluster makes a swarm of what one manager has, and there is no log in %s: start it with the state directory of a manager, or without the flag", cfg.Dir)
+		return nil, fmt.Errorf("--force-new-cluster requires existing manager state, but there is no log in %s: use a manager's state directory, or omit the flag", cfg.Dir)
 	}
 	if exists || cfg.Founding != nil {
 		if err := m.open(nil); err != nil {
 			return nil, err
 		}
 	} else {
-		m.waits.set("asks the managers to take it into their group")
+		m.joinStatus.set("joining the raft cluster")
 	}
 	external := &ca.External{Identity: cfg.Identity, Dial: cfg.Connect}
 	m.issuer = issuer.New(issuer.Config{ClusterID: cfg.Identity.ClusterID(), Now: cfg.Now, External: external})
@@ -178,13 +175,13 @@ func New(cfg Config) (*Manager, error) {
 	if cfg.Gossip {
 		m.seed = m.newSeed()
 	}
-	m.parts = m.leaderParts
-	// The servers may answer before Run does: what they have is known, not ready.
+	m.components = m.leaderComponents
+	// Health checks can arrive before Run is called.
 	m.setHealth(api.HealthCheckResponse_NOT_SERVING)
 	return m, nil
 }
 
-// open opens the log, or makes one: that of a new group, or of the one that let it join.
+// open opens or creates the raft log. join is nil unless this manager has just joined a cluster.
 func (m *Manager) open(join *raft.JoinInfo) error {
 	node, err := raft.New(raft.Config{
 		FS: m.cfg.FS, Dir: m.cfg.Dir, Key: m.cfg.RaftKey, OldKeys: m.cfg.OldRaftKeys,
@@ -197,11 +194,11 @@ func (m *Manager) open(join *raft.JoinInfo) error {
 	m.transport.Bind(node.ID(), host{node})
 	m.store.SetLog(node)
 	m.raft.Store(node)
-	m.waits.set("")
+	m.joinStatus.set("")
 	return nil
 }
 
-// Store is the state of the swarm as this manager has it.
+// Store returns this manager's replica of the cluster state.
 func (m *Manager) Store() *store.Store { return m.store }
 
 // Founded reports whether the swarm's cluster object is durable.
@@ -210,16 +207,16 @@ func (m *Manager) Founded() bool {
 	return ok
 }
 
-// Leadership routes the requests of the servers that offer this manager's services.
+// Leadership returns the leader information that RPC servers use to route requests.
 func (m *Manager) Leadership() rpc.Leadership { return leadership{m} }
 
-// Leading reports whether this manager leads.
+// Leading reports whether this manager is serving as leader.
 func (m *Manager) Leading() bool {
 	serving, _ := m.serving.get()
 	return serving
 }
 
-// AwaitServing returns when this manager leads and answers, or ctx ends.
+// AwaitServing blocks until this manager is serving as leader or ctx is done.
 func (m *Manager) AwaitServing(ctx context.Context) error {
 	for {
 		serving, changed := m.serving.get()
@@ -234,26 +231,25 @@ func (m *Manager) AwaitServing(ctx context.Context) error {
 	}
 }
 
-// Waits says in a sentence what the manager waits for before it can answer, "" when it
-// can.
+// Waits explains why the manager is not ready, or returns "" if it is.
 func (m *Manager) Waits() string {
-	if waits, _ := m.waits.get(); waits != "" {
-		return waits
+	if joinStatus, _ := m.joinStatus.get(); joinStatus != "" {
+		return joinStatus
 	}
-	if fell, _ := m.fell.get(); fell != "" {
-		return fell
+	if failure, _ := m.failure.get(); failure != "" {
+		return failure
 	}
 	if leader, _ := m.leader.get(); leader == (rpc.LeaderInfo{}) {
-		return "no manager leads yet"
+		return "waiting for a leader to be elected"
 	}
 	return ""
 }
 
-// Joined reports whether this manager is one of the group and has its log.
+// Joined reports whether this manager is a raft member with a log.
 func (m *Manager) Joined() bool { return m.raft.Load() != nil }
 
-// RotateRaftKey has the raft log encrypted with key, which is stored where the next start
-// finds it, and returns nil when nothing on disk needs another. See raft.Node.RotateKey.
+// RotateRaftKey re-encrypts the raft log with key, which the caller must already have persisted.
+// It returns once no file needs an older key. See raft.Node.RotateKey.
 func (m *Manager) RotateRaftKey(ctx context.Context, key [ca.RaftKeySize]byte) error {
 	node := m.raft.Load()
 	if node == nil {
@@ -262,18 +258,16 @@ func (m *Manager) RotateRaftKey(ctx context.Context, key [ca.RaftKeySize]byte) e
 	return node.RotateKey(ctx, key)
 }
 
-// SelfIssue returns a certificate for this manager, whose own has expired, out of its
-// own log, and the root that the log holds. It lives for an hour and is for being let
-// in by the others.
+// SelfIssue signs a one-hour certificate for this manager with the root CA in its local store. A
+// manager whose certificate has expired uses it to reconnect to its peers.
 func (m *Manager) SelfIssue(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 	return m.issuer.SelfIssue(ctx, m.store.Read(), m.cfg.Identity.Certificate())
 }
 
-// Run joins the others if it must, then replicates, and leads whenever it is elected, until
-// ctx ends, which is no error, or until the manager cannot go on: raft.ErrRemoved says that
-// the others have removed it. Call it once.
+// Run joins the cluster if necessary and then runs the manager. It returns nil when ctx is done,
+// and raft.ErrRemoved if this manager was removed. It must be called at most once.
 func (m *Manager) Run(ctx context.Context) error {
-	// The others dial back before they let it join.
+	// The leader health-checks a joining manager before adding it.
 	m.services.health.Set(raftserver.PartRaft, api.HealthCheckResponse_SERVING)
 	defer m.setHealth(api.HealthCheckResponse_NOT_SERVING)
 	stopping := sync.OnceFunc(func() { close(m.stopping) })
@@ -281,56 +275,56 @@ func (m *Manager) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, stopping)()
 	defer m.conns.close()
 	if err := m.ensureMember(ctx); err != nil {
-		return ignoreEnd(ctx, err)
+		return ignoreIfDone(ctx, err)
 	}
 	node := m.raft.Load()
 	if err := m.cfg.Opened(node.ID()); err != nil {
-		return errors.Join(fmt.Errorf("note that this manager has a log: %w", err), node.Close())
+		return errors.Join(fmt.Errorf("record raft membership: %w", err), node.Close())
 	}
 	m.setHealth(api.HealthCheckResponse_SERVING)
 
-	// The transport outlives raft, whose last message hands leadership over.
-	carrying, stop := context.WithCancel(context.WithoutCancel(ctx))
+	// The transport must outlive raft, which transfers leadership during shutdown.
+	transportCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	group, ctx := errgroup.WithContext(ctx)
-	var carrier errgroup.Group
-	carrier.Go(func() error { return m.transport.Run(carrying) })
+	var transportGroup errgroup.Group
+	transportGroup.Go(func() error { return m.transport.Run(transportCtx) })
 	group.Go(func() error {
 		err := node.Run(ctx)
 		switch {
 		case errors.Is(err, raft.ErrRemoved):
 			close(m.removed)
 		case err == nil && ctx.Err() == nil:
-			err = errors.New("raft ended by itself")
+			err = errors.New("raft exited unexpectedly")
 		}
 		return err
 	})
 	group.Go(func() error { return m.leadWhenElected(ctx) })
 	group.Go(func() error { m.watchLeader(ctx); return nil })
-	group.Go(func() error { m.announce(ctx); return nil })
+	group.Go(func() error { m.publishAddress(ctx); return nil })
 	group.Go(func() error { m.followCluster(ctx, m.tune); return nil })
-	group.Go(func() error { m.gossip(ctx); return nil })
+	group.Go(func() error { m.runGossip(ctx); return nil })
 	group.Go(func() error { return m.divergence.Run(ctx) })
 	err := group.Wait()
 	stop()
-	return errors.Join(err, carrier.Wait())
+	return errors.Join(err, transportGroup.Wait())
 }
 
-// HandOver lets another manager lead, if this one leads and another can. It goes on as a
-// follower: what was being written has its outcome when this one has seen it.
+// HandOver transfers leadership if this manager is the leader and another member can take over.
+// It keeps running as a follower, so that in-flight writes learn their outcome.
 func (m *Manager) HandOver(ctx context.Context) {
 	if node := m.raft.Load(); node != nil {
 		node.HandOver(ctx)
 	}
 }
 
-// ensureMember joins the others, unless the log says that this manager has.
+// ensureMember joins the cluster unless the log shows that this manager already has.
 func (m *Manager) ensureMember(ctx context.Context) error {
 	if node := m.raft.Load(); node != nil {
 		if node.Status().LastIndex > 0 {
 			return nil
 		}
-		// It ended before anything of the log had come to it, also who the others are.
+		// The previous run stopped before receiving any entries, so the peers are unknown.
 		m.raft.Store(nil)
 		if err := node.Close(); err != nil {
 			return err
@@ -343,10 +337,10 @@ func (m *Manager) ensureMember(ctx context.Context) error {
 	return m.open(info)
 }
 
-// ignoreEnd returns err, unless ctx has ended.
-func ignoreEnd(ctx context.Context, err error) error {
+// ignoreIfDone returns err unless ctx is done.
+func ignoreIfDone(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		return nil //nolint:nilerr // what was under way was stopped
+		return nil //nolint:nilerr // caused by shutdown
 	}
 	return err
 }

@@ -81,7 +81,7 @@ func cluster(t *testing.T, m *manager.Manager) *api.Cluster {
 	return clusters[0]
 }
 
-func TestTheFirstLeaderFoundsTheSwarm(t *testing.T) {
+func TestFirstLeaderBootstrapsSwarm(t *testing.T) {
 	t.Parallel()
 	cfg := founder(t)
 	m, stop := lead(t, cfg)
@@ -106,7 +106,7 @@ func TestTheFirstLeaderFoundsTheSwarm(t *testing.T) {
 	}
 }
 
-func TestWhatGoesWrongWhenAManagerStopsIsItsError(t *testing.T) {
+func TestRunReturnsShutdownErrors(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := founder(t)
@@ -139,7 +139,7 @@ func TestWhatGoesWrongWhenAManagerStopsIsItsError(t *testing.T) {
 
 // The root's key is on disk until the cluster object is, so a founder may come
 // back with it.
-func TestASwarmIsFoundedOnce(t *testing.T) {
+func TestBootstrapRunsOnce(t *testing.T) {
 	t.Parallel()
 	cfg := founder(t)
 	m, stop := lead(t, cfg)
@@ -151,7 +151,7 @@ func TestASwarmIsFoundedOnce(t *testing.T) {
 	}
 }
 
-func TestWhatWasAnsweredOutlivesAPowerCut(t *testing.T) {
+func TestAcknowledgedWritesSurvivePowerLoss(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		cfg := founder(t)
@@ -175,7 +175,7 @@ func TestWhatWasAnsweredOutlivesAPowerCut(t *testing.T) {
 	}
 }
 
-func TestALogThatWasEmptiedIsNoNewSwarm(t *testing.T) {
+func TestEmptiedLogDoesNotBootstrap(t *testing.T) {
 	t.Parallel()
 	cfg := founder(t)
 	cfg.Founding = nil
@@ -186,13 +186,13 @@ func TestALogThatWasEmptiedIsNoNewSwarm(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	err = m.Run(ctx)
-	if err == nil || !strings.Contains(err.Error(), "has no log of the swarm") || !strings.Contains(err.Error(), "restore it from a backup") {
+	if err == nil || !strings.Contains(err.Error(), "has no raft log") || !strings.Contains(err.Error(), "restore it from a backup") {
 		t.Errorf("it ends with %v", err)
 	}
 }
 
 // Fault 10 of the reliability promises.
-func TestAManagerWhoseDiskIsFullSaysSoAnswersReadsAndGoesOnWhenThereIsSpace(t *testing.T) {
+func TestFullDiskRejectsWritesAndRecovers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := founder(t)
@@ -250,7 +250,7 @@ type registrar map[string]bool
 
 func (r registrar) RegisterService(d *grpc.ServiceDesc, _ any) { r[d.ServiceName] = true }
 
-func TestEveryServiceOfTheContractIsOffered(t *testing.T) {
+func TestEveryServiceIsRegistered(t *testing.T) {
 	t.Parallel()
 	m, err := manager.New(founder(t))
 	if err != nil {

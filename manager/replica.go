@@ -7,50 +7,47 @@ import (
 	"skep/store"
 )
 
-// replica is the store as raft's state machine. It also knows the term that this
-// manager leads in.
+// replica adapts the store to raft's state machine interface.
 type replica struct {
 	store *store.Store
-	// term is the one this manager leads in, 0 while it does not.
+	// term is the current term while this manager is the leader, and 0 otherwise.
 	term watched[uint64]
-	// compare is told of each entry whose index is a multiple of digestInterval, and how to
-	// get the state after it; nil compares nothing.
+	// compare, if set, is called at every index that is a multiple of digestInterval.
 	compare func(index uint64, state func() *store.Snapshot)
-	// last is the entry that the state is known to be after, if placed: it is not known right
-	// after a state was restored.
-	last   uint64
-	placed bool
+	// last is the index that the state corresponds to. lastValid is false right after a restore.
+	last      uint64
+	lastValid bool
 }
 
-// passed tells that the state is as it is up to index, and no entry in between changed it.
-func (r *replica) passed(index uint64) {
-	if due := index / digestInterval * digestInterval; r.placed && due > r.last && r.compare != nil {
+// advance records that the current state is valid up to index.
+func (r *replica) advance(index uint64) {
+	if due := index / digestInterval * digestInterval; r.lastValid && due > r.last && r.compare != nil {
 		r.compare(due, r.store.Read)
 	}
-	r.last, r.placed = index, true
+	r.last, r.lastValid = index, true
 }
 
 func (r *replica) Apply(entries []raft.Entry) error {
-	some := make([]store.Entry, 0, len(entries)) // up to the next state that is compared
+	batch := make([]store.Entry, 0, len(entries)) // entries up to the next comparison point
 	for i, e := range entries {
-		if len(some) == 0 {
-			r.passed(e.Index - 1)
+		if len(batch) == 0 {
+			r.advance(e.Index - 1)
 		}
-		some = append(some, store.Entry{Index: e.Index, Term: e.Term, Data: e.Data})
-		if i < len(entries)-1 && (entries[i+1].Index-1)/digestInterval == (some[0].Index-1)/digestInterval {
+		batch = append(batch, store.Entry{Index: e.Index, Term: e.Term, Data: e.Data})
+		if i < len(entries)-1 && (entries[i+1].Index-1)/digestInterval == (batch[0].Index-1)/digestInterval {
 			continue
 		}
-		if err := r.store.Apply(some...); err != nil {
+		if err := r.store.Apply(batch...); err != nil {
 			return err
 		}
-		some = some[:0]
+		batch = batch[:0]
 	}
 	return nil
 }
 
 func (r *replica) Applied(index, term uint64) {
 	r.store.Applied(index, term)
-	r.passed(index)
+	r.advance(index)
 }
 
 func (r *replica) Gather(term uint64) [][]byte { return r.store.Gather(term) }
@@ -62,8 +59,8 @@ func (r *replica) Lead(term uint64) {
 	r.term.set(term)
 }
 
-// Follow ends the term before the writes of this manager: those who are told that one failed find out
-// why.
+// Follow clears the term before failing pending writes, so that their callers see the leadership
+// loss.
 func (r *replica) Follow() {
 	r.term.set(0)
 	r.store.Follow()
@@ -74,6 +71,6 @@ func (r *replica) End() { r.store.End() }
 func (r *replica) Snapshot() (raft.Snapshot, error) { return r.store.Read(), nil }
 
 func (r *replica) Restore(from io.Reader, _ func()) error {
-	r.placed = false
+	r.lastValid = false
 	return r.store.Restore(from)
 }

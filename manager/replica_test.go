@@ -22,7 +22,7 @@ func (f following) Enabled(context.Context, slog.Level) bool { return true }
 func (f following) WithAttrs([]slog.Attr) slog.Handler       { return f }
 func (f following) WithGroup(string) slog.Handler            { return f }
 
-func TestATermEndsBeforeAWriteFailsForItsEnd(t *testing.T) {
+func TestTermIsClearedBeforeWritesFail(t *testing.T) {
 	t.Parallel()
 	var lost <-chan struct{}
 	told := false

@@ -32,7 +32,7 @@ import (
 	"skep/template"
 )
 
-// services are what a manager answers.
+// services holds a manager's gRPC service implementations.
 type services struct {
 	control    *controlapi.Server
 	watch      *watchapi.Server
@@ -52,7 +52,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		rejected = raftserver.NewMetrics(m.cfg.Metrics)
 	}
 	var canEncrypt func() error
-	if m.cfg.Gossip { // else there are no engines, or they are not this manager's business
+	if m.cfg.Gossip { // otherwise this host's kernel says nothing about the engines
 		canEncrypt = gossip.CheckEncryption
 	}
 	plugins := secrets.New(plugin.Dir(m.cfg.PluginDir))
@@ -86,11 +86,11 @@ func (m *Manager) newServices(external *ca.External) services {
 	}
 }
 
-// Register adds the services of the remote port.
+// Register registers the services offered over TCP.
 func (m *Manager) Register(r grpc.ServiceRegistrar) {
 	m.RegisterLocal(r)
 	member := &raftserver.Raft{
-		Members: group{m}.Members, Removed: group{m}.Removed, Member: late{m}, Hashes: m.divergence.heard,
+		Members: group{m}.Members, Removed: group{m}.Removed, Member: lazyMember{m}, Hashes: m.divergence.receive,
 		Found: m.transport.Found, Reached: m.transport.Address, Metrics: m.services.rejected,
 	}
 	api.RegisterRaftServer(r, member)
@@ -98,7 +98,7 @@ func (m *Manager) Register(r grpc.ServiceRegistrar) {
 	api.RegisterRaftMembershipServer(r, &raftserver.Membership{Group: group{m}, Store: m.store, Dial: m.cfg.Dial})
 }
 
-// RegisterLocal adds the services of the socket: all but those between managers.
+// RegisterLocal registers the services offered on the control socket, which exclude raft.
 func (m *Manager) RegisterLocal(r grpc.ServiceRegistrar) {
 	s := m.services
 	api.RegisterControlServer(r, s.control)
@@ -114,7 +114,7 @@ func (m *Manager) RegisterLocal(r grpc.ServiceRegistrar) {
 	s.recovery.Register(r)
 }
 
-// loops are the reconcile loops in the order in which a task passes them.
+// loops returns the control loops in the order that a task passes through them.
 func (m *Manager) loops() []loop.Any {
 	return []loop.Any{
 		orchestrator.Loop(),
@@ -131,7 +131,7 @@ func (m *Manager) loops() []loop.Any {
 	}
 }
 
-// newJoinToken makes a join token for the root certificates caCert, PEM.
+// newJoinToken generates a join token for the PEM root bundle caCert.
 func (m *Manager) newJoinToken(caCert []byte) (string, error) {
 	root, err := ca.ParseRoot(caCert, m.cfg.Now())
 	if err != nil {
@@ -141,10 +141,10 @@ func (m *Manager) newJoinToken(caCert []byte) (string, error) {
 	return token.Reveal(), err
 }
 
-// managerWeight is the weight that every manager has in the lists that nodes get.
+// managerWeight is the selection weight sent to agents for every manager.
 const managerWeight = 10
 
-// peers are the managers that nodes may talk to.
+// peers returns the managers that agents may connect to.
 func (m *Manager) peers() ([]*api.WeightedPeer, <-chan struct{}) {
 	node := m.raft.Load()
 	if node == nil {

@@ -9,15 +9,16 @@ import (
 	"skep/store"
 )
 
-// followCluster calls see with the cluster object, and again whenever that is another one, until ctx ends.
-func (m *Manager) followCluster(ctx context.Context, see func(*api.Cluster)) {
-	const waiting = 1 // the present object is enough
+// followCluster calls onChange with the cluster object, initially and after changes, until ctx is
+// done.
+func (m *Manager) followCluster(ctx context.Context, onChange func(*api.Cluster)) {
+	const queueSize = 1 // only the latest version matters
 	id := m.cfg.Identity.ClusterID()
-	head, sub := m.store.Subscribe(waiting, store.ObjectKey(store.KindCluster, id))
+	head, sub := m.store.Subscribe(queueSize, store.ObjectKey(store.KindCluster, id))
 	defer sub.Close()
 	for {
 		if cluster, ok := head.Clusters.Get(id); ok {
-			see(cluster)
+			onChange(cluster)
 		}
 		select {
 		case <-sub.Ready():
@@ -31,7 +32,7 @@ func (m *Manager) followCluster(ctx context.Context, see func(*api.Cluster)) {
 	}
 }
 
-// tune has raft do what the cluster object says of it.
+// tune applies the cluster's raft settings.
 func (m *Manager) tune(cluster *api.Cluster) {
 	node := m.raft.Load()
 	node.Tune(tuningOf(cluster.GetSpec().GetRaft()))

@@ -12,7 +12,7 @@ import (
 	"skep/vfs"
 )
 
-func TestWhatTheClusterSaysOfRaftHoldsWithoutARestart(t *testing.T) {
+func TestRaftSettingsApplyWithoutRestart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := founder(t)

@@ -7,7 +7,7 @@ import (
 	"skep/raft"
 )
 
-func TestAllThatTheClusterSaysOfRaftIsTaken(t *testing.T) {
+func TestTuningCoversEveryRaftSetting(t *testing.T) {
 	t.Parallel()
 	got := tuningOf(&api.RaftConfig{SnapshotInterval: 7, KeepOldSnapshots: 3, LogEntriesForSlowFollowers: 11, HeartbeatTick: 2, ElectionTick: 30})
 	if want := (raft.Tuning{SnapshotEntries: 7, KeepSnapshots: 3, KeepEntries: 11, HeartbeatTicks: 2, ElectionTicks: 30}); got != want {

@@ -8,22 +8,23 @@ import (
 	"skep/model"
 )
 
-// Names of the parts whose health others ask for.
+// Service names for health checks.
 const (
-	// PartRaft is asked for over TCP: SERVING when raft takes messages.
+	// PartRaft is SERVING when raft accepts messages. Peers check it over TCP.
 	PartRaft = "Raft"
-	// PartControlAPI is asked for on the socket: SERVING when Control answers.
+	// PartControlAPI is SERVING when the Control service is available. Clients check it on the
+	// socket.
 	PartControlAPI = "ControlAPI"
 )
 
-// Health serves Health. Its zero value is ready, and knows no part.
+// Health implements api.HealthServer. The zero value is ready to use.
 type Health struct {
 	api.UnimplementedHealthServer
 	mu    sync.Mutex
 	parts map[string]api.HealthCheckResponse_ServingStatus
 }
 
-// Set says how a part is from now on.
+// Set records the status of a service.
 func (h *Health) Set(part string, status api.HealthCheckResponse_ServingStatus) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -33,7 +34,7 @@ func (h *Health) Set(part string, status api.HealthCheckResponse_ServingStatus) 
 	h.parts[part] = status
 }
 
-// Check answers how a part is; the part without a name is the server that answers.
+// Check returns a service's status. The empty name is the server itself, which is always SERVING.
 func (h *Health) Check(_ context.Context, r *api.HealthCheckRequest) (*api.HealthCheckResponse, error) {
 	if r.GetService() == "" {
 		return &api.HealthCheckResponse{Status: api.HealthCheckResponse_SERVING}, nil
@@ -42,7 +43,7 @@ func (h *Health) Check(_ context.Context, r *api.HealthCheckRequest) (*api.Healt
 	defer h.mu.Unlock()
 	status, ok := h.parts[r.GetService()]
 	if !ok {
-		return nil, model.Errorf(model.NotFound, "unknown service %.80q: nobody says here how it is; ask for %q over TCP, for %q on the socket", r.GetService(), PartRaft, PartControlAPI)
+		return nil, model.Errorf(model.NotFound, "unknown service %.80q: use %q over TCP or %q on the socket", r.GetService(), PartRaft, PartControlAPI)
 	}
 	return &api.HealthCheckResponse{Status: status}, nil
 }

@@ -23,60 +23,57 @@ import (
 )
 
 const (
-	// healthTimeout bounds the call back to a manager that wants to join.
+	// healthTimeout bounds the dial-back to a joining manager.
 	healthTimeout = 5 * time.Second
-	// rollbackTimeout bounds how long a join that is refused late keeps its turn to take back what
-	// it did. What is left then is put out by control/rotator.
+	// rollbackTimeout bounds the removal of a member that was demoted while joining. If it expires,
+	// control/rotator removes the member later.
 	rollbackTimeout = 5 * time.Second
 )
 
-// Group is what joining and leaving need of the raft group.
+// Group is the raft membership that Join and Leave modify.
 type Group interface {
-	// ID is the raft ID of this member, which leads.
+	// ID returns the local member's raft ID.
 	ID() uint64
-	// Members are all of the group, with their reachability.
+	// Members returns all members and their reachability.
 	Members() []*api.RaftMember
-	// Learners are the raft IDs of those that do not vote yet.
+	// Learners returns the raft IDs of non-voting members.
 	Learners() []uint64
-	// Removed are raft IDs that were members, and never will be again.
+	// Removed returns the raft IDs of former members, which are never reused.
 	Removed() []uint64
-	// AddMember returns when the member was added here.
+	// AddMember returns once the change is applied locally.
 	AddMember(ctx context.Context, member *api.RaftMember) error
-	// UpdateMember gives a member another address.
+	// UpdateMember changes a member's address.
 	UpdateMember(ctx context.Context, member *api.RaftMember) error
-	// RemoveMember refuses with kind Precondition what would leave no reachable majority.
+	// RemoveMember returns a Precondition error if the removal would lose quorum.
 	RemoveMember(ctx context.Context, raftID uint64) error
-	// TransferLeadership makes another lead, the most fit one if to is 0.
+	// TransferLeadership picks the best target if to is 0.
 	TransferLeadership(ctx context.Context, to uint64) error
 }
 
-// Membership serves RaftMembership at the leader: the route sends it there. All fields but
-// NewRaftID are required.
+// Membership implements api.RaftMembershipServer. Its calls are routed to the leader. Group,
+// Store and Dial are required.
 //
-// Joins and leaves are taken one at a time, so that a node that asks twice is one member; the
-// call back to who wants to join is not part of that turn. The error of every refusal says what to
-// do.
+// Membership changes are serialized, so a repeated Join adds one member. The dial-back to a
+// joining manager runs outside that lock.
 type Membership struct {
 	api.UnimplementedRaftMembershipServer
-	// Group is the raft group.
 	Group Group
-	// Store is the manager's.
 	Store *store.Store
-	// Dial returns a connection, not necessarily open yet, to the manager at an address, with this
-	// manager's certificate. It is closed after use.
+	// Dial connects, possibly lazily, to another manager with this manager's certificate. Membership
+	// closes the connection.
 	Dial func(addr string) (*grpc.ClientConn, error)
-	// NewRaftID returns a number from 1 to 2⁶³-1 that was never returned before; nil is random.
+	// NewRaftID returns an unused ID from 1 to 2⁶³-1. The default is random.
 	NewRaftID func() uint64
 
 	once sync.Once
-	turn chan struct{} // one place: who holds it changes the group
+	sem  chan struct{} // capacity 1; held while changing membership
 }
 
-// Join makes the caller a member of the group, or gives it another address if it is one.
+// Join adds the caller as a member, or updates its address if it already is one.
 func (s *Membership) Join(ctx context.Context, r *api.JoinRequest) (*api.JoinResponse, error) {
 	caller := rpc.Caller(ctx)
 	if caller.NodeID == "" {
-		return nil, model.Errorf(model.Denied, "only a manager of the swarm joins its raft group: the caller shows no certificate")
+		return nil, model.Errorf(model.Denied, "joining the raft cluster requires a manager certificate")
 	}
 	addr, err := resolve(r.GetAddr(), caller.Addr)
 	if err != nil {
@@ -85,32 +82,32 @@ func (s *Membership) Join(ctx context.Context, r *api.JoinRequest) (*api.JoinRes
 	if err := s.mayJoin(ctx, caller.NodeID); err != nil {
 		return nil, err
 	}
-	if err := s.callBack(ctx, addr, caller.NodeID); err != nil {
+	if err := s.dialBack(ctx, addr, caller.NodeID); err != nil {
 		return nil, err
 	}
-	end, err := s.takeTurn(ctx)
+	unlock, err := s.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer end()
+	defer unlock()
 	raftID, err := s.add(ctx, caller.NodeID, addr)
 	if err != nil {
 		return nil, err
 	}
-	// Whoever demoted or removed the node in between did not find it among the members.
+	// Check again: a concurrent demotion or removal would not have seen the new member.
 	if err := s.mayJoin(ctx, caller.NodeID); err != nil {
-		// The caller may be gone by now: what was added is taken out all the same.
+		// Roll back even if the caller has disconnected.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 		defer cancel()
 		if failed := s.Group.RemoveMember(ctx, raftID); failed != nil {
-			return nil, model.Errorf(model.Unavailable, "%w; taking it out of the group again: %w", err, failed)
+			return nil, model.Errorf(model.Unavailable, "%w; roll back the join: %w", err, failed)
 		}
 		return nil, err
 	}
 	return &api.JoinResponse{RaftId: raftID, Members: s.Group.Members(), RemovedMembers: s.Group.Removed()}, nil
 }
 
-// add makes a node a member at an address, unless it is.
+// add adds a member or updates its address. It is idempotent.
 func (s *Membership) add(ctx context.Context, nodeID, addr string) (raftID uint64, err error) {
 	members := s.Group.Members()
 	for _, m := range members {
@@ -137,10 +134,10 @@ func (s *Membership) newRaftID(members []*api.RaftMember) uint64 {
 		if s.NewRaftID != nil {
 			id = s.NewRaftID
 		}
-		is := id()
-		used := slices.ContainsFunc(members, func(m *api.RaftMember) bool { return m.GetRaftId() == is })
-		if is != 0 && !used && !slices.Contains(s.Group.Removed(), is) {
-			return is
+		got := id()
+		used := slices.ContainsFunc(members, func(m *api.RaftMember) bool { return m.GetRaftId() == got })
+		if got != 0 && !used && !slices.Contains(s.Group.Removed(), got) {
+			return got
 		}
 	}
 }
@@ -151,33 +148,31 @@ func randomRaftID() uint64 {
 	return binary.LittleEndian.Uint64(b[:]) >> 1
 }
 
-// mayJoin returns an error if a node is no manager of this swarm, or not one that this version
-// shares a log with.
+// mayJoin returns an error unless the node has the manager role and runs swarmd.
 func (s *Membership) mayJoin(ctx context.Context, nodeID string) error {
 	n, ok := s.Store.Proposed().Nodes.Get(nodeID)
 	switch {
 	case !ok:
-		return model.Errorf(model.Denied, "node %s is not part of this swarm, or was removed from it; to come back, let it leave and join again with a token", nodeID)
+		return model.Errorf(model.Denied, "node %s is not part of this swarm, or was removed from it: leave and join again with a token", nodeID)
 	case n.GetRole() != api.NodeRole_MANAGER:
 		return model.Errorf(model.Denied, "node %s is a worker: it cannot join the managers; promote it first", nodeID)
 	case n.GetSpec().GetDesiredRole() != api.NodeRole_MANAGER:
 		return model.Errorf(model.Denied, "node %s is being demoted: it cannot join the managers; promote it first", nodeID)
 	}
-	// Who asked for a manager's certificate was looked at then; a node that has not described
-	// itself since is taken at that.
-	if said, _ := metadata.FromIncomingContext(ctx); len(said.Get(ca.VersionMetadata)) > 0 || n.GetDescription() == nil {
+	// A node without a description was already checked when its manager certificate was issued.
+	if md, _ := metadata.FromIncomingContext(ctx); len(md.Get(ca.VersionMetadata)) > 0 || n.GetDescription() == nil {
 		return nil
 	}
 	if model.CheckPromotion(n) != nil {
-		return model.Errorf(model.Precondition, "node %s runs a stock engine, whose manager this version does not work with; join it as a worker", nodeID)
+		return model.Errorf(model.Precondition, "node %s runs a stock engine, whose manager is not compatible with Skep; join it as a worker", nodeID)
 	}
 	return nil
 }
 
-// callBack looks whether the manager at addr answers, and is the caller.
-func (s *Membership) callBack(ctx context.Context, addr, nodeID string) error {
-	unreachable := func(why error) error {
-		return model.Errorf(model.Precondition, "this manager cannot reach the new one at %s: %s; give it an --advertise-remote-api at which the others reach it, and let the firewall pass that port", addr, status.Convert(why).Message())
+// dialBack verifies that the manager at addr is reachable, is nodeID and is ready for raft.
+func (s *Membership) dialBack(ctx context.Context, addr, nodeID string) error {
+	unreachable := func(cause error) error {
+		return model.Errorf(model.Precondition, "the leader cannot reach the new manager at %s: %s; set --advertise-remote-api to a reachable address and open that port in the firewall", addr, status.Convert(cause).Message())
 	}
 	conn, err := s.Dial(addr)
 	if err != nil {
@@ -186,51 +181,51 @@ func (s *Membership) callBack(ctx context.Context, addr, nodeID string) error {
 	defer func() { _ = conn.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
-	var found peer.Peer
-	answer, err := api.NewHealthClient(conn).Check(ctx, &api.HealthCheckRequest{Service: PartRaft}, grpc.Peer(&found), grpc.WaitForReady(true))
+	var remote peer.Peer
+	resp, err := api.NewHealthClient(conn).Check(ctx, &api.HealthCheckRequest{Service: PartRaft}, grpc.Peer(&remote), grpc.WaitForReady(true))
 	if err != nil {
 		return unreachable(err)
 	}
-	if is, _ := found.AuthInfo.(ca.Peer); is.NodeID != nodeID {
-		return model.Errorf(model.Precondition, "at %s this manager finds node %.80q, not node %s that wants to join: the address belongs to another; set --advertise-remote-api", addr, is.NodeID, nodeID)
+	if got, _ := remote.AuthInfo.(ca.Peer); got.NodeID != nodeID {
+		return model.Errorf(model.Precondition, "%s belongs to node %.80q, not node %s that is joining: set --advertise-remote-api", addr, got.NodeID, nodeID)
 	}
-	if answer.GetStatus() != api.HealthCheckResponse_SERVING {
-		return model.Errorf(model.Unavailable, "the new manager at %s is not ready for raft yet (%v): try again", addr, answer.GetStatus())
+	if resp.GetStatus() != api.HealthCheckResponse_SERVING {
+		return model.Errorf(model.Unavailable, "the new manager at %s is not ready for raft yet (%v): try again", addr, resp.GetStatus())
 	}
 	return nil
 }
 
-// Leave takes the caller itself out of the group, or this manager when its own socket asks.
+// Leave removes the caller from raft. On the control socket, the caller is the local manager.
 func (s *Membership) Leave(ctx context.Context, r *api.LeaveRequest) (*api.LeaveResponse, error) {
 	if r.GetNode() == nil {
-		return nil, model.Errorf(model.Invalid, "leave: it is not said who; set node.raft_id")
+		return nil, model.Errorf(model.Invalid, "leave: node.raft_id is required")
 	}
-	end, err := s.takeTurn(ctx)
+	unlock, err := s.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer end()
+	defer unlock()
 	caller, raftID := rpc.Caller(ctx), r.GetNode().GetRaftId()
 	members := s.Group.Members()
 	i := slices.IndexFunc(members, func(m *api.RaftMember) bool { return m.GetRaftId() == raftID })
 	switch {
 	case i < 0 && slices.Contains(s.Group.Removed(), raftID):
-		return &api.LeaveResponse{}, nil // it has left
+		return &api.LeaveResponse{}, nil // already removed
 	case i < 0:
-		return nil, model.Errorf(model.NotFound, "raft member %x is unknown: it never was one", raftID)
+		return nil, model.Errorf(model.NotFound, "raft member %x is unknown", raftID)
 	case caller.NodeID == "" || members[i].GetNodeId() != caller.NodeID:
-		return nil, model.Errorf(model.Denied, "raft member %x is another node: a manager leaves for itself only; to take another out, demote it", raftID)
+		return nil, model.Errorf(model.Denied, "raft member %x is another node: a manager can only remove itself; demote the other node instead", raftID)
 	}
 	if q := model.QuorumWithout(members, append(slices.Clip(s.Group.Learners()), raftID)...); q.Left == 0 {
-		return nil, model.Errorf(model.Precondition, "this is the last manager, without which nobody would lead the swarm: promote another node first")
+		return nil, model.Errorf(model.Precondition, "the last manager cannot leave: promote another node first")
 	} else if !q.Holds() {
-		return nil, model.Errorf(model.Precondition, "without this manager %d of %d would be reachable: they could not agree on anything; bring the others back, or promote a node, first", q.Reachable, q.Left)
+		return nil, model.Errorf(model.Precondition, "without this manager %d of %d would be reachable and the swarm would lose quorum: restore the others or promote a node first", q.Reachable, q.Left)
 	}
 	if raftID == s.Group.ID() {
 		if err := s.Group.TransferLeadership(ctx, 0); err != nil {
 			return nil, err
 		}
-		return nil, model.Errorf(model.Unavailable, "this manager led and has handed over: ask again, the next leader takes it out")
+		return nil, model.Errorf(model.Unavailable, "leadership was transferred: retry the request with the new leader")
 	}
 	if err := s.Group.RemoveMember(ctx, raftID); err != nil {
 		return nil, err
@@ -238,36 +233,36 @@ func (s *Membership) Leave(ctx context.Context, r *api.LeaveRequest) (*api.Leave
 	return &api.LeaveResponse{}, nil
 }
 
-// takeTurn waits until nobody else changes the group; the caller calls end.
-func (s *Membership) takeTurn(ctx context.Context) (end func(), err error) {
-	s.once.Do(func() { s.turn = make(chan struct{}, 1) })
+// lock acquires the membership lock, or fails when ctx is done.
+func (s *Membership) lock(ctx context.Context) (unlock func(), err error) {
+	s.once.Do(func() { s.sem = make(chan struct{}, 1) })
 	select {
-	case s.turn <- struct{}{}:
-		return func() { <-s.turn }, nil
+	case s.sem <- struct{}{}:
+		return func() { <-s.sem }, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 }
 
-// resolve returns the address at which a caller wants to be reached; the address that it calls
-// from stands in for a host that is not specified.
+// resolve validates an advertised address and replaces an unspecified host with the caller's
+// source address.
 func resolve(addr, from string) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return "", model.Errorf(model.Invalid, "join as manager at %.80q: this is no host:port; set --advertise-remote-api", addr)
+		return "", model.Errorf(model.Invalid, "join as manager at %.80q: expected HOST:PORT; set --advertise-remote-api", addr)
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return "", model.Errorf(model.Invalid, "join as manager at %.80q: its port is no number from 1 to 65535; set --advertise-remote-api", addr)
+		return "", model.Errorf(model.Invalid, "join as manager at %.80q: the port must be between 1 and 65535; set --advertise-remote-api", addr)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		observed, _, err := net.SplitHostPort(from)
 		if seen := net.ParseIP(observed); err != nil || seen == nil || seen.IsUnspecified() {
-			return "", model.Errorf(model.Invalid, "join as manager at %.80q: nobody can reach that host, and where the call comes from is not known; set --advertise-remote-api", addr)
+			return "", model.Errorf(model.Invalid, "join as manager at %.80q: the host is unspecified and the source address is unknown; set --advertise-remote-api", addr)
 		}
 		host = observed
 	}
 	if len(host) > 253 {
-		return "", model.Errorf(model.Invalid, "join as manager: a host name of %d characters is none; set --advertise-remote-api", len(host))
+		return "", model.Errorf(model.Invalid, "join as manager: the host name is too long (%d characters); set --advertise-remote-api", len(host))
 	}
 	return net.JoinHostPort(host, port), nil
 }

@@ -173,7 +173,7 @@ func (j *joinable) refused(t *testing.T, err error, kind model.Kind, says string
 	}
 }
 
-func TestWhoMayNotJoinIsToldWhyAndChangesNothing(t *testing.T) {
+func TestRejectedJoinChangesNothing(t *testing.T) {
 	t.Parallel()
 	j := newJoinable(t)
 	nobody, err := net.Listen("tcp", "127.0.0.1:0")
@@ -190,20 +190,20 @@ func TestWhoMayNotJoinIsToldWhyAndChangesNothing(t *testing.T) {
 			kind       model.Kind
 			says       string
 		}{
-			"without a certificate":                   {"", j.at["m2"], model.Denied, "the caller shows no certificate"},
+			"without a certificate":                   {"", j.at["m2"], model.Denied, "requires a manager certificate"},
 			"a worker":                                {"worker", j.at["m2"], model.Denied, "node worker is a worker: it cannot join the managers; promote it first"},
 			"a node that is being promoted":           {"promoted", j.at["m2"], model.Denied, "node promoted is a worker"},
 			"a manager that is being demoted":         {"demoted", j.at["m2"], model.Denied, "node demoted is being demoted: it cannot join the managers; promote it first"},
-			"a node that was removed":                 {"removed", j.at["m2"], model.Denied, "node removed is not part of this swarm, or was removed from it; to come back, let it leave and join again with a token"},
-			"at no address":                           {"m2", "", model.Invalid, "this is no host:port; set --advertise-remote-api"},
-			"at a host without a port":                {"m2", "192.0.2.7", model.Invalid, "this is no host:port"},
-			"at port 0":                               {"m2", "192.0.2.7:0", model.Invalid, "its port is no number from 1 to 65535"},
-			"at a named port":                         {"m2", "192.0.2.7:http", model.Invalid, "its port is no number from 1 to 65535"},
-			"at a host that is none":                  {"m2", strings.Repeat("h", 254) + ":4242", model.Invalid, "a host name of 254 characters is none"},
-			"where nobody answers":                    {"m2", gone, model.Precondition, "connection refused\"; give it an --advertise-remote-api at which the others reach it, and let the firewall pass that port"},
-			"at another manager's address":            {"m2", j.at["m3"], model.Precondition, `finds node "m3", not node m2 that wants to join: the address belongs to another; set --advertise-remote-api`},
+			"a node that was removed":                 {"removed", j.at["m2"], model.Denied, "node removed is not part of this swarm, or was removed from it: leave and join again with a token"},
+			"at no address":                           {"m2", "", model.Invalid, "expected HOST:PORT; set --advertise-remote-api"},
+			"at a host without a port":                {"m2", "192.0.2.7", model.Invalid, "expected HOST:PORT"},
+			"at port 0":                               {"m2", "192.0.2.7:0", model.Invalid, "the port must be between 1 and 65535"},
+			"at a named port":                         {"m2", "192.0.2.7:http", model.Invalid, "the port must be between 1 and 65535"},
+			"at a host that is none":                  {"m2", strings.Repeat("h", 254) + ":4242", model.Invalid, "the host name is too long (254 characters)"},
+			"where nobody answers":                    {"m2", gone, model.Precondition, "connection refused\"; set --advertise-remote-api to a reachable address and open that port in the firewall"},
+			"at another manager's address":            {"m2", j.at["m3"], model.Precondition, `belongs to node "m3", not node m2 that is joining: set --advertise-remote-api`},
 			"at another's address, by an empty host":  {"m2", ":" + port(t, j.at["m3"]), model.Precondition, `finds node "m3", not node m2`},
-			"at the port of nobody, by an empty host": {"m2", ":" + port(t, gone), model.Precondition, "cannot reach the new one at 127.0.0.1:" + port(t, gone)},
+			"at the port of nobody, by an empty host": {"m2", ":" + port(t, gone), model.Precondition, "cannot reach the new manager at 127.0.0.1:" + port(t, gone)},
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -214,7 +214,7 @@ func TestWhoMayNotJoinIsToldWhyAndChangesNothing(t *testing.T) {
 	})
 	t.Run("without saying where it calls from", func(t *testing.T) {
 		_, err := j.Join(rpc.WithCaller(t.Context(), rpc.Identity{NodeID: "m2"}), &api.JoinRequest{Addr: "0.0.0.0:4242"})
-		j.refused(t, err, model.Invalid, "nobody can reach that host, and where the call comes from is not known")
+		j.refused(t, err, model.Invalid, "the host is unspecified and the source address is unknown")
 	})
 	t.Run("a stock engine", func(t *testing.T) {
 		_, err := j.Join(rpc.WithCaller(t.Context(), rpc.Identity{NodeID: "stock", Addr: "127.0.0.1:1"}), &api.JoinRequest{Addr: j.at["m2"]})
@@ -242,7 +242,7 @@ func port(t *testing.T, addr string) string {
 }
 
 // Fault 49: whoever has no answer asks again, and is one member.
-func TestAJoinThatIsRepeatedIsOneMember(t *testing.T) {
+func TestJoinIsIdempotent(t *testing.T) {
 	t.Parallel()
 	j := newJoinable(t)
 	first, err := j.join(t, "m2", j.at["m2"])
@@ -277,7 +277,7 @@ func TestTheLeaderFillsInAHostThatIsNotSpecified(t *testing.T) {
 	}
 }
 
-func TestAMemberThatJoinsFromElsewhereIsMoved(t *testing.T) {
+func TestJoinUpdatesAddress(t *testing.T) {
 	t.Parallel()
 	j := newJoinable(t)
 	j.group.all = append(j.group.all, &api.RaftMember{RaftId: 2, NodeId: "m2", Addr: "192.0.2.2:4242"})
@@ -295,7 +295,7 @@ func TestAMemberThatJoinsFromElsewhereIsMoved(t *testing.T) {
 	j.refused(t, err, model.Precondition, "node m3 is a manager at this address already; remove that node if it is gone, or set another --advertise-remote-api")
 }
 
-func TestWhoIsDemotedOrRemovedWhileItJoinsIsTakenOutAgain(t *testing.T) {
+func TestJoinRollsBackAfterConcurrentDemotion(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*store.Tx) error{
 		"demoted": func(tx *store.Tx) error {
@@ -329,7 +329,7 @@ func TestWhoIsDemotedOrRemovedWhileItJoinsIsTakenOutAgain(t *testing.T) {
 	}
 }
 
-func TestWhoMayLeaveTheGroup(t *testing.T) {
+func TestLeaveValidation(t *testing.T) {
 	t.Parallel()
 	away := &api.RaftMemberStatus{Reachability: api.RaftMemberStatus_UNREACHABLE}
 	two := []*api.RaftMember{{RaftId: 1, NodeId: "m1"}, {RaftId: 2, NodeId: "m2"}}
@@ -342,18 +342,18 @@ func TestWhoMayLeaveTheGroup(t *testing.T) {
 		says    string
 		changes []string
 	}{
-		"nobody is named":              {two, rpc.Identity{NodeID: "m2"}, nil, model.Invalid, "it is not said who", nil},
-		"without a certificate":        {two, rpc.Identity{}, &api.RaftMember{RaftId: 2}, model.Denied, "a manager leaves for itself only; to take another out, demote it", nil},
-		"a worker for a manager":       {two, rpc.Identity{NodeID: "worker"}, &api.RaftMember{RaftId: 2}, model.Denied, "a manager leaves for itself only", nil},
+		"nobody is named":              {two, rpc.Identity{NodeID: "m2"}, nil, model.Invalid, "node.raft_id is required", nil},
+		"without a certificate":        {two, rpc.Identity{}, &api.RaftMember{RaftId: 2}, model.Denied, "a manager can only remove itself; demote the other node instead", nil},
+		"a worker for a manager":       {two, rpc.Identity{NodeID: "worker"}, &api.RaftMember{RaftId: 2}, model.Denied, "a manager can only remove itself", nil},
 		"a manager for another":        {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 1}, model.Denied, "raft member 1 is another node", nil},
 		"a member that never was":      {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 77}, model.NotFound, "it never was one", nil},
 		"one that has left":            {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 5}, 0, "", nil},
 		"the second of two":            {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 2}, 0, "", []string{"remove 2"}},
 		"one of three":                 {three, rpc.Identity{NodeID: "m3"}, &api.RaftMember{RaftId: 3}, 0, "", []string{"remove 3"}},
-		"the leader, which hands over": {two, rpc.Identity{NodeID: "m1", Local: true}, &api.RaftMember{RaftId: 1}, model.Unavailable, "has handed over: ask again", []string{"hand over"}},
+		"the leader, which hands over": {two, rpc.Identity{NodeID: "m1", Local: true}, &api.RaftMember{RaftId: 1}, model.Unavailable, "leadership was transferred: retry", []string{"hand over"}},
 		"the last": {
 			two[:1], rpc.Identity{NodeID: "m1", Local: true}, &api.RaftMember{RaftId: 1}, model.Precondition,
-			"this is the last manager, without which nobody would lead the swarm: promote another node first", nil,
+			"the last manager cannot leave: promote another node first", nil,
 		},
 		"one whose leaving leaves one of two reachable": {
 			[]*api.RaftMember{three[0], three[1], {RaftId: 3, NodeId: "m3", Status: away}}, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 2},
@@ -378,7 +378,7 @@ func TestWhoMayLeaveTheGroup(t *testing.T) {
 	}
 }
 
-func TestMembersThatDoNotVoteAreNotCountedWhenOneLeaves(t *testing.T) {
+func TestLeaveIgnoresLearnersForQuorum(t *testing.T) {
 	t.Parallel()
 	away := &api.RaftMemberStatus{Reachability: api.RaftMemberStatus_UNREACHABLE}
 	for name, test := range map[string]struct {
@@ -390,7 +390,7 @@ func TestMembersThatDoNotVoteAreNotCountedWhenOneLeaves(t *testing.T) {
 		"a voter that only a learner could stand in for":       {[]uint64{3}, []uint64{4}, 2, "without this manager 1 of 2 would be reachable"},
 		"a voter of three, while a learner is away":            {[]uint64{4}, []uint64{4}, 2, ""},
 		"a voter of two, while two learners are away":          {[]uint64{3, 4}, []uint64{3, 4}, 2, ""},
-		"the only voter, while there are reachable learners":   {nil, []uint64{2, 3, 4}, 1, "this is the last manager, without which"},
+		"the only voter, while there are reachable learners":   {nil, []uint64{2, 3, 4}, 1, "the last manager cannot leave"},
 		"the leader, which has only a learner to hand over to": {[]uint64{2, 3}, []uint64{4}, 1, "without this manager 0 of 2 would be reachable"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -415,7 +415,7 @@ func TestMembersThatDoNotVoteAreNotCountedWhenOneLeaves(t *testing.T) {
 }
 
 // A raft id is used once, also when chance gives the same number again.
-func TestARaftIDThatWasUsedIsNotGivenAgain(t *testing.T) {
+func TestRaftIDsAreNotReused(t *testing.T) {
 	t.Parallel()
 	j := newJoinable(t)
 	j.group.removed = []uint64{5}

@@ -90,8 +90,8 @@ func msg(t raftpb.MessageType, from, to uint64) *raftpb.Message {
 	return &raftpb.Message{Type: t.Enum(), From: &from, To: &to, Term: new(uint64(1)), Index: new(uint64(5))}
 }
 
-// TestOnlyTheSenderItselfIsHeard is fault 48.
-func TestOnlyTheSenderItselfIsHeard(t *testing.T) {
+// TestSenderIsAuthenticated is fault 48.
+func TestSenderIsAuthenticated(t *testing.T) {
 	t.Parallel()
 	socket := rpc.WithCaller(context.Background(), rpc.Identity{NodeID: "n2", Local: true})
 	proxied := metadata.NewIncomingContext(from("n2"), metadata.Pairs("forwarded_cert", "true"))
@@ -186,7 +186,7 @@ func counted(t *testing.T, registry *prometheus.Registry, reason string) int {
 	return 0
 }
 
-func TestAStreamIsOfOneMemberAndEndsWhenItIsRemoved(t *testing.T) {
+func TestStreamClosesWhenSenderIsRemoved(t *testing.T) {
 	t.Parallel()
 	hello := &skep.MessagesRequest{Hello: &skep.Hello{From: 2, To: 1}}
 	heartbeat := &skep.MessagesRequest{Messages: []*raftpb.Message{msg(raftpb.MsgHeartbeat, 2, 1)}, Ack: 7}
@@ -244,7 +244,7 @@ func TestAStreamIsOfOneMemberAndEndsWhenItIsRemoved(t *testing.T) {
 	})
 }
 
-func TestWhatAMemberKnowsOfOthersIsPassedOnBeforeItsMessagesAndAnswered(t *testing.T) {
+func TestDurabilityRecordsPrecedeMessages(t *testing.T) {
 	t.Parallel()
 	heartbeat := msg(raftpb.MsgHeartbeat, 2, 1)
 	known := []*skep.Had{{Member: 1, Term: 5, Index: 9}, {Member: 3, Term: 5, Index: 7}}
@@ -339,7 +339,7 @@ func TestOnlyTheHashesOfMembersArePassedOn(t *testing.T) {
 	}
 }
 
-func TestASnapshotOfAStockManagerIsPutTogether(t *testing.T) {
+func TestStockSnapshotIsAssembled(t *testing.T) {
 	t.Parallel()
 	other := msg(raftpb.MsgApp, 2, 1)
 	tests := map[string]struct {
@@ -411,7 +411,7 @@ func end(data string) *skep.SnapshotRequest {
 	return &skep.SnapshotRequest{Part: &skep.SnapshotRequest_End{End: &skep.SnapshotEnd{Size: uint64(len(data)), Crc: transport.Sum(0, []byte(data))}}}
 }
 
-func TestASnapshotIsTakenOnlyWhole(t *testing.T) {
+func TestIncompleteSnapshotIsRejected(t *testing.T) {
 	t.Parallel()
 	damagedChunk := chunk(0, "ab")
 	damagedChunk.GetChunk().Data[0] ^= 1
@@ -453,7 +453,7 @@ func TestASnapshotIsTakenOnlyWhole(t *testing.T) {
 	}
 }
 
-func TestASnapshotThatGoesOnIsCheckedAsAWhole(t *testing.T) {
+func TestResumedSnapshotIsChecksummed(t *testing.T) {
 	t.Parallel()
 	s, member, _ := serve()
 	r := &Replication{Raft: s}
@@ -655,7 +655,7 @@ func FuzzSnapshot(f *testing.F) {
 	})
 }
 
-func TestWhatIsRejectedIsCountedByReason(t *testing.T) {
+func TestRejectionsAreCountedByReason(t *testing.T) {
 	t.Parallel()
 	s, _, registry := serve()
 	for range 3 {
@@ -669,7 +669,7 @@ func TestWhatIsRejectedIsCountedByReason(t *testing.T) {
 	}
 }
 
-func TestALeaderThatIsAnotherMemberThanBeforeIsHeardByWhoKnowsOfNone(t *testing.T) {
+func TestRejoinedLeaderIsAcceptedWhenLeaderless(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
 		caller string

@@ -17,85 +17,80 @@ import (
 )
 
 const (
-	// defaultMaxSnapshot bounds what is assembled of a stock manager's snapshot.
+	// defaultMaxSnapshot is the default for Raft.MaxSnapshot.
 	defaultMaxSnapshot = 1 << 30
-	// healthWait bounds how long a candidate may take to show that it is reached. The sender
-	// of its vote waits 2 s for an answer.
+	// healthWait bounds a candidate's health check. The candidate's own RPC times out after 2 s.
 	healthWait = 1500 * time.Millisecond
 )
 
-// Member is what is needed of the raft member that runs here. Its methods do not wait for
-// what they are told to be carried out.
+// Member is the local raft member. Its methods queue work without waiting for it.
 type Member interface {
-	// ID is its raft id.
+	// ID returns the member's raft ID.
 	ID() uint64
-	// Step takes a message from another member. Its error is of kind NotFound with the
-	// text transport.TextRemoved when the sender was removed.
+	// Step delivers a peer's message. It returns a NotFound error with the text transport.TextRemoved
+	// if the sender was removed.
 	Step(ctx context.Context, m *raftpb.Message) error
-	// Meet says that a message has come from a leader that is no member yet, as far as this one
-	// knows: it must be answered.
+	// Meet registers a leader that is not in the local membership yet, so that it can be replied to.
 	Meet(id uint64, nodeID string)
-	// ReportReachable says that a message of a member has come.
+	// ReportReachable records that a peer has connected.
 	ReportReachable(id uint64)
-	// Had returns all that it knows of what members had on their disks.
+	// Had returns the local durability records.
 	Had() []*skep.Had
-	// Told says what a member knows of that, before any message of that member: when it
-	// connects, which may be nothing, and when it knows more.
+	// Told delivers a peer's durability records. It is called before the first message of each
+	// connection, even if there are no records, and whenever they change.
 	Told(id uint64, had []*skep.Had)
-	// ReceiveSnapshot begins to receive the snapshot of a MsgSnap, or goes on with what is
-	// there of one with the same ID.
+	// ReceiveSnapshot starts receiving the snapshot of a MsgSnap, resuming a partial one with the
+	// same ID.
 	ReceiveSnapshot(m *raftpb.Message, header transport.Header) (Incoming, error)
 }
 
-// Incoming is a snapshot that is being received. After Commit, Abort or Close it is
-// done with. If it also has a method Sum() (uint32, bool), that is the CRC-32C of what is
-// there already, if it is known.
+// Incoming is a snapshot being received. It must not be used after Commit, Abort or Close. It may
+// also implement Sum() (uint32, bool), returning the CRC-32C of the data received so far.
 type Incoming interface {
-	// Offset is how much of the state is there already and stays, in bytes.
+	// Offset returns the number of bytes already stored.
 	Offset() uint64
-	// Write adds to it.
+	// Write appends data.
 	Write(p []byte) (int, error)
-	// Commit hands the snapshot to raft: it is complete.
+	// Commit passes the complete snapshot to raft.
 	Commit(ctx context.Context) error
-	// Abort forgets it.
+	// Abort discards the data.
 	Abort()
-	// Close keeps what is there until the snapshot is sent again.
+	// Close keeps the data so that the transfer can resume.
 	Close() error
 }
 
-// Raft serves Raft, and is what Replication stands on. Members is required, and so is Member
-// as soon as there is another manager.
+// Raft implements api.RaftServer and authenticates senders for Replication. Members is required,
+// and Member is required in a cluster with several managers.
 type Raft struct {
 	api.UnimplementedRaftServer
 	// Members lists the raft members.
 	Members func() []*api.RaftMember
-	// Removed lists the raft ids of those who were members; nil is nobody.
+	// Removed, if set, lists the raft IDs of former members.
 	Removed func() []uint64
-	// Member takes the messages. Nil refuses them.
+	// Member receives the messages. If nil, they are rejected.
 	Member Member
-	// Found is told where a member says that it is reached, when it connects. Nil ignores it.
+	// Found, if set, is called with the address that a member advertises when it connects.
 	Found func(id uint64, addr string)
-	// Reached returns where a member is reached at present, "" if that is not known: its record
-	// may be old then. Nil knows of none.
+	// Reached, if set, returns the address at which a member is currently connected, or "". It
+	// overrides the recorded address, which may be stale.
 	Reached func(id uint64) string
-	// Healthy asks a candidate whether its raft runs, over a connection of this manager. Stock
-	// managers stand for election while they hear nothing; nobody votes for one that could
-	// not be heard. Nil asks nobody.
+	// Healthy, if set, health-checks a candidate before its vote request is delivered. Docker's
+	// managers lack pre-vote, so one that can send but not receive would disrupt the cluster.
 	Healthy func(ctx context.Context, candidate *api.RaftMember) error
-	// Restore takes a MsgSnap of a stock manager, whose data is an encoded api.Snapshot. Nil
-	// refuses them.
+	// Restore receives a Docker manager's MsgSnap, whose data is an encoded api.Snapshot. If nil,
+	// such snapshots are rejected.
 	Restore func(ctx context.Context, m *raftpb.Message) error
-	// Hashes is told of what the state of another member amounted to. Nil ignores it.
+	// Hashes, if set, receives the state digests of other members.
 	Hashes func(from, index uint64, hash []byte)
-	// MaxSnapshot bounds what is assembled of a stock manager's snapshot, in bytes; 0 is 1 GiB.
+	// MaxSnapshot limits the size of a Docker manager's snapshot in bytes. The default is 1 GiB.
 	MaxSnapshot int
-	// Metrics counts what is rejected; nil counts nothing.
+	// Metrics, if set, counts rejected messages.
 	Metrics *Metrics
 
-	receiving receiving
+	receiving snapshotSlots
 }
 
-// ResolveAddress returns the address of a member: where it is reached, else what its record has.
+// ResolveAddress returns a member's connected address, falling back to its recorded one.
 func (s *Raft) ResolveAddress(_ context.Context, r *api.ResolveAddressRequest) (*api.ResolveAddressResponse, error) {
 	for _, m := range s.Members() {
 		if m.GetRaftId() == r.GetRaftId() {
@@ -106,30 +101,29 @@ func (s *Raft) ResolveAddress(_ context.Context, r *api.ResolveAddressRequest) (
 			return &api.ResolveAddressResponse{Addr: addr}, nil
 		}
 	}
-	return nil, model.Errorf(model.NotFound, "raft member %x is unknown: it never was one, or has left; ask for those of GetNode's manager_status", r.GetRaftId())
+	return nil, model.Errorf(model.NotFound, "raft member %x is unknown or has left: GetNode's manager_status has the current raft IDs", r.GetRaftId())
 }
 
-// ProcessRaftMessage takes a message of a stock manager.
+// ProcessRaftMessage receives a message from a Docker manager.
 func (s *Raft) ProcessRaftMessage(ctx context.Context, r *api.ProcessRaftMessageRequest) (*api.ProcessRaftMessageResponse, error) {
-	if err := s.fromStock(ctx, r.GetMessage()); err != nil {
+	if err := s.stepStock(ctx, r.GetMessage()); err != nil {
 		return nil, err
 	}
 	return &api.ProcessRaftMessageResponse{}, nil
 }
 
-// StreamRaftMessage takes a message of a stock manager, which comes in parts if it is a
-// snapshot.
+// StreamRaftMessage receives a message from a Docker manager. Snapshots arrive in chunks.
 func (s *Raft) StreamRaftMessage(stream grpc.ClientStreamingServer[api.StreamRaftMessageRequest, api.StreamRaftMessageResponse]) error {
 	limit := s.MaxSnapshot
 	if limit == 0 {
 		limit = defaultMaxSnapshot
 	}
-	m, err := assemble(limit, func(m *raftpb.Message) error { return s.stockSender(stream.Context(), m) }, func() (*raftpb.Message, error) {
+	m, err := assemble(limit, func(m *raftpb.Message) error { return s.checkStockMessage(stream.Context(), m) }, func() (*raftpb.Message, error) {
 		r, err := stream.Recv()
 		return r.GetMessage(), err
 	})
 	if err == nil {
-		err = s.fromStock(stream.Context(), m)
+		err = s.stepStock(stream.Context(), m)
 	}
 	if err != nil {
 		return err
@@ -137,8 +131,9 @@ func (s *Raft) StreamRaftMessage(stream grpc.ClientStreamingServer[api.StreamRaf
 	return stream.SendAndClose(&api.StreamRaftMessageResponse{})
 }
 
-// assemble makes one message of its parts, until next returns io.EOF. It is nil when there is
-// none. The first part is checked before more is taken; the data may have limit bytes.
+// assemble joins chunks from next into one message until io.EOF. It returns nil for an empty
+// stream. It calls check on the first chunk before reading more, and rejects data over limit
+// bytes.
 func assemble(limit int, check func(*raftpb.Message) error, next func() (*raftpb.Message, error)) (*raftpb.Message, error) {
 	var whole *raftpb.Message
 	for {
@@ -156,7 +151,7 @@ func assemble(limit int, check func(*raftpb.Message) error, next func() (*raftpb
 				whole = &raftpb.Message{}
 			}
 		case whole.GetType() != raftpb.MsgSnap:
-			return nil, model.Errorf(model.Invalid, "a message of type %s comes in parts: only a snapshot may", whole.GetType())
+			return nil, model.Errorf(model.Invalid, "a message of type %s was split into chunks: only snapshots may be", whole.GetType())
 		case part.GetType() != whole.GetType() || part.GetIndex() != whole.GetIndex() || part.GetTerm() != whole.GetTerm() ||
 			part.GetFrom() != whole.GetFrom() || part.GetTo() != whole.GetTo() ||
 			part.GetSnapshot().GetMetadata().GetIndex() != whole.GetSnapshot().GetMetadata().GetIndex():
@@ -173,31 +168,31 @@ func assemble(limit int, check func(*raftpb.Message) error, next func() (*raftpb
 			whole.Snapshot.Data = append(whole.Snapshot.Data, data...)
 		}
 		if n := len(whole.GetSnapshot().GetData()); n > limit {
-			return nil, model.Errorf(model.Exhausted, "a snapshot of more than %d bytes is not taken from a stock manager", limit)
+			return nil, model.Errorf(model.Exhausted, "snapshot from a Docker manager exceeds the limit of %d bytes", limit)
 		}
 	}
 }
 
-// stockSender returns an error when the sender of a message may not send it, or nobody takes it.
-func (s *Raft) stockSender(ctx context.Context, m *raftpb.Message) error {
-	if m.GetFrom() == 0 && m.GetType() == raftpb.MsgHup { // empty: it is dropped
+// checkStockMessage authenticates m's sender and rejects unsupported snapshots.
+func (s *Raft) checkStockMessage(ctx context.Context, m *raftpb.Message) error {
+	if m.GetFrom() == 0 && m.GetType() == raftpb.MsgHup { // an empty message, dropped later
 		return nil
 	}
 	if _, err := s.sender(ctx, m.GetFrom()); err != nil {
 		return err
 	}
-	if m.GetType() == raftpb.MsgSnap && s.Restore == nil { // before all of it is assembled
+	if m.GetType() == raftpb.MsgSnap && s.Restore == nil { // fail before buffering the snapshot
 		return errNoStockSnapshots()
 	}
 	return nil
 }
 
 func errNoStockSnapshots() error {
-	return model.Errorf(model.Unimplemented, "this manager takes no snapshots of stock managers: let it join managers of its own kind")
+	return model.Errorf(model.Unimplemented, "snapshots from Docker managers are not supported: join a swarm of Skep managers")
 }
 
-// fromStock takes a message of a stock manager. What is dropped is answered like what is taken.
-func (s *Raft) fromStock(ctx context.Context, m *raftpb.Message) error {
+// stepStock delivers a Docker manager's message. Dropping a message is not an error.
+func (s *Raft) stepStock(ctx context.Context, m *raftpb.Message) error {
 	if m == nil || m.GetFrom() == 0 && m.GetType() == raftpb.MsgHup {
 		return nil
 	}
@@ -205,7 +200,7 @@ func (s *Raft) fromStock(ctx context.Context, m *raftpb.Message) error {
 	if err != nil {
 		return err
 	}
-	if !s.wanted(from, m) {
+	if !s.accept(from, m) {
 		return nil
 	}
 	switch m.GetType() {

@@ -16,7 +16,7 @@ import (
 	"skep/store"
 )
 
-func TestHealthAnswersForTheServerAndForEachPart(t *testing.T) {
+func TestHealthCheck(t *testing.T) {
 	t.Parallel()
 	var h raftserver.Health
 	h.Set(raftserver.PartRaft, api.HealthCheckResponse_NOT_SERVING)

@@ -11,15 +11,15 @@ import (
 	"skep/rpc"
 )
 
-// Replication serves skep.v1.Replication: what managers of ours send each other.
+// Replication implements skep.ReplicationServer.
 type Replication struct {
 	skep.UnimplementedReplicationServer
-	// Raft says who the members are, and takes their messages. Required.
+	// Raft authenticates senders and receives their messages. Required.
 	Raft *Raft
 }
 
-// Messages takes batches of messages until the stream ends. A batch is answered when its
-// messages are queued; nothing waits for them to be carried out.
+// Messages receives batches until the stream closes. A batch is acknowledged once its messages
+// are queued.
 func (s *Replication) Messages(stream grpc.BidiStreamingServer[skep.MessagesRequest, skep.MessagesResponse]) error {
 	r, err := stream.Recv()
 	if err != nil {
@@ -27,13 +27,13 @@ func (s *Replication) Messages(stream grpc.BidiStreamingServer[skep.MessagesRequ
 	}
 	hello := r.GetHello()
 	if hello == nil {
-		return model.Errorf(model.Invalid, "the first message of a stream says who sends and to whom: hello is missing")
+		return model.Errorf(model.Invalid, "hello is missing from the first message of the stream")
 	}
 	from, err := s.Raft.sender(stream.Context(), hello.GetFrom())
 	if err != nil {
 		return err
 	}
-	s.found(stream.Context(), from, hello.GetAddr())
+	s.reportAddress(stream.Context(), from, hello.GetAddr())
 	if id := s.Raft.Member.ID(); hello.GetTo() != id {
 		s.Raft.Metrics.rejected(misdirected)
 		return model.Errorf(model.Precondition, "this manager is raft member %x and not %x: ask another manager for the address", id, hello.GetTo())
@@ -43,7 +43,7 @@ func (s *Replication) Messages(stream grpc.BidiStreamingServer[skep.MessagesRequ
 	}
 	s.Raft.Member.ReportReachable(hello.GetFrom())
 	for {
-		if err := s.batch(stream, hello.GetFrom(), r); err != nil {
+		if err := s.handleBatch(stream, hello.GetFrom(), r); err != nil {
 			return err
 		}
 		if r, err = stream.Recv(); err != nil {
@@ -52,9 +52,9 @@ func (s *Replication) Messages(stream grpc.BidiStreamingServer[skep.MessagesRequ
 	}
 }
 
-// found passes on where a member says that it is reached. That it is the member is proved; where
-// it is, whoever connects there has to see.
-func (s *Replication) found(ctx context.Context, from sender, addr string) {
+// reportAddress passes on a member's advertised address. The address is unverified; the transport
+// checks the certificate when it connects there.
+func (s *Replication) reportAddress(ctx context.Context, from sender, addr string) {
 	if s.Raft.Found == nil || !from.known || addr == "" {
 		return
 	}
@@ -63,8 +63,7 @@ func (s *Replication) found(ctx context.Context, from sender, addr string) {
 	}
 }
 
-// batch takes a batch.
-func (s *Replication) batch(stream grpc.BidiStreamingServer[skep.MessagesRequest, skep.MessagesResponse], id uint64, r *skep.MessagesRequest) error {
+func (s *Replication) handleBatch(stream grpc.BidiStreamingServer[skep.MessagesRequest, skep.MessagesResponse], id uint64, r *skep.MessagesRequest) error {
 	from, err := s.Raft.sender(stream.Context(), id)
 	if err != nil {
 		return err
@@ -74,30 +73,29 @@ func (s *Replication) batch(stream grpc.BidiStreamingServer[skep.MessagesRequest
 	}
 	for _, m := range r.GetMessages() {
 		if m.GetFrom() != id {
-			s.Raft.Metrics.rejected(mismatch) // the others on the stream are its own
+			s.Raft.Metrics.rejected(mismatch)
 			continue
 		}
-		if m.GetType() == raftpb.MsgSnap { // it comes with its state, by Snapshot
+		if m.GetType() == raftpb.MsgSnap { // snapshots use the Snapshot RPC
 			s.Raft.Metrics.rejected(unexpected)
 			continue
 		}
-		if !s.Raft.wanted(from, m) {
+		if !s.Raft.accept(from, m) {
 			continue
 		}
 		if err := s.Raft.Member.Step(stream.Context(), m); err != nil {
 			return err
 		}
 	}
-	s.hashes(from, r.GetHashes())
+	s.reportHashes(from, r.GetHashes())
 	if r.GetAck() == 0 {
 		return nil
 	}
 	return stream.Send(&skep.MessagesResponse{Ack: r.GetAck()})
 }
 
-// hashes passes on what a member's state amounts to. What somebody says who is no member, as far
-// as this manager knows, counts for nothing.
-func (s *Replication) hashes(from sender, hashes []*skep.StateHash) {
+// reportHashes passes on state digests, ignoring those from unknown members.
+func (s *Replication) reportHashes(from sender, hashes []*skep.StateHash) {
 	if s.Raft.Hashes == nil || !from.known {
 		return
 	}

@@ -16,32 +16,32 @@ import (
 	"skep/raft/transport"
 )
 
-// receiving is what snapshots are being received, one from each sender.
-type receiving struct {
+// snapshotSlots tracks incoming snapshots, one per sender.
+type snapshotSlots struct {
 	mu    sync.Mutex
 	slots map[uint64]*slot
 }
 
-// slot is the snapshot that comes from one sender. When its connection broke and it sends
-// again, this side may not know yet that the old stream is over: the new one takes its place.
+// slot holds one sender's snapshot transfer. A sender may reconnect before its old stream is seen
+// to fail, so a new stream takes over from the old one.
 type slot struct {
-	turn  chan struct{} // who has its element may use what is below
-	owner *receipt
-	// What the last receipt ended with.
+	sem   chan struct{} // holds one token, which guards the fields below
+	owner *transfer
+	// Progress of the previous transfer, used to resume the checksum.
 	id     string
 	offset uint64
 	sum    uint32
 }
 
-// receipt is one stream that brings a snapshot, or a part of it.
-type receipt struct {
+// transfer is the state of one Snapshot stream.
+type transfer struct {
 	in     Incoming
 	offset uint64
 	sum    uint32
-	summed bool // sum is that of all before offset
+	summed bool // sum covers all bytes before offset
 }
 
-func (r *receiving) slot(from uint64) *slot {
+func (r *snapshotSlots) slot(from uint64) *slot {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.slots[from]
@@ -49,17 +49,17 @@ func (r *receiving) slot(from uint64) *slot {
 		if r.slots == nil {
 			r.slots = map[uint64]*slot{}
 		}
-		s = &slot{turn: make(chan struct{}, 1)}
-		s.turn <- struct{}{}
+		s = &slot{sem: make(chan struct{}, 1)}
+		s.sem <- struct{}{}
 		r.slots[from] = s
 	}
 	return s
 }
 
-// begin makes a receipt the owner.
-func (s *slot) begin(ctx context.Context, member Member, m *raftpb.Message, header transport.Header) (*receipt, error) {
+// begin starts a transfer, displacing the slot's current owner.
+func (s *slot) begin(ctx context.Context, member Member, m *raftpb.Message, header transport.Header) (*transfer, error) {
 	select {
-	case <-s.turn:
+	case <-s.sem:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -71,7 +71,7 @@ func (s *slot) begin(ctx context.Context, member Member, m *raftpb.Message, head
 	if err != nil {
 		return nil, err
 	}
-	r := &receipt{in: in, offset: in.Offset()}
+	r := &transfer{in: in, offset: in.Offset()}
 	switch known, ok := in.(interface{ Sum() (uint32, bool) }); {
 	case r.offset == 0:
 		r.summed = true
@@ -84,9 +84,9 @@ func (s *slot) begin(ctx context.Context, member Member, m *raftpb.Message, head
 	return r, nil
 }
 
-func (s *slot) release() { s.turn <- struct{}{} }
+func (s *slot) release() { s.sem <- struct{}{} }
 
-// close ends the owner and keeps what it has.
+// close detaches the owner and keeps its data for resumption.
 func (s *slot) close() error {
 	r := s.owner
 	if r == nil {
@@ -101,16 +101,16 @@ func (s *slot) close() error {
 }
 
 // use calls f while r owns the slot.
-func (s *slot) use(r *receipt, f func() error) error {
-	<-s.turn
+func (s *slot) use(r *transfer, f func() error) error {
+	<-s.sem
 	defer s.release()
 	if s.owner != r {
-		return status.Error(codes.Aborted, "the sender of this snapshot sends it on another stream")
+		return status.Error(codes.Aborted, "snapshot transfer superseded by another stream")
 	}
 	return f()
 }
 
-// Snapshot takes a snapshot, from where an earlier attempt with the same ID ended.
+// Snapshot receives a snapshot, resuming an earlier transfer with the same ID.
 func (s *Replication) Snapshot(stream grpc.BidiStreamingServer[skep.SnapshotRequest, skep.SnapshotResponse]) error {
 	request, err := stream.Recv()
 	if err != nil {
@@ -119,13 +119,13 @@ func (s *Replication) Snapshot(stream grpc.BidiStreamingServer[skep.SnapshotRequ
 	header := request.GetHeader()
 	m := header.GetMessage()
 	if m.GetType() != raftpb.MsgSnap || m.GetSnapshot().GetMetadata().GetIndex() == 0 || header.GetId() == "" {
-		return model.Errorf(model.Invalid, "a snapshot begins with a header that has an id, and a message of type MsgSnap with the snapshot's metadata")
+		return model.Errorf(model.Invalid, "invalid snapshot header: an ID and a MsgSnap with snapshot metadata are required")
 	}
 	from, err := s.Raft.sender(stream.Context(), m.GetFrom())
 	if err != nil {
 		return err
 	}
-	if !s.Raft.wanted(from, m) {
+	if !s.Raft.accept(from, m) {
 		return model.Errorf(model.Precondition, "this manager is raft member %x and not %x: ask another manager for the address", s.Raft.Member.ID(), m.GetTo())
 	}
 	slot := s.Raft.receiving.slot(m.GetFrom())
@@ -136,12 +136,12 @@ func (s *Replication) Snapshot(stream grpc.BidiStreamingServer[skep.SnapshotRequ
 		return err
 	}
 	err = s.receive(stream, m.GetFrom(), slot, r)
-	return errors.Join(err, s.giveUp(slot, r))
+	return errors.Join(err, s.suspend(slot, r))
 }
 
-// giveUp keeps what r has, if it owns the slot still.
-func (s *Replication) giveUp(slot *slot, r *receipt) error {
-	<-slot.turn
+// suspend closes r, keeping its data, if it still owns the slot.
+func (s *Replication) suspend(slot *slot, r *transfer) error {
+	<-slot.sem
 	defer slot.release()
 	if slot.owner != r {
 		return nil
@@ -149,18 +149,18 @@ func (s *Replication) giveUp(slot *slot, r *receipt) error {
 	return slot.close()
 }
 
-// receive takes the chunks of a snapshot, and its end.
-func (s *Replication) receive(stream grpc.BidiStreamingServer[skep.SnapshotRequest, skep.SnapshotResponse], from uint64, slot *slot, r *receipt) error {
-	for answer := (&skep.SnapshotResponse{Offset: r.offset}); ; {
-		if err := stream.Send(answer); err != nil {
+// receive reads chunks until the end marker.
+func (s *Replication) receive(stream grpc.BidiStreamingServer[skep.SnapshotRequest, skep.SnapshotResponse], from uint64, slot *slot, r *transfer) error {
+	for resp := (&skep.SnapshotResponse{Offset: r.offset}); ; {
+		if err := stream.Send(resp); err != nil {
 			return err
 		}
-		if answer.GetDone() {
+		if resp.GetDone() {
 			return nil
 		}
 		request, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
-			return model.Errorf(model.Invalid, "a snapshot ended before its end: send the rest")
+			return model.Errorf(model.Invalid, "snapshot stream closed before the end marker")
 		}
 		if err != nil {
 			return err
@@ -175,27 +175,27 @@ func (s *Replication) receive(stream grpc.BidiStreamingServer[skep.SnapshotReque
 			case *skep.SnapshotRequest_End:
 				err = s.end(stream.Context(), slot, r, part.End)
 			default:
-				err = model.Errorf(model.Invalid, "after the header of a snapshot come chunks and an end")
+				err = model.Errorf(model.Invalid, "expected a snapshot chunk or end marker")
 			}
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		answer = &skep.SnapshotResponse{Offset: r.offset, Done: request.GetEnd() != nil}
+		resp = &skep.SnapshotResponse{Offset: r.offset, Done: request.GetEnd() != nil}
 	}
 }
 
-// chunk adds a chunk.
-func (s *Replication) chunk(r *receipt, c *skep.SnapshotChunk) error {
+// chunk verifies and stores a chunk.
+func (s *Replication) chunk(r *transfer, c *skep.SnapshotChunk) error {
 	switch data := c.GetData(); {
 	case c.GetOffset() != r.offset:
-		return model.Errorf(model.Invalid, "a chunk of a snapshot begins at %d, want %d", c.GetOffset(), r.offset)
+		return model.Errorf(model.Invalid, "snapshot chunk begins at %d, want %d", c.GetOffset(), r.offset)
 	case len(data) == 0 || len(data) > transport.MaxChunk:
-		return model.Errorf(model.Invalid, "a chunk of a snapshot has %d bytes, want 1 to %d", len(data), transport.MaxChunk)
+		return model.Errorf(model.Invalid, "snapshot chunk has %d bytes, want 1 to %d", len(data), transport.MaxChunk)
 	case transport.Sum(0, data) != c.GetCrc():
 		s.Raft.Metrics.rejected(damaged)
-		return status.Errorf(codes.DataLoss, "the chunk at %d of a snapshot arrived damaged: send it again", r.offset)
+		return status.Errorf(codes.DataLoss, "snapshot chunk at %d has a bad checksum: send it again", r.offset)
 	}
 	n, err := r.in.Write(c.GetData())
 	if err != nil {
@@ -206,13 +206,13 @@ func (s *Replication) chunk(r *receipt, c *skep.SnapshotChunk) error {
 	return nil
 }
 
-// end checks the whole and hands it over.
-func (s *Replication) end(ctx context.Context, slot *slot, r *receipt, end *skep.SnapshotEnd) error {
+// end verifies the snapshot's size and checksum and passes it to raft.
+func (s *Replication) end(ctx context.Context, slot *slot, r *transfer, end *skep.SnapshotEnd) error {
 	slot.owner, slot.id = nil, ""
 	if end.GetSize() != r.offset || r.summed && end.GetCrc() != r.sum {
 		s.Raft.Metrics.rejected(damaged)
 		r.in.Abort()
-		return status.Errorf(codes.DataLoss, "a snapshot arrived damaged, with %d bytes and sum %08x, want %d and %08x: send it again", r.offset, r.sum, end.GetSize(), end.GetCrc())
+		return status.Errorf(codes.DataLoss, "corrupt snapshot: got %d bytes and checksum %08x, want %d and %08x: send it again", r.offset, r.sum, end.GetSize(), end.GetCrc())
 	}
 	return r.in.Commit(ctx)
 }

@@ -135,7 +135,7 @@ func (s *swarm) joiner() *client.Joiner {
 
 // Fault 22, the half of it that is about certificates: nodes were down for longer
 // than theirs lived.
-func TestANodeWhoseCertificateExpiredWhileItWasDownComesBack(t *testing.T) {
+func TestExpiredCertificateIsRenewed(t *testing.T) {
 	t.Parallel()
 	for _, role := range []api.NodeRole{api.NodeRole_WORKER, api.NodeRole_MANAGER} {
 		t.Run(role.String(), func(t *testing.T) {
@@ -166,7 +166,7 @@ func TestANodeWhoseCertificateExpiredWhileItWasDownComesBack(t *testing.T) {
 	}
 }
 
-func TestTheRoleThatComesBackIsTheOneInTheStore(t *testing.T) {
+func TestRecoveryUsesStoredRole(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm(t)
@@ -181,7 +181,7 @@ func TestTheRoleThatComesBackIsTheOneInTheStore(t *testing.T) {
 	})
 }
 
-func TestWhoIsNotTheNodeComesNotBack(t *testing.T) {
+func TestRecoveryRejectsWrongIdentity(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm(t)
@@ -247,7 +247,7 @@ func TestWhoIsNotTheNodeComesNotBack(t *testing.T) {
 	})
 }
 
-func TestWhenANodeMayComeBack(t *testing.T) {
+func TestRecoveryWindow(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		after time.Duration // the certificate ended
@@ -286,7 +286,7 @@ func TestWhenANodeMayComeBack(t *testing.T) {
 }
 
 // Fault 10: what was signed could not be kept.
-func TestACertificateThatWasNeverKeptIsGivenAgain(t *testing.T) {
+func TestUnsavedCertificateIsReturnedAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm(t)
@@ -408,7 +408,7 @@ func TestRecoveryIsLimitedForEachAddress(t *testing.T) {
 
 // A manager that was alone, and all managers of a swarm that was switched off for
 // too long, begin with a certificate out of their own state.
-func TestAManagerOutOfItsOwnState(t *testing.T) {
+func TestManagerSelfIssuesCertificate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm(t)

@@ -133,7 +133,7 @@ func TestALeaveThatIsRefusedStopsNothing(t *testing.T) {
 		c.Kill(others[1])
 		c.Wait(10 * time.Second) // that is noticed
 		err := leave(c.T().Context(), c, others[0])
-		if err == nil || !strings.Contains(err.Error(), "could not agree on anything") {
+		if err == nil || !strings.Contains(err.Error(), "would lose quorum") {
 			c.T().Errorf("one of two managers that are left of three may not leave; it is told: %v", err)
 		}
 		kept()

@@ -489,7 +489,7 @@ func TestAPromotedNodeThatNobodyReachesWorksOnAndIsAManagerOnceItIsReached(t *te
 		if err := c.SetRole("w1", api.NodeRole_MANAGER); err != nil {
 			c.T().Fatal(err)
 		}
-		wantSaid(c, "w1", "this manager cannot reach the new one at "+elsewhere)
+		wantSaid(c, "w1", "the leader cannot reach the new manager at "+elsewhere)
 		c.Wait(30 * time.Second)
 		if !w1.Running() {
 			c.T().Fatalf("it has ended: %v", w1.Ended(time.Second))

@@ -20,44 +20,44 @@ import (
 
 // isClosed reports whether a way takes no more requests, and none of its connections is open.
 func isClosed(c grpc.ClientConnInterface) bool {
-	w := c.(*way) //nolint:forcetypeassert // of this test
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.closed && !slices.ContainsFunc(w.conns, func(c *shared) bool { return c.GetState() != connectivity.Shutdown })
+	p := c.(*connPool) //nolint:forcetypeassert // of this test
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.closed && !slices.ContainsFunc(p.conns, func(c *pooledConn) bool { return c.GetState() != connectivity.Shutdown })
 }
 
-func TestConnectionsToWhoIsNoMemberAreClosedOnceTheyHadTimeToAnswer(t *testing.T) {
+func TestRetiredPoolsDrainBeforeClosing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := &conns{dial: func(addr string) (*grpc.ClientConn, error) {
+		c := &peerPools{dial: func(addr string) (*grpc.ClientConn, error) {
 			return grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		}}
-		to := func(addr string) grpc.ClientConnInterface {
+		get := func(addr string) grpc.ClientConnInterface {
 			t.Helper()
-			conn, err := c.to(addr)
+			conn, err := c.get(addr)
 			if err != nil {
 				t.Fatal(err)
 			}
 			return conn
 		}
-		a, b := to("a"), to("b")
-		c.keep(map[string]bool{"a": true})
-		<-time.After(answerLimit - time.Second)
+		a, b := get("a"), get("b")
+		c.retain(map[string]bool{"a": true})
+		<-time.After(drainTimeout - time.Second)
 		if isClosed(b) {
 			t.Error("it was closed before it could answer")
 		}
-		again := to("b") // it is a member again
-		c.keep(map[string]bool{"a": true, "b": true})
+		again := get("b") // it is a member again
+		c.retain(map[string]bool{"a": true, "b": true})
 		<-time.After(2 * time.Second)
-		if !isClosed(b) || isClosed(a) || again == b || isClosed(again) || to("a") != a || to("b") != again {
+		if !isClosed(b) || isClosed(a) || again == b || isClosed(again) || get("a") != a || get("b") != again {
 			t.Errorf("closed: the former member's %t, the member's %t, the new one's %t; want the first alone", isClosed(b), isClosed(a), isClosed(again))
 		}
-		c.keep(map[string]bool{"a": true})
+		c.retain(map[string]bool{"a": true})
 		c.close()
 		if !isClosed(a) || !isClosed(again) {
 			t.Error("one is open after all were closed")
 		}
-		if _, err := c.to("a"); model.KindOf(err) != model.Unavailable {
+		if _, err := c.get("a"); model.KindOf(err) != model.Unavailable {
 			t.Errorf("another one is made then: %v", err)
 		}
 	})
@@ -65,7 +65,7 @@ func TestConnectionsToWhoIsNoMemberAreClosedOnceTheyHadTimeToAnswer(t *testing.T
 
 // The sessions of a thousand agents that are passed on need more streams than a server takes on one
 // connection.
-func TestRequestsThatFindNoRoomOnAConnectionGetAnother(t *testing.T) {
+func TestPoolGrowsWhenFull(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
@@ -83,12 +83,12 @@ func TestRequestsThatFindNoRoomOnAConnectionGetAnother(t *testing.T) {
 		defer server.Stop()
 		go func() { _ = server.Serve(listener) }()
 		host := n.AddHost("follower", "10.0.0.1")
-		c := &conns{dial: func(addr string) (*grpc.ClientConn, error) {
+		c := &peerPools{dial: func(addr string) (*grpc.ClientConn, error) {
 			return grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 				grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return host.DialContext(ctx, "tcp", addr) }))
 		}}
 		defer c.close()
-		conn, err := c.to("leader:4242")
+		conn, err := c.get("leader:4242")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +106,7 @@ func TestRequestsThatFindNoRoomOnAConnectionGetAnother(t *testing.T) {
 			end()
 			synctest.Wait()
 		}
-		if got, want := len(conn.(*way).conns), 3*rpc.DefaultMaxStreams/requestsEach; got != want { //nolint:forcetypeassert // of this test
+		if got, want := len(conn.(*connPool).conns), 3*rpc.DefaultMaxStreams/maxRequestsPerConn; got != want { //nolint:forcetypeassert // of this test
 			t.Errorf("%d connections, want %d", got, want)
 		}
 	})

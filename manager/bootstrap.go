@@ -16,56 +16,55 @@ import (
 )
 
 const (
-	// The defaults that a new cluster's spec spells out.
+	// Defaults written to a new cluster's spec.
 	taskHistory     = 5
 	heartbeatPeriod = 5 * time.Second
 	snapshotEntries = 10_000
 	keepEntries     = 500
 )
 
-// Founding is what the first manager of a new swarm knows and nobody else: the
-// root's private key, which from then on lives in the cluster object only.
+// Founding holds the settings with which the first manager initializes a new swarm. Afterwards
+// the root key is stored only in the cluster object.
 type Founding struct {
 	RootKey      []byte
 	Availability api.NodeSpec_Availability
-	// UnlockKey locks the managers from the beginning, unless it is zero.
+	// UnlockKey enables autolock if it is not zero.
 	UnlockKey ca.UnlockKey
-	// AddressPools are where the subnets of networks come from, SubnetSize how many bits of theirs are
-	// fixed, DataPathPort the UDP port of what nodes send each other. Zero values are the defaults.
+	// AddressPools and SubnetSize control subnet allocation, and DataPathPort is the UDP port for
+	// overlay traffic. Zero values select the defaults.
 	AddressPools []string
 	SubnetSize   uint32
 	DataPathPort uint32
 }
 
-// found writes the cluster object, this manager's own node and the networks that every swarm has, if there is
-// none yet. It is the first thing that a leader does.
-func (m *Manager) found(ctx context.Context) error {
+// bootstrap creates the cluster object, this manager's node and the default networks, unless the
+// cluster exists. It is a new leader's first action.
+func (m *Manager) bootstrap(ctx context.Context) error {
 	id := m.cfg.Identity
 	s := m.store.Proposed()
 	if _, ok := s.Clusters.Get(id.ClusterID()); ok {
 		return nil
 	}
 	if m.cfg.Founding == nil {
-		return hopeless{fmt.Errorf("the swarm's log holds no cluster %s: the raft directory was replaced or emptied; restore it from a backup, or start over with an empty state directory", id.ClusterID())}
+		return permanentError{fmt.Errorf("the raft log contains no cluster %s: the raft directory was replaced or emptied; restore it from a backup, or start over with an empty state directory", id.ClusterID())}
 	}
 	cluster, err := newCluster(id, m.cfg.Founding)
 	if err != nil {
-		return hopeless{err}
+		return permanentError{err}
 	}
 	return m.store.Update(ctx, func(tx *store.Tx) error {
 		if err := tx.Create(cluster); err != nil {
 			return err
 		}
-		if err := tx.Create(foundingNode(id, m.cfg.Founding)); err != nil {
+		if err := tx.Create(firstNode(id, m.cfg.Founding)); err != nil {
 			return err
 		}
-		return foundNetworks(tx)
+		return createDefaultNetworks(tx)
 	})
 }
 
-// foundNetworks makes the network through which published ports are reached on every node, and names those that
-// nodes have by themselves.
-func foundNetworks(tx *store.Tx) error {
+// createDefaultNetworks creates the ingress network and the predefined node-local networks.
+func createDefaultNetworks(tx *store.Tx) error {
 	ingress, err := allocator.NewNetwork(tx.Snapshot, newID(), &api.NetworkSpec{
 		Annotations: &api.Annotations{Name: "ingress"}, DriverConfig: &api.Driver{}, Ipam: &api.IPAMOptions{Driver: &api.Driver{}}, Ingress: true,
 	})
@@ -80,9 +79,8 @@ func foundNetworks(tx *store.Tx) error {
 	return nil
 }
 
-// demoteLost makes workers of the managers that a new group was forced without. One that comes
-// back is refused by its old name, and must not become a member again by itself: the group
-// would need it from then on. It is promoted like any other node.
+// demoteLost demotes the managers that --force-new-cluster removed from raft. Otherwise one that
+// came back could rejoin on its own and count toward quorum again.
 func (m *Manager) demoteLost(ctx context.Context) error {
 	members := make(map[string]bool)
 	for _, member := range m.raft.Load().Status().Members {
@@ -132,7 +130,7 @@ func newCluster(id *ca.Identity, founding *Founding) (*api.Cluster, error) {
 	}, nil
 }
 
-func foundingNode(id *ca.Identity, founding *Founding) *api.Node {
+func firstNode(id *ca.Identity, founding *Founding) *api.Node {
 	return &api.Node{
 		Id: id.NodeID(),
 		Spec: &api.NodeSpec{

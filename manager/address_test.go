@@ -10,7 +10,7 @@ import (
 
 // Whoever has moved often does not know who leads: what the leader sends goes to the old
 // address. So it asks all.
-func TestAManagerThatMovedAsksTheLeaderFirstAndThenTheOthers(t *testing.T) {
+func TestAddressesListsLeaderFirst(t *testing.T) {
 	t.Parallel()
 	members := []*api.RaftMember{{RaftId: 1, Addr: "a"}, {RaftId: 2, Addr: "b"}, {RaftId: 3, Addr: "c"}}
 	for _, c := range []struct {
