@@ -625,7 +625,6 @@ type SelectBy_Name struct {
 }
 
 type SelectBy_NamePrefix struct {
-	// The name begins with it.
 	NamePrefix string `protobuf:"bytes,4,opt,name=name_prefix,json=namePrefix,proto3,oneof"`
 }
 

@@ -32,6 +32,9 @@ func checkContainer(c *api.ContainerSpec) error {
 			return Errorf(Invalid, "task.container.mounts.%d: duplicate mount point %.200q", i, m.GetTarget())
 		}
 		targets[m.GetTarget()] = true
+		if _, err := ParseTmpfsOptions(m.GetTmpfsOptions().GetOptions()); err != nil {
+			return Errorf(Invalid, "task.container.mounts.%d: %w", i, err)
+		}
 	}
 	return checkHealth(c.GetHealthcheck())
 }

@@ -1,6 +1,10 @@
 package model
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/distribution/reference"
+)
 
 const (
 	maxNameLength       = 63
@@ -21,7 +25,7 @@ func CheckName(what, name string) error {
 	return nil
 }
 
-// CheckObjectName checks the name of a secret, config or volume: as CheckName,
+// CheckObjectName checks the name of a secret or config: as CheckName,
 // with '.' allowed too, 1 to 64 characters.
 func CheckObjectName(what, name string) error {
 	if err := checkNameLength(what, name, maxObjectNameLength); err != nil {
@@ -56,6 +60,11 @@ func validName(name, inner string) bool {
 		}
 	}
 	return name != ""
+}
+
+// validPluginName reports whether name is a plain name or a Docker plugin reference.
+func validPluginName(name string) bool {
+	return len(name) <= maxImageLength && (validName(name, "-_.") || reference.ReferenceRegexp.MatchString(name))
 }
 
 // Variable converts name for use in an environment variable name.

@@ -23,6 +23,16 @@ func Encrypted(spec *api.NetworkSpec) bool {
 	return ok && value != "false" && spec.GetAnnotations().GetLabels()[EncryptionLabel] != "unchecked"
 }
 
+// legacyIngressLabel marked the ingress network before NetworkSpec had an ingress field.
+const legacyIngressLabel = "com.docker.swarm.internal"
+
+// IsIngress reports whether spec describes the routing mesh network. Like Docker, it also
+// recognizes a network that is named "ingress" and has the label com.docker.swarm.internal.
+func IsIngress(spec *api.NetworkSpec) bool {
+	_, legacy := spec.GetAnnotations().GetLabels()[legacyIngressLabel]
+	return spec.GetIngress() || legacy && spec.GetAnnotations().GetName() == "ingress"
+}
+
 // Cluster networking defaults.
 const (
 	DefaultAddressPool = "10.0.0.0/8"
@@ -82,7 +92,7 @@ func CheckNetwork(spec *api.NetworkSpec) error {
 	if spec == nil {
 		return Errorf(Invalid, "network spec is required")
 	}
-	if spec.GetAttachable() && spec.GetIngress() {
+	if spec.GetAttachable() && IsIngress(spec) {
 		return Errorf(Invalid, "a network cannot be both attachable and ingress")
 	}
 	if err := CheckName("network", spec.GetAnnotations().GetName()); err != nil {

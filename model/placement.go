@@ -25,8 +25,9 @@ func Packs(s *api.Service) bool {
 	return s.GetSpec().GetAnnotations().GetLabels()[StrategyLabel] == strategyBinpack
 }
 
-// maxLevels is the maximum nesting depth of spread preferences.
-const maxLevels = 8
+// maxLevels is the maximum nesting depth of spread preferences. It bounds the scheduler's
+// memory, which grows with levels times nodes.
+const maxLevels = 64
 
 // Level is a node or engine label that tasks are spread over.
 type Level struct {
@@ -58,19 +59,6 @@ func (l Level) Value(node *api.Node) string {
 		return node.GetDescription().GetEngine().GetLabels()[l.label]
 	}
 	return node.GetSpec().GetAnnotations().GetLabels()[l.label]
-}
-
-// checkPreferences refuses what would be ignored: whoever asks for it expects it to be heeded.
-func checkPreferences(preferences []*api.PlacementPreference) error {
-	for i, p := range preferences {
-		if _, ok := levelOf(p); !ok {
-			return Errorf(Invalid, "task.placement.preferences.%d spreads over %.80q: tasks are spread over the values of a label; write node.labels.NAME or engine.labels.NAME", i, p.GetSpread().GetSpreadDescriptor())
-		}
-	}
-	if len(preferences) > maxLevels {
-		return Errorf(Invalid, "task.placement.preferences has %d items: tasks are spread over %d labels at most, one within the other; leave the last ones out", len(preferences), maxLevels)
-	}
-	return nil
 }
 
 // Suits reports whether node satisfies spec's runtime, platforms and constraints. It does not

@@ -34,10 +34,12 @@ func CheckSecret(spec *api.SecretSpec) error {
 		return checkSize("secret", len(spec.GetData()), MaxSecretSize)
 	case driver.GetName() == "":
 		return Errorf(Invalid, "secret.driver has no name: set the name, or provide data instead of a driver")
+	case !validPluginName(driver.GetName()):
+		return Errorf(Invalid, "secret.driver name %.80q is not valid: use a plugin name such as vault or org/vault:1.0", driver.GetName())
 	case len(spec.GetData()) > 0:
-		return Errorf(Invalid, "secret has data and a driver, %.80q: only one of them can provide what tasks get; leave the other out", driver.GetName())
+		return checkSize("secret", len(spec.GetData()), MaxSecretSize)
 	default:
-		return CheckObjectName("secret.driver", driver.GetName())
+		return nil
 	}
 }
 

@@ -134,8 +134,8 @@ func checkMode(spec *api.ServiceSpec) error {
 }
 
 func checkUpdates(spec *api.ServiceSpec) error {
-	if Job(spec) && (spec.GetUpdate() != nil || spec.GetRollback() != nil) {
-		return Errorf(Invalid, "a job has an update or rollback block: a job's tasks are run again, not replaced step by step; leave update and rollback out")
+	if Job(spec) && spec.GetUpdate() != nil {
+		return Errorf(Invalid, "jobs may not have an update config: updating a job reruns it; remove the update settings")
 	}
 	if err := checkUpdate("update", spec.GetUpdate()); err != nil {
 		return err

@@ -43,9 +43,6 @@ func checkTask(spec *api.TaskSpec) error {
 	if _, err := ParseConstraints(spec.GetPlacement().GetConstraints()); err != nil {
 		return err
 	}
-	if err := checkPreferences(spec.GetPlacement().GetPreferences()); err != nil {
-		return err
-	}
 	if err := checkResourceReferences(spec); err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ func CheckVolume(spec *api.VolumeSpec) error {
 	if spec == nil {
 		return Errorf(Invalid, "volume spec is required")
 	}
-	if err := CheckObjectName("volume", spec.GetAnnotations().GetName()); err != nil {
-		return err
+	if spec.GetAnnotations().GetName() == "" {
+		return Errorf(Invalid, "volume has no name: set annotations.name")
 	}
 	if err := CheckWellFormed("volume", spec); err != nil {
 		return err

@@ -14,6 +14,10 @@ import (
 // MaxDuration bounds every duration in a spec, so that sums of a few never overflow.
 const MaxDuration = 100 * 365 * 24 * time.Hour
 
+// stopGraceField is the only duration that may be negative, which Docker interprets as waiting
+// indefinitely for the container to exit.
+const stopGraceField = "docker.swarmkit.v1.ContainerSpec.stop_grace_period"
+
 // CheckWellFormed applies the checks common to all specs: enum values are known, durations are
 // between 0 and MaxDuration, floats are finite and strings are UTF-8. what prefixes the field
 // path in errors. A nil message is valid.
@@ -88,6 +92,9 @@ func checkField(field protoreflect.FieldDescriptor, v protoreflect.Value) *viola
 func checkValue(field protoreflect.FieldDescriptor, v protoreflect.Value) *violation {
 	switch field.Kind() {
 	case protoreflect.MessageKind, protoreflect.GroupKind:
+		if d, ok := v.Message().Interface().(*durationpb.Duration); ok && field.FullName() == stopGraceField && d.IsValid() {
+			return checkDuration(durationpb.New(d.AsDuration().Abs()))
+		}
 		return checkMessage(v.Message())
 	case protoreflect.EnumKind:
 		if field.Enum().Values().ByNumber(v.Enum()) == nil {

@@ -178,7 +178,9 @@ type Hello struct {
 	To    uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
 	// The sender's advertised HOST:PORT, if any. It is a hint for use while the address in the raft
 	// membership is stale.
-	Addr          string `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`
+	Addr string `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`
+	// Unset if the sender predates version 0.2.0.
+	Build         *Build `protobuf:"bytes,4,opt,name=build,proto3" json:"build,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -234,6 +236,69 @@ func (x *Hello) GetAddr() string {
 	return ""
 }
 
+func (x *Hello) GetBuild() *Build {
+	if x != nil {
+		return x.Build
+	}
+	return nil
+}
+
+// Build describes the software that a manager runs.
+type Build struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For display only. Decisions are based on capabilities.
+	Version string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	// The log content that the manager can apply, such as "object/volume". Receivers ignore
+	// capabilities that they do not know.
+	Capabilities  []string `protobuf:"bytes,2,rep,name=capabilities,proto3" json:"capabilities,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Build) Reset() {
+	*x = Build{}
+	mi := &file_api_skep_replication_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Build) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Build) ProtoMessage() {}
+
+func (x *Build) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_replication_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Build.ProtoReflect.Descriptor instead.
+func (*Build) Descriptor() ([]byte, []int) {
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Build) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Build) GetCapabilities() []string {
+	if x != nil {
+		return x.Capabilities
+	}
+	return nil
+}
+
 // MessagesResponse acknowledges batches. The first response has no ack and signals that the
 // receiver is ready.
 type MessagesResponse struct {
@@ -248,7 +313,7 @@ type MessagesResponse struct {
 
 func (x *MessagesResponse) Reset() {
 	*x = MessagesResponse{}
-	mi := &file_api_skep_replication_proto_msgTypes[3]
+	mi := &file_api_skep_replication_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -260,7 +325,7 @@ func (x *MessagesResponse) String() string {
 func (*MessagesResponse) ProtoMessage() {}
 
 func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[3]
+	mi := &file_api_skep_replication_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -273,7 +338,7 @@ func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagesResponse.ProtoReflect.Descriptor instead.
 func (*MessagesResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *MessagesResponse) GetAck() uint64 {
@@ -301,7 +366,7 @@ type StateHash struct {
 
 func (x *StateHash) Reset() {
 	*x = StateHash{}
-	mi := &file_api_skep_replication_proto_msgTypes[4]
+	mi := &file_api_skep_replication_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -313,7 +378,7 @@ func (x *StateHash) String() string {
 func (*StateHash) ProtoMessage() {}
 
 func (x *StateHash) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[4]
+	mi := &file_api_skep_replication_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -326,7 +391,7 @@ func (x *StateHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHash.ProtoReflect.Descriptor instead.
 func (*StateHash) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StateHash) GetIndex() uint64 {
@@ -357,7 +422,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_api_skep_replication_proto_msgTypes[5]
+	mi := &file_api_skep_replication_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -369,7 +434,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[5]
+	mi := &file_api_skep_replication_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -382,7 +447,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SnapshotRequest) GetPart() isSnapshotRequest_Part {
@@ -459,7 +524,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_api_skep_replication_proto_msgTypes[6]
+	mi := &file_api_skep_replication_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -471,7 +536,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[6]
+	mi := &file_api_skep_replication_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -484,7 +549,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SnapshotHeader) GetId() string {
@@ -537,7 +602,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_api_skep_replication_proto_msgTypes[7]
+	mi := &file_api_skep_replication_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -549,7 +614,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[7]
+	mi := &file_api_skep_replication_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -562,7 +627,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SnapshotChunk) GetOffset() uint64 {
@@ -599,7 +664,7 @@ type SnapshotEnd struct {
 
 func (x *SnapshotEnd) Reset() {
 	*x = SnapshotEnd{}
-	mi := &file_api_skep_replication_proto_msgTypes[8]
+	mi := &file_api_skep_replication_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -611,7 +676,7 @@ func (x *SnapshotEnd) String() string {
 func (*SnapshotEnd) ProtoMessage() {}
 
 func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[8]
+	mi := &file_api_skep_replication_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -624,7 +689,7 @@ func (x *SnapshotEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEnd.ProtoReflect.Descriptor instead.
 func (*SnapshotEnd) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SnapshotEnd) GetSize() uint64 {
@@ -653,7 +718,7 @@ type SnapshotResponse struct {
 
 func (x *SnapshotResponse) Reset() {
 	*x = SnapshotResponse{}
-	mi := &file_api_skep_replication_proto_msgTypes[9]
+	mi := &file_api_skep_replication_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +730,7 @@ func (x *SnapshotResponse) String() string {
 func (*SnapshotResponse) ProtoMessage() {}
 
 func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_replication_proto_msgTypes[9]
+	mi := &file_api_skep_replication_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +743,7 @@ func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_replication_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_replication_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SnapshotResponse) GetOffset() uint64 {
@@ -710,11 +775,15 @@ const file_api_skep_replication_proto_rawDesc = "" +
 	"\x03Had\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\x04R\x06member\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\"?\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"e\n" +
 	"\x05Hello\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x12\n" +
-	"\x04addr\x18\x03 \x01(\tR\x04addr\"D\n" +
+	"\x04addr\x18\x03 \x01(\tR\x04addr\x12$\n" +
+	"\x05build\x18\x04 \x01(\v2\x0e.skep.v1.BuildR\x05build\"E\n" +
+	"\x05Build\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\"\n" +
+	"\fcapabilities\x18\x02 \x03(\tR\fcapabilities\"D\n" +
 	"\x10MessagesResponse\x12\x10\n" +
 	"\x03ack\x18\x01 \x01(\x04R\x03ack\x12\x1e\n" +
 	"\x03had\x18\x02 \x03(\v2\f.skep.v1.HadR\x03had\"5\n" +
@@ -760,41 +829,43 @@ func file_api_skep_replication_proto_rawDescGZIP() []byte {
 	return file_api_skep_replication_proto_rawDescData
 }
 
-var file_api_skep_replication_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_api_skep_replication_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_api_skep_replication_proto_goTypes = []any{
 	(*MessagesRequest)(nil),  // 0: skep.v1.MessagesRequest
 	(*Had)(nil),              // 1: skep.v1.Had
 	(*Hello)(nil),            // 2: skep.v1.Hello
-	(*MessagesResponse)(nil), // 3: skep.v1.MessagesResponse
-	(*StateHash)(nil),        // 4: skep.v1.StateHash
-	(*SnapshotRequest)(nil),  // 5: skep.v1.SnapshotRequest
-	(*SnapshotHeader)(nil),   // 6: skep.v1.SnapshotHeader
-	(*SnapshotChunk)(nil),    // 7: skep.v1.SnapshotChunk
-	(*SnapshotEnd)(nil),      // 8: skep.v1.SnapshotEnd
-	(*SnapshotResponse)(nil), // 9: skep.v1.SnapshotResponse
-	(*raftpb.Message)(nil),   // 10: raftpb.Message
-	(*api.RaftMember)(nil),   // 11: docker.swarmkit.v1.RaftMember
+	(*Build)(nil),            // 3: skep.v1.Build
+	(*MessagesResponse)(nil), // 4: skep.v1.MessagesResponse
+	(*StateHash)(nil),        // 5: skep.v1.StateHash
+	(*SnapshotRequest)(nil),  // 6: skep.v1.SnapshotRequest
+	(*SnapshotHeader)(nil),   // 7: skep.v1.SnapshotHeader
+	(*SnapshotChunk)(nil),    // 8: skep.v1.SnapshotChunk
+	(*SnapshotEnd)(nil),      // 9: skep.v1.SnapshotEnd
+	(*SnapshotResponse)(nil), // 10: skep.v1.SnapshotResponse
+	(*raftpb.Message)(nil),   // 11: raftpb.Message
+	(*api.RaftMember)(nil),   // 12: docker.swarmkit.v1.RaftMember
 }
 var file_api_skep_replication_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.MessagesRequest.hello:type_name -> skep.v1.Hello
-	10, // 1: skep.v1.MessagesRequest.messages:type_name -> raftpb.Message
-	4,  // 2: skep.v1.MessagesRequest.hashes:type_name -> skep.v1.StateHash
+	11, // 1: skep.v1.MessagesRequest.messages:type_name -> raftpb.Message
+	5,  // 2: skep.v1.MessagesRequest.hashes:type_name -> skep.v1.StateHash
 	1,  // 3: skep.v1.MessagesRequest.had:type_name -> skep.v1.Had
-	1,  // 4: skep.v1.MessagesResponse.had:type_name -> skep.v1.Had
-	6,  // 5: skep.v1.SnapshotRequest.header:type_name -> skep.v1.SnapshotHeader
-	7,  // 6: skep.v1.SnapshotRequest.chunk:type_name -> skep.v1.SnapshotChunk
-	8,  // 7: skep.v1.SnapshotRequest.end:type_name -> skep.v1.SnapshotEnd
-	10, // 8: skep.v1.SnapshotHeader.message:type_name -> raftpb.Message
-	11, // 9: skep.v1.SnapshotHeader.members:type_name -> docker.swarmkit.v1.RaftMember
-	0,  // 10: skep.v1.Replication.Messages:input_type -> skep.v1.MessagesRequest
-	5,  // 11: skep.v1.Replication.Snapshot:input_type -> skep.v1.SnapshotRequest
-	3,  // 12: skep.v1.Replication.Messages:output_type -> skep.v1.MessagesResponse
-	9,  // 13: skep.v1.Replication.Snapshot:output_type -> skep.v1.SnapshotResponse
-	12, // [12:14] is the sub-list for method output_type
-	10, // [10:12] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	3,  // 4: skep.v1.Hello.build:type_name -> skep.v1.Build
+	1,  // 5: skep.v1.MessagesResponse.had:type_name -> skep.v1.Had
+	7,  // 6: skep.v1.SnapshotRequest.header:type_name -> skep.v1.SnapshotHeader
+	8,  // 7: skep.v1.SnapshotRequest.chunk:type_name -> skep.v1.SnapshotChunk
+	9,  // 8: skep.v1.SnapshotRequest.end:type_name -> skep.v1.SnapshotEnd
+	11, // 9: skep.v1.SnapshotHeader.message:type_name -> raftpb.Message
+	12, // 10: skep.v1.SnapshotHeader.members:type_name -> docker.swarmkit.v1.RaftMember
+	0,  // 11: skep.v1.Replication.Messages:input_type -> skep.v1.MessagesRequest
+	6,  // 12: skep.v1.Replication.Snapshot:input_type -> skep.v1.SnapshotRequest
+	4,  // 13: skep.v1.Replication.Messages:output_type -> skep.v1.MessagesResponse
+	10, // 14: skep.v1.Replication.Snapshot:output_type -> skep.v1.SnapshotResponse
+	13, // [13:15] is the sub-list for method output_type
+	11, // [11:13] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_replication_proto_init() }
@@ -802,7 +873,7 @@ func file_api_skep_replication_proto_init() {
 	if File_api_skep_replication_proto != nil {
 		return
 	}
-	file_api_skep_replication_proto_msgTypes[5].OneofWrappers = []any{
+	file_api_skep_replication_proto_msgTypes[6].OneofWrappers = []any{
 		(*SnapshotRequest_Header)(nil),
 		(*SnapshotRequest_Chunk)(nil),
 		(*SnapshotRequest_End)(nil),
@@ -813,7 +884,7 @@ func file_api_skep_replication_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_replication_proto_rawDesc), len(file_api_skep_replication_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -382,7 +382,8 @@ type HealthCheck struct {
 	// Time between probes; defaults to 10 s. Until the first success they come at most
 	// 250 ms apart.
 	Interval *durationpb.Duration `protobuf:"bytes,4,opt,name=interval,proto3" json:"interval,omitempty"`
-	Timeout  *durationpb.Duration `protobuf:"bytes,5,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Timeout of each probe; defaults to 5 s.
+	Timeout *durationpb.Duration `protobuf:"bytes,5,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// Consecutive failures before the process is unhealthy. Defaults to 3. A starting process has
 	// this many intervals to pass its first probe.
 	Retries uint32 `protobuf:"varint,6,opt,name=retries,proto3" json:"retries,omitempty"`

@@ -609,7 +609,7 @@ func FuzzStreamRaftMessage(f *testing.F) {
 			t.Errorf("not a sensible error: %v", err)
 		}
 		for _, m := range member.got {
-			if m.GetFrom() != 2 || m.GetTo() != 1 || !between(m.GetType()) || m.GetType() == raftpb.MsgSnap {
+			if m.GetFrom() != 2 || m.GetTo() != 1 || !isPeerMessage(m.GetType()) || m.GetType() == raftpb.MsgSnap {
 				t.Errorf("taken: %v", m)
 			}
 		}
@@ -626,7 +626,7 @@ func FuzzMessages(f *testing.F) {
 			t.Errorf("not a sensible error: %v", err)
 		}
 		for _, m := range member.got {
-			if m.GetFrom() != 2 || m.GetTo() != 1 || !between(m.GetType()) || m.GetType() == raftpb.MsgSnap {
+			if m.GetFrom() != 2 || m.GetTo() != 1 || !isPeerMessage(m.GetType()) || m.GetType() == raftpb.MsgSnap {
 				t.Errorf("taken: %v", m)
 			}
 		}

@@ -1,0 +1,54 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+
+	"skep/api"
+)
+
+// ServiceWarnings describes the settings in a valid spec that will not have the intended effect.
+// They are accepted because Docker accepts them. Clients show the warnings on create and update.
+func ServiceWarnings(spec *api.ServiceSpec) []string {
+	warnings := placementWarnings(spec.GetTask().GetPlacement())
+	if Job(spec) && spec.GetRollback() != nil {
+		warnings = append(warnings, "the rollback config is ignored: jobs are rerun, not rolled back")
+	}
+	return warnings
+}
+
+func placementWarnings(p *api.Placement) []string {
+	var warnings []string
+	levels, truncated := Levels(p), false
+	for _, preference := range p.GetPreferences() {
+		if level, ok := levelOf(preference); !ok {
+			warnings = append(warnings, fmt.Sprintf(
+				"placement preference %.80q is ignored: tasks can only be spread over node.labels.NAME or engine.labels.NAME",
+				preference.GetSpread().GetSpreadDescriptor()))
+		} else if !slices.Contains(levels, level) {
+			truncated = true
+		}
+	}
+	if truncated {
+		warnings = append(warnings, fmt.Sprintf("placement preferences after the first %d are ignored", maxLevels))
+	}
+	return warnings
+}
+
+// NetworkWarnings is like ServiceWarnings for a network.
+func NetworkWarnings(spec *api.NetworkSpec) []string {
+	driver := spec.GetDriverConfig().GetName()
+	if driver == "" || driver == OverlayDriver || len(spec.GetIpam().GetConfigs()) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the subnet is ignored: each node chooses its own for a swarm-scoped %.80q network; "+
+		"to set it, create a --config-only network on each node and use --config-from", driver)}
+}
+
+// SecretWarnings is like ServiceWarnings for a secret.
+func SecretWarnings(spec *api.SecretSpec) []string {
+	if spec.GetDriver() == nil || len(spec.GetData()) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the secret's data is ignored: driver %.80q provides its value", spec.GetDriver().GetName())}
+}

@@ -1,0 +1,75 @@
+package model_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"skep/api"
+	"skep/model"
+)
+
+func TestSpecsThatDockerAcceptsAreAccepted(t *testing.T) {
+	t.Parallel()
+	type result struct {
+		err      error
+		warnings []string
+	}
+	service := func(text string) result {
+		spec := parse(&api.ServiceSpec{}, `annotations { name: "a" } `+text)
+		return result{model.CheckService(spec), model.ServiceWarnings(spec)}
+	}
+	spread := func(prefix string, n int) result {
+		var preferences strings.Builder
+		for i := range n {
+			fmt.Fprintf(&preferences, `preferences { spread { spread_descriptor: "%s%d" } }`, prefix, i)
+		}
+		return service(`global {} task { container { image: "a" } placement {` + preferences.String() + `} }`)
+	}
+	network := func(driver string) result {
+		spec := parse(&api.NetworkSpec{}, `annotations { name: "a" } ipam { configs { subnet: "10.1.0.0/16" } }`)
+		spec.DriverConfig = &api.Driver{Name: driver}
+		return result{model.CheckNetwork(spec), model.NetworkWarnings(spec)}
+	}
+	secret := func(data string) result {
+		spec := parse(&api.SecretSpec{}, `annotations { name: "a" } driver { name: "org/vault:1" }`)
+		spec.Data = []byte(data)
+		return result{model.CheckSecret(spec), model.SecretWarnings(spec)}
+	}
+	volume := parse(&api.VolumeSpec{}, `annotations { name: "_my data/1" } driver { name: "org/nfs:1" } access_mode { mount {} }`)
+
+	for name, test := range map[string]struct {
+		got     result
+		warning string
+	}{
+		"spread over a non-label": {spread("node.hostname", 1), `"node.hostname0" is ignored`},
+		"64 preferences":          {spread("node.labels.", 64), ""},
+		"65 preferences":          {spread("node.labels.", 65), "after the first 64 are ignored"},
+		"job with rollback":       {service(`global_job {} rollback {} task { container { image: "a" } }`), "rollback config is ignored"},
+		"negative stop grace":     {service(`global {} task { container { image: "a" stop_grace_period { seconds: -1 } } }`), ""},
+		"macvlan with subnet":     {network("macvlan"), "subnet is ignored"},
+		"overlay with subnet":     {network("overlay"), ""},
+		"secret driver":           {secret(""), ""},
+		"secret driver and data":  {secret("x"), "data is ignored"},
+		"volume name":             {result{err: model.CheckVolume(volume)}, ""},
+	} {
+		warnings := strings.Join(test.got.warnings, "\n")
+		if test.got.err != nil || !strings.Contains(warnings, test.warning) || test.warning == "" && warnings != "" {
+			t.Errorf("%s: got error %v and warnings %q, want no error and %q", name, test.got.err, warnings, test.warning)
+		}
+	}
+}
+
+func TestIsIngress(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]bool{
+		`ingress: true`:                   true,
+		`annotations { name: "ingress" }`: false,
+		`annotations { name: "ingress" labels { key: "com.docker.swarm.internal" } }`: true,
+		`annotations { name: "backend" labels { key: "com.docker.swarm.internal" } }`: false,
+	} {
+		if got := model.IsIngress(parse(&api.NetworkSpec{}, text)); got != want {
+			t.Errorf("%s: got %t, want %t", text, got, want)
+		}
+	}
+}
