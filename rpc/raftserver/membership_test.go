@@ -202,7 +202,7 @@ func TestRejectedJoinChangesNothing(t *testing.T) {
 			"at a host that is none":                  {"m2", strings.Repeat("h", 254) + ":4242", model.Invalid, "the host name is too long (254 characters)"},
 			"where nobody answers":                    {"m2", gone, model.Precondition, "connection refused\"; set --advertise-remote-api to a reachable address and open that port in the firewall"},
 			"at another manager's address":            {"m2", j.at["m3"], model.Precondition, `belongs to node "m3", not node m2 that is joining: set --advertise-remote-api`},
-			"at another's address, by an empty host":  {"m2", ":" + port(t, j.at["m3"]), model.Precondition, `finds node "m3", not node m2`},
+			"at another's address, by an empty host":  {"m2", ":" + port(t, j.at["m3"]), model.Precondition, `belongs to node "m3", not node m2`},
 			"at the port of nobody, by an empty host": {"m2", ":" + port(t, gone), model.Precondition, "cannot reach the new manager at 127.0.0.1:" + port(t, gone)},
 		} {
 			t.Run(name, func(t *testing.T) {
@@ -346,7 +346,7 @@ func TestLeaveValidation(t *testing.T) {
 		"without a certificate":        {two, rpc.Identity{}, &api.RaftMember{RaftId: 2}, model.Denied, "a manager can only remove itself; demote the other node instead", nil},
 		"a worker for a manager":       {two, rpc.Identity{NodeID: "worker"}, &api.RaftMember{RaftId: 2}, model.Denied, "a manager can only remove itself", nil},
 		"a manager for another":        {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 1}, model.Denied, "raft member 1 is another node", nil},
-		"a member that never was":      {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 77}, model.NotFound, "it never was one", nil},
+		"a member that never was":      {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 77}, model.NotFound, "raft member 4d is unknown", nil},
 		"one that has left":            {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 5}, 0, "", nil},
 		"the second of two":            {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 2}, 0, "", []string{"remove 2"}},
 		"one of three":                 {three, rpc.Identity{NodeID: "m3"}, &api.RaftMember{RaftId: 3}, 0, "", []string{"remove 3"}},
