@@ -85,7 +85,7 @@ func New(cfg Config) (*Agent, error) {
 	case cfg.Executor == nil:
 		return nil, errors.New("new agent: no executor")
 	case cfg.Connect == nil:
-		return nil, errors.New("new agent: no way to connect")
+		return nil, errors.New("new agent: no Connect function")
 	}
 	if cfg.Storage == nil {
 		cfg.Storage = &Memory{}
@@ -117,7 +117,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	description, err := a.describe(ctx)
 	if err != nil {
 		// The tasks of a machine that cannot be described go on all the same.
-		a.cfg.Log.Warn("node cannot be described yet", "node.id", a.cfg.NodeID, "error", err)
+		a.cfg.Log.Warn("failed to describe the node, will retry", "node.id", a.cfg.NodeID, "error", err)
 		a.worker.vault.setNode(template.NodeOf(a.cfg.NodeID, &api.NodeDescription{Hostname: a.cfg.Hostname}))
 	}
 	err = a.worker.resume()
@@ -202,7 +202,7 @@ func (a *Agent) holdSessions(ctx context.Context, description *api.NodeDescripti
 	defer func() { hangUp(true, context.Cause(ctx)) }() // one that is left was good
 	for ctx.Err() == nil {
 		began, registered := time.Now(), false
-		err := errors.New("the node cannot be described")
+		err := errors.New("node description is unavailable")
 		if description == nil {
 			description, _ = a.describe(ctx) // said at the start
 		}
@@ -231,7 +231,7 @@ func (a *Agent) holdSessions(ctx context.Context, description *api.NodeDescripti
 			wait = backoff{}
 		}
 		delay := wait.next(a.cfg.Random())
-		a.cfg.Log.Warn("session with the managers ended", "node.id", a.cfg.NodeID, "registered", registered, "retry", delay, "error", err)
+		a.cfg.Log.Warn("manager session ended", "node.id", a.cfg.NodeID, "registered", registered, "retry", delay, "error", err)
 		pause(ctx, delay)
 	}
 }

@@ -24,7 +24,7 @@ type Bolt struct {
 // when another process has it open.
 func OpenBolt(path string) (*Bolt, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("make the directory of the agent's tasks: %w", err)
+		return nil, fmt.Errorf("create task database directory: %w", err)
 	}
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{
 		Timeout:        time.Second,
@@ -33,9 +33,9 @@ func OpenBolt(path string) (*Bolt, error) {
 	})
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
-		return nil, fmt.Errorf("open the agent's tasks: %s is in use by another process; stop that one, or choose another state directory", path)
+		return nil, fmt.Errorf("open task database: %s is in use by another process; stop that process or choose another state directory", path)
 	case err != nil:
-		return nil, fmt.Errorf("open the agent's tasks in %s: %w; if the file is damaged, move it away: the tasks of this machine are then stopped and begun anew", path, err)
+		return nil, fmt.Errorf("open task database %s: %w; if the file is damaged, move it away, which restarts this node's tasks", path, err)
 	}
 	return &Bolt{db: db}, nil
 }
@@ -79,7 +79,7 @@ func (b *Bolt) Load() ([]Record, error) {
 		})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("load the agent's tasks from %s: %w", b.db.Path(), err)
+		return nil, fmt.Errorf("read task database %s: %w", b.db.Path(), err)
 	}
 	return records, nil
 }
@@ -108,7 +108,7 @@ func (b *Bolt) Write(changed []Record, deleted []string) error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("store the agent's tasks in %s: %w", b.db.Path(), err)
+		return fmt.Errorf("write task database %s: %w", b.db.Path(), err)
 	}
 	return nil
 }

@@ -129,7 +129,7 @@ func find[T any](s scope, kind, id string, referred iter.Seq[model.Reference], o
 		allowed = allowed || reference.ID == id
 	}
 	if !allowed {
-		return nil, fmt.Errorf("%s %s is not one that task %s refers to", kind, id, s.task.GetId())
+		return nil, fmt.Errorf("%s %s is not referenced by task %s", kind, id, s.task.GetId())
 	}
 	s.vault.mu.Lock()
 	defer s.vault.mu.Unlock()

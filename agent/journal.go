@@ -68,7 +68,7 @@ func (j *journal) run(ctx context.Context) {
 		case <-j.ready:
 		}
 		if err := j.write(); err != nil {
-			j.log.Error("the agent's tasks cannot be stored", "error", err)
+			j.log.Error("failed to store task state", "error", err)
 			select {
 			case <-ctx.Done():
 			case <-time.After(retryWrite):

@@ -53,7 +53,7 @@ func (s *session) serveLogs(ctx context.Context) error {
 		ends[id] = end
 		publishers.Go(func() {
 			if err := s.publish(wanted, subscription); err != nil && wanted.Err() == nil {
-				s.agent.cfg.Log.Warn("output of tasks cannot be published", "node.id", s.agent.cfg.NodeID, "error", err)
+				s.agent.cfg.Log.Warn("failed to publish task logs", "node.id", s.agent.cfg.NodeID, "error", err)
 			}
 		})
 	}
@@ -180,7 +180,7 @@ func (w *worker) selected(selector *api.LogSelector) (map[*machine]*api.Task, <-
 func readTask(ctx context.Context, controller exec.Controller, task *api.Task, options exec.LogOptions, send func(*api.LogMessage) error) error {
 	logger, ok := controller.(exec.Logger)
 	if !ok {
-		return model.Errorf(model.Precondition, "logs of task %s: its runtime keeps none", task.GetId())
+		return model.Errorf(model.Precondition, "logs of task %s: its runtime does not support logs", task.GetId())
 	}
 	for m, err := range logger.Logs(ctx, options) {
 		if errors.Is(err, exec.ErrControllerClosed) {

@@ -57,7 +57,7 @@ func (m *machine) run(ctx context.Context) bool {
 		if now.task != handed {
 			handed = now.task
 			if err := m.controller.Update(op, now.task); err != nil && op.Err() == nil {
-				m.log.Warn("task cannot be updated", "task.id", m.id, "error", err)
+				m.log.Warn("failed to update task", "task.id", m.id, "error", err)
 			}
 		}
 		step := exec.Next(m.now(), now.task, now.status, outcome)
@@ -107,7 +107,7 @@ func (m *machine) close() {
 	}
 	m.mu.Unlock()
 	if err := m.controller.Close(); err != nil {
-		m.log.Warn("task's controller does not close", "task.id", m.id, "error", err)
+		m.log.Warn("failed to close task controller", "task.id", m.id, "error", err)
 	}
 }
 
@@ -135,12 +135,12 @@ func (m *machine) setPausing(pausing bool) {
 func (m *machine) end(ctx, op context.Context) bool {
 	if m.current().ending == leaving {
 		if err := m.controller.Shutdown(op); err != nil && op.Err() == nil {
-			m.log.Warn("task does not shut down", "task.id", m.id, "error", err)
+			m.log.Warn("failed to shut down task", "task.id", m.id, "error", err)
 		}
 	}
 	if m.current().ending == leavingNow {
 		if err := m.controller.Terminate(ctx); err != nil && ctx.Err() == nil {
-			m.log.Warn("task does not terminate", "task.id", m.id, "error", err)
+			m.log.Warn("failed to terminate task", "task.id", m.id, "error", err)
 		}
 	}
 	for ctx.Err() == nil {
@@ -149,7 +149,7 @@ func (m *machine) end(ctx, op context.Context) bool {
 			return true
 		}
 		if ctx.Err() == nil {
-			m.log.Warn("task cannot be removed", "task.id", m.id, "error", err)
+			m.log.Warn("failed to remove task", "task.id", m.id, "error", err)
 			m.pause(ctx, exec.RetryAfter)
 		}
 	}

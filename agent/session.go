@@ -49,7 +49,7 @@ func (a *Agent) holdSession(ctx context.Context, conn grpc.ClientConnInterface, 
 	group, ctx := errgroup.WithContext(ctx)
 
 	s := &session{agent: a, client: api.NewDispatcherClient(conn), broker: api.NewLogBrokerClient(conn)}
-	late := time.AfterFunc(rpcTimeout, func() { cancel(errors.New("no answer from the manager")) })
+	late := time.AfterFunc(rpcTimeout, func() { cancel(errors.New("timed out waiting for the manager")) })
 	defer late.Stop()
 	messages, err := s.client.Session(ctx, &api.SessionRequest{Description: description, SessionId: a.sessionID})
 	if err != nil {
@@ -135,7 +135,7 @@ func (s *session) beat(ctx context.Context, description *api.NodeDescription) er
 		is, err := s.agent.describe(ctx)
 		switch {
 		case err != nil:
-			s.agent.cfg.Log.Warn("node cannot be described", "node.id", s.agent.cfg.NodeID, "error", err)
+			s.agent.cfg.Log.Warn("failed to describe the node", "node.id", s.agent.cfg.NodeID, "error", err)
 		case !proto.Equal(is, description):
 			return descriptionChanged{is}
 		}
@@ -167,9 +167,9 @@ func (s *session) assignments(ctx context.Context) error {
 		if !errors.Is(err, errGap) {
 			return fmt.Errorf("assignments: %w", err)
 		}
-		s.agent.cfg.Log.Warn("assignments have a gap", "node.id", s.agent.cfg.NodeID)
+		s.agent.cfg.Log.Warn("gap in the assignments stream, reopening it", "node.id", s.agent.cfg.NodeID)
 	}
-	return errors.New("assignments: one gap after the other")
+	return errors.New("assignments: too many gaps")
 }
 
 // errGap says that a message does not follow the one before it.

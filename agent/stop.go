@@ -24,7 +24,7 @@ func (a *Agent) StopTasks(ctx context.Context) error {
 	limit, cancel := context.WithTimeout(ctx, reportLimit)
 	defer cancel()
 	if !a.worker.outbox.drained(limit) {
-		return fmt.Errorf("the managers were not told that the tasks stopped: %w", context.Cause(limit))
+		return fmt.Errorf("report stopped tasks to the managers: %w", context.Cause(limit))
 	}
 	return nil
 }

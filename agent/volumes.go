@@ -14,7 +14,7 @@ import (
 
 func (s scope) Volume(id string) (string, error) {
 	if !slices.ContainsFunc(s.task.GetVolumes(), func(v *api.VolumeAttachment) bool { return v.GetId() == id }) {
-		return "", fmt.Errorf("volume %s is not one that task %s was given", id, s.task.GetId())
+		return "", fmt.Errorf("volume %s is not assigned to task %s", id, s.task.GetId())
 	}
 	return s.volumes.Path(id)
 }

@@ -121,7 +121,7 @@ func (w *worker) removeUnknown(ctx context.Context) {
 	}
 	kept, err := keeper.Tasks()
 	if err != nil {
-		w.log.Warn("what is left of unknown tasks cannot be listed", "error", err)
+		w.log.Warn("failed to list orphaned tasks", "error", err)
 		return
 	}
 	var group sync.WaitGroup
@@ -134,7 +134,7 @@ func (w *worker) removeUnknown(ctx context.Context) {
 		}
 		group.Go(func() {
 			if err := keeper.Remove(ctx, id); err != nil {
-				w.log.Warn("what is left of an unknown task cannot be removed", "task.id", id, "error", err)
+				w.log.Warn("failed to remove orphaned task", "task.id", id, "error", err)
 			}
 		})
 	}
@@ -211,7 +211,7 @@ func (w *worker) assign(ctx context.Context, a assignment) error {
 		return nil
 	}
 	if err := w.journal.flush(ctx); err != nil {
-		return fmt.Errorf("begin assigned tasks: %w", err)
+		return fmt.Errorf("store assigned tasks: %w", err)
 	}
 	w.startWaiting()
 	return nil

@@ -65,7 +65,7 @@ func (d *Driver) Create(ctx context.Context, spec *api.VolumeSpec, secrets Secre
 	made := answer.GetVolume()
 	if made.GetVolumeId() == "" {
 		return nil, model.Errorf(model.Internal,
-			"driver %s, CreateVolume: it says that it made a volume and gives it no ID; ask its makers", d.name)
+			"driver %s, CreateVolume: the response has no volume ID; report this to the driver's maintainers", d.name)
 	}
 	info := &api.VolumeInfo{VolumeId: made.GetVolumeId(), CapacityBytes: made.GetCapacityBytes(), VolumeContext: made.GetVolumeContext()}
 	for _, t := range made.GetAccessibleTopology() {

@@ -62,7 +62,7 @@ func (d *Driver) Mount(ctx context.Context, v *api.VolumeAssignment, secrets Sec
 	}
 	if _, err := os.Stat(at.Path()); err != nil {
 		return model.Errorf(model.Internal,
-			"driver %s, NodePublishVolume: it says that the volume is there, and it is not (%w); ask its makers", d.name, err)
+			"driver %s, NodePublishVolume: the call succeeded but the target is missing (%w); report this to the driver's maintainers", d.name, err)
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (d *Driver) Unmount(ctx context.Context, volumeID string, at Place) error {
 	}
 	for _, dir := range []string{at.Path(), at.staged()} {
 		if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return model.Errorf(model.Internal, "driver %s says that the volume is gone, and something is still there: %w", d.name, err)
+			return model.Errorf(model.Internal, "driver %s unpublished the volume, but its directory cannot be removed: %w", d.name, err)
 		}
 	}
 	return nil

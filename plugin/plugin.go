@@ -58,15 +58,15 @@ func (d Dir) Names() ([]string, error) {
 // Precondition if nothing is there.
 func (d Dir) Socket(name string) (string, error) {
 	if d == "" {
-		return "", model.Errorf(model.Precondition, "there is no plugin %.80q: this machine looks for none; start swarmd with --plugin-dir", name)
+		return "", model.Errorf(model.Precondition, "plugin %.80q not found: plugins are disabled on this node; start swarmd with --plugin-dir", name)
 	}
 	if name == "" || name != filepath.Base(name) || strings.HasPrefix(name, ".") {
-		return "", model.Errorf(model.Invalid, "%.80q is no name of a plugin: it is that of a file NAME%s in %s; give one without slashes",
+		return "", model.Errorf(model.Invalid, "invalid plugin name %.80q: expected the NAME of a socket NAME%s in %s",
 			name, suffix, d)
 	}
 	socket := filepath.Join(string(d), name+suffix)
 	if _, err := os.Stat(socket); err != nil {
-		return "", model.Errorf(model.Precondition, "there is no plugin %s: nothing is at %s; start it there, and on all managers", name, socket)
+		return "", model.Errorf(model.Precondition, "plugin %s not found: no socket at %s; start it on this node and on all managers", name, socket)
 	}
 	return socket, nil
 }
@@ -111,7 +111,7 @@ func failure(name, call string, err error) error {
 		why = strings.ToValidUTF8(why[:maxError], "") + "…"
 	}
 	if said.Code() == codes.DeadlineExceeded {
-		why = "no answer within " + CallTimeout.String()
+		why = "timed out after " + CallTimeout.String()
 	}
 	kind := model.Precondition
 	switch said.Code() {

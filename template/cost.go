@@ -21,7 +21,7 @@ const (
 	maxWidth = 1_000_000
 )
 
-var errTooMuchWork = errors.New("it takes too long to expand; make the template loop less")
+var errTooMuchWork = errors.New("template takes too long to expand; reduce its loops")
 
 // charge takes n off what the expansion may still cost.
 func (x *expansion) charge(n int) error {

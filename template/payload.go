@@ -29,7 +29,7 @@ func (d Data) Payload(driver *api.Driver, content []byte, files Files) (expanded
 		return content, false, nil
 	}
 	if driver.GetName() != model.TemplateDriver {
-		return nil, false, fmt.Errorf("templating driver %q is not known; use %q or none", driver.GetName(), model.TemplateDriver)
+		return nil, false, fmt.Errorf("unknown templating driver %q; use %q or none", driver.GetName(), model.TemplateDriver)
 	}
 	// What the functions refuse is said; an error of text/template quotes values.
 	var refused error
@@ -50,7 +50,7 @@ func (d Data) Payload(driver *api.Driver, content []byte, files Files) (expanded
 		"env":    func(name string) (string, error) { return refuse(variable(files.Env, name)) },
 	})
 	if err != nil {
-		return nil, false, errors.New("the template in it cannot be parsed (it is not shown, since it may be secret)")
+		return nil, false, errors.New("template cannot be parsed (details are hidden because they may be secret)")
 	}
 	expanded, err = x.run(t)
 	switch {
@@ -63,7 +63,7 @@ func (d Data) Payload(driver *api.Driver, content []byte, files Files) (expanded
 	case refused != nil && !sensitive:
 		return nil, false, refused
 	}
-	return nil, false, errors.New("the template in it cannot be expanded (why is not shown, since that may be secret)")
+	return nil, false, errors.New("template cannot be expanded (details are hidden because they may be secret)")
 }
 
 // variable returns the value of a variable of an environment.

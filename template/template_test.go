@@ -214,7 +214,7 @@ func TestATemplatedConfigReadsTheOtherFilesOfItsTask(t *testing.T) {
 		{golang, "{{range 1000000000000}}{{end}}", "", false, "too long"},
 		{golang, "hunter2 {{hunter2", "", false, "cannot be parsed"},
 		{&api.Driver{Name: "jinja"}, "", "", false, "jinja"},
-		{&api.Driver{}, "", "", false, "not known"},
+		{&api.Driver{}, "", "", false, "unknown templating driver"},
 	} {
 		got, sensitive, err := data().Payload(c.driver, []byte(c.content), files)
 		if c.err != "" {

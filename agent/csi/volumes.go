@@ -76,7 +76,7 @@ func New(cfg Config) *Volumes {
 	}
 	files, err := filepath.Glob(filepath.Join(cfg.Dir, "*", recordFile))
 	if err != nil {
-		cfg.Log.Warn("volumes that were here before cannot be found", "error", err)
+		cfg.Log.Warn("failed to list existing volumes", "error", err)
 	}
 	for _, file := range files {
 		v := s.volume(filepath.Base(filepath.Dir(file)))
@@ -85,7 +85,7 @@ func New(cfg Config) *Volumes {
 			err = json.Unmarshal(data, &v.what)
 		}
 		if err != nil {
-			cfg.Log.Warn("it is not known who has a volume here", "volume.id", v.id, "error", err)
+			cfg.Log.Warn("failed to read the driver record of a volume", "volume.id", v.id, "error", err)
 		}
 	}
 	return s
@@ -139,7 +139,7 @@ func (s *Volumes) assign(changes []*api.AssignmentChange) map[string]bool {
 			continue
 		}
 		if id := a.GetId(); id == "" || id != filepath.Base(id) || !filepath.IsLocal(id) || id == "." {
-			s.cfg.Log.Warn("a volume's ID is no name of a directory", "volume.id", id)
+			s.cfg.Log.Warn("ignoring volume whose ID is not a valid directory name", "volume.id", id)
 			continue
 		}
 		v := s.volume(a.GetId())
@@ -176,7 +176,7 @@ func (s *Volumes) Leave(ctx context.Context) error {
 	case <-empty:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("volumes stay mounted below %s, as their drivers do not take them back: %w", s.cfg.Dir, context.Cause(ctx))
+		return fmt.Errorf("volumes are still mounted under %s because their drivers did not unmount them: %w", s.cfg.Dir, context.Cause(ctx))
 	}
 }
 
@@ -228,7 +228,7 @@ func (s *Volumes) Path(id string) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v := s.volumes[id]; v == nil || !v.mounted || v.leaving {
-		return path, exec.Temporary(fmt.Errorf("volume %s is not on this node yet; 'swarmctl volume inspect' says what it waits for", id))
+		return path, exec.Temporary(fmt.Errorf("volume %s is not on this node yet; see 'swarmctl volume inspect' for the reason", id))
 	}
 	return path, nil
 }
@@ -239,7 +239,7 @@ func (s *Volumes) place(id string) plugin.Place { return plugin.Place(filepath.J
 func (s *Volumes) Describe(ctx context.Context) []*api.NodeCSIInfo {
 	infos, err := s.drivers.describe(ctx)
 	if err != nil {
-		s.cfg.Log.Warn("storage drivers cannot be found", "error", err)
+		s.cfg.Log.Warn("failed to list CSI drivers", "error", err)
 	}
 	return infos
 }

@@ -34,7 +34,7 @@ func (s *Volumes) work(ctx context.Context, v *volume) {
 			continue
 		}
 		if ctx.Err() == nil {
-			s.cfg.Log.Warn("a volume is held up by its driver", "volume.id", v.id, "leaving", leaving, "after", pause, "error", err)
+			s.cfg.Log.Warn("CSI driver call failed, will retry", "volume.id", v.id, "leaving", leaving, "after", pause, "error", err)
 			await(ctx, v, pause)
 			pause = min(2*pause, lastPause)
 		}

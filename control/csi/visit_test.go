@@ -87,7 +87,7 @@ func TestAVolumeSaysWhyItWaits(t *testing.T) {
 		"attached": "driver dir, ControllerPublishVolume: out of order",
 		"created":  "driver dir, CreateVolume: out of order",
 		"deleted":  "driver dir, DeleteVolume: out of order",
-		"nowhere":  "there is no plugin gone",
+		"nowhere":  "plugin gone not found",
 		"lonely":   "does not run on the node",
 	} {
 		if got := s.volume(id).GetPublishStatus()[0].GetMessage(); !strings.Contains(got, want) {
@@ -113,7 +113,7 @@ func TestAVolumeSaysWhyItWaits(t *testing.T) {
 	if got := s.volume("created").GetPublishStatus(); len(got) > 0 {
 		t.Errorf("created: %v", got)
 	}
-	if got := s.volume("liar"); got.GetVolumeInfo() != nil || !strings.Contains(got.GetPublishStatus()[0].GetMessage(), "gives it no ID") {
+	if got := s.volume("liar"); got.GetVolumeInfo() != nil || !strings.Contains(got.GetPublishStatus()[0].GetMessage(), "has no volume ID") {
 		t.Errorf("a volume without an ID is %v", got)
 	}
 }

@@ -17,7 +17,7 @@ func main() {
 	err := driver.Run(ctx, os.Args[1:], os.Stdout)
 	stop()
 	if err != nil && !errors.Is(err, flag.ErrHelp) {
-		slog.Error("csi-dir ends", "error", err)
+		slog.Error("csi-dir failed", "error", err)
 		os.Exit(1)
 	}
 }

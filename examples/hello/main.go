@@ -16,11 +16,11 @@ import (
 )
 
 func main() {
-	greeting := flag.String("greeting", "Hello from Skep", "what to say")
-	name := flag.String("name", cmp.Or(os.Getenv("SKEP_TASK_NAME"), "hello"), "who says it")
+	greeting := flag.String("greeting", "Hello from Skep", "greeting to respond with")
+	name := flag.String("name", cmp.Or(os.Getenv("SKEP_TASK_NAME"), "hello"), "name to include in the response")
 	flag.Parse()
 	if err := serve(*greeting, *name, cmp.Or(os.Getenv("PORT"), "8080")); err != nil {
-		slog.Error("hello ends", "error", err)
+		slog.Error("hello failed", "error", err)
 		os.Exit(1)
 	}
 }
@@ -38,20 +38,20 @@ func serve(greeting, name, port string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%s listens on %s\n", name, listener.Addr())
+	fmt.Printf("%s listening on %s\n", name, listener.Addr())
 	drained := make(chan struct{})
 	context.AfterFunc(ctx, func() {
 		defer close(drained)
 		grace, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		if err := server.Shutdown(grace); err != nil {
-			slog.Warn("open requests are cut off", "error", err)
+			slog.Warn("shutdown timed out with requests in flight", "error", err)
 		}
 	})
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	<-drained // Serve returns when the shutdown begins, not when it is over
-	fmt.Println(name, "ends")
+	fmt.Println(name, "stopped")
 	return nil
 }

@@ -66,7 +66,7 @@ func (p *Plugins) Check(ctx context.Context, driver string) error {
 	}
 	var is struct{ Implements []string }
 	if json.Unmarshal(answer, &is) == nil && len(is.Implements) > 0 && !slices.Contains(is.Implements, capability) {
-		return model.Errorf(model.Precondition, "driver %.80q provides no secrets: it says that it is for %.200q; name one that is a %s",
+		return model.Errorf(model.Precondition, "driver %.80q does not provide secrets: it implements %.200q; use a %s plugin",
 			driver, is.Implements, capability)
 	}
 	return nil
@@ -83,9 +83,9 @@ func (p *Plugins) Secret(ctx context.Context, secret *api.Secret, task *api.Task
 	var answer response
 	switch err := json.Unmarshal(body, &answer); {
 	case err != nil:
-		return nil, fmt.Errorf("driver %q answers what is no JSON of a secret; look at its log", driver)
+		return nil, fmt.Errorf("driver %q returned an invalid response; check its log", driver)
 	case answer.Err != "":
-		return nil, fmt.Errorf("driver %q refuses it: %.*s", driver, maxText, answer.Err)
+		return nil, fmt.Errorf("driver %q returned an error: %.*s", driver, maxText, answer.Err)
 	case len(answer.Value) == 0:
 		return nil, fmt.Errorf("driver %q answers without a value; is the secret there?", driver)
 	case len(answer.Value) > model.MaxSecretSize:
@@ -104,13 +104,13 @@ func (p *Plugins) Secret(ctx context.Context, secret *api.Secret, task *api.Task
 func (p *Plugins) call(ctx context.Context, driver, method string, request any) ([]byte, error) {
 	socket, err := p.dir.Socket(driver)
 	if err != nil {
-		return nil, fmt.Errorf("the manager that leads cannot ask for secrets: %w", err)
+		return nil, fmt.Errorf("find secret provider on the leader: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	body, err := json.Marshal(request)
 	if err != nil {
-		return nil, fmt.Errorf("ask driver %q: %w", driver, err)
+		return nil, fmt.Errorf("encode request for driver %q: %w", driver, err)
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+driver+"/"+method, bytes.NewReader(body))
 	if err != nil || r.URL.Hostname() != driver {
@@ -136,15 +136,15 @@ func (p *Plugins) call(ctx context.Context, driver, method string, request any) 
 // unreachable says why a plugin did not answer.
 func unreachable(driver, socket string, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("driver %q does not answer in time; look at the plugin behind %s", driver, socket)
+		return fmt.Errorf("driver %q timed out; check the plugin at %s", driver, socket)
 	}
 	var op *net.OpError
 	if errors.As(err, &op) {
 		err = op.Err
 	}
-	return fmt.Errorf("driver %q cannot be asked (%w); start the plugin behind %s again", driver, err, socket)
+	return fmt.Errorf("driver %q is unreachable (%w); restart the plugin at %s", driver, err, socket)
 }
 
 func errTooLarge(driver string) error {
-	return fmt.Errorf("driver %q answers with too much: a secret has up to %d bytes; have it give a smaller one", driver, model.MaxSecretSize)
+	return fmt.Errorf("driver %q returned a value that is too large: the limit is %d bytes", driver, model.MaxSecretSize)
 }

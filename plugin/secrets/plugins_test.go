@@ -111,15 +111,15 @@ func TestADriverThatGivesNothingIsAnErrorWithoutAValue(t *testing.T) {
 		answer string
 		want   string
 	}{
-		"refuses":               {`{"Err": "no policy for web"}`, `driver "vault" refuses it: no policy for web`},
+		"refuses":               {`{"Err": "no policy for web"}`, `driver "vault" returned an error: no policy for web`},
 		"no value":              {`{}`, "without a value"},
 		"an empty value":        {`{"Value": ""}`, "without a value"},
-		"no JSON":               {`hunter2`, "no JSON of a secret"},
-		"a value in the clear":  {`{"Value": "hunter2!"}`, "no JSON of a secret"},
-		"a value of other type": {`{"Value": {"hunter2": 1}}`, "no JSON of a secret"},
-		"too large":             {`{"Value": "` + strings.Repeat("hunter2A", 128_000) + `"}`, "up to 511999 bytes"},
-		"just too large":        {`{"Value": "` + strings.Repeat("hunt", 170_667) + `"}`, "up to 511999 bytes"},
-		"without end":           {"", "up to 511999 bytes"},
+		"no JSON":               {`hunter2`, "invalid response"},
+		"a value in the clear":  {`{"Value": "hunter2!"}`, "invalid response"},
+		"a value of other type": {`{"Value": {"hunter2": 1}}`, "invalid response"},
+		"too large":             {`{"Value": "` + strings.Repeat("hunter2A", 128_000) + `"}`, "limit is 511999 bytes"},
+		"just too large":        {`{"Value": "` + strings.Repeat("hunt", 170_667) + `"}`, "limit is 511999 bytes"},
+		"without end":           {"", "limit is 511999 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -144,7 +144,7 @@ func TestADriverThatHangsIsLeftAlone(t *testing.T) {
 	plugins := secrets.New(serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := plugins.Secret(ctx, secret(), task()); err == nil || !strings.Contains(err.Error(), "does not answer in time") {
+	if _, err := plugins.Secret(ctx, secret(), task()); err == nil || !strings.Contains(err.Error(), "timed out") {
 		t.Errorf("got error %v", err)
 	}
 }
@@ -158,10 +158,10 @@ func TestOnlyWhatProvidesSecretsIsADriverOfThem(t *testing.T) {
 	}{
 		"a provider":                          {"vault", `{"Implements": ["secretprovider"]}`, http.StatusOK, ""},
 		"one that does not know the question": {"vault", "404 page not found", http.StatusNotFound, ""},
-		"a driver of volumes":                 {"vault", `{"Implements": ["VolumeDriver"]}`, http.StatusOK, "provides no secrets"},
-		"nobody":                              {"other", "", http.StatusOK, "the manager that leads cannot ask for secrets: there is no plugin other: nothing is at"},
-		"another one's name in a path":        {"vault/../other", "", http.StatusOK, "is no name of a plugin"},
-		"another one's name in a URL":         {"other@vault", "", http.StatusOK, "there is no plugin other@vault"},
+		"a driver of volumes":                 {"vault", `{"Implements": ["VolumeDriver"]}`, http.StatusOK, "does not provide secrets"},
+		"nobody":                              {"other", "", http.StatusOK, "on the leader: plugin other not found: no socket at"},
+		"another one's name in a path":        {"vault/../other", "", http.StatusOK, "invalid plugin name"},
+		"another one's name in a URL":         {"other@vault", "", http.StatusOK, "plugin other@vault not found"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -140,7 +140,7 @@ func TestAnEngineThatDoesNotAnswerIsWaitedFor(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, err := range map[string]error{"prepare": c.Prepare(t.Context()), "wait": c.Wait(t.Context()), "remove": c.Remove(t.Context())} {
-		if !exec.IsTemporary(err) || !strings.Contains(err.Error(), "does not answer") {
+		if !exec.IsTemporary(err) || !strings.Contains(err.Error(), "is unreachable") {
 			t.Errorf("%s: got %v, want an error for now", name, err)
 		}
 	}

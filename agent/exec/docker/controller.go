@@ -106,7 +106,7 @@ func (c *controller) Start(ctx context.Context) error {
 			return true, nil // Wait tells how it ended, should it have
 		case !now.State.Running:
 			if ended := exit(now.State); ended != nil {
-				return false, fmt.Errorf("ended before it was healthy: %w", ended)
+				return false, fmt.Errorf("exited before becoming healthy: %w", ended)
 			}
 			return true, nil // it did what it had to, faster than it was asked about it
 		}

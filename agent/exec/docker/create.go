@@ -62,10 +62,10 @@ func (c *controller) create(ctx context.Context) error {
 		return explain(ctx, "create the container", err)
 	}
 	if missing != nil {
-		c.executor.log.Warn("an image could not be pulled; the one that this node has is used", slog.String("task.id", c.id), slog.Any("error", missing))
+		c.executor.log.Warn("image pull failed, using the local image", slog.String("task.id", c.id), slog.Any("error", missing))
 	}
 	for _, warning := range created.Warnings {
-		c.executor.log.Warn("the engine warns about a container", slog.String("task.id", c.id), slog.String("warning", warning))
+		c.executor.log.Warn("container created with a warning", slog.String("task.id", c.id), slog.String("warning", warning))
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (c *controller) taken(ctx context.Context) error {
 	}
 	_, err := c.executor.engine.ContainerInspect(ctx, c.container, client.ContainerInspectOptions{})
 	if errdefs.IsNotFound(err) {
-		return exec.Temporary(fmt.Errorf("container %s is just being made or removed", c.container))
+		return exec.Temporary(fmt.Errorf("container %s is being created or removed", c.container))
 	}
-	return fmt.Errorf("another container of this engine is called %s; remove that one, or give the service another name", c.container)
+	return fmt.Errorf("container name %s is already in use; remove that container or give the service another name", c.container)
 }

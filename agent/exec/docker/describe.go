@@ -18,7 +18,7 @@ import (
 func (e *Executor) Describe(ctx context.Context) (*api.NodeDescription, error) {
 	found, err := e.engine.Info(ctx, client.InfoOptions{})
 	if err != nil {
-		return nil, explain(ctx, "ask the engine what it has", err)
+		return nil, explain(ctx, "get engine info", err)
 	}
 	managed, err := e.engine.PluginList(ctx, client.PluginListOptions{})
 	if err != nil {

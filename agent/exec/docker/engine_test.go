@@ -149,7 +149,7 @@ func TestAContainerOfSomebodyElseIsLeftAlone(t *testing.T) {
 	second.Annotations = first.Annotations
 	c := start(t, e, first, exectest.Dependencies{})
 	other := control(t, e, second, exectest.Dependencies{})
-	if err := other.Prepare(t.Context()); err == nil || exec.IsTemporary(err) || !strings.Contains(err.Error(), "another container") {
+	if err := other.Prepare(t.Context()); err == nil || exec.IsTemporary(err) || !strings.Contains(err.Error(), "already in use") {
 		t.Errorf("prepare: got %v, want that the name is taken", err)
 	}
 	if err := other.Remove(t.Context()); err != nil {

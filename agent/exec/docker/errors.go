@@ -23,7 +23,7 @@ func explain(ctx context.Context, doing string, err error) error {
 	case context.Cause(ctx) != nil:
 		return context.Cause(ctx)
 	case !answered(err):
-		return exec.Temporary(fmt.Errorf("%s: the Docker Engine of this node does not answer (%w); start it, the task goes on then", doing, err))
+		return exec.Temporary(fmt.Errorf("%s: this node's Docker Engine is unreachable (%w); the task will continue once it is started", doing, err))
 	}
 	return fmt.Errorf("%s: %s", doing, strings.TrimPrefix(err.Error(), "Error response from daemon: "))
 }

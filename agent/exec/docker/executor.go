@@ -60,7 +60,7 @@ func New(config Config) (*Executor, error) {
 	}
 	engine, err := client.New(options...)
 	if err != nil {
-		return nil, fmt.Errorf("find the Docker Engine: %w; look at DOCKER_HOST and its kin in the environment of swarmd", err)
+		return nil, fmt.Errorf("configure the Docker client: %w; check DOCKER_HOST and the other DOCKER_ variables in swarmd's environment", err)
 	}
 	e := &Executor{config: config, engine: engine, log: config.Log}
 	if e.log == nil {
@@ -84,7 +84,7 @@ func (e *Executor) SetNetworkBootstrapKeys([]*api.EncryptionKey) error { return 
 // Controller implements exec.Executor. The error says why this executor can never run the task.
 func (e *Executor) Controller(task *api.Task, deps exec.Dependencies) (exec.Controller, error) {
 	if id := task.GetId(); !validID(id) {
-		return nil, fmt.Errorf("task ID %q cannot be the name of a directory", id)
+		return nil, fmt.Errorf("task ID %q is not a valid directory name", id)
 	}
 	if err := check(task); err != nil {
 		return nil, err

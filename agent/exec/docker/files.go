@@ -93,7 +93,7 @@ func (r references) file(dir string, t *api.FileTarget, s stored) (file, error) 
 func number(text string) (int, error) {
 	n, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 31)
 	if err != nil {
-		return 0, fmt.Errorf("its owner %q is not a number, and this node does not know the users of the image; give uid and gid as numbers", text)
+		return 0, fmt.Errorf("owner %q is not a number; names from the image cannot be resolved, so use a numeric uid and gid", text)
 	}
 	return int(n), nil
 }
@@ -142,7 +142,7 @@ func (r references) credentials() ([]string, error) {
 func (e *Executor) makeFilesDir() error {
 	dir := e.config.FilesDir
 	if dir == "" {
-		return errors.New("there is no file system in memory that secrets and configs could go to; mount a tmpfs on /dev/shm or /run that swarmd may write to")
+		return errors.New("no tmpfs for secrets and configs; mount one that swarmd can write to on /run or /dev/shm")
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -152,7 +152,7 @@ func (e *Executor) makeFilesDir() error {
 		return err
 	}
 	if s, ok := info.Sys().(*syscall.Stat_t); !ok || !info.IsDir() || int(s.Uid) != os.Geteuid() || info.Mode().Perm() != 0o700 {
-		return fmt.Errorf("%s is not a directory of swarmd alone, and secrets must not go there; remove it", dir)
+		return fmt.Errorf("cannot store secrets in %s: it is not a directory private to swarmd; remove it", dir)
 	}
 	return nil
 }
@@ -185,7 +185,7 @@ func (f file) write(name string) error {
 		return err
 	}
 	if err := os.Lchown(name, f.uid, f.gid); err != nil {
-		return fmt.Errorf("give %s to user %d and group %d: %w; run swarmd as root", f.target, f.uid, f.gid, err)
+		return fmt.Errorf("change owner of %s to %d:%d: %w; run swarmd as root", f.target, f.uid, f.gid, err)
 	}
 	return os.Chmod(name, f.mode)
 }

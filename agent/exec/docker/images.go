@@ -39,7 +39,7 @@ func (e *Executor) brought(id string) {
 		return
 	}
 	if err := errors.Join(os.MkdirAll(e.config.ImagesDir, 0o700), os.WriteFile(e.record(id), nil, 0o600)); err != nil {
-		e.log.Warn("an image was pulled that will not be removed", slog.String("image", id), slog.Any("error", err))
+		e.log.Warn("failed to record pulled image, it will not be pruned", slog.String("image", id), slog.Any("error", err))
 	}
 }
 
@@ -50,7 +50,7 @@ func (e *Executor) used(id string) {
 	}
 	now := time.Now()
 	if err := os.Chtimes(e.record(id), now, now); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		e.log.Warn("it cannot be noted that an image is in use", slog.String("image", id), slog.Any("error", err))
+		e.log.Warn("failed to record image use", slog.String("image", id), slog.Any("error", err))
 	}
 }
 
@@ -61,7 +61,7 @@ func (e *Executor) tidy(ctx context.Context) {
 	}
 	records, err := os.ReadDir(e.config.ImagesDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		e.log.Warn("images that were pulled cannot be listed", slog.Any("error", err))
+		e.log.Warn("failed to list pulled images", slog.Any("error", err))
 	}
 	for _, r := range records {
 		if info, err := r.Info(); err != nil || time.Since(info.ModTime()) < keepImages {
@@ -77,7 +77,7 @@ func (e *Executor) tidy(ctx context.Context) {
 			err = nil
 		}
 		if err != nil {
-			e.log.Warn("an image that nobody uses was not removed", slog.String("image", id), slog.Any("error", err))
+			e.log.Warn("failed to remove unused image", slog.String("image", id), slog.Any("error", err))
 		}
 	}
 }

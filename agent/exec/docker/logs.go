@@ -101,7 +101,7 @@ func framed(in *bufio.Reader) (exec.LogMessage, error) {
 	}
 	size := binary.BigEndian.Uint32(head[4:])
 	if size > largestFrame {
-		return exec.LogMessage{}, fmt.Errorf("a message of %d bytes, which no engine sends", size)
+		return exec.LogMessage{}, fmt.Errorf("log frame of %d bytes exceeds the limit of 1 MiB", size)
 	}
 	text := make([]byte, size)
 	if _, err := io.ReadFull(in, text); err != nil {

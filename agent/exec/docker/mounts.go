@@ -67,7 +67,7 @@ func volumes(task *api.Task, spec *api.ContainerSpec, deps exec.Dependencies) ([
 		}
 		given := slices.IndexFunc(task.GetVolumes(), func(v *api.VolumeAttachment) bool { return v.GetTarget() == m.GetTarget() })
 		if given < 0 {
-			return nil, fmt.Errorf("no volume was chosen for the mount of %s at %s; the managers do that when they place the task", m.GetSource(), m.GetTarget())
+			return nil, fmt.Errorf("the scheduler assigned no volume to the mount of %s at %s", m.GetSource(), m.GetTarget())
 		}
 		path, err := deps.Volume(task.GetVolumes()[given].GetId())
 		if err != nil {
@@ -86,12 +86,12 @@ func understood(all []mount.Mount, version string) error {
 			used        bool
 			name, since string
 		}{
-			{m.BindOptions != nil && m.BindOptions.ReadOnlyForceRecursive, "read-only all the way down", "1.44"},
-			{m.VolumeOptions != nil && m.VolumeOptions.Subpath != "", "a path inside the volume", "1.45"},
-			{m.TmpfsOptions != nil && len(m.TmpfsOptions.Options) > 0, "options of tmpfs", "1.46"},
+			{m.BindOptions != nil && m.BindOptions.ReadOnlyForceRecursive, "recursive read-only", "1.44"},
+			{m.VolumeOptions != nil && m.VolumeOptions.Subpath != "", "a volume subpath", "1.45"},
+			{m.TmpfsOptions != nil && len(m.TmpfsOptions.Options) > 0, "tmpfs options", "1.46"},
 		} {
 			if option.used && versions.LessThan(version, option.since) {
-				return fmt.Errorf("the mount at %s asks for %s, which the engine of this node does not know (it speaks API %s, and %s is needed); update the engine, or leave that out", m.Target, option.name, version, option.since)
+				return fmt.Errorf("the mount at %s uses %s, which this node's engine does not support (it has API %s, and %s is needed); upgrade the engine or remove the option", m.Target, option.name, version, option.since)
 			}
 		}
 	}

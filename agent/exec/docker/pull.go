@@ -76,5 +76,5 @@ func (p *progress) note(m jsonstream.Message) {
 	for _, layer := range p.layers {
 		current, total = current+layer.Current, total+layer.Total
 	}
-	p.log.Info("an image is being pulled", slog.Int64("bytes", current), slog.Int64("of", total))
+	p.log.Info("pulling image", slog.Int64("bytes", current), slog.Int64("of", total))
 }

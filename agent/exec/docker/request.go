@@ -30,16 +30,16 @@ func check(task *api.Task) error {
 		return fmt.Errorf("unsupported runtime %s: this node runs containers only; place the task on a node that runs it (node.plugins)", model.RuntimeOf(task.GetSpec()))
 	}
 	if spec.GetImage() == "" {
-		return fmt.Errorf("the container has no image; name one, such as nginx:1.27")
+		return fmt.Errorf("the container has no image; specify one, such as nginx:1.27")
 	}
 	networks := task.GetNetworks()
 	for _, a := range networks {
 		if _, ok := a.GetNetwork().GetSpec().GetAnnotations().GetLabels()[model.PredefinedLabel]; !ok {
-			return fmt.Errorf("network %s can be had only of engines that joined the swarm themselves; place the task on one of these, or use the network bridge or host", a.GetNetwork().GetSpec().GetAnnotations().GetName())
+			return fmt.Errorf("network %s is only available on Docker Engines that joined the swarm themselves; place the task on such a node, or use the bridge or host network", a.GetNetwork().GetSpec().GetAnnotations().GetName())
 		}
 	}
 	if len(networks) > 1 {
-		return fmt.Errorf("the task is on %d networks of its node, and a container can be on one of these; choose bridge or host", len(networks))
+		return fmt.Errorf("the task is attached to %d node-local networks, but only one is allowed; choose bridge or host", len(networks))
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func request(task *api.Task, spec *api.ContainerSpec, data template.Data) (clien
 	for _, text := range spec.GetDnsConfig().GetNameservers() {
 		server, err := netip.ParseAddr(text)
 		if err != nil {
-			return client.ContainerCreateOptions{}, fmt.Errorf("name server %q is not an address; write it as 10.1.0.1", text)
+			return client.ContainerCreateOptions{}, fmt.Errorf("name server %q is not an IP address, such as 10.1.0.1", text)
 		}
 		host.DNS = append(host.DNS, server)
 	}

@@ -22,7 +22,7 @@ func (c *controller) look(ctx context.Context) (*container.InspectResponse, erro
 	case errdefs.IsNotFound(err):
 		return nil, nil
 	case err != nil:
-		return nil, explain(ctx, "look at the container", err)
+		return nil, explain(ctx, "inspect the container", err)
 	case found.Container.Config.Labels[labelTaskID] != c.id:
 		return nil, nil // somebody else's, of the same name
 	}
@@ -57,14 +57,14 @@ func (c *controller) follow(ctx context.Context, done func(now *container.Inspec
 		select {
 		case <-events.Messages:
 		case err := <-events.Err:
-			return explain(ctx, "follow the container", err)
+			return explain(ctx, "watch container events", err)
 		}
 	}
 }
 
 // gone is what becomes of a task whose container is not there.
 func (c *controller) gone() error {
-	return fmt.Errorf("container %s is not there: it was removed by somebody else, or never made", c.container)
+	return fmt.Errorf("container %s not found: it was removed externally or never created", c.container)
 }
 
 // exit is how a container ended as Wait says it.
@@ -75,7 +75,7 @@ func exit(state *container.State) error {
 	case state.Error != "":
 		return &exec.ExitError{Code: state.ExitCode, Cause: errors.New(state.Error)}
 	case state.OOMKilled:
-		return &exec.ExitError{Code: state.ExitCode, Cause: errors.New("out of memory: it needed more than its limit; raise the limit of memory, or make it use less")}
+		return &exec.ExitError{Code: state.ExitCode, Cause: errors.New("out of memory: the task exceeded its memory limit; raise the limit or reduce its usage")}
 	}
 	return &exec.ExitError{Code: state.ExitCode}
 }

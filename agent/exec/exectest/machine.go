@@ -53,7 +53,7 @@ func (d Dependencies) Secret(id string) (*api.Secret, error) {
 	if secret, ok := d.Secrets[id]; ok {
 		return secret, nil
 	}
-	return nil, fmt.Errorf("secret %s is not among the task's", id)
+	return nil, fmt.Errorf("secret %s not found", id)
 }
 
 // Config implements exec.Dependencies.
@@ -61,7 +61,7 @@ func (d Dependencies) Config(id string) (*api.Config, error) {
 	if config, ok := d.Configs[id]; ok {
 		return config, nil
 	}
-	return nil, fmt.Errorf("config %s is not among the task's", id)
+	return nil, fmt.Errorf("config %s not found", id)
 }
 
 // Volume implements exec.Dependencies.
@@ -69,5 +69,5 @@ func (d Dependencies) Volume(id string) (string, error) {
 	if path, ok := d.Volumes[id]; ok {
 		return path, nil
 	}
-	return "", exec.Temporary(fmt.Errorf("volume %s is not there yet", id))
+	return "", exec.Temporary(fmt.Errorf("volume %s is not mounted yet", id))
 }

@@ -21,26 +21,26 @@ func Run(t *testing.T, boot func(t *testing.T) Machine) {
 		name string
 		test func(*testing.T, Machine)
 	}{
-		{"a node says what it can run", describes},
+		{"Describe lists a runtime", describes},
 		{"a task runs until it is shut down", runsUntilShutDown},
-		{"every verb can be repeated", repeats},
-		{"the exit code is told, as often as it is asked for", tellsExitCode},
-		{"what cannot be prepared says why and leaves nothing", refuses},
-		{"waiting can be cancelled and taken up again", cancelsWait},
+		{"operations are idempotent", repeats},
+		{"Wait returns the exit code repeatedly", tellsExitCode},
+		{"Prepare fails permanently", refuses},
+		{"Wait can be cancelled and resumed", cancelsWait},
 		{"a shutdown can be cancelled and the task terminated", cancelsShutdown},
-		{"no verb begins when its context has ended", honoursEndedContext},
-		{"what never started can be shut down and removed", stopsWhatNeverStarted},
+		{"operations reject a cancelled context", honoursEndedContext},
+		{"an unstarted task can be shut down and removed", stopsWhatNeverStarted},
 		{"removing a task stops it", removesWhatRuns},
-		{"an update is taken at any time", updates},
-		{"a closed controller does nothing, and leaves its task alone", closes},
-		{"a restarted agent adopts what runs", adopts},
-		{"a restarted agent adopts what was prepared", adoptsPrepared},
-		{"a restarted agent learns how a task ended", adoptsEnded},
-		{"the ports that a node chose are told", tellsPorts},
+		{"Update works in any state", updates},
+		{"Close leaves the task running", closes},
+		{"a restarted agent adopts a running task", adopts},
+		{"a restarted agent adopts a prepared task", adoptsPrepared},
+		{"a restarted agent reports an exited task", adoptsEnded},
+		{"PortStatus reports dynamic ports", tellsPorts},
 		{"output can be read until the task is removed", keepsOutput},
-		{"who follows a task from before its start misses nothing", followsFromBefore},
-		{"the machine of Next leads through a whole life", leadsThroughLife},
-		{"tasks do not get in each other's way", runsManyAtOnce},
+		{"following logs before the start misses nothing", followsFromBefore},
+		{"Next drives the full lifecycle", leadsThroughLife},
+		{"tasks run concurrently", runsManyAtOnce},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -112,7 +112,7 @@ func hear(t *testing.T, c exec.Controller) {
 	t.Helper()
 	logger, ok := c.(exec.Logger)
 	if !ok {
-		t.Fatal("the controller is no Logger")
+		t.Fatal("the controller does not implement exec.Logger")
 	}
 	for _, err := range logger.Logs(contextOf(t), exec.LogOptions{Follow: true}) {
 		if err != nil {
@@ -120,7 +120,7 @@ func hear(t *testing.T, c exec.Controller) {
 		}
 		return
 	}
-	t.Fatal("the task ended and has written nothing")
+	t.Fatal("the task exited without output")
 }
 
 func pid(t *testing.T, c exec.Controller) int32 {
@@ -132,7 +132,7 @@ func status(t *testing.T, c exec.Controller) *api.ContainerStatus {
 	t.Helper()
 	s, ok := c.(exec.ContainerStatuser)
 	if !ok {
-		t.Fatal("the controller is no ContainerStatuser")
+		t.Fatal("the controller does not implement exec.ContainerStatuser")
 	}
 	status, err := s.ContainerStatus(contextOf(t))
 	if err != nil {
@@ -202,7 +202,7 @@ func repeats(t *testing.T, m Machine) {
 		}
 	}
 	if after := pid(t, c); after != before {
-		t.Errorf("pid %d, then %d: it was started anew", before, after)
+		t.Errorf("pid %d, then %d: the task was restarted", before, after)
 	}
 	for _, verb := range []struct {
 		name string
@@ -233,7 +233,7 @@ func tellsExitCode(t *testing.T, m Machine) {
 			t.Errorf("container status: got exit code %d, want %d", got, code)
 		}
 		if err := c.Shutdown(contextOf(t)); err != nil {
-			t.Errorf("shutdown of what has ended: %v", err)
+			t.Errorf("shutdown of an exited task: %v", err)
 		}
 	}
 }
@@ -270,7 +270,7 @@ func cancelsWait(t *testing.T, m Machine) {
 		t.Fatalf("shutdown: %v", err)
 	}
 	if err := <-result; exec.IsTemporary(err) {
-		t.Errorf("wait: got %v, want how it ended", err)
+		t.Errorf("wait: got %v, want the exit status", err)
 	}
 }
 
@@ -289,7 +289,7 @@ func cancelsShutdown(t *testing.T, m Machine) {
 		t.Fatalf("terminate: %v", err)
 	}
 	if err := c.Wait(contextOf(t)); exec.IsTemporary(err) {
-		t.Errorf("wait: got %v, want how it ended", err)
+		t.Errorf("wait: got %v, want the exit status", err)
 	}
 }
 
@@ -355,7 +355,7 @@ func removesWhatRuns(t *testing.T, m Machine) {
 		t.Fatalf("remove: %v", err)
 	}
 	if err := <-result; exec.IsTemporary(err) {
-		t.Errorf("wait: got %v, want how it ended", err)
+		t.Errorf("wait: got %v, want the exit status", err)
 	}
 	if err := c.Close(); err != nil {
 		t.Fatalf("close: %v", err)
@@ -435,7 +435,7 @@ func adopts(t *testing.T, m Machine) {
 		t.Fatalf("shutdown: %v", err)
 	}
 	if err := <-result; exec.IsTemporary(err) {
-		t.Errorf("wait: got %v, want how it ended", err)
+		t.Errorf("wait: got %v, want the exit status", err)
 	}
 }
 
@@ -486,7 +486,7 @@ func keepsOutput(t *testing.T, m Machine) {
 	wantExit(t, c.Wait(contextOf(t)), 0)
 	logger, ok := c.(exec.Logger)
 	if !ok {
-		t.Fatal("the controller is no Logger")
+		t.Fatal("the controller does not implement exec.Logger")
 	}
 	for want, options := range map[string]exec.LogOptions{
 		"one two three": {Follow: true},
@@ -518,7 +518,7 @@ func followsFromBefore(t *testing.T, m Machine) {
 	prepared(t, c)
 	logger, ok := c.(exec.Logger)
 	if !ok {
-		t.Fatal("the controller is no Logger")
+		t.Fatal("the controller does not implement exec.Logger")
 	}
 	read := make(chan string)
 	go func() {

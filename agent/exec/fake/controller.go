@@ -224,5 +224,5 @@ func (c *controller) failure(verb exec.Verb) error {
 	case c.task.script.Err != nil:
 		return c.task.script.Err
 	}
-	return errors.New("the script says that this fails")
+	return errors.New("scripted failure")
 }

@@ -112,7 +112,7 @@ func (c *controller) becomeHealthy(ctx context.Context, i *instance) error {
 		return nil
 	case errors.Is(err, errEnded):
 		if failed := i.exit.err(); failed != nil {
-			return fmt.Errorf("ended before it was healthy: %w", failed)
+			return fmt.Errorf("exited before becoming healthy: %w", failed)
 		}
 		return nil // it did what it had to, faster than it was asked about it
 	case context.Cause(ctx) != nil:
@@ -136,7 +136,7 @@ func (c *controller) Wait(ctx context.Context) error {
 	}
 	check, err := c.health()
 	if err != nil {
-		c.executor.log.Warn("the health of a task cannot be checked", "task.id", c.id(), "err", err)
+		c.executor.log.Warn("failed to set up health check", "task.id", c.id(), "err", err)
 	}
 	if check != nil {
 		probing, cancel := whileRuns(ctx, i)
@@ -155,7 +155,7 @@ func (c *controller) Wait(ctx context.Context) error {
 }
 
 // errEnded ends the context of what is of use only while the task runs.
-var errEnded = errors.New("the task has ended")
+var errEnded = errors.New("the task has exited")
 
 func whileRuns(ctx context.Context, i *instance) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -286,7 +286,7 @@ func (i *instance) stop(ctx context.Context, patience time.Duration) error {
 		return i.wait(ctx, patience) // for the watcher, which will say how it ended
 	}
 	if err := i.parent.signal(signalStop); err != nil {
-		return fmt.Errorf("ask the parent of task %s to stop it: %w", i.task, err)
+		return fmt.Errorf("send stop request to the shim of task %s: %w", i.task, err)
 	}
 	if err := i.wait(ctx, patience); !errors.Is(err, errPatience) {
 		return err
@@ -303,13 +303,13 @@ func (i *instance) terminate(ctx context.Context) error {
 		return i.wait(ctx, sweepTime+parentTime)
 	}
 	if err := i.parent.signal(signalKill); err != nil {
-		return fmt.Errorf("ask the parent of task %s to kill it: %w", i.task, err)
+		return fmt.Errorf("send kill request to the shim of task %s: %w", i.task, err)
 	}
 	if err := i.wait(ctx, parentTime); !errors.Is(err, errPatience) {
 		return err
 	}
 	if err := i.parent.signal(syscall.SIGKILL); err != nil {
-		return fmt.Errorf("kill the parent of task %s: %w", i.task, err)
+		return fmt.Errorf("kill the shim of task %s: %w", i.task, err)
 	}
 	return i.wait(ctx, sweepTime+parentTime)
 }
@@ -324,7 +324,7 @@ func (i *instance) over() bool {
 }
 
 // errPatience says that something takes too long.
-var errPatience = errors.New("a task does not end")
+var errPatience = errors.New("still running")
 
 func (i *instance) wait(ctx context.Context, patience time.Duration) error {
 	timer := time.NewTimer(patience)

@@ -70,7 +70,7 @@ func New(config Config) (*Executor, error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create the directory of tasks: %w", err)
+		return nil, fmt.Errorf("create the tasks directory: %w", err)
 	}
 	config.Dir = dir
 	if config.FilesDir == "" {
@@ -131,7 +131,7 @@ func (e *Executor) SetNetworkBootstrapKeys([]*api.EncryptionKey) error { return 
 // process that could run anywhere.
 func (e *Executor) Controller(task *api.Task, deps exec.Dependencies) (exec.Controller, error) {
 	if id := task.GetId(); !validID(id) {
-		return nil, fmt.Errorf("task ID %q cannot be the name of a directory", id)
+		return nil, fmt.Errorf("task ID %q is not a valid directory name", id)
 	}
 	spec, err := decode(task)
 	if err != nil {
@@ -185,7 +185,7 @@ func (e *Executor) find(task string) (*instance, error) {
 		return nil, err
 	}
 	if err != nil {
-		e.log.Error("a task left something behind", "task.id", task, "err", err)
+		e.log.Error("failed to clean up after task", "task.id", task, "err", err)
 	}
 	return e.adopt(i)
 }
@@ -207,7 +207,7 @@ func (e *Executor) adopt(i *instance) (*instance, error) {
 	e.instances[i.task] = i
 	e.watchers.Go(func() {
 		if err := i.watch(e.closing); err != nil {
-			e.log.Error("a task left something behind", "task.id", i.task, "err", err)
+			e.log.Error("failed to clean up after task", "task.id", i.task, "err", err)
 		}
 	})
 	return i, nil
@@ -218,14 +218,14 @@ func (e *Executor) forget(task string) error {
 	dir := e.directory(task)
 	var held holdings
 	if _, err := dir.read(holdingsFile, &held); err != nil {
-		e.log.Warn("the record of what a task holds cannot be read", "task.id", task, "err", err)
+		e.log.Warn("failed to read task resource record", "task.id", task, "err", err)
 	}
 	err := held.remove()
 	if err == nil {
 		err = os.RemoveAll(string(dir))
 	}
 	if err != nil {
-		return fmt.Errorf("remove what is left of task %s: %w", task, err)
+		return fmt.Errorf("clean up task %s: %w", task, err)
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -85,7 +85,7 @@ func checkHealth(check *skep.HealthCheck, ports []*api.PortConfig) error {
 			continue
 		}
 		if value := d.AsDuration(); d.CheckValid() != nil || value < 0 || value == 0 && name != "start period" {
-			return fmt.Errorf("health check: %s %v is no time to wait; give more than 0, or leave it out", name, value)
+			return fmt.Errorf("health check: invalid %s %v; use a positive duration or omit it", name, value)
 		}
 	}
 	port, needed := uint32(0), true
@@ -97,7 +97,7 @@ func checkHealth(check *skep.HealthCheck, ports []*api.PortConfig) error {
 		needed = false
 	case *skep.HealthCheck_Http:
 		if path := probe.Http.GetPath(); !strings.HasPrefix(path, "/") {
-			return fmt.Errorf("health check: path %q does not begin with a slash; give one as in /healthz", path)
+			return fmt.Errorf("health check: path %q must begin with a slash, as in /healthz", path)
 		}
 		port = probe.Http.GetPort()
 	case *skep.HealthCheck_Tcp:
@@ -109,7 +109,7 @@ func checkHealth(check *skep.HealthCheck, ports []*api.PortConfig) error {
 		return errors.New("health check: the task has no port to probe; publish one in host mode, or name the port in the check")
 	}
 	if port > 65535 {
-		return fmt.Errorf("health check: there is no port %d; the highest is 65535", port)
+		return fmt.Errorf("health check: invalid port %d; the maximum is 65535", port)
 	}
 	return nil
 }

@@ -119,7 +119,7 @@ func TestATaskThatEndsBeforeItIsHealthyHasFailed(t *testing.T) {
 	if err := c.Prepare(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	wantExit(t, c.Start(t.Context()), 5, "ended before it was healthy")
+	wantExit(t, c.Start(t.Context()), 5, "exited before becoming healthy")
 }
 
 func TestAProbeThatTakesTooLongHasFailedAndIsKilled(t *testing.T) {

@@ -66,7 +66,7 @@ func load(task string, dir directory) (*instance, error) {
 
 // beingStarted is the moment in which an agent died while it started a task.
 func beingStarted(task string) error {
-	return exec.Temporary(fmt.Errorf("task %s is just being started", task))
+	return exec.Temporary(fmt.Errorf("task %s is still starting", task))
 }
 
 // locked reports whether a parent lives that has not said so yet.
@@ -129,7 +129,7 @@ func (i *instance) tryConclude() error {
 }
 
 // errUnread says that it is not known yet how a task ended.
-var errUnread = errors.New("how it ended cannot be read")
+var errUnread = errors.New("cannot read the exit record")
 
 // conclude says how the task ended, now that its parent is gone. With errUnread
 // it has said nothing; another error says what could not be cleared away.
@@ -139,7 +139,7 @@ func (i *instance) conclude() error {
 		return fmt.Errorf("%w: %w", errUnread, err)
 	}
 	if !recorded {
-		err = errors.Join(err, i.recover("its parent process ended without a record: it was killed, or the machine restarted"))
+		err = errors.Join(err, i.recover("its shim exited without recording a status: it was killed, or the machine restarted"))
 		err = errors.Join(err, i.dir.write(exitFile, i.exit))
 	}
 	close(i.ended)

@@ -23,11 +23,11 @@ func (c *controller) prepare() error {
 		return err
 	}
 	if err := os.Mkdir(string(c.dir), 0o700); err != nil && !errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("make the directory of the task: %w", err)
+		return fmt.Errorf("create the task directory: %w", err)
 	}
 	if spec.GetDirectory() == "" && held.Work == "" {
 		if err := c.makeWork(&held, person); err != nil {
-			return fmt.Errorf("make the working directory of the task: %w", err)
+			return fmt.Errorf("create the task's working directory: %w", err)
 		}
 	}
 	if err := mounted(task, c.deps); err != nil {
@@ -69,7 +69,7 @@ func (c *controller) launch() (*instance, error) {
 	if r.Already {
 		i, err := c.executor.find(task.GetId())
 		if err == nil && i == nil {
-			err = fmt.Errorf("task %s has a parent already, but it left no record in %s", task.GetId(), c.dir)
+			err = fmt.Errorf("task %s already has a shim, but there is no record of it in %s", task.GetId(), c.dir)
 		}
 		return i, err
 	}
@@ -135,7 +135,7 @@ func (c *controller) start(task *api.Task, held *holdings) (report, error) {
 		}
 	}
 	if err := e.limiter.make(held.Cgroups, limits.GetNanoCpus(), limits.GetMemoryBytes()); err != nil {
-		return report{}, fmt.Errorf("limit the task: %w", err)
+		return report{}, fmt.Errorf("apply resource limits: %w", err)
 	}
 	plan, err := r.plan(task, c.dir, *held, logLimits{Size: e.config.LogSize, Files: e.config.LogFiles})
 	if err != nil {

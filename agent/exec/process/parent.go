@@ -62,7 +62,7 @@ func parentMain() error {
 
 	var plan plan
 	if err := json.NewDecoder(os.Stdin).Decode(&plan); err != nil {
-		return fmt.Errorf("read the plan: %w; this program is started by swarmd only", err)
+		return fmt.Errorf("read shim configuration: %w; only swarmd should start this program", err)
 	}
 	for n := range plan.Reserved {
 		unix.CloseOnExec(reportFD + 1 + n) // kept while this process lives
@@ -228,11 +228,11 @@ func pipe() (read *os.File, write int, err error) {
 func explainStart(plan plan, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("start %s in %s: %w; one of them, or the interpreter that its first line names, does not exist", plan.Path, plan.Dir, err)
+		return fmt.Errorf("start %s in %s: %w; the program, its interpreter or the directory does not exist", plan.Path, plan.Dir, err)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("start %s in %s: %w; its user needs the right to execute it and to enter the directory", plan.Path, plan.Dir, err)
+		return fmt.Errorf("start %s in %s: %w; the task's user needs permission to execute the program and enter the directory", plan.Path, plan.Dir, err)
 	case errors.Is(err, syscall.ENOEXEC):
-		return fmt.Errorf("start %s: %w; it is no program for this machine, or a script without a first line such as #!/bin/sh", plan.Path, err)
+		return fmt.Errorf("start %s: %w; it is not a binary for this platform, or is a script without a first line such as #!/bin/sh", plan.Path, err)
 	}
 	return fmt.Errorf("start %s: %w", plan.Path, err)
 }
@@ -316,7 +316,7 @@ func (p *parent) finish() error {
 	exit := exitOf(p.status)
 	exit.Time = p.endedAt
 	if exit.Code != 0 && ranOutOfMemory(p.plan.Holdings.Cgroups) {
-		exit.Cause = "out of memory: it needed more than its limit; raise the limit of memory, or make it use less"
+		exit.Cause = "out of memory: the task exceeded its memory limit; raise the limit or reduce its usage"
 	}
 	errs = append(errs, p.plan.Holdings.release(), p.plan.Directory.write(exitFile, exit))
 	return errors.Join(errs...)
@@ -326,7 +326,7 @@ func exitOf(status unix.WaitStatus) exitRecord {
 	if status.Signaled() {
 		return exitRecord{
 			Code:  128 + int(status.Signal()),
-			Cause: fmt.Sprintf("ended by %s", unix.SignalName(status.Signal())),
+			Cause: fmt.Sprintf("killed by %s", unix.SignalName(status.Signal())),
 		}
 	}
 	return exitRecord{Code: status.ExitStatus()}

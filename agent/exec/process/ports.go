@@ -101,7 +101,7 @@ func (p *ports) takeFree(protocol api.PortConfig_Protocol) (reservation, error) 
 		}
 		_ = held.Close()
 	}
-	return reservation{}, fmt.Errorf("no free port from %d to %d on this node; stop what listens there, or publish a number of your own", firstPort, lastPort)
+	return reservation{}, fmt.Errorf("no free port from %d to %d on this node; free one, or publish a fixed port", firstPort, lastPort)
 }
 
 // reserve returns the socket that keeps number from other tasks.

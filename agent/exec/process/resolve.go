@@ -77,17 +77,17 @@ func (r *resolved) findDirectory(dir directory, held holdings) (string, error) {
 		return dir.path(workDir), nil
 	}
 	if !filepath.IsAbs(named) {
-		return "", fmt.Errorf("directory %q is not absolute; begin it with a slash, or leave it out for one of the task's own", named)
+		return "", fmt.Errorf("directory %q is not absolute; begin it with a slash, or omit it to use a private directory", named)
 	}
 	info, err := os.Stat(named)
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("no directory %s on this node; create it, name another, or leave it out for one of the task's own", named)
+		return "", fmt.Errorf("no directory %s on this node; create it, or omit it to use a private directory", named)
 	}
 	if err != nil {
-		return "", fmt.Errorf("look at the directory of the task: %w", err)
+		return "", fmt.Errorf("check the working directory: %w", err)
 	}
 	if !info.IsDir() {
-		return "", fmt.Errorf("%s is no directory; name one, or leave it out for one of the task's own", named)
+		return "", fmt.Errorf("%s is not a directory; choose one, or omit it to use a private directory", named)
 	}
 	return named, nil
 }
@@ -133,13 +133,13 @@ func executable(path string) error {
 		return fmt.Errorf("command not found: %w; install it on this node, or place the task on a node that has it", err)
 	}
 	if err != nil {
-		return fmt.Errorf("look at the command: %w", err)
+		return fmt.Errorf("check the command: %w", err)
 	}
 	if info.IsDir() {
 		return fmt.Errorf("command %s is a directory; name a program", path)
 	}
 	if info.Mode()&0o111 == 0 {
-		return fmt.Errorf("command %s is not executable (mode %v); make it so with chmod +x", path, info.Mode().Perm())
+		return fmt.Errorf("command %s is not executable (mode %v); run chmod +x on it", path, info.Mode().Perm())
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func spawn(plan plan, taken []reservation) (report, error) {
 		Sys:   &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {
-		return report{}, fmt.Errorf("start the parent: %w", err)
+		return report{}, fmt.Errorf("start the shim: %w", err)
 	}
 	// Only the parent holds these ends from here on: that it is gone is an error of
 	// the other ends.
@@ -66,7 +66,7 @@ func spawn(plan plan, taken []reservation) (report, error) {
 		err = json.NewDecoder(answer.read).Decode(&r)
 	}
 	if err != nil {
-		err = errors.Join(fmt.Errorf("the parent does not answer: %w", err), parent.Kill())
+		err = errors.Join(fmt.Errorf("no response from the shim: %w", err), parent.Kill())
 	}
 	if err != nil || r.Already || r.Error != "" {
 		_, waited := parent.Wait()

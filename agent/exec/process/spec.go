@@ -38,7 +38,7 @@ func decode(task *api.Task) (*skep.ProcessSpec, error) {
 	}
 	for _, text := range append([]string{spec.GetCommand(), spec.GetDirectory(), spec.GetUser()}, slices.Concat(spec.GetArgs(), spec.GetEnv())...) {
 		if strings.ContainsRune(text, 0) {
-			return nil, fmt.Errorf("%q contains a zero byte, which no program can be given; leave it out", text)
+			return nil, fmt.Errorf("%q contains a zero byte, which cannot be passed to a program; remove it", text)
 		}
 	}
 	if _, err := signalOf(spec); err != nil {
@@ -46,7 +46,7 @@ func decode(task *api.Task) (*skep.ProcessSpec, error) {
 	}
 	for name, d := range map[string]*durationpb.Duration{"stop grace": spec.GetStopGrace(), "stop delay": spec.GetStopDelay()} {
 		if d != nil && (d.CheckValid() != nil || d.AsDuration() < 0) {
-			return nil, fmt.Errorf("%s %v is no time to wait; give 0 or more", name, d.AsDuration())
+			return nil, fmt.Errorf("invalid %s %v; use 0 or a positive duration", name, d.AsDuration())
 		}
 	}
 	if err := checkHealth(spec.GetHealth(), model.HostPorts(task)); err != nil {
@@ -77,10 +77,10 @@ func checkFiles(references []*skep.FileReference) error {
 	for _, reference := range references {
 		path := model.FileTarget(reference)
 		if !filepath.IsLocal(path) || filepath.Clean(path) == "." {
-			return fmt.Errorf("%s: %q is no name of a file below the task's directory; leave .. out of it and let it be relative", reference.GetName(), path)
+			return fmt.Errorf("%s: invalid target %q; use a relative path without '..'", reference.GetName(), path)
 		}
 		if path = filepath.Clean(path); seen[path] {
-			return fmt.Errorf("%s: another file of this task is called %q too; give one of them another target", reference.GetName(), path)
+			return fmt.Errorf("%s: duplicate target %q; give each file its own target", reference.GetName(), path)
 		}
 		seen[path] = true
 	}
@@ -103,5 +103,5 @@ func signalOf(spec *skep.ProcessSpec) (syscall.Signal, error) {
 	if s := unix.SignalNum(text); s != 0 {
 		return s, nil
 	}
-	return 0, fmt.Errorf("no signal %q; give one as in SIGTERM, SIGINT or SIGQUIT", spec.GetStopSignal())
+	return 0, fmt.Errorf("unknown signal %q; use a name such as SIGTERM, SIGINT or SIGQUIT", spec.GetStopSignal())
 }

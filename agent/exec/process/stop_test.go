@@ -179,7 +179,7 @@ func TestNoTaskOutlivesItsParent(t *testing.T) {
 	if err := syscall.Kill(parentOf(t, pid), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-result; err == nil || !strings.Contains(err.Error(), "parent process ended without a record") {
+	if err := <-result; err == nil || !strings.Contains(err.Error(), "shim exited without recording a status") {
 		t.Errorf("wait: got %v, want that the parent was killed", err)
 	}
 	if alive(pid) {

@@ -298,10 +298,10 @@ func TestWhatCannotRunIsRefusedBeforeItStarts(t *testing.T) {
 		"no group \"nosuchgroup\" on this node":     with(func(s *skep.ProcessSpec) { s.User = "0:nosuchgroup" }),
 		"no directory /no/such/dir on this node":    with(func(s *skep.ProcessSpec) { s.Directory = "/no/such/dir" }),
 		"is not absolute; begin it with a slash":    with(func(s *skep.ProcessSpec) { s.Directory = "relative" }),
-		plain + " is no directory":                  with(func(s *skep.ProcessSpec) { s.Directory = plain }),
+		plain + " is not a directory":                  with(func(s *skep.ProcessSpec) { s.Directory = plain }),
 		"argument 3: expand":                        with(func(s *skep.ProcessSpec) { s.Args = append(s.Args, "{{.Nothing}}") }),
-		"secret nosecret is not among the task's":   with(func(s *skep.ProcessSpec) { s.Secrets = []*skep.FileReference{{Id: "nosecret", Name: "x"}} }),
-		"config noconfig is not among the task's":   with(func(s *skep.ProcessSpec) { s.Configs = []*skep.FileReference{{Id: "noconfig", Name: "x"}} }),
+		"secret nosecret not found":   with(func(s *skep.ProcessSpec) { s.Secrets = []*skep.FileReference{{Id: "nosecret", Name: "x"}} }),
+		"config noconfig not found":   with(func(s *skep.ProcessSpec) { s.Configs = []*skep.FileReference{{Id: "noconfig", Name: "x"}} }),
 	} {
 		c := control(t, newMachine(t).open(t), taskOf(newID(), spec), exectest.Dependencies{})
 		err := c.Prepare(t.Context())
@@ -324,16 +324,16 @@ func TestWhatDescribesNoProcessHasNoController(t *testing.T) {
 		"unsupported runtime (none)":    {Id: "a"},
 		`unsupported runtime "plugin"`:  {Id: "a", Spec: &api.TaskSpec{Runtime: &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: "plugin"}}}},
 		"decode the process spec":       {Id: "a", Spec: &api.TaskSpec{Runtime: &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: "process"}}}},
-		"cannot be the name":            {Id: "../etc"},
+		"not a valid directory name":            {Id: "../etc"},
 		"has no command":                with(func(s *skep.ProcessSpec) { s.Command = "" }),
 		"contains a zero byte":          with(func(s *skep.ProcessSpec) { s.Args = []string{"a\x00b"} }),
-		`no signal "SIGNOTHING"`:        with(func(s *skep.ProcessSpec) { s.StopSignal = "SIGNOTHING" }),
-		"no name of a file below":       with(func(s *skep.ProcessSpec) { s.Secrets = []*skep.FileReference{{Target: "../x"}} }),
-		"another file of this task":     with(func(s *skep.ProcessSpec) { s.Configs = []*skep.FileReference{{Target: "x"}, {Name: "./x"}} }),
+		`unknown signal "SIGNOTHING"`:        with(func(s *skep.ProcessSpec) { s.StopSignal = "SIGNOTHING" }),
+		"invalid target":       with(func(s *skep.ProcessSpec) { s.Secrets = []*skep.FileReference{{Target: "../x"}} }),
+		"duplicate target":     with(func(s *skep.ProcessSpec) { s.Configs = []*skep.FileReference{{Target: "x"}, {Name: "./x"}} }),
 		"has no port to probe": with(func(s *skep.ProcessSpec) {
 			s.Health = &skep.HealthCheck{Probe: &skep.HealthCheck_Tcp{Tcp: &skep.TCPProbe{}}}
 		}),
-		"does not begin with a slash": with(func(s *skep.ProcessSpec) {
+		"must begin with a slash": with(func(s *skep.ProcessSpec) {
 			s.Health = &skep.HealthCheck{Probe: &skep.HealthCheck_Http{Http: &skep.HTTPProbe{Path: "x"}}}
 		}),
 		"the command is empty": with(func(s *skep.ProcessSpec) {
@@ -351,7 +351,7 @@ func TestAProgramThatTheKernelRefusesSaysSo(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "script")
 	for content, want := range map[string]string{
 		"echo no interpreter\n":  "a script without a first line such as #!/bin/sh",
-		"#!/no/such/interpreter": "the interpreter that its first line names, does not exist",
+		"#!/no/such/interpreter": "its interpreter, does not exist",
 	} {
 		if err := os.WriteFile(script, []byte(content), 0o755); err != nil {
 			t.Fatal(err)

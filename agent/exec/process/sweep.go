@@ -29,7 +29,7 @@ func sweep(task string, process identity) error {
 		}
 		for _, h := range left {
 			if !h.waitUntil(deadline) {
-				err = errors.Join(err, fmt.Errorf("kill what task %s left: it does not end", task))
+				err = errors.Join(err, fmt.Errorf("a process of task %s did not exit after SIGKILL", task))
 			}
 			h.close()
 		}

@@ -32,7 +32,7 @@ func findPerson(text string) (person, error) {
 	p := person{account: &account{}}
 	if found == nil {
 		if !grouped {
-			return person{}, fmt.Errorf("user %s has no entry on this node, so its group is not known; name a group too, as in %s:%s", name, name, name)
+			return person{}, fmt.Errorf("user %s has no passwd entry on this node, so its group is unknown; name a group too, as in %s:%s", name, name, name)
 		}
 		if p.account.UID, err = number(name); err != nil {
 			return person{}, err

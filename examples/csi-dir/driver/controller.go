@@ -53,7 +53,7 @@ func (c controller) ControllerPublishVolume(_ context.Context, r *csi.Controller
 		return nil, err
 	}
 	if _, err := os.Stat(c.volume(r.GetVolumeId())); err != nil {
-		return nil, status.Errorf(codes.NotFound, "there is no volume %s", r.GetVolumeId())
+		return nil, status.Errorf(codes.NotFound, "volume %s not found", r.GetVolumeId())
 	}
 	return &csi.ControllerPublishVolumeResponse{}, link(c.volume(r.GetVolumeId()), c.link(r.GetNodeId(), r.GetVolumeId()))
 }

@@ -26,7 +26,7 @@ func (d *driver) link(node, id string) string { return filepath.Join(d.data, "no
 func checkNames(names ...string) error {
 	for _, name := range names {
 		if name == "" || name == "." || name == ".." || name != filepath.Base(name) {
-			return status.Errorf(codes.InvalidArgument, "%q cannot be the name of a directory", name)
+			return status.Errorf(codes.InvalidArgument, "%q is not a valid directory name", name)
 		}
 	}
 	return nil

@@ -18,15 +18,15 @@ import (
 func Run(ctx context.Context, args []string, out io.Writer) error {
 	hostname, _ := os.Hostname() // --node says it where there is none
 	flags := flag.NewFlagSet("csi-dir", flag.ContinueOnError)
-	socket := flags.String("socket", "", "unix socket `FILE` to listen on; NAME.sock makes it driver NAME")
+	socket := flags.String("socket", "", "Unix socket `FILE` to listen on; NAME.sock defines the driver NAME")
 	data := flags.String("data", "", "directory `DIR` that holds the volumes")
-	node := flags.String("node", hostname, "`NAME` of this node, another one for each")
+	node := flags.String("node", hostname, "unique `NAME` of this node")
 	shared := flags.Bool("shared", false, "the data directory is the same on every node")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if *socket == "" || *data == "" || checkNames(*node) != nil {
-		return fmt.Errorf("--socket, --data and --node are needed; csi-dir --help explains them")
+		return fmt.Errorf("--socket, --data and --node are required; see csi-dir --help")
 	}
 	dir, err := filepath.Abs(*data)
 	if err != nil {
@@ -47,6 +47,6 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 	csi.RegisterControllerServer(server, controller{driver: d})
 	csi.RegisterNodeServer(server, nodeSide{driver: d})
 	defer context.AfterFunc(ctx, server.GracefulStop)()
-	fmt.Fprintf(out, "csi-dir listens on %s\n", *socket)
+	fmt.Fprintf(out, "csi-dir listening on %s\n", *socket)
 	return server.Serve(listener)
 }
