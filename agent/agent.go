@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"skep/agent/exec"
 	"skep/api"
@@ -21,58 +20,55 @@ import (
 	"skep/template"
 )
 
-// Config is what an agent is made of.
+// Config configures an Agent.
 type Config struct {
-	// NodeID is this node's. Required.
+	// NodeID is the ID of this node. Required.
 	NodeID string
 	// Executor runs the tasks. Required.
 	Executor exec.Executor
-	// Storage keeps the tasks; nil is a Memory. Its owner closes it after Run.
+	// Storage persists the tasks; nil means a Memory. The caller closes it after Run returns.
 	Storage Storage
-	// Connect returns a connection to a manager for sessions, one after the other. When there is
-	// no other over it, done is called once, with whether the last one was registered and what
-	// ended it. Required.
+	// Connect dials a manager. The agent may run several consecutive sessions on the connection,
+	// and calls done once when it has finished with it. Required.
 	Connect func(ctx context.Context) (conn grpc.ClientConnInterface, done Done, err error)
-	// Notify is called with each message of a session, one at a time; the first of
-	// a session says that the node is registered. Messages are complete: node,
-	// managers, network keys and root CA. It is called with nil when a session has ended. Nil
-	// ignores them.
+	// Notify, if set, is called serially with each session message, and with nil when a session
+	// ends. The first message means that the node is registered. Every message carries the node,
+	// the managers, the network keys and the root CA.
 	Notify func(*api.SessionMessage)
-	// Hostname is what the node calls itself; empty is what the executor says.
+	// Hostname overrides the hostname that the executor reports.
 	Hostname string
-	// TLSInfo is what the description says of the node's certificate. Nil is nothing.
+	// TLSInfo, if set, supplies the certificate details for the node description.
 	TLSInfo func() *api.NodeTLSInfo
-	// PluginDir is where storage drivers listen, and VolumesDir, absolute, where the volumes of the cluster appear
-	// that they bring. Empty: the node has none.
+	// PluginDir is the directory of CSI driver sockets. VolumesDir is the absolute path under
+	// which cluster volumes are mounted. Leave both empty to disable cluster volumes.
 	PluginDir, VolumesDir string
-	// FIPS is what the description says of it.
+	// FIPS is reported in the node description.
 	FIPS bool
-	// Now stamps statuses; nil is time.Now.
+	// Now timestamps task statuses. The default is time.Now.
 	Now func() time.Time
-	// Random, in [0, 1), spreads the attempts of many agents; nil is math/rand.
+	// Random returns a number in [0, 1) for jitter. The default is rand.Float64.
 	Random func() float64
-	// Log takes what an operator wants to know; nil discards.
+	// Log may be nil.
 	Log *slog.Logger
 }
 
 const (
 	// rpcTimeout bounds a heartbeat, and the wait for a session's first message.
 	rpcTimeout = 5 * time.Second
-	// describeEvery is how often the node's description is looked at.
-	describeEvery = 20 * time.Second
+	// describeInterval is how often the agent checks the node description for changes.
+	describeInterval = 20 * time.Second
 )
 
-// Agent makes this machine a node. Make one with New.
+// Agent runs the tasks that the managers assign to this node. Create one with New.
 type Agent struct {
 	cfg     Config
 	worker  *worker
 	refresh chan struct{}
-	resumed chan struct{} // closed once the worker knows its tasks
+	resumed chan struct{} // closed once the worker has loaded its stored tasks
 
-	// What the last session left; only Run's goroutine and those of the session it
-	// runs use them, one after the other.
+	// State carried from one session to the next. Sessions never overlap, so it needs no lock.
 	sessionID string
-	period    time.Duration // between heartbeats; 0: no manager has said it yet
+	period    time.Duration // heartbeat period; 0 if unknown
 	node      *api.Node
 	keys      []*api.EncryptionKey
 }
@@ -107,32 +103,32 @@ func New(cfg Config) (*Agent, error) {
 	return a, nil
 }
 
-// Run adopts the tasks of the storage and holds sessions until ctx ends. The
-// tasks run on after it. It fails when the storage cannot be read. Call it once.
+// Run adopts the stored tasks and maintains a session with a manager until ctx is done. Tasks keep
+// running after it returns. It fails if the storage cannot be read. Call it once.
 func (a *Agent) Run(ctx context.Context) error {
-	life, end := context.WithCancel(context.WithoutCancel(ctx))
+	taskCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var group, writer sync.WaitGroup
-	defer func() { end(); group.Wait() }()
-	a.worker.spawn = func(f func(context.Context)) { group.Go(func() { f(life) }) }
+	defer func() { cancel(); group.Wait() }()
+	a.worker.spawn = func(f func(context.Context)) { group.Go(func() { f(taskCtx) }) }
 	description, err := a.describe(ctx)
 	if err != nil {
-		// The tasks of a machine that cannot be described go on all the same.
+		// Stored tasks must be adopted even without a description.
 		a.cfg.Log.Warn("failed to describe the node, will retry", "node.id", a.cfg.NodeID, "error", err)
-		a.worker.vault.setNode(template.NodeOf(a.cfg.NodeID, &api.NodeDescription{Hostname: a.cfg.Hostname}))
+		a.worker.deps.setNode(template.NodeOf(a.cfg.NodeID, &api.NodeDescription{Hostname: a.cfg.Hostname}))
 	}
 	err = a.worker.resume()
 	close(a.resumed)
 	if err != nil {
 		return fmt.Errorf("resume tasks: %w", err)
 	}
-	written, endWriter := context.WithCancel(context.WithoutCancel(ctx))
+	writerCtx, endWriter := context.WithCancel(context.WithoutCancel(ctx))
 	defer endWriter()
-	writer.Go(func() { a.worker.journal.run(written) })
+	writer.Go(func() { a.worker.journal.run(writerCtx) })
 
 	a.worker.removeUnknown(ctx)
-	a.holdSessions(ctx, description)
+	a.runSessions(ctx, description)
 
-	end()
+	cancel()
 	group.Wait()
 	endWriter()
 	writer.Wait()
@@ -142,9 +138,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	return nil
 }
 
-// Leave stops all tasks as their specs want it, removes what is left of them and
-// takes no new ones; the sessions go on. When ctx ends it terminates the rest.
-// It works while Run does.
+// Leave gracefully stops and removes all tasks and rejects new ones. The session stays open. Tasks
+// that remain when ctx is done are killed. Run must be running.
 func (a *Agent) Leave(ctx context.Context) error {
 	a.awaitTasks(ctx)
 	if err := a.worker.leave(ctx); err != nil {
@@ -153,7 +148,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 	return nil
 }
 
-// awaitTasks waits until the worker knows which tasks there are.
+// awaitTasks waits until the worker has loaded its stored tasks.
 func (a *Agent) awaitTasks(ctx context.Context) {
 	select {
 	case <-a.resumed:
@@ -161,8 +156,8 @@ func (a *Agent) awaitTasks(ctx context.Context) {
 	}
 }
 
-// Refresh has the node's description looked at now, because the certificate is
-// another.
+// Refresh makes the agent recheck the node description now, for example after a certificate
+// renewal.
 func (a *Agent) Refresh() {
 	select {
 	case a.refresh <- struct{}{}:
@@ -170,64 +165,64 @@ func (a *Agent) Refresh() {
 	}
 }
 
-// Done is told that a connection to a manager is not needed any more.
+// Done releases a manager connection. Its arguments report whether the last session on the
+// connection registered, and the error that ended it.
 type Done func(registered bool, err error)
 
-// line is a connection to a manager. It outlives sessions that the manager itself ended: when
-// another one leads, every session of the swarm ends, and to connect again would cost both sides
-// more than all else.
-type line struct {
+// managerConn is a connection to a manager, reused across sessions. A leader change ends every
+// session in the cluster, and new TLS handshakes would dominate the cost of recovering.
+type managerConn struct {
 	conn grpc.ClientConnInterface
 	done Done
 }
 
-// goesOn reports whether what ended a session was said by a manager that can be asked for
-// another one.
-func goesOn(err error) bool {
+// connReusable reports whether the manager itself ended the session and can accept a new one on
+// the same connection.
+func connReusable(err error) bool {
 	_, advised := model.Advised(err)
 	code := status.Code(err)
 	return advised || code == codes.Aborted || code == codes.NotFound // the next leader does not know the session
 }
 
-// holdSessions holds one session after the other until ctx ends.
-func (a *Agent) holdSessions(ctx context.Context, description *api.NodeDescription) {
+// runSessions runs consecutive sessions until ctx is done.
+func (a *Agent) runSessions(ctx context.Context, description *api.NodeDescription) {
 	var wait backoff
-	var l *line
-	hangUp := func(registered bool, err error) {
+	var l *managerConn
+	release := func(registered bool, err error) {
 		if l != nil {
 			l.done(registered, err)
 			l = nil
 		}
 	}
-	defer func() { hangUp(true, context.Cause(ctx)) }() // one that is left was good
+	defer func() { release(true, context.Cause(ctx)) }() // a connection is only kept after registering
 	for ctx.Err() == nil {
 		began, registered := time.Now(), false
 		err := errors.New("node description is unavailable")
 		if description == nil {
-			description, _ = a.describe(ctx) // said at the start
+			description, _ = a.describe(ctx) // Run has logged the error
 		}
 		if description != nil && l == nil {
 			l, err = a.connect(ctx)
 		}
 		if description != nil && l != nil {
-			registered, err = a.holdSession(ctx, l.conn, description)
-			if !registered || !goesOn(err) {
-				hangUp(registered, err)
+			registered, err = a.runSession(ctx, l.conn, description)
+			if !registered || !connReusable(err) {
+				release(registered, err)
 			}
 		}
 		a.cfg.Notify(nil)
 		if ctx.Err() != nil {
 			return
 		}
-		if time.Since(began) < mostFirst {
-			a.period = 0 // perhaps it is shorter by now, and the first heartbeat came too late
+		if time.Since(began) < maxFirstHeartbeat {
+			a.period = 0 // the period may have been shortened, making the first heartbeat late
 		}
 		var changed descriptionChanged
 		if errors.As(err, &changed) {
 			description = changed.to
 			continue
 		}
-		if registered && time.Since(began) > wait.bound { // one that fails at once is no success
+		if registered && time.Since(began) > wait.bound { // keep backing off if sessions fail immediately
 			wait = backoff{}
 		}
 		delay := wait.next(a.cfg.Random())
@@ -236,12 +231,12 @@ func (a *Agent) holdSessions(ctx context.Context, description *api.NodeDescripti
 	}
 }
 
-func (a *Agent) connect(ctx context.Context) (*line, error) {
+func (a *Agent) connect(ctx context.Context) (*managerConn, error) {
 	conn, done, err := a.cfg.Connect(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("connect to a manager: %w", err)
 	}
-	return &line{conn, done}, nil
+	return &managerConn{conn, done}, nil
 }
 
 func pause(ctx context.Context, d time.Duration) {
@@ -253,23 +248,22 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// descriptionChanged ends a session, since only a new one can say what the node
-// is now.
+// descriptionChanged ends a session, because the description is only sent on registration.
 type descriptionChanged struct{ to *api.NodeDescription }
 
 func (descriptionChanged) Error() string { return "the node's description changed" }
 
-// describe asks the executor what the node is and has.
+// describe builds the node description from the executor, the config and the CSI drivers.
 func (a *Agent) describe(ctx context.Context) (*api.NodeDescription, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 	defer cancel()
-	said, err := a.cfg.Executor.Describe(ctx)
+	reported, err := a.cfg.Executor.Describe(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("describe the node: %w", err)
 	}
 	description := &api.NodeDescription{}
-	if said != nil {
-		description = model.Shallow(said)
+	if reported != nil {
+		description = model.Shallow(reported)
 	}
 	if a.cfg.Hostname != "" {
 		description.Hostname = a.cfg.Hostname
@@ -279,11 +273,11 @@ func (a *Agent) describe(ctx context.Context) (*api.NodeDescription, error) {
 	}
 	description.Fips = a.cfg.FIPS
 	description.CsiInfo = append(slices.Clip(description.GetCsiInfo()), a.worker.volumes.Describe(ctx)...)
-	a.worker.vault.setNode(template.NodeOf(a.cfg.NodeID, description))
+	a.worker.deps.setNode(template.NodeOf(a.cfg.NodeID, description))
 	return description, nil
 }
 
-// configure hands the executor what is new in a session message.
+// configure passes changes of the node and the network keys to the executor.
 func (a *Agent) configure(ctx context.Context, message *api.SessionMessage) error {
 	if node := message.GetNode(); node != nil && !model.SameToItself(node, a.node) {
 		if err := a.cfg.Executor.Configure(ctx, node); err != nil {
@@ -298,16 +292,4 @@ func (a *Agent) configure(ctx context.Context, message *api.SessionMessage) erro
 		a.keys = keys
 	}
 	return nil
-}
-
-func sameKeys(a, b []*api.EncryptionKey) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if !proto.Equal(a[i], b[i]) {
-			return false
-		}
-	}
-	return true
 }

@@ -26,7 +26,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestAGapIsMendedByOneNewStream(t *testing.T) {
+func TestAssignmentGapReopensStream(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		m := &manager{assignments: func(n int, send func(*api.AssignmentsMessage)) error {
 			if n == 1 {
@@ -51,7 +51,7 @@ func TestAGapIsMendedByOneNewStream(t *testing.T) {
 	})
 }
 
-func TestGapsWithoutEndEndTheSession(t *testing.T) {
+func TestRepeatedGapsEndSession(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
 			send(incremental("7", "8"))
@@ -70,7 +70,7 @@ func TestGapsWithoutEndEndTheSession(t *testing.T) {
 	})
 }
 
-func TestAnOldManagerSendsListsOfTasks(t *testing.T) {
+func TestFallbackToTasksRPC(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		next := make(chan []*api.Task)
 		m := &manager{tasks: func(send func(*api.TasksMessage)) error {
@@ -93,7 +93,7 @@ func TestAnOldManagerSendsListsOfTasks(t *testing.T) {
 	})
 }
 
-func TestAManagerThatSaysNothingIsLeftAfterFiveSeconds(t *testing.T) {
+func TestRegistrationTimeout(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		m := &manager{silent: true}
 		w := run(t, m, machine(), nil)
@@ -110,7 +110,7 @@ func TestAManagerThatSaysNothingIsLeftAfterFiveSeconds(t *testing.T) {
 	})
 }
 
-func TestWhatGathersDuringAReportGoesInTheNext(t *testing.T) {
+func TestStatusReportsAreBatched(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		m := &manager{slow: time.Second, assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
 			send(complete("1", assign("a"), assign("b"), assign("c")))
@@ -137,7 +137,7 @@ func TestWhatGathersDuringAReportGoesInTheNext(t *testing.T) {
 	})
 }
 
-func TestAReportThatFailsIsSentAgainByTheNextSession(t *testing.T) {
+func TestFailedReportIsResent(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		m := &manager{answer: status.Error(codes.Unavailable, "no leader"), assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
 			send(complete("1", assign("a")))
@@ -159,7 +159,7 @@ func TestAReportThatFailsIsSentAgainByTheNextSession(t *testing.T) {
 	})
 }
 
-func TestASessionThatTheManagerEndsIsFollowedByAnotherOverTheSameConnection(t *testing.T) {
+func TestSessionsReuseConnection(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		ended error
@@ -189,7 +189,7 @@ func TestASessionThatTheManagerEndsIsFollowedByAnotherOverTheSameConnection(t *t
 	}
 }
 
-func TestWhatTheNextManagerKnowsOfATaskIsNotReportedAgain(t *testing.T) {
+func TestKnownStatusIsNotResent(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		m := &manager{}
 		known := task("known")
@@ -224,7 +224,7 @@ func TestWhatTheNextManagerKnowsOfATaskIsNotReportedAgain(t *testing.T) {
 	})
 }
 
-func TestASecondSessionOffersTheIDOfTheFirst(t *testing.T) {
+func TestSessionIDIsReused(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		m := &manager{assignments: func(n int, send func(*api.AssignmentsMessage)) error {
 			send(complete("1"))
@@ -255,7 +255,7 @@ func (d *describing) Describe(context.Context) (*api.NodeDescription, error) {
 	return &api.NodeDescription{Hostname: "h", Resources: &api.Resources{NanoCpus: d.cpus}}, nil
 }
 
-func TestADescriptionIsSentAgainWhenItChanges(t *testing.T) {
+func TestDescriptionChangeRestartsSession(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
 			send(complete("1"))
@@ -286,7 +286,7 @@ func TestADescriptionIsSentAgainWhenItChanges(t *testing.T) {
 	})
 }
 
-func TestSecretsOfAnAdoptedTaskMayStillArrive(t *testing.T) {
+func TestAdoptedTaskWaitsForSecrets(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		with := task("a")
 		with.Spec.GetContainer().Secrets = []*api.SecretReference{{SecretId: "s"}}
@@ -318,7 +318,7 @@ func TestSecretsOfAnAdoptedTaskMayStillArrive(t *testing.T) {
 
 // A set of more than 4 MiB comes in parts: first all that runs or is prepared, then
 // what these need.
-func TestASecretMayComeInALaterPartOfALargeAssignment(t *testing.T) {
+func TestSecretInLaterAssignmentPart(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		with := task("a")
 		with.Status.State = api.TaskState_PREPARING
@@ -400,7 +400,7 @@ func (c *readingController) Prepare(ctx context.Context) error {
 	return c.Controller.Prepare(ctx)
 }
 
-func TestASecretThatNobodySendsFailsItsTask(t *testing.T) {
+func TestMissingSecretFailsTask(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		with := task("a")
 		with.Spec.GetContainer().Secrets = []*api.SecretReference{{SecretId: "s"}}
@@ -424,7 +424,7 @@ func (refusing) Controller(*api.Task, exec.Dependencies) (exec.Controller, error
 	return nil, errors.New("unsupported runtime")
 }
 
-func TestATaskThatAMachineCannotRunIsRejected(t *testing.T) {
+func TestUnsupportedTaskIsRejected(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		removed := make(chan struct{})
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
@@ -448,7 +448,7 @@ func TestATaskThatAMachineCannotRunIsRejected(t *testing.T) {
 	})
 }
 
-func TestWhatWasBeingRemovedIsRemovedAfterARestart(t *testing.T) {
+func TestRemovalResumesAfterRestart(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		machine, storage := machine(), &agent.Memory{}
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
@@ -472,7 +472,7 @@ func TestWhatWasBeingRemovedIsRemovedAfterARestart(t *testing.T) {
 	})
 }
 
-func TestATaskAssignedAgainWhileItIsRemovedRunsAnew(t *testing.T) {
+func TestTaskReassignedDuringRemoval(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		machine := fake.New(fake.Config{Script: func(*api.Task) fake.Script { return fake.Script{Stopping: time.Minute} }})
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
@@ -508,7 +508,7 @@ func (b *broken) Write(changed []agent.Record, deleted []string) error {
 	return b.Memory.Write(changed, deleted)
 }
 
-func TestNothingStartsThatIsNotOnDisk(t *testing.T) {
+func TestTaskIsStoredBeforeStart(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		storage := &broken{full: true}
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {

@@ -14,14 +14,14 @@ import (
 	"skep/api"
 )
 
-// Bolt is a Storage in a bbolt file: bucket v1/tasks/ID with the keys data,
-// status and, while the task is assigned, assigned.
+// Bolt is a Storage backed by a bbolt file. Each task has a bucket v1/tasks/ID with the keys
+// "data", "status" and, while the task is assigned, "assigned".
 type Bolt struct {
 	db *bbolt.DB
 }
 
-// OpenBolt opens the file, and makes it and its directory if need be. It fails
-// when another process has it open.
+// OpenBolt opens the database, creating it and its directory if needed. It fails if another
+// process has it open.
 func OpenBolt(path string) (*Bolt, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("create task database directory: %w", err)
@@ -43,7 +43,7 @@ func OpenBolt(path string) (*Bolt, error) {
 // Close closes the file.
 func (b *Bolt) Close() error { return b.db.Close() }
 
-// The layout is that of existing worker directories.
+// These names are the on-disk format and match SwarmKit's tasks.db. They must not change.
 func rootBucket() []byte  { return []byte("v1") }
 func tasksBucket() []byte { return []byte("tasks") }
 func dataKey() []byte     { return []byte("data") }
@@ -84,7 +84,7 @@ func (b *Bolt) Load() ([]Record, error) {
 	return records, nil
 }
 
-// Write is one transaction with one fsync.
+// Write implements Storage with a single transaction.
 func (b *Bolt) Write(changed []Record, deleted []string) error {
 	err := b.db.Update(func(tx *bbolt.Tx) error {
 		root, err := tx.CreateBucketIfNotExists(rootBucket())

@@ -14,43 +14,40 @@ import (
 	"skep/template"
 )
 
-// vault holds the secrets and configs of the node, in memory only.
-type vault struct {
+// dependencyStore holds the node's secrets and configs, in memory only.
+type dependencyStore struct {
 	mu       sync.Mutex
 	secrets  map[string]*api.Secret
 	configs  map[string]*api.Config
-	complete bool // the managers have told us all there is
+	complete bool // all parts of a complete assignment have arrived
 	node     template.Node
 }
 
-// surelyWhole is the size of changes in bytes that a manager does not split. It
-// begins another message when the next change would make one of 4 MiB, and no
-// change is larger than what the log of the managers takes at once, 1.5 MiB. Where
-// the last part is larger, what is missing counts as still to come until the next
-// small one.
-const surelyWhole = 2 << 20
+// finalPartSize is the size in bytes below which a message must be the last part of an assignment.
+// A manager starts a new message when the next change would exceed 4 MiB, and no change exceeds
+// the raft entry limit of 1.5 MiB. After a larger final part, missing dependencies count as
+// pending until the next small message.
+const finalPartSize = 2 << 20
 
-// last reports whether no part of the same assignment follows these changes.
-func last(changes []*api.AssignmentChange) bool {
+// isFinalPart reports whether changes is certain to be the last part of its assignment.
+func isFinalPart(changes []*api.AssignmentChange) bool {
 	size := 0
 	for _, change := range changes {
 		size += proto.Size(change)
 	}
-	return size < surelyWhole
+	return size < finalPartSize
 }
 
-// replace puts what a complete assignment holds in the place of everything, at
-// once: a task that reads meanwhile misses nothing that stays. More may follow if
-// this is not the last part.
-func (v *vault) replace(secrets map[string]*api.Secret, configs map[string]*api.Config, last bool) {
+// replace swaps the contents atomically, so that a concurrent reader never misses an entry that
+// stays assigned. last is false if more parts may follow.
+func (v *dependencyStore) replace(secrets map[string]*api.Secret, configs map[string]*api.Config, last bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.secrets, v.configs, v.complete = secrets, configs, last
 }
 
-// change stores what is given, and deletes an ID for which that is nil. A last
-// part completes what replace began.
-func (v *vault) change(secrets map[string]*api.Secret, configs map[string]*api.Config, last bool) {
+// change applies an incremental update. A nil value deletes its ID.
+func (v *dependencyStore) change(secrets map[string]*api.Secret, configs map[string]*api.Config, last bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	change(&v.secrets, secrets)
@@ -71,8 +68,8 @@ func change[T any](stored *map[string]*T, changes map[string]*T) {
 	}
 }
 
-// holding sums up what there is; false when more may be on its way.
-func (v *vault) holding(summer *model.Summer) (sum model.Holding, whole bool) {
+// holding returns the digest of the contents. whole is false if more parts may follow.
+func (v *dependencyStore) holding(summer *model.Summer) (sum model.Holding, whole bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for id, secret := range v.secrets {
@@ -84,8 +81,8 @@ func (v *vault) holding(summer *model.Summer) (sum model.Holding, whole bool) {
 	return sum, v.complete
 }
 
-// secret returns a secret for the node itself.
-func (v *vault) secret(id string) (*api.Secret, error) {
+// secret looks up a secret without a task's access check, for CSI drivers.
+func (v *dependencyStore) secret(id string) (*api.Secret, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if secret := v.secrets[id]; secret != nil {
@@ -94,36 +91,36 @@ func (v *vault) secret(id string) (*api.Secret, error) {
 	return nil, fmt.Errorf("secret %s not found: the managers have not sent it", id)
 }
 
-func (v *vault) setNode(node template.Node) {
+func (v *dependencyStore) setNode(node template.Node) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.node = node
 }
 
-// scope is what one task may see of the vault.
-type scope struct {
-	vault   *vault
+// taskDependencies restricts access to the secrets, configs and volumes that one task references.
+type taskDependencies struct {
+	deps    *dependencyStore
 	volumes *csi.Volumes
 	task    *api.Task
 }
 
-var _ exec.Dependencies = scope{}
+var _ exec.Dependencies = taskDependencies{}
 
-func (s scope) Node() template.Node {
-	s.vault.mu.Lock()
-	defer s.vault.mu.Unlock()
-	return s.vault.node
+func (s taskDependencies) Node() template.Node {
+	s.deps.mu.Lock()
+	defer s.deps.mu.Unlock()
+	return s.deps.node
 }
 
-func (s scope) Secret(id string) (*api.Secret, error) {
-	return find(s, "secret", id, model.SecretsOf(s.task.GetSpec()), func(v *vault) map[string]*api.Secret { return v.secrets })
+func (s taskDependencies) Secret(id string) (*api.Secret, error) {
+	return find(s, "secret", id, model.SecretsOf(s.task.GetSpec()), func(v *dependencyStore) map[string]*api.Secret { return v.secrets })
 }
 
-func (s scope) Config(id string) (*api.Config, error) {
-	return find(s, "config", id, model.ConfigsOf(s.task.GetSpec()), func(v *vault) map[string]*api.Config { return v.configs })
+func (s taskDependencies) Config(id string) (*api.Config, error) {
+	return find(s, "config", id, model.ConfigsOf(s.task.GetSpec()), func(v *dependencyStore) map[string]*api.Config { return v.configs })
 }
 
-func find[T any](s scope, kind, id string, referred iter.Seq[model.Reference], of func(*vault) map[string]*T) (*T, error) {
+func find[T any](s taskDependencies, kind, id string, referred iter.Seq[model.Reference], of func(*dependencyStore) map[string]*T) (*T, error) {
 	allowed := false
 	for reference := range referred {
 		allowed = allowed || reference.ID == id
@@ -131,16 +128,16 @@ func find[T any](s scope, kind, id string, referred iter.Seq[model.Reference], o
 	if !allowed {
 		return nil, fmt.Errorf("%s %s is not referenced by task %s", kind, id, s.task.GetId())
 	}
-	s.vault.mu.Lock()
-	defer s.vault.mu.Unlock()
-	// A value made for this task alone goes first.
+	s.deps.mu.Lock()
+	defer s.deps.mu.Unlock()
+	// A task-specific value from a secret provider takes precedence.
 	for _, key := range []string{model.SecretFor(id, s.task.GetId()), id} {
-		if value := of(s.vault)[key]; value != nil {
+		if value := of(s.deps)[key]; value != nil {
 			return value, nil
 		}
 	}
 	err := fmt.Errorf("%s %s not found: the managers have not sent it", kind, id)
-	if !s.vault.complete {
+	if !s.deps.complete {
 		return nil, exec.Temporary(err)
 	}
 	return nil, err

@@ -7,20 +7,19 @@ import (
 	"time"
 )
 
-// retryWrite is the pause after a write that the storage refused.
-const retryWrite = time.Second
+// writeRetryDelay is the delay after a failed storage write.
+const writeRetryDelay = time.Second
 
-// journal brings the storage up to the state of the worker. What is marked
-// while one write is under way shares the next: one fsync for all of it.
+// journal persists the worker's state in batches. Tasks marked during one write share the next.
 type journal struct {
 	storage Storage
-	// record returns the state of a task as it is to be stored, false for none.
-	// Task is left out of it unless whole is set.
-	record func(id string, whole bool) (Record, bool)
+	// record returns the record to store, or false to delete it. It includes Record.Task only if
+	// withTask is set.
+	record func(id string, withTask bool) (Record, bool)
 	log    *slog.Logger
 
 	mu      sync.Mutex
-	marked  map[string]bool // by ID, whether whole
+	marked  map[string]bool // dirty task IDs; true if Record.Task must be written too
 	waiting []chan<- error
 	ready   chan struct{}
 }
@@ -29,10 +28,10 @@ func newJournal(storage Storage, log *slog.Logger, record func(string, bool) (Re
 	return &journal{storage: storage, record: record, log: log, marked: make(map[string]bool), ready: make(chan struct{}, 1)}
 }
 
-// mark says that the status of a task changed, or with whole all of it.
-func (j *journal) mark(id string, whole bool) {
+// mark schedules a write of a task's status and, if withTask is set, of the task itself.
+func (j *journal) mark(id string, withTask bool) {
 	j.mu.Lock()
-	j.marked[id] = j.marked[id] || whole
+	j.marked[id] = j.marked[id] || withTask
 	j.mu.Unlock()
 	j.wake()
 }
@@ -59,7 +58,7 @@ func (j *journal) wake() {
 	}
 }
 
-// run writes until ctx ends. What is marked after that is for one call of write.
+// run writes batches until ctx is done. The caller must then call write for the final batch.
 func (j *journal) run(ctx context.Context) {
 	for {
 		select {
@@ -71,14 +70,14 @@ func (j *journal) run(ctx context.Context) {
 			j.log.Error("failed to store task state", "error", err)
 			select {
 			case <-ctx.Done():
-			case <-time.After(retryWrite):
+			case <-time.After(writeRetryDelay):
 				j.wake()
 			}
 		}
 	}
 }
 
-// write stores what is marked, and tells those who wait for it.
+// write stores the marked tasks and sends the result to pending flush calls.
 func (j *journal) write() error {
 	j.mu.Lock()
 	marked, waiting := j.marked, j.waiting
@@ -86,8 +85,8 @@ func (j *journal) write() error {
 	j.mu.Unlock()
 	var changed []Record
 	var deleted []string
-	for id, whole := range marked {
-		if record, ok := j.record(id, whole); ok {
+	for id, withTask := range marked {
+		if record, ok := j.record(id, withTask); ok {
 			changed = append(changed, record)
 		} else {
 			deleted = append(deleted, id)
@@ -99,8 +98,8 @@ func (j *journal) write() error {
 	}
 	if err != nil {
 		j.mu.Lock()
-		for id, whole := range marked {
-			j.marked[id] = j.marked[id] || whole
+		for id, withTask := range marked {
+			j.marked[id] = j.marked[id] || withTask
 		}
 		j.mu.Unlock()
 	}

@@ -21,7 +21,7 @@ func (k keeper) Remove(_ context.Context, id string) error {
 	return nil
 }
 
-func TestTasksThatNobodyKnowsAreRemovedBeforeTheFirstSession(t *testing.T) {
+func TestOrphansRemovedBeforeFirstSession(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		machine := keeper{fake.New(fake.Config{})}
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {

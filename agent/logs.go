@@ -21,20 +21,20 @@ import (
 )
 
 const (
-	// ahead is how many lines are read before those that are on their way to a reader.
-	ahead = 64
-	// atOnce is how many bytes of lines go together in one message, give or take a line.
-	atOnce = 64 << 10
+	// logReadAhead is the number of lines buffered per subscription.
+	logReadAhead = 64
+	// logBatchBytes is the target size of a published message. The last line may exceed it.
+	logBatchBytes = 64 << 10
 )
 
-// serveLogs publishes what tasks write for those who want to read it. A manager without a log
-// broker is no reason to end the session.
+// serveLogs runs a publisher for each log subscription. It returns nil if the manager has no log
+// broker, so that the session continues.
 func (s *session) serveLogs(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var publishers sync.WaitGroup
 	defer publishers.Wait()
 	defer cancel()
-	ends := make(map[string]context.CancelFunc)
+	cancels := make(map[string]context.CancelFunc)
 	stream, err := s.broker.ListenSubscriptions(ctx, &api.ListenSubscriptionsRequest{})
 	for err == nil {
 		var subscription *api.SubscriptionMessage
@@ -42,15 +42,15 @@ func (s *session) serveLogs(ctx context.Context) error {
 			break
 		}
 		id := subscription.GetId()
-		if end := ends[id]; end != nil {
-			end() // it is over, or begins anew
-			delete(ends, id)
+		if end := cancels[id]; end != nil {
+			end() // the subscription is closed or restarted
+			delete(cancels, id)
 		}
 		if subscription.GetClose() {
 			continue
 		}
 		wanted, end := context.WithCancel(ctx)
-		ends[id] = end
+		cancels[id] = end
 		publishers.Go(func() {
 			if err := s.publish(wanted, subscription); err != nil && wanted.Err() == nil {
 				s.agent.cfg.Log.Warn("failed to publish task logs", "node.id", s.agent.cfg.NodeID, "error", err)
@@ -63,7 +63,7 @@ func (s *session) serveLogs(ctx context.Context) error {
 	return fmt.Errorf("log subscriptions: %w", err)
 }
 
-// publish sends what one subscription asks for. No more is read than its reader takes.
+// publish streams the logs of one subscription. A slow subscriber slows down reading.
 func (s *session) publish(ctx context.Context, subscription *api.SubscriptionMessage) error {
 	var reader sync.WaitGroup
 	defer reader.Wait()
@@ -73,7 +73,7 @@ func (s *session) publish(ctx context.Context, subscription *api.SubscriptionMes
 	if err != nil {
 		return err
 	}
-	lines, read := make(chan *api.LogMessage, ahead), error(nil)
+	lines, read := make(chan *api.LogMessage, logReadAhead), error(nil)
 	reader.Go(func() {
 		defer close(lines)
 		read = s.agent.worker.readLogs(ctx, subscription, func(line *api.LogMessage) error {
@@ -91,54 +91,54 @@ func (s *session) publish(ctx context.Context, subscription *api.SubscriptionMes
 		return stream.Send(message)
 	}
 	for line := range lines {
-		if err = send(&api.PublishLogsMessage{Messages: gather(line, lines)}); err != nil {
+		if err = send(&api.PublishLogsMessage{Messages: batchLines(line, lines)}); err != nil {
 			break
 		}
 	}
 	switch {
 	case err == nil && read != nil:
-		return read // and no close: the reader is told that this was not all
+		return read // omitting Close signals that the logs are incomplete
 	case err == nil:
 		err = send(&api.PublishLogsMessage{Close: true})
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	_, err = stream.CloseAndRecv() // it tells why the stream ended, if that was before all was sent
+	_, err = stream.CloseAndRecv() // returns the real error if Send returned io.EOF
 	return err
 }
 
-// gather returns a line and those that wait behind it.
-func gather(line *api.LogMessage, lines <-chan *api.LogMessage) []*api.LogMessage {
-	gathered, size := []*api.LogMessage{line}, len(line.GetData())
-	for size < atOnce {
+// batchLines returns line and the lines already queued after it, up to logBatchBytes.
+func batchLines(line *api.LogMessage, lines <-chan *api.LogMessage) []*api.LogMessage {
+	batch, size := []*api.LogMessage{line}, len(line.GetData())
+	for size < logBatchBytes {
 		select {
 		case next, ok := <-lines:
 			if !ok {
-				return gathered
+				return batch
 			}
-			gathered, size = append(gathered, next), size+len(next.GetData())
+			batch, size = append(batch, next), size+len(next.GetData())
 		default:
-			return gathered
+			return batch
 		}
 	}
-	return gathered
+	return batch
 }
 
-// readLogs hands over what the tasks wrote that a subscription selects, each in its order. With
-// follow it goes on with tasks that come, until ctx ends or all have ended that the subscription names.
+// readLogs sends the output of the selected tasks, in order per task. With Follow it also picks up
+// new tasks, until ctx is done or all tasks selected by ID have exited.
 func (w *worker) readLogs(ctx context.Context, subscription *api.SubscriptionMessage, send func(*api.LogMessage) error) error {
 	options, err := logOptions(subscription.GetOptions())
 	if err != nil {
 		return err
 	}
 	selector := subscription.GetSelector()
-	most := len(selector.GetTaskIds())
+	limit := len(selector.GetTaskIds())
 	if len(selector.GetServiceIds())+len(selector.GetNodeIds()) > 0 {
-		most = math.MaxInt
+		limit = math.MaxInt
 	}
-	var group errgroup.Group // of which one may fail, and the others go on
-	reading := make(map[*machine]bool)
+	var group errgroup.Group // no shared context: one failing task must not cancel the others
+	reading := make(map[*taskRunner]bool)
 	for {
 		selected, changed := w.selected(selector)
 		for m, task := range selected {
@@ -147,8 +147,8 @@ func (w *worker) readLogs(ctx context.Context, subscription *api.SubscriptionMes
 			}
 			reading[m] = true
 		}
-		maps.DeleteFunc(reading, func(m *machine, _ bool) bool { return selected[m] == nil })
-		if !options.Follow || len(reading) >= most {
+		maps.DeleteFunc(reading, func(m *taskRunner, _ bool) bool { return selected[m] == nil })
+		if !options.Follow || len(reading) >= limit {
 			return group.Wait()
 		}
 		select {
@@ -159,19 +159,19 @@ func (w *worker) readLogs(ctx context.Context, subscription *api.SubscriptionMes
 	}
 }
 
-// selected returns the tasks of a selector that may have written something, and a channel that is
-// closed when there may be others.
-func (w *worker) selected(selector *api.LogSelector) (map[*machine]*api.Task, <-chan struct{}) {
+// selected returns the started tasks that match selector, and a channel that is closed when that
+// set may have changed.
+func (w *worker) selected(selector *api.LogSelector) (map[*taskRunner]*api.Task, <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	found := make(map[*machine]*api.Task)
+	found := make(map[*taskRunner]*api.Task)
 	for id, e := range w.tasks {
-		if e.machine == nil || e.status().GetState() < api.TaskState_STARTING {
+		if e.runner == nil || e.status().GetState() < api.TaskState_STARTING {
 			continue
 		}
 		if slices.Contains(selector.GetTaskIds(), id) || slices.Contains(selector.GetServiceIds(), e.task.GetServiceId()) ||
 			len(selector.GetNodeIds()) > 0 && slices.Contains(selector.GetNodeIds(), e.task.GetNodeId()) {
-			found[e.machine] = e.task
+			found[e.runner] = e.task
 		}
 	}
 	return found, w.changed
@@ -184,7 +184,7 @@ func readTask(ctx context.Context, controller exec.Controller, task *api.Task, o
 	}
 	for m, err := range logger.Logs(ctx, options) {
 		if errors.Is(err, exec.ErrControllerClosed) {
-			return nil // the task was removed, with all it wrote
+			return nil // the task and its logs were removed
 		}
 		if err != nil {
 			return fmt.Errorf("logs of task %s: %w", task.GetId(), err)
@@ -200,20 +200,21 @@ func readTask(ctx context.Context, controller exec.Controller, task *api.Task, o
 	return nil
 }
 
-// logOptions translates those of the contract, where tail is 0 for all and -(n+1) for the last n lines.
+// logOptions converts the API's options, in which tail is 0 for all lines and -(n+1) for the last
+// n.
 func logOptions(o *api.LogSubscriptionOptions) (exec.LogOptions, error) {
 	options := exec.LogOptions{Follow: o.GetFollow(), Streams: o.GetStreams()}
 	if since := o.GetSince(); since != nil {
 		options.Since = since.AsTime()
 	}
-	const most = 1 << 30
+	const limit = 1 << 30
 	switch tail := o.GetTail(); {
 	case tail > 0:
 		return options, model.Errorf(model.Invalid, "tail is %d: lines are counted from the end", tail)
 	case tail == -1:
 		options.Tail = -1
 	case tail < -1:
-		options.Tail = int(min(-(tail + 1), most))
+		options.Tail = int(min(-(tail + 1), limit))
 	}
 	return options, nil
 }

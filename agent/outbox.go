@@ -9,8 +9,7 @@ import (
 	"skep/api"
 )
 
-// maxReport is the size of the statuses put in one call, in bytes, with room
-// below the 4 MiB that a manager takes.
+// maxReport limits the bytes of statuses per call, safely below the manager's 4 MiB limit.
 const maxReport = 3 << 20
 
 // outbox holds the newest status of each task that the managers have not
@@ -21,15 +20,15 @@ type outbox struct {
 	ready   chan struct{}
 	// sending is true from take to sent.
 	sending bool
-	// moved is closed and made anew at each sent.
-	moved chan struct{}
+	// acked is closed and replaced on each call to sent.
+	acked chan struct{}
 }
 
 func newOutbox() *outbox {
-	return &outbox{ready: make(chan struct{}, 1), moved: make(chan struct{})}
+	return &outbox{ready: make(chan struct{}, 1), acked: make(chan struct{})}
 }
 
-// put adds a status, in place of an older one of the task.
+// put queues a status, replacing any older one for the task.
 func (o *outbox) put(task string, status *api.TaskStatus) {
 	o.mu.Lock()
 	if o.pending == nil {
@@ -40,14 +39,14 @@ func (o *outbox) put(task string, status *api.TaskStatus) {
 	o.wake()
 }
 
-// drop forgets the status of a task that is gone.
+// drop discards the queued status of a task.
 func (o *outbox) drop(task string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.pending, task)
 }
 
-// take removes and returns what one call can carry.
+// take dequeues up to maxReport bytes of statuses.
 func (o *outbox) take() []*api.UpdateTaskStatusRequest_TaskStatusUpdate {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -63,22 +62,22 @@ func (o *outbox) take() []*api.UpdateTaskStatusRequest_TaskStatusUpdate {
 		updates = append(updates, &api.UpdateTaskStatusRequest_TaskStatusUpdate{TaskId: task, Status: status})
 		delete(o.pending, task)
 	}
-	o.pending = nil // idle: nothing is kept
+	o.pending = nil // free the map while idle
 	o.sending = len(updates) > 0
 	return updates
 }
 
-// sent notes that what was taken is confirmed.
+// sent records that the manager acknowledged the last batch.
 func (o *outbox) sent() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.sending = false
-	close(o.moved)
-	o.moved = make(chan struct{})
+	close(o.acked)
+	o.acked = make(chan struct{})
 }
 
-// unsent takes back what could not be delivered, but for what is outdated.
-func (o *outbox) unsent(updates []*api.UpdateTaskStatusRequest_TaskStatusUpdate) {
+// requeue puts back an undelivered batch, except for tasks that have a newer status.
+func (o *outbox) requeue(updates []*api.UpdateTaskStatusRequest_TaskStatusUpdate) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.sending = false
@@ -93,11 +92,11 @@ func (o *outbox) unsent(updates []*api.UpdateTaskStatusRequest_TaskStatusUpdate)
 	o.wake()
 }
 
-// drained waits until all that was put is confirmed; false when ctx ended first.
+// drained waits until all statuses are acknowledged. It returns false if ctx is done first.
 func (o *outbox) drained(ctx context.Context) bool {
 	for {
 		o.mu.Lock()
-		done, moved := len(o.pending) == 0 && !o.sending, o.moved
+		done, acked := len(o.pending) == 0 && !o.sending, o.acked
 		o.mu.Unlock()
 		if done {
 			return true
@@ -105,7 +104,7 @@ func (o *outbox) drained(ctx context.Context) bool {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-moved:
+		case <-acked:
 		}
 	}
 }

@@ -19,16 +19,15 @@ import (
 )
 
 const (
-	// maxAssignments is the largest message of assignments taken: a manager goes
-	// beyond 4 MiB only for a node whose running tasks alone are more.
+	// maxAssignments limits the size of an assignments message. A manager exceeds 4 MiB only if
+	// the node's running tasks alone are larger.
 	maxAssignments = 64 << 20
-	// leastPeriod guards against a manager that names no period.
-	leastPeriod = 50 * time.Millisecond
-	// mostFirst bounds the wait for the first heartbeat: the period may be shorter by now, but our managers
-	// wait for three of these at least.
-	mostFirst = 5 * time.Second
-	// maxGaps is how many gaps in the assignments of one session are mended by
-	// opening the stream again.
+	// minHeartbeatPeriod guards against a manager that sends no period.
+	minHeartbeatPeriod = 50 * time.Millisecond
+	// maxFirstHeartbeat caps the delay of a session's first heartbeat, because the period may have
+	// been shortened since the last session. Skep managers wait at least three times as long.
+	maxFirstHeartbeat = 5 * time.Second
+	// maxGaps is how often a session reopens the assignments stream after a sequence gap.
 	maxGaps = 3
 )
 
@@ -41,16 +40,15 @@ type session struct {
 	id     string
 }
 
-// holdSession registers the node and returns what ended the session, and whether
-// there was one.
-func (a *Agent) holdSession(ctx context.Context, conn grpc.ClientConnInterface, description *api.NodeDescription) (registered bool, err error) {
+// runSession registers the node and returns the error that ended the session.
+func (a *Agent) runSession(ctx context.Context, conn grpc.ClientConnInterface, description *api.NodeDescription) (registered bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	group, ctx := errgroup.WithContext(ctx)
 
 	s := &session{agent: a, client: api.NewDispatcherClient(conn), broker: api.NewLogBrokerClient(conn)}
-	late := time.AfterFunc(rpcTimeout, func() { cancel(errors.New("timed out waiting for the manager")) })
-	defer late.Stop()
+	timeout := time.AfterFunc(rpcTimeout, func() { cancel(errors.New("timed out waiting for the manager")) })
+	defer timeout.Stop()
 	messages, err := s.client.Session(ctx, &api.SessionRequest{Description: description, SessionId: a.sessionID})
 	if err != nil {
 		return false, fmt.Errorf("register: %w", cause(ctx, err))
@@ -59,7 +57,7 @@ func (a *Agent) holdSession(ctx context.Context, conn grpc.ClientConnInterface, 
 	if err != nil {
 		return false, fmt.Errorf("register: %w", cause(ctx, err))
 	}
-	late.Stop()
+	timeout.Stop()
 	s.id, a.sessionID = first.GetSessionId(), first.GetSessionId()
 	if err := s.handle(ctx, first); err != nil {
 		return true, err
@@ -71,14 +69,14 @@ func (a *Agent) holdSession(ctx context.Context, conn grpc.ClientConnInterface, 
 	group.Go(func() error { return s.report(ctx) })
 	group.Go(func() error { return s.reportVolumes(ctx) })
 	group.Go(func() error { return s.serveLogs(ctx) })
-	// What ended one of the others is also what beat returns.
-	err = s.beat(ctx, description)
+	// If a goroutine above fails, heartbeatLoop returns its error as the cause of ctx.
+	err = s.heartbeatLoop(ctx, description)
 	cancel(err)
 	_ = group.Wait()
 	return true, err
 }
 
-// cause returns why ctx ended, if it did, else err.
+// cause returns the cause of ctx if it is done, and otherwise err.
 func cause(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -86,7 +84,7 @@ func cause(ctx context.Context, err error) error {
 	return err
 }
 
-// listen takes the messages of the session.
+// listen handles session messages until the stream fails.
 func (s *session) listen(ctx context.Context, messages grpc.ServerStreamingClient[api.SessionMessage]) error {
 	for {
 		message, err := messages.Recv()
@@ -107,13 +105,13 @@ func (s *session) handle(ctx context.Context, message *api.SessionMessage) error
 	return nil
 }
 
-// beat keeps the session alive, and ends it when the node's description changes.
-func (s *session) beat(ctx context.Context, description *api.NodeDescription) error {
-	next, describe := time.NewTimer(s.firstBeat()), time.NewTicker(describeEvery)
+// heartbeatLoop keeps the session alive, and ends it when the node description changes.
+func (s *session) heartbeatLoop(ctx context.Context, description *api.NodeDescription) error {
+	next, describe := time.NewTimer(s.firstHeartbeatDelay()), time.NewTicker(describeInterval)
 	defer next.Stop()
 	defer describe.Stop()
 	for {
-		look := false
+		recheck := false
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -122,42 +120,41 @@ func (s *session) beat(ctx context.Context, description *api.NodeDescription) er
 			if err != nil {
 				return fmt.Errorf("heartbeat: %w", err)
 			}
-			s.agent.period = max(period, leastPeriod)
+			s.agent.period = max(period, minHeartbeatPeriod)
 			next.Reset(s.agent.period)
 		case <-describe.C:
-			look = true
+			recheck = true
 		case <-s.agent.refresh:
-			look = true
+			recheck = true
 		}
-		if !look {
+		if !recheck {
 			continue
 		}
-		is, err := s.agent.describe(ctx)
+		current, err := s.agent.describe(ctx)
 		switch {
 		case err != nil:
 			s.agent.cfg.Log.Warn("failed to describe the node", "node.id", s.agent.cfg.NodeID, "error", err)
-		case !proto.Equal(is, description):
-			return descriptionChanged{is}
+		case !proto.Equal(current, description):
+			return descriptionChanged{current}
 		}
 	}
 }
 
-// firstBeat returns when the first heartbeat of a session is due. To register is to be heard; what
-// a heartbeat brings beyond that is the period, and who knows one leaves the managers alone while all other nodes
-// register, too.
-func (s *session) firstBeat() time.Duration {
-	period := min(s.agent.period, mostFirst)
+// firstHeartbeatDelay is zero if the period is unknown. Otherwise the heartbeat can wait, since
+// registering already proves liveness. That reduces load while all nodes register at once.
+func (s *session) firstHeartbeatDelay() time.Duration {
+	period := min(s.agent.period, maxFirstHeartbeat)
 	return period/2 + time.Duration(s.agent.cfg.Random()*float64(period/2))
 }
 
 func (s *session) heartbeat(ctx context.Context) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 	defer cancel()
-	answer, err := s.client.Heartbeat(ctx, &api.HeartbeatRequest{SessionId: s.id})
-	return answer.GetPeriod().AsDuration(), err
+	response, err := s.client.Heartbeat(ctx, &api.HeartbeatRequest{SessionId: s.id})
+	return response.GetPeriod().AsDuration(), err
 }
 
-// assignments carries out what the managers assign.
+// assignments applies the assignments stream, reopening it after a gap.
 func (s *session) assignments(ctx context.Context) error {
 	for range maxGaps + 1 {
 		err := s.follow(ctx)
@@ -172,15 +169,14 @@ func (s *session) assignments(ctx context.Context) error {
 	return errors.New("assignments: too many gaps")
 }
 
-// errGap says that a message does not follow the one before it.
+// errGap means that a message's AppliesTo does not match the previous ResultsIn.
 var errGap = errors.New("a message is missing")
 
-// follow opens the stream of assignments, and takes from it until it ends. It says
-// what the node holds: a manager that would send just that goes on from there, others begin
-// with everything.
+// follow applies one assignments stream until it fails. It sends a digest of the node's current
+// assignments. If that matches, the manager skips the initial complete message.
 func (s *session) follow(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // of a stream that goes on after a gap
+	defer cancel() // the stream is still open after a gap
 	last := s.agent.worker.holding()
 	if last != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, model.HoldingMetadata, last)
@@ -205,8 +201,8 @@ func (s *session) follow(ctx context.Context) error {
 	}
 }
 
-// followTasks is follow for managers from before assignments: each message lists
-// all tasks, and there are no secrets.
+// followTasks is the fallback for managers without the Assignments RPC. Each message lists all
+// tasks, and there are no secrets.
 func (s *session) followTasks(ctx context.Context) error {
 	stream, err := s.client.Tasks(ctx, &api.TasksRequest{SessionId: s.id}, grpc.MaxCallRecvMsgSize(maxAssignments))
 	if err != nil {
@@ -227,9 +223,8 @@ func (s *session) followTasks(ctx context.Context) error {
 	}
 }
 
-// report sends statuses: one call at a time, with all that gathered during the
-// one before. What a call that fails may not have delivered is sent again by the
-// next session.
+// report sends task statuses in batches, one call at a time. The next session resends a failed
+// batch.
 func (s *session) report(ctx context.Context) error {
 	for {
 		select {
@@ -244,7 +239,7 @@ func (s *session) report(ctx context.Context) error {
 		}
 		_, err := s.client.UpdateTaskStatus(ctx, &api.UpdateTaskStatusRequest{SessionId: s.id, Updates: updates})
 		if err != nil {
-			s.agent.worker.outbox.unsent(updates)
+			s.agent.worker.outbox.requeue(updates)
 			return fmt.Errorf("report statuses: %w", err)
 		}
 		s.agent.worker.outbox.sent()

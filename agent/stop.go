@@ -9,17 +9,16 @@ import (
 	"skep/model"
 )
 
-// reportLimit is how long StopTasks waits for a manager to hear of the end.
+// reportLimit is how long StopTasks waits for a manager to acknowledge the final statuses.
 const reportLimit = 2 * time.Second
 
-// StopTasks stops all tasks as their specs want it, tells the managers that they
-// were, and takes no new ones; the sessions go on, and the next agent on this
-// machine knows the tasks as shut down. When ctx ends it terminates the rest. It
-// works while Run does.
+// StopTasks gracefully stops all tasks, reports them to the managers and rejects new ones. Unlike
+// Leave, it keeps the stopped tasks in storage. Tasks that remain when ctx is done are killed and
+// removed. Run must be running.
 func (a *Agent) StopTasks(ctx context.Context) error {
 	a.awaitTasks(ctx)
 	if !a.worker.stop(ctx) {
-		return a.Leave(ctx) // without courtesy: ctx has ended
+		return a.Leave(ctx) // ctx is done, so this kills the tasks
 	}
 	limit, cancel := context.WithTimeout(ctx, reportLimit)
 	defer cancel()
@@ -29,20 +28,19 @@ func (a *Agent) StopTasks(ctx context.Context) error {
 	return nil
 }
 
-// stop asks every machine to shut its task down and waits until all have ended;
-// false when ctx ended first.
+// stop shuts down all tasks and waits for them. It returns false if ctx is done first.
 func (w *worker) stop(ctx context.Context) bool {
 	w.mu.Lock()
-	w.left = true
+	w.closed = true
 	for _, e := range w.tasks {
-		if e.machine != nil && !e.gone {
-			e.machine.shutDown()
+		if e.runner != nil && !e.gone {
+			e.runner.shutDown()
 		}
 	}
 	w.mu.Unlock()
-	return w.until(ctx, func() bool {
+	return w.waitUntil(ctx, func() bool {
 		for _, e := range w.tasks {
-			if e.machine != nil && (e.gone || !model.Terminal(e.status().GetState())) {
+			if e.runner != nil && (e.gone || !model.Terminal(e.status().GetState())) {
 				return false
 			}
 		}
@@ -50,10 +48,10 @@ func (w *worker) stop(ctx context.Context) bool {
 	})
 }
 
-// shutDown makes the machine do what a desired state of SHUTDOWN would. The task
-// as it was assigned is not touched: what the managers want of it is theirs.
-func (m *machine) shutDown() {
-	task := model.Shallow(m.current().task)
+// shutDown sets the desired state to SHUTDOWN on the runner's copy of the task. The stored
+// assignment does not change.
+func (r *taskRunner) shutDown() {
+	task := model.Shallow(r.current().task)
 	task.DesiredState = max(task.DesiredState, api.TaskState_SHUTDOWN)
-	m.update(task)
+	r.update(task)
 }

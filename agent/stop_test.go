@@ -11,7 +11,7 @@ import (
 	"skep/api"
 )
 
-func TestStoppedTasksAreReportedAndStillKnownAfterARestart(t *testing.T) {
+func TestStopTasksReportsAndPersists(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		machine := fake.New(fake.Config{Script: func(*api.Task) fake.Script { return fake.Script{Stopping: time.Second} }})
 		storage := &agent.Memory{}
@@ -43,7 +43,7 @@ func TestStoppedTasksAreReportedAndStillKnownAfterARestart(t *testing.T) {
 }
 
 // Whoever stops a machine that has just started wants its tasks stopped, too.
-func TestTasksThatTheAgentHasYetToFindAreStopped(t *testing.T) {
+func TestStopTasksWaitsForResume(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		machine, storage := machine(), &agent.Memory{}
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
@@ -65,7 +65,7 @@ func TestTasksThatTheAgentHasYetToFindAreStopped(t *testing.T) {
 }
 
 // A replacement is made ready first, and told to run after the delay of its service.
-func TestATaskThatWasChangedSinceItWasAssignedIsStoppedAsWell(t *testing.T) {
+func TestStopTasksAfterUpdate(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		version := func(n uint64, desired api.TaskState) *api.AssignmentChange {
 			is := task("a")
@@ -93,7 +93,7 @@ func TestATaskThatWasChangedSinceItWasAssignedIsStoppedAsWell(t *testing.T) {
 	})
 }
 
-func TestATaskThatDoesNotStopInTimeIsTerminated(t *testing.T) {
+func TestStopTasksTimeout(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		machine := fake.New(fake.Config{Script: func(*api.Task) fake.Script { return fake.Script{Stopping: time.Hour} }})
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {

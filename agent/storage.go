@@ -12,10 +12,10 @@ import (
 // Storage keeps the tasks of a node across restarts of the agent. It is used by
 // one agent at a time.
 type Storage interface {
-	// Load returns all that is kept, in any order.
+	// Load returns all records, in any order.
 	Load() ([]Record, error)
-	// Write changes records and deletes others, all or nothing, and returns when
-	// that is durable. Task and Status that are nil stay as they were.
+	// Write atomically and durably updates and deletes records. A nil Task or Status keeps the
+	// stored value.
 	Write(changed []Record, deleted []string) error
 }
 
@@ -24,13 +24,11 @@ type Record struct {
 	ID     string
 	Task   *api.Task
 	Status *api.TaskStatus
-	// Gone says that the managers have withdrawn the task: what is left of it is
-	// to be removed.
+	// Gone means that the task is no longer assigned and must be removed.
 	Gone bool
 }
 
-// Memory is a Storage that lasts as long as the process: for simulated agents
-// and tests. The zero value is empty and ready.
+// Memory is an in-memory Storage for tests and simulated agents. The zero value is ready to use.
 type Memory struct {
 	mu      sync.Mutex
 	records map[string]Record

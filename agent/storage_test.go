@@ -38,7 +38,7 @@ func storages(t *testing.T) map[string]func() agent.Storage {
 	}
 }
 
-func TestAStorageGivesBackWhatWasWritten(t *testing.T) {
+func TestStorageRoundTrip(t *testing.T) {
 	t.Parallel()
 	for name, open := range storages(t) {
 		t.Run(name, func(t *testing.T) {
@@ -70,7 +70,7 @@ func TestAStorageGivesBackWhatWasWritten(t *testing.T) {
 	}
 }
 
-func TestAFileInUseIsNotOpenedTwice(t *testing.T) {
+func TestDatabaseLock(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "tasks.db")
 	first, err := agent.OpenBolt(path)

@@ -12,25 +12,25 @@ import (
 	"skep/model"
 )
 
-func (s scope) Volume(id string) (string, error) {
+func (s taskDependencies) Volume(id string) (string, error) {
 	if !slices.ContainsFunc(s.task.GetVolumes(), func(v *api.VolumeAttachment) bool { return v.GetId() == id }) {
 		return "", fmt.Errorf("volume %s is not assigned to task %s", id, s.task.GetId())
 	}
 	return s.volumes.Path(id)
 }
 
-// hurry lets tasks look again for what they lacked.
-func (w *worker) hurry() {
+// retryNow wakes all tasks that are waiting to retry.
+func (w *worker) retryNow() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range w.tasks {
-		if e.machine != nil {
-			e.machine.hurry()
+		if e.runner != nil {
+			e.runner.retryNow()
 		}
 	}
 }
 
-// hasVolume reports whether a task here has a volume: one that waits for it has it not yet.
+// hasVolume reports whether a task uses the volume. Tasks still waiting for it do not count.
 func (w *worker) hasVolume(id string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -42,8 +42,9 @@ func (w *worker) hasVolume(id string) bool {
 	return false
 }
 
-// keptVolumes returns the volumes of the tasks that are here and that a complete assignment lets go on. When the managers
-// lose a node they stop its tasks: such a volume has been here all the time.
+// keptVolumes returns the volumes of the local tasks that keep running under a complete
+// assignment. The managers shut down the tasks of a lost node, so these volumes cannot have been
+// detached in the meantime.
 func (w *worker) keptVolumes(changes []*api.AssignmentChange) map[string]bool {
 	kept := make(map[string]bool)
 	w.mu.Lock()
@@ -61,7 +62,8 @@ func (w *worker) keptVolumes(changes []*api.AssignmentChange) map[string]bool {
 	return kept
 }
 
-// reportVolumes tells which volumes have left the node. One that the managers do not wait for any more they may refuse.
+// reportVolumes reports unmounted volumes. PermissionDenied means that the managers no longer
+// expect the report.
 func (s *session) reportVolumes(ctx context.Context) error {
 	for {
 		select {

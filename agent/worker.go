@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/agent/csi"
@@ -17,14 +16,14 @@ import (
 	"skep/plugin"
 )
 
-// worker is the set of tasks of the node.
+// worker manages the node's tasks.
 type worker struct {
 	executor exec.Executor
 	now      func() time.Time
 	log      *slog.Logger
 	journal  *journal
 	outbox   *outbox
-	vault    vault
+	deps     dependencyStore
 	volumes  *csi.Volumes
 
 	// spawn starts a goroutine that lives until the agent stops.
@@ -32,49 +31,48 @@ type worker struct {
 
 	mu    sync.Mutex
 	tasks map[string]*entry
-	// waiting are entries that start once they are durable.
+	// waiting holds the entries that start once they are stored.
 	waiting []*entry
-	left    bool
-	// changed is closed and made anew whenever an entry goes, or its task is about to start or has ended.
+	closed  bool
+	// changed is closed and replaced whenever a task starts, stops or is removed.
 	changed chan struct{}
 }
 
 // entry is one task of the node. Its fields are guarded by the worker's mutex.
 type entry struct {
 	task *api.Task
-	// machine is nil for a task that the executor can never run: then rejected
-	// is its status.
-	machine  *machine
+	// runner is nil if the executor cannot run the task. The status is then in rejected.
+	runner   *taskRunner
 	rejected *api.TaskStatus
 	gone     bool
-	// again is the task if it was assigned anew while it is being removed.
-	again *api.Task
-	// part is what the task adds to the node's holding, good for summed.
-	part   model.Holding
-	summed struct {
+	// reassigned is set if the task was assigned again during its removal.
+	reassigned *api.Task
+	// digest caches the result of holding for the task and status in digestOf.
+	digest   model.Holding
+	digestOf struct {
 		task   *api.Task
 		status *api.TaskStatus
 	}
 }
 
-// holding returns what the task adds to the node's. It is worked out once for each status, since
-// a change of leader asks every node of the swarm at once.
+// holding returns the task's digest. It is cached because a leader change makes every node in the
+// cluster need it at once.
 func (e *entry) holding(summer *model.Summer) model.Holding {
-	if status := e.status(); e.summed.task != e.task || e.summed.status != status {
-		e.part = summer.Task(e.task, status)
-		e.summed.task, e.summed.status = e.task, status
+	if status := e.status(); e.digestOf.task != e.task || e.digestOf.status != status {
+		e.digest = summer.Task(e.task, status)
+		e.digestOf.task, e.digestOf.status = e.task, status
 	}
-	return e.part
+	return e.digest
 }
 
 func (e *entry) status() *api.TaskStatus {
-	if e.machine == nil {
+	if e.runner == nil {
 		return e.rejected
 	}
-	return e.machine.current().status
+	return e.runner.current().status
 }
 
-// newWorker calls refresh when the node's description may have changed.
+// newWorker returns a worker that calls refresh when the node description may have changed.
 func newWorker(cfg Config, refresh func()) *worker {
 	w := &worker{
 		executor: cfg.Executor,
@@ -86,20 +84,20 @@ func newWorker(cfg Config, refresh func()) *worker {
 	}
 	w.journal = newJournal(cfg.Storage, cfg.Log, w.record)
 	w.volumes = csi.New(csi.Config{
-		Drivers: plugin.Dir(cfg.PluginDir), Dir: cfg.VolumesDir, Secret: w.vault.secret, InUse: w.hasVolume,
-		Arrived: w.hurry, Described: refresh, Spawn: func(f func(context.Context)) { w.spawn(f) }, Log: cfg.Log,
+		Drivers: plugin.Dir(cfg.PluginDir), Dir: cfg.VolumesDir, Secret: w.deps.secret, InUse: w.hasVolume,
+		Arrived: w.retryNow, Described: refresh, Spawn: func(f func(context.Context)) { w.spawn(f) }, Log: cfg.Log,
 	})
 	return w
 }
 
-// resume goes on with the tasks that the storage knows.
+// resume starts runners for the stored tasks.
 func (w *worker) resume() error {
 	records, err := w.journal.storage.Load()
 	if err != nil {
 		return err
 	}
 	for _, r := range records {
-		if r.Task == nil { // never assigned in full
+		if r.Task == nil { // incomplete record: delete it
 			w.journal.mark(r.ID, false)
 			continue
 		}
@@ -111,9 +109,8 @@ func (w *worker) resume() error {
 	return nil
 }
 
-// removeUnknown removes what the executor kept of tasks that the storage does not
-// know, and that nobody would ever stop: their record was lost. It returns when
-// nothing of them is left, so that a task which is assigned again begins anew.
+// removeUnknown removes tasks that the executor has but the storage has lost, which would
+// otherwise run forever. It waits for the removals so that a reassigned task starts from scratch.
 func (w *worker) removeUnknown(ctx context.Context) {
 	keeper, ok := w.executor.(exec.Keeper)
 	if !ok {
@@ -141,8 +138,8 @@ func (w *worker) removeUnknown(ctx context.Context) {
 	group.Wait()
 }
 
-// record is the task as the journal stores it.
-func (w *worker) record(id string, whole bool) (Record, bool) {
+// record implements journal.record.
+func (w *worker) record(id string, withTask bool) (Record, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	e := w.tasks[id]
@@ -150,21 +147,21 @@ func (w *worker) record(id string, whole bool) (Record, bool) {
 		return Record{}, false
 	}
 	r := Record{ID: id, Status: e.status(), Gone: e.gone}
-	if whole {
+	if withTask {
 		r.Task = e.task
 	}
 	return r, true
 }
 
-// assignment is what a message of the managers comes to.
+// assignment is one message of the Assignments or Tasks stream.
 type assignment struct {
-	// complete says that there is nothing else.
+	// complete means that the changes replace all previous assignments.
 	complete bool
 	changes  []*api.AssignmentChange
 }
 
-// assign carries out a message. New tasks start when they are on disk: a task
-// that a crash left running is never one that nobody knows of.
+// assign applies an assignment. New tasks start only after they are stored, so that a crash cannot
+// leave an unrecorded task running.
 func (w *worker) assign(ctx context.Context, a assignment) error {
 	assigned := make(map[string]bool)
 	secrets, configs := make(map[string]*api.Secret), make(map[string]*api.Config)
@@ -172,37 +169,37 @@ func (w *worker) assign(ctx context.Context, a assignment) error {
 		remove := change.GetAction() == api.AssignmentChange_REMOVE
 		switch item := change.GetAssignment().GetItem().(type) {
 		case *api.Assignment_Secret:
-			secrets[item.Secret.GetId()] = unless(remove, item.Secret)
+			secrets[item.Secret.GetId()] = nilIf(remove, item.Secret)
 		case *api.Assignment_Config:
-			configs[item.Config.GetId()] = unless(remove, item.Config)
+			configs[item.Config.GetId()] = nilIf(remove, item.Config)
 		case *api.Assignment_Task:
 			assigned[item.Task.GetId()] = !remove
 		}
 	}
-	// What a task needs comes first, whatever the order.
+	// Apply dependencies before tasks, regardless of their order in the message.
 	if a.complete {
-		w.vault.replace(secrets, configs, last(a.changes))
+		w.deps.replace(secrets, configs, isFinalPart(a.changes))
 		w.volumes.Replace(a.changes, w.keptVolumes(a.changes))
 	} else {
-		w.vault.change(secrets, configs, last(a.changes))
+		w.deps.change(secrets, configs, isFinalPart(a.changes))
 		w.volumes.Assign(a.changes)
 	}
-	news := a.complete || len(secrets)+len(configs) > 0
+	depsChanged := a.complete || len(secrets)+len(configs) > 0
 	w.mu.Lock()
 	for _, change := range a.changes {
 		if item, ok := change.GetAssignment().GetItem().(*api.Assignment_Task); ok && change.GetAction() == api.AssignmentChange_UPDATE && item.Task.GetId() != "" {
 			w.put(item.Task)
 			if a.complete {
-				w.correct(item.Task)
+				w.resendIfStale(item.Task)
 			}
 		}
 	}
 	for id, e := range w.tasks {
-		if stays, told := assigned[id]; told && !stays || a.complete && !told {
+		if stays, listed := assigned[id]; listed && !stays || a.complete && !listed {
 			w.withdraw(id, e)
 		}
-		if news && e.machine != nil {
-			e.machine.hurry()
+		if depsChanged && e.runner != nil {
+			e.runner.retryNow()
 		}
 	}
 	starts := len(w.waiting) > 0
@@ -217,11 +214,11 @@ func (w *worker) assign(ctx context.Context, a assignment) error {
 	return nil
 }
 
-// holding sums up what the node has, as a model.Holding; empty before managers have told all
-// there is, or while a task that is being removed is to begin anew.
+// holding returns the digest of the node's assignments. It is empty until a complete assignment
+// has arrived, and while a reassigned task is being removed.
 func (w *worker) holding() string {
 	var summer model.Summer
-	sum, whole := w.vault.holding(&summer)
+	sum, whole := w.deps.holding(&summer)
 	if !whole {
 		return ""
 	}
@@ -229,7 +226,7 @@ func (w *worker) holding() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range w.tasks {
-		if e.again != nil {
+		if e.reassigned != nil {
 			return ""
 		}
 		if !e.gone {
@@ -239,17 +236,16 @@ func (w *worker) holding() string {
 	return sum.String()
 }
 
-// unless returns nil instead of v if so.
-func unless[T any](so bool, v *T) *T {
-	if so {
+func nilIf[T any](condition bool, v *T) *T {
+	if condition {
 		return nil
 	}
 	return v
 }
 
-// put adds or updates one task. The caller holds w.mu, as for the next three.
+// put adds or updates a task. The caller holds w.mu.
 func (w *worker) put(task *api.Task) {
-	if w.left {
+	if w.closed {
 		return
 	}
 	e := w.tasks[task.GetId()]
@@ -258,20 +254,20 @@ func (w *worker) put(task *api.Task) {
 		w.add(task, task.GetStatus(), false)
 		w.journal.mark(task.GetId(), true)
 	case e.gone:
-		e.again = task
-	case e.machine == nil:
-	case e.machine.assigned(task):
+		e.reassigned = task
+	case e.runner == nil:
+	case e.runner.assigned(task):
 		e.task = task
 		w.journal.mark(task.GetId(), true)
 	}
 }
 
-// add makes the machine of a task, which startWaiting starts.
+// add creates a task's runner for startWaiting to start. The caller holds w.mu.
 func (w *worker) add(task *api.Task, status *api.TaskStatus, gone bool) {
 	id := task.GetId()
 	e := &entry{task: task, gone: gone}
 	w.tasks[id] = e
-	controller, err := w.executor.Controller(task, scope{&w.vault, w.volumes, task})
+	controller, err := w.executor.Controller(task, taskDependencies{&w.deps, w.volumes, task})
 	if err != nil {
 		e.rejected = status
 		if !model.Terminal(status.GetState()) {
@@ -296,44 +292,44 @@ func (w *worker) add(task *api.Task, status *api.TaskStatus, gone bool) {
 	if status == nil {
 		status = &api.TaskStatus{}
 	}
-	e.machine = &machine{id: id, controller: controller, now: w.now, report: w.report, log: w.log, task: task, status: status}
+	e.runner = &taskRunner{id: id, controller: controller, now: w.now, report: w.report, log: w.log, task: task, status: status}
 	if gone {
-		e.machine.finish(removing)
+		e.runner.requestRemoval(removeTask)
 	}
 	w.waiting = append(w.waiting, e)
 }
 
-// withdraw begins the removal of a task.
+// withdraw starts the removal of a task. The caller holds w.mu.
 func (w *worker) withdraw(id string, e *entry) {
-	e.again = nil
+	e.reassigned = nil
 	if e.gone {
 		return
 	}
 	e.gone = true
 	w.outbox.drop(id)
 	w.journal.mark(id, false)
-	if e.machine == nil {
+	if e.runner == nil {
 		w.forget(id)
 		return
 	}
-	e.machine.finish(removing)
+	e.runner.requestRemoval(removeTask)
 }
 
-// forget drops an entry of which nothing is left.
+// forget deletes the entry of a removed task. The caller holds w.mu.
 func (w *worker) forget(id string) {
 	delete(w.tasks, id)
 	w.journal.mark(id, false)
 	w.wake()
 }
 
-// wake lets those who wait for a change look again. The caller holds w.mu.
+// wake notifies the goroutines waiting for a change. The caller holds w.mu.
 func (w *worker) wake() {
 	close(w.changed)
 	w.changed = make(chan struct{})
 	w.volumes.Ended()
 }
 
-// startWaiting starts the machines that were added.
+// startWaiting starts the runners in w.waiting.
 func (w *worker) startWaiting() {
 	w.mu.Lock()
 	waiting := w.waiting
@@ -341,28 +337,28 @@ func (w *worker) startWaiting() {
 	w.mu.Unlock()
 	for _, e := range waiting {
 		w.spawn(func(ctx context.Context) {
-			if e.machine.run(ctx) {
+			if e.runner.run(ctx) {
 				w.removed(ctx, e)
 			}
 		})
 	}
 }
 
-// removed forgets a task whose machine has removed it.
+// removed deletes the entry of a removed task and restarts the task if it was reassigned.
 func (w *worker) removed(ctx context.Context, e *entry) {
 	w.mu.Lock()
 	w.forget(e.task.GetId())
-	if e.again != nil {
-		w.put(e.again)
+	if e.reassigned != nil {
+		w.put(e.reassigned)
 	}
 	starts := len(w.waiting) > 0
 	w.mu.Unlock()
-	if starts && w.journal.flush(ctx) == nil { // else with the next assignment
+	if starts && w.journal.flush(ctx) == nil { // on error, the next assignment starts them
 		w.startWaiting()
 	}
 }
 
-// report takes a new status of a task.
+// report stores a new task status and queues it for the managers.
 func (w *worker) report(id string, status *api.TaskStatus) {
 	w.mu.Lock()
 	e := w.tasks[id]
@@ -377,29 +373,28 @@ func (w *worker) report(id string, status *api.TaskStatus) {
 	w.mu.Unlock()
 }
 
-// correct reports a task whose status the managers do not know: what an earlier session said may
-// be lost. Most know it: to tell them again of each task, whenever another one leads, would be most
-// of what they do then.
-func (w *worker) correct(task *api.Task) {
+// resendIfStale queues a task's status if the managers have a different one, since a report from
+// an earlier session may have been lost. Resending all statuses would overload a new leader.
+func (w *worker) resendIfStale(task *api.Task) {
 	if e := w.tasks[task.GetId()]; e != nil && !e.gone {
-		if is := e.status(); !sameStatus(is, task.GetStatus()) {
-			w.outbox.put(task.GetId(), is)
+		if current := e.status(); !sameStatus(current, task.GetStatus()) {
+			w.outbox.put(task.GetId(), current)
 		}
 	}
 }
 
-// leave stops and removes every task, and takes no other from now on. When ctx
-// ends, what is left is terminated.
+// leave stops and removes all tasks and rejects new ones. Tasks that remain when ctx is done are
+// killed.
 func (w *worker) leave(ctx context.Context) error {
-	w.finishAll(leaving)
-	if w.empty(ctx) {
+	w.removeAll(shutdownAndRemove)
+	if w.waitEmpty(ctx) {
 		return w.volumes.Leave(ctx)
 	}
-	w.finishAll(leavingNow)
-	const atLast = 10 * time.Second
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), atLast)
+	w.removeAll(terminateAndRemove)
+	const killTimeout = 10 * time.Second
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), killTimeout)
 	defer cancel()
-	if w.empty(last) {
+	if w.waitEmpty(last) {
 		return w.volumes.Leave(last)
 	}
 	w.mu.Lock()
@@ -407,34 +402,34 @@ func (w *worker) leave(ctx context.Context) error {
 	return fmt.Errorf("%d tasks could not be stopped: %w", len(w.tasks), context.Cause(ctx))
 }
 
-func (w *worker) finishAll(how ending) {
+func (w *worker) removeAll(mode removalMode) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.left = true
+	w.closed = true
 	for id, e := range w.tasks {
-		e.gone, e.again = true, nil
+		e.gone, e.reassigned = true, nil
 		w.journal.mark(id, false)
-		if e.machine == nil {
+		if e.runner == nil {
 			w.forget(id)
 		} else {
-			e.machine.finish(how)
+			e.runner.requestRemoval(mode)
 		}
 	}
 }
 
-// empty waits until no task is left; false when ctx ended first.
-func (w *worker) empty(ctx context.Context) bool {
-	return w.until(ctx, func() bool { return len(w.tasks) == 0 })
+// waitEmpty waits until all tasks are removed. It returns false if ctx is done first.
+func (w *worker) waitEmpty(ctx context.Context) bool {
+	return w.waitUntil(ctx, func() bool { return len(w.tasks) == 0 })
 }
 
-// until waits for done, which is asked under w.mu whenever something changed;
-// false when ctx ended first.
-func (w *worker) until(ctx context.Context, done func() bool) bool {
+// waitUntil calls done, with w.mu held, after each change until it returns true. It returns false
+// if ctx is done first.
+func (w *worker) waitUntil(ctx context.Context, done func() bool) bool {
 	for {
 		w.mu.Lock()
-		is, changed := done(), w.changed
+		current, changed := done(), w.changed
 		w.mu.Unlock()
-		if is {
+		if current {
 			return true
 		}
 		select {
@@ -443,27 +438,4 @@ func (w *worker) until(ctx context.Context, done func() bool) bool {
 		case <-changed:
 		}
 	}
-}
-
-// sameStatus reports whether a status is the one that managers have, who also note when and by whom it
-// was written.
-func sameStatus(is, has *api.TaskStatus) bool {
-	return is.GetState() == has.GetState() && is.GetMessage() == has.GetMessage() && is.GetErr() == has.GetErr() &&
-		is.GetTimestamp().GetSeconds() == has.GetTimestamp().GetSeconds() && is.GetTimestamp().GetNanos() == has.GetTimestamp().GetNanos() &&
-		proto.Equal(is.GetContainer(), has.GetContainer()) && proto.Equal(is.GetPortStatus(), has.GetPortStatus())
-}
-
-// sameVersion reports whether two objects are as one write left them.
-func sameVersion(a, b *api.Meta) bool {
-	return a.GetVersion().GetIndex() != 0 && a.GetVersion().GetIndex() == b.GetVersion().GetIndex() &&
-		a.GetUpdatedAt().GetSeconds() == b.GetUpdatedAt().GetSeconds() && a.GetUpdatedAt().GetNanos() == b.GetUpdatedAt().GetNanos()
-}
-
-// sameTask reports whether two versions differ in no more than status and
-// bookkeeping, which are no news to a worker.
-func sameTask(a, b *api.Task) bool {
-	a, b = model.Shallow(a), model.Shallow(b)
-	a.Status, a.Meta = nil, nil
-	b.Status, b.Meta = nil, nil
-	return proto.Equal(a, b)
 }

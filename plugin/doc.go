@@ -1,11 +1,9 @@
-// Package plugin reaches the plugins of a machine. Each is a program of somebody
-// else that listens on a unix socket NAME.sock in one directory; NAME is what
-// objects of the cluster call it.
+// Package plugin locates the plugins on a machine and is the client for CSI drivers.
+// A plugin called NAME listens on the Unix socket NAME.sock in the plugin directory.
 //
-// Storage drivers speak CSI there. This package connects to them and translates
-// between their words and the cluster's; control/csi and agent/csi decide what
-// they are to do. Package secrets asks the plugins that provide those.
+// Packages control/csi and agent/csi decide which CSI calls to make. Package secrets
+// is the client for secret providers.
 //
-// A driver is not trusted to be well: each call ends after CallTimeout at the latest,
-// answers are bounded in size, and errors name the driver and the call.
+// Drivers may misbehave, so calls time out after CallTimeout, responses are limited
+// in size, and errors name the driver and the method.
 package plugin

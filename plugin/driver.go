@@ -10,8 +10,7 @@ import (
 	"skep/model"
 )
 
-// Driver is a storage driver, connected. Its calls may be repeated: what is done already is a
-// success.
+// Driver is a connection to a CSI driver. Its operations are idempotent.
 type Driver struct {
 	name       string
 	conn       *grpc.ClientConn
@@ -20,7 +19,7 @@ type Driver struct {
 	node       csi.NodeClient
 }
 
-// Driver connects to the storage driver of that name. Close the result.
+// Driver connects to the named CSI driver. The caller must close it.
 func (d Dir) Driver(name string) (*Driver, error) {
 	conn, err := d.connect(name)
 	if err != nil {
@@ -29,21 +28,21 @@ func (d Dir) Driver(name string) (*Driver, error) {
 	return &Driver{name, conn, csi.NewIdentityClient(conn), csi.NewControllerClient(conn), csi.NewNodeClient(conn)}, nil
 }
 
-// Close ends the connection.
-func (d *Driver) Close() { _ = d.conn.Close() } // nothing is under way
+// Close closes the connection.
+func (d *Driver) Close() { _ = d.conn.Close() }
 
-// Secrets are what a driver is given for a volume, by the driver's own keys.
+// Secrets holds the credentials for a volume, under driver-specific keys.
 type Secrets map[string]string
 
-// Create has the driver make a volume, or find the one that it made before for that name. A driver
-// without a controller makes none: the name is all that there is to know.
+// Create creates a volume or returns the existing one of that name. For a driver that cannot
+// create volumes, the name is used as the volume ID.
 func (d *Driver) Create(ctx context.Context, spec *api.VolumeSpec, secrets Secrets) (*api.VolumeInfo, error) {
 	name := spec.GetAnnotations().GetName()
-	does, err := d.controls(ctx)
+	caps, err := d.capabilities(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if !does.create {
+	if !caps.create {
 		return &api.VolumeInfo{VolumeId: name}, nil
 	}
 	request := &csi.CreateVolumeRequest{
@@ -55,43 +54,43 @@ func (d *Driver) Create(ctx context.Context, spec *api.VolumeSpec, secrets Secre
 	if c := spec.GetCapacityRange(); c != nil {
 		request.CapacityRange = &csi.CapacityRange{RequiredBytes: c.GetRequiredBytes(), LimitBytes: c.GetLimitBytes()}
 	}
-	if r := spec.GetAccessibilityRequirements(); r != nil && does.places {
-		request.AccessibilityRequirements = &csi.TopologyRequirement{Requisite: toDriver(r.GetRequisite()), Preferred: toDriver(r.GetPreferred())}
+	if r := spec.GetAccessibilityRequirements(); r != nil && caps.topology {
+		request.AccessibilityRequirements = &csi.TopologyRequirement{Requisite: csiTopologies(r.GetRequisite()), Preferred: csiTopologies(r.GetPreferred())}
 	}
-	answer, err := d.controller.CreateVolume(ctx, request)
+	response, err := d.controller.CreateVolume(ctx, request)
 	if err != nil {
 		return nil, err
 	}
-	made := answer.GetVolume()
-	if made.GetVolumeId() == "" {
+	volume := response.GetVolume()
+	if volume.GetVolumeId() == "" {
 		return nil, model.Errorf(model.Internal,
 			"driver %s, CreateVolume: the response has no volume ID; report this to the driver's maintainers", d.name)
 	}
-	info := &api.VolumeInfo{VolumeId: made.GetVolumeId(), CapacityBytes: made.GetCapacityBytes(), VolumeContext: made.GetVolumeContext()}
-	for _, t := range made.GetAccessibleTopology() {
+	info := &api.VolumeInfo{VolumeId: volume.GetVolumeId(), CapacityBytes: volume.GetCapacityBytes(), VolumeContext: volume.GetVolumeContext()}
+	for _, t := range volume.GetAccessibleTopology() {
 		info.AccessibleTopology = append(info.AccessibleTopology, &api.Topology{Segments: t.GetSegments()})
 	}
 	return info, nil
 }
 
-// Delete has the driver delete a volume that it made.
+// Delete deletes a volume, if the driver supports that.
 func (d *Driver) Delete(ctx context.Context, v *api.Volume, secrets Secrets) error {
-	does, err := d.controls(ctx)
-	if err != nil || !does.create {
+	caps, err := d.capabilities(ctx)
+	if err != nil || !caps.create {
 		return err
 	}
 	_, err = d.controller.DeleteVolume(ctx, &csi.DeleteVolumeRequest{VolumeId: v.GetVolumeInfo().GetVolumeId(), Secrets: secrets})
 	return err
 }
 
-// Attach has the driver make a volume reachable from a node, which goes by the driver's own name for
-// it, and returns what the driver on that node is to be told. Many need not be asked.
+// Attach calls ControllerPublishVolume, if the driver supports it, and returns the publish
+// context. node is the driver's own ID for the node.
 func (d *Driver) Attach(ctx context.Context, v *api.Volume, node string, secrets Secrets) (map[string]string, error) {
-	does, err := d.controls(ctx)
-	if err != nil || !does.attach {
+	caps, err := d.capabilities(ctx)
+	if err != nil || !caps.attach {
 		return nil, err
 	}
-	answer, err := d.controller.ControllerPublishVolume(ctx, &csi.ControllerPublishVolumeRequest{
+	response, err := d.controller.ControllerPublishVolume(ctx, &csi.ControllerPublishVolumeRequest{
 		VolumeId:         v.GetVolumeInfo().GetVolumeId(),
 		NodeId:           node,
 		VolumeCapability: capability(v.GetSpec().GetAccessMode()),
@@ -99,13 +98,13 @@ func (d *Driver) Attach(ctx context.Context, v *api.Volume, node string, secrets
 		Secrets:          secrets,
 		VolumeContext:    v.GetVolumeInfo().GetVolumeContext(),
 	})
-	return answer.GetPublishContext(), err
+	return response.GetPublishContext(), err
 }
 
-// Detach takes that back.
+// Detach reverses Attach.
 func (d *Driver) Detach(ctx context.Context, v *api.Volume, node string, secrets Secrets) error {
-	does, err := d.controls(ctx)
-	if err != nil || !does.attach {
+	caps, err := d.capabilities(ctx)
+	if err != nil || !caps.attach {
 		return err
 	}
 	_, err = d.controller.ControllerUnpublishVolume(ctx, &csi.ControllerUnpublishVolumeRequest{
@@ -114,35 +113,35 @@ func (d *Driver) Detach(ctx context.Context, v *api.Volume, node string, secrets
 	return err
 }
 
-// controls is what the controller side of a driver does.
-type controls struct{ create, attach, places bool }
+// capabilities lists the optional controller features of a driver.
+type capabilities struct{ create, attach, topology bool }
 
-func (d *Driver) controls(ctx context.Context) (controls, error) {
-	var does controls
+func (d *Driver) capabilities(ctx context.Context) (capabilities, error) {
+	var caps capabilities
 	plugin, err := d.identity.GetPluginCapabilities(ctx, &csi.GetPluginCapabilitiesRequest{})
 	if err != nil {
-		return does, err
+		return caps, err
 	}
-	has := false
+	hasController := false
 	for _, c := range plugin.GetCapabilities() {
 		switch c.GetService().GetType() {
 		case csi.PluginCapability_Service_CONTROLLER_SERVICE:
-			has = true
+			hasController = true
 		case csi.PluginCapability_Service_VOLUME_ACCESSIBILITY_CONSTRAINTS:
-			does.places = true
+			caps.topology = true
 		}
 	}
-	if !has {
-		return controls{}, nil
+	if !hasController {
+		return capabilities{}, nil
 	}
 	controller, err := d.controller.ControllerGetCapabilities(ctx, &csi.ControllerGetCapabilitiesRequest{})
 	for _, c := range controller.GetCapabilities() {
 		switch c.GetRpc().GetType() {
 		case csi.ControllerServiceCapability_RPC_CREATE_DELETE_VOLUME:
-			does.create = true
+			caps.create = true
 		case csi.ControllerServiceCapability_RPC_PUBLISH_UNPUBLISH_VOLUME:
-			does.attach = true
+			caps.attach = true
 		}
 	}
-	return does, err
+	return caps, err
 }

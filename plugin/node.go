@@ -13,35 +13,35 @@ import (
 	"skep/model"
 )
 
-// Place is the directory on a node that holds one volume while it is there.
+// Place is the directory on a node under which one volume is staged and published.
 type Place string
 
 func (p Place) staged() string { return filepath.Join(string(p), "staged") }
 
-// Path is where tasks find the volume: a directory, or a block device.
+// Path returns the publish target: a directory or a block device.
 func (p Place) Path() string { return filepath.Join(string(p), "volume") }
 
-// Describe asks the driver what it knows of the node it runs on.
+// Describe calls NodeGetInfo.
 func (d *Driver) Describe(ctx context.Context) (*api.NodeCSIInfo, error) {
-	is, err := d.node.NodeGetInfo(ctx, &csi.NodeGetInfoRequest{})
+	result, err := d.node.NodeGetInfo(ctx, &csi.NodeGetInfoRequest{})
 	if err != nil {
 		return nil, err
 	}
-	info := &api.NodeCSIInfo{PluginName: d.name, NodeId: is.GetNodeId(), MaxVolumesPerNode: is.GetMaxVolumesPerNode()}
-	if t := is.GetAccessibleTopology(); t != nil {
+	info := &api.NodeCSIInfo{PluginName: d.name, NodeId: result.GetNodeId(), MaxVolumesPerNode: result.GetMaxVolumesPerNode()}
+	if t := result.GetAccessibleTopology(); t != nil {
 		info.AccessibleTopology = &api.Topology{Segments: t.GetSegments()}
 	}
 	return info, nil
 }
 
-// Mount has the driver bring a volume to its place.
+// Mount stages the volume, if the driver supports staging, and publishes it.
 func (d *Driver) Mount(ctx context.Context, v *api.VolumeAssignment, secrets Secrets, at Place) error {
-	stages, err := d.stages(ctx)
+	supportsStaging, err := d.supportsStaging(ctx)
 	if err != nil {
 		return err
 	}
 	staged := ""
-	if stages {
+	if supportsStaging {
 		staged = at.staged()
 		if err := os.MkdirAll(staged, 0o700); err != nil {
 			return err
@@ -67,17 +67,17 @@ func (d *Driver) Mount(ctx context.Context, v *api.VolumeAssignment, secrets Sec
 	return nil
 }
 
-// Unmount takes that back. What is in the volume is never removed: where something is left in its
-// place, that is an error.
+// Unmount reverses Mount. It never deletes data: a target that is not empty afterwards is an
+// error.
 func (d *Driver) Unmount(ctx context.Context, volumeID string, at Place) error {
 	if _, err := d.node.NodeUnpublishVolume(ctx, &csi.NodeUnpublishVolumeRequest{VolumeId: volumeID, TargetPath: at.Path()}); err != nil {
 		return err
 	}
-	stages, err := d.stages(ctx)
+	supportsStaging, err := d.supportsStaging(ctx)
 	if err != nil {
 		return err
 	}
-	if stages {
+	if supportsStaging {
 		request := &csi.NodeUnstageVolumeRequest{VolumeId: volumeID, StagingTargetPath: at.staged()}
 		if _, err := d.node.NodeUnstageVolume(ctx, request); err != nil {
 			return err
@@ -91,9 +91,9 @@ func (d *Driver) Unmount(ctx context.Context, volumeID string, at Place) error {
 	return nil
 }
 
-func (d *Driver) stages(ctx context.Context) (bool, error) {
-	answer, err := d.node.NodeGetCapabilities(ctx, &csi.NodeGetCapabilitiesRequest{})
-	for _, c := range answer.GetCapabilities() {
+func (d *Driver) supportsStaging(ctx context.Context) (bool, error) {
+	response, err := d.node.NodeGetCapabilities(ctx, &csi.NodeGetCapabilitiesRequest{})
+	for _, c := range response.GetCapabilities() {
 		if c.GetRpc().GetType() == csi.NodeServiceCapability_RPC_STAGE_UNSTAGE_VOLUME {
 			return true, err
 		}

@@ -21,18 +21,18 @@ import (
 )
 
 const (
-	// CallTimeout is how long a plugin may take for one call.
+	// CallTimeout limits each call to a CSI driver.
 	CallTimeout = 15 * time.Second
 
-	maxAnswer = 256 << 10 // what it says goes into objects of the cluster
-	maxError  = 1 << 10
-	suffix    = ".sock"
+	maxResponse = 256 << 10 // responses are stored in cluster objects
+	maxError    = 1 << 10
+	suffix      = ".sock"
 )
 
-// Dir is the directory of the plugins' sockets. The empty one has none.
+// Dir is a directory of plugin sockets. The empty Dir has no plugins.
 type Dir string
 
-// Names lists the plugins that have a socket, or a link to one, in order.
+// Names returns the sorted names of the plugins that have a socket or a symlink to one.
 func (d Dir) Names() ([]string, error) {
 	if d == "" {
 		return nil, nil
@@ -47,15 +47,15 @@ func (d Dir) Names() ([]string, error) {
 		if !ok || name == "" {
 			continue
 		}
-		if is, err := os.Stat(filepath.Join(string(d), e.Name())); err == nil && is.Mode()&fs.ModeSocket != 0 {
+		if result, err := os.Stat(filepath.Join(string(d), e.Name())); err == nil && result.Mode()&fs.ModeSocket != 0 {
 			names = append(names, name)
 		}
 	}
 	return names, err
 }
 
-// Socket returns where the plugin of that name listens. The error has kind Invalid if the name is none, and
-// Precondition if nothing is there.
+// Socket returns the socket path of a plugin. The error has kind Invalid for a malformed name and
+// Precondition if the plugin is not found.
 func (d Dir) Socket(name string) (string, error) {
 	if d == "" {
 		return "", model.Errorf(model.Precondition, "plugin %.80q not found: plugins are disabled on this node; start swarmd with --plugin-dir", name)
@@ -71,7 +71,7 @@ func (d Dir) Socket(name string) (string, error) {
 	return socket, nil
 }
 
-// connect returns a connection to a plugin that speaks gRPC. Each call over it is bounded.
+// connect returns a gRPC connection to a plugin, with time and size limits on each call.
 func (d Dir) connect(name string) (*grpc.ClientConn, error) {
 	socket, err := d.Socket(name)
 	if err != nil {
@@ -83,40 +83,40 @@ func (d Dir) connect(name string) (*grpc.ClientConn, error) {
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 		}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)),
-		grpc.WithUnaryInterceptor(bounded(name)),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)),
+		grpc.WithUnaryInterceptor(callInterceptor(name)),
 	)
 }
 
-// bounded ends calls of a plugin after CallTimeout, and has their errors name it.
-func bounded(name string) grpc.UnaryClientInterceptor {
+// callInterceptor applies CallTimeout and converts errors with callError.
+func callInterceptor(name string) grpc.UnaryClientInterceptor {
 	return func(
-		ctx context.Context, method string, request, answer any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+		ctx context.Context, method string, request, response any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 	) error {
 		ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 		defer cancel()
-		return failure(name, path.Base(method), invoke(ctx, method, request, answer, conn, options...))
+		return callError(name, path.Base(method), invoke(ctx, method, request, response, conn, options...))
 	}
 }
 
-// failure says in one line which call of which plugin failed, and why. The kind is Precondition if the plugin refused, and
-// Unavailable if it may have done it all the same, or do it yet.
-func failure(name, call string, err error) error {
+// callError adds the driver and method to err. The kind is Precondition if the driver rejected the
+// call, and Unavailable if the outcome is unknown.
+func callError(name, call string, err error) error {
 	if err == nil {
 		return nil
 	}
-	said := status.Convert(err)
-	why := strings.ToValidUTF8(said.Message(), "?")
-	if len(why) > maxError {
-		why = strings.ToValidUTF8(why[:maxError], "") + "…"
+	st := status.Convert(err)
+	message := strings.ToValidUTF8(st.Message(), "?")
+	if len(message) > maxError {
+		message = strings.ToValidUTF8(message[:maxError], "") + "…"
 	}
-	if said.Code() == codes.DeadlineExceeded {
-		why = "timed out after " + CallTimeout.String()
+	if st.Code() == codes.DeadlineExceeded {
+		message = "timed out after " + CallTimeout.String()
 	}
 	kind := model.Precondition
-	switch said.Code() {
+	switch st.Code() {
 	case codes.DeadlineExceeded, codes.Canceled, codes.Unavailable, codes.Aborted, codes.ResourceExhausted, codes.Unknown:
 		kind = model.Unavailable
 	}
-	return fmt.Errorf("driver %s, %s: %w", name, call, model.Errorf(kind, "%s", why))
+	return fmt.Errorf("driver %s, %s: %w", name, call, model.Errorf(kind, "%s", message))
 }

@@ -14,7 +14,7 @@ import (
 	"skep/plugin/plugintest"
 )
 
-func TestAPluginIsCalledAsItsSocket(t *testing.T) {
+func TestSocketLookup(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	plugintest.Start(t, dir, "nfs", "here")
@@ -44,7 +44,7 @@ func TestAPluginIsCalledAsItsSocket(t *testing.T) {
 	}
 }
 
-func TestWhatADriverSaysIsBounded(t *testing.T) {
+func TestDriverResponseLimits(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	faulty := plugintest.Start(t, dir, "nfs", "here")

@@ -6,9 +6,8 @@ import (
 	"skep/model"
 )
 
-// Check expands the templates of a service's task against a task and a node
-// that do not exist, and returns an error of kind Invalid for the first that
-// cannot be expanded. A runtime that knows no templates passes.
+// Check expands a service's templates with placeholder task and node data. It returns the first
+// error, with kind Invalid. Runtimes without templates always pass.
 func Check(spec *api.ServiceSpec) error {
 	data := New(&api.Task{
 		Id:                 "task-id",

@@ -9,13 +9,12 @@ import (
 )
 
 const (
-	// maxWork bounds the bytes of template that one expansion goes over, each loop
-	// as often as it runs, together with those of text that functions make. It is
-	// far more than any spec needs, and done within a second.
+	// maxWork is the budget of one expansion: template bytes executed, counting every loop
+	// iteration, plus bytes produced by functions. It takes under a second to exhaust.
 	maxWork = 64 << 20
-	// perNode is what going over a node, or a list of them, costs beside its text.
+	// perNode is the fixed cost of executing a parse node or list.
 	perNode = 256
-	// growth is how much longer than its argument a verb or an escape makes text.
+	// growth is the maximum factor by which formatting or escaping lengthens an argument.
 	growth = 10
 	// maxWidth is the largest width that package fmt honours.
 	maxWidth = 1_000_000
@@ -23,17 +22,17 @@ const (
 
 var errTooMuchWork = errors.New("template takes too long to expand; reduce its loops")
 
-// charge takes n off what the expansion may still cost.
+// charge deducts n from the budget.
 func (x *expansion) charge(n int) error {
-	if n < 0 || n > x.left {
+	if n < 0 || n > x.budget {
 		return errTooMuchWork
 	}
-	x.left -= n
+	x.budget -= n
 	return nil
 }
 
-// meter makes every list of nodes in t, and in the templates that it defines, pay
-// for itself whenever it is gone over: that is what loops and recursion repeat.
+// meter prepends a charge to every node list in t and its nested templates, so that each loop
+// iteration and recursive call is counted.
 func (x *expansion) meter(t *template.Template) error {
 	for _, defined := range t.Templates() {
 		if err := meterList(defined.Root); err != nil {
@@ -63,7 +62,7 @@ func meterList(list *parse.ListNode) error {
 	return nil
 }
 
-// meterNode returns what a node costs, without the lists in it, which it meters.
+// meterNode meters the lists inside n and returns the cost of n without them.
 func meterNode(n parse.Node) (cost int, err error) {
 	var b *parse.BranchNode
 	switch n := n.(type) {
@@ -79,8 +78,8 @@ func meterNode(n parse.Node) (cost int, err error) {
 	return len(b.Pipe.String()), errors.Join(meterList(b.List), meterList(b.ElseList))
 }
 
-// functions are join, and those of text/template that make text, each of which
-// pays for the most that it may make before it does.
+// functions returns join and metered replacements for the built-ins that produce text. Each
+// charges for its worst-case output before it allocates.
 func (x *expansion) functions() template.FuncMap {
 	return template.FuncMap{
 		"pay": func(n int) (string, error) { return "", x.charge(n) },
@@ -90,29 +89,29 @@ func (x *expansion) functions() template.FuncMap {
 			for _, part := range parts {
 				n += len(part)
 			}
-			return made(x.charge(n), func() string { return strings.Join(parts, separator) })
+			return ifCharged(x.charge(n), func() string { return strings.Join(parts, separator) })
 		},
-		"print":    x.paid(func(args []any) string { return fmt.Sprint(args...) }),
-		"println":  x.paid(func(args []any) string { return fmt.Sprintln(args...) }),
-		"html":     x.paid(func(args []any) string { return template.HTMLEscaper(args...) }),
-		"js":       x.paid(func(args []any) string { return template.JSEscaper(args...) }),
-		"urlquery": x.paid(func(args []any) string { return template.URLQueryEscaper(args...) }),
+		"print":    x.metered(func(args []any) string { return fmt.Sprint(args...) }),
+		"println":  x.metered(func(args []any) string { return fmt.Sprintln(args...) }),
+		"html":     x.metered(func(args []any) string { return template.HTMLEscaper(args...) }),
+		"js":       x.metered(func(args []any) string { return template.JSEscaper(args...) }),
+		"urlquery": x.metered(func(args []any) string { return template.URLQueryEscaper(args...) }),
 		"printf": func(format string, args ...any) (string, error) {
-			// With [n] each verb may take the longest.
+			// With explicit indexes, every verb may print the longest argument.
 			n := len(format) + widths(format) + strings.Count(format, "%")*growth*longest(args)
-			return made(x.charge(n), func() string { return fmt.Sprintf(format, args...) })
+			return ifCharged(x.charge(n), func() string { return fmt.Sprintf(format, args...) })
 		},
 	}
 }
 
-// paid makes a function whose arguments each come out once.
-func (x *expansion) paid(f func(args []any) string) func(args ...any) (string, error) {
+// metered wraps a function that prints each argument once.
+func (x *expansion) metered(f func(args []any) string) func(args ...any) (string, error) {
 	return func(args ...any) (string, error) {
-		return made(x.charge(growth*longest(args)*len(args)), func() string { return f(args) })
+		return ifCharged(x.charge(growth*longest(args)*len(args)), func() string { return f(args) })
 	}
 }
 
-func made(err error, f func() string) (string, error) {
+func ifCharged(err error, f func() string) (string, error) {
 	if err != nil {
 		return "", err
 	}
@@ -132,8 +131,7 @@ func longest(args []any) int {
 	return n
 }
 
-// widths returns the sum of the numbers in a format, at least that of all widths
-// and precisions that it asks for.
+// widths sums the numbers in format, as an upper bound on its widths and precisions.
 func widths(format string) int {
 	sum, number := 0, 0
 	for i := range len(format) {

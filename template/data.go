@@ -6,7 +6,7 @@ import (
 	"skep/api"
 )
 
-// Data is what a template can refer to.
+// Data holds the values available to templates.
 type Data struct {
 	Service Service
 	Node    Node
@@ -27,18 +27,17 @@ type Node struct {
 	Platform Platform
 }
 
-// Platform is what a node's programs are built for, as in "linux" and "x86_64".
+// Platform is a node's architecture and operating system, such as "x86_64" and "linux".
 type Platform struct {
 	Architecture string
 	OS           string
 }
 
-// Task is the task itself.
+// Task identifies the task being expanded.
 type Task struct {
 	ID   string
 	Name string
-	// Slot is the number of the task's slot, or the ID of its node when its
-	// service is global and has no slots.
+	// Slot is the slot number, or the node ID for a global service.
 	Slot string
 }
 
@@ -54,7 +53,7 @@ func NodeOf(id string, description *api.NodeDescription) Node {
 	}
 }
 
-// New returns what the templates of task see when it runs on node.
+// New returns the template data for task on node.
 func New(task *api.Task, node Node) Data {
 	slot := task.GetNodeId()
 	if task.GetSlot() != 0 {
@@ -71,7 +70,7 @@ func New(task *api.Task, node Node) Data {
 	}
 }
 
-// name is the task's own name, or the one that every task without has.
+// name returns the task's explicit name, or else SERVICE.SLOT.ID.
 func name(task *api.Task, slot string) string {
 	if name := task.GetAnnotations().GetName(); name != "" {
 		return name

@@ -1,20 +1,18 @@
-// Package template expands {{.Service.Name}} and its kin in the specs of tasks.
+// Package template expands placeholders such as {{.Service.Name}} in task specs.
 //
-// The language is Go's text/template over Data, with the one function join
-// (separator first, then what to join). A key that does not exist is an error,
-// never "<no value>": a typing error is found when the service is created
-// (Check) and not by the process that reads the result.
+// Templates are Go text/template over Data, plus the function join (separator first).
+// A missing key is an error rather than "<no value>", so Check catches typos when a
+// service is created.
 //
-// Expanded are, of a process: its arguments, the values of its environment and
-// its directory; of a container: the values of its environment, sources and
-// targets of its mounts with labels and driver options of their volumes, and
-// its hostname. A secret or config whose spec says templating "golang" is
-// expanded by Payload, which knows three more functions: secret, config and env.
+// The expanded fields are:
 //
-// Templates are the text of users, and are expanded by managers too. What comes out
-// of one is at most MaxOutput, and one that loops, or makes text, without end is an
-// error within a second.
+//   - for a process: arguments, environment values and directory;
+//   - for a container: environment values, hostname, mount sources and targets, and
+//     volume labels and driver options.
 //
-// Everything here is pure. Specs that are passed in are never changed; a spec
-// in which nothing is to be expanded is returned as it is.
+// Payload expands secrets and configs that use the "golang" templating driver, with
+// the additional functions secret, config and env.
+//
+// Managers expand untrusted templates, so output is limited to MaxOutput and execution
+// to a fixed budget. All functions are pure and never modify their arguments.
 package template

@@ -8,22 +8,20 @@ import (
 	"text/template"
 )
 
-// MaxOutput is the size in bytes beyond which an expansion is refused. A few
-// nested templates can describe gigabytes; the specs they stand in are limited
-// to far less than this.
+// MaxOutput is the maximum size of an expanded template in bytes. Without a limit, a few nested
+// templates could produce gigabytes.
 const MaxOutput = 2 << 20
 
 // Expand returns text with its templates replaced.
 func (d Data) Expand(text string) (string, error) { return d.expansion().expand(text) }
 
-// expansion is the expansion of one spec, or of one payload. Its templates share
-// what they may cost.
+// expansion expands the templates of one spec or payload under a shared budget.
 type expansion struct {
-	data Data
-	left int // bytes that may still be read or made, see charge
+	data   Data
+	budget int // remaining; see maxWork
 }
 
-func (d Data) expansion() *expansion { return &expansion{data: d, left: maxWork} }
+func (d Data) expansion() *expansion { return &expansion{data: d, budget: maxWork} }
 
 func (x *expansion) expand(text string) (string, error) {
 	if !strings.Contains(text, "{{") {
@@ -49,7 +47,7 @@ func (x *expansion) parse(text string, functions template.FuncMap) (*template.Te
 }
 
 func (x *expansion) run(t *template.Template) ([]byte, error) {
-	var out limited
+	var out limitedBuffer
 	if err := t.Execute(&out, x.data); err != nil {
 		return nil, err
 	}
@@ -65,10 +63,10 @@ func excerpt(text string) string {
 	return text[:longest] + "…"
 }
 
-// limited is a buffer that refuses to grow beyond MaxOutput.
-type limited struct{ bytes.Buffer }
+// limitedBuffer rejects writes beyond MaxOutput.
+type limitedBuffer struct{ bytes.Buffer }
 
-func (l *limited) Write(p []byte) (int, error) {
+func (l *limitedBuffer) Write(p []byte) (int, error) {
 	if l.Len()+len(p) > MaxOutput {
 		return 0, errTooLarge
 	}

@@ -10,8 +10,8 @@ import (
 	"skep/model"
 )
 
-// Files are the task's own references by the name of their file: what the
-// functions secret, config and env of a templated secret or config look up.
+// Files backs the template functions secret, config and env. Secrets and configs are looked up by
+// their target name.
 type Files struct {
 	Secret func(target string) ([]byte, error)
 	Config func(target string) ([]byte, error)
@@ -19,11 +19,9 @@ type Files struct {
 	Env []string
 }
 
-// Payload expands the content of a secret or config whose spec names a
-// templating driver. Without one content is returned as it is; a driver other
-// than "golang" is an error. sensitive says that a secret went into the result,
-// which is then one itself. Errors quote neither the text nor a value, since they
-// may be secret.
+// Payload expands the content of a secret or config. With a nil driver it returns content
+// unchanged; a driver other than "golang" is an error. sensitive reports whether the template read
+// a secret. Errors never quote the template or its values.
 func (d Data) Payload(driver *api.Driver, content []byte, files Files) (expanded []byte, sensitive bool, err error) {
 	if driver == nil {
 		return content, false, nil
@@ -31,11 +29,11 @@ func (d Data) Payload(driver *api.Driver, content []byte, files Files) (expanded
 	if driver.GetName() != model.TemplateDriver {
 		return nil, false, fmt.Errorf("unknown templating driver %q; use %q or none", driver.GetName(), model.TemplateDriver)
 	}
-	// What the functions refuse is said; an error of text/template quotes values.
-	var refused error
-	refuse := func(text []byte, err error) (string, error) {
+	// Only lookup errors are safe to return. Errors from text/template may quote values.
+	var lookupErr error
+	recordErr := func(text []byte, err error) (string, error) {
 		if err != nil {
-			refused = err
+			lookupErr = err
 		}
 		return string(text), err
 	}
@@ -44,10 +42,10 @@ func (d Data) Payload(driver *api.Driver, content []byte, files Files) (expanded
 		"secret": func(target string) (string, error) {
 			data, err := files.Secret(target)
 			sensitive = sensitive || err == nil
-			return refuse(data, err)
+			return recordErr(data, err)
 		},
-		"config": func(target string) (string, error) { return refuse(files.Config(target)) },
-		"env":    func(name string) (string, error) { return refuse(variable(files.Env, name)) },
+		"config": func(target string) (string, error) { return recordErr(files.Config(target)) },
+		"env":    func(name string) (string, error) { return recordErr(lookupEnv(files.Env, name)) },
 	})
 	if err != nil {
 		return nil, false, errors.New("template cannot be parsed (details are hidden because they may be secret)")
@@ -60,14 +58,13 @@ func (d Data) Payload(driver *api.Driver, content []byte, files Files) (expanded
 		return nil, false, errTooMuchWork
 	case errors.Is(err, errTooLarge):
 		return nil, false, errTooLarge
-	case refused != nil && !sensitive:
-		return nil, false, refused
+	case lookupErr != nil && !sensitive:
+		return nil, false, lookupErr
 	}
 	return nil, false, errors.New("template cannot be expanded (details are hidden because they may be secret)")
 }
 
-// variable returns the value of a variable of an environment.
-func variable(env []string, name string) ([]byte, error) {
+func lookupEnv(env []string, name string) ([]byte, error) {
 	for _, entry := range env {
 		if n, value, _ := strings.Cut(entry, "="); n == name {
 			return []byte(value), nil

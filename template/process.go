@@ -38,7 +38,7 @@ func (x *expansion) list(what string, texts []string) ([]string, error) {
 	return out, nil
 }
 
-// environment expands values only: a name is what the program looks for.
+// environment expands the values of variables, but not their names.
 func (x *expansion) environment(env []string) ([]string, error) {
 	out := slices.Clone(env)
 	for i, entry := range env {

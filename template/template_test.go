@@ -26,7 +26,7 @@ func data() template.Data {
 	}))
 }
 
-func TestATemplateSeesServiceNodeAndTask(t *testing.T) {
+func TestTemplateData(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"plain": "plain",
@@ -45,7 +45,7 @@ func TestATemplateSeesServiceNodeAndTask(t *testing.T) {
 	}
 }
 
-func TestATaskOfAGlobalServiceHasItsNodeForASlot(t *testing.T) {
+func TestGlobalTaskSlot(t *testing.T) {
 	t.Parallel()
 	d := template.New(&api.Task{Id: "t1", NodeId: "n1", ServiceAnnotations: &api.Annotations{Name: "log"}}, template.Node{})
 	if got, err := d.Expand("{{.Task.Slot}} {{.Task.Name}}"); err != nil || got != "n1 log.n1.t1" {
@@ -53,7 +53,7 @@ func TestATaskOfAGlobalServiceHasItsNodeForASlot(t *testing.T) {
 	}
 }
 
-func TestWhatDoesNotExistIsAnError(t *testing.T) {
+func TestMissingKey(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"{{.Service.Labels.nosuch}}",
@@ -135,7 +135,7 @@ func TestContainerExpandsEnvironmentMountsAndHostname(t *testing.T) {
 	}
 }
 
-func TestCheckFindsABrokenTemplateBeforeTheServiceExists(t *testing.T) {
+func TestCheck(t *testing.T) {
 	t.Parallel()
 	process := func(p *skep.ProcessSpec) *api.TaskSpec {
 		payload, err := anypb.New(p)
@@ -183,7 +183,7 @@ func TestCheckFindsABrokenTemplateBeforeTheServiceExists(t *testing.T) {
 	}
 }
 
-func TestATemplatedConfigReadsTheOtherFilesOfItsTask(t *testing.T) {
+func TestPayloadFunctions(t *testing.T) {
 	t.Parallel()
 	files := template.Files{
 		Secret: func(target string) ([]byte, error) {
@@ -229,7 +229,7 @@ func TestATemplatedConfigReadsTheOtherFilesOfItsTask(t *testing.T) {
 	}
 }
 
-func TestWhatWouldTakeForEverIsAnError(t *testing.T) {
+func TestExpansionBudget(t *testing.T) {
 	t.Parallel()
 	doubled := strings.Repeat("{{$x = join \"\" $x $x}}", 40)
 	nested := "{{template \"0\"}}"
@@ -260,7 +260,7 @@ func TestWhatWouldTakeForEverIsAnError(t *testing.T) {
 	}
 }
 
-func TestTheTextsOfASpecShareWhatTheyMayCost(t *testing.T) {
+func TestBudgetIsSharedWithinSpec(t *testing.T) {
 	t.Parallel()
 	spec := &skep.ProcessSpec{Args: slices.Repeat([]string{"{{range 200000}}{{end}}"}, 1000)}
 	if _, err := data().Process(spec); err == nil || !strings.Contains(err.Error(), "too long") {
@@ -268,7 +268,7 @@ func TestTheTextsOfASpecShareWhatTheyMayCost(t *testing.T) {
 	}
 }
 
-func TestUsefulTemplatesAreCheap(t *testing.T) {
+func TestTypicalTemplatesFitBudget(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		`{{range 3}}{{.}},{{end}}`:                                           "0,1,2,",

@@ -74,7 +74,7 @@ func (m *machine) there(v *Volumes, id string) string {
 	}
 }
 
-func TestAVolumeComesAndGoes(t *testing.T) {
+func TestMountAndUnmount(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	driver := plugintest.Start(t, m.drivers, "dir", "here")
@@ -110,7 +110,7 @@ func TestAVolumeComesAndGoes(t *testing.T) {
 	}
 }
 
-func TestWhatAnAgentLeftIsTakenBackByTheNextOne(t *testing.T) {
+func TestUnmountAfterRestart(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	plugintest.Start(t, m.drivers, "dir", "here")
@@ -138,7 +138,7 @@ func TestWhatAnAgentLeftIsTakenBackByTheNextOne(t *testing.T) {
 }
 
 // While a node is cut off the managers may have a volume detached from it, and attached again for another task.
-func TestAVolumeThatMayHaveBeenAwayIsMountedAnew(t *testing.T) {
+func TestStaleVolumeIsRemounted(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	driver := plugintest.Start(t, m.drivers, "dir", "here")
@@ -169,7 +169,7 @@ func TestAVolumeThatMayHaveBeenAwayIsMountedAnew(t *testing.T) {
 }
 
 // A volume that comes back while it is being unmounted is there: the managers must not hear that it left.
-func TestAVolumeThatIsWantedAgainIsNotGivenUp(t *testing.T) {
+func TestReassignedVolumeIsNotReported(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	plugintest.Start(t, m.drivers, "dir", "here")
@@ -187,7 +187,7 @@ func TestAVolumeThatIsWantedAgainIsNotGivenUp(t *testing.T) {
 	}
 }
 
-func TestANodeThatHasLeftTakesNoVolumes(t *testing.T) {
+func TestAssignmentsIgnoredAfterLeave(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	v, _ := m.agent()
@@ -201,7 +201,7 @@ func TestANodeThatHasLeftTakesNoVolumes(t *testing.T) {
 	}
 }
 
-func TestAVolumeWhoseDriverNeverWasThereIsForgotten(t *testing.T) {
+func TestRemoveVolumeWithMissingDriver(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	v, _ := m.agent()
@@ -213,7 +213,7 @@ func TestAVolumeWhoseDriverNeverWasThereIsForgotten(t *testing.T) {
 	}
 }
 
-func TestWhatIsInAVolumeIsNeverRemoved(t *testing.T) {
+func TestVolumeDataIsNeverDeleted(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	driver := plugintest.Start(t, m.drivers, "dir", "here")
@@ -238,7 +238,7 @@ func TestWhatIsInAVolumeIsNeverRemoved(t *testing.T) {
 }
 
 // The directory of a node is for its own user, and tasks may run as others if that is root.
-func TestTasksOfOtherUsersReachTheirVolumes(t *testing.T) {
+func TestVolumesAccessibleToOtherUsers(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	node := filepath.Join(t.TempDir(), "node")
@@ -259,7 +259,7 @@ func TestTasksOfOtherUsersReachTheirVolumes(t *testing.T) {
 	}
 }
 
-func TestADriverThatHangsHoldsUpItsOwnVolumesOnly(t *testing.T) {
+func TestHungDriverBlocksOnlyItsVolumes(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	hangs := plugintest.Start(t, m.drivers, "hangs", "here")
@@ -288,7 +288,7 @@ func TestADriverThatHangsHoldsUpItsOwnVolumesOnly(t *testing.T) {
 	}
 }
 
-func TestADriverThatIsReadyLaterIsAskedAgain(t *testing.T) {
+func TestUnreadyDriverIsProbedAgain(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	late := plugintest.Start(t, m.drivers, "late", "here")
@@ -298,7 +298,7 @@ func TestADriverThatIsReadyLaterIsAskedAgain(t *testing.T) {
 		t.Errorf("described as %v", infos)
 	}
 	late.Fault("NodeGetInfo", nil)
-	v.drivers.askSilent([]string{"late"})
+	v.drivers.probeUnknown([]string{"late"})
 	<-m.described
 	if infos := v.Describe(t.Context()); len(infos) != 1 {
 		t.Errorf("described as %v", infos)

@@ -1,19 +1,20 @@
-// Package csi brings the volumes of the cluster to a node, and takes them back.
+// Package csi mounts and unmounts cluster volumes on a node.
 //
-// Each volume that the managers publish to the node has a directory, Config.Dir/ID, and is mounted in it by
-// its driver: staged, where the driver does that, and published at Path, which all tasks of the node share. A
-// volume that the managers want back is unmounted when the last task that has it has ended, and they are told.
-// One that they say nothing of any more, as they gave the node up for lost, goes the same way without a word.
+// Each assigned volume has a directory, Config.Dir/ID. Its driver stages it, if
+// supported, and publishes it at a path that all tasks on the node share. When the
+// managers remove the assignment, the volume is unmounted after its last task has
+// stopped, and the unmount is reported. A volume that is simply missing from a
+// complete assignment is unmounted without a report.
 //
-// Volumes are at work side by side, one call at a time for each, again and again with pauses that grow to
-// half a minute. A driver that hangs, lies or dies holds up its own volumes, and the tasks that wait for them.
+// Each volume is reconciled independently, one call at a time, with a backoff of up
+// to 30 s. A failing driver delays only its own volumes and their tasks.
 //
-// The directory says which driver has what there, so that an agent which was restarted knows what to take back.
-// Tasks run on meanwhile, and what they have is mounted again, which drivers answer at once. What no task has that
-// goes on is unmounted first when the managers say again what there is: while the node was cut off they may have
-// attached the volume elsewhere, and what is left of it here be dead.
+// The directory records the driver and volume ID so that a restarted agent can
+// unmount the volume. Volumes of running tasks are published again, which is
+// idempotent. Others are unmounted first; see Volumes.Replace.
 //
-// Nothing in a volume is ever removed here: a directory that is not empty stays, and is an error.
+// This package never deletes volume data. A directory that is not empty after
+// unmounting is kept and reported as an error.
 //
-// Its methods may be called concurrently. Goroutines are the agent's, through Config.Spawn.
+// Volumes is safe for concurrent use and starts goroutines through Config.Spawn.
 package csi

@@ -12,33 +12,33 @@ import (
 	"skep/plugin"
 )
 
-// firstAnswer is how long the description of a node waits for drivers that never said anything of it. What they
-// say later changes the description.
-const firstAnswer = 500 * time.Millisecond
+// firstProbeWait is how long describe waits for drivers that have never responded. A later
+// response triggers a description update.
+const firstProbeWait = 500 * time.Millisecond
 
 const (
-	// lookEvery is how often the directory of drivers is looked at for new ones.
-	lookEvery = 2 * time.Second
-	// askEvery is how often those are asked again that never said anything: their sockets may be there before they are
-	// ready, or be left by ones that died.
-	askEvery = 10 * time.Second
+	// scanInterval is how often the list of plugins is checked for changes.
+	scanInterval = 2 * time.Second
+	// reprobeInterval is how often drivers that have never responded are retried. A socket may
+	// exist before its driver is ready, or be left over from a crash.
+	reprobeInterval = 10 * time.Second
 )
 
-// drivers knows what the storage drivers of a node say of it. They are asked each time, and what they said last
-// counts meanwhile: one that hangs or is restarted changes nothing.
+// drivers caches each CSI driver's NodeGetInfo response and refreshes it in the background, so
+// that a hung or restarting driver does not change the node description.
 type drivers struct {
 	dir     plugin.Dir
 	spawn   func(func(context.Context))
 	changed func()
 
-	once  sync.Once // watch has begun
+	once  sync.Once // starts watch
 	mu    sync.Mutex
 	known map[string]*driver
 }
 
 type driver struct {
-	info     *api.NodeCSIInfo // nil: it never said anything
-	answered chan struct{}    // closed when the question under way is answered; nil: there is none
+	info   *api.NodeCSIInfo // nil until the first response
+	probed chan struct{}    // closed when the probe in flight finishes; nil if there is none
 }
 
 func (d *drivers) describe(ctx context.Context) ([]*api.NodeCSIInfo, error) {
@@ -47,17 +47,17 @@ func (d *drivers) describe(ctx context.Context) ([]*api.NodeCSIInfo, error) {
 		return nil, err
 	}
 	d.once.Do(func() { d.spawn(func(ctx context.Context) { d.watch(ctx, names) }) })
-	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
+	ctx, cancel := context.WithTimeout(ctx, firstProbeWait)
 	defer cancel()
-	var silent []<-chan struct{}
+	var pending []<-chan struct{}
 	for _, name := range names {
-		if answered := d.ask(name); answered != nil {
-			silent = append(silent, answered)
+		if probed := d.probe(name); probed != nil {
+			pending = append(pending, probed)
 		}
 	}
-	for _, answered := range silent {
+	for _, probed := range pending {
 		select {
-		case <-answered:
+		case <-probed:
 		case <-ctx.Done():
 		}
 	}
@@ -72,19 +72,19 @@ func (d *drivers) describe(ctx context.Context) ([]*api.NodeCSIInfo, error) {
 	return infos, nil
 }
 
-// watch tells when drivers have come or gone.
+// watch calls d.changed when drivers are added or removed.
 func (d *drivers) watch(ctx context.Context, before []string) {
-	look, ask := time.NewTicker(lookEvery), time.NewTicker(askEvery)
-	defer look.Stop()
-	defer ask.Stop()
+	scan, probe := time.NewTicker(scanInterval), time.NewTicker(reprobeInterval)
+	defer scan.Stop()
+	defer probe.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ask.C:
-			d.askSilent(before)
+		case <-probe.C:
+			d.probeUnknown(before)
 			continue
-		case <-look.C:
+		case <-scan.C:
 		}
 		if now, err := d.dir.Names(); err == nil && !slices.Equal(now, before) {
 			before = now
@@ -93,24 +93,25 @@ func (d *drivers) watch(ctx context.Context, before []string) {
 	}
 }
 
-// askSilent asks the drivers again of which nothing is known.
-func (d *drivers) askSilent(names []string) {
+// probeUnknown probes the drivers that have never responded.
+func (d *drivers) probeUnknown(names []string) {
 	for _, name := range names {
-		if !d.knows(name) {
-			d.ask(name)
+		if !d.hasInfo(name) {
+			d.probe(name)
 		}
 	}
 }
 
-func (d *drivers) knows(name string) bool {
+func (d *drivers) hasInfo(name string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	known := d.known[name]
 	return known != nil && known.info != nil
 }
 
-// ask asks a driver, unless somebody does. It returns a channel to wait for if nothing is known of it.
-func (d *drivers) ask(name string) <-chan struct{} {
+// probe starts a NodeGetInfo call unless one is in flight. If nothing is cached for the driver, it
+// returns a channel that is closed when the call finishes.
+func (d *drivers) probe(name string) <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	known := d.known[name]
@@ -118,22 +119,22 @@ func (d *drivers) ask(name string) <-chan struct{} {
 		known = &driver{}
 		d.known[name] = known
 	}
-	if known.answered == nil {
-		answered := make(chan struct{})
-		known.answered = answered
+	if known.probed == nil {
+		probed := make(chan struct{})
+		known.probed = probed
 		d.spawn(func(ctx context.Context) {
-			defer close(answered)
-			d.take(known, d.question(ctx, name))
+			defer close(probed)
+			d.finishProbe(known, d.fetchInfo(ctx, name))
 		})
 	}
 	if known.info != nil {
 		return nil
 	}
-	return known.answered
+	return known.probed
 }
 
-// question returns nil when there is no answer: what does not answer may be no storage driver at all.
-func (d *drivers) question(ctx context.Context, name string) *api.NodeCSIInfo {
+// fetchInfo returns nil on any error, because the plugin may not be a CSI driver at all.
+func (d *drivers) fetchInfo(ctx context.Context, name string) *api.NodeCSIInfo {
 	driver, err := d.dir.Driver(name)
 	if err != nil {
 		return nil
@@ -146,13 +147,13 @@ func (d *drivers) question(ctx context.Context, name string) *api.NodeCSIInfo {
 	return info
 }
 
-func (d *drivers) take(of *driver, info *api.NodeCSIInfo) {
+func (d *drivers) finishProbe(entry *driver, info *api.NodeCSIInfo) {
 	d.mu.Lock()
-	changed := info != nil && !proto.Equal(info, of.info)
+	changed := info != nil && !proto.Equal(info, entry.info)
 	if changed {
-		of.info = info
+		entry.info = info
 	}
-	of.answered = nil
+	entry.probed = nil
 	d.mu.Unlock()
 	if changed {
 		d.changed()

@@ -1,27 +1,22 @@
-// Package exec is the port between the agent and what runs tasks.
+// Package exec defines the interface between the agent and task runtimes.
 //
-// An Executor says what its node can run and makes a Controller for each task.
-// A Controller carries out verbs: Prepare, Start, Wait, Shutdown, Terminate,
-// Remove. Every verb is idempotent and can be cancelled through its context:
-// the agent repeats the verb it was at after a restart, so a Controller made
-// for a task that already runs adopts it.
+// An Executor describes its node and creates a Controller for each task. Controller
+// operations are idempotent and can be cancelled. After a restart the agent repeats
+// the operation in progress, so a Controller must adopt a task that already exists.
 //
-// Next decides which verb comes next. It is a pure function of the task, its
-// status and the outcome of the verb before: no goroutine, no clock, no I/O.
-// The agent owns the goroutine that carries a verb out (Do), reports each
-// status, and calls Next again:
+// Next is the task state machine: a pure function of the task, its status and the
+// outcome of the previous operation, or Verb. The agent calls it in a loop:
 //
 //	step := exec.Next(now, task, status, outcome)
 //	status = step.Status            // report it if it changed
 //	switch {
-//	case step.Verb != exec.None:    // outcome = exec.Do(ctx, controller, step.Verb), after step.After
+//	case step.Verb != exec.None:    // after step.After: outcome = exec.Do(ctx, controller, step.Verb)
 //	case step.Again:                // call Next again, with no outcome
-//	default:                        // nothing to do until the task changes
+//	default:                        // wait for the task to change
 //	}
 //
-// When the task changes the agent cancels the verb that runs, waits for its
-// outcome, and calls Next with the new task and that outcome.
+// When the task changes, the agent cancels the running verb, waits for its outcome
+// and calls Next with the new task.
 //
-// This package is the one that executors outside this project build on;
-// exectest holds the promises that each must keep.
+// Third-party executors can check their behaviour with package exectest.
 package exec

@@ -7,21 +7,21 @@ import (
 )
 
 var (
-	// ErrTaskPrepared is Prepare's answer when there is nothing left to prepare. It
-	// counts as success.
+	// ErrTaskPrepared is returned by Prepare for a task that is already prepared. It counts as
+	// success.
 	ErrTaskPrepared = errors.New("task: already prepared")
-	// ErrTaskStarted is Start's answer when the task runs already. It counts as
+	// ErrTaskStarted is returned by Start for a task that is already started. It counts as
 	// success.
 	ErrTaskStarted = errors.New("task: already started")
-	// ErrControllerClosed is a verb's answer after Close.
+	// ErrControllerClosed is returned by operations after Close.
 	ErrControllerClosed = errors.New("task: controller is closed")
 )
 
-// ExitError says that a task ended with an exit code other than 0.
+// ExitError reports a non-zero exit code.
 type ExitError struct {
-	// Code is the exit code, 128 + N for a process that signal N ended.
+	// Code is the exit code, or 128 + N if the process was killed by signal N.
 	Code int
-	// Cause says more, if there is more to say.
+	// Cause is optional detail.
 	Cause error
 }
 
@@ -34,7 +34,7 @@ func (e *ExitError) Error() string {
 
 func (e *ExitError) Unwrap() error { return e.Cause }
 
-// Temporary marks err as one that may be gone when the verb is tried again.
+// Temporary marks err as retryable.
 func Temporary(err error) error {
 	if err == nil {
 		return nil
@@ -42,8 +42,7 @@ func Temporary(err error) error {
 	return temporary{err}
 }
 
-// IsTemporary reports whether the verb that returned err is to be tried again:
-// Temporary says so, or its context ended before it was done.
+// IsTemporary reports whether err is retryable: either marked by Temporary or a context error.
 func IsTemporary(err error) bool {
 	var t temporary
 	return errors.As(err, &t) || interrupted(err)

@@ -11,66 +11,62 @@ import (
 
 // Executor runs tasks on one machine. Its methods may be called concurrently.
 type Executor interface {
-	// Describe says what the machine has and what it can run. A runtime that it
-	// offers is a plugin of type "Runtime".
+	// Describe reports the machine's resources and capabilities. Each supported runtime is listed
+	// as a plugin of type "Runtime".
 	Describe(ctx context.Context) (*api.NodeDescription, error)
-	// Configure hands over the node as the managers see it, at each change.
+	// Configure is called whenever the managers' Node object changes.
 	Configure(ctx context.Context, node *api.Node) error
-	// Controller returns the controller of one task. It does not touch the task:
-	// an error means that this executor can never run it.
+	// Controller returns a controller for task without acting on the task. An error means that
+	// this executor can never run it.
 	Controller(task *api.Task, deps Dependencies) (Controller, error)
-	// SetNetworkBootstrapKeys hands over the keys of the node's overlay networks.
+	// SetNetworkBootstrapKeys sets the encryption keys for overlay networks.
 	SetNetworkBootstrapKeys(keys []*api.EncryptionKey) error
 }
 
-// Dependencies is what one task may see of its node and its cluster. Only what
-// the task's spec refers to is found.
+// Dependencies gives a task access to the secrets, configs and volumes that its spec references.
 type Dependencies interface {
-	// Node is where the task runs, for its templates.
+	// Node returns the node's template data.
 	Node() template.Node
 	// Secret returns a secret of the task by ID. The error is Temporary while it
 	// may still arrive.
 	Secret(id string) (*api.Secret, error)
 	// Config returns a config of the task by ID, as Secret does.
 	Config(id string) (*api.Config, error)
-	// Volume returns the path at which a volume of the task is, or will be. The error is
-	// Temporary while it is not there.
+	// Volume returns the mount path of a volume, with a Temporary error if it is not mounted yet.
 	Volume(id string) (path string, err error)
 }
 
-// Controller carries out the verbs for one task. One verb runs at a time,
-// except that Close, Logs and the status methods may be called at any moment.
+// Controller manages the lifecycle of one task. Operations are called one at a time, except for
+// Close, Logs and the status methods.
 //
-// Every verb is idempotent: what is already so is a success, or one of
-// ErrTaskPrepared and ErrTaskStarted. Every verb returns soon after its context
-// ends, and leaves the task as it is then. An error is final unless it is
-// Temporary or the context's own.
+// Every operation is idempotent: repeating it returns nil, ErrTaskPrepared or ErrTaskStarted. On
+// cancellation it returns promptly and leaves the task in its current state. An error is permanent
+// unless IsTemporary reports otherwise.
 type Controller interface {
-	// Update hands over a new version of the task. What of its spec is already
-	// in use stays as it is.
+	// Update supplies a new version of the task. Settings that were already applied do not change.
 	Update(ctx context.Context, task *api.Task) error
 	// Prepare gets everything that the task needs to start.
 	Prepare(ctx context.Context) error
-	// Start starts the task and returns when it serves.
+	// Start starts the task and returns once it is healthy.
 	Start(ctx context.Context) error
-	// Wait returns when the task has ended by itself: nil for exit code 0, else an
-	// error that wraps an ExitError when there is a code.
+	// Wait blocks until the task exits. It returns nil for exit code 0. Otherwise the error wraps
+	// an ExitError if the code is known.
 	Wait(ctx context.Context) error
-	// Shutdown stops the task as its spec wants it, first politely. It returns when
-	// nothing of it is left running. A task that never started is a success.
+	// Shutdown stops the task gracefully and returns when all its processes have exited. It
+	// succeeds for a task that never started.
 	Shutdown(ctx context.Context) error
-	// Terminate is Shutdown without courtesy.
+	// Terminate is like Shutdown but kills the task immediately.
 	Terminate(ctx context.Context) error
-	// Remove stops the task if need be and takes away all that is left of it, logs
-	// included. A task of which there is nothing is a success.
+	// Remove stops the task if needed and deletes its resources, including logs. It succeeds if
+	// the task does not exist.
 	Remove(ctx context.Context) error
-	// Close ends the controller and cancels its verbs, and leaves the task alone.
+	// Close cancels the controller's operations. It does not stop the task.
 	Close() error
 }
 
-// ContainerStatuser is a Controller that knows process ID and exit code.
+// ContainerStatuser is a Controller that reports the process ID and exit code.
 type ContainerStatuser interface {
-	// ContainerStatus returns nil when there is nothing to tell yet.
+	// ContainerStatus returns nil if there is no status yet.
 	ContainerStatus(ctx context.Context) (*api.ContainerStatus, error)
 }
 
@@ -80,32 +76,31 @@ type PortStatuser interface {
 	PortStatus(ctx context.Context) (*api.PortStatus, error)
 }
 
-// Logger is a Controller that keeps what the task writes.
+// Logger is a Controller that stores the task's output.
 type Logger interface {
-	// Logs yields what the task wrote, oldest first. With Follow it waits for a
-	// prepared task to start, and goes on until the task has ended or ctx ends. Logs
-	// of a task that has ended can be read until it is removed. An error is yielded
-	// once, as the last pair.
+	// Logs yields the task's output, oldest first. With Follow it waits for a prepared task to
+	// start and continues until the task exits or ctx is done. Logs remain readable until the task
+	// is removed. An error ends the sequence.
 	Logs(ctx context.Context, options LogOptions) iter.Seq2[LogMessage, error]
 }
 
-// LogOptions choose a part of a task's logs.
+// LogOptions selects part of a task's logs.
 type LogOptions struct {
-	// Follow goes on with what is written from now on.
+	// Follow streams new output as it is written.
 	Follow bool
-	// Tail keeps only the last Tail messages of what is there; 0 is all. With
-	// Follow and a negative Tail nothing of what is there is kept.
+	// Tail limits existing output to its last Tail messages. Zero means all and a negative value
+	// means none.
 	Tail int
-	// Since leaves out what is older; zero is all.
+	// Since, if set, excludes older messages.
 	Since time.Time
-	// Streams keeps only these; empty is all.
+	// Streams, if not empty, excludes other streams.
 	Streams []api.LogStream
 }
 
-// LogMessage is one line, or a piece of a line too long to be kept whole.
+// LogMessage is one line, or a chunk of a long line.
 type LogMessage struct {
 	Time   time.Time
 	Stream api.LogStream
-	// Data ends in a newline if the line ends with it.
+	// Data includes the trailing newline, if any.
 	Data []byte
 }

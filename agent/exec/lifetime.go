@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Lifetime cancels the verbs of a Controller when it is closed. The zero
-// Lifetime is open.
+// Lifetime cancels a Controller's operations when the controller is closed. The zero value is
+// ready to use.
 type Lifetime struct {
 	mu     sync.Mutex
 	closed bool
@@ -14,9 +14,8 @@ type Lifetime struct {
 	verbs  map[int]context.CancelCauseFunc
 }
 
-// Enter begins a verb: its context ends with ctx, when leave is called, and when
-// the lifetime ends; then its cause is ErrControllerClosed, which is also what
-// Enter returns from then on.
+// Enter registers an operation. The caller must call leave when it finishes. End cancels the
+// returned context with cause ErrControllerClosed; after End, Enter returns that error.
 func (l *Lifetime) Enter(ctx context.Context) (verb context.Context, leave func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -41,7 +40,7 @@ func (l *Lifetime) Enter(ctx context.Context) (verb context.Context, leave func(
 	}, nil
 }
 
-// End ends the lifetime. It does not wait for the verbs.
+// End cancels all operations without waiting for them.
 func (l *Lifetime) End() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

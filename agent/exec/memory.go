@@ -2,8 +2,8 @@ package exec
 
 import "golang.org/x/sys/unix"
 
-// MemoryDir finds a file system in memory that this process may write to, "" if there is none: executors put
-// the secrets of tasks there. Others may write to it, too.
+// MemoryDir returns a writable tmpfs directory for task secrets, or "" if there is none. The
+// directory may be world-writable.
 func MemoryDir() string {
 	for _, dir := range []string{"/dev/shm", "/run"} {
 		var fs unix.Statfs_t

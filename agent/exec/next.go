@@ -11,52 +11,49 @@ import (
 	"skep/model"
 )
 
-// RetryAfter is how long a verb that failed for a time waits for its next try.
+// RetryAfter is the delay before a verb is retried after a temporary error.
 const RetryAfter = time.Second
 
 // Step is one decision of Next.
 type Step struct {
-	// Status is the task's status from now on: the pointer that was passed in when
-	// nothing changed.
+	// Status is the task's new status. If nothing changed, it is the pointer passed to Next.
 	Status *api.TaskStatus
-	// Verb is to be carried out, None if there is none.
+	// Verb is the operation to run, or None.
 	Verb Verb
-	// After is how long Verb waits before it begins.
+	// After is the delay before running Verb.
 	After time.Duration
 	// Again asks for another call at once, with no outcome. It is never set
 	// together with Verb.
 	Again bool
 }
 
-// Next decides what becomes of a task whose status is status after outcome,
-// and which verb is to be carried out. task's own status is not read. now
-// stamps a changed status; nothing else depends on it.
+// Next returns the task's new status and the next verb, given its current status and the outcome
+// of the previous verb. It ignores task.Status and uses now only for timestamps.
 //
-// The state never goes back. An outcome that does not fit the state (of a verb
-// that was under way when the task changed) is judged where it still means
-// something and ignored where it does not.
+// The state never moves backwards. An outcome that no longer applies to the state, because the
+// task changed while the verb ran, is ignored.
 func Next(now time.Time, task *api.Task, status *api.TaskStatus, outcome Outcome) Step {
-	m := machine{now: now, desired: task.GetDesiredState(), status: status}
+	m := stateMachine{now: now, desired: task.GetDesiredState(), status: status}
 	if outcome.Verb != None {
-		if step, done := m.judge(outcome); done {
+		if step, done := m.applyOutcome(outcome); done {
 			return step
 		}
 	}
 	return m.proceed()
 }
 
-type machine struct {
+type stateMachine struct {
 	now     time.Time
 	desired api.TaskState
 	status  *api.TaskStatus
 }
 
-func (m machine) state() api.TaskState { return m.status.GetState() }
+func (m stateMachine) state() api.TaskState { return m.status.GetState() }
 
-func (m machine) stopping() bool { return m.desired >= api.TaskState_SHUTDOWN }
+func (m stateMachine) stopping() bool { return m.desired >= api.TaskState_SHUTDOWN }
 
-// proceed decides where no verb is under way.
-func (m machine) proceed() Step {
+// proceed chooses the next step from the current and desired states.
+func (m stateMachine) proceed() Step {
 	switch state := m.state(); {
 	case m.stopping():
 		if model.Terminal(state) {
@@ -81,9 +78,8 @@ func (m machine) proceed() Step {
 	return Step{Status: m.status}
 }
 
-// judge decides what outcome means. It reports false when that is nothing, and
-// the state alone decides.
-func (m machine) judge(outcome Outcome) (Step, bool) {
+// applyOutcome returns the step that follows from outcome, or false if the outcome is ignored.
+func (m stateMachine) applyOutcome(outcome Outcome) (Step, bool) {
 	success, message, expected := m.expect(outcome.Verb)
 	if !expected {
 		return Step{}, false
@@ -98,7 +94,7 @@ func (m machine) judge(outcome Outcome) (Step, bool) {
 		m.attach(status, outcome)
 		return Step{Status: status, Again: true}, true
 	case IsTemporary(err) && m.stopping() && outcome.Verb != Shutdown:
-		return Step{}, false // not worth another try: the task is to stop
+		return Step{}, false // do not retry for a task that is stopping
 	case IsTemporary(err):
 		status := model.Shallow(m.status)
 		status.Err = err.Error()
@@ -110,7 +106,7 @@ func (m machine) judge(outcome Outcome) (Step, bool) {
 		}
 		return Step{Status: status, Verb: outcome.Verb, After: RetryAfter}, true
 	}
-	// A failure: rejected before it was to start, failed after.
+	// The error is permanent.
 	failure := api.TaskState_FAILED
 	if m.state() < api.TaskState_STARTING {
 		failure = api.TaskState_REJECTED
@@ -121,9 +117,8 @@ func (m machine) judge(outcome Outcome) (Step, bool) {
 	return Step{Status: status}, true
 }
 
-// expect says which state the success of verb leads to, and whether verb is one
-// that this state asks for.
-func (m machine) expect(verb Verb) (success api.TaskState, message string, expected bool) {
+// expect returns the state after verb succeeds, and whether verb applies to the current state.
+func (m stateMachine) expect(verb Verb) (success api.TaskState, message string, expected bool) {
 	switch verb {
 	case Prepare:
 		return api.TaskState_READY, "prepared", m.state() == api.TaskState_PREPARING
@@ -137,8 +132,8 @@ func (m machine) expect(verb Verb) (success api.TaskState, message string, expec
 	return 0, "", false
 }
 
-// move returns the status in another state.
-func (m machine) move(state api.TaskState, message string) *api.TaskStatus {
+// move returns a copy of the status with a new state.
+func (m stateMachine) move(state api.TaskState, message string) *api.TaskStatus {
 	status := &api.TaskStatus{}
 	if m.status != nil {
 		status = model.Shallow(m.status)
@@ -150,9 +145,8 @@ func (m machine) move(state api.TaskState, message string) *api.TaskStatus {
 	return status
 }
 
-// attach adds what the controller knows. Before STARTING there is no process
-// and nothing to know.
-func (m machine) attach(status *api.TaskStatus, outcome Outcome) {
+// attach adds the container and port status, which exist only from STARTING on.
+func (m stateMachine) attach(status *api.TaskStatus, outcome Outcome) {
 	if m.state() < api.TaskState_STARTING {
 		return
 	}

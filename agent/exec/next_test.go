@@ -22,7 +22,7 @@ import (
 //	done VERB [exit=N] [pid=N] [port=N] [error text]
 //
 // and the answer is each status and what is to be done next.
-func TestNextDecidesAsTheTextsSay(t *testing.T) {
+func TestNext(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/next", func(t *testing.T, path string) {
 		t.Parallel()
@@ -133,7 +133,7 @@ func outcome(t *testing.T, d *datadriven.TestData) exec.Outcome {
 	return out
 }
 
-func TestNextChangesNoStatusThatItWasGiven(t *testing.T) {
+func TestNextDoesNotModifyStatus(t *testing.T) {
 	t.Parallel()
 	for from := range api.TaskState_name {
 		for desired := range api.TaskState_name {
@@ -158,7 +158,7 @@ func TestNextChangesNoStatusThatItWasGiven(t *testing.T) {
 	}
 }
 
-func TestNextComesToRestFromEveryState(t *testing.T) {
+func TestNextTerminatesFromEveryState(t *testing.T) {
 	t.Parallel()
 	for from := range api.TaskState_name {
 		for desired := range api.TaskState_name {
@@ -180,7 +180,7 @@ func TestNextComesToRestFromEveryState(t *testing.T) {
 	}
 }
 
-func TestDoOfACancelledVerbHasNoOutcome(t *testing.T) {
+func TestCancelledDoHasNoOutcome(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -10,9 +10,7 @@ import (
 // Verb is one of a Controller's operations that Next asks for.
 type Verb uint8
 
-// The verbs of Next. The others of Controller are the agent's own decision:
-// Terminate when it is itself told to stop, Remove when the task is no longer
-// assigned to the node.
+// The verbs that Next returns. The agent itself decides when to call Terminate and Remove.
 const (
 	None Verb = iota
 	Prepare
@@ -36,8 +34,8 @@ func (v Verb) String() string {
 	return "none"
 }
 
-// Outcome is what came of a verb. The zero Outcome says that no verb has ended
-// since the last call of Next.
+// Outcome is the result of a verb. The zero value means that no verb has finished since the last
+// call to Next.
 type Outcome struct {
 	Verb Verb
 	Err  error
@@ -47,9 +45,8 @@ type Outcome struct {
 	Ports     *api.PortStatus
 }
 
-// Do carries out verb and collects its outcome. A verb that ended because the
-// caller cancelled ctx has none: Do returns the zero Outcome, so that Next
-// decides anew without the pause that follows a failure.
+// Do runs verb. If the caller cancels it, Do returns the zero Outcome so that Next does not apply
+// the retry delay.
 func Do(ctx context.Context, c Controller, verb Verb) Outcome {
 	out := Outcome{Verb: verb}
 	switch verb {
@@ -65,7 +62,7 @@ func Do(ctx context.Context, c Controller, verb Verb) Outcome {
 	if errors.Is(ctx.Err(), context.Canceled) && errors.Is(out.Err, context.Canceled) {
 		return Outcome{}
 	}
-	// What cannot be told about the task is no reason to fail the verb.
+	// Status is best effort: an error here does not fail the verb.
 	ctx = context.WithoutCancel(ctx)
 	if s, ok := c.(ContainerStatuser); ok {
 		if status, err := s.ContainerStatus(ctx); err == nil {
@@ -80,7 +77,6 @@ func Do(ctx context.Context, c Controller, verb Verb) Outcome {
 	return out
 }
 
-// exitCode returns the exit code that the outcome tells of.
 func (o Outcome) exitCode() (int, bool) {
 	var exit *ExitError
 	if errors.As(o.Err, &exit) {

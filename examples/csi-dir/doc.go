@@ -1,26 +1,25 @@
-// Command csi-dir is a storage driver whose volumes are plain directories. It shows all that a driver does, with
-// nothing to install, and serves the tests. It speaks CSI on a unix socket, as drivers do.
+// Command csi-dir is a minimal CSI driver whose volumes are plain directories. It
+// serves as an example and is used in tests.
 //
-// Start it on each node with its socket in the directory that swarmd gets as --plugin-dir. The name of the
-// socket is the name of the driver:
+// Start it on each node with its socket in swarmd's --plugin-dir. The socket's name
+// is the driver's name:
 //
 //	csi-dir --socket /run/docker/plugins/dir.sock --data /srv/volumes &
 //	swarmctl volume create data --driver dir
 //	swarmctl service create db --process /usr/bin/db --cluster-volume data
 //
-// The process finds the directory in SKEP_VOLUME_DATA.
+// The process gets the volume's path in SKEP_VOLUME_DATA.
 //
-// Below --data there are
+// The --data directory contains:
 //
 //	volumes/ID      the volumes
-//	nodes/NODE/ID   a link to each volume that a node may use
+//	nodes/NODE/ID   a symlink to each volume attached to NODE
 //
-// A node reaches a volume through its link only. The controller takes the link away when the node is to have the
-// volume no more, also from a node that nobody hears from: what still runs there loses the volume.
+// Nodes reach volumes only through these symlinks. Detaching removes the symlink,
+// which also cuts off the tasks of an unreachable node.
 //
-// Directories are on one machine, so a volume is used where it was made. With --shared the driver is told that
-// --data is the same directory on every node, on a network file system, and volumes go wherever their tasks go.
-//
-// The manager that leads asks the driver beside it to make, attach and delete volumes, and any manager may come to
-// lead. A swarm with managers on several machines needs --shared: another one's driver knows nothing of the volumes.
+// By default a volume is only accessible on the machine that created it. Use --shared
+// if --data is a network file system mounted on every node. Managers on several
+// machines require --shared, because the leader calls its local driver to create,
+// attach and delete volumes.
 package main

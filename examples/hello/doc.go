@@ -1,4 +1,4 @@
-// Command hello is a small web server, the example that "make run" deploys. It
-// listens on the port that its node hands it in PORT, answers / with a greeting
-// and the task that said it, /healthz with 200, and ends cleanly on SIGTERM.
+// Command hello is the example web server that "make run" deploys. It listens on
+// $PORT, serves a greeting with its task name on / and status 200 on /healthz, and
+// shuts down gracefully on SIGTERM.
 package main

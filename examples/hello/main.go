@@ -51,7 +51,7 @@ func serve(greeting, name, port string) error {
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
-	<-drained // Serve returns when the shutdown begins, not when it is over
+	<-drained // Serve returns as soon as Shutdown is called
 	fmt.Println(name, "stopped")
 	return nil
 }

@@ -1,3 +1,3 @@
-// Package plugintest has a storage driver for tests. It keeps volumes in memory and in plain directories, tells
-// what it was asked, and refuses, hangs or lies where a test says so.
+// Package plugintest provides a CSI driver for tests. It records calls and supports
+// fault injection.
 package plugintest

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Driver is a storage driver that listens on a socket. Its methods may be called concurrently.
+// Driver is a CSI driver for tests. It is safe for concurrent use.
 type Driver struct {
 	csi.UnimplementedIdentityServer
 	csi.UnimplementedControllerServer
@@ -29,26 +29,25 @@ type Driver struct {
 	mu     sync.Mutex
 	calls  []string
 	faults map[string]Fault
-	// attached has the nodes that each volume was published to.
+	// attached maps each volume to the nodes it is published to.
 	attached map[string][]string
 }
 
-// Fault is what is wrong with a call: it may return an error, or wait until its context ends. A nil error lets
-// the call go on.
+// Fault runs before a call and may block. If it returns an error, the call fails with it.
 type Fault func(context.Context) error
 
-// Refuse has a call fail.
-func Refuse(why string) Fault {
-	return func(context.Context) error { return status.Error(codes.Internal, why) }
+// Refuse returns a Fault that fails the call.
+func Refuse(message string) Fault {
+	return func(context.Context) error { return status.Error(codes.Internal, message) }
 }
 
-// Hang has a call never answer.
+// Hang is a Fault that blocks until the call is cancelled.
 func Hang(ctx context.Context) error {
 	<-ctx.Done()
 	return ctx.Err()
 }
 
-// Start starts a driver whose socket is dir/name.sock, and which calls its node by that name. It ends with the test.
+// Start serves a driver on dir/name.sock until the test finishes. node is its CSI node ID.
 func Start(tb testing.TB, dir, name, node string) *Driver {
 	tb.Helper()
 	listener, err := net.Listen("unix", filepath.Join(dir, name+".sock"))
@@ -61,19 +60,20 @@ func Start(tb testing.TB, dir, name, node string) *Driver {
 	csi.RegisterControllerServer(d.server, d)
 	csi.RegisterNodeServer(d.server, d)
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = d.server.Serve(listener) }) // until it is stopped
+	serving.Go(func() { _ = d.server.Serve(listener) })
 	tb.Cleanup(func() { d.server.Stop(); serving.Wait() })
 	return d
 }
 
-// Fault has every call of that name, "CreateVolume", do as told from now on; nil makes it good again.
+// Fault injects f into all later calls of a method, such as "CreateVolume". nil clears it.
 func (d *Driver) Fault(call string, f Fault) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.faults[call] = f
 }
 
-// Calls returns the calls about volumes so far, with the node that they are about: "ControllerPublishVolume a".
+// Calls returns the volume calls so far, each with its node ID if any: "ControllerPublishVolume
+// a".
 func (d *Driver) Calls() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -91,12 +91,12 @@ func (d *Driver) intercept(ctx context.Context, request any, info *grpc.UnarySer
 	call := path.Base(info.FullMethod)
 	d.mu.Lock()
 	fault := d.faults[call]
-	said := call
+	entry := call
 	if r, ok := request.(interface{ GetNodeId() string }); ok {
-		said += " " + r.GetNodeId()
+		entry += " " + r.GetNodeId()
 	}
 	if !slices.Contains([]string{"GetPluginCapabilities", "ControllerGetCapabilities", "NodeGetCapabilities", "NodeGetInfo"}, call) {
-		d.calls = append(d.calls, said)
+		d.calls = append(d.calls, entry)
 	}
 	d.mu.Unlock()
 	if fault != nil {
@@ -123,8 +123,8 @@ func (d *Driver) ControllerGetCapabilities(context.Context, *csi.ControllerGetCa
 	}}, nil
 }
 
-// CreateVolume implements csi.ControllerServer. The ID of a volume is "id of NAME". One that is called "liar" gets none, and
-// "babbler" has more to say than fits into an object.
+// CreateVolume implements csi.ControllerServer. Volume IDs are "id of NAME". The name "liar"
+// produces a response without an ID, and "babbler" an oversized response.
 func (d *Driver) CreateVolume(_ context.Context, r *csi.CreateVolumeRequest) (*csi.CreateVolumeResponse, error) {
 	switch r.GetName() {
 	case "liar":
@@ -184,7 +184,7 @@ func (d *Driver) NodePublishVolume(_ context.Context, r *csi.NodePublishVolumeRe
 	return &csi.NodePublishVolumeResponse{}, os.MkdirAll(r.GetTargetPath(), 0o700)
 }
 
-// NodeUnpublishVolume implements csi.NodeServer. What a test left in the directory stays.
+// NodeUnpublishVolume implements csi.NodeServer. It leaves the target directory untouched.
 func (d *Driver) NodeUnpublishVolume(context.Context, *csi.NodeUnpublishVolumeRequest) (*csi.NodeUnpublishVolumeResponse, error) {
 	return &csi.NodeUnpublishVolumeResponse{}, nil
 }

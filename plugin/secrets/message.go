@@ -5,8 +5,7 @@ import (
 	"skep/model"
 )
 
-// request is what a provider is told of who asks for what. The names are those of Docker's plugins; what is empty is
-// left out.
+// request is the body of SecretProvider.GetSecret in Docker's plugin protocol.
 type request struct {
 	SecretName          string            `json:",omitempty"`
 	SecretLabels        map[string]string `json:",omitempty"`
@@ -21,7 +20,7 @@ type request struct {
 	NodeID              string            `json:",omitempty"`
 }
 
-// endpoint and port have the numbers of the contract's enums.
+// endpoint and port use the numeric values of the SwarmKit enums.
 type endpoint struct {
 	Mode  int32  `json:",omitempty"`
 	Ports []port `json:",omitempty"`
@@ -35,11 +34,11 @@ type port struct {
 	PublishMode   int32  `json:",omitempty"`
 }
 
-// response is what a provider answers.
+// response is the result of SecretProvider.GetSecret.
 type response struct {
 	Value []byte
 	Err   string
-	// DoNotReuse says that the value is for this task alone.
+	// DoNotReuse restricts the value to the requesting task.
 	DoNotReuse bool
 }
 

@@ -20,23 +20,23 @@ import (
 const (
 	// timeout bounds one call of a plugin.
 	timeout = 5 * time.Second
-	// atOnce is how many calls of one plugin are under way at most; others wait their turn.
-	atOnce = 32
-	// maxAnswer is the largest secret in base64, with room for the rest of an answer, in bytes.
-	maxAnswer = model.MaxSecretSize/3*4 + 16<<10
-	maxText   = 500 // of an error of the plugin's
+	// maxConcurrent limits the calls in flight per plugin. Further calls wait.
+	maxConcurrent = 32
+	// maxResponse fits the largest secret in base64 plus the other fields.
+	maxResponse = model.MaxSecretSize/3*4 + 16<<10
+	maxText     = 500 // characters quoted from a plugin's error
 
 	capability = "secretprovider"
 	mediaType  = "application/vnd.docker.plugins.v1.2+json"
 )
 
-// Plugins are the secret providers of this machine.
+// Plugins is a client for the secret providers on this machine.
 type Plugins struct {
 	dir    plugin.Dir
 	client http.Client
 }
 
-// New returns the plugins whose sockets are in dir.
+// New returns a client for the plugins in dir.
 func New(dir plugin.Dir) *Plugins {
 	p := &Plugins{dir: dir}
 	p.client.Transport = &http.Transport{
@@ -51,56 +51,56 @@ func New(dir plugin.Dir) *Plugins {
 			}
 			return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 		},
-		DisableKeepAlives: true, // a plugin that was started again is another one
-		MaxConnsPerHost:   atOnce,
+		DisableKeepAlives: true, // a plugin restart would break idle connections
+		MaxConnsPerHost:   maxConcurrent,
 	}
 	return p
 }
 
-// Check returns an error of kind Precondition when driver does not provide secrets here. A plugin
-// that does not know the question passes.
+// Check returns an error of kind Precondition unless driver is a reachable secret provider. A
+// plugin that does not implement Plugin.Activate is accepted.
 func (p *Plugins) Check(ctx context.Context, driver string) error {
-	answer, err := p.call(ctx, driver, "Plugin.Activate", struct{}{})
+	response, err := p.call(ctx, driver, "Plugin.Activate", struct{}{})
 	if err != nil {
 		return model.Errorf(model.Precondition, "%w", err)
 	}
-	var is struct{ Implements []string }
-	if json.Unmarshal(answer, &is) == nil && len(is.Implements) > 0 && !slices.Contains(is.Implements, capability) {
+	var result struct{ Implements []string }
+	if json.Unmarshal(response, &result) == nil && len(result.Implements) > 0 && !slices.Contains(result.Implements, capability) {
 		return model.Errorf(model.Precondition, "driver %.80q does not provide secrets: it implements %.200q; use a %s plugin",
-			driver, is.Implements, capability)
+			driver, result.Implements, capability)
 	}
 	return nil
 }
 
-// Secret returns secret with the value that its driver has for task. If that is for this task alone its ID is that of
-// model.SecretFor, and it is internal.
+// Secret returns a copy of secret with the value that its driver provides for task. A
+// task-specific value is marked internal and gets its ID from model.SecretFor.
 func (p *Plugins) Secret(ctx context.Context, secret *api.Secret, task *api.Task) (*api.Secret, error) {
 	driver := secret.GetSpec().GetDriver().GetName()
 	body, err := p.call(ctx, driver, "SecretProvider.GetSecret", requestFor(secret, task))
 	if err != nil {
 		return nil, err
 	}
-	var answer response
-	switch err := json.Unmarshal(body, &answer); {
+	var result response
+	switch err := json.Unmarshal(body, &result); {
 	case err != nil:
 		return nil, fmt.Errorf("driver %q returned an invalid response; check its log", driver)
-	case answer.Err != "":
-		return nil, fmt.Errorf("driver %q returned an error: %.*s", driver, maxText, answer.Err)
-	case len(answer.Value) == 0:
+	case result.Err != "":
+		return nil, fmt.Errorf("driver %q returned an error: %.*s", driver, maxText, result.Err)
+	case len(result.Value) == 0:
 		return nil, fmt.Errorf("driver %q answers without a value; is the secret there?", driver)
-	case len(answer.Value) > model.MaxSecretSize:
+	case len(result.Value) > model.MaxSecretSize:
 		return nil, errTooLarge(driver)
 	}
 	secret = model.Shallow(secret)
 	secret.Spec = model.Shallow(secret.GetSpec())
-	secret.Spec.Data = answer.Value
-	if answer.DoNotReuse {
+	secret.Spec.Data = result.Value
+	if result.DoNotReuse {
 		secret.Id, secret.Internal = model.SecretFor(secret.GetId(), task.GetId()), true
 	}
 	return secret, nil
 }
 
-// call sends one request and returns what comes back.
+// call posts one request and returns the response body.
 func (p *Plugins) call(ctx context.Context, driver, method string, request any) ([]byte, error) {
 	socket, err := p.dir.Socket(driver)
 	if err != nil {
@@ -118,22 +118,22 @@ func (p *Plugins) call(ctx context.Context, driver, method string, request any) 
 	}
 	r.Header.Set("Accept", mediaType)
 	r.Header.Set("Content-Type", mediaType)
-	answer, err := p.client.Do(r)
+	response, err := p.client.Do(r)
 	if err != nil {
 		return nil, unreachable(driver, socket, err)
 	}
-	defer answer.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer+1))
+	defer response.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponse+1))
 	switch {
 	case err != nil:
 		return nil, unreachable(driver, socket, err)
-	case len(data) > maxAnswer:
+	case len(data) > maxResponse:
 		return nil, errTooLarge(driver)
 	}
 	return data, nil
 }
 
-// unreachable says why a plugin did not answer.
+// unreachable describes a transport error.
 func unreachable(driver, socket string, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("driver %q timed out; check the plugin at %s", driver, socket)

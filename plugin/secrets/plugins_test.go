@@ -55,7 +55,7 @@ func task() *api.Task {
 	}
 }
 
-func TestADriverIsToldWhoAsksForWhat(t *testing.T) {
+func TestRequestBody(t *testing.T) {
 	t.Parallel()
 	var asked map[string]any
 	plugins := secrets.New(serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -90,7 +90,7 @@ func TestADriverIsToldWhoAsksForWhat(t *testing.T) {
 	}
 }
 
-func TestAValueThatIsNotToBeReusedIsForOneTask(t *testing.T) {
+func TestDoNotReuse(t *testing.T) {
 	t.Parallel()
 	plugins := secrets.New(serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"Value": "aHVzaA==", "DoNotReuse": true}`)
@@ -105,7 +105,7 @@ func TestAValueThatIsNotToBeReusedIsForOneTask(t *testing.T) {
 }
 
 // Whatever a driver answers, the error says what is wrong with it and nothing of what may be secret.
-func TestADriverThatGivesNothingIsAnErrorWithoutAValue(t *testing.T) {
+func TestErrorsDoNotLeakValues(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		answer string
@@ -139,7 +139,7 @@ func TestADriverThatGivesNothingIsAnErrorWithoutAValue(t *testing.T) {
 	}
 }
 
-func TestADriverThatHangsIsLeftAlone(t *testing.T) {
+func TestProviderTimeout(t *testing.T) {
 	t.Parallel()
 	plugins := secrets.New(serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -149,7 +149,7 @@ func TestADriverThatHangsIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestOnlyWhatProvidesSecretsIsADriverOfThem(t *testing.T) {
+func TestCheck(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		driver, answer string
@@ -183,7 +183,7 @@ func TestOnlyWhatProvidesSecretsIsADriverOfThem(t *testing.T) {
 }
 
 // A plugin that died leaves its socket behind.
-func TestADriverThatDiedIsToBeStartedAgain(t *testing.T) {
+func TestStaleProviderSocket(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(dir, "vault.sock"), Net: "unix"})

@@ -17,13 +17,13 @@ import (
 	"skep/model"
 )
 
-// defaultGrace is how long a container may take to end that does not say.
+// defaultGrace is the stop grace period of a spec that sets none.
 const defaultGrace = 10 * time.Second
 
-// controller carries out the verbs for one task.
+// controller implements exec.Controller for a container.
 type controller struct {
 	executor *Executor
-	// id is the task's, container the name or ID under which the engine knows it.
+	// id is the task ID; container is the container's name or ID.
 	id, container string
 	deps          exec.Dependencies
 	life          exec.Lifetime
@@ -38,13 +38,13 @@ var (
 	_ exec.Logger            = (*controller)(nil)
 )
 
-func (c *controller) described() *api.Task {
+func (c *controller) currentTask() *api.Task {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.task
 }
 
-// Update takes over what a later verb would use.
+// Update stores the task for later operations. It does not change an existing container.
 func (c *controller) Update(ctx context.Context, task *api.Task) error {
 	_, leave, err := c.life.Enter(ctx)
 	if err != nil {
@@ -66,7 +66,7 @@ func (c *controller) Prepare(ctx context.Context) error {
 		return err
 	}
 	defer leave()
-	found, err := c.look(ctx)
+	found, err := c.inspect(ctx)
 	if err != nil {
 		return err
 	}
@@ -86,29 +86,29 @@ func (c *controller) Start(ctx context.Context) error {
 		return err
 	}
 	defer leave()
-	found, err := c.look(ctx)
+	found, err := c.inspect(ctx)
 	if err != nil {
 		return err
 	}
 	if found == nil {
-		return c.gone()
+		return c.errNotFound()
 	}
 	if found.State.Status == container.StateCreated {
 		if _, err := c.executor.engine.ContainerStart(ctx, found.ID, client.ContainerStartOptions{}); err != nil {
-			return explain(ctx, "start the container", err)
+			return engineError(ctx, "start the container", err)
 		}
 	}
-	err = c.follow(ctx, func(now *container.InspectResponse) (bool, error) {
+	err = c.waitFor(ctx, func(now *container.InspectResponse) (bool, error) {
 		switch {
 		case now == nil:
-			return false, c.gone()
+			return false, c.errNotFound()
 		case now.State.Health == nil:
-			return true, nil // Wait tells how it ended, should it have
+			return true, nil // if it has already exited, Wait reports that
 		case !now.State.Running:
-			if ended := exit(now.State); ended != nil {
+			if ended := exitError(now.State); ended != nil {
 				return false, fmt.Errorf("exited before becoming healthy: %w", ended)
 			}
-			return true, nil // it did what it had to, faster than it was asked about it
+			return true, nil // it exited successfully before a probe passed
 		}
 		return now.State.Health.Status == container.Healthy, unhealthy(now.State)
 	})
@@ -121,14 +121,14 @@ func (c *controller) Wait(ctx context.Context) error {
 		return err
 	}
 	defer leave()
-	err = c.follow(ctx, func(now *container.InspectResponse) (bool, error) {
+	err = c.waitFor(ctx, func(now *container.InspectResponse) (bool, error) {
 		switch {
 		case now == nil:
-			return false, c.gone()
+			return false, c.errNotFound()
 		case now.State.Status == container.StateCreated:
 			return false, fmt.Errorf("wait for container %s: it was never started", c.container)
 		case !now.State.Running:
-			return true, exit(now.State)
+			return true, exitError(now.State)
 		}
 		return false, unhealthy(now.State)
 	})
@@ -138,7 +138,7 @@ func (c *controller) Wait(ctx context.Context) error {
 	return errors.Join(err, c.removeFiles())
 }
 
-// stopUnhealthy stops a container that is there no longer for anybody.
+// stopUnhealthy stops the container if err is errUnhealthy.
 func (c *controller) stopUnhealthy(ctx context.Context, err error) error {
 	if !errors.Is(err, errUnhealthy) {
 		return err
@@ -146,18 +146,18 @@ func (c *controller) stopUnhealthy(ctx context.Context, err error) error {
 	return errors.Join(err, c.stop(ctx))
 }
 
-func (c *controller) Shutdown(ctx context.Context) error { return c.end(ctx, c.stop) }
+func (c *controller) Shutdown(ctx context.Context) error { return c.stopWith(ctx, c.stop) }
 
-func (c *controller) Terminate(ctx context.Context) error { return c.end(ctx, c.kill) }
+func (c *controller) Terminate(ctx context.Context) error { return c.stopWith(ctx, c.kill) }
 
-// end ends the container, if there is one, and what it had in memory.
-func (c *controller) end(ctx context.Context, how func(context.Context) error) error {
+// stopWith stops the container, if it is running, and removes its secrets and configs.
+func (c *controller) stopWith(ctx context.Context, how func(context.Context) error) error {
 	ctx, leave, err := c.life.Enter(ctx)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	found, err := c.look(ctx)
+	found, err := c.inspect(ctx)
 	if err != nil {
 		return err
 	}
@@ -169,28 +169,28 @@ func (c *controller) end(ctx context.Context, how func(context.Context) error) e
 	return c.removeFiles()
 }
 
-// stop asks the container to end, and kills it when it does not in time.
+// stop sends the stop signal and kills the container after the grace period.
 func (c *controller) stop(ctx context.Context) error {
-	timeout := grace(c.described().GetSpec().GetContainer())
+	timeout := graceSeconds(c.currentTask().GetSpec().GetContainer())
 	_, err := c.executor.engine.ContainerStop(ctx, c.container, client.ContainerStopOptions{Timeout: timeout})
 	if errdefs.IsNotFound(err) {
 		return nil
 	}
-	return explain(ctx, "stop the container", err)
+	return engineError(ctx, "stop the container", err)
 }
 
 func (c *controller) kill(ctx context.Context) error {
 	_, err := c.executor.engine.ContainerKill(ctx, c.container, client.ContainerKillOptions{Signal: "SIGKILL"})
-	if err != nil && !errdefs.IsNotFound(err) && !errdefs.IsConflict(err) { // gone, or ended by itself
-		return explain(ctx, "kill the container", err)
+	if err != nil && !errdefs.IsNotFound(err) && !errdefs.IsConflict(err) { // already removed or exited
+		return engineError(ctx, "kill the container", err)
 	}
-	return c.follow(ctx, func(now *container.InspectResponse) (bool, error) {
+	return c.waitFor(ctx, func(now *container.InspectResponse) (bool, error) {
 		return now == nil || !now.State.Running, nil
 	})
 }
 
-// grace is how long a container may take to end, in whole seconds as engines count.
-func grace(spec *api.ContainerSpec) *int {
+// graceSeconds returns the stop grace period, rounded up to the engine's unit.
+func graceSeconds(spec *api.ContainerSpec) *int {
 	d := defaultGrace
 	if spec.GetStopGracePeriod() != nil {
 		d = spec.GetStopGracePeriod().AsDuration()
@@ -199,7 +199,7 @@ func grace(spec *api.ContainerSpec) *int {
 	return &seconds
 }
 
-// Remove stops the task as Shutdown does, then takes away what is left.
+// Remove stops the container gracefully and removes it with its anonymous volumes.
 func (c *controller) Remove(ctx context.Context) error {
 	if err := c.Shutdown(ctx); err != nil {
 		return err
@@ -209,19 +209,19 @@ func (c *controller) Remove(ctx context.Context) error {
 		return err
 	}
 	defer leave()
-	found, err := c.look(ctx)
+	found, err := c.inspect(ctx)
 	if err != nil || found == nil {
 		return err
 	}
-	c.executor.used(found.Image)
+	c.executor.markUsed(found.Image)
 	_, err = c.executor.engine.ContainerRemove(ctx, found.ID, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
-	if errdefs.IsConflict(err) { // somebody else is at it
-		return c.follow(ctx, func(now *container.InspectResponse) (bool, error) { return now == nil, nil })
+	if errdefs.IsConflict(err) { // removal is already in progress
+		return c.waitFor(ctx, func(now *container.InspectResponse) (bool, error) { return now == nil, nil })
 	}
 	if errdefs.IsNotFound(err) {
 		return nil
 	}
-	return explain(ctx, "remove the container", err)
+	return engineError(ctx, "remove the container", err)
 }
 
 func (c *controller) Close() error {
@@ -230,7 +230,7 @@ func (c *controller) Close() error {
 }
 
 func (c *controller) ContainerStatus(ctx context.Context) (*api.ContainerStatus, error) {
-	found, err := c.look(ctx)
+	found, err := c.inspect(ctx)
 	if err != nil || found == nil {
 		return nil, err
 	}
@@ -240,13 +240,13 @@ func (c *controller) ContainerStatus(ctx context.Context) (*api.ContainerStatus,
 }
 
 func (c *controller) PortStatus(ctx context.Context) (*api.PortStatus, error) {
-	ports := model.HostPorts(c.described())
+	ports := model.HostPorts(c.currentTask())
 	if len(ports) == 0 {
 		return nil, nil
 	}
-	found, err := c.look(ctx)
+	found, err := c.inspect(ctx)
 	if err != nil || found == nil || found.NetworkSettings == nil || len(found.NetworkSettings.Ports) == 0 {
 		return nil, err
 	}
-	return &api.PortStatus{Ports: numbered(ports, found.NetworkSettings.Ports)}, nil
+	return &api.PortStatus{Ports: withHostPorts(ports, found.NetworkSettings.Ports)}, nil
 }

@@ -13,9 +13,9 @@ import (
 	"skep/template"
 )
 
-// create gets the image and makes the container.
+// create pulls the image and creates the container.
 func (c *controller) create(ctx context.Context) error {
-	task := c.described()
+	task := c.currentTask()
 	data := template.New(task, c.deps.Node())
 	spec, err := data.Container(task.GetSpec().GetContainer())
 	if err != nil {
@@ -26,24 +26,24 @@ func (c *controller) create(ctx context.Context) error {
 		return err
 	}
 	engine := c.executor.engine
-	if err := understood(options.HostConfig.Mounts, engine.ClientVersion()); err != nil {
+	if err := checkMountSupport(options.HostConfig.Mounts, engine.ClientVersion()); err != nil {
 		return err
 	}
 	shared, err := volumes(task, spec, c.deps)
 	if err != nil {
 		return err
 	}
-	refers := references{spec: spec, deps: c.deps, data: data}
-	files, err := refers.load()
+	refs := references{spec: spec, deps: c.deps, data: data}
+	files, err := refs.load()
 	if err != nil {
 		return err
 	}
-	credentials, err := refers.credentials()
+	credentials, err := refs.credentials()
 	if err != nil {
 		return err
 	}
 	options.HostConfig.SecurityOpt = append(options.HostConfig.SecurityOpt, credentials...)
-	missing := c.executor.pull(ctx, spec)
+	pullErr := c.executor.pull(ctx, spec)
 	if context.Cause(ctx) != nil {
 		return context.Cause(ctx)
 	}
@@ -54,15 +54,15 @@ func (c *controller) create(ctx context.Context) error {
 	options.HostConfig.Mounts = slices.Concat(options.HostConfig.Mounts, shared, given)
 	created, err := engine.ContainerCreate(ctx, options)
 	switch {
-	case errdefs.IsNotFound(err) && missing != nil:
-		return missing
+	case errdefs.IsNotFound(err) && pullErr != nil:
+		return pullErr
 	case errdefs.IsConflict(err):
-		return c.taken(ctx)
+		return c.nameConflict(ctx)
 	case err != nil:
-		return explain(ctx, "create the container", err)
+		return engineError(ctx, "create the container", err)
 	}
-	if missing != nil {
-		c.executor.log.Warn("image pull failed, using the local image", slog.String("task.id", c.id), slog.Any("error", missing))
+	if pullErr != nil {
+		c.executor.log.Warn("image pull failed, using the local image", slog.String("task.id", c.id), slog.Any("error", pullErr))
 	}
 	for _, warning := range created.Warnings {
 		c.executor.log.Warn("container created with a warning", slog.String("task.id", c.id), slog.String("warning", warning))
@@ -70,10 +70,10 @@ func (c *controller) create(ctx context.Context) error {
 	return nil
 }
 
-// taken says who has the name of the container: the task itself, when an earlier request was cancelled that
-// the engine went on with, or somebody else.
-func (c *controller) taken(ctx context.Context) error {
-	if found, err := c.look(ctx); err != nil {
+// nameConflict classifies a container name conflict. The container may be the task's own, if the
+// engine completed a create request that the agent had cancelled.
+func (c *controller) nameConflict(ctx context.Context) error {
+	if found, err := c.inspect(ctx); err != nil {
 		return err
 	} else if found != nil {
 		return exec.ErrTaskPrepared

@@ -18,11 +18,11 @@ import (
 func (e *Executor) Describe(ctx context.Context) (*api.NodeDescription, error) {
 	found, err := e.engine.Info(ctx, client.InfoOptions{})
 	if err != nil {
-		return nil, explain(ctx, "get engine info", err)
+		return nil, engineError(ctx, "get engine info", err)
 	}
 	managed, err := e.engine.PluginList(ctx, client.PluginListOptions{})
 	if err != nil {
-		return nil, explain(ctx, "list the engine's plugins", err)
+		return nil, engineError(ctx, "list the engine's plugins", err)
 	}
 	info := found.Info
 	description := &api.NodeDescription{
@@ -46,8 +46,8 @@ func (e *Executor) Describe(ctx context.Context) (*api.NodeDescription, error) {
 	return description, nil
 }
 
-// plugins lists what tasks can have of an engine, built in or installed. Drivers of networks are not among it: the
-// executor makes no networks.
+// plugins lists the engine's built-in and managed log and volume drivers. Network drivers are
+// omitted because this executor does not create networks.
 func plugins(builtin system.PluginsInfo, managed []plugin.Plugin) []*api.PluginDescription {
 	list := []*api.PluginDescription{{Type: "Runtime", Name: model.RuntimeContainer}}
 	add := func(kind string, names ...string) {

@@ -81,7 +81,7 @@ var ids atomic.Int64
 
 func newID(kind string) string { return fmt.Sprintf("%s%dx%d", kind, os.Getpid(), ids.Add(1)) }
 
-func TestKeepsThePromisesOfExec(t *testing.T) {
+func TestConformance(t *testing.T) {
 	t.Parallel()
 	exectest.Run(t, func(t *testing.T) exectest.Machine { return newMachine(t) })
 }
@@ -129,7 +129,7 @@ func start(t testing.TB, e *docker.Executor, task *api.Task, deps exectest.Depen
 	return c
 }
 
-func TestAnImageThatCannotBePulledIsTheReason(t *testing.T) {
+func TestPullErrorRejectsTask(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	task := m.task("run")
@@ -140,7 +140,7 @@ func TestAnImageThatCannotBePulledIsTheReason(t *testing.T) {
 	}
 }
 
-func TestAContainerOfSomebodyElseIsLeftAlone(t *testing.T) {
+func TestUnrelatedContainerIsUntouched(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	e := m.open(t)
@@ -160,7 +160,7 @@ func TestAContainerOfSomebodyElseIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestTasksThatNobodyKnowsAreListedAndRemoved(t *testing.T) {
+func TestOrphansAreListedAndRemoved(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	task := m.task("stubborn")
@@ -183,7 +183,7 @@ func TestTasksThatNobodyKnowsAreListedAndRemoved(t *testing.T) {
 	}
 }
 
-func TestATerminalHasLogsToo(t *testing.T) {
+func TestTTYLogs(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	long := strings.Repeat("long ", 20_000)

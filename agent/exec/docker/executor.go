@@ -18,22 +18,22 @@ import (
 	"skep/template"
 )
 
-// Config is what an Executor is made of. Only Node is required.
+// Config configures an Executor. Only Node is required.
 type Config struct {
-	// Node is the ID of this node: what tells its containers from those of others on the same engine.
+	// Node is the node ID. It distinguishes this node's containers from others on the engine.
 	Node string
-	// Host is where the engine listens, as in unix:///run/docker.sock. Empty is as the environment says
-	// (DOCKER_HOST and its kin), else the engine's own default.
+	// Host is the engine's address, such as unix:///run/docker.sock. The default is DOCKER_HOST,
+	// or else Docker's default socket.
 	Host string
-	// FilesDir holds the secrets and configs of tasks. It should lie in memory, and the engine must find it
-	// under the same path. It is created if need be. Empty is a directory below exec.MemoryDir.
+	// FilesDir holds the secrets and configs of tasks and is created if needed. It should be on
+	// tmpfs, and the engine must see it at the same path. The default is under exec.MemoryDir.
 	FilesDir string
-	// ImagesDir notes which images were pulled for tasks, so that they are removed when nothing has used them for
-	// a day. Empty is nowhere: then images stay.
+	// ImagesDir records the images pulled for tasks, which are removed after a day without use. If
+	// it is empty, images are never removed.
 	ImagesDir string
 	// Generic are the machine's generic resources.
 	Generic []*api.GenericResource
-	// Log is nil for none.
+	// Log may be nil.
 	Log *slog.Logger
 }
 
@@ -49,7 +49,7 @@ var (
 	_ exec.Keeper   = (*Executor)(nil)
 )
 
-// New returns an executor on an engine, which need not answer yet.
+// New returns an Executor. The engine does not have to be running yet.
 func New(config Config) (*Executor, error) {
 	options := []client.Opt{client.FromEnv, client.WithUserAgent("skep")}
 	if config.Host != "" {
@@ -69,19 +69,19 @@ func New(config Config) (*Executor, error) {
 	return e, nil
 }
 
-// Close ends the executor and leaves the containers running. Verbs must have ended.
+// Close releases the executor and leaves containers running. No operation may be in progress.
 func (e *Executor) Close() error {
-	_ = os.Remove(e.config.FilesDir) // unless a task still has something there
+	_ = os.Remove(e.config.FilesDir) // fails while tasks still have files there
 	return e.engine.Close()
 }
 
-// Configure implements exec.Executor. Containers on local networks need to know nothing of it.
+// Configure implements exec.Executor. Node-local networks need no configuration.
 func (e *Executor) Configure(context.Context, *api.Node) error { return nil }
 
-// SetNetworkBootstrapKeys implements exec.Executor. There are no overlay networks on such a node.
+// SetNetworkBootstrapKeys implements exec.Executor. This executor has no overlay networks.
 func (e *Executor) SetNetworkBootstrapKeys([]*api.EncryptionKey) error { return nil }
 
-// Controller implements exec.Executor. The error says why this executor can never run the task.
+// Controller implements exec.Executor.
 func (e *Executor) Controller(task *api.Task, deps exec.Dependencies) (exec.Controller, error) {
 	if id := task.GetId(); !validID(id) {
 		return nil, fmt.Errorf("task ID %q is not a valid directory name", id)
@@ -93,18 +93,17 @@ func (e *Executor) Controller(task *api.Task, deps exec.Dependencies) (exec.Cont
 	return &controller{executor: e, id: task.GetId(), container: data.Task.Name, task: task, deps: deps}, nil
 }
 
-// listTime bounds how long the engine may take to list containers.
-const listTime = 10 * time.Second
+const listTimeout = 10 * time.Second
 
 // Tasks implements exec.Keeper.
 func (e *Executor) Tasks() ([]string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), listTime)
+	ctx, cancel := context.WithTimeout(context.Background(), listTimeout)
 	defer cancel()
 	containers, err := e.containers(ctx, labelNode, e.config.Node)
 	if err != nil {
 		return nil, err
 	}
-	tasks, err := e.withFiles()
+	tasks, err := e.tasksWithFiles()
 	tasks = slices.AppendSeq(tasks, maps.Keys(containers))
 	slices.Sort(tasks)
 	return slices.Compact(tasks), err
@@ -130,13 +129,13 @@ func validID(id string) bool {
 	return id != "" && id == filepath.Base(id) && filepath.IsLocal(id) && id != "."
 }
 
-// containers returns the containers with a label, by the ID of their task.
+// containers maps task IDs to the IDs of the containers that have the given label.
 func (e *Executor) containers(ctx context.Context, label, value string) (map[string]string, error) {
 	found, err := e.engine.ContainerList(ctx, client.ContainerListOptions{
 		All: true, Filters: make(client.Filters).Add("label", label+"="+value),
 	})
 	if err != nil {
-		return nil, explain(ctx, "list the containers", err)
+		return nil, engineError(ctx, "list the containers", err)
 	}
 	byTask := make(map[string]string, len(found.Items))
 	for _, c := range found.Items {

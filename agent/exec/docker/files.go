@@ -18,7 +18,7 @@ import (
 	"skep/template"
 )
 
-// file is a secret or config as the container finds it.
+// file is a secret or config to mount into a container.
 type file struct {
 	// target is its path in the container.
 	target   string
@@ -27,15 +27,15 @@ type file struct {
 	content  []byte
 }
 
-// references reads what a task refers to and expands what is templated.
+// references loads a task's secrets and configs and expands their templates.
 type references struct {
 	spec *api.ContainerSpec // with its templates expanded
 	deps exec.Dependencies
 	data template.Data
 }
 
-// stored is the spec of a secret or config.
-type stored interface {
+// payloadSpec is the spec of a secret or config.
+type payloadSpec interface {
 	GetTemplating() *api.Driver
 	GetData() []byte
 }
@@ -54,7 +54,7 @@ func (r references) load() ([]file, error) {
 		files = append(files, f)
 	}
 	for _, c := range r.spec.GetConfigs() {
-		if c.GetFile() == nil { // for the runtime, see credentials
+		if c.GetFile() == nil { // runtime target; see credentials
 			continue
 		}
 		config, err := r.deps.Config(c.GetConfigId())
@@ -70,8 +70,8 @@ func (r references) load() ([]file, error) {
 	return files, nil
 }
 
-// file returns what goes to a target, below dir unless that is absolute.
-func (r references) file(dir string, t *api.FileTarget, s stored) (file, error) {
+// file builds the file for target t. A relative target is resolved against dir.
+func (r references) file(dir string, t *api.FileTarget, s payloadSpec) (file, error) {
 	f := file{target: t.GetName(), mode: os.FileMode(t.GetMode()).Perm()}
 	if !path.IsAbs(f.target) {
 		f.target = path.Join(dir, f.target)
@@ -80,17 +80,17 @@ func (r references) file(dir string, t *api.FileTarget, s stored) (file, error) 
 		f.mode = 0o400
 	}
 	var err error
-	if f.uid, err = number(t.GetUid()); err != nil {
+	if f.uid, err = parseOwner(t.GetUid()); err != nil {
 		return file{}, err
 	}
-	if f.gid, err = number(t.GetGid()); err != nil {
+	if f.gid, err = parseOwner(t.GetGid()); err != nil {
 		return file{}, err
 	}
-	f.content, _, err = r.data.Payload(s.GetTemplating(), s.GetData(), r.plain())
+	f.content, _, err = r.data.Payload(s.GetTemplating(), s.GetData(), r.unexpanded())
 	return f, err
 }
 
-func number(text string) (int, error) {
+func parseOwner(text string) (int, error) {
 	n, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 31)
 	if err != nil {
 		return 0, fmt.Errorf("owner %q is not a number; names from the image cannot be resolved, so use a numeric uid and gid", text)
@@ -98,9 +98,8 @@ func number(text string) (int, error) {
 	return int(n), nil
 }
 
-// plain gives templates the content of other files as they are stored, so that two templates cannot refer to
-// each other for ever.
-func (r references) plain() template.Files {
+// unexpanded gives templates the raw content of other files, which rules out reference cycles.
+func (r references) unexpanded() template.Files {
 	return template.Files{
 		Env: r.spec.GetEnv(),
 		Secret: func(name string) ([]byte, error) {
@@ -124,7 +123,7 @@ func (r references) plain() template.Files {
 	}
 }
 
-// credentials returns the security option of a Windows credential spec that stands in a config.
+// credentials returns the security option for a Windows credential spec stored in a config.
 func (r references) credentials() ([]string, error) {
 	source, ok := r.spec.GetPrivileges().GetCredentialSpec().GetSource().(*api.Privileges_CredentialSpec_Config)
 	if !ok {
@@ -137,8 +136,8 @@ func (r references) credentials() ([]string, error) {
 	return []string{"credentialspec=raw://" + string(config.GetSpec().GetData())}, nil
 }
 
-// makeFilesDir makes the directory that has one for each task with files. Others may write where it lies, so it
-// must be ours.
+// makeFilesDir creates FilesDir. Its parent may be world-writable, so an existing directory is
+// accepted only if it is private to this user.
 func (e *Executor) makeFilesDir() error {
 	dir := e.config.FilesDir
 	if dir == "" {
@@ -157,7 +156,7 @@ func (e *Executor) makeFilesDir() error {
 	return nil
 }
 
-// writeFiles puts the files of the task into memory and returns how they get into the container.
+// writeFiles writes the task's files and returns their bind mounts.
 func (c *controller) writeFiles(files []file) ([]mount.Mount, error) {
 	if len(files) == 0 {
 		return nil, nil
@@ -190,19 +189,18 @@ func (f file) write(name string) error {
 	return os.Chmod(name, f.mode)
 }
 
-// files is the directory of the task in memory.
+// files returns the directory of the task's secrets and configs.
 func (c *controller) files() string { return filepath.Join(c.executor.config.FilesDir, c.id) }
 
-// removeFiles takes back what the task had in memory.
 func (c *controller) removeFiles() error {
 	if c.executor.config.FilesDir == "" {
-		return nil // then it had nothing
+		return nil
 	}
 	return os.RemoveAll(c.files())
 }
 
-// withFiles returns the tasks that have something in memory.
-func (e *Executor) withFiles() ([]string, error) {
+// tasksWithFiles returns the IDs of the tasks that have a directory in FilesDir.
+func (e *Executor) tasksWithFiles() ([]string, error) {
 	entries, err := os.ReadDir(e.config.FilesDir)
 	if err != nil && e.config.FilesDir != "" && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"skep/api"
 )
 
-func TestAContainerFindsItsSecretsAndConfigsInMemory(t *testing.T) {
+func TestSecretAndConfigMounts(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	task := m.task("show", "/run/secrets/password", "/etc/web/conf", "/plain")
@@ -50,7 +50,7 @@ func TestAContainerFindsItsSecretsAndConfigsInMemory(t *testing.T) {
 	}
 }
 
-func TestASecretThatIsNotThereIsNoReasonToPull(t *testing.T) {
+func TestMissingSecretSkipsPull(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	task := m.task("run")
@@ -61,7 +61,7 @@ func TestASecretThatIsNotThereIsNoReasonToPull(t *testing.T) {
 	}
 }
 
-func TestAVolumeOfTheClusterIsMountedWhenItIsThere(t *testing.T) {
+func TestClusterVolumeMount(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	task := m.task("show", "/data/web/file")

@@ -29,7 +29,7 @@ func probed(t *testing.T, m *machine) (task *api.Task, file string) {
 	return task, filepath.Join(dir, "good")
 }
 
-func TestATaskRunsWhenItIsHealthyAndEndsWhenItIsNot(t *testing.T) {
+func TestHealthCheckLifecycle(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	task, file := probed(t, m)
@@ -52,7 +52,7 @@ func TestATaskRunsWhenItIsHealthyAndEndsWhenItIsNot(t *testing.T) {
 	}
 }
 
-func TestATaskThatIsNeverHealthyDoesNotStart(t *testing.T) {
+func TestNeverHealthyFailsStart(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	task, _ := probed(t, m)

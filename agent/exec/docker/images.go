@@ -14,17 +14,17 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// keepImages is how long an image stays that no container uses: a service that has no tasks for a night finds
-// it in the morning.
-const keepImages = 24 * time.Hour
+// imageRetention is how long an unused image is kept. It covers a service that is scaled to zero
+// overnight.
+const imageRetention = 24 * time.Hour
 
-// record returns the file that says that this executor brought an image to the engine. It is as old as the
-// last use of the image.
-func (e *Executor) record(id string) string {
+// markerPath returns the file that marks an image as pulled by this executor. Its modification
+// time is the image's last use.
+func (e *Executor) markerPath(id string) string {
 	return filepath.Join(e.config.ImagesDir, strings.TrimPrefix(id, "sha256:"))
 }
 
-// imageID returns the ID of an image of the engine, "" if it has none of that name.
+// imageID returns the ID of a local image, or "" if it is not found.
 func (e *Executor) imageID(ctx context.Context, name string) string {
 	found, err := e.engine.ImageInspect(ctx, name)
 	if err != nil {
@@ -33,29 +33,29 @@ func (e *Executor) imageID(ctx context.Context, name string) string {
 	return found.ID
 }
 
-// brought notes that an image is there because of this executor.
-func (e *Executor) brought(id string) {
+// markPulled makes an image eligible for pruning.
+func (e *Executor) markPulled(id string) {
 	if e.config.ImagesDir == "" || id == "" {
 		return
 	}
-	if err := errors.Join(os.MkdirAll(e.config.ImagesDir, 0o700), os.WriteFile(e.record(id), nil, 0o600)); err != nil {
+	if err := errors.Join(os.MkdirAll(e.config.ImagesDir, 0o700), os.WriteFile(e.markerPath(id), nil, 0o600)); err != nil {
 		e.log.Warn("failed to record pulled image, it will not be pruned", slog.String("image", id), slog.Any("error", err))
 	}
 }
 
-// used notes that an image was needed until now, if it was brought.
-func (e *Executor) used(id string) {
+// markUsed updates the last use of an image that this executor pulled.
+func (e *Executor) markUsed(id string) {
 	if e.config.ImagesDir == "" || id == "" {
 		return
 	}
 	now := time.Now()
-	if err := os.Chtimes(e.record(id), now, now); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Chtimes(e.markerPath(id), now, now); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		e.log.Warn("failed to record image use", slog.String("image", id), slog.Any("error", err))
 	}
 }
 
-// tidy makes room for an image: it removes those that were brought and have not been used for long.
-func (e *Executor) tidy(ctx context.Context) {
+// pruneImages removes pulled images that have been unused for imageRetention.
+func (e *Executor) pruneImages(ctx context.Context) {
 	if e.config.ImagesDir == "" {
 		return
 	}
@@ -64,16 +64,16 @@ func (e *Executor) tidy(ctx context.Context) {
 		e.log.Warn("failed to list pulled images", slog.Any("error", err))
 	}
 	for _, r := range records {
-		if info, err := r.Info(); err != nil || time.Since(info.ModTime()) < keepImages {
+		if info, err := r.Info(); err != nil || time.Since(info.ModTime()) < imageRetention {
 			continue
 		}
 		id := "sha256:" + r.Name()
 		_, err := e.engine.ImageRemove(ctx, id, client.ImageRemoveOptions{PruneChildren: true})
 		switch {
 		case err == nil, errdefs.IsNotFound(err):
-			err = os.Remove(e.record(id))
-		case errdefs.IsConflict(err): // a container or another image needs it, whoever's that is
-			e.used(id)
+			err = os.Remove(e.markerPath(id))
+		case errdefs.IsConflict(err): // still used by a container or a child image
+			e.markUsed(id)
 			err = nil
 		}
 		if err != nil {

@@ -34,12 +34,13 @@ func (c *controller) Logs(ctx context.Context, options exec.LogOptions) iter.Seq
 	}
 }
 
-// logs reads what the engine has of the container's output. It yields no error, but returns it.
+// logs yields the container's output. Errors are returned, not yielded.
 func (c *controller) logs(ctx context.Context, options exec.LogOptions, yield func(exec.LogMessage, error) bool) error {
 	var found *container.InspectResponse
-	err := c.follow(ctx, func(now *container.InspectResponse) (bool, error) {
+	err := c.waitFor(ctx, func(now *container.InspectResponse) (bool, error) {
 		found = now
-		// An engine ends the stream of a container that was not started yet.
+		// Wait for the start: the engine closes the log stream of a container that is only
+		// created.
 		return now == nil || !options.Follow || now.State.Status != container.StateCreated, nil
 	})
 	if err != nil || found == nil {
@@ -47,20 +48,20 @@ func (c *controller) logs(ctx context.Context, options exec.LogOptions, yield fu
 	}
 	stream, err := c.executor.engine.ContainerLogs(ctx, found.ID, logOptions(options))
 	if err != nil {
-		return explain(ctx, "read the logs", err)
+		return engineError(ctx, "read the logs", err)
 	}
-	defer func() { _ = stream.Close() }() // it was only read
-	next := framed
+	defer func() { _ = stream.Close() }()
+	next := readFrame
 	if found.Config.Tty {
-		next = raw
+		next = readTTYLine
 	}
-	for in := bufio.NewReaderSize(stream, longestPart); ; {
+	for in := bufio.NewReaderSize(stream, maxLogChunk); ; {
 		message, err := next(in)
 		if errors.Is(err, io.EOF) {
 			return context.Cause(ctx)
 		}
 		if err != nil {
-			return explain(ctx, "read the logs", err)
+			return engineError(ctx, "read the logs", err)
 		}
 		if !yield(message, nil) {
 			return nil
@@ -86,21 +87,21 @@ func logOptions(o exec.LogOptions) client.ContainerLogsOptions {
 }
 
 const (
-	// longestPart is what an engine gives of a line at once: its time, and 16 KiB.
-	longestPart = len("2006-01-02T15:04:05.000000000Z ") + 16<<10
-	// largestFrame is far beyond that.
-	largestFrame = 1 << 20
+	// maxLogChunk is the size at which the engine splits a line: a timestamp plus 16 KiB.
+	maxLogChunk = len("2006-01-02T15:04:05.000000000Z ") + 16<<10
+	// maxFrame guards against a corrupt length.
+	maxFrame = 1 << 20
 )
 
-// framed reads a message of a container without a terminal: one byte for the stream, three of nothing, the
-// length, then time and text.
-func framed(in *bufio.Reader) (exec.LogMessage, error) {
+// readFrame reads one message of the multiplexed stream that containers without a TTY use: a
+// stream byte, three padding bytes, a 32-bit length, then the timestamp and text.
+func readFrame(in *bufio.Reader) (exec.LogMessage, error) {
 	var head [8]byte
 	if _, err := io.ReadFull(in, head[:]); err != nil {
 		return exec.LogMessage{}, err
 	}
 	size := binary.BigEndian.Uint32(head[4:])
-	if size > largestFrame {
+	if size > maxFrame {
 		return exec.LogMessage{}, fmt.Errorf("log frame of %d bytes exceeds the limit of 1 MiB", size)
 	}
 	text := make([]byte, size)
@@ -111,21 +112,21 @@ func framed(in *bufio.Reader) (exec.LogMessage, error) {
 	if head[0] == 2 {
 		stream = api.LogStream_LOG_STREAM_STDERR
 	}
-	return timed(stream, text), nil
+	return parseTimestamped(stream, text), nil
 }
 
-// raw reads a line of a container with a terminal, which has one stream. Of a long one it reads a part, as the buffer
-// is as large as that: nothing but the length tells where the next one begins, with a time of its own.
-func raw(in *bufio.Reader) (exec.LogMessage, error) {
+// readTTYLine reads one line of a container with a TTY. The chunks of a long line each have a
+// timestamp but no delimiter, so the buffer of in must be exactly maxLogChunk bytes.
+func readTTYLine(in *bufio.Reader) (exec.LogMessage, error) {
 	line, err := in.ReadSlice('\n')
 	if len(line) == 0 || err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, bufio.ErrBufferFull) {
 		return exec.LogMessage{}, err
 	}
-	return timed(api.LogStream_LOG_STREAM_STDOUT, bytes.Clone(line)), nil
+	return parseTimestamped(api.LogStream_LOG_STREAM_STDOUT, bytes.Clone(line)), nil
 }
 
-// timed takes the time from the beginning of a message.
-func timed(stream api.LogStream, text []byte) exec.LogMessage {
+// parseTimestamped splits the leading timestamp from text.
+func parseTimestamped(stream api.LogStream, text []byte) exec.LogMessage {
 	stamp, rest, _ := bytes.Cut(text, []byte(" "))
 	at, err := time.Parse(time.RFC3339Nano, string(stamp))
 	if err != nil {

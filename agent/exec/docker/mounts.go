@@ -13,7 +13,7 @@ import (
 	"skep/api"
 )
 
-// mounts returns all but the volumes of the cluster.
+// mounts converts all mounts except cluster volumes.
 func mounts(all []*api.Mount) []mount.Mount {
 	var out []mount.Mount
 	for _, m := range all {
@@ -57,8 +57,7 @@ func mounts(all []*api.Mount) []mount.Mount {
 	return out
 }
 
-// volumes returns the volumes of the cluster that a task was given, from where this node has them. spec is the
-// task's own with its templates expanded.
+// volumes returns bind mounts for the task's cluster volumes. spec is the expanded container spec.
 func volumes(task *api.Task, spec *api.ContainerSpec, deps exec.Dependencies) ([]mount.Mount, error) {
 	var out []mount.Mount
 	for i, m := range task.GetSpec().GetContainer().GetMounts() {
@@ -78,9 +77,9 @@ func volumes(task *api.Task, spec *api.ContainerSpec, deps exec.Dependencies) ([
 	return out, nil
 }
 
-// understood refuses mounts of which an older engine would ignore a part without a word, so that a container
-// sees, or may write to, more than it should.
-func understood(all []mount.Mount, version string) error {
+// checkMountSupport rejects options that an older engine would silently ignore, giving the
+// container more access than intended.
+func checkMountSupport(all []mount.Mount, version string) error {
 	for _, m := range all {
 		for _, option := range []struct {
 			used        bool

@@ -13,47 +13,47 @@ import (
 	"skep/api"
 )
 
-// pull gets the image of a container, unless it is there and its name says exactly which it is. Whether the
-// task can do without the registry shows when the container is made.
+// pull pulls the container's image unless it is pinned by digest and already present. After an
+// error the caller may still use a local image.
 func (e *Executor) pull(ctx context.Context, spec *api.ContainerSpec) error {
 	image := spec.GetImage()
-	had := e.imageID(ctx, image)
-	e.used(had)
-	if had != "" && exact(image) {
+	before := e.imageID(ctx, image)
+	e.markUsed(before)
+	if before != "" && hasDigest(image) {
 		return nil
 	}
-	e.tidy(ctx)
-	doing := "pull image " + image
-	answer, err := e.engine.ImagePull(ctx, image, client.ImagePullOptions{RegistryAuth: spec.GetPullOptions().GetRegistryAuth()})
+	e.pruneImages(ctx)
+	operation := "pull image " + image
+	response, err := e.engine.ImagePull(ctx, image, client.ImagePullOptions{RegistryAuth: spec.GetPullOptions().GetRegistryAuth()})
 	if err != nil {
-		return explain(ctx, doing, err)
+		return engineError(ctx, operation, err)
 	}
-	layers := progress{log: e.log.With(slog.String("image", image)), next: time.Now().Add(progressEvery)}
-	for message, err := range answer.JSONMessages(ctx) {
+	layers := progress{log: e.log.With(slog.String("image", image)), next: time.Now().Add(progressInterval)}
+	for message, err := range response.JSONMessages(ctx) {
 		if err != nil {
-			return explain(ctx, doing, err)
+			return engineError(ctx, operation, err)
 		}
 		if message.Error != nil {
-			return fmt.Errorf("%s: %s", doing, message.Error.Message)
+			return fmt.Errorf("%s: %s", operation, message.Error.Message)
 		}
 		layers.note(message)
 	}
-	if has := e.imageID(ctx, image); has != had {
-		e.brought(has)
+	if after := e.imageID(ctx, image); after != before {
+		e.markPulled(after)
 	}
 	return nil
 }
 
-// exact reports whether a name says by its digest which image it means.
-func exact(image string) bool {
+// hasDigest reports whether an image reference includes a digest.
+func hasDigest(image string) bool {
 	name, err := reference.ParseNormalizedNamed(image)
 	_, digested := name.(reference.Digested)
 	return err == nil && digested
 }
 
-const progressEvery = 10 * time.Second
+const progressInterval = 10 * time.Second
 
-// progress tells how far a long pull is.
+// progress periodically logs the progress of a long pull.
 type progress struct {
 	log    *slog.Logger
 	next   time.Time
@@ -71,7 +71,7 @@ func (p *progress) note(m jsonstream.Message) {
 	if time.Now().Before(p.next) {
 		return
 	}
-	p.next = time.Now().Add(progressEvery)
+	p.next = time.Now().Add(progressInterval)
 	var current, total int64
 	for _, layer := range p.layers {
 		current, total = current+layer.Current, total+layer.Total

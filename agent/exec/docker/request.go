@@ -17,13 +17,13 @@ import (
 	"skep/template"
 )
 
-// Labels by which the engine's own swarm marks a container, and by which users and tools find it.
+// Container labels that Docker Swarm sets and that tools rely on.
 const (
 	labelNode   = "com.docker.swarm.node.id"
 	labelTaskID = "com.docker.swarm.task.id"
 )
 
-// check refuses what this executor can never run.
+// check rejects tasks that this executor can never run.
 func check(task *api.Task) error {
 	spec := task.GetSpec().GetContainer()
 	if spec == nil {
@@ -44,13 +44,13 @@ func check(task *api.Task) error {
 	return nil
 }
 
-// request returns what the engine is asked to create for a task. spec is the task's own with its templates expanded.
+// request builds the container create request. spec is the expanded container spec.
 func request(task *api.Task, spec *api.ContainerSpec, data template.Data) (client.ContainerCreateOptions, error) {
 	config := &container.Config{
 		Image:       spec.GetImage(),
 		Entrypoint:  spec.GetCommand(),
 		Cmd:         spec.GetArgs(),
-		Env:         slices.Concat(spec.GetEnv(), generic(task.GetAssignedGenericResources())),
+		Env:         slices.Concat(spec.GetEnv(), genericResourceEnv(task.GetAssignedGenericResources())),
 		Hostname:    spec.GetHostname(),
 		WorkingDir:  spec.GetDir(),
 		User:        spec.GetUser(),
@@ -61,7 +61,7 @@ func request(task *api.Task, spec *api.ContainerSpec, data template.Data) (clien
 		Healthcheck: health(spec.GetHealthcheck()),
 	}
 	if spec.GetStopGracePeriod() != nil {
-		config.StopTimeout = grace(spec) // for an engine that is stopped itself
+		config.StopTimeout = graceSeconds(spec) // used when the engine itself shuts down
 	}
 	host := &container.HostConfig{
 		Resources:      resources(spec, task.GetSpec().GetResources()),
@@ -97,11 +97,11 @@ func request(task *api.Task, spec *api.ContainerSpec, data template.Data) (clien
 		}
 		host.DNS = append(host.DNS, server)
 	}
-	config.ExposedPorts, host.PortBindings = published(model.HostPorts(task))
+	config.ExposedPorts, host.PortBindings = portBindings(model.HostPorts(task))
 	return client.ContainerCreateOptions{Name: data.Task.Name, Config: config, HostConfig: host}, nil
 }
 
-// labels are the container's own, then the task's; what the system says wins.
+// labels merges container, task and system labels, in increasing order of precedence.
 func labels(task *api.Task, data template.Data) map[string]string {
 	all := make(map[string]string)
 	maps.Copy(all, task.GetSpec().GetContainer().GetLabels())
@@ -117,8 +117,8 @@ func labels(task *api.Task, data template.Data) map[string]string {
 	return all
 }
 
-// generic tells the container which generic resources are its own.
-func generic(assigned []*api.GenericResource) []string {
+// genericResourceEnv returns the DOCKER_RESOURCE_ variables for the assigned resources.
+func genericResourceEnv(assigned []*api.GenericResource) []string {
 	values := make(map[string][]string)
 	for _, r := range assigned {
 		if named := r.GetNamedResourceSpec(); named != nil {
@@ -150,13 +150,13 @@ func health(h *api.HealthConfig) *container.HealthConfig {
 
 const cpuPeriod = 100_000 // µs, the kernel's default
 
-// resources are the limits. An engine refuses more CPUs than it has when they are counted, and not when they
-// are a share of time: a limit that is higher than the node is no reason to reject a task.
+// resources converts the limits. The CPU limit is sent as a CFS quota because the engine rejects a
+// NanoCPUs value above the node's CPU count.
 func resources(spec *api.ContainerSpec, r *api.ResourceRequirements) container.Resources {
 	out := container.Resources{Memory: r.GetLimits().GetMemoryBytes()}
 	if cpus := r.GetLimits().GetNanoCpus(); cpus > 0 {
 		out.CPUPeriod = cpuPeriod
-		out.CPUQuota = max(cpus*cpuPeriod/1e9, 1000) // less than 1 ms is refused
+		out.CPUQuota = max(cpus*cpuPeriod/1e9, 1000) // the kernel's minimum is 1 ms
 	}
 	if swap := r.GetSwapBytes(); swap != nil {
 		out.MemorySwap = swap.GetValue() // -1 is no limit
@@ -177,7 +177,7 @@ func resources(spec *api.ContainerSpec, r *api.ResourceRequirements) container.R
 	return out
 }
 
-// hosts turns lines of /etc/hosts around: the engine wants "name:address".
+// hosts converts /etc/hosts lines to the engine's "name:address" form.
 func hosts(lines []string) []string {
 	var out []string
 	for _, line := range lines {
@@ -190,8 +190,8 @@ func hosts(lines []string) []string {
 	return out
 }
 
-// security lists the options that an engine understands. The credential spec of a config is added where
-// configs are read.
+// security converts privileges to security options. A credential spec stored in a config is
+// handled by references.credentials.
 func security(p *api.Privileges) []string {
 	var options []string
 	if p.GetNoNewPrivileges() {
@@ -226,8 +226,8 @@ func security(p *api.Privileges) []string {
 	return options
 }
 
-// published asks for ports as `docker run --publish` does; without a number the engine chooses one.
-func published(ports []*api.PortConfig) (network.PortSet, network.PortMap) {
+// portBindings is the equivalent of `docker run --publish`. The engine picks unset host ports.
+func portBindings(ports []*api.PortConfig) (network.PortSet, network.PortMap) {
 	exposed, bindings := make(network.PortSet), make(network.PortMap)
 	for _, p := range ports {
 		binding := network.PortBinding{}
@@ -246,8 +246,8 @@ func target(p *api.PortConfig) network.Port {
 	return port
 }
 
-// numbered returns ports with the numbers that the engine gave them.
-func numbered(ports []*api.PortConfig, bound network.PortMap) []*api.PortConfig {
+// withHostPorts returns ports with the host ports that the engine picked filled in.
+func withHostPorts(ports []*api.PortConfig, bound network.PortMap) []*api.PortConfig {
 	used := make(map[uint32]bool)
 	for _, p := range ports {
 		used[p.GetPublishedPort()] = true

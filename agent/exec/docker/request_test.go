@@ -17,7 +17,7 @@ import (
 
 // TestAnEngineIsAskedForWhatTheSpecSays reads testdata/request: a task, and all that is not empty in what the
 // engine is asked for, or why this executor does not run it.
-func TestAnEngineIsAskedForWhatTheSpecSays(t *testing.T) {
+func TestCreateRequest(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/request", func(t *testing.T, path string) {
 		t.Parallel()
@@ -27,11 +27,11 @@ func TestAnEngineIsAskedForWhatTheSpecSays(t *testing.T) {
 				Id: "t1", Slot: 1, NodeId: "n1", ServiceId: "s1",
 				ServiceAnnotations: &api.Annotations{Name: "web"},
 			}
-			said := &api.Task{}
-			if err := prototext.Unmarshal([]byte(d.Input), said); err != nil {
+			output := &api.Task{}
+			if err := prototext.Unmarshal([]byte(d.Input), output); err != nil {
 				d.Fatalf(t, "%v", err)
 			}
-			proto.Merge(task, said)
+			proto.Merge(task, output)
 			if err := check(task); err != nil {
 				return "error: " + err.Error()
 			}
@@ -45,7 +45,7 @@ func TestAnEngineIsAskedForWhatTheSpecSays(t *testing.T) {
 				return "error: " + err.Error()
 			}
 			if d.Cmd == "on" {
-				if err := understood(options.HostConfig.Mounts, d.CmdArgs[0].Key); err != nil {
+				if err := checkMountSupport(options.HostConfig.Mounts, d.CmdArgs[0].Key); err != nil {
 					return "error: " + err.Error()
 				}
 			}

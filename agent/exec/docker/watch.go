@@ -15,29 +15,29 @@ import (
 	"skep/agent/exec"
 )
 
-// look returns the task's container as it is now, nil when there is none.
-func (c *controller) look(ctx context.Context) (*container.InspectResponse, error) {
+// inspect returns the task's container, or nil if it does not exist.
+func (c *controller) inspect(ctx context.Context) (*container.InspectResponse, error) {
 	found, err := c.executor.engine.ContainerInspect(ctx, c.container, client.ContainerInspectOptions{})
 	switch {
 	case errdefs.IsNotFound(err):
 		return nil, nil
 	case err != nil:
-		return nil, explain(ctx, "inspect the container", err)
+		return nil, engineError(ctx, "inspect the container", err)
 	case found.Container.Config.Labels[labelTaskID] != c.id:
-		return nil, nil // somebody else's, of the same name
+		return nil, nil // an unrelated container with the same name
 	}
 	return &found.Container, nil
 }
 
-// follow looks at the container, and again each time that something has happened to it, until done says
-// that it is, or fails.
-func (c *controller) follow(ctx context.Context, done func(now *container.InspectResponse) (bool, error)) error {
+// waitFor inspects the container, and again after each of its events, until done returns true or
+// an error.
+func (c *controller) waitFor(ctx context.Context, done func(now *container.InspectResponse) (bool, error)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	begin := time.Now()
 	var events client.EventsResult
 	for {
-		now, err := c.look(ctx)
+		now, err := c.inspect(ctx)
 		if err != nil {
 			return err
 		}
@@ -45,8 +45,8 @@ func (c *controller) follow(ctx context.Context, done func(now *container.Inspec
 			return err
 		}
 		if events.Messages == nil {
-			// The engine begins to listen only after it has answered: what happens until then is what it
-			// remembers, or what the next look sees.
+			// The engine subscribes only after sending the response headers. Since and the
+			// following inspection cover that gap.
 			events = c.executor.engine.Events(ctx, client.EventsListOptions{
 				Since: strconv.FormatInt(begin.Unix(), 10),
 				Filters: make(client.Filters).Add("type", "container").Add("container", c.container).
@@ -57,18 +57,17 @@ func (c *controller) follow(ctx context.Context, done func(now *container.Inspec
 		select {
 		case <-events.Messages:
 		case err := <-events.Err:
-			return explain(ctx, "watch container events", err)
+			return engineError(ctx, "watch container events", err)
 		}
 	}
 }
 
-// gone is what becomes of a task whose container is not there.
-func (c *controller) gone() error {
+func (c *controller) errNotFound() error {
 	return fmt.Errorf("container %s not found: it was removed externally or never created", c.container)
 }
 
-// exit is how a container ended as Wait says it.
-func exit(state *container.State) error {
+// exitError converts the state of an exited container to the result of Wait.
+func exitError(state *container.State) error {
 	switch {
 	case state.ExitCode == 0:
 		return nil
@@ -82,19 +81,19 @@ func exit(state *container.State) error {
 
 var errUnhealthy = errors.New("task: unhealthy container")
 
-// unhealthy returns an error when the health check has given the container up: with what the last probe said.
+// unhealthy returns errUnhealthy, with the last probe's output, if the container is unhealthy.
 func unhealthy(state *container.State) error {
 	if state.Health == nil || state.Health.Status != container.Unhealthy {
 		return nil
 	}
 	if log := state.Health.Log; len(log) > 0 {
 		const longest = 200
-		said := strings.TrimSpace(log[len(log)-1].Output)
-		if len(said) > longest {
-			said = strings.ToValidUTF8(said[:longest], "") + "…"
+		output := strings.TrimSpace(log[len(log)-1].Output)
+		if len(output) > longest {
+			output = strings.ToValidUTF8(output[:longest], "") + "…"
 		}
-		if said != "" {
-			return fmt.Errorf("%w: %s", errUnhealthy, said)
+		if output != "" {
+			return fmt.Errorf("%w: %s", errUnhealthy, output)
 		}
 	}
 	return errUnhealthy

@@ -1,9 +1,8 @@
-// Package exectest holds the promises of package exec as one suite of tests
-// that every executor passes.
+// Package exectest is a conformance suite for implementations of exec.Executor.
 //
-// An executor's own test describes a Machine and calls Run:
+// Implement Machine for the executor and call Run:
 //
-//	func TestKeepsThePromisesOfExec(t *testing.T) {
+//	func TestConformance(t *testing.T) {
 //		exectest.Run(t, func(t *testing.T) exectest.Machine { return newMachine(t) })
 //	}
 package exectest

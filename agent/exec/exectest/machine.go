@@ -9,38 +9,36 @@ import (
 	"skep/template"
 )
 
-// Machine is what the suite runs tasks on.
+// Machine adapts an executor to the suite.
 type Machine interface {
-	// Executor returns an executor as an agent that was just started would make
-	// it. What runs on the machine runs on; an executor that was returned before is
-	// not used again.
+	// Executor returns a new executor, as after an agent restart. Running tasks must keep running.
+	// Earlier executors are not used again.
 	Executor(t *testing.T) exec.Executor
-	// Task returns a new task, assigned to this machine, that behaves as told.
+	// Task returns a new task for this machine with the given behaviour.
 	Task(t *testing.T, b Behaviour) *api.Task
 }
 
-// Behaviour is what a task does. The zero Behaviour runs until it is asked to
-// stop, and stops at once.
+// Behaviour describes a test task. The zero value runs until stopped and then exits immediately.
 type Behaviour struct {
-	// Ends: it ends by itself as soon as it runs, with ExitCode.
+	// Ends makes the task exit with ExitCode right after it starts.
 	Ends     bool
 	ExitCode int
-	// Unpreparable: Prepare fails, for good.
+	// Unpreparable makes Prepare fail permanently.
 	Unpreparable bool
-	// Stubborn: it does not stop when it is asked to, for longer than a test runs.
+	// Stubborn makes the task ignore a graceful stop for the duration of the test.
 	Stubborn bool
-	// Output is what it writes to stdout as soon as it behaves as told, a line each.
+	// Output holds lines to write to stdout once the behaviour is in effect.
 	Output []string
-	// Port: it publishes a port in host mode and leaves the number to the node.
+	// Port publishes a host-mode port with a number chosen by the node.
 	Port bool
 }
 
-// Dependencies hands out what its maps hold. The zero value has nothing.
+// Dependencies implements exec.Dependencies with maps. The zero value is empty.
 type Dependencies struct {
 	On      template.Node
 	Secrets map[string]*api.Secret
 	Configs map[string]*api.Config
-	Volumes map[string]string // their paths
+	Volumes map[string]string // mount paths by volume ID
 }
 
 var _ exec.Dependencies = Dependencies{}

@@ -13,8 +13,7 @@ import (
 	"skep/api"
 )
 
-// Run holds the executor of each machine that boot makes to the promises of
-// package exec.
+// Run runs the conformance suite. It calls boot once per subtest.
 func Run(t *testing.T, boot func(t *testing.T) Machine) {
 	t.Helper()
 	for _, c := range []struct {
@@ -24,22 +23,22 @@ func Run(t *testing.T, boot func(t *testing.T) Machine) {
 		{"Describe lists a runtime", describes},
 		{"a task runs until it is shut down", runsUntilShutDown},
 		{"operations are idempotent", repeats},
-		{"Wait returns the exit code repeatedly", tellsExitCode},
-		{"Prepare fails permanently", refuses},
+		{"Wait returns the exit code repeatedly", reportsExitCode},
+		{"Prepare fails permanently", failsPrepare},
 		{"Wait can be cancelled and resumed", cancelsWait},
 		{"a shutdown can be cancelled and the task terminated", cancelsShutdown},
 		{"operations reject a cancelled context", honoursEndedContext},
-		{"an unstarted task can be shut down and removed", stopsWhatNeverStarted},
-		{"removing a task stops it", removesWhatRuns},
+		{"an unstarted task can be shut down and removed", stopsUnstarted},
+		{"removing a task stops it", removesRunning},
 		{"Update works in any state", updates},
 		{"Close leaves the task running", closes},
 		{"a restarted agent adopts a running task", adopts},
 		{"a restarted agent adopts a prepared task", adoptsPrepared},
 		{"a restarted agent reports an exited task", adoptsEnded},
-		{"PortStatus reports dynamic ports", tellsPorts},
+		{"PortStatus reports dynamic ports", reportsPorts},
 		{"output can be read until the task is removed", keepsOutput},
 		{"following logs before the start misses nothing", followsFromBefore},
-		{"Next drives the full lifecycle", leadsThroughLife},
+		{"Next drives the full lifecycle", fullLifecycle},
 		{"tasks run concurrently", runsManyAtOnce},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -49,17 +48,16 @@ func Run(t *testing.T, boot func(t *testing.T) Machine) {
 	}
 }
 
-// patience bounds what should not take long at all.
-const patience = 30 * time.Second
+// operationTimeout only catches hangs.
+const operationTimeout = 30 * time.Second
 
 func contextOf(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), operationTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// controller makes one for task, which is gone from the machine after the test.
 func controller(t *testing.T, e exec.Executor, task *api.Task) exec.Controller {
 	t.Helper()
 	c, err := e.Controller(task, Dependencies{})
@@ -69,12 +67,12 @@ func controller(t *testing.T, e exec.Executor, task *api.Task) exec.Controller {
 	return c
 }
 
-// finally removes a task at the end of the test, through a controller of e's.
-func finally(t *testing.T, e exec.Executor, task *api.Task) {
+// removeOnCleanup removes the task when the test finishes.
+func removeOnCleanup(t *testing.T, e exec.Executor, task *api.Task) {
 	t.Helper()
 	t.Cleanup(func() {
 		c := controller(t, e, task)
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 		defer cancel()
 		if err := c.Terminate(ctx); err != nil {
 			t.Errorf("terminate: %v", err)
@@ -91,7 +89,7 @@ func finally(t *testing.T, e exec.Executor, task *api.Task) {
 func started(t *testing.T, e exec.Executor, task *api.Task) exec.Controller {
 	t.Helper()
 	c := controller(t, e, task)
-	finally(t, e, task)
+	removeOnCleanup(t, e, task)
 	ctx := contextOf(t)
 	prepared(t, c)
 	if err := c.Start(ctx); err != nil && !errors.Is(err, exec.ErrTaskStarted) {
@@ -107,8 +105,8 @@ func prepared(t *testing.T, c exec.Controller) {
 	}
 }
 
-// hear returns when the task has written something.
-func hear(t *testing.T, c exec.Controller) {
+// awaitOutput waits for the task's first log message.
+func awaitOutput(t *testing.T, c exec.Controller) {
 	t.Helper()
 	logger, ok := c.(exec.Logger)
 	if !ok {
@@ -221,7 +219,7 @@ func repeats(t *testing.T, m Machine) {
 	}
 }
 
-func tellsExitCode(t *testing.T, m Machine) {
+func reportsExitCode(t *testing.T, m Machine) {
 	t.Helper()
 	e := m.Executor(t)
 	for _, code := range []int{0, 1, 3, 255} {
@@ -238,12 +236,12 @@ func tellsExitCode(t *testing.T, m Machine) {
 	}
 }
 
-func refuses(t *testing.T, m Machine) {
+func failsPrepare(t *testing.T, m Machine) {
 	t.Helper()
 	e := m.Executor(t)
 	task := m.Task(t, Behaviour{Unpreparable: true})
 	c := controller(t, e, task)
-	finally(t, e, task)
+	removeOnCleanup(t, e, task)
 	for range 2 {
 		err := c.Prepare(contextOf(t))
 		if err == nil || exec.IsTemporary(err) || errors.Is(err, exec.ErrTaskPrepared) {
@@ -277,7 +275,7 @@ func cancelsWait(t *testing.T, m Machine) {
 func cancelsShutdown(t *testing.T, m Machine) {
 	t.Helper()
 	c := started(t, m.Executor(t), m.Task(t, Behaviour{Stubborn: true, Output: []string{"ready"}}))
-	hear(t, c)
+	awaitOutput(t, c)
 	ctx, cancel := context.WithCancel(contextOf(t))
 	result := make(chan error)
 	go func() { result <- c.Shutdown(ctx) }()
@@ -316,7 +314,7 @@ func honoursEndedContext(t *testing.T, m Machine) {
 	}
 }
 
-func stopsWhatNeverStarted(t *testing.T, m Machine) {
+func stopsUnstarted(t *testing.T, m Machine) {
 	t.Helper()
 	e := m.Executor(t)
 	for name, prepare := range map[string]bool{"assigned": false, "prepared": true} {
@@ -344,7 +342,7 @@ func stopsWhatNeverStarted(t *testing.T, m Machine) {
 	}
 }
 
-func removesWhatRuns(t *testing.T, m Machine) {
+func removesRunning(t *testing.T, m Machine) {
 	t.Helper()
 	e := m.Executor(t)
 	task := m.Task(t, Behaviour{})
@@ -360,7 +358,7 @@ func removesWhatRuns(t *testing.T, m Machine) {
 	if err := c.Close(); err != nil {
 		t.Fatalf("close: %v", err)
 	}
-	// A task of the same ID would be a new one.
+	// The ID can be reused after removal.
 	again := started(t, e, task)
 	if err := again.Shutdown(contextOf(t)); err != nil {
 		t.Fatalf("shutdown: %v", err)
@@ -421,7 +419,7 @@ func adopts(t *testing.T, m Machine) {
 
 	e := m.Executor(t)
 	c := controller(t, e, task)
-	finally(t, e, task)
+	removeOnCleanup(t, e, task)
 	prepared(t, c)
 	if err := c.Start(contextOf(t)); err != nil && !errors.Is(err, exec.ErrTaskStarted) {
 		t.Fatalf("start: %v", err)
@@ -459,7 +457,7 @@ func adoptsEnded(t *testing.T, m Machine) {
 	}
 }
 
-func tellsPorts(t *testing.T, m Machine) {
+func reportsPorts(t *testing.T, m Machine) {
 	t.Helper()
 	task := m.Task(t, Behaviour{Port: true})
 	ports := func(c exec.Controller) []*api.PortConfig {
@@ -514,7 +512,7 @@ func followsFromBefore(t *testing.T, m Machine) {
 	e := m.Executor(t)
 	task := m.Task(t, Behaviour{Ends: true, Output: []string{"one", "two"}})
 	c := controller(t, e, task)
-	finally(t, e, task)
+	removeOnCleanup(t, e, task)
 	prepared(t, c)
 	logger, ok := c.(exec.Logger)
 	if !ok {
@@ -540,7 +538,7 @@ func followsFromBefore(t *testing.T, m Machine) {
 	}
 }
 
-func leadsThroughLife(t *testing.T, m Machine) {
+func fullLifecycle(t *testing.T, m Machine) {
 	t.Helper()
 	e := m.Executor(t)
 	for _, s := range []struct {
@@ -556,7 +554,7 @@ func leadsThroughLife(t *testing.T, m Machine) {
 	} {
 		task := m.Task(t, s.behaviour)
 		task.DesiredState = s.desired
-		finally(t, e, task)
+		removeOnCleanup(t, e, task)
 		c := controller(t, e, task)
 		status := &api.TaskStatus{State: api.TaskState_ASSIGNED}
 		var outcome exec.Outcome
@@ -584,7 +582,7 @@ func runsManyAtOnce(t *testing.T, m Machine) {
 	for n := range tasks {
 		task := m.Task(t, Behaviour{})
 		c := controller(t, e, task)
-		finally(t, e, task)
+		removeOnCleanup(t, e, task)
 		wg.Go(func() {
 			for _, verb := range []exec.Verb{exec.Prepare, exec.Start} {
 				if out := exec.Do(contextOf(t), c, verb); out.Err != nil {

@@ -41,7 +41,7 @@ func (c *controller) Prepare(ctx context.Context) error {
 	if c.task.isPrepared() {
 		return exec.ErrTaskPrepared
 	}
-	if err := c.act(ctx, exec.Prepare, c.task.script.Preparing); err != nil {
+	if err := c.simulate(ctx, exec.Prepare, c.task.script.Preparing); err != nil {
 		return err
 	}
 	c.task.prepare()
@@ -55,7 +55,7 @@ func (c *controller) Start(ctx context.Context) error {
 	if !c.task.isPrepared() {
 		return fmt.Errorf("start task %s: it is not prepared", c.id)
 	}
-	if err := c.act(ctx, exec.Start, c.task.script.Starting); err != nil {
+	if err := c.simulate(ctx, exec.Start, c.task.script.Starting); err != nil {
 		return err
 	}
 	c.task.start(time.Now())
@@ -102,7 +102,7 @@ func (c *controller) Shutdown(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := c.act(ctx, exec.Shutdown, c.task.script.Stopping); err != nil {
+	if err := c.simulate(ctx, exec.Shutdown, c.task.script.Stopping); err != nil {
 		return err
 	}
 	c.task.end(killed, nil)
@@ -123,7 +123,7 @@ func (c *controller) Remove(ctx context.Context) error {
 	if err := c.Terminate(ctx); err != nil {
 		return err
 	}
-	c.executor.leave(c.id)
+	c.executor.remove(c.id)
 	return nil
 }
 
@@ -198,8 +198,8 @@ func (c *controller) Logs(ctx context.Context, options exec.LogOptions) iter.Seq
 	}
 }
 
-// act takes the time that verb takes, and fails if the script says so.
-func (c *controller) act(ctx context.Context, verb exec.Verb, takes time.Duration) error {
+// simulate waits for the verb's scripted duration and returns its scripted error.
+func (c *controller) simulate(ctx context.Context, verb exec.Verb, takes time.Duration) error {
 	ctx, leave, err := c.life.Enter(ctx)
 	if err != nil {
 		return err

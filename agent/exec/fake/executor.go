@@ -11,18 +11,17 @@ import (
 	"skep/api"
 )
 
-// Config is what an Executor is made of. The zero Config is usable.
+// Config configures an Executor. The zero value is valid.
 type Config struct {
-	// Description is the node's; nil is a machine that runs processes and
-	// containers, with room for thousands of them.
+	// Description is the node description. The default supports processes and containers and has
+	// resources for thousands of tasks.
 	Description *api.NodeDescription
-	// Script gives each task its part, when its controller is first made. nil is
-	// the zero Script for all.
+	// Script is called once per task, when its first controller is created. If it is nil, all
+	// tasks use the zero Script.
 	Script func(*api.Task) Script
 }
 
-// Executor is a machine on which tasks play their scripts. It is safe for
-// concurrent use.
+// Executor simulates tasks according to their scripts. It is safe for concurrent use.
 type Executor struct {
 	description *api.NodeDescription
 	script      func(*api.Task) Script
@@ -36,7 +35,7 @@ type Executor struct {
 
 var _ exec.Executor = (*Executor)(nil)
 
-// New returns a machine without tasks.
+// New returns an Executor with no tasks.
 func New(config Config) *Executor {
 	e := &Executor{
 		description: config.Description,
@@ -94,11 +93,11 @@ func (e *Executor) Keys() []*api.EncryptionKey {
 
 // Controller implements exec.Executor.
 func (e *Executor) Controller(spec *api.Task, _ exec.Dependencies) (exec.Controller, error) {
-	return &controller{executor: e, id: spec.GetId(), task: e.enter(spec)}, nil
+	return &controller{executor: e, id: spec.GetId(), task: e.getOrAdd(spec)}, nil
 }
 
-// enter returns the task, which is made when it is met for the first time.
-func (e *Executor) enter(spec *api.Task) *task {
+// getOrAdd returns the state of a task, creating it on first use.
+func (e *Executor) getOrAdd(spec *api.Task) *task {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	t, ok := e.tasks[spec.GetId()]
@@ -113,13 +112,13 @@ func (e *Executor) enter(spec *api.Task) *task {
 	return t
 }
 
-func (e *Executor) leave(id string) {
+func (e *Executor) remove(id string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.tasks, id)
 }
 
-// Running returns the IDs of the tasks that run, sorted.
+// Running returns the sorted IDs of the running tasks.
 func (e *Executor) Running() []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -133,8 +132,7 @@ func (e *Executor) Running() []string {
 	return ids
 }
 
-// End makes a running task end by itself, with this exit code. It reports
-// whether there was one.
+// End makes a task exit with exitCode. It reports whether the task was running.
 func (e *Executor) End(id string, exitCode int) bool {
 	e.mu.Lock()
 	t, ok := e.tasks[id]
@@ -142,8 +140,7 @@ func (e *Executor) End(id string, exitCode int) bool {
 	return ok && t.end(exitCode, nil)
 }
 
-// hostPorts returns the host-mode ports of spec; those that leave the number to
-// the node get one that is different for each task.
+// hostPorts returns the host-mode ports of spec. Dynamic port numbers are derived from n.
 func hostPorts(spec *api.Task, n uint32) *api.PortStatus {
 	ports := spec.GetEndpoint().GetPorts()
 	if len(ports) == 0 {

@@ -14,7 +14,7 @@ import (
 	"skep/api"
 )
 
-func TestKeepsThePromisesOfExec(t *testing.T) {
+func TestConformance(t *testing.T) {
 	t.Parallel()
 	exectest.Run(t, func(*testing.T) exectest.Machine {
 		m := &machine{scripts: make(map[string]fake.Script)}
@@ -49,7 +49,7 @@ func (m *machine) Task(_ *testing.T, b exectest.Behaviour) *api.Task {
 	return task
 }
 
-func TestAScriptTakesItsTime(t *testing.T) {
+func TestScriptDelays(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		script := fake.Script{Preparing: time.Second, Starting: 2 * time.Second, Run: time.Hour, ExitCode: 3}
@@ -75,7 +75,7 @@ func TestAScriptTakesItsTime(t *testing.T) {
 	})
 }
 
-func TestEndMakesATaskEnd(t *testing.T) {
+func TestEnd(t *testing.T) {
 	t.Parallel()
 	e := fake.New(fake.Config{})
 	c, err := e.Controller(&api.Task{Id: "a"}, exectest.Dependencies{})
@@ -102,7 +102,7 @@ func TestEndMakesATaskEnd(t *testing.T) {
 	}
 }
 
-func TestWhatTheNodeIsToldCanBeReadBack(t *testing.T) {
+func TestNodeAndKeys(t *testing.T) {
 	t.Parallel()
 	e := fake.New(fake.Config{})
 	if err := e.Configure(t.Context(), &api.Node{Id: "n"}); err != nil || e.Node().GetId() != "n" {

@@ -6,18 +6,18 @@ import (
 	"skep/agent/exec"
 )
 
-// Script is the part that one task plays. The zero Script runs until stopped.
+// Script defines the behaviour of one task. The zero Script runs until stopped.
 type Script struct {
-	// Preparing, Starting and Stopping are how long these verbs take.
+	// Preparing, Starting and Stopping are the durations of Prepare, Start and Shutdown.
 	Preparing, Starting, Stopping time.Duration
-	// Run is how long the task runs before it ends by itself; 0 is for ever.
+	// Run is how long the task runs before it exits; 0 means forever.
 	Run time.Duration
-	// ExitCode is what it then ends with.
+	// ExitCode is the exit code after Run.
 	ExitCode int
-	// Fail is the verb that fails, with Err; None is none of them. When it is Wait,
-	// the task ends with Err after Run, or at once.
+	// Fail is the verb that returns Err, or None. Wait fails after Run, or immediately if Run is
+	// 0.
 	Fail exec.Verb
 	Err  error
-	// Output is what the task writes to stdout when it starts, a line each.
+	// Output holds the lines that the task writes to stdout when it starts.
 	Output []string
 }

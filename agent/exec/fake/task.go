@@ -16,7 +16,7 @@ const (
 	ended
 )
 
-// task is what the machine knows of one task.
+// task is the state of one simulated task.
 type task struct {
 	script Script
 	pid    int32
@@ -27,8 +27,8 @@ type task struct {
 	startedAt time.Time
 	exitCode  int
 	err       error
-	begun     chan struct{} // closed when it starts
-	done      chan struct{} // closed when it has ended; made when it starts
+	begun     chan struct{} // closed on start
+	done      chan struct{} // created on start, closed on exit
 }
 
 func (t *task) running() bool {
@@ -70,7 +70,7 @@ func (t *task) isStarted() bool {
 	return t.phase >= started
 }
 
-// end ends a running task and reports whether it ran.
+// end marks the task as exited and reports whether it was running.
 func (t *task) end(exitCode int, err error) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -46,7 +46,7 @@ func deadAgent(t *testing.T, m *machine, workload ...string) string {
 	return id
 }
 
-func TestANewAgentAdoptsWhatAKilledOneStarted(t *testing.T) {
+func TestAdoptAfterAgentCrash(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	id := deadAgent(t, m, "run")
@@ -71,7 +71,7 @@ func TestANewAgentAdoptsWhatAKilledOneStarted(t *testing.T) {
 	wantExit(t, <-result, 137, "SIGKILL")
 }
 
-func TestANewAgentStopsWhatAKilledOneStarted(t *testing.T) {
+func TestStopAfterAgentCrash(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	c := control(t, m.open(t), taskOf(deadAgent(t, m, "daemons"), running("daemons")), exectest.Dependencies{})
@@ -86,7 +86,7 @@ func TestANewAgentStopsWhatAKilledOneStarted(t *testing.T) {
 	}
 }
 
-func TestAProbeEndsWithTheAgentThatAsked(t *testing.T) {
+func TestProbeDiesWithAgent(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	id, said := newID(), filepath.Join(t.TempDir(), "probe")
@@ -122,7 +122,7 @@ func TestAProbeEndsWithTheAgentThatAsked(t *testing.T) {
 	}
 }
 
-func TestATaskThatEndedWhileNobodyWatchedTellsCodeAndTime(t *testing.T) {
+func TestExitWhileAgentIsDown(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	begin := time.Now()
@@ -150,7 +150,7 @@ func TestATaskThatEndedWhileNobodyWatchedTellsCodeAndTime(t *testing.T) {
 	}
 }
 
-func TestAPidThatWasUsedAgainIsNotTakenForTheTask(t *testing.T) {
+func TestReusedPIDIsNotAdopted(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	task := taskOf(newID(), running("run"))
@@ -178,7 +178,7 @@ func TestAPidThatWasUsedAgainIsNotTakenForTheTask(t *testing.T) {
 	}
 }
 
-func TestTasksThatNobodyKnowsAreListedAndRemoved(t *testing.T) {
+func TestOrphansAreListedAndRemoved(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	id := deadAgent(t, m, "stubborn")
@@ -223,7 +223,7 @@ func waitForFile(t *testing.T, path string) {
 }
 
 // A power cut may leave a record that was renamed but never written.
-func TestATornRecordIsATaskThatIsGone(t *testing.T) {
+func TestTornRunRecord(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	for _, file := range []string{"run.json", "exit.json", "holdings.json"} {

@@ -13,14 +13,14 @@ import (
 	"strings"
 )
 
-// hierarchy is a cgroup file system in which this machine's limits are made.
+// hierarchy is a mounted cgroup hierarchy with the cpu or memory controller.
 type hierarchy struct {
-	// base is the directory in which each task has its cgroup.
+	// base is the parent directory of the task cgroups.
 	base string
-	// home is the cgroup of the agent, to which a parent goes back.
+	// home is the cgroup that a shim returns to after starting its process.
 	home string
 	v2   bool
-	// cpu and memory are what this hierarchy controls.
+	// cpu and memory report which controllers the hierarchy has.
 	cpu, memory bool
 }
 
@@ -30,17 +30,17 @@ type cgroup struct {
 	Home string `json:"home"`
 }
 
-// limiter makes limits, or says why it does not.
+// limiter applies resource limits through cgroups.
 type limiter struct {
 	hierarchies []hierarchy
-	// note is the label of the node: "cgroup v2", or "none: " and a reason.
+	// note is the value of LabelLimits.
 	note string
 }
 
-// cgroupRoot has a cgroup for each task that has limits.
+// cgroupRoot is the name of the parent cgroup of all tasks.
 const cgroupRoot = "skep"
 
-// newLimiter finds out what this machine lets us do.
+// newLimiter detects the cgroup hierarchies that this process can use.
 func newLimiter() limiter {
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -65,11 +65,10 @@ func newLimiter() limiter {
 	return limiter{hierarchies: found, note: "cgroup v1"}
 }
 
-// hierarchies returns those that control cpu and memory, from the contents of
-// /proc/self/mountinfo and /proc/self/cgroup: one of version 2 if it has both
-// controllers, else those of version 1, if both are there.
+// hierarchies parses /proc/self/mountinfo and /proc/self/cgroup. It returns the v2 hierarchy if
+// that has the cpu and memory controllers, otherwise the v1 hierarchies if both exist.
 func hierarchies(mounts, own []byte) []hierarchy {
-	paths := make(map[string]string) // controller, "" for version 2 → our cgroup
+	paths := make(map[string]string) // this process's cgroup by controller; "" is v2
 	for line := range strings.Lines(string(own)) {
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(fields) != 3 {
@@ -99,7 +98,7 @@ func hierarchies(mounts, own []byte) []hierarchy {
 			}
 			names := strings.Fields(string(controllers))
 			if slices.Contains(names, "cpu") && slices.Contains(names, "memory") {
-				h.v2, h.cpu, h.memory, h.home = true, true, true, below(mount, root, paths[""])
+				h.v2, h.cpu, h.memory, h.home = true, true, true, cgroupDir(mount, root, paths[""])
 				return []hierarchy{h}
 			}
 		case "cgroup":
@@ -110,7 +109,7 @@ func hierarchies(mounts, own []byte) []hierarchy {
 			if h.memory {
 				controller = "memory"
 			}
-			h.home = below(mount, root, paths[controller])
+			h.home = cgroupDir(mount, root, paths[controller])
 			if h.cpu || h.memory {
 				v1 = append(v1, h)
 			}
@@ -123,16 +122,15 @@ func hierarchies(mounts, own []byte) []hierarchy {
 	return v1
 }
 
-// below returns where a cgroup lies in the file system, when the cgroup root is
-// mounted at mount.
-func below(mount, root, cgroup string) string {
+// cgroupDir returns the directory of cgroup, given that the cgroup root is mounted at mount.
+func cgroupDir(mount, root, cgroup string) string {
 	if rel, err := filepath.Rel(root, cgroup); err == nil && filepath.IsLocal(rel) {
 		return filepath.Join(mount, rel)
 	}
 	return mount
 }
 
-// usable tries what making a limit takes.
+// usable verifies the hierarchy by creating a trial cgroup with limits.
 func (h hierarchy) usable() error {
 	procs, err := os.ReadFile(filepath.Join(h.home, "cgroup.procs"))
 	if err != nil {
@@ -152,14 +150,14 @@ func (h hierarchy) usable() error {
 	return errors.Join(err, os.Remove(trial))
 }
 
-// prepare makes the directory in which the tasks have theirs. It goes with the
-// last executor, which may be one that others know nothing of.
+// prepare creates h.base. It runs before every task, because another executor on this machine may
+// have removed the empty directory.
 func (h hierarchy) prepare() error {
 	if err := os.MkdirAll(h.base, 0o755); err != nil || !h.v2 {
 		return err
 	}
 	for _, dir := range []string{filepath.Dir(h.base), h.base} {
-		if err := set(dir, "cgroup.subtree_control", "+cpu +memory"); err != nil {
+		if err := writeControl(dir, "cgroup.subtree_control", "+cpu +memory"); err != nil {
 			return err
 		}
 	}
@@ -168,16 +166,16 @@ func (h hierarchy) prepare() error {
 
 const cpuPeriod = 100_000 // µs, the kernel's default
 
-// limit sets what this hierarchy controls; 0 is no limit.
+// limit writes the limits that this hierarchy controls; 0 means unlimited.
 func (h hierarchy) limit(dir string, nanoCPUs, memory int64) error {
 	if h.cpu && nanoCPUs > 0 {
-		quota := strconv.FormatInt(max(nanoCPUs*cpuPeriod/1e9, 1000), 10) // less than 1 ms is refused
+		quota := strconv.FormatInt(max(nanoCPUs*cpuPeriod/1e9, 1000), 10) // the kernel's minimum is 1 ms
 		period := strconv.Itoa(cpuPeriod)
 		if h.v2 {
-			if err := set(dir, "cpu.max", quota+" "+period); err != nil {
+			if err := writeControl(dir, "cpu.max", quota+" "+period); err != nil {
 				return err
 			}
-		} else if err := errors.Join(set(dir, "cpu.cfs_period_us", period), set(dir, "cpu.cfs_quota_us", quota)); err != nil {
+		} else if err := errors.Join(writeControl(dir, "cpu.cfs_period_us", period), writeControl(dir, "cpu.cfs_quota_us", quota)); err != nil {
 			return err
 		}
 	}
@@ -186,17 +184,16 @@ func (h hierarchy) limit(dir string, nanoCPUs, memory int64) error {
 		if h.v2 {
 			name = "memory.max"
 		}
-		return set(dir, name, strconv.FormatInt(memory, 10))
+		return writeControl(dir, name, strconv.FormatInt(memory, 10))
 	}
 	return nil
 }
 
-func set(dir, name, value string) error {
+func writeControl(dir, name, value string) error {
 	return os.WriteFile(filepath.Join(dir, name), []byte(value), 0o644)
 }
 
-// cgroups returns those of a task with limits: none if it has none, or if this
-// machine has none to offer.
+// cgroups returns the cgroups for a task, or nil if it has no limits or cgroups are unavailable.
 func (l limiter) cgroups(task string, nanoCPUs, memory int64) []cgroup {
 	if nanoCPUs <= 0 && memory <= 0 {
 		return nil
@@ -208,7 +205,7 @@ func (l limiter) cgroups(task string, nanoCPUs, memory int64) []cgroup {
 	return groups
 }
 
-// make makes what cgroups returned.
+// make creates the groups that cgroups returned.
 func (l limiter) make(groups []cgroup, nanoCPUs, memory int64) error {
 	for i, g := range groups {
 		if err := l.hierarchies[i].prepare(); err != nil {
@@ -224,33 +221,33 @@ func (l limiter) make(groups []cgroup, nanoCPUs, memory int64) error {
 	return nil
 }
 
-// close removes what is common to the limits of all tasks, when there are none.
+// close removes the base cgroups if they are empty.
 func (l limiter) close() {
 	for _, h := range l.hierarchies {
 		_ = os.Remove(h.base)
 	}
 }
 
-// enter moves this process into the cgroups, so that what it starts is born in
-// them. leave moves it back.
-func enter(groups []cgroup) error {
+// enterCgroups moves this process into groups, so that its next child starts there. leaveCgroups
+// moves it back.
+func enterCgroups(groups []cgroup) error {
 	for _, g := range groups {
-		if err := set(g.Path, "cgroup.procs", strconv.Itoa(os.Getpid())); err != nil {
+		if err := writeControl(g.Path, "cgroup.procs", strconv.Itoa(os.Getpid())); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func leave(groups []cgroup) error {
+func leaveCgroups(groups []cgroup) error {
 	var errs []error
 	for _, g := range groups {
-		errs = append(errs, set(g.Home, "cgroup.procs", strconv.Itoa(os.Getpid())))
+		errs = append(errs, writeControl(g.Home, "cgroup.procs", strconv.Itoa(os.Getpid())))
 	}
 	return errors.Join(errs...)
 }
 
-// removeCgroups removes cgroups whose processes have ended.
+// removeCgroups removes empty cgroups.
 func removeCgroups(groups []cgroup) error {
 	var errs []error
 	for _, g := range groups {
@@ -261,7 +258,7 @@ func removeCgroups(groups []cgroup) error {
 	return errors.Join(errs...)
 }
 
-// ranOutOfMemory reports whether the kernel killed a process for the limit.
+// ranOutOfMemory reports whether the OOM killer killed a process in groups.
 func ranOutOfMemory(groups []cgroup) bool {
 	for _, g := range groups {
 		for _, name := range []string{"memory.events", "memory.oom_control"} {

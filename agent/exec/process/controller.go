@@ -8,8 +8,6 @@ import (
 	"iter"
 	"os"
 	"sync"
-	"syscall"
-	"time"
 
 	"skep/agent/exec"
 	"skep/api"
@@ -17,7 +15,7 @@ import (
 	"skep/model"
 )
 
-// controller carries out the verbs for one task.
+// controller implements exec.Controller for a process.
 type controller struct {
 	executor *Executor
 	dir      directory
@@ -41,13 +39,13 @@ func (c *controller) id() string {
 	return c.task.GetId()
 }
 
-func (c *controller) described() (*api.Task, *skep.ProcessSpec) {
+func (c *controller) current() (*api.Task, *skep.ProcessSpec) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.task, c.spec
 }
 
-// Update takes over what a later start would use.
+// Update stores the task for later operations. It does not change a running process.
 func (c *controller) Update(ctx context.Context, task *api.Task) error {
 	_, leave, err := c.life.Enter(ctx)
 	if err != nil {
@@ -95,26 +93,26 @@ func (c *controller) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	return c.becomeHealthy(ctx, i)
+	return c.awaitHealthy(ctx, i)
 }
 
-// becomeHealthy waits until the task serves, and stops it when it does not.
-func (c *controller) becomeHealthy(ctx context.Context, i *instance) error {
+// awaitHealthy waits for the first successful probe. It stops a task that never becomes healthy.
+func (c *controller) awaitHealthy(ctx context.Context, i *instance) error {
 	check, err := c.health()
 	if err != nil || check == nil {
 		return err
 	}
-	probing, cancel := whileRuns(ctx, i)
+	probing, cancel := untilExit(ctx, i)
 	defer cancel()
-	err = check.until(probing)
+	err = check.waitHealthy(probing)
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, errEnded):
+	case errors.Is(err, errExited):
 		if failed := i.exit.err(); failed != nil {
 			return fmt.Errorf("exited before becoming healthy: %w", failed)
 		}
-		return nil // it did what it had to, faster than it was asked about it
+		return nil // it exited successfully before a probe passed
 	case context.Cause(ctx) != nil:
 		return context.Cause(ctx)
 	}
@@ -139,31 +137,31 @@ func (c *controller) Wait(ctx context.Context) error {
 		c.executor.log.Warn("failed to set up health check", "task.id", c.id(), "err", err)
 	}
 	if check != nil {
-		probing, cancel := whileRuns(ctx, i)
+		probing, cancel := untilExit(ctx, i)
 		defer cancel()
-		err := check.while(probing)
-		if !errors.Is(err, errEnded) && context.Cause(ctx) == nil {
+		err := check.monitor(probing)
+		if !errors.Is(err, errExited) && context.Cause(ctx) == nil {
 			return errors.Join(err, c.stop(ctx, i))
 		}
 	}
 	select {
-	case <-i.ended:
+	case <-i.exited:
 		return i.exit.err()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-// errEnded ends the context of what is of use only while the task runs.
-var errEnded = errors.New("the task has exited")
+// errExited is the cause with which untilExit cancels its context.
+var errExited = errors.New("the task has exited")
 
-func whileRuns(ctx context.Context, i *instance) (context.Context, func()) {
+func untilExit(ctx context.Context, i *instance) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		select {
-		case <-i.ended:
-			cancel(errEnded)
+		case <-i.exited:
+			cancel(errExited)
 		case <-ctx.Done():
 		}
 	})
@@ -174,15 +172,15 @@ func whileRuns(ctx context.Context, i *instance) (context.Context, func()) {
 }
 
 func (c *controller) Shutdown(ctx context.Context) error {
-	return c.end(ctx, c.stop)
+	return c.stopWith(ctx, c.stop)
 }
 
 func (c *controller) Terminate(ctx context.Context) error {
-	return c.end(ctx, func(ctx context.Context, i *instance) error { return i.terminate(ctx) })
+	return c.stopWith(ctx, func(ctx context.Context, i *instance) error { return i.terminate(ctx) })
 }
 
-// end ends the task, if there is anything to end.
-func (c *controller) end(ctx context.Context, how func(context.Context, *instance) error) error {
+// stopWith calls how if the task was started.
+func (c *controller) stopWith(ctx context.Context, how func(context.Context, *instance) error) error {
 	ctx, leave, err := c.life.Enter(ctx)
 	if err != nil {
 		return err
@@ -195,15 +193,14 @@ func (c *controller) end(ctx context.Context, how func(context.Context, *instanc
 	return how(ctx, i)
 }
 
-// stop stops the task as its spec wants it. Its parent does that; should it not
-// be able to, it is done without it.
+// stop stops the task gracefully, and kills it if the shim does not finish in time.
 func (c *controller) stop(ctx context.Context, i *instance) error {
-	_, spec := c.described()
-	patience := spec.GetStopDelay().AsDuration() + durationOr(spec.GetStopGrace(), defaultGrace) + parentTime
-	return i.stop(ctx, patience)
+	_, spec := c.current()
+	timeout := spec.GetStopDelay().AsDuration() + durationOr(spec.GetStopGrace(), defaultGrace) + shimTimeout
+	return i.stop(ctx, timeout)
 }
 
-// Remove stops the task as Shutdown does, then takes away what is left.
+// Remove stops the task gracefully and deletes its resources.
 func (c *controller) Remove(ctx context.Context) error {
 	if err := c.Shutdown(ctx); err != nil {
 		return err
@@ -228,7 +225,7 @@ func (c *controller) ContainerStatus(context.Context) (*api.ContainerStatus, err
 	}
 	status := &api.ContainerStatus{Pid: int32(i.run.Process.Pid)}
 	select {
-	case <-i.ended:
+	case <-i.exited:
 		status.ExitCode = int32(i.exit.Code)
 		if i.exit.Lost {
 			status.ExitCode = -1
@@ -239,14 +236,14 @@ func (c *controller) ContainerStatus(context.Context) (*api.ContainerStatus, err
 }
 
 func (c *controller) PortStatus(context.Context) (*api.PortStatus, error) {
-	task, _ := c.described()
+	task, _ := c.current()
 	ports := model.HostPorts(task)
-	var held holdings
-	_, err := c.dir.read(holdingsFile, &held)
+	var held allocation
+	_, err := c.dir.read(allocationFile, &held)
 	if err != nil || len(ports) == 0 || len(held.Ports) == 0 {
 		return nil, err
 	}
-	return &api.PortStatus{Ports: numbered(ports, held.Ports)}, nil
+	return &api.PortStatus{Ports: withHostPorts(ports, held.Ports)}, nil
 }
 
 func (c *controller) Logs(ctx context.Context, options exec.LogOptions) iter.Seq2[exec.LogMessage, error] {
@@ -257,12 +254,12 @@ func (c *controller) Logs(ctx context.Context, options exec.LogOptions) iter.Seq
 			return
 		}
 		defer leave()
-		readLogs(ctx, c.dir, options, c.over)(yield)
+		readLogs(ctx, c.dir, options, c.finished)(yield)
 	}
 }
 
-// over reports whether the task writes no more.
-func (c *controller) over() (bool, error) {
+// finished reports whether the task's logs are complete.
+func (c *controller) finished() (bool, error) {
 	if _, err := os.Stat(string(c.dir)); errors.Is(err, fs.ErrNotExist) {
 		return true, nil
 	}
@@ -271,70 +268,4 @@ func (c *controller) over() (bool, error) {
 		return false, nil
 	}
 	return err == nil, err
-}
-
-// parentTime is how long a parent may take for its own part of stopping a task.
-const parentTime = 10 * time.Second
-
-// stop asks the parent to stop the task, and terminates it when that has not
-// been done after patience.
-func (i *instance) stop(ctx context.Context, patience time.Duration) error {
-	if i.over() {
-		return nil
-	}
-	if i.parent == nil {
-		return i.wait(ctx, patience) // for the watcher, which will say how it ended
-	}
-	if err := i.parent.signal(signalStop); err != nil {
-		return fmt.Errorf("send stop request to the shim of task %s: %w", i.task, err)
-	}
-	if err := i.wait(ctx, patience); !errors.Is(err, errPatience) {
-		return err
-	}
-	return i.terminate(ctx)
-}
-
-// terminate kills the task, if need be together with its parent.
-func (i *instance) terminate(ctx context.Context) error {
-	if i.over() {
-		return nil
-	}
-	if i.parent == nil {
-		return i.wait(ctx, sweepTime+parentTime)
-	}
-	if err := i.parent.signal(signalKill); err != nil {
-		return fmt.Errorf("send kill request to the shim of task %s: %w", i.task, err)
-	}
-	if err := i.wait(ctx, parentTime); !errors.Is(err, errPatience) {
-		return err
-	}
-	if err := i.parent.signal(syscall.SIGKILL); err != nil {
-		return fmt.Errorf("kill the shim of task %s: %w", i.task, err)
-	}
-	return i.wait(ctx, sweepTime+parentTime)
-}
-
-func (i *instance) over() bool {
-	select {
-	case <-i.ended:
-		return true
-	default:
-		return false
-	}
-}
-
-// errPatience says that something takes too long.
-var errPatience = errors.New("still running")
-
-func (i *instance) wait(ctx context.Context, patience time.Duration) error {
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
-	select {
-	case <-i.ended:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-timer.C:
-		return fmt.Errorf("task %s: %w after %v", i.task, errPatience, patience)
-	}
 }

@@ -14,11 +14,11 @@ import (
 	"skep/api"
 )
 
-// Labels of the node that say what its machine offers.
+// Engine labels that describe the node's support for process tasks.
 const (
 	// LabelLimits is "cgroup v1", "cgroup v2", or "none: " and a reason.
 	LabelLimits = "skep.process.limits"
-	// LabelSecrets is where secrets lie: "memory: " or "disk: " and a directory.
+	// LabelSecrets is "memory: " or "disk: ", followed by the directory that holds secrets.
 	LabelSecrets = "skep.process.secrets"
 )
 

@@ -40,7 +40,7 @@ func withoutDescriptors(t *testing.T, more int, f func()) {
 
 // An agent that adopts while it is short of descriptors cannot see what runs;
 // that is no reason to take it for dead, and sweep it away.
-func TestATaskThatCannotBeLookedAtForATimeIsLeftAlone(t *testing.T) { //nolint:paralleltest // it limits the whole process
+func TestTaskSurvivesDescriptorExhaustion(t *testing.T) { //nolint:paralleltest // it limits the whole process
 	m := newMachine(t)
 	id := deadAgent(t, m, "run")
 	c := control(t, m.open(t), taskOf(id, running("run")), exectest.Dependencies{})

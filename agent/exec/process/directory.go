@@ -10,46 +10,45 @@ import (
 	"time"
 )
 
-// directory is where a task keeps what must outlive the agent.
+// directory is a task's state directory. Its file names and JSON keys are an on-disk format shared
+// with shims started by earlier releases.
 type directory string
 
 func (d directory) path(name string) string { return filepath.Join(string(d), name) }
 
 const (
-	lockFile     = "lock"
-	runFile      = "run.json"
-	exitFile     = "exit.json"
-	holdingsFile = "holdings.json"
-	errorFile    = "parent.err"
-	workDir      = "work"
-	filesDir     = "files"
-	logPrefix    = "log."
+	lockFile       = "lock"
+	runFile        = "run.json"
+	exitFile       = "exit.json"
+	allocationFile = "holdings.json"
+	errorFile      = "parent.err"
+	workDir        = "work"
+	filesDir       = "files"
+	logPrefix      = "log."
 )
 
-// runRecord says who runs the task. Process is zero until it is started.
+// runRecord identifies a task's shim and process. Process is zero until it has started.
 type runRecord struct {
-	// Boot says since which start of the machine. A record from before there was
-	// this field has none, and counts as one of the present: pid and start time
-	// alone decide then.
+	// Boot is the kernel's boot ID. A record without one is assumed to be from the current boot.
 	Boot    string   `json:"boot,omitempty"`
-	Parent  identity `json:"parent"`
+	Shim    identity `json:"parent"`
 	Process identity `json:"process"`
 }
 
-// exitRecord says how the task ended.
+// exitRecord describes how a task exited.
 type exitRecord struct {
-	// Code is the exit code, 128 + N when signal N ended the process.
+	// Code is the exit code, or 128 + N if the process was killed by signal N.
 	Code int       `json:"code"`
 	Time time.Time `json:"time"`
-	// Cause says more than the code, if there is more to say.
+	// Cause is optional detail.
 	Cause string `json:"cause,omitempty"`
-	// Lost: the parent left no record. The code means nothing.
+	// Lost means that the shim left no record, so Code is unknown.
 	Lost bool `json:"lost,omitempty"`
 }
 
-// holdings are what a task holds outside its directory.
-type holdings struct {
-	// Ports are the numbers of its host-mode ports, in their order.
+// allocation lists the resources that a task holds outside its directory.
+type allocation struct {
+	// Ports holds the host port numbers, in spec order.
 	Ports []uint32 `json:"ports,omitempty"`
 	// Files is the directory of secrets and configs.
 	Files string `json:"files,omitempty"`
@@ -58,24 +57,24 @@ type holdings struct {
 	Cgroups []cgroup `json:"cgroups,omitempty"`
 }
 
-// write leaves value in the file, whole or not at all.
+// write atomically replaces a file with the JSON encoding of value.
 func (d directory) write(name string, value any) error {
 	data, err := json.Marshal(value)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", d.path(name), err)
 	}
-	beside := d.path(name + ".new")
-	if err := os.WriteFile(beside, data, 0o600); err != nil {
+	temp := d.path(name + ".new")
+	if err := os.WriteFile(temp, data, 0o600); err != nil {
 		return err
 	}
-	return os.Rename(beside, d.path(name))
+	return os.Rename(temp, d.path(name))
 }
 
-// errDamaged says that a file is there and cannot be understood.
+// errDamaged means that a file exists but cannot be decoded.
 var errDamaged = errors.New("the file is damaged")
 
-// read fills value from the file and reports whether there is one. An error that
-// is not errDamaged says nothing about the file.
+// read decodes a file into value and reports whether it exists. Errors other than errDamaged may
+// be transient.
 func (d directory) read(name string, value any) (bool, error) {
 	data, err := os.ReadFile(d.path(name))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -13,13 +13,13 @@ import (
 	"skep/template"
 )
 
-// taskVariable marks every process of a task, wherever it moves.
+// taskVariable identifies a task's processes even after they leave its session.
 const taskVariable = "SKEP_TASK_ID"
 
-// defaultPath is where commands are looked for when the agent has no PATH.
+// defaultPath is used if the agent has no PATH.
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// environment is what a process gets, name=value; later entries win.
+// environment is a list of name=value entries. Later entries take precedence.
 type environment []string
 
 func (e *environment) set(name, value string) { *e = append(*e, name+"="+value) }
@@ -49,8 +49,7 @@ func (e environment) list() []string {
 	return out
 }
 
-// inherit takes over the little of the agent's own environment that is not its
-// own business.
+// inherit copies an allowlist of variables from the agent's environment.
 func (e *environment) inherit() {
 	e.set("PATH", defaultPath)
 	for _, name := range []string{"PATH", "HOME", "LANG", "TZ"} {
@@ -60,8 +59,7 @@ func (e *environment) inherit() {
 	}
 }
 
-// identify tells the process what it is.
-func (e *environment) identify(data template.Data) {
+func (e *environment) setIdentity(data template.Data) {
 	e.set(taskVariable, data.Task.ID)
 	e.set("SKEP_TASK_NAME", data.Task.Name)
 	e.set("SKEP_TASK_SLOT", data.Task.Slot)
@@ -71,16 +69,15 @@ func (e *environment) identify(data template.Data) {
 	e.set("SKEP_NODE_HOSTNAME", data.Node.Hostname)
 }
 
-// mount tells the process where its volumes are.
-func (e *environment) mount(task *api.Task, deps exec.Dependencies) {
+func (e *environment) setVolumes(task *api.Task, deps exec.Dependencies) {
 	for _, v := range task.GetVolumes() {
-		path, _ := deps.Volume(v.GetId()) // whether it is there was asked before the start
+		path, _ := deps.Volume(v.GetId()) // checkMounted has checked the error
 		e.set("SKEP_VOLUME_"+model.Variable(v.GetTarget()), path)
 	}
 }
 
-// mounted returns an error while a volume of the task is not there.
-func mounted(task *api.Task, deps exec.Dependencies) error {
+// checkMounted returns an error if one of the task's volumes is not mounted yet.
+func checkMounted(task *api.Task, deps exec.Dependencies) error {
 	for _, v := range task.GetVolumes() {
 		if _, err := deps.Volume(v.GetId()); err != nil {
 			return err
@@ -89,8 +86,7 @@ func mounted(task *api.Task, deps exec.Dependencies) error {
 	return nil
 }
 
-// publish tells the process on which ports it is to listen.
-func (e *environment) publish(ports []*api.PortConfig) {
+func (e *environment) setPorts(ports []*api.PortConfig) {
 	for i, port := range ports {
 		number := strconv.FormatUint(uint64(port.GetPublishedPort()), 10)
 		if i == 0 {
@@ -104,8 +100,7 @@ func (e *environment) publish(ports []*api.PortConfig) {
 	}
 }
 
-// assign tells the process which generic resources are its own.
-func (e *environment) assign(resources []*api.GenericResource) {
+func (e *environment) setResources(resources []*api.GenericResource) {
 	values := make(map[string][]string)
 	for _, r := range resources {
 		var kind, value string

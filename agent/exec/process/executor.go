@@ -16,23 +16,22 @@ import (
 	"skep/api"
 )
 
-// Config is what an Executor is made of. Only Dir is required.
+// Config configures an Executor. Only Dir is required.
 type Config struct {
-	// Dir holds a directory for each task. It is created if need be.
+	// Dir holds a directory for each task. It is created if needed.
 	Dir string
-	// FilesDir holds secrets and configs of running tasks. Empty is a file system in
-	// memory where there is one, else the task's own directory.
+	// FilesDir holds the secrets and configs of running tasks. The default is exec.MemoryDir or,
+	// without a tmpfs, the task's directory.
 	FilesDir string
-	// LogSize bounds one log file of a task in bytes; 0 is 10 MiB.
+	// LogSize is the maximum size of a log file in bytes. The default is 10 MiB.
 	LogSize int64
-	// LogFiles is how many of them are kept; 0 is 3.
+	// LogFiles is the number of log files kept per task. The default is 3.
 	LogFiles int
-	// Hostname and Version go into the node's description. An empty Hostname is the
-	// machine's.
+	// Hostname and Version appear in the node description. Hostname defaults to os.Hostname.
 	Hostname, Version string
 	// Generic are the machine's generic resources.
 	Generic []*api.GenericResource
-	// Log is nil for none.
+	// Log may be nil.
 	Log *slog.Logger
 }
 
@@ -40,10 +39,10 @@ type Config struct {
 type Executor struct {
 	config  Config
 	limiter limiter
-	ports   ports
+	ports   portAllocator
 	log     *slog.Logger
 
-	// closing is closed with the executor.
+	// closing is closed by Close.
 	closing chan struct{}
 
 	mu        sync.Mutex
@@ -57,8 +56,7 @@ var (
 	_ exec.Keeper   = (*Executor)(nil)
 )
 
-// New returns an executor on the tasks in config.Dir. What runs there goes on
-// and is adopted when its controller is made.
+// New returns an Executor. Tasks already running in config.Dir are adopted by their controllers.
 func New(config Config) (*Executor, error) {
 	if fd, err := unix.PidfdOpen(os.Getpid(), unix.PIDFD_NONBLOCK); err != nil {
 		return nil, fmt.Errorf("this kernel cannot watch processes (pidfd_open: %w); Linux 5.10 or newer is needed", err)
@@ -92,12 +90,12 @@ func New(config Config) (*Executor, error) {
 	if e.log == nil {
 		e.log = slog.New(slog.DiscardHandler)
 	}
-	// Agents on one machine begin at different numbers.
+	// A random start reduces collisions between agents on the same machine.
 	e.ports.next.Store(rand.Uint32())
 	return e, nil
 }
 
-// Close ends the executor and leaves the tasks running. Verbs must have ended.
+// Close releases the executor and leaves tasks running. No operation may be in progress.
 func (e *Executor) Close() error {
 	e.mu.Lock()
 	if !e.closed {
@@ -105,30 +103,28 @@ func (e *Executor) Close() error {
 		close(e.closing)
 	}
 	for _, i := range e.instances {
-		if i.parent != nil {
-			i.parent.interrupt()
+		if i.shim != nil {
+			i.shim.interrupt()
 		}
 	}
 	e.mu.Unlock()
 	e.watchers.Wait()
 	for _, i := range e.instances {
-		if i.parent != nil {
-			i.parent.close()
+		if i.shim != nil {
+			i.shim.close()
 		}
 	}
 	e.limiter.close()
 	return nil
 }
 
-// Configure implements exec.Executor. A process needs to know nothing of it.
+// Configure implements exec.Executor. Processes need no node configuration.
 func (e *Executor) Configure(context.Context, *api.Node) error { return nil }
 
-// SetNetworkBootstrapKeys implements exec.Executor. Processes have the node's
-// own network.
+// SetNetworkBootstrapKeys implements exec.Executor. Processes use the host network.
 func (e *Executor) SetNetworkBootstrapKeys([]*api.EncryptionKey) error { return nil }
 
-// Controller implements exec.Executor. The error says why the task describes no
-// process that could run anywhere.
+// Controller implements exec.Executor. It fails unless the task has a valid process spec.
 func (e *Executor) Controller(task *api.Task, deps exec.Dependencies) (exec.Controller, error) {
 	if id := task.GetId(); !validID(id) {
 		return nil, fmt.Errorf("task ID %q is not a valid directory name", id)
@@ -172,7 +168,7 @@ func (e *Executor) directory(task string) directory {
 	return directory(filepath.Join(e.config.Dir, task))
 }
 
-// find returns the task if it was started, nil if not.
+// find returns the task's instance, or nil if it was never started.
 func (e *Executor) find(task string) (*instance, error) {
 	e.mu.Lock()
 	i := e.instances[task]
@@ -190,14 +186,14 @@ func (e *Executor) find(task string) (*instance, error) {
 	return e.adopt(i)
 }
 
-// adopt makes sure that the end of a task is noticed. It returns the instance
-// that is watched, which is another one when somebody was faster.
+// adopt registers i and watches for its exit. If a concurrent call has registered the task first,
+// adopt returns that instance.
 func (e *Executor) adopt(i *instance) (*instance, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if known := e.instances[i.task]; known != nil || e.closed {
-		if i.parent != nil {
-			i.parent.close()
+		if i.shim != nil {
+			i.shim.close()
 		}
 		if known == nil {
 			return nil, exec.ErrControllerClosed
@@ -213,11 +209,11 @@ func (e *Executor) adopt(i *instance) (*instance, error) {
 	return i, nil
 }
 
-// forget removes all that is left of a task that has ended, or never started.
+// forget deletes the resources and directory of a task that is not running.
 func (e *Executor) forget(task string) error {
 	dir := e.directory(task)
-	var held holdings
-	if _, err := dir.read(holdingsFile, &held); err != nil {
+	var held allocation
+	if _, err := dir.read(allocationFile, &held); err != nil {
 		e.log.Warn("failed to read task resource record", "task.id", task, "err", err)
 	}
 	err := held.remove()
@@ -229,8 +225,8 @@ func (e *Executor) forget(task string) error {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if i := e.instances[task]; i != nil && i.parent != nil {
-		i.parent.close()
+	if i := e.instances[task]; i != nil && i.shim != nil {
+		i.shim.close()
 	}
 	delete(e.instances, task)
 	return nil

@@ -14,18 +14,18 @@ import (
 	"skep/template"
 )
 
-// file is a secret or config as the process finds it.
+// file is a secret or config to write for a task.
 type file struct {
-	// path is relative to the directory of its kind.
+	// path is relative to secretsDir or configsDir.
 	path    string
 	mode    os.FileMode
 	content []byte
 }
 
-// payload is all that a task gets as files.
+// payload holds all files of a task.
 type payload struct{ secrets, configs []file }
 
-// references reads what a task refers to and expands what is templated.
+// references loads a task's secrets and configs and expands their templates.
 type references struct {
 	spec *skep.ProcessSpec
 	deps exec.Dependencies
@@ -65,7 +65,7 @@ func (r references) secret(reference *skep.FileReference) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("get secret %s: %w", reference.GetName(), err)
 	}
-	content, _, err := r.data.Payload(secret.GetSpec().GetTemplating(), secret.GetSpec().GetData(), r.plain())
+	content, _, err := r.data.Payload(secret.GetSpec().GetTemplating(), secret.GetSpec().GetData(), r.unexpanded())
 	if err != nil {
 		return nil, fmt.Errorf("expand secret %s: %w", reference.GetName(), err)
 	}
@@ -77,16 +77,15 @@ func (r references) config(reference *skep.FileReference) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("get config %s: %w", reference.GetName(), err)
 	}
-	content, _, err := r.data.Payload(config.GetSpec().GetTemplating(), config.GetSpec().GetData(), r.plain())
+	content, _, err := r.data.Payload(config.GetSpec().GetTemplating(), config.GetSpec().GetData(), r.unexpanded())
 	if err != nil {
 		return nil, fmt.Errorf("expand config %s: %w", reference.GetName(), err)
 	}
 	return content, nil
 }
 
-// plain gives templates the content of other files as they are stored, so that
-// two templates cannot refer to each other for ever.
-func (r references) plain() template.Files {
+// unexpanded gives templates the raw content of other files, which rules out reference cycles.
+func (r references) unexpanded() template.Files {
 	return template.Files{
 		Env: r.env,
 		Secret: func(name string) ([]byte, error) {
@@ -110,11 +109,11 @@ func (r references) plain() template.Files {
 	}
 }
 
-// Directories of the two kinds below holdings.Files.
+// Subdirectories of allocation.Files.
 const secretsDir, configsDir = "secrets", "configs"
 
-// write makes the files in a directory of their own, which must not exist yet.
-func (p payload) write(dir string, owner person) error {
+// write creates dir, which must not exist, and writes the files into it.
+func (p payload) write(dir string, owner taskUser) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
@@ -131,19 +130,19 @@ func (p payload) write(dir string, owner person) error {
 			}
 		}
 	}
-	return giveAway(dir, owner)
+	return chownTree(dir, owner)
 }
 
-// giveAway makes all of dir the owner's, the directory itself last: until then
-// nobody else can change what is in it.
-func giveAway(dir string, owner person) error {
+// chownTree transfers dir to owner, children first, so that the owner cannot modify the tree
+// during the walk.
+func chownTree(dir string, owner taskUser) error {
 	var paths []string
 	err := filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
 		paths = append(paths, path)
 		return err
 	})
 	for _, path := range slices.Backward(paths) {
-		err = errors.Join(err, owner.own(path))
+		err = errors.Join(err, owner.chown(path))
 	}
 	return err
 }
@@ -159,9 +158,10 @@ func (f file) write(dir string) error {
 	return os.Chmod(path, f.mode)
 }
 
-// filesPath is where the files of a task go: in memory under a name that nobody
-// can know before, else in its directory, or where another user can reach them.
-func filesPath(memory string, dir directory, owner person) string {
+// filesPath chooses the directory for a task's files. Names in shared directories are
+// unpredictable. Without a tmpfs it uses the task's directory, or os.TempDir for a user who cannot
+// access that.
+func filesPath(memory string, dir directory, owner taskUser) string {
 	if memory == "" && owner.account == nil {
 		return dir.path(filesDir)
 	}

@@ -19,7 +19,7 @@ import (
 	"skep/api/skep"
 )
 
-// health tells whether a process serves.
+// health runs a task's health check.
 type health struct {
 	probe       func(context.Context) error
 	interval    time.Duration
@@ -28,8 +28,7 @@ type health struct {
 	retries     int
 }
 
-// Probes before the first success come quickly, so that a task runs as soon as
-// it serves: 10 ms apart at first, 250 ms in the end.
+// Until the first success, probes are frequent so that the task is reported running promptly.
 const firstPause, longestPause = 10 * time.Millisecond, 250 * time.Millisecond
 
 // newHealth returns nil when there is nothing to check.
@@ -65,8 +64,7 @@ func durationOr(d *durationpb.Duration, unset time.Duration) time.Duration {
 	return d.AsDuration()
 }
 
-// portOf returns the number on this node of the port that a probe names by its
-// target; the first one when it names none.
+// portOf maps a probe's target port to its host port. Zero selects the first port.
 func portOf(target uint32, ports []*api.PortConfig) uint32 {
 	for _, port := range ports {
 		if target == 0 || port.GetTargetPort() == target {
@@ -76,7 +74,7 @@ func portOf(target uint32, ports []*api.PortConfig) uint32 {
 	return target
 }
 
-// checkHealth finds what is wrong with a check before it is ever used.
+// checkHealth validates a health check.
 func checkHealth(check *skep.HealthCheck, ports []*api.PortConfig) error {
 	for name, d := range map[string]*durationpb.Duration{
 		"interval": check.GetInterval(), "timeout": check.GetTimeout(), "start period": check.GetStartPeriod(),
@@ -114,9 +112,9 @@ func checkHealth(check *skep.HealthCheck, ports []*api.PortConfig) error {
 	return nil
 }
 
-// until returns when the process is healthy for the first time, or with an error
-// when it does not become so: after the start period and then retries intervals.
-func (h *health) until(ctx context.Context) error {
+// waitHealthy returns nil after the first successful probe. It gives up after startPeriod +
+// retries × interval.
+func (h *health) waitHealthy(ctx context.Context) error {
 	pause, begin := firstPause, time.Now()
 	for {
 		err := h.once(ctx)
@@ -136,8 +134,8 @@ func (h *health) until(ctx context.Context) error {
 	}
 }
 
-// while returns when the process is not healthy any more.
-func (h *health) while(ctx context.Context) error {
+// monitor returns an error after h.retries consecutive failures.
+func (h *health) monitor(ctx context.Context) error {
 	for failures := 0; ; {
 		if err := sleep(ctx, h.interval); err != nil {
 			return err
@@ -176,15 +174,15 @@ func sleep(ctx context.Context, d time.Duration) error {
 }
 
 func probeTCP(ctx context.Context, port uint32) error {
-	conn, err := dialSelf(ctx, port)
+	conn, err := dialLoopback(ctx, port)
 	if err != nil {
 		return fmt.Errorf("connect to port %d: %w", port, err)
 	}
 	return conn.Close()
 }
 
-// dialSelf connects to a port of this machine, whichever family it listens on.
-func dialSelf(ctx context.Context, port uint32) (net.Conn, error) {
+// dialLoopback connects to a local port over IPv4, or else IPv6.
+func dialLoopback(ctx context.Context, port uint32) (net.Conn, error) {
 	number := strconv.FormatUint(uint64(port), 10)
 	var dialer net.Dialer
 	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort("127.0.0.1", number))
@@ -201,12 +199,12 @@ func probeHTTP(ctx context.Context, port uint32, path string) error {
 	transport := &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return dialSelf(ctx, port)
+			return dialLoopback(ctx, port)
 		},
 	}
 	client := http.Client{
 		Transport: transport,
-		// A redirect is an answer, and may lead elsewhere.
+		// A redirect counts as healthy and is not followed.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://localhost:%d%s", port, path), nil)
@@ -225,8 +223,7 @@ func probeHTTP(ctx context.Context, port uint32, path string) error {
 	return nil
 }
 
-// probeCommand runs a command in the task's surroundings. When its time is up
-// its whole process group is killed.
+// probeCommand runs a probe in the task's environment. A timeout kills its process group.
 func probeCommand(ctx context.Context, command func(context.Context, []string) *osexec.Cmd, argv []string) error {
 	var output excerpt
 	cmd := command(ctx, argv)
@@ -242,7 +239,7 @@ func probeCommand(ctx context.Context, command func(context.Context, []string) *
 	return nil
 }
 
-// excerpt keeps the first few hundred bytes that a probe says.
+// excerpt keeps the start of a probe's output.
 type excerpt struct{ kept []byte }
 
 func (b *excerpt) Write(p []byte) (int, error) {

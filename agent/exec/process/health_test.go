@@ -38,7 +38,7 @@ func probes() map[string]*skep.HealthCheck {
 	}
 }
 
-func TestATaskHasStartedWhenItIsHealthy(t *testing.T) {
+func TestStartWaitsForHealth(t *testing.T) {
 	t.Parallel()
 	for name, check := range probes() {
 		c := start(t, newMachine(t).open(t), serving(check), exectest.Dependencies{})
@@ -66,7 +66,7 @@ func url(t *testing.T, c exec.Controller) string {
 	return fmt.Sprint("http://127.0.0.1:", status.GetPorts()[0].GetPublishedPort())
 }
 
-func TestATaskThatBecomesUnhealthyIsStopped(t *testing.T) {
+func TestUnhealthyTaskIsStopped(t *testing.T) {
 	t.Parallel()
 	check := probes()["http"]
 	check.Interval, check.Retries = durationpb.New(10*time.Millisecond), 2
@@ -89,7 +89,7 @@ func TestATaskThatBecomesUnhealthyIsStopped(t *testing.T) {
 	}
 }
 
-func TestATaskThatNeverBecomesHealthyIsStopped(t *testing.T) {
+func TestNeverHealthyTaskIsStopped(t *testing.T) {
 	t.Parallel()
 	check := &skep.HealthCheck{
 		Probe: &skep.HealthCheck_Command{Command: &skep.CommandProbe{
@@ -111,7 +111,7 @@ func TestATaskThatNeverBecomesHealthyIsStopped(t *testing.T) {
 	}
 }
 
-func TestATaskThatEndsBeforeItIsHealthyHasFailed(t *testing.T) {
+func TestExitBeforeHealthy(t *testing.T) {
 	t.Parallel()
 	spec := running("exit", "5")
 	spec.Health = &skep.HealthCheck{Probe: &skep.HealthCheck_Tcp{Tcp: &skep.TCPProbe{Port: 1}}}
@@ -122,7 +122,7 @@ func TestATaskThatEndsBeforeItIsHealthyHasFailed(t *testing.T) {
 	wantExit(t, c.Start(t.Context()), 5, "exited before becoming healthy")
 }
 
-func TestAProbeThatTakesTooLongHasFailedAndIsKilled(t *testing.T) {
+func TestProbeTimeout(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "pids")
 	script := filepath.Join(t.TempDir(), "probe")

@@ -8,17 +8,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watcher tells when something in a directory changes, until its context ends.
+// watcher waits for changes in a directory.
 type watcher struct {
-	file *os.File // nil: it has to look from time to time
+	file *os.File // nil when polling
 	stop func() bool
 }
 
-// lookAgain is how often a watcher looks that is not told: the kernel gives a
-// user only so many inotify instances (fs.inotify.max_user_instances).
-const lookAgain = 200 * time.Millisecond
+// pollInterval applies when inotify is unavailable, for example because
+// fs.inotify.max_user_instances is exhausted.
+const pollInterval = 200 * time.Millisecond
 
-// watch watches from now on: what changes before the first wait ends that wait.
+// watch starts watching dir until ctx is done. Changes before the first wait are not lost.
 func watch(ctx context.Context, dir string) *watcher {
 	w := &watcher{}
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
@@ -36,11 +36,10 @@ func watch(ctx context.Context, dir string) *watcher {
 	return w
 }
 
-// wait returns when something may have changed, and with an error when the
-// context has ended. Several changes are one.
+// wait blocks until the directory may have changed or ctx is done. Events are coalesced.
 func (w *watcher) wait(ctx context.Context) error {
 	if w.file == nil {
-		return sleep(ctx, lookAgain)
+		return sleep(ctx, pollInterval)
 	}
 	var events [4096]byte
 	_, err := w.file.Read(events[:])

@@ -16,29 +16,28 @@ type instance struct {
 	task string
 	dir  directory
 	run  runRecord
-	// parent is nil when it was already gone: then there is nobody to stop.
-	parent *handle
-	// child: the parent is a child of this process.
+	// shim is nil if the shim had already exited when the task was loaded.
+	shim *pidfd
+	// child is true if this process started the shim and must reap it.
 	child bool
 
-	// ended is closed when nothing is left of the task. From then on exit holds.
-	ended chan struct{}
-	exit  exitRecord
+	// exited is closed when all of the task's processes are gone. exit is valid from then on.
+	exited chan struct{}
+	exit   exitRecord
 }
 
-// load finds the task by what its directory says; nil if it was never started.
-// The caller makes somebody watch it. An error beside an instance says what
-// could not be cleared away.
+// load reads an instance from dir, or returns nil if the task never started. The caller must watch
+// it. An error returned together with an instance is a cleanup failure.
 func load(task string, dir directory) (*instance, error) {
-	i := &instance{task: task, dir: dir, ended: make(chan struct{})}
+	i := &instance{task: task, dir: dir, exited: make(chan struct{})}
 	started, err := dir.read(runFile, &i.run)
 	switch {
 	case err != nil && !errors.Is(err, errDamaged):
 		return nil, exec.Temporary(err)
 	case (err != nil || !started) && locked(dir):
 		return nil, beingStarted(task)
-	case err != nil: // torn when the machine went down, and the task with it
-		return i, errors.Join(err, i.tryConclude())
+	case err != nil: // torn by a machine crash, which also killed the task
+		return i, errors.Join(err, i.tryFinalize())
 	case !started:
 		return nil, nil
 	}
@@ -47,69 +46,68 @@ func load(task string, dir directory) (*instance, error) {
 		return nil, exec.Temporary(err)
 	}
 	if was := i.run.Boot; was != "" && boot != "" && was != boot {
-		i.run.Process = identity{} // its pid and session are a stranger's now
-		return i, i.tryConclude()
+		i.run.Process = identity{} // the PID and session ID may have been reused
+		return i, i.tryFinalize()
 	}
-	i.parent, err = open(i.run.Parent)
+	i.shim, err = openPidfd(i.run.Shim)
 	if errors.Is(err, errGone) {
-		return i, i.tryConclude()
+		return i, i.tryFinalize()
 	}
 	if err != nil {
 		return nil, exec.Temporary(err)
 	}
 	if i.run.Process.Pid == 0 {
-		i.parent.close()
+		i.shim.close()
 		return nil, beingStarted(task)
 	}
 	return i, nil
 }
 
-// beingStarted is the moment in which an agent died while it started a task.
+// beingStarted is the error for a shim that a previous agent spawned and that is still starting.
 func beingStarted(task string) error {
 	return exec.Temporary(fmt.Errorf("task %s is still starting", task))
 }
 
-// locked reports whether a parent lives that has not said so yet.
+// locked reports whether a shim holds the task's lock.
 func locked(dir directory) bool {
 	file, err := os.Open(dir.path(lockFile))
 	if err != nil {
 		return false
 	}
-	defer func() { _ = file.Close() }() // gives the lock back too
+	defer func() { _ = file.Close() }() // also releases the lock
 	return errors.Is(unix.Flock(int(file.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
 }
 
-// watch returns when the task has ended, or after an interrupt and when closing
-// is closed: then the task goes on without us.
+// watch waits for the task to exit and records the result. It returns early, leaving the task
+// running, when the executor is closed.
 func (i *instance) watch(closing <-chan struct{}) error {
-	if i.over() || i.parent != nil && !i.parent.wait() {
+	if i.hasExited() || i.shim != nil && !i.shim.wait() {
 		return nil
 	}
 	if i.child {
-		collect(i.run.Parent.Pid)
+		reapChild(i.run.Shim.Pid)
 	}
-	return i.settle(closing)
+	return i.finalizeWithRetry(closing)
 }
 
-// Between tries to read how a task ended are pauses from firstRetry on, each
-// twice the one before, up to lastRetry: a minute in all.
+// Retry delays for reading the exit record. They add up to about a minute.
 const (
 	firstRetry = 250 * time.Millisecond
 	lastRetry  = 32 * time.Second
 )
 
-// settle concludes, after some tries if need be: an agent that has run out of
-// descriptors is no reason to call a task lost that is complete.
-func (i *instance) settle(closing <-chan struct{}) error {
+// finalizeWithRetry retries finalize, so that a transient error such as EMFILE does not turn a
+// completed task into a lost one.
+func (i *instance) finalizeWithRetry(closing <-chan struct{}) error {
 	for pause := firstRetry; ; pause *= 2 {
-		err := i.conclude()
-		if !errors.Is(err, errUnread) {
+		err := i.finalize()
+		if !errors.Is(err, errExitUnreadable) {
 			return err
 		}
 		if pause > lastRetry {
-			// The record stays: somebody may want to look at it.
-			err = errors.Join(err, i.recover(err.Error()))
-			close(i.ended)
+			// Keep the unreadable file for diagnosis.
+			err = errors.Join(err, i.markLost(err.Error()))
+			close(i.exited)
 			return err
 		}
 		select {
@@ -120,46 +118,44 @@ func (i *instance) settle(closing <-chan struct{}) error {
 	}
 }
 
-// tryConclude is conclude that leaves it to settle if nothing can be said yet.
-func (i *instance) tryConclude() error {
-	if err := i.conclude(); !errors.Is(err, errUnread) {
+// tryFinalize calls finalize once and leaves any retries to watch.
+func (i *instance) tryFinalize() error {
+	if err := i.finalize(); !errors.Is(err, errExitUnreadable) {
 		return err
 	}
 	return nil
 }
 
-// errUnread says that it is not known yet how a task ended.
-var errUnread = errors.New("cannot read the exit record")
+var errExitUnreadable = errors.New("cannot read the exit record")
 
-// conclude says how the task ended, now that its parent is gone. With errUnread
-// it has said nothing; another error says what could not be cleared away.
-func (i *instance) conclude() error {
+// finalize sets i.exit after the shim has exited. With errExitUnreadable it has done nothing and
+// can be retried. Other errors are cleanup failures.
+func (i *instance) finalize() error {
 	recorded, err := i.dir.read(exitFile, &i.exit)
 	if err != nil && !errors.Is(err, errDamaged) {
-		return fmt.Errorf("%w: %w", errUnread, err)
+		return fmt.Errorf("%w: %w", errExitUnreadable, err)
 	}
 	if !recorded {
-		err = errors.Join(err, i.recover("its shim exited without recording a status: it was killed, or the machine restarted"))
+		err = errors.Join(err, i.markLost("its shim exited without recording a status: it was killed, or the machine restarted"))
 		err = errors.Join(err, i.dir.write(exitFile, i.exit))
 	}
-	close(i.ended)
+	close(i.exited)
 	return err
 }
 
-// recover does what a parent that was killed could not do, for a task that is
-// lost by this cause.
-func (i *instance) recover(cause string) error {
+// markLost marks the task as lost and does the cleanup that its shim could not.
+func (i *instance) markLost(cause string) error {
 	i.exit = exitRecord{Lost: true, Time: time.Now(), Cause: cause}
 	err := sweep(i.task, i.run.Process)
 	if err != nil {
 		i.exit.Cause += "; " + err.Error()
 	}
-	var held holdings
-	_, unread := i.dir.read(holdingsFile, &held)
+	var held allocation
+	_, unread := i.dir.read(allocationFile, &held)
 	return errors.Join(err, unread, held.release())
 }
 
-// err is how the task ended as Wait says it.
+// err converts the record to the result of Wait.
 func (e exitRecord) err() error {
 	switch {
 	case e.Lost:

@@ -14,7 +14,7 @@ import (
 	"skep/api"
 )
 
-func TestTheNameOfAProcessCannotDisguiseItsStatus(t *testing.T) {
+func TestParseStatWithOddCommand(t *testing.T) {
 	t.Parallel()
 	line := "42 (a) S 1 2 3) R 7 8 9 0 -1 4194304 1 0 0 0 0 0 0 0 20 0 1 0 4711 1 1 1\n"
 	got, err := parseStat([]byte(line))
@@ -28,13 +28,13 @@ func TestTheNameOfAProcessCannotDisguiseItsStatus(t *testing.T) {
 	}
 }
 
-func TestAHandleIsOfTheProcessThatWasMeant(t *testing.T) {
+func TestPidfdChecksIdentity(t *testing.T) {
 	t.Parallel()
 	self, err := identityOf(os.Getpid())
 	if err != nil {
 		t.Fatal(err)
 	}
-	h, err := open(self)
+	h, err := openPidfd(self)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func TestAHandleIsOfTheProcessThatWasMeant(t *testing.T) {
 		t.Error("wait: an interrupt did not end it")
 	}
 	for _, other := range []identity{{Pid: self.Pid, Start: self.Start + 1}, {Pid: 1 << 22, Start: 1}, {}} {
-		if _, err := open(other); !errors.Is(err, errGone) {
+		if _, err := openPidfd(other); !errors.Is(err, errGone) {
 			t.Errorf("%+v: got %v, want errGone", other, err)
 		}
 	}
@@ -59,7 +59,7 @@ const v1Mounts = `24 1 0:21 / /sys/fs/cgroup rw - tmpfs tmpfs rw
 27 24 0:24 / /sys/fs/cgroup/systemd rw,relatime - cgroup cgroup rw,name=systemd
 `
 
-func TestLimitsAreMadeWhereTheControllersAre(t *testing.T) {
+func TestFindHierarchies(t *testing.T) {
 	t.Parallel()
 	own := []byte("4:memory:/docker/abc/unit\n3:cpu,cpuacct:/system.slice\n1:name=systemd:/x\n0::/y\nrubbish\n")
 	got := hierarchies([]byte(v1Mounts), own)
@@ -95,7 +95,7 @@ func TestLimitsAreMadeWhereTheControllersAre(t *testing.T) {
 	}
 }
 
-func TestLimitsAreWrittenAsEachVersionWantsThem(t *testing.T) {
+func TestLimitFiles(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		h    hierarchy
@@ -124,16 +124,16 @@ func TestLimitsAreWrittenAsEachVersionWantsThem(t *testing.T) {
 	}
 }
 
-func TestAPortThatSomebodyUsesIsNotGiven(t *testing.T) {
+func TestUsedPortIsSkipped(t *testing.T) {
 	t.Parallel()
-	var p ports
+	var p portAllocator
 	first, err := p.take([]*api.PortConfig{{PublishedPort: 80}, {}, {Protocol: api.PortConfig_UDP}})
 	if err != nil || len(first) != 3 || first[0].number != 80 || first[1].number == first[2].number {
 		t.Fatalf("got %v, %v; want 80 and two others", first, err)
 	}
-	defer giveBack(first)
+	defer releasePorts(first)
 	// Another agent comes to the same number, which is reserved but not in use.
-	var other ports
+	var other portAllocator
 	other.next.Store(first[1].number - firstPort - 1)
 	second, err := other.take([]*api.PortConfig{{}})
 	if err != nil || second[0].number == first[1].number {
@@ -145,13 +145,13 @@ func TestAPortThatSomebodyUsesIsNotGiven(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = listener.Close() }()
-	giveBack(second)
+	releasePorts(second)
 	other.next.Store(second[0].number - firstPort - 1)
 	third, err := other.take([]*api.PortConfig{{}})
 	if err != nil || third[0].number == second[0].number {
 		t.Errorf("got %v, %v; want another than %d", third, err, second[0].number)
 	}
-	giveBack(third)
+	releasePorts(third)
 }
 
 // FuzzRecords: what goes into the log comes out of it, and no file makes the

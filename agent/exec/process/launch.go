@@ -10,15 +10,15 @@ import (
 	"skep/model"
 )
 
-// prepare checks all that can be checked before the start, and makes the
-// directories. Nothing secret is written yet: the task may wait for long.
+// prepare validates the task on this node and creates its directories. Secrets are not written
+// yet, because the task may stay READY for a long time.
 func (c *controller) prepare() error {
-	task, spec := c.described()
-	var held holdings
-	if _, err := c.dir.read(holdingsFile, &held); err != nil {
+	task, spec := c.current()
+	var held allocation
+	if _, err := c.dir.read(allocationFile, &held); err != nil {
 		return err
 	}
-	person, err := findPerson(spec.GetUser())
+	owner, err := lookupTaskUser(spec.GetUser())
 	if err != nil {
 		return err
 	}
@@ -26,11 +26,11 @@ func (c *controller) prepare() error {
 		return fmt.Errorf("create the task directory: %w", err)
 	}
 	if spec.GetDirectory() == "" && held.Work == "" {
-		if err := c.makeWork(&held, person); err != nil {
+		if err := c.makeWorkDir(&held, owner); err != nil {
 			return fmt.Errorf("create the task's working directory: %w", err)
 		}
 	}
-	if err := mounted(task, c.deps); err != nil {
+	if err := checkMounted(task, c.deps); err != nil {
 		return err
 	}
 	r, err := resolve(task, spec, c.deps, c.dir, held)
@@ -41,9 +41,9 @@ func (c *controller) prepare() error {
 	return err
 }
 
-// makeWork makes the task's own working directory. Another user could not reach
-// one in the agent's state directory.
-func (c *controller) makeWork(held *holdings, owner person) error {
+// makeWorkDir creates the default working directory. Other users cannot access the state
+// directory, so theirs is in os.TempDir.
+func (c *controller) makeWorkDir(held *allocation, owner taskUser) error {
 	if owner.account == nil {
 		return os.MkdirAll(c.dir.path(workDir), 0o700)
 	}
@@ -52,19 +52,19 @@ func (c *controller) makeWork(held *holdings, owner person) error {
 		return err
 	}
 	held.Work = dir
-	return errors.Join(owner.own(dir), c.dir.write(holdingsFile, held))
+	return errors.Join(owner.chown(dir), c.dir.write(allocationFile, held))
 }
 
-// launch starts the task. When it cannot, nothing of the attempt is left.
+// launch starts the task. On failure it releases everything that it allocated.
 func (c *controller) launch() (*instance, error) {
-	task, _ := c.described()
-	var held holdings
-	if _, err := c.dir.read(holdingsFile, &held); err != nil {
+	task, _ := c.current()
+	var held allocation
+	if _, err := c.dir.read(allocationFile, &held); err != nil {
 		return nil, err
 	}
 	r, err := c.start(task, &held)
 	if err != nil {
-		return nil, errors.Join(err, held.release(), c.dir.write(holdingsFile, holdings{Work: held.Work}))
+		return nil, errors.Join(err, held.release(), c.dir.write(allocationFile, allocation{Work: held.Work}))
 	}
 	if r.Already {
 		i, err := c.executor.find(task.GetId())
@@ -73,85 +73,85 @@ func (c *controller) launch() (*instance, error) {
 		}
 		return i, err
 	}
-	parent, err := open(r.Run.Parent)
-	i := &instance{task: task.GetId(), dir: c.dir, run: r.Run, parent: parent, child: true, ended: make(chan struct{})}
+	shim, err := openPidfd(r.Run.Shim)
+	i := &instance{task: task.GetId(), dir: c.dir, run: r.Run, shim: shim, child: true, exited: make(chan struct{})}
 	if errors.Is(err, errGone) {
-		err = i.conclude() // it ended before it could be looked at
+		err = i.finalize() // the shim has already exited
 	}
 	if err != nil {
-		return nil, exec.Temporary(err) // it was started: the next try finds it
+		return nil, exec.Temporary(err) // the task has started, so a retry adopts it
 	}
 	return c.executor.adopt(i)
 }
 
-// start makes what the task holds, and its parent. What is made is recorded
-// first, so that a restarted agent finds it.
-func (c *controller) start(task *api.Task, held *holdings) (report, error) {
-	_, spec := c.described()
+// start allocates the task's resources and spawns its shim. Resources are recorded before they are
+// created, so that a restarted agent can release them.
+func (c *controller) start(task *api.Task, held *allocation) (startReport, error) {
+	_, spec := c.current()
 	e := c.executor
 	var err error
-	// An attempt that a dying agent began left its numbers and its files.
-	wanted, taken := model.HostPorts(task), again(held.Ports)
+	// Reuse the ports of an attempt that was interrupted by an agent crash.
+	wanted, taken := model.HostPorts(task), reserveAgain(held.Ports)
 	if len(taken) != len(wanted) {
 		if taken, err = e.ports.take(wanted); err != nil {
-			return report{}, err
+			return startReport{}, err
 		}
 	}
-	defer giveBack(taken) // the parent has its own hold on them
+	defer releasePorts(taken) // the shim inherits its own descriptors
 	held.Ports = nil
 	for _, r := range taken {
 		held.Ports = append(held.Ports, r.number)
 	}
 	if err := held.release(); err != nil {
-		return report{}, err
+		return startReport{}, err
 	}
-	person, err := findPerson(spec.GetUser())
+	owner, err := lookupTaskUser(spec.GetUser())
 	if err != nil {
-		return report{}, err
+		return startReport{}, err
 	}
 	if len(spec.GetSecrets())+len(spec.GetConfigs()) > 0 && held.Files == "" {
-		held.Files = filesPath(e.config.FilesDir, c.dir, person)
+		held.Files = filesPath(e.config.FilesDir, c.dir, owner)
 	}
 	limits := task.GetSpec().GetResources().GetLimits()
 	held.Cgroups = e.limiter.cgroups(task.GetId(), limits.GetNanoCpus(), limits.GetMemoryBytes())
 
-	if err := mounted(task, c.deps); err != nil {
-		return report{}, err
+	if err := checkMounted(task, c.deps); err != nil {
+		return startReport{}, err
 	}
 	r, err := resolve(task, spec, c.deps, c.dir, *held)
 	if err != nil {
-		return report{}, err
+		return startReport{}, err
 	}
 	files, err := references{spec: spec, deps: c.deps, data: r.data, env: r.env.list()}.load()
 	if err != nil {
-		return report{}, err
+		return startReport{}, err
 	}
-	if err := c.dir.write(holdingsFile, held); err != nil {
-		return report{}, err
+	if err := c.dir.write(allocationFile, held); err != nil {
+		return startReport{}, err
 	}
 	if held.Files != "" {
-		if err := files.write(held.Files, r.person); err != nil {
-			return report{}, fmt.Errorf("write secrets and configs: %w", err)
+		if err := files.write(held.Files, r.user); err != nil {
+			return startReport{}, fmt.Errorf("write secrets and configs: %w", err)
 		}
 	}
 	if err := e.limiter.make(held.Cgroups, limits.GetNanoCpus(), limits.GetMemoryBytes()); err != nil {
-		return report{}, fmt.Errorf("apply resource limits: %w", err)
+		return startReport{}, fmt.Errorf("apply resource limits: %w", err)
 	}
-	plan, err := r.plan(task, c.dir, *held, logLimits{Size: e.config.LogSize, Files: e.config.LogFiles})
+	config, err := r.shimConfig(task, c.dir, *held, logLimits{Size: e.config.LogSize, Files: e.config.LogFiles})
 	if err != nil {
-		return report{}, err
+		return startReport{}, err
 	}
-	return spawn(plan, taken)
+	return spawn(config, taken)
 }
 
-// health returns how to tell whether the task serves, nil if nobody asks.
+// health returns the task's health check, or nil if it has none.
 func (c *controller) health() (*health, error) {
-	task, spec := c.described()
+	task, spec := c.current()
 	if spec.GetHealth() == nil {
 		return nil, nil
 	}
-	var held holdings
-	if _, err := c.dir.read(holdingsFile, &held); err != nil {
+	var held allocation
+	if _, err := c.dir.read(allocationFile, &held); err != nil {
 		return nil, err
 	}
 	r, err := resolve(task, spec, c.deps, c.dir, held)

@@ -12,7 +12,7 @@ import (
 
 // Where the machine has no cgroups for us the task runs without limits, and the
 // node says why; where it has them the limits hold.
-func TestLimitsHoldOrTheNodeSaysWhyNot(t *testing.T) {
+func TestMemoryLimit(t *testing.T) {
 	t.Parallel()
 	e := newMachine(t).open(t)
 	description, err := e.Describe(t.Context())

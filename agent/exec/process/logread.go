@@ -52,20 +52,19 @@ func parseRecord(line []byte) (exec.LogMessage, error) {
 	return message, nil
 }
 
-// logReader reads the records of a task from the oldest to the newest, across
-// files. It may read while the parent writes.
+// logReader reads a task's records in order, across rotated files. It is safe to use while the
+// shim is writing.
 type logReader struct {
 	dir    directory
 	number int
 	file   *os.File
 	lines  *bufio.Reader
-	part   []byte // of a record that is not complete yet
-	// full: there is a newer file, so this one does not grow any more. Its end is
-	// the end once it is met after that was seen.
-	full bool
+	part   []byte // incomplete record
+	// rotated is set once a newer file has been seen. The next EOF is then final for this file.
+	rotated bool
 }
 
-// next returns io.EOF when there is no more at the moment.
+// next returns the next record, or io.EOF if there is none yet.
 func (r *logReader) next() (exec.LogMessage, error) {
 	for {
 		if r.file == nil {
@@ -82,12 +81,12 @@ func (r *logReader) next() (exec.LogMessage, error) {
 			message, err := parseRecord(bytes.TrimSuffix(r.part, []byte{'\n'}))
 			r.part = r.part[:0]
 			if err != nil {
-				continue // torn by a full disk: the next one is whole
+				continue // skip a record truncated by a full disk
 			}
 			return message, nil
 		case !errors.Is(err, io.EOF):
 			return exec.LogMessage{}, err
-		case r.full:
+		case r.rotated:
 			r.close()
 		default:
 			newer, err := r.newer()
@@ -97,12 +96,12 @@ func (r *logReader) next() (exec.LogMessage, error) {
 			if newer == 0 {
 				return exec.LogMessage{}, io.EOF
 			}
-			r.full = true
+			r.rotated = true
 		}
 	}
 }
 
-// advance opens the oldest file that is newer than the one before.
+// advance opens the next log file.
 func (r *logReader) advance() error {
 	for {
 		number, err := r.newer()
@@ -119,7 +118,7 @@ func (r *logReader) advance() error {
 		if err != nil {
 			return err
 		}
-		r.file, r.number, r.part, r.full = file, number, r.part[:0], false
+		r.file, r.number, r.part, r.rotated = file, number, r.part[:0], false
 		if r.lines == nil {
 			r.lines = bufio.NewReaderSize(file, 2*chunk)
 		} else {
@@ -129,8 +128,7 @@ func (r *logReader) advance() error {
 	}
 }
 
-// newer returns the number of the oldest file that is newer than the one that
-// is read, 0 if there is none.
+// newer returns the number of the next existing log file, or 0 if there is none.
 func (r *logReader) newer() (int, error) {
 	entries, err := os.ReadDir(string(r.dir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -152,13 +150,12 @@ func (r *logReader) newer() (int, error) {
 
 func (r *logReader) close() {
 	if r.file != nil {
-		_ = r.file.Close() // it was only read
+		_ = r.file.Close()
 		r.file = nil
 	}
 }
 
-// readLogs yields the records of a task. done reports whether the task has
-// ended, so that no more is written.
+// readLogs yields a task's records. done reports whether the logs are complete.
 func readLogs(ctx context.Context, dir directory, options exec.LogOptions, done func() (bool, error)) iter.Seq2[exec.LogMessage, error] {
 	return func(yield func(exec.LogMessage, error) bool) {
 		if err := followLogs(ctx, dir, options, done, yield); err != nil && !errors.Is(err, errStopped) {
@@ -167,7 +164,7 @@ func readLogs(ctx context.Context, dir directory, options exec.LogOptions, done 
 	}
 }
 
-// errStopped says that nobody wants more.
+// errStopped means that the consumer stopped iterating.
 var errStopped = errors.New("the reader stopped")
 
 func followLogs(ctx context.Context, dir directory, options exec.LogOptions, done func() (bool, error), yield func(exec.LogMessage, error) bool) error {
@@ -181,9 +178,8 @@ func followLogs(ctx context.Context, dir directory, options exec.LogOptions, don
 
 	tail := &tail{limit: options.Tail}
 	for {
-		// Asked before the end of the file is seen: what is written before the task
-		// has ended is read.
-		over, err := done()
+		// Check before reading, so that output written just before the exit is not missed.
+		finished, err := done()
 		if err != nil {
 			return err
 		}
@@ -210,7 +206,7 @@ func followLogs(ctx context.Context, dir directory, options exec.LogOptions, don
 				return errStopped
 			}
 		}
-		if over || !options.Follow {
+		if finished || !options.Follow {
 			return nil
 		}
 		if err := changes.wait(ctx); err != nil {
@@ -226,14 +222,14 @@ func wanted(message exec.LogMessage, options exec.LogOptions) bool {
 	return len(options.Streams) == 0 || slices.Contains(options.Streams, message.Stream)
 }
 
-// tail holds back the last messages of what is there at first.
+// tail buffers the last messages of the existing output.
 type tail struct {
 	limit    int
 	messages []exec.LogMessage
 	drained  bool
 }
 
-// keep reports whether message is held back, or dropped.
+// keep reports whether the tail consumed message, by buffering or dropping it.
 func (t *tail) keep(message exec.LogMessage) bool {
 	if t.limit == 0 || t.drained {
 		return false
@@ -247,7 +243,7 @@ func (t *tail) keep(message exec.LogMessage) bool {
 	return true
 }
 
-// drain returns what was held back; from now on nothing is.
+// drain returns the buffered messages and disables further buffering.
 func (t *tail) drain() []exec.LogMessage {
 	messages := t.messages
 	t.drained, t.messages = true, nil

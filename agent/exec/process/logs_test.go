@@ -29,7 +29,7 @@ func collect(t *testing.T, c exec.Controller, options exec.LogOptions) []string 
 	return out
 }
 
-func TestOutputKeepsItsStreamAndItsLines(t *testing.T) {
+func TestLogStreamsAndLines(t *testing.T) {
 	t.Parallel()
 	begin := time.Now()
 	m := newMachine(t)
@@ -59,7 +59,7 @@ func TestOutputKeepsItsStreamAndItsLines(t *testing.T) {
 	}
 }
 
-func TestOldOutputMakesRoomForNew(t *testing.T) {
+func TestLogRotation(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.config.LogSize, m.config.LogFiles = 32<<10, 3
@@ -83,7 +83,7 @@ func TestOldOutputMakesRoomForNew(t *testing.T) {
 	}
 }
 
-func TestFollowingReadsAcrossFilesToTheEnd(t *testing.T) {
+func TestFollowAcrossRotation(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.config.LogSize, m.config.LogFiles = 64<<10, 1000
@@ -118,7 +118,7 @@ func TestFollowingReadsAcrossFilesToTheEnd(t *testing.T) {
 	}
 }
 
-func TestFollowingEndsWithItsContext(t *testing.T) {
+func TestFollowCancellation(t *testing.T) {
 	t.Parallel()
 	c := start(t, newMachine(t).open(t), taskOf(newID(), running("run")), exectest.Dependencies{})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -147,7 +147,7 @@ func ended() context.Context {
 	return ctx
 }
 
-func TestWhoStopsReadingIsGivenNoMore(t *testing.T) {
+func TestLogIterationStopsEarly(t *testing.T) {
 	t.Parallel()
 	c := start(t, newMachine(t).open(t), taskOf(newID(), running("print")), exectest.Dependencies{})
 	if err := c.Wait(t.Context()); err != nil {

@@ -11,24 +11,21 @@ import (
 	"time"
 )
 
-// A record of the log is a line of text, so that people can read the file:
+// Log files use the Kubernetes CRI text format, so that existing tools can read them:
 //
 //	2026-01-02T15:04:05.000000000Z stdout F what the process wrote
 //
-// F says that its line ended there, P that more of it follows in a later record
-// of the same stream. It is the format that kubelet expects of container
-// runtimes (CRI), so tools for it exist.
+// F marks the end of a line. P marks a partial line that continues in the stream's next record.
 const recordTime = "2006-01-02T15:04:05.000000000Z"
 
 // stdout and stderr are the names of the streams in a record.
 const stdout, stderr = "stdout", "stderr"
 
-// chunk is how much of a line one record holds at most.
+// chunk is the maximum payload of a record.
 const chunk = 16 << 10
 
-// logWriter writes the records of both streams to log.1, log.2, …: a new file
-// when one is full, and only the newest few are kept. Output never stops the
-// process: what cannot be written is lost.
+// logWriter writes both streams to log.1, log.2 and so on, and keeps only the newest files. It
+// drops output on write errors rather than blocking the process.
 type logWriter struct {
 	dir    directory
 	limits logLimits
@@ -45,7 +42,7 @@ func (w *logWriter) write(stream string, now time.Time, data []byte) {
 	defer w.mu.Unlock()
 	w.buffer = appendRecords(w.buffer[:0], stream, now, data)
 	if w.file != nil && w.size+int64(len(w.buffer)) > w.limits.Size {
-		_ = w.file.Close() // nothing is buffered in it
+		_ = w.file.Close() // writes are unbuffered
 		w.file = nil
 	}
 	if w.file == nil && w.next() != nil {
@@ -78,7 +75,7 @@ func (w *logWriter) close() {
 	}
 }
 
-// copy writes what is read from a stream until it ends.
+// copy logs a stream until it is closed.
 func (w *logWriter) copy(stream string, from io.Reader) {
 	buffer := make([]byte, chunk)
 	for {

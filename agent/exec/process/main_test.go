@@ -340,7 +340,7 @@ func (m *machine) Task(_ *testing.T, b exectest.Behaviour) *api.Task {
 	return task
 }
 
-func TestKeepsThePromisesOfExec(t *testing.T) {
+func TestConformance(t *testing.T) {
 	t.Parallel()
 	exectest.Run(t, func(t *testing.T) exectest.Machine { return newMachine(t) })
 }

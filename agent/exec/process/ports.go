@@ -14,13 +14,12 @@ import (
 	"skep/api"
 )
 
-// Ports that a task leaves to the node come from here: above the well-known
-// ones, below 30000, where the cluster hands out its own, and below the range
-// from which the kernel takes ports for connections.
+// The range of dynamic host ports. It is below both the ingress range, which starts at 30000, and
+// the kernel's ephemeral range.
 const firstPort, lastPort = 20000, 29999
 
-// numbered returns ports with their numbers on this node.
-func numbered(ports []*api.PortConfig, numbers []uint32) []*api.PortConfig {
+// withHostPorts returns a copy of ports with the given published port numbers.
+func withHostPorts(ports []*api.PortConfig, numbers []uint32) []*api.PortConfig {
 	out := make([]*api.PortConfig, len(ports))
 	for i, port := range ports {
 		out[i] = proto.CloneOf(port)
@@ -31,27 +30,26 @@ func numbered(ports []*api.PortConfig, numbers []uint32) []*api.PortConfig {
 	return out
 }
 
-// ports hands out numbers. A number is reserved on the whole machine, so that
-// two tasks cannot get the same before either listens, also from two agents: the
-// reservation is a socket in the abstract namespace, which like a port belongs to
-// the network namespace, and which the task's parent holds while it lives.
-type ports struct{ next atomic.Uint32 }
+// portAllocator assigns dynamic host ports. To keep two tasks, even of different agents, from
+// getting the same port before either listens, each port is reserved by an abstract Unix socket
+// that the task's shim holds. Like ports, these are scoped to the network namespace.
+type portAllocator struct{ next atomic.Uint32 }
 
-// reservation is a number and the socket that keeps it from others.
+// reservation is a port number and the socket that reserves it.
 type reservation struct {
 	number uint32
-	held   *os.File // nil for a number that was published
+	held   *os.File // nil for a port number fixed by the spec
 }
 
-// take returns a number for each port: its own, or a free one.
-func (p *ports) take(wanted []*api.PortConfig) ([]reservation, error) {
+// take returns the fixed number of each port, or reserves a free one.
+func (p *portAllocator) take(wanted []*api.PortConfig) ([]reservation, error) {
 	var taken []reservation
 	for _, port := range wanted {
 		r := reservation{number: port.GetPublishedPort()}
 		if r.number == 0 {
 			var err error
 			if r, err = p.takeFree(port.GetProtocol()); err != nil {
-				giveBack(taken)
+				releasePorts(taken)
 				return nil, err
 			}
 		}
@@ -60,9 +58,9 @@ func (p *ports) take(wanted []*api.PortConfig) ([]reservation, error) {
 	return taken, nil
 }
 
-// again takes numbers that an attempt to start the task had before. Whoever
-// holds one of them is the task's own parent.
-func again(numbers []uint32) []reservation {
+// reserveAgain reserves the ports of an earlier start attempt. Errors are ignored, because the
+// shim of that attempt may still hold them.
+func reserveAgain(numbers []uint32) []reservation {
 	taken := make([]reservation, len(numbers))
 	for i, number := range numbers {
 		held, err := reserve(number)
@@ -74,8 +72,8 @@ func again(numbers []uint32) []reservation {
 	return taken
 }
 
-// giveBack ends reservations, in this process.
-func giveBack(taken []reservation) {
+// releasePorts closes this process's copies of the reservation sockets.
+func releasePorts(taken []reservation) {
 	for _, r := range taken {
 		if r.held != nil {
 			_ = r.held.Close()
@@ -83,9 +81,8 @@ func giveBack(taken []reservation) {
 	}
 }
 
-// takeFree goes round, so that a number that was just given back is not given to
-// another task at once.
-func (p *ports) takeFree(protocol api.PortConfig_Protocol) (reservation, error) {
+// takeFree searches round-robin, so that a released port is not reused immediately.
+func (p *portAllocator) takeFree(protocol api.PortConfig_Protocol) (reservation, error) {
 	const count = lastPort - firstPort + 1
 	for range count {
 		number := firstPort + p.next.Add(1)%count
@@ -96,7 +93,7 @@ func (p *ports) takeFree(protocol api.PortConfig_Protocol) (reservation, error) 
 		if err != nil {
 			return reservation{}, err
 		}
-		if free(number, protocol) {
+		if portFree(number, protocol) {
 			return reservation{number: number, held: held}, nil
 		}
 		_ = held.Close()
@@ -104,7 +101,7 @@ func (p *ports) takeFree(protocol api.PortConfig_Protocol) (reservation, error) 
 	return reservation{}, fmt.Errorf("no free port from %d to %d on this node; free one, or publish a fixed port", firstPort, lastPort)
 }
 
-// reserve returns the socket that keeps number from other tasks.
+// reserve binds the reservation socket of a port.
 func reserve(number uint32) (*os.File, error) {
 	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -117,8 +114,8 @@ func reserve(number uint32) (*os.File, error) {
 	return held, nil
 }
 
-// free reports whether nobody uses the port, on any address.
-func free(number uint32, protocol api.PortConfig_Protocol) bool {
+// portFree reports whether the port is unused on all addresses.
+func portFree(number uint32, protocol api.PortConfig_Protocol) bool {
 	address := ":" + strconv.FormatUint(uint64(number), 10)
 	if protocol == api.PortConfig_UDP {
 		conn, err := net.ListenPacket("udp", address)

@@ -10,9 +10,7 @@ import (
 	"strings"
 )
 
-// identity names one process for as long as the machine is up. A pid alone does
-// not: it is used again. After a restart both may be those of a stranger: bootID
-// tells.
+// identity identifies a process within one boot. The start time guards against PID reuse.
 type identity struct {
 	Pid int `json:"pid"`
 	// Start is when it started, in clock ticks after boot.
@@ -27,8 +25,7 @@ func identityOf(pid int) (identity, error) {
 	return identity{Pid: pid, Start: s.start}, nil
 }
 
-// bootID is another after each start of the machine. It is empty where the
-// kernel does not tell.
+// bootID returns the kernel's unique ID of this boot, or "" if it is unavailable.
 func bootID() (string, error) {
 	data, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if errors.Is(err, fs.ErrNotExist) {
@@ -37,7 +34,7 @@ func bootID() (string, error) {
 	return strings.TrimSpace(string(data)), err
 }
 
-// stat is the part of /proc/PID/stat that is of use here.
+// stat holds selected fields of /proc/PID/stat.
 type stat struct {
 	state   byte
 	ppid    int
@@ -59,7 +56,7 @@ func readStat(pid int) (stat, error) {
 func parseStat(data []byte) (stat, error) {
 	end := bytes.LastIndexByte(data, ')')
 	fields := bytes.Fields(data[end+1:])
-	const first, start = 3, 22 // the field after the command; that of the start time
+	const first, start = 3, 22 // field numbers of state and starttime
 	if end < 0 || len(fields) <= start-first {
 		return stat{}, fmt.Errorf("parse the status of a process: %q", data)
 	}
@@ -79,13 +76,13 @@ func parseStat(data []byte) (stat, error) {
 	return s, nil
 }
 
-// pids returns the processes of the machine.
+// pids lists all processes.
 func pids() ([]int, error) {
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = dir.Close() }() // nothing was written
+	defer func() { _ = dir.Close() }()
 	names, err := dir.Readdirnames(-1)
 	if err != nil {
 		return nil, err

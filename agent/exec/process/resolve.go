@@ -18,34 +18,33 @@ import (
 	"skep/template"
 )
 
-// resolved is what a task's spec comes to on this node.
+// resolved is a process spec resolved for this node.
 type resolved struct {
-	spec   *skep.ProcessSpec // templates expanded
-	data   template.Data
-	person person
-	env    environment
-	ports  []*api.PortConfig
-	path   string
-	dir    string
+	spec  *skep.ProcessSpec // templates expanded
+	data  template.Data
+	user  taskUser
+	env   environment
+	ports []*api.PortConfig
+	path  string
+	dir   string
 }
 
-// resolve expands the task's templates and finds user, directory and program.
-// Ports and files are those of held.
-func resolve(task *api.Task, spec *skep.ProcessSpec, deps exec.Dependencies, dir directory, held holdings) (*resolved, error) {
-	r := &resolved{data: template.New(task, deps.Node()), ports: numbered(model.HostPorts(task), held.Ports)}
+// resolve expands the task's templates and looks up its user, directory and program.
+func resolve(task *api.Task, spec *skep.ProcessSpec, deps exec.Dependencies, dir directory, held allocation) (*resolved, error) {
+	r := &resolved{data: template.New(task, deps.Node()), ports: withHostPorts(model.HostPorts(task), held.Ports)}
 	var err error
 	if r.spec, err = r.data.Process(spec); err != nil {
 		return nil, err
 	}
-	if r.person, err = findPerson(r.spec.GetUser()); err != nil {
+	if r.user, err = lookupTaskUser(r.spec.GetUser()); err != nil {
 		return nil, err
 	}
 	r.env.inherit()
-	if r.person.home != "" {
-		r.env.set("HOME", r.person.home)
-		r.env.set("USER", r.person.name)
+	if r.user.home != "" {
+		r.env.set("HOME", r.user.home)
+		r.env.set("USER", r.user.name)
 	}
-	r.env.identify(r.data)
+	r.env.setIdentity(r.data)
 	if held.Files != "" {
 		if len(spec.GetSecrets()) > 0 {
 			r.env.set("SKEP_SECRETS_DIR", filepath.Join(held.Files, secretsDir))
@@ -54,9 +53,9 @@ func resolve(task *api.Task, spec *skep.ProcessSpec, deps exec.Dependencies, dir
 			r.env.set("SKEP_CONFIGS_DIR", filepath.Join(held.Files, configsDir))
 		}
 	}
-	r.env.mount(task, deps)
-	r.env.publish(r.ports)
-	r.env.assign(task.GetAssignedGenericResources())
+	r.env.setVolumes(task, deps)
+	r.env.setPorts(r.ports)
+	r.env.setResources(task.GetAssignedGenericResources())
 	r.env = append(r.env, r.spec.GetEnv()...)
 
 	if r.dir, err = r.findDirectory(dir, held); err != nil {
@@ -68,7 +67,7 @@ func resolve(task *api.Task, spec *skep.ProcessSpec, deps exec.Dependencies, dir
 	return r, nil
 }
 
-func (r *resolved) findDirectory(dir directory, held holdings) (string, error) {
+func (r *resolved) findDirectory(dir directory, held allocation) (string, error) {
 	named := r.spec.GetDirectory()
 	if named == "" {
 		if held.Work != "" {
@@ -104,25 +103,25 @@ func findProgram(command, path, dir string) (string, error) {
 		}
 		return command, nil
 	}
-	var refused error
-	for _, place := range filepath.SplitList(path) {
-		if !filepath.IsAbs(place) {
-			continue // what is found must not depend on where the agent runs
+	var firstErr error
+	for _, entry := range filepath.SplitList(path) {
+		if !filepath.IsAbs(entry) {
+			continue // the result must not depend on the agent's working directory
 		}
-		candidate := filepath.Join(place, command)
+		candidate := filepath.Join(entry, command)
 		if _, err := os.Stat(candidate); err != nil {
-			continue // not there, or not for us
+			continue // missing or inaccessible
 		}
 		err := executable(candidate)
 		if err == nil {
 			return candidate, nil
 		}
-		if refused == nil {
-			refused = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
-	if refused != nil {
-		return "", refused
+	if firstErr != nil {
+		return "", firstErr
 	}
 	return "", fmt.Errorf("command %q not found in PATH (%s); install it on this node, give its full path, or place the task on a node that has it", command, path)
 }
@@ -144,17 +143,16 @@ func executable(path string) error {
 	return nil
 }
 
-// plan returns what the task's parent is to be told.
-func (r *resolved) plan(task *api.Task, dir directory, held holdings, logs logLimits) (plan, error) {
+func (r *resolved) shimConfig(task *api.Task, dir directory, held allocation, logs logLimits) (shimConfig, error) {
 	signal, err := signalOf(r.spec)
-	return plan{
+	return shimConfig{
 		Task:       task.GetId(),
 		Directory:  dir,
 		Path:       r.path,
 		Args:       append([]string{r.spec.GetCommand()}, r.spec.GetArgs()...),
 		Env:        r.env.list(),
 		Dir:        r.dir,
-		User:       r.person.account,
+		User:       r.user.account,
 		StopSignal: signal,
 		StopDelay:  r.spec.GetStopDelay().AsDuration(),
 		StopGrace:  durationOr(r.spec.GetStopGrace(), defaultGrace),
@@ -163,19 +161,18 @@ func (r *resolved) plan(task *api.Task, dir directory, held holdings, logs logLi
 	}, err
 }
 
-// command returns a command in the surroundings of the task. It ends with the
-// agent, should that be killed: nobody else would end it. (The kernel goes by the
-// thread that started it; the agent's threads end with the agent, as no goroutine
-// of it ends locked to one.)
+// command returns a probe command with the task's user, directory and environment. Pdeathsig kills
+// it if the agent dies. That signal is tied to the forking thread, which is safe because no
+// goroutine of the agent exits while locked to a thread.
 func (r *resolved) command(ctx context.Context, argv []string) *osexec.Cmd {
 	path, err := findProgram(argv[0], r.env.get("PATH"), r.dir)
 	if err != nil {
-		path = argv[0] // running it fails, and says so
+		path = argv[0] // let Run report the error
 	}
 	cmd := osexec.CommandContext(ctx, path, argv[1:]...)
 	cmd.Args[0] = argv[0]
 	cmd.Env = r.env.list()
 	cmd.Dir = r.dir
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: r.person.account.credential(), Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: r.user.account.credential(), Pdeathsig: syscall.SIGKILL}
 	return cmd
 }

@@ -12,81 +12,79 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// spawnTime bounds how long a parent may take to answer.
-const spawnTime = 30 * time.Second
+// spawnTimeout limits the wait for a shim's startReport.
+const spawnTimeout = 30 * time.Second
 
-// spawn starts the parent of a task, hands it what is taken, and returns its
-// report.
-func spawn(plan plan, taken []reservation) (report, error) {
+// spawn starts a shim, passes it the port reservations and returns its report.
+func spawn(config shimConfig, taken []reservation) (startReport, error) {
 	stdin, err := newPipe()
 	if err != nil {
-		return report{}, err
+		return startReport{}, err
 	}
 	defer stdin.close()
-	answer, err := newPipe()
+	reportPipe, err := newPipe()
 	if err != nil {
-		return report{}, err
+		return startReport{}, err
 	}
-	defer answer.close()
-	complaints, err := os.OpenFile(plan.Directory.path(errorFile), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	defer reportPipe.close()
+	errorLog, err := os.OpenFile(config.Directory.path(errorFile), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
-		return report{}, err
+		return startReport{}, err
 	}
-	defer func() { _ = complaints.Close() }()
+	defer func() { _ = errorLog.Close() }()
 
-	files := []*os.File{stdin.read, complaints, complaints, answer.write}
+	files := []*os.File{stdin.read, errorLog, errorLog, reportPipe.write}
 	for _, r := range taken {
 		if r.held != nil {
 			files = append(files, r.held)
-			plan.Reserved++
+			config.Reserved++
 		}
 	}
-	parent, err := os.StartProcess("/proc/self/exe", []string{parentName, plan.Task}, &os.ProcAttr{
+	shim, err := os.StartProcess("/proc/self/exe", []string{shimName, config.Task}, &os.ProcAttr{
 		Dir: "/",
-		// It stays small: it has next to nothing to compute or to collect.
+		// Minimize the shim's memory use.
 		Env:   []string{"GOMAXPROCS=1", "GOGC=25"},
 		Files: files,
 		Sys:   &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {
-		return report{}, fmt.Errorf("start the shim: %w", err)
+		return startReport{}, fmt.Errorf("start the shim: %w", err)
 	}
-	// Only the parent holds these ends from here on: that it is gone is an error of
-	// the other ends.
+	// Close the shim's ends, so that its exit causes EOF or EPIPE here.
 	_ = stdin.read.Close()
-	_ = answer.write.Close()
+	_ = reportPipe.write.Close()
 
-	deadline := time.Now().Add(spawnTime)
+	deadline := time.Now().Add(spawnTimeout)
 	_ = stdin.write.SetWriteDeadline(deadline)
-	_ = answer.read.SetReadDeadline(deadline)
-	err = json.NewEncoder(stdin.write).Encode(plan)
+	_ = reportPipe.read.SetReadDeadline(deadline)
+	err = json.NewEncoder(stdin.write).Encode(config)
 	_ = stdin.write.Close()
-	var r report
+	var r startReport
 	if err == nil {
-		err = json.NewDecoder(answer.read).Decode(&r)
+		err = json.NewDecoder(reportPipe.read).Decode(&r)
 	}
 	if err != nil {
-		err = errors.Join(fmt.Errorf("no response from the shim: %w", err), parent.Kill())
+		err = errors.Join(fmt.Errorf("no response from the shim: %w", err), shim.Kill())
 	}
 	if err != nil || r.Already || r.Error != "" {
-		_, waited := parent.Wait()
+		_, waited := shim.Wait()
 		if err == nil && r.Error != "" {
 			err = errors.New(r.Error)
 		} else if err != nil {
-			err = errors.Join(fmt.Errorf("%w%s", err, complaint(plan.Directory)), waited)
+			err = errors.Join(fmt.Errorf("%w%s", err, shimError(config.Directory)), waited)
 		}
 		return r, err
 	}
-	// Who waits for it does so through its identity.
-	_ = parent.Release()
+	// The caller waits for the shim through a pidfd.
+	_ = shim.Release()
 	return r, nil
 }
 
-// collect ends the existence of a child of this process that has ended.
-func collect(pid int) { _, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) }
+// reapChild reaps an exited child process.
+func reapChild(pid int) { _, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) }
 
-// complaint is what a parent said before it failed, if that can be told.
-func complaint(dir directory) string {
+// shimError returns the first line of the shim's stderr as an error suffix, or "".
+func shimError(dir directory) string {
 	data, _ := os.ReadFile(dir.path(errorFile))
 	text, _, _ := strings.Cut(string(data), "\n")
 	if text == "" {

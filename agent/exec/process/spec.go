@@ -17,13 +17,12 @@ import (
 	"skep/model"
 )
 
-// kind is that of a GenericRuntimeSpec that describes a process.
+// kind is the GenericRuntimeSpec kind of process tasks.
 const kind = "process"
 
 const defaultGrace = 10 * time.Second
 
-// decode returns the process that a task describes, or why it describes none
-// that could run anywhere.
+// decode extracts the task's process spec and runs the checks that do not depend on the node.
 func decode(task *api.Task) (*skep.ProcessSpec, error) {
 	generic := task.GetSpec().GetGeneric()
 	if generic.GetKind() != kind {

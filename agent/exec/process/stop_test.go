@@ -15,7 +15,7 @@ import (
 	"skep/agent/exec/exectest"
 )
 
-func TestStoppingSendsTheStopSignalFirst(t *testing.T) {
+func TestStopSignal(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{
 		"": "terminated", "SIGINT": "interrupt", "usr2": "user defined signal 2", "2": "interrupt",
@@ -32,7 +32,7 @@ func TestStoppingSendsTheStopSignalFirst(t *testing.T) {
 	}
 }
 
-func TestWhatIgnoresTheSignalIsKilledAfterItsGrace(t *testing.T) {
+func TestKillAfterGracePeriod(t *testing.T) {
 	t.Parallel()
 	spec := running("stubborn")
 	spec.StopGrace = durationpb.New(50 * time.Millisecond)
@@ -49,7 +49,7 @@ func TestWhatIgnoresTheSignalIsKilledAfterItsGrace(t *testing.T) {
 	wantExit(t, c.Wait(t.Context()), 137, "SIGKILL")
 }
 
-func TestTheStopDelayComesBeforeTheSignal(t *testing.T) {
+func TestStopDelay(t *testing.T) {
 	t.Parallel()
 	spec := running("signal")
 	spec.StopDelay = durationpb.New(60 * time.Millisecond)
@@ -64,7 +64,7 @@ func TestTheStopDelayComesBeforeTheSignal(t *testing.T) {
 	}
 }
 
-func TestTerminateAsksNobody(t *testing.T) {
+func TestTerminateSkipsGracePeriod(t *testing.T) {
 	t.Parallel()
 	spec := running("stubborn")
 	spec.StopGrace = durationpb.New(time.Hour)
@@ -77,7 +77,7 @@ func TestTerminateAsksNobody(t *testing.T) {
 }
 
 // A shell ends at once when it is asked to; what it started has the grace too.
-func TestTheWholeGroupHasTheGrace(t *testing.T) {
+func TestGracePeriodCoversProcessGroup(t *testing.T) {
 	t.Parallel()
 	fifo := filepath.Join(t.TempDir(), "fifo")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
@@ -104,7 +104,7 @@ func TestTheWholeGroupHasTheGrace(t *testing.T) {
 	wantExit(t, c.Wait(t.Context()), 143, "SIGTERM")
 }
 
-func TestNothingStaysBehind(t *testing.T) {
+func TestDescendantsAreKilled(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		args []string
@@ -159,7 +159,7 @@ func daemons(t *testing.T, output []string) []int {
 	return pids
 }
 
-func TestAKilledProcessIsNoticedAtOnce(t *testing.T) {
+func TestKilledProcessIsDetected(t *testing.T) {
 	t.Parallel()
 	c := start(t, newMachine(t).open(t), taskOf(newID(), running("run")), exectest.Dependencies{})
 	result := make(chan error)
@@ -170,7 +170,7 @@ func TestAKilledProcessIsNoticedAtOnce(t *testing.T) {
 	wantExit(t, <-result, 137, "SIGKILL")
 }
 
-func TestNoTaskOutlivesItsParent(t *testing.T) {
+func TestTaskDiesWithShim(t *testing.T) {
 	t.Parallel()
 	c := start(t, newMachine(t).open(t), taskOf(newID(), running("run")), exectest.Dependencies{})
 	pid := pidOf(t, c)
@@ -193,7 +193,7 @@ func TestNoTaskOutlivesItsParent(t *testing.T) {
 
 // Children that the process left in its session are found although neither their
 // parent nor the task's is there any more.
-func TestWhatAKilledParentLeavesIsSwept(t *testing.T) {
+func TestSweepAfterShimCrash(t *testing.T) {
 	t.Parallel()
 	fifo := filepath.Join(t.TempDir(), "fifo")
 	c := start(t, newMachine(t).open(t), taskOf(newID(), running("slow-child", fifo)), exectest.Dependencies{})

@@ -10,15 +10,14 @@ import (
 	"time"
 )
 
-// sweepTime bounds how long a killed process may take to disappear.
-const sweepTime = 5 * time.Second
+// sweepTimeout limits the wait for killed processes to exit.
+const sweepTimeout = 5 * time.Second
 
-// sweep kills what a task left whose parent is dead: what is in the session of
-// its process, and what carries its ID in its environment. It returns when there
-// is nothing of that kind.
+// sweep kills the remaining processes of a task whose shim has died, and waits for them. It finds
+// them by session ID and by taskVariable in their environment.
 func sweep(task string, process identity) error {
 	marker := []byte(taskVariable + "=" + task)
-	deadline := time.Now().Add(sweepTime)
+	deadline := time.Now().Add(sweepTimeout)
 	for {
 		left, err := leftovers(marker, process)
 		if err != nil || len(left) == 0 {
@@ -39,13 +38,13 @@ func sweep(task string, process identity) error {
 	}
 }
 
-// leftovers returns handles of the living processes of a task.
-func leftovers(marker []byte, process identity) ([]*handle, error) {
+// leftovers returns pidfds for the live processes of a task.
+func leftovers(marker []byte, process identity) ([]*pidfd, error) {
 	all, err := pids()
 	if err != nil {
 		return nil, err
 	}
-	var found []*handle
+	var found []*pidfd
 	for _, pid := range all {
 		if pid == os.Getpid() {
 			continue
@@ -54,8 +53,8 @@ func leftovers(marker []byte, process identity) ([]*handle, error) {
 		if err != nil || !belongs(pid, s, marker, process) {
 			continue
 		}
-		// Asked again with the process in hand: the pid may have changed owners.
-		h, err := open(identity{Pid: pid, Start: s.start})
+		// openPidfd rechecks the start time, in case the PID was just reused.
+		h, err := openPidfd(identity{Pid: pid, Start: s.start})
 		if err == nil {
 			found = append(found, h)
 		}
@@ -63,8 +62,8 @@ func leftovers(marker []byte, process identity) ([]*handle, error) {
 	return found, nil
 }
 
-// belongs reports whether a process is the task's. The session of process is a
-// proof only for what started after it: before, the number was another's.
+// belongs reports whether pid is part of the task. A matching session ID counts only if pid
+// started after the task's process, because IDs are reused.
 func belongs(pid int, s stat, marker []byte, process identity) bool {
 	if s.state == 'Z' {
 		return false
@@ -74,7 +73,7 @@ func belongs(pid int, s stat, marker []byte, process identity) bool {
 	}
 	environ, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
 	if err != nil {
-		return false // it is another user's, or has ended
+		return false // exited, or owned by another user
 	}
 	for variable := range bytes.SplitSeq(environ, []byte{0}) {
 		if bytes.Equal(variable, marker) {

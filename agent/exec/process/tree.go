@@ -6,11 +6,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// killTree kills what is left below this process, which is the subreaper of it
-// all, and returns when nothing is. reaped is told of every process that ended.
+// killTree kills all descendants of this process, which must be a subreaper, and calls reaped for
+// each.
 //
-// Only children are killed: their pids cannot be used again before they are
-// reaped here. Grandchildren become children when their parents are dead.
+// It only signals direct children, whose PIDs cannot be reused before they are reaped here.
+// Grandchildren become children as their parents die.
 func killTree(reaped func(pid int, status unix.WaitStatus)) error {
 	for {
 		found, err := killChildren()
@@ -19,7 +19,7 @@ func killTree(reaped func(pid int, status unix.WaitStatus)) error {
 		}
 		options := 0
 		if found == 0 {
-			options = unix.WNOHANG // a child that was just born: look again
+			options = unix.WNOHANG // the scan may have missed a new child, so do not block
 		}
 		var status unix.WaitStatus
 		pid, err := unix.Wait4(-1, &status, options, nil)
@@ -44,7 +44,7 @@ func killChildren() (found int, err error) {
 	for _, pid := range all {
 		s, err := readStat(pid)
 		if err != nil || s.ppid != self {
-			continue // not ours, or ended in the meantime
+			continue
 		}
 		found++
 		if err := unix.Kill(pid, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {

@@ -10,48 +10,48 @@ import (
 	"strings"
 )
 
-// person is who a task's process runs as.
-type person struct {
-	// account is nil for the agent's own.
+// taskUser is the user that a task runs as.
+type taskUser struct {
+	// account is nil if the task runs as the agent's user.
 	account *account
 	name    string
 	home    string
 }
 
-// findPerson reads "user" or "user:group", each by name or number. The agent's
-// own user needs no right to switch.
-func findPerson(text string) (person, error) {
+// lookupTaskUser resolves "user" or "user:group", each a name or number. Switching to another user
+// requires root.
+func lookupTaskUser(text string) (taskUser, error) {
 	if text == "" {
-		return person{}, nil
+		return taskUser{}, nil
 	}
 	name, group, grouped := strings.Cut(text, ":")
 	found, err := findUser(name)
 	if err != nil {
-		return person{}, err
+		return taskUser{}, err
 	}
-	p := person{account: &account{}}
+	p := taskUser{account: &account{}}
 	if found == nil {
 		if !grouped {
-			return person{}, fmt.Errorf("user %s has no passwd entry on this node, so its group is unknown; name a group too, as in %s:%s", name, name, name)
+			return taskUser{}, fmt.Errorf("user %s has no passwd entry on this node, so its group is unknown; name a group too, as in %s:%s", name, name, name)
 		}
-		if p.account.UID, err = number(name); err != nil {
-			return person{}, err
+		if p.account.UID, err = parseID(name); err != nil {
+			return taskUser{}, err
 		}
 	} else {
 		p.name, p.home = found.Username, found.HomeDir
-		if p.account.UID, err = number(found.Uid); err != nil {
-			return person{}, err
+		if p.account.UID, err = parseID(found.Uid); err != nil {
+			return taskUser{}, err
 		}
-		if p.account.GID, err = number(found.Gid); err != nil {
-			return person{}, err
+		if p.account.GID, err = parseID(found.Gid); err != nil {
+			return taskUser{}, err
 		}
 		if p.account.Groups, err = groupsOf(found); err != nil {
-			return person{}, err
+			return taskUser{}, err
 		}
 	}
 	if grouped {
 		if p.account.GID, err = findGroup(group); err != nil {
-			return person{}, err
+			return taskUser{}, err
 		}
 		p.account.Groups = []uint32{p.account.GID}
 	}
@@ -59,18 +59,18 @@ func findPerson(text string) (person, error) {
 	if own {
 		p.account = nil
 	} else if os.Geteuid() != 0 {
-		return person{}, fmt.Errorf("cannot run as %s: swarmd on this node does not run as root; leave the user out, or run swarmd as root", text)
+		return taskUser{}, fmt.Errorf("cannot run as %s: swarmd on this node does not run as root; leave the user out, or run swarmd as root", text)
 	}
 	return p, nil
 }
 
-// findUser returns nil for a number without an entry.
+// findUser returns nil for a numeric ID without a passwd entry.
 func findUser(text string) (*user.User, error) {
 	found, err := user.Lookup(text)
 	if err == nil {
 		return found, nil
 	}
-	if _, parsed := number(text); parsed != nil {
+	if _, parsed := parseID(text); parsed != nil {
 		return nil, fmt.Errorf("no user %q on this node; create it, or name another", text)
 	}
 	found, err = user.LookupId(text)
@@ -85,9 +85,9 @@ func findUser(text string) (*user.User, error) {
 
 func findGroup(text string) (uint32, error) {
 	if found, err := user.LookupGroup(text); err == nil {
-		return number(found.Gid)
+		return parseID(found.Gid)
 	}
-	gid, err := number(text)
+	gid, err := parseID(text)
 	if err != nil {
 		return 0, fmt.Errorf("no group %q on this node; create it, or name another", text)
 	}
@@ -101,7 +101,7 @@ func groupsOf(u *user.User) ([]uint32, error) {
 	}
 	groups := make([]uint32, 0, len(ids))
 	for _, id := range ids {
-		gid, err := number(id)
+		gid, err := parseID(id)
 		if err != nil {
 			return nil, err
 		}
@@ -111,13 +111,13 @@ func groupsOf(u *user.User) ([]uint32, error) {
 	return groups, nil
 }
 
-func number(text string) (uint32, error) {
+func parseID(text string) (uint32, error) {
 	n, err := strconv.ParseUint(text, 10, 32)
 	return uint32(n), err
 }
 
-// own gives the file or directory to the person.
-func (p person) own(path string) error {
+// chown makes the user the owner of path.
+func (p taskUser) chown(path string) error {
 	if p.account == nil {
 		return nil
 	}

@@ -9,22 +9,22 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// controller makes volumes and says which nodes may use them.
+// controller implements the CSI Controller service.
 type controller struct {
 	csi.UnimplementedControllerServer
 	*driver
 }
 
 func (c controller) ControllerGetCapabilities(context.Context, *csi.ControllerGetCapabilitiesRequest) (*csi.ControllerGetCapabilitiesResponse, error) {
-	answer := &csi.ControllerGetCapabilitiesResponse{}
+	response := &csi.ControllerGetCapabilitiesResponse{}
 	for _, call := range []csi.ControllerServiceCapability_RPC_Type{
 		csi.ControllerServiceCapability_RPC_CREATE_DELETE_VOLUME, csi.ControllerServiceCapability_RPC_PUBLISH_UNPUBLISH_VOLUME,
 	} {
-		answer.Capabilities = append(answer.Capabilities, &csi.ControllerServiceCapability{
+		response.Capabilities = append(response.Capabilities, &csi.ControllerServiceCapability{
 			Type: &csi.ControllerServiceCapability_Rpc{Rpc: &csi.ControllerServiceCapability_RPC{Type: call}},
 		})
 	}
-	return answer, nil
+	return response, nil
 }
 
 func (c controller) CreateVolume(_ context.Context, r *csi.CreateVolumeRequest) (*csi.CreateVolumeResponse, error) {
@@ -35,8 +35,8 @@ func (c controller) CreateVolume(_ context.Context, r *csi.CreateVolumeRequest) 
 		return nil, err
 	}
 	volume := &csi.Volume{VolumeId: r.GetName()}
-	if place := c.place(); place != nil {
-		volume.AccessibleTopology = []*csi.Topology{place}
+	if topology := c.topology(); topology != nil {
+		volume.AccessibleTopology = []*csi.Topology{topology}
 	}
 	return &csi.CreateVolumeResponse{Volume: volume}, nil
 }

@@ -1,3 +1,3 @@
-// Package driver is the storage driver csi-dir: what every driver has to do, with directories and links. The
-// comment of the command says how its directories are laid out. Calls may come at once and repeatedly.
+// Package driver implements the csi-dir driver. The command's documentation describes
+// the directory layout. All calls are idempotent and may run concurrently.
 package driver

@@ -12,14 +12,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// driver is what both sides know, and says what the driver is.
+// driver holds the shared configuration and implements the CSI Identity service.
 type driver struct {
 	csi.UnimplementedIdentityServer
 	data, node string
 	shared     bool
 }
 
-// volume is the directory of a volume, link where a node finds it. IDs are names of directories.
+// volume returns a volume's directory, and link the symlink through which a node reaches it.
 func (d *driver) volume(id string) string     { return filepath.Join(d.data, "volumes", id) }
 func (d *driver) link(node, id string) string { return filepath.Join(d.data, "nodes", node, id) }
 
@@ -41,26 +41,26 @@ func (d *driver) Probe(context.Context, *csi.ProbeRequest) (*csi.ProbeResponse, 
 }
 
 func (d *driver) GetPluginCapabilities(context.Context, *csi.GetPluginCapabilitiesRequest) (*csi.GetPluginCapabilitiesResponse, error) {
-	answer := &csi.GetPluginCapabilitiesResponse{}
+	response := &csi.GetPluginCapabilitiesResponse{}
 	for _, service := range []csi.PluginCapability_Service_Type{
 		csi.PluginCapability_Service_CONTROLLER_SERVICE, csi.PluginCapability_Service_VOLUME_ACCESSIBILITY_CONSTRAINTS,
 	} {
-		answer.Capabilities = append(answer.Capabilities, &csi.PluginCapability{
+		response.Capabilities = append(response.Capabilities, &csi.PluginCapability{
 			Type: &csi.PluginCapability_Service_{Service: &csi.PluginCapability_Service{Type: service}},
 		})
 	}
-	return answer, nil
+	return response, nil
 }
 
-// place is where the volumes of this machine can be used; nil is everywhere.
-func (d *driver) place() *csi.Topology {
+// topology returns where this machine's volumes are accessible; nil means everywhere.
+func (d *driver) topology() *csi.Topology {
 	if d.shared {
 		return nil
 	}
 	return &csi.Topology{Segments: map[string]string{"csi-dir.skep.example/node": d.node}}
 }
 
-// link makes path lead to a directory. It may do so already.
+// link idempotently creates a symlink at path.
 func link(to, path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err

@@ -9,24 +9,25 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// nodeSide brings volumes to the tasks of this node.
-type nodeSide struct {
+// nodeService implements the CSI Node service.
+type nodeService struct {
 	csi.UnimplementedNodeServer
 	*driver
 }
 
-func (n nodeSide) NodeGetInfo(context.Context, *csi.NodeGetInfoRequest) (*csi.NodeGetInfoResponse, error) {
-	return &csi.NodeGetInfoResponse{NodeId: n.node, AccessibleTopology: n.place()}, nil
+func (n nodeService) NodeGetInfo(context.Context, *csi.NodeGetInfoRequest) (*csi.NodeGetInfoResponse, error) {
+	return &csi.NodeGetInfoResponse{NodeId: n.node, AccessibleTopology: n.topology()}, nil
 }
 
-func (n nodeSide) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesRequest) (*csi.NodeGetCapabilitiesResponse, error) {
+func (n nodeService) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesRequest) (*csi.NodeGetCapabilitiesResponse, error) {
 	return &csi.NodeGetCapabilitiesResponse{Capabilities: []*csi.NodeServiceCapability{{
 		Type: &csi.NodeServiceCapability_Rpc{Rpc: &csi.NodeServiceCapability_RPC{Type: csi.NodeServiceCapability_RPC_STAGE_UNSTAGE_VOLUME}},
 	}}}, nil
 }
 
-// NodeStageVolume is where a driver would make a file system and mount it, once for all tasks of the node.
-func (n nodeSide) NodeStageVolume(_ context.Context, r *csi.NodeStageVolumeRequest) (*csi.NodeStageVolumeResponse, error) {
+// NodeStageVolume only checks that the volume is attached. A block storage driver would format and
+// mount it here, once per node.
+func (n nodeService) NodeStageVolume(_ context.Context, r *csi.NodeStageVolumeRequest) (*csi.NodeStageVolumeResponse, error) {
 	if err := checkNames(r.GetVolumeId()); err != nil {
 		return nil, err
 	}
@@ -36,17 +37,17 @@ func (n nodeSide) NodeStageVolume(_ context.Context, r *csi.NodeStageVolumeReque
 	return &csi.NodeStageVolumeResponse{}, nil
 }
 
-func (n nodeSide) NodeUnstageVolume(context.Context, *csi.NodeUnstageVolumeRequest) (*csi.NodeUnstageVolumeResponse, error) {
+func (n nodeService) NodeUnstageVolume(context.Context, *csi.NodeUnstageVolumeRequest) (*csi.NodeUnstageVolumeResponse, error) {
 	return &csi.NodeUnstageVolumeResponse{}, nil
 }
 
-func (n nodeSide) NodePublishVolume(_ context.Context, r *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {
+func (n nodeService) NodePublishVolume(_ context.Context, r *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {
 	if err := checkNames(r.GetVolumeId()); err != nil {
 		return nil, err
 	}
 	return &csi.NodePublishVolumeResponse{}, link(n.link(n.node, r.GetVolumeId()), r.GetTargetPath())
 }
 
-func (n nodeSide) NodeUnpublishVolume(_ context.Context, r *csi.NodeUnpublishVolumeRequest) (*csi.NodeUnpublishVolumeResponse, error) {
+func (n nodeService) NodeUnpublishVolume(_ context.Context, r *csi.NodeUnpublishVolumeRequest) (*csi.NodeUnpublishVolumeResponse, error) {
 	return &csi.NodeUnpublishVolumeResponse{}, unlink(r.GetTargetPath())
 }

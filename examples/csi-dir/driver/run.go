@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Run is the command with its arguments. It serves until ctx ends.
+// Run parses the command line and serves CSI until ctx is done.
 func Run(ctx context.Context, args []string, out io.Writer) error {
-	hostname, _ := os.Hostname() // --node says it where there is none
+	hostname, _ := os.Hostname() // on error, --node is required
 	flags := flag.NewFlagSet("csi-dir", flag.ContinueOnError)
 	socket := flags.String("socket", "", "Unix socket `FILE` to listen on; NAME.sock defines the driver NAME")
 	data := flags.String("data", "", "directory `DIR` that holds the volumes")
@@ -33,7 +33,7 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	d := &driver{data: dir, node: *node, shared: *shared}
-	if left, err := os.Lstat(*socket); err == nil && left.Mode().Type() == fs.ModeSocket { // by one that was killed
+	if info, err := os.Lstat(*socket); err == nil && info.Mode().Type() == fs.ModeSocket { // stale socket
 		if err := unlink(*socket); err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 	server := grpc.NewServer()
 	csi.RegisterIdentityServer(server, d)
 	csi.RegisterControllerServer(server, controller{driver: d})
-	csi.RegisterNodeServer(server, nodeSide{driver: d})
+	csi.RegisterNodeServer(server, nodeService{driver: d})
 	defer context.AfterFunc(ctx, server.GracefulStop)()
 	fmt.Fprintf(out, "csi-dir listening on %s\n", *socket)
 	return server.Serve(listener)

@@ -9,7 +9,7 @@ import (
 )
 
 // Who mixes up --socket and --data keeps what is there.
-func TestOnlyASocketMakesRoomForTheSocket(t *testing.T) {
+func TestOnlyStaleSocketIsReplaced(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "dear")

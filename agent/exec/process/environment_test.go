@@ -18,7 +18,7 @@ import (
 	"skep/api/skep"
 )
 
-func TestAProcessIsToldWhatItIs(t *testing.T) {
+func TestTaskEnvironment(t *testing.T) {
 	t.Parallel()
 	spec := running("environ", "{{.Service.Name}}.{{.Task.Slot}}@{{.Node.Hostname}}")
 	spec.Env = []string{"GREETING=hello from {{.Task.ID}}", "LANG=tlh", "PORT_ADMIN=7"}
@@ -64,7 +64,7 @@ func TestAProcessIsToldWhatItIs(t *testing.T) {
 	)
 }
 
-func TestNothingElseOfTheAgentsEnvironmentIsPassedOn(t *testing.T) {
+func TestAgentEnvironmentIsNotLeaked(t *testing.T) {
 	t.Setenv("SWARM_UNLOCK_KEY", "secret")
 	c := start(t, newMachine(t).open(t), taskOf(newID(), running("environ")), exectest.Dependencies{})
 	for _, line := range lines(t, c, "") {
@@ -76,7 +76,7 @@ func TestNothingElseOfTheAgentsEnvironmentIsPassedOn(t *testing.T) {
 	}
 }
 
-func TestTwoTasksNeverGetTheSamePort(t *testing.T) {
+func TestDynamicPortsAreUnique(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	behaviour := exectest.Behaviour{Port: true}
@@ -99,7 +99,7 @@ func TestTwoTasksNeverGetTheSamePort(t *testing.T) {
 	}
 }
 
-func TestSecretsAndConfigsAreFilesWhileTheTaskRuns(t *testing.T) {
+func TestSecretAndConfigFiles(t *testing.T) {
 	t.Parallel()
 	spec := running("files")
 	spec.Secrets = []*skep.FileReference{
@@ -156,7 +156,7 @@ func directoryOf(t *testing.T, output []string, suffix string) string {
 	return ""
 }
 
-func TestSecretsGoWhenTheTaskEndsWithoutAnAgentOrParent(t *testing.T) {
+func TestSecretsRemovedAfterCrash(t *testing.T) {
 	t.Parallel()
 	spec := running("files")
 	spec.Secrets = []*skep.FileReference{{Id: "s1", Name: "password"}}
@@ -182,7 +182,7 @@ func TestSecretsGoWhenTheTaskEndsWithoutAnAgentOrParent(t *testing.T) {
 	}
 }
 
-func TestASecretThatMayStillArriveIsWaitedFor(t *testing.T) {
+func TestPendingSecretIsTemporary(t *testing.T) {
 	t.Parallel()
 	spec := running("files")
 	spec.Secrets = []*skep.FileReference{{Id: "s1", Name: "password"}}
@@ -206,7 +206,7 @@ func (late) Secret(string) (*api.Secret, error) {
 	return nil, exec.Temporary(errors.New("it has not arrived"))
 }
 
-func TestATaskWaitsForItsVolumesAndIsToldWhereTheyAre(t *testing.T) {
+func TestVolumeEnvironment(t *testing.T) {
 	t.Parallel()
 	task := taskOf(newID(), running("environ"))
 	task.Volumes = []*api.VolumeAttachment{{Id: "v1", Target: "web-data"}}
@@ -232,7 +232,7 @@ func TestATaskWaitsForItsVolumesAndIsToldWhereTheyAre(t *testing.T) {
 }
 
 // Without the right to switch users the task is refused with what to do.
-func TestATaskRunsAsTheUserThatItNames(t *testing.T) {
+func TestTaskUser(t *testing.T) {
 	t.Parallel()
 	own, err := user.Current()
 	if err != nil {
@@ -264,7 +264,7 @@ func TestATaskRunsAsTheUserThatItNames(t *testing.T) {
 			continue
 		}
 		// The binary of this test may lie where another user cannot reach it.
-		if verb == exec.Start && strings.Contains(out.Err.Error(), "its user needs the right to execute it") {
+		if verb == exec.Start && strings.Contains(out.Err.Error(), "needs permission to execute") {
 			return
 		}
 		t.Fatalf("%v: %v", verb, out.Err)
@@ -276,7 +276,7 @@ func TestATaskRunsAsTheUserThatItNames(t *testing.T) {
 	}
 }
 
-func TestWhatCannotRunIsRefusedBeforeItStarts(t *testing.T) {
+func TestPrepareErrors(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	plain := filepath.Join(dir, "plain")
@@ -298,10 +298,10 @@ func TestWhatCannotRunIsRefusedBeforeItStarts(t *testing.T) {
 		"no group \"nosuchgroup\" on this node":     with(func(s *skep.ProcessSpec) { s.User = "0:nosuchgroup" }),
 		"no directory /no/such/dir on this node":    with(func(s *skep.ProcessSpec) { s.Directory = "/no/such/dir" }),
 		"is not absolute; begin it with a slash":    with(func(s *skep.ProcessSpec) { s.Directory = "relative" }),
-		plain + " is not a directory":                  with(func(s *skep.ProcessSpec) { s.Directory = plain }),
+		plain + " is not a directory":               with(func(s *skep.ProcessSpec) { s.Directory = plain }),
 		"argument 3: expand":                        with(func(s *skep.ProcessSpec) { s.Args = append(s.Args, "{{.Nothing}}") }),
-		"secret nosecret not found":   with(func(s *skep.ProcessSpec) { s.Secrets = []*skep.FileReference{{Id: "nosecret", Name: "x"}} }),
-		"config noconfig not found":   with(func(s *skep.ProcessSpec) { s.Configs = []*skep.FileReference{{Id: "noconfig", Name: "x"}} }),
+		"secret nosecret not found":                 with(func(s *skep.ProcessSpec) { s.Secrets = []*skep.FileReference{{Id: "nosecret", Name: "x"}} }),
+		"config noconfig not found":                 with(func(s *skep.ProcessSpec) { s.Configs = []*skep.FileReference{{Id: "noconfig", Name: "x"}} }),
 	} {
 		c := control(t, newMachine(t).open(t), taskOf(newID(), spec), exectest.Dependencies{})
 		err := c.Prepare(t.Context())
@@ -311,7 +311,7 @@ func TestWhatCannotRunIsRefusedBeforeItStarts(t *testing.T) {
 	}
 }
 
-func TestWhatDescribesNoProcessHasNoController(t *testing.T) {
+func TestInvalidSpec(t *testing.T) {
 	t.Parallel()
 	e := newMachine(t).open(t)
 	with := func(change func(*skep.ProcessSpec)) *api.Task {
@@ -324,12 +324,12 @@ func TestWhatDescribesNoProcessHasNoController(t *testing.T) {
 		"unsupported runtime (none)":    {Id: "a"},
 		`unsupported runtime "plugin"`:  {Id: "a", Spec: &api.TaskSpec{Runtime: &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: "plugin"}}}},
 		"decode the process spec":       {Id: "a", Spec: &api.TaskSpec{Runtime: &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: "process"}}}},
-		"not a valid directory name":            {Id: "../etc"},
+		"not a valid directory name":    {Id: "../etc"},
 		"has no command":                with(func(s *skep.ProcessSpec) { s.Command = "" }),
 		"contains a zero byte":          with(func(s *skep.ProcessSpec) { s.Args = []string{"a\x00b"} }),
-		`unknown signal "SIGNOTHING"`:        with(func(s *skep.ProcessSpec) { s.StopSignal = "SIGNOTHING" }),
-		"invalid target":       with(func(s *skep.ProcessSpec) { s.Secrets = []*skep.FileReference{{Target: "../x"}} }),
-		"duplicate target":     with(func(s *skep.ProcessSpec) { s.Configs = []*skep.FileReference{{Target: "x"}, {Name: "./x"}} }),
+		`unknown signal "SIGNOTHING"`:   with(func(s *skep.ProcessSpec) { s.StopSignal = "SIGNOTHING" }),
+		"invalid target":                with(func(s *skep.ProcessSpec) { s.Secrets = []*skep.FileReference{{Target: "../x"}} }),
+		"duplicate target":              with(func(s *skep.ProcessSpec) { s.Configs = []*skep.FileReference{{Target: "x"}, {Name: "./x"}} }),
 		"has no port to probe": with(func(s *skep.ProcessSpec) {
 			s.Health = &skep.HealthCheck{Probe: &skep.HealthCheck_Tcp{Tcp: &skep.TCPProbe{}}}
 		}),
@@ -346,7 +346,7 @@ func TestWhatDescribesNoProcessHasNoController(t *testing.T) {
 	}
 }
 
-func TestAProgramThatTheKernelRefusesSaysSo(t *testing.T) {
+func TestExecErrors(t *testing.T) {
 	t.Parallel()
 	script := filepath.Join(t.TempDir(), "script")
 	for content, want := range map[string]string{
@@ -372,7 +372,7 @@ func TestAProgramThatTheKernelRefusesSaysSo(t *testing.T) {
 	}
 }
 
-func TestTheNodeSaysWhatItOffers(t *testing.T) {
+func TestDescribe(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.config.Hostname, m.config.Version = "named", "v1"
@@ -394,7 +394,7 @@ func TestTheNodeSaysWhatItOffers(t *testing.T) {
 	}
 }
 
-func TestAnExecutorNeedsADirectoryThatItCanMake(t *testing.T) {
+func TestNewWithInvalidDirectory(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {

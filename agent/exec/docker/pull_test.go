@@ -83,7 +83,7 @@ func (r *registry) prepare(t *testing.T, config docker.Config, spec *api.Contain
 	return c.Prepare(t.Context())
 }
 
-func TestAPullCarriesTheCredentialsOfItsService(t *testing.T) {
+func TestPullSendsCredentials(t *testing.T) {
 	t.Parallel()
 	r := &registry{images: map[string]string{}}
 	if err := r.prepare(t, docker.Config{}, &api.ContainerSpec{Image: "web", PullOptions: &api.ContainerSpec_PullOptions{RegistryAuth: "e30="}}); err != nil {
@@ -94,7 +94,7 @@ func TestAPullCarriesTheCredentialsOfItsService(t *testing.T) {
 	}
 }
 
-func TestWhatWasPulledAndNobodyUsesIsRemoved(t *testing.T) {
+func TestUnusedImagesArePruned(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "images")
 	r := &registry{images: map[string]string{"docker.io/library/own": "sha256:own"}, needed: map[string]bool{"sha256:2": true}}
@@ -129,7 +129,7 @@ func TestWhatWasPulledAndNobodyUsesIsRemoved(t *testing.T) {
 	}
 }
 
-func TestAnEngineThatDoesNotAnswerIsWaitedFor(t *testing.T) {
+func TestUnreachableEngineIsTemporary(t *testing.T) {
 	t.Parallel()
 	e, err := docker.New(docker.Config{Host: "unix://" + filepath.Join(t.TempDir(), "none"), Node: "n1"})
 	if err != nil {

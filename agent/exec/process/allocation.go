@@ -5,9 +5,8 @@ import (
 	"os"
 )
 
-// release gives back what a task holds outside its directory while it runs. Its
-// own working directory stays until it is removed.
-func (h holdings) release() error {
+// release frees the resources that a task needs only while it runs.
+func (h allocation) release() error {
 	var errs []error
 	if h.Files != "" {
 		errs = append(errs, os.RemoveAll(h.Files))
@@ -15,8 +14,8 @@ func (h holdings) release() error {
 	return errors.Join(append(errs, removeCgroups(h.Cgroups))...)
 }
 
-// remove gives back the rest.
-func (h holdings) remove() error {
+// remove frees all resources, including the working directory.
+func (h allocation) remove() error {
 	if h.Work == "" {
 		return h.release()
 	}

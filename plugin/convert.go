@@ -6,7 +6,7 @@ import (
 	"skep/api"
 )
 
-// capability is an access mode in the words of drivers.
+// capability converts an access mode to a CSI volume capability.
 func capability(m *api.VolumeAccessMode) *csi.VolumeCapability {
 	c := &csi.VolumeCapability{AccessMode: &csi.VolumeCapability_AccessMode{Mode: mode(m)}}
 	if m.GetBlock() != nil {
@@ -19,13 +19,13 @@ func capability(m *api.VolumeAccessMode) *csi.VolumeCapability {
 	return c
 }
 
-// mode leaves out what drivers do not tell apart: how many tasks of one node write.
+// mode converts scope and sharing. These CSI modes do not count writers within a node.
 func mode(m *api.VolumeAccessMode) csi.VolumeCapability_AccessMode_Mode {
 	single := m.GetScope() == api.VolumeAccessMode_SINGLE_NODE
 	switch sharing := m.GetSharing(); {
 	case single && sharing == api.VolumeAccessMode_READ_ONLY:
 		return csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY
-	case single, sharing == api.VolumeAccessMode_NONE: // one task is on one node
+	case single, sharing == api.VolumeAccessMode_NONE: // a single task implies a single node
 		return csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER
 	case sharing == api.VolumeAccessMode_READ_ONLY:
 		return csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY
@@ -35,12 +35,11 @@ func mode(m *api.VolumeAccessMode) csi.VolumeCapability_AccessMode_Mode {
 	return csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER
 }
 
-// readOnly reports whether nobody writes.
 func readOnly(m *api.VolumeAccessMode) bool { return m.GetSharing() == api.VolumeAccessMode_READ_ONLY }
 
-func toDriver(places []*api.Topology) []*csi.Topology {
+func csiTopologies(topology []*api.Topology) []*csi.Topology {
 	var out []*csi.Topology
-	for _, p := range places {
+	for _, p := range topology {
 		out = append(out, &csi.Topology{Segments: p.GetSegments()})
 	}
 	return out

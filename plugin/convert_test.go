@@ -8,7 +8,7 @@ import (
 	"skep/api"
 )
 
-func TestWhoMayUseAVolumeInTheWordsOfDrivers(t *testing.T) {
+func TestAccessModeConversion(t *testing.T) {
 	t.Parallel()
 	const single, multi = api.VolumeAccessMode_SINGLE_NODE, api.VolumeAccessMode_MULTI_NODE
 	for _, test := range []struct {

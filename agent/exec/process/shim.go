@@ -1,0 +1,341 @@
+package process
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/signal"
+	"runtime"
+	"runtime/debug"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// shimName is the shim's argv[0] and its name in ps.
+const shimName = "skep-task"
+
+// Signals from the agent to a shim: stop the task gracefully, or kill it.
+const (
+	signalStop = syscall.SIGTERM
+	signalKill = syscall.SIGUSR1
+)
+
+// reportFD is the descriptor on which a shim writes its startReport.
+const reportFD = 3
+
+// IsParent reports whether this process was started as a task's shim. Every binary that creates an
+// Executor must check it at the top of main:
+//
+//	if process.IsParent() {
+//		os.Exit(process.ParentMain())
+//	}
+func IsParent() bool { return len(os.Args) == 2 && os.Args[0] == shimName }
+
+// ParentMain runs the shim until all of the task's processes have exited. It returns the shim's
+// own exit status.
+func ParentMain() int {
+	// PR_SET_PDEATHSIG fires when the forking thread exits, so that thread must stay alive.
+	runtime.LockOSThread()
+	if err := runShim(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return 0
+}
+
+func runShim() error {
+	// Install handlers first so that no signal is lost. Unwanted signals are caught rather than
+	// ignored, because the task would inherit SIG_IGN. SIGCHLD has its own channel so that it
+	// cannot crowd out a stop request.
+	children, requests := make(chan os.Signal, 1), make(chan os.Signal, 16)
+	signal.Notify(children, syscall.SIGCHLD)
+	signal.Notify(requests, signalStop, signalKill, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR2)
+	unix.CloseOnExec(reportFD)
+	reportPipe := os.NewFile(reportFD, "report")
+
+	var config shimConfig
+	if err := json.NewDecoder(os.Stdin).Decode(&config); err != nil {
+		return fmt.Errorf("read shim configuration: %w; only swarmd should start this program", err)
+	}
+	for n := range config.Reserved {
+		unix.CloseOnExec(reportFD + 1 + n) // held until the shim exits
+	}
+	p := &shim{config: config, logs: &logWriter{dir: config.Directory, limits: config.Logs}}
+	result := p.begin()
+	err := errors.Join(json.NewEncoder(reportPipe).Encode(result), reportPipe.Close())
+	if result.Already || result.Error != "" {
+		return err
+	}
+	// A failed report is not fatal: a restarted agent reads run.json.
+	debug.FreeOSMemory()
+	p.watch(children, requests)
+	return p.finish()
+}
+
+// shim supervises the process of one task.
+type shim struct {
+	config shimConfig
+	logs   *logWriter
+	copy   sync.WaitGroup
+	pipe   []*os.File
+
+	lock     *os.File
+	pid      int
+	status   unix.WaitStatus
+	exitedAt time.Time // zero while the process runs
+	stage    stage
+}
+
+// stage is the progress of a stop request.
+type stage uint8
+
+const (
+	running   stage = iota
+	delayed         // waiting for the stop delay
+	signalled       // stop signal sent, waiting for the grace period
+	killed
+)
+
+// begin locks the task, starts its process and writes run.json.
+func (p *shim) begin() startReport {
+	already, err := p.acquireLock()
+	if already || err != nil {
+		return reportOf(runRecord{}, already, err)
+	}
+	var run runRecord
+	if err := p.prepare(&run); err != nil {
+		return reportOf(run, false, err)
+	}
+	// Write run.json before forking, so that no process exists without a record of its shim.
+	err = p.config.Directory.write(runFile, run)
+	if err == nil {
+		err = p.start()
+	}
+	if err != nil {
+		return reportOf(run, false, errors.Join(err, p.undo()))
+	}
+	if run.Process, err = identityOf(p.pid); err == nil {
+		err = p.config.Directory.write(runFile, run)
+	}
+	if err != nil {
+		return reportOf(run, false, errors.Join(err, killTree(p.reaped), p.undo()))
+	}
+	return reportOf(run, false, nil)
+}
+
+func reportOf(run runRecord, already bool, err error) startReport {
+	r := startReport{Run: run, Already: already}
+	if err != nil {
+		r.Error = err.Error()
+	}
+	return r
+}
+
+// acquireLock ensures that a task is started at most once.
+func (p *shim) acquireLock() (already bool, err error) {
+	lock, err := os.OpenFile(p.config.Directory.path(lockFile), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return false, err
+	}
+	p.lock = lock
+	err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		return true, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("lock %s: %w", lock.Name(), err)
+	}
+	return p.config.Directory.read(runFile, &runRecord{})
+}
+
+func (p *shim) prepare(run *runRecord) error {
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		return fmt.Errorf("become a subreaper: %w", err)
+	}
+	// Otherwise ps and top show "exe".
+	_ = os.WriteFile("/proc/self/comm", []byte(shimName), 0)
+	var err error
+	if run.Boot, err = bootID(); err != nil {
+		return err
+	}
+	run.Shim, err = identityOf(os.Getpid())
+	return err
+}
+
+// start starts the process, in its cgroups, with its output in pipes.
+func (p *shim) start() error {
+	null, err := os.OpenFile(os.DevNull, os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	files := []uintptr{null.Fd()}
+	defer func() { _ = null.Close() }()
+	for _, stream := range []string{stdout, stderr} {
+		read, write, err := pipe()
+		if err != nil {
+			return fmt.Errorf("make a pipe: %w", err)
+		}
+		defer func() { _ = unix.Close(write) }()
+		files = append(files, uintptr(write))
+		p.pipe = append(p.pipe, read)
+		p.copy.Go(func() { p.logs.copy(stream, read) })
+	}
+	groups := p.config.Holdings.Cgroups
+	if err := enterCgroups(groups); err != nil {
+		return errors.Join(fmt.Errorf("enter the cgroup of the task: %w", err), leaveCgroups(groups))
+	}
+	pid, err := syscall.ForkExec(p.config.Path, p.config.Args, &syscall.ProcAttr{
+		Dir:   p.config.Dir,
+		Env:   p.config.Env,
+		Files: files,
+		Sys: &syscall.SysProcAttr{
+			Setsid:     true,
+			Credential: p.config.User.credential(),
+			Pdeathsig:  syscall.SIGKILL,
+		},
+	})
+	if left := leaveCgroups(groups); left != nil {
+		fmt.Fprintln(os.Stderr, "leave the cgroup of the task:", left)
+	}
+	if err != nil {
+		return startError(p.config, err)
+	}
+	p.pid = pid
+	return nil
+}
+
+// pipe returns a pipe with a non-blocking read end for the runtime poller, and a blocking write
+// end for the task.
+func pipe() (read *os.File, write int, err error) {
+	var fds [2]int
+	if err := unix.Pipe2(fds[:], unix.O_CLOEXEC); err != nil {
+		return nil, 0, err
+	}
+	if err := unix.SetNonblock(fds[0], true); err != nil {
+		return nil, 0, errors.Join(err, unix.Close(fds[0]), unix.Close(fds[1]))
+	}
+	return os.NewFile(uintptr(fds[0]), "pipe"), fds[1], nil
+}
+
+func startError(config shimConfig, err error) error {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("start %s in %s: %w; the program, its interpreter or the directory does not exist", config.Path, config.Dir, err)
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("start %s in %s: %w; the task's user needs permission to execute the program and enter the directory", config.Path, config.Dir, err)
+	case errors.Is(err, syscall.ENOEXEC):
+		return fmt.Errorf("start %s: %w; it is not a binary for this platform, or is a script without a first line such as #!/bin/sh", config.Path, err)
+	}
+	return fmt.Errorf("start %s: %w", config.Path, err)
+}
+
+// undo rolls back a failed start.
+func (p *shim) undo() error {
+	p.drain()
+	return os.Remove(p.config.Directory.path(runFile))
+}
+
+// watch handles stop requests until the process exits. During a graceful stop the rest of its
+// process group gets the full grace period, because a shell often exits before its children.
+func (p *shim) watch(children, requests <-chan os.Signal) {
+	var timer <-chan time.Time
+	for p.reap(); !p.finished(); p.reap() {
+		select {
+		case <-children:
+		case request := <-requests:
+			switch {
+			case request == signalKill:
+				p.kill()
+			case request == signalStop && p.stage == running:
+				p.stage = delayed
+				timer = time.After(p.config.StopDelay)
+			}
+		case <-timer:
+			if p.stage == delayed {
+				p.stage = signalled
+				p.signal(p.config.StopSignal)
+				timer = time.After(p.config.StopGrace)
+			} else {
+				p.kill()
+			}
+		}
+	}
+}
+
+func (p *shim) finished() bool {
+	return !p.exitedAt.IsZero() && (p.stage != signalled || errors.Is(unix.Kill(-p.pid, 0), unix.ESRCH))
+}
+
+func (p *shim) kill() {
+	p.stage = killed
+	p.signal(syscall.SIGKILL)
+}
+
+// signal signals the process group, unless its leader has been reaped and the ID may be reused.
+func (p *shim) signal(s syscall.Signal) {
+	if p.exitedAt.IsZero() {
+		_ = unix.Kill(-p.pid, s)
+	}
+}
+
+// reap reaps all exited children.
+func (p *shim) reap() {
+	for {
+		var status unix.WaitStatus
+		pid, err := unix.Wait4(-1, &status, unix.WNOHANG, nil)
+		switch {
+		case errors.Is(err, unix.EINTR):
+		case err != nil || pid <= 0:
+			return
+		default:
+			p.reaped(pid, status)
+		}
+	}
+}
+
+func (p *shim) reaped(pid int, status unix.WaitStatus) {
+	if pid == p.pid {
+		p.status, p.exitedAt = status, time.Now()
+	}
+}
+
+// finish kills the remaining descendants, releases resources and writes exit.json.
+func (p *shim) finish() error {
+	errs := []error{killTree(p.reaped)}
+	p.drain()
+	exit := exitOf(p.status)
+	exit.Time = p.exitedAt
+	if exit.Code != 0 && ranOutOfMemory(p.config.Holdings.Cgroups) {
+		exit.Cause = "out of memory: the task exceeded its memory limit; raise the limit or reduce its usage"
+	}
+	errs = append(errs, p.config.Holdings.release(), p.config.Directory.write(exitFile, exit))
+	return errors.Join(errs...)
+}
+
+func exitOf(status unix.WaitStatus) exitRecord {
+	if status.Signaled() {
+		return exitRecord{
+			Code:  128 + int(status.Signal()),
+			Cause: fmt.Sprintf("killed by %s", unix.SignalName(status.Signal())),
+		}
+	}
+	return exitRecord{Code: status.ExitStatus()}
+}
+
+// drain reads the remaining output. The deadline covers a write end that was passed to a process
+// outside the task.
+func (p *shim) drain() {
+	for _, pipe := range p.pipe {
+		_ = pipe.SetReadDeadline(time.Now().Add(time.Second))
+	}
+	p.copy.Wait()
+	for _, pipe := range p.pipe {
+		_ = pipe.Close()
+	}
+	p.logs.close()
+}
