@@ -16,6 +16,7 @@ import (
 
 	"skep/agent/exec"
 	"skep/api"
+	"skep/internal/backoff"
 	"skep/model"
 	"skep/template"
 )
@@ -186,7 +187,9 @@ func connReusable(err error) bool {
 
 // runSessions runs consecutive sessions until ctx is done.
 func (a *Agent) runSessions(ctx context.Context, description *api.NodeDescription) {
-	var wait backoff
+	// Full jitter spreads out the agents that lost the same manager.
+	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: 8 * time.Second, Jitter: 1, Rand: a.cfg.Random}
+	var delay time.Duration
 	var l *managerConn
 	release := func(registered bool, err error) {
 		if l != nil {
@@ -222,10 +225,10 @@ func (a *Agent) runSessions(ctx context.Context, description *api.NodeDescriptio
 			description = changed.to
 			continue
 		}
-		if registered && time.Since(began) > wait.bound { // keep backing off if sessions fail immediately
-			wait = backoff{}
+		if registered && time.Since(began) > delay { // keep backing off if sessions fail immediately
+			retry.Reset()
 		}
-		delay := wait.next(a.cfg.Random())
+		delay = retry.Next()
 		a.cfg.Log.Warn("manager session ended", "node.id", a.cfg.NodeID, "registered", registered, "retry", delay, "error", err)
 		pause(ctx, delay)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -232,7 +231,6 @@ func (s *session) report(ctx context.Context) error {
 			return context.Cause(ctx)
 		case <-s.agent.worker.outbox.ready:
 		}
-		runtime.Gosched() // others that are about to say something may do so first
 		updates := s.agent.worker.outbox.take()
 		if len(updates) == 0 {
 			continue

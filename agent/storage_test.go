@@ -1,11 +1,13 @@
 package agent_test
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/proto"
 
 	"skep/agent"
@@ -87,5 +89,37 @@ func write(t *testing.T, s agent.Storage, deleted []string, records []agent.Reco
 	t.Helper()
 	if err := s.Write(records, deleted); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// The first release's layout is spelled out in bytes, so that it cannot change with the code.
+func TestFirstDatabaseFormatOpens(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "tasks.db")
+	db, err := bbolt.Open(path, 0o600, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		root, _ := tx.CreateBucket([]byte("v1"))
+		tasks, _ := root.CreateBucket([]byte("tasks"))
+		task, _ := tasks.CreateBucket([]byte("t1"))
+		return errors.Join(
+			task.Put([]byte("data"), []byte("\x0a\x02t1\x22\x03web")),
+			task.Put([]byte("status"), []byte("\x10\x80\x04")),
+			task.Put([]byte("assigned"), []byte{1}),
+		)
+	})
+	if err := errors.Join(err, db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	storage, err := agent.OpenBolt(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer storage.Close()
+	got, err := storage.Load()
+	if err != nil || len(got) != 1 || got[0].Gone || got[0].Task.GetServiceId() != "web" || got[0].Status.GetState() != api.TaskState_RUNNING {
+		t.Errorf("got %v, %v; want one assigned, running task of web", got, err)
 	}
 }

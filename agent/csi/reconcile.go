@@ -5,13 +5,12 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/backoff"
 )
-
-const firstPause, lastPause = 100 * time.Millisecond, 30 * time.Second
 
 // reconcile mounts or unmounts v, with retries, until it matches its assignment.
 func (s *Volumes) reconcile(ctx context.Context, v *volume) {
-	pause := firstPause
+	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: 30 * time.Second}
 	for ctx.Err() == nil {
 		wanted, record, unmounting, settled := s.next(v)
 		if settled {
@@ -20,7 +19,7 @@ func (s *Volumes) reconcile(ctx context.Context, v *volume) {
 		var err error
 		if unmounting {
 			if s.cfg.InUse(v.id) {
-				await(ctx, v, lastPause) // Ended wakes this early
+				await(ctx, v, retry.Max) // Ended wakes this early
 				continue
 			}
 			if err = s.unmount(ctx, v.id, record); err == nil {
@@ -30,13 +29,13 @@ func (s *Volumes) reconcile(ctx context.Context, v *volume) {
 			s.markMounted(v, wanted)
 		}
 		if err == nil {
-			pause = firstPause
+			retry.Reset()
 			continue
 		}
 		if ctx.Err() == nil {
-			s.cfg.Log.Warn("CSI driver call failed, will retry", "volume.id", v.id, "leaving", unmounting, "after", pause, "error", err)
-			await(ctx, v, pause)
-			pause = min(2*pause, lastPause)
+			delay := retry.Next()
+			s.cfg.Log.Warn("CSI driver call failed, will retry", "volume.id", v.id, "leaving", unmounting, "after", delay, "error", err)
+			await(ctx, v, delay)
 		}
 	}
 }

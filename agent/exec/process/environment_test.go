@@ -351,7 +351,7 @@ func TestExecErrors(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "script")
 	for content, want := range map[string]string{
 		"echo no interpreter\n":  "a script without a first line such as #!/bin/sh",
-		"#!/no/such/interpreter": "its interpreter, does not exist",
+		"#!/no/such/interpreter": "its interpreter or the directory does not exist",
 	} {
 		if err := os.WriteFile(script, []byte(content), 0o755); err != nil {
 			t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/backoff"
 )
 
 // health runs a task's health check.
@@ -27,9 +28,6 @@ type health struct {
 	startPeriod time.Duration
 	retries     int
 }
-
-// Until the first success, probes are frequent so that the task is reported running promptly.
-const firstPause, longestPause = 10 * time.Millisecond, 250 * time.Millisecond
 
 // newHealth returns nil when there is nothing to check.
 func newHealth(check *skep.HealthCheck, ports []*api.PortConfig, command func(context.Context, []string) *osexec.Cmd) *health {
@@ -115,7 +113,9 @@ func checkHealth(check *skep.HealthCheck, ports []*api.PortConfig) error {
 // waitHealthy returns nil after the first successful probe. It gives up after startPeriod +
 // retries × interval.
 func (h *health) waitHealthy(ctx context.Context) error {
-	pause, begin := firstPause, time.Now()
+	// Probe frequently, so that the task is reported running as soon as it is ready.
+	retry := backoff.Backoff{Initial: 10 * time.Millisecond, Max: min(250*time.Millisecond, h.interval)}
+	begin := time.Now()
 	for {
 		err := h.once(ctx)
 		if err == nil {
@@ -127,10 +127,9 @@ func (h *health) waitHealthy(ctx context.Context) error {
 		if time.Since(begin) >= h.startPeriod+time.Duration(h.retries)*h.interval {
 			return unhealthy(err)
 		}
-		if err := sleep(ctx, min(pause, h.interval)); err != nil {
+		if err := sleep(ctx, retry.Next()); err != nil {
 			return err
 		}
-		pause = min(2*pause, longestPause)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/agent/exec"
+	"skep/internal/backoff"
 )
 
 // instance is a task that was started on this machine.
@@ -90,28 +91,26 @@ func (i *instance) watch(closing <-chan struct{}) error {
 	return i.finalizeWithRetry(closing)
 }
 
-// Retry delays for reading the exit record. They add up to about a minute.
-const (
-	firstRetry = 250 * time.Millisecond
-	lastRetry  = 32 * time.Second
-)
+// exitReadTimeout is how long reading the exit record is retried.
+const exitReadTimeout = time.Minute
 
 // finalizeWithRetry retries finalize, so that a transient error such as EMFILE does not turn a
 // completed task into a lost one.
 func (i *instance) finalizeWithRetry(closing <-chan struct{}) error {
-	for pause := firstRetry; ; pause *= 2 {
+	retry := backoff.Backoff{Initial: 250 * time.Millisecond, Max: 32 * time.Second}
+	for begin := time.Now(); ; {
 		err := i.finalize()
 		if !errors.Is(err, errExitUnreadable) {
 			return err
 		}
-		if pause > lastRetry {
+		if time.Since(begin) > exitReadTimeout {
 			// Keep the unreadable file for diagnosis.
 			err = errors.Join(err, i.markLost(err.Error()))
 			close(i.exited)
 			return err
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(retry.Next()):
 		case <-closing:
 			return nil
 		}
