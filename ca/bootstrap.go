@@ -6,8 +6,8 @@ import (
 	"skep/api"
 )
 
-// Bootstrap makes what a new cluster begins with: its root, the root's key for
-// the cluster object, and the certificate of its first manager.
+// Bootstrap creates a new cluster's root, the root's key and the first manager's
+// certificate.
 func Bootstrap(clusterID, nodeID string, now time.Time, lifetime time.Duration) (root *Root, keyPEM []byte, cert *Certificate, err error) {
 	if root, keyPEM, err = NewRoot(now); err != nil {
 		return nil, nil, nil, err
@@ -34,8 +34,7 @@ func Bootstrap(clusterID, nodeID string, now time.Time, lifetime time.Duration) 
 	return root, keyPEM, cert, nil
 }
 
-// NewRootCA returns a root as the cluster object carries it, with its key and
-// new join tokens.
+// NewRootCA returns the cluster object's RootCA for root, with new join tokens.
 func NewRootCA(root *Root, keyPEM []byte) (*api.RootCA, error) {
 	worker, err := NewToken(root)
 	if err != nil {

@@ -12,11 +12,10 @@ import (
 	"skep/model"
 )
 
-// A chain is the node's certificate and, while roots rotate, one intermediate.
+// maxChain limits the chain length. A normal chain has at most one intermediate.
 const maxChain = 8
 
-// Certificate is a node's certificate with its key, held against a root when it
-// was read. It is immutable.
+// Certificate is a verified node certificate and its key. It is immutable.
 type Certificate struct {
 	// NodeID is the common name.
 	NodeID string
@@ -32,10 +31,8 @@ type Certificate struct {
 	pair tls.Certificate
 }
 
-// NewCertificate reads a chain, PEM with the node's own certificate first, and
-// holds it against the key and the root: the chain must lead to the root, the
-// public key must be key's, the subject complete. Validity in time is not
-// looked at here, see Valid.
+// NewCertificate parses a PEM chain, leaf first. The chain must lead to root, match key and
+// have a complete subject. Expiry is not checked; see Valid.
 func NewCertificate(root *Root, chain []byte, key Key) (*Certificate, error) {
 	c := &Certificate{pem: bytes.Clone(chain), key: key}
 	intermediates := x509.NewCertPool()
@@ -73,7 +70,7 @@ func NewCertificate(root *Root, chain []byte, key Key) (*Certificate, error) {
 	if err := c.readSubject(leaf); err != nil {
 		return nil, err
 	}
-	// Any moment at which all are valid serves: time itself is Valid's to judge.
+	// Verify at a time when the whole chain is valid.
 	at := leaf.NotBefore
 	for _, cert := range issuers {
 		if cert.NotBefore.After(at) {
@@ -90,8 +87,7 @@ func NewCertificate(root *Root, chain []byte, key Key) (*Certificate, error) {
 	return c, nil
 }
 
-// Leaf returns the first certificate of a chain, PEM, which is whom the chain is for. It is
-// nil with an error, and nothing about it is verified.
+// Leaf parses the first certificate of a PEM chain without verifying it.
 func Leaf(chain []byte) (*x509.Certificate, error) {
 	block, _ := pem.Decode(chain)
 	if block == nil {
@@ -117,9 +113,8 @@ func (c *Certificate) readSubject(leaf *x509.Certificate) error {
 // PEM returns the chain as it was issued. Do not change it.
 func (c *Certificate) PEM() []byte { return c.pem }
 
-// Issuer returns what node descriptions carry of the certificate's issuer: its
-// subject and its public key, both DER. The key is empty while the issuer is an
-// intermediate that was not sent.
+// Issuer returns the issuer's DER subject and public key, for node descriptions. The key is
+// nil if the issuer is in neither root nor the chain.
 func (c *Certificate) Issuer(root *Root) (subject, publicKey []byte) {
 	subject = c.pair.Leaf.RawIssuer
 	for _, cert := range root.certs {
@@ -135,8 +130,7 @@ func (c *Certificate) Issuer(root *Root) (subject, publicKey []byte) {
 	return subject, nil
 }
 
-// Valid returns nil when the certificate is valid at now, otherwise an error
-// that names the clock.
+// Valid returns an error if the certificate is expired or not yet valid at now.
 func (c *Certificate) Valid(now time.Time) error {
 	return checkValidity("the certificate of node "+c.NodeID, c.pair.Leaf, now)
 }

@@ -15,11 +15,10 @@ import (
 	"skep/model"
 )
 
-// handshakeTimeout bounds how long a peer may take to shake hands.
 const handshakeTimeout = 15 * time.Second
 
-// Peer is who is at the other end of a connection, taken from its certificate.
-// The zero NodeID means that it showed none.
+// Peer is the verified identity of the other end of a connection. NodeID is empty if the
+// peer presented no certificate.
 type Peer struct {
 	credentials.CommonAuthInfo
 	NodeID string
@@ -32,9 +31,9 @@ type Peer struct {
 // AuthType is "tls".
 func (Peer) AuthType() string { return "tls" }
 
-// ServerCredentials returns the server side of the node's TLS: 1.2 or newer, a
-// client certificate is verified if one is shown, h2 is selected when offered
-// and not demanded. Stock engines stop offering it after their first renewal.
+// ServerCredentials returns the node's server credentials. They require TLS 1.2 or newer
+// and verify a client certificate if there is one. ALPN is optional, because Docker Engines
+// stop offering it after their first certificate renewal.
 func (i *Identity) ServerCredentials() credentials.TransportCredentials {
 	return &transport{server: func() (*tls.Config, error) {
 		s := i.state.Load()
@@ -45,15 +44,14 @@ func (i *Identity) ServerCredentials() credentials.TransportCredentials {
 			ClientAuth:   tls.VerifyClientCertIfGiven,
 			ClientCAs:    s.root.pool,
 			NextProtos:   []string{"h2"},
-			// A resumed session would skip what a full handshake checks.
+			// Session resumption would skip certificate verification.
 			SessionTicketsDisabled: true,
 		}, nil
 	}, now: i.now}
 }
 
-// ClientCredentials returns the client side of the node's TLS. The server must
-// carry serverName (ManagerOU, or CAName when a certificate is asked for) and
-// belong to this cluster.
+// ClientCredentials returns the node's client credentials. The server must belong to this
+// cluster and have serverName: ManagerOU, or CAName for certificate requests.
 func (i *Identity) ClientCredentials(serverName string) credentials.TransportCredentials {
 	return &transport{client: func() (*tls.Config, error) {
 		s := i.state.Load()
@@ -73,9 +71,9 @@ func (i *Identity) ClientCredentials(serverName string) credentials.TransportCre
 	}, now: i.now}
 }
 
-// JoinCredentials returns the client side of a node that has no certificate
-// yet. Without a root nothing is verified: that is for downloading the root,
-// which is then held against the join token, and for nothing else.
+// JoinCredentials returns client credentials for a node without a certificate. With a nil
+// root the server is not verified. Use that only to download a root that is verified
+// afterwards.
 func JoinCredentials(root *Root, now func() time.Time) credentials.TransportCredentials {
 	if now == nil {
 		now = time.Now
@@ -93,8 +91,7 @@ func clientConfig(serverName string, root *Root, now func() time.Time) *tls.Conf
 	return config
 }
 
-// transport is both sides: a configuration is made for each handshake, so that
-// the identity of the moment is used.
+// transport builds a tls.Config for every handshake, so that it uses the current identity.
 type transport struct {
 	server, client func() (*tls.Config, error)
 	now            func() time.Time
@@ -126,18 +123,18 @@ func (t *transport) handshake(ctx context.Context, conn *tls.Conn) (net.Conn, cr
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
-		_ = conn.Close() // the handshake's error says more
+		_ = conn.Close()
 		return nil, nil, t.explain(err)
 	}
 	return conn, peerOf(conn.ConnectionState()), nil
 }
 
-// explain turns the error of a handshake into one that says what to do.
+// explain adds the likely cause to a handshake error.
 func (t *transport) explain(err error) error {
 	var invalid x509.CertificateInvalidError
 	if errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert != nil {
-		if said := checkValidity("the certificate of the peer", invalid.Cert, t.now()); said != nil {
-			return fmt.Errorf("tls handshake: %w", said)
+		if validityErr := checkValidity("the certificate of the peer", invalid.Cert, t.now()); validityErr != nil {
+			return fmt.Errorf("tls handshake: %w", validityErr)
 		}
 	}
 	var foreign x509.UnknownAuthorityError
@@ -149,8 +146,7 @@ func (t *transport) explain(err error) error {
 
 func peerOf(state tls.ConnectionState) Peer {
 	p := Peer{CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}
-	// A server counts a certificate only when its chain was verified. A client
-	// that joins has verified nothing and so learns nobody's name.
+	// Never take an identity from an unverified certificate.
 	if len(state.VerifiedChains) == 0 {
 		return p
 	}
@@ -163,7 +159,7 @@ func peerOf(state tls.ConnectionState) Peer {
 	return p
 }
 
-// Info says that this is TLS.
+// Info implements credentials.TransportCredentials.
 func (t *transport) Info() credentials.ProtocolInfo {
 	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
 }
@@ -171,7 +167,7 @@ func (t *transport) Info() credentials.ProtocolInfo {
 // Clone returns t: it has no state of its own.
 func (t *transport) Clone() credentials.TransportCredentials { return t }
 
-// OverrideServerName is refused: which name is verified is decided here.
+// OverrideServerName is not supported.
 func (t *transport) OverrideServerName(string) error {
 	return errors.New("the server name of a swarm is fixed")
 }

@@ -107,7 +107,7 @@ func negotiated(t *testing.T, conn net.Conn) string {
 	return c.ConnectionState().NegotiatedProtocol
 }
 
-func TestBothSidesLearnWhoIsThere(t *testing.T) {
+func TestHandshakeIdentifiesBothPeers(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	manager, worker := s.identity(t, "m", api.NodeRole_MANAGER, begin), s.identity(t, "w", api.NodeRole_WORKER, begin)
@@ -169,7 +169,7 @@ func TestALPNIsSelectedWhenOfferedAndNotDemanded(t *testing.T) {
 	}
 }
 
-func TestAClientWithoutACertificateIsNobody(t *testing.T) {
+func TestClientWithoutCertificateIsAnonymous(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	manager := s.identity(t, "m", api.NodeRole_MANAGER, begin)
@@ -190,7 +190,7 @@ func TestAClientWithoutACertificateIsNobody(t *testing.T) {
 	}
 }
 
-func TestHandshakesThatMustFailSayWhy(t *testing.T) {
+func TestHandshakeErrors(t *testing.T) {
 	t.Parallel()
 	s, foreign := newSwarm(t, "cluster"), newSwarm(t, "cluster")
 	other := swarm{org: "other", root: s.root, signer: s.signer}

@@ -1,22 +1,18 @@
-// Package ca is the identity of nodes: roots, certificates, join tokens, the
-// files that keep them and the TLS that uses them.
+// Package ca manages node identity: root and node certificates, join tokens, key files and
+// TLS credentials.
 //
-// A cluster has one Root, made once by its first manager; its key lives in the
-// cluster object only and is used through a Signer. The cluster's ID is the
-// organization (O) of every certificate, the role its organizational unit (OU),
-// the node's ID its common name (CN).
+// A cluster has one Root. Its key is stored only in the cluster object and is used through
+// a Signer. A node certificate has the cluster ID as its organization (O), the role as its
+// organizational unit (OU) and the node ID as its common name (CN).
 //
-// What makes and checks certificates takes the time as an argument; keys, serial
-// numbers and tokens come from crypto/rand. Identity holds what a node is at this
-// moment and may be replaced while connections are open; new handshakes see the
-// new one. The key for a node's next certificate is on disk before the certificate is asked for:
-// one that was issued and not kept is not lost. Files writes each file atomically, so
-// that after a crash a node finds its old identity or its new one, never half
-// of either. With an unlock key (Files.SetKEK) the node key is encrypted PKCS#8 (PBES2,
-// which openssl reads too) and the raft log's keys are sealed by secretbox; whatever
-// moment the machine stops at, the key file opens with exactly one of the old and the
-// new unlock key, and no key of the raft log is lost. Renewer has the only goroutine shape here, Run(ctx).
+// Identity holds a node's current certificate and root. Renewer keeps it valid, and new
+// handshakes pick up each replacement.
 //
-// Join tokens and keys are secrets: they print as "[secret]" and are compared in
-// constant time. Errors name what was read, why it is refused and what to do.
+// Files stores the identity so that a crash leaves either the old or the new one. The key
+// for the next certificate is written before the certificate is requested. With autolock,
+// the unlock key (the KEK) encrypts the node key as PKCS#8 with PBES2, and the raft keys
+// (DEKs) with secretbox. After a crash during a KEK change, exactly one of the two KEKs
+// opens the file and no raft key is lost.
+//
+// Tokens and keys come from crypto/rand and print as "[secret]".
 package ca

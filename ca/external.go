@@ -21,17 +21,15 @@ import (
 )
 
 const (
-	externalTimeout = 5 * time.Second
-	// What an external CA answers is a certificate and a few words.
-	maxExternalAnswer = 256 << 10
+	externalTimeout     = 5 * time.Second
+	maxExternalResponse = 256 << 10
 	// crossSignProfile is the profile with which an external CA signs CAs.
 	crossSignProfile = "CA"
-	maxExternalText  = 500 // of an error that is kept
+	maxExternalText  = 500 // bytes of a CA's error message to keep
 )
 
-// External asks external CAs for signatures, over the CFSSL protocol: JSON by POST
-// over mutual TLS, this node's certificate on its side. It may be used by several
-// goroutines.
+// External is a client for external CAs that use the CFSSL protocol. It authenticates with
+// the node's certificate and is safe for concurrent use.
 type External struct {
 	// Identity is the manager's. Required.
 	Identity *Identity
@@ -39,9 +37,9 @@ type External struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// ExternalURLs returns where a swarm's external CAs are that sign for root, PEM,
-// in their order. own says that root is the swarm's own at this moment: that is
-// what an external CA without a certificate of its own signs for.
+// ExternalURLs returns, in order, the URLs of the CAs that sign for the PEM certificate
+// root. own means that root is the swarm's current root, the default for entries without a
+// CaCert.
 func ExternalURLs(cas []*api.ExternalCA, root []byte, own bool) []string {
 	var urls []string
 	for _, c := range cas {
@@ -52,21 +50,20 @@ func ExternalURLs(cas []*api.ExternalCA, root []byte, own bool) []string {
 	return urls
 }
 
-// CheckExternalURL returns an error of kind Invalid when text is no address of an
-// external CA.
+// CheckExternalURL returns an Invalid error unless text is an https URL.
 func CheckExternalURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return model.Errorf(model.Invalid, "external CA: %.200q is no URL: it looks like https://host:port/path", text)
+		return model.Errorf(model.Invalid, "external CA: invalid URL %.200q: use https://host:port/path", text)
 	case u.Scheme != "https" || u.Host == "":
-		return model.Errorf(model.Invalid, "external CA: the URL %.200q does not begin with https:// and a host: certificates are asked for over TLS only", text)
+		return model.Errorf(model.Invalid, "external CA: the URL %.200q must begin with https:// and a host", text)
 	}
 	return nil
 }
 
-// Probe returns nil when an external CA can be reached that roots, or the swarm's
-// own root, vouch for.
+// Probe checks that an external CA is reachable and that its TLS certificate chains to one
+// of roots or to the swarm's root.
 func (e *External) Probe(ctx context.Context, text string, roots ...*Root) error {
 	if err := CheckExternalURL(text); err != nil {
 		return err
@@ -94,17 +91,15 @@ func (e *External) Probe(ctx context.Context, text string, roots ...*Root) error
 	return nil
 }
 
-// Sign asks the external CAs at urls, in order, for the certificate of subject, and
-// returns what the first that answers has signed, PEM, if it is that: for the key of
-// the request, for the subject, by root. Errors of kind Invalid are final; others
-// may pass.
+// Sign requests a PEM certificate from the CAs at urls, in order, and verifies its key,
+// subject and issuer. Invalid errors are permanent; others may be retried.
 func (e *External) Sign(ctx context.Context, urls []string, root *Root, request []byte, subject Subject) ([]byte, error) {
 	ou := OU(subject.Role)
 	hosts := []string{ou, subject.NodeID}
 	if subject.Role == api.NodeRole_MANAGER {
 		hosts = append(hosts, CAName)
 	}
-	chain, err := e.ask(ctx, urls, []*Root{root}, signRequest{
+	chain, err := e.tryURLs(ctx, urls, []*Root{root}, signRequest{
 		Hosts: hosts, Request: string(request),
 		Subject: &signSubject{CN: subject.NodeID, Names: []signName{{O: subject.Org, OU: ou}}},
 	})
@@ -112,13 +107,13 @@ func (e *External) Sign(ctx context.Context, urls []string, root *Root, request 
 		return nil, err
 	}
 	if err := checkSigned(chain, root, request, subject, e.Identity.now()); err != nil {
-		return nil, model.Errorf(model.Invalid, "external CA: what it signed is not what it was asked for: %w", err)
+		return nil, model.Errorf(model.Invalid, "external CA: the certificate does not match the request: %w", err)
 	}
 	return chain, nil
 }
 
-// CrossSign asks the external CAs at urls, which sign for root old, for next's
-// certificate as an intermediate. It takes next's key to ask.
+// CrossSign asks the CAs at urls, which sign for old, to issue next as an intermediate.
+// nextKeyPEM signs the CSR.
 func (e *External) CrossSign(ctx context.Context, urls []string, old, next *Root, nextKeyPEM []byte) ([]byte, error) {
 	request, err := rootRequest(next, nextKeyPEM)
 	if err != nil {
@@ -126,14 +121,14 @@ func (e *External) CrossSign(ctx context.Context, urls []string, old, next *Root
 	}
 	name := next.certs[0].Subject
 	subject := &signSubject{CN: name.CommonName, Names: []signName{{O: strings.Join(name.Organization, ","), OU: strings.Join(name.OrganizationalUnit, ",")}}}
-	chain, err := e.ask(ctx, urls, []*Root{old, next}, signRequest{Hosts: []string{}, Request: string(request), Subject: subject, Profile: crossSignProfile})
+	chain, err := e.tryURLs(ctx, urls, []*Root{old, next}, signRequest{Hosts: []string{}, Request: string(request), Subject: subject, Profile: crossSignProfile})
 	if err != nil {
 		return nil, err
 	}
 	return chain, CheckIntermediate(chain, old, next, e.Identity.now())
 }
 
-// The words of the CFSSL protocol, as far as they are used.
+// The subset of the CFSSL API that Skep uses.
 type (
 	signRequest struct {
 		Hosts   []string     `json:"hosts"`
@@ -150,7 +145,7 @@ type (
 		O  string `json:"O,omitempty"`
 		OU string `json:"OU,omitempty"`
 	}
-	signAnswer struct {
+	signResponse struct {
 		Success bool `json:"success"`
 		Result  *struct {
 			Certificate string `json:"certificate"`
@@ -162,10 +157,10 @@ type (
 	}
 )
 
-// ask sends a request to one URL after the other until one answers.
-func (e *External) ask(ctx context.Context, urls []string, roots []*Root, r signRequest) ([]byte, error) {
+// tryURLs sends a request to each URL until one responds.
+func (e *External) tryURLs(ctx context.Context, urls []string, roots []*Root, r signRequest) ([]byte, error) {
 	if len(urls) == 0 {
-		return nil, model.Errorf(model.Precondition, "external CA: none is configured for this root: give its URL with ca_config.external_cas")
+		return nil, model.Errorf(model.Precondition, "external CA: none is configured for this root: set ca_config.external_cas")
 	}
 	body, err := json.Marshal(r)
 	if err != nil {
@@ -203,39 +198,38 @@ func (e *External) post(ctx context.Context, to string, roots []*Root, body []by
 	if err != nil {
 		return nil, model.Errorf(model.Unavailable, "%w", err)
 	}
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxExternalAnswer+1))
+	response, err := io.ReadAll(io.LimitReader(resp.Body, maxExternalResponse+1))
 	if err = errors.Join(err, resp.Body.Close()); err != nil {
-		return nil, model.Errorf(model.Unavailable, "read its answer: %w", err)
+		return nil, model.Errorf(model.Unavailable, "read response: %w", err)
 	}
-	return parseAnswer(resp.StatusCode, answer)
+	return parseResponse(resp.StatusCode, response)
 }
 
-// parseAnswer reads what an external CA answered: a certificate, PEM, or an error,
-// of kind Invalid when the CA refused the request.
-func parseAnswer(code int, text []byte) ([]byte, error) {
-	if len(text) > maxExternalAnswer {
-		return nil, model.Errorf(model.Unavailable, "its answer is larger than %d bytes", maxExternalAnswer)
+// parseResponse returns the PEM certificate in a CFSSL response. The error is Invalid if
+// the CA rejected the request.
+func parseResponse(code int, text []byte) ([]byte, error) {
+	if len(text) > maxExternalResponse {
+		return nil, model.Errorf(model.Unavailable, "response is larger than %d bytes", maxExternalResponse)
 	}
-	var answer signAnswer
-	err := json.Unmarshal(text, &answer)
+	var response signResponse
+	err := json.Unmarshal(text, &response)
 	switch {
-	case err == nil && !answer.Success && len(answer.Errors) > 0:
-		// Some CAs refuse with a code of HTTP too.
-		return nil, model.Errorf(model.Invalid, "it refused: %.*s (code %d)", maxExternalText, answer.Errors[0].Message, answer.Errors[0].Code)
+	case err == nil && !response.Success && len(response.Errors) > 0:
+		// A rejection may also have an HTTP error status.
+		return nil, model.Errorf(model.Invalid, "request refused: %.*s (code %d)", maxExternalText, response.Errors[0].Message, response.Errors[0].Code)
 	case code != http.StatusOK:
-		return nil, model.Errorf(model.Unavailable, "it answered with HTTP status %d", code)
+		return nil, model.Errorf(model.Unavailable, "unexpected HTTP status %d", code)
 	case err != nil:
-		return nil, model.Errorf(model.Unavailable, "its answer is no JSON of CFSSL: %w", err)
-	case !answer.Success:
-		return nil, model.Errorf(model.Invalid, "it refused and does not say why")
-	case answer.Result == nil || answer.Result.Certificate == "":
-		return nil, model.Errorf(model.Unavailable, "its answer holds no certificate")
+		return nil, model.Errorf(model.Unavailable, "response is not valid CFSSL JSON: %w", err)
+	case !response.Success:
+		return nil, model.Errorf(model.Invalid, "request refused without a reason")
+	case response.Result == nil || response.Result.Certificate == "":
+		return nil, model.Errorf(model.Unavailable, "response contains no certificate")
 	}
-	return []byte(answer.Result.Certificate), nil
+	return []byte(response.Result.Certificate), nil
 }
 
-// config is the TLS of a connection to an external CA: it belongs to one of roots,
-// or to the root that this node trusts.
+// config returns a TLS configuration that trusts roots and the node's own root.
 func (e *External) config(roots []*Root) *tls.Config {
 	s := e.Identity.state.Load()
 	pool := x509.NewCertPool()
@@ -257,8 +251,8 @@ func (e *External) dial(ctx context.Context, network, addr string) (net.Conn, er
 	return new(net.Dialer).DialContext(ctx, network, addr)
 }
 
-// checkSigned returns nil when a chain is what was asked for: the request's key, the
-// subject, a way to root, and valid now.
+// checkSigned verifies that chain matches the request's key and subject, leads to root and
+// is valid at now.
 func checkSigned(chain []byte, root *Root, request []byte, subject Subject, now time.Time) error {
 	same, leaf, err := RequestedBy(request, chain)
 	if err != nil {
@@ -272,7 +266,7 @@ func checkSigned(chain []byte, root *Root, request []byte, subject Subject, now 
 		return model.Errorf(model.Invalid, "its subject is %.200q, want CN %s, O %s, OU %s", name, subject.NodeID, subject.Org, OU(subject.Role))
 	}
 	if leaf.IsCA {
-		return model.Errorf(model.Invalid, "it is a CA's")
+		return model.Errorf(model.Invalid, "it is a CA certificate")
 	}
 	intermediates := x509.NewCertPool()
 	_, rest := pem.Decode(chain)

@@ -48,7 +48,7 @@ func subject() ca.Subject {
 	return ca.Subject{NodeID: "n", Org: "cluster", Role: api.NodeRole_MANAGER}
 }
 
-func TestAnExternalCASignsWhatTheSwarmCanUse(t *testing.T) {
+func TestExternalCASigns(t *testing.T) {
 	t.Parallel()
 	a := newAsking(t)
 	server := cfssltest.Start(t, cfssltest.Config{Root: a.root, Key: a.key})
@@ -71,7 +71,7 @@ func TestAnExternalCASignsWhatTheSwarmCanUse(t *testing.T) {
 
 // What an external CA may do wrong, and whether that is final: a request that was
 // refused fails, one that may go better later waits.
-func TestWhatAnExternalCADoesWrongIsSaid(t *testing.T) {
+func TestExternalCAErrors(t *testing.T) {
 	t.Parallel()
 	a := newAsking(t)
 	answer := func(status int, body string) func(*cfssltest.Config) {
@@ -94,12 +94,12 @@ func TestWhatAnExternalCADoesWrongIsSaid(t *testing.T) {
 		kind       model.Kind
 		set        func(*cfssltest.Config)
 	}{
-		{"refused", "it refused: policy (code 7)", model.Invalid, answer(http.StatusBadRequest, `{"success":false,"errors":[{"code":7,"message":"policy"}]}`)},
-		{"refused with status 200", "it refused: policy (code 7)", model.Invalid, answer(http.StatusOK, `{"success":false,"errors":[{"code":7,"message":"policy"}]}`)},
-		{"refused without a word", "does not say why", model.Invalid, answer(http.StatusOK, `{"success":false}`)},
+		{"refused", "request refused: policy (code 7)", model.Invalid, answer(http.StatusBadRequest, `{"success":false,"errors":[{"code":7,"message":"policy"}]}`)},
+		{"refused with status 200", "request refused: policy (code 7)", model.Invalid, answer(http.StatusOK, `{"success":false,"errors":[{"code":7,"message":"policy"}]}`)},
+		{"refused without a word", "without a reason", model.Invalid, answer(http.StatusOK, `{"success":false}`)},
 		{"broken", "HTTP status 500", model.Unavailable, answer(http.StatusInternalServerError, "oops")},
-		{"no JSON", "no JSON of CFSSL", model.Unavailable, answer(http.StatusOK, "<html>")},
-		{"nothing in it", "holds no certificate", model.Unavailable, answer(http.StatusOK, `{"success":true,"result":{}}`)},
+		{"no JSON", "not valid CFSSL JSON", model.Unavailable, answer(http.StatusOK, "<html>")},
+		{"nothing in it", "contains no certificate", model.Unavailable, answer(http.StatusOK, `{"success":true,"result":{}}`)},
 		{"too large", "larger than", model.Unavailable, answer(http.StatusOK, strings.Repeat("x", 300<<10))},
 		{"elsewhere", "HTTP status 302", model.Unavailable, func(c *cfssltest.Config) {
 			c.Answer = func(w http.ResponseWriter, r *http.Request) {
@@ -109,7 +109,7 @@ func TestWhatAnExternalCADoesWrongIsSaid(t *testing.T) {
 		{"another node", "its subject is", model.Invalid, change(func(c *x509.Certificate) { c.Subject.CommonName = "other" })},
 		{"another role", "its subject is", model.Invalid, change(func(c *x509.Certificate) { c.Subject.OrganizationalUnit = []string{ca.WorkerOU} })},
 		{"another swarm", "its subject is", model.Invalid, change(func(c *x509.Certificate) { c.Subject.Organization = []string{"other"} })},
-		{"a CA", "it is a CA's", model.Invalid, change(func(c *x509.Certificate) { c.IsCA = true })},
+		{"a CA", "it is a CA certificate", model.Invalid, change(func(c *x509.Certificate) { c.IsCA = true })},
 		{"expired", "expired", model.Invalid, change(func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })},
 		{"strangers are not let in", "certificate", model.Unavailable, func(c *cfssltest.Config) { c.Clients = []*ca.Root{other} }},
 		{"a stranger", "certificate", model.Unavailable, func(c *cfssltest.Config) { c.Root, c.Key, c.Clients = other, otherKey, []*ca.Root{a.root} }},
@@ -129,7 +129,7 @@ func TestWhatAnExternalCADoesWrongIsSaid(t *testing.T) {
 	}
 }
 
-func TestTheNextExternalCAIsAskedWhenOneIsAway(t *testing.T) {
+func TestExternalCAFailover(t *testing.T) {
 	t.Parallel()
 	a := newAsking(t)
 	gone, err := net.Listen("tcp", "127.0.0.1:0")
@@ -157,7 +157,7 @@ func TestTheNextExternalCAIsAskedWhenOneIsAway(t *testing.T) {
 	}
 }
 
-func TestAnExternalCACrossSignsTheRootThatComesNext(t *testing.T) {
+func TestExternalCACrossSigns(t *testing.T) {
 	t.Parallel()
 	a := newAsking(t)
 	next, nextKey, err := ca.NewRoot(time.Now())

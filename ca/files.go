@@ -18,32 +18,30 @@ const (
 	rootFile = "swarm-root-ca.crt"
 	certFile = "swarm-node.crt"
 	keyName  = "swarm-node.key"
-	// A file that is being replaced has this at the end of its name.
+	// newSuffix marks a temporary file that is about to be renamed into place.
 	newSuffix = ".new"
-	// No file here is larger; what is larger was not written by us.
+	// maxFile is the maximum size of any of these files.
 	maxFile = 1 << 20
 )
 
-// Files is the directory "certificates" of a node: the root it trusts, its
-// certificate and its key, the latter with the key of the raft log in a header.
-// Whatever moment the machine stops at, Load finds the old identity or the new
-// one. It may be used by several goroutines; one Files owns a directory.
+// Files manages a node's certificates directory: the root, the node certificate and the key
+// file, whose headers hold the raft keys. Updates are crash-safe. It is safe for concurrent
+// use, but each directory must have only one Files.
 type Files struct {
 	fs  vfs.FS
 	dir string
 
 	mu sync.Mutex
-	// keks are the unlock keys of which one opens the key file: none while it is not
-	// locked, two after a change of which it is not known whether it took place.
+	// keks are the candidate unlock keys. There are none without autolock, and several after a
+	// key change with an unknown outcome.
 	keks [][]byte
 }
 
-// NewFiles returns the files in dir. Nothing is read or made yet.
+// NewFiles returns a Files for dir. It does no I/O.
 func NewFiles(fs vfs.FS, dir string) *Files { return &Files{fs: fs, dir: dir} }
 
-// Load reads the identity of the node. It is an error that answers to
-// fs.ErrNotExist when there is none yet, and to ErrLocked when it takes Unlock first. Whether the certificate is still valid
-// is not looked at, see Certificate.Valid.
+// Load reads the node's identity. The error matches fs.ErrNotExist if there is none, and
+// ErrLocked if Unlock is needed. Expiry is not checked; see Certificate.Valid.
 func (f *Files) Load(now time.Time) (*Root, *Certificate, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -71,15 +69,14 @@ func (f *Files) Load(now time.Time) (*Root, *Certificate, error) {
 	if err == nil {
 		return root, cert, nil
 	}
-	if cert := f.finish(root, chain, key); cert != nil {
+	if cert := f.recoverSave(root, chain, key); cert != nil {
 		return root, cert, nil
 	}
 	return nil, nil, f.damaged(certFile, err)
 }
 
-// finish completes a Save that was cut off between its two renames: one of the
-// new files has its final name, the other not yet.
-func (f *Files) finish(root *Root, chain []byte, key keyFile) *Certificate {
+// recoverSave completes a Save that crashed between its two renames.
+func (f *Files) recoverSave(root *Root, chain []byte, key keyFile) *Certificate {
 	if text, err := f.read(certFile + newSuffix); err == nil {
 		if cert, err := NewCertificate(root, text, key.key); err == nil && f.rename(certFile) == nil {
 			return cert
@@ -98,11 +95,10 @@ func (f *Files) finish(root *Root, chain []byte, key keyFile) *Certificate {
 	return nil
 }
 
-// Save makes root and cert the identity of the node, durably, and keeps what the
-// headers of the key file say, and that it is locked. The root takes its place before the certificate: if it
-// does not vouch for the identity that was there, and differs from the root that
-// did, a crash in between leaves a certificate that Load refuses. A change of
-// roots therefore goes by way of a bundle of both.
+// Save durably stores root and cert, preserving the key file's headers and encryption. The
+// root is written first, so it must also verify the old certificate, or a crash would leave
+// an identity that Load rejects. To switch to an unrelated root, first save a bundle of
+// both.
 func (f *Files) Save(root *Root, cert *Certificate) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -110,7 +106,7 @@ func (f *Files) Save(root *Root, cert *Certificate) error {
 	switch old, err := f.readKey(); {
 	case err == nil:
 		key.headers, key.kek = old.headers, old.kek
-		// A key that was made before the file was locked is not in it as the next one any more.
+		// Locking discards the next key, so a matching one was never stored unencrypted.
 		if next, err := old.next(); err == nil && next.private != nil && next.private.Equal(cert.key.private) {
 			key = key.without(exposedHeader)
 		}
@@ -118,7 +114,7 @@ func (f *Files) Save(root *Root, cert *Certificate) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err // it may hold the only copy of the raft log's key
 	}
-	if err := f.settle(); err != nil {
+	if err := f.completeFailedSave(); err != nil {
 		return err
 	}
 	if err := f.saveRoot(root); err != nil {
@@ -134,8 +130,7 @@ func (f *Files) Save(root *Root, cert *Certificate) error {
 	if err := f.write(keyName, text); err != nil {
 		return err
 	}
-	// Both new files are there for sure before the first takes its name: with
-	// either rename done, finish can do the other.
+	// Both files must be durable before either rename, so that recoverSave can finish.
 	if err := f.fs.SyncDir(f.dir); err != nil {
 		return fmt.Errorf("save the node's certificate: %w", err)
 	}
@@ -147,10 +142,9 @@ func (f *Files) Save(root *Root, cert *Certificate) error {
 	return nil
 }
 
-// settle completes a Save of this process that failed between its two renames, as finish does at
-// a start: until then the file that has not got its name is the only one of its kind that fits
-// the other, and must not give way to the next attempt.
-func (f *Files) settle() error {
+// completeFailedSave finishes an earlier Save that returned an error between its two
+// renames. Otherwise a retry would overwrite the only certificate that matches the key.
+func (f *Files) completeFailedSave() error {
 	key, err := f.readKey()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -158,13 +152,13 @@ func (f *Files) settle() error {
 	if err != nil {
 		return err
 	}
-	// The names that are seen must be those that stay, before another file takes one.
+	// Make earlier renames durable before reusing the temporary names.
 	if err := f.fs.SyncDir(f.dir); err != nil {
 		return fmt.Errorf("save the node's certificate: %w", err)
 	}
 	has := func(name string) bool {
 		chain, err := f.read(name)
-		return err == nil && key.key.isOf(chain)
+		return err == nil && key.key.matchesChain(chain)
 	}
 	if !has(certFile) && has(certFile+newSuffix) {
 		return f.rename(certFile)
@@ -172,9 +166,9 @@ func (f *Files) settle() error {
 	return nil
 }
 
-// NextKey returns the key to ask the node's next certificate for. It is on disk before anybody can
-// sign for it, and stays the same until Save has kept a certificate: should one be issued and never
-// be kept, the node can still show whose it is. There must be an identity.
+// NextKey returns the key for the node's next certificate. It is stored durably and reused
+// until Save, so that the node can prove its identity if a certificate is issued but never
+// saved. The node must already have an identity.
 func (f *Files) NextKey() (Key, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -199,7 +193,7 @@ func (f *Files) NextKey() (Key, error) {
 	return next, f.replaceKey(file)
 }
 
-// AskedKey returns the key of a certificate that was asked for and not kept, false if there is none.
+// AskedKey returns the key stored by NextKey, if its certificate has not been saved yet.
 func (f *Files) AskedKey() (Key, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -211,7 +205,7 @@ func (f *Files) AskedKey() (Key, bool) {
 	return key, err == nil && key.private != nil
 }
 
-// SaveRoot makes root the trusted one, durably.
+// SaveRoot durably replaces the trusted root.
 func (f *Files) SaveRoot(root *Root) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -272,10 +266,10 @@ func (f *Files) read(name string) ([]byte, error) {
 	return text, nil
 }
 
-// write puts text into the file that is to become name.
+// write writes and syncs the temporary file for name.
 func (f *Files) write(name string, text []byte) error {
 	full := path.Join(f.dir, name+newSuffix)
-	// What a crash left may have another owner's mode: begin anew.
+	// A leftover file may have the wrong permissions.
 	if err := f.fs.Remove(full); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("write %s: %w", full, err)
 	}
@@ -288,7 +282,7 @@ func (f *Files) write(name string, text []byte) error {
 		err = file.Sync()
 	}
 	if err = errors.Join(err, file.Close()); err != nil {
-		// What could not be written should not take up the space that it lacked.
+		// Remove the partial file, since the disk may be full.
 		return fmt.Errorf("write %s: %w", full, errors.Join(err, f.fs.Remove(full)))
 	}
 	return nil
@@ -305,8 +299,8 @@ func (f *Files) rename(name string) error {
 	return nil
 }
 
-// damaged says what to do about a file that cannot be used. An error of kind
-// Precondition is not the file's fault and says so itself: a clock, a lock.
+// damaged adds the file name and recovery advice to err. Precondition and Denied errors,
+// such as a wrong clock or unlock key, do not indicate damage and get no advice.
 func (f *Files) damaged(name string, err error) error {
 	if kind := model.KindOf(err); kind == model.Precondition || kind == model.Denied {
 		return fmt.Errorf("%s cannot be used: %w", path.Join(f.dir, name), err)
@@ -314,11 +308,10 @@ func (f *Files) damaged(name string, err error) error {
 	return fmt.Errorf("%s cannot be used: %w: restore it from a backup, or remove the state directory and join again", path.Join(f.dir, name), err)
 }
 
-// incomplete says that one file is missing where others are: that is not the
-// state of a node that has no identity yet.
+// incomplete reports a missing file as damage, so that it is not mistaken for a new node.
 func (f *Files) incomplete(name string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return f.damaged(name, model.Errorf(model.Invalid, "it is missing, and %s is there", certFile))
+		return f.damaged(name, model.Errorf(model.Invalid, "it is missing, but %s exists", certFile))
 	}
 	return err
 }

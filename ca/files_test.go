@@ -87,7 +87,7 @@ func TestTheRaftKeyOutlivesRenewals(t *testing.T) {
 	}
 }
 
-func TestHeadersOfOthersAreKept(t *testing.T) {
+func TestUnknownHeadersAreKept(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	cert := s.issue(t, "n", api.NodeRole_MANAGER, begin, 0)
@@ -110,7 +110,7 @@ func TestHeadersOfOthersAreKept(t *testing.T) {
 	}
 }
 
-func TestDamagedFilesSayWhatToDo(t *testing.T) {
+func TestDamagedFileErrors(t *testing.T) {
 	t.Parallel()
 	s, other := newSwarm(t, "cluster"), newSwarm(t, "other")
 	cert := s.issue(t, "n", api.NodeRole_WORKER, begin, 0)
@@ -128,7 +128,7 @@ func TestDamagedFilesSayWhatToDo(t *testing.T) {
 		{"garbage key", keyName, []byte("garbage"), "no PEM block"},
 		{"empty key", keyName, []byte{}, "no PEM block"},
 		{"locked key", keyName, encrypted, "unlock key"},
-		{"key of another kind", keyName, s.root.PEM(), "no private key"},
+		{"key of another kind", keyName, s.root.PEM(), "not a private key"},
 		{"garbage certificate", certFile, []byte("garbage"), "no PEM certificate"},
 		{"certificate of another key", certFile, s.issue(t, "n", api.NodeRole_WORKER, begin, 0).PEM(), "another key"},
 		{"certificate of another swarm", certFile, other.issue(t, "n", api.NodeRole_WORKER, begin, 0).PEM(), "another key"},
@@ -196,7 +196,7 @@ func TestAClockBeforeTheRootIsNamed(t *testing.T) {
 }
 
 // A certificate may be issued and never kept: the key that it is for is there before.
-func TestTheKeyOfTheNextCertificateStaysUntilOneIsKept(t *testing.T) {
+func TestNextKeyIsStableUntilSave(t *testing.T) {
 	t.Parallel()
 	s, mem := newSwarm(t, "cluster"), vfs.NewMem()
 	files := managerFiles(t, s, mem)
@@ -314,11 +314,11 @@ func TestAFullDiskLeavesTheOldIdentity(t *testing.T) {
 	}
 }
 
-// TestARenewalThatAFullDiskCutShortIsMadeGoodByTheNext has a renewal fail for lack of space at
+// TestRenewalRecoversFromFullDisk has a renewal fail for lack of space at
 // each operation on the disk, and then another one, before each operation of which the power
 // may be cut: there is a whole identity at any time.
 // Fault 10 of the reliability promises: the certificate.
-func TestARenewalThatAFullDiskCutShortIsMadeGoodByTheNext(t *testing.T) {
+func TestRenewalRecoversFromFullDisk(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	first := s.issue(t, "n", api.NodeRole_WORKER, begin, 0)

@@ -8,9 +8,8 @@ import (
 	"skep/api"
 )
 
-// Identity is what a node is at this moment: its certificate and the root it
-// trusts. Replace changes both at once; connections that are open keep what they
-// were made with, new ones take the new. It may be used by several goroutines.
+// Identity holds a node's current certificate and trusted root. Replace swaps both
+// atomically and affects only new connections. It is safe for concurrent use.
 type Identity struct {
 	now   func() time.Time
 	state atomic.Pointer[identityState]
@@ -25,8 +24,8 @@ type identityState struct {
 	changed chan struct{}
 }
 
-// NewIdentity makes the identity of a node. now is the wall clock that
-// certificates are held against; nil is time.Now.
+// NewIdentity returns an Identity. now is the clock for validity checks; nil means
+// time.Now.
 func NewIdentity(root *Root, cert *Certificate, now func() time.Time) *Identity {
 	if now == nil {
 		now = time.Now
@@ -54,8 +53,7 @@ func (i *Identity) Role() api.NodeRole { return i.state.Load().cert.Role }
 // Changed returns a channel that is closed at the next Replace.
 func (i *Identity) Changed() <-chan struct{} { return i.state.Load().changed }
 
-// Replace makes root and cert the identity from now on and wakes whoever waits
-// on Changed.
+// Replace installs root and cert and closes the Changed channel.
 func (i *Identity) Replace(root *Root, cert *Certificate) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -22,19 +22,19 @@ const (
 	nodeKeySize = 32
 )
 
-// Key is the private key of a node. It prints nothing.
+// Key is a node's private key. It prints as "[secret]".
 type Key struct{ private *ecdsa.PrivateKey }
 
-// NewKey makes a P-256 key.
+// NewKey generates a P-256 key.
 func NewKey() (Key, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return Key{}, fmt.Errorf("make a node key: %w", err)
+		return Key{}, fmt.Errorf("generate node key: %w", err)
 	}
 	return Key{private}, nil
 }
 
-// keyOf reads what raw returned.
+// keyOf is the inverse of Key.raw.
 func keyOf(raw *[nodeKeySize]byte) (Key, error) {
 	private, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), raw[:])
 	if err != nil {
@@ -43,7 +43,7 @@ func keyOf(raw *[nodeKeySize]byte) (Key, error) {
 	return Key{private}, nil
 }
 
-// raw returns the number that a key made by NewKey is.
+// raw returns the private scalar of a P-256 key.
 func (k Key) raw() (*[nodeKeySize]byte, error) {
 	raw, err := k.private.Bytes()
 	if err != nil || len(raw) != nodeKeySize {
@@ -52,12 +52,11 @@ func (k Key) raw() (*[nodeKeySize]byte, error) {
 	return (*[nodeKeySize]byte)(raw), nil
 }
 
-// Request returns a certificate signing request for the key, as PEM. It names
-// nobody: who it is for is the issuer's decision.
+// Request returns a PEM CSR for the key. Its subject is empty, because the issuer sets it.
 func (k Key) Request() ([]byte, error) {
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{SignatureAlgorithm: x509.ECDSAWithSHA256}, k.private)
 	if err != nil {
-		return nil, fmt.Errorf("make a certificate request: %w", err)
+		return nil, fmt.Errorf("create certificate request: %w", err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: requestBlock, Bytes: der}), nil
 }
@@ -76,8 +75,8 @@ func (k Key) matches(cert *x509.Certificate) bool {
 	return k.private != nil && k.private.PublicKey.Equal(cert.PublicKey)
 }
 
-// isOf reports whether the first certificate of a chain, PEM, was issued for this key.
-func (k Key) isOf(chain []byte) bool {
+// matchesChain reports whether the leaf of a PEM chain was issued for this key.
+func (k Key) matchesChain(chain []byte) bool {
 	cert, err := Leaf(chain)
 	return err == nil && k.matches(cert)
 }
@@ -109,7 +108,7 @@ func parsePrivateKey(block *pem.Block) (crypto.Signer, error) {
 	case encryptedKeyBlock:
 		return nil, model.Errorf(model.Precondition, "the private key is encrypted: it needs the swarm's unlock key")
 	default:
-		return nil, model.Errorf(model.Invalid, "a PEM block of type %q is no private key", block.Type)
+		return nil, model.Errorf(model.Invalid, "PEM block of type %q is not a private key", block.Type)
 	}
 	if err != nil {
 		return nil, model.Errorf(model.Invalid, "private key: %w", err)

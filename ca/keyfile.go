@@ -24,18 +24,15 @@ const (
 	// raftKeyHeader holds the key that the raft log is encrypted with, a
 	// MaybeEncryptedRecord in base64.
 	raftKeyHeader = "raft-dek"
-	// pendingHeader holds, in the same form, the key that is about to take its place.
+	// pendingHeader holds the new raft key during a rotation, in the same format.
 	pendingHeader = "raft-dek-pending"
-	// rotateHeader is there while the key of the raft log ought to be replaced.
+	// rotateHeader is set when the raft key needs rotation.
 	rotateHeader = "raft-dek-needs-rotation"
-	// versionHeader is the version of the cluster object that the present unlock key,
-	// or that there is none, was taken from.
+	// versionHeader is the cluster object version that the autolock state came from.
 	versionHeader = "kek-version"
-	// nextHeader holds, as the raft log's keys, the key that a certificate was asked for and not
-	// kept yet.
+	// nextHeader holds the key from NextKey, in the same format as the raft keys.
 	nextHeader = "node-key-next"
-	// exposedHeader is there while the node key is one that was on disk in the clear
-	// before the file was locked.
+	// exposedHeader is set if the node key was stored unencrypted before autolock was enabled.
 	exposedHeader = "node-key-exposed"
 
 	// RaftKeySize is the size of the raft log's key in bytes.
@@ -50,7 +47,7 @@ const (
 type keyFile struct {
 	key     Key
 	headers map[string]string
-	// kek is what the file is locked with, nil if it is not.
+	// kek is the unlock key, or nil if the file is not locked.
 	kek []byte
 }
 
@@ -72,8 +69,8 @@ func (f keyFile) encode() ([]byte, error) {
 	return text, nil
 }
 
-// parseKeyFile reads a key file. If it is locked, one of keks has to fit; the error
-// wraps ErrLocked when none does.
+// parseKeyFile parses a key file, trying each of keks if it is locked. It returns ErrLocked
+// if keks is empty and ErrWrongKEK if none works.
 func parseKeyFile(text []byte, keks ...[]byte) (keyFile, error) {
 	block, _ := pem.Decode(text)
 	if block == nil {
@@ -89,7 +86,7 @@ func parseKeyFile(text []byte, keks ...[]byte) (keyFile, error) {
 			if file, err := keyFileOf(plain, kek); err == nil {
 				return file, nil
 			}
-			err = errDecrypt // another key that happened to leave valid padding
+			err = errDecrypt // a wrong key can produce valid padding by chance
 		}
 		if !errors.Is(err, errDecrypt) {
 			return keyFile{}, model.Errorf(model.Invalid, "private key: %w", err)
@@ -108,7 +105,7 @@ func keyFileOf(block *pem.Block, kek []byte) (keyFile, error) {
 	}
 	private, ok := signer.(*ecdsa.PrivateKey)
 	if !ok {
-		return keyFile{}, model.Errorf(model.Invalid, "node keys are ECDSA, this is a %T", signer)
+		return keyFile{}, model.Errorf(model.Invalid, "node key must be ECDSA, not %T", signer)
 	}
 	return keyFile{key: Key{private}, headers: block.Headers, kek: kek}, nil
 }
@@ -143,21 +140,21 @@ func (f keyFile) open(record *api.MaybeEncryptedRecord) ([]byte, error) {
 		return record.GetData(), nil
 	case api.MaybeEncryptedRecord_SECRETBOX_SALSA20_POLY1305:
 		if f.kek == nil {
-			return nil, model.Errorf(model.Precondition, "it is encrypted, and the file is not: it needs the swarm's unlock key")
+			return nil, model.Errorf(model.Precondition, "it is encrypted, but the key file is not locked: it needs the swarm's unlock key")
 		}
 		if len(record.GetNonce()) != 24 {
 			return nil, model.Errorf(model.Invalid, "its nonce has %d bytes, want 24", len(record.GetNonce()))
 		}
 		data, ok := secretbox.Open(nil, record.GetData(), (*[24]byte)(record.GetNonce()), (*[kekSize]byte)(f.kek))
 		if !ok {
-			return nil, model.Errorf(model.Invalid, "it does not decrypt with the key that the file is locked with")
+			return nil, model.Errorf(model.Invalid, "cannot decrypt it with the unlock key")
 		}
 		return data, nil
 	}
-	return nil, model.Errorf(model.Precondition, "it is encrypted with %s, which this release does not read", record.GetAlgorithm())
+	return nil, model.Errorf(model.Precondition, "unsupported encryption algorithm %s", record.GetAlgorithm())
 }
 
-// withDEK returns f with the key of the raft log in a header, or without if key is nil.
+// withDEK returns a copy of f with key stored in header. A nil key removes the header.
 func (f keyFile) withDEK(header string, key *[RaftKeySize]byte) (keyFile, error) {
 	if key == nil {
 		return f.without(header), nil
@@ -179,8 +176,7 @@ func (f keyFile) withDEK(header string, key *[RaftKeySize]byte) (keyFile, error)
 	return f.with(header, base64.StdEncoding.EncodeToString(raw)), nil
 }
 
-// next returns the key that a certificate was asked for and not kept yet; it is of no certificate if
-// there is none.
+// next returns the key in nextHeader, or the zero Key.
 func (f keyFile) next() (Key, error) {
 	raw, err := f.dek(nextHeader)
 	if raw == nil || err != nil {
@@ -204,7 +200,7 @@ func (f keyFile) without(header string) keyFile {
 	return f
 }
 
-// version returns the version of the unlock key. What is no number is none.
+// version returns the value of versionHeader, or 0 if it is missing or malformed.
 func (f keyFile) version() uint64 {
 	n, err := strconv.ParseUint(f.headers[versionHeader], 10, 64)
 	if err != nil {
@@ -213,7 +209,7 @@ func (f keyFile) version() uint64 {
 	return n
 }
 
-// rewrap returns f locked with another key, or with none.
+// rewrap returns f encrypted with kek, or unencrypted if kek is nil.
 func (f keyFile) rewrap(version uint64, kek []byte) (keyFile, error) {
 	next := f
 	next.kek = bytes.Clone(kek)
@@ -228,7 +224,7 @@ func (f keyFile) rewrap(version uint64, kek []byte) (keyFile, error) {
 		}
 	}
 	if f.kek == nil && kek != nil {
-		// What was on disk in the clear may still be found there.
+		// The unencrypted keys may still be recoverable from disk, so they must be replaced.
 		next = next.with(exposedHeader, yes).without(nextHeader)
 		if _, ok := next.headers[raftKeyHeader]; ok {
 			next = next.with(rotateHeader, yes)

@@ -12,37 +12,35 @@ import (
 	"skep/model"
 )
 
-// What a locked key file is refused with. A wrong key is no lack of one: the second does
-// not answer to errors.Is(err, ErrLocked).
+// Errors for locked key files. ErrWrongKEK does not match ErrLocked.
 var (
-	// ErrLocked is returned for what needs the unlock key while it is not known.
+	// ErrLocked is returned by operations that need Unlock to be called first.
 	ErrLocked = model.Errorf(model.Precondition, "this manager is locked: unlock it with the swarm's unlock key (SWMKEY-1-…), which \"swarmctl cluster unlock-key\" prints on a manager that is not locked")
 	// ErrWrongKEK is returned when the unlock key does not open the key file.
 	ErrWrongKEK = errWrongKEK
 )
 
-var errWrongKEK = model.Errorf(model.Denied, "this manager is locked with another unlock key: the swarm's key may have been rotated while this manager was down, then an older key is the right one")
+var errWrongKEK = model.Errorf(model.Denied, "this manager is locked with another unlock key: if the key was rotated while this manager was down, use the previous key")
 
-// LockState is what a key file says of its keys, without them.
+// LockState describes the encryption state of a key file.
 type LockState struct {
-	// Locked: the keys are encrypted with the unlock key.
+	// Locked is true if the keys are encrypted with the unlock key.
 	Locked bool
-	// Version is the version of the cluster object that the lock was taken from.
+	// Version is the cluster object version that Locked came from.
 	Version uint64
-	// Rotate: the raft log's key was on disk in the clear, or its rotation was not
-	// finished; BeginRotation and FinishRotation are called for.
+	// Rotate is true if the raft key was stored unencrypted or its rotation is unfinished. Call
+	// BeginRotation and FinishRotation.
 	Rotate bool
-	// Renew: the node key was on disk in the clear, a new certificate with a new key
-	// is called for.
+	// Renew is true if the node key was stored unencrypted and must be replaced.
 	Renew bool
 }
 
-// RaftKeys are the keys of the raft log. They print nothing.
+// RaftKeys are the encryption keys of the raft log. They print as "[secret]".
 type RaftKeys struct {
 	// Current is the key, nil when there is none yet.
 	Current *[RaftKeySize]byte
-	// Pending is the key that is to replace it, nil while none is. New files are
-	// sealed with it; old ones may need either.
+	// Pending is the new key during a rotation, or nil. New files use it; existing files may
+	// use either key.
 	Pending *[RaftKeySize]byte
 }
 
@@ -71,12 +69,11 @@ func (RaftKeys) GoString() string { return "[secret]" }
 // LogValue keeps keys out of logs.
 func (RaftKeys) LogValue() slog.Value { return slog.StringValue("[secret]") }
 
-// Unlock takes the key that the key file is locked with. If it is not the right one
-// the error is ErrWrongKEK, nothing has changed, and it may be tried again. A file
-// that is not locked needs no key; what is given is not remembered.
+// Unlock verifies kek and keeps it in memory. It returns ErrWrongKEK for a wrong key and
+// may be retried. If the file is not locked, kek is ignored.
 func (f *Files) Unlock(kek []byte) error {
 	if len(kek) != kekSize {
-		return model.Errorf(model.Invalid, "an unlock key has %d bytes, this has %d", kekSize, len(kek))
+		return model.Errorf(model.Invalid, "unlock key must be %d bytes, not %d", kekSize, len(kek))
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -99,7 +96,7 @@ func (f *Files) Unlock(kek []byte) error {
 	return nil
 }
 
-// LockState reads the state of the key file. A locked one answers ErrLocked until Unlock.
+// LockState returns the state of the key file, or ErrLocked before Unlock.
 func (f *Files) LockState() (LockState, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -115,16 +112,14 @@ func (f *Files) LockState() (LockState, error) {
 	}, nil
 }
 
-// SetKEK locks the key file with another unlock key, or with none if kek is nil, as of a
-// version of the cluster object. A version that is not newer than the file's is ignored,
-// and so is a key that is the present one. All keys change over at once: whatever moment
-// the machine stops at, the file opens with exactly one of the old and the new key.
+// SetKEK atomically re-encrypts the key file with kek, or decrypts it if kek is nil.
+// version is that of the cluster object. The call is ignored if version is not newer than
+// the file's or kek is unchanged.
 //
-// A file that was not locked says from then on that its keys were on disk in the clear:
-// see LockState.
+// Locking an unlocked file marks its keys for replacement; see LockState.
 func (f *Files) SetKEK(version uint64, kek []byte) error {
 	if kek != nil && len(kek) != kekSize {
-		return model.Errorf(model.Invalid, "an unlock key has %d bytes, this has %d", kekSize, len(kek))
+		return model.Errorf(model.Invalid, "unlock key must be %d bytes, not %d", kekSize, len(kek))
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -139,7 +134,7 @@ func (f *Files) SetKEK(version uint64, kek []byte) error {
 	if err != nil {
 		return f.damaged(keyName, err)
 	}
-	// If replacing the file fails at its end, either key may be the one it has.
+	// If replaceKey fails late, the file may have either key.
 	if kek != nil {
 		f.keks = append(f.keks, next.kek)
 	}
@@ -174,9 +169,8 @@ func (f *Files) raftKeys(file keyFile) (keys RaftKeys, err error) {
 	return keys, nil
 }
 
-// BeginRotation stores a new key for the raft log next to the present one, durably, and
-// returns both. If there is a pending key already it is kept: that rotation goes on.
-// Only then may anything be written with the new key.
+// BeginRotation durably stores a pending raft key, unless there already is one, and returns
+// both keys. It must return before anything is written with the new key.
 func (f *Files) BeginRotation() (RaftKeys, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -189,13 +183,13 @@ func (f *Files) BeginRotation() (RaftKeys, error) {
 	case err != nil:
 		return RaftKeys{}, err
 	case keys.Current == nil:
-		return RaftKeys{}, model.Errorf(model.Precondition, "the raft log has no key that could be replaced")
+		return RaftKeys{}, model.Errorf(model.Precondition, "the raft log has no key to rotate")
 	case keys.Pending != nil:
 		return keys, nil
 	}
 	keys.Pending = new([RaftKeySize]byte)
 	if _, err := rand.Read(keys.Pending[:]); err != nil {
-		return RaftKeys{}, fmt.Errorf("make a key for the raft log: %w", err)
+		return RaftKeys{}, fmt.Errorf("generate raft key: %w", err)
 	}
 	next, err := file.withDEK(pendingHeader, keys.Pending)
 	if err != nil {
@@ -207,8 +201,8 @@ func (f *Files) BeginRotation() (RaftKeys, error) {
 	return keys, nil
 }
 
-// FinishRotation makes the pending key the present one and forgets the old, durably. It
-// is called when nothing on disk needs the old key. Without a pending key it does nothing.
+// FinishRotation durably replaces the current key with the pending key, if any. Call it
+// once no file needs the old key.
 func (f *Files) FinishRotation() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -227,9 +221,8 @@ func (f *Files) FinishRotation() error {
 	return f.replaceKey(next.without(pendingHeader))
 }
 
-// ForgetRaftKeys removes the keys of the raft log and the lock, durably: for a node that
-// is no manager any more, after its raft directory is gone. Should it become one again, any
-// version of the cluster object is news.
+// ForgetRaftKeys durably removes the raft keys, the lock and its version. Call it on a
+// demoted manager after deleting its raft directory.
 func (f *Files) ForgetRaftKeys() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -262,7 +255,7 @@ func (f *Files) ForgetRaftKeys() error {
 	return nil
 }
 
-// replaceKey makes file the key file, durably.
+// replaceKey atomically and durably replaces the key file.
 func (f *Files) replaceKey(file keyFile) error {
 	text, err := file.encode()
 	if err != nil {

@@ -14,20 +14,19 @@ import (
 	"hash"
 )
 
-// The encryption of PKCS#8 keys: PBES2 of RFC 8018, with PBKDF2 and AES-CBC. It is
-// what openssl writes and reads ("openssl pkcs8 -topk8 -v2 aes-256-cbc").
+// PKCS#8 keys are encrypted with PBES2 (RFC 8018), using PBKDF2 and AES-CBC, like "openssl
+// pkcs8 -topk8 -v2 aes-256-cbc".
 //
-// The passphrase is a random key of 32 bytes, so the iterations add nothing to its
-// strength; there are as many as openssl makes.
+// The passphrase is 32 random bytes and needs no stretching. The iteration count is
+// OpenSSL's default.
 const (
 	pbkdf2Iterations = 2048
-	// What a file asks for is what reading it costs.
+	// maxIterations limits the CPU time that a key file can demand.
 	maxIterations = 1_000_000
 )
 
-// errDecrypt says that a passphrase does not fit. CBC does not authenticate: damage
-// looks the same.
-var errDecrypt = errors.New("it does not decrypt with this key")
+// errDecrypt means a wrong passphrase or corrupt data. CBC cannot tell them apart.
+var errDecrypt = errors.New("wrong key or corrupt data")
 
 var (
 	oidPBES2      = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 13}
@@ -107,8 +106,7 @@ func algorithm(oid asn1.ObjectIdentifier, params any) (pkix.AlgorithmIdentifier,
 	return pkix.AlgorithmIdentifier{Algorithm: oid, Parameters: asn1.RawValue{FullBytes: der}}, nil
 }
 
-// decryptPKCS8 decrypts a PKCS#8 key. Its error wraps errDecrypt if the passphrase
-// does not fit.
+// decryptPKCS8 decrypts a PKCS#8 key. It returns errDecrypt for a wrong passphrase.
 func decryptPKCS8(der, passphrase []byte) ([]byte, error) {
 	var outer encryptedKey
 	var params pbes2Params
@@ -130,7 +128,7 @@ func decryptPKCS8(der, passphrase []byte) ([]byte, error) {
 		return nil, err
 	}
 	if kdf.Iterations < 1 || kdf.Iterations > maxIterations {
-		return nil, fmt.Errorf("%d iterations of PBKDF2, at most %d are done", kdf.Iterations, maxIterations)
+		return nil, fmt.Errorf("%d iterations of PBKDF2: must be between 1 and %d", kdf.Iterations, maxIterations)
 	}
 	var size int
 	switch oid := params.Cipher.Algorithm; {
@@ -155,7 +153,7 @@ func decryptPKCS8(der, passphrase []byte) ([]byte, error) {
 	}
 	data := outer.Data
 	if len(iv) != aes.BlockSize || len(data) == 0 || len(data)%aes.BlockSize != 0 {
-		return nil, errors.New("the encrypted part is cut off")
+		return nil, errors.New("encrypted data is truncated")
 	}
 	key, err := pbkdf2.Key(prf, string(passphrase), kdf.Salt, kdf.Iterations, size)
 	if err != nil {
@@ -186,7 +184,7 @@ func unmarshal(der []byte, into any) error {
 		return fmt.Errorf("encrypted private key: %w", err)
 	}
 	if len(rest) > 0 {
-		return errors.New("encrypted private key: bytes follow its end")
+		return errors.New("encrypted private key: trailing data")
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func newRenewal(t *testing.T, role api.NodeRole, refused error) *renewal {
 	return r
 }
 
-func TestACertificateIsRenewedInTimeAgainAndAgain(t *testing.T) {
+func TestCertificateIsRenewedRepeatedly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -97,7 +97,7 @@ func TestACertificateIsRenewedInTimeAgainAndAgain(t *testing.T) {
 	})
 }
 
-func TestARenewalThatFailsIsTriedAgainLessAndLessOften(t *testing.T) {
+func TestFailedRenewalBacksOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -121,7 +121,7 @@ func TestARenewalThatFailsIsTriedAgainLessAndLessOften(t *testing.T) {
 	})
 }
 
-func TestANodeThatIsToldRenewsAtOnceUntilItHasItsRole(t *testing.T) {
+func TestRequestedRenewalRepeatsUntilRoleMatches(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRenewal(t, api.NodeRole_WORKER, nil)
@@ -142,7 +142,7 @@ func TestANodeThatIsToldRenewsAtOnceUntilItHasItsRole(t *testing.T) {
 			t.Errorf("asked %d times in a minute", n)
 		}
 		r.answers(api.NodeRole_MANAGER, nil)
-		time.Sleep(retryToldMax)
+		time.Sleep(retryUrgentMax)
 		synctest.Wait()
 		if r.identity.Role() != api.NodeRole_MANAGER {
 			t.Errorf("role %s", r.identity.Role())
@@ -161,7 +161,7 @@ func TestAClockThatIsSetIsNoticedWithinAnHour(t *testing.T) {
 		r := newRenewal(t, api.NodeRole_WORKER, nil)
 		_ = r
 		// The renewer looks again each hour rather than sleeping for days.
-		if got := r.renewer.wait(time.Now().Add(100 * time.Hour)); got != lookAgain {
+		if got := r.renewer.wait(time.Now().Add(100 * time.Hour)); got != clockCheckInterval {
 			t.Errorf("it sleeps %s", got)
 		}
 	})
@@ -176,11 +176,11 @@ func TestACertificateThatIsNotValidYetIsReplacedWithinSeconds(t *testing.T) {
 		r.identity.Replace(r.identity.Root(), ahead)
 		time.Sleep(2 * time.Hour) // it is noticed within an hour, and tried in vain for one more
 		before := r.requests()
-		if len(before) < 2 || before[len(before)-1].Sub(before[len(before)-2]) > retryToldMax {
+		if len(before) < 2 || before[len(before)-1].Sub(before[len(before)-2]) > retryUrgentMax {
 			t.Fatalf("it asked at %v, want it to ask every few seconds", before)
 		}
 		r.answers(api.NodeRole_WORKER, nil)
-		time.Sleep(retryToldMax)
+		time.Sleep(retryUrgentMax)
 		if err := r.identity.Certificate().Valid(time.Now()); err != nil {
 			t.Errorf("it has a certificate that is worth nothing: %v", err)
 		}
@@ -194,7 +194,7 @@ func TestACertificateThatIsNotValidYetIsReplacedWithinSeconds(t *testing.T) {
 
 // A certificate that is about to end is asked for more often, one that has ended as
 // if somebody waited for it.
-func TestTheCloserTheEndTheMoreOftenARenewalIsTried(t *testing.T) {
+func TestBackoffShrinksNearExpiry(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRenewal(t, api.NodeRole_WORKER, errors.New("no manager answers"))

@@ -2,16 +2,13 @@ package ca
 
 import "skep/api"
 
-// The names that certificates carry: organizational units, which are also the
-// server names that peers verify.
+// Names in certificates. The organizational units also serve as TLS server names.
 const (
 	// WorkerOU is the organizational unit of a worker.
 	WorkerOU = "swarm-worker"
-	// ManagerOU is the organizational unit of a manager and the name that
-	// everybody but a joining node verifies.
+	// ManagerOU is the organizational unit of a manager, and its usual server name.
 	ManagerOU = "swarm-manager"
-	// CAName is the common name of a root, and the name that is verified when a
-	// certificate is asked for.
+	// CAName is the common name of a root, and the server name for certificate requests.
 	CAName = "swarm-ca"
 )
 
@@ -23,7 +20,7 @@ func OU(role api.NodeRole) string {
 	return WorkerOU
 }
 
-// RoleOf returns the role of an organizational unit, false when it is none of ours.
+// RoleOf returns the role of an organizational unit, or false if it is unknown.
 func RoleOf(ou string) (api.NodeRole, bool) {
 	switch ou {
 	case ManagerOU:
@@ -34,6 +31,6 @@ func RoleOf(ou string) (api.NodeRole, bool) {
 	return api.NodeRole_WORKER, false
 }
 
-// VersionMetadata is the gRPC metadata in which our own nodes say their version
-// when they ask for a certificate. Stock engines do not send it.
+// VersionMetadata is the gRPC metadata key for a Skep node's version in certificate
+// requests. Docker Engines do not send it.
 const VersionMetadata = "skep-version"

@@ -19,34 +19,33 @@ import (
 
 const (
 	certificateBlock = "CERTIFICATE"
-	// A root lives for 20 years from its founding, and not less from the beginning of
-	// rootEpoch: a clock that says that it is earlier is wrong.
+	// A root expires 20 years after its creation. A clock that shows a year before rootEpoch is
+	// wrong, and rootEpoch is used instead.
 	rootLifetime = 20 * 365 * 24 * time.Hour
 	rootEpoch    = 2026
 	// Certificates are backdated so that a peer whose clock is a little behind
 	// accepts them.
 	backdate = time.Hour
-	// A bundle with more roots than this was not made by a manager.
+	// maxRoots limits the certificates in a bundle.
 	maxRoots = 16
 )
 
-// Root is a set of trusted root certificates with the exact bytes they came in.
-// It is immutable.
+// Root is an immutable set of trusted root certificates and their original PEM encoding.
 type Root struct {
 	pem   []byte
 	certs []*x509.Certificate
 	pool  *x509.CertPool
 }
 
-// NewRoot makes the root of a new cluster. It returns the root, and its private
-// key as PEM for the cluster object and nothing else.
+// NewRoot generates a root and returns it with its PEM key, which belongs only in the
+// cluster object.
 //
-// Nobody can issue a root anew when the clock that it was made by turns out to have been
-// wrong, so it has begun whatever the clock says: it is trusted for its digest.
+// NotBefore is the Unix epoch, so that a root created with a wrong clock stays valid once
+// the clock is corrected.
 func NewRoot(now time.Time) (root *Root, keyPEM []byte, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make the key of a root: %w", err)
+		return nil, nil, fmt.Errorf("generate root key: %w", err)
 	}
 	serial, err := newSerial()
 	if err != nil {
@@ -78,9 +77,8 @@ func NewRoot(now time.Time) (root *Root, keyPEM []byte, err error) {
 	return root, keyPEM, err
 }
 
-// ParseRoot reads a bundle of root certificates and holds it against the rules
-// for roots: each block a certificate, self-signed with SHA-256 or better by an
-// RSA or ECDSA key, and valid at now.
+// ParseRoot parses a PEM bundle. Every block must be a certificate that is valid at now and
+// self-signed using RSA or ECDSA with SHA-256 or stronger.
 func ParseRoot(bundle []byte, now time.Time) (*Root, error) {
 	r := &Root{pem: bytes.Clone(bundle), pool: x509.NewCertPool()}
 	rest := bundle
@@ -103,14 +101,14 @@ func ParseRoot(bundle []byte, now time.Time) (*Root, error) {
 		return nil, model.Errorf(model.Invalid, "root certificates: no PEM certificate in %d bytes", len(bundle))
 	}
 	if len(bytes.TrimSpace(rest)) > 0 {
-		return nil, model.Errorf(model.Invalid, "root certificates: %d bytes after the last certificate are no PEM", len(rest))
+		return nil, model.Errorf(model.Invalid, "root certificates: %d bytes after the last certificate are not PEM", len(rest))
 	}
 	return r, nil
 }
 
 func parseRootBlock(block *pem.Block, now time.Time) (*x509.Certificate, error) {
 	if block.Type != certificateBlock {
-		return nil, model.Errorf(model.Invalid, "root certificates: a PEM block of type %q is no certificate", block.Type)
+		return nil, model.Errorf(model.Invalid, "root certificates: PEM block of type %q is not a certificate", block.Type)
 	}
 	cert, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
@@ -124,7 +122,7 @@ func parseRootBlock(block *pem.Block, now time.Time) (*x509.Certificate, error) 
 			cert.Subject.CommonName, cert.SignatureAlgorithm)
 	}
 	if err := cert.CheckSignature(cert.SignatureAlgorithm, cert.RawTBSCertificate, cert.Signature); err != nil {
-		return nil, model.Errorf(model.Invalid, "root certificate %q is not signed by itself: %w", cert.Subject.CommonName, err)
+		return nil, model.Errorf(model.Invalid, "root certificate %q is not self-signed: %w", cert.Subject.CommonName, err)
 	}
 	if err := checkValidity(fmt.Sprintf("root certificate %q", cert.Subject.CommonName), cert, now); err != nil {
 		return nil, err
@@ -132,13 +130,13 @@ func parseRootBlock(block *pem.Block, now time.Time) (*x509.Certificate, error) 
 	return cert, nil
 }
 
-// PEM returns the exact bytes that the root came in. Do not change them.
+// PEM returns the original encoding. The caller must not modify it.
 func (r *Root) PEM() []byte { return r.pem }
 
 // Certificates returns the trusted certificates. Do not change them.
 func (r *Root) Certificates() []*x509.Certificate { return r.certs }
 
-// Digest returns the part of a join token that stands for this root.
+// Digest returns the root's digest as used in join tokens.
 func (r *Root) Digest() string { return DigestOf(r.pem) }
 
 // DigestOf returns the digest of a root bundle's exact bytes as join tokens
@@ -155,30 +153,30 @@ func HashOf(bundle []byte) string {
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// checkValidity says in words when a certificate is not valid at now. A clock
-// that is wrong is the usual reason, so the error names it.
+// checkValidity returns an error if cert is not valid at now. The error includes the local
+// time, since a wrong clock is the usual cause.
 func checkValidity(what string, cert *x509.Certificate, now time.Time) error {
 	switch {
 	case now.Before(cert.NotBefore):
 		return model.Errorf(model.Precondition,
-			"%s is not valid before %s, and the clock of this machine says %s: set the clock, then try again",
-			what, clock(cert.NotBefore), clock(now))
+			"%s is not valid before %s, but the local clock shows %s: set the clock, then try again",
+			what, formatTime(cert.NotBefore), formatTime(now))
 	case now.After(cert.NotAfter):
 		return model.Errorf(model.Precondition,
-			"%s expired at %s, and the clock of this machine says %s: if the clock is right, the certificate has to be replaced",
-			what, clock(cert.NotAfter), clock(now))
+			"%s expired at %s, and the local clock shows %s: if the clock is right, the certificate must be replaced",
+			what, formatTime(cert.NotAfter), formatTime(now))
 	}
 	return nil
 }
 
-func clock(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // newSerial returns a random certificate serial number of 159 bits, the most
 // that RFC 5280 allows while staying positive.
 func newSerial() (*big.Int, error) {
 	var raw [20]byte
 	if _, err := rand.Read(raw[:]); err != nil {
-		return nil, fmt.Errorf("make a serial number: %w", err)
+		return nil, fmt.Errorf("generate serial number: %w", err)
 	}
 	raw[0] &= 0x7f
 	return new(big.Int).SetBytes(raw[:]), nil

@@ -11,51 +11,51 @@ import (
 	"skep/model"
 )
 
-// minRootLife is how long a root that a swarm is to use has to be valid yet.
+// minRootLife is the minimum remaining validity of a new root.
 const minRootLife = 365 * 24 * time.Hour
 
-// ParseSigningRoot reads a root that a swarm is to rotate to, and its key, which
-// may be empty when an external CA has it. Both are PEM. Its errors have kind Invalid.
+// ParseSigningRoot validates the PEM certificate and key for a root rotation. The key may
+// be empty if an external CA holds it. All errors are Invalid.
 func ParseSigningRoot(certPEM, keyPEM []byte, now time.Time) (*Root, error) {
 	if len(certPEM) == 0 {
-		return nil, model.Errorf(model.Invalid, "signing CA: there is a key and no certificate: give the root certificate that the key belongs to")
+		return nil, model.Errorf(model.Invalid, "signing CA: got a key and no certificate: provide the matching root certificate")
 	}
 	root, err := ParseRoot(bytes.TrimSpace(certPEM), now)
 	if err != nil {
 		return nil, model.Errorf(model.Invalid, "signing CA: %w", err)
 	}
-	// The exact bytes are what join tokens carry the digest of: one form for all.
+	// Re-encode canonically, because join tokens contain a digest of the exact bytes.
 	root, err = ParseRoot(pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: root.certs[0].Raw}), now)
 	if err != nil {
 		return nil, model.Errorf(model.Invalid, "signing CA: %w", err)
 	}
 	if n := bytes.Count(certPEM, []byte("-----BEGIN ")); n != 1 {
-		return nil, model.Errorf(model.Invalid, "signing CA: there are %d certificates: a swarm has one root; give one", n)
+		return nil, model.Errorf(model.Invalid, "signing CA: got %d certificates: provide exactly one root", n)
 	}
 	cert := root.certs[0]
 	switch {
 	case !cert.IsCA || cert.KeyUsage != 0 && cert.KeyUsage&x509.KeyUsageCertSign == 0:
-		return nil, model.Errorf(model.Invalid, "signing CA: the certificate %q may not sign certificates; give one of a CA", cert.Subject)
+		return nil, model.Errorf(model.Invalid, "signing CA: the certificate %q may not sign certificates: provide a CA certificate", cert.Subject)
 	case cert.NotAfter.Sub(now) < minRootLife:
-		return nil, model.Errorf(model.Invalid, "signing CA: the certificate %q expires at %s: a root has to be valid for a year yet; give one that lives longer", cert.Subject, clock(cert.NotAfter))
+		return nil, model.Errorf(model.Invalid, "signing CA: the certificate %q expires at %s: a root must be valid for at least another year", cert.Subject, formatTime(cert.NotAfter))
 	case len(keyPEM) == 0:
 		return root, nil
 	}
 	if _, err := NewSigner(root, keyPEM); err != nil {
-		return nil, model.Errorf(model.Invalid, "signing CA: its certificate and key do not belong together: %w", err)
+		return nil, model.Errorf(model.Invalid, "signing CA: the key does not match the certificate: %w", err)
 	}
 	return root, nil
 }
 
-// SameCertificate reports whether both are roots of the same first certificate,
-// however they are written. PEM that cannot be read equals nothing.
+// SameCertificate reports whether a and b start with the same PEM block, ignoring
+// formatting. Invalid PEM never matches.
 func SameCertificate(a, b []byte) bool {
 	x, _ := pem.Decode(a)
 	y, _ := pem.Decode(b)
 	return x != nil && y != nil && bytes.Equal(x.Bytes, y.Bytes)
 }
 
-// SharesKey reports whether a certificate of one root has the key of one of the other.
+// SharesKey reports whether the two roots have a public key in common.
 func (r *Root) SharesKey(other *Root) bool {
 	for _, a := range r.certs {
 		for _, b := range other.certs {
@@ -67,8 +67,8 @@ func (r *Root) SharesKey(other *Root) bool {
 	return false
 }
 
-// CrossSign returns the first certificate of next, signed by s instead of itself,
-// PEM: who trusts the root of s can follow it to what next has signed.
+// CrossSign returns next's first certificate as a PEM intermediate signed by s. With it,
+// nodes that trust only the old root can verify certificates from the new one.
 func (s *Signer) CrossSign(next *Root) ([]byte, error) {
 	cert := next.certs[0]
 	serial, err := newSerial()
@@ -79,7 +79,7 @@ func (s *Signer) CrossSign(next *Root) ([]byte, error) {
 		SerialNumber:          serial,
 		RawSubject:            cert.RawSubject,
 		Subject:               cert.Subject,
-		NotBefore:             s.cert.NotBefore, // whatever the clock says, as in NewRoot
+		NotBefore:             s.cert.NotBefore, // independent of the clock, as in NewRoot
 		NotAfter:              cert.NotAfter,
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,
@@ -96,8 +96,7 @@ func (s *Signer) CrossSign(next *Root) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: der}), nil
 }
 
-// CheckIntermediate returns nil when the first certificate of an intermediate, PEM,
-// is root next's as signed by root old.
+// CheckIntermediate verifies that the PEM intermediate is next, cross-signed by old.
 func CheckIntermediate(intermediate []byte, old, next *Root, now time.Time) error {
 	cert, err := Leaf(intermediate)
 	if err != nil {
@@ -113,8 +112,7 @@ func CheckIntermediate(intermediate []byte, old, next *Root, now time.Time) erro
 	return nil
 }
 
-// rootRequest returns a certificate signing request for a root, PEM, which is what an
-// external CA cross-signs.
+// rootRequest returns a PEM CSR for cross-signing root at an external CA.
 func rootRequest(root *Root, keyPEM []byte) ([]byte, error) {
 	signer, err := NewSigner(root, keyPEM)
 	if err != nil {
@@ -122,7 +120,7 @@ func rootRequest(root *Root, keyPEM []byte) ([]byte, error) {
 	}
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{RawSubject: signer.cert.RawSubject}, signer.key)
 	if err != nil {
-		return nil, fmt.Errorf("make a certificate request for a root: %w", err)
+		return nil, fmt.Errorf("create certificate request for the root: %w", err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: requestBlock, Bytes: der}), nil
 }

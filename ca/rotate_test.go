@@ -47,7 +47,7 @@ func selfSigned(t *testing.T, change func(*x509.Certificate)) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-func TestWhichRootsASwarmMayRotateTo(t *testing.T) {
+func TestSigningRootValidation(t *testing.T) {
 	t.Parallel()
 	root, key := newRoot(t)
 	_, otherKey := newRoot(t)
@@ -60,12 +60,12 @@ func TestWhichRootsASwarmMayRotateTo(t *testing.T) {
 		{"without a key", "", root.PEM(), nil},
 		{"somebody's own", "", good, nil},
 		{"with blank lines around", "", append([]byte("\n \n"), append(bytes.Clone(root.PEM()), '\n', '\n')...), key},
-		{"a key alone", "there is a key and no certificate", nil, key},
-		{"another's key", "do not belong together", root.PEM(), otherKey},
+		{"a key alone", "a key and no certificate", nil, key},
+		{"another's key", "does not match", root.PEM(), otherKey},
 		{"garbage", "no PEM certificate", []byte("garbage"), nil},
-		{"two roots", "there are 2 certificates", append(bytes.Clone(root.PEM()), good...), nil},
+		{"two roots", "got 2 certificates", append(bytes.Clone(root.PEM()), good...), nil},
 		{"a leaf", "may not sign certificates", selfSigned(t, func(c *x509.Certificate) { c.IsCA, c.KeyUsage = false, x509.KeyUsageDigitalSignature }), nil},
-		{"soon over", "has to be valid for a year yet", selfSigned(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(364 * 24 * time.Hour) }), nil},
+		{"soon over", "at least another year", selfSigned(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(364 * 24 * time.Hour) }), nil},
 		{"over", "expired at", selfSigned(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }), nil},
 	}
 	for _, test := range tests {
@@ -79,7 +79,7 @@ func TestWhichRootsASwarmMayRotateTo(t *testing.T) {
 	}
 }
 
-func TestACrossSignedRootIsTrustedByWhoKnowsTheOldRootAndByWhoKnowsTheNew(t *testing.T) {
+func TestCrossSignedChainVerifiesUnderBothRoots(t *testing.T) {
 	t.Parallel()
 	old, oldKey := newRoot(t)
 	next, nextKey := newRoot(t)
@@ -189,7 +189,7 @@ func TestANodeTrustsANewRootOfItsSwarmAndNoOther(t *testing.T) {
 
 // A certificate that was asked for under the old root arrives when the new one is
 // trusted already: the new one stays.
-func TestACertificateThatCrossesANewRootOnItsWayDoesNotBringBackTheOldOne(t *testing.T) {
+func TestConcurrentRenewalKeepsNewRoot(t *testing.T) {
 	t.Parallel()
 	old, oldKey := newRoot(t)
 	next, nextKey := newRoot(t)

@@ -17,31 +17,29 @@ import (
 )
 
 const (
-	// DefaultLifetime is how long a node certificate is valid when the cluster
-	// does not say.
+	// DefaultLifetime is the default validity of a node certificate.
 	DefaultLifetime = 90 * 24 * time.Hour
 	// MinLifetime is the shortest lifetime that is honoured.
 	MinLifetime = time.Hour
-	// A request of an RSA key of 8192 bits takes 3 KB; no node sends more.
+	// maxRequest limits the size of a CSR. One for an 8192-bit RSA key takes 3 KB.
 	maxRequest = 16 << 10
 )
 
-// Signer signs node certificates with the key of a root. It may be used by
-// several goroutines.
+// Signer signs node certificates with a root's key. It is safe for concurrent use.
 type Signer struct {
 	cert *x509.Certificate
 	key  crypto.Signer
 }
 
-// NewSigner joins a root certificate and its key, both PEM.
+// NewSigner returns a Signer for the certificate in root that matches keyPEM.
 func NewSigner(root *Root, keyPEM []byte) (*Signer, error) {
 	block, _ := pem.Decode(keyPEM)
 	if block == nil {
-		return nil, model.Errorf(model.Precondition, "this swarm's root has no key here: certificates cannot be signed")
+		return nil, model.Errorf(model.Precondition, "the root CA has no key in PEM format: certificates cannot be signed")
 	}
 	key, err := parsePrivateKey(block)
 	if err != nil {
-		return nil, fmt.Errorf("key of the root: %w", err)
+		return nil, fmt.Errorf("root CA key: %w", err)
 	}
 	public, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
 	for _, cert := range root.certs {
@@ -49,10 +47,10 @@ func NewSigner(root *Root, keyPEM []byte) (*Signer, error) {
 			return &Signer{cert: cert, key: key}, nil
 		}
 	}
-	return nil, model.Errorf(model.Precondition, "the key of the root belongs to none of the %d root certificates", len(root.certs))
+	return nil, model.Errorf(model.Precondition, "the root CA key matches none of the %d root certificates", len(root.certs))
 }
 
-// Subject is whom a certificate is for.
+// Subject identifies the node that a certificate is issued to.
 type Subject struct {
 	NodeID string
 	// Org is the cluster's ID.
@@ -60,9 +58,9 @@ type Subject struct {
 	Role api.NodeRole
 }
 
-// Sign issues a certificate for the public key of a request, PEM in and out.
-// Everything else that the request asks for is ignored. A lifetime below
-// MinLifetime is DefaultLifetime. Errors of kind Invalid are the request's fault.
+// Sign issues a PEM certificate for the public key in a PEM CSR, ignoring the CSR's other
+// fields. A lifetime below MinLifetime means DefaultLifetime. A bad CSR gives an Invalid
+// error.
 func (s *Signer) Sign(request []byte, subject Subject, now time.Time, lifetime time.Duration) ([]byte, error) {
 	public, err := requestKey(request)
 	if err != nil {
@@ -80,7 +78,7 @@ func (s *Signer) Sign(request []byte, subject Subject, now time.Time, lifetime t
 	if subject.Role == api.NodeRole_MANAGER {
 		names = append(names, CAName)
 	}
-	begin := now.Add(-backdate).UTC() // to the second: managers tell by it which certificate of a node came later
+	begin := now.Add(-backdate).UTC() // not rounded: managers order a node's certificates by NotBefore
 	template := &x509.Certificate{
 		SerialNumber:          serial,
 		Subject:               pkix.Name{Organization: []string{subject.Org}, OrganizationalUnit: []string{ou}, CommonName: subject.NodeID},
@@ -98,8 +96,8 @@ func (s *Signer) Sign(request []byte, subject Subject, now time.Time, lifetime t
 	return pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: der}), nil
 }
 
-// CheckRequest reports what is wrong with the form of a certificate signing
-// request. Sign looks at its signature too.
+// CheckRequest validates the format of a CSR. Unlike Sign, it does not verify the
+// signature.
 func CheckRequest(request []byte) error {
 	_, err := parseRequest(request)
 	return err
@@ -110,7 +108,7 @@ func requestKey(request []byte) (crypto.PublicKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The signature shows that whoever asks holds the private key.
+	// The signature proves possession of the private key.
 	if err := parsed.CheckSignature(); err != nil {
 		return nil, model.Errorf(model.Invalid, "certificate request: its signature is wrong: %w", err)
 	}
@@ -119,14 +117,14 @@ func requestKey(request []byte) (crypto.PublicKey, error) {
 
 func parseRequest(request []byte) (*x509.CertificateRequest, error) {
 	if len(request) > maxRequest {
-		return nil, model.Errorf(model.Invalid, "certificate request: %d bytes, at most %d are taken", len(request), maxRequest)
+		return nil, model.Errorf(model.Invalid, "certificate request: %d bytes, at most %d are allowed", len(request), maxRequest)
 	}
 	block, rest := pem.Decode(request)
 	switch {
 	case block == nil:
 		return nil, model.Errorf(model.Invalid, "certificate request: no PEM block in %d bytes", len(request))
 	case block.Type != requestBlock:
-		return nil, model.Errorf(model.Invalid, "certificate request: a PEM block of type %.64q is no request", block.Type)
+		return nil, model.Errorf(model.Invalid, "certificate request: unexpected PEM block of type %.64q", block.Type)
 	case len(bytes.TrimSpace(rest)) > 0:
 		return nil, model.Errorf(model.Invalid, "certificate request: %d bytes after the request", len(rest))
 	}
@@ -138,10 +136,10 @@ func parseRequest(request []byte) (*x509.CertificateRequest, error) {
 	case *ecdsa.PublicKey:
 	case *rsa.PublicKey:
 		if size := public.N.BitLen(); size < 2048 || size > 8192 {
-			return nil, model.Errorf(model.Invalid, "certificate request: an RSA key of %d bits, 2048 to 8192 are taken", size)
+			return nil, model.Errorf(model.Invalid, "certificate request: RSA key of %d bits: must be 2048 to 8192", size)
 		}
 	default:
-		return nil, model.Errorf(model.Invalid, "certificate request: a key of type %s, ECDSA and RSA are taken", parsed.PublicKeyAlgorithm)
+		return nil, model.Errorf(model.Invalid, "certificate request: unsupported key type %s: use ECDSA or RSA", parsed.PublicKeyAlgorithm)
 	}
 	return parsed, nil
 }

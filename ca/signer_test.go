@@ -126,7 +126,7 @@ func TestOnlyThePublicKeyOfARequestCounts(t *testing.T) {
 	}
 }
 
-func TestRequestsThatCannotBeSignedSayWhy(t *testing.T) {
+func TestInvalidCSRs(t *testing.T) {
 	t.Parallel()
 	encode := func(key any) []byte {
 		der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
@@ -159,10 +159,10 @@ func TestRequestsThatCannotBeSignedSayWhy(t *testing.T) {
 		{"empty", nil, "no PEM block"},
 		{"garbage", []byte("garbage"), "no PEM block"},
 		{"huge", bytes.Repeat([]byte("x"), maxRequest+1), "at most"},
-		{"a certificate", newSwarm(t, "c").root.PEM(), "no request"},
+		{"a certificate", newSwarm(t, "c").root.PEM(), "unexpected PEM block"},
 		{"not DER", pem.EncodeToMemory(&pem.Block{Type: requestBlock, Bytes: []byte("x")}), "certificate request"},
 		{"two", append(bytes.Clone(good), good...), "after the request"},
-		{"an Ed25519 key", encode(ed), "ECDSA and RSA"},
+		{"an Ed25519 key", encode(ed), "ECDSA or RSA"},
 		{"a forged signature", pem.EncodeToMemory(&pem.Block{Type: requestBlock, Bytes: forged}), "signature"},
 	}
 	for _, test := range tests {
@@ -182,15 +182,15 @@ func TestRequestsThatCannotBeSignedSayWhy(t *testing.T) {
 func TestARootKeyOfAnotherRootIsRefused(t *testing.T) {
 	t.Parallel()
 	a, b := newSwarm(t, "a"), newSwarm(t, "b")
-	if _, err := NewSigner(a.root, b.keyPEM); err == nil || !strings.Contains(err.Error(), "belongs to none") {
+	if _, err := NewSigner(a.root, b.keyPEM); err == nil || !strings.Contains(err.Error(), "matches none") {
 		t.Errorf("error %v", err)
 	}
-	if _, err := NewSigner(a.root, nil); err == nil || !strings.Contains(err.Error(), "no key here") {
+	if _, err := NewSigner(a.root, nil); err == nil || !strings.Contains(err.Error(), "has no key") {
 		t.Errorf("error %v", err)
 	}
 }
 
-func TestRootBundlesThatCannotBeTrustedSayWhy(t *testing.T) {
+func TestInvalidRootBundles(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	node := s.issue(t, "n", api.NodeRole_MANAGER, begin, 0)
@@ -204,8 +204,8 @@ func TestRootBundlesThatCannotBeTrustedSayWhy(t *testing.T) {
 		{"empty", nil, begin, "no PEM certificate", model.Invalid},
 		{"garbage", []byte("x"), begin, "no PEM certificate", model.Invalid},
 		{"garbage after it", append(bytes.Clone(s.root.PEM()), 'x'), begin, "after the last", model.Invalid},
-		{"a key", s.keyPEM, begin, "no certificate", model.Invalid},
-		{"not self-signed", node.PEM(), begin, "not signed by itself", model.Invalid},
+		{"a key", s.keyPEM, begin, "not a certificate", model.Invalid},
+		{"not self-signed", node.PEM(), begin, "not self-signed", model.Invalid},
 		{"too many", bytes.Repeat(s.root.PEM(), maxRoots+1), begin, "more than", model.Invalid},
 		{"clock before it", future(t), begin, "set the clock", model.Precondition},
 		{"expired", s.root.PEM(), begin.AddDate(30, 0, 0), "expired at", model.Precondition},
@@ -221,7 +221,7 @@ func TestRootBundlesThatCannotBeTrustedSayWhy(t *testing.T) {
 	}
 }
 
-func TestCertificatesAreHeldAgainstKeyAndRoot(t *testing.T) {
+func TestCertificateMustMatchKeyAndRoot(t *testing.T) {
 	t.Parallel()
 	a, b := newSwarm(t, "a"), newSwarm(t, "b")
 	cert := a.issue(t, "n", api.NodeRole_WORKER, begin, 0)

@@ -8,7 +8,7 @@ import (
 	"skep/model"
 )
 
-func TestATokenIsReadBackAsItWasMade(t *testing.T) {
+func TestTokenRoundTrip(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	token, err := NewToken(s.root)
@@ -47,7 +47,7 @@ func TestDigestsArePaddedToTheirLength(t *testing.T) {
 	}
 }
 
-func TestTokensThatCannotBeUsedSayWhy(t *testing.T) {
+func TestInvalidTokens(t *testing.T) {
 	t.Parallel()
 	digest, secret := strings.Repeat("1", 50), strings.Repeat("2", 25)
 	tests := []struct {
@@ -84,7 +84,7 @@ func TestTokensThatCannotBeUsedSayWhy(t *testing.T) {
 	}
 }
 
-func TestSecretsPrintNothing(t *testing.T) {
+func TestSecretsAreRedacted(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	token, _ := NewToken(s.root)

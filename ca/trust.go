@@ -9,23 +9,20 @@ import (
 	"skep/model"
 )
 
-// Under returns the same certificate held against another root: of the swarm's
-// new root it knows that it is the swarm's when that vouches for the certificate
-// too, directly or by way of an intermediate in its chain. Validity in time is not
-// looked at.
+// Under verifies the certificate against another root, directly or through an intermediate
+// in its chain, and returns a copy. Expiry is not checked.
 func (c *Certificate) Under(root *Root) (*Certificate, error) {
 	if len(c.pem) == 0 {
-		return nil, model.Errorf(model.Invalid, "there is no certificate that a root could vouch for")
+		return nil, model.Errorf(model.Invalid, "no certificate to verify")
 	}
 	return NewCertificate(root, c.pem, c.key)
 }
 
-// Key returns the key that the certificate is for.
+// Key returns the certificate's private key.
 func (c *Certificate) Key() Key { return c.key }
 
-// Trusting returns an identity with the same certificate that trusts another
-// root, if that vouches for the certificate; the error is of kind Denied otherwise.
-// i is not changed.
+// Trusting returns a copy of i that trusts root. It returns Denied if root does not verify
+// the node's certificate.
 func (i *Identity) Trusting(root *Root) (*Identity, error) {
 	cert, err := i.Certificate().Under(root)
 	if err != nil {
@@ -34,9 +31,9 @@ func (i *Identity) Trusting(root *Root) (*Identity, error) {
 	return NewIdentity(root, cert, i.now), nil
 }
 
-// Trust makes the root certificates that a manager sent, PEM, the trusted ones, if
-// they vouch for the node's own certificate, in files first. It reports whether
-// they are others than before. Bytes that are those trusted already cost nothing.
+// Trust saves and installs a PEM root bundle received from a manager, provided that it
+// verifies the node's certificate. It reports whether the root changed, and is cheap if
+// not.
 func (i *Identity) Trust(files *Files, bundle []byte) (changed bool, err error) {
 	if len(bundle) == 0 || bytes.Equal(bundle, i.Root().PEM()) {
 		return false, nil
@@ -58,9 +55,9 @@ func (i *Identity) Trust(files *Files, bundle []byte) (changed bool, err error) 
 	return true, nil
 }
 
-// Take makes a new certificate the node's, in files first. asked is the root that
-// was trusted when it was asked for, root the one that it was held against; should
-// a newer one be trusted by now, that stays if it vouches for the certificate.
+// Take saves and installs a renewed certificate. asked is the root trusted at the time of
+// the request, and root is the one that verified cert. If Trust has installed a newer root
+// in the meantime and it also verifies cert, the newer root is kept.
 func (i *Identity) Take(files *Files, asked, root *Root, cert *Certificate) error {
 	i.saving.Lock()
 	defer i.saving.Unlock()
@@ -78,13 +75,12 @@ func (i *Identity) Take(files *Files, asked, root *Root, cert *Certificate) erro
 
 func foreignRoot(i *Identity, root *Root, err error) error {
 	return model.Errorf(model.Denied,
-		"the root %s does not vouch for the certificate of node %s: it is another swarm's, or this swarm replaced its root while the node was away: let the node leave and join again: %w",
+		"the root %s does not verify the certificate of node %s: it belongs to another swarm, or the CA was rotated while the node was offline: the node must leave and join again: %w",
 		root.Digest(), i.NodeID(), err)
 }
 
-// RequestedBy says whether a request, PEM, is signed by the key that a chain, PEM
-// with the node's own certificate first, was issued for, and returns that certificate.
-// The error says what cannot be read.
+// RequestedBy reports whether a PEM CSR is signed with the key of the leaf of a PEM chain,
+// and returns that leaf.
 func RequestedBy(request, chain []byte) (same bool, own *x509.Certificate, err error) {
 	public, err := requestKey(request)
 	if err != nil {

@@ -17,25 +17,23 @@ const (
 	UnlockKeySize = 32
 )
 
-// UnlockKey is the key that the managers of a swarm are locked with. Its text,
-// SWMKEY-1-<unpadded base64>, is for the person who keeps it. It prints nothing.
-// The zero value is no key: managers are not locked.
+// UnlockKey is the autolock key, written as SWMKEY-1-<unpadded base64>. It prints as
+// "[secret]". The zero value means that autolock is off.
 type UnlockKey struct {
 	key [UnlockKeySize]byte
 	set bool
 }
 
-// NewUnlockKey makes a key.
+// NewUnlockKey generates a random key.
 func NewUnlockKey() (UnlockKey, error) {
 	k := UnlockKey{set: true}
 	if _, err := rand.Read(k.key[:]); err != nil {
-		return UnlockKey{}, fmt.Errorf("make an unlock key: %w", err)
+		return UnlockKey{}, fmt.Errorf("generate unlock key: %w", err)
 	}
 	return k, nil
 }
 
-// UnlockKeyOf reads a key as the cluster object and CA.GetUnlockKey carry it: no
-// bytes are no key.
+// UnlockKeyOf converts the raw form used by the API. Empty input gives the zero key.
 func UnlockKeyOf(raw []byte) (UnlockKey, error) {
 	switch len(raw) {
 	case 0:
@@ -46,8 +44,7 @@ func UnlockKeyOf(raw []byte) (UnlockKey, error) {
 	return UnlockKey{}, model.Errorf(model.Invalid, "invalid unlock key: it has %d bytes, a key has %d: rotate it with \"swarmctl cluster unlock-key --rotate\"", len(raw), UnlockKeySize)
 }
 
-// ParseUnlockKey reads the text of a key, and space around it, which is what
-// copying leaves. Nothing of the key shows in an error.
+// ParseUnlockKey parses a key, ignoring surrounding space. Errors never include the key.
 func ParseUnlockKey(text string) (UnlockKey, error) {
 	const next = "print it with \"swarmctl cluster unlock-key\" on a manager that is not locked"
 	text = strings.TrimSpace(text)
@@ -62,7 +59,7 @@ func ParseUnlockKey(text string) (UnlockKey, error) {
 	}
 	raw, err := base64.RawStdEncoding.Strict().DecodeString(coded)
 	if err != nil || len(raw) != UnlockKeySize {
-		return UnlockKey{}, model.Errorf(model.Invalid, "invalid unlock key: after %s there have to be %d characters of base64: it may have been cut off: %s",
+		return UnlockKey{}, model.Errorf(model.Invalid, "invalid unlock key: %s must be followed by %d characters of base64: it may have been cut off: %s",
 			unlockPrefix, base64.RawStdEncoding.EncodedLen(UnlockKeySize), next)
 	}
 	return UnlockKey{key: [UnlockKeySize]byte(raw), set: true}, nil
@@ -79,11 +76,10 @@ func UnlockKeyIn(cluster *api.Cluster) (UnlockKey, error) {
 	return UnlockKey{}, nil
 }
 
-// IsZero reports whether k is no key.
+// IsZero reports whether k is the zero key.
 func (k UnlockKey) IsZero() bool { return !k.set }
 
-// Bytes returns the key itself, for a cipher, the cluster object or a manager's
-// answer; nil when there is none.
+// Bytes returns a copy of the raw key, or nil for the zero key.
 func (k UnlockKey) Bytes() []byte {
 	if !k.set {
 		return nil
@@ -91,7 +87,7 @@ func (k UnlockKey) Bytes() []byte {
 	return append([]byte(nil), k.key[:]...)
 }
 
-// Reveal returns the text of the key, for the person who asked for it, or "".
+// Reveal returns the key's text form, or "" for the zero key.
 func (k UnlockKey) Reveal() string {
 	if !k.set {
 		return ""

@@ -11,7 +11,7 @@ import (
 	"skep/model"
 )
 
-func TestAnUnlockKeySurvivesItsText(t *testing.T) {
+func TestUnlockKeyRoundTrip(t *testing.T) {
 	t.Parallel()
 	key, err := NewUnlockKey()
 	if err != nil {
@@ -39,7 +39,7 @@ func TestAnUnlockKeySurvivesItsText(t *testing.T) {
 	}
 }
 
-func TestUnlockKeysThatCannotBeReadSayWhyAndNothingOfThemselves(t *testing.T) {
+func TestInvalidUnlockKeys(t *testing.T) {
 	t.Parallel()
 	key, err := NewUnlockKey()
 	if err != nil {
@@ -71,7 +71,7 @@ func TestUnlockKeysThatCannotBeReadSayWhyAndNothingOfThemselves(t *testing.T) {
 	}
 }
 
-func TestAnUnlockKeyPrintsNothing(t *testing.T) {
+func TestUnlockKeyIsRedacted(t *testing.T) {
 	t.Parallel()
 	key, err := NewUnlockKey()
 	if err != nil {
@@ -86,7 +86,7 @@ func TestAnUnlockKeyPrintsNothing(t *testing.T) {
 	}
 }
 
-func TestTheUnlockKeyInAClusterIsTheManagers(t *testing.T) {
+func TestUnlockKeyIn(t *testing.T) {
 	t.Parallel()
 	key, err := NewUnlockKey()
 	if err != nil {

@@ -17,20 +17,18 @@ import (
 )
 
 const (
-	// dialTimeout bounds how long a manager may take to be reached,
-	// handshakeTimeout how long it may take to shake hands after that.
+	// Timeouts for the TCP connection and the TLS handshake.
 	dialTimeout      = 5 * time.Second
 	handshakeTimeout = 15 * time.Second
 	// TLS connections buffer what they read, so gRPC does not.
 	secureReadBuffer = 0
-	// Nodes write small messages; what is larger passes the buffer by.
+	// Nodes mostly send small messages.
 	secureWriteBuffer = 4 << 10
-	// streamWindow and window are how many bytes of a stream, and of all, a manager may send ahead.
-	// They are fixed, as the server's are: see there.
+	// Static flow control windows per stream and per connection, as in package rpc.
 	streamWindow, window = 1 << 20, 4 << 20
 )
 
-// Clients are the services of a manager over one connection.
+// Clients holds a client for each service, all on one connection.
 type Clients struct {
 	Control           api.ControlClient
 	Watch             api.WatchClient
@@ -45,7 +43,7 @@ type Clients struct {
 	Recovery          skep.RecoveryClient
 }
 
-// New returns the services over a connection.
+// New returns clients that use conn.
 func New(conn grpc.ClientConnInterface) Clients {
 	return Clients{
 		Control:           api.NewControlClient(conn),
@@ -62,8 +60,8 @@ func New(conn grpc.ClientConnInterface) Clients {
 	}
 }
 
-// DialSocket returns a connection to the unix socket path. It is made at the
-// first request; close it when done.
+// DialSocket returns a connection to a control socket. It connects on first use. The caller
+// must close it.
 func DialSocket(path string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	dial := func(ctx context.Context, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", path)
@@ -72,9 +70,8 @@ func DialSocket(path string, options ...grpc.DialOption) (*grpc.ClientConn, erro
 		append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(dial)}, options...)...)...)
 }
 
-// Dial returns a connection to the manager at addr, "host:port", with the
-// credentials of a node: ca.Identity.ClientCredentials. It is made at the first
-// request; close it when done.
+// Dial returns a connection to the manager at addr ("host:port"), normally with
+// ca.Identity.ClientCredentials. It connects on first use. The caller must close it.
 func Dial(addr string, secure credentials.TransportCredentials, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+addr, append(common(), append([]grpc.DialOption{
 		grpc.WithTransportCredentials(secure),
@@ -90,7 +87,7 @@ func common() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		grpc.WithDisableServiceConfig(),
-		// Managers are reached directly, whatever the environment says of proxies.
+		// Cluster traffic ignores HTTPS_PROXY.
 		grpc.WithNoProxy(),
 		grpc.WithIdleTimeout(0),
 		grpc.WithStaticStreamWindowSize(streamWindow),
@@ -102,17 +99,17 @@ func common() []grpc.DialOption {
 	}
 }
 
-// noted remembers the error of the latest handshake. gRPC hands only its text on.
-type noted struct {
+// handshakeRecorder keeps the latest handshake error, which gRPC exposes only as text.
+type handshakeRecorder struct {
 	credentials.TransportCredentials
 	latest *atomic.Pointer[error]
 }
 
-func note(c credentials.TransportCredentials) *noted {
-	return &noted{TransportCredentials: c, latest: new(atomic.Pointer[error])}
+func recordHandshakes(c credentials.TransportCredentials) *handshakeRecorder {
+	return &handshakeRecorder{TransportCredentials: c, latest: new(atomic.Pointer[error])}
 }
 
-func (n *noted) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (n *handshakeRecorder) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := n.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	if err != nil {
 		n.latest.Store(&err)
@@ -122,10 +119,10 @@ func (n *noted) ClientHandshake(ctx context.Context, authority string, raw net.C
 	return conn, info, err
 }
 
-func (n *noted) Clone() credentials.TransportCredentials { return n }
+func (n *handshakeRecorder) Clone() credentials.TransportCredentials { return n }
 
-// err returns the error of the latest handshake, nil when it went well.
-func (n *noted) err() error {
+// err returns the result of the latest handshake.
+func (n *handshakeRecorder) err() error {
 	if p := n.latest.Load(); p != nil {
 		return *p
 	}

@@ -1,9 +1,7 @@
-// Package client is how nodes and tools reach managers: connections over the
-// unix socket or with mutual TLS, the choice among several managers, and the
-// joining of a swarm.
+// Package client connects nodes and tools to managers, over the control socket or mutual
+// TLS. It also selects among managers, joins a swarm and renews certificates.
 //
-// What it promises: a root is used only when it is the one that the join token
-// names; a certificate only when that root signed it for the key that was made
-// here. Errors name the manager that was asked and what to do. Nothing is tried
-// again that another attempt cannot mend. No goroutine outlives a call.
+// A joining node trusts a root only if it matches the digest in the join token, and accepts
+// a certificate only if that root signed it for the node's own key. Permanent errors are
+// not retried. No goroutine outlives a call.
 package client

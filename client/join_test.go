@@ -133,7 +133,7 @@ func garbage(r *api.NodeCertificateStatusResponse) error {
 	return nil
 }
 
-func TestJoiningIsPatientWhereItHelps(t *testing.T) {
+func TestJoinRetriesTransientErrors(t *testing.T) {
 	t.Parallel()
 	type answer = func(*api.NodeCertificateStatusResponse) error
 	tests := []struct {
@@ -148,7 +148,7 @@ func TestJoiningIsPatientWhereItHelps(t *testing.T) {
 		{"rotating already", []func() error{fine}, []answer{rotating}, 2, 0, model.Internal},
 		{"signed later", []func() error{fine}, []answer{slow, slow, issued}, 4, 0, model.Internal},
 		{"an older answer first", []func() error{fine}, []answer{anothers, issued}, 3, 100 * time.Millisecond, model.Internal},
-		{"never ours", []func() error{fine}, []answer{anothers}, 52, outdone, model.Precondition},
+		{"never ours", []func() error{fine}, []answer{anothers}, 52, supersededAfter, model.Precondition},
 		{"no leader at first", []func() error{away, away, fine}, []answer{issued}, 4, 2 * attemptPause, model.Internal},
 		{"the manager leaves meanwhile: the request is not made twice", []func() error{fine}, []answer{leaving, issued}, 3, attemptPause, model.Internal},
 		{"never a leader", []func() error{away}, []answer{issued}, attempts, (attempts - 1) * attemptPause, model.Unavailable},
@@ -181,10 +181,10 @@ func TestJoiningIsPatientWhereItHelps(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotTrustedYetCannotSendMuch(t *testing.T) {
+func TestUntrustedResponseSizeIsLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		for extra, want := range map[int]string{maxAnswer / 2: "does not match fingerprint", maxAnswer: "larger than max"} {
+		for extra, want := range map[int]string{maxResponse / 2: "does not match fingerprint", maxResponse: "larger than max"} {
 			_, _, err := join(t, &scripted{extra: extra, issue: []func() error{fine}})
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%d bytes after the root: got %v, want an error with %q", extra, err, want)
@@ -193,7 +193,7 @@ func TestWhatIsNotTrustedYetCannotSendMuch(t *testing.T) {
 	})
 }
 
-func TestAPeerThatIsNoManagerIsNamed(t *testing.T) {
+func TestJoinNonManager(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -223,7 +223,7 @@ func TestAPeerThatIsNoManagerIsNamed(t *testing.T) {
 	<-done
 }
 
-func TestWithoutAManagerItSaysHowToNameOne(t *testing.T) {
+func TestJoinWithoutAddress(t *testing.T) {
 	t.Parallel()
 	_, err := (&Joiner{Managers: new(Managers)}).DownloadRoot(t.Context(), "x")
 	if model.KindOf(err) != model.Invalid {

@@ -10,18 +10,17 @@ import (
 )
 
 const (
-	// The weight of what is observed against what was known.
+	// smoothing is the factor of the moving average of observations.
 	smoothing = 0.5
 	maxWeight = 256
 	success   = 10
 	failure   = -10
-	// Even the worst manager is tried now and then.
+	// bias gives every manager a nonzero chance.
 	bias = 0.001
 )
 
-// Managers is the list of managers that a node knows, each with a weight that
-// grows with success and falls with failure. The zero value knows none. It may be
-// used by several goroutines.
+// Managers is a weighted list of manager addresses. Weights rise with success and fall with
+// failure. The zero value is empty. It is safe for concurrent use.
 type Managers struct {
 	mu    sync.Mutex
 	known map[string]*manager // by address
@@ -32,7 +31,7 @@ type manager struct {
 	weight int
 }
 
-// NewManagers returns a list of addresses, all alike.
+// NewManagers returns a list with equal weights.
 func NewManagers(addrs ...string) *Managers {
 	m := new(Managers)
 	for _, addr := range addrs {
@@ -41,9 +40,8 @@ func NewManagers(addrs ...string) *Managers {
 	return m
 }
 
-// Set makes peers the whole list, as a session says it. What was observed of
-// those that stay is kept; a peer without an address is skipped. An empty list
-// changes nothing: nobody would be left to ask.
+// Set replaces the list. Known managers keep their weights, and peers without an address
+// are skipped. An empty list is ignored, since the node could never reconnect.
 func (m *Managers) Set(peers []*api.WeightedPeer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -55,7 +53,7 @@ func (m *Managers) Set(peers []*api.WeightedPeer) {
 		}
 		known, ok := m.known[addr]
 		if !ok {
-			known = &manager{weight: clip(p.GetWeight())}
+			known = &manager{weight: clampWeight(p.GetWeight())}
 		}
 		known.nodeID = p.GetPeer().GetNodeId()
 		next[addr] = known
@@ -65,15 +63,14 @@ func (m *Managers) Set(peers []*api.WeightedPeer) {
 	}
 }
 
-// Succeeded notes that the manager at addr answered.
+// Succeeded records a successful request to addr.
 func (m *Managers) Succeeded(addr string) { m.observe(addr, success) }
 
-// Failed notes that the manager at addr did not answer.
+// Failed records a failed request to addr.
 func (m *Managers) Failed(addr string) { m.observe(addr, failure) }
 
-// Pick chooses an address with a probability that follows the weights; at, from 0
-// to below 1, is the random number. Addresses in except are chosen only when there
-// is no other. It is false when no manager is known.
+// Pick makes a weighted choice using the random number at, in [0, 1). Addresses in except
+// are chosen only if there are no others. ok is false if the list is empty.
 func (m *Managers) Pick(at float64, except ...string) (addr string, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -97,7 +94,7 @@ func (m *Managers) Pick(at float64, except ...string) (addr string, ok bool) {
 	return addrs[len(addrs)-1], true
 }
 
-// Peers returns the list, sorted by address, as it may be stored and given to Set.
+// Peers returns the list, sorted by address, in the form that Set accepts.
 func (m *Managers) Peers() []*api.WeightedPeer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -109,7 +106,7 @@ func (m *Managers) Peers() []*api.WeightedPeer {
 	return peers
 }
 
-// String is the addresses with commas between, for messages.
+// String returns the comma-separated addresses.
 func (m *Managers) String() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -139,10 +136,10 @@ func (m *Managers) observe(addr string, what int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if known := m.known[addr]; known != nil {
-		known.weight = clip(int64(math.Ceil(smoothing*float64(what) + (1-smoothing)*float64(known.weight))))
+		known.weight = clampWeight(int64(math.Ceil(smoothing*float64(what) + (1-smoothing)*float64(known.weight))))
 	}
 }
 
 func (m *manager) chance() float64 { return float64(max(m.weight, 0)) + bias }
 
-func clip(weight int64) int { return int(min(max(weight, -maxWeight), maxWeight)) }
+func clampWeight(weight int64) int { return int(min(max(weight, -maxWeight), maxWeight)) }

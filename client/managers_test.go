@@ -27,7 +27,7 @@ func share(m *Managers, except ...string) map[string]int {
 	return picked
 }
 
-func TestManagersThatAreAlikeArePickedAlike(t *testing.T) {
+func TestEqualWeightsArePickedEqually(t *testing.T) {
 	t.Parallel()
 	m := NewManagers("a", "b", "c", "")
 	for addr, n := range share(m) {
@@ -40,7 +40,7 @@ func TestManagersThatAreAlikeArePickedAlike(t *testing.T) {
 	}
 }
 
-func TestAManagerThatFailsIsPickedSeldomAndComesBack(t *testing.T) {
+func TestFailingManagerIsPickedLessOften(t *testing.T) {
 	t.Parallel()
 	m := NewManagers("a", "b")
 	for range 5 {
@@ -72,7 +72,7 @@ func TestIfAllFailOneIsStillPicked(t *testing.T) {
 	}
 }
 
-func TestThoseThatWereTriedAreLeftForLast(t *testing.T) {
+func TestTriedManagersArePickedLast(t *testing.T) {
 	t.Parallel()
 	m := NewManagers("a", "b")
 	if picked := share(m, "a"); picked["a"] != 0 || picked["b"] != 1000 {

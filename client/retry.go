@@ -12,16 +12,15 @@ import (
 	"skep/model"
 )
 
-// shortRetry is how long to wait before the second try of a request whose answer got lost.
+// shortRetry is the minimum delay before a retry.
 const shortRetry = 50 * time.Millisecond
 
-// Retry is an option for a connection: its calls wait until a manager is there, and are made
-// again, until their context ends, where that can do no harm: when the answer is Unavailable and
-// advises another try (google.rpc.RetryInfo), which managers do only if nothing was done; and if
-// the connection broke off, when the call only reads. A write whose outcome is not known is
-// never made again: the caller has to read first. Streams are not its business.
+// Retry returns a dial option that makes unary calls wait for a connection and retries them
+// when that is safe: if the error is Unavailable with RetryInfo, which means that the
+// request had no effect, or if a read lost its connection. Writes with an unknown outcome
+// and streams are never retried.
 //
-// Calls should have a deadline: without one they wait for ever.
+// Calls should have a deadline, or they may retry forever.
 func Retry() grpc.DialOption {
 	return grpc.WithChainUnaryInterceptor(func(ctx context.Context, name string, req, resp any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 		options = append([]grpc.CallOption{grpc.WaitForReady(true)}, options...)
@@ -42,7 +41,7 @@ func Retry() grpc.DialOption {
 	})
 }
 
-// retryAfter returns whether a call that was answered with err may be made again, and when.
+// retryAfter reports when and whether a failed call may be retried.
 func retryAfter(name string, err error) (time.Duration, bool) {
 	if delay, ok := model.Advised(err); ok {
 		return max(delay, shortRetry), true
@@ -50,7 +49,7 @@ func retryAfter(name string, err error) (time.Duration, bool) {
 	return shortRetry, status.Code(err) == codes.Unavailable && reads(name)
 }
 
-// reads reports whether a method changes nothing: in the contract those are named so.
+// reads reports whether a method is read-only, going by the API's naming convention.
 func reads(name string) bool {
 	method := name[strings.LastIndexByte(name, '/')+1:]
 	return strings.HasPrefix(method, "Get") || strings.HasPrefix(method, "List")

@@ -61,7 +61,7 @@ func advised(after time.Duration) error {
 	return st.Err()
 }
 
-func TestWhatDidNothingIsTriedAgain(t *testing.T) {
+func TestSafeCallsAreRetried(t *testing.T) {
 	t.Parallel()
 	lost := status.Error(codes.Unavailable, "connection reset")
 	tests := []struct {
@@ -114,7 +114,7 @@ func TestWhatDidNothingIsTriedAgain(t *testing.T) {
 	}
 }
 
-func TestCallsWaitUntilAManagerIsThere(t *testing.T) {
+func TestCallsWaitForConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := bufconn.Listen(1 << 16)

@@ -14,40 +14,40 @@ import (
 	"skep/store"
 )
 
-// Config is what an Issuer is made of.
+// Config configures an Issuer.
 type Config struct {
 	// ClusterID is the ID of the cluster object. Required.
 	ClusterID string
 	// Now is the wall clock of certificates; nil is time.Now.
 	Now func() time.Time
-	// External asks external CAs; nil means that the swarm can have none.
+	// External is the client for external CAs. If nil, they are not used.
 	External External
 }
 
-// External is what this package needs of ca.External.
+// External is implemented by ca.External.
 type External interface {
 	Sign(ctx context.Context, urls []string, root *ca.Root, request []byte, subject ca.Subject) ([]byte, error)
 }
 
-// Issuer signs. It may be used by several goroutines.
+// Issuer signs node certificates. It is safe for concurrent use.
 type Issuer struct {
 	cfg   Config
-	turns chan struct{} // one for each signature under way
+	slots chan struct{} // semaphore for local signing
 
-	mu   sync.Mutex
-	made *signing // of the root of the moment
+	mu     sync.Mutex
+	cached *signingConfig
 }
 
-// signing is what certificates are signed with, and what it was made of. Objects
-// never change, so the same objects make the same.
-type signing struct {
-	of     *api.RootCA
+// signingConfig is the parsed CA configuration. Store objects are immutable, so it stays
+// valid while the source and config pointers are unchanged.
+type signingConfig struct {
+	source *api.RootCA
 	config *api.CAConfig
 
 	root         *ca.Root
 	signer       *ca.Signer // nil without a key
 	urls         []string   // of external CAs that sign for root
-	intermediate []byte     // appended while roots rotate
+	intermediate []byte     // appended during a root rotation
 }
 
 // New returns an issuer.
@@ -55,7 +55,7 @@ func New(cfg Config) *Issuer {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Issuer{cfg: cfg, turns: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	return &Issuer{cfg: cfg, slots: make(chan struct{}, runtime.GOMAXPROCS(0))}
 }
 
 // Loop returns the loop over node IDs.
@@ -63,13 +63,13 @@ func (i *Issuer) Loop() loop.Loop[string] {
 	return loop.Loop[string]{
 		Name: "issuer",
 		Keys: func(c store.Change, dirty func(string)) {
-			if node, ok := c.New.(*api.Node); ok && waits(node) {
+			if node, ok := c.New.(*api.Node); ok && needsSigning(node) {
 				dirty(node.GetId())
 			}
 		},
 		All: func(s *store.Snapshot, dirty func(string)) {
 			for node := range s.Nodes.All() {
-				if waits(node) {
+				if needsSigning(node) {
 					dirty(node.GetId())
 				}
 			}
@@ -80,14 +80,13 @@ func (i *Issuer) Loop() loop.Loop[string] {
 
 func (i *Issuer) plan(_ *loop.Env, s *store.Snapshot, keys []string, out *loop.Plan[string]) {
 	for _, id := range keys {
-		if node, ok := s.Nodes.Get(id); ok && waits(node) {
+		if node, ok := s.Nodes.Get(id); ok && needsSigning(node) {
 			out.Effect(signature{issuer: i, nodeID: id})
 		}
 	}
 }
 
-// waits reports whether a node's certificate is to be signed.
-func waits(n *api.Node) bool {
+func needsSigning(n *api.Node) bool {
 	switch n.GetCertificate().GetStatus().GetState() {
 	case api.IssuanceStatus_PENDING:
 		return n.GetSpec().GetMembership() == api.NodeSpec_ACCEPTED
@@ -104,16 +103,16 @@ type signature struct {
 	nodeID string
 }
 
-// Key is the node's: one signature at a time for each.
+// Key allows one signature at a time per node.
 func (e signature) Key() (on, what string) { return "sign/" + e.nodeID, "" }
 
-// Do signs what the node waits for at this moment, if it still does.
+// Do signs the node's current request, if it still has one.
 func (e signature) Do(ctx context.Context, s *store.Store) error {
-	// The request may still be on its way through the log. What is signed for it
-	// is written after it, and seen by nobody before that is committed.
+	// The request may not be committed yet. That is safe, because the result is later in the
+	// log and cannot become visible first.
 	head := s.Proposed()
 	node, ok := head.Nodes.Get(e.nodeID)
-	if !ok || !waits(node) {
+	if !ok || !needsSigning(node) {
 		return nil
 	}
 	cluster, ok := head.Clusters.Get(e.issuer.cfg.ClusterID)
@@ -126,8 +125,8 @@ func (e signature) Do(ctx context.Context, s *store.Store) error {
 	}
 	return s.Update(ctx, func(tx *store.Tx) error {
 		now, ok := tx.Nodes.Get(e.nodeID)
-		if !ok || !waits(now) || !sameRequest(now, node) {
-			return nil // another request came in between: it has its own signature
+		if !ok || !needsSigning(now) || !sameRequest(now, node) {
+			return nil // superseded; the new request is signed separately
 		}
 		next := model.Shallow(now)
 		next.Certificate = signed
@@ -139,8 +138,7 @@ func sameRequest(a, b *api.Node) bool {
 	return a.GetRole() == b.GetRole() && bytes.Equal(a.GetCertificate().GetCsr(), b.GetCertificate().GetCsr())
 }
 
-// sign returns the certificate of a node, issued or failed. An error means that
-// it is not known yet which.
+// sign returns the node's certificate in state ISSUED or FAILED. Errors are retryable.
 func (i *Issuer) sign(ctx context.Context, cluster *api.Cluster, node *api.Node) (*api.Certificate, error) {
 	cert := model.Shallow(node.GetCertificate())
 	cert.Role = node.GetRole()
@@ -157,67 +155,66 @@ func (i *Issuer) sign(ctx context.Context, cluster *api.Cluster, node *api.Node)
 	return cert, nil
 }
 
-// chain returns a signed certificate, PEM, with the intermediate that leads to the
-// root of today while roots rotate. Errors of kind Invalid are the request's fault.
+// chain returns a signed PEM certificate, followed by the cross-signed intermediate during
+// a root rotation. An Invalid error means that the request was rejected.
 func (i *Issuer) chain(ctx context.Context, cluster *api.Cluster, csr []byte, subject ca.Subject, lifetime time.Duration) ([]byte, error) {
-	with, err := i.signingWith(cluster)
+	sc, err := i.currentSigning(cluster)
 	if err != nil {
 		return nil, err
 	}
 	var chain []byte
-	if len(with.urls) > 0 && i.cfg.External != nil {
+	if len(sc.urls) > 0 && i.cfg.External != nil {
 		if err := ca.CheckRequest(csr); err != nil {
 			return nil, err
 		}
-		chain, err = i.cfg.External.Sign(ctx, with.urls, with.root, csr, subject)
+		chain, err = i.cfg.External.Sign(ctx, sc.urls, sc.root, csr, subject)
 	} else {
-		chain, err = i.local(ctx, with, csr, subject, lifetime)
+		chain, err = i.local(ctx, sc, csr, subject, lifetime)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return append(bytes.TrimRight(chain, "\n"), append([]byte("\n"), with.intermediate...)...), nil
+	return append(bytes.TrimRight(chain, "\n"), append([]byte("\n"), sc.intermediate...)...), nil
 }
 
 // local signs with the key that the cluster object holds.
-func (i *Issuer) local(ctx context.Context, with *signing, csr []byte, subject ca.Subject, lifetime time.Duration) ([]byte, error) {
-	if with.signer == nil {
-		return nil, model.Errorf(model.Precondition, "sign the certificate of node %s: this swarm's root has no key here, and no external CA is configured for it: give one with ca_config.external_cas", subject.NodeID)
+func (i *Issuer) local(ctx context.Context, sc *signingConfig, csr []byte, subject ca.Subject, lifetime time.Duration) ([]byte, error) {
+	if sc.signer == nil {
+		return nil, model.Errorf(model.Precondition, "sign the certificate of node %s: the root CA has no key and no external CA is configured: set ca_config.external_cas", subject.NodeID)
 	}
 	select {
-	case i.turns <- struct{}{}:
+	case i.slots <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	defer func() { <-i.turns }()
-	return with.signer.Sign(csr, subject, i.cfg.Now(), lifetime)
+	defer func() { <-i.slots }()
+	return sc.signer.Sign(csr, subject, i.cfg.Now(), lifetime)
 }
 
-// signingWith returns what certificates are signed with at this moment: the root
-// that is rotated to, if one is.
-func (i *Issuer) signingWith(cluster *api.Cluster) (*signing, error) {
+// currentSigning returns the signing configuration. During a rotation it uses the new root.
+func (i *Issuer) currentSigning(cluster *api.Cluster) (*signingConfig, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	of, config := cluster.GetRootCa(), cluster.GetSpec().GetCaConfig()
-	if i.made != nil && i.made.of == of && i.made.config == config {
-		return i.made, nil
+	source, config := cluster.GetRootCa(), cluster.GetSpec().GetCaConfig()
+	if i.cached != nil && i.cached.source == source && i.cached.config == config {
+		return i.cached, nil
 	}
-	with := &signing{of: of, config: config}
-	cert, key := of.GetCaCert(), of.GetCaKey()
-	rotation := of.GetRootRotation()
+	sc := &signingConfig{source: source, config: config}
+	cert, key := source.GetCaCert(), source.GetCaKey()
+	rotation := source.GetRootRotation()
 	if rotation != nil {
-		cert, key, with.intermediate = rotation.GetCaCert(), rotation.GetCaKey(), rotation.GetCrossSignedCaCert()
+		cert, key, sc.intermediate = rotation.GetCaCert(), rotation.GetCaKey(), rotation.GetCrossSignedCaCert()
 	}
-	with.urls = ca.ExternalURLs(config.GetExternalCas(), cert, rotation == nil)
+	sc.urls = ca.ExternalURLs(config.GetExternalCas(), cert, rotation == nil)
 	var err error
-	if with.root, err = ca.ParseRoot(cert, i.cfg.Now()); err != nil {
+	if sc.root, err = ca.ParseRoot(cert, i.cfg.Now()); err != nil {
 		return nil, err
 	}
 	if len(key) > 0 {
-		if with.signer, err = ca.NewSigner(with.root, key); err != nil {
+		if sc.signer, err = ca.NewSigner(sc.root, key); err != nil {
 			return nil, err
 		}
 	}
-	i.made = with
-	return with, nil
+	i.cached = sc
+	return sc, nil
 }

@@ -193,7 +193,7 @@ func TestWithoutAKeyARequestWaits(t *testing.T) {
 	c := newCluster(t, false)
 	c.node(t, "n", api.NodeRole_WORKER, api.IssuanceStatus_PENDING, api.NodeSpec_ACCEPTED)
 	i := New(Config{ClusterID: clusterID})
-	if errs := c.settle(t, i); len(errs) != 1 || !strings.Contains(errs[0].Error(), "no key here") {
+	if errs := c.settle(t, i); len(errs) != 1 || !strings.Contains(errs[0].Error(), "has no key") {
 		t.Errorf("errors %v", errs)
 	}
 	if s := c.certificate(t, "n").GetStatus().GetState(); s != api.IssuanceStatus_PENDING {

@@ -1,32 +1,25 @@
-// Package rotator brings what changes slowly to where it is wanted: the roles of
-// nodes, the keys of the networks, and the root that certificates come from.
+// Package rotator reconciles node roles, network keys and the root CA.
 //
-// # What it decides
+// # Roles
 //
-//   - Roles. A worker that is to be a manager becomes one at once. A manager that
-//     is to be a worker first leaves raft and only then becomes one; as long as
-//     the others could not go on without it, it stays, and its status says why. A
-//     leader that is to leave hands over, and the next one goes on. What is in
-//     raft without being a manager of this swarm (its node was removed) is put
-//     out: that is looked for when leadership begins, and every half minute.
-//   - Network keys. The cluster has three for each of two subsystems. Every period
-//     the oldest of each goes and a new one comes, one step at a time, as engines
-//     can follow no more than that.
-//   - The root. While the swarm rotates to another, nodes are told to renew, some each
-//     second. When every node says that its certificate is the new root's, that becomes
-//     the swarm's, with new join tokens. A node that is down holds the rotation up until
-//     it is back or removed: it would trust nobody any more. One that was never seen has
-//     the certificate that it was given.
+// Promotion is immediate. A demoted manager becomes a worker only after leaving raft. If
+// that would break quorum, the demotion waits and the node's status explains why. A demoted
+// leader first transfers leadership. Raft members that are not managers are evicted at the
+// start of a term and every 30 seconds. Raft is changed only by effects, which recheck the
+// desired state first.
 //
-// # What it reads and writes
+// # Network keys
 //
-// It reads nodes and, outside the store, the members of raft. It writes a node's
-// role (and status message, while a demotion waits) and the state of its certificate,
-// the cluster's network keys and root, and one Resource of kind KeysKind that says when they were changed.
+// The gossip and IPsec subsystems have three keys each. Every period, the oldest key of
+// each is replaced; Docker Engines can follow only one such step at a time. A Resource of
+// kind KeysKind records when that last happened.
 //
-// # Promises
+// # Root CA
 //
-// Level, not edge: whatever leads next comes to the same decisions, and writes
-// nothing that is as it should be. Raft is changed by effects only, which look
-// again at what is wanted before they do anything.
+// During a rotation, a batch of nodes is asked to renew every second. Once every node
+// reports a certificate from the new root, that root is installed with new join tokens. A
+// node that is down blocks the rotation until it returns or is removed, because it would be
+// locked out.
+//
+// All three loops are level-triggered, so a new leader continues without redundant writes.
 package rotator

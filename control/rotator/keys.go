@@ -17,25 +17,25 @@ import (
 )
 
 const (
-	// KeysKind is the kind of the resource that says when the network keys were last changed, and
-	// its ID: its payload is a Timestamp. The cluster object of the contract has no place for it.
+	// KeysKind is the kind and ID of the resource whose Timestamp payload records the last
+	// network key rotation. SwarmKit's Cluster message has no field for it.
 	KeysKind = "skep.network-keys"
 
-	keyPeriod = 12 * time.Hour
-	keysEach  = 3
-	keySize   = 16 // AES-128
+	keyPeriod        = 12 * time.Hour
+	keysPerSubsystem = 3
+	keySize          = 16 // AES-128
 )
 
-// keySubsystems are those that engines know.
+// keySubsystems returns the subsystem names that Docker Engines expect.
 func keySubsystems() []string { return []string{"networking:gossip", "networking:ipsec"} }
 
-// Keys makes the keys that engines encrypt network traffic with, and replaces them in turn.
+// Keys creates and rotates the keys that encrypt overlay network traffic.
 type Keys struct {
 	// ClusterID is the ID of the cluster object. Required.
 	ClusterID string
-	// Period is how long keys stay before a step; 12 h if zero.
+	// Period is the rotation interval. The default is 12 hours.
 	Period time.Duration
-	// Random is where keys come from; crypto/rand if nil.
+	// Random is the source of key material. The default is crypto/rand.
 	Random io.Reader
 }
 
@@ -52,8 +52,8 @@ func (k Keys) Loop() loop.Loop[string] {
 		Keys: func(c store.Change, dirty func(string)) {
 			switch o := cmp.Or(c.New, c.Old).(type) {
 			case *api.Cluster:
-				if was, ok := c.Old.(*api.Cluster); o.GetId() == k.ClusterID &&
-					(!ok || len(was.GetNetworkBootstrapKeys()) != len(o.GetNetworkBootstrapKeys())) {
+				if old, ok := c.Old.(*api.Cluster); o.GetId() == k.ClusterID &&
+					(!ok || len(old.GetNetworkBootstrapKeys()) != len(o.GetNetworkBootstrapKeys())) {
 					dirty(k.ClusterID)
 				}
 			case *api.Resource:
@@ -83,7 +83,7 @@ func (k Keys) plan(env *loop.Env, s *store.Snapshot, ids []string, out *loop.Pla
 		if complete && readable && !env.Now.Before(changed.Add(k.Period)) || !complete {
 			next := model.Shallow(cluster)
 			if err := k.step(env, next); err != nil {
-				out.WakeAt(id, env.Now.Add(time.Minute)) // without randomness nothing here works
+				out.WakeAt(id, env.Now.Add(time.Minute)) // the random source failed
 				continue
 			}
 			out.Update(next)
@@ -91,7 +91,7 @@ func (k Keys) plan(env *loop.Env, s *store.Snapshot, ids []string, out *loop.Pla
 			out.WakeAt(id, changed.Add(k.Period))
 			continue
 		}
-		remember(env, record, known, out)
+		recordRotation(env, record, known, out)
 		out.WakeAt(id, env.Now.Add(k.Period))
 	}
 }
@@ -102,7 +102,7 @@ func complete(c *api.Cluster) bool {
 	for _, key := range c.GetNetworkBootstrapKeys() {
 		count[key.GetSubsystem()]++
 	}
-	return !slices.ContainsFunc(keySubsystems(), func(subsystem string) bool { return count[subsystem] < keysEach })
+	return !slices.ContainsFunc(keySubsystems(), func(subsystem string) bool { return count[subsystem] < keysPerSubsystem })
 }
 
 func changedAt(record *api.Resource) (time.Time, bool) {
@@ -113,11 +113,11 @@ func changedAt(record *api.Resource) (time.Time, bool) {
 	return at.AsTime(), true
 }
 
-// remember writes down that the keys changed now.
-func remember(env *loop.Env, record *api.Resource, known bool, out *loop.Plan[string]) {
+// recordRotation stores the current time in the KeysKind resource.
+func recordRotation(env *loop.Env, record *api.Resource, known bool, out *loop.Plan[string]) {
 	payload, err := anypb.New(timestamppb.New(env.Now))
 	if err != nil {
-		return // a Timestamp can be packed
+		return // cannot happen for a Timestamp
 	}
 	if !known {
 		out.Create(&api.Resource{Id: KeysKind, Kind: KeysKind, Annotations: &api.Annotations{Name: KeysKind}, Payload: payload})
@@ -128,7 +128,8 @@ func remember(env *loop.Env, record *api.Resource, known bool, out *loop.Plan[st
 	out.Update(record)
 }
 
-// step gives each subsystem one new key in place of its oldest, or, if one lacks keys, those.
+// step replaces the oldest key of each subsystem. If any keys are missing, it only adds
+// those.
 func (k Keys) step(env *loop.Env, c *api.Cluster) error {
 	clock := c.GetEncryptionKeyLamportClock()
 	if clock == 0 {
@@ -150,11 +151,11 @@ func (k Keys) step(env *loop.Env, c *api.Cluster) error {
 				oldest = i
 			}
 		}
-		if whole && n >= keysEach {
+		if whole && n >= keysPerSubsystem {
 			keys = slices.Delete(keys, oldest, oldest+1)
 			n--
 		}
-		for ; n < keysEach; n++ {
+		for ; n < keysPerSubsystem; n++ {
 			secret := make([]byte, keySize)
 			if _, err := io.ReadFull(k.Random, secret); err != nil {
 				return err

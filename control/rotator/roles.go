@@ -15,39 +15,40 @@ import (
 	"skep/store"
 )
 
-// Raft is what roles need of the group of managers.
+// Raft is the membership API used by Roles.
 type Raft interface {
 	// ID is the raft ID of this member.
 	ID() uint64
-	// Members are all of the group, with their reachability.
+	// Members returns all members and their reachability.
 	Members() []*api.RaftMember
-	// Learners are the raft IDs of those that do not vote yet.
+	// Learners returns the raft IDs of non-voting members.
 	Learners() []uint64
-	// Changed returns a channel that is closed when leader, members or reachability may differ
-	// from what they are now.
+	// Changed returns a channel that is closed when the leader, members or reachability may
+	// have changed.
 	Changed() <-chan struct{}
-	// RemoveMember takes a member out of the group. It is nil if it is none, and refuses with
-	// kind Precondition what would leave no reachable majority.
+	// RemoveMember removes a member, if it exists. It returns Precondition if that would break
+	// quorum.
 	RemoveMember(ctx context.Context, raftID uint64) error
-	// TransferLeadership makes another lead: the given member, the most fit one if 0.
+	// TransferLeadership transfers leadership to a member, or to the best candidate if to is 0.
 	TransferLeadership(ctx context.Context, to uint64) error
 }
 
 const (
-	// A demotion that waits looks again after this long even if raft says nothing.
-	lookAgain = 5 * time.Second
-	// One removal or transfer may take this long before it is tried anew.
+	// recheckInterval is how often a blocked demotion is retried without a raft event.
+	recheckInterval = 5 * time.Second
+	// removalTimeout limits one attempt at a removal or transfer.
 	removalTimeout = 5 * time.Second
-	// Strangers are looked for this often: no change of the store tells of a join that was refused
-	// late and could not be taken back.
-	strangersPeriod = 30 * time.Second
-	// demotionWaits begins the status message of a node that has to stay for now.
+	// evictionPeriod is how often to look for stray members. A rejected join that could not be
+	// undone leaves one without any store event.
+	evictionPeriod = 30 * time.Second
+	// demotionWaits is the prefix of the status message of a blocked demotion. It is stored,
+	// and managers of other versions match on it.
 	demotionWaits = "demotion waits: "
-	// strangers is the key of what is in raft without a node.
-	strangers = ""
+	// evictionKey is the loop key that triggers the search for stray members.
+	evictionKey = ""
 )
 
-// Roles makes managers of workers and workers of managers.
+// Roles promotes and demotes nodes.
 type Roles struct {
 	// Raft is required.
 	Raft Raft
@@ -63,31 +64,31 @@ func (r Roles) Loop() loop.Loop[string] {
 	return loop.Loop[string]{
 		Name: "roles",
 		Keys: func(c store.Change, dirty func(string)) {
-			switch is := c.New.(type) {
+			switch updated := c.New.(type) {
 			case *api.Node:
-				if unsettled(is) {
-					dirty(is.GetId())
+				if roleChanging(updated) {
+					dirty(updated.GetId())
 				}
 			case nil:
-				if was, ok := c.Old.(*api.Node); ok && was.GetRole() == api.NodeRole_MANAGER {
-					dirty(was.GetId())
+				if old, ok := c.Old.(*api.Node); ok && old.GetRole() == api.NodeRole_MANAGER {
+					dirty(old.GetId())
 				}
 			}
 		},
 		All: func(s *store.Snapshot, dirty func(string)) {
 			for n := range s.Nodes.All() {
-				if unsettled(n) {
+				if roleChanging(n) {
 					dirty(n.GetId())
 				}
 			}
-			dirty(strangers)
+			dirty(evictionKey)
 		},
 		Plan: r.plan,
 	}
 }
 
-// unsettled reports whether a node's role is not the one it is to have.
-func unsettled(n *api.Node) bool { return n.GetRole() != n.GetSpec().GetDesiredRole() }
+// roleChanging reports whether a node's role differs from its desired role.
+func roleChanging(n *api.Node) bool { return n.GetRole() != n.GetSpec().GetDesiredRole() }
 
 func (r Roles) plan(env *loop.Env, s *store.Snapshot, keys []string, out *loop.Plan[string]) {
 	for _, id := range keys {
@@ -95,72 +96,71 @@ func (r Roles) plan(env *loop.Env, s *store.Snapshot, keys []string, out *loop.P
 			out.Again(id)
 			continue
 		}
-		if id == strangers {
+		if id == evictionKey {
 			out.Effect(eviction{roles: r})
-			out.WakeAt(strangers, env.Now.Add(strangersPeriod))
+			out.WakeAt(evictionKey, env.Now.Add(evictionPeriod))
 			continue
 		}
 		n, ok := s.Nodes.Get(id)
 		switch {
 		case !ok:
-			out.Effect(departure{roles: r, nodeID: id})
-		case !unsettled(n):
+			out.Effect(demotion{roles: r, nodeID: id})
+		case !roleChanging(n):
 		case n.GetSpec().GetDesiredRole() == api.NodeRole_MANAGER:
 			n = model.Shallow(n)
 			n.Role = api.NodeRole_MANAGER
 			out.Update(n)
 		default:
-			out.Effect(departure{roles: r, nodeID: id})
+			out.Effect(demotion{roles: r, nodeID: id})
 		}
 	}
 }
 
-// mayBeMember reports whether a node has a place in raft: it is a manager and is to stay one,
-// or is about to become one.
+// mayBeMember reports whether the node exists and its desired role is manager.
 func mayBeMember(s *store.Snapshot, nodeID string) bool {
 	n, ok := s.Nodes.Get(nodeID)
 	return ok && n.GetSpec().GetDesiredRole() == api.NodeRole_MANAGER
 }
 
-// departure is the effect that takes a node out of raft and, if there still is one, makes it a
+// demotion is the effect that removes a node from raft and, if it still exists, makes it a
 // worker.
-type departure struct {
+type demotion struct {
 	roles  Roles
 	nodeID string
 }
 
-// Key is the node's: one departure at a time for each.
-func (e departure) Key() (on, what string) { return "leave-raft/" + e.nodeID, "" }
+// Key allows one demotion at a time per node.
+func (e demotion) Key() (on, what string) { return "leave-raft/" + e.nodeID, "" }
 
-// Do returns when the node has left or is to stay. While it cannot leave it waits for raft to
-// change, and tells why in the node's status.
-func (e departure) Do(ctx context.Context, s *store.Store) error {
-	told := ""
+// Do returns when the demotion is complete or canceled. While it is blocked, Do reports the
+// reason in the node's status and waits for raft to change.
+func (e demotion) Do(ctx context.Context, s *store.Store) error {
+	lastReason := ""
 	for !mayBeMember(s.Read(), e.nodeID) {
 		changed := e.roles.Raft.Changed()
 		err := e.roles.remove(ctx, e.nodeID)
 		if err == nil {
-			return e.settle(ctx, s)
+			return e.finish(ctx, s)
 		}
 		if model.KindOf(err) != model.Precondition {
 			return err
 		}
-		if why := err.Error(); why != told {
-			told = why
-			e.roles.Log.Warn("a manager that is to leave has to stay", "node.id", e.nodeID, "error", err)
+		if reason := err.Error(); reason != lastReason {
+			lastReason = reason
+			e.roles.Log.Warn("manager demotion is blocked", "node.id", e.nodeID, "error", err)
 		}
-		if err := e.tell(ctx, s, demotionWaits+told); err != nil { // a new session of the node takes it away
+		if err := e.setMessage(ctx, s, demotionWaits+lastReason); err != nil { // repeated because a new session clears it
 			return err
 		}
 		if !await(ctx, changed) {
 			return ctx.Err()
 		}
 	}
-	return e.tell(ctx, s, "")
+	return e.setMessage(ctx, s, "")
 }
 
-// settle makes a node that has left a worker.
-func (e departure) settle(ctx context.Context, s *store.Store) error {
+// finish sets the role of a node that has left raft to worker.
+func (e demotion) finish(ctx context.Context, s *store.Store) error {
 	return s.Update(ctx, func(tx *store.Tx) error {
 		n, ok := tx.Nodes.Get(e.nodeID)
 		if !ok || mayBeMember(tx.Snapshot, e.nodeID) || n.GetRole() == api.NodeRole_WORKER {
@@ -173,8 +173,8 @@ func (e departure) settle(ctx context.Context, s *store.Store) error {
 	})
 }
 
-// tell says in the node's status why it waits, or takes that back.
-func (e departure) tell(ctx context.Context, s *store.Store, message string) error {
+// setMessage sets or clears the demotion message in the node's status.
+func (e demotion) setMessage(ctx context.Context, s *store.Store, message string) error {
 	return s.Update(ctx, func(tx *store.Tx) error {
 		n, ok := tx.Nodes.Get(e.nodeID)
 		if !ok || n.GetStatus().GetMessage() == message || message == "" && !waiting(n.GetStatus()) {
@@ -188,21 +188,22 @@ func (e departure) tell(ctx context.Context, s *store.Store, message string) err
 
 func waiting(s *api.NodeStatus) bool { return strings.HasPrefix(s.GetMessage(), demotionWaits) }
 
-// withMessage returns a copy of s with a message; with none, one that told of waiting goes.
+// withMessage returns s with the given message. An empty one clears only a demotion
+// message.
 func withMessage(s *api.NodeStatus, message string) *api.NodeStatus {
 	if message == "" && !waiting(s) {
 		return s
 	}
-	is := &api.NodeStatus{}
+	updated := &api.NodeStatus{}
 	if s != nil {
-		is = model.Shallow(s)
+		updated = model.Shallow(s)
 	}
-	is.Message = message
-	return is
+	updated.Message = message
+	return updated
 }
 
-// remove takes a node out of raft; nil means that it is no member. This member itself hands over
-// instead, and does not return nil: who leads next goes on.
+// remove removes a node from raft and returns nil once it is not a member. For the local
+// node it transfers leadership and returns an error; the next leader does the removal.
 func (r Roles) remove(ctx context.Context, nodeID string) error {
 	members, learners := r.Raft.Members(), slices.Clip(r.Raft.Learners())
 	for _, m := range members {
@@ -211,10 +212,10 @@ func (r Roles) remove(ctx context.Context, nodeID string) error {
 		}
 		q := model.QuorumWithout(members, append(learners, m.GetRaftId())...)
 		if q.Left == 0 {
-			return model.Errorf(model.Precondition, "node %s is the last manager, without which nobody would lead the swarm; promote another node", nodeID)
+			return model.Errorf(model.Precondition, "node %s is the last manager; promote another node first", nodeID)
 		}
 		if !q.Holds() {
-			return model.Errorf(model.Precondition, "without node %s %d of %d managers would be reachable, which could not agree on anything; bring the others back, or promote another node", nodeID, q.Reachable, q.Left)
+			return model.Errorf(model.Precondition, "without node %s only %d of %d managers would be reachable, which is not a quorum; restore the others or promote another node", nodeID, q.Reachable, q.Left)
 		}
 		ctx, cancel := context.WithTimeout(ctx, removalTimeout)
 		defer cancel()
@@ -222,7 +223,7 @@ func (r Roles) remove(ctx context.Context, nodeID string) error {
 			if err := r.Raft.TransferLeadership(ctx, 0); err != nil {
 				return err
 			}
-			return model.Errorf(model.Unavailable, "node %s is to leave raft and led it: it has handed over, and the next leader takes it out", nodeID)
+			return model.Errorf(model.Unavailable, "node %s transferred leadership; the next leader will remove it from raft", nodeID)
 		}
 		if err := r.Raft.RemoveMember(ctx, m.GetRaftId()); err != nil {
 			return err
@@ -231,15 +232,15 @@ func (r Roles) remove(ctx context.Context, nodeID string) error {
 	return nil
 }
 
-// eviction is the effect that begins the departure of every member that has no business in raft:
-// while nobody led, or between a check and a join, its node was removed or demoted.
+// eviction is the effect that removes stray raft members, whose node was removed or demoted
+// during a leader change or a join.
 type eviction struct{ roles Roles }
 
-// Key is one for all.
+// Key allows one eviction at a time.
 func (eviction) Key() (on, what string) { return "leave-raft", "" }
 
-// Do takes out what has no node, or one that is and is to be a worker. Those that still are
-// managers have a departure of their own. One that has to stay keeps no other.
+// Do removes members whose node is missing or is a worker in both role and desired role. It
+// continues past failures.
 func (e eviction) Do(ctx context.Context, s *store.Store) error {
 	var failed []error
 	for _, m := range e.roles.Raft.Members() {
@@ -248,17 +249,17 @@ func (e eviction) Do(ctx context.Context, s *store.Store) error {
 			continue
 		}
 		if err := e.roles.remove(ctx, m.GetNodeId()); err != nil {
-			failed = append(failed, fmt.Errorf("put out node %s: %w", m.GetNodeId(), err))
+			failed = append(failed, fmt.Errorf("evict node %s: %w", m.GetNodeId(), err))
 			continue
 		}
-		e.roles.Log.Info("member of raft put out: its node is no manager of this swarm", "node.id", m.GetNodeId())
+		e.roles.Log.Info("evicted raft member that is not a manager", "node.id", m.GetNodeId())
 	}
 	return errors.Join(failed...)
 }
 
-// await returns true when changed is closed or it is time to look again, false when ctx ends.
+// await waits for changed or recheckInterval. It returns false if ctx is done first.
 func await(ctx context.Context, changed <-chan struct{}) bool {
-	timer := time.NewTimer(lookAgain)
+	timer := time.NewTimer(recheckInterval)
 	defer timer.Stop()
 	select {
 	case <-changed:

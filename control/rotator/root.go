@@ -14,34 +14,31 @@ import (
 )
 
 const (
-	// Every rootPeriod so many nodes are told to renew their certificates, or a part of
-	// all if that is more: a rotation takes about a minute however large the swarm is.
+	// Every rootPeriod, max(rootBatch, nodes/rootRounds) nodes are asked to renew, so a
+	// rotation takes about a minute at most.
 	rootPeriod = time.Second
 	rootBatch  = 30
-	rootPart   = 60
-	// A node looks at what it says of itself every 20 s. One that has been sent a
-	// certificate of the new root and has said nothing else for this long did not keep
-	// it: it is told again.
-	rootPatience = 45 * time.Second
+	rootRounds = 60
+	// rootReportTimeout is how long a node has to report its new certificate before it is asked
+	// to renew again. Nodes refresh their description every 20 seconds.
+	rootReportTimeout = 45 * time.Second
 )
 
-// Root brings all nodes to the root that the swarm rotates to, and then makes that
-// the swarm's.
+// Root drives a root CA rotation: it moves all nodes to the new root and then installs it.
 type Root struct {
 	// ClusterID is the ID of the cluster object. Required.
 	ClusterID string
-	// New makes the root object, with join tokens, that a rotation ends with; nil is
-	// ca.NewRootCA.
+	// New builds the final RootCA and its join tokens. The default is ca.NewRootCA.
 	New func(root *ca.Root, keyPEM []byte) (*api.RootCA, error)
 }
 
-// rootStep is what there is to do for a rotation.
+// rootStep is the loop key of a rotation.
 type rootStep string
 
 const (
-	// rootNext is to tell the next nodes.
+	// rootNext asks the next batch of nodes to renew.
 	rootNext rootStep = "next"
-	// rootEnd is to end the rotation if all nodes are there.
+	// rootEnd completes the rotation if all nodes have renewed.
 	rootEnd rootStep = "end"
 )
 
@@ -55,7 +52,7 @@ func (r Root) Loop() loop.Loop[rootStep] {
 		Keys: func(c store.Change, dirty func(rootStep)) {
 			switch o := cmp.Or(c.New, c.Old).(type) {
 			case *api.Cluster:
-				if was, ok := c.Old.(*api.Cluster); o.GetId() == r.ClusterID && (!ok || was.GetRootCa() != o.GetRootCa()) {
+				if old, ok := c.Old.(*api.Cluster); o.GetId() == r.ClusterID && (!ok || old.GetRootCa() != o.GetRootCa()) {
 					dirty(rootNext)
 					dirty(rootEnd)
 				}
@@ -79,7 +76,7 @@ func (r Root) plan(env *loop.Env, s *store.Snapshot, steps []rootStep, out *loop
 	}
 	root, err := ca.ParseRoot(rotation.GetCaCert(), env.Now)
 	if err != nil || len(root.Certificates()) != 1 {
-		out.WakeAt(rootNext, env.Now.Add(time.Minute)) // UpdateCluster lets no such root in; a clock may be wrong
+		out.WakeAt(rootNext, env.Now.Add(time.Minute)) // UpdateCluster validated the root, so the clock may be wrong
 		return
 	}
 	to := target{cert: root.Certificates()[0]}
@@ -88,7 +85,7 @@ func (r Root) plan(env *loop.Env, s *store.Snapshot, steps []rootStep, out *loop
 		case rootNext:
 			r.next(env, s, to, out)
 		case rootEnd:
-			if !allAt(s, to) {
+			if !allRotated(s, to) {
 				continue
 			}
 			if out.Full() {
@@ -101,8 +98,8 @@ func (r Root) plan(env *loop.Env, s *store.Snapshot, steps []rootStep, out *loop
 	}
 }
 
-// allAt reports whether all nodes are where the rotation goes.
-func allAt(s *store.Snapshot, to target) bool {
+// allRotated reports whether every node uses the new root.
+func allRotated(s *store.Snapshot, to target) bool {
 	for n := range s.Nodes.All() {
 		if !to.reached(n) {
 			return false
@@ -111,19 +108,19 @@ func allAt(s *store.Snapshot, to target) bool {
 	return true
 }
 
-// next tells the next nodes to renew.
+// next asks a batch of nodes to renew.
 func (r Root) next(env *loop.Env, s *store.Snapshot, to target, out *loop.Plan[rootStep]) {
-	var told []*api.Node
-	limit := min(max(rootBatch, s.Nodes.Len()/rootPart), out.Left())
+	var batch []*api.Node
+	limit := min(max(rootBatch, s.Nodes.Len()/rootRounds), out.Left())
 	for n := range s.Nodes.All() {
-		if len(told) == limit {
+		if len(batch) == limit {
 			break
 		}
-		if !to.reached(n) && to.tells(n, env.Now) {
-			told = append(told, n)
+		if !to.reached(n) && to.shouldRenew(n, env.Now) {
+			batch = append(batch, n)
 		}
 	}
-	for _, n := range told {
+	for _, n := range batch {
 		n = model.Shallow(n)
 		n.Certificate = model.Shallow(n.Certificate)
 		n.Certificate.Status = &api.IssuanceStatus{State: api.IssuanceStatus_ROTATE}
@@ -132,29 +129,29 @@ func (r Root) next(env *loop.Env, s *store.Snapshot, to target, out *loop.Plan[r
 	out.WakeAt(rootNext, env.Now.Add(rootPeriod))
 }
 
-// end makes what was rotated to the swarm's root, with join tokens of its own.
+// end installs the new root with new join tokens.
 func (r Root) end(env *loop.Env, cluster *api.Cluster, root *ca.Root, out *loop.Plan[rootStep]) {
-	was := cluster.GetRootCa()
-	is, err := r.New(root, was.GetRootRotation().GetCaKey())
+	old := cluster.GetRootCa()
+	updated, err := r.New(root, old.GetRootRotation().GetCaKey())
 	if err != nil {
-		out.WakeAt(rootEnd, env.Now.Add(time.Minute)) // without randomness nothing here works
+		out.WakeAt(rootEnd, env.Now.Add(time.Minute)) // the random source failed
 		return
 	}
-	is.LastForcedRotation = was.GetLastForcedRotation()
+	updated.LastForcedRotation = old.GetLastForcedRotation()
 	cluster = model.Shallow(cluster)
-	cluster.RootCa = is
+	cluster.RootCa = updated
 	out.Update(cluster)
 }
 
-// target is the root that nodes are to have their certificates from.
+// target is the new root of a rotation.
 type target struct{ cert *x509.Certificate }
 
-// reached reports whether a node is where the rotation goes: it says itself that its
-// certificate is the new root's. A node that has never said anything has no other
-// certificate than the one that it was given, and one that was not let in yet has none.
+// reached reports whether a node uses the new root according to its description. A node
+// that never registered is judged by its issued certificate. A node awaiting acceptance has
+// none and does not block the rotation.
 func (t target) reached(n *api.Node) bool {
-	if is := n.GetDescription().GetTlsInfo(); is != nil {
-		return bytes.Equal(is.GetCertIssuerPublicKey(), t.cert.RawSubjectPublicKeyInfo) && bytes.Equal(is.GetCertIssuerSubject(), t.cert.RawSubject)
+	if info := n.GetDescription().GetTlsInfo(); info != nil {
+		return bytes.Equal(info.GetCertIssuerPublicKey(), t.cert.RawSubjectPublicKeyInfo) && bytes.Equal(info.GetCertIssuerSubject(), t.cert.RawSubject)
 	}
 	if n.GetDescription() != nil {
 		return false
@@ -165,15 +162,15 @@ func (t target) reached(n *api.Node) bool {
 	return t.signed(n)
 }
 
-// signed reports whether the certificate that a node was last given is the new root's.
+// signed reports whether the new root signed the node's last issued certificate.
 func (t target) signed(n *api.Node) bool {
 	leaf, err := ca.Leaf(n.GetCertificate().GetCertificate())
 	return err == nil && bytes.Equal(leaf.RawIssuer, t.cert.RawSubject) && leaf.CheckSignatureFrom(t.cert) == nil
 }
 
-// tells reports whether a node that is not there yet is to be told to renew: it is
-// there to hear it, it was not told, and its renewal is not under way.
-func (t target) tells(n *api.Node, now time.Time) bool {
+// shouldRenew reports whether to ask a node to renew: it is READY and has no renewal in
+// progress.
+func (t target) shouldRenew(n *api.Node, now time.Time) bool {
 	switch n.GetCertificate().GetStatus().GetState() {
 	case api.IssuanceStatus_ROTATE, api.IssuanceStatus_RENEW, api.IssuanceStatus_PENDING:
 		return false
@@ -182,5 +179,5 @@ func (t target) tells(n *api.Node, now time.Time) bool {
 	if n.GetCertificate() == nil || n.GetStatus().GetState() != api.NodeStatus_READY {
 		return false
 	}
-	return !t.signed(n) || now.Sub(n.GetMeta().GetUpdatedAt().AsTime()) >= rootPatience
+	return !t.signed(n) || now.Sub(n.GetMeta().GetUpdatedAt().AsTime()) >= rootReportTimeout
 }

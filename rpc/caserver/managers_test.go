@@ -64,7 +64,7 @@ func TestTheRoleIsThatOfTheTokenThatMatched(t *testing.T) {
 	}
 }
 
-func TestATokenThatWasRotatedIsWorthNothing(t *testing.T) {
+func TestRotatedTokenIsRejected(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	srv := New(Config{Store: s.store, ClusterID: clusterID})
@@ -115,7 +115,7 @@ func TestADemotedManagerRenewsAsAWorkerOnly(t *testing.T) {
 	}
 }
 
-func TestTheUnlockKeyIsTheClustersAndForManagersOnly(t *testing.T) {
+func TestUnlockKeyIsForManagersOnly(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.issue(t)
@@ -156,7 +156,7 @@ func TestTheUnlockKeyIsTheClustersAndForManagersOnly(t *testing.T) {
 	}
 }
 
-func TestStatusRequestsWithoutACertificateWaitInBoundedNumber(t *testing.T) {
+func TestAnonymousStatusRequestsAreLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := store.NewLocal(store.Config{})
@@ -199,8 +199,8 @@ func TestStatusRequestsWithoutACertificateWaitInBoundedNumber(t *testing.T) {
 		if err := ask(brief, rpc.Identity{Addr: "10.0.0.1:5000"}); !errors.Is(err, context.Canceled) {
 			t.Errorf("after those left: %v", err)
 		}
-		if len(srv.waiting.of) != 0 {
-			t.Errorf("still counted: %v", srv.waiting.of)
+		if len(srv.waiting.byHost) != 0 {
+			t.Errorf("still counted: %v", srv.waiting.byHost)
 		}
 	})
 }

@@ -18,25 +18,24 @@ import (
 )
 
 const (
-	// idAttempts is how often a new node gets another ID because one is taken.
+	// idAttempts is the number of IDs to try for a new node.
 	idAttempts = 3
-	// backlog is how many changes of one node may wait for a status request.
+	// backlog is the size of a status request's change queue.
 	backlog = 16
 	// maxToken is longer than any join token.
 	maxToken = 256
 )
 
-// Config is what a Server is made of. Store and ClusterID are required.
+// Config configures a Server. Store and ClusterID are required.
 type Config struct {
 	Store *store.Store
 	// ClusterID is the ID of the cluster object, and the organization of its
 	// certificates.
 	ClusterID string
-	// NewID makes the ID of a node when the one that follows from its request is
-	// taken; nil is model.NewID of crypto/rand.
+	// NewID generates a node ID when the one derived from the CSR is taken. The default is a
+	// random ID.
 	NewID func() string
-	// Waiting is how many status requests of callers without a certificate may wait
-	// at once for each address that they come from; 1024 if zero.
+	// Waiting limits concurrent anonymous status requests per IP address. The default is 1024.
 	Waiting int
 }
 
@@ -46,7 +45,7 @@ type Server struct {
 	api.UnimplementedNodeCAServer
 	cfg     Config
 	members *rpc.Members
-	waiting waiting
+	waiting waitLimiter
 }
 
 // New returns a server.
@@ -55,9 +54,9 @@ func New(cfg Config) *Server {
 		cfg.NewID = func() string { return model.NewID(rand.Reader) }
 	}
 	if cfg.Waiting <= 0 {
-		cfg.Waiting = waitingEach
+		cfg.Waiting = defaultMaxWaiting
 	}
-	return &Server{cfg: cfg, members: rpc.NewMembers(cfg.Store, cfg.ClusterID), waiting: waiting{most: cfg.Waiting, of: make(map[string]int)}}
+	return &Server{cfg: cfg, members: rpc.NewMembers(cfg.Store, cfg.ClusterID), waiting: waitLimiter{limit: cfg.Waiting, byHost: make(map[string]int)}}
 }
 
 // Register adds both services.
@@ -66,7 +65,7 @@ func (s *Server) Register(r grpc.ServiceRegistrar) {
 	api.RegisterNodeCAServer(r, s)
 }
 
-// GetRootCACertificate returns the bundle that join tokens carry the digest of.
+// GetRootCACertificate returns the root bundle, whose digest is part of the join tokens.
 func (s *Server) GetRootCACertificate(context.Context, *api.GetRootCACertificateRequest) (*api.GetRootCACertificateResponse, error) {
 	cluster, err := s.cluster()
 	if err != nil {
@@ -75,9 +74,8 @@ func (s *Server) GetRootCACertificate(context.Context, *api.GetRootCACertificate
 	return &api.GetRootCACertificateResponse{Certificate: cluster.GetRootCa().GetCaCert()}, nil
 }
 
-// GetUnlockKey returns the key that managers are locked with, none when they are
-// not, and the version of the cluster object that says so. Only a manager gets
-// here.
+// GetUnlockKey returns the unlock key, which is empty without autolock, and the cluster
+// object's version. Only managers are authorized to call it.
 func (s *Server) GetUnlockKey(context.Context, *api.GetUnlockKeyRequest) (*api.GetUnlockKeyResponse, error) {
 	cluster, err := s.cluster()
 	if err != nil {
@@ -90,8 +88,8 @@ func (s *Server) GetUnlockKey(context.Context, *api.GetUnlockKeyRequest) (*api.G
 	return &api.GetUnlockKeyResponse{UnlockKey: key.Bytes(), Version: cluster.GetMeta().GetVersion()}, nil
 }
 
-// IssueNodeCertificate takes a certificate request: as a renewal from a caller
-// that has a certificate of this swarm, as a join from one that has a token.
+// IssueNodeCertificate accepts a CSR. It is a renewal if the caller has a certificate of
+// this swarm, and a join otherwise.
 func (s *Server) IssueNodeCertificate(ctx context.Context, r *api.IssueNodeCertificateRequest) (*api.IssueNodeCertificateResponse, error) {
 	if len(r.GetCsr()) == 0 {
 		return nil, model.Errorf(model.Invalid, "issue a node certificate: the request has no CSR")
@@ -106,11 +104,10 @@ func (s *Server) IssueNodeCertificate(ctx context.Context, r *api.IssueNodeCerti
 	return s.join(ctx, r)
 }
 
-// renew asks for a new certificate for an existing node. A request that was
-// made before and is under way or answered is the same request.
+// renew requests a new certificate for an existing node. It is idempotent.
 func (s *Server) renew(ctx context.Context, nodeID string, csr []byte) (*api.IssueNodeCertificateResponse, error) {
 	if _, _, removed := s.members.Node(nodeID); removed {
-		return nil, model.Errorf(model.Denied, "renew a certificate: node %s was removed from the swarm: let it leave and join again", nodeID)
+		return nil, model.Errorf(model.Denied, "renew a certificate: node %s was removed from the swarm: it must leave and join again", nodeID)
 	}
 	node, err := issuer.Renew(ctx, s.cfg.Store, nodeID, csr)
 	if err != nil {
@@ -119,17 +116,16 @@ func (s *Server) renew(ctx context.Context, nodeID string, csr []byte) (*api.Iss
 	return &api.IssueNodeCertificateResponse{NodeId: node.GetId(), NodeMembership: node.GetSpec().GetMembership()}, nil
 }
 
-// join makes a node for a request with a join token.
+// join creates a node for a request with a valid join token.
 func (s *Server) join(ctx context.Context, r *api.IssueNodeCertificateRequest) (*api.IssueNodeCertificateResponse, error) {
 	role, err := s.admit(ctx, r.GetToken())
 	if err != nil {
 		return nil, err
 	}
 	if _, known := api.NodeSpec_Availability_name[int32(r.GetAvailability())]; !known {
-		return nil, model.Errorf(model.Invalid, "join: availability %d is not known: it is active, pause or drain", r.GetAvailability())
+		return nil, model.Errorf(model.Invalid, "join: unknown availability %d: use active, pause or drain", r.GetAvailability())
 	}
-	// A node that did not see our answer asks again with the same request. Its ID
-	// follows from the request, so that it finds the node that it became.
+	// Deriving the ID from the CSR makes a retry after a lost response idempotent.
 	id := idOf(r.GetCsr(), role)
 	for attempt := 1; ; attempt++ {
 		err := s.create(ctx, id, role, r)
@@ -144,8 +140,8 @@ func (s *Server) join(ctx context.Context, r *api.IssueNodeCertificateRequest) (
 	}
 }
 
-// create makes the node id for a request, if a repetition of the same request
-// has not. The error is of kind Exists when id is, or was, another node's.
+// create adds the node unless the same request already did. It returns Exists if id belongs
+// to another node, including a removed one.
 func (s *Server) create(ctx context.Context, id string, role api.NodeRole, r *api.IssueNodeCertificateRequest) error {
 	if _, _, removed := s.members.Node(id); removed {
 		return model.Errorf(model.Exists, "join: node %s was removed", id)
@@ -158,7 +154,7 @@ func (s *Server) create(ctx context.Context, id string, role api.NodeRole, r *ap
 		return tx.Create(&api.Node{
 			Id:   id,
 			Role: role,
-			// An engine looks for it here. It is the swarm's, and stays what it was at the beginning.
+			// Docker Engines read the port from their node. It never changes for a cluster.
 			VXLANUDPPort: cluster.GetVXLANUDPPort(),
 			Spec:         &api.NodeSpec{DesiredRole: role, Membership: api.NodeSpec_ACCEPTED, Availability: r.GetAvailability()},
 			Certificate: &api.Certificate{
@@ -169,15 +165,13 @@ func (s *Server) create(ctx context.Context, id string, role api.NodeRole, r *ap
 	})
 }
 
-// idOf returns the ID of the node that joins with a request in a role. It is as
-// random as the key in the request.
+// idOf derives a node ID from a CSR and a role. The CSR's key provides the randomness.
 func idOf(csr []byte, role api.NodeRole) string {
 	sum := sha256.Sum256(append([]byte(ca.OU(role)), csr...))
 	return model.NewID(bytes.NewReader(sum[:]))
 }
 
-// admit returns the role of whoever joins with a token: that of the token which
-// it equals.
+// admit returns the role that token grants.
 func (s *Server) admit(ctx context.Context, token string) (api.NodeRole, error) {
 	cluster, err := s.cluster()
 	if err != nil {
@@ -187,10 +181,10 @@ func (s *Server) admit(ctx context.Context, token string) (api.NodeRole, error) 
 	if len(token) > maxToken {
 		token = ""
 	}
-	// Both are compared, so that time does not tell which was near.
+	// Always compare both, so that timing reveals nothing.
 	manager, worker := ca.SameToken(token, tokens.GetManager()), ca.SameToken(token, tokens.GetWorker())
 	switch {
-	case manager && !ours(ctx):
+	case manager && !isSkepNode(ctx):
 		return 0, model.Errorf(model.Precondition,
 			"join: this swarm does not take stock engines as managers: join this engine with the worker token, \"swarmctl cluster join-token worker\" prints it")
 	case manager:
@@ -198,33 +192,32 @@ func (s *Server) admit(ctx context.Context, token string) (api.NodeRole, error) 
 	case worker:
 		return api.NodeRole_WORKER, nil
 	}
-	// Engines show these words to their users.
+	// Same text as SwarmKit. Docker shows it to the user.
 	return 0, model.Errorf(model.Invalid, "A valid join token is necessary to join this cluster")
 }
 
-// ours reports whether the caller says that it is one of our nodes.
-func ours(ctx context.Context) bool {
+// isSkepNode reports whether the caller identifies itself as Skep.
+func isSkepNode(ctx context.Context) bool {
 	md, _ := metadata.FromIncomingContext(ctx)
 	version := md.Get(ca.VersionMetadata)
 	return len(version) > 0 && version[0] != ""
 }
 
-// NodeCertificateStatus returns when the certificate of a node is signed, or
-// refused, with what is public of it. Callers without a certificate of this swarm
-// wait in bounded number for each address.
+// NodeCertificateStatus waits until a node's certificate is issued or has failed. Anonymous
+// callers are subject to Config.Waiting.
 func (s *Server) NodeCertificateStatus(ctx context.Context, r *api.NodeCertificateStatusRequest) (*api.NodeCertificateStatusResponse, error) {
 	id := r.GetNodeId()
 	if id == "" {
-		return nil, model.Errorf(model.Invalid, "certificate status: the request names no node")
+		return nil, model.Errorf(model.Invalid, "certificate status: node ID is required")
 	}
 	caller := rpc.Caller(ctx)
 	member := caller.NodeID != "" && caller.Org == s.cfg.ClusterID
 	if member {
 		if _, _, removed := s.members.Node(caller.NodeID); removed {
-			return nil, model.Errorf(model.Denied, "certificate status: node %s was removed from the swarm: let it leave and join again", caller.NodeID)
+			return nil, model.Errorf(model.Denied, "certificate status: node %s was removed from the swarm: it must leave and join again", caller.NodeID)
 		}
 	}
-	if resp, err := answer(s.cfg.Store.Read(), id); resp != nil || err != nil {
+	if resp, err := finalStatus(s.cfg.Store.Read(), id); resp != nil || err != nil {
 		return resp, err
 	}
 	if !member && !caller.Local {
@@ -237,7 +230,7 @@ func (s *Server) NodeCertificateStatus(ctx context.Context, r *api.NodeCertifica
 	head, sub := s.cfg.Store.Subscribe(backlog, store.ObjectKey(store.KindNode, id))
 	defer sub.Close()
 	for {
-		if resp, err := answer(head, id); resp != nil || err != nil {
+		if resp, err := finalStatus(head, id); resp != nil || err != nil {
 			return resp, err
 		}
 		select {
@@ -245,7 +238,7 @@ func (s *Server) NodeCertificateStatus(ctx context.Context, r *api.NodeCertifica
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		// What changed is read from the head: only the latest counts.
+		// Only the latest state matters.
 		if _, resync := sub.Take(); resync {
 			head = sub.Resync()
 		} else {
@@ -254,11 +247,11 @@ func (s *Server) NodeCertificateStatus(ctx context.Context, r *api.NodeCertifica
 	}
 }
 
-// answer returns the answer for a node, nil while there is none yet.
-func answer(head *store.Snapshot, id string) (*api.NodeCertificateStatusResponse, error) {
+// finalStatus returns the response for a node, or nil while its request is pending.
+func finalStatus(head *store.Snapshot, id string) (*api.NodeCertificateStatusResponse, error) {
 	node, ok := head.Nodes.Get(id)
 	if !ok {
-		return nil, model.Errorf(model.NotFound, "certificate status: there is no node %.64q", id)
+		return nil, model.Errorf(model.NotFound, "certificate status: node %.64q not found", id)
 	}
 	cert := node.GetCertificate()
 	switch cert.GetStatus().GetState() {

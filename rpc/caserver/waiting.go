@@ -7,35 +7,34 @@ import (
 	"skep/model"
 )
 
-// waitingEach is how many requests without a certificate may wait for each
-// address: as many nodes may join at once from behind one of them.
-const waitingEach = 1024
+// defaultMaxWaiting is high because many nodes may join from behind one NAT address.
+const defaultMaxWaiting = 1024
 
-// waiting counts the requests that wait, by the address that they come from.
-type waiting struct {
-	most int
-	mu   sync.Mutex
-	of   map[string]int // never holds a zero
+// waitLimiter limits concurrent requests per IP address.
+type waitLimiter struct {
+	limit  int
+	mu     sync.Mutex
+	byHost map[string]int // never holds a zero
 }
 
-// enter counts one more from an address, "host:port", until done is called. The
-// error is of kind Exhausted when there are enough already.
-func (w *waiting) enter(addr string) (done func(), err error) {
+// enter counts a request from addr ("host:port") until done is called. It returns Exhausted
+// at the limit.
+func (w *waitLimiter) enter(addr string) (done func(), err error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		host = addr
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.of[host] >= w.most {
-		return nil, model.Errorf(model.Exhausted, "certificate status: %d requests without a certificate wait already for %s: let them be answered, then ask again", w.most, host)
+	if w.byHost[host] >= w.limit {
+		return nil, model.Errorf(model.Exhausted, "certificate status: %d anonymous requests from %s are already waiting: try again later", w.limit, host)
 	}
-	w.of[host]++
+	w.byHost[host]++
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.of[host]--; w.of[host] == 0 {
-			delete(w.of, host)
+		if w.byHost[host]--; w.byHost[host] == 0 {
+			delete(w.byHost, host)
 		}
 	}, nil
 }

@@ -13,16 +13,17 @@ import (
 	"skep/store"
 )
 
-// Config is what a Broker is made of. All is required.
+// Config configures a Broker. All fields are required.
 type Config struct {
 	Store *store.Store
-	// Leading returns whether this manager leads, and a channel that is closed when that changes.
+	// Leading reports whether this manager is the leader. The channel is closed when that
+	// changes.
 	Leading func() (bool, <-chan struct{})
-	// NewID makes the IDs of subscriptions.
+	// NewID generates subscription IDs.
 	NewID func() string
 }
 
-// Broker serves both services. Make one with New.
+// Broker implements api.LogsServer and api.LogBrokerServer.
 type Broker struct {
 	api.UnimplementedLogsServer
 	api.UnimplementedLogBrokerServer
@@ -30,134 +31,133 @@ type Broker struct {
 
 	mu            sync.Mutex
 	subscriptions map[string]*subscription
-	seats         map[string]*seat // by node: those that listen or are invited
+	mailboxes     map[string]*mailbox // nodes with a listener or a feed, by ID
 	listeners     int
 }
 
 // New returns a Broker without subscriptions.
 func New(cfg Config) *Broker {
-	return &Broker{cfg: cfg, subscriptions: make(map[string]*subscription), seats: make(map[string]*seat)}
+	return &Broker{cfg: cfg, subscriptions: make(map[string]*subscription), mailboxes: make(map[string]*mailbox)}
 }
 
-// subscription is a reader, as publishers see it.
+// subscription connects publishers to one subscriber.
 type subscription struct {
 	id string
-	// arrivals are handed over one at a time: who publishes waits until the reader has the one before.
-	arrivals chan arrival
-	over     chan struct{} // closed when the reader has gone
+	// batches is unbuffered, so that a slow subscriber blocks its publishers.
+	batches  chan batch
+	finished chan struct{} // closed when the subscriber disconnects
 }
 
-// arrival is something that a node has to say.
-type arrival struct {
+// batch is one message from a node's PublishLogs stream.
+type batch struct {
 	node     string
 	messages []*api.LogMessage
-	end      ending
+	end      streamState
 }
 
-type ending uint8
+type streamState uint8
 
 const (
-	goesOn ending = iota
-	// saidAll is the end as it should be.
-	saidAll
-	brokeOff
+	streamOpen streamState = iota
+	streamFinished
+	streamFailed
 )
 
-// seat is where a node finds the subscriptions that involve it.
-type seat struct {
-	invitations map[string]*invitation // by the ID of the subscription
-	listener    *listener              // nil: the node is not there
+// mailbox holds a node's feeds and the stream that announces them.
+type mailbox struct {
+	feeds    map[string]*feed // by subscription ID
+	listener *listener        // nil while the node is disconnected
 }
 
-// listener is the stream of a node that listens.
+// listener is a node's ListenSubscriptions stream.
 type listener struct {
-	wake  chan struct{} // readable when the invitations may be others
-	taken chan struct{} // closed when another stream of the node listens
-	// dismissed is closed when the node is to turn to the next leader.
+	wake     chan struct{} // signals that the feeds may have changed
+	replaced chan struct{} // closed when the node opens another stream
+	// dismissed is closed when the node should reconnect to the next leader.
 	dismissed chan struct{}
 }
 
-// invitation is a subscription as one node is told of it.
-type invitation struct {
+// feed is one node's part of a subscription.
+type feed struct {
 	*subscription
-	selector *api.LogSelector
-	options  *api.LogSubscriptionOptions
-	told     bool // on some stream; guarded by the Broker's mutex
-	// newest is the time of the last message that came, in nanoseconds; 0 before.
+	selector  *api.LogSelector
+	options   *api.LogSubscriptionOptions
+	announced bool // sent on any listener; guarded by Broker.mu
+	// newest is the timestamp of the last message received, in Unix nanoseconds, or 0.
 	newest atomic.Int64
-	broke  atomic.Bool // its reader was told, or is going to be
+	failed atomic.Bool // a failure has been reported to the subscriber
 }
 
-// message is what the node is told: if it is not for the first time, to go on where it was.
-func (i *invitation) message() *api.SubscriptionMessage {
-	options := i.options
-	if newest := i.newest.Load(); newest != 0 && options.GetFollow() {
+// message returns the request for the node. After a reconnect it resumes from f.newest.
+func (f *feed) message() *api.SubscriptionMessage {
+	options := f.options
+	if newest := f.newest.Load(); newest != 0 && options.GetFollow() {
 		options = model.Shallow(options)
 		options.Tail, options.Since = 0, timestamppb.New(time.Unix(0, newest+1))
 	}
-	return &api.SubscriptionMessage{Id: i.id, Selector: i.selector, Options: options}
+	return &api.SubscriptionMessage{Id: f.id, Selector: f.selector, Options: options}
 }
 
-// open begins a subscription, which close ends.
+// open registers a subscription. The caller must close it.
 func (b *Broker) open() *subscription {
-	s := &subscription{id: b.cfg.NewID(), arrivals: make(chan arrival), over: make(chan struct{})}
+	s := &subscription{id: b.cfg.NewID(), batches: make(chan batch), finished: make(chan struct{})}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.subscriptions[s.id] = s
 	return s
 }
 
-func (b *Broker) close(s *subscription, nodes map[string]*part) {
-	close(s.over)
+func (b *Broker) close(s *subscription, nodes map[string]*nodeProgress) {
+	close(s.finished)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.subscriptions, s.id)
 	for node := range nodes {
-		b.withdraw(s, node)
+		b.removeFeed(s, node)
 	}
 }
 
-// invite involves a node in a subscription.
-func (b *Broker) invite(node string, i *invitation) {
+// addFeed asks a node to publish for a subscription.
+func (b *Broker) addFeed(node string, f *feed) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	seat := b.seat(node)
-	seat.invitations[i.id] = i
-	seat.look()
+	mailbox := b.mailbox(node)
+	mailbox.feeds[f.id] = f
+	mailbox.notify()
 }
 
-// release ends the part of a node in a subscription that goes on.
+// release removes one node from a subscription.
 func (b *Broker) release(s *subscription, node string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.withdraw(s, node)
+	b.removeFeed(s, node)
 }
 
-// withdraw takes an invitation back, if there is one. The caller holds b.mu, as for seat and leave.
-func (b *Broker) withdraw(s *subscription, node string) {
-	if seat := b.seats[node]; seat != nil && seat.invitations[s.id] != nil {
-		delete(seat.invitations, s.id)
-		seat.look()
-		b.leave(node)
+// removeFeed deletes a feed, if it exists. Like mailbox and prune, it requires b.mu.
+func (b *Broker) removeFeed(s *subscription, node string) {
+	if mailbox := b.mailboxes[node]; mailbox != nil && mailbox.feeds[s.id] != nil {
+		delete(mailbox.feeds, s.id)
+		mailbox.notify()
+		b.prune(node)
 	}
 }
 
-func (b *Broker) seat(node string) *seat {
-	if b.seats[node] == nil {
-		b.seats[node] = &seat{invitations: make(map[string]*invitation)}
+func (b *Broker) mailbox(node string) *mailbox {
+	if b.mailboxes[node] == nil {
+		b.mailboxes[node] = &mailbox{feeds: make(map[string]*feed)}
 	}
-	return b.seats[node]
+	return b.mailboxes[node]
 }
 
-// leave forgets a seat that nobody needs.
-func (b *Broker) leave(node string) {
-	if seat := b.seats[node]; seat.listener == nil && len(seat.invitations) == 0 {
-		delete(b.seats, node)
+// prune deletes an unused mailbox.
+func (b *Broker) prune(node string) {
+	if mailbox := b.mailboxes[node]; mailbox.listener == nil && len(mailbox.feeds) == 0 {
+		delete(b.mailboxes, node)
 	}
 }
 
-// look has the node's stream look at its invitations.
-func (s *seat) look() {
+// notify wakes the node's listener.
+func (s *mailbox) notify() {
 	if s.listener == nil {
 		return
 	}
@@ -167,98 +167,99 @@ func (s *seat) look() {
 	}
 }
 
-// sit gives the stream of a node its seat, until stand.
-func (b *Broker) sit(node string) *listener {
+// addListener registers a node's stream, replacing any previous one.
+func (b *Broker) addListener(node string) *listener {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	seat := b.seat(node)
-	if seat.listener != nil {
-		close(seat.listener.taken)
+	mailbox := b.mailbox(node)
+	if mailbox.listener != nil {
+		close(mailbox.listener.replaced)
 	} else {
 		b.listeners++
 	}
-	seat.listener = &listener{wake: make(chan struct{}, 1), taken: make(chan struct{}), dismissed: make(chan struct{})}
-	return seat.listener
+	mailbox.listener = &listener{wake: make(chan struct{}, 1), replaced: make(chan struct{}), dismissed: make(chan struct{})}
+	return mailbox.listener
 }
 
-// Dismiss ends the streams of all nodes that listen, each when the dispatcher ends its session: nodes
-// end the one with the other. Call it when Leading says that this manager leads no more.
+// Dismiss closes all listeners. Call it after losing leadership. It uses the same staggered
+// delays as the dispatcher, because agents drop their session when this stream fails.
 func (b *Broker) Dismiss() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := b.listeners
-	for node, seat := range b.seats {
-		if l := seat.listener; l != nil {
+	for node, mailbox := range b.mailboxes {
+		if l := mailbox.listener; l != nil {
 			time.AfterFunc(rpc.Spread(node, all), func() { close(l.dismissed) })
-			b.rise(node)
+			b.detach(node)
 		}
 	}
 }
 
-func (b *Broker) stand(node string, l *listener) {
+func (b *Broker) removeListener(node string, l *listener) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if seat := b.seats[node]; seat != nil && seat.listener == l {
-		b.rise(node)
+	if mailbox := b.mailboxes[node]; mailbox != nil && mailbox.listener == l {
+		b.detach(node)
 	}
 }
 
-// rise has the seat of a node without its listener. The caller holds b.mu.
-func (b *Broker) rise(node string) {
-	b.seats[node].listener = nil
+// detach removes a node's listener. b.mu must be held.
+func (b *Broker) detach(node string) {
+	b.mailboxes[node].listener = nil
 	b.listeners--
-	b.leave(node)
+	b.prune(node)
 }
 
-// listens reports whether a node is there.
+// listens reports whether the node has a listener.
 func (b *Broker) listens(node string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.seats[node] != nil && b.seats[node].listener != nil
+	return b.mailboxes[node] != nil && b.mailboxes[node].listener != nil
 }
 
-// untold returns what a node does not know yet, and notes in told that it does. A stream whose seat is another's tells nothing.
-func (b *Broker) untold(node string, l *listener, told map[string]bool) []*api.SubscriptionMessage {
+// pending returns the messages that bring l up to date, and updates announced. It returns
+// nil if l has been replaced.
+func (b *Broker) pending(node string, l *listener, announced map[string]bool) []*api.SubscriptionMessage {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	seat := b.seats[node]
-	if seat == nil || seat.listener != l {
+	mailbox := b.mailboxes[node]
+	if mailbox == nil || mailbox.listener != l {
 		return nil
 	}
-	invitations := seat.invitations
+	feeds := mailbox.feeds
 	var messages []*api.SubscriptionMessage
-	for id := range told {
-		if invitations[id] == nil {
+	for id := range announced {
+		if feeds[id] == nil {
 			messages = append(messages, &api.SubscriptionMessage{Id: id, Close: true})
-			delete(told, id)
+			delete(announced, id)
 		}
 	}
-	for id, i := range invitations {
-		if told[id] {
+	for id, f := range feeds {
+		if announced[id] {
 			continue
 		}
-		if i.told { // an engine that comes back takes no notice of one that it knows, and publishes nothing
+		if f.announced { // a reconnecting Docker Engine ignores a known subscription unless it is closed first
 			messages = append(messages, &api.SubscriptionMessage{Id: id, Close: true})
 		}
-		messages = append(messages, i.message())
-		told[id], i.told = true, true
+		messages = append(messages, f.message())
+		announced[id], f.announced = true, true
 	}
 	return messages
 }
 
-// invitation returns that of a node to a subscription.
-func (b *Broker) invitation(id, node string) (*invitation, error) {
+// feed looks up a node's feed for a subscription.
+func (b *Broker) feed(id, node string) (*feed, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.subscriptions[id] == nil {
-		return nil, model.Errorf(model.NotFound, "log subscription %s not found: its reader has gone; publish nothing more for it", id)
+		return nil, model.Errorf(model.NotFound, "log subscription %s not found: the subscriber has disconnected", id)
 	}
-	if seat := b.seats[node]; seat != nil && seat.invitations[id] != nil {
-		return seat.invitations[id], nil
+	if mailbox := b.mailboxes[node]; mailbox != nil && mailbox.feeds[id] != nil {
+		return mailbox.feeds[id], nil
 	}
-	return nil, model.Errorf(model.Denied, "log subscription %s does not concern node %s, or does no more: publish for those that ListenSubscriptions names", id, node)
+	return nil, model.Errorf(model.Denied, "log subscription %s does not include node %s: publish only to subscriptions received from ListenSubscriptions", id, node)
 }
 
 func errNotLeading() error {
-	return model.Errorf(model.Unavailable, "this manager does not lead any more: try again")
+	return model.Errorf(model.Unavailable, "this manager is no longer the leader: try again")
 }

@@ -47,7 +47,7 @@ func TestTheOutputOfAServiceComesFromAllItsNodes(t *testing.T) {
 	})
 }
 
-func TestWhoFollowsAServiceHearsOfTasksThatStartLater(t *testing.T) {
+func TestFollowIncludesNewTasks(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		_, stop1 := c.machine("n1", 1)
 		defer stop1()
@@ -67,7 +67,7 @@ func TestWhoFollowsAServiceHearsOfTasksThatStartLater(t *testing.T) {
 	})
 }
 
-func TestToFollowATaskEndsWithIt(t *testing.T) {
+func TestFollowEndsWhenTaskStops(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		e, stop := c.machine("n1", 2)
 		defer stop()
@@ -85,7 +85,7 @@ func TestToFollowATaskEndsWithIt(t *testing.T) {
 	})
 }
 
-func TestNobodyWaitsForANodeThatSaysNothing(t *testing.T) {
+func TestSilentNodeTimesOut(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		_, stop := c.machine("n1", 1)
 		defer stop()
@@ -99,7 +99,7 @@ func TestNobodyWaitsForANodeThatSaysNothing(t *testing.T) {
 		}
 		began := time.Now()
 		got, err := c.read(web, nil).all()
-		if want := "warning: incomplete log stream: node n2 said nothing for 10s"; got != "a.1@n1" || status.Code(err) != codes.Unknown || status.Convert(err).Message() != want {
+		if want := "warning: incomplete log stream: node n2 did not respond for 10s"; got != "a.1@n1" || status.Code(err) != codes.Unknown || status.Convert(err).Message() != want {
 			c.Errorf("got %q, %v; want that of a and %q", got, err, want)
 		}
 		if took := time.Since(began); took > 12*time.Second {
@@ -109,7 +109,7 @@ func TestNobodyWaitsForANodeThatSaysNothing(t *testing.T) {
 }
 
 // Engines are played here by the protocol alone.
-func TestASlowReaderHoldsUpWhoPublishesForItAndNobodyElse(t *testing.T) {
+func TestSlowSubscriberBlocksOnlyItsPublishers(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.create(&api.Task{Id: "a", ServiceId: "web", NodeId: "n1", Status: &api.TaskStatus{State: api.TaskState_RUNNING}})
 		conn := c.conn("n1")
@@ -216,7 +216,7 @@ func line(subscription, node, task string) *api.PublishLogsMessage {
 	}}}
 }
 
-func TestANodeIsToldWhatInvolvesItAndWhenItIsOver(t *testing.T) {
+func TestNodeReceivesItsSubscriptions(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.create(&api.Task{Id: "a", ServiceId: "web", NodeId: "n1", Status: &api.TaskStatus{State: api.TaskState_RUNNING}})
 		listen := func(node string) (api.LogBroker_ListenSubscriptionsClient, api.LogBrokerClient, func()) {
@@ -276,7 +276,7 @@ func TestANodeIsToldWhatInvolvesItAndWhenItIsOver(t *testing.T) {
 	})
 }
 
-func TestAManagerThatLeadsNoMoreEndsAllStreams(t *testing.T) {
+func TestLosingLeadershipEndsStreams(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.create(&api.Service{Id: "web", Spec: &api.ServiceSpec{Annotations: &api.Annotations{Name: "web"}}})
 		r := c.read(web, &api.LogSubscriptionOptions{Follow: true})
@@ -300,7 +300,7 @@ func TestAManagerThatLeadsNoMoreEndsAllStreams(t *testing.T) {
 	})
 }
 
-func TestRequestsThatMakeNoSenseAreRefused(t *testing.T) {
+func TestInvalidRequests(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.create(&api.Task{Id: "a", ServiceId: "web", NodeId: "n1", Status: &api.TaskStatus{State: api.TaskState_RUNNING}})
 		c.create(&api.Task{Id: "b", ServiceId: "db", NodeId: "n2", Status: &api.TaskStatus{State: api.TaskState_RUNNING}})

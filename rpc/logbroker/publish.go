@@ -12,20 +12,20 @@ import (
 	"skep/rpc"
 )
 
-// ListenSubscriptions tells the caller's node of the subscriptions that involve it, and when they end.
+// ListenSubscriptions notifies the calling node when its subscriptions open and close.
 func (b *Broker) ListenSubscriptions(_ *api.ListenSubscriptionsRequest, stream grpc.ServerStreamingServer[api.SubscriptionMessage]) error {
 	node, err := callerOf(stream.Context())
 	if err != nil {
 		return err
 	}
-	l := b.sit(node)
-	defer b.stand(node, l)
-	if leading, _ := b.cfg.Leading(); !leading { // asked last: who sat down before is dismissed
+	l := b.addListener(node)
+	defer b.removeListener(node, l)
+	if leading, _ := b.cfg.Leading(); !leading { // checked after addListener, so that Dismiss cannot miss l
 		return errNotLeading()
 	}
-	told := make(map[string]bool)
+	announced := make(map[string]bool)
 	for {
-		for _, message := range b.untold(node, l, told) {
+		for _, message := range b.pending(node, l, announced) {
 			if err := stream.Send(message); err != nil {
 				return err
 			}
@@ -34,15 +34,15 @@ func (b *Broker) ListenSubscriptions(_ *api.ListenSubscriptionsRequest, stream g
 		case <-stream.Context().Done():
 			return context.Cause(stream.Context())
 		case <-l.dismissed:
-			return model.Errorf(model.Conflict, "node must disconnect: this manager does not lead any more")
-		case <-l.taken:
-			return model.Errorf(model.Conflict, "node %s listens to its log subscriptions elsewhere", node)
+			return model.Errorf(model.Conflict, "node must disconnect: this manager is no longer the leader")
+		case <-l.replaced:
+			return model.Errorf(model.Conflict, "node %s opened another log subscription stream", node)
 		case <-l.wake:
 		}
 	}
 }
 
-// PublishLogs takes what the tasks of the caller's node wrote, for one subscription.
+// PublishLogs receives the calling node's task output for one subscription.
 func (b *Broker) PublishLogs(stream grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse]) error {
 	node, err := callerOf(stream.Context())
 	if err != nil {
@@ -53,36 +53,36 @@ func (b *Broker) PublishLogs(stream grpc.ClientStreamingServer[api.PublishLogsMe
 		return err
 	}
 	if first.GetSubscriptionId() == "" {
-		return model.Errorf(model.Invalid, "the ID of the log subscription is missing: each message names the one that it is for")
+		return model.Errorf(model.Invalid, "missing log subscription ID: set it in every message")
 	}
-	i, err := b.invitation(first.GetSubscriptionId(), node)
+	f, err := b.feed(first.GetSubscriptionId(), node)
 	if err != nil {
 		return err
 	}
-	if err := b.publish(stream, i, node, first); err != nil && !errors.Is(err, errOver) {
-		i.broken(node)
+	if err := b.publish(stream, f, node, first); err != nil && !errors.Is(err, errClosed) {
+		f.reportFailure(node)
 		return err
 	}
 	return stream.SendAndClose(&api.PublishLogsResponse{})
 }
 
-// publish hands over one message after the other, until one says that it is the last.
-func (b *Broker) publish(stream grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse], i *invitation, node string, message *api.PublishLogsMessage) error {
+// publish delivers messages until one has Close set.
+func (b *Broker) publish(stream grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse], f *feed, node string, message *api.PublishLogsMessage) error {
 	for {
-		if err := b.checkMessages(message, i.id, node); err != nil {
+		if err := b.checkMessages(message, f.id, node); err != nil {
 			return err
 		}
-		a := arrival{node: node, messages: message.GetMessages()}
+		in := batch{node: node, messages: message.GetMessages()}
 		if message.GetClose() {
-			a.end = saidAll
+			in.end = streamFinished
 		}
-		if err := i.take(stream.Context(), a); err != nil || a.end == saidAll {
+		if err := f.deliver(stream.Context(), in); err != nil || in.end == streamFinished {
 			return err
 		}
 		var err error
 		message, err = stream.Recv()
 		if errors.Is(err, io.EOF) {
-			return model.Errorf(model.Invalid, "the stream for log subscription %s ended without close: its reader is told that something is missing", i.id)
+			return model.Errorf(model.Invalid, "the stream for log subscription %s ended without close: the logs are reported as incomplete", f.id)
 		}
 		if err != nil {
 			return err
@@ -90,50 +90,49 @@ func (b *Broker) publish(stream grpc.ClientStreamingServer[api.PublishLogsMessag
 	}
 }
 
-// errOver says that the reader has gone.
-var errOver = errors.New("the subscription is over")
+var errClosed = errors.New("subscription closed")
 
-// take hands a message to the reader, who may take its time, and whose it is from then on.
-func (i *invitation) take(ctx context.Context, a arrival) error {
-	newest := i.newest.Load()
-	if n := len(a.messages); n > 0 {
-		newest = a.messages[n-1].GetTimestamp().AsTime().UnixNano()
+// deliver blocks until the subscriber takes ownership of the batch.
+func (f *feed) deliver(ctx context.Context, in batch) error {
+	newest := f.newest.Load()
+	if n := len(in.messages); n > 0 {
+		newest = in.messages[n-1].GetTimestamp().AsTime().UnixNano()
 	}
 	select {
-	case i.arrivals <- a:
-		i.newest.Store(newest)
+	case f.batches <- in:
+		f.newest.Store(newest)
 		return nil
-	case <-i.over:
-		return errOver
+	case <-f.finished:
+		return errClosed
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-// broken tells the reader that a node will not say all. Once is enough: a node that breaks off again and again would
-// leave a stream behind each time, until a slow reader has time for it.
-func (i *invitation) broken(node string) {
-	if i.broke.Swap(true) {
+// reportFailure tells the subscriber that the node's stream failed. It does so only once,
+// so that repeated failures do not accumulate goroutines behind a slow subscriber.
+func (f *feed) reportFailure(node string) {
+	if f.failed.Swap(true) {
 		return
 	}
 	select {
-	case i.arrivals <- arrival{node: node, end: brokeOff}:
-	case <-i.over:
+	case f.batches <- batch{node: node, end: streamFailed}:
+	case <-f.finished:
 	}
 }
 
-// checkMessages refuses what is not the node's to say.
+// checkMessages rejects messages that belong to another subscription or node.
 func (b *Broker) checkMessages(message *api.PublishLogsMessage, id, node string) error {
 	if other := message.GetSubscriptionId(); other != id {
-		return model.Errorf(model.Invalid, "a message for log subscription %q in the stream of %s: open a stream for each", other, id)
+		return model.Errorf(model.Invalid, "message for log subscription %q on the stream for %s: use one stream per subscription", other, id)
 	}
 	tasks := &b.cfg.Store.Read().Tasks
 	for _, m := range message.GetMessages() {
 		if of := m.GetContext().GetNodeId(); of != node {
-			return model.Errorf(model.Denied, "node %s publishes output of node %q: send that of its own tasks only", node, of)
+			return model.Errorf(model.Denied, "node %s cannot publish logs of node %q", node, of)
 		}
 		if task, ok := tasks.Get(m.GetContext().GetTaskId()); ok && task.GetNodeId() != node {
-			return model.Errorf(model.Denied, "node %s publishes output of task %s, which is on another: send that of its own tasks only", node, task.GetId())
+			return model.Errorf(model.Denied, "node %s cannot publish logs of task %s, which is assigned to another node", node, task.GetId())
 		}
 	}
 	return nil
@@ -143,5 +142,5 @@ func callerOf(ctx context.Context) (string, error) {
 	if node := rpc.Caller(ctx).NodeID; node != "" {
 		return node, nil
 	}
-	return "", model.Errorf(model.Denied, "only a node of the cluster publishes logs: the caller shows no certificate")
+	return "", model.Errorf(model.Denied, "publishing logs requires a node certificate")
 }

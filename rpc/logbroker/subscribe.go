@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	// waiting is how many changes of followed tasks wait for one subscription at most.
-	waiting = 1000
-	// often is how often it is looked at who is silent.
-	often = time.Second
+	// maxPendingChanges is the size of a subscription's queue of task changes.
+	maxPendingChanges = 1000
+	// tickInterval is how often timeouts are checked.
+	tickInterval = time.Second
 )
 
-// SubscribeLogs sends what the selected tasks wrote, and with follow what they write from now on.
+// SubscribeLogs streams the output of the selected tasks.
 func (b *Broker) SubscribeLogs(request *api.SubscribeLogsRequest, stream grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error {
 	selector, options := request.GetSelector(), request.GetOptions()
 	if err := check(selector, options); err != nil {
 		return err
 	}
 	if options == nil {
-		options = &api.LogSubscriptionOptions{} // engines rely on some
+		options = &api.LogSubscriptionOptions{} // Docker Engines require non-nil options
 	}
 	leading, changed := b.cfg.Leading()
 	if !leading {
@@ -37,34 +37,34 @@ func (b *Broker) SubscribeLogs(request *api.SubscribeLogsRequest, stream grpc.Se
 	}
 	snapshot, changes := b.watch(selector, options.GetFollow())
 	defer changes.Close()
-	r := &reading{Broker: b, subscription: b.open(), stream: stream, selector: selector, options: options}
+	r := &subscriber{Broker: b, subscription: b.open(), stream: stream, selector: selector, options: options}
 	var err error
-	if r.roll, err = newRoll(time.Now(), snapshot, selector, options.GetFollow()); err != nil {
+	if r.tracker, err = newTracker(time.Now(), snapshot, selector, options.GetFollow()); err != nil {
 		b.close(r.subscription, nil)
 		return err
 	}
-	defer func() { b.close(r.subscription, r.roll.nodes) }()
+	defer func() { b.close(r.subscription, r.tracker.nodes) }()
 	return r.run(stream.Context(), changes, changed)
 }
 
-// check refuses what can select nothing, or what nodes do not know.
+// check validates a request.
 func check(selector *api.LogSelector, options *api.LogSubscriptionOptions) error {
 	if len(selector.GetServiceIds())+len(selector.GetNodeIds())+len(selector.GetTaskIds()) == 0 {
-		return model.Errorf(model.Invalid, "the selector is empty: name services, nodes or tasks whose output is wanted")
+		return model.Errorf(model.Invalid, "the selector is empty: specify services, nodes or tasks")
 	}
 	if err := model.CheckWellFormed("options", options); err != nil {
 		return err
 	}
 	if options.GetTail() > 0 {
-		return model.Errorf(model.Invalid, "tail is %d: nodes do not count from the beginning; ask for the last N lines with -(N+1), or for all with 0", options.GetTail())
+		return model.Errorf(model.Invalid, "tail is %d, but positive values are not supported: use -(N+1) for the last N lines, or 0 for all", options.GetTail())
 	}
 	if since := options.GetSince(); since != nil && !since.IsValid() {
-		return model.Errorf(model.Invalid, "since is no time: its seconds or nanoseconds are out of range; send a normalised one")
+		return model.Errorf(model.Invalid, "since is not a valid timestamp: its seconds or nanoseconds are out of range")
 	}
 	return nil
 }
 
-// watch returns the state, and with follow the tasks that may join.
+// watch returns a snapshot and, with follow, subscribes to changes of the selected tasks.
 func (b *Broker) watch(selector *api.LogSelector, follow bool) (*store.Snapshot, *store.Subscription) {
 	var keys []store.Key
 	if follow {
@@ -75,31 +75,31 @@ func (b *Broker) watch(selector *api.LogSelector, follow bool) (*store.Snapshot,
 			keys = append(keys, store.ObjectKey(store.KindTask, id))
 		}
 	}
-	return b.cfg.Store.SubscribeWhere(dispatch.Matters, waiting, keys...)
+	return b.cfg.Store.SubscribeWhere(dispatch.Matters, maxPendingChanges, keys...)
 }
 
-// reading is one reader and all that it waits for.
-type reading struct {
+// subscriber is the state of one SubscribeLogs call.
+type subscriber struct {
 	*Broker
 	*subscription
 	stream   grpc.ServerStreamingServer[api.SubscribeLogsMessage]
 	selector *api.LogSelector
 	options  *api.LogSubscriptionOptions
-	roll     *roll
-	// held is for how long the reader did not read: for nodes no time passed.
-	held time.Duration
+	tracker  *tracker
+	// blocked is the total time spent in Send. It does not count towards node timeouts.
+	blocked time.Duration
 }
 
-func (r *reading) now() time.Time { return time.Now().Add(-r.held) }
+func (r *subscriber) now() time.Time { return time.Now().Add(-r.blocked) }
 
-func (r *reading) run(ctx context.Context, changes *store.Subscription, changed <-chan struct{}) error {
-	ticks := time.NewTicker(often)
+func (r *subscriber) run(ctx context.Context, changes *store.Subscription, changed <-chan struct{}) error {
+	ticks := time.NewTicker(tickInterval)
 	defer ticks.Stop()
 	for {
-		r.spread()
-		if r.roll.done() {
-			if missing := r.roll.incomplete(); missing != "" {
-				return status.Error(codes.Unknown, missing) // as the contract has it
+		r.syncFeeds()
+		if r.tracker.done() {
+			if missing := r.tracker.incomplete(); missing != "" {
+				return status.Error(codes.Unknown, missing) // same code as SwarmKit
 			}
 			return nil
 		}
@@ -108,66 +108,66 @@ func (r *reading) run(ctx context.Context, changes *store.Subscription, changed 
 			return context.Cause(ctx)
 		case <-changed:
 			return errNotLeading()
-		case a := <-r.arrivals:
-			if err := r.pass(a); err != nil {
+		case in := <-r.batches:
+			if err := r.send(in); err != nil {
 				return err
 			}
 		case <-changes.Ready():
 			r.follow(changes)
 		case <-ticks.C:
-			r.roll.tick(r.now(), r.listens)
+			r.tracker.tick(r.now(), r.listens)
 		}
 	}
 }
 
-// spread tells nodes whose part begins or ends.
-func (r *reading) spread() {
-	for _, node := range r.roll.news {
-		part := r.roll.nodes[node]
-		if part.over {
+// syncFeeds adds and removes feeds to match the tracker.
+func (r *subscriber) syncFeeds() {
+	for _, node := range r.tracker.changed {
+		progress := r.tracker.nodes[node]
+		if progress.finished {
 			r.release(r.subscription, node)
 			continue
 		}
 		selector := r.selector
 		if !r.options.GetFollow() {
-			selector = &api.LogSelector{TaskIds: part.tasks}
+			selector = &api.LogSelector{TaskIds: progress.tasks}
 		}
-		r.invite(node, &invitation{subscription: r.subscription, selector: selector, options: r.options})
+		r.addFeed(node, &feed{subscription: r.subscription, selector: selector, options: r.options})
 	}
-	r.roll.news = nil
+	r.tracker.changed = nil
 }
 
-// pass hands the reader what came. That takes as long as the reader likes.
-func (r *reading) pass(a arrival) error {
-	r.roll.heard(r.now(), a.node)
-	if streams := r.options.GetStreams(); len(streams) > 0 { // engines send both, whatever is asked for
-		a.messages = slices.DeleteFunc(a.messages, func(m *api.LogMessage) bool { return !slices.Contains(streams, m.GetStream()) })
+// send forwards a batch. It blocks while the client is not reading.
+func (r *subscriber) send(in batch) error {
+	r.tracker.received(r.now(), in.node)
+	if streams := r.options.GetStreams(); len(streams) > 0 { // Docker Engines ignore this option
+		in.messages = slices.DeleteFunc(in.messages, func(m *api.LogMessage) bool { return !slices.Contains(streams, m.GetStream()) })
 	}
-	if len(a.messages) > 0 {
+	if len(in.messages) > 0 {
 		began := time.Now()
-		if err := r.stream.Send(&api.SubscribeLogsMessage{Messages: a.messages}); err != nil {
+		if err := r.stream.Send(&api.SubscribeLogsMessage{Messages: in.messages}); err != nil {
 			return err
 		}
-		r.held += time.Since(began)
+		r.blocked += time.Since(began)
 	}
-	switch a.end {
-	case saidAll:
-		r.roll.closed(a.node)
-	case brokeOff:
-		r.roll.lost(a.node)
-	case goesOn:
+	switch in.end {
+	case streamFinished:
+		r.tracker.closed(in.node)
+	case streamFailed:
+		r.tracker.lost(in.node)
+	case streamOpen:
 	}
 	return nil
 }
 
-// follow looks at tasks that have changed.
-func (r *reading) follow(changes *store.Subscription) {
+// follow applies task changes to the tracker.
+func (r *subscriber) follow(changes *store.Subscription) {
 	commits, resync := changes.Take()
 	if resync {
 		snapshot := changes.Resync()
 		for _, id := range r.selector.GetServiceIds() {
 			for task := range snapshot.TasksOf(id) {
-				r.roll.change(r.now(), snapshot, store.Change{Kind: store.KindTask, New: task})
+				r.tracker.change(r.now(), snapshot, store.Change{Kind: store.KindTask, New: task})
 			}
 		}
 		for _, id := range r.selector.GetTaskIds() {
@@ -175,14 +175,14 @@ func (r *reading) follow(changes *store.Subscription) {
 			if task, ok := snapshot.Tasks.Get(id); ok {
 				change.New = task
 			}
-			r.roll.change(r.now(), snapshot, change)
+			r.tracker.change(r.now(), snapshot, change)
 		}
 		return
 	}
 	snapshot := r.cfg.Store.Read()
 	for _, commit := range commits {
 		for _, change := range commit.Changes {
-			r.roll.change(r.now(), snapshot, change)
+			r.tracker.change(r.now(), snapshot, change)
 		}
 	}
 }

@@ -1,7 +1,6 @@
-// Package resourceapi serves ResourceAllocator, through which an engine attaches a
-// container that somebody started there by hand to a network of the swarm.
+// Package resourceapi implements the ResourceAllocator service, which Docker Engines use to
+// attach standalone containers to swarm networks.
 //
-// The container gets a task that stands for it: on the engine's node from the beginning, of no service,
-// and with nothing to run. It has an address like any other task, for as long as it is there. Only the node
-// that it is on may end it.
+// Each attachment is a placeholder task on the calling node, with no service and nothing to
+// run. It holds an address like any other task. Only that node may detach it.
 package resourceapi

@@ -63,7 +63,7 @@ func TestAContainerIsAttachedAndDetached(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeAttachedIsRefused(t *testing.T) {
+func TestInvalidAttachments(t *testing.T) {
 	t.Parallel()
 	server, s := serve(t)
 	for target, want := range map[string]model.Kind{"": model.Invalid, "nowhere": model.NotFound, "closed": model.Denied} {
@@ -76,7 +76,7 @@ func TestWhatCannotBeAttachedIsRefused(t *testing.T) {
 	}
 }
 
-func TestANodeAttachesSoManyContainersAndNoMore(t *testing.T) {
+func TestAttachmentLimit(t *testing.T) {
 	t.Parallel()
 	server, s := serve(t)
 	attach := func(node string) error {

@@ -1,28 +1,24 @@
-// Package watchapi serves Watch: the changes of the cluster as they are
-// committed, from this manager's own store.
+// Package watchapi implements the Watch service, which streams committed changes from the
+// local store.
 //
-// # Promises
+// # Guarantees
 //
-//   - The first message is empty: from then on nothing is missed. Each further one
-//     is one commit: all its changes that the request asks for, in order, and as
-//     version the index of its log entry.
-//   - A watch is exact, ordered and without gaps, or it ends with an error. One
-//     that reads too slowly, or whose history is gone, ends with kind Exhausted;
-//     resuming from a version that is no longer kept is a Precondition. In both
-//     cases the client lists again and watches anew. A version that this manager
-//     has not reached, even after asking the leader for a second, is Unavailable.
-//   - resume_from gives all that came after that version, then goes on live.
-//   - No event holds the data of a secret, a private key, a gossip key, an unlock
-//     key or a join token.
-//   - A watch costs a bounded number of changes that wait for it, and nothing for
-//     what it did not ask for.
+//   - The first message is empty and marks the start of the watch. Each later message holds
+//     the matching changes of one commit, in order, with the raft index as its version.
+//   - A watch never skips events. It fails with Exhausted if the client falls behind or the
+//     store is replaced, and with Precondition if resume_from is too old. The client must
+//     then list and watch again.
+//   - resume_from replays the changes after that version, then continues live. If this
+//     manager does not reach the version within a second, the error is Unavailable.
+//   - Events never contain secret data, private keys, gossip keys, unlock keys or join
+//     tokens.
+//   - Each watch queues a bounded number of changes.
 //
-// # What can be asked for
+// # Requests
 //
-// An entry names a kind of objects (or the kind of an extension, for its
-// resources), a set of actions, and filters that must all hold. Filters look at
-// the object as it is after the change, or as it was when it is removed. A filter
-// that says nothing about its kind of objects is Invalid, but for the
-// referenced_* ones, which hold for kinds that refer to nothing. No entries ask
-// for everything.
+// An entry has an object kind (or an extension name, for its resources), a set of actions,
+// and filters that must all match. Filters see the object after the change, or before its
+// removal. A filter that does not apply to the kind is Invalid, except that referenced_*
+// filters match all objects other than services and tasks. A request without entries
+// matches everything.
 package watchapi

@@ -8,33 +8,32 @@ import (
 	"skep/store"
 )
 
-// filter reports whether an object of the entry's kind is meant.
+// filter reports whether an object matches.
 type filter func(store.Object) bool
 
-// parseFilters understands the filters of one entry. Two that are about the same
-// property are Invalid: together they could only contradict each other.
+// parseFilters compiles an entry's filters. It allows one filter per property.
 func parseFilters(kind store.Kind, filters []*api.SelectBy) ([]filter, error) {
 	parsed := make([]filter, 0, len(filters))
 	seen := make(map[string]bool, len(filters))
 	for _, f := range filters {
-		property, holds := understand(kind, f)
+		property, matches := compileFilter(kind, f)
 		switch {
 		case property == "":
-			return nil, model.Errorf(model.Invalid, "a filter is empty: it selects nothing; set what it selects by, or leave it out")
-		case holds == nil:
-			return nil, model.Errorf(model.Invalid, "a %s cannot be selected by %s; leave that filter out", kind, property)
+			return nil, model.Errorf(model.Invalid, "a filter is empty: set one of its fields or remove it")
+		case matches == nil:
+			return nil, model.Errorf(model.Invalid, "a %s cannot be selected by %s: remove that filter", kind, property)
 		case seen[property]:
-			return nil, model.Errorf(model.Invalid, "two filters select by %s: both must hold, so one of them is too many; leave one out", property)
+			return nil, model.Errorf(model.Invalid, "two filters select by %s: remove one, or use separate entries", property)
 		}
 		seen[property] = true
-		parsed = append(parsed, holds)
+		parsed = append(parsed, matches)
 	}
 	return parsed, nil
 }
 
-// understand returns which property a filter is about ("" for an empty one), and
-// the filter, nil if objects of this kind do not have that property.
-func understand(kind store.Kind, f *api.SelectBy) (property string, holds filter) {
+// compileFilter returns the property that f tests ("" if f is empty) and its predicate (nil
+// if kind lacks the property).
+func compileFilter(kind store.Kind, f *api.SelectBy) (property string, matches filter) {
 	switch by := f.GetBy().(type) {
 	case *api.SelectBy_Id:
 		return "id", func(o store.Object) bool { return o.GetId() == by.Id }
@@ -53,21 +52,21 @@ func understand(kind store.Kind, f *api.SelectBy) (property string, holds filter
 			return indexed(o, by.CustomPrefix.GetIndex(), func(v string) bool { return strings.HasPrefix(v, by.CustomPrefix.GetValue()) })
 		}
 	case *api.SelectBy_ServiceId:
-		return "service", on(kind, func(t *api.Task) bool { return t.GetServiceId() == by.ServiceId })
+		return "service", typedFilter(kind, func(t *api.Task) bool { return t.GetServiceId() == by.ServiceId })
 	case *api.SelectBy_Slot:
-		return "service", on(kind, func(t *api.Task) bool {
+		return "service", typedFilter(kind, func(t *api.Task) bool {
 			return t.GetServiceId() == by.Slot.GetServiceId() && t.GetSlot() == by.Slot.GetSlot()
 		})
 	case *api.SelectBy_NodeId:
-		return "node", on(kind, func(t *api.Task) bool { return t.GetNodeId() == by.NodeId })
+		return "node", typedFilter(kind, func(t *api.Task) bool { return t.GetNodeId() == by.NodeId })
 	case *api.SelectBy_DesiredState:
-		return "desired state", on(kind, func(t *api.Task) bool { return t.GetDesiredState() == by.DesiredState })
+		return "desired state", typedFilter(kind, func(t *api.Task) bool { return t.GetDesiredState() == by.DesiredState })
 	case *api.SelectBy_Role:
-		return "role", on(kind, func(n *api.Node) bool { return n.GetRole() == by.Role })
+		return "role", typedFilter(kind, func(n *api.Node) bool { return n.GetRole() == by.Role })
 	case *api.SelectBy_Membership:
-		return "membership", on(kind, func(n *api.Node) bool { return n.GetSpec().GetMembership() == by.Membership })
+		return "membership", typedFilter(kind, func(n *api.Node) bool { return n.GetSpec().GetMembership() == by.Membership })
 	case *api.SelectBy_Kind:
-		return "kind", on(kind, func(r *api.Resource) bool { return r.GetKind() == by.Kind })
+		return "kind", typedFilter(kind, func(r *api.Resource) bool { return r.GetKind() == by.Kind })
 	case *api.SelectBy_ReferencedNetworkId:
 		return "referenced network", refersTo(kind, func(spec *api.TaskSpec) bool { return refersToNetwork(spec, by.ReferencedNetworkId) })
 	case *api.SelectBy_ReferencedSecretId:
@@ -80,29 +79,29 @@ func understand(kind store.Kind, f *api.SelectBy) (property string, holds filter
 
 // ofKind selects the resources of one extension.
 func ofKind(name string) filter {
-	return on(store.KindResource, func(r *api.Resource) bool { return r.GetKind() == name })
+	return typedFilter(store.KindResource, func(r *api.Resource) bool { return r.GetKind() == name })
 }
 
-// on makes a filter for objects of one type, nil if the kind is not of that type.
-func on[T store.Object](kind store.Kind, holds func(T) bool) filter {
+// typedFilter adapts a predicate on T. It returns nil if kind is not T's kind.
+func typedFilter[T store.Object](kind store.Kind, matches func(T) bool) filter {
 	var none T
 	if store.KindOf(none) != kind {
 		return nil
 	}
 	return func(o store.Object) bool {
 		t, ok := o.(T)
-		return ok && holds(t)
+		return ok && matches(t)
 	}
 }
 
-// refersTo makes a filter on what the tasks of services, and tasks, need. All
-// other objects refer to nothing and pass.
-func refersTo(kind store.Kind, holds func(*api.TaskSpec) bool) filter {
+// refersTo returns a filter on the task spec of services and tasks. Other kinds always
+// match.
+func refersTo(kind store.Kind, matches func(*api.TaskSpec) bool) filter {
 	switch kind {
 	case store.KindService:
-		return on(kind, func(v *api.Service) bool { return holds(v.GetSpec().GetTask()) })
+		return typedFilter(kind, func(v *api.Service) bool { return matches(v.GetSpec().GetTask()) })
 	case store.KindTask:
-		return on(kind, func(t *api.Task) bool { return holds(t.GetSpec()) })
+		return typedFilter(kind, func(t *api.Task) bool { return matches(t.GetSpec()) })
 	default:
 		return func(store.Object) bool { return true }
 	}
@@ -135,8 +134,7 @@ func refersToConfig(spec *api.TaskSpec, id string) bool {
 	return false
 }
 
-// nameOf returns the name by which people know an object: of a node its hostname,
-// of a task what model.TaskName makes.
+// nameOf returns an object's display name.
 func nameOf(o store.Object) string {
 	switch o := o.(type) {
 	case *api.Node:
@@ -147,10 +145,10 @@ func nameOf(o store.Object) string {
 	return annotationsOf(o).GetName()
 }
 
-// indexed reports whether o has a custom index of that name whose value is meant.
-func indexed(o store.Object, index string, meant func(value string) bool) bool {
+// indexed reports whether o has a matching value in the given custom index.
+func indexed(o store.Object, index string, matches func(value string) bool) bool {
 	for _, e := range annotationsOf(o).GetIndices() {
-		if e.GetKey() == index && meant(e.GetVal()) {
+		if e.GetKey() == index && matches(e.GetVal()) {
 			return true
 		}
 	}

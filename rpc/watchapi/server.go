@@ -11,21 +11,20 @@ import (
 	"skep/store"
 )
 
-// DefaultLimit is how many changes may wait for one watch. A watch that does not
-// read costs less than a megabyte.
+// DefaultLimit is the default size of a watch's queue. A full queue takes under a megabyte.
 const DefaultLimit = 8192
 
 // barrierTimeout is how long a watch waits for this manager to reach its version.
 const barrierTimeout = time.Second
 
-// Config is what a Server needs. Store is required.
+// Config configures a Server. Store is required.
 type Config struct {
 	Store *store.Store
-	// ReadBarrier returns when Store has all that was acknowledged before. Nil: it always has.
+	// ReadBarrier, if set, waits until Store has every acknowledged write.
 	ReadBarrier func(context.Context) error
-	// Limit is how many changes may wait for one watch; 0 is DefaultLimit.
+	// Limit is the number of changes queued per watch. The default is DefaultLimit.
 	Limit int
-	// Stop, when closed, ends all watches with kind Unavailable. Nil never does.
+	// Stop is optional. Closing it fails all watches with Unavailable.
 	Stop <-chan struct{}
 }
 
@@ -46,8 +45,8 @@ func New(cfg Config) *Server {
 	return &Server{store: cfg.Store, barrier: cfg.ReadBarrier, limit: cfg.Limit, stop: cfg.Stop}
 }
 
-// Watch sends what is asked for until the client goes, the manager stops, or the
-// client falls behind.
+// Watch streams matching changes until the client cancels or falls behind, or the manager
+// stops.
 func (s *Server) Watch(r *api.WatchRequest, stream grpc.ServerStreamingServer[api.WatchMessage]) error {
 	w, err := parse(r)
 	if err != nil {
@@ -74,12 +73,12 @@ func (s *Server) Watch(r *api.WatchRequest, stream grpc.ServerStreamingServer[ap
 		case <-stream.Context().Done():
 			return stream.Context().Err()
 		case <-s.stop:
-			return model.Errorf(model.Unavailable, "the manager stops: watch another one, and resume from the last version")
+			return model.Errorf(model.Unavailable, "the manager is stopping: resume from the last version on another manager")
 		case <-sub.Ready():
 		}
 		commits, lost := sub.Take()
 		if lost {
-			return model.Errorf(model.Exhausted, "the watch fell behind: more than %d changes waited for it, or this manager's state was replaced; list again and watch anew", s.limit)
+			return model.Errorf(model.Exhausted, "the watch fell behind by more than %d changes, or this manager restored a snapshot: list again and start a new watch", s.limit)
 		}
 		if err := w.send(stream, commits); err != nil {
 			return err
@@ -87,7 +86,7 @@ func (s *Server) Watch(r *api.WatchRequest, stream grpc.ServerStreamingServer[ap
 	}
 }
 
-// since is Store.Since, also for a version that the leader has acknowledged a moment ago.
+// since calls Store.Since, first catching up with the leader if version is not applied yet.
 func (s *Server) since(ctx context.Context, version uint64, keys []store.Key) ([]store.Commit, *store.Subscription, error) {
 	past, sub, err := s.store.Since(version, s.limit, keys...)
 	if model.KindOf(err) != model.Unavailable || s.barrier == nil {
@@ -95,11 +94,11 @@ func (s *Server) since(ctx context.Context, version uint64, keys []store.Key) ([
 	}
 	ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
 	defer cancel()
-	_ = s.barrier(ctx) // if the version is still missing, Since says so
+	_ = s.barrier(ctx) // Since reports a version that is still missing
 	return s.store.Since(version, s.limit, keys...)
 }
 
-// send sends a message for each commit that has something for the watch.
+// send sends one message per commit with matching changes.
 func (w *watch) send(stream grpc.ServerStreamingServer[api.WatchMessage], commits []store.Commit) error {
 	for _, c := range commits {
 		var events []*api.WatchMessage_Event

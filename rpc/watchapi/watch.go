@@ -6,18 +6,18 @@ import (
 	"skep/store"
 )
 
-// watch is a request, understood.
+// watch is a parsed WatchRequest.
 type watch struct {
-	entries []entry // none: everything
+	entries []entry // empty matches everything
 	withOld bool
 }
 
-// entry is what must hold for a change to be an event.
+// entry is a parsed WatchEntry.
 type entry struct {
 	kind    store.Kind
 	actions api.WatchActionKind
 	filters []filter
-	key     store.Key // the narrowest that all its changes have
+	key     store.Key // see keyOf
 }
 
 const everyAction = api.WatchActionKind_WATCH_ACTION_CREATE | api.WatchActionKind_WATCH_ACTION_UPDATE | api.WatchActionKind_WATCH_ACTION_REMOVE
@@ -35,10 +35,10 @@ func parse(r *api.WatchRequest) (*watch, error) {
 
 func parseEntry(e *api.WatchRequest_WatchEntry) (entry, error) {
 	if e.GetKind() == "" {
-		return entry{}, model.Errorf(model.Invalid, "it has no kind: nothing says what is watched; name a kind, such as task")
+		return entry{}, model.Errorf(model.Invalid, "kind is required, for example task")
 	}
 	if a := e.GetAction(); a == 0 || a&^everyAction != 0 {
-		return entry{}, model.Errorf(model.Invalid, "action %d is not a sum of create (%d), update (%d) and remove (%d); add up those that are wanted",
+		return entry{}, model.Errorf(model.Invalid, "action %d is not a combination of create (%d), update (%d) and remove (%d)",
 			a, api.WatchActionKind_WATCH_ACTION_CREATE, api.WatchActionKind_WATCH_ACTION_UPDATE, api.WatchActionKind_WATCH_ACTION_REMOVE)
 	}
 	parsed := entry{actions: e.GetAction()}
@@ -67,8 +67,8 @@ func builtIn(name string) store.Kind {
 	return 0
 }
 
-// keyOf returns the narrowest key that every event of an entry concerns. Tasks
-// without a service, or without a node, have no key but their kind's.
+// keyOf returns the narrowest subscription key that covers an entry. There is no key for
+// tasks with an empty service or node ID, so those filters use the kind's key.
 func keyOf(kind store.Kind, filters []*api.SelectBy) store.Key {
 	for _, f := range filters {
 		if id := f.GetId(); id != "" {
@@ -95,7 +95,7 @@ func (w *watch) keys() []store.Key {
 	return keys
 }
 
-// event returns what a watch is told of a change, nil if it did not ask.
+// event converts a change to an event, or returns nil if it does not match.
 func (w *watch) event(c store.Change) *api.WatchMessage_Event {
 	action, object := api.WatchActionKind_WATCH_ACTION_UPDATE, c.New
 	switch {
@@ -119,14 +119,14 @@ func (w *watch) wants(kind store.Kind, action api.WatchActionKind, o store.Objec
 		return true
 	}
 	for _, e := range w.entries {
-		if e.kind == kind && e.actions&action != 0 && e.holds(o) {
+		if e.kind == kind && e.actions&action != 0 && e.matches(o) {
 			return true
 		}
 	}
 	return false
 }
 
-func (e entry) holds(o store.Object) bool {
+func (e entry) matches(o store.Object) bool {
 	for _, f := range e.filters {
 		if !f(o) {
 			return false
@@ -135,7 +135,7 @@ func (e entry) holds(o store.Object) bool {
 	return true
 }
 
-// wrap returns o as events carry it, without what must not leave the manager.
+// wrap converts o to an api.Object with its secrets redacted.
 func wrap(o store.Object) *api.Object {
 	switch o := o.(type) {
 	case *api.Node:
@@ -162,8 +162,8 @@ func wrap(o store.Object) *api.Object {
 	return nil
 }
 
-// withoutTokens takes the join tokens out of a redacted cluster: whoever watches
-// need not be able to bring in nodes.
+// withoutTokens removes the join tokens from a redacted copy of the cluster, so that event
+// consumers cannot add nodes.
 func withoutTokens(c *api.Cluster) *api.Cluster {
 	if c.GetRootCa().GetJoinTokens() != nil {
 		c.RootCa = model.Shallow(c.RootCa)

@@ -271,7 +271,7 @@ func TestNoRequestBreaksAWatch(t *testing.T) {
 	}
 }
 
-func TestAWatchFromAVersionThatHasNotComeYetAsksTheLeader(t *testing.T) {
+func TestResumeFromUnappliedVersionUsesReadBarrier(t *testing.T) {
 	t.Parallel()
 	for name, answers := range map[string]bool{"which answers": true, "which is silent": false} {
 		t.Run(name, func(t *testing.T) {

@@ -90,7 +90,7 @@ func TestNodesWhoseCertificatesExpiredWhileTheyWereDownComeBack(t *testing.T) {
 		id := c.Status("w1").GetNodeId()
 		sleep(c, 100*day, "m1", "w1")
 		wantRenewed(c, 100*day, "m1", "w1")
-		if !c.Machine("m1").Logged("the clock of this machine says") {
+		if !c.Machine("m1").Logged("the local clock shows") {
 			c.T().Error("the manager's log does not say that the clock may be wrong")
 		}
 		c.AwaitReady("w1")
@@ -152,7 +152,7 @@ func TestAWrongClockIsNamedAndForgotten(t *testing.T) {
 			before := certificate(c, name)
 			sleep(c, 10*365*day, name)
 			c.Wait(time.Minute) // it tries all ways to another certificate
-			for _, text := range []string{"expired at", "the clock of this machine says", "was not renewed"} {
+			for _, text := range []string{"expired at", "the local clock shows", "failed to renew"} {
 				if !c.Machine(name).Logged(text) {
 					c.T().Errorf("the log of %s does not say %q", name, text)
 				}

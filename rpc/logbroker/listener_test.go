@@ -6,21 +6,21 @@ import (
 )
 
 // A stream notices only after a while that another of its node listens, and perhaps not before that one has gone, too.
-func TestAStreamThatLostItsSeatTellsNothing(t *testing.T) {
+func TestReplacedListenerGetsNothing(t *testing.T) {
 	t.Parallel()
 	b := New(Config{})
-	first := b.sit("n1")
-	b.invite("n1", &invitation{subscription: &subscription{id: "s"}})
-	second := b.sit("n1")
-	if got := b.untold("n1", first, map[string]bool{}); got != nil {
+	first := b.addListener("n1")
+	b.addFeed("n1", &feed{subscription: &subscription{id: "s"}})
+	second := b.addListener("n1")
+	if got := b.pending("n1", first, map[string]bool{}); got != nil {
 		t.Errorf("the first tells %v, which the second would not any more", got)
 	}
-	if got := b.untold("n1", second, map[string]bool{}); len(got) != 1 {
+	if got := b.pending("n1", second, map[string]bool{}); len(got) != 1 {
 		t.Errorf("the second tells %v, want the subscription", got)
 	}
 	b.release(&subscription{id: "s"}, "n1")
-	b.stand("n1", second)
-	if got := b.untold("n1", first, map[string]bool{}); got != nil {
+	b.removeListener("n1", second)
+	if got := b.pending("n1", first, map[string]bool{}); got != nil {
 		t.Errorf("the first tells %v when nobody has the seat", got)
 	}
 }
@@ -30,16 +30,16 @@ func TestAStreamIsDismissedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{})
-		first := b.sit("n1")
+		first := b.addListener("n1")
 		b.Dismiss()
-		second := b.sit("n1")
+		second := b.addListener("n1")
 		b.Dismiss()
 		for _, l := range []*listener{first, second} {
 			<-l.dismissed
-			b.stand("n1", l)
+			b.removeListener("n1", l)
 		}
-		if b.listens("n1") || len(b.seats) != 0 || b.listeners != 0 {
-			t.Errorf("seats %v and %d listeners are left", b.seats, b.listeners)
+		if b.listens("n1") || len(b.mailboxes) != 0 || b.listeners != 0 {
+			t.Errorf("seats %v and %d listeners are left", b.mailboxes, b.listeners)
 		}
 	})
 }

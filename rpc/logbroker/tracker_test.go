@@ -14,7 +14,7 @@ import (
 	"skep/store"
 )
 
-// TestARollKnowsWhoHasSomethingToSay reads testdata/roll. A case is one story:
+// TestTracker reads testdata/tracker. A case is one story:
 //
 //	swarm                      the nodes and tasks there are, a line each
 //	read [follow] [service=ID] [nodes=ID] [tasks=(ID,…)]
@@ -23,9 +23,9 @@ import (
 //	wait SECONDS [away=NODE]   time passes; a node that is away has no session
 //
 // and the answer is who is told what, and how the stream ends.
-func TestARollKnowsWhoHasSomethingToSay(t *testing.T) {
+func TestTracker(t *testing.T) {
 	t.Parallel()
-	datadriven.Walk(t, "testdata/roll", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/tracker", func(t *testing.T, path string) {
 		t.Parallel()
 		var s story
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
@@ -36,9 +36,9 @@ func TestARollKnowsWhoHasSomethingToSay(t *testing.T) {
 }
 
 type story struct {
-	store *store.Store
-	roll  *roll
-	now   time.Time
+	store   *store.Store
+	tracker *tracker
+	now     time.Time
 }
 
 func (s *story) play(t *testing.T, d *datadriven.TestData) string {
@@ -69,26 +69,26 @@ func (s *story) play(t *testing.T, d *datadriven.TestData) string {
 			}
 		}
 		var err error
-		if s.roll, err = newRoll(s.now, s.store.Read(), selector, d.HasArg("follow")); err != nil {
+		if s.tracker, err = newTracker(s.now, s.store.Read(), selector, d.HasArg("follow")); err != nil {
 			return err.Error() + "\n"
 		}
 	case "task":
 		task := taskOf(word(0), word(1), word(2))
 		s.put(t, task)
-		s.roll.change(s.now, s.store.Read(), store.Change{Kind: store.KindTask, New: task})
+		s.tracker.change(s.now, s.store.Read(), store.Change{Kind: store.KindTask, New: task})
 	case "says":
-		s.roll.heard(s.now, word(0))
+		s.tracker.received(s.now, word(0))
 	case "all":
-		s.roll.closed(word(0))
+		s.tracker.closed(word(0))
 	case "breaks":
-		s.roll.lost(word(0))
+		s.tracker.lost(word(0))
 	case "wait":
 		var seconds int
 		if _, err := fmt.Sscan(word(0), &seconds); err != nil {
 			d.Fatalf(t, "%v", err)
 		}
 		s.now = s.now.Add(time.Duration(seconds) * time.Second)
-		s.roll.tick(s.now, func(node string) bool { return !d.HasArg("away") || d.CmdArgs[1].Vals[0] != node })
+		s.tracker.tick(s.now, func(node string) bool { return !d.HasArg("away") || d.CmdArgs[1].Vals[0] != node })
 	default:
 		d.Fatalf(t, "no such command")
 	}
@@ -131,34 +131,34 @@ func taskOf(id, node, state string) *api.Task {
 
 func (s *story) say() string {
 	var out strings.Builder
-	slices.Sort(s.roll.news)
-	for _, id := range s.roll.news {
-		switch part := s.roll.nodes[id]; {
-		case part.over:
+	slices.Sort(s.tracker.changed)
+	for _, id := range s.tracker.changed {
+		switch nodeProgress := s.tracker.nodes[id]; {
+		case nodeProgress.finished:
 			fmt.Fprintf(&out, "%s is over\n", id)
-		case s.roll.follow:
+		case s.tracker.follow:
 			fmt.Fprintf(&out, "%s is asked for all that is selected\n", id)
 		default:
-			slices.Sort(part.tasks)
-			fmt.Fprintf(&out, "%s is asked for %s\n", id, strings.Join(part.tasks, " "))
+			slices.Sort(nodeProgress.tasks)
+			fmt.Fprintf(&out, "%s is asked for %s\n", id, strings.Join(nodeProgress.tasks, " "))
 		}
 	}
-	s.roll.news = nil
-	if s.roll.done() {
-		return out.String() + strings.TrimSpace("end "+s.roll.incomplete()) + "\n"
+	s.tracker.changed = nil
+	if s.tracker.done() {
+		return out.String() + strings.TrimSpace("end "+s.tracker.incomplete()) + "\n"
 	}
-	var waits []string
-	for _, id := range slices.Sorted(maps.Keys(s.roll.nodes)) {
-		if !s.roll.nodes[id].over {
-			waits = append(waits, id)
+	var unfinished []string
+	for _, id := range slices.Sorted(maps.Keys(s.tracker.nodes)) {
+		if !s.tracker.nodes[id].finished {
+			unfinished = append(unfinished, id)
 		}
 	}
-	fmt.Fprintf(&out, "waits for %s\n", strings.Join(append(waits, slices.Sorted(maps.Keys(s.roll.writing))...), " "))
+	fmt.Fprintf(&out, "waits for %s\n", strings.Join(append(unfinished, slices.Sorted(maps.Keys(s.tracker.writing))...), " "))
 	return out.String()
 }
 
 // Changes of followed tasks that came too fast for the reader are made up for, also the end of a task.
-func TestWhoFollowsTasksAndFallsBehindIsNotLeftWaiting(t *testing.T) {
+func TestFollowResyncsAfterOverflow(t *testing.T) {
 	t.Parallel()
 	s := story{store: store.NewLocal(store.Config{Freeze: true}), now: time.Unix(1000, 0)}
 	for _, id := range []string{"1ends", "2goes", "3stays"} {
@@ -167,9 +167,9 @@ func TestWhoFollowsTasksAndFallsBehindIsNotLeftWaiting(t *testing.T) {
 	selector := &api.LogSelector{TaskIds: []string{"1ends", "2goes", "3stays"}}
 	snapshot, changes := s.store.Subscribe(1, store.KindKey(store.KindTask))
 	defer changes.Close()
-	r := &reading{Broker: New(Config{Store: s.store}), selector: selector}
+	r := &subscriber{Broker: New(Config{Store: s.store}), selector: selector}
 	var err error
-	if r.roll, err = newRoll(s.now, snapshot, selector, true); err != nil {
+	if r.tracker, err = newTracker(s.now, snapshot, selector, true); err != nil {
 		t.Fatal(err)
 	}
 	s.put(t, taskOf("1ends", "-", "REJECTED"))
@@ -180,7 +180,7 @@ func TestWhoFollowsTasksAndFallsBehindIsNotLeftWaiting(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.follow(changes)
-	if got := slices.Collect(maps.Keys(r.roll.writing)); !slices.Equal(got, []string{"3stays"}) {
+	if got := slices.Collect(maps.Keys(r.tracker.writing)); !slices.Equal(got, []string{"3stays"}) {
 		t.Errorf("the end of %q is waited for, want that of 3stays", got)
 	}
 }
