@@ -13,6 +13,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/backoff"
 	"skep/raft"
 )
 
@@ -26,7 +27,7 @@ const (
 // join sends Join to each known manager in turn until one succeeds or ctx is done. A rejection is
 // final unless Config.Settled is set.
 func (m *Manager) join(ctx context.Context) (*raft.JoinInfo, error) {
-	pause := minRetryDelay
+	retry := backoff.Backoff{Initial: minRetryDelay, Max: maxRetryDelay}
 	for {
 		addrs := m.cfg.Managers()
 		if len(addrs) == 0 {
@@ -50,14 +51,9 @@ func (m *Manager) join(ctx context.Context) (*raft.JoinInfo, error) {
 			default:
 			}
 		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return nil, ctx.Err()
+		if err := retry.Wait(ctx); err != nil {
+			return nil, err
 		}
-		pause = min(2*pause, maxRetryDelay)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"skep/internal/backoff"
 	"skep/loop"
 )
 
@@ -30,7 +31,8 @@ func (h permanentError) Unwrap() error { return h.error }
 // leadWhenElected runs the leader components during each term that this manager leads, until ctx
 // is done or they fail permanently.
 func (m *Manager) leadWhenElected(ctx context.Context) error {
-	pause := time.Duration(0)
+	restart := backoff.Backoff{Initial: minRestartDelay, Max: maxRestartDelay}
+	pause := time.Duration(0) // the first restart is immediate
 	for ctx.Err() == nil {
 		term, changed := m.replica.term.get()
 		if term == 0 {
@@ -49,10 +51,11 @@ func (m *Manager) leadWhenElected(ctx context.Context) error {
 			return fmt.Errorf("lead: %w", err)
 		default:
 			if time.Since(began) > stableAfter {
+				restart.Reset()
 				pause = 0
 			}
 			m.stepDown(ctx, err, pause, changed)
-			pause = min(max(minRestartDelay, 2*pause), maxRestartDelay)
+			pause = restart.Next()
 		}
 		if !m.leads(term) {
 			await(ctx, termChangeWait, changed)

@@ -1,55 +1,47 @@
 package recovery
 
 import (
+	"maps"
 	"net"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 const (
-	// An address may ask this often at once: as many nodes may come back together
-	// from behind it.
+	// burst is large because many nodes behind one address may recover together.
 	burst = 100
-	// And then once in this time.
-	each = 200 * time.Millisecond
-	// So many addresses are told apart; all others share one allowance.
-	addresses = 4096
+	// refillInterval is the sustained interval between requests from one host.
+	refillInterval = 200 * time.Millisecond
+	// maxHosts bounds memory. Further hosts share one limiter.
+	maxHosts = 4096
 )
 
-// limit is how often requests are taken from each address.
-type limit struct {
-	mu sync.Mutex
-	of map[string]bucket
+// hostLimiter rate-limits requests per source host.
+type hostLimiter struct {
+	mu     sync.Mutex
+	byHost map[string]*rate.Limiter
 }
 
-// bucket is full again at a time that only grows by what is taken.
-type bucket struct{ full time.Time }
-
-// take reports whether one more request from an address, "host:port", is taken.
-func (l *limit) take(addr string, now time.Time) bool {
+// allow reports whether a request from addr, a host:port, may proceed.
+func (l *hostLimiter) allow(addr string, now time.Time) bool {
 	host := hostOf(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, known := l.of[host]; !known && len(l.of) >= addresses {
-		for h, b := range l.of {
-			if !b.full.After(now) {
-				delete(l.of, h)
-			}
-		}
-		if len(l.of) >= addresses {
+	if l.byHost == nil {
+		l.byHost = map[string]*rate.Limiter{}
+	}
+	if l.byHost[host] == nil && len(l.byHost) >= maxHosts {
+		maps.DeleteFunc(l.byHost, func(_ string, r *rate.Limiter) bool { return r.TokensAt(now) >= burst })
+		if len(l.byHost) >= maxHosts {
 			host = ""
 		}
 	}
-	b := l.of[host]
-	if b.full.Before(now) {
-		b.full = now
+	if l.byHost[host] == nil {
+		l.byHost[host] = rate.NewLimiter(rate.Every(refillInterval), burst)
 	}
-	if b.full.Sub(now) > (burst-1)*each {
-		return false
-	}
-	b.full = b.full.Add(each)
-	l.of[host] = b
-	return true
+	return l.byHost[host].AllowN(now, 1)
 }
 
 func hostOf(addr string) string {

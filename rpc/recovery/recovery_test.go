@@ -393,15 +393,15 @@ func TestRecoveryIsLimitedForEachAddress(t *testing.T) {
 		if ask(rpc.Identity{Addr: "10.0.0.2:1"}) != model.Denied || ask(rpc.Identity{Addr: "10.0.0.1:1", Local: true}) != model.Denied {
 			t.Error("others are limited with it")
 		}
-		time.Sleep(each)
+		time.Sleep(refillInterval)
 		if ask(rpc.Identity{Addr: "10.0.0.1:1"}) != model.Denied || ask(rpc.Identity{Addr: "10.0.0.1:1"}) != model.Exhausted {
-			t.Errorf("after %v one more is taken, and no two", each)
+			t.Errorf("after %v one more is taken, and no two", refillInterval)
 		}
-		for i := range 3 * addresses {
-			srv.limit.take(fmt.Sprintf("%d.%d.0.9:1", i>>8, i&255), time.Now())
+		for i := range 3 * maxHosts {
+			srv.limit.allow(fmt.Sprintf("%d.%d.0.9:1", i>>8, i&255), time.Now())
 		}
-		if len(srv.limit.of) > addresses+1 {
-			t.Errorf("%d addresses are remembered", len(srv.limit.of))
+		if len(srv.limit.byHost) > maxHosts+1 {
+			t.Errorf("%d addresses are remembered", len(srv.limit.byHost))
 		}
 	})
 }

@@ -36,7 +36,7 @@ type Server struct {
 	skep.UnimplementedRecoveryServer
 	cfg     Config
 	members *rpc.Members
-	limit   limit
+	limit   hostLimiter
 }
 
 // New returns a server.
@@ -44,7 +44,7 @@ func New(cfg Config) *Server {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Server{cfg: cfg, members: rpc.NewMembers(cfg.Store, cfg.ClusterID), limit: limit{of: make(map[string]bucket)}}
+	return &Server{cfg: cfg, members: rpc.NewMembers(cfg.Store, cfg.ClusterID)}
 }
 
 // Register adds the service.
@@ -59,7 +59,7 @@ func (s *Server) Renew(ctx context.Context, r *skep.RecoveryRequest) (*skep.Reco
 	case len(csr) == 0:
 		return nil, model.Errorf(model.Invalid, "recover a node: the request has no CSR")
 	}
-	if caller := rpc.Caller(ctx); !caller.Local && !s.limit.take(caller.Addr, time.Now()) {
+	if caller := rpc.Caller(ctx); !caller.Local && !s.limit.allow(caller.Addr, time.Now()) {
 		return nil, model.Errorf(model.Exhausted, "recover a node: too many requests from %s: wait a minute, then try again", hostOf(caller.Addr))
 	}
 	if err := ca.CheckRequest(csr); err != nil {
