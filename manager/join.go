@@ -2,7 +2,9 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/ca"
 	"skep/internal/backoff"
 	"skep/raft"
@@ -67,6 +70,9 @@ func (m *Manager) requestJoin(ctx context.Context, addr string) (*raft.JoinInfo,
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
+	if err := requireSkepManager(ctx, conn); err != nil {
+		return nil, err
+	}
 	return join(metadata.AppendToOutgoingContext(ctx, ca.VersionMetadata, m.cfg.Version), conn, m.cfg.Addr)
 }
 
@@ -76,4 +82,29 @@ func join(ctx context.Context, conn grpc.ClientConnInterface, addr string) (*raf
 		return nil, err
 	}
 	return &raft.JoinInfo{ID: r.GetRaftId(), Members: r.GetMembers(), Removed: r.GetRemovedMembers()}, nil
+}
+
+// requireSkepManager returns a FailedPrecondition error if conn leads to a Docker manager. Docker
+// would add this manager as a voter immediately, and then lose quorum because the two cannot share
+// a log.
+//
+// The probe is a replication stream without a hello. It has no side effects, and every version of
+// Skep rejects it with InvalidArgument.
+func requireSkepManager(ctx context.Context, conn grpc.ClientConnInterface) error {
+	stream, err := skep.NewReplicationClient(conn).Messages(ctx)
+	if err != nil {
+		return err
+	}
+	if err := stream.Send(&skep.MessagesRequest{}); err != nil && !errors.Is(err, io.EOF) { // Recv returns the status
+		return err
+	}
+	switch _, err := stream.Recv(); status.Code(err) {
+	case codes.InvalidArgument:
+		return nil
+	case codes.Unimplemented:
+		return status.Error(codes.FailedPrecondition, "this swarm is managed by Docker, and swarmd cannot be one of its managers: "+
+			"remove this node with 'docker node rm --force', then join with the worker token and an empty state directory")
+	default:
+		return err
+	}
 }
