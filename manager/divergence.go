@@ -18,18 +18,15 @@ const (
 	digestsKept = 16
 	// digestWindow is the distance from the applied index within which digests are kept.
 	digestWindow = digestsKept * digestInterval
-	// digestSlice is how many objects are hashed at a time, digestRest how long nothing is then. The
-	// first digest after a start is one of everything, just when agents and clients come back: its
-	// slices are smaller, so that it has a twentieth of a processor. Later ones are of some hundred
-	// objects.
-	digestSlice, firstSlice, digestRest = 250, 50, 10 * time.Millisecond
 	// tieBreakTimeout is how long to wait for the remaining voters' digests after a mismatch.
 	tieBreakTimeout = 10 * time.Second
 )
 
 // divergence compares the managers' states every digestInterval entries. Run returns an error on
 // a manager that differs from a majority of voters or, if there is no majority, from the leader.
+// Only managers that run the same build are compared.
 type divergence struct {
+	tag      digestTag
 	self     func() uint64
 	members  func() roster
 	announce func(index uint64, hash []byte)
@@ -70,9 +67,9 @@ func (o *comparison) disputed() bool {
 	return !o.since.IsZero() && time.Since(o.since) < 2*tieBreakTimeout
 }
 
-func newDivergence(self func() uint64, members func() roster, announce func(uint64, []byte), log *slog.Logger) *divergence {
+func newDivergence(buildID string, self func() uint64, members func() roster, announce func(uint64, []byte), log *slog.Logger) *divergence {
 	return &divergence{
-		self: self, members: members, announce: announce, log: log,
+		tag: newDigestTag(buildID), self: self, members: members, announce: announce, log: log,
 		comparisons: map[uint64]*comparison{}, wake: make(chan struct{}, 1),
 	}
 }
@@ -101,8 +98,11 @@ func (d *divergence) capture(index uint64, state func() *store.Snapshot) {
 	d.notify()
 }
 
-// receive records another member's digest.
+// receive records another member's digest, unless that member runs a different build.
 func (d *divergence) receive(from, index uint64, hash []byte) {
+	if !d.tag.matches(hash) {
+		return
+	}
 	d.mu.Lock()
 	d.record(from, index, hash)
 	d.mu.Unlock()
@@ -141,7 +141,6 @@ func (d *divergence) record(from, index uint64, hash []byte) {
 // Run hashes and compares states until ctx is done or this manager has diverged.
 func (d *divergence) Run(ctx context.Context) error {
 	var digest store.Digest
-	slice := firstSlice
 	ticker := time.NewTicker(tieBreakTimeout / 2)
 	defer ticker.Stop()
 	for {
@@ -151,7 +150,7 @@ func (d *divergence) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		for {
+		for ctx.Err() == nil {
 			c, ok := d.next()
 			if !ok {
 				break
@@ -159,15 +158,11 @@ func (d *divergence) Run(ctx context.Context) error {
 			if d.members().size() < 2 {
 				continue
 			}
-			next, err := digest.NextAtEase(c.state, resting(ctx, slice))
-			switch {
-			case ctx.Err() != nil:
-				return nil
-			case err != nil:
+			var err error
+			if digest, err = digest.Next(c.state); err != nil {
 				return err
 			}
-			digest, slice = next, digestSlice
-			hash := digest.Bytes()
+			hash := d.tag.encode(digest)
 			d.announce(c.index, hash)
 			d.mu.Lock()
 			d.record(d.self(), c.index, hash)
@@ -175,24 +170,6 @@ func (d *divergence) Run(ctx context.Context) error {
 		}
 		if err := d.check(); err != nil {
 			return err
-		}
-	}
-}
-
-// resting returns what waits for digestRest at each slice-th call, unless ctx ends.
-func resting(ctx context.Context, slice int) func() error {
-	n := 0
-	return func() error {
-		if n++; n%slice > 0 {
-			return nil
-		}
-		timer := time.NewTimer(digestRest)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-			return nil
-		case <-ctx.Done():
-			return context.Cause(ctx)
 		}
 	}
 }
@@ -257,7 +234,7 @@ func compareDigests(members []uint64, leader, self uint64, digests map[uint64][]
 	count := map[string]int{}
 	for _, id := range members {
 		hash, ok := digests[id]
-		if !ok || !store.Comparable(own, hash) {
+		if !ok {
 			continue
 		}
 		reported++
@@ -283,7 +260,7 @@ func compareDigests(members []uint64, leader, self uint64, digests map[uint64][]
 	}
 	// There is no majority, so the leader breaks the tie.
 	v.settled = reported == len(members)
-	if lead, ok := digests[leader]; ok && leader != self && store.Comparable(own, lead) && !bytes.Equal(lead, own) {
+	if lead, ok := digests[leader]; ok && leader != self && !bytes.Equal(lead, own) {
 		v.reason = fmt.Sprintf("the leader's is %x, and no majority agrees on another", lead)
 	}
 	return v

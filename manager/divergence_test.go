@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -37,7 +36,7 @@ func newComparingWithLearners(ctx context.Context, n, learners int) *comparing {
 	members := roster{voters: ids[:n-learners], learners: ids[n-learners:], leader: 1}
 	for i := range n {
 		ids[i] = uint64(i + 1)
-		d := newDivergence(func() uint64 { return ids[i] }, func() roster { return members }, func(index uint64, hash []byte) {
+		d := newDivergence("build", func() uint64 { return ids[i] }, func() roster { return members }, func(index uint64, hash []byte) {
 			for j, other := range c.compares {
 				if i != j {
 					other.receive(ids[i], index, hash)
@@ -89,7 +88,6 @@ func (c *comparing) apply(t *testing.T, from, to, canary uint64, wrong ...int) {
 			}
 		}
 	}
-	<-time.After(10 * digestRest) // of the bubble
 	synctest.Wait()
 }
 
@@ -137,68 +135,35 @@ func TestDivergedManagerExitsWithinOneInterval(t *testing.T) {
 	}
 }
 
-// What there is to hash after a start is hashed in slices, between which others have the processor.
-func TestALargeStateIsHashedAtEaseAndOnlyOnce(t *testing.T) {
+func TestDifferentBuildsAreNeverCompared(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		const objects = 20 * digestSlice
-		var mu sync.Mutex
-		var all []uint64
-		told := func() []uint64 {
-			mu.Lock()
-			defer mu.Unlock()
-			return slices.Clone(all)
-		}
-		d := newDivergence(func() uint64 { return 1 }, func() roster { return roster{voters: []uint64{1, 2}, leader: 1} },
-			func(index uint64, _ []byte) {
-				mu.Lock()
-				defer mu.Unlock()
-				all = append(all, index)
-			}, slog.New(slog.DiscardHandler))
-		r := &replica{store: store.New(store.Config{}), compare: d.capture}
-		ended := make(chan error, 1)
-		go func() { ended <- d.Run(ctx) }()
-		next := uint64(1)
-		apply := func(n int) {
-			t.Helper()
-			for range n {
-				if err := r.Apply([]raft.Entry{{Index: next, Term: 1, Data: entry(t, fmt.Sprint("c", next))}}); err != nil {
-					t.Fatal(err)
+	for _, managers := range []int{2, 3} {
+		for upgraded := range managers {
+			synctest.Test(t, func(t *testing.T) {
+				g := newComparing(t.Context(), managers)
+				g.compares[upgraded].tag = newDigestTag("another build")
+				g.apply(t, 1, digestInterval, 10, upgraded)
+				time.Sleep(3 * tieBreakTimeout)
+				for i, ended := range g.ended {
+					if len(ended) > 0 {
+						t.Errorf("manager %d of %d exited after manager %d was upgraded: %v", i, managers, upgraded, <-ended)
+					}
 				}
-				next++
-			}
-			r.Applied(next-1, 1)
+			})
 		}
-		r.compare = nil // as the state was at the start
-		apply(objects)
-		r.compare = d.capture
-		apply(digestInterval)
-		synctest.Wait()
-		if len(told()) > 0 {
-			t.Error("all of it is hashed at once")
-		}
-		time.Sleep((objects/firstSlice + digestInterval/firstSlice + 2) * digestRest)
-		synctest.Wait()
-		if len(told()) != 1 {
-			t.Fatalf("it said %v, want one digest", told())
-		}
-		apply(digestInterval)
-		time.Sleep(2 * digestRest)
-		synctest.Wait()
-		if len(told()) != 2 {
-			t.Errorf("it said %v: the second digest is one of everything again", told())
-		}
-		other := store.New(store.Config{})
-		r.store = other
-		r.lastValid = false
-		apply(digestInterval)
-		cancel() // in the middle of work
-		if err := <-ended; err != nil {
-			t.Errorf("it ended with %v", err)
-		}
-	})
+	}
+}
+
+// Managers older than 0.2.0 send untagged digests and filter incoming ones with store.Comparable.
+func TestTaggedAndUntaggedDigestsIgnoreEachOther(t *testing.T) {
+	t.Parallel()
+	tag, untagged := newDigestTag("build"), append([]byte{1}, make([]byte, 16)...)
+	if tag.matches(untagged) {
+		t.Error("an untagged digest would be compared")
+	}
+	if store.Comparable(untagged, tag.encode(store.Digest{})) {
+		t.Error("an older manager would compare a tagged digest")
+	}
 }
 
 func TestDivergenceWaitsForTieBreaker(t *testing.T) {
@@ -293,12 +258,12 @@ func TestPeerCannotEvictDigests(t *testing.T) {
 				g := newComparing(ctx, 3)
 				for _, d := range g.compares {
 					for _, index := range indexes {
-						d.receive(3, index, []byte("x"))
+						d.receive(3, index, d.tag.encode(store.Digest{}))
 					}
 				}
 				g.apply(t, 1, digestInterval, 10, 1)
 				for _, index := range indexes {
-					g.compares[0].receive(3, index, []byte("x"))
+					g.compares[0].receive(3, index, g.compares[0].tag.encode(store.Digest{}))
 				}
 				select {
 				case err := <-g.ended[1]:
@@ -390,7 +355,7 @@ func TestSingleManagerSkipsHashing(t *testing.T) {
 		defer cancel()
 		var mu sync.Mutex
 		members, told := []uint64{1}, 0
-		d := newDivergence(func() uint64 { return 1 },
+		d := newDivergence("build", func() uint64 { return 1 },
 			func() roster {
 				mu.Lock()
 				defer mu.Unlock()

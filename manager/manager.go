@@ -19,6 +19,7 @@ import (
 	"skep/ca"
 	"skep/control/issuer"
 	"skep/gossip"
+	"skep/internal/version"
 	"skep/loop"
 	"skep/model"
 	"skep/raft"
@@ -89,6 +90,7 @@ type Manager struct {
 	raft       atomic.Pointer[raft.Node]
 	transport  *transport.Transport
 	conns      peerPools
+	builds     builds
 	divergence *divergence
 	metrics    *loop.Metrics
 	// serving is true while this manager is the leader and accepts leader requests.
@@ -139,8 +141,9 @@ func New(cfg Config) (*Manager, error) {
 		cfg.Opened = func(uint64) error { return nil }
 	}
 	m := &Manager{cfg: cfg, forcing: cfg.ForceNew, stopping: make(chan struct{}), removed: make(chan struct{}), conns: peerPools{dial: cfg.Dial}}
+	m.builds.set(cfg.Identity.NodeID(), m.localBuild())
 	m.store = store.New(store.Config{Now: cfg.Now, Logger: cfg.Log, Metrics: cfg.Metrics})
-	m.divergence = newDivergence(group{m}.ID, group{m}.roster, func(index uint64, hash []byte) { m.transport.Announce(index, hash) }, cfg.Log)
+	m.divergence = newDivergence(version.BuildID(), group{m}.ID, group{m}.roster, func(index uint64, hash []byte) { m.transport.Announce(index, hash) }, cfg.Log)
 	m.replica = &replica{store: m.store, compare: m.divergence.capture}
 	if cfg.Metrics != nil {
 		var err error
@@ -152,7 +155,9 @@ func New(cfg Config) (*Manager, error) {
 		}
 	}
 	var err error
-	if m.transport, err = transport.New(transport.Config{Addr: cfg.Addr, Dial: cfg.Dial, Connect: cfg.Connect, Elsewhere: cfg.Managers, Log: cfg.Log, Metrics: cfg.Metrics}); err != nil {
+	if m.transport, err = transport.New(transport.Config{
+		Build: m.localBuild(), Addr: cfg.Addr, Dial: cfg.Dial, Connect: cfg.Connect, Elsewhere: cfg.Managers, Log: cfg.Log, Metrics: cfg.Metrics,
+	}); err != nil {
 		return nil, err
 	}
 	exists, err := raft.Exists(cfg.FS, cfg.Dir)

@@ -74,7 +74,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		health: &raftserver.Health{},
 		insight: insight.New(insight.Config{
 			Store: m.store, ClusterID: cluster, Now: m.cfg.Now,
-			Raft: func() insight.Raft { return insight.RaftOf(group{m}.status()) }, Changed: group{m}.Changed,
+			Raft: m.raftHealth, Changed: group{m}.Changed,
 		}),
 		ca:       caserver.New(caserver.Config{Store: m.store, ClusterID: cluster, NewID: newID}),
 		recovery: recovery.New(recovery.Config{Store: m.store, ClusterID: cluster, Now: m.cfg.Now}),
@@ -91,7 +91,7 @@ func (m *Manager) Register(r grpc.ServiceRegistrar) {
 	m.RegisterLocal(r)
 	member := &raftserver.Raft{
 		Members: group{m}.Members, Removed: group{m}.Removed, Member: lazyMember{m}, Hashes: m.divergence.receive,
-		Found: m.transport.Found, Reached: m.transport.Address, Metrics: m.services.rejected,
+		Connected: m.builds.set, Found: m.transport.Found, Reached: m.transport.Address, Metrics: m.services.rejected,
 	}
 	api.RegisterRaftServer(r, member)
 	skep.RegisterReplicationServer(r, &raftserver.Replication{Raft: member})

@@ -248,7 +248,7 @@ type Build struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For display only. Decisions are based on capabilities.
 	Version string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
-	// The log content that the manager can apply, such as "object/volume". Receivers ignore
+	// The optional features that the manager supports, such as "pairing". Receivers ignore
 	// capabilities that they do not know.
 	Capabilities  []string `protobuf:"bytes,2,rep,name=capabilities,proto3" json:"capabilities,omitempty"`
 	unknownFields protoimpl.UnknownFields

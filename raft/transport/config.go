@@ -107,6 +107,8 @@ type Config struct {
 	// Elsewhere returns more addresses at which managers may be, other than those that the
 	// group's record has. Nil: there are none.
 	Elsewhere func() []string
+	// Build, if set, is sent to each peer on connecting.
+	Build *skep.Build
 	// Dial returns a connection to the manager at an address, which is made when it is first
 	// used, with this manager's certificate. Required.
 	Dial func(addr string) (*grpc.ClientConn, error)

@@ -65,7 +65,7 @@ func (t *Transport) open(ctx context.Context, cancel context.CancelCauseFunc, to
 	if err := t.identified(l.stream.Context(), to.nodeID, addr); err != nil {
 		return nil, err
 	}
-	hello := &skep.MessagesRequest{Hello: &skep.Hello{From: t.cfg.Self, To: to.id, Addr: t.cfg.Addr}, Had: t.cfg.Host.Had()}
+	hello := &skep.MessagesRequest{Hello: &skep.Hello{From: t.cfg.Self, To: to.id, Addr: t.cfg.Addr, Build: t.cfg.Build}, Had: t.cfg.Host.Had()}
 	if err := l.stream.Send(hello); err != nil && !errors.Is(err, io.EOF) { // EOF: Recv says more
 		return nil, err
 	}

@@ -61,7 +61,7 @@ func gather(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.
 		switch {
 		case ok:
 			m.Hostname = n.GetDescription().GetHostname()
-			m.Version = n.GetDescription().GetEngine().GetEngineVersion()
+			m.Version = cmp.Or(m.Version, n.GetDescription().GetEngine().GetEngineVersion()) // older managers report none
 			if m.certificate, _ = ca.Leaf(n.GetCertificate().GetCertificate()); m.certificate != nil {
 				m.CertificateExpiresAt = timestamppb.New(m.certificate.NotAfter)
 			}
@@ -86,7 +86,7 @@ func gather(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.
 // memberHealth converts a member's raft status.
 func memberHealth(raft Raft, m Member) *skep.ManagerHealth {
 	h := &skep.ManagerHealth{
-		NodeId: m.NodeID, Addr: m.Addr, RaftId: m.RaftID,
+		NodeId: m.NodeID, Addr: m.Addr, RaftId: m.RaftID, Version: m.Version,
 		Leader: m.RaftID == raft.Leader, Learner: m.Learner,
 		MatchIndex: m.Match,
 	}

@@ -43,6 +43,8 @@ type Member struct {
 	UnreachableSince time.Time
 	// Match is the highest log index known to be replicated to the member.
 	Match uint64
+	// Version is the swarmd version that the member reported, if any.
+	Version string
 }
 
 // Server serves Insight.

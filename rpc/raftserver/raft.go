@@ -69,6 +69,9 @@ type Raft struct {
 	Removed func() []uint64
 	// Member receives the messages. If nil, they are rejected.
 	Member Member
+	// Connected, if set, is called with a manager's build when it opens a message stream. build is
+	// nil if the manager predates version 0.2.0.
+	Connected func(nodeID string, build *skep.Build)
 	// Found, if set, is called with the address that a member advertises when it connects.
 	Found func(id uint64, addr string)
 	// Reached, if set, returns the address at which a member is currently connected, or "". It

@@ -26,7 +26,7 @@ func (s *Replication) Messages(stream grpc.BidiStreamingServer[skep.MessagesRequ
 		return err
 	}
 	hello := r.GetHello()
-	if hello == nil {
+	if hello == nil { // joining managers rely on this error code to recognize Skep
 		return model.Errorf(model.Invalid, "hello is missing from the first message of the stream")
 	}
 	from, err := s.Raft.sender(stream.Context(), hello.GetFrom())
@@ -37,6 +37,9 @@ func (s *Replication) Messages(stream grpc.BidiStreamingServer[skep.MessagesRequ
 	if id := s.Raft.Member.ID(); hello.GetTo() != id {
 		s.Raft.Metrics.rejected(misdirected)
 		return model.Errorf(model.Precondition, "this manager is raft member %x and not %x: ask another manager for the address", id, hello.GetTo())
+	}
+	if s.Raft.Connected != nil {
+		s.Raft.Connected(from.GetNodeId(), hello.GetBuild())
 	}
 	if err := stream.Send(&skep.MessagesResponse{Had: s.Raft.Member.Had()}); err != nil {
 		return err
