@@ -65,7 +65,7 @@ func (a *app) await(ctx context.Context, o operation) error {
 		if ctx.Err() != nil {
 			return exitf(ExitInterrupted, "interrupted; the operation continues in the background, see '%s'", o.see)
 		}
-		return exitf(ExitTimeout, "timed out after %s waiting for %s: %s\nThe operation continues, see '%s'.", o.flags.timeout, o.what, last, o.see)
+		return exitf(ExitTimeout, "timed out after %s waiting for %s: %s\nThe operation continues, see '%s'.", o.flags.timeout, o.what, escape(last.text), o.see)
 	}
 }
 

@@ -39,7 +39,8 @@ func (a *app) clusters(control api.ControlClient) finder[*api.Cluster] {
 }
 
 func (a *app) clusterList() *cobra.Command {
-	var quiet bool
+	var options listOptions
+	supported := commonFilters[*api.Cluster](specName, specLabels, nil)
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List clusters", Args: arguments(0, 0),
 		Example: "  swarmctl cluster ls\n  swarmctl cluster ls -q",
@@ -52,13 +53,13 @@ func (a *app) clusterList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return list(a, quiet, r.Clusters, []column[*api.Cluster]{
+			return list(a, options, r.Clusters, listing[*api.Cluster]{filters: supported, labels: specLabels[*api.Cluster], columns: []column[*api.Cluster]{
 				{"ID", (*api.Cluster).GetId},
 				{"NAME", func(c *api.Cluster) string { return c.GetSpec().GetAnnotations().GetName() }},
-			})
+			}})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
+	addListFlags(c, &options, supported)
 	return c
 }
 
@@ -189,7 +190,7 @@ func (a *app) clusterJoinToken() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(a.Out, "swarmd --join-addr %s --join-token %s\n", addr, token)
+			fmt.Fprintf(a.Out, "swarmd --join-addr %s --join-token %s\n", escape(addr), token)
 			return nil
 		},
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -78,7 +77,7 @@ change with the root: get the new ones with 'swarmctl cluster join-token'.`,
 			}
 		}
 		if keyFile != "" {
-			if config.SigningCaKey, err = os.ReadFile(keyFile); err != nil {
+			if config.SigningCaKey, err = readFile(keyFile, maxTextFile); err != nil {
 				return fmt.Errorf("--ca-key: %w", err)
 			}
 		}
@@ -88,7 +87,7 @@ change with the root: get the new ones with 'swarmctl cluster join-token'.`,
 		case cancel:
 			config.SigningCaCert = cluster.GetRootCa().GetCaCert()
 		case certFile != "":
-			if config.SigningCaCert, err = os.ReadFile(certFile); err != nil {
+			if config.SigningCaCert, err = readFile(certFile, maxTextFile); err != nil {
 				return fmt.Errorf("--ca-cert: %w", err)
 			}
 		default:

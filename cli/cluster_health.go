@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -96,7 +95,7 @@ func (a *app) printHealth(now time.Time, h *skep.ClusterHealthResponse) error {
 		}
 		return err
 	}
-	fmt.Fprintln(a.Out, h.Verdict)
+	fmt.Fprintln(a.Out, escape(h.Verdict))
 	if len(h.Managers) > 0 {
 		fmt.Fprintln(a.Out)
 		if err := rows(a, h.Managers, healthColumns(now)); err != nil {
@@ -104,15 +103,15 @@ func (a *app) printHealth(now time.Time, h *skep.ClusterHealthResponse) error {
 		}
 	}
 	if p := h.RootRotation; p != nil {
-		fmt.Fprintf(a.Out, "\nRoot CA rotation in progress: %s\n", rotationText(p, true))
+		fmt.Fprintf(a.Out, "\nRoot CA rotation in progress: %s\n", escape(rotationText(p, true)))
 	}
 	for _, p := range h.Problems {
-		fmt.Fprintf(a.Out, "\n%s: %s\n", severity(p.Severity), p.What)
+		fmt.Fprintf(a.Out, "\n%s: %s\n", severity(p.Severity), escape(p.What))
 		if p.Why != "" {
-			fmt.Fprintf(a.Out, "  why:  %s\n", indent(p.Why))
+			fmt.Fprintf(a.Out, "  why:  %s\n", escape(p.Why))
 		}
 		if p.Next != "" {
-			fmt.Fprintf(a.Out, "  next: %s\n", indent(p.Next))
+			fmt.Fprintf(a.Out, "  next: %s\n", escape(p.Next))
 		}
 	}
 	return nil
@@ -171,9 +170,4 @@ func severity(s skep.Problem_Severity) string {
 		return "Problem"
 	}
 	return title(s)
-}
-
-// indent aligns the continuation lines of a problem's text with its first line.
-func indent(text string) string {
-	return strings.Join(slices.Collect(strings.Lines(text)), "        ")
 }

@@ -80,7 +80,7 @@ func TestHealthWithoutLeader(t *testing.T) {
 		s.ctl("cluster", "health").expect(t, ExitUnavailable,
 			"The swarm cannot be changed: it has no leader.\n",
 			"m1         Reachable  10.0.0.1:4242", "(unknown)  Unknown    10.0.0.2:4242", "(unknown)  Unknown    10.0.0.3:4242",
-			"\nCritical: there is no leader\n  why:  no manager leads: host-m2 (10.0.0.2:4242)", "\n        Start one of them\n", "  next: start the missing managers",
+			"\nCritical: there is no leader\n  why:  no manager leads: host-m2 (10.0.0.2:4242)", `\nStart one of them`, "  next: start the missing managers",
 			"\nNote: this node is not ready\n  why:  no manager leads yet\n")
 		s.ctl("cluster", "health", "-o", "json").expect(t, ExitUnavailable, `"state": "NO_QUORUM"`)
 		s.locked(func() { s.node.State = skep.StatusResponse_LOCKED })

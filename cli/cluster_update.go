@@ -5,7 +5,6 @@ import (
 	"encoding/csv"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -54,6 +53,8 @@ func (a *app) clusterUpdate() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		logOptions := func(s *api.ClusterSpec) []string { return sortedKeys(s.GetTaskDefaults().GetLogDriver().GetOptions()) }
+		a.warn(droppedWarning("log-opt", "", logOptions(cluster.Spec), logOptions(spec))...)
 		fmt.Fprintln(a.Out, updated.Id)
 		if c.Flags().Changed("heartbeat-tick") || c.Flags().Changed("election-tick") {
 			fmt.Fprintf(a.Err, "Raft ticks in effect: %s.\n", raftTicks(updated.GetSpec().GetRaft()))
@@ -103,6 +104,12 @@ func (f *clusterFlags) register(c *cobra.Command) {
 	flags.Uint32Var(&f.electionTick, "election-tick", 0, "Start an election after `N` ticks of 80 ms without a leader (10 to 250); raise for slow links or hosts")
 	flags.StringSliceVar(&f.rotate, "rotate-join-token", nil, "Rotate the join token for `ROLE` (worker or manager)")
 	flags.BoolVar(&f.rotateUnlockKey, "rotate-unlock-key", false, "Rotate the unlock key and print the new one")
+	addAliases(flags, map[string]string{
+		"task-history-limit":   "taskhistory",
+		"dispatcher-heartbeat": "heartbeatperiod",
+		"cert-expiry":          "certexpiry",
+		"max-snapshots":        "keep-snapshots",
+	})
 }
 
 // apply copies the flags that were set into spec.
@@ -191,7 +198,7 @@ func parseExternalCA(v string) (*api.ExternalCA, error) {
 		case "url":
 			ca.Url = value
 		case "cacert":
-			if ca.CaCert, err = os.ReadFile(value); err != nil {
+			if ca.CaCert, err = readFile(value, maxTextFile); err != nil {
 				return nil, fmt.Errorf("read cacert: %w", err)
 			}
 		default:

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"time"
 
@@ -28,6 +26,9 @@ type dataCommands[T object] struct {
 	created     func(T) *timestamppb.Timestamp
 	summarize   func(*summary, T)
 	hasDriver   bool
+	name        func(T) string
+	labels      func(T) map[string]string
+	maxSize     int
 }
 
 // content holds the spec fields of a new secret or config.
@@ -70,7 +71,7 @@ func (d dataCommands[T]) createCommand(a *app) *cobra.Command {
 			}
 			var data []byte
 			if driver == "" {
-				if data, err = a.read(file); err != nil {
+				if data, err = a.readInput(file, d.maxSize); err != nil {
 					return err
 				}
 			}
@@ -108,18 +109,6 @@ func driverNamed(driver string) *api.Driver {
 	return &api.Driver{Name: driver}
 }
 
-// read reads the file that was named, or standard input.
-func (a *app) read(file string) ([]byte, error) {
-	if file == "" || file == "-" {
-		data, err := io.ReadAll(a.In)
-		if err != nil {
-			return nil, fmt.Errorf("read standard input: %w", err)
-		}
-		return data, nil
-	}
-	return os.ReadFile(file)
-}
-
 // nameArg takes an object's name from --name or from the first argument.
 func nameArg(flag string, args []string) (name string, rest []string, err error) {
 	switch {
@@ -132,7 +121,8 @@ func nameArg(flag string, args []string) (name string, rest []string, err error)
 }
 
 func (d dataCommands[T]) listCommand(a *app) *cobra.Command {
-	var quiet bool
+	var options listOptions
+	supported := commonFilters(d.name, d.labels, nil)
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List " + d.kind + "s", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -146,10 +136,15 @@ func (d dataCommands[T]) listCommand(a *app) *cobra.Command {
 			}
 			slices.SortStableFunc(items, func(x, y T) int { return d.created(y).AsTime().Compare(d.created(x).AsTime()) })
 			now := time.Now()
-			return list(a, quiet, items, append(d.columns, column[T]{"CREATED", func(v T) string { return age(now, d.created(v)) }}))
+			created := func(v T) string { return age(now, d.created(v)) }
+			return list(a, options, items, listing[T]{
+				filters: supported, labels: d.labels,
+				columns: append(d.columns, column[T]{"CREATED", created}),
+				extra:   []column[T]{{"CREATED AT", created}},
+			})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
+	addListFlags(c, &options, supported)
 	return c
 }
 

@@ -80,7 +80,7 @@ func (a *app) text(err error) string {
 		GRPCStatus() *status.Status
 	}
 	if !errors.As(err, &grpcErr) {
-		return err.Error()
+		return escapeLines(err.Error())
 	}
 	s := grpcErr.GRPCStatus()
 	// Keep the context that wrapping errors added.
@@ -93,5 +93,5 @@ func (a *app) text(err error) string {
 		return fmt.Sprintf("%scannot connect to swarmd at %s: %s\nIs swarmd running? Specify another socket with --socket or SWARM_SOCKET.",
 			prefix, a.path, strings.TrimPrefix(reason, "transport: Error while dialing: "))
 	}
-	return prefix + s.Message()
+	return escape(prefix + s.Message())
 }

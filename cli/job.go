@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -35,7 +34,9 @@ A failed task is retried three times; --restart-max-attempts changes that (0 for
 no limit). The exit status is 0 if all tasks complete and 3 if one fails permanently.
 
 A job and its results are kept until it is removed. Without --image or --process,
-the existing job of that name runs again.`,
+the existing job of that name runs again.
+
+` + specSyntaxHelp,
 		Example: `  swarmctl job run migrate --image shop:7 -- ./migrate
   swarmctl job run sums --process ./sums --times 100 --max-concurrent 10 --restart-max-attempts 3
   swarmctl job run clean --process ./clean --global
@@ -60,7 +61,7 @@ the existing job of that name runs again.`,
 			return err
 		}
 		if !c.Flags().Changed("image") && !c.Flags().Changed("process") {
-			if other := changedExcept(c, "detach", "timeout", "stable"); other != "" || len(after) > 0 {
+			if other := changedExcept(c, "detach", "timeout", "stable", "quiet"); other != "" || len(after) > 0 {
 				return fmt.Errorf("an existing job reruns unchanged: omit %s, or change it with 'swarmctl service update %s'", cmp.Or(other, "the arguments after --"), before[0])
 			}
 			return a.runAgain(c.Context(), control, before[0], waiting)
@@ -84,21 +85,11 @@ the existing job of that name runs again.`,
 		if err != nil {
 			return err
 		}
+		d.printWarnings()
 		fmt.Fprintln(a.Out, r.Service.Id)
 		return a.wait(c.Context(), control, r.Service, waiting)
 	}
 	return c
-}
-
-// changedExcept returns a flag that was set and is not among flags, or "" if there is none.
-func changedExcept(c *cobra.Command, flags ...string) string {
-	other := ""
-	c.LocalNonPersistentFlags().Visit(func(f *pflag.Flag) {
-		if !slices.Contains(flags, f.Name) {
-			other = "--" + f.Name
-		}
-	})
-	return other
 }
 
 // jobs finds services that are jobs.
@@ -140,7 +131,8 @@ func (a *app) runAgain(ctx context.Context, control api.ControlClient, name stri
 }
 
 func (a *app) jobList() *cobra.Command {
-	var quiet bool
+	var options listOptions
+	supported := serviceFilters()
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List jobs", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -159,7 +151,7 @@ func (a *app) jobList() *cobra.Command {
 				return err
 			}
 			now := time.Now()
-			return list(a, quiet, jobs, []column[*api.Service]{
+			return list(a, options, jobs, listing[*api.Service]{filters: supported, labels: specLabels[*api.Service], columns: []column[*api.Service]{
 				{"ID", (*api.Service).GetId},
 				{"NAME", serviceName},
 				{"COMPLETED", func(s *api.Service) string {
@@ -172,10 +164,10 @@ func (a *app) jobList() *cobra.Command {
 				{"RUNNING", func(s *api.Service) string { return strconv.FormatUint(counts[s.Id].GetRunningTasks(), 10) }},
 				{"STARTED", func(s *api.Service) string { return age(now, s.GetJobStatus().GetLastExecution()) }},
 				{"RUNS", func(s *api.Service) string { return truncate(workload(s.GetSpec().GetTask())) }},
-			})
+			}})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
+	addListFlags(c, &options, supported)
 	return c
 }
 

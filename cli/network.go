@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/model"
 )
 
 func (a *app) network() *cobra.Command {
@@ -90,6 +91,7 @@ containers can attach to it; native processes use their node's network.`,
 			if err != nil {
 				return err
 			}
+			a.warn(model.NetworkWarnings(spec)...)
 			fmt.Fprintln(a.Out, r.GetNetwork().GetId())
 			return nil
 		},
@@ -104,17 +106,20 @@ containers can attach to it; native processes use their node's network.`,
 	f.BoolVar(&spec.Ingress, "ingress", false, "Create the routing-mesh network; a swarm has only one")
 	f.BoolVar(&spec.Ipv6Enabled, "ipv6", false, "Enable IPv6 (requires an IPv6 subnet)")
 	labels = pairs(f, "label", "l", "Set a label `KEY=VALUE`")
-	f.StringVar(&driver, "driver", "", "Network `DRIVER`: overlay (default), or node-local bridge, ipvlan or macvlan")
+	f.StringVarP(&driver, "driver", "d", "", "Network `DRIVER`: overlay (default), or node-local bridge, ipvlan or macvlan")
 	f.StringVar(&from, "config-from", "", "Copy the configuration from this config-only `NETWORK` on each node")
 	options = pairs(f, "opt", "", "Driver option `KEY[=VALUE]`, such as encrypted")
-	f.Var(f.Lookup("opt").Value, "opts", "")
-	_ = f.MarkHidden("opts") // SwarmKit's name for the flag
+	addAliases(f, map[string]string{"opts": "opt"})
 	f.StringVar(&ipamDriver, "ipam-driver", "", "IP address management `DRIVER` (default: built in)")
 	return c
 }
 
 func (a *app) networkList() *cobra.Command {
-	var quiet bool
+	var options listOptions
+	supported := commonFilters(networkName, specLabels, filters[*api.Network]{
+		"name":   byText(networkName, strings.Contains),
+		"driver": byValue(func(n *api.Network) string { return n.GetDriverState().GetName() }),
+	})
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List networks", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -127,15 +132,15 @@ func (a *app) networkList() *cobra.Command {
 				return err
 			}
 			slices.SortFunc(networks, func(x, y *api.Network) int { return strings.Compare(networkName(x), networkName(y)) })
-			return list(a, quiet, networks, []column[*api.Network]{
+			return list(a, options, networks, listing[*api.Network]{filters: supported, labels: specLabels[*api.Network], columns: []column[*api.Network]{
 				{"ID", (*api.Network).GetId},
 				{"NAME", networkName},
 				{"DRIVER", func(n *api.Network) string { return n.GetDriverState().GetName() }},
 				{"SUBNET", func(n *api.Network) string { return strings.Join(subnetsOf(n), ", ") }},
-			})
+			}})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
+	addListFlags(c, &options, supported)
 	return c
 }
 

@@ -41,8 +41,9 @@ func (a *app) nodes(control api.ControlClient) finder[*api.Node] {
 	}
 }
 
+// nodeName returns a node's name for display. It is escaped because the node chooses it.
 func nodeName(n *api.Node) string {
-	return cmp.Or(n.GetDescription().GetHostname(), n.GetSpec().GetAnnotations().GetName(), n.Id)
+	return escape(cmp.Or(n.GetDescription().GetHostname(), n.GetSpec().GetAnnotations().GetName(), n.Id))
 }
 
 func nodeNames(ctx context.Context, control api.ControlClient) (map[string]string, error) {
@@ -58,7 +59,8 @@ func nodeNames(ctx context.Context, control api.ControlClient) (map[string]strin
 }
 
 func (a *app) nodeList() *cobra.Command {
-	var quiet bool
+	var options listOptions
+	supported := nodeFilters()
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List nodes", Args: arguments(0, 0),
 		Example: "  swarmctl node ls\n  swarmctl node ls -q",
@@ -72,7 +74,7 @@ func (a *app) nodeList() *cobra.Command {
 				return err
 			}
 			slices.SortStableFunc(r.Nodes, func(x, y *api.Node) int { return strings.Compare(nodeName(x), nodeName(y)) })
-			return list(a, quiet, r.Nodes, []column[*api.Node]{
+			return list(a, options, r.Nodes, listing[*api.Node]{filters: supported, labels: specLabels[*api.Node], columns: []column[*api.Node]{
 				{"ID", (*api.Node).GetId},
 				{"HOSTNAME", nodeName},
 				{"STATUS", func(n *api.Node) string { return title(n.GetStatus().GetState()) }},
@@ -80,11 +82,23 @@ func (a *app) nodeList() *cobra.Command {
 				{"ROLE", func(n *api.Node) string { return title(n.Role) }},
 				{"MANAGER STATUS", managerStatus},
 				{"ADDRESS", func(n *api.Node) string { return n.GetStatus().GetAddr() }},
-			})
+			}, extra: []column[*api.Node]{
+				{"ENGINE VERSION", func(n *api.Node) string { return n.GetDescription().GetEngine().GetEngineVersion() }},
+			}})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
+	addListFlags(c, &options, supported)
 	return c
+}
+
+// nodeFilters follows Docker: label selects engine labels, and node.label node labels.
+func nodeFilters() filters[*api.Node] {
+	engineLabels := func(n *api.Node) map[string]string { return n.GetDescription().GetEngine().GetLabels() }
+	return commonFilters(nodeName, engineLabels, filters[*api.Node]{
+		"node.label": byLabel(specLabels[*api.Node]),
+		"role":       byValue(func(n *api.Node) string { return n.Role.String() }, "manager", "worker"),
+		"membership": byValue(func(n *api.Node) string { return n.GetSpec().GetMembership().String() }, "accepted", "pending"),
+	})
 }
 
 func managerStatus(n *api.Node) string {
@@ -120,7 +134,7 @@ func (a *app) nodeInspect() *cobra.Command {
 				return err
 			}
 			fmt.Fprintln(a.Out)
-			return a.printTasks(c.Context(), control, activeTasks(r.Tasks, all), false)
+			return a.printTasks(c.Context(), control, activeTasks(r.Tasks, all), listOptions{})
 		},
 	}
 	c.Flags().BoolVarP(&all, "all", "a", false, "Include stopped tasks")
@@ -217,8 +231,9 @@ func (a *app) nodeAvailability(verb, short, already string, want api.NodeSpec_Av
 func (a *app) nodeUpdate() *cobra.Command {
 	var replace, add *map[string]string
 	var remove []string
+	var availability, role string
 	c := &cobra.Command{
-		Use: "update NODE", Short: "Update a node's labels", Args: arguments(1, 1),
+		Use: "update NODE", Short: "Update a node", Args: arguments(1, 1),
 		Example: "  swarmctl node update host-1 --label-add zone=a --label-rm old",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
@@ -229,20 +244,40 @@ func (a *app) nodeUpdate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if !c.Flags().Changed("label") && len(*add) == 0 && len(remove) == 0 {
-				return fmt.Errorf("nothing to change: specify --label-add, --label-rm or --label")
+			if changedExcept(c) == "" {
+				return fmt.Errorf("nothing to change: specify --label-add, --label-rm, --label, --availability or --role")
 			}
-			return editNode(c.Context(), control, n, func(s *api.NodeSpec) {
-				if s.Annotations == nil {
-					s.Annotations = &api.Annotations{}
+			newAvailability, err := parseEnum[api.NodeSpec_Availability](availability, api.NodeSpec_Availability_value)
+			if err != nil && c.Flags().Changed("availability") {
+				return fmt.Errorf("--availability: %w", err)
+			}
+			newRole, err := parseEnum[api.NodeRole](role, api.NodeRole_value)
+			if err != nil && c.Flags().Changed("role") {
+				return fmt.Errorf("--role: %w", err)
+			}
+			var warnings []string
+			err = editNode(c.Context(), control, n, func(s *api.NodeSpec) {
+				if availability != "" {
+					s.Availability = newAvailability
 				}
+				if role != "" {
+					s.DesiredRole = newRole
+				}
+				before := sortedKeys(orNew(&s.Annotations).Labels)
 				if c.Flags().Changed("label") {
 					s.Annotations.Labels = *replace
+					warnings = droppedWarning("label", "label-add", before, append(sortedKeys(*replace), sortedKeys(*add)...))
 				}
 				editLabels(&s.Annotations.Labels, *add, remove)
 			})
+			if err == nil {
+				a.warn(warnings...)
+			}
+			return err
 		},
 	}
+	c.Flags().StringVar(&availability, "availability", "", "`AVAILABILITY` of the node: active, pause or drain")
+	c.Flags().StringVar(&role, "role", "", "`ROLE` of the node: worker or manager; does not wait for the change")
 	add = pairs(c.Flags(), "label-add", "", "Add or update a label `KEY=VALUE`")
 	c.Flags().StringSliceVar(&remove, "label-rm", nil, "Remove a label by `KEY`")
 	replace = pairs(c.Flags(), "label", "", "Replace all labels with `KEY=VALUE`")

@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/docker/go-units"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -26,20 +27,6 @@ type column[T any] struct {
 	value func(T) string
 }
 
-// list prints items as IDs, as one JSON array, or as a table.
-func list[T object](a *app, quiet bool, items []T, columns []column[T]) error {
-	switch {
-	case quiet:
-		for _, item := range items {
-			fmt.Fprintln(a.Out, item.GetId())
-		}
-		return nil
-	case a.format == "json":
-		return writeJSONArray(a.Out, items)
-	}
-	return rows(a, items, columns)
-}
-
 // rows prints items as a table.
 func rows[T any](a *app, items []T, columns []column[T]) error {
 	out := &trimmer{w: a.Out}
@@ -52,15 +39,12 @@ func rows[T any](a *app, items []T, columns []column[T]) error {
 	for _, item := range items {
 		cells := make([]string, len(columns))
 		for i, c := range columns {
-			cells[i] = oneLine(c.value(item))
+			cells[i] = escape(c.value(item))
 		}
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
 	return w.Flush()
 }
-
-// oneLine keeps a cell in its row and column, whatever is in it.
-func oneLine(cell string) string { return strings.Join(strings.Fields(cell), " ") }
 
 // inspect prints one object as JSON, or as lines of "name: value".
 func inspect(a *app, m proto.Message, lines func(*summary)) error {
@@ -82,7 +66,7 @@ type summary struct{ w *tabwriter.Writer }
 
 func (s *summary) line(name, value string) {
 	if value != "" {
-		fmt.Fprintf(s.w, "%s:\t%s\n", name, value)
+		fmt.Fprintf(s.w, "%s:\t%s\n", escape(name), escape(value))
 	}
 }
 
@@ -141,7 +125,7 @@ func marshalJSON(m proto.Message) ([]byte, error) {
 	if err := json.Indent(&out, raw, "", "  "); err != nil {
 		return nil, err
 	}
-	return out.Bytes(), nil
+	return escapeJSON(out.Bytes()), nil
 }
 
 func writeJSONArray[T proto.Message](w io.Writer, items []T) error {
@@ -179,14 +163,7 @@ func age(now time.Time, t *timestamppb.Timestamp) string {
 }
 
 // bytesText formats a size in binary units: "512MiB".
-func bytesText(n int64) string {
-	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
-	v, i := float64(n), 0
-	for v >= 1024 && i < len(units)-1 {
-		v, i = v/1024, i+1
-	}
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", v), ".0") + units[i]
-}
+func bytesText(n int64) string { return units.BytesSize(float64(n)) }
 
 // title turns an enum's name into a word: "RUNNING" into "Running".
 func title(enum fmt.Stringer) string {
@@ -195,4 +172,10 @@ func title(enum fmt.Stringer) string {
 		return ""
 	}
 	return s[:1] + strings.ToLower(s[1:])
+}
+
+func (a *app) warn(warnings ...string) {
+	for _, w := range warnings {
+		fmt.Fprintln(a.Err, "Warning:", escape(w))
+	}
 }

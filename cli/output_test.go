@@ -23,7 +23,7 @@ func TestTableWithEmptyCells(t *testing.T) {
 		{Id: "a", Spec: &api.ConfigSpec{Annotations: &api.Annotations{Name: "a long name"}}},
 		{Id: "b", Spec: &api.ConfigSpec{Data: []byte("two words")}},
 	}
-	if err := list(a, false, items, columns); err != nil {
+	if err := rows(a, items, columns); err != nil {
 		t.Fatal(err)
 	}
 	want := `ID  NAME         NOTE
@@ -51,7 +51,7 @@ func TestListQuietAndJSON(t *testing.T) {
 	} {
 		var out strings.Builder
 		a := &app{Streams: Streams{Out: &out}, format: c.format}
-		if err := list(a, c.quiet, c.items, nil); err != nil {
+		if err := list(a, listOptions{quiet: c.quiet}, c.items, listing[*api.Config]{}); err != nil {
 			t.Fatal(err)
 		}
 		if out.String() != c.want {

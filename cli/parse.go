@@ -1,74 +1,74 @@
 package cli
 
 import (
+	"encoding/csv"
 	"fmt"
 	"math"
 	"math/big"
 	"strconv"
 	"strings"
 
+	"github.com/docker/go-units"
+
 	"skep/api"
 )
 
-// parsePort parses NAME:TARGET[/PROTOCOL][:PUBLISHED[/PROTOCOL]].
-func parsePort(v string) (*api.PortConfig, error) {
-	name, rest, ok := strings.Cut(v, ":")
-	if !ok {
-		return nil, fmt.Errorf("%q is not NAME:TARGET[/PROTOCOL][:PUBLISHED]", v)
+func parseAll[T any](values []string, parse func(string) (T, error)) ([]T, error) {
+	var out []T
+	for _, v := range values {
+		parsed, err := parse(v)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, parsed)
 	}
-	target, published, _ := strings.Cut(rest, ":")
-	published, _, _ = strings.Cut(published, "/")
-	if published == "" {
-		published = "0"
-	}
-	p, err := parsePublish(published + ":" + target)
-	if err != nil {
-		return nil, fmt.Errorf("port %q: %w", v, err)
-	}
-	p.Name = name
-	return p, nil
+	return out, nil
 }
 
-// parsePublish parses [PUBLISHED:]TARGET[/PROTOCOL].
-func parsePublish(v string) (*api.PortConfig, error) {
-	v, how, given := strings.Cut(v, ",")
-	mode, ok := map[string]api.PortConfig_PublishMode{"mode=host": api.PortConfig_HOST, "mode=ingress": api.PortConfig_INGRESS}[how]
-	if given && !ok {
-		return nil, fmt.Errorf("%q after the port: choose mode=host or mode=ingress", how)
-	}
-	if !given {
-		mode = api.PortConfig_HOST
-	}
-	ports, protocol, _ := strings.Cut(v, "/")
-	published, target, ok := strings.Cut(ports, ":")
+// parseEnum looks v up among the values of a protobuf enum, ignoring case.
+func parseEnum[E ~int32](v string, values map[string]int32) (E, error) {
+	n, ok := values[strings.ToUpper(v)]
 	if !ok {
-		published, target = "0", ports
+		return 0, fmt.Errorf("invalid value %q: choose %s", v, strings.ToLower(oneOf(sortedKeys(values))))
 	}
-	p := &api.PortConfig{PublishMode: mode}
-	switch strings.ToLower(protocol) {
-	case "", "tcp":
-		p.Protocol = api.PortConfig_TCP
-	case "udp":
-		p.Protocol = api.PortConfig_UDP
-	case "sctp":
-		p.Protocol = api.PortConfig_SCTP
-	default:
-		return nil, fmt.Errorf("no protocol %q: choose tcp, udp or sctp", protocol)
-	}
-	var err error
-	if p.TargetPort, err = parsePortNumber(target); err != nil {
-		return nil, err
-	}
-	p.PublishedPort, err = parsePortNumber(published)
-	return p, err
+	return E(n), nil
 }
 
-func parsePortNumber(v string) (uint32, error) {
-	n, err := strconv.ParseUint(v, 10, 16)
-	if err != nil {
-		return 0, fmt.Errorf("%q is not a port from 0 to 65535", v)
+// oneOf formats "a, b or c".
+func oneOf(choices []string) string {
+	last := len(choices) - 1
+	if last < 1 {
+		return strings.Join(choices, "")
 	}
-	return uint32(n), nil
+	return strings.Join(choices[:last], ", ") + " or " + choices[last]
+}
+
+// splitFields splits a flag's long form, which is one CSV record.
+func splitFields(v string) ([]string, error) {
+	r := csv.NewReader(strings.NewReader(v))
+	r.LazyQuotes = true // templates contain quotes
+	records, err := r.ReadAll()
+	if err != nil || len(records) != 1 {
+		return nil, fmt.Errorf("%q is not a comma-separated list on one line", v)
+	}
+	return records[0], nil
+}
+
+// parseOptions stores the value of each KEY=VALUE field in options[KEY].
+func parseOptions(fields []string, options map[string]*string) error {
+	seen := map[*string]bool{}
+	for _, field := range fields {
+		key, value, _ := strings.Cut(field, "=")
+		option := options[strings.ToLower(strings.TrimSpace(key))]
+		switch {
+		case option == nil || value == "":
+			return fmt.Errorf("invalid option %q: use KEY=VALUE with the key %s", field, oneOf(sortedKeys(options)))
+		case seen[option]:
+			return fmt.Errorf("option %s is given twice", key)
+		}
+		*option, seen[option] = value, true
+	}
+	return nil
 }
 
 // parseCPUs parses a number of CPUs, "0.5", into billionths.
@@ -79,22 +79,23 @@ func parseCPUs(v string) (int64, error) {
 	}
 	nano := cpus.Mul(cpus, big.NewRat(1e9, 1))
 	if !nano.IsInt() || !nano.Num().IsInt64() || nano.Sign() < 0 {
-		return 0, fmt.Errorf("%q is not a number of CPUs from 0 up, in steps of a billionth", v)
+		return 0, fmt.Errorf("%q is not a number of CPUs: it must be non-negative, with at most nine decimals", v)
 	}
 	return nano.Num().Int64(), nil
 }
 
 // parseBytes parses a size, "512m" or "2GiB", into bytes; units are powers of 1024.
 func parseBytes(v string) (int64, error) {
-	digits := strings.TrimRight(strings.ToLower(v), "bikmgtp")
-	unit := strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(v)[len(digits):], "b"), "i")
-	shift, ok := map[string]int{"": 0, "k": 10, "m": 20, "g": 30, "t": 40, "p": 50}[unit]
-	n, err := strconv.ParseFloat(digits, 64)
-	size := n * float64(int64(1)<<shift)
-	if !ok || err != nil || !(n >= 0 && size < math.MaxInt64) { // NaN is neither
+	size := strings.ToLower(v)
+	if strings.HasSuffix(size, "i") { // go-units knows "MiB" but not "Mi"
+		size += "b"
+	}
+	n, err := units.RAMInBytes(size)
+	// An overflow yields the smallest or largest int64, depending on the processor.
+	if err != nil || n < 0 || n == math.MaxInt64 {
 		return 0, fmt.Errorf("%q is not a size, such as 512m or 2GiB", v)
 	}
-	return int64(size), nil
+	return n, nil
 }
 
 // parseGeneric parses KIND=COUNT.
@@ -110,44 +111,14 @@ func parseGeneric(v string) (*api.GenericResource, error) {
 
 // parseUlimit parses NAME=SOFT[:HARD].
 func parseUlimit(v string) (*api.ContainerSpec_Ulimit, error) {
-	name, limits, ok := strings.Cut(v, "=")
-	soft, hard, both := strings.Cut(limits, ":")
-	if !both {
-		hard = soft
+	// Engines accept the address space limit, whose name go-units rejects.
+	checked := v
+	if limits, ok := strings.CutPrefix(v, "as="); ok {
+		checked = "rss=" + limits
 	}
-	s, errSoft := strconv.ParseInt(soft, 10, 64)
-	h, errHard := strconv.ParseInt(hard, 10, 64)
-	if !ok || name == "" || errSoft != nil || errHard != nil {
-		return nil, fmt.Errorf("%q is not NAME=SOFT[:HARD], such as nofile=1024:2048", v)
+	u, err := units.ParseUlimit(checked)
+	if err != nil {
+		return nil, fmt.Errorf("%q is not NAME=SOFT[:HARD], such as nofile=1024:2048: %w", v, err)
 	}
-	return &api.ContainerSpec_Ulimit{Name: name, Soft: s, Hard: h}, nil
-}
-
-// parseTmpfs parses TARGET[:OPTION,…] with size=, mode=, ro, rw, exec and noexec.
-func parseTmpfs(v string) (*api.Mount, error) {
-	target, options, _ := strings.Cut(v, ":")
-	m := &api.Mount{Type: api.Mount_TMPFS, Target: target, TmpfsOptions: &api.Mount_TmpfsOptions{}}
-	for option := range strings.SplitSeq(options, ",") {
-		key, value, _ := strings.Cut(option, "=")
-		var err error
-		switch key {
-		case "", "rw":
-		case "ro":
-			m.Readonly = true
-		case "exec", "noexec":
-			m.TmpfsOptions.Options = key
-		case "size":
-			m.TmpfsOptions.SizeBytes, err = parseBytes(value)
-		case "mode":
-			var mode uint64
-			mode, err = strconv.ParseUint(value, 8, 32)
-			m.TmpfsOptions.Mode = uint32(mode)
-		default:
-			err = fmt.Errorf("no option %q: choose size=, mode=, ro, rw, exec or noexec", key)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("tmpfs %q: %w", v, err)
-		}
-	}
-	return m, nil
+	return &api.ContainerSpec_Ulimit{Name: keyOf(v), Soft: u.Soft, Hard: u.Hard}, nil
 }

@@ -1,46 +1,49 @@
 package cli
 
 import (
+	"fmt"
+	"strings"
 	"testing"
-
-	"google.golang.org/protobuf/encoding/prototext"
-	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 )
 
 func TestParsePorts(t *testing.T) {
 	t.Parallel()
-	host := api.PortConfig_HOST
-	for _, c := range []struct {
-		parse func(string) (*api.PortConfig, error)
-		in    string
-		want  *api.PortConfig
-	}{
-		{parsePublish, "80", &api.PortConfig{TargetPort: 80, PublishMode: host}},
-		{parsePublish, "8080:80", &api.PortConfig{TargetPort: 80, PublishedPort: 8080, PublishMode: host}},
-		{parsePublish, "0:53/UDP", &api.PortConfig{TargetPort: 53, Protocol: api.PortConfig_UDP, PublishMode: host}},
-		{parsePublish, "8080:80/sctp", &api.PortConfig{TargetPort: 80, PublishedPort: 8080, Protocol: api.PortConfig_SCTP, PublishMode: host}},
-		{parsePort, "web:80", &api.PortConfig{Name: "web", TargetPort: 80, PublishMode: host}},
-		{parsePort, "dns:53/udp:5353/udp", &api.PortConfig{Name: "dns", TargetPort: 53, PublishedPort: 5353, Protocol: api.PortConfig_UDP, PublishMode: host}},
-		{parsePublish, "", nil},
-		{parsePublish, "65536", nil},
-		{parsePublish, "a:80", nil},
-		{parsePublish, "80/http", nil},
-		{parsePort, "80", nil},
-		{parsePort, "web:x", nil},
-	} {
-		got, err := c.parse(c.in)
-		if c.want == nil {
-			if err == nil {
-				t.Errorf("%q: got %v, want an error", c.in, got)
+	check := func(parse func(string) ([]*api.PortConfig, error), cases map[string]string) {
+		for in, want := range cases {
+			ports, err := parse(in)
+			var got []string
+			for _, p := range ports {
+				got = append(got, strings.TrimSpace(fmt.Sprintln(portKey(p), p.PublishMode, p.Name)))
 			}
-			continue
-		}
-		if err != nil || !proto.Equal(got, c.want) {
-			t.Errorf("%q: got %v, %v; want %v", c.in, prototext.Format(got), err, prototext.Format(c.want))
+			if strings.Join(got, ", ") != want || (err != nil) != (want == "") {
+				t.Errorf("%q: got %q, %v; want %q", in, got, err, want)
+			}
 		}
 	}
+	check(parsePublish, map[string]string{
+		"80":                               "0:80/tcp HOST",
+		"8080:80":                          "8080:80/tcp HOST",
+		"0:53/UDP":                         "0:53/udp HOST",
+		"8080:80/sctp,mode=ingress":        "8080:80/sctp INGRESS",
+		"published=8080,target=80":         "8080:80/tcp INGRESS",
+		"mode=host,target=53,protocol=udp": "0:53/udp HOST",
+		"8000-8001:80-81":                  "8000:80/tcp HOST, 8001:81/tcp HOST",
+		"8000-8001:80":                     "8000:80/tcp HOST, 8001:80/tcp HOST",
+		"target=80-81":                     "0:80/tcp INGRESS, 0:81/tcp INGRESS",
+	})
+	for _, invalid := range []string{"", "65536", "a:80", "80/http", "81-80", "0-1:80", "8000:80-81", "1-3:80-81", "127.0.0.1:80:80", "published=80", "target=80,target=81", "80,target=81", "80,mode=mesh"} {
+		check(parsePublish, map[string]string{invalid: ""})
+	}
+	check(parseNamedPort, map[string]string{
+		"web:80":              "0:80/tcp HOST web",
+		"dns:53/udp:5353/udp": "5353:53/udp HOST dns",
+		"dns:53:5353/udp":     "5353:53/udp HOST dns",
+		"dns:53/tcp:5353/udp": "",
+		"80":                  "",
+		"web:x":               "",
+	})
 }
 
 func TestParseQuantities(t *testing.T) {
@@ -61,6 +64,8 @@ func TestParseQuantities(t *testing.T) {
 		{parseBytes, "512", 512},
 		{parseBytes, "512m", 512 << 20},
 		{parseBytes, "512MiB", 512 << 20},
+		{parseBytes, "512Mi", 512 << 20},
+		{parseBytes, "512 MB", 512 << 20},
 		{parseBytes, "1.5g", 3 << 29},
 		{parseBytes, "64KB", 64 << 10},
 		{parseBytes, "", -1},
@@ -87,8 +92,8 @@ func FuzzFlagParsers(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, in string) {
-		if p, err := parsePublish(in); err == nil && p.TargetPort > 65535 {
-			t.Errorf("%q became port %d", in, p.TargetPort)
+		if p, err := parsePublish(in); err == nil && p[len(p)-1].TargetPort > 65535 {
+			t.Errorf("%q became port %d", in, p[len(p)-1].TargetPort)
 		}
 		if n, err := parseBytes(in); err == nil && n < 0 {
 			t.Errorf("%q became %d bytes", in, n)
@@ -121,6 +126,10 @@ func TestParseFileRef(t *testing.T) {
 		{"password,mode=1777", fileRef{}},
 		{"password,owner=me", fileRef{}},
 		{"password,", fileRef{}},
+		{"source=password,target=/etc/a:b,mode=0400,uid=7", fileRef{name: "password", target: "/etc/a:b", mode: 0o400, uid: "7"}},
+		{`"target=a,b",src=password`, fileRef{name: "password", target: "a,b"}},
+		{"target=key", fileRef{}},
+		{"password,mode=0", fileRef{}},
 	} {
 		got, err := parseFileRef(c.in)
 		if refused := c.want.name == ""; refused != (err != nil) || !refused && got != c.want {

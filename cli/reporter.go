@@ -46,7 +46,7 @@ type shown interface {
 func (r *reporter) report(p shown) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	text := p.String()
+	text := escape(p.String())
 	if text == r.shown {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/model"
 )
 
 func (a *app) secret() *cobra.Command {
@@ -16,10 +17,13 @@ func (a *app) secret() *cobra.Command {
 	template := func(s *api.Secret) string { return s.GetSpec().GetTemplating().GetName() }
 	return dataCommands[*api.Secret]{
 		kind: "secret", short: "Manage secrets", argument: "SECRET", hasDriver: true,
-		finder: a.secrets,
+		finder: a.secrets, name: name, labels: specLabels[*api.Secret], maxSize: model.MaxSecretSize,
 		create: func(ctx context.Context, control api.ControlClient, c content) (*api.Secret, error) {
-			r, err := control.CreateSecret(ctx, &api.CreateSecretRequest{Spec: &api.SecretSpec{
-				Annotations: c.annotations, Data: c.data, Driver: c.driver, Templating: c.templating}})
+			spec := &api.SecretSpec{Annotations: c.annotations, Data: c.data, Driver: c.driver, Templating: c.templating}
+			r, err := control.CreateSecret(ctx, &api.CreateSecretRequest{Spec: spec})
+			if err == nil {
+				a.warn(model.SecretWarnings(spec)...)
+			}
 			return r.GetSecret(), err
 		},
 		remove: func(ctx context.Context, control api.ControlClient, id string) error {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -12,145 +11,119 @@ import (
 	"skep/api/skep"
 )
 
-const readableByOwner, readableByAll = 0o400, 0o444
+// Default permissions of secret and config files.
+const processFileMode, containerFileMode = 0o400, 0o444
 
-// fileRef is one secret or config that a task reads as a file.
-type fileRef struct {
-	id, name, target string
-	uid, gid         string // of the file in a container; empty is root's
-	mode             uint32 // 0 is the usual one
+func (f *specFlags) files() {
+	f.list(listFlag{name: "secret", usage: "a `SECRET` to expose as a file (see above)", key: "NAME", open: openSecrets})
+	f.list(listFlag{name: "config", usage: "a `CONFIG` to expose as a file (see above)", key: "NAME", open: openConfigs})
 }
 
-// parseFileRef parses NAME[:FILE][,mode=0440][,uid=U][,gid=G].
+// fileRef is a secret or config that a task reads as a file.
+type fileRef struct {
+	id, name, target string
+	uid, gid         string // containers only; empty means root
+	mode             uint32 // 0 means the default
+}
+
+// parseFileRef parses NAME[:FILE] or source=NAME[,target=FILE], with optional mode=, uid= and gid=.
 func parseFileRef(v string) (fileRef, error) {
-	v, options, some := strings.Cut(v, ",")
 	var r fileRef
-	r.name, r.target, _ = strings.Cut(v, ":")
-	for some {
-		var option string
-		option, options, some = strings.Cut(options, ",")
-		key, value, _ := strings.Cut(option, "=")
-		switch key {
-		case "uid":
-			r.uid = value
-		case "gid":
-			r.gid = value
-		case "mode":
-			mode, err := strconv.ParseUint(value, 8, 9)
-			if err != nil {
-				return r, fmt.Errorf("%q after %s: a mode is written in octal digits up to 0777, such as 0440", option, v)
-			}
-			r.mode = uint32(mode)
-		default:
-			return r, fmt.Errorf("%q after %s: choose mode=, uid= or gid=", option, v)
+	fields, err := splitFields(v)
+	if err != nil {
+		return r, err
+	}
+	var mode string
+	options := map[string]*string{"mode": &mode, "uid": &r.uid, "gid": &r.gid}
+	if name, target, _ := strings.Cut(fields[0], ":"); strings.Contains(name, "=") {
+		options["source"], options["src"], options["target"] = &r.name, &r.name, &r.target
+	} else {
+		r.name, r.target, fields = name, target, fields[1:]
+	}
+	if err := parseOptions(fields, options); err != nil {
+		return r, err
+	}
+	if r.name == "" {
+		return r, fmt.Errorf("%q has no source", v)
+	}
+	if mode != "" {
+		bits, err := strconv.ParseUint(strings.TrimPrefix(mode, "0o"), 8, 9)
+		if err != nil || bits == 0 {
+			return r, fmt.Errorf("invalid mode %q: use octal permissions from 0001 to 0777, such as 0440", mode)
 		}
+		r.mode = uint32(bits)
 	}
 	return r, nil
 }
 
-// resolveFiles turns what parseFileRef knows into references to objects that exist.
-func resolveFiles[T object](ctx context.Context, d *draft, f finder[T], values []string) ([]fileRef, error) {
-	return parseAll(values, func(v string) (fileRef, error) {
+// fileResolver returns a parser that also looks up the secret or config.
+func fileResolver[T object](ctx context.Context, d *draft, f finder[T]) func(string) (fileRef, error) {
+	return func(v string) (fileRef, error) {
 		r, err := parseFileRef(v)
 		if err != nil {
 			return r, err
 		}
 		if d.process != nil && r.uid+r.gid != "" {
-			return r, fmt.Errorf("%s %s has an owner: the files of a process belong to its user; leave uid and gid out, or give --user", f.kind, r.name)
+			return r, fmt.Errorf("%s %s has an owner: the files of a process belong to its user; omit uid and gid, and use --user", f.kind, r.name)
 		}
 		found, err := f.find(ctx, r.name)
-		if err != nil {
-			return r, err
-		}
 		r.id, r.name, r.target = found.GetId(), f.name(found), cmp.Or(r.target, f.name(found))
-		return r, nil
-	})
+		return r, err
+	}
 }
 
-func (d *draft) setSecrets(ctx context.Context, values []string, add bool) error {
-	refs, err := resolveFiles(ctx, d, d.app.secrets(d.control), values)
-	if err != nil {
-		return err
+// fileEditor edits references of type T, given conversions from and to fileRef.
+func fileEditor[T any](items *[]T, resolve func(string) (fileRef, error), encode func(fileRef) T, decode func(T) fileRef) listEditor {
+	return sliceEditor[T]{
+		items: items,
+		parse: single(func(v string) (T, error) {
+			r, err := resolve(v)
+			return encode(r), err
+		}),
+		key: func(item T) string {
+			r := decode(item)
+			return strings.TrimSuffix(r.name+":"+r.target, ":"+r.name)
+		},
+		matches: func(item T, v string) bool { return decode(item).name == v || decode(item).id == v },
 	}
-	return onEither(
-		func(p *skep.ProcessSpec, refs []fileRef) { p.Secrets = appendTo(p.Secrets, add, processFiles(refs)) },
-		func(c *api.ContainerSpec, refs []fileRef) {
-			var made []*api.SecretReference
-			for _, r := range refs {
-				made = append(made, &api.SecretReference{SecretId: r.id, SecretName: r.name, Target: &api.SecretReference_File{File: containerFile(r)}})
-			}
-			c.Secrets = appendTo(c.Secrets, add, made)
-		})(d, refs)
 }
 
-func (d *draft) setConfigs(ctx context.Context, values []string, add bool) error {
-	refs, err := resolveFiles(ctx, d, d.app.configs(d.control), values)
-	if err != nil {
-		return err
-	}
-	return onEither(
-		func(p *skep.ProcessSpec, refs []fileRef) { p.Configs = appendTo(p.Configs, add, processFiles(refs)) },
-		func(c *api.ContainerSpec, refs []fileRef) {
-			var made []*api.ConfigReference
-			for _, r := range refs {
-				made = append(made, &api.ConfigReference{ConfigId: r.id, ConfigName: r.name, Target: &api.ConfigReference_File{File: containerFile(r)}})
-			}
-			c.Configs = appendTo(c.Configs, add, made)
-		})(d, refs)
-}
-
-func appendTo[T any](have []T, add bool, made []T) []T {
-	if add {
-		return append(have, made...)
-	}
-	return made
-}
-
-func processFiles(refs []fileRef) []*skep.FileReference {
-	var out []*skep.FileReference
-	for _, r := range refs {
-		out = append(out, &skep.FileReference{Id: r.id, Name: r.name, Target: r.target, Mode: cmp.Or(r.mode, readableByOwner)})
-	}
-	return out
+func processFileEditor(items *[]*skep.FileReference, resolve func(string) (fileRef, error)) listEditor {
+	return fileEditor(items, resolve, func(r fileRef) *skep.FileReference {
+		return &skep.FileReference{Id: r.id, Name: r.name, Target: r.target, Mode: cmp.Or(r.mode, processFileMode)}
+	}, func(r *skep.FileReference) fileRef { return fileRef{id: r.Id, name: r.Name, target: r.Target} })
 }
 
 func containerFile(r fileRef) *api.FileTarget {
-	return &api.FileTarget{Name: r.target, Uid: cmp.Or(r.uid, "0"), Gid: cmp.Or(r.gid, "0"), Mode: cmp.Or(r.mode, readableByAll)}
+	return &api.FileTarget{Name: r.target, Uid: cmp.Or(r.uid, "0"), Gid: cmp.Or(r.gid, "0"), Mode: cmp.Or(r.mode, containerFileMode)}
 }
 
-func (d *draft) dropSecrets(names []string) error {
-	return onEither(
-		func(p *skep.ProcessSpec, v []string) { p.Secrets = dropFiles(p.Secrets, v) },
-		func(c *api.ContainerSpec, v []string) {
-			c.Secrets = slices.DeleteFunc(c.Secrets, func(r *api.SecretReference) bool {
-				return slices.Contains(v, r.SecretName) || slices.Contains(v, r.SecretId)
-			})
-		})(d, names)
-}
-
-func (d *draft) dropConfigs(names []string) error {
-	return onEither(
-		func(p *skep.ProcessSpec, v []string) { p.Configs = dropFiles(p.Configs, v) },
-		func(c *api.ContainerSpec, v []string) {
-			c.Configs = slices.DeleteFunc(c.Configs, func(r *api.ConfigReference) bool {
-				return slices.Contains(v, r.ConfigName) || slices.Contains(v, r.ConfigId)
-			})
-		})(d, names)
-}
-
-func dropFiles(files []*skep.FileReference, names []string) []*skep.FileReference {
-	return slices.DeleteFunc(files, func(r *skep.FileReference) bool {
-		return slices.Contains(names, r.Name) || slices.Contains(names, r.Id)
-	})
-}
-
-// parsePair parses SOURCE:TARGET into a mount of kind.
-func parsePair(kind api.Mount_Type) func(string) (*api.Mount, error) {
-	return func(v string) (*api.Mount, error) {
-		source, target, ok := strings.Cut(v, ":")
-		if !ok || source == "" || target == "" {
-			return nil, fmt.Errorf("%q is not SOURCE:TARGET", v)
-		}
-		return &api.Mount{Type: kind, Source: source, Target: target}, nil
+func openSecrets(ctx context.Context, d *draft) (listEditor, error) {
+	resolve := fileResolver(ctx, d, d.app.secrets(d.control))
+	switch {
+	case d.process != nil:
+		return processFileEditor(&d.process.Secrets, resolve), nil
+	case d.container() == nil:
+		return nil, errNoRuntime
 	}
+	return fileEditor(&d.container().Secrets, resolve, func(r fileRef) *api.SecretReference {
+		return &api.SecretReference{SecretId: r.id, SecretName: r.name, Target: &api.SecretReference_File{File: containerFile(r)}}
+	}, func(r *api.SecretReference) fileRef {
+		return fileRef{id: r.SecretId, name: r.SecretName, target: r.GetFile().GetName()}
+	}), nil
+}
+
+func openConfigs(ctx context.Context, d *draft) (listEditor, error) {
+	resolve := fileResolver(ctx, d, d.app.configs(d.control))
+	switch {
+	case d.process != nil:
+		return processFileEditor(&d.process.Configs, resolve), nil
+	case d.container() == nil:
+		return nil, errNoRuntime
+	}
+	return fileEditor(&d.container().Configs, resolve, func(r fileRef) *api.ConfigReference {
+		return &api.ConfigReference{ConfigId: r.id, ConfigName: r.name, Target: &api.ConfigReference_File{File: containerFile(r)}}
+	}, func(r *api.ConfigReference) fileRef {
+		return fileRef{id: r.ConfigId, name: r.ConfigName, target: r.GetFile().GetName()}
+	}), nil
 }

@@ -109,7 +109,7 @@ func TestAddAndRemoveCapabilitiesAndFiles(t *testing.T) {
 	t.Parallel()
 	set := pflag.NewFlagSet("update", pflag.ContinueOnError)
 	flags := newSpecFlags(set)
-	flags.registerUpdateOnly(set)
+	flags.registerUpdateOnly()
 	if err := set.Parse(strings.Fields("--add-capability SYS_TIME --rm-capability NET_ADMIN --rm-config old --rm-secret old")); err != nil {
 		t.Fatal(err)
 	}
@@ -135,10 +135,10 @@ func TestInvalidSpecFlags(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--image web --host db":                   "--host: \"db\" is not NAME:ADDRESS",
 		"--image web --host db:here":              "--host: \"db:here\" is not NAME:ADDRESS",
-		"--image web --isolation none":            "--isolation: no mode \"none\"",
+		"--image web --isolation none":            "--isolation: invalid mode \"none\"",
 		"--image web --health-retries 3000000000": "--health-retries: 3000000000 is too large",
-		"--image web --health-http /":             "only native processes have that",
-		"--process web --dns 192.0.2.1":           "only containers have that",
+		"--image web --health-http /":             "only supported for native processes",
+		"--process web --dns 192.0.2.1":           "only supported for containers",
 		"--process web --platform linux/":         "--platform: \"linux/\" is not OS[/ARCHITECTURE]",
 		"--process web --swap-limit some":         "--swap-limit: \"some\" is not a size",
 	} {

@@ -33,7 +33,7 @@ func (a *app) serviceInspect() *cobra.Command {
 				return err
 			}
 			fmt.Fprintln(a.Out)
-			return a.printTasks(c.Context(), control, activeTasks(r.Tasks, all), false)
+			return a.printTasks(c.Context(), control, activeTasks(r.Tasks, all), listOptions{})
 		},
 	}
 	c.Flags().BoolVarP(&all, "all", "a", false, "Include stopped tasks")
@@ -84,7 +84,7 @@ func summarizePlacement(s *summary, p *api.Placement) {
 		s.line("Spread over", preference.GetSpread().GetSpreadDescriptor())
 	}
 	for _, platform := range p.GetPlatforms() {
-		s.line("Platform", strings.TrimSuffix(platform.Os+"/"+platform.Architecture, "/"))
+		s.line("Platform", platformText(platform))
 	}
 	if p.GetMaxReplicas() != 0 {
 		s.linef("Max per node", "%d", p.MaxReplicas)
@@ -149,6 +149,11 @@ func summarizeWorkload(s *summary, task *api.TaskSpec) {
 	var p skep.ProcessSpec
 	if c := task.GetContainer(); c != nil {
 		s.lines("Env", c.Env)
+		for _, m := range c.Mounts {
+			if m.Type != api.Mount_CLUSTER {
+				s.line("Mount", mountText(m))
+			}
+		}
 		for _, r := range c.Secrets {
 			s.line("Secret", r.SecretName)
 		}
@@ -200,6 +205,15 @@ func publishedPortText(p *api.PortConfig) string {
 	text += fmt.Sprintf(" → %d/%s", p.TargetPort, strings.ToLower(p.Protocol.String()))
 	if p.Name != "" {
 		text = p.Name + ": " + text
+	}
+	return text
+}
+
+// mountText formats a mount: "bind /a at /b, read-only".
+func mountText(m *api.Mount) string {
+	text := strings.TrimSpace(strings.ToLower(m.Type.String())+" "+m.Source) + " at " + m.Target
+	if m.Readonly {
+		text += ", read-only"
 	}
 	return text
 }

@@ -49,7 +49,7 @@ func (f *specFlags) updateConfig(name string, of func(*draft) **api.UpdateConfig
 		}
 		return *of(d)
 	}
-	f.number(name+"-parallelism", 0, "Replace up to `N` tasks at once during "+name+" (0 for all)", func(d *draft, v uint64) error { block(d).Parallelism = v; return nil })
+	f.number(name+"-parallelism", 1, "Replace up to `N` tasks at once during "+name+" (0 for all)", func(d *draft, v uint64) error { block(d).Parallelism = v; return nil })
 	f.duration(name+"-delay", 0, "`TIME` to wait between tasks during "+name, func(d *draft, v *durationpb.Duration) error { block(d).Delay = v; return nil })
 	f.duration(name+"-monitor", model.DefaultUpdateMonitor, "`TIME` to monitor each new task for failure during "+name, func(d *draft, v *durationpb.Duration) error { block(d).Monitor = v; return nil })
 	define(f, f.set.Float32(name+"-max-failure-ratio", 0, "Failure `RATIO` to tolerate during "+name+", 0 to 1"), name+"-max-failure-ratio",
@@ -103,6 +103,10 @@ func (f *specFlags) health() {
 		func(h *skep.HealthCheck) **durationpb.Duration { return &h.Timeout }, func(h *api.HealthConfig) **durationpb.Duration { return &h.Timeout })
 	duration("health-start-period", 0, "Startup `TIME` during which failed checks do not count",
 		func(h *skep.HealthCheck) **durationpb.Duration { return &h.StartPeriod }, func(h *api.HealthConfig) **durationpb.Duration { return &h.StartPeriod })
+	f.duration("health-start-interval", 0, "`TIME` between health checks during the start period", onContainer(func(c *api.ContainerSpec, v *durationpb.Duration) error {
+		config(c).StartInterval = v
+		return nil
+	}))
 	f.number("health-retries", 3, "Report unhealthy after `N` consecutive failures", func(d *draft, v uint64) error {
 		if v > math.MaxInt32 {
 			return fmt.Errorf("%d is too large", v)

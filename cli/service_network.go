@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -8,28 +9,61 @@ import (
 	"skep/api"
 )
 
-// setNetworks attaches the tasks to these networks and no others. They are written down by ID, which stays when
-// another network gets the name.
-func (d *draft) setNetworks(ctx context.Context, values []string) error {
-	d.spec.Task.Networks = nil
-	for _, v := range values {
-		options := strings.Split(v, ",")
-		n, err := d.app.networks(d.control).find(ctx, options[0])
-		if err != nil {
-			return err
-		}
-		how := &api.NetworkAttachmentConfig{Target: n.GetId()}
-		for _, option := range options[1:] {
-			switch k, value, _ := strings.Cut(option, "="); k {
-			case "alias":
-				how.Aliases = append(how.Aliases, value)
-			case "ip":
-				how.Addresses = append(how.Addresses, value)
-			default:
-				return fmt.Errorf("%q has option %q: choose alias=NAME or ip=ADDRESS", v, option)
-			}
-		}
-		d.spec.Task.Networks = append(d.spec.Task.Networks, how)
+func (f *specFlags) networks() {
+	f.list(listFlag{name: "network", usage: "a `NETWORK` attachment (see above)", key: "NETWORK", open: openNetworks})
+}
+
+// openNetworks edits the attachments. They are stored by ID, which survives the reuse of a name.
+func openNetworks(ctx context.Context, d *draft) (listEditor, error) {
+	networks := d.app.networks(d.control)
+	all, err := networks.list(ctx, query{})
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	names := map[string]string{}
+	for _, n := range all {
+		names[n.Id] = networkName(n)
+	}
+	return sliceEditor[*api.NetworkAttachmentConfig]{
+		items:   &d.spec.Task.Networks,
+		key:     func(a *api.NetworkAttachmentConfig) string { return cmp.Or(names[a.Target], a.Target) },
+		matches: func(a *api.NetworkAttachmentConfig, v string) bool { return a.Target == v },
+		parse: single(func(v string) (*api.NetworkAttachmentConfig, error) {
+			a, err := parseAttachment(v)
+			if err != nil {
+				return nil, err
+			}
+			n, err := networks.find(ctx, a.Target)
+			a.Target = n.GetId()
+			return a, err
+		}),
+	}, nil
+}
+
+// parseAttachment parses [name=]NETWORK[,alias=NAME][,ip=ADDRESS][,driver-opt=KEY=VALUE].
+func parseAttachment(v string) (*api.NetworkAttachmentConfig, error) {
+	fields, err := splitFields(v)
+	if err != nil {
+		return nil, err
+	}
+	a := &api.NetworkAttachmentConfig{}
+	for i, field := range fields {
+		switch key, value, ok := strings.Cut(field, "="); {
+		case i == 0 && !ok:
+			a.Target = field
+		case key == "name" && a.Target == "":
+			a.Target = value
+		case key == "alias":
+			a.Aliases = append(a.Aliases, value)
+		case key == "ip" || key == "ip6":
+			a.Addresses = append(a.Addresses, value)
+		case key == "driver-opt":
+			if err := (mapEditor{&a.DriverAttachmentOpts}).add([]string{value}, true); err != nil {
+				return nil, err
+			}
+		default:
+			return nil, fmt.Errorf("invalid option %q: choose alias=, ip= or driver-opt=", field)
+		}
+	}
+	return a, nil
 }

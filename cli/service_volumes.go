@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"skep/api"
@@ -10,33 +12,35 @@ import (
 	"skep/model"
 )
 
-// clusterVolumes are the volumes of the cluster that the tasks use: VOLUME[:TARGET][:ro].
-func (f *specFlags) clusterVolumes() {
-	const usage = "volume `VOLUME[:TARGET][:ro]`, or group:GROUP[:…] for one of a group; a process finds its path in SKEP_VOLUME_TARGET"
-	f.texts("cluster-volume", "", usage, func(d *draft, values []string) error {
-		mounts, err := parseAll(values, parseClusterVolume)
+func openClusterVolumes(_ context.Context, d *draft) (listEditor, error) {
+	switch {
+	case d.process != nil:
+		return sliceEditor[*skep.VolumeMount]{
+			items: &d.process.Volumes, parse: single(parseClusterVolume),
+			key:     func(m *skep.VolumeMount) string { return cmp.Or(m.Target, m.Source) },
+			matches: func(m *skep.VolumeMount, v string) bool { return m.Source == v },
+		}, nil
+	case d.container() == nil:
+		return nil, errNoRuntime
+	}
+	return mountEditor(d.container(), api.Mount_CLUSTER, func(v string) (*api.Mount, error) {
+		m, err := parseClusterVolume(v)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if d.container() != nil && slices.ContainsFunc(mounts, func(m *skep.VolumeMount) bool { return m.Target == "" }) {
-			return fmt.Errorf("a container has a volume at a path: write it as VOLUME:PATH")
+		if m.Target == "" {
+			return nil, errors.New("a container needs a mount path: use VOLUME:PATH")
 		}
-		return onEither(
-			func(p *skep.ProcessSpec, mounts []*skep.VolumeMount) { p.Volumes = mounts },
-			func(c *api.ContainerSpec, mounts []*skep.VolumeMount) {
-				c.Mounts = slices.DeleteFunc(c.Mounts, func(m *api.Mount) bool { return m.Type == api.Mount_CLUSTER })
-				for _, m := range mounts {
-					c.Mounts = append(c.Mounts, &api.Mount{Type: api.Mount_CLUSTER, Source: m.Source, Target: m.Target, Readonly: m.Readonly})
-				}
-			})(d, mounts)
-	})
+		return &api.Mount{Type: api.Mount_CLUSTER, Source: m.Source, Target: m.Target, Readonly: m.Readonly}, nil
+	}), nil
 }
 
+// parseClusterVolume parses [group:]VOLUME[:TARGET][:ro|:rw].
 func parseClusterVolume(v string) (*skep.VolumeMount, error) {
 	name, grouped := strings.CutPrefix(v, "group:")
 	name, readonly := strings.CutSuffix(name, ":ro")
-	name, target, _ := strings.Cut(name, ":")
-	if name == "" {
+	name, target, _ := strings.Cut(strings.TrimSuffix(name, ":rw"), ":")
+	if name == "" || len(splitMount(target)) > 1 {
 		return nil, fmt.Errorf("%q is not VOLUME[:TARGET][:ro]", v)
 	}
 	m := &skep.VolumeMount{Source: name, Target: target, Readonly: readonly}

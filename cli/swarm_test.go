@@ -87,7 +87,7 @@ func newSwarm(t *testing.T, managers, workers int) *swarm {
 		}
 		return status.Error(rpc.CodeOf(model.KindOf(err)), err.Error())
 	}}
-	api.RegisterControlServer(s.conn, &control{controlapi.New(controlapi.Config{Store: s.store, NewID: func() string { return "new" },
+	api.RegisterControlServer(s.conn, &control{controlapi.New(controlapi.Config{Store: s.store, NewID: func() string { return model.NewID(rand.Reader) },
 		Members: s.members, Promotable: func(*api.Node) error { return nil }, NewJoinToken: func([]byte) (string, error) { return "SWMTKN-new", nil }}), s})
 	api.RegisterCAServer(s.conn, unlockKeys{s: s})
 	skep.RegisterInsightServer(s.conn, leading{insight.New(insight.Config{Store: s.store, ClusterID: clusterID, Now: time.Now, Raft: s.raftNow, Changed: func() <-chan struct{} { return nil }}), s})

@@ -57,7 +57,8 @@ func inSlot(name string, tasks []*api.Task) (*api.Task, bool) {
 }
 
 func (a *app) taskList() *cobra.Command {
-	var all, quiet bool
+	var all bool
+	var options listOptions
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List tasks", Args: arguments(0, 0),
 		Example: "  swarmctl task ls\n  swarmctl task ls --all -o json",
@@ -70,11 +71,11 @@ func (a *app) taskList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.printTasks(c.Context(), control, activeTasks(r.Tasks, all), quiet)
+			return a.printTasks(c.Context(), control, activeTasks(r.Tasks, all || filtersByState(options)), options)
 		},
 	}
 	c.Flags().BoolVarP(&all, "all", "a", false, "Include stopped tasks")
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
+	addListFlags(c, &options, taskFilters(nil))
 	return c
 }
 
@@ -87,7 +88,7 @@ func activeTasks(tasks []*api.Task, all bool) []*api.Task {
 }
 
 // printTasks lists tasks by service and slot, the newest of a slot first.
-func (a *app) printTasks(ctx context.Context, control api.ControlClient, tasks []*api.Task, quiet bool) error {
+func (a *app) printTasks(ctx context.Context, control api.ControlClient, tasks []*api.Task, options listOptions) error {
 	slices.SortStableFunc(tasks, func(x, y *api.Task) int {
 		return cmp.Or(
 			strings.Compare(x.GetServiceAnnotations().GetName(), y.GetServiceAnnotations().GetName()),
@@ -96,28 +97,54 @@ func (a *app) printTasks(ctx context.Context, control api.ControlClient, tasks [
 			y.GetMeta().GetCreatedAt().AsTime().Compare(x.GetMeta().GetCreatedAt().AsTime()),
 		)
 	})
-	node := func(id string) string { return id }
-	if !a.noResolve && !quiet && a.format == "table" && len(tasks) > 0 {
-		names, err := nodeNames(ctx, control)
-		if err != nil {
-			return err
+	names, err := nodeNames(ctx, control)
+	if err != nil {
+		return err
+	}
+	node := func(t *api.Task) string {
+		if a.noResolve {
+			return t.NodeId
 		}
-		node = func(id string) string { return cmp.Or(names[id], id) }
+		return cmp.Or(names[t.NodeId], t.NodeId)
 	}
 	now := time.Now()
-	return list(a, quiet, tasks, []column[*api.Task]{
+	desired := func(t *api.Task) string { return title(t.DesiredState) }
+	state := func(t *api.Task) string {
+		return strings.TrimSpace(title(t.GetStatus().GetState()) + " " + age(now, t.GetStatus().GetTimestamp()))
+	}
+	return list(a, options, tasks, listing[*api.Task]{filters: taskFilters(names), labels: taskLabels, columns: []column[*api.Task]{
 		{"ID", func(t *api.Task) string { return t.Id }},
 		{"NAME", shortTaskName},
-		{"NODE", func(t *api.Task) string { return node(t.NodeId) }},
-		{"DESIRED", func(t *api.Task) string { return title(t.DesiredState) }},
-		{"STATE", func(t *api.Task) string {
-			return strings.TrimSpace(title(t.GetStatus().GetState()) + " " + age(now, t.GetStatus().GetTimestamp()))
-		}},
+		{"NODE", node},
+		{"DESIRED", desired},
+		{"STATE", state},
 		{"PORTS", func(t *api.Task) string {
 			return strings.Join(portTexts(t.GetStatus().GetPortStatus().GetPorts()), ",")
 		}},
 		{"ERROR", taskProblem},
+	}, extra: []column[*api.Task]{
+		{"IMAGE", func(t *api.Task) string { return workload(t.GetSpec()) }},
+		{"DESIRED STATE", desired},
+		{"CURRENT STATE", state},
+	}})
+}
+
+// taskLabels returns the labels of a task's service.
+func taskLabels(t *api.Task) map[string]string { return t.GetServiceAnnotations().GetLabels() }
+
+func taskFilters(nodeNames map[string]string) filters[*api.Task] {
+	return commonFilters(taskName, taskLabels, filters[*api.Task]{
+		"desired-state": byValue(func(t *api.Task) string { return t.DesiredState.String() }, "accepted", "ready", "running", "complete", "shutdown", "remove"),
+		"node":          {match: func(t *api.Task, v string) bool { return t.NodeId == v || strings.EqualFold(nodeNames[t.NodeId], v) }},
+		"service": {match: func(t *api.Task, v string) bool {
+			return t.ServiceId == v || strings.EqualFold(t.GetServiceAnnotations().GetName(), v)
+		}},
 	})
+}
+
+// filtersByState reports whether a desired-state filter is set, which implies --all.
+func filtersByState(o listOptions) bool {
+	return slices.ContainsFunc(o.filters, func(f string) bool { return strings.EqualFold(strings.TrimSpace(keyOf(f)), "desired-state") })
 }
 
 // taskProblem returns the task's error or the reason it was stopped.

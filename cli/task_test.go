@@ -25,16 +25,3 @@ func TestSlotNameResolvesToCurrentTask(t *testing.T) {
 		})
 	}
 }
-
-func TestCellIsOneLine(t *testing.T) {
-	t.Parallel()
-	if got, want := oneLine("sh -c\n\techo  one\n"), "sh -c echo one"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	if got, want := truncate("a command of which nobody wants to read more than this"), "a command of which nobody wants to read…"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	if got, want := truncate("hello --name x"), "hello --name x"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}

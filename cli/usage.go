@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -71,7 +72,7 @@ func addUsageHints(c *cobra.Command) {
 // expectedValue describes a flag's valid values, or returns "" to keep the parser's own error.
 func expectedValue(flag *pflag.Flag) string {
 	switch flag.Value.Type() {
-	case "uint64":
+	case "uint32", "uint64":
 		return "a non-negative integer"
 	case "int64", "float32":
 		return "a number"
@@ -91,6 +92,11 @@ func usageError(c *cobra.Command, err error) error {
 	if errors.As(err, &invalid) {
 		if wants := expectedValue(invalid.GetFlag()); wants != "" {
 			err = fmt.Errorf("--%s: %q is not %s", invalid.GetFlag().Name, invalid.GetValue(), wants)
+		}
+	}
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedShortnames() == "" {
+		if nearest := nearestFlag(c.Flags(), unknown.GetSpecifiedName()); nearest != "" {
+			err = fmt.Errorf("%w: did you mean --%s?", err, nearest)
 		}
 	}
 	if c.HasSubCommands() {
@@ -120,3 +126,14 @@ func (p pairsValue) Set(text string) error {
 
 func (pairsValue) String() string { return "" }
 func (pairsValue) Type() string   { return "pairs" }
+
+// changedExcept returns a flag that was set and is not among flags, or "" if there is none.
+func changedExcept(c *cobra.Command, flags ...string) string {
+	other := ""
+	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Changed && !slices.Contains(flags, f.Name) {
+			other = "--" + f.Name
+		}
+	})
+	return other
+}

@@ -21,6 +21,10 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"service", "update", "web", "--replicas", "-1"}, []string{`Error: --replicas: "-1" is not a non-negative integer`, "Usage: swarmctl service update SERVICE"}},
 		{[]string{"service", "update", "web", "--update-delay", "5"}, []string{`Error: --update-delay: "5" is not a duration, such as 30s or 5m`}},
 		{[]string{"node", "update", "a", "--label-add", "=b"}, []string{`Error: --label-add: "=b" is not KEY=VALUE`}},
+		{[]string{"service", "create", "--replcas", "2"}, []string{"unknown flag: --replcas: did you mean --replicas?"}},
+		{[]string{"service", "create", "--limit-mem", "2g"}, []string{"did you mean --limit-memory?"}},
+		{[]string{"service", "update", "--add-env", "A=1"}, []string{"did you mean --env-add?"}},
+		{[]string{"service", "ls", "--sokcet", "s"}, []string{"did you mean --socket?"}},
 		{[]string{"task", "ls", "-o", "yaml"}, []string{`unknown output "yaml": choose table or json`}},
 	} {
 		t.Run(strings.Join(c.args, " "), func(t *testing.T) {

@@ -41,7 +41,12 @@ func (a *app) volumes(control api.ControlClient) finder[*api.Volume] {
 func volumeName(v *api.Volume) string { return v.GetSpec().GetAnnotations().GetName() }
 
 func (a *app) volumeList() *cobra.Command {
-	var quiet bool
+	var options listOptions
+	supported := commonFilters(volumeName, specLabels, filters[*api.Volume]{
+		"name":   byText(volumeName, strings.Contains),
+		"driver": byValue(func(v *api.Volume) string { return v.GetSpec().GetDriver().GetName() }),
+		"group":  byValue(func(v *api.Volume) string { return v.GetSpec().GetGroup() }),
+	})
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List volumes", Args: arguments(0, 0),
 		Example: "  swarmctl volume ls\n  swarmctl volume ls -q",
@@ -55,17 +60,17 @@ func (a *app) volumeList() *cobra.Command {
 				return err
 			}
 			slices.SortStableFunc(r.Volumes, func(x, y *api.Volume) int { return strings.Compare(volumeName(x), volumeName(y)) })
-			return list(a, quiet, r.Volumes, []column[*api.Volume]{
+			return list(a, options, r.Volumes, listing[*api.Volume]{filters: supported, labels: specLabels[*api.Volume], columns: []column[*api.Volume]{
 				{"ID", (*api.Volume).GetId},
 				{"NAME", volumeName},
 				{"GROUP", func(v *api.Volume) string { return v.GetSpec().GetGroup() }},
 				{"DRIVER", func(v *api.Volume) string { return v.GetSpec().GetDriver().GetName() }},
 				{"AVAILABILITY", func(v *api.Volume) string { return title(v.GetSpec().GetAvailability()) }},
 				{"STATUS", volumeStatus},
-			})
+			}})
 		},
 	}
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display IDs")
+	addListFlags(c, &options, supported)
 	return c
 }
 
@@ -154,24 +159,35 @@ func editVolume(ctx context.Context, control api.ControlClient, v *api.Volume, e
 func (a *app) volumeUpdate() *cobra.Command {
 	var add *map[string]string
 	var remove []string
+	var availability string
 	c := &cobra.Command{
-		Use: "update VOLUME", Short: "Update a volume's labels", Args: arguments(1, 1),
+		Use: "update VOLUME", Short: "Update a volume", Args: arguments(1, 1),
 		Example: "  swarmctl volume update data --label-add tier=gold --label-rm old",
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
 			if err != nil {
 				return err
 			}
-			if len(*add) == 0 && len(remove) == 0 {
-				return fmt.Errorf("nothing to change: specify --label-add or --label-rm")
+			if changedExcept(c) == "" {
+				return fmt.Errorf("nothing to change: specify --label-add, --label-rm or --availability")
 			}
 			v, err := a.volumes(control).find(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			return editVolume(c.Context(), control, v, func(s *api.VolumeSpec) { editLabels(&s.Annotations.Labels, *add, remove) })
+			want, err := parseEnum[api.VolumeSpec_VolumeAvailability](availability, api.VolumeSpec_VolumeAvailability_value)
+			if err != nil && c.Flags().Changed("availability") {
+				return fmt.Errorf("--availability: %w", err)
+			}
+			return editVolume(c.Context(), control, v, func(s *api.VolumeSpec) {
+				if availability != "" {
+					s.Availability = want
+				}
+				editLabels(&s.Annotations.Labels, *add, remove)
+			})
 		},
 	}
+	c.Flags().StringVar(&availability, "availability", "", "`AVAILABILITY` of the volume: active, pause or drain")
 	add = pairs(c.Flags(), "label-add", "", "Add or update a label `KEY=VALUE`")
 	c.Flags().StringSliceVar(&remove, "label-rm", nil, "Remove a label by `KEY`")
 	return c
@@ -200,7 +216,8 @@ func (a *app) volumeRemove() *cobra.Command {
 	var force bool
 	c := &cobra.Command{
 		Use: "rm VOLUME…", Aliases: []string{"remove"}, Short: "Remove one or more volumes", Args: arguments(1, -1),
-		Long: `Remove one or more unused volumes and delete their data.
+		Long: `Remove one or more unused volumes and delete their data. If a volume's last tasks
+are stopping, the manager waits up to 30 seconds for them to release it.
 
 With --force, the volume is removed from the swarm immediately, even if it is in
 use, without calling its driver. The data stays in the storage backend; depending

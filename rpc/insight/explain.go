@@ -49,7 +49,7 @@ func ExplainTask(now time.Time, s *store.Snapshot, t *api.Task) *skep.TaskExplan
 
 // explainTask calls reporter only for pending tasks, because building one scans the whole cluster.
 func explainTask(now time.Time, s *store.Snapshot, t *api.Task, reporter func() *scheduler.Reporter) *skep.TaskExplanation {
-	e := &skep.TaskExplanation{TaskId: t.GetId(), Name: model.TaskName(t), Since: timestamppb.New(model.CameToItsState(t))}
+	e := &skep.TaskExplanation{TaskId: t.GetId(), Name: model.TaskName(t), Since: timestamppb.New(model.StateChangedAt(t))}
 	for _, o := range slices.Backward(orchestrator.Before(s, t)) {
 		if model.Terminal(o.GetStatus().GetState()) && len(e.Attempts) < maxAttempts {
 			e.Attempts = append(e.Attempts, attempt(o))
@@ -177,7 +177,7 @@ func outcome(a *skep.Attempt) string {
 
 func attempt(t *api.Task) *skep.Attempt {
 	return &skep.Attempt{
-		TaskId: t.GetId(), NodeId: t.GetNodeId(), EndedAt: timestamppb.New(model.CameToItsState(t)),
+		TaskId: t.GetId(), NodeId: t.GetNodeId(), EndedAt: timestamppb.New(model.StateChangedAt(t)),
 		State: strings.ToLower(t.GetStatus().GetState().String()), Error: cmp.Or(t.GetStatus().GetErr(), model.WhyStopped(t)),
 	}
 }

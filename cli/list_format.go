@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/cli/templates"
+)
+
+// templateRow is the data of a --format template, keyed by field name. Labels are stored under
+// labelPrefix, which no field name can have.
+type templateRow map[string]string
+
+const labelPrefix = "label:"
+
+// Label implements {{.Label "key"}}.
+func (r templateRow) Label(key string) string { return r[labelPrefix+key] }
+
+// MarshalJSON implements {{json .}}.
+func (r templateRow) MarshalJSON() ([]byte, error) {
+	fields := maps.Clone(map[string]string(r))
+	maps.DeleteFunc(fields, func(name, _ string) bool { return strings.HasPrefix(name, labelPrefix) })
+	return json.Marshal(fields)
+}
+
+// templateHeader is the data for the header line of a table template.
+type templateHeader map[string]string
+
+// Label returns the title of a label's column.
+func (templateHeader) Label(key string) string { return strings.ToUpper(key) }
+
+// fieldName converts a column title to its template field: "MANAGER STATUS" is ManagerStatus.
+func fieldName(title string) string {
+	if title == "ID" {
+		return title
+	}
+	var name strings.Builder
+	for word := range strings.FieldsSeq(title) {
+		name.WriteString(word[:1] + strings.ToLower(word[1:]))
+	}
+	return name.String()
+}
+
+// printTemplate prints one line per item, following the conventions of docker's --format.
+func (l listing[T]) printTemplate(w io.Writer, format string, items []T) error {
+	if format == "json" {
+		format = "{{json .}}"
+	}
+	format, isTable := strings.CutPrefix(format, "table")
+	format = strings.NewReplacer(`\t`, "\t", `\n`, "\n").Replace(strings.Trim(format, " ")) + "\n"
+	t, err := templates.New("format").Option("missingkey=error").Parse(format)
+	if err != nil {
+		return fmt.Errorf("--format: %w", err)
+	}
+	header := templateHeader{"Labels": "LABELS"}
+	for _, c := range slices.Concat(l.columns, l.extra) {
+		header[fieldName(c.title)] = c.title
+	}
+	invalid := func(err error) error {
+		return fmt.Errorf("--format: %w\nThe fields are .%s", err, strings.Join(sortedKeys(header), ", ."))
+	}
+	var body bytes.Buffer
+	for _, item := range items {
+		if err := t.Execute(&body, l.row(item)); err != nil {
+			return invalid(err)
+		}
+	}
+	if !isTable {
+		_, err := body.WriteTo(w)
+		return err
+	}
+	aligned := table(&trimmer{w: w})
+	if err := t.Funcs(templates.HeaderFunctions).Execute(aligned, header); err != nil {
+		return invalid(err)
+	}
+	if _, err := body.WriteTo(aligned); err != nil {
+		return err
+	}
+	return aligned.Flush()
+}
+
+func (l listing[T]) row(item T) templateRow {
+	row := templateRow{}
+	for _, c := range slices.Concat(l.columns, l.extra) {
+		row[fieldName(c.title)] = escape(c.value(item))
+	}
+	labels := l.labels(item)
+	var all []string
+	for _, key := range sortedKeys(labels) {
+		row[labelPrefix+key] = escape(labels[key])
+		all = append(all, escape(key+"="+labels[key]))
+	}
+	row["Labels"] = strings.Join(all, ",")
+	return row
+}

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"skep/api"
+	"skep/model"
+)
+
+func (a *app) serviceCreate() *cobra.Command {
+	var name string
+	var waiting waitFlags
+	c := &cobra.Command{
+		Use:   "create [NAME] (--image IMAGE | --process CMD) [flags] [-- ARGS…]",
+		Short: "Create a new service",
+		Long: `Create a new service and wait until it is running.
+
+These service labels change how it runs:
+
+  ` + model.BackoffLabel + `=5m   Double the restart delay after each failure, up to this limit
+  ` + model.UpdateDeadlineLabel + `=2m   Count an updated task as failed if it is not running by then
+  ` + model.StrategyLabel + `=binpack     Fill one node before using the next
+
+` + specSyntaxHelp,
+		Example: `  swarmctl service create web --image nginx:1.27 --replicas 3
+  swarmctl service create hello --process ./hello -p 0:8080 --replicas 3 -- --greeting hi
+  swarmctl service create worker --process ./worker --secret db-password --restart-condition on-failure --detach`,
+	}
+	c.Flags().StringVar(&name, "name", "", "`NAME`, if not given as an argument")
+	flags := newSpecFlags(c.Flags())
+	waiting.register(c.Flags())
+	c.RunE = func(c *cobra.Command, args []string) error {
+		before, after := splitAtDash(c, args)
+		name, rest, err := nameArg(name, before)
+		if err != nil {
+			return err
+		}
+		if len(rest) > 0 {
+			return usageError(c, fmt.Errorf("unexpected argument %q: use --image for the image, and put the task's arguments after --", rest[0]))
+		}
+		control, err := a.control()
+		if err != nil {
+			return err
+		}
+		d := newDraft(&api.ServiceSpec{
+			Annotations: &api.Annotations{Name: name},
+			Task:        &api.TaskSpec{},
+			Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 1}},
+		}, a, control)
+		if err := flags.apply(c.Context(), d, after); err != nil {
+			return err
+		}
+		if d.spec.Task.Runtime == nil {
+			return fmt.Errorf("nothing to run: specify --image IMAGE for a container or --process CMD for a native process")
+		}
+		r, err := control.CreateService(c.Context(), &api.CreateServiceRequest{Spec: d.spec})
+		if err != nil {
+			return err
+		}
+		d.printWarnings()
+		fmt.Fprintln(a.Out, r.Service.Id)
+		return a.wait(c.Context(), control, r.Service, waiting)
+	}
+	return c
+}
+
+// splitAtDash splits the positional arguments at "--".
+func splitAtDash(c *cobra.Command, args []string) (before, after []string) {
+	if n := c.ArgsLenAtDash(); n >= 0 {
+		return args[:n], args[n:]
+	}
+	return args, nil
+}

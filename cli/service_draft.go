@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+)
+
+// draft is a service spec being edited.
+type draft struct {
+	app      *app
+	control  api.ControlClient
+	spec     *api.ServiceSpec
+	process  *skep.ProcessSpec // the unpacked payload, or nil if the task is not a process
+	warnings []string          // printed once the manager has accepted the spec
+}
+
+func newDraft(spec *api.ServiceSpec, a *app, control api.ControlClient) *draft {
+	d := &draft{app: a, control: control, spec: spec}
+	if spec.Task == nil {
+		spec.Task = &api.TaskSpec{}
+	}
+	if spec.Annotations == nil {
+		spec.Annotations = &api.Annotations{}
+	}
+	var p skep.ProcessSpec
+	if g := spec.Task.GetGeneric(); g.GetKind() == model.ProcessKind && g.GetPayload().UnmarshalTo(&p) == nil {
+		d.process = &p
+	}
+	return d
+}
+
+func (d *draft) clone() *draft {
+	return &draft{app: d.app, control: d.control, spec: proto.CloneOf(d.spec), process: proto.CloneOf(d.process)}
+}
+
+func (d *draft) warnf(format string, args ...any) {
+	d.warnings = append(d.warnings, fmt.Sprintf(format, args...))
+}
+
+// printWarnings prints the warnings about the flags and the resulting spec.
+func (d *draft) printWarnings() {
+	d.app.warn(d.warnings...)
+	d.app.warn(model.ServiceWarnings(d.spec)...)
+}
+
+// pack stores the process in the spec, with references that make the manager deliver its
+// secrets and configs.
+func (d *draft) pack() error {
+	if d.process == nil {
+		return nil
+	}
+	payload, err := anypb.New(d.process)
+	if err != nil {
+		return err
+	}
+	d.spec.Task.Runtime = &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: model.ProcessKind, Payload: payload}}
+	d.spec.Task.ResourceReferences = nil
+	for kind, files := range map[api.ResourceType][]*skep.FileReference{api.ResourceType_SECRET: d.process.Secrets, api.ResourceType_CONFIG: d.process.Configs} {
+		for _, file := range files {
+			d.spec.Task.ResourceReferences = append(d.spec.Task.ResourceReferences, &api.ResourceReference{ResourceId: file.Id, ResourceType: kind})
+		}
+	}
+	slices.SortFunc(d.spec.Task.ResourceReferences, func(x, y *api.ResourceReference) int { return strings.Compare(x.ResourceId, y.ResourceId) })
+	return nil
+}
+
+func (d *draft) container() *api.ContainerSpec        { return d.spec.Task.GetContainer() }
+func (d *draft) endpoint() *api.EndpointSpec          { return orNew(&d.spec.Endpoint) }
+func (d *draft) logDriver() *api.Driver               { return orNew(&d.spec.Task.LogDriver) }
+func (d *draft) placement() *api.Placement            { return orNew(&d.spec.Task.Placement) }
+func (d *draft) resources() *api.ResourceRequirements { return orNew(&d.spec.Task.Resources) }
+func (d *draft) limits() *api.Resources               { return orNew(&d.resources().Limits) }
+func (d *draft) reservations() *api.Resources         { return orNew(&d.resources().Reservations) }
+
+var (
+	errContainerOnly = errors.New("only supported for containers (--image)")
+	errProcessOnly   = errors.New("only supported for native processes (--process)")
+	errNoRuntime     = errors.New("requires --image or --process")
+)
+
+// onContainer adapts a change that applies to containers only.
+func onContainer[T any](change func(*api.ContainerSpec, T) error) func(*draft, T) error {
+	return func(d *draft, v T) error {
+		if d.container() == nil {
+			return errContainerOnly
+		}
+		return change(d.container(), v)
+	}
+}
+
+// onProcess adapts a change that applies to native processes only.
+func onProcess[T any](change func(*skep.ProcessSpec, T) error) func(*draft, T) error {
+	return func(d *draft, v T) error {
+		if d.process == nil {
+			return errProcessOnly
+		}
+		return change(d.process, v)
+	}
+}
+
+// onEither applies the change that matches the task's runtime.
+func onEither[T any](process func(*skep.ProcessSpec, T), container func(*api.ContainerSpec, T)) func(*draft, T) error {
+	return func(d *draft, v T) error {
+		switch {
+		case d.process != nil:
+			process(d.process, v)
+		case d.container() != nil:
+			container(d.container(), v)
+		default:
+			return errNoRuntime
+		}
+		return nil
+	}
+}
+
+func (d *draft) setArgs(args []string) error {
+	return onEither(func(p *skep.ProcessSpec, v []string) { p.Args = v }, func(c *api.ContainerSpec, v []string) { c.Args = v })(d, args)
+}

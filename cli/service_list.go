@@ -1,0 +1,180 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"skep/api"
+	"skep/api/skep"
+)
+
+func (a *app) serviceList() *cobra.Command {
+	var options listOptions
+	supported := serviceFilters()
+	c := &cobra.Command{
+		Use: "ls", Aliases: []string{"list"}, Short: "List services", Args: arguments(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			control, err := a.control()
+			if err != nil {
+				return err
+			}
+			r, err := control.ListServices(c.Context(), &api.ListServicesRequest{})
+			if err != nil {
+				return err
+			}
+			slices.SortStableFunc(r.Services, func(x, y *api.Service) int { return strings.Compare(serviceName(x), serviceName(y)) })
+			var counts map[string]*api.ListServiceStatusesResponse_ServiceStatus
+			var problems map[string]string
+			if !options.quiet && a.format == "table" && len(r.Services) > 0 {
+				if counts, err = serviceCounts(c.Context(), control, r.Services); err != nil {
+					return err
+				}
+				if problems, err = serviceProblems(c.Context(), control, r.Services, counts); err != nil {
+					return err
+				}
+			}
+			return list(a, options, r.Services, listing[*api.Service]{filters: supported, labels: specLabels[*api.Service], columns: []column[*api.Service]{
+				{"ID", (*api.Service).GetId},
+				{"NAME", serviceName},
+				{"MODE", serviceMode},
+				{"REPLICAS", func(s *api.Service) string {
+					return fmt.Sprintf("%d/%d", counts[s.Id].GetRunningTasks(), counts[s.Id].GetDesiredTasks())
+				}},
+				{"RUNS", func(s *api.Service) string { return truncate(workload(s.GetSpec().GetTask())) }},
+				{"ERROR", func(s *api.Service) string { return problems[s.Id] }},
+			}, extra: []column[*api.Service]{
+				{"IMAGE", func(s *api.Service) string { return workload(s.GetSpec().GetTask()) }},
+				{"PORTS", func(s *api.Service) string { return strings.Join(portTexts(s.GetEndpoint().GetPorts()), ",") }},
+			}})
+		},
+	}
+	addListFlags(c, &options, supported)
+	return c
+}
+
+func serviceCounts(ctx context.Context, control api.ControlClient, services []*api.Service) (map[string]*api.ListServiceStatusesResponse_ServiceStatus, error) {
+	ids := make([]string, len(services))
+	for i, s := range services {
+		ids[i] = s.Id
+	}
+	r, err := control.ListServiceStatuses(ctx, &api.ListServiceStatusesRequest{Services: ids})
+	if err != nil {
+		return nil, err
+	}
+	counts := make(map[string]*api.ListServiceStatusesResponse_ServiceStatus, len(ids))
+	for _, s := range r.Statuses {
+		counts[s.ServiceId] = s
+	}
+	return counts, nil
+}
+
+// serviceProblems is the newest error of each service that has fewer tasks
+// running than it should.
+func serviceProblems(ctx context.Context, control api.ControlClient, services []*api.Service, counts map[string]*api.ListServiceStatusesResponse_ServiceStatus) (map[string]string, error) {
+	var short []string
+	for _, s := range services {
+		if counts[s.Id].GetRunningTasks() < counts[s.Id].GetDesiredTasks() {
+			short = append(short, s.Id)
+		}
+	}
+	if len(short) == 0 {
+		return nil, nil
+	}
+	r, err := control.ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{ServiceIds: short}})
+	if err != nil {
+		return nil, err
+	}
+	newest := map[string]*api.Task{}
+	for _, t := range r.Tasks {
+		seen, ok := newest[t.ServiceId]
+		if taskProblem(t) != "" && (!ok || t.GetStatus().GetTimestamp().AsTime().After(seen.GetStatus().GetTimestamp().AsTime())) {
+			newest[t.ServiceId] = t
+		}
+	}
+	problems := map[string]string{}
+	for id, t := range newest {
+		problems[id] = taskProblem(t)
+	}
+	return problems, nil
+}
+
+func serviceMode(s *api.Service) string {
+	switch s.GetSpec().GetMode().(type) {
+	case *api.ServiceSpec_Replicated:
+		return "replicated"
+	case *api.ServiceSpec_Global:
+		return "global"
+	case *api.ServiceSpec_ReplicatedJob:
+		return "replicated job"
+	case *api.ServiceSpec_GlobalJob:
+		return "global job"
+	}
+	return ""
+}
+
+// workload returns a task's image, or its command line if it is a process.
+func workload(spec *api.TaskSpec) string {
+	if c := spec.GetContainer(); c != nil {
+		return c.Image
+	}
+	if g := spec.GetGeneric(); g != nil {
+		var p skep.ProcessSpec
+		if g.GetPayload().UnmarshalTo(&p) == nil {
+			return strings.Join(append([]string{p.Command}, p.Args...), " ")
+		}
+		return g.Kind
+	}
+	return ""
+}
+
+// truncate shortens text to fit a table column.
+func truncate(text string) string {
+	const maximum = 40
+	if r := []rune(escape(text)); len(r) > maximum {
+		return string(r[:maximum-1]) + "…"
+	}
+	return text
+}
+
+func (a *app) servicePs() *cobra.Command { return a.psCommand(a.services, activeTasks) }
+
+// psCommand builds the ps command for services or jobs. which selects the tasks to show.
+func (a *app) psCommand(find func(api.ControlClient) finder[*api.Service], which func(tasks []*api.Task, all bool) []*api.Task) *cobra.Command {
+	var all bool
+	var options listOptions
+	c := &cobra.Command{
+		Use: "ps SERVICE…", Short: "List the tasks of one or more services", Args: arguments(1, -1),
+		RunE: func(c *cobra.Command, args []string) error {
+			control, err := a.control()
+			if err != nil {
+				return err
+			}
+			var ids []string
+			if err := each(c.Context(), a, find(control), args, func(s *api.Service) error {
+				ids = append(ids, s.Id)
+				return nil
+			}); err != nil {
+				return err
+			}
+			r, err := control.ListTasks(c.Context(), &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{ServiceIds: ids}})
+			if err != nil {
+				return err
+			}
+			return a.printTasks(c.Context(), control, which(r.Tasks, all || filtersByState(options)), options)
+		},
+	}
+	c.Flags().BoolVarP(&all, "all", "a", false, "Include stopped tasks")
+	addListFlags(c, &options, taskFilters(nil))
+	return c
+}
+
+func serviceFilters() filters[*api.Service] {
+	mode := func(s *api.Service) string { return strings.ReplaceAll(serviceMode(s), " ", "-") }
+	return commonFilters(serviceName, specLabels, filters[*api.Service]{
+		"mode": byValue(mode, "replicated", "global", "replicated-job", "global-job"),
+	})
+}

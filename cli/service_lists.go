@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"skep/api"
+)
+
+// listFlag is a repeatable flag for one list of a service spec. --NAME replaces the list.
+// Service update also has --NAME-add and --NAME-rm, which edit it.
+type listFlag struct {
+	name, short string
+	usage       string // a noun phrase for one entry
+	open        listOpener
+	// key is the placeholder of --NAME-rm. If it is empty, the flag has no -add and -rm forms,
+	// and instead names the flag to use for editing the list.
+	key, instead string
+	// merge makes --NAME add to the list instead of replacing it.
+	merge bool
+
+	values, added, removed []string
+}
+
+// listOpener returns an editor for a list of the draft.
+type listOpener func(context.Context, *draft) (listEditor, error)
+
+// onSpec opens a list that every service has.
+func onSpec(open func(*draft) listEditor) listOpener {
+	return func(_ context.Context, d *draft) (listEditor, error) { return open(d), nil }
+}
+
+// inContainer opens a list that only containers have.
+func inContainer(open func(*api.ContainerSpec) listEditor) listOpener {
+	return func(_ context.Context, d *draft) (listEditor, error) {
+		if d.container() == nil {
+			return nil, errContainerOnly
+		}
+		return open(d.container()), nil
+	}
+}
+
+func (f *specFlags) list(l listFlag) {
+	f.set.StringArrayVarP(&l.values, l.name, l.short, nil, "Set "+l.usage)
+	f.lists = append(f.lists, &l)
+}
+
+func (l *listFlag) registerUpdate(set *pflag.FlagSet) {
+	if !l.merge {
+		set.Lookup(l.name).Usage += "; replaces the list"
+	}
+	if l.key != "" {
+		set.StringArrayVar(&l.added, l.name+"-add", nil, "Add or update "+l.usage)
+		set.StringArrayVar(&l.removed, l.name+"-rm", nil, "Remove an entry of --"+l.name+" by `"+l.key+"`")
+	}
+}
+
+// applyLists applies the list flags in phases, because several flags can share a list. Removals
+// precede additions, so that one command can swap an entry.
+func (f *specFlags) applyLists(ctx context.Context, d *draft) error {
+	before := d.clone()
+	for _, phase := range []struct {
+		suffix string
+		run    func(*listFlag) error
+	}{
+		{"", func(l *listFlag) error { return l.reset(ctx, d) }},
+		{"", func(l *listFlag) error { return l.add(ctx, d, l.values, false) }},
+		{"-rm", func(l *listFlag) error { return l.remove(ctx, d) }},
+		{"-add", func(l *listFlag) error { return l.add(ctx, d, l.added, true) }},
+		{"", func(l *listFlag) error { return l.warnDropped(ctx, before, d) }},
+	} {
+		for _, l := range f.lists {
+			if name := l.name + phase.suffix; f.set.Changed(name) {
+				if err := phase.run(l); err != nil {
+					return fmt.Errorf("--%s: %w", name, err)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (l *listFlag) reset(ctx context.Context, d *draft) error {
+	e, err := l.open(ctx, d)
+	if err != nil || l.merge {
+		return err
+	}
+	return e.reset(l.values)
+}
+
+func (l *listFlag) add(ctx context.Context, d *draft, values []string, overwrite bool) error {
+	e, err := l.open(ctx, d)
+	if err != nil {
+		return err
+	}
+	return e.add(values, overwrite)
+}
+
+// remove edits a copy: opening a list allocates its parent message, which would restart the
+// tasks even if nothing was removed.
+func (l *listFlag) remove(ctx context.Context, d *draft) error {
+	edited := d.clone()
+	e, err := l.open(ctx, edited)
+	if err != nil {
+		return err
+	}
+	for _, v := range l.removed {
+		if e.remove(v) {
+			d.spec, d.process = edited.spec, edited.process
+		} else {
+			d.warnf("--%s-rm %s matches nothing", l.name, v)
+		}
+	}
+	return nil
+}
+
+func (l *listFlag) warnDropped(ctx context.Context, before, after *draft) error {
+	if l.merge {
+		return nil
+	}
+	was, err := l.open(ctx, before)
+	if err != nil {
+		return err
+	}
+	is, err := l.open(ctx, after)
+	if err != nil {
+		return err
+	}
+	after.warnings = append(after.warnings, droppedWarning(l.name, cmp.Or(l.instead, l.name+"-add"), was.keys(), is.keys())...)
+	return nil
+}
+
+// droppedWarning returns a warning if a flag that replaces a list dropped entries from it.
+// instead names the flag that would have kept them, if there is one.
+func droppedWarning(flag, instead string, before, after []string) []string {
+	dropped := slices.DeleteFunc(before, func(key string) bool { return slices.Contains(after, key) })
+	if len(dropped) == 0 {
+		return nil
+	}
+	warning := fmt.Sprintf("--%s replaces the whole list and dropped %s", flag, strings.Join(dropped, ", "))
+	if instead != "" {
+		warning += "; use --" + instead + " to keep existing entries"
+	}
+	return []string{warning}
+}
