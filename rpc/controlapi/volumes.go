@@ -83,6 +83,9 @@ func (s *Server) UpdateVolume(ctx context.Context, r *api.UpdateVolumeRequest) (
 // deletes the object immediately, even if in use, and leaves the driver's storage
 // behind.
 func (s *Server) RemoveVolume(ctx context.Context, r *api.RemoveVolumeRequest) (*api.RemoveVolumeResponse, error) {
+	if !r.GetForce() {
+		s.awaitRelease(ctx, r.GetVolumeId())
+	}
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		v, err := find[*api.Volume](tx.Snapshot, r.GetVolumeId())
 		switch {
