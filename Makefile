@@ -119,8 +119,10 @@ lint: ## Run golangci-lint on every module (its first build takes a minute or tw
 check: build vet lint test ## What must pass before a commit: build, vet, lint, test.
 
 .PHONY: generate
-generate: ## Write api/**/*.pb.go from the .proto files beside them.
+generate: ## Regenerate api/**/*.pb.go and the CLI reference in docs/reference/.
 	$(GO) run -C tools/protogen . ../..
+	$(GO) build -o $(BIN)/ ./cmd/swarmctl ./cmd/swarmd
+	for p in swarmctl swarmd; do tools/cli-reference $(BIN)/$$p >docs/reference/$$p.md; done
 
 .PHONY: vuln
 vuln: ## Look for known vulnerabilities (needs the network; no part of check).
