@@ -1,40 +1,29 @@
-// Package loop is the one framework in which the control loops run.
+// Package loop is the framework for the leader's control loops.
 //
-// A Loop says which keys a change makes dirty, which keys exist, and what to
-// write for them. A Runner holds several loops and carries them over the store's
-// proposed head, step by step:
+// A [Loop] defines which keys exist, which keys a change makes dirty, and what to write for dirty keys.
+// A [Runner] runs several loops in order over the store's proposed state:
 //
 //	orchestrator → allocator → scheduler → reaper
 //
-// # Promises
+// # Guarantees
 //
-//   - Level, not edge. When leadership begins, or the proposed head is dropped,
-//     every key is dirty and every view is built anew; afterwards only the keys
-//     that a change touched. The cost follows the change, not the cluster.
-//   - A step is one transaction. What one loop writes the next one sees in the
-//     same step, in the snapshot and in its views, so that a task can be created,
-//     allocated and placed by three loops in one write. As a step runs under the
-//     store's lock, its writes cannot conflict with anybody's.
-//   - A step is bounded: in writes, in bytes and in keys for each loop. What is
-//     left over stays dirty and goes in the next step. Keys are planned in the
-//     order in which they became dirty.
-//   - Steps do not wait for each other to become durable, up to a bound of
-//     transactions in flight. An idle runner plans at once; there is no timer that
-//     gathers.
-//   - Time is data: a plan asks to be woken at a time that it computed from the
-//     stored state, so that a new leader comes to the same time. Planning a key
-//     forgets the time it had asked for before.
-//   - A plan is a function of its arguments and the loop's views. It changes the
-//     world through its Plan only, and must not keep what it is given. Time, IDs
-//     and randomness come in through Env.
-//   - An effect (sign this, remove that member) is carried out outside every lock
-//     after the step that asked for it is committed, one at a time for each key,
-//     again and again with a growing pause until it returns nil.
+//   - Loops are level-triggered. When leadership starts or proposals are dropped, all views are rebuilt
+//     and all keys are dirty. After that, only changed keys are planned.
+//   - A step is one transaction under the store lock, so it cannot conflict. Each loop sees the writes of
+//     the loops before it, and a task can be created, allocated and scheduled in one log entry.
+//   - A step limits each loop's keys, writes and bytes. Remaining keys stay dirty, in FIFO order.
+//   - Steps are pipelined up to Config.InFlight. An idle runner plans immediately.
+//   - An [Effect] runs outside all locks after its step commits. Effects on one target run serially and
+//     are retried with backoff until they succeed.
+//
+// # Rules for plan functions
+//
+// A plan function depends only on its arguments and the loop's views, acts only through [Plan], and must
+// not retain its arguments. Time, IDs and randomness come from [Env]. Wake-up times must be derived from
+// stored state, so that a new leader computes the same ones. Planning a key cancels its wake-up.
 //
 // # Concurrency
 //
-// A Runner is stepped from one goroutine. Run is a thin shell around Step that
-// owns the goroutines of effects and returns when all of them have ended.
-// Everything that a Loop is made of (Keys, All, Views, Plan) is called by one goroutine
-// at a time, and under the store's lock, but for the first look at the state.
+// One goroutine steps a Runner. The callbacks and views of a Loop are never called concurrently. They
+// run under the store lock, except during the initial build.
 package loop

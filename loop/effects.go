@@ -14,7 +14,7 @@ const (
 	lastRetry  = 30 * time.Second
 )
 
-// effects carries effects out, one at a time for each thing that they work on.
+// effects runs effects, serially per target.
 type effects struct {
 	store *store.Store
 	log   *slog.Logger
@@ -24,69 +24,68 @@ type effects struct {
 	work map[string]*work
 }
 
-// work is what is done on one thing: an effect, and the one that is to follow, if there is one.
+// work is the running effect of a target and its queued successor, if any.
 type work struct {
-	now  asked
-	next *asked
-	// other has something when something else than what is done now was asked for.
-	other chan struct{}
+	current pendingEffect
+	next    *pendingEffect
+	// superseded is signalled when a different action is queued. It cuts the retry delay short.
+	superseded chan struct{}
 }
 
 func newEffects(s *store.Store, log *slog.Logger) *effects {
 	return &effects{store: s, log: log, work: map[string]*work{}}
 }
 
-// ask has a carried out until ctx ends, now or after the one that is at work on the same. Of
-// several that wait for their turn the last counts.
-func (e *effects) ask(ctx context.Context, a asked) {
-	on, what := a.effect.Key()
+// submit runs a now, or queues it if its target is busy. It replaces any effect already queued.
+func (e *effects) submit(ctx context.Context, a pendingEffect) {
+	target, action := a.effect.Key()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	w, atWork := e.work[on]
-	if !atWork {
-		w = &work{now: a, other: make(chan struct{}, 1)}
-		e.work[on] = w
-		e.wg.Go(func() { e.carryOut(ctx, on, w) })
+	w, busy := e.work[target]
+	if !busy {
+		w = &work{current: a, superseded: make(chan struct{}, 1)}
+		e.work[target] = w
+		e.wg.Go(func() { e.run(ctx, target, w) })
 		return
 	}
 	w.next = &a
-	if _, now := w.now.effect.Key(); what != now {
+	if _, current := w.current.effect.Key(); action != current {
 		select {
-		case w.other <- struct{}{}:
+		case w.superseded <- struct{}{}:
 		default:
 		}
 	}
 }
 
-func (e *effects) carryOut(ctx context.Context, on string, w *work) {
+func (e *effects) run(ctx context.Context, target string, w *work) {
 	retry := firstRetry
 	for {
-		err := e.do(ctx, w.now) // nobody else writes to it
+		err := e.do(ctx, w.current) // only this goroutine writes w.current
 		if err == nil {
 			retry = firstRetry
 		} else if ctx.Err() == nil {
-			e.log.Warn("effect failed and will be tried again", "effect", on, "after", retry, "error", err)
+			e.log.Warn("effect failed; retrying", "effect", target, "after", retry, "error", err)
 			select {
 			case <-time.After(retry):
-			case <-w.other:
+			case <-w.superseded:
 			case <-ctx.Done():
 			}
 			retry = min(2*retry, lastRetry)
 		}
 		e.mu.Lock()
 		if ctx.Err() != nil || err == nil && w.next == nil {
-			delete(e.work, on)
+			delete(e.work, target)
 			e.mu.Unlock()
 			return
 		}
 		if w.next != nil {
-			_, was := w.now.effect.Key()
-			if _, is := w.next.effect.Key(); is != was {
+			_, prev := w.current.effect.Key()
+			if _, next := w.next.effect.Key(); next != prev {
 				retry = firstRetry
 			}
-			w.now, w.next = *w.next, nil
+			w.current, w.next = *w.next, nil
 			select {
-			case <-w.other:
+			case <-w.superseded:
 			default:
 			}
 		}
@@ -94,12 +93,12 @@ func (e *effects) carryOut(ctx context.Context, on string, w *work) {
 	}
 }
 
-func (e *effects) do(ctx context.Context, a asked) error {
+func (e *effects) do(ctx context.Context, a pendingEffect) error {
 	if a.after == nil || a.after.Wait(ctx) == nil {
 		return a.effect.Do(ctx, e.store)
 	}
-	return nil // what asked for it never happened; the loops begin anew
+	return nil // the step was not committed, and the loops will be reset
 }
 
-// wait returns when all that was begun has ended, which the end of their context makes happen.
+// wait blocks until all effects have returned. Cancel their context first.
 func (e *effects) wait() { e.wg.Wait() }

@@ -6,11 +6,10 @@ import (
 	"skep/store"
 )
 
-// afterFailure is how long keys wait that were to be planned again by a call of
-// which a write was left out.
-const afterFailure = 5 * time.Second
+// requeueDelay postpones the keys passed to Plan.Again by a call that had a write skipped.
+const requeueDelay = 5 * time.Second
 
-// machine is the running state of one loop, whatever its keys.
+// machine is the runtime state of a loop, independent of its key type.
 type machine interface {
 	name() string
 	views() []store.View
@@ -19,11 +18,10 @@ type machine interface {
 	wake(now time.Time)
 	dirty() int
 	next() (time.Time, bool)
-	plan(env *Env, st *step, most int) (planned int)
+	plan(env *Env, st *step, limit int) (planned int)
 }
 
-// keyed is a machine with keys of type K: which are dirty, in order, and which
-// are to be woken.
+// keyed implements machine with a FIFO of dirty keys and a heap of wake-ups.
 type keyed[K comparable] struct {
 	loop   Loop[K]
 	mark   func(K)
@@ -70,9 +68,9 @@ func (m *keyed[K]) dirty() int { return len(m.queue) }
 
 func (m *keyed[K]) next() (time.Time, bool) { return m.wakes.next() }
 
-// plan plans the keys that have been dirty longest, at most so many of them.
-func (m *keyed[K]) plan(env *Env, st *step, most int) int {
-	n := min(len(m.queue), most)
+// plan plans up to limit dirty keys, oldest first.
+func (m *keyed[K]) plan(env *Env, st *step, limit int) int {
+	n := min(len(m.queue), limit)
 	keys := m.queue[:n:n]
 	m.queue = m.queue[n:]
 	for _, k := range keys {
@@ -84,7 +82,7 @@ func (m *keyed[K]) plan(env *Env, st *step, most int) int {
 	m.loop.Plan(env, st.tx.Snapshot, keys, out)
 	for _, k := range out.again {
 		if st.failed > failed {
-			m.wakes.set(k, env.Now.Add(afterFailure))
+			m.wakes.set(k, env.Now.Add(requeueDelay))
 		} else {
 			m.mark(k)
 		}

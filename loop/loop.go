@@ -8,41 +8,37 @@ import (
 	"skep/store"
 )
 
-// Env is what a plan may use beside the state: the time of the step, and
-// sources of IDs and randomness.
+// Env provides a plan with the time of the step, IDs and randomness.
 type Env struct {
 	Now   time.Time
 	NewID func() string
 	Rand  *rand.Rand
 }
 
-// Loop is one reconcile loop: data around one pure function. K names what is
-// reconciled: a slot of a service, a task, a node.
+// Loop defines a reconciliation loop. K identifies a unit of work, such as a slot, task or node.
 type Loop[K comparable] struct {
 	// Name appears in logs and metrics.
 	Name string
-	// Keys says which keys a change makes dirty. Views are already past the change.
+	// Keys marks the keys affected by a change. The views already include the change.
 	Keys func(c store.Change, dirty func(K))
-	// All says which keys exist in a snapshot. Views have been built from it.
+	// All marks every key that may need work in a snapshot. The views were just built from it.
 	All func(s *store.Snapshot, dirty func(K))
-	// Views are kept current, write by write. Loops may share one.
+	// Views are updated after every write. Loops may share a view.
 	Views []store.View
-	// Plan decides what to write for the given keys, which are dirty no more. The
-	// snapshot and the views show what has been written so far, by this call too:
-	// collect what is iterated over before writing to it.
+	// Plan reconciles keys, which are no longer marked dirty. The snapshot and views reflect each write
+	// immediately, so collect an iterator's results before writing to the same table.
 	Plan func(env *Env, s *store.Snapshot, keys []K, out *Plan[K])
 }
 
-// Any is a Loop of some type of keys.
+// Any is a Loop with any key type.
 type Any interface{ machine() machine }
 
-// Effect is something to be done outside the store because of its state.
+// Effect is a side effect outside the store, such as a call to a plugin.
 type Effect interface {
-	// Key names what the effect works on, and what is to be done there. No two effects work on
-	// the same at once; one that is asked for meanwhile follows. One that failed is tried again
-	// after a while, and at once when something else is to be done there.
-	Key() (on, what string)
-	// Do carries it out. It begins by looking whether the store still wants it, as
-	// effects come late and repeatedly, and writes what came of it to the store.
+	// Key returns the effect's target and action. Effects on one target run serially. A failed effect
+	// is retried with backoff, but a different action on the target replaces it immediately.
+	Key() (target, action string)
+	// Do performs the effect and stores the result. It can be called late or repeatedly, so it must
+	// first check that the effect is still needed.
 	Do(ctx context.Context, s *store.Store) error
 }

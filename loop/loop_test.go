@@ -297,7 +297,7 @@ func TestStepsInFlightAreBounded(t *testing.T) {
 	}
 }
 
-func TestAWriteThatCannotBeIsLeftOutAlone(t *testing.T) {
+func TestOnlyInvalidWriteIsSkipped(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	r := runner(s, 0, copier(func(_ *loop.Env, _ *store.Snapshot, key string, out *loop.Plan[string]) {
@@ -431,7 +431,7 @@ func (l *heldLog) commit(t *testing.T, s *store.Store) {
 	}
 }
 
-func TestAPlanOfWhichAWriteWasLeftOutGoesOnLater(t *testing.T) {
+func TestSkippedWriteDelaysRequeue(t *testing.T) {
 	t.Parallel()
 	start := time.Unix(1000, 0)
 	s := store.NewLocal(store.Config{})

@@ -6,8 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Metrics counts what loops do. One serves all runners that a process has, one
-// after the other.
+// Metrics holds per-loop counters. The successive runners of a process share one instance.
 type Metrics struct {
 	steps, keys, writes, seconds *prometheus.CounterVec
 }

@@ -6,14 +6,14 @@ import (
 	"skep/store"
 )
 
-// Plan takes what a loop decides.
+// Plan collects the output of a loop's plan function.
 type Plan[K comparable] struct {
 	step  *step
 	m     *keyed[K]
 	again []K
 }
 
-// Create adds an object, which belongs to the store from then on.
+// Create adds an object. The store takes ownership of it.
 func (p *Plan[K]) Create(o store.Object) { p.step.create(o) }
 
 // Update writes a changed copy of an object that was read from the snapshot.
@@ -22,8 +22,7 @@ func (p *Plan[K]) Update(o store.Object) { p.step.update(o) }
 // Delete removes an object.
 func (p *Plan[K]) Delete(o store.Object) { p.step.remove(o) }
 
-// Full reports whether the loop has used up what it may write in this step. A
-// plan that finds it full hands what it has not done to Again.
+// Full reports whether the loop has used its write budget for this step. Pass unfinished keys to Again.
 func (p *Plan[K]) Full() bool { return p.step.full() }
 
 // Left returns how many writes the loop may still make in this step.
@@ -34,17 +33,16 @@ func (p *Plan[K]) Left() int {
 	return p.step.left
 }
 
-// Again makes keys dirty, behind those that are dirty already. After a call in
-// which a write was left out that takes some seconds, as the same would happen
-// again.
+// Again requeues keys. If a write of this call was skipped, they are delayed by a few seconds to avoid
+// a busy loop.
 func (p *Plan[K]) Again(keys ...K) { p.again = append(p.again, keys...) }
 
-// WakeAt makes a key dirty at a time, unless it is planned before. What counts is
-// how far away that is now: the key does not wait for a clock that is set back.
+// WakeAt marks k dirty at the given time, unless it is planned earlier. The time is converted to a
+// delay, so later wall clock changes do not affect it.
 func (p *Plan[K]) WakeAt(k K, at time.Time) {
 	now := p.step.r.env.Now
-	p.m.wakes.set(k, now.Add(at.Sub(now))) // on the monotonic clock, if now is
+	p.m.wakes.set(k, now.Add(at.Sub(now))) // keeps the monotonic reading of now
 }
 
-// Effect asks for something to be done once this step is committed.
+// Effect schedules e to run after this step commits.
 func (p *Plan[K]) Effect(e Effect) { p.step.effects = append(p.step.effects, e) }

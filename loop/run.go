@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	firstPause = time.Second // after a step that failed for no known reason
+	firstPause = time.Second // after an unexpected step error
 	lastPause  = 30 * time.Second
 )
 
-// Run steps whenever there is something to plan, carries out effects, and
-// returns when ctx ends and all that it started has ended. It closes the runner.
+// Run plans dirty keys and runs effects until ctx is done. It then waits for the effects and closes
+// the runner.
 func (r *Runner) Run(ctx context.Context) error {
 	defer r.Close()
 	ctx, cancel := context.WithCancel(ctx)
@@ -25,20 +25,19 @@ func (r *Runner) Run(ctx context.Context) error {
 	var pause time.Duration
 	for {
 		next, busy, err := r.Step(r.now())
-		for _, a := range r.take() {
-			effects.ask(ctx, a)
+		for _, a := range r.takeEffects() {
+			effects.submit(ctx, a)
 		}
 		switch {
 		case err == nil:
 			pause = 0
-		case errors.As(err, &leftOut{}):
-			r.log.Error("writes were left out of a step", "error", err)
+		case errors.As(err, &skippedError{}):
+			r.log.Error("control loop skipped writes", "error", err)
 		case model.KindOf(err) == model.Unavailable, model.KindOf(err) == model.Exhausted:
-			// Not leading: a Reset follows when this manager leads again. Too large: the
-			// next step is smaller.
-			r.log.Debug("step not taken", "error", err)
+			// After lost leadership, a Reset follows re-election. After an oversized step, the next is smaller.
+			r.log.Debug("control loop step rejected", "error", err)
 		default:
-			r.log.Error("step not taken", "error", err)
+			r.log.Error("control loop step failed", "error", err)
 			pause = min(max(firstPause, 2*pause), lastPause)
 		}
 		if err := r.await(ctx, next, busy, pause); err != nil {
@@ -47,7 +46,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	}
 }
 
-// await returns when another step is worth taking, or with ctx's error.
+// await blocks until the next step is due or ctx is done.
 func (r *Runner) await(ctx context.Context, next time.Time, busy bool, pause time.Duration) error {
 	if pause > 0 {
 		next, busy = r.now().Add(pause), false
@@ -59,7 +58,7 @@ func (r *Runner) await(ctx context.Context, next time.Time, busy bool, pause tim
 	}
 	ready := r.Ready()
 	if settled != nil || pause > 0 {
-		ready = nil // nothing could be done about it yet
+		ready = nil // new work must wait
 	}
 	var due <-chan time.Time
 	if !next.IsZero() && settled == nil {

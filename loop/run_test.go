@@ -147,7 +147,7 @@ func TestEffectsOfOneKeyFollowEachOther(t *testing.T) {
 }
 
 // An effect that failed waits longer each time, but not when something else is to be done.
-func TestOtherWorkDoesNotWaitForWhatFailed(t *testing.T) {
+func TestNewActionSkipsEffectBackoff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := store.NewLocal(store.Config{})
@@ -179,7 +179,7 @@ func TestOtherWorkDoesNotWaitForWhatFailed(t *testing.T) {
 	})
 }
 
-func TestRunEndsWithItsEffects(t *testing.T) {
+func TestRunWaitsForEffects(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := store.NewLocal(store.Config{})

@@ -11,20 +11,18 @@ import (
 )
 
 const (
-	// A step has the store's lock for about a millisecond, with usualBudget writes of each loop or
-	// keysAtOnce keys that need none: up to three times as many, if keys beside them make many writes.
-	// One of many would be interrupted while it has the lock, and on a busy machine stand behind a
-	// thousand others with everybody waiting for it.
-	usualBudget = 128
-	keysAtOnce  = 64
-	// rounds bounds how often a loop plans in one step what it made dirty itself.
+	// These limit each loop's writes, and its keys that need no write, per step. They keep the store
+	// lock held for about a millisecond. A longer step risks being preempted while holding it.
+	defaultBudget = 128
+	maxIdleKeys   = 64
+	// rounds limits how often a loop plans within one step.
 	rounds = 4
 )
 
-// Config is what a Runner is made of. Store, NewID, Rand and Loops are needed.
+// Config configures a Runner. Store, NewID, Rand and Loops are required.
 type Config struct {
 	Store *store.Store
-	// Loops in the order in which a task passes them.
+	// Loops run in this order within a step.
 	Loops []Any
 	NewID func() string
 	Rand  *rand.Rand
@@ -38,52 +36,52 @@ type Config struct {
 	Log *slog.Logger
 	// Metrics may be nil.
 	Metrics *Metrics
-	// Check, if set, is asked about every write of every loop, and what it has
-	// against one is returned by Step. Tests hold loops to their own fields with it.
+	// Check, if set, is called for every write, and Step returns its errors. Tests use it to enforce
+	// field ownership.
 	Check func(loop string, c store.Change) error
 }
 
-// Runner carries loops over the store's proposed head, step by step.
+// Runner runs loops over the store's proposed state.
 type Runner struct {
-	store    *store.Store
-	env      Env
-	now      func() time.Time
-	log      *slog.Logger
-	metrics  *Metrics
-	check    func(string, store.Change) error
-	most     int // the budget as configured
-	inFlight int
-	stop     func()
-	ready    chan struct{}
+	store     *store.Store
+	env       Env
+	now       func() time.Time
+	log       *slog.Logger
+	metrics   *Metrics
+	check     func(string, store.Change) error
+	maxBudget int // Config.Budget
+	inFlight  int
+	stop      func()
+	ready     chan struct{}
 
-	// Of NewRunner, then under the store's lock.
+	// Guarded by the store lock once NewRunner returns.
 	machines []machine
 	views    []store.View
 
-	// Of the goroutine that steps.
+	// Owned by the goroutine that calls Step.
 	budget  int
 	pending []*store.Pending
-	effects []asked
+	effects []pendingEffect
 }
 
-// asked is an effect and the transaction that has to be committed first.
-type asked struct {
+// pendingEffect is an effect and the transaction that must commit before it runs.
+type pendingEffect struct {
 	effect Effect
 	after  *store.Pending
 }
 
-// NewRunner makes a runner, which follows the store from now until Close.
+// NewRunner returns a runner that observes the store until Close.
 func NewRunner(cfg Config) *Runner {
 	r := &Runner{
-		store:    cfg.Store,
-		env:      Env{NewID: cfg.NewID, Rand: cfg.Rand},
-		now:      cfg.Now,
-		log:      cfg.Log,
-		metrics:  cfg.Metrics,
-		check:    cfg.Check,
-		most:     cfg.Budget,
-		inFlight: cfg.InFlight,
-		ready:    make(chan struct{}, 1),
+		store:     cfg.Store,
+		env:       Env{NewID: cfg.NewID, Rand: cfg.Rand},
+		now:       cfg.Now,
+		log:       cfg.Log,
+		metrics:   cfg.Metrics,
+		check:     cfg.Check,
+		maxBudget: cfg.Budget,
+		inFlight:  cfg.InFlight,
+		ready:     make(chan struct{}, 1),
 	}
 	if r.now == nil {
 		r.now = time.Now
@@ -91,13 +89,13 @@ func NewRunner(cfg Config) *Runner {
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)
 	}
-	if r.most <= 0 {
-		r.most = usualBudget
+	if r.maxBudget <= 0 {
+		r.maxBudget = defaultBudget
 	}
 	if r.inFlight <= 0 {
 		r.inFlight = 4
 	}
-	r.budget = r.most
+	r.budget = r.maxBudget
 	for _, l := range cfg.Loops {
 		m := l.machine()
 		r.machines = append(r.machines, m)
@@ -111,14 +109,14 @@ func NewRunner(cfg Config) *Runner {
 	return r
 }
 
-// Close stops following the store.
+// Close stops observing the store.
 func (r *Runner) Close() { r.stop() }
 
 // Ready is readable when there may be something to plan.
 func (r *Runner) Ready() <-chan struct{} { return r.ready }
 
-// Settled returns a channel that is closed when a step can be taken again, if
-// too many steps are in flight; otherwise nil.
+// Settled returns nil if a step may run now. If too many steps are in flight, it returns a channel that
+// is closed when the oldest finishes.
 func (r *Runner) Settled() <-chan struct{} {
 	r.pending = slices.DeleteFunc(r.pending, done)
 	if len(r.pending) < r.inFlight {
@@ -178,13 +176,12 @@ func (r *Runner) signal() {
 	}
 }
 
-// Step lets every loop plan once, in order, as one transaction, and does not
-// wait for it to be committed. It returns the next time at which a key is to be
-// woken (zero if none) and whether keys are left that could be planned now. It
-// plans nothing while too many steps are in flight.
+// Step runs each loop in order and proposes their writes as one transaction, without waiting for the
+// commit. It returns the next wake-up time, or zero, and whether dirty keys remain. It does nothing
+// while too many steps are in flight.
 //
-// An error of kind Unavailable means that this manager does not lead. Other
-// errors tell of writes that were left out, or of a step that was not taken.
+// An error of kind Unavailable means that this manager is not the leader. Other errors report skipped
+// writes or a rejected step.
 func (r *Runner) Step(now time.Time) (next time.Time, busy bool, err error) {
 	if r.Settled() != nil {
 		return time.Time{}, true, nil
@@ -203,18 +200,18 @@ func (r *Runner) Step(now time.Time) (next time.Time, busy bool, err error) {
 		}
 		return time.Time{}, model.KindOf(err) != model.Unavailable, err
 	}
-	r.budget = min(r.most, 2*r.budget)
+	r.budget = min(r.maxBudget, 2*r.budget)
 	if st.writes > 0 {
 		r.pending = append(r.pending, p)
 	}
 	for _, e := range st.effects {
-		r.effects = append(r.effects, asked{e, p})
+		r.effects = append(r.effects, pendingEffect{e, p})
 	}
 	return next, busy, st.err()
 }
 
-// careful reports whether the log refused a step not long ago, since that was too large.
-func (r *Runner) careful() bool { return r.budget < r.most }
+// budgetReduced reports whether a recent step was rejected as too large.
+func (r *Runner) budgetReduced() bool { return r.budget < r.maxBudget }
 
 func (r *Runner) plan(st *step, now time.Time) {
 	r.env.Now = now
@@ -223,19 +220,19 @@ func (r *Runner) plan(st *step, now time.Time) {
 		if m.dirty() == 0 || r.budget == 1 && st.writes > 0 { // one write may fill the step
 			continue
 		}
-		begun, keys, writes := r.now(), 0, st.writes
+		start, keys, writes := r.now(), 0, st.writes
 		st.begin(m.name())
-		idle := 0 // about how many keys needed no write
+		idle := 0 // estimate of the keys that needed no write
 		for range rounds {
-			if m.dirty() == 0 || idle >= keysAtOnce || st.full() {
+			if m.dirty() == 0 || idle >= maxIdleKeys || st.full() {
 				break
 			}
 			before := st.writes
-			planned := m.plan(&r.env, st, keysAtOnce-idle)
+			planned := m.plan(&r.env, st, maxIdleKeys-idle)
 			keys += planned
 			idle += max(0, planned-(st.writes-before))
 		}
-		r.metrics.planned(m.name(), keys, st.writes-writes, r.now().Sub(begun))
+		r.metrics.planned(m.name(), keys, st.writes-writes, r.now().Sub(start))
 	}
 }
 
@@ -248,17 +245,16 @@ func (r *Runner) nextWake() (next time.Time) {
 	return next
 }
 
-// Effects returns what has been asked for since the last call. Run carries
-// effects out by itself; who steps by hand does it with this.
+// Effects returns the effects requested since the last call. It is for callers that use Step, not Run.
 func (r *Runner) Effects() []Effect {
 	effects := make([]Effect, 0, len(r.effects))
-	for _, a := range r.take() {
+	for _, a := range r.takeEffects() {
 		effects = append(effects, a.effect)
 	}
 	return effects
 }
 
-func (r *Runner) take() []asked {
+func (r *Runner) takeEffects() []pendingEffect {
 	taken := r.effects
 	r.effects = nil
 	return taken

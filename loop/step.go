@@ -11,19 +11,16 @@ import (
 )
 
 const (
-	// loopBytes bounds what one loop adds to one step, so that four loops stay well
-	// below the largest entry that the log takes.
+	// loopBytes limits one loop's share of a step, keeping the step well below the maximum log entry.
 	loopBytes = 256 << 10
-	// objectBytes is the largest object that a loop may write: one that the log
-	// would refuse is left out alone, with an error, and holds up nothing else. One that becomes
-	// as large by a later write of the same step has the step taken again, in smaller ones.
+	// objectBytes is the largest object a loop may write. A larger one is skipped with an error, so that
+	// it blocks nothing else. If an object grows past it within a step, the step is retried in pieces.
 	objectBytes = 1400 << 10
-	// mostErrors is how many errors of one step are told in full.
-	mostErrors = 5
+	// maxErrors limits the errors reported per step.
+	maxErrors = 5
 )
 
-// step is one transaction of a runner: what its loops have written, and what
-// they may still write.
+// step tracks the writes and remaining budget of one runner transaction.
 type step struct {
 	r       *Runner
 	tx      *store.Tx
@@ -33,10 +30,10 @@ type step struct {
 	writes  int // of all loops
 	effects []Effect
 	failed  int
-	errs    []error // the first of those that failed
+	errs    []error // the first maxErrors failures
 }
 
-// begin gives the step to a loop.
+// begin resets the budget for the next loop.
 func (st *step) begin(loop string) {
 	st.loop, st.left, st.bytes = loop, st.r.budget, loopBytes
 }
@@ -50,8 +47,8 @@ func (st *step) create(o store.Object) {
 }
 
 func (st *step) update(o store.Object) {
-	// What the step has written is in the entry already, and seldom grows much.
-	if st.tx.Wrote(o) && !st.r.careful() {
+	// An object written earlier in this step is already counted, and rarely grows much.
+	if st.tx.Wrote(o) && !st.r.budgetReduced() {
 		st.done("update", o, 0, st.tx.Update(o))
 		return
 	}
@@ -64,28 +61,25 @@ func (st *step) remove(o store.Object) {
 	st.done("delete", o, len(o.GetId())+16, st.tx.Delete(o))
 }
 
-// fits returns the size of an object that is to be written, and leaves out one
-// that is too large.
+// fits returns the encoded size of o. It records a failure if o is too large.
 func (st *step) fits(verb string, o store.Object) (size int, ok bool) {
 	size = proto.Size(o)
 	if size > objectBytes {
-		st.fail(verb, o, model.Errorf(model.Exhausted, "it would have %d bytes, more than the log takes", size))
+		st.fail(verb, o, model.Errorf(model.Exhausted, "%d bytes exceed the maximum log entry size", size))
 		return size, false
 	}
 	return size, true
 }
 
-// fail takes note of a write that was left out. It counts as one, so that a
-// plan that tries again comes to an end.
+// fail records a skipped write. It is charged to the budget, so that a retrying plan terminates.
 func (st *step) fail(verb string, o store.Object, err error) {
 	st.left--
-	if st.failed++; st.failed <= mostErrors {
+	if st.failed++; st.failed <= maxErrors {
 		st.errs = append(st.errs, fmt.Errorf("%s: %s %s %s: %w", st.loop, verb, store.KindOf(o), o.GetId(), err))
 	}
 }
 
-// done takes note of a write that adds so many bytes to the entry and brings views and keys of all
-// loops up to it.
+// done charges a write to the budget and applies it to the views and dirty keys of all loops.
 func (st *step) done(verb string, o store.Object, size int, err error) {
 	if err != nil {
 		st.fail(verb, o, err)
@@ -104,15 +98,15 @@ func (st *step) done(verb string, o store.Object, size int, err error) {
 	}
 }
 
-// err returns what was left out, nil if nothing was.
+// err returns a skippedError if any write was skipped.
 func (st *step) err() error {
 	if st.failed == 0 {
 		return nil
 	}
-	return leftOut{fmt.Errorf("%d writes were left out of a step: %w", st.failed, errors.Join(st.errs...))}
+	return skippedError{fmt.Errorf("skipped %d writes: %w", st.failed, errors.Join(st.errs...))}
 }
 
-// leftOut is the error of a step that was taken without some of its writes.
-type leftOut struct{ error }
+// skippedError reports a step that was proposed without some of its writes.
+type skippedError struct{ error }
 
-func (e leftOut) Unwrap() error { return e.error }
+func (e skippedError) Unwrap() error { return e.error }

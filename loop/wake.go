@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// wakes is a heap of keys by the time at which each is to be woken; a key has one.
+// wakes is a min-heap of wake-up times, at most one per key.
 type wakes[K comparable] struct {
 	heap  wakeHeap[K]
 	byKey map[K]*wake[K]
@@ -17,7 +17,7 @@ type wake[K comparable] struct {
 	pos int
 }
 
-// set gives k its time, in place of the one it may have.
+// set adds or replaces the wake-up of k.
 func (w *wakes[K]) set(k K, at time.Time) {
 	if e, ok := w.byKey[k]; ok {
 		e.at = at
@@ -32,7 +32,7 @@ func (w *wakes[K]) set(k K, at time.Time) {
 	heap.Push(&w.heap, e)
 }
 
-// drop forgets the time of k.
+// drop cancels the wake-up of k.
 func (w *wakes[K]) drop(k K) {
 	if e, ok := w.byKey[k]; ok {
 		heap.Remove(&w.heap, e.pos)
@@ -40,7 +40,7 @@ func (w *wakes[K]) drop(k K) {
 	}
 }
 
-// due takes out a key whose time has come, the earliest first.
+// due pops the earliest key if its time has passed.
 func (w *wakes[K]) due(now time.Time) (k K, ok bool) {
 	if len(w.heap) == 0 || w.heap[0].at.After(now) {
 		return k, false

@@ -18,7 +18,7 @@ func cluster() *looptest.Cluster {
 	return looptest.New(orchestrator.Loop(), allocator.Loop())
 }
 
-func TestATaskGetsWhatItsServiceSays(t *testing.T) {
+func TestTaskInheritsFromService(t *testing.T) {
 	t.Parallel()
 	c := cluster()
 	c.Draw(t, "service web replicas=2 port=8080 port=0")
@@ -47,7 +47,7 @@ func TestATaskGetsWhatItsServiceSays(t *testing.T) {
 	}
 }
 
-func TestATaskLogsWhereItsServiceOrElseTheClusterSays(t *testing.T) {
+func TestLogDriverDefaultsToCluster(t *testing.T) {
 	t.Parallel()
 	c := cluster()
 	c.Do(t, func(tx *store.Tx) error {
@@ -70,7 +70,7 @@ func TestDecisions(t *testing.T) {
 	looptest.Run(t, func() []loop.Any { return []loop.Any{orchestrator.Loop(), allocator.Loop()} })
 }
 
-func TestATaskGoesOnWhenItsServiceNeedsNoNetworkAnyMore(t *testing.T) {
+func TestDroppingNetworkUnblocksTask(t *testing.T) {
 	t.Parallel()
 	c := cluster()
 	c.Draw(t, "service web port=ingress:80")
@@ -109,7 +109,7 @@ func TestAContainerIsAttachedWithoutAService(t *testing.T) {
 	}
 }
 
-func TestAPortThatIsFreeGoesToWhoWaitsForOneOfItsProtocol(t *testing.T) {
+func TestReleasedPortWakesSameProtocol(t *testing.T) {
 	t.Parallel()
 	c := cluster()
 	c.Draw(t, "network in subnet=10.0.0.0/24 ingress")

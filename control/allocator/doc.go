@@ -1,40 +1,31 @@
-// Package allocator gives networks, services, tasks and nodes what the cluster
-// has only once: subnets, VXLAN IDs, addresses and published ports. When a new task
-// has all that it needs it steps from NEW to PENDING, and may be placed.
+// Package allocator assigns subnets, VXLAN IDs, addresses and published ports. It moves a task from
+// NEW to PENDING once the task has everything it needs.
 //
-// # What it decides
+// # Allocations
 //
-// A network has its subnets, gateways and VXLAN IDs from the moment that it is
-// created (NewNetwork), or it is not created: a subnet that overlaps another, or an
-// exhausted pool, is an error there and then.
+// A network gets its subnets, gateways and VXLAN IDs at creation ([NewNetwork]), so an overlapping
+// subnet or an exhausted pool fails the request.
 //
-// A service gets a virtual IP on each of its networks, unless it resolves to its
-// tasks by DNS, and a port from 30000 on for each one that it publishes on every
-// node without saying which. It keeps both for as long as it asks for them.
+// A service gets a virtual IP on each of its networks, unless it uses DNS round robin, and a port from
+// 30000 up for each ingress port without a number. Both are stable while the spec requests them.
 //
-// A task gets its name, the annotations and the endpoint of its service, a log
-// driver (its own, or else the cluster's), and an address on each of its networks;
-// first on the ingress network, if its service publishes ports through that. Host
-// ports are copied as the service asks for them; 0 stays 0, for the agent to choose.
+// A task gets its name, its service's annotations and endpoint, a log driver, and an address on each of
+// its networks. The ingress network comes first. Host ports are copied unchanged; the agent picks a
+// number for port 0.
 //
-// A node gets an address, for its load balancer, on each network that its tasks are
-// on, and on the ingress network if its engine can build overlay networks.
+// A node gets a load balancer address on each network of its tasks, and on the ingress network if its
+// engine supports overlay networks.
 //
-// What cannot be had is said in the status of the tasks that wait for it, and tried
-// again when it is given back.
+// A failed allocation is reported in the status of the waiting tasks and retried when the resource is
+// released.
 //
-// # Who holds what
+// # State
 //
-// Whatever is stored holds what stands in it: a service its virtual IPs and ports, a
-// task its addresses until it has ended, a node its own. There is no other record, so
-// that nothing can leak, and every leader comes to the same. Which free address is
-// given depends on who gets it, by a hash of its ID: one that was just given back is
-// still known to the caches of others, and is seldom the next one.
+// The stored objects are the only record of allocations, so nothing can leak and all leaders agree. A
+// task's addresses are free once it is terminal. The search for a free address starts at a hash of the
+// owner's ID, which avoids reusing an address that peers still have cached.
 //
-// # What it reads and writes
-//
-// It reads services, tasks, nodes, networks and the cluster. Of a task it writes
-// annotations, service_annotations, networks, endpoint, log_driver, and the status up
-// to PENDING; of a service the endpoint; of a node its attachments. Objects of one
-// service share these messages.
+// The allocator reads services, tasks, nodes, networks and the cluster. It writes a task's annotations,
+// service_annotations, networks, endpoint, log_driver and status, a service's endpoint, and a node's
+// attachments.
 package allocator

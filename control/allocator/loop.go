@@ -7,116 +7,115 @@ import (
 	"skep/store"
 )
 
-// Loop returns the loop, for one runner.
+// Loop returns the allocator loop. It must not be shared between runners.
 func Loop() loop.Any {
-	a := &allocator{held: &holdings{}}
+	a := &allocator{held: &allocations{}}
 	return loop.Loop[key]{
 		Name:  "allocator",
-		Keys:  a.touched,
-		All:   a.everything,
+		Keys:  a.changedKeys,
+		All:   a.allKeys,
 		Views: []store.View{a.held},
 		Plan:  a.plan,
 	}
 }
 
 type allocator struct {
-	held *holdings
-	// waiting is who could not be given all it needs. It is the state of planning, not of the
-	// cluster: another leader looks at everything anyway.
+	held *allocations
+	// waiting holds the objects whose allocation failed. A new leader rebuilds it by retrying them all.
 	waiting waiting
 }
 
-// key is a service, a task or a node by its ID, or something that others wait for.
+// key identifies a service, task or node to allocate, or a wait queue to retry.
 type key struct {
-	kind store.Kind // zero for what is lacking
+	kind store.Kind // zero for a wait queue
 	id   string
-	// tasks says that the service's tasks are to be looked at, too.
+	// tasks requests a retry of the service's unallocated tasks as well.
 	tasks bool
 }
 
-func (a *allocator) touched(c store.Change, dirty func(key)) {
-	if len(a.waiting.at) > 0 && !unmoved(c) {
-		for thing := range holds(c.Old) {
-			if times(c.New, thing) == 0 {
-				a.freed(thing, dirty)
+func (a *allocator) changedKeys(c store.Change, dirty func(key)) {
+	if len(a.waiting.at) > 0 && !allocationsUnchanged(c) {
+		for held := range allocationsOf(c.Old) {
+			if refCount(c.New, held) == 0 {
+				a.released(held, dirty)
 			}
 		}
 	}
 	switch c.Kind {
 	case store.KindTask:
-		was, _ := c.Old.(*api.Task)
-		is, _ := c.New.(*api.Task)
-		a.taskTouched(was, is, dirty)
+		prev, _ := c.Old.(*api.Task)
+		cur, _ := c.New.(*api.Task)
+		a.taskKeys(prev, cur, dirty)
 	case store.KindService:
-		was, _ := c.Old.(*api.Service)
-		is, _ := c.New.(*api.Service)
-		if is == nil {
-			a.waiting.drop(key{kind: store.KindService, id: was.GetId()})
-		} else if was.GetSpec() != is.GetSpec() {
-			dirty(key{kind: store.KindService, id: is.GetId(), tasks: true})
+		prev, _ := c.Old.(*api.Service)
+		cur, _ := c.New.(*api.Service)
+		if cur == nil {
+			a.waiting.drop(key{kind: store.KindService, id: prev.GetId()})
+		} else if prev.GetSpec() != cur.GetSpec() {
+			dirty(key{kind: store.KindService, id: cur.GetId(), tasks: true})
 		}
 	case store.KindNode:
-		was, _ := c.Old.(*api.Node)
-		is, _ := c.New.(*api.Node)
-		if is == nil {
-			a.waiting.drop(key{kind: store.KindNode, id: was.GetId()})
-		} else if model.BuildsOverlays(was) != model.BuildsOverlays(is) {
-			dirty(key{kind: store.KindNode, id: is.GetId()})
+		prev, _ := c.Old.(*api.Node)
+		cur, _ := c.New.(*api.Node)
+		if cur == nil {
+			a.waiting.drop(key{kind: store.KindNode, id: prev.GetId()})
+		} else if model.BuildsOverlays(prev) != model.BuildsOverlays(cur) {
+			dirty(key{kind: store.KindNode, id: cur.GetId()})
 		}
 	case store.KindNetwork:
-		was, _ := c.Old.(*api.Network)
-		is, _ := c.New.(*api.Network)
-		a.networkTouched(was, is, dirty)
+		prev, _ := c.Old.(*api.Network)
+		cur, _ := c.New.(*api.Network)
+		a.networkKeys(prev, cur, dirty)
 	}
 }
 
-func (a *allocator) taskTouched(was, is *api.Task, dirty func(key)) {
+func (a *allocator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 	switch {
-	case is == nil || !waits(is):
-		a.waiting.drop(key{kind: store.KindTask, id: was.GetId()})
-	case was == nil || was.GetSpec() != is.GetSpec():
-		dirty(key{kind: store.KindTask, id: is.GetId()})
+	case cur == nil || !needsAllocation(cur):
+		a.waiting.drop(key{kind: store.KindTask, id: prev.GetId()})
+	case prev == nil || prev.GetSpec() != cur.GetSpec():
+		dirty(key{kind: store.KindTask, id: cur.GetId()})
 	}
-	if len(was.GetNetworks())+len(is.GetNetworks()) == 0 || attachedNode(was) == attachedNode(is) {
+	if len(prev.GetNetworks())+len(cur.GetNetworks()) == 0 || attachedNode(prev) == attachedNode(cur) {
 		return
 	}
-	for _, node := range []string{attachedNode(was), attachedNode(is)} {
+	for _, node := range []string{attachedNode(prev), attachedNode(cur)} {
 		if node != "" {
 			dirty(key{kind: store.KindNode, id: node})
 		}
 	}
 }
 
-// networkTouched is about who waits for a network, or for addresses of one that is gone. The ingress
-// network concerns every node.
-func (a *allocator) networkTouched(was, is *api.Network, dirty func(key)) {
-	if was != nil && is != nil {
+// networkKeys wakes the objects waiting on a network that was created or removed. A change of the
+// ingress network affects every node.
+func (a *allocator) networkKeys(prev, cur *api.Network, dirty func(key)) {
+	if prev != nil && cur != nil {
 		return
 	}
-	n := is
+	n := cur
 	if n == nil {
-		n = was
+		n = prev
 	}
-	for _, lack := range []string{lackNetwork(n.GetId()), lackNetwork(n.GetSpec().GetAnnotations().GetName()), lackAddress(n.GetId())} {
-		if a.waiting.has(lack) {
-			dirty(key{id: lack})
+	for _, queue := range []string{networkQueue(n.GetId()), networkQueue(n.GetSpec().GetAnnotations().GetName()), anyAddressQueue(n.GetId())} {
+		if a.waiting.has(queue) {
+			dirty(key{id: queue})
 		}
 	}
 	if n.GetSpec().GetIngress() {
-		dirty(key{id: lackIngress})
+		dirty(key{id: ingressQueue})
 	}
 }
 
-// freed makes those dirty who wait for what somebody has no more.
-func (a *allocator) freed(t thing, dirty func(key)) {
-	for _, lack := range t.lacks() {
-		if a.waiting.has(lack) {
-			dirty(key{id: lack})
+// released wakes the objects waiting for t.
+func (a *allocator) released(t allocationKey, dirty func(key)) {
+	for _, queue := range t.waitKeys() {
+		if a.waiting.has(queue) {
+			dirty(key{id: queue})
 		}
 	}
 }
 
-func (a *allocator) everything(s *store.Snapshot, dirty func(key)) {
+func (a *allocator) allKeys(s *store.Snapshot, dirty func(key)) {
 	a.waiting = waiting{}
 	for svc := range s.Services.All() {
 		dirty(key{kind: store.KindService, id: svc.GetId()})
@@ -125,78 +124,76 @@ func (a *allocator) everything(s *store.Snapshot, dirty func(key)) {
 		dirty(key{kind: store.KindNode, id: n.GetId()})
 	}
 	for t := range s.Tasks.All() {
-		if waits(t) {
+		if needsAllocation(t) {
 			dirty(key{kind: store.KindTask, id: t.GetId()})
 		}
 	}
 }
 
-// waits reports whether t is to be allocated. One that is not wanted any more
-// never will be.
-func waits(t *api.Task) bool {
+// needsAllocation reports whether t is new and still meant to run.
+func needsAllocation(t *api.Task) bool {
 	return t.GetStatus().GetState() < api.TaskState_PENDING && t.GetDesiredState() <= api.TaskState_COMPLETE
 }
 
 func (a *allocator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
-	p := &planning{allocator: a, env: env, s: s, out: out}
+	p := &planner{allocator: a, env: env, s: s, out: out}
 	for i, k := range keys {
 		if out.Full() {
 			out.Again(keys[i:]...)
 			return
 		}
-		p.one(k)
+		p.planKey(k)
 	}
 }
 
-// planning is one call of plan.
-type planning struct {
+// planner holds the state of one plan call.
+type planner struct {
 	*allocator
 	env     *loop.Env
 	s       *store.Snapshot
 	out     *loop.Plan[key]
 	pending *api.TaskStatus // shared by the tasks of this call
-	// The service that was looked at last, and what it lacks.
-	service *api.Service
-	lacks   *lack
+	// The last result of allocateService.
+	service        *api.Service
+	serviceBlocker *blocker
 }
 
-func (p *planning) one(k key) {
-	var l *lack
+func (p *planner) planKey(k key) {
+	var blocked *blocker
 	switch k.kind {
 	case store.KindService:
-		l = p.planService(k)
+		blocked = p.planService(k)
 		k.tasks = false
 	case store.KindTask:
-		l = p.planTask(k.id)
+		blocked = p.planTask(k.id)
 	case store.KindNode:
 		p.waiting.put(k, p.planNode(k.id)...)
 		return
 	default:
-		p.lackEnds(k.id)
+		p.retryQueue(k.id)
 		return
 	}
-	if l == nil {
+	if blocked == nil {
 		p.waiting.drop(k)
 	} else {
-		p.waiting.put(k, l)
+		p.waiting.put(k, blocked)
 	}
 }
 
-// lackEnds tries again for those who wait for something, the first of them first, until one has to
-// wait on for the same.
-func (p *planning) lackEnds(of string) {
-	if of == lackIngress {
+// retryQueue retries the objects in a wait queue in order, until one is still blocked.
+func (p *planner) retryQueue(queue string) {
+	if queue == ingressQueue {
 		for n := range p.s.Nodes.All() {
 			p.out.Again(key{kind: store.KindNode, id: n.GetId()})
 		}
 	}
-	for k, ok := p.waiting.first(of); ok; k, ok = p.waiting.first(of) {
+	for k, ok := p.waiting.first(queue); ok; k, ok = p.waiting.first(queue) {
 		if p.out.Full() {
-			p.out.Again(key{id: of})
+			p.out.Again(key{id: queue})
 			return
 		}
-		p.one(k)
-		if next, _ := p.waiting.first(of); next == k {
+		p.planKey(k)
+		if next, _ := p.waiting.first(queue); next == k {
 			return
 		}
 	}

@@ -16,38 +16,37 @@ import (
 
 const (
 	ipam = "default"
-	// vxlanOption lists the VXLAN IDs of an overlay network, one for each IPv4 subnet, for its driver on the nodes.
+	// vxlanOption is the overlay driver option that lists one VXLAN ID per IPv4 subnet.
 	vxlanOption = "com.docker.network.driver.overlay.vxlanid_list"
-	// The VXLAN IDs that the managers give; those below are left to others.
+	// The range of allocated VXLAN IDs. Lower IDs are left for use outside the swarm.
 	firstVXLAN, lastVXLAN = 4096, 1<<24 - 1
-	// spreadSubnets is among how many subnets the next one is chosen.
+	// spreadSubnets is the number of leading subnets in a pool where the search may start.
 	spreadSubnets = 64
 )
 
-// NewNetwork returns a network with all that the cluster gives it: subnets, gateways and VXLAN IDs that no
-// other has. It is to be created in the same transaction. The error is of kind Invalid for a spec that
-// cannot be had, Exhausted if the cluster has no room for it.
+// NewNetwork returns a network with unique subnets, gateways and VXLAN IDs. The caller must create it
+// in the same transaction. The error has kind Invalid for a bad spec, or Exhausted if nothing is free.
 func NewNetwork(s *store.Snapshot, id string, spec *api.NetworkSpec) (*api.Network, error) {
 	driver := cmp.Or(spec.GetDriverConfig().GetName(), model.OverlayDriver)
 	if slices.Contains(localDrivers, driver) {
-		return ofEachNode(id, spec)
+		return newLocalNetwork(id, spec)
 	}
 	if driver != model.OverlayDriver {
 		return nil, model.Errorf(model.Invalid,
-			"network.driver_config.name is %.80q: leave it out for a network that spans the nodes, or use %s for one of each node",
+			"network.driver_config.name is %.80q: unsupported driver; omit it for an overlay network, or use a node-local driver (%s)",
 			driver, strings.Join(localDrivers, ", "))
 	}
 	if from := spec.GetNetwork(); from != "" {
 		return nil, model.Errorf(model.Invalid,
-			"network.config_from is %.80q, and this network spans the nodes: only one that each node has by itself takes its settings from there; "+
-				"leave it out, or choose a driver: %s", from, strings.Join(localDrivers, ", "))
+			"network.config_from is %.80q, but only node-local networks support it; omit it, or choose a driver: %s",
+			from, strings.Join(localDrivers, ", "))
 	}
 	if name := cmp.Or(spec.GetIpam().GetDriver().GetName(), ipam); name != ipam {
-		return nil, model.Errorf(model.Invalid, "network.ipam.driver is %.80q: the managers give addresses themselves; leave it out", name)
+		return nil, model.Errorf(model.Invalid, "network.ipam.driver is %.80q: only the default IPAM driver is supported; omit it", name)
 	}
 	if _, ok := spec.GetDriverConfig().GetOptions()[vxlanOption]; ok {
 		return nil, model.Errorf(model.Invalid,
-			"network.driver_config has option %s: the managers choose these IDs, so that no two networks share one; leave it out", vxlanOption)
+			"network.driver_config has option %s: VXLAN IDs are allocated by the managers; omit it", vxlanOption)
 	}
 	b := builder{id: id, taken: takenBy(s), spread: !spec.GetIngress()}
 	configs, err := b.subnets(s, spec)
@@ -59,7 +58,7 @@ func NewNetwork(s *store.Snapshot, id string, spec *api.NetworkSpec) (*api.Netwo
 		options[k] = v
 	}
 	if options[model.EncryptedOption] == "false" {
-		delete(options, model.EncryptedOption) // engines would take it for a yes
+		delete(options, model.EncryptedOption) // engines treat any value as true
 	}
 	if options[vxlanOption], err = b.vxlans(configs); err != nil {
 		return nil, err
@@ -71,28 +70,27 @@ func NewNetwork(s *store.Snapshot, id string, spec *api.NetworkSpec) (*api.Netwo
 	}, nil
 }
 
-// localDrivers build networks of one node.
+// localDrivers are the drivers of node-local networks.
 var localDrivers = []string{"bridge", "ipvlan", "macvlan"}
 
-// ofEachNode returns a network that each node builds for itself, from its own settings if the spec names some, and with
-// addresses of its own.
-func ofEachNode(id string, spec *api.NetworkSpec) (*api.Network, error) {
+// newLocalNetwork returns a node-local network. Each node creates it and assigns addresses by itself.
+func newLocalNetwork(id string, spec *api.NetworkSpec) (*api.Network, error) {
 	switch {
 	case spec.GetIngress():
-		return nil, model.Errorf(model.Invalid, "network is ingress, and each node has its own: published ports lead from every node to every other; leave the driver out")
+		return nil, model.Errorf(model.Invalid, "an ingress network cannot be node-local: it must connect all nodes; omit the driver")
 	case len(spec.GetIpam().GetConfigs()) > 0:
 		return nil, model.Errorf(model.Invalid,
-			"network.ipam has a subnet, and each node has a network of its own: all would give the same addresses; leave it out, "+
+			"network.ipam has a subnet, but the network is node-local: all nodes would assign the same addresses; omit it, "+
 				"or create a network with --config-only on each node and name it in config_from")
 	case cmp.Or(spec.GetIpam().GetDriver().GetName(), ipam) != ipam:
 		return nil, model.Errorf(model.Invalid,
-			"network.ipam.driver is %.80q, and each node has a network of its own, with addresses of its own; leave it out, "+
+			"network.ipam.driver is %.80q, but a node-local network is configured on each node; omit it, "+
 				"or create a network with --config-only on each node and name it in config_from", spec.GetIpam().GetDriver().GetName())
 	case spec.GetNetwork() != "" &&
 		(len(spec.GetDriverConfig().GetOptions())+len(spec.GetAnnotations().GetLabels()) > 0 || spec.GetIpv6Enabled()):
 		return nil, model.Errorf(model.Invalid,
-			"network.config_from is %.80q, and the network has options, labels or IPv6 besides: engines would refuse each of its tasks; "+
-				"leave these out, or have them among the settings on each node", spec.GetNetwork())
+			"network.config_from is %.80q, which engines reject in combination with options, labels or IPv6; "+
+				"omit those, or set them on the config-only network of each node", spec.GetNetwork())
 	}
 	return &api.Network{
 		Id: id, Spec: spec,
@@ -101,7 +99,7 @@ func ofEachNode(id string, spec *api.NetworkSpec) (*api.Network, error) {
 	}, nil
 }
 
-// Predefined returns the networks that every node has by itself, to which tasks can be attached by name.
+// Predefined returns the bridge and host networks, which exist on every node.
 func Predefined(newID func() string) []*api.Network {
 	var networks []*api.Network
 	for _, name := range []string{"bridge", "host"} {
@@ -118,7 +116,7 @@ func Predefined(newID func() string) []*api.Network {
 	return networks
 }
 
-// taken is what the networks of a cluster have.
+// taken holds the subnets and VXLAN IDs of existing networks.
 type taken struct {
 	subnets []owned
 	vxlans  map[uint64]bool
@@ -144,7 +142,7 @@ func takenBy(s *store.Snapshot) taken {
 	return t
 }
 
-// overlapping returns who has a part of a prefix.
+// overlapping returns an existing subnet that overlaps p.
 func (t taken) overlapping(p netip.Prefix) (owned, bool) {
 	i := slices.IndexFunc(t.subnets, func(o owned) bool { return o.prefix.Overlaps(p) })
 	if i < 0 {
@@ -153,12 +151,12 @@ func (t taken) overlapping(p netip.Prefix) (owned, bool) {
 	return t.subnets[i], true
 }
 
-// builder puts together what one new network gets.
+// builder allocates the resources of one new network.
 type builder struct {
 	id    string
 	taken taken
-	// spread lets the choice depend on the ID: what nodes still have of a network that was just removed is
-	// then not likely to be in the way.
+	// spread starts searches at a hash of the ID. This avoids colliding with leftovers of a recently
+	// removed network on the nodes.
 	spread bool
 }
 
@@ -169,8 +167,8 @@ func (b *builder) from(choices uint64) uint64 {
 	return xxhash.Sum64String(b.id) % choices
 }
 
-// subnets returns the subnets that a spec asks for, with gateways, and one from the cluster's pools if it
-// asks for none in IPv4.
+// subnets validates the subnets of spec and adds gateways. If spec has no IPv4 subnet, it adds one
+// from the cluster's pools.
 func (b *builder) subnets(s *store.Snapshot, spec *api.NetworkSpec) ([]*api.IPAMConfig, error) {
 	var configs []*api.IPAMConfig
 	v4 := false
@@ -183,7 +181,7 @@ func (b *builder) subnets(s *store.Snapshot, spec *api.NetworkSpec) ([]*api.IPAM
 		prefix = prefix.Masked()
 		if other, ok := b.taken.overlapping(prefix); ok {
 			return nil, model.Errorf(model.Invalid,
-				"network.ipam.configs.%d.subnet %v overlaps %v of network %q: addresses would not be told apart; choose another",
+				"network.ipam.configs.%d.subnet %v overlaps %v of network %q; choose another",
 				i, prefix, other.prefix, other.by)
 		}
 		if prefix.Addr().BitLen()-prefix.Bits() < 2 {
@@ -215,25 +213,25 @@ func (b *builder) subnets(s *store.Snapshot, spec *api.NetworkSpec) ([]*api.IPAM
 	return append([]*api.IPAMConfig{{Family: api.IPAMConfig_IPV4, Subnet: prefix.String(), Gateway: firstOf(prefix, nil)}}, configs...), nil
 }
 
-// firstOf returns the first address of a subnet that is not reserved, "" if there is none.
+// firstOf returns the first unreserved address of a subnet, or "".
 func firstOf(prefix netip.Prefix, reserved map[string]string) string {
-	s := subnet{prefix: prefix, kept: map[netip.Addr]bool{}}
+	s := subnet{prefix: prefix, excluded: map[netip.Addr]bool{}}
 	for _, text := range reserved {
 		if a, ok := addrOf(text); ok {
-			s.kept[a] = true
+			s.excluded[a] = true
 		}
 	}
 	a := prefix.Addr().Next()
-	for s.kept[a] {
+	for s.excluded[a] {
 		a = a.Next()
 	}
-	if !s.gives(a) {
+	if !s.assignable(a) {
 		return ""
 	}
 	return a.String()
 }
 
-// fromPools returns a free subnet, of the first pool that has one.
+// fromPools returns a free subnet from the first pool that has one.
 func (b *builder) fromPools(pools []netip.Prefix, size int) (netip.Prefix, error) {
 	all := uint64(0)
 	for _, pool := range pools {
@@ -250,10 +248,10 @@ func (b *builder) fromPools(pools []netip.Prefix, size int) (netip.Prefix, error
 	}
 	return netip.Prefix{}, model.Errorf(model.Exhausted,
 		"no subnet is left for the network: all %d of size /%d in the swarm's address pools are in use; "+
-			"remove networks that nobody needs, or give the network a subnet of its own", all, size)
+			"remove unused networks, or specify a subnet", all, size)
 }
 
-// vxlans returns an ID for each IPv4 subnet, as the option of the driver.
+// vxlans allocates one ID per IPv4 subnet and returns the value of vxlanOption.
 func (b *builder) vxlans(configs []*api.IPAMConfig) (string, error) {
 	const all = lastVXLAN - firstVXLAN + 1
 	var ids []string
@@ -265,7 +263,7 @@ func (b *builder) vxlans(configs []*api.IPAMConfig) (string, error) {
 		tries := 0
 		for b.taken.vxlans[firstVXLAN+next%all] {
 			if next++; tries == all {
-				return "", model.Errorf(model.Exhausted, "all %d VXLAN IDs are in use: remove networks that nobody needs", all)
+				return "", model.Errorf(model.Exhausted, "all %d VXLAN IDs are in use: remove unused networks", all)
 			}
 			tries++
 		}

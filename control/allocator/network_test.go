@@ -73,7 +73,7 @@ func TestTheIngressNetworkIsTheFirst(t *testing.T) {
 }
 
 // Engines encrypt as soon as the option is there, also if it says false.
-func TestOnlyWhoWantsEncryptionGetsIt(t *testing.T) {
+func TestEncryptionIsOptIn(t *testing.T) {
 	t.Parallel()
 	s := swarm(t, 0)
 	for wish, want := range map[string]bool{"": true, "true": true, "false": false} {
@@ -122,17 +122,17 @@ func TestANetworkIsBuiltOrRefused(t *testing.T) {
 		{"one of each node with the same addresses", func(spec *api.NetworkSpec) {
 			subnet("172.20.0.0/16")(spec)
 			spec.DriverConfig = &api.Driver{Name: "macvlan"}
-		}, "each node has a network of its own", model.Invalid},
+		}, "the network is node-local", model.Invalid},
 		{"an IPAM driver for one of each node", func(spec *api.NetworkSpec) {
 			spec.DriverConfig, spec.Ipam = &api.Driver{Name: "macvlan"}, &api.IPAMOptions{Driver: &api.Driver{Name: "infoblox"}}
 		}, "network.ipam.driver", model.Invalid},
 		{"settings of a node and others besides", func(spec *api.NetworkSpec) {
 			spec.DriverConfig = &api.Driver{Name: "macvlan", Options: map[string]string{"parent": "eth0"}}
 			spec.ConfigFrom = &api.NetworkSpec_Network{Network: "lan"}
-		}, "engines would refuse each of its tasks", model.Invalid},
+		}, "engines reject", model.Invalid},
 		{"an ingress network of each node", func(spec *api.NetworkSpec) {
 			spec.Ingress, spec.DriverConfig = true, &api.Driver{Name: "bridge"}
-		}, "network is ingress", model.Invalid},
+		}, "ingress network cannot be node-local", model.Invalid},
 		{"settings of a node for all of them", func(spec *api.NetworkSpec) {
 			spec.ConfigFrom = &api.NetworkSpec_Network{Network: "lan"}
 		}, "network.config_from", model.Invalid},
@@ -144,7 +144,7 @@ func TestANetworkIsBuiltOrRefused(t *testing.T) {
 		}, "network.ipam.driver", model.Invalid},
 		{"a VXLAN ID", func(spec *api.NetworkSpec) {
 			spec.DriverConfig = &api.Driver{Options: map[string]string{vxlans: "7"}}
-		}, "the managers choose", model.Invalid},
+		}, "allocated by the managers", model.Invalid},
 	} {
 		t.Run(test.why, func(t *testing.T) {
 			t.Parallel()
@@ -167,7 +167,7 @@ func TestANetworkIsBuiltOrRefused(t *testing.T) {
 	}
 }
 
-func TestAnExhaustedPoolSaysSoAtOnce(t *testing.T) {
+func TestExhaustedPoolFailsCreation(t *testing.T) {
 	t.Parallel()
 	s := swarm(t, 30, "10.5.0.0/29", "10.6.0.0/30")
 	for i := range 3 {

@@ -10,30 +10,30 @@ import (
 	"skep/model"
 )
 
-// planNode gives a node an address on each network that it has to reach, and takes back the others. What cannot be had
-// keeps nothing else from it.
-func (p *planning) planNode(id string) []*lack {
+// planNode gives a node an address on each network it needs and releases the others. A failure on one
+// network does not block the rest.
+func (p *planner) planNode(id string) []*blocker {
 	n, ok := p.s.Nodes.Get(id)
 	if !ok {
 		return nil
 	}
 	var attachments []*api.NetworkAttachment
-	var missing []*lack
-	for _, network := range p.reached(n) {
-		var had []string
+	var missing []*blocker
+	for _, network := range p.nodeNetworks(n) {
+		var existing []string
 		for _, at := range n.GetAttachments() {
 			if at.GetNetwork().GetId() == network.GetId() {
-				had = at.GetAddresses()
+				existing = at.GetAddresses()
 			}
 		}
-		addresses, l := p.addresses(network, n, had)
-		if l != nil {
-			missing = append(missing, l)
+		addresses, blocked := p.addresses(network, n, existing)
+		if blocked != nil {
+			missing = append(missing, blocked)
 			continue
 		}
 		attachments = append(attachments, &api.NetworkAttachment{Network: network, Addresses: addresses})
 	}
-	if !same(attachments, n.GetAttachments()) {
+	if !sameAttachments(attachments, n.GetAttachments()) {
 		n = model.Shallow(n)
 		n.Attachments = attachments
 		p.out.Update(n)
@@ -41,24 +41,24 @@ func (p *planning) planNode(id string) []*lack {
 	return missing
 }
 
-// reached returns the networks on which a node needs an address.
-func (p *planning) reached(n *api.Node) []*api.Network {
+// nodeNetworks returns the networks on which n needs an address.
+func (p *planner) nodeNetworks(n *api.Node) []*api.Network {
 	var networks []*api.Network
 	ingress := ingressOf(p.s)
 	if ingress != nil && model.BuildsOverlays(n) {
 		networks = append(networks, ingress)
 	}
-	for _, id := range slices.Sorted(maps.Keys(p.held.on[n.GetId()])) {
-		// A network that was removed is left to the tasks that still have it.
-		if network, ok := p.s.Networks.Get(id); ok && addressed(network) && network != ingress {
+	for _, id := range slices.Sorted(maps.Keys(p.held.nodeTasks[n.GetId()])) {
+		// Skip removed networks that stopping tasks still refer to.
+		if network, ok := p.s.Networks.Get(id); ok && hasSubnets(network) && network != ingress {
 			networks = append(networks, network)
 		}
 	}
 	return networks
 }
 
-// same reports whether a node has these attachments. Most often it is the same network, which need not be compared.
-func same(a, b []*api.NetworkAttachment) bool {
+// sameAttachments reports whether a and b have equal networks and addresses.
+func sameAttachments(a, b []*api.NetworkAttachment) bool {
 	return slices.EqualFunc(a, b, func(x, y *api.NetworkAttachment) bool {
 		return slices.Equal(x.GetAddresses(), y.GetAddresses()) &&
 			(x.GetNetwork() == y.GetNetwork() || proto.Equal(x.GetNetwork(), y.GetNetwork()))

@@ -12,55 +12,55 @@ import (
 	"skep/store"
 )
 
-// The ports that are given to services which leave the choice to the cluster.
+// The range of dynamically assigned ingress ports.
 const firstPort, lastPort = 30000, 32767
 
-func (p *planning) planService(k key) *lack {
+func (p *planner) planService(k key) *blocker {
 	svc, ok := p.s.Services.Get(k.id)
 	if !ok {
 		return nil
 	}
 	if k.tasks {
 		for t := range p.s.TasksOf(k.id) {
-			if waits(t) { // what it waits for may have changed with the service
+			if needsAllocation(t) { // the new spec may unblock it
 				p.out.Again(key{kind: store.KindTask, id: t.GetId()})
 			}
 		}
 	}
-	_, l := p.settled(svc)
-	return l
+	_, blocked := p.allocateService(svc)
+	return blocked
 }
 
-// settled gives svc all that it asks for and does not have yet, and returns it as it is then, or what cannot be had.
-func (p *planning) settled(svc *api.Service) (*api.Service, *lack) {
+// allocateService allocates the endpoint of svc and returns the updated service.
+func (p *planner) allocateService(svc *api.Service) (*api.Service, *blocker) {
 	if p.service == svc {
-		return svc, p.lacks
+		return svc, p.serviceBlocker
 	}
-	endpoint, l := p.endpoint(svc)
-	if l == nil && !proto.Equal(endpoint, svc.GetEndpoint()) {
+	endpoint, blocked := p.endpoint(svc)
+	if blocked == nil && !proto.Equal(endpoint, svc.GetEndpoint()) {
 		svc = model.Shallow(svc)
 		svc.Endpoint = endpoint
 		p.out.Update(svc)
 	}
-	p.service, p.lacks = svc, l
-	return svc, l
+	p.service, p.serviceBlocker = svc, blocked
+	return svc, blocked
 }
 
-// endpoint returns where svc is to be reached, nil if it is nowhere and asks for nothing special. Each task has a copy, by
-// which it is known to be as its service now asks: one that is found by name alone has an endpoint, too.
-func (p *planning) endpoint(svc *api.Service) (*api.Endpoint, *lack) {
+// endpoint returns the endpoint of svc, or nil if it would be empty. A DNS round robin service always
+// has one, because model.Outdated detects mode changes from the task's copy.
+func (p *planner) endpoint(svc *api.Service) (*api.Endpoint, *blocker) {
 	spec := svc.GetSpec().GetEndpoint()
 	e := &api.Endpoint{Spec: spec}
 	if e.Spec == nil {
 		e.Spec = &api.EndpointSpec{}
 	}
-	var l *lack
-	if e.Ports, l = p.ports(svc); l != nil {
-		return nil, l
+	var blocked *blocker
+	if e.Ports, blocked = p.ports(svc); blocked != nil {
+		return nil, blocked
 	}
 	if spec.GetMode() == api.EndpointSpec_VIP {
-		if e.VirtualIps, l = p.virtualIPs(svc); l != nil {
-			return nil, l
+		if e.VirtualIps, blocked = p.virtualIPs(svc); blocked != nil {
+			return nil, blocked
 		}
 	}
 	if len(e.Ports)+len(e.VirtualIps) == 0 && spec.GetMode() == api.EndpointSpec_VIP {
@@ -69,28 +69,28 @@ func (p *planning) endpoint(svc *api.Service) (*api.Endpoint, *lack) {
 	return e, nil
 }
 
-// ports returns the ports that svc publishes, with a number for those on every node.
-func (p *planning) ports(svc *api.Service) ([]*api.PortConfig, *lack) {
+// ports returns the published ports of svc, with a number assigned to every ingress port.
+func (p *planner) ports(svc *api.Service) ([]*api.PortConfig, *blocker) {
 	var ports []*api.PortConfig
-	own := map[port]bool{} // given in this call
+	own := map[port]bool{} // assigned in this call
 	has := map[port]bool{}
 	for _, c := range svc.GetEndpoint().GetPorts() {
-		has[portOf(c)] = onAllNodes(c)
+		has[portOf(c)] = isIngressPort(c)
 	}
 	for _, c := range svc.GetSpec().GetEndpoint().GetPorts() {
 		switch number := portOf(c); {
-		case !onAllNodes(c):
+		case !isIngressPort(c):
 		case c.GetPublishedPort() == 0:
-			free, ok := p.anyPort(svc, c, own)
+			free, ok := p.dynamicPort(svc, c, own)
 			if !ok {
-				return nil, lacking(lackAnyPort(c.GetProtocol()),
+				return nil, blockedOn(anyPortQueue(c.GetProtocol()),
 					"port %s cannot be published: all ports from %d to %d are in use; publish another, or remove services",
 					model.PortText(c), firstPort, lastPort)
 			}
 			c = model.Shallow(c)
 			c.PublishedPort = free
-		case !has[number] && p.held.other(thing{port: number}, svc):
-			return nil, lacking(lackPort(number),
+		case !has[number] && p.held.heldByOther(allocationKey{port: number}, svc):
+			return nil, blockedOn(portQueue(number),
 				"port %s cannot be published: another service has it; publish another, or remove that service", model.PortText(c))
 		}
 		own[portOf(c)] = true
@@ -99,86 +99,86 @@ func (p *planning) ports(svc *api.Service) ([]*api.PortConfig, *lack) {
 	return ports, nil
 }
 
-// anyPort returns the number that svc has for a port already, or else the first free one.
-func (p *planning) anyPort(svc *api.Service, want *api.PortConfig, own map[port]bool) (uint32, bool) {
+// dynamicPort returns the number already assigned to want, or else the lowest free one.
+func (p *planner) dynamicPort(svc *api.Service, want *api.PortConfig, own map[port]bool) (uint32, bool) {
 	for _, c := range svc.GetEndpoint().GetPorts() {
-		if n := c.GetPublishedPort(); onAllNodes(c) && n >= firstPort && n <= lastPort && !own[portOf(c)] &&
+		if n := c.GetPublishedPort(); isIngressPort(c) && n >= firstPort && n <= lastPort && !own[portOf(c)] &&
 			c.GetName() == want.GetName() && c.GetProtocol() == want.GetProtocol() && c.GetTargetPort() == want.GetTargetPort() {
 			return n, true
 		}
 	}
 	for n := uint32(firstPort); n <= lastPort; n++ {
-		if at := (port{n, want.GetProtocol()}); !own[at] && !p.held.has(thing{port: at}) {
+		if at := (port{n, want.GetProtocol()}); !own[at] && !p.held.has(allocationKey{port: at}) {
 			return n, true
 		}
 	}
 	return 0, false
 }
 
-// virtualIPs returns an address of svc on each network of its tasks.
-func (p *planning) virtualIPs(svc *api.Service) ([]*api.Endpoint_VirtualIP, *lack) {
+// virtualIPs allocates an address for svc on each of its networks.
+func (p *planner) virtualIPs(svc *api.Service) ([]*api.Endpoint_VirtualIP, *blocker) {
 	var ips []*api.Endpoint_VirtualIP
-	networks, l := p.networks(svc, svc.GetSpec().GetTask())
-	if l != nil {
-		return nil, l
+	networks, blocked := p.networks(svc, svc.GetSpec().GetTask())
+	if blocked != nil {
+		return nil, blocked
 	}
 	for _, n := range networks {
-		if !addressed(n.network) {
+		if !hasSubnets(n.network) {
 			continue
 		}
-		var had []string
+		var existing []string
 		for _, ip := range svc.GetEndpoint().GetVirtualIps() {
 			if ip.GetNetworkId() == n.network.GetId() {
-				had = []string{ip.GetAddr()}
+				existing = []string{ip.GetAddr()}
 			}
 		}
-		addresses, l := p.addresses(n.network, svc, had)
-		if l != nil {
-			return nil, l
+		addresses, blocked := p.addresses(n.network, svc, existing)
+		if blocked != nil {
+			return nil, blocked
 		}
 		ips = append(ips, &api.Endpoint_VirtualIP{NetworkId: n.network.GetId(), Addr: addresses[0]})
 	}
 	return ips, nil
 }
 
-// joined is a network that tasks are to be on, and how.
-type joined struct {
+// networkRef is a resolved network with its attachment config.
+type networkRef struct {
 	network *api.Network
-	how     *api.NetworkAttachmentConfig
+	config  *api.NetworkAttachmentConfig
 }
 
-// networks returns the networks of the tasks of a spec: the ingress network first, if ports are published through
-// it. svc may be nil.
-func (p *planning) networks(svc *api.Service, spec *api.TaskSpec) ([]joined, *lack) {
-	var networks []joined
+// networks resolves the networks of a task spec, starting with the ingress network if svc publishes
+// ports through it. svc may be nil.
+func (p *planner) networks(svc *api.Service, spec *api.TaskSpec) ([]networkRef, *blocker) {
+	var networks []networkRef
 	for _, c := range svc.GetSpec().GetEndpoint().GetPorts() {
-		if !onAllNodes(c) {
+		if !isIngressPort(c) {
 			continue
 		}
 		ingress := ingressOf(p.s)
 		if ingress == nil {
-			return nil, lacking(lackIngress,
+			return nil, blockedOn(ingressQueue,
 				"port %s needs the ingress network, which does not exist: "+
 					"create one with 'swarmctl network create --ingress', or publish it with mode=host", model.PortText(c))
 		}
-		networks = append(networks, joined{ingress, nil})
+		networks = append(networks, networkRef{ingress, nil})
 		break
 	}
 	wanted := spec.GetNetworks()
 	if len(wanted) == 0 {
 		wanted = svc.GetSpec().GetNetworks()
 	}
-	for _, how := range wanted {
-		n, ok := p.s.Networks.Get(how.GetTarget())
+	for _, config := range wanted {
+		n, ok := p.s.Networks.Get(config.GetTarget())
 		if !ok {
-			if n, ok = p.s.Networks.Named(how.GetTarget()); !ok {
-				return nil, lacking(lackNetwork(how.GetTarget()),
-					"network %.80s does not exist: create it, or leave it out of the service", how.GetTarget())
+			if n, ok = p.s.Networks.Named(config.GetTarget()); !ok {
+				return nil, blockedOn(networkQueue(config.GetTarget()),
+					"network %.80s does not exist: create it, or leave it out of the service", config.GetTarget())
 			}
 		}
-		// It may be named twice, by its ID and by its name. A task is on it once, with one address.
-		if !slices.ContainsFunc(networks, func(j joined) bool { return j.network == n }) {
-			networks = append(networks, joined{n, how})
+		// A network listed by both ID and name is attached once.
+		if !slices.ContainsFunc(networks, func(j networkRef) bool { return j.network == n }) {
+			networks = append(networks, networkRef{n, config})
 		}
 	}
 	return networks, nil
@@ -193,50 +193,50 @@ func ingressOf(s *store.Snapshot) *api.Network {
 	return nil
 }
 
-// addressed reports whether the managers give addresses on n: not where each node has a network of its own.
-func addressed(n *api.Network) bool { return len(n.GetIpam().GetConfigs()) > 0 }
+// hasSubnets reports whether the managers assign addresses on n. They do not on node-local networks.
+func hasSubnets(n *api.Network) bool { return len(n.GetIpam().GetConfigs()) > 0 }
 
-// addresses returns the addresses of an object on a network, each with the size of its subnet: IPv4 first, and one of IPv6 if
-// the network has that. It keeps or takes those that are asked for, if the object has them or nobody does.
-func (p *planning) addresses(n *api.Network, o store.Object, asked []string) ([]string, *lack) {
+// addresses allocates addresses for o on n, in CIDR notation. It grants the requested ones unless
+// another object holds them, then adds one for each remaining address family of n, IPv4 first.
+func (p *planner) addresses(n *api.Network, o store.Object, requested []string) ([]string, *blocker) {
 	var got []string
 	name := n.GetSpec().GetAnnotations().GetName()
 	subnets := subnetsOf(n)
-	done := map[int]bool{} // by length of the address
-	for _, text := range asked {
+	done := map[int]bool{} // by address length in bits
+	for _, text := range requested {
 		a, ok := addrOf(text)
 		if !ok {
-			return nil, lacking(lackNetwork(n.GetId()), "address %.80q cannot be given: it is none; write it as 10.0.1.7", text)
+			return nil, blockedOn(networkQueue(n.GetId()), "invalid address %.80q; write it as 10.0.1.7", text)
 		}
 		i := indexOf(subnets, a)
 		if i < 0 {
-			return nil, lacking(lackNetwork(n.GetId()),
-				"address %v cannot be given: it is not one for tasks in the subnets of network %s (%s); choose another",
+			return nil, blockedOn(networkQueue(n.GetId()),
+				"address %v is not assignable in network %s (%s); choose another",
 				a, name, subnetText(subnets))
 		}
-		if p.held.other(thing{network: n.GetId(), addr: a}, o) {
-			return nil, lacking(lackThis(n.GetId(), a),
-				"address %v of network %s is in use by another; choose another, or wait until it is free", a, name)
+		if p.held.heldByOther(allocationKey{network: n.GetId(), addr: a}, o) {
+			return nil, blockedOn(addressQueue(n.GetId(), a),
+				"address %v of network %s is in use; choose another, or wait until it is free", a, name)
 		}
 		done[a.BitLen()] = true
 		got = append(got, netip.PrefixFrom(a, subnets[i].prefix.Bits()).String())
 	}
-	taken := func(a netip.Addr) bool { return p.held.has(thing{network: n.GetId(), addr: a}) }
+	taken := func(a netip.Addr) bool { return p.held.has(allocationKey{network: n.GetId(), addr: a}) }
 	for _, family := range []int{32, 128} {
-		had, size := false, uint64(0)
+		hasFamily, size := false, uint64(0)
 		for _, s := range subnets {
 			if s.prefix.Addr().BitLen() != family || done[family] {
 				continue
 			}
-			had, size = true, size+s.size()
+			hasFamily, size = true, size+s.size()
 			if a, ok := s.choose(o.GetId(), taken); ok {
 				done[family] = true
 				got = append(got, netip.PrefixFrom(a, s.prefix.Bits()).String())
 			}
 		}
-		if had && !done[family] {
-			return nil, lacking(lackAddress(n.GetId()),
-				"network %s has no free address: all are in use that %s has for tasks, %d; "+
+		if hasFamily && !done[family] {
+			return nil, blockedOn(anyAddressQueue(n.GetId()),
+				"network %s has no free address: %s is full (capacity %d); "+
 					"stop tasks that are on it, or use a network with a larger subnet", name, subnetText(subnets), size)
 		}
 	}
@@ -245,7 +245,7 @@ func (p *planning) addresses(n *api.Network, o store.Object, asked []string) ([]
 
 func indexOf(subnets []subnet, a netip.Addr) int {
 	for i, s := range subnets {
-		if s.gives(a) {
+		if s.assignable(a) {
 			return i
 		}
 	}

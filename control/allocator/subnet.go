@@ -10,15 +10,15 @@ import (
 	"skep/api"
 )
 
-// subnet is where addresses of a network come from.
+// subnet is a parsed IPAM config.
 type subnet struct {
 	prefix netip.Prefix
-	from   netip.Prefix // the part that is given out
-	// kept are never given: the gateway, and what the operator reserved.
-	kept map[netip.Addr]bool
+	from   netip.Prefix // range for dynamic addresses
+	// excluded holds the gateway and the reserved addresses.
+	excluded map[netip.Addr]bool
 }
 
-// subnetsOf returns the subnets of a network, without those that cannot be read.
+// subnetsOf returns the subnets of a network, skipping malformed ones.
 func subnetsOf(n *api.Network) []subnet {
 	var subnets []subnet
 	for _, c := range n.GetIpam().GetConfigs() {
@@ -26,16 +26,16 @@ func subnetsOf(n *api.Network) []subnet {
 		if err != nil {
 			continue
 		}
-		s := subnet{prefix: prefix.Masked(), from: prefix.Masked(), kept: map[netip.Addr]bool{}}
+		s := subnet{prefix: prefix.Masked(), from: prefix.Masked(), excluded: map[netip.Addr]bool{}}
 		if r, err := netip.ParsePrefix(c.GetRange()); err == nil {
 			s.from = r.Masked()
 		}
 		if a, ok := addrOf(c.GetGateway()); ok {
-			s.kept[a] = true
+			s.excluded[a] = true
 		}
 		for _, text := range c.GetReserved() {
 			if a, ok := addrOf(text); ok {
-				s.kept[a] = true
+				s.excluded[a] = true
 			}
 		}
 		subnets = append(subnets, s)
@@ -43,31 +43,30 @@ func subnetsOf(n *api.Network) []subnet {
 	return subnets
 }
 
-// gives reports whether somebody may have an address of the subnet. In IPv4 the first and the last one are not
-// those of anybody.
-func (s subnet) gives(a netip.Addr) bool {
-	return s.prefix.Contains(a) && !s.kept[a] && a != s.prefix.Addr() && (a.Is6() || a != last(s.prefix))
+// assignable reports whether a is in the subnet and not an excluded, network or broadcast address.
+func (s subnet) assignable(a netip.Addr) bool {
+	return s.prefix.Contains(a) && !s.excluded[a] && a != s.prefix.Addr() && (a.Is6() || a != last(s.prefix))
 }
 
-// choose returns a free address, beginning where the ID of who gets it points to.
+// choose returns a free address, searching from a hash of the owner's ID.
 func (s subnet) choose(id string, taken func(netip.Addr) bool) (netip.Addr, bool) {
-	most := count(s.from)
-	start := xxhash.Sum64String(id) % most
-	for i := range most {
-		if a := plus(s.from.Addr(), (start+i)%most); s.gives(a) && !taken(a) {
+	size := count(s.from)
+	start := xxhash.Sum64String(id) % size
+	for i := range size {
+		if a := plus(s.from.Addr(), (start+i)%size); s.assignable(a) && !taken(a) {
 			return a, true
 		}
 	}
 	return netip.Addr{}, false
 }
 
-// size returns how many addresses can be given.
+// size returns the number of dynamic addresses.
 func (s subnet) size() uint64 {
 	n := count(s.from)
 	if s.from == s.prefix && s.prefix.Addr().Is4() {
 		n -= 2
 	}
-	for a := range s.kept {
+	for a := range s.excluded {
 		if s.from.Contains(a) {
 			n--
 		}
@@ -75,15 +74,15 @@ func (s subnet) size() uint64 {
 	return n
 }
 
-// mostAddresses bounds what is looked through of a subnet; nobody has as many tasks.
-const mostAddresses = 1 << 24
+// maxAddresses limits the search in very large subnets.
+const maxAddresses = 1 << 24
 
-// count returns how many addresses a prefix has, or mostAddresses.
+// count returns the number of addresses in p, capped at maxAddresses.
 func count(p netip.Prefix) uint64 {
-	return 1 << min(p.Addr().BitLen()-p.Bits(), bits.Len(mostAddresses)-1)
+	return 1 << min(p.Addr().BitLen()-p.Bits(), bits.Len(maxAddresses)-1)
 }
 
-// plus returns the address n after a, which has to exist.
+// plus returns a + n. The sum must not overflow.
 func plus(a netip.Addr, n uint64) netip.Addr {
 	if a.Is4() {
 		b := a.As4()

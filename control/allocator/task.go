@@ -7,27 +7,27 @@ import (
 	"skep/model"
 )
 
-func (p *planning) planTask(id string) *lack {
+func (p *planner) planTask(id string) *blocker {
 	t, ok := p.s.Tasks.Get(id)
-	if !ok || !waits(t) {
+	if !ok || !needsAllocation(t) {
 		return nil
 	}
 	svc, exists := p.s.Services.Get(t.GetServiceId())
 	if t.GetServiceId() != "" && !exists {
-		return nil // it is to be removed
+		return nil // the orchestrator will remove it
 	}
 	if exists {
-		ready, l := p.settled(svc)
-		if l != nil {
-			p.refuse(t, svc, l)
-			return l
+		ready, blocked := p.allocateService(svc)
+		if blocked != nil {
+			p.reportBlocked(t, svc, blocked)
+			return blocked
 		}
 		svc = ready
 	}
-	attachments, l := p.attachments(t, svc)
-	if l != nil {
-		p.refuse(t, svc, l)
-		return l
+	attachments, blocked := p.attachments(t, svc)
+	if blocked != nil {
+		p.reportBlocked(t, svc, blocked)
+		return blocked
 	}
 	t = model.Shallow(t)
 	t.Networks = attachments
@@ -48,18 +48,18 @@ func (p *planning) planTask(id string) *lack {
 	return nil
 }
 
-// attachments returns the networks of t, with its addresses.
-func (p *planning) attachments(t *api.Task, svc *api.Service) ([]*api.NetworkAttachment, *lack) {
-	networks, l := p.networks(svc, t.GetSpec())
-	if l != nil {
-		return nil, l
+// attachments allocates the network attachments of t.
+func (p *planner) attachments(t *api.Task, svc *api.Service) ([]*api.NetworkAttachment, *blocker) {
+	networks, blocked := p.networks(svc, t.GetSpec())
+	if blocked != nil {
+		return nil, blocked
 	}
 	var attachments []*api.NetworkAttachment
 	for _, n := range networks {
-		at := &api.NetworkAttachment{Network: n.network, Aliases: n.how.GetAliases(), DriverAttachmentOpts: n.how.GetDriverAttachmentOpts()}
-		if addressed(n.network) {
-			if at.Addresses, l = p.addresses(n.network, t, n.how.GetAddresses()); l != nil {
-				return nil, l
+		at := &api.NetworkAttachment{Network: n.network, Aliases: n.config.GetAliases(), DriverAttachmentOpts: n.config.GetDriverAttachmentOpts()}
+		if hasSubnets(n.network) {
+			if at.Addresses, blocked = p.addresses(n.network, t, n.config.GetAddresses()); blocked != nil {
+				return nil, blocked
 			}
 		}
 		attachments = append(attachments, at)
@@ -67,7 +67,7 @@ func (p *planning) attachments(t *api.Task, svc *api.Service) ([]*api.NetworkAtt
 	return attachments, nil
 }
 
-// name gives t, a copy, the names by which people know it.
+// name sets the name and service annotations of t, which must be a private copy.
 func name(t *api.Task, svc *api.Service) {
 	t.ServiceAnnotations = svc.GetSpec().GetAnnotations()
 	if t.GetAnnotations().GetName() != "" {
@@ -81,9 +81,9 @@ func name(t *api.Task, svc *api.Service) {
 	t.Annotations = annotations
 }
 
-// refuse leaves t NEW and lets it say why.
-func (p *planning) refuse(t *api.Task, svc *api.Service, l *lack) {
-	if t.GetStatus().GetErr() == l.why {
+// reportBlocked keeps t in state NEW and writes the reason to its status.
+func (p *planner) reportBlocked(t *api.Task, svc *api.Service, blocked *blocker) {
+	if t.GetStatus().GetErr() == blocked.reason {
 		return
 	}
 	t = model.Shallow(t)
@@ -94,13 +94,13 @@ func (p *planning) refuse(t *api.Task, svc *api.Service, l *lack) {
 		State:     api.TaskState_NEW,
 		Timestamp: timestamppb.New(p.env.Now),
 		Message:   "waiting for its networks and ports",
-		Err:       l.why,
+		Err:       blocked.reason,
 	}
 	p.out.Update(t)
 }
 
-// logDriver returns where t's output goes: its own choice or the cluster's.
-func (p *planning) logDriver(t *api.Task) *api.Driver {
+// logDriver returns the log driver of t, or else the cluster default.
+func (p *planner) logDriver(t *api.Task) *api.Driver {
 	if own := t.GetSpec().GetLogDriver(); own != nil {
 		return own
 	}

@@ -10,22 +10,22 @@ import (
 	"skep/store"
 )
 
-// Pool is where subnets come from, and how many are in use.
+// Pool is the subnet usage of an address pool.
 type Pool struct {
 	Prefix        netip.Prefix
 	SubnetBits    int
 	Subnets, Used uint64
 }
 
-// Space is the addresses of one network: how many there are for tasks, services and nodes, and how many each of
-// these have. Waiting is how many tasks cannot have what they need there.
+// Space is the address usage of a network. Size is its capacity. Tasks, Services and Nodes count the
+// addresses held by each kind, and Waiting counts its tasks whose allocation is blocked.
 type Space struct {
 	Network                         *api.Network
 	Size                            uint64
 	Tasks, Services, Nodes, Waiting uint64
 }
 
-// Usage counts what is given out in a state: the pools, and the networks that have addresses, by name.
+// Usage returns the usage of the address pools and, sorted by name, of the networks that have subnets.
 func Usage(s *store.Snapshot) (pools []Pool, spaces []Space) {
 	held := takenBy(s)
 	cluster, _ := s.Clusters.Named(model.ClusterName)
@@ -37,7 +37,7 @@ func Usage(s *store.Snapshot) (pools []Pool, spaces []Space) {
 			case !prefix.Overlaps(o.prefix):
 			case o.prefix.Bits() <= prefix.Bits():
 				p.Used = p.Subnets
-			default: // a smaller one spoils a whole one
+			default: // a smaller subnet blocks a whole pool subnet
 				p.Used += 1 << max(size-o.prefix.Bits(), 0)
 			}
 		}
@@ -46,7 +46,7 @@ func Usage(s *store.Snapshot) (pools []Pool, spaces []Space) {
 	}
 	at := map[string]*Space{}
 	for n := range s.Networks.All() {
-		if !addressed(n) {
+		if !hasSubnets(n) {
 			continue
 		}
 		space := &Space{Network: n}
@@ -67,16 +67,16 @@ func Usage(s *store.Snapshot) (pools []Pool, spaces []Space) {
 
 func countUse(s *store.Snapshot, at map[string]*Space) {
 	count := func(o store.Object, of func(*Space) *uint64) {
-		for t := range holds(o) {
+		for t := range allocationsOf(o) {
 			if space := at[t.network]; space != nil {
 				*of(space)++
 			}
 		}
 	}
-	p := planning{s: s}
+	p := planner{s: s}
 	for t := range s.Tasks.All() {
 		count(t, func(s *Space) *uint64 { return &s.Tasks })
-		if !waits(t) || t.GetStatus().GetErr() == "" {
+		if !needsAllocation(t) || t.GetStatus().GetErr() == "" {
 			continue
 		}
 		svc, _ := s.Services.Get(t.GetServiceId())

@@ -9,80 +9,82 @@ import (
 	"skep/api"
 )
 
-// lack is what somebody could not be given, and the sentence about it.
-type lack struct{ of, why string }
+// blocker describes a failed allocation: the queue to wait in and the message for the user.
+type blocker struct{ queue, reason string }
 
-func lacking(of, format string, args ...any) *lack { return &lack{of, fmt.Sprintf(format, args...)} }
+func blockedOn(queue, format string, args ...any) *blocker {
+	return &blocker{queue, fmt.Sprintf(format, args...)}
+}
 
-// What may be lacking, by name. If the first who waits for one of them cannot have it, nobody behind can.
-const lackIngress = "ingress network"
+// Wait queue names. If the head of a queue is still blocked, so is the rest of it.
+const ingressQueue = "ingress network"
 
-func lackNetwork(target string) string             { return "network " + target }
-func lackAddress(network string) string            { return "address of " + network }
-func lackThis(network string, a netip.Addr) string { return a.String() + " of " + network }
-func lackPort(p port) string                       { return fmt.Sprintf("port %d/%d", p.number, p.protocol) }
-func lackAnyPort(p api.PortConfig_Protocol) string { return fmt.Sprintf("any port/%d", p) }
+func networkQueue(target string) string                { return "network " + target }
+func anyAddressQueue(network string) string            { return "address of " + network }
+func addressQueue(network string, a netip.Addr) string { return a.String() + " of " + network }
+func portQueue(p port) string                          { return fmt.Sprintf("port %d/%d", p.number, p.protocol) }
+func anyPortQueue(p api.PortConfig_Protocol) string    { return fmt.Sprintf("any port/%d", p) }
 
-// port is one that a service publishes on every node.
+// port is an ingress port.
 type port struct {
 	number   uint32
 	protocol api.PortConfig_Protocol
 }
 
-// waiting is who waits for what, the longest first. The zero value is empty.
+// waiting holds a FIFO queue of blocked objects per resource. The zero value is empty.
 type waiting struct {
-	lines map[string]*list.List // of key
-	at    map[key][]place
+	queues map[string]*list.List // of key
+	at     map[key][]position
 }
 
-type place struct {
-	lack string
-	in   *list.Element
+type position struct {
+	queue   string
+	element *list.Element
 }
 
-// put lets k wait for these and nothing else. Where it waits already, it keeps its place.
-func (w *waiting) put(k key, lacks ...*lack) {
-	var places []place
-	for _, l := range lacks {
-		if i := slices.IndexFunc(w.at[k], func(p place) bool { return p.lack == l.of }); i >= 0 {
-			places = append(places, w.at[k][i])
+// put makes k wait for exactly the given blockers. It keeps its position in queues it is already in.
+func (w *waiting) put(k key, blockers ...*blocker) {
+	var positions []position
+	for _, blocked := range blockers {
+		if i := slices.IndexFunc(w.at[k], func(p position) bool { return p.queue == blocked.queue }); i >= 0 {
+			positions = append(positions, w.at[k][i])
 			continue
 		}
 		if w.at == nil {
-			w.lines, w.at = map[string]*list.List{}, map[key][]place{}
+			w.queues, w.at = map[string]*list.List{}, map[key][]position{}
 		}
-		if w.lines[l.of] == nil {
-			w.lines[l.of] = list.New()
+		if w.queues[blocked.queue] == nil {
+			w.queues[blocked.queue] = list.New()
 		}
-		places = append(places, place{l.of, w.lines[l.of].PushBack(k)})
+		positions = append(positions, position{blocked.queue, w.queues[blocked.queue].PushBack(k)})
 	}
 	for _, p := range w.at[k] {
-		if !slices.Contains(places, p) {
+		if !slices.Contains(positions, p) {
 			w.leave(p)
 		}
 	}
-	if len(places) > 0 {
-		w.at[k] = places
+	if len(positions) > 0 {
+		w.at[k] = positions
 	} else {
 		delete(w.at, k)
 	}
 }
 
-func (w *waiting) leave(p place) {
-	if w.lines[p.lack].Remove(p.in); w.lines[p.lack].Len() == 0 {
-		delete(w.lines, p.lack)
+func (w *waiting) leave(p position) {
+	if w.queues[p.queue].Remove(p.element); w.queues[p.queue].Len() == 0 {
+		delete(w.queues, p.queue)
 	}
 }
 
-// drop lets k wait no more.
+// drop removes k from all queues.
 func (w *waiting) drop(k key) { w.put(k) }
 
-func (w *waiting) has(lack string) bool { return w.lines[lack] != nil }
+func (w *waiting) has(queue string) bool { return w.queues[queue] != nil }
 
-// first returns who has waited longest.
-func (w *waiting) first(lack string) (key, bool) {
-	if !w.has(lack) {
+// first returns the head of a queue.
+func (w *waiting) first(queue string) (key, bool) {
+	if !w.has(queue) {
 		return key{}, false
 	}
-	return w.lines[lack].Front().Value.(key), true
+	return w.queues[queue].Front().Value.(key), true
 }

@@ -8,14 +8,14 @@ import (
 	"skep/store"
 )
 
-// key is what is looked at: a volume, or all that have something to do with a node.
+// key selects one volume, or all volumes published to a node.
 type key struct{ volume, node string }
 
-// Loop returns the loop over volumes, whose drivers are in that directory.
+// Loop returns the volume loop, which uses the drivers in the given directory.
 func Loop(drivers plugin.Dir) loop.Loop[key] {
 	return loop.Loop[key]{
 		Name: "csi",
-		Keys: touched,
+		Keys: changedKeys,
 		All: func(s *store.Snapshot, dirty func(key)) {
 			for v := range s.Volumes.All() {
 				dirty(key{volume: v.GetId()})
@@ -39,24 +39,24 @@ func Loop(drivers plugin.Dir) loop.Loop[key] {
 	}
 }
 
-func touched(c store.Change, dirty func(key)) {
+func changedKeys(c store.Change, dirty func(key)) {
 	switch c.Kind {
 	case store.KindVolume:
 		if c.New != nil {
 			dirty(key{volume: c.ID()})
 		}
 	case store.KindTask:
-		was, _ := c.Old.(*api.Task)
-		is, _ := c.New.(*api.Task)
-		for _, v := range was.GetVolumes() {
-			if model.UsesVolume(was, was.GetStatus().GetState(), v.GetId()) && !model.UsesVolume(is, is.GetStatus().GetState(), v.GetId()) {
+		prev, _ := c.Old.(*api.Task)
+		cur, _ := c.New.(*api.Task)
+		for _, v := range prev.GetVolumes() {
+			if model.UsesVolume(prev, prev.GetStatus().GetState(), v.GetId()) && !model.UsesVolume(cur, cur.GetStatus().GetState(), v.GetId()) {
 				dirty(key{volume: v.GetId()})
 			}
 		}
 	case store.KindNode:
-		was, _ := c.Old.(*api.Node)
-		is, _ := c.New.(*api.Node)
-		if was != nil && (model.NodeLost(is) && !model.NodeLost(was) || was.GetDescription() != is.GetDescription()) {
+		prev, _ := c.Old.(*api.Node)
+		cur, _ := c.New.(*api.Node)
+		if prev != nil && (model.NodeLost(cur) && !model.NodeLost(prev) || prev.GetDescription() != cur.GetDescription()) {
 			dirty(key{node: c.ID()})
 		}
 	}
@@ -67,47 +67,47 @@ func plan(drivers plugin.Dir, s *store.Snapshot, id string, out *loop.Plan[key])
 	if !ok {
 		return
 	}
-	if is := settled(s, v); is != v {
-		out.Update(is)
-		v = is
+	if cur := advance(s, v); cur != v {
+		out.Update(cur)
+		v = cur
 	}
 	if steps := due(v); len(steps) > 0 {
-		out.Effect(visit{drivers: drivers, volume: id, asked: describe(v, steps)})
+		out.Effect(syncEffect{drivers: drivers, volume: id, steps: describe(v, steps)})
 	}
 }
 
-// settled returns v with every publish status that nobody needs any more on its way back, and the driver's name for
-// nodes that wait; v itself if that is how it is.
-func settled(s *store.Snapshot, v *api.Volume) *api.Volume {
-	for _, was := range v.GetPublishStatus() {
-		if was.GetNodeId() == "" {
+// advance starts unpublishing v from nodes that no longer need it, and records the driver's node ID for
+// pending publishes. It returns v itself if nothing changes.
+func advance(s *store.Snapshot, v *api.Volume) *api.Volume {
+	for _, prev := range v.GetPublishStatus() {
+		if prev.GetNodeId() == "" {
 			continue
 		}
-		p, to := model.Shallow(was), back(s, v, was)
-		if to != was.GetState() {
+		p, to := model.Shallow(prev), nextState(s, v, prev)
+		if to != prev.GetState() {
 			p.State, p.Message = to, ""
 		}
-		node, _ := s.Nodes.Get(was.GetNodeId())
+		node, _ := s.Nodes.Get(prev.GetNodeId())
 		driver := model.DriverOn(node, v.GetSpec().GetDriver().GetName())
-		named := to == api.VolumePublishStatus_PENDING_PUBLISH && driver != nil && len(was.GetPublishContext()) == 0
+		named := to == api.VolumePublishStatus_PENDING_PUBLISH && driver != nil && len(prev.GetPublishContext()) == 0
 		if named {
 			p.PublishContext = map[string]string{model.CSINodeIDKey: driver.GetNodeId()}
 		}
-		if named || to != was.GetState() {
+		if named || to != prev.GetState() {
 			v = model.WithPublished(v, p.GetNodeId(), p)
 		}
 	}
 	return v
 }
 
-// back returns the state that a publish status is to have: its own while a task needs the volume there.
-func back(s *store.Snapshot, v *api.Volume, p *api.VolumePublishStatus) api.VolumePublishStatus_State {
+// nextState returns the state that p should have, which is unchanged while a task uses the volume.
+func nextState(s *store.Snapshot, v *api.Volume, p *api.VolumePublishStatus) api.VolumePublishStatus_State {
 	node, _ := s.Nodes.Get(p.GetNodeId())
 	switch {
 	case model.NodeLost(node):
 		return api.VolumePublishStatus_PENDING_UNPUBLISH
 	case used(s, v, p.GetNodeId()):
-	case p.GetState() == api.VolumePublishStatus_PENDING_PUBLISH: // the driver may have begun
+	case p.GetState() == api.VolumePublishStatus_PENDING_PUBLISH: // the publish call may be in flight
 		return api.VolumePublishStatus_PENDING_UNPUBLISH
 	case p.GetState() == api.VolumePublishStatus_PUBLISHED:
 		return api.VolumePublishStatus_PENDING_NODE_UNPUBLISH
@@ -115,7 +115,7 @@ func back(s *store.Snapshot, v *api.Volume, p *api.VolumePublishStatus) api.Volu
 	return p.GetState()
 }
 
-// used reports whether a task on a node has the volume, or waits for it.
+// used reports whether a task on the node uses the volume or is waiting for it.
 func used(s *store.Snapshot, v *api.Volume, nodeID string) bool {
 	for t := range s.TasksOn(nodeID) {
 		if model.UsesVolume(t, t.GetStatus().GetState(), v.GetId()) {

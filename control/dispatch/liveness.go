@@ -3,63 +3,57 @@ package dispatch
 import "time"
 
 const (
-	// resolution is the width of one slot of the wheel: how late an expired node
-	// may be noticed.
+	// resolution is the width of a wheel slot, and so the maximum delay in detecting an expiry.
 	resolution = 100 * time.Millisecond
-	// slots times resolution is the horizon. A later deadline waits in the last
-	// slot and is looked at again there.
+	// slots * resolution is the horizon. Later deadlines go in the last slot and are rescheduled from it.
 	slots = 512
-	// stalled is how late a step may come before the wheel concludes that this
-	// process, not the nodes, was away.
-	stalled = time.Second
+	// stallThreshold is how late a Step must be to indicate that this process was suspended.
+	stallThreshold = time.Second
 )
 
-// Liveness watches over the deadlines of many nodes. The zero value is ready.
+// Liveness tracks the heartbeat deadlines of nodes. The zero value is ready to use.
 //
-// A deadline is only noted when it moves: a node stays in the slot it was put
-// in, and is moved to the right one when that slot is due. So a beat writes one
-// word, and a node is moved once for each grace period, not once for each beat.
+// Extending a deadline does not move the node in the wheel. The node is rescheduled when its old slot
+// comes due, which is once per grace period instead of once per heartbeat.
 //
-// Time in which this process did not run does not count against the nodes, since
-// their beats were missed too: when a step is more than a second late (the
-// process was stopped, the machine suspended), every deadline moves by the time
-// in which neither a step nor a beat was seen.
+// Time during which this process was suspended does not count against nodes, because it could not
+// receive their heartbeats. When Step is over a second late, all deadlines are extended by the time
+// since the last call.
 type Liveness struct {
-	nodes map[string]*watched
-	wheel [slots]watched // list heads
-	// Slot times count resolutions since epoch, which stalls move: at is how far
-	// the wheel has turned, due the first slot that may hold a node.
+	nodes map[string]*timer
+	wheel [slots]timer // list heads
+	// Both are in ticks of resolution since epoch, which a stall moves forward. at is the current
+	// position, and due is the first slot that may be non-empty.
 	at, due int64
 	epoch   time.Time
 	// seen is when Beat or Step was last called.
 	seen time.Time
 }
 
-// watched is one node, in the ring of its slot.
-type watched struct {
+// timer is a node's entry in the circular list of a slot.
+type timer struct {
 	id         string
 	deadline   time.Duration // since epoch
 	slot       int64
-	prev, next *watched
+	prev, next *timer
 }
 
-// Beat notes that node is alive and will be until grace from now. A node that
-// was not watched is from now on.
+// Beat sets the deadline of node to now plus grace, and starts tracking it if necessary.
 func (l *Liveness) Beat(node string, now time.Time, grace time.Duration) {
-	l.see(now)
+	l.observe(now)
 	w := l.nodes[node]
 	if w == nil {
-		w = &watched{id: node}
+		w = &timer{id: node}
 		l.nodes[node] = w
 	}
 	w.deadline = now.Sub(l.epoch) + grace
-	// A later deadline is found when the slot is due; only an earlier one cannot wait.
+	// Only a new or earlier deadline needs rescheduling now.
 	if w.next == nil || slotOf(w.deadline) < w.slot {
-		l.place(w)
+		l.schedule(w)
 	}
 }
 
-// Forget stops watching node.
+// Forget stops tracking node.
 func (l *Liveness) Forget(node string) {
 	if w := l.nodes[node]; w != nil {
 		w.unlink()
@@ -67,11 +61,11 @@ func (l *Liveness) Forget(node string) {
 	}
 }
 
-// Len returns how many nodes are watched.
+// Len returns the number of tracked nodes.
 func (l *Liveness) Len() int { return len(l.nodes) }
 
-// Next returns when the next Step is due, zero when nothing is watched. Between
-// two steps only a Beat makes it earlier: the first, or one with a shorter grace.
+// Next returns when Step is due, or the zero time if no node is tracked. A Beat for a new node or with
+// a shorter grace period can make it earlier.
 func (l *Liveness) Next() time.Time {
 	if len(l.nodes) == 0 {
 		return time.Time{}
@@ -79,21 +73,20 @@ func (l *Liveness) Next() time.Time {
 	return l.epoch.Add(time.Duration(l.due) * resolution)
 }
 
-// Step turns the wheel to now and returns the nodes whose deadline has passed.
-// They are watched no longer.
+// Step advances the wheel to now. It returns the expired nodes and stops tracking them.
 func (l *Liveness) Step(now time.Time) []string {
-	l.see(now)
+	l.observe(now)
 	elapsed := now.Sub(l.epoch)
 	var expired []string
 	last := int64(elapsed / resolution)
-	for l.at = max(l.at, last-slots); l.at < last; { // one turn looks at every slot
+	for l.at = max(l.at, last-slots); l.at < last; { // one revolution visits every slot
 		l.at++
 		head := &l.wheel[l.at%slots]
 		for w := head.next; w != head; {
 			following := w.next
 			w.unlink()
 			if w.deadline > elapsed {
-				l.place(w)
+				l.schedule(w)
 			} else {
 				delete(l.nodes, w.id)
 				expired = append(expired, w.id)
@@ -109,32 +102,31 @@ func (l *Liveness) Step(now time.Time) []string {
 	return expired
 }
 
-// see notes that this process runs at now, and forgives the nodes a time in
-// which it did not.
-func (l *Liveness) see(now time.Time) {
+// observe records that the process is running at now, and compensates for a stall.
+func (l *Liveness) observe(now time.Time) {
 	switch {
 	case l.nodes == nil:
-		l.nodes = make(map[string]*watched)
+		l.nodes = make(map[string]*timer)
 		l.epoch, l.due = now, slots
 		for i := range l.wheel {
 			l.wheel[i].next, l.wheel[i].prev = &l.wheel[i], &l.wheel[i]
 		}
-	case len(l.nodes) == 0: // nobody turned it
+	case len(l.nodes) == 0: // the wheel does not advance while empty
 		l.at = int64(now.Sub(l.epoch) / resolution)
 		l.due = l.at + slots
-	case now.Sub(l.Next()) > stalled:
+	case now.Sub(l.Next()) > stallThreshold:
 		l.epoch = l.epoch.Add(now.Sub(l.seen))
 	}
 	l.seen = now
 }
 
-// slotOf returns the first slot time at which deadline has passed.
+// slotOf returns the first tick at or after deadline.
 func slotOf(deadline time.Duration) int64 {
 	return int64((deadline + resolution - 1) / resolution)
 }
 
-// place puts w into the slot of its deadline, within the horizon.
-func (l *Liveness) place(w *watched) {
+// schedule moves w to the slot of its deadline, capped at the horizon.
+func (l *Liveness) schedule(w *timer) {
 	w.unlink()
 	w.slot = min(max(slotOf(w.deadline), l.at+1), l.at+slots-1)
 	head := &l.wheel[w.slot%slots]
@@ -143,7 +135,7 @@ func (l *Liveness) place(w *watched) {
 	l.due = min(l.due, w.slot)
 }
 
-func (w *watched) unlink() {
+func (w *timer) unlink() {
 	if w.next != nil {
 		w.prev.next, w.next.prev = w.next, w.prev
 		w.prev, w.next = nil, nil

@@ -57,7 +57,7 @@ func TestASilentNodeIsExpiredOnceAndOnTime(t *testing.T) {
 	t.Fatal("never expired")
 }
 
-func TestAPausedProcessExpiresNobodyForItsOwnPause(t *testing.T) {
+func TestLivenessIgnoresOwnStall(t *testing.T) {
 	t.Parallel()
 	var l dispatch.Liveness
 	l.Beat("a", start, 3*period)

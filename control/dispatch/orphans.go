@@ -11,16 +11,14 @@ import (
 	"skep/store"
 )
 
-// OrphanAfter is how long a node is down until its tasks are given up.
+// OrphanAfter is how long a node must be down before its tasks are orphaned.
 const OrphanAfter = 24 * time.Hour
 
-// Orphans is the loop, keyed by node, that makes the tasks of a node ORPHANED
-// once it has been DOWN for OrphanAfter: what they do is unknown and will not be
-// learned, and whoever waits for their resources waits no more.
+// Orphans returns the loop, keyed by node ID, that marks the tasks of a node ORPHANED after it has been
+// DOWN for OrphanAfter. This releases their resources.
 //
-// How long a node is down is counted from the last write to its object, which
-// every manager knows: a change of leader does not start the day anew, and a
-// change of the node by somebody else only puts the end off.
+// Downtime is measured from the last write to the node object. A leader change does not reset it, but
+// an update to the node does.
 func Orphans(self string) loop.Loop[string] {
 	return loop.Loop[string]{
 		Name: "orphans",
@@ -28,7 +26,7 @@ func Orphans(self string) loop.Loop[string] {
 			if c.Kind != store.KindNode {
 				return
 			}
-			// Also when it is down no more, which forgets the time to wake.
+			// Planning a recovered node cancels its wake-up.
 			if down(c.Old) || down(c.New) {
 				dirty(c.ID())
 			}
@@ -76,7 +74,7 @@ func orphan(env *loop.Env, s *store.Snapshot, id, self string, out *loop.Plan[st
 		task = model.Shallow(task)
 		task.Status = model.Shallow(task.GetStatus())
 		task.Status.State = api.TaskState_ORPHANED
-		task.Status.Message = "the node has been down for a day: what became of the task is unknown"
+		task.Status.Message = "the node has been down for 24 hours; the task's state is unknown"
 		task.Status.Timestamp = timestamppb.New(env.Now)
 		task.Status.AppliedBy = self
 		task.Status.AppliedAt = timestamppb.New(env.Now)

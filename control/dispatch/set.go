@@ -3,7 +3,6 @@ package dispatch
 import (
 	"maps"
 	"slices"
-	"strconv"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,97 +11,92 @@ import (
 	"skep/store"
 )
 
-// Set is what one node has, and the way to what it should have. Make one for
-// each stream with NewSet, send what Complete or Resume returns, then what every
-// later call returns, in order and without loss.
+// Set tracks the assignments of one node. Create one per stream with NewSet. Send the result of
+// Complete or Resume, then the result of every later call, in order and without gaps.
 //
-// Each call brings the set up to the snapshot or changes that it is given; they
-// must not be older than those of the call before. Messages stay under 4 MiB,
-// save for the first when the tasks that already run on the node are more than
-// that: a worker tears down what the COMPLETE message leaves out.
+// The snapshot or commits passed to a call must not be older than those of the previous call. Messages
+// stay under 4 MiB. The exception is the COMPLETE message, which must list every started task because
+// the worker stops the tasks it omits.
 type Set struct {
 	node  string
 	tasks map[string]*assigned
-	needs map[need]*held
-	// provided are the secrets that drivers gave, by the ID that the worker knows them by; lacking are
-	// the tasks for which they have yet to give some.
+	deps  map[dependency]*dependencyState
+	// provided holds driver-backed secrets by the ID sent to the worker. lacking holds the tasks still
+	// waiting for some.
 	provided map[string]*api.Secret
 	lacking  map[string]*api.Task
-	// volumes are those published to the node, and those that it is to give up.
+	// volumes holds the volumes that are published to the node or being unpublished from it.
 	volumes map[string]*volume
-	// version counts changes of the keys of needs.
+	// version increases whenever the keys of deps change.
 	version uint64
-	// results is the number of the last message, syncs that of the last snapshot.
-	results, syncs uint64
-	// What the call under way has touched, in order.
+	// sequence numbers the messages, and syncs the snapshots loaded.
+	sequence, syncs uint64
+	// Pending changes of the current call, in order.
 	changedTasks []string
 	removedTasks []string
-	touchedNeeds []need
+	touchedDeps  []dependency
 
 	changedVolumes []string
 }
 
 // assigned is one task of the node.
 type assigned struct {
-	// task is the newest version that mattered. Beside the present one it costs a status and the
-	// task's own fields; specs are shared.
+	// task is the latest version that affected the assignment. Its status may be stale.
 	task    *api.Task
-	holding bool   // it counts in its needs
+	holding bool   // counted in the refs of its dependencies
 	sent    bool   // the worker has it
-	changed bool   // the worker has another version
+	changed bool   // the worker's version is stale
 	seen    uint64 // the last sync that found it
 }
 
-// held is a secret or config of the set.
-type held struct {
-	sent    proto.Message // what the worker has; nil: it does not exist
-	tasks   int           // how many references need it
+// dependencyState tracks a secret or config in the set.
+type dependencyState struct {
+	sent    proto.Message // the worker's version, or nil
+	refs    int           // references from tasks and volumes
 	touched bool
 }
 
-// NewSet returns the set of a worker that was sent nothing yet.
+// NewSet returns an empty set for a node.
 func NewSet(node string) *Set { return &Set{node: node} }
 
-// Complete returns the messages that replace all that the worker has: one of
-// type COMPLETE, and INCREMENTAL ones if that would be too large.
+// Complete returns messages that replace all of the worker's assignments: one COMPLETE message, followed
+// by INCREMENTAL messages if the set is too large for one.
 //
-// The first holds every task that has begun on the worker, so that none is torn
-// down for want of room, then come the secrets and configs of those, then tasks
-// that have ended, last those still to begin, each after what it needs.
+// Started tasks and volumes always go in the first message. Their dependencies follow, then terminal
+// tasks, then unstarted tasks, each preceded by its dependencies.
 func (s *Set) Complete(snapshot *store.Snapshot) []*api.AssignmentsMessage {
 	return s.Resume(snapshot, "")
 }
 
-// Resume is Complete for a worker that says what it holds, as a model.Holding. If that
-// is all it should have, and snapshot knows the status of each task, it returns one message
-// without changes, which applies to what the worker said. After a change of leader that is so for
-// most nodes.
+// Resume is Complete for a worker that sent a digest (model.Holding) of its assignments and task
+// statuses. If the digest matches snapshot, Resume returns one empty INCREMENTAL message that applies to
+// the digest. This is the usual case after a leader change.
 func (s *Set) Resume(snapshot *store.Snapshot, holding string) []*api.AssignmentsMessage {
 	*s = Set{node: s.node, version: s.version + 1, provided: s.provided}
-	s.gather(snapshot)
-	maps.DeleteFunc(s.provided, func(id string, _ *api.Secret) bool { return s.needs[need{store.KindSecret, id}] == nil })
-	if holding != "" && s.holding(snapshot) == holding {
-		s.allSent(snapshot)
-		s.results = 1
+	s.load(snapshot)
+	maps.DeleteFunc(s.provided, func(id string, _ *api.Secret) bool { return s.deps[dependency{store.KindSecret, id}] == nil })
+	if holding != "" && s.digest(snapshot) == holding {
+		s.markAllSent(snapshot)
+		s.sequence = 1
 		return []*api.AssignmentsMessage{{Type: api.AssignmentsMessage_INCREMENTAL, AppliesTo: holding, ResultsIn: "1"}}
 	}
-	return s.everything(snapshot)
+	return s.completeMessages(snapshot)
 }
 
-// holding sums up what the worker should have; empty when that alone does not say whether it has it.
-func (s *Set) holding(snapshot *store.Snapshot) string {
-	if len(s.provided) > 0 { // drivers may have given it other values before
+// digest returns the expected model.Holding, or "" if a match would not prove that the worker is in sync.
+func (s *Set) digest(snapshot *store.Snapshot) string {
+	if len(s.provided) > 0 { // the driver may have returned different values earlier
 		return ""
 	}
 	var summer model.Summer
-	sum, settled := s.holdingVolumes(&summer)
+	sum, settled := s.volumesDigest(&summer)
 	if !settled {
 		return ""
 	}
 	for _, a := range s.tasks {
 		sum = sum.Plus(summer.Task(a.task, a.task.GetStatus()))
 	}
-	for n := range s.needs {
+	for n := range s.deps {
 		switch object := s.find(snapshot, n).(type) {
 		case *api.Secret:
 			sum = sum.Plus(summer.Object(n.id, object.GetMeta()))
@@ -113,23 +107,23 @@ func (s *Set) holding(snapshot *store.Snapshot) string {
 	return sum.String()
 }
 
-// allSent notes that the worker has the whole set.
-func (s *Set) allSent(snapshot *store.Snapshot) {
+// markAllSent records that the worker has the whole set.
+func (s *Set) markAllSent(snapshot *store.Snapshot) {
 	for _, a := range s.tasks {
 		a.sent, a.changed = true, false
 	}
-	for n, h := range s.needs {
+	for n, h := range s.deps {
 		h.sent, h.touched = s.find(snapshot, n), false
 	}
 	for _, v := range s.volumes {
-		v.sent, v.changed = v.is, false
+		v.sent, v.changed = v.assignment, false
 	}
-	s.changedTasks, s.touchedNeeds, s.changedVolumes = nil, nil, nil
+	s.changedTasks, s.touchedDeps, s.changedVolumes = nil, nil, nil
 }
 
-// everything returns the messages of Complete for a set that was just gathered.
-func (s *Set) everything(snapshot *store.Snapshot) []*api.AssignmentsMessage {
-	var begun, running, ended, waiting []*api.Task
+// completeMessages returns the result of Complete for a freshly loaded set.
+func (s *Set) completeMessages(snapshot *store.Snapshot) []*api.AssignmentsMessage {
+	var starting, running, ended, waiting []*api.Task
 	for _, id := range s.changedTasks {
 		a := s.tasks[id]
 		a.sent, a.changed = true, false
@@ -139,19 +133,19 @@ func (s *Set) everything(snapshot *store.Snapshot) []*api.AssignmentsMessage {
 		case state == api.TaskState_RUNNING:
 			running = append(running, a.task)
 		case state > api.TaskState_ASSIGNED:
-			begun = append(begun, a.task)
+			starting = append(starting, a.task)
 		default:
 			waiting = append(waiting, a.task)
 		}
 	}
-	changes := make([]*api.AssignmentChange, 0, len(s.tasks)+len(s.needs))
+	changes := make([]*api.AssignmentChange, 0, len(s.tasks)+len(s.deps))
 	addTasks := func(tasks ...*api.Task) {
 		for _, task := range tasks {
 			changes = append(changes, updateTask(task))
 		}
 	}
-	addNeed := func(n need) {
-		h := s.needs[n]
+	addDep := func(n dependency) {
+		h := s.deps[n]
 		if h == nil || !h.touched {
 			return
 		}
@@ -160,32 +154,32 @@ func (s *Set) everything(snapshot *store.Snapshot) []*api.AssignmentsMessage {
 			changes = append(changes, n.update(h.sent))
 		}
 	}
-	addNeeds := func(tasks ...*api.Task) {
+	addDeps := func(tasks ...*api.Task) {
 		for _, task := range tasks {
-			s.needsOf(task, addNeed)
+			s.eachDependency(task, addDep)
 		}
 	}
-	addTasks(begun...)
+	addTasks(starting...)
 	addTasks(running...)
-	volumes, taken := s.volumeChanges()
-	changes = append(append(changes, volumes...), taken...)
+	volumes, removals := s.volumeChanges()
+	changes = append(append(changes, volumes...), removals...)
 	unsplit := len(changes)
 	for _, id := range slices.Sorted(maps.Keys(s.volumes)) {
-		s.volumes[id].secretsOf(addNeed)
+		s.volumes[id].secretsOf(addDep)
 	}
-	addNeeds(begun...)
-	addNeeds(running...)
+	addDeps(starting...)
+	addDeps(running...)
 	addTasks(ended...)
 	for _, task := range waiting {
-		addNeeds(task)
+		addDeps(task)
 		addTasks(task)
 	}
-	s.changedTasks, s.touchedNeeds = nil, nil
+	s.changedTasks, s.touchedDeps = nil, nil
 	return s.messages(api.AssignmentsMessage_COMPLETE, changes, unsplit)
 }
 
-// Apply returns what the changes of commits make of the set, of which those that do not
-// matter may be missing; secrets and configs are taken from snapshot, which is not older than the last of them.
+// Apply updates the set from commits and returns the messages to send. Changes rejected by [Matters]
+// may be omitted. Secrets and configs are read from snapshot, which must include the last commit.
 func (s *Set) Apply(snapshot *store.Snapshot, commits []store.Commit) []*api.AssignmentsMessage {
 	for _, commit := range commits {
 		for _, change := range commit.Changes {
@@ -194,32 +188,31 @@ func (s *Set) Apply(snapshot *store.Snapshot, commits []store.Commit) []*api.Ass
 				task, _ := change.New.(*api.Task)
 				s.put(snapshot, change.ID(), task)
 			case store.KindSecret, store.KindConfig:
-				s.touch(need{change.Kind, change.ID()})
+				s.touch(dependency{change.Kind, change.ID()})
 			case store.KindVolume:
 				volume, _ := change.New.(*api.Volume)
 				s.putVolume(change.ID(), volume)
 			}
 		}
 	}
-	return s.differences(snapshot)
+	return s.diff(snapshot)
 }
 
-// Sync returns what is different in snapshot. It needs no changes, and so gives
-// a worker whose changes were lost what it missed.
+// Sync updates the set from snapshot and returns the messages to send. Use it after missing commits.
 func (s *Set) Sync(snapshot *store.Snapshot) []*api.AssignmentsMessage {
-	s.gather(snapshot)
+	s.load(snapshot)
 	return s.Resolve(snapshot)
 }
 
-// Resolve looks all secrets and configs of the set up again in snapshot.
+// Resolve reloads the set's secrets and configs from snapshot and returns the messages to send.
 func (s *Set) Resolve(snapshot *store.Snapshot) []*api.AssignmentsMessage {
-	for n := range s.needs {
+	for n := range s.deps {
 		s.touch(n)
 	}
-	return s.differences(snapshot)
+	return s.diff(snapshot)
 }
 
-// Tasks returns all tasks of the set, in no order.
+// Tasks returns the tasks in the set, in unspecified order.
 func (s *Set) Tasks() []*api.Task {
 	tasks := make([]*api.Task, 0, len(s.tasks))
 	for _, a := range s.tasks {
@@ -228,21 +221,20 @@ func (s *Set) Tasks() []*api.Task {
 	return tasks
 }
 
-// Needs returns the keys of the secrets and configs that the set holds, and a
-// number that is another whenever they are.
+// Needs returns the keys of the set's secrets and configs, and a version that changes when they do.
 func (s *Set) Needs() (keys []store.Key, version uint64) {
-	for n := range s.needs {
+	for n := range s.deps {
 		keys = append(keys, store.ObjectKey(n.kind, n.id))
 	}
 	return keys, s.version
 }
 
-// NeedsVersion is the number that Needs returns.
+// NeedsVersion returns the same version as Needs.
 func (s *Set) NeedsVersion() uint64 { return s.version }
 
-// gather makes the tasks of the set those of snapshot.
-func (s *Set) gather(snapshot *store.Snapshot) {
-	s.gatherVolumes(snapshot)
+// load replaces the set's tasks and volumes with those in snapshot.
+func (s *Set) load(snapshot *store.Snapshot) {
+	s.loadVolumes(snapshot)
 	s.syncs++
 	clear(s.lacking)
 	for task := range snapshot.TasksOn(s.node) {
@@ -258,14 +250,14 @@ func (s *Set) gather(snapshot *store.Snapshot) {
 	}
 }
 
-// put makes task the version of the set, nil for none. One that the worker does not have stays out of
-// it while it lacks secrets.
+// put stores a task, or removes it if task is nil. A task that the worker does not have yet is withheld
+// while it awaits secrets.
 func (s *Set) put(snapshot *store.Snapshot, id string, task *api.Task) {
 	a := s.tasks[id]
 	state := task.GetStatus().GetState()
 	belongs := task.GetNodeId() == s.node && state >= api.TaskState_ASSIGNED
 	delete(s.lacking, id)
-	if belongs && s.lacks(snapshot, task) {
+	if belongs && s.awaitsSecrets(snapshot, task) {
 		if s.lacking == nil {
 			s.lacking = make(map[string]*api.Task)
 		}
@@ -306,27 +298,27 @@ func (s *Set) put(snapshot *store.Snapshot, id string, task *api.Task) {
 
 func (s *Set) hold(a *assigned) {
 	a.holding = true
-	s.needsOf(a.task, s.want)
+	s.eachDependency(a.task, s.ref)
 }
 
-// want counts one more reference to n.
-func (s *Set) want(n need) {
-	h := s.needs[n]
+// ref adds a reference to n.
+func (s *Set) ref(n dependency) {
+	h := s.deps[n]
 	if h == nil {
-		if s.needs == nil {
-			s.needs = make(map[need]*held)
+		if s.deps == nil {
+			s.deps = make(map[dependency]*dependencyState)
 		}
-		h = &held{}
-		s.needs[n] = h
+		h = &dependencyState{}
+		s.deps[n] = h
 		s.version++
 	}
-	h.tasks++
+	h.refs++
 	s.touch(n)
 }
 
-// unwant takes that back.
-func (s *Set) unwant(n need) {
-	s.needs[n].tasks--
+// unref drops a reference to n.
+func (s *Set) unref(n dependency) {
+	s.deps[n].refs--
 	s.touch(n)
 }
 
@@ -335,32 +327,32 @@ func (s *Set) release(a *assigned) {
 		return
 	}
 	a.holding = false
-	s.needsOf(a.task, s.unwant)
+	s.eachDependency(a.task, s.unref)
 }
 
-// touch has the next differences look at n.
-func (s *Set) touch(n need) {
-	if h := s.needs[n]; h != nil && !h.touched {
+// touch marks n for the next diff.
+func (s *Set) touch(n dependency) {
+	if h := s.deps[n]; h != nil && !h.touched {
 		h.touched = true
-		s.touchedNeeds = append(s.touchedNeeds, n)
+		s.touchedDeps = append(s.touchedDeps, n)
 	}
 }
 
-// differences returns what the worker lacks: what is needed before the tasks
-// that need it, what is taken back after those that needed it.
-func (s *Set) differences(snapshot *store.Snapshot) []*api.AssignmentsMessage {
-	if len(s.changedTasks)+len(s.removedTasks)+len(s.touchedNeeds)+len(s.changedVolumes) == 0 {
+// diff returns the pending changes as messages. Dependencies are added before their tasks and removed
+// after them.
+func (s *Set) diff(snapshot *store.Snapshot) []*api.AssignmentsMessage {
+	if len(s.changedTasks)+len(s.removedTasks)+len(s.touchedDeps)+len(s.changedVolumes) == 0 {
 		return nil
 	}
-	var changes, taken []*api.AssignmentChange
-	for _, n := range s.touchedNeeds {
-		h := s.needs[n]
+	var changes, removals []*api.AssignmentChange
+	for _, n := range s.touchedDeps {
+		h := s.deps[n]
 		h.touched = false
 		var object proto.Message
-		if h.tasks > 0 {
+		if h.refs > 0 {
 			object = s.find(snapshot, n)
 		} else {
-			delete(s.needs, n)
+			delete(s.deps, n)
 			if n.kind == store.KindSecret {
 				delete(s.provided, n.id)
 			}
@@ -370,11 +362,11 @@ func (s *Set) differences(snapshot *store.Snapshot) []*api.AssignmentsMessage {
 		case object != nil && (h.sent == nil || !samePayload(h.sent, object)):
 			changes = append(changes, n.update(object))
 		case object == nil && h.sent != nil:
-			taken = append(taken, n.remove())
+			removals = append(removals, n.remove())
 		}
 		h.sent = object
 	}
-	volumes, given := s.volumeChanges()
+	volumes, volumeRemovals := s.volumeChanges()
 	changes = append(changes, volumes...)
 	for _, id := range s.changedTasks {
 		if a := s.tasks[id]; a != nil && a.changed {
@@ -387,56 +379,6 @@ func (s *Set) differences(snapshot *store.Snapshot) []*api.AssignmentsMessage {
 			changes = append(changes, removeTask(id))
 		}
 	}
-	s.changedTasks, s.removedTasks, s.touchedNeeds = s.changedTasks[:0], s.removedTasks[:0], s.touchedNeeds[:0]
-	return s.messages(api.AssignmentsMessage_INCREMENTAL, append(append(changes, given...), taken...), 0)
-}
-
-const (
-	// maxMessage is the size up to which changes are put in one message: under the
-	// 4 MiB that peers accept, with room for the rest of the message.
-	maxMessage = 4<<20 - 1<<10
-	// overhead is more than a change costs in its message beside its own bytes.
-	overhead = 6
-)
-
-// messages puts changes, in order, into messages that follow each other without
-// a gap. The first unsplit of them stay in one.
-func (s *Set) messages(first api.AssignmentsMessage_Type, changes []*api.AssignmentChange, unsplit int) []*api.AssignmentsMessage {
-	if len(changes) == 0 && first == api.AssignmentsMessage_INCREMENTAL {
-		return nil
-	}
-	var messages []*api.AssignmentsMessage
-	begin, size := 0, 0
-	flush := func(end int) {
-		m := &api.AssignmentsMessage{Type: api.AssignmentsMessage_INCREMENTAL, Changes: changes[begin:end:end]}
-		if len(messages) == 0 {
-			m.Type = first
-		}
-		if s.results > 0 {
-			m.AppliesTo = strconv.FormatUint(s.results, 10)
-		}
-		s.results++
-		m.ResultsIn = strconv.FormatUint(s.results, 10)
-		messages = append(messages, m)
-		begin, size = end, 0
-	}
-	for i, change := range changes {
-		bytes := proto.Size(change) + overhead
-		if i >= unsplit && size > 0 && size+bytes > maxMessage {
-			flush(i)
-		}
-		size += bytes
-	}
-	flush(len(changes))
-	return messages
-}
-
-func updateTask(task *api.Task) *api.AssignmentChange {
-	return &api.AssignmentChange{Assignment: &api.Assignment{Item: &api.Assignment_Task{Task: task}}}
-}
-
-func removeTask(id string) *api.AssignmentChange {
-	change := updateTask(&api.Task{Id: id})
-	change.Action = api.AssignmentChange_REMOVE
-	return change
+	s.changedTasks, s.removedTasks, s.touchedDeps = s.changedTasks[:0], s.removedTasks[:0], s.touchedDeps[:0]
+	return s.messages(api.AssignmentsMessage_INCREMENTAL, append(append(changes, volumeRemovals...), removals...), 0)
 }

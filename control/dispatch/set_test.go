@@ -251,10 +251,10 @@ func (w *worker) waits(s *store.Snapshot, task *api.Task) bool {
 	return false
 }
 
-// TestAWorkerAlwaysHasExactlyWhatItShould runs random histories. Whatever the
+// TestSetKeepsWorkerInSync runs random histories. Whatever the
 // mix of changes, lost changes, new streams, and drivers that give their secrets late, what was
 // sent adds up to the set computed from scratch.
-func TestAWorkerAlwaysHasExactlyWhatItShould(t *testing.T) {
+func TestSetKeepsWorkerInSync(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		s := store.NewLocal(store.Config{Freeze: true})
@@ -397,7 +397,7 @@ func TestAWorkerAlwaysHasExactlyWhatItShould(t *testing.T) {
 	})
 }
 
-func TestStatusAloneIsNotSentAndAnEndedTaskGivesItsSecretBack(t *testing.T) {
+func TestSetSkipsStatusAndReleasesSecrets(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{Freeze: true})
 	task := newTask("t", api.TaskState_ASSIGNED)
@@ -430,7 +430,7 @@ func TestStatusAloneIsNotSentAndAnEndedTaskGivesItsSecretBack(t *testing.T) {
 
 // A task that had begun when another manager took over is sent at once, and its secret when the driver has
 // answered. Of a value for all, the node keeps one until the last task is over, and the next one is asked for anew.
-func TestWhatDriversGaveGoesWithTheLastTaskThatNeedsIt(t *testing.T) {
+func TestDriverSecretIsRemovedWithLastTask(t *testing.T) {
 	t.Parallel()
 	for _, reuse := range []bool{false, true} {
 		s := store.NewLocal(store.Config{Freeze: true})
@@ -474,7 +474,7 @@ func TestWhatDriversGaveGoesWithTheLastTaskThatNeedsIt(t *testing.T) {
 	}
 }
 
-func TestACompleteThatIsTooLargeKeepsWhatRunsInItsFirstMessage(t *testing.T) {
+func TestSplitCompleteListsRunningTasksFirst(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	big := strings.Repeat("x", 900<<10)
@@ -509,9 +509,9 @@ func TestACompleteThatIsTooLargeKeepsWhatRunsInItsFirstMessage(t *testing.T) {
 	}
 }
 
-// TestAWorkerThatHasAllItShouldIsSentNothing opens a second stream for a worker that says what it
+// TestResumeInSyncSendsNoChanges opens a second stream for a worker that says what it
 // holds: whatever differs, be it that the managers do not know a status, brings everything.
-func TestAWorkerThatHasAllItShouldIsSentNothing(t *testing.T) {
+func TestResumeInSyncSendsNoChanges(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name     string

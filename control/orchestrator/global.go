@@ -8,9 +8,8 @@ import (
 	"skep/model"
 )
 
-// everywhere hands on the nodes on which a service that runs on every node has no task, or has one that
-// it should not have.
-func (p *planning) everywhere(svc *api.Service, k key) {
+// scaleGlobal queues the nodes on which a global service has a missing or unwanted task.
+func (p *planner) scaleGlobal(svc *api.Service, k key) {
 	has := map[string]bool{}
 	for t := range p.s.TasksOf(k.id) {
 		if wanted(t) {
@@ -18,36 +17,36 @@ func (p *planning) everywhere(svc *api.Service, k key) {
 		}
 	}
 	for n := range p.s.Nodes.All() {
-		if has[n.GetId()] != (unfit(svc, n) == "") {
-			p.out.Again(key{aspect: aspectPlace, id: k.id, place: place{node: n.GetId()}})
+		if has[n.GetId()] != (ineligibleReason(svc, n) == "") {
+			p.out.Again(key{aspect: aspectSlot, id: k.id, slot: slotID{node: n.GetId()}})
 		}
 		delete(has, n.GetId())
 	}
-	for _, id := range slices.Sorted(maps.Keys(has)) { // nodes that are gone
-		p.out.Again(key{aspect: aspectPlace, id: k.id, place: place{node: id}})
+	for _, id := range slices.Sorted(maps.Keys(has)) { // removed nodes
+		p.out.Again(key{aspect: aspectSlot, id: k.id, slot: slotID{node: id}})
 	}
 }
 
-// onNode brings what a service that runs on every node has on one of them a step further.
-func (p *planning) onNode(svc *api.Service, k key) {
-	node, exists := p.s.Nodes.Get(k.place.node)
-	why := unfit(svc, node)
-	if why == "" {
+// reconcileGlobal reconciles the slot of a global service on one node.
+func (p *planner) reconcileGlobal(svc *api.Service, k key) {
+	node, exists := p.s.Nodes.Get(k.slot.node)
+	reason := ineligibleReason(svc, node)
+	if reason == "" {
 		p.reconcile(svc, k)
 		return
 	}
-	for _, t := range p.in(k) {
+	for _, t := range p.slotTasks(k) {
 		switch {
-		case !exists && member(t):
-			p.desire(t, api.TaskState_REMOVE)
+		case !exists && occupies(t):
+			p.setDesired(t, api.TaskState_REMOVE)
 		case wanted(t):
-			p.stop(t, why)
+			p.stop(t, reason)
 		}
 	}
 }
 
-// unfit says why a service that runs on every node has no task on this one; "" if it has.
-func unfit(svc *api.Service, n *api.Node) string {
+// ineligibleReason returns why a global service must not run on n, or "" if it should.
+func ineligibleReason(svc *api.Service, n *api.Node) string {
 	name := nameOf(n)
 	switch {
 	case n == nil:
@@ -57,7 +56,7 @@ func unfit(svc *api.Service, n *api.Node) string {
 	case drained(n):
 		return "node " + name + " is drained"
 	case !model.Suits(n, svc.GetSpec().GetTask()):
-		return "node " + name + " does not meet the service's constraints any more"
+		return "node " + name + " no longer meets the service's constraints"
 	}
 	return ""
 }

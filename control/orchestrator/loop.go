@@ -12,134 +12,136 @@ import (
 	"skep/store"
 )
 
-// Loop returns the loop, for one runner.
+// Loop returns the orchestrator loop. It must not be shared between runners.
 func Loop() loop.Any {
 	o := &orchestrator{view: &view{}, rollouts: map[string]*rollout{}, runs: map[string]*jobRun{}}
 	return loop.Loop[key]{
 		Name:  "orchestrator",
-		Keys:  o.touched,
-		All:   o.everything,
+		Keys:  o.changedKeys,
+		All:   o.allKeys,
 		Views: []store.View{o.view},
 		Plan:  o.plan,
 	}
 }
 
-// key is what is reconciled: one status change costs one place, not a service.
+// key is a unit of reconciliation.
 type key struct {
 	aspect aspect
-	id     string // of a node for aspectNode, of a service otherwise
-	place  place  // aspectPlace only
+	id     string // node ID for aspectNode, otherwise service ID
+	slot   slotID // aspectSlot only
 }
 
-// place is where a service has one task at a time: a slot, or, if it has one task on every node, a node.
-type place struct {
-	slot uint64
-	node string
+// slotID identifies a slot within a service: by number or, for a global service, by node.
+type slotID struct {
+	number uint64
+	node   string
 }
 
-func (a place) compare(b place) int {
-	return cmp.Or(cmp.Compare(a.slot, b.slot), strings.Compare(a.node, b.node))
+func (a slotID) compare(b slotID) int {
+	return cmp.Or(cmp.Compare(a.number, b.number), strings.Compare(a.node, b.node))
 }
 
-// aspect is which question about an object is open.
+// aspect selects what to reconcile about an object.
 type aspect uint8
 
 const (
-	aspectSize   aspect = iota // has the service as many places as it should?
-	aspectSpec                 // is there anything to update?
-	aspectUpdate               // how far has its update come?
-	aspectPlace                // does the place run what it should?
-	aspectNode                 // what does a node take down with it, and what is it to run?
+	aspectSize   aspect = iota // the number of slots
+	aspectSpec                 // whether an update must start
+	aspectUpdate               // the progress of the update
+	aspectSlot                 // the tasks of one slot
+	aspectNode                 // the consequences of a node change
 )
 
 type orchestrator struct {
 	view *view
-	// By service: how far updates, and the present runs of jobs, are.
+	// Cached progress of updates and jobs, by service ID.
 	rollouts map[string]*rollout
 	runs     map[string]*jobRun
 }
 
-func (o *orchestrator) touched(c store.Change, dirty func(key)) {
+func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 	switch c.Kind {
 	case store.KindTask:
-		was, _ := c.Old.(*api.Task)
-		is, _ := c.New.(*api.Task)
-		o.touchedByTask(was, is, dirty)
+		prev, _ := c.Old.(*api.Task)
+		cur, _ := c.New.(*api.Task)
+		o.taskKeys(prev, cur, dirty)
 	case store.KindService:
-		was, _ := c.Old.(*api.Service)
-		is, _ := c.New.(*api.Service)
-		touchedByService(was, is, func(a aspect) { dirty(key{aspect: a, id: c.ID()}) })
+		prev, _ := c.Old.(*api.Service)
+		cur, _ := c.New.(*api.Service)
+		serviceKeys(prev, cur, func(a aspect) { dirty(key{aspect: a, id: c.ID()}) })
 	case store.KindNode:
-		was, _ := c.Old.(*api.Node)
-		is, _ := c.New.(*api.Node)
-		if leaves(was, is) || other(was, is) {
+		prev, _ := c.Old.(*api.Node)
+		cur, _ := c.New.(*api.Node)
+		if becameUnavailable(prev, cur) || eligibilityChanged(prev, cur) {
 			dirty(key{aspect: aspectNode, id: c.ID()})
 		}
 	case store.KindVolume:
-		was, _ := c.Old.(*api.Volume)
-		is, _ := c.New.(*api.Volume)
-		touchedByVolume(was, is, dirty)
+		prev, _ := c.Old.(*api.Volume)
+		cur, _ := c.New.(*api.Volume)
+		volumeKeys(prev, cur, dirty)
 	}
 }
 
-func touchedByService(was, is *api.Service, dirty func(aspect)) {
-	if was.GetSpec() != is.GetSpec() || was.GetJobStatus() != is.GetJobStatus() {
+func serviceKeys(prev, cur *api.Service, dirty func(aspect)) {
+	if prev.GetSpec() != cur.GetSpec() || prev.GetJobStatus() != cur.GetJobStatus() {
 		dirty(aspectSize)
-		if was != nil && is != nil {
+		if prev != nil && cur != nil {
 			dirty(aspectSpec)
 		}
 	}
-	if was.GetUpdateStatus() != is.GetUpdateStatus() {
+	if prev.GetUpdateStatus() != cur.GetUpdateStatus() {
 		dirty(aspectSpec)
 		dirty(aspectUpdate)
 	}
 }
 
-// touchedByTask leaves out what most changes are: a task that moves on towards
-// RUNNING, and one that was made to run.
-func (o *orchestrator) touchedByTask(was, is *api.Task, dirty func(key)) {
-	t := is
+// taskKeys marks the keys affected by a task change. It ignores the most frequent changes: creation
+// with desired state RUNNING, and transitions below RUNNING.
+func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
+	t := cur
 	if t == nil {
-		t = was
+		t = prev
 	}
 	service := t.GetServiceId()
 	if service == "" {
 		return
 	}
 	if r := o.rollouts[service]; r != nil {
-		r.stale[o.view.placeOf(t)] = true
+		r.stale[o.view.slotOf(t)] = true
 	}
-	created, removed := was == nil, is == nil
-	at := key{aspect: aspectPlace, id: service, place: o.view.placeOf(t)}
+	created, removed := prev == nil, cur == nil
+	at := key{aspect: aspectSlot, id: service, slot: o.view.slotOf(t)}
 	switch {
 	case created:
 		if t.GetDesiredState() < api.TaskState_RUNNING {
 			dirty(at)
 		}
-	case removed, was.GetDesiredState() != is.GetDesiredState(), ended(was) != ended(is):
+	case removed, prev.GetDesiredState() != cur.GetDesiredState(), ended(prev) != ended(cur):
 		dirty(at)
-		if member(was) && (removed || !member(is)) {
+		if occupies(prev) && (removed || !occupies(cur)) {
 			dirty(key{aspect: aspectSize, id: service})
 		}
 		dirty(key{aspect: aspectUpdate, id: service})
-	case runs(is) && !runs(was):
+	case runs(cur) && !runs(prev):
 		if o.view.of(service).count(t.GetSlot()).all > 1 {
-			dirty(at) // it may take over from another
+			dirty(at) // a start-first handover may be due
 		}
 		dirty(key{aspect: aspectUpdate, id: service})
 	}
 }
 
-// leaves reports whether a node cannot keep its tasks any more, and could before.
-func leaves(was, is *api.Node) bool { return lost(is) && !lost(was) || drained(is) && !drained(was) }
-
-// other reports whether a node may be one for other tasks than before.
-func other(was, is *api.Node) bool {
-	return was == nil || is == nil || lost(was) != lost(is) || was.GetSpec() != is.GetSpec() || was.GetRole() != is.GetRole() ||
-		was.GetDescription() != is.GetDescription() || was.GetStatus().GetAddr() != is.GetStatus().GetAddr()
+// becameUnavailable reports whether a node just went down, was drained or was removed.
+func becameUnavailable(prev, cur *api.Node) bool {
+	return lost(cur) && !lost(prev) || drained(cur) && !drained(prev)
 }
 
-func (o *orchestrator) everything(s *store.Snapshot, dirty func(key)) {
+// eligibilityChanged reports whether a node change can affect which tasks may run on it.
+func eligibilityChanged(prev, cur *api.Node) bool {
+	return prev == nil || cur == nil || lost(prev) != lost(cur) || prev.GetSpec() != cur.GetSpec() || prev.GetRole() != cur.GetRole() ||
+		prev.GetDescription() != cur.GetDescription() || prev.GetStatus().GetAddr() != cur.GetStatus().GetAddr()
+}
+
+func (o *orchestrator) allKeys(s *store.Snapshot, dirty func(key)) {
 	clear(o.rollouts)
 	clear(o.runs)
 	for svc := range s.Services.All() {
@@ -148,7 +150,7 @@ func (o *orchestrator) everything(s *store.Snapshot, dirty func(key)) {
 	}
 	for _, service := range slices.Sorted(maps.Keys(o.view.services)) {
 		if _, ok := s.Services.Get(service); !ok {
-			dirty(key{aspect: aspectSize, id: service}) // its tasks are to go, too
+			dirty(key{aspect: aspectSize, id: service}) // remove its leftover tasks
 		}
 	}
 	for n := range s.Nodes.All() {
@@ -159,42 +161,42 @@ func (o *orchestrator) everything(s *store.Snapshot, dirty func(key)) {
 	alone := o.alone(s)
 	for t := range s.Tasks.All() {
 		if svc, _ := s.Services.Get(t.GetServiceId()); svc != nil && !model.Job(svc.GetSpec()) && (!alone(t) || !o.settled(s, t)) {
-			dirty(key{aspect: aspectPlace, id: t.GetServiceId(), place: o.view.placeOf(t)})
+			dirty(key{aspect: aspectSlot, id: t.GetServiceId(), slot: o.view.slotOf(t)})
 			dirty(key{aspect: aspectSpec, id: t.GetServiceId()})
 		}
 	}
 }
 
-// alone returns what tells whether a task is the only one, live or past, in its place.
+// alone returns a predicate that reports whether a task is the only one in its slot, history included.
 func (o *orchestrator) alone(s *store.Snapshot) func(*api.Task) bool {
-	of := func(t *api.Task) key { return key{id: t.GetServiceId(), place: o.view.placeOf(t)} }
-	onNodes := map[key]int{} // the view counts slots, which services on every node have not
-	for id := range o.view.everywhere {
+	of := func(t *api.Task) key { return key{id: t.GetServiceId(), slot: o.view.slotOf(t)} }
+	onNodes := map[key]int{} // the view counts only numbered slots
+	for id := range o.view.global {
 		for t := range s.TasksOf(id) {
 			onNodes[of(t)]++
 		}
 	}
 	return func(t *api.Task) bool {
-		if o.view.everywhere[t.GetServiceId()] {
+		if o.view.global[t.GetServiceId()] {
 			return onNodes[of(t)] == 1
 		}
 		return o.view.of(t.GetServiceId()).count(t.GetSlot()).all == 1
 	}
 }
 
-// settled reports whether t, which is alone, is all that its place needs. That is most of what a new leader finds: it
-// is found out here, where nobody waits for the store meanwhile.
+// settled reports whether a slot containing only t needs no work. Most slots that a new leader finds
+// are settled, and skipping them here keeps the check outside the store lock.
 func (o *orchestrator) settled(s *store.Snapshot, t *api.Task) bool {
 	if t.GetDesiredState() != api.TaskState_RUNNING || ended(t) || t.GetNodeId() == "" {
 		return false
 	}
 	node, _ := s.Nodes.Get(t.GetNodeId())
 	svc, _ := s.Services.Get(t.GetServiceId())
-	return o.keeps(s, node, t) && !model.Outdated(svc, t, node)
+	return o.mayStay(s, node, t) && !model.Outdated(svc, t, node)
 }
 
 func (o *orchestrator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
-	p := &planning{orchestrator: o, env: env, s: s, out: out, crowds: map[string]func(place) bool{}}
+	p := &planner{orchestrator: o, env: env, s: s, out: out, stopFirst: map[string]func(slotID) bool{}}
 	for i, k := range keys {
 		if out.Full() {
 			out.Again(keys[i:]...)
@@ -220,42 +222,42 @@ func (o *orchestrator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *l
 	}
 }
 
-// planning is one call of plan.
-type planning struct {
+// planner holds the state of one plan call.
+type planner struct {
 	*orchestrator
-	env    *loop.Env
-	s      *store.Snapshot
-	out    *loop.Plan[key]
-	status *api.TaskStatus             // shared by the tasks that this call creates
-	crowds map[string]func(place) bool // what [planning.crowded] said of services, as far as this call has asked
+	env       *loop.Env
+	s         *store.Snapshot
+	out       *loop.Plan[key]
+	status    *api.TaskStatus              // shared by the tasks that this call creates
+	stopFirst map[string]func(slotID) bool // cached results of mustStopFirst, by service ID
 }
 
-// service answers a question about a service that is to run for ever.
-func (p *planning) service(svc *api.Service, k key, replicas uint64) {
+// service reconciles one aspect of a replicated or global service.
+func (p *planner) service(svc *api.Service, k key, replicas uint64) {
 	global := svc.GetSpec().GetGlobal() != nil
 	switch k.aspect {
 	case aspectSize:
 		if global {
-			p.everywhere(svc, k)
+			p.scaleGlobal(svc, k)
 		} else {
-			p.size(svc, k, replicas)
+			p.scale(svc, k, replicas)
 		}
 	case aspectSpec:
-		p.spec(svc)
+		p.startUpdate(svc)
 	case aspectUpdate:
 		p.update(svc, k)
-	case aspectPlace:
+	case aspectSlot:
 		if global {
-			p.onNode(svc, k)
+			p.reconcileGlobal(svc, k)
 		} else {
 			p.reconcile(svc, k)
 		}
 	}
 }
 
-// node stops what a node has no room for any more, and hands on what else a change of it concerns: the tasks on it, which
-// it may not keep, or which may be outdated on it now, and the services that run on every node.
-func (p *planning) node(k key) {
+// node evicts the tasks that exceed a node's capacity. It then queues the node's other tasks, which may
+// have become ineligible or outdated, and the node's slot of every global service.
+func (p *planner) node(k key) {
 	n, _ := p.s.Nodes.Get(k.id)
 	if !lost(n) && !drained(n) {
 		for _, t := range p.excess(p.s, n) {
@@ -263,20 +265,20 @@ func (p *planning) node(k key) {
 				p.out.Again(k)
 				return
 			}
-			p.stop(t, "node "+nameOf(n)+" has no room for it any more")
+			p.stop(t, "node "+nameOf(n)+" no longer has enough resources")
 		}
 	}
 	for t := range p.s.TasksOn(k.id) {
-		service, at := t.GetServiceId(), p.view.placeOf(t)
+		service, at := t.GetServiceId(), p.view.slotOf(t)
 		if service != "" && !ended(t) {
-			p.out.Again(key{aspect: aspectPlace, id: service, place: at})
+			p.out.Again(key{aspect: aspectSlot, id: service, slot: at})
 		}
 		if r := p.rollouts[service]; r != nil {
 			r.stale[at] = true
 			p.out.Again(key{aspect: aspectUpdate, id: service})
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(p.view.everywhere)) {
-		p.out.Again(key{aspect: aspectPlace, id: id, place: place{node: k.id}})
+	for _, id := range slices.Sorted(maps.Keys(p.view.global)) {
+		p.out.Again(key{aspect: aspectSlot, id: id, slot: slotID{node: k.id}})
 	}
 }

@@ -5,9 +5,8 @@ import (
 	"skep/model"
 )
 
-// mayRestart reports whether the restart policy lets t be replaced. others are
-// the other tasks of its slot, which are the memory of earlier attempts; the
-// reaper keeps as many as this needs. What a node does to a task is no attempt of it.
+// mayRestart reports whether the restart policy allows replacing t. Earlier attempts are counted from
+// others, the rest of the slot; the reaper retains enough history for that. Evictions do not count.
 func mayRestart(svc *api.Service, t *api.Task, others []*api.Task) bool {
 	completed := t.GetStatus().GetState() == api.TaskState_COMPLETE
 	if completed && model.Job(svc.GetSpec()) {
@@ -28,24 +27,23 @@ func mayRestart(svc *api.Service, t *api.Task, others []*api.Task) bool {
 	return policy.GetMaxAttempts() == 0 || !model.EndedByItself(t) || attempts(policy, t, others) < policy.GetMaxAttempts()
 }
 
-// replaced reports whether another task takes the place of t once that is over: a job goes on until it has completed,
-// whatever a node did to it.
-func replaced(svc *api.Service, t *api.Task, others []*api.Task) bool {
+// shouldReplace reports whether t gets a replacement when it stops. An evicted job task always does.
+func shouldReplace(svc *api.Service, t *api.Task, others []*api.Task) bool {
 	return model.Job(svc.GetSpec()) && !model.EndedByItself(t) || mayRestart(svc, t, others)
 }
 
-// attempts counts the restarts that led to t: the tasks of its version, or its run of a job, that ended by themselves in its
-// place before it did, with a window only those within that time.
+// attempts counts the restarts that preceded t: the tasks of the same spec version or job iteration
+// that exited on their own, within the policy's window if it has one.
 func attempts(policy *api.RestartPolicy, t *api.Task, others []*api.Task) uint64 {
 	var n uint64
 	window := policy.GetWindow().AsDuration()
-	since := model.CameToItsState(t).Add(-window)
+	since := model.StateChangedAt(t).Add(-window)
 	for _, o := range others {
 		same := o.GetSpecVersion().GetIndex() == t.GetSpecVersion().GetIndex()
 		if t.GetJobIteration() != nil {
 			same = o.GetJobIteration().GetIndex() == t.GetJobIteration().GetIndex()
 		}
-		if same && model.EndedByItself(o) && (window == 0 || model.CameToItsState(o).After(since)) {
+		if same && model.EndedByItself(o) && (window == 0 || model.StateChangedAt(o).After(since)) {
 			n++
 		}
 	}

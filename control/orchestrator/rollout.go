@@ -12,46 +12,46 @@ import (
 	"skep/model"
 )
 
-// rollout is how far a rolling update of a service has come. It is made of stored tasks alone, so that whoever leads
-// sees the same, and kept while the update goes on: then only places in which something has happened are looked at again.
+// rollout caches the progress of a rolling update. It is derived from stored objects alone, so every
+// leader computes the same value. Only slots marked stale are recomputed.
 type rollout struct {
-	spec   *api.ServiceSpec // what it was made for
+	spec   *api.ServiceSpec // the cache is valid for this spec and status
 	status *api.UpdateStatus
-	rules  *api.UpdateConfig
+	config *api.UpdateConfig
 
-	differs func(*api.Task) bool // [differing] from spec
+	differs func(*api.Task) bool // see differsFrom
 
-	places map[place]*progress
-	stale  map[place]bool
-	// order is that of the turns, nil if it is not known, of which some may be over; todo is how many places have yet to get one.
-	order []place
-	todo  int
-	// made is how many places have a task that this update made. Of these are active the ones that are not known to be
-	// through, failed the ones with tasks that failed, and ran the ones of which is to be noted since when they run.
-	made                int
-	active, failed, ran map[place]bool
+	slots map[slotID]*progress
+	stale map[slotID]bool
+
+	order   []slotID // slots in update order, possibly including finished ones; nil if it must be recomputed
+	todo    int      // slots still to update
+	updated int      // slots with a task created by this update
+
+	active map[slotID]bool // updated slots that may still count against parallelism
+	failed map[slotID]bool // updated slots with a failed task
+	ran    map[slotID]bool // updated slots with a task whose start time is not recorded yet
 }
 
-// progress is how far an update is with one place.
+// progress is the state of an update in one slot.
 type progress struct {
-	// todo reports whether it is still as it was, serves whether an outdated task runs in it.
-	todo, serves bool
-	// unsettled reports whether another spec may make a difference beside being outdated: nothing is wanted in the
-	// place, or several tasks, or one that waits.
+	todo    bool // the slot still has to be updated
+	serving bool // an outdated task is running
+	// unsettled means that the slot has no wanted task, several, or one waiting to start. A spec change can
+	// affect such a slot without making it outdated.
 	unsettled bool
 
-	// Of the tasks that this update made: whether there are any, the one that is starting and since when it could, when
-	// the first of them ran or ended, those that failed, and those that run of which nobody noted since when.
-	made     bool
-	starting *api.Task
-	since    time.Time
-	reached  time.Time
-	failed   []*api.Task
-	ran      []*api.Task
+	// The remaining fields describe the tasks created by this update.
+	updated  bool        // there is at least one
+	starting *api.Task   // wanted but not running yet
+	since    time.Time   // when the deadline of starting began
+	reached  time.Time   // when the first one started running or exited
+	failed   []*api.Task // exited within the monitor period
+	ran      []*api.Task // running, with no start time recorded yet
 }
 
-// rollout returns how far the update of a service is, or what one would have to do.
-func (p *planning) rollout(svc *api.Service) *rollout {
+// rollout returns the progress of the service's update or, if none is running, the work one would do.
+func (p *planner) rollout(svc *api.Service) *rollout {
 	r := p.rollouts[svc.GetId()]
 	if r == nil || r.spec != svc.GetSpec() || r.status != svc.GetUpdateStatus() {
 		r = p.newRollout(svc)
@@ -60,40 +60,40 @@ func (p *planning) rollout(svc *api.Service) *rollout {
 			p.rollouts[svc.GetId()] = r
 		}
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(r.stale), place.compare) {
-		r.put(at, p.progress(svc, r, at, p.in(key{id: svc.GetId(), place: at})))
+	for _, at := range slices.SortedFunc(maps.Keys(r.stale), slotID.compare) {
+		r.put(at, p.progress(svc, r, at, p.slotTasks(key{id: svc.GetId(), slot: at})))
 	}
 	clear(r.stale)
 	return r
 }
 
-func (p *planning) newRollout(svc *api.Service) *rollout {
+func (p *planner) newRollout(svc *api.Service) *rollout {
 	r := &rollout{
-		spec: svc.GetSpec(), status: svc.GetUpdateStatus(), rules: model.UpdateRules(svc), differs: differing(svc.GetSpec()),
-		places: map[place]*progress{}, stale: map[place]bool{}, active: map[place]bool{}, failed: map[place]bool{}, ran: map[place]bool{},
+		spec: svc.GetSpec(), status: svc.GetUpdateStatus(), config: model.UpdateRules(svc), differs: differsFrom(svc.GetSpec()),
+		slots: map[slotID]*progress{}, stale: map[slotID]bool{}, active: map[slotID]bool{}, failed: map[slotID]bool{}, ran: map[slotID]bool{},
 	}
-	tasks := map[place][]*api.Task{}
+	tasks := map[slotID][]*api.Task{}
 	for t := range p.s.TasksOf(svc.GetId()) {
-		at := p.view.placeOf(t)
+		at := p.view.slotOf(t)
 		tasks[at] = append(tasks[at], t)
 	}
-	for at, there := range tasks {
-		slices.SortFunc(there, model.ByCreation)
-		r.put(at, p.progress(svc, r, at, there))
+	for at, inSlot := range tasks {
+		slices.SortFunc(inSlot, model.ByCreation)
+		r.put(at, p.progress(svc, r, at, inSlot))
 	}
 	return r
 }
 
-// differing returns what tells whether a task is of another spec than want, as any must be that is outdated. Tasks share
-// their specs, so that each spec is compared once, not once for each task.
-func differing(want *api.ServiceSpec) func(*api.Task) bool {
-	sameTask := remember(func(have *api.TaskSpec) bool { return proto.Equal(have, want.GetTask()) })
-	sameEndpoint := remember(func(have *api.EndpointSpec) bool { return proto.Equal(have, want.GetEndpoint()) })
+// differsFrom returns a predicate that reports whether a task's spec differs from want, a precondition
+// for being outdated. Tasks share spec pointers, so each distinct spec is compared once.
+func differsFrom(want *api.ServiceSpec) func(*api.Task) bool {
+	sameTask := memoize(func(have *api.TaskSpec) bool { return proto.Equal(have, want.GetTask()) })
+	sameEndpoint := memoize(func(have *api.EndpointSpec) bool { return proto.Equal(have, want.GetEndpoint()) })
 	return func(t *api.Task) bool { return !sameTask(t.GetSpec()) || !sameEndpoint(t.GetEndpoint().GetSpec()) }
 }
 
-// remember returns f, which asks only once about each pointer.
-func remember[T any](f func(*T) bool) func(*T) bool {
+// memoize caches the result of f by pointer.
+func memoize[T any](f func(*T) bool) func(*T) bool {
 	answers := map[*T]bool{}
 	return func(v *T) bool {
 		answer, known := answers[v]
@@ -105,14 +105,14 @@ func remember[T any](f func(*T) bool) func(*T) bool {
 	}
 }
 
-// progress looks at the tasks of one place, the oldest of which comes first.
-func (p *planning) progress(svc *api.Service, r *rollout, at place, tasks []*api.Task) *progress {
+// progress computes the state of one slot from its tasks, oldest first. It returns nil for a vacant slot.
+func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api.Task) *progress {
 	outdated := func(t *api.Task) bool { return r.differs(t) && model.Outdated(svc, t, p.nodeOf(t)) }
 	g := &progress{}
 	current, old := 0, 0
 	var last *api.Task
 	for _, t := range tasks {
-		if !member(t) {
+		if !occupies(t) {
 			continue
 		}
 		last = t
@@ -120,41 +120,41 @@ func (p *planning) progress(svc *api.Service, r *rollout, at place, tasks []*api
 		case !wanted(t):
 		case outdated(t):
 			old++
-			g.serves = g.serves || runs(t)
+			g.serving = g.serving || runs(t)
 		default:
 			current++
 		}
 		g.unsettled = g.unsettled || t.GetDesiredState() < api.TaskState_RUNNING
 		if model.Updating(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex() {
-			g.follow(r, t)
+			g.observe(r, t)
 		}
 	}
 	if last == nil {
 		return nil
 	}
-	if g.serves && g.starting != nil {
-		g.reached = time.Time{} // another try, which is to take over from the old one
+	if g.serving && g.starting != nil {
+		g.reached = time.Time{} // a start-first retry is in flight
 	}
 	g.unsettled = g.unsettled || current+old != 1
-	// Whether there is another try where the old task still goes on. Who resumed the update wants one.
-	another := !ended(last) || mayRestart(svc, last, without(tasks, last)) || model.CameToItsState(last).Before(r.status.GetStartedAt().AsTime())
-	g.todo = current == 0 && (outdated(last) || old > 0 && another) && p.suits(svc, at)
-	g.since = p.sinceWhen(svc, g.starting, tasks)
+	// A failed start-first replacement is retried if the restart policy allows or the update was resumed.
+	retry := !ended(last) || mayRestart(svc, last, without(tasks, last)) || model.StateChangedAt(last).Before(r.status.GetStartedAt().AsTime())
+	g.todo = current == 0 && (outdated(last) || old > 0 && retry) && p.updatable(svc, at)
+	g.since = p.deadlineStart(svc, g.starting, tasks)
 	return g
 }
 
-// suits reports whether an update has anything to do in a place: on a node that runs no tasks of the service it has not.
-func (p *planning) suits(svc *api.Service, at place) bool {
+// updatable reports whether an update applies to a slot. It skips nodes that cannot take a new task.
+func (p *planner) updatable(svc *api.Service, at slotID) bool {
 	if at.node == "" {
 		return true
 	}
 	n, _ := p.s.Nodes.Get(at.node)
-	return p.open(key{place: at}) && unfit(svc, n) == ""
+	return p.acceptsTasks(key{slot: at}) && ineligibleReason(svc, n) == ""
 }
 
-// sinceWhen returns from when on a new task is expected to run: since it was made, the update went on, and nothing else
-// in its place has to stop first; the zero time if something has.
-func (p *planning) sinceWhen(svc *api.Service, starting *api.Task, tasks []*api.Task) time.Time {
+// deadlineStart returns when a new task's start deadline begins: the latest of its creation, the last
+// resume and the exit of its predecessors. It returns the zero time while a predecessor is stopping.
+func (p *planner) deadlineStart(svc *api.Service, starting *api.Task, tasks []*api.Task) time.Time {
 	if starting == nil {
 		return time.Time{}
 	}
@@ -167,16 +167,16 @@ func (p *planning) sinceWhen(svc *api.Service, starting *api.Task, tasks []*api.
 		case t == starting || wanted(t):
 		case !p.stopped(t):
 			return time.Time{}
-		case ended(t) && model.CameToItsState(t).After(since):
-			since = model.CameToItsState(t)
+		case ended(t) && model.StateChangedAt(t).After(since):
+			since = model.StateChangedAt(t)
 		}
 	}
 	return since
 }
 
-// follow looks at a task that the update made.
-func (g *progress) follow(r *rollout, t *api.Task) {
-	g.made = true
+// observe accounts for a task created by the update.
+func (g *progress) observe(r *rollout, t *api.Task) {
+	g.updated = true
 	reach := func(when time.Time) {
 		if g.reached.IsZero() || when.Before(g.reached) {
 			g.reached = when
@@ -188,10 +188,10 @@ func (g *progress) follow(r *rollout, t *api.Task) {
 	}
 	switch {
 	case ended(t):
-		end := model.CameToItsState(t)
+		end := model.StateChangedAt(t)
 		reach(end)
-		early := model.RanFor(t) <= r.rules.GetMonitor().AsDuration()
-		// What was forgiven when somebody resumed the update ended before it began again.
+		early := model.RanFor(t) <= r.config.GetMonitor().AsDuration()
+		// Resuming an update resets started_at, which discards earlier failures.
 		if model.EndedByItself(t) && early && !end.Before(r.status.GetStartedAt().AsTime()) {
 			g.failed = append(g.failed, t)
 		}
@@ -204,57 +204,57 @@ func (g *progress) follow(r *rollout, t *api.Task) {
 	}
 }
 
-// put takes note of a place; g is nil if it has no tasks any more.
-func (r *rollout) put(at place, g *progress) {
-	was := cmp.Or(r.places[at], &progress{})
-	is := cmp.Or(g, &progress{})
-	if is.todo && (!was.todo || was.serves != is.serves || len(was.failed) != len(is.failed)) {
+// put records the progress of a slot. A nil g removes the slot.
+func (r *rollout) put(at slotID, g *progress) {
+	prev := cmp.Or(r.slots[at], &progress{})
+	cur := cmp.Or(g, &progress{})
+	if cur.todo && (!prev.todo || prev.serving != cur.serving || len(prev.failed) != len(cur.failed)) {
 		r.order = nil
 	}
-	r.todo += one(is.todo) - one(was.todo)
-	r.made += one(is.made) - one(was.made)
-	mark(r.active, at, is.made)
-	mark(r.failed, at, len(is.failed) > 0)
-	mark(r.ran, at, len(is.ran) > 0)
-	if r.places[at] = g; g == nil {
-		delete(r.places, at)
+	r.todo += boolToInt(cur.todo) - boolToInt(prev.todo)
+	r.updated += boolToInt(cur.updated) - boolToInt(prev.updated)
+	mark(r.active, at, cur.updated)
+	mark(r.failed, at, len(cur.failed) > 0)
+	mark(r.ran, at, len(cur.ran) > 0)
+	if r.slots[at] = g; g == nil {
+		delete(r.slots, at)
 	}
 }
 
-func one(is bool) int {
-	if is {
+func boolToInt(cur bool) int {
+	if cur {
 		return 1
 	}
 	return 0
 }
 
-func mark(set map[place]bool, at place, is bool) {
-	if is {
+func mark(set map[slotID]bool, at slotID, cur bool) {
+	if cur {
 		set[at] = true
 	} else {
 		delete(set, at)
 	}
 }
 
-// turns returns so many of the places whose turn is next. What does not serve anybody loses nothing by being first. One
-// whose new tasks fail gets another turn after those where they may not.
-func (r *rollout) turns(n int) []place {
+// nextSlots returns up to n slots to update. Slots with no running task go first, because updating
+// them costs no capacity. Retries go after first attempts.
+func (r *rollout) nextSlots(n int) []slotID {
 	if r.order == nil {
-		for at, g := range r.places {
+		for at, g := range r.slots {
 			if g.todo {
 				r.order = append(r.order, at)
 			}
 		}
-		slices.SortFunc(r.order, func(a, b place) int {
-			x, y := r.places[a], r.places[b]
-			return cmp.Or(compareBool(x.serves, y.serves), cmp.Compare(len(x.failed), len(y.failed)), a.compare(b))
+		slices.SortFunc(r.order, func(a, b slotID) int {
+			x, y := r.slots[a], r.slots[b]
+			return cmp.Or(compareBool(x.serving, y.serving), cmp.Compare(len(x.failed), len(y.failed)), a.compare(b))
 		})
 	}
-	over := func(at place) bool { return r.places[at] == nil || !r.places[at].todo }
+	over := func(at slotID) bool { return r.slots[at] == nil || !r.slots[at].todo }
 	for len(r.order) > 0 && over(r.order[0]) {
 		r.order = r.order[1:]
 	}
-	var next []place
+	var next []slotID
 	for _, at := range r.order {
 		if len(next) == n {
 			break
@@ -266,10 +266,10 @@ func (r *rollout) turns(n int) []place {
 	return next
 }
 
-// settled returns when the last place was done.
-func (r *rollout) settled() time.Time {
+// lastReached returns when the last slot was updated.
+func (r *rollout) lastReached() time.Time {
 	var last time.Time
-	for _, g := range r.places {
+	for _, g := range r.slots {
 		if g.reached.After(last) {
 			last = g.reached
 		}
@@ -277,26 +277,26 @@ func (r *rollout) settled() time.Time {
 	return last
 }
 
-// moment is what time makes of a rollout.
-type moment struct {
-	// busy is how many places are being replaced, or rest before the next one's turn.
+// timing is the part of a rollout's state that depends on the current time.
+type timing struct {
+	// busy counts the slots being replaced or waiting out the update delay.
 	busy int
-	// late is a new task that should run by now, the newest if there are several, and lates how many these are.
-	late  *api.Task
-	lates int
-	// next is when any of this will be different, zero if never.
+	// late is the newest task that missed its start deadline, and lateCount the number of such tasks.
+	late      *api.Task
+	lateCount int
+	// next is when these values change, or zero if they never do.
 	next time.Time
 }
 
-func (p *planning) moment(svc *api.Service, r *rollout) moment {
-	var m moment
-	deadline, rest := model.UpdateDeadline(svc), r.rules.GetDelay().AsDuration()
+func (p *planner) timing(svc *api.Service, r *rollout) timing {
+	var m timing
+	deadline, delay := model.UpdateDeadline(svc), r.config.GetDelay().AsDuration()
 	for at := range r.active {
-		g := r.places[at]
+		g := r.slots[at]
 		reached := g.reached
 		if reached.IsZero() && g.starting != nil {
 			if g.since.IsZero() {
-				m.busy++ // the end of what is before it will tell
+				m.busy++ // a predecessor is stopping; its exit requeues the update
 				continue
 			}
 			if reached = g.since.Add(deadline); reached.After(p.env.Now) {
@@ -304,13 +304,13 @@ func (p *planning) moment(svc *api.Service, r *rollout) moment {
 				m.wake(reached)
 				continue
 			}
-			m.lates++
+			m.lateCount++
 			if m.late == nil || model.ByCreation(g.starting, m.late) > 0 {
 				m.late = g.starting
 			}
 		}
-		switch end := reached.Add(rest); {
-		case p.ahead(end, rest):
+		switch end := reached.Add(delay); {
+		case p.stillWaiting(end, delay):
 			m.busy++
 			m.wake(end)
 		case !g.reached.IsZero():
@@ -320,37 +320,37 @@ func (p *planning) moment(svc *api.Service, r *rollout) moment {
 	return m
 }
 
-func (m *moment) wake(at time.Time) {
+func (m *timing) wake(at time.Time) {
 	if m.next.IsZero() || at.Before(m.next) {
 		m.next = at
 	}
 }
 
-// skew is by how much the clocks of managers may differ.
-const skew = time.Minute
+// maxClockSkew is the tolerated difference between manager clocks.
+const maxClockSkew = time.Minute
 
-// ahead reports whether the end of a rest has yet to come. One that is further away than the rest is long was set
-// by a clock that has been put back since: nobody waits for it.
-func (p *planning) ahead(end time.Time, rest time.Duration) bool {
+// stillWaiting reports whether a wait of length delay that expires at end is still running. An end
+// further away than delay means the clock was set back, and the wait counts as over.
+func (p *planner) stillWaiting(end time.Time, delay time.Duration) bool {
 	left := end.Sub(p.env.Now)
-	return left > 0 && left <= rest+skew
+	return left > 0 && left <= delay+maxClockSkew
 }
 
-// broken returns the new task with which the update has failed, nil while it goes well enough.
-func (r *rollout) broken(m moment) *api.Task {
-	if r.rules.GetFailureAction() == api.UpdateConfig_CONTINUE {
+// failure returns the newest failed task if the failure action must be taken, otherwise nil.
+func (r *rollout) failure(m timing) *api.Task {
+	if r.config.GetFailureAction() == api.UpdateConfig_CONTINUE {
 		return nil
 	}
-	failures, last := m.lates, m.late
+	failures, last := m.lateCount, m.late
 	for at := range r.failed {
-		for _, t := range r.places[at].failed {
+		for _, t := range r.slots[at].failed {
 			failures++
 			if last == nil || model.ByCreation(t, last) > 0 {
 				last = t
 			}
 		}
 	}
-	if float32(failures) <= r.rules.GetMaxFailureRatio()*float32(r.made+r.todo) {
+	if float32(failures) <= r.config.GetMaxFailureRatio()*float32(r.updated+r.todo) {
 		return nil
 	}
 	return last

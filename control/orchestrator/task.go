@@ -12,16 +12,16 @@ import (
 	"skep/store"
 )
 
-// member reports whether t keeps its slot among those of the service.
-func member(t *api.Task) bool { return t.GetDesiredState() < api.TaskState_REMOVE }
+// occupies reports whether t keeps its slot occupied, that is, t is not marked for removal.
+func occupies(t *api.Task) bool { return t.GetDesiredState() < api.TaskState_REMOVE }
 
-// wanted reports whether t is the task that its place is to run, for ever or until it completes.
+// wanted reports whether t is meant to run, now or after a delay.
 func wanted(t *api.Task) bool { return model.Wanted(t.GetDesiredState()) }
 
-// runs reports whether t runs, healthy if that is known.
+// runs reports whether t is RUNNING, which implies that it passed its health check, if any.
 func runs(t *api.Task) bool { return t.GetStatus().GetState() == api.TaskState_RUNNING }
 
-// goal is what the tasks of a service are for: to run, or to complete.
+// goal returns the desired state of a started task: COMPLETE for a job, otherwise RUNNING.
 func goal(svc *api.Service) api.TaskState {
 	if model.Job(svc.GetSpec()) {
 		return api.TaskState_COMPLETE
@@ -29,38 +29,36 @@ func goal(svc *api.Service) api.TaskState {
 	return api.TaskState_RUNNING
 }
 
-// ended reports whether t runs no more.
+// ended reports whether t is in a terminal state.
 func ended(t *api.Task) bool { return model.Terminal(t.GetStatus().GetState()) }
 
-// lost reports whether nobody can tell what happens on a node, as it is down or gone.
+// lost reports whether n is down or removed.
 func lost(n *api.Node) bool { return model.NodeLost(n) }
 
 func drained(n *api.Node) bool {
 	return n.GetSpec().GetAvailability() == api.NodeSpec_DRAIN
 }
 
-// keeps reports whether a node is to go on with a task that it has, if it has room and the task misses none of its
-// volumes. What counts is what the task was placed by: what a newer spec asks for comes with an update, at its pace. A
-// service that has a task on every node says itself which nodes these are.
-func (o *orchestrator) keeps(s *store.Snapshot, n *api.Node, t *api.Task) bool {
-	return !lost(n) && !drained(n) && missesVolume(s, t) == "" && (o.view.everywhere[t.GetServiceId()] || model.Suits(n, t.GetSpec()))
+// mayStay reports whether t may stay on n, capacity aside. The placement of global services is checked
+// by reconcileGlobal instead.
+func (o *orchestrator) mayStay(s *store.Snapshot, n *api.Node, t *api.Task) bool {
+	return !lost(n) && !drained(n) && volumeEvictionReason(s, t) == "" && (o.view.global[t.GetServiceId()] || model.Suits(n, t.GetSpec()))
 }
 
-// nodeOf returns the node that t is assigned to, nil if it is gone or there is none.
-func (p *planning) nodeOf(t *api.Task) *api.Node {
+// nodeOf returns the node of t, or nil if t is unassigned or the node was removed.
+func (p *planner) nodeOf(t *api.Task) *api.Node {
 	n, _ := p.s.Nodes.Get(t.GetNodeId())
 	return n
 }
 
-// stopped reports whether t, which is not wanted, cannot be running: it ended,
-// it was never given to a node, or nobody can tell.
-func (p *planning) stopped(t *api.Task) bool {
+// stopped reports whether an unwanted task counts as stopped: it is terminal, was never assigned, or
+// is on a lost node.
+func (p *planner) stopped(t *api.Task) bool {
 	return ended(t) || t.GetStatus().GetState() < api.TaskState_ASSIGNED || lost(p.nodeOf(t))
 }
 
-// whyAway says what the node of t, or one of its volumes, has to do with it that t is stopped; "" if t
-// ended by itself.
-func whyAway(s *store.Snapshot, t *api.Task, node *api.Node) string {
+// evictionReason returns why t cannot stay on node, or "" if t has already exited.
+func evictionReason(s *store.Snapshot, t *api.Task, node *api.Node) string {
 	switch {
 	case ended(t):
 		return ""
@@ -71,38 +69,38 @@ func whyAway(s *store.Snapshot, t *api.Task, node *api.Node) string {
 	case drained(node):
 		return "node " + nameOf(node) + " is drained"
 	}
-	if why := missesVolume(s, t); why != "" {
-		return why
+	if reason := volumeEvictionReason(s, t); reason != "" {
+		return reason
 	}
 	if !model.MeetsConstraints(node, t.GetSpec().GetPlacement()) {
-		return "node " + nameOf(node) + " does not meet its constraints any more"
+		return "node " + nameOf(node) + " no longer meets the task's constraints"
 	}
-	return "node " + nameOf(node) + " has another platform or runtime now"
+	return "node " + nameOf(node) + " no longer has the required platform or runtime"
 }
 
-// nameOf returns what people call a node.
+// nameOf returns the hostname of n, or its ID if it has none.
 func nameOf(n *api.Node) string { return cmp.Or(n.GetDescription().GetHostname(), n.GetId()) }
 
-// stop wants t to end, and notes why on it.
-func (p *planning) stop(t *api.Task, why string) {
+// stop sets the desired state of t to SHUTDOWN and records the reason, if any.
+func (p *planner) stop(t *api.Task, reason string) {
 	t = model.Shallow(t)
 	t.DesiredState = api.TaskState_SHUTDOWN
-	if why != "" {
-		annotate(t, model.StoppedLabel, why)
+	if reason != "" {
+		annotate(t, model.StoppedLabel, reason)
 	}
 	p.out.Update(t)
 }
 
-// desire writes a new desired state.
-func (p *planning) desire(t *api.Task, s api.TaskState) {
+// setDesired writes a new desired state.
+func (p *planner) setDesired(t *api.Task, s api.TaskState) {
 	t = model.Shallow(t)
 	t.DesiredState = s
 	p.out.Update(t)
 }
 
-// create makes the next task of a place. What else is in it says whether it may run at once or has to be
-// READY first.
-func (p *planning) create(svc *api.Service, at place) {
+// create adds a task to a slot. The task has desired state READY if it must wait for a predecessor or
+// for the restart delay.
+func (p *planner) create(svc *api.Service, at slotID) {
 	if p.status == nil {
 		p.status = &api.TaskStatus{
 			State:     api.TaskState_NEW,
@@ -111,13 +109,13 @@ func (p *planning) create(svc *api.Service, at place) {
 		}
 	}
 	var others []*api.Task
-	if p.view.of(svc.GetId()).count(at.slot).all > 0 {
-		others = p.in(key{id: svc.GetId(), place: at})
+	if p.view.of(svc.GetId()).count(at.number).all > 0 {
+		others = p.slotTasks(key{id: svc.GetId(), slot: at})
 	}
 	t := &api.Task{
 		Id:           p.env.NewID(),
 		ServiceId:    svc.GetId(),
-		Slot:         at.slot,
+		Slot:         at.number,
 		NodeId:       at.node,
 		Spec:         svc.GetSpec().GetTask(),
 		SpecVersion:  svc.GetSpecVersion(),
@@ -127,14 +125,14 @@ func (p *planning) create(svc *api.Service, at place) {
 	if job := svc.GetJobStatus(); job != nil {
 		t.JobIteration = job.GetJobIteration()
 	}
-	if model.UpdatePaused(svc) { // while somebody makes up their mind nothing else becomes what may be broken
-		if last := lastMember(others); last != nil {
+	if model.UpdatePaused(svc) { // do not spread a spec that may be broken
+		if last := lastOccupant(others); last != nil {
 			t.Spec, t.SpecVersion = last.GetSpec(), last.GetSpecVersion()
 		} else if !model.WasRollingBack(svc) && svc.GetPreviousSpec() != nil {
 			t.Spec, t.SpecVersion = svc.GetPreviousSpec().GetTask(), svc.GetPreviousSpecVersion()
 		}
 	}
-	if last := lastMember(others); last != nil && model.EndedByItself(last) {
+	if last := lastOccupant(others); last != nil && model.EndedByItself(last) {
 		if tries := model.TriesAfter(svc, last); tries > 0 {
 			annotate(t, model.TriesLabel, strconv.Itoa(tries))
 		}
@@ -145,10 +143,10 @@ func (p *planning) create(svc *api.Service, at place) {
 	p.out.Create(t)
 }
 
-// lastMember returns the newest of tasks, the oldest of which comes first, that is not to be removed.
-func lastMember(tasks []*api.Task) *api.Task {
+// lastOccupant returns the newest task that is not marked for removal. tasks is sorted oldest first.
+func lastOccupant(tasks []*api.Task) *api.Task {
 	for _, t := range slices.Backward(tasks) {
-		if member(t) {
+		if occupies(t) {
 			return t
 		}
 	}

@@ -6,37 +6,36 @@ import (
 	"skep/store"
 )
 
-// view knows which slots each service has, so that neither a count nor the next
-// free number costs more than what changes.
+// view counts the tasks in each slot, so that finding a service's size or next free slot needs no scan.
 type view struct {
-	services map[string]*slots
-	// everywhere are the services that have a task on every node: for ever, or once.
-	everywhere map[string]bool
+	services map[string]*slotTable
+	// global is the set of global services and global jobs.
+	global map[string]bool
 }
 
-// slots are the slots of one service, in blocks: numbers are dense in practice
-// and must not be able to cost memory when they are not.
-type slots struct {
+// slotTable holds the task counts of one service. It uses blocks because slot numbers are usually
+// dense, but sparse numbers must not waste memory.
+type slotTable struct {
 	blocks map[uint64]*[blockSize]count
 	tasks  int
-	filled uint64 // members other than slot 0, which replicated services have not
-	free   uint64 // no number from 1 to below it is free
+	filled uint64 // occupied slots, excluding slot 0
+	free   uint64 // slots 1 to free-1 are occupied
 }
 
-// count is what one slot holds.
+// count is the number of tasks in one slot.
 type count struct {
-	members int32 // tasks that are not to be removed
-	wanted  int32 // tasks that are to run
-	all     int32
+	occupants int32 // not marked for removal
+	wanted    int32 // meant to run
+	all       int32
 }
 
 const blockSize = 64
 
 // Build implements store.View.
 func (v *view) Build(s *store.Snapshot) {
-	v.services, v.everywhere = map[string]*slots{}, map[string]bool{}
+	v.services, v.global = map[string]*slotTable{}, map[string]bool{}
 	for svc := range s.Services.All() {
-		v.note(svc.GetId(), svc)
+		v.setMode(svc.GetId(), svc)
 	}
 	for t := range s.Tasks.All() {
 		v.add(t, 1)
@@ -47,36 +46,36 @@ func (v *view) Build(s *store.Snapshot) {
 func (v *view) Apply(c store.Change) {
 	if c.Kind == store.KindService {
 		svc, _ := c.New.(*api.Service)
-		v.note(c.ID(), svc)
+		v.setMode(c.ID(), svc)
 		return
 	}
-	was, _ := c.Old.(*api.Task)
-	is, _ := c.New.(*api.Task)
-	if was != nil && is != nil && member(was) == member(is) && wanted(was) == wanted(is) && was.GetServiceId() == is.GetServiceId() && was.GetSlot() == is.GetSlot() {
+	prev, _ := c.Old.(*api.Task)
+	cur, _ := c.New.(*api.Task)
+	if prev != nil && cur != nil && occupies(prev) == occupies(cur) && wanted(prev) == wanted(cur) && prev.GetServiceId() == cur.GetServiceId() && prev.GetSlot() == cur.GetSlot() {
 		return
 	}
-	if was != nil {
-		v.add(was, -1)
+	if prev != nil {
+		v.add(prev, -1)
 	}
-	if is != nil {
-		v.add(is, 1)
+	if cur != nil {
+		v.add(cur, 1)
 	}
 }
 
-func (v *view) note(id string, svc *api.Service) {
+func (v *view) setMode(id string, svc *api.Service) {
 	if model.Everywhere(svc.GetSpec()) {
-		v.everywhere[id] = true
+		v.global[id] = true
 		return
 	}
-	delete(v.everywhere, id)
+	delete(v.global, id)
 }
 
-// placeOf returns where t belongs.
-func (v *view) placeOf(t *api.Task) place {
-	if v.everywhere[t.GetServiceId()] {
-		return place{node: t.GetNodeId()}
+// slotOf returns the slot of t.
+func (v *view) slotOf(t *api.Task) slotID {
+	if v.global[t.GetServiceId()] {
+		return slotID{node: t.GetNodeId()}
 	}
-	return place{slot: t.GetSlot()}
+	return slotID{number: t.GetSlot()}
 }
 
 func (v *view) add(t *api.Task, sign int32) {
@@ -86,18 +85,18 @@ func (v *view) add(t *api.Task, sign int32) {
 	}
 	s, ok := v.services[id]
 	if !ok {
-		s = &slots{blocks: map[uint64]*[blockSize]count{}, free: 1}
+		s = &slotTable{blocks: map[uint64]*[blockSize]count{}, free: 1}
 		v.services[id] = s
 	}
-	if s.add(t.GetSlot(), sign, member(t), wanted(t)); s.tasks == 0 {
+	if s.add(t.GetSlot(), sign, occupies(t), wanted(t)); s.tasks == 0 {
 		delete(v.services, id)
 	}
 }
 
-// of returns the slots of a service, nil if it has none.
-func (v *view) of(service string) *slots { return v.services[service] }
+// of returns the slot table of a service, or nil if it has no tasks.
+func (v *view) of(service string) *slotTable { return v.services[service] }
 
-func (s *slots) add(slot uint64, sign int32, member, wanted bool) {
+func (s *slotTable) add(slot uint64, sign int32, occupies, wanted bool) {
 	s.tasks += int(sign)
 	block, ok := s.blocks[slot/blockSize]
 	if !ok {
@@ -109,14 +108,14 @@ func (s *slots) add(slot uint64, sign int32, member, wanted bool) {
 	if wanted {
 		c.wanted += sign
 	}
-	if member {
-		before := c.members
-		c.members += sign
+	if occupies {
+		before := c.occupants
+		c.occupants += sign
 		switch {
 		case slot == 0:
 		case before == 0:
 			s.filled++
-		case c.members == 0:
+		case c.occupants == 0:
 			s.filled--
 			s.free = min(s.free, slot)
 		}
@@ -126,28 +125,28 @@ func (s *slots) add(slot uint64, sign int32, member, wanted bool) {
 	}
 }
 
-// count returns what a slot holds.
-func (s *slots) count(slot uint64) count {
+// count returns the task counts of a slot.
+func (s *slotTable) count(slot uint64) count {
 	if s == nil || s.blocks[slot/blockSize] == nil {
 		return count{}
 	}
 	return s.blocks[slot/blockSize][slot%blockSize]
 }
 
-// size returns how many slots from 1 on are members.
-func (s *slots) size() uint64 {
+// size returns the number of occupied slots, excluding slot 0.
+func (s *slotTable) size() uint64 {
 	if s == nil {
 		return 0
 	}
 	return s.filled
 }
 
-// missing returns the lowest number from 1 on that is no member.
-func (s *slots) missing() uint64 {
+// missing returns the lowest vacant slot number, starting at 1.
+func (s *slotTable) missing() uint64 {
 	if s == nil {
 		return 1
 	}
-	for s.count(s.free).members > 0 {
+	for s.count(s.free).occupants > 0 {
 		s.free++
 	}
 	return s.free

@@ -8,7 +8,7 @@ import (
 	"skep/store/storetest"
 )
 
-func TestTheViewKeepsItsPromise(t *testing.T) {
+func TestViewMatchesRebuild(t *testing.T) {
 	t.Parallel()
 	storetest.CheckView(t, func() store.View { return &view{} })
 }
@@ -16,7 +16,7 @@ func TestTheViewKeepsItsPromise(t *testing.T) {
 // Equal leaves out from which number on a free slot is looked for: that is a
 // lower bound, which depends on what was asked.
 func (v *view) Equal(o store.View) bool {
-	return maps.Equal(v.everywhere, o.(*view).everywhere) && maps.EqualFunc(v.services, o.(*view).services, func(a, b *slots) bool {
+	return maps.Equal(v.global, o.(*view).global) && maps.EqualFunc(v.services, o.(*view).services, func(a, b *slotTable) bool {
 		return a.tasks == b.tasks && a.filled == b.filled && maps.EqualFunc(a.blocks, b.blocks, func(x, y *[blockSize]count) bool { return *x == *y }) &&
 			a.missing() == b.missing()
 	})
@@ -24,7 +24,7 @@ func (v *view) Equal(o store.View) bool {
 
 func TestTheLowestMissingSlotIsFoundAgain(t *testing.T) {
 	t.Parallel()
-	s := &slots{blocks: map[uint64]*[blockSize]count{}, free: 1}
+	s := &slotTable{blocks: map[uint64]*[blockSize]count{}, free: 1}
 	for slot := range uint64(200) {
 		s.add(slot+1, 1, true, true)
 	}

@@ -8,17 +8,17 @@ import (
 	"skep/store"
 )
 
-// touchedByVolume looks at the nodes of a volume whose tasks are to go without it.
-func touchedByVolume(was, is *api.Volume, dirty func(key)) {
-	published := is.GetPublishStatus()
+// volumeKeys marks the nodes that use a volume that was just drained or removed.
+func volumeKeys(prev, cur *api.Volume, dirty func(key)) {
+	published := cur.GetPublishStatus()
 	switch {
-	case is == nil:
-		published = was.GetPublishStatus()
-	case !drainedVolume(is):
+	case cur == nil:
+		published = prev.GetPublishStatus()
+	case !drainedVolume(cur):
 		return
 	}
 	for _, p := range published {
-		if is == nil || !drainedVolume(was) || model.PublishedTo(was, p.GetNodeId()) == nil {
+		if cur == nil || !drainedVolume(prev) || model.PublishedTo(prev, p.GetNodeId()) == nil {
 			dirty(key{aspect: aspectNode, id: p.GetNodeId()})
 		}
 	}
@@ -28,9 +28,9 @@ func drainedVolume(v *api.Volume) bool {
 	return v.GetSpec().GetAvailability() == api.VolumeSpec_DRAIN
 }
 
-// missesVolume says what is wrong with a volume that t was given, so that it cannot go on; "" if nothing is. A task that
-// has one which was removed by force keeps it.
-func missesVolume(s *store.Snapshot, t *api.Task) string {
+// volumeEvictionReason returns why a volume forces t to stop, or "". A task that has already mounted a
+// force-removed volume keeps running.
+func volumeEvictionReason(s *store.Snapshot, t *api.Task) string {
 	for _, a := range t.GetVolumes() {
 		v, ok := s.Volumes.Get(a.GetId())
 		name := cmp.Or(v.GetSpec().GetAnnotations().GetName(), a.GetSource())
@@ -44,9 +44,9 @@ func missesVolume(s *store.Snapshot, t *api.Task) string {
 	return ""
 }
 
-// hasItsVolume reports whether a task of a service has a volume that the next one is to have, or to write to, and only
-// one may. Of a group the next one may have another, if enough are free.
-func (p *planning) hasItsVolume(svc *api.Service) bool {
+// holdsExclusiveVolume reports whether a task of svc has exclusive use of a volume that its
+// replacement needs. A group mount is not blocked if the group has enough free volumes.
+func (p *planner) holdsExclusiveVolume(svc *api.Service) bool {
 	mounts := model.VolumeMounts(svc.GetSpec().GetTask())
 	if len(mounts) == 0 {
 		return false
@@ -60,13 +60,13 @@ func (p *planning) hasItsVolume(svc *api.Service) bool {
 	for _, m := range mounts {
 		needs[m.Source]++
 		held, free := false, 0
-		for _, v := range p.called(m) {
+		for _, v := range p.volumesFor(m) {
 			sharing := v.GetSpec().GetAccessMode().GetSharing()
-			forOne := sharing == api.VolumeAccessMode_NONE || sharing == api.VolumeAccessMode_ONE_WRITER && !m.ReadOnly
+			exclusive := sharing == api.VolumeAccessMode_NONE || sharing == api.VolumeAccessMode_ONE_WRITER && !m.ReadOnly
 			switch {
-			case forOne && has[v.GetId()]:
+			case exclusive && has[v.GetId()]:
 				held = true
-			case !forOne || p.free(v):
+			case !exclusive || p.free(v):
 				free++
 			}
 		}
@@ -77,8 +77,8 @@ func (p *planning) hasItsVolume(svc *api.Service) bool {
 	return false
 }
 
-// called returns the volumes that a mount may mean.
-func (p *planning) called(m model.VolumeMount) []*api.Volume {
+// volumesFor returns the volumes that match a mount, by name or by group.
+func (p *planner) volumesFor(m model.VolumeMount) []*api.Volume {
 	group, grouped := m.Group()
 	if !grouped {
 		if v, ok := p.s.Volumes.Named(m.Source); ok && v.GetSpec().GetAnnotations().GetName() == m.Source {
@@ -95,13 +95,13 @@ func (p *planning) called(m model.VolumeMount) []*api.Volume {
 	return volumes
 }
 
-// free reports whether a volume that is for one task has none, and may be given to one.
-func (p *planning) free(v *api.Volume) bool {
+// free reports whether a volume is available and unused.
+func (p *planner) free(v *api.Volume) bool {
 	if v.GetVolumeInfo() == nil || v.GetPendingDelete() || v.GetSpec().GetAvailability() != api.VolumeSpec_ACTIVE {
 		return false
 	}
-	for _, there := range v.GetPublishStatus() {
-		for t := range p.s.TasksOn(there.GetNodeId()) {
+	for _, status := range v.GetPublishStatus() {
+		for t := range p.s.TasksOn(status.GetNodeId()) {
 			if p.uses(t, v.GetId()) {
 				return false
 			}
@@ -110,7 +110,7 @@ func (p *planning) free(v *api.Volume) bool {
 	return true
 }
 
-// uses reports whether t keeps others from a volume, which it does not on a node that is lost.
-func (p *planning) uses(t *api.Task, volume string) bool {
+// uses reports whether t holds a volume. Tasks on lost nodes hold none.
+func (p *planner) uses(t *api.Task, volume string) bool {
 	return model.UsesVolume(t, t.GetStatus().GetState(), volume) && !lost(p.nodeOf(t))
 }

@@ -1,28 +1,16 @@
-// Package reaper deletes task records, and memories of removed nodes, that nobody
-// needs.
+// Package reaper deletes task records and removed-node records that are no longer needed.
 //
-// # What it decides
+// A task with desired state REMOVE is deleted once it is terminal, or at once if it was never assigned.
+// A task without a service is deleted when it is orphaned, and a network attachment when it is terminal.
+// Deleting the record makes the agent clean up the task.
 //
-//   - A task that is to be removed goes once nothing of it runs: it ended, or was
-//     never given to a node.
-//   - A task of no service goes once its outcome can never be known, and the attachment of a container to a network
-//     once it has ended: a container that starts again asks for another one.
-//   - Of a slot's history as many records stay as the cluster retains (5 unless it
-//     says otherwise, all if negative). Where the service limits its restart attempts, these are counted in the
-//     history: of tasks that ended by themselves one more than that stay, beside the others. Only records of
-//     tasks that ended or never will run go, what ended first before the others; the last record that
-//     tells a running update of a failure stays, and the last record of
-//     a slot in which nothing runs stays, as it says why, and so does the record
-//     of what a task replaces that waits to be run, as it says when. What has completed for a job is no history: it
-//     stays until the job runs again.
+// Each slot is trimmed to the cluster's history limit (default 5, unlimited if negative), deleting the
+// tasks that finished first. The orchestrator derives its state from history, so these are kept:
 //
-// A record's end is the end of the task: its agent then removes what is left of it.
+//   - the newest task of the slot and, while that task waits to start, its predecessor;
+//   - the tasks needed to count restart attempts, if the service limits them;
+//   - the latest failure of an update in progress;
+//   - the completed tasks of a job, until the job runs again.
 //
-// A second loop, RemovedNodes, forgets removed nodes a week after their certificates
-// have ended.
-//
-// # What it reads and writes
-//
-// It reads tasks, services and the cluster, and deletes tasks; it reads and deletes
-// what remembers removed nodes.
+// [RemovedNodes] is a second loop. It forgets removed nodes a week after their certificates expire.
 package reaper

@@ -5,10 +5,10 @@ import (
 	"skep/store"
 )
 
-// history knows how many records of each slot are past, so that a task which displaces none costs nothing.
-type history struct{ past map[slot]int }
+// history counts the finished tasks of each slot, so that slots without any can be skipped.
+type history struct{ finished map[slot]int }
 
-// slot is one of a service. All places of a service that runs everywhere are its slot 0.
+// slot identifies a service slot. All tasks of a global service count as slot 0.
 type slot struct {
 	service string
 	number  uint64
@@ -18,7 +18,7 @@ func slotOf(t *api.Task) slot { return slot{t.GetServiceId(), t.GetSlot()} }
 
 // Build implements store.View.
 func (h *history) Build(s *store.Snapshot) {
-	h.past = map[slot]int{}
+	h.finished = map[slot]int{}
 	for t := range s.Tasks.All() {
 		h.add(t, 1)
 	}
@@ -26,20 +26,20 @@ func (h *history) Build(s *store.Snapshot) {
 
 // Apply implements store.View.
 func (h *history) Apply(c store.Change) {
-	if was, ok := c.Old.(*api.Task); ok {
-		h.add(was, -1)
+	if prev, ok := c.Old.(*api.Task); ok {
+		h.add(prev, -1)
 	}
-	if is, ok := c.New.(*api.Task); ok {
-		h.add(is, 1)
+	if cur, ok := c.New.(*api.Task); ok {
+		h.add(cur, 1)
 	}
 }
 
 func (h *history) add(t *api.Task, n int) {
-	if !past(t) {
+	if !finished(t) {
 		return
 	}
 	at := slotOf(t)
-	if h.past[at] += n; h.past[at] == 0 {
-		delete(h.past, at)
+	if h.finished[at] += n; h.finished[at] == 0 {
+		delete(h.finished, at)
 	}
 }

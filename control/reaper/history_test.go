@@ -7,7 +7,7 @@ import (
 	"skep/store/storetest"
 )
 
-func TestTheHistoryKeepsItsPromise(t *testing.T) {
+func TestHistoryMatchesRebuild(t *testing.T) {
 	t.Parallel()
 	storetest.CheckView(t, func() store.View { return &history{} })
 }

@@ -9,28 +9,28 @@ import (
 	"skep/store"
 )
 
-// defaultRetention is how many records of a slot stay if the cluster says nothing.
+// defaultRetention is the number of tasks kept per slot if the cluster sets no limit.
 const defaultRetention = 5
 
-// Loop returns the loop, for one runner.
+// Loop returns the task reaper loop. It must not be shared between runners.
 func Loop() loop.Any {
 	h := &history{}
 	return loop.Loop[key]{
 		Name:  "reaper",
-		Keys:  h.touched,
-		All:   everything,
+		Keys:  h.changedKeys,
+		All:   allKeys,
 		Views: []store.View{h},
 		Plan:  plan,
 	}
 }
 
-// key is a place of a service, a task of no service, or, with neither, all places.
+// key selects a slot, all slots of a service, or a task without a service. The zero key selects everything.
 type key struct {
 	service string
 	slot    uint64
-	node    string // if there is no slot: the service may have a task on each node
+	node    string // for slot 0, which may belong to a global service
 	task    string
-	all     bool // places of the service
+	all     bool // all slots of the service
 }
 
 func keyOf(t *api.Task) key {
@@ -43,34 +43,33 @@ func keyOf(t *api.Task) key {
 	return key{service: t.GetServiceId(), slot: t.GetSlot()}
 }
 
-func (h *history) touched(c store.Change, dirty func(key)) {
-	switch is := c.New.(type) {
+func (h *history) changedKeys(c store.Change, dirty func(key)) {
+	switch cur := c.New.(type) {
 	case *api.Task:
-		// A slot has more to reap only when it has history and gets one more record, when one of its
-		// records becomes history, or when one is not waited on any more.
-		was, known := c.Old.(*api.Task)
-		if past(is) || !known && h.past[slotOf(is)] > 0 || known && waits(was) && !waits(is) {
-			dirty(keyOf(is))
+		// A slot can need trimming when a task finishes, is added to existing history, or stops waiting.
+		prev, known := c.Old.(*api.Task)
+		if finished(cur) || !known && h.finished[slotOf(cur)] > 0 || known && waits(prev) && !waits(cur) {
+			dirty(keyOf(cur))
 		}
 	case *api.Service:
-		was, _ := c.Old.(*api.Service)
-		// What tells an update of a failure is history once that update is over, or is another one.
-		told := model.Updating(was) && (!model.Updating(is) || was.GetSpecVersion().GetIndex() != is.GetSpecVersion().GetIndex())
-		if was != nil && (told || attempts(was) != attempts(is)) {
-			dirty(key{service: is.GetId(), all: true})
+		prev, _ := c.Old.(*api.Service)
+		// The failures of an update can be deleted once it ends or is superseded.
+		updateEnded := model.Updating(prev) && (!model.Updating(cur) || prev.GetSpecVersion().GetIndex() != cur.GetSpecVersion().GetIndex())
+		if prev != nil && (updateEnded || attempts(prev) != attempts(cur)) {
+			dirty(key{service: cur.GetId(), all: true})
 		}
 	case *api.Cluster:
-		was, _ := c.Old.(*api.Cluster)
-		if retention(was) != retention(is) {
+		prev, _ := c.Old.(*api.Cluster)
+		if retention(prev) != retention(cur) {
 			dirty(key{})
 		}
 	}
 }
 
-// everything leaves out what runs: where nothing has ended there is nothing to reap.
-func everything(s *store.Snapshot, dirty func(key)) {
+// allKeys marks the slots that have finished tasks.
+func allKeys(s *store.Snapshot, dirty func(key)) {
 	for t := range s.Tasks.All() {
-		if past(t) || done(t) {
+		if finished(t) || removable(t) {
 			dirty(keyOf(t))
 		}
 	}
@@ -85,7 +84,7 @@ func plan(_ *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
 		switch {
 		case k.all:
 			for t := range s.TasksOf(k.service) {
-				if past(t) {
+				if finished(t) {
 					out.Again(keyOf(t))
 				}
 			}
@@ -93,11 +92,11 @@ func plan(_ *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
 			reapSlot(s, k, out)
 		case k.task != "":
 			t, ok := s.Tasks.Get(k.task)
-			if state := t.GetStatus().GetState(); ok && (done(t) || state >= api.TaskState_ORPHANED || t.GetSpec().GetAttachment() != nil && model.Terminal(state)) {
+			if state := t.GetStatus().GetState(); ok && (removable(t) || state >= api.TaskState_ORPHANED || t.GetSpec().GetAttachment() != nil && model.Terminal(state)) {
 				out.Delete(t)
 			}
 		default:
-			everything(s, func(k key) { out.Again(k) })
+			allKeys(s, func(k key) { out.Again(k) })
 		}
 	}
 }
@@ -107,18 +106,18 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 	if exists && !model.Everywhere(svc.GetSpec()) {
 		k.node = "" // the first slot of a job is 0
 	}
-	kept := inPlace(s, k)
+	kept := slotTasks(s, k)
 	for _, t := range kept {
-		if done(t) {
+		if removable(t) {
 			out.Delete(t)
 		}
 	}
 	if !exists {
-		return // all its tasks are to be removed
+		return // the orchestrator marks the rest for removal
 	}
 	job := model.Job(svc.GetSpec())
 	kept = slices.DeleteFunc(kept, func(t *api.Task) bool {
-		return done(t) || job && t.GetStatus().GetState() == api.TaskState_COMPLETE // the memory of a job
+		return removable(t) || job && t.GetStatus().GetState() == api.TaskState_COMPLETE // the only record of job completion
 	})
 	cluster, _ := s.Clusters.Named("default")
 	retained := retention(cluster)
@@ -131,17 +130,17 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 		last = kept[len(kept)-2]
 	}
 	needed := map[*api.Task]bool{last: true, failedUpdate(svc, kept): true}
-	slices.SortStableFunc(kept, func(a, b *api.Task) int { return model.CameToItsState(a).Compare(model.CameToItsState(b)) })
-	trim := func(most int64, counts func(*api.Task) bool) {
+	slices.SortStableFunc(kept, func(a, b *api.Task) int { return model.StateChangedAt(a).Compare(model.StateChangedAt(b)) })
+	trim := func(limit int64, counts func(*api.Task) bool) {
 		for _, t := range kept {
 			if counts(t) {
-				most--
+				limit--
 			}
 		}
 		for _, t := range kept {
-			if most < 0 && counts(t) && past(t) && !needed[t] {
+			if limit < 0 && counts(t) && finished(t) && !needed[t] {
 				out.Delete(t)
-				most++
+				limit++
 			}
 		}
 	}
@@ -154,8 +153,8 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 	trim(retained, func(t *api.Task) bool { return !model.EndedByItself(t) })
 }
 
-// failedUpdate returns the last task of a place, the oldest of which comes first, that tells of an update which goes on that
-// its new tasks fail there; nil if there is none.
+// failedUpdate returns the newest task of the current update that exited on its own, or nil. tasks is
+// sorted oldest first.
 func failedUpdate(svc *api.Service, tasks []*api.Task) *api.Task {
 	for _, t := range slices.Backward(tasks) {
 		if model.Updating(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex() && model.EndedByItself(t) {
@@ -165,8 +164,8 @@ func failedUpdate(svc *api.Service, tasks []*api.Task) *api.Task {
 	return nil
 }
 
-// inPlace returns the tasks of a service in a slot, or on a node.
-func inPlace(s *store.Snapshot, k key) []*api.Task {
+// slotTasks returns the tasks of a service in a slot or on a node.
+func slotTasks(s *store.Snapshot, k key) []*api.Task {
 	if k.node == "" {
 		return slices.Collect(s.TasksInSlot(k.service, k.slot))
 	}
@@ -179,17 +178,17 @@ func inPlace(s *store.Snapshot, k key) []*api.Task {
 	return tasks
 }
 
-// done reports whether t is to be removed and nothing of it runs.
-func done(t *api.Task) bool {
+// removable reports whether t is marked for removal and cannot be running.
+func removable(t *api.Task) bool {
 	state := t.GetStatus().GetState()
 	return t.GetDesiredState() == api.TaskState_REMOVE && (state < api.TaskState_ASSIGNED || state >= api.TaskState_COMPLETE)
 }
 
-// waits reports whether t waits to be run, which it may after what it replaces.
+// waits reports whether t is waiting for its predecessor or for the restart delay.
 func waits(t *api.Task) bool { return t.GetDesiredState() < api.TaskState_RUNNING }
 
-// past reports whether t ended or never will run.
-func past(t *api.Task) bool {
+// finished reports whether t is terminal or will never run.
+func finished(t *api.Task) bool {
 	state := t.GetStatus().GetState()
 	return model.Terminal(state) || state < api.TaskState_ASSIGNED && t.GetDesiredState() > api.TaskState_COMPLETE
 }

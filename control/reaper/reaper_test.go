@@ -20,7 +20,7 @@ func TestDecisions(t *testing.T) {
 	})
 }
 
-func TestATaskOfNoServiceGoesWhenItsOutcomeCannotBeKnown(t *testing.T) {
+func TestOrphanedStandaloneTaskIsDeleted(t *testing.T) {
 	t.Parallel()
 	c := looptest.New(reaper.Loop())
 	c.Do(t, func(tx *store.Tx) error {
@@ -38,7 +38,7 @@ func TestATaskOfNoServiceGoesWhenItsOutcomeCannotBeKnown(t *testing.T) {
 	}
 }
 
-func TestAnAttachmentThatHasEndedGoes(t *testing.T) {
+func TestTerminalAttachmentIsDeleted(t *testing.T) {
 	t.Parallel()
 	c := looptest.New(reaper.Loop())
 	attachment := &api.TaskSpec{Runtime: &api.TaskSpec_Attachment{Attachment: &api.NetworkAttachmentSpec{}}}

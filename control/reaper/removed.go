@@ -9,33 +9,32 @@ import (
 	"skep/store"
 )
 
-// RemovedNodes returns the loop that forgets removed nodes once their last
-// certificate has been worth nothing for a week: those that are objects of their
-// own, and those that the cluster object lists.
+// RemovedNodes returns the loop that forgets removed nodes a week after their last certificate expires.
+// It handles both Resource records and the cluster's certificate blacklist.
 func RemovedNodes() loop.Any {
-	return loop.Loop[remembered]{
+	return loop.Loop[removedKey]{
 		Name: "removed-nodes",
-		Keys: func(c store.Change, dirty func(remembered)) {
-			switch is := c.New.(type) {
+		Keys: func(c store.Change, dirty func(removedKey)) {
+			switch cur := c.New.(type) {
 			case *api.Resource:
-				if _, removed := model.RemovedNodeExpiry(is); removed {
-					dirty(remembered{node: is.GetId()})
+				if _, removed := model.RemovedNodeExpiry(cur); removed {
+					dirty(removedKey{node: cur.GetId()})
 				}
 			case *api.Cluster:
-				if was, _ := c.Old.(*api.Cluster); len(was.GetBlacklistedCertificates()) != len(is.GetBlacklistedCertificates()) {
-					dirty(remembered{cluster: is.GetId()})
+				if prev, _ := c.Old.(*api.Cluster); len(prev.GetBlacklistedCertificates()) != len(cur.GetBlacklistedCertificates()) {
+					dirty(removedKey{cluster: cur.GetId()})
 				}
 			}
 		},
-		All: func(s *store.Snapshot, dirty func(remembered)) {
+		All: func(s *store.Snapshot, dirty func(removedKey)) {
 			for r := range s.Resources.All() {
 				if _, removed := model.RemovedNodeExpiry(r); removed {
-					dirty(remembered{node: r.GetId()})
+					dirty(removedKey{node: r.GetId()})
 				}
 			}
 			for c := range s.Clusters.All() {
 				if len(c.GetBlacklistedCertificates()) > 0 {
-					dirty(remembered{cluster: c.GetId()})
+					dirty(removedKey{cluster: c.GetId()})
 				}
 			}
 		},
@@ -43,18 +42,17 @@ func RemovedNodes() loop.Any {
 	}
 }
 
-// remembered is a removed node that is an object of its own, or a cluster that
-// lists some.
-type remembered struct{ node, cluster string }
+// removedKey selects the record of one removed node, or the blacklist of a cluster.
+type removedKey struct{ node, cluster string }
 
-func forget(env *loop.Env, s *store.Snapshot, keys []remembered, out *loop.Plan[remembered]) {
+func forget(env *loop.Env, s *store.Snapshot, keys []removedKey, out *loop.Plan[removedKey]) {
 	for i, k := range keys {
 		if out.Full() {
 			out.Again(keys[i:]...)
 			return
 		}
 		if k.cluster != "" {
-			forgetListed(env, s, k, out)
+			pruneBlacklist(env, s, k, out)
 			continue
 		}
 		r, ok := s.Resources.Get(k.node)
@@ -73,8 +71,8 @@ func forget(env *loop.Env, s *store.Snapshot, keys []remembered, out *loop.Plan[
 	}
 }
 
-// forgetListed takes off a cluster's list what is worth nothing any more.
-func forgetListed(env *loop.Env, s *store.Snapshot, k remembered, out *loop.Plan[remembered]) {
+// pruneBlacklist deletes the expired entries of a cluster's certificate blacklist.
+func pruneBlacklist(env *loop.Env, s *store.Snapshot, k removedKey, out *loop.Plan[removedKey]) {
 	c, ok := s.Clusters.Get(k.cluster)
 	if !ok {
 		return

@@ -77,7 +77,7 @@ func TestRemovedNodesAreForgottenAWeekAfterTheirCertificatesEnd(t *testing.T) {
 	}
 }
 
-func TestANewLeaderForgetsWhatTheOldOneWouldHave(t *testing.T) {
+func TestNewLeaderPrunesRemovedNodes(t *testing.T) {
 	t.Parallel()
 	first := looptest.New(reaper.RemovedNodes())
 	remember(t, first, "n", timestamppb.New(first.Now().Add(day)))

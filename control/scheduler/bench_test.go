@@ -54,7 +54,7 @@ func decide(b *testing.B, nodes, tasks int, task func(i int) *api.Task) {
 			v.applyTask(nil, t)
 		}
 		for _, p := range v.pools { // as it is in a cluster that is at work
-			v.ofPool(p, order{})
+			v.poolRanking(p, order{})
 		}
 		v.layoutOf(model.Levels(pendings[0].GetSpec().GetPlacement()))
 		byID := make(map[string]*api.Task, tasks)
@@ -122,11 +122,11 @@ func benchNode(i int) *api.Node {
 // a node and ends there, and a node that is paused and goes on.
 func BenchmarkAnEventWhileServicesFitNowhere(b *testing.B) {
 	for _, waiting := range []int{0, 1_000, 10_000} {
-		for _, alike := range []bool{true, false} {
+		for _, samePlacement := range []bool{true, false} {
 			v := manyNodes(b, 1_000)
-			waitForRoom(b, v, waiting, alike)
+			waitForRoom(b, v, waiting, samePlacement)
 			node := v.nodes[7]
-			b.Run(fmt.Sprintf("event=task/waiting=%d/alike=%v", waiting, alike), func(b *testing.B) {
+			b.Run(fmt.Sprintf("event=task/waiting=%d/alike=%v", waiting, samePlacement), func(b *testing.B) {
 				run := pendingTask(1<<30, "web", nil)
 				run.NodeId, run.Status = node.id, &api.TaskStatus{State: api.TaskState_RUNNING}
 				end := model.Shallow(run)
@@ -138,7 +138,7 @@ func BenchmarkAnEventWhileServicesFitNowhere(b *testing.B) {
 					v.woken = v.woken[:0]
 				}
 			})
-			b.Run(fmt.Sprintf("event=node/waiting=%d/alike=%v", waiting, alike), func(b *testing.B) {
+			b.Run(fmt.Sprintf("event=node/waiting=%d/alike=%v", waiting, samePlacement), func(b *testing.B) {
 				active := node.object
 				paused := model.Shallow(active)
 				paused.Spec = &api.NodeSpec{Annotations: active.GetSpec().GetAnnotations(), Availability: api.NodeSpec_PAUSE}
@@ -154,11 +154,11 @@ func BenchmarkAnEventWhileServicesFitNowhere(b *testing.B) {
 }
 
 // waitForRoom makes so many services that no node has room for, with equal needs or each with its own.
-func waitForRoom(b testing.TB, v *view, services int, alike bool) {
+func waitForRoom(b testing.TB, v *view, services int, samePlacement bool) {
 	b.Helper()
 	for i := range services {
 		cpu := int64(1000e9)
-		if !alike {
+		if !samePlacement {
 			cpu += int64(i)
 		}
 		spec := &api.TaskSpec{Resources: &api.ResourceRequirements{Reservations: &api.Resources{NanoCpus: cpu}}}

@@ -6,66 +6,66 @@ import (
 	"strings"
 )
 
-// branch is a heap of nodes, or of the branches that grow from it, the one that is taken first in front.
+// branch is a min-heap of nodes or of child branches.
 type branch struct {
 	entries []entry
-	tasks   int32 // of the service, on all nodes of the branch
-	above   int32 // the branch that it grows from
-	at      int32 // its entry there + 1, 0 while no node of it fits
+	tasks   int32 // tasks of the service on all nodes of the branch
+	parent  int32 // index of the parent branch
+	at      int32 // 1-based position in the parent's heap; 0 if no node fits
 }
 
-// entry is a node, or a branch with its best node, and what orders it, side by side in memory.
+// entry is a heap element with its sort keys inline: a node, or a branch represented by its best node.
 type entry struct {
-	load   uint64 // failures that count, tasks of the service, tasks in all
+	load   uint64 // packed: failures, tasks of the service, total tasks
 	cpu    int64  // free
 	mem    int64
-	id     uint64 // the beginning of the node's ID
-	index  int32  // of the node
+	id     uint64 // prefix of the node ID
+	index  int32  // node index
 	branch int32  // 0 for a node
-	tasks  int32  // of the branch
+	tasks  int32  // tasks of the service in the branch
 }
 
-// spot is where a board has a node.
-type spot struct {
+// position locates a node in a ranking.
+type position struct {
 	leaf  int32
-	at    int32 // its entry there + 1, 0 if it has none
-	tasks int32 // of the service, as counted in its branches
+	at    int32 // 1-based position in the leaf's heap; 0 if absent
+	tasks int32 // tasks of the service on the node, as counted in its branches
 	stale bool
 }
 
 const (
-	arity = 4 // children of an entry: few levels, and siblings side by side
+	arity = 4 // a 4-ary heap is shallow and keeps siblings adjacent
 
-	loadBits     = 28
-	mostLoad     = 1<<loadBits - 1
-	mostFailures = 1<<(64-2*loadBits) - 1
+	loadBits    = 28
+	maxLoad     = 1<<loadBits - 1
+	maxFailures = 1<<(64-2*loadBits) - 1
 )
 
-// entryOf returns what stands for n, on which so many tasks of the service are.
-func (v *view) entryOf(b *board, n *node, tasks int32) entry {
+// entryOf returns the heap entry for n, which runs the given number of the service's tasks.
+func (v *view) entryOf(r *ranking, n *node, tasks int32) entry {
 	e := entry{id: prefix(n.id), index: int32(n.index)}
-	if b.order.packs { // the fullest first, then the one with most tasks
-		e.load = (mostLoad-uint64(n.taken()*mostLoad))<<loadBits | (mostLoad - uint64(min(n.active, mostLoad)))
+	if r.order.binpack { // fullest first, then most tasks
+		e.load = (maxLoad-uint64(n.utilization()*maxLoad))<<loadBits | (maxLoad - uint64(min(n.active, maxLoad)))
 	} else {
 		e.cpu, e.mem = n.freeCPU(), n.freeMem()
-		e.load = uint64(min(tasks, mostLoad))<<loadBits | uint64(min(n.active, mostLoad))
+		e.load = uint64(min(tasks, maxLoad))<<loadBits | uint64(min(n.active, maxLoad))
 	}
-	if b.need != nil {
-		if f := v.faults.count(b.group, n.id, v.now); f >= manyFailures {
-			e.load |= uint64(min(f, mostFailures)) << (2 * loadBits)
+	if r.req != nil {
+		if f := v.failures.count(r.group, n.id, v.now); f >= failureThreshold {
+			e.load |= uint64(min(f, maxFailures)) << (2 * loadBits)
 		}
 	}
 	return e
 }
 
-// prefix returns the first bytes of an ID, which order as the ID does.
+// prefix returns the first 8 bytes of id as an integer with the same ordering.
 func prefix(id string) uint64 {
 	var b [8]byte
 	copy(b[:], id)
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// compare orders nodes, or branches: those by failures, then by their tasks of the service, then by their best node.
+// compare orders entries, best first. Branches compare by failures, then task count, then best node.
 func (v *view) compare(a, b *entry) int {
 	switch {
 	case a.tasks != b.tasks && a.load>>(2*loadBits) == b.load>>(2*loadBits):
@@ -82,34 +82,34 @@ func (v *view) compare(a, b *entry) int {
 	return strings.Compare(v.nodes[a.index].id, v.nodes[b.index].id)
 }
 
-// count has the branches above a node count so many tasks on it.
-func (b *board) count(s *spot, tasks int32) {
+// count sets a node's task count and adjusts the totals of its ancestors.
+func (r *ranking) count(s *position, tasks int32) {
 	more := tasks - s.tasks
 	if s.tasks = tasks; more == 0 {
 		return
 	}
-	for k := s.leaf; k > 0; k = b.branches[k].above {
-		b.branches[k].tasks += more
+	for k := s.leaf; k > 0; k = r.branches[k].parent {
+		r.branches[k].tasks += more
 	}
 }
 
-// renew brings what stands for a branch in the ones above it up to its tasks and its best node.
-func (b *board) renew(v *view, k int32) {
-	for ; k > 0; k = b.branches[k].above {
-		branch := &b.branches[k]
+// propagate updates the entries for branch k and its ancestors after a change in k.
+func (r *ranking) propagate(v *view, k int32) {
+	for ; k > 0; k = r.branches[k].parent {
+		branch := &r.branches[k]
 		e, ok := branch.best(k)
 		switch {
 		case !ok:
-			b.take(v, branch.above, &branch.at)
-		case branch.at > 0 && b.branches[branch.above].entries[branch.at-1] == e:
+			r.remove(v, branch.parent, &branch.at)
+		case branch.at > 0 && r.branches[branch.parent].entries[branch.at-1] == e:
 			return
 		default:
-			b.put(v, branch.above, &branch.at, e)
+			r.put(v, branch.parent, &branch.at, e)
 		}
 	}
 }
 
-// best returns the entry that stands for branch k in the one above it, if there is a node in it.
+// best returns the entry that represents k in its parent, or false if k is empty.
 func (k *branch) best(number int32) (entry, bool) {
 	if len(k.entries) == 0 {
 		return entry{}, false

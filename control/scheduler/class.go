@@ -7,12 +7,11 @@ import (
 	"skep/model"
 )
 
-// groupKey names tasks that are alike: those of one version of a service, or a
-// single task of none.
+// groupKey identifies interchangeable tasks: one version of a service, or one standalone task.
 type groupKey struct {
 	service string
 	version uint64
-	driver  string // of the log: the cluster's default may change within a version
+	driver  string // log driver; the cluster default can change within a version
 	task    string
 }
 
@@ -23,33 +22,33 @@ func groupOf(t *api.Task) groupKey {
 	return groupKey{service: t.GetServiceId(), version: t.GetSpecVersion().GetIndex(), driver: t.GetLogDriver().GetName()}
 }
 
-// alike reports whether a task is to be placed as before.
-func alike(was, is *api.Task) bool {
-	return was.GetNodeId() == is.GetNodeId() && was.GetSpec() == is.GetSpec() && was.GetEndpoint() == is.GetEndpoint() && groupOf(was) == groupOf(is)
+// samePlacement reports whether two versions of a task are scheduled identically.
+func samePlacement(prev, cur *api.Task) bool {
+	return prev.GetNodeId() == cur.GetNodeId() && prev.GetSpec() == cur.GetSpec() && prev.GetEndpoint() == cur.GetEndpoint() && groupOf(prev) == groupOf(cur)
 }
 
-// group is the pending tasks that are alike.
+// group holds the pending tasks with one groupKey.
 type group struct {
 	key    groupKey
 	class  *class
 	levels []model.Level
-	place  *list.Element // in class.groups
+	pos    *list.Element // in class.groups
 	tasks  queue
 }
 
-// class is the groups that fit on the same nodes at any time.
+// class holds the groups with identical requirements.
 type class struct {
-	key    string
-	need   *need
-	pool   *pool
-	groups list.List // of *group, the one to be placed first in front
-	tasks  int
-	unsaid queue // tasks that do not say yet why they wait
+	key         string
+	req         *requirements
+	pool        *pool
+	groups      list.List // of *group, in scheduling order
+	tasks       int
+	unexplained queue // tasks whose status has no pending reason yet
 
-	// The state of placing, not of the cluster.
-	waiting bool   // nothing fits now
-	place   int    // in pool.waiting, while waiting
-	said    string // why, as the tasks say it
+	// Scheduling state, not derived from the store.
+	waiting bool   // no node fits
+	pos     int    // index in pool.waiting, while waiting
+	reason  string // the pending reason last written to the tasks
 }
 
 func (c *class) first() *group { return c.groups.Front().Value.(*group) }

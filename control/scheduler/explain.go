@@ -12,12 +12,12 @@ import (
 	"skep/model"
 )
 
-// filter is one thing that a node is asked, with what is said of those that fail.
+// filter is one feasibility check, with the singular and plural summary for nodes that fail it.
 type filter struct {
 	one, many string
-	passes    func(v *view, d *need, n *node) bool
-	// lacks says what a node that fails lacks: "lacks 212 MiB of memory".
-	lacks func(v *view, d *need, n *node) string
+	passes    func(v *view, d *requirements, n *node) bool
+	// detail describes why one node fails, such as "lacks 212 MiB of memory".
+	detail func(v *view, d *requirements, n *node) string
 }
 
 func (f filter) text(nodes int) string {
@@ -27,32 +27,32 @@ func (f filter) text(nodes int) string {
 	return fmt.Sprintf(f.many, nodes)
 }
 
-// filters are what a node is asked, in order. Each is counted by itself, as what helps on one node may not on the next.
+// filters lists the checks. All are evaluated for every node, so that every obstacle is reported.
 var filters = []filter{
 	{"1 node not available for new tasks", "%d nodes not available for new tasks",
-		func(_ *view, _ *need, n *node) bool { return available(n.object) }, unavailable},
+		func(_ *view, _ *requirements, n *node) bool { return available(n.object) }, availabilityDetail},
 	{"insufficient resources on 1 node", "insufficient resources on %d nodes",
-		func(_ *view, d *need, n *node) bool { return n.hasResources(d) }, lacksRoom},
+		func(_ *view, d *requirements, n *node) bool { return n.hasResources(d) }, resourcesDetail},
 	{"missing plugin on 1 node", "missing plugin on %d nodes",
-		func(_ *view, d *need, n *node) bool { return d.pluginsOn(n.object) }, lacksPlugins},
+		func(_ *view, d *requirements, n *node) bool { return d.pluginsOn(n.object) }, pluginsDetail},
 	{"scheduling constraints not satisfied on 1 node", "scheduling constraints not satisfied on %d nodes",
-		func(_ *view, d *need, n *node) bool { return d.constraintsMet(n.object) }, unmet},
+		func(_ *view, d *requirements, n *node) bool { return d.constraintsMet(n.object) }, constraintsDetail},
 	{"unsupported platform on 1 node", "unsupported platform on %d nodes",
-		func(_ *view, d *need, n *node) bool {
+		func(_ *view, d *requirements, n *node) bool {
 			return model.RunsOn(n.object.GetDescription().GetPlatform(), d.platforms)
-		}, otherPlatform},
+		}, platformDetail},
 	{"unsupported runtime on 1 node", "unsupported runtime on %d nodes",
-		func(_ *view, d *need, n *node) bool { return model.HasRuntime(n.object, d.runtime) }, lacksRuntime},
+		func(_ *view, d *requirements, n *node) bool { return model.HasRuntime(n.object, d.runtime) }, runtimeDetail},
 	{"host-mode port already in use on 1 node", "host-mode port already in use on %d nodes",
-		func(_ *view, d *need, n *node) bool { return n.hasPorts(d) }, takenPorts},
+		func(_ *view, d *requirements, n *node) bool { return n.hasPorts(d) }, portsDetail},
 	{"max replicas per node limit exceed on 1 node", "max replicas per node limit exceed on %d nodes",
-		func(v *view, d *need, n *node) bool { return v.belowMost(d, n) }, full},
+		func(v *view, d *requirements, n *node) bool { return v.belowMaxReplicas(d, n) }, maxReplicasDetail},
 	{"cannot fulfill requested CSI volume mounts on 1 node", "cannot fulfill requested CSI volume mounts on %d nodes",
-		func(v *view, d *need, n *node) bool { return v.hasVolumes(d, n) }, lacksVolumes},
+		func(v *view, d *requirements, n *node) bool { return v.hasVolumes(d, n) }, volumesDetail},
 }
 
-// explain says why a need fits on none of these nodes: what fails on most first.
-func (v *view) explain(d *need, nodes []*node) string {
+// explain returns why none of nodes fits d, most common reason first.
+func (v *view) explain(d *requirements, nodes []*node) string {
 	fails := make([]int, len(filters))
 	for _, n := range nodes {
 		if n == nil || n.object == nil && len(nodes) > 1 {
@@ -81,27 +81,27 @@ func (v *view) explain(d *need, nodes []*node) string {
 	return "no suitable node (" + strings.Join(reasons, "; ") + ")"
 }
 
-// tell lets those tasks of a class that fits nowhere say why that do not yet.
-func (p *planning) tell(k key, c *class) {
-	if c.unsaid.len() == 0 {
+// explainNew writes the pending reason to the tasks of a waiting class that have none yet.
+func (p *planner) explainNew(k key, c *class) {
+	if c.unexplained.len() == 0 {
 		return
 	}
-	c.said = p.why(c)
-	for _, id := range c.unsaid.all(p.out.Left()) {
+	c.reason = p.pendingReason(c)
+	for _, id := range c.unexplained.all(p.out.Left()) {
 		if t, ok := p.s.Tasks.Get(id); ok {
-			p.write(t, c.said)
+			p.writeReason(t, c.reason)
 		}
 	}
-	if c.unsaid.len() > 0 {
+	if c.unexplained.len() > 0 {
 		p.out.Again(k)
 	}
 }
 
-// review compares what waiting tasks say with what is true, at most so often
-// that neither the looking nor the writing is felt.
-func (p *planning) review(k key) {
+// review starts recomputing the pending reasons of all waiting classes. It is rate limited in
+// proportion to its cost.
+func (p *planner) review(k key) {
 	due := p.reviewed.Add(p.pause)
-	if len(p.unreviewed) > 0 { // the one that goes on may have missed what has changed
+	if len(p.unreviewed) > 0 { // the review in progress may have missed this change
 		due = p.env.Now.Add(p.pause)
 	}
 	if due.After(p.env.Now) {
@@ -109,20 +109,20 @@ func (p *planning) review(k key) {
 		return
 	}
 	p.beginReview()
-	p.goOn(key{say: true})
+	p.continueReview(key{explain: true})
 }
 
-// goOn takes a review further.
-func (p *planning) goOn(k key) {
-	for ; len(p.unreviewed) > 0 && p.asked < mostAsked; p.unreviewed = p.unreviewed[1:] {
+// continueReview recomputes pending reasons until the step's budget is used up.
+func (p *planner) continueReview(k key) {
+	for ; len(p.unreviewed) > 0 && p.examined < maxExamined; p.unreviewed = p.unreviewed[1:] {
 		name := p.unreviewed[0]
 		c, ok := p.classes[name]
 		if !ok || !c.waiting {
-			continue // it has found room meanwhile
+			continue // scheduled in the meantime
 		}
-		if said := p.why(c); said != c.said {
-			c.said = said
-			p.out.Again(key{class: name, say: true})
+		if reason := p.pendingReason(c); reason != c.reason {
+			c.reason = reason
+			p.out.Again(key{class: name, explain: true})
 		}
 	}
 	if len(p.unreviewed) > 0 {
@@ -130,7 +130,7 @@ func (p *planning) goOn(k key) {
 	}
 }
 
-func (p *planning) beginReview() {
+func (p *planner) beginReview() {
 	tasks := 0
 	for _, name := range slices.Sorted(maps.Keys(p.classes)) {
 		if c := p.classes[name]; c.waiting {
@@ -142,14 +142,14 @@ func (p *planning) beginReview() {
 	p.pause = max(time.Second, time.Duration(p.waiting*len(p.byID))*time.Microsecond, time.Duration(tasks)*time.Millisecond)
 }
 
-// why asks all nodes why they do not take the tasks of a class.
-func (p *planning) why(c *class) string {
-	p.asked += len(p.nodes)
-	return p.explain(c.need, p.nodes)
+// pendingReason runs the filters for c on all nodes and charges the step's budget.
+func (p *planner) pendingReason(c *class) string {
+	p.examined += len(p.nodes)
+	return p.explain(c.req, p.nodes)
 }
 
-// say lets all tasks of a waiting class say what was found last.
-func (p *planning) say(k key) {
+// writeReasons writes the latest pending reason to all tasks of a waiting class.
+func (p *planner) writeReasons(k key) {
 	c, ok := p.classes[k.class]
 	if !ok || !c.waiting {
 		return
@@ -162,15 +162,15 @@ func (p *planning) say(k key) {
 				return
 			}
 			if t, ok := p.s.Tasks.Get(id); ok {
-				p.write(t, c.said)
+				p.writeReason(t, c.reason)
 			}
 		}
 	}
 }
 
-// write lets t say why it waits, which it does since it came to be PENDING.
-func (p *planning) write(t *api.Task, why string) {
-	if t.GetStatus().GetErr() == why {
+// writeReason sets the pending reason of t. The timestamp stays, to show how long t has waited.
+func (p *planner) writeReason(t *api.Task, reason string) {
+	if t.GetStatus().GetErr() == reason {
 		return
 	}
 	t = model.Shallow(t)
@@ -178,7 +178,7 @@ func (p *planning) write(t *api.Task, why string) {
 		State:     api.TaskState_PENDING,
 		Timestamp: t.GetStatus().GetTimestamp(),
 		Message:   t.GetStatus().GetMessage(),
-		Err:       why,
+		Err:       reason,
 	}
 	p.out.Update(t)
 }

@@ -6,38 +6,38 @@ import (
 	"skep/model"
 )
 
-// layout says where nodes stand by the labels that tasks are spread over: in which leaf of a tree that has a branch
-// for each value of the first label, in these one for each value of the next, and so on.
+// layout maps nodes to the leaves of a tree with one level per spread preference and one branch per
+// label value.
 type layout struct {
-	levels []model.Level
-	below  map[fork]int32 // the branch that a value leads to
-	above  []int32        // by branch: the one that it grows from; 0 is the root
-	leaf   []int32        // by index of the node; 0 for a node that is not there
+	levels   []model.Level
+	children map[edge]int32 // child branch for each label value
+	parent   []int32        // by branch; 0 is the root
+	leaf     []int32        // by node index; 0 for a removed node
 }
 
-// fork is a branch and the value of its label.
-type fork struct {
+// edge is a parent branch and a label value.
+type edge struct {
 	branch int32
 	value  string
 }
 
-// mostLayouts is how many are kept, for the next services that are spread in the same way.
-const mostLayouts = 4
+// maxLayouts is the size of the layout cache.
+const maxLayouts = 4
 
-// layoutOf returns the layout for some levels, making it if there is none. Without levels all nodes are in the root.
+// layoutOf returns the layout for levels, building it if necessary.
 func (v *view) layoutOf(levels []model.Level) *layout {
 	if len(levels) == 0 {
-		return &layout{above: []int32{0}}
+		return &layout{parent: []int32{0}}
 	}
 	for _, l := range v.layouts {
 		if slices.Equal(l.levels, levels) {
 			return l
 		}
 	}
-	if len(v.layouts) == mostLayouts {
+	if len(v.layouts) == maxLayouts {
 		v.forgetLayout(v.layouts[0])
 	}
-	l := &layout{levels: levels, below: map[fork]int32{}, above: []int32{0}, leaf: make([]int32, 0, len(v.nodes))}
+	l := &layout{levels: levels, children: map[edge]int32{}, parent: []int32{0}, leaf: make([]int32, 0, len(v.nodes))}
 	for _, n := range v.nodes {
 		if n != nil {
 			l.locate(n)
@@ -49,13 +49,13 @@ func (v *view) layoutOf(levels []model.Level) *layout {
 
 func (v *view) forgetLayout(l *layout) {
 	v.layouts = slices.DeleteFunc(v.layouts, func(o *layout) bool { return o == l })
-	v.boards = slices.DeleteFunc(v.boards, func(b *board) bool { return b.layout == l })
+	v.rankings = slices.DeleteFunc(v.rankings, func(b *ranking) bool { return b.layout == l })
 }
 
-// relocate brings layouts up to a change of a node. One in which most branches have no nodes any more is given up.
+// relocate updates the layouts after a node change and drops those whose branches are mostly empty.
 func (v *view) relocate(n *node) {
 	for _, l := range slices.Clone(v.layouts) {
-		if l.locate(n); len(l.above) > 2*len(l.levels)*len(v.nodes)+1 {
+		if l.locate(n); len(l.parent) > 2*len(l.levels)*len(v.nodes)+1 {
 			v.forgetLayout(l)
 		}
 	}
@@ -68,11 +68,11 @@ func (l *layout) locate(n *node) {
 	at := int32(0)
 	if n.object != nil {
 		for _, level := range l.levels {
-			to := fork{at, level.Value(n.object)}
-			next, ok := l.below[to]
+			to := edge{at, level.Value(n.object)}
+			next, ok := l.children[to]
 			if !ok {
-				next = int32(len(l.above))
-				l.above, l.below[to] = append(l.above, at), next
+				next = int32(len(l.parent))
+				l.parent, l.children[to] = append(l.parent, at), next
 			}
 			at = next
 		}
@@ -80,7 +80,7 @@ func (l *layout) locate(n *node) {
 	l.leaf[n.index] = at
 }
 
-// leafOf returns the leaf in which n stands.
+// leafOf returns the leaf that contains n.
 func (l *layout) leafOf(n *node) int32 {
 	if n.index >= len(l.leaf) {
 		return 0

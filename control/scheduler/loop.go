@@ -11,36 +11,40 @@ import (
 	"skep/store"
 )
 
-// Loop returns the loop, for one runner.
+// Loop returns the scheduler loop. It must not be shared between runners.
 func Loop() loop.Any {
 	s := &scheduler{view: &view{}}
 	return loop.Loop[key]{
 		Name:  "scheduler",
-		Keys:  s.touched,
-		All:   s.everything,
+		Keys:  s.changedKeys,
+		All:   s.allKeys,
 		Views: []store.View{s.view},
 		Plan:  s.plan,
 	}
 }
 
-// key is what is planned: a class whose tasks are to be placed, or to say why
-// they wait; a task that comes with a node; or, with none of these, whether what
-// waits still says what is true, and with say alone the rest of that question.
+// key is a unit of scheduling work. The fields that are set select the operation:
+//
+//   - class: schedule the tasks of the class
+//   - class and explain: write their pending reason
+//   - task: check a preassigned task
+//   - none: start a review of all pending reasons
+//   - explain alone: continue that review
 type key struct {
-	class string
-	say   bool
-	task  string
+	class   string
+	explain bool
+	task    string
 }
 
 type scheduler struct {
 	*view
-	reviewed   time.Time     // when reasons were last compared with what is true
-	pause      time.Duration // until they may be again
-	unreviewed []string      // classes that are still to be, since then
+	reviewed   time.Time     // start of the last review
+	pause      time.Duration // minimum time until the next review
+	unreviewed []string      // classes left in the current review
 }
 
-// touched takes what the view has found while it followed the change.
-func (s *scheduler) touched(_ store.Change, dirty func(key)) {
+// changedKeys marks the keys that the view collected while applying the change.
+func (s *scheduler) changedKeys(_ store.Change, dirty func(key)) {
 	for _, k := range s.woken {
 		dirty(k)
 	}
@@ -51,8 +55,8 @@ func (s *scheduler) touched(_ store.Change, dirty func(key)) {
 	s.changed = false
 }
 
-func (s *scheduler) everything(_ *store.Snapshot, dirty func(key)) {
-	for _, k := range s.woken { // of what the view was built from: all that is pending
+func (s *scheduler) allKeys(_ *store.Snapshot, dirty func(key)) {
+	for _, k := range s.woken { // after Build, these cover every pending task
 		dirty(k)
 	}
 	s.woken, s.changed, s.unreviewed = nil, false, nil
@@ -60,32 +64,32 @@ func (s *scheduler) everything(_ *store.Snapshot, dirty func(key)) {
 
 func (s *scheduler) plan(env *loop.Env, snap *store.Snapshot, keys []key, out *loop.Plan[key]) {
 	s.begin(env.Now)
-	p := &planning{scheduler: s, env: env, s: snap, out: out}
+	p := &planner{scheduler: s, env: env, s: snap, out: out}
 	for i, k := range keys {
-		if out.Full() || p.asked >= mostAsked {
+		if out.Full() || p.examined >= maxExamined {
 			out.Again(keys[i:]...)
 			return
 		}
 		switch {
 		case k.task != "":
 			p.confirm(k)
-		case k.class == "" && k.say:
-			p.goOn(k)
+		case k.class == "" && k.explain:
+			p.continueReview(k)
 		case k.class == "":
 			p.review(k)
-		case k.say:
-			p.say(k)
+		case k.explain:
+			p.writeReasons(k)
 		default:
-			p.place(k)
+			p.schedule(k)
 		}
 	}
 }
 
-// begin lets failures fade that have left the window.
+// begin sets the time of a plan call and expires old failures.
 func (v *view) begin(now time.Time) {
 	v.now = now
-	v.faults.prune(now)
-	for _, b := range v.boards {
+	v.failures.prune(now)
+	for _, b := range v.rankings {
 		flagged := b.flagged
 		b.flagged = nil
 		for _, n := range flagged {
@@ -95,21 +99,21 @@ func (v *view) begin(now time.Time) {
 	}
 }
 
-// planning is one call of plan.
-type planning struct {
+// planner holds the state of one plan call.
+type planner struct {
 	*scheduler
 	env      *loop.Env
 	s        *store.Snapshot
 	out      *loop.Plan[key]
 	assigned *api.TaskStatus // shared by the tasks of this call
-	asked    int             // nodes that were asked why they do not take something
+	examined int             // nodes examined for pending reasons
 }
 
-// mostAsked is how many nodes one call may ask why, or a few more: the store waits for it.
-const mostAsked = 10_000
+// maxExamined is a soft limit on planner.examined, because planning holds the store lock.
+const maxExamined = 10_000
 
-// place places tasks of a class until none is left, or none fits.
-func (p *planning) place(k key) {
+// schedule assigns the tasks of a class until none is left or no node fits.
+func (p *planner) schedule(k key) {
 	c, ok := p.classes[k.class]
 	if !ok {
 		return
@@ -127,52 +131,51 @@ func (p *planning) place(k key) {
 			p.wait(c)
 			break
 		}
-		if p.assign(c.need, t, n); g.tasks.first() == id {
-			p.out.Again(k) // the write was left out, which the step tells of
+		if p.assign(c.req, t, n); g.tasks.first() == id {
+			p.out.Again(k) // the write was skipped; the runner reports why
 			return
 		}
 	}
 	if c.waiting {
-		if c.unsaid.len() < c.tasks {
-			p.out.Again(key{}) // who waited before may say what was true then
+		if c.unexplained.len() < c.tasks {
+			p.out.Again(key{}) // older pending reasons may be stale
 		}
-		p.tell(k, c)
+		p.explainNew(k, c)
 	}
 }
 
-// pick returns the best node for the next task of a group, nil if none fits. A
-// group that is small beside its pool rarely needs an order of its own: the best
-// node is then the first by load where none of the service runs.
+// pick returns the best node for the next task of a group, or nil if none fits. A small group rarely
+// needs its own ranking: the best node is the least loaded one that has no task of the service.
 func (v *view) pick(c *class, g *group) *node {
-	o := order{levels: g.levels, packs: v.packs[g.key.service]}
-	if b := v.kept(c.pool, c.key, g.key, o); b != nil {
+	o := order{levels: g.levels, binpack: v.binpack[g.key.service]}
+	if b := v.cachedRanking(c.pool, c.key, g.key, o); b != nil {
 		n := b.first(v)
-		if n == nil || v.hasVolumes(c.need, n) {
+		if n == nil || v.hasVolumes(c.req, n) {
 			return n
 		}
-		v.drop(b) // others have taken the volumes that it counted on
+		v.drop(b) // its volumes were taken since it was built
 	}
 	few := c.pool.size / 2
 	if len(o.levels) > 0 {
-		few = scanLimit // each scan asks for the labels of all nodes that the service is on
+		few = scanLimit // each scan reads the labels of all nodes running the service
 	}
 	if g.tasks.len() <= few {
-		untouched := v.services[g.key.service].untouched(o)
-		n := v.ofPool(c.pool, order{packs: o.packs}).scan(v, scanLimit, func(n *node) bool {
-			return untouched(n) && v.fits(c.need, n) && v.faults.count(g.key, n.id, v.now) < manyFailures
+		unused := v.services[g.key.service].unused(o)
+		n := v.poolRanking(c.pool, order{binpack: o.binpack}).scan(v, scanLimit, func(n *node) bool {
+			return unused(n) && v.fits(c.req, n) && v.failures.count(g.key, n.id, v.now) < failureThreshold
 		})
 		if n != nil {
 			return n
 		}
 	}
-	return v.ofGroup(c, g.key, o).first(v)
+	return v.groupRanking(c, g.key, o).first(v)
 }
 
-// assign gives t, which fits, to n.
-func (p *planning) assign(d *need, t *api.Task, n *node) {
+// assign assigns t to n. The caller has checked that it fits.
+func (p *planner) assign(d *requirements, t *api.Task, n *node) {
 	t = model.Shallow(t)
 	t.NodeId = n.id
-	t.Volumes, _ = p.choose(d, n)
+	t.Volumes, _ = p.chooseVolumes(d, n)
 	if wanted := t.GetSpec().GetResources().GetReservations().GetGeneric(); len(wanted) > 0 {
 		t.AssignedGenericResources, _ = n.generic.Claim(n.resources().GetGeneric(), wanted)
 	}
@@ -188,19 +191,19 @@ func (p *planning) assign(d *need, t *api.Task, n *node) {
 	p.publish(t)
 }
 
-// confirm checks a task that comes with its node.
-func (p *planning) confirm(k key) {
+// confirm assigns a preassigned task if its node is feasible.
+func (p *planner) confirm(k key) {
 	t, ok := p.s.Tasks.Get(k.task)
 	if !ok || !pending(t) || t.GetNodeId() == "" {
 		return
 	}
-	n, d := p.node(t.GetNodeId()), needOf(t)
-	if n.object == nil || !d.suits(n.object) || !p.fits(d, n) {
-		p.write(t, p.explain(d, []*node{n}))
+	n, d := p.node(t.GetNodeId()), requirementsOf(t)
+	if n.object == nil || !d.eligible(n.object) || !p.fits(d, n) {
+		p.writeReason(t, p.explain(d, []*node{n}))
 		return
 	}
 	next := model.Shallow(t)
-	next.Volumes, _ = p.choose(d, n)
+	next.Volumes, _ = p.chooseVolumes(d, n)
 	if len(d.generic) > 0 {
 		next.AssignedGenericResources, _ = n.generic.Claim(n.resources().GetGeneric(), d.generic)
 	}

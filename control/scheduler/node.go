@@ -5,56 +5,55 @@ import (
 	"skep/model"
 )
 
-// node is what the view knows of a node: what it is and what is taken of it.
-// Tasks may be on a node that is not there any more, or not yet; then object is
-// nil.
+// node tracks the capacity and usage of a node. object is nil if tasks refer to a node that is not in
+// the store.
 type node struct {
 	index  int // in view.nodes
 	id     string
 	object *api.Node
 
-	allCPU, allMem int64 // what it has
+	totalCPU, totalMem int64 // capacity
 
 	held    int32 // tasks that hold resources
-	active  int32 // of these, those that are to run
-	cpu     int64 // taken
+	active  int32 // held tasks that are meant to run
+	cpu     int64 // reserved
 	mem     int64
 	generic model.GenericUse
 	ports   map[port]int32
-	volumes map[*volume]bool // that its tasks use
-	pinned  queue            // IDs of pending tasks that come with this node
+	volumes map[*volume]bool // in use by its tasks
+	pinned  queue            // IDs of pending preassigned tasks
 
-	pools []*pool // that it is in
+	pools []*pool // pools that contain it
 }
 
 func (n *node) resources() *api.Resources { return n.object.GetDescription().GetResources() }
 
-// describe takes over what the node says of itself.
-func (n *node) describe(object *api.Node) {
+// setObject updates the stored node and its capacity.
+func (n *node) setObject(object *api.Node) {
 	n.object = object
-	n.allCPU, n.allMem = n.resources().GetNanoCpus(), n.resources().GetMemoryBytes()
+	n.totalCPU, n.totalMem = n.resources().GetNanoCpus(), n.resources().GetMemoryBytes()
 }
 
-func (n *node) freeCPU() int64 { return n.allCPU - n.cpu }
+func (n *node) freeCPU() int64 { return n.totalCPU - n.cpu }
 
-func (n *node) freeMem() int64 { return n.allMem - n.mem }
+func (n *node) freeMem() int64 { return n.totalMem - n.mem }
 
-// taken returns the part that is taken of its CPU or of its memory, whichever is more.
-func (n *node) taken() float64 {
+// utilization returns the reserved fraction of CPU or memory, whichever is greater.
+func (n *node) utilization() float64 {
 	part := func(taken, all int64) float64 {
 		if all <= 0 {
 			return 0
 		}
 		return min(float64(taken)/float64(all), 1)
 	}
-	return max(part(n.cpu, n.allCPU), part(n.mem, n.allMem))
+	return max(part(n.cpu, n.totalCPU), part(n.mem, n.totalMem))
 }
 
-// unknown reports whether nothing is left to know of the node.
-func (n *node) unknown() bool { return n.object == nil && n.held == 0 && n.pinned.len() == 0 }
+// unreferenced reports whether the node is removed and no task refers to it.
+func (n *node) unreferenced() bool { return n.object == nil && n.held == 0 && n.pinned.len() == 0 }
 
-// take counts what t holds, or with sign -1 gives it back.
-func (n *node) take(t *api.Task, sign int32) {
+// account adds (sign 1) or subtracts (sign -1) the resources of t.
+func (n *node) account(t *api.Task, sign int32) {
 	reserved := t.GetSpec().GetResources().GetReservations()
 	n.held += sign
 	n.cpu += int64(sign) * reserved.GetNanoCpus()
@@ -77,12 +76,12 @@ func (n *node) take(t *api.Task, sign int32) {
 	}
 }
 
-func (n *node) hasResources(d *need) bool {
+func (n *node) hasResources(d *requirements) bool {
 	return (d.cpu == 0 || n.freeCPU() >= d.cpu) && (d.mem == 0 || n.freeMem() >= d.mem) &&
 		(len(d.generic) == 0 || n.generic.Fits(n.resources().GetGeneric(), d.generic))
 }
 
-func (n *node) hasPorts(d *need) bool {
+func (n *node) hasPorts(d *requirements) bool {
 	for _, p := range d.ports {
 		if n.ports[p] > 0 {
 			return false
@@ -91,29 +90,29 @@ func (n *node) hasPorts(d *need) bool {
 	return true
 }
 
-// holds reports whether t takes something of its node.
+// holds reports whether t holds resources on its node.
 func holds(t *api.Task) bool {
 	return t.GetNodeId() != "" && model.HoldsResources(t.GetStatus().GetState())
 }
 
-// active reports whether t counts among the tasks of its node.
+// active reports whether t counts towards its node's load.
 func active(t *api.Task) bool {
 	return holds(t) && t.GetDesiredState() <= api.TaskState_COMPLETE
 }
 
-// pending reports whether t is to be placed.
+// pending reports whether t is waiting to be scheduled.
 func pending(t *api.Task) bool {
 	return t.GetStatus().GetState() == api.TaskState_PENDING && t.GetDesiredState() <= api.TaskState_COMPLETE
 }
 
-// sameHold reports whether a task takes of the view's nodes what it took before.
-func sameHold(was, is *api.Task) bool {
-	return was.GetNodeId() == is.GetNodeId() && was.GetServiceId() == is.GetServiceId() && holds(was) == holds(is) && active(was) == active(is) &&
-		was.GetSpec() == is.GetSpec() && was.GetEndpoint() == is.GetEndpoint() &&
-		sameSlice(was.GetAssignedGenericResources(), is.GetAssignedGenericResources()) && sameSlice(was.GetVolumes(), is.GetVolumes())
+// sameUsage reports whether two versions of a task are accounted identically.
+func sameUsage(prev, cur *api.Task) bool {
+	return prev.GetNodeId() == cur.GetNodeId() && prev.GetServiceId() == cur.GetServiceId() && holds(prev) == holds(cur) && active(prev) == active(cur) &&
+		prev.GetSpec() == cur.GetSpec() && prev.GetEndpoint() == cur.GetEndpoint() &&
+		sameSlice(prev.GetAssignedGenericResources(), cur.GetAssignedGenericResources()) && sameSlice(prev.GetVolumes(), cur.GetVolumes())
 }
 
-// sameSlice reports whether two slices are one, as those of shallow copies are.
+// sameSlice reports whether two slices have the same backing array and length.
 func sameSlice[T any](a, b []T) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }

@@ -7,20 +7,20 @@ import (
 	"skep/model"
 )
 
-// pool is the nodes that suit a need when nothing runs on them.
+// pool is the set of nodes that meet some load-independent requirements.
 type pool struct {
 	key     string
-	need    *need // of one of its classes; only what depends on the node alone
+	req     *requirements // from any of its classes; only the load-independent part applies
 	anchor  string
-	member  []bool // by index of the node
+	member  []bool // by node index
 	size    int
-	classes int // that have tasks
+	classes int // number of classes using the pool
 	waiting []*class
-	// Nothing that waits asks for less than this; it may ask for more.
-	leastCPU, leastMem int64
+	// Lower bounds on the reservations of the waiting classes.
+	minCPU, minMem int64
 }
 
-// idlePools is how many pools without tasks are kept for the next ones.
+// idlePools is the number of unused pools kept for reuse.
 const idlePools = 32
 
 func (p *pool) has(n *node) bool { return n.index < len(p.member) && p.member[n.index] }
@@ -39,7 +39,7 @@ func (p *pool) set(n *node, member bool) {
 	}
 }
 
-// wait lets c wait until a node of its pool may have room for it.
+// wait parks c until a node of its pool may fit it.
 func (v *view) wait(c *class) {
 	if c.waiting {
 		return
@@ -47,14 +47,14 @@ func (v *view) wait(c *class) {
 	p := c.pool
 	v.waiting++
 	if len(p.waiting) == 0 {
-		p.leastCPU, p.leastMem = math.MaxInt64, math.MaxInt64
+		p.minCPU, p.minMem = math.MaxInt64, math.MaxInt64
 	}
-	p.leastCPU, p.leastMem = min(p.leastCPU, c.need.cpu), min(p.leastMem, c.need.mem)
-	c.waiting, c.place = true, len(p.waiting)
+	p.minCPU, p.minMem = min(p.minCPU, c.req.cpu), min(p.minMem, c.req.mem)
+	c.waiting, c.pos = true, len(p.waiting)
 	p.waiting = append(p.waiting, c)
 }
 
-// stopWaiting lets c be placed again.
+// stopWaiting makes c schedulable again.
 func (v *view) stopWaiting(c *class) {
 	if !c.waiting {
 		return
@@ -63,14 +63,14 @@ func (v *view) stopWaiting(c *class) {
 	v.waiting--
 	end := len(p.waiting) - 1
 	moved := p.waiting[end]
-	p.waiting[c.place], moved.place = moved, c.place
+	p.waiting[c.pos], moved.pos = moved, c.pos
 	p.waiting[end] = nil
 	p.waiting = p.waiting[:end]
 	c.waiting = false
 }
 
-// pool returns the pool for d, making it if there is none.
-func (v *view) pool(d *need) *pool {
+// pool returns the pool for d, building it if necessary.
+func (v *view) pool(d *requirements) *pool {
 	key := d.poolKey()
 	if p, ok := v.pools[key]; ok {
 		if p.classes == 0 {
@@ -78,23 +78,23 @@ func (v *view) pool(d *need) *pool {
 		}
 		return p
 	}
-	p := &pool{key: key, need: d}
+	p := &pool{key: key, req: d}
 	v.pools[key] = p
 	if anchor, ok := d.anchor(); ok {
 		p.anchor = anchor
 		v.anchored[anchor] = append(v.anchored[anchor], p)
 	} else {
-		v.open = append(v.open, p)
+		v.unanchored = append(v.unanchored, p)
 	}
 	for _, n := range v.nodes {
-		if n != nil && n.object != nil && d.suits(n.object) {
+		if n != nil && n.object != nil && d.eligible(n.object) {
 			p.set(n, true)
 		}
 	}
 	return p
 }
 
-// release tells that a class of p has no more tasks.
+// release drops one class's reference to p.
 func (v *view) release(p *pool) {
 	if p.classes--; p.classes > 0 {
 		return
@@ -114,20 +114,19 @@ func (v *view) forget(p *pool) {
 		}
 	}
 	delete(v.pools, p.key)
-	v.open = slices.DeleteFunc(v.open, isP)
+	v.unanchored = slices.DeleteFunc(v.unanchored, isP)
 	if p.anchor != "" {
 		if v.anchored[p.anchor] = slices.DeleteFunc(v.anchored[p.anchor], isP); len(v.anchored[p.anchor]) == 0 {
 			delete(v.anchored, p.anchor)
 		}
 	}
-	v.boards = slices.DeleteFunc(v.boards, func(b *board) bool { return b.pool == p })
+	v.rankings = slices.DeleteFunc(v.rankings, func(b *ranking) bool { return b.pool == p })
 }
 
-// rejoin puts n into the pools that it now suits, and out of the others. Only
-// pools are asked that have a chance: an anchored one when n has its anchor.
-func (v *view) rejoin(n *node) {
+// updatePools recomputes which pools contain n. An anchored pool is checked only if n has its anchor.
+func (v *view) updatePools(n *node) {
 	for _, p := range slices.Clone(n.pools) {
-		if n.object == nil || !p.need.suits(n.object) {
+		if n.object == nil || !p.req.eligible(n.object) {
 			p.set(n, false)
 		}
 	}
@@ -135,11 +134,11 @@ func (v *view) rejoin(n *node) {
 		return
 	}
 	join := func(p *pool) {
-		if !p.has(n) && p.need.suits(n.object) {
+		if !p.has(n) && p.req.eligible(n.object) {
 			p.set(n, true)
 		}
 	}
-	for _, p := range v.open {
+	for _, p := range v.unanchored {
 		join(p)
 	}
 	if len(v.anchored) > 0 {

@@ -1,18 +1,17 @@
 package scheduler
 
-// queue is an ordered set of IDs, from which any can be taken out. Taking out the
-// first, which is what mostly happens, needs no index; one is made when another is
-// taken out for the first time. The zero value is empty.
+// queue is a FIFO set of IDs that supports removal at any position. Most removals are at the head, so
+// the index is built lazily. The zero value is empty.
 type queue struct {
-	ids  []string // from head on; "" where one was taken out
+	ids  []string // valid from head; "" marks a removed ID
 	head int
 	n    int
-	at   map[string]int // place in ids, nil until it is needed
+	at   map[string]int // index into ids; nil until needed
 }
 
 func (q *queue) len() int { return q.n }
 
-// push adds an ID that is not in.
+// push appends an ID, which must not be in the queue.
 func (q *queue) push(id string) {
 	if q.at != nil {
 		q.at[id] = len(q.ids)
@@ -21,7 +20,7 @@ func (q *queue) push(id string) {
 	q.n++
 }
 
-// remove takes out an ID, if it is in.
+// remove deletes an ID, if present.
 func (q *queue) remove(id string) {
 	if q.first() == id && id != "" {
 		q.ids[q.head] = ""
@@ -55,7 +54,7 @@ func (q *queue) removeLater(id string) bool {
 	return ok
 }
 
-// first returns the ID that has been in longest, "" if there is none.
+// first returns the oldest ID, or "" if the queue is empty.
 func (q *queue) first() string {
 	for q.head < len(q.ids) {
 		if id := q.ids[q.head]; id != "" {
@@ -66,9 +65,9 @@ func (q *queue) first() string {
 	return ""
 }
 
-// all returns the IDs in order, at most so many.
-func (q *queue) all(most int) []string {
-	ids := make([]string, 0, min(q.n, most))
+// all returns up to limit IDs, oldest first.
+func (q *queue) all(limit int) []string {
+	ids := make([]string, 0, min(q.n, limit))
 	for _, id := range q.ids[q.head:] {
 		if len(ids) == cap(ids) {
 			break

@@ -11,48 +11,48 @@ import (
 	"skep/store"
 )
 
-// Report says how a task fits the nodes of a swarm.
+// Report describes which nodes can run a task, and why the others cannot.
 type Report struct {
-	// Nodes is how many there are, Fits how many of them would take the task now.
+	// Nodes is the number of nodes considered. Fits is the number that could run the task now.
 	Nodes, Fits int
-	// Reasons are why others would not, the one that is true of most first.
+	// Reasons summarizes the rejections, most common first.
 	Reasons []Reason
-	// Misses are the nodes that would not, those that lack least first.
+	// Misses lists the rejected nodes, closest to fitting first.
 	Misses []Miss
 }
 
-// Reason is why nodes do not take a task.
+// Reason is one cause for rejecting nodes.
 type Reason struct {
 	Text  string // "insufficient resources on 2 nodes"
 	Nodes int
-	// Alone is how many of them nothing else keeps from it.
+	// Alone is the number of nodes rejected for this reason only.
 	Alone int
 }
 
-// Miss is a node that does not take a task, with all that it lacks: "212MiB of memory".
+// Miss is a rejected node with a description of each check it fails.
 type Miss struct {
 	Node  *api.Node
 	Lacks []string
 }
 
-// Reporter says how tasks would fit the nodes of one state.
+// Reporter evaluates tasks against one snapshot.
 type Reporter struct{ view *view }
 
-// NewReporter looks at the whole state: it is for people who ask.
+// NewReporter indexes the whole snapshot, so it is too expensive for hot paths.
 func NewReporter(s *store.Snapshot) *Reporter {
 	v := &view{}
 	v.Build(s)
 	return &Reporter{v}
 }
 
-// On says how a task would fit.
+// On returns the report for t.
 func (on *Reporter) On(t *api.Task) Report {
-	v, d := on.view, needOf(t)
+	v, d := on.view, requirementsOf(t)
 	counts := make([]Reason, len(filters))
 	var r Report
 	type miss struct {
 		Miss
-		gap float64 // how much it lacks, of what can be measured
+		gap float64 // see requirements.gap
 	}
 	var misses []miss
 	for _, n := range v.nodes {
@@ -64,7 +64,7 @@ func (on *Reporter) On(t *api.Task) Report {
 		for i, f := range filters {
 			if !f.passes(v, d, n) {
 				counts[i].Nodes++
-				m.Lacks, last = append(m.Lacks, f.lacks(v, d, n)), i
+				m.Lacks, last = append(m.Lacks, f.detail(v, d, n)), i
 			}
 		}
 		switch len(m.Lacks) {
@@ -92,42 +92,42 @@ func (on *Reporter) On(t *api.Task) Report {
 	return r
 }
 
-// gap returns how much a node lacks of the CPUs and the memory that are needed: 0 if nothing, 2 if all of both.
-func (n *need) gap(on *node) float64 {
-	part := func(need, free int64) float64 {
-		if need <= free {
+// gap sums the missing fractions of the required CPU and memory. It ranges from 0 to 2.
+func (n *requirements) gap(on *node) float64 {
+	part := func(req, free int64) float64 {
+		if req <= free {
 			return 0
 		}
-		return float64(need-max(free, 0)) / float64(need)
+		return float64(req-max(free, 0)) / float64(req)
 	}
 	return part(n.cpu, on.freeCPU()) + part(n.mem, on.freeMem())
 }
 
-func lacksRoom(_ *view, d *need, n *node) string {
-	var lacks []string
+func resourcesDetail(_ *view, d *requirements, n *node) string {
+	var detail []string
 	if free := max(n.freeCPU(), 0); d.cpu > free {
-		lacks = append(lacks, fmt.Sprintf("%.4g of the %.4g CPUs", float64(d.cpu-free)/1e9, float64(d.cpu)/1e9))
+		detail = append(detail, fmt.Sprintf("%.4g of the %.4g CPUs", float64(d.cpu-free)/1e9, float64(d.cpu)/1e9))
 	}
 	if free := max(n.freeMem(), 0); d.mem > free {
-		lacks = append(lacks, fmt.Sprintf("%s of the %s of memory", inBytes(d.mem-free), inBytes(d.mem)))
+		detail = append(detail, fmt.Sprintf("%s of the %s of memory", formatBytes(d.mem-free), formatBytes(d.mem)))
 	}
 	for _, g := range d.generic {
 		if kind := g.GetDiscreteResourceSpec().GetKind(); !n.generic.Fits(n.resources().GetGeneric(), []*api.GenericResource{g}) {
-			lacks = append(lacks, fmt.Sprintf("%d %s", g.GetDiscreteResourceSpec().GetValue(), kind))
+			detail = append(detail, fmt.Sprintf("%d %s", g.GetDiscreteResourceSpec().GetValue(), kind))
 		}
 	}
-	return "lacks " + strings.Join(lacks, " and ") + " that the task reserves"
+	return "lacks " + strings.Join(detail, " and ") + " that the task reserves"
 }
 
-// inBytes rounds up: what is missing is not less than what is said.
-func inBytes(n int64) string {
+// formatBytes rounds up, so that a shortage is never understated.
+func formatBytes(n int64) string {
 	if n >= 10<<30 {
 		return fmt.Sprintf("%d GiB", (n+1<<30-1)>>30)
 	}
 	return fmt.Sprintf("%d MiB", (n+1<<20-1)>>20)
 }
 
-func unavailable(_ *view, _ *need, n *node) string {
+func availabilityDetail(_ *view, _ *requirements, n *node) string {
 	switch {
 	case n.object.GetStatus().GetState() != api.NodeStatus_READY:
 		return "is " + strings.ToLower(n.object.GetStatus().GetState().String())
@@ -137,19 +137,19 @@ func unavailable(_ *view, _ *need, n *node) string {
 	return "is paused"
 }
 
-func lacksPlugins(_ *view, d *need, n *node) string {
+func pluginsDetail(_ *view, d *requirements, n *node) string {
 	var names []string
 	for _, p := range d.plugins {
-		if one := (&need{plugins: []plugin{p}}); !one.pluginsOn(n.object) {
+		if one := (&requirements{plugins: []plugin{p}}); !one.pluginsOn(n.object) {
 			names = append(names, fmt.Sprintf("%s plugin %s", strings.ToLower(p.kind), p.name))
 		}
 	}
 	return "has no " + strings.Join(names, " and no ")
 }
 
-func unmet(_ *view, d *need, n *node) string {
+func constraintsDetail(_ *view, d *requirements, n *node) string {
 	if d.unmeetable {
-		return "cannot meet constraints that cannot be read"
+		return "does not match: the constraints are invalid"
 	}
 	var texts []string
 	for _, c := range d.constraints {
@@ -167,7 +167,7 @@ func unmet(_ *view, d *need, n *node) string {
 	return "does not meet " + strings.Join(texts, " and ")
 }
 
-func otherPlatform(_ *view, d *need, n *node) string {
+func platformDetail(_ *view, d *requirements, n *node) string {
 	have := n.object.GetDescription().GetPlatform()
 	wanted := make([]string, len(d.platforms))
 	for i, p := range d.platforms {
@@ -176,14 +176,14 @@ func otherPlatform(_ *view, d *need, n *node) string {
 	return fmt.Sprintf("is %s/%s, not %s", have.GetOs(), have.GetArchitecture(), strings.Join(wanted, " or "))
 }
 
-func lacksRuntime(_ *view, d *need, _ *node) string {
+func runtimeDetail(_ *view, d *requirements, _ *node) string {
 	if d.runtime == model.RuntimeContainer {
 		return "runs no containers"
 	}
 	return "has no runtime " + d.runtime
 }
 
-func takenPorts(_ *view, d *need, n *node) string {
+func portsDetail(_ *view, d *requirements, n *node) string {
 	var taken []string
 	for _, p := range d.ports {
 		if n.ports[p] > 0 {
@@ -193,6 +193,6 @@ func takenPorts(_ *view, d *need, n *node) string {
 	return "has another task on port " + strings.Join(taken, " and ")
 }
 
-func full(_ *view, d *need, _ *node) string {
-	return fmt.Sprintf("has as many tasks of the service as it may: %d", d.perNode)
+func maxReplicasDetail(_ *view, d *requirements, _ *node) string {
+	return fmt.Sprintf("has reached the per-node replica limit of %d", d.perNode)
 }

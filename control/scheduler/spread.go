@@ -1,14 +1,14 @@
 package scheduler
 
-// spread counts the active tasks of a service by node. Most services of many are
-// on one node, which needs no map.
+// spread counts the active tasks of a service by node. One node is stored inline, so that single-node
+// services allocate no map.
 type spread struct {
 	node   *node
 	count  int32
 	others map[*node]int32
 }
 
-// on returns how many tasks are on n.
+// on returns the number of tasks on n.
 func (s *spread) on(n *node) int32 {
 	switch {
 	case s == nil:
@@ -19,7 +19,7 @@ func (s *spread) on(n *node) int32 {
 	return s.others[n]
 }
 
-// add counts sign more on n.
+// add changes the count of n by sign.
 func (s *spread) add(n *node, sign int32) {
 	if s.node == n || s.node == nil && s.others[n] == 0 {
 		s.node = n
@@ -51,19 +51,19 @@ func (s *spread) each(yield func(n *node, tasks int32)) {
 	}
 }
 
-// untouched returns what tells whether no other node can be better for a service because of its tasks: none is on the
-// same node, or, if they are spread over labels, on any with the same value of the first one.
-func (s *spread) untouched(o order) func(*node) bool {
+// unused returns a predicate that reports whether a node is optimal for spread: the service has no
+// task on it or, with spread preferences, on any node with the same value of the first label.
+func (s *spread) unused(o order) func(*node) bool {
 	switch {
 	case len(o.levels) > 0:
 		first, taken := o.levels[0], map[string]bool{}
 		s.each(func(n *node, _ int32) {
-			if n.object != nil { // else it is there no more
+			if n.object != nil {
 				taken[first.Value(n.object)] = true
 			}
 		})
 		return func(n *node) bool { return !taken[first.Value(n.object)] }
-	case o.packs:
+	case o.binpack:
 		return func(*node) bool { return true }
 	}
 	return func(n *node) bool { return s.on(n) == 0 }

@@ -9,36 +9,35 @@ import (
 	"skep/store"
 )
 
-// view is what the scheduler knows: of nodes what is taken of them, of services
-// where their tasks are, and which tasks are pending.
+// view indexes node usage, the distribution of each service and the pending tasks.
 type view struct {
 	nodes    []*node // by index; nil where one was forgotten
 	byID     map[string]*node
-	vacant   []int              // indexes to be used again
-	services map[string]*spread // of the active tasks
+	vacant   []int              // free indexes in nodes
+	services map[string]*spread // by service ID
 	groups   map[groupKey]*group
 	classes  map[string]*class
-	packs    map[string]bool // services that fill one node after the other
+	binpack  map[string]bool // services with the binpack strategy
 	volumes
 
-	// Caches over it.
-	pools    map[string]*pool
-	anchored map[string][]*pool
-	open     []*pool // without an anchor
-	idle     []*pool // without a class, the one to be forgotten first in front
-	boards   []*board
-	layouts  []*layout
-	last     *class
-	lastTask *api.Task // whose class it is
+	// Caches.
+	pools      map[string]*pool
+	anchored   map[string][]*pool
+	unanchored []*pool // without an anchor
+	idle       []*pool // unused pools, oldest first
+	rankings   []*ranking
+	layouts    []*layout
+	last       *class
+	lastTask   *api.Task // the task for which last was computed
 
-	waiting int // classes that nothing fits now
+	waiting int // classes that fit no node
 
-	// What happened since it was asked last.
+	// Collected by Apply and consumed by changedKeys.
 	woken   []key
-	changed bool // a node, or what is taken of one: reasons may differ now
+	changed bool // pending reasons may be stale
 
-	faults faults
-	now    time.Time // of the current plan
+	failures failureLog
+	now      time.Time // of the current plan
 }
 
 // Build implements store.View.
@@ -48,10 +47,10 @@ func (v *view) Build(s *store.Snapshot) {
 		services: map[string]*spread{},
 		groups:   map[groupKey]*group{},
 		classes:  map[string]*class{},
-		packs:    map[string]bool{},
+		binpack:  map[string]bool{},
 		pools:    map[string]*pool{},
 		anchored: map[string][]*pool{},
-		volumes:  volumes{byID: map[string]*volume{}, bySource: map[string][]*volume{}, asking: map[string]*asking{}},
+		volumes:  volumes{byID: map[string]*volume{}, bySource: map[string][]*volume{}, waiters: map[string]*waiters{}},
 		now:      v.now,
 	}
 	for svc := range s.Services.All() {
@@ -72,92 +71,91 @@ func (v *view) Build(s *store.Snapshot) {
 func (v *view) Apply(c store.Change) {
 	switch c.Kind {
 	case store.KindTask:
-		was, _ := c.Old.(*api.Task)
-		is, _ := c.New.(*api.Task)
-		v.applyTask(was, is)
+		prev, _ := c.Old.(*api.Task)
+		cur, _ := c.New.(*api.Task)
+		v.applyTask(prev, cur)
 	case store.KindNode:
-		was, _ := c.Old.(*api.Node)
-		is, _ := c.New.(*api.Node)
-		v.applyNode(was, is)
+		prev, _ := c.Old.(*api.Node)
+		cur, _ := c.New.(*api.Node)
+		v.applyNode(prev, cur)
 	case store.KindService:
-		is, _ := c.New.(*api.Service)
-		v.applyService(c.ID(), is)
+		cur, _ := c.New.(*api.Service)
+		v.applyService(c.ID(), cur)
 	case store.KindVolume:
-		was, _ := c.Old.(*api.Volume)
-		is, _ := c.New.(*api.Volume)
-		v.applyVolume(was, is)
+		prev, _ := c.Old.(*api.Volume)
+		cur, _ := c.New.(*api.Volume)
+		v.applyVolume(prev, cur)
 	}
 }
 
-func (v *view) applyService(id string, is *api.Service) {
-	if model.Packs(is) {
-		v.packs[id] = true
+func (v *view) applyService(id string, cur *api.Service) {
+	if model.Packs(cur) {
+		v.binpack[id] = true
 	} else {
-		delete(v.packs, id)
+		delete(v.binpack, id)
 	}
 }
 
-func (v *view) applyNode(was, is *api.Node) {
-	id := is.GetId()
-	if is == nil {
-		id = was.GetId()
+func (v *view) applyNode(prev, cur *api.Node) {
+	id := cur.GetId()
+	if cur == nil {
+		id = prev.GetId()
 	}
 	n := v.node(id)
-	n.describe(is)
-	v.rejoin(n)
+	n.setObject(cur)
+	v.updatePools(n)
 	v.relocate(n)
-	v.touched(n, true)
-	if model.NodeLost(was) != model.NodeLost(is) {
-		v.freed(n.sources())
+	v.nodeChanged(n, true)
+	if model.NodeLost(prev) != model.NodeLost(cur) {
+		v.wakeWaiters(n.sources())
 	}
-	v.forgetUnknown(n)
+	v.forgetIfUnreferenced(n)
 }
 
-func (v *view) applyTask(was, is *api.Task) {
-	if is != nil && failed(is) && (was == nil || !failed(was)) {
-		v.faults.remember(is)
-		if n, ok := v.byID[is.GetNodeId()]; ok {
-			for _, b := range v.boards {
+func (v *view) applyTask(prev, cur *api.Task) {
+	if cur != nil && failed(cur) && (prev == nil || !failed(prev)) {
+		v.failures.record(cur)
+		if n, ok := v.byID[cur.GetNodeId()]; ok {
+			for _, b := range v.rankings {
 				b.flag(v, n)
 			}
 		}
 	}
-	if was == nil || is == nil || !sameHold(was, is) {
-		v.rehold(was, is)
+	if prev == nil || cur == nil || !sameUsage(prev, cur) {
+		v.updateUsage(prev, cur)
 	}
-	queued, queues := was != nil && pending(was), is != nil && pending(is)
-	if queued && queues && alike(was, is) {
-		v.says(is)
+	queued, queues := prev != nil && pending(prev), cur != nil && pending(cur)
+	if queued && queues && samePlacement(prev, cur) {
+		v.markExplained(cur)
 		return
 	}
 	if queued {
-		v.unqueue(was)
+		v.unqueue(prev)
 	}
 	if queues {
-		v.enqueue(is)
+		v.enqueue(cur)
 	}
 }
 
-// rehold counts what a task holds now in place of what it held.
-func (v *view) rehold(was, is *api.Task) {
-	from, to := v.hold(was, -1), v.hold(is, 1)
+// updateUsage replaces the usage of prev with that of cur.
+func (v *view) updateUsage(prev, cur *api.Task) {
+	from, to := v.addUsage(prev, -1), v.addUsage(cur, 1)
 	if from != nil {
-		v.touched(from, true)
-		v.forgetUnknown(from)
+		v.nodeChanged(from, true)
+		v.forgetIfUnreferenced(from)
 	}
 	if to != nil && to != from {
-		v.touched(to, false)
+		v.nodeChanged(to, false)
 	}
 }
 
-// hold counts t on its node and for its service, or no more. It returns the
-// node, nil if t holds nothing.
-func (v *view) hold(t *api.Task, sign int32) *node {
+// addUsage adds or subtracts the usage of t. It returns the node, or nil if t holds nothing.
+func (v *view) addUsage(t *api.Task, sign int32) *node {
 	if t == nil || !holds(t) {
 		return nil
 	}
 	n := v.node(t.GetNodeId())
-	n.take(t, sign)
+	n.account(t, sign)
 	v.useVolumes(t, n, int(sign))
 	if id := t.GetServiceId(); id != "" && active(t) {
 		s, ok := v.services[id]
@@ -172,7 +170,7 @@ func (v *view) hold(t *api.Task, sign int32) *node {
 	return n
 }
 
-// node returns what is known of a node, an empty one if nothing is.
+// node returns the entry for a node ID, creating it if necessary.
 func (v *view) node(id string) *node {
 	if n, ok := v.byID[id]; ok {
 		return n
@@ -188,11 +186,11 @@ func (v *view) node(id string) *node {
 	return n
 }
 
-func (v *view) forgetUnknown(n *node) {
-	if n.unknown() {
-		for _, b := range v.boards {
+func (v *view) forgetIfUnreferenced(n *node) {
+	if n.unreferenced() {
+		for _, b := range v.rankings {
 			b.flagged = slices.DeleteFunc(b.flagged, func(o *node) bool { return o == n })
-			if b.concerns(n) {
+			if b.affectedBy(n) {
 				b.changed(n)
 				b.fix(v, n)
 			}
@@ -203,12 +201,12 @@ func (v *view) forgetUnknown(n *node) {
 	}
 }
 
-// touched brings the boards up to a change of n, and, if n may have room that it
-// had not, wakes what waits for it.
-func (v *view) touched(n *node, mayFit bool) {
+// nodeChanged marks n stale in the rankings. If mayFit is set, n may have gained capacity, and the
+// tasks that could use it are woken.
+func (v *view) nodeChanged(n *node, mayFit bool) {
 	v.changed = true
-	for _, b := range v.boards {
-		if b.concerns(n) {
+	for _, b := range v.rankings {
+		if b.affectedBy(n) {
 			b.changed(n)
 		}
 	}
@@ -221,11 +219,11 @@ func (v *view) touched(n *node, mayFit bool) {
 		}
 	}
 	for _, p := range n.pools {
-		if len(p.waiting) == 0 || n.freeCPU() < p.leastCPU && p.leastCPU > 0 || n.freeMem() < p.leastMem && p.leastMem > 0 {
+		if len(p.waiting) == 0 || n.freeCPU() < p.minCPU && p.minCPU > 0 || n.freeMem() < p.minMem && p.minMem > 0 {
 			continue
 		}
 		for i := len(p.waiting) - 1; i >= 0; i-- {
-			if c := p.waiting[i]; v.fits(c.need, n) {
+			if c := p.waiting[i]; v.fits(c.req, n) {
 				v.stopWaiting(c)
 				v.woken = append(v.woken, key{class: c.key})
 			}
@@ -233,29 +231,28 @@ func (v *view) touched(n *node, mayFit bool) {
 	}
 }
 
-// fits reports whether n, which suits d, has room for it.
-func (v *view) fits(d *need, n *node) bool {
-	return n.hasResources(d) && n.hasPorts(d) && v.belowMost(d, n) && v.hasVolumes(d, n)
+// fits reports whether n meets the load-dependent requirements of d.
+func (v *view) fits(d *requirements, n *node) bool {
+	return n.hasResources(d) && n.hasPorts(d) && v.belowMaxReplicas(d, n) && v.hasVolumes(d, n)
 }
 
-func (v *view) belowMost(d *need, n *node) bool {
+func (v *view) belowMaxReplicas(d *requirements, n *node) bool {
 	return d.perNode == 0 || uint64(v.services[d.service].on(n)) < d.perNode
 }
 
-// enqueue adds a pending task to those to be placed, or, if it comes with a node, to
-// those to be checked there.
+// enqueue adds a pending task to its group or, if preassigned, to its node's queue.
 func (v *view) enqueue(t *api.Task) {
 	if t.GetNodeId() != "" {
 		v.node(t.GetNodeId()).pinned.push(t.GetId())
 		v.woken = append(v.woken, key{task: t.GetId()})
-		v.ask(model.VolumeMounts(t.GetSpec()), nil, t.GetId())
+		v.addWaiter(model.VolumeMounts(t.GetSpec()), nil, t.GetId())
 		return
 	}
 	k := groupOf(t)
 	g, ok := v.groups[k]
 	if !ok {
 		g = &group{key: k, class: v.classFor(t), levels: model.Levels(t.GetSpec().GetPlacement())}
-		g.place = g.class.groups.PushBack(g)
+		g.pos = g.class.groups.PushBack(g)
 		v.groups[k] = g
 	}
 	c := g.class
@@ -263,14 +260,14 @@ func (v *view) enqueue(t *api.Task) {
 	c.tasks++
 	v.woken = append(v.woken, key{class: c.key})
 	if t.GetStatus().GetErr() == "" {
-		c.unsaid.push(t.GetId())
+		c.unexplained.push(t.GetId())
 	}
 }
 
-// says takes note that a task that waits says why.
-func (v *view) says(t *api.Task) {
+// markExplained records that t has a pending reason, if it does.
+func (v *view) markExplained(t *api.Task) {
 	if g, ok := v.groups[groupOf(t)]; ok && t.GetNodeId() == "" && t.GetStatus().GetErr() != "" {
-		g.class.unsaid.remove(t.GetId())
+		g.class.unexplained.remove(t.GetId())
 	}
 }
 
@@ -278,8 +275,8 @@ func (v *view) unqueue(t *api.Task) {
 	if t.GetNodeId() != "" {
 		n := v.node(t.GetNodeId())
 		n.pinned.remove(t.GetId())
-		v.unask(model.VolumeMounts(t.GetSpec()), nil, t.GetId())
-		v.forgetUnknown(n)
+		v.removeWaiter(model.VolumeMounts(t.GetSpec()), nil, t.GetId())
+		v.forgetIfUnreferenced(n)
 		return
 	}
 	g, ok := v.groups[groupOf(t)]
@@ -288,39 +285,39 @@ func (v *view) unqueue(t *api.Task) {
 	}
 	c := g.class
 	g.tasks.remove(t.GetId())
-	c.unsaid.remove(t.GetId())
+	c.unexplained.remove(t.GetId())
 	c.tasks--
 	if g.tasks.len() > 0 {
 		return
 	}
 	delete(v.groups, g.key)
-	c.groups.Remove(g.place)
+	c.groups.Remove(g.pos)
 	if c.tasks > 0 {
 		return
 	}
 	v.stopWaiting(c)
 	delete(v.classes, c.key)
-	v.unask(c.need.volumes, c, "")
+	v.removeWaiter(c.req.volumes, c, "")
 	if v.last == c {
 		v.last, v.lastTask = nil, nil
 	}
 	v.release(c.pool)
 }
 
-// classFor returns the class of a task, making it if there is none.
+// classFor returns the class of t, creating it if necessary.
 func (v *view) classFor(t *api.Task) *class {
-	if v.last != nil && v.last.need.service == "" && asksTheSame(v.lastTask, t) {
+	if v.last != nil && v.last.req.service == "" && sameRequirements(v.lastTask, t) {
 		return v.last
 	}
-	d := needOf(t)
+	d := requirementsOf(t)
 	p := v.pool(d)
 	k := d.classKey(p.key)
 	c, ok := v.classes[k]
 	if !ok {
-		c = &class{key: k, need: d, pool: p}
+		c = &class{key: k, req: d, pool: p}
 		v.classes[k] = c
 		p.classes++
-		v.ask(d.volumes, c, "")
+		v.addWaiter(d.volumes, c, "")
 	}
 	v.last, v.lastTask = c, t
 	return c

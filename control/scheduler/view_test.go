@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestTheViewKeepsItsPromise(t *testing.T) {
+func TestViewMatchesRebuild(t *testing.T) {
 	t.Parallel()
 	storetest.CheckView(t, func() store.View { return &view{} })
 }
@@ -46,12 +46,12 @@ func (v *view) String() string {
 	for k, g := range v.groups {
 		groups = append(groups, fmt.Sprintf("group %v of %s: %v\n", k, g.class.key, sorted(g.tasks)))
 	}
-	fmt.Fprintf(&b, "services that pack: %v\n", slices.Sorted(maps.Keys(v.packs)))
+	fmt.Fprintf(&b, "services that pack: %v\n", slices.Sorted(maps.Keys(v.binpack)))
 	slices.Sort(groups)
 	b.WriteString(strings.Join(groups, ""))
 	for _, k := range slices.Sorted(maps.Keys(v.classes)) {
 		c := v.classes[k]
-		fmt.Fprintf(&b, "class %s: %d tasks, %d groups, silent %v\n", k, c.tasks, c.groups.Len(), sorted(c.unsaid))
+		fmt.Fprintf(&b, "class %s: %d tasks, %d groups, silent %v\n", k, c.tasks, c.groups.Len(), sorted(c.unexplained))
 	}
 	b.WriteString(v.volumes.String())
 	return b.String()
@@ -71,7 +71,7 @@ func (v *view) poolsRight() bool {
 			if n == nil {
 				continue
 			}
-			if p.has(n) != (n.object != nil && p.need.suits(n.object)) || p.has(n) != slices.Contains(n.pools, p) {
+			if p.has(n) != (n.object != nil && p.req.eligible(n.object)) || p.has(n) != slices.Contains(n.pools, p) {
 				return false
 			}
 			if p.has(n) {
@@ -87,23 +87,23 @@ func (v *view) poolsRight() bool {
 
 // However nodes come, go, fill up and move between zones, the first node of a board is the best of
 // all that fit: of the zone with fewest tasks of the service, if they are spread over zones.
-func TestABoardAlwaysKnowsTheBestNode(t *testing.T) {
+func TestRankingReturnsBestNode(t *testing.T) {
 	t.Parallel()
 	zones := model.Levels(&api.Placement{Preferences: []*api.PlacementPreference{spreadOver("zone")}})
 	rapid.Check(t, func(t *rapid.T) {
 		s := store.NewLocal(store.Config{})
 		v := &view{}
 		v.Build(s.Read())
-		d := needOf(&api.Task{ServiceId: "service1", Spec: &api.TaskSpec{Resources: &api.ResourceRequirements{
+		d := requirementsOf(&api.Task{ServiceId: "service1", Spec: &api.TaskSpec{Resources: &api.ResourceRequirements{
 			Reservations: &api.Resources{NanoCpus: 1e9}}, Placement: &api.Placement{Constraints: []string{"node.labels.zone!=c"}}}})
 		p := v.pool(d)
 		p.classes++
-		c := &class{key: "class", need: d, pool: p}
-		v.ofPool(p, order{})
-		v.ofPool(p, order{packs: true})
-		v.ofGroup(c, groupKey{service: "service1"}, order{})
-		v.ofGroup(c, groupKey{service: "service1"}, order{levels: zones})
-		v.ofGroup(c, groupKey{service: "service2"}, order{levels: zones, packs: true})
+		c := &class{key: "class", req: d, pool: p}
+		v.poolRanking(p, order{})
+		v.poolRanking(p, order{binpack: true})
+		v.groupRanking(c, groupKey{service: "service1"}, order{})
+		v.groupRanking(c, groupKey{service: "service1"}, order{levels: zones})
+		v.groupRanking(c, groupKey{service: "service2"}, order{levels: zones, binpack: true})
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
 			if _, err := s.Propose(func(tx *store.Tx) error {
 				storetest.AnyWrite(t, tx)
@@ -114,7 +114,7 @@ func TestABoardAlwaysKnowsTheBestNode(t *testing.T) {
 			}); err != nil {
 				t.Fatal(err)
 			}
-			for _, b := range v.boards {
+			for _, b := range v.rankings {
 				if rapid.Bool().Draw(t, "later") {
 					continue
 				}
@@ -133,7 +133,7 @@ func TestABoardAlwaysKnowsTheBestNode(t *testing.T) {
 }
 
 // bestBySearch looks at every node.
-func (v *view) bestBySearch(b *board) *node {
+func (v *view) bestBySearch(b *ranking) *node {
 	inZone := map[string]int32{}
 	zone := func(n *node) string { return n.object.GetSpec().GetAnnotations().GetLabels()["zone"] }
 	for _, n := range v.nodes {
@@ -157,7 +157,7 @@ func (v *view) bestBySearch(b *board) *node {
 }
 
 // A service with few tasks is placed without an order of its own, and no worse.
-func TestAShortWayLeadsToTheSameNode(t *testing.T) {
+func TestPoolScanMatchesGroupRanking(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		v := &view{}
@@ -166,8 +166,8 @@ func TestAShortWayLeadsToTheSameNode(t *testing.T) {
 		if rapid.Bool().Draw(t, "spread") {
 			placement.Preferences = []*api.PlacementPreference{spreadOver("zone"), spreadOver("rack")}
 		}
-		v.packs["web"] = rapid.Bool().Draw(t, "packs")
-		place := func(id, service, node string) *api.Task {
+		v.binpack["web"] = rapid.Bool().Draw(t, "packs")
+		pos := func(id, service, node string) *api.Task {
 			return &api.Task{Id: id, ServiceId: service, NodeId: node, SpecVersion: &api.Version{Index: 1}, Spec: &api.TaskSpec{Placement: placement},
 				Status: &api.TaskStatus{State: api.TaskState_ASSIGNED}, DesiredState: api.TaskState_RUNNING}
 		}
@@ -176,21 +176,21 @@ func TestAShortWayLeadsToTheSameNode(t *testing.T) {
 			v.applyNode(nil, &api.Node{Id: id, Status: &api.NodeStatus{State: api.NodeStatus_READY},
 				Spec: &api.NodeSpec{Annotations: &api.Annotations{Labels: map[string]string{"zone": label("zone"), "rack": label("rack")}}}})
 			for k := range rapid.IntRange(0, 2).Draw(t, "others") {
-				v.applyTask(nil, place(fmt.Sprint("other", i, k), "other", id))
+				v.applyTask(nil, pos(fmt.Sprint("other", i, k), "other", id))
 			}
 		}
 		for i := range 5 {
-			task := place(fmt.Sprint("t", i), "web", "")
+			task := pos(fmt.Sprint("t", i), "web", "")
 			task.Status = &api.TaskStatus{State: api.TaskState_PENDING}
 			v.applyTask(nil, task)
 			g := v.groups[groupOf(task)]
 			got := v.pick(g.class, g)
-			want := v.ofGroup(g.class, g.key, order{levels: g.levels, packs: v.packs["web"]}).first(v)
+			want := v.groupRanking(g.class, g.key, order{levels: g.levels, binpack: v.binpack["web"]}).first(v)
 			if got != want {
 				t.Fatalf("task %d goes to %s, want %s", i, got.id, want.id)
 			}
-			v.boards = nil
-			v.applyTask(task, place(task.Id, "web", got.id))
+			v.rankings = nil
+			v.applyTask(task, pos(task.Id, "web", got.id))
 		}
 	})
 }
@@ -205,8 +205,8 @@ func TestALayoutDoesNotGrowWithLabelsThatChange(t *testing.T) {
 		v.layoutOf(zones)
 		v.applyNode(nil, &api.Node{Id: "n", Spec: &api.NodeSpec{Annotations: &api.Annotations{Labels: map[string]string{"zone": fmt.Sprint(i)}}}})
 		for _, l := range v.layouts {
-			if len(l.above) > 4 {
-				t.Fatalf("after %d values there are %d branches for one node", i+1, len(l.above))
+			if len(l.parent) > 4 {
+				t.Fatalf("after %d values there are %d branches for one node", i+1, len(l.parent))
 			}
 		}
 	}

@@ -1,8 +1,6 @@
 package scheduler
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -10,57 +8,56 @@ import (
 	"skep/model"
 )
 
-// volumes is what the view knows of the volumes of the cluster.
+// volumes indexes the cluster volumes.
 type volumes struct {
 	byID map[string]*volume
-	// bySource has them by what mounts call them, a name or a group, in the order of their IDs; asking has who waits for
-	// one by the same.
+	// Both maps are keyed by mount source: a volume name or a group. Volumes are sorted by ID.
 	bySource map[string][]*volume
-	asking   map[string]*asking
+	waiters  map[string]*waiters
 }
 
-// asking is the classes whose tasks ask for a volume, and the tasks that come with their node and do.
-type asking struct {
+// waiters holds the classes and preassigned tasks that mount a source.
+type waiters struct {
 	classes []*class
 	pinned  queue
 }
 
-// volume is one of them, and who uses it. Tasks may use one that is not there any more; then object is nil.
+// volume tracks the users of a volume. object is nil if it was removed while in use.
 type volume struct {
 	id     string
 	object *api.Volume
 	users  map[*node]users
 }
 
-// users counts the tasks of a node that have a volume, and those of them that write.
+// users counts the tasks that use a volume on one node.
 type users struct{ all, writers int }
 
-func (v *view) applyVolume(was, is *api.Volume) {
-	id := is.GetId()
-	if is == nil {
-		id = was.GetId()
+func (v *view) applyVolume(prev, cur *api.Volume) {
+	id := cur.GetId()
+	if cur == nil {
+		id = prev.GetId()
 	}
 	vol := v.volume(id)
-	before, now := sources(was), sources(is)
+	before, now := sources(prev), sources(cur)
 	for _, source := range before {
 		v.bySource[source] = slices.DeleteFunc(v.bySource[source], func(o *volume) bool { return o == vol })
 		if len(v.bySource[source]) == 0 {
 			delete(v.bySource, source)
 		}
 	}
-	vol.object = is
+	vol.object = cur
 	for _, source := range now {
 		at, _ := slices.BinarySearchFunc(v.bySource[source], id, func(o *volume, id string) int { return strings.Compare(o.id, id) })
 		v.bySource[source] = slices.Insert(v.bySource[source], at, vol)
 	}
 	v.forgetVolume(vol)
-	if was.GetSpec() != is.GetSpec() || was.GetVolumeInfo() != is.GetVolumeInfo() || was.GetPendingDelete() != is.GetPendingDelete() {
-		v.freed(before)
-		v.freed(now)
+	if prev.GetSpec() != cur.GetSpec() || prev.GetVolumeInfo() != cur.GetVolumeInfo() || prev.GetPendingDelete() != cur.GetPendingDelete() {
+		v.wakeWaiters(before)
+		v.wakeWaiters(now)
 	}
 }
 
-// sources are what mounts may call a volume.
+// sources returns the mount sources that match v.
 func sources(v *api.Volume) []string {
 	var names []string
 	if name := v.GetSpec().GetAnnotations().GetName(); name != "" {
@@ -87,7 +84,7 @@ func (v *view) forgetVolume(vol *volume) {
 	}
 }
 
-// useVolumes counts t, which holds something of n, among the users of its volumes, or with sign -1 no more.
+// useVolumes adds (sign 1) or removes (sign -1) t as a user of its volumes on n.
 func (v *view) useVolumes(t *api.Task, n *node, sign int) {
 	if len(t.GetVolumes()) == 0 {
 		return
@@ -104,19 +101,18 @@ func (v *view) useVolumes(t *api.Task, n *node, sign int) {
 			u.writers += sign
 		}
 		vol.users[n] = u
-		n.has(vol, u.all > 0)
+		n.setVolumeUsed(vol, u.all > 0)
 		if u.all == 0 {
 			delete(vol.users, n)
 		}
-		if sign < 0 && !vol.forAll() {
-			v.freed(sources(vol.object))
+		if sign < 0 && !vol.shareable() {
+			v.wakeWaiters(sources(vol.object))
 		}
 		v.forgetVolume(vol)
 	}
 }
 
-// has notes whether tasks of n use a volume.
-func (n *node) has(vol *volume, used bool) {
+func (n *node) setVolumeUsed(vol *volume, used bool) {
 	switch {
 	case !used:
 		delete(n.volumes, vol)
@@ -127,7 +123,7 @@ func (n *node) has(vol *volume, used bool) {
 	}
 }
 
-// sources returns what mounts may call the volumes that tasks of n use, in order.
+// sources returns the sorted mount sources of the volumes in use on n.
 func (n *node) sources() []string {
 	var names []string
 	for vol := range n.volumes {
@@ -137,13 +133,13 @@ func (n *node) sources() []string {
 	return slices.Compact(names)
 }
 
-// freed has those looked at again who ask for a volume by one of these names: more nodes may do for them. Where a volume
-// is taken fewer do, which is noticed when the next one is picked.
-func (v *view) freed(sources []string) {
+// wakeWaiters wakes the tasks that mount one of sources, because more nodes may fit them now. The
+// opposite case, a volume being taken, is detected by pick.
+func (v *view) wakeWaiters(sources []string) {
 	v.changed = true
 	for _, source := range sources {
-		v.boards = slices.DeleteFunc(v.boards, func(b *board) bool { return b.need != nil && slices.Contains(asked(b.need.volumes), source) })
-		a := v.asking[source]
+		v.rankings = slices.DeleteFunc(v.rankings, func(b *ranking) bool { return b.req != nil && slices.Contains(mountSources(b.req.volumes), source) })
+		a := v.waiters[source]
 		if a == nil {
 			continue
 		}
@@ -159,8 +155,8 @@ func (v *view) freed(sources []string) {
 	}
 }
 
-// asked returns what mounts ask for, each once.
-func asked(mounts []model.VolumeMount) []string {
+// mountSources returns the distinct sources of mounts.
+func mountSources(mounts []model.VolumeMount) []string {
 	var sources []string
 	for _, m := range mounts {
 		if !slices.Contains(sources, m.Source) {
@@ -170,13 +166,13 @@ func asked(mounts []model.VolumeMount) []string {
 	return sources
 }
 
-// ask has a class, or a task that comes with its node, wait for the volumes that it mounts.
-func (v *volumes) ask(mounts []model.VolumeMount, c *class, pinned string) {
-	for _, source := range asked(mounts) {
-		a := v.asking[source]
+// addWaiter registers a class or, if c is nil, a preassigned task for the sources of mounts.
+func (v *volumes) addWaiter(mounts []model.VolumeMount, c *class, pinned string) {
+	for _, source := range mountSources(mounts) {
+		a := v.waiters[source]
 		if a == nil {
-			a = &asking{}
-			v.asking[source] = a
+			a = &waiters{}
+			v.waiters[source] = a
 		}
 		if c != nil {
 			a.classes = append(a.classes, c)
@@ -186,162 +182,23 @@ func (v *volumes) ask(mounts []model.VolumeMount, c *class, pinned string) {
 	}
 }
 
-// unask takes that back.
-func (v *volumes) unask(mounts []model.VolumeMount, c *class, pinned string) {
-	for _, source := range asked(mounts) {
-		a := v.asking[source]
+// removeWaiter undoes addWaiter.
+func (v *volumes) removeWaiter(mounts []model.VolumeMount, c *class, pinned string) {
+	for _, source := range mountSources(mounts) {
+		a := v.waiters[source]
 		if c != nil {
 			a.classes = slices.DeleteFunc(a.classes, func(o *class) bool { return o == c })
 		} else {
 			a.pinned.remove(pinned)
 		}
 		if len(a.classes)+a.pinned.len() == 0 {
-			delete(v.asking, source)
+			delete(v.waiters, source)
 		}
 	}
 }
 
-// hasVolumes reports whether there is a volume for each mount that d asks for, which can be used on n.
-func (v *view) hasVolumes(d *need, n *node) bool {
-	_, lacks := v.choose(d, n)
-	return lacks == ""
-}
-
-// choose returns a volume for each mount that d asks for on n, the first by ID that can be used there, or says
-// what is in the way. Two mounts of one group get two volumes.
-func (v *view) choose(d *need, n *node) (chosen []*api.VolumeAttachment, lacks string) {
-	for _, m := range d.volumes {
-		_, grouped := m.Group()
-		var found, last *volume
-		refuses := ""
-		for _, vol := range v.bySource[m.Source] {
-			if grouped && slices.ContainsFunc(chosen, func(a *api.VolumeAttachment) bool { return a.GetId() == vol.id }) {
-				last, refuses = nil, "has too few volumes"
-				continue
-			}
-			if last, refuses = vol, v.refuses(vol, m, n, chosen); refuses == "" {
-				found = vol
-				break
-			}
-		}
-		if found == nil {
-			return nil, whyNone(m, last, refuses)
-		}
-		chosen = append(chosen, &api.VolumeAttachment{Id: found.id, Source: m.Source, Target: m.Target})
-	}
-	return chosen, ""
-}
-
-// whyNone says why there is no volume for a mount: what the last one has against it, or its group.
-func whyNone(m model.VolumeMount, last *volume, refuses string) string {
-	group, grouped := m.Group()
-	switch {
-	case last != nil:
-		return fmt.Sprintf("volume %s %s", last.object.GetSpec().GetAnnotations().GetName(), refuses)
-	case refuses != "":
-		return "group " + group + " " + refuses
-	case grouped:
-		return "there is no volume in group " + group
-	}
-	return "there is no volume " + m.Source
-}
-
-// forAll reports whether a volume is as good for one more task, whoever uses it.
-func (vol *volume) forAll() bool {
-	m := vol.object.GetSpec().GetAccessMode()
-	return m.GetScope() == api.VolumeAccessMode_MULTI_NODE &&
-		(m.GetSharing() == api.VolumeAccessMode_ALL || m.GetSharing() == api.VolumeAccessMode_READ_ONLY)
-}
-
-// refuses says why a volume cannot be mounted so on n, beside those chosen for the same task, "" if it can.
-func (v *volumes) refuses(vol *volume, m model.VolumeMount, n *node, chosen []*api.VolumeAttachment) string {
-	spec, info := vol.object.GetSpec(), vol.object.GetVolumeInfo()
-	driver := model.DriverOn(n.object, spec.GetDriver().GetName())
-	switch {
-	case vol.object.GetPendingDelete():
-		return "is being removed"
-	case info == nil:
-		if p := model.PublishedTo(vol.object, ""); p.GetMessage() != "" {
-			return "is not created yet: " + p.GetMessage()
-		}
-		return "is not created yet"
-	case spec.GetAvailability() == api.VolumeSpec_PAUSE:
-		return "is paused"
-	case spec.GetAvailability() == api.VolumeSpec_DRAIN:
-		return "is drained"
-	case driver == nil:
-		return "needs driver " + spec.GetDriver().GetName() + ", which the node does not have"
-	case !reaches(info.GetAccessibleTopology(), driver.GetAccessibleTopology()):
-		return "cannot be reached from there"
-	case spec.GetAccessMode().GetSharing() == api.VolumeAccessMode_READ_ONLY && !m.ReadOnly:
-		return "is for tasks that only read; mount it read-only"
-	}
-	if taken := vol.taken(m, n); taken != "" {
-		return taken
-	}
-	if most := driver.GetMaxVolumesPerNode(); most > 0 && !n.volumes[vol] && v.beside(vol, n, chosen) >= most {
-		return fmt.Sprintf("would be more than the %d that driver %s brings to a node", most, driver.GetPluginName())
-	}
-	return ""
-}
-
-// beside counts the other volumes of vol's driver that tasks of n use, or that were chosen for one.
-func (v *volumes) beside(vol *volume, n *node, chosen []*api.VolumeAttachment) (count int64) {
-	others := make(map[*volume]bool, len(n.volumes)+len(chosen))
-	maps.Copy(others, n.volumes)
-	for _, a := range chosen {
-		others[v.byID[a.GetId()]] = true
-	}
-	delete(others, vol)
-	for other := range others {
-		if other.object.GetSpec().GetDriver().GetName() == vol.object.GetSpec().GetDriver().GetName() {
-			count++
-		}
-	}
-	return count
-}
-
-// taken says which of the tasks that have the volume is in the way of one more. Those of nodes that are lost are not.
-func (vol *volume) taken(m model.VolumeMount, n *node) string {
-	if vol.forAll() {
-		return ""
-	}
-	var there, elsewhere, written bool
-	for on, u := range vol.users {
-		if !model.NodeLost(on.object) {
-			there, elsewhere, written = true, elsewhere || on != n, written || u.writers > 0
-		}
-	}
-	switch mode := vol.object.GetSpec().GetAccessMode(); {
-	case there && mode.GetSharing() == api.VolumeAccessMode_NONE:
-		return "is in use by another task"
-	case elsewhere && mode.GetScope() == api.VolumeAccessMode_SINGLE_NODE:
-		return "is in use on another node"
-	case written && mode.GetSharing() == api.VolumeAccessMode_ONE_WRITER && !m.ReadOnly:
-		return "has another task that writes"
-	}
-	return ""
-}
-
-// reaches reports whether one of the places of a volume is that of a node.
-func reaches(places []*api.Topology, node *api.Topology) bool {
-	return len(places) == 0 || slices.ContainsFunc(places, func(p *api.Topology) bool {
-		for name, value := range p.GetSegments() {
-			if node.GetSegments()[name] != value {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-func lacksVolumes(v *view, d *need, n *node) string {
-	_, lacks := v.choose(d, n)
-	return "does not get the volumes: " + lacks
-}
-
-// publish has the volumes that t was given published to its node, unless they are on their way.
-func (p *planning) publish(t *api.Task) {
+// publish requests that the volumes of t be published to its node, unless they already have an entry.
+func (p *planner) publish(t *api.Task) {
 	for _, a := range t.GetVolumes() {
 		if vol, ok := p.s.Volumes.Get(a.GetId()); ok && model.PublishedTo(vol, t.GetNodeId()) == nil {
 			p.out.Update(model.WithPublished(vol, t.GetNodeId(), &api.VolumePublishStatus{NodeId: t.GetNodeId()}))

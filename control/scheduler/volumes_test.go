@@ -15,7 +15,7 @@ import (
 	"skep/store/storetest"
 )
 
-func TestTheViewOfVolumesKeepsItsPromise(t *testing.T) {
+func TestVolumeViewMatchesRebuild(t *testing.T) {
 	t.Parallel()
 	storetest.CheckView(t, func() store.View { return &view{} }, storetest.AnyWrite, anyVolume, anyPlacement, anyRequest)
 }
@@ -99,12 +99,12 @@ func (v *volumes) String() string {
 		}
 		b.WriteByte('\n')
 	}
-	for _, source := range slices.Sorted(maps.Keys(v.asking)) {
+	for _, source := range slices.Sorted(maps.Keys(v.waiters)) {
 		classes := map[string]bool{}
-		for _, c := range v.asking[source].classes {
+		for _, c := range v.waiters[source].classes {
 			classes[c.key] = true
 		}
-		fmt.Fprintf(&b, "asked for %s by %q and %q\n", source, slices.Sorted(maps.Keys(classes)), sorted(v.asking[source].pinned))
+		fmt.Fprintf(&b, "asked for %s by %q and %q\n", source, slices.Sorted(maps.Keys(classes)), sorted(v.waiters[source].pinned))
 	}
 	return b.String()
 }

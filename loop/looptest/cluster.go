@@ -17,7 +17,7 @@ import (
 	"skep/store"
 )
 
-// TB is what a Cluster needs of a test, rapid's and testing's alike.
+// TB is the subset of testing.TB that a Cluster uses. rapid.T also implements it.
 type TB interface {
 	Helper()
 	Fatalf(format string, args ...any)
@@ -49,7 +49,7 @@ func New(loops ...loop.Any) *Cluster {
 	return c
 }
 
-// tick is the clock of the store: no two transactions are at the same time.
+// tick is the store's clock. It gives every transaction a distinct time.
 func (c *Cluster) tick() time.Time {
 	c.now = c.now.Add(time.Nanosecond)
 	return c.now
@@ -61,8 +61,7 @@ func (c *Cluster) Now() time.Time { return c.now }
 // Wait moves the clock. It plans nothing.
 func (c *Cluster) Wait(d time.Duration) { c.now = c.now.Add(d) }
 
-// Settle steps until nothing is left to plan now, and returns the time at which
-// there will be, zero if never.
+// Settle steps until no key is dirty. It returns the next wake-up time, or zero.
 func (c *Cluster) Settle(tb TB) time.Time {
 	tb.Helper()
 	for range 10_000 {
@@ -79,7 +78,7 @@ func (c *Cluster) Settle(tb TB) time.Time {
 	return time.Time{}
 }
 
-// Lead makes another manager lead: views are built anew, and every key is dirty.
+// Lead simulates a leader change: views are rebuilt and every key is dirty.
 func (c *Cluster) Lead() {
 	c.term++
 	c.Store.Follow()
@@ -94,13 +93,13 @@ func (c *Cluster) Do(tb TB, f func(tx *store.Tx) error) {
 	}
 }
 
-// Report lets the agent of a task report a state.
+// Report sets the observed state of a task, as its agent would.
 func (c *Cluster) Report(tb TB, id string, state api.TaskState) {
 	tb.Helper()
 	c.Do(tb, func(tx *store.Tx) error {
 		t, ok := tx.Tasks.Get(id)
 		if !ok {
-			return fmt.Errorf("there is no task %s", id)
+			return fmt.Errorf("unknown task %s", id)
 		}
 		t = model.Shallow(t)
 		t.Status = &api.TaskStatus{State: state, Timestamp: timestamppb.New(c.now), AppliedAt: timestamppb.New(c.now)}

@@ -1,7 +1,6 @@
-// Package looptest is what tests of loops share: the rules of who writes what,
-// and a cluster in memory that is drawn in a few words, stepped by hand, and read
-// as text.
+// Package looptest tests control loops against an in-memory cluster that is set up by a small script
+// language ([Cluster.Draw]), stepped manually, and printed as text.
 //
-// A Cluster has a clock that only Wait moves, IDs that count t1, t2, …, and a
-// store that freezes its objects. Every write of every loop is held to the rules.
+// A Cluster has a fake clock, sequential task IDs (t1, t2, …) and a store that detects mutation. Every
+// write by a loop is checked against [WriteRules].
 package looptest

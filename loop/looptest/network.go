@@ -9,7 +9,7 @@ import (
 	"skep/store"
 )
 
-// network creates an overlay network as it is when it has been given its subnets.
+// network creates an overlay network with its subnets already allocated.
 func (c *Cluster) network(tb TB, name string, words []string) error {
 	tb.Helper()
 	n := &api.Network{
@@ -27,14 +27,14 @@ func (c *Cluster) network(tb TB, name string, words []string) error {
 		case "ingress":
 			n.Spec.Ingress = true
 		default:
-			return fmt.Errorf("a network has no %s", k)
+			return fmt.Errorf("unknown network option %s", k)
 		}
 	}
 	c.Do(tb, func(tx *store.Tx) error { return tx.Create(n) })
 	return nil
 }
 
-// Addresses returns where an object is attached: "10.0.1.5 on back".
+// Addresses formats attachments, such as "10.0.1.5 on back".
 func Addresses(attachments []*api.NetworkAttachment) string {
 	var texts []string
 	for _, at := range attachments {
@@ -44,8 +44,8 @@ func Addresses(attachments []*api.NetworkAttachment) string {
 	return strings.Join(texts, ", ")
 }
 
-// given returns, a line for each, the services and nodes to which the managers gave addresses or ports.
-func given(s *store.Snapshot) string {
+// allocationsText returns one line per service or node that has addresses or ports.
+func allocationsText(s *store.Snapshot) string {
 	var lines []string
 	for svc := range s.Services.All() {
 		var texts []string

@@ -9,10 +9,9 @@ import (
 	"skep/store"
 )
 
-// writers says which fields of a task each part, a loop by its name, may write once
-// the task exists.
+// writers lists the fields of an existing task that each component may write.
 var writers = map[string]map[protoreflect.Name]bool{
-	"orchestrator": fields("desired_state", "annotations"), // of these, why it was stopped
+	"orchestrator": fields("desired_state", "annotations"),
 	"allocator":    fields("networks", "endpoint", "annotations", "service_annotations", "log_driver", "status"),
 	"scheduler":    fields("node_id", "assigned_generic_resources", "volumes", "status"),
 	"agent":        fields("status"),
@@ -20,7 +19,7 @@ var writers = map[string]map[protoreflect.Name]bool{
 	"reaper":       fields("desired_state"),
 }
 
-// states says which observed states each part may write, from and to.
+// states gives the inclusive range of observed states that each component may set.
 var states = map[string][2]api.TaskState{
 	"allocator": {api.TaskState_NEW, api.TaskState_PENDING},
 	"scheduler": {api.TaskState_PENDING, api.TaskState_ASSIGNED},
@@ -39,25 +38,24 @@ func fields(names ...protoreflect.Name) map[protoreflect.Name]bool {
 	return set
 }
 
-// WriteRules returns an error if a part of the system, by its name, wrote what
-// is not its own: a field of a task outside the table in docs/ARCHITECTURE.md, or
-// a state that goes back. It fits loop.Config.Check.
+// WriteRules returns an error if writer changed a task field it does not own (see docs/ARCHITECTURE.md)
+// or lowered a state. Use it as loop.Config.Check.
 func WriteRules(writer string, c store.Change) error {
 	if c.Kind != store.KindTask {
 		return nil
 	}
-	was, _ := c.Old.(*api.Task)
-	is, _ := c.New.(*api.Task)
+	prev, _ := c.Old.(*api.Task)
+	cur, _ := c.New.(*api.Task)
 	switch {
-	case is == nil:
+	case cur == nil:
 		if writer != "reaper" {
 			return fmt.Errorf("%s removed task %s, which only the reaper may", writer, c.ID())
 		}
 		return nil
-	case was == nil:
-		return checkCreated(writer, is)
+	case prev == nil:
+		return checkCreated(writer, cur)
 	}
-	return checkChanged(writer, was, is)
+	return checkChanged(writer, prev, cur)
 }
 
 func checkCreated(writer string, t *api.Task) error {
@@ -77,30 +75,30 @@ func checkCreated(writer string, t *api.Task) error {
 	return err
 }
 
-func checkChanged(writer string, was, is *api.Task) error {
+func checkChanged(writer string, prev, cur *api.Task) error {
 	own := writers[writer]
-	all := was.ProtoReflect().Descriptor().Fields()
+	all := prev.ProtoReflect().Descriptor().Fields()
 	for i := range all.Len() {
 		f := all.Get(i)
-		if f.Name() == "meta" || own[f.Name()] || equal(was, is, f) {
+		if f.Name() == "meta" || own[f.Name()] || equal(prev, cur, f) {
 			continue
 		}
-		return fmt.Errorf("%s wrote %s of task %s, which is not its own", writer, f.Name(), is.GetId())
+		return fmt.Errorf("%s wrote %s of task %s, which is not its own", writer, f.Name(), cur.GetId())
 	}
-	if is.GetDesiredState() < was.GetDesiredState() {
-		return fmt.Errorf("%s lowered the desired state of task %s from %s to %s", writer, is.GetId(), was.GetDesiredState(), is.GetDesiredState())
+	if cur.GetDesiredState() < prev.GetDesiredState() {
+		return fmt.Errorf("%s lowered the desired state of task %s from %s to %s", writer, cur.GetId(), prev.GetDesiredState(), cur.GetDesiredState())
 	}
-	from, to := was.GetStatus().GetState(), is.GetStatus().GetState()
+	from, to := prev.GetStatus().GetState(), cur.GetStatus().GetState()
 	if to < from {
-		return fmt.Errorf("%s took task %s back from %s to %s", writer, is.GetId(), from, to)
+		return fmt.Errorf("%s took task %s back from %s to %s", writer, cur.GetId(), from, to)
 	}
 	if span, ok := states[writer]; ok && from != to && (to < span[0] || to > span[1]) {
-		return fmt.Errorf("%s took task %s from %s to %s, which is not its step", writer, is.GetId(), from, to)
+		return fmt.Errorf("%s took task %s from %s to %s, which is not its step", writer, cur.GetId(), from, to)
 	}
 	return nil
 }
 
-func equal(was, is *api.Task, f protoreflect.FieldDescriptor) bool {
-	a, b := was.ProtoReflect(), is.ProtoReflect()
+func equal(prev, cur *api.Task, f protoreflect.FieldDescriptor) bool {
+	a, b := prev.ProtoReflect(), cur.ProtoReflect()
 	return a.Has(f) == b.Has(f) && (!a.Has(f) || a.Get(f).Equal(b.Get(f)))
 }

@@ -12,11 +12,11 @@ import (
 
 // Run runs the decision tests in testdata/*.txt, a subtest for each file. Commands:
 //
-//	cluster   a new cluster; draws its input and settles
-//	change    draws its input and settles
-//	wait 5s   moves the clock and settles
+//	cluster   creates a cluster, runs the input with Cluster.Draw and settles
+//	change    runs the input and settles
+//	wait 5s   advances the clock and settles
 //
-// Each answers with Text.
+// The output of each command is [Cluster.Text].
 func Run(t *testing.T, loops func() []loop.Any) {
 	t.Helper()
 	paths, err := filepath.Glob("testdata/*.txt")
@@ -48,7 +48,7 @@ func runFile(t *testing.T, path string, loops func() []loop.Any) {
 			}
 			c.Wait(by)
 		default:
-			d.Fatalf(t, "there is no command %q", d.Cmd)
+			d.Fatalf(t, "unknown command %q", d.Cmd)
 		}
 		c.Settle(t)
 		return c.Text()

@@ -55,8 +55,8 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 			}
 			continue
 		}
-		if rule, of, ok := updateRule(spec, k); ok {
-			if err := setRule(of, rule, v); err != nil {
+		if rule, config, ok := updateRule(spec, k); ok {
+			if err := setRule(config, rule, v); err != nil {
 				return err
 			}
 			continue
@@ -72,7 +72,7 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 			continue
 		}
 		spec.Task = model.Shallow(spec.GetTask())
-		if err := ask(spec.GetTask(), k, v); err != nil {
+		if err := setTaskOption(spec.GetTask(), k, v); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func publish(spec *api.ServiceSpec, v string) error {
 	return nil
 }
 
-func ask(spec *api.TaskSpec, k, v string) error {
+func setTaskOption(spec *api.TaskSpec, k, v string) error {
 	reserved := &api.Resources{}
 	if r := spec.GetResources().GetReservations(); r != nil {
 		reserved = model.Shallow(r)
@@ -141,11 +141,11 @@ func ask(spec *api.TaskSpec, k, v string) error {
 			break
 		}
 		target, address, static := strings.Cut(v, ":")
-		how := &api.NetworkAttachmentConfig{Target: target}
+		attachment := &api.NetworkAttachmentConfig{Target: target}
 		if static {
-			how.Addresses = []string{address}
+			attachment.Addresses = []string{address}
 		}
-		spec.Networks = append(spec.Networks[:len(spec.Networks):len(spec.Networks)], how)
+		spec.Networks = append(spec.Networks[:len(spec.Networks):len(spec.Networks)], attachment)
 	case "cpu":
 		reserved.NanoCpus, err = quantity(k, v)
 		spec.Resources = &api.ResourceRequirements{Reservations: reserved}
@@ -188,13 +188,13 @@ func ask(spec *api.TaskSpec, k, v string) error {
 		}
 		spec.Restart = restart
 	default:
-		return fmt.Errorf("a service has no %s", k)
+		return fmt.Errorf("unknown service option %s", k)
 	}
 	return err
 }
 
-// updateRule returns what update.RULE and rollback.RULE are about.
-func updateRule(spec *api.ServiceSpec, word string) (rule string, of *api.UpdateConfig, ok bool) {
+// updateRule parses update.RULE or rollback.RULE and returns the config to modify.
+func updateRule(spec *api.ServiceSpec, word string) (rule string, config *api.UpdateConfig, ok bool) {
 	block := &spec.Update
 	rule, ok = strings.CutPrefix(word, "update.")
 	if !ok {
@@ -212,32 +212,32 @@ func updateRule(spec *api.ServiceSpec, word string) (rule string, of *api.Update
 	return rule, *block, true
 }
 
-func setRule(of *api.UpdateConfig, rule, v string) (err error) {
+func setRule(config *api.UpdateConfig, rule, v string) (err error) {
 	var d time.Duration
 	switch name := strings.ToUpper(strings.ReplaceAll(v, "-", "_")); rule {
 	case "parallelism":
-		of.Parallelism, err = strconv.ParseUint(v, 10, 64)
+		config.Parallelism, err = strconv.ParseUint(v, 10, 64)
 	case "delay":
 		d, err = time.ParseDuration(v)
-		of.Delay = durationpb.New(d)
+		config.Delay = durationpb.New(d)
 	case "monitor":
 		d, err = time.ParseDuration(v)
-		of.Monitor = durationpb.New(d)
+		config.Monitor = durationpb.New(d)
 	case "ratio":
 		var ratio float64
 		ratio, err = strconv.ParseFloat(v, 32)
-		of.MaxFailureRatio = float32(ratio)
+		config.MaxFailureRatio = float32(ratio)
 	case "order":
-		of.Order = api.UpdateConfig_UpdateOrder(api.UpdateConfig_UpdateOrder_value[name])
+		config.Order = api.UpdateConfig_UpdateOrder(api.UpdateConfig_UpdateOrder_value[name])
 	case "failure":
-		of.FailureAction = api.UpdateConfig_FailureAction(api.UpdateConfig_FailureAction_value[name])
+		config.FailureAction = api.UpdateConfig_FailureAction(api.UpdateConfig_FailureAction_value[name])
 	default:
-		return fmt.Errorf("there is no rule %q", rule)
+		return fmt.Errorf("unknown rule %q", rule)
 	}
 	return err
 }
 
-// setMode takes "global", "global-job", or "job:TOTAL" and "job:TOTAL/AT-ONCE".
+// setMode accepts "global", "global-job", "job:TOTAL" and "job:TOTAL/CONCURRENT".
 func setMode(svc *api.Service, spec *api.ServiceSpec, v string) error {
 	name, numbers, _ := strings.Cut(v, ":")
 	switch name {
@@ -247,21 +247,21 @@ func setMode(svc *api.Service, spec *api.ServiceSpec, v string) error {
 	case "global-job":
 		spec.Mode = &api.ServiceSpec_GlobalJob{GlobalJob: &api.GlobalJob{}}
 	case "job":
-		total, atOnce, limited := strings.Cut(numbers, "/")
+		total, concurrent, limited := strings.Cut(numbers, "/")
 		if !limited {
-			atOnce = total
+			concurrent = total
 		}
 		completions, err := strconv.ParseUint(total, 10, 64)
 		if err != nil {
 			return err
 		}
-		most, err := strconv.ParseUint(atOnce, 10, 64)
+		limit, err := strconv.ParseUint(concurrent, 10, 64)
 		if err != nil {
 			return err
 		}
-		spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{TotalCompletions: completions, MaxConcurrent: most}}
+		spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{TotalCompletions: completions, MaxConcurrent: limit}}
 	default:
-		return fmt.Errorf("there is no mode %q", v)
+		return fmt.Errorf("unknown mode %q", v)
 	}
 	if svc.GetJobStatus() == nil {
 		svc.JobStatus = &api.JobStatus{JobIteration: &api.Version{}}

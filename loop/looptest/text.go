@@ -9,11 +9,9 @@ import (
 	"skep/model"
 )
 
-// Text returns all tasks, a line for each: where it belongs, its ID, its node,
-// its state, what it is desired to be unless that is RUNNING, what it was given,
-// where it can be reached, and why it waits. Then come the services and nodes that
-// have addresses or ports, the services that were updated, with how far that is, and
-// when there will be something to do.
+// Text prints the cluster. Each task gets a line with its slot, ID, node, state, desired state (unless
+// RUNNING), allocations and error. Service and node allocations, update statuses and the next wake-up
+// follow.
 func (c *Cluster) Text() string {
 	var b strings.Builder
 	for _, t := range c.Tasks() {
@@ -46,7 +44,7 @@ func (c *Cluster) Text() string {
 		}
 		b.WriteByte('\n')
 	}
-	b.WriteString(given(c.Store.Read()))
+	b.WriteString(allocationsText(c.Store.Read()))
 	for svc := range c.Store.Read().Services.All() {
 		if u := svc.GetUpdateStatus(); u != nil {
 			fmt.Fprintf(&b, "%s: %s\n", svc.GetId(), u.GetMessage())

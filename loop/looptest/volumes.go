@@ -10,7 +10,7 @@ import (
 	"skep/store"
 )
 
-// volume makes or changes a volume, which has been created unless it is "new".
+// volume creates or updates a volume. It counts as provisioned unless the word "new" is given.
 func (c *Cluster) volume(tb TB, id string, words []string) error {
 	tb.Helper()
 	v, ok := c.Store.Read().Volumes.Get(id)
@@ -31,24 +31,24 @@ func (c *Cluster) volume(tb TB, id string, words []string) error {
 		case "created":
 			v.VolumeInfo = &api.VolumeInfo{VolumeId: id}
 		case "at":
-			v.VolumeInfo = &api.VolumeInfo{VolumeId: id, AccessibleTopology: []*api.Topology{place(value)}}
+			v.VolumeInfo = &api.VolumeInfo{VolumeId: id, AccessibleTopology: []*api.Topology{topology(value)}}
 		case "group":
 			v.Spec.Group = value
 		case "scope":
 			v.Spec.AccessMode.Scope = api.VolumeAccessMode_Scope(api.VolumeAccessMode_Scope_value[name+"_NODE"])
 		case "sharing":
 			v.Spec.AccessMode.Sharing = api.VolumeAccessMode_Sharing(api.VolumeAccessMode_Sharing_value[name])
-		case "refused": // by its driver: to go to that node, or to be made at all
+		case "refused": // the driver failed to publish it to that node or, without a node, to create it
 			p := &api.VolumePublishStatus{}
-			if was := model.PublishedTo(v, value); was != nil {
-				p = model.Shallow(was)
+			if prev := model.PublishedTo(v, value); prev != nil {
+				p = model.Shallow(prev)
 			}
 			p.Message = "driver dir refuses"
 			v = model.WithPublished(v, value, p)
 		case "availability":
 			v.Spec.Availability = api.VolumeSpec_VolumeAvailability(api.VolumeSpec_VolumeAvailability_value[name])
 		default:
-			return fmt.Errorf("a volume has no %s", k)
+			return fmt.Errorf("unknown volume option %s", k)
 		}
 	}
 	c.Do(tb, func(tx *store.Tx) error {
@@ -60,30 +60,30 @@ func (c *Cluster) volume(tb TB, id string, words []string) error {
 	return nil
 }
 
-func place(name string) *api.Topology {
+func topology(name string) *api.Topology {
 	return &api.Topology{Segments: map[string]string{"place": name}}
 }
 
-// storage has driver "dir" run on a node: "PLACE", or "PLACE/MOST" for one that brings so many volumes.
+// storage adds the CSI driver "dir" to a node. v is "TOPOLOGY" or "TOPOLOGY/MAX-VOLUMES".
 func storage(n *api.Node, v string) error {
-	at, most, limited := strings.Cut(v, "/")
-	info := &api.NodeCSIInfo{PluginName: "dir", NodeId: n.GetId(), AccessibleTopology: place(at)}
+	at, limit, limited := strings.Cut(v, "/")
+	info := &api.NodeCSIInfo{PluginName: "dir", NodeId: n.GetId(), AccessibleTopology: topology(at)}
 	n.Description.CsiInfo = []*api.NodeCSIInfo{info}
 	if !limited {
 		return nil
 	}
 	var err error
-	info.MaxVolumesPerNode, err = strconv.ParseInt(most, 10, 64)
+	info.MaxVolumesPerNode, err = strconv.ParseInt(limit, 10, 64)
 	return err
 }
 
-// mount has the tasks of a spec ask for a volume, "data", "group:g" or either with ":ro".
+// mount adds a cluster volume mount: "data" or "group:g", optionally followed by ":ro".
 func mount(spec *api.TaskSpec, v string) {
 	source, readonly := strings.CutSuffix(v, ":ro")
 	addMount(spec, &api.Mount{Type: api.Mount_CLUSTER, Source: source, Readonly: readonly})
 }
 
-// addMount gives the tasks of a spec one more mount, at a place of its own.
+// addMount appends a mount with a unique target.
 func addMount(spec *api.TaskSpec, m *api.Mount) {
 	container := model.Shallow(spec.GetContainer())
 	m.Target = fmt.Sprint("/", len(container.GetMounts()))

@@ -5,15 +5,14 @@ import (
 	"skep/store"
 )
 
-// checkAddresses looks whether two have the same address of a network, or the same port of all nodes. Who has
-// one is said by what is stored: a task has its own until it has ended.
+// checkAddresses checks that no address or ingress port has two owners.
 func (w *world) checkAddresses() {
 	holder := map[string]string{}
-	take := func(thing, who string) {
-		if other, ok := holder[thing]; ok {
-			w.fail("%s and %s both have %s", other, who, thing)
+	take := func(resource, owner string) {
+		if other, ok := holder[resource]; ok {
+			w.fail("%s and %s both have %s", other, owner, resource)
 		}
-		holder[thing] = who
+		holder[resource] = owner
 	}
 	s := w.Store.Read()
 	for t := range s.Tasks.All() {
@@ -36,7 +35,7 @@ func (w *world) checkAddresses() {
 	}
 }
 
-func takeAddresses(o store.Object, attachments []*api.NetworkAttachment, take func(thing, who string)) {
+func takeAddresses(o store.Object, attachments []*api.NetworkAttachment, take func(resource, owner string)) {
 	for _, at := range attachments {
 		for _, a := range at.GetAddresses() {
 			take(a+" on "+at.GetNetwork().GetId(), o.GetId())

@@ -9,35 +9,35 @@ import (
 	"skep/model"
 )
 
-// agent runs tasks for real, as far as it matters here: it knows what it was last told, and what it runs.
+// agent simulates a worker. Its view of the assignments can lag behind the store.
 type agent struct {
-	hardware string // as looptest has it
-	up       bool   // in touch with the manager
-	told     map[string]api.TaskState
+	hardware string                   // node options for looptest
+	up       bool                     // connected to the manager
+	desired  map[string]api.TaskState // by task ID, as last received
 	runs     map[string]run
-	given    int64           // what its tasks held when it was last looked at, in billionths of a CPU
-	without  map[string]bool // tasks whose volumes were taken with the node
-	set      *dispatch.Set   // what the manager knows that the agent has; nil before it is in touch
-	secrets  map[string]bool // that the agent has
+	reserved int64           // nano-CPUs reserved at the last check
+	fenced   map[string]bool // tasks whose volumes were detached when the node was lost
+	set      *dispatch.Set   // nil until the session starts
+	secrets  map[string]bool // received secrets
 }
 
 // run is a live task on an agent.
 type run struct {
 	service string
-	place   string // in its service: a slot, or a node
+	slot    string // slot number or node ID
 	lost    bool   // its node was declared down, or removed, while it ran
 }
 
 func (w *world) agent(node string) *agent {
 	a, ok := w.agents[node]
 	if !ok {
-		a = &agent{told: map[string]api.TaskState{}, runs: map[string]run{}, without: map[string]bool{}}
+		a = &agent{desired: map[string]api.TaskState{}, runs: map[string]run{}, fenced: map[string]bool{}}
 		w.agents[node] = a
 	}
 	return a
 }
 
-// nodes are all that ever were, in order.
+// nodes returns the sorted IDs of all nodes, including removed ones.
 func (w *world) nodes() []string { return slices.Sorted(maps.Keys(w.agents)) }
 
 func (w *world) exists(node string) bool {
@@ -45,20 +45,20 @@ func (w *world) exists(node string) bool {
 	return ok
 }
 
-// setUp connects an agent, or has its node declared down.
+// setUp connects an agent or marks its node down.
 func (w *world) setUp(node string, up bool) {
 	a := w.agent(node)
 	a.up, a.set = up, nil
 	switch {
 	case up:
-		if !w.exists(node) { // it joins again, as what it was
-			w.tell("node %s %s", node, a.hardware)
+		if !w.exists(node) { // rejoin with the original hardware
+			w.exec("node %s %s", node, a.hardware)
 		}
-		w.tell("node %s state=ready", node)
-		w.inform(node)
+		w.exec("node %s state=ready", node)
+		w.syncAgent(node)
 	case w.exists(node):
 		w.loseVolumes(node)
-		w.tell("node %s state=down", node)
+		w.exec("node %s state=down", node)
 		a.lose()
 	}
 }
@@ -68,11 +68,11 @@ func (w *world) remove(node string) {
 		w.agent(node).up = false
 		w.agent(node).lose()
 		w.loseVolumes(node)
-		w.tell("remove node %s", node)
+		w.exec("remove node %s", node)
 	}
 }
 
-// lose gives up what an agent runs: about that nothing can be known.
+// lose marks the agent's tasks as lost. The manager may replace them while they still run.
 func (a *agent) lose() {
 	for id, r := range a.runs {
 		r.lost = true
@@ -80,61 +80,61 @@ func (a *agent) lose() {
 	}
 }
 
-// inform brings an agent up to what the manager has for it.
-func (w *world) inform(node string) {
+// syncAgent sends an agent its current assignments.
+func (w *world) syncAgent(node string) {
 	a := w.agent(node)
 	if !a.up {
 		return
 	}
-	clear(a.told)
+	clear(a.desired)
 	for t := range w.Store.Read().TasksOn(node) {
 		if t.GetStatus().GetState() >= api.TaskState_ASSIGNED {
-			a.told[t.GetId()] = t.GetDesiredState()
+			a.desired[t.GetId()] = t.GetDesiredState()
 		}
 	}
 	for id := range a.runs {
-		if _, ok := a.told[id]; !ok {
-			delete(a.runs, id) // its record is gone: it is torn down
+		if _, ok := a.desired[id]; !ok {
+			delete(a.runs, id) // an agent stops tasks that are no longer assigned
 		}
 	}
-	w.give(node)
+	w.syncSecrets(node)
 	w.checkSecrets(node)
 }
 
-// act lets an agent take one step with some of its tasks: about one in so many is left for later.
-func (w *world) act(node string, leaves int) {
+// act advances each task of an agent by one state. It skips about one in skipOneIn, or none if 0.
+func (w *world) act(node string, skipOneIn int) {
 	a := w.agent(node)
 	if !a.up {
 		return
 	}
-	for _, id := range slices.Sorted(maps.Keys(a.told)) {
+	for _, id := range slices.Sorted(maps.Keys(a.desired)) {
 		t, ok := w.Store.Read().Tasks.Get(id)
-		if !ok || model.Terminal(t.GetStatus().GetState()) || leaves > 0 && w.rand.IntN(leaves) == 0 {
+		if !ok || model.Terminal(t.GetStatus().GetState()) || skipOneIn > 0 && w.rand.IntN(skipOneIn) == 0 {
 			continue
 		}
 		_, running := a.runs[id]
 		state := t.GetStatus().GetState()
-		switch desired := a.told[id]; {
+		switch desired := a.desired[id]; {
 		case desired > api.TaskState_COMPLETE:
 			w.end(node, id, api.TaskState_SHUTDOWN)
 		case running && state < api.TaskState_RUNNING:
-			w.tell("task %s RUNNING", id)
+			w.exec("task %s RUNNING", id)
 		case running && desired == api.TaskState_COMPLETE:
 			w.end(node, id, api.TaskState_COMPLETE)
 		case running:
 		case state < api.TaskState_READY:
-			w.tell("task %s READY", id)
+			w.exec("task %s READY", id)
 		case desired >= api.TaskState_RUNNING:
-			a.runs[id] = run{service: t.GetServiceId(), place: placeOf(w.Store.Read(), t)}
-			w.tell("task %s STARTING", id)
+			a.runs[id] = run{service: t.GetServiceId(), slot: slotOf(w.Store.Read(), t)}
+			w.exec("task %s STARTING", id)
 		}
 	}
 }
 
-// end lets a task end; the manager hears of it if it can.
+// end stops a task and reports its state if the agent is connected.
 func (w *world) end(node, id string, state api.TaskState) {
 	delete(w.agent(node).runs, id)
 	if _, ok := w.Store.Read().Tasks.Get(id); ok && w.agent(node).up {
-		w.tell("task %s %s", id, state)
+		w.exec("task %s %s", id, state)
 	}
 }

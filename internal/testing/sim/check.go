@@ -13,13 +13,13 @@ import (
 	"skep/store"
 )
 
-// historyLimit is how many records of a place stay where nothing else is said, as the reaper has it.
+// historyLimit is the reaper's default number of tasks per slot.
 const historyLimit = 5
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// placeOf says where in its service a task belongs: to a slot, or to a node.
-func placeOf(s *store.Snapshot, t *api.Task) string {
+// slotOf returns the slot number of t or, for a global service, its node.
+func slotOf(s *store.Snapshot, t *api.Task) string {
 	svc, exists := s.Services.Get(t.GetServiceId())
 	if !exists && t.GetSlot() == 0 || model.Everywhere(svc.GetSpec()) {
 		return t.GetNodeId()
@@ -39,7 +39,7 @@ func startsFirst(svc *api.Service) bool {
 	return model.UpdateRules(svc).GetOrder() == api.UpdateConfig_START_FIRST
 }
 
-// checkAlways holds what is true at any moment.
+// checkAlways checks the invariants that hold after every event.
 func (w *world) checkAlways() {
 	w.checkLive()
 	w.checkNodes()
@@ -47,57 +47,56 @@ func (w *world) checkAlways() {
 	w.checkVolumes()
 }
 
-// checkLive looks at what really runs, but for what was given up with its node: there is one task for each place,
-// or an old one and a new one that takes over.
+// checkLive checks that agents run one task per slot, or two during a handover. Lost tasks are exempt.
 func (w *world) checkLive() {
 	live := map[string][]string{}
 	for _, node := range w.nodes() {
 		a := w.agents[node]
 		for _, id := range sortedKeys(a.runs) {
 			if r := a.runs[id]; !r.lost {
-				live[r.service+"."+r.place] = append(live[r.service+"."+r.place], id)
+				live[r.service+"."+r.slot] = append(live[r.service+"."+r.slot], id)
 			}
 		}
 	}
 	s := w.Store.Read()
-	for _, place := range sortedKeys(live) {
-		ids := live[place]
-		if len(ids) < 2 || len(ids) == 2 && takesOver(s, ids) {
+	for _, slot := range sortedKeys(live) {
+		ids := live[slot]
+		if len(ids) < 2 || len(ids) == 2 && isHandover(s, ids) {
 			continue
 		}
-		w.fail("%d tasks run in %s: %s", len(ids), place, strings.Join(ids, ", "))
+		w.fail("%d tasks run in %s: %s", len(ids), slot, strings.Join(ids, ", "))
 	}
 }
 
-// takesOver reports whether two tasks are those of an update that starts the new one first: they are of different specs.
-func takesOver(s *store.Snapshot, ids []string) bool {
+// isHandover reports whether two tasks have different spec versions.
+func isHandover(s *store.Snapshot, ids []string) bool {
 	a, _ := s.Tasks.Get(ids[0])
 	b, _ := s.Tasks.Get(ids[1])
 	return a.GetSpecVersion().GetIndex() != b.GetSpecVersion().GetIndex()
 }
 
-// checkNodes looks at what nodes have given away. Where it is more than they have, since one has shrunk, it becomes no more.
+// checkNodes checks that reservations never grow beyond a node's capacity.
 func (w *world) checkNodes() {
 	for n := range w.Store.Read().Nodes.All() {
-		a, given, all := w.agent(n.GetId()), w.given(n, false), n.GetDescription().GetResources().GetNanoCpus()
-		if given > all && given > a.given {
-			w.fail("node %s has %g CPUs and has given away %g", n.GetId(), float64(all)/1e9, float64(given)/1e9)
+		a, reserved, all := w.agent(n.GetId()), w.reserved(n, false), n.GetDescription().GetResources().GetNanoCpus()
+		if reserved > all && reserved > a.reserved {
+			w.fail("node %s has %g CPUs but %g are reserved", n.GetId(), float64(all)/1e9, float64(reserved)/1e9)
 		}
-		a.given = given
+		a.reserved = reserved
 	}
 }
 
-// given returns what the tasks of a node hold of its CPUs, all of them or those that are to go on.
-func (w *world) given(n *api.Node, goOn bool) (cpu int64) {
+// reserved returns the nano-CPUs reserved on n, optionally by wanted tasks only.
+func (w *world) reserved(n *api.Node, wantedOnly bool) (cpu int64) {
 	for t := range w.Store.Read().TasksOn(n.GetId()) {
-		if model.HoldsResources(t.GetStatus().GetState()) && (wanted(t) || !goOn) {
+		if model.HoldsResources(t.GetStatus().GetState()) && (wanted(t) || !wantedOnly) {
 			cpu += t.GetSpec().GetResources().GetReservations().GetNanoCpus()
 		}
 	}
 	return cpu
 }
 
-// running returns the tasks that run and are to.
+// running returns the IDs of the tasks that are running and wanted.
 func (w *world) running() map[string]bool {
 	ids := map[string]bool{}
 	for t := range w.Store.Read().Tasks.All() {
@@ -108,8 +107,8 @@ func (w *world) running() map[string]bool {
 	return ids
 }
 
-// checkTakenOver holds updates that start the new task first to that: what they stopped has a successor.
-func (w *world) checkTakenOver(before map[string]bool) {
+// checkHandovers checks that every task stopped by a start-first update has a running successor.
+func (w *world) checkHandovers(before map[string]bool) {
 	s := w.Store.Read()
 	for _, id := range sortedKeys(before) {
 		t, ok := s.Tasks.Get(id)
@@ -121,55 +120,54 @@ func (w *world) checkTakenOver(before map[string]bool) {
 			continue
 		}
 		if !slices.ContainsFunc(slices.Collect(s.TasksOf(svc.GetId())), func(o *api.Task) bool {
-			// No node can run one more: then both go first.
-			return placeOf(s, o) == placeOf(s, t) && (wanted(o) && runs(o) || strings.Contains(model.WhyStopped(o), "no node can run one more"))
+			// A fallback to stop-first stops every task of the slot.
+			return slotOf(s, o) == slotOf(s, t) && (wanted(o) && runs(o) || strings.Contains(model.WhyStopped(o), "stopped first"))
 		}) {
-			w.fail("task %s was stopped for an update that starts the new one first, and none runs in its place", id)
+			w.fail("a start-first update stopped task %s before its successor was running", id)
 		}
 	}
 }
 
-// checkSettled holds what is true whenever nothing is left to plan.
+// checkSettled checks the invariants that hold when the loops are idle.
 func (w *world) checkSettled() {
 	s := w.Store.Read()
 	for svc := range s.Services.All() {
-		w.checkPlaces(s, svc)
+		w.checkSlots(s, svc)
 		w.checkJob(s, svc)
 	}
 	for n := range s.Nodes.All() {
-		if keeps, all := w.given(n, true), n.GetDescription().GetResources().GetNanoCpus(); keeps > all {
+		if keeps, all := w.reserved(n, true), n.GetDescription().GetResources().GetNanoCpus(); keeps > all {
 			w.fail("node %s has %g CPUs and keeps tasks that hold %g", n.GetId(), float64(all)/1e9, float64(keeps)/1e9)
 		}
 	}
-	w.tell("lead")
+	w.exec("lead")
 	w.settle()
 	if found := difference(s, w.Store.Read()); found != "" {
-		w.fail("another leader found something to write, though nothing was left to plan: %s", found)
+		w.fail("a new leader changed a settled cluster: %s", found)
 	}
 }
 
-// difference says which objects two states do not have in common, but for why a task waits: that is written at a
-// pace, and may be a little old.
-func difference(was, is *store.Snapshot) string {
+// difference describes how two snapshots differ. It ignores pending reasons, which are rate limited.
+func difference(prev, cur *store.Snapshot) string {
 	var all []string
-	for t := range is.Tasks.All() {
-		old, _ := was.Tasks.Get(t.GetId())
+	for t := range cur.Tasks.All() {
+		old, _ := prev.Tasks.Get(t.GetId())
 		if before, after := brief(old), brief(t); before != after {
 			all = append(all, fmt.Sprintf("task %s was %s, is %s", t.GetId(), before, after))
 		}
 	}
-	for t := range was.Tasks.All() {
-		if _, ok := is.Tasks.Get(t.GetId()); !ok {
+	for t := range prev.Tasks.All() {
+		if _, ok := cur.Tasks.Get(t.GetId()); !ok {
 			all = append(all, "task "+t.GetId()+" is gone")
 		}
 	}
-	for svc := range is.Services.All() {
-		if old, _ := was.Services.Get(svc.GetId()); old != svc {
+	for svc := range cur.Services.All() {
+		if old, _ := prev.Services.Get(svc.GetId()); old != svc {
 			all = append(all, fmt.Sprintf("service %s was %q, is %q", svc.GetId(), old.GetUpdateStatus().GetMessage(), svc.GetUpdateStatus().GetMessage()))
 		}
 	}
-	for n := range is.Nodes.All() {
-		if old, _ := was.Nodes.Get(n.GetId()); old != n {
+	for n := range cur.Nodes.All() {
+		if old, _ := prev.Nodes.Get(n.GetId()); old != n {
 			all = append(all, fmt.Sprintf("node %s had the addresses %s, has %s", n.GetId(), looptest.Addresses(old.GetAttachments()), looptest.Addresses(n.GetAttachments())))
 		}
 	}
@@ -181,15 +179,15 @@ func brief(t *api.Task) string {
 	return fmt.Sprintf("%s → %s on %q at %s (%s)", t.GetStatus().GetState(), t.GetDesiredState(), t.GetNodeId(), looptest.Addresses(t.GetNetworks()), model.WhyStopped(t))
 }
 
-// checkPlaces looks at the places of one service.
-func (w *world) checkPlaces(s *store.Snapshot, svc *api.Service) {
-	places := map[string][]*api.Task{}
+// checkSlots checks the slot count, history and update parallelism of a service.
+func (w *world) checkSlots(s *store.Snapshot, svc *api.Service) {
+	slots := map[string][]*api.Task{}
 	for t := range s.TasksOf(svc.GetId()) {
-		places[placeOf(s, t)] = append(places[placeOf(s, t)], t)
+		slots[slotOf(s, t)] = append(slots[slotOf(s, t)], t)
 	}
 	members, replacing := uint64(0), 0
-	for _, name := range sortedKeys(places) {
-		tasks := places[name]
+	for _, name := range sortedKeys(slots) {
+		tasks := slots[name]
 		slices.SortFunc(tasks, model.ByCreation)
 		live, past, member, job := 0, 0, false, model.Job(svc.GetSpec())
 		for _, t := range tasks {
@@ -210,10 +208,10 @@ func (w *world) checkPlaces(s *store.Snapshot, svc *api.Service) {
 		if job && live > 0 && slices.ContainsFunc(tasks, func(t *api.Task) bool {
 			return completed(t) && t.GetJobIteration().GetIndex() == svc.GetJobStatus().GetJobIteration().GetIndex()
 		}) {
-			w.fail("%s.%s has completed, and is to run once more", svc.GetId(), name)
+			w.fail("%s.%s has completed but has a wanted task", svc.GetId(), name)
 		}
 		if past > historyLimit+1 && svc.GetSpec().GetTask().GetRestart().GetMaxAttempts() == 0 {
-			w.fail("%d tasks that have ended are kept of %s.%s", past, svc.GetId(), name)
+			w.fail("%d finished tasks are kept in %s.%s", past, svc.GetId(), name)
 		}
 		if w.beingReplaced(svc, tasks) {
 			replacing++
@@ -222,15 +220,14 @@ func (w *world) checkPlaces(s *store.Snapshot, svc *api.Service) {
 	if r := svc.GetSpec().GetReplicated(); r != nil && members != r.GetReplicas() {
 		w.fail("%s has %d slots, want %d", svc.GetId(), members, r.GetReplicas())
 	}
-	// What is forgotten of a place early may have ended its turn.
+	// With max attempts, the history that shows a slot was already updated may have been reaped.
 	forgets := svc.GetSpec().GetTask().GetRestart().GetMaxAttempts() > 0
-	if most := model.UpdateRules(svc).GetParallelism(); model.Updating(svc) && !forgets && most > 0 && replacing > int(most) {
-		w.fail("%d places of %s are being replaced, and %d may be", replacing, svc.GetId(), most)
+	if limit := model.UpdateRules(svc).GetParallelism(); model.Updating(svc) && !forgets && limit > 0 && replacing > int(limit) {
+		w.fail("%d slots of %s are being replaced, but parallelism is %d", replacing, svc.GetId(), limit)
 	}
 }
 
-// checkJob looks whether a job goes on: it works on as many slots at once as it may while there are any that it has not
-// begun with.
+// checkJob checks that a job uses its full concurrency while it has unstarted slots.
 func (w *world) checkJob(s *store.Snapshot, svc *api.Service) {
 	job := svc.GetSpec().GetReplicatedJob()
 	begun, live := map[uint64]bool{}, uint64(0)
@@ -243,11 +240,11 @@ func (w *world) checkJob(s *store.Snapshot, svc *api.Service) {
 		}
 	}
 	if free := job.GetTotalCompletions() - uint64(len(begun)); job != nil && live < min(job.GetMaxConcurrent(), live+free) {
-		w.fail("%s has %d tasks that work, %d may, and it has not begun with %d of its slots", svc.GetId(), live, job.GetMaxConcurrent(), free)
+		w.fail("%s has %d live tasks, concurrency %d and %d unstarted slots", svc.GetId(), live, job.GetMaxConcurrent(), free)
 	}
 }
 
-// beingReplaced reports whether an update has begun with a place, and its new task has neither run nor failed yet.
+// beingReplaced reports whether an update created a task in the slot that has not run or failed yet.
 func (w *world) beingReplaced(svc *api.Service, tasks []*api.Task) bool {
 	var made []*api.Task
 	for _, t := range tasks {
@@ -263,16 +260,16 @@ func (w *world) beingReplaced(svc *api.Service, tasks []*api.Task) bool {
 	}
 	updated := false
 	for _, t := range tasks {
-		why := model.WhyStopped(t)
-		if t.GetDesiredState() >= api.TaskState_REMOVE || strings.Contains(why, "node ") || strings.Contains(why, "volume ") || ended(t) && why == "" {
-			return false // what was made may be for that one
+		reason := model.WhyStopped(t)
+		if t.GetDesiredState() >= api.TaskState_REMOVE || strings.Contains(reason, "node ") || strings.Contains(reason, "volume ") || ended(t) && reason == "" {
+			return false // the new task may be a restart
 		}
-		updated = updated || why == "the service was updated"
+		updated = updated || reason == "the service was updated"
 	}
 	return updated
 }
 
-// checkHealed looks whether every service is what it asks for.
+// checkHealed checks that every service has converged.
 func (w *world) checkHealed() {
 	s := w.Store.Read()
 	for svc := range s.Services.All() {
@@ -298,7 +295,7 @@ func (w *world) checkHealed() {
 			want, got = s.Nodes.Len(), over
 		}
 		if got != want {
-			w.fail("all is well, and %s has %d of %d", svc.GetId(), got, want)
+			w.fail("%s did not converge: %d of %d tasks", svc.GetId(), got, want)
 		}
 	}
 }

@@ -9,25 +9,25 @@ import (
 	"skep/api"
 )
 
-// pick returns one of several.
+// pick returns a random argument.
 func pick[T any](w *world, of ...T) T { return of[w.rand.IntN(len(of))] }
 
-// largeCluster is how many more nodes one in largeEvery seeds begins with.
+// One in largeEvery seeds has largeCluster extra nodes.
 const largeCluster, largeEvery = 200, 100
 
-// begin brings up a cluster: most often a small one, as what is wrong shows there just as well.
+// begin creates the cluster. Most are small, because small clusters expose the same bugs faster.
 func (w *world) begin() {
-	w.tell("network small subnet=10.0.1.0/28") // so that it is full at times
+	w.exec("network small subnet=10.0.1.0/28") // small enough to be exhausted
 	ingress, nodes := "10.0.0.0/24", 2+w.rand.IntN(pick(w, 3, 3, 3, 30))
 	if w.large {
-		ingress, nodes = "10.1.0.0/16", nodes+largeCluster // each node has an address there, and each task of a published port
+		ingress, nodes = "10.1.0.0/16", nodes+largeCluster // every node needs an ingress address
 	}
-	w.tell("network in subnet=%s ingress", ingress)
+	w.exec("network in subnet=%s ingress", ingress)
 	for i := range nodes {
 		name := fmt.Sprintf("n%02d", i)
 		a := w.agent(name)
 		a.up, a.hardware = true, fmt.Sprintf("storage=x cpu=%d zone=%s rack=%d network=overlay", 2+w.rand.IntN(8), pick(w, "a", "b"), w.rand.IntN(3))
-		w.tell("node %s %s", name, a.hardware)
+		w.exec("node %s %s", name, a.hardware)
 	}
 	w.makeVolumes()
 	w.makeSecrets()
@@ -37,13 +37,13 @@ func (w *world) begin() {
 	w.work(4)
 }
 
-// work lets all agents do all that they are told, a few times.
+// work runs the loops and then every agent, the given number of times.
 func (w *world) work(times int) {
 	for range times {
 		w.settle()
 		w.checkAlways()
 		for _, node := range w.nodes() {
-			w.inform(node)
+			w.syncAgent(node)
 			w.act(node, 0)
 		}
 		w.checkAlways()
@@ -52,7 +52,7 @@ func (w *world) work(times int) {
 	w.checkAlways()
 }
 
-// names are the services that there are.
+// names returns the sorted service IDs.
 func (w *world) names() []string {
 	var names []string
 	for svc := range w.Store.Read().Services.All() {
@@ -74,11 +74,11 @@ func (w *world) create() {
 	mode += w.someSecrets()
 	constraint := pick(w, "", "", "", " constraint=node.labels.zone==a")
 	network := pick(w, "", "", "", "", " network=small", " network=small port=ingress:0", " network=small:10.0.1.9")
-	w.tell("service s%d%s%s%s%s", w.services, mode, constraint, network, w.rules())
+	w.exec("service s%d%s%s%s%s", w.services, mode, constraint, network, w.randomOptions())
 }
 
-// rules are some of what a service may say about its tasks.
-func (w *world) rules() string {
+// randomOptions returns random restart, placement and update options.
+func (w *world) randomOptions() string {
 	var b strings.Builder
 	some := func(one int, format string, args ...any) {
 		if w.rand.IntN(one) == 0 {
@@ -103,55 +103,55 @@ func (w *world) rules() string {
 	return b.String()
 }
 
-// event is something that happens, more often the larger its weight.
+// event is a random action with a relative frequency.
 type event struct {
 	weight int
-	happen func(w *world, node, service string)
+	apply  func(w *world, node, service string)
 }
 
 func events() []event {
 	return []event{
-		{30, func(w *world, node, _ string) { w.inform(node); w.act(node, 3) }},
-		{15, func(w *world, node, _ string) { w.act(node, 2) }}, // on what it was told before
+		{30, func(w *world, node, _ string) { w.syncAgent(node); w.act(node, 3) }},
+		{15, func(w *world, node, _ string) { w.act(node, 2) }}, // with stale assignments
 		{20, func(w *world, _, _ string) { w.work(1) }},
 		{10, func(w *world, _, _ string) { w.wait(time.Duration(1+w.rand.IntN(8000)) * time.Millisecond) }},
 		{6, func(w *world, node, _ string) { w.setUp(node, w.rand.IntN(3) > 0) }},
 		{5, func(w *world, node, _ string) {
 			if w.exists(node) {
-				w.tell("node %s availability=%s", node, pick(w, "active", "active", "drain", "pause"))
+				w.exec("node %s availability=%s", node, pick(w, "active", "active", "drain", "pause"))
 			}
 		}},
 		{2, func(w *world, node, _ string) { w.remove(node) }},
 		{2, func(w *world, node, _ string) {
 			if w.exists(node) {
-				w.tell("node %s zone=%s", node, pick(w, "a", "b"))
+				w.exec("node %s zone=%s", node, pick(w, "a", "b"))
 			}
 		}},
 		{3, func(w *world, node, _ string) {
 			if w.exists(node) {
-				w.tell("node %s cpu=%d", node, w.rand.IntN(10))
+				w.exec("node %s cpu=%d", node, w.rand.IntN(10))
 			}
 		}},
 		{6, func(w *world, _, service string) {
 			if svc, _ := w.Store.Read().Services.Get(service); svc.GetSpec().GetReplicated() != nil {
-				w.tell("service %s replicas=%d", service, w.rand.IntN(7))
+				w.exec("service %s replicas=%d", service, w.rand.IntN(7))
 			}
 		}},
 		{8, func(w *world, _, service string) {
-			w.tell("service %s image=%d%s%s", service, 1+w.rand.IntN(4), w.someSecrets(), w.rules())
+			w.exec("service %s image=%d%s%s", service, 1+w.rand.IntN(4), w.someSecrets(), w.randomOptions())
 		}},
-		{2, func(w *world, _, service string) { w.tell("rollback %s", service) }},
-		{2, func(w *world, _, service string) { w.tell("pause %s", service) }},
-		{3, func(w *world, _, service string) { w.tell("resume %s", service) }},
-		{1, func(w *world, _, service string) { w.tell("remove service %s", service) }},
+		{2, func(w *world, _, service string) { w.exec("rollback %s", service) }},
+		{2, func(w *world, _, service string) { w.exec("pause %s", service) }},
+		{3, func(w *world, _, service string) { w.exec("resume %s", service) }},
+		{1, func(w *world, _, service string) { w.exec("remove service %s", service) }},
 		{8, func(w *world, node, _ string) { w.crash(node) }},
-		{3, func(w *world, _, _ string) { w.tell("lead") }},
+		{3, func(w *world, _, _ string) { w.exec("lead") }},
 		{3, func(w *world, _, _ string) { w.drainVolume() }},
 	}
 }
 
-// disturb lets one thing happen.
-func (w *world) disturb() {
+// randomEvent applies one event.
+func (w *world) randomEvent() {
 	names := w.names()
 	if len(names) == 0 || len(names) < 4 && w.rand.IntN(40) == 0 {
 		w.create()
@@ -166,13 +166,13 @@ func (w *world) disturb() {
 	at := w.rand.IntN(sum)
 	for _, e := range all {
 		if at -= e.weight; at < 0 {
-			e.happen(w, node, service)
+			e.apply(w, node, service)
 			return
 		}
 	}
 }
 
-// crash ends one of the tasks that a node runs.
+// crash makes a random task on the node exit.
 func (w *world) crash(node string) {
 	runs := w.agent(node).runs
 	for _, id := range sortedKeys(runs) {
@@ -183,15 +183,15 @@ func (w *world) crash(node string) {
 	}
 }
 
-// heal makes all well, asks every service for what can be had, and checks that it comes to that.
+// heal repairs all faults, gives every service a satisfiable spec and checks convergence.
 func (w *world) heal() {
 	for _, node := range w.nodes() {
 		w.setUp(node, true)
-		w.tell("node %s availability=active cpu=100 zone=a", node)
+		w.exec("node %s availability=active cpu=100 zone=a", node)
 	}
 	w.activateVolumes()
 	for _, name := range w.names() {
-		w.tell("service %s image=last network=none cpu=0 per-node=0 restart=any attempts=0 delay=1s update.parallelism=0 update.delay=0s update.failure=continue update.monitor=1s", name)
+		w.exec("service %s image=last network=none cpu=0 per-node=0 restart=any attempts=0 delay=1s update.parallelism=0 update.delay=0s update.failure=continue update.monitor=1s", name)
 	}
 	for range 60 {
 		w.work(3)

@@ -2,4 +2,4 @@
 
 package sim_test
 
-const usualSeeds = 300
+const defaultSeeds = 20

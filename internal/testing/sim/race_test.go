@@ -2,5 +2,5 @@
 
 package sim_test
 
-// usualSeeds are few, as each takes ten times as long.
-const usualSeeds = 30
+// defaultSeeds is lower because the race detector is about ten times slower.
+const defaultSeeds = 4

@@ -11,17 +11,17 @@ import (
 
 func (w *world) makeSecrets() {
 	for _, name := range []string{"x1", "x2", "x3"} {
-		w.tell("secret %s", name)
+		w.exec("secret %s", name)
 	}
 }
 
-// someSecrets are those that a service asks for.
+// someSecrets returns random secret options for a service.
 func (w *world) someSecrets() string {
 	return pick(w, "", "", " secret=x1", " secret=x2", " secret=x2 secret=x3")
 }
 
-// give sends an agent the secrets that it should have, and takes back others, as its session does.
-func (w *world) give(node string) {
+// syncSecrets applies the secret changes from the agent's assignment set.
+func (w *world) syncSecrets(node string) {
 	a, s := w.agent(node), w.Store.Read()
 	var messages []*api.AssignmentsMessage
 	if a.set == nil {
@@ -47,7 +47,7 @@ func (w *world) give(node string) {
 	}
 }
 
-// checkSecrets compares what an agent was given with what its tasks need.
+// checkSecrets checks that an agent has exactly the secrets of its live tasks.
 func (w *world) checkSecrets(node string) {
 	needed := map[string]bool{}
 	for t := range w.Store.Read().TasksOn(node) {

@@ -14,29 +14,29 @@ import (
 	"skep/loop/looptest"
 )
 
-// Failure is what a seed has found.
+// Failure is an invariant violation, with the information to reproduce it.
 type Failure struct {
-	Seed  uint64
-	Steps int // that it took
-	Err   error
-	Story string // lines for looptest.Draw
-	State string // of the tasks then
+	Seed   uint64
+	Steps  int // events until the failure
+	Err    error
+	Script string // lines for looptest.Draw
+	State  string // the cluster at the failure
 }
 
 func (f *Failure) Error() string {
 	return fmt.Sprintf("seed %d, step %d: %v\n\nto repeat it: go test ./internal/testing/sim -run TestSeeds -seed %[1]d -steps %[2]d\n\n%[4]s\nthen:\n%[5]s",
-		f.Seed, f.Steps, f.Err, f.Story, f.State)
+		f.Seed, f.Steps, f.Err, f.Script, f.State)
 }
 
 func (f *Failure) Unwrap() error { return f.Err }
 
-// NewCluster returns an empty cluster with all loops that a task passes.
+// NewCluster returns an empty cluster with the orchestrator, allocator, scheduler and reaper.
 func NewCluster() *looptest.Cluster {
 	return looptest.New(orchestrator.Loop(), allocator.Loop(), scheduler.Loop(), reaper.Loop())
 }
 
-// Run lets so many things happen, and then all heal. It returns the story; the error is a *Failure.
-func Run(seed uint64, steps int) (story string, err error) {
+// Run simulates steps events and then heals the cluster. It returns the script and, on error, a *Failure.
+func Run(seed uint64, steps int) (script string, err error) {
 	w := &world{
 		Cluster: NewCluster(),
 		rand:    rand.New(rand.NewPCG(seed, 0)),
@@ -45,20 +45,20 @@ func Run(seed uint64, steps int) (story string, err error) {
 	}
 	step := 0
 	defer func() {
-		story = w.story.String()
-		why := recover()
-		if why == nil {
+		script = w.script.String()
+		reason := recover()
+		if reason == nil {
 			return
 		}
-		b, ok := why.(broken)
-		if !ok { // a crash of what is tested, or of the test
-			b.error = fmt.Errorf("panic: %v\n%s", why, debug.Stack())
+		b, ok := reason.(violation)
+		if !ok { // a real panic
+			b.error = fmt.Errorf("panic: %v\n%s", reason, debug.Stack())
 		}
-		err = &Failure{Seed: seed, Steps: step + 1, Err: b.error, Story: story, State: w.Text()}
+		err = &Failure{Seed: seed, Steps: step + 1, Err: b.error, Script: script, State: w.Text()}
 	}()
 	w.begin()
 	for ; step < steps; step++ {
-		w.disturb()
+		w.randomEvent()
 		w.checkAlways()
 		if w.rand.IntN(4) > 0 {
 			w.settle()
@@ -67,25 +67,25 @@ func Run(seed uint64, steps int) (story string, err error) {
 		}
 	}
 	w.heal()
-	return story, nil
+	return script, nil
 }
 
-// world is a cluster and what really goes on in it.
+// world is a cluster and its simulated agents.
 type world struct {
 	*looptest.Cluster
 	rand     *rand.Rand
-	story    strings.Builder
+	script   strings.Builder
 	agents   map[string]*agent
-	services int // so many were ever created
+	services int // number created so far
 	large    bool
 }
 
-// broken is what ends a run.
-type broken struct{ error }
+// violation is the panic value that aborts a run.
+type violation struct{ error }
 
-func (w *world) fail(format string, args ...any) { panic(broken{fmt.Errorf(format, args...)}) }
+func (w *world) fail(format string, args ...any) { panic(violation{fmt.Errorf(format, args...)}) }
 
-// Helper and Fatalf make the world what looptest needs of a test.
+// Helper implements looptest.TB.
 func (w *world) Helper() {}
 
 // Fatalf implements looptest.TB.
@@ -93,19 +93,19 @@ func (w *world) Fatalf(format string, args ...any) { w.fail(format, args...) }
 
 var _ looptest.TB = (*world)(nil)
 
-// tell lets something happen, and writes it into the story.
-func (w *world) tell(format string, args ...any) {
+// exec runs a script line and records it.
+func (w *world) exec(format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
-	w.story.WriteString(line)
-	w.story.WriteByte('\n')
+	w.script.WriteString(line)
+	w.script.WriteByte('\n')
 	w.Draw(w, line)
 }
 
-func (w *world) wait(d time.Duration) { w.tell("wait %s", d) }
+func (w *world) wait(d time.Duration) { w.exec("wait %s", d) }
 
-// settle lets the loops plan until nothing is left.
+// settle runs the loops until they are idle.
 func (w *world) settle() {
 	before := w.running()
-	w.tell("settle")
-	w.checkTakenOver(before)
+	w.exec("settle")
+	w.checkHandovers(before)
 }

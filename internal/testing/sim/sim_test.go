@@ -13,19 +13,19 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", usualSeeds, "run `N` seeds")
+	seeds = flag.Uint64("seeds", defaultSeeds, "run `N` seeds")
 	first = flag.Uint64("first", 1, "begin with this `SEED`")
-	steps = flag.Int("steps", 500, "let `N` things happen in each")
+	steps = flag.Int("steps", 500, "simulate `N` events per seed")
 	seed  = flag.Uint64("seed", 0, "run this `SEED` alone")
-	show  = flag.String("show", "", "with -seed: print its story, and after each line what has changed of the tasks that `REGEXP` matches")
+	show  = flag.String("show", "", "with -seed: print the script and the changes to tasks matching `REGEXP`")
 )
 
 func TestSeeds(t *testing.T) {
 	t.Parallel()
 	if *seed != 0 {
-		story, err := sim.Run(*seed, *steps)
+		script, err := sim.Run(*seed, *steps)
 		if *show != "" {
-			tellAgain(t, story, regexp.MustCompile(*show))
+			replay(t, script, regexp.MustCompile(*show))
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -47,11 +47,11 @@ func TestSeeds(t *testing.T) {
 	all.Wait()
 }
 
-// tellAgain lets a story happen once more.
-func tellAgain(t *testing.T, story string, shown *regexp.Regexp) {
+// replay runs a script and logs the matching lines of the cluster whenever they change.
+func replay(t *testing.T, script string, shown *regexp.Regexp) {
 	c := sim.NewCluster()
 	before := ""
-	for line := range strings.Lines(story) {
+	for line := range strings.Lines(script) {
 		c.Draw(t, line)
 		var now strings.Builder
 		for l := range strings.Lines(c.Text()) {
@@ -67,9 +67,9 @@ func tellAgain(t *testing.T, story string, shown *regexp.Regexp) {
 	}
 }
 
-func TestAFailureTellsItsStoryAndHowToRepeatIt(t *testing.T) {
+func TestFailureIncludesScriptAndCommand(t *testing.T) {
 	t.Parallel()
-	var f error = &sim.Failure{Seed: 7, Steps: 3, Err: errors.New("two tasks run in web.1"), Story: "node a\nservice web\n", State: "web.1 t1 on a RUNNING\n"}
+	var f error = &sim.Failure{Seed: 7, Steps: 3, Err: errors.New("two tasks run in web.1"), Script: "node a\nservice web\n", State: "web.1 t1 on a RUNNING\n"}
 	for _, want := range []string{"seed 7, step 3: two tasks run in web.1", "go test ./internal/testing/sim -run TestSeeds -seed 7 -steps 3\n", "node a\nservice web\n", "web.1 t1 on a RUNNING\n"} {
 		if !strings.Contains(f.Error(), want) {
 			t.Errorf("got %s\nwithout %q", f, want)
@@ -77,7 +77,7 @@ func TestAFailureTellsItsStoryAndHowToRepeatIt(t *testing.T) {
 	}
 }
 
-// BenchmarkStep measures what one thing that happens costs, with all checks.
+// BenchmarkStep measures the cost of one event, with all checks.
 func BenchmarkStep(b *testing.B) {
 	for seed := uint64(1); b.Loop(); seed++ {
 		if _, err := sim.Run(seed, *steps); err != nil {
@@ -87,7 +87,7 @@ func BenchmarkStep(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N**steps), "µs/step")
 }
 
-func TestTheSameSeedTellsTheSameStory(t *testing.T) {
+func TestSeedIsDeterministic(t *testing.T) {
 	t.Parallel()
 	once, _ := sim.Run(7, 200)
 	again, _ := sim.Run(7, 200)

@@ -2,39 +2,39 @@ package sim
 
 import "skep/model"
 
-// volumes is how many there are, all of one group: enough for the tasks of all services that ask for one.
+// volumes is the size of the volume group, enough for all tasks that mount one.
 const volumes = 30
 
 func (w *world) makeVolumes() {
 	for i := range volumes {
-		w.tell("volume v%02d group=g", i)
+		w.exec("volume v%02d group=g", i)
 	}
 }
 
-// drainVolume takes a volume from its task, or lets others have it again.
+// drainVolume changes the availability of a random volume.
 func (w *world) drainVolume() {
-	w.tell("volume v%02d availability=%s", w.rand.IntN(volumes), pick(w, "active", "drain", "pause"))
+	w.exec("volume v%02d availability=%s", w.rand.IntN(volumes), pick(w, "active", "drain", "pause"))
 }
 
 func (w *world) activateVolumes() {
 	for i := range volumes {
-		w.tell("volume v%02d availability=active", i)
+		w.exec("volume v%02d availability=active", i)
 	}
 }
 
-// loseVolumes notes that the driver takes the volumes of a node that is lost: its tasks have none when it comes back.
+// loseVolumes records that the driver detaches the volumes of a lost node.
 func (w *world) loseVolumes(node string) {
 	for t := range w.Store.Read().TasksOn(node) {
-		w.agent(node).without[t.GetId()] = true
+		w.agent(node).fenced[t.GetId()] = true
 	}
 }
 
-// checkVolumes looks at what tasks were given: each volume is for one of them.
+// checkVolumes checks that each volume has at most one user and is published to that user's node.
 func (w *world) checkVolumes() {
 	s := w.Store.Read()
 	holder := map[string]string{}
 	for t := range s.Tasks.All() {
-		if t.GetNodeId() == "" || w.agent(t.GetNodeId()).without[t.GetId()] {
+		if t.GetNodeId() == "" || w.agent(t.GetNodeId()).fenced[t.GetId()] {
 			continue
 		}
 		for _, v := range t.GetVolumes() {
@@ -46,7 +46,7 @@ func (w *world) checkVolumes() {
 			}
 			holder[v.GetId()] = t.GetId()
 			if published, _ := s.Volumes.Get(v.GetId()); model.PublishedTo(published, t.GetNodeId()) == nil {
-				w.fail("task %s waits for volume %s, which nobody brings to node %s", t.GetId(), v.GetId(), t.GetNodeId())
+				w.fail("task %s uses volume %s, which is not published to node %s", t.GetId(), v.GetId(), t.GetNodeId())
 			}
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"skep/store/storetest"
 )
 
-func TestTheHoldingsKeepTheirPromise(t *testing.T) {
+func TestAllocationsMatchRebuild(t *testing.T) {
 	t.Parallel()
-	storetest.CheckView(t, func() store.View { return &holdings{} }, storetest.AnyWrite, anyHolding)
+	storetest.CheckView(t, func() store.View { return &allocations{} }, storetest.AnyWrite, anyHolding)
 }
 
 // anyHolding gives something to a task, a service or a node that there is, or takes it back.
@@ -59,9 +59,9 @@ func anyHolding(t *rapid.T, tx *store.Tx) {
 	}
 }
 
-func TestWhoWaitsIsServedInTurn(t *testing.T) {
+func TestWaitQueuesAreFIFO(t *testing.T) {
 	t.Parallel()
-	bread, wine := &lack{of: "bread"}, &lack{of: "wine"}
+	bread, wine := &blocker{queue: "bread"}, &blocker{queue: "wine"}
 	w := waiting{}
 	w.drop(key{id: "nobody"})
 	for _, id := range []string{"a", "b", "c", "a"} {
@@ -86,7 +86,7 @@ func TestWhoWaitsIsServedInTurn(t *testing.T) {
 			t.Errorf("for %s served %v, want %s", of, got, want)
 		}
 	}
-	if len(w.lines)+len(w.at) > 0 {
+	if len(w.queues)+len(w.at) > 0 {
 		t.Errorf("%v are left, want nobody", w.at)
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // What fits nowhere costs nothing until there is room for it: no event of a node that still lacks it wakes it.
-func TestWhatFitsNowhereIsLookedAtAgainOnlyWhereItMayFit(t *testing.T) {
+func TestWaitingClassWakesOnlyForCandidateNodes(t *testing.T) {
 	t.Parallel()
 	v := manyNodes(t, 10)
 	waitForRoom(t, v, 100, false)

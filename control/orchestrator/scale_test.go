@@ -14,7 +14,7 @@ import (
 )
 
 // An agent is told of what is written together in one message: in the order of slots there would be one for each task.
-func TestTasksOfOneNodeGoTogether(t *testing.T) {
+func TestRemovalIsBatchedByNode(t *testing.T) {
 	t.Parallel()
 	const nodes, replicas = 4, 16
 	for change, want := range map[string]int{
@@ -54,7 +54,7 @@ func TestTasksOfOneNodeGoTogether(t *testing.T) {
 }
 
 // A step ends between two slots: what has ended in one of which the rest went alone would be replaced.
-func TestAServiceThatIsToHaveNoTasksGetsNone(t *testing.T) {
+func TestZeroReplicasCreatesNoTasks(t *testing.T) {
 	t.Parallel()
 	const replicas = 300 // more than a step takes
 	c := looptest.New(orchestrator.Loop())

@@ -8,7 +8,7 @@ import (
 	"skep/loop/looptest"
 )
 
-func TestATaskWaitsSinceItCouldBePlacedWhateverKeepsIt(t *testing.T) {
+func TestPendingReasonKeepsTimestamp(t *testing.T) {
 	t.Parallel()
 	c := looptest.New(scheduler.Loop())
 	attach(t, c, "t", container(), []string{"overlay"})

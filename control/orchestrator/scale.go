@@ -9,17 +9,16 @@ import (
 	"skep/model"
 )
 
-// removeAll wants every task of a service that is gone removed. Those on one node go together: its agent is told of them
-// at once, while tasks in the order of their slots are on as many nodes. A step sorts nothing and
-// ends its look when it has as many as it can write, since the store is locked meanwhile.
-func (p *planning) removeAll(k key) {
+// removeAll marks the tasks of a removed service for removal, node by node so that each agent gets one
+// message. It runs under the store lock, so it scans no more tasks than the step can write.
+func (p *planner) removeAll(k key) {
 	var next []*api.Task
 	for t := range p.s.TasksOf(k.id) {
-		if member(t) {
+		if occupies(t) {
 			next = append(next, t)
 		}
 		if len(next) > p.out.Left() {
-			break // no more than that goes in this step
+			break
 		}
 	}
 	seen := map[string]bool{}
@@ -33,20 +32,20 @@ func (p *planning) removeAll(k key) {
 			together = slices.Collect(p.s.TasksOn(node))
 		}
 		for _, t := range together {
-			if t.GetServiceId() != k.id || !member(t) {
+			if t.GetServiceId() != k.id || !occupies(t) {
 				continue
 			}
 			if p.out.Full() {
 				p.out.Again(k)
 				return
 			}
-			p.desire(t, api.TaskState_REMOVE)
+			p.setDesired(t, api.TaskState_REMOVE)
 		}
 	}
 }
 
-// size gives a service as many slots as it has replicas.
-func (p *planning) size(svc *api.Service, k key, replicas uint64) {
+// scale adds or removes slots to match the replica count.
+func (p *planner) scale(svc *api.Service, k key, replicas uint64) {
 	slots := p.view.of(k.id)
 	switch have := slots.size(); {
 	case have < replicas:
@@ -55,44 +54,42 @@ func (p *planning) size(svc *api.Service, k key, replicas uint64) {
 				p.out.Again(k)
 				return
 			}
-			p.create(svc, place{slot: slots.missing()})
-			slots = p.view.of(k.id) // there was none before its first task
+			p.create(svc, slotID{number: slots.missing()})
+			slots = p.view.of(k.id) // nil until the first task exists
 		}
 	case have > replicas:
 		p.removeSlots(k, p.surplus(k, slots, replicas))
 	}
 }
 
-// removeSlots wants every task of these slots removed.
-func (p *planning) removeSlots(k key, slots []uint64) {
+// removeSlots marks every task in the given slots for removal.
+func (p *planner) removeSlots(k key, slots []uint64) {
 	for _, slot := range slots {
 		if p.out.Full() {
 			p.out.Again(k)
 			return
 		}
 		for _, t := range slices.Collect(p.s.TasksInSlot(k.id, slot)) {
-			if member(t) {
-				p.desire(t, api.TaskState_REMOVE)
+			if occupies(t) {
+				p.setDesired(t, api.TaskState_REMOVE)
 			}
 		}
 	}
 }
 
-// candidate is a slot when a service shrinks.
+// candidate is a slot that a scale-down may remove.
 type candidate struct {
 	slot    uint64
 	node    string
 	running bool
-	copy    int // how many candidates before it are on its node; last for what is nowhere
+	copy    int // number of better candidates on the same node
 }
 
 const last = int(^uint(0) >> 1)
 
-// surplus returns the slots that go when a service shrinks: first those that are
-// nowhere yet or hold more than one task, then, so that the rest stays spread,
-// the ones on the nodes that have most, and among these what does not run
-// before what does and high numbers before low ones.
-func (p *planning) surplus(k key, slots *slots, keep uint64) []uint64 {
+// surplus returns the slots to remove in a scale-down: first unassigned or overlapping slots, then
+// slots on the fullest nodes. Ties remove non-running tasks and high numbers first.
+func (p *planner) surplus(k key, slots *slotTable, keep uint64) []uint64 {
 	candidates := p.candidates(k, slots)
 	slices.SortFunc(candidates, func(a, b candidate) int {
 		return cmp.Or(compareBool(b.running, a.running), cmp.Compare(a.slot, b.slot))
@@ -110,7 +107,7 @@ func (p *planning) surplus(k key, slots *slots, keep uint64) []uint64 {
 	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(a.copy, b.copy) })
 	gone := candidates[keep:]
 	slices.Reverse(gone)
-	slices.SortStableFunc(gone, func(a, b candidate) int { return strings.Compare(a.node, b.node) }) // an agent is told once
+	slices.SortStableFunc(gone, func(a, b candidate) int { return strings.Compare(a.node, b.node) }) // one message per agent
 	surplus := make([]uint64, len(gone))
 	for i, c := range gone {
 		surplus[i] = c.slot
@@ -118,11 +115,11 @@ func (p *planning) surplus(k key, slots *slots, keep uint64) []uint64 {
 	return surplus
 }
 
-func (p *planning) candidates(k key, slots *slots) []candidate {
+func (p *planner) candidates(k key, slots *slotTable) []candidate {
 	bySlot := make(map[uint64]*api.Task, slots.size())
 	several := map[uint64]bool{}
 	for t := range p.s.TasksOf(k.id) {
-		if !member(t) {
+		if !occupies(t) {
 			continue
 		}
 		o, seen := bySlot[t.GetSlot()]

@@ -18,7 +18,7 @@ import (
 	"skep/store"
 )
 
-func TestADriverTakesAVolumeThroughItsLife(t *testing.T) {
+func TestVolumeLifecycle(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	driver := plugintest.Start(t, dir, "dir", "leader")
@@ -65,7 +65,7 @@ func (s *swarm) mustCarryOut() {
 }
 
 // What a driver has against a step stands in the volume until the step is done.
-func TestAVolumeSaysWhyItWaits(t *testing.T) {
+func TestVolumeReportsDriverErrors(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := newSwarm(t, dir)
@@ -98,11 +98,11 @@ func TestAVolumeSaysWhyItWaits(t *testing.T) {
 		driver.Fault(call, nil)
 	}
 	for _, id := range []string{"attached", "created", "deleted", "liar"} {
-		err := visit{drivers: "", volume: id}.Do(t.Context(), s.store) // no driver at all
+		err := syncEffect{drivers: "", volume: id}.Do(t.Context(), s.store) // no driver at all
 		if err == nil {
 			t.Errorf("%s needed no driver", id)
 		}
-		err = s.visit(dir, id)
+		err = s.syncEffect(dir, id)
 		if (err != nil) != (id == "liar") {
 			t.Errorf("%s: %v", id, err)
 		}
@@ -171,14 +171,14 @@ func TestAVolumeWhoseCreationWasNotAnsweredIsDeleted(t *testing.T) {
 	}
 }
 
-func (s *swarm) visit(dir, id string) error {
+func (s *swarm) syncEffect(dir, id string) error {
 	s.settle()
-	return visit{drivers: plugin.Dir(dir), volume: id}.Do(s.Context(), s.store)
+	return syncEffect{drivers: plugin.Dir(dir), volume: id}.Do(s.Context(), s.store)
 }
 
 // What a driver refused is asked again after a while, or when what is due for the volume is not the same any more, as the
 // key tells: work that was not refused does not wait.
-func TestWhatOneNodeIsRefusedIsOtherWorkThanAnotherNodeOrName(t *testing.T) {
+func TestEffectKeyDependsOnNodeAndDriverID(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, t.TempDir())
 	v := volume("data", "dir")
@@ -200,8 +200,8 @@ func TestWhatOneNodeIsRefusedIsOtherWorkThanAnotherNodeOrName(t *testing.T) {
 			v.PublishStatus = append(v.PublishStatus[:1:1], &api.VolumePublishStatus{NodeId: "b"})
 		}, true},
 		{"a name that the driver has for the first node", func(v *api.Volume) {
-			about := map[string]string{model.CSINodeIDKey: "machine a"}
-			v.PublishStatus = []*api.VolumePublishStatus{{NodeId: "a", PublishContext: about}, v.PublishStatus[1]}
+			publishContext := map[string]string{model.CSINodeIDKey: "machine a"}
+			v.PublishStatus = []*api.VolumePublishStatus{{NodeId: "a", PublishContext: publishContext}, v.PublishStatus[1]}
 		}, true},
 	} {
 		change(s, "data", step.change)
@@ -209,11 +209,11 @@ func TestWhatOneNodeIsRefusedIsOtherWorkThanAnotherNodeOrName(t *testing.T) {
 		if len(effects) == 0 {
 			t.Fatalf("%s: nothing is asked of the driver", step.name)
 		}
-		_, what := effects[len(effects)-1].Key()
-		if other := what != last; other != step.other {
+		_, op := effects[len(effects)-1].Key()
+		if other := op != last; other != step.other {
 			t.Errorf("%s: other work is %v, want %v", step.name, other, step.other)
 		}
-		last = what
+		last = op
 	}
 }
 
@@ -221,9 +221,9 @@ func TestADriverThatHangsStallsItsOwnVolumesOnly(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	hangs := plugintest.Start(t, dir, "hangs", "leader")
-	asked := make(chan struct{}, 2)
+	createRequested := make(chan struct{}, 2)
 	hangs.Fault("CreateVolume", func(ctx context.Context) error {
-		asked <- struct{}{}
+		createRequested <- struct{}{}
 		return plugintest.Hang(ctx)
 	})
 	plugintest.Start(t, dir, "dir", "leader")
@@ -237,8 +237,8 @@ func TestADriverThatHangsStallsItsOwnVolumesOnly(t *testing.T) {
 
 	_, changes := s.store.Subscribe(1000, store.KindKey(store.KindVolume))
 	defer changes.Close()
-	<-asked
-	<-asked // both wait at once
+	<-createRequested
+	<-createRequested // both wait at once
 	s.put(volume("data", "dir"))
 	for s.volume("data").GetVolumeInfo() == nil {
 		<-changes.Ready()

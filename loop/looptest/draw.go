@@ -11,7 +11,7 @@ import (
 	"skep/store"
 )
 
-// Draw carries out lines such as
+// Draw executes a script with lines such as
 //
 //	node a1 cpu=2 mem=4 zone=a generic=gpu=U1,gpu=U2 runtime=process state=down availability=drain
 //	service web replicas=3 cpu=1 image=web:2 constraint=node.labels.zone==a restart=on-failure delay=5s
@@ -31,11 +31,11 @@ import (
 //	wait 5s
 //	settle
 //
-// "lead" is another leader, who knows what is stored and nothing else. "wait" moves the clock and plans nothing,
-// "settle" lets the loops plan until nothing is left.
+// "lead" simulates a leader change, "wait" advances the clock without planning, and "settle" runs the
+// loops until they are idle.
 //
-// A second line for a node or service changes what it names and keeps the rest.
-// Loops settle before a line about a task, so that there is one.
+// A line for an existing node or service changes only the given settings. A "task" line settles first,
+// so that the task exists.
 func (c *Cluster) Draw(tb TB, lines string) {
 	tb.Helper()
 	for line := range strings.Lines(lines) {
@@ -74,14 +74,14 @@ func (c *Cluster) draw(tb TB, words []string) error {
 	case words[0] == "task" && len(words) == 3:
 		state, ok := api.TaskState_value[words[2]]
 		if !ok {
-			return fmt.Errorf("there is no state %s", words[2])
+			return fmt.Errorf("unknown state %s", words[2])
 		}
 		c.Report(tb, words[1], api.TaskState(state))
 	case words[0] == "task" && len(words) == 4:
 		c.Do(tb, func(tx *store.Tx) error {
 			t, ok := tx.Tasks.Get(words[1])
 			if !ok {
-				return fmt.Errorf("there is no task %s", words[1])
+				return fmt.Errorf("unknown task %s", words[1])
 			}
 			t = model.Shallow(t)
 			t.NodeId = words[2]
@@ -89,7 +89,7 @@ func (c *Cluster) draw(tb TB, words []string) error {
 		})
 		return c.draw(tb, []string{"task", words[1], words[3]})
 	case len(words) == 2 && (words[0] == "rollback" || words[0] == "pause" || words[0] == "resume"):
-		return c.steer(tb, words[0], words[1])
+		return c.controlUpdate(tb, words[0], words[1])
 	case words[0] == "lead":
 		c.Lead()
 	case words[0] == "settle":
@@ -107,20 +107,20 @@ func (c *Cluster) draw(tb TB, words []string) error {
 		}
 		c.Do(tb, func(tx *store.Tx) error { return put(tx, retaining(n)) })
 	default:
-		return fmt.Errorf("cannot be read")
+		return fmt.Errorf("unknown command")
 	}
 	return nil
 }
 
-// steer does what somebody may do about an update of a service. What makes no sense at the moment does nothing.
-func (c *Cluster) steer(tb TB, what, name string) error {
+// controlUpdate pauses, resumes or rolls back an update. An inapplicable action does nothing.
+func (c *Cluster) controlUpdate(tb TB, action, name string) error {
 	tb.Helper()
 	svc, ok := c.Store.Read().Services.Get(name)
 	if !ok {
-		return fmt.Errorf("there is no service %s", name)
+		return fmt.Errorf("unknown service %s", name)
 	}
 	next := model.Shallow(svc)
-	switch what {
+	switch action {
 	case "pause":
 		next.UpdateStatus, ok = model.Paused(svc)
 	case "resume":
@@ -143,7 +143,7 @@ func retaining(n int64) *api.Cluster {
 	}}
 }
 
-// put creates o, or writes it over what is there.
+// put creates or replaces o.
 func put[T store.Object](tx *store.Tx, o T) error {
 	if _, ok := store.Get[T](tx.Snapshot, o.GetId()); ok {
 		if err := tx.Delete(o); err != nil {
@@ -169,7 +169,7 @@ func (c *Cluster) node(tb TB, id string, words []string) error {
 	n.Spec, n.Description = model.Shallow(n.GetSpec()), model.Shallow(n.GetDescription())
 	for _, w := range words {
 		k, v, _ := strings.Cut(w, "=")
-		if err := describe(n, k, v); err != nil {
+		if err := setNodeOption(n, k, v); err != nil {
 			return err
 		}
 	}
@@ -182,7 +182,7 @@ func (c *Cluster) node(tb TB, id string, words []string) error {
 	return nil
 }
 
-func describe(n *api.Node, k, v string) error {
+func setNodeOption(n *api.Node, k, v string) error {
 	resources := &api.Resources{}
 	if r := n.GetDescription().GetResources(); r != nil {
 		resources = model.Shallow(r)

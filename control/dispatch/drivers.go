@@ -10,21 +10,19 @@ import (
 	"skep/store"
 )
 
-// Lacking returns the tasks, by ID, that cannot start before drivers have given their secrets.
-// Who asks the drivers calls Provide with what they gave. The map is the set's own, and good
-// until its next call.
+// Lacking returns the tasks, by ID, that are waiting for driver-backed secrets. The caller fetches the
+// secrets and calls Provide. The map belongs to the set and is valid until the next call.
 func (s *Set) Lacking() map[string]*api.Task { return s.lacking }
 
-// Provide takes the secrets that drivers gave for a task, all that it lacks. One that other tasks may
-// have too has the ID of the stored secret, one for this task alone that of model.SecretFor; the set has
-// each until the last task of the node that needs it has ended. If the task lacks nothing any more, nothing
-// changes.
+// Provide supplies all the driver-backed secrets that a task is waiting for. A shared secret has the ID
+// of the stored secret, and a per-task secret the ID from model.SecretFor. Each is kept until the last
+// task that needs it exits. Provide does nothing if the task is no longer waiting.
 func (s *Set) Provide(snapshot *store.Snapshot, task string, secrets []*api.Secret) []*api.AssignmentsMessage {
 	if s.lacking[task] == nil {
 		return nil
 	}
 	if a := s.tasks[task]; a != nil {
-		s.release(a) // it may need another ID from now on
+		s.release(a) // its secret IDs may change to per-task IDs
 	}
 	if s.provided == nil {
 		s.provided = make(map[string]*api.Secret)
@@ -32,15 +30,15 @@ func (s *Set) Provide(snapshot *store.Snapshot, task string, secrets []*api.Secr
 	for _, secret := range secrets {
 		s.provided[secret.GetId()] = secret
 	}
-	for id, waits := range maps.Clone(s.lacking) { // others may have waited for the same
+	for id, waits := range maps.Clone(s.lacking) { // other tasks may share these secrets
 		s.put(snapshot, id, waits)
 	}
-	return s.differences(snapshot)
+	return s.diff(snapshot)
 }
 
-// lacks reports whether a task cannot start since a driver has yet to give a secret. One that runs has read
-// its secrets, and one that is to stop reads none.
-func (s *Set) lacks(snapshot *store.Snapshot, task *api.Task) bool {
+// awaitsSecrets reports whether task needs a driver-backed secret that has not been provided. Running
+// and stopping tasks need none.
+func (s *Set) awaitsSecrets(snapshot *store.Snapshot, task *api.Task) bool {
 	if task.GetStatus().GetState() >= api.TaskState_RUNNING || !model.Wanted(task.GetDesiredState()) {
 		return false
 	}
@@ -53,7 +51,7 @@ func (s *Set) lacks(snapshot *store.Snapshot, task *api.Task) bool {
 	return false
 }
 
-// secretOf returns the ID by which the worker knows a secret of a task.
+// secretOf returns the ID under which a task's secret is sent to the worker.
 func (s *Set) secretOf(task *api.Task, id string) string {
 	if len(s.provided) > 0 {
 		if own := model.SecretFor(id, task.GetId()); s.provided[own] != nil {
@@ -63,10 +61,10 @@ func (s *Set) secretOf(task *api.Task, id string) string {
 	return id
 }
 
-// find returns what the worker is to have of n, nil if there is nothing.
-func (s *Set) find(snapshot *store.Snapshot, n need) proto.Message {
+// find returns the provided or stored object for n, or nil.
+func (s *Set) find(snapshot *store.Snapshot, n dependency) proto.Message {
 	if n.kind == store.KindSecret && s.provided[n.id] != nil {
 		return s.provided[n.id]
 	}
-	return n.in(snapshot)
+	return n.lookup(snapshot)
 }

@@ -9,37 +9,37 @@ import (
 	"skep/model"
 )
 
-// need is what a task asks of a node.
-type need struct {
-	// What depends on the node alone.
+// requirements is what a task needs from a node.
+type requirements struct {
+	// Independent of load.
 	runtime     string
 	plugins     []plugin
 	platforms   []*api.Platform
 	constraints []model.Constraint
 	unmeetable  bool // the constraints do not parse: no node meets them
 
-	// What depends on what else the node runs.
+	// Dependent on the node's other tasks.
 	cpu, mem int64
 	generic  []*api.GenericResource
 	ports    []port
 	volumes  []model.VolumeMount
-	perNode  uint64 // most tasks of the service on one node, 0 for any number
+	perNode  uint64 // maximum replicas per node; 0 means unlimited
 	service  string // counted for perNode
 }
 
-// plugin is something a node must list.
+// plugin is a driver that a node must advertise.
 type plugin struct{ kind, name string }
 
-// port is a port of a node.
+// port is a host port.
 type port struct {
 	protocol api.PortConfig_Protocol
 	number   uint32
 }
 
-func needOf(t *api.Task) *need {
+func requirementsOf(t *api.Task) *requirements {
 	spec := t.GetSpec()
 	reserved := spec.GetResources().GetReservations()
-	n := &need{
+	n := &requirements{
 		runtime:   runtimeOf(spec),
 		plugins:   pluginsOf(t),
 		platforms: spec.GetPlacement().GetPlatforms(),
@@ -66,13 +66,13 @@ func runtimeOf(spec *api.TaskSpec) string {
 	return model.RuntimeContainer
 }
 
-// asksTheSame reports whether two tasks have the same need, as far as that can be told at a glance.
-func asksTheSame(a, b *api.Task) bool {
+// sameRequirements is a cheap check that two tasks have equal requirements. It has false negatives.
+func sameRequirements(a, b *api.Task) bool {
 	return a.GetSpec() == b.GetSpec() && a.GetEndpoint() == b.GetEndpoint() && a.GetLogDriver().GetName() == b.GetLogDriver().GetName() &&
 		slices.EqualFunc(a.GetNetworks(), b.GetNetworks(), func(a, b *api.NetworkAttachment) bool { return networkDriver(a) == networkDriver(b) })
 }
 
-// networkDriver returns the driver that a node needs for a network, "" for one that is there before anybody makes it.
+// networkDriver returns the driver required for a network, or "" for a predefined network.
 func networkDriver(a *api.NetworkAttachment) string {
 	if _, ok := a.GetNetwork().GetSpec().GetAnnotations().GetLabels()[model.PredefinedLabel]; ok {
 		return ""
@@ -80,8 +80,7 @@ func networkDriver(a *api.NetworkAttachment) string {
 	return a.GetNetwork().GetDriverState().GetName()
 }
 
-// pluginsOf returns the drivers of networks, the log driver, unless it is "none", and the drivers of
-// volumes other than local ones.
+// pluginsOf returns the network, log and volume drivers that t requires.
 func pluginsOf(t *api.Task) []plugin {
 	var plugins []plugin
 	for _, a := range t.GetNetworks() {
@@ -101,7 +100,7 @@ func pluginsOf(t *api.Task) []plugin {
 	return plugins
 }
 
-// portsOf returns the host ports that t needs for itself.
+// portsOf returns the fixed host ports of t.
 func portsOf(t *api.Task) []port {
 	var ports []port
 	for _, p := range t.GetEndpoint().GetPorts() {
@@ -112,8 +111,8 @@ func portsOf(t *api.Task) []port {
 	return ports
 }
 
-// poolKey is the same for needs that ask the same of a node alone.
-func (n *need) poolKey() string {
+// poolKey encodes the load-independent requirements.
+func (n *requirements) poolKey() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%q", n.runtime)
 	for _, p := range n.plugins {
@@ -131,8 +130,8 @@ func (n *need) poolKey() string {
 	return b.String()
 }
 
-// classKey is the same for needs that fit on the same nodes at any time.
-func (n *need) classKey(pool string) string {
+// classKey extends a pool key with the load-dependent requirements.
+func (n *requirements) classKey(pool string) string {
 	if n.cpu == 0 && n.mem == 0 && len(n.generic) == 0 && len(n.ports) == 0 && len(n.volumes) == 0 && n.perNode == 0 {
 		return pool
 	}
@@ -153,8 +152,8 @@ func (n *need) classKey(pool string) string {
 	return b.String()
 }
 
-// suits reports whether a node can take such tasks when nothing else runs on it.
-func (n *need) suits(node *api.Node) bool {
+// eligible reports whether node meets the load-independent requirements.
+func (n *requirements) eligible(node *api.Node) bool {
 	return available(node) && model.HasRuntime(node, n.runtime) && n.pluginsOn(node) && n.constraintsMet(node) && model.RunsOn(node.GetDescription().GetPlatform(), n.platforms)
 }
 
@@ -162,9 +161,9 @@ func available(node *api.Node) bool {
 	return node.GetStatus().GetState() == api.NodeStatus_READY && node.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE
 }
 
-// pluginsOn lets nodes pass of which nothing is known: those without an engine,
-// and for log drivers those that list none.
-func (n *need) pluginsOn(node *api.Node) bool {
+// pluginsOn reports whether node has the required plugins. A node with no engine description passes,
+// and a node that lists no log drivers is assumed to have them all.
+func (n *requirements) pluginsOn(node *api.Node) bool {
 	engine := node.GetDescription().GetEngine()
 	if engine == nil {
 		return true
@@ -184,12 +183,12 @@ func (n *need) pluginsOn(node *api.Node) bool {
 	return true
 }
 
-func (n *need) constraintsMet(node *api.Node) bool {
+func (n *requirements) constraintsMet(node *api.Node) bool {
 	return !n.unmeetable && !slices.ContainsFunc(n.constraints, func(c model.Constraint) bool { return !c.Matches(node) })
 }
 
-// anchor returns one thing that every node has that meets the constraints.
-func (n *need) anchor() (string, bool) {
+// anchor returns an attribute value shared by all nodes that meet the constraints, for indexing pools.
+func (n *requirements) anchor() (string, bool) {
 	for _, c := range n.constraints {
 		if anchor, ok := c.Anchor(); ok {
 			return anchor, true

@@ -1,0 +1,80 @@
+package scheduler
+
+import (
+	"time"
+
+	"skep/api"
+	"skep/model"
+)
+
+const (
+	// A service avoids a node after failureThreshold failures there within failureWindow.
+	failureThreshold = 5
+	failureWindow    = 5 * time.Minute
+)
+
+// failureLog records when tasks failed on each node. It cannot be fully rebuilt from the store,
+// because failed tasks are reaped.
+type failureLog struct {
+	times  map[failureKey][]time.Time // in the order of arrival
+	pruned time.Time
+}
+
+// failureKey identifies a service version on a node.
+type failureKey struct {
+	service string
+	version uint64
+	node    string
+}
+
+func failed(t *api.Task) bool {
+	s := t.GetStatus().GetState()
+	return s == api.TaskState_FAILED || s == api.TaskState_REJECTED
+}
+
+// record adds a failed task.
+func (f *failureLog) record(t *api.Task) {
+	if t.GetServiceId() == "" || t.GetNodeId() == "" {
+		return
+	}
+	if f.times == nil {
+		f.times = map[failureKey][]time.Time{}
+	}
+	k := failureKey{t.GetServiceId(), t.GetSpecVersion().GetIndex(), t.GetNodeId()}
+	f.times[k] = append(f.times[k], model.StateChangedAt(t))
+}
+
+// count returns how often a group failed on a node within the window before now.
+func (f *failureLog) count(g groupKey, node string, now time.Time) int {
+	if len(f.times) == 0 || g.service == "" {
+		return 0
+	}
+	n := 0
+	for _, at := range f.times[failureKey{g.service, g.version, node}] {
+		if now.Sub(at) < failureWindow {
+			n++
+		}
+	}
+	return n
+}
+
+// prune drops expired failures, at most once a minute.
+func (f *failureLog) prune(now time.Time) {
+	if now.Sub(f.pruned) < time.Minute {
+		return
+	}
+	f.pruned = now
+	for k, times := range f.times {
+		kept := times[:0]
+		for _, at := range times {
+			if now.Sub(at) < failureWindow {
+				kept = append(kept, at)
+			}
+		}
+		if len(kept) == 0 {
+			delete(f.times, k)
+		} else {
+			f.times[k] = kept
+		}
+	}
+}
