@@ -39,6 +39,7 @@ require (
 require (
 	github.com/docker/docker-credential-helpers v0.9.13 // indirect
 	github.com/sirupsen/logrus v1.9.4 // indirect
+	oras.land/oras-go/v2 v2.7.0
 )
 
 require (
@@ -60,7 +61,7 @@ require (
 	github.com/hashicorp/golang-lru v1.0.2 // indirect
 	github.com/miekg/dns v1.1.73 // indirect
 	github.com/moby/docker-image-spec v1.3.1 // indirect
-	github.com/opencontainers/image-spec v1.1.1 // indirect
+	github.com/opencontainers/image-spec v1.1.1
 	github.com/pbnjay/memory v0.0.0-20210728143218-7b4eea64cf58 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/vishvananda/netns v0.0.5 // indirect
