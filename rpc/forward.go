@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"skep/api"
@@ -21,6 +22,9 @@ import (
 
 // retryPause is the delay before a request is forwarded to the same leader again.
 const retryPause = 50 * time.Millisecond
+
+// formerLeaderTimeout is how long a replaced leader has to show that it is still running.
+const formerLeaderTimeout = 500 * time.Millisecond
 
 // errServeLocally means that this manager became the leader before the request had any
 // effect, and should handle it.
@@ -32,6 +36,7 @@ var errLeaderChanged = errors.New("the leader changed")
 // leaderCall is an outgoing call to the leader. The caller of open must call end.
 type leaderCall struct {
 	grpc.ClientStream
+	conn    grpc.ClientConnInterface
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	state   atomic.Int32
@@ -60,7 +65,7 @@ func (p *leaderCall) end() {
 // cancelOnLeaderChange cancels p when leader is replaced: immediately if p is still
 // opening, otherwise after the delay that after returns. A connection to a dead host would
 // take much longer to fail.
-func (s *server) cancelOnLeaderChange(p *leaderCall, leader LeaderInfo, after func() time.Duration) {
+func (s *server) cancelOnLeaderChange(p *leaderCall, leader LeaderInfo, after func(*leaderCall) time.Duration) {
 	for {
 		now, changed := s.cfg.Leadership.Leader()
 		if now != leader && now != (LeaderInfo{}) {
@@ -73,7 +78,7 @@ func (s *server) cancelOnLeaderChange(p *leaderCall, leader LeaderInfo, after fu
 		}
 	}
 	if !p.state.CompareAndSwap(opening, replaced) {
-		timer := time.NewTimer(after())
+		timer := time.NewTimer(after(p))
 		defer timer.Stop()
 		select {
 		case <-timer.C:
@@ -82,6 +87,18 @@ func (s *server) cancelOnLeaderChange(p *leaderCall, leader LeaderInfo, after fu
 		}
 	}
 	p.cancel(errLeaderChanged)
+}
+
+// handoverGrace returns how long to keep waiting for a unary call after a leader change. A manager
+// that transferred leadership will still respond, but a frozen or partitioned one will not. Any
+// reply to a health check, even an error, tells them apart.
+func (p *leaderCall) handoverGrace() time.Duration {
+	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(p.ctx, nil), formerLeaderTimeout)
+	defer cancel()
+	if _, err := api.NewHealthClient(p.conn).Check(ctx, &api.HealthCheckRequest{}); status.Code(err) == codes.DeadlineExceeded {
+		return 0
+	}
+	return LeaderWait
 }
 
 // failed converts a cancellation caused by a leader change to Unavailable.
@@ -95,7 +112,7 @@ func (p *leaderCall) failed(err error) error {
 // open starts a call to the leader. Nothing has been sent at this point, so it retries
 // until f.until, following leader changes. It returns errServeLocally if this manager
 // becomes the leader. See cancelOnLeaderChange for after.
-func (s *server) open(ctx context.Context, f *forward, m *method, after func() time.Duration) (*leaderCall, error) {
+func (s *server) open(ctx context.Context, f *forward, m *method, after func(*leaderCall) time.Duration) (*leaderCall, error) {
 	desc := &grpc.StreamDesc{StreamName: m.name, ServerStreams: m.serverStreams, ClientStreams: m.clientStreams}
 	for {
 		if now, changed := s.cfg.Leadership.Leader(); now != (LeaderInfo{}) { // f may be stale after queueing
@@ -107,6 +124,7 @@ func (s *server) open(ctx context.Context, f *forward, m *method, after func() t
 		conn, err := s.cfg.Leadership.Connect(f.leader)
 		if err == nil {
 			p := newLeaderCall(s.outgoing(ctx, f.caller))
+			p.conn = conn
 			p.watcher.Go(func() { s.cancelOnLeaderChange(p, f.leader, after) })
 			p.ClientStream, err = conn.NewStream(p.ctx, desc, m.full, grpc.ForceCodecV2(s.codec))
 			if !p.state.CompareAndSwap(opening, opened) {
@@ -175,7 +193,7 @@ func (s *server) forwardUnary(ctx context.Context, f *forward, m *method, req an
 
 // invoke makes a single unary call to the leader.
 func (s *server) invoke(ctx context.Context, f *forward, m *method, req, resp any) error {
-	call, err := s.open(ctx, f, m, func() time.Duration { return LeaderWait })
+	call, err := s.open(ctx, f, m, (*leaderCall).handoverGrace)
 	if err != nil {
 		return err
 	}
@@ -227,7 +245,7 @@ func (s *server) forwardStream(ss grpc.ServerStream, f *forward, m *method) erro
 	}
 	s.forwarding.Add(1)
 	defer s.forwarding.Add(-1)
-	cancelDelay := func() time.Duration {
+	cancelDelay := func(*leaderCall) time.Duration {
 		if f.queued != nil && !f.queued.released() {
 			return 0 // free the session slot: the old leader will not respond
 		}

@@ -227,6 +227,39 @@ func TestWriteToDeadLeaderHasUnknownOutcome(t *testing.T) {
 	}
 }
 
+// mutedConn discards writes once muted is set, like a connection to a frozen host.
+type mutedConn struct {
+	net.Conn
+	muted *atomic.Bool
+}
+
+func (c mutedConn) Write(p []byte) (int, error) {
+	if c.muted.Load() {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+func TestWriteToFrozenLeaderFailsSoonAfterElection(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		leads := &place{}
+		leads.elect(itself)
+		var muted atomic.Bool
+		dial := bubbled(t, leads, &answers{remove: func(ctx context.Context) error { muted.Store(true); <-ctx.Done(); return ctx.Err() }})
+		f := newFollower(t, func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := dial(ctx, addr)
+			return mutedConn{conn, &muted}, err
+		})
+		time.AfterFunc(time.Second, func() { f.elect(newLeader) })
+		began := time.Now()
+		err := f.requests()["unary"](t.Context())
+		if took := time.Since(began); !outcomeUnknown(err) || took != time.Second+formerLeaderTimeout {
+			t.Errorf("got %v after %v, want an unknown outcome %v after the election", err, took, formerLeaderTimeout)
+		}
+	})
+}
+
 func TestRequestCompletesDuringLeadershipTransfer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
