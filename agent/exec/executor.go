@@ -103,4 +103,6 @@ type LogMessage struct {
 	Stream api.LogStream
 	// Data includes the trailing newline, if any.
 	Data []byte
+	// Notice means that Data is not task output but describes output that was lost.
+	Notice bool
 }

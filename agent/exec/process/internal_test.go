@@ -167,6 +167,7 @@ func FuzzRecords(f *testing.F) {
 			if err != nil || !message.Time.Equal(now) || message.Stream != api.LogStream_LOG_STREAM_STDERR {
 				t.Fatalf("%q: got %v, %v", line, message, err)
 			}
+			now = now.Add(time.Nanosecond)
 			out = append(out, message.Data...)
 		}
 		if !bytes.Equal(out, data) {

@@ -3,12 +3,10 @@ package process
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"iter"
 	"os"
 	"slices"
 	"strconv"
@@ -46,6 +44,7 @@ func parseRecord(line []byte) (exec.LogMessage, error) {
 		return exec.LogMessage{}, fmt.Errorf("read a log record: stream %q", fields[1])
 	}
 	message := exec.LogMessage{Time: at, Stream: stream, Data: slices.Clone(fields[3])}
+	message.Notice = string(fields[2]) == noticeTag
 	if string(fields[2]) == "F" {
 		message.Data = append(message.Data, '\n')
 	}
@@ -53,199 +52,124 @@ func parseRecord(line []byte) (exec.LogMessage, error) {
 }
 
 // logReader reads a task's records in order, across rotated files. It is safe to use while the
-// shim is writing.
+// shim is writing. It reads only what existed at the last refresh, so that a fast writer can
+// neither keep it from reaching the end nor rotate that output away.
 type logReader struct {
-	dir    directory
-	number int
-	file   *os.File
-	lines  *bufio.Reader
-	part   []byte // incomplete record
-	// rotated is set once a newer file has been seen. The next EOF is then final for this file.
-	rotated bool
+	dir   directory
+	files []*logFile // oldest first; the newest stays open at its end
+	lines *bufio.Reader
+	part  []byte    // incomplete record
+	last  time.Time // of the last record
 }
 
-// next returns the next record, or io.EOF if there is none yet.
-func (r *logReader) next() (exec.LogMessage, error) {
-	for {
-		if r.file == nil {
-			if err := r.advance(); err != nil {
-				return exec.LogMessage{}, err
-			}
+// logFile reads an open log file up to size.
+type logFile struct {
+	file         *os.File
+	number       int
+	offset, size int64
+}
+
+func (f *logFile) Read(p []byte) (int, error) {
+	if f.offset >= f.size {
+		return 0, io.EOF
+	}
+	n, err := f.file.Read(p[:min(int64(len(p)), f.size-f.offset)])
+	f.offset += int64(n)
+	return n, err
+}
+
+// refresh makes everything written so far available to next.
+func (r *logReader) refresh() error {
+	if err := r.openNewFiles(); err != nil {
+		return err
+	}
+	// Sizes are taken last, so that they are final for all but the newest file.
+	for _, f := range r.files {
+		info, err := f.file.Stat()
+		if err != nil {
+			return err
 		}
+		f.size = info.Size()
+	}
+	return nil
+}
+
+func (r *logReader) openNewFiles() error {
+	numbers, err := logNumbers(r.dir)
+	if err != nil {
+		return err
+	}
+	for i, number := range numbers {
+		if n := len(r.files); n > 0 && number <= r.files[n-1].number {
+			continue
+		}
+		file, err := os.Open(r.dir.path(logName(number)))
+		switch {
+		case err == nil:
+			r.files = append(r.files, &logFile{file: file, number: number})
+		case !errors.Is(err, fs.ErrNotExist):
+			return err
+		case i == len(numbers)-1:
+			return r.openNewFiles() // even the newest was rotated away since the listing
+		}
+	}
+	return nil
+}
+
+// next returns the next record, a notice for skipped files, or io.EOF.
+func (r *logReader) next() (exec.LogMessage, error) {
+	if len(r.files) == 0 {
+		return exec.LogMessage{}, io.EOF
+	}
+	if r.lines == nil {
+		r.lines = bufio.NewReaderSize(r.files[0], 2*chunk)
+	}
+	for {
 		line, err := r.lines.ReadSlice('\n')
 		r.part = append(r.part, line...)
 		switch {
 		case errors.Is(err, bufio.ErrBufferFull):
-			continue
 		case err == nil:
 			message, err := parseRecord(bytes.TrimSuffix(r.part, []byte{'\n'}))
 			r.part = r.part[:0]
 			if err != nil {
 				continue // skip a record truncated by a full disk
 			}
+			r.last = message.Time
 			return message, nil
-		case !errors.Is(err, io.EOF):
+		case !errors.Is(err, io.EOF) || len(r.files) == 1:
 			return exec.LogMessage{}, err
-		case r.rotated:
-			r.close()
 		default:
-			newer, err := r.newer()
-			if err != nil {
-				return exec.LogMessage{}, err
+			done := r.files[0]
+			_ = done.file.Close()
+			r.files, r.part = r.files[1:], r.part[:0]
+			r.lines.Reset(r.files[0])
+			if r.files[0].number != done.number+1 {
+				return exec.LogMessage{Time: r.last, Notice: true, Data: []byte("lines are missing here: the log was rotated faster than it was read")}, nil
 			}
-			if newer == 0 {
-				return exec.LogMessage{}, io.EOF
-			}
-			r.rotated = true
 		}
 	}
-}
-
-// advance opens the next log file.
-func (r *logReader) advance() error {
-	for {
-		number, err := r.newer()
-		if err != nil {
-			return err
-		}
-		if number == 0 {
-			return io.EOF
-		}
-		file, err := os.Open(r.dir.path(logName(number)))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // rotated away in the meantime
-		}
-		if err != nil {
-			return err
-		}
-		r.file, r.number, r.part, r.rotated = file, number, r.part[:0], false
-		if r.lines == nil {
-			r.lines = bufio.NewReaderSize(file, 2*chunk)
-		} else {
-			r.lines.Reset(file)
-		}
-		return nil
-	}
-}
-
-// newer returns the number of the next existing log file, or 0 if there is none.
-func (r *logReader) newer() (int, error) {
-	entries, err := os.ReadDir(string(r.dir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, err
-	}
-	oldest := 0
-	for _, entry := range entries {
-		text, ok := strings.CutPrefix(entry.Name(), logPrefix)
-		number, err := strconv.Atoi(text)
-		if ok && err == nil && number > r.number && (oldest == 0 || number < oldest) {
-			oldest = number
-		}
-	}
-	return oldest, nil
 }
 
 func (r *logReader) close() {
-	if r.file != nil {
-		_ = r.file.Close()
-		r.file = nil
+	for _, f := range r.files {
+		_ = f.file.Close()
 	}
 }
 
-// readLogs yields a task's records. done reports whether the logs are complete.
-func readLogs(ctx context.Context, dir directory, options exec.LogOptions, done func() (bool, error)) iter.Seq2[exec.LogMessage, error] {
-	return func(yield func(exec.LogMessage, error) bool) {
-		if err := followLogs(ctx, dir, options, done, yield); err != nil && !errors.Is(err, errStopped) {
-			yield(exec.LogMessage{}, err)
+// logNumbers returns the numbers of a task's log files in ascending order.
+func logNumbers(dir directory) ([]int, error) {
+	entries, err := os.ReadDir(string(dir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	var numbers []int
+	for _, entry := range entries {
+		text, ok := strings.CutPrefix(entry.Name(), logPrefix)
+		if number, err := strconv.Atoi(text); ok && err == nil && entry.Type().IsRegular() {
+			numbers = append(numbers, number)
 		}
 	}
-}
-
-// errStopped means that the consumer stopped iterating.
-var errStopped = errors.New("the reader stopped")
-
-func followLogs(ctx context.Context, dir directory, options exec.LogOptions, done func() (bool, error), yield func(exec.LogMessage, error) bool) error {
-	var changes *watcher
-	if options.Follow {
-		changes = watch(ctx, string(dir))
-		defer changes.close()
-	}
-	reader := &logReader{dir: dir}
-	defer reader.close()
-
-	tail := &tail{limit: options.Tail}
-	for {
-		// Check before reading, so that output written just before the exit is not missed.
-		finished, err := done()
-		if err != nil {
-			return err
-		}
-		for {
-			message, err := reader.next()
-			if errors.Is(err, io.EOF) {
-				break
-			}
-			if err != nil {
-				return err
-			}
-			if err := context.Cause(ctx); err != nil {
-				return err
-			}
-			if !wanted(message, options) || tail.keep(message) {
-				continue
-			}
-			if !yield(message, nil) {
-				return errStopped
-			}
-		}
-		for _, message := range tail.drain() {
-			if !yield(message, nil) {
-				return errStopped
-			}
-		}
-		if finished || !options.Follow {
-			return nil
-		}
-		if err := changes.wait(ctx); err != nil {
-			return err
-		}
-	}
-}
-
-func wanted(message exec.LogMessage, options exec.LogOptions) bool {
-	if message.Time.Before(options.Since) {
-		return false
-	}
-	return len(options.Streams) == 0 || slices.Contains(options.Streams, message.Stream)
-}
-
-// tail buffers the last messages of the existing output.
-type tail struct {
-	limit    int
-	messages []exec.LogMessage
-	drained  bool
-}
-
-// keep reports whether the tail consumed message, by buffering or dropping it.
-func (t *tail) keep(message exec.LogMessage) bool {
-	if t.limit == 0 || t.drained {
-		return false
-	}
-	if t.limit > 0 {
-		t.messages = append(t.messages, message)
-		if len(t.messages) >= 2*t.limit {
-			t.messages = append(t.messages[:0], t.messages[len(t.messages)-t.limit:]...)
-		}
-	}
-	return true
-}
-
-// drain returns the buffered messages and disables further buffering.
-func (t *tail) drain() []exec.LogMessage {
-	messages := t.messages
-	t.drained, t.messages = true, nil
-	return messages[max(len(messages)-max(t.limit, 0), 0):]
+	slices.Sort(numbers)
+	return numbers, nil
 }

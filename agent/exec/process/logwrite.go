@@ -1,6 +1,7 @@
 package process
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,9 @@ import (
 // F marks the end of a line. P marks a partial line that continues in the stream's next record.
 const recordTime = "2006-01-02T15:04:05.000000000Z"
 
+// noticeTag replaces F in a record that reports dropped output.
+const noticeTag = "F:notice"
+
 // stdout and stderr are the names of the streams in a record.
 const stdout, stderr = "stdout", "stderr"
 
@@ -25,7 +29,7 @@ const stdout, stderr = "stdout", "stderr"
 const chunk = 16 << 10
 
 // logWriter writes both streams to log.1, log.2 and so on, and keeps only the newest files. It
-// drops output on write errors rather than blocking the process.
+// drops output on write errors rather than blocking the process, and then writes a notice.
 type logWriter struct {
 	dir    directory
 	limits logLimits
@@ -35,20 +39,35 @@ type logWriter struct {
 	number int
 	size   int64
 	buffer []byte
+	// unused is the first timestamp after those of the last write.
+	unused  time.Time
+	dropped bool // the last write failed
 }
 
 func (w *logWriter) write(stream string, now time.Time, data []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.buffer = appendRecords(w.buffer[:0], stream, now, data)
+	// Keep timestamps increasing across both streams, unless the clock was really set back.
+	now = now.Round(0)
+	if behind := w.unused.Sub(now); behind > 0 && behind < time.Second {
+		now = w.unused
+	}
+	w.unused = now.Add(time.Duration(bytes.Count(data, []byte{'\n'}) + 1))
+	w.buffer = w.buffer[:0]
+	if w.dropped { // the leading newline terminates a truncated record
+		w.buffer = fmt.Appendf(w.buffer, "\n%s %s %s lines are missing here: the log file could not be written\n", now.UTC().Format(recordTime), stderr, noticeTag)
+	}
+	w.buffer = appendRecords(w.buffer, stream, now, data)
 	if w.file != nil && w.size+int64(len(w.buffer)) > w.limits.Size {
 		_ = w.file.Close() // writes are unbuffered
 		w.file = nil
 	}
 	if w.file == nil && w.next() != nil {
+		w.dropped = true
 		return
 	}
-	n, _ := w.file.Write(w.buffer)
+	n, err := w.file.Write(w.buffer)
+	w.dropped = err != nil
 	w.size += int64(n)
 }
 
@@ -91,7 +110,8 @@ func (w *logWriter) copy(stream string, from io.Reader) {
 
 func logName(number int) string { return logPrefix + strconv.Itoa(number) }
 
-// appendRecords appends data, at most chunk bytes, as records.
+// appendRecords appends data, at most chunk bytes, as records. They are timestamped one
+// nanosecond apart, so that a reader can resume between any two.
 func appendRecords(to []byte, stream string, now time.Time, data []byte) []byte {
 	for len(data) > 0 {
 		to = now.UTC().AppendFormat(to, recordTime)
@@ -105,7 +125,7 @@ func appendRecords(to []byte, stream string, now time.Time, data []byte) []byte 
 		}
 		to = append(to, line...)
 		to = append(to, '\n')
-		data = rest
+		data, now = rest, now.Add(time.Nanosecond)
 	}
 	return to
 }
