@@ -9,14 +9,17 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/agent/exec"
 	"skep/api"
+	"skep/internal/logstream"
 	"skep/model"
 )
 
@@ -25,6 +28,8 @@ const (
 	logReadAhead = 64
 	// logBatchBytes is the target size of a published message. The last line may exceed it.
 	logBatchBytes = 64 << 10
+	// logLag is how long a line must wait in the queue for the subscriber to count as behind.
+	logLag = 10 * time.Millisecond
 )
 
 // serveLogs runs a publisher for each log subscription. It returns nil if the manager has no log
@@ -110,14 +115,14 @@ func (s *session) publish(ctx context.Context, subscription *api.SubscriptionMes
 
 // batchLines returns line and the lines already queued after it, up to logBatchBytes.
 func batchLines(line *api.LogMessage, lines <-chan *api.LogMessage) []*api.LogMessage {
-	batch, size := []*api.LogMessage{line}, len(line.GetData())
+	batch, size := []*api.LogMessage{line}, proto.Size(line)
 	for size < logBatchBytes {
 		select {
 		case next, ok := <-lines:
 			if !ok {
 				return batch
 			}
-			batch, size = append(batch, next), size+len(next.GetData())
+			batch, size = append(batch, next), size+proto.Size(next)
 		default:
 			return batch
 		}
@@ -143,10 +148,12 @@ func (w *worker) readLogs(ctx context.Context, subscription *api.SubscriptionMes
 		selected, changed := w.selected(selector)
 		for m, task := range selected {
 			if !reading[m] {
-				group.Go(func() error { return readTask(ctx, m.controller, task, options, send) })
+				taskOptions := options
+				group.Go(func() error { return readTask(ctx, m.controller, task, taskOptions, send) })
 			}
 			reading[m] = true
 		}
+		options.Tail = 0 // tasks that start later have only new output
 		maps.DeleteFunc(reading, func(m *taskRunner, _ bool) bool { return selected[m] == nil })
 		if !options.Follow || len(reading) >= limit {
 			return group.Wait()
@@ -177,25 +184,38 @@ func (w *worker) selected(selector *api.LogSelector) (map[*taskRunner]*api.Task,
 	return found, w.changed
 }
 
+// readTask sends one task's output, with a notice wherever some is missing.
 func readTask(ctx context.Context, controller exec.Controller, task *api.Task, options exec.LogOptions, send func(*api.LogMessage) error) error {
+	source := func() *api.LogContext { return &api.LogContext{ServiceId: task.GetServiceId(), TaskId: task.GetId()} }
+	fail := func(err error) error {
+		if ctx.Err() == nil {
+			err = errors.Join(err, send(logstream.Notice(source(), time.Now(), "cannot read logs: "+err.Error())))
+		}
+		return fmt.Errorf("logs of task %s: %w", task.GetId(), err)
+	}
 	logger, ok := controller.(exec.Logger)
 	if !ok {
-		return model.Errorf(model.Precondition, "logs of task %s: its runtime does not support logs", task.GetId())
+		return fail(model.Errorf(model.Precondition, "its runtime does not support logs"))
 	}
+	behind := false
 	for m, err := range logger.Logs(ctx, options) {
-		if errors.Is(err, exec.ErrControllerClosed) {
-			return nil // the task and its logs were removed
+		switch removed := errors.Is(err, exec.ErrControllerClosed); {
+		case removed && behind:
+			return send(logstream.Notice(source(), time.Now(), "lines may be missing here: the task was removed while its logs were being read"))
+		case removed:
+			return nil
+		case err != nil:
+			return fail(err)
 		}
-		if err != nil {
-			return fmt.Errorf("logs of task %s: %w", task.GetId(), err)
+		line := &api.LogMessage{Context: source(), Timestamp: timestamppb.New(m.Time), Stream: m.Stream, Data: m.Data}
+		if m.Notice {
+			line = logstream.Notice(source(), m.Time, string(m.Data))
 		}
-		err := send(&api.LogMessage{
-			Context:   &api.LogContext{ServiceId: task.GetServiceId(), TaskId: task.GetId()},
-			Timestamp: timestamppb.New(m.Time), Stream: m.Stream, Data: m.Data,
-		})
-		if err != nil {
+		queued := time.Now()
+		if err := send(line); err != nil {
 			return err
 		}
+		behind = time.Since(queued) > logLag
 	}
 	return nil
 }

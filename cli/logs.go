@@ -1,11 +1,11 @@
 package cli
 
 import (
+	"bytes"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/model"
+	"skep/internal/logstream"
 )
 
 // stampLayout is RFC 3339 with a fixed width.
@@ -127,28 +127,17 @@ func (a *app) logs(ctx context.Context, control api.ControlClient, selector *api
 	if err != nil {
 		return err
 	}
-	p := &logPrinter{app: a, control: control, flags: flags, prefixes: make(map[string]prefix), newest: make(map[string]time.Time)}
-	for failed := time.Now(); ; {
-		began := time.Now()
-		err := p.copy(ctx, api.NewLogsClient(conn), &api.SubscribeLogsRequest{Selector: selector, Options: options})
-		// The protocol calls this a warning, but the output is incomplete.
-		if missing, ok := strings.CutPrefix(status.Convert(err).Message(), "warning: "); ok {
-			return exitf(ExitError, "%s", missing)
-		}
-		if time.Since(began) > retryBudget {
-			failed = time.Now()
-		}
-		delay, advised := model.Advised(err)
-		if !flags.follow || !advised || time.Since(failed) > retryBudget {
-			return err
-		}
-		options = p.resume(options)
-		select {
-		case <-time.After(max(delay, pollInterval)):
-		case <-ctx.Done():
-			return err
-		}
+	p := &logPrinter{app: a, control: control, flags: flags, prefixes: make(map[string]prefix)}
+	err = p.copy(ctx, api.NewLogsClient(conn), &api.SubscribeLogsRequest{Selector: selector, Options: options})
+	err = cmp.Or(err, p.endLine())
+	// The protocol calls this a warning, but the output is incomplete.
+	if missing, ok := strings.CutPrefix(status.Convert(err).Message(), "warning: "); ok {
+		return exitf(ExitError, "%s", missing)
 	}
+	if err == nil && p.incomplete {
+		return exitf(ExitError, "incomplete log stream: see the messages above")
+	}
+	return err
 }
 
 // logPrinter prints lines of several tasks.
@@ -158,9 +147,10 @@ type logPrinter struct {
 	flags    logFlags
 	prefixes map[string]prefix // by task
 	widest   int
-	// newest is the timestamp of each task's last printed line. printed is its value at the last
-	// reconnect.
-	newest, printed map[string]time.Time
+	// open is the last printed message if it left a line unterminated.
+	open *api.LogMessage
+	// incomplete is set once a notice has reported missing output.
+	incomplete bool
 	// held buffers lines for sorting; size is their approximate memory use.
 	held []*api.LogMessage
 	size int
@@ -193,27 +183,18 @@ func (p *logPrinter) copy(ctx context.Context, logs api.LogsClient, request *api
 	var receiver sync.WaitGroup
 	defer receiver.Wait()
 	defer cancel()
-	stream, err := logs.SubscribeLogs(ctx, request)
-	if err != nil {
-		return err
-	}
 	batches := make(chan []*api.LogMessage)
 	var end error // set before batches is closed
 	receiver.Go(func() {
 		defer close(batches)
-		for {
-			batch, err := stream.Recv()
-			if err != nil {
-				end = err
-				return
-			}
+		end = logstream.Read(ctx, logs, request, func(batch []*api.LogMessage) error {
 			select {
-			case batches <- batch.GetMessages():
+			case batches <- batch:
+				return nil
 			case <-ctx.Done():
-				end = ctx.Err()
-				return
+				return ctx.Err()
 			}
-		}
+		})
 	})
 	follow, live, longest := request.GetOptions().GetFollow(), false, batchHold
 	if follow {
@@ -221,16 +202,14 @@ func (p *logPrinter) copy(ctx context.Context, logs api.LogsClient, request *api
 	}
 	var flush <-chan time.Time // nil while nothing is held
 	for {
+		var err error
 		select {
 		case batch, more := <-batches:
 			if !more {
 				if ctx.Err() != nil {
 					return end
 				}
-				if err := p.release(ctx, len(p.held)); err != nil || errors.Is(end, io.EOF) {
-					return err
-				}
-				return end
+				return cmp.Or(p.release(ctx, len(p.held)), end)
 			}
 			p.hold(batch)
 			switch {
@@ -273,43 +252,45 @@ func (p *logPrinter) release(ctx context.Context, n int) error {
 	return nil
 }
 
-// resume returns options that request the lines not yet printed.
-func (p *logPrinter) resume(options *api.LogSubscriptionOptions) *api.LogSubscriptionOptions {
-	if len(p.newest) == 0 {
-		return options
+// output returns the writer for a message's stream.
+func (p *logPrinter) output(m *api.LogMessage) io.Writer {
+	if m.GetStream() == api.LogStream_LOG_STREAM_STDERR {
+		return p.Err
 	}
-	p.printed = maps.Clone(p.newest)
-	var oldest time.Time
-	for _, at := range p.printed {
-		if oldest.IsZero() || at.Before(oldest) {
-			oldest = at
-		}
-	}
-	return &api.LogSubscriptionOptions{Follow: true, Streams: options.GetStreams(), Since: timestamppb.New(oldest)}
+	return p.Out
 }
 
+// print writes one message. Consecutive parts of a long line share one prefix.
 func (p *logPrinter) print(ctx context.Context, m *api.LogMessage) error {
-	task, at := m.GetContext().GetTaskId(), m.GetTimestamp().AsTime()
-	if !at.After(p.printed[task]) {
+	out, notice := p.output(m), logstream.IsNotice(m)
+	p.incomplete = p.incomplete || notice
+	var line []byte
+	if notice || p.open == nil || p.open.GetContext().GetTaskId() != m.GetContext().GetTaskId() || p.open.GetStream() != m.GetStream() {
+		if err := p.endLine(); err != nil {
+			return err
+		}
+		if p.flags.timestamps {
+			line = append(m.GetTimestamp().AsTime().AppendFormat(line, stampLayout), ' ')
+		}
+		if !p.flags.raw {
+			line = append(line, p.prefix(ctx, m.GetContext(), isTerminal(out) && os.Getenv("NO_COLOR") == "")...)
+		}
+	}
+	p.open = nil
+	if !bytes.HasSuffix(m.GetData(), []byte{'\n'}) {
+		p.open = m
+	}
+	_, err := out.Write(append(line, m.GetData()...))
+	return err
+}
+
+// endLine terminates an open line, so that the next prefix starts on its own.
+func (p *logPrinter) endLine() error {
+	open := p.open
+	if p.open = nil; open == nil || p.flags.raw {
 		return nil
 	}
-	p.newest[task] = at
-	out := p.Out
-	if m.GetStream() == api.LogStream_LOG_STREAM_STDERR {
-		out = p.Err
-	}
-	var line []byte
-	if p.flags.timestamps {
-		line = append(at.AppendFormat(line, stampLayout), ' ')
-	}
-	if !p.flags.raw {
-		line = append(line, p.prefix(ctx, m.GetContext(), isTerminal(out) && os.Getenv("NO_COLOR") == "")...)
-	}
-	line = append(line, m.GetData()...)
-	if !p.flags.raw && line[len(line)-1] != '\n' {
-		line = append(line, '\n') // the next line may be from another task
-	}
-	_, err := out.Write(line)
+	_, err := io.WriteString(p.output(open), "\n")
 	return err
 }
 

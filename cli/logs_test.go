@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/logstream"
 	"skep/internal/testing/inproc"
 	"skep/store"
 )
@@ -90,6 +91,20 @@ func TestLogsPrefixLinesAndReportGaps(t *testing.T) {
 	})
 }
 
+func TestLogsJoinPartsAndFailAfterNotice(t *testing.T) {
+	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
+		withWeb(s)
+		first := wrote("t1", 1, "one ")
+		api.RegisterLogsServer(s.conn, &logs{answers: []logAnswer{{lines: []*api.LogMessage{
+			first, wrote("t1", 1, "line\n"), logstream.Notice(first.GetContext(), time.Unix(2, 0), "gap"), wrote("t1", 3, "end"),
+		}}}})
+		r := s.ctl("service", "logs", "web")
+		if r.status != ExitError || r.out != "web.1@host-m1 | one line\nweb.1@host-m1 | end\n" || !strings.HasPrefix(r.errs, "web.1@host-m1 | skep: gap\nError: incomplete") {
+			t.Errorf("exit status %d, got\n%s%s", r.status, r.out, r.errs)
+		}
+	})
+}
+
 func TestLogsAreSortedByTime(t *testing.T) {
 	for _, follow := range []string{"--follow=false", "--follow"} {
 		t.Run(follow, func(t *testing.T) {
@@ -138,7 +153,7 @@ func TestLogsFlushUnderContinuousOutput(t *testing.T) {
 				}
 				return nil
 			}})
-			p := &logPrinter{app: &app{Streams: Streams{Out: came}, noResolve: true}, prefixes: map[string]prefix{}, newest: map[string]time.Time{}}
+			p := &logPrinter{app: &app{Streams: Streams{Out: came}, noResolve: true}, prefixes: map[string]prefix{}}
 			began := time.Now()
 			request := &api.SubscribeLogsRequest{Options: &api.LogSubscriptionOptions{Follow: follow}}
 			if err := p.copy(t.Context(), api.NewLogsClient(conn), request); err != nil || len(*came) != 100 {
@@ -171,8 +186,8 @@ func TestLogsFollowResumesAfterLeaderChange(t *testing.T) {
 		if want := "one\ntwo\nthree\nfour\n"; r.status != ExitOK || r.out != want || r.errs != "" {
 			t.Errorf("exit status %d, got\n%s%s\nwant\n%s", r.status, r.out, r.errs, want)
 		}
-		if got := l.asked[2].GetOptions(); got.GetTail() != 0 || got.GetSince().GetSeconds() != 2 || !got.GetFollow() {
-			t.Errorf("asked again for %v, want all since 2", got)
+		if got := l.asked[2].GetOptions(); got.GetTail() != 0 || got.GetSince().GetSeconds() != 1 || !got.GetFollow() {
+			t.Errorf("asked again for %v, want all since just before 2", got)
 		}
 	})
 }

@@ -18,6 +18,9 @@ const (
 	MaxReceive = 4 << 20
 	// DefaultMaxStreams bounds the concurrent streams of one connection.
 	DefaultMaxStreams = 256
+	// localMaxStreams is higher because one control socket connection may carry the log and
+	// event streams of many Docker API clients.
+	localMaxStreams = 16384
 
 	// TLS and control socket connections already buffer reads. Idle connections return their
 	// write buffer to a pool.
@@ -54,7 +57,8 @@ type Config struct {
 	Gate *Gate
 	// Unknown returns the error for unregistered methods. The default is Unimplemented.
 	Unknown func(fullMethod string) error
-	// MaxStreams bounds the concurrent streams of one connection; 0 is DefaultMaxStreams.
+	// MaxStreams bounds the concurrent streams of one connection; 0 is DefaultMaxStreams,
+	// or a much higher limit if Local is set.
 	MaxStreams uint32
 	// Now is the clock for certificate expiry. The default is time.Now.
 	Now func() time.Time
@@ -90,6 +94,9 @@ func NewServer(cfg Config, register ...func(grpc.ServiceRegistrar)) (*grpc.Serve
 	}
 	if cfg.MaxStreams == 0 {
 		cfg.MaxStreams = DefaultMaxStreams
+		if cfg.Local != nil {
+			cfg.MaxStreams = localMaxStreams
+		}
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now

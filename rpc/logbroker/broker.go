@@ -2,16 +2,18 @@ package logbroker
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
 )
+
+// maxFeedsPerNode limits the subscriptions that involve one node. Agents, including Docker
+// Engines, publish each on its own stream of the connection that also carries their heartbeats,
+// so this must stay well below rpc.DefaultMaxStreams.
+const maxFeedsPerNode = 200
 
 // Config configures a Broker. All fields are required.
 type Config struct {
@@ -50,6 +52,8 @@ type subscription struct {
 
 // batch is one message from a node's PublishLogs stream.
 type batch struct {
+	feed     *feed
+	attempt  int
 	node     string
 	messages []*api.LogMessage
 	end      streamState
@@ -77,27 +81,6 @@ type listener struct {
 	dismissed chan struct{}
 }
 
-// feed is one node's part of a subscription.
-type feed struct {
-	*subscription
-	selector  *api.LogSelector
-	options   *api.LogSubscriptionOptions
-	announced bool // sent on any listener; guarded by Broker.mu
-	// newest is the timestamp of the last message received, in Unix nanoseconds, or 0.
-	newest atomic.Int64
-	failed atomic.Bool // a failure has been reported to the subscriber
-}
-
-// message returns the request for the node. After a reconnect it resumes from f.newest.
-func (f *feed) message() *api.SubscriptionMessage {
-	options := f.options
-	if newest := f.newest.Load(); newest != 0 && options.GetFollow() {
-		options = model.Shallow(options)
-		options.Tail, options.Since = 0, timestamppb.New(time.Unix(0, newest+1))
-	}
-	return &api.SubscriptionMessage{Id: f.id, Selector: f.selector, Options: options}
-}
-
 // open registers a subscription. The caller must close it.
 func (b *Broker) open() *subscription {
 	s := &subscription{id: b.cfg.NewID(), batches: make(chan batch), finished: make(chan struct{})}
@@ -117,13 +100,31 @@ func (b *Broker) close(s *subscription, nodes map[string]*nodeProgress) {
 	}
 }
 
-// addFeed asks a node to publish for a subscription.
-func (b *Broker) addFeed(node string, f *feed) {
+// addFeed asks a node to publish for a subscription. It returns false at maxFeedsPerNode.
+func (b *Broker) addFeed(node string, f *feed) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	mailbox := b.mailbox(node)
+	if len(mailbox.feeds) >= maxFeedsPerNode {
+		return false
+	}
 	mailbox.feeds[f.id] = f
 	mailbox.notify()
+	return true
+}
+
+// restartFailed asks a node to publish again if its stream for s has failed.
+func (b *Broker) restartFailed(s *subscription, node string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	mailbox := b.mailboxes[node]
+	if mailbox == nil {
+		return
+	}
+	if f := mailbox.feeds[s.id]; f != nil && f.failed.Load() {
+		f.restart = true
+		mailbox.notify()
+	}
 }
 
 // release removes one node from a subscription.
@@ -235,14 +236,10 @@ func (b *Broker) pending(node string, l *listener, announced map[string]bool) []
 		}
 	}
 	for id, f := range feeds {
-		if announced[id] {
-			continue
+		if !announced[id] || f.restart {
+			messages = append(messages, f.nextAttempt()...)
+			announced[id], f.restart = true, false
 		}
-		if f.announced { // a reconnecting Docker Engine ignores a known subscription unless it is closed first
-			messages = append(messages, &api.SubscriptionMessage{Id: id, Close: true})
-		}
-		messages = append(messages, f.message())
-		announced[id], f.announced = true, true
 	}
 	return messages
 }

@@ -253,7 +253,7 @@ func TestNodeReceivesItsSubscriptions(t *testing.T) {
 		}
 		synctest.Wait()
 
-		// It comes back, and is not to send again what it has sent.
+		// After a reconnect the tail is replaced by a start time.
 		hangUp()
 		told, _, hangUp = listen("n1")
 		if over, err := told.Recv(); err != nil || !over.GetClose() || over.GetId() != subscription.GetId() {
@@ -261,8 +261,8 @@ func TestNodeReceivesItsSubscriptions(t *testing.T) {
 		}
 		subscription, err = told.Recv()
 		since := subscription.GetOptions().GetSince().AsTime()
-		if err != nil || subscription.GetOptions().GetTail() != 0 || since.Sub(message.GetMessages()[0].GetTimestamp().AsTime()) != 1 {
-			c.Errorf("told %v, %v; want what is newer", subscription, err)
+		if err != nil || subscription.GetOptions().GetTail() != 0 || since.Sub(message.GetMessages()[0].GetTimestamp().AsTime()) != -time.Second {
+			c.Errorf("told %v, %v; want a replay that overlaps the last message", subscription, err)
 		}
 		r.stop()
 		if over, err := told.Recv(); err != nil || !over.GetClose() || over.GetId() != subscription.GetId() {
@@ -366,6 +366,74 @@ func TestInvalidRequests(t *testing.T) {
 			if _, err := stream.CloseAndRecv(); status.Code(err) != test.code {
 				c.Errorf("%s: got %v, want %v", test.name, err, test.code)
 			}
+		}
+	})
+}
+
+func TestTailDoesNotCutTasksThatStartLater(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		for _, node := range []string{"n1", "n2"} {
+			_, stop := c.machine(node, 2)
+			defer stop()
+		}
+		c.task("a", "n1")
+		pass(time.Second)
+		r := c.read(web, &api.LogSubscriptionOptions{Follow: true, Tail: -2})
+		c.task("b", "n1")
+		c.task("c", "n2")
+		time.AfterFunc(time.Minute, r.stop)
+		if got, _ := r.all(); got != "a.2@n1 b.1@n1 b.2@n1 c.1@n2 c.2@n2" {
+			c.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestFollowReportsUnreachableNodeOnce(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		c.task("a", "n1")
+		r := c.read(web, &api.LogSubscriptionOptions{Follow: true})
+		time.AfterFunc(time.Minute, r.stop)
+		if got, _ := r.all(); got != "skep: node n1 is unreachable: its logs are missing until it reconnects@n1" {
+			c.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestFailedPublisherResumesWithoutLossOrDuplicates(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		c.task("a", "n1")
+		conn := c.conn("n1")
+		defer conn.Close()
+		node := api.NewLogBrokerClient(conn)
+		subscriptions, err := node.ListenSubscriptions(c.Context(), &api.ListenSubscriptionsRequest{})
+		if err != nil {
+			c.Fatal(err)
+		}
+		r := c.read(web, &api.LogSubscriptionOptions{Follow: true})
+		defer r.stop()
+		var stored []*api.LogMessage
+		written := timestamppb.Now()
+		for len(stored) < 3 {
+			subscription, err := subscriptions.Recv()
+			if err != nil {
+				c.Fatal(err)
+			}
+			if subscription.GetClose() {
+				continue
+			}
+			text := fmt.Sprint(len(stored))
+			stored = append(stored, &api.LogMessage{Context: &api.LogContext{NodeId: "n1", TaskId: "a"}, Timestamp: written, Data: []byte(text)})
+			stream, err := node.PublishLogs(c.Context())
+			if err != nil {
+				c.Fatal(err)
+			}
+			if err := stream.Send(&api.PublishLogsMessage{SubscriptionId: subscription.GetId(), Messages: stored}); err != nil {
+				c.Fatal(err)
+			}
+			if got, err := r.next(); fmt.Sprint(got) != "["+text+"@n1]" {
+				c.Fatalf("got %v, %v; want only line %s", got, err, text)
+			}
+			_, _ = stream.CloseAndRecv() // a failure, since Close was not sent
 		}
 	})
 }

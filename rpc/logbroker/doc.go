@@ -9,6 +9,6 @@
 // "warning: incomplete log stream", as in SwarmKit. A subscription that follows tasks ends
 // when they stop. One that follows services or nodes lasts until it is canceled.
 //
-// A node that reconnects resumes after its last message. The broker keeps no other state:
-// on a leader change all streams fail and clients subscribe again.
+// When a node reconnects, a logstream.Cursor resumes each task after its last message. On a
+// leader change all streams fail, and clients resume the same way with logstream.Read.
 package logbroker

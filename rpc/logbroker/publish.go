@@ -59,20 +59,21 @@ func (b *Broker) PublishLogs(stream grpc.ClientStreamingServer[api.PublishLogsMe
 	if err != nil {
 		return err
 	}
-	if err := b.publish(stream, f, node, first); err != nil && !errors.Is(err, errClosed) {
-		f.reportFailure(node)
+	attempt := f.currentAttempt()
+	if err := b.publish(stream, f, attempt, node, first); err != nil && !errors.Is(err, errClosed) {
+		f.reportFailure(node, attempt)
 		return err
 	}
 	return stream.SendAndClose(&api.PublishLogsResponse{})
 }
 
 // publish delivers messages until one has Close set.
-func (b *Broker) publish(stream grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse], f *feed, node string, message *api.PublishLogsMessage) error {
+func (b *Broker) publish(stream grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse], f *feed, attempt int, node string, message *api.PublishLogsMessage) error {
 	for {
 		if err := b.checkMessages(message, f.id, node); err != nil {
 			return err
 		}
-		in := batch{node: node, messages: message.GetMessages()}
+		in := batch{feed: f, attempt: attempt, node: node, messages: message.GetMessages()}
 		if message.GetClose() {
 			in.end = streamFinished
 		}
@@ -87,37 +88,6 @@ func (b *Broker) publish(stream grpc.ClientStreamingServer[api.PublishLogsMessag
 		if err != nil {
 			return err
 		}
-	}
-}
-
-var errClosed = errors.New("subscription closed")
-
-// deliver blocks until the subscriber takes ownership of the batch.
-func (f *feed) deliver(ctx context.Context, in batch) error {
-	newest := f.newest.Load()
-	if n := len(in.messages); n > 0 {
-		newest = in.messages[n-1].GetTimestamp().AsTime().UnixNano()
-	}
-	select {
-	case f.batches <- in:
-		f.newest.Store(newest)
-		return nil
-	case <-f.finished:
-		return errClosed
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// reportFailure tells the subscriber that the node's stream failed. It does so only once,
-// so that repeated failures do not accumulate goroutines behind a slow subscriber.
-func (f *feed) reportFailure(node string) {
-	if f.failed.Swap(true) {
-		return
-	}
-	select {
-	case f.batches <- batch{node: node, end: streamFailed}:
-	case <-f.finished:
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/control/dispatch"
+	"skep/internal/logstream"
 	"skep/model"
 	"skep/store"
 )
@@ -20,6 +21,8 @@ const (
 	maxPendingChanges = 1000
 	// tickInterval is how often timeouts are checked.
 	tickInterval = time.Second
+	// restartInterval is how often the failed feeds of a follower are retried.
+	restartInterval = 5 * time.Second
 )
 
 // SubscribeLogs streams the output of the selected tasks.
@@ -44,6 +47,14 @@ func (b *Broker) SubscribeLogs(request *api.SubscribeLogsRequest, stream grpc.Se
 		return err
 	}
 	defer func() { b.close(r.subscription, r.tracker.nodes) }()
+	if err := r.syncFeeds(options); err != nil {
+		return err
+	}
+	// The header tells clients and forwarding managers that the tail has been applied, so that
+	// repeating the request could lose lines.
+	if err := stream.SendHeader(nil); err != nil {
+		return err
+	}
 	return r.run(stream.Context(), changes, changed)
 }
 
@@ -95,8 +106,20 @@ func (r *subscriber) now() time.Time { return time.Now().Add(-r.blocked) }
 func (r *subscriber) run(ctx context.Context, changes *store.Subscription, changed <-chan struct{}) error {
 	ticks := time.NewTicker(tickInterval)
 	defer ticks.Stop()
+	var restarts <-chan time.Time
+	if r.options.GetFollow() {
+		restarts = time.Tick(restartInterval)
+	}
+	// Nodes added from now on have only new output, which the tail must not cut.
+	untailed := model.Shallow(r.options)
+	untailed.Tail = 0
 	for {
-		r.syncFeeds()
+		if err := r.syncFeeds(untailed); err != nil {
+			return err
+		}
+		if err := r.send(r.tracker.takeNotices()); err != nil {
+			return err
+		}
 		if r.tracker.done() {
 			if missing := r.tracker.incomplete(); missing != "" {
 				return status.Error(codes.Unknown, missing) // same code as SwarmKit
@@ -109,11 +132,15 @@ func (r *subscriber) run(ctx context.Context, changes *store.Subscription, chang
 		case <-changed:
 			return errNotLeading()
 		case in := <-r.batches:
-			if err := r.send(in); err != nil {
+			if err := r.forward(in); err != nil {
 				return err
 			}
 		case <-changes.Ready():
 			r.follow(changes)
+		case <-restarts:
+			for node := range r.tracker.nodes {
+				r.restartFailed(r.subscription, node)
+			}
 		case <-ticks.C:
 			r.tracker.tick(r.now(), r.listens)
 		}
@@ -121,7 +148,7 @@ func (r *subscriber) run(ctx context.Context, changes *store.Subscription, chang
 }
 
 // syncFeeds adds and removes feeds to match the tracker.
-func (r *subscriber) syncFeeds() {
+func (r *subscriber) syncFeeds(options *api.LogSubscriptionOptions) error {
 	for _, node := range r.tracker.changed {
 		progress := r.tracker.nodes[node]
 		if progress.finished {
@@ -132,23 +159,39 @@ func (r *subscriber) syncFeeds() {
 		if !r.options.GetFollow() {
 			selector = &api.LogSelector{TaskIds: progress.tasks}
 		}
-		r.addFeed(node, &feed{subscription: r.subscription, selector: selector, options: r.options})
+		if !r.addFeed(node, &feed{subscription: r.subscription, selector: selector, options: options, cursor: logstream.NewCursor(options, time.Now())}) {
+			return model.Errorf(model.Exhausted, "node %s has reached the limit of %d concurrent log readers: close some and try again", progress.name, maxFeedsPerNode)
+		}
 	}
 	r.tracker.changed = nil
+	return nil
 }
 
-// send forwards a batch. It blocks while the client is not reading.
-func (r *subscriber) send(in batch) error {
+// send blocks while the client is not reading.
+func (r *subscriber) send(messages []*api.LogMessage) error {
+	if len(messages) == 0 {
+		return nil
+	}
+	began := time.Now()
+	err := r.stream.Send(&api.SubscribeLogsMessage{Messages: messages})
+	r.blocked += time.Since(began)
+	return err
+}
+
+// forward sends the new messages of a batch and updates the tracker.
+func (r *subscriber) forward(in batch) error {
+	messages, current := in.feed.filter(in)
+	if !current {
+		return nil
+	}
 	r.tracker.received(r.now(), in.node)
 	if streams := r.options.GetStreams(); len(streams) > 0 { // Docker Engines ignore this option
-		in.messages = slices.DeleteFunc(in.messages, func(m *api.LogMessage) bool { return !slices.Contains(streams, m.GetStream()) })
+		messages = slices.DeleteFunc(messages, func(m *api.LogMessage) bool {
+			return !slices.Contains(streams, m.GetStream()) && !logstream.IsNotice(m)
+		})
 	}
-	if len(in.messages) > 0 {
-		began := time.Now()
-		if err := r.stream.Send(&api.SubscribeLogsMessage{Messages: in.messages}); err != nil {
-			return err
-		}
-		r.blocked += time.Since(began)
+	if err := r.send(messages); err != nil {
+		return err
 	}
 	switch in.end {
 	case streamFinished:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/logstream"
 	"skep/model"
 	"skep/store"
 )
@@ -36,10 +37,14 @@ type tracker struct {
 	// unfinished is the number of nodes that are still publishing.
 	unfinished int
 	missing    []string
+	// An endless subscription has no final error, so it reports missing output in notices.
+	notices []*api.LogMessage
+	noticed map[string]bool // by text, to report each problem once
 }
 
 // nodeProgress is the state of one node in a subscription.
 type nodeProgress struct {
+	task       *api.Task // any selected task on the node, as the context of notices
 	name       string
 	tasks      []string // the tasks to read; unused with follow
 	lastActive time.Time
@@ -51,7 +56,7 @@ type nodeProgress struct {
 func newTracker(now time.Time, s *store.Snapshot, selector *api.LogSelector, follow bool) (*tracker, error) {
 	t := &tracker{
 		follow: follow, endless: follow && len(selector.GetServiceIds())+len(selector.GetNodeIds()) > 0,
-		nodes: make(map[string]*nodeProgress), writing: make(map[string]string),
+		nodes: make(map[string]*nodeProgress), writing: make(map[string]string), noticed: make(map[string]bool),
 	}
 	seen := make(map[string]bool) // a task may be selected twice
 	for _, id := range selector.GetTaskIds() {
@@ -98,6 +103,7 @@ func newTracker(now time.Time, s *store.Snapshot, selector *api.LogSelector, fol
 // add includes a task. If it was selected by ID and has not run, add records why.
 func (t *tracker) add(now time.Time, s *store.Snapshot, task *api.Task, byID bool) {
 	state := task.GetStatus().GetState()
+	_, nodeExists := s.Nodes.Get(task.GetNodeId())
 	switch {
 	case state == api.TaskState_REJECTED:
 		if byID {
@@ -109,6 +115,7 @@ func (t *tracker) add(now time.Time, s *store.Snapshot, task *api.Task, byID boo
 		}
 	case task.GetSpec().GetContainer() != nil && task.GetLogDriver().GetName() == "none":
 		t.miss("task %s has no logs: its log driver is none", shortName(task))
+		t.notice(now, task, fmt.Sprintf("task %s has no logs: its log driver is none", shortName(task)))
 	case t.follow && !model.Terminal(state):
 		if !t.endless {
 			t.writing[task.GetId()] = task.GetNodeId()
@@ -116,10 +123,19 @@ func (t *tracker) add(now time.Time, s *store.Snapshot, task *api.Task, byID boo
 		if task.GetNodeId() != "" {
 			t.involve(now, s, task.GetNodeId())
 		}
+	case !nodeExists:
+		// The task was never assigned, or its node was removed. Like a task that has left the
+		// history, it is no longer part of its service's logs.
+		if byID {
+			t.miss("task %s has no logs: it never ran or its node was removed", shortName(task))
+		}
 	default:
 		if p := t.involve(now, s, task.GetNodeId()); p != nil && !t.follow {
 			p.tasks = append(p.tasks, task.GetId())
 		}
+	}
+	if p := t.nodes[task.GetNodeId()]; p != nil {
+		p.task = task
 	}
 }
 
@@ -152,7 +168,7 @@ func (t *tracker) change(now time.Time, s *store.Snapshot, c store.Change) {
 	if task == nil || model.Terminal(state) {
 		delete(t.writing, c.ID())
 	}
-	if task != nil && (!model.Terminal(state) || state == api.TaskState_REJECTED) {
+	if task != nil { // after a resync, a task may be first seen when it has already stopped
 		t.add(now, s, task, !t.endless)
 	}
 }
@@ -184,9 +200,13 @@ func (t *tracker) lost(id string) {
 // tick times out silent nodes. listens reports whether a node is connected.
 func (t *tracker) tick(now time.Time, listens func(id string) bool) {
 	if t.endless {
+		t.noticeDisconnected(now, listens)
 		return
 	}
 	for _, node := range t.writing {
+		if node == "" {
+			return // the task may yet be assigned to any of the nodes
+		}
 		if p := t.nodes[node]; p != nil {
 			p.lastActive = now // a running task need not log
 		}
@@ -208,6 +228,34 @@ func (t *tracker) tick(now time.Time, listens func(id string) bool) {
 			t.closed(id)
 		}
 	}
+}
+
+// noticeDisconnected reports each node once per outage that lasts for silenceTimeout.
+func (t *tracker) noticeDisconnected(now time.Time, listens func(id string) bool) {
+	for id, p := range t.nodes {
+		text := "node " + p.name + " is unreachable: its logs are missing until it reconnects"
+		if listens(id) {
+			p.lastActive = now
+			delete(t.noticed, text)
+		} else if now.Sub(p.lastActive) >= silenceTimeout {
+			t.notice(now, cmp.Or(p.task, &api.Task{NodeId: id}), text)
+		}
+	}
+}
+
+func (t *tracker) notice(now time.Time, task *api.Task, text string) {
+	if !t.endless || t.noticed[text] {
+		return
+	}
+	t.noticed[text] = true
+	source := &api.LogContext{ServiceId: task.GetServiceId(), NodeId: task.GetNodeId(), TaskId: task.GetId()}
+	t.notices = append(t.notices, logstream.Notice(source, now, text))
+}
+
+func (t *tracker) takeNotices() []*api.LogMessage {
+	notices := t.notices
+	t.notices = nil
+	return notices
 }
 
 // done reports whether there is nothing to wait for.

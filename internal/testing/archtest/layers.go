@@ -23,6 +23,7 @@ var layers = map[string]int{
 	"model": 3,
 
 	"store":                      4,
+	"internal/logstream":         4,
 	"template":                   4,
 	"internal/registry":          4,
 	"internal/dockerapi/convert": 4,

@@ -43,6 +43,8 @@ type Machine struct {
 	Tasks *fake.Executor
 	// Stopping is how long tasks that start from now on take to stop.
 	Stopping time.Duration
+	// Output is what new tasks log after their first line.
+	Output []string
 	// Config is what the next start of swarmd gets; Machine, Now and Log are set then.
 	Config node.Config
 
@@ -100,7 +102,7 @@ func (m *Machine) newExecutor() *fake.Executor {
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			m.started[t.GetId()]++
-			return fake.Script{Stopping: m.Stopping, Output: []string{"started on " + m.Name}}
+			return fake.Script{Stopping: m.Stopping, Output: append([]string{"started on " + m.Name}, m.Output...)}
 		},
 	})
 }
