@@ -3,7 +3,7 @@
 version: "2"
 
 run:
-  build-tags: [slow]
+  build-tags: [slow, upgrade]
   allow-parallel-runners: true # two checkouts may be checked at once
 
 linters:

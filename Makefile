@@ -64,6 +64,22 @@ sim: ## Run the simulator of the loops over SEEDS seeds (10000 take a quarter of
 rollout: ## Update a service of a real swarm under load and kill its leaders: no request is lost (a minute).
 	SKEP_ROLLOUT=1 $(GO) test -count=1 -run=TestRollouts ./cmd/swarmd
 
+# The previous release, which this tree must stay compatible with.
+RELEASE := 4cbf4b0
+RELEASE_BIN := $(BIN)/release-$(RELEASE)
+
+$(RELEASE_BIN)/api:
+	GO=$(GO) tools/build-release $(RELEASE) $(RELEASE_BIN)
+
+.PHONY: apidiff
+apidiff: $(RELEASE_BIN)/api ## Check that the exported Go API is compatible with the previous release.
+	changes=$$($(GO) tool -modfile=tools/apidiff/go.mod apidiff -m -incompatible $< skep); \
+	if [[ -n $$changes ]]; then echo "$$changes"; exit 1; fi
+
+.PHONY: test-upgrade
+test-upgrade: build apidiff ## Upgrade a running swarm from the previous release, one node at a time.
+	SKEP_RELEASED_BIN=$(RELEASE_BIN) SKEP_BIN=$(BIN) $(GO) test -tags=upgrade -count=1 -v ./internal/testing/upgrade
+
 .PHONY: test-docker
 test-docker: ## Run the docker executor against an engine of its own (needs root and Debian's docker.io).
 	agent/exec/docker/testdata/engine $(GO) test -count=1 ./agent/exec/docker
