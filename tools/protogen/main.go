@@ -1,5 +1,5 @@
-// Command protogen compiles the .proto files below api/ and writes the Go made
-// from them beside each file, with the stock plugins pinned in this module.
+// Command protogen compiles the .proto files below api/ and internal/ and writes
+// the Go code beside each file, with the stock plugins pinned in this module.
 //
 // Paths are those from the repository root ("api/raft.proto"), because etcd's
 // raft registers itself as plain "raft.proto".
@@ -72,19 +72,24 @@ func run(root string) error {
 	return nil
 }
 
-// sources lists the .proto files below api/, relative to root and sorted.
+// sources lists the .proto files below api/ and internal/, relative to root and sorted.
 func sources(root string) ([]string, error) {
 	var names []string
-	err := filepath.WalkDir(filepath.Join(root, "api"), func(path string, d fs.DirEntry, err error) error {
+	visit := func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || filepath.Ext(path) != ".proto" {
 			return err
 		}
 		rel, err := filepath.Rel(root, path)
 		names = append(names, filepath.ToSlash(rel))
 		return err
-	})
+	}
+	for _, dir := range []string{"api", "internal"} {
+		if err := filepath.WalkDir(filepath.Join(root, dir), visit); err != nil {
+			return nil, err
+		}
+	}
 	sort.Strings(names)
-	return names, err
+	return names, nil
 }
 
 // inOrder returns the descriptors of files and of all that they import, every

@@ -20,7 +20,8 @@ var layers = map[string]int{
 	"processors":    2,
 	"vfs":           2,
 
-	"model": 3,
+	"internal/snappb": 3,
+	"model":           3,
 
 	"store":                      4,
 	"internal/logstream":         4,
