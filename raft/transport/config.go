@@ -39,8 +39,6 @@ const (
 	// hadBytes is about what a Had takes in a batch.
 	hadBytes = 32
 
-	// noticeGap is how long after a notice that went alone the next ones wait for something to go with.
-	noticeGap = 5 * time.Millisecond
 	// minTimeout is the least patience with a connection: about a usual election.
 	minTimeout = 800 * time.Millisecond
 	// allowance is what a slow link is assumed to carry, in bytes a second: one Mbit/s.
@@ -62,7 +60,7 @@ type Host interface {
 	OpenSnapshot(to, index uint64) (*Outgoing, error)
 	// Removed says that a member answered that this one was removed from the group.
 	Removed()
-	// Learner reports whether a member has no vote yet, so that no write waits for it.
+	// Learner is never called. It remains for compatibility.
 	Learner(id uint64) bool
 	// Had returns all that the member knows of what members had on their disks.
 	Had() []*skep.Had

@@ -23,10 +23,7 @@
 //     is away new connections are tried beside those that hang, at most a second apart.
 //   - A snapshot that is interrupted goes on where it was, with the same bytes. What is sent
 //     and not acknowledged is bounded, and shrinks on a slow link.
-//   - A learner of ours is sent a backlog of entries at 32 MiB a second, for the first 64 MiB of a connection.
-//     Voters are not throttled.
-//   - A MsgApp without entries, even a probe, gives way to a MsgApp that follows it. When one has gone alone to
-//     a manager of ours, the next may wait 5 ms for any other message, unless the membership is changing.
+//   - A queued MsgApp without entries is dropped when another MsgApp follows it.
 //
 // With a manager of ours that is skep.v1.Replication: one stream of batches, gathered while
 // the previous one is being sent. A stock manager answers that it does not know it, and gets

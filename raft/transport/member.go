@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"slices"
@@ -18,6 +17,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/backoff"
 )
 
 const (
@@ -197,9 +197,10 @@ type connecting struct {
 	*member
 	results  chan attempt
 	resolved chan string
-	next     *time.Timer // when the next attempt begins
-	begun    time.Time   // when the last one did
-	backoff  time.Duration
+	next     *time.Timer                     // when the next attempt begins
+	begun    time.Time                       // when the last one did
+	retry    backoff.Backoff                 // after a failed attempt
+	race     backoff.Backoff                 // while an attempt hangs
 	stops    map[int]context.CancelCauseFunc // of the attempts under way
 	asking   context.CancelFunc              // for the address, or nil
 	fresh    int                             // how many attempts there were when places was last new
@@ -211,7 +212,8 @@ type connecting struct {
 func (p *member) connect(ctx context.Context) (won *link) {
 	c := connecting{
 		member: p, results: make(chan attempt), resolved: make(chan string),
-		next: time.NewTimer(0), backoff: minRetry, stops: map[int]context.CancelCauseFunc{},
+		next: time.NewTimer(0), stops: map[int]context.CancelCauseFunc{},
+		retry: newBackoff(minRetry, maxRetry), race: newBackoff(raceAfter, raceAfter),
 	}
 	defer c.end()
 	for {
@@ -285,7 +287,7 @@ func (c *connecting) begin(ctx context.Context) {
 	c.tries++
 	number := c.tries
 	c.begun = time.Now()
-	c.next.Reset(jittered(raceAfter))
+	c.next.Reset(c.race.Next())
 	ctx, stop := context.WithCancelCause(ctx)
 	c.stops[number] = stop
 	go func() {
@@ -309,8 +311,7 @@ func (c *connecting) lost(ctx context.Context, err error) {
 	c.failed(err)
 	c.ask(ctx)
 	if len(c.stops) == 0 {
-		c.next.Reset(jittered(c.backoff))
-		c.backoff = min(2*c.backoff, maxRetry)
+		c.next.Reset(c.retry.Next())
 	}
 }
 
@@ -323,8 +324,9 @@ func (c *connecting) ask(ctx context.Context) {
 	go func() { c.resolved <- c.t.resolve(ctx, c.id) }()
 }
 
-// jittered returns between a half of d and all of it.
-func jittered(d time.Duration) time.Duration { return d/2 + rand.N(d/2) }
+func newBackoff(initial, limit time.Duration) backoff.Backoff {
+	return backoff.Backoff{Initial: initial, Max: limit, Jitter: 0.5}
+}
 
 var errMoved = errors.New("the manager has another address")
 
@@ -358,29 +360,16 @@ func (p *member) serve(ctx context.Context, l *link) error {
 	}()
 	idle := time.NewTicker(minTimeout / 2)
 	defer idle.Stop()
-	var backlog throttle
-	var gap <-chan time.Time // nil when noticeGap is over
 	for {
 		if addr := *p.addr.Load(); addr != l.addr && addr != l.basis {
 			return errMoved
 		}
-		var request *skep.MessagesRequest
-		var bytes int
-		switch {
-		case !p.queue.onlyNotice():
-			request, bytes = p.batch()
-		case gap == nil:
-			request, bytes = p.batch()
-			gap = time.After(noticeGap)
-		}
+		request, bytes := p.batch()
 		if request == nil {
 			select {
 			case <-p.queue.wake:
 				continue
 			case <-p.moved:
-				continue
-			case <-gap:
-				gap = nil
 				continue
 			case <-idle.C:
 				request = &skep.MessagesRequest{}
@@ -395,9 +384,6 @@ func (p *member) serve(ctx context.Context, l *link) error {
 			return l.why(<-ended)
 		}
 		p.t.metrics.sent.Add(float64(len(request.GetMessages())))
-		if p.t.cfg.Host.Learner(p.id) {
-			backlog.wait(ctx, bytes)
-		}
 	}
 }
 

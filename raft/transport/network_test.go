@@ -9,7 +9,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -190,7 +189,6 @@ type manager struct {
 	tr      *transport.Transport
 	srv     *raftserver.Raft
 	stopped func()
-	learner atomic.Uint64 // the member that it takes for one
 
 	raft        api.RaftServer
 	replication skep.ReplicationServer // nil: it is a stock manager
@@ -340,8 +338,8 @@ func (m *manager) ReportReachable(id uint64) { m.set(func() { m.reachable[id] = 
 func (m *manager) ReportUnreachable(id uint64) {
 	m.set(func() { m.reachable[id] = false; m.lost++ })
 }
-func (m *manager) ReportGone(id uint64)   { m.set(func() { m.ended = append(m.ended, id) }) }
-func (m *manager) Learner(id uint64) bool { return m.learner.Load() == id }
+func (m *manager) ReportGone(id uint64) { m.set(func() { m.ended = append(m.ended, id) }) }
+func (m *manager) Learner(uint64) bool  { return false }
 
 func (m *manager) Had() []*skep.Had {
 	m.mu.Lock()

@@ -14,7 +14,6 @@ type queue struct {
 	urgent fifo
 	bulk   fifo
 	hashes []*skep.StateHash
-	change uint64        // the last entry that changes the membership, until its commit is on its way
 	tell   bool          // what the host knows of the others is new
 	wake   chan struct{} // has one element when there may be something
 }
@@ -71,11 +70,6 @@ func (q *queue) put(m *raftpb.Message) bool {
 		to = &q.urgent
 	} else {
 		to.dropNotice() // m tells what is committed, too
-		for _, e := range m.GetEntries() {
-			if e.GetType() == raftpb.EntryConfChange {
-				q.change = e.GetIndex()
-			}
-		}
 	}
 	ok := to.push(m, size)
 	q.mu.Unlock()
@@ -127,22 +121,8 @@ func (q *queue) take() (batch []*raftpb.Message, hashes []*skep.StateHash, bytes
 	defer q.mu.Unlock()
 	batch, bytes = q.urgent.take(batch, bytes)
 	batch, bytes = q.bulk.take(batch, bytes)
-	for _, m := range batch {
-		if m.GetType() == raftpb.MsgApp && m.GetCommit() >= q.change {
-			q.change = 0
-		}
-	}
 	hashes, q.hashes = q.hashes, nil
 	return batch, hashes, bytes
-}
-
-// onlyNotice reports whether all that is queued is a notice that may be held back. That of a change of
-// membership may not: the member may be about to be cut off, or to be asked to lead.
-func (q *queue) onlyNotice() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.bulk.messages) == 1 && notice(q.bulk.messages[0]) && q.change == 0 &&
-		len(q.urgent.messages)+len(q.hashes) == 0 && !q.tell
 }
 
 // drop empties the queue.

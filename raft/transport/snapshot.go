@@ -143,7 +143,7 @@ func (p *member) sendSnapshot(ctx context.Context) (index uint64, err error) {
 			_ = out.State.Close() // it was read only
 		}
 	}()
-	pause, futile := minRetry, 0
+	retry, futile := newBackoff(minRetry, maxRetry), 0
 	for {
 		attempt, stop := context.WithCancelCause(ctx)
 		m := p.snapshots.take(stop)
@@ -178,16 +178,14 @@ func (p *member) sendSnapshot(ctx context.Context) (index uint64, err error) {
 		}
 		p.t.cfg.Log.Debug("a snapshot was interrupted", "node.id", p.nodeID, "raft.index", index, "offset", out.acked, "error", err)
 		if out.acked > before {
-			pause, futile = minRetry, 0
+			retry.Reset()
+			futile = 0
 		} else if futile++; futile == maxFutile {
 			return index, err
 		}
-		select {
-		case <-time.After(jittered(pause)):
-		case <-ctx.Done():
-			return index, ctx.Err()
+		if err := retry.Wait(ctx); err != nil {
+			return index, err
 		}
-		pause = min(2*pause, maxRetry)
 	}
 }
 
