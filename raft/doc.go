@@ -45,11 +45,6 @@
 // which the loop calls. Others run for as long as there is something to wait for: while
 // a snapshot is written, or one that nobody needs is dropped.
 //
-// To write a snapshot, or to send one, takes at most half of the time, a few milliseconds in
-// turn: writes go on meanwhile. So does a new member that restores one, since managers may share a
-// machine. One that votes is not held up like this, nor is a start, which takes no snapshot
-// before its log is applied.
-//
 // On disk there is a directory "log" (package wal) and a directory "snapshots" (package
 // snap), whose files are sealed by package seal. The last two snapshots are kept, and the log
 // since the older one: if the newest turns out damaged, nothing is lost. More snapshots are kept

@@ -31,9 +31,9 @@ type OutgoingSnapshot struct {
 	State io.ReadSeekCloser
 }
 
-// OpenSnapshot opens the newest snapshot, which must not be older than index, for the member to.
-// It is read with rests, and with longer ones for a learner: writes may wait for one that votes.
-func (n *Node) OpenSnapshot(to, index uint64) (*OutgoingSnapshot, error) {
+// OpenSnapshot opens the newest snapshot, which must be at index or later. The first
+// argument, the receiver's ID, is unused.
+func (n *Node) OpenSnapshot(_, index uint64) (*OutgoingSnapshot, error) {
 	n.incoming.mu.Lock() // the file stays until it is open
 	defer n.incoming.mu.Unlock()
 	newest := n.mem.snapshotIndex()
@@ -44,27 +44,21 @@ func (n *Node) OpenSnapshot(to, index uint64) (*OutgoingSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := pace{stop: n.done}
-	if n.Learner(to) {
-		p.caused = sendCost
-	}
 	return &OutgoingSnapshot{
 		ID:      fmt.Sprintf("%x-%x-%x", n.id, r.Meta.Term, r.Meta.Index),
 		Meta:    &raftpb.SnapshotMetadata{Index: &r.Meta.Index, Term: &r.Meta.Term, ConfState: r.Meta.Conf},
 		Members: r.Meta.Members, Removed: r.Meta.Removed,
-		State: &seekable{Reader: r, pace: p},
+		State: &seekable{Reader: r},
 	}, nil
 }
 
 // seekable makes a snapshot's state seekable: forward by reading, back by beginning anew.
 type seekable struct {
-	pace
 	at int64
 	*snap.Reader
 }
 
 func (s *seekable) Read(p []byte) (int, error) {
-	s.rest()
 	n, err := s.Reader.Read(p)
 	s.at += int64(n)
 	return n, err
@@ -81,7 +75,7 @@ func (s *seekable) Seek(offset int64, whence int) (int64, error) {
 		}
 		s.at = 0
 	}
-	skipped, err := io.CopyN(io.Discard, s.Reader, offset-s.at) // without rests: the receiver waits, and not for ever
+	skipped, err := io.CopyN(io.Discard, s.Reader, offset-s.at)
 	if s.at += skipped; err != nil {
 		return s.at, fmt.Errorf("seek in a raft snapshot: %w", err)
 	}
@@ -388,11 +382,7 @@ type restoring struct {
 func (a *applier) restoreReceived(ctx context.Context, r *restoring) error {
 	a.elected = 0
 	a.follow()
-	var rest func()
-	if !slices.Contains(r.meta.Conf.GetVoters(), a.id) { // writes may wait for one that votes
-		rest = (&pace{stop: ctx.Done()}).rest
-	}
-	if _, err := a.load(r.meta.Index, rest); err != nil {
+	if _, err := a.load(r.meta.Index); err != nil {
 		r.done <- err
 		return err
 	}

@@ -2,7 +2,6 @@ package raft_test
 
 import (
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -48,8 +47,8 @@ func TestANewMemberCatchesUpThoughTheLogBeginsLater(t *testing.T) {
 		for id := uint64(2); id <= 3; id++ {
 			g.join(id)
 			g.settle("it votes", func(s raft.Status) bool { return len(s.Members) == int(id) && len(s.Learners) == 0 })
-			if got := g.running[id].atEase; !slices.Equal(got, []bool{true}) {
-				t.Errorf("member %d, for whom nobody waits, restored at ease: %t, want one snapshot and true", id, got)
+			if got := g.running[id].restores; got != 1 {
+				t.Errorf("member %d restored %d snapshots, want 1", id, got)
 			}
 		}
 		g.apply(numbered(101, 130)...)
@@ -89,8 +88,8 @@ func TestAMemberThatWasAwayForLongCatchesUp(t *testing.T) {
 				if g.net.snapshots == 0 {
 					t.Error("no snapshot was sent")
 				}
-				if got := g.running[away].atEase; len(got) == 0 || slices.Contains(got, true) {
-					t.Errorf("it votes, and restored at ease: %t", got)
+				if g.running[away].restores == 0 {
+					t.Error("no snapshot was restored")
 				}
 				g.apply(numbered(101, 150)...)
 				g.settle("all have it", nil)
@@ -332,41 +331,4 @@ func TestAPowerCutAtAnyStepOfASnapshotThatComesIsSurvived(t *testing.T) {
 	if behind == 0 {
 		t.Error("no power cut left a log that has not got to the snapshot")
 	}
-}
-
-func TestASnapshotIsSentToALearnerWithLongerRestsAndResumedWithNone(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 1, short)
-		g.apply(numbered(1, 100)...)
-		const voter, learner = 1, 2
-		n := g.leader().node
-		if err := n.AddMember(t.Context(), member(learner)); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait()
-		for to, want := range map[uint64]time.Duration{voter: time.Millisecond, learner: 4 * time.Millisecond} {
-			out, err := n.OpenSnapshot(to, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _ = out.State.Close() })
-			afterWork := func(do func() error) time.Duration {
-				<-time.After(time.Millisecond) // of the bubble
-				began := time.Now()
-				if err := do(); err != nil {
-					t.Fatal(err)
-				}
-				return time.Since(began)
-			}
-			read := func() error { _, err := out.State.Read(make([]byte, 1)); return err }
-			afterWork(read)
-			if got := afterWork(read); got != want {
-				t.Errorf("for member %d it rests %v after a millisecond, want %v", to, got, want)
-			}
-			if got := afterWork(func() error { _, err := out.State.Seek(10, io.SeekStart); return err }); got != 0 {
-				t.Errorf("for member %d it rests %v in a seek, want not at all", to, got)
-			}
-		}
-	})
 }

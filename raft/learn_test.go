@@ -1,13 +1,6 @@
 package raft
 
-import (
-	"context"
-	"testing"
-	"testing/synctest"
-	"time"
-
-	"go.etcd.io/raft/v3/raftpb"
-)
+import "testing"
 
 // A learner is made a voter when it keeps up, however few entries it lacks.
 func TestALearnerIsPromptWhenARoundTakesNoLongerThanAnElection(t *testing.T) {
@@ -35,37 +28,5 @@ func TestALearnerIsPromptWhenARoundTakesNoLongerThanAnElection(t *testing.T) {
 		if first != c.from {
 			t.Errorf("%s: it is prompt from tick %d, not %d", name, first, c.from)
 		}
-	}
-}
-
-func TestOldFilesWaitForALearnerButNotForLong(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		learners           []uint64
-		votes, stops, want time.Duration
-	}{
-		"there is none":     {nil, time.Hour, time.Hour, 0},
-		"it catches up":     {[]uint64{2}, time.Second, time.Hour, time.Second},
-		"it does not":       {[]uint64{2}, time.Hour, time.Hour, learnerGrace},
-		"this member stops": {[]uint64{2}, time.Hour, time.Second, time.Second},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				var n Node
-				n.members.Store(&membership{conf: &raftpb.ConfState{Learners: c.learners}})
-				defer time.AfterFunc(c.votes, func() {
-					n.members.Store(&membership{})
-					n.changed.notify()
-				}).Stop()
-				ctx, cancel := context.WithTimeout(t.Context(), c.stops)
-				defer cancel()
-				began := time.Now()
-				n.awaitLearners(ctx)
-				if got := time.Since(began); got != c.want {
-					t.Errorf("they waited for %v, want %v", got, c.want)
-				}
-			})
-		})
 	}
 }

@@ -28,19 +28,19 @@ func TestMain(m *testing.M) {
 type machine struct {
 	t testing.TB
 
-	mu      sync.Mutex
-	node    *raft.Node
-	state   []string
-	index   uint64
-	term    uint64 // in which it leads; 0: it does not
-	ledIn   uint64 // the last one in which it led, as long as somebody waits for what it proposed then
-	waiting []*waiter
-	queue   [][]byte // of what is waited for: not gathered yet
-	changed chan struct{}
-	refused []string
-	story   []string // Lead and Follow
-	acked   []string // what was proposed here and applied
-	atEase  []bool   // of each state it was given: whether it may rest meanwhile
+	mu       sync.Mutex
+	node     *raft.Node
+	state    []string
+	index    uint64
+	term     uint64 // in which it leads; 0: it does not
+	ledIn    uint64 // the last one in which it led, as long as somebody waits for what it proposed then
+	waiting  []*waiter
+	queue    [][]byte // of what is waited for: not gathered yet
+	changed  chan struct{}
+	refused  []string
+	story    []string // Lead and Follow
+	acked    []string // what was proposed here and applied
+	restores int      // calls of Restore
 
 	failApply error
 	stall     chan struct{} // what Apply waits for, unless nil
@@ -221,14 +221,14 @@ func (m *machine) Snapshot() (raft.Snapshot, error) {
 	return snapshot(m.state[:len(m.state):len(m.state)]), nil
 }
 
-func (m *machine) Restore(r io.Reader, rest func()) error {
+func (m *machine) Restore(r io.Reader, _ func()) error {
 	data, err := io.ReadAll(r)
 	if err != nil {
 		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state, m.atEase = nil, append(m.atEase, rest != nil)
+	m.state, m.restores = nil, m.restores+1
 	return json.Unmarshal(data, &m.state)
 }
 

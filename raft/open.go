@@ -106,7 +106,7 @@ func (n *Node) restoreNewest() (candidate, error) {
 	}
 	c.any = len(indexes) > 0
 	for _, index := range indexes {
-		meta, err := n.load(index, nil)
+		meta, err := n.load(index)
 		var damage *seal.DamageError
 		switch {
 		case err == nil:
@@ -167,9 +167,8 @@ func (n *Node) restore(dir string, newest candidate, found *wal.Recovered) error
 	return nil
 }
 
-// load restores the state machine from a snapshot, at ease if rest is not nil. If the file is damaged, which
-// is an error, the state is as it was.
-func (n *Node) load(index uint64, rest func()) (snap.Meta, error) {
+// load restores the state machine from a snapshot. On error the state is unchanged.
+func (n *Node) load(index uint64) (snap.Meta, error) {
 	info, err := n.cfg.FS.Stat(n.snapshots.File(index))
 	if err != nil {
 		return snap.Meta{}, fmt.Errorf("open raft snapshot: %w", err)
@@ -178,7 +177,7 @@ func (n *Node) load(index uint64, rest func()) (snap.Meta, error) {
 	if err != nil {
 		return snap.Meta{}, err
 	}
-	if err := errors.Join(n.cfg.StateMachine.Restore(r, rest), r.Close()); err != nil {
+	if err := errors.Join(n.cfg.StateMachine.Restore(r, nil), r.Close()); err != nil {
 		return snap.Meta{}, fmt.Errorf("restore raft snapshot %s: %w", n.snapshots.File(index), err)
 	}
 	n.snapshotSize.Store(uint64(info.Size()))

@@ -29,7 +29,7 @@ func (c Config) options(id uint64, storage etcdraft.Storage, applied uint64) *et
 		PreVote:                   true,
 		DisableProposalForwarding: true,
 		StepDownOnRemoval:         true,
-		MaxSizePerMsg:             256 << 10, // small: a heartbeat waits for one, and a backlog is throttled between two
+		MaxSizePerMsg:             256 << 10, // small, because a heartbeat can queue behind one message
 		MaxInflightMsgs:           1024,
 		MaxInflightBytes:          64 << 20,
 		MaxCommittedSizePerReady:  maxApplying,

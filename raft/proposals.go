@@ -1,7 +1,6 @@
 package raft
 
 import (
-	"runtime"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -34,8 +33,6 @@ func (l *loop) gather() {
 	default:
 		return
 	}
-	// Who is about to propose may do so first: it all goes to the disk together.
-	runtime.Gosched()
 	l.queue, l.at = l.cfg.StateMachine.Gather(l.term), time.Now()
 }
 

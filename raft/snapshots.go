@@ -12,7 +12,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"skep/raft/snap"
-	"skep/vfs"
 )
 
 // due decides when the applier takes a snapshot.
@@ -88,8 +87,7 @@ func (a *applier) take(ctx context.Context, last *raftpb.Entry) error {
 func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot) error {
 	began := time.Now()
 	size, err := n.snapshots.Write(meta, func(w io.Writer) error {
-		at := &untilDone{pace: pace{stop: ctx.Done()}, ctx: ctx, w: w}
-		_, err := state.WriteAtEase(at, at.rest)
+		_, err := state.WriteAtEase(&untilDone{ctx: ctx, w: w}, func() {})
 		return err
 	})
 	switch {
@@ -106,15 +104,6 @@ func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot
 	}
 	n.snapshotSize.Store(uint64(size))
 	n.metrics.snapshots.Observe(time.Since(began).Seconds())
-	forLearner := n.mem.lacking() && n.known.Load().lead == n.id
-	release := vfs.Hold(n.cfg.FS, n.snapshots.Path, n.logDir())
-	defer n.group.Go(func() error {
-		if forLearner {
-			n.awaitLearners(ctx)
-		}
-		release(ctx)
-		return nil
-	})
 	n.incoming.mu.Lock() // none is installed meanwhile
 	defer n.incoming.mu.Unlock()
 	previous := n.mem.snapshotIndex()
@@ -140,23 +129,6 @@ func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot
 	return nil
 }
 
-// learnerGrace is how long old files keep their space for the sake of a learner, at most.
-const learnerGrace = 5 * time.Second
-
-// awaitLearners returns when no member is catching up, after learnerGrace, or when ctx ends. A sync of
-// the log should not wait behind both the snapshot that is sent and the files that are discarded.
-func (n *Node) awaitLearners(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, learnerGrace)
-	defer cancel()
-	for changed := n.Changed(); len(n.members.Load().conf.GetLearners()) > 0; changed = n.Changed() {
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // described returns what raft is told of a snapshot. Its data is the name of its file.
 func (n *Node) described(meta snap.Meta) *raftpb.Snapshot {
 	return &raftpb.Snapshot{
@@ -165,16 +137,13 @@ func (n *Node) described(meta snap.Meta) *raftpb.Snapshot {
 	}
 }
 
-// untilDone is a writer at a pace, which fails once ctx has ended, so that nobody waits for a
-// snapshot that nobody needs.
+// contextWriter fails once ctx is done, so shutdown does not wait for a snapshot.
 type untilDone struct {
-	pace
 	ctx context.Context
 	w   io.Writer
 }
 
 func (u *untilDone) Write(p []byte) (int, error) {
-	u.rest()
 	if err := u.ctx.Err(); err != nil {
 		return 0, err
 	}

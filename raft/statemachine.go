@@ -38,17 +38,19 @@ type StateMachine interface {
 	// Snapshot captures the state as of the last Applied. It is cheap; the
 	// work is in Snapshot.WriteAtEase.
 	Snapshot() (Snapshot, error)
-	// Restore replaces the state by one that Snapshot.WriteAtEase wrote, which is older than what
-	// was applied only in New. It reads to the end: if r has an error before, which it wraps,
-	// the state is as it was, and New may restore an older one. While the member runs it comes from another member: Follow
-	// was called before if it led, and Applied follows. If nobody waits for that, rest is not nil: it is called
-	// between two pieces of work, which are done one after the other, and may take as long as they did.
+	// Restore replaces the state with one that Snapshot.WriteAtEase wrote. It must read r
+	// to the end. If reading fails, it must wrap the error and leave the state unchanged;
+	// New may then try an older snapshot.
+	//
+	// While the node runs, Restore only receives newer snapshots from the leader. Follow is
+	// called first if this member was the leader, and Applied follows. The rest argument is
+	// always nil and exists for compatibility.
 	Restore(r io.Reader, rest func()) error
 }
 
-// Snapshot is one state of a state machine. WriteAtEase runs on another goroutine,
-// while the state machine goes on. Where it works for long between two writes it calls rest,
-// which may wait.
+// Snapshot is an immutable state of a state machine. WriteAtEase serializes it on a
+// separate goroutine while the state machine keeps applying entries. The rest argument
+// does nothing and exists for compatibility.
 type Snapshot interface {
 	WriteAtEase(w io.Writer, rest func()) (int64, error)
 }

@@ -12,7 +12,6 @@
 //     it either: the kernel may have dropped the pages. Callers give up the file.
 //
 // A file that is synced after each write is quicker past the system's memory: see [File.Direct].
-// Large files are removed without holding up the syncs of others under [Hold].
 //
 // [OS] is the real file system. [Mem] is a file system in memory that takes these
 // sentences literally: it can produce every state that a power cut may leave

@@ -50,7 +50,7 @@ func (r replica) Lead(term uint64) {
 
 func (r replica) Snapshot() (raft.Snapshot, error) { return r.Read(), nil }
 
-func (r replica) Restore(from io.Reader, _ func()) error { return r.Restore(from) }
+func (r replica) Restore(from io.Reader, _ func()) error { return r.Store.Restore(from) }
 
 func key() [32]byte { return [32]byte{1, 2, 3} }
 

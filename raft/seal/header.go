@@ -83,8 +83,11 @@ func Open(kind Kind, key Key, header []byte) (*Box, uint32, error) {
 		return nil, 0, fmt.Errorf("%w: wrong checksum", ErrHeader)
 	}
 	format := binary.LittleEndian.Uint32(header[8:])
-	if format == 0 || format > kind.Format {
-		return nil, format, fmt.Errorf("%w: %d, at most %d", ErrNewer, format, kind.Format)
+	switch {
+	case format == 0:
+		return nil, 0, fmt.Errorf("%w: invalid format 0", ErrHeader)
+	case format > kind.Format:
+		return nil, format, fmt.Errorf("%w: found %d, supported up to %d", ErrNewer, format, kind.Format)
 	}
 	box, check, err := derive(kind, key, header[saltAt:checkAt])
 	if err != nil {

@@ -176,3 +176,14 @@ func BenchmarkSeal(b *testing.B) {
 		buf = box.Seal(buf[:0], number, 1, content)
 	}
 }
+
+func TestOlderFormatOpens(t *testing.T) {
+	t.Parallel()
+	header, _, err := seal.New(seal.Kind{Magic: kind.Magic, Format: 1}, seal.Key{1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, format, err := seal.Open(kind, seal.Key{1}, header); err != nil || format != 1 {
+		t.Errorf("Open = format %d, %v; want format 1", format, err)
+	}
+}

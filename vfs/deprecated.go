@@ -1,8 +1,8 @@
-//go:build !linux
-
 package vfs
 
 import "context"
 
-// Hold does nothing here: the space of a file is given back when it is removed.
+// Hold does nothing. A file's space is freed when the file is removed.
+//
+// Deprecated: Remove the call.
 func Hold(FS, ...string) (release func(context.Context)) { return func(context.Context) {} }
