@@ -2,9 +2,8 @@ package store
 
 import (
 	"iter"
+	"runtime"
 	"sync"
-
-	"skep/processors"
 )
 
 // ahead yields what do makes of each item, in their order. As many as there are processors
@@ -12,7 +11,7 @@ import (
 // their own, which has ended, like all others, when the loop over ahead has.
 func ahead[A, B any](items iter.Seq[A], do func(A) B) iter.Seq[B] {
 	return func(yield func(B) bool) {
-		made := make(chan chan B, processors.All())
+		made := make(chan chan B, runtime.GOMAXPROCS(0))
 		enough := make(chan struct{})
 		var group sync.WaitGroup
 		defer group.Wait()
@@ -33,18 +32,6 @@ func ahead[A, B any](items iter.Seq[A], do func(A) B) iter.Seq[B] {
 			if !yield(<-one) {
 				return
 			}
-		}
-	}
-}
-
-// inTurn yields what do makes of each item, one after the other, and calls rest between them.
-func inTurn[A, B any](items iter.Seq[A], do func(A) B, rest func()) iter.Seq[B] {
-	return func(yield func(B) bool) {
-		for item := range items {
-			if !yield(do(item)) {
-				return
-			}
-			rest()
 		}
 	}
 }

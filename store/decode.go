@@ -9,6 +9,18 @@ import (
 	"skep/api"
 )
 
+// maxParts bounds the decoder's cache of shared task fields, in encoded bytes.
+const maxParts = 4 << 20
+
+// Field numbers of InternalRaftRequest, StoreAction and Task.
+const (
+	requestID     protowire.Number = 1
+	requestAction protowire.Number = 2
+	actionKind    protowire.Number = 1
+	taskSpec      protowire.Number = 3
+	taskService   protowire.Number = 8 // service_annotations
+)
+
 // An action is decoded in two steps. The first is most of the work and needs nothing but
 // the bytes, so that many can be done at a time; the second is done in the order of the log.
 

@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -285,24 +283,5 @@ func BenchmarkDigest(b *testing.B) {
 		for b.Loop() {
 			digest(b, store.Digest{}, s.Read())
 		}
-	})
-	// How long a manager, which rests after each slice of objects, has the processor for one.
-	b.Run("tasks=100000/changed=all/slice=250", func(b *testing.B) {
-		var took []time.Duration
-		for b.Loop() {
-			n, began := 0, time.Now()
-			if _, err := (store.Digest{}).NextAtEase(s.Read(), func() error {
-				if n++; n%250 == 0 {
-					took = append(took, time.Since(began))
-					began = time.Now()
-				}
-				return nil
-			}); err != nil {
-				b.Fatal(err)
-			}
-		}
-		slices.Sort(took)
-		b.ReportMetric(float64(took[len(took)/2].Microseconds()), "µs/slice")
-		b.ReportMetric(float64(took[len(took)*99/100].Microseconds()), "µs/slice-p99")
 	})
 }

@@ -7,13 +7,16 @@ import (
 	"iter"
 
 	"github.com/cespare/xxhash/v2"
+
+	"skep/api"
+	"skep/model"
 )
 
 // Hash returns a digest of every object in the state. Managers that applied the
 // same entries have the same one. It costs what writing the state costs.
 func (s *Snapshot) Hash() ([sha256.Size]byte, error) {
 	h := sha256.New()
-	if _, err := s.writeRecords(h, func() {}); err != nil {
+	if _, err := s.writeRecords(h); err != nil {
 		return [sha256.Size]byte{}, fmt.Errorf("hash the state: %w", err)
 	}
 	return [sha256.Size]byte(h.Sum(nil)), nil
@@ -45,17 +48,15 @@ func Comparable(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && a[0] == b
 
 // Next returns the digest of s.
 func (d Digest) Next(s *Snapshot) (Digest, error) {
-	return d.NextAtEase(s, func() error { return nil })
+	return d.next(s, func() error { return nil })
 }
 
-// NextAtEase is Next for whoever has time: rest is called after each object that differs, and
-// may wait. Its error ends the work and is returned.
-func (d Digest) NextAtEase(s *Snapshot, rest func() error) (Digest, error) {
+func (d Digest) next(s *Snapshot, afterObject func() error) (Digest, error) {
 	from := d.of
 	if from == nil {
 		from = empty()
 	}
-	h := hasher{encoder: newEncoder(), sums: d.sums}
+	h := hasher{sums: d.sums}
 	for kind, t := range s.tables() {
 		for old, new := range t.since(from.table(kind)) {
 			if err := h.add(kind, old, false); err != nil {
@@ -64,7 +65,7 @@ func (d Digest) NextAtEase(s *Snapshot, rest func() error) (Digest, error) {
 			if err := h.add(kind, new, true); err != nil {
 				return d, err
 			}
-			if err := rest(); err != nil {
+			if err := afterObject(); err != nil {
 				return d, err
 			}
 		}
@@ -73,9 +74,9 @@ func (d Digest) NextAtEase(s *Snapshot, rest func() error) (Digest, error) {
 }
 
 type hasher struct {
-	encoder *encoder
-	sums    [2]uint64
-	seeded  xxhash.Digest
+	buf    []byte
+	sums   [2]uint64
+	seeded xxhash.Digest
 }
 
 // add adds an object, if it is one, or takes it off again.
@@ -83,13 +84,13 @@ func (h *hasher) add(kind Kind, o Object, is bool) error {
 	if o == nil {
 		return nil
 	}
-	b, err := h.encoder.encodeObject(o)
-	if err != nil {
+	var err error
+	if h.buf, err = appendForDigest(h.buf[:0], o); err != nil {
 		return fmt.Errorf("hash %s %s: %w", kind, o.GetId(), err)
 	}
 	for i := range h.sums {
 		h.seeded.ResetWithSeed(uint64(kind)<<1 | uint64(i))
-		_, _ = h.seeded.Write(b) // never fails
+		_, _ = h.seeded.Write(h.buf) // never fails
 		if is {
 			h.sums[i] += h.seeded.Sum64()
 		} else {
@@ -97,6 +98,22 @@ func (h *hasher) add(kind Kind, o Object, is bool) error {
 		}
 	}
 	return nil
+}
+
+// appendForDigest appends the bytes that are hashed for o. In digest format 1, a
+// task's spec and service annotations come after all of its other fields.
+func appendForDigest(b []byte, o Object) ([]byte, error) {
+	t, ok := o.(*api.Task)
+	if !ok {
+		return appendMessage(b, o)
+	}
+	head := model.Shallow(t)
+	head.Spec, head.ServiceAnnotations = nil, nil
+	b, err := appendMessage(b, head)
+	if err != nil {
+		return nil, err
+	}
+	return appendMessage(b, &api.Task{Spec: t.Spec, ServiceAnnotations: t.ServiceAnnotations})
 }
 
 // since yields what differs from old, a table of the same kind: what was there and what is,

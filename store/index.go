@@ -67,26 +67,21 @@ func newIndex[K comparable](hash func(K) uint64) index[K] {
 	return index[K]{hamt.New[K, ids](hash)}
 }
 
-// grouped returns the objects by key. It calls step for each.
-func grouped[K comparable, T Object](objects []T, key func(T) K, step func()) map[K][]T {
+func grouped[K comparable, T Object](objects []T, key func(T) K) map[K][]T {
 	groups := map[K][]T{}
 	for _, o := range objects {
 		k := key(o)
 		groups[k] = append(groups[k], o)
-		step()
 	}
 	return groups
 }
 
-// collect returns the index of many objects, which costs a fraction of adding each. It calls step for each.
-func collect[K comparable, T Object](hash func(K) uint64, groups map[K][]T, step func()) index[K] {
+// collect builds an index in bulk, which is much faster than adding each object.
+func collect[K comparable, T Object](hash func(K) uint64, groups map[K][]T) index[K] {
 	return index[K]{hamt.Collect(hash, len(groups), func(yield func(K, ids) bool) {
 		for k, members := range groups {
 			if !yield(k, idsOf(members)) {
 				return
-			}
-			for range members {
-				step()
 			}
 		}
 	})}
@@ -130,14 +125,13 @@ type slots struct {
 
 func newSlots() slots { return slots{hamt.New[string, index[uint64]](xxhash.Sum64String)} }
 
-// collectSlots returns the look-up of many tasks, which costs a fraction of adding each. It calls
-// step whenever it has looked at one.
-func collectSlots(tasks []*api.Task, step func()) slots {
-	services := grouped(tasks, (*api.Task).GetServiceId, step)
+// collectSlots builds the slot index in bulk.
+func collectSlots(tasks []*api.Task) slots {
+	services := grouped(tasks, (*api.Task).GetServiceId)
 	delete(services, "")
 	return slots{hamt.Collect(xxhash.Sum64String, len(services), func(yield func(string, index[uint64]) bool) {
 		for id, of := range services {
-			if !yield(id, collect(hashSlot, grouped(of, (*api.Task).GetSlot, step), step)) {
+			if !yield(id, collect(hashSlot, grouped(of, (*api.Task).GetSlot))) {
 				return
 			}
 		}

@@ -54,7 +54,7 @@ func (s *Store) catchUp(ob *observation) bool {
 	}
 	s.mu.Unlock()
 	if anew {
-		ob.Reset(head.calmly())
+		ob.Reset(head)
 	} else {
 		ob.Changed(missed)
 	}

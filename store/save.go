@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -15,7 +16,6 @@ import (
 
 	"skep/api"
 	"skep/model"
-	"skep/processors"
 	"skep/store/hamt"
 )
 
@@ -32,17 +32,13 @@ const (
 // WriteTo writes the state; equal states are written as equal bytes. In memory
 // it holds the encoding of one object, and the order of one kind's objects at
 // 24 bytes each.
-func (s *Snapshot) WriteTo(w io.Writer) (int64, error) { return s.WriteAtEase(w, func() {}) }
-
-// WriteAtEase is WriteTo for whoever has time: rest, which may wait, is called every
-// tenth of a millisecond or so while the objects are put in order and nothing is written.
-func (s *Snapshot) WriteAtEase(w io.Writer, rest func()) (int64, error) {
+func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	out := &counter{w: w}
 	b := bufio.NewWriterSize(out, 64<<10)
 	b.WriteString(magic) // errors stay with b until Flush
 	b.Write(binary.AppendUvarint(nil, format))
 	b.Write(binary.AppendUvarint(nil, s.version))
-	n, err := s.writeRecords(b, rest)
+	n, err := s.writeRecords(b)
 	if err != nil {
 		return out.n, err
 	}
@@ -52,13 +48,15 @@ func (s *Snapshot) WriteAtEase(w io.Writer, rest func()) (int64, error) {
 	return out.n, err
 }
 
-func (s *Snapshot) writeRecords(w io.Writer, rest func()) (n uint64, err error) {
-	e := newEncoder()
-	var length []byte
+// WriteAtEase calls WriteTo. It implements raft.Snapshot.
+func (s *Snapshot) WriteAtEase(w io.Writer, _ func()) (int64, error) { return s.WriteTo(w) }
+
+func (s *Snapshot) writeRecords(w io.Writer) (n uint64, err error) {
+	var length, record []byte
 	for kind, t := range s.tables() {
-		for _, p := range placed(t, rest) {
+		for _, p := range placed(t) {
 			o := p.object
-			record, err := e.encodeAction(api.StoreActionKind_STORE_ACTION_CREATE, kind, o)
+			record, err = appendMessage(record[:0], newAction(api.StoreActionKind_STORE_ACTION_CREATE, o))
 			if err != nil {
 				return n, fmt.Errorf("save %s %s: %w", kind, o.GetId(), err)
 			}
@@ -82,37 +80,20 @@ type place struct {
 	object Object
 }
 
-// placed returns the objects of a table in the order of their IDs. It calls rest after each bout of work: with many
-// objects it would keep others from a processor for longer than a write may take.
-func placed(t table, rest func()) []place {
-	step := inBouts(rest)
+func placed(t table) []place {
 	objects := make([]place, 0, t.count())
 	for o := range t.all() {
 		var first [8]byte
 		copy(first[:], o.GetId())
 		objects = append(objects, place{binary.BigEndian.Uint64(first[:]), o})
-		step()
 	}
 	slices.SortFunc(objects, func(a, b place) int {
-		step()
 		if a.begins != b.begins {
 			return cmp.Compare(a.begins, b.begins)
 		}
 		return cmp.Compare(a.object.GetId(), b.object.GetId())
 	})
 	return objects
-}
-
-// inBouts returns what is to be called after each small step, such as a look at an object: it calls rest after
-// so many that to ask for the time costs nothing beside them.
-func inBouts(rest func()) (step func()) {
-	const bout = 1024
-	steps := 0
-	return func() {
-		if steps++; steps%bout == 0 {
-			rest()
-		}
-	}
 }
 
 type counter struct {
@@ -128,13 +109,8 @@ func (c *counter) Write(p []byte) (int, error) {
 
 // Restore replaces the state by a saved one, behind which nothing may follow. Subscribers
 // are told to resync. With an error the state is as it was.
-func (s *Store) Restore(r io.Reader) error { return s.RestoreAtEase(r, nil) }
-
-// RestoreAtEase is Restore with one processor: it does one piece of work after the other and calls rest between
-// them. Most take a millisecond or two; to make one map of what was gathered for it is one piece.
-// A nil rest is Restore.
-func (s *Store) RestoreAtEase(r io.Reader, rest func()) error {
-	next, err := load(bufio.NewReaderSize(r, 64<<10), rest)
+func (s *Store) Restore(r io.Reader) error {
+	next, err := load(bufio.NewReaderSize(r, 64<<10))
 	if err != nil {
 		return fmt.Errorf("restore the state: %w", err)
 	}
@@ -148,7 +124,7 @@ func (s *Store) RestoreAtEase(r io.Reader, rest func()) error {
 	return nil
 }
 
-func load(r *bufio.Reader, rest func()) (*Snapshot, error) {
+func load(r *bufio.Reader) (*Snapshot, error) {
 	head := make([]byte, len(magic))
 	if _, err := io.ReadFull(r, head); err != nil {
 		return nil, fmt.Errorf("read the header: %w", err)
@@ -160,8 +136,11 @@ func load(r *bufio.Reader, rest func()) (*Snapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the format: %w", err)
 	}
-	if f != format {
-		return nil, fmt.Errorf("it has format %d, this version reads %d: a newer version wrote it", f, format)
+	switch {
+	case f == 0:
+		return nil, errors.New("invalid format 0")
+	case f > format:
+		return nil, fmt.Errorf("format %d is newer than this release supports (up to %d): run the release that wrote it, or a newer one", f, format)
 	}
 	version, err := binary.ReadUvarint(r)
 	if err != nil {
@@ -169,7 +148,7 @@ func load(r *bufio.Reader, rest func()) (*Snapshot, error) {
 	}
 	s := empty().begin()
 	s.version = version
-	if err := s.readRecords(r, rest); err != nil {
+	if err := s.readRecords(r); err != nil {
 		return nil, err
 	}
 	switch _, err := r.ReadByte(); {
@@ -182,20 +161,14 @@ func load(r *bufio.Reader, rest func()) (*Snapshot, error) {
 	return s, nil
 }
 
-// readRecords decodes on as many goroutines as there are processors, or on one if rest is not nil, and makes
-// the tasks' tables when all are there: that is most of what a manager does when it starts.
-func (s *Snapshot) readRecords(r *bufio.Reader, rest func()) error {
+// readRecords decodes records in parallel and builds the task tables in bulk at the
+// end. It dominates a manager's startup time.
+func (s *Snapshot) readRecords(r *bufio.Reader) error {
 	var last decoded
 	var tasks []*api.Task
 	d := newDecoder()
-	used := make(chan recordBatch, processors.All()+1)
-	batches := readBatches(r, used)
-	if rest == nil {
-		batches = ahead(batches, recordBatch.decode)
-	} else {
-		batches = inTurn(batches, recordBatch.decode, rest)
-	}
-	for b := range batches {
+	used := make(chan recordBatch, runtime.GOMAXPROCS(0)+1)
+	for b := range ahead(readBatches(r, used), recordBatch.decode) {
 		for i := range b.actions {
 			a := &b.actions[i]
 			if err := a.follows(&last); err != nil {
@@ -220,7 +193,7 @@ func (s *Snapshot) readRecords(r *bufio.Reader, rest func()) error {
 		default:
 		}
 	}
-	s.fill(tasks, rest)
+	s.fill(tasks)
 	return nil
 }
 
@@ -338,28 +311,23 @@ func (b recordBatch) decode() recordBatch {
 	return b
 }
 
-// fill makes the tables of the tasks, at the same time or, if rest is not nil, one after the other.
-func (s *Snapshot) fill(tasks []*api.Task, rest func()) {
+// indexTasks builds the task table and its indexes concurrently.
+func (s *Snapshot) fill(tasks []*api.Task) {
 	var group sync.WaitGroup
-	do, step := group.Go, func() {}
-	if rest != nil {
-		do, step = func(table func()) { table(); rest() }, inBouts(rest)
-	}
-	do(func() {
+	group.Go(func() {
 		s.Tasks.objects = hamt.Collect(xxhash.Sum64String, len(tasks), func(yield func(string, *api.Task) bool) {
 			for _, t := range tasks {
 				if !yield(t.Id, t) {
 					return
 				}
-				step()
 			}
 		})
 	})
-	do(func() { s.slots = collectSlots(tasks, step) })
-	do(func() {
-		nodes := grouped(tasks, (*api.Task).GetNodeId, step)
+	group.Go(func() { s.slots = collectSlots(tasks) })
+	group.Go(func() {
+		nodes := grouped(tasks, (*api.Task).GetNodeId)
 		delete(nodes, "")
-		s.byNode = collect(xxhash.Sum64String, nodes, step)
+		s.byNode = collect(xxhash.Sum64String, nodes)
 	})
 	group.Wait()
 }

@@ -62,31 +62,10 @@ func TestAStateThatIsRestoredAtEaseIsTheSame(t *testing.T) {
 		objects = append(objects, &api.Task{Id: id, ServiceId: "s1", NodeId: "n1", Slot: uint64(i + 10), Annotations: &api.Annotations{Name: strings.Repeat(id, 50)}})
 	}
 	must(t, s.Update(t.Context(), create(objects...)))
-	data, other, rests := saved(t, s.Read()), store.New(store.Config{}), 0
-	must(t, other.RestoreAtEase(bytes.NewReader(data), func() { rests++ }))
+	other := store.New(store.Config{})
+	must(t, other.Restore(bytes.NewReader(saved(t, s.Read()))))
 	if got := other.Read(); hash(t, got) != hash(t, s.Read()) || count(got.TasksOn("n1")) != 2001 {
 		t.Error("the restored state is another one")
-	}
-	if rests < 5 {
-		t.Errorf("it rested %d times over %d bytes, want more", rests, len(data))
-	}
-}
-
-func TestTheTablesOfManyTasksAreMadeWithRests(t *testing.T) {
-	t.Parallel()
-	const tasks = 10_000
-	s := store.NewLocal(store.Config{})
-	for i := range uint64(tasks) {
-		must(t, s.Update(t.Context(), create(&api.Task{Id: fmt.Sprint("t", i), ServiceId: "s1", NodeId: "n1", Slot: i})))
-	}
-	from, rests := bytes.NewReader(saved(t, s.Read())), 0
-	must(t, store.New(store.Config{}).RestoreAtEase(from, func() {
-		if from.Len() == 0 {
-			rests++
-		}
-	}))
-	if want := 6 * tasks / 1024; rests < want {
-		t.Errorf("it rested %d times after all was read, want %d: after each 1024 tasks in six passes", rests, want)
 	}
 }
 
@@ -120,32 +99,6 @@ func count[T any](seq func(func(T) bool)) (n int) {
 	return n
 }
 
-func TestAStateWithManyObjectsIsWrittenWithRestsBeforeTheFirstByte(t *testing.T) {
-	t.Parallel()
-	const tasks = 10_000
-	s := store.NewLocal(store.Config{})
-	all := make([]store.Object, tasks)
-	for i := range all {
-		all[i] = task(fmt.Sprintf("%x", 7919*i), "s1", "n1", uint64(i))
-	}
-	must(t, s.Update(t.Context(), create(all...)))
-	var b bytes.Buffer
-	rests := 0
-	if _, err := s.Read().WriteAtEase(&b, func() {
-		if b.Len() == 0 {
-			rests++
-		}
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if rests < tasks/1000 {
-		t.Errorf("it rested %d times while it put %d tasks in order", rests, tasks)
-	}
-	if !bytes.Equal(b.Bytes(), saved(t, s.Read())) {
-		t.Error("it is not what is written without a rest")
-	}
-}
-
 func TestEqualSpecsAreOneObjectAfterDecoding(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
@@ -174,7 +127,8 @@ func TestABrokenStateIsRefusedWithAReason(t *testing.T) {
 	}{
 		"nothing":         {nil, "read the header"},
 		"something else":  {[]byte("#!/bin/sh\nexit 0"), "not a saved state"},
-		"a newer format":  {append([]byte("skepstor"), 2, 1, 0, 0), "a newer version wrote it"},
+		"a newer format":  {append([]byte("skepstor"), 2, 1, 0, 0), "run the release that wrote it"},
+		"format 0":        {append([]byte("skepstor"), 0, 1, 0, 0), "invalid format 0"},
 		"cut short":       {good[:len(good)/2], "cut short"},
 		"without its end": {good[:len(good)-2], "cut short"},
 		"too large":       {append([]byte("skepstor"), 1, 1, 0xff, 0xff, 0xff, 0xff, 0x7f), "it claims"},

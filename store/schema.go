@@ -122,3 +122,30 @@ func (k Kind) object(id string) Object {
 	}
 	return nil
 }
+
+func newAction(kind api.StoreActionKind, o Object) *api.StoreAction {
+	a := &api.StoreAction{Action: kind}
+	switch o := o.(type) {
+	case *api.Node:
+		a.Target = &api.StoreAction_Node{Node: o}
+	case *api.Service:
+		a.Target = &api.StoreAction_Service{Service: o}
+	case *api.Task:
+		a.Target = &api.StoreAction_Task{Task: o}
+	case *api.Network:
+		a.Target = &api.StoreAction_Network{Network: o}
+	case *api.Cluster:
+		a.Target = &api.StoreAction_Cluster{Cluster: o}
+	case *api.Secret:
+		a.Target = &api.StoreAction_Secret{Secret: o}
+	case *api.Config:
+		a.Target = &api.StoreAction_Config{Config: o}
+	case *api.Volume:
+		a.Target = &api.StoreAction_Volume{Volume: o}
+	case *api.Extension:
+		a.Target = &api.StoreAction_Extension{Extension: o}
+	case *api.Resource:
+		a.Target = &api.StoreAction_Resource{Resource: o}
+	}
+	return a
+}

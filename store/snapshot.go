@@ -191,18 +191,6 @@ func (s *Snapshot) begin() *Snapshot {
 	return &next
 }
 
-// calmly returns the snapshot for who looks at all there is, while nobody waits for it. Go interrupts
-// a goroutine only after 10 ms, for which a heartbeat or the answer to a write would have to wait:
-// the loops of a new leader would make that most of the time there is.
-func (s *Snapshot) calmly() *Snapshot {
-	calm, others := *s, *s.seldom
-	calm.seldom = &others
-	for _, t := range calm.tables() {
-		t.relax()
-	}
-	return &calm
-}
-
 // seal ends the writing: from here on the snapshot is as immutable as any.
 func (s *Snapshot) seal() { s.edit.Share() }
 

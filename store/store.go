@@ -99,7 +99,7 @@ type Store struct {
 	feed     feed
 	reach    map[*reaching]struct{}
 	frozen   *frozen
-	encoder  *encoder
+	encoder  encoder
 	decoder  *decoder // used by Apply alone, without the lock
 	metrics  *metrics
 }
@@ -112,7 +112,6 @@ func New(cfg Config) *Store {
 		log:     cfg.Log,
 		reach:   map[*reaching]struct{}{},
 		frozen:  newFrozen(cfg.Freeze),
-		encoder: newEncoder(),
 		decoder: newDecoder(),
 		feed:    newFeed(cfg.HistoryEntries, cfg.HistoryBytes),
 	}

@@ -2,7 +2,6 @@ package store
 
 import (
 	"iter"
-	"runtime"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -16,7 +15,6 @@ type Table[T Object] struct {
 	objects hamt.Map[string, T]
 	names   hamt.Map[string, string] // lower-case name to ID
 	edit    *hamt.Edit               // of the last transaction that wrote to it
-	calm    bool                     // All lets other goroutines go on in between
 }
 
 func newTable[T Object]() Table[T] {
@@ -42,20 +40,13 @@ func (t Table[T]) Named(name string) (T, bool) {
 // Len returns the number of objects.
 func (t Table[T]) Len() int { return t.objects.Len() }
 
-// atOnce is how many objects All of a calm snapshot yields before other goroutines may go on.
-const atOnce = 256
-
 // All yields every object; equal tables yield in the same order.
 func (t Table[T]) All() iter.Seq[T] {
 	return func(yield func(T) bool) {
 		t.edit.Share()
-		n := 0
 		for _, o := range t.objects.All() {
 			if !yield(o) {
 				return
-			}
-			if n++; t.calm && n%atOnce == 0 {
-				runtime.Gosched()
 			}
 		}
 	}
@@ -70,7 +61,6 @@ type table interface {
 	all() iter.Seq[Object]
 	since(old table) iter.Seq2[Object, Object]
 	count() int
-	relax()
 }
 
 func (t *Table[T]) get(id string) Object {
@@ -138,5 +128,3 @@ func (t *Table[T]) all() iter.Seq[Object] {
 }
 
 func (t *Table[T]) count() int { return t.objects.Len() }
-
-func (t *Table[T]) relax() { t.calm = true }
