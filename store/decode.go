@@ -167,6 +167,7 @@ type decoder struct {
 	specs    map[string]*part[*api.TaskSpec]
 	services map[string]*part[*api.Annotations]
 	size     int // of the keys
+	interner taskInterner
 }
 
 func newDecoder() *decoder {
@@ -199,6 +200,7 @@ func (d *decoder) complete(a *decoded) error {
 	if !ok {
 		return nil
 	}
+	d.interner.intern(t)
 	if data := a.encoded.spec; data != nil {
 		if a.spec = d.specs[string(data)]; a.spec == nil {
 			a.spec = &part[*api.TaskSpec]{message: new(api.TaskSpec)}
