@@ -8,11 +8,11 @@ import (
 	"skep/store"
 )
 
-// following is told when the store follows, and before it tells those who wait for it.
+// following is told when store stopped accepting writes, and before it tells those who wait for it.
 type following func()
 
 func (f following) Handle(_ context.Context, r slog.Record) error {
-	if r.Message == "the store follows" {
+	if r.Message == "store stopped accepting writes" {
 		f()
 	}
 	return nil
@@ -37,6 +37,6 @@ func TestTermIsClearedBeforeWritesFail(t *testing.T) {
 	_, lost = r.term.get()
 	r.Follow()
 	if !told {
-		t.Error("the store follows, and its writes fail, before it is said that this manager leads no more")
+		t.Error("store stopped accepting writes, and its writes fail, before it is said that this manager leads no more")
 	}
 }

@@ -112,8 +112,8 @@ func (n *Node) untilSpace(ctx context.Context, write func() error) (bool, error)
 	if !diskFull(err) {
 		return false, fatal(err)
 	}
-	n.cfg.Log.Error("the disk of the raft log is full; until there is space this manager acknowledges nothing, and others lead: free some", "raft.id", n.id, "dir", n.cfg.Dir, "error", err)
-	why := model.Errorf(model.Unavailable, "the disk of the raft log is full (%w): free some space in %s, and this manager goes on by itself", err, n.cfg.Dir)
+	n.cfg.Log.Error("raft log disk is full; this manager acknowledges no writes until space is freed", "raft.id", n.id, "dir", n.cfg.Dir, "error", err)
+	why := model.Errorf(model.Unavailable, "the raft log disk is full (%w): free some space in %s and this manager will resume", err, n.cfg.Dir)
 	n.full.Store(&why)
 	defer n.full.Store(nil)
 	retry := time.NewTicker(fullRetry)
@@ -126,7 +126,7 @@ func (n *Node) untilSpace(ctx context.Context, write func() error) (bool, error)
 		}
 		switch err := write(); {
 		case err == nil:
-			n.cfg.Log.Info("there is space for the raft log again", "raft.id", n.id)
+			n.cfg.Log.Info("raft log disk has free space again", "raft.id", n.id)
 			return true, nil
 		case !diskFull(err):
 			return false, fatal(err)

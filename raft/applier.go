@@ -113,7 +113,7 @@ func (a *applier) apply(ctx context.Context, entries []*raftpb.Entry) error {
 				return err
 			}
 		case e.GetType() != raftpb.EntryNormal:
-			return fmt.Errorf("entry %d of the raft log is of type %s, which no member of this group proposes", e.GetIndex(), e.GetType())
+			return fmt.Errorf("raft log entry %d has unsupported type %s", e.GetIndex(), e.GetType())
 		}
 	}
 	if err := flush(); err != nil {
@@ -139,7 +139,7 @@ func (a *applier) apply(ctx context.Context, entries []*raftpb.Entry) error {
 func (a *applier) changeMembers(ctx context.Context, e *raftpb.Entry) error {
 	cc := &raftpb.ConfChange{}
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
-		return fmt.Errorf("read the change of members in entry %d of the raft log: %w", e.GetIndex(), err)
+		return fmt.Errorf("decode the membership change in raft log entry %d: %w", e.GetIndex(), err)
 	}
 	changed := make(chan error, 1)
 	a.events.put(event{change: cc, index: e.GetIndex(), changed: changed})

@@ -68,7 +68,7 @@ func (n *Node) AddMember(ctx context.Context, member *api.RaftMember) error {
 // UpdateMember gives a member a new address. It returns when that is applied here.
 func (n *Node) UpdateMember(ctx context.Context, member *api.RaftMember) error {
 	if n.members.Load().find(member.GetRaftId()) == nil {
-		return model.Errorf(model.NotFound, "update raft member %x: there is none", member.GetRaftId())
+		return model.Errorf(model.NotFound, "update raft member %x: not found", member.GetRaftId())
 	}
 	return n.put(ctx, "update", raftpb.ConfChangeUpdateNode, member)
 }
@@ -76,7 +76,7 @@ func (n *Node) UpdateMember(ctx context.Context, member *api.RaftMember) error {
 func (n *Node) put(ctx context.Context, verb string, typ raftpb.ConfChangeType, member *api.RaftMember) error {
 	id := member.GetRaftId()
 	if id == 0 {
-		return model.Errorf(model.Invalid, "%s a raft member: it has no id", verb)
+		return model.Errorf(model.Invalid, "%s raft member: missing ID", verb)
 	}
 	cc, err := changeTo(typ, member)
 	if err != nil {
@@ -92,9 +92,9 @@ func (n *Node) put(ctx context.Context, verb string, typ raftpb.ConfChangeType, 
 			m := l.members.Load()
 			switch {
 			case slices.Contains(m.removed, id):
-				return model.Errorf(model.Precondition, "this id was removed from the group and never comes back: join with a new one: %w", ErrRemoved)
+				return model.Errorf(model.Precondition, "the ID of a removed member cannot be reused; join with a new one: %w", ErrRemoved)
 			case typ == raftpb.ConfChangeUpdateNode && m.find(id) == nil:
-				return model.Errorf(model.NotFound, "there is no such member")
+				return model.Errorf(model.NotFound, "member not found")
 			}
 			return nil
 		},
@@ -148,7 +148,7 @@ func (n *Node) change(ctx context.Context, c *change) error {
 		}
 		return model.Errorf(model.Unavailable, "this manager has stopped")
 	case <-ctx.Done():
-		return model.Errorf(model.Unavailable, "the change was not agreed on in time: %w; it may still come: ask again", context.Cause(ctx))
+		return model.Errorf(model.Unavailable, "the change was not committed in time: %w; it may still take effect, try again", context.Cause(ctx))
 	}
 }
 
@@ -161,7 +161,7 @@ func (l *loop) changeMembership() {
 	l.changes.waiting = slices.DeleteFunc(l.changes.waiting, func(c *change) bool {
 		switch {
 		case !l.leads():
-			c.tell(model.Errorf(model.Precondition, "this manager does not lead: ask the one that does"))
+			c.tell(model.Errorf(model.Precondition, "this manager is not the leader: send the request to the leader"))
 		case c.holds(members):
 			c.tell(nil)
 		default:
@@ -195,7 +195,7 @@ func (l *loop) mayChange() bool {
 func (l *loop) proposeChange(cc *raftpb.ConfChange) error {
 	data, err := proto.Marshal(cc)
 	if err != nil {
-		return fmt.Errorf("encode a change of members: %w", err)
+		return fmt.Errorf("encode membership change: %w", err)
 	}
 	return l.raw.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: &l.id, Entries: []*raftpb.Entry{
 		{Type: raftpb.EntryConfChange.Enum(), Data: data},
@@ -223,11 +223,11 @@ func (l *loop) mayRemove(id uint64) error {
 	n := len(conf.GetVoters())
 	switch {
 	case n == 1:
-		return model.Errorf(model.Precondition, "it is the only manager that decides: add another one first")
+		return model.Errorf(model.Precondition, "it is the only voting manager: add another one first")
 	case before < n/2+1:
-		return model.Errorf(model.Precondition, "only %d of %d managers can be reached, which is no majority: bring some back first", before, n)
+		return model.Errorf(model.Precondition, "no quorum: only %d of %d managers are reachable; bring more back online first", before, n)
 	case after < (n-1)/2+1:
-		return model.Errorf(model.Precondition, "this would lose the quorum: of the %d managers that are left, %d can be reached: bring some back first, or remove those that cannot be reached", n-1, after)
+		return model.Errorf(model.Precondition, "this would lose the quorum: of the %d remaining managers, %d can be reached; bring the unreachable ones back online or remove them first", n-1, after)
 	}
 	return nil
 }
@@ -245,7 +245,7 @@ func (l *loop) promote() {
 		}
 		cc, err := changeTo(raftpb.ConfChangeAddNode, member)
 		if err != nil {
-			l.cfg.Log.Error("a new raft member cannot be made one that votes", "raft.id", id, "error", err)
+			l.cfg.Log.Error("failed to promote raft learner", "raft.id", id, "error", err)
 			continue
 		}
 		if l.promoting == nil {

@@ -101,9 +101,9 @@ func (c Config) withDefaults() (Config, error) {
 	case c.StateMachine == nil:
 		return c, errors.New("raft: Config.StateMachine is missing")
 	case c.Join != nil && (c.Join.ID == 0 || c.ID != 0 && c.ID != c.Join.ID):
-		return c, errors.New("raft: Config.Join.ID is missing, or another than Config.ID")
+		return c, errors.New("raft: Config.Join.ID is missing or differs from Config.ID")
 	case c.Join != nil && c.ForceNew:
-		return c, errors.New("raft: Config.Join and Config.ForceNew exclude each other")
+		return c, errors.New("raft: Config.Join and Config.ForceNew are mutually exclusive")
 	case c.Key == [32]byte{}:
 		return c, errors.New("raft: Config.Key is missing")
 	}

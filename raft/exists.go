@@ -26,7 +26,7 @@ func Exists(fsys vfs.FS, dir string) (bool, error) {
 // Close closes the files of a node that is not run.
 func (n *Node) Close() error {
 	if n.started.Swap(true) {
-		return errors.New("raft: a node that runs closes its files itself")
+		return errors.New("raft: Close called after Run or Close")
 	}
 	close(n.done)
 	return n.log.Close()

@@ -321,6 +321,6 @@ func (l *loop) amnesia(m *raftpb.Message) error {
 // forgotten is what Run returns when another member knows that this one had more.
 func (l *loop) forgotten(by uint64, had mark) error {
 	return model.Errorf(model.Precondition,
-		"this manager's state is older than what it has acknowledged (its raft log ends with entry %d, in term %d; member %x knows that it had entry %d in term %d): it is a copy, was restored from one, or lost writes; if the manager that it is a copy of runs, remove the copy; else have it demoted and removed by another manager, and join again with an empty --state-dir",
+		"this manager's state is older than what it has acknowledged (its raft log ends at entry %d in term %d, but member %x saw it reach entry %d in term %d): the state was copied, was restored from a backup, or lost writes; if the original manager is running, remove this copy; otherwise demote and remove this node from another manager, and join again with an empty --state-dir",
 		l.last, l.term, by, had.index, had.term)
 }

@@ -26,7 +26,7 @@ func (n *Node) forceNew(before *membership, found *wal.Recovered) error {
 	self := m.find(n.id)
 	if self == nil {
 		return model.Errorf(model.Precondition,
-			"force a new cluster: the raft log in %s does not have this member in the group (raft id %x): it was removed, or never got the state; use the state directory of another manager", n.cfg.Dir, n.id)
+			"force a new cluster: the raft log in %s does not list this manager (raft ID %x) as a member: it was removed or never caught up; use the state directory of another manager", n.cfg.Dir, n.id)
 	}
 	changes, err := n.alone(m, self)
 	if err != nil || len(changes) == 0 {
@@ -38,7 +38,7 @@ func (n *Node) forceNew(before *membership, found *wal.Recovered) error {
 	for i, cc := range changes {
 		data, err := proto.Marshal(cc)
 		if err != nil {
-			return fmt.Errorf("encode a change of members: %w", err)
+			return fmt.Errorf("encode membership change: %w", err)
 		}
 		state.Commit = found.LastIndex + 1 + uint64(i)
 		entries[i] = &raftpb.Entry{Index: new(state.Commit), Term: new(state.Term), Type: raftpb.EntryConfChange.Enum(), Data: data}
@@ -47,7 +47,7 @@ func (n *Node) forceNew(before *membership, found *wal.Recovered) error {
 	if _, err := n.log.Flush(); err != nil {
 		return fmt.Errorf("force a new cluster: %w", err)
 	}
-	n.cfg.Log.Warn("this manager is forced to be the only one; the others are removed from the group and must join anew",
+	n.cfg.Log.Warn("forced a new cluster; all other managers were removed and must join again",
 		"raft.id", n.id, "removed", len(m.members)-1, "raft.index", found.LastIndex, "committed", found.State.Commit)
 	found.State, found.Entries = state, append(found.Entries, entries...)
 	found.LastIndex, found.LastTerm = state.Commit, state.Term
@@ -90,7 +90,7 @@ func replay(before *membership, entries []*raftpb.Entry) (*membership, error) {
 		}
 		cc := &raftpb.ConfChange{}
 		if err := proto.Unmarshal(e.GetData(), cc); err != nil {
-			return nil, fmt.Errorf("read the change of members in entry %d of the raft log: %w", e.GetIndex(), err)
+			return nil, fmt.Errorf("decode the membership change in raft log entry %d: %w", e.GetIndex(), err)
 		}
 		if m.refuses(cc) {
 			continue

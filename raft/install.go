@@ -38,7 +38,7 @@ func (n *Node) OpenSnapshot(_, index uint64) (*OutgoingSnapshot, error) {
 	defer n.incoming.mu.Unlock()
 	newest := n.mem.snapshotIndex()
 	if newest == 0 || newest < index {
-		return nil, fmt.Errorf("the newest raft snapshot is at %d, and one at %d is wanted", newest, index)
+		return nil, fmt.Errorf("the newest raft snapshot is at index %d, need at least %d", newest, index)
 	}
 	r, err := n.snapshots.Open(newest)
 	if err != nil {
@@ -67,7 +67,7 @@ func (s *seekable) Read(p []byte) (int, error) {
 // Seek moves to an offset from the beginning.
 func (s *seekable) Seek(offset int64, whence int) (int64, error) {
 	if whence != io.SeekStart || offset < 0 {
-		return s.at, errors.New("a raft snapshot is sought from its beginning only")
+		return s.at, errors.New("raft snapshot: Seek requires io.SeekStart and a non-negative offset")
 	}
 	if offset < s.at {
 		if err := s.Rewind(); err != nil {
@@ -140,7 +140,7 @@ type IncomingSnapshot struct {
 	ended   bool
 }
 
-var errGivenUp = errors.New("the snapshot was given up, since it failed or another one is sent")
+var errGivenUp = errors.New("snapshot transfer aborted: it failed or was superseded")
 
 // ReceiveSnapshot begins to take the snapshot of a MsgSnap, or goes on with the one of that
 // ID that was interrupted in this process. One at a time is taken: what another member was
@@ -153,9 +153,9 @@ func (n *Node) ReceiveSnapshot(m *raftpb.Message, header SnapshotHeader) (*Incom
 		return nil, ErrRemoved
 	case m.GetType() != raftpb.MsgSnap, meta.GetIndex() == 0, m.GetTo() != n.id, from == n.id, from == 0:
 		n.metrics.refused.Inc()
-		return nil, model.Errorf(model.Invalid, "raft member %x sends a snapshot that is none, or is not for this member", from)
+		return nil, model.Errorf(model.Invalid, "raft member %x sent an invalid or misaddressed snapshot", from)
 	case m.GetTerm() < k.term:
-		return nil, model.Errorf(model.Precondition, "raft member %x sends a snapshot and does not lead any more: it led in term %d, and this is %d", from, m.GetTerm(), k.term)
+		return nil, model.Errorf(model.Precondition, "raft member %x sent a snapshot from stale term %d; the current term is %d", from, m.GetTerm(), k.term)
 	}
 	n.incoming.mu.Lock()
 	defer n.incoming.mu.Unlock()
@@ -252,7 +252,7 @@ func (s *IncomingSnapshot) discard() {
 	if !s.ended {
 		s.end()
 		if err := s.file.Discard(); err != nil {
-			s.node.cfg.Log.Error("what was received of a raft snapshot stays until the next start", "error", err)
+			s.node.cfg.Log.Error("failed to remove a partial raft snapshot; will retry at the next start", "error", err)
 		}
 	}
 }
@@ -282,7 +282,7 @@ func (l *loop) take(o *offer) error {
 		return err
 	}
 	if err := l.raw.Step(o.message); err != nil {
-		return fmt.Errorf("give raft a snapshot: %w", err)
+		return fmt.Errorf("step raft snapshot message: %w", err)
 	}
 	for l.raw.HasReady() {
 		l.handle(l.raw.Ready())
@@ -290,11 +290,11 @@ func (l *loop) take(o *offer) error {
 	if o.taken {
 		return nil
 	}
-	l.cfg.Log.Info("a raft snapshot of another member is not needed", "raft.index", o.meta.Index)
+	l.cfg.Log.Info("ignored an obsolete raft snapshot", "raft.index", o.meta.Index)
 	l.group.Go(func() error {
 		l.incoming.forget(o.file)
 		if err := o.file.Discard(); err != nil {
-			l.cfg.Log.Error("a raft snapshot that is not needed stays until the next start", "error", err)
+			l.cfg.Log.Error("failed to remove an obsolete raft snapshot; will retry at the next start", "error", err)
 		}
 		return nil
 	})
@@ -318,7 +318,7 @@ func (n *Node) install(ctx context.Context, m *raftpb.Message) error {
 	v, _ := n.taken.LoadAndDelete(index)
 	o, ok := v.(*offer)
 	if !ok {
-		return fmt.Errorf("raft wants a snapshot at entry %d installed that did not come", index)
+		return fmt.Errorf("install raft snapshot at entry %d: it was never received", index)
 	}
 	if done, err := n.adopt(ctx, o, hardState(m)); err != nil || !done {
 		return err
@@ -333,7 +333,7 @@ func (n *Node) install(ctx context.Context, m *raftpb.Message) error {
 	case <-ctx.Done():
 		return nil
 	}
-	n.cfg.Log.Info("this manager took a raft snapshot of another member", "raft.index", index, "from", o.message.GetFrom())
+	n.cfg.Log.Info("installed a raft snapshot from the leader", "raft.index", index, "from", o.message.GetFrom())
 	return nil
 }
 
@@ -355,7 +355,7 @@ func (n *Node) adopt(ctx context.Context, o *offer, state *wal.HardState) (bool,
 		err = errors.Join(err, n.snapshots.Tidy(o.meta.Index))
 	}
 	if err != nil {
-		n.cfg.Log.Error("old files of the raft log stay until the next snapshot", "error", err)
+		n.cfg.Log.Error("failed to remove old raft files; will retry after the next snapshot", "error", err)
 	}
 	return true, nil
 }

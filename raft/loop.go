@@ -72,7 +72,7 @@ func (n *Node) runLoop(ctx context.Context) error {
 		return err
 	}
 	if _, err := rand.Read(l.reads.epoch[:]); err != nil {
-		return fmt.Errorf("draw a name for reads: %w", err)
+		return fmt.Errorf("generate read epoch: %w", err)
 	}
 	n.cfg.Transport.SetMembers(n.members.Load().members)
 	ticker := time.NewTicker(n.cfg.Tick)

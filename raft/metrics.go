@@ -30,7 +30,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		registry: registry,
 		transactions: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "swarm_raft_transaction_latency_seconds", Buckets: latency,
-			Help: "Time from giving an entry to raft to having it applied, on the leader.",
+			Help: "Time from proposing an entry to applying it, on the leader.",
 		}),
 		snapshots: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "swarm_raft_snapshot_latency_seconds", Buckets: prometheus.ExponentialBuckets(0.001, 2, 16),
@@ -38,11 +38,11 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		}),
 		flushes: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "skep_raft_flush_seconds", Buckets: latency,
-			Help: "Time to write and sync one batch of the log. There is one sync a batch.",
+			Help: "Time to write and sync one batch of log entries.",
 		}),
 		entries: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "skep_raft_flush_entries", Buckets: prometheus.ExponentialBuckets(1, 2, 14),
-			Help: "Entries that shared one sync.",
+			Help: "Log entries per sync.",
 		}),
 		bytes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "skep_raft_log_written_bytes_total",
@@ -50,11 +50,11 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		}),
 		elections: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "skep_raft_elections_won_total",
-			Help: "How often this manager became the leader.",
+			Help: "Elections won by this manager.",
 		}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "skep_raft_refused_messages_total",
-			Help: "Raft messages that were not taken: of a removed or unknown member, for another one, or of a type that never travels.",
+			Help: "Raft messages rejected as invalid, misaddressed, or sent by a removed or unknown member.",
 		}),
 	}
 }
@@ -65,9 +65,9 @@ func (m *metrics) observe(n *Node) {
 		name, help string
 		value      func() float64
 	}{
-		{"skep_raft_term", "The term of raft.", func() float64 { return float64(n.Status().Term) }},
-		{"skep_raft_committed_index", "Up to where the log is committed.", func() float64 { return float64(n.Status().Commit) }},
-		{"skep_raft_applied_index", "Up to where the log is applied here.", func() float64 { return float64(n.Status().Applied) }},
+		{"skep_raft_term", "Current raft term.", func() float64 { return float64(n.Status().Term) }},
+		{"skep_raft_committed_index", "Index of the last committed entry.", func() float64 { return float64(n.Status().Commit) }},
+		{"skep_raft_applied_index", "Index of the last entry applied on this manager.", func() float64 { return float64(n.Status().Applied) }},
 		{"skep_raft_log_bytes", "Bytes of log on disk.", func() float64 { bytes, _ := n.log.Size(); return float64(bytes) }},
 		{"skep_raft_snapshot_bytes", "Size of the last snapshot.", func() float64 { return float64(n.snapshotSize.Load()) }},
 	} {

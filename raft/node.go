@@ -71,14 +71,14 @@ type known struct{ lead, term, commit, last uint64 }
 // It may be called once.
 func (n *Node) Run(ctx context.Context) (err error) {
 	if n.started.Swap(true) {
-		return errors.New("raft: Run was called before")
+		return errors.New("raft: Run called twice")
 	}
 	defer close(n.done)
 	defer func() {
 		err = errors.Join(err, n.log.Close())
 	}()
 	if err := n.metrics.register(); err != nil {
-		return fmt.Errorf("register the metrics of raft: %w", err)
+		return fmt.Errorf("register raft metrics: %w", err)
 	}
 	defer n.metrics.unregister()
 
@@ -189,5 +189,5 @@ func (n *Node) reachability(id uint64, p progress, followed bool) api.RaftMember
 
 // fatal says of an error of the log's files what it means. A lack of space is none: see untilSpace.
 func fatal(err error) error {
-	return fmt.Errorf("%w; this manager stops, since nothing can be acknowledged that may not be on disk: check the disk (the kernel's log says more), then start it again; if it cannot and other managers run, have one of them demote and remove it, and join again with an empty --state-dir", err)
+	return fmt.Errorf("%w; this manager is stopping because it cannot persist writes: check the disk and the kernel log, then restart it; if that fails, demote and remove this node from another manager, and join again with an empty --state-dir", err)
 }

@@ -303,7 +303,7 @@ func TestALostLogIsNotReplacedByAnEmptyOne(t *testing.T) {
 			t.Fatal(err)
 		}
 		cfg.StateMachine = newMachine(t)
-		if _, err := raft.New(cfg); err == nil || !strings.Contains(err.Error(), "is gone") {
+		if _, err := raft.New(cfg); err == nil || !strings.Contains(err.Error(), "is missing") {
 			t.Errorf("got %v, want an error", err)
 		}
 	})

@@ -56,7 +56,7 @@ func (n *Node) open() error {
 	n.snapshots = snap.Dir{FS: n.cfg.FS, Path: path.Join(n.cfg.Dir, "snapshots"), Keys: logs.Keys}
 	for _, dir := range []string{logs.Dir, n.snapshots.Path} {
 		if err := vfs.MakeDir(n.cfg.FS, dir); err != nil {
-			return fmt.Errorf("make the raft directory: %w", err)
+			return fmt.Errorf("create the raft directory: %w", err)
 		}
 	}
 	if err := n.snapshots.Forsake(); err != nil {
@@ -72,7 +72,7 @@ func (n *Node) open() error {
 	log, found, err := wal.Open(logs, newest.meta.Index)
 	switch {
 	case errors.Is(err, wal.ErrNone) && newest.any:
-		return fmt.Errorf("the raft log in %s is gone, though there are snapshots in %s: %s", logs.Dir, n.snapshots.Path, seal.AdviceRestore)
+		return fmt.Errorf("the raft log in %s is missing, but there are snapshots in %s: %s", logs.Dir, n.snapshots.Path, seal.AdviceRestore)
 	case errors.Is(err, wal.ErrNone) && n.cfg.Join != nil:
 		log, found, err = n.join(logs)
 	case errors.Is(err, wal.ErrNone):
@@ -127,14 +127,14 @@ func (n *Node) restore(dir string, newest candidate, found *wal.Recovered) error
 	}
 	meta := newest.meta
 	if meta.Index != 0 && (meta.ID != found.ID || meta.Owner != found.Owner) {
-		return fmt.Errorf("raft snapshot %s belongs to raft member %x of node %s, the log to %x of %s: %s",
+		return fmt.Errorf("raft snapshot %s belongs to raft member %x of node %s, but the log belongs to member %x of node %s: %s",
 			n.snapshots.File(meta.Index), meta.ID, meta.Owner, found.ID, found.Owner, seal.AdviceRestore)
 	}
 	if newest.damage != nil {
-		n.cfg.Log.Error("a raft snapshot is damaged; an older one and the log take its place", "error", newest.damage, "raft.index", meta.Index)
+		n.cfg.Log.Error("a raft snapshot is damaged; recovering from an older snapshot and the log", "error", newest.damage, "raft.index", meta.Index)
 	}
 	if cut := found.Cut; cut != nil {
-		n.cfg.Log.Info("cut off an unfinished write at the end of the raft log",
+		n.cfg.Log.Info("truncated an incomplete write at the end of the raft log",
 			"file", cut.File, "offset", cut.Offset, "bytes", cut.Bytes)
 	}
 	members := &membership{conf: meta.Conf, members: meta.Members, removed: meta.Removed}
@@ -190,7 +190,7 @@ func (n *Node) bootstrap(logs wal.Config) (*wal.Log, *wal.Recovered, error) {
 	if id == 0 {
 		var b [8]byte
 		if _, err := rand.Read(b[:]); err != nil {
-			return nil, nil, fmt.Errorf("draw a raft id: %w", err)
+			return nil, nil, fmt.Errorf("generate raft ID: %w", err)
 		}
 		id = binary.LittleEndian.Uint64(b[:])>>1 | 1 // positive for peers that count signed
 	}
@@ -221,11 +221,11 @@ func (n *Node) join(logs wal.Config) (*wal.Log, *wal.Recovered, error) {
 func (n *Node) recognize(dir string, found *wal.Recovered) error {
 	switch {
 	case found.Owner != n.cfg.NodeID:
-		return fmt.Errorf("the raft log in %s belongs to node %s, and this is node %s: give each manager a state directory of its own", dir, found.Owner, n.cfg.NodeID)
+		return fmt.Errorf("the raft log in %s belongs to node %s, but this is node %s: give each manager its own state directory", dir, found.Owner, n.cfg.NodeID)
 	case n.cfg.Join != nil && n.cfg.Join.ID != found.ID:
-		return fmt.Errorf("the raft log in %s belongs to raft member %x, and the group calls this node %x: it was a member before; remove the raft directory and join again", dir, found.ID, n.cfg.Join.ID)
+		return fmt.Errorf("the raft log in %s belongs to raft member %x, but this node joined as %x: the log is from an earlier membership; remove the raft directory and join again", dir, found.ID, n.cfg.Join.ID)
 	case n.cfg.ID != 0 && n.cfg.ID != found.ID:
-		return fmt.Errorf("the raft log in %s belongs to raft member %x, and this is %x: give each manager a state directory of its own", dir, found.ID, n.cfg.ID)
+		return fmt.Errorf("the raft log in %s belongs to raft member %x, but this is member %x: give each manager its own state directory", dir, found.ID, n.cfg.ID)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (n *Node) RotateKey(ctx context.Context, key [32]byte) error {
 	case n.rotation.one <- struct{}{}:
 		defer func() { <-n.rotation.one }()
 	case <-ctx.Done():
-		return model.Errorf(model.Unavailable, "rotate the key of the raft log: the rotation before it is not done: %w", context.Cause(ctx))
+		return model.Errorf(model.Unavailable, "rotate the raft log key: another rotation is in progress: %w", context.Cause(ctx))
 	}
 	n.rotation.keys.Rotate(key)
 	retry := time.NewTicker(rotateRetry)
@@ -69,9 +69,9 @@ func (n *Node) RotateKey(ctx context.Context, key [32]byte) error {
 		case <-n.rotation.written:
 		case <-retry.C:
 		case <-n.done:
-			return model.Errorf(model.Unavailable, "rotate the key of the raft log: this manager has stopped; the rotation goes on when it runs again")
+			return model.Errorf(model.Unavailable, "rotate the raft log key: this manager has stopped; the rotation resumes when it restarts")
 		case <-ctx.Done():
-			return model.Errorf(model.Unavailable, "rotate the key of the raft log: it goes on with the next call: %w", context.Cause(ctx))
+			return model.Errorf(model.Unavailable, "rotate the raft log key: interrupted, retry to resume: %w", context.Cause(ctx))
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (n *Node) oldKeys() (bool, error) {
 	}
 	old, err := n.snapshots.OldKeys()
 	if err != nil {
-		return false, fmt.Errorf("rotate the key of the raft log: %w", err)
+		return false, fmt.Errorf("rotate the raft log key: %w", err)
 	}
 	return len(old) > 0, nil
 }

@@ -96,7 +96,7 @@ func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		// Nothing is lost but the space that the log takes. The next one is tried
 		// after as many entries again.
-		n.cfg.Log.Error("no space for a raft snapshot; free some, the log grows until the next one, after as many entries again",
+		n.cfg.Log.Error("no space for a raft snapshot; free some disk space, the log keeps growing until a later snapshot succeeds",
 			"raft.id", n.id, "raft.index", meta.Index, "dir", n.cfg.Dir, "error", err)
 		return nil
 	case err != nil:
@@ -113,7 +113,7 @@ func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot
 	}
 	if meta.Index < previous {
 		if err := n.snapshots.Tidy(keep...); err != nil {
-			n.cfg.Log.Error("old raft snapshots stay until the next one", "error", err)
+			n.cfg.Log.Error("failed to remove old raft snapshots; will retry after the next snapshot", "error", err)
 		}
 		return nil // one that came from another member is newer
 	}
@@ -123,7 +123,7 @@ func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot
 		err = n.snapshots.Tidy(slices.Concat(keep, older, []uint64{meta.Index})...)
 	}
 	if err := errors.Join(err, n.log.Release(previous)); err != nil {
-		n.cfg.Log.Error("old files of the raft log stay until the next snapshot", "error", err)
+		n.cfg.Log.Error("failed to remove old raft files; will retry after the next snapshot", "error", err)
 	}
 	n.cfg.Log.Debug("raft snapshot written", "raft.index", meta.Index, "bytes", size, "took", time.Since(began))
 	return nil

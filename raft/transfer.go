@@ -78,7 +78,7 @@ func (l *loop) tickOthers() {
 	if why := l.hindrance(); why != "" && l.transfers.shed+l.electionTicks() <= l.ticks {
 		l.transfers.shed = l.ticks
 		if to := l.heir(); to != 0 {
-			l.cfg.Log.Warn("the raft leader is held up; it hands over", "raft.id", l.id, "to", to, "why", why)
+			l.cfg.Log.Warn("raft leader is unhealthy; transferring leadership", "raft.id", l.id, "to", to, "why", why)
 			l.raw.TransferLeader(to)
 		}
 	}
@@ -92,11 +92,11 @@ const patience = 5
 func (l *loop) hindrance() string {
 	switch {
 	case l.Full() != nil:
-		return "its disk is full"
+		return "disk is full"
 	case l.stalled(&l.busy, l.ElectionTime()):
-		return "its disk stalls"
+		return "disk is stalled"
 	case l.stalled(&l.applying, patience*l.ElectionTime()):
-		return "its state machine stalls"
+		return "state machine is stalled"
 	}
 	return ""
 }
@@ -185,7 +185,7 @@ func (n *Node) TransferLeadership(ctx context.Context, to uint64) error {
 	case <-n.done:
 		return nil
 	case <-ctx.Done():
-		return model.Errorf(model.Unavailable, "hand over leadership: no other manager leads yet: %w", context.Cause(ctx))
+		return model.Errorf(model.Unavailable, "transfer leadership: no new leader yet: %w", context.Cause(ctx))
 	}
 }
 
@@ -214,7 +214,7 @@ func (l *loop) watchTransfer() {
 				continue
 			}
 		case now.LeadTransferee == etcdraft.None:
-			t.answer <- model.Errorf(model.Unavailable, "hand over leadership: the other manager did not take over in time: try again")
+			t.answer <- model.Errorf(model.Unavailable, "transfer leadership: the target did not take over in time: try again")
 			continue
 		}
 		left = append(left, t)
@@ -227,13 +227,13 @@ func (l *loop) transfer(t *transfer) error {
 	switch {
 	case to == 0:
 		if l.members.Load().onlyVoter(l.id) {
-			return model.Errorf(model.Precondition, "hand over leadership: no other manager votes: add one first")
+			return model.Errorf(model.Precondition, "transfer leadership: there is no other voting manager: add one first")
 		}
 		if to = l.heir(); to == 0 {
-			return model.Errorf(model.Unavailable, "hand over leadership: no other manager that votes can be reached: bring one back or add one first")
+			return model.Errorf(model.Unavailable, "transfer leadership: no other voting manager is reachable: bring one back online or add one first")
 		}
 	case to == l.id || !l.members.Load().voter(to):
-		return model.Errorf(model.Precondition, "hand over leadership: %x is no other manager that votes", to)
+		return model.Errorf(model.Precondition, "transfer leadership: %x is not another voting manager", to)
 	}
 	t.asked = true
 	l.raw.TransferLeader(to)
@@ -250,6 +250,6 @@ func (n *Node) HandOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(n.cfg.ElectionTicks)*n.cfg.Tick)
 	defer cancel()
 	if err := n.TransferLeadership(ctx, 0); err != nil {
-		n.cfg.Log.Info("this manager led and could not hand over", "raft.id", n.id, "error", err)
+		n.cfg.Log.Info("failed to transfer leadership", "raft.id", n.id, "error", err)
 	}
 }

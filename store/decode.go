@@ -104,7 +104,7 @@ func (d *scratch) decodeAction(data []byte) (a decoded, err error) {
 	}
 	switch {
 	case a.object == nil:
-		return a, fmt.Errorf("it has no object")
+		return a, fmt.Errorf("missing object")
 	case a.object.GetId() == "":
 		return a, fmt.Errorf("a %s without ID", a.kind)
 	}

@@ -21,7 +21,7 @@ func (s *Store) Lead(term uint64) {
 	s.term, s.depose = context.WithCancel(context.Background())
 	s.leading, s.ledIn, s.woken = true, term, false
 	s.requests = term << 40 // a term has one leader, so no two entries have the same ID
-	s.cfg.Logger.Info("the store leads", "raft.term", term, "raft.index", s.applied)
+	s.cfg.Logger.Info("store is accepting writes as leader", "raft.term", term, "raft.index", s.applied)
 	s.rebase()
 }
 
@@ -36,7 +36,7 @@ func (s *Store) Follow() {
 	s.leading = false
 	s.depose()
 	s.committedHead()
-	s.cfg.Logger.Info("the store follows", "raft.index", s.applied, "in flight", len(s.flight))
+	s.cfg.Logger.Info("store stopped accepting writes", "raft.index", s.applied, "in flight", len(s.flight))
 	handed := s.flight[:s.handed:s.handed]
 	s.flight, s.handed = s.flight[s.handed:], 0
 	s.drop()
@@ -67,7 +67,7 @@ func (s *Store) End() {
 // strandedLimit is how long the next leader is waited for: much longer than an election takes by default.
 const strandedLimit = 4 * time.Second
 
-const lostInFlight = "outcome unknown: leadership was lost while the write was under way; read and try again"
+const lostInFlight = "outcome unknown: leadership was lost while the write was in flight; check the current state before retrying"
 
 // strand ends what was in the log when leadership was lost.
 func (s *Store) strand(kind model.Kind, text string) {
@@ -89,7 +89,7 @@ func (s *Store) Refused(data [][]byte) {
 		if !slices.ContainsFunc(data, func(d []byte) bool { return sameEntry(p.data, d) }) {
 			return false
 		}
-		p.end(model.Errorf(model.Unavailable, "nothing was written: the log did not take it; try again"))
+		p.end(model.Errorf(model.Unavailable, "nothing was written: the raft log rejected the proposal; try again"))
 		return true
 	})
 }

@@ -27,7 +27,7 @@ func (m *memory) Wake() {
 	for _, d := range m.store.Gather(term) {
 		m.index = max(m.index+1, version) // also after Restore
 		if err := m.store.Apply(Entry{m.index, term, d}); err != nil {
-			panic("store: an entry of our own: " + err.Error())
+			panic("store: apply local entry: " + err.Error())
 		}
 	}
 }

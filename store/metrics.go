@@ -41,9 +41,9 @@ func newMetrics(s *Store, reg prometheus.Registerer) *metrics {
 		store:  s,
 		counts: newCounts(),
 		write:  histogram("swarm_store_write_tx_latency_seconds", "Time from the start of a write transaction until it is committed and applied."),
-		read:   histogram("swarm_store_read_tx_latency_seconds", "Time that a read waits until this manager has what was committed before it."),
+		read:   histogram("swarm_store_read_tx_latency_seconds", "Time that a read waits for this manager to apply earlier commits."),
 		lock:   histogram("swarm_store_memory_store_lock_duration_seconds", "Time that a write transaction holds the store's lock."),
-		log:    histogram("skep_store_commit_latency_seconds", "Time from taking a transaction until it is committed and applied."),
+		log:    histogram("skep_store_commit_latency_seconds", "Time from proposing a transaction until it is committed and applied."),
 
 		nodes:    desc("swarm_manager_nodes", "Number of nodes in each state.", "state"),
 		tasks:    desc("swarm_manager_tasks_total", "Number of tasks in each state.", "state"),
@@ -52,9 +52,9 @@ func newMetrics(s *Store, reg prometheus.Registerer) *metrics {
 		secrets:  desc("swarm_manager_secrets_total", "Number of secrets."),
 		configs:  desc("swarm_manager_configs_total", "Number of configs."),
 
-		inFlight:      desc("skep_store_in_flight_transactions", "Transactions on their way through the log."),
-		inFlightBytes: desc("skep_store_in_flight_bytes", "Encoded size of the transactions on their way through the log."),
-		subscriptions: desc("skep_store_subscription_keys", "Keys that anybody is subscribed to."),
+		inFlight:      desc("skep_store_in_flight_transactions", "Transactions proposed but not yet applied."),
+		inFlightBytes: desc("skep_store_in_flight_bytes", "Encoded size of the transactions proposed but not yet applied."),
+		subscriptions: desc("skep_store_subscription_keys", "Keys with at least one subscriber."),
 		resyncSum:     desc("skep_store_resyncs_total", "Subscriptions that fell too far behind."),
 	}
 	reg.MustRegister(m, m.write, m.read, m.lock, m.log)

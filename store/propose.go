@@ -68,7 +68,7 @@ func (s *Store) Update(ctx context.Context, f func(*Tx) error) error {
 		if ctx.Err() != nil {
 			return model.Errorf(model.Unavailable, "nothing was written: %w", context.Cause(ctx))
 		}
-		return model.Errorf(model.Unavailable, "nothing was written: this manager may lead no more, and what this was decided on may be out of date; try again")
+		return model.Errorf(model.Unavailable, "nothing was written: this manager could not confirm that it is still the leader; try again")
 	}
 	return err
 }
@@ -133,7 +133,7 @@ func (s *Store) enter(ctx context.Context) error {
 		if !s.gate.leave(turn) {
 			s.gate.open() // it was our turn: pass it on
 		}
-		return model.Errorf(model.Unavailable, "nothing was written: too much is in flight: %w", context.Cause(ctx))
+		return model.Errorf(model.Unavailable, "nothing was written: too many writes are in flight: %w", context.Cause(ctx))
 	}
 }
 
@@ -172,7 +172,7 @@ func (s *Store) transact(f func(*Tx) error, then *unlocked) (p, after *Pending, 
 		}
 	}()
 	if !s.leading || s.log == nil {
-		return nil, nil, model.Errorf(model.Unavailable, "nothing was written: this manager does not lead")
+		return nil, nil, model.Errorf(model.Unavailable, "nothing was written: this manager is not the leader")
 	}
 	if n := len(s.flight); n > 0 {
 		after = s.flight[n-1]

@@ -130,7 +130,7 @@ func load(r *bufio.Reader) (*Snapshot, error) {
 		return nil, fmt.Errorf("read the header: %w", err)
 	}
 	if string(head) != magic {
-		return nil, fmt.Errorf("it begins with %q: this is not a saved state", head)
+		return nil, fmt.Errorf("not a saved state: unexpected header %q", head)
 	}
 	f, err := binary.ReadUvarint(r)
 	if err != nil {
@@ -153,7 +153,7 @@ func load(r *bufio.Reader) (*Snapshot, error) {
 	}
 	switch _, err := r.ReadByte(); {
 	case err == nil:
-		return nil, errors.New("something follows the state")
+		return nil, errors.New("unexpected data after the state")
 	case !errors.Is(err, io.EOF):
 		return nil, fmt.Errorf("read the end: %w", err)
 	}
@@ -202,7 +202,7 @@ func (a *decoded) follows(last *decoded) error {
 	id := a.object.GetId()
 	switch {
 	case a.action != api.StoreActionKind_STORE_ACTION_CREATE:
-		return fmt.Errorf("%s %s is not one to create", a.kind, id)
+		return fmt.Errorf("%s %s: expected a create action", a.kind, id)
 	case a.kind < last.kind, a.kind == last.kind && id <= last.object.GetId():
 		return fmt.Errorf("%s %s is out of order", a.kind, id)
 	}
@@ -253,17 +253,17 @@ func (b *recordBatch) read(r *bufio.Reader) (more bool) {
 		length, err := binary.ReadUvarint(r)
 		switch {
 		case err != nil:
-			b.err = fmt.Errorf("read object %d: cut short: %w", n, err)
+			b.err = fmt.Errorf("read object %d: truncated: %w", n, err)
 		case length == 0:
 			b.err = readEnd(r, n-1)
 		case length > maxRecord:
-			b.err = fmt.Errorf("read object %d: it claims %d bytes, more than %d", n, length, maxRecord)
+			b.err = fmt.Errorf("read object %d: length %d exceeds the limit of %d bytes", n, length, maxRecord)
 		default:
 			if b.data, err = appendFrom(b.data, r, int(length)); err == nil {
 				b.ends = append(b.ends, len(b.data))
 				continue
 			}
-			b.err = fmt.Errorf("read object %d: cut short: %w", n, err)
+			b.err = fmt.Errorf("read object %d: truncated: %w", n, err)
 		}
 		return false
 	}
@@ -289,7 +289,7 @@ func readEnd(r *bufio.Reader, n uint64) error {
 		return fmt.Errorf("read the number of objects: %w", err)
 	}
 	if want != n {
-		return fmt.Errorf("it has %d objects and says %d", n, want)
+		return fmt.Errorf("found %d objects, expected %d", n, want)
 	}
 	return nil
 }

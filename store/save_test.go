@@ -129,12 +129,12 @@ func TestABrokenStateIsRefusedWithAReason(t *testing.T) {
 		"something else":  {[]byte("#!/bin/sh\nexit 0"), "not a saved state"},
 		"a newer format":  {append([]byte("skepstor"), 2, 1, 0, 0), "run the release that wrote it"},
 		"format 0":        {append([]byte("skepstor"), 0, 1, 0, 0), "invalid format 0"},
-		"cut short":       {good[:len(good)/2], "cut short"},
-		"without its end": {good[:len(good)-2], "cut short"},
-		"too large":       {append([]byte("skepstor"), 1, 1, 0xff, 0xff, 0xff, 0xff, 0x7f), "it claims"},
+		"cut short":       {good[:len(good)/2], "truncated"},
+		"without its end": {good[:len(good)-2], "truncated"},
+		"too large":       {append([]byte("skepstor"), 1, 1, 0xff, 0xff, 0xff, 0xff, 0x7f), "exceeds the limit"},
 		"wrong number":    {append(bytes.Clone(good[:len(good)-1]), 99), "and says 99"},
-		"more behind it":  {append(bytes.Clone(good), 0), "something follows"},
-		"not an object":   {append([]byte("skepstor"), 1, 1, 2, 8, 1, 0, 1), "it has no object"},
+		"more behind it":  {append(bytes.Clone(good), 0), "unexpected data"},
+		"not an object":   {append([]byte("skepstor"), 1, 1, 2, 8, 1, 0, 1), "missing object"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -115,7 +115,7 @@ func (tx *Tx) Delete(o Object) error { return tx.Remove(KindOf(o), o.GetId()) }
 func (tx *Tx) Remove(kind Kind, id string) error {
 	t := tx.table(kind)
 	if t == nil {
-		return model.Errorf(model.Internal, "remove %s: not a kind of object", id)
+		return model.Errorf(model.Internal, "remove %s: unknown object kind", id)
 	}
 	old := t.get(id)
 	if old == nil {
@@ -183,9 +183,9 @@ func writable(o Object) (Kind, error) {
 	kind := KindOf(o)
 	switch {
 	case kind == 0:
-		return 0, model.Errorf(model.Internal, "write %T: not a kind of object", o)
+		return 0, model.Errorf(model.Internal, "write %T: unknown object kind", o)
 	case o.GetId() == "":
-		return 0, model.Errorf(model.Invalid, "write %s: it has no ID", kind)
+		return 0, model.Errorf(model.Invalid, "write %s: missing ID", kind)
 	}
 	return kind, nil
 }

@@ -28,17 +28,17 @@ func Decode(e *raftpb.Entry) (Entry, error) {
 	case e.GetType() == raftpb.EntryConfChange:
 		out.Change, out.Member = &raftpb.ConfChange{}, &api.RaftMember{}
 		if err := proto.Unmarshal(e.GetData(), out.Change); err != nil {
-			return Entry{}, fmt.Errorf("entry %d: it is no change of members: %w", e.GetIndex(), err)
+			return Entry{}, fmt.Errorf("entry %d: invalid membership change: %w", e.GetIndex(), err)
 		}
 		if err := proto.Unmarshal(out.Change.GetContext(), out.Member); err != nil {
-			return Entry{}, fmt.Errorf("entry %d: the member that it is about: %w", e.GetIndex(), err)
+			return Entry{}, fmt.Errorf("entry %d: invalid member: %w", e.GetIndex(), err)
 		}
 	case e.GetType() != raftpb.EntryNormal:
-		return Entry{}, fmt.Errorf("entry %d is of type %s, which no member of this group proposes", e.GetIndex(), e.GetType())
+		return Entry{}, fmt.Errorf("entry %d has unsupported type %s", e.GetIndex(), e.GetType())
 	case len(e.GetData()) > 0:
 		out.Request = &api.InternalRaftRequest{}
 		if err := proto.Unmarshal(e.GetData(), out.Request); err != nil {
-			return Entry{}, fmt.Errorf("entry %d: it is no transaction: %w", e.GetIndex(), err)
+			return Entry{}, fmt.Errorf("entry %d: invalid transaction: %w", e.GetIndex(), err)
 		}
 		Redact(out.Request)
 	}

@@ -20,12 +20,12 @@ var (
 	// ErrEnd: nothing was ever written there.
 	ErrEnd = errors.New("end of frames")
 	// ErrShort: the file ends within the frame.
-	ErrShort = errors.New("the file ends within it")
+	ErrShort = errors.New("unexpected end of file")
 	// ErrChecksum: bytes of the frame are not what was written.
 	ErrChecksum = errors.New("wrong checksum")
 	// ErrForged: the checksum is right and the frame was still not sealed with this
 	// file's key at this place.
-	ErrForged = errors.New("it does not decrypt, though its checksum is right")
+	ErrForged = errors.New("decryption failed although the checksum is valid")
 )
 
 // Frame is one frame of a file.

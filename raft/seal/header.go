@@ -27,13 +27,13 @@ const (
 // What can be wrong with a header.
 var (
 	// ErrForeign: the file is not of this kind.
-	ErrForeign = errors.New("it is not a file of this kind")
+	ErrForeign = errors.New("unrecognized file type")
 	// ErrNewer: the file has a format that this release does not know.
-	ErrNewer = errors.New("its format is newer than this release knows")
+	ErrNewer = errors.New("the file format is newer than this release supports")
 	// ErrKey: the file was sealed with another key.
-	ErrKey = errors.New("it was encrypted with another key")
+	ErrKey = errors.New("the file was encrypted with another key")
 	// ErrHeader: the header is damaged.
-	ErrHeader = errors.New("its header is damaged")
+	ErrHeader = errors.New("the file header is damaged")
 )
 
 // Key is a data encryption key.
@@ -58,7 +58,7 @@ func New(kind Kind, key Key) ([]byte, *Box, error) {
 	copy(header, kind.Magic)
 	binary.LittleEndian.PutUint32(header[8:], kind.Format)
 	if _, err := rand.Read(header[saltAt:checkAt]); err != nil {
-		return nil, nil, fmt.Errorf("draw a salt: %w", err)
+		return nil, nil, fmt.Errorf("generate salt: %w", err)
 	}
 	box, check, err := derive(kind, key, header[saltAt:checkAt])
 	if err != nil {

@@ -61,7 +61,7 @@ func (r *Reader) begin(d Dir, index uint64) error {
 		return err
 	}
 	if err := r.Meta.unmarshal(content); err != nil {
-		return kind().Damage(r.name, seal.HeaderSize, fmt.Errorf("its metadata cannot be read: %w", err))
+		return kind().Damage(r.name, seal.HeaderSize, fmt.Errorf("invalid metadata: %w", err))
 	}
 	if r.Meta.Index != index {
 		return kind().Damage(r.name, seal.HeaderSize, fmt.Errorf("it is the snapshot at %d under another name", r.Meta.Index))

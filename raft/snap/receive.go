@@ -120,7 +120,7 @@ func (s *Incoming) Discard() error {
 func (s *Incoming) fail(err error) error { return errors.Join(s.about(err), s.Discard()) }
 
 func (s *Incoming) about(err error) error {
-	return fmt.Errorf("write raft snapshot %s, which another member sends: %w", s.name, err)
+	return fmt.Errorf("write received raft snapshot %s: %w", s.name, err)
 }
 
 // Forsake removes what was received and never adopted. It is for the start of a process.
@@ -134,7 +134,7 @@ func (d Dir) Forsake() error {
 			continue
 		}
 		if err := d.FS.Remove(path.Join(d.Path, name)); err != nil {
-			return fmt.Errorf("remove a raft snapshot that was not received whole: %w", err)
+			return fmt.Errorf("remove a partially received raft snapshot: %w", err)
 		}
 	}
 	return nil

@@ -87,7 +87,7 @@ func (t *Transport) identified(ctx context.Context, nodeID, addr string) error {
 	if other != nodeID {
 		t.metrics.strangers.Inc()
 		t.foundNode(other, addr)
-		return model.Errorf(model.Denied, "at %s answers node %q, and not node %s: nothing is sent to it; the other managers are asked for the right address", addr, other, nodeID)
+		return model.Errorf(model.Denied, "the peer at %s is node %q, expected node %s; asking the other managers for the correct address", addr, other, nodeID)
 	}
 	return nil
 }

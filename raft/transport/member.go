@@ -121,7 +121,7 @@ func (p *member) run(ctx context.Context) {
 			return
 		}
 		p.t.metrics.broken.Inc()
-		p.t.cfg.Log.Warn("the connection to a manager broke; it is made again", "node.id", p.nodeID, "addr", l.addr, "error", err)
+		p.t.cfg.Log.Warn("lost the connection to a manager; reconnecting", "node.id", p.nodeID, "addr", l.addr, "error", err)
 		if !errors.Is(err, errMoved) {
 			helpers.Go(func() {
 				if p.t.isGone(ctx, l.addr) {
@@ -306,7 +306,7 @@ func (c *connecting) lost(ctx context.Context, err error) {
 	}
 	if !c.said {
 		c.said = true
-		c.t.cfg.Log.Warn("a manager cannot be reached; it is tried again", "node.id", c.nodeID, "addr", *c.addr.Load(), "error", err)
+		c.t.cfg.Log.Warn("cannot reach a manager; retrying", "node.id", c.nodeID, "addr", *c.addr.Load(), "error", err)
 	}
 	c.failed(err)
 	c.ask(ctx)
@@ -328,7 +328,7 @@ func newBackoff(initial, limit time.Duration) backoff.Backoff {
 	return backoff.Backoff{Initial: initial, Max: limit, Jitter: 0.5}
 }
 
-var errMoved = errors.New("the manager has another address")
+var errMoved = errors.New("the manager's address changed")
 
 // serve sends what is queued until the connection breaks or ctx ends.
 func (p *member) serve(ctx context.Context, l *link) error {
@@ -336,7 +336,7 @@ func (p *member) serve(ctx context.Context, l *link) error {
 		return p.serveStock(ctx, l)
 	}
 	w := newWatch(p.t.timeout, func() {
-		l.cancel(fmt.Errorf("it acknowledged nothing for %s", p.t.timeout()))
+		l.cancel(fmt.Errorf("no acknowledgement for %s", p.t.timeout()))
 	})
 	defer w.stop()
 	ended := make(chan error, 1)
@@ -354,7 +354,7 @@ func (p *member) serve(ctx context.Context, l *link) error {
 		}
 	}()
 	defer func() {
-		l.cancel(errors.New("the connection is given up"))
+		l.cancel(errors.New("connection closed"))
 		for range ended {
 		}
 	}()

@@ -16,12 +16,12 @@ func newMetrics() *metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	return &metrics{
-		sent:      counter("skep_raft_sent_messages_total", "Messages that were sent to other managers."),
-		dropped:   counter("skep_raft_dropped_messages_total", "Messages that found the queue of their receiver full."),
-		broken:    counter("skep_raft_connections_broken_total", "Connections to other managers that stood, and broke."),
-		strangers: counter("skep_raft_connections_refused_total", "Connections at whose other end was not the manager that was meant."),
-		snapshot:  counter("skep_raft_snapshot_sent_bytes_total", "Bytes of snapshots that were sent, repeated ones too."),
-		resumed:   counter("skep_raft_snapshot_resumed_total", "Snapshots that went on where they were interrupted."),
+		sent:      counter("skep_raft_sent_messages_total", "Raft messages sent to other managers."),
+		dropped:   counter("skep_raft_dropped_messages_total", "Raft messages dropped because the send queue was full."),
+		broken:    counter("skep_raft_connections_broken_total", "Established connections to other managers that were lost."),
+		strangers: counter("skep_raft_connections_refused_total", "Connections closed because the peer was not the expected manager."),
+		snapshot:  counter("skep_raft_snapshot_sent_bytes_total", "Snapshot bytes sent, including retransmissions."),
+		resumed:   counter("skep_raft_snapshot_resumed_total", "Snapshot transfers resumed after an interruption."),
 	}
 }
 

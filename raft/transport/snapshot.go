@@ -42,8 +42,8 @@ type snapshots struct {
 func newSnapshots() *snapshots { return &snapshots{arrived: make(chan struct{}, 1)} }
 
 var (
-	errSuperseded = errors.New("another snapshot is to be sent")
-	errOutdated   = errors.New("this manager has heard of a newer term")
+	errSuperseded = errors.New("superseded by another snapshot")
+	errOutdated   = errors.New("a newer term has started")
 )
 
 // offer makes m the snapshot to send. One under way goes on in its name if it is good enough.
@@ -123,12 +123,12 @@ func (p *member) runSnapshots(ctx context.Context) {
 		case errors.Is(err, errOutdated):
 			continue // raft knows nothing of it any more
 		case err != nil:
-			p.t.cfg.Log.Warn("a snapshot could not be sent to a manager; raft will try again", "node.id", p.nodeID, "raft.index", index, "error", err)
+			p.t.cfg.Log.Warn("failed to send a snapshot to a manager; will retry", "node.id", p.nodeID, "raft.index", index, "error", err)
 			if isRemoved(err) {
 				p.t.cfg.Host.Removed()
 			}
 		default:
-			p.t.cfg.Log.Info("a snapshot was sent to a manager", "node.id", p.nodeID, "raft.index", index, "took", time.Since(began))
+			p.t.cfg.Log.Info("sent a snapshot to a manager", "node.id", p.nodeID, "raft.index", index, "took", time.Since(began))
 		}
 		p.t.cfg.Host.ReportSnapshot(p.id, err == nil)
 	}
@@ -176,7 +176,7 @@ func (p *member) sendSnapshot(ctx context.Context) (index uint64, err error) {
 		case cause != nil:
 			err = cause // gRPC says only that it was canceled
 		}
-		p.t.cfg.Log.Debug("a snapshot was interrupted", "node.id", p.nodeID, "raft.index", index, "offset", out.acked, "error", err)
+		p.t.cfg.Log.Debug("snapshot transfer interrupted", "node.id", p.nodeID, "raft.index", index, "offset", out.acked, "error", err)
 		if out.acked > before {
 			retry.Reset()
 			futile = 0
@@ -219,7 +219,7 @@ func (o *outgoing) seek(offset uint64) (uint32, error) {
 	for at < offset {
 		piece := buf[:min(chunkBytes, offset-at)]
 		if _, err := io.ReadFull(o.State, piece); err != nil {
-			return 0, fmt.Errorf("read the snapshot up to %d, from where the receiver wants it: %w", offset, err)
+			return 0, fmt.Errorf("read the snapshot up to resume offset %d: %w", offset, err)
 		}
 		at, sum = at+uint64(len(piece)), Sum(sum, piece)
 		o.keep(at, sum)
@@ -248,7 +248,7 @@ func (p *member) trySnapshot(ctx context.Context, stop context.CancelCauseFunc, 
 	defer func() { _ = conn.Close() }()
 	m = proto.CloneOf(m)
 	m.Snapshot = &raftpb.Snapshot{Metadata: out.Meta}
-	silence := time.AfterFunc(snapshotSilence, func() { stop(errors.New("it acknowledged nothing of a snapshot for too long")) })
+	silence := time.AfterFunc(snapshotSilence, func() { stop(errors.New("timed out waiting for a snapshot acknowledgement")) })
 	defer silence.Stop()
 	stream, err := skep.NewReplicationClient(conn).Snapshot(ctx)
 	if err != nil {
@@ -349,7 +349,7 @@ func (s *sending) receive() error {
 		r, err := s.stream.Recv()
 		switch {
 		case errors.Is(err, io.EOF):
-			return errors.New("the receiver of a snapshot ended without saying that it has it")
+			return errors.New("the receiver closed the stream without confirming the snapshot")
 		case err != nil:
 			return err
 		case r.GetDone():

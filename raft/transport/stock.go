@@ -67,7 +67,7 @@ func (p *member) sendStock(ctx context.Context, l *link, m *raftpb.Message) erro
 func (p *member) stream(ctx context.Context, l *link, m *raftpb.Message, state io.Reader) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	late := func() { cancel(fmt.Errorf("it took no message within %s", stockTimeout)) }
+	late := func() { cancel(fmt.Errorf("the peer did not accept the message within %s", stockTimeout)) }
 	watchdog := time.AfterFunc(stockTimeout, late)
 	defer watchdog.Stop()
 	err := func() error {
@@ -124,11 +124,11 @@ func frames(m *raftpb.Message, state io.Reader, send func(*raftpb.Message) error
 // sendStockSnapshot sends a snapshot to a stock manager.
 func (p *member) sendStockSnapshot(ctx context.Context, conn *grpc.ClientConn, addr string, m *raftpb.Message) error {
 	if p.t.cfg.StockSnapshot == nil {
-		return errors.New("this manager makes no snapshots that a stock manager reads")
+		return errors.New("sending snapshots to a stock manager is not supported")
 	}
 	state, err := p.t.cfg.StockSnapshot(m.GetSnapshot().GetMetadata().GetIndex())
 	if err != nil {
-		return fmt.Errorf("make a snapshot for a stock manager: %w", err)
+		return fmt.Errorf("create a snapshot for a stock manager: %w", err)
 	}
 	return errors.Join(p.stream(ctx, &link{conn: conn, addr: addr}, m, state), state.Close())
 }

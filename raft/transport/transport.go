@@ -56,12 +56,12 @@ func (t *Transport) Bind(self uint64, host Host) { t.cfg.Self, t.cfg.Host = self
 func (t *Transport) Run(ctx context.Context) error {
 	switch {
 	case t.cfg.Host == nil || t.cfg.Self == 0:
-		return errors.New("raft transport: it works for nobody: set Config.Self and Config.Host, or call Bind")
+		return errors.New("raft transport: no host: set Config.Self and Config.Host, or call Bind")
 	case t.started.Swap(true):
-		return errors.New("raft transport: Run was called before")
+		return errors.New("raft transport: Run called twice")
 	}
 	if err := t.metrics.register(t.cfg.Metrics); err != nil {
-		return fmt.Errorf("register the metrics of the raft transport: %w", err)
+		return fmt.Errorf("register raft transport metrics: %w", err)
 	}
 	defer t.metrics.unregister(t.cfg.Metrics)
 	var all sync.WaitGroup

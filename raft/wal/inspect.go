@@ -74,7 +74,7 @@ func Inspect(cfg Config, after uint64) (*Inspection, error) {
 		err = damage(s.file, s.end, "the log ends with entry %d, before the snapshot at %d", s.last.index, after)
 	}
 	if err == nil && s.State.Commit > s.last.index {
-		err = damage(s.file, s.end, "the log ends with entry %d and says that %d is committed", s.last.index, s.State.Commit)
+		err = damage(s.file, s.end, "the log ends with entry %d, but its commit index is %d", s.last.index, s.State.Commit)
 	}
 	found.Recovered = s.Recovered
 	found.LastIndex, found.LastTerm = s.last.index, s.last.term

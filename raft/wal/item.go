@@ -62,7 +62,7 @@ type reader struct {
 	err error
 }
 
-var errItem = errors.New("it decrypts to something that is no log item")
+var errItem = errors.New("invalid log item")
 
 func (r *reader) uint() uint64 {
 	v, n := binary.Uvarint(r.b)

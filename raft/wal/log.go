@@ -128,7 +128,7 @@ func (l *Log) fail(err error) {
 func (l *Log) flush() (int, error) {
 	if l.out.offset >= l.cfg.SegmentBytes {
 		if err := l.begin(l.out.segment+1, l.out.offset, nil); err != nil {
-			return 0, fmt.Errorf("begin another segment of the raft log after %s: %w", l.out.name, err)
+			return 0, fmt.Errorf("create the raft log segment after %s: %w", l.out.name, err)
 		}
 	}
 	var content []byte
@@ -136,7 +136,7 @@ func (l *Log) flush() (int, error) {
 		content = appendHardState(nil, l.state)
 	}
 	if err := l.out.ahead(batchSize(content, l.entries)); err != nil {
-		return 0, fmt.Errorf("write ahead raft log %s: %w", l.out.name, err)
+		return 0, fmt.Errorf("preallocate raft log %s: %w", l.out.name, err)
 	}
 	l.buf = l.out.frames(l.buf[:0], l.batch+1, content, l.entries)
 	if err := l.out.write(l.buf); err != nil {
@@ -198,7 +198,7 @@ func (l *Log) Rekey() error {
 		return nil
 	}
 	if err := l.begin(l.out.segment+1, l.out.offset, nil); err != nil {
-		err = fmt.Errorf("begin a segment of the raft log with another key after %s: %w", l.out.name, err)
+		err = fmt.Errorf("create a raft log segment with the new key after %s: %w", l.out.name, err)
 		l.fail(err)
 		return err
 	}

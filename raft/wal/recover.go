@@ -57,7 +57,7 @@ func Open(cfg Config, after uint64) (*Log, *Recovered, error) {
 		l.last = position{r.LastIndex, r.LastTerm}
 	}
 	if err := l.begin(scan.segments[len(scan.segments)-1].number+1, scan.end, nil); err != nil {
-		return nil, nil, fmt.Errorf("begin a segment of the raft log in %s: %w", cfg.Dir, err)
+		return nil, nil, fmt.Errorf("create a raft log segment in %s: %w", cfg.Dir, err)
 	}
 	return l, r, nil
 }
@@ -125,7 +125,7 @@ func read(cfg Config, after uint64) (*scan, error) {
 		return nil, damage(s.file, s.end, "the log ends with entry %d, before the snapshot at %d", s.last.index, after)
 	}
 	if s.State.Commit > s.last.index {
-		return nil, damage(s.file, s.end, "the log ends with entry %d and says that %d is committed", s.last.index, s.State.Commit)
+		return nil, damage(s.file, s.end, "the log ends with entry %d, but its commit index is %d", s.last.index, s.State.Commit)
 	}
 	s.LastIndex, s.LastTerm = s.last.index, s.last.term
 	return s, nil
@@ -180,7 +180,7 @@ func (s *scan) first(cfg Config) (int, error) {
 		}
 		if i == 0 || s.segments[i-1].number != seg.number-1 {
 			return 0, damage(segmentPath(cfg.Dir, seg.number-1), 0,
-				"the segment is missing; those after it begin after entry %d, and entries after %d are needed", o.before.index, s.after)
+				"the segment is missing; later segments start after entry %d, but entries after %d are needed", o.before.index, s.after)
 		}
 	}
 }
@@ -305,11 +305,11 @@ func (s *scan) chain(o *origin, first bool, prev string, prevEnd int64) error {
 	case first:
 		return nil
 	case o.id != s.ID || o.owner != s.Owner:
-		return damage(s.file, seal.HeaderSize, "%w: the segment is of raft member %x of node %s, those before it of %x of %s", seal.ErrForeign, o.id, o.owner, s.ID, s.Owner)
+		return damage(s.file, seal.HeaderSize, "%w: the segment belongs to raft member %x of node %s, but earlier segments belong to member %x of node %s", seal.ErrForeign, o.id, o.owner, s.ID, s.Owner)
 	case o.prevEnd != uint64(prevEnd) || o.prevBatch != s.batch:
-		return damage(prev, prevEnd, "records up to offset %d are gone (batch %d, found %d)", o.prevEnd, o.prevBatch, s.batch)
+		return damage(prev, prevEnd, "records up to offset %d are missing (want batch %d, found %d)", o.prevEnd, o.prevBatch, s.batch)
 	case o.before != s.last:
-		return damage(s.file, seal.HeaderSize, "the segment follows entry %d of term %d, the one before it ends with %d of term %d",
+		return damage(s.file, seal.HeaderSize, "the segment follows entry %d of term %d, but the previous segment ends with entry %d of term %d",
 			o.before.index, o.before.term, s.last.index, s.last.term)
 	}
 	s.State = o.state
@@ -323,7 +323,7 @@ func (s *scan) take(f seal.Frame, number uint32, content items) error {
 	case f.Number != number:
 		return fmt.Errorf("the record is number %d of its file, want %d", f.Number, number)
 	case batch != s.batch+1:
-		return fmt.Errorf("the record is of batch %d, want %d", batch, s.batch+1)
+		return fmt.Errorf("the record belongs to batch %d, want %d", batch, s.batch+1)
 	case content.origin != nil:
 		return fmt.Errorf("%w: an origin within the segment", errItem)
 	}
@@ -381,11 +381,11 @@ func (s *scan) stop(box *seal.Box, data []byte, at, size int, why error, last bo
 	}
 	for later := 8; later < len(rest); later += 8 {
 		if f, err := box.Next(nil, rest[later:]); err == nil && f.Tag>>1 > s.batch+1 {
-			return damage(s.file, int64(at), "the record is damaged: %w; a good one follows at offset %d", why, at+later)
+			return damage(s.file, int64(at), "the record is damaged: %w; a valid record follows at offset %d", why, at+later)
 		}
 	}
 	if !torn(data, at, size) {
-		return damage(s.file, int64(at), "the last record is damaged: %w; this is not what a crash leaves", why)
+		return damage(s.file, int64(at), "the last record is damaged: %w; this is not a torn write", why)
 	}
 	s.Cut = &Cut{File: s.file, Offset: s.end, Bytes: int64(len(data)) - s.end}
 	return nil

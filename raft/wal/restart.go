@@ -19,7 +19,7 @@ func (l *Log) Restart(index, term uint64, state *HardState) error {
 	l.written, l.last = l.state, position{index, term}
 	if err := l.begin(l.out.segment+1, l.out.offset, nil); err != nil {
 		l.written, l.last = written, last
-		err = fmt.Errorf("begin the raft log anew after entry %d: %w", index, err)
+		err = fmt.Errorf("reset the raft log after entry %d: %w", index, err)
 		l.fail(err)
 		return err
 	}

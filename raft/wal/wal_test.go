@@ -427,7 +427,7 @@ func TestAHoleBeforeALaterBatchIsFatalEvenIfItLooksTorn(t *testing.T) {
 	clear(data[512:1024]) // a lost sector of what was synced
 	vfstest.WriteFile(t, m, name, data)
 	_, err := reopen(m, 0)
-	wantDamage(t, err, "a good one follows")
+	wantDamage(t, err, "a valid record follows")
 }
 
 func TestWhatIsWrongWithALogIsSaid(t *testing.T) {
@@ -457,7 +457,7 @@ func TestWhatIsWrongWithALogIsSaid(t *testing.T) {
 		{"another key", func(_ *vfs.Mem, cfg *wal.Config) { cfg.Key = seal.Key{2} }, 0, names[len(names)-1], "swarm-node.key"},
 		{"a foreign file", func(m *vfs.Mem, _ *wal.Config) {
 			vfstest.WriteFile(t, m, names[2], []byte("something that somebody else put here, and of some length too"))
-		}, 0, names[2], "not a file of this kind"},
+		}, 0, names[2], "unrecognized file type"},
 		{"a newer format", func(m *vfs.Mem, _ *wal.Config) {
 			vfstest.WriteFile(t, m, names[2], newer(vfstest.ReadFile(t, m, names[2])))
 		}, 0, names[2], "newer"},
