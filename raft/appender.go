@@ -13,8 +13,8 @@ import (
 	"skep/raft/wal"
 )
 
-// runAppender makes durable what the loop hands over. While one batch is being synced, the
-// next one gathers.
+// runAppender persists the entries that the loop queues. The next batch accumulates
+// while the current one is being synced.
 func (n *Node) runAppender(ctx context.Context) error {
 	for {
 		msgs, ok := n.appends.wait(ctx)
@@ -24,17 +24,17 @@ func (n *Node) runAppender(ctx context.Context) error {
 		if err := n.rekey(); err != nil {
 			return err
 		}
-		n.busy.Store(n.since())
+		n.appendStart.Store(n.elapsed())
 		err := n.appendAll(ctx, msgs)
-		n.busy.Store(0)
+		n.appendStart.Store(0)
 		if err != nil {
 			return err
 		}
 	}
 }
 
-// appendAll appends batches. A snapshot takes the place of all that the log has: what came
-// before it comes first.
+// appendAll persists msgs in order. A snapshot replaces the whole log, so the messages
+// before it are flushed first.
 func (n *Node) appendAll(ctx context.Context, msgs []*raftpb.Message) error {
 	from := 0
 	for i, m := range msgs {
@@ -46,14 +46,14 @@ func (n *Node) appendAll(ctx context.Context, msgs []*raftpb.Message) error {
 				return err
 			}
 		}
-		from = i // its entries, if it has any, follow the snapshot
+		from = i // the message's entries follow its snapshot
 		if err := n.install(ctx, m); err != nil {
 			return err
 		}
 	}
 	select {
 	case <-ctx.Done():
-		return nil // perhaps before a snapshot was restored
+		return nil // a snapshot may not have been restored
 	default:
 	}
 	return n.appendBatch(ctx, msgs[from:])
@@ -68,7 +68,7 @@ func (n *Node) appendBatch(ctx context.Context, msgs []*raftpb.Message) error {
 	if dirty {
 		began := time.Now()
 		size := 0
-		written, err := n.untilSpace(ctx, func() (err error) {
+		written, err := n.retryWhileFull(ctx, func() (err error) {
 			size, err = n.log.Flush()
 			return err
 		})
@@ -98,13 +98,12 @@ func (n *Node) appendBatch(ctx context.Context, msgs []*raftpb.Message) error {
 	return nil
 }
 
-// fullRetry is how long a full disk is left alone.
-const fullRetry = time.Second
+const diskFullRetry = time.Second
 
-// untilSpace writes, again and again while the disk is full. Until then nothing is
-// acknowledged, and the loop hands leadership over if there is somebody to take it. It reports
-// false if ctx ended before.
-func (n *Node) untilSpace(ctx context.Context, write func() error) (bool, error) {
+// retryWhileFull calls write until it no longer fails for lack of space. Meanwhile
+// nothing is acknowledged, and the loop tries to transfer leadership. It returns false
+// if ctx is done first.
+func (n *Node) retryWhileFull(ctx context.Context, write func() error) (bool, error) {
 	err := write()
 	if err == nil {
 		return true, nil
@@ -113,10 +112,10 @@ func (n *Node) untilSpace(ctx context.Context, write func() error) (bool, error)
 		return false, fatal(err)
 	}
 	n.cfg.Log.Error("raft log disk is full; this manager acknowledges no writes until space is freed", "raft.id", n.id, "dir", n.cfg.Dir, "error", err)
-	why := model.Errorf(model.Unavailable, "the raft log disk is full (%w): free some space in %s and this manager will resume", err, n.cfg.Dir)
-	n.full.Store(&why)
+	reason := model.Errorf(model.Unavailable, "the raft log disk is full (%w): free some space in %s and this manager will resume", err, n.cfg.Dir)
+	n.full.Store(&reason)
 	defer n.full.Store(nil)
-	retry := time.NewTicker(fullRetry)
+	retry := time.NewTicker(diskFullRetry)
 	defer retry.Stop()
 	for {
 		select {
@@ -134,7 +133,7 @@ func (n *Node) untilSpace(ctx context.Context, write func() error) (bool, error)
 	}
 }
 
-// diskFull reports whether nothing but space was lacking, and the same may be tried again.
+// diskFull reports whether err is an out-of-space error that is safe to retry.
 func diskFull(err error) bool { return errors.Is(err, wal.ErrFull) || errors.Is(err, snap.ErrFull) }
 
 // hardState returns the hard state in a MsgStorageAppend, or nil if it has none.

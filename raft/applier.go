@@ -9,42 +9,41 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// order is what the loop tells the applier: that this member was elected, that it leads no
-// more, committed entries, to take a snapshot, or to restore one.
-type order struct {
-	elected  uint64
+// applyRequest is a unit of work for the applier. Exactly one field is set.
+type applyRequest struct {
+	elected  uint64 // the term in which this member became leader
 	deposed  bool
 	snapshot bool
-	restore  *restoring
+	restore  *restoreRequest
 	apply    *raftpb.Message
 }
 
-// applyBytes is about how much the state machine is given at a time.
+// applyBytes is the approximate size of one call to StateMachine.Apply.
 const applyBytes = 1 << 20
 
 // applier calls the state machine.
 type applier struct {
 	*Node
-	elected uint64 // in this term, but not all before it is applied
-	leading bool   // as far as the state machine knows
-	due     due
+	elected uint64 // the term won; reset once all earlier entries are applied
+	leading bool   // Lead was called and Follow was not
+	growth  logGrowth
 }
 
 func (n *Node) runApplier(ctx context.Context) error {
 	a := &applier{Node: n}
 	defer a.follow()
 	for {
-		orders, ok := n.orders.wait(ctx)
+		requests, ok := n.applies.wait(ctx)
 		if !ok {
 			return nil
 		}
-		for _, o := range orders {
+		for _, o := range requests {
 			if ctx.Err() != nil {
 				return nil
 			}
-			a.applying.Store(a.since())
-			err := a.carryOut(ctx, o)
-			a.applying.Store(0)
+			a.applyStart.Store(a.elapsed())
+			err := a.handle(ctx, o)
+			a.applyStart.Store(0)
 			if err != nil {
 				return err
 			}
@@ -52,19 +51,19 @@ func (n *Node) runApplier(ctx context.Context) error {
 	}
 }
 
-func (a *applier) carryOut(ctx context.Context, o order) error {
+func (a *applier) handle(ctx context.Context, o applyRequest) error {
 	switch {
 	case o.elected != 0:
 		a.elected = o.elected
 	case o.deposed:
 		a.elected = 0
 		a.follow()
-		a.tellRefused()
+		a.reportRefused()
 	case o.restore != nil:
 		return a.restoreReceived(ctx, o.restore)
 	case o.snapshot:
-		a.wanted.Store(false)
-		return a.recapture(ctx)
+		a.snapshotRequested.Store(false)
+		return a.forceSnapshot(ctx)
 	default:
 		if err := a.apply(ctx, o.apply.GetEntries()); err != nil {
 			return err
@@ -95,11 +94,11 @@ func (a *applier) apply(ctx context.Context, entries []*raftpb.Entry) error {
 		}
 		a.metrics.applied(len(normal))
 		normal, size = normal[len(normal):], 0
-		a.applying.Store(a.since()) // it goes on: that there is much is no stall
+		a.applyStart.Store(a.elapsed()) // a long backlog is not a stall
 		return nil
 	}
 	for _, e := range entries {
-		a.due.applied(e)
+		a.growth.add(e)
 		if size += len(e.GetData()); size > applyBytes {
 			if err := flush(); err != nil {
 				return err
@@ -122,12 +121,12 @@ func (a *applier) apply(ctx context.Context, entries []*raftpb.Entry) error {
 	last := entries[len(entries)-1]
 	a.applied.Store(last.GetIndex())
 	a.cfg.StateMachine.Applied(last.GetIndex(), last.GetTerm())
-	if err := a.capture(ctx, last); err != nil {
+	if err := a.maybeSnapshot(ctx, last); err != nil {
 		return fmt.Errorf("take a snapshot at entry %d of the raft log: %w", last.GetIndex(), err)
 	}
 	if a.elected != 0 && last.GetTerm() == a.elected {
-		// The first entry of a leader's own term is the empty one it begins with, and
-		// nothing is proposed before Lead.
+		// This is the empty entry that starts the leader's term, because nothing is proposed
+		// before Lead.
 		a.leading = true
 		a.cfg.StateMachine.Lead(a.elected)
 		a.elected = 0
@@ -135,7 +134,7 @@ func (a *applier) apply(ctx context.Context, entries []*raftpb.Entry) error {
 	return nil
 }
 
-// changeMembers applies a change of membership, in raft, which belongs to the loop, too.
+// changeMembers has the loop, which owns the RawNode, apply a membership change.
 func (a *applier) changeMembers(ctx context.Context, e *raftpb.Entry) error {
 	cc := &raftpb.ConfChange{}
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {

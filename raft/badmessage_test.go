@@ -35,7 +35,7 @@ func plausible(typ raftpb.MessageType, from uint64, to raft.Status) *raftpb.Mess
 
 // Fault 27 of the reliability promises: the raft library trusts what it is sent, and what would have it panic is
 // kept from it. What a leader says of its log may end a member, which says why.
-func TestNoMessageOfAnotherMemberMakesThisOnePanic(t *testing.T) {
+func TestMalformedMessagesDoNotPanic(t *testing.T) {
 	t.Parallel()
 	for _, typ := range []raftpb.MessageType{
 		raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote,

@@ -13,47 +13,50 @@ import (
 	"skep/model"
 )
 
-// promotable is how many entries a learner may lag behind what is committed and still be
-// made a voter.
-const promotable = 256
+// maxPromotionLag is the number of entries by which a learner may trail the commit
+// index and still be promoted.
+const maxPromotionLag = 256
 
-// change is a wish for another membership. Its fields are the loop's.
-type change struct {
+// changeRequest is a pending membership change. It is owned by the loop.
+type changeRequest struct {
 	proposal *raftpb.ConfChange
-	// holds tells that nothing is left to do.
-	holds func(m *membership) bool
-	// check refuses it, as the group is now.
+	// satisfied reports whether m already reflects the change.
+	satisfied func(m *membership) bool
+	// check validates the change just before it is proposed.
 	check  func(l *loop) error
-	answer chan<- error // has room; nil: nobody waits
-	left   <-chan struct{}
+	result chan<- error // buffered; nil if there is no caller
+	done   <-chan struct{}
 }
 
-func (c *change) tell(err error) {
-	if c.answer != nil {
-		c.answer <- err
+func (c *changeRequest) reply(err error) {
+	if c.result != nil {
+		c.result <- err
 	}
 }
 
-func (c *change) gone() bool {
+func (c *changeRequest) canceled() bool {
 	select {
-	case <-c.left:
+	case <-c.done:
 		return true
 	default:
 		return false
 	}
 }
 
-// changes are the wishes that wait. Raft takes one change at a time.
-type changes struct {
-	waiting []*change
-	posed   bool   // one was proposed, at an index that is not known yet
-	at      uint64 // of the last one that was proposed
+// changeQueue serializes membership changes. Raft allows only one at a time.
+type changeQueue struct {
+	waiting  []*changeRequest
+	proposed bool   // a change was proposed and its index is not known yet
+	index    uint64 // index of the last proposed change
 }
 
-// AddMember adds a member, in a native group as a learner that the leader makes a voter
-// when it has caught up, in a mixed one as a voter, and returns when that is applied here.
-// A member that is there already only gets the new address. Only the leader does that: the error
-// of others is of kind model.Precondition, and so is that for an id that was removed.
+// AddMember adds a member and returns once the change is applied locally. In a native
+// group the member starts as a learner and is promoted when it has caught up. In a
+// mixed group it starts as a voter. For an existing member, only the address is
+// updated.
+//
+// The error is of kind model.Precondition if this node is not the leader or the ID
+// belongs to a removed member.
 func (n *Node) AddMember(ctx context.Context, member *api.RaftMember) error {
 	typ := raftpb.ConfChangeAddLearnerNode
 	if n.cfg.Group == Mixed {
@@ -62,31 +65,31 @@ func (n *Node) AddMember(ctx context.Context, member *api.RaftMember) error {
 	if n.members.Load().find(member.GetRaftId()) != nil {
 		typ = raftpb.ConfChangeUpdateNode
 	}
-	return n.put(ctx, "add", typ, member)
+	return n.putMember(ctx, "add", typ, member)
 }
 
-// UpdateMember gives a member a new address. It returns when that is applied here.
+// UpdateMember changes a member's address and returns once that is applied locally.
 func (n *Node) UpdateMember(ctx context.Context, member *api.RaftMember) error {
 	if n.members.Load().find(member.GetRaftId()) == nil {
 		return model.Errorf(model.NotFound, "update raft member %x: not found", member.GetRaftId())
 	}
-	return n.put(ctx, "update", raftpb.ConfChangeUpdateNode, member)
+	return n.putMember(ctx, "update", raftpb.ConfChangeUpdateNode, member)
 }
 
-func (n *Node) put(ctx context.Context, verb string, typ raftpb.ConfChangeType, member *api.RaftMember) error {
+func (n *Node) putMember(ctx context.Context, verb string, typ raftpb.ConfChangeType, member *api.RaftMember) error {
 	id := member.GetRaftId()
 	if id == 0 {
 		return model.Errorf(model.Invalid, "%s raft member: missing ID", verb)
 	}
-	cc, err := changeTo(typ, member)
+	cc, err := newConfChange(typ, member)
 	if err != nil {
 		return err
 	}
-	err = n.change(ctx, &change{
+	err = n.requestChange(ctx, &changeRequest{
 		proposal: cc,
-		holds: func(m *membership) bool {
-			is := m.find(id)
-			return is != nil && is.GetNodeId() == member.GetNodeId() && is.GetAddr() == member.GetAddr()
+		satisfied: func(m *membership) bool {
+			cur := m.find(id)
+			return cur != nil && cur.GetNodeId() == member.GetNodeId() && cur.GetAddr() == member.GetAddr()
 		},
 		check: func(l *loop) error {
 			m := l.members.Load()
@@ -99,29 +102,29 @@ func (n *Node) put(ctx context.Context, verb string, typ raftpb.ConfChangeType, 
 			return nil
 		},
 	})
-	return about(verb, id, err)
+	return memberError(verb, id, err)
 }
 
-// RemoveMember removes a member, and returns when that is applied here. It is refused, with an
-// error of kind model.Precondition, if too few of the others can be reached to go on.
+// RemoveMember removes a member and returns once the change is applied locally. It
+// fails with model.Precondition if the group would lose its quorum.
 func (n *Node) RemoveMember(ctx context.Context, id uint64) error {
-	err := n.change(ctx, &change{
-		proposal: &raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: &id},
-		holds:    func(m *membership) bool { return m.find(id) == nil },
-		check:    func(l *loop) error { return l.mayRemove(id) },
+	err := n.requestChange(ctx, &changeRequest{
+		proposal:  &raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: &id},
+		satisfied: func(m *membership) bool { return m.find(id) == nil },
+		check:     func(l *loop) error { return l.checkRemove(id) },
 	})
-	return about("remove", id, err)
+	return memberError("remove", id, err)
 }
 
-func about(verb string, id uint64, err error) error {
+func memberError(verb string, id uint64, err error) error {
 	if err == nil {
 		return nil
 	}
 	return model.Errorf(model.KindOf(err), "%s raft member %x: %w", verb, id, err)
 }
 
-// changeTo returns the entry's content that makes member what typ says.
-func changeTo(typ raftpb.ConfChangeType, member *api.RaftMember) (*raftpb.ConfChange, error) {
+// newConfChange returns a ConfChange that carries member as its context.
+func newConfChange(typ raftpb.ConfChangeType, member *api.RaftMember) (*raftpb.ConfChange, error) {
 	content, err := proto.Marshal(&api.RaftMember{
 		RaftId: member.GetRaftId(), NodeId: member.GetNodeId(), Addr: member.GetAddr(),
 	})
@@ -131,19 +134,19 @@ func changeTo(typ raftpb.ConfChangeType, member *api.RaftMember) (*raftpb.ConfCh
 	return &raftpb.ConfChange{Type: typ.Enum(), NodeId: new(member.GetRaftId()), Context: content}, nil
 }
 
-// change has the loop make a change and waits for it.
-func (n *Node) change(ctx context.Context, c *change) error {
-	answer := make(chan error, 1)
-	c.answer, c.left = answer, ctx.Done()
+// requestChange queues c on the loop and waits for the result.
+func (n *Node) requestChange(ctx context.Context, c *changeRequest) error {
+	result := make(chan error, 1)
+	c.result, c.done = result, ctx.Done()
 	n.events.put(event{do: func(l *loop) error {
 		l.changes.waiting = append(l.changes.waiting, c)
 		return nil
 	}})
 	select {
-	case err := <-answer:
+	case err := <-result:
 		return err
 	case <-n.done:
-		if c.holds(n.members.Load()) {
+		if c.satisfied(n.members.Load()) {
 			return nil
 		}
 		return model.Errorf(model.Unavailable, "this manager has stopped")
@@ -152,20 +155,20 @@ func (n *Node) change(ctx context.Context, c *change) error {
 	}
 }
 
-// changeMembership proposes the next change that somebody waits for.
+// changeMembership answers finished requests and proposes the next one.
 func (l *loop) changeMembership() {
 	if len(l.changes.waiting) == 0 {
 		return
 	}
 	members := l.members.Load()
-	l.changes.waiting = slices.DeleteFunc(l.changes.waiting, func(c *change) bool {
+	l.changes.waiting = slices.DeleteFunc(l.changes.waiting, func(c *changeRequest) bool {
 		switch {
-		case !l.leads():
-			c.tell(model.Errorf(model.Precondition, "this manager is not the leader: send the request to the leader"))
-		case c.holds(members):
-			c.tell(nil)
+		case !l.isLeader():
+			c.reply(model.Errorf(model.Precondition, "this manager is not the leader: send the request to the leader"))
+		case c.satisfied(members):
+			c.reply(nil)
 		default:
-			return c.gone()
+			return c.canceled()
 		}
 		return true
 	})
@@ -175,21 +178,21 @@ func (l *loop) changeMembership() {
 		if err == nil {
 			err = l.proposeChange(c.proposal)
 			if err == nil {
-				l.changes.posed = true
+				l.changes.proposed = true
 				return
 			}
 			if isDropped(err) {
-				return // leadership is being handed over
+				return // a leadership transfer is in progress
 			}
 		}
-		c.tell(err)
+		c.reply(err)
 		l.changes.waiting = l.changes.waiting[1:]
 	}
 }
 
-// mayChange reports whether no change is under way.
+// mayChange reports whether all earlier membership changes have been applied.
 func (l *loop) mayChange() bool {
-	return !l.changes.posed && l.commit >= l.ownFirst && l.raw.BasicStatus().Applied >= max(l.changes.at, l.ownFirst)
+	return !l.changes.proposed && l.commit >= l.termStart && l.raw.BasicStatus().Applied >= max(l.changes.index, l.termStart)
 }
 
 func (l *loop) proposeChange(cc *raftpb.ConfChange) error {
@@ -202,14 +205,14 @@ func (l *loop) proposeChange(cc *raftpb.ConfChange) error {
 	}})
 }
 
-// mayRemove says why a member may not be removed: as many of the voters that are left as
-// decide must be reachable, and as many of the present ones, which have to agree.
-func (l *loop) mayRemove(id uint64) error {
+// checkRemove returns an error unless a quorum is reachable both before and after
+// removing id.
+func (l *loop) checkRemove(id uint64) error {
 	conf := l.members.Load().conf
 	if !slices.Contains(conf.GetVoters(), id) {
 		return nil
 	}
-	l.observe()
+	l.updateProgress()
 	before, after := 0, 0
 	for _, voter := range conf.GetVoters() {
 		if voter != l.id && !l.active(voter) {
@@ -232,7 +235,7 @@ func (l *loop) mayRemove(id uint64) error {
 	return nil
 }
 
-// promote makes voters of the learners that have caught up.
+// promote queues the promotion of learners that have caught up.
 func (l *loop) promote() {
 	if l.cfg.Group == Mixed || !l.mayChange() {
 		return
@@ -240,10 +243,10 @@ func (l *loop) promote() {
 	members := l.members.Load()
 	for _, id := range members.conf.GetLearners() {
 		member, p := members.find(id), l.progress[id]
-		if member == nil || !l.active(id) || !p.prompt || p.match == 0 || p.match+promotable < l.commit || l.promoting[id] {
+		if member == nil || !l.active(id) || !p.caughtUp || p.match == 0 || p.match+maxPromotionLag < l.commit || l.promoting[id] {
 			continue
 		}
-		cc, err := changeTo(raftpb.ConfChangeAddNode, member)
+		cc, err := newConfChange(raftpb.ConfChangeAddNode, member)
 		if err != nil {
 			l.cfg.Log.Error("failed to promote raft learner", "raft.id", id, "error", err)
 			continue
@@ -252,9 +255,9 @@ func (l *loop) promote() {
 			l.promoting = map[uint64]bool{}
 		}
 		l.promoting[id] = true
-		l.changes.waiting = append(l.changes.waiting, &change{
+		l.changes.waiting = append(l.changes.waiting, &changeRequest{
 			proposal: cc,
-			holds: func(m *membership) bool {
+			satisfied: func(m *membership) bool {
 				done := m.find(id) == nil || slices.Contains(m.conf.GetVoters(), id)
 				if done {
 					delete(l.promoting, id)
@@ -266,4 +269,4 @@ func (l *loop) promote() {
 	}
 }
 
-func isDropped(err error) bool { return err == etcdraft.ErrProposalDropped } //nolint:errorlint // raft returns it as it is
+func isDropped(err error) bool { return err == etcdraft.ErrProposalDropped } //nolint:errorlint // raft does not wrap it

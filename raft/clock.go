@@ -7,30 +7,30 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// electionTicks returns for how many ticks a silent leader is waited for at present, at least.
 func (n *Node) electionTicks() int { return max(n.cfg.ElectionTicks, n.tuning.Load().ElectionTicks) }
 
-// ElectionTime returns how long a silent leader is waited for at present, at least.
+// ElectionTime returns the current minimum election timeout.
 func (n *Node) ElectionTime() time.Duration { return time.Duration(n.electionTicks()) * n.cfg.Tick }
 
-// clock paces the library. That counts to the Config.ElectionTicks it was made with, for good: to
-// wait longer it is given only some of the ticks.
+// clock slows down the RawNode, whose election timeout is fixed at creation. To
+// lengthen the timeout, only a fraction of the ticks is passed on.
 type clock struct {
-	owed    int // the part of a tick that the library has not got, in 1/electionTicks
-	skipped int // ticks since it got one, or was told to send a heartbeat
+	remainder int // fractional tick not yet passed on, in units of 1/electionTicks
+	skipped   int // ticks since the last RawNode tick or heartbeat
 }
 
-// tickRaft passes a tick on to the library, or has a leader show itself in spite of its slower clock.
+// tickRaft passes a tick to the RawNode. On skipped ticks, a leader still sends
+// heartbeats at the configured interval.
 func (l *loop) tickRaft() {
 	c, election := &l.clock, l.electionTicks()
-	if c.owed += l.cfg.ElectionTicks; c.owed >= election {
-		*c = clock{owed: c.owed % election}
+	if c.remainder += l.cfg.ElectionTicks; c.remainder >= election {
+		*c = clock{remainder: c.remainder % election}
 		l.raw.Tick()
 		return
 	}
-	if c.skipped++; c.skipped >= l.tuning.Load().HeartbeatTicks && l.leads() {
+	if c.skipped++; c.skipped >= l.tuning.Load().HeartbeatTicks && l.isLeader() {
 		c.skipped = 0
-		// The library takes this from its own member's threads only, and never refuses it then.
+		// RawNode accepts MsgBeat only from a local thread, and then it cannot fail.
 		_ = l.raw.Step(&raftpb.Message{Type: raftpb.MsgBeat.Enum(), From: new(etcdraft.LocalAppendThread)})
 	}
 }

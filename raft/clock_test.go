@@ -10,7 +10,7 @@ import (
 	"skep/raft"
 )
 
-func TestALeaderSendsHeartbeatsAsOftenAsItIsTunedTo(t *testing.T) {
+func TestTunedHeartbeatInterval(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 2, usual)
@@ -29,7 +29,7 @@ func TestALeaderSendsHeartbeatsAsOftenAsItIsTunedTo(t *testing.T) {
 	})
 }
 
-func TestAMemberThatIsLessPatientThanTheOthersDisturbsNobody(t *testing.T) {
+func TestShorterElectionTimeoutDoesNotDisruptGroup(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, usual)
@@ -48,7 +48,7 @@ func TestAMemberThatIsLessPatientThanTheOthersDisturbsNobody(t *testing.T) {
 	})
 }
 
-func TestHeirsThatAreTunedForSlowLinksLeaveEachOtherTimeForTheVotes(t *testing.T) {
+func TestFailoverScalesWithElectionTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, usual)

@@ -11,83 +11,79 @@ import (
 	"skep/vfs"
 )
 
-// Group says what kind of members a raft group has. All must agree on it.
+// Group is the compatibility mode of a raft group. All members must use the same one.
 type Group uint8
 
 const (
-	// Native is a group of our own managers only.
+	// Native is a group of Skep managers only.
 	Native Group = iota
-	// Mixed is a group that has a stock manager in it. It keeps to what such a
-	// manager knows: no PreVote, no learners, changes of membership in the first
-	// format only, ticks of one second. Members still ask each other for ReadIndex.
+	// Mixed is a group that includes stock Docker managers. It uses no PreVote, no
+	// learners, only ConfChange v1, and one-second ticks. It still uses ReadIndex.
 	Mixed
 )
 
-// Config says what a Node is made of. The zero value of a field that has a default
-// means the default.
+// Config configures a Node. A zero field selects its default, if it has one.
 type Config struct {
-	// FS and Dir are where the log and the snapshots are. Dir is made if it does
-	// not exist. One Node at a time may use it.
+	// FS and Dir locate the log and snapshots. Dir is created if needed. Only one Node may
+	// use it at a time.
 	FS  vfs.FS
 	Dir string
 	// Key is the data encryption key. Keys for the files are derived from it.
 	Key [32]byte
-	// OldKeys are other keys that files may be sealed with, while a RotateKey to Key
-	// has not returned nil. Nothing is written with them.
+	// OldKeys are previous keys, needed until RotateKey to Key has succeeded. They are used
+	// only for reading.
 	OldKeys [][32]byte
-	// ID is the raft id. Zero takes the one on disk, or a new random one.
+	// ID is the raft ID. If zero, the ID on disk or a new random one is used.
 	ID uint64
-	// NodeID and Addr are the swarm node and the address that other managers
-	// reach it at. They are recorded in the group's membership.
+	// NodeID and Addr are this manager's swarm node ID and advertised address. They are
+	// recorded in the membership.
 	NodeID, Addr string
 	// Group selects the options that all members share. Default: Native.
 	Group Group
-	// Tick is the unit of the two below. Default: 80 ms (1 s in a mixed group).
+	// Tick is the unit of ElectionTicks and HeartbeatTicks. Default: 80 ms, or 1 s in a
+	// mixed group.
 	Tick time.Duration
-	// ElectionTicks is how long a follower waits for its leader, at least.
-	// Default: 10.
+	// ElectionTicks is the minimum election timeout. Default: 10.
 	ElectionTicks int
-	// HeartbeatTicks is how often a leader shows that it is there. Default: 1.
+	// HeartbeatTicks is the heartbeat interval. Default: 1.
 	HeartbeatTicks int
-	// SnapshotEntries and SnapshotBytes are how many entries, and how many bytes of
-	// log, are applied between two snapshots at most, whichever comes first; but entries
-	// alone are no reason to write again a state that is more than half of them. 16 MiB
-	// of the log are one, if they are half the size of the state. Default: 10,000 and 64 MiB.
+	// SnapshotEntries and SnapshotBytes control how often snapshots are taken. A snapshot
+	// is due when the log since the previous snapshot reaches any of:
+	//
+	//   - SnapshotBytes (default 64 MiB);
+	//   - 16 MiB and half the previous snapshot's size;
+	//   - SnapshotEntries (default 10,000) and twice the previous snapshot's size.
 	SnapshotEntries, SnapshotBytes uint64
-	// KeepEntries is how many entries before a snapshot stay in the log for
-	// followers that lag. Default: 500.
+	// KeepEntries is the number of entries retained before a snapshot for slow followers.
+	// Default: 500.
 	KeepEntries uint64
-	// KeepSnapshots is how many snapshots stay beside the newest, as in Tuning.
+	// KeepSnapshots is the number of snapshots retained in addition to the newest.
 	KeepSnapshots uint64
-	// SegmentBytes is the size from which on a file of the log is followed by a new one.
-	// Files are removed as a whole. Default: 16 MiB.
+	// SegmentBytes is the size at which the log starts a new file. Default: 16 MiB.
 	SegmentBytes int64
-	// Transport carries messages to other members. Default: none, which is enough for
-	// a member that is alone.
+	// Transport carries messages to other members. It may be nil for a single member.
 	Transport Transport
-	// Join is how this member gets into a group that exists. It counts while there is
-	// no log, or none yet that says who the members are; otherwise a group is made.
+	// Join describes the existing group to join. It is used until the log contains the
+	// membership. If Join is nil and there is no log, a new group is bootstrapped.
 	Join *JoinInfo
-	// ForceNew makes this member the only one of its group when the log is opened: all others
-	// are removed, as members that must never come back, and what the log has is committed. It
-	// is for when most members are gone for good. Without others it changes nothing but
-	// the address, if that is another.
+	// ForceNew recovers from a permanent loss of quorum. It commits the whole log and
+	// permanently removes all other members. If there are none, it only updates this
+	// member's address.
 	ForceNew bool
-	// StateMachine is what is replicated.
+	// StateMachine is the replicated state.
 	StateMachine StateMachine
-	// Log receives what an operator wants to know, and at debug level what the
-	// raft library says. Default: discarded.
+	// Log receives this package's messages and, at debug level, the raft library's.
+	// Default: discarded.
 	Log *slog.Logger
 	// Metrics is where the node's metrics are registered while it runs. Default: none.
 	Metrics prometheus.Registerer
 }
 
-// JoinInfo is what a group answers to a node that joins.
+// JoinInfo is the leader's response to a join request.
 type JoinInfo struct {
-	// ID is the raft id that the group gave this node.
+	// ID is the raft ID assigned to this node.
 	ID uint64
-	// Members are all members, this one included, Removed the ids of former ones, which
-	// the log tells too.
+	// Members includes this node. Removed lists the IDs of former members.
 	Members []*api.RaftMember
 	Removed []uint64
 }
@@ -125,7 +121,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.SnapshotBytes = 64 << 20
 	}
 	if c.Transport == nil {
-		c.Transport = nobody{}
+		c.Transport = nopTransport{}
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

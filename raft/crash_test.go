@@ -117,12 +117,12 @@ func untilPowerCut(t *testing.T, m *vfs.Mem, r *rand.Rand, story string) (left *
 	return left, acked
 }
 
-// TestEachStepMayBeTheLast cuts the power before each operation on the disk, while entries
+// TestCrashAtEveryStep cuts the power before each operation on the disk, while entries
 // are written, segments begin, snapshots are written and renamed and old files removed,
 // and recovers from the states which that may leave: all of them, or if there are very
 // many, the first ones and some at random.
 // Fault 9 of the reliability promises.
-func TestEachStepMayBeTheLast(t *testing.T) {
+func TestCrashAtEveryStep(t *testing.T) {
 	t.Parallel()
 	const enough = 40
 	synctest.Test(t, func(t *testing.T) {

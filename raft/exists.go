@@ -9,7 +9,7 @@ import (
 	"skep/vfs"
 )
 
-// Exists reports whether dir has the log of a member.
+// Exists reports whether dir contains a raft log or snapshot.
 func Exists(fsys vfs.FS, dir string) (bool, error) {
 	for _, part := range []string{"log", "snapshots"} {
 		names, err := fsys.List(path.Join(dir, part))
@@ -21,13 +21,4 @@ func Exists(fsys vfs.FS, dir string) (bool, error) {
 		}
 	}
 	return false, nil
-}
-
-// Close closes the files of a node that is not run.
-func (n *Node) Close() error {
-	if n.started.Swap(true) {
-		return errors.New("raft: Close called after Run or Close")
-	}
-	close(n.done)
-	return n.log.Close()
 }

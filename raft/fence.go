@@ -14,120 +14,121 @@ import (
 	"skep/model"
 )
 
-// The fence keeps out a member whose disk is older than what it has said: one restored from a
-// backup, rolled back with its machine, or whose disk lied about a sync. It may have forgotten a
-// vote and give another one in that term, or an entry that counts as committed and help somebody
-// lead who does not have it.
+// The fence stops a member whose disk is older than what it has acknowledged, for
+// example after a restore from backup, a VM rollback or a lost sync. Such a member
+// could vote twice in a term, or help elect a leader that lacks committed entries.
 //
-// What a member says, others remember: how far its log reached in the term of whoever led and
-// was told so, and in which terms it voted. Each leader tells the others what it has heard, each
-// member keeps that in memory, and two that connect tell each other first what they know. A
-// member is told so before it hears anything else from that other one. If it has less on its
-// disk, it ends.
+// Each member keeps in memory a watermark for every member: the highest term and index
+// that member has acknowledged or voted in. The leader broadcasts new watermarks, and
+// peers exchange them before any other message on a connection. A member that finds
+// itself behind its own watermark exits.
 //
-// Marks compare by term and then by index. A follower may lose again what it acknowledged to a
-// leader, but to a leader of a later term, and that is in its hard state before it says so; in one
-// term what it acknowledged stays. So whoever is behind a mark of its own has forgotten, and nobody
-// else is. What is compared is what the disk had at the start and what was said since then, and
-// not the term of the moment: that rises with any heartbeat, while the entries are missing still.
+// Watermarks compare by term, then index. A follower can lose acknowledged entries only
+// to a leader of a later term, and it persists that term before responding. So a member
+// is behind its watermark only if it has lost data. The comparison uses the disk state
+// at startup and the acknowledgements since then. It cannot use the current term, which
+// any heartbeat raises while the entries are still missing.
 //
-// Until as many others as a majority needs beside this member have told it what they know, it
-// neither votes nor stands for election, in a native group. That costs no election: those who could
-// elect anybody are the same ones, and whoever asks for a vote has told what it knows before.
+// In a native group, a member neither votes nor campaigns until it has watermarks from
+// enough peers to form a quorum with itself. This never delays an election, which needs
+// the same peers, and a candidate sends watermarks before its vote request.
 //
-// What cannot be known: what only those knew who are gone, or were started again since and have not
-// been told; what was said within the last tick, if who heard it is gone too.
+// A rollback goes undetected if all members that held the watermark are down or have
+// restarted, or if the leader failed within a tick of the acknowledgement.
 
-// mark is how far a member once was.
-type mark struct{ term, index uint64 }
+// watermark is a log position that a member is known to have persisted.
+type watermark struct{ term, index uint64 }
 
-func (m mark) less(o mark) bool { return m.term < o.term || m.term == o.term && m.index < o.index }
-
-// maxHad bounds how many members are remembered.
-const maxHad = 1024
-
-// had is what is known of what members had, this one included.
-type had struct {
-	mu sync.Mutex
-	of map[uint64]mark
+func (m watermark) less(o watermark) bool {
+	return m.term < o.term || m.term == o.term && m.index < o.index
 }
 
-// learn reports whether that is news.
-func (h *had) learn(id uint64, is mark) bool {
+// maxWatermarks bounds the number of members tracked.
+const maxWatermarks = 1024
+
+// watermarks holds the highest known watermark of each member, including this one.
+type watermarks struct {
+	mu   sync.Mutex
+	byID map[uint64]watermark
+}
+
+// raise raises a member's watermark and reports whether it changed.
+func (h *watermarks) raise(id uint64, cur watermark) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	was, known := h.of[id]
-	if !was.less(is) || !known && len(h.of) >= maxHad {
+	prev, known := h.byID[id]
+	if !prev.less(cur) || !known && len(h.byID) >= maxWatermarks {
 		return false
 	}
-	if h.of == nil {
-		h.of = map[uint64]mark{}
+	if h.byID == nil {
+		h.byID = map[uint64]watermark{}
 	}
-	h.of[id] = is
+	h.byID[id] = cur
 	return true
 }
 
-// forget forgets who was removed.
-func (h *had) forget(removed []uint64) {
+func (h *watermarks) forget(removed []uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, id := range removed {
-		delete(h.of, id)
+		delete(h.byID, id)
 	}
 }
 
-// Had returns all that this member knows of what members had on their disks, itself among them.
+// Had returns the highest term and index that each member, including this one, is known
+// to have persisted.
 func (n *Node) Had() []*skep.Had {
-	n.had.mu.Lock()
-	defer n.had.mu.Unlock()
-	all := make([]*skep.Had, 0, len(n.had.of))
-	for _, id := range slices.Sorted(maps.Keys(n.had.of)) {
-		all = append(all, &skep.Had{Member: id, Term: n.had.of[id].term, Index: n.had.of[id].index})
+	n.watermarks.mu.Lock()
+	defer n.watermarks.mu.Unlock()
+	all := make([]*skep.Had, 0, len(n.watermarks.byID))
+	for _, id := range slices.Sorted(maps.Keys(n.watermarks.byID)) {
+		all = append(all, &skep.Had{Member: id, Term: n.watermarks.byID[id].term, Index: n.watermarks.byID[id].index})
 	}
 	return all
 }
 
-// Told tells what another member knows that members had, this one among them. It must come when a
-// connection between the two begins, in either direction and even if nothing is known, before
-// any message that comes over it, and again when that member knows more. It does not wait. If this
-// member has forgotten something, Run returns an error that says so.
+// Told delivers the result of a peer's [Node.Had]. It does not block. The transport
+// must call it before the first message on every connection, in either direction and
+// even if had is empty, and again on each update. If had shows that this member has
+// lost data, Run returns an error.
 func (n *Node) Told(from uint64, had []*skep.Had) {
-	n.events.put(event{do: func(l *loop) error { return l.told(from, had) }})
+	n.events.put(event{do: func(l *loop) error { return l.receiveWatermarks(from, had) }})
 }
 
-// gate is what the loop keeps of the fence.
-type gate struct {
-	open bool
-	// own is the furthest of what the disk had at the start and what this member has said since.
-	own mark
-	// start is the membership as of since, the commit index of the disk at the start. Until
-	// that is applied, the node's is one of the past.
-	start *membership
-	since uint64
-	// news tells that there may be something to judge.
-	news bool
-	// vouched are those who told what they know while it was closed, accused what those know
-	// who know of more than there is.
-	vouched map[uint64]bool
-	accused map[uint64]mark
-	held    []held
-	tell    bool // what this member found out itself is not told yet
+// fence is the loop's state for rollback detection.
+type fence struct {
+	open bool // this member may vote and campaign
+	// own is the maximum of the disk state at startup and all acknowledgements since.
+	own watermark
+	// start is the membership at startIndex, the commit index found on disk. Node.members
+	// is stale until that index is applied.
+	start      *membership
+	startIndex uint64
+	// recheck is set when checkFence has new input.
+	recheck bool
+	// reported is the set of peers that sent watermarks while the fence was closed.
+	// conflicts holds, by peer, watermarks for this member that are ahead of own.
+	reported  map[uint64]bool
+	conflicts map[uint64]watermark
+	held      []heldMessage
+	unsent    bool // there are new watermarks to broadcast
 }
 
-// held is a message that waits until the gate is open.
-type held struct {
+// heldMessage is a message deferred until the fence opens.
+type heldMessage struct {
 	*raftpb.Message
-	at int // the tick at which it came
+	at int // arrival tick
 }
 
-// newGate returns the gate of a loop that begins. A stock manager tells nobody what it knows.
-func (l *loop) newGate() (gate, error) {
-	g := gate{
-		open: l.cfg.Group == Mixed, own: mark{l.term, l.last}, start: l.members.Load(), since: l.commit, news: true,
-		vouched: map[uint64]bool{}, accused: map[uint64]mark{},
+// newFence returns the initial fence. In a mixed group it starts open, because stock
+// managers send no watermarks.
+func (l *loop) newFence() (fence, error) {
+	g := fence{
+		open: l.cfg.Group == Mixed, own: watermark{l.term, l.last}, start: l.members.Load(), startIndex: l.commit, recheck: true,
+		reported: map[uint64]bool{}, conflicts: map[uint64]watermark{},
 	}
-	if applied := l.applied.Load(); applied < g.since {
-		entries, err := l.mem.Entries(applied+1, g.since+1, math.MaxUint64)
+	if applied := l.applied.Load(); applied < g.startIndex {
+		entries, err := l.mem.Entries(applied+1, g.startIndex+1, math.MaxUint64)
 		if err != nil {
 			return g, fmt.Errorf("read the raft log from entry %d on: %w", applied+1, err)
 		}
@@ -138,122 +139,123 @@ func (l *loop) newGate() (gate, error) {
 	return g, nil
 }
 
-// membership returns the one that counts: as far as the log is known to be committed.
+// membership returns the latest membership known to be committed.
 func (l *loop) membership() *membership {
-	if l.applied.Load() < l.gate.since {
-		return l.gate.start
+	if l.applied.Load() < l.fence.startIndex {
+		return l.fence.start
 	}
 	return l.members.Load()
 }
 
-// acknowledging notes what will be said once it is on disk.
-func (g *gate) acknowledging(responses []*raftpb.Message) {
+// recordOwn advances own past responses that will be sent after the next sync.
+func (g *fence) recordOwn(responses []*raftpb.Message) {
 	for _, r := range responses {
-		if is := said(r); g.own.less(is) {
-			g.own = is
+		if cur := watermarkOf(r); g.own.less(cur) {
+			g.own = cur
 		}
 	}
 }
 
-// said returns what a message says of its sender's disk; a vote, that the disk has the term.
-func said(m *raftpb.Message) mark {
+// watermarkOf returns the position that m proves its sender has persisted. A vote
+// proves only the term.
+func watermarkOf(m *raftpb.Message) watermark {
 	switch {
 	case m.GetReject():
-		return mark{}
+		return watermark{}
 	case m.GetType() == raftpb.MsgAppResp:
-		return mark{m.GetTerm(), m.GetIndex()}
+		return watermark{m.GetTerm(), m.GetIndex()}
 	case m.GetType() == raftpb.MsgVoteResp:
-		return mark{term: m.GetTerm()}
+		return watermark{term: m.GetTerm()}
 	default:
-		return mark{}
+		return watermark{}
 	}
 }
 
-// note remembers what this member found out, for the others.
-func (l *loop) note(id uint64, is mark) {
-	if l.had.learn(id, is) {
-		l.gate.tell = true
+// recordWatermark records a watermark that this member observed directly.
+func (l *loop) recordWatermark(id uint64, cur watermark) {
+	if l.watermarks.raise(id, cur) {
+		l.fence.unsent = true
 	}
 }
 
-// noteVote notes a vote for this member.
-func (l *loop) noteVote(m *raftpb.Message) {
+// recordVote records the watermark implied by a vote for this member.
+func (l *loop) recordVote(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgVoteResp && l.membership().find(m.GetFrom()) != nil {
-		l.note(m.GetFrom(), said(m))
+		l.recordWatermark(m.GetFrom(), watermarkOf(m))
 	}
 }
 
-// leadsStill reports whether it leads in the term that the last Ready spoke of: when raft has gone
-// on meanwhile, its Progress is of another term.
-func (l *loop) leadsStill() bool {
+// stillLeader reports whether this member is still leader in the term of the last
+// Ready. If not, the RawNode's Progress belongs to another term.
+func (l *loop) stillLeader() bool {
 	now := l.raw.BasicStatus()
-	return l.leads() && now.RaftState == etcdraft.StateLeader && now.GetTerm() == l.term
+	return l.isLeader() && now.RaftState == etcdraft.StateLeader && now.GetTerm() == l.term
 }
 
-// noteMatch notes what the leader's Progress says. What raft assumes of the leader itself at its
-// election may not be on its disk, and no more its vote, if the others were faster: that is known
-// with the first entry of its term.
-func (l *loop) noteMatch(id, match uint64) {
-	if match > 0 && (id != l.id || match >= l.ownFirst) {
-		l.note(id, mark{l.term, match})
+// recordMatch records a Progress.Match as a watermark. A new leader's own match and
+// vote may not be on its disk yet, so they count only from the first entry of its term.
+func (l *loop) recordMatch(id, match uint64) {
+	if match > 0 && (id != l.id || match >= l.termStart) {
+		l.recordWatermark(id, watermark{l.term, match})
 	}
 }
 
-// tell has the others told, at most once a tick.
-func (l *loop) tell() {
-	if l.gate.tell {
-		l.gate.tell = false
+// broadcastWatermarks sends new watermarks to all peers. It runs once per tick.
+func (l *loop) broadcastWatermarks() {
+	if l.fence.unsent {
+		l.fence.unsent = false
 		l.cfg.Transport.Tell()
 	}
 }
 
-// told takes what another member knows. Of one that is no member, it is only kept what it says of
-// this one: it may be of a group that went on without this one, or that this one was forced out of.
-func (l *loop) told(from uint64, had []*skep.Had) error {
+// receiveWatermarks merges a peer's watermarks. From a non-member it keeps only the
+// watermark for this member, because the sender may belong to a group that diverged
+// from this one.
+func (l *loop) receiveWatermarks(from uint64, had []*skep.Had) error {
 	members := l.membership()
 	if from == l.id || slices.Contains(members.removed, from) {
 		return nil
 	}
 	known := members.find(from) != nil
 	for _, h := range had {
-		is := mark{h.GetTerm(), h.GetIndex()}
+		cur := watermark{h.GetTerm(), h.GetIndex()}
 		switch {
 		case h.GetMember() == l.id:
-			if l.gate.own.less(is) && len(l.gate.accused) < maxHad {
-				l.gate.accused[from] = is
+			if l.fence.own.less(cur) && len(l.fence.conflicts) < maxWatermarks {
+				l.fence.conflicts[from] = cur
 			}
 		case known && !slices.Contains(members.removed, h.GetMember()):
-			l.had.learn(h.GetMember(), is)
+			l.watermarks.raise(h.GetMember(), cur)
 		}
 	}
-	if !l.gate.open && len(l.gate.vouched) < maxHad {
-		l.gate.vouched[from] = true
+	if !l.fence.open && len(l.fence.reported) < maxWatermarks {
+		l.fence.reported[from] = true
 	}
-	l.gate.news = true
-	return l.guard()
+	l.fence.recheck = true
+	return l.checkFence()
 }
 
-// guard ends this member if another one knows what it has forgotten, and opens the gate when enough
-// know of nothing.
-func (l *loop) guard() error {
-	if !l.gate.news {
+// checkFence returns an error if a member reported that this one has lost data.
+// Otherwise it opens the fence once enough peers have reported.
+func (l *loop) checkFence() error {
+	if !l.fence.recheck {
 		return nil
 	}
-	l.gate.news = false
+	l.fence.recheck = false
 	members := l.membership()
-	for from, had := range l.gate.accused {
+	for from, had := range l.fence.conflicts {
 		if members.find(from) != nil {
-			return l.forgotten(from, had)
+			return l.rollbackError(from, had)
 		}
 	}
-	if l.gate.open || !l.leads() && !l.gate.enough(members, l.id) {
+	if l.fence.open || !l.isLeader() && !l.fence.hasQuorum(members, l.id) {
 		return nil
 	}
-	waiting := l.gate.held
-	l.gate.open, l.gate.held, l.gate.vouched = true, nil, nil
+	waiting := l.fence.held
+	l.fence.open, l.fence.held, l.fence.reported = true, nil, nil
 	for _, m := range waiting {
 		if l.ticks-m.at > l.electionTicks() {
-			continue // its sender has given up
+			continue // the request has timed out
 		}
 		if err := l.stepMessage(m.Message); err != nil {
 			return err
@@ -262,29 +264,29 @@ func (l *loop) guard() error {
 	return nil
 }
 
-// enough reports whether as many members have vouched as make a majority with this one. One that
-// learns counts as well: it is told the same, and may vote by now.
-func (g *gate) enough(members *membership, id uint64) bool {
+// hasQuorum reports whether the peers that reported form a quorum with this member.
+// Learners count: they receive the same watermarks and may have been promoted.
+func (g *fence) hasQuorum(members *membership, id uint64) bool {
 	voters := len(members.conf.GetVoters())
 	switch {
 	case voters == 0:
-		voters = 2 // the log does not say yet who votes: somebody else does
-	case !members.voter(id):
-		voters++ // it is asked when it was made one, though it does not know of it
+		voters = 2 // the membership is not in the log yet; assume one other voter
+	case !members.isVoter(id):
+		voters++ // this member may have been promoted without knowing it
 	}
-	vouched := 0
+	reported := 0
 	for _, m := range members.members {
-		if m.GetRaftId() != id && g.vouched[m.GetRaftId()] {
-			vouched++
+		if m.GetRaftId() != id && g.reported[m.GetRaftId()] {
+			reported++
 		}
 	}
-	return vouched >= voters/2
+	return reported >= voters/2
 }
 
-// hold keeps what asks for a vote, or for standing for election, while the gate is closed: the last
-// such message of each sender.
+// hold defers election messages while the fence is closed, keeping the latest one from
+// each sender. It reports whether m was deferred.
 func (l *loop) hold(m *raftpb.Message) bool {
-	if l.gate.open {
+	if l.fence.open {
 		return false
 	}
 	switch m.GetType() {
@@ -292,15 +294,15 @@ func (l *loop) hold(m *raftpb.Message) bool {
 	default:
 		return false
 	}
-	l.gate.held = slices.DeleteFunc(l.gate.held, func(h held) bool { return h.GetFrom() == m.GetFrom() })
-	l.gate.held = append(l.gate.held, held{m, l.ticks})
+	l.fence.held = slices.DeleteFunc(l.fence.held, func(h heldMessage) bool { return h.GetFrom() == m.GetFrom() })
+	l.fence.held = append(l.fence.held, heldMessage{m, l.ticks})
 	return true
 }
 
-// amnesia recognizes in what a leader sends that this member forgot what it had acknowledged: a
-// leader tells a member no higher commit index than what that member said it has. Whoever leads
-// is heard about what this member had, though it is no member as far as this one knows.
-func (l *loop) amnesia(m *raftpb.Message) error {
+// checkRollback detects data loss from a leader's message. A heartbeat's commit index
+// never exceeds what the follower has acknowledged. A leader's watermark is trusted
+// even if the leader is not in the local membership.
+func (l *loop) checkRollback(m *raftpb.Message) error {
 	switch m.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 	default:
@@ -309,17 +311,17 @@ func (l *loop) amnesia(m *raftpb.Message) error {
 	if m.GetTerm() < l.term {
 		return nil
 	}
-	if had, accused := l.gate.accused[m.GetFrom()]; accused {
-		return l.forgotten(m.GetFrom(), had)
+	if had, conflict := l.fence.conflicts[m.GetFrom()]; conflict {
+		return l.rollbackError(m.GetFrom(), had)
 	}
 	if m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > l.last {
-		return l.forgotten(m.GetFrom(), mark{m.GetTerm(), m.GetCommit()})
+		return l.rollbackError(m.GetFrom(), watermark{m.GetTerm(), m.GetCommit()})
 	}
 	return nil
 }
 
-// forgotten is what Run returns when another member knows that this one had more.
-func (l *loop) forgotten(by uint64, had mark) error {
+// rollbackError reports that a peer saw this member persist more than it now has.
+func (l *loop) rollbackError(by uint64, had watermark) error {
 	return model.Errorf(model.Precondition,
 		"this manager's state is older than what it has acknowledged (its raft log ends at entry %d in term %d, but member %x saw it reach entry %d in term %d): the state was copied, was restored from a backup, or lost writes; if the original manager is running, remove this copy; otherwise demote and remove this node from another manager, and join again with an empty --state-dir",
 		l.last, l.term, by, had.index, had.term)

@@ -29,7 +29,7 @@ func (g *group) wantForgotten(id uint64) {
 }
 
 // Fault 30 of the reliability promises.
-func TestAMemberThatWasRolledBackEndsWhoeverLeads(t *testing.T) {
+func TestRolledBackMemberExits(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
 		members int
@@ -102,7 +102,7 @@ func TestAMemberThatWasRolledBackEndsWhoeverLeads(t *testing.T) {
 }
 
 // Fault 30 of the reliability promises.
-func TestAMemberThatWasRolledBackToWhenItWasAloneEndsWhoeverLeads(t *testing.T) {
+func TestMemberRolledBackToSingleNodeExits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 1, nil)
@@ -149,7 +149,7 @@ func (n *network) sent(typ raftpb.MessageType) (k int) {
 }
 
 // Fault 30 of the reliability promises: no double vote.
-func TestAMemberNeitherVotesNorStandsBeforeEnoughOthersHaveToldWhatTheyKnow(t *testing.T) {
+func TestClosedFenceBlocksElections(t *testing.T) {
 	t.Parallel()
 	for _, members := range []int{2, 3, 5} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
@@ -195,7 +195,7 @@ func TestAMemberNeitherVotesNorStandsBeforeEnoughOthersHaveToldWhatTheyKnow(t *t
 	}
 }
 
-func TestAMemberFollowsALeaderBeforeAnybodyHasVouched(t *testing.T) {
+func TestClosedFenceAllowsReplication(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g, s := lonely(t, 3)
@@ -216,7 +216,7 @@ func TestAMemberFollowsALeaderBeforeAnybodyHasVouched(t *testing.T) {
 
 // The others may elect somebody whose own vote is not on its disk yet. It leads then, and is not
 // to be told afterwards that it has forgotten that.
-func TestWhatALeaderHadNotSyncedIsNotMissed(t *testing.T) {
+func TestUnsyncedLeaderEntriesAreNotRollback(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {
 		synctest.Test(t, func(t *testing.T) {
@@ -241,7 +241,7 @@ func TestWhatALeaderHadNotSyncedIsNotMissed(t *testing.T) {
 }
 
 // What was acknowledged to a leader that could not commit it gives way to what another one has.
-func TestWhatALaterLeaderTookAwayIsNotMissed(t *testing.T) {
+func TestTruncationByNewLeaderIsNotRollback(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 5, nil)
@@ -269,10 +269,10 @@ func TestWhatALaterLeaderTookAwayIsNotMissed(t *testing.T) {
 	})
 }
 
-// TestNoCrashIsTakenForAnOldDisk cuts the power of members with slow disks, parts the network and
+// TestCrashIsNotRollback cuts the power of members with slow disks, parts the network and
 // hands over leadership at random. That no member ends by itself is looked at whenever one is
 // halted, and at the end.
-func TestNoCrashIsTakenForAnOldDisk(t *testing.T) {
+func TestCrashIsNotRollback(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
@@ -331,7 +331,7 @@ func ids(n int) []uint64 {
 	return out
 }
 
-func TestAMemberTellsWhatItKnows(t *testing.T) {
+func TestWatermarksAreShared(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)

@@ -12,12 +12,11 @@ import (
 	"skep/raft/wal"
 )
 
-// forceNew makes this member the only one of its group, for when most of the others are gone for
-// good: the log says from here on that all of it is committed and that they are removed. That
-// is one write: a crash leaves the log as it was, or with all of it.
+// forceNew commits the whole log and removes all other members. It does so in one
+// batch, which is atomic across a crash.
 //
-// Entries of which the log does not say that they are committed stay: how far that is reaches
-// the disk later than the entries do, so what was acknowledged may be among them.
+// Entries beyond the stored commit index are kept. That index is persisted lazily, so
+// they may have been acknowledged to clients.
 func (n *Node) forceNew(before *membership, found *wal.Recovered) error {
 	m, err := replay(before, found.Entries)
 	if err != nil {
@@ -28,11 +27,11 @@ func (n *Node) forceNew(before *membership, found *wal.Recovered) error {
 		return model.Errorf(model.Precondition,
 			"force a new cluster: the raft log in %s does not list this manager (raft ID %x) as a member: it was removed or never caught up; use the state directory of another manager", n.cfg.Dir, n.id)
 	}
-	changes, err := n.alone(m, self)
+	changes, err := n.soleMemberChanges(m, self)
 	if err != nil || len(changes) == 0 {
 		return err
 	}
-	// A term that nobody else leads in.
+	// Start a new term with this member's own vote.
 	state := wal.HardState{Term: found.State.Term + 1, Vote: n.id}
 	entries := make([]*raftpb.Entry, len(changes))
 	for i, cc := range changes {
@@ -54,20 +53,20 @@ func (n *Node) forceNew(before *membership, found *wal.Recovered) error {
 	return nil
 }
 
-// alone returns the changes after which this member alone is in the group, votes, and is where
-// the configuration says.
-func (n *Node) alone(m *membership, self *api.RaftMember) ([]*raftpb.ConfChange, error) {
+// soleMemberChanges returns the changes that leave this member as the only voter, at
+// its configured address.
+func (n *Node) soleMemberChanges(m *membership, self *api.RaftMember) ([]*raftpb.ConfChange, error) {
 	var changes []*raftpb.ConfChange
 	addr := self.GetAddr()
 	if n.cfg.Addr != "" {
 		addr = n.cfg.Addr
 	}
 	typ := raftpb.ConfChangeUpdateNode
-	if !m.voter(n.id) {
+	if !m.isVoter(n.id) {
 		typ = raftpb.ConfChangeAddNode
 	}
 	if typ == raftpb.ConfChangeAddNode || addr != self.GetAddr() {
-		cc, err := changeTo(typ, &api.RaftMember{RaftId: n.id, NodeId: self.GetNodeId(), Addr: addr})
+		cc, err := newConfChange(typ, &api.RaftMember{RaftId: n.id, NodeId: self.GetNodeId(), Addr: addr})
 		if err != nil {
 			return nil, err
 		}
@@ -92,7 +91,7 @@ func replay(before *membership, entries []*raftpb.Entry) (*membership, error) {
 		if err := proto.Unmarshal(e.GetData(), cc); err != nil {
 			return nil, fmt.Errorf("decode the membership change in raft log entry %d: %w", e.GetIndex(), err)
 		}
-		if m.refuses(cc) {
+		if m.rejects(cc) {
 			continue
 		}
 		next, err := m.apply(cc, confAfter(m.conf, cc))
@@ -104,7 +103,7 @@ func replay(before *membership, entries []*raftpb.Entry) (*membership, error) {
 	return m, nil
 }
 
-// confAfter returns what raft makes of a change.
+// confAfter returns the ConfState that results from applying cc.
 func confAfter(conf *raftpb.ConfState, cc *raftpb.ConfChange) *raftpb.ConfState {
 	id := cc.GetNodeId()
 	without := func(ids []uint64) []uint64 {

@@ -39,7 +39,7 @@ func wantAlone(t *testing.T, r *running, removed ...uint64) {
 	}
 }
 
-func TestAMemberThatIsForcedToBeAloneKeepsAllAndRefusesTheOthers(t *testing.T) {
+func TestForceNewKeepsDataAndRejectsOldMembers(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name    string
@@ -86,7 +86,7 @@ func TestAMemberThatIsForcedToBeAloneKeepsAllAndRefusesTheOthers(t *testing.T) {
 	}
 }
 
-func TestOldMembersLearnThatAForcedGroupWentOnWithoutThem(t *testing.T) {
+func TestForceNewStopsOldMembers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, short)
@@ -112,7 +112,7 @@ func TestOldMembersLearnThatAForcedGroupWentOnWithoutThem(t *testing.T) {
 	})
 }
 
-func TestALearnerThatIsForcedToBeAloneVotes(t *testing.T) {
+func TestForceNewPromotesLearner(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 1, nil)
@@ -134,7 +134,7 @@ func TestALearnerThatIsForcedToBeAloneVotes(t *testing.T) {
 	})
 }
 
-func TestWhoIsNotInTheGroupCannotBeForcedToBeIt(t *testing.T) {
+func TestForceNewRejectsNonMember(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config(vfs.NewMem())
@@ -155,7 +155,7 @@ func TestWhoIsNotInTheGroupCannotBeForcedToBeIt(t *testing.T) {
 	})
 }
 
-func TestAPowerCutWhileAMemberIsForcedToBeAloneIsSurvived(t *testing.T) {
+func TestForceNewSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, short)

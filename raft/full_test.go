@@ -16,7 +16,7 @@ import (
 )
 
 // Fault 10 of the reliability promises: the log of a leader.
-func TestALeaderWhoseDiskIsFullHandsOverAndComesBackWhenThereIsSpace(t *testing.T) {
+func TestFullDiskTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, func(c *raft.Config) { c.SegmentBytes = 2000 })
@@ -45,7 +45,7 @@ func TestALeaderWhoseDiskIsFullHandsOverAndComesBackWhenThereIsSpace(t *testing.
 }
 
 // Fault 10 of the reliability promises: the log of the only member.
-func TestTheOnlyMemberWhoseDiskIsFullReadsAndWritesLater(t *testing.T) {
+func TestSoleMemberRecoversFromFullDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 1, func(c *raft.Config) { c.SegmentBytes = 2000 })
@@ -89,10 +89,10 @@ func TestTheOnlyMemberWhoseDiskIsFullReadsAndWritesLater(t *testing.T) {
 	})
 }
 
-// TestASnapshotThatComesToAFullDiskIsTakenWhenThereIsSpace has a member that takes a snapshot
+// TestSnapshotInstallWaitsForSpace has a member that takes a snapshot
 // find no space at each step of it.
 // Fault 10 of the reliability promises: the snapshot of another member.
-func TestASnapshotThatComesToAFullDiskIsTakenWhenThereIsSpace(t *testing.T) {
+func TestSnapshotInstallWaitsForSpace(t *testing.T) {
 	t.Parallel()
 	for _, step := range []vfs.Rule{
 		{Op: vfs.OpCreate, Name: "*.recv"},

@@ -40,7 +40,7 @@ func TestThreeMembersElectReplicateAndSurviveTheLossOfTheLeader(t *testing.T) {
 	})
 }
 
-func TestAFollowerThatComesAndGoesChangesNoLeader(t *testing.T) {
+func TestFlappingFollowerKeepsLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
@@ -68,7 +68,7 @@ func TestAFollowerThatComesAndGoesChangesNoLeader(t *testing.T) {
 	})
 }
 
-func TestAllMembersMayEndAtOnce(t *testing.T) {
+func TestSimultaneousShutdown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
@@ -147,7 +147,7 @@ func (g *group) read(id uint64) <-chan time.Duration {
 
 // A follower passes what it is asked as a leader on to the next one, in the name of whoever
 // asked; which no member may do. That no message leaves in another's name, network checks.
-func TestAReadThatWentToAFormerLeaderIsAskedAgainWhenAnotherLeads(t *testing.T) {
+func TestReadRetriedOnNewLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
@@ -170,7 +170,7 @@ func TestAReadThatWentToAFormerLeaderIsAskedAgainWhenAnotherLeads(t *testing.T) 
 	})
 }
 
-func TestAReadIsAskedAgainWhenTheSameLeaderIsElectedAgain(t *testing.T) {
+func TestReadRetriedOnReelection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
@@ -195,7 +195,7 @@ func TestAReadIsAskedAgainWhenTheSameLeaderIsElectedAgain(t *testing.T) {
 	})
 }
 
-func TestAReadThatWasLostOnTheWayIsAskedAgainWhenTheWayStands(t *testing.T) {
+func TestReadRetriedOnReconnect(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
@@ -211,7 +211,7 @@ func TestAReadThatWasLostOnTheWayIsAskedAgainWhenTheWayStands(t *testing.T) {
 	})
 }
 
-func TestWhatIsProposedWhileTheLeadersDiskWritesGoesInOneMessage(t *testing.T) {
+func TestProposalsDuringSyncShareOneMessage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
@@ -260,7 +260,7 @@ func TestLeadershipIsHandedOver(t *testing.T) {
 	})
 }
 
-func TestALeaderThatEndsHandsOverFirst(t *testing.T) {
+func TestShutdownTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
@@ -361,7 +361,7 @@ func TestARemovalThatWouldLoseTheQuorumIsRefused(t *testing.T) {
 	})
 }
 
-func TestALeaderThatIsHeldUpLetsAnotherLead(t *testing.T) {
+func TestStalledLeaderStepsDown(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		holdUp func(*group, *running) (release func())
@@ -407,7 +407,7 @@ func TestALeaderThatIsHeldUpLetsAnotherLead(t *testing.T) {
 }
 
 // An answer may be one to an earlier process of this member, or made up: it answers no read, and ends nothing.
-func TestOnlyTheAnswerToItsOwnQuestionLetsAMemberRead(t *testing.T) {
+func TestReadIgnoresForeignResponses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)

@@ -39,7 +39,7 @@ func (g *group) follower() uint64 {
 	}
 }
 
-func TestANewMemberCatchesUpThoughTheLogBeginsLater(t *testing.T) {
+func TestNewMemberCatchesUpAfterCompaction(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 1, short)
@@ -62,7 +62,7 @@ func TestANewMemberCatchesUpThoughTheLogBeginsLater(t *testing.T) {
 	})
 }
 
-func TestAMemberThatWasAwayForLongCatchesUp(t *testing.T) {
+func TestLaggingMemberCatchesUp(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name  string
@@ -102,7 +102,7 @@ func TestAMemberThatWasAwayForLongCatchesUp(t *testing.T) {
 }
 
 // A member that lacks no more entries than are kept before a snapshot gets those, and no snapshot.
-func TestWhoWasAwayForNoMoreThanIsKeptNeedsNoSnapshot(t *testing.T) {
+func TestRetainedEntriesAvoidSnapshot(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		keep  uint64
@@ -143,7 +143,7 @@ func TestWhoWasAwayForNoMoreThanIsKeptNeedsNoSnapshot(t *testing.T) {
 
 // A member's own snapshot may take so long that two of others have come meanwhile: what it tidies
 // up then is not the one that is just taking the place of all.
-func TestASlowSnapshotOfItsOwnDoesNotRemoveOneThatComes(t *testing.T) {
+func TestLocalSnapshotKeepsReceivedSnapshot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, short)
@@ -182,7 +182,7 @@ func (g *group) others(than uint64) []uint64 {
 	return ids
 }
 
-func TestWhatIsNotCommittedGivesWayToASnapshot(t *testing.T) {
+func TestSnapshotReplacesUncommittedEntries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, short)
@@ -208,7 +208,7 @@ func TestWhatIsNotCommittedGivesWayToASnapshot(t *testing.T) {
 	})
 }
 
-func TestASnapshotThatIsInterruptedGoesOn(t *testing.T) {
+func TestInterruptedSnapshotResumes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 1, short)
@@ -224,7 +224,7 @@ func TestASnapshotThatIsInterruptedGoesOn(t *testing.T) {
 	})
 }
 
-func TestTheLeaderChangesWhileASnapshotIsOnItsWay(t *testing.T) {
+func TestLeaderChangeDuringSnapshot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, short)
@@ -261,10 +261,10 @@ func (g *group) otherVoter(away uint64) uint64 {
 	return 0
 }
 
-// TestAPowerCutAtAnyStepOfASnapshotThatComesIsSurvived cuts the power of a member before each
+// TestSnapshotInstallSurvivesPowerLoss cuts the power of a member before each
 // operation on its disk from the moment it asks for a snapshot until it has caught up.
 // Fault 9 of the reliability promises: a snapshot of another member.
-func TestAPowerCutAtAnyStepOfASnapshotThatComesIsSurvived(t *testing.T) {
+func TestSnapshotInstallSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	steps, behind := map[string]bool{}, 0
 	for cut, more := 1, true; more; cut++ {

@@ -139,7 +139,7 @@ func depose(n *Node, data string) {
 	}})
 }
 
-func TestLostLeadershipIsToldBeforeAnythingOfTheNextLeader(t *testing.T) {
+func TestFollowPrecedesNextLeadersEntries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, l := listen(t)
@@ -159,7 +159,7 @@ func TestLostLeadershipIsToldBeforeAnythingOfTheNextLeader(t *testing.T) {
 	})
 }
 
-func TestWhatWasGatheredAndHadNoRoomIsRefusedWhenLeadershipIsLost(t *testing.T) {
+func TestQueuedProposalsRefusedOnLeadershipLoss(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, l := listen(t)
@@ -175,7 +175,7 @@ func TestWhatWasGatheredAndHadNoRoomIsRefusedWhenLeadershipIsLost(t *testing.T) 
 	})
 }
 
-func TestWhatWasBuiltOnALostTermIsNotProposedInTheNext(t *testing.T) {
+func TestStaleTermProposalsAreDropped(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, l := listen(t)
@@ -206,7 +206,7 @@ func TestWhatWasBuiltOnALostTermIsNotProposedInTheNext(t *testing.T) {
 	})
 }
 
-func TestMoreThanRaftMayHoldWaitsInOrderAndIsNotRefused(t *testing.T) {
+func TestProposalsOverLimitWaitInOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, l := listen(t)
@@ -231,7 +231,7 @@ func TestAReadThatWaitsSurvivesALossOfLeadership(t *testing.T) {
 		n, _ := listen(t)
 		depose(n, "theirs")
 		synctest.Wait()
-		if n.readable.Load() != 0 {
+		if n.localReadIndex.Load() != 0 {
 			t.Error("a member that was deposed answers reads by itself")
 		}
 		began := time.Now()
@@ -245,7 +245,7 @@ func TestAReadThatWaitsSurvivesALossOfLeadership(t *testing.T) {
 	})
 }
 
-func TestMembersComeChangeAndGo(t *testing.T) {
+func TestMembershipChanges(t *testing.T) {
 	t.Parallel()
 	change := func(typ raftpb.ConfChangeType, id uint64, addr string) *raftpb.ConfChange {
 		context, err := proto.Marshal(&api.RaftMember{RaftId: id, NodeId: fmt.Sprint("node", id), Addr: addr})
@@ -290,7 +290,7 @@ func TestMembersComeChangeAndGo(t *testing.T) {
 	}
 }
 
-func TestAMixedGroupKeepsToWhatStockManagersKnow(t *testing.T) {
+func TestMixedGroupOptions(t *testing.T) {
 	t.Parallel()
 	base := Config{FS: vfs.NewMem(), Dir: "raft", Key: [32]byte{1}, StateMachine: &listener{}}
 	native, err := base.withDefaults()
@@ -319,7 +319,7 @@ func TestAMixedGroupKeepsToWhatStockManagersKnow(t *testing.T) {
 	}
 }
 
-func TestReadsThatWereGivenUpAreForgotten(t *testing.T) {
+func TestCanceledReadsAreDropped(t *testing.T) {
 	t.Parallel()
 	n := &Node{cfg: Config{ElectionTicks: 10}, events: newMailbox[event](), done: make(chan struct{})}
 	l := &loop{Node: n}
@@ -337,12 +337,12 @@ func TestReadsThatWereGivenUpAreForgotten(t *testing.T) {
 			}
 		}
 		if round == 1 { // those of the second round were asked of a leader that is silent
-			l.reads.asked = map[uint64][]read{round: l.reads.waiting}
+			l.reads.inFlight = map[uint64][]read{round: l.reads.waiting}
 			l.reads.waiting = nil
 		}
 		l.tickReads()
-		if len(l.reads.waiting)+len(l.reads.asked) != 0 {
-			t.Errorf("round %d: %d calls wait and %d rounds are asked, want none", round, len(l.reads.waiting), len(l.reads.asked))
+		if len(l.reads.waiting)+len(l.reads.inFlight) != 0 {
+			t.Errorf("round %d: %d calls wait and %d rounds are asked, want none", round, len(l.reads.waiting), len(l.reads.inFlight))
 		}
 	}
 }

@@ -11,20 +11,19 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// event is what reaches the loop from other goroutines: a message for raft, a change of
-// membership that was committed, or a call of ReadIndex.
+// event is an input to the loop from another goroutine.
 type event struct {
 	msg     *raftpb.Message
 	change  *raftpb.ConfChange
-	index   uint64 // of the entry with the change
+	index   uint64 // log index of change
 	changed chan<- error
 	offer   *offer
 	read    *read
-	// do is for what is rare.
+	// do runs on the loop. It is used for infrequent events.
 	do func(*loop) error
 }
 
-// loop steps raft. It never waits for anything but events, and for the state machine's Gather.
+// loop owns the RawNode. It blocks only on events and on StateMachine.Gather.
 type loop struct {
 	*Node
 	raw *etcdraft.RawNode
@@ -35,29 +34,28 @@ type loop struct {
 	vote   uint64
 	commit uint64
 	last   uint64
-	// ownFirst is the first entry of the term in which this member leads.
-	ownFirst uint64
-	// uncommitted are the bytes that were proposed here and are not committed.
+	// termStart is the index of the first entry of this leader's term.
+	termStart uint64
+	// uncommitted is the size in bytes of proposals not yet committed.
 	uncommitted int
-	// unsynced is how many batches of entries the appender has that are not durable yet.
+	// unsynced counts batches that the appender has not yet synced.
 	unsynced int
 	reads    reads
 	proposals
 
-	changes   changes
-	clock     clock
-	ticks     int
-	heard     int                 // the tick at which the leader was heard of last
-	progress  map[uint64]progress // of the others, while it leads
-	promoting map[uint64]bool
-	transfers transfers
-	// succession is open when the leader is known to be gone.
-	succession succession
-	// offered is the snapshot that is being given to raft, restored the index of the last
-	// one that it took.
+	changes       changeQueue
+	clock         clock
+	ticks         int
+	leaderContact int                 // tick of the last message from the leader
+	progress      map[uint64]progress // by follower; leader only
+	promoting     map[uint64]bool
+	transfers     transfers
+	failover      failover
+	// offered is the snapshot being stepped. restored is the index of the last accepted
+	// one.
 	offered  *offer
 	restored uint64
-	gate     gate
+	fence    fence
 }
 
 func (n *Node) runLoop(ctx context.Context) error {
@@ -68,7 +66,7 @@ func (n *Node) runLoop(ctx context.Context) error {
 	}
 	l.last, _ = n.mem.LastIndex()
 	var err error
-	if l.gate, err = l.newGate(); err != nil {
+	if l.fence, err = l.newFence(); err != nil {
 		return err
 	}
 	if _, err := rand.Read(l.reads.epoch[:]); err != nil {
@@ -79,17 +77,17 @@ func (n *Node) runLoop(ctx context.Context) error {
 	defer ticker.Stop()
 	defer l.stop()
 	for {
-		if err := l.guard(); err != nil {
+		if err := l.checkFence(); err != nil {
 			return err
 		}
 		l.campaign()
 		l.propose()
-		l.ask()
+		l.startReads()
 		l.changeMembership()
-		l.watchTransfer()
+		l.advanceTransfers()
 		for l.raw.HasReady() {
-			l.handle(l.raw.Ready())
-			l.ask()
+			l.handleReady(l.raw.Ready())
+			l.startReads()
 		}
 		select {
 		case <-n.events.ready:
@@ -98,35 +96,34 @@ func (n *Node) runLoop(ctx context.Context) error {
 					return err
 				}
 			}
-		case <-l.calls():
-			l.Wake() // for gather, which looks whether there was a call
+		case <-l.wakeups():
+			l.Wake() // put the signal back for gather
 		case <-ticker.C:
-			if l.gate.open || l.leads() {
+			if l.fence.open || l.isLeader() {
 				l.tickRaft()
 			}
 			l.tickReads()
-			l.tickOthers()
+			l.tickGroup()
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// stop refuses what was not taken and lets nobody read here any more.
+// stop rejects queued proposals and disables local reads.
 func (l *loop) stop() {
-	l.readable.Store(0)
+	l.localReadIndex.Store(0)
 	l.refuse()
-	l.followed.Store(nil)
+	l.followers.Store(nil)
 	l.changed.notify()
 }
 
-func (l *loop) leads() bool { return l.state == etcdraft.StateLeader }
+func (l *loop) isLeader() bool { return l.state == etcdraft.StateLeader }
 
-// campaign makes the only voter lead at once: nobody else could, and nobody is to be
-// waited for.
+// campaign elects a sole voter without waiting for the election timeout.
 func (l *loop) campaign() {
 	if l.state == etcdraft.StateFollower && l.lead == etcdraft.None && l.members.Load().onlyVoter(l.id) {
-		// It fails when a change of membership is not applied yet; it is tried again then.
+		// This fails while a membership change is unapplied. The next iteration retries.
 		_ = l.raw.Campaign()
 	}
 }
@@ -134,9 +131,9 @@ func (l *loop) campaign() {
 func (l *loop) step(e event) error {
 	switch {
 	case e.change != nil:
-		e.changed <- l.apply(e.change, e.index)
+		e.changed <- l.applyConfChange(e.change, e.index)
 	case e.offer != nil:
-		return l.take(e.offer)
+		return l.offerSnapshot(e.offer)
 	case e.read != nil:
 		l.reads.waiting = append(l.reads.waiting, *e.read)
 	case e.do != nil:
@@ -148,39 +145,39 @@ func (l *loop) step(e event) error {
 }
 
 func (l *loop) stepMessage(m *raftpb.Message) error {
-	if err := l.amnesia(m); err != nil {
+	if err := l.checkRollback(m); err != nil {
 		return err
 	}
 	if l.hold(m) {
 		return nil
 	}
-	l.noteVote(m)
+	l.recordVote(m)
 	if m.GetFrom() == l.lead {
-		l.heard = l.ticks
+		l.leaderContact = l.ticks
 	}
 	if m.GetType() == raftpb.MsgStorageAppendResp {
 		l.unsynced--
 	}
-	// What raft does not take is late or of no member: nothing follows from it.
+	// Messages from unknown peers and dropped proposals are harmless.
 	if err := l.raw.Step(m); err != nil && !errors.Is(err, etcdraft.ErrStepPeerNotFound) && !errors.Is(err, etcdraft.ErrProposalDropped) {
 		return err
 	}
 	if n := len(m.GetEntries()); n > 0 && m.GetType() == raftpb.MsgStorageApplyResp {
-		l.mem.knowsApplied(m.GetEntries()[n-1].GetIndex())
+		l.mem.setApplied(m.GetEntries()[n-1].GetIndex())
 	}
 	return nil
 }
 
-// apply changes the membership.
-func (l *loop) apply(cc *raftpb.ConfChange, index uint64) error {
+// applyConfChange applies a committed membership change.
+func (l *loop) applyConfChange(cc *raftpb.ConfChange, index uint64) error {
 	before := l.members.Load()
-	if index <= l.restored || before.refuses(cc) {
-		return nil // the snapshot that raft has taken knows of it
+	if index <= l.restored || before.rejects(cc) {
+		return nil // already in the accepted snapshot, or invalid
 	}
 	if before.find(cc.GetNodeId()) == nil && cc.GetNodeId() != l.id {
-		l.mem.added(index)
-		if l.leads() && l.mem.lacking() {
-			l.wantSnapshot()
+		l.mem.memberAdded(index)
+		if l.isLeader() && l.mem.needsSnapshot() {
+			l.requestSnapshot()
 		}
 	}
 	members, err := before.apply(cc, l.raw.ApplyConfChange(cc))
@@ -197,18 +194,17 @@ func (l *loop) apply(cc *raftpb.ConfChange, index uint64) error {
 	return nil
 }
 
-// handle carries out what raft wants done.
-func (l *loop) handle(rd etcdraft.Ready) {
+func (l *loop) handleReady(rd etcdraft.Ready) {
 	if hs := rd.HardState; !etcdraft.IsEmptyHardState(hs) {
 		if hs.GetTerm() != l.term {
-			l.askAgain() // even the same leader has forgotten what it was asked
+			l.retryReads() // even a re-elected leader drops pending reads
 		}
 		l.term, l.commit = hs.GetTerm(), hs.GetCommit()
 	}
 	if n := len(rd.Entries); n > 0 {
 		l.last = rd.Entries[n-1].GetIndex()
-		if l.changes.posed {
-			l.changes.posed, l.changes.at = false, l.last
+		if l.changes.proposed {
+			l.changes.proposed, l.changes.index = false, l.last
 		}
 	}
 	if s := rd.Snapshot; !etcdraft.IsEmptySnap(s) {
@@ -216,29 +212,29 @@ func (l *loop) handle(rd etcdraft.Ready) {
 		if n := len(rd.Entries); n > 0 {
 			l.last = rd.Entries[n-1].GetIndex()
 		}
-		l.accept(s)
+		l.acceptSnapshot(s)
 	}
 	if rd.SoftState != nil {
-		l.roles(rd)
-		defer l.changed.notify() // when it is published
+		l.updateRole(rd)
+		defer l.changed.notify() // after publish
 	}
 	for _, e := range rd.CommittedEntries {
-		if l.leads() && e.GetTerm() == l.term && e.GetType() == raftpb.EntryNormal {
+		if l.isLeader() && e.GetTerm() == l.term && e.GetType() == raftpb.EntryNormal {
 			l.uncommitted -= len(e.GetData())
 		}
 	}
-	// Before anybody can learn that it is committed, a read must find it.
+	// Publish first: once a client can see a commit, reads must include it.
 	l.publish()
-	l.answer(rd.ReadStates)
+	l.finishReads(rd.ReadStates)
 	var others []*raftpb.Message
 	for _, m := range rd.Messages {
 		switch {
-		case l.send(m):
+		case l.sendLocal(m):
 		case m.GetFrom() != l.id:
-			// raft passes on what was meant for the leader. It is the sender's to say: it asks
-			// again as soon as it knows who leads, and nobody else is heard in its name.
+			// Drop messages that raft forwards to the leader. The transport accepts only a member's
+			// own messages, and the sender retries when it learns the new leader.
 		default:
-			l.lighten(m)
+			l.trimProbe(m)
 			others = append(others, m)
 		}
 	}
@@ -247,56 +243,55 @@ func (l *loop) handle(rd etcdraft.Ready) {
 	}
 }
 
-// roles notes who leads now.
-func (l *loop) roles(rd etcdraft.Ready) {
-	led, leader := l.leads(), l.lead
+// updateRole handles a change of leader or of this member's role.
+func (l *loop) updateRole(rd etcdraft.Ready) {
+	led, leader := l.isLeader(), l.lead
 	l.state, l.lead = rd.RaftState, rd.Lead
-	l.heard = l.ticks
+	l.leaderContact = l.ticks
 	if l.lead != leader {
-		l.askAgain()
+		l.retryReads()
 		l.cfg.Log.Info("raft leader changed", "raft.leader", l.lead, "raft.term", l.term, "raft.id", l.id)
 	}
-	if led == l.leads() {
+	if led == l.isLeader() {
 		return
 	}
 	l.uncommitted = 0
-	l.changes.posed, l.changes.at = false, 0
+	l.changes.proposed, l.changes.index = false, 0
 	l.progress, l.promoting = nil, nil
-	l.followed.Store(nil)
+	l.followers.Store(nil)
 	if led {
-		l.ownFirst = 0
+		l.termStart = 0
 		l.metrics.deposed()
 		l.refuse()
-		l.orders.put(order{deposed: true})
+		l.applies.put(applyRequest{deposed: true})
 		return
 	}
-	l.gate.news = true
-	l.ownFirst = l.last // the empty entry that raft began the term with
+	l.fence.recheck = true
+	l.termStart = l.last // the empty entry that starts the term
 	select {
-	case <-l.call: // of another term: there is nothing to gather before Lead
+	case <-l.wakeup: // stale signal from an earlier term
 	default:
 	}
 	l.metrics.elections.Inc()
-	l.orders.put(order{elected: l.term})
-	l.observe()
+	l.applies.put(applyRequest{elected: l.term})
+	l.updateProgress()
 }
 
-// publish makes visible to other goroutines what the loop knows.
+// publish makes the loop's state visible to other goroutines.
 func (l *loop) publish() {
-	l.known.Store(&known{lead: l.lead, term: l.term, commit: l.commit, last: l.last})
+	l.published.Store(&loopState{lead: l.lead, term: l.term, commit: l.commit, last: l.last})
 	readable := uint64(0)
-	if l.leads() && l.commit >= l.ownFirst && l.members.Load().onlyVoter(l.id) {
+	if l.isLeader() && l.commit >= l.termStart && l.members.Load().onlyVoter(l.id) {
 		readable = l.commit
 	}
-	l.readable.Store(readable)
+	l.localReadIndex.Store(readable)
 }
 
-// send hands a message to the goroutine it is for. It reports false if it is for another
-// member.
-func (l *loop) send(m *raftpb.Message) bool {
+// sendLocal routes m to the appender or applier. It returns false if m is for a peer.
+func (l *loop) sendLocal(m *raftpb.Message) bool {
 	switch m.GetTo() {
 	case etcdraft.LocalAppendThread:
-		l.gate.acknowledging(m.GetResponses())
+		l.fence.recordOwn(m.GetResponses())
 		if len(m.GetResponses()) > 0 || len(m.GetEntries()) > 0 {
 			for _, r := range m.GetResponses() {
 				if r.GetType() == raftpb.MsgStorageAppendResp {
@@ -305,12 +300,53 @@ func (l *loop) send(m *raftpb.Message) bool {
 			}
 			l.appends.put(m)
 		} else {
-			l.appends.leave(m) // a commit index, which is written with whatever comes next
+			l.appends.add(m) // only a commit index; write it with the next batch
 		}
 	case etcdraft.LocalApplyThread:
-		l.orders.put(order{apply: m})
+		l.applies.put(applyRequest{apply: m})
 	default:
 		return false
 	}
 	return true
+}
+
+// setMembers installs a new membership.
+func (l *loop) setMembers(m *membership) {
+	l.members.Store(m)
+	l.connectivity.prune(m)
+	l.watermarks.forget(m.removed)
+	l.fence.recheck = true
+	l.cfg.Transport.SetMembers(m.members)
+	if l.isLeader() {
+		l.updateProgress()
+	}
+	l.changed.notify()
+}
+
+// tickGroup does the periodic work that involves other members.
+func (l *loop) tickGroup() {
+	l.ticks++
+	if l.lead != etcdraft.None && !l.isLeader() && l.ticks-l.leaderContact > 2*l.electionTicks() && !l.members.Load().isVoter(l.id) {
+		_ = l.raw.ForgetLeader() // a learner never campaigns, so it would keep a dead leader forever
+	}
+	leads := l.isLeader() && len(l.members.Load().members) > 1
+	if leads {
+		l.updateProgress()
+	}
+	l.broadcastWatermarks()
+	l.tickFailover()
+	if !leads {
+		return
+	}
+	l.promote()
+	if l.ticks%l.cfg.ElectionTicks == 0 && l.mem.needsSnapshot() {
+		l.requestSnapshot() // an earlier request was skipped or failed
+	}
+	if reason := l.stepDownReason(); reason != "" && l.transfers.lastStepDown+l.electionTicks() <= l.ticks {
+		l.transfers.lastStepDown = l.ticks
+		if to := l.transferTarget(); to != 0 {
+			l.cfg.Log.Warn("raft leader is unhealthy; transferring leadership", "raft.id", l.id, "to", to, "why", reason)
+			l.raw.TransferLeader(to)
+		}
+	}
 }

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// mailbox carries values from goroutines that must not wait to one that takes all there
-// is. What bounds it is the traffic: raft limits what is in flight.
+// mailbox is a queue with non-blocking producers and one consumer. It has no bound of
+// its own; raft limits the data in flight.
 type mailbox[T any] struct {
 	mu    sync.Mutex
 	items []T
@@ -15,14 +15,14 @@ type mailbox[T any] struct {
 
 func newMailbox[T any]() *mailbox[T] { return &mailbox[T]{ready: make(chan struct{}, 1)} }
 
-// put adds items and wakes the taker.
+// put adds items and wakes the consumer.
 func (m *mailbox[T]) put(items ...T) {
-	m.leave(items...)
+	m.add(items...)
 	m.wake()
 }
 
-// leave adds items without waking the taker: they are for when it comes anyway.
-func (m *mailbox[T]) leave(items ...T) {
+// add adds items without waking the consumer.
+func (m *mailbox[T]) add(items ...T) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.items = append(m.items, items...)
@@ -35,7 +35,7 @@ func (m *mailbox[T]) wake() {
 	}
 }
 
-// take returns all items, in order. Ready tells when there may be some.
+// take removes and returns all items, in order.
 func (m *mailbox[T]) take() []T {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -44,7 +44,7 @@ func (m *mailbox[T]) take() []T {
 	return items
 }
 
-// wait waits until it is woken, and takes. It reports false when ctx has ended.
+// wait blocks until woken and returns all items. It returns false if ctx is done.
 func (m *mailbox[T]) wait(ctx context.Context) ([]T, bool) {
 	select {
 	case <-m.ready:

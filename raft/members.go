@@ -10,15 +10,14 @@ import (
 	"skep/api"
 )
 
-// membership is who is in the group: raft's side of it, and who they are. It is a value:
-// a change makes a new one.
+// membership is an immutable view of the group's members.
 type membership struct {
 	conf    *raftpb.ConfState
-	members []*api.RaftMember // by id
-	removed []uint64          // ids that must never come back
+	members []*api.RaftMember // sorted by raft ID
+	removed []uint64          // IDs that must never be reused
 }
 
-// find returns the member with an id, or nil.
+// find returns the member with the given ID, or nil.
 func (m *membership) find(id uint64) *api.RaftMember {
 	for _, member := range m.members {
 		if member.GetRaftId() == id {
@@ -28,12 +27,11 @@ func (m *membership) find(id uint64) *api.RaftMember {
 	return nil
 }
 
-// voter reports whether id takes part in decisions.
-func (m *membership) voter(id uint64) bool { return slices.Contains(m.conf.GetVoters(), id) }
+func (m *membership) isVoter(id uint64) bool { return slices.Contains(m.conf.GetVoters(), id) }
 
-// refuses reports whether a change must not be made: every member decides that alike when
-// it applies it.
-func (m *membership) refuses(cc *raftpb.ConfChange) bool {
+// rejects reports whether a committed change must be skipped. The result is
+// deterministic, so all members agree.
+func (m *membership) rejects(cc *raftpb.ConfChange) bool {
 	id := cc.GetNodeId()
 	switch cc.GetType() {
 	case raftpb.ConfChangeRemoveNode:
@@ -45,12 +43,11 @@ func (m *membership) refuses(cc *raftpb.ConfChange) bool {
 	}
 }
 
-// onlyVoter reports whether id alone decides.
 func (m *membership) onlyVoter(id uint64) bool {
 	return len(m.conf.GetVoters()) == 1 && m.conf.GetVoters()[0] == id && len(m.conf.GetVotersOutgoing()) == 0
 }
 
-// apply returns the membership after a change that led to conf.
+// apply returns the membership after cc, given the resulting ConfState.
 func (m *membership) apply(cc *raftpb.ConfChange, conf *raftpb.ConfState) (membership, error) {
 	id := cc.GetNodeId()
 	members := slices.DeleteFunc(slices.Clone(m.members), func(o *api.RaftMember) bool { return o.GetRaftId() == id })
@@ -76,7 +73,7 @@ func (m *membership) apply(cc *raftpb.ConfChange, conf *raftpb.ConfState) (membe
 	return membership{conf: conf, members: members, removed: removed}, nil
 }
 
-// firstEntry is the entry that makes a group: it adds its first member.
+// firstEntry returns the entry that bootstraps a group with one member.
 func firstEntry(id uint64, nodeID, addr string) (*raftpb.Entry, error) {
 	member, err := proto.Marshal(&api.RaftMember{RaftId: id, NodeId: nodeID, Addr: addr})
 	if err != nil {

@@ -9,32 +9,33 @@ import (
 	"skep/raft/wal"
 )
 
-// memLog is the part of the log that raft may ask for: the entries after the last
-// snapshot and some before it. All of it is durable. It implements etcdraft.Storage.
+// memLog implements etcdraft.Storage. It holds the durable entries after the last
+// snapshot, and a few before it.
 type memLog struct {
 	state raftpb.HardState
 	conf  raftpb.ConfState
 
 	mu sync.Mutex
-	// base is the entry before the first of entries.
+	// base is the entry preceding entries[0].
 	base     entryID
 	entries  []*raftpb.Entry
 	snapshot *raftpb.Snapshot
-	// superfluous is the last entry that the snapshot makes so.
-	superfluous uint64
-	// applied is the last entry that raft knows to be applied. Before it stands for election it looks
-	// at all later ones, for changes of membership.
+	// compactTo is the last index that may be dropped.
+	compactTo uint64
+	// applied is the RawNode's applied index. Later entries must be kept, because the
+	// RawNode scans them for membership changes before campaigning.
 	applied uint64
-	// needed is where the last member was added. It takes no snapshot of before.
-	needed uint64
+	// minSnapshot is the index at which the newest member was added. That member would
+	// reject an earlier snapshot.
+	minSnapshot uint64
 }
 
 type entryID struct{ index, term uint64 }
 
 var _ etcdraft.Storage = (*memLog)(nil)
 
-// newMemLog returns the log as it was recovered: a snapshot, perhaps an empty one, and
-// what follows it.
+// newMemLog returns a log from a recovered snapshot, which may be empty, and the
+// entries after it.
 func newMemLog(snapshot *raftpb.Snapshot, state wal.HardState, entries []*raftpb.Entry) *memLog {
 	meta := snapshot.GetMetadata()
 	m := &memLog{
@@ -47,7 +48,7 @@ func newMemLog(snapshot *raftpb.Snapshot, state wal.HardState, entries []*raftpb
 	m.conf.Learners = meta.GetConfState().GetLearners()
 	m.conf.AutoLeave = new(bool)
 	m.state.Term, m.state.Vote = &state.Term, &state.Vote
-	commit := max(state.Commit, m.base.index) // a snapshot is of what is committed
+	commit := max(state.Commit, m.base.index) // a snapshot contains only committed entries
 	m.state.Commit = &commit
 	return m
 }
@@ -78,7 +79,7 @@ func (m *memLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return found[:len(found):len(found)], nil
 }
 
-// entrySize is what an entry takes, roughly: its fields beside the data are small.
+// entrySize returns the approximate encoded size of e.
 func entrySize(e *raftpb.Entry) uint64 { return uint64(len(e.GetData())) + 24 }
 
 // Term implements etcdraft.Storage.
@@ -112,12 +113,12 @@ func (m *memLog) FirstIndex() (uint64, error) {
 	return m.base.index + 1, nil
 }
 
-// Snapshot implements etcdraft.Storage. Data is the name of the snapshot's file. There is
-// none while the last one does not know of all members.
+// Snapshot implements etcdraft.Storage. Data is the snapshot's file name. A snapshot
+// that predates the newest member is reported as unavailable.
 func (m *memLog) Snapshot() (*raftpb.Snapshot, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if index := m.snapshot.GetMetadata().GetIndex(); index == 0 || index < m.needed {
+	if index := m.snapshot.GetMetadata().GetIndex(); index == 0 || index < m.minSnapshot {
 		return nil, etcdraft.ErrSnapshotTemporarilyUnavailable
 	}
 	return m.snapshot, nil
@@ -130,8 +131,8 @@ func (m *memLog) snapshotIndex() uint64 {
 	return m.snapshot.GetMetadata().GetIndex()
 }
 
-// append adds entries that are durable, which replace those from the first one's
-// index on. Slices that Entries returned stay as they are.
+// append adds durable entries, replacing any at or after the first one's index. It does
+// not modify slices returned by Entries.
 func (m *memLog) append(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
 		return
@@ -147,8 +148,8 @@ func (m *memLog) append(entries []*raftpb.Entry) {
 	m.entries = append(m.entries, entries...)
 }
 
-// packed returns equal entries that lie side by side. The collector meets those of the log again and again
-// for as long as they are kept, and each as raft makes it is five objects.
+// packed copies entries into one allocation. Each would otherwise be five heap objects
+// that the GC scans for as long as the entry is retained.
 func packed(entries []*raftpb.Entry) []*raftpb.Entry {
 	all := make([]struct {
 		raftpb.Entry
@@ -165,22 +166,21 @@ func packed(entries []*raftpb.Entry) []*raftpb.Entry {
 	return out
 }
 
-// added notes that a member was added by entry index.
-func (m *memLog) added(index uint64) {
+func (m *memLog) memberAdded(index uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.needed = max(m.needed, index)
+	m.minSnapshot = max(m.minSnapshot, index)
 }
 
-// lacking reports whether a snapshot is called for, since a member can have the whole state
-// neither from the log nor from the last one.
-func (m *memLog) lacking() bool {
+// needsSnapshot reports whether the newest member can catch up from neither the log nor
+// the current snapshot.
+func (m *memLog) needsSnapshot() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.base.index > 0 && m.snapshot.GetMetadata().GetIndex() < m.needed
+	return m.base.index > 0 && m.snapshot.GetMetadata().GetIndex() < m.minSnapshot
 }
 
-// restart makes a snapshot of another member all there is.
+// restart replaces the log with a received snapshot.
 func (m *memLog) restart(snapshot *raftpb.Snapshot) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -191,15 +191,14 @@ func (m *memLog) restart(snapshot *raftpb.Snapshot) {
 	m.entries = nil
 }
 
-// compact notes a newer snapshot and drops entries before it, but for the last keep
-// entries as far as they have at most keepBytes, and for those of which raft does not know
-// that they were applied.
+// compact records a new snapshot and drops the entries it covers. It retains up to keep
+// of them, limited to keepBytes, and all entries after m.applied.
 func (m *memLog) compact(snapshot *raftpb.Snapshot, keep, keepBytes uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.snapshot = snapshot
 	if snapshot.GetMetadata().GetIndex() <= m.base.index {
-		return // it takes the place of one that was received
+		return // already compacted to this index
 	}
 	at := snapshot.GetMetadata().GetIndex() - m.base.index // how many entries it covers
 	for size := uint64(0); at > 0 && keep > 0; at, keep = at-1, keep-1 {
@@ -207,12 +206,12 @@ func (m *memLog) compact(snapshot *raftpb.Snapshot, keep, keepBytes uint64) {
 			break
 		}
 	}
-	m.superfluous = max(m.superfluous, m.base.index+at)
+	m.compactTo = max(m.compactTo, m.base.index+at)
 	m.drop()
 }
 
-// knowsApplied notes up to where raft knows that entries were applied.
-func (m *memLog) knowsApplied(index uint64) {
+// setApplied records the RawNode's applied index.
+func (m *memLog) setApplied(index uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.applied = max(m.applied, index)
@@ -220,7 +219,7 @@ func (m *memLog) knowsApplied(index uint64) {
 }
 
 func (m *memLog) drop() {
-	to := min(m.superfluous, m.applied)
+	to := min(m.compactTo, m.applied)
 	if to <= m.base.index {
 		return
 	}

@@ -34,7 +34,7 @@ func (m *memLog) String() string {
 	return b.String()
 }
 
-func TestTheLogInMemoryAnswersAsRaftExpects(t *testing.T) {
+func TestMemLogImplementsStorage(t *testing.T) {
 	t.Parallel()
 	m := newMemLog(memSnapshot(10, 2), wal.HardState{Term: 3, Commit: 4}, memEntries(3, 11, 15))
 	hs, cs, err := m.InitialState()
@@ -73,7 +73,7 @@ func TestTheLogInMemoryAnswersAsRaftExpects(t *testing.T) {
 	}
 }
 
-func TestAppendingReplacesTheTailAndLeavesWhatWasHandedOut(t *testing.T) {
+func TestAppendPreservesReturnedSlices(t *testing.T) {
 	t.Parallel()
 	m := newMemLog(&raftpb.Snapshot{}, wal.HardState{}, memEntries(1, 1, 4))
 	out, err := m.Entries(1, 5, 1000)
@@ -107,7 +107,7 @@ func TestCompactingKeepsSomeEntriesWithinBounds(t *testing.T) {
 		if _, err := m.Snapshot(); !errors.Is(err, etcdraft.ErrSnapshotTemporarilyUnavailable) {
 			t.Errorf("without a snapshot got %v", err)
 		}
-		m.knowsApplied(10)
+		m.setApplied(10)
 		m.compact(memSnapshot(8, 1), c.keep, c.keepBytes)
 		if got := m.String(); got != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
@@ -120,7 +120,7 @@ func TestCompactingKeepsSomeEntriesWithinBounds(t *testing.T) {
 
 // Before it stands for election raft looks for changes of membership in all entries of which it does not know that they were
 // applied. It panicked when a snapshot was faster than that news.
-func TestWhatRaftMayStillLookAtIsKept(t *testing.T) {
+func TestCompactionKeepsUnappliedEntries(t *testing.T) {
 	t.Parallel()
 	m := newMemLog(&raftpb.Snapshot{}, wal.HardState{Term: 1, Commit: 10}, memEntries(1, 1, 10))
 	m.conf.Voters = []uint64{1}
@@ -138,7 +138,7 @@ func TestWhatRaftMayStillLookAtIsKept(t *testing.T) {
 		applied uint64
 		want    string
 	}{{5, "5.1: 6.1 7.1 8.1 9.1 10.1"}, {10, "8.1: 9.1 10.1"}} {
-		if m.knowsApplied(c.applied); m.String() != c.want {
+		if m.setApplied(c.applied); m.String() != c.want {
 			t.Errorf("applied to %d: got %s, want %s", c.applied, m, c.want)
 		}
 	}

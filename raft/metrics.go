@@ -7,8 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are a node's metrics. Those named swarm_ are known from other implementations
-// of the contract.
+// metrics holds a node's collectors. The swarm_ names match SwarmKit's.
 type metrics struct {
 	registry     prometheus.Registerer // nil: none
 	transactions prometheus.Histogram
@@ -18,10 +17,10 @@ type metrics struct {
 	bytes        prometheus.Counter
 	elections    prometheus.Counter
 	refused      prometheus.Counter
-	states       []prometheus.Collector
+	gauges       []prometheus.Collector
 
 	mu    sync.Mutex
-	began []time.Time // of what was proposed in this term and is not applied
+	began []time.Time // proposal times of this term's unapplied entries
 }
 
 func newMetrics(registry prometheus.Registerer) *metrics {
@@ -59,7 +58,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 	}
 }
 
-// observe adds what is asked of the node whenever somebody looks.
+// observe adds gauges that read n's state at scrape time.
 func (m *metrics) observe(n *Node) {
 	for _, g := range []struct {
 		name, help string
@@ -71,12 +70,12 @@ func (m *metrics) observe(n *Node) {
 		{"skep_raft_log_bytes", "Bytes of log on disk.", func() float64 { bytes, _ := n.log.Size(); return float64(bytes) }},
 		{"skep_raft_snapshot_bytes", "Size of the last snapshot.", func() float64 { return float64(n.snapshotSize.Load()) }},
 	} {
-		m.states = append(m.states, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.name, Help: g.help}, g.value))
+		m.gauges = append(m.gauges, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.name, Help: g.help}, g.value))
 	}
 }
 
 func (m *metrics) all() []prometheus.Collector {
-	return append([]prometheus.Collector{m.transactions, m.snapshots, m.flushes, m.entries, m.bytes, m.elections, m.refused}, m.states...)
+	return append([]prometheus.Collector{m.transactions, m.snapshots, m.flushes, m.entries, m.bytes, m.elections, m.refused}, m.gauges...)
 }
 
 func (m *metrics) register() error {
@@ -109,14 +108,14 @@ func (m *metrics) flushed(took time.Duration, entries, bytes int) {
 	m.bytes.Add(float64(bytes))
 }
 
-// deposed ends a term: what was proposed in it and is not applied has no outcome here.
+// deposed discards the timings of unapplied proposals.
 func (m *metrics) deposed() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.began = nil
 }
 
-// proposed notes when n more entries were.
+// proposed records the proposal time of n entries.
 func (m *metrics) proposed(n int, at time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -125,7 +124,7 @@ func (m *metrics) proposed(n int, at time.Time) {
 	}
 }
 
-// applied observes the n oldest proposals, which are applied now.
+// applied records the latency of the n oldest proposals.
 func (m *metrics) applied(n int) {
 	m.mu.Lock()
 	n = min(n, len(m.began))

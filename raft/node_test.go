@@ -19,7 +19,7 @@ import (
 	"skep/vfs"
 )
 
-func TestAnOnlyMemberLeadsAtOnceAndKeepsWhatItAcknowledged(t *testing.T) {
+func TestSoleMemberElectsItselfAndPersists(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -47,7 +47,7 @@ func TestAnOnlyMemberLeadsAtOnceAndKeepsWhatItAcknowledged(t *testing.T) {
 	})
 }
 
-func TestItLeadsWhenItHasAppliedAllThatWasInTheLog(t *testing.T) {
+func TestLeadFollowsReplay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -65,7 +65,7 @@ func TestItLeadsWhenItHasAppliedAllThatWasInTheLog(t *testing.T) {
 	})
 }
 
-func TestWhatIsProposedDuringOneSyncSharesTheNext(t *testing.T) {
+func TestProposalsShareSync(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -92,7 +92,7 @@ func TestWhatIsProposedDuringOneSyncSharesTheNext(t *testing.T) {
 	})
 }
 
-func TestASlowDiskDoesNotHoldUpTheClock(t *testing.T) {
+func TestSlowDiskDoesNotBlockTicks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -128,7 +128,7 @@ func TestProposalsAreRefusedAfterItStops(t *testing.T) {
 	})
 }
 
-func TestARunThatEndsBeforeItLeadsTellsNobody(t *testing.T) {
+func TestNoLeadershipCallbacksOnEarlyStop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -142,7 +142,7 @@ func TestARunThatEndsBeforeItLeadsTellsNobody(t *testing.T) {
 	})
 }
 
-func TestAReadOfTheLeaderHasWhatWasAcknowledged(t *testing.T) {
+func TestLeaderReadIsLinearizable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -249,7 +249,7 @@ func TestAnEntryThatCannotBeAppliedIsFatal(t *testing.T) {
 	})
 }
 
-func TestADirectoryThatIsNotTheNodesIsRefused(t *testing.T) {
+func TestForeignDirectoryIsRejected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -309,7 +309,7 @@ func TestALostLogIsNotReplacedByAnEmptyOne(t *testing.T) {
 	})
 }
 
-func TestWhatItMeasuresIsRegisteredWhileItRuns(t *testing.T) {
+func TestMetricsRegisteredDuringRun(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()

@@ -17,10 +17,9 @@ import (
 	"skep/vfs"
 )
 
-// New opens the log in cfg.Dir, or makes one for a group whose only member is this
-// node, restores the newest snapshot into the state machine and returns a node that
-// is ready to run. Its errors are for an operator: they name the file, the offset in
-// it, and what to do. A node that was made must be run, which closes its files, or closed.
+// New opens or creates the log in cfg.Dir and restores the newest snapshot into the
+// state machine. Storage errors name the file, the offset and a remedy. The caller must
+// call either Run or Close.
 func New(cfg Config) (*Node, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -29,14 +28,14 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{
 		cfg:      cfg,
 		metrics:  newMetrics(cfg.Metrics),
-		call:     make(chan struct{}, 1),
+		wakeup:   make(chan struct{}, 1),
 		events:   newMailbox[event](),
 		appends:  newMailbox[*raftpb.Message](),
-		orders:   newMailbox[order](),
+		applies:  newMailbox[applyRequest](),
 		refused:  newMailbox[[]byte](),
 		done:     make(chan struct{}),
 		rotation: newRotation(cfg),
-		began:    time.Now(),
+		created:  time.Now(),
 
 		maxUncommitted: maxUncommitted,
 	}
@@ -88,18 +87,20 @@ func (n *Node) open() error {
 	return nil
 }
 
-// candidate is the newest snapshot that can be used, if there is one: the state machine has it.
-type candidate struct {
+// restoredSnapshot is the result of restoreNewest. meta.Index is zero if no snapshot
+// was restored.
+type restoredSnapshot struct {
 	meta snap.Meta
-	// any tells that there are snapshot files at all, damage why newer ones are not used.
+	// any reports whether snapshot files exist. damage explains why newer ones were
+	// skipped.
 	any    bool
 	damage error
 }
 
-// restoreNewest restores the newest snapshot that is whole. One that is damaged is passed
-// over: whether the log reaches back to the one before it is for wal.Open to say.
-func (n *Node) restoreNewest() (candidate, error) {
-	c := candidate{meta: snap.Meta{Conf: &raftpb.ConfState{}}}
+// restoreNewest restores the newest intact snapshot, skipping damaged ones. wal.Open
+// then checks that the log reaches back far enough.
+func (n *Node) restoreNewest() (restoredSnapshot, error) {
+	c := restoredSnapshot{meta: snap.Meta{Conf: &raftpb.ConfState{}}}
 	indexes, err := n.snapshots.List()
 	if err != nil {
 		return c, err
@@ -120,9 +121,9 @@ func (n *Node) restoreNewest() (candidate, error) {
 	return c, nil
 }
 
-// restore makes the node what log and snapshot say it was.
-func (n *Node) restore(dir string, newest candidate, found *wal.Recovered) error {
-	if err := n.recognize(dir, found); err != nil {
+// restore initializes the node from the recovered snapshot and log.
+func (n *Node) restore(dir string, newest restoredSnapshot, found *wal.Recovered) error {
+	if err := n.checkOwner(dir, found); err != nil {
 		return err
 	}
 	meta := newest.meta
@@ -143,20 +144,20 @@ func (n *Node) restore(dir string, newest candidate, found *wal.Recovered) error
 			return err
 		}
 	}
-	described := &raftpb.Snapshot{}
+	snapshot := &raftpb.Snapshot{}
 	if meta.Index != 0 {
-		described = n.described(meta)
+		snapshot = n.raftSnapshot(meta)
 		n.cfg.StateMachine.Applied(meta.Index, meta.Term)
 	}
 	if join := n.cfg.Join; join != nil && len(members.members) == 0 {
-		// The log will say so, and who was removed: until then this is who to answer.
+		// Use the join response until the log provides the membership.
 		members.members = join.Members
 	}
 	n.members.Store(members)
-	n.found = found.LastIndex
+	n.recoveredIndex = found.LastIndex
 	n.applied.Store(meta.Index)
-	n.mem = newMemLog(described, found.State, found.Entries)
-	n.known.Store(&known{term: found.State.Term, commit: max(found.State.Commit, meta.Index), last: found.LastIndex})
+	n.mem = newMemLog(snapshot, found.State, found.Entries)
+	n.published.Store(&loopState{term: found.State.Term, commit: max(found.State.Commit, meta.Index), last: found.LastIndex})
 	var err error
 	if n.raw, err = etcdraft.NewRawNode(n.cfg.options(n.id, n.mem, meta.Index)); err != nil {
 		return fmt.Errorf("start raft: %w", err)
@@ -184,7 +185,7 @@ func (n *Node) load(index uint64) (snap.Meta, error) {
 	return r.Meta, nil
 }
 
-// bootstrap makes the log of a new group.
+// bootstrap creates the log of a new group.
 func (n *Node) bootstrap(logs wal.Config) (*wal.Log, *wal.Recovered, error) {
 	id := n.cfg.ID
 	if id == 0 {
@@ -192,7 +193,7 @@ func (n *Node) bootstrap(logs wal.Config) (*wal.Log, *wal.Recovered, error) {
 		if _, err := rand.Read(b[:]); err != nil {
 			return nil, nil, fmt.Errorf("generate raft ID: %w", err)
 		}
-		id = binary.LittleEndian.Uint64(b[:])>>1 | 1 // positive for peers that count signed
+		id = binary.LittleEndian.Uint64(b[:])>>1 | 1 // non-zero, and positive as an int64
 	}
 	first, err := firstEntry(id, n.cfg.NodeID, n.cfg.Addr)
 	if err != nil {
@@ -208,7 +209,7 @@ func (n *Node) bootstrap(logs wal.Config) (*wal.Log, *wal.Recovered, error) {
 	}, nil
 }
 
-// join makes the log of a member of a group that exists. All that is in it comes from there.
+// join creates an empty log, which the leader will fill.
 func (n *Node) join(logs wal.Config) (*wal.Log, *wal.Recovered, error) {
 	log, err := wal.Create(logs, n.cfg.Join.ID, n.cfg.NodeID, wal.HardState{}, nil)
 	if err != nil {
@@ -217,8 +218,8 @@ func (n *Node) join(logs wal.Config) (*wal.Log, *wal.Recovered, error) {
 	return log, &wal.Recovered{ID: n.cfg.Join.ID, Owner: n.cfg.NodeID}, nil
 }
 
-// recognize checks that the log is this node's.
-func (n *Node) recognize(dir string, found *wal.Recovered) error {
+// checkOwner checks that the log belongs to this node.
+func (n *Node) checkOwner(dir string, found *wal.Recovered) error {
 	switch {
 	case found.Owner != n.cfg.NodeID:
 		return fmt.Errorf("the raft log in %s belongs to node %s, but this is node %s: give each manager its own state directory", dir, found.Owner, n.cfg.NodeID)

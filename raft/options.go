@@ -5,12 +5,11 @@ import (
 )
 
 const (
-	// maxUncommitted bounds the bytes of proposals that raft has and which are not
-	// committed. More wait in the queue.
+	// maxUncommitted bounds the bytes of uncommitted proposals. The rest stay queued.
 	maxUncommitted = 64 << 20
-	// maxProposal bounds the bytes that are given to raft in one step.
+	// maxProposal bounds the bytes in one MsgProp.
 	maxProposal = 4 << 20
-	// maxApplying bounds the bytes of entries that the applier has.
+	// maxApplying bounds the bytes queued for the applier.
 	maxApplying = 16 << 20
 	// keepBytes bounds what KeepEntries may hold in memory.
 	keepBytes = 8 << 20
@@ -33,7 +32,7 @@ func (c Config) options(id uint64, storage etcdraft.Storage, applied uint64) *et
 		MaxInflightMsgs:           1024,
 		MaxInflightBytes:          64 << 20,
 		MaxCommittedSizePerReady:  maxApplying,
-		// The queue keeps to maxUncommitted, so that this is never reached.
+		// Never reached, because propose enforces maxUncommitted.
 		MaxUncommittedEntriesSize: 4 * maxUncommitted,
 		Logger:                    logger{c.Log},
 	}

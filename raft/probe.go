@@ -6,13 +6,13 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// probeBytes is how much a leader sends on the chance that it fits a member's log.
+// probeBytes is the maximum entry data in a probe.
 const probeBytes = 32 << 10
 
-// lighten takes the entries off a large probe. raft repeats a probe with every heartbeat until it is
-// answered, which a member that restores a snapshot does after seconds. An empty one asks the
-// same, and the entries follow its answer.
-func (l *loop) lighten(m *raftpb.Message) {
+// trimProbe strips the entries from a large probe. Raft repeats a probe on every
+// heartbeat, and a follower that is restoring a snapshot may not answer for seconds. An
+// empty probe finds the match index just as well.
+func (l *loop) trimProbe(m *raftpb.Message) {
 	if m.GetType() != raftpb.MsgApp {
 		return
 	}

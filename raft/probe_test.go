@@ -10,7 +10,7 @@ import (
 	"skep/vfs"
 )
 
-func TestAMemberThatIsSlowToTakeASnapshotIsSentLargeEntriesOnce(t *testing.T) {
+func TestLargeProbesAreNotRepeated(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 1, short)

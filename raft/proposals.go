@@ -6,67 +6,66 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// proposals is what the loop has gathered and raft has not taken yet.
+// proposals holds gathered data that has not been passed to the RawNode yet.
 type proposals struct {
-	queue [][]byte
-	at    time.Time // when it was gathered
+	queue      [][]byte
+	gatheredAt time.Time // when it was gathered
 }
 
-// syncing reports whether the disk of this leader writes a batch. Proposals wait with the state machine
-// until it has: they would not be applied here any sooner, and only make more of the messages, each of
-// which costs every member the same for one entry as for many.
+// syncing reports whether a batch is being written. Proposals stay with the state
+// machine meanwhile: proposing earlier would not apply them sooner, and would send
+// more, smaller messages.
 func (l *loop) syncing() bool { return l.unsynced > 0 }
 
-// calls returns what tells that the state machine has something to propose, or nil while
-// nothing can be done about it.
-func (l *loop) calls() <-chan struct{} {
-	if !l.leads() || l.syncing() || len(l.queue) > 0 {
+// wakeups returns the channel that Wake signals, or nil while the loop cannot propose.
+func (l *loop) wakeups() <-chan struct{} {
+	if !l.isLeader() || l.syncing() || len(l.queue) > 0 {
 		return nil
 	}
-	return l.call
+	return l.wakeup
 }
 
-// gather asks the state machine for its proposals if it has any.
+// gather fetches the state machine's proposals if Wake was called.
 func (l *loop) gather() {
 	select {
-	case <-l.call:
+	case <-l.wakeup:
 	default:
 		return
 	}
-	l.queue, l.at = l.cfg.StateMachine.Gather(l.term), time.Now()
+	l.queue, l.gatheredAt = l.cfg.StateMachine.Gather(l.term), time.Now()
 }
 
-// propose gives raft what there is, as far as its log of what is not committed has room. It gathers
-// once: while it does, others propose more, and what there is has to get to the disk.
+// propose passes queued proposals to the RawNode, up to maxUncommitted. It gathers only
+// once per call, so that a stream of writers cannot delay the sync.
 func (l *loop) propose() {
-	if !l.leads() || l.syncing() {
+	if !l.isLeader() || l.syncing() {
 		return
 	}
 	if len(l.queue) == 0 {
 		l.gather()
 	}
-	for taken, size := l.next(); taken > 0; taken, size = l.next() {
+	for taken, size := l.nextBatch(); taken > 0; taken, size = l.nextBatch() {
 		entries := make([]*raftpb.Entry, taken)
 		for i, data := range l.queue[:taken] {
 			entries[i] = &raftpb.Entry{Data: data}
 		}
 		if err := l.raw.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: &l.id, Entries: entries}); err != nil {
-			// It leads and does not take them: leadership is being handed over. Either
-			// that succeeds, and they are refused, or they are taken later.
+			// A leadership transfer is in progress. The proposals are rejected if it succeeds and
+			// retried if it fails.
 			return
 		}
 		l.queue = l.queue[taken:]
 		l.uncommitted += size
-		l.metrics.proposed(taken, l.at)
+		l.metrics.proposed(taken, l.gatheredAt)
 	}
 	if len(l.queue) == 0 {
 		l.queue = nil
 	}
 }
 
-// next returns how many proposals may be taken at once, and their size. If nothing is uncommitted that
-// is at least one, however large.
-func (l *loop) next() (n, size int) {
+// nextBatch returns the number and size of the proposals that fit in one MsgProp. If
+// nothing is uncommitted, the first proposal always fits.
+func (l *loop) nextBatch() (n, size int) {
 	limit := min(maxProposal, l.maxUncommitted-l.uncommitted)
 	for _, data := range l.queue {
 		if size+len(data) > limit && (n > 0 || l.uncommitted > 0) {
@@ -78,15 +77,15 @@ func (l *loop) next() (n, size int) {
 	return n, size
 }
 
-// refuse gives back what raft has not taken: this member leads no more.
+// refuse rejects the queued proposals after leadership is lost.
 func (l *loop) refuse() {
-	l.refused.leave(l.queue...)
+	l.refused.add(l.queue...)
 	l.queue = nil
 }
 
-// tellRefused tells the state machine what was refused, after it was told to follow: one that believes that it
-// leads goes on building on it.
-func (n *Node) tellRefused() {
+// reportRefused returns rejected proposals to the state machine. It must come after
+// Follow, or the state machine would keep building on them.
+func (n *Node) reportRefused() {
 	if data := n.refused.take(); len(data) > 0 {
 		n.cfg.StateMachine.Refused(data)
 	}

@@ -11,46 +11,43 @@ import (
 	"skep/model"
 )
 
-// reads are the waiting calls of ReadIndex, in the loop's hands. All that wait are answered
-// by one round.
+// reads holds pending ReadIndex calls. One round serves all calls that were waiting
+// when it started. It is owned by the loop.
 type reads struct {
-	waiting []read
-	asked   map[uint64][]read // by number of the round
-	round   uint64
-	ticks   int // since the last round
-	// epoch tells the rounds of this process from those of others and of earlier ones: the
-	// leader takes two with one name for one, and answers with what was committed at
-	// the first.
+	waiting  []read
+	inFlight map[uint64][]read // by round
+	round    uint64
+	ticks    int // since the last round
+	// epoch makes request contexts unique across restarts. Without it, a new round could
+	// receive the stale answer to an earlier one.
 	epoch [8]byte
 }
 
-// read is one call of ReadIndex. Nobody takes the answer once left is closed, but there is
-// always room for it.
+// read is one ReadIndex call. result is buffered, so the loop never blocks on it.
 type read struct {
-	answer chan<- uint64
-	left   <-chan struct{}
+	result chan<- uint64
+	done   <-chan struct{}
 }
 
-func (r read) gone() bool {
+func (r read) canceled() bool {
 	select {
-	case <-r.left:
+	case <-r.done:
 		return true
 	default:
 		return false
 	}
 }
 
-// ReadIndex returns an index such that a state machine that has applied up to it has
-// everything which was acknowledged anywhere before the call. It waits for a leader
-// until ctx ends; its error is then of kind model.Unavailable.
+// ReadIndex returns the index that must be applied for a linearizable read. It waits
+// for a leader, and fails with model.Unavailable if ctx is done first.
 func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
-	if index := n.readable.Load(); index != 0 {
+	if index := n.localReadIndex.Load(); index != 0 {
 		return index, nil
 	}
-	answer := make(chan uint64, 1)
-	n.events.put(event{read: &read{answer, ctx.Done()}})
+	result := make(chan uint64, 1)
+	n.events.put(event{read: &read{result, ctx.Done()}})
 	select {
-	case index := <-answer:
+	case index := <-result:
 		return index, nil
 	case <-n.done:
 		return 0, model.Errorf(model.Unavailable, "read from the raft log: this manager has stopped")
@@ -59,67 +56,66 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	}
 }
 
-// ask begins a round for the calls that wait, when there is somebody to ask.
-func (l *loop) ask() {
+// startReads starts a round for the waiting calls if a leader is known.
+func (l *loop) startReads() {
 	if len(l.reads.waiting) == 0 || l.lead == etcdraft.None {
 		return
 	}
-	if l.leads() && l.commit < l.ownFirst {
-		return // what earlier leaders committed is not known yet
+	if l.isLeader() && l.commit < l.termStart {
+		return // the commit index is not known to be current yet
 	}
 	l.reads.round++
-	if l.reads.asked == nil {
-		l.reads.asked = map[uint64][]read{}
+	if l.reads.inFlight == nil {
+		l.reads.inFlight = map[uint64][]read{}
 	}
-	l.reads.asked[l.reads.round] = l.reads.waiting
+	l.reads.inFlight[l.reads.round] = l.reads.waiting
 	l.reads.waiting = nil
 	l.reads.ticks = 0
-	l.raw.ReadIndex(l.name(l.reads.round))
+	l.raw.ReadIndex(l.readContext(l.reads.round))
 }
 
-// name is what a round is called on the wire.
-func (l *loop) name(round uint64) []byte {
+// readContext returns the request context that identifies a round.
+func (l *loop) readContext(round uint64) []byte {
 	name := binary.BigEndian.AppendUint64(nil, round)
 	return append(binary.BigEndian.AppendUint64(name, l.id), l.reads.epoch[:]...)
 }
 
-// answer answers the rounds that raft is done with. What came from another member may be the answer to
-// an earlier process of this one, or to nothing.
-func (l *loop) answer(states []etcdraft.ReadState) {
+// finishReads completes the rounds in states. It ignores contexts that this process did
+// not create.
+func (l *loop) finishReads(states []etcdraft.ReadState) {
 	for _, s := range states {
 		if len(s.RequestCtx) < 8 {
 			continue
 		}
 		round := binary.BigEndian.Uint64(s.RequestCtx)
-		if !bytes.Equal(s.RequestCtx, l.name(round)) {
+		if !bytes.Equal(s.RequestCtx, l.readContext(round)) {
 			continue
 		}
-		for _, r := range l.reads.asked[round] {
-			r.answer <- s.Index
+		for _, r := range l.reads.inFlight[round] {
+			r.result <- s.Index
 		}
-		delete(l.reads.asked, round)
+		delete(l.reads.inFlight, round)
 	}
 }
 
-// askAgain begins anew with all rounds that have no answer: who was asked may be gone. It is
-// called when another leads, in another term, and when the way to the leader stands again.
-func (l *loop) askAgain() {
-	for round, waiting := range l.reads.asked {
+// retryReads requeues all unanswered rounds. It is called when the leader or term
+// changes and when the connection to the leader is restored.
+func (l *loop) retryReads() {
+	for round, waiting := range l.reads.inFlight {
 		l.reads.waiting = append(l.reads.waiting, waiting...)
-		delete(l.reads.asked, round)
+		delete(l.reads.inFlight, round)
 	}
 }
 
-// tickReads asks again after half the time in which a leader would be missed. It
-// forgets calls that were given up: without a leader they would gather.
+// tickReads drops canceled calls and retries rounds after half an election timeout.
 func (l *loop) tickReads() {
-	l.reads.waiting = slices.DeleteFunc(l.reads.waiting, read.gone)
-	for round, asked := range l.reads.asked {
-		if l.reads.asked[round] = slices.DeleteFunc(asked, read.gone); len(l.reads.asked[round]) == 0 {
-			delete(l.reads.asked, round)
+	l.reads.waiting = slices.DeleteFunc(l.reads.waiting, read.canceled)
+	for round, asked := range l.reads.inFlight {
+		if l.reads.inFlight[round] = slices.DeleteFunc(asked, read.canceled); len(l.reads.inFlight[round]) == 0 {
+			delete(l.reads.inFlight, round)
 		}
 	}
-	if l.reads.ticks++; l.reads.ticks >= max(l.cfg.ElectionTicks/2, 1) && len(l.reads.asked) > 0 {
-		l.askAgain()
+	if l.reads.ticks++; l.reads.ticks >= max(l.cfg.ElectionTicks/2, 1) && len(l.reads.inFlight) > 0 {
+		l.retryReads()
 	}
 }

@@ -17,8 +17,8 @@ import (
 // rotation is the state of RotateKey.
 type rotation struct {
 	keys *seal.Ring
-	one  chan struct{} // held by the call that is under way
-	// written is sent to, if it has room, when an attempt at a snapshot has ended.
+	sem  chan struct{} // semaphore that serializes RotateKey calls
+	// written is signaled after each snapshot attempt.
 	written chan struct{}
 }
 
@@ -28,26 +28,27 @@ func newRotation(c Config) rotation {
 		others[i] = key
 	}
 	return rotation{
-		keys: seal.NewRing(c.Key, others...), one: make(chan struct{}, 1), written: make(chan struct{}, 1),
+		keys: seal.NewRing(c.Key, others...), sem: make(chan struct{}, 1), written: make(chan struct{}, 1),
 	}
 }
 
-// rotateRetry is how long RotateKey waits for something to have changed.
+// rotateRetry is RotateKey's polling interval.
 const rotateRetry = time.Second
 
-// RotateKey has everything written with key from now on, and returns nil when nothing on
-// disk needs another: the log goes on in a new file, and snapshots take the place of
-// what was before. It takes as long as these do, and a full disk holds it up. The key
-// must be stored where the next start finds it, as Config.Key, before, and the present
-// one, as one of Config.OldKeys, until RotateKey has returned nil. After an error, or a
-// crash, the same call goes on where it was.
+// RotateKey switches to a new encryption key. It starts a new log segment, takes
+// snapshots, and returns nil once no file needs an old key. It blocks while the disk is
+// full.
+//
+// The caller must first persist key as the next Config.Key, and must keep the previous
+// key in Config.OldKeys until RotateKey succeeds. After an error or a crash, call it
+// again to resume.
 func (n *Node) RotateKey(ctx context.Context, key [32]byte) error {
 	if key == [32]byte{} {
 		return errors.New("raft: RotateKey without a key")
 	}
 	select {
-	case n.rotation.one <- struct{}{}:
-		defer func() { <-n.rotation.one }()
+	case n.rotation.sem <- struct{}{}:
+		defer func() { <-n.rotation.sem }()
 	case <-ctx.Done():
 		return model.Errorf(model.Unavailable, "rotate the raft log key: another rotation is in progress: %w", context.Cause(ctx))
 	}
@@ -64,7 +65,7 @@ func (n *Node) RotateKey(ctx context.Context, key [32]byte) error {
 			return nil
 		}
 		n.appends.wake() // see rekey
-		n.wantSnapshot()
+		n.requestSnapshot()
 		select {
 		case <-n.rotation.written:
 		case <-retry.C:
@@ -76,7 +77,7 @@ func (n *Node) RotateKey(ctx context.Context, key [32]byte) error {
 	}
 }
 
-// oldKeys reports whether anything on disk is sealed with another key than the current.
+// oldKeys reports whether any file is encrypted with an old key.
 func (n *Node) oldKeys() (bool, error) {
 	if _, old := n.log.OldKeys(); old {
 		return true, nil
@@ -91,8 +92,8 @@ func (n *Node) oldKeys() (bool, error) {
 	return len(old) > 0, nil
 }
 
-// rekey has the appender begin a segment with the current key. On a full disk it is done
-// when RotateKey asks again.
+// rekey starts a new segment if the key has changed. It runs on the appender. If the
+// disk is full, RotateKey triggers it again later.
 func (n *Node) rekey() error {
 	if err := n.log.Rekey(); err != nil && !errors.Is(err, wal.ErrFull) {
 		return fatal(err)
@@ -100,17 +101,17 @@ func (n *Node) rekey() error {
 	return nil
 }
 
-// recapture takes a snapshot of what is applied, for the sake of its key.
-func (a *applier) recapture(ctx context.Context) error {
+// forceSnapshot takes a snapshot at the applied index even if none is due.
+func (a *applier) forceSnapshot(ctx context.Context) error {
 	index := a.applied.Load()
 	if index == 0 {
-		return nil // the first entry is about to be
+		return nil // nothing is applied yet
 	}
 	term, err := a.mem.Term(index)
 	switch {
 	case errors.Is(err, etcdraft.ErrUnavailable), errors.Is(err, etcdraft.ErrCompacted):
-		// Others have it, the disk here not yet, or a snapshot of another member is about to
-		// be restored: whoever wants this one asks again.
+		// The entry is not on the local disk yet, or a received snapshot is about to be
+		// restored. The requester retries.
 		return nil
 	case err != nil:
 		return fmt.Errorf("take a snapshot at entry %d of the raft log: %w", index, err)
@@ -118,7 +119,7 @@ func (a *applier) recapture(ctx context.Context) error {
 	if a.writing.Swap(true) {
 		return nil // another one is being written
 	}
-	if err := a.take(ctx, &raftpb.Entry{Index: &index, Term: &term}); err != nil {
+	if err := a.startSnapshot(ctx, &raftpb.Entry{Index: &index, Term: &term}); err != nil {
 		return fmt.Errorf("take a snapshot at entry %d of the raft log: %w", index, err)
 	}
 	return nil

@@ -219,7 +219,7 @@ func TestDamagedSnapshotsWithoutTheLogAreFatal(t *testing.T) {
 }
 
 // Fault 10 of the reliability promises: a snapshot.
-func TestASnapshotForWhichThereIsNoSpaceIsTriedAgain(t *testing.T) {
+func TestSnapshotRetriedAfterFullDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -245,7 +245,7 @@ func TestASnapshotForWhichThereIsNoSpaceIsTriedAgain(t *testing.T) {
 	})
 }
 
-func TestAStartTakesNoSnapshotBeforeAllOfItsLogIsApplied(t *testing.T) {
+func TestNoSnapshotDuringReplay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -283,7 +283,7 @@ func TestASnapshotThatFailsOtherwiseIsFatal(t *testing.T) {
 	})
 }
 
-func TestSnapshotsAreTakenAndKeptAsTheMemberIsTunedWhileItRuns(t *testing.T) {
+func TestTunedSnapshotRetention(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()

@@ -8,35 +8,30 @@ type Entry struct {
 	Data        []byte
 }
 
-// StateMachine is what raft replicates. All methods are called from one goroutine
-// (the applier; from [New] until Run starts it), in the order of the log, except
-// Gather, which the raft loop calls. They must not wait for a proposal.
+// StateMachine is the replicated state. The raft loop calls Gather. All other methods
+// are called sequentially, in log order. No method may wait for a proposal to commit.
 type StateMachine interface {
-	// Gather returns what is to be proposed in term, each as one entry, in this order. The data
-	// belongs to the node from then on. It is called after [Node.Wake]. What was built on another
-	// term, because Lead or Follow were not called yet, must not be among it. What becomes of it
-	// is told by Apply, Refused and Applied. No message of raft is answered before it returns.
+	// Gather returns the entries to propose in term, in order, and passes ownership of them
+	// to the node. It is called after [Node.Wake] and blocks the raft loop. It must not
+	// return proposals made in another term. Apply, Applied and Refused report the outcome.
 	Gather(term uint64) [][]byte
-	// Apply applies committed entries. Entries without data and changes of
-	// membership are not among them. An error is fatal: replicas must not differ.
+	// Apply applies committed entries, excluding empty entries and membership changes. An
+	// error stops the node, because replicas must not diverge.
 	Apply(entries []Entry) error
-	// Applied reports that everything up to index is applied, entries without
-	// data too, and the term of the last of them. It follows each Apply.
+	// Applied reports the index and term of the last applied entry, including entries not
+	// passed to Apply.
 	Applied(index, term uint64)
-	// Refused gives back what was gathered and will never be committed. It follows Follow.
+	// Refused returns gathered proposals that will never commit. It is called after Follow.
 	Refused(data [][]byte)
-	// Lead reports that this member leads in term, and that everything which was in
-	// the log at its election is applied. From here on it may propose.
+	// Lead reports that this member is the leader in term and has applied all earlier
+	// entries. The state machine may now propose.
 	Lead(term uint64)
-	// Follow reports that this member, which led, no longer does. The outcome of
-	// proposals that were neither applied nor refused is open: the next leader may have
-	// them. Those that are not applied before an entry of a later term are lost, and so told
-	// by Applied.
+	// Follow reports that leadership was lost. The next leader may still commit pending
+	// proposals. Those not applied by the time Applied reports a later term are lost.
 	Follow()
-	// End reports that this member ends: nothing more is called.
+	// End reports that the node has stopped. It is the last call.
 	End()
-	// Snapshot captures the state as of the last Applied. It is cheap; the
-	// work is in Snapshot.WriteAtEase.
+	// Snapshot captures the state as of the last Applied. It must be cheap.
 	Snapshot() (Snapshot, error)
 	// Restore replaces the state with one that Snapshot.WriteAtEase wrote. It must read r
 	// to the end. If reading fails, it must wrap the error and leave the state unchanged;

@@ -2,24 +2,25 @@ package raft
 
 import "slices"
 
-// Tuning is what may change while a member runs. A zero field means its default.
+// Tuning holds the settings that can change at run time. A zero field selects its
+// default.
 type Tuning struct {
-	// SnapshotEntries is how many entries are applied between two snapshots, as in Config.
+	// SnapshotEntries replaces Config.SnapshotEntries.
 	SnapshotEntries uint64
-	// KeepSnapshots is how many snapshots stay beside the newest. The one before it always
-	// does, in case the newest is damaged. Default: 1.
+	// KeepSnapshots is the number of snapshots retained in addition to the newest. The
+	// default and minimum is 1.
 	KeepSnapshots uint64
-	// KeepEntries is how many entries before a snapshot stay in the log, as in Config.
+	// KeepEntries replaces Config.KeepEntries.
 	KeepEntries uint64
-	// ElectionTicks is how long a follower waits for its leader, and a leader for a majority, if that
-	// is longer than Config says. Members need not agree on it: who is less patient gets no votes.
+	// ElectionTicks lengthens the election timeout. Values below Config.ElectionTicks are
+	// ignored. Members may disagree, because PreVote keeps one with a shorter timeout from
+	// disrupting the group.
 	ElectionTicks int
-	// HeartbeatTicks is how long a leader stays silent at most while ElectionTicks has the others wait
-	// longer. It never sends fewer heartbeats in an election time than Config says. Default: 1.
+	// HeartbeatTicks is the maximum heartbeat interval while the timeout is lengthened. The
+	// leader never sends fewer heartbeats per timeout than Config implies. Default: 1.
 	HeartbeatTicks int
 }
 
-// tuning returns what a member starts with.
 func (c Config) tuning() Tuning {
 	return Tuning{SnapshotEntries: c.SnapshotEntries, KeepSnapshots: c.KeepSnapshots, KeepEntries: c.KeepEntries}
 }
@@ -35,16 +36,15 @@ func (t Tuning) withDefaults() Tuning {
 	return t
 }
 
-// Tune takes the place of what Config or an earlier call said. The next tick and the next snapshot
-// are the first that heed it.
+// Tune replaces the current settings, starting with the next tick and snapshot.
 func (n *Node) Tune(t Tuning) {
 	t = t.withDefaults()
 	n.tuning.Store(&t)
 }
 
-// kept returns the indexes of the snapshots that stay beside newest and the one before it. Those
-// are read by nobody but an operator, and go where a new key is wanted everywhere.
-func (n *Node) kept(newest uint64) ([]uint64, error) {
+// retainedSnapshots returns the older snapshots to keep for KeepSnapshots. It omits
+// those with an old key, so that key rotation can finish.
+func (n *Node) retainedSnapshots(newest uint64) ([]uint64, error) {
 	keep := n.tuning.Load().KeepSnapshots
 	if keep == 1 {
 		return nil, nil

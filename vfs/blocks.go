@@ -2,23 +2,22 @@ package vfs
 
 import "unsafe"
 
-// BlockBytes is the size of a block of a [File] that is written directly. No disk in use has larger
-// sectors.
+// BlockBytes is the alignment required by [File.Direct]. It covers all common sector
+// sizes.
 const BlockBytes = 4096
 
-// WholeBlocks returns how many bytes the blocks have that n bytes take.
+// WholeBlocks rounds n up to a multiple of BlockBytes.
 func WholeBlocks(n int) int { return (n + BlockBytes - 1) &^ (BlockBytes - 1) }
 
-// Blocks returns memory of as many whole blocks as size bytes take, which the disk can read by itself:
-// it begins at a multiple of BlockBytes.
+// Blocks returns a buffer of WholeBlocks(size) bytes that is aligned for direct I/O.
 func Blocks(size int) []byte {
 	size = WholeBlocks(size)
 	b := make([]byte, size+BlockBytes)
-	skip := -offCut(b) & (BlockBytes - 1)
+	skip := -misalignment(b) & (BlockBytes - 1)
 	return b[skip : skip+size : skip+size]
 }
 
-// offCut returns how far into a block of memory b begins.
-func offCut(b []byte) int {
+// misalignment returns b's address modulo BlockBytes.
+func misalignment(b []byte) int {
 	return int(uintptr(unsafe.Pointer(unsafe.SliceData(b))) & (BlockBytes - 1))
 }

@@ -8,9 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// datasync is fdatasync: content, and of the metadata only what is needed to find
-// it again (the size, the extents). A write inside space that was written before
-// therefore costs no journal commit.
+// datasync calls fdatasync, which needs no journal commit when overwriting allocated
+// space.
 func datasync(f *os.File) error {
 	conn, err := f.SyscallConn()
 	if err != nil {
@@ -24,7 +23,7 @@ func datasync(f *os.File) error {
 			}
 		}
 	})
-	if err != nil { // Control refuses closed files, and nothing else
+	if err != nil { // Control fails only if the file is closed
 		return &fs.PathError{Op: "fdatasync", Path: f.Name(), Err: fs.ErrClosed}
 	}
 	if serr != nil {

@@ -4,5 +4,5 @@ package vfs
 
 import "os"
 
-// datasync is fsync where the system knows nothing cheaper.
+// datasync falls back to fsync.
 func datasync(f *os.File) error { return f.Sync() }

@@ -6,25 +6,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Direct implements File. A file system that has no such writes, as one in memory, says so here
-// or when the first one comes.
-func (f osFile) Direct() { f.direct(true) }
+// Direct implements File. If the file system rejects O_DIRECT, now or on a write, the
+// file falls back to buffered I/O.
+func (f osFile) Direct() { f.setDirect(true) }
 
 // WriteAt implements File.
 func (f osFile) WriteAt(p []byte, off int64) (int, error) {
 	n, err := f.File.WriteAt(p, off)
 	if errors.Is(err, unix.EINVAL) {
-		f.direct(false)
+		f.setDirect(false)
 		return f.File.WriteAt(p, off)
 	}
 	return n, err
 }
 
-// direct sets whether writes are direct, if the file system can do that.
-func (f osFile) direct(want bool) {
+// setDirect sets or clears O_DIRECT, ignoring errors.
+func (f osFile) setDirect(want bool) {
 	conn, err := f.SyscallConn()
 	if err != nil {
-		return // it is closed, as the next write will say
+		return // the next write reports the closed file
 	}
 	_ = conn.Control(func(fd uintptr) {
 		flags, err := unix.FcntlInt(fd, unix.F_GETFL, 0)

@@ -2,5 +2,5 @@
 
 package vfs
 
-// Direct implements File: writes go where all others do.
+// Direct implements File. It does nothing on this platform.
 func (f osFile) Direct() {}

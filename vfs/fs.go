@@ -5,11 +5,10 @@ import (
 	"io/fs"
 )
 
-// FS is a file system. Errors are *fs.PathError or *os.LinkError and answer to
-// errors.Is with fs.ErrNotExist, fs.ErrExist and the errno they wrap.
+// FS is a file system. Errors are *fs.PathError or *os.LinkError and wrap an errno.
 type FS interface {
-	// Create opens the named file for reading and writing, empties it if it
-	// exists and makes it with mode 0600 if it does not. The directory must exist.
+	// Create opens a file for reading and writing, truncating it or creating it with mode
+	// 0600. The directory must exist.
 	Create(name string) (File, error)
 	// Open opens the named file for reading.
 	Open(name string) (File, error)
@@ -17,14 +16,13 @@ type FS interface {
 	OpenReadWrite(name string) (File, error)
 	// Remove removes the named file or empty directory.
 	Remove(name string) error
-	// RemoveAll removes name and all it contains. It is no error if there is nothing.
+	// RemoveAll removes name and its contents. A missing name is not an error.
 	RemoveAll(name string) error
-	// Rename gives the file oldname the name newname, at once replacing a file
-	// that has that name.
+	// Rename renames a file, atomically replacing any existing newname.
 	Rename(oldname, newname string) error
-	// MkdirAll makes the directory and its missing parents.
+	// MkdirAll creates the directory and any missing parents.
 	MkdirAll(dir string, perm fs.FileMode) error
-	// SyncDir makes durable which names are in dir.
+	// SyncDir makes the entries of dir durable.
 	SyncDir(dir string) error
 	// List returns the names in dir, sorted.
 	List(dir string) ([]string, error)
@@ -32,8 +30,7 @@ type FS interface {
 	Stat(name string) (fs.FileInfo, error)
 }
 
-// File is an open file. Its name may be removed or given to another file while it
-// is open: it stays readable and writable.
+// File is an open file. It stays usable after it is removed or replaced.
 type File interface {
 	io.Reader
 	io.ReaderAt
@@ -41,14 +38,13 @@ type File interface {
 	io.WriterAt
 	io.Seeker
 	io.Closer
-	// Sync makes durable the content and the size of the file, not its name.
+	// Sync makes the file's content and size durable, but not its directory entry.
 	Sync() error
-	// Truncate makes the file size bytes long; what it grows by reads as zeros.
+	// Truncate sets the file's size, extending it with zeros if needed.
 	Truncate(size int64) error
-	// Direct has WriteAt give what it writes to the disk itself from now on, without a copy in the
-	// system's memory that Sync would have to find, if the system can do so. Each write must then
-	// be of whole blocks at a multiple of BlockBytes, from memory that Blocks returned, and the file
-	// is not read. Nothing is durable before Sync either.
+	// Direct makes WriteAt bypass the page cache where supported. Afterwards, offsets and
+	// lengths must be multiples of BlockBytes, buffers must come from Blocks, and the file
+	// must not be read. Sync is still required.
 	Direct()
 	// Stat describes the file.
 	Stat() (fs.FileInfo, error)

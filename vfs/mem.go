@@ -10,10 +10,9 @@ import (
 	"time"
 )
 
-// Mem is a file system in memory that keeps apart what a program sees and what a
-// power cut would leave. It is a real implementation of FS for tests and
-// simulations: see [Mem.Crash], [Mem.CrashImages], [Mem.Inject], [Mem.SetCapacity]
-// and [Mem.Trace]. Its root directory exists; "a" and "/a" are the same file.
+// Mem is an in-memory FS for tests and simulations. It tracks visible and durable state
+// separately; see [Mem.Crash], [Mem.CrashImages], [Mem.Inject], [Mem.SetCapacity] and
+// [Mem.Trace]. The root directory always exists, and "a" and "/a" name the same file.
 type Mem struct {
 	mu       sync.Mutex
 	root     *inode
@@ -26,11 +25,11 @@ type Mem struct {
 // NewMem returns an empty file system.
 func NewMem() *Mem { return &Mem{root: newDir()} }
 
-// inode is a file or a directory: what is seen, what is durable, and the
-// operations that lead from the durable state to the seen one.
+// inode is a file or directory. It holds the visible state, the durable state and the
+// unsynced operations between them.
 type inode struct {
 	isDir    bool
-	name     string // of a file: the last one it was given
+	name     string // a file's most recent name
 	modified time.Time
 
 	data    []byte
@@ -48,13 +47,12 @@ type write struct {
 	off      int64
 	data     []byte
 	truncate bool
-	// doomed writes were pending when a sync failed: the kernel may have dropped
-	// them, and no later sync makes them durable.
+	// doomed marks a write that was pending when a sync failed. No later sync makes it
+	// durable.
 	doomed bool
 }
 
-// change is one change of a directory: a name removed, a name given, or both at
-// once, which is a rename.
+// change adds or removes a directory entry. A rename does both atomically.
 type change struct {
 	remove string
 	add    string
@@ -79,7 +77,7 @@ func (w write) apply(b []byte) []byte {
 func resize(b []byte, size int64) []byte {
 	n := int(size)
 	if n <= len(b) {
-		clear(b[n:]) // what is cut off reads as zeros when the file grows again
+		clear(b[n:]) // must read as zeros if the file grows again
 		return b[:n]
 	}
 	if n <= cap(b) {
@@ -140,7 +138,7 @@ func (m *Mem) parent(name string) (*inode, string, error) {
 	return d, base, nil
 }
 
-// do runs f under the lock after faults and trace had their say.
+// do applies tracing and faults, then runs f under the lock.
 func (m *Mem) do(op Op, name string, f func(name string) error) error {
 	name = clean(name)
 	err := m.before(op, name)
@@ -230,7 +228,7 @@ func (m *Mem) Remove(name string) error {
 func (m *Mem) RemoveAll(name string) error {
 	return m.do(OpRemove, name, func(name string) error {
 		d, base, err := m.parent(name)
-		if err == syscall.ENOENT { //nolint:errorlint // find returns it bare
+		if err == syscall.ENOENT { //nolint:errorlint // find does not wrap it
 			return nil
 		}
 		if err != nil {
@@ -248,7 +246,7 @@ func (m *Mem) unlink(d *inode, base string, n *inode) {
 	d.change(change{remove: base})
 }
 
-// size is the space that an inode and all below it take.
+// size returns the total size of n and its descendants.
 func (n *inode) size() int64 {
 	size := int64(len(n.data))
 	for _, child := range n.names {
@@ -257,8 +255,8 @@ func (n *inode) size() int64 {
 	return size
 }
 
-// Rename implements FS. A rename to another directory is two changes, of which a
-// crash may leave either.
+// Rename implements FS. A rename across directories is two changes, and a crash may
+// keep only one.
 func (m *Mem) Rename(oldname, newname string) error {
 	newname = clean(newname)
 	return m.do(OpRename, oldname, func(oldname string) error {
@@ -372,15 +370,15 @@ func (m *Mem) Stat(name string) (fs.FileInfo, error) {
 	return info, err
 }
 
-// SetCapacity bounds the bytes of all files together. A write beyond it writes what
-// fits and fails with ENOSPC. Zero takes the bound away.
+// SetCapacity limits the total size of all files. A write that exceeds it is partial
+// and fails with ENOSPC. Zero means unlimited.
 func (m *Mem) SetCapacity(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.capacity = bytes
 }
 
-// Used returns how many bytes all files that have a name take together.
+// Used returns the total size of all linked files.
 func (m *Mem) Used() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -214,7 +214,7 @@ func TestAfterAFailedSyncALaterOneSavesNothing(t *testing.T) {
 	}
 }
 
-func TestAFaultTakesHoldWhereItsRuleSays(t *testing.T) {
+func TestFaultRuleMatching(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	f := create(t, m, "a.log", "")
@@ -274,7 +274,7 @@ func TestDirectWritesAreOfWholeBlocksOnly(t *testing.T) {
 	}
 }
 
-func TestWhatIsWrittenAgainUnchangedCannotBeTorn(t *testing.T) {
+func TestUnchangedBytesCannotTear(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	put(t, create(t, m, "a", "abcde"), "abXde", 0)

@@ -11,21 +11,20 @@ import (
 	"strings"
 )
 
-// sector is the unit that a disk writes or does not write.
+// sector is the unit of atomic disk writes.
 const sector = 512
 
-// Copy returns the file system as programs see it, all of it durable: what is left
-// when a process is killed and the machine goes on.
+// Copy returns a durable copy of the visible state. It simulates a killed process on a
+// machine that keeps running.
 func (m *Mem) Copy() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.image(func(n *inode) []byte { return n.data }, func(n *inode) map[string]*inode { return n.names })
 }
 
-// Crash returns one state that a power cut at this moment may leave, chosen by r.
-// Of what was not synced any part may be there: writes of a file in any
-// combination, each whole, cut short at a byte, or with sectors missing; and so may
-// names that were given and taken. The file system itself goes on.
+// Crash returns a random state that a power loss could leave, without changing m. Each
+// unsynced write may be kept, lost, truncated or missing sectors. Each unsynced
+// directory change may be kept or lost.
 func (m *Mem) Crash(r *rand.Rand) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -62,14 +61,17 @@ func (m *Mem) Crash(r *rand.Rand) *Mem {
 		})
 }
 
-// CrashImages enumerates the states that a power cut at this moment may leave, each
-// with a line that says which it is. For one file they are: every subset of the
-// writes that were not synced (if there are more than six: every prefix, and every
-// prefix without one of them); and, with all before it present, each write cut
-// short at every byte (of more than 4 KiB, or of zeros at its end: near the ends and the sector borders),
-// and with every subset of its sectors (of more than six: each one alone, and each
-// one missing). For a directory they are the subsets of its changes. The states of
-// several files and directories are combined, so leave little that is not synced.
+// CrashImages enumerates the states that a power loss could leave, each with a
+// description. It covers:
+//
+//   - Every subset of a file's unsynced writes or a directory's changes. With more than
+//     six, it covers every prefix, with and without one omission.
+//   - Each write truncated at every byte. For writes over 4 KiB and for trailing zeros,
+//     it covers only offsets near the ends and near sector boundaries.
+//   - Every subset of a write's sectors. With more than six, it covers each sector
+//     alone and each sector missing.
+//
+// The result is the cross product over all inodes, so keep unsynced state small.
 func (m *Mem) CrashImages() iter.Seq2[string, *Mem] {
 	return func(yield func(string, *Mem) bool) {
 		m.mu.Lock()
@@ -86,11 +88,11 @@ func (m *Mem) CrashImages() iter.Seq2[string, *Mem] {
 		var each func(i int) bool
 		each = func(i int) bool {
 			if i == len(nodes) {
-				var says []string
+				var descs []string
 				for _, n := range nodes {
-					says = append(says, picked[n].says)
+					descs = append(descs, picked[n].desc)
 				}
-				return yield(strings.Join(says, "; "), m.pick(picked))
+				return yield(strings.Join(descs, "; "), m.pick(picked))
 			}
 			for _, c := range choices[nodes[i]] {
 				picked[nodes[i]] = c
@@ -104,10 +106,9 @@ func (m *Mem) CrashImages() iter.Seq2[string, *Mem] {
 	}
 }
 
-// choice is one state that a crash may leave of an inode: what it is in words, and
-// which operations happened.
+// choice is one crash outcome for an inode: the operations that reached the disk.
 type choice struct {
-	says    string
+	desc    string
 	writes  []write
 	changes []change
 }
@@ -157,7 +158,7 @@ func (n *inode) choices(name string) []choice {
 	var out []choice
 	if n.isDir {
 		for set := range subsets(len(n.changes)) {
-			c := choice{says: fmt.Sprintf("%s/: changes %v of %d", name, set, len(n.changes))}
+			c := choice{desc: fmt.Sprintf("%s/: changes %v of %d", name, set, len(n.changes))}
 			for _, i := range set {
 				c.changes = append(c.changes, n.changes[i])
 			}
@@ -166,7 +167,7 @@ func (n *inode) choices(name string) []choice {
 		return out
 	}
 	for set := range subsets(len(n.writes)) {
-		c := choice{says: fmt.Sprintf("%s: writes %v of %d", name, set, len(n.writes))}
+		c := choice{desc: fmt.Sprintf("%s: writes %v of %d", name, set, len(n.writes))}
 		for _, i := range set {
 			c.writes = append(c.writes, n.writes[i])
 		}
@@ -178,7 +179,7 @@ func (n *inode) choices(name string) []choice {
 		}
 		for _, cut := range cuts(w) {
 			out = append(out, choice{
-				says:   fmt.Sprintf("%s: %d writes and %d of %d bytes", name, i, cut, len(w.data)),
+				desc:   fmt.Sprintf("%s: %d writes and %d of %d bytes", name, i, cut, len(w.data)),
 				writes: append(slices.Clone(n.writes[:i]), w.prefix(cut)),
 			})
 		}
@@ -188,7 +189,7 @@ func (n *inode) choices(name string) []choice {
 		}
 		for _, set := range sectorSets(len(parts)) {
 			c := choice{
-				says:   fmt.Sprintf("%s: %d writes and sectors %v of %d", name, i, set, len(parts)),
+				desc:   fmt.Sprintf("%s: %d writes and sectors %v of %d", name, i, set, len(parts)),
 				writes: slices.Clone(n.writes[:i]),
 			}
 			for _, j := range set {
@@ -200,17 +201,17 @@ func (n *inode) choices(name string) []choice {
 	return out
 }
 
-// changed returns the part of a write that is not durable already, if nothing else is on its way: the
-// rest leaves no trace.
+// changed trims the leading and trailing bytes of w that equal the durable content,
+// since tearing them has no effect. It does so only if no other write is pending.
 func (n *inode) changed(w write) write {
 	end := w.off + int64(len(w.data))
 	if w.truncate || len(n.writes) > 0 || end > int64(len(n.durable)) {
 		return w
 	}
-	for there := n.durable[w.off:end]; len(w.data) > 0 && w.data[0] == there[0]; there = there[1:] {
+	for old := n.durable[w.off:end]; len(w.data) > 0 && w.data[0] == old[0]; old = old[1:] {
 		w.off, w.data = w.off+1, w.data[1:]
 	}
-	for there := n.durable[w.off:end]; len(w.data) > 0 && w.data[len(w.data)-1] == there[len(w.data)-1]; {
+	for old := n.durable[w.off:end]; len(w.data) > 0 && w.data[len(w.data)-1] == old[len(w.data)-1]; {
 		w.data = w.data[:len(w.data)-1]
 	}
 	return w
@@ -218,7 +219,7 @@ func (n *inode) changed(w write) write {
 
 func (w write) prefix(n int) write { return write{off: w.off, data: w.data[:n]} }
 
-// sectors splits a write at the borders of the disk's sectors.
+// sectors splits a write at sector boundaries.
 func (w write) sectors() []write {
 	var parts []write
 	for at := 0; at < len(w.data); {
@@ -229,7 +230,7 @@ func (w write) sectors() []write {
 	return parts
 }
 
-// cuts returns the lengths at which a write is cut short.
+// cuts returns the lengths at which to truncate w.
 func cuts(w write) []int {
 	const every, near = 4096, 16
 	content := len(bytes.TrimRight(w.data, "\x00"))
@@ -245,7 +246,7 @@ func cuts(w write) []int {
 
 const manyOps = 6
 
-// subsets yields the subsets of 0…n-1 that CrashImages promises.
+// subsets yields the subsets of [0, n) described by CrashImages.
 func subsets(n int) iter.Seq[[]int] {
 	return func(yield func([]int) bool) {
 		if n <= manyOps {
@@ -269,7 +270,7 @@ func subsets(n int) iter.Seq[[]int] {
 	}
 }
 
-// sectorSets returns the sets of a write's n sectors that CrashImages promises.
+// sectorSets returns the subsets of n sectors described by CrashImages.
 func sectorSets(n int) [][]int {
 	var out [][]int
 	if n <= manyOps {
@@ -304,8 +305,7 @@ func without(n, skip int) []int {
 	return set
 }
 
-// image builds a file system whose inodes have the content and names that the
-// functions say, all durable. The lock is held.
+// image builds a fully durable file system from the two functions. It requires m.mu.
 func (m *Mem) image(content func(*inode) []byte, names func(*inode) map[string]*inode) *Mem {
 	made := map[*inode]*inode{}
 	var build func(at string, n *inode) *inode

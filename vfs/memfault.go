@@ -10,7 +10,7 @@ import (
 // Op is a set of operations of a file system.
 type Op uint16
 
-// The operations that can be made to fail and be traced.
+// Operations that can be traced or made to fail.
 const (
 	OpCreate Op = 1 << iota
 	OpOpen
@@ -41,25 +41,25 @@ func (o Op) String() string {
 	return strings.Join(names, "|")
 }
 
-// Rule says which operations go wrong, and how.
+// Rule describes a fault to inject.
 type Rule struct {
-	// Op are the operations it is about.
+	// Op is the set of operations to match.
 	Op Op
-	// Name is a pattern of path.Match for the last element of the name; empty
-	// means any. A rename goes by its old name.
+	// Name is a path.Match pattern for the base name. Empty matches all files. A rename is
+	// matched by its old name.
 	Name string
-	// Skip is how many matching operations pass before the rule takes hold.
+	// Skip is the number of matching operations to let through first.
 	Skip int
-	// Count is how often it takes hold; 0 means always.
+	// Count is the number of times to trigger. Zero means unlimited.
 	Count int
-	// Delay is how long the operation waits before anything else happens.
+	// Delay is the time to wait before the operation.
 	Delay time.Duration
-	// Err is what it fails with; nil only delays. A write that fails has written
-	// the first half. What was pending at a failed sync is never made durable.
+	// Err is the error to return; if nil, the rule only delays. A failed write writes half
+	// of its data. A failed sync loses the pending writes.
 	Err error
 }
 
-// Fault is a Rule at work.
+// Fault is an injected Rule.
 type Fault struct {
 	fs      *Mem
 	rule    Rule
@@ -67,7 +67,7 @@ type Fault struct {
 	hits    atomic.Int64
 }
 
-// Inject puts a rule to work. Of several that match, the first takes hold.
+// Inject activates a rule. If several rules match, the earliest one triggers.
 func (m *Mem) Inject(r Rule) *Fault {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -76,10 +76,10 @@ func (m *Mem) Inject(r Rule) *Fault {
 	return f
 }
 
-// Hits returns how often the fault has taken hold.
+// Hits returns the number of times the fault has triggered.
 func (f *Fault) Hits() int { return int(f.hits.Load()) }
 
-// Remove ends the fault.
+// Remove deactivates the fault.
 func (f *Fault) Remove() {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
@@ -92,8 +92,8 @@ func (f *Fault) Remove() {
 	f.fs.faults = kept
 }
 
-// holds reports whether the fault concerns an operation, which it counts.
-func (f *Fault) holds(op Op, name string) bool {
+// triggers counts a matching operation and reports whether the fault applies to it.
+func (f *Fault) triggers(op Op, name string) bool {
 	if f.rule.Op&op == 0 {
 		return false
 	}
@@ -107,15 +107,15 @@ func (f *Fault) holds(op Op, name string) bool {
 	return n > 0 && (f.rule.Count == 0 || n <= f.rule.Count)
 }
 
-// Trace calls f before each operation that changes something or makes it durable,
-// without holding a lock: f may look at the file system or take a crash image of it.
+// Trace calls f before each mutation or sync. f runs without the file system's lock, so
+// it may inspect m or take a crash image.
 func (m *Mem) Trace(f func(op Op, name string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.trace = f
 }
 
-const changing = OpCreate | OpWrite | OpTruncate | OpSync | OpRemove | OpRename | OpMkdir | OpSyncDir
+const mutatingOps = OpCreate | OpWrite | OpTruncate | OpSync | OpRemove | OpRename | OpMkdir | OpSyncDir
 
 // before runs trace and faults for one operation.
 func (m *Mem) before(op Op, name string) error {
@@ -123,13 +123,13 @@ func (m *Mem) before(op Op, name string) error {
 	trace := m.trace
 	var fault *Fault
 	for _, f := range m.faults {
-		if f.holds(op, name) {
+		if f.triggers(op, name) {
 			fault = f
 			break
 		}
 	}
 	m.mu.Unlock()
-	if trace != nil && op&changing != 0 {
+	if trace != nil && op&mutatingOps != 0 {
 		trace(op, name)
 	}
 	if fault == nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// memFile is an open file of a Mem. Its offset has a lock of its own, as the
-// kernel's has; everything else is under the lock of the file system.
+// memFile is an open file of a Mem. mu guards the fields below it, and fs.mu guards the
+// inode.
 type memFile struct {
 	fs       *Mem
 	node     *inode
@@ -22,7 +22,7 @@ type memFile struct {
 	closed bool
 }
 
-// write changes the content of a file, with the lock held.
+// write applies w to a file. It requires m.mu.
 func (m *Mem) write(n *inode, w write) {
 	before := len(n.data)
 	n.data = w.apply(n.data)
@@ -33,8 +33,8 @@ func (m *Mem) write(n *inode, w write) {
 	m.used += int64(len(n.data) - before)
 }
 
-// room returns how much of a write of size bytes at off fits, with the lock held.
-func (m *Mem) room(n *inode, off int64, size int) int {
+// fit returns how many bytes of a write fit within the capacity. It requires m.mu.
+func (m *Mem) fit(n *inode, off int64, size int) int {
 	if m.capacity == 0 {
 		return size
 	}
@@ -46,7 +46,7 @@ func (m *Mem) room(n *inode, off int64, size int) int {
 	return max(size-int(grow-free), 0)
 }
 
-// fail returns the error of an operation, with the lock of the file system not held.
+// fail wraps err in a PathError. The caller must not hold fs.mu.
 func (f *memFile) fail(op Op, err error) error {
 	return pathError(op, f.name(), err)
 }
@@ -55,14 +55,14 @@ func pathError(op Op, name string, err error) error {
 	return &fs.PathError{Op: op.String(), Path: name, Err: err}
 }
 
-// name returns the name that the file has now: a rule or a trace goes by that.
+// name returns the file's current name, which rules and traces use.
 func (f *memFile) name() string {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	return f.node.name
 }
 
-// usable checks that the file is open, and writable if that matters.
+// usable checks that the file is open and, if write is set, writable.
 func (f *memFile) usable(write bool) error {
 	switch {
 	case f.closed:
@@ -80,7 +80,7 @@ func (f *memFile) Read(p []byte) (int, error) {
 	defer f.mu.Unlock()
 	n, err := f.readAt(p, f.offset)
 	f.offset += int64(n)
-	if n > 0 && err == io.EOF { //nolint:errorlint // our own, bare
+	if n > 0 && err == io.EOF { //nolint:errorlint // readAt does not wrap it
 		err = nil
 	}
 	return n, err
@@ -135,7 +135,7 @@ func (f *memFile) writeAt(p []byte, off int64) (int, error) {
 	if err := f.usable(true); err != nil {
 		return 0, f.fail(OpWrite, err)
 	}
-	if off < 0 || f.direct && !whole(p, off) {
+	if off < 0 || f.direct && !aligned(p, off) {
 		return 0, f.fail(OpWrite, syscall.EINVAL)
 	}
 	err := f.fs.before(OpWrite, f.name())
@@ -144,7 +144,7 @@ func (f *memFile) writeAt(p []byte, off int64) (int, error) {
 	if err != nil {
 		p = p[:len(p)/2] // a failed write may have been half done
 	}
-	if n := f.fs.room(f.node, off, len(p)); n < len(p) {
+	if n := f.fs.fit(f.node, off, len(p)); n < len(p) {
 		p = p[:n]
 		if err == nil {
 			err = syscall.ENOSPC
@@ -159,15 +159,15 @@ func (f *memFile) writeAt(p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
-// Direct implements File. A Mem refuses writes that are not as the strictest disk wants them.
+// Direct implements File. Afterwards, reads and unaligned writes fail.
 func (f *memFile) Direct() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.direct = true
 }
 
-func whole(p []byte, off int64) bool {
-	return off%BlockBytes == 0 && len(p)%BlockBytes == 0 && offCut(p) == 0
+func aligned(p []byte, off int64) bool {
+	return off%BlockBytes == 0 && len(p)%BlockBytes == 0 && misalignment(p) == 0
 }
 
 func (f *memFile) Seek(offset int64, whence int) (int64, error) {
@@ -209,8 +209,8 @@ func (f *memFile) Truncate(size int64) error {
 	return nil
 }
 
-// Sync makes durable what was written before it was called; a write that comes
-// while a slow sync lasts is not part of it.
+// Sync persists the writes made before the call, but not those made during an injected
+// delay.
 func (f *memFile) Sync() error {
 	f.mu.Lock()
 	err := f.usable(false)
@@ -262,7 +262,7 @@ func (f *memFile) Close() error {
 	return nil
 }
 
-// memInfo describes a file as it was when it was asked about.
+// memInfo implements fs.FileInfo.
 type memInfo struct {
 	name     string
 	size     int64

@@ -6,8 +6,7 @@ import (
 	"path"
 )
 
-// MakeDir makes the directory dir and its missing parents with mode 0700, so that
-// they survive a crash: it syncs each directory in which it makes a name.
+// MakeDir durably creates dir and any missing parents with mode 0700.
 func MakeDir(fsys FS, dir string) error {
 	dir = path.Clean(dir)
 	if _, err := fsys.Stat(dir); !errors.Is(err, fs.ErrNotExist) {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// OS returns the file system of the machine.
+// OS returns the operating system's file system.
 func OS() FS { return osFS{} }
 
 type osFS struct{}
@@ -62,8 +62,7 @@ func (osFS) List(dir string) ([]string, error) {
 
 func (osFS) Stat(name string) (fs.FileInfo, error) { return os.Stat(filepath.FromSlash(name)) }
 
-// osFile is *os.File with a Sync that skips what no reader needs (the time of the
-// last change) where the system has a call for that.
+// osFile is an *os.File whose Sync uses fdatasync where available.
 type osFile struct{ *os.File }
 
 func (f osFile) Sync() error { return datasync(f.File) }

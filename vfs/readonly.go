@@ -5,8 +5,7 @@ import (
 	"syscall"
 )
 
-// ReadOnly returns fsys for a reader that must leave no trace: whatever would change
-// something fails with EROFS and changes nothing.
+// ReadOnly wraps fsys so that every mutation fails with EROFS.
 func ReadOnly(fsys FS) FS { return readOnly{fsys} }
 
 type readOnly struct{ fsys FS }

@@ -9,7 +9,7 @@ import (
 	"skep/vfs/vfstest"
 )
 
-func TestAReadOnlyFileSystemRefusesWhatChangesIt(t *testing.T) {
+func TestReadOnlyRejectsMutations(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	vfstest.WriteFile(t, m, "a", []byte("content"))

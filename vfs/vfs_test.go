@@ -17,7 +17,7 @@ func TestOS(t *testing.T) {
 	vfstest.Run(t, func(t *testing.T) (vfs.FS, string) { return vfs.OS(), t.TempDir() })
 }
 
-func TestWhatADiskDoesNotTakeDirectlyIsWrittenAllTheSame(t *testing.T) {
+func TestDirectFallsBackToBufferedIO(t *testing.T) {
 	t.Parallel()
 	name := t.TempDir() + "/a"
 	f, err := vfs.OS().Create(name)

@@ -11,17 +11,17 @@ import (
 	"skep/store"
 )
 
-// Entry is what an entry of the log says, without secrets. Both are nil in the empty entry
-// that a leader begins with.
+// Entry is a decoded, redacted log entry. All fields are nil for the empty entry that
+// starts a term.
 type Entry struct {
-	// Change is a change of membership, Member who is added or changed.
+	// Change is a membership change, and Member the member it adds or updates.
 	Change *raftpb.ConfChange
 	Member *api.RaftMember
 	// Request is a transaction.
 	Request *api.InternalRaftRequest
 }
 
-// Decode returns what an entry says.
+// Decode decodes and redacts a log entry.
 func Decode(e *raftpb.Entry) (Entry, error) {
 	var out Entry
 	switch {
@@ -45,7 +45,7 @@ func Decode(e *raftpb.Entry) (Entry, error) {
 	return out, nil
 }
 
-// Target returns the object that an action is about, nil if it is of an unknown kind.
+// Target returns an action's object, or nil if its kind is unknown.
 func Target(a *api.StoreAction) store.Object {
 	m := a.ProtoReflect()
 	field := m.WhichOneof(m.Descriptor().Oneofs().ByName("target"))
@@ -59,7 +59,7 @@ func Target(a *api.StoreAction) store.Object {
 	return o
 }
 
-// Objects yields copies of the objects of a state, without secrets, in the order of kinds.
+// Objects yields redacted copies of all objects, ordered by kind.
 func Objects(s *store.Snapshot) iter.Seq[store.Object] {
 	return func(yield func(store.Object) bool) {
 		_ = each(s.Nodes, yield) && each(s.Services, yield) && each(s.Tasks, yield) &&

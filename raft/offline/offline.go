@@ -14,14 +14,13 @@ import (
 	"skep/vfs"
 )
 
-// Dir is the raft directory of a manager that does not run.
+// Dir is the raft directory of a stopped manager.
 type Dir struct {
 	logs      wal.Config
 	snapshots snap.Dir
 }
 
-// Open returns the raft directory dir, the files of which are sealed with one of keys, the
-// current one first. It reads nothing yet.
+// Open returns a Dir that decrypts with the given keys. It does no I/O.
 func Open(fsys vfs.FS, dir string, current [32]byte, others ...[32]byte) *Dir {
 	old := make([]seal.Key, len(others))
 	for i, key := range others {
@@ -35,9 +34,9 @@ func Open(fsys vfs.FS, dir string, current [32]byte, others ...[32]byte) *Dir {
 	}
 }
 
-// Log reads the whole log. It has to reach back to the newest snapshot that is whole, or
-// to the beginning if there is none: that is what the next start asks of it. A log that has not
-// got to a snapshot which came from another manager is whole: a crash leaves that. If it is damaged, what precedes the damage is returned with the error.
+// Log reads the whole log and applies the same checks as startup: the log must reach
+// back to the newest intact snapshot, and may end before it only if that snapshot was
+// received. On corruption, Log returns the preceding entries along with the error.
 func (d *Dir) Log() (*wal.Inspection, error) {
 	newest, err := d.newest()
 	if err != nil {
@@ -54,7 +53,7 @@ func (d *Dir) Log() (*wal.Inspection, error) {
 	return found, err
 }
 
-// newest returns what the newest snapshot that is whole says of itself, or zeros.
+// newest returns the metadata of the newest intact snapshot, or the zero Meta.
 func (d *Dir) newest() (snap.Meta, error) {
 	indexes, err := d.Snapshots()
 	if err != nil {
@@ -85,7 +84,7 @@ func (d *Dir) Snapshots() ([]uint64, error) {
 // SnapshotFile returns the name of the file of a snapshot.
 func (d *Dir) SnapshotFile(index uint64) string { return d.snapshots.File(index) }
 
-// Snapshot reads the snapshot at index, and all that is in its file.
+// Snapshot loads and verifies the snapshot at index. The state is not redacted.
 func (d *Dir) Snapshot(index uint64) (snap.Meta, *store.Snapshot, error) {
 	r, err := d.snapshots.Open(index)
 	if err != nil {

@@ -214,7 +214,7 @@ func TestADamagedSnapshotIsNamedWithFileAndOffset(t *testing.T) {
 	}
 }
 
-func TestATornTailIsToldAndNoDamage(t *testing.T) {
+func TestTornTailIsNotDamage(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	write(t, m, 3, 1000)
@@ -240,7 +240,7 @@ func TestATornTailIsToldAndNoDamage(t *testing.T) {
 	}
 }
 
-func TestASegmentThatIsNeededIsMissedAndOneThatIsNotIsToldApart(t *testing.T) {
+func TestMissingAndUnusedSegments(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	write(t, m, 60, 1000)
@@ -263,7 +263,7 @@ func TestASegmentThatIsNeededIsMissedAndOneThatIsNotIsToldApart(t *testing.T) {
 	}
 }
 
-func TestAnotherKeyIsNoDamageOfOneRecord(t *testing.T) {
+func TestWrongKeyIsNotRecordDamage(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	write(t, m, 3, 1000)
@@ -276,7 +276,7 @@ func TestAnotherKeyIsNoDamageOfOneRecord(t *testing.T) {
 	}
 }
 
-func TestWithoutALogTheDirectoryIsNoManagers(t *testing.T) {
+func TestDirectoryWithoutLog(t *testing.T) {
 	t.Parallel()
 	found, err := offline.Open(vfs.NewMem(), "raft", key()).Log()
 	if err == nil || !strings.Contains(err.Error(), "no raft log in raft/log") {
@@ -284,7 +284,7 @@ func TestWithoutALogTheDirectoryIsNoManagers(t *testing.T) {
 	}
 }
 
-func TestWhatIsDumpedHoldsNoSecrets(t *testing.T) {
+func TestDumpHasNoSecrets(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	write(t, m, 12, 5)

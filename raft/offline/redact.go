@@ -13,7 +13,7 @@ import (
 
 const redacted = "[redacted]"
 
-// secret reports whether a field holds what whoever reads a dump must not learn.
+// secret reports whether a field must be redacted.
 func secret(field protoreflect.FieldDescriptor) bool {
 	switch name := strings.TrimPrefix(string(field.FullName()), "docker.swarmkit.v1."); name {
 	case "SecretSpec.data", "ConfigSpec.data",
@@ -32,13 +32,13 @@ func secret(field protoreflect.FieldDescriptor) bool {
 	return false
 }
 
-// Redact takes out of m, in place, the data of secrets and configs, the values of
-// environment variables, registry credentials, the cluster's keys and tokens, options of
-// drivers and plugins, and payloads of unknown types.
+// Redact removes from m, in place, secret and config data, environment values, registry
+// credentials, cluster keys and tokens, driver and plugin options, and payloads of
+// unknown types.
 func Redact(m proto.Message) { redact(m.ProtoReflect()) }
 
 func redact(m protoreflect.Message) {
-	m.SetUnknown(nil) // what is not known may be a secret
+	m.SetUnknown(nil) // unknown fields may hold secrets
 	if payload, ok := m.Interface().(*anypb.Any); ok {
 		redactAny(payload)
 		return
@@ -64,7 +64,8 @@ func redact(m protoreflect.Message) {
 	})
 }
 
-// blank takes a secret out and leaves, where a person wants to know, that it is there.
+// blank replaces text values with a placeholder, keeping their names, and clears other
+// fields.
 func blank(m protoreflect.Message, field protoreflect.FieldDescriptor, value protoreflect.Value) {
 	switch {
 	case field.IsMap():
@@ -87,8 +88,8 @@ func blank(m protoreflect.Message, field protoreflect.FieldDescriptor, value pro
 	}
 }
 
-// redactAny takes the secrets out of a payload whose type is known, and the payload if it
-// is not.
+// redactAny redacts a payload of a known type and replaces any other with a
+// placeholder.
 func redactAny(payload *anypb.Any) {
 	var content proto.Message = wrapperspb.String(redacted + " " + payload.GetTypeUrl())
 	if payload.MessageIs((*skep.ProcessSpec)(nil)) {

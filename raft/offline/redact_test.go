@@ -13,7 +13,7 @@ import (
 
 // What a field of bytes holds is a secret unless it is in this list. Whoever adds one
 // decides here.
-func TestBytesThatAreShownAreKnownToBePublic(t *testing.T) {
+func TestUnredactedBytesFieldsAreAllowlisted(t *testing.T) {
 	t.Parallel()
 	seen := map[protoreflect.FullName]bool{}
 	var shown []string

@@ -5,28 +5,28 @@ import (
 	"fmt"
 )
 
-// DamageError says that a file is not what was written.
+// DamageError reports a file that is corrupt, missing or otherwise unreadable.
 type DamageError struct {
-	// What is the kind of file, in words.
+	// What is the kind of file, such as "raft log".
 	What string
-	// File is the damaged or missing file, Offset where in it the damage is.
+	// File and Offset locate the damage.
 	File   string
 	Offset int64
-	// Err is what is wrong there.
+	// Err is the cause.
 	Err error
-	// Advice is what an operator can do.
+	// Advice is the remedy to show to the operator.
 	Advice string
 }
 
-// Error names file, offset, what is wrong and what to do.
+// Error implements error.
 func (e *DamageError) Error() string {
 	return fmt.Sprintf("%s %s at offset %d: %v; %s", e.What, e.File, e.Offset, e.Err, e.Advice)
 }
 
-// Unwrap returns what is wrong.
+// Unwrap returns the cause.
 func (e *DamageError) Unwrap() error { return e.Err }
 
-// What an operator can do about a damaged file.
+// Values of DamageError.Advice.
 const (
 	AdviceRestore = "restore the state directory from a backup or, if other managers have the data, remove this manager from the swarm and let it join again"
 	AdviceKey     = "restore swarm-node.key and the raft directory from the same backup"
@@ -34,7 +34,7 @@ const (
 	AdviceForeign = "give swarmd a state directory of its own, or move this file away"
 )
 
-// Damage returns the error for file, with the advice that fits what is wrong.
+// Damage returns a *DamageError with the advice that matches err.
 func (k Kind) Damage(file string, offset int64, err error) error {
 	advice := AdviceRestore
 	switch {

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// FrameHeaderSize is the size of what stands before the sealed bytes of a frame.
+// FrameHeaderSize is the number of bytes before a frame's ciphertext.
 const FrameHeaderSize = 24
 
 const (
@@ -15,33 +15,32 @@ const (
 	padding  = 0xEE
 )
 
-// What can be at the place of a frame.
+// Errors returned by Box.Next.
 var (
-	// ErrEnd: nothing was ever written there.
+	// ErrEnd means that no frame was written at this position.
 	ErrEnd = errors.New("end of frames")
-	// ErrShort: the file ends within the frame.
+	// ErrShort means that the frame is truncated.
 	ErrShort = errors.New("unexpected end of file")
-	// ErrChecksum: bytes of the frame are not what was written.
+	// ErrChecksum means that the frame is corrupt.
 	ErrChecksum = errors.New("wrong checksum")
-	// ErrForged: the checksum is right and the frame was still not sealed with this
-	// file's key at this place.
+	// ErrForged means that the checksums match but authentication failed.
 	ErrForged = errors.New("decryption failed although the checksum is valid")
 )
 
 // Frame is one frame of a file.
 type Frame struct {
-	// Number is the frame's own within its file.
+	// Number is unique within the file.
 	Number uint32
 	// Tag is authenticated and not encrypted.
 	Tag uint64
 	// Plain is the content.
 	Plain []byte
-	// Size is how many bytes of the file the frame takes. It is known (not zero) if the
-	// frame's header is intact, whatever the error.
+	// Size is the frame's size on disk. It is set even on error, if the frame header is
+	// intact.
 	Size int
 }
 
-// FrameSize returns how many bytes a frame of n bytes of content takes.
+// FrameSize returns the size on disk of a frame with n bytes of content.
 func FrameSize(n int) int {
 	end := FrameHeaderSize + n + overhead
 	return end + align - end%align
@@ -66,10 +65,9 @@ func (b *Box) Seal(dst []byte, number uint32, tag uint64, plain []byte) []byte {
 	return dst
 }
 
-// Next opens the frame at the beginning of data, which goes on to the end of the file
-// or at least as far as the frame does. Its content is written over room, or into new memory if room
-// is too small: who passes an earlier frame's Plain has that no longer. The errors are those above.
-func (b *Box) Next(room, data []byte) (Frame, error) {
+// Next decrypts the frame at the start of data, which must extend to the end of the
+// frame or of the file. The plaintext overwrites buf if it fits.
+func (b *Box) Next(buf, data []byte) (Frame, error) {
 	header := data[:min(len(data), FrameHeaderSize)]
 	if zero(header) {
 		return Frame{}, ErrEnd
@@ -101,7 +99,7 @@ func (b *Box) Next(room, data []byte) (Frame, error) {
 			return f, ErrChecksum
 		}
 	}
-	plain, err := b.aead.Open(room[:0], nonce(f.Number), body, header[:16])
+	plain, err := b.aead.Open(buf[:0], nonce(f.Number), body, header[:16])
 	if err != nil {
 		return f, ErrForged
 	}

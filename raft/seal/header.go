@@ -21,18 +21,18 @@ const (
 	saltAt    = 16
 	checkAt   = saltAt + 32
 	checkSize = 16
-	sumAt     = HeaderSize - 4 // where the header's checksum stands
+	sumAt     = HeaderSize - 4 // offset of the checksum
 )
 
-// What can be wrong with a header.
+// Errors wrapped by Open.
 var (
-	// ErrForeign: the file is not of this kind.
+	// ErrForeign means that the magic does not match.
 	ErrForeign = errors.New("unrecognized file type")
-	// ErrNewer: the file has a format that this release does not know.
+	// ErrNewer means that a newer release wrote the file.
 	ErrNewer = errors.New("the file format is newer than this release supports")
-	// ErrKey: the file was sealed with another key.
+	// ErrKey means that the key does not match.
 	ErrKey = errors.New("the file was encrypted with another key")
-	// ErrHeader: the header is damaged.
+	// ErrHeader means that the header is corrupt.
 	ErrHeader = errors.New("the file header is damaged")
 )
 
@@ -41,11 +41,11 @@ type Key [32]byte
 
 // Kind is a kind of file.
 type Kind struct {
-	// Name is what people call it.
+	// Name is used in error messages.
 	Name string
-	// Magic is how its files begin: 8 bytes.
+	// Magic is the first 8 bytes of the file.
 	Magic string
-	// Format is the newest format of its content that is known, and the one written.
+	// Format is the format written. Open accepts it and all earlier ones.
 	Format uint32
 }
 
@@ -69,8 +69,7 @@ func New(kind Kind, key Key) ([]byte, *Box, error) {
 	return header, box, nil
 }
 
-// Open returns the box for the frames of the file that begins with header, and the
-// format of its content. Its errors wrap one of those above.
+// Open validates a file's header and returns its box and format.
 func Open(kind Kind, key Key, header []byte) (*Box, uint32, error) {
 	switch {
 	case len(header) < len(kind.Magic):

@@ -6,9 +6,8 @@ import (
 	"sync"
 )
 
-// Ring is the data encryption keys of a directory: one that is written with, and others
-// that files may still be sealed with. It may be used by several goroutines. It prints
-// nothing.
+// Ring holds the current encryption key and the older keys still needed for reading. It
+// is safe for concurrent use and never prints its keys.
 type Ring struct {
 	mu      sync.Mutex
 	current Key
@@ -27,7 +26,7 @@ func (r *Ring) Current() Key {
 	return r.current
 }
 
-// Rotate makes key the one to write with. What was written before stays readable.
+// Rotate makes key current and keeps the previous key for reading.
 func (r *Ring) Rotate(key Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -38,15 +37,14 @@ func (r *Ring) Rotate(key Key) {
 	r.current = key
 }
 
-// Forget drops all keys but the current one: nothing on disk needs them.
+// Forget drops all old keys. Call it once no file needs them.
 func (r *Ring) Forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.others = nil
 }
 
-// Open is like the function Open with whichever key fits, which it returns. Its error is
-// ErrKey if none does.
+// Open tries [Open] with each key and returns the one that matches, or ErrKey.
 func (r *Ring) Open(kind Kind, header []byte) (*Box, Key, error) {
 	r.mu.Lock()
 	keys := append([]Key{r.current}, r.others...)

@@ -105,7 +105,7 @@ func TestAFrameOfAnotherFileDoesNotOpen(t *testing.T) {
 	}
 }
 
-func TestWhatIsWrongWithAHeaderIsSaid(t *testing.T) {
+func TestHeaderErrors(t *testing.T) {
 	t.Parallel()
 	header, _ := newBox(t)
 	for bit := range len(header) * 8 {
@@ -134,7 +134,7 @@ func TestWhatIsWrongWithAHeaderIsSaid(t *testing.T) {
 	}
 }
 
-func TestADamageErrorAdvises(t *testing.T) {
+func TestDamageErrorAdvice(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		err    error

@@ -1,12 +1,11 @@
-// Package snap is raft's snapshot files: one file for each state, named after the index
-// of its last entry (16 hexadecimal digits, ".snap").
+// Package snap reads and writes raft snapshot files. A file is named by the index of
+// its last entry, as 16 hexadecimal digits and ".snap".
 //
-// A file is a header and frames as package seal makes them, numbered from 0. The first
-// holds the [Meta], the others the state, at most 256 KiB each. The tag is 1 in the last
-// frame and 0 in all before it, so that a file that was cut short is not taken for a whole one.
-// Frames are made and read one at a time: memory does not grow with the state.
+// A file is a header and frames from package seal, numbered from 0. The first frame
+// holds the [Meta], and each later one up to 256 KiB of state. Only the last frame has
+// tag 1, which makes truncation detectable. Frames are streamed, so memory use does not
+// depend on the size of the state.
 //
-// A file gets its name when all of it is durable. So one that is damaged was damaged later,
-// and whoever reads it finds out before the last byte: [Reader] never returns a byte that was not
-// written, and io.EOF only after the last one.
+// A file gets its final name only once it is durable. [Reader] returns only
+// authenticated data, and returns io.EOF only after the last frame.
 package snap

@@ -10,9 +10,9 @@ import (
 	"skep/internal/snappb"
 )
 
-// Meta is what raft must know of a snapshot.
+// Meta is a snapshot's raft metadata.
 type Meta struct {
-	// Index and Term are those of the last entry in it.
+	// Index and Term identify the last entry in the snapshot.
 	Index, Term uint64
 	// Conf, Members and Removed are the membership as of that entry.
 	Conf    *raftpb.ConfState
@@ -21,7 +21,7 @@ type Meta struct {
 	// ID and Owner are the raft id and the node id of the member that wrote it.
 	ID    uint64
 	Owner string
-	// Received says that the state came from another member: the log may end before it.
+	// Received marks a snapshot from another member. The log may end before it.
 	Received bool
 }
 

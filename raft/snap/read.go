@@ -10,8 +10,7 @@ import (
 	"skep/vfs"
 )
 
-// maxFrame is more than any frame takes: those of the state have chunkBytes, and the
-// metadata is small.
+// maxFrame bounds the memory allocated for one frame. Real frames are much smaller.
 const maxFrame = 64 << 20
 
 // Reader reads one snapshot's state.
@@ -26,13 +25,13 @@ type Reader struct {
 	number uint32
 	offset int64
 	buf    []byte
-	plain  []byte // the content of the present frame
-	chunk  []byte // what is left of the present frame
+	plain  []byte // content of the current frame
+	chunk  []byte // unread part of plain
 	err    error
 }
 
-// Open opens the snapshot at index. Its error is a *seal.DamageError if the beginning of
-// the file is not as it was written.
+// Open opens the snapshot at index. It returns a *seal.DamageError if the header or
+// metadata is corrupt.
 func (d Dir) Open(index uint64) (*Reader, error) {
 	name := d.File(index)
 	file, err := d.FS.Open(name)
@@ -40,13 +39,13 @@ func (d Dir) Open(index uint64) (*Reader, error) {
 		return nil, fmt.Errorf("open raft snapshot: %w", err)
 	}
 	r := &Reader{name: name, file: file}
-	if err := r.begin(d, index); err != nil {
+	if err := r.readHeader(d, index); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	return r, nil
 }
 
-func (r *Reader) begin(d Dir, index uint64) error {
+func (r *Reader) readHeader(d Dir, index uint64) error {
 	header := make([]byte, seal.HeaderSize)
 	n, err := io.ReadFull(r.file, header)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -100,7 +99,7 @@ func (r *Reader) frame() ([]byte, error) {
 	return frame.Plain, nil
 }
 
-// read fills b as far as the file goes.
+// read fills b. A short read at the end of the file is not an error.
 func (r *Reader) read(b []byte) (int, error) {
 	n, err := io.ReadFull(r.file, b)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -109,8 +108,7 @@ func (r *Reader) read(b []byte) (int, error) {
 	return n, nil
 }
 
-// Read implements io.Reader. Its error is a *seal.DamageError if the file is not as it was
-// written.
+// Read implements io.Reader. It returns a *seal.DamageError on corruption.
 func (r *Reader) Read(p []byte) (int, error) {
 	for len(r.chunk) == 0 {
 		if r.err != nil {
@@ -132,8 +130,7 @@ func (r *Reader) next() ([]byte, error) {
 	return chunk, r.err
 }
 
-// Rewind makes the next Read begin again with the first byte of the state. The file may have
-// lost its name since it was opened.
+// Rewind seeks to the start of the state. It works even if the file has been removed.
 func (r *Reader) Rewind() error {
 	if _, err := r.file.Seek(seal.HeaderSize, io.SeekStart); err != nil {
 		return fmt.Errorf("read raft snapshot %s: %w", r.name, err)
@@ -146,8 +143,8 @@ func (r *Reader) Rewind() error {
 // Close closes the file.
 func (r *Reader) Close() error { return r.file.Close() }
 
-// OldKeys returns the indexes of the snapshots that are not sealed with the current key.
-// One whose beginning is damaged needs none.
+// OldKeys returns the indexes of snapshots not encrypted with the current key. It skips
+// files with a corrupt header or metadata.
 func (d Dir) OldKeys() ([]uint64, error) {
 	indexes, err := d.List()
 	if err != nil {

@@ -12,16 +12,14 @@ import (
 	"skep/vfs"
 )
 
-// ErrFull is wrapped by errors of Adopt when the disk is full: the directory has no room for
-// another name.
+// ErrFull is wrapped by Adopt when there is no space to rename the file.
 var ErrFull = errors.New("the disk is full")
 
-// arriving marks a snapshot that is being received, or was, and has not taken its place.
-const arriving = ".recv"
+// recvSuffix marks a received snapshot that has not been adopted.
+const recvSuffix = ".recv"
 
-// Incoming is a snapshot that is written piece by piece. It is no snapshot before Adopt:
-// List does not know it, Tidy leaves it alone, and Forsake removes what a process left of
-// it. Its methods are called one at a time.
+// Incoming is a snapshot being received. Until Adopt, List and Tidy ignore its file and
+// Forsake removes it. It is not safe for concurrent use.
 type Incoming struct {
 	dir   Dir
 	index uint64
@@ -32,11 +30,11 @@ type Incoming struct {
 	buf   *bufio.Writer
 }
 
-// Receive begins a snapshot whose state comes in pieces. Number tells apart those of one
-// process. After an error of any method nothing is left of it.
+// Receive creates an incoming snapshot. number must be unique within the process. The
+// file is removed if Write or Finish fails.
 func (d Dir) Receive(meta Meta, number uint64) (*Incoming, error) {
 	s := &Incoming{dir: d, index: meta.Index, key: d.keys().Current()}
-	s.name = path.Join(d.Path, fmt.Sprintf("%016x-%x%s", meta.Index, number, arriving))
+	s.name = path.Join(d.Path, fmt.Sprintf("%016x-%x%s", meta.Index, number, recvSuffix))
 	header, box, err := seal.New(kind(), s.key)
 	if err != nil {
 		return nil, err
@@ -46,7 +44,7 @@ func (d Dir) Receive(meta Meta, number uint64) (*Incoming, error) {
 		return nil, err
 	}
 	if s.file, err = d.FS.Create(s.name); err != nil {
-		return nil, s.about(err)
+		return nil, s.wrap(err)
 	}
 	s.w = &writer{file: s.file, box: box}
 	s.buf = bufio.NewWriterSize(&chunks{w: s.w}, chunkBytes)
@@ -59,10 +57,10 @@ func (d Dir) Receive(meta Meta, number uint64) (*Incoming, error) {
 	return s, nil
 }
 
-// Key is what it is sealed with.
+// Key returns the file's encryption key.
 func (s *Incoming) Key() seal.Key { return s.key }
 
-// Write takes the next piece of the state.
+// Write appends state data.
 func (s *Incoming) Write(p []byte) (int, error) {
 	n, err := s.buf.Write(p)
 	if err != nil {
@@ -71,7 +69,7 @@ func (s *Incoming) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// Finish says that all of the state was written, and makes it durable.
+// Finish writes the final frame and syncs the file.
 func (s *Incoming) Finish() error {
 	err := s.buf.Flush()
 	if err == nil {
@@ -91,23 +89,23 @@ func (s *Incoming) Finish() error {
 	return nil
 }
 
-// Adopt makes it the snapshot of its index, durably, after Finish. A failure may leave it
-// either way; only after ErrFull nothing has changed, and it may be tried again.
+// Adopt durably renames a finished file to its snapshot name. It may be retried after
+// ErrFull. After any other error, the file may have either name.
 func (s *Incoming) Adopt() error {
 	err := s.dir.FS.Rename(s.name, s.dir.File(s.index))
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fmt.Errorf("%w: %w", ErrFull, s.about(err))
+		return fmt.Errorf("%w: %w", ErrFull, s.wrap(err))
 	}
 	if err != nil {
-		return s.about(err)
+		return s.wrap(err)
 	}
 	if err := s.dir.FS.SyncDir(s.dir.Path); err != nil {
-		return s.about(err)
+		return s.wrap(err)
 	}
 	return nil
 }
 
-// Discard removes it.
+// Discard removes the file.
 func (s *Incoming) Discard() error {
 	var err error
 	if s.file != nil {
@@ -117,20 +115,20 @@ func (s *Incoming) Discard() error {
 	return errors.Join(err, s.dir.FS.Remove(s.name))
 }
 
-func (s *Incoming) fail(err error) error { return errors.Join(s.about(err), s.Discard()) }
+func (s *Incoming) fail(err error) error { return errors.Join(s.wrap(err), s.Discard()) }
 
-func (s *Incoming) about(err error) error {
+func (s *Incoming) wrap(err error) error {
 	return fmt.Errorf("write received raft snapshot %s: %w", s.name, err)
 }
 
-// Forsake removes what was received and never adopted. It is for the start of a process.
+// Forsake removes received files that were never adopted. Call it only at startup.
 func (d Dir) Forsake() error {
 	names, err := d.FS.List(d.Path)
 	if err != nil {
 		return fmt.Errorf("list raft snapshots: %w", err)
 	}
 	for _, name := range names {
-		if !strings.HasSuffix(name, arriving) {
+		if !strings.HasSuffix(name, recvSuffix) {
 			continue
 		}
 		if err := d.FS.Remove(path.Join(d.Path, name)); err != nil {

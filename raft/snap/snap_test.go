@@ -146,7 +146,7 @@ func TestASnapshotUnderAnotherNameIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnotherKeyIsSaidToBeOne(t *testing.T) {
+func TestWrongKeyError(t *testing.T) {
 	t.Parallel()
 	d := newDir(t, vfs.NewMem())
 	if err := save(d, 42, nil); err != nil {
@@ -158,7 +158,7 @@ func TestAnotherKeyIsSaidToBeOne(t *testing.T) {
 	}
 }
 
-func TestTidyKeepsWhatItIsToldAndWhatIsNotOurs(t *testing.T) {
+func TestTidyKeepsListedAndForeignFiles(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	d := newDir(t, m)

@@ -18,8 +18,8 @@ import (
 type Dir struct {
 	FS   vfs.FS
 	Path string
-	// Key is the data encryption key. Keys, if it is set, takes its place: a snapshot is
-	// sealed with the current key of the ring and read with any of them.
+	// Key is the data encryption key. Keys overrides it; snapshots are then written with
+	// the ring's current key and read with any of its keys.
 	Key  seal.Key
 	Keys *seal.Ring
 }
@@ -34,12 +34,12 @@ func (d Dir) keys() *seal.Ring {
 func kind() seal.Kind { return seal.Kind{Name: "raft snapshot", Magic: "SKEPSNAP", Format: 1} }
 
 const (
-	suffix     = ".snap"
-	unfinished = ".tmp"
-	// chunkBytes is how much of the state a frame holds at most.
+	suffix    = ".snap"
+	tmpSuffix = ".tmp"
+	// chunkBytes is the maximum state data per frame.
 	chunkBytes = 256 << 10
-	// syncBytes is how much is written between two syncs: one sync of a large file
-	// at the end would hold up those of the log.
+	// syncBytes is the data written between syncs. One large sync at the end would stall
+	// the log's syncs.
 	syncBytes = 1 << 20
 )
 
@@ -48,8 +48,8 @@ func (d Dir) File(index uint64) string {
 	return path.Join(d.Path, fmt.Sprintf("%016x%s", index, suffix))
 }
 
-// Write makes a snapshot of what write writes, and returns its size. It exists when
-// Write returned nil. After an error it may exist, or a file that Tidy removes.
+// Write durably creates a snapshot from the output of write and returns the file size.
+// An error may leave a complete snapshot, or a temporary file that Tidy removes.
 func (d Dir) Write(meta Meta, write func(io.Writer) error) (int64, error) {
 	name := d.File(meta.Index)
 	size, err := d.write(name, meta, write)
@@ -68,7 +68,7 @@ func (d Dir) write(name string, meta Meta, write func(io.Writer) error) (size in
 	if err != nil {
 		return 0, err
 	}
-	file, err := d.FS.Create(name + unfinished)
+	file, err := d.FS.Create(name + tmpSuffix)
 	if err != nil {
 		return 0, err
 	}
@@ -84,10 +84,10 @@ func (d Dir) write(name string, meta Meta, write func(io.Writer) error) (size in
 		err = file.Sync()
 	}
 	if err := errors.Join(err, file.Close()); err != nil {
-		// What could not be written should not take up the space it lacked.
-		return 0, errors.Join(err, d.FS.Remove(name+unfinished))
+		// Free the space of the partial file.
+		return 0, errors.Join(err, d.FS.Remove(name+tmpSuffix))
 	}
-	if err := d.FS.Rename(name+unfinished, name); err != nil {
+	if err := d.FS.Rename(name+tmpSuffix, name); err != nil {
 		return 0, err
 	}
 	return w.size, d.FS.SyncDir(d.Path)
@@ -133,7 +133,7 @@ func (w *writer) state(write func(io.Writer) error) error {
 	return w.frame(nil, 1)
 }
 
-// chunks makes a frame of each write, or several of a large one.
+// chunks is an io.Writer that emits frames of at most chunkBytes.
 type chunks struct{ w *writer }
 
 func (c *chunks) Write(p []byte) (int, error) {
@@ -168,8 +168,7 @@ func (d Dir) List() ([]uint64, error) {
 	return indexes, nil
 }
 
-// Tidy removes all snapshots but those with the indexes in keep, and what was not
-// finished.
+// Tidy removes temporary files and all snapshots whose index is not in keep.
 func (d Dir) Tidy(keep ...uint64) error {
 	names, err := d.FS.List(d.Path)
 	if err != nil {
@@ -179,7 +178,7 @@ func (d Dir) Tidy(keep ...uint64) error {
 	for _, name := range names {
 		digits, isSnapshot := strings.CutSuffix(name, suffix)
 		index, err := strconv.ParseUint(digits, 16, 64)
-		if isSnapshot && (err != nil || slices.Contains(keep, index)) || !isSnapshot && !strings.HasSuffix(name, suffix+unfinished) {
+		if isSnapshot && (err != nil || slices.Contains(keep, index)) || !isSnapshot && !strings.HasSuffix(name, suffix+tmpSuffix) {
 			continue
 		}
 		if err := d.FS.Remove(path.Join(d.Path, name)); err != nil {

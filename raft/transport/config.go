@@ -19,107 +19,101 @@ import (
 	"skep/ca"
 )
 
-// TextRemoved is what a member that was removed from the group is told, with the code
-// NotFound. Stock managers compare code and text.
+// TextRemoved is the message of the NotFound error returned to a removed member. Stock
+// managers match on both the code and the text.
 const TextRemoved = "raft: member was removed from the cluster"
 
 const (
-	// MaxChunk is the largest piece of a snapshot's state, in bytes.
+	// MaxChunk is the maximum size of a snapshot chunk, in bytes.
 	MaxChunk = 1 << 20
-	// maxMessage is the largest message that a manager takes, less what encoding may add.
+	// maxMessage is gRPC's receive limit minus a margin for encoding overhead.
 	maxMessage = 4<<20 - 64<<10
 
-	// batchBytes is how much is gathered into a batch. A heartbeat waits for one at most.
+	// batchBytes is the target batch size. A heartbeat waits for at most one batch.
 	batchBytes = 64 << 10
-	// What a queue holds at most. raft has up to 64 MiB under way to a member; the queue
-	// refers to entries which the log holds anyway.
+	// Queue limits. Raft keeps up to 64 MiB in flight per member. Queued messages share
+	// their entries with the log.
 	queueMessages = 8192
 	queueBytes    = 64 << 20
 	queueHashes   = 16
-	// hadBytes is about what a Had takes in a batch.
-	hadBytes = 32
+	// watermarkBytes is the approximate encoded size of a skep.Had.
+	watermarkBytes = 32
 
-	// minTimeout is the least patience with a connection: about a usual election.
+	// minTimeout is the minimum acknowledgement timeout: the default election timeout.
 	minTimeout = 800 * time.Millisecond
-	// allowance is what a slow link is assumed to carry, in bytes a second: one Mbit/s.
-	allowance = 128 << 10
+	// minBandwidth is the slowest supported link, 1 Mbit/s, in bytes per second.
+	minBandwidth = 128 << 10
 )
 
-// Host is what the transport needs of the raft member that it works for. Its methods do not
-// wait.
+// Host is the local raft member. Its methods must not block.
 type Host interface {
-	// ReportUnreachable says that messages to a member were lost.
+	// ReportUnreachable reports that messages to a member were lost.
 	ReportUnreachable(id uint64)
-	// ReportGone says that nothing runs any more where a member was.
+	// ReportGone reports that a member's process has exited.
 	ReportGone(id uint64)
-	// ReportReachable says that a connection to a member stands, and again with each answer.
+	// ReportReachable is called on connecting to a member and on each acknowledgement.
 	ReportReachable(id uint64)
-	// ReportSnapshot says what became of the snapshot of a MsgSnap.
+	// ReportSnapshot reports the result of sending a MsgSnap.
 	ReportSnapshot(id uint64, ok bool)
-	// OpenSnapshot opens the snapshot at index, or a newer one, for the member to. The transport closes it.
+	// OpenSnapshot opens a snapshot at index or later. The transport closes it.
 	OpenSnapshot(to, index uint64) (*Outgoing, error)
-	// Removed says that a member answered that this one was removed from the group.
+	// Removed reports that a peer rejected this member as removed.
 	Removed()
 	// Learner is never called. It remains for compatibility.
 	Learner(id uint64) bool
-	// Had returns all that the member knows of what members had on their disks.
+	// Had returns the watermarks: the term and index that each member is known to have
+	// persisted.
 	Had() []*skep.Had
-	// Told says what a member answers that members had, this one among them, when a
-	// connection to it stands, and before ReportReachable does.
+	// Told delivers a peer's watermarks on connecting, before ReportReachable.
 	Told(id uint64, had []*skep.Had)
 }
 
 // Outgoing is a snapshot to send.
 type Outgoing struct {
-	// ID names the snapshot's bytes: two with the same ID have the same.
+	// ID identifies the content: equal IDs mean equal bytes.
 	ID string
 	// Meta is the index, the term and the configuration as of the snapshot.
 	Meta *raftpb.SnapshotMetadata
 	// Members and Removed are the group as of the snapshot.
 	Members []*api.RaftMember
 	Removed []uint64
-	// Size is that of the state in bytes, 0 if it is not known.
+	// Size is the length of State in bytes, or 0 if unknown.
 	Size uint64
-	// State is the state. It is read from where the receiver wants it.
+	// State is the serialized state. The transport seeks to resume a transfer.
 	State io.ReadSeekCloser
 }
 
-// Header is what the receiver of a snapshot is told before the state comes.
+// Header describes a snapshot to its receiver before the data is sent.
 type Header struct {
-	// ID, Size, Members and Removed are those of the Outgoing at the other side.
+	// ID, Size, Members and Removed come from the sender's Outgoing.
 	ID      string
 	Size    uint64
 	Members []*api.RaftMember
 	Removed []uint64
 }
 
-// Config says what a Transport is made of.
+// Config configures a Transport.
 type Config struct {
-	// Self is the raft id of the member that sends, Host is that member. Both are required,
-	// here or through Bind.
+	// Self and Host identify the local member. Set them here or with Bind.
 	Self uint64
 	Host Host
-	// Addr is where this member is reached, which it tells whomever it connects to. "": it
-	// tells nobody.
+	// Addr is the address announced to peers. It is optional.
 	Addr string
-	// Elsewhere returns more addresses at which managers may be, other than those that the
-	// group's record has. Nil: there are none.
+	// Elsewhere returns extra addresses to try for members that have moved. It is optional.
 	Elsewhere func() []string
 	// Build, if set, is sent to each peer on connecting.
 	Build *skep.Build
-	// Dial returns a connection to the manager at an address, which is made when it is first
-	// used, with this manager's certificate. Required.
+	// Dial returns a lazy connection that uses this manager's certificate. It is required.
 	Dial func(addr string) (*grpc.ClientConn, error)
-	// Connect makes a bare connection, to see whether anybody is there where a member was. Nil:
-	// nobody looks.
+	// Connect opens a plain connection to check whether a peer's process has exited. If
+	// nil, the check is skipped.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
-	// NodeID says who is at the other end of a connection. Default: whoever the
-	// certificate names (ca.Peer).
+	// NodeID identifies a connection's peer. Default: the node ID in its certificate.
 	NodeID func(credentials.AuthInfo) string
-	// StockSnapshot returns the state at index as a stock manager reads it: an
-	// encoded api.Snapshot. Nil: snapshots cannot be sent to such managers.
+	// StockSnapshot returns the state at index as an encoded api.Snapshot. If nil,
+	// snapshots cannot be sent to stock managers.
 	StockSnapshot func(index uint64) (io.ReadCloser, error)
-	// Log takes changes of what is reachable. Default: discarded.
+	// Log receives connection events. Default: discarded.
 	Log *slog.Logger
 	// Metrics is where metrics are registered while Run runs. Default: none.
 	Metrics prometheus.Registerer
@@ -130,7 +124,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("raft transport: Config.Dial is missing")
 	}
 	if c.NodeID == nil {
-		c.NodeID = certified
+		c.NodeID = certificateNodeID
 	}
 	if c.Elsewhere == nil {
 		c.Elsewhere = func() []string { return nil }
@@ -141,13 +135,13 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// certified returns the node id in the certificate of a peer, "" without one.
-func certified(auth credentials.AuthInfo) string {
+// certificateNodeID returns the node ID in the peer's certificate, or "".
+func certificateNodeID(auth credentials.AuthInfo) string {
 	p, _ := auth.(ca.Peer)
 	return p.NodeID
 }
 
-// Sum continues a CRC-32C, which begins with 0.
+// Sum updates a CRC-32C checksum. The initial value is 0.
 func Sum(sum uint32, p []byte) uint32 {
 	return crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), p)
 }

@@ -7,24 +7,24 @@ import (
 )
 
 const (
-	// The window, in chunks that are sent and not acknowledged, grows while they are
-	// acknowledged within quick, and shrinks when it takes longer than slow: then they wait in a
-	// queue somewhere on the way, and what elections need would wait behind them.
+	// The window, in chunks, grows on acknowledgements faster than fastAck and shrinks on
+	// those slower than slowAck. Slow acknowledgements mean that chunks are queuing in the
+	// network, where they would delay heartbeats.
 	firstWindow, maxWindow = 4, 64
-	quick, slow            = 100 * time.Millisecond, 250 * time.Millisecond
+	fastAck, slowAck       = 100 * time.Millisecond, 250 * time.Millisecond
 )
 
-// flow bounds what is sent and not acknowledged.
+// flow is the flow-control window of a snapshot transfer.
 type flow struct {
 	mu    sync.Mutex
 	size  uint64 // of the window, in bytes
 	acked uint64
 	times []sentAt
 	ended bool
-	moved chan struct{} // has one element when acked may have moved
+	moved chan struct{} // signaled on each acknowledgement
 }
 
-// sentAt says when a chunk was sent that ends at offset.
+// sentAt is the send time of the chunk that ends at offset.
 type sentAt struct {
 	offset uint64
 	at     time.Time
@@ -59,16 +59,17 @@ func (f *flow) end() {
 	f.ended = true
 }
 
-// ack notes that the receiver has all before offset, and reports whether that is all there is.
+// ack records an acknowledgement up to offset and reports whether the whole snapshot is
+// acknowledged.
 func (f *flow) ack(offset uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.acked = max(f.acked, offset)
 	for len(f.times) > 0 && f.times[0].offset <= offset {
 		switch took := time.Since(f.times[0].at); {
-		case took < quick:
+		case took < fastAck:
 			f.size = min(f.size+chunkBytes, maxWindow*chunkBytes)
-		case took > slow:
+		case took > slowAck:
 			f.size = max(f.size-chunkBytes, chunkBytes)
 		}
 		f.times = f.times[1:]

@@ -6,9 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are a transport's metrics.
 type metrics struct {
-	sent, dropped, broken, strangers, snapshot, resumed prometheus.Counter
+	sent, dropped, broken, wrongPeer, snapshot, resumed prometheus.Counter
 }
 
 func newMetrics() *metrics {
@@ -19,14 +18,14 @@ func newMetrics() *metrics {
 		sent:      counter("skep_raft_sent_messages_total", "Raft messages sent to other managers."),
 		dropped:   counter("skep_raft_dropped_messages_total", "Raft messages dropped because the send queue was full."),
 		broken:    counter("skep_raft_connections_broken_total", "Established connections to other managers that were lost."),
-		strangers: counter("skep_raft_connections_refused_total", "Connections closed because the peer was not the expected manager."),
+		wrongPeer: counter("skep_raft_connections_refused_total", "Connections closed because the peer was not the expected manager."),
 		snapshot:  counter("skep_raft_snapshot_sent_bytes_total", "Snapshot bytes sent, including retransmissions."),
 		resumed:   counter("skep_raft_snapshot_resumed_total", "Snapshot transfers resumed after an interruption."),
 	}
 }
 
 func (m *metrics) all() []prometheus.Collector {
-	return []prometheus.Collector{m.sent, m.dropped, m.broken, m.strangers, m.snapshot, m.resumed}
+	return []prometheus.Collector{m.sent, m.dropped, m.broken, m.wrongPeer, m.snapshot, m.resumed}
 }
 
 func (m *metrics) register(registry prometheus.Registerer) error {

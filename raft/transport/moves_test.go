@@ -22,7 +22,7 @@ func told(addrs ...string) option {
 // Fault 46: members' addresses change while they are down, and nobody writes that down, since
 // that takes a majority whose members reach each other. They are found by whatever one of them
 // says or sees, and nothing gets to one in another's place.
-func TestMembersThatMovedFindEachOtherAndNobodyElse(t *testing.T) {
+func TestMovedMembersReconnect(t *testing.T) {
 	t.Parallel()
 	const records = 3 // host1 to host3, at port 1
 	for _, c := range []struct {
@@ -105,7 +105,7 @@ func TestMembersThatMovedFindEachOtherAndNobodyElse(t *testing.T) {
 }
 
 // Fault 46: what a member says of itself holds until the group agrees on an address for it.
-func TestTheRecordOfTheGroupOutdatesWhatAMemberSaid(t *testing.T) {
+func TestRecordedAddressOverridesHint(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
@@ -128,7 +128,7 @@ func TestTheRecordOfTheGroupOutdatesWhatAMemberSaid(t *testing.T) {
 
 // Fault 46: a member may say what it likes: where another one answers nothing is sent, and where
 // the group has it it is reached all the same.
-func TestAMemberThatSaysItIsWhereAnotherIsGetsNobodyToTalkToThatOne(t *testing.T) {
+func TestHintToWrongPeerIsRejected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
@@ -148,7 +148,7 @@ func TestAMemberThatSaysItIsWhereAnotherIsGetsNobodyToTalkToThatOne(t *testing.T
 	})
 }
 
-func TestAMemberWhoseQueueWasFullIsReachableAgainWithItsNextAnswer(t *testing.T) {
+func TestAckClearsQueueOverflow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b := pair(t)

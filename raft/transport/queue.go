@@ -8,14 +8,14 @@ import (
 	"skep/api/skep"
 )
 
-// queue holds what is to be sent to one member. urgent goes before bulk.
+// queue holds the outgoing messages for one member. urgent is sent before bulk.
 type queue struct {
-	mu     sync.Mutex
-	urgent fifo
-	bulk   fifo
-	hashes []*skep.StateHash
-	tell   bool          // what the host knows of the others is new
-	wake   chan struct{} // has one element when there may be something
+	mu                sync.Mutex
+	urgent            fifo
+	bulk              fifo
+	hashes            []*skep.StateHash
+	watermarksChanged bool          // the host's watermarks have changed
+	wake              chan struct{} // signaled when there may be something to send
 }
 
 func newQueue() *queue { return &queue{wake: make(chan struct{}, 1)} }
@@ -35,9 +35,9 @@ func (f *fifo) push(m *raftpb.Message, size int) bool {
 	return true
 }
 
-// dropNotice removes the last message if it is a notice.
+// dropNotice removes the last message if it is a commit notice.
 func (f *fifo) dropNotice() {
-	if last := len(f.messages) - 1; last >= 0 && notice(f.messages[last]) {
+	if last := len(f.messages) - 1; last >= 0 && isCommitNotice(f.messages[last]) {
 		f.messages, f.sizes, f.bytes = f.messages[:last], f.sizes[:last], f.bytes-f.sizes[last]
 	}
 }
@@ -47,7 +47,7 @@ func (f *fifo) take(batch []*raftpb.Message, bytes int) ([]*raftpb.Message, int)
 	n := 0
 	for n < len(f.messages) && (len(batch) == 0 || bytes+f.sizes[n] <= batchBytes) {
 		batch, bytes = append(batch, f.messages[n]), bytes+f.sizes[n]
-		f.messages[n] = nil // or the array would hold what is sent
+		f.messages[n] = nil // release it for GC
 		f.bytes -= f.sizes[n]
 		n++
 	}
@@ -58,7 +58,7 @@ func (f *fifo) take(batch []*raftpb.Message, bytes int) ([]*raftpb.Message, int)
 	return batch, bytes
 }
 
-// put adds a message, if there is room.
+// put queues m. It returns false if the queue is full or m is too large.
 func (q *queue) put(m *raftpb.Message) bool {
 	size := sizeOf(m)
 	if size > maxMessage {
@@ -69,17 +69,17 @@ func (q *queue) put(m *raftpb.Message) bool {
 	if urgent(m.GetType()) {
 		to = &q.urgent
 	} else {
-		to.dropNotice() // m tells what is committed, too
+		to.dropNotice() // m carries the commit index too
 	}
 	ok := to.push(m, size)
 	q.mu.Unlock()
 	if ok {
-		q.ring()
+		q.notify()
 	}
 	return ok
 }
 
-// announce adds a hash; the oldest goes when there are too many.
+// announce queues a hash, dropping the oldest if the queue is full.
 func (q *queue) announce(h *skep.StateHash) {
 	q.mu.Lock()
 	if len(q.hashes) == queueHashes {
@@ -87,35 +87,34 @@ func (q *queue) announce(h *skep.StateHash) {
 	}
 	q.hashes = append(q.hashes, h)
 	q.mu.Unlock()
-	q.ring()
+	q.notify()
 }
 
-// renew notes that what the host knows of the others is new.
-func (q *queue) renew() {
+func (q *queue) setWatermarksChanged() {
 	q.mu.Lock()
-	q.tell = true
+	q.watermarksChanged = true
 	q.mu.Unlock()
-	q.ring()
+	q.notify()
 }
 
-// untold reports whether that is so, and takes it as told. A connection that breaks then has
-// lost nothing: the next one begins with all that is known.
-func (q *queue) untold() bool {
+// takeWatermarksChanged returns and clears the flag. Losing the update is harmless,
+// because every new connection starts with all watermarks.
+func (q *queue) takeWatermarksChanged() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	tell := q.tell
-	q.tell = false
-	return tell
+	changed := q.watermarksChanged
+	q.watermarksChanged = false
+	return changed
 }
 
-func (q *queue) ring() {
+func (q *queue) notify() {
 	select {
 	case q.wake <- struct{}{}:
 	default:
 	}
 }
 
-// take returns the next batch and about how many bytes it has; nothing if there is none.
+// take dequeues the next batch, which may be empty, and its approximate size.
 func (q *queue) take() (batch []*raftpb.Message, hashes []*skep.StateHash, bytes int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -132,18 +131,17 @@ func (q *queue) drop() {
 	q.urgent, q.bulk, q.hashes = fifo{}, fifo{}, nil
 }
 
-// urgent reports whether a message goes before entries. A follower's answers are all in one
-// queue, so that they keep their order.
+// urgent reports whether a message type overtakes MsgApp. All responses are urgent, so
+// they stay in order.
 func urgent(t raftpb.MessageType) bool { return t != raftpb.MsgApp }
 
-// notice reports whether a message brings no entries, only how far the log is committed. raft sends one
-// after each commit, and it is answered: those are half of the messages of a client that writes alone.
-// A probe without entries looks the same; it may be dropped too, since a later MsgApp draws an answer.
-func notice(m *raftpb.Message) bool {
+// isCommitNotice reports whether m only advances the commit index. An empty probe looks
+// the same and is also safe to drop, because the later MsgApp gets a response.
+func isCommitNotice(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 && m.GetCommit() > 0
 }
 
-// sizeOf returns a bound of a message's encoded size that is cheap to tell.
+// sizeOf returns a cheap upper bound on m's encoded size.
 func sizeOf(m *raftpb.Message) int {
 	const message, entry = 128, 48
 	size := message + len(m.GetContext()) + len(m.GetSnapshot().GetData())

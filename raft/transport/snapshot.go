@@ -18,25 +18,25 @@ import (
 )
 
 const (
-	// chunkBytes is how much of a snapshot goes into a message. gRPC has a buffer of 32 KiB for one that
-	// fits, with all that is said beside the chunk; for a larger one it clears a whole MiB each time.
+	// chunkBytes keeps a message within gRPC's 32 KiB pooled buffers. The next pool size is
+	// 1 MiB.
 	chunkBytes = 32<<10 - 256
-	// snapshotSilence is how long nothing may be acknowledged: the receiver syncs its
-	// disk now and then. commitSilence is how long it may take over the whole.
-	snapshotSilence, commitSilence = 10 * time.Second, time.Minute
-	// After so many attempts that moved nothing raft is told that the snapshot failed. It
-	// then asks for one again.
-	maxFutile = 20
+	// chunkTimeout bounds the wait for an acknowledgement and allows for the receiver's
+	// periodic syncs. commitTimeout bounds the wait for the final confirmation.
+	chunkTimeout, commitTimeout = 10 * time.Second, time.Minute
+	// maxStalledAttempts is the number of attempts without progress after which the
+	// snapshot is reported as failed. Raft then requests it again.
+	maxStalledAttempts = 20
 )
 
-// snapshots is the MsgSnap that a member is to get, at most one.
+// snapshots holds the current and the next MsgSnap for one member.
 type snapshots struct {
 	mu      sync.Mutex
 	next    *raftpb.Message
-	now     *raftpb.Message // under way
-	covers  uint64          // the index of the snapshot under way
+	current *raftpb.Message
+	index   uint64 // index of the snapshot being sent
 	stop    context.CancelCauseFunc
-	arrived chan struct{} // has one element when there may be a next
+	arrived chan struct{} // signaled when next is set
 }
 
 func newSnapshots() *snapshots { return &snapshots{arrived: make(chan struct{}, 1)} }
@@ -46,11 +46,11 @@ var (
 	errOutdated   = errors.New("a newer term has started")
 )
 
-// offer makes m the snapshot to send. One under way goes on in its name if it is good enough.
+// offer schedules m, unless the transfer in progress already satisfies it.
 func (s *snapshots) offer(m *raftpb.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.now != nil && s.now.GetTerm() == m.GetTerm() && s.covers >= m.GetSnapshot().GetMetadata().GetIndex() {
+	if s.current != nil && s.current.GetTerm() == m.GetTerm() && s.index >= m.GetSnapshot().GetMetadata().GetIndex() {
 		return
 	}
 	s.next = m
@@ -63,50 +63,49 @@ func (s *snapshots) offer(m *raftpb.Message) {
 	}
 }
 
-// outdate stops what is sent in the name of a term that a later message shows to be over.
-func (s *snapshots) outdate(m *raftpb.Message) {
+// cancelStale cancels snapshots from terms before m's.
+func (s *snapshots) cancelStale(m *raftpb.Message) {
 	if t := m.GetType(); t == raftpb.MsgPreVote || t == raftpb.MsgPreVoteResp {
-		return // its term has not begun
+		return // PreVote carries a future term
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.next != nil && s.next.GetTerm() < m.GetTerm() {
 		s.next = nil
 	}
-	if s.now != nil && s.now.GetTerm() < m.GetTerm() {
-		s.now = nil
+	if s.current != nil && s.current.GetTerm() < m.GetTerm() {
+		s.current = nil
 		if s.stop != nil {
 			s.stop(errOutdated)
 		}
 	}
 }
 
-// take returns what is to be sent now, nil if nothing is. stop ends the attempt.
+// take returns the message to send, or nil, and registers stop to cancel the attempt.
 func (s *snapshots) take(stop context.CancelCauseFunc) *raftpb.Message {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.next != nil {
-		s.now, s.next = s.next, nil
+		s.current, s.next = s.next, nil
 	}
 	s.stop = stop
-	return s.now
+	return s.current
 }
 
-// cover notes which snapshot is under way.
-func (s *snapshots) cover(index uint64) {
+func (s *snapshots) setIndex(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.covers = index
+	s.index = index
 }
 
-// done ends what is under way.
+// done clears the current transfer.
 func (s *snapshots) done() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.now, s.stop, s.covers = nil, nil, 0
+	s.current, s.stop, s.index = nil, nil, 0
 }
 
-// runSnapshots sends snapshots until ctx ends.
+// runSnapshots sends snapshots until ctx is done.
 func (p *member) runSnapshots(ctx context.Context) {
 	for {
 		select {
@@ -121,7 +120,7 @@ func (p *member) runSnapshots(ctx context.Context) {
 		case ctx.Err() != nil:
 			return
 		case errors.Is(err, errOutdated):
-			continue // raft knows nothing of it any more
+			continue // raft no longer expects a report
 		case err != nil:
 			p.t.cfg.Log.Warn("failed to send a snapshot to a manager; will retry", "node.id", p.nodeID, "raft.index", index, "error", err)
 			if isRemoved(err) {
@@ -134,16 +133,16 @@ func (p *member) runSnapshots(ctx context.Context) {
 	}
 }
 
-// sendSnapshot sends the snapshot that is to be sent, in as many attempts as it takes, and
-// returns the index of the one it was at last.
+// sendSnapshot sends the pending snapshot, with retries. It returns the index of the
+// last snapshot attempted.
 func (p *member) sendSnapshot(ctx context.Context) (index uint64, err error) {
 	var out *outgoing
 	defer func() {
 		if out != nil {
-			_ = out.State.Close() // it was read only
+			_ = out.State.Close() // read-only
 		}
 	}()
-	retry, futile := newBackoff(minRetry, maxRetry), 0
+	retry, stalled := newBackoff(minRetry, maxRetry), 0
 	for {
 		attempt, stop := context.WithCancelCause(ctx)
 		m := p.snapshots.take(stop)
@@ -161,7 +160,7 @@ func (p *member) sendSnapshot(ctx context.Context) (index uint64, err error) {
 			}
 			index = out.Meta.GetIndex()
 		}
-		p.snapshots.cover(index)
+		p.snapshots.setIndex(index)
 		before := out.acked
 		err = p.trySnapshot(attempt, stop, m, out)
 		cause := context.Cause(attempt)
@@ -174,13 +173,13 @@ func (p *member) sendSnapshot(ctx context.Context) (index uint64, err error) {
 		case errors.Is(cause, errSuperseded), errors.Is(cause, errOutdated):
 			continue
 		case cause != nil:
-			err = cause // gRPC says only that it was canceled
+			err = cause // more specific than gRPC's cancellation error
 		}
 		p.t.cfg.Log.Debug("snapshot transfer interrupted", "node.id", p.nodeID, "raft.index", index, "offset", out.acked, "error", err)
 		if out.acked > before {
 			retry.Reset()
-			futile = 0
-		} else if futile++; futile == maxFutile {
+			stalled = 0
+		} else if stalled++; stalled == maxStalledAttempts {
 			return index, err
 		}
 		if err := retry.Wait(ctx); err != nil {
@@ -192,8 +191,8 @@ func (p *member) sendSnapshot(ctx context.Context) (index uint64, err error) {
 // outgoing is a snapshot that is being sent.
 type outgoing struct {
 	*Outgoing
-	sums  []uint32 // of the state's first i × sumEvery bytes
-	acked uint64   // the most that the receiver has had
+	sums  []uint32 // sums[i] is the CRC of the first i*sumEvery bytes
+	acked uint64   // highest acknowledged offset
 }
 
 func (p *member) openSnapshot(m *raftpb.Message) (*outgoing, error) {
@@ -205,10 +204,10 @@ func (p *member) openSnapshot(m *raftpb.Message) (*outgoing, error) {
 	return &outgoing{Outgoing: out, sums: []uint32{0}}, nil
 }
 
-// sumEvery is how often the sum of what was read is kept, in bytes: after each 32nd chunk.
+// sumEvery is the distance in bytes between CRC checkpoints.
 const sumEvery = 32 * chunkBytes
 
-// seek makes the state be read from offset, and returns the sum of what is before.
+// seek positions State at offset and returns the CRC of the preceding bytes.
 func (o *outgoing) seek(offset uint64) (uint32, error) {
 	i := min(offset/sumEvery, uint64(len(o.sums)-1))
 	at, sum := i*sumEvery, o.sums[i]
@@ -222,20 +221,20 @@ func (o *outgoing) seek(offset uint64) (uint32, error) {
 			return 0, fmt.Errorf("read the snapshot up to resume offset %d: %w", offset, err)
 		}
 		at, sum = at+uint64(len(piece)), Sum(sum, piece)
-		o.keep(at, sum)
+		o.checkpoint(at, sum)
 	}
 	return sum, nil
 }
 
-// keep notes the sum of what is before offset.
-func (o *outgoing) keep(offset uint64, sum uint32) {
+// checkpoint saves the running CRC if offset is the next checkpoint.
+func (o *outgoing) checkpoint(offset uint64, sum uint32) {
 	if offset == uint64(len(o.sums))*sumEvery {
 		o.sums = append(o.sums, sum)
 	}
 }
 
-// trySnapshot sends out in the name of m over a connection of its own, from where the
-// receiver wants it, and returns when the receiver has all of it.
+// trySnapshot makes one attempt on a dedicated connection, starting at the offset that
+// the receiver requests.
 func (p *member) trySnapshot(ctx context.Context, stop context.CancelCauseFunc, m *raftpb.Message, out *outgoing) error {
 	addr := *p.addr.Load()
 	if l := p.link.Load(); l != nil {
@@ -248,13 +247,13 @@ func (p *member) trySnapshot(ctx context.Context, stop context.CancelCauseFunc, 
 	defer func() { _ = conn.Close() }()
 	m = proto.CloneOf(m)
 	m.Snapshot = &raftpb.Snapshot{Metadata: out.Meta}
-	silence := time.AfterFunc(snapshotSilence, func() { stop(errors.New("timed out waiting for a snapshot acknowledgement")) })
-	defer silence.Stop()
+	deadline := time.AfterFunc(chunkTimeout, func() { stop(errors.New("timed out waiting for a snapshot acknowledgement")) })
+	defer deadline.Stop()
 	stream, err := skep.NewReplicationClient(conn).Snapshot(ctx)
 	if err != nil {
 		return err
 	}
-	if err := p.t.identified(stream.Context(), p.nodeID, addr); err != nil {
+	if err := p.t.verifyPeer(stream.Context(), p.nodeID, addr); err != nil {
 		return err
 	}
 	header := &skep.SnapshotHeader{Id: out.ID, Size: out.Size, Message: m, Members: out.Members, Removed: out.Removed}
@@ -263,7 +262,7 @@ func (p *member) trySnapshot(ctx context.Context, stop context.CancelCauseFunc, 
 	}
 	first, err := stream.Recv()
 	if status.Code(err) == codes.Unimplemented {
-		silence.Stop()
+		deadline.Stop()
 		return p.sendStockSnapshot(ctx, conn, addr, m)
 	}
 	if err != nil {
@@ -273,23 +272,23 @@ func (p *member) trySnapshot(ctx context.Context, stop context.CancelCauseFunc, 
 		p.t.metrics.resumed.Inc()
 	}
 	out.acked = max(out.acked, first.GetOffset())
-	s := sending{
-		stream: stream, out: out, silence: silence, metrics: p.t.metrics,
+	s := snapshotSender{
+		stream: stream, out: out, deadline: deadline, metrics: p.t.metrics,
 		flow: flow{size: firstWindow * chunkBytes, acked: first.GetOffset(), moved: make(chan struct{}, 1)},
 	}
 	return s.run(ctx, first.GetOffset())
 }
 
-// sending is one attempt to send a snapshot.
-type sending struct {
-	stream  grpc.BidiStreamingClient[skep.SnapshotRequest, skep.SnapshotResponse]
-	out     *outgoing
-	silence *time.Timer
-	metrics *metrics
-	flow    flow
+// snapshotSender is one attempt to send a snapshot.
+type snapshotSender struct {
+	stream   grpc.BidiStreamingClient[skep.SnapshotRequest, skep.SnapshotResponse]
+	out      *outgoing
+	deadline *time.Timer
+	metrics  *metrics
+	flow     flow
 }
 
-func (s *sending) run(ctx context.Context, offset uint64) error {
+func (s *snapshotSender) run(ctx context.Context, offset uint64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() {
@@ -299,23 +298,23 @@ func (s *sending) run(ctx context.Context, offset uint64) error {
 	err := s.send(ctx, offset)
 	if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
 		cancel()
-		_ = s.stream.CloseSend() // the receiver ends without an end, and keeps what it has
+		_ = s.stream.CloseSend() // the receiver keeps the partial snapshot
 	}
-	if said := <-ended; said != nil || err == nil || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
-		return said
+	if recvErr := <-ended; recvErr != nil || err == nil || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
+		return recvErr
 	}
 	return err
 }
 
-// send sends chunks from offset on, and the end.
-func (s *sending) send(ctx context.Context, offset uint64) error {
+// send sends the chunks from offset, followed by SnapshotEnd.
+func (s *snapshotSender) send(ctx context.Context, offset uint64) error {
 	sum, err := s.out.seek(offset)
 	if err != nil {
 		return err
 	}
 	buf := make([]byte, chunkBytes)
 	for {
-		piece := buf[:chunkBytes-offset%chunkBytes] // so that sums are kept at their places
+		piece := buf[:chunkBytes-offset%chunkBytes] // stay aligned with the checkpoints
 		n, err := io.ReadFull(s.out.State, piece)
 		end := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 		if err != nil && !end {
@@ -327,7 +326,7 @@ func (s *sending) send(ctx context.Context, offset uint64) error {
 			}
 			chunk := &skep.SnapshotChunk{Offset: offset, Data: piece, Crc: Sum(0, piece)}
 			offset, sum = offset+uint64(n), Sum(sum, piece)
-			s.out.keep(offset, sum)
+			s.out.checkpoint(offset, sum)
 			s.flow.sent(offset)
 			if err := s.stream.Send(&skep.SnapshotRequest{Part: &skep.SnapshotRequest_Chunk{Chunk: chunk}}); err != nil {
 				return err
@@ -337,14 +336,15 @@ func (s *sending) send(ctx context.Context, offset uint64) error {
 		if end {
 			end := &skep.SnapshotEnd{Size: offset, Crc: sum}
 			s.flow.end()
-			s.silence.Reset(commitSilence)
+			s.deadline.Reset(commitTimeout)
 			return s.stream.Send(&skep.SnapshotRequest{Part: &skep.SnapshotRequest_End{End: end}})
 		}
 	}
 }
 
-// receive notes what the receiver has until it has all; then it returns nil.
-func (s *sending) receive() error {
+// receive processes acknowledgements. It returns nil when the receiver confirms the
+// snapshot.
+func (s *snapshotSender) receive() error {
 	for {
 		r, err := s.stream.Recv()
 		switch {
@@ -357,9 +357,9 @@ func (s *sending) receive() error {
 		}
 		s.out.acked = max(s.out.acked, r.GetOffset())
 		if s.flow.ack(r.GetOffset()) {
-			s.silence.Reset(commitSilence)
+			s.deadline.Reset(commitTimeout)
 		} else {
-			s.silence.Reset(snapshotSilence)
+			s.deadline.Reset(chunkTimeout)
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"skep/rpc/raftserver"
 )
 
-// TestASnapshotThatIsInterruptedFiveTimesGoesOn is fault 34 in small.
-func TestASnapshotThatIsInterruptedFiveTimesGoesOn(t *testing.T) {
+// TestSnapshotResumesRepeatedly is fault 34 in small.
+func TestSnapshotResumesRepeatedly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
@@ -70,7 +70,7 @@ func (t tampered) Recv() (*skep.SnapshotRequest, error) {
 	return r, err
 }
 
-func TestWhatOfASnapshotArrivesDamagedIsSentAgain(t *testing.T) {
+func TestCorruptChunkIsResent(t *testing.T) {
 	t.Parallel()
 	const size = 2 << 20
 	tests := map[string]struct {
@@ -130,7 +130,7 @@ func TestWhatOfASnapshotArrivesDamagedIsSentAgain(t *testing.T) {
 	}
 }
 
-func TestASnapshotIsGivenUpWhenItsTermIsOver(t *testing.T) {
+func TestSnapshotCanceledByNewTerm(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
@@ -152,7 +152,7 @@ func TestASnapshotIsGivenUpWhenItsTermIsOver(t *testing.T) {
 	})
 }
 
-func TestASnapshotInANewTermGoesOnWhereTheOldOneWas(t *testing.T) {
+func TestSnapshotResumesInNewTerm(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
@@ -197,7 +197,7 @@ func TestASnapshotThatCannotBeOpenedOrSentIsReported(t *testing.T) {
 
 // A connection that fell silent is known to be over at one end only: the receiver has the old
 // stream still when the new one comes.
-func TestASnapshotGoesOnBesideAStreamThatFellSilent(t *testing.T) {
+func TestSnapshotResumesAfterStalledStream(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)

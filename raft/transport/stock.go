@@ -19,16 +19,15 @@ import (
 const (
 	// stockTimeout is how long a stock manager may take to accept a frame, or to answer.
 	stockTimeout = 2 * time.Second
-	// stockFrame is how much of a snapshot goes into one frame: less than 4 MiB with the
-	// message around it.
+	// stockFrame is the snapshot data per frame. It keeps the message under 4 MiB.
 	stockFrame = 4<<20 - 64<<10
 )
 
-// serveStock sends what is queued to a stock manager, a call a message, until the connection
-// breaks or ctx ends.
+// serveStock sends queued messages to a stock manager, one RPC each, until the
+// connection breaks or ctx is done.
 func (p *member) serveStock(ctx context.Context, l *link) error {
 	for {
-		if addr := *p.addr.Load(); addr != l.addr && addr != l.basis {
+		if addr := *p.addr.Load(); addr != l.addr && addr != l.recorded {
 			return errMoved
 		}
 		request, _ := p.batch()
@@ -50,7 +49,7 @@ func (p *member) serveStock(ctx context.Context, l *link) error {
 	}
 }
 
-// sendStock sends a message to a stock manager and waits until it was taken.
+// sendStock sends one message to a stock manager and waits for the response.
 func (p *member) sendStock(ctx context.Context, l *link, m *raftpb.Message) error {
 	err := p.stream(ctx, l, m, nil)
 	if status.Code(err) != codes.Unimplemented {
@@ -62,31 +61,31 @@ func (p *member) sendStock(ctx context.Context, l *link, m *raftpb.Message) erro
 	return err
 }
 
-// stream sends a message with StreamRaftMessage: one frame, or for a snapshot as many as the
-// state takes, each with the same message around its piece.
+// stream sends m with StreamRaftMessage. A snapshot is split into frames that each
+// repeat m.
 func (p *member) stream(ctx context.Context, l *link, m *raftpb.Message, state io.Reader) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	late := func() { cancel(fmt.Errorf("the peer did not accept the message within %s", stockTimeout)) }
-	watchdog := time.AfterFunc(stockTimeout, late)
-	defer watchdog.Stop()
+	timer := time.AfterFunc(stockTimeout, late)
+	defer timer.Stop()
 	err := func() error {
 		stream, err := api.NewRaftClient(l.conn).StreamRaftMessage(ctx)
 		if err != nil {
 			return err
 		}
-		// gRPC may have connected again by itself since the link was made.
-		if err := p.t.identified(stream.Context(), p.nodeID, l.addr); err != nil {
+		// gRPC may have reconnected to a different peer.
+		if err := p.t.verifyPeer(stream.Context(), p.nodeID, l.addr); err != nil {
 			return err
 		}
 		err = frames(m, state, func(frame *raftpb.Message) error {
-			watchdog.Reset(stockTimeout)
+			timer.Reset(stockTimeout)
 			return stream.Send(&api.StreamRaftMessageRequest{Message: frame})
 		})
-		if err != nil && !errors.Is(err, io.EOF) { // EOF: the answer says why
+		if err != nil && !errors.Is(err, io.EOF) { // on EOF, CloseAndRecv returns the real error
 			return err
 		}
-		watchdog.Reset(stockTimeout)
+		timer.Reset(stockTimeout)
 		_, err = stream.CloseAndRecv()
 		return err
 	}()
@@ -96,7 +95,7 @@ func (p *member) stream(ctx context.Context, l *link, m *raftpb.Message, state i
 	return err
 }
 
-// frames cuts a message into frames.
+// frames calls send for each frame of m.
 func frames(m *raftpb.Message, state io.Reader, send func(*raftpb.Message) error) error {
 	if state == nil {
 		return send(m)
@@ -121,7 +120,6 @@ func frames(m *raftpb.Message, state io.Reader, send func(*raftpb.Message) error
 	}
 }
 
-// sendStockSnapshot sends a snapshot to a stock manager.
 func (p *member) sendStockSnapshot(ctx context.Context, conn *grpc.ClientConn, addr string, m *raftpb.Message) error {
 	if p.t.cfg.StockSnapshot == nil {
 		return errors.New("sending snapshots to a stock manager is not supported")

@@ -33,7 +33,7 @@ func (s *oldStock) ProcessRaftMessage(_ context.Context, r *api.ProcessRaftMessa
 
 func stock(m *manager, _ *transport.Config) { m.replication = nil }
 
-func TestAStockManagerGetsACallAMessage(t *testing.T) {
+func TestStockManagerGetsOneRPCPerMessage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
@@ -83,7 +83,7 @@ func TestAStockManagerGetsASnapshotInParts(t *testing.T) {
 	})
 }
 
-func TestAMemberThatAStockManagerRemovedIsTold(t *testing.T) {
+func TestRemovalByStockManagerIsReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)

@@ -16,18 +16,18 @@ import (
 	"skep/api/skep"
 )
 
-// Transport sends a member's messages to the others. Its methods may be called at once, and
-// before Run: what is sent then waits in the queues.
+// Transport sends a member's messages to its peers. It is safe for concurrent use.
+// Messages sent before Run are queued.
 type Transport struct {
-	cfg     Config
-	metrics *metrics
-	started atomic.Bool
-	waits   atomic.Int64 // of SetTimeout
+	cfg        Config
+	metrics    *metrics
+	started    atomic.Bool
+	ackTimeout atomic.Int64 // set by SetTimeout
 
 	mu      sync.Mutex
 	peers   map[uint64]*member
-	guest   *member       // that is one of peers and no member yet, or nil
-	changed chan struct{} // has one element when peers may differ from what runs
+	guest   *member       // the peer added by Meet, or nil
+	changed chan struct{} // signaled when peers changes
 }
 
 // New returns a transport without members.
@@ -39,20 +39,20 @@ func New(cfg Config) (*Transport, error) {
 	return &Transport{cfg: cfg, metrics: newMetrics(), peers: map[uint64]*member{}, changed: make(chan struct{}, 1)}, nil
 }
 
-// SetTimeout says how long a connection may acknowledge nothing from now on: the time of an election,
-// 800 ms at first and at least.
-func (t *Transport) SetTimeout(d time.Duration) { t.waits.Store(int64(d)) }
+// SetTimeout sets the acknowledgement timeout, which should be the election timeout.
+// The default and minimum is 800 ms.
+func (t *Transport) SetTimeout(d time.Duration) { t.ackTimeout.Store(int64(d)) }
 
 func (t *Transport) timeout() time.Duration {
-	return max(minTimeout, time.Duration(t.waits.Load()))
+	return max(minTimeout, time.Duration(t.ackTimeout.Load()))
 }
 
-// Bind says for whom the transport works, where the member can be made only after its
-// transport. It comes before all other methods.
+// Bind sets Config.Self and Config.Host for a member that is created after its
+// transport. It must be called before any other method.
 func (t *Transport) Bind(self uint64, host Host) { t.cfg.Self, t.cfg.Host = self, host }
 
-// Run carries messages until ctx ends. When it returns, all goroutines that it started have
-// ended and no connection is left. It may be called once.
+// Run sends messages until ctx is done. It closes all connections and waits for its
+// goroutines before returning. It may be called only once.
 func (t *Transport) Run(ctx context.Context) error {
 	switch {
 	case t.cfg.Host == nil || t.cfg.Self == 0:
@@ -92,7 +92,7 @@ func (t *Transport) Run(ctx context.Context) error {
 	}
 }
 
-// members returns a copy of who is there.
+// members returns a copy of t.peers.
 func (t *Transport) members() map[uint64]*member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -103,11 +103,11 @@ func (t *Transport) members() map[uint64]*member {
 	return out
 }
 
-// SetMembers says who the members are and where they are reached. The one that sends may be
-// among them. Connections to others are closed, connections to another address are replaced.
+// SetMembers sets the members, which may include the local one. It disconnects from
+// removed members and reconnects to those whose address has changed.
 func (t *Transport) SetMembers(members []*api.RaftMember) {
 	if g := t.setMembers(members); g != nil && g.link.Load() != nil {
-		t.cfg.Host.ReportReachable(g.id) // it said so of no member before
+		t.cfg.Host.ReportReachable(g.id) // the host may have discarded reports about a non-member
 	}
 }
 
@@ -145,10 +145,9 @@ func (t *Transport) set(peers map[uint64]*member) {
 	}
 }
 
-// Meet says that a node writes as a member that SetMembers did not name: it leads, and became one
-// while this member was away. It is answered like one from now on, at the address of its node, if
-// that was another member before, or where the others say that it is; until SetMembers names it,
-// or another one is met.
+// Meet adds a temporary peer for a leader that joined while this member was down. Its
+// address comes from an earlier member with the same node ID, or from other peers. It
+// stays until SetMembers includes it or Meet replaces it.
 func (t *Transport) Meet(id uint64, nodeID string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -169,9 +168,9 @@ func (t *Transport) Meet(id uint64, nodeID string) {
 	t.set(peers)
 }
 
-// Send hands messages over, in order for each receiver. What finds its queue full is dropped
-// and reported, and so is what is too large to send; what is for nobody who is a member is
-// dropped. The messages must not be changed any more.
+// Send queues messages. The caller must not modify them afterwards. Messages that are
+// too large or overflow the queue are dropped and reported. Messages for unknown
+// members are dropped silently.
 func (t *Transport) Send(messages []*raftpb.Message) {
 	var full []uint64
 	t.mu.Lock()
@@ -181,11 +180,11 @@ func (t *Transport) Send(messages []*raftpb.Message) {
 			continue
 		}
 		switch m.GetType() {
-		case raftpb.MsgProp: // nobody takes it: who wants to propose asks the leader
+		case raftpb.MsgProp: // proposals are never forwarded
 		case raftpb.MsgSnap:
 			p.snapshots.offer(m)
 		default:
-			p.snapshots.outdate(m)
+			p.snapshots.cancelStale(m)
 			if !p.queue.put(m) {
 				t.metrics.dropped.Inc()
 				if len(full) == 0 || full[len(full)-1] != p.id {
@@ -200,7 +199,7 @@ func (t *Transport) Send(messages []*raftpb.Message) {
 	}
 }
 
-// Announce tells all members what the state of this one amounts to at an index.
+// Announce sends this member's state hash at index to all peers.
 func (t *Transport) Announce(index uint64, hash []byte) {
 	h := &skep.StateHash{Index: index, Hash: hash}
 	t.mu.Lock()
@@ -210,17 +209,16 @@ func (t *Transport) Announce(index uint64, hash []byte) {
 	}
 }
 
-// Tell says that the host knows more of what members had: all of them are told. What is told
-// is what is known when it is sent, however often Tell was called.
+// Tell schedules sending the current [Host.Had] to all peers. Calls are coalesced.
 func (t *Transport) Tell() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range t.peers {
-		p.queue.renew()
+		p.queue.setWatermarksChanged()
 	}
 }
 
-// Reachable reports whether a connection to a member stands.
+// Reachable reports whether a member is connected.
 func (t *Transport) Reachable(id uint64) bool {
 	t.mu.Lock()
 	p := t.peers[id]
@@ -228,7 +226,7 @@ func (t *Transport) Reachable(id uint64) bool {
 	return p != nil && p.link.Load() != nil
 }
 
-// Address returns where a member is reached over the connection that stands, "" if none does.
+// Address returns the address at which a member is connected, or "".
 func (t *Transport) Address(id uint64) string {
 	if id == t.cfg.Self {
 		return t.cfg.Addr
@@ -244,9 +242,8 @@ func (t *Transport) Address(id uint64) string {
 	return ""
 }
 
-// Found says that a member may be at an address, whatever the group's record has. It is looked
-// for there too, until that record changes; who answers there has to show the member's
-// certificate as anywhere. It does not wait.
+// Found suggests another address for a member, valid until its recorded address
+// changes. The peer's certificate is still verified. Found does not block.
 func (t *Transport) Found(id uint64, addr string) {
 	t.mu.Lock()
 	p := t.peers[id]
@@ -256,7 +253,7 @@ func (t *Transport) Found(id uint64, addr string) {
 	}
 }
 
-// foundNode is Found for whoever has a certificate.
+// foundNode is like Found, but takes a node ID.
 func (t *Transport) foundNode(nodeID, addr string) {
 	for _, p := range t.members() {
 		if p.nodeID == nodeID {
@@ -265,9 +262,8 @@ func (t *Transport) foundNode(nodeID, addr string) {
 	}
 }
 
-// elsewhere returns the configured addresses that no member's record has, and where none is
-// connected to.
-func (t *Transport) elsewhere() []string {
+// extraAddresses returns the addresses from Config.Elsewhere that no member uses.
+func (t *Transport) extraAddresses() []string {
 	taken := map[string]bool{t.cfg.Addr: true}
 	for _, p := range t.members() {
 		taken[*p.addr.Load()] = true
@@ -278,7 +274,7 @@ func (t *Transport) elsewhere() []string {
 	return slices.DeleteFunc(slices.Clone(t.cfg.Elsewhere()), func(addr string) bool { return taken[addr] })
 }
 
-// resolve asks the members to whom a connection stands where another one is.
+// resolve asks the connected peers for a member's address.
 func (t *Transport) resolve(ctx context.Context, id uint64) string {
 	for _, p := range t.members() {
 		l := p.link.Load()

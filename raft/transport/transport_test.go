@@ -50,7 +50,7 @@ func TestMessagesArriveInOrder(t *testing.T) {
 	})
 }
 
-func TestACommitIsToldAtOnceAndThoseRightAfterItWithWhatFollows(t *testing.T) {
+func TestCommitNoticesAreNotDelayed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b := pair(t)
@@ -66,7 +66,7 @@ func TestACommitIsToldAtOnceAndThoseRightAfterItWithWhatFollows(t *testing.T) {
 	})
 }
 
-func TestWhatIsKnownOfOthersIsToldBeforeAnyMessageAndWhenItIsNew(t *testing.T) {
+func TestWatermarksSentOnConnectAndChange(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
@@ -102,7 +102,7 @@ func TestWhatIsKnownOfOthersIsToldBeforeAnyMessageAndWhenItIsNew(t *testing.T) {
 	})
 }
 
-func TestABrokenConnectionIsMadeAgain(t *testing.T) {
+func TestReconnect(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
@@ -120,7 +120,7 @@ func TestABrokenConnectionIsMadeAgain(t *testing.T) {
 	})
 }
 
-func TestThatTheProcessOfAMemberEndedIsToldAtOnce(t *testing.T) {
+func TestProcessExitIsReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
@@ -167,7 +167,7 @@ func TestASilentConnectionIsNoticedWithinAnElectionAndReplaced(t *testing.T) {
 	})
 }
 
-func TestASilentConnectionIsKeptForAsLongAsAnElectionIsSetToTake(t *testing.T) {
+func TestSetTimeoutExtendsWatchdog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, _ := pair(t)
@@ -289,7 +289,7 @@ func TestHeartbeatsDoNotStarveBehindEntriesAndASnapshotOnASlowLink(t *testing.T)
 	})
 }
 
-func TestAMemberThatMovedIsFoundAtTheAddressThatItsGroupSays(t *testing.T) {
+func TestAddressChangeReconnects(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
@@ -304,7 +304,7 @@ func TestAMemberThatMovedIsFoundAtTheAddressThatItsGroupSays(t *testing.T) {
 	})
 }
 
-func TestWhoeverAnswersInAMembersPlaceGetsNothingAndAnotherMemberIsAsked(t *testing.T) {
+func TestWrongPeerTriggersAddressLookup(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
@@ -328,7 +328,7 @@ func TestWhoeverAnswersInAMembersPlaceGetsNothingAndAnotherMemberIsAsked(t *test
 	})
 }
 
-func TestAMemberThatIsAwayIsTriedAtOnceWhenThereIsAMessage(t *testing.T) {
+func TestQueuedMessageShortensBackoff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
@@ -378,7 +378,7 @@ func TestATransportNeedsAHostAndRunsOnce(t *testing.T) {
 	})
 }
 
-func TestALeaderThatIsNoMemberYetIsAnswered(t *testing.T) {
+func TestUnknownLeaderIsAnswered(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		before *api.RaftMember // what the one that was away knows of the leader's node

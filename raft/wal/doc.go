@@ -1,43 +1,39 @@
-// Package wal is the raft log on disk.
+// Package wal implements the raft write-ahead log.
 //
-// The log is a row of segments, files named after their number (16 hexadecimal
-// digits, ".log"). A segment is a header and frames as package seal makes them. A frame's tag
-// is twice the number of its batch, plus one in the last frame of the batch; batches
-// are numbered through all segments, and one batch is what one [Log.Flush] wrote with
-// one sync. A frame's content is a row of items, integers as uvarints:
+// # Format
 //
-//	1 origin      number of the segment; end offset and last batch of the one before
-//	              it; last index and term, hard state, raft id, owner's node id
+// The log is a sequence of segment files, named by a 16-digit hexadecimal number and
+// ".log". A segment is a header and frames from package seal. One [Log.Flush] writes
+// one batch with one sync, and batches are numbered across segments. A frame's tag is
+// twice its batch number, plus one in the batch's last frame. A frame contains items,
+// with integers as uvarints:
+//
+//	1 origin      segment number; end offset and last batch of the previous
+//	              segment; last index and term; hard state; raft ID; node ID
 //	2 hard state  term, vote, commit
 //	3 entry       index, term, type, length, data
 //
-// An origin is the first item of each segment and nowhere else. It makes the first
-// segment that is kept self-sufficient, and it chains segments: one that is missing
-// or lost its end is noticed.
+// Every segment starts with its only origin. The origin makes the oldest retained
+// segment self-contained, and reveals a missing or truncated predecessor.
 //
-// Promises:
+// Segments are preallocated with zeros, 1 MiB at a time. This spares most syncs a
+// metadata update and detects a full disk before a frame is written. It also
+// distinguishes torn writes from corruption: the missing parts read as zeros.
 //
-//   - When Flush returned nil, what was appended before it survives any crash.
-//   - A batch is recovered whole or not at all, and a later one never without it.
-//   - What a crash can leave of the batch that was being written is cut off at
-//     the next [Open]. Anything else that is not as it was written makes Open fail with a
-//     [seal.DamageError]: a hole before a later batch, altered bytes even in the last
-//     one, a missing segment, another key, another kind of file, a newer format.
-//   - After an error of write or sync the log takes nothing more: nobody knows what is
-//     on disk. The next Open, in this process or another, finds out. Lack of space is
-//     noticed before anything of a batch is written, or the next segment has its name: such an
-//     error is [ErrFull], the log is as before, and Flush may be called again.
-//   - After [Log.Rekey] nothing is sealed with another key than the current one of
-//     Config.Keys. Segments are opened with whichever key of the ring fits.
-//   - A segment is never written to after its process ended: Open begins a new one, with a
-//     key of its own, so that two futures of one backup do not share a nonce.
+// Batches are written in whole blocks with direct I/O ([vfs.File.Direct]), so the first
+// block rewrites the end of the previous batch. That is safe because sector writes are
+// atomic and the old bytes are unchanged.
 //
-// Segments are written ahead with zeros, a megabyte at a time, so that a sync need not also
-// commit a new size or new extents, and so that a full disk is noticed before
-// a frame is written. An unfinished frame therefore shows: it lacks its end or whole sectors,
-// which read as zeros, where an altered one does not.
+// # Guarantees
 //
-// Batches are written in whole blocks, past the page cache ([vfs.File.Direct]): the first block has the
-// end of the batch before again. That is safe, since a disk writes a sector whole or not at all,
-// and what was there stays the same.
+//   - Once Flush returns nil, everything appended before it survives a crash.
+//   - Batches are recovered atomically and without gaps.
+//   - [Open] truncates a torn final batch. Any other corruption, a missing segment, a
+//     wrong key, a foreign file or a newer format is a [seal.DamageError].
+//   - A failed write or sync is permanent until the next Open. [ErrFull] is the
+//     exception: the log is unchanged and Flush may be retried.
+//   - After [Log.Rekey], all writes use the current key of Config.Keys. Any key in the
+//     ring can be used for reading.
+//   - Open always starts a new segment with a new derived key, so two copies of one
+//     backup never reuse a nonce.
 package wal

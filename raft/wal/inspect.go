@@ -1,37 +1,35 @@
 package wal
 
-// Inspection is what Inspect finds.
+// Inspection is the result of Inspect.
 type Inspection struct {
-	// Recovered is as Open returns it; Entries are all that the segments hold.
+	// Recovered is like Open's result, but Entries holds every entry on disk.
 	Recovered
-	// BeforeIndex and BeforeTerm are those of the entry before the oldest segment,
-	// zero if the log is there from its beginning.
+	// BeforeIndex and BeforeTerm identify the entry before the oldest segment. They are
+	// zero if the log has never been compacted.
 	BeforeIndex, BeforeTerm uint64
-	// Behind is the index of a snapshot from another member that the log has not got to, or
-	// zero: the next start begins the log anew after it, and needs none of Entries.
+	// Behind is the index of a received snapshot that is ahead of the log, or zero. If it
+	// is set, the next Open discards Entries and resets the log.
 	Behind uint64
 	// Segments are the files that make up the log, the oldest first.
 	Segments []SegmentInfo
-	// Unused are files that are no part of the log and that the next start removes or
-	// passes over: segments that were not finished, from before a gap, or from before the log
-	// began anew after a snapshot of another member.
+	// Unused lists files that Open removes or ignores: temporary segments, and segments
+	// before a gap or a reset.
 	Unused []string
 }
 
 // SegmentInfo is one file of the log.
 type SegmentInfo struct {
 	File string
-	// Bytes is how much of the file holds records, Size how large it is.
+	// Bytes is the space used by records. Size is the file size.
 	Bytes, Size int64
 	// BeforeIndex is the index of the last entry when the segment began.
 	BeforeIndex uint64
-	// OldKey: it is sealed with another key than the current one.
+	// OldKey is set if the segment is not encrypted with the current key.
 	OldKey bool
 }
 
-// Inspect reads the whole log in cfg.Dir and changes nothing: it begins no segment,
-// cuts nothing off and removes no file. Its errors are those of Open. With an error that
-// is about one place of the log, the inspection holds what precedes that place.
+// Inspect reads the whole log without modifying it and returns the same errors as Open.
+// On corruption, the result holds everything before the damage.
 func Inspect(cfg Config, after uint64) (*Inspection, error) {
 	cfg = cfg.withDefaults()
 	s := &scan{after: after}
@@ -42,7 +40,7 @@ func Inspect(cfg Config, after uint64) (*Inspection, error) {
 	for _, name := range s.unfinished {
 		found.Unused = append(found.Unused, cfg.Dir+"/"+name)
 	}
-	// Whether what Open needs is there.
+	// Check that the segments Open needs are present.
 	if _, err := s.first(cfg); err != nil {
 		return found, err
 	}
@@ -62,7 +60,7 @@ func Inspect(cfg Config, after uint64) (*Inspection, error) {
 	s.start(o)
 	s.after = o.before.index
 	found.BeforeIndex, found.BeforeTerm = o.before.index, o.before.term
-	err = s.all(cfg, found, after)
+	err = s.readAll(cfg, found, after)
 	if err == nil && cfg.Restart != nil && s.lacks(found, position{after, *cfg.Restart}) {
 		found.Behind = after
 		found.Recovered = s.Recovered
@@ -92,18 +90,16 @@ func (s *scan) lacks(found *Inspection, p position) bool {
 	return s.Entries[p.index-s.after-1].GetTerm() != p.term
 }
 
-// anew reports whether the log begins anew with a segment: it goes on after the snapshot of another
-// member, whatever entries there were before.
-func (s *scan) anew(o origin, after uint64) bool {
+// isReset reports whether the segment with origin o was created by Log.Restart.
+func (s *scan) isReset(o origin, after uint64) bool {
 	return o.before != s.last && o.before.index <= after && o.prevEnd == uint64(s.end) && o.prevBatch == s.batch //nolint:gosec // an offset in a file
 }
 
-// all reads all segments.
-func (s *scan) all(cfg Config, found *Inspection, after uint64) error {
+func (s *scan) readAll(cfg Config, found *Inspection, after uint64) error {
 	current := cfg.Keys.Current()
 	for i, seg := range s.segments {
 		first := i == 0
-		if o, _, err := readOrigin(cfg, segmentPath(cfg.Dir, seg.number), seg.number); !first && err == nil && s.anew(o, after) {
+		if o, _, err := readOrigin(cfg, segmentPath(cfg.Dir, seg.number), seg.number); !first && err == nil && s.isReset(o, after) {
 			for _, old := range found.Segments {
 				found.Unused = append(found.Unused, old.File)
 			}

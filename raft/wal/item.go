@@ -14,14 +14,13 @@ const (
 	itemEntry     = 3
 )
 
-// HardState is what raft must not forget: its term, whom it voted for in it, and up to
-// where it knows the log to be committed (which it may forget).
+// HardState is raft's persistent state. Commit is persisted lazily and may lag.
 type HardState struct{ Term, Vote, Commit uint64 }
 
-// origin is how a segment begins.
+// origin is the first item of a segment.
 type origin struct {
 	segment   uint64
-	prevEnd   uint64 // of the segment before
+	prevEnd   uint64 // end offset of the previous segment
 	prevBatch uint64
 	before    position
 	state     HardState
@@ -56,7 +55,7 @@ func appendEntry(b []byte, e *raftpb.Entry) []byte {
 	return append(b, e.GetData()...)
 }
 
-// reader reads items; the first error stays.
+// reader decodes items. Its error is sticky.
 type reader struct {
 	b   []byte
 	err error

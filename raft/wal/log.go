@@ -12,23 +12,22 @@ import (
 	"skep/vfs"
 )
 
-// Config says where a log is and how it is sealed. FS, Dir and Key or Keys must be set.
+// Config configures a log. FS, Dir, and either Key or Keys are required.
 type Config struct {
 	FS  vfs.FS
 	Dir string
-	// Key is the data encryption key. Keys, if it is set, takes its place: the next
-	// segment is always sealed with the current key of the ring.
+	// Key is the data encryption key. Keys overrides it; new segments then use the ring's
+	// current key.
 	Key  seal.Key
 	Keys *seal.Ring
-	// SegmentBytes is the size from which on a segment is followed by a new one.
-	// Default: 16 MiB.
+	// SegmentBytes is the size at which a new segment starts. Default: 16 MiB.
 	SegmentBytes int64
-	// AheadBytes is how much is written ahead with zeros at a time, rounded up to whole
-	// blocks. Default: 1 MiB, at most SegmentBytes.
+	// AheadBytes is the preallocation step, rounded up to whole blocks. Default: the
+	// smaller of 1 MiB and SegmentBytes.
 	AheadBytes int64
-	// Restart tells Open that its index is that of a snapshot with this term which came
-	// from another member. The log may not have got there: then the process ended before
-	// [Log.Restart], and Open does what that would have done.
+	// Restart is the term of the snapshot whose index is passed to Open, if that snapshot
+	// was received from another member. If the log does not contain that entry, Open
+	// completes the interrupted [Log.Restart].
 	Restart *uint64
 }
 
@@ -49,17 +48,17 @@ func (c Config) withDefaults() Config {
 // be called from others.
 type Log struct {
 	cfg Config
-	// id and owner are the raft id and the node id of the member whose log it is.
+	// id and owner are the member's raft ID and node ID.
 	id    uint64
 	owner string
 
 	out     *writer
 	batch   uint64    // number of the last batch
 	last    position  // of the last entry written
-	written HardState // the one that is on disk
-	err     error     // of the first write or sync that failed
+	written HardState // the hard state on disk
+	err     error     // the first write or sync failure
 
-	// What was appended since the last Flush.
+	// Appended since the last Flush.
 	state   HardState
 	entries []*raftpb.Entry
 	buf     []byte
@@ -69,35 +68,32 @@ type Log struct {
 	end      uint64 // the last entry's index
 }
 
-// position is a place in the raft log.
+// position identifies a log entry.
 type position struct{ index, term uint64 }
 
 // segment is one file of the log.
 type segment struct {
 	number uint64
-	// before is the last entry that was in the log when the segment began, as
-	// far as that is known.
+	// before is the last entry at the time the segment was created, if known.
 	before position
 	size   int64
-	// key is what the segment is sealed with, the zero key if it was not read.
+	// key is the segment's encryption key, or zero if the segment was not read.
 	key seal.Key
 }
 
-// Create begins a log in cfg.Dir, which exists and has none, for the raft member id of
-// node owner. State and entries are its first content: the log exists with them or not
-// at all.
+// Create atomically creates a log with the given state and entries for raft member id
+// on node owner. cfg.Dir must exist and must not contain a log.
 func Create(cfg Config, id uint64, owner string, state HardState, entries []*raftpb.Entry) (*Log, error) {
 	l := &Log{cfg: cfg.withDefaults(), id: id, owner: owner, state: state, written: state}
-	if err := l.begin(1, 0, entries); err != nil {
+	if err := l.startSegment(1, 0, entries); err != nil {
 		return nil, fmt.Errorf("create the raft log in %s: %w", cfg.Dir, err)
 	}
 	return l, nil
 }
 
-// Append takes a new hard state, if state is not nil, and entries, which follow those
-// in the log or replace them from the first one's index on. Nothing is written before
-// Flush. It reports whether a Flush is called for: a new commit index alone is not worth
-// a sync and goes with whatever is written next.
+// Append buffers an optional hard state and entries until Flush. The entries replace
+// any at or after the first one's index. Append reports whether a Flush is required; a
+// new commit index alone does not require one.
 func (l *Log) Append(state *HardState, entries []*raftpb.Entry) (dirty bool) {
 	if state != nil {
 		l.state = *state
@@ -106,9 +102,8 @@ func (l *Log) Append(state *HardState, entries []*raftpb.Entry) (dirty bool) {
 	return len(l.entries) > 0 || l.state.Term != l.written.Term || l.state.Vote != l.written.Vote
 }
 
-// Flush writes what was appended as one batch and syncs once. It returns how many bytes
-// were written. Its first error, which names the file, is final: every later Flush
-// returns it again. Only after ErrFull the same may be tried again.
+// Flush writes the buffered data as one batch, syncs, and returns the bytes written.
+// Any error other than ErrFull is permanent.
 func (l *Log) Flush() (int, error) {
 	if l.err != nil {
 		return 0, l.err
@@ -118,7 +113,7 @@ func (l *Log) Flush() (int, error) {
 	return n, err
 }
 
-// fail makes err final, unless the log is as if nothing had been tried.
+// fail makes err permanent unless it is ErrFull.
 func (l *Log) fail(err error) {
 	if !errors.Is(err, ErrFull) {
 		l.err = err
@@ -127,7 +122,7 @@ func (l *Log) fail(err error) {
 
 func (l *Log) flush() (int, error) {
 	if l.out.offset >= l.cfg.SegmentBytes {
-		if err := l.begin(l.out.segment+1, l.out.offset, nil); err != nil {
+		if err := l.startSegment(l.out.segment+1, l.out.offset, nil); err != nil {
 			return 0, fmt.Errorf("create the raft log segment after %s: %w", l.out.name, err)
 		}
 	}
@@ -135,7 +130,7 @@ func (l *Log) flush() (int, error) {
 	if l.state != l.written {
 		content = appendHardState(nil, l.state)
 	}
-	if err := l.out.ahead(batchSize(content, l.entries)); err != nil {
+	if err := l.out.preallocate(batchSize(content, l.entries)); err != nil {
 		return 0, fmt.Errorf("preallocate raft log %s: %w", l.out.name, err)
 	}
 	l.buf = l.out.frames(l.buf[:0], l.batch+1, content, l.entries)
@@ -148,14 +143,14 @@ func (l *Log) flush() (int, error) {
 	return n, nil
 }
 
-// flushed notes that a batch with these entries is durable.
+// flushed records that a batch is durable.
 func (l *Log) flushed(entries []*raftpb.Entry) {
 	l.batch++
 	if n := len(entries); n > 0 {
 		l.last = position{entries[n-1].GetIndex(), entries[n-1].GetTerm()}
 	}
 	if cap(l.buf) > 4*frameBytes {
-		l.buf = nil // a burst is over
+		l.buf = nil // do not retain an oversized buffer
 	}
 	l.mu.Lock()
 	l.segments[len(l.segments)-1].size = l.out.offset
@@ -163,10 +158,10 @@ func (l *Log) flushed(entries []*raftpb.Entry) {
 	l.mu.Unlock()
 }
 
-// begin makes segment number the one that is written to. Its first batch is an origin
-// and entries. What was appended and not flushed is no part of it: a crash before the
-// batch that holds the entries must not leave a hard state that says they are committed.
-func (l *Log) begin(number uint64, prevEnd int64, entries []*raftpb.Entry) error {
+// startSegment switches to a new segment whose first batch is an origin and entries.
+// The origin uses the flushed hard state, not the buffered one. Otherwise a crash could
+// leave a commit index beyond the last entry.
+func (l *Log) startSegment(number uint64, prevEnd int64, entries []*raftpb.Entry) error {
 	content := appendOrigin(nil, origin{
 		segment: number, prevEnd: uint64(prevEnd), prevBatch: l.batch,
 		before: l.last, state: l.written, id: l.id, owner: l.owner,
@@ -187,9 +182,8 @@ func (l *Log) begin(number uint64, prevEnd int64, entries []*raftpb.Entry) error
 	return nil
 }
 
-// Rekey begins a segment that is sealed with the current key of Config.Keys, unless the
-// present one is. It belongs to the goroutine that appends. After it, OldKeys tells when
-// no other key is needed. Its error is final like that of Flush.
+// Rekey starts a new segment if the current one uses an old key. Only the appending
+// goroutine may call it. Errors are handled as in Flush.
 func (l *Log) Rekey() error {
 	if l.err != nil {
 		return l.err
@@ -197,7 +191,7 @@ func (l *Log) Rekey() error {
 	if l.out.key == l.cfg.Keys.Current() {
 		return nil
 	}
-	if err := l.begin(l.out.segment+1, l.out.offset, nil); err != nil {
+	if err := l.startSegment(l.out.segment+1, l.out.offset, nil); err != nil {
 		err = fmt.Errorf("create a raft log segment with the new key after %s: %w", l.out.name, err)
 		l.fail(err)
 		return err
@@ -205,9 +199,8 @@ func (l *Log) Rekey() error {
 	return nil
 }
 
-// OldKeys reports whether there are segments that are sealed with another key than the
-// current one, and up to which entry. Once a snapshot is at least there, Release can
-// remove them.
+// OldKeys reports whether any segment uses an old key, and the last index in such a
+// segment. Release can remove them once a snapshot covers that index.
 func (l *Log) OldKeys() (last uint64, any bool) {
 	current := l.cfg.Keys.Current()
 	l.mu.Lock()
@@ -224,8 +217,8 @@ func (l *Log) OldKeys() (last uint64, any bool) {
 	return last, any
 }
 
-// Release removes segments that hold nothing after entry index. Those that could not be
-// removed are tried again by the next call.
+// Release removes segments with no entries after index. The next call retries failed
+// removals.
 func (l *Log) Release(index uint64) error {
 	l.mu.Lock()
 	keep := 0
@@ -240,7 +233,7 @@ func (l *Log) Release(index uint64) error {
 		return nil
 	}
 	removed := 0
-	for _, s := range old { // the oldest first, so that the others are one piece
+	for _, s := range old { // oldest first, so a failure leaves no gap
 		if err := l.cfg.FS.Remove(segmentPath(l.cfg.Dir, s.number)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return errors.Join(fmt.Errorf("remove an old segment of the raft log: %w", err), l.dropped(removed))
 		}
@@ -249,7 +242,7 @@ func (l *Log) Release(index uint64) error {
 	return l.dropped(removed)
 }
 
-// dropped notes that the first n segments were removed.
+// dropped records that the first n segments were removed.
 func (l *Log) dropped(n int) error {
 	if n == 0 {
 		return nil
@@ -273,7 +266,7 @@ func (l *Log) Size() (bytes int64, segments int) {
 	return bytes, len(l.segments)
 }
 
-// Close closes the log. What was appended and not flushed is not written.
+// Close closes the log and discards unflushed data.
 func (l *Log) Close() error {
 	if err := l.out.file.Close(); err != nil {
 		return fmt.Errorf("close raft log %s: %w", l.out.name, err)

@@ -14,38 +14,38 @@ import (
 	"skep/vfs"
 )
 
-// Recovered is what a log holds.
+// Recovered is the content of an opened log.
 type Recovered struct {
-	// ID and Owner are the raft id and the node id of the member whose log it is.
+	// ID and Owner are the member's raft ID and node ID.
 	ID    uint64
 	Owner string
 	State HardState
-	// Entries are those after the index that was asked for.
+	// Entries follow the index passed to Open.
 	Entries []*raftpb.Entry
-	// LastIndex and LastTerm are those of the last entry that was ever in the log.
+	// LastIndex and LastTerm identify the last entry, even if it was compacted.
 	LastIndex, LastTerm uint64
-	// Cut is the unfinished batch that was cut off, if there was one.
+	// Cut describes the torn batch that was truncated, if any.
 	Cut *Cut
 }
 
-// Cut says where a crash left an unfinished batch.
+// Cut locates a torn batch.
 type Cut struct {
 	File string
-	// Offset is where the batch began, Bytes how much followed.
+	// Offset is the start of the batch. Bytes is the length truncated.
 	Offset, Bytes int64
 }
 
-// Open opens the log in cfg.Dir and returns it with its hard state and the entries after
-// index after, which is that of a snapshot, or zero. It cuts off an unfinished batch and
-// begins a new segment. Its error is ErrNone if there is no log, a *seal.DamageError if
-// there is one that is not as it was written, or which does not reach back to after.
+// Open opens the log and returns its hard state and the entries following index after,
+// which is a snapshot's index or zero. It truncates a torn batch and starts a new
+// segment. It returns ErrNone if there is no log, and a *seal.DamageError if the log is
+// corrupt or does not reach back to after.
 func Open(cfg Config, after uint64) (*Log, *Recovered, error) {
 	cfg = cfg.withDefaults()
 	scan, err := read(cfg, after)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := tidy(cfg, scan); err != nil {
+	if err := repair(cfg, scan); err != nil {
 		return nil, nil, fmt.Errorf("open the raft log in %s: %w", cfg.Dir, err)
 	}
 	r := &scan.Recovered
@@ -53,17 +53,17 @@ func Open(cfg Config, after uint64) (*Log, *Recovered, error) {
 		cfg: cfg, id: r.ID, owner: r.Owner, batch: scan.batch, last: scan.last,
 		state: r.State, written: r.State, segments: scan.segments,
 	}
-	if scan.behind { // the segment that begins now is the one that Restart would have begun
+	if scan.behind { // complete the interrupted Restart
 		l.last = position{r.LastIndex, r.LastTerm}
 	}
-	if err := l.begin(scan.segments[len(scan.segments)-1].number+1, scan.end, nil); err != nil {
+	if err := l.startSegment(scan.segments[len(scan.segments)-1].number+1, scan.end, nil); err != nil {
 		return nil, nil, fmt.Errorf("create a raft log segment in %s: %w", cfg.Dir, err)
 	}
 	return l, r, nil
 }
 
-// tidy removes what an earlier process left unfinished.
-func tidy(cfg Config, s *scan) error {
+// repair removes temporary files and truncates the last segment.
+func repair(cfg Config, s *scan) error {
 	for _, name := range s.unfinished {
 		if err := cfg.FS.Remove(cfg.Dir + "/" + name); err != nil {
 			return err
@@ -73,9 +73,9 @@ func tidy(cfg Config, s *scan) error {
 	if err != nil {
 		return err
 	}
-	// If the process ended because a sync failed, the last batch may be in the page
-	// cache, clean, and not on the disk. Written again, this sync covers it. Not only an
-	// unfinished batch is cut off, the zeros written ahead are too.
+	// After a failed sync, the last batch may be marked clean in the page cache without
+	// being on disk. Rewrite it so that this sync covers it. Truncating removes both a torn
+	// batch and the preallocated zeros.
 	_, err = file.WriteAt(s.tail, s.end-int64(len(s.tail)))
 	return errors.Join(err, file.Truncate(s.end), file.Sync(), file.Close())
 }
@@ -87,18 +87,18 @@ type scan struct {
 	segments   []segment
 	unfinished []string
 
-	// Where reading is.
+	// The current read position.
 	file    string
 	end     int64  // of the last complete batch in file
-	tail    []byte // that batch, as it is in the file
-	room    []byte // what the file is read to, one after the other
-	batch   uint64 // the last complete one
+	tail    []byte // raw bytes of that batch
+	buf     []byte // read buffer, reused across segments
+	batch   uint64 // number of the last complete batch
 	last    position
-	pending items // of the batch that is not complete
-	open    bool  // there is such a batch
-	// term is that of entry after, 0 if it is not known.
+	pending items // items of the incomplete batch
+	open    bool  // a batch is incomplete
+	// term is the term of the entry at index after, or 0 if unknown.
 	term   uint64
-	behind bool // the log has no such entry, or another, and may
+	behind bool // the log lacks the received snapshot's entry
 }
 
 func read(cfg Config, after uint64) (*scan, error) {
@@ -144,7 +144,7 @@ func (s *scan) list(cfg Config) error {
 				return fmt.Errorf("list the raft log: %w", err)
 			}
 			s.segments = append(s.segments, segment{number: n, size: info.Size()})
-		} else if strings.HasSuffix(name, suffix+unfinished) {
+		} else if strings.HasSuffix(name, suffix+tmpSuffix) {
 			s.unfinished = append(s.unfinished, name)
 		}
 	}
@@ -160,8 +160,8 @@ func (s *scan) list(cfg Config) error {
 	return nil
 }
 
-// first finds, from the newest segment backwards, the one from which on all entries
-// after s.after are found. What is before it is neither read nor missed.
+// first returns the oldest segment needed for the entries after s.after. Older segments
+// are not read and may be missing.
 func (s *scan) first(cfg Config) (int, error) {
 	for i := len(s.segments) - 1; ; i-- {
 		seg := &s.segments[i]
@@ -185,7 +185,7 @@ func (s *scan) first(cfg Config) (int, error) {
 	}
 }
 
-// start takes over what was true when a segment began.
+// start initializes the scan from a segment's origin.
 func (s *scan) start(o origin) {
 	s.ID, s.Owner, s.State, s.last, s.batch = o.id, o.owner, o.state, o.before, o.prevBatch
 	if s.last.index == s.after {
@@ -193,7 +193,8 @@ func (s *scan) start(o origin) {
 	}
 }
 
-// readOrigin reads the beginning of a segment, which is there since its name is.
+// readOrigin reads a segment's origin. It cannot be torn, because it is synced before
+// the file is renamed.
 func readOrigin(cfg Config, name string, number uint64) (origin, seal.Key, error) {
 	const enough = 4096
 	data, err := readFile(cfg.FS, name, enough, nil)
@@ -226,9 +227,9 @@ func readOrigin(cfg Config, name string, number uint64) (origin, seal.Key, error
 	return *content.origin, key, nil
 }
 
-// readFile reads at most limit bytes of a file, or all if limit is negative, to the place of
-// room as far as that goes.
-func readFile(fsys vfs.FS, name string, limit int64, room []byte) ([]byte, error) {
+// readFile reads up to limit bytes, or the whole file if limit is negative. It reuses
+// buf if possible.
+func readFile(fsys vfs.FS, name string, limit int64, buf []byte) ([]byte, error) {
 	file, err := fsys.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("read the raft log: %w", err)
@@ -240,7 +241,7 @@ func readFile(fsys vfs.FS, name string, limit int64, room []byte) ([]byte, error
 		if limit >= 0 {
 			size = min(size, limit)
 		}
-		data = slices.Grow(room[:0], int(size))[:size]
+		data = slices.Grow(buf[:0], int(size))[:size]
 		_, err = io.ReadFull(file, data)
 	}
 	if err := errors.Join(err, file.Close()); err != nil {
@@ -261,11 +262,11 @@ func openBox(cfg Config, name string, data []byte) (*seal.Box, seal.Key, error) 
 func (s *scan) segment(cfg Config, i int, first, last bool) error {
 	number, prev, prevEnd := s.segments[i].number, s.file, s.end
 	s.file = segmentPath(cfg.Dir, number)
-	data, err := readFile(cfg.FS, s.file, -1, s.room)
+	data, err := readFile(cfg.FS, s.file, -1, s.buf)
 	if err != nil {
 		return err
 	}
-	s.room = data
+	s.buf = data
 	box, _, err := openBox(cfg, s.file, data)
 	if err != nil {
 		return err
@@ -275,17 +276,17 @@ func (s *scan) segment(cfg Config, i int, first, last bool) error {
 	for next := uint32(0); ; next++ {
 		frame, err := box.Next(nil, data[at:])
 		if err != nil {
-			return s.stop(box, data, at, frame.Size, err, last)
+			return s.handleBadFrame(box, data, at, frame.Size, err, last)
 		}
 		content, err := parse(frame.Plain)
 		if err == nil && next == 0 {
-			if err := s.chain(content.origin, first, prev, prevEnd); err != nil {
+			if err := s.checkChain(content.origin, first, prev, prevEnd); err != nil {
 				return err
 			}
 			content.origin = nil
 		}
 		if err == nil {
-			err = s.take(frame, next, content)
+			err = s.addFrame(frame, next, content)
 		}
 		if err != nil {
 			return damage(s.file, int64(at), "%w", err)
@@ -297,8 +298,8 @@ func (s *scan) segment(cfg Config, i int, first, last bool) error {
 	}
 }
 
-// chain checks that a segment goes on where the one before it ended.
-func (s *scan) chain(o *origin, first bool, prev string, prevEnd int64) error {
+// checkChain checks that a segment continues where the previous one ended.
+func (s *scan) checkChain(o *origin, first bool, prev string, prevEnd int64) error {
 	switch {
 	case o == nil:
 		return damage(s.file, seal.HeaderSize, "the record is not the beginning of a segment")
@@ -316,8 +317,8 @@ func (s *scan) chain(o *origin, first bool, prev string, prevEnd int64) error {
 	return nil
 }
 
-// take takes the next frame.
-func (s *scan) take(f seal.Frame, number uint32, content items) error {
+// addFrame buffers a frame's items and applies them at the end of the batch.
+func (s *scan) addFrame(f seal.Frame, number uint32, content items) error {
 	batch, end := f.Tag>>1, f.Tag&1 == 1
 	switch {
 	case f.Number != number:
@@ -366,14 +367,14 @@ func (s *scan) entry(e *raftpb.Entry) error {
 	return nil
 }
 
-// stop decides what it means that there is no good frame at offset at: the end, what a
-// crash left of the last batch, or damage. Size is that of the bad frame, if known.
-func (s *scan) stop(box *seal.Box, data []byte, at, size int, why error, last bool) error {
+// handleBadFrame classifies an unreadable frame at offset at as the end of the segment,
+// a torn write or corruption. size is the frame's size, or 0 if unknown.
+func (s *scan) handleBadFrame(box *seal.Box, data []byte, at, size int, cause error, last bool) error {
 	if !last {
 		if s.open {
-			return damage(s.file, int64(at), "the record is damaged: %w", why)
+			return damage(s.file, int64(at), "the record is damaged: %w", cause)
 		}
-		return nil // chain knows whether this is the end
+		return nil // checkChain detects truncation
 	}
 	rest := data[at:]
 	if !s.open && allZero(rest) {
@@ -381,23 +382,22 @@ func (s *scan) stop(box *seal.Box, data []byte, at, size int, why error, last bo
 	}
 	for later := 8; later < len(rest); later += 8 {
 		if f, err := box.Next(nil, rest[later:]); err == nil && f.Tag>>1 > s.batch+1 {
-			return damage(s.file, int64(at), "the record is damaged: %w; a valid record follows at offset %d", why, at+later)
+			return damage(s.file, int64(at), "the record is damaged: %w; a valid record follows at offset %d", cause, at+later)
 		}
 	}
 	if !torn(data, at, size) {
-		return damage(s.file, int64(at), "the last record is damaged: %w; this is not a torn write", why)
+		return damage(s.file, int64(at), "the last record is damaged: %w; this is not a torn write", cause)
 	}
 	s.Cut = &Cut{File: s.file, Offset: s.end, Bytes: int64(len(data)) - s.end}
 	return nil
 }
 
-// torn reports whether a crash during the write of a frame explains that it is bad: its
-// end is missing, or whole sectors are. What is missing reads as zeros, since that is
-// what was there before; a frame itself has no such zeros, see package seal.
+// torn reports whether an interrupted write explains a bad frame: its end or whole
+// sectors still hold the preallocated zeros. A complete frame never ends in zero.
 func torn(data []byte, at, size int) bool {
 	const sector = 512
 	rest := data[at:]
-	if size == 0 { // even its header is bad
+	if size == 0 { // the frame header is bad too
 		if len(rest) <= seal.FrameHeaderSize || allZero(rest[seal.FrameHeaderSize:]) {
 			return true
 		}

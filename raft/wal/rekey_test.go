@@ -207,7 +207,7 @@ func TestAFullDiskIsNoticedBeforeAnythingIsWritten(t *testing.T) {
 }
 
 // Fault 10 of the reliability promises: what is written ahead.
-func TestWhatIsRefusedForLackOfSpaceTakesNone(t *testing.T) {
+func TestFailedPreallocationFreesSpace(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	l := create(t, m)

@@ -2,11 +2,10 @@ package wal
 
 import "fmt"
 
-// Restart forgets all entries and goes on after entry index, which is that of a snapshot
-// that came from another member and is durable. State is the hard state from then on, nil if
-// it stays. What was appended and not flushed is dropped. It is done when it returns nil: a
-// crash before leaves the log as it was, see [Config.Restart]. Its error is final like that
-// of Flush; after ErrFull the same may be tried again.
+// Restart discards all entries, flushed or not, and continues the log after the given
+// index and term of a durable received snapshot. A non-nil state replaces the hard
+// state. Restart is atomic; see [Config.Restart] for crash recovery. Errors are handled
+// as in Flush.
 func (l *Log) Restart(index, term uint64, state *HardState) error {
 	if l.err != nil {
 		return l.err
@@ -17,7 +16,7 @@ func (l *Log) Restart(index, term uint64, state *HardState) error {
 	}
 	l.state = l.state.including(index, term)
 	l.written, l.last = l.state, position{index, term}
-	if err := l.begin(l.out.segment+1, l.out.offset, nil); err != nil {
+	if err := l.startSegment(l.out.segment+1, l.out.offset, nil); err != nil {
 		l.written, l.last = written, last
 		err = fmt.Errorf("reset the raft log after entry %d: %w", index, err)
 		l.fail(err)
@@ -27,8 +26,7 @@ func (l *Log) Restart(index, term uint64, state *HardState) error {
 	return nil
 }
 
-// including returns a hard state as it is at least, once an entry with this term is known to be
-// committed.
+// including returns s advanced to cover a committed entry.
 func (s HardState) including(index, term uint64) HardState {
 	s.Commit = max(s.Commit, index)
 	if s.Term < term {

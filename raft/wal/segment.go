@@ -17,12 +17,11 @@ import (
 func kind() seal.Kind { return seal.Kind{Name: "raft log", Magic: "SKEPRLOG", Format: 1} }
 
 const (
-	suffix = ".log"
-	// unfinished marks a segment that is being made.
-	unfinished = ".tmp"
-	// frameBytes is the content from which on a batch goes on in another frame.
+	suffix    = ".log"
+	tmpSuffix = ".tmp"
+	// frameBytes is the content size at which a batch continues in a new frame.
 	frameBytes = 1 << 20
-	// writeBytes is how much is written at a time, at most.
+	// writeBytes is the maximum size of one write.
 	writeBytes = 1 << 20
 )
 
@@ -30,7 +29,7 @@ func segmentPath(dir string, number uint64) string {
 	return path.Join(dir, fmt.Sprintf("%016x%s", number, suffix))
 }
 
-// segmentNumber returns the number of the segment that is called name.
+// segmentNumber parses a segment's file name.
 func segmentNumber(name string) (uint64, bool) {
 	digits, ok := strings.CutSuffix(name, suffix)
 	if !ok || len(digits) != 16 {
@@ -49,14 +48,14 @@ type writer struct {
 	key     seal.Key
 	number  uint32 // of the next frame
 	offset  int64  // end of the last batch
-	zeroed  int64  // up to where the file was written ahead
-	zeros   []byte // what it is written ahead with
-	blocks  []byte // what is being written, of which the first one begins with the end of the last batch; as large as was needed
-	content []byte // of the frame being made, kept for its space
+	zeroed  int64  // end of the preallocated space
+	zeros   []byte // one preallocation step
+	blocks  []byte // aligned write buffer; starts with the last partial block
+	content []byte // reused frame buffer
 }
 
-// newWriter makes a segment with one batch in it, so that it gets its name only when all
-// of that is durable.
+// newWriter creates a segment with its first batch. The file gets its final name only
+// after that batch is durable.
 func newWriter(cfg Config, number, batch uint64, content []byte, entries []*raftpb.Entry) (*writer, error) {
 	name := segmentPath(cfg.Dir, number)
 	key := cfg.Keys.Current()
@@ -64,27 +63,26 @@ func newWriter(cfg Config, number, batch uint64, content []byte, entries []*raft
 	if err != nil {
 		return nil, err
 	}
-	file, err := cfg.FS.Create(name + unfinished)
+	file, err := cfg.FS.Create(name + tmpSuffix)
 	if err != nil {
-		return nil, full(err, cfg.AheadBytes)
+		return nil, wrapFull(err, cfg.AheadBytes)
 	}
-	file.Direct() // each batch is synced: a copy in the system's memory would only have to be found again
+	file.Direct() // every batch is synced, so the page cache only adds a copy
 	w := &writer{
 		file: file, name: name, segment: number, box: box, key: key,
 		zeros: vfs.Blocks(int(cfg.AheadBytes)),
 	}
-	if err := w.ahead(int64(len(header)) + batchSize(content, entries)); err != nil {
-		// It should not take up the space that others lack.
-		return nil, errors.Join(err, file.Close(), cfg.FS.Remove(name+unfinished))
+	if err := w.preallocate(int64(len(header)) + batchSize(content, entries)); err != nil {
+		// Free the space of the partial file.
+		return nil, errors.Join(err, file.Close(), cfg.FS.Remove(name+tmpSuffix))
 	}
 	err = w.write(w.frames(header, batch, content, entries))
 	if err == nil {
-		err = cfg.FS.Rename(name+unfinished, name)
+		err = cfg.FS.Rename(name+tmpSuffix, name)
 	}
 	if err != nil {
-		// It has no name yet: nothing that was sealed in it is kept, and another attempt
-		// seals with another nonce.
-		return nil, errors.Join(full(err, cfg.AheadBytes), file.Close(), cfg.FS.Remove(name+unfinished))
+		// Retrying is safe: the next file gets a new derived key.
+		return nil, errors.Join(wrapFull(err, cfg.AheadBytes), file.Close(), cfg.FS.Remove(name+tmpSuffix))
 	}
 	if err := cfg.FS.SyncDir(cfg.Dir); err != nil {
 		return nil, errors.Join(err, file.Close())
@@ -92,9 +90,9 @@ func newWriter(cfg Config, number, batch uint64, content []byte, entries []*raft
 	return w, nil
 }
 
-// frames appends a batch to dst: begin and entries in as many frames as it takes.
-func (w *writer) frames(dst []byte, batch uint64, begin []byte, entries []*raftpb.Entry) []byte {
-	w.content = append(w.content[:0], begin...)
+// frames appends to dst the frames of a batch that holds prefix and entries.
+func (w *writer) frames(dst []byte, batch uint64, prefix []byte, entries []*raftpb.Entry) []byte {
+	w.content = append(w.content[:0], prefix...)
 	for _, e := range entries {
 		if len(w.content) > 0 && len(w.content)+len(e.GetData()) > frameBytes {
 			dst = w.frame(dst, batch<<1)
@@ -104,7 +102,7 @@ func (w *writer) frames(dst []byte, batch uint64, begin []byte, entries []*raftp
 	}
 	dst = w.frame(dst, batch<<1|1)
 	if cap(w.content) > 4*frameBytes {
-		w.content = nil // that was an exceptional entry
+		w.content = nil // do not retain an oversized buffer
 	}
 	return dst
 }
@@ -115,30 +113,30 @@ func (w *writer) frame(dst []byte, tag uint64) []byte {
 	return dst
 }
 
-// batchSize returns how many bytes a batch takes at most.
+// batchSize returns an upper bound on a batch's size on disk.
 func batchSize(content []byte, entries []*raftpb.Entry) int64 {
-	const fields = 1 + 4*binary.MaxVarintLen64 // of an entry, but its data
+	const fields = 1 + 4*binary.MaxVarintLen64 // per-entry overhead
 	size := int64(seal.FrameSize(len(content)))
 	for _, e := range entries {
-		size += int64(seal.FrameSize(fields + len(e.GetData()))) // as if it had a frame of its own
+		size += int64(seal.FrameSize(fields + len(e.GetData()))) // worst case: one frame per entry
 	}
 	return size
 }
 
-// ahead writes zeros where the next size bytes will be. Space that is missing is noticed
-// here, before a frame is sealed: no frame is ever made twice with one number.
-func (w *writer) ahead(size int64) error {
+// preallocate zero-fills space for the next size bytes. A full disk is detected here,
+// before encryption, so a retry never reuses a nonce.
+func (w *writer) preallocate(size int64) error {
 	for end := w.offset + size; w.zeroed < end; w.zeroed += int64(len(w.zeros)) {
 		if _, err := w.file.WriteAt(w.zeros, w.zeroed); err != nil {
 			chunk := int64(len(w.zeros))
-			return full(err, (end-w.zeroed+chunk-1)/chunk*chunk)
+			return wrapFull(err, (end-w.zeroed+chunk-1)/chunk*chunk)
 		}
 	}
 	return nil
 }
 
-// write writes b at the end, where zeros are, and syncs. It writes whole blocks: the first one
-// has the end of the last batch again, and the last one the zeros that are there.
+// write appends b and syncs. It writes whole blocks, repeating the end of the previous
+// batch and padding with zeros.
 func (w *writer) write(b []byte) error {
 	at := w.offset
 	if size := min(vfs.BlockBytes+len(b), writeBytes); size > len(w.blocks) {
@@ -155,7 +153,7 @@ func (w *writer) write(b []byte) error {
 			return err
 		}
 		at, b = at+int64(n), b[n:]
-		// The next write begins with the block that is not full yet.
+		// Keep the last partial block for the next write.
 		copy(w.blocks, w.blocks[(from+n)&^(vfs.BlockBytes-1):end])
 	}
 	if err := w.file.Sync(); err != nil {

@@ -107,7 +107,7 @@ func wantEntries(t *testing.T, r *wal.Recovered, from, to uint64) {
 	}
 }
 
-func TestALogIsFoundAsItWasLeft(t *testing.T) {
+func TestReopenLog(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	fill(t, m, 40)
@@ -142,7 +142,7 @@ func TestThereIsNoLogInAnEmptyDirectory(t *testing.T) {
 	}
 }
 
-func TestEntriesReplaceThoseFromTheirIndexOn(t *testing.T) {
+func TestAppendOverwritesTail(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	l := create(t, m)
@@ -185,7 +185,7 @@ func TestACommitIndexAloneIsNotWorthASync(t *testing.T) {
 
 // A leader may learn that an entry is committed, by the disks of others, before its own
 // disk has it: both are then in one batch, and a new segment may begin before that.
-func TestANewSegmentDoesNotRunAheadOfTheBatchThatCallsForIt(t *testing.T) {
+func TestNewSegmentUsesFlushedHardState(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	l := create(t, m)
@@ -208,7 +208,7 @@ func TestANewSegmentDoesNotRunAheadOfTheBatchThatCallsForIt(t *testing.T) {
 	}
 }
 
-func TestLargeBatchesTakeSeveralRecordsAndAreStillWhole(t *testing.T) {
+func TestLargeBatchIsAtomic(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	l := create(t, m)
@@ -262,7 +262,7 @@ func TestOldSegmentsThatCannotBeRemovedAreTriedAgain(t *testing.T) {
 	}
 }
 
-func TestOldSegmentsGoAndTheRestStandsAlone(t *testing.T) {
+func TestReleaseRemovesOldSegments(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	fill(t, m, 60)
@@ -380,7 +380,7 @@ func TestATornLastRecordIsCutOffAtAnyByte(t *testing.T) {
 }
 
 // Fault 7 of the reliability promises.
-func TestAFlippedBitIsNeverTakenForACrash(t *testing.T) {
+func TestBitFlipIsNotTornWrite(t *testing.T) {
 	t.Parallel()
 	whole := vfs.NewMem()
 	fill(t, whole, 20)
@@ -430,7 +430,7 @@ func TestAHoleBeforeALaterBatchIsFatalEvenIfItLooksTorn(t *testing.T) {
 	wantDamage(t, err, "a valid record follows")
 }
 
-func TestWhatIsWrongWithALogIsSaid(t *testing.T) {
+func TestOpenErrors(t *testing.T) {
 	t.Parallel()
 	whole := vfs.NewMem()
 	fill(t, whole, 40)
@@ -447,11 +447,11 @@ func TestWhatIsWrongWithALogIsSaid(t *testing.T) {
 		{"a segment that lost its end", func(m *vfs.Mem, _ *wal.Config) {
 			_, end := lastRecord(vfstest.ReadFile(t, m, names[0]))
 			truncate(t, m, names[0], int64(end-8))
-		}, 0, names[0], "gone"},
+		}, 0, names[0], "are missing"},
 		{"a segment that lost its last record", func(m *vfs.Mem, _ *wal.Config) {
 			begin, _ := lastRecord(vfstest.ReadFile(t, m, names[0]))
 			truncate(t, m, names[0], int64(begin))
-		}, 0, names[0], "gone"},
+		}, 0, names[0], "are missing"},
 		{"an empty segment", func(m *vfs.Mem, _ *wal.Config) { truncate(t, m, names[2], 0) }, 0, names[2], "header"},
 		{"a segment under another's name", func(m *vfs.Mem, _ *wal.Config) { vfstest.WriteFile(t, m, names[1], vfstest.ReadFile(t, m, names[2])) }, 0, names[1], "another name"},
 		{"another key", func(_ *vfs.Mem, cfg *wal.Config) { cfg.Key = seal.Key{2} }, 0, names[len(names)-1], "swarm-node.key"},
@@ -498,7 +498,7 @@ func newer(data []byte) []byte {
 	return append(header, data[seal.HeaderSize:]...)
 }
 
-func TestWhatAnOldBackupLacksInTheMiddleIsNotMissedBehindASnapshot(t *testing.T) {
+func TestGapBeforeSnapshotIsIgnored(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	fill(t, m, 60)
@@ -511,11 +511,11 @@ func TestWhatAnOldBackupLacksInTheMiddleIsNotMissedBehindASnapshot(t *testing.T)
 	wantEntries(t, r, 51, 60)
 }
 
-// TestTwoFuturesOfOneBackupShareNoNonce opens a log and a copy of it, as a backup that is restored
+// TestBackupCopiesShareNoNonce opens a log and a copy of it, as a backup that is restored
 // beside or after the original is, and lets each go its own way: what both had stays as it is, and
 // what each adds is in files that are sealed with a salt of their own, even where both add the same.
 // Fault 30 of the reliability promises: no nonce is used twice with one key.
-func TestTwoFuturesOfOneBackupShareNoNonce(t *testing.T) {
+func TestBackupCopiesShareNoNonce(t *testing.T) {
 	t.Parallel()
 	backup := vfs.NewMem()
 	fill(t, backup, 20)
@@ -563,7 +563,7 @@ func TestTwoFuturesOfOneBackupShareNoNonce(t *testing.T) {
 }
 
 // Fault 11 of the reliability promises.
-func TestAfterAFailedSyncTheLogTakesNothingMore(t *testing.T) {
+func TestFailedSyncIsPermanent(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name string
@@ -807,7 +807,7 @@ func TestRandomCrashesOneAfterAnotherLoseNothing(t *testing.T) {
 	}
 }
 
-func TestALogThatEndsBeforeASnapshotOfAnotherMemberIsWhole(t *testing.T) {
+func TestLogMayEndBeforeReceivedSnapshot(t *testing.T) {
 	t.Parallel()
 	received := func(fsys vfs.FS, term uint64) wal.Config {
 		cfg := config(fsys)

@@ -1,3 +1,2 @@
-// Package vfstest holds the one suite that every vfs.FS passes, so that what is
-// tried in memory is true of the disk, and what tests of files need besides.
+// Package vfstest provides a conformance suite for vfs.FS and file helpers for tests.
 package vfstest

@@ -22,8 +22,7 @@ func ReadFile(t testing.TB, fsys vfs.FS, name string) []byte {
 	return content
 }
 
-// WriteFile makes a file with this content, of which the name is not durable yet, and
-// fails the test if it cannot.
+// WriteFile writes and syncs a file, but not its directory. It fails the test on error.
 func WriteFile(t testing.TB, fsys vfs.FS, name string, content []byte) {
 	t.Helper()
 	f, err := fsys.Create(name)

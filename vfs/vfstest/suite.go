@@ -14,8 +14,8 @@ import (
 	"skep/vfs"
 )
 
-// Run runs the suite. New returns a file system and an empty directory in it, for
-// one test each.
+// Run runs the conformance suite. newFS returns a file system and an empty directory
+// for each test.
 func Run(t *testing.T, newFS func(t *testing.T) (fsys vfs.FS, dir string)) {
 	for _, c := range []struct {
 		name string
@@ -25,24 +25,24 @@ func Run(t *testing.T, newFS func(t *testing.T) (fsys vfs.FS, dir string)) {
 		{"whole blocks written directly can be read", direct},
 		{"create empties a file that exists", createEmpties},
 		{"create needs the directory", createNeedsDir},
-		{"a file that is not there does not open", openMissing},
+		{"opening a missing file fails", openMissing},
 		{"a file opened for reading cannot be written", openIsReadOnly},
 		{"a write beyond the end leaves zeros between", sparse},
 		{"truncate cuts, and grows with zeros", truncate},
-		{"reading past the end says so", readPastEnd},
-		{"seek moves the place of the next read", seek},
-		{"rename replaces its target at once", rename},
-		{"rename of what is not there is refused", renameMissing},
+		{"reading past the end returns EOF", readPastEnd},
+		{"seek sets the read offset", seek},
+		{"rename replaces its target", rename},
+		{"renaming a missing file fails", renameMissing},
 		{"an open file outlives its name", outlivesName},
 		{"a directory that is not empty is not removed", removeNonEmpty},
-		{"remove all removes everything and nothing is no error", removeAll},
+		{"remove all is recursive and idempotent", removeAll},
 		{"list is sorted and complete", list},
-		{"stat tells size and kind", stat},
+		{"stat reports size and type", stat},
 		{"make dir makes its parents and may be repeated", makeDir},
-		{"a file is no directory", fileIsNoDir},
+		{"a file cannot be used as a directory", fileIsNoDir},
 		{"sync and sync dir succeed", syncs},
-		{"a closed file does nothing", closed},
-		{"writers at different places do not disturb each other", concurrentWriters},
+		{"operations on a closed file fail", closed},
+		{"concurrent writes at different offsets", concurrentWriters},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

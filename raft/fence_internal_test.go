@@ -15,13 +15,13 @@ import (
 	"skep/model"
 )
 
-// TestWhoHasForgottenAndWhoMayVote goes through testdata/fence: what a member's disk had at the start, what it
+// TestFenceRules goes through testdata/fence: what a member's disk had at the start, what it
 // said since, and what others tell it.
-func TestWhoHasForgottenAndWhoMayVote(t *testing.T) {
+func TestFenceRules(t *testing.T) {
 	t.Parallel()
 	datadriven.RunTest(t, "testdata/fence.txt", func(t *testing.T, d *datadriven.TestData) string {
 		t.Helper()
-		l, was := aLoop(t, d), false
+		l, prev := aLoop(t, d), false
 		var out []string
 		for _, line := range strings.Split(d.Input, "\n") {
 			err := act(t, l, strings.Fields(line))
@@ -30,8 +30,8 @@ func TestWhoHasForgottenAndWhoMayVote(t *testing.T) {
 				return line + ": it ends\n"
 			case err != nil:
 				t.Fatal(err)
-			case l.gate.open != was:
-				was = l.gate.open
+			case l.fence.open != prev:
+				prev = l.fence.open
 				out = append(out, line+": it may vote")
 			}
 		}
@@ -61,7 +61,7 @@ func aLoop(t *testing.T, d *datadriven.TestData) *loop {
 	n.members.Store(m)
 	n.applied.Store(l.commit)
 	var err error
-	if l.gate, err = l.newGate(); err != nil {
+	if l.fence, err = l.newFence(); err != nil {
 		t.Fatal(err)
 	}
 	if d.HasArg("replaying") {
@@ -100,10 +100,10 @@ func parse(t *testing.T, s string) uint64 {
 	return n
 }
 
-func parseMark(t *testing.T, s string) mark {
+func parseMark(t *testing.T, s string) watermark {
 	t.Helper()
 	term, index, _ := strings.Cut(s, "/")
-	return mark{parse(t, term), parse(t, index)}
+	return watermark{parse(t, term), parse(t, index)}
 }
 
 // act does what a line says: "starts", "acknowledges 5/7", "votes 6", "hears-of-term 9", "added 4",
@@ -112,22 +112,22 @@ func act(t *testing.T, l *loop, words []string) error {
 	t.Helper()
 	switch words[0] {
 	case "starts":
-		return l.guard()
+		return l.checkFence()
 	case "acknowledges":
 		said := parseMark(t, words[1])
-		l.gate.acknowledging([]*raftpb.Message{{Type: raftpb.MsgAppResp.Enum(), Term: &said.term, Index: &said.index}})
+		l.fence.recordOwn([]*raftpb.Message{{Type: raftpb.MsgAppResp.Enum(), Term: &said.term, Index: &said.index}})
 	case "votes":
-		l.gate.acknowledging([]*raftpb.Message{{Type: raftpb.MsgVoteResp.Enum(), Term: new(parse(t, words[1]))}})
+		l.fence.recordOwn([]*raftpb.Message{{Type: raftpb.MsgVoteResp.Enum(), Term: new(parse(t, words[1]))}})
 	case "refuses":
-		l.gate.acknowledging([]*raftpb.Message{{Type: raftpb.MsgAppResp.Enum(), Term: new(parse(t, words[1])), Index: new(uint64(999)), Reject: new(true)}})
+		l.fence.recordOwn([]*raftpb.Message{{Type: raftpb.MsgAppResp.Enum(), Term: new(parse(t, words[1])), Index: new(uint64(999)), Reject: new(true)}})
 	case "hears-of-term":
 		l.term = parse(t, words[1])
 	case "added":
 		m := *l.members.Load()
 		m.members = append(m.members[:len(m.members):len(m.members)], &api.RaftMember{RaftId: parse(t, words[1])})
 		l.members.Store(&m)
-		l.gate.news = true
-		return l.guard()
+		l.fence.recheck = true
+		return l.checkFence()
 	default:
 		return actOther(t, l, parse(t, words[0]), words[1:])
 	}
@@ -140,26 +140,26 @@ func actOther(t *testing.T, l *loop, from uint64, words []string) error {
 	case "tells":
 		var had []*skep.Had
 		if len(words) > 1 {
-			is := parseMark(t, words[1])
-			had = []*skep.Had{{Member: 7, Term: 99, Index: 99}, {Member: 1, Term: is.term, Index: is.index}, {}}
+			cur := parseMark(t, words[1])
+			had = []*skep.Had{{Member: 7, Term: 99, Index: 99}, {Member: 1, Term: cur.term, Index: cur.index}, {}}
 		}
-		return l.told(from, had)
+		return l.receiveWatermarks(from, had)
 	case "leads":
-		is := parseMark(t, words[1])
-		return l.amnesia(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &from, Term: &is.term, Commit: &is.index})
+		cur := parseMark(t, words[1])
+		return l.checkRollback(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &from, Term: &cur.term, Commit: &cur.index})
 	default:
 		t.Fatalf("%q does nothing", words)
 		return nil
 	}
 }
 
-func TestOnlyWhatMembersSayOfOthersIsRemembered(t *testing.T) {
+func TestNonMemberWatermarksAreIgnored(t *testing.T) {
 	t.Parallel()
 	n := &Node{id: 1}
 	n.members.Store(&membership{conf: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}, members: []*api.RaftMember{{RaftId: 1}, {RaftId: 2}, {RaftId: 3}}, removed: []uint64{4}})
 	l := &loop{Node: n, term: 9, last: 9}
 	var err error
-	if l.gate, err = l.newGate(); err != nil {
+	if l.fence, err = l.newFence(); err != nil {
 		t.Fatal(err)
 	}
 	for _, said := range []struct {
@@ -171,7 +171,7 @@ func TestOnlyWhatMembersSayOfOthersIsRemembered(t *testing.T) {
 		{4, []*skep.Had{{Member: 3, Term: 50, Index: 7}}},                                     // it was removed
 		{8, []*skep.Had{{Member: 2, Term: 50, Index: 7}}},                                     // it is no member
 	} {
-		if err := l.told(said.by, said.had); err != nil {
+		if err := l.receiveWatermarks(said.by, said.had); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -182,14 +182,14 @@ func TestOnlyWhatMembersSayOfOthersIsRemembered(t *testing.T) {
 	if want := "2/6/1 3/5/7"; strings.Join(got, " ") != want {
 		t.Errorf("it remembers %q, want %q", got, want)
 	}
-	n.had.forget([]uint64{2})
+	n.watermarks.forget([]uint64{2})
 	if len(n.Had()) != 1 {
 		t.Error("it remembers a member that was removed")
 	}
-	for id := range uint64(2 * maxHad) {
-		n.had.learn(id+100, mark{1, 1})
+	for id := range uint64(2 * maxWatermarks) {
+		n.watermarks.raise(id+100, watermark{1, 1})
 	}
-	if got := len(n.Had()); got > maxHad {
+	if got := len(n.Had()); got > maxWatermarks {
 		t.Errorf("it remembers %d members", got)
 	}
 }
@@ -197,7 +197,7 @@ func TestOnlyWhatMembersSayOfOthersIsRemembered(t *testing.T) {
 // While raft takes several messages at once it may lose the leadership before the loop hears of
 // it. Its Progress has then all that was proposed, on the disk or not: to be told of that later
 // would end this member.
-func TestWhatADeposedLeaderHadNotSyncedIsNotNoted(t *testing.T) {
+func TestDeposedLeaderRecordsNoUnsyncedWatermark(t *testing.T) {
 	t.Parallel()
 	n := &Node{id: 1, cfg: Config{ElectionTicks: 10, HeartbeatTicks: 1, Log: slog.New(slog.DiscardHandler)}}
 	n.Tune(Tuning{})
@@ -237,12 +237,12 @@ func TestWhatADeposedLeaderHadNotSyncedIsNotNoted(t *testing.T) {
 		t.Fatal(err)
 	}
 	term := raw.BasicStatus().GetTerm()
-	l := &loop{Node: n, raw: raw, state: etcdraft.StateLeader, term: term, ownFirst: synced}
+	l := &loop{Node: n, raw: raw, state: etcdraft.StateLeader, term: term, termStart: synced}
 	step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: &n.id, Entries: []*raftpb.Entry{{Data: []byte("not synced")}}})
-	l.observe()
+	l.updateProgress()
 	step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(2)), To: &n.id, Term: new(term + 1)})
-	l.observe()
-	if got, want := n.had.of[n.id], (mark{term, synced}); got != want {
+	l.updateProgress()
+	if got, want := n.watermarks.byID[n.id], (watermark{term, synced}); got != want {
 		t.Errorf("it is noted to have had %v, want %v", got, want)
 	}
 }

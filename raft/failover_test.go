@@ -21,7 +21,7 @@ func (g *group) gone(id uint64, hear ...uint64) {
 	}
 }
 
-func TestALeaderWhoseProcessEndedIsSucceededAtOnce(t *testing.T) {
+func TestFastFailoverOnLeaderExit(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		members int
@@ -60,7 +60,7 @@ func TestALeaderWhoseProcessEndedIsSucceededAtOnce(t *testing.T) {
 	}
 }
 
-func TestOneThatTakesALivingLeaderForGoneDisturbsNobody(t *testing.T) {
+func TestFalseReportGoneIsHarmless(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 5, usual)

@@ -3,7 +3,7 @@ package raft
 import "testing"
 
 // A learner is made a voter when it keeps up, however few entries it lacks.
-func TestALearnerIsPromptWhenARoundTakesNoLongerThanAnElection(t *testing.T) {
+func TestLearnerCatchUpRounds(t *testing.T) {
 	t.Parallel()
 	const limit = 10
 	for name, c := range map[string]struct {
@@ -15,15 +15,15 @@ func TestALearnerIsPromptWhenARoundTakesNoLongerThanAnElection(t *testing.T) {
 		"a narrow link never gets so far": {func(tick int) uint64 { return uint64(tick) / 4 }, 0},
 		"nothing comes":                   {func(int) uint64 { return 0 }, 0},
 	} {
-		var was progress
+		var prev progress
 		first := 0
 		for tick := 1; tick <= 300; tick++ {
 			p := progress{match: c.match(tick), learner: true}
-			p.learn(was, 200, tick, limit)
-			if p.prompt && first == 0 {
+			p.trackCatchUp(prev, 200, tick, limit)
+			if p.caughtUp && first == 0 {
 				first = tick
 			}
-			was = p
+			prev = p
 		}
 		if first != c.from {
 			t.Errorf("%s: it is prompt from tick %d, not %d", name, first, c.from)
