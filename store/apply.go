@@ -15,22 +15,20 @@ type Entry struct {
 	Data        []byte
 }
 
-// Apply carries out committed entries. An error is fatal: this manager's state
-// would no longer be what the others have.
-//
-// Entries that come together become visible some at a time. It decodes on several
-// goroutines what comes from others and is worth it, as it is after a start.
+// Apply applies committed entries. An error is fatal, because this manager's state
+// would diverge. Entries become visible in batches, and a large backlog is decoded in
+// parallel.
 func (s *Store) Apply(entries ...Entry) error {
-	if !s.proposes() {
+	if !s.mayHaveProposed() {
 		return s.applyMany(entries)
 	}
-	var room scratch
+	var p parser
 	for len(entries) > 0 {
 		if own := s.applyOwn(entries); own > 0 {
 			entries = entries[own:]
 			continue
 		}
-		if err := s.applyAll(room.decodeEntries(entries[:1])); err != nil {
+		if err := s.applyBatch(p.decodeEntries(entries[:1])); err != nil {
 			return err
 		}
 		entries = entries[1:]
@@ -38,17 +36,17 @@ func (s *Store) Apply(entries ...Entry) error {
 	return nil
 }
 
-// proposes reports whether entries may be this manager's own, and known.
-func (s *Store) proposes() bool {
+// mayHaveProposed reports whether entries could match transactions in flight.
+func (s *Store) mayHaveProposed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.leading || len(s.flight) > 0
+	return s.leading || len(s.inFlight) > 0
 }
 
-// applyBytes is how much of the log is decoded, and becomes visible, at a time.
+// applyBytes is the size of a batch of entries that become visible together.
 const applyBytes = 128 << 10
 
-// applyMany applies entries of others.
+// applyMany decodes and applies entries that are not in flight on this manager.
 func (s *Store) applyMany(entries []Entry) error {
 	var all [][]Entry
 	for size, from, i := 0, 0, 0; i < len(entries); i++ {
@@ -57,26 +55,26 @@ func (s *Store) applyMany(entries []Entry) error {
 			size, from = 0, i+1
 		}
 	}
-	decode := func(some []Entry) batch { return new(scratch).decodeEntries(some) }
+	decode := func(some []Entry) batch { return new(parser).decodeEntries(some) }
 	if len(all) == 1 {
-		return s.applyAll(decode(all[0]))
+		return s.applyBatch(decode(all[0]))
 	}
-	for b := range ahead(slices.Values(all), decode) {
-		if err := s.applyAll(b); err != nil {
+	for b := range parallelMap(slices.Values(all), decode) {
+		if err := s.applyBatch(b); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// batch is entries that become visible together, and what they say.
+// batch is a group of entries and their decoded actions.
 type batch struct {
 	entries []Entry
 	actions [][]decoded
 	err     error
 }
 
-func (d *scratch) decodeEntries(entries []Entry) batch {
+func (d *parser) decodeEntries(entries []Entry) batch {
 	b := batch{entries: entries, actions: make([][]decoded, len(entries))}
 	for i, e := range entries {
 		if b.actions[i], b.err = d.decodeEntry(e.Data); b.err != nil {
@@ -91,8 +89,8 @@ func entryError(e Entry, err error) error {
 	return fmt.Errorf("apply entry %d of term %d: %w", e.Index, e.Term, err)
 }
 
-// applyAll applies the entries of a batch, or none.
-func (s *Store) applyAll(b batch) error {
+// applyBatch applies a batch atomically.
+func (s *Store) applyBatch(b batch) error {
 	if b.err != nil {
 		return b.err
 	}
@@ -108,8 +106,8 @@ func (s *Store) applyAll(b batch) error {
 	next := s.committedHead().begin()
 	commits := make([]Commit, len(b.entries))
 	for i, e := range b.entries {
-		commits[i] = Commit{Index: e.Index, Changes: next.perform(b.actions[i])}
-		s.frozen.took(commits[i].Changes)
+		commits[i] = Commit{Index: e.Index, Changes: next.applyActions(b.actions[i])}
+		s.frozen.record(commits[i].Changes)
 		if commits[i].Version = versionOf(commits[i].Changes); commits[i].Version == 0 {
 			commits[i].Version = e.Index
 		}
@@ -119,21 +117,21 @@ func (s *Store) applyAll(b batch) error {
 	s.committed.Store(next)
 	for i, e := range b.entries {
 		s.publish(commits[i], len(e.Data))
-		s.rescue(e.Term, e.Data)
+		s.resolveInDoubt(e.Term, e.Data)
 	}
-	if len(s.flight) > 0 {
+	if len(s.inFlight) > 0 {
 		s.rebase()
 		return nil
 	}
-	s.head.is(next)
+	s.head.set(next)
 	for _, c := range commits {
-		s.tell(c.Changes, nil)
+		s.notifyObservers(c.Changes, nil)
 	}
 	return nil
 }
 
-// perform carries out the actions of an entry and returns what this changed.
-func (s *Snapshot) perform(actions []decoded) []Change {
+// applyActions applies one entry's actions and returns the changes.
+func (s *Snapshot) applyActions(actions []decoded) []Change {
 	changes := make([]Change, 0, len(actions))
 	for _, a := range actions {
 		write := Change{Kind: a.kind, Old: a.object}
@@ -141,125 +139,120 @@ func (s *Snapshot) perform(actions []decoded) []Change {
 			s.share(s.table(a.kind).get(a.object.GetId()), a)
 			write = Change{Kind: a.kind, New: a.object}
 		}
-		changes = s.carryOut(changes, write)
+		changes = s.applyWrites(changes, write)
 	}
 	return changes
 }
 
-// applyOwn commits the first of the entries as far as they are transactions in flight, applyBytes
-// of them, and returns how many: the committed head moves to
-// the state that the last one has led to, without decoding anything. Entries come in the order in which
-// they were proposed; one that does not is applied like anybody else's.
-//
-// They share the lock, for which as many wait as write: whoever gives it back while others wait
-// is the last to run again, and this is what they all wait for.
+// applyOwn commits the leading entries that match transactions in flight, up to
+// applyBytes, and returns their number. It reuses the state those transactions computed
+// and decodes nothing. It takes the lock once for the whole batch, because it contends
+// with every writer.
 func (s *Store) applyOwn(entries []Entry) (own int) {
 	s.mu.Lock()
 	s.skipTo(entries[0])
 	size := 0
-	for own < min(len(entries), s.handed) && sameEntry(s.flight[own].data, entries[own].Data) {
-		p := s.flight[own]
+	for own < min(len(entries), s.gathered) && sameEntry(s.inFlight[own].data, entries[own].Data) {
+		p := s.inFlight[own]
 		own++
 		if size += len(p.data); size >= applyBytes {
 			break
 		}
 	}
-	landed := slices.Clone(s.flight[:own])
-	s.land(landed, entries)
+	txs := slices.Clone(s.inFlight[:own])
+	s.commitOwn(txs, entries)
 	s.mu.Unlock()
-	for _, p := range landed {
-		p.end(nil)
+	for _, p := range txs {
+		p.finish(nil)
 	}
 	return own
 }
 
-// land commits the first transactions in flight, whose entries these are.
-func (s *Store) land(landed []*Pending, entries []Entry) {
-	if len(landed) == 0 {
+// commitOwn commits a prefix of s.inFlight, given the matching entries.
+func (s *Store) commitOwn(txs []*Pending, entries []Entry) {
+	if len(txs) == 0 {
 		return
 	}
-	clear(s.flight[:len(landed)])
-	s.flight = s.flight[len(landed):]
-	s.handed -= len(landed)
-	last := landed[len(landed)-1]
-	s.committed.Store(last.head) // nil if others have written to the same: see committedHead
-	s.landedVersion = last.version
-	for i, p := range landed {
-		s.unload(p)
-		s.metrics.logged(p.taken)
+	clear(s.inFlight[:len(txs)])
+	s.inFlight = s.inFlight[len(txs):]
+	s.gathered -= len(txs)
+	last := txs[len(txs)-1]
+	s.committed.Store(last.head) // may be nil; see committedHead
+	s.committedVersion = last.version
+	for i, p := range txs {
+		s.release(p)
+		s.metrics.observeCommit(p.proposedAt)
 		s.publish(Commit{Version: p.version, Index: entries[i].Index, Changes: p.changes}, len(p.data))
 	}
 	s.head.bytes = min(s.head.bytes, s.bytes)
 }
 
-// skipTo makes the transaction whose entry e is, if there is one, the first in flight. Those
-// before it have not come: they were decided without it from here on.
+// skipTo moves the transaction that matches e, if any, to the front of s.inFlight and
+// rebases the others on it.
 func (s *Store) skipTo(e Entry) {
-	i := slices.IndexFunc(s.flight[:s.handed], func(p *Pending) bool { return sameEntry(p.data, e.Data) })
+	i := slices.IndexFunc(s.inFlight[:s.gathered], func(p *Pending) bool { return sameEntry(p.data, e.Data) })
 	if i <= 0 {
 		return
 	}
 	s.committedHead()
-	p := s.flight[i]
-	copy(s.flight[1:], s.flight[:i])
-	s.flight[0] = p
+	p := s.inFlight[i]
+	copy(s.inFlight[1:], s.inFlight[:i])
+	s.inFlight[0] = p
 	s.rebase()
 }
 
-// sameEntry compares by bytes and not by request ID alone: an ID that another
-// manager happens to have used must not pass for ours.
+// sameEntry compares whole entries, because another manager could have used the same
+// request ID.
 func sameEntry(a, b []byte) bool {
 	return len(a) == len(b) && (&a[0] == &b[0] || bytes.Equal(a, b))
 }
 
-// Applied tells that everything up to index is applied, also what is not for
-// the store, and the term of the last of it.
+// Applied reports the index and term of the last applied log entry, including entries
+// that were not passed to Apply.
 func (s *Store) Applied(index, term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if term > s.ledIn {
-		s.strand(model.Unavailable, "nothing was written: leadership was lost; try again")
+	if term > s.leaderTerm {
+		s.failInDoubt(model.Unavailable, "nothing was written: leadership was lost; try again")
 	}
-	s.reached(index)
-	s.feed.reached(index)
+	s.setApplied(index)
+	s.feed.setApplied(index)
 }
 
-// publish tells of what the committed head has.
+// publish notifies readers, metrics and subscribers of a commit.
 func (s *Store) publish(c Commit, size int) {
-	s.reached(c.Index)
+	s.setApplied(c.Index)
 	s.metrics.committed(c.Changes)
 	s.feed.publish(c, size)
 }
 
-// unload takes p out of the account of what is in flight.
-func (s *Store) unload(p *Pending) {
+// release returns p's bytes to the in-flight budget.
+func (s *Store) release(p *Pending) {
 	s.bytes -= len(p.data)
 	if s.bytes < s.cfg.InFlightBytes {
-		s.gate.open()
+		s.writers.wakeNext()
 	}
 }
 
-// rebase makes the proposed head anew: the committed one and, in order, the
-// writes that are still in flight. They are unconditional, so this is what
-// every manager will have when they are committed.
+// rebase rebuilds the proposed head from the committed head and the transactions in
+// flight. Writes are unconditional, so every manager will reach the same state.
 func (s *Store) rebase() {
 	head := s.committedHead()
-	s.given = head.version
-	for _, p := range s.flight {
+	s.lastVersion = head.version
+	for _, p := range s.inFlight {
 		head = head.begin()
-		p.changes = head.carryOut(nil, p.changes...)
+		p.changes = head.applyWrites(nil, p.changes...)
 		head.seal()
 		head.version = p.version
 		p.head = head
-		s.given = max(s.given, p.version)
+		s.lastVersion = max(s.lastVersion, p.version)
 	}
-	s.head.is(head)
+	s.head.set(head)
 	s.resetAll()
 }
 
-// carryOut does writes unconditionally, whatever is there, and appends the
-// changes that this made.
-func (s *Snapshot) carryOut(changes []Change, writes ...Change) []Change {
+// applyWrites applies writes unconditionally and appends the resulting changes.
+func (s *Snapshot) applyWrites(changes []Change, writes ...Change) []Change {
 	for _, w := range writes {
 		old := s.table(w.Kind).get(w.ID())
 		if old == nil && w.New == nil {

@@ -60,7 +60,7 @@ func history(t *testing.T) []store.Entry {
 	return entries
 }
 
-func TestEntriesThatComeTogetherLeadWhereTheyLeadOneByOne(t *testing.T) {
+func TestBatchedApplyMatchesSequential(t *testing.T) {
 	t.Parallel()
 	entries := history(t)
 	apply := func(sizes ...int) (*store.Store, []store.Commit) {
@@ -107,7 +107,7 @@ func TestEntriesThatComeTogetherLeadWhereTheyLeadOneByOne(t *testing.T) {
 
 // What is looked up in a restored state, and how it goes on from there, is as if it had been
 // applied: the tables are made in another way.
-func TestARestoredStateGoesOnAsTheOneThatWasSaved(t *testing.T) {
+func TestRestoredStateMatchesApplied(t *testing.T) {
 	t.Parallel()
 	entries := history(t)
 	applied, restored := store.New(store.Config{}), store.New(store.Config{})
@@ -143,7 +143,7 @@ func TestARestoredStateGoesOnAsTheOneThatWasSaved(t *testing.T) {
 	}
 }
 
-func TestTheFirstBadEntryOfManyEndsTheApplying(t *testing.T) {
+func TestApplyStopsAtFirstBadEntry(t *testing.T) {
 	t.Parallel()
 	entries := slices.Clone(history(t))
 	bad := len(entries) - 5

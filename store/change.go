@@ -15,21 +15,18 @@ func (c Change) ID() string {
 	return c.Old.GetId()
 }
 
-// Commit is the changes of one transaction. They are shared by all that get
-// them and must not be changed.
+// Commit holds the changes of one transaction. It is shared and must not be modified.
 type Commit struct {
-	// Version is the transaction's own version, which its objects carry. A manager
-	// that did not propose the transaction knows it only from the objects: for one
-	// that wrote none, it is Index.
+	// Version is the version stamped on the transaction's objects. Followers derive it from
+	// those objects, and use Index if the transaction only removed objects.
 	Version uint64
-	// Index is the entry's place in the log.
+	// Index is the entry's log index.
 	Index   uint64
 	Changes []Change
 }
 
-// View is derived state. Build starts it anew from a snapshot; Apply takes it
-// one change further. After any history both must lead to the same state, which
-// storetest.CheckView holds a view to.
+// View is derived state. Build recomputes it from a snapshot, and Apply updates it for
+// one change. Both must produce the same state; storetest.CheckView tests this.
 type View interface {
 	Build(*Snapshot)
 	Apply(Change)

@@ -12,7 +12,7 @@ import (
 	"skep/store"
 )
 
-func TestEntriesAreTheContractsOwnMessages(t *testing.T) {
+func TestEntriesUseSwarmKitEncoding(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
 	objects := oneOfEach()
@@ -58,7 +58,7 @@ func target(a *api.StoreAction) store.Object {
 
 // The other direction: what a stock manager encodes, a task's spec in the
 // middle of it and a field that nobody here knows at the end.
-func TestTheContractsOwnMessagesAreApplied(t *testing.T) {
+func TestSwarmKitEntriesApply(t *testing.T) {
 	t.Parallel()
 	s := store.New(store.Config{})
 	var actions []*api.StoreAction

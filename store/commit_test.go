@@ -39,7 +39,7 @@ func TestUpdateReturnsWhenItsEntryIsApplied(t *testing.T) {
 	})
 }
 
-func TestTransactionsBuildOnWhatIsStillInTheLog(t *testing.T) {
+func TestTransactionsSeeInFlightWrites(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
 	first := propose(t, s, create(service("s1", "web")))
@@ -127,7 +127,7 @@ func TestTransactionsGatherWhileTheLogIsBusy(t *testing.T) {
 	})
 }
 
-func TestWhoLosesLeadershipSaysWhatHappened(t *testing.T) {
+func TestOutcomeAfterLeadershipLoss(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name string
@@ -205,7 +205,7 @@ func TestWhoLosesLeadershipSaysWhatHappened(t *testing.T) {
 	}
 }
 
-func TestWhatTheLogRefusesWasNotWrittenAndTheRestMayStillCome(t *testing.T) {
+func TestRefusedEntriesFailAndOthersStayInDoubt(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
 	taken := propose(t, s, create(service("s1", "taken")))
@@ -230,7 +230,7 @@ func TestWhatTheLogRefusesWasNotWrittenAndTheRestMayStillCome(t *testing.T) {
 	}
 }
 
-func TestEntriesOfOthersAreAppliedBelowWhatIsInFlight(t *testing.T) {
+func TestForeignEntriesRebaseInFlightWrites(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
 	mine := propose(t, s, create(service("s1", "mine")))
@@ -310,7 +310,7 @@ func TestATransactionAboveTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestUpdateWaitsForRoomUntilItsContextEnds(t *testing.T) {
+func TestUpdateWaitsForCapacity(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, log := held(store.Config{InFlightBytes: 100})
@@ -341,7 +341,7 @@ func TestUpdateWaitsForRoomUntilItsContextEnds(t *testing.T) {
 	})
 }
 
-func TestNobodyLearnsWhatMayStillBeLost(t *testing.T) {
+func TestUncommittedReadsAreNotReturned(t *testing.T) {
 	t.Parallel()
 	boom := errors.New("boom")
 	for name, f := range map[string]func(*store.Tx) error{
@@ -379,7 +379,7 @@ func TestNobodyLearnsWhatMayStillBeLost(t *testing.T) {
 	}
 }
 
-func TestAContextThatEndsLeavesTheOutcomeUnknown(t *testing.T) {
+func TestCanceledUpdateHasUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
 	ctx, cancel := context.WithCancel(t.Context())

@@ -2,8 +2,8 @@ package store
 
 import "skep/api"
 
-// counts is how many objects there are in each state: a view, so that a scrape
-// does not read 100,000 tasks.
+// counts is a View of the number of objects per state. It saves each metrics scrape a
+// full scan.
 type counts struct {
 	Nodes map[api.NodeStatus_State]int
 	Tasks map[api.TaskState]int

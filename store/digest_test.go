@@ -111,11 +111,11 @@ func scribble(t *rapid.T, tx *store.Tx) {
 	}
 }
 
-// TestADifferenceInOneFieldOfOneObjectIsAnotherDigest takes an object of each kind with every field
+// TestDigestDetectsFieldChange takes an object of each kind with every field
 // set, three messages deep, and changes one field after the other: one that is set is dropped, and
 // gets another value; one that is not, since another of its oneof is, takes its place.
 // Fault 50 of the reliability promises: what the canary can see.
-func TestADifferenceInOneFieldOfOneObjectIsAnotherDigest(t *testing.T) {
+func TestDigestDetectsFieldChange(t *testing.T) {
 	t.Parallel()
 	for _, o := range oneOfEach() {
 		t.Run(store.KindOf(o).String(), func(t *testing.T) {
@@ -242,7 +242,7 @@ func digestAlone(t *testing.T, o store.Object) []byte {
 	return digest(t, store.Digest{}, s.Read()).Bytes()
 }
 
-func TestTheDigestOfWhatIsRemovedIsTakenOffAgain(t *testing.T) {
+func TestDigestSubtractsRemovedObjects(t *testing.T) {
 	t.Parallel()
 	for _, o := range oneOfEach() {
 		s := store.NewLocal(store.Config{})
@@ -258,7 +258,7 @@ func TestTheDigestOfWhatIsRemovedIsTakenOffAgain(t *testing.T) {
 	}
 }
 
-func TestDigestsOfAnotherFormatSayNothing(t *testing.T) {
+func TestDigestFormatsAreNotComparable(t *testing.T) {
 	t.Parallel()
 	own := store.Digest{}.Bytes()
 	other := append([]byte{own[0] + 1}, own[1:]...)

@@ -9,7 +9,7 @@ import (
 	"skep/model"
 )
 
-// maxEntry is the size from which peers of other makes refuse a raft message.
+// maxEntry is the maximum transaction size. It matches SwarmKit's limit.
 const maxEntry = 3 << 19 // 1.5 MiB
 
 // appendMessage appends the encoding of m to b. Equal messages yield equal bytes.

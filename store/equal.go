@@ -9,15 +9,15 @@ import (
 	"skep/model"
 )
 
-// same reports whether two objects of a kind are equal but for their meta.
-func same(a, b Object) bool {
+// equalIgnoringMeta compares two objects of the same kind.
+func equalIgnoringMeta(a, b Object) bool {
 	if x, ok := a.(*api.Task); ok && progressed(x, b.(*api.Task)) {
 		return false
 	}
 	x, y := model.Shallow(a), model.Shallow(b)
 	setMeta(x, nil)
 	setMeta(y, nil)
-	// Who changes an object shares with it what stays as it was: that need not be compared.
+	// Skip fields that point to the same message, which most do after a shallow copy.
 	vx, vy := reflect.ValueOf(x).Elem(), reflect.ValueOf(y).Elem()
 	for i := range vx.NumField() {
 		fx, fy := vx.Field(i), vy.Field(i)
@@ -29,8 +29,8 @@ func same(a, b Object) bool {
 	return proto.Equal(x, y)
 }
 
-// progressed reports whether a and b differ in what nearly every write to a
-// task changes. That they do not says nothing about the rest.
+// progressed checks the fields that most task updates change. If it returns false, the
+// tasks may still differ.
 func progressed(a, b *api.Task) bool {
 	x, y := a.GetStatus(), b.GetStatus()
 	return x.GetState() != y.GetState() ||

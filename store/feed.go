@@ -6,22 +6,22 @@ import (
 	"skep/model"
 )
 
-// feed gives the committed changes to subscribers, by key, and keeps the last
-// ones for those who resume. The store's lock guards it.
+// feed routes committed changes to subscribers by key, and keeps recent history for
+// resumed watches. It is guarded by the store's lock.
 type feed struct {
 	subscribers map[Key][]*Subscription
 	offered     uint64 // changes offered so far
 	resyncs     int    // subscriptions that overflowed so far
 
-	past       []past // the last commits, oldest first
-	pastBytes  int
-	maxEntries int
-	maxBytes   int
-	floor      uint64 // everything after this index is in past
-	floorKnown bool   // false after the state was replaced, until an index is known
+	history      []historyEntry // recent commits, oldest first
+	historyBytes int
+	maxEntries   int
+	maxBytes     int
+	floor        uint64 // history has every commit after this index
+	floorKnown   bool   // false after the state was replaced, until an index is known
 }
 
-type past struct {
+type historyEntry struct {
 	Commit
 	size int
 }
@@ -51,22 +51,23 @@ func (f *feed) remove(sub *Subscription) {
 	}
 }
 
-// publish offers every change to those it concerns, once each.
+// publish offers each change once to every matching subscriber.
 func (f *feed) publish(c Commit, size int) {
 	if !f.floorKnown {
 		f.floor, f.floorKnown = c.Index-1, true
 	}
-	if len(f.past) == cap(f.past) {
-		// It moves on through its room, which append would make anew for a quarter as many.
-		f.past = slices.Grow(f.past, len(f.past)+1)
+	if len(f.history) == cap(f.history) {
+		// Double the capacity. This is a sliding window, so append's 25% growth would
+		// reallocate often.
+		f.history = slices.Grow(f.history, len(f.history)+1)
 	}
-	f.past = append(f.past, past{c, size})
-	f.pastBytes += size
-	for len(f.past) > f.maxEntries || f.pastBytes > f.maxBytes {
-		f.floor = f.past[0].Index
-		f.pastBytes -= f.past[0].size
-		f.past[0] = past{}
-		f.past = f.past[1:]
+	f.history = append(f.history, historyEntry{c, size})
+	f.historyBytes += size
+	for len(f.history) > f.maxEntries || f.historyBytes > f.maxBytes {
+		f.floor = f.history[0].Index
+		f.historyBytes -= f.history[0].size
+		f.history[0] = historyEntry{}
+		f.history = f.history[1:]
 	}
 	for i := range c.Changes {
 		f.offered++
@@ -83,47 +84,45 @@ func (f *feed) publish(c Commit, size int) {
 	}
 }
 
-// replaced tells that the state became another one: there is no way from what
-// anybody has to it.
-func (f *feed) replaced() {
-	f.past, f.pastBytes = nil, 0
+// reset drops the history and forces all subscribers to resync.
+func (f *feed) reset() {
+	f.history, f.historyBytes = nil, 0
 	f.floorKnown = false
 	for _, subs := range f.subscribers {
 		for _, sub := range subs {
-			sub.lose()
+			sub.forceResync()
 		}
 	}
 }
 
-// reached tells the index that the state has.
-func (f *feed) reached(index uint64) {
+// setApplied sets the history floor after a reset.
+func (f *feed) setApplied(index uint64) {
 	if !f.floorKnown {
 		f.floor, f.floorKnown = index, true
 	}
 }
 
-// since returns the commits after version, which may be an entry's index or a
-// transaction's version: a version is never above its entry's index, so what
-// comes after the index is at least what comes after the version.
-func (f *feed) since(version uint64) ([]past, error) {
+// since returns the commits after version, which may be a log index or a transaction
+// version. A version never exceeds its entry's index, so comparing by index can repeat
+// commits but cannot miss any.
+func (f *feed) since(version uint64) ([]historyEntry, error) {
 	if !f.floorKnown || version < f.floor {
 		return nil, model.Errorf(model.Precondition,
 			"version %d is compacted: the oldest that can be resumed from is %d; list again and watch from there", version, f.floor)
 	}
-	i, _ := slices.BinarySearchFunc(f.past, version, func(p past, v uint64) int {
+	i, _ := slices.BinarySearchFunc(f.history, version, func(p historyEntry, v uint64) int {
 		if p.Index <= v {
 			return -1
 		}
 		return 1
 	})
-	return f.past[i:], nil
+	return f.history[i:], nil
 }
 
-// Since returns what happened after version, which is an entry's index or a
-// transaction's version, and a subscription to what follows, without a gap. The
-// commits have only the changes that concern the keys. If that reaches back
-// further than is kept, the error is of kind Precondition, and the caller has to
-// list again.
+// Since returns the changes matching keys after version, and a subscription that
+// continues without a gap. version is a log index or a transaction version. If it is
+// older than the retained history, the error is of kind Precondition and the caller
+// must list again.
 func (s *Store) Since(version uint64, limit int, keys ...Key) ([]Commit, *Subscription, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,15 +137,15 @@ func (s *Store) Since(version uint64, limit int, keys ...Key) ([]Commit, *Subscr
 	sub := s.subscribe(limit, keys)
 	var commits []Commit
 	for _, p := range after {
-		if c, ok := sub.concerned(p.Commit); ok {
+		if c, ok := sub.filter(p.Commit); ok {
 			commits = append(commits, c)
 		}
 	}
 	return commits, sub, nil
 }
 
-// concerned returns the part of c that the subscription's keys ask for.
-func (sub *Subscription) concerned(c Commit) (Commit, bool) {
+// filter returns the part of c that matches the subscription's keys.
+func (sub *Subscription) filter(c Commit) (Commit, bool) {
 	var changes []Change
 	for _, ch := range c.Changes {
 		hit := false

@@ -8,8 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// frozen knows what each stored object looked like when it was stored. A nil
-// *frozen knows nothing and checks nothing.
+// frozen detects mutation of stored objects by hashing them. A nil *frozen is disabled.
 type frozen struct {
 	mu     sync.Mutex
 	hashes map[Object]uint64
@@ -22,8 +21,8 @@ func newFrozen(on bool) *frozen {
 	return &frozen{hashes: map[Object]uint64{}}
 }
 
-// took checks what a transaction replaced and remembers what it wrote.
-func (f *frozen) took(changes []Change) {
+// record checks the replaced objects and hashes the new ones.
+func (f *frozen) record(changes []Change) {
 	if f == nil {
 		return
 	}
@@ -39,8 +38,7 @@ func (f *frozen) took(changes []Change) {
 	}
 }
 
-// check panics if o is not what it was. It knows nothing of objects that were
-// stored before the state was replaced.
+// check panics if o was modified. Objects loaded by Restore are not tracked.
 func (f *frozen) check(o Object) {
 	if want, ok := f.hashes[o]; ok && want != hashOf(o) {
 		panic(fmt.Sprintf("store: %s %s was changed after it was stored: copy what you change", KindOf(o), o.GetId()))

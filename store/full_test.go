@@ -24,7 +24,7 @@ func (l *fullLog) Full() error {
 	return nil
 }
 
-func TestWhileTheLogIsFullAnUpdateIsRefusedAtOnceAndReadsGoOn(t *testing.T) {
+func TestFullLogRejectsUpdatesAndServesReads(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := &fullLog{}

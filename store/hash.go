@@ -12,8 +12,8 @@ import (
 	"skep/model"
 )
 
-// Hash returns a digest of every object in the state. Managers that applied the
-// same entries have the same one. It costs what writing the state costs.
+// Hash returns a SHA-256 hash of all objects. It encodes the whole state, and is
+// comparable only within one build.
 func (s *Snapshot) Hash() ([sha256.Size]byte, error) {
 	h := sha256.New()
 	if _, err := s.writeRecords(h); err != nil {
@@ -22,28 +22,27 @@ func (s *Snapshot) Hash() ([sha256.Size]byte, error) {
 	return [sha256.Size]byte(h.Sum(nil)), nil
 }
 
-// Digest is a digest of a state that is made from the digest of another one: it costs what
-// the two differ in. Equal states have equal digests, whatever their history and wherever
-// they were applied or restored. It finds what went wrong, not what was forged. The zero
-// Digest is that of the empty state.
+// Digest is an incremental, non-cryptographic checksum of a state. Updating it takes
+// time proportional to the changes. Equal states have equal digests regardless of
+// history. The zero Digest describes the empty state.
 type Digest struct {
-	of *Snapshot
-	// sums are, modulo 2^64, those of two hashes of each object.
+	state *Snapshot
+	// sums holds the sums, modulo 2^64, of two independent hashes of each object.
 	sums [2]uint64
 }
 
-// digestFormat is what the bytes of a digest begin with. It changes with what is hashed: the
-// order of kinds, how objects are encoded.
+// digestFormat is the first byte of a digest. It must change whenever the hashed bytes
+// or the numbering of kinds change.
 const digestFormat = 1
 
-// Bytes returns the digest as it is compared: only with one that has the same first byte.
+// Bytes returns the digest's wire form. See [Comparable].
 func (d Digest) Bytes() []byte {
 	b := []byte{digestFormat}
 	b = binary.BigEndian.AppendUint64(b, d.sums[0])
 	return binary.BigEndian.AppendUint64(b, d.sums[1])
 }
 
-// Comparable reports whether two digests, as bytes, say something about each other.
+// Comparable reports whether two encoded digests use the same format.
 func Comparable(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && a[0] == b[0] }
 
 // Next returns the digest of s.
@@ -52,7 +51,7 @@ func (d Digest) Next(s *Snapshot) (Digest, error) {
 }
 
 func (d Digest) next(s *Snapshot, afterObject func() error) (Digest, error) {
-	from := d.of
+	from := d.state
 	if from == nil {
 		from = empty()
 	}
@@ -70,7 +69,7 @@ func (d Digest) next(s *Snapshot, afterObject func() error) (Digest, error) {
 			}
 		}
 	}
-	return Digest{of: s, sums: h.sums}, nil
+	return Digest{state: s, sums: h.sums}, nil
 }
 
 type hasher struct {
@@ -79,8 +78,8 @@ type hasher struct {
 	seeded xxhash.Digest
 }
 
-// add adds an object, if it is one, or takes it off again.
-func (h *hasher) add(kind Kind, o Object, is bool) error {
+// add adds o to the sums, or subtracts it if present is false. It ignores nil.
+func (h *hasher) add(kind Kind, o Object, present bool) error {
 	if o == nil {
 		return nil
 	}
@@ -91,7 +90,7 @@ func (h *hasher) add(kind Kind, o Object, is bool) error {
 	for i := range h.sums {
 		h.seeded.ResetWithSeed(uint64(kind)<<1 | uint64(i))
 		_, _ = h.seeded.Write(h.buf) // never fails
-		if is {
+		if present {
 			h.sums[i] += h.seeded.Sum64()
 		} else {
 			h.sums[i] -= h.seeded.Sum64()
@@ -116,8 +115,8 @@ func appendForDigest(b []byte, o Object) ([]byte, error) {
 	return appendMessage(b, &api.Task{Spec: t.Spec, ServiceAnnotations: t.ServiceAnnotations})
 }
 
-// since yields what differs from old, a table of the same kind: what was there and what is,
-// nil for nothing.
+// since yields the (old, new) pairs that differ from old, a table of the same kind. A
+// missing object is nil.
 func (t *Table[T]) since(old table) iter.Seq2[Object, Object] {
 	return func(yield func(Object, Object) bool) {
 		same := func(a, b T) bool { return Object(a) == Object(b) }
@@ -129,8 +128,8 @@ func (t *Table[T]) since(old table) iter.Seq2[Object, Object] {
 	}
 }
 
-func orNil[T Object](o T, there bool) Object {
-	if !there {
+func orNil[T Object](o T, present bool) Object {
+	if !present {
 		return nil
 	}
 	return o

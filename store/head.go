@@ -2,73 +2,72 @@ package store
 
 import "slices"
 
-// sharedBytes bounds how large the transactions in flight are that share a state.
+// sharedBytes bounds the size of the in-flight transactions that share a working copy.
 const sharedBytes = 64 << 10
 
-// head is the proposed head. Transactions that come one after the other write to the same copy of
-// a state, and change what others of them have copied of its trees, until somebody wants to have a state: with
-// many small writes and nobody who reads, to copy the trees would be a tenth of the cost of a write. The store's lock
-// guards it.
+// head is the proposed head. Consecutive transactions modify one working copy in place
+// until a reader needs an immutable snapshot. This avoids copying trie paths for every
+// small write. It is guarded by the store's lock.
 type head struct {
-	now *Snapshot
-	// written is whether now is still written to; otherwise it is as immutable as any.
-	written bool
-	bytes   int // of the transactions in flight that have written to now
+	state *Snapshot
+	// mutable is set while state is an unsealed working copy.
+	mutable bool
+	bytes   int // size of the in-flight transactions that wrote to state
 }
 
-// is makes a state that nobody writes to the head.
-func (h *head) is(s *Snapshot) { *h = head{now: s} }
+// set replaces the head with an immutable snapshot.
+func (h *head) set(s *Snapshot) { *h = head{state: s} }
 
 // open returns the head for a transaction to write to.
 func (h *head) open() *Snapshot {
-	if !h.written {
-		h.written, h.now = true, h.now.begin()
+	if !h.mutable {
+		h.mutable, h.state = true, h.state.begin()
 	}
-	return h.now
+	return h.state
 }
 
-// took takes note that the head is written to by a transaction, the last one in flight.
-func (s *Store) took(p *Pending) {
+// chargeHead counts the newest transaction against sharedBytes.
+func (s *Store) chargeHead(p *Pending) {
 	if s.head.bytes += len(p.data); s.head.bytes >= sharedBytes {
-		s.state()
+		s.proposedHead()
 	}
 }
 
-// state returns the proposed head for good. It is what the last transaction in flight has led to.
-func (s *Store) state() *Snapshot {
-	if s.head.written {
-		s.head.now.seal()
-		if n := len(s.flight); n > 0 {
-			s.flight[n-1].head = s.head.now
+// proposedHead seals the working copy and returns it.
+func (s *Store) proposedHead() *Snapshot {
+	if s.head.mutable {
+		s.head.state.seal()
+		if n := len(s.inFlight); n > 0 {
+			s.inFlight[n-1].head = s.head.state
 		}
-		s.head.is(s.head.now)
+		s.head.set(s.head.state)
 	}
-	return s.head.now
+	return s.head.state
 }
 
-// committedHead returns the committed head. If nobody has asked for it since the last transactions were committed it is made
-// now: of the first state there is that has them, without what others in flight have written to that. It must
-// be called before anything in flight is forgotten or changes its place.
+// committedHead returns the committed head, computing it on demand. It takes the first
+// sealed state in flight and undoes the uncommitted writes in it. It must be called
+// before s.inFlight is dropped or reordered.
 func (s *Store) committedHead() *Snapshot {
 	if state := s.committed.Load(); state != nil {
 		return state
 	}
-	state := s.state()
-	if i := slices.IndexFunc(s.flight, func(p *Pending) bool { return p.head != nil }); i >= 0 {
-		state = s.flight[i].head.begin()
-		for _, p := range slices.Backward(s.flight[:i+1]) {
-			state.takeBack(p.changes)
+	state := s.proposedHead()
+	if i := slices.IndexFunc(s.inFlight, func(p *Pending) bool { return p.head != nil }); i >= 0 {
+		state = s.inFlight[i].head.begin()
+		for _, p := range slices.Backward(s.inFlight[:i+1]) {
+			state.undo(p.changes)
 		}
 		state.seal()
-		state.version = s.landedVersion
+		state.version = s.committedVersion
 	}
 	s.committed.Store(state)
 	return state
 }
 
-// takeBack makes the state what it was before these writes, the last ones to it. Of two objects with one name, which only
-// the entries of another leader can bring about, that one has it then which was put back.
-func (s *Snapshot) takeBack(writes []Change) {
+// undo reverts the most recent writes. If two objects share a name, which only another
+// leader's entries can cause, the name goes to the restored object.
+func (s *Snapshot) undo(writes []Change) {
 	for _, w := range slices.Backward(writes) {
 		s.replace(w.Kind, w.New, w.Old)
 	}

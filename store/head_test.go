@@ -20,7 +20,7 @@ func configs(s *store.Snapshot) string {
 	return fmt.Sprint(ids)
 }
 
-func TestWhatWasGatheredTogetherMayBeCommittedOneByOne(t *testing.T) {
+func TestGatheredBatchCommitsIncrementally(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
 	log.busy = true
@@ -36,7 +36,7 @@ func TestWhatWasGatheredTogetherMayBeCommittedOneByOne(t *testing.T) {
 	}
 }
 
-func TestATransactionThatFailsAmongOthersTakesNothingWithIt(t *testing.T) {
+func TestFailedTransactionKeepsOtherWrites(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
 	log.busy = true
@@ -61,7 +61,7 @@ func TestATransactionThatFailsAmongOthersTakesNothingWithIt(t *testing.T) {
 	}
 }
 
-func TestWhoReadsWhileOthersWriteSeesWhatIsCommittedAndNoMore(t *testing.T) {
+func TestReadSeesOnlyCommittedWrites(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
 	log.busy = true

@@ -14,9 +14,9 @@ type index[K comparable] struct {
 	sets hamt.Map[K, ids]
 }
 
-// ids is a set of IDs: most often of one, as that of the tasks in a slot.
+// ids is a set of IDs, optimized for a single element.
 type ids struct {
-	one  string // "" if there is none, or many
+	one  string // set only if there is exactly one
 	many *hamt.Map[string, struct{}]
 }
 
@@ -48,7 +48,7 @@ func (s ids) without(e *hamt.Edit, id string) ids {
 	return ids{many: &many}
 }
 
-// all yields them, in an order that depends on them only.
+// all yields the IDs in a deterministic order.
 func (s ids) all() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if s.many == nil {
@@ -67,7 +67,7 @@ func newIndex[K comparable](hash func(K) uint64) index[K] {
 	return index[K]{hamt.New[K, ids](hash)}
 }
 
-func grouped[K comparable, T Object](objects []T, key func(T) K) map[K][]T {
+func groupBy[K comparable, T Object](objects []T, key func(T) K) map[K][]T {
 	groups := map[K][]T{}
 	for _, o := range objects {
 		k := key(o)
@@ -118,7 +118,7 @@ func (x *index[K]) drop(e *hamt.Edit, k K, id string) {
 	x.sets = x.sets.Set(e, k, set)
 }
 
-// slots maps services to the tasks in each of their slots. Those of a global service are all in slot 0.
+// slots indexes tasks by service and slot. Tasks of a global service use slot 0.
 type slots struct {
 	services hamt.Map[string, index[uint64]]
 }
@@ -127,45 +127,45 @@ func newSlots() slots { return slots{hamt.New[string, index[uint64]](xxhash.Sum6
 
 // collectSlots builds the slot index in bulk.
 func collectSlots(tasks []*api.Task) slots {
-	services := grouped(tasks, (*api.Task).GetServiceId)
+	services := groupBy(tasks, (*api.Task).GetServiceId)
 	delete(services, "")
 	return slots{hamt.Collect(xxhash.Sum64String, len(services), func(yield func(string, index[uint64]) bool) {
-		for id, of := range services {
-			if !yield(id, collect(hashSlot, grouped(of, (*api.Task).GetSlot))) {
+		for id, group := range services {
+			if !yield(id, collect(hashSlot, groupBy(group, (*api.Task).GetSlot))) {
 				return
 			}
 		}
 	})}
 }
 
-// hashSlot has 32 neighbours share a node of the trie, and fills it before it makes another: the
-// slots of a service come, and are updated, one after the other.
+// hashSlot places 32 consecutive slots in one trie node, because slots are usually
+// created and updated in sequence.
 func hashSlot(number uint64) uint64 {
-	const block, most = 5, 20 // bits of a slot in its block, and of all but the largest numbers
-	return number>>block&(1<<(most-block)-1) | number&(1<<block-1)<<(most-block) | number>>most<<most
+	const block, width = 5, 20 // the low 20 bits are rotated right by 5
+	return number>>block&(1<<(width-block)-1) | number&(1<<block-1)<<(width-block) | number>>width<<width
 }
 
 func (x *slots) add(e *hamt.Edit, t *api.Task) {
-	of, ok := x.services.Get(t.GetServiceId())
+	group, ok := x.services.Get(t.GetServiceId())
 	if !ok {
-		of = newIndex(hashSlot)
+		group = newIndex(hashSlot)
 	}
-	of.add(e, t.GetSlot(), t.GetId())
-	x.services = x.services.Set(e, t.GetServiceId(), of)
+	group.add(e, t.GetSlot(), t.GetId())
+	x.services = x.services.Set(e, t.GetServiceId(), group)
 }
 
 func (x *slots) drop(e *hamt.Edit, t *api.Task) {
-	of, _ := x.services.Get(t.GetServiceId())
-	if of.drop(e, t.GetSlot(), t.GetId()); of.sets.Len() == 0 {
+	group, _ := x.services.Get(t.GetServiceId())
+	if group.drop(e, t.GetSlot(), t.GetId()); group.sets.Len() == 0 {
 		x.services = x.services.Delete(e, t.GetServiceId())
 		return
 	}
-	x.services = x.services.Set(e, t.GetServiceId(), of)
+	x.services = x.services.Set(e, t.GetServiceId(), group)
 }
 
-// moveTask keeps the look-ups of tasks; a status or a desired state moves nothing.
-func (s *Snapshot) moveTask(e *hamt.Edit, old, new *api.Task) {
-	move(e, &s.byNode, old, new, (*api.Task).GetNodeId)
+// reindexTask updates the node and slot indexes.
+func (s *Snapshot) reindexTask(e *hamt.Edit, old, new *api.Task) {
+	updateIndex(e, &s.byNode, old, new, (*api.Task).GetNodeId)
 	if old.GetServiceId() == new.GetServiceId() && old.GetSlot() == new.GetSlot() {
 		return
 	}
@@ -177,22 +177,22 @@ func (s *Snapshot) moveTask(e *hamt.Edit, old, new *api.Task) {
 	}
 }
 
-func move[K comparable, T Object](e *hamt.Edit, x *index[K], old, new T, key func(T) K) {
+func updateIndex[K comparable, T Object](e *hamt.Edit, x *index[K], old, new T, key func(T) K) {
 	var none K
-	was, is := key(old), key(new)
-	if was == is { // also when there was none, or is none any more
+	prev, cur := key(old), key(new)
+	if prev == cur { // a nil object has the zero key
 		return
 	}
-	if was != none {
-		x.drop(e, was, old.GetId())
+	if prev != none {
+		x.drop(e, prev, old.GetId())
 	}
-	if is != none {
-		x.add(e, is, new.GetId())
+	if cur != none {
+		x.add(e, cur, new.GetId())
 	}
 }
 
-// moveService keeps the look-ups of services by what their tasks need.
-func (s *Snapshot) moveService(e *hamt.Edit, old, new *api.Service) {
+// reindexService updates the secret and config indexes.
+func (s *Snapshot) reindexService(e *hamt.Edit, old, new *api.Service) {
 	if old.GetSpec() == new.GetSpec() {
 		return
 	}
@@ -204,8 +204,8 @@ func (s *Snapshot) moveService(e *hamt.Edit, old, new *api.Service) {
 	}
 }
 
-// moveVolume keeps the look-up of volumes by node.
-func (s *Snapshot) moveVolume(e *hamt.Edit, old, new *api.Volume) {
+// reindexVolume updates the index of volumes by node.
+func (s *Snapshot) reindexVolume(e *hamt.Edit, old, new *api.Volume) {
 	for _, p := range old.GetPublishStatus() {
 		s.volumesOn.drop(e, p.GetNodeId(), old.GetId())
 	}

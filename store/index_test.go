@@ -14,7 +14,7 @@ import (
 )
 
 // After any history a look-up yields what a scan of all objects does.
-func TestLookUpsAgreeWithTheObjects(t *testing.T) {
+func TestIndexesMatchObjects(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		s := store.NewLocal(store.Config{Freeze: true})
@@ -95,7 +95,7 @@ func sameIDs[T store.Object](t *rapid.T, what string, seq iter.Seq[T], want []st
 	}
 }
 
-func TestWritingWhileReadingSeesTheStateAsItWasWhenTheReadBegan(t *testing.T) {
+func TestIterationIgnoresLaterWrites(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	must(t, s.Update(t.Context(), func(tx *store.Tx) error {

@@ -32,6 +32,6 @@ func (in *taskInterner) intern(t *api.Task) {
 		in.metas = map[metaKey]*api.Meta{}
 	}
 	key := metaKey{t.GetMeta().GetVersion().GetIndex(), t.GetMeta().GetCreatedAt().GetNanos()}
-	t.Meta = known(t.Meta, in.metas[key])
+	t.Meta = dedup(t.Meta, in.metas[key])
 	in.metas[key] = t.Meta
 }

@@ -13,11 +13,11 @@ type Object interface {
 	GetMeta() *api.Meta
 }
 
-// Kind names one of the ten kinds of objects. Zero is none of them.
+// Kind identifies a type of object. The zero Kind is invalid.
 type Kind uint8
 
-// The kinds, in the order in which a snapshot is written: services come before
-// tasks, so that a reader can let tasks share their service's spec.
+// Kinds are saved in this order. Services precede tasks so that restored tasks can
+// share their service's spec.
 const (
 	KindNode Kind = iota + 1
 	KindService
@@ -58,7 +58,7 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// KindOf returns the kind of o, or zero if it is none.
+// KindOf returns the kind of o, or zero for an unknown type.
 func KindOf(o Object) Kind {
 	switch o.(type) {
 	case *api.Node:

@@ -2,30 +2,29 @@ package store
 
 import "sync"
 
-// NewLocal returns a store that leads and whose log is its own memory: transactions
-// are committed at once. It is for tests of what works
-// on a store, and for simulations.
+// NewLocal returns a leader store that commits transactions immediately, in memory. It
+// is for tests and simulations.
 func NewLocal(cfg Config) *Store {
 	s := New(cfg)
-	s.SetLog(&memory{store: s})
+	s.SetLog(&memoryLog{store: s})
 	s.Lead(1)
 	return s
 }
 
-type memory struct {
+type memoryLog struct {
 	mu    sync.Mutex
 	store *Store
 	index uint64
 }
 
-func (m *memory) Wake() {
+func (m *memoryLog) Wake() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.store.mu.Lock()
-	term, version := m.store.ledIn, m.store.given
+	term, version := m.store.leaderTerm, m.store.lastVersion
 	m.store.mu.Unlock()
 	for _, d := range m.store.Gather(term) {
-		m.index = max(m.index+1, version) // also after Restore
+		m.index = max(m.index+1, version) // catches up with the version after Restore
 		if err := m.store.Apply(Entry{m.index, term, d}); err != nil {
 			panic("store: apply local entry: " + err.Error())
 		}

@@ -9,15 +9,14 @@ import (
 	"skep/api"
 )
 
-// metrics is what the store tells Prometheus, with the names that dashboards
-// for this kind of cluster know. Of reads only those are timed that wait for an
-// index: any other is the load of a pointer, or waits for the store's lock. A nil *metrics measures nothing.
+// metrics holds the store's collectors. The swarm_ names match SwarmKit's. A nil
+// *metrics is disabled.
 type metrics struct {
 	store *Store
 	write prometheus.Histogram // Update, from call to return
 	read  prometheus.Histogram // ReadAt, from call to return
 	lock  prometheus.Histogram // how long a transaction holds the lock
-	log   prometheus.Histogram // from taken to applied
+	log   prometheus.Histogram // from proposal to apply
 
 	counts *counts // guarded by the store's lock
 
@@ -89,13 +88,13 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	gauge(m.networks, s.Networks.Len())
 	gauge(m.secrets, s.Secrets.Len())
 	gauge(m.configs, s.Configs.Len())
-	gauge(m.inFlight, len(m.store.flight))
+	gauge(m.inFlight, len(m.store.inFlight))
 	gauge(m.inFlightBytes, m.store.bytes)
 	gauge(m.subscriptions, len(m.store.feed.subscribers))
 	out <- prometheus.MustNewConstMetric(m.resyncSum, prometheus.CounterValue, float64(m.store.feed.resyncs))
 }
 
-// started returns the present time, if anybody measures.
+// started returns the current time, or zero if metrics are disabled.
 func (m *metrics) started() (t time.Time) {
 	if m != nil {
 		t = time.Now()
@@ -103,26 +102,25 @@ func (m *metrics) started() (t time.Time) {
 	return t
 }
 
-func (m *metrics) wrote(since time.Time) {
+func (m *metrics) observeWrite(since time.Time) {
 	if m != nil {
 		m.write.Observe(time.Since(since).Seconds())
 	}
 }
 
-// reachedAt measures a read that waited for an index.
-func (m *metrics) reachedAt(since time.Time) {
+func (m *metrics) observeRead(since time.Time) {
 	if m != nil {
 		m.read.Observe(time.Since(since).Seconds())
 	}
 }
 
-func (m *metrics) unlocked(since time.Time) {
+func (m *metrics) observeLock(since time.Time) {
 	if m != nil {
 		m.lock.Observe(time.Since(since).Seconds())
 	}
 }
 
-func (m *metrics) logged(since time.Time) {
+func (m *metrics) observeCommit(since time.Time) {
 	if m != nil {
 		m.log.Observe(time.Since(since).Seconds())
 	}

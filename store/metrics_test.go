@@ -17,7 +17,7 @@ func TestCountsFollowEveryHistory(t *testing.T) {
 	storetest.CheckView(t, store.NewCounts)
 }
 
-func TestMetricsHaveTheNamesThatDashboardsKnow(t *testing.T) {
+func TestMetricNamesMatchSwarmKit(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewPedanticRegistry()
 	s := store.NewLocal(store.Config{Metrics: reg})

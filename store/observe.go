@@ -2,49 +2,49 @@ package store
 
 import "slices"
 
-// Observer follows the proposed head while this manager leads. It is called in order, never by two
-// at once, and under the store's lock once it has caught up: it must neither wait nor call the store.
+// Observer follows the proposed head on the leader. Calls are sequential and usually
+// hold the store's lock, so they must not block or call the store.
 type Observer interface {
-	// Changed tells what a transaction wrote.
+	// Changed reports a transaction's writes.
 	Changed([]Change)
-	// Reset tells to start again from a state: the first, one after leadership
-	// began, or one after transactions in flight were lost.
+	// Reset replaces the observer's state. It is called initially, on becoming leader, and
+	// when in-flight transactions are lost.
 	Reset(*Snapshot)
 }
 
-// observation is an observer, and what it has missed while it catches up.
+// observation is an observer and its backlog while it catches up.
 type observation struct {
 	Observer
-	behind bool
-	anew   bool // the state became another one
-	missed []Change
+	behind     bool
+	needsReset bool
+	missed     []Change
 }
 
-// catchUpWith is how many changes an observer that catches up takes under the store's lock.
-const catchUpWith = 256
+// maxLockedBacklog is the largest backlog delivered under the store's lock.
+const maxLockedBacklog = 256
 
-// Observe calls o.Reset with the current head, and o from then on until stop. Writes go on
-// while o makes itself what it needs of a large state.
+// Observe calls o.Reset with the proposed head, then reports changes until stop is
+// called. The initial Reset does not block writers.
 func (s *Store) Observe(o Observer) (stop func()) {
-	ob := &observation{Observer: o, behind: true, anew: true}
+	ob := &observation{Observer: o, behind: true, needsReset: true}
 	s.mu.Lock()
-	s.observer = append(s.observer, ob)
+	s.observers = append(s.observers, ob)
 	s.mu.Unlock()
 	for s.catchUp(ob) {
 	}
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.observer = slices.DeleteFunc(s.observer, func(x *observation) bool { return x == ob })
+		s.observers = slices.DeleteFunc(s.observers, func(x *observation) bool { return x == ob })
 	}
 }
 
-// catchUp tells an observer what it has missed. It reports false when that is all.
+// catchUp delivers ob's backlog. It returns false once ob is up to date.
 func (s *Store) catchUp(ob *observation) bool {
 	s.mu.Lock()
-	head, anew, missed := s.state(), ob.anew, ob.missed
-	ob.anew, ob.missed = false, nil
-	if !anew && len(missed) <= catchUpWith {
+	head, reset, missed := s.proposedHead(), ob.needsReset, ob.missed
+	ob.needsReset, ob.missed = false, nil
+	if !reset && len(missed) <= maxLockedBacklog {
 		defer s.mu.Unlock()
 		ob.behind = false
 		if len(missed) > 0 {
@@ -53,7 +53,7 @@ func (s *Store) catchUp(ob *observation) bool {
 		return false
 	}
 	s.mu.Unlock()
-	if anew {
+	if reset {
 		ob.Reset(head)
 	} else {
 		ob.Changed(missed)
@@ -61,11 +61,11 @@ func (s *Store) catchUp(ob *observation) bool {
 	return true
 }
 
-func (s *Store) tell(changes []Change, silent []Observer) {
+func (s *Store) notifyObservers(changes []Change, silent []Observer) {
 	if !s.leading {
 		return
 	}
-	for _, o := range s.observer {
+	for _, o := range s.observers {
 		switch {
 		case o.behind:
 			o.missed = append(o.missed, changes...)
@@ -75,29 +75,30 @@ func (s *Store) tell(changes []Change, silent []Observer) {
 	}
 }
 
-// startOver has observers begin anew, and returns those that have to catch up for that.
-func (s *Store) startOver(who []Observer) (behind []*observation) {
-	for _, ob := range s.observer {
-		if !slices.Contains(who, ob.Observer) {
+// scheduleReset marks observers for a reset. The caller must run catchUp for those
+// returned.
+func (s *Store) scheduleReset(observers []Observer) (behind []*observation) {
+	for _, ob := range s.observers {
+		if !slices.Contains(observers, ob.Observer) {
 			continue
 		}
-		if !ob.behind { // else somebody sees to it
+		if !ob.behind { // otherwise another goroutine is running catchUp
 			behind = append(behind, ob)
 		}
-		ob.behind, ob.anew, ob.missed = true, true, nil
+		ob.behind, ob.needsReset, ob.missed = true, true, nil
 	}
 	return behind
 }
 
 func (s *Store) resetAll() {
-	if !s.leading { // to look at everything would be for nothing, and hold up whoever is to follow
+	if !s.leading { // observers are idle on followers
 		return
 	}
-	for _, o := range s.observer {
+	for _, o := range s.observers {
 		if o.behind {
-			o.anew, o.missed = true, nil
+			o.needsReset, o.missed = true, nil
 			continue
 		}
-		o.Reset(s.state())
+		o.Reset(s.proposedHead())
 	}
 }

@@ -6,30 +6,30 @@ import (
 	"sync"
 )
 
-// ahead yields what do makes of each item, in their order. As many as there are processors
-// are made at a time, while what came before is used. The items are taken on a goroutine of
-// their own, which has ended, like all others, when the loop over ahead has.
-func ahead[A, B any](items iter.Seq[A], do func(A) B) iter.Seq[B] {
+// parallelMap yields do(item) for each item, in order, computing about GOMAXPROCS
+// results ahead. It reads items on a separate goroutine and waits for all of its
+// goroutines before returning.
+func parallelMap[A, B any](items iter.Seq[A], do func(A) B) iter.Seq[B] {
 	return func(yield func(B) bool) {
-		made := make(chan chan B, runtime.GOMAXPROCS(0))
-		enough := make(chan struct{})
+		results := make(chan chan B, runtime.GOMAXPROCS(0))
+		stop := make(chan struct{})
 		var group sync.WaitGroup
 		defer group.Wait()
-		defer close(enough)
+		defer close(stop)
 		group.Go(func() {
-			defer close(made)
+			defer close(results)
 			for item := range items {
-				one := make(chan B, 1)
+				result := make(chan B, 1)
 				select {
-				case made <- one:
-				case <-enough:
+				case results <- result:
+				case <-stop:
 					return
 				}
-				group.Go(func() { one <- do(item) })
+				group.Go(func() { result <- do(item) })
 			}
 		})
-		for one := range made {
-			if !yield(<-one) {
+		for result := range results {
+			if !yield(<-result) {
 				return
 			}
 		}

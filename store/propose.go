@@ -9,22 +9,22 @@ import (
 	"skep/model"
 )
 
-// Pending is a transaction on its way through the log.
+// Pending is a proposed transaction.
 type Pending struct {
-	data    []byte
-	changes []Change
-	head    *Snapshot // the state after it, if one was made
-	version uint64
-	taken   time.Time // if anybody measures
-	err     error     // set before done is closed
-	done    chan struct{}
+	data       []byte
+	changes    []Change
+	head       *Snapshot // the state after this transaction, if it was sealed
+	version    uint64
+	proposedAt time.Time // zero if metrics are disabled
+	err        error     // set before done is closed
+	done       chan struct{}
 }
 
 // Done is closed when the outcome is known.
 func (p *Pending) Done() <-chan struct{} { return p.done }
 
-// Wait returns nil when the transaction is committed and applied here, and
-// otherwise why it is not. If ctx ends first, the outcome is unknown.
+// Wait returns nil once the transaction is committed and applied locally. If ctx is
+// done first, the outcome is unknown.
 func (p *Pending) Wait(ctx context.Context) error {
 	select {
 	case <-p.done:
@@ -39,32 +39,32 @@ func (p *Pending) Wait(ctx context.Context) error {
 	}
 }
 
-func (p *Pending) end(err error) {
+func (p *Pending) finish(err error) {
 	p.err = err
 	close(p.done)
 }
 
-// Update runs f on the proposed head, under a lock that f must not hold up, and
-// returns when what it wrote is committed and applied. f may be run once only;
-// an error that it returns undoes its writes and is returned as it is.
+// Update runs f at most once on the proposed head and waits until its writes are
+// committed and applied. f holds the store's lock and must not block. If f returns an
+// error, its writes are undone and the error is returned unchanged.
 //
-// A function that wrote nothing proposes nothing. Its result, like its error,
-// is returned once all that it may have read is committed, and this manager is known to
-// have led then: another leader may have made what f refuses, or did not find.
+// If f fails or writes nothing, no entry is proposed. Update still waits until
+// everything f could read is committed and leadership is confirmed, so the result is
+// never based on stale state.
 func (s *Store) Update(ctx context.Context, f func(*Tx) error) error {
-	defer s.metrics.wrote(s.metrics.started())
-	if err := s.enter(ctx); err != nil {
+	defer s.metrics.observeWrite(s.metrics.started())
+	if err := s.admit(ctx); err != nil {
 		return err
 	}
-	led, log, term := s.leading, s.log, s.term
-	p, after, err := s.take(f)
+	wasLeader, log, term := s.leading, s.log, s.term
+	p, after, err := s.runAndUnlock(f)
 	if p != nil {
 		return p.Wait(ctx)
 	}
-	if !led {
+	if !wasLeader {
 		return err
 	}
-	if after != nil && after.Wait(ctx) != nil || !s.leadsStill(ctx, term, log) {
+	if after != nil && after.Wait(ctx) != nil || !s.confirmLeadership(ctx, term, log) {
 		if ctx.Err() != nil {
 			return model.Errorf(model.Unavailable, "nothing was written: %w", context.Cause(ctx))
 		}
@@ -73,28 +73,28 @@ func (s *Store) Update(ctx context.Context, f func(*Tx) error) error {
 	return err
 }
 
-// leadsStill reports whether a majority has this manager lead in term still: then nobody else can have
-// acknowledged anything before the call.
-func (s *Store) leadsStill(ctx, term context.Context, log Log) bool {
+// confirmLeadership reports whether a quorum still accepts this leader in term. If so,
+// no other leader acknowledged a write before the call.
+func (s *Store) confirmLeadership(ctx, term context.Context, log Log) bool {
 	reads, ok := log.(interface {
 		ReadIndex(ctx context.Context) (uint64, error)
 	})
 	if !ok {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, strandedLimit)
+	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
 	defer context.AfterFunc(term, cancel)()
 	index, err := reads.ReadIndex(ctx)
-	// If another leader answers, its term begins before index, and ends the one here.
+	// If a new leader answered, applying up to index cancels term.
 	return err == nil && s.await(ctx, index) == nil && term.Err() == nil
 }
 
-// Propose is Update without waiting, neither for the outcome nor for room: the
-// caller bounds how much it has in flight.
+// Propose is like Update, but waits for neither capacity nor the outcome. The caller
+// must bound its own transactions in flight.
 func (s *Store) Propose(f func(*Tx) error) (*Pending, error) {
 	s.mu.Lock()
-	p, after, err := s.take(f)
+	p, after, err := s.runAndUnlock(f)
 	switch {
 	case err != nil:
 		return nil, err
@@ -104,13 +104,13 @@ func (s *Store) Propose(f func(*Tx) error) (*Pending, error) {
 		return after, nil
 	}
 	p = &Pending{done: make(chan struct{})}
-	p.end(nil)
+	p.finish(nil)
 	return p, nil
 }
 
-// enter waits until there is room in flight, and takes the lock unless it returns an error.
-// That of a log that is full comes at once: nobody knows when there will be space.
-func (s *Store) enter(ctx context.Context) error {
+// admit waits for in-flight capacity and, on success, returns with s.mu held. It fails
+// immediately if the log's disk is full.
+func (s *Store) admit(ctx context.Context) error {
 	s.mu.Lock()
 	if log, ok := s.log.(interface{ Full() error }); ok && s.leading {
 		if err := log.Full(); err != nil {
@@ -118,10 +118,10 @@ func (s *Store) enter(ctx context.Context) error {
 			return fmt.Errorf("nothing was written: %w", err)
 		}
 	}
-	if s.bytes < s.cfg.InFlightBytes && len(s.gate.waiting) == 0 {
+	if s.bytes < s.cfg.InFlightBytes && len(s.writers.waiting) == 0 {
 		return nil
 	}
-	turn := s.gate.join()
+	turn := s.writers.join()
 	s.mu.Unlock()
 	select {
 	case <-turn:
@@ -130,29 +130,28 @@ func (s *Store) enter(ctx context.Context) error {
 	case <-ctx.Done():
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if !s.gate.leave(turn) {
-			s.gate.open() // it was our turn: pass it on
+		if !s.writers.leave(turn) {
+			s.writers.wakeNext() // already admitted; pass the turn on
 		}
 		return model.Errorf(model.Unavailable, "nothing was written: too many writes are in flight: %w", context.Cause(ctx))
 	}
 }
 
-// take runs f and takes what it wrote into the flight. With nothing written it
-// returns, if there is one, the transaction that f's reads depend on. The caller
-// has the lock, which take gives back.
-func (s *Store) take(f func(*Tx) error) (p, after *Pending, err error) {
-	var then unlocked
-	defer func() { then.do(s) }()
-	return s.transact(f, &then)
+// runAndUnlock runs f and proposes its writes as p. after is the latest earlier
+// transaction in flight, whose writes f may have read. The caller must hold s.mu.
+func (s *Store) runAndUnlock(f func(*Tx) error) (p, after *Pending, err error) {
+	var deferred afterUnlock
+	defer func() { deferred.do(s) }()
+	return s.transact(f, &deferred)
 }
 
-// unlocked is what a transaction leaves to do without the lock.
-type unlocked struct {
-	wake   Log            // it does not know yet that there is something to gather
-	behind []*observation // they may have seen writes that never were
+// afterUnlock is work that a transaction defers until the lock is released.
+type afterUnlock struct {
+	wake   Log            // the log to wake, if any
+	behind []*observation // observers that may have seen rolled-back writes
 }
 
-func (u *unlocked) do(s *Store) {
+func (u *afterUnlock) do(s *Store) {
 	if u.wake != nil {
 		u.wake.Wake()
 	}
@@ -162,22 +161,22 @@ func (u *unlocked) do(s *Store) {
 	}
 }
 
-func (s *Store) transact(f func(*Tx) error, then *unlocked) (p, after *Pending, err error) {
+func (s *Store) transact(f func(*Tx) error, deferred *afterUnlock) (p, after *Pending, err error) {
 	defer s.mu.Unlock()
 	started := s.metrics.started()
-	defer s.metrics.unlocked(started)
+	defer s.metrics.observeLock(started)
 	defer func() {
 		if s.bytes < s.cfg.InFlightBytes {
-			s.gate.open()
+			s.writers.wakeNext()
 		}
 	}()
 	if !s.leading || s.log == nil {
 		return nil, nil, model.Errorf(model.Unavailable, "nothing was written: this manager is not the leader")
 	}
-	if n := len(s.flight); n > 0 {
-		after = s.flight[n-1]
+	if n := len(s.inFlight); n > 0 {
+		after = s.inFlight[n-1]
 	}
-	version := max(s.applied, s.given) + 1
+	version := max(s.applied, s.lastVersion) + 1
 	before := s.head
 	tx := newTx(s.head.open(), s.cfg.Now(), version)
 	ok := false
@@ -185,13 +184,13 @@ func (s *Store) transact(f func(*Tx) error, then *unlocked) (p, after *Pending, 
 		tx.ended = true
 		switch {
 		case p != nil:
-		case before.written:
-			tx.takeBack(tx.writes)
+		case before.mutable:
+			tx.undo(tx.writes)
 		default:
 			s.head = before
 		}
 		if !ok {
-			then.behind = s.startOver(tx.silent)
+			deferred.behind = s.scheduleReset(tx.silent)
 		}
 	}()
 	if err := f(tx); err != nil {
@@ -208,49 +207,48 @@ func (s *Store) transact(f func(*Tx) error, then *unlocked) (p, after *Pending, 
 	}
 	ok = true
 	s.requests++
-	s.given = version
+	s.lastVersion = version
 	tx.Snapshot.version = version
-	p = &Pending{data: data, changes: changes, version: version, taken: started, done: make(chan struct{})}
-	s.flight = append(s.flight, p)
+	p = &Pending{data: data, changes: changes, version: version, proposedAt: started, done: make(chan struct{})}
+	s.inFlight = append(s.inFlight, p)
 	s.bytes += len(data)
-	s.took(p)
-	s.frozen.took(changes)
-	s.tell(changes, tx.silent)
+	s.chargeHead(p)
+	s.frozen.record(changes)
+	s.notifyObservers(changes, tx.silent)
 	if !s.woken {
-		s.woken, then.wake = true, s.log
+		s.woken, deferred.wake = true, s.log
 	}
 	return p, after, nil
 }
 
-// Gather returns what the log has not been given of the transactions of a term, each as it is to
-// become an entry, in their order. Of a term in which this manager does not lead any more, or not
-// yet, there are none. The log calls it when it can write.
+// Gather returns, in order, the entries not yet passed to the log. It returns nil
+// unless this manager is the leader in term. The log calls it when it is ready to
+// write.
 func (s *Store) Gather(term uint64) [][]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.leading || term != s.ledIn {
+	if !s.leading || term != s.leaderTerm {
 		return nil
 	}
 	s.woken = false
-	if s.handed == len(s.flight) {
+	if s.gathered == len(s.inFlight) {
 		return nil
 	}
-	if s.wanted.Load() { // whoever reads often has states ready
-		s.wanted.Store(false)
-		s.state()
+	if s.recentlyRead.Load() { // sealing now saves the next Read an undo
+		s.recentlyRead.Store(false)
+		s.proposedHead()
 	}
-	data := make([][]byte, 0, len(s.flight)-s.handed)
-	for _, p := range s.flight[s.handed:] {
+	data := make([][]byte, 0, len(s.inFlight)-s.gathered)
+	for _, p := range s.inFlight[s.gathered:] {
 		data = append(data, p.data)
 	}
-	s.handed = len(s.flight)
+	s.gathered = len(s.inFlight)
 	return data
 }
 
-// Edit changes one object in a transaction of its own: f gets a shallow copy,
-// in which it replaces what it changes. A version other than nil must be that of
-// the stored object, otherwise the error is of kind Conflict. It returns the
-// object as stored.
+// Edit updates one object in its own transaction and returns the stored result. f
+// receives a shallow copy and must replace nested messages, not modify them. If version
+// is non-nil and differs from the stored one, the error is of kind Conflict.
 func Edit[T Object](ctx context.Context, s *Store, id string, version *api.Version, f func(T) error) (T, error) {
 	var stored T
 	err := s.Update(ctx, func(tx *Tx) error {

@@ -53,7 +53,7 @@ func oneOfEach() []store.Object {
 	}
 }
 
-func TestAStateThatIsRestoredAtEaseIsTheSame(t *testing.T) {
+func TestRestoreSpanningSeveralBatches(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{Freeze: true})
 	objects := oneOfEach()
@@ -69,7 +69,7 @@ func TestAStateThatIsRestoredAtEaseIsTheSame(t *testing.T) {
 	}
 }
 
-func TestASavedStateIsRestoredWithItsNamesAndLookUps(t *testing.T) {
+func TestRestoreRebuildsIndexes(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{Freeze: true})
 	must(t, s.Update(t.Context(), create(oneOfEach()...)))
@@ -132,7 +132,7 @@ func TestABrokenStateIsRefusedWithAReason(t *testing.T) {
 		"cut short":       {good[:len(good)/2], "truncated"},
 		"without its end": {good[:len(good)-2], "truncated"},
 		"too large":       {append([]byte("skepstor"), 1, 1, 0xff, 0xff, 0xff, 0xff, 0x7f), "exceeds the limit"},
-		"wrong number":    {append(bytes.Clone(good[:len(good)-1]), 99), "and says 99"},
+		"wrong number":    {append(bytes.Clone(good[:len(good)-1]), 99), "expected 99"},
 		"more behind it":  {append(bytes.Clone(good), 0), "unexpected data"},
 		"not an object":   {append([]byte("skepstor"), 1, 1, 2, 8, 1, 0, 1), "missing object"},
 	} {
@@ -151,7 +151,7 @@ func TestABrokenStateIsRefusedWithAReason(t *testing.T) {
 	}
 }
 
-func TestAnObjectThatIsChangedAfterItWasStoredIsAPanic(t *testing.T) {
+func TestMutatingStoredObjectPanics(t *testing.T) {
 	t.Parallel()
 	for name, then := range map[string]func(*store.Store){
 		"on demand": func(s *store.Store) { s.CheckFrozen() },

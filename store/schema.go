@@ -6,11 +6,11 @@ import (
 	"skep/api"
 )
 
-// What has to be said once for each kind, because the contract's messages have
-// no interface in common.
+// This file has the per-kind switches. The API's object types share no interface for
+// these operations.
 
-// NameOf returns the name that must be unique within o's kind, "" for nodes and tasks, of
-// which none must.
+// NameOf returns o's name, which is unique within its kind. It returns "" for nodes and
+// tasks.
 func NameOf(o Object) string {
 	switch o := o.(type) {
 	case *api.Service:
@@ -58,7 +58,7 @@ func setMeta(o Object, m *api.Meta) {
 	}
 }
 
-// target returns the number of the kind's field in the contract's StoreAction.
+// target returns the kind's field number in StoreAction.
 func (k Kind) target() protowire.Number {
 	switch k {
 	case KindNode:
@@ -95,8 +95,7 @@ func kindOfTarget(num protowire.Number) Kind {
 	return 0
 }
 
-// object returns a new object of the kind that has an ID and nothing else, which
-// is all that a removal has to say.
+// object returns a new object of this kind with only its ID set.
 func (k Kind) object(id string) Object {
 	switch k {
 	case KindNode:

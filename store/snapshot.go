@@ -9,9 +9,8 @@ import (
 	"skep/store/hamt"
 )
 
-// Snapshot is one state of the cluster. It never changes, unless it is that of a running
-// transaction, and neither do the objects in it: whoever wants another state copies the level that differs
-// (model.Shallow) and writes that in a transaction.
+// Snapshot is one state of the cluster. Outside a transaction it is immutable. Its
+// objects always are: to change one, copy it with model.Shallow and write the copy.
 type Snapshot struct {
 	Nodes    Table[*api.Node]
 	Services Table[*api.Service]
@@ -20,14 +19,14 @@ type Snapshot struct {
 	slots  slots         // tasks by service and slot
 	byNode index[string] // tasks
 
-	*seldom
+	*coldTables
 
 	version uint64
-	edit    *hamt.Edit // of the transaction whose working state this was; what it made is shared once it is sealed
+	edit    *hamt.Edit // owns the trie nodes created since begin, until seal
 }
 
-// seldom is the part of a snapshot that few transactions write to: the others need not copy it.
-type seldom struct {
+// coldTables is the rarely written part of a snapshot. It is copied only on write.
+type coldTables struct {
 	Networks   Table[*api.Network]
 	Clusters   Table[*api.Cluster]
 	Secrets    Table[*api.Secret]
@@ -38,9 +37,9 @@ type seldom struct {
 
 	bySecret, byConfig index[string] // services
 	byKind             index[string] // resources
-	volumesOn          index[string] // by the nodes that they are published to
+	volumesOn          index[string] // volumes
 
-	writer *hamt.Edit // of the only snapshot that may write here
+	writer *hamt.Edit // identifies the only snapshot that may modify this copy
 }
 
 func empty() *Snapshot {
@@ -50,7 +49,7 @@ func empty() *Snapshot {
 		Tasks:    newTable[*api.Task](),
 		slots:    newSlots(),
 		byNode:   newIndex[string](xxhash.Sum64String),
-		seldom: &seldom{
+		coldTables: &coldTables{
 			Networks:   newTable[*api.Network](),
 			Clusters:   newTable[*api.Cluster](),
 			Secrets:    newTable[*api.Secret](),
@@ -69,14 +68,14 @@ func empty() *Snapshot {
 // Version returns the version of the last transaction in this state.
 func (s *Snapshot) Version() uint64 { return s.version }
 
-// TasksOf yields the tasks of a service, those in one slot one after the other.
+// TasksOf yields the tasks of a service, grouped by slot.
 func (s *Snapshot) TasksOf(serviceID string) iter.Seq[*api.Task] {
 	return func(yield func(*api.Task) bool) {
 		s.edit.Share()
-		of, _ := s.slots.services.Get(serviceID)
+		group, _ := s.slots.services.Get(serviceID)
 		objects := s.Tasks.objects
-		for _, set := range of.sets.All() {
-			if !among(objects, set, yield) {
+		for _, set := range group.sets.All() {
+			if !yieldByID(objects, set, yield) {
 				return
 			}
 		}
@@ -87,9 +86,9 @@ func (s *Snapshot) TasksOf(serviceID string) iter.Seq[*api.Task] {
 func (s *Snapshot) TasksInSlot(serviceID string, number uint64) iter.Seq[*api.Task] {
 	return func(yield func(*api.Task) bool) {
 		s.edit.Share()
-		of, _ := s.slots.services.Get(serviceID)
-		set, _ := of.sets.Get(number)
-		among(s.Tasks.objects, set, yield)
+		group, _ := s.slots.services.Get(serviceID)
+		set, _ := group.sets.Get(number)
+		yieldByID(s.Tasks.objects, set, yield)
 	}
 }
 
@@ -113,7 +112,8 @@ func (s *Snapshot) ResourcesOf(kind string) iter.Seq[*api.Resource] {
 	return lookUp(s, &s.byKind, kind, &s.Resources)
 }
 
-// VolumesOn yields the volumes that are published to a node, or on their way there or back.
+// VolumesOn yields the volumes with any publish status on a node, including pending
+// ones.
 func (s *Snapshot) VolumesOn(nodeID string) iter.Seq[*api.Volume] {
 	return lookUp(s, &s.volumesOn, nodeID, &s.Volumes)
 }
@@ -122,12 +122,12 @@ func lookUp[K comparable, T Object](s *Snapshot, x *index[K], k K, t *Table[T]) 
 	return func(yield func(T) bool) {
 		s.edit.Share()
 		set, _ := x.sets.Get(k)
-		among(t.objects, set, yield)
+		yieldByID(t.objects, set, yield)
 	}
 }
 
-// among yields the objects that have these IDs. It reports false when no more is wanted.
-func among[T Object](objects hamt.Map[string, T], set ids, yield func(T) bool) bool {
+// yieldByID yields the objects in set. It returns false if yield does.
+func yieldByID[T Object](objects hamt.Map[string, T], set ids, yield func(T) bool) bool {
 	for id := range set.all() {
 		if o, ok := objects.Get(id); ok && !yield(o) {
 			return false
@@ -173,7 +173,7 @@ func (s *Snapshot) table(kind Kind) table {
 	return nil
 }
 
-// tables yields all of them in the order of their kinds.
+// tables yields all tables in kind order.
 func (s *Snapshot) tables() iter.Seq2[Kind, table] {
 	return func(yield func(Kind, table) bool) {
 		for k := KindNode; k <= KindResource; k++ {
@@ -191,45 +191,44 @@ func (s *Snapshot) begin() *Snapshot {
 	return &next
 }
 
-// seal ends the writing: from here on the snapshot is as immutable as any.
+// seal makes a working copy immutable.
 func (s *Snapshot) seal() { s.edit.Share() }
 
-// replace puts new in old's place, in the table and in the look-ups.
-// Either may be nil, not both.
+// replace replaces old with new in the table and indexes. One of them may be nil.
 func (s *Snapshot) replace(kind Kind, old, new Object) {
-	s.own(kind).replace(s.edit, old, new)
-	s.move(kind, old, new)
+	s.mutableTable(kind).replace(s.edit, old, new)
+	s.reindex(kind, old, new)
 }
 
-// own returns the table of a kind, to be written to.
-func (s *Snapshot) own(kind Kind) table {
-	// Of services the look-ups by secret and config are there.
+// mutableTable returns a table for writing, copying coldTables if necessary.
+func (s *Snapshot) mutableTable(kind Kind) table {
+	// Services count as cold because bySecret and byConfig are in coldTables.
 	if kind != KindTask && kind != KindNode && s.writer != s.edit {
-		others := *s.seldom
-		others.writer = s.edit
-		s.seldom = &others
+		cold := *s.coldTables
+		cold.writer = s.edit
+		s.coldTables = &cold
 	}
 	return s.table(kind)
 }
 
-// move keeps the look-ups as the table is.
-func (s *Snapshot) move(kind Kind, old, new Object) {
+// reindex updates the secondary indexes for a change.
+func (s *Snapshot) reindex(kind Kind, old, new Object) {
 	switch kind {
 	case KindTask:
-		was, _ := old.(*api.Task)
-		is, _ := new.(*api.Task)
-		s.moveTask(s.edit, was, is)
+		prev, _ := old.(*api.Task)
+		cur, _ := new.(*api.Task)
+		s.reindexTask(s.edit, prev, cur)
 	case KindService:
-		was, _ := old.(*api.Service)
-		is, _ := new.(*api.Service)
-		s.moveService(s.edit, was, is)
+		prev, _ := old.(*api.Service)
+		cur, _ := new.(*api.Service)
+		s.reindexService(s.edit, prev, cur)
 	case KindResource:
-		was, _ := old.(*api.Resource)
-		is, _ := new.(*api.Resource)
-		move(s.edit, &s.byKind, was, is, (*api.Resource).GetKind)
+		prev, _ := old.(*api.Resource)
+		cur, _ := new.(*api.Resource)
+		updateIndex(s.edit, &s.byKind, prev, cur, (*api.Resource).GetKind)
 	case KindVolume:
-		was, _ := old.(*api.Volume)
-		is, _ := new.(*api.Volume)
-		s.moveVolume(s.edit, was, is)
+		prev, _ := old.(*api.Volume)
+		cur, _ := new.(*api.Volume)
+		s.reindexVolume(s.edit, prev, cur)
 	}
 }

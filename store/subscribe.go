@@ -8,7 +8,7 @@ import (
 	"skep/model"
 )
 
-// Key names what a subscription is about.
+// Key selects the changes that a subscription receives.
 type Key struct {
 	scope scope
 	kind  Kind
@@ -26,25 +26,25 @@ const (
 	scopeNodeVolumes
 )
 
-// AllKey is about every object.
+// AllKey matches every object.
 func AllKey() Key { return Key{scope: scopeAll} }
 
-// KindKey is about every object of a kind.
+// KindKey matches every object of a kind.
 func KindKey(k Kind) Key { return Key{scope: scopeKind, kind: k} }
 
-// ObjectKey is about one object.
+// ObjectKey matches one object.
 func ObjectKey(k Kind, id string) Key { return Key{scope: scopeObject, kind: k, id: id} }
 
-// NodeTasks is about the tasks of a node, those that leave it too.
+// NodeTasks matches tasks assigned to a node before or after the change.
 func NodeTasks(nodeID string) Key { return Key{scope: scopeNodeTasks, id: nodeID} }
 
-// ServiceTasks is about the tasks of a service.
+// ServiceTasks matches the tasks of a service.
 func ServiceTasks(serviceID string) Key { return Key{scope: scopeServiceTasks, id: serviceID} }
 
-// NodeVolumes is about the volumes that are published to a node, those that leave it too.
+// NodeVolumes matches volumes published to a node before or after the change.
 func NodeVolumes(nodeID string) Key { return Key{scope: scopeNodeVolumes, id: nodeID} }
 
-// keysOf calls f with every key that the change concerns.
+// keysOf calls f with every key that matches c.
 func keysOf(c Change, f func(Key)) {
 	f(AllKey())
 	f(KindKey(c.Kind))
@@ -58,44 +58,43 @@ func keysOf(c Change, f func(Key)) {
 }
 
 func taskKeys(c Change, f func(Key)) {
-	was, _ := c.Old.(*api.Task)
-	is, _ := c.New.(*api.Task)
-	if n := was.GetNodeId(); n != "" {
+	prev, _ := c.Old.(*api.Task)
+	cur, _ := c.New.(*api.Task)
+	if n := prev.GetNodeId(); n != "" {
 		f(NodeTasks(n))
 	}
-	if n := is.GetNodeId(); n != "" && n != was.GetNodeId() {
+	if n := cur.GetNodeId(); n != "" && n != prev.GetNodeId() {
 		f(NodeTasks(n))
 	}
-	if v := was.GetServiceId(); v != "" {
+	if v := prev.GetServiceId(); v != "" {
 		f(ServiceTasks(v))
 	}
-	if v := is.GetServiceId(); v != "" && v != was.GetServiceId() {
+	if v := cur.GetServiceId(); v != "" && v != prev.GetServiceId() {
 		f(ServiceTasks(v))
 	}
 }
 
 func volumeKeys(c Change, f func(Key)) {
-	was, _ := c.Old.(*api.Volume)
-	is, _ := c.New.(*api.Volume)
-	for _, p := range was.GetPublishStatus() {
+	prev, _ := c.Old.(*api.Volume)
+	cur, _ := c.New.(*api.Volume)
+	for _, p := range prev.GetPublishStatus() {
 		f(NodeVolumes(p.GetNodeId()))
 	}
-	for _, p := range is.GetPublishStatus() {
-		if model.PublishedTo(was, p.GetNodeId()) == nil {
+	for _, p := range cur.GetPublishStatus() {
+		if model.PublishedTo(prev, p.GetNodeId()) == nil {
 			f(NodeVolumes(p.GetNodeId()))
 		}
 	}
 }
 
-// Subscription is a bounded queue of the commits that concern its keys. One
-// goroutine takes from it.
+// Subscription is a bounded queue of matching commits, for a single consumer.
 type Subscription struct {
-	store   *Store
-	keys    []Key
-	matters func(Change) bool // nil: all do
-	limit   int
-	ready   chan struct{}
-	seen    uint64 // the last change offered; guarded by the store's lock
+	store     *Store
+	keys      []Key
+	predicate func(Change) bool // optional
+	limit     int
+	ready     chan struct{}
+	seen      uint64 // the last change offered; guarded by the store's lock
 
 	mu      sync.Mutex
 	queue   []Commit
@@ -104,22 +103,21 @@ type Subscription struct {
 	stopped bool
 }
 
-// Subscribe returns the committed head and a subscription to what changes after
-// it, without a gap. At most limit changes wait in it: one that falls further
-// behind is told to resync.
+// Subscribe returns the committed head and a subscription to all later changes that
+// match keys. If more than limit changes are queued, the subscriber must resync.
 func (s *Store) Subscribe(limit int, keys ...Key) (*Snapshot, *Subscription) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.committedHead(), s.subscribe(limit, keys)
 }
 
-// SubscribeWhere is Subscribe, but for changes that do not matter. matters is called under the
-// store's lock and must not call the store back.
-func (s *Store) SubscribeWhere(matters func(Change) bool, limit int, keys ...Key) (*Snapshot, *Subscription) {
+// SubscribeWhere is like Subscribe, but skips changes for which predicate returns
+// false. predicate runs under the store's lock and must not call the store.
+func (s *Store) SubscribeWhere(predicate func(Change) bool, limit int, keys ...Key) (*Snapshot, *Subscription) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sub := s.subscribe(limit, keys)
-	sub.matters = matters
+	sub.predicate = predicate
 	return s.committedHead(), sub
 }
 
@@ -144,12 +142,11 @@ func compareKeys(a, b Key) int {
 	return 0
 }
 
-// Ready is readable when Take has something to say.
+// Ready is signaled when Take has commits or a resync to report.
 func (sub *Subscription) Ready() <-chan struct{} { return sub.ready }
 
-// Take returns the commits since the last call, each with those of its changes
-// that concern the subscription. With resync it has lost some: the caller starts
-// again from Resync, before which nothing more arrives.
+// Take returns the queued commits, each reduced to its matching changes. If resync is
+// true, commits were lost and no more arrive until the caller calls Resync.
 func (sub *Subscription) Take() (commits []Commit, resync bool) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -157,7 +154,7 @@ func (sub *Subscription) Take() (commits []Commit, resync bool) {
 	return commits, sub.behind
 }
 
-// Resync returns the committed head; changes after it arrive again, without a gap.
+// Resync returns the committed head and resumes delivery from it.
 func (sub *Subscription) Resync() *Snapshot {
 	sub.store.mu.Lock()
 	defer sub.store.mu.Unlock()
@@ -167,7 +164,7 @@ func (sub *Subscription) Resync() *Snapshot {
 	return sub.store.committedHead()
 }
 
-// Close ends the subscription and frees what waits in it.
+// Close cancels the subscription and frees its queue.
 func (sub *Subscription) Close() {
 	sub.store.mu.Lock()
 	defer sub.store.mu.Unlock()
@@ -177,9 +174,9 @@ func (sub *Subscription) Close() {
 	sub.queue, sub.queued, sub.stopped = nil, 0, true
 }
 
-// offer queues change i of c. It reports false when that made the queue overflow.
+// offer queues change i of c. It returns false if the queue overflows.
 func (sub *Subscription) offer(c *Commit, i int) bool {
-	if sub.matters != nil && !sub.matters(c.Changes[i]) {
+	if sub.predicate != nil && !sub.predicate(c.Changes[i]) {
 		return true
 	}
 	sub.mu.Lock()
@@ -204,7 +201,7 @@ func (sub *Subscription) push(c *Commit, i int) {
 		sub.queue = append(sub.queue, Commit{c.Version, c.Index, c.Changes[i : i+1 : i+1]})
 		return
 	}
-	// A run of neighbours is a window on the commit's own list; anything else is copied.
+	// Consecutive changes share the commit's slice. Others are copied.
 	q := &sub.queue[last]
 	if n := len(q.Changes); n <= i && &q.Changes[0] == &c.Changes[i-n] {
 		q.Changes = c.Changes[i-n : i+1 : i+1]
@@ -213,8 +210,7 @@ func (sub *Subscription) push(c *Commit, i int) {
 	}
 }
 
-// lose tells the subscriber to resync.
-func (sub *Subscription) lose() {
+func (sub *Subscription) forceResync() {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	sub.queue, sub.queued, sub.behind = nil, 0, true

@@ -9,8 +9,8 @@ import (
 	"skep/store/hamt"
 )
 
-// Table is all objects of one kind in one snapshot. A table taken from a
-// transaction is good until the transaction's next write or its end.
+// Table holds all objects of one kind. A table obtained in a transaction is valid until
+// the transaction's next write or its end.
 type Table[T Object] struct {
 	objects hamt.Map[string, T]
 	names   hamt.Map[string, string] // lower-case name to ID
@@ -27,8 +27,8 @@ func newTable[T Object]() Table[T] {
 // Get returns the object with the given ID.
 func (t Table[T]) Get(id string) (T, bool) { return t.objects.Get(id) }
 
-// Named returns the object with the given name, whatever its case. Nodes and
-// tasks have no unique names, so there is never one.
+// Named looks up an object by name, ignoring case. It never finds nodes or tasks, whose
+// names are not unique.
 func (t Table[T]) Named(name string) (T, bool) {
 	if id, ok := t.names.Get(strings.ToLower(name)); ok {
 		return t.objects.Get(id)
@@ -52,10 +52,10 @@ func (t Table[T]) All() iter.Seq[T] {
 	}
 }
 
-// table is what is done to a table without knowing its kind.
+// table is the kind-independent interface of Table.
 type table interface {
 	get(id string) Object
-	holder(name string) (id string, ok bool)
+	idByName(name string) (id string, ok bool)
 	replace(e *hamt.Edit, old, new Object)
 	add(e *hamt.Edit, o Object) (holder string, added bool)
 	all() iter.Seq[Object]
@@ -70,13 +70,12 @@ func (t *Table[T]) get(id string) Object {
 	return nil
 }
 
-// holder returns the ID of the object that has the name.
-func (t *Table[T]) holder(name string) (string, bool) {
+func (t *Table[T]) idByName(name string) (string, bool) {
 	return t.names.Get(strings.ToLower(name))
 }
 
-// add puts in an object with an ID and a name that none has. If one has, it changes nothing and returns the ID of that.
-// It looks where it writes: to look first would cost as much again.
+// add inserts o. If its ID or name is taken, add changes nothing and returns the ID of
+// the conflicting object.
 func (t *Table[T]) add(e *hamt.Edit, o Object) (holder string, added bool) {
 	t.edit = e
 	id, name := o.GetId(), strings.ToLower(NameOf(o))
@@ -90,30 +89,30 @@ func (t *Table[T]) add(e *hamt.Edit, o Object) (holder string, added bool) {
 	return id, added
 }
 
-// replace puts new in old's place. Either may be nil.
+// replace replaces old with new. One of them may be nil.
 func (t *Table[T]) replace(e *hamt.Edit, old, new Object) {
 	t.edit = e
-	var was, is string
+	var prev, cur string
 	if old != nil {
-		was = NameOf(old)
+		prev = NameOf(old)
 	}
 	if new != nil {
-		is = NameOf(new)
+		cur = NameOf(new)
 		t.objects = t.objects.Set(e, new.GetId(), new.(T))
 	} else {
 		t.objects = t.objects.Delete(e, old.GetId())
 	}
-	if was == is {
+	if prev == cur {
 		return
 	}
-	if was != "" {
-		// A name belongs to who took it last; another leader's entries may share one.
-		if id, _ := t.holder(was); id == old.GetId() {
-			t.names = t.names.Delete(e, strings.ToLower(was))
+	if prev != "" {
+		// Another leader's entries may duplicate a name. The last writer owns it.
+		if id, _ := t.idByName(prev); id == old.GetId() {
+			t.names = t.names.Delete(e, strings.ToLower(prev))
 		}
 	}
-	if is != "" {
-		t.names = t.names.Set(e, strings.ToLower(is), new.GetId())
+	if cur != "" {
+		t.names = t.names.Set(e, strings.ToLower(cur), new.GetId())
 	}
 }
 

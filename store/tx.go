@@ -9,25 +9,24 @@ import (
 	"skep/model"
 )
 
-// Tx is a transaction. Reads through the embedded Snapshot see its own writes.
-// It is valid until the function that it was given to returns: the next transaction writes to the
-// same Snapshot, of which only the objects may be kept.
+// Tx is a transaction. Reads through the embedded Snapshot see its writes. The Tx and
+// its Snapshot are valid only until the transaction function returns, but objects read
+// from it may be retained.
 type Tx struct {
 	*Snapshot
 
-	now      time.Time
-	stamps   *stamps
-	created  *api.Meta // what all have in common that it creates
-	writes   []Change  // every write, in order
-	removed  bool      // something was
-	again    bool      // an object may have been written twice
-	reported int       // how many of them Writes returned
-	silent   []Observer
-	ended    bool
+	now        time.Time
+	stamps     *stamps
+	created    *api.Meta // shared by all objects that the transaction creates
+	writes     []Change  // every write, in order
+	removed    bool      // an object was removed
+	needsMerge bool      // an object may have been written twice
+	reported   int       // number of writes already returned by Writes
+	silent     []Observer
+	ended      bool
 }
 
-// stamps are what all that a transaction writes has in common, and the first meta that it writes: who looks at that of
-// an object finds the version beside it.
+// stamps holds a transaction's version, time and first Meta in one allocation.
 type stamps struct {
 	version api.Version
 	now     timestamppb.Timestamp
@@ -42,10 +41,10 @@ func newTx(head *Snapshot, now time.Time, version uint64) *Tx {
 	return tx
 }
 
-// Now returns the time that the transaction stamps on what it writes.
+// Now returns the transaction's timestamp.
 func (tx *Tx) Now() time.Time { return tx.now }
 
-// meta returns that of an object which was created at a time and is written now.
+// meta returns the Meta for an object written by this transaction.
 func (tx *Tx) meta(created *timestamppb.Timestamp) *api.Meta {
 	m := &tx.stamps.meta
 	if m.Version != nil {
@@ -55,15 +54,15 @@ func (tx *Tx) meta(created *timestamppb.Timestamp) *api.Meta {
 	return m
 }
 
-// Create adds o, which belongs to the store from then on. The error is of kind
-// Exists if its ID or its name is taken.
+// Create adds o and takes ownership of it. The error is of kind Exists if its ID or
+// name is taken.
 func (tx *Tx) Create(o Object) error {
 	kind, err := writable(o)
 	if err != nil {
 		return err
 	}
 	tx.mustBeOpen()
-	switch holder, added := tx.own(kind).add(tx.edit, o); {
+	switch holder, added := tx.mutableTable(kind).add(tx.edit, o); {
 	case added:
 	case holder == o.GetId():
 		return model.Errorf(model.Exists, "%s %s already exists", kind, holder)
@@ -71,20 +70,19 @@ func (tx *Tx) Create(o Object) error {
 		return errNameTaken(kind, NameOf(o))
 	}
 	if tx.created == nil {
-		// Later versions of the object keep this time. If it were in the stamps, each would keep those alive, and
-		// with them what they refer to.
+		// Allocate the creation time separately. Later versions of the object retain it, and
+		// would otherwise keep the stamps alive.
 		tx.created = tx.meta(&timestamppb.Timestamp{Seconds: tx.stamps.now.Seconds, Nanos: tx.stamps.now.Nanos})
 	}
 	setMeta(o, tx.created)
-	tx.note(Change{kind, nil, o})
-	tx.move(kind, nil, o)
+	tx.record(Change{kind, nil, o})
+	tx.reindex(kind, nil, o)
 	return nil
 }
 
-// Update puts o in the place of the object with its ID; it belongs to the store
-// from then on. o must carry the version of the stored object, otherwise the
-// error is of kind Conflict. An object that equals the stored one, but for its
-// meta, writes nothing.
+// Update replaces the object with o's ID and takes ownership of o. The error is of kind
+// Conflict if o's version is not the stored one. Nothing is written if the objects
+// differ only in Meta.
 func (tx *Tx) Update(o Object) error {
 	kind, err := writable(o)
 	if err != nil {
@@ -97,7 +95,7 @@ func (tx *Tx) Update(o Object) error {
 	if o.GetMeta().GetVersion().GetIndex() != old.GetMeta().GetVersion().GetIndex() {
 		return errOutOfSequence(kind, o.GetId())
 	}
-	if same(old, o) {
+	if equalIgnoringMeta(old, o) {
 		return nil
 	}
 	if err := tx.checkName(kind, o); err != nil {
@@ -125,40 +123,40 @@ func (tx *Tx) Remove(kind Kind, id string) error {
 	return nil
 }
 
-// Writes returns what the transaction did since the last call, write by write,
-// so that views can be kept current in the middle of it.
+// Writes returns the individual writes since the last call, so that views can be
+// updated during the transaction.
 func (tx *Tx) Writes() []Change {
 	w := tx.writes[tx.reported:len(tx.writes):len(tx.writes)]
 	tx.reported = len(tx.writes)
 	return w
 }
 
-// Silent keeps the changes of this transaction from o, which learns of them by
-// Writes. If the transaction fails, o is reset instead.
+// Silent suppresses this transaction's notifications to o, which must use Writes
+// instead. If the transaction fails, o is reset.
 func (tx *Tx) Silent(o Observer) { tx.silent = append(tx.silent, o) }
 
-// Wrote reports whether the version that o carries is of this transaction.
+// Wrote reports whether o was written by this transaction.
 func (tx *Tx) Wrote(o Object) bool { return o.GetMeta().GetVersion() == &tx.stamps.version }
 
 func (tx *Tx) write(kind Kind, old, new Object) {
 	tx.mustBeOpen()
-	tx.note(Change{kind, old, new}) // first: what is taken back is all that may have changed
+	tx.record(Change{kind, old, new}) // record first, so that undo covers a panic in replace
 	tx.replace(kind, old, new)
 }
 
-// mustBeOpen panics once the function that had the transaction has returned: what it would write to is a head by now.
+// mustBeOpen panics on a write after the transaction function has returned, which would
+// corrupt a shared snapshot.
 func (tx *Tx) mustBeOpen() {
 	if tx.ended {
 		panic("store: a transaction was written to after its function returned")
 	}
 }
 
-// note takes in what was written.
-func (tx *Tx) note(c Change) {
+func (tx *Tx) record(c Change) {
 	if c.Old == nil {
-		tx.again = tx.again || tx.removed
+		tx.needsMerge = tx.needsMerge || tx.removed
 	} else {
-		tx.again = tx.again || tx.Wrote(c.Old)
+		tx.needsMerge = tx.needsMerge || tx.Wrote(c.Old)
 	}
 	tx.removed = tx.removed || c.New == nil
 	tx.writes = append(tx.writes, c)
@@ -169,7 +167,7 @@ func (tx *Tx) checkName(kind Kind, o Object) error {
 	if name == "" {
 		return nil
 	}
-	if id, taken := tx.table(kind).holder(name); taken && id != o.GetId() {
+	if id, taken := tx.table(kind).idByName(name); taken && id != o.GetId() {
 		return errNameTaken(kind, name)
 	}
 	return nil
@@ -198,10 +196,10 @@ func errOutOfSequence(kind Kind, id string) error {
 	return model.Errorf(model.Conflict, "update out of sequence: %s %s was changed since it was read; read it again", kind, id)
 }
 
-// changes returns the writes, those to one object merged into one change, in the order of first
-// writes. What was created and removed leaves no trace.
+// changes merges the writes into one change per object, in order of first write. It
+// omits objects that were created and then removed.
 func (tx *Tx) changes() []Change {
-	if !tx.again {
+	if !tx.needsMerge {
 		return tx.writes
 	}
 	type ref struct {

@@ -95,7 +95,7 @@ func TestEditRefusesAnotherVersion(t *testing.T) {
 	wantKind(t, err, model.NotFound)
 }
 
-func TestAnEqualObjectIsNoWrite(t *testing.T) {
+func TestUnchangedUpdateWritesNothing(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	must(t, s.Update(t.Context(), create(service("s1", "web"))))
@@ -107,7 +107,7 @@ func TestAnEqualObjectIsNoWrite(t *testing.T) {
 	}
 }
 
-func TestATransactionThatHasEndedTakesNoMoreWrites(t *testing.T) {
+func TestWriteAfterTransactionPanics(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	var leaked *store.Tx
@@ -153,7 +153,7 @@ func TestTimesAreStampedOnceAndOnEachWrite(t *testing.T) {
 }
 
 // Each task of a slot is created by the write that stops the one before it.
-func TestNothingIsLeftOfTasksThatWereReplaced(t *testing.T) {
+func TestReplacedTasksAreCollected(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{HistoryEntries: 1})
 	must(t, s.Update(t.Context(), create(task("t0", "", "", 0))))
@@ -176,7 +176,7 @@ func TestNothingIsLeftOfTasksThatWereReplaced(t *testing.T) {
 	runtime.KeepAlive(s)
 }
 
-func TestRemovedAndMadeAgainIsOneChange(t *testing.T) {
+func TestRemoveAndRecreateIsOneChange(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	must(t, s.Update(t.Context(), create(task("t0", "", "", 0))))

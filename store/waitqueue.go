@@ -1,27 +1,26 @@
 package store
 
-// gate holds back, in order of arrival, those who would put more in flight than
-// is allowed. One is let in at a time; it opens for the next when it is done.
-type gate struct {
+// waitQueue is a FIFO of writers waiting for in-flight capacity. Each admitted writer
+// wakes the next one if capacity remains.
+type waitQueue struct {
 	waiting []chan struct{}
 }
 
-func (g *gate) join() chan struct{} {
+func (g *waitQueue) join() chan struct{} {
 	c := make(chan struct{})
 	g.waiting = append(g.waiting, c)
 	return c
 }
 
-// open lets the first one in.
-func (g *gate) open() {
+func (g *waitQueue) wakeNext() {
 	if len(g.waiting) > 0 {
 		close(g.waiting[0])
 		g.waiting = g.waiting[1:]
 	}
 }
 
-// leave takes c out of the line. It reports false if c was let in already.
-func (g *gate) leave(c chan struct{}) bool {
+// leave removes c from the queue. It returns false if c was already woken.
+func (g *waitQueue) leave(c chan struct{}) bool {
 	for i, w := range g.waiting {
 		if w == c {
 			g.waiting = append(g.waiting[:i:i], g.waiting[i+1:]...)

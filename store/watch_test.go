@@ -46,7 +46,7 @@ func move(taskID, nodeID string) func(*store.Tx) error {
 	}
 }
 
-func TestASubscriptionGetsWhatConcernsItsKeys(t *testing.T) {
+func TestSubscriptionMatchesKeys(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{Freeze: true})
 	subs := map[string]*store.Subscription{}
@@ -79,7 +79,7 @@ func TestASubscriptionGetsWhatConcernsItsKeys(t *testing.T) {
 	}
 }
 
-func TestWhatDoesNotMatterToASubscriptionDoesNotComeNorWakeIt(t *testing.T) {
+func TestSubscribeWhereFilters(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	_, sub := s.SubscribeWhere(func(c store.Change) bool { return c.Old == nil }, 1, store.KindKey(store.KindTask))
@@ -99,7 +99,7 @@ func TestWhatDoesNotMatterToASubscriptionDoesNotComeNorWakeIt(t *testing.T) {
 	}
 }
 
-func TestAChangeComesOnceToASubscriptionOfManyKeys(t *testing.T) {
+func TestOverlappingKeysDeliverOnce(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	_, sub := s.Subscribe(100, store.NodeTasks("n1"), store.ServiceTasks("s1"), store.ObjectKey(store.KindTask, "t1"), store.NodeTasks("n1"))
@@ -108,7 +108,7 @@ func TestAChangeComesOnceToASubscriptionOfManyKeys(t *testing.T) {
 	wantIDs(t, commits, "t1 t3")
 }
 
-func TestACommitSaysItsVersionAndItsIndex(t *testing.T) {
+func TestCommitVersionAndIndex(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
 	_, sub := s.Subscribe(100, store.AllKey())
@@ -162,7 +162,7 @@ func TestNothingIsMissedBetweenASnapshotAndItsSubscription(t *testing.T) {
 	wg.Wait()
 }
 
-func TestASlowSubscriptionIsToldToResyncAndHoldsNothing(t *testing.T) {
+func TestOverflowForcesResync(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	_, sub := s.Subscribe(2, store.AllKey())
@@ -185,7 +185,7 @@ func TestASlowSubscriptionIsToldToResyncAndHoldsNothing(t *testing.T) {
 	}
 }
 
-func TestAReplacedStateIsAResync(t *testing.T) {
+func TestRestoreForcesResync(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	must(t, s.Update(t.Context(), create(task("t1", "", "", 0))))
@@ -335,7 +335,7 @@ func (b *busy) Reset(s *store.Snapshot) {
 	}
 }
 
-func TestWritesGoOnWhileAnObserverLooksAtTheStateAndItMissesNone(t *testing.T) {
+func TestObserverResetDoesNotBlockWrites(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	b := &busy{}

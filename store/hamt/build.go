@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// Collect returns the map of entries, no two of which have the same key. It costs a
-// fraction of as many calls of Set. There are about n of them.
+// Collect builds a map from entries, whose keys must be distinct. It is much faster
+// than repeated calls to Set. n is a size hint.
 func Collect[K comparable, V any](hash func(K) uint64, n int, entries iter.Seq2[K, V]) Map[K, V] {
 	m := New[K, V](hash)
 	items := make([]item[K, V], 0, n)
@@ -19,15 +19,15 @@ func Collect[K comparable, V any](hash func(K) uint64, n int, entries iter.Seq2[
 	return m
 }
 
-// item is an entry that has no place yet.
+// item is an entry with its hash.
 type item[K comparable, V any] struct {
 	hash uint64
 	entry[K, V]
 }
 
-// build returns the node of items whose hashes agree below shift. It uses up items, and as
-// much room as they take.
-func build[K comparable, V any](items, room []item[K, V], shift uint) *node[K, V] {
+// build returns the node for items whose hashes agree below shift. It overwrites both
+// items and buf, which must have the same length.
+func build[K comparable, V any](items, buf []item[K, V], shift uint) *node[K, V] {
 	if shift >= depth {
 		n := newNode[K, V](nil, len(items), 0)
 		for i := range items {
@@ -35,36 +35,36 @@ func build[K comparable, V any](items, room []item[K, V], shift uint) *node[K, V
 		}
 		return n
 	}
-	var end [1 << width]int // of each slot's items, in room
+	var end [1 << width]int // end offset in buf of each slot's items
 	for i := range items {
 		end[items[i].hash>>shift&mask]++
 	}
-	var here, below uint32
+	var entryMap, nodeMap uint32
 	at := 0
 	for s, count := range end {
 		switch {
 		case count == 1:
-			here |= 1 << s
+			entryMap |= 1 << s
 		case count > 1:
-			below |= 1 << s
+			nodeMap |= 1 << s
 		}
-		end[s] = at // where they begin: each that comes moves it on
+		end[s] = at // start offset; the next loop advances it to the end
 		at += count
 	}
 	for i := range items {
 		s := items[i].hash >> shift & mask
-		room[end[s]] = items[i]
+		buf[end[s]] = items[i]
 		end[s]++
 	}
-	n := newNode[K, V](nil, bits.OnesCount32(here), bits.OnesCount32(below))
-	n.here, n.below = here, below
+	n := newNode[K, V](nil, bits.OnesCount32(entryMap), bits.OnesCount32(nodeMap))
+	n.entryMap, n.nodeMap = entryMap, nodeMap
 	from := 0
 	for s, to := range end {
 		switch bit := uint32(1) << s; {
-		case n.here&bit != 0:
-			n.entries = append(n.entries, room[from].entry)
-		case n.below&bit != 0:
-			n.nodes = append(n.nodes, build(room[from:to], items[from:to], shift+width))
+		case n.entryMap&bit != 0:
+			n.entries = append(n.entries, buf[from].entry)
+		case n.nodeMap&bit != 0:
+			n.nodes = append(n.nodes, build(buf[from:to], items[from:to], shift+width))
 		}
 		from = to
 	}

@@ -11,7 +11,7 @@ import (
 	"skep/store/hamt"
 )
 
-func TestAMapThatIsBuiltAtOnceIsTheOneThatGrewEntryByEntry(t *testing.T) {
+func TestCollectMatchesSet(t *testing.T) {
 	t.Parallel()
 	for name, hash := range map[string]func(string) uint64{"spread": spread, "crowded": crowd} {
 		t.Run(name, func(t *testing.T) {

@@ -2,16 +2,16 @@ package hamt
 
 import "iter"
 
-// Difference is an entry that two maps do not have in common.
+// Difference describes a key whose value differs between two maps.
 type Difference[V any] struct {
 	// Old and New are the values, the zero value where HadOld or HasNew is false.
 	Old, New       V
 	HadOld, HasNew bool
 }
 
-// Since yields the keys under which m and old do not hold the same value, one by which
-// same reports true. What both share is not looked at: between versions of one map this
-// costs what was changed in between. Both are made with the same hash.
+// Since yields the keys whose values differ between old and m, according to same. It
+// skips shared subtrees, so comparing two versions of a map takes time proportional to
+// the changes. Both maps must use the same hash function.
 func (m Map[K, V]) Since(old Map[K, V], same func(a, b V) bool) iter.Seq2[K, Difference[V]] {
 	return func(yield func(K, Difference[V]) bool) {
 		c := comparison[K, V]{same: same, yield: yield}
@@ -24,7 +24,8 @@ type comparison[K comparable, V any] struct {
 	yield func(K, Difference[V]) bool
 }
 
-// nodes compares two nodes at the same place. It reports false when no more is wanted.
+// nodes compares two nodes at the same position. Like all comparison methods, it
+// returns false to stop the iteration.
 func (c *comparison[K, V]) nodes(a, b *node[K, V], shift uint) bool {
 	switch {
 	case a == b:
@@ -36,7 +37,7 @@ func (c *comparison[K, V]) nodes(a, b *node[K, V], shift uint) bool {
 	case shift >= depth:
 		return c.lists(a, b)
 	}
-	for slots := a.here | a.below | b.here | b.below; slots != 0; slots &= slots - 1 {
+	for slots := a.entryMap | a.nodeMap | b.entryMap | b.nodeMap; slots != 0; slots &= slots - 1 {
 		s := slots & -slots
 		if !c.slot(a, b, s, shift) {
 			return false
@@ -45,30 +46,30 @@ func (c *comparison[K, V]) nodes(a, b *node[K, V], shift uint) bool {
 	return true
 }
 
-// slot compares what two nodes have in one slot.
+// slot compares one slot of two nodes.
 func (c *comparison[K, V]) slot(a, b *node[K, V], s uint32, shift uint) bool {
 	switch old, new := a.entry(s), b.entry(s); {
 	case old != nil && new != nil:
 		return c.entries(old, new)
 	case old != nil:
-		return c.among(old, b.child(s), c.replaced)
+		return c.entryAndNode(old, b.child(s), c.emit)
 	case new != nil:
-		return c.among(new, a.child(s), func(k K, is, was *V) bool { return c.replaced(k, was, is) })
+		return c.entryAndNode(new, a.child(s), func(k K, cur, prev *V) bool { return c.emit(k, prev, cur) })
 	}
 	return c.nodes(a.child(s), b.child(s), shift+width)
 }
 
-// entries compares an entry with the one that took its slot.
+// entries compares two entries in the same slot.
 func (c *comparison[K, V]) entries(old, new *entry[K, V]) bool {
 	if old.key == new.key {
-		return c.replaced(old.key, &old.val, &new.val)
+		return c.emit(old.key, &old.val, &new.val)
 	}
-	return c.replaced(old.key, &old.val, nil) && c.replaced(new.key, nil, &new.val)
+	return c.emit(old.key, &old.val, nil) && c.emit(new.key, nil, &new.val)
 }
 
-// among compares an entry of one map with a node, which may be nil, of the other one. Report gets
-// the value of the entry's map first, nil for nothing.
-func (c *comparison[K, V]) among(e *entry[K, V], n *node[K, V], report func(k K, own, others *V) bool) bool {
+// entryAndNode compares an entry of one map with a possibly nil subtree of the other.
+// report receives the value from the entry's map first. A missing value is nil.
+func (c *comparison[K, V]) entryAndNode(e *entry[K, V], n *node[K, V], report func(k K, own, others *V) bool) bool {
 	found := false
 	if n != nil && !n.all(func(k K, v V) bool {
 		if k == e.key {
@@ -82,7 +83,7 @@ func (c *comparison[K, V]) among(e *entry[K, V], n *node[K, V], report func(k K,
 	return found || report(e.key, &e.val, nil)
 }
 
-// lists compares nodes that hold entries only, in any order.
+// lists compares two collision lists.
 func (c *comparison[K, V]) lists(a, b *node[K, V]) bool {
 	find := func(n *node[K, V], k K) *V {
 		for i := range n.entries {
@@ -94,21 +95,21 @@ func (c *comparison[K, V]) lists(a, b *node[K, V]) bool {
 	}
 	for i := range a.entries {
 		e := &a.entries[i]
-		if !c.replaced(e.key, &e.val, find(b, e.key)) {
+		if !c.emit(e.key, &e.val, find(b, e.key)) {
 			return false
 		}
 	}
 	for i := range b.entries {
 		e := &b.entries[i]
-		if find(a, e.key) == nil && !c.replaced(e.key, nil, &e.val) {
+		if find(a, e.key) == nil && !c.emit(e.key, nil, &e.val) {
 			return false
 		}
 	}
 	return true
 }
 
-// replaced yields a difference, if it is one. It reports false when no more is wanted.
-func (c *comparison[K, V]) replaced(k K, old, new *V) bool {
+// emit yields a Difference unless the values are the same.
+func (c *comparison[K, V]) emit(k K, old, new *V) bool {
 	var d Difference[V]
 	if old != nil {
 		d.Old, d.HadOld = *old, true

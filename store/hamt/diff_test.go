@@ -10,7 +10,7 @@ import (
 	"skep/store/hamt"
 )
 
-func TestWhatIsYieldedSinceAnotherVersionMakesItThisOne(t *testing.T) {
+func TestSinceYieldsAllDifferences(t *testing.T) {
 	t.Parallel()
 	same := func(a, b int) bool { return a == b }
 	for name, hash := range map[string]func(string) uint64{"spread": spread, "crowded": crowd} {
@@ -52,7 +52,7 @@ func TestWhatIsYieldedSinceAnotherVersionMakesItThisOne(t *testing.T) {
 	}
 }
 
-func TestWhatTwoVersionsShareIsNotComparedAgain(t *testing.T) {
+func TestSinceSkipsSharedNodes(t *testing.T) {
 	t.Parallel()
 	m := hamt.New[string, int](spread)
 	for i := range 100_000 {

@@ -1,14 +1,10 @@
-// Package hamt is a persistent hash-array-mapped trie: a map whose every
-// version is a value of its own and shares all that did not change with the
-// version it came from.
+// Package hamt implements a persistent hash array mapped trie. Each write returns a new
+// map that shares its unchanged nodes with the old one.
 //
-// A write without an Edit copies one path, about four small nodes at 100,000
-// entries. A writer of many entries holds an Edit: nodes that it made itself
-// are changed in place, so that a node is copied once for a transaction and
-// not once for a write.
+// A write without an [Edit] copies one path, about four nodes at 100,000 entries.
+// Writes that share an Edit copy each node only once and then modify it in place.
 //
-// The shape of a trie depends on its content only, not on the order in which
-// it came to be (entries whose 64-bit hashes are equal stand in the order of
-// their insertion). Maps may be read by any number of goroutines while another
-// one derives new versions; an Edit belongs to one goroutine.
+// A trie's shape depends only on its content, except that keys with equal 64-bit hashes
+// stay in insertion order. A map may be read concurrently while new versions are
+// derived from it. An Edit belongs to one goroutine.
 package hamt

@@ -1,17 +1,14 @@
 package hamt
 
-// Edit is one writer's right to change in place the nodes that it made. A nil
-// *Edit has made none: every write copies its path.
-//
-// A map written through an Edit may be handed out as a value only after Share.
+// Edit lets a writer modify in place the nodes it has created. With a nil *Edit, every
+// write copies its path. Call Share before publishing a map written through an Edit.
 type Edit struct{ owner *owner }
 
-// owner marks nodes by its address, so it must not be of size zero.
+// owner is compared by address, so it must not have size zero.
 type owner struct{ _ byte }
 
-// Share gives up the right to change what was made so far: maps taken before
-// it are from now on as immutable as any other. Between the last Share and another write
-// anybody may call it.
+// Share makes all maps written through e so far immutable. Until the next write,
+// further calls do nothing and are safe from any goroutine.
 func (e *Edit) Share() {
 	if e != nil && e.owner != nil {
 		e.owner = nil

@@ -19,7 +19,7 @@ func crowd(k string) uint64 { return uint64(len(k)%3) << 59 }
 
 func content(m hamt.Map[string, int]) map[string]int { return maps.Collect(m.All()) }
 
-func TestEveryVersionKeepsItsContentWhateverIsDerivedFromIt(t *testing.T) {
+func TestVersionsAreImmutable(t *testing.T) {
 	t.Parallel()
 	for name, hash := range map[string]func(string) uint64{"spread": spread, "crowded": crowd} {
 		t.Run(name, func(t *testing.T) {

@@ -2,16 +2,15 @@ package hamt
 
 import "iter"
 
-// Map maps keys to values. It is a small value, copied freely; the zero Map is
-// empty and can only be read, New makes one to be written to.
+// Map is a persistent map that is cheap to copy. The zero Map is empty and read-only;
+// use New for a writable one.
 type Map[K comparable, V any] struct {
 	root *node[K, V]
 	len  int
 	hash func(K) uint64
 }
 
-// New returns an empty map whose keys are spread by hash. Equal maps iterate
-// in the same order only if hash gives the same values for both.
+// New returns an empty map. The hash function determines the iteration order.
 func New[K comparable, V any](hash func(K) uint64) Map[K, V] {
 	return Map[K, V]{hash: hash}
 }
@@ -34,7 +33,7 @@ func (m Map[K, V]) Set(e *Edit, k K, v V) Map[K, V] {
 	return m
 }
 
-// Add is Set if m has no k, and returns m as it is, and false, if it has. That costs no more than to look.
+// Add is like Set, but returns m unchanged and false if k is present.
 func (m Map[K, V]) Add(e *Edit, k K, v V) (_ Map[K, V], added bool) {
 	return m.set(e, k, v, true)
 }
@@ -42,7 +41,7 @@ func (m Map[K, V]) Add(e *Edit, k K, v V) (_ Map[K, V], added bool) {
 func (m Map[K, V]) set(e *Edit, k K, v V, keep bool) (_ Map[K, V], added bool) {
 	h := m.hash(k)
 	if m.root == nil {
-		m.root = &node[K, V]{owner: e.token(), here: bit(h, 0), entries: []entry[K, V]{{k, v}}}
+		m.root = &node[K, V]{owner: e.token(), entryMap: bit(h, 0), entries: []entry[K, V]{{k, v}}}
 		m.len = 1
 		return m, true
 	}

@@ -2,20 +2,20 @@ package hamt
 
 import "slices"
 
-// writer derives nodes; it changes in place only those marked with its owner.
+// writer modifies the nodes it owns in place and copies all others.
 type writer[K comparable, V any] struct {
 	owner *owner
 	hash  func(K) uint64
-	keep  bool // a key that is there keeps its value
+	keep  bool // do not overwrite an existing key
 }
 
-// own returns n if the writer may change it, else a copy that it may.
+// own returns n if the writer owns it, and an owned copy otherwise.
 func (w writer[K, V]) own(n *node[K, V]) *node[K, V] {
 	if w.owner != nil && n.owner == w.owner {
 		return n
 	}
 	c := newNode[K, V](w.owner, len(n.entries), len(n.nodes))
-	c.here, c.below = n.here, n.below
+	c.entryMap, c.nodeMap = n.entryMap, n.nodeMap
 	c.entries, c.nodes = append(c.entries, n.entries...), append(c.nodes, n.nodes...)
 	return c
 }
@@ -26,8 +26,8 @@ func (w writer[K, V]) set(n *node[K, V], shift uint, h uint64, k K, v V) (_ *nod
 	}
 	b := bit(h, shift)
 	switch {
-	case n.here&b != 0:
-		i := rank(n.here, b)
+	case n.entryMap&b != 0:
+		i := rank(n.entryMap, b)
 		if old := n.entries[i]; old.key != k {
 			below := w.pair(shift+width, w.hash(old.key), old, h, entry[K, V]{k, v})
 			n = w.own(n)
@@ -40,11 +40,11 @@ func (w writer[K, V]) set(n *node[K, V], shift uint, h uint64, k K, v V) (_ *nod
 			n.entries[i].val = v
 		}
 		return n, false
-	case n.below&b != 0:
-		i := rank(n.below, b)
+	case n.nodeMap&b != 0:
+		i := rank(n.nodeMap, b)
 		c, added := w.set(n.nodes[i], shift+width, h, k, v)
 		if c == n.nodes[i] {
-			return n, added // it was ours, so n is too
+			return n, added // unchanged, or modified in place
 		}
 		n = w.own(n)
 		n.nodes[i] = c
@@ -52,9 +52,9 @@ func (w writer[K, V]) set(n *node[K, V], shift uint, h uint64, k K, v V) (_ *nod
 	case w.owner != nil && n.owner == w.owner && (len(n.entries) < cap(n.entries) || len(n.nodes) > 0):
 		n.addEntry(entry[K, V]{k, v}, b)
 		return n, true
-	default: // most writes of one new key end here: the list is copied once, with room for it
-		c, i := newNode[K, V](w.owner, len(n.entries)+1, len(n.nodes)), rank(n.here, b)
-		c.here, c.below = n.here|b, n.below
+	default: // copy and insert in one step
+		c, i := newNode[K, V](w.owner, len(n.entries)+1, len(n.nodes)), rank(n.entryMap, b)
+		c.entryMap, c.nodeMap = n.entryMap|b, n.nodeMap
 		c.entries = append(append(append(c.entries, n.entries[:i]...), entry[K, V]{k, v}), n.entries[i:]...)
 		c.nodes = append(c.nodes, n.nodes...)
 		return c, true
@@ -76,24 +76,24 @@ func (w writer[K, V]) setInList(n *node[K, V], k K, v V) (*node[K, V], bool) {
 
 // pair returns a node that holds two entries whose hashes agree below shift.
 func (w writer[K, V]) pair(shift uint, ha uint64, a entry[K, V], hb uint64, b entry[K, V]) *node[K, V] {
-	var ba, bb uint32 // none, in a list
+	var ba, bb uint32 // zero in a collision list
 	if shift < depth {
 		ba, bb = bit(ha, shift), bit(hb, shift)
 		if ba == bb {
 			below := w.pair(shift+width, ha, a, hb, b)
-			return &node[K, V]{owner: w.owner, below: ba, nodes: []*node[K, V]{below}}
+			return &node[K, V]{owner: w.owner, nodeMap: ba, nodes: []*node[K, V]{below}}
 		}
 	}
 	if ba > bb {
 		a, b = b, a
 	}
 	n := newNode[K, V](w.owner, 2, 0)
-	n.here, n.entries = ba|bb, append(n.entries, a, b)
+	n.entryMap, n.entries = ba|bb, append(n.entries, a, b)
 	return n
 }
 
-// remove returns n without k. A node below the root that is left with one
-// entry alone is folded into its parent by the caller.
+// remove returns n without k. A child left with a single entry is folded into its
+// parent.
 func (w writer[K, V]) remove(n *node[K, V], shift uint, h uint64, k K) (_ *node[K, V], removed bool) {
 	if shift >= depth {
 		i := slices.IndexFunc(n.entries, func(e entry[K, V]) bool { return e.key == k })
@@ -106,16 +106,16 @@ func (w writer[K, V]) remove(n *node[K, V], shift uint, h uint64, k K) (_ *node[
 	}
 	b := bit(h, shift)
 	switch {
-	case n.here&b != 0:
-		i := rank(n.here, b)
+	case n.entryMap&b != 0:
+		i := rank(n.entryMap, b)
 		if n.entries[i].key != k {
 			return n, false
 		}
 		n = w.own(n)
 		n.dropEntry(i, b)
 		return n, true
-	case n.below&b != 0:
-		i := rank(n.below, b)
+	case n.nodeMap&b != 0:
+		i := rank(n.nodeMap, b)
 		c, removed := w.remove(n.nodes[i], shift+width, h, k)
 		switch {
 		case !removed:
@@ -134,27 +134,26 @@ func (w writer[K, V]) remove(n *node[K, V], shift uint, h uint64, k K) (_ *node[
 	}
 }
 
-// The four below change n, which the writer owns. Short lists have little spare room, see newNode:
-// most nodes stay as they are for long.
+// The following methods modify n in place. The writer must own n.
 
 func (n *node[K, V]) addEntry(e entry[K, V], b uint32) {
-	n.entries = insert(n.entries, rank(n.here, b), e)
-	n.here |= b
+	n.entries = insert(n.entries, rank(n.entryMap, b), e)
+	n.entryMap |= b
 }
 
 func (n *node[K, V]) dropEntry(i int, b uint32) {
 	n.entries = slices.Delete(n.entries, i, i+1)
-	n.here &^= b
+	n.entryMap &^= b
 }
 
 func (n *node[K, V]) addNode(c *node[K, V], b uint32) {
-	n.nodes = insert(n.nodes, rank(n.below, b), c)
-	n.below |= b
+	n.nodes = insert(n.nodes, rank(n.nodeMap, b), c)
+	n.nodeMap |= b
 }
 
 func (n *node[K, V]) dropNode(i int, b uint32) {
 	n.nodes = slices.Delete(n.nodes, i, i+1)
-	n.below &^= b
+	n.nodeMap &^= b
 }
 
 func insert[E any](s []E, i int, e E) []E {

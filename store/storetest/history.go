@@ -11,14 +11,12 @@ import (
 	"skep/store"
 )
 
-// Step draws one or more writes and does them. It must not fail: what it writes
-// is drawn from what the transaction has.
+// Step performs one or more random writes. It must choose writes that succeed.
 type Step func(t *rapid.T, tx *store.Tx)
 
-// AnyWrite is the step that CheckView takes if it is given none: it creates,
-// changes and removes nodes, services and tasks (on any node or none, in any
-// state, with and without a service), now and then a secret, config, network, volume or resource.
-// IDs and names come from a small set, so that objects meet and come back.
+// AnyWrite is CheckView's default step. It creates, updates or removes a task, node,
+// service, secret, config, network, volume or resource. IDs come from a small set, so
+// objects refer to each other and are recreated.
 func AnyWrite(t *rapid.T, tx *store.Tx) {
 	switch rapid.SampledFrom([]store.Kind{
 		store.KindTask, store.KindTask, store.KindTask, store.KindTask,
@@ -139,7 +137,7 @@ func anyTaskSpec(t *rapid.T) *api.TaskSpec {
 }
 
 func anyTask(t *rapid.T, task *api.Task) {
-	if task.Meta == nil { // what a task is for never changes
+	if task.Meta == nil { // these fields are immutable after creation
 		task.Spec = anyTaskSpec(t)
 		if rapid.IntRange(0, 4).Draw(t, "of a service") > 0 {
 			task.ServiceId = id(t, "service", 3)

@@ -10,10 +10,8 @@ import (
 	"skep/store"
 )
 
-// CheckView holds a view to its promise: after any history, Build and Apply
-// agree. It draws histories of the given steps (AnyWrite if there are none) and
-// follows them in both ways that views are fed: write by write in the middle of
-// transactions, and commit by commit.
+// CheckView checks that a view's Build and Apply agree after random histories of steps,
+// or of AnyWrite if none are given. It feeds the view both per write and per commit.
 func CheckView(t *testing.T, newView func() store.View, steps ...Step) {
 	t.Helper()
 	if len(steps) == 0 {
@@ -56,7 +54,7 @@ func agree(t *rapid.T, how string, applied, built store.View) {
 	t.Fatalf("after Apply, %s: %+v\nafter Build: %+v", how, applied, built)
 }
 
-// follower feeds a view with what the store tells.
+// follower adapts a View to store.Observer.
 type follower struct{ view store.View }
 
 func (f *follower) Changed(changes []store.Change) {

@@ -36,7 +36,7 @@ func (r running) count(t *api.Task, n int) {
 	}
 }
 
-func TestAViewThatKeepsItsPromisePasses(t *testing.T) {
+func TestCorrectViewPasses(t *testing.T) {
 	t.Parallel()
 	storetest.CheckView(t, func() store.View { return running{} })
 }
