@@ -1,15 +1,43 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"io"
 	"time"
 
+	"github.com/spf13/pflag"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
 
 // pollInterval is the time between status requests while a command waits.
 const pollInterval = 250 * time.Millisecond
+
+// waitFlags control whether and how long a command waits for its effect.
+type waitFlags struct {
+	detach, quiet   bool
+	timeout, stable time.Duration
+}
+
+func (f *waitFlags) register(set *pflag.FlagSet) {
+	f.registerDetach(set)
+	f.registerTimeout(set)
+	f.registerStable(set)
+}
+
+func (f *waitFlags) registerDetach(set *pflag.FlagSet) {
+	set.BoolVarP(&f.detach, "detach", "d", false, "Exit immediately instead of waiting")
+}
+
+func (f *waitFlags) registerTimeout(set *pflag.FlagSet) {
+	set.DurationVar(&f.timeout, "timeout", 10*time.Minute, "Stop waiting after `TIME`; the operation continues")
+	set.BoolVarP(&f.quiet, "quiet", "q", false, "Suppress progress output")
+}
+
+func (f *waitFlags) registerStable(set *pflag.FlagSet) {
+	set.DurationVar(&f.stable, "stable", time.Second, "`TIME` that new tasks without a health check must stay up")
+}
 
 // operation is an asynchronous change that a command started and waits for.
 type operation struct {
@@ -18,6 +46,8 @@ type operation struct {
 	// see is the command that shows the operation's status.
 	see   string
 	flags waitFlags
+	// interval, if set, overrides pollInterval.
+	interval time.Duration
 	// poll returns the current progress.
 	poll func(context.Context) (step, error)
 }
@@ -29,15 +59,16 @@ type step struct {
 	reached   bool
 }
 
-func (s step) String() string    { return s.text }
-func (s step) parts() (int, int) { return s.done, s.all }
-
 // await polls o until it completes, fails or times out. It keeps polling while the manager is
 // unavailable. Cancelling ctx stops the wait, not the operation.
 func (a *app) await(ctx context.Context, o operation) error {
 	waiting, cancel := context.WithTimeout(ctx, o.flags.timeout)
 	defer cancel()
-	p := newReporter(a.Err, o.name)
+	out := a.Err
+	if o.flags.quiet {
+		out = io.Discard
+	}
+	p := newReporter(out, o.name)
 	defer p.end()
 	var last step
 	for {
@@ -58,7 +89,7 @@ func (a *app) await(ctx context.Context, o operation) error {
 			return err
 		}
 		select {
-		case <-time.After(pollInterval):
+		case <-time.After(cmp.Or(o.interval, pollInterval)):
 			continue
 		case <-waiting.Done():
 		}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"io/fs"
 	"os"
@@ -75,20 +74,6 @@ func (a *app) insight() (skep.InsightClient, error) {
 		return nil, err
 	}
 	return skep.NewInsightClient(conn), nil
-}
-
-// watch opens a stream of changes that carries on from now.
-func (a *app) watch(ctx context.Context, entries ...*api.WatchRequest_WatchEntry) (api.Watch_WatchClient, error) {
-	conn, err := a.dial()
-	if err != nil {
-		return nil, err
-	}
-	stream, err := api.NewWatchClient(conn).Watch(ctx, &api.WatchRequest{Entries: entries})
-	if err != nil {
-		return nil, err
-	}
-	_, err = stream.Recv() // the empty message that says the watch is live
-	return stream, err
 }
 
 // findSocket returns the path of the control socket. A socket under the working directory is used

@@ -69,6 +69,8 @@ func (a *app) serviceExplain() *cobra.Command {
 
 Fields of -o json (empty fields are omitted):
 
+  convergence  state (CONVERGED, PROGRESSING, STALLED or FAILED), reason, and the
+               counts desired, running, up_to_date, completed and given_up
   verdict      Task counts as a sentence
   update       Status of the latest update
   next         Suggested action
@@ -95,6 +97,9 @@ Fields of -o json (empty fields are omitted):
 			}
 			return inspect(a, e, func(s *summary) {
 				s.line("Service", e.Name)
+				if c := e.Convergence; c != nil {
+					s.line("State", strings.TrimSuffix(title(c.State)+": "+c.Reason, ": "))
+				}
 				s.line("Verdict", e.Verdict)
 				s.line("Update", e.Update)
 				s.line("Next", e.Next)

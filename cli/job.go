@@ -87,7 +87,7 @@ the existing job of that name runs again.
 		}
 		d.printWarnings()
 		fmt.Fprintln(a.Out, r.Service.Id)
-		return a.wait(c.Context(), control, r.Service, waiting)
+		return a.wait(c.Context(), r.Service, waiting)
 	}
 	return c
 }
@@ -127,7 +127,7 @@ func (a *app) runAgain(ctx context.Context, control api.ControlClient, name stri
 		return err
 	}
 	fmt.Fprintln(a.Out, again.Id)
-	return a.wait(ctx, control, again, waiting)
+	return a.wait(ctx, again, waiting)
 }
 
 func (a *app) jobList() *cobra.Command {
@@ -146,7 +146,7 @@ func (a *app) jobList() *cobra.Command {
 			}
 			jobs := slices.DeleteFunc(r.Services, func(s *api.Service) bool { return !model.Job(s.GetSpec()) })
 			slices.SortStableFunc(jobs, func(x, y *api.Service) int { return strings.Compare(serviceName(x), serviceName(y)) })
-			counts, err := serviceCounts(c.Context(), control, jobs)
+			statuses, err := a.convergence(c.Context(), jobs...)
 			if err != nil {
 				return err
 			}
@@ -155,13 +155,9 @@ func (a *app) jobList() *cobra.Command {
 				{"ID", (*api.Service).GetId},
 				{"NAME", serviceName},
 				{"COMPLETED", func(s *api.Service) string {
-					completed := strconv.FormatUint(counts[s.Id].GetCompletedTasks(), 10)
-					if mode := s.GetSpec().GetReplicatedJob(); mode != nil {
-						return completed + "/" + strconv.FormatUint(mode.GetTotalCompletions(), 10)
-					}
-					return fmt.Sprintf("%s/%d", completed, counts[s.Id].GetCompletedTasks()+counts[s.Id].GetDesiredTasks())
+					return fmt.Sprintf("%d/%d", statuses[s.Id].GetCompleted(), statuses[s.Id].GetDesired())
 				}},
-				{"RUNNING", func(s *api.Service) string { return strconv.FormatUint(counts[s.Id].GetRunningTasks(), 10) }},
+				{"RUNNING", func(s *api.Service) string { return strconv.FormatUint(statuses[s.Id].GetRunning(), 10) }},
 				{"STARTED", func(s *api.Service) string { return age(now, s.GetJobStatus().GetLastExecution()) }},
 				{"RUNS", func(s *api.Service) string { return truncate(workload(s.GetSpec().GetTask())) }},
 			}})

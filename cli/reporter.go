@@ -36,23 +36,16 @@ func newReporter(out io.Writer, name string) *reporter {
 	return &reporter{out: out, name: name, live: isTerminal(out)}
 }
 
-// shown is how far something is, in words and, if they are counted, in parts.
-type shown interface {
-	fmt.Stringer
-	// parts returns how many parts are done of how many; of 0, there is nothing to count.
-	parts() (done, all int)
-}
-
-func (r *reporter) report(p shown) {
+func (r *reporter) report(p step) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	text := escape(p.String())
+	text := escape(p.text)
 	if text == r.shown {
 		return
 	}
 	r.shown = text
 	if r.live {
-		line := []rune(r.name + bar(p.parts()) + " " + text)
+		line := []rune(r.name + bar(p.done, p.all) + " " + text)
 		// Truncate: a wrapped line cannot be redrawn.
 		fmt.Fprintf(r.out, "\r\x1b[K%s", string(line[:min(len(line), width(r.out)-1)]))
 		return

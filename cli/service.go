@@ -67,7 +67,7 @@ func (a *app) serviceScale() *cobra.Command {
 			return nil
 		}
 		return each(c.Context(), a, a.services(control), ids, func(s *api.Service) error {
-			return a.wait(c.Context(), control, s, waiting)
+			return a.wait(c.Context(), s, waiting)
 		})
 	}
 	return c

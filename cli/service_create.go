@@ -61,7 +61,7 @@ These service labels change how it runs:
 		}
 		d.printWarnings()
 		fmt.Fprintln(a.Out, r.Service.Id)
-		return a.wait(c.Context(), control, r.Service, waiting)
+		return a.wait(c.Context(), r.Service, waiting)
 	}
 	return c
 }

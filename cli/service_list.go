@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,13 +26,9 @@ func (a *app) serviceList() *cobra.Command {
 				return err
 			}
 			slices.SortStableFunc(r.Services, func(x, y *api.Service) int { return strings.Compare(serviceName(x), serviceName(y)) })
-			var counts map[string]*api.ListServiceStatusesResponse_ServiceStatus
-			var problems map[string]string
-			if !options.quiet && a.format == "table" && len(r.Services) > 0 {
-				if counts, err = serviceCounts(c.Context(), control, r.Services); err != nil {
-					return err
-				}
-				if problems, err = serviceProblems(c.Context(), control, r.Services, counts); err != nil {
+			var statuses map[string]*skep.ServiceConvergence
+			if !options.quiet && a.format == "table" {
+				if statuses, err = a.convergence(c.Context(), r.Services...); err != nil {
 					return err
 				}
 			}
@@ -41,12 +36,11 @@ func (a *app) serviceList() *cobra.Command {
 				{"ID", (*api.Service).GetId},
 				{"NAME", serviceName},
 				{"MODE", serviceMode},
-				{"REPLICAS", func(s *api.Service) string {
-					return fmt.Sprintf("%d/%d", counts[s.Id].GetRunningTasks(), counts[s.Id].GetDesiredTasks())
-				}},
+				{"REPLICAS", func(s *api.Service) string { return replicasText(statuses[s.Id]) }},
 				{"RUNS", func(s *api.Service) string { return truncate(workload(s.GetSpec().GetTask())) }},
-				{"ERROR", func(s *api.Service) string { return problems[s.Id] }},
+				{"ERROR", func(s *api.Service) string { return statuses[s.Id].GetReason() }},
 			}, extra: []column[*api.Service]{
+				{"STATE", func(s *api.Service) string { return title(statuses[s.Id].GetState()) }},
 				{"IMAGE", func(s *api.Service) string { return workload(s.GetSpec().GetTask()) }},
 				{"PORTS", func(s *api.Service) string { return strings.Join(portTexts(s.GetEndpoint().GetPorts()), ",") }},
 			}})
@@ -56,50 +50,12 @@ func (a *app) serviceList() *cobra.Command {
 	return c
 }
 
-func serviceCounts(ctx context.Context, control api.ControlClient, services []*api.Service) (map[string]*api.ListServiceStatusesResponse_ServiceStatus, error) {
-	ids := make([]string, len(services))
-	for i, s := range services {
-		ids[i] = s.Id
+func replicasText(c *skep.ServiceConvergence) string {
+	text := fmt.Sprintf("%d/%d", c.GetRunning(), c.GetDesired())
+	if c.GetCompleted() > 0 {
+		text += fmt.Sprintf(" (%d completed)", c.GetCompleted())
 	}
-	r, err := control.ListServiceStatuses(ctx, &api.ListServiceStatusesRequest{Services: ids})
-	if err != nil {
-		return nil, err
-	}
-	counts := make(map[string]*api.ListServiceStatusesResponse_ServiceStatus, len(ids))
-	for _, s := range r.Statuses {
-		counts[s.ServiceId] = s
-	}
-	return counts, nil
-}
-
-// serviceProblems is the newest error of each service that has fewer tasks
-// running than it should.
-func serviceProblems(ctx context.Context, control api.ControlClient, services []*api.Service, counts map[string]*api.ListServiceStatusesResponse_ServiceStatus) (map[string]string, error) {
-	var short []string
-	for _, s := range services {
-		if counts[s.Id].GetRunningTasks() < counts[s.Id].GetDesiredTasks() {
-			short = append(short, s.Id)
-		}
-	}
-	if len(short) == 0 {
-		return nil, nil
-	}
-	r, err := control.ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{ServiceIds: short}})
-	if err != nil {
-		return nil, err
-	}
-	newest := map[string]*api.Task{}
-	for _, t := range r.Tasks {
-		seen, ok := newest[t.ServiceId]
-		if taskProblem(t) != "" && (!ok || t.GetStatus().GetTimestamp().AsTime().After(seen.GetStatus().GetTimestamp().AsTime())) {
-			newest[t.ServiceId] = t
-		}
-	}
-	problems := map[string]string{}
-	for id, t := range newest {
-		problems[id] = taskProblem(t)
-	}
-	return problems, nil
+	return text
 }
 
 func serviceMode(s *api.Service) string {

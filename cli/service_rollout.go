@@ -65,7 +65,7 @@ func (a *app) rolloutCommand(verb, short, example string, change func(context.Co
 		})
 		for _, s := range changed {
 			if err == nil {
-				err = a.wait(c.Context(), control, s, waiting)
+				err = a.wait(c.Context(), s, waiting)
 			}
 		}
 		return err

@@ -70,7 +70,7 @@ Use its -add and -rm forms, such as --env-add, to change single entries.
 		}
 		d.printWarnings()
 		fmt.Fprintln(a.Out, updated.Id)
-		return a.wait(c.Context(), control, updated, waiting)
+		return a.wait(c.Context(), updated, waiting)
 	}
 	return c
 }

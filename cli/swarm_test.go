@@ -91,6 +91,7 @@ func newSwarm(t *testing.T, managers, workers int) *swarm {
 		Members: s.members, Promotable: func(*api.Node) error { return nil }, NewJoinToken: func([]byte) (string, error) { return "SWMTKN-new", nil }}), s})
 	api.RegisterCAServer(s.conn, unlockKeys{s: s})
 	skep.RegisterInsightServer(s.conn, leading{insight.New(insight.Config{Store: s.store, ClusterID: clusterID, Now: time.Now, Raft: s.raftNow, Changed: func() <-chan struct{} { return nil }}), s})
+	skep.RegisterServiceInsightServer(s.conn, insight.New(insight.Config{Store: s.store}))
 	skep.RegisterLocalServer(s.conn, &local{s: s})
 	t.Cleanup(s.conn.Close)
 	return s

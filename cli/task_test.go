@@ -1,6 +1,15 @@
 package cli
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+)
 
 func TestSlotNameResolvesToCurrentTask(t *testing.T) {
 	t.Parallel()
@@ -24,4 +33,26 @@ func TestSlotNameResolvesToCurrentTask(t *testing.T) {
 			}
 		})
 	}
+}
+
+// parseTasks parses lines of "slot state desired [error]", oldest first.
+func parseTasks(t *testing.T, lines string) []*api.Task {
+	t.Helper()
+	var tasks []*api.Task
+	for line := range strings.Lines(lines) {
+		var slot uint64
+		var state, desired string
+		if _, err := fmt.Sscan(line, &slot, &state, &desired); err != nil {
+			t.Fatalf("task %q: %v", line, err)
+		}
+		problem := strings.Join(strings.Fields(line)[3:], " ")
+		at := timestamppb.New(time.Unix(int64(len(tasks)), 0))
+		tasks = append(tasks, &api.Task{
+			Id: fmt.Sprint("t", len(tasks)), Slot: slot, Meta: &api.Meta{CreatedAt: at},
+			ServiceAnnotations: &api.Annotations{Name: "web"},
+			DesiredState:       api.TaskState(api.TaskState_value[desired]),
+			Status:             &api.TaskStatus{State: api.TaskState(api.TaskState_value[state]), Err: problem, Timestamp: at},
+		})
+	}
+	return tasks
 }

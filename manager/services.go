@@ -111,6 +111,7 @@ func (m *Manager) RegisterLocal(r grpc.ServiceRegistrar) {
 	api.RegisterLogBrokerServer(r, s.logs)
 	api.RegisterResourceAllocatorServer(r, &resourceapi.Server{Store: m.store, NewID: newID})
 	skep.RegisterInsightServer(r, s.insight)
+	skep.RegisterServiceInsightServer(r, s.insight)
 	s.recovery.Register(r)
 }
 

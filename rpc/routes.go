@@ -31,6 +31,7 @@ func routeOf(fullMethod string) Route {
 		api.Control_ListVolumes_FullMethodName,
 		skep.Insight_ExplainTask_FullMethodName,
 		skep.Insight_ExplainService_FullMethodName,
+		skep.ServiceInsight_Convergence_FullMethodName,
 		skep.Insight_Addresses_FullMethodName:
 		return Read
 	case api.Control_UpdateNode_FullMethodName,

@@ -50,6 +50,7 @@ func offered(r grpc.ServiceRegistrar) {
 	api.RegisterResourceAllocatorServer(r, api.UnimplementedResourceAllocatorServer{})
 	api.RegisterWatchServer(r, api.UnimplementedWatchServer{})
 	skep.RegisterInsightServer(r, skep.UnimplementedInsightServer{})
+	skep.RegisterServiceInsightServer(r, skep.UnimplementedServiceInsightServer{})
 	skep.RegisterRecoveryServer(r, skep.UnimplementedRecoveryServer{})
 	skep.RegisterRolloutServer(r, skep.UnimplementedRolloutServer{})
 }

@@ -719,7 +719,8 @@ type ServiceExplanation struct {
 	// For a global service: up to 20 nodes without a task, closest matches first.
 	LeftOut []*NearMiss `protobuf:"bytes,7,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	// The suggested action, if any.
-	Next          string `protobuf:"bytes,8,opt,name=next,proto3" json:"next,omitempty"`
+	Next          string              `protobuf:"bytes,8,opt,name=next,proto3" json:"next,omitempty"`
+	Convergence   *ServiceConvergence `protobuf:"bytes,9,opt,name=convergence,proto3" json:"convergence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -808,6 +809,13 @@ func (x *ServiceExplanation) GetNext() string {
 		return x.Next
 	}
 	return ""
+}
+
+func (x *ServiceExplanation) GetConvergence() *ServiceConvergence {
+	if x != nil {
+		return x.Convergence
+	}
+	return nil
 }
 
 type ClusterHealthRequest struct {
@@ -1600,7 +1608,7 @@ var File_api_skep_insight_proto protoreflect.FileDescriptor
 
 const file_api_skep_insight_proto_rawDesc = "" +
 	"\n" +
-	"\x16api/skep/insight.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"-\n" +
+	"\x16api/skep/insight.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/convergence.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"-\n" +
 	"\x12ExplainTaskRequest\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\"6\n" +
 	"\x15ExplainServiceRequest\x12\x1d\n" +
@@ -1652,7 +1660,7 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x125\n" +
 	"\bended_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendedAt\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x14\n" +
-	"\x05error\x18\x05 \x01(\tR\x05error\"\xff\x01\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\"\xbe\x02\n" +
 	"\x12ServiceExplanation\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -1662,7 +1670,8 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\x05tasks\x18\x05 \x03(\v2\x18.skep.v1.TaskExplanationR\x05tasks\x12\x12\n" +
 	"\x04more\x18\x06 \x01(\rR\x04more\x12,\n" +
 	"\bleft_out\x18\a \x03(\v2\x11.skep.v1.NearMissR\aleftOut\x12\x12\n" +
-	"\x04next\x18\b \x01(\tR\x04next\"\x16\n" +
+	"\x04next\x18\b \x01(\tR\x04next\x12=\n" +
+	"\vconvergence\x18\t \x01(\v2\x1b.skep.v1.ServiceConvergenceR\vconvergence\"\x16\n" +
 	"\x14ClusterHealthRequest\"\xc5\x04\n" +
 	"\x15ClusterHealthResponse\x12:\n" +
 	"\x05state\x18\x01 \x01(\x0e2$.skep.v1.ClusterHealthResponse.StateR\x05state\x12\x18\n" +
@@ -1792,6 +1801,7 @@ var file_api_skep_insight_proto_goTypes = []any{
 	(*AddressPool)(nil),              // 19: skep.v1.AddressPool
 	(*NetworkAddresses)(nil),         // 20: skep.v1.NetworkAddresses
 	(*timestamppb.Timestamp)(nil),    // 21: google.protobuf.Timestamp
+	(*ServiceConvergence)(nil),       // 22: skep.v1.ServiceConvergence
 }
 var file_api_skep_insight_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.TaskExplanation.cause:type_name -> skep.v1.TaskExplanation.Cause
@@ -1803,30 +1813,31 @@ var file_api_skep_insight_proto_depIdxs = []int32{
 	21, // 6: skep.v1.Attempt.ended_at:type_name -> google.protobuf.Timestamp
 	6,  // 7: skep.v1.ServiceExplanation.tasks:type_name -> skep.v1.TaskExplanation
 	8,  // 8: skep.v1.ServiceExplanation.left_out:type_name -> skep.v1.NearMiss
-	1,  // 9: skep.v1.ClusterHealthResponse.state:type_name -> skep.v1.ClusterHealthResponse.State
-	13, // 10: skep.v1.ClusterHealthResponse.managers:type_name -> skep.v1.ManagerHealth
-	14, // 11: skep.v1.ClusterHealthResponse.root_rotation:type_name -> skep.v1.RootRotationProgress
-	16, // 12: skep.v1.ClusterHealthResponse.problems:type_name -> skep.v1.Problem
-	2,  // 13: skep.v1.ManagerHealth.reachability:type_name -> skep.v1.ManagerHealth.Reachability
-	21, // 14: skep.v1.ManagerHealth.unreachable_since:type_name -> google.protobuf.Timestamp
-	21, // 15: skep.v1.ManagerHealth.certificate_expires_at:type_name -> google.protobuf.Timestamp
-	15, // 16: skep.v1.RootRotationProgress.waiting:type_name -> skep.v1.WaitingNode
-	3,  // 17: skep.v1.Problem.severity:type_name -> skep.v1.Problem.Severity
-	19, // 18: skep.v1.AddressesResponse.pools:type_name -> skep.v1.AddressPool
-	20, // 19: skep.v1.AddressesResponse.networks:type_name -> skep.v1.NetworkAddresses
-	11, // 20: skep.v1.Insight.ClusterHealth:input_type -> skep.v1.ClusterHealthRequest
-	4,  // 21: skep.v1.Insight.ExplainTask:input_type -> skep.v1.ExplainTaskRequest
-	5,  // 22: skep.v1.Insight.ExplainService:input_type -> skep.v1.ExplainServiceRequest
-	17, // 23: skep.v1.Insight.Addresses:input_type -> skep.v1.AddressesRequest
-	12, // 24: skep.v1.Insight.ClusterHealth:output_type -> skep.v1.ClusterHealthResponse
-	6,  // 25: skep.v1.Insight.ExplainTask:output_type -> skep.v1.TaskExplanation
-	10, // 26: skep.v1.Insight.ExplainService:output_type -> skep.v1.ServiceExplanation
-	18, // 27: skep.v1.Insight.Addresses:output_type -> skep.v1.AddressesResponse
-	24, // [24:28] is the sub-list for method output_type
-	20, // [20:24] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	22, // 9: skep.v1.ServiceExplanation.convergence:type_name -> skep.v1.ServiceConvergence
+	1,  // 10: skep.v1.ClusterHealthResponse.state:type_name -> skep.v1.ClusterHealthResponse.State
+	13, // 11: skep.v1.ClusterHealthResponse.managers:type_name -> skep.v1.ManagerHealth
+	14, // 12: skep.v1.ClusterHealthResponse.root_rotation:type_name -> skep.v1.RootRotationProgress
+	16, // 13: skep.v1.ClusterHealthResponse.problems:type_name -> skep.v1.Problem
+	2,  // 14: skep.v1.ManagerHealth.reachability:type_name -> skep.v1.ManagerHealth.Reachability
+	21, // 15: skep.v1.ManagerHealth.unreachable_since:type_name -> google.protobuf.Timestamp
+	21, // 16: skep.v1.ManagerHealth.certificate_expires_at:type_name -> google.protobuf.Timestamp
+	15, // 17: skep.v1.RootRotationProgress.waiting:type_name -> skep.v1.WaitingNode
+	3,  // 18: skep.v1.Problem.severity:type_name -> skep.v1.Problem.Severity
+	19, // 19: skep.v1.AddressesResponse.pools:type_name -> skep.v1.AddressPool
+	20, // 20: skep.v1.AddressesResponse.networks:type_name -> skep.v1.NetworkAddresses
+	11, // 21: skep.v1.Insight.ClusterHealth:input_type -> skep.v1.ClusterHealthRequest
+	4,  // 22: skep.v1.Insight.ExplainTask:input_type -> skep.v1.ExplainTaskRequest
+	5,  // 23: skep.v1.Insight.ExplainService:input_type -> skep.v1.ExplainServiceRequest
+	17, // 24: skep.v1.Insight.Addresses:input_type -> skep.v1.AddressesRequest
+	12, // 25: skep.v1.Insight.ClusterHealth:output_type -> skep.v1.ClusterHealthResponse
+	6,  // 26: skep.v1.Insight.ExplainTask:output_type -> skep.v1.TaskExplanation
+	10, // 27: skep.v1.Insight.ExplainService:output_type -> skep.v1.ServiceExplanation
+	18, // 28: skep.v1.Insight.Addresses:output_type -> skep.v1.AddressesResponse
+	25, // [25:29] is the sub-list for method output_type
+	21, // [21:25] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_insight_proto_init() }
@@ -1834,6 +1845,7 @@ func file_api_skep_insight_proto_init() {
 	if File_api_skep_insight_proto != nil {
 		return
 	}
+	file_api_skep_convergence_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

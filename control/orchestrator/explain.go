@@ -32,10 +32,11 @@ func Waits(s *store.Snapshot, t *api.Task, now time.Time) (other *api.Task, unti
 // replaced under the restart policy.
 func GivenUp(s *store.Snapshot, t *api.Task) bool {
 	svc, ok := s.Services.Get(t.GetServiceId())
-	if !ok || !occupies(t) {
-		return false
-	}
-	others, policy := Before(s, t), svc.GetSpec().GetTask().GetRestart()
+	return ok && occupies(t) && givenUp(svc, t, Before(s, t))
+}
+
+func givenUp(svc *api.Service, t *api.Task, others []*api.Task) bool {
+	policy := svc.GetSpec().GetTask().GetRestart()
 	switch {
 	case slices.ContainsFunc(others, func(o *api.Task) bool { return occupies(o) && model.ByCreation(o, t) > 0 }):
 		return false

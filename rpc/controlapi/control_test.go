@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/datadriven"
 	"google.golang.org/protobuf/encoding/prototext"
@@ -27,38 +28,41 @@ import (
 func TestControl(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/control", func(t *testing.T, path string) {
-		s := newStore(t, cluster)
-		server := newServer(s)
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			switch d.Cmd {
-			case "call":
-				answer, err := call(t, server, d.CmdArgs[0].Key, d.Input)
-				if err != nil {
-					return fmt.Sprintf("%s: %v\n", kindName(err), err)
-				}
-				return said(answer) + "\n"
-			case "create":
-				if err := s.Update(t.Context(), func(tx *store.Tx) error {
-					for line := range lines(d.Input) {
-						if err := tx.Create(object(t, line)); err != nil {
-							return err
+		// Fake time, because RemoveVolume may wait.
+		synctest.Test(t, func(t *testing.T) {
+			s := newStore(t, cluster)
+			server := newServer(s)
+			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+				switch d.Cmd {
+				case "call":
+					answer, err := call(t, server, d.CmdArgs[0].Key, d.Input)
+					if err != nil {
+						return fmt.Sprintf("%s: %v\n", kindName(err), err)
+					}
+					return said(answer) + "\n"
+				case "create":
+					if err := s.Update(t.Context(), func(tx *store.Tx) error {
+						for line := range lines(d.Input) {
+							if err := tx.Create(object(t, line)); err != nil {
+								return err
+							}
+						}
+						return nil
+					}); err != nil {
+						d.Fatalf(t, "%v", err)
+					}
+					return ""
+				case "show":
+					for o := range objects(s.Read()) {
+						if store.KindOf(o).String() == d.CmdArgs[0].Key && o.GetId() == d.CmdArgs[1].Key {
+							return said(o) + "\n"
 						}
 					}
-					return nil
-				}); err != nil {
-					d.Fatalf(t, "%v", err)
+					return "nothing\n"
 				}
+				d.Fatalf(t, "unknown command %q", d.Cmd)
 				return ""
-			case "show":
-				for o := range objects(s.Read()) {
-					if store.KindOf(o).String() == d.CmdArgs[0].Key && o.GetId() == d.CmdArgs[1].Key {
-						return said(o) + "\n"
-					}
-				}
-				return "nothing\n"
-			}
-			d.Fatalf(t, "unknown command %q", d.Cmd)
-			return ""
+			})
 		})
 	})
 }

@@ -48,7 +48,7 @@ task      id: "web.3" service_id: "web" slot: 3 node_id: "gone" spec_version { i
 task      id: "hello.1" service_id: "hello" node_id: "worker" spec { generic { kind: "process" } } service_annotations { name: "hello" } status { state: STARTING } desired_state: RUNNING
 task      id: "job.0" service_id: "job" slot: 0 job_iteration { index: 4 } status { state: COMPLETE } desired_state: COMPLETE
 task      id: "job.1" service_id: "job" slot: 1 job_iteration { index: 3 } status { state: COMPLETE } desired_state: COMPLETE
-task      id: "job.2" service_id: "job" slot: 2 job_iteration { index: 4 } status { state: RUNNING } desired_state: COMPLETE
+task      id: "job.2" service_id: "job" slot: 2 node_id: "manager" job_iteration { index: 4 } status { state: RUNNING } desired_state: COMPLETE
 task      id: "sweep.1" service_id: "sweep" node_id: "worker" job_iteration { index: 1 } status { state: RUNNING } desired_state: COMPLETE
 task      id: "sweep.2" service_id: "sweep" node_id: "manager" job_iteration { index: 1 } status { state: COMPLETE } desired_state: COMPLETE
 task      id: "lost" service_id: "removed" spec { attachment { } } annotations { name: "lost" }

@@ -14,7 +14,7 @@ import (
 // The test is alone while it measures: it is not parallel.
 func TestRepeatedIDsAreDeduplicated(t *testing.T) {
 	const tasks, times, most = 1000, 20_000, 32 << 20
-	all := []store.Object{&api.Service{Id: "s", Spec: &api.ServiceSpec{
+	all := []store.Object{&api.Node{Id: "n"}, &api.Service{Id: "s", Spec: &api.ServiceSpec{
 		Annotations: &api.Annotations{Name: "s"}, Mode: &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{}},
 	}}}
 	for i := range tasks {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"skep/api"
+	"skep/control/orchestrator"
 	"skep/store"
 )
 
@@ -22,42 +23,21 @@ func (s *Server) ListServiceStatuses(_ context.Context, r *api.ListServiceStatus
 	return &api.ListServiceStatusesResponse{Statuses: statuses}, nil
 }
 
-// statusOf counts a service's tasks. For a job, only tasks of the current iteration
-// count as desired or completed.
+// statusOf converts a service's convergence. For a job, the protocol's desired count is the
+// number of tasks that may run now.
 func statusOf(s *store.Snapshot, id string) *api.ListServiceStatusesResponse_ServiceStatus {
 	status := &api.ListServiceStatusesResponse_ServiceStatus{ServiceId: id}
 	service, ok := s.Services.Get(id)
 	if !ok {
 		return status
 	}
-	iteration := service.GetJobStatus().GetJobIteration().GetIndex()
-	var wanted, unfinished uint64
-	for t := range s.TasksOf(id) {
-		state := t.GetStatus().GetState()
-		current := t.GetJobIteration().GetIndex() == iteration
-		if state == api.TaskState_RUNNING {
-			status.RunningTasks++
-		}
-		if t.GetDesiredState() == api.TaskState_RUNNING {
-			wanted++
-		}
-		switch {
-		case !current:
-		case state == api.TaskState_COMPLETE:
-			status.CompletedTasks++
-		case t.GetDesiredState() == api.TaskState_COMPLETE:
-			unfinished++
-		}
-	}
+	c := orchestrator.Convergence(service, s.TasksOf(id), &s.Nodes)
+	status.RunningTasks, status.DesiredTasks = c.Running, c.Desired
 	switch mode := service.GetSpec().GetMode().(type) {
-	case *api.ServiceSpec_Replicated:
-		status.DesiredTasks, status.CompletedTasks = mode.Replicated.GetReplicas(), 0
-	case *api.ServiceSpec_Global:
-		status.DesiredTasks, status.CompletedTasks = wanted, 0
 	case *api.ServiceSpec_ReplicatedJob:
-		status.DesiredTasks = mode.ReplicatedJob.GetMaxConcurrent()
+		status.DesiredTasks, status.CompletedTasks = mode.ReplicatedJob.GetMaxConcurrent(), c.Completed
 	case *api.ServiceSpec_GlobalJob:
-		status.DesiredTasks = unfinished
+		status.DesiredTasks, status.CompletedTasks = c.Desired-c.Completed, c.Completed
 	}
 	return status
 }

@@ -2,6 +2,7 @@
 //
 //   - ClusterHealth reports the managers' fault tolerance and problems. The leader serves
 //     it, because only the leader tracks the progress of the other members.
+//   - Convergence reports whether services have reached their specs.
 //   - ExplainTask and ExplainService report why tasks are not running.
 //   - Addresses reports subnet and address usage.
 //

@@ -28,49 +28,22 @@ func (s *Server) ExplainService(_ context.Context, r *skep.ExplainServiceRequest
 
 func explainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.ServiceExplanation {
 	e := &skep.ServiceExplanation{ServiceId: svc.GetId(), Name: svc.GetSpec().GetAnnotations().GetName(), Update: svc.GetUpdateStatus().GetMessage()}
-	places, givenUp, completed := map[place]bool{}, map[place]bool{}, 0
-	var not []*api.Task
+	e.Convergence = orchestrator.Convergence(svc, s.TasksOf(svc.GetId()), &s.Nodes)
+	e.Verdict = serviceVerdict(svc, e.Convergence)
+	var notRunning []*api.Task
 	for t := range s.TasksOf(svc.GetId()) {
-		at, state := placeOf(svc, t), t.GetStatus().GetState()
-		switch {
-		case model.Job(svc.GetSpec()) && state == api.TaskState_COMPLETE:
-			if t.GetJobIteration().GetIndex() == svc.GetJobStatus().GetJobIteration().GetIndex() {
-				completed++
-			}
-			continue
-		case orchestrator.GivenUp(s, t):
-			givenUp[at] = true
-		case !model.Wanted(t.GetDesiredState()):
-			continue
-		}
-		places[at] = places[at] || state == api.TaskState_RUNNING
-		if state != api.TaskState_RUNNING {
-			not = append(not, t)
+		state := t.GetStatus().GetState()
+		fine := state == api.TaskState_RUNNING || state == api.TaskState_COMPLETE && model.Job(svc.GetSpec())
+		if model.Wanted(t.GetDesiredState()) && !fine || orchestrator.GivenUp(s, t) {
+			notRunning = append(notRunning, t)
 		}
 	}
-	slices.SortFunc(not, func(a, b *api.Task) int { return cmp.Or(cmp.Compare(a.GetSlot(), b.GetSlot()), model.ByCreation(a, b)) })
-	running, over := 0, 0
-	for at, runs := range places {
-		switch {
-		case runs:
-			running++
-		case givenUp[at]:
-			over++
-		}
-	}
-	e.Verdict = fmt.Sprintf("%d of its %d tasks run", running, len(places))
-	if model.Job(svc.GetSpec()) {
-		e.Verdict = fmt.Sprintf("%d tasks have completed, %d run, %d wait", completed, running, len(places)-running-over)
-	}
-	if over > 0 {
-		e.Verdict += fmt.Sprintf(", %d given up", over)
-	}
-	e.Verdict += "."
+	slices.SortFunc(notRunning, func(a, b *api.Task) int { return cmp.Or(cmp.Compare(a.GetSlot(), b.GetSlot()), model.ByCreation(a, b)) })
 	reporter := sync.OnceValue(func() *scheduler.Reporter { return scheduler.NewReporter(s) })
-	for _, t := range not[:min(len(not), maxExplained)] {
+	for _, t := range notRunning[:min(len(notRunning), maxExplained)] {
 		e.Tasks = append(e.Tasks, explainTask(now, s, t, reporter))
 	}
-	e.More = uint32(len(not) - len(e.Tasks))
+	e.More = uint32(len(notRunning) - len(e.Tasks))
 	if model.UpdatePaused(svc) {
 		e.Next = pausedUpdateAdvice(svc)
 	}
@@ -80,18 +53,17 @@ func explainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.Se
 	return e
 }
 
-// place is where a task belongs: a slot, or a node where a service has a task on each. While an update starts the new
-// task first there are two in one.
-type place struct {
-	slot uint64
-	node string
-}
-
-func placeOf(svc *api.Service, t *api.Task) place {
-	if model.Everywhere(svc.GetSpec()) {
-		return place{node: t.GetNodeId()}
+func serviceVerdict(svc *api.Service, c *skep.ServiceConvergence) string {
+	verdict := fmt.Sprintf("%d/%d tasks running", c.Running, c.Desired)
+	if model.Job(svc.GetSpec()) {
+		verdict = fmt.Sprintf("%d/%d tasks completed, %d running", c.Completed, c.Desired, c.Running)
+	} else if c.Completed > 0 {
+		verdict += fmt.Sprintf(", %d completed", c.Completed)
 	}
-	return place{slot: t.GetSlot()}
+	if c.GivenUp > 0 {
+		verdict += fmt.Sprintf(", %d given up", c.GivenUp)
+	}
+	return verdict + "."
 }
 
 // pausedUpdateAdvice returns the suggested action for a paused update.

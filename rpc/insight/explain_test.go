@@ -75,7 +75,7 @@ func TestExplainServiceLimitsTasks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if e.Verdict != "1 of its 30 tasks run." || len(e.Tasks) != 20 || e.More != 9 || e.Tasks[0].Cause != skep.TaskExplanation_NO_NODE {
+	if e.Verdict != "1/30 tasks running." || len(e.Tasks) != 20 || e.More != 9 || e.Tasks[0].Cause != skep.TaskExplanation_NO_NODE {
 		t.Errorf("got %q, %d tasks and %d more, the first %v", e.Verdict, len(e.Tasks), e.More, e.Tasks[0])
 	}
 }
@@ -118,12 +118,12 @@ func TestExplainTaskSince(t *testing.T) {
 func TestExplainServiceCountsSlots(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ drawn, changed, want string }{
-		{"node a\nservice web replicas=2 update.order=start-first\ntask t1 a RUNNING\ntask t2 a RUNNING", "service web cpu=100", "2 of its 2 tasks run."},
-		{"node a\nservice web replicas=2 restart=none\ntask t1 a RUNNING\ntask t2 a RUNNING", "task t1 FAILED", "1 of its 2 tasks run, 1 given up."},
-		{"node a\nservice web restart=none\ntask t1 a RUNNING", "node a availability=drain\ntask t1 SHUTDOWN", "0 of its 1 tasks run, 1 given up."},
-		{"node a\nnode b\nservice web mode=job:1\ntask t1 a RUNNING\nnode a state=down", "node a state=ready\ntask t1 a COMPLETE", "1 tasks have completed, 0 run, 0 wait."},
-		{"node a\nservice web restart=none update.order=start-first update.failure=continue\ntask t1 a RUNNING\nservice web image=two", "task t2 a FAILED", "1 of its 1 tasks run."},
-		{"node a\nservice web mode=job:3 restart=none", "task t1 COMPLETE\ntask t2 FAILED\ntask t3 RUNNING", "1 tasks have completed, 1 run, 0 wait, 1 given up."},
+		{"node a\nservice web replicas=2 update.order=start-first\ntask t1 a RUNNING\ntask t2 a RUNNING", "service web cpu=100", "2/2 tasks running."},
+		{"node a\nservice web replicas=2 restart=none\ntask t1 a RUNNING\ntask t2 a RUNNING", "task t1 FAILED", "1/2 tasks running, 1 given up."},
+		{"node a\nservice web restart=none\ntask t1 a RUNNING", "node a availability=drain\ntask t1 SHUTDOWN", "0/1 tasks running, 1 given up."},
+		{"node a\nnode b\nservice web mode=job:1\ntask t1 a RUNNING\nnode a state=down", "node a state=ready\ntask t1 a COMPLETE", "1/1 tasks completed, 0 running."},
+		{"node a\nservice web restart=none update.order=start-first update.failure=continue\ntask t1 a RUNNING\nservice web image=two", "task t2 a FAILED", "1/1 tasks running."},
+		{"node a\nservice web mode=job:3 restart=none", "task t1 COMPLETE\ntask t2 FAILED\ntask t3 RUNNING", "1/3 tasks completed, 1 running, 1 given up."},
 	} {
 		cluster := sim.NewCluster()
 		for _, drawn := range []string{c.drawn, c.changed} {

@@ -47,9 +47,10 @@ type Member struct {
 	Version string
 }
 
-// Server serves Insight.
+// Server serves Insight and ServiceInsight.
 type Server struct {
 	skep.UnimplementedInsightServer
+	skep.UnimplementedServiceInsightServer
 	cfg Config
 
 	mu sync.Mutex

@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/store"
+)
+
+// meteredConn counts response bytes. With old set, it acts as a manager without Convergence.
+type meteredConn struct {
+	grpc.ClientConnInterface
+	old      bool
+	received int
+}
+
+func (c *meteredConn) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
+	if c.old && method == skep.ServiceInsight_Convergence_FullMethodName {
+		return status.Error(codes.Unimplemented, "unknown service")
+	}
+	err := c.ClientConnInterface.Invoke(ctx, method, request, response, options...)
+	c.received += proto.Size(response.(proto.Message))
+	return err
+}
+
+func (c *meteredConn) ctl(t *testing.T, line string) result {
+	var out, errs strings.Builder
+	a := &app{Streams: Streams{Out: &out, Err: &errs}, conn: c}
+	code := a.run(t.Context(), strings.Fields(line))
+	return result{code, out.String(), errs.String()}
+}
+
+// deploy creates the service web with a task in the given status in every slot.
+func (s *swarm) deploy(flags string, taskStatus *api.TaskStatus) {
+	id := strings.TrimSpace(s.must("service create -d web --image web " + flags).out)
+	svc, _ := s.store.Read().Services.Get(id)
+	for i := range svc.Spec.GetReplicated().Replicas {
+		s.write(func(tx *store.Tx) error {
+			return tx.Create(&api.Task{
+				Id: fmt.Sprint("t", i+1), ServiceId: id, Slot: i + 1, NodeId: "m1",
+				Spec: svc.Spec.Task, SpecVersion: svc.SpecVersion, DesiredState: api.TaskState_RUNNING, Status: taskStatus,
+			})
+		})
+	}
+}
+
+func TestStatusFromOldAndNewManagers(t *testing.T) {
+	t.Parallel()
+	for _, old := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSwarm(t, 1, 0)
+			conn := &meteredConn{ClientConnInterface: s.conn, old: old}
+			s.deploy("", &api.TaskStatus{State: api.TaskState_RUNNING})
+			conn.ctl(t, "service update web --constraint node.role==manager").expect(t, ExitOK, "web: 1/1 running\n")
+			conn.ctl(t, "service create each --image web --mode global --constraint node.role==worker").
+				expect(t, ExitOK, "Warning: service each: no eligible node: 1 not matching node.role==worker\n")
+			conn.ctl(t, "service update -d each --force").expect(t, ExitOK, "Warning: service each: no eligible node")
+			s.editNode("m1", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
+			conn.ctl(t, "service ls").expect(t, ExitOK, "each", "0/0", "no eligible node", "web", "0/1", "web.1: node host-m1 is down\n")
+			conn.ctl(t, "service wait web --timeout 1s").expect(t, ExitTimeout, "timed out after 1s waiting for service web to converge: 0/1 running")
+		})
+	}
+}
+
+func TestServiceListDoesNotDownloadTasks(t *testing.T) {
+	t.Parallel()
+	const envSize = 100_000
+	s := newSwarm(t, 1, 0)
+	s.deploy("--replicas 20 -e A="+strings.Repeat("x", envSize), &api.TaskStatus{State: api.TaskState_PENDING, Err: "no suitable node"})
+	conn := &meteredConn{ClientConnInterface: s.conn}
+	conn.ctl(t, "service ls").expect(t, ExitOK, "0/20", "no suitable node")
+	if conn.received > envSize+1000 {
+		t.Errorf("received %d bytes, want little more than one spec of %d", conn.received, envSize)
+	}
+}
+
+func TestWaitRestartsStabilityCheckForNewTask(t *testing.T) {
+	t.Parallel()
+	w := serviceWaiter{stable: 2 * time.Second}
+	for _, poll := range []struct {
+		now, started int64
+		reached      bool
+	}{{100, 100, false}, {102, 101, false}, {103, 101, false}, {104, 101, true}} {
+		s, err := w.step(time.Unix(poll.now, 0), &skep.ServiceConvergence{
+			State: skep.ServiceConvergence_CONVERGED, Desired: 1, Running: 1, UpToDate: 1, RunningSince: &timestamppb.Timestamp{Seconds: poll.started},
+		})
+		if err != nil || s.reached != poll.reached {
+			t.Errorf("poll %+v: got %+v, %v", poll, s, err)
+		}
+	}
+}

@@ -1,0 +1,242 @@
+package orchestrator
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+)
+
+const (
+	// crashLoopExits is how many consecutive exits in one slot count as a crash loop.
+	crashLoopExits = 3
+	// stableLifetime is how long a task must last for its exit not to be part of a crash loop.
+	stableLifetime = 10 * time.Minute
+)
+
+// Nodes is a read-only set of nodes, such as the table of a store snapshot.
+type Nodes interface {
+	Get(id string) (*api.Node, bool)
+	All() iter.Seq[*api.Node]
+}
+
+// Convergence computes the status of a service from its tasks. It is the source of every status
+// that users see, and it applies the orchestrator's own rules for outdated tasks, restarts and
+// eligible nodes.
+func Convergence(svc *api.Service, tasks iter.Seq[*api.Task], nodes Nodes) *skep.ServiceConvergence {
+	c := convergence{
+		ServiceConvergence: &skep.ServiceConvergence{Update: svc.GetUpdateStatus()},
+		svc:                svc, nodes: nodes, job: model.Job(svc.GetSpec()), differs: differsFrom(svc.GetSpec()),
+	}
+	var members []*api.Task
+	for t := range tasks {
+		if occupies(t) && (!c.job || t.GetJobIteration().GetIndex() == iterationOf(svc)) {
+			members = append(members, t)
+		}
+	}
+	if model.Everywhere(svc.GetSpec()) {
+		c.countNodes(members)
+	} else {
+		c.countReplicas(members)
+	}
+	c.conclude()
+	return c.ServiceConvergence
+}
+
+// convergence accumulates the status of one service, slot by slot.
+type convergence struct {
+	*skep.ServiceConvergence
+	svc     *api.Service
+	nodes   Nodes
+	job     bool
+	differs func(*api.Task) bool
+
+	excess   bool      // an outdated task or a surplus slot has yet to be stopped
+	blocked  *api.Task // the first task that is waiting for something unavailable
+	rejected *api.Task // the first task that its node rejected
+	problem  *api.Task // the newest task that shows why a slot is not running
+	failed   *api.Task // the first task that makes the service fail
+	failure  string    // why it does
+}
+
+func (c *convergence) countReplicas(tasks []*api.Task) {
+	c.Desired = cmp.Or(c.svc.GetSpec().GetReplicated().GetReplicas(), c.svc.GetSpec().GetReplicatedJob().GetTotalCompletions())
+	slices.SortFunc(tasks, func(a, b *api.Task) int { return cmp.Compare(a.GetSlot(), b.GetSlot()) })
+	var slots uint64
+	for ; len(tasks) > 0; slots++ {
+		n := 1
+		for n < len(tasks) && tasks[n].GetSlot() == tasks[0].GetSlot() {
+			n++
+		}
+		c.countSlot(tasks[:n])
+		tasks = tasks[n:]
+	}
+	if slots > c.Desired && !c.job {
+		c.excess = true
+		c.failed, c.rejected = nil, nil // the pending scale-down may remove the cause
+	}
+}
+
+func (c *convergence) countNodes(tasks []*api.Task) {
+	byNode := map[string][]*api.Task{}
+	for _, t := range tasks {
+		byNode[t.GetNodeId()] = append(byNode[t.GetNodeId()], t)
+	}
+	skipped := map[string]int{}
+	for n := range c.nodes.All() {
+		tasks := byNode[n.GetId()]
+		switch eligible := ineligibleReason(c.svc, n) == ""; {
+		case eligible && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE,
+			c.job && (slices.ContainsFunc(tasks, completed) || slices.ContainsFunc(tasks, c.serving)):
+			c.Desired++
+			c.countSlot(tasks)
+		case eligible && slices.ContainsFunc(tasks, c.serving):
+			// A paused node keeps its task, and updates skip it.
+			c.Desired, c.Running, c.UpToDate = c.Desired+1, c.Running+1, c.UpToDate+1
+		default:
+			skipped[skipReason(c.svc.GetSpec().GetTask(), n)]++
+		}
+	}
+	if c.Desired == 0 {
+		c.Reason = noEligibleNode(skipped)
+	}
+}
+
+func (c *convergence) nodeOf(t *api.Task) *api.Node {
+	n, _ := c.nodes.Get(t.GetNodeId())
+	return n
+}
+
+func (c *convergence) serving(t *api.Task) bool { return runs(t) && wanted(t) && !lost(c.nodeOf(t)) }
+
+func (c *convergence) outdated(t *api.Task) bool {
+	return !c.job && c.differs(t) && model.Outdated(c.svc, t, c.nodeOf(t))
+}
+
+func (c *convergence) countSlot(tasks []*api.Task) {
+	if c.job && slices.ContainsFunc(tasks, completed) {
+		c.Completed++
+		return
+	}
+	running, upToDate := false, false
+	for _, t := range tasks {
+		serving, outdated := c.serving(t), wanted(t) && c.outdated(t)
+		running, c.excess = running || serving, c.excess || outdated
+		if model.UpdatePaused(c.svc) && model.EndedByItself(t) && !c.outdated(t) {
+			c.noteProblem(t) // it explains the pause even if the slot runs again
+		}
+		if serving && !outdated {
+			upToDate = true
+			if at := t.GetStatus().GetAppliedAt(); at.AsTime().After(c.RunningSince.AsTime()) {
+				c.RunningSince = at
+			}
+		}
+	}
+	if running {
+		c.Running++
+	}
+	if upToDate {
+		c.UpToDate++
+	} else if len(tasks) > 0 {
+		c.diagnose(tasks, running)
+	}
+}
+
+// diagnose finds out why a slot does not run the current spec. oldRuns is set if an outdated task
+// still serves it.
+func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
+	slices.SortFunc(tasks, model.ByCreation)
+	last, earlier := tasks[len(tasks)-1], tasks[:len(tasks)-1]
+	if c.outdated(last) {
+		return // an update will replace it
+	}
+	exit, exits := c.recentExits(tasks)
+	switch {
+	case wanted(last) && last.GetStatus().GetState() <= api.TaskState_ASSIGNED && last.GetStatus().GetErr() != "":
+		c.blocked = cmp.Or(c.blocked, last)
+	case oldRuns && !wanted(last) && c.Update.GetCompletedAt() != nil:
+		c.fail(last, "the previous version keeps running")
+	case oldRuns: // the update decides whether to try again
+	case givenUp(c.svc, last, earlier):
+		c.GivenUp++
+		c.fail(last, "it will not be restarted")
+	case completed(last) && exit == last && !shouldReplace(c.svc, last, earlier):
+		c.Completed++
+		return
+	case c.job: // the restart policy limits a job's attempts
+	case exits >= crashLoopExits && completed(exit):
+		c.fail(exit, fmt.Sprintf("it exited %d times in a row; for one-off work use 'swarmctl job run'", exits))
+	case exits >= crashLoopExits:
+		c.fail(exit, fmt.Sprintf("it failed %d times in a row", exits))
+	case exit.GetStatus().GetState() == api.TaskState_REJECTED:
+		c.rejected = cmp.Or(c.rejected, exit)
+	}
+	c.noteProblem(exit)
+	c.noteProblem(last)
+}
+
+func (c *convergence) noteProblem(t *api.Task) {
+	if t != nil && c.taskError(t) != "" && (c.problem == nil || model.ByCreation(t, c.problem) > 0) {
+		c.problem = t
+	}
+}
+
+// recentExits returns the latest task in a slot's current series of exits, and the length of the
+// series. tasks is sorted oldest first.
+func (c *convergence) recentExits(tasks []*api.Task) (latest *api.Task, n int) {
+	last := tasks[len(tasks)-1]
+	if !ended(last) {
+		tasks = tasks[:len(tasks)-1]
+	}
+	for _, t := range slices.Backward(tasks) {
+		if !model.EndedByItself(t) || t.GetSpecVersion().GetIndex() != last.GetSpecVersion().GetIndex() {
+			break
+		}
+		latest, n = cmp.Or(latest, t), n+1
+		if model.StateChangedAt(t).Sub(created(t)) > model.RestartDelay(c.svc, t)+stableLifetime {
+			break
+		}
+	}
+	return latest, n
+}
+
+func (c *convergence) fail(t *api.Task, why string) {
+	if c.failed == nil {
+		c.failed, c.failure = t, why
+	}
+}
+
+func (c *convergence) conclude() {
+	if c.rejected != nil && c.UpToDate+c.Completed == 0 {
+		c.fail(c.rejected, "the node rejected it")
+	}
+	done := c.Completed >= c.Desired
+	if !c.job {
+		done = !c.excess && c.UpToDate+c.Completed == c.Desired
+	}
+	// While an update runs, its own rules decide about success and failure.
+	switch updating := model.Updating(c.svc); {
+	case model.UpdatePaused(c.svc):
+		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.Update.GetMessage()
+		if c.problem != nil {
+			c.Reason += " (" + c.describe(c.problem) + ")"
+			c.FailedTaskId = taskWithLogs(c.problem)
+		}
+	case done && !updating:
+		c.State = skep.ServiceConvergence_CONVERGED
+	case c.failed != nil && !updating:
+		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.describe(c.failed)+"; "+c.failure
+		c.FailedTaskId = taskWithLogs(c.failed)
+	case c.blocked != nil:
+		c.State, c.Reason = skep.ServiceConvergence_STALLED, c.describe(c.blocked)
+	case c.problem != nil:
+		c.State, c.Reason = skep.ServiceConvergence_PROGRESSING, c.describe(c.problem)
+	default:
+		c.State = skep.ServiceConvergence_PROGRESSING
+	}
+}

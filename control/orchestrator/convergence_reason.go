@@ -1,0 +1,63 @@
+package orchestrator
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"skep/api"
+	"skep/model"
+)
+
+// taskError returns why t is not running, or "" if nothing is known to be wrong.
+func (c *convergence) taskError(t *api.Task) string {
+	if n := c.nodeOf(t); t.GetNodeId() != "" && !ended(t) && lost(n) {
+		return "node " + cmp.Or(nameOf(n), t.GetNodeId()) + " is down"
+	}
+	return cmp.Or(t.GetStatus().GetErr(), model.WhyStopped(t))
+}
+
+// describe formats a task's slot name and error: "web.2: no suitable node".
+func (c *convergence) describe(t *api.Task) string {
+	slot := strconv.FormatUint(t.GetSlot(), 10)
+	if model.Everywhere(c.svc.GetSpec()) {
+		slot = t.GetNodeId()
+	}
+	return fmt.Sprintf("%s.%s: %s", c.svc.GetSpec().GetAnnotations().GetName(), slot,
+		cmp.Or(c.taskError(t), strings.ToLower(t.GetStatus().GetState().String())))
+}
+
+// taskWithLogs returns the ID of t if it ran and exited, and otherwise "".
+func taskWithLogs(t *api.Task) string {
+	if completed(t) || t.GetStatus().GetState() == api.TaskState_FAILED {
+		return t.GetId()
+	}
+	return ""
+}
+
+// skipReason classifies a node that gets no task of a global service.
+func skipReason(spec *api.TaskSpec, n *api.Node) string {
+	switch {
+	case !model.MeetsConstraints(n, spec.GetPlacement()):
+		return "not matching " + strings.Join(spec.GetPlacement().GetConstraints(), " and ")
+	case lost(n):
+		return "down"
+	case !model.Suits(n, spec):
+		return "with an unsupported platform or runtime"
+	case drained(n):
+		return "drained"
+	}
+	return "paused"
+}
+
+// noEligibleNode summarizes the skipped nodes: "no eligible node: 1 down, 2 drained".
+func noEligibleNode(skipped map[string]int) string {
+	var counts []string
+	for _, reason := range slices.Sorted(maps.Keys(skipped)) {
+		counts = append(counts, fmt.Sprintf("%d %s", skipped[reason], reason))
+	}
+	return "no eligible node: " + cmp.Or(strings.Join(counts, ", "), "the swarm has no nodes")
+}

@@ -1,0 +1,20 @@
+package insight
+
+import (
+	"context"
+
+	"skep/api/skep"
+	"skep/control/orchestrator"
+)
+
+// Convergence reports the status of the requested services from one snapshot.
+func (s *Server) Convergence(_ context.Context, r *skep.ConvergenceRequest) (*skep.ConvergenceResponse, error) {
+	snapshot := s.cfg.Store.Read()
+	services := map[string]*skep.ServiceConvergence{}
+	for _, id := range r.GetServiceIds() {
+		if svc, ok := snapshot.Services.Get(id); ok && services[id] == nil {
+			services[id] = orchestrator.Convergence(svc, snapshot.TasksOf(id), &snapshot.Nodes)
+		}
+	}
+	return &skep.ConvergenceResponse{Services: services}, nil
+}
