@@ -60,7 +60,15 @@ func (d *draft) readEnvFile(path string) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w; write NAME=VALUE", path, i+1, err)
 		}
+		if name, value, _ := strings.Cut(line, "="); len(entry) > 0 && hasShellSyntax(value) {
+			d.warnf("%s:%d: quotes and '#' are part of the value of %s, as with docker --env-file", path, i+1, strings.TrimSpace(name))
+		}
 		env = append(env, entry...)
 	}
 	return env, nil
+}
+
+// hasShellSyntax reports whether a shell or Compose would strip quotes or a comment from value.
+func hasShellSyntax(value string) bool {
+	return strings.IndexAny(value, `"'`) == 0 || strings.Contains(value, " #")
 }
