@@ -1,16 +1,22 @@
 package cli
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/distribution/reference"
 	dockerconfig "github.com/docker/cli/cli/config"
 	"github.com/docker/cli/cli/config/credentials"
+	registrytypes "github.com/moby/moby/api/types/registry"
+	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/registry"
 )
 
 // registry defines the flags that involve the image's registry.
@@ -31,29 +37,80 @@ func (f *specFlags) registry() {
 		}
 		return err
 	})
+	resolve := f.set.Bool("resolve-image", false, "Query the registry to pin the image's digest and supported platforms")
+	skip := f.set.Bool("no-resolve-image", false, "Do not query the registry (the default)")
+	f.flags = append(f.flags, specFlag{"resolve-image", func(ctx context.Context, d *draft) error {
+		switch {
+		case !*resolve:
+			return nil
+		case *skip:
+			return errors.New("cannot be combined with --no-resolve-image")
+		case d.container() == nil:
+			return errContainerOnly
+		}
+		platforms, err := pinImage(ctx, d.container())
+		if err == nil && !f.set.Changed("platform") {
+			d.placement().Platforms = platforms
+		}
+		return err
+	}})
+}
+
+// pinImage adds the current digest to the image of c and returns the image's platforms.
+func pinImage(ctx context.Context, c *api.ContainerSpec) ([]*api.Platform, error) {
+	name, auth, err := registryLogin(c.Image)
+	if err != nil {
+		return nil, err
+	}
+	found, err := registry.Inspect(ctx, name, auth)
+	if err != nil {
+		return nil, err
+	}
+	pinned, err := reference.WithDigest(reference.TagNameOnly(name), found.Descriptor.Digest)
+	if err != nil {
+		return nil, err
+	}
+	c.Image = reference.FamiliarString(pinned)
+	var platforms []*api.Platform
+	for _, p := range found.Platforms {
+		platform := &api.Platform{Os: p.OS, Architecture: p.Architecture}
+		if p.Architecture == "arm" {
+			platform.Architecture = "" // nodes report variants such as armv7l, which "arm" would not match
+		}
+		attestation := p.OS == "unknown"
+		if !attestation && !slices.ContainsFunc(platforms, func(have *api.Platform) bool { return proto.Equal(have, platform) }) {
+			platforms = append(platforms, platform)
+		}
+	}
+	return platforms, nil
 }
 
 // registryAuth returns the user's credentials for an image's registry in the encoding of
 // X-Registry-Auth, or "" if the user is not logged in.
 func registryAuth(image string) (string, error) {
-	name, err := reference.ParseNormalizedNamed(image)
-	if err != nil {
-		return "", fmt.Errorf("image %q: %w", image, err)
+	_, auth, err := registryLogin(image)
+	if err != nil || auth.Username+auth.Password+auth.IdentityToken+auth.RegistryToken == "" {
+		return "", err
+	}
+	encoded, err := json.Marshal(auth)
+	return base64.URLEncoding.EncodeToString(encoded), err
+}
+
+// registryLogin parses an image name and looks up its registry in the docker CLI's configuration.
+func registryLogin(image string) (name reference.Named, auth registrytypes.AuthConfig, err error) {
+	if name, err = reference.ParseNormalizedNamed(image); err != nil {
+		return nil, auth, fmt.Errorf("image %q: %w", image, err)
 	}
 	file, err := dockerconfig.Load(os.Getenv(dockerconfig.EnvOverrideConfigDir))
 	if err != nil {
-		return "", err
+		return nil, auth, err
 	}
 	if !file.ContainsAuth() {
 		file.CredentialsStore = credentials.DetectDefaultStore(file.CredentialsStore)
 	}
-	auth, err := file.GetAuthConfig(reference.Domain(name))
+	stored, err := file.GetAuthConfig(reference.Domain(name))
 	if err != nil {
-		return "", fmt.Errorf("read the login for %s: %w", reference.Domain(name), err)
+		return nil, auth, fmt.Errorf("read the login for %s: %w", reference.Domain(name), err)
 	}
-	if auth.Username+auth.Password+auth.IdentityToken+auth.RegistryToken == "" {
-		return "", nil
-	}
-	encoded, err := json.Marshal(auth)
-	return base64.URLEncoding.EncodeToString(encoded), err
+	return name, registrytypes.AuthConfig(stored), nil
 }

@@ -1,11 +1,17 @@
 package cli
 
 import (
+	"crypto/sha256"
 	"encoding/base64"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"skep/model"
 )
 
 func TestRegistryAuth(t *testing.T) {
@@ -48,5 +54,50 @@ func TestRegistryAuth(t *testing.T) {
 	}
 	if _, err := registryAuth("m.example/web"); err == nil || !strings.Contains(err.Error(), "docker-credential-missing") {
 		t.Errorf("got %v, want an error that names the missing credential helper", err)
+	}
+}
+
+func TestResolveImage(t *testing.T) {
+	const index = `{"manifests": [
+		{"platform": {"os": "linux", "architecture": "amd64"}},
+		{"platform": {"os": "unknown", "architecture": "unknown"}},
+		{"platform": {"os": "linux", "architecture": "arm64", "variant": "v8"}}]}`
+	digest := fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(index)))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch user, password, _ := r.BasicAuth(); {
+		case user != "me" || password != "p":
+			w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
+			w.WriteHeader(http.StatusUnauthorized)
+		case r.URL.Path == "/v2/web/manifests/latest", r.URL.Path == "/v2/web/manifests/"+digest:
+			w.Header().Set("Content-Type", "application/vnd.oci.image.index.v1+json")
+			w.Header().Set("Docker-Content-Digest", digest)
+			fmt.Fprint(w, index)
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	defer server.Close()
+	dir, image := t.TempDir(), server.Listener.Addr().String()+"/web"
+	t.Setenv("DOCKER_CONFIG", dir)
+	if err := os.WriteFile(filepath.Join(dir, "config.json"), fmt.Appendf(nil, `{"auths": {%q: {"username": "me", "password": "p"}}}`, server.URL), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	pinned := image + ":latest@" + digest
+	for flags, want := range map[string]string{
+		image:                      image,
+		image + " --resolve-image": pinned + " linux/amd64 linux/arm64",
+		pinned + " --resolve-image --platform linux/arm64": pinned + " linux/arm64",
+	} {
+		d, err := draftOf(t, strings.Fields("--image "+flags)...)
+		got := []string{d.container().Image}
+		for _, p := range d.placement().Platforms {
+			got = append(got, platformText(p))
+		}
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%s: got %s, %v; want %s", flags, got, err, want)
+		}
+	}
+	if _, err := draftOf(t, "--image", image+":missing", "--resolve-image"); model.KindOf(err) != model.NotFound {
+		t.Errorf("got %v for a missing tag, want NotFound", err)
 	}
 }
