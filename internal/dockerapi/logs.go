@@ -1,11 +1,8 @@
 package dockerapi
 
 import (
-	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -17,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/logstream"
 )
 
 // logTimeFormat is RFC 3339 with a fixed width.
@@ -59,7 +57,7 @@ func (h *Handler) streamLogs(w http.ResponseWriter, r *http.Request, tasks *api.
 		return http.NewResponseController(w).Flush()
 	}
 	if err = send(nil); err == nil { // sends the header
-		err = readLogs(r.Context(), api.NewLogsClient(h.conn), &api.SubscribeLogsRequest{Selector: tasks, Options: options}, send)
+		err = logstream.Read(r.Context(), api.NewLogsClient(h.conn), &api.SubscribeLogsRequest{Selector: tasks, Options: options}, send)
 	}
 	if err != nil {
 		_, _ = w.Write(format.frame(stdcopy.Systemerr, fmt.Appendf(nil, "Error grabbing logs: %s\n", status.Convert(err).Message())))
@@ -121,18 +119,4 @@ func (f logFormat) frame(stream stdcopy.StdType, payload []byte) []byte {
 		return payload
 	}
 	return append(binary.BigEndian.AppendUint32([]byte{byte(stream), 0, 0, 0}, uint32(len(payload))), payload...)
-}
-
-func readLogs(ctx context.Context, client api.LogsClient, req *api.SubscribeLogsRequest, handle func([]*api.LogMessage) error) error {
-	stream, err := client.SubscribeLogs(ctx, req)
-	for err == nil {
-		var m *api.SubscribeLogsMessage
-		if m, err = stream.Recv(); err == nil {
-			err = handle(m.Messages)
-		}
-	}
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
 }
