@@ -159,8 +159,8 @@ func TestUsedPortIsSkipped(t *testing.T) {
 func FuzzRecords(f *testing.F) {
 	f.Add([]byte("one\ntwo\n\nthree"))
 	f.Add([]byte("2026-01-02T15:04:05.000000000Z stdout F x\n"))
-	now := time.Unix(1_700_000_000, 42).UTC()
 	f.Fuzz(func(t *testing.T, data []byte) {
+		now := time.Unix(1_700_000_000, 42).UTC()
 		var out []byte
 		for line := range bytes.Lines(appendRecords(nil, "stderr", now, data)) {
 			message, err := parseRecord(bytes.TrimSuffix(line, []byte("\n")))
