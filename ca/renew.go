@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/backoff"
 )
 
 const (
@@ -81,7 +82,7 @@ func (r *Renewer) Run(ctx context.Context) error {
 	var (
 		requested bool // renew now, and until the certificate has role want
 		want      api.NodeRole
-		retry     time.Duration
+		retry     = backoff.Backoff{Initial: retryFirst, Jitter: 0.25, Rand: r.cfg.Rand}
 		due       = r.due()
 		timer     = time.NewTimer(r.wait(due))
 	)
@@ -94,7 +95,8 @@ func (r *Renewer) Run(ctx context.Context) error {
 			if requested && role == want {
 				continue // already in progress; keep the backoff
 			}
-			requested, want, retry = true, role, 0
+			requested, want = true, role
+			retry.Reset()
 		case <-timer.C:
 		}
 		if !requested && r.valid() && r.cfg.Identity.now().Before(due) {
@@ -102,20 +104,21 @@ func (r *Renewer) Run(ctx context.Context) error {
 			continue
 		}
 		err := r.once(ctx)
+		retry.Max = r.maxDelay(requested)
 		switch {
 		case err != nil:
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			retry = r.backOff(retry, requested)
-			r.cfg.Log.WarnContext(ctx, "failed to renew node certificate", slog.Any("error", err), slog.Duration("retry", retry),
+			delay := retry.Next()
+			r.cfg.Log.WarnContext(ctx, "failed to renew node certificate", slog.Any("error", err), slog.Duration("retry", delay),
 				slog.Time("expires", r.cfg.Identity.Certificate().NotAfter))
-			timer.Reset(retry)
+			timer.Reset(delay)
 		case requested && r.cfg.Identity.Role() != want:
-			retry = r.backOff(retry, requested)
-			timer.Reset(retry)
+			timer.Reset(retry.Next())
 		default:
-			requested, retry, due = false, 0, r.due()
+			requested, due = false, r.due()
+			retry.Reset()
 			timer.Reset(r.wait(due))
 		}
 	}
@@ -152,20 +155,11 @@ func (r *Renewer) wait(due time.Time) time.Duration {
 	return min(max(due.Sub(r.cfg.Identity.now()), 0), clockCheckInterval)
 }
 
-// backOff doubles, with up to a half taken off at random so that nodes that
-// lost their managers together do not come back together.
-func (r *Renewer) backOff(last time.Duration, requested bool) time.Duration {
-	limit := retryMax
-	if left := r.cfg.Identity.Certificate().NotAfter.Sub(r.cfg.Identity.now()); left/minAttempts < limit {
-		limit = max(left/minAttempts, retryUrgentMax)
-	}
+// maxDelay caps the backoff according to how urgent the renewal is.
+func (r *Renewer) maxDelay(requested bool) time.Duration {
 	if requested || !r.valid() {
-		limit = retryUrgentMax
+		return retryUrgentMax
 	}
-	next := retryFirst
-	if last > 0 {
-		next = 2 * last
-	}
-	next = min(next, limit)
-	return next - time.Duration(r.cfg.Rand()*float64(next)/4)
+	left := r.cfg.Identity.Certificate().NotAfter.Sub(r.cfg.Identity.now())
+	return min(max(left/minAttempts, retryUrgentMax), retryMax)
 }
