@@ -99,17 +99,15 @@ func (e *External) Sign(ctx context.Context, urls []string, root *Root, request 
 	if subject.Role == api.NodeRole_MANAGER {
 		hosts = append(hosts, CAName)
 	}
-	chain, err := e.tryURLs(ctx, urls, []*Root{root}, signRequest{
+	return e.tryURLs(ctx, urls, []*Root{root}, signRequest{
 		Hosts: hosts, Request: string(request),
 		Subject: &signSubject{CN: subject.NodeID, Names: []signName{{O: subject.Org, OU: ou}}},
+	}, func(chain []byte) error {
+		if err := checkSigned(chain, root, request, subject, e.Identity.now()); err != nil {
+			return model.Errorf(model.Invalid, "the certificate does not match the request: %w", err)
+		}
+		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	if err := checkSigned(chain, root, request, subject, e.Identity.now()); err != nil {
-		return nil, model.Errorf(model.Invalid, "external CA: the certificate does not match the request: %w", err)
-	}
-	return chain, nil
 }
 
 // CrossSign asks the CAs at urls, which sign for old, to issue next as an intermediate.
@@ -121,11 +119,8 @@ func (e *External) CrossSign(ctx context.Context, urls []string, old, next *Root
 	}
 	name := next.certs[0].Subject
 	subject := &signSubject{CN: name.CommonName, Names: []signName{{O: strings.Join(name.Organization, ","), OU: strings.Join(name.OrganizationalUnit, ",")}}}
-	chain, err := e.tryURLs(ctx, urls, []*Root{old, next}, signRequest{Hosts: []string{}, Request: string(request), Subject: subject, Profile: crossSignProfile})
-	if err != nil {
-		return nil, err
-	}
-	return chain, CheckIntermediate(chain, old, next, e.Identity.now())
+	return e.tryURLs(ctx, urls, []*Root{old, next}, signRequest{Hosts: []string{}, Request: string(request), Subject: subject, Profile: crossSignProfile},
+		func(chain []byte) error { return CheckIntermediate(chain, old, next, e.Identity.now()) })
 }
 
 // The subset of the CFSSL API that Skep uses.
@@ -157,8 +152,9 @@ type (
 	}
 )
 
-// tryURLs sends a request to each URL until one responds.
-func (e *External) tryURLs(ctx context.Context, urls []string, roots []*Root, r signRequest) ([]byte, error) {
+// tryURLs sends a request to each URL until one returns a certificate that passes verify. The
+// error is Invalid only if every CA failed permanently.
+func (e *External) tryURLs(ctx context.Context, urls []string, roots []*Root, r signRequest, verify func(chain []byte) error) ([]byte, error) {
 	if len(urls) == 0 {
 		return nil, model.Errorf(model.Precondition, "external CA: none is configured for this root: set ca_config.external_cas")
 	}
@@ -167,18 +163,21 @@ func (e *External) tryURLs(ctx context.Context, urls []string, roots []*Root, r 
 		return nil, model.Errorf(model.Internal, "external CA: %w", err)
 	}
 	var errs []error
+	kind := model.Invalid
 	for _, u := range urls {
 		chain, err := e.post(ctx, u, roots, body)
 		if err == nil {
+			err = verify(chain)
+		}
+		if err == nil {
 			return chain, nil
 		}
-		err = fmt.Errorf("external CA %.200s: %w", u, err)
-		if model.KindOf(err) == model.Invalid || ctx.Err() != nil {
-			return nil, err
+		if model.KindOf(err) != model.Invalid {
+			kind = model.Unavailable
 		}
-		errs = append(errs, err)
+		errs = append(errs, fmt.Errorf("external CA %.200s: %w", u, err))
 	}
-	return nil, model.Errorf(model.Unavailable, "%w", errors.Join(errs...))
+	return nil, model.Errorf(kind, "%w", errors.Join(errs...))
 }
 
 func (e *External) post(ctx context.Context, to string, roots []*Root, body []byte) ([]byte, error) {
@@ -215,8 +214,12 @@ func parseResponse(code int, text []byte) ([]byte, error) {
 	err := json.Unmarshal(text, &response)
 	switch {
 	case err == nil && !response.Success && len(response.Errors) > 0:
-		// A rejection may also have an HTTP error status.
-		return nil, model.Errorf(model.Invalid, "request refused: %.*s (code %d)", maxExternalText, response.Errors[0].Message, response.Errors[0].Code)
+		// CFSSL reports its own failures in the same form as rejections.
+		kind := model.Invalid
+		if code >= http.StatusInternalServerError || code == http.StatusTooManyRequests || code == http.StatusRequestTimeout {
+			kind = model.Unavailable
+		}
+		return nil, model.Errorf(kind, "request refused: %.*s (code %d)", maxExternalText, response.Errors[0].Message, response.Errors[0].Code)
 	case code != http.StatusOK:
 		return nil, model.Errorf(model.Unavailable, "unexpected HTTP status %d", code)
 	case err != nil:

@@ -97,6 +97,8 @@ func TestExternalCAErrors(t *testing.T) {
 		{"refused", "request refused: policy (code 7)", model.Invalid, answer(http.StatusBadRequest, `{"success":false,"errors":[{"code":7,"message":"policy"}]}`)},
 		{"refused with status 200", "request refused: policy (code 7)", model.Invalid, answer(http.StatusOK, `{"success":false,"errors":[{"code":7,"message":"policy"}]}`)},
 		{"refused without a word", "without a reason", model.Invalid, answer(http.StatusOK, `{"success":false}`)},
+		{"server error with a reason", "database", model.Unavailable, answer(http.StatusInternalServerError, `{"success":false,"errors":[{"code":11000,"message":"database"}]}`)},
+		{"rate limited", "slow down", model.Unavailable, answer(http.StatusTooManyRequests, `{"success":false,"errors":[{"message":"slow down"}]}`)},
 		{"broken", "HTTP status 500", model.Unavailable, answer(http.StatusInternalServerError, "oops")},
 		{"no JSON", "not valid CFSSL JSON", model.Unavailable, answer(http.StatusOK, "<html>")},
 		{"nothing in it", "contains no certificate", model.Unavailable, answer(http.StatusOK, `{"success":true,"result":{}}`)},
@@ -124,6 +126,15 @@ func TestExternalCAErrors(t *testing.T) {
 			_, err := a.external.Sign(t.Context(), []string{server.URL}, a.root, csr, subject())
 			if model.KindOf(err) != test.kind || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got kind %v: %v, want kind %v: …%s…", model.KindOf(err), err, test.kind, test.want)
+			}
+			working := cfssltest.Start(t, cfssltest.Config{Root: a.root, Key: a.key})
+			if _, err := a.external.Sign(t.Context(), []string{server.URL, working.URL}, a.root, csr, subject()); err != nil {
+				t.Errorf("with a working second CA: %v", err)
+			}
+			down := cfssltest.Config{Root: a.root, Key: a.key}
+			answer(http.StatusServiceUnavailable, "")(&down)
+			if _, err := a.external.Sign(t.Context(), []string{server.URL, cfssltest.Start(t, down).URL}, a.root, csr, subject()); model.KindOf(err) != model.Unavailable {
+				t.Errorf("with an unavailable second CA: got %v, want a retryable error", err)
 			}
 		})
 	}
