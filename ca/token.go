@@ -8,6 +8,7 @@ import (
 	"math/big"
 	"strings"
 
+	"skep/internal/cleantext"
 	"skep/model"
 )
 
@@ -36,9 +37,11 @@ func NewToken(root *Root) (Token, error) {
 	return Token{Digest: root.Digest(), secret: base36(raw[:], secretLength)}, nil
 }
 
-// ParseToken parses a token. Errors never include its secret.
+// ParseToken parses a token, ignoring a BOM and surrounding space.
+// Errors never include its secret.
 func ParseToken(text string) (Token, error) {
 	const next = "print a join command with \"swarmctl cluster join-token worker\" on a manager"
+	text = cleantext.Normalize(text)
 	parts := strings.Split(text, "-")
 	switch {
 	case text == "":
@@ -51,7 +54,7 @@ func ParseToken(text string) (Token, error) {
 	case len(parts) > 1 && parts[1] != "1":
 		return Token{}, model.Errorf(model.Invalid, "invalid join token: unsupported version %.16q: %s", parts[1], next)
 	case len(parts) != 4:
-		return Token{}, model.Errorf(model.Invalid, "invalid join token: it has %d parts instead of 4 and may have been cut off: %s", len(parts), next)
+		return Token{}, model.Errorf(model.Invalid, "invalid join token: it has %d parts instead of 4: it may have been cut off: %s", len(parts), next)
 	case !isBase36(parts[2], digestLength, digestBytes):
 		return Token{}, model.Errorf(model.Invalid, "invalid join token: its third part is not a digest of %d characters: it may have been cut off: %s", digestLength, next)
 	case !isBase36(parts[3], secretLength, secretBytes):

@@ -128,3 +128,14 @@ func FuzzParseToken(f *testing.F) {
 		}
 	})
 }
+
+func TestPastedTokenAndUnlockKey(t *testing.T) {
+	t.Parallel()
+	token, key := "SWMTKN-1-"+strings.Repeat("1", 50)+"-"+strings.Repeat("2", 25), "SWMKEY-1-"+strings.Repeat("A", 43)
+	if got, err := ParseToken("\ufeff " + token + " \r\n"); err != nil || got.Reveal() != token {
+		t.Errorf("token: got %q, %v", got.Reveal(), err)
+	}
+	if got, err := ParseUnlockKey("\ufeff " + key + " \r\n"); err != nil || got.Reveal() != key {
+		t.Errorf("unlock key: got %q, %v", got.Reveal(), err)
+	}
+}

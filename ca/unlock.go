@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/cleantext"
 	"skep/model"
 )
 
@@ -44,10 +45,10 @@ func UnlockKeyOf(raw []byte) (UnlockKey, error) {
 	return UnlockKey{}, model.Errorf(model.Invalid, "invalid unlock key: it has %d bytes, a key has %d: rotate it with \"swarmctl cluster unlock-key --rotate\"", len(raw), UnlockKeySize)
 }
 
-// ParseUnlockKey parses a key, ignoring surrounding space. Errors never include the key.
+// ParseUnlockKey parses a key, ignoring a BOM and surrounding space. Errors never include the key.
 func ParseUnlockKey(text string) (UnlockKey, error) {
 	const next = "print it with \"swarmctl cluster unlock-key\" on a manager that is not locked"
-	text = strings.TrimSpace(text)
+	text = cleantext.Normalize(text)
 	coded, ok := strings.CutPrefix(text, unlockPrefix)
 	switch {
 	case text == "":

@@ -15,6 +15,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/cleantext"
 )
 
 // unlockVariable is the environment variable that may hold the unlock key.
@@ -162,7 +163,7 @@ func (a *app) unlockKey(env string) (string, error) {
 		}
 		text = string(read)
 	}
-	text = strings.TrimSpace(text)
+	text = cleantext.Normalize(text)
 	// Accept the whole line that unlock-key prints.
 	text = strings.TrimSpace(strings.TrimPrefix(text, "Unlock key:"))
 	if text == "" {

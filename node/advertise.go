@@ -20,7 +20,7 @@ func advertiseAddr(given string, listener net.Addr) (addr string, loopbackOnly b
 		return "", false, fmt.Errorf("listening address %s: %w", listener, err)
 	}
 	if given != "" {
-		host, givenPort := splitAdvertised(given)
+		host, givenPort := splitOptionalPort(given)
 		return net.JoinHostPort(host, cmp.Or(givenPort, port)), false, nil
 	}
 	if host, _, err := net.SplitHostPort(listener.String()); err == nil {
@@ -34,8 +34,8 @@ func advertiseAddr(given string, listener net.Addr) (addr string, loopbackOnly b
 	return net.JoinHostPort("127.0.0.1", port), true, nil
 }
 
-// splitAdvertised splits an address whose port is optional.
-func splitAdvertised(given string) (host, port string) {
+// splitOptionalPort splits an address whose port is optional.
+func splitOptionalPort(given string) (host, port string) {
 	if host, port, err := net.SplitHostPort(given); err == nil {
 		return host, port
 	}
@@ -47,7 +47,7 @@ func checkAdvertised(given string) error {
 	if given == "" {
 		return nil
 	}
-	host, port := splitAdvertised(given)
+	host, port := splitOptionalPort(given)
 	switch ip := net.ParseIP(host); {
 	case host == "":
 		return fmt.Errorf("--advertise-remote-api %s has no host: give an address or a name of this machine", given)

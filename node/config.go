@@ -36,6 +36,8 @@ type Config struct {
 	// new node initializes a swarm. On later starts JoinAddr is an additional manager
 	// address to try, and the token is ignored.
 	JoinAddr, JoinToken string
+	// JoinTokenFile replaces JoinToken. It is read only for the first join.
+	JoinTokenFile string
 	// UnlockKey decrypts the state of a locked manager. If it is unset, a locked manager
 	// waits for an Unlock request.
 	UnlockKey ca.UnlockKey
@@ -105,9 +107,6 @@ func (c Config) check() error {
 	}
 	if !slices.Contains([]string{"", "auto", "on", "off"}, c.Gossip) {
 		return fmt.Errorf("--gossip %q: choose auto, on or off", c.Gossip)
-	}
-	if _, _, err := net.SplitHostPort(c.JoinAddr); c.JoinAddr != "" && err != nil {
-		return fmt.Errorf("--join-addr %q is not an address: use HOST:PORT, such as 192.0.2.10:4242", c.JoinAddr)
 	}
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		return fmt.Errorf("--listen-remote-api %q is not an address: use HOST:PORT, such as 0.0.0.0:4242", c.Listen)

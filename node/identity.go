@@ -11,6 +11,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/cleantext"
 	"skep/model"
 	"skep/vfs"
 )
@@ -91,12 +92,24 @@ func (n *node) bootstrap() (*ca.Root, *ca.Certificate, []byte, error) {
 	return root, cert, rootKey, n.files.Save(root, cert)
 }
 
+// joinToken returns the token from JoinTokenFile or JoinToken.
+func (c Config) joinToken() (ca.Token, error) {
+	switch {
+	case c.JoinTokenFile != "":
+		text, err := cleantext.ReadFile(c.JoinTokenFile)
+		if err != nil {
+			return ca.Token{}, fmt.Errorf("--join-token-file: %w", err)
+		}
+		return ca.ParseToken(text)
+	case c.JoinToken == "":
+		return ca.Token{}, errors.New("--join-addr without --join-token: this node has not joined a swarm yet; 'swarmctl cluster join-token worker' on a manager prints the token")
+	}
+	return ca.ParseToken(c.JoinToken)
+}
+
 // join requests a certificate from the manager at JoinAddr.
 func (n *node) join(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
-	if n.cfg.JoinToken == "" {
-		return nil, nil, errors.New("--join-addr without --join-token: this node has not joined a swarm yet; 'swarmctl cluster join-token worker' on a manager prints the token")
-	}
-	token, err := ca.ParseToken(n.cfg.JoinToken)
+	token, err := n.cfg.joinToken()
 	if err != nil {
 		return nil, nil, err
 	}

@@ -91,6 +91,9 @@ func Run(ctx context.Context, cfg Config) error {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+	if err := cfg.normalizeAddrs(); err != nil {
+		return err
+	}
 	if err := cfg.check(); err != nil {
 		return err
 	}

@@ -199,7 +199,7 @@ func TestInvalidConfigWritesNothing(t *testing.T) {
 	}{
 		{"an executor that is none", func(c *node.Config) { c.Executor = "podman" }, `--executor "podman": choose`},
 		{"no address to listen on", func(c *node.Config) { c.Listen = "here" }, `--listen-remote-api "here" is not an address: use HOST:PORT`},
-		{"no address to join", func(c *node.Config) { c.JoinAddr = "there" }, `--join-addr "there" is not an address: use HOST:PORT`},
+		{"no address to join", func(c *node.Config) { c.JoinAddr = "over there" }, `--join-addr "over there" is not an address: use HOST or HOST:PORT`},
 		{"an address that is every address", func(c *node.Config) { c.Advertise = "0.0.0.0" }, "--advertise-remote-api 0.0.0.0 is a wildcard address"},
 		{"the same of IPv6", func(c *node.Config) { c.Advertise = "[::]:4242" }, "--advertise-remote-api [::]:4242 is a wildcard address"},
 		{"an address without a host", func(c *node.Config) { c.Advertise = ":4242" }, "has no host"},

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"skep/ca"
+	"skep/internal/cleantext"
 	"skep/vfs"
 )
 
@@ -67,11 +68,11 @@ func givenUnlockKey(text, file string) (ca.UnlockKey, error) {
 	case text != "" && file != "":
 		return ca.UnlockKey{}, errors.New("--unlock-key and --unlock-key-file: give one of them")
 	case file != "":
-		data, err := os.ReadFile(file)
+		data, err := cleantext.ReadFile(file)
 		if err != nil {
 			return ca.UnlockKey{}, fmt.Errorf("--unlock-key-file: %w", err)
 		}
-		text, from = string(data), "--unlock-key-file"
+		text, from = data, "--unlock-key-file"
 	case text == "":
 		if text, from = os.Getenv(unlockKeyVariable), "$"+unlockKeyVariable; text == "" {
 			return ca.UnlockKey{}, nil

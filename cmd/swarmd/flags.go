@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"strings"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/spf13/cobra"
 
 	"skep/api"
@@ -20,7 +20,7 @@ import (
 // options holds the raw flag values.
 type options struct {
 	stateDir, socket, listen, advertise string
-	joinAddr, joinToken                 string
+	joinAddr, joinToken, joinTokenFile  string
 	availability, hostname, generic     string
 	executor, pluginDir, gossip         string
 	unlockKey, unlockKeyFile            string
@@ -74,9 +74,10 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVarP(&o.stateDir, "state-dir", "d", "/var/lib/swarmd", "`DIR` for the node's persistent state")
 	f.StringVar(&o.socket, "listen-control-api", "/var/run/swarmd.sock", "unix socket `PATH` of the control API")
 	f.StringVar(&o.listen, "listen-remote-api", "0.0.0.0:4242", "`ADDRESS` to listen on for other nodes (port 0 picks a free port)")
-	f.StringVar(&o.advertise, "advertise-remote-api", "", "`ADDRESS` advertised to other nodes (default: the source address of the default route, or loopback)")
-	f.StringVar(&o.joinAddr, "join-addr", "", "`ADDRESS` of a manager to join; on an existing member, an additional manager address to try")
+	f.StringVar(&o.advertise, "advertise-remote-api", "", "`ADDRESS` or network interface advertised to other nodes (default: the source address of the default route, or loopback)")
+	f.StringVar(&o.joinAddr, "join-addr", "", "`ADDRESS` of a manager to join (default port 4242); on an existing member, an additional manager address to try")
 	f.StringVar(&o.joinToken, "join-token", "", "`TOKEN` for the first join, from 'swarmctl cluster join-token'")
+	f.StringVar(&o.joinTokenFile, "join-token-file", "", "`FILE` that holds the join token; read only for the first join")
 	f.StringVar(&o.availability, "availability", "active", "initial availability `MODE`: active, pause or drain")
 	f.StringVar(&o.hostname, "hostname", "", "`NAME` of this node (default: the machine's hostname)")
 	f.StringVar(&o.generic, "generic-node-resources", "", "user-defined resources as `KIND=VALUE`, such as fpga=2,gpu=U1,gpu=U2")
@@ -110,6 +111,10 @@ func (o options) config(log io.Writer) (node.Config, error) {
 	switch {
 	case o.joinAddr == "" && o.joinToken != "":
 		return node.Config{}, fmt.Errorf("--join-token without --join-addr: specify the manager to join")
+	case o.joinAddr == "" && o.joinTokenFile != "":
+		return node.Config{}, fmt.Errorf("--join-token-file without --join-addr: specify the manager to join")
+	case o.joinToken != "" && o.joinTokenFile != "":
+		return node.Config{}, fmt.Errorf("--join-token and --join-token-file: give one of them")
 	case o.joinAddr != "" && o.autolock:
 		return node.Config{}, fmt.Errorf("--autolock with --join-addr: the flag only applies to a new swarm; use 'swarmctl cluster update --autolock' on an existing one")
 	}
@@ -136,6 +141,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Advertise:       o.advertise,
 		JoinAddr:        o.joinAddr,
 		JoinToken:       o.joinToken,
+		JoinTokenFile:   o.joinTokenFile,
 		Availability:    api.NodeSpec_Availability(availability),
 		Hostname:        o.hostname,
 		Generic:         generic,

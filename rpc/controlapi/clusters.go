@@ -41,6 +41,7 @@ func (s *Server) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest)
 	if err := model.CheckCluster(r.GetSpec()); err != nil {
 		return nil, err
 	}
+	spec := normalizeCAInput(r.GetSpec())
 	// Key generation and calls to external CAs are too slow for a transaction. They run
 	// first, against the requested version; any other version is a conflict.
 	var root *api.RootCA
@@ -48,7 +49,7 @@ func (s *Server) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest)
 	planned := ok && r.GetClusterVersion() != nil && base.GetMeta().GetVersion().GetIndex() == r.GetClusterVersion().GetIndex()
 	if planned {
 		var err error
-		if root, err = s.planRoot(ctx, base, r.GetSpec()); err != nil {
+		if root, err = s.planRoot(ctx, base, spec); err != nil {
 			return nil, err
 		}
 	}
@@ -57,7 +58,7 @@ func (s *Server) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest)
 			return nil, model.Errorf(model.Conflict, "update out of sequence: cluster %.80q was changed since it was read; read it again and repeat the change", old.GetId())
 		}
 		c := model.Shallow(old)
-		c.Spec, c.RootCa = pinExternalCAs(withoutSigner(r.GetSpec()), root), root
+		c.Spec, c.RootCa = pinExternalCAs(withoutSigner(spec), root), root
 		if err := lockManagers(c, r.GetRotation().GetManagerUnlockKey()); err != nil {
 			return nil, err
 		}

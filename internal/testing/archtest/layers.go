@@ -11,9 +11,10 @@ import (
 // folder above it stands, as a part of that one. docs/ARCHITECTURE.md shows
 // the same table with what each folder is for.
 var layers = map[string]int{
-	"api":              1,
-	"internal/backoff": 1,
-	"internal/version": 1,
+	"api":                1,
+	"internal/cleantext": 1,
+	"internal/backoff":   1,
+	"internal/version":   1,
 
 	"api/networkdb": 2,
 	"api/skep":      2,
