@@ -77,7 +77,7 @@ change with the root: get the new ones with 'swarmctl cluster join-token'.`,
 			}
 		}
 		if keyFile != "" {
-			if config.SigningCaKey, err = readFile(keyFile, maxTextFile); err != nil {
+			if config.SigningCaKey, err = readPEMFile(keyFile); err != nil {
 				return fmt.Errorf("--ca-key: %w", err)
 			}
 		}
@@ -87,7 +87,7 @@ change with the root: get the new ones with 'swarmctl cluster join-token'.`,
 		case cancel:
 			config.SigningCaCert = cluster.GetRootCa().GetCaCert()
 		case certFile != "":
-			if config.SigningCaCert, err = readFile(certFile, maxTextFile); err != nil {
+			if config.SigningCaCert, err = readPEMFile(certFile); err != nil {
 				return fmt.Errorf("--ca-cert: %w", err)
 			}
 		default:
@@ -185,4 +185,13 @@ func rotationText(p *skep.RootRotationProgress, all bool) string {
 		text += fmt.Sprintf(" and %d more", more)
 	}
 	return text
+}
+
+// readPEMFile rejects a blank file, which the API would treat as an omitted field.
+func readPEMFile(path string) ([]byte, error) {
+	data, err := readFile(path, maxTextFile)
+	if err == nil && strings.TrimSpace(string(data)) == "" {
+		return nil, fmt.Errorf("%s is empty: expected a PEM file", path)
+	}
+	return data, err
 }

@@ -198,7 +198,7 @@ func parseExternalCA(v string) (*api.ExternalCA, error) {
 		case "url":
 			ca.Url = value
 		case "cacert":
-			if ca.CaCert, err = readFile(value, maxTextFile); err != nil {
+			if ca.CaCert, err = readPEMFile(value); err != nil {
 				return nil, fmt.Errorf("read cacert: %w", err)
 			}
 		default:
