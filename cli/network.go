@@ -177,7 +177,7 @@ func (a *app) networkInspect() *cobra.Command {
 				for _, property := range []struct {
 					is   bool
 					name string
-				}{{n.GetSpec().GetIngress(), "ingress"}, {n.GetSpec().GetAttachable(), "attachable"}, {n.GetSpec().GetInternal(), "internal"}} {
+				}{{model.IsIngress(n.GetSpec()), "ingress"}, {n.GetSpec().GetAttachable(), "attachable"}, {n.GetSpec().GetInternal(), "internal"}} {
 					if property.is {
 						s.line("Property", property.name)
 					}

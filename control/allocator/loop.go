@@ -101,7 +101,7 @@ func (a *allocator) networkKeys(prev, cur *api.Network, dirty func(key)) {
 			dirty(key{id: queue})
 		}
 	}
-	if n.GetSpec().GetIngress() {
+	if model.IsIngress(n.GetSpec()) {
 		dirty(key{id: ingressQueue})
 	}
 }

@@ -44,11 +44,7 @@ func NewNetwork(s *store.Snapshot, id string, spec *api.NetworkSpec) (*api.Netwo
 	if name := cmp.Or(spec.GetIpam().GetDriver().GetName(), ipam); name != ipam {
 		return nil, model.Errorf(model.Invalid, "network.ipam.driver is %.80q: only the default IPAM driver is supported; omit it", name)
 	}
-	if _, ok := spec.GetDriverConfig().GetOptions()[vxlanOption]; ok {
-		return nil, model.Errorf(model.Invalid,
-			"network.driver_config has option %s: VXLAN IDs are allocated by the managers; omit it", vxlanOption)
-	}
-	b := builder{id: id, taken: takenBy(s), spread: !spec.GetIngress()}
+	b := builder{id: id, taken: takenBy(s), spread: !model.IsIngress(spec)}
 	configs, err := b.subnets(s, spec)
 	if err != nil {
 		return nil, err
@@ -60,7 +56,7 @@ func NewNetwork(s *store.Snapshot, id string, spec *api.NetworkSpec) (*api.Netwo
 	if options[model.EncryptedOption] == "false" {
 		delete(options, model.EncryptedOption) // engines treat any value as true
 	}
-	if options[vxlanOption], err = b.vxlans(configs); err != nil {
+	if options[vxlanOption], err = b.vxlans(configs, options[vxlanOption]); err != nil {
 		return nil, err
 	}
 	return &api.Network{
@@ -74,14 +70,11 @@ func NewNetwork(s *store.Snapshot, id string, spec *api.NetworkSpec) (*api.Netwo
 var localDrivers = []string{"bridge", "ipvlan", "macvlan"}
 
 // newLocalNetwork returns a node-local network. Each node creates it and assigns addresses by itself.
+// Like Docker, it ignores the subnets in spec; see model.NetworkWarnings.
 func newLocalNetwork(id string, spec *api.NetworkSpec) (*api.Network, error) {
 	switch {
-	case spec.GetIngress():
+	case model.IsIngress(spec):
 		return nil, model.Errorf(model.Invalid, "an ingress network cannot be node-local: it must connect all nodes; omit the driver")
-	case len(spec.GetIpam().GetConfigs()) > 0:
-		return nil, model.Errorf(model.Invalid,
-			"network.ipam has a subnet, but the network is node-local: all nodes would assign the same addresses; omit it, "+
-				"or create a network with --config-only on each node and name it in config_from")
 	case cmp.Or(spec.GetIpam().GetDriver().GetName(), ipam) != ipam:
 		return nil, model.Errorf(model.Invalid,
 			"network.ipam.driver is %.80q, but a node-local network is configured on each node; omit it, "+
@@ -251,9 +244,14 @@ func (b *builder) fromPools(pools []netip.Prefix, size int) (netip.Prefix, error
 			"remove unused networks, or specify a subnet", all, size)
 }
 
-// vxlans allocates one ID per IPv4 subnet and returns the value of vxlanOption.
-func (b *builder) vxlans(configs []*api.IPAMConfig) (string, error) {
+// vxlans allocates one ID per IPv4 subnet and returns the value of vxlanOption. It uses the IDs in
+// requested first, in order.
+func (b *builder) vxlans(configs []*api.IPAMConfig, requested string) (string, error) {
 	const all = lastVXLAN - firstVXLAN + 1
+	wanted, err := parseVXLANs(requested)
+	if err != nil {
+		return "", err
+	}
 	var ids []string
 	next := b.from(all)
 	for _, c := range configs {
@@ -268,8 +266,28 @@ func (b *builder) vxlans(configs []*api.IPAMConfig) (string, error) {
 			tries++
 		}
 		id := firstVXLAN + next%all
+		if len(ids) < len(wanted) {
+			if id = wanted[len(ids)]; b.taken.vxlans[id] {
+				return "", model.Errorf(model.Invalid, "VXLAN ID %d is already in use: choose another, or omit option %s", id, vxlanOption)
+			}
+		}
 		b.taken.vxlans[id] = true
 		ids = append(ids, strconv.FormatUint(id, 10))
 	}
 	return strings.Join(ids, ","), nil
+}
+
+func parseVXLANs(list string) ([]uint64, error) {
+	if list == "" {
+		return nil, nil
+	}
+	var ids []uint64
+	for text := range strings.SplitSeq(list, ",") {
+		id, err := strconv.ParseUint(text, 10, 32)
+		if err != nil || id == 0 || id > lastVXLAN {
+			return nil, model.Errorf(model.Invalid, "invalid VXLAN ID %.80q in option %s: must be between 1 and %d", text, vxlanOption, lastVXLAN)
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
 }

@@ -119,10 +119,6 @@ func TestANetworkIsBuiltOrRefused(t *testing.T) {
 			spec.DriverConfig = &api.Driver{Name: "macvlan"}
 			spec.ConfigFrom = &api.NetworkSpec_Network{Network: "lan"}
 		}, "", 0},
-		{"one of each node with the same addresses", func(spec *api.NetworkSpec) {
-			subnet("172.20.0.0/16")(spec)
-			spec.DriverConfig = &api.Driver{Name: "macvlan"}
-		}, "the network is node-local", model.Invalid},
 		{"an IPAM driver for one of each node", func(spec *api.NetworkSpec) {
 			spec.DriverConfig, spec.Ipam = &api.Driver{Name: "macvlan"}, &api.IPAMOptions{Driver: &api.Driver{Name: "infoblox"}}
 		}, "network.ipam.driver", model.Invalid},
@@ -142,9 +138,6 @@ func TestANetworkIsBuiltOrRefused(t *testing.T) {
 		{"an IPAM driver", func(spec *api.NetworkSpec) {
 			spec.Ipam = &api.IPAMOptions{Driver: &api.Driver{Name: "infoblox"}}
 		}, "network.ipam.driver", model.Invalid},
-		{"a VXLAN ID", func(spec *api.NetworkSpec) {
-			spec.DriverConfig = &api.Driver{Options: map[string]string{vxlans: "7"}}
-		}, "allocated by the managers", model.Invalid},
 	} {
 		t.Run(test.why, func(t *testing.T) {
 			t.Parallel()
@@ -177,5 +170,52 @@ func TestExhaustedPoolFailsCreation(t *testing.T) {
 	}
 	if _, err := build(s, "more", nil); model.KindOf(err) != model.Exhausted || !strings.Contains(err.Error(), "all 3 of size /30") {
 		t.Errorf("got %v, want that all 3 subnets are in use", err)
+	}
+}
+
+func TestRequestedVXLANIDs(t *testing.T) {
+	t.Parallel()
+	for requested, want := range map[string]string{
+		"8,9":      "8,9",
+		"8,9,10":   "8,9",
+		"4096":     "4096,4097",
+		"7":        "VXLAN ID 7 is already in use",
+		"8,8":      "VXLAN ID 8 is already in use",
+		"8,x":      `invalid VXLAN ID "x" in option ` + vxlans,
+		"0":        `invalid VXLAN ID "0" in option ` + vxlans,
+		"16777216": `invalid VXLAN ID "16777216" in option ` + vxlans,
+	} {
+		s := swarm(t, 0)
+		if _, err := build(s, "first", func(spec *api.NetworkSpec) {
+			spec.DriverConfig = &api.Driver{Options: map[string]string{vxlans: "7"}}
+		}); err != nil {
+			t.Fatal(err)
+		}
+		n, err := build(s, "second", func(spec *api.NetworkSpec) {
+			spec.Ingress = true // allocates from the lowest free ID
+			spec.DriverConfig = &api.Driver{Options: map[string]string{vxlans: requested}}
+			spec.Ipam = &api.IPAMOptions{Configs: []*api.IPAMConfig{{Subnet: "172.20.0.0/24"}, {Subnet: "172.21.0.0/24"}}}
+		})
+		got := n.GetDriverState().GetOptions()[vxlans]
+		if model.KindOf(err) == model.Invalid {
+			got, _, _ = strings.Cut(err.Error(), ":")
+		}
+		if got != want {
+			t.Errorf("%s: got %q (%v), want %q", requested, got, err, want)
+		}
+	}
+}
+
+func TestNodeLocalNetworkIgnoresSubnet(t *testing.T) {
+	t.Parallel()
+	s := swarm(t, 0)
+	for _, driver := range []string{"bridge", "ipvlan", "macvlan"} {
+		n, err := build(s, driver, func(spec *api.NetworkSpec) {
+			spec.DriverConfig = &api.Driver{Name: driver}
+			spec.Ipam = &api.IPAMOptions{Configs: []*api.IPAMConfig{{Subnet: "172.20.0.0/24"}}}
+		})
+		if err != nil || len(n.GetIpam().GetConfigs()) != 0 || len(n.GetSpec().GetIpam().GetConfigs()) != 1 {
+			t.Errorf("%s: got %v, %v; want the subnet in the spec only", driver, n, err)
+		}
 	}
 }

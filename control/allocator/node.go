@@ -46,7 +46,7 @@ func (p *planner) nodeNetworks(n *api.Node) []*api.Network {
 	var networks []*api.Network
 	ingress := ingressOf(p.s)
 	if ingress != nil && model.BuildsOverlays(n) {
-		networks = append(networks, ingress)
+		networks = append(networks, withIngressFlag(ingress))
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.held.nodeTasks[n.GetId()])) {
 		// Skip removed networks that stopping tasks still refer to.
@@ -63,4 +63,16 @@ func sameAttachments(a, b []*api.NetworkAttachment) bool {
 		return slices.Equal(x.GetAddresses(), y.GetAddresses()) &&
 			(x.GetNetwork() == y.GetNetwork() || proto.Equal(x.GetNetwork(), y.GetNetwork()))
 	})
+}
+
+// withIngressFlag returns the ingress network with Spec.Ingress set. Engines do not recognize the
+// legacy label in a node's attachments, and would not set up the routing mesh.
+func withIngressFlag(n *api.Network) *api.Network {
+	if n.GetSpec().GetIngress() {
+		return n
+	}
+	n = model.Shallow(n)
+	n.Spec = model.Shallow(n.Spec)
+	n.Spec.Ingress = true
+	return n
 }

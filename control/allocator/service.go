@@ -186,7 +186,7 @@ func (p *planner) networks(svc *api.Service, spec *api.TaskSpec) ([]networkRef, 
 
 func ingressOf(s *store.Snapshot) *api.Network {
 	for n := range s.Networks.All() {
-		if n.GetSpec().GetIngress() {
+		if model.IsIngress(n.GetSpec()) {
 			return n
 		}
 	}

@@ -36,11 +36,11 @@ func (s *Server) CreateNetwork(ctx context.Context, r *api.CreateNetworkRequest)
 }
 
 func checkOneIngress(s *store.Snapshot, spec *api.NetworkSpec) error {
-	if !spec.GetIngress() {
+	if !model.IsIngress(spec) {
 		return nil
 	}
 	for n := range s.Networks.All() {
-		if n.GetSpec().GetIngress() {
+		if model.IsIngress(n.GetSpec()) {
 			return model.Errorf(model.Exists, "ingress network %q already exists: a swarm can only have one; remove it first, or create a regular network", n.GetSpec().GetAnnotations().GetName())
 		}
 	}
@@ -73,7 +73,7 @@ func (s *Server) RemoveNetwork(ctx context.Context, r *api.RemoveNetworkRequest)
 		if n.GetSpec().GetAnnotations().GetLabels()[model.PredefinedLabel] == "true" {
 			return model.Errorf(model.Precondition, "network %.80q is predefined: it cannot be removed; only remove networks that you created", name)
 		}
-		if n.GetSpec().GetIngress() {
+		if model.IsIngress(n.GetSpec()) {
 			return checkIngressUnused(tx.Snapshot, name)
 		}
 		return checkNetworkUnused(tx.Snapshot, n)

@@ -19,7 +19,7 @@ func checkNetworks(s *store.Snapshot, spec *api.ServiceSpec) error {
 			if !ok {
 				network, ok = s.Networks.Named(a.GetTarget())
 			}
-			if ok && network.GetSpec().GetIngress() {
+			if ok && model.IsIngress(network.GetSpec()) {
 				return model.Errorf(model.Invalid, "the service cannot attach to the ingress network %.80q: tasks are attached automatically when they publish ports; remove it from networks", a.GetTarget())
 			}
 		}
@@ -34,7 +34,7 @@ func checkIngress(s *store.Snapshot, e *api.EndpointSpec) error {
 		return nil
 	}
 	for n := range s.Networks.All() {
-		if n.GetSpec().GetIngress() {
+		if model.IsIngress(n.GetSpec()) {
 			return nil
 		}
 	}

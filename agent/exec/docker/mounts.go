@@ -11,10 +11,11 @@ import (
 
 	"skep/agent/exec"
 	"skep/api"
+	"skep/model"
 )
 
 // mounts converts all mounts except cluster volumes.
-func mounts(all []*api.Mount) []mount.Mount {
+func mounts(all []*api.Mount) ([]mount.Mount, error) {
 	var out []mount.Mount
 	for _, m := range all {
 		if m.GetType() == api.Mount_CLUSTER {
@@ -45,16 +46,15 @@ func mounts(all []*api.Mount) []mount.Mount {
 			}
 		}
 		if o := m.GetTmpfsOptions(); o != nil {
-			one.TmpfsOptions = &mount.TmpfsOptions{SizeBytes: o.GetSizeBytes(), Mode: os.FileMode(o.GetMode())}
-			for option := range strings.SplitSeq(o.GetOptions(), ",") {
-				if option != "" {
-					one.TmpfsOptions.Options = append(one.TmpfsOptions.Options, strings.SplitN(option, "=", 2))
-				}
+			options, err := model.ParseTmpfsOptions(o.GetOptions())
+			if err != nil {
+				return nil, err
 			}
+			one.TmpfsOptions = &mount.TmpfsOptions{SizeBytes: o.GetSizeBytes(), Mode: os.FileMode(o.GetMode()), Options: options}
 		}
 		out = append(out, one)
 	}
-	return out
+	return out, nil
 }
 
 // volumes returns bind mounts for the task's cluster volumes. spec is the expanded container spec.

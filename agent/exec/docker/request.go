@@ -63,6 +63,10 @@ func request(task *api.Task, spec *api.ContainerSpec, data template.Data) (clien
 	if spec.GetStopGracePeriod() != nil {
 		config.StopTimeout = graceSeconds(spec) // used when the engine itself shuts down
 	}
+	hostMounts, err := mounts(spec.GetMounts())
+	if err != nil {
+		return client.ContainerCreateOptions{}, err
+	}
 	host := &container.HostConfig{
 		Resources:      resources(spec, task.GetSpec().GetResources()),
 		CapAdd:         spec.GetCapabilityAdd(),
@@ -75,7 +79,7 @@ func request(task *api.Task, spec *api.ContainerSpec, data template.Data) (clien
 		DNSSearch:      spec.GetDnsConfig().GetSearch(),
 		DNSOptions:     spec.GetDnsConfig().GetOptions(),
 		SecurityOpt:    security(spec.GetPrivileges()),
-		Mounts:         mounts(spec.GetMounts()),
+		Mounts:         hostMounts,
 	}
 	if spec.GetInit() != nil {
 		run := spec.GetInit().GetValue()
