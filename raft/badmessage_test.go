@@ -33,8 +33,8 @@ func plausible(typ raftpb.MessageType, from uint64, to raft.Status) *raftpb.Mess
 	return m
 }
 
-// Fault 27 of the reliability promises: the raft library trusts what it is sent, and what would have it panic is
-// kept from it. What a leader says of its log may end a member, which says why.
+// Messages that would make the raft library panic must not reach it. A member may
+// stop with an error instead.
 func TestMalformedMessagesDoNotPanic(t *testing.T) {
 	t.Parallel()
 	for _, typ := range []raftpb.MessageType{
@@ -51,7 +51,8 @@ func TestMalformedMessagesDoNotPanic(t *testing.T) {
 }
 
 func sendMutants(t *testing.T, typ raftpb.MessageType, leads bool) {
-	g := newGroup(t, 1, 3, nil)
+	smallSegments := func(c *raft.Config) { c.SegmentBytes = 16 << 10 } // cheap to preallocate
+	g := newGroup(t, 1, 3, smallSegments)
 	pair := func() (to *running, from uint64) {
 		to, from = g.leader(), g.follower()
 		if !leads {
@@ -74,7 +75,7 @@ func sendMutants(t *testing.T, typ raftpb.MessageType, leads bool) {
 			if to.err <- err; err == nil {
 				t.Fatalf("%s: the member ended", what)
 			}
-			g = newGroup(t, 1, 3, nil)
+			g = newGroup(t, 1, 3, smallSegments)
 		default:
 		}
 	}

@@ -289,26 +289,26 @@ func TestTunedSnapshotRetention(t *testing.T) {
 		m := vfs.NewMem()
 		cfg := config(m)
 		r := lead(t, cfg)
-		write := func(from, to int) []string {
+		write := func(from, to, size int) []string {
 			for _, data := range numbered(from, to) {
-				r.apply(t, data+strings.Repeat("x", 100))
+				r.apply(t, data+strings.Repeat("x", size))
 				r.settled()
 			}
 			return files(t, m, "snapshots")
 		}
-		if got := write(1, 100); len(got) != 0 {
+		if got := write(1, 100, 100); len(got) != 0 {
 			t.Errorf("there are the snapshots %q, want none before 10,000 entries", got)
 		}
 		r.node.Tune(raft.Tuning{SnapshotEntries: 10, KeepSnapshots: 3, KeepEntries: 7})
-		if got := write(101, 2000); len(got) != 4 {
+		if got := write(101, 2000, 100); len(got) != 4 {
 			t.Errorf("there are the snapshots %q, want the newest and 3 more", got)
 		}
 		r.node.Tune(raft.Tuning{SnapshotEntries: 10})
-		if got := write(2001, 8000); len(got) != 2 {
+		if got := write(2001, 2100, 8000); len(got) != 2 {
 			t.Errorf("there are the snapshots %q, want the newest and the one before it", got)
 		}
 		r.node.Tune(raft.Tuning{SnapshotEntries: 10, KeepSnapshots: 3})
-		before := write(8001, 32000)
+		before := write(2101, 2200, 32000)
 		if err := r.node.RotateKey(t.Context(), [32]byte{9}); err != nil {
 			t.Fatal(err)
 		}
