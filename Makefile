@@ -80,6 +80,10 @@ apidiff: $(RELEASE_BIN)/api ## Check that the exported Go API is compatible with
 test-upgrade: build apidiff ## Upgrade a running swarm from the previous release, one node at a time.
 	SKEP_RELEASED_BIN=$(RELEASE_BIN) SKEP_BIN=$(BIN) $(GO) test -tags=upgrade -count=1 -v ./internal/testing/upgrade
 
+.PHONY: test-memory
+test-memory: build ## Hold 100,000 pending replicas in a 256 MB cgroup and restart (needs root).
+	SKEP_MEMORY_SWARMD=$(BIN)/swarmd $(GO) test -count=1 -v -run=TestManagerFitsInCgroup ./cmd/swarmd
+
 .PHONY: test-docker
 test-docker: ## Run the docker executor against an engine of its own (needs root and Debian's docker.io).
 	agent/exec/docker/testdata/engine $(GO) test -count=1 ./agent/exec/docker
