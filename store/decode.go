@@ -9,7 +9,7 @@ import (
 	"skep/api"
 )
 
-// maxParts bounds the decoder's cache of shared task fields, in encoded bytes.
+// maxSharedBytes bounds the decoder's cache of shared task fields, in encoded bytes.
 const maxSharedBytes = 4 << 20
 
 // Field numbers of InternalRaftRequest, StoreAction and Task.
