@@ -12,7 +12,7 @@
 //   - Traffic is encrypted with the swarm's gossip keys, and SetKeys follows their
 //     rotation.
 //   - A failed Seed only affects engines that have yet to join. Run retries until its
-//     context is canceled, also while another program holds the port.
+//     context is canceled, unless it yields the port to a local engine (Config.Engines).
 //
 // CheckEncryption tests whether the kernel supports encrypted overlay networks, which
 // engines do not report.

@@ -34,7 +34,7 @@ const (
 	leaveTimeout = 500 * time.Millisecond
 )
 
-// Config configures a Seed. Port and Log are optional.
+// Config configures a Seed. Port, Engines and Log are optional.
 type Config struct {
 	// Name is the member name. It must be unique and stable across restarts, like a node
 	// ID.
@@ -47,6 +47,11 @@ type Config struct {
 	// Peers returns the addresses of engines and other managers. They need not be
 	// reachable.
 	Peers func() []string
+	// Engines, if set, returns the addresses of all engines in the swarm, including those
+	// that are down. It makes the seed yield the port to local engines: the seed only
+	// listens while there are engines and none is on this machine, and Run returns if it
+	// finds the port in use. Call Look when the addresses change.
+	Engines func() []string
 	// Log may be nil.
 	Log *slog.Logger
 }
@@ -124,10 +129,14 @@ func (s *Seed) Run(ctx context.Context) {
 	lastErr := ""
 	for ctx.Err() == nil {
 		keys, changed := s.state()
-		if len(keys) > 0 {
-			if err := s.join(ctx, keys); err != nil && err.Error() != lastErr {
+		if len(keys) > 0 && s.needed() {
+			err := s.join(ctx, keys)
+			if err != nil && err.Error() != lastErr {
 				lastErr = err.Error()
 				s.logError(err)
+			}
+			if s.cfg.Engines != nil && errors.Is(err, syscall.EADDRINUSE) {
+				return // a retry would take the port while its owner restarts
 			}
 		}
 		await(ctx, retryInterval, changed)
@@ -150,7 +159,7 @@ func (s *Seed) state() (keys [][]byte, changed <-chan struct{}) {
 	return s.keys, s.changed
 }
 
-// join takes part in the gossip cluster until ctx is canceled.
+// join takes part in the gossip cluster until ctx is canceled or the seed is not needed.
 func (s *Seed) join(ctx context.Context, keys [][]byte) error {
 	keyring, err := memberlist.NewKeyring(keys, keys[0])
 	if err != nil {
@@ -173,9 +182,19 @@ func (s *Seed) join(ctx context.Context, keys [][]byte) error {
 	}
 	s.setMembers(members)
 	defer s.replies.Wait()
-	defer func() { _ = members.Shutdown() }()
-	defer s.setMembers(nil)
-	for {
+	// Shut down from another goroutine, so that a slow peer cannot delay releasing the port.
+	ctx, stop := context.WithCancel(ctx)
+	var closer sync.WaitGroup
+	defer closer.Wait()
+	defer stop()
+	closer.Go(func() {
+		s.awaitUnneeded(ctx)
+		stop()
+		_ = members.Leave(leaveTimeout) // peers that miss the broadcast detect the failure
+		s.setMembers(nil)
+		_ = members.Shutdown()
+	})
+	for ctx.Err() == nil {
 		keys, changed := s.state()
 		if err := rotateKeyring(keyring, keys); err != nil {
 			return err
@@ -183,11 +202,8 @@ func (s *Seed) join(ctx context.Context, keys [][]byte) error {
 		s.relay.prune(names(members))
 		s.joinPeers(ctx, members, changed)
 		await(ctx, retryInterval, changed)
-		if ctx.Err() != nil {
-			_ = members.Leave(leaveTimeout) // peers that miss the broadcast detect the failure
-			return nil
-		}
 	}
+	return nil
 }
 
 // addresses returns the advertise and bind addresses, which differ behind NAT. It tries

@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/gossip"
 	"skep/model"
+	"skep/store"
 )
 
 // newSeed returns the gossip seed through which Docker Engines discover each other. Engines
@@ -17,7 +18,11 @@ func (m *Manager) newSeed() *gossip.Seed {
 	if err != nil {
 		return nil // the caller has already validated Addr
 	}
-	return gossip.New(gossip.Config{Name: m.cfg.Identity.NodeID(), Host: host, Peers: m.gossipPeers, Log: m.cfg.Log})
+	cfg := gossip.Config{Name: m.cfg.Identity.NodeID(), Host: host, Peers: m.gossipPeers, Log: m.cfg.Log}
+	if m.cfg.GossipYields {
+		cfg.Engines = m.engineAddrs
+	}
+	return gossip.New(cfg)
 }
 
 // runGossip runs the seed and keeps its keys current until ctx is done.
@@ -29,6 +34,7 @@ func (m *Manager) runGossip(ctx context.Context) {
 	follower.Go(func() {
 		m.followCluster(ctx, func(c *api.Cluster) { m.seed.SetKeys(c.GetNetworkBootstrapKeys()) })
 	})
+	follower.Go(func() { m.followEngines(ctx) })
 	m.seed.Run(ctx)
 	follower.Wait()
 }
@@ -47,4 +53,40 @@ func (m *Manager) gossipPeers() []string {
 		}
 	}
 	return hosts
+}
+
+// engineAddr returns the last known address of o if it is a Docker Engine, or "".
+func engineAddr(o store.Object) string {
+	if n, ok := o.(*api.Node); ok && model.BuildsOverlays(n) {
+		return n.GetStatus().GetAddr()
+	}
+	return ""
+}
+
+func (m *Manager) engineAddrs() []string {
+	var addrs []string
+	for n := range m.store.Read().Nodes.All() {
+		if addr := engineAddr(n); addr != "" {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
+// followEngines notifies the seed when an engine is added, moves or is removed.
+func (m *Manager) followEngines(ctx context.Context) {
+	moved := func(c store.Change) bool { return engineAddr(c.Old) != engineAddr(c.New) }
+	_, sub := m.store.SubscribeWhere(moved, 1, store.KindKey(store.KindNode))
+	defer sub.Close()
+	for {
+		m.seed.Look()
+		select {
+		case <-sub.Ready():
+		case <-ctx.Done():
+			return
+		}
+		if _, resync := sub.Take(); resync {
+			sub.Resync()
+		}
+	}
 }

@@ -70,6 +70,10 @@ type Config struct {
 	PluginDir string
 	// Gossip runs a gossip seed for Docker Engine workers.
 	Gossip bool
+	// GossipYields makes the seed leave its port to an engine on this machine.
+	GossipYields bool
+	// Paired is set if the node has its own engine, which serves as the seed instead.
+	Paired bool
 	// Version is reported to other managers.
 	Version string
 	// Refused, if set, returns why the other managers reject this node, or "" if they do not.
@@ -177,7 +181,7 @@ func New(cfg Config) (*Manager, error) {
 	external := &ca.External{Identity: cfg.Identity, Dial: cfg.Connect}
 	m.issuer = issuer.New(issuer.Config{ClusterID: cfg.Identity.ClusterID(), Now: cfg.Now, External: external})
 	m.services = m.newServices(external)
-	if cfg.Gossip {
+	if cfg.Gossip && !cfg.Paired {
 		m.seed = m.newSeed()
 	}
 	m.components = m.leaderComponents

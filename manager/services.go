@@ -17,6 +17,7 @@ import (
 	"skep/control/rotator"
 	"skep/control/scheduler"
 	"skep/gossip"
+	"skep/internal/pairserver"
 	"skep/loop"
 	"skep/plugin"
 	"skep/plugin/secrets"
@@ -52,7 +53,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		rejected = raftserver.NewMetrics(m.cfg.Metrics)
 	}
 	var canEncrypt func() error
-	if m.cfg.Gossip { // otherwise this host's kernel says nothing about the engines
+	if m.cfg.Gossip || m.cfg.Paired { // otherwise this host's kernel says nothing about the engines
 		canEncrypt = gossip.CheckEncryption
 	}
 	plugins := secrets.New(plugin.Dir(m.cfg.PluginDir))
@@ -110,6 +111,10 @@ func (m *Manager) RegisterLocal(r grpc.ServiceRegistrar) {
 	api.RegisterLogsServer(r, s.logs)
 	api.RegisterLogBrokerServer(r, s.logs)
 	api.RegisterResourceAllocatorServer(r, &resourceapi.Server{Store: m.store, NewID: newID})
+	skep.RegisterPairingServer(r, &pairserver.Server{
+		Store: m.store, ClusterID: m.cfg.Identity.ClusterID(), Challenge: s.dispatcher.Challenge,
+		Supported: func() error { return m.requireCapability(capabilityPairing) },
+	})
 	skep.RegisterInsightServer(r, s.insight)
 	skep.RegisterServiceInsightServer(r, s.insight)
 	s.recovery.Register(r)
@@ -118,6 +123,7 @@ func (m *Manager) RegisterLocal(r grpc.ServiceRegistrar) {
 // loops returns the control loops in the order that a task passes through them.
 func (m *Manager) loops() []loop.Any {
 	return []loop.Any{
+		pairserver.Loop(),
 		orchestrator.Loop(),
 		allocator.Loop(),
 		scheduler.Loop(),

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/pair"
 )
 
 // Constraint is a parsed placement constraint.
@@ -113,6 +114,11 @@ func (c Constraint) Matches(node *api.Node) bool {
 		return false
 	case nodeIP:
 		return c.compareAddress(c.Of(node))
+	case nodeID:
+		// A paired swarmd also keeps its own ID, so that pairing evicts none of its tasks.
+		if strings.EqualFold(node.GetId(), c.value) {
+			return c.compare(node.GetId())
+		}
 	}
 	return c.compare(c.Of(node))
 }
@@ -124,13 +130,13 @@ func (c Constraint) Known() bool { return c.attribute != noAttribute }
 func (c Constraint) Of(node *api.Node) string {
 	switch c.attribute {
 	case nodeID:
-		return node.GetId()
+		return pair.ID(node)
 	case nodeHostname:
 		return node.GetDescription().GetHostname()
 	case nodeIP:
 		return node.GetStatus().GetAddr()
 	case nodeRole:
-		if node.GetRole() == api.NodeRole_MANAGER {
+		if pair.Role(node) == api.NodeRole_MANAGER {
 			return "manager"
 		}
 		return "worker"
@@ -216,8 +222,11 @@ func (c Constraint) Anchor() (anchor string, ok bool) {
 func Anchors(node *api.Node, yield func(anchor string)) {
 	platform := node.GetDescription().GetPlatform()
 	yield(nodeID.anchor("", node.GetId()))
+	if pair.Hidden(node) {
+		yield(nodeID.anchor("", pair.ID(node)))
+	}
 	yield(nodeHostname.anchor("", node.GetDescription().GetHostname()))
-	yield(nodeRole.anchor("", node.GetRole().String()))
+	yield(nodeRole.anchor("", pair.Role(node).String()))
 	yield(nodeOS.anchor("", platform.GetOs()))
 	yield(nodeArch.anchor("", platform.GetArchitecture()))
 	for label, value := range node.GetSpec().GetAnnotations().GetLabels() {

@@ -10,18 +10,23 @@ import (
 // advertises none.
 const runtimePlugin = "Runtime"
 
+// RunsSwarmd reports whether n has registered as a swarmd rather than a Docker Engine.
+func RunsSwarmd(n *api.Node) bool {
+	return slices.ContainsFunc(n.GetDescription().GetEngine().GetPlugins(), func(p *api.PluginDescription) bool {
+		return p.GetType() == runtimePlugin
+	})
+}
+
 // CheckPromotion returns a Precondition error unless n is known to run swarmd. A promoted Docker
 // Engine would start its own manager, which cannot share a raft log with Skep.
 func CheckPromotion(n *api.Node) error {
-	for _, p := range n.GetDescription().GetEngine().GetPlugins() {
-		if p.GetType() == runtimePlugin {
-			return nil
-		}
+	if RunsSwarmd(n) {
+		return nil
 	}
 	if n.GetDescription() == nil {
 		return Errorf(Precondition, "node %.80q can't be promoted: it has not connected yet; wait until it is ready", n.GetId())
 	}
-	return Errorf(Precondition, "node %.80q can't be promoted: it runs a stock engine, whose manager is not compatible with Skep; promote a node that runs swarmd", n.GetId())
+	return Errorf(Precondition, "node %.80q can't be promoted: it runs a stock engine, whose manager is not compatible with Skep; on its host, run 'swarmd --engine /var/run/docker.sock --join-addr MANAGER:4242 --join-token WORKER_TOKEN', then promote it again", n.GetId())
 }
 
 // Quorum describes the voters that remain after a membership change.

@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -61,11 +63,20 @@ type Config struct {
 	Generic []*api.GenericResource
 	// Executor selects how tasks run: "process", "docker" or "none".
 	Executor string
+	// Engine is the socket of a local Docker Engine to pair with. The engine joins the
+	// swarm, and the two appear as one node. If Engine is empty, a stored pairing is undone.
+	Engine string
+	// DockerAPI is the path of a unix socket that serves the Docker Engine API, and
+	// DockerAPIGroup the name or ID of its group. Both are optional.
+	DockerAPI, DockerAPIGroup string
+	// DockerAPIListener is an inherited listener at DockerAPI, as from socket activation.
+	DockerAPIListener net.Listener
 	// PluginDir holds the sockets (NAME.sock) of CSI drivers and secret providers.
 	PluginDir string
 	// Gossip controls whether a manager runs a gossip seed for Docker Engines on port 7946
-	// of its advertised address: "on", "auto" (on unless that address is loopback) or
-	// "off". Empty means "off".
+	// of its advertised address: "on", "auto" or "off". Empty means "off". With "auto" the
+	// seed runs while the swarm has engines, unless one of them is on this machine or the
+	// address is loopback. With Engine it never runs.
 	Gossip string
 	// StopTasks stops the node's tasks when Run returns. By default they keep running.
 	StopTasks bool
@@ -111,5 +122,31 @@ func (c Config) check() error {
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		return fmt.Errorf("--listen-remote-api %q is not an address: use HOST:PORT, such as 0.0.0.0:4242", c.Listen)
 	}
+	if err := c.checkDocker(); err != nil {
+		return err
+	}
 	return checkAdvertised(c.Advertise)
+}
+
+func (c Config) checkDocker() error {
+	switch {
+	case strings.Contains(c.Engine, "://"):
+		return fmt.Errorf("--engine %q: give the path of the local engine's unix socket, such as /var/run/docker.sock", c.Engine)
+	case strings.Contains(c.DockerAPI, ":") || strings.HasPrefix(c.DockerAPI, "@"):
+		return fmt.Errorf("--listen-docker-api %q: the API has no authentication and is only served on a unix socket; give a path without a colon, such as /run/skep/docker.sock", c.DockerAPI)
+	case c.DockerAPI == "" && c.DockerAPIGroup != "":
+		return errors.New("--docker-api-group without --listen-docker-api: specify the socket")
+	case c.DockerAPI != "" && (samePath(c.DockerAPI, c.Engine) || samePath(c.DockerAPI, c.Socket)):
+		return fmt.Errorf("--listen-docker-api %s is also the socket of --engine or --listen-control-api: give it a path of its own, such as /run/skep/docker.sock", c.DockerAPI)
+	case c.Engine == "":
+	case c.Executor == executorDocker:
+		return errors.New("--engine with --executor docker: the paired engine already runs the containers; omit --executor")
+	case c.Gossip == "on":
+		return errors.New("--engine with --gossip on: the paired engine needs port 7946; omit --gossip")
+	case c.Hostname != "":
+		return errors.New("--engine with --hostname: a paired node has its engine's hostname; omit --hostname")
+	case len(c.Generic) > 0:
+		return errors.New("--engine with --generic-node-resources: a paired node has its engine's resources; set node-generic-resources in dockerd's configuration")
+	}
+	return nil
 }

@@ -34,9 +34,7 @@ func (n *node) connect(ctx context.Context) (grpc.ClientConnInterface, agent.Don
 
 // connectLocal connects to the local manager over the control socket.
 func (n *node) connectLocal() (grpc.ClientConnInterface, agent.Done, error) {
-	conn, err := client.DialSocket(n.cfg.Socket, grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-		return n.machine.Dial(ctx, "unix", n.cfg.Socket)
-	}))
+	conn, err := n.dialSocket()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -117,6 +115,13 @@ func (n *node) denied() string {
 		return why.Message()
 	}
 	return ""
+}
+
+// dialSocket returns a connection to this node's control socket.
+func (n *node) dialSocket() (*grpc.ClientConn, error) {
+	return client.DialSocket(n.cfg.Socket, grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+		return n.machine.Dial(ctx, "unix", n.cfg.Socket)
+	}))
 }
 
 // dialManager returns a connection to the manager at addr with this node's certificate.

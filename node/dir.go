@@ -35,6 +35,10 @@ type state struct {
 	// RaftID is the node's raft member ID, or 0 if it has no raft log. A member that has
 	// lost its log must not rejoin under the same ID.
 	RaftID uint64 `json:"raft_id,omitempty"`
+	// EngineID is the node ID of the paired Docker Engine, if any.
+	EngineID string `json:"engine_id,omitempty"`
+	// EngineJoinedDrained is set from when swarmd joins the engine until the two are paired.
+	EngineJoinedDrained bool `json:"engine_joined_drained,omitempty"`
 }
 
 // stateDir is the state directory of a node. One process at a time owns it.

@@ -64,7 +64,7 @@ func (n *node) obtainIdentity(ctx context.Context) (err error) {
 	var cert *ca.Certificate
 	if n.cfg.JoinAddr != "" {
 		root, cert, err = n.join(ctx)
-	} else {
+	} else if err = n.checkEngine(ctx, nil); err == nil {
 		root, cert, n.rootKey, err = n.bootstrap()
 	}
 	if err != nil {
@@ -114,7 +114,7 @@ func (n *node) join(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 		return nil, nil, err
 	}
 	n.managers = client.NewManagers(n.cfg.JoinAddr)
-	root, cert, err := n.joiner().Join(ctx, token, n.cfg.Availability)
+	root, cert, err := n.requestIdentity(ctx, token)
 	if ctx.Err() != nil {
 		return nil, nil, ctx.Err()
 	}
@@ -128,6 +128,18 @@ func (n *node) join(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 		return nil, nil, err
 	}
 	return root, cert, n.dir.save(state{Managers: []string{n.cfg.JoinAddr}})
+}
+
+func (n *node) requestIdentity(ctx context.Context, token ca.Token) (*ca.Root, *ca.Certificate, error) {
+	root, err := n.joiner().DownloadRoot(ctx, token.Digest)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := n.checkEngine(ctx, root); err != nil {
+		return nil, nil, err
+	}
+	cert, err := n.joiner().RequestCertificate(ctx, root, token, n.cfg.Availability)
+	return root, cert, err
 }
 
 func (n *node) joiner() *client.Joiner {

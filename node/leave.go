@@ -28,7 +28,7 @@ type leaveAttempt struct {
 }
 
 func newLeaveAttempt(m *manager.Manager) *leaveAttempt {
-	const steps = 4
+	const steps = 5
 	return &leaveAttempt{manager: m, progress: make(chan string, steps), done: make(chan struct{})}
 }
 
@@ -97,6 +97,11 @@ func (n *node) leave(ctx context.Context, d *leaveAttempt) error {
 	}
 	d.progress <- "stopping tasks"
 	n.stopTasks(ctx)
+	if n.engine != nil {
+		if err := n.leaveEngine(ctx); err != nil {
+			d.progress <- "the Docker Engine did not leave; run 'docker swarm leave' on it: " + err.Error()
+		}
+	}
 	d.progress <- "removing swarm state"
 	return nil
 }

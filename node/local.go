@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -23,7 +24,7 @@ func (l localServer) Status(context.Context, *skep.StatusRequest) (*skep.StatusR
 	m := n.manager.Load()
 	r := &skep.StatusResponse{
 		State:     skep.StatusResponse_RUNNING,
-		NodeId:    n.identity.NodeID(),
+		NodeId:    cmp.Or(n.pairing.Load().Engine, n.identity.NodeID()),
 		ClusterId: n.identity.ClusterID(),
 		Manager:   m != nil,
 		Version:   n.cfg.Version,

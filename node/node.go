@@ -20,6 +20,8 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/localengine"
+	"skep/internal/pair"
 	"skep/manager"
 	"skep/rpc"
 )
@@ -80,6 +82,14 @@ type node struct {
 	leaveRequests chan *leaveAttempt
 	hadRole       bool // the node has run as a worker or manager in this process
 	joiningRaft   bool // it joined with a manager token in this process and has no raft log yet
+
+	engine    *localengine.Engine // nil without Config.Engine
+	dockerAPI *dockerSocket       // nil without Config.DockerAPI
+	// pairing is this node's last known pairing record. pairingWake triggers
+	// maintainPairing, and stopPairing stops it and waits for it.
+	pairing     atomic.Pointer[pair.Record]
+	pairingWake chan struct{}
+	stopPairing func()
 }
 
 // Run runs a node until ctx is canceled, the node leaves the swarm, or a fatal error
@@ -97,11 +107,25 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.check(); err != nil {
 		return err
 	}
-	n := &node{cfg: cfg, machine: cfg.Machine.withDefaults(cfg.Log), roleStarted: make(chan struct{}), left: make(chan struct{}), leaveRequests: make(chan *leaveAttempt, 1), unknownRoot: make(chan struct{}, 1)}
+	n := &node{
+		cfg:           cfg,
+		machine:       cfg.Machine.withDefaults(cfg.Log),
+		roleStarted:   make(chan struct{}),
+		left:          make(chan struct{}),
+		leaveRequests: make(chan *leaveAttempt, 1),
+		unknownRoot:   make(chan struct{}, 1),
+		pairingWake:   make(chan struct{}, 1),
+	}
 	if cfg.Metrics != nil {
 		n.grpcMetrics = rpc.NewMetrics(cfg.Metrics)
 	}
 	var err error
+	if cfg.Engine != "" {
+		if n.engine, err = localengine.New(cfg.Engine); err != nil {
+			return err
+		}
+		defer func() { _ = n.engine.Close() }()
+	}
 	if n.dir, err = openStateDir(n.machine, cfg.StateDir); err != nil {
 		return err
 	}
@@ -130,10 +154,18 @@ func (n *node) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer n.socket.Close()
+	if n.cfg.DockerAPI != "" {
+		stop, err := n.serveDockerAPI(ctx)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
 	known, err := n.dir.load()
 	if err != nil {
 		return err
 	}
+	n.pairing.Store(&pair.Record{Engine: known.EngineID})
 	// An existing member also tries JoinAddr, in case the managers have moved.
 	n.managers = client.NewManagers(append(known.Managers, n.cfg.JoinAddr)...)
 	n.files = ca.NewFiles(n.machine.FS, n.dir.join(certificatesDir))
@@ -254,6 +286,7 @@ func (n *node) notify(m *api.SessionMessage) {
 		n.cfg.Log.Warn("failed to save the list of managers", slog.Any("error", err))
 	}
 	if self := m.GetNode(); self != nil {
+		n.updatePairing(self)
 		role := self.GetRole()
 		if role != n.identity.Role() || self.GetCertificate().GetStatus().GetState() == api.IssuanceStatus_ROTATE {
 			n.renewer.Renew(role)
@@ -286,6 +319,11 @@ func (n *node) serve(ctx context.Context) error {
 		return ignoreCanceled(n.agent.Run(agentCtx))
 	})
 	n.maintainIdentity(agentCtx, group.Go)
+	pairingCtx, cancelPairing := context.WithCancel(agentCtx)
+	var pairing sync.WaitGroup
+	pairing.Go(func() { n.maintainPairing(pairingCtx) })
+	n.stopPairing = func() { cancelPairing(); pairing.Wait() }
+	defer n.stopPairing()
 	group.Go(func() error { n.handleLeaveRequests(base); return nil })
 	n.cfg.Log.InfoContext(ctx, "swarmd started", slog.String("node.id", n.identity.NodeID()), slog.String("role", ca.OU(n.identity.Role())),
 		slog.String("socket", n.cfg.Socket))

@@ -33,6 +33,7 @@ func (n *node) reportIdentity(ctx context.Context) {
 		select {
 		case <-changed:
 			n.agent.Refresh()
+			n.wakePairing() // a promotion needs the pairing to be verified again
 		case <-ctx.Done():
 			return
 		}

@@ -3,22 +3,11 @@ package rpc
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
-	"os"
-	"path/filepath"
-	"sync"
 	"syscall"
-	"time"
 
+	"skep/internal/unixsocket"
 	"skep/model"
-)
-
-const (
-	socketMode = 0o660
-	// maxSocketPath is the size of sockaddr_un.sun_path without the terminator.
-	maxSocketPath = 107
-	probeTimeout  = time.Second
 )
 
 // ListenLocal creates a unix socket with mode 0660 and, if needed, its directory with mode
@@ -26,94 +15,11 @@ const (
 // kind of file. Close removes the socket unless it has been replaced, and closes
 // connections that have not finished the HTTP/2 handshake.
 func ListenLocal(path string) (net.Listener, error) {
-	if len(path) > maxSocketPath {
-		return nil, model.Errorf(model.Invalid, "socket path %s is %d bytes long, but at most %d are allowed: choose a shorter one with --listen-control-api",
-			path, len(path), maxSocketPath)
-	}
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create directory for socket %s: %w", path, err)
-	}
-	// The lock makes probing and binding atomic when two processes start together.
-	unlock, err := lockDir(dir)
+	l, err := unixsocket.Listen(path, 0o700, "--listen-control-api")
 	if err != nil {
-		return nil, fmt.Errorf("listen on socket %s: %w", path, err)
-	}
-	defer unlock()
-	if err := removeStaleSocket(path); err != nil {
 		return nil, err
-	}
-	bound, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
-	if err != nil {
-		return nil, fmt.Errorf("listen on socket %s: %w", path, err)
-	}
-	bound.SetUnlinkOnClose(false)
-	l := &localListener{UnixListener: bound, path: path}
-	if err := os.Chmod(path, socketMode); err != nil {
-		return nil, errors.Join(fmt.Errorf("listen on socket %s: %w", path, err), l.Close())
-	}
-	if l.file, err = os.Lstat(path); err != nil {
-		return nil, errors.Join(fmt.Errorf("listen on socket %s: %w", path, err), l.Close())
 	}
 	return newTrackingListener(l), nil
-}
-
-// removeStaleSocket removes the socket at path if no process listens on it.
-func removeStaleSocket(path string) error {
-	info, err := os.Lstat(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
-		return fmt.Errorf("listen on socket %s: %w", path, err)
-	case info.Mode().Type() != fs.ModeSocket:
-		return model.Errorf(model.Precondition, "%s exists and is not a socket: remove it, or choose another path with --listen-control-api", path)
-	}
-	conn, err := net.DialTimeout("unix", path, probeTimeout)
-	switch {
-	case err == nil:
-		_ = conn.Close()
-		fallthrough
-	case errors.Is(err, syscall.EAGAIN), errors.Is(err, os.ErrDeadlineExceeded):
-		return model.Errorf(model.Precondition, "socket %s is in use by another process: stop it, or choose another path with --listen-control-api", path)
-	case !errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("check whether socket %s is in use: %w", path, err)
-	}
-	if err := os.Remove(path); err != nil {
-		return fmt.Errorf("remove the stale socket %s: %w", path, err)
-	}
-	return nil
-}
-
-// lockDir takes an exclusive advisory lock on dir.
-func lockDir(dir string) (unlock func(), err error) {
-	d, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	if err := syscall.Flock(int(d.Fd()), syscall.LOCK_EX); err != nil {
-		return nil, errors.Join(fmt.Errorf("lock %s: %w", dir, err), d.Close())
-	}
-	return func() { _ = d.Close() }, nil // closing releases the lock
-}
-
-// localListener removes its socket file on Close, unless the file has been replaced.
-type localListener struct {
-	*net.UnixListener
-	path string
-	file os.FileInfo
-	once sync.Once
-	err  error
-}
-
-func (l *localListener) Close() error {
-	l.once.Do(func() {
-		if now, err := os.Lstat(l.path); err == nil && l.file != nil && os.SameFile(now, l.file) {
-			l.err = os.Remove(l.path)
-		}
-		l.err = errors.Join(l.UnixListener.Close(), l.err)
-	})
-	return l.err
 }
 
 // ListenRemote listens on the TCP address "host:port". Close also closes connections that

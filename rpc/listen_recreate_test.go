@@ -61,7 +61,7 @@ func TestDeletedSocketIsRecreated(t *testing.T) {
 	}
 	ask(conns[1])
 	ask(conns[0])
-	for name, want := range map[string]fs.FileMode{dir: fs.ModeDir | 0o700, path: fs.ModeSocket | socketMode} {
+	for name, want := range map[string]fs.FileMode{dir: fs.ModeDir | 0o700, path: fs.ModeSocket | 0o660} {
 		if info, err := os.Lstat(name); err != nil || info.Mode() != want {
 			t.Errorf("%s has mode %v (%v), want %v", name, info.Mode(), err, want)
 		}

@@ -1,6 +1,9 @@
 package store
 
-import "skep/api"
+import (
+	"skep/api"
+	"skep/internal/pair"
+)
 
 // counts is a View of the number of objects per state. It saves each metrics scrape a
 // full scan.
@@ -34,7 +37,9 @@ func (c *counts) Apply(ch Change) {
 func (c *counts) count(o Object, n int) {
 	switch o := o.(type) {
 	case *api.Node:
-		add(c.Nodes, o.GetStatus().GetState(), n)
+		if !pair.Hidden(o) {
+			add(c.Nodes, o.GetStatus().GetState(), n)
+		}
 	case *api.Task:
 		add(c.Tasks, o.GetStatus().GetState(), n)
 	}

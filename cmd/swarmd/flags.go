@@ -23,6 +23,7 @@ type options struct {
 	joinAddr, joinToken, joinTokenFile  string
 	availability, hostname, generic     string
 	executor, pluginDir, gossip         string
+	engine, dockerAPI, dockerAPIGroup   string
 	unlockKey, unlockKeyFile            string
 	stopTasks, forceNew, autolock       bool
 	addressPools                        []string
@@ -45,6 +46,7 @@ A locked manager needs the swarm's unlock key to start. The key is read
 from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one swarmd waits for
 'swarmctl cluster unlock'.`,
 		Example: `  swarmd --state-dir /var/lib/swarmd
+  swarmd --engine /var/run/docker.sock --listen-docker-api /run/skep/docker.sock
   swarmd --state-dir /var/lib/swarmd --join-addr 192.0.2.10:4242 --join-token SWMTKN-1-…
   swarmd --state-dir /var/lib/swarmd --unlock-key-file /run/keys/swarm
   swarmd --listen-remote-api 127.0.0.1:0 --state-dir ./state --listen-control-api ./swarmd.sock`,
@@ -58,11 +60,17 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if o.engine != "" && !c.Flags().Changed("executor") {
+				o.executor = "none"
+			}
 			cfg, err := o.config(c.ErrOrStderr())
 			if err != nil {
 				return err
 			}
 			configureGC(cfg.Log, memlimit.FromCgroup)
+			if err := useActivatedSocket(&cfg); err != nil {
+				return err
+			}
 			return node.Run(c.Context(), cfg)
 		},
 	}
@@ -73,6 +81,9 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.SortFlags = false
 	f.StringVarP(&o.stateDir, "state-dir", "d", "/var/lib/swarmd", "`DIR` for the node's persistent state")
 	f.StringVar(&o.socket, "listen-control-api", "/var/run/swarmd.sock", "unix socket `PATH` of the control API")
+	f.StringVar(&o.engine, "engine", "", "socket `PATH` of a local Docker Engine that joins the swarm and runs this node's containers")
+	f.StringVar(&o.dockerAPI, "listen-docker-api", "", "unix socket `PATH` that serves the Docker Engine API; access means root on every node")
+	f.StringVar(&o.dockerAPIGroup, "docker-api-group", "", "`GROUP` (name or ID) that may use the Docker Engine API socket")
 	f.StringVar(&o.listen, "listen-remote-api", "0.0.0.0:4242", "`ADDRESS` to listen on for other nodes (port 0 picks a free port)")
 	f.StringVar(&o.advertise, "advertise-remote-api", "", "`ADDRESS` or network interface advertised to other nodes (default: the source address of the default route, or loopback)")
 	f.StringVar(&o.joinAddr, "join-addr", "", "`ADDRESS` of a manager to join (default port 4242); on an existing member, an additional manager address to try")
@@ -81,7 +92,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.availability, "availability", "active", "initial availability `MODE`: active, pause or drain")
 	f.StringVar(&o.hostname, "hostname", "", "`NAME` of this node (default: the machine's hostname)")
 	f.StringVar(&o.generic, "generic-node-resources", "", "user-defined resources as `KIND=VALUE`, such as fpga=2,gpu=U1,gpu=U2")
-	f.StringVar(&o.executor, "executor", "process", "`EXECUTOR` that runs tasks: process, docker or none")
+	f.StringVar(&o.executor, "executor", "process", "`EXECUTOR` that runs tasks: process, docker or none; with --engine it defaults to none")
 	f.StringVar(&o.pluginDir, "plugin-dir", "/run/docker/plugins", "`DIR` with the sockets (NAME.sock) of CSI drivers and secret providers")
 	f.StringVar(&o.gossip, "gossip", "auto", "`MODE` of the gossip seed on port 7946, which Docker Engines use to discover each other: auto, on or off")
 	f.BoolVar(&o.autolock, "autolock", false, "require an unlock key to restart the managers of a new swarm; see 'swarmctl cluster unlock-key'")
@@ -146,6 +157,9 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Hostname:        o.hostname,
 		Generic:         generic,
 		Executor:        o.executor,
+		Engine:          strings.TrimPrefix(o.engine, "unix://"),
+		DockerAPI:       strings.TrimPrefix(o.dockerAPI, "unix://"),
+		DockerAPIGroup:  o.dockerAPIGroup,
 		PluginDir:       o.pluginDir,
 		Gossip:          o.gossip,
 		StopTasks:       o.stopTasks,

@@ -55,7 +55,7 @@ var filters = []filter{
 func (v *view) explain(d *requirements, nodes []*node) string {
 	fails := make([]int, len(filters))
 	for _, n := range nodes {
-		if n == nil || n.object == nil && len(nodes) > 1 {
+		if n == nil || n.delegates(d) || n.object == nil && len(nodes) > 1 {
 			continue
 		}
 		for i, f := range filters {

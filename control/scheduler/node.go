@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"skep/api"
+	"skep/internal/pair"
 	"skep/model"
 )
 
@@ -11,6 +12,8 @@ type node struct {
 	index  int // in view.nodes
 	id     string
 	object *api.Node
+	// partner is the other half of a pair. The two share CPU, memory and host ports.
+	partner *node
 
 	totalCPU, totalMem int64 // capacity
 
@@ -34,9 +37,29 @@ func (n *node) setObject(object *api.Node) {
 	n.totalCPU, n.totalMem = n.resources().GetNanoCpus(), n.resources().GetMemoryBytes()
 }
 
-func (n *node) freeCPU() int64 { return n.totalCPU - n.cpu }
+func (n *node) freeCPU() int64 {
+	if n.partner != nil {
+		return n.totalCPU - n.cpu - n.partner.cpu
+	}
+	return n.totalCPU - n.cpu
+}
 
-func (n *node) freeMem() int64 { return n.totalMem - n.mem }
+func (n *node) freeMem() int64 {
+	if n.partner != nil {
+		return n.totalMem - n.mem - n.partner.mem
+	}
+	return n.totalMem - n.mem
+}
+
+func (n *node) portInUse(p port) bool {
+	return n.ports[p] > 0 || n.partner != nil && n.partner.ports[p] > 0
+}
+
+// delegates reports whether the other half of n's pair is the one to consider for d.
+// Explanations skip n then, so that they count each machine once.
+func (n *node) delegates(d *requirements) bool {
+	return n.partner != nil && pair.Hidden(n.object) == (d.runtime == model.RuntimeContainer)
+}
 
 // utilization returns the reserved fraction of CPU or memory, whichever is greater.
 func (n *node) utilization() float64 {
@@ -46,7 +69,7 @@ func (n *node) utilization() float64 {
 		}
 		return min(float64(taken)/float64(all), 1)
 	}
-	return max(part(n.cpu, n.totalCPU), part(n.mem, n.totalMem))
+	return max(part(n.totalCPU-n.freeCPU(), n.totalCPU), part(n.totalMem-n.freeMem(), n.totalMem))
 }
 
 // unreferenced reports whether the node is removed and no task refers to it.
@@ -83,7 +106,7 @@ func (n *node) hasResources(d *requirements) bool {
 
 func (n *node) hasPorts(d *requirements) bool {
 	for _, p := range d.ports {
-		if n.ports[p] > 0 {
+		if n.portInUse(p) {
 			return false
 		}
 	}

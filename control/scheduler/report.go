@@ -56,7 +56,7 @@ func (on *Reporter) On(t *api.Task) Report {
 	}
 	var misses []miss
 	for _, n := range v.nodes {
-		if n == nil || n.object == nil || t.GetNodeId() != "" && n.id != t.GetNodeId() {
+		if n == nil || n.object == nil || n.delegates(d) || t.GetNodeId() != "" && n.id != t.GetNodeId() {
 			continue
 		}
 		r.Nodes++
@@ -186,7 +186,7 @@ func runtimeDetail(_ *view, d *requirements, _ *node) string {
 func portsDetail(_ *view, d *requirements, n *node) string {
 	var taken []string
 	for _, p := range d.ports {
-		if n.ports[p] > 0 {
+		if n.portInUse(p) {
 			taken = append(taken, fmt.Sprintf("%d/%s", p.number, strings.ToLower(p.protocol.String())))
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/pair"
 	"skep/model"
 	"skep/store"
 )
@@ -103,6 +104,7 @@ func (v *view) applyNode(prev, cur *api.Node) {
 	}
 	n := v.node(id)
 	n.setObject(cur)
+	v.linkPartner(n)
 	v.updatePools(n)
 	v.relocate(n)
 	v.nodeChanged(n, true)
@@ -110,6 +112,17 @@ func (v *view) applyNode(prev, cur *api.Node) {
 		v.wakeWaiters(n.sources())
 	}
 	v.forgetIfUnreferenced(n)
+}
+
+// linkPartner updates the link between n and the other half of its pair.
+func (v *view) linkPartner(n *node) {
+	if old := n.partner; old != nil {
+		n.partner, old.partner = nil, nil
+		v.nodeChanged(old, true)
+	}
+	if p, ok := v.byID[pair.PartnerID(n.object)]; ok && pair.PartnerID(p.object) == n.id {
+		n.partner, p.partner = p, n
+	}
 }
 
 func (v *view) applyTask(prev, cur *api.Task) {
@@ -204,6 +217,13 @@ func (v *view) forgetIfUnreferenced(n *node) {
 // nodeChanged marks n stale in the rankings. If mayFit is set, n may have gained capacity, and the
 // tasks that could use it are woken.
 func (v *view) nodeChanged(n *node, mayFit bool) {
+	v.invalidate(n, mayFit)
+	if n.partner != nil {
+		v.invalidate(n.partner, mayFit)
+	}
+}
+
+func (v *view) invalidate(n *node, mayFit bool) {
 	v.changed = true
 	for _, b := range v.rankings {
 		if b.affectedBy(n) {

@@ -2,12 +2,14 @@ package controlapi
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/pair"
 	"skep/model"
 	"skep/store"
 )
@@ -23,32 +25,37 @@ const (
 // RemoveNode deletes a node, revokes its certificate and orphans its tasks. A node with
 // many tasks takes several transactions, of which the first deletes the node. If a
 // later one fails, repeating the request finishes the job.
+// Both halves of a pair are removed together.
 func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveNodeRequest) (*api.RemoveNodeResponse, error) {
 	members := s.membersByNode()
-	more := false
+	ids, more := []string{r.GetNodeId()}, false
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
-		n, err := find[*api.Node](tx.Snapshot, r.GetNodeId())
+		m, err := findMachine(tx.Snapshot, r.GetNodeId())
 		if err != nil {
 			if more = r.GetNodeId() != "" && hasOrphans(tx.Snapshot, r.GetNodeId()); more {
 				return nil
 			}
 			return err
 		}
-		if err := checkRemoval(n, members, r.GetForce()); err != nil {
+		if err := checkRemoval(m, members, r.GetForce()); err != nil {
 			return err
 		}
-		if err := revokeCertificate(tx, n); err != nil {
-			return err
+		ids = nil
+		for _, n := range m.Nodes() {
+			if err := revokeCertificate(tx, n); err != nil {
+				return err
+			}
+			if err := tx.Delete(n); err != nil {
+				return err
+			}
+			ids = append(ids, n.GetId())
 		}
-		if err := tx.Delete(n); err != nil {
-			return err
-		}
-		more, err = orphanBatch(tx, r.GetNodeId())
+		more, err = orphanNext(tx, ids)
 		return err
 	})
 	for err == nil && more {
 		err = s.store.Update(ctx, func(tx *store.Tx) (failed error) {
-			more, failed = orphanBatch(tx, r.GetNodeId())
+			more, failed = orphanNext(tx, ids)
 			return failed
 		})
 	}
@@ -58,15 +65,17 @@ func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveNodeRequest) (*api
 	return &api.RemoveNodeResponse{}, nil
 }
 
-func checkRemoval(n *api.Node, members map[string]*api.RaftMember, force bool) error {
-	_, member := members[n.GetId()]
+func checkRemoval(m pair.Machine, members map[string]*api.RaftMember, force bool) error {
+	n := m.View()
+	_, member := members[m.Swarmd.GetId()]
 	if member {
 		if n.GetSpec().GetDesiredRole() == api.NodeRole_WORKER {
 			return model.Errorf(model.Precondition, "node %.80q is being demoted and is still a member of raft: its status shows the reason; remove it once the demotion completes", n.GetId())
 		}
 		return model.Errorf(model.Precondition, "node %.80q is a manager: it has to be demoted before it can be removed; update its role to worker first", n.GetId())
 	}
-	if n.GetStatus().GetState() == api.NodeStatus_READY && !force {
+	ready := func(n *api.Node) bool { return n.GetStatus().GetState() == api.NodeStatus_READY }
+	if slices.ContainsFunc(m.Nodes(), ready) && !force {
 		return model.Errorf(model.Precondition, "node %.80q is not down and can't be removed: its agent is still connected; stop it and wait until the node is down, or use force", n.GetId())
 	}
 	return nil
@@ -113,6 +122,17 @@ func expiry(certificate []byte) *timestamppb.Timestamp {
 		return timestamppb.New(longest)
 	}
 	return timestamppb.New(cert.NotAfter)
+}
+
+// orphanNext runs orphanBatch for the first of the nodes that has unfinished tasks.
+func orphanNext(tx *store.Tx, nodeIDs []string) (more bool, err error) {
+	for i, id := range nodeIDs {
+		if hasOrphans(tx.Snapshot, id) {
+			more, err = orphanBatch(tx, id)
+			return more || i < len(nodeIDs)-1, err
+		}
+	}
+	return false, nil
 }
 
 // orphanBatch orphans one batch of a removed node's tasks and reports whether more

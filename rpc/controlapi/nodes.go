@@ -4,65 +4,97 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"skep/api"
+	"skep/internal/pair"
 	"skep/model"
 	"skep/store"
 )
 
 // GetNode returns a node. Its manager status comes from raft, not from the store.
 func (s *Server) GetNode(_ context.Context, r *api.GetNodeRequest) (*api.GetNodeResponse, error) {
-	n, err := find[*api.Node](s.store.Read(), r.GetNodeId())
+	m, err := findMachine(s.store.Read(), r.GetNodeId())
 	if err != nil {
 		return nil, err
 	}
-	return &api.GetNodeResponse{Node: withManagerStatus(n, s.membersByNode())}, nil
+	return &api.GetNodeResponse{Node: nodeResponse(m, s.membersByNode())}, nil
 }
 
 // ListNodes returns the nodes that match the filters. Names match the hostname, labels
 // match engine labels, and node_labels match the labels in the spec.
 func (s *Server) ListNodes(_ context.Context, r *api.ListNodesRequest) (*api.ListNodesResponse, error) {
-	f := r.GetFilters()
-	nodes := list(s.store.Read().Nodes.All(), func(n *api.Node) bool {
+	f, snapshot, members := r.GetFilters(), s.store.Read(), s.membersByNode()
+	var all []*api.Node
+	for n := range snapshot.Nodes.All() {
+		if m := pair.MachineOf(snapshot.Nodes.Get, n); m.Engine == n {
+			all = append(all, nodeResponse(m, members))
+		}
+	}
+	nodes := list(slices.Values(all), func(n *api.Node) bool {
 		d := n.GetDescription()
 		return matchAll(f, n.GetId(), d.GetHostname(), d.GetEngine().GetLabels()) &&
 			hasLabels(f.GetNodeLabels(), n.GetSpec().GetAnnotations().GetLabels()) &&
 			among(f.GetMemberships(), n.GetSpec().GetMembership()) &&
 			among(f.GetRoles(), n.GetRole())
 	})
-	members := s.membersByNode()
-	for i, n := range nodes {
-		nodes[i] = withManagerStatus(n, members)
-	}
 	return &api.ListNodesResponse{Nodes: nodes}, nil
 }
 
 // UpdateNode replaces the spec of a node. It rejects a demotion that would lose quorum.
+// On a pair, the role applies to the swarmd and the rest to both halves.
 func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateNodeRequest) (*api.UpdateNodeResponse, error) {
 	if err := model.CheckNode(r.GetSpec()); err != nil {
 		return nil, err
 	}
+	for key := range r.GetSpec().GetAnnotations().GetLabels() {
+		if strings.HasPrefix(key, pair.LabelPrefix) {
+			return nil, model.Errorf(model.Invalid, "node label %.80q is reserved: swarmd manages labels that start with %s; choose another name", key, pair.LabelPrefix)
+		}
+	}
+	if err := checkUpdateTarget(store.KindNode, r.GetNodeId(), r.GetNodeVersion()); err != nil {
+		return nil, err
+	}
 	members, learners := s.membersByNode(), s.learners()
-	n, err := update(ctx, s, r.GetNodeId(), r.GetNodeVersion(), func(tx *store.Tx, old *api.Node) (*api.Node, error) {
-		before, wanted := old.GetSpec().GetDesiredRole(), r.GetSpec().GetDesiredRole()
-		switch {
-		case before == api.NodeRole_MANAGER && wanted == api.NodeRole_WORKER:
-			if err := checkDemotion(tx.Snapshot, old, members, learners); err != nil {
-				return nil, err
-			}
-		case before == api.NodeRole_WORKER && wanted == api.NodeRole_MANAGER:
-			if err := s.promotable(old); err != nil {
-				return nil, err
+	var m pair.Machine
+	err := s.store.Update(ctx, func(tx *store.Tx) (err error) {
+		if m, err = findMachine(tx.Snapshot, r.GetNodeId()); err != nil {
+			return err
+		}
+		if err := checkVersion(m.View(), r.GetNodeVersion()); err != nil {
+			return err
+		}
+		switch wanted := r.GetSpec().GetDesiredRole(); wanted {
+		case m.Swarmd.GetSpec().GetDesiredRole():
+		case api.NodeRole_WORKER:
+			err = checkDemotion(tx.Snapshot, m.Swarmd, members, learners)
+		case api.NodeRole_MANAGER:
+			err = s.promotable(m.Swarmd)
+		}
+		if err != nil {
+			return err
+		}
+		for _, n := range m.Nodes() {
+			if err := tx.Update(pair.WithSpec(n, r.GetSpec())); err != nil {
+				return err
 			}
 		}
-		n := model.Shallow(old)
-		n.Spec = r.GetSpec()
-		return n, nil
+		m, err = findMachine(tx.Snapshot, r.GetNodeId())
+		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &api.UpdateNodeResponse{Node: withManagerStatus(n, members)}, nil
+	return &api.UpdateNodeResponse{Node: nodeResponse(m, members)}, nil
+}
+
+// findMachine returns the node with the given ID and, if it is paired, its other half.
+func findMachine(s *store.Snapshot, id string) (pair.Machine, error) {
+	n, err := find[*api.Node](s, id)
+	if err != nil {
+		return pair.Machine{}, err
+	}
+	return pair.MachineOf(s.Nodes.Get, n), nil
 }
 
 // checkDemotion rejects demoting the last manager or one that is needed for quorum.
@@ -88,9 +120,10 @@ func (s *Server) membersByNode() map[string]*api.RaftMember {
 	return members
 }
 
-// withManagerStatus returns n with its raft status, copying n if necessary.
-func withManagerStatus(n *api.Node, members map[string]*api.RaftMember) *api.Node {
-	m, ok := members[n.GetId()]
+// nodeResponse returns a machine as one node, with its raft status.
+func nodeResponse(machine pair.Machine, members map[string]*api.RaftMember) *api.Node {
+	n := machine.View()
+	m, ok := members[machine.Swarmd.GetId()]
 	if !ok && n.GetManagerStatus() == nil {
 		return n
 	}

@@ -123,24 +123,38 @@ func checkID(kind store.Kind, id string) error {
 	return nil
 }
 
+// checkUpdateTarget verifies that an update names an object and a version.
+func checkUpdateTarget(kind store.Kind, id string, version *api.Version) error {
+	if err := checkID(kind, id); err != nil {
+		return err
+	}
+	if version == nil {
+		return model.Errorf(model.Invalid, "invalid argument: the update of %s %.80q has no version; send the version that was read", kind, id)
+	}
+	return nil
+}
+
+func checkVersion(old store.Object, version *api.Version) error {
+	if old.GetMeta().GetVersion().GetIndex() != version.GetIndex() {
+		return model.Errorf(model.Conflict, "update out of sequence: %s %.80q was changed since it was read; read it again and repeat the change", store.KindOf(old), old.GetId())
+	}
+	return nil
+}
+
 // update replaces an object with the modified copy that f returns, provided that the
 // object still has the given version.
 func update[T store.Object](ctx context.Context, s *Server, id string, version *api.Version, f func(tx *store.Tx, old T) (T, error)) (T, error) {
 	var zero, written T
-	kind := store.KindOf(zero)
-	if err := checkID(kind, id); err != nil {
+	if err := checkUpdateTarget(store.KindOf(zero), id, version); err != nil {
 		return zero, err
-	}
-	if version == nil {
-		return zero, model.Errorf(model.Invalid, "invalid argument: the update of %s %.80q has no version; send the version that was read", kind, id)
 	}
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		old, err := find[T](tx.Snapshot, id)
 		if err != nil {
 			return err
 		}
-		if old.GetMeta().GetVersion().GetIndex() != version.GetIndex() {
-			return model.Errorf(model.Conflict, "update out of sequence: %s %.80q was changed since it was read; read it again and repeat the change", kind, id)
+		if err := checkVersion(old, version); err != nil {
+			return err
 		}
 		if written, err = f(tx, old); err != nil {
 			return err

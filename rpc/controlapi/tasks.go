@@ -6,23 +6,29 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/pair"
 	"skep/model"
 	"skep/store"
 )
 
 // GetTask returns a task.
 func (s *Server) GetTask(_ context.Context, r *api.GetTaskRequest) (*api.GetTaskResponse, error) {
-	t, err := find[*api.Task](s.store.Read(), r.GetTaskId())
+	snapshot := s.store.Read()
+	t, err := find[*api.Task](snapshot, r.GetTaskId())
 	if err != nil {
 		return nil, err
 	}
-	return &api.GetTaskResponse{Task: model.RedactTask(t)}, nil
+	return &api.GetTaskResponse{Task: taskResponse(snapshot, t)}, nil
 }
 
 // ListTasks returns the tasks that match the filters. Names match model.TaskName and
 // labels match the service's labels.
 func (s *Server) ListTasks(_ context.Context, r *api.ListTasksRequest) (*api.ListTasksResponse, error) {
 	f, snapshot := r.GetFilters(), s.store.Read()
+	if len(f.GetNodeIds()) > 0 {
+		f = model.Shallow(f)
+		f.NodeIds = pair.StoredIDs(snapshot.Nodes.Get, f.NodeIds)
+	}
 	tasks := list(candidates(snapshot, f), func(t *api.Task) bool {
 		name := ""
 		if len(f.GetNames())+len(f.GetNamePrefixes()) > 0 {
@@ -36,7 +42,7 @@ func (s *Server) ListTasks(_ context.Context, r *api.ListTasksRequest) (*api.Lis
 			(!f.GetUpToDate() || upToDate(snapshot, t))
 	})
 	for i, t := range tasks {
-		tasks[i] = model.RedactTask(t)
+		tasks[i] = taskResponse(snapshot, t)
 	}
 	return &api.ListTasksResponse{Tasks: tasks}, nil
 }
@@ -48,6 +54,11 @@ func (s *Server) RemoveTask(ctx context.Context, r *api.RemoveTaskRequest) (*api
 		return nil, err
 	}
 	return &api.RemoveTaskResponse{}, nil
+}
+
+// taskResponse returns t redacted, and with the ID of its pair if a paired swarmd runs it.
+func taskResponse(s *store.Snapshot, t *api.Task) *api.Task {
+	return model.RedactTask(pair.TaskView(s.Nodes.Get, t))
 }
 
 // candidates yields the tasks that may match f, using an index where possible.

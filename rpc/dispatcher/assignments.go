@@ -62,6 +62,11 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 	if err != nil {
 		return err
 	}
+	if from := s.assignFrom.Load(); from != nil {
+		if err := s.sleep(ctx, time.Until(*from)); err != nil {
+			return err
+		}
+	}
 	snapshot, tasks := d.store.SubscribeWhere(dispatch.Matters, maxPendingChanges, store.NodeTasks(s.node), store.NodeVolumes(s.node))
 	defer tasks.Close()
 	deps := dependencyWatcher{store: d.store}
@@ -82,6 +87,7 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 		if snapshot := deps.follow(set); snapshot != nil {
 			messages = append(messages, set.Resolve(snapshot)...)
 		}
+		d.redirectSockets(s.node, messages)
 		if err := send(set, messages); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"skep/control/dispatch"
@@ -30,6 +31,10 @@ type session struct {
 	cause error
 	// wake signals that the node object may have changed.
 	wake chan struct{}
+	// challenge is the pending pairing challenge, if any.
+	challenge atomic.Pointer[string]
+	// assignFrom, if set, is the earliest time to send assignments.
+	assignFrom atomic.Pointer[time.Time]
 
 	// The remaining fields are guarded by sessions.mu.
 
@@ -257,6 +262,16 @@ func (r *sessions) wake(node string, gone bool) {
 		return
 	}
 	m.wake()
+}
+
+// of returns a node's session, or nil.
+func (r *sessions) of(node string) *session {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if m := r.members[node]; m != nil {
+		return m.session
+	}
+	return nil
 }
 
 // wakeAll signals every Session stream.

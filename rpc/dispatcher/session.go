@@ -19,10 +19,15 @@ import (
 // the managers, the network keys or the root CA change.
 func (d *Dispatcher) Session(request *api.SessionRequest, stream grpc.ServerStreamingServer[api.SessionMessage]) error {
 	ctx := stream.Context()
+	before, _ := d.store.Read().Nodes.Get(rpc.Caller(ctx).NodeID)
 	s, replaced, err := d.register(ctx, request)
 	if err != nil {
 		return err
 	}
+	if err := d.paceEngine(ctx, s, before, request); err != nil {
+		return err
+	}
+	var sentChallenge *string
 	var sentNode *api.Node
 	var sentInfo *clusterInfo
 	for {
@@ -31,18 +36,19 @@ func (d *Dispatcher) Session(request *api.SessionRequest, stream grpc.ServerStre
 			d.sessions.wake(s.node, true)
 			return errRemoved(s.node)
 		}
-		if now := d.info.Load(); now != sentInfo || !model.SameToItself(node, sentNode) {
+		challenge := s.challenge.Load()
+		if now := d.info.Load(); now != sentInfo || challenge != sentChallenge || !model.SameToItself(node, sentNode) {
 			err := stream.Send(&api.SessionMessage{
 				SessionId:            s.id,
 				Node:                 node,
-				Managers:             now.managers,
+				Managers:             withChallenge(now.managers, challenge),
 				NetworkBootstrapKeys: now.keys,
 				RootCA:               now.root,
 			})
 			if err != nil {
 				return err
 			}
-			sentNode, sentInfo = node, now
+			sentNode, sentInfo, sentChallenge = node, now, challenge
 		}
 		select {
 		case <-ctx.Done():

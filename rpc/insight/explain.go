@@ -14,6 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
+	"skep/internal/pair"
 	"skep/model"
 	"skep/store"
 )
@@ -37,7 +38,7 @@ func (s *Server) ExplainTask(_ context.Context, r *skep.ExplainTaskRequest) (*sk
 func nearest(misses []scheduler.Miss, limit int) []*skep.NearMiss {
 	var out []*skep.NearMiss
 	for _, m := range misses[:min(len(misses), limit)] {
-		out = append(out, &skep.NearMiss{NodeId: m.Node.GetId(), Hostname: m.Node.GetDescription().GetHostname(), Lacks: m.Lacks})
+		out = append(out, &skep.NearMiss{NodeId: pair.ID(m.Node), Hostname: m.Node.GetDescription().GetHostname(), Lacks: m.Lacks})
 	}
 	return out
 }

@@ -56,6 +56,7 @@ func Judge(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.N
 	h.checkReachability()
 	h.checkCertificates()
 	h.checkSharedHosts()
+	h.checkEngines()
 	h.checkTransitions()
 	h.checkSize()
 	slices.SortStableFunc(h.response.Problems, func(x, y *skep.Problem) int { return cmp.Compare(y.Severity, x.Severity) })

@@ -14,6 +14,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/pair"
 )
 
 // maxWaiting limits the pending nodes listed for a root rotation.
@@ -23,6 +24,7 @@ const maxWaiting = 20
 type facts struct {
 	now      time.Time
 	managers []*manager
+	machines []pair.Machine
 	// absent names the promoted nodes that are not yet raft members.
 	absent []string
 	root   *x509.Certificate // nil if it cannot be read
@@ -40,9 +42,9 @@ func (m *manager) name() string { return cmp.Or(m.Hostname, m.NodeId, m.Addr) }
 
 func (m *manager) reachable() bool { return m.Reachability == skep.ManagerHealth_REACHABLE }
 
-// gather collects the facts in one pass over the nodes.
+// gather collects the facts. A pair counts as one node.
 func gather(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.Node]) facts {
-	f := facts{now: now}
+	f := facts{now: now, machines: machinesOf(nodes)}
 	f.root, _ = ca.Leaf(cluster.GetRootCa().GetCaCert())
 	members := make(map[string]*manager, len(raft.Members))
 	for _, m := range raft.Members {
@@ -53,20 +55,21 @@ func gather(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.
 	if target != nil {
 		f.rotation = &skep.RootRotationProgress{RootDigest: ca.HashOf(cluster.GetRootCa().GetRootRotation().GetCaCert())}
 	}
-	for n := range nodes {
+	for _, machine := range f.machines {
+		n := machine.Swarmd
 		if target != nil {
-			countRotation(f.rotation, target, n)
+			countRotation(f.rotation, target, machine)
 		}
 		m, ok := members[n.GetId()]
 		switch {
 		case ok:
-			m.Hostname = n.GetDescription().GetHostname()
+			m.NodeId, m.Hostname = machine.Engine.GetId(), machine.Engine.GetDescription().GetHostname()
 			m.Version = cmp.Or(m.Version, n.GetDescription().GetEngine().GetEngineVersion()) // older managers report none
 			if m.certificate, _ = ca.Leaf(n.GetCertificate().GetCertificate()); m.certificate != nil {
 				m.CertificateExpiresAt = timestamppb.New(m.certificate.NotAfter)
 			}
 		case n.GetSpec().GetDesiredRole() == api.NodeRole_MANAGER:
-			f.absent = append(f.absent, nodeName(n))
+			f.absent = append(f.absent, nodeName(machine.Engine))
 		}
 	}
 	slices.SortFunc(f.managers, func(x, y *manager) int {
@@ -107,14 +110,18 @@ func memberHealth(raft Raft, m Member) *skep.ManagerHealth {
 
 // countRotation adds n to a rotation's progress. A node has rotated when its certificate's issuer
 // has the subject and key of the new root, which also covers the cross-signed intermediate.
-func countRotation(progress *skep.RootRotationProgress, target *x509.Certificate, n *api.Node) {
+func countRotation(progress *skep.RootRotationProgress, target *x509.Certificate, machine pair.Machine) {
 	progress.Nodes++
-	info := n.GetDescription().GetTlsInfo()
-	if bytes.Equal(info.GetCertIssuerSubject(), target.RawSubject) && bytes.Equal(info.GetCertIssuerPublicKey(), target.RawSubjectPublicKeyInfo) {
+	pending := slices.DeleteFunc(machine.Nodes(), func(n *api.Node) bool {
+		info := n.GetDescription().GetTlsInfo()
+		return bytes.Equal(info.GetCertIssuerSubject(), target.RawSubject) && bytes.Equal(info.GetCertIssuerPublicKey(), target.RawSubjectPublicKeyInfo)
+	})
+	if len(pending) == 0 {
 		progress.Converged++
 		return
 	}
-	waiting := &skep.WaitingNode{NodeId: n.GetId(), Hostname: n.GetDescription().GetHostname()}
+	n := pending[0]
+	waiting := &skep.WaitingNode{NodeId: machine.Engine.GetId(), Hostname: machine.Engine.GetDescription().GetHostname()}
 	switch certificate := n.GetCertificate().GetStatus(); {
 	case n.GetStatus().GetState() == api.NodeStatus_DOWN:
 		waiting.Reason = "it is down"

@@ -52,20 +52,21 @@ func (s *Server) Watch(r *api.WatchRequest, stream grpc.ServerStreamingServer[ap
 	if err != nil {
 		return err
 	}
+	keys := append(w.keys(), partnerKeys(s.store.Read(), r)...)
 	var past []store.Commit
 	var sub *store.Subscription
 	if from := r.GetResumeFrom(); from != nil {
-		if past, sub, err = s.since(stream.Context(), from.GetIndex(), w.keys()); err != nil {
+		if past, sub, err = s.since(stream.Context(), from.GetIndex(), keys); err != nil {
 			return err
 		}
 	} else {
-		_, sub = s.store.Subscribe(s.limit, w.keys()...)
+		_, sub = s.store.Subscribe(s.limit, keys...)
 	}
 	defer sub.Close()
 	if err := stream.Send(&api.WatchMessage{}); err != nil {
 		return err
 	}
-	if err := w.send(stream, past); err != nil {
+	if err := w.send(stream, s.store.Read(), past); err != nil {
 		return err
 	}
 	for {
@@ -80,7 +81,7 @@ func (s *Server) Watch(r *api.WatchRequest, stream grpc.ServerStreamingServer[ap
 		if lost {
 			return model.Errorf(model.Exhausted, "the watch fell behind by more than %d changes, or this manager restored a snapshot: list again and start a new watch", s.limit)
 		}
-		if err := w.send(stream, commits); err != nil {
+		if err := w.send(stream, s.store.Read(), commits); err != nil {
 			return err
 		}
 	}
@@ -99,10 +100,10 @@ func (s *Server) since(ctx context.Context, version uint64, keys []store.Key) ([
 }
 
 // send sends one message per commit with matching changes.
-func (w *watch) send(stream grpc.ServerStreamingServer[api.WatchMessage], commits []store.Commit) error {
+func (w *watch) send(stream grpc.ServerStreamingServer[api.WatchMessage], head *store.Snapshot, commits []store.Commit) error {
 	for _, c := range commits {
 		var events []*api.WatchMessage_Event
-		for _, change := range c.Changes {
+		for _, change := range clientChanges(head, c.Changes) {
 			if e := w.event(change); e != nil {
 				events = append(events, e)
 			}

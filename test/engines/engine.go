@@ -91,7 +91,8 @@ func (e *Engine) Start() error {
 	// The host waits for its cable before the engine looks at its network. It asks nobody for names: that would take
 	// seconds for each image of a registry that is not here.
 	script := `read -r _; mount -t tmpfs none /run; hostname "$1"; shift
-		echo nameserver 127.0.0.1 >/run/resolv.conf; mount --bind /run/resolv.conf /etc/resolv.conf; exec "$@"`
+		echo nameserver 127.0.0.1 >/run/resolv.conf; mount --bind /run/resolv.conf /etc/resolv.conf
+		while "$@"; do :; done # a clean exit is a restart`
 	e.host = exec.Command("unshare", "--net", "--uts", "--ipc", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"sh", "-c", script, "sh", e.Name,
 		"dockerd", "--data-root", e.dir+"/data", "--exec-root", e.dir+"/exec", "--pidfile", e.dir+"/pid", "-H", "unix://"+e.Socket,
@@ -110,7 +111,32 @@ func (e *Engine) Start() error {
 	if err := e.host.Start(); err != nil {
 		return err
 	}
+	if err := os.WriteFile(e.hostPIDFile(), []byte(strconv.Itoa(e.host.Process.Pid)), 0o600); err != nil {
+		return err
+	}
 	return e.connect()
+}
+
+// hostPIDFile names a process in the host's network and UTS namespaces.
+func (e *Engine) hostPIDFile() string { return filepath.Join(e.dir, "host.pid") }
+
+// Restart restarts dockerd cleanly while its host stays up.
+func (e *Engine) Restart() error {
+	before, err := os.ReadFile(e.dir + "/pid")
+	if err != nil {
+		return err
+	}
+	if err := e.signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+	err = eventually(time.Minute, func() error {
+		after, err := os.ReadFile(e.dir + "/pid")
+		if bytes.Equal(before, after) {
+			return errors.New("dockerd is still running")
+		}
+		return err
+	})
+	return errors.Join(err, e.Await())
 }
 
 func (e *Engine) log() string { return filepath.Join(e.dir, "log") }

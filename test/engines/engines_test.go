@@ -82,7 +82,11 @@ func TestAlone(t *testing.T) {
 
 // params gives each script a pair of engines, as an engine is in one swarm at a time. They end with the test.
 func params(t *testing.T, paths []string) testscript.Params {
-	bin, own := binaries(t), pairs{t: t}
+	return paramsWithEngines(t, paths, 2)
+}
+
+func paramsWithEngines(t *testing.T, paths []string, n int) testscript.Params {
+	bin, own := binaries(t), pairs{t: t, size: n}
 	return testscript.Params{
 		Files: paths, RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
@@ -114,7 +118,8 @@ type pair struct{}
 
 // pairs are engines by twos, each two in a network of their own.
 type pairs struct {
-	t *testing.T
+	t    *testing.T
+	size int // engines per script
 
 	mu     sync.Mutex
 	opened Lab
@@ -133,7 +138,7 @@ func (p *pairs) take() ([]*Engine, error) {
 	lab := p.opened
 	p.opened++
 	p.mu.Unlock()
-	return start(p.t, lab, 2)
+	return start(p.t, lab, p.size)
 }
 
 // give takes the pair of a script back, which first leaves its swarm. Nobody gets one that a failed script may have
@@ -239,6 +244,11 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 		if err := os.WriteFile(filepath.Join(own, "docker-"+strconv.Itoa(e.number)), []byte(call), 0o755); err != nil {
 			return err
 		}
+		// on-N runs a program with the network and hostname of engine N.
+		enter := fmt.Sprintf("#!/bin/sh\nexec nsenter --target \"$(cat %s)\" --net --uts \"$@\"\n", e.hostPIDFile())
+		if err := os.WriteFile(filepath.Join(own, "on-"+strconv.Itoa(e.number)), []byte(enter), 0o755); err != nil {
+			return err
+		}
 		env.Setenv("LOG"+strconv.Itoa(e.number), e.log())
 		env.Setenv("SOCKET"+strconv.Itoa(e.number), e.Socket)
 		env.Setenv("ADDRESS"+strconv.Itoa(e.number), e.Addr)
@@ -258,10 +268,10 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	return nil
 }
 
-// engine kill|start|stop|continue N does that to an engine.
+// engine kill|start|restart|stop|continue N does that to an engine.
 func engine(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
-		ts.Fatalf("usage: engine kill|start|stop|continue N")
+		ts.Fatalf("usage: engine kill|start|restart|stop|continue N")
 	}
 	n, err := strconv.Atoi(args[1])
 	ts.Check(err)
@@ -272,6 +282,8 @@ func engine(ts *testscript.TestScript, neg bool, args []string) {
 	case "start":
 		ts.Check(e.Start())
 		ts.Check(e.Await())
+	case "restart":
+		ts.Check(e.Restart())
 	case "stop":
 		ts.Check(e.signal(syscall.SIGSTOP))
 	case "continue":

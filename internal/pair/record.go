@@ -1,0 +1,114 @@
+package pair
+
+import (
+	"cmp"
+	"maps"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+)
+
+// LabelPrefix is reserved for the node labels that store a Record.
+const LabelPrefix = "skep.pair."
+
+const (
+	engineLabel       = LabelPrefix + "engine"
+	problemLabel      = LabelPrefix + "problem"
+	swarmdLabel       = LabelPrefix + "swarmd"
+	managerLabel      = LabelPrefix + "manager"
+	engineSocketLabel = LabelPrefix + "engine-socket"
+	apiSocketLabel    = LabelPrefix + "api-socket"
+	apiSocketIDLabel  = LabelPrefix + "api-socket-id"
+)
+
+// ChallengePrefix marks a pairing challenge. The dispatcher sends it to an engine as
+// the node ID of an additional manager, because the manager list is the one part of a
+// session that an unmodified engine exposes in its API.
+const ChallengePrefix = "skep-pairing-"
+
+// MaxValueLen is the maximum length in bytes of a string in a Record.
+const MaxValueLen = 1024
+
+// Record is the pairing state of one node.
+type Record struct {
+	// Set on a swarmd.
+	Engine  string // node ID of its engine
+	Problem string // why its engine is unusable; may be set without Engine
+
+	// Set on an engine.
+	Swarmd   string   // node ID of its swarmd
+	Manager  bool     // its swarmd verified the pairing as a manager
+	Redirect Redirect // only with Manager
+}
+
+func labels(n *api.Node) map[string]string { return n.GetSpec().GetAnnotations().GetLabels() }
+
+// RecordOf returns the record stored on n.
+func RecordOf(n *api.Node) Record {
+	l := labels(n)
+	return Record{
+		Engine:   l[engineLabel],
+		Problem:  l[problemLabel],
+		Swarmd:   l[swarmdLabel],
+		Manager:  l[managerLabel] != "",
+		Redirect: Redirect{From: l[engineSocketLabel], To: l[apiSocketLabel], SocketID: l[apiSocketIDLabel]},
+	}
+}
+
+// WithRecord returns a deep copy of n that stores r.
+func WithRecord(n *api.Node, r Record) *api.Node {
+	stored := map[string]string{
+		engineLabel:       r.Engine,
+		problemLabel:      r.Problem,
+		swarmdLabel:       r.Swarmd,
+		engineSocketLabel: r.Redirect.From,
+		apiSocketLabel:    r.Redirect.To,
+		apiSocketIDLabel:  r.Redirect.SocketID,
+	}
+	if r.Manager {
+		stored[managerLabel] = "true"
+	}
+	maps.DeleteFunc(stored, func(_, value string) bool { return value == "" })
+	for key, value := range labels(n) {
+		if !strings.HasPrefix(key, LabelPrefix) {
+			stored[key] = value
+		}
+	}
+	n = proto.CloneOf(n)
+	if !maps.Equal(stored, labels(n)) {
+		n.Spec = cmp.Or(n.Spec, &api.NodeSpec{})
+		n.Spec.Annotations = cmp.Or(n.Spec.Annotations, &api.Annotations{})
+		n.Spec.Annotations.Labels = stored
+	}
+	return n
+}
+
+// WithSpec returns a deep copy of n with the given spec. It keeps n's record and, if n
+// is a paired engine, its desired role.
+func WithSpec(n *api.Node, spec *api.NodeSpec) *api.Node {
+	record, updated := RecordOf(n), proto.CloneOf(n)
+	updated.Spec = proto.CloneOf(spec)
+	if record.Swarmd != "" {
+		updated.Spec.DesiredRole = n.GetSpec().GetDesiredRole()
+	}
+	return WithRecord(updated, record)
+}
+
+// PartnerID returns the ID of the other half of n's pair, or "".
+func PartnerID(n *api.Node) string { return cmp.Or(labels(n)[engineLabel], labels(n)[swarmdLabel]) }
+
+// ID returns the ID by which clients know n.
+func ID(n *api.Node) string { return cmp.Or(labels(n)[engineLabel], n.GetId()) }
+
+// Hidden reports whether n is a paired swarmd, which is not listed separately.
+func Hidden(n *api.Node) bool { return labels(n)[engineLabel] != "" }
+
+// Role returns n's role for placement. It must not be used for authorization.
+func Role(n *api.Node) api.NodeRole {
+	if labels(n)[managerLabel] != "" {
+		return api.NodeRole_MANAGER
+	}
+	return n.GetRole()
+}

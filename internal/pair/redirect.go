@@ -1,0 +1,46 @@
+package pair
+
+import (
+	"path"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+)
+
+// Redirect replaces bind mounts of an engine's socket with swarmd's Docker API socket.
+// The zero value redirects nothing.
+type Redirect struct {
+	// From is the engine's socket. Docker's default paths are redirected too.
+	From string
+	// To is swarmd's socket.
+	To string
+	// SocketID identifies the file at To. A bind mount refers to the file rather than
+	// its path, so it stops working when the socket is recreated.
+	SocketID string
+}
+
+// Affects reports whether t mounts one of the sockets.
+func (r Redirect) Affects(t *api.Task) bool {
+	return r.To != "" && slices.ContainsFunc(t.GetSpec().GetContainer().GetMounts(), r.matches)
+}
+
+func (r Redirect) matches(m *api.Mount) bool {
+	sockets := []string{"/var/run/docker.sock", "/run/docker.sock", r.From, r.To}
+	return m.GetType() == api.Mount_BIND && slices.Contains(sockets, path.Clean(m.GetSource()))
+}
+
+// Apply returns t as the engine should run it.
+func (r Redirect) Apply(t *api.Task) *api.Task {
+	if !r.Affects(t) {
+		return t
+	}
+	t = proto.CloneOf(t)
+	for _, m := range t.GetSpec().GetContainer().GetMounts() {
+		if r.matches(m) {
+			m.Source = r.To
+		}
+	}
+	return t
+}

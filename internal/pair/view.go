@@ -1,0 +1,86 @@
+package pair
+
+import (
+	"cmp"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+)
+
+// Lookup finds a stored node by ID.
+type Lookup func(id string) (*api.Node, bool)
+
+// Machine holds the stored nodes behind one node that clients see. For an unpaired
+// node both fields are that node.
+type Machine struct {
+	Engine, Swarmd *api.Node
+}
+
+// MachineOf returns the machine that n belongs to. Two nodes only form a pair if each
+// refers to the other.
+func MachineOf(lookup Lookup, n *api.Node) Machine {
+	partner, ok := lookup(PartnerID(n))
+	switch {
+	case !ok || PartnerID(partner) != n.GetId():
+		return Machine{Engine: n, Swarmd: n}
+	case Hidden(n):
+		return Machine{Engine: partner, Swarmd: n}
+	}
+	return Machine{Engine: n, Swarmd: partner}
+}
+
+// Paired reports whether m consists of two nodes.
+func (m Machine) Paired() bool { return m.Engine != m.Swarmd }
+
+// Nodes returns the one or two nodes of m.
+func (m Machine) Nodes() []*api.Node {
+	if m.Paired() {
+		return []*api.Node{m.Swarmd, m.Engine}
+	}
+	return []*api.Node{m.Engine}
+}
+
+// View returns the node that clients see. Its version changes with either half. The
+// result may share memory with m.
+func (m Machine) View() *api.Node {
+	if RecordOf(m.Engine) == (Record{}) {
+		return m.Engine
+	}
+	view := WithRecord(m.Engine, Record{})
+	view.Role, view.Spec.DesiredRole = m.Swarmd.GetRole(), m.Swarmd.GetSpec().GetDesiredRole()
+	if meta := m.Swarmd.GetMeta(); meta.GetVersion().GetIndex() > view.GetMeta().GetVersion().GetIndex() {
+		view.Meta.Version, view.Meta.UpdatedAt = meta.GetVersion(), meta.GetUpdatedAt()
+	}
+	if message := m.Swarmd.GetStatus().GetMessage(); message != "" && view.Status != nil {
+		view.Status.Message = cmp.Or(view.Status.Message, "swarmd: "+message)
+	}
+	return view
+}
+
+// PublicID translates a stored node ID into the one that clients know.
+func PublicID(lookup Lookup, id string) string {
+	n, _ := lookup(id)
+	return cmp.Or(ID(n), id)
+}
+
+// TaskView returns t with the node ID that clients know.
+func TaskView(lookup Lookup, t *api.Task) *api.Task {
+	if id := PublicID(lookup, t.GetNodeId()); id != t.GetNodeId() {
+		t = proto.CloneOf(t)
+		t.NodeId = id
+	}
+	return t
+}
+
+// StoredIDs returns ids together with the other halves of the pairs among them.
+func StoredIDs(lookup Lookup, ids []string) []string {
+	var all []string
+	for _, id := range ids {
+		all = append(all, id)
+		if n, _ := lookup(id); PartnerID(n) != "" {
+			all = append(all, PartnerID(n))
+		}
+	}
+	return all
+}

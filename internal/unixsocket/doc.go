@@ -1,0 +1,2 @@
+// Package unixsocket creates unix sockets without taking them from another process.
+package unixsocket

@@ -1,0 +1,47 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"skep/internal/dockerapi"
+)
+
+// serveDockerAPI serves the Docker Engine API until stop is called. The handler is a
+// client of the control socket, so it follows the node through unlocking and role changes.
+func (n *node) serveDockerAPI(ctx context.Context) (stop func(), err error) {
+	if n.dockerAPI, err = listenDockerAPI(n.cfg); err != nil {
+		return nil, err
+	}
+	conn, err := n.dialSocket()
+	if err != nil {
+		return nil, errors.Join(err, n.dockerAPI.Close())
+	}
+	handler := dockerapi.New(dockerapi.Config{Conn: conn, Engine: n.cfg.Engine, Log: n.cfg.Log})
+	// Requests are served during shutdown. Canceling this context ends hijacked connections.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	server := &http.Server{
+		Handler:           handler,
+		BaseContext:       func(net.Listener) context.Context { return ctx },
+		ReadHeaderTimeout: 5 * time.Minute, // like dockerd: clients may connect long before they send
+		ErrorLog:          slog.NewLogLogger(n.cfg.Log.Handler(), slog.LevelWarn),
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() { handler.Run(ctx) })
+	serving.Go(func() {
+		if err := server.Serve(n.dockerAPI); !errors.Is(err, http.ErrServerClosed) {
+			n.cfg.Log.ErrorContext(ctx, "the Docker API server failed; restart swarmd", slog.Any("error", err))
+		}
+	})
+	return func() {
+		cancel()
+		_ = server.Close()
+		serving.Wait()
+		_ = conn.Close()
+	}, nil
+}

@@ -1,0 +1,79 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"skep/internal/unixsocket"
+)
+
+// dockerSocket is the listener of the Docker Engine API.
+type dockerSocket struct {
+	net.Listener
+	path string // absolute
+	id   string // changes when the socket file is recreated
+}
+
+// listenDockerAPI creates the configured Docker API socket or adopts the inherited one.
+func listenDockerAPI(cfg Config) (*dockerSocket, error) {
+	path, err := filepath.Abs(cfg.DockerAPI)
+	if err != nil {
+		return nil, err
+	}
+	gid, err := lookUpGroup(cfg.DockerAPIGroup)
+	if err != nil {
+		return nil, err
+	}
+	s := &dockerSocket{Listener: cfg.DockerAPIListener, path: path}
+	if s.Listener == nil {
+		// Members of the socket's group must be able to enter its directory.
+		if s.Listener, err = unixsocket.Listen(cfg.DockerAPI, 0o755, "--listen-docker-api"); err != nil {
+			return nil, err
+		}
+	} else if inherited := s.Addr().String(); !samePath(inherited, path) {
+		return nil, fmt.Errorf("--listen-docker-api %s differs from the socket passed by systemd, %s: use the same path, or omit the flag", path, inherited)
+	}
+	if gid >= 0 {
+		if err := os.Chown(path, -1, gid); err != nil {
+			return nil, errors.Join(fmt.Errorf("--docker-api-group: %w", err), s.Close())
+		}
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	// Inode numbers are reused, so the creation time is part of the ID.
+	s.id = fmt.Sprintf("%d-%d", info.Sys().(*syscall.Stat_t).Ino, info.ModTime().UnixNano())
+	return s, nil
+}
+
+// lookUpGroup resolves a group name or number. It returns -1 for "".
+func lookUpGroup(name string) (int, error) {
+	if name == "" {
+		return -1, nil
+	}
+	if gid, err := strconv.ParseUint(name, 10, 31); err == nil {
+		return int(gid), nil
+	}
+	group, err := user.LookupGroup(name)
+	if err != nil {
+		return 0, fmt.Errorf("--docker-api-group: %w; create the group, or give a numeric ID", err)
+	}
+	return strconv.Atoi(group.Gid)
+}
+
+// samePath reports whether a and b name the same file, which need not exist yet.
+func samePath(a, b string) bool {
+	same := func(a, b string) bool {
+		x, errA := os.Stat(a)
+		y, errB := os.Stat(b)
+		return filepath.Clean(a) == filepath.Clean(b) || errA == nil && errB == nil && os.SameFile(x, y)
+	}
+	return same(a, b) || filepath.Base(a) == filepath.Base(b) && same(filepath.Dir(a), filepath.Dir(b))
+}

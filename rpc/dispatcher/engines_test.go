@@ -1,0 +1,43 @@
+package dispatcher_test
+
+import (
+	"testing"
+	"time"
+
+	"skep/api"
+)
+
+func TestOnlyStartingEnginesWaitForGossip(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		engine := &api.NodeDescription{Engine: &api.EngineDescription{Plugins: []*api.PluginDescription{{Type: "Network", Name: "overlay"}}}}
+		check := func(err error) {
+			if err != nil {
+				c.Fatal(err)
+			}
+		}
+		for _, tc := range []struct {
+			name, node           string
+			request              *api.SessionRequest
+			session, assignments time.Duration // in fake time
+		}{
+			{"new engine", "n1", &api.SessionRequest{Description: engine}, time.Second, 2 * time.Second},
+			{"restarted engine", "n1", &api.SessionRequest{Description: engine}, 0, time.Second},
+			{"reconnecting engine", "n1", &api.SessionRequest{Description: engine, SessionId: "earlier"}, 0, 0},
+			{"swarmd", "n2", &api.SessionRequest{}, 0, 0},
+		} {
+			client, start := api.NewDispatcherClient(c.conn(tc.node)), time.Now()
+			session, err := client.Session(c.Context(), tc.request)
+			check(err)
+			first, err := session.Recv()
+			check(err)
+			registered := time.Since(start)
+			assignments, err := client.Assignments(c.Context(), &api.AssignmentsRequest{SessionId: first.SessionId})
+			check(err)
+			_, err = assignments.Recv()
+			check(err)
+			if assigned := time.Since(start); registered != tc.session || assigned != tc.assignments {
+				c.Errorf("%s: session after %v and assignments after %v, want %v and %v", tc.name, registered, assigned, tc.session, tc.assignments)
+			}
+		}
+	})
+}

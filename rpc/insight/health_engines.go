@@ -1,0 +1,67 @@
+package insight
+
+import (
+	"fmt"
+	"iter"
+	"net"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/gossip"
+	"skep/internal/pair"
+	"skep/model"
+)
+
+// machinesOf groups nodes into machines, ordered by name.
+func machinesOf(nodes iter.Seq[*api.Node]) []pair.Machine {
+	all := slices.Collect(nodes)
+	byID := make(map[string]*api.Node, len(all))
+	for _, n := range all {
+		byID[n.GetId()] = n
+	}
+	lookup := func(id string) (*api.Node, bool) { return byID[id], byID[id] != nil }
+	var machines []pair.Machine
+	for _, n := range all {
+		if m := pair.MachineOf(lookup, n); m.Engine == n {
+			machines = append(machines, m)
+		}
+	}
+	slices.SortStableFunc(machines, func(a, b pair.Machine) int { return strings.Compare(nodeName(a.Engine), nodeName(b.Engine)) })
+	return machines
+}
+
+// checkEngines reports problems between a swarmd and the Docker Engine on its machine.
+func (h *healthCheck) checkEngines() {
+	down := func(n *api.Node) bool { return n.GetStatus().GetState() == api.NodeStatus_DOWN }
+	for _, m := range h.machines {
+		name := nodeName(m.Engine)
+		switch problem := pair.RecordOf(m.Swarmd).Problem; {
+		case down(m.Swarmd) && !down(m.Engine) && m.Swarmd.GetRole() == api.NodeRole_WORKER:
+			h.problem(skep.Problem_WARNING, fmt.Sprintf("swarmd on node %s is down", name),
+				"its Docker Engine keeps running containers, but the node cannot become a manager",
+				"start swarmd on "+name)
+		case problem != "" && !down(m.Swarmd):
+			h.problem(skep.Problem_WARNING, fmt.Sprintf("node %s has a problem with its Docker Engine", name),
+				problem, fmt.Sprintf("fix that on %s; swarmd keeps checking the engine", name))
+		case down(m.Engine) && !down(m.Swarmd):
+			h.problem(skep.Problem_WARNING, fmt.Sprintf("the Docker Engine of node %s is down", name),
+				"it sends no heartbeats, so the node runs no containers",
+				"check dockerd and its log on "+name)
+		case !m.Paired() && model.BuildsOverlays(m.Engine):
+			h.checkUnpairedEngine(m.Engine)
+		}
+	}
+}
+
+func (h *healthCheck) checkUnpairedEngine(engine *api.Node) {
+	for _, m := range h.managers {
+		if host, _, err := net.SplitHostPort(m.Addr); err == nil && host == engine.GetStatus().GetAddr() {
+			h.problem(skep.Problem_WARNING,
+				fmt.Sprintf("manager %s shares its machine with an unpaired Docker Engine", m.name()),
+				fmt.Sprintf("the machine counts as two nodes, the engine does not match node.role==manager, and with --gossip on both need port %d", gossip.Port),
+				fmt.Sprintf("restart swarmd there with --engine; if that engine has left the swarm, run 'swarmctl node rm %s'", engine.GetId()))
+		}
+	}
+}

@@ -1,0 +1,13 @@
+package engines
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+)
+
+// TestPaired runs the scripts in which swarmd shares a host with an engine. Each gets three hosts.
+func TestPaired(t *testing.T) {
+	testscript.Run(t, paramsWithEngines(t, must(filepath.Glob("testdata/paired/*.txtar")), 3))
+}
