@@ -263,7 +263,10 @@ func (p *logPrinter) output(m *api.LogMessage) io.Writer {
 // print writes one message. Consecutive parts of a long line share one prefix.
 func (p *logPrinter) print(ctx context.Context, m *api.LogMessage) error {
 	out, notice := p.output(m), logstream.IsNotice(m)
-	p.incomplete = p.incomplete || notice
+	if notice { // not task output, and may quote a hostname
+		p.incomplete = true
+		m.Data = []byte(escape(strings.TrimSuffix(string(m.GetData()), "\n")) + "\n")
+	}
 	var line []byte
 	if notice || p.open == nil || p.open.GetContext().GetTaskId() != m.GetContext().GetTaskId() || p.open.GetStream() != m.GetStream() {
 		if err := p.endLine(); err != nil {
@@ -298,7 +301,7 @@ func (p *logPrinter) endLine() error {
 func (p *logPrinter) prefix(ctx context.Context, of *api.LogContext, coloured bool) string {
 	known, ok := p.prefixes[of.GetTaskId()]
 	if !ok {
-		known = prefix{p.nameOf(ctx, of), colours[len(p.prefixes)%len(colours)]}
+		known = prefix{escape(p.nameOf(ctx, of)), colours[len(p.prefixes)%len(colours)]}
 		p.prefixes[of.GetTaskId()] = known
 		p.widest = max(p.widest, len(known.text))
 	}

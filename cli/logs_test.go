@@ -96,10 +96,10 @@ func TestLogsJoinPartsAndFailAfterNotice(t *testing.T) {
 		withWeb(s)
 		first := wrote("t1", 1, "one ")
 		api.RegisterLogsServer(s.conn, &logs{answers: []logAnswer{{lines: []*api.LogMessage{
-			first, wrote("t1", 1, "line\n"), logstream.Notice(first.GetContext(), time.Unix(2, 0), "gap"), wrote("t1", 3, "end"),
+			first, wrote("t1", 1, "line\n"), logstream.Notice(first.GetContext(), time.Unix(2, 0), "gap\x1b"), wrote("t1", 3, "end"),
 		}}}})
 		r := s.ctl("service", "logs", "web")
-		if r.status != ExitError || r.out != "web.1@host-m1 | one line\nweb.1@host-m1 | end\n" || !strings.HasPrefix(r.errs, "web.1@host-m1 | skep: gap\nError: incomplete") {
+		if r.status != ExitError || r.out != "web.1@host-m1 | one line\nweb.1@host-m1 | end\n" || !strings.HasPrefix(r.errs, "web.1@host-m1 | skep: gap\\x1b\nError: incomplete") {
 			t.Errorf("exit status %d, got\n%s%s", r.status, r.out, r.errs)
 		}
 	})
@@ -220,6 +220,7 @@ func TestLogPrefixColour(t *testing.T) {
 		{"t22", true, "\x1b[33mt22@n | \x1b[0m"},
 		{"t1", true, "\x1b[36mt1@n  | \x1b[0m"},
 		{"t1", false, "t1@n  | "},
+		{"t\n", false, `t\n@n | `},
 	} {
 		if got := p.prefix(t.Context(), &api.LogContext{TaskId: c.task, NodeId: "n"}, c.coloured); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.task, got, c.want)
