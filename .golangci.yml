@@ -1,5 +1,5 @@
-# What the linters hold here. archtest keeps what is about the tree as a whole
-# (floors, doc.go, init, package variables, sleeping tests).
+# Repository-wide rules (layers, doc.go, init, package variables, sleeps in tests)
+# are checked by internal/testing/archtest.
 version: "2"
 
 run:
@@ -35,7 +35,7 @@ linters:
     errcheck:
       check-type-assertions: false
       exclude-functions:
-        # What these report is reported again by the read, write or commit that follows.
+        # The next read, write or commit reports the same error.
         - (io.Closer).Close
         - (net.Conn).Close
         - (net.Listener).Close
@@ -45,7 +45,7 @@ linters:
         - (*bufio.Writer).Write
         - (*bufio.Writer).WriteByte
         - (*bufio.Writer).WriteString
-        # Output of a command to a person: nothing is left to do when it fails.
+        # A command cannot recover from a failure to print its output.
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
@@ -57,17 +57,17 @@ linters:
         - pattern: ^(print|println)$
           msg: a library does not print; log with slog or take an io.Writer
         - pattern: ^time\.Sleep$
-          msg: wait on a timer and on ctx.Done(), so that stopping does not wait
+          msg: select on a timer and ctx.Done(), so that shutdown is not delayed
         - pattern: ^os\.Exit$
-          msg: return an error; only main ends the process
+          msg: return an error; only main may exit
         - pattern: ^slog\.(Default|SetDefault)$
-          msg: a logger is passed in, there is no default one
+          msg: pass a logger in instead of using the default
         - pattern: ^(http\.DefaultServeMux|prometheus\.DefaultRegisterer|prometheus\.DefaultGatherer)$
           msg: no default instances; pass one in
     govet:
       enable-all: true
       disable:
-        - fieldalignment # readable order beats a few bytes
+        - fieldalignment # fields are ordered for readability
         - shadow # err in an inner scope is idiomatic
     nolintlint:
       require-explanation: true
@@ -99,24 +99,24 @@ linters:
     staticcheck:
       checks:
         - all
-        - -ST1000 # archtest asks for a doc.go
-        - -ST1003 # names follow the wire contract where they come from it
-        - -ST1020 # revive's exported says the same
+        - -ST1000 # archtest requires a doc.go
+        - -ST1003 # some names follow the protobuf definitions
+        - -ST1020 # covered by revive's exported rule
         - -ST1021
         - -ST1022
-        - -QF1008 # naming the embedded field is often the clearer way
+        - -QF1008 # naming the embedded field is often clearer
   exclusions:
     generated: strict
     rules:
-      # Commands print, wait and exit.
+      # Commands may print, sleep and exit.
       - path: (^|/)(cmd|examples|tools|internal/testing/recode|peer)/
         linters: [forbidigo]
-      # archtest holds time.Sleep in tests to synctest bubbles; os.Exit ends TestMain.
+      # archtest limits time.Sleep in tests to synctest bubbles; TestMain needs os.Exit.
       - path: _test\.go$
         linters: [forbidigo]
       - path: _test\.go$
         linters: [errcheck, unparam]
-      # "Invalid: the request is wrong" reads well in a list of values.
+      # Allow "Name: description" comments in a list of constants.
       - linters: [revive]
         text: '^exported: comment on exported const'
 

@@ -238,7 +238,7 @@ func TestNextKeyIsStableUntilSave(t *testing.T) {
 }
 
 // Whatever a power cut leaves of a renewal, the node has its old identity or its
-// new one, and the raft log's key. Fault 5 of the reliability promises: the certificate.
+// new one, and the raft log's key. Fault 5 in docs/faults.md: the certificate.
 func TestAPowerCutAnywhereInARenewalLeavesOneWholeIdentity(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
@@ -288,7 +288,7 @@ func TestAPowerCutAnywhereInARenewalLeavesOneWholeIdentity(t *testing.T) {
 	}
 }
 
-// Fault 10 of the reliability promises: the certificate.
+// Fault 10 in docs/faults.md: the certificate.
 func TestAFullDiskLeavesTheOldIdentity(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
@@ -317,7 +317,7 @@ func TestAFullDiskLeavesTheOldIdentity(t *testing.T) {
 // TestRenewalRecoversFromFullDisk has a renewal fail for lack of space at
 // each operation on the disk, and then another one, before each operation of which the power
 // may be cut: there is a whole identity at any time.
-// Fault 10 of the reliability promises: the certificate.
+// Fault 10 in docs/faults.md: the certificate.
 func TestRenewalRecoversFromFullDisk(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")

@@ -156,7 +156,7 @@ func opensWith(mem *vfs.Mem, kek []byte) error {
 	return err
 }
 
-// Fault 37 of the reliability promises: the key file.
+// Fault 37 in docs/faults.md: the key file.
 func TestAfterAPowerCutExactlyOneOfOldAndNewKeyOpensTheFile(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
@@ -243,7 +243,7 @@ func TestAFailedChangeOfTheLockIsTriedAgain(t *testing.T) {
 	}
 }
 
-// Fault 37 of the reliability promises: the key file.
+// Fault 37 in docs/faults.md: the key file.
 func TestAPowerCutInARotationOfTheRaftKeyLosesNeitherKey(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")

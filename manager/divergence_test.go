@@ -91,7 +91,7 @@ func (c *comparing) apply(t *testing.T, from, to, canary uint64, wrong ...int) {
 	synctest.Wait()
 }
 
-// Fault 50 of the reliability promises.
+// Fault 50 in docs/faults.md.
 func TestDivergedManagerExitsWithinOneInterval(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -19,7 +19,7 @@ func onDisk(disk *vfs.Mem) Machine {
 // TestNodeStateSurvivesPowerLoss cuts the power before each operation on the disk
 // from the making of a state directory on: what is left opens, with what was last written or with what
 // was being written.
-// Fault 5 of the reliability promises: what a node knows of itself.
+// Fault 5 in docs/faults.md: what a node knows of itself.
 func TestNodeStateSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
@@ -55,7 +55,7 @@ func TestNodeStateSurvivesPowerLoss(t *testing.T) {
 	}
 }
 
-// Fault 10 of the reliability promises: what a node knows of itself.
+// Fault 10 in docs/faults.md: what a node knows of itself.
 func TestNodeStateUnchangedOnFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()

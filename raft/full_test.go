@@ -15,7 +15,7 @@ import (
 	"skep/vfs"
 )
 
-// Fault 10 of the reliability promises: the log of a leader.
+// Fault 10 in docs/faults.md: the log of a leader.
 func TestFullDiskTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestFullDiskTransfersLeadership(t *testing.T) {
 	})
 }
 
-// Fault 10 of the reliability promises: the log of the only member.
+// Fault 10 in docs/faults.md: the log of the only member.
 func TestSoleMemberRecoversFromFullDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -91,7 +91,7 @@ func TestSoleMemberRecoversFromFullDisk(t *testing.T) {
 
 // TestSnapshotInstallWaitsForSpace has a member that takes a snapshot
 // find no space at each step of it.
-// Fault 10 of the reliability promises: the snapshot of another member.
+// Fault 10 in docs/faults.md: the snapshot of another member.
 func TestSnapshotInstallWaitsForSpace(t *testing.T) {
 	t.Parallel()
 	for _, step := range []vfs.Rule{

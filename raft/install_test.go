@@ -263,7 +263,7 @@ func (g *group) otherVoter(away uint64) uint64 {
 
 // TestSnapshotInstallSurvivesPowerLoss cuts the power of a member before each
 // operation on its disk from the moment it asks for a snapshot until it has caught up.
-// Fault 9 of the reliability promises: a snapshot of another member.
+// Fault 9 in docs/faults.md: a snapshot of another member.
 func TestSnapshotInstallSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	steps, behind := map[string]bool{}, 0

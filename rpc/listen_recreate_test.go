@@ -17,7 +17,7 @@ import (
 	"skep/internal/testing/logtest"
 )
 
-// Fault 47 of the reliability promises: the socket is removed while a node answers there, and its
+// Fault 47 in docs/faults.md: the socket is removed while a node answers there, and its
 // directory with it.
 func TestDeletedSocketIsRecreated(t *testing.T) {
 	t.Parallel()
@@ -71,7 +71,7 @@ func TestDeletedSocketIsRecreated(t *testing.T) {
 	}
 }
 
-// Fault 47 of the reliability promises: something else is there.
+// Fault 47 in docs/faults.md: something else is there.
 func TestReplacedSocketIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "s")

@@ -23,7 +23,7 @@ import (
 	"skep/client"
 )
 
-// Fault 47 of the reliability promises: its permissions.
+// Fault 47 in docs/faults.md: its permissions.
 func TestSocketPermissions(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "made")
@@ -45,7 +45,7 @@ func TestSocketPermissions(t *testing.T) {
 	}
 }
 
-// Fault 47 of the reliability promises.
+// Fault 47 in docs/faults.md.
 func TestExistingFileAtSocketPath(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -113,7 +113,7 @@ func TestExistingFileAtSocketPath(t *testing.T) {
 	}
 }
 
-// Fault 47 of the reliability promises: it was removed while it was served.
+// Fault 47 in docs/faults.md: it was removed while it was served.
 func TestClosingLeavesTheSocketOfASuccessor(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "s")
@@ -142,7 +142,7 @@ func TestClosingLeavesTheSocketOfASuccessor(t *testing.T) {
 // TestListenAfterSocketWasDeleted removes the socket of a server that runs. Who
 // is connected stays so; whoever starts there next gets a socket of its own, with its own mode, and
 // the first one's end does not take it away.
-// Fault 47 of the reliability promises.
+// Fault 47 in docs/faults.md.
 func TestListenAfterSocketWasDeleted(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "s")
@@ -205,7 +205,7 @@ func TestListenAfterSocketWasDeleted(t *testing.T) {
 
 // TestSocketOwnedByAnotherUser puts the socket of another user there: one whose process has ended
 // is replaced by one that is this process's, one that is served is left alone.
-// Fault 47 of the reliability promises: a foreign owner.
+// Fault 47 in docs/faults.md: a foreign owner.
 func TestSocketOwnedByAnotherUser(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {

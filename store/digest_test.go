@@ -114,7 +114,7 @@ func scribble(t *rapid.T, tx *store.Tx) {
 // TestDigestDetectsFieldChange takes an object of each kind with every field
 // set, three messages deep, and changes one field after the other: one that is set is dropped, and
 // gets another value; one that is not, since another of its oneof is, takes its place.
-// Fault 50 of the reliability promises: what the canary can see.
+// Fault 50 in docs/faults.md: what the canary can see.
 func TestDigestDetectsFieldChange(t *testing.T) {
 	t.Parallel()
 	for _, o := range oneOfEach() {

@@ -102,7 +102,7 @@ func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
-// Fault 8 of the reliability promises.
+// Fault 8 in docs/faults.md.
 func TestAnyDamageOfASnapshotIsNoticedBeforeItsEnd(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
@@ -189,7 +189,7 @@ func TestTidyKeepsListedAndForeignFiles(t *testing.T) {
 }
 
 // TestACrashLeavesAWholeSnapshotOrNone looks at the disk before each operation.
-// Fault 9 of the reliability promises.
+// Fault 9 in docs/faults.md.
 func TestACrashLeavesAWholeSnapshotOrNone(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
@@ -227,7 +227,7 @@ func TestACrashLeavesAWholeSnapshotOrNone(t *testing.T) {
 	t.Logf("%d images", images)
 }
 
-// Fault 10 of the reliability promises: a snapshot.
+// Fault 10 in docs/faults.md: a snapshot.
 func TestAFullDiskLeavesNoHalfSnapshot(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()

@@ -348,7 +348,7 @@ func lastRecord(data []byte) (begin, end int) {
 	return begin, end
 }
 
-// Fault 6 of the reliability promises.
+// Fault 6 in docs/faults.md.
 func TestATornLastRecordIsCutOffAtAnyByte(t *testing.T) {
 	t.Parallel()
 	whole := vfs.NewMem()
@@ -379,7 +379,7 @@ func TestATornLastRecordIsCutOffAtAnyByte(t *testing.T) {
 	}
 }
 
-// Fault 7 of the reliability promises.
+// Fault 7 in docs/faults.md.
 func TestBitFlipIsNotTornWrite(t *testing.T) {
 	t.Parallel()
 	whole := vfs.NewMem()
@@ -415,7 +415,7 @@ func TestBitFlipIsNotTornWrite(t *testing.T) {
 	}
 }
 
-// Fault 7 of the reliability promises.
+// Fault 7 in docs/faults.md.
 func TestAHoleBeforeALaterBatchIsFatalEvenIfItLooksTorn(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
@@ -514,7 +514,7 @@ func TestGapBeforeSnapshotIsIgnored(t *testing.T) {
 // TestBackupCopiesShareNoNonce opens a log and a copy of it, as a backup that is restored
 // beside or after the original is, and lets each go its own way: what both had stays as it is, and
 // what each adds is in files that are sealed with a salt of their own, even where both add the same.
-// Fault 30 of the reliability promises: no nonce is used twice with one key.
+// Fault 30 in docs/faults.md: no nonce is used twice with one key.
 func TestBackupCopiesShareNoNonce(t *testing.T) {
 	t.Parallel()
 	backup := vfs.NewMem()
@@ -562,7 +562,7 @@ func TestBackupCopiesShareNoNonce(t *testing.T) {
 	}
 }
 
-// Fault 11 of the reliability promises.
+// Fault 11 in docs/faults.md.
 func TestFailedSyncIsPermanent(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -611,7 +611,7 @@ func TestFailedSyncIsPermanent(t *testing.T) {
 	}
 }
 
-// Fault 10 of the reliability promises: an append.
+// Fault 10 in docs/faults.md: an append.
 func TestAFullDiskIsNoticedBeforeARecordIsWritten(t *testing.T) {
 	t.Parallel()
 	for name, settings := range map[string]func(vfs.FS) wal.Config{"in the next segment": config, "in the next block": blocks} {
@@ -653,7 +653,7 @@ func fullDisk(t *testing.T, settings func(vfs.FS) wal.Config) {
 
 // TestEveryCrashImageHasWhatWasAcknowledged looks at the disk before each operation that
 // the log makes, in every state a power cut could leave.
-// Fault 5 of the reliability promises: the log.
+// Fault 5 in docs/faults.md: the log.
 func TestEveryCrashImageHasWhatWasAcknowledged(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
@@ -717,7 +717,7 @@ func TestEveryCrashImageHasWhatWasAcknowledged(t *testing.T) {
 
 // TestRandomCrashesOneAfterAnotherLoseNothing cuts the power again and again, also during
 // recovery.
-// Fault 5 of the reliability promises: the log.
+// Fault 5 in docs/faults.md: the log.
 func TestRandomCrashesOneAfterAnotherLoseNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(150) {

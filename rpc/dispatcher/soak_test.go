@@ -13,7 +13,7 @@ import (
 	"skep/api"
 )
 
-// Fault 42 of the reliability promises: of sessions that came and went nothing is left, be they
+// Fault 42 in docs/faults.md: of sessions that came and went nothing is left, be they
 // thousands, or the million that SKEP_SESSIONS asks for.
 func TestSessionsDoNotLeak(t *testing.T) {
 	const nodes, inARow = 100, 3 // a node that registers oftener has to wait

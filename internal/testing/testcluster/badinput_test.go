@@ -105,7 +105,7 @@ func encodings(d protoreflect.MessageDescriptor, yield func(what string, data []
 	}
 }
 
-// Faults 27 and 28 of the reliability promises: every RPC of a manager, found by reflection, with
+// Faults 27 and 28 in docs/faults.md: every RPC of a manager, found by reflection, with
 // requests that are truncated, malformed, too large, not UTF-8, without one field each, with unknown
 // fields, and with references to what does not exist. Each is answered, with a code that fits; an
 // error has changed nothing; and the swarm works on, also after a restart with what was let in.

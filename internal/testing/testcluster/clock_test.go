@@ -10,7 +10,7 @@ import (
 	"skep/internal/testing/testcluster"
 )
 
-// Fault 21 of the reliability promises. A manager that is ten years ahead takes the certificates of
+// Fault 21 in docs/faults.md. A manager that is ten years ahead takes the certificates of
 // all others for expired, one that is behind takes them for yet to begin; it does not lead the others.
 // It starts, and is one of them when its clock is right.
 func TestAClockThatIsOffByTenYearsKeepsNoManagerFromStarting(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 // A manager with a hole in its log neither votes nor serves: it says where the hole is and ends. With
 // others there, it has the whole state again once it has joined anew; alone, it needs its backup.
-// Fault 7 of the reliability promises.
+// Fault 7 in docs/faults.md.
 func TestAManagerWithAFlippedBitInItsLogSaysWhereAndJoinsAnew(t *testing.T) {
 	t.Parallel()
 	for _, managers := range []int{1, 3} {

@@ -17,7 +17,7 @@ import (
 // is gone.
 const failover = 2 * time.Second
 
-// Fault 1 of the reliability promises.
+// Fault 1 in docs/faults.md.
 func TestTheLeaderKilledUnder64WritersIsReplacedWithinTwoSeconds(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
@@ -42,7 +42,7 @@ func TestTheLeaderKilledUnder64WritersIsReplacedWithinTwoSeconds(t *testing.T) {
 	})
 }
 
-// Fault 1 of the reliability promises.
+// Fault 1 in docs/faults.md.
 func TestAKilledLeaderIsReplacedBeforeItsSilenceCouldBeNoticed(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
@@ -58,7 +58,7 @@ func TestAKilledLeaderIsReplacedBeforeItsSilenceCouldBeNoticed(t *testing.T) {
 	})
 }
 
-// Fault 1 of the reliability promises.
+// Fault 1 in docs/faults.md.
 func TestFiveOrSevenManagersOutliveTheLargestMinorityWithinTwoSeconds(t *testing.T) {
 	t.Parallel()
 	for _, managers := range []int{5, 7} {
@@ -93,7 +93,7 @@ func within(c *testcluster.Cluster, limit time.Duration, f func()) {
 	}
 }
 
-// Fault 4 of the reliability promises.
+// Fault 4 in docs/faults.md.
 func TestAllManagersKilledAtOnceKeepWhatWasAcknowledged(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
@@ -117,7 +117,7 @@ func TestAllManagersKilledAtOnceKeepWhatWasAcknowledged(t *testing.T) {
 	})
 }
 
-// Fault 5 of the reliability promises.
+// Fault 5 in docs/faults.md.
 func TestAPowerCutOfAMajorityOrAllLosesNoAcknowledgedWrite(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 3, func(c *testcluster.Cluster) {
@@ -141,7 +141,7 @@ func TestAPowerCutOfAMajorityOrAllLosesNoAcknowledgedWrite(t *testing.T) {
 	})
 }
 
-// Fault 14 of the reliability promises.
+// Fault 14 in docs/faults.md.
 func TestAMinorityBehindASymmetricPartitionRefusesWritesAndLinearizableReads(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
@@ -216,7 +216,7 @@ func read(c *testcluster.Cluster, name string) error {
 	return err
 }
 
-// Fault 15 of the reliability promises.
+// Fault 15 in docs/faults.md.
 func TestAnAsymmetricPartitionMakesNoLeadershipFlap(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -268,7 +268,7 @@ func TestAnAsymmetricPartitionMakesNoLeadershipFlap(t *testing.T) {
 	}
 }
 
-// Fault 16 of the reliability promises.
+// Fault 16 in docs/faults.md.
 func TestASwizzleClogIsOutlived(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
@@ -299,7 +299,7 @@ func TestASwizzleClogIsOutlived(t *testing.T) {
 	})
 }
 
-// Fault 20 of the reliability promises.
+// Fault 20 in docs/faults.md.
 func TestALeaderPausedFor30SecondsNeitherAcknowledgesNorServesStaleReads(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
@@ -324,7 +324,7 @@ func TestALeaderPausedFor30SecondsNeitherAcknowledgesNorServesStaleReads(t *test
 	})
 }
 
-// Fault 21 of the reliability promises.
+// Fault 21 in docs/faults.md.
 func TestAWallClockThatIsWrongByAnHourOrTenYearsOnOneNodeDisturbsNothing(t *testing.T) {
 	t.Parallel()
 	const year = 365 * 24 * time.Hour

@@ -13,7 +13,7 @@ import (
 	"skep/vfs"
 )
 
-// Fault 10 of the reliability promises: the certificate of a manager whose disk is full when it
+// Fault 10 in docs/faults.md: the certificate of a manager whose disk is full when it
 // is to be renewed.
 func TestACertificateIsRenewedOnceThereIsSpaceAndKeptUntilThen(t *testing.T) {
 	t.Parallel()
@@ -53,7 +53,7 @@ func TestACertificateIsRenewedOnceThereIsSpaceAndKeptUntilThen(t *testing.T) {
 	})
 }
 
-// Fault 10 of the reliability promises: whatever a node has to write when its role changes.
+// Fault 10 in docs/faults.md: whatever a node has to write when its role changes.
 func TestANodeWhoseDiskIsFullWhenItsRoleChangesKeepsItsTasksAndFollowsLater(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"state.json.new", "swarm-node.*", "*.log.tmp"} {

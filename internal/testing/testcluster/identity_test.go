@@ -80,7 +80,7 @@ func TestTheRootsKeyLeavesTheDiskWhenTheSwarmHoldsIt(t *testing.T) {
 	})
 }
 
-// Fault 22 of the reliability promises: both were down for a hundred days, and their certificates
+// Fault 22 in docs/faults.md: both were down for a hundred days, and their certificates
 // ended ten days ago. The manager, alone, lets itself in, and the worker in turn.
 func TestNodesWhoseCertificatesExpiredWhileTheyWereDownComeBack(t *testing.T) {
 	t.Parallel()
@@ -100,7 +100,7 @@ func TestNodesWhoseCertificatesExpiredWhileTheyWereDownComeBack(t *testing.T) {
 	})
 }
 
-// Fault 22 of the reliability promises: all three managers were down for too long. None can show the
+// Fault 22 in docs/faults.md: all three managers were down for too long. None can show the
 // others a certificate that they would take, and still they find each other.
 func TestManagersWhoseCertificatesAllExpiredFindEachOther(t *testing.T) {
 	t.Parallel()
@@ -111,7 +111,7 @@ func TestManagersWhoseCertificatesAllExpiredFindEachOther(t *testing.T) {
 	})
 }
 
-// Fault 22 of the reliability promises: a node keeps its certificate of the new root and goes down
+// Fault 22 in docs/faults.md: a node keeps its certificate of the new root and goes down
 // before it has heard that this is the swarm's root now. When it is back the managers' certificates
 // lead to the new root only.
 func TestANodeThatWasDownWhenTheRootChangedFollows(t *testing.T) {
@@ -141,7 +141,7 @@ func TestANodeThatWasDownWhenTheRootChangedFollows(t *testing.T) {
 	})
 }
 
-// Fault 21 of the reliability promises: a clock that is wrong by ten years is named, costs nobody a
+// Fault 21 in docs/faults.md: a clock that is wrong by ten years is named, costs nobody a
 // certificate, and is forgotten when it is right again.
 func TestAWrongClockIsNamedAndForgotten(t *testing.T) {
 	t.Parallel()
@@ -169,7 +169,7 @@ func TestAWrongClockIsNamedAndForgotten(t *testing.T) {
 	})
 }
 
-// Fault 36 of the reliability promises: roots and tokens are replaced while clients write through every
+// Fault 36 in docs/faults.md: roots and tokens are replaced while clients write through every
 // manager. No request fails but with the advice to repeat it, and what was worth something before is
 // worth nothing afterwards.
 func TestRootsAndTokensRotateUnderLoad(t *testing.T) {
@@ -198,7 +198,7 @@ func TestRootsAndTokensRotateUnderLoad(t *testing.T) {
 	})
 }
 
-// Faults 10 and 22 of the reliability promises together: a node's new certificate was signed and never
+// Faults 10 and 22 in docs/faults.md together: a node's new certificate was signed and never
 // kept, since its disk was full or it ended in between, and then its old one expired.
 func TestANodeThatCouldNotKeepItsNewCertificateComesBackAfterTheOldOneExpired(t *testing.T) {
 	t.Parallel()

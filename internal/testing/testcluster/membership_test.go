@@ -18,7 +18,7 @@ import (
 	"skep/raft/wal"
 )
 
-// Fault 29 of the reliability promises.
+// Fault 29 in docs/faults.md.
 func TestACopiedStateDirectoryOfAnAgentDoesNotMakeSessionsAlternate(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
@@ -56,7 +56,7 @@ func TestACopiedStateDirectoryOfAnAgentDoesNotMakeSessionsAlternate(t *testing.T
 	})
 }
 
-// Fault 29 of the reliability promises.
+// Fault 29 in docs/faults.md.
 func TestACopiedStateDirectoryOfAManagerDoesNotServeBesideTheFirst(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
@@ -80,7 +80,7 @@ func TestACopiedStateDirectoryOfAManagerDoesNotServeBesideTheFirst(t *testing.T)
 	})
 }
 
-// Fault 30 of the reliability promises.
+// Fault 30 in docs/faults.md.
 func TestAManagerRolledBackToAnOldCopyDoesNotHarmTheOthers(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
@@ -102,7 +102,7 @@ func TestAManagerRolledBackToAnOldCopyDoesNotHarmTheOthers(t *testing.T) {
 }
 
 // Who led is rolled back: the others were told what it had on its disk.
-// Fault 30 of the reliability promises.
+// Fault 30 in docs/faults.md.
 func TestALeaderRolledBackToAnOldCopyLosesNothing(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
@@ -127,7 +127,7 @@ func TestALeaderRolledBackToAnOldCopyLosesNothing(t *testing.T) {
 
 // Who led when it acknowledged the most has been started again since and knows nothing; who leads
 // now was told.
-// Fault 30 of the reliability promises.
+// Fault 30 in docs/faults.md.
 func TestAManagerRolledBackWhileLeadershipMovedIsNotLetInAgain(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
@@ -186,7 +186,7 @@ func gone(c *testcluster.Cluster, name string) error {
 	return nil
 }
 
-// Fault 31 of the reliability promises.
+// Fault 31 in docs/faults.md.
 func TestAManagerWhoseRaftDirWasDeletedSaysSoAndJoinsAnew(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
@@ -209,7 +209,7 @@ func TestAManagerWhoseRaftDirWasDeletedSaysSoAndJoinsAnew(t *testing.T) {
 	})
 }
 
-// Fault 32 of the reliability promises.
+// Fault 32 in docs/faults.md.
 func TestAfterAForceNewClusterWorkersComeBackAndNoTaskRestarts(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
@@ -267,7 +267,7 @@ func TestAfterAForceNewClusterWorkersComeBackAndNoTaskRestarts(t *testing.T) {
 	})
 }
 
-// Fault 32 of the reliability promises: the flag stays on the command line, as in a unit file.
+// Fault 32 in docs/faults.md: the flag stays on the command line, as in a unit file.
 func TestAManagerThatIsStartedAgainToForceANewClusterKeepsThoseWhoJoined(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
@@ -369,7 +369,7 @@ func TestALeaderThatIsDemotedIsAWorkerWithinTwoSeconds(t *testing.T) {
 	})
 }
 
-// Fault 33 of the reliability promises.
+// Fault 33 in docs/faults.md.
 func TestAPromoteDemoteRemoveStormEndsInWhatWasAsked(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
@@ -428,7 +428,7 @@ func running(c *testcluster.Cluster) []string {
 	return out
 }
 
-// Fault 35 of the reliability promises.
+// Fault 35 in docs/faults.md.
 func TestAnUnknownStoreActionInTheLogIsRefusedAndNotSkipped(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
@@ -502,7 +502,7 @@ func TestAPromotedNodeThatNobodyReachesWorksOnAndIsAManagerOnceItIsReached(t *te
 	})
 }
 
-// Fault 49 of the reliability promises.
+// Fault 49 in docs/faults.md.
 func TestADuplicatedJoinWhoseAnswersWereLostMakesOneNodeAndOneMember(t *testing.T) {
 	t.Parallel()
 	for _, role := range []api.NodeRole{api.NodeRole_WORKER, api.NodeRole_MANAGER} {
@@ -542,7 +542,7 @@ func TestADuplicatedJoinWhoseAnswersWereLostMakesOneNodeAndOneMember(t *testing.
 	}
 }
 
-// Fault 49 of the reliability promises.
+// Fault 49 in docs/faults.md.
 func TestADuplicatedUpdateTaskStatusWhoseAnswersWereLostChangesNothing(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
@@ -573,7 +573,7 @@ func TestADuplicatedUpdateTaskStatusWhoseAnswersWereLostChangesNothing(t *testin
 	})
 }
 
-// Fault 21 of the reliability promises: no mass renewal.
+// Fault 21 in docs/faults.md: no mass renewal.
 func TestNobodyRenewsItsCertificateForTheWrongClockOfAnother(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {

@@ -11,7 +11,7 @@ import (
 	"skep/internal/testing/testcluster"
 )
 
-// Fault 46 of the reliability promises: managers get other addresses while they are down, more of
+// Fault 46 in docs/faults.md: managers get other addresses while they are down, more of
 // them at once than may be lost, so that nobody can write it down before they have found each
 // other. Who takes whose place makes no difference; who cannot know of anybody is told at its start.
 func TestManagersThatMovedAtOnceFindEachOtherAndWorkersFindThem(t *testing.T) {

@@ -51,7 +51,7 @@ func replaceRoot(c *testcluster.Cluster) (replaced func()) {
 	}
 }
 
-// Fault 36 of the reliability promises: the tokens.
+// Fault 36 in docs/faults.md: the tokens.
 func TestAJoinTokenRotationUnderLoadAndPartitionLocksNobodyOut(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
@@ -77,7 +77,7 @@ func TestAJoinTokenRotationUnderLoadAndPartitionLocksNobodyOut(t *testing.T) {
 	})
 }
 
-// Fault 36 of the reliability promises: the root. Those who are cut off trust the old one only, and are
+// Fault 36 in docs/faults.md: the root. Those who are cut off trust the old one only, and are
 // waited for; whoever has nothing but a certificate of the old one in the end is let in nowhere.
 func TestARootThatIsReplacedDuringAPartitionLocksNobodyOut(t *testing.T) {
 	t.Parallel()
