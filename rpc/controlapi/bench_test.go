@@ -21,8 +21,11 @@ func BenchmarkListServiceStatuses(b *testing.B) {
 					if err := tx.Create(&api.Service{Id: ids[i], Spec: spec}); err != nil {
 						return err
 					}
+					if err := tx.Create(&api.Node{Id: ids[i]}); err != nil {
+						return err
+					}
 					for j := range tasks {
-						if err := tx.Create(&api.Task{Id: fmt.Sprintf("t%d.%d", i, j), ServiceId: ids[i], Slot: uint64(j), Status: &api.TaskStatus{State: api.TaskState_RUNNING}}); err != nil {
+						if err := tx.Create(&api.Task{Id: fmt.Sprintf("t%d.%d", i, j), ServiceId: ids[i], Slot: uint64(j), NodeId: ids[i], Status: &api.TaskStatus{State: api.TaskState_RUNNING}}); err != nil {
 							return err
 						}
 					}
