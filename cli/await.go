@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"skep/internal/escape"
 )
 
 // pollInterval is the time between status requests while a command waits.
@@ -96,7 +98,7 @@ func (a *app) await(ctx context.Context, o operation) error {
 		if ctx.Err() != nil {
 			return exitf(ExitInterrupted, "interrupted; the operation continues in the background, see '%s'", o.see)
 		}
-		return exitf(ExitTimeout, "timed out after %s waiting for %s: %s\nThe operation continues, see '%s'.", o.flags.timeout, o.what, escape(last.text), o.see)
+		return exitf(ExitTimeout, "timed out after %s waiting for %s: %s\nThe operation continues, see '%s'.", o.flags.timeout, o.what, escape.Line(last.text), o.see)
 	}
 }
 

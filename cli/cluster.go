@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/escape"
 	"skep/model"
 )
 
@@ -190,7 +191,7 @@ func (a *app) clusterJoinToken() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(a.Out, "swarmd --join-addr %s --join-token %s\n", escape(addr), token)
+			fmt.Fprintf(a.Out, "swarmd --join-addr %s --join-token %s\n", escape.Line(addr), token)
 			return nil
 		},
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/escape"
 )
 
 func (a *app) clusterHealth() *cobra.Command {
@@ -95,7 +96,7 @@ func (a *app) printHealth(now time.Time, h *skep.ClusterHealthResponse) error {
 		}
 		return err
 	}
-	fmt.Fprintln(a.Out, escape(h.Verdict))
+	fmt.Fprintln(a.Out, escape.Line(h.Verdict))
 	if len(h.Managers) > 0 {
 		fmt.Fprintln(a.Out)
 		if err := rows(a, h.Managers, healthColumns(now)); err != nil {
@@ -103,15 +104,15 @@ func (a *app) printHealth(now time.Time, h *skep.ClusterHealthResponse) error {
 		}
 	}
 	if p := h.RootRotation; p != nil {
-		fmt.Fprintf(a.Out, "\nRoot CA rotation in progress: %s\n", escape(rotationText(p, true)))
+		fmt.Fprintf(a.Out, "\nRoot CA rotation in progress: %s\n", escape.Line(rotationText(p, true)))
 	}
 	for _, p := range h.Problems {
-		fmt.Fprintf(a.Out, "\n%s: %s\n", severity(p.Severity), escape(p.What))
+		fmt.Fprintf(a.Out, "\n%s: %s\n", severity(p.Severity), escape.Line(p.What))
 		if p.Why != "" {
-			fmt.Fprintf(a.Out, "  why:  %s\n", escape(p.Why))
+			fmt.Fprintf(a.Out, "  why:  %s\n", escape.Line(p.Why))
 		}
 		if p.Next != "" {
-			fmt.Fprintf(a.Out, "  next: %s\n", escape(p.Next))
+			fmt.Fprintf(a.Out, "  next: %s\n", escape.Line(p.Next))
 		}
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"skep/internal/escape"
 )
 
 // The exit statuses of swarmctl. They are part of its interface.
@@ -80,7 +82,7 @@ func (a *app) text(err error) string {
 		GRPCStatus() *status.Status
 	}
 	if !errors.As(err, &grpcErr) {
-		return escapeLines(err.Error())
+		return escape.Lines(err.Error())
 	}
 	s := grpcErr.GRPCStatus()
 	// Keep the context that wrapping errors added.
@@ -93,5 +95,5 @@ func (a *app) text(err error) string {
 		return fmt.Sprintf("%scannot connect to swarmd at %s: %s\nIs swarmd running? Specify another socket with --socket or SWARM_SOCKET.",
 			prefix, a.path, strings.TrimPrefix(reason, "transport: Error while dialing: "))
 	}
-	return escape(prefix + s.Message())
+	return escape.Line(prefix + s.Message())
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/docker/cli/templates"
+
+	"skep/internal/escape"
 )
 
 // templateRow is the data of a --format template, keyed by field name. Labels are stored under
@@ -87,13 +89,13 @@ func (l listing[T]) printTemplate(w io.Writer, format string, items []T) error {
 func (l listing[T]) row(item T) templateRow {
 	row := templateRow{}
 	for _, c := range slices.Concat(l.columns, l.extra) {
-		row[fieldName(c.title)] = escape(c.value(item))
+		row[fieldName(c.title)] = escape.Line(c.value(item))
 	}
 	labels := l.labels(item)
 	var all []string
 	for _, key := range sortedKeys(labels) {
-		row[labelPrefix+key] = escape(labels[key])
-		all = append(all, escape(key+"="+labels[key]))
+		row[labelPrefix+key] = escape.Line(labels[key])
+		all = append(all, escape.Line(key+"="+labels[key]))
 	}
 	row["Labels"] = strings.Join(all, ",")
 	return row

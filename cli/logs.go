@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/escape"
 	"skep/internal/logstream"
 )
 
@@ -26,14 +28,29 @@ const stampLayout = "2006-01-02T15:04:05.000000000Z07:00"
 // logFlags select and format log lines.
 type logFlags struct {
 	follow, stdout, stderr, timestamps, raw bool
-	tail                                    uint32
+	tail                                    tailValue
 	since                                   string
 }
+
+// tailValue is a line count that also accepts Docker's "all".
+type tailValue uint32
+
+func (v *tailValue) Set(text string) error {
+	if text == "all" {
+		text = "0"
+	}
+	n, err := strconv.ParseUint(text, 0, 32)
+	*v = tailValue(n)
+	return err
+}
+
+func (v *tailValue) String() string { return strconv.FormatUint(uint64(*v), 10) }
+func (*tailValue) Type() string     { return "uint32" }
 
 func (f *logFlags) register(c *cobra.Command) {
 	flags := c.Flags()
 	flags.BoolVarP(&f.follow, "follow", "f", false, "Follow log output")
-	flags.Uint32Var(&f.tail, "tail", 0, "Show only the last `N` lines of each task (0 for all)")
+	flags.Var(&f.tail, "tail", "Show only the last `N` lines of each task (0 or all for every line)")
 	flags.StringVar(&f.since, "since", "", "Show logs since `TIME`: a timestamp (2026-01-02T15:04:05Z) or an age (10m)")
 	flags.BoolVar(&f.stdout, "stdout", false, "Show only standard output")
 	flags.BoolVar(&f.stderr, "stderr", false, "Show only standard error")
@@ -132,7 +149,7 @@ func (a *app) logs(ctx context.Context, control api.ControlClient, selector *api
 	err = cmp.Or(err, p.endLine())
 	// The protocol calls this a warning, but the output is incomplete.
 	if missing, ok := strings.CutPrefix(status.Convert(err).Message(), "warning: "); ok {
-		return exitf(ExitError, "%s", missing)
+		return exitf(ExitError, "%s", escape.Line(missing))
 	}
 	if err == nil && p.incomplete {
 		return exitf(ExitError, "incomplete log stream: see the messages above")
@@ -265,7 +282,7 @@ func (p *logPrinter) print(ctx context.Context, m *api.LogMessage) error {
 	out, notice := p.output(m), logstream.IsNotice(m)
 	if notice { // not task output, and may quote a hostname
 		p.incomplete = true
-		m.Data = []byte(escape(strings.TrimSuffix(string(m.GetData()), "\n")) + "\n")
+		m.Data = []byte(escape.Line(strings.TrimSuffix(string(m.GetData()), "\n")) + "\n")
 	}
 	var line []byte
 	if notice || p.open == nil || p.open.GetContext().GetTaskId() != m.GetContext().GetTaskId() || p.open.GetStream() != m.GetStream() {
@@ -301,7 +318,7 @@ func (p *logPrinter) endLine() error {
 func (p *logPrinter) prefix(ctx context.Context, of *api.LogContext, coloured bool) string {
 	known, ok := p.prefixes[of.GetTaskId()]
 	if !ok {
-		known = prefix{escape(p.nameOf(ctx, of)), colours[len(p.prefixes)%len(colours)]}
+		known = prefix{escape.Line(p.nameOf(ctx, of)), colours[len(p.prefixes)%len(colours)]}
 		p.prefixes[of.GetTaskId()] = known
 		p.widest = max(p.widest, len(known.text))
 	}

@@ -76,12 +76,12 @@ func TestLogsPrefixLinesAndReportGaps(t *testing.T) {
 		trouble.Stream = api.LogStream_LOG_STREAM_STDERR
 		l := &logs{answers: []logAnswer{{
 			lines: []*api.LogMessage{wrote("t1", 1, "one\n"), wrote("t10", 2, "no newline"), trouble, wrote("gone", 4, "four\n")},
-			err:   status.Error(codes.Unknown, "warning: incomplete log stream: node b is down"),
+			err:   status.Error(codes.Unknown, "warning: incomplete log stream: node b\n is down"),
 		}}}
 		api.RegisterLogsServer(s.conn, l)
 		r := s.ctl("service", "logs", "--tail", "3", "web")
 		const out = "web.1@host-m1 | one\nweb.10@host-m1 | no newline\ngone@host-m1   | four\n"
-		const errs = "web.1@host-m1  | trouble\nError: incomplete log stream: node b is down\n"
+		const errs = "web.1@host-m1  | trouble\nError: incomplete log stream: node b\\n is down\n"
 		if r.status != ExitError || r.out != out || r.errs != errs {
 			t.Errorf("exit status %d, got\n%s%s\nwant\n%s%s", r.status, r.out, r.errs, out, errs)
 		}
@@ -246,4 +246,11 @@ func TestLogsSince(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", since, got, want)
 		}
 	}
+}
+
+func TestTailAll(t *testing.T) {
+t.Parallel()
+if v := tailValue(5); v.Set("all") != nil || v != 0 {
+t.Errorf("got a tail of %d, want 0", v)
+}
 }

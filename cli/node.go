@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/escape"
 )
 
 func (a *app) node() *cobra.Command {
@@ -43,7 +44,7 @@ func (a *app) nodes(control api.ControlClient) finder[*api.Node] {
 
 // nodeName returns a node's name for display. It is escaped because the node chooses it.
 func nodeName(n *api.Node) string {
-	return escape(cmp.Or(n.GetDescription().GetHostname(), n.GetSpec().GetAnnotations().GetName(), n.Id))
+	return escape.Line(cmp.Or(n.GetDescription().GetHostname(), n.GetSpec().GetAnnotations().GetName(), n.Id))
 }
 
 func nodeNames(ctx context.Context, control api.ControlClient) (map[string]string, error) {

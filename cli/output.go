@@ -13,6 +13,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/internal/escape"
 )
 
 // object is a swarm object with an ID.
@@ -39,7 +41,7 @@ func rows[T any](a *app, items []T, columns []column[T]) error {
 	for _, item := range items {
 		cells := make([]string, len(columns))
 		for i, c := range columns {
-			cells[i] = escape(c.value(item))
+			cells[i] = escape.Line(c.value(item))
 		}
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
@@ -66,7 +68,7 @@ type summary struct{ w *tabwriter.Writer }
 
 func (s *summary) line(name, value string) {
 	if value != "" {
-		fmt.Fprintf(s.w, "%s:\t%s\n", escape(name), escape(value))
+		fmt.Fprintf(s.w, "%s:\t%s\n", escape.Line(name), escape.Line(value))
 	}
 }
 
@@ -125,7 +127,7 @@ func marshalJSON(m proto.Message) ([]byte, error) {
 	if err := json.Indent(&out, raw, "", "  "); err != nil {
 		return nil, err
 	}
-	return escapeJSON(out.Bytes()), nil
+	return escape.JSON(out.Bytes()), nil
 }
 
 func writeJSONArray[T proto.Message](w io.Writer, items []T) error {
@@ -176,6 +178,6 @@ func title(enum fmt.Stringer) string {
 
 func (a *app) warn(warnings ...string) {
 	for _, w := range warnings {
-		fmt.Fprintln(a.Err, "Warning:", escape(w))
+		fmt.Fprintln(a.Err, "Warning:", escape.Line(w))
 	}
 }

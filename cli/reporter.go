@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"skep/internal/escape"
 )
 
 const (
@@ -39,7 +41,7 @@ func newReporter(out io.Writer, name string) *reporter {
 func (r *reporter) report(p step) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	text := escape(p.text)
+	text := escape.Line(p.text)
 	if text == r.shown {
 		return
 	}

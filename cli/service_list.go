@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/escape"
 )
 
 func (a *app) serviceList() *cobra.Command {
@@ -90,7 +91,7 @@ func workload(spec *api.TaskSpec) string {
 // truncate shortens text to fit a table column.
 func truncate(text string) string {
 	const maximum = 40
-	if r := []rune(escape(text)); len(r) > maximum {
+	if r := []rune(escape.Line(text)); len(r) > maximum {
 		return string(r[:maximum-1]) + "…"
 	}
 	return text

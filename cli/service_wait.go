@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/escape"
 	"skep/model"
 )
 
@@ -95,13 +96,13 @@ func (w *serviceWaiter) step(now time.Time, c *skep.ServiceConvergence) (step, e
 		return step{}, exitf(ExitNotFound, "%s %s was removed while waiting", w.kind, w.name)
 	case c.Update.GetState() == api.UpdateStatus_ROLLBACK_COMPLETED && !w.expectRollback:
 		return step{}, exitf(ExitFailed, "service %s was rolled back: %s\nSee 'swarmctl service ps --all %[1]s'.",
-			w.name, escape(strings.TrimPrefix(c.Update.Message, "rollback completed: ")))
+			w.name, escape.Line(strings.TrimPrefix(c.Update.Message, "rollback completed: ")))
 	case c.State == skep.ServiceConvergence_FAILED:
 		see := fmt.Sprintf("'swarmctl %s ps --all %s'", w.kind, w.name)
 		if c.FailedTaskId != "" {
 			see += " and 'swarmctl task logs " + c.FailedTaskId + "'"
 		}
-		return step{}, exitf(ExitFailed, "%s %s failed to %s: %s\nSee %s.", w.kind, w.name, w.goal, escape(c.Reason), see)
+		return step{}, exitf(ExitFailed, "%s %s failed to %s: %s\nSee %s.", w.kind, w.name, w.goal, escape.Line(c.Reason), see)
 	}
 	if !proto.Equal(c, w.previous) {
 		w.previous, w.changedAt = c, now

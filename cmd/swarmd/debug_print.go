@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/escape"
 	"skep/raft/offline"
 	"skep/raft/snap"
 	"skep/raft/wal"
@@ -41,7 +42,7 @@ func (p *printer) row(cells ...string) {
 		return
 	}
 	for i, cell := range cells {
-		cells[i] = strings.Join(strings.Fields(cell), " ") // tabs and newlines would break the table
+		cells[i] = escape.Line(strings.Join(strings.Fields(cell), " "))
 	}
 	p.recordErr(fmt.Fprintln(p.table, strings.Join(cells, "\t")))
 }
@@ -56,7 +57,7 @@ func (p *printer) line(value any) {
 		p.recordErr(0, err)
 		return
 	}
-	p.recordErr(fmt.Fprintf(p.out, "%s\n", text))
+	p.recordErr(fmt.Fprintf(p.out, "%s\n", escape.JSON(text)))
 }
 
 func (p *printer) recordErr(_ int, err error) {

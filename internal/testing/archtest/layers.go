@@ -14,6 +14,7 @@ var layers = map[string]int{
 	"api":                1,
 	"internal/cleantext": 1,
 	"internal/backoff":   1,
+	"internal/escape":    1,
 	"internal/version":   1,
 
 	"api/networkdb": 2,

@@ -1,4 +1,4 @@
-package cli
+package escape
 
 import (
 	"fmt"
@@ -13,9 +13,9 @@ func isUnsafe(r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }
 
-// escape makes text from nodes and other users safe to print on one line. It replaces unsafe
+// Line makes text safe to print on one line. It replaces unsafe
 // characters with Go escapes and invalid UTF-8 with U+FFFD. Escaping twice changes nothing.
-func escape(text string) string {
+func Line(text string) string {
 	var b strings.Builder
 	for _, r := range text {
 		if isUnsafe(r) {
@@ -27,18 +27,18 @@ func escape(text string) string {
 	return b.String()
 }
 
-// escapeLines is like escape but keeps line breaks, for messages that swarmctl composed.
-func escapeLines(text string) string {
+// Lines is like Line but keeps line breaks, for messages that the program composed.
+func Lines(text string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
-		lines[i] = escape(line)
+		lines[i] = Line(line)
 	}
 	return strings.Join(lines, "\n")
 }
 
-// escapeJSON escapes the unsafe characters that JSON allows in strings. The decoded value is
+// JSON escapes the unsafe characters that JSON allows in strings. The decoded value is
 // unchanged.
-func escapeJSON(data []byte) []byte {
+func JSON(data []byte) []byte {
 	out := make([]byte, 0, len(data))
 	for _, r := range string(data) {
 		if r > '~' && isUnsafe(r) {
