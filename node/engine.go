@@ -94,7 +94,7 @@ func (n *node) maintainPairing(ctx context.Context) {
 		return
 	}
 	link := localengine.Link{Engine: n.engine, Node: linkedNode{n}, JoinToken: n.cfg.JoinToken, Wake: n.pairingWake, Log: n.cfg.Log}
-	link.Advertise, _ = splitAdvertised(n.cfg.Advertise)
+	link.Advertise, _ = splitOptionalPort(n.cfg.Advertise)
 	if s := n.dockerAPI; s != nil {
 		link.APISocket, link.APISocketID = s.path, s.id
 	}
