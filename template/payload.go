@@ -45,7 +45,7 @@ func (d Data) Payload(driver *api.Driver, content []byte, files Files) (expanded
 			return recordErr(data, err)
 		},
 		"config": func(target string) (string, error) { return recordErr(files.Config(target)) },
-		"env":    func(name string) (string, error) { return recordErr(lookupEnv(files.Env, name)) },
+		"env":    func(name string) string { return lookupEnv(files.Env, name) },
 	})
 	if err != nil {
 		return nil, false, errors.New("template cannot be parsed (details are hidden because they may be secret)")
@@ -64,11 +64,12 @@ func (d Data) Payload(driver *api.Driver, content []byte, files Files) (expanded
 	return nil, false, errors.New("template cannot be expanded (details are hidden because they may be secret)")
 }
 
-func lookupEnv(env []string, name string) ([]byte, error) {
+// lookupEnv returns the value of a variable. As in Docker, an unset variable is empty.
+func lookupEnv(env []string, name string) string {
 	for _, entry := range env {
 		if n, value, _ := strings.Cut(entry, "="); n == name {
-			return []byte(value), nil
+			return value
 		}
 	}
-	return nil, fmt.Errorf("the task has no environment variable %s", name)
+	return ""
 }

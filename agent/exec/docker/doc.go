@@ -16,8 +16,8 @@
 // # Images
 //
 // Images are pulled for every task, with the credentials in its spec, unless they are
-// pinned by digest and present. If the pull fails, a local image is used. Without one
-// the task is REJECTED with the pull error.
+// given by ID, or by digest and present. If the pull fails, a local image is used.
+// Without one the task is REJECTED with the pull error.
 //
 // Before each pull the executor removes images that it pulled earlier and that have
 // been unused for a day. It never removes other images.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/distribution/reference"
@@ -13,13 +14,13 @@ import (
 	"skep/api"
 )
 
-// pull pulls the container's image unless it is pinned by digest and already present. After an
-// error the caller may still use a local image.
+// pull pulls the container's image, unless it is given by ID, or by digest and already present.
+// After an error the caller may still use a local image.
 func (e *Executor) pull(ctx context.Context, spec *api.ContainerSpec) error {
 	image := spec.GetImage()
 	before := e.imageID(ctx, image)
 	e.markUsed(before)
-	if before != "" && hasDigest(image) {
+	if isImageID(image) || before != "" && hasDigest(image) {
 		return nil
 	}
 	e.pruneImages(ctx)
@@ -42,6 +43,12 @@ func (e *Executor) pull(ctx context.Context, spec *api.ContainerSpec) error {
 		e.markPulled(after)
 	}
 	return nil
+}
+
+// isImageID reports whether image is a local image ID, which no registry can resolve.
+func isImageID(image string) bool {
+	id, prefixed := strings.CutPrefix(image, "sha256:")
+	return (prefixed || len(id) == 64) && strings.Trim(id, "0123456789abcdef") == ""
 }
 
 // hasDigest reports whether an image reference includes a digest.

@@ -145,3 +145,14 @@ func TestUnreachableEngineIsTemporary(t *testing.T) {
 		}
 	}
 }
+
+func TestImageIDsAreNotPulled(t *testing.T) {
+	t.Parallel()
+	id := strings.Repeat("ab12", 16)
+	for image, want := range map[string]int{"sha256:" + id: 0, "sha256:" + id[:12]: 0, id: 0, "web@sha256:" + id: 1, "cafe": 1} {
+		r := &registry{images: map[string]string{}}
+		if err := r.prepare(t, docker.Config{}, &api.ContainerSpec{Image: image}); err != nil || r.pulled != want {
+			t.Errorf("%s: %d pulls, error %v; want %d pulls", image, r.pulled, err, want)
+		}
+	}
+}
