@@ -73,6 +73,8 @@ type Config struct {
 	DockerAPIListener net.Listener
 	// PluginDir holds the sockets (NAME.sock) of CSI drivers and secret providers.
 	PluginDir string
+	// DefaultTaskUser, as USER[:GROUP], runs the process tasks whose spec names no user.
+	DefaultTaskUser string
 	// Gossip controls whether a manager runs a gossip seed for Docker Engines on port 7946
 	// of its advertised address: "on", "auto" or "off". Empty means "off". With "auto" the
 	// seed runs while the swarm has engines, unless one of them is on this machine or the

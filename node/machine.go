@@ -87,7 +87,8 @@ func (n *node) executor() (exec.Executor, error) {
 		})
 	}
 	return process.New(process.Config{
-		Dir: n.dir.join(tasksDir), Hostname: n.cfg.Hostname, Version: n.cfg.Version, Generic: n.cfg.Generic, Log: n.cfg.Log,
+		DefaultUser: n.cfg.DefaultTaskUser,
+		Dir:         n.dir.join(tasksDir), Hostname: n.cfg.Hostname, Version: n.cfg.Version, Generic: n.cfg.Generic, Log: n.cfg.Log,
 	})
 }
 

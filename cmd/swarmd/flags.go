@@ -22,6 +22,7 @@ type options struct {
 	stateDir, socket, listen, advertise string
 	joinAddr, joinToken, joinTokenFile  string
 	availability, hostname, generic     string
+	defaultTaskUser                     string
 	executor, pluginDir, gossip         string
 	engine, dockerAPI, dockerAPIGroup   string
 	unlockKey, unlockKeyFile            string
@@ -94,6 +95,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.generic, "generic-node-resources", "", "user-defined resources as `KIND=VALUE`, such as fpga=2,gpu=U1,gpu=U2")
 	f.StringVar(&o.executor, "executor", "process", "`EXECUTOR` that runs tasks: process, docker or none; with --engine it defaults to none")
 	f.StringVar(&o.pluginDir, "plugin-dir", "/run/docker/plugins", "`DIR` with the sockets (NAME.sock) of CSI drivers and secret providers")
+	f.StringVar(&o.defaultTaskUser, "default-task-user", "", "`USER[:GROUP]` that runs process tasks whose service sets no user (default: the user of swarmd)")
 	f.StringVar(&o.gossip, "gossip", "auto", "`MODE` of the gossip seed on port 7946, which Docker Engines use to discover each other: auto, on or off")
 	f.BoolVar(&o.autolock, "autolock", false, "require an unlock key to restart the managers of a new swarm; see 'swarmctl cluster unlock-key'")
 	f.StringVar(&o.unlockKey, "unlock-key", "", "unlock `KEY` of a locked manager; visible in the process list, so prefer $"+unlockKeyVariable+" or a file")
@@ -161,6 +163,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		DockerAPI:       strings.TrimPrefix(o.dockerAPI, "unix://"),
 		DockerAPIGroup:  o.dockerAPIGroup,
 		PluginDir:       o.pluginDir,
+		DefaultTaskUser: o.defaultTaskUser,
 		Gossip:          o.gossip,
 		StopTasks:       o.stopTasks,
 		UnlockKey:       unlock,

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // hierarchy is a mounted cgroup hierarchy with the cpu or memory controller.
@@ -22,6 +24,8 @@ type hierarchy struct {
 	v2   bool
 	// cpu and memory report which controllers the hierarchy has.
 	cpu, memory bool
+	// swap reports whether the kernel accounts for swap usage.
+	swap bool
 }
 
 // cgroup is a task's cgroup in one hierarchy.
@@ -30,40 +34,8 @@ type cgroup struct {
 	Home string `json:"home"`
 }
 
-// limiter applies resource limits through cgroups.
-type limiter struct {
-	hierarchies []hierarchy
-	// note is the value of LabelLimits.
-	note string
-}
-
 // cgroupRoot is the name of the parent cgroup of all tasks.
 const cgroupRoot = "skep"
-
-// newLimiter detects the cgroup hierarchies that this process can use.
-func newLimiter() limiter {
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return limiter{note: "none: " + err.Error()}
-	}
-	own, err := os.ReadFile("/proc/self/cgroup")
-	if err != nil {
-		return limiter{note: "none: " + err.Error()}
-	}
-	found := hierarchies(mounts, own)
-	if len(found) == 0 {
-		return limiter{note: "none: no cgroup controllers for cpu and memory are mounted; mount cgroup2 on /sys/fs/cgroup"}
-	}
-	for _, h := range found {
-		if err := h.usable(); err != nil {
-			return limiter{note: fmt.Sprintf("none: %v; run swarmd as root", err)}
-		}
-	}
-	if found[0].v2 {
-		return limiter{hierarchies: found, note: "cgroup v2"}
-	}
-	return limiter{hierarchies: found, note: "cgroup v1"}
-}
 
 // hierarchies parses /proc/self/mountinfo and /proc/self/cgroup. It returns the v2 hierarchy if
 // that has the cpu and memory controllers, otherwise the v1 hierarchies if both exist.
@@ -130,24 +102,55 @@ func cgroupDir(mount, root, cgroup string) string {
 	return mount
 }
 
-// usable verifies the hierarchy by creating a trial cgroup with limits.
-func (h hierarchy) usable() error {
+// locate moves h.base under the highest writable cgroup between the root and h.home. For root
+// that is the cgroup root, outside swarmd's systemd unit. For other users it is a delegated subtree.
+//
+// On v2, h.home itself does not qualify, because a cgroup with processes cannot enable controllers
+// for its children. Vacating it would keep systemd from restarting swarmd there while tasks run.
+func (h *hierarchy) locate() error {
 	procs, err := os.ReadFile(filepath.Join(h.home, "cgroup.procs"))
 	if err != nil {
 		return err
 	}
 	if !slices.Contains(strings.Fields(string(procs)), strconv.Itoa(os.Getpid())) {
-		return fmt.Errorf("the cgroup of this process is not below %s", h.home)
+		return fmt.Errorf("this process is not in cgroup %s", h.home)
+	}
+	root := filepath.Dir(h.base)
+	var parents []string
+	for dir := h.home; dir != root; dir = filepath.Dir(dir) {
+		if !h.v2 || dir != h.home {
+			parents = append(parents, dir)
+		}
+	}
+	for _, parent := range slices.Backward(append(parents, root)) {
+		h.base = filepath.Join(parent, cgroupRoot)
+		if err = h.probe(); err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+// probe checks that task cgroups can be created under h.base, and detects swap accounting.
+func (h *hierarchy) probe() error {
+	// A shim needs access to the common ancestor to enter a task's cgroup, and to home to return.
+	for _, dir := range []string{filepath.Dir(h.base), h.home} {
+		if err := unix.Access(filepath.Join(dir, "cgroup.procs"), unix.W_OK); err != nil {
+			return fmt.Errorf("cgroup %s is not writable: %w", dir, err)
+		}
 	}
 	if err := h.prepare(); err != nil {
+		_ = unix.Rmdir(h.base) // fails if other agents have tasks there
 		return err
 	}
 	trial, err := os.MkdirTemp(h.base, "trial-")
 	if err != nil {
 		return err
 	}
-	err = h.limit(trial, 1e9, 1<<30)
-	return errors.Join(err, os.Remove(trial))
+	_, err = os.Stat(filepath.Join(h.base, h.swapFile()))
+	h.swap = err == nil
+	err = errors.Join(h.limitCPU(trial, 1e9), h.limitMemory(trial, 1<<30, 0))
+	return errors.Join(err, os.RemoveAll(trial))
 }
 
 // prepare creates h.base. It runs before every task, because another executor on this machine may
@@ -164,68 +167,8 @@ func (h hierarchy) prepare() error {
 	return nil
 }
 
-const cpuPeriod = 100_000 // µs, the kernel's default
-
-// limit writes the limits that this hierarchy controls; 0 means unlimited.
-func (h hierarchy) limit(dir string, nanoCPUs, memory int64) error {
-	if h.cpu && nanoCPUs > 0 {
-		quota := strconv.FormatInt(max(nanoCPUs*cpuPeriod/1e9, 1000), 10) // the kernel's minimum is 1 ms
-		period := strconv.Itoa(cpuPeriod)
-		if h.v2 {
-			if err := writeControl(dir, "cpu.max", quota+" "+period); err != nil {
-				return err
-			}
-		} else if err := errors.Join(writeControl(dir, "cpu.cfs_period_us", period), writeControl(dir, "cpu.cfs_quota_us", quota)); err != nil {
-			return err
-		}
-	}
-	if h.memory && memory > 0 {
-		name := "memory.limit_in_bytes"
-		if h.v2 {
-			name = "memory.max"
-		}
-		return writeControl(dir, name, strconv.FormatInt(memory, 10))
-	}
-	return nil
-}
-
 func writeControl(dir, name, value string) error {
 	return os.WriteFile(filepath.Join(dir, name), []byte(value), 0o644)
-}
-
-// cgroups returns the cgroups for a task, or nil if it has no limits or cgroups are unavailable.
-func (l limiter) cgroups(task string, nanoCPUs, memory int64) []cgroup {
-	if nanoCPUs <= 0 && memory <= 0 {
-		return nil
-	}
-	var groups []cgroup
-	for _, h := range l.hierarchies {
-		groups = append(groups, cgroup{Path: filepath.Join(h.base, task), Home: h.home})
-	}
-	return groups
-}
-
-// make creates the groups that cgroups returned.
-func (l limiter) make(groups []cgroup, nanoCPUs, memory int64) error {
-	for i, g := range groups {
-		if err := l.hierarchies[i].prepare(); err != nil {
-			return err
-		}
-		if err := os.MkdirAll(g.Path, 0o755); err != nil {
-			return err
-		}
-		if err := l.hierarchies[i].limit(g.Path, nanoCPUs, memory); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// close removes the base cgroups if they are empty.
-func (l limiter) close() {
-	for _, h := range l.hierarchies {
-		_ = os.Remove(h.base)
-	}
 }
 
 // enterCgroups moves this process into groups, so that its next child starts there. leaveCgroups

@@ -48,6 +48,9 @@ type exitRecord struct {
 
 // allocation lists the resources that a task holds outside its directory.
 type allocation struct {
+	// DefaultUser is Config.DefaultUser as of the task's start. It owns the resources below and
+	// runs the health probes, unless the spec names a user.
+	DefaultUser string `json:"defaultUser,omitempty"`
 	// Ports holds the host port numbers, in spec order.
 	Ports []uint32 `json:"ports,omitempty"`
 	// Files is the directory of secrets and configs.

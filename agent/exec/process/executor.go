@@ -20,8 +20,11 @@ import (
 type Config struct {
 	// Dir holds a directory for each task. It is created if needed.
 	Dir string
-	// FilesDir holds the secrets and configs of running tasks. The default is exec.MemoryDir or,
-	// without a tmpfs, the task's directory.
+	// DefaultUser, as USER[:GROUP], runs the tasks whose spec names no user. If it is empty, they
+	// run as the agent's user. Changing it does not affect tasks that have already started.
+	DefaultUser string
+	// FilesDir holds the secrets and configs of running tasks. The default is /run or /dev/shm
+	// or, if neither is a writable tmpfs, the task's directory.
 	FilesDir string
 	// LogSize is the maximum size of a log file in bytes. The default is 10 MiB.
 	LogSize int64
@@ -63,6 +66,9 @@ func New(config Config) (*Executor, error) {
 	} else if err := unix.Close(fd); err != nil {
 		return nil, err
 	}
+	if _, err := lookupTaskUser(config.DefaultUser); err != nil {
+		return nil, fmt.Errorf("default task user: %w", err)
+	}
 	dir, err := filepath.Abs(config.Dir)
 	if err != nil {
 		return nil, err
@@ -72,7 +78,8 @@ func New(config Config) (*Executor, error) {
 	}
 	config.Dir = dir
 	if config.FilesDir == "" {
-		config.FilesDir = exec.MemoryDir()
+		// systemd-logind deletes a user's files in /dev/shm when that user logs out (RemoveIPC).
+		config.FilesDir = exec.FirstTmpfs("/run", "/dev/shm")
 	}
 	if config.LogSize == 0 {
 		config.LogSize = 10 << 20
@@ -89,6 +96,9 @@ func New(config Config) (*Executor, error) {
 	}
 	if e.log == nil {
 		e.log = slog.New(slog.DiscardHandler)
+	}
+	if config.DefaultUser == "" && os.Geteuid() == 0 {
+		e.log.Warn("process tasks run as root by default and can read this node's keys; set --default-task-user")
 	}
 	// A random start reduces collisions between agents on the same machine.
 	e.ports.next.Store(rand.Uint32())

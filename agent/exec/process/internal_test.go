@@ -109,7 +109,7 @@ func TestLimitFiles(t *testing.T) {
 		"no cpu limit": {hierarchy{v2: true, cpu: true, memory: true}, 0, map[string]string{"memory.max": "1024"}},
 	} {
 		dir := t.TempDir()
-		if err := c.h.limit(dir, c.cpus, 1024); err != nil {
+		if err := c.h.limit(dir, &api.ResourceRequirements{Limits: &api.Resources{NanoCpus: c.cpus, MemoryBytes: 1024}}); err != nil {
 			t.Fatal(err)
 		}
 		entries, err := os.ReadDir(dir)

@@ -14,21 +14,9 @@ import (
 // yet, because the task may stay READY for a long time.
 func (c *controller) prepare() error {
 	task, spec := c.current()
-	var held allocation
-	if _, err := c.dir.read(allocationFile, &held); err != nil {
-		return err
-	}
-	owner, err := lookupTaskUser(spec.GetUser())
+	held, err := c.makeDirs()
 	if err != nil {
 		return err
-	}
-	if err := os.Mkdir(string(c.dir), 0o700); err != nil && !errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("create the task directory: %w", err)
-	}
-	if spec.GetDirectory() == "" && held.Work == "" {
-		if err := c.makeWorkDir(&held, owner); err != nil {
-			return fmt.Errorf("create the task's working directory: %w", err)
-		}
 	}
 	if err := checkMounted(task, c.deps); err != nil {
 		return err
@@ -39,6 +27,35 @@ func (c *controller) prepare() error {
 	}
 	_, err = references{spec: spec, deps: c.deps, data: r.data, env: r.env.list()}.load()
 	return err
+}
+
+// makeDirs creates the directories of a task that has not started, for the current default user.
+func (c *controller) makeDirs() (allocation, error) {
+	_, spec := c.current()
+	var held allocation
+	if _, err := c.dir.read(allocationFile, &held); err != nil {
+		return held, err
+	}
+	if user := c.executor.config.DefaultUser; held.DefaultUser != user {
+		// The setting may have changed since the task was prepared.
+		if err := held.remove(); err != nil {
+			return held, err
+		}
+		held = allocation{DefaultUser: user}
+	}
+	owner, err := held.user(spec)
+	if err != nil {
+		return held, err
+	}
+	if err := os.Mkdir(string(c.dir), 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+		return held, fmt.Errorf("create the task directory: %w", err)
+	}
+	if spec.GetDirectory() == "" && held.Work == "" {
+		if err := c.makeWorkDir(&held, owner); err != nil {
+			return held, fmt.Errorf("create the task's working directory: %w", err)
+		}
+	}
+	return held, nil
 }
 
 // makeWorkDir creates the default working directory. Other users cannot access the state
@@ -58,13 +75,13 @@ func (c *controller) makeWorkDir(held *allocation, owner taskUser) error {
 // launch starts the task. On failure it releases everything that it allocated.
 func (c *controller) launch() (*instance, error) {
 	task, _ := c.current()
-	var held allocation
-	if _, err := c.dir.read(allocationFile, &held); err != nil {
+	held, err := c.makeDirs()
+	if err != nil {
 		return nil, err
 	}
 	r, err := c.start(task, &held)
 	if err != nil {
-		return nil, errors.Join(err, held.release(), c.dir.write(allocationFile, allocation{Work: held.Work}))
+		return nil, errors.Join(err, held.release(), c.dir.write(allocationFile, allocation{DefaultUser: held.DefaultUser, Work: held.Work}))
 	}
 	if r.Already {
 		i, err := c.executor.find(task.GetId())
@@ -105,15 +122,15 @@ func (c *controller) start(task *api.Task, held *allocation) (startReport, error
 	if err := held.release(); err != nil {
 		return startReport{}, err
 	}
-	owner, err := lookupTaskUser(spec.GetUser())
+	owner, err := held.user(spec)
 	if err != nil {
 		return startReport{}, err
 	}
 	if len(spec.GetSecrets())+len(spec.GetConfigs()) > 0 && held.Files == "" {
 		held.Files = filesPath(e.config.FilesDir, c.dir, owner)
 	}
-	limits := task.GetSpec().GetResources().GetLimits()
-	held.Cgroups = e.limiter.cgroups(task.GetId(), limits.GetNanoCpus(), limits.GetMemoryBytes())
+	resources := task.GetSpec().GetResources()
+	held.Cgroups = e.limiter.cgroups(task.GetId(), resources)
 
 	if err := checkMounted(task, c.deps); err != nil {
 		return startReport{}, err
@@ -134,8 +151,11 @@ func (c *controller) start(task *api.Task, held *allocation) (startReport, error
 			return startReport{}, fmt.Errorf("write secrets and configs: %w", err)
 		}
 	}
-	if err := e.limiter.make(held.Cgroups, limits.GetNanoCpus(), limits.GetMemoryBytes()); err != nil {
+	if err := e.limiter.make(held.Cgroups, resources); err != nil {
 		return startReport{}, fmt.Errorf("apply resource limits: %w", err)
+	}
+	if reason := e.limiter.unenforced(resources); reason != "" {
+		e.log.Warn("task runs with resource limits that this node cannot enforce", "task.id", task.GetId(), "reason", reason)
 	}
 	config, err := r.shimConfig(task, c.dir, *held, logLimits{Size: e.config.LogSize, Files: e.config.LogFiles})
 	if err != nil {

@@ -36,7 +36,7 @@ func resolve(task *api.Task, spec *skep.ProcessSpec, deps exec.Dependencies, dir
 	if r.spec, err = r.data.Process(spec); err != nil {
 		return nil, err
 	}
-	if r.user, err = lookupTaskUser(r.spec.GetUser()); err != nil {
+	if r.user, err = held.user(r.spec); err != nil {
 		return nil, err
 	}
 	r.env.inherit()
