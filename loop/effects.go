@@ -2,17 +2,23 @@ package loop
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
 
+	"skep/internal/backoff"
 	"skep/store"
 )
 
 const (
-	firstRetry = 100 * time.Millisecond
-	lastRetry  = 30 * time.Second
+	initialRetryDelay = 100 * time.Millisecond
+	maxRetryDelay     = 30 * time.Second
 )
+
+// ErrRefused marks an effect's error as unlikely to clear without an operator's help. The effect is
+// retried after 10 seconds to 5 minutes, or immediately if its action changes.
+var ErrRefused = errors.New("refused")
 
 // effects runs effects, serially per target.
 type effects struct {
@@ -58,19 +64,24 @@ func (e *effects) submit(ctx context.Context, a pendingEffect) {
 }
 
 func (e *effects) run(ctx context.Context, target string, w *work) {
-	retry := firstRetry
+	retry := backoff.Backoff{Initial: initialRetryDelay, Max: maxRetryDelay}
+	refused := backoff.Backoff{Initial: 10 * time.Second, Max: 5 * time.Minute}
 	for {
 		err := e.do(ctx, w.current) // only this goroutine writes w.current
 		if err == nil {
-			retry = firstRetry
+			retry.Reset()
+			refused.Reset()
 		} else if ctx.Err() == nil {
-			e.log.Warn("effect failed; retrying", "effect", target, "after", retry, "error", err)
+			delay := retry.Next()
+			if errors.Is(err, ErrRefused) {
+				delay = refused.Next()
+			}
+			e.log.Warn("effect failed; retrying", "effect", target, "after", delay, "error", err)
 			select {
-			case <-time.After(retry):
+			case <-time.After(delay):
 			case <-w.superseded:
 			case <-ctx.Done():
 			}
-			retry = min(2*retry, lastRetry)
 		}
 		e.mu.Lock()
 		if ctx.Err() != nil || err == nil && w.next == nil {
@@ -81,7 +92,8 @@ func (e *effects) run(ctx context.Context, target string, w *work) {
 		if w.next != nil {
 			_, prev := w.current.effect.Key()
 			if _, next := w.next.effect.Key(); next != prev {
-				retry = firstRetry
+				retry.Reset()
+				refused.Reset()
 			}
 			w.current, w.next = *w.next, nil
 			select {

@@ -199,3 +199,25 @@ func TestRunWaitsForEffects(t *testing.T) {
 		}
 	})
 }
+
+func TestRefusedEffectIsRetriedSlowly(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := store.NewLocal(store.Config{})
+		start := time.Now()
+		var seconds []float64
+		r := runner(s, 0, copier(func(_ *loop.Env, _ *store.Snapshot, key string, out *loop.Plan[string]) {
+			out.Effect(deed{key, "", func(context.Context) error {
+				seconds = append(seconds, time.Since(start).Seconds())
+				return loop.ErrRefused
+			}})
+		}))
+		addConfigs(t, s, 1)
+		run(t, r)
+		time.Sleep(16 * time.Minute)
+		synctest.Wait()
+		if want := []float64{0, 10, 30, 70, 150, 310, 610, 910}; !slices.Equal(seconds, want) {
+			t.Errorf("attempts after %v seconds, want %v", seconds, want)
+		}
+	})
+}

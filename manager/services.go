@@ -56,7 +56,7 @@ func (m *Manager) newServices(external *ca.External) services {
 	if m.cfg.Gossip || m.cfg.Paired { // otherwise this host's kernel says nothing about the engines
 		canEncrypt = gossip.CheckEncryption
 	}
-	plugins := secrets.New(plugin.Dir(m.cfg.PluginDir))
+	plugins := secrets.NewWithFinder(m.pluginFinder())
 	return services{
 		rejected: rejected,
 		control: controlapi.New(controlapi.Config{
@@ -127,7 +127,7 @@ func (m *Manager) loops() []loop.Any {
 		orchestrator.Loop(),
 		allocator.Loop(),
 		scheduler.Loop(),
-		csi.Loop(plugin.Dir(m.cfg.PluginDir)),
+		csi.LoopWithFinder(m.pluginFinder()),
 		reaper.Loop(),
 		reaper.RemovedNodes(),
 		rotator.Roles{Raft: group{m}, Log: m.cfg.Log}.Loop(),
@@ -168,4 +168,8 @@ func (m *Manager) peers() ([]*api.WeightedPeer, <-chan struct{}) {
 	}
 	slices.SortFunc(peers, func(a, b *api.WeightedPeer) int { return strings.Compare(a.Peer.NodeId, b.Peer.NodeId) })
 	return peers, changed
+}
+
+func (m *Manager) pluginFinder() plugin.Finder {
+	return plugin.Finder{Dir: plugin.Dir(m.cfg.PluginDir), Engine: m.cfg.PluginEngine}
 }

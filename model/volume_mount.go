@@ -106,7 +106,7 @@ const CSINodeIDKey = "skep.csi.node-id"
 // DriverOn returns a CSI plugin's information about n, or nil if the plugin does not run there.
 func DriverOn(n *api.Node, driver string) *api.NodeCSIInfo {
 	for _, info := range n.GetDescription().GetCsiInfo() {
-		if info.GetPluginName() == driver {
+		if SamePlugin(info.GetPluginName(), driver) {
 			return info
 		}
 	}

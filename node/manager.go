@@ -99,7 +99,7 @@ func (n *node) newManager(ctx context.Context, listening net.Addr, metrics *scop
 		Addr: addr, Now: n.cfg.Now, Log: n.cfg.Log, Version: n.cfg.Version,
 		Dial: n.dialManager, Connect: n.machine.Dial, Managers: n.otherManagers(addr), Opened: n.raftOpened, Refused: n.denied, Settled: !n.joiningRaft,
 		ForceNew: force, Forced: n.recordForced, Unforced: ignoredReason, PluginDir: n.cfg.PluginDir, Gossip: gossipEnabled(n.cfg.Gossip, addr),
-		GossipYields: n.cfg.Gossip == "auto", Paired: n.engine != nil,
+		GossipYields: n.cfg.Gossip == "auto", Paired: n.engine != nil, PluginEngine: n.cfg.pluginEngine(),
 	}
 	if n.cfg.Metrics != nil {
 		cfg.Metrics = metrics

@@ -254,7 +254,7 @@ func (n *node) newAgent() (close func() error, err error) {
 	n.agent, err = agent.New(agent.Config{
 		NodeID: n.identity.NodeID(), Executor: executor, Storage: storage,
 		Connect: n.connect, Notify: n.notify, Hostname: n.cfg.Hostname, TLSInfo: n.tlsInfo,
-		PluginDir: n.cfg.PluginDir, VolumesDir: n.dir.join(volumesDir),
+		PluginDir: n.cfg.PluginDir, PluginEngine: n.cfg.executorEngine(), VolumesDir: n.dir.join(volumesDir),
 		Now: n.cfg.Now, Log: n.cfg.Log,
 	})
 	if err != nil {

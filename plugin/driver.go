@@ -17,15 +17,12 @@ type Driver struct {
 	identity   csi.IdentityClient
 	controller csi.ControllerClient
 	node       csi.NodeClient
+	shared     *propagatedMount // nil unless the driver is a managed plugin
 }
 
 // Driver connects to the named CSI driver. The caller must close it.
 func (d Dir) Driver(name string) (*Driver, error) {
-	conn, err := d.connect(name)
-	if err != nil {
-		return nil, err
-	}
-	return &Driver{name, conn, csi.NewIdentityClient(conn), csi.NewControllerClient(conn), csi.NewNodeClient(conn)}, nil
+	return Finder{Dir: d}.Driver(context.Background(), name)
 }
 
 // Close closes the connection.
@@ -94,7 +91,7 @@ func (d *Driver) Attach(ctx context.Context, v *api.Volume, node string, secrets
 		VolumeId:         v.GetVolumeInfo().GetVolumeId(),
 		NodeId:           node,
 		VolumeCapability: capability(v.GetSpec().GetAccessMode()),
-		Readonly:         readOnly(v.GetSpec().GetAccessMode()),
+		Readonly:         caps.attachReadOnly && readOnly(v.GetSpec().GetAccessMode()),
 		Secrets:          secrets,
 		VolumeContext:    v.GetVolumeInfo().GetVolumeContext(),
 	})
@@ -114,7 +111,7 @@ func (d *Driver) Detach(ctx context.Context, v *api.Volume, node string, secrets
 }
 
 // capabilities lists the optional controller features of a driver.
-type capabilities struct{ create, attach, topology bool }
+type capabilities struct{ create, attach, attachReadOnly, topology bool }
 
 func (d *Driver) capabilities(ctx context.Context) (capabilities, error) {
 	var caps capabilities
@@ -141,6 +138,8 @@ func (d *Driver) capabilities(ctx context.Context) (capabilities, error) {
 			caps.create = true
 		case csi.ControllerServiceCapability_RPC_PUBLISH_UNPUBLISH_VOLUME:
 			caps.attach = true
+		case csi.ControllerServiceCapability_RPC_PUBLISH_READONLY:
+			caps.attachReadOnly = true
 		}
 	}
 	return caps, err

@@ -6,8 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"skep/agent/exec"
 	"skep/api"
@@ -302,5 +306,31 @@ func TestUnreadyDriverIsProbedAgain(t *testing.T) {
 	<-m.described
 	if infos := v.Describe(t.Context()); len(infos) != 1 {
 		t.Errorf("described as %v", infos)
+	}
+}
+
+// logLines receives one log record per write.
+type logLines chan string
+
+func (l logLines) Write(p []byte) (int, error) {
+	select {
+	case l <- string(p):
+	default:
+	}
+	return len(p), nil
+}
+
+func TestRefusalIsRetriedSlowly(t *testing.T) {
+	t.Parallel()
+	for code, want := range map[codes.Code]string{codes.InvalidArgument: "after=10s", codes.Unavailable: "after=100ms"} {
+		m := newMachine(t)
+		plugintest.Start(t, m.drivers, "dir", "here").Fault("NodeStageVolume", func(context.Context) error { return status.Error(code, "no") })
+		v, _ := m.agent()
+		log := make(logLines, 1)
+		v.cfg.Log = slog.New(slog.NewTextHandler(log, nil))
+		v.Assign(change("a", "dir", api.AssignmentChange_UPDATE))
+		if got := <-log; !strings.Contains(got, want) {
+			t.Errorf("%v: logged %q, want %q", code, got, want)
+		}
 	}
 }

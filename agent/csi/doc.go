@@ -7,7 +7,8 @@
 // complete assignment is unmounted without a report.
 //
 // Each volume is reconciled independently, one call at a time, with a backoff of up
-// to 30 s. A failing driver delays only its own volumes and their tasks.
+// to 30 s, or 5 minutes after a refusal. A failing driver delays only its own volumes
+// and their tasks.
 //
 // The directory records the driver and volume ID so that a restarted agent can
 // unmount the volume. Volumes of running tasks are published again, which is

@@ -27,7 +27,7 @@ const (
 // drivers caches each CSI driver's NodeGetInfo response and refreshes it in the background, so
 // that a hung or restarting driver does not change the node description.
 type drivers struct {
-	dir     plugin.Dir
+	finder  plugin.Finder
 	spawn   func(func(context.Context))
 	changed func()
 
@@ -42,8 +42,8 @@ type driver struct {
 }
 
 func (d *drivers) describe(ctx context.Context) ([]*api.NodeCSIInfo, error) {
-	names, err := d.dir.Names()
-	if err != nil || d.dir == "" {
+	names, err := d.finder.NodeDrivers(ctx)
+	if err != nil || d.finder == (plugin.Finder{}) {
 		return nil, err
 	}
 	d.once.Do(func() { d.spawn(func(ctx context.Context) { d.watch(ctx, names) }) })
@@ -86,7 +86,7 @@ func (d *drivers) watch(ctx context.Context, before []string) {
 			continue
 		case <-scan.C:
 		}
-		if now, err := d.dir.Names(); err == nil && !slices.Equal(now, before) {
+		if now, err := d.finder.NodeDrivers(ctx); err == nil && !slices.Equal(now, before) {
 			before = now
 			d.changed()
 		}
@@ -135,7 +135,7 @@ func (d *drivers) probe(name string) <-chan struct{} {
 
 // fetchInfo returns nil on any error, because the plugin may not be a CSI driver at all.
 func (d *drivers) fetchInfo(ctx context.Context, name string) *api.NodeCSIInfo {
-	driver, err := d.dir.Driver(name)
+	driver, err := d.finder.Driver(ctx, name)
 	if err != nil {
 		return nil
 	}

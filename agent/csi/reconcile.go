@@ -6,11 +6,13 @@ import (
 
 	"skep/api"
 	"skep/internal/backoff"
+	"skep/plugin"
 )
 
 // reconcile mounts or unmounts v, with retries, until it matches its assignment.
 func (s *Volumes) reconcile(ctx context.Context, v *volume) {
 	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: 30 * time.Second}
+	refused := backoff.Backoff{Initial: 10 * time.Second, Max: 5 * time.Minute}
 	for ctx.Err() == nil {
 		wanted, record, unmounting, settled := s.next(v)
 		if settled {
@@ -30,10 +32,14 @@ func (s *Volumes) reconcile(ctx context.Context, v *volume) {
 		}
 		if err == nil {
 			retry.Reset()
+			refused.Reset()
 			continue
 		}
 		if ctx.Err() == nil {
 			delay := retry.Next()
+			if plugin.IsRefusal(err) {
+				delay = refused.Next()
+			}
 			s.cfg.Log.Warn("CSI driver call failed, will retry", "volume.id", v.id, "leaving", unmounting, "after", delay, "error", err)
 			await(ctx, v, delay)
 		}

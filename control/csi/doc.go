@@ -21,7 +21,8 @@
 //
 // Driver calls run as effects, serially per volume and concurrently across volumes. A missing, hung or
 // failing driver blocks only its own volumes. Errors are stored in the publish status of the node, or in
-// a status without a node for create and delete, and are retried with backoff of up to 30 seconds.
+// a status without a node for create and delete, and are retried with backoff of up to 30 seconds,
+// or 5 minutes after a refusal.
 //
 // Intent is stored before each call. The driver's ID for a node is saved in the publish context
 // (model.CSINodeIDKey), so that the volume can be detached after the node is removed. A status without

@@ -3,10 +3,12 @@ package csi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
 	"skep/api"
+	"skep/loop"
 	"skep/model"
 	"skep/plugin"
 	"skep/store"
@@ -14,7 +16,7 @@ import (
 
 // syncEffect calls the driver until a volume has no steps due.
 type syncEffect struct {
-	drivers plugin.Dir
+	drivers plugin.Finder
 	volume  string
 	steps   string // fingerprint of the steps due when the effect was requested
 }
@@ -35,7 +37,7 @@ func (e syncEffect) Do(ctx context.Context, s *store.Store) error {
 		}
 		steps := slices.DeleteFunc(due(v), func(d step) bool { return slices.Contains(failed, d) })
 		if len(steps) == 0 {
-			return errors.Join(errs...)
+			return joinErrors(errs)
 		}
 		write, err := e.run(ctx, snapshot, v, steps[0])
 		if ctx.Err() != nil {
@@ -49,6 +51,15 @@ func (e syncEffect) Do(ctx context.Context, s *store.Store) error {
 			return err
 		}
 	}
+}
+
+// joinErrors joins the errors of failed steps, and slows down retries if all are refusals.
+func joinErrors(errs []error) error {
+	err := errors.Join(errs...)
+	if err == nil || slices.ContainsFunc(errs, func(err error) bool { return !plugin.IsRefusal(err) }) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", loop.ErrRefused, err)
 }
 
 // outcome applies the result of a step to a volume. It returns nil to delete the volume.
@@ -109,7 +120,7 @@ func (e syncEffect) run(ctx context.Context, s *store.Snapshot, v *api.Volume, n
 	if err != nil {
 		return nil, err
 	}
-	driver, err := e.drivers.Driver(v.GetSpec().GetDriver().GetName())
+	driver, err := e.drivers.Driver(ctx, v.GetSpec().GetDriver().GetName())
 	if err != nil {
 		return nil, err
 	}

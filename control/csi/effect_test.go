@@ -2,6 +2,7 @@ package csi
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/loop"
 	"skep/model"
 	"skep/plugin"
 	"skep/plugin/plugintest"
@@ -98,7 +100,7 @@ func TestVolumeReportsDriverErrors(t *testing.T) {
 		driver.Fault(call, nil)
 	}
 	for _, id := range []string{"attached", "created", "deleted", "liar"} {
-		err := syncEffect{drivers: "", volume: id}.Do(t.Context(), s.store) // no driver at all
+		err := syncEffect{volume: id}.Do(t.Context(), s.store) // no driver at all
 		if err == nil {
 			t.Errorf("%s needed no driver", id)
 		}
@@ -173,7 +175,7 @@ func TestAVolumeWhoseCreationWasNotAnsweredIsDeleted(t *testing.T) {
 
 func (s *swarm) syncEffect(dir, id string) error {
 	s.settle()
-	return syncEffect{drivers: plugin.Dir(dir), volume: id}.Do(s.Context(), s.store)
+	return syncEffect{drivers: plugin.Finder{Dir: plugin.Dir(dir)}, volume: id}.Do(s.Context(), s.store)
 }
 
 // What a driver refused is asked again after a while, or when what is due for the volume is not the same any more, as the
@@ -246,5 +248,24 @@ func TestADriverThatHangsStallsItsOwnVolumesOnly(t *testing.T) {
 	}
 	if s.volume("stuck1").GetVolumeInfo() != nil {
 		t.Error("a volume was created without an answer")
+	}
+}
+
+func TestRemovalAfterFailedCreate(t *testing.T) {
+	t.Parallel()
+	for code, refused := range map[codes.Code]bool{codes.ResourceExhausted: true, codes.InvalidArgument: true, codes.Internal: false, codes.DataLoss: false} {
+		dir := t.TempDir()
+		plugintest.Start(t, dir, "dir", "leader").Fault("CreateVolume", func(context.Context) error { return status.Error(code, "no") })
+		s := newSwarm(t, dir)
+		s.put(volume("data", "dir:latest"))
+		effect := syncEffect{drivers: plugin.Finder{Dir: plugin.Dir(dir)}, volume: "data"}
+		if err := effect.Do(t.Context(), s.store); err == nil || errors.Is(err, loop.ErrRefused) != refused {
+			t.Errorf("%v: create returned %v", code, err)
+		}
+		change(s, "data", func(v *api.Volume) { v.PendingDelete = true })
+		// After an unknown outcome the storage may exist, so the record must stay.
+		if err := effect.Do(t.Context(), s.store); (s.volume("data") == nil) != refused {
+			t.Errorf("%v: after removal the volume is %v, error %v", code, s.volume("data"), err)
+		}
 	}
 }

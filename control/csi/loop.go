@@ -12,7 +12,10 @@ import (
 type key struct{ volume, node string }
 
 // Loop returns the volume loop, which uses the drivers in the given directory.
-func Loop(drivers plugin.Dir) loop.Loop[key] {
+func Loop(drivers plugin.Dir) loop.Loop[key] { return LoopWithFinder(plugin.Finder{Dir: drivers}) }
+
+// LoopWithFinder is like Loop but also supports Docker's managed plugins.
+func LoopWithFinder(drivers plugin.Finder) loop.Loop[key] {
 	return loop.Loop[key]{
 		Name: "csi",
 		Keys: changedKeys,
@@ -62,7 +65,7 @@ func changedKeys(c store.Change, dirty func(key)) {
 	}
 }
 
-func plan(drivers plugin.Dir, s *store.Snapshot, id string, out *loop.Plan[key]) {
+func plan(drivers plugin.Finder, s *store.Snapshot, id string, out *loop.Plan[key]) {
 	v, ok := s.Volumes.Get(id)
 	if !ok {
 		return

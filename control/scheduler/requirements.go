@@ -173,7 +173,7 @@ func (n *requirements) pluginsOn(node *api.Node) bool {
 		for _, p := range engine.GetPlugins() {
 			if p.GetType() == want.kind {
 				listed = true
-				has = has || p.GetName() == want.name || p.GetName() == want.name+":latest"
+				has = has || model.SamePlugin(p.GetName(), want.name)
 			}
 		}
 		if !has && (listed || want.kind != "Log") {

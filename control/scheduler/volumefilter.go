@@ -102,7 +102,7 @@ func (v *volumes) countOthers(vol *volume, n *node, chosen []*api.VolumeAttachme
 	}
 	delete(others, vol)
 	for other := range others {
-		if other.object.GetSpec().GetDriver().GetName() == vol.object.GetSpec().GetDriver().GetName() {
+		if model.SamePlugin(other.object.GetSpec().GetDriver().GetName(), vol.object.GetSpec().GetDriver().GetName()) {
 			count++
 		}
 	}

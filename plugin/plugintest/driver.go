@@ -36,9 +36,9 @@ type Driver struct {
 // Fault runs before a call and may block. If it returns an error, the call fails with it.
 type Fault func(context.Context) error
 
-// Refuse returns a Fault that fails the call.
+// Refuse returns a Fault that fails the call with FAILED_PRECONDITION.
 func Refuse(message string) Fault {
-	return func(context.Context) error { return status.Error(codes.Internal, message) }
+	return func(context.Context) error { return status.Error(codes.FailedPrecondition, message) }
 }
 
 // Hang is a Fault that blocks until the call is cancelled.

@@ -3,6 +3,7 @@ package secrets
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,8 +19,10 @@ import (
 )
 
 const (
-	// timeout bounds one call of a plugin.
-	timeout = 5 * time.Second
+	// fetchTimeout limits a GetSecret call, as in Docker.
+	fetchTimeout = 30 * time.Second
+	// checkTimeout limits the handshake, during which an API client is waiting.
+	checkTimeout = 5 * time.Second
 	// maxConcurrent limits the calls in flight per plugin. Further calls wait.
 	maxConcurrent = 32
 	// maxResponse fits the largest secret in base64 plus the other fields.
@@ -32,24 +35,27 @@ const (
 
 // Plugins is a client for the secret providers on this machine.
 type Plugins struct {
-	dir    plugin.Dir
-	client http.Client
+	finder    plugin.Finder
+	transport http.RoundTripper
 }
 
 // New returns a client for the plugins in dir.
-func New(dir plugin.Dir) *Plugins {
-	p := &Plugins{dir: dir}
-	p.client.Transport = &http.Transport{
+func New(dir plugin.Dir) *Plugins { return NewWithFinder(plugin.Finder{Dir: dir}) }
+
+// NewWithFinder is like New but also supports Docker's managed plugins.
+func NewWithFinder(finder plugin.Finder) *Plugins {
+	p := &Plugins{finder: finder}
+	p.transport = &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			name, _, err := net.SplitHostPort(addr)
+			host, _, err := net.SplitHostPort(addr)
 			if err != nil {
 				return nil, err
 			}
-			socket, err := dir.Socket(name)
+			socket, err := hex.DecodeString(host)
 			if err != nil {
 				return nil, err
 			}
-			return (&net.Dialer{}).DialContext(ctx, "unix", socket)
+			return (&net.Dialer{}).DialContext(ctx, "unix", string(socket))
 		},
 		DisableKeepAlives: true, // a plugin restart would break idle connections
 		MaxConnsPerHost:   maxConcurrent,
@@ -60,12 +66,12 @@ func New(dir plugin.Dir) *Plugins {
 // Check returns an error of kind Precondition unless driver is a reachable secret provider. A
 // plugin that does not implement Plugin.Activate is accepted.
 func (p *Plugins) Check(ctx context.Context, driver string) error {
-	response, err := p.call(ctx, driver, "Plugin.Activate", struct{}{})
+	_, body, err := p.call(ctx, driver, "Plugin.Activate", request{}, checkTimeout)
 	if err != nil {
 		return model.Errorf(model.Precondition, "%w", err)
 	}
 	var result struct{ Implements []string }
-	if json.Unmarshal(response, &result) == nil && len(result.Implements) > 0 && !slices.Contains(result.Implements, capability) {
+	if json.Unmarshal(body, &result) == nil && len(result.Implements) > 0 && !slices.Contains(result.Implements, capability) {
 		return model.Errorf(model.Precondition, "driver %.80q does not provide secrets: it implements %.200q; use a %s plugin",
 			driver, result.Implements, capability)
 	}
@@ -76,7 +82,7 @@ func (p *Plugins) Check(ctx context.Context, driver string) error {
 // task-specific value is marked internal and gets its ID from model.SecretFor.
 func (p *Plugins) Secret(ctx context.Context, secret *api.Secret, task *api.Task) (*api.Secret, error) {
 	driver := secret.GetSpec().GetDriver().GetName()
-	body, err := p.call(ctx, driver, "SecretProvider.GetSecret", requestFor(secret, task))
+	code, body, err := p.call(ctx, driver, "SecretProvider.GetSecret", requestFor(secret, task), fetchTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -86,8 +92,8 @@ func (p *Plugins) Secret(ctx context.Context, secret *api.Secret, task *api.Task
 		return nil, fmt.Errorf("driver %q returned an invalid response; check its log", driver)
 	case result.Err != "":
 		return nil, fmt.Errorf("driver %q returned an error: %.*s", driver, maxText, result.Err)
-	case len(result.Value) == 0:
-		return nil, fmt.Errorf("driver %q answers without a value; is the secret there?", driver)
+	case code != http.StatusOK:
+		return nil, fmt.Errorf("driver %q returned HTTP status %d; check its log", driver, code)
 	case len(result.Value) > model.MaxSecretSize:
 		return nil, errTooLarge(driver)
 	}
@@ -100,37 +106,39 @@ func (p *Plugins) Secret(ctx context.Context, secret *api.Secret, task *api.Task
 	return secret, nil
 }
 
-// call posts one request and returns the response body.
-func (p *Plugins) call(ctx context.Context, driver, method string, request any) ([]byte, error) {
-	socket, err := p.dir.Socket(driver)
+// call posts one request and returns the response's status code and body.
+func (p *Plugins) call(ctx context.Context, driver, method string, payload request, timeout time.Duration) (int, []byte, error) {
+	socket, err := p.finder.Socket(ctx, driver, capability)
 	if err != nil {
-		return nil, fmt.Errorf("find secret provider on the leader: %w", err)
+		return 0, nil, fmt.Errorf("find secret provider on the leader: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	body, err := json.Marshal(request)
+	body, err := json.Marshal(payload)
 	if err != nil {
-		return nil, fmt.Errorf("encode request for driver %q: %w", driver, err)
+		return 0, nil, fmt.Errorf("encode request for driver %q: %w", driver, err)
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+driver+"/"+method, bytes.NewReader(body))
-	if err != nil || r.URL.Hostname() != driver {
-		return nil, fmt.Errorf("driver %.80q cannot be asked: its name is no name of a host, which providers are called by; rename its socket", driver)
+	// The URL's host carries the socket path to the dialer and keys the connection limit.
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+hex.EncodeToString([]byte(socket))+"/"+method, bytes.NewReader(body))
+	if err != nil {
+		return 0, nil, fmt.Errorf("build request for driver %q: %w", driver, err)
 	}
+	r.Host = "localhost"
 	r.Header.Set("Accept", mediaType)
 	r.Header.Set("Content-Type", mediaType)
-	response, err := p.client.Do(r)
+	resp, err := p.transport.RoundTrip(r) // no redirects: they could select another socket
 	if err != nil {
-		return nil, unreachable(driver, socket, err)
+		return 0, nil, unreachable(driver, socket, err)
 	}
-	defer response.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponse+1))
+	defer resp.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
 	switch {
 	case err != nil:
-		return nil, unreachable(driver, socket, err)
+		return 0, nil, unreachable(driver, socket, err)
 	case len(data) > maxResponse:
-		return nil, errTooLarge(driver)
+		return 0, nil, errTooLarge(driver)
 	}
-	return data, nil
+	return resp.StatusCode, data, nil
 }
 
 // unreachable describes a transport error.

@@ -112,8 +112,6 @@ func TestErrorsDoNotLeakValues(t *testing.T) {
 		want   string
 	}{
 		"refuses":               {`{"Err": "no policy for web"}`, `driver "vault" returned an error: no policy for web`},
-		"no value":              {`{}`, "without a value"},
-		"an empty value":        {`{"Value": ""}`, "without a value"},
 		"no JSON":               {`hunter2`, "invalid response"},
 		"a value in the clear":  {`{"Value": "hunter2!"}`, "invalid response"},
 		"a value of other type": {`{"Value": {"hunter2": 1}}`, "invalid response"},
@@ -159,6 +157,8 @@ func TestCheck(t *testing.T) {
 		"a provider":                          {"vault", `{"Implements": ["secretprovider"]}`, http.StatusOK, ""},
 		"one that does not know the question": {"vault", "404 page not found", http.StatusNotFound, ""},
 		"a driver of volumes":                 {"vault", `{"Implements": ["VolumeDriver"]}`, http.StatusOK, "does not provide secrets"},
+		"latest tag":                          {"vault:latest", "{}", http.StatusOK, ""},
+		"managed, no engine":                  {"org/vault:1", "", http.StatusOK, "start swarmd with --engine"},
 		"nobody":                              {"other", "", http.StatusOK, "on the leader: plugin other not found: no socket at"},
 		"another one's name in a path":        {"vault/../other", "", http.StatusOK, "invalid plugin name"},
 		"another one's name in a URL":         {"other@vault", "", http.StatusOK, "plugin other@vault not found"},
@@ -196,5 +196,20 @@ func TestStaleProviderSocket(t *testing.T) {
 	}
 	if _, err := secrets.New(plugin.Dir(dir)).Secret(t.Context(), secret(), task()); err == nil || !strings.Contains(err.Error(), "start the plugin") {
 		t.Errorf("got error %v", err)
+	}
+}
+
+func TestEmptyValueNeedsStatusOK(t *testing.T) {
+	t.Parallel()
+	for _, body := range []string{`{}`, `{"Value": ""}`} {
+		for _, code := range []int{http.StatusOK, http.StatusInternalServerError} {
+			got, err := secrets.New(serve(t, func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(code)
+				fmt.Fprint(w, body)
+			})).Secret(t.Context(), secret(), task())
+			if (err == nil) != (code == http.StatusOK) || len(got.GetSpec().GetData()) > 0 {
+				t.Errorf("status %d, body %s: got %v, %v", code, body, got, err)
+			}
+		}
 	}
 }
