@@ -23,7 +23,7 @@ func (a *app) clusterHealth() *cobra.Command {
 		Long: `Check the health and fault tolerance of the managers.
 
 The exit status is 3 if a swarm of three or more managers cannot tolerate another
-failure, 7 if there is no leader, and 0 otherwise.`,
+failure or if a manager's disk is full, 7 if there is no leader, and 0 otherwise.`,
 		Example: "  swarmctl cluster health\n  swarmctl cluster health -o json",
 		RunE: func(c *cobra.Command, _ []string) error {
 			insight, err := a.insight()
@@ -148,6 +148,9 @@ func healthStatus(now time.Time, m *skep.ManagerHealth) string {
 		}
 	default:
 		s = "Unknown"
+	}
+	if m.DiskError != "" {
+		s += ", disk full"
 	}
 	if m.Learner {
 		s += ", catching up"

@@ -162,6 +162,7 @@ func (m *Manager) leaderComponents() []component {
 	return []component{
 		{"dispatcher", m.services.dispatcher.Run},
 		{"insight", m.services.insight.Run},
+		{"disk monitor", m.monitorDisks},
 		{"loops", m.runLoops},
 	}
 }

@@ -49,6 +49,9 @@ func (l leadership) Absence() string {
 	if node == nil {
 		return l.m.Waits()
 	}
+	if err := node.Full(); err != nil {
+		return err.Error()
+	}
 	if why := l.m.cfg.Refused(); why != "" {
 		return "the other managers reject this one: " + why
 	}

@@ -74,6 +74,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		watch:  watchapi.New(watchapi.Config{Store: m.store, ReadBarrier: m.Leadership().ReadBarrier, Stop: m.stopping}),
 		health: &raftserver.Health{},
 		insight: insight.New(insight.Config{
+			Disks: m.diskStatuses,
 			Store: m.store, ClusterID: cluster, Now: m.cfg.Now,
 			Raft: m.raftHealth, Changed: group{m}.Changed,
 		}),
@@ -95,6 +96,7 @@ func (m *Manager) Register(r grpc.ServiceRegistrar) {
 		Connected: m.builds.set, Found: m.transport.Found, Reached: m.transport.Address, Metrics: m.services.rejected,
 	}
 	api.RegisterRaftServer(r, member)
+	skep.RegisterDiskServer(r, diskServer{m: m})
 	skep.RegisterReplicationServer(r, &raftserver.Replication{Raft: member})
 	api.RegisterRaftMembershipServer(r, &raftserver.Membership{Group: group{m}, Store: m.store, Dial: m.cfg.Dial})
 }

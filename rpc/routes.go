@@ -89,6 +89,7 @@ func routeOf(fullMethod string) Route {
 		api.Raft_ProcessRaftMessage_FullMethodName,
 		api.Raft_StreamRaftMessage_FullMethodName,
 		api.Raft_ResolveAddress_FullMethodName,
+		skep.Disk_Status_FullMethodName,
 		skep.Replication_Messages_FullMethodName,
 		skep.Replication_Snapshot_FullMethodName,
 		skep.Local_Status_FullMethodName,

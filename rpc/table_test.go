@@ -35,6 +35,7 @@ import (
 func between(r grpc.ServiceRegistrar) {
 	api.RegisterRaftServer(r, api.UnimplementedRaftServer{})
 	api.RegisterRaftMembershipServer(r, api.UnimplementedRaftMembershipServer{})
+	skep.RegisterDiskServer(r, skep.UnimplementedDiskServer{})
 	skep.RegisterReplicationServer(r, skep.UnimplementedReplicationServer{})
 }
 

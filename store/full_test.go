@@ -62,3 +62,42 @@ func TestFullLogRejectsUpdatesAndServesReads(t *testing.T) {
 		}
 	})
 }
+
+func TestStallFailsUpdatesUntilTheNextCommit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := &heldLog{}
+		s := store.New(store.Config{Log: l, InFlightBytes: 1000})
+		l.store, l.term = s, 1
+		s.Lead(1)
+		create := func(id string, size int) <-chan error {
+			result := make(chan error, 1)
+			go func() {
+				result <- s.Update(t.Context(), func(tx *store.Tx) error {
+					return tx.Create(&api.Secret{Id: id, Spec: &api.SecretSpec{Data: make([]byte, size)}})
+				})
+			}()
+			synctest.Wait()
+			return result
+		}
+		small, duplicate, large, queued := create("a", 1), create("a", 1), create("b", 1000), create("c", 1)
+		reason := errors.New("the disk is full")
+		s.Stall(reason)
+		for result, want := range map[<-chan error]model.Kind{
+			small: model.Unknown, large: model.Unknown,
+			duplicate: model.Unavailable, queued: model.Unavailable, create("d", 1): model.Unavailable,
+		} {
+			if err := <-result; !errors.Is(err, reason) || model.KindOf(err) != want {
+				t.Errorf("got %v, want the reason with kind %v", err, want)
+			}
+		}
+
+		l.commit(t, s, 2)
+		after := create("e", 1)
+		l.commit(t, s, 1)
+		must(t, <-after)
+		if n := s.Read().Secrets.Len(); n != 3 {
+			t.Errorf("got %d secrets, want a, b and e", n)
+		}
+	})
+}

@@ -56,13 +56,19 @@ func (s *Store) Update(ctx context.Context, f func(*Tx) error) error {
 	if err := s.admit(ctx); err != nil {
 		return err
 	}
-	wasLeader, log, term := s.leading, s.log, s.term
+	wasLeader, log, term, stall := s.leading, s.log, s.term, s.currentStall()
 	p, after, err := s.runAndUnlock(f)
 	if p != nil {
+		if stall.interrupts(ctx, p) {
+			return model.Errorf(model.Unknown, "outcome unknown: the write is queued and may be applied later: %w", stall.reason)
+		}
 		return p.Wait(ctx)
 	}
 	if !wasLeader {
 		return err
+	}
+	if after != nil && stall.interrupts(ctx, after) {
+		return stall.rejection()
 	}
 	if after != nil && after.Wait(ctx) != nil || !s.confirmLeadership(ctx, term, log) {
 		if ctx.Err() != nil {
@@ -109,7 +115,7 @@ func (s *Store) Propose(f func(*Tx) error) (*Pending, error) {
 }
 
 // admit waits for in-flight capacity and, on success, returns with s.mu held. It fails
-// immediately if the log's disk is full.
+// immediately if the log's disk is full or commits have stalled.
 func (s *Store) admit(ctx context.Context) error {
 	s.mu.Lock()
 	if log, ok := s.log.(interface{ Full() error }); ok && s.leading {
@@ -118,23 +124,32 @@ func (s *Store) admit(ctx context.Context) error {
 			return fmt.Errorf("nothing was written: %w", err)
 		}
 	}
+	stall := s.currentStall()
+	if stall.reason != nil {
+		s.mu.Unlock()
+		return stall.rejection()
+	}
 	if s.bytes < s.cfg.InFlightBytes && len(s.writers.waiting) == 0 {
 		return nil
 	}
 	turn := s.writers.join()
 	s.mu.Unlock()
+	var err error
 	select {
 	case <-turn:
 		s.mu.Lock()
 		return nil
+	case <-stall.began:
+		err = stall.rejection()
 	case <-ctx.Done():
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if !s.writers.leave(turn) {
-			s.writers.wakeNext() // already admitted; pass the turn on
-		}
-		return model.Errorf(model.Unavailable, "nothing was written: too many writes are in flight: %w", context.Cause(ctx))
+		err = model.Errorf(model.Unavailable, "nothing was written: too many writes are in flight: %w", context.Cause(ctx))
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.writers.leave(turn) {
+		s.writers.wakeNext() // already admitted; pass the turn on
+	}
+	return err
 }
 
 // runAndUnlock runs f and proposes its writes as p. after is the latest earlier

@@ -94,6 +94,7 @@ type Store struct {
 	cancelTerm   context.CancelFunc
 	inDoubtTimer *time.Timer // fails inDoubt after leaderWait
 	writers      waitQueue
+	stall        *stall // see currentStall
 	observers    []*observation
 	feed         feed
 	indexWaiters map[*indexWaiter]struct{}

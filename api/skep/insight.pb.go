@@ -127,7 +127,7 @@ const (
 	ClusterHealthResponse_HEALTHY ClusterHealthResponse_State = 1
 	// There are problems, but fault tolerance is intact.
 	ClusterHealthResponse_WARNING ClusterHealthResponse_State = 2
-	// The cluster has at least three managers but cannot tolerate a failure.
+	// The cluster has at least three managers but cannot tolerate a failure, or a disk is full.
 	ClusterHealthResponse_CRITICAL ClusterHealthResponse_State = 3
 	// A majority of managers is unreachable.
 	ClusterHealthResponse_NO_QUORUM ClusterHealthResponse_State = 4
@@ -1025,7 +1025,9 @@ type ManagerHealth struct {
 	// Unset if the certificate is unknown.
 	CertificateExpiresAt *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=certificate_expires_at,json=certificateExpiresAt,proto3" json:"certificate_expires_at,omitempty"`
 	// The swarmd version; empty if unknown.
-	Version       string `protobuf:"bytes,12,opt,name=version,proto3" json:"version,omitempty"`
+	Version string `protobuf:"bytes,12,opt,name=version,proto3" json:"version,omitempty"`
+	// Set if the disk of the raft log is full. The manager then does not count towards can_lose.
+	DiskError     string `protobuf:"bytes,13,opt,name=disk_error,json=diskError,proto3" json:"disk_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1140,6 +1142,13 @@ func (x *ManagerHealth) GetCertificateExpiresAt() *timestamppb.Timestamp {
 func (x *ManagerHealth) GetVersion() string {
 	if x != nil {
 		return x.Version
+	}
+	return ""
+}
+
+func (x *ManagerHealth) GetDiskError() string {
+	if x != nil {
+		return x.DiskError
 	}
 	return ""
 }
@@ -1694,7 +1703,7 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\aHEALTHY\x10\x01\x12\v\n" +
 	"\aWARNING\x10\x02\x12\f\n" +
 	"\bCRITICAL\x10\x03\x12\r\n" +
-	"\tNO_QUORUM\x10\x04\"\x97\x04\n" +
+	"\tNO_QUORUM\x10\x04\"\xb6\x04\n" +
 	"\rManagerHealth\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x12\n" +
@@ -1709,7 +1718,9 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\x06behind\x18\n" +
 	" \x01(\x04R\x06behind\x12P\n" +
 	"\x16certificate_expires_at\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x14certificateExpiresAt\x12\x18\n" +
-	"\aversion\x18\f \x01(\tR\aversion\";\n" +
+	"\aversion\x18\f \x01(\tR\aversion\x12\x1d\n" +
+	"\n" +
+	"disk_error\x18\r \x01(\tR\tdiskError\";\n" +
 	"\fReachability\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\r\n" +
 	"\tREACHABLE\x10\x01\x12\x0f\n" +

@@ -43,7 +43,7 @@ func Judge(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.N
 		}
 		if !m.Learner {
 			r.Voters++
-			if m.reachable() {
+			if m.reachable() && !m.diskFull() {
 				present++
 			}
 		}
@@ -68,7 +68,7 @@ func Judge(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.N
 type healthCheck struct {
 	facts
 	response *skep.ClusterHealthResponse
-	// present is the number of reachable voters.
+	// present is the number of reachable voters whose disk is not full.
 	present uint32
 }
 
@@ -76,8 +76,11 @@ func (h *healthCheck) problem(severity skep.Problem_Severity, what, why, next st
 	h.response.Problems = append(h.response.Problems, &skep.Problem{Severity: severity, What: what, Why: why, Next: next})
 }
 
+func (h *healthCheck) anyDiskFull() bool { return slices.ContainsFunc(h.managers, (*manager).diskFull) }
+
+// checkQuorum reports a lost quorum, unless the remedy is to free disk space.
 func (h *healthCheck) checkQuorum() {
-	if r := h.response; h.present < r.Quorum {
+	if r := h.response; h.present < r.Quorum && !h.anyDiskFull() {
 		h.problem(skep.Problem_CRITICAL,
 			"the managers have lost quorum",
 			fmt.Sprintf("%s reachable and %d are needed; the swarm cannot be changed, but tasks keep running", ofVoters(h.present, r.Voters), r.Quorum),
@@ -85,7 +88,7 @@ func (h *healthCheck) checkQuorum() {
 	}
 }
 
-// checkReachability reports managers that are unreachable, lagging or still joining.
+// checkReachability reports managers that are out of space, unreachable, lagging or still joining.
 func (h *healthCheck) checkReachability() {
 	severity := skep.Problem_WARNING
 	if h.response.CanLose == 0 {
@@ -93,6 +96,9 @@ func (h *healthCheck) checkReachability() {
 	}
 	for _, m := range h.managers {
 		switch behind := m.Behind; {
+		case m.diskFull():
+			h.problem(skep.Problem_CRITICAL, fmt.Sprintf("the disk of manager %s is full", m.name()), m.DiskError,
+				fmt.Sprintf("free some space on %s; it recovers without a restart", m.name()))
 		case m.Reachability == skep.ManagerHealth_UNREACHABLE:
 			what := fmt.Sprintf("manager %s is unreachable", m.name())
 			if m.UnreachableSince != nil {
@@ -164,7 +170,7 @@ func (h *healthCheck) checkCertificates() {
 	switch left := h.root.NotAfter.Sub(h.now); {
 	case left <= 0:
 		h.problem(skep.Problem_CRITICAL, "the root certificate of the swarm has expired",
-			"no node trusts another with it", "nodes can no longer authenticate each other")
+			"nodes can no longer authenticate each other", "check the clocks of the managers")
 	case left < lateRoot && h.rotation == nil:
 		h.problem(skep.Problem_WARNING, "the root certificate of the swarm expires in "+durationText(left),
 			"after that, nodes cannot authenticate each other", "rotate it with 'swarmctl cluster rotate-ca'")
@@ -177,7 +183,7 @@ func (h *healthCheck) checkSharedHosts() {
 	var names []string
 	for _, m := range h.managers {
 		host, _, err := net.SplitHostPort(m.Addr)
-		if err != nil || m.Learner || !m.reachable() {
+		if err != nil || m.Learner || !m.reachable() || m.diskFull() {
 			continue
 		}
 		if hosts[host] == nil {
@@ -263,6 +269,10 @@ func (h *healthCheck) conclude() {
 	switch {
 	case voters == 0:
 		r.State, r.Verdict = skep.ClusterHealthResponse_UNKNOWN, "The raft membership is unknown."
+		return
+	case h.anyDiskFull():
+		r.State = skep.ClusterHealthResponse_CRITICAL
+		r.Verdict = fmt.Sprintf("A manager's disk is full: %s able to write and the quorum is %d.", ofVoters(h.present, voters), r.Quorum)
 		return
 	case h.present < r.Quorum:
 		r.State = skep.ClusterHealthResponse_NO_QUORUM

@@ -42,6 +42,8 @@ func (m *manager) name() string { return cmp.Or(m.Hostname, m.NodeId, m.Addr) }
 
 func (m *manager) reachable() bool { return m.Reachability == skep.ManagerHealth_REACHABLE }
 
+func (m *manager) diskFull() bool { return m.DiskError != "" }
+
 // gather collects the facts. A pair counts as one node.
 func gather(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.Node]) facts {
 	f := facts{now: now, machines: machinesOf(nodes)}
@@ -91,7 +93,7 @@ func memberHealth(raft Raft, m Member) *skep.ManagerHealth {
 	h := &skep.ManagerHealth{
 		NodeId: m.NodeID, Addr: m.Addr, RaftId: m.RaftID, Version: m.Version,
 		Leader: m.RaftID == raft.Leader, Learner: m.Learner,
-		MatchIndex: m.Match,
+		MatchIndex: m.Match, DiskError: m.DiskError,
 	}
 	switch {
 	case h.Leader, m.Reachability == api.RaftMemberStatus_REACHABLE:

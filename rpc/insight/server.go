@@ -18,6 +18,8 @@ type Config struct {
 	// Raft returns the current raft status without blocking. The server fills in a zero
 	// Member.UnreachableSince from its own observations.
 	Raft func() Raft
+	// Disks, if set, queries the disks of the members. The result is keyed by raft ID.
+	Disks func(context.Context) map[uint64]*skep.DiskStatusResponse
 	// Changed returns a channel that is closed when reachability may have changed.
 	Changed func() <-chan struct{}
 	// Now returns the wall-clock time.
@@ -43,6 +45,8 @@ type Member struct {
 	UnreachableSince time.Time
 	// Match is the highest log index known to be replicated to the member.
 	Match uint64
+	// DiskError is set if the disk of the member's raft log is full.
+	DiskError string
 	// Version is the swarmd version that the member reported, if any.
 	Version string
 }
@@ -105,8 +109,15 @@ func (s *Server) view() Raft {
 }
 
 // ClusterHealth reports the current health of the managers.
-func (s *Server) ClusterHealth(context.Context, *skep.ClusterHealthRequest) (*skep.ClusterHealthResponse, error) {
+func (s *Server) ClusterHealth(ctx context.Context, _ *skep.ClusterHealthRequest) (*skep.ClusterHealthResponse, error) {
+	raft := s.view()
+	if s.cfg.Disks != nil {
+		disks := s.cfg.Disks(ctx)
+		for i, m := range raft.Members {
+			raft.Members[i].DiskError = disks[m.RaftID].GetError()
+		}
+	}
 	snapshot := s.cfg.Store.Read()
 	cluster, _ := snapshot.Clusters.Get(s.cfg.ClusterID)
-	return Judge(s.cfg.Now(), s.view(), cluster, snapshot.Nodes.All()), nil
+	return Judge(s.cfg.Now(), raft, cluster, snapshot.Nodes.All()), nil
 }
