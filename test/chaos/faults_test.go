@@ -11,12 +11,12 @@ import (
 	"time"
 )
 
-// settled is for how long a fault that should hardly be noticed lasts.
-const settled = 4 * time.Second
+// faultDuration is how long each fault lasts.
+const faultDuration = 4 * time.Second
 
-// Faults 2, 3, 4, 15, 17 and 46, one after the other under the same load: each is told
-// with the longest time that no write was acknowledged once the fault was done.
-func TestOtherFaultsAreSurvived(t *testing.T) {
+// Faults 2, 3, 4, 15, 17 and 46 run in sequence under the same load. The test reports the longest gap
+// between acknowledged writes for each.
+func TestProcessAndNetworkFaults(t *testing.T) {
 	ctx, s := newSwarm(t, 3, 2)
 	if err := s.Deploy(ctx, "hello", replicas); err != nil {
 		t.Fatal(err)
@@ -26,23 +26,23 @@ func TestOtherFaultsAreSurvived(t *testing.T) {
 		t.Fatalf("%d tasks run, not %d: %v", len(tasks), replicas, err)
 	}
 	l, finish := load(ctx, t, s)
-	say("%-34s %-14s %13s %12s", "fault", "leader", "longest gap", "whole again")
+	report("%-34s %-14s %13s %12s", "fault", "leader", "longest gap", "recovery")
 	for i, f := range otherFaults(ctx, s) {
 		if !t.Run(f.name, func(t *testing.T) { survive(ctx, t, s, l, strconv.Itoa(i+1), f, tasks) }) {
-			break // the swarm may be in pieces
+			break // the swarm may be broken
 		}
 	}
 	finish()
-	judge(ctx, t, s, l)
+	checkHistory(ctx, t, s, l)
 }
 
-// otherFault is one that is done to the leader or to a follower, and undone.
+// otherFault is a reversible fault.
 type otherFault struct {
 	name string
-	// calm says that the leader has to stay, and hardly anybody to notice.
-	calm bool
-	hurt func(leader, follower *Node) error
-	mend func(leader, follower *Node) error
+	// keepsLeader means that the fault must not cause an election.
+	keepsLeader bool
+	inject      func(leader, follower *Node) error
+	repair      func(leader, follower *Node) error
 }
 
 func otherFaults(ctx context.Context, s *Swarm) []otherFault {
@@ -54,17 +54,17 @@ func otherFaults(ctx context.Context, s *Swarm) []otherFault {
 		{"kill -9 of a worker", true,
 			func(_, _ *Node) error { return s.Nodes[3].Kill() },
 			func(_, _ *Node) error { return s.Start(s.Nodes[3]) }},
-		{"a follower hears nobody", true,
-			func(_, n *Node) error { return n.Deafen() },
+		{"follower inbound dropped", true,
+			func(_, n *Node) error { return n.DropInbound() },
 			func(_, n *Node) error { return n.Heal() }},
-		{"nobody hears a follower", true,
-			func(_, n *Node) error { return n.Silence() },
+		{"follower outbound dropped", true,
+			func(_, n *Node) error { return n.DropOutbound() },
 			func(_, n *Node) error { return n.Heal() }},
-		{"the leader hears nobody", false,
-			func(n, _ *Node) error { return n.Deafen() },
+		{"leader inbound dropped", false,
+			func(n, _ *Node) error { return n.DropInbound() },
 			func(n, _ *Node) error { return n.Heal() }},
-		{"nobody hears the leader", false,
-			func(n, _ *Node) error { return n.Silence() },
+		{"leader outbound dropped", false,
+			func(n, _ *Node) error { return n.DropOutbound() },
 			func(n, _ *Node) error { return n.Heal() }},
 		{"a follower loses 1 % of packets", true,
 			func(_, n *Node) error { return n.Lose(1) },
@@ -94,24 +94,24 @@ func otherFaults(ctx context.Context, s *Swarm) []otherFault {
 				return nil
 			},
 			nothing},
-		{"a follower has another address", true,
+		{"a follower changes address", true,
 			func(_, n *Node) error { return inOrder(n.Kill, n.move(101), n.start(s)) },
 			nothing},
-		{"the leader has another address", false,
+		{"the leader changes address", false,
 			func(n, _ *Node) error { return inOrder(n.Kill, n.move(102), n.start(s)) },
 			nothing},
-		{"one moves to where another was", false,
+		{"one takes another's address", false,
 			func(a, b *Node) error {
-				was := a.number()
-				return inOrder(a.Kill, a.move(103), a.start(s), func() error { return s.Whole(ctx, patience) }, b.Kill, b.move(was), b.start(s))
+				was := a.lastOctet()
+				return inOrder(a.Kill, a.move(103), a.start(s), func() error { return s.AwaitHealthy(ctx, timeout) }, b.Kill, b.move(was), b.start(s))
 			},
 			nothing},
-		{"all take the next one's place", false,
+		{"all rotate addresses", false,
 			func(_, _ *Node) error {
 				var kill, move, start []func() error
 				for i, n := range s.Nodes[:s.Managers] {
 					kill = append(kill, n.Kill)
-					move = append(move, n.move(s.Nodes[(i+1)%s.Managers].number()))
+					move = append(move, n.move(s.Nodes[(i+1)%s.Managers].lastOctet()))
 					start = append(start, n.start(s))
 				}
 				return inOrder(slices.Concat(kill, move, start)...)
@@ -120,7 +120,7 @@ func otherFaults(ctx context.Context, s *Swarm) []otherFault {
 	}
 }
 
-// survive checks that a fault is survived.
+// survive injects and repairs f, then checks that the swarm has recovered.
 func survive(ctx context.Context, t *testing.T, s *Swarm, l *Load, round string, f otherFault, tasks map[string]Process) {
 	t.Helper()
 	leader, err := s.Leader(ctx, nil)
@@ -131,40 +131,40 @@ func survive(ctx context.Context, t *testing.T, s *Swarm, l *Load, round string,
 		t.Fatal(err)
 	}
 	follower := s.Nodes[(slices.Index(s.Nodes, leader)+1)%s.Managers]
-	if err := f.hurt(leader, follower); err != nil {
+	if err := f.inject(leader, follower); err != nil {
 		t.Fatal(err)
 	}
-	gap, err := longest(ctx, l, settled)
+	gap, err := longestGap(ctx, l, faultDuration)
 	if err != nil {
 		t.Fatal(err)
 	}
-	mended := time.Now()
-	if err := f.mend(leader, follower); err != nil {
+	repaired := time.Now()
+	if err := f.repair(leader, follower); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Whole(ctx, patience); err != nil {
+	if err := s.AwaitHealthy(ctx, timeout); err != nil {
 		t.Fatal(err)
 	}
-	whole := time.Since(mended)
+	recovery := time.Since(repaired)
 	after, err := s.Leader(ctx, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	say("%-34s %-14s %13v %12v", f.name, leader.Name+" → "+after.Name, ms(gap), ms(whole))
-	if f.calm && after != leader && !testing.Short() {
-		t.Errorf("%s led before, now %s does", leader.Name, after.Name)
+	report("%-34s %-14s %13v %12v", f.name, leader.Name+" → "+after.Name, ms(gap), ms(recovery))
+	if f.keepsLeader && after != leader && !testing.Short() {
+		t.Errorf("leader changed from %s to %s", leader.Name, after.Name)
 	}
-	if err := same(ctx, s, tasks); err != nil {
+	if err := checkTasks(ctx, s, tasks); err != nil {
 		t.Error(err)
 	}
-	if err := eventually(ctx, patience, "every manager knows where all are", func(ctx context.Context) error { return known(ctx, s) }); err != nil {
+	if err := eventually(ctx, timeout, "all manager addresses are current", func(ctx context.Context) error { return checkAddresses(ctx, s) }); err != nil {
 		t.Error(err)
 	}
 }
 
-// longest returns the longest time without an acknowledged write within d and, if there
-// is none at the end of it, until there is one.
-func longest(ctx context.Context, l *Load, d time.Duration) (time.Duration, error) {
+// longestGap returns the longest gap between acknowledged writes over d. It waits for the final gap to
+// end.
+func longestGap(ctx context.Context, l *Load, d time.Duration) (time.Duration, error) {
 	var gap time.Duration
 	for began := time.Now(); time.Since(began) < d; {
 		since := time.Now()
@@ -172,7 +172,7 @@ func longest(ctx context.Context, l *Load, d time.Duration) (time.Duration, erro
 		case at := <-l.Next():
 			gap = max(gap, at.Sub(since))
 		case <-time.After(30 * time.Second):
-			return 0, fmt.Errorf("no write was acknowledged for 30 s; clients were told:\n%s", l.told())
+			return 0, fmt.Errorf("no write was acknowledged for 30 s; client errors:\n%s", l.errorSummary())
 		case <-ctx.Done():
 			return 0, context.Cause(ctx)
 		}
@@ -180,8 +180,8 @@ func longest(ctx context.Context, l *Load, d time.Duration) (time.Duration, erro
 	return gap, nil
 }
 
-// known checks that every manager knows the addresses that the managers have.
-func known(ctx context.Context, s *Swarm) error {
+// checkAddresses checks that every manager reports the current manager addresses.
+func checkAddresses(ctx context.Context, s *Swarm) error {
 	for _, n := range s.Nodes[:s.Managers] {
 		h, err := n.Health(ctx)
 		if err != nil {
@@ -190,7 +190,7 @@ func known(ctx context.Context, s *Swarm) error {
 		for _, m := range h.Managers {
 			i := slices.IndexFunc(s.Nodes, func(n *Node) bool { return n.Name == m.Hostname })
 			if i < 0 || s.Nodes[i].Addr != m.Addr {
-				return fmt.Errorf("%s takes %s to be at %s", n.Name, m.Hostname, m.Addr)
+				return fmt.Errorf("%s lists %s at %s", n.Name, m.Hostname, m.Addr)
 			}
 		}
 	}
@@ -201,8 +201,8 @@ func (n *Node) move(last int) func() error { return func() error { return n.Move
 
 func (n *Node) start(s *Swarm) func() error { return func() error { return s.Start(n) } }
 
-// number is the last one of a node's address.
-func (n *Node) number() int {
+// lastOctet returns the last octet of the node's address.
+func (n *Node) lastOctet() int {
 	host, _, _ := strings.Cut(n.Addr, ":")
 	last, _ := strconv.Atoi(host[strings.LastIndexByte(host, '.')+1:])
 	return last

@@ -18,20 +18,20 @@ import (
 const (
 	writers  = 64
 	replicas = 10
-	// stopped is for how long the leader stands still.
+	// stopped is how long the leader is suspended.
 	stopped = 5 * time.Second
-	// patience is for how long the swarm may take to be whole again.
-	patience = time.Minute
+	// timeout is the time allowed for the swarm to become healthy again.
+	timeout = time.Minute
 )
 
-// fault is done to a leader, and undone.
+// fault is a reversible fault on the leader.
 type fault struct {
 	name string
-	// hurt returns when the fault is in force.
-	hurt func(*Node) error
-	// lasts is for how long, at least until a write went through.
-	lasts time.Duration
-	mend  func(*Swarm, *Node) error
+	// inject returns once the fault is in effect.
+	inject func(*Node) error
+	// lasts is the minimum duration. The fault also lasts until a write succeeds.
+	lasts  time.Duration
+	repair func(*Swarm, *Node) error
 }
 
 func faults() []fault {
@@ -46,7 +46,7 @@ func resume(_ *Swarm, n *Node) error { return n.Signal(syscall.SIGCONT) }
 
 // Faults 1, 14 and 20: writes resume after the leader fails, the history is
 // linearizable, and no task restarts.
-func TestALeaderIsLostAgainAndAgain(t *testing.T) {
+func TestRepeatedLeaderFailure(t *testing.T) {
 	ctx, s := newSwarm(t, 3, 2)
 	if err := s.Deploy(ctx, "hello", replicas); err != nil {
 		t.Fatal(err)
@@ -58,8 +58,8 @@ func TestALeaderIsLostAgainAndAgain(t *testing.T) {
 	l, finish := load(ctx, t, s)
 
 	total := rounds(t)
-	say("%d rounds of each fault, %d clients, seed %d", total, writers, l.seed)
-	say("%-10s %7s  %-14s %12s %12s %10s", "fault", "round", "leader", "next write", "whole again", "writes")
+	report("%d rounds of each fault, %d clients, seed %d", total, writers, l.seed)
+	report("%-10s %7s  %-14s %12s %12s %10s", "fault", "round", "leader", "next write", "recovery", "writes")
 	waits := make(map[string][]time.Duration)
 	for _, f := range faults() {
 		for i := range total {
@@ -68,16 +68,16 @@ func TestALeaderIsLostAgainAndAgain(t *testing.T) {
 				t.Fatalf("%s, round %d: %v", f.name, i+1, err)
 			}
 			waits[f.name] = append(waits[f.name], wait)
-			if err := same(ctx, s, tasks); err != nil {
+			if err := checkTasks(ctx, s, tasks); err != nil {
 				t.Fatalf("%s, round %d: %v", f.name, i+1, err)
 			}
 		}
 	}
-	if !testing.Short() { // longer than connections and sessions are kept for
+	if !testing.Short() { // outlast the connection and session timeouts
 		if _, err := round(ctx, s, l, fault{"long stop", (*Node).Stop, 30 * time.Second, resume}, 0, 1); err != nil {
 			t.Fatal(err)
 		}
-		if err := same(ctx, s, tasks); err != nil {
+		if err := checkTasks(ctx, s, tasks); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -85,12 +85,12 @@ func TestALeaderIsLostAgainAndAgain(t *testing.T) {
 	for _, f := range faults() {
 		all := slices.Sorted(slices.Values(waits[f.name]))
 		median := all[len(all)/2]
-		say("%-10s next write: median %v, max %v", f.name, ms(median), ms(all[len(all)-1]))
+		report("%-10s next write: median %v, max %v", f.name, ms(median), ms(all[len(all)-1]))
 	}
-	judge(ctx, t, s, l)
+	checkHistory(ctx, t, s, l)
 }
 
-// load has clients write and read until finish is called.
+// load runs clients until finish is called.
 func load(ctx context.Context, t *testing.T, s *Swarm) (l *Load, finish func()) {
 	t.Helper()
 	l = &Load{clients: writers, seed: uint64(time.Now().UnixNano())}
@@ -113,7 +113,8 @@ func load(ctx context.Context, t *testing.T, s *Swarm) (l *Load, finish func()) 
 	return l, ended
 }
 
-// round hurts the leader once and returns how long it took until the next write through each of the others.
+// round injects f into the leader and returns the time until writes succeed through each other
+// manager.
 func round(ctx context.Context, s *Swarm, l *Load, f fault, i, total int) (time.Duration, error) {
 	leader, err := s.Leader(ctx, nil)
 	if err != nil {
@@ -126,10 +127,10 @@ func round(ctx context.Context, s *Swarm, l *Load, f fault, i, total int) (time.
 		return 0, err
 	}
 	writes := l.History.Writes()
-	if err := f.hurt(leader); err != nil {
+	if err := f.inject(leader); err != nil {
 		return 0, err
 	}
-	// From now on: what starting nft took, up to 0.2 s on a busy machine, is no time without a leader.
+	// Exclude the time to start nft, which is up to 0.2 s on a busy machine.
 	began := time.Now()
 	wait, err := l.await(ctx, without(l.sockets, leader.Socket)...)
 	if err != nil {
@@ -138,14 +139,14 @@ func round(ctx context.Context, s *Swarm, l *Load, f fault, i, total int) (time.
 	if err := pause(ctx, f.lasts-time.Since(began)); err != nil {
 		return 0, err
 	}
-	mended := time.Now()
-	if err := f.mend(s, leader); err != nil {
+	repaired := time.Now()
+	if err := f.repair(s, leader); err != nil {
 		return 0, err
 	}
-	if err := s.Whole(ctx, patience); err != nil {
+	if err := s.AwaitHealthy(ctx, timeout); err != nil {
 		return 0, err
 	}
-	whole := time.Since(mended)
+	recovery := time.Since(repaired)
 	if _, err := l.await(ctx, leader.Socket); err != nil {
 		return 0, err
 	}
@@ -153,7 +154,7 @@ func round(ctx context.Context, s *Swarm, l *Load, f fault, i, total int) (time.
 	if err != nil {
 		return 0, err
 	}
-	say("%-10s %3d/%-3d  %-14s %12v %12v %10d", f.name, i+1, total, leader.Name+" → "+after.Name, ms(wait), ms(whole), l.History.Writes()-writes)
+	report("%-10s %3d/%-3d  %-14s %12v %12v %10d", f.name, i+1, total, leader.Name+" → "+after.Name, ms(wait), ms(recovery), l.History.Writes()-writes)
 	return wait, nil
 }
 
@@ -164,14 +165,14 @@ func (l *Load) await(ctx context.Context, sockets ...string) (time.Duration, err
 	case acknowledged := <-l.Next(sockets...):
 		return acknowledged.Sub(began), nil
 	case <-time.After(30 * time.Second):
-		return 0, fmt.Errorf("for 30 s no write was acknowledged through one of %s; clients were told:\n%s", sockets, l.told())
+		return 0, fmt.Errorf("for 30 s no write was acknowledged through one of %s; client errors:\n%s", sockets, l.errorSummary())
 	case <-ctx.Done():
 		return 0, context.Cause(ctx)
 	}
 }
 
-// same checks that exactly the tasks of before run, as the processes of before.
-func same(ctx context.Context, s *Swarm, before map[string]Process) error {
+// checkTasks checks that the same tasks are running as the same processes.
+func checkTasks(ctx context.Context, s *Swarm, before map[string]Process) error {
 	now, err := s.Tasks(ctx, s.Nodes[0])
 	if err != nil {
 		return err
@@ -182,10 +183,10 @@ func same(ctx context.Context, s *Swarm, before map[string]Process) error {
 	return nil
 }
 
-// judge looks at what clients were told from the beginning to the end.
-func judge(ctx context.Context, t *testing.T, s *Swarm, l *Load) {
+// checkHistory checks that no write was lost and that the history is linearizable.
+func checkHistory(ctx context.Context, t *testing.T, s *Swarm, l *Load) {
 	t.Helper()
-	say("clients did %d operations, %d writes were acknowledged; they were refused so:\n%s", l.History.Len(), l.History.Writes(), l.told())
+	report("%d operations, %d acknowledged writes; client errors:\n%s", l.History.Len(), l.History.Writes(), l.errorSummary())
 	var first map[string]linear.Object
 	for _, n := range s.Nodes[:s.Managers] {
 		objects, err := Objects(ctx, n.clients().Control)
@@ -199,7 +200,7 @@ func judge(ctx context.Context, t *testing.T, s *Swarm, l *Load) {
 			first = objects
 		}
 		if !maps.Equal(first, objects) {
-			t.Errorf("%s has other objects than %s", n.Name, s.Nodes[0].Name)
+			t.Errorf("%s and %s have different objects", n.Name, s.Nodes[0].Name)
 		}
 	}
 	began := time.Now()
@@ -207,11 +208,11 @@ func judge(ctx context.Context, t *testing.T, s *Swarm, l *Load) {
 		t.Error(err)
 		return
 	}
-	say("all of them are there on each manager, and the history of %d objects is linearizable (judged in %v)", len(l.History.Keys()), ms(time.Since(began)))
+	report("every manager has all writes, and the history of %d objects is linearizable (checked in %v)", len(l.History.Keys()), ms(time.Since(began)))
 }
 
-// told counts the errors that clients got.
-func (l *Load) told() string {
+// errorSummary formats the clients' errors with their counts.
+func (l *Load) errorSummary() string {
 	out := ""
 	lines := make(map[string]int64)
 	l.failed.Range(func(text, count any) bool {
@@ -224,6 +225,6 @@ func (l *Load) told() string {
 	return out
 }
 
-func say(format string, args ...any) { fmt.Fprintf(os.Stdout, format+"\n", args...) }
+func report(format string, args ...any) { fmt.Fprintf(os.Stdout, format+"\n", args...) }
 
 func ms(d time.Duration) time.Duration { return d.Round(time.Millisecond) }

@@ -20,18 +20,17 @@ import (
 )
 
 const (
-	// opTimeout ends a request that nobody answers. Its outcome is not known then.
+	// opTimeout limits a request. On timeout its outcome is unknown.
 	opTimeout = 10 * time.Second
-	// thinkTime is between two requests of a client: the machine is small, and what
-	// is measured is how soon requests go through again, not how many.
+	// thinkTime is the delay between a client's requests. The tests measure recovery time, not throughput.
 	thinkTime = 20 * time.Millisecond
-	// registers are written by all clients at once, and are others in each round, which
-	// keeps their histories short enough to judge.
+	// registers is the number of objects shared by all clients. Each round uses new ones, to keep
+	// histories short enough to check.
 	registers = 32
 	label     = "value"
 )
 
-// Load is clients that write and read through several managers, and what they were told.
+// Load runs clients against several managers and records their history.
 type Load struct {
 	History linear.History
 
@@ -49,7 +48,7 @@ type Load struct {
 
 type register struct{ name, id string }
 
-// Run lets the clients do what they do until ctx ends.
+// Run runs the clients until ctx is done.
 func (l *Load) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	errs := make(chan error, l.clients)
@@ -65,8 +64,8 @@ func (l *Load) Run(ctx context.Context) error {
 	return nil
 }
 
-// Next returns when a write that began after now was acknowledged through each of the sockets, or
-// through any if none is named. Only one caller can wait at a time.
+// Next returns a channel that fires once a write started after this call is acknowledged through each
+// socket, or through any socket if none is given. Only one caller can wait at a time.
 func (l *Load) Next(sockets ...string) <-chan time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -94,7 +93,7 @@ func without(sockets []string, socket string) []string {
 
 func (l *Load) socketOf(client int) string { return l.sockets[client%len(l.sockets)] }
 
-// Renew makes the registers of a round. It needs a healthy swarm.
+// Renew creates the registers for a round. The swarm must be healthy.
 func (l *Load) Renew(ctx context.Context, round string, control api.ControlClient) error {
 	out := make([]register, registers)
 	for i := range out {
@@ -107,7 +106,7 @@ func (l *Load) Renew(ctx context.Context, round string, control api.ControlClien
 				out[i] = register{name, c.GetId()}
 				break
 			}
-			if !undone(err) {
+			if !notApplied(err) {
 				return fmt.Errorf("create %s: %w", name, err)
 			}
 			if err := pause(ctx, thinkTime); err != nil {
@@ -127,7 +126,7 @@ func (l *Load) client(ctx context.Context, id int) error {
 	defer conn.Close()
 	control := api.NewControlClient(conn)
 	random := rand.New(rand.NewPCG(l.seed, uint64(id)))
-	known := make(map[string]uint64) // versions, as far as this client knows
+	known := make(map[string]uint64) // last seen versions
 	for n := 0; pause(ctx, thinkTime) == nil; n++ {
 		all := *l.created.Load()
 		r := all[random.IntN(len(all))]
@@ -156,7 +155,7 @@ func (l *Load) client(ctx context.Context, id int) error {
 }
 
 func (l *Load) do(ctx context.Context, op linear.Op, f func(context.Context) (*api.Config, error)) *api.Config {
-	// What is under way when the load ends is ended too, not cut off.
+	// Let in-flight requests finish when the load stops.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), opTimeout)
 	defer cancel()
 	began := time.Now()
@@ -169,7 +168,7 @@ func (l *Load) do(ctx context.Context, op linear.Op, f func(context.Context) (*a
 	return c
 }
 
-// end notes the outcome of an operation.
+// end records the outcome of an operation.
 func (l *Load) end(p linear.Pending, c *api.Config, err error) {
 	switch code := status.Code(err); {
 	case err == nil:
@@ -178,16 +177,16 @@ func (l *Load) end(p linear.Pending, c *api.Config, err error) {
 	case code == codes.Aborted, code == codes.AlreadyExists, code == codes.NotFound:
 		p.Refused()
 		return
-	case undone(err):
+	case notApplied(err):
 		p.Never()
 	}
 	count, _ := l.failed.LoadOrStore(status.Code(err).String()+": "+status.Convert(err).Message(), new(atomic.Int64))
 	count.(*atomic.Int64).Add(1)
 }
 
-// undone reports whether an error says that nothing was done: the manager advises
-// another try, or it was not even reached.
-func undone(err error) bool {
+// notApplied reports whether err guarantees that the request had no effect: it has retry advice, or
+// the dial failed.
+func notApplied(err error) bool {
 	st := status.Convert(err)
 	if st.Code() != codes.Unavailable {
 		return false
@@ -209,7 +208,7 @@ func spec(name, value string) *api.ConfigSpec {
 	return &api.ConfigSpec{Annotations: &api.Annotations{Name: name, Labels: map[string]string{label: value}}, Data: []byte("a few bytes")}
 }
 
-// Objects returns all configs as a manager has them.
+// Objects returns all configs on a manager.
 func Objects(ctx context.Context, control api.ControlClient) (map[string]linear.Object, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

@@ -20,8 +20,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// newSwarm founds a swarm that ends with the test, whatever happens. Its context ends
-// with the first Ctrl-C.
+// newSwarm starts a swarm that is removed when the test ends. Ctrl-C cancels the context.
 func newSwarm(t *testing.T, managers, workers int) (context.Context, *Swarm) {
 	t.Helper()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -39,22 +38,22 @@ func newSwarm(t *testing.T, managers, workers int) (context.Context, *Swarm) {
 			return
 		}
 		if t.Failed() {
-			t.Logf("the logs of the nodes are in %s, and end so:\n%s", s.Dir, s.LastLines(15))
+			t.Logf("node logs are in %s; last lines:\n%s", s.Dir, s.LastLines(15))
 		}
-		if err := s.End(t.Failed()); err != nil {
+		if err := s.Close(t.Failed()); err != nil {
 			t.Errorf("clean up: %v", err)
 		}
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Found(ctx); err != nil {
+	if err := s.Bootstrap(ctx); err != nil {
 		t.Fatal(err)
 	}
 	return ctx, s
 }
 
-// rounds is how often each fault is repeated.
+// rounds returns how many times to repeat each fault.
 func rounds(t *testing.T) int {
 	t.Helper()
 	text := os.Getenv("CHAOS_ROUNDS")

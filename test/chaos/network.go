@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Check says what the machine lacks for a swarm in namespaces.
+// Check reports any missing privileges, tools or kernel features.
 func Check() error {
 	if os.Geteuid() != 0 {
 		return errors.New("this needs root, for network namespaces: run it as root")
@@ -22,7 +22,7 @@ func Check() error {
 	}
 	name := fmt.Sprintf("skep%d-try", os.Getpid())
 	if err := ip("netns", "add", name); err != nil {
-		return fmt.Errorf("this needs network namespaces, which this machine does not give: %w", err)
+		return fmt.Errorf("network namespaces are not available: %w", err)
 	}
 	var err error
 	for _, try := range []struct {
@@ -30,8 +30,8 @@ func Check() error {
 		args []string
 	}{
 		{"bridges", []string{"-n", name, "link", "add", "br0", "type", "bridge"}},
-		{"virtual cables", []string{"-n", name, "link", "add", "one", "type", "veth", "peer", "name", "other"}},
-		{"limits of bandwidth", []string{"netns", "exec", name, "tc", "qdisc", "add", "dev", "one", "root", "tbf", "rate", "10mbit", "burst", "64kb", "latency", "200ms"}},
+		{"veth devices", []string{"-n", name, "link", "add", "one", "type", "veth", "peer", "name", "other"}},
+		{"the tbf qdisc", []string{"netns", "exec", name, "tc", "qdisc", "add", "dev", "one", "root", "tbf", "rate", "10mbit", "burst", "64kb", "latency", "200ms"}},
 		{"nftables", []string{"netns", "exec", name, "nft", "add table inet skep"}},
 	} {
 		if failed := ip(try.args...); failed != nil {
@@ -41,68 +41,68 @@ func Check() error {
 	return errors.Join(err, ip("netns", "del", name))
 }
 
-// CutOff drops all that a node sends and gets, except to itself.
+// CutOff drops all of a node's traffic except on loopback.
 func (n *Node) CutOff() error {
 	return n.filter("table inet skep { chain in { type filter hook input priority 0; iifname eth0 drop; }; " +
 		"chain out { type filter hook output priority 0; oifname eth0 drop; }; }")
 }
 
-// Deafen drops all that a node gets, Silence all that it sends; the other way is open.
-func (n *Node) Deafen() error {
+// DropInbound drops a node's incoming packets.
+func (n *Node) DropInbound() error {
 	return n.filter("table inet skep { chain in { type filter hook input priority 0; iifname eth0 drop; }; }")
 }
 
-// Silence is the counterpart of Deafen.
-func (n *Node) Silence() error {
+// DropOutbound drops a node's outgoing packets.
+func (n *Node) DropOutbound() error {
 	return n.filter("table inet skep { chain out { type filter hook output priority 0; oifname eth0 drop; }; }")
 }
 
-// Sever resets every connection of a node, and those that are tried until it is healed.
-func (n *Node) Sever() error {
+// ResetConnections resets a node's current and new connections until Heal.
+func (n *Node) ResetConnections() error {
 	return n.filter("table inet skep { chain in { type filter hook input priority 0; iifname eth0 meta l4proto tcp reject with tcp reset; }; " +
 		"chain out { type filter hook output priority 0; oifname eth0 meta l4proto tcp reject with tcp reset; }; }")
 }
 
-// Narrow limits what a node gets to a rate as tc(8) writes it, "10mbit".
-func (s *Swarm) Narrow(n *Node, rate string) error {
-	return ip("netns", "exec", s.bridge, "tc", "qdisc", "add", "dev", n.wire, "root", "tbf", "rate", rate, "burst", "64kb", "latency", "200ms")
+// LimitBandwidth limits a node's inbound rate, given in tc(8) syntax such as "10mbit".
+func (s *Swarm) LimitBandwidth(n *Node, rate string) error {
+	return ip("netns", "exec", s.bridge, "tc", "qdisc", "add", "dev", n.veth, "root", "tbf", "rate", rate, "burst", "64kb", "latency", "200ms")
 }
 
-// Received is how many bytes a node got from others.
+// Received returns the number of bytes that the node has received.
 func (n *Node) Received() (int64, error) {
-	out, err := exec.Command("ip", "netns", "exec", n.space, "cat", "/sys/class/net/eth0/statistics/rx_bytes").Output()
+	out, err := exec.Command("ip", "netns", "exec", n.netns, "cat", "/sys/class/net/eth0/statistics/rx_bytes").Output()
 	if err != nil {
 		return 0, fmt.Errorf("bytes that %s received: %w", n.Name, err)
 	}
 	return strconv.ParseInt(strings.TrimSpace(string(out)), 10, 64)
 }
 
-// Move gives a machine another address, the last number of it.
+// Move changes the last octet of the node's address.
 func (n *Node) Move(last int) error {
 	address := fmt.Sprintf("10.77.0.%d", last)
 	n.Addr = address + ":" + port
 	return errors.Join(
-		ip("-n", n.space, "addr", "flush", "dev", "eth0"),
-		ip("-n", n.space, "addr", "add", address+"/24", "dev", "eth0"),
+		ip("-n", n.netns, "addr", "flush", "dev", "eth0"),
+		ip("-n", n.netns, "addr", "add", address+"/24", "dev", "eth0"),
 	)
 }
 
-// Lose drops a share of the packets that a node gets, in percent.
+// Lose drops the given percentage of incoming packets.
 func (n *Node) Lose(percent int) error {
 	return n.filter(fmt.Sprintf("table inet skep { chain in { type filter hook input priority 0; "+
 		"iifname eth0 numgen random mod 100 < %d drop; }; }", percent))
 }
 
-// Heal ends CutOff and Lose.
+// Heal removes the node's packet filters.
 func (n *Node) Heal() error {
-	return ip("netns", "exec", n.space, "nft", "delete table inet skep")
+	return ip("netns", "exec", n.netns, "nft", "delete table inet skep")
 }
 
 func (n *Node) filter(rules string) error {
-	return ip("netns", "exec", n.space, "nft", rules)
+	return ip("netns", "exec", n.netns, "nft", rules)
 }
 
-// ip runs ip to its end; its output is in the error.
+// ip runs ip(8) and includes its output in any error.
 func ip(args ...string) error {
 	out, err := exec.Command("ip", args...).CombinedOutput()
 	if err != nil {

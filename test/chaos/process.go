@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// Start runs a node's swarmd, in a process group of its own: Ctrl-C is for the test.
+// Start runs swarmd in its own process group, so that only the test receives Ctrl-C.
 func (s *Swarm) Start(n *Node, flags ...string) error {
 	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	c := exec.Command("ip", append([]string{"netns", "exec", n.space, filepath.Join(s.bin, "swarmd"), "--state-dir", n.state,
+	c := exec.Command("ip", append([]string{"netns", "exec", n.netns, filepath.Join(s.bin, "swarmd"), "--state-dir", n.state,
 		"--hostname", n.Name, "--listen-control-api", n.Socket, "--listen-remote-api", n.Addr, "--stop-tasks"}, flags...)...)
 	c.Stdout, c.Stderr = log, log
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -36,7 +36,7 @@ func (s *Swarm) Start(n *Node, flags ...string) error {
 	return nil
 }
 
-// Kill ends a node's swarmd with SIGKILL and waits until it is gone.
+// Kill sends SIGKILL to swarmd and waits for it to exit.
 func (n *Node) Kill() error {
 	if err := n.Signal(syscall.SIGKILL); err != nil {
 		return err
@@ -45,13 +45,13 @@ func (n *Node) Kill() error {
 	return nil
 }
 
-// Stop has swarmd stand still until it gets SIGCONT; it returns when all its threads do.
+// Stop sends SIGSTOP to swarmd and waits until it is suspended.
 func (n *Node) Stop() error {
 	if err := n.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	return eventually(context.Background(), time.Second, n.Name+" stands still", func(context.Context) error {
-		stat, err := fields(n.process.Process.Pid)
+	return eventually(context.Background(), time.Second, n.Name+" is suspended", func(context.Context) error {
+		stat, err := procStat(n.process.Process.Pid)
 		if err == nil && stat[0] != "T" {
 			err = fmt.Errorf("its state is %s", stat[0])
 		}
@@ -59,7 +59,7 @@ func (n *Node) Stop() error {
 	})
 }
 
-// Signal sends swarmd, and nothing else, a signal: `ip netns exec` becomes it.
+// Signal sends a signal to swarmd, which `ip netns exec` has replaced itself with.
 func (n *Node) Signal(s syscall.Signal) error {
 	if err := n.process.Process.Signal(s); err != nil {
 		return fmt.Errorf("send %s to %s: %w", s, n.Name, err)
@@ -67,10 +67,10 @@ func (n *Node) Signal(s syscall.Signal) error {
 	return nil
 }
 
-// clear kills what still runs in a namespace: tasks of a swarmd that could not stop them.
+// clear kills processes left in the namespace, such as tasks that swarmd could not stop.
 func (n *Node) clear() error {
 	for range 50 {
-		out, err := exec.Command("ip", "netns", "pids", n.space).Output()
+		out, err := exec.Command("ip", "netns", "pids", n.netns).Output()
 		pids := strings.Fields(string(out))
 		if err != nil || len(pids) == 0 {
 			return err
@@ -82,7 +82,7 @@ func (n *Node) clear() error {
 		}
 		<-time.After(20 * time.Millisecond)
 	}
-	return fmt.Errorf("processes in namespace %s do not end", n.space)
+	return fmt.Errorf("processes in namespace %s did not exit", n.netns)
 }
 
 // LastLines returns the end of each manager's log.

@@ -19,14 +19,14 @@ import (
 const (
 	chunk         = 500_000 // bytes of each config
 	interruptions = 5
-	// entries is more than a leader keeps in its log: whoever joins gets a snapshot.
+	// entries exceeds the leader's log retention, so a joining manager needs a snapshot.
 	entries = 22_000
 )
 
-// Fault 34: a manager joins a swarm whose state is 100 MB (-short: 10 MB) over a link of 10
-// Mbit, and loses its connections five times. It goes on where it was: what it gets is not
-// much more than the state. The leader goes on too, its log and memory bounded.
-func TestALargeSnapshotGoesOnWhereItWasInterrupted(t *testing.T) {
+// Fault 34. A manager receives a 100 MB snapshot (10 MB with -short) over a 10 Mbit link that is reset
+// five times. The transfer must resume rather than restart. The leader must keep accepting writes,
+// with bounded log and memory.
+func TestInterruptedSnapshotResumes(t *testing.T) {
 	size := 100_000_000
 	if testing.Short() {
 		size = 10_000_000
@@ -58,7 +58,7 @@ func TestALargeSnapshotGoesOnWhereItWasInterrupted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Narrow(joiner, "10mbit"); err != nil {
+	if err := s.LimitBandwidth(joiner, "10mbit"); err != nil {
 		t.Fatal(err)
 	}
 	began := time.Now()
@@ -77,24 +77,24 @@ func TestALargeSnapshotGoesOnWhereItWasInterrupted(t *testing.T) {
 		return err
 	}
 	for i := range interruptions {
-		least := int64(size) * int64(i+1) / (interruptions + 1)
-		if err := eventually(ctx, 5*time.Minute, fmt.Sprintf("the joining manager has %d bytes", least), func(ctx context.Context) error {
+		minimum := int64(size) * int64(i+1) / (interruptions + 1)
+		if err := eventually(ctx, 5*time.Minute, fmt.Sprintf("the joining manager has %d bytes", minimum), func(ctx context.Context) error {
 			if err := write(ctx); err != nil {
 				return err
 			}
 			got, err := joiner.Received()
-			if err == nil && got < least {
+			if err == nil && got < minimum {
 				err = fmt.Errorf("it has %d", got)
 			}
 			return err
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if err := inOrder(joiner.Sever, func() error { return pause(ctx, time.Second) }, joiner.Heal); err != nil {
+		if err := inOrder(joiner.ResetConnections, func() error { return pause(ctx, time.Second) }, joiner.Heal); err != nil {
 			t.Fatal(err)
 		}
 		got, _ := joiner.Received()
-		say("interrupted after %5.1f MB of %d, at %v", float64(got)/1e6, size/1_000_000, ms(time.Since(began)))
+		report("interrupted after %5.1f MB of %d, at %v", float64(got)/1e6, size/1_000_000, ms(time.Since(began)))
 	}
 	if err := eventually(ctx, 5*time.Minute, "the second manager votes", func(ctx context.Context) error {
 		if err := write(ctx); err != nil {
@@ -121,19 +121,19 @@ func TestALargeSnapshotGoesOnWhereItWasInterrupted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	say("%d MB at 10 Mbit, interrupted %d times: votes after %v; it got %.1f MB; the leader wrote %d objects meanwhile, the slowest in %v",
+	report("%d MB at 10 Mbit, interrupted %d times: votes after %v; it got %.1f MB; the leader wrote %d objects meanwhile, the slowest in %v",
 		size/1_000_000, interruptions, ms(took), float64(got)/1e6, written, ms(slowest))
-	say("the leader's memory: %d MB before, %d MB at most; its log: %.1f MB", before/1_000_000, peak/1_000_000, float64(log)/1e6)
-	if most := int64(size) * 3 / 2; got > most {
-		t.Errorf("it got %d bytes: it began anew; at most %d were expected", got, most)
+	report("the leader's memory: %d MB before, %d MB at most; its log: %.1f MB", before/1_000_000, peak/1_000_000, float64(log)/1e6)
+	if maximum := int64(size) * 3 / 2; got > maximum {
+		t.Errorf("received %d bytes, want at most %d: the transfer restarted", got, maximum)
 	}
-	// Writes go on meanwhile, and with them garbage: a copy of the state or two, but not one for each attempt.
-	if most := before + 2*int64(size) + 64_000_000; peak > most {
-		t.Errorf("the leader took %d bytes of memory, at most %d were expected", peak, most)
+	// Allow two copies of the state for garbage from ongoing writes, but not a copy per attempt.
+	if maximum := before + 2*int64(size) + 64_000_000; peak > maximum {
+		t.Errorf("the leader took %d bytes of memory, at most %d were expected", peak, maximum)
 	}
-	// What a snapshot replaces goes with the next one: half of the state, and a file of the log.
-	if most := int64(size)/2 + 48_000_000; log > most {
-		t.Errorf("the leader's log has %d bytes, at most %d were expected", log, most)
+	// Compaction lags by one snapshot, so allow half the state plus one log segment.
+	if maximum := int64(size)/2 + 48_000_000; log > maximum {
+		t.Errorf("the leader's log has %d bytes, at most %d were expected", log, maximum)
 	}
 	objects, err := Objects(ctx, joiner.clients().Control)
 	if err != nil {
@@ -144,7 +144,7 @@ func TestALargeSnapshotGoesOnWhereItWasInterrupted(t *testing.T) {
 	}
 }
 
-// fill makes the log so long that the leader writes snapshots.
+// fill writes enough entries to trigger snapshots.
 func fill(ctx context.Context, n *Node) error {
 	var next atomic.Int64
 	errs := make(chan error, writers)
@@ -183,10 +183,10 @@ func (n *Node) memory(what string) (int64, error) {
 			return kilobytes << 10, err
 		}
 	}
-	return 0, fmt.Errorf("/proc says no %s of %s", what, n.Name)
+	return 0, fmt.Errorf("/proc has no %s field for %s", what, n.Name)
 }
 
-// bytesBelow returns the size of the files in all directories of a name.
+// bytesBelow returns the total size of the files in directories called name under root.
 func bytesBelow(root, name string) (sum int64, err error) {
 	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {

@@ -17,27 +17,27 @@ import (
 	"skep/client"
 )
 
-// port is where every node listens, in the namespace of its own.
+// port is every node's remote API port.
 const port = "4242"
 
 // Node is one swarmd in a network namespace.
 type Node struct {
 	Name, Socket, Addr string
 
-	space string // the namespace's name
+	netns string
 	state string
 	log   string
-	wire  string // its end of the cable is eth0, this one is at the switch
+	veth  string // the bridge's end of the veth pair; the node's end is eth0
 	conn  *grpc.ClientConn
 
 	process *exec.Cmd
-	ended   chan struct{} // closed when process was waited for
+	ended   chan struct{} // closed once process has exited
 }
 
-// Swarm is a set of nodes, each in a network namespace, joined by a bridge in one more.
+// Swarm is a set of nodes in separate network namespaces, connected by a bridge in another.
 type Swarm struct {
 	Nodes    []*Node
-	Managers int // the first of Nodes
+	Managers int // the first Managers nodes are managers
 	Dir      string
 
 	bin    string
@@ -45,10 +45,10 @@ type Swarm struct {
 	prefix string
 }
 
-// numbers tells the swarms of one process apart.
+// numbers makes namespace names unique within the process.
 var numbers atomic.Int64 //nolint:gochecknoglobals // namespaces are global too
 
-// NewSwarm lays the cables: nothing runs yet. End it, also after an error.
+// NewSwarm sets up the network without starting any node. Close a non-nil result even on error.
 func NewSwarm(bin string, managers, workers int) (*Swarm, error) {
 	dir, err := os.MkdirTemp("", "chaos-")
 	if err != nil {
@@ -75,22 +75,22 @@ func NewSwarm(bin string, managers, workers int) (*Swarm, error) {
 	return s, nil
 }
 
-// Add gives the swarm one more machine, on which nothing runs yet.
+// Add creates the namespace for a new node without starting it.
 func (s *Swarm) Add(name string) (*Node, error) {
 	n := &Node{
-		Name: name, Socket: filepath.Join(s.Dir, name+".sock"), space: s.prefix + "-" + name,
-		state: filepath.Join(s.Dir, name), log: filepath.Join(s.Dir, name+".log"), wire: "to-" + name,
+		Name: name, Socket: filepath.Join(s.Dir, name+".sock"), netns: s.prefix + "-" + name,
+		state: filepath.Join(s.Dir, name), log: filepath.Join(s.Dir, name+".log"), veth: "to-" + name,
 	}
 	address := fmt.Sprintf("10.77.0.%d", len(s.Nodes)+1)
 	n.Addr = address + ":" + port
 	s.Nodes = append(s.Nodes, n)
 	for _, args := range [][]string{
-		{"netns", "add", n.space},
-		{"-n", s.bridge, "link", "add", n.wire, "type", "veth", "peer", "name", "eth0", "netns", n.space},
-		{"-n", s.bridge, "link", "set", n.wire, "master", "br0", "up"},
-		{"-n", n.space, "link", "set", "lo", "up"},
-		{"-n", n.space, "addr", "add", address + "/24", "dev", "eth0"},
-		{"-n", n.space, "link", "set", "eth0", "up"},
+		{"netns", "add", n.netns},
+		{"-n", s.bridge, "link", "add", n.veth, "type", "veth", "peer", "name", "eth0", "netns", n.netns},
+		{"-n", s.bridge, "link", "set", n.veth, "master", "br0", "up"},
+		{"-n", n.netns, "link", "set", "lo", "up"},
+		{"-n", n.netns, "addr", "add", address + "/24", "dev", "eth0"},
+		{"-n", n.netns, "link", "set", "eth0", "up"},
 	} {
 		if err := ip(args...); err != nil {
 			return n, err
@@ -101,8 +101,8 @@ func (s *Swarm) Add(name string) (*Node, error) {
 	return n, err
 }
 
-// Found starts all nodes and makes a swarm of them.
-func (s *Swarm) Found(ctx context.Context) error {
+// Bootstrap starts all nodes and waits until they form a healthy swarm.
+func (s *Swarm) Bootstrap(ctx context.Context) error {
 	first := s.Nodes[0]
 	if err := s.Start(first); err != nil {
 		return err
@@ -130,13 +130,13 @@ func (s *Swarm) Found(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.Whole(ctx, time.Minute)
+	return s.AwaitHealthy(ctx, time.Minute)
 }
 
 func (n *Node) clients() client.Clients { return client.New(n.conn) }
 
-// End stops and removes everything. The directory stays if keep is true.
-func (s *Swarm) End(keep bool) error {
+// Close stops all nodes and removes their namespaces and state. It keeps the logs if keep is true.
+func (s *Swarm) Close(keep bool) error {
 	var errs []error
 	for _, n := range s.Nodes {
 		if n.process != nil {
@@ -144,21 +144,21 @@ func (s *Swarm) End(keep bool) error {
 			_ = n.Signal(syscall.SIGTERM)
 		}
 	}
-	patience := time.After(15 * time.Second)
+	timeout := time.After(15 * time.Second)
 	for _, n := range s.Nodes {
 		if n.process != nil {
 			select {
 			case <-n.ended:
-			case <-patience:
+			case <-timeout:
 				_ = n.Signal(syscall.SIGKILL)
 				<-n.ended
-				patience = time.After(0)
+				timeout = time.After(0)
 			}
 		}
 		if n.conn != nil {
 			errs = append(errs, n.conn.Close())
 		}
-		errs = append(errs, n.clear(), ip("netns", "del", n.space))
+		errs = append(errs, n.clear(), ip("netns", "del", n.netns))
 	}
 	errs = append(errs, ip("netns", "del", s.bridge))
 	for _, n := range s.Nodes {

@@ -1,12 +1,10 @@
-// Package interop checks Skep against the public SwarmKit module, used as a
-// library, and imports no package of ours: the two need different versions of
-// etcd's raft and cannot be linked together. What it knows of Skep are the
-// .proto files and the binaries in bin/.
+// Package interop tests Skep against the public SwarmKit module. The two need
+// different versions of etcd's raft and cannot be linked together, so the tests
+// use only Skep's .proto files and the binaries in bin/.
 //
 //   - contract compares descriptors and exchanges messages.
-//   - built finds our binaries for a test that runs them.
-//   - manager drives a running manager with the public client and runs tasks
-//     for it on the public agent.
+//   - built locates Skep's binaries.
+//   - manager tests a running manager with SwarmKit's client and agent.
 //
-// `make interop` at the root builds the binaries and runs all of it.
+// Run `make interop` at the repository root to build the binaries and run the tests.
 package interop

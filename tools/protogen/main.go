@@ -1,8 +1,8 @@
-// Command protogen compiles the .proto files below api/ and internal/ and writes
-// the Go code beside each file, with the stock plugins pinned in this module.
+// Command protogen compiles the .proto files under api/ and internal/ with the plugins pinned in this
+// module, and writes the Go code next to each file.
 //
-// Paths are those from the repository root ("api/raft.proto"), because etcd's
-// raft registers itself as plain "raft.proto".
+// Files are registered by their path from the repository root ("api/raft.proto"), because etcd's raft
+// already registers "raft.proto".
 //
 //	go run -C tools/protogen . ../..
 package main
@@ -27,7 +27,7 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 )
 
-// plugins are the generators, in the order in which they run.
+// plugins lists the generators in execution order.
 var plugins = []struct{ pkg, param string }{
 	{"google.golang.org/protobuf/cmd/protoc-gen-go", "paths=source_relative"},
 	{"google.golang.org/grpc/cmd/protoc-gen-go-grpc", "paths=source_relative,require_unimplemented_servers=true"},
@@ -92,8 +92,8 @@ func sources(root string) ([]string, error) {
 	return names, nil
 }
 
-// inOrder returns the descriptors of files and of all that they import, every
-// file after its imports, as the plugin protocol asks.
+// inOrder returns the descriptors of files and their imports in dependency order, as the plugin
+// protocol requires.
 func inOrder(files linker.Files) []*descriptorpb.FileDescriptorProto {
 	var out []*descriptorpb.FileDescriptorProto
 	seen := map[string]bool{}

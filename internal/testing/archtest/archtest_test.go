@@ -5,30 +5,30 @@ import (
 	"testing"
 )
 
-// rules are what the whole tree keeps.
+// rules apply to the whole repository.
 var rules = []struct {
 	name  string
-	check func(*Tree) []Breach
+	check func(*Tree) []Violation
 }{
 	{"packages import lower layers only", Layers},
-	{"every package introduces itself in doc.go", Docs},
-	{"no package has a name that fits everything", Names},
-	{"one place makes a gRPC server", Servers},
+	{"every package has a doc.go", Docs},
+	{"no package has a generic name", Names},
+	{"only rpc creates a gRPC server", Servers},
 	{"no forbidden module is imported", Imports},
 	{"there are no init functions", Inits},
 	{"package variables hold no state", Variables},
-	{"no test sleeps for real", Sleeps},
-	{"the page of faults names tests that are there", Faults},
+	{"no test sleeps in real time", Sleeps},
+	{"docs/faults.md lists existing tests", Faults},
 }
 
-func TestTheTreeKeepsItsRules(t *testing.T) {
+func TestRepository(t *testing.T) {
 	t.Parallel()
 	tree, err := Load(os.DirFS("../../.."))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(tree.Packages) < 5 {
-		t.Fatalf("found %d packages below the root, which cannot be all", len(tree.Packages))
+		t.Fatalf("found only %d packages: wrong root directory?", len(tree.Packages))
 	}
 	for _, rule := range rules {
 		t.Run(rule.name, func(t *testing.T) {

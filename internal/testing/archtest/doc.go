@@ -1,12 +1,10 @@
-// Package archtest keeps the shape of the tree as tests: layers, a doc.go in
-// every package, one place that makes a gRPC server, no forbidden modules, no
-// package state, no test that sleeps, a page of faults (docs/faults.md) whose tests exist.
+// Package archtest enforces the repository's structural rules: import layers, a doc.go in every
+// package, a single gRPC server constructor, no forbidden modules, no package state, no real sleeps in
+// tests, and no stale test names in docs/faults.md.
 //
-// It reads the sources of the main module with go/parser and go/types and
-// builds nothing, so that it takes a second and works on a tree that does not
-// compile. What types from other packages would be needed for, it does not see.
+// It parses the main module without building it, so it is fast and works on code that does not
+// compile. It has no type information for imported packages.
 //
-// Every rule is a function from a Tree to breaches. A breach says where, which
-// rule, and what to do about it. The rules have tests of their own, on small
-// trees that break them.
+// Each rule is a function from a Tree to violations. The rules are tested against the small trees in
+// testdata.
 package archtest

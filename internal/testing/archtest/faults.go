@@ -15,30 +15,30 @@ const (
 	lastFault = 50
 )
 
-// Faults checks the page of faults against the tests: every test that a row names is there, and a
-// fault that the comment of a test names has a row.
-func Faults(t *Tree) []Breach {
+// Faults checks that every test listed in docs/faults.md exists, and that every fault mentioned in a
+// test's comment has a row.
+func Faults(t *Tree) []Violation {
 	rows, out := t.faultRows()
 	tests := t.tests()
 	for _, row := range rows {
 		for _, test := range row.tests {
 			if !tests[test] {
-				out = append(out, Breach{row.where, fmt.Sprintf("fault %d names %s, which is no test of the tree", row.fault, test),
-					"the page says which tests show what: name the one that took its place, in its package"})
+				out = append(out, Violation{row.where, fmt.Sprintf("fault %d names %s, which does not exist", row.fault, test),
+					"update the row with the test's current package and name"})
 			}
 		}
 		if len(row.tests) == 0 {
-			out = append(out, Breach{row.where, fmt.Sprintf("fault %d names no test", row.fault),
-				"a row has tests, as `package` `TestName`; leave out what has none yet"})
+			out = append(out, Violation{row.where, fmt.Sprintf("fault %d names no test", row.fault),
+				"list tests as `package` `TestName`, or remove the row"})
 		}
 	}
-	for _, p := range t.everywhere() {
+	for _, p := range t.allPackages() {
 		for _, f := range p.Files {
 			for _, fn := range f.tests() {
 				for _, fault := range faultsIn(fn.Doc.Text()) {
 					if !slices.ContainsFunc(rows, func(r faultRow) bool { return r.fault == fault }) {
-						out = append(out, Breach{t.at(fn), fmt.Sprintf("%s is about fault %d, which %s does not have", fn.Name.Name, fault, faultPage),
-							"give the fault a row: what happens, what Skep does, and this test"})
+						out = append(out, Violation{t.at(fn), fmt.Sprintf("%s is about fault %d, which %s does not have", fn.Name.Name, fault, faultPage),
+							"add a row with the fault, the expected behavior and this test"})
 					}
 				}
 			}
@@ -47,15 +47,15 @@ func Faults(t *Tree) []Breach {
 	return out
 }
 
-// faultRow is a row of the page.
+// faultRow is a row of the fault table.
 type faultRow struct {
 	where string
 	fault int
 	tests []string // "package.Test"
 }
 
-// faultRows reads the rows of the page, which begin with a number.
-func (t *Tree) faultRows() (rows []faultRow, out []Breach) {
+// faultRows parses the table rows that start with a number.
+func (t *Tree) faultRows() (rows []faultRow, out []Violation) {
 	quoted := regexp.MustCompile("`([^`]+)`")
 	for i, line := range strings.Split(t.Pages[faultPage], "\n") {
 		cells := strings.Split(strings.Trim(line, "| "), "|")
@@ -65,8 +65,8 @@ func (t *Tree) faultRows() (rows []faultRow, out []Breach) {
 		}
 		row := faultRow{where: fmt.Sprintf("%s:%d", faultPage, i+1), fault: fault}
 		if fault < 1 || fault > lastFault || slices.ContainsFunc(rows, func(r faultRow) bool { return r.fault == fault }) || len(cells) != 4 {
-			out = append(out, Breach{row.where, fmt.Sprintf("a row for fault %d of %d cells", fault, len(cells)),
-				fmt.Sprintf("a fault from 1 to %d has one row: number, what happens, what Skep does, tests", lastFault)})
+			out = append(out, Violation{row.where, fmt.Sprintf("invalid row for fault %d (%d cells)", fault, len(cells)),
+				fmt.Sprintf("use one row per fault from 1 to %d, with four cells: number, fault, behavior, tests", lastFault)})
 			continue
 		}
 		dir := ""
@@ -82,15 +82,15 @@ func (t *Tree) faultRows() (rows []faultRow, out []Breach) {
 	return rows, out
 }
 
-// everywhere are the packages of all modules.
-func (t *Tree) everywhere() []*Package {
-	return append(slices.Clone(t.Packages), t.Elsewhere...)
+// allPackages returns the packages of all modules.
+func (t *Tree) allPackages() []*Package {
+	return append(slices.Clone(t.Packages), t.Nested...)
 }
 
-// tests are all tests of the tree, as "package.Test".
+// tests returns the set of all tests, as "package.Test".
 func (t *Tree) tests() map[string]bool {
 	out := map[string]bool{}
-	for _, p := range t.everywhere() {
+	for _, p := range t.allPackages() {
 		for _, f := range p.Files {
 			for _, fn := range f.tests() {
 				out[p.Dir+"."+fn.Name.Name] = true
@@ -100,7 +100,7 @@ func (t *Tree) tests() map[string]bool {
 	return out
 }
 
-// tests are the tests in a file.
+// tests returns the file's test and fuzz functions.
 func (f *File) tests() []*ast.FuncDecl {
 	var out []*ast.FuncDecl
 	for _, d := range f.Syntax.Decls {
@@ -116,8 +116,7 @@ func isTest(name string) bool {
 	return base == name && (strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz"))
 }
 
-// faultsIn returns the faults that a comment says it is about: "Fault 7 …", "Faults 1, 14 and 20 …",
-// "… is fault 48".
+// faultsIn extracts fault numbers from text such as "Fault 7" or "faults 1, 14 and 20".
 func faultsIn(comment string) []int {
 	var out []int
 	list := regexp.MustCompile(`\b[Ff]aults?\s+(\d+(?:(?:,\s*|\s+and\s+|,\s+and\s+)\d+)*)`)

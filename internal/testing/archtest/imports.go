@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// forbidden modules, and what stands in for them here.
+// forbidden maps banned modules to advice on replacing them.
 var forbidden = map[string]string{
 	"github.com/gogo/protobuf":    "use google.golang.org/protobuf",
 	"github.com/golang/protobuf":  "use google.golang.org/protobuf",
@@ -14,21 +14,21 @@ var forbidden = map[string]string{
 	"github.com/sirupsen/logrus":  "use log/slog",
 	"github.com/pkg/errors":       "use fmt.Errorf with %w, or model.Errorf for one with a kind",
 	"github.com/docker/docker":    "use github.com/moby/moby/client and api",
-	"github.com/moby/swarmkit":    "the reference is for test/interop, which is a module of its own",
-	"github.com/docker/swarmkit":  "the reference is for test/interop, which is a module of its own",
+	"github.com/moby/swarmkit":    "only the test/interop module may import SwarmKit",
+	"github.com/docker/swarmkit":  "only the test/interop module may import SwarmKit",
 }
 
 // Imports checks that nothing, tests included, imports a forbidden module.
-func Imports(t *Tree) []Breach {
-	var out []Breach
+func Imports(t *Tree) []Violation {
+	var out []Violation
 	for _, p := range t.Packages {
 		for _, f := range p.Files {
 			for _, spec := range f.Syntax.Imports {
 				imported := importPath(spec)
 				for prefix, instead := range forbidden {
 					if imported == prefix || strings.HasPrefix(imported, prefix+"/") {
-						out = append(out, Breach{t.at(spec), fmt.Sprintf("imports %s", imported),
-							"this module is kept out of the tree: " + instead})
+						out = append(out, Violation{t.at(spec), fmt.Sprintf("imports %s", imported),
+							"forbidden module: " + instead})
 					}
 				}
 			}

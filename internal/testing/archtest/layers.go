@@ -6,10 +6,8 @@ import (
 	"strings"
 )
 
-// layers says on which layer each folder stands; a package imports lower
-// layers only. A folder that is not listed stands where the nearest listed
-// folder above it stands, as a part of that one. docs/ARCHITECTURE.md shows
-// the same table with what each folder is for.
+// layers assigns each directory a layer. A package may import only lower layers. An unlisted directory
+// belongs to its nearest listed ancestor. Keep the table in docs/ARCHITECTURE.md in sync.
 var layers = map[string]int{
 	"api":                1,
 	"internal/cleantext": 1,
@@ -77,8 +75,8 @@ var layers = map[string]int{
 	"examples":             10,
 }
 
-// standing finds the listed folder that dir is or is a part of.
-func standing(dir string) (folder string, layer int, ok bool) {
+// layerOf returns dir or its nearest ancestor in layers, and that directory's layer.
+func layerOf(dir string) (folder string, layer int, ok bool) {
 	for folder = dir; folder != "."; folder = path.Dir(folder) {
 		if layer, ok = layers[folder]; ok {
 			return folder, layer, true
@@ -87,24 +85,23 @@ func standing(dir string) (folder string, layer int, ok bool) {
 	return "", 0, false
 }
 
-// outside reports whether dir stands outside the layers: what only tests and
-// tools of this tree are built from.
-func outside(dir string) bool {
+// isTestSupport reports whether dir holds test support code, which has no layer.
+func isTestSupport(dir string) bool {
 	return strings.HasPrefix(dir, "internal/testing/") || strings.HasSuffix(dir, "test")
 }
 
-// Layers checks that every package has a layer and imports lower ones only.
-// Tests, internal/ and suites for an interface (exectest, storetest) may import
-// what they like, and nothing that ships may import those.
-func Layers(t *Tree) []Breach {
-	var out []Breach
+// Layers checks that every package has a layer and imports only lower ones. Tests, internal/testing
+// and conformance suites (exectest, storetest) may import anything, but production code must not
+// import them.
+func Layers(t *Tree) []Violation {
+	var out []Violation
 	for _, p := range t.Packages {
-		if outside(p.Dir) || !p.ships() {
+		if isTestSupport(p.Dir) || !p.hasSource() {
 			continue
 		}
-		folder, layer, ok := standing(p.Dir)
+		folder, layer, ok := layerOf(p.Dir)
 		if !ok {
-			out = append(out, Breach{p.Dir, "the package has no layer",
+			out = append(out, Violation{p.Dir, "the package has no layer",
 				"give it a layer in internal/testing/archtest/layers.go and a line in docs/ARCHITECTURE.md"})
 			continue
 		}
@@ -117,8 +114,8 @@ func Layers(t *Tree) []Breach {
 				if !ok {
 					continue
 				}
-				if what, do := judge(folder, layer, dir); what != "" {
-					out = append(out, Breach{t.at(spec), what, do})
+				if what, fix := checkImport(folder, layer, dir); what != "" {
+					out = append(out, Violation{t.at(spec), what, fix})
 				}
 			}
 		}
@@ -126,21 +123,21 @@ func Layers(t *Tree) []Breach {
 	return out
 }
 
-// judge says what is wrong, if anything, when a package of folder imports dir.
-func judge(folder string, layer int, dir string) (what, do string) {
-	if outside(dir) {
+// checkImport returns the problem and a fix if a package in folder may not import dir.
+func checkImport(folder string, layer int, dir string) (what, fix string) {
+	if isTestSupport(dir) {
 		return fmt.Sprintf("%s imports %s, which is for tests", folder, dir),
-			"what ships builds on packages that have a layer: move the piece that is needed into one"
+			"production code must not import test support: move the code into a package that has a layer"
 	}
-	other, otherLayer, ok := standing(dir)
+	other, otherLayer, ok := layerOf(dir)
 	switch {
 	case !ok, other == folder, otherLayer < layer:
-		return "", "" // one without a layer is told of where it stands
+		return "", "" // a missing layer is reported for the imported package itself
 	case otherLayer == layer:
-		return fmt.Sprintf("%s imports %s, which is on its own layer %d", folder, dir, layer),
-			"a package imports lower layers only: declare the small interface that is needed and let a higher layer hand it in"
+		return fmt.Sprintf("%s imports %s, which is also in layer %d", folder, dir, layer),
+			"import lower layers only: declare a small interface and let a higher layer supply it"
 	default:
 		return fmt.Sprintf("%s (layer %d) imports %s (layer %d)", folder, layer, dir, otherLayer),
-			"a package imports lower layers only: move what is shared down, or take it as a value"
+			"import lower layers only: move the shared code down, or pass it in as a value"
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 )
 
-// A case is a small tree as a txtar archive; its answer is what the rule that
-// the command names has to say about it.
-func TestRulesFindWhatBreaksThem(t *testing.T) {
+// In each case the command names a rule, the input is a txtar archive, and the output lists the
+// violations.
+func TestRules(t *testing.T) {
 	t.Parallel()
-	checks := map[string]func(*Tree) []Breach{
+	checks := map[string]func(*Tree) []Violation{
 		"layers": Layers, "docs": Docs, "names": Names, "servers": Servers,
 		"imports": Imports, "inits": Inits, "variables": Variables, "sleeps": Sleeps, "faults": Faults,
 	}
@@ -22,7 +22,7 @@ func TestRulesFindWhatBreaksThem(t *testing.T) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			check, ok := checks[d.Cmd]
 			if !ok {
-				d.Fatalf(t, "there is no rule %q", d.Cmd)
+				d.Fatalf(t, "unknown rule %q", d.Cmd)
 			}
 			files := fstest.MapFS{}
 			for _, f := range txtar.Parse([]byte(d.Input)).Files {

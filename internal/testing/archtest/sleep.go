@@ -2,10 +2,10 @@ package archtest
 
 import "go/ast"
 
-// Sleeps checks that no test sleeps for real: time.Sleep stands only inside
-// the function handed to synctest.Test, where it moves fake time.
-func Sleeps(t *Tree) []Breach {
-	var out []Breach
+// Sleeps checks that tests call time.Sleep only inside the function passed to synctest.Test, where
+// time is fake.
+func Sleeps(t *Tree) []Violation {
+	var out []Violation
 	for _, p := range t.Packages {
 		for _, f := range p.Files {
 			if !f.Test {
@@ -17,8 +17,8 @@ func Sleeps(t *Tree) []Breach {
 					return false
 				}
 				if calls(n, clock, "Sleep") {
-					out = append(out, Breach{t.at(n), "a test that sleeps",
-						"wait for the event itself, or test in a synctest bubble and sleep in the function handed to synctest.Test"})
+					out = append(out, Violation{t.at(n), "test sleeps in real time",
+						"wait for the event itself, or sleep inside the function passed to synctest.Test"})
 				}
 				return true
 			})

@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// Inits checks that nothing that ships has an init function.
-func Inits(t *Tree) []Breach {
-	var out []Breach
+// Inits rejects init functions in production code.
+func Inits(t *Tree) []Violation {
+	var out []Violation
 	for _, p := range t.Packages {
-		for _, f := range p.written() {
+		for _, f := range p.sourceFiles() {
 			for _, decl := range f.Syntax.Decls {
 				if fn, ok := decl.(*ast.FuncDecl); ok && fn.Recv == nil && fn.Name.Name == "init" {
-					out = append(out, Breach{t.at(fn), "an init function",
-						"nothing happens because a package is imported: do it in New, or compute the value where it is declared"})
+					out = append(out, Violation{t.at(fn), "an init function",
+						"imports must have no side effects: use a constructor or a variable initializer"})
 				}
 			}
 		}
@@ -24,25 +24,24 @@ func Inits(t *Tree) []Breach {
 	return out
 }
 
-// Variables checks that what ships keeps no state in package variables: none
-// of a kind that is there to change, and none that any code of the tree changes.
-// What happens through a copied map, slice or pointer it does not see.
-func Variables(t *Tree) []Breach {
-	const do = "no state in package variables: make it a field of the value that owns it, a parameter, or a constant"
-	changed := changes(t)
-	var out []Breach
+// Variables rejects package variables in production code that have a mutable type or are modified
+// anywhere in the module. It does not detect writes through a copied map, slice or pointer.
+func Variables(t *Tree) []Violation {
+	const fix = "no state in package variables: make it a field of the value that owns it, a parameter, or a constant"
+	changed := mutations(t)
+	var out []Violation
 	for _, p := range t.Packages {
-		for _, f := range p.written() {
+		for _, f := range p.sourceFiles() {
 			for _, spec := range packageVars(f.Syntax) {
 				for i, name := range spec.Names {
 					if name.Name == "_" {
-						continue // an assertion that a type has an interface's methods
+						continue // compile-time interface assertion
 					}
-					if kind := changing(spec, i); kind != "" {
-						out = append(out, Breach{t.at(name), fmt.Sprintf("package variable %s is %s", name.Name, kind), do})
+					if kind := mutableKind(spec, i); kind != "" {
+						out = append(out, Violation{t.at(name), fmt.Sprintf("package variable %s is %s", name.Name, kind), fix})
 					}
 					for _, where := range changed[variable{p.Dir, name.Name}] {
-						out = append(out, Breach{where, fmt.Sprintf("changes the package variable %s", name.Name), do})
+						out = append(out, Violation{where, fmt.Sprintf("changes the package variable %s", name.Name), fix})
 					}
 				}
 			}
@@ -63,8 +62,8 @@ func packageVars(syntax *ast.File) []*ast.ValueSpec {
 	return out
 }
 
-// changing says in what way the i-th variable of spec is there to change, or "".
-func changing(spec *ast.ValueSpec, i int) string {
+// mutableKind describes why the i-th variable of spec is mutable, or returns "".
+func mutableKind(spec *ast.ValueSpec, i int) string {
 	if spec.Type != nil {
 		if s := selector(spec.Type); stateful(s) {
 			return "of type " + s
@@ -83,12 +82,12 @@ func changing(spec *ast.ValueSpec, i int) string {
 		}
 	case *ast.UnaryExpr:
 		if v.Op == token.AND {
-			return "a pointer that is shared by all"
+			return "a shared pointer"
 		}
 	case *ast.CallExpr:
 		switch s := selector(v.Fun); {
 		case s == "make", s == "new":
-			return "made to be filled"
+			return "allocated with make or new"
 		case stateful(s), strings.HasPrefix(s, "prometheus."), strings.HasPrefix(s, "promauto."):
 			return "a default instance (" + s + ")"
 		}
@@ -96,8 +95,7 @@ func changing(spec *ast.ValueSpec, i int) string {
 	return ""
 }
 
-// stateful reports whether s names something of a package that is about
-// sharing state. A value computed at its first use (sync.OnceValue) is none.
+// stateful reports whether s is a name from sync or atomic, other than the lazy initializers.
 func stateful(s string) bool {
 	switch s {
 	case "sync.OnceFunc", "sync.OnceValue", "sync.OnceValues":
@@ -106,8 +104,8 @@ func stateful(s string) bool {
 	return strings.HasPrefix(s, "sync.") || strings.HasPrefix(s, "atomic.")
 }
 
-// selector renders "name" or "pkg.Name", looking through type arguments; other
-// expressions are "".
+// selector formats e as "name" or "pkg.Name", ignoring type arguments. It returns "" for other
+// expressions.
 func selector(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.Ident:
@@ -127,9 +125,9 @@ func selector(e ast.Expr) string {
 // variable names a package variable.
 type variable struct{ dir, name string }
 
-// changes finds the places, tests included, that assign to a package variable
-// or to a part of it, delete from it, or take its address.
-func changes(t *Tree) map[variable][]string {
+// mutations finds the positions, including in tests, that assign to a package variable or part of it,
+// delete from it, or take its address.
+func mutations(t *Tree) map[variable][]string {
 	out := map[variable][]string{}
 	for _, p := range t.Packages {
 		uses := resolve(t, p)
@@ -166,8 +164,8 @@ func changes(t *Tree) map[variable][]string {
 	return out
 }
 
-// resolve says what each name of p refers to, as far as p alone tells: the
-// packages that it imports are taken as empty, and errors are of no interest.
+// resolve maps p's identifiers to their objects. Imported packages are treated as empty and type
+// errors are ignored.
 func resolve(t *Tree, p *Package) map[*ast.Ident]types.Object {
 	info := &types.Info{Uses: map[*ast.Ident]types.Object{}}
 	byName := map[string][]*ast.File{} // p and p_test
@@ -176,7 +174,7 @@ func resolve(t *Tree, p *Package) map[*ast.Ident]types.Object {
 	}
 	for name, files := range byName {
 		config := types.Config{
-			Importer:                 nothing{},
+			Importer:                 nullImporter{},
 			Error:                    func(error) {},
 			DisableUnusedImportCheck: true,
 		}
@@ -184,17 +182,19 @@ func resolve(t *Tree, p *Package) map[*ast.Ident]types.Object {
 		if strings.HasSuffix(name, "_test") {
 			dir += "_test"
 		}
-		_, _ = config.Check(dir, t.Fset, files, info) // it reports what it does not know of imports
+		_, _ = config.Check(dir, t.Fset, files, info) // unresolved imports cause errors
 	}
 	return info.Uses
 }
 
-// nothing imports no package.
-type nothing struct{}
+// nullImporter fails every import.
+type nullImporter struct{}
 
-func (nothing) Import(path string) (*types.Package, error) { return nil, fmt.Errorf("no %s", path) }
+func (nullImporter) Import(path string) (*types.Package, error) {
+	return nil, fmt.Errorf("no %s", path)
+}
 
-// packageVariable returns the package variable that e is or is a part of.
+// packageVariable returns the package variable at the root of e.
 func packageVariable(uses map[*ast.Ident]types.Object, dir string, e ast.Expr) (variable, bool) {
 	for {
 		switch x := e.(type) {

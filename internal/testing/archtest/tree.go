@@ -16,13 +16,13 @@ import (
 // module is the import path of the tree's root.
 const module = "skep"
 
-// Tree is the hand-written and generated Go of the main module, with what is written about it.
+// Tree holds the parsed Go files of the main module and the docs checked against them.
 type Tree struct {
 	Fset     *token.FileSet
 	Packages []*Package // sorted by Dir
-	// Elsewhere are the packages of modules of their own below the root: their tests alone.
-	Elsewhere []*Package
-	// Pages are the pages of docs/ that are held against the tree, by name.
+	// Nested holds the packages of nested modules, with only their test files.
+	Nested []*Package
+	// Pages maps paths under docs/ to their contents.
 	Pages map[string]string
 }
 
@@ -37,28 +37,27 @@ type File struct {
 	Name      string // base name
 	Syntax    *ast.File
 	Test      bool // its name ends in _test.go
-	Generated bool // it says so in its header
+	Generated bool // it has a "Code generated" header
 }
 
-// Breach is one place where the tree does not keep a rule.
-type Breach struct {
+// Violation describes a broken rule.
+type Violation struct {
 	Where string // "dir/file.go:12", or a directory
-	What  string // what is wrong there
-	Do    string // the rule, and how to keep it
+	What  string // the problem
+	Fix   string // how to fix it
 }
 
-func (b Breach) String() string { return b.Where + ": " + b.What + "\n\t" + b.Do }
+func (b Violation) String() string { return b.Where + ": " + b.What + "\n\t" + b.Fix }
 
-// Load parses every Go file below the root of fsys, whatever its build
-// constraints, but for hidden directories and testdata, and of modules of their own
-// the tests.
+// Load parses every Go file in fsys, ignoring build constraints. It skips hidden directories and
+// testdata. In nested modules it parses only tests.
 func Load(fsys fs.FS) (*Tree, error) {
 	t := &Tree{Fset: token.NewFileSet(), Pages: map[string]string{}}
 	if page, err := fs.ReadFile(fsys, faultPage); err == nil {
 		t.Pages[faultPage] = string(page)
 	}
 	byDir := map[string]*Package{}
-	other := "" // the module that name is in, if it is not the main one
+	other := "" // the enclosing nested module, if any
 	err := fs.WalkDir(fsys, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -87,19 +86,19 @@ func Load(fsys fs.FS) (*Tree, error) {
 			if other == "" {
 				t.Packages = append(t.Packages, byDir[dir])
 			} else {
-				t.Elsewhere = append(t.Elsewhere, byDir[dir])
+				t.Nested = append(t.Nested, byDir[dir])
 			}
 		}
 		byDir[dir].Files = append(byDir[dir].Files, f)
 		return nil
 	})
-	for _, packages := range [][]*Package{t.Packages, t.Elsewhere} {
+	for _, packages := range [][]*Package{t.Packages, t.Nested} {
 		slices.SortFunc(packages, func(a, b *Package) int { return cmp.Compare(a.Dir, b.Dir) })
 	}
 	return t, err
 }
 
-// hidden reports whether a directory is no part of any module.
+// hidden reports whether the go tool ignores dir.
 func hidden(dir string) bool {
 	base := path.Base(dir)
 	return dir != "." && (base == "testdata" || base[0] == '.' || base[0] == '_')
@@ -124,24 +123,22 @@ func (t *Tree) parse(fsys fs.FS, name string) (*File, error) {
 	}, nil
 }
 
-// at says where a node stands, as file and line.
+// at returns n's position as "file:line".
 func (t *Tree) at(n ast.Node) string {
 	p := t.Fset.Position(n.Pos())
 	return fmt.Sprintf("%s:%d", p.Filename, p.Line)
 }
 
-// written returns the files of p that people wrote and that ship: neither
-// tests nor generated.
-func (p *Package) written() []*File {
+// sourceFiles returns p's files, excluding tests and generated code.
+func (p *Package) sourceFiles() []*File {
 	return slices.DeleteFunc(slices.Clone(p.Files), func(f *File) bool { return f.Test || f.Generated })
 }
 
-// ships reports whether p has files that are no tests.
-func (p *Package) ships() bool {
+// hasSource reports whether p has non-test files.
+func (p *Package) hasSource() bool {
 	return slices.ContainsFunc(p.Files, func(f *File) bool { return !f.Test })
 }
 
-// importPath returns what an import declaration imports.
 func importPath(spec *ast.ImportSpec) string {
 	p, _ := strconv.Unquote(spec.Path.Value) // the parser has checked it
 	return p
@@ -170,7 +167,7 @@ func (f *File) nameOf(importPathWanted string) string {
 	return ""
 }
 
-// calls reports whether n is a call of name in the package that f knows as pkg.
+// calls reports whether n is a call to pkg.name.
 func calls(n ast.Node, pkg, name string) bool {
 	call, ok := n.(*ast.CallExpr)
 	if !ok || pkg == "" {

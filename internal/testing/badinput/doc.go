@@ -1,9 +1,8 @@
-// Package badinput holds servers to one promise: a request with any field
-// missing, wrong or huge gets an error of a sensible kind or is carried out; it
-// never panics, and an error has changed nothing.
+// Package badinput tests gRPC servers with missing, invalid and oversized fields. Each request must
+// succeed or fail with an acceptable error. The server must not panic, and a failed request must not
+// change its state.
 //
-// The requests are generated from the descriptors: Mutants yields copies of a
-// message that differ from it in one place each, so that the rest of the request
-// leads deep into the handler. Try gives them to every method of a service. Fill
-// makes a message that has everything. It is for tests only.
+// Requests are generated from protobuf descriptors. Mutants changes one field at a time, so that the
+// otherwise valid request gets deep into the handler. Try sends mutants to every unary method of a
+// service. Fill populates every field of a message.
 package badinput

@@ -6,9 +6,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Fill sets every field of m, and those of the messages in it as deep as depth: texts, bytes and keys to
-// text, numbers to 1, enums to their last value. A message in which every reference is text refers
-// to nothing.
+// Fill sets every field of m, recursing depth levels. Strings, bytes and map keys are set to text,
+// numbers to 1 and enums to their last value. Object references in the result therefore dangle.
 func Fill(m protoreflect.Message, depth int, text string) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {

@@ -11,18 +11,17 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// Huge is the size of the texts and bytes that are too large, in bytes.
+// Huge is the length in bytes of oversized string and bytes values.
 const Huge = 1 << 20
 
-// maxDepth bounds how deep messages are filled that m itself does not have.
+// maxDepth limits recursion into nested messages.
 const maxDepth = 12
 
-// Mutants yields copies of m that differ from it in one place each, and says in
-// which. Messages inside an Any of a known type are changed too. m stays as it
-// is; each copy belongs to the caller.
+// Mutants yields copies of m with one change each, along with a description of the change. It also
+// mutates messages inside an Any of a known type. m is not modified, and the caller owns the copies.
 func Mutants(m proto.Message) iter.Seq2[string, proto.Message] { return mutants(m, maxDepth) }
 
-// mutants is Mutants as deep as depth.
+// mutants is Mutants with a depth limit.
 func mutants(m proto.Message, depth int) iter.Seq2[string, proto.Message] {
 	return func(yield func(string, proto.Message) bool) {
 		w := walk{root: m, depth: depth, yield: yield}
@@ -30,7 +29,7 @@ func mutants(m proto.Message, depth int) iter.Seq2[string, proto.Message] {
 	}
 }
 
-// step leads from one message to one inside it.
+// step selects a nested message.
 type step struct {
 	name string
 	into func(protoreflect.Message) protoreflect.Message
@@ -43,8 +42,7 @@ type walk struct {
 	done  bool
 }
 
-// mutant yields a copy of the root in which change was made to the message that
-// path leads to.
+// mutant yields a copy of the root with change applied to the message at path.
 func (w *walk) mutant(path []step, what string, change func(protoreflect.Message)) {
 	if w.done {
 		return
@@ -82,14 +80,14 @@ func (w *walk) message(path []step, m protoreflect.Message) {
 				w.message(append(path[:len(path):len(path)], inner), m.Get(field).Message())
 			}
 		default:
-			for what, v := range wrong(field) {
+			for what, v := range badValues(field) {
 				w.mutant(path, name+" "+what, func(m protoreflect.Message) { m.Set(field, v) })
 			}
 		}
 	}
 }
 
-// any changes what an Any of a known type holds, and packs it again.
+// any mutates and repacks the contents of an Any of a known type.
 func (w *walk) any(path []step, packed *anypb.Any) {
 	inner, err := packed.UnmarshalNew()
 	if err != nil {
@@ -97,7 +95,7 @@ func (w *walk) any(path []step, packed *anypb.Any) {
 	}
 	for what, mutant := range Mutants(inner) {
 		w.mutant(path, "("+what+")", func(m protoreflect.Message) {
-			// What cannot be encoded (text that is not UTF-8) cannot arrive either.
+			// A mutant that cannot be encoded (invalid UTF-8) could not arrive over the wire.
 			if value, err := proto.Marshal(mutant); err == nil {
 				m.Interface().(*anypb.Any).Value = value
 			}
@@ -117,7 +115,7 @@ func (w *walk) listField(path []step, field protoreflect.FieldDescriptor, m prot
 		})
 	}
 	if field.Message() == nil {
-		for what, v := range wrong(field) {
+		for what, v := range badValues(field) {
 			w.mutant(path, name+" with one "+what, func(m protoreflect.Message) { m.Mutable(field).List().Append(v) })
 		}
 		return
@@ -130,7 +128,7 @@ func (w *walk) listField(path []step, field protoreflect.FieldDescriptor, m prot
 	if len(path) >= w.depth {
 		return
 	}
-	// The first element, or one that is added.
+	// Mutate the first element, adding one if the list is empty.
 	first := step{name + "[0]", func(m protoreflect.Message) protoreflect.Message {
 		list := m.Mutable(field).List()
 		if list.Len() == 0 {
@@ -147,7 +145,7 @@ func (w *walk) listField(path []step, field protoreflect.FieldDescriptor, m prot
 
 func (w *walk) mapField(path []step, field protoreflect.FieldDescriptor) {
 	name := string(field.Name())
-	for what, key := range wrong(field.MapKey()) {
+	for what, key := range badValues(field.MapKey()) {
 		w.mutant(path, name+" with key "+what, func(m protoreflect.Message) {
 			entries := m.Mutable(field).Map()
 			entries.Set(key.MapKey(), entries.NewValue())
@@ -156,26 +154,26 @@ func (w *walk) mapField(path []step, field protoreflect.FieldDescriptor) {
 	if field.MapValue().Message() != nil || field.MapKey().Kind() != protoreflect.StringKind {
 		return
 	}
-	for what, v := range wrong(field.MapValue()) {
+	for what, v := range badValues(field.MapValue()) {
 		w.mutant(path, name+" with value "+what, func(m protoreflect.Message) {
 			m.Mutable(field).Map().Set(protoreflect.ValueOfString("key").MapKey(), v)
 		})
 	}
 }
 
-// wrong yields values of a scalar field that are missing, out of range or huge.
-func wrong(field protoreflect.FieldDescriptor) iter.Seq2[string, protoreflect.Value] {
+// badValues yields empty, out-of-range and oversized values for a scalar field.
+func badValues(field protoreflect.FieldDescriptor) iter.Seq2[string, protoreflect.Value] {
 	return func(yield func(string, protoreflect.Value) bool) {
 		for _, v := range values(field.Kind()) {
-			if !yield(said(v), v) {
+			if !yield(describe(v), v) {
 				return
 			}
 		}
 	}
 }
 
-// said describes a value, without its content where that is huge.
-func said(v protoreflect.Value) string {
+// describe formats v, giving only the size of large values.
+func describe(v protoreflect.Value) string {
 	switch x := v.Interface().(type) {
 	case string:
 		if len(x) == Huge {

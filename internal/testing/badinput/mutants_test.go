@@ -13,7 +13,7 @@ import (
 	"skep/internal/testing/badinput"
 )
 
-func TestMutantsDifferInOnePlaceEachAndLeaveTheOriginal(t *testing.T) {
+func TestMutants(t *testing.T) {
 	t.Parallel()
 	payload, err := anypb.New(&skep.ProcessSpec{Command: "hello"})
 	if err != nil {
@@ -54,12 +54,12 @@ func TestMutantsDifferInOnePlaceEachAndLeaveTheOriginal(t *testing.T) {
 	}
 	for what := range seen {
 		if strings.Contains(what, "xxx") {
-			t.Errorf("a description repeats a huge text: %.80s", what)
+			t.Errorf("description contains an oversized value: %.80s", what)
 		}
 	}
 }
 
-func TestMutantsStopWhenAsked(t *testing.T) {
+func TestMutantsStopEarly(t *testing.T) {
 	t.Parallel()
 	n := 0
 	for range badinput.Mutants(&api.ServiceSpec{}) {

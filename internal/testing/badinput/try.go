@@ -11,20 +11,19 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Server is a server to try, and how to tell whether its state has changed.
+// Server is the server under test.
 type Server struct {
 	// Impl implements the service.
 	Impl any
-	// State returns something that differs when the state does: a version, a hash.
+	// State returns a fingerprint of the server's state, such as a version or hash.
 	State func() string
 }
 
-// Try calls every unary method of a service with the empty request, with each of
-// the good ones of its type, and with all mutants of both. fresh makes a server;
-// one is used until it has changed. Each method must have a good request that is
-// carried out or refused with a reason, so that mutants get past the first check.
-// sensible says whether a method may answer with an error.
-func Try(t *testing.T, desc *grpc.ServiceDesc, fresh func(testing.TB) Server, good []proto.Message, sensible func(error) bool) {
+// Try calls every unary method of a service with the empty request, the good requests of its type, and
+// all their mutants. Each method needs a good request, so that mutants get past the first validation.
+// fresh creates a server, which is reused until its state changes. acceptable reports whether an error
+// is allowed.
+func Try(t *testing.T, desc *grpc.ServiceDesc, fresh func(testing.TB) Server, good []proto.Message, acceptable func(error) bool) {
 	t.Helper()
 	for _, method := range desc.Methods {
 		t.Run(method.MethodName, func(t *testing.T) {
@@ -37,26 +36,26 @@ func Try(t *testing.T, desc *grpc.ServiceDesc, fresh func(testing.TB) Server, go
 				}
 			}
 			if len(bases) == 1 && empty.ProtoReflect().Descriptor().Fields().Len() > 0 {
-				t.Fatalf("%s has no good request to begin with", method.MethodName)
+				t.Fatalf("%s has no good request to mutate", method.MethodName)
 			}
-			server := begin(t, fresh)
+			server := newTrial(t, fresh)
 			for i, base := range bases {
-				server = try(t, server, fresh, method, "unchanged", base, sensible)
+				server = try(t, server, fresh, method, "unchanged", base, acceptable)
 				depth := maxDepth
 				if i == 0 {
-					depth = 1 // what lies deeper is not looked at while the rest is missing
+					depth = 1 // the server rejects an empty request before reading nested fields
 				}
 				for what, mutant := range mutants(base, depth) {
-					server = try(t, server, fresh, method, fmt.Sprintf("request %d: %s", i, what), mutant, sensible)
+					server = try(t, server, fresh, method, fmt.Sprintf("request %d: %s", i, what), mutant, acceptable)
 				}
 			}
 		})
 	}
 }
 
-// Fuzz is Try for a fuzz target: the fuzzer chooses a method and the bytes of its
-// request. The good requests are where it begins.
-func Fuzz(f *testing.F, desc *grpc.ServiceDesc, fresh func(testing.TB) Server, good []proto.Message, sensible func(error) bool) {
+// Fuzz is like Try, but the fuzzer picks the method and the request bytes. The good requests seed the
+// corpus.
+func Fuzz(f *testing.F, desc *grpc.ServiceDesc, fresh func(testing.TB) Server, good []proto.Message, acceptable func(error) bool) {
 	f.Helper()
 	for i, method := range desc.Methods {
 		name := requestOf(f.Context(), method).ProtoReflect().Descriptor().FullName()
@@ -71,64 +70,63 @@ func Fuzz(f *testing.F, desc *grpc.ServiceDesc, fresh func(testing.TB) Server, g
 			f.Add(uint8(i), data) // no service has 256 methods
 		}
 	}
-	server := begin(f, fresh)
+	server := newTrial(f, fresh)
 	f.Fuzz(func(t *testing.T, which uint8, data []byte) {
 		method := desc.Methods[int(which)%len(desc.Methods)]
 		request := requestOf(t.Context(), method)
 		if proto.Unmarshal(data, request) != nil {
-			return // answered by gRPC
+			return // gRPC would reject it before the handler
 		}
-		server = try(t, server, fresh, method, method.MethodName, request, sensible)
+		server = try(t, server, fresh, method, method.MethodName, request, acceptable)
 	})
 }
 
-// maxErrorText is how long the text of an error may be, in bytes: it travels in a
-// header, and more of it than gRPC takes is lost.
+// maxErrorText limits error messages, in bytes. They are sent in a header, and the client loses a
+// message that exceeds gRPC's header limit.
 const maxErrorText = 4 << 10
 
-// trial is a server and the state it was last seen in.
+// trial is a server and its last observed state.
 type trial struct {
 	Server
 	before string
 }
 
-func begin(t testing.TB, fresh func(testing.TB) Server) trial {
+func newTrial(t testing.TB, fresh func(testing.TB) Server) trial {
 	server := fresh(t)
 	return trial{server, server.State()}
 }
 
-// try makes one call and returns what the next one is made to.
-func try(t *testing.T, server trial, fresh func(testing.TB) Server, method grpc.MethodDesc, what string, request proto.Message, sensible func(error) bool) trial {
+// try makes one call and returns the server to use for the next.
+func try(t *testing.T, server trial, fresh func(testing.TB) Server, method grpc.MethodDesc, what string, request proto.Message, acceptable func(error) bool) trial {
 	t.Helper()
 	panicked, err := call(t.Context(), server.Impl, method, request)
 	changed := server.State() != server.before
 	switch {
 	case panicked != "":
 		t.Errorf("%s: panic: %s", what, panicked)
-		return begin(t, fresh)
+		return newTrial(t, fresh)
 	case err == nil:
-	case !sensible(err):
-		t.Errorf("%s: not a sensible error: %.1000s", what, err)
+	case !acceptable(err):
+		t.Errorf("%s: unexpected error: %.1000s", what, err)
 	case len(err.Error()) > maxErrorText:
-		t.Errorf("%s: the error has %d bytes, of which a client sees none: %.200s…", what, len(err.Error()), err)
+		t.Errorf("%s: error of %d bytes is too long to reach the client: %.200s…", what, len(err.Error()), err)
 	case changed:
-		t.Errorf("%s: the state changed, and the answer is an error: %v", what, err)
+		t.Errorf("%s: failed request changed the state: %v", what, err)
 	}
 	if changed {
-		return begin(t, fresh)
+		return newTrial(t, fresh)
 	}
 	return server
 }
 
-// call gives a handler the fields of request, as if they had been decoded, and
-// encodes its answer, which has to be possible if the request was.
+// call invokes the handler directly. If the request is encodable, the response must be too.
 func call(ctx context.Context, impl any, method grpc.MethodDesc, request proto.Message) (panicked string, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			panicked = fmt.Sprintf("%v\n%s", p, debug.Stack())
 		}
 	}()
-	answer, err := method.Handler(impl, ctx, func(into any) error {
+	response, err := method.Handler(impl, ctx, func(into any) error {
 		decoded := into.(proto.Message).ProtoReflect()
 		request.ProtoReflect().Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 			decoded.Set(field, v)
@@ -137,7 +135,7 @@ func call(ctx context.Context, impl any, method grpc.MethodDesc, request proto.M
 		return nil
 	}, nil)
 	if err == nil && encodes(request) {
-		_, err = proto.Marshal(answer.(proto.Message))
+		_, err = proto.Marshal(response.(proto.Message))
 	}
 	return "", err
 }
@@ -148,11 +146,11 @@ func encodes(m proto.Message) bool {
 	return err == nil
 }
 
-// requestOf returns an empty request of a method: the type is known only to the
-// generated handler, which asks for one to be decoded.
+// requestOf returns an empty request for method. Only the generated handler knows the type, so it is
+// captured from the decode callback.
 func requestOf(ctx context.Context, method grpc.MethodDesc) proto.Message {
 	var request proto.Message
-	stop := fmt.Errorf("enough")
+	stop := fmt.Errorf("request captured")
 	_, _ = method.Handler(nil, ctx, func(into any) error {
 		request = into.(proto.Message)
 		return stop

@@ -24,24 +24,24 @@ import (
 	"skep/ca"
 )
 
-// Config is what a Server is made of. Root and Key are required.
+// Config configures a Server. Root and Key are required.
 type Config struct {
 	Root *ca.Root
-	// Key is the root's, PEM.
+	// Key is the root's PEM-encoded private key.
 	Key []byte
-	// Clients are the roots of those who may ask; Root if there are none.
+	// Clients are the roots trusted for client certificates. The default is Root.
 	Clients []*ca.Root
-	// Now is the clock of what it signs; nil is time.Now.
+	// Now returns the current time. The default is time.Now.
 	Now func() time.Time
-	// Change may alter what is about to be signed. Nil leaves it.
+	// Change, if set, modifies each certificate before it is signed.
 	Change func(*x509.Certificate)
-	// Answer, unless nil, is what every request is answered with.
+	// Answer, if set, replaces the signing handler.
 	Answer http.HandlerFunc
 }
 
 // Server is an external CA.
 type Server struct {
-	// URL is where it signs.
+	// URL is the signing endpoint.
 	URL string
 
 	cfg    Config
@@ -50,7 +50,7 @@ type Server struct {
 	signed atomic.Int64
 }
 
-// Request is what a client of the protocol sends.
+// Request is a CFSSL signing request.
 type Request struct {
 	Hosts   []string `json:"hosts"`
 	Request string   `json:"certificate_request"`
@@ -76,14 +76,14 @@ func Start(t testing.TB, cfg Config) *Server {
 	s := &Server{cfg: cfg, cert: cfg.Root.Certificates()[0]}
 	block, _ := pem.Decode(cfg.Key)
 	if block == nil {
-		t.Fatal("the key of an external CA is no PEM")
+		t.Fatal("external CA key is not PEM-encoded")
 	}
 	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.key = key.(crypto.Signer)
-	own, err := s.own()
+	serverCert, err := s.serverCert()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func Start(t testing.TB, cfg Config) *Server {
 	server := httptest.NewUnstartedServer(mux)
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.TLS = &tls.Config{
-		MinVersion: tls.VersionTLS12, Time: cfg.Now, Certificates: []tls.Certificate{own},
+		MinVersion: tls.VersionTLS12, Time: cfg.Now, Certificates: []tls.Certificate{serverCert},
 		ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: clients,
 	}
 	server.StartTLS()
@@ -105,11 +105,11 @@ func Start(t testing.TB, cfg Config) *Server {
 	return s
 }
 
-// Signed returns how many certificates it has signed.
+// Signed returns the number of certificates signed so far.
 func (s *Server) Signed() int { return int(s.signed.Load()) }
 
-// own makes the server's own certificate.
-func (s *Server) own() (tls.Certificate, error) {
+// serverCert issues the server's TLS certificate.
+func (s *Server) serverCert() (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return tls.Certificate{}, err
@@ -131,7 +131,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		Code    int    `json:"code"`
 		Message string `json:"message"`
 	}
-	answer := struct {
+	response := struct {
 		Success bool              `json:"success"`
 		Result  map[string]string `json:"result"`
 		Errors  []message         `json:"errors"`
@@ -143,19 +143,19 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		signed, err = s.sign(request)
 	}
 	if err != nil {
-		answer.Errors = append(answer.Errors, message{Code: 1000, Message: err.Error()})
+		response.Errors = append(response.Errors, message{Code: 1000, Message: err.Error()})
 		w.WriteHeader(http.StatusBadRequest)
 	} else {
 		s.signed.Add(1)
-		answer.Success, answer.Result = true, map[string]string{"certificate": string(signed)}
+		response.Success, response.Result = true, map[string]string{"certificate": string(signed)}
 	}
-	_ = json.NewEncoder(w).Encode(answer) // whoever asked sees it
+	_ = json.NewEncoder(w).Encode(response) // the client notices a failed write
 }
 
 func (s *Server) sign(r Request) ([]byte, error) {
 	block, _ := pem.Decode([]byte(r.Request))
 	if block == nil {
-		return nil, errors.New("the request is no PEM")
+		return nil, errors.New("request is not PEM-encoded")
 	}
 	request, err := x509.ParseCertificateRequest(block.Bytes)
 	if err != nil {
@@ -187,7 +187,7 @@ func (s *Server) sign(r Request) ([]byte, error) {
 		template.KeyUsage = x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment
 		template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	default:
-		return nil, errors.New("there is no such profile")
+		return nil, errors.New("unknown profile")
 	}
 	if s.cfg.Change != nil {
 		s.cfg.Change(template)

@@ -12,12 +12,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Conn is a connection. Register services on it, then use it as a client.
+// Conn is an in-process connection. Register services on it, then use it as a client.
 type Conn struct {
-	// Admit prepares the context of each handler, for instance with the caller. Nil
-	// leaves it as it is.
+	// Admit, if set, derives each handler's context, for example to add the caller's identity.
 	Admit func(context.Context) context.Context
-	// Status turns a handler's error into what the client gets. Nil leaves it as it is.
+	// Status, if set, converts handler errors before the client receives them.
 	Status func(error) error
 
 	mu      sync.Mutex
@@ -32,7 +31,7 @@ var (
 	_ grpc.ServiceRegistrar    = (*Conn)(nil)
 )
 
-// method is one of the two.
+// method has either unary or stream set.
 type method struct {
 	service any
 	unary   *grpc.MethodDesc
@@ -56,7 +55,7 @@ func (c *Conn) RegisterService(desc *grpc.ServiceDesc, service any) {
 	}
 }
 
-// Close ends all calls with Unavailable, and returns when their handlers have.
+// Close fails all calls with Unavailable and waits for their handlers to return.
 func (c *Conn) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -68,7 +67,7 @@ func (c *Conn) Close() {
 }
 
 // Invoke implements grpc.ClientConnInterface.
-func (c *Conn) Invoke(ctx context.Context, name string, request, answer any, _ ...grpc.CallOption) error {
+func (c *Conn) Invoke(ctx context.Context, name string, request, response any, _ ...grpc.CallOption) error {
 	s, m, err := c.begin(ctx, name)
 	if err != nil {
 		return err
@@ -85,16 +84,16 @@ func (c *Conn) Invoke(ctx context.Context, name string, request, answer any, _ .
 		return err
 	}
 	type outcome struct {
-		answer any
-		err    error
+		response any
+		err      error
 	}
 	done := make(chan outcome, 1)
 	go func() {
 		defer c.end(s)
-		answer, err := m.unary.Handler(m.service, s.ctx, func(v any) error {
+		response, err := m.unary.Handler(m.service, s.ctx, func(v any) error {
 			return proto.Unmarshal(data, v.(proto.Message))
 		}, nil)
-		done <- outcome{answer, err}
+		done <- outcome{response, err}
 	}()
 	select {
 	case out := <-done:
@@ -102,13 +101,13 @@ func (c *Conn) Invoke(ctx context.Context, name string, request, answer any, _ .
 		if out.err != nil {
 			return c.status(out.err)
 		}
-		data, err := proto.Marshal(out.answer.(proto.Message))
+		data, err := proto.Marshal(out.response.(proto.Message))
 		if err != nil {
 			return err
 		}
-		return proto.Unmarshal(data, answer.(proto.Message))
+		return proto.Unmarshal(data, response.(proto.Message))
 	case <-s.ctx.Done():
-		return ended(s.ctx)
+		return contextError(s.ctx)
 	}
 }
 
@@ -121,7 +120,7 @@ func (c *Conn) NewStream(ctx context.Context, _ *grpc.StreamDesc, name string, _
 	if m.stream == nil {
 		s.cancel(nil)
 		c.end(s)
-		return nil, status.Errorf(codes.Internal, "%s is no stream", name)
+		return nil, status.Errorf(codes.Internal, "%s is not a stream", name)
 	}
 	s.up, s.down, s.sent, s.done = make(chan []byte, 1), make(chan []byte, 1), make(chan struct{}), make(chan struct{})
 	go func() {
@@ -145,12 +144,12 @@ func (c *Conn) begin(ctx context.Context, name string) (*stream, method, error) 
 	case !ok:
 		return nil, m, status.Errorf(codes.Unimplemented, "unknown method %s", name)
 	case ctx.Err() != nil:
-		return nil, m, ended(ctx)
+		return nil, m, contextError(ctx)
 	}
 	s := &stream{}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
-	if said, ok := metadata.FromOutgoingContext(ctx); ok {
-		s.ctx = metadata.NewIncomingContext(s.ctx, said)
+	if md, ok := metadata.FromOutgoingContext(ctx); ok {
+		s.ctx = metadata.NewIncomingContext(s.ctx, md)
 	}
 	if c.Admit != nil {
 		s.ctx = c.Admit(s.ctx)
@@ -177,8 +176,8 @@ func (c *Conn) status(err error) error {
 	return err
 }
 
-// ended is what a client gets when its context is over.
-func ended(ctx context.Context) error {
+// contextError returns the gRPC status for a context that is done.
+func contextError(ctx context.Context) error {
 	cause := context.Cause(ctx)
 	if _, ok := status.FromError(cause); ok {
 		return cause
@@ -186,12 +185,12 @@ func ended(ctx context.Context) error {
 	return status.FromContextError(ctx.Err()).Err()
 }
 
-// stream is one call, seen from both ends.
+// stream is the state shared by both ends of a call.
 type stream struct {
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	up, down chan []byte
-	sent     chan struct{} // closed when the client has sent all
+	sent     chan struct{} // closed by CloseSend
 	done     chan struct{} // closed when the handler has returned err
 	err      error
 }
@@ -207,7 +206,7 @@ func (s *stream) send(to chan<- []byte, m any) error {
 	case <-s.done:
 		return io.EOF
 	case <-s.ctx.Done():
-		return ended(s.ctx)
+		return contextError(s.ctx)
 	}
 }
 
@@ -228,10 +227,10 @@ func (e clientEnd) RecvMsg(m any) error {
 	case data := <-e.down:
 		return proto.Unmarshal(data, m.(proto.Message))
 	case <-e.ctx.Done():
-		return ended(e.ctx)
+		return contextError(e.ctx)
 	case <-e.done:
 	}
-	select { // what was sent before the end comes first
+	select { // deliver a buffered message before the final status
 	case data := <-e.down:
 		return proto.Unmarshal(data, m.(proto.Message))
 	default:
@@ -256,7 +255,7 @@ func (e serverEnd) RecvMsg(m any) error {
 	case data := <-e.up:
 		return proto.Unmarshal(data, m.(proto.Message))
 	case <-e.ctx.Done():
-		return ended(e.ctx)
+		return contextError(e.ctx)
 	case <-e.sent:
 	}
 	select {

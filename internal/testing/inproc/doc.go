@@ -1,8 +1,6 @@
-// Package inproc connects gRPC clients to services in the same process without
-// a network, a goroutine that outlives a call, or a timer: for tests in
-// testing/synctest bubbles and for simulations.
+// Package inproc connects gRPC clients to services in the same process. It uses no network, no timers
+// and no goroutines that outlive a call, so it suits synctest bubbles and simulations.
 //
-// Messages are encoded and decoded on the way, so the two ends share nothing.
-// A message that is sent waits for the other end to receive it, but for one:
-// that is the whole flow control.
+// Messages are encoded and decoded, so the two ends share no memory. Each direction buffers one
+// message; further sends block.
 package inproc

@@ -12,11 +12,11 @@ import (
 	"skep/model"
 )
 
-// label holds a config's value: its data cannot change.
+// label stores the register's value, because config data is immutable.
 const label = "value"
 
-// Client is one client of a control API that works on configs and records what it is
-// told. It does one thing at a time.
+// Client reads and writes configs through the control API and records the results in History. It is
+// not safe for concurrent use.
 type Client struct {
 	ID      int
 	History *History
@@ -27,15 +27,14 @@ type Client struct {
 	count int
 }
 
-// Known is what a client knows of an object.
+// Known is the client's last view of an object.
 type Known struct {
 	ID      string
 	Version uint64
 }
 
-// Step does one operation on one object: creates it if this client knows none, else
-// updates or reads it. It says whether a write was acknowledged, and the error that it
-// was answered with.
+// Step performs one operation on a random key: a create if the client has not seen the object,
+// otherwise an update or a read. It reports whether a write was acknowledged.
 func (c *Client) Step(ctx context.Context, control api.ControlClient) (wrote bool, err error) {
 	if c.known == nil {
 		c.known = make(map[string]Known)
@@ -72,7 +71,7 @@ func (c *Client) find(ctx context.Context, control api.ControlClient, key string
 		return true, nil
 	}
 	if status.Code(err) != codes.AlreadyExists {
-		settle(p, err)
+		recordFailure(p, err)
 		return false, err
 	}
 	p.Refused()
@@ -85,7 +84,7 @@ func (c *Client) find(ctx context.Context, control api.ControlClient, key string
 		p.Refused()
 		return false, nil
 	}
-	c.saw(p, key, found.GetConfigs()[0])
+	c.recordRead(p, key, found.GetConfigs()[0])
 	return false, nil
 }
 
@@ -94,7 +93,7 @@ func (c *Client) read(ctx context.Context, control api.ControlClient, key string
 	r, err := control.GetConfig(ctx, &api.GetConfigRequest{ConfigId: known.ID})
 	switch {
 	case err == nil:
-		c.saw(p, key, r.GetConfig())
+		c.recordRead(p, key, r.GetConfig())
 	case status.Code(err) == codes.NotFound:
 		p.Refused()
 	}
@@ -116,13 +115,13 @@ func (c *Client) update(ctx context.Context, control api.ControlClient, key stri
 		p.Refused()
 		err = nil // another client was faster
 	default:
-		settle(p, err)
+		recordFailure(p, err)
 	}
 	c.known[key] = Known{ID: known.ID} // read before the next update
 	return false, err
 }
 
-func (c *Client) saw(p Pending, key string, config *api.Config) {
+func (c *Client) recordRead(p Pending, key string, config *api.Config) {
 	p.Done(config.GetMeta().GetVersion().GetIndex(), config.GetSpec().GetAnnotations().GetLabels()[label])
 	c.learn(key, config)
 }
@@ -131,10 +130,9 @@ func (c *Client) learn(key string, config *api.Config) {
 	c.known[key] = Known{ID: config.GetId(), Version: config.GetMeta().GetVersion().GetIndex()}
 }
 
-// settle notes what an error says of the outcome. Unavailable with advice when to try
-// again is the promise that nothing was carried out; without it, it is a connection
-// that broke.
-func settle(p Pending, err error) {
+// recordFailure marks the operation as not applied if err guarantees that. Otherwise the outcome stays
+// unknown: Unavailable without retry advice may be a broken connection.
+func recordFailure(p Pending, err error) {
 	if retryable(err) {
 		p.Never()
 		return
@@ -146,14 +144,13 @@ func settle(p Pending, err error) {
 	}
 }
 
-// retryable reports whether an error promises that nothing was carried out and advises
-// to try again.
+// retryable reports whether err carries retry advice, which guarantees that nothing was applied.
 func retryable(err error) bool {
 	_, ok := model.Advised(err)
 	return ok
 }
 
-// Objects reads all that clients work on, for Present.
+// Objects returns all objects written by Clients, for use with Present.
 func Objects(ctx context.Context, control api.ControlClient) (map[string]Object, error) {
 	r, err := control.ListConfigs(ctx, &api.ListConfigsRequest{})
 	if err != nil {

@@ -1,10 +1,8 @@
-// Package linear records what clients of a control API asked and were told, and
-// judges it: the history must be linearizable, versions may only grow, and what was
-// acknowledged must be there.
+// Package linear records control API operations and checks that the history is linearizable, that
+// versions only increase and that no acknowledged write is lost.
 //
-// An object is a register with a version. Whoever creates or updates one says so to
-// the History before the request leaves and after the answer has come; the order of
-// those two moments over all clients is all the time there is, so wall clocks do not
-// matter. An answer that leaves the outcome open is not ended: such an operation may
-// have happened at any moment after it began, or never. Values must be unique.
+// Each object is a versioned register, and written values must be unique. Clients notify the History
+// before sending a request and after receiving the response. A logical clock orders these events. If
+// the outcome is unknown, the operation is left pending: it may take effect at any later time, or
+// never.
 package linear

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Kind is what an operation does.
+// Kind is the type of an operation.
 type Kind int
 
 // The operations on an object.
@@ -19,18 +19,17 @@ const (
 
 func (k Kind) String() string { return [...]string{"?", "create", "update", "read"}[k] }
 
-// outcome is what is known of an operation.
 type outcome int
 
 const (
 	unknown outcome = iota
 	done
-	refused // a create of what exists, an update of another version, a read of what is not there
-	never   // nothing was carried out
+	refused // already exists, version conflict or not found
+	never   // definitely not applied
 )
 
 func (o outcome) String() string {
-	return [...]string{"nobody knows", "done", "refused", "never happened"}[o]
+	return [...]string{"unknown", "done", "refused", "not applied"}[o]
 }
 
 // Op is an operation of a client on the object Key.
@@ -65,22 +64,22 @@ func (o Op) String() string {
 	return s
 }
 
-// History is what clients did, in the order in which they did it. The zero value is
-// empty; it is safe for concurrent use.
+// History is an ordered record of client operations. The zero value is ready to use and safe for
+// concurrent use.
 type History struct {
 	mu     sync.Mutex
 	clock  int64
 	ops    []*Op
-	writes int // that were acknowledged
+	writes int // acknowledged writes
 }
 
-// Pending is an operation that has begun.
+// Pending is an operation in progress.
 type Pending struct {
 	history *History
 	op      *Op
 }
 
-// Begin notes that an operation is about to be asked for.
+// Begin records that a request is about to be sent.
 func (h *History) Begin(op Op) Pending {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -91,15 +90,14 @@ func (h *History) Begin(op Op) Pending {
 	return Pending{h, &op}
 }
 
-// Done notes that the operation was carried out, and the object's version after it;
-// value is what was read.
+// Done records success and the resulting version. For a read, value is the value returned.
 func (p Pending) Done(version uint64, value string) { p.end(done, version, value) }
 
-// Refused notes that the state of the object forbade it: it exists, or does not, or has
-// another version.
+// Refused records a rejection due to the object's state: already exists, not found or version
+// conflict.
 func (p Pending) Refused() { p.end(refused, 0, "") }
 
-// Never notes that the operation is known not to have been carried out, and never to be.
+// Never records that the operation was not applied and never will be.
 func (p Pending) Never() { p.end(never, 0, "") }
 
 func (p Pending) end(o outcome, version uint64, read string) {
@@ -113,7 +111,7 @@ func (p Pending) end(o outcome, version uint64, read string) {
 	}
 }
 
-// Len is how many operations began.
+// Len returns the number of operations started.
 func (h *History) Len() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -127,7 +125,7 @@ func (h *History) Writes() int {
 	return h.writes
 }
 
-// all copies what matters, in order of the beginnings.
+// all returns the operations that constrain the history, in start order.
 func (h *History) all() []Op {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -141,7 +139,7 @@ func (h *History) all() []Op {
 	return out
 }
 
-// denied copies the creates that are said not to have been carried out.
+// denied returns the creates that were reported as not applied.
 func (h *History) denied() (out []Op) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -153,7 +151,7 @@ func (h *History) denied() (out []Op) {
 	return out
 }
 
-// Keys returns the objects of which at least one operation was carried out, sorted.
+// Keys returns the sorted keys with at least one successful operation.
 func (h *History) Keys() []string {
 	var keys []string
 	for _, op := range h.all() {
@@ -165,15 +163,15 @@ func (h *History) Keys() []string {
 	return slices.Compact(keys)
 }
 
-// Object is an object as it is read at the end.
+// Object is the final state of an object.
 type Object struct {
 	Value   string
 	Version uint64
 }
 
-// Present checks that every acknowledged write is there: an object is as the newest
-// write left it that was acknowledged, or as a newer one did of which nobody was told.
-// And no object is there of which every writer was told that nothing was done.
+// Present checks that no acknowledged write is lost: each object must match its latest acknowledged
+// write or a later write with an unknown outcome. An object must not exist if all its creates were
+// reported as not applied.
 func (h *History) Present(objects map[string]Object) error {
 	newest := make(map[string]Op)
 	maybe := make(map[string]bool)
@@ -187,20 +185,20 @@ func (h *History) Present(objects map[string]Object) error {
 		}
 	}
 	for _, op := range h.denied() {
-		if is, there := objects[op.Key]; there && newest[op.Key].outcome != done && !maybe[op.Key+"\x00"+is.Value] {
-			return fmt.Errorf("%s is there, as %q; %s", op.Key, is.Value, op)
+		if current, exists := objects[op.Key]; exists && newest[op.Key].outcome != done && !maybe[op.Key+"\x00"+current.Value] {
+			return fmt.Errorf("%s unexpectedly exists with value %q; %s", op.Key, current.Value, op)
 		}
 	}
 	var lost []string
 	for key, op := range newest {
-		is, there := objects[key]
+		current, exists := objects[key]
 		switch {
-		case !there:
-			lost = append(lost, fmt.Sprintf("%s is not there; %s", key, op))
-		case is.Version < op.version, is.Version == op.version && is.Value != op.Value:
-			lost = append(lost, fmt.Sprintf("%s is %q of version %d; %s", key, is.Value, is.Version, op))
-		case is.Version > op.version && !maybe[key+"\x00"+is.Value]:
-			lost = append(lost, fmt.Sprintf("%s is %q of version %d, which nobody wrote; %s", key, is.Value, is.Version, op))
+		case !exists:
+			lost = append(lost, fmt.Sprintf("%s is missing; %s", key, op))
+		case current.Version < op.version, current.Version == op.version && current.Value != op.Value:
+			lost = append(lost, fmt.Sprintf("%s is %q at version %d; %s", key, current.Value, current.Version, op))
+		case current.Version > op.version && !maybe[key+"\x00"+current.Value]:
+			lost = append(lost, fmt.Sprintf("%s is %q at version %d, which no client wrote; %s", key, current.Value, current.Version, op))
 		}
 	}
 	if len(lost) == 0 {

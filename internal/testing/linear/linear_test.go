@@ -10,21 +10,21 @@ import (
 
 const limit = time.Minute
 
-// object is what a client of a single copy would see.
+// object is the reference register.
 type object struct {
-	there   bool
+	exists  bool
 	value   string
 	version uint64
 }
 
-func TestAHistoryOfOneCopyIsLinearizable(t *testing.T) {
+func TestLinearizableHistory(t *testing.T) {
 	t.Parallel()
 	var h linear.History
 	create := h.Begin(linear.Op{Client: 1, Key: "a", Kind: linear.Create, Value: "one"})
 	create.Done(10, "")
 	slow := h.Begin(linear.Op{Client: 1, Key: "a", Kind: linear.Update, Expected: 10, Value: "two"})
 	read := h.Begin(linear.Op{Client: 2, Key: "a", Kind: linear.Read})
-	read.Done(12, "two") // before the writer itself has its answer
+	read.Done(12, "two") // before the writer gets its response
 	slow.Done(12, "")
 	h.Begin(linear.Op{Client: 2, Key: "a", Kind: linear.Update, Expected: 10, Value: "three"}).Refused()
 	if err := h.Linearizable(limit); err != nil {
@@ -34,11 +34,11 @@ func TestAHistoryOfOneCopyIsLinearizable(t *testing.T) {
 		t.Error(err)
 	}
 	if h.Writes() != 2 || h.Len() != 4 {
-		t.Errorf("it counts %d writes of %d operations", h.Writes(), h.Len())
+		t.Errorf("got %d writes in %d operations", h.Writes(), h.Len())
 	}
 }
 
-func TestWhatNoSingleCopyAnswersIsFound(t *testing.T) {
+func TestAnomaliesAreDetected(t *testing.T) {
 	t.Parallel()
 	for name, bad := range map[string]func(*linear.History){
 		"a stale read": func(h *linear.History) {
@@ -77,13 +77,13 @@ func TestWhatNoSingleCopyAnswersIsFound(t *testing.T) {
 			h.Begin(linear.Op{Key: "a", Kind: linear.Create, Value: "one"}).Done(10, "")
 			bad(&h)
 			if err := h.Linearizable(limit); err == nil {
-				t.Error("it passes")
+				t.Error("anomaly was not detected")
 			}
 		})
 	}
 }
 
-func TestAnOutcomeThatNobodyKnowsMayBeEither(t *testing.T) {
+func TestUnknownOutcomeMayOrMayNotApply(t *testing.T) {
 	t.Parallel()
 	for name, later := range map[string]linear.Object{
 		"it happened": {Value: "two", Version: 12}, "it did not": {Value: "one", Version: 10},
@@ -91,7 +91,7 @@ func TestAnOutcomeThatNobodyKnowsMayBeEither(t *testing.T) {
 		var h linear.History
 		h.Begin(linear.Op{Key: "a", Kind: linear.Create, Value: "one"}).Done(10, "")
 		h.Begin(linear.Op{Key: "a", Kind: linear.Update, Expected: 10, Value: "two"})
-		h.Begin(linear.Op{Key: "a", Kind: linear.Read}).Done(10, "one") // it may happen later still
+		h.Begin(linear.Op{Key: "a", Kind: linear.Read}).Done(10, "one") // the update may still apply later
 		h.Begin(linear.Op{Key: "a", Kind: linear.Read}).Done(later.Version, later.Value)
 		if err := h.Linearizable(limit); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -102,9 +102,9 @@ func TestAnOutcomeThatNobodyKnowsMayBeEither(t *testing.T) {
 	}
 }
 
-func TestALostWriteIsFound(t *testing.T) {
+func TestLostWriteIsDetected(t *testing.T) {
 	t.Parallel()
-	for name, is := range map[string]map[string]linear.Object{
+	for name, current := range map[string]map[string]linear.Object{
 		"gone":          {},
 		"older":         {"a": {Value: "one", Version: 10}},
 		"of nobody":     {"a": {Value: "who?", Version: 13}},
@@ -113,34 +113,34 @@ func TestALostWriteIsFound(t *testing.T) {
 		var h linear.History
 		h.Begin(linear.Op{Key: "a", Kind: linear.Create, Value: "one"}).Done(10, "")
 		h.Begin(linear.Op{Key: "a", Kind: linear.Update, Expected: 10, Value: "two"}).Done(12, "")
-		if err := h.Present(is); err == nil {
-			t.Errorf("%s: it passes", name)
+		if err := h.Present(current); err == nil {
+			t.Errorf("%s: lost write was not detected", name)
 		}
 	}
 }
 
-func TestACreateThatWasDoneThoughItsClientWasToldOtherwiseIsFound(t *testing.T) {
+func TestRejectedButAppliedCreateIsDetected(t *testing.T) {
 	t.Parallel()
 	var h linear.History
-	create, is := linear.Op{Key: "a", Kind: linear.Create, Value: "one"}, map[string]linear.Object{"a": {Value: "one", Version: 10}}
+	create, current := linear.Op{Key: "a", Kind: linear.Create, Value: "one"}, map[string]linear.Object{"a": {Value: "one", Version: 10}}
 	h.Begin(create).Never()
-	if h.Present(is) == nil {
-		t.Error("it passes")
+	if h.Present(current) == nil {
+		t.Error("applied create was not detected")
 	}
 	h.Begin(create)
-	if err := h.Present(is); err != nil {
-		t.Errorf("after another try that was not answered: %v", err)
+	if err := h.Present(current); err != nil {
+		t.Errorf("after a retry with an unknown outcome: %v", err)
 	}
 }
 
-func TestRandomHistoriesOfOneCopyPass(t *testing.T) {
+func TestRandomLinearizableHistories(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(50) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var h linear.History
-		var is object
+		var current object
 		var version uint64
-		// Each client has one operation open, which takes effect somewhere in between.
+		// Each client has one pending operation, which takes effect between its start and end.
 		effects := make([]func(), 4)
 		ends := make([]func(), 4)
 		for i := range 200 {
@@ -154,17 +154,17 @@ func TestRandomHistoriesOfOneCopyPass(t *testing.T) {
 				continue
 			}
 			value := string(rune('a'+i%26)) + string(rune('a'+i/26))
-			op := linear.Op{Client: c, Key: "k", Kind: linear.Kind(1 + r.IntN(3)), Value: value, Expected: is.version}
+			op := linear.Op{Client: c, Key: "k", Kind: linear.Kind(1 + r.IntN(3)), Value: value, Expected: current.version}
 			p := h.Begin(op)
 			lost := r.IntN(10) == 0
 			ends[c] = func() {}
 			effects[c] = func() {
-				ok := op.Kind == linear.Create && !is.there || op.Kind == linear.Update && is.there && is.version == op.Expected || op.Kind == linear.Read && is.there
+				ok := op.Kind == linear.Create && !current.exists || op.Kind == linear.Update && current.exists && current.version == op.Expected || op.Kind == linear.Read && current.exists
 				if ok && op.Kind != linear.Read {
 					version += 1 + r.Uint64N(3)
-					is = object{there: true, value: op.Value, version: version}
+					current = object{exists: true, value: op.Value, version: version}
 				}
-				seen := is
+				seen := current
 				switch {
 				case lost:
 				case ok:

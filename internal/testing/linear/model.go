@@ -13,57 +13,56 @@ import (
 
 // register is an object in the model.
 type register struct {
-	there bool
-	value string
+	exists bool
+	value  string
 	// version is 0 when it is only known to be above floor.
 	version, floor uint64
 }
 
-// may reports whether the object can have a version.
-func (r register) may(version uint64) bool {
-	return r.there && (r.version == version || r.version == 0 && version > r.floor)
+// mayHave reports whether the register could be at version.
+func (r register) mayHave(version uint64) bool {
+	return r.exists && (r.version == version || r.version == 0 && version > r.floor)
 }
 
-// newest is a version below which the next one cannot be.
+// newest returns a lower bound for the next version.
 func (r register) newest() uint64 { return max(r.version, r.floor) }
 
-// step returns the states that an object can have after an operation; none means
-// that the operation cannot have ended as it did.
+// step returns the possible states after op. An empty result means that op's outcome is impossible.
 func step(r register, op Op) []register {
 	var after []register
 	switch op.Kind {
 	case Create:
-		// Only an object that was never there is created: nothing here removes any.
-		if !r.there && (op.outcome == unknown || op.outcome == done) {
-			after = append(after, register{there: true, value: op.Value, version: op.version})
+		// Objects are never deleted, so only the first create succeeds.
+		if !r.exists && (op.outcome == unknown || op.outcome == done) {
+			after = append(after, register{exists: true, value: op.Value, version: op.version})
 		}
-		if r.there && op.outcome == refused || op.outcome == unknown {
+		if r.exists && op.outcome == refused || op.outcome == unknown {
 			after = append(after, r)
 		}
 	case Update:
-		fits := r.may(op.Expected)
+		fits := r.mayHave(op.Expected)
 		switch op.outcome {
 		case done:
 			if fits && op.version > max(r.newest(), op.Expected) {
-				after = append(after, register{there: true, value: op.Value, version: op.version})
+				after = append(after, register{exists: true, value: op.Value, version: op.version})
 			}
 		case unknown:
 			if fits {
-				after = append(after, register{there: true, value: op.Value, floor: max(r.newest(), op.Expected)})
+				after = append(after, register{exists: true, value: op.Value, floor: max(r.newest(), op.Expected)})
 			}
 			after = append(after, r)
 		case refused:
-			if r.version != op.Expected || !r.there {
+			if r.version != op.Expected || !r.exists {
 				after = append(after, r)
 			}
 		case never:
 		}
 	case Read:
-		if op.outcome == refused && !r.there {
+		if op.outcome == refused && !r.exists {
 			after = append(after, r)
 		}
-		if op.outcome == done && r.may(op.version) && r.value == op.read {
-			after = append(after, register{there: true, value: r.value, version: op.version})
+		if op.outcome == done && r.mayHave(op.version) && r.value == op.read {
+			after = append(after, register{exists: true, value: r.value, version: op.version})
 		}
 	}
 	return after
@@ -99,9 +98,8 @@ func registers() porcupine.Model {
 	}).ToModel()
 }
 
-// Linearizable checks that the history is one of a single copy of the objects: each
-// operation takes effect at one moment between its beginning and its end. It gives up
-// with an error after limit of package time.
+// Linearizable checks that each operation appears to take effect atomically between its start and end.
+// It returns an error if checking a key takes longer than limit.
 func (h *History) Linearizable(limit time.Duration) error {
 	ops := h.all()
 	seen := observed(ops)
@@ -119,36 +117,36 @@ func (h *History) Linearizable(limit time.Duration) error {
 	for key, history := range byKey {
 		switch porcupine.CheckOperationsTimeout(m, history, limit) {
 		case porcupine.Illegal:
-			return fmt.Errorf("no single copy of %s can have answered so:\n%s", key, told(ops, key))
+			return fmt.Errorf("history of %s is not linearizable:\n%s", key, formatOps(ops, key))
 		case porcupine.Unknown:
-			return fmt.Errorf("whether the %d operations on %s are linearizable was not found out within %v", len(history), key, limit)
+			return fmt.Errorf("checking %d operations on %s timed out after %v", len(history), key, limit)
 		case porcupine.Ok:
 		}
 	}
 	return nil
 }
 
-// sightings are, by key, the operations that were told a version, in order of their ends.
-type sightings map[string][]Op
+// observations holds the successful operations for each key, in completion order.
+type observations map[string][]Op
 
-func observed(ops []Op) sightings {
-	seen := make(sightings)
+func observed(ops []Op) observations {
+	seen := make(observations)
 	for _, op := range ops {
 		if op.outcome == done {
 			seen[op.Key] = append(seen[op.Key], op)
 		}
 	}
-	for _, of := range seen {
-		slices.SortFunc(of, func(a, b Op) int { return cmp.Compare(a.ended, b.ended) })
+	for _, keyOps := range seen {
+		slices.SortFunc(keyOps, func(a, b Op) int { return cmp.Compare(a.ended, b.ended) })
 	}
 	return seen
 }
 
-// superseded is the last moment at which an operation of unknown outcome may have been
-// carried out: when somebody was first told a version newer than the one it replaces. If
-// nothing came of it, it may as well have been at any earlier moment. Without this end
-// every such operation is concurrent with all that follows, and judging takes for ever.
-func (s sightings) superseded(op Op) int64 {
+// superseded returns the latest time at which an operation with an unknown outcome could have taken
+// effect: when a client first saw a version newer than the expected one. If it had no effect, any
+// earlier time is equivalent. Without this bound it would be concurrent with all later operations,
+// making the check intractable.
+func (s observations) superseded(op Op) int64 {
 	for _, other := range s[op.Key] {
 		if other.version > op.Expected {
 			return other.ended
@@ -157,7 +155,7 @@ func (s sightings) superseded(op Op) int64 {
 	return math.MaxInt64
 }
 
-func told(ops []Op, key string) string {
+func formatOps(ops []Op, key string) string {
 	var lines []string
 	for _, op := range ops {
 		if op.Key == key {

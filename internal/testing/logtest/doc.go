@@ -1,3 +1,2 @@
-// Package logtest holds what a program logs, for tests that read it while the program
-// writes. It decides nothing, keeps everything in memory, and may be used from any goroutine.
+// Package logtest captures log output in memory, so that a test can read it while it is being written.
 package logtest

@@ -11,9 +11,8 @@ import (
 	"time"
 )
 
-// largest is the most that is written at once over a link whose bandwidth is
-// limited, so that connections share it.
-const largest = 16 << 10
+// maxSegment limits segments on bandwidth-limited links, so that connections share them fairly.
+const maxSegment = 16 << 10
 
 // conn is one end of a connection. Its fields are guarded by the network's mutex.
 type conn struct {
@@ -24,31 +23,31 @@ type conn struct {
 	local, remote net.Addr
 	dialer        bool // this end opened the connection
 
-	out direction // what this end writes
+	out direction // outgoing stream
 
-	ready       []byte // what has arrived and is not read
-	ended       bool   // the peer has written all
-	err         error  // why reads and writes fail: the connection was reset, or is closed
-	dead        bool   // this end is closed or gone; what arrives is answered with a reset
-	wroteAll    bool
-	readsNone   bool
-	readable    sync.Cond
-	writable    sync.Cond
-	readBefore  deadline
-	writeBefore deadline
+	ready         []byte // received but unread
+	ended         bool   // FIN received
+	err           error  // set once the connection is reset or closed
+	dead          bool   // closed or killed; incoming data triggers a reset
+	writeClosed   bool
+	readClosed    bool
+	readable      sync.Cond
+	writable      sync.Cond
+	readDeadline  deadline
+	writeDeadline deadline
 }
 
 // direction is the stream from one end to the other.
 type direction struct {
-	from, to *conn
-	rand     *rand.Rand
-	window   int
-	flight   []segment // written, not arrived
-	last     time.Time // when the last one arrives
-	unacked  int       // bytes written of which the writer does not know that they were read
-	unheard  int       // bytes read whose acknowledgement could not pass
-	stuck    time.Time // since when nothing passes; zero if all is well
-	timer    *time.Timer
+	from, to     *conn
+	rand         *rand.Rand
+	window       int
+	inFlight     []segment // sent but not delivered
+	last         time.Time // delivery time of the last segment
+	unacked      int       // bytes written but not acknowledged
+	pendingAck   int       // bytes read whose acknowledgement is blocked
+	blockedSince time.Time // when the direction became blocked; zero if it is open
+	timer        *time.Timer
 }
 
 type segment struct {
@@ -66,7 +65,7 @@ func (n *Net) connect(from, to *Host, local, remote net.Addr) (near, far *conn) 
 	near.peer, far.peer = far, near
 	for _, c := range []*conn{near, far} {
 		c.readable.L, c.writable.L = &n.mu, &n.mu
-		c.readBefore.wake, c.writeBefore.wake = &c.readable, &c.writable
+		c.readDeadline.wake, c.writeDeadline.wake = &c.readable, &c.writable
 		c.out = direction{from: c, to: c.peer, window: n.window, rand: n.generator(c.host, c.peer.host, l.opened)}
 		n.conns[c] = struct{}{}
 	}
@@ -79,14 +78,14 @@ func (l *link) delay(r *rand.Rand) time.Duration {
 		d += time.Duration(r.Int64N(int64(l.Jitter)))
 	}
 	if l.Loss > 0 {
-		for again := shortestRetransmit; r.Float64() < l.Loss && again < retransmitMax; again *= 2 {
-			d += again
+		for backoff := retransmitMin; r.Float64() < l.Loss && backoff < retransmitMax; backoff *= 2 {
+			d += backoff
 		}
 	}
 	return d
 }
 
-// blocked reports whether nothing passes in this direction.
+// blocked reports whether traffic is stopped in this direction.
 func (d *direction) blocked() bool {
 	n, from, to := d.from.net, d.from.host, d.to.host
 	if from == to {
@@ -95,7 +94,7 @@ func (d *direction) blocked() bool {
 	return !from.up || !to.up || n.link(from, to).cut || d.to.dialer && n.lost[pair{to, from}]
 }
 
-// send puts a segment on its way.
+// send schedules a segment for delivery.
 func (d *direction) send(s segment) {
 	l := d.from.net.link(d.from.host, d.to.host)
 	now := time.Now()
@@ -111,36 +110,36 @@ func (d *direction) send(s segment) {
 		s.at = d.last
 	}
 	d.last = s.at
-	d.flight = append(d.flight, s)
-	d.settle()
+	d.inFlight = append(d.inFlight, s)
+	d.deliverDue()
 }
 
-// settle delivers what is due, and asks to be woken for what is not.
-func (d *direction) settle() {
+// deliverDue delivers the segments that are due and sets a timer for the next one.
+func (d *direction) deliverDue() {
 	if d.timer != nil {
 		d.timer.Stop()
 		d.timer = nil
 	}
 	if d.blocked() {
-		if d.stuck.IsZero() {
-			d.stuck = time.Now()
+		if d.blockedSince.IsZero() {
+			d.blockedSince = time.Now()
 		}
 		return
 	}
-	for len(d.flight) > 0 {
-		s := d.flight[0]
+	for len(d.inFlight) > 0 {
+		s := d.inFlight[0]
 		if wait := time.Until(s.at); wait > 0 {
 			d.timer = time.AfterFunc(wait, func() {
 				d.from.net.mu.Lock()
 				defer d.from.net.mu.Unlock()
-				d.settle()
+				d.deliverDue()
 			})
 			return
 		}
-		d.flight = d.flight[1:]
+		d.inFlight = d.inFlight[1:]
 		d.deliver(s)
 	}
-	d.flight = nil
+	d.inFlight = nil
 	d.forget()
 }
 
@@ -154,7 +153,7 @@ func (d *direction) deliver(s segment) {
 		if len(s.data) > 0 && !to.out.blocked() {
 			to.out.send(segment{reset: true})
 		}
-	case to.readsNone:
+	case to.readClosed:
 		d.read(len(s.data))
 		to.ended = to.ended || s.fin
 	default:
@@ -164,41 +163,39 @@ func (d *direction) deliver(s segment) {
 	}
 }
 
-// read acknowledges bytes to the writer, if that can pass.
+// read acknowledges bytes to the writer once the reverse direction is open.
 func (d *direction) read(bytes int) {
-	d.unheard += bytes
+	d.pendingAck += bytes
 	if d.to.out.blocked() {
 		return
 	}
-	d.unacked -= d.unheard
-	d.unheard = 0
+	d.unacked -= d.pendingAck
+	d.pendingAck = 0
 	d.from.writable.Broadcast()
 }
 
-// changed is called when this direction, or the other one, may have opened or closed.
+// changed is called when either direction may have been blocked or unblocked.
 func (d *direction) changed() {
 	d.read(0)
-	if !d.blocked() && !d.stuck.IsZero() {
-		// TCP waits twice as long after each attempt: when it tries next after the way is
-		// open is anywhere within the time for which it was not.
+	if !d.blocked() && !d.blockedSince.IsZero() {
+		// TCP backs off exponentially, so the next retransmission can be as far away as the outage was long.
 		now := time.Now()
-		limit := min(max(now.Sub(d.stuck), shortestRetransmit), retransmitMax)
+		limit := min(max(now.Sub(d.blockedSince), retransmitMin), retransmitMax)
 		next := now.Add(time.Duration(d.rand.Int64N(int64(limit))))
-		for i := range d.flight {
-			if d.flight[i].at.Before(next) {
-				d.flight[i].at = next
+		for i := range d.inFlight {
+			if d.inFlight[i].at.Before(next) {
+				d.inFlight[i].at = next
 			}
 		}
-		if len(d.flight) > 0 && d.last.Before(next) {
+		if len(d.inFlight) > 0 && d.last.Before(next) {
 			d.last = next
 		}
-		d.stuck = time.Time{}
+		d.blockedSince = time.Time{}
 	}
-	d.settle()
+	d.deliverDue()
 }
 
-// forget drops a connection of which nothing is left: what is on its way between two
-// ends that are gone reaches nobody.
+// forget drops the connection and its in-flight segments once both ends are dead.
 func (d *direction) forget() {
 	if !d.from.dead || !d.to.dead {
 		return
@@ -208,12 +205,12 @@ func (d *direction) forget() {
 			c.out.timer.Stop()
 			c.out.timer = nil
 		}
-		c.out.flight = nil
+		c.out.inFlight = nil
 		delete(c.net.conns, c)
 	}
 }
 
-// fail ends this end with an error: what has arrived can still be read.
+// fail marks this end as failed. Data already received remains readable.
 func (c *conn) fail(err error) {
 	if c.err == nil {
 		c.err = err
@@ -223,9 +220,9 @@ func (c *conn) fail(err error) {
 		c.out.timer.Stop()
 		c.out.timer = nil
 	}
-	c.out.flight = nil
-	c.readBefore.stop()
-	c.writeBefore.stop()
+	c.out.inFlight = nil
+	c.readDeadline.stop()
+	c.writeDeadline.stop()
 	c.readable.Broadcast()
 	c.writable.Broadcast()
 	c.out.forget()
@@ -244,22 +241,22 @@ func (c *conn) reset() {
 	c.peer.fail(syscall.ECONNRESET)
 }
 
-// die is the end of whoever held this end. The peer is told with a reset, if that can
-// pass.
-func (c *conn) die(err error, tell bool) {
+// abort fails this end because its owner is gone. If notify is set and the link is open, the peer gets
+// a reset.
+func (c *conn) abort(err error, notify bool) {
 	if c.dead {
 		return
 	}
-	c.out.settle()
+	c.out.deliverDue()
 	c.dead, c.ready = true, nil
-	tell = tell && !c.out.blocked()
-	if !tell {
+	notify = notify && !c.out.blocked()
+	if !notify {
 		c.fail(err)
 		return
 	}
-	flight := c.out.flight
+	inFlight := c.out.inFlight
 	c.fail(err)
-	c.out.flight = flight
+	c.out.inFlight = inFlight
 	c.out.send(segment{reset: true})
 }
 
@@ -270,9 +267,9 @@ func (c *conn) Read(p []byte) (int, error) {
 		switch {
 		case c.err != nil && (errors.Is(c.err, net.ErrClosed) || len(c.ready) == 0):
 			return 0, c.opError("read", c.err)
-		case c.readsNone:
+		case c.readClosed:
 			return 0, io.EOF
-		case c.readBefore.passed():
+		case c.readDeadline.passed():
 			return 0, c.opError("read", os.ErrDeadlineExceeded)
 		case len(p) == 0:
 			return 0, nil
@@ -298,29 +295,28 @@ func (c *conn) Write(p []byte) (int, error) {
 		switch {
 		case c.err != nil:
 			return written, c.opError("write", c.err)
-		case c.wroteAll:
+		case c.writeClosed:
 			return written, c.opError("write", syscall.EPIPE)
-		case c.writeBefore.passed():
+		case c.writeDeadline.passed():
 			return written, c.opError("write", os.ErrDeadlineExceeded)
 		case len(p) == written:
 			return written, nil
 		}
-		room := min(c.out.window-c.out.unacked, len(p)-written)
+		size := min(c.out.window-c.out.unacked, len(p)-written)
 		if c.net.link(c.host, c.peer.host).Bandwidth > 0 {
-			room = min(room, largest)
+			size = min(size, maxSegment)
 		}
-		if room <= 0 {
+		if size <= 0 {
 			c.writable.Wait()
 			continue
 		}
-		c.out.unacked += room
-		c.out.send(segment{data: append([]byte(nil), p[written:written+room]...)})
-		written += room
+		c.out.unacked += size
+		c.out.send(segment{data: append([]byte(nil), p[written:written+size]...)})
+		written += size
 	}
 }
 
-// Close ends both directions. Who has not read all that arrived resets the
-// connection, as TCP does.
+// Close closes both directions. As in TCP, closing with unread data resets the connection.
 func (c *conn) Close() error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
@@ -331,47 +327,47 @@ func (c *conn) Close() error {
 	unread := len(c.ready) > 0 && !c.out.blocked()
 	c.ready = nil
 	failed := c.err != nil
-	flight := c.out.flight
+	inFlight := c.out.inFlight
 	c.err = nil
 	c.fail(net.ErrClosed)
 	if failed {
 		return nil
 	}
-	c.out.flight = flight
+	c.out.inFlight = inFlight
 	switch {
 	case unread:
 		c.out.send(segment{reset: true})
-	case !c.wroteAll:
+	case !c.writeClosed:
 		c.out.send(segment{fin: true})
 	default:
-		c.out.settle()
+		c.out.deliverDue()
 	}
 	return nil
 }
 
-// CloseWrite says that this end writes no more; it still reads.
+// CloseWrite shuts down the writing side.
 func (c *conn) CloseWrite() error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	if c.err != nil {
 		return c.opError("close", c.err)
 	}
-	if !c.wroteAll {
-		c.wroteAll = true
+	if !c.writeClosed {
+		c.writeClosed = true
 		c.out.send(segment{fin: true})
 		c.writable.Broadcast()
 	}
 	return nil
 }
 
-// CloseRead says that this end reads no more.
+// CloseRead shuts down the reading side.
 func (c *conn) CloseRead() error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	if c.err != nil {
 		return c.opError("close", c.err)
 	}
-	c.readsNone = true
+	c.readClosed = true
 	c.peer.out.read(len(c.ready))
 	c.ready = nil
 	c.readable.Broadcast()
@@ -382,20 +378,20 @@ func (c *conn) LocalAddr() net.Addr  { return c.local }
 func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
 func (c *conn) SetDeadline(t time.Time) error {
-	return c.setDeadlines(t, &c.readBefore, &c.writeBefore)
+	return c.setDeadlines(t, &c.readDeadline, &c.writeDeadline)
 }
 
-func (c *conn) SetReadDeadline(t time.Time) error { return c.setDeadlines(t, &c.readBefore) }
+func (c *conn) SetReadDeadline(t time.Time) error { return c.setDeadlines(t, &c.readDeadline) }
 
-func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(t, &c.writeBefore) }
+func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(t, &c.writeDeadline) }
 
-func (c *conn) setDeadlines(t time.Time, of ...*deadline) error {
+func (c *conn) setDeadlines(t time.Time, affected ...*deadline) error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	if errors.Is(c.err, net.ErrClosed) {
 		return c.opError("set", net.ErrClosed)
 	}
-	for _, d := range of {
+	for _, d := range affected {
 		d.set(t)
 	}
 	return nil

@@ -1,23 +1,17 @@
-// Package memnet is a network in memory: hosts with names and addresses, TCP-like
-// connections between them and unix sockets on them, and faults that a seed
-// repeats. Whole clusters run on it inside testing/synctest bubbles.
+// Package memnet simulates a network in memory: named hosts, TCP-like connections, unix sockets and
+// seeded faults. Whole clusters run on it inside testing/synctest bubbles.
 //
-// Everything that waits, waits in a way that a bubble knows: there is no file
-// descriptor, and all time is package time's. No goroutine is started but those of
-// timers, which never wait.
+// All blocking is visible to synctest. The package uses no file descriptors, and its only goroutines
+// are non-blocking timer callbacks.
 //
-// A connection is two streams of bytes, each with a window: who writes more than
-// the other end has read waits. What a fault does to a stream is what it does to
-// TCP: while a link is cut, bytes are kept and sent again some time after it heals,
-// acknowledgements that cannot pass keep the window shut, and neither end is told.
-// A process that is killed resets its connections; a host that loses power falls
-// silent, and resets what it no longer knows once it is back. A new connection
-// across a cut link waits, sends its request again after 1, 2, 4… seconds, and times
-// out after two minutes. TCP's own keep-alive and its limit on retransmissions are
-// not there: who must notice a silent peer has to do so itself.
+// A connection is two byte streams, each with a flow control window. Faults behave as in TCP. While a
+// link is cut, data and acknowledgements are held back without an error; they are retransmitted some
+// time after it heals. Killing a process resets its connections. A host that loses power goes silent
+// and resets stale connections once it is back. A dial across a cut link retries after 1, 2, 4…
+// seconds and times out after two minutes. There is no keepalive or retransmission limit, so
+// applications must detect silent peers themselves.
 //
-// Jitter and loss come from generators of each connection, made from the seed, the
-// two hosts and the connection's number between them: a run that opens and writes
-// in the same order sees the same delays. The order in which goroutines that are
-// ready at the same moment run is the Go scheduler's and no seed's.
+// Each connection draws jitter and loss from a generator derived from the seed, the two hosts and a
+// connection counter. Runs that dial and write in the same order see the same delays. The seed does
+// not control goroutine scheduling.
 package memnet

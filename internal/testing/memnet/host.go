@@ -14,15 +14,15 @@ import (
 const (
 	firstEphemeral = 49152
 	lastPort       = 65535
-	// backlog is how many connections wait to be accepted.
+	// backlog is the length of the accept queue.
 	backlog = 1024
-	// dialFirst is when a request to connect that got no answer is sent again; each
-	// time after that twice as late. dialLimit is when the dialer gives up. As on Linux.
+	// dialFirst is the initial SYN retry interval, which doubles each time. dialLimit is the connect
+	// timeout. Both match Linux.
 	dialFirst = time.Second
 	dialLimit = 127 * time.Second
 )
 
-// Host is a machine of the network. Its methods may be used concurrently.
+// Host is a machine on the network. It is safe for concurrent use.
 type Host struct {
 	net       *Net
 	name      string
@@ -31,12 +31,12 @@ type Host struct {
 	listeners map[string]*listener // by "tcp ip:port" or "unix path"
 	nextPort  int
 	processes map[*Process]bool
-	// own is the process of those who use the host itself.
-	own *Process
+	// defaultProcess owns the sockets opened through Host's methods.
+	defaultProcess *Process
 }
 
-// Process is a process on a host. What it holds ends with it, and it reaches nothing
-// afterwards, however long its goroutines go on.
+// Process owns sockets on a host. Once killed it has no network access, even if its goroutines keep
+// running.
 type Process struct {
 	host  *Host
 	ended bool
@@ -55,8 +55,7 @@ func (h *Host) start() *Process {
 	return p
 }
 
-// Kill ends the process: its listeners are gone and its connections are reset, as a
-// kernel does for a process that is killed.
+// Kill closes the process's listeners and resets its connections, as the kernel would.
 func (p *Process) Kill() {
 	p.host.net.mu.Lock()
 	defer p.host.net.mu.Unlock()
@@ -73,18 +72,17 @@ func (p *Process) DialContext(ctx context.Context, network, address string) (net
 	return p.host.dial(ctx, p, network, address)
 }
 
-// Name is the host's name, which others may dial too.
+// Name returns the hostname, which can be used in dial addresses.
 func (h *Host) Name() string { return h.name }
 
-// IP is the host's address.
+// IP returns the host's address.
 func (h *Host) IP() string {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	return h.ip.String()
 }
 
-// SetIP gives the host another address. Connections of the old one fall silent on
-// the other side and are reset on this one.
+// SetIP changes the host's address. Existing connections fail locally and go silent for the peer.
 func (h *Host) SetIP(ip string) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -94,7 +92,7 @@ func (h *Host) SetIP(ip string) {
 	}
 	for c := range h.net.conns {
 		if c.host == h && c.peer.host != h {
-			c.die(syscall.ENETDOWN, false)
+			c.abort(syscall.ENETDOWN, false)
 		}
 	}
 	delete(h.net.byIP, h.ip)
@@ -109,8 +107,7 @@ func (h *Host) Kill() {
 	h.endAll(true)
 }
 
-// PowerOff ends all that the host holds, silently: its peers learn nothing until it is
-// up again.
+// PowerOff drops all of the host's sockets. Peers get no reset until it is powered on again.
 func (h *Host) PowerOff() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -127,30 +124,30 @@ func (h *Host) PowerOn() {
 
 func (h *Host) touches(d *direction) bool { return d.from.host == h || d.to.host == h }
 
-func (h *Host) endAll(tell bool) {
+func (h *Host) endAll(notify bool) {
 	for p := range h.processes {
-		h.end(p, tell)
+		h.end(p, notify)
 	}
-	h.own = h.start()
+	h.defaultProcess = h.start()
 }
 
-func (h *Host) end(p *Process, tell bool) {
+func (h *Host) end(p *Process, notify bool) {
 	p.ended = true
 	delete(h.processes, p)
 	for _, l := range h.listeners {
 		if l.owner == p {
-			l.close(tell)
+			l.close(notify)
 		}
 	}
 	for c := range h.net.conns {
 		if c.owner == p {
-			c.die(net.ErrClosed, tell)
+			c.abort(net.ErrClosed, notify)
 		}
 	}
 }
 
-// Listen listens on "tcp" at an address of this host, or on "unix" at a path that
-// only this host knows. What it returns has SetDeadline too.
+// Listen listens on a "tcp" address or a host-local "unix" path. The listener also implements
+// SetDeadline.
 func (h *Host) Listen(network, address string) (net.Listener, error) {
 	return h.listen(nil, network, address)
 }
@@ -159,7 +156,7 @@ func (h *Host) listen(p *Process, network, address string) (net.Listener, error)
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	if p == nil {
-		p = h.own
+		p = h.defaultProcess
 	}
 	fail := func(err error) (net.Listener, error) {
 		return nil, &net.OpError{Op: "listen", Net: network, Addr: textAddr{network, address}, Err: err}
@@ -220,7 +217,7 @@ func (h *Host) listenAddr(address string) (*net.TCPAddr, error) {
 	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, uint16(port))), nil
 }
 
-// ephemeral is a port that no listener has.
+// ephemeral returns a port with no listener.
 func (h *Host) ephemeral() int {
 	for {
 		port := h.nextPort
@@ -233,7 +230,7 @@ func (h *Host) ephemeral() int {
 	}
 }
 
-// listener finds who listens at an address of this host.
+// listener returns the listener for a local address, or nil.
 func (h *Host) listener(network, address string) *listener {
 	if l := h.listeners[network+" "+address]; l != nil || network != "tcp" {
 		return l
@@ -251,9 +248,9 @@ func key(a net.Addr) string { return a.Network() + " " + a.String() }
 // unix socket of this host.
 func (h *Host) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	h.net.mu.Lock()
-	own := h.own
+	defaultProcess := h.defaultProcess
 	h.net.mu.Unlock()
-	return h.dial(ctx, own, network, address)
+	return h.dial(ctx, defaultProcess, network, address)
 }
 
 func (h *Host) dial(ctx context.Context, p *Process, network, address string) (net.Conn, error) {
@@ -267,7 +264,7 @@ func (h *Host) dial(ctx context.Context, p *Process, network, address string) (n
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, dialLimit, os.NewSyscallError("connect", syscall.ETIMEDOUT))
 	defer cancel()
-	again := dialFirst
+	backoff := dialFirst
 	for {
 		if err := ctx.Err(); err != nil {
 			return fail(dialError(ctx))
@@ -277,7 +274,7 @@ func (h *Host) dial(ctx context.Context, p *Process, network, address string) (n
 			return fail(err)
 		}
 		if !ok {
-			delay, again = again, 2*again
+			delay, backoff = backoff, 2*backoff
 		}
 		if !sleep(ctx, delay) {
 			return fail(dialError(ctx))
@@ -292,15 +289,14 @@ func (h *Host) dial(ctx context.Context, p *Process, network, address string) (n
 		if c != nil {
 			return c, nil
 		}
-		if !sleep(ctx, again) {
+		if !sleep(ctx, backoff) {
 			return fail(dialError(ctx))
 		}
-		again *= 2
+		backoff *= 2
 	}
 }
 
-// dialError is the reason why a dialer stops, which is a timeout of its own kind when
-// the caller's time is over, as in package net.
+// dialError returns the context's cause, mapping an expired deadline to a net timeout error.
 func dialError(ctx context.Context) error {
 	cause := context.Cause(ctx)
 	if errors.Is(cause, context.DeadlineExceeded) {
@@ -323,7 +319,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// target is the host of an address and the address as that host's listeners know it.
+// target resolves address to a host and a listener address on it.
 func (p *Process) target(network, address string) (to *Host, at string, err error) {
 	h := p.host
 	if !h.up || p.ended {
@@ -352,8 +348,7 @@ func (p *Process) target(network, address string) (to *Host, at string, err erro
 	return h.net.byIP[ip], net.JoinHostPort(host, port), nil
 }
 
-// request sends a request to connect. It says how long the answer takes, or that none
-// will come.
+// request simulates a SYN. It returns the round-trip time and whether a reply will arrive.
 func (p *Process) request(network, address string) (delay time.Duration, answered bool, err error) {
 	h := p.host
 	h.net.mu.Lock()
@@ -366,12 +361,12 @@ func (p *Process) request(network, address string) (delay time.Duration, answere
 	return there.delay(there.dials) + back.delay(back.dials), true, nil
 }
 
-// open reports whether packets pass between two hosts, both ways.
+// open reports whether packets pass between two hosts in both directions.
 func (n *Net) open(a, b *Host) bool {
 	return a.up && b.up && !n.link(a, b).cut && !n.link(b, a).cut
 }
 
-// connect makes the connection. It is nil without an error if there was no answer.
+// connect establishes the connection. It returns nil, nil if the peer did not respond.
 func (p *Process) connect(network, address string) (net.Conn, error) {
 	h := p.host
 	h.net.mu.Lock()
@@ -411,7 +406,7 @@ func (p *Process) connect(network, address string) (net.Conn, error) {
 	return near, nil
 }
 
-// textAddr is an address as somebody wrote it.
+// textAddr is an unresolved address.
 type textAddr struct{ network, address string }
 
 func (a textAddr) Network() string { return a.network }

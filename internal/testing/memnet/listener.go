@@ -47,14 +47,14 @@ func (l *listener) Close() error {
 	return nil
 }
 
-func (l *listener) close(tell bool) {
+func (l *listener) close(notify bool) {
 	l.closed = true
 	l.deadline.set(time.Time{})
 	if l.host.listeners[l.key] == l {
 		delete(l.host.listeners, l.key)
 	}
 	for _, c := range l.waiting {
-		c.die(net.ErrClosed, tell)
+		c.abort(net.ErrClosed, notify)
 	}
 	l.waiting = nil
 	l.arrived.Broadcast()
@@ -62,7 +62,7 @@ func (l *listener) close(tell bool) {
 
 func (l *listener) Addr() net.Addr { return l.addr }
 
-// SetDeadline ends an Accept that waits at t. The zero time is none.
+// SetDeadline sets the deadline for Accept. The zero time clears it.
 func (l *listener) SetDeadline(t time.Time) error {
 	l.host.net.mu.Lock()
 	defer l.host.net.mu.Unlock()
@@ -73,7 +73,7 @@ func (l *listener) SetDeadline(t time.Time) error {
 	return nil
 }
 
-// deadline wakes who waits at a time. It is guarded by the network's mutex.
+// deadline wakes waiters at a given time. It is guarded by the network's mutex.
 type deadline struct {
 	at    time.Time
 	timer *time.Timer

@@ -28,7 +28,7 @@ import (
 	"skep/internal/testing/memnet"
 )
 
-func TestAConnectionBehavesAsPackageNetAsks(t *testing.T) {
+func TestConnConformance(t *testing.T) {
 	t.Parallel()
 	for name, link := range map[string]memnet.Link{
 		"at once": {}, "slow": {Latency: time.Millisecond, Jitter: time.Millisecond, Loss: 0.001}, "narrow": {Bandwidth: 1 << 30},
@@ -60,7 +60,7 @@ func port(l net.Listener) string {
 	return port
 }
 
-// two is a network of hosts a and b, 10 ms from each other, and a connection.
+// two is a pair of connected hosts, a and b, with 10 ms of latency.
 type two struct {
 	*memnet.Net
 	a, b net.Conn
@@ -87,7 +87,7 @@ func connect(t *testing.T, seed uint64) *two {
 	return &two{Net: n, a: a, b: b, l: l}
 }
 
-func TestAddressesLookReal(t *testing.T) {
+func TestAddresses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, 1)
@@ -110,12 +110,12 @@ func TestAddressesLookReal(t *testing.T) {
 			t.Errorf("another host's address: %v", err)
 		}
 		if _, err := c.Host("a").DialContext(t.Context(), "tcp", "b:1"); !errors.Is(err, syscall.ECONNREFUSED) {
-			t.Errorf("a port that nobody listens at: %v", err)
+			t.Errorf("dial a closed port: %v", err)
 		}
 	})
 }
 
-func TestASocketBelongsToItsHost(t *testing.T) {
+func TestUnixSocketsAreHostLocal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, 1)
@@ -131,7 +131,7 @@ func TestASocketBelongsToItsHost(t *testing.T) {
 		}
 		c.Isolate("b")
 		if _, err := c.Host("b").DialContext(t.Context(), "unix", "/run/x.sock"); err != nil {
-			t.Error("a host that is cut off reaches itself:", err)
+			t.Error("an isolated host cannot reach its own socket:", err)
 		}
 		if err := l.Close(); err != nil {
 			t.Error(err)
@@ -139,7 +139,7 @@ func TestASocketBelongsToItsHost(t *testing.T) {
 	})
 }
 
-func TestACutLinkKeepsWhatIsSentAndDeliversItAfterwards(t *testing.T) {
+func TestCutLinkDeliversAfterHealing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, 1)
@@ -165,11 +165,11 @@ func TestACutLinkKeepsWhatIsSentAndDeliversItAfterwards(t *testing.T) {
 	})
 }
 
-func TestAWindowIsBounded(t *testing.T) {
+func TestWindowBlocksWriter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, 1)
-		c.Cut("b", "a") // acknowledgements do not pass
+		c.Cut("b", "a") // block acknowledgements
 		drained := make(chan int64)
 		go func() { n, _ := io.Copy(io.Discard, c.b); drained <- n }()
 		_ = c.a.SetWriteDeadline(time.Now().Add(time.Second))
@@ -189,7 +189,7 @@ func TestAWindowIsBounded(t *testing.T) {
 	})
 }
 
-func TestAKilledProcessResetsItsConnections(t *testing.T) {
+func TestKillResetsConnections(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, 1)
@@ -213,7 +213,7 @@ func TestAKilledProcessResetsItsConnections(t *testing.T) {
 	})
 }
 
-func TestAProcessThatWasKilledReachesNothing(t *testing.T) {
+func TestKilledProcessHasNoNetwork(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, 1)
@@ -231,10 +231,10 @@ func TestAProcessThatWasKilledReachesNothing(t *testing.T) {
 			}
 		}
 		if _, err := one.Listen("tcp", ":1"); err == nil {
-			t.Error("it listens")
+			t.Error("Listen succeeded in a killed process")
 		}
 		if _, err := one.DialContext(t.Context(), "tcp", "b:4242"); err == nil {
-			t.Error("it connects")
+			t.Error("DialContext succeeded in a killed process")
 		}
 		if _, err := two.Listen("tcp", ":1"); err != nil {
 			t.Error(err)
@@ -242,7 +242,7 @@ func TestAProcessThatWasKilledReachesNothing(t *testing.T) {
 	})
 }
 
-func TestAHostWithoutPowerIsSilentUntilItIsBack(t *testing.T) {
+func TestPowerOffIsSilent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, 1)
@@ -255,12 +255,12 @@ func TestAHostWithoutPowerIsSilentUntilItIsBack(t *testing.T) {
 		_ = c.a.SetReadDeadline(time.Time{})
 		c.Host("b").PowerOn()
 		if _, err := c.a.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
-			t.Errorf("a host that knows nothing of the connection: %v", err)
+			t.Errorf("read after the peer rebooted: %v", err)
 		}
 	})
 }
 
-func TestDialingAcrossACutLinkWaitsAndGivesUp(t *testing.T) {
+func TestDialAcrossCutLink(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, 1)
@@ -289,7 +289,7 @@ func TestDialingAcrossACutLinkWaitsAndGivesUp(t *testing.T) {
 	})
 }
 
-func TestAnswersCanBeLostAlone(t *testing.T) {
+func TestDropAnswers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, 1)
@@ -310,7 +310,7 @@ func TestAnswersCanBeLostAlone(t *testing.T) {
 	})
 }
 
-func TestAHostThatMovesIsNotReachedAtItsOldAddress(t *testing.T) {
+func TestSetIP(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, 1)
@@ -327,7 +327,7 @@ func TestAHostThatMovesIsNotReachedAtItsOldAddress(t *testing.T) {
 	})
 }
 
-func TestASeedRepeatsItsDelays(t *testing.T) {
+func TestDelaysAreDeterministic(t *testing.T) {
 	t.Parallel()
 	measure := func(seed uint64) (out []time.Duration) {
 		synctest.Test(t, func(t *testing.T) {
@@ -381,14 +381,14 @@ func TestBandwidthIsShared(t *testing.T) {
 	})
 }
 
-func TestAcceptEndsAtItsDeadline(t *testing.T) {
+func TestAcceptDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := connect(t, 1)
 		l := c.l.(interface{ SetDeadline(time.Time) error })
 		time.AfterFunc(time.Second, func() { _ = l.SetDeadline(time.Unix(1, 0)) })
 		if _, err := c.l.Accept(); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("accept ended with %v", err)
+			t.Errorf("Accept returned %v", err)
 		}
 		_ = l.SetDeadline(time.Time{})
 		go func() { _, _ = c.Host("a").DialContext(t.Context(), "tcp", "b:4242") }()
@@ -398,7 +398,7 @@ func TestAcceptEndsAtItsDeadline(t *testing.T) {
 	})
 }
 
-func TestGRPCOverTLSRunsInABubble(t *testing.T) {
+func TestGRPCOverTLSWithSynctest(t *testing.T) {
 	t.Parallel()
 	cert, pool := certificate(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -439,7 +439,7 @@ func TestGRPCOverTLSRunsInABubble(t *testing.T) {
 		server.Stop()
 		synctest.Wait()
 		if open := n.Open(); open != 0 {
-			t.Errorf("%d ends of connections are left", open)
+			t.Errorf("%d connection endpoints leaked", open)
 		}
 	})
 }

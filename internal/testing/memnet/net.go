@@ -9,39 +9,35 @@ import (
 )
 
 const (
-	// DefaultWindow is how many bytes may be on the way in one direction, unread.
+	// DefaultWindow is the maximum number of unread bytes in one direction.
 	DefaultWindow = 256 << 10
-	// shortestRetransmit and retransmitMax bound the time after which lost bytes are sent
-	// again, as on Linux.
-	shortestRetransmit = 200 * time.Millisecond
-	retransmitMax      = 120 * time.Second
+	// retransmitMin and retransmitMax bound the retransmission timeout, as on Linux.
+	retransmitMin = 200 * time.Millisecond
+	retransmitMax = 120 * time.Second
 )
 
-// Link is what one direction between two hosts is like. The zero value delivers
-// at once.
+// Link describes one direction between two hosts. The zero value delivers instantly.
 type Link struct {
 	Latency time.Duration
-	Jitter  time.Duration // added to the latency of each write, uniformly from 0
-	// Loss is the chance, from 0 to below 1, that what is written has to be sent
-	// again, which delays it and what is written after it.
+	Jitter  time.Duration // maximum uniformly random delay added to each write
+	// Loss is the probability, in [0, 1), that a write is retransmitted, which delays it and later writes.
 	Loss float64
-	// Bandwidth is in bytes a second and shared by all connections; 0 is no limit.
+	// Bandwidth is in bytes per second and shared by all connections. Zero means unlimited.
 	Bandwidth int
 }
 
-// Net is a network. Make it with New, inside the bubble that uses it.
+// Net is a simulated network. Create it with New inside the bubble that uses it.
 type Net struct {
 	seed   uint64
 	window int
 
-	// mu guards all of the network: hosts, links, listeners and connections. It is
-	// held for memory operations only.
+	// mu guards all hosts, links, listeners and connections. It is never held while blocking.
 	mu    sync.Mutex
 	hosts map[string]*Host
 	byIP  map[netip.Addr]*Host
 	links map[pair]*link
 	base  Link
-	lost  map[pair]bool // client, server: answers do not pass
+	lost  map[pair]bool // (client, server) pairs whose responses are dropped
 	conns map[*conn]struct{}
 }
 
@@ -51,12 +47,12 @@ type pair struct{ from, to *Host }
 type link struct {
 	Link
 	cut    bool
-	freeAt time.Time // when what was written before has left, if bandwidth is limited
+	freeAt time.Time // when a bandwidth-limited link becomes idle
 	opened uint64    // connections so far
 	dials  *rand.Rand
 }
 
-// New makes a network without hosts.
+// New returns a network with no hosts.
 func New(seed uint64) *Net {
 	return &Net{
 		seed: seed, window: DefaultWindow,
@@ -65,30 +61,28 @@ func New(seed uint64) *Net {
 	}
 }
 
-// SetWindow says how many unread bytes each direction of connections made from
-// now on holds.
+// SetWindow sets the window size for new connections.
 func (n *Net) SetWindow(bytes int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.window = bytes
 }
 
-// AddHost adds a host that is up. It panics if the name or the address is taken or
-// the address is none: that is a mistake in the test.
+// AddHost adds a running host. It panics if the name or address is taken, or the address is invalid.
 func (n *Net) AddHost(name, ip string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	addr := netip.MustParseAddr(ip)
 	if n.hosts[name] != nil || n.byIP[addr] != nil {
-		panic("memnet: host " + name + " or address " + ip + " is there already")
+		panic("memnet: host " + name + " or address " + ip + " already exists")
 	}
 	h := &Host{net: n, name: name, ip: addr, up: true, listeners: make(map[string]*listener), nextPort: firstEphemeral, processes: make(map[*Process]bool)}
-	h.own = h.start()
+	h.defaultProcess = h.start()
 	n.hosts[name], n.byIP[addr] = h, h
 	return h
 }
 
-// Host is the host of that name. It panics if there is none.
+// Host returns the named host. It panics if there is none.
 func (n *Net) Host(name string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -98,12 +92,12 @@ func (n *Net) Host(name string) *Host {
 func (n *Net) host(name string) *Host {
 	h := n.hosts[name]
 	if h == nil {
-		panic("memnet: there is no host " + name)
+		panic("memnet: unknown host " + name)
 	}
 	return h
 }
 
-// link returns one direction between two hosts. Within a host nothing is slow or cut.
+// link returns one direction between two hosts. Loopback links are never delayed or cut.
 func (n *Net) link(from, to *Host) *link {
 	key := pair{from, to}
 	l := n.links[key]
@@ -123,8 +117,7 @@ func (n *Net) generator(from, to *Host, number uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(n.seed^h.Sum64(), number))
 }
 
-// SetLinks says what every link between different hosts is like, also of hosts to
-// come.
+// SetLinks configures all current and future links between different hosts.
 func (n *Net) SetLinks(l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -136,30 +129,29 @@ func (n *Net) SetLinks(l Link) {
 	}
 }
 
-// SetLink says what the link from one host to another is like.
+// SetLink configures the link from one host to another.
 func (n *Net) SetLink(from, to string, l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.link(n.host(from), n.host(to)).Link = l
 }
 
-// Cut stops everything from one host to the other, and not the other way. Nobody is
-// told.
+// Cut silently blocks traffic in one direction.
 func (n *Net) Cut(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.setCut(n.host(from), n.host(to), true)
 }
 
-// Mend ends what Cut began.
+// Mend undoes Cut.
 func (n *Net) Mend(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.setCut(n.host(from), n.host(to), false)
 }
 
-// Partition cuts, both ways, every link between hosts of different groups, and mends
-// every link within a group. Hosts that are in no group keep their links.
+// Partition cuts all links between groups and restores all links within each group. Hosts in no group
+// are unaffected.
 func (n *Net) Partition(groups ...[]string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -176,7 +168,7 @@ func (n *Net) Partition(groups ...[]string) {
 	}
 }
 
-// Isolate cuts a host off from all others, both ways.
+// Isolate cuts all links to and from a host.
 func (n *Net) Isolate(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -189,7 +181,7 @@ func (n *Net) Isolate(name string) {
 	}
 }
 
-// Heal mends every link and lets answers pass again. Links stay as slow as they are.
+// Heal undoes every Cut and DropAnswers. Link settings are unchanged.
 func (n *Net) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -211,32 +203,31 @@ func (n *Net) setCut(from, to *Host, cut bool) {
 	})
 }
 
-// change carries out f, which may open or close some directions.
+// change runs f, which may block or unblock the directions selected by touched.
 func (n *Net) change(f func(), touched func(*direction) bool) {
-	var of []*direction
+	var affected []*direction
 	for c := range n.conns {
 		if touched(&c.out) {
-			c.out.settle()
-			of = append(of, &c.out)
+			c.out.deliverDue()
+			affected = append(affected, &c.out)
 		}
 	}
 	f()
-	for _, d := range of {
+	for _, d := range affected {
 		d.changed()
 	}
 }
 
-// DropAnswers lets the requests of a client through to a server on connections that
-// the client opens or has opened, and nothing back on them.
+// DropAnswers drops server-to-client traffic on all current and future connections dialed by client.
+// Requests still arrive.
 func (n *Net) DropAnswers(client, server string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	key := pair{n.host(client), n.host(server)}
-	n.change(func() { n.lost[key] = true }, answers(key))
+	n.change(func() { n.lost[key] = true }, responseFilter(key))
 }
 
-// RestoreAnswers ends what DropAnswers began. The connections that missed answers
-// are reset: what was lost stays lost.
+// RestoreAnswers undoes DropAnswers. Connections that lost responses are reset.
 func (n *Net) RestoreAnswers(client, server string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -247,10 +238,10 @@ func (n *Net) restore(key pair) {
 	if !n.lost[key] {
 		return
 	}
-	missed := answers(key)
+	missed := responseFilter(key)
 	for c := range n.conns {
-		if missed(&c.out) && len(c.out.flight) > 0 {
-			c.out.flight = nil
+		if missed(&c.out) && len(c.out.inFlight) > 0 {
+			c.out.inFlight = nil
 			c.peer.reset()
 			c.reset()
 		}
@@ -258,14 +249,14 @@ func (n *Net) restore(key pair) {
 	n.change(func() { delete(n.lost, key) }, missed)
 }
 
-// answers finds the directions in which a server answers a client.
-func answers(key pair) func(*direction) bool {
+// responseFilter matches the server-to-client directions of a pair.
+func responseFilter(key pair) func(*direction) bool {
 	return func(d *direction) bool {
 		return d.to.dialer && d.to.host == key.from && d.from.host == key.to
 	}
 }
 
-// Reset resets all connections between two hosts: both ends learn it at once.
+// Reset immediately resets both ends of all connections between two hosts.
 func (n *Net) Reset(a, b string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -277,7 +268,7 @@ func (n *Net) Reset(a, b string) {
 	}
 }
 
-// Open counts the ends of connections that are open.
+// Open returns the number of open connection endpoints.
 func (n *Net) Open() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -1,8 +1,6 @@
-// Command recode decodes messages with our generated Go code and encodes them
-// again, for test/interop, which imports no package of ours.
+// Command recode decodes and re-encodes messages with Skep's generated code. It exists for
+// test/interop, which imports no Skep package.
 //
-// Standard input and output are sequences of google.protobuf.Any, each after
-// its length as a varint: the type URL names the message, the value is its
-// encoding. What it does not know it answers with exit status 1 and a line on
-// standard error.
+// Standard input and output are streams of varint-delimited google.protobuf.Any messages. On an
+// unknown type it prints an error and exits with status 1.
 package main

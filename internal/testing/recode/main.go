@@ -22,7 +22,7 @@ func main() {
 	}
 }
 
-// recode answers each message of r on w until r ends.
+// recode re-encodes each message from r to w until EOF.
 func recode(r io.Reader, w io.Writer) error {
 	in, out := bufio.NewReader(r), bufio.NewWriter(w)
 	for {

@@ -1,3 +1,3 @@
-// Package script has commands for scripts that read like a session at a terminal: what is
-// looked at until it is so, how a program ends, and what it printed.
+// Package script provides testscript commands to poll for output, check exit codes, capture output and
+// send signals.
 package script

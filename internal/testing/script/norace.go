@@ -2,4 +2,4 @@
 
 package script
 
-const slower = 1
+const timeoutFactor = 1

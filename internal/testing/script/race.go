@@ -2,5 +2,5 @@
 
 package script
 
-// slower is by how much the race detector slows programs down, at most. What a script gives them is for those that users run.
-const slower = 5
+// timeoutFactor scales script timeouts to allow for the race detector's overhead.
+const timeoutFactor = 5

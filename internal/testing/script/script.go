@@ -18,39 +18,37 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pause is how long a script waits before it looks again, at least. It waits as long as
-// the last look took, so that half of the time is left to what it waits for, but looks once more
-// when the time is up.
-const pause = 20 * time.Millisecond
+// minPollInterval is the minimum delay between attempts. Poll waits as long as the last attempt took,
+// leaving half the time to the programs under test, and tries once more at the deadline.
+const minPollInterval = 20 * time.Millisecond
 
-// Poll calls look until it returns "" or the time is up; then the script fails
-// with what look said last.
-func Poll(ts *testscript.TestScript, limit time.Duration, look func() string) {
-	limit *= slower
+// Poll calls check until it returns "". On timeout it fails the script with the last result.
+func Poll(ts *testscript.TestScript, limit time.Duration, check func() string) {
+	limit *= timeoutFactor
 	deadline := time.Now().Add(limit)
 	for {
 		begun := time.Now()
-		missing := look()
+		missing := check()
 		if missing == "" {
 			return
 		}
 		if time.Now().After(deadline) {
 			ts.Fatalf("after %s: %s", limit, missing)
 		}
-		<-time.After(min(max(pause, time.Since(begun)), time.Until(deadline)))
+		<-time.After(min(max(minPollInterval, time.Since(begun)), time.Until(deadline)))
 	}
 }
 
-// Until is the command "until TIME [!] stdout|stderr [-count=N] PATTERN -- PROGRAM ARG…": it runs a program
-// again and again until its output is as it should be. One that hangs is killed after TIME.
+// Until implements "until TIME [!] stdout|stderr [-count=N] PATTERN -- PROGRAM ARG…". It reruns the
+// program until its output matches. A program that hangs is killed after TIME.
 func Until(ts *testscript.TestScript, neg bool, args []string) {
 	limit, want, command := parseUntil(ts, neg, args)
 	var out, errs bytes.Buffer
 	Poll(ts, limit, func() string {
 		out.Reset()
 		errs.Reset()
-		// Not ts.Exec: the log of the script would hold every attempt.
-		ctx, cancel := context.WithTimeout(context.Background(), slower*limit)
+		// ts.Exec would log every attempt.
+		ctx, cancel := context.WithTimeout(context.Background(), timeoutFactor*limit)
 		defer cancel()
 		c := exec.CommandContext(ctx, lookPath(ts, command[0]), command[1:]...)
 		c.Dir, c.Stdout, c.Stderr, c.WaitDelay = ts.MkAbs("."), &out, &errs, time.Second
@@ -133,7 +131,7 @@ func parseUntil(ts *testscript.TestScript, neg bool, args []string) (time.Durati
 	return limit, want, command
 }
 
-// Exits is the command "exits STATUS PROGRAM ARG…": it runs a program that ends with that status.
+// Exits implements "exits STATUS PROGRAM ARG…". It runs the program and checks its exit status.
 func Exits(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exits STATUS PROGRAM ARG…")
@@ -152,8 +150,8 @@ func Exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// Capture is the command "capture NAME PATTERN": it puts what the group in PATTERN matches in the last
-// standard output, every time that it does, into the environment.
+// Capture implements "capture NAME PATTERN". It sets the variable NAME to the first group of every
+// match in the last stdout, joined by spaces.
 func Capture(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: capture NAME PATTERN")
@@ -170,8 +168,7 @@ func Capture(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Setenv(args[0], strings.Join(found, " "))
 }
 
-// Signal is the command "signal NAME PID|PROGRAM": it sends a signal to a process, or to the only one of that
-// program that runs in the background.
+// Signal implements "signal NAME PID|PROGRAM". PROGRAM must match exactly one background process.
 func Signal(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: signal NAME PID|PROGRAM")

@@ -12,8 +12,8 @@ import (
 	"skep/internal/testing/script"
 )
 
-// A program that hangs does not hold up a script for longer than it waits, and what is missing is said.
-func TestAScriptThatWaitsInVainFails(t *testing.T) {
+// Until must fail within its timeout and explain why, even if the program hangs.
+func TestUntilFailures(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"until 50ms stdout yes -- echo no":       "has 0 matches",
@@ -29,28 +29,28 @@ func TestAScriptThatWaitsInVainFails(t *testing.T) {
 			}
 			r := &result{T: t}
 			func() {
-				defer func() { _ = recover() }() // FailNow ends the script by that
+				defer func() { _ = recover() }() // result.FailNow panics
 				testscript.RunT(r, testscript.Params{
 					Files: []string{file},
 					Cmds:  map[string]func(*testscript.TestScript, bool, []string){"until": script.Until},
 				})
 			}()
-			if !r.failed || !strings.Contains(r.said.String(), want) {
-				t.Errorf("failed %v and said %q, want that it fails with %q", r.failed, r.said.String(), want)
+			if !r.failed || !strings.Contains(r.output.String(), want) {
+				t.Errorf("failed = %v, output %q; want a failure containing %q", r.failed, r.output.String(), want)
 			}
 		})
 	}
 }
 
-// result takes how a script ends. It implements testscript.T.
+// result is a testscript.T that records the script's outcome.
 type result struct {
 	*testing.T
-	said   strings.Builder
+	output strings.Builder
 	failed bool
 }
 
 func (r *result) Run(_ string, f func(testscript.T)) { f(r) }
-func (r *result) Log(args ...any)                    { fmt.Fprint(&r.said, args...) }
+func (r *result) Log(args ...any)                    { fmt.Fprint(&r.output, args...) }
 func (r *result) Fatal(args ...any)                  { r.Log(args...); r.FailNow() }
 func (r *result) Parallel()                          {}
 func (r *result) Verbose() bool                      { return false }

@@ -9,9 +9,8 @@ import (
 	"skep/api"
 )
 
-// Leader names the machine whose manager says that it leads, "" if none does. Of two
-// that say so, the one that was cut off has not noticed yet: it is the first that answers
-// a linearizable read.
+// Leader returns the name of the leader, or "". A partitioned leader may not have stepped down yet, so
+// if several claim leadership it returns the first to serve a linearizable read.
 func (c *Cluster) Leader() string {
 	c.t.Helper()
 	return c.leaderOf(c.names)
@@ -19,16 +18,16 @@ func (c *Cluster) Leader() string {
 
 func (c *Cluster) leaderOf(names []string) string {
 	c.t.Helper()
-	var says []string
+	var claimants []string
 	for _, name := range names {
-		if is := c.Status(name); is.GetLeader() {
-			says = append(says, name)
+		if info := c.Status(name); info.GetLeader() {
+			claimants = append(claimants, name)
 		}
 	}
-	if len(says) == 1 {
-		return says[0]
+	if len(claimants) == 1 {
+		return claimants[0]
 	}
-	for _, name := range says {
+	for _, name := range claimants {
 		ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
 		_, err := c.Control(name).ListClusters(ctx, &api.ListClustersRequest{})
 		cancel()
@@ -39,26 +38,26 @@ func (c *Cluster) leaderOf(names []string) string {
 	return ""
 }
 
-// AwaitLeader waits until a manager leads, and names its machine.
+// AwaitLeader waits for a leader and returns its name.
 func (c *Cluster) AwaitLeader() string {
 	c.t.Helper()
 	var leader string
-	c.Await("a leader", patience, func() error {
+	c.Await("a leader", awaitTimeout, func() error {
 		if leader = c.Leader(); leader == "" {
-			return fmt.Errorf("nobody leads: %s", c.states())
+			return fmt.Errorf("no leader: %s", c.states())
 		}
 		return nil
 	})
 	return leader
 }
 
-// AwaitAnotherLeader waits until a machine other than old leads, and names it.
+// AwaitAnotherLeader waits for a leader other than old and returns its name.
 func (c *Cluster) AwaitAnotherLeader(old string, limit time.Duration) string {
 	c.t.Helper()
 	var leader string
 	c.Await("a leader other than "+old, limit, func() error {
 		if leader = c.leaderOf(c.Others(old)); leader == "" {
-			return fmt.Errorf("none leads: %s", c.states())
+			return fmt.Errorf("no leader: %s", c.states())
 		}
 		return nil
 	})
@@ -68,29 +67,29 @@ func (c *Cluster) AwaitAnotherLeader(old string, limit time.Duration) string {
 func (c *Cluster) states() string {
 	var out string
 	for _, name := range c.names {
-		is := c.Status(name)
+		info := c.Status(name)
 		switch {
-		case is == nil && c.machines[name].Running():
+		case info == nil && c.machines[name].Running():
 			out += name + " does not answer; "
-		case is == nil:
+		case info == nil:
 			out += name + " is down; "
 		default:
-			out += fmt.Sprintf("%s: %v leader=%v %s; ", name, is.GetState(), is.GetLeader(), is.GetMessage())
+			out += fmt.Sprintf("%s: %v leader=%v %s; ", name, info.GetState(), info.GetLeader(), info.GetMessage())
 		}
 	}
 	return out
 }
 
-// AwaitManager waits until a machine's manager votes and answers.
+// AwaitManager waits until a machine is a reachable manager that serves reads.
 func (c *Cluster) AwaitManager(name string) {
 	c.t.Helper()
-	c.Await(name+" is a manager", patience, func() error {
+	c.Await(name+" is a manager", awaitTimeout, func() error {
 		node, err := c.Node(name)
 		switch {
 		case err != nil:
 			return err
 		case node.GetManagerStatus() == nil:
-			return fmt.Errorf("it has no manager: %s", c.states())
+			return fmt.Errorf("no manager status: %s", c.states())
 		case node.GetManagerStatus().GetReachability() != api.RaftMemberStatus_REACHABLE:
 			return fmt.Errorf("its manager is %v", node.GetManagerStatus().GetReachability())
 		}
@@ -102,11 +101,11 @@ func (c *Cluster) AwaitManager(name string) {
 	c.AwaitReady(name)
 }
 
-// AwaitReady waits until a machine's node is ready and its socket answers for it: a session with the
-// managers may begin before the socket is there.
+// AwaitReady waits until a node is ready and its socket responds. The session may start before the
+// socket exists.
 func (c *Cluster) AwaitReady(name string) {
 	c.t.Helper()
-	c.Await(name+" is ready", patience, func() error {
+	c.Await(name+" is ready", awaitTimeout, func() error {
 		node, err := c.Node(name)
 		if err != nil {
 			return err
@@ -121,7 +120,7 @@ func (c *Cluster) AwaitReady(name string) {
 	})
 }
 
-// Await waits until f returns nil, and fails the test with its last error.
+// Await polls until f returns nil. On timeout it fails the test with the last error.
 func (c *Cluster) Await(what string, limit time.Duration, f func() error) {
 	c.t.Helper()
 	begun := time.Now()
@@ -134,13 +133,13 @@ func (c *Cluster) Await(what string, limit time.Duration, f func() error) {
 			return
 		}
 		if time.Since(begun) > limit {
-			c.t.Fatalf("%s: not within %v: %v", what, limit, err)
+			c.t.Fatalf("%s: timed out after %v: %v", what, limit, err)
 		}
 		c.Wait(poll)
 	}
 }
 
-// Wait lets time pass.
+// Wait sleeps in fake time.
 func (c *Cluster) Wait(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -30,7 +30,7 @@ import (
 	"skep/rpc"
 )
 
-// raw sends and receives bytes as they are.
+// raw is a gRPC codec that passes bytes through.
 type raw struct{}
 
 func (raw) Name() string { return "proto" }
@@ -44,22 +44,21 @@ func (raw) Unmarshal(data mem.BufferSlice, v any) error {
 	return nil
 }
 
-// unknown is the number of a field that no message has.
+// unknown is an unused field number.
 const unknown = 536_870_000
 
-// missing is a text in every field of a request: a reference to what does not exist.
+// missing is the ID of an object that does not exist.
 const missing = "0nosuchthing0nosuchthing0"
 
-// filled returns a message with something in every field, as deep as depth. References lead to
-// nothing.
+// filled returns a message with every field set, down to depth. All references dangle.
 func filled(d protoreflect.MessageDescriptor, depth int) *dynamicpb.Message {
 	m := dynamicpb.NewMessage(d)
 	badinput.Fill(m, depth, missing)
 	return m
 }
 
-// encodings yields requests of a type as bytes: what stands for each says what is wrong with it,
-// and undecodable whether it is no message at all.
+// encodings yields bad encoded requests of type d, each with a description and whether decoding must
+// fail.
 func encodings(d protoreflect.MessageDescriptor, yield func(what string, data []byte, undecodable bool)) {
 	encode := func(m proto.Message) []byte {
 		data, err := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(m)
@@ -71,15 +70,15 @@ func encodings(d protoreflect.MessageDescriptor, yield func(what string, data []
 	yield("an empty message", nil, false)
 	for depth := range 3 {
 		full := encode(filled(d, depth))
-		yield(fmt.Sprintf("references to nothing, %d deep", depth), full, false)
+		yield(fmt.Sprintf("dangling references, depth %d", depth), full, false)
 		if len(full) > 0 {
 			yield(fmt.Sprintf("a message of depth %d without its last byte", depth), full[:len(full)-1], true)
 		}
 	}
 	full := filled(d, 1)
 	yield("an unknown field", protowire.AppendVarint(protowire.AppendTag(encode(full), unknown, protowire.VarintType), 7), false)
-	yield("bytes that are no message", []byte("\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"), true)
-	yield("a group that does not end", protowire.AppendTag(nil, unknown, protowire.StartGroupType), true)
+	yield("garbage bytes", []byte("\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"), true)
+	yield("an unterminated group", protowire.AppendTag(nil, unknown, protowire.StartGroupType), true)
 	yield("an oversize message", protowire.AppendBytes(protowire.AppendTag(nil, unknown, protowire.BytesType), make([]byte, rpc.MaxReceive)), true)
 	for i := range d.Fields().Len() {
 		f := d.Fields().Get(i)
@@ -92,7 +91,7 @@ func encodings(d protoreflect.MessageDescriptor, yield func(what string, data []
 			yield(string(f.Name())+" that is not UTF-8", protowire.AppendBytes(tag, []byte("a\xff")), true)
 		case f.Message() != nil:
 			yield("an empty "+string(f.Name()), protowire.AppendBytes(tag, nil), false)
-			yield(string(f.Name())+" that is no message", protowire.AppendBytes(tag, []byte("\xff\xff")), true)
+			yield(string(f.Name())+" with garbage bytes", protowire.AppendBytes(tag, []byte("\xff\xff")), true)
 			for j := range f.Message().Fields().Len() {
 				inner := f.Message().Fields().Get(j)
 				partial := filled(f.Message(), 1)
@@ -105,11 +104,11 @@ func encodings(d protoreflect.MessageDescriptor, yield func(what string, data []
 	}
 }
 
-// Faults 27 and 28 in docs/faults.md: every RPC of a manager, found by reflection, with
-// requests that are truncated, malformed, too large, not UTF-8, without one field each, with unknown
-// fields, and with references to what does not exist. Each is answered, with a code that fits; an
-// error has changed nothing; and the swarm works on, also after a restart with what was let in.
-func TestNoRPCIsBrokenByWhatItIsSent(t *testing.T) {
+// Faults 27 and 28 in docs/faults.md. Every RPC receives requests that are truncated, malformed,
+// oversized or not UTF-8, or that have missing fields, unknown fields or dangling references. Each
+// must get an appropriate code, failures must not change the state, and the manager must restart
+// cleanly with whatever it accepted.
+func TestMalformedRequestsToEveryRPC(t *testing.T) {
 	t.Parallel()
 	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
 		m := c.Found("m1")
@@ -138,7 +137,7 @@ func TestNoRPCIsBrokenByWhatItIsSent(t *testing.T) {
 					var over grpc.ClientConnInterface = conn
 					if service.Name() == "Local" {
 						if method.Name() == "Leave" {
-							continue // an empty request is a right one, and ends the swarm
+							continue // an empty request is valid and would stop the manager
 						}
 						over = m.Socket()
 					}
@@ -147,11 +146,11 @@ func TestNoRPCIsBrokenByWhatItIsSent(t *testing.T) {
 						before := stateOf(c)
 						err := call(c.T().Context(), over, method, full, data)
 						answers[status.Code(err)]++
-						if wrong := judge(err, undecodable); wrong != "" {
+						if wrong := checkResponse(err, undecodable); wrong != "" {
 							c.T().Errorf("%s: %s: %s: %v", full, what, wrong, err)
 						}
 						if err != nil && stateOf(c) != before {
-							c.T().Errorf("%s: %s: the state changed, and the answer is %v", full, what, err)
+							c.T().Errorf("%s: %s: failed request changed the state: %v", full, what, err)
 						}
 					})
 				}
@@ -160,10 +159,9 @@ func TestNoRPCIsBrokenByWhatItIsSent(t *testing.T) {
 		})
 		c.T().Logf("%d requests were tried: %v", tried, answers)
 		if tried < 1000 || answers[codes.OK] == 0 || answers[codes.NotFound] == 0 || answers[codes.InvalidArgument] == 0 {
-			c.T().Errorf("of %d requests these became %v: that cannot be all", tried, answers)
+			c.T().Errorf("coverage is implausibly low: %d requests, results %v", tried, answers)
 		}
-		// What a newer manager knows is kept by one that does not know it: in its log, in what it
-		// answers, and in what it sends to others.
+		// Unknown fields from a newer release must survive the log, replication and reads.
 		spec := &api.ConfigSpec{Annotations: &api.Annotations{Name: "newer"}, Data: []byte("x")}
 		newer := protowire.AppendVarint(protowire.AppendTag(nil, unknown, protowire.VarintType), 7)
 		spec.ProtoReflect().SetUnknown(newer)
@@ -172,12 +170,12 @@ func TestNoRPCIsBrokenByWhatItIsSent(t *testing.T) {
 		}
 		before := stateOf(c)
 		if err := m.Stop(); err != nil {
-			c.T().Errorf("swarmd ends with %v", err)
+			c.T().Errorf("swarmd exited with %v", err)
 		}
 		c.Restart("m1")
 		c.AwaitManager("m1")
 		if after := stateOf(c); after != before {
-			c.T().Error("after the restart the state is another one")
+			c.T().Error("state changed across the restart")
 		}
 		c.JoinManager("m2")
 		for _, name := range []string{"m1", "m2"} {
@@ -186,14 +184,14 @@ func TestNoRPCIsBrokenByWhatItIsSent(t *testing.T) {
 				c.T().Fatalf("%s has %d configs of that name: %v", name, len(r.GetConfigs()), err)
 			}
 			if got := r.GetConfigs()[0].GetSpec().ProtoReflect().GetUnknown(); string(got) != string(newer) {
-				c.T().Errorf("%s keeps %x of what it does not know, want %x", name, got, newer)
+				c.T().Errorf("%s has unknown fields %x, want %x", name, got, newer)
 			}
 		}
 	})
 }
 
-// call makes a request and waits for the first answer, or the end of patience where a stream says
-// nothing yet.
+// call sends a request and waits for the first response. A server stream that stays silent for a
+// second counts as success.
 func call(ctx context.Context, over grpc.ClientConnInterface, method protoreflect.MethodDescriptor, full string, data []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -219,18 +217,18 @@ func call(ctx context.Context, over grpc.ClientConnInterface, method protoreflec
 	return err
 }
 
-// judge says what is wrong with an answer, "" if nothing is.
-func judge(err error, undecodable bool) string {
+// checkResponse describes the problem with a result, or returns "".
+func checkResponse(err error, undecodable bool) string {
 	st := status.Convert(err)
 	switch {
 	case strings.Contains(st.Message(), "internal error in "):
-		return "it panicked"
+		return "handler panicked"
 	case strings.Contains(st.Message(), "is not served by this node"):
-		return "it is not offered"
+		return "method is not served"
 	case len(st.Message()) > 4<<10:
 		return fmt.Sprintf("the text has %d bytes", len(st.Message()))
 	case undecodable && err == nil:
-		return "it was taken"
+		return "undecodable request was accepted"
 	case undecodable:
 		return ""
 	}
@@ -239,10 +237,10 @@ func judge(err error, undecodable bool) string {
 		codes.Aborted, codes.ResourceExhausted, codes.Unimplemented, codes.DataLoss, codes.Unavailable:
 		return ""
 	}
-	return "not a sensible code"
+	return "unexpected code"
 }
 
-// stateOf is all that users and nodes have written, without what the manager's own loops make of it.
+// stateOf fingerprints the client-written state, ignoring fields that control loops set.
 func stateOf(c *testcluster.Cluster) string {
 	var out []string
 	add := func(kind, id string, m proto.Message) {

@@ -10,10 +10,10 @@ import (
 	"skep/internal/testing/testcluster"
 )
 
-// Fault 21 in docs/faults.md. A manager that is ten years ahead takes the certificates of
-// all others for expired, one that is behind takes them for yet to begin; it does not lead the others.
-// It starts, and is one of them when its clock is right.
-func TestAClockThatIsOffByTenYearsKeepsNoManagerFromStarting(t *testing.T) {
+// Fault 21 in docs/faults.md. A manager whose clock is off by ten years sees its peers' certificates
+// as expired or not yet valid, so it cannot lead them. It must still start, and rejoin once its clock
+// is corrected.
+func TestManagerStartsWithWrongClock(t *testing.T) {
 	t.Parallel()
 	const years = 10 * 365 * 24 * time.Hour
 	t.Run("ahead", func(t *testing.T) { t.Parallel(); startsWithClock(t, years) })
@@ -36,10 +36,10 @@ func startsWithClock(t *testing.T, off time.Duration) {
 			w.Next(testcluster.WriteGap)
 			c.Wait(30 * time.Second)
 			if !c.Machine(leader).Running() {
-				c.T().Errorf("%s does not run any more", leader)
+				c.T().Errorf("%s exited", leader)
 			}
 			c.Machine(leader).SetClock(0)
-			c.Await(leader+" is heard again", 5*time.Minute, func() error { return read(c, leader) })
+			c.Await(leader+" serves reads again", 5*time.Minute, func() error { return read(c, leader) })
 			w.Next(testcluster.WriteGap)
 		})
 	})
@@ -53,13 +53,13 @@ func startsWithClock(t *testing.T, off time.Duration) {
 			c.Machine("m1").SetClock(off)
 			c.Wait(30 * time.Second)
 			w.Next(testcluster.WriteGap)
-			if beside := time.Until(newest(c, "m1")) - off; beside.Abs() > time.Minute {
-				c.T().Errorf("the last write is stamped %s beside the manager's clock", beside)
+			if skew := time.Until(lastWriteTime(c, "m1")) - off; skew.Abs() > time.Minute {
+				c.T().Errorf("last write's timestamp is %s off the manager's clock", skew)
 			}
 			c.Kill("m1")
 			c.Restart("m1")
 			w.Next(testcluster.WriteGap)
-			awaitAnother(c, "m1", before) // of no use once the clock is right
+			awaitNewCertificate(c, "m1", before) // invalid once the clock is corrected
 			c.Machine("m1").SetClock(0)
 			c.Kill("m1")
 			c.Restart("m1")
@@ -68,8 +68,8 @@ func startsWithClock(t *testing.T, off time.Duration) {
 	})
 }
 
-// newest returns when a config was last written, as it says.
-func newest(c *testcluster.Cluster, name string) (at time.Time) {
+// lastWriteTime returns the timestamp of the most recently written config.
+func lastWriteTime(c *testcluster.Cluster, name string) (at time.Time) {
 	c.T().Helper()
 	r, err := c.Control(name).ListConfigs(c.T().Context(), &api.ListConfigsRequest{})
 	if err != nil {
@@ -84,9 +84,9 @@ func newest(c *testcluster.Cluster, name string) (at time.Time) {
 	return at
 }
 
-// Fault 21. The clocks of a whole swarm were ahead for as long as its certificates last, and are right
-// again: what the nodes were given meanwhile has not begun, and they get others in its place.
-func TestCertificatesThatAreYetToBeginAreReplaced(t *testing.T) {
+// Fault 21. All clocks run ahead by more than the certificate lifetime and are then corrected.
+// Certificates issued in between are not yet valid and must be replaced.
+func TestNotYetValidCertificatesAreReplaced(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Found("m1")
@@ -103,7 +103,7 @@ func TestCertificatesThatAreYetToBeginAreReplaced(t *testing.T) {
 				c.Restart(name)
 			}
 			for _, name := range c.Names() {
-				awaitAnother(c, name, before[name])
+				awaitNewCertificate(c, name, before[name])
 				c.AwaitReady(name)
 			}
 		}
@@ -111,8 +111,8 @@ func TestCertificatesThatAreYetToBeginAreReplaced(t *testing.T) {
 	})
 }
 
-// awaitAnother waits until a machine keeps another certificate than before.
-func awaitAnother(c *testcluster.Cluster, name, before string) {
+// awaitNewCertificate waits until a machine's stored certificate differs from before.
+func awaitNewCertificate(c *testcluster.Cluster, name, before string) {
 	c.T().Helper()
 	c.Await(name+" has another certificate", time.Minute, func() error {
 		if certificate(c, name) == before {
@@ -122,9 +122,9 @@ func awaitAnother(c *testcluster.Cluster, name, before string) {
 	})
 }
 
-// Fault 21. A swarm was founded while the clock was wrong, as it is on a machine without a battery
-// until somebody tells it the time. Its root is the one thing that nobody issues anew by himself.
-func TestASwarmThatWasFoundedWithAWrongClockOutlivesItsCorrection(t *testing.T) {
+// Fault 21. A swarm is initialized with a wrong clock, as on a machine with no RTC before NTP syncs.
+// The root is never reissued automatically, so it must stay valid after the correction.
+func TestInitWithWrongClock(t *testing.T) {
 	t.Parallel()
 	const year = 365 * 24 * time.Hour
 	for _, test := range []struct {
@@ -147,7 +147,7 @@ func TestASwarmThatWasFoundedWithAWrongClockOutlivesItsCorrection(t *testing.T) 
 					if restarts {
 						c.Restart("m1")
 					}
-					awaitAnother(c, "m1", before)
+					awaitNewCertificate(c, "m1", before)
 					w1.SetClock(test.right)
 					w1.Config.JoinAddr, w1.Config.JoinToken = m1.Addr(), c.Swarm().GetRootCa().GetJoinTokens().GetWorker()
 					w1.Restart()

@@ -15,52 +15,51 @@ import (
 )
 
 const (
-	// SeedVariable is the environment's variable that names the one seed to run with.
+	// SeedVariable is the environment variable that selects a single seed.
 	SeedVariable = "SKEP_SEED"
 	// SeedsVariable multiplies the number of seeds.
 	SeedsVariable = "SKEP_SEEDS"
-	// patience is how long what must come about may take, unless a method says otherwise.
-	patience = time.Minute
-	// poll is how often a state that nobody announces is looked at.
+	// awaitTimeout is the default timeout for waiting on a condition.
+	awaitTimeout = time.Minute
+	// poll is the polling interval.
 	poll = 20 * time.Millisecond
-	// votes is how long a member that has caught up takes at most to become a voter, which
-	// the API does not tell from a learner.
-	votes = time.Second
-	// callLimit is how long one request of the harness itself may take.
+	// voterDelay is the maximum time for a caught-up learner to become a voter. The control API does not
+	// distinguish the two.
+	voterDelay = time.Second
+	// callLimit is the timeout for the harness's own requests.
 	callLimit = 10 * time.Second
 )
 
-// Cluster is a swarm and the world around it. Its methods are for the test's own
-// goroutine; a failure ends the test.
+// Cluster is a simulated swarm. Call its methods from the test goroutine; they fail the test on error.
 type Cluster struct {
-	// Net is the network: cut, slow and mend it as you like. Its hosts are the machines.
+	// Net connects the machines. Use it to inject network faults.
 	Net *memnet.Net
-	// Rand is made from the seed.
+	// Rand is derived from the seed.
 	Rand *rand.Rand
 
 	t         *testing.T
 	seed      uint64
-	story     *story
+	eventLog  *eventLog
 	machines  map[string]*Machine
-	names     []string // in the order in which they were added
+	names     []string // in creation order
 	processes sync.WaitGroup
 	histories []*Writers
-	watchers  []*observer
+	observers []*observer
 	unchecked bool
 }
 
-// Run runs f with an empty cluster in a bubble, and then checks the promises.
+// Run calls f with an empty cluster in a synctest bubble, then checks the invariants.
 func Run(t *testing.T, seed uint64, f func(c *Cluster)) {
 	t.Helper()
 	name := t.Name()
 	var c *Cluster
 	again := func() string {
-		return fmt.Sprintf("seed %d; repeat with: %s=%d go test ./internal/testing/testcluster -run '^%s$'\n%s", seed, SeedVariable, seed, strings.ReplaceAll(name, "/", "$/^"), c.story)
+		return fmt.Sprintf("seed %d; repeat with: %s=%d go test ./internal/testing/testcluster -run '^%s$'\n%s", seed, SeedVariable, seed, strings.ReplaceAll(name, "/", "$/^"), c.eventLog)
 	}
 	synctest.Test(t, func(t *testing.T) {
 		c = &Cluster{
 			Net: memnet.New(seed), Rand: rand.New(rand.NewPCG(seed, 1)),
-			t: t, seed: seed, story: &story{begun: time.Now()}, machines: make(map[string]*Machine),
+			t: t, seed: seed, eventLog: &eventLog{begun: time.Now()}, machines: make(map[string]*Machine),
 		}
 		c.Net.SetLinks(memnet.Link{Latency: 500 * time.Microsecond, Jitter: 500 * time.Microsecond})
 		t.Cleanup(func() {
@@ -72,7 +71,7 @@ func Run(t *testing.T, seed uint64, f func(c *Cluster)) {
 		f(c)
 		c.check()
 	})
-	// Outside of the bubble, where the limit is one of real time.
+	// Check outside the bubble, so that the timeout uses real time.
 	for _, w := range c.histories {
 		if err := w.History.Linearizable(checkLimit); err != nil && !t.Failed() {
 			t.Errorf("I2: the control API is linearizable: %v\n%s", err, again())
@@ -80,18 +79,17 @@ func Run(t *testing.T, seed uint64, f func(c *Cluster)) {
 	}
 }
 
-// Seeds runs f once for each of the seeds from 1 to n, as subtests, or only for the one
-// that the environment names. Under the race detector one is enough, unless the
-// environment asks for more: it takes five times as long, and the others have run without.
+// Seeds runs f as a subtest for each seed from 1 to n, subject to SKEP_SEED and SKEP_SEEDS. Under the
+// race detector, which is five times slower, n is 1.
 func Seeds(t *testing.T, n int, f func(c *Cluster)) {
 	t.Helper()
-	if raced {
+	if raceEnabled {
 		n = 1
 	}
 	if text := os.Getenv(SeedsVariable); text != "" {
 		times, err := strconv.Atoi(text)
 		if err != nil || times < 1 {
-			t.Fatalf("%s=%q is no number above 0", SeedsVariable, text)
+			t.Fatalf("%s=%q is not a positive integer", SeedsVariable, text)
 		}
 		n *= times
 	}
@@ -112,13 +110,13 @@ func Seeds(t *testing.T, n int, f func(c *Cluster)) {
 	}
 }
 
-// end stops all that runs. What does not end fails the test: the bubble says where it is.
+// end stops everything. synctest reports any goroutine that is left.
 func (c *Cluster) end() {
 	c.Net.Heal()
 	for _, w := range c.histories {
 		w.Stop()
 	}
-	for _, w := range c.watchers {
+	for _, w := range c.observers {
 		w.stop()
 	}
 	for _, name := range c.names {
@@ -135,14 +133,14 @@ func (c *Cluster) end() {
 	}
 	synctest.Wait()
 	if open := c.Net.Open(); open != 0 && !c.t.Failed() {
-		c.t.Errorf("%d ends of connections are open after all processes have ended", open)
+		c.t.Errorf("%d connection endpoints leaked", open)
 	}
 }
 
-// Logf adds a line to the story.
-func (c *Cluster) Logf(format string, args ...any) { c.story.add(fmt.Sprintf(format, args...)) }
+// Logf adds a line to the event log, which is printed on failure.
+func (c *Cluster) Logf(format string, args ...any) { c.eventLog.add(fmt.Sprintf(format, args...)) }
 
-// T is the test, inside the bubble.
+// T returns the bubble's testing.T.
 func (c *Cluster) T() *testing.T { return c.t }
 
 // Machine returns a machine by name.
@@ -150,20 +148,20 @@ func (c *Cluster) Machine(name string) *Machine {
 	c.t.Helper()
 	m := c.machines[name]
 	if m == nil {
-		c.t.Fatalf("there is no machine %s", name)
+		c.t.Fatalf("unknown machine %s", name)
 	}
 	return m
 }
 
-// Names returns the names of all machines, in the order in which they came.
+// Names returns all machine names in creation order.
 func (c *Cluster) Names() []string { return append([]string(nil), c.names...) }
 
-// Others returns the names of all machines but these.
-func (c *Cluster) Others(but ...string) []string {
+// Others returns all machine names except the given ones.
+func (c *Cluster) Others(except ...string) []string {
 	var out []string
 next:
 	for _, name := range c.names {
-		for _, b := range but {
+		for _, b := range except {
 			if name == b {
 				continue next
 			}

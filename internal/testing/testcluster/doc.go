@@ -1,18 +1,15 @@
-// Package testcluster runs whole swarms in one test, inside a testing/synctest
-// bubble: managers and workers as node.Run makes them, on machines with a network, a
-// disk and an executor in memory.
+// Package testcluster runs whole swarms inside a testing/synctest bubble. Managers and workers run
+// node.Run on machines with an in-memory network, disk and executor.
 //
-// A test founds a swarm, joins nodes, asks of them over their own sockets, and breaks
-// things: Kill, CutPower and Pause a machine, Image and Restore its disk; Crash kills a process or cuts the power of a machine, whose disk then holds
-// one of the states that a power cut may leave; Partition, Cut and the other methods of
-// Net break the network; SetClock moves a machine's wall clock. Writers record what they
-// asked and were told. After the test's function, Run checks what must hold after every
-// fault (see promises.go), stops everything, and so finds what does not end. A test that
-// fails prints its seed and its story.
+// A test initializes a swarm, joins nodes, sends requests to their sockets and injects faults: Kill,
+// CutPower and Pause for processes, Image and Restore for disks, Partition and Net for the network,
+// and SetClock for wall clocks. Writers generate load and record its history. When the test function
+// returns, Run checks the invariants (see invariants.go), stops everything and detects leaks. A failed
+// test prints its seed and event log.
 //
-// The environment's SKEP_SEED=N runs each test with that seed alone; SKEP_SEEDS=N multiplies
-// the number of seeds by N. Under the race detector that number is one.
+// SKEP_SEED=N runs each test with only that seed. SKEP_SEEDS=N multiplies the number of seeds, which
+// is one under the race detector, by N.
 //
-// A seed repeats the network's delays, what a power cut leaves and what the test itself
-// draws from Rand; it does not repeat the order in which goroutines run.
+// The seed determines network delays, disk contents after a power loss and Cluster.Rand. It does not
+// control goroutine scheduling.
 package testcluster

@@ -13,12 +13,11 @@ import (
 	"skep/internal/testing/testcluster"
 )
 
-// failover is within what another manager leads and acknowledges writes after the leader
-// is gone.
+// failover is the maximum time from losing the leader to the next acknowledged write.
 const failover = 2 * time.Second
 
 // Fault 1 in docs/faults.md.
-func TestTheLeaderKilledUnder64WritersIsReplacedWithinTwoSeconds(t *testing.T) {
+func TestFailoverUnderLoad(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -43,7 +42,7 @@ func TestTheLeaderKilledUnder64WritersIsReplacedWithinTwoSeconds(t *testing.T) {
 }
 
 // Fault 1 in docs/faults.md.
-func TestAKilledLeaderIsReplacedBeforeItsSilenceCouldBeNoticed(t *testing.T) {
+func TestKilledLeaderIsReplacedBeforeElectionTimeout(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -59,7 +58,7 @@ func TestAKilledLeaderIsReplacedBeforeItsSilenceCouldBeNoticed(t *testing.T) {
 }
 
 // Fault 1 in docs/faults.md.
-func TestFiveOrSevenManagersOutliveTheLargestMinorityWithinTwoSeconds(t *testing.T) {
+func TestFailoverWithLargestMinorityDown(t *testing.T) {
 	t.Parallel()
 	for _, managers := range []int{5, 7} {
 		t.Run(fmt.Sprint(managers), func(t *testing.T) {
@@ -94,7 +93,7 @@ func within(c *testcluster.Cluster, limit time.Duration, f func()) {
 }
 
 // Fault 4 in docs/faults.md.
-func TestAllManagersKilledAtOnceKeepWhatWasAcknowledged(t *testing.T) {
+func TestAllManagersKilled(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -118,22 +117,22 @@ func TestAllManagersKilledAtOnceKeepWhatWasAcknowledged(t *testing.T) {
 }
 
 // Fault 5 in docs/faults.md.
-func TestAPowerCutOfAMajorityOrAllLosesNoAcknowledgedWrite(t *testing.T) {
+func TestMajorityPowerLoss(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 3, func(c *testcluster.Cluster) {
 		c.Managers(3)
 		w := c.Writers(8, "m1", "m2", "m3")
 		for range 4 {
 			c.Wait(time.Duration(200+c.Rand.IntN(500)) * time.Millisecond)
-			dark := []string{"m1", "m2", "m3"}
-			c.Rand.Shuffle(3, func(i, j int) { dark[i], dark[j] = dark[j], dark[i] })
-			dark = dark[:2+c.Rand.IntN(2)]
-			for _, name := range dark {
+			victims := []string{"m1", "m2", "m3"}
+			c.Rand.Shuffle(3, func(i, j int) { victims[i], victims[j] = victims[j], victims[i] })
+			victims = victims[:2+c.Rand.IntN(2)]
+			for _, name := range victims {
 				c.Crash(name, true)
 				c.Wait(time.Duration(c.Rand.IntN(20)) * time.Millisecond)
 			}
 			c.Wait(time.Duration(c.Rand.IntN(3000)) * time.Millisecond)
-			for _, name := range dark {
+			for _, name := range victims {
 				c.Restart(name)
 			}
 			w.Next(10 * time.Second)
@@ -142,7 +141,7 @@ func TestAPowerCutOfAMajorityOrAllLosesNoAcknowledgedWrite(t *testing.T) {
 }
 
 // Fault 14 in docs/faults.md.
-func TestAMinorityBehindASymmetricPartitionRefusesWritesAndLinearizableReads(t *testing.T) {
+func TestMinorityRejectsReadsAndWrites(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -157,17 +156,18 @@ func TestAMinorityBehindASymmetricPartitionRefusesWritesAndLinearizableReads(t *
 			c.AwaitAnotherLeader(old, testcluster.WriteGap)
 			w.Next(testcluster.WriteGap)
 		})
-		refuses(c, old)
+		wantNoQuorum(c, old)
 		c.Wait(10 * time.Second)
-		refuses(c, old)
+		wantNoQuorum(c, old)
 		c.Heal()
 		within(c, failover, func() { c.Await(old+" answers again", failover, func() error { return read(c, old) }) })
 		kept()
 	})
 }
 
-// A leader that is cut off has not noticed yet when the next one acknowledges its first write.
-func TestALeaderThatIsCutOffDeniesNothingThatAnotherHasAcknowledged(t *testing.T) {
+// A partitioned leader may not have stepped down when its successor commits a write. It must not
+// return NotFound based on its stale state.
+func TestPartitionedLeaderReturnsNoStaleErrors(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 6, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -177,10 +177,10 @@ func TestALeaderThatIsCutOffDeniesNothingThatAnotherHasAcknowledged(t *testing.T
 		other := c.Control(c.Others(old)[0])
 		var config *api.Config
 		tries := 0
-		c.Await("the others take a write", testcluster.WriteGap, func() error {
+		c.Await("the majority accepts a write", testcluster.WriteGap, func() error {
 			ctx, cancel := context.WithTimeout(c.T().Context(), time.Second)
 			defer cancel()
-			tries++ // one that failed may have been carried out
+			tries++ // a failed attempt may have been applied
 			r, err := other.CreateConfig(ctx, &api.CreateConfigRequest{Spec: &api.ConfigSpec{Annotations: &api.Annotations{Name: fmt.Sprint("new", tries)}, Data: []byte("x")}})
 			config = r.GetConfig()
 			return err
@@ -189,13 +189,13 @@ func TestALeaderThatIsCutOffDeniesNothingThatAnotherHasAcknowledged(t *testing.T
 		defer cancel()
 		_, err := c.Control(old).RemoveConfig(ctx, &api.RemoveConfigRequest{ConfigId: config.GetId()})
 		if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
-			c.T().Errorf("%s says of a config that the others have: %v", old, err)
+			c.T().Errorf("%s returned a stale result for an existing config: %v", old, err)
 		}
 	})
 }
 
-// refuses checks that a machine's manager answers no read and carries out no write.
-func refuses(c *testcluster.Cluster, name string) {
+// wantNoQuorum checks that a manager rejects both reads and writes.
+func wantNoQuorum(c *testcluster.Cluster, name string) {
 	c.T().Helper()
 	if err := read(c, name); err == nil {
 		c.T().Errorf("%s answers a read without a majority", name)
@@ -217,16 +217,16 @@ func read(c *testcluster.Cluster, name string) error {
 }
 
 // Fault 15 in docs/faults.md.
-func TestAnAsymmetricPartitionMakesNoLeadershipFlap(t *testing.T) {
+func TestAsymmetricPartition(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name string
 		cut  func(c *testcluster.Cluster, leader, a, b string)
 	}{
-		{"the leader does not hear a follower", func(c *testcluster.Cluster, leader, a, _ string) { c.Net.Cut(a, leader) }},
-		{"a follower does not hear the leader", func(c *testcluster.Cluster, leader, a, _ string) { c.Net.Cut(leader, a) }},
-		{"the leader hears nobody", func(c *testcluster.Cluster, leader, a, b string) { c.Net.Cut(a, leader); c.Net.Cut(b, leader) }},
-		{"nobody hears the leader", func(c *testcluster.Cluster, leader, a, b string) { c.Net.Cut(leader, a); c.Net.Cut(leader, b) }},
+		{"follower to leader cut", func(c *testcluster.Cluster, leader, a, _ string) { c.Net.Cut(a, leader) }},
+		{"leader to follower cut", func(c *testcluster.Cluster, leader, a, _ string) { c.Net.Cut(leader, a) }},
+		{"leader inbound cut", func(c *testcluster.Cluster, leader, a, b string) { c.Net.Cut(a, leader); c.Net.Cut(b, leader) }},
+		{"leader outbound cut", func(c *testcluster.Cluster, leader, a, b string) { c.Net.Cut(leader, a); c.Net.Cut(leader, b) }},
 		{"a ring", func(c *testcluster.Cluster, leader, a, b string) {
 			c.Net.Cut(leader, a)
 			c.Net.Cut(a, b)
@@ -243,7 +243,7 @@ func TestAnAsymmetricPartitionMakesNoLeadershipFlap(t *testing.T) {
 				leader := c.AwaitLeader()
 				rest := c.Others(leader)
 				test.cut(c, leader, rest[0], rest[1])
-				// A ring has no two managers that hear each other: nothing can be done.
+				// In a ring no pair is connected both ways, so progress is impossible.
 				if test.name == "a ring" {
 					c.Wait(10 * time.Second)
 					return
@@ -269,17 +269,17 @@ func TestAnAsymmetricPartitionMakesNoLeadershipFlap(t *testing.T) {
 }
 
 // Fault 16 in docs/faults.md.
-func TestASwizzleClogIsOutlived(t *testing.T) {
+func TestRollingIsolation(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
 		c.Workers(2)
 		c.Observe("m1", "m2", "m3")
-		c.Deploy("web", 4) // who is cut off for long is down, and its tasks are replaced
+		c.Deploy("web", 4) // no KeepsTasks: long isolation causes rescheduling
 		w := c.Writers(8, "m1", "m2", "m3")
 		names := c.Names()
 		for range 3 {
-			// Clog one machine after the other, and let them go in another order.
+			// Isolate machines one by one, then reconnect them in a different order.
 			c.Rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 			clogged := append([]string(nil), names[:1+c.Rand.IntN(len(names))]...)
 			for _, name := range clogged {
@@ -300,7 +300,7 @@ func TestASwizzleClogIsOutlived(t *testing.T) {
 }
 
 // Fault 20 in docs/faults.md.
-func TestALeaderPausedFor30SecondsNeitherAcknowledgesNorServesStaleReads(t *testing.T) {
+func TestPausedLeader(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -316,7 +316,7 @@ func TestALeaderPausedFor30SecondsNeitherAcknowledgesNorServesStaleReads(t *test
 			w.Next(testcluster.WriteGap)
 		})
 		c.Wait(20 * time.Second)
-		refuses(c, old)
+		wantNoQuorum(c, old)
 		c.Wait(time.Until(until))
 		resume()
 		c.Await(old+" answers again", 30*time.Second, func() error { return read(c, old) })
@@ -325,7 +325,7 @@ func TestALeaderPausedFor30SecondsNeitherAcknowledgesNorServesStaleReads(t *test
 }
 
 // Fault 21 in docs/faults.md.
-func TestAWallClockThatIsWrongByAnHourOrTenYearsOnOneNodeDisturbsNothing(t *testing.T) {
+func TestClockSkew(t *testing.T) {
 	t.Parallel()
 	const year = 365 * 24 * time.Hour
 	for _, test := range []struct {
@@ -349,10 +349,9 @@ func TestAWallClockThatIsWrongByAnHourOrTenYearsOnOneNodeDisturbsNothing(t *test
 					c.Wait(10 * time.Second)
 					w.Next(testcluster.WriteGap)
 				}
-				// Whoever is ten years wrong takes all certificates for expired or not yet
-				// valid, and so does not hear the others; it follows, or is alone.
+				// A leader that is ten years off rejects all peer certificates and may lose leadership.
 				if now := c.AwaitLeader(); now != leader && max(test.off, -test.off) <= time.Hour {
-					c.T().Errorf("%s leads since the clocks moved, and %s did before", now, leader)
+					c.T().Errorf("leader is %s after the clock change, want %s", now, leader)
 				}
 				kept()
 				for _, name := range []string{leader, "w1"} {

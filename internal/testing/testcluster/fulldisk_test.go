@@ -13,9 +13,8 @@ import (
 	"skep/vfs"
 )
 
-// Fault 10 in docs/faults.md: the certificate of a manager whose disk is full when it
-// is to be renewed.
-func TestACertificateIsRenewedOnceThereIsSpaceAndKeptUntilThen(t *testing.T) {
+// Fault 10 in docs/faults.md: certificate renewal.
+func TestRenewalOnFullDisk(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -24,7 +23,7 @@ func TestACertificateIsRenewedOnceThereIsSpaceAndKeptUntilThen(t *testing.T) {
 		m := c.Machine(name)
 		before := certificate(c, name)
 		fault := m.Disk.Inject(vfs.Rule{Op: vfs.OpWrite, Name: "swarm-*", Err: syscall.ENOSPC})
-		replaceRoot(c) // all have to have another certificate
+		replaceRoot(c) // forces every node to renew
 		c.Await("a renewal has found the disk full", time.Minute, func() error {
 			if fault.Hits() < 2 {
 				return fmt.Errorf("it was tried %d times", fault.Hits())
@@ -32,29 +31,29 @@ func TestACertificateIsRenewedOnceThereIsSpaceAndKeptUntilThen(t *testing.T) {
 			return nil
 		})
 		if after := certificate(c, name); after != before {
-			c.T().Errorf("without space its certificate is %s, and was %s", after, before)
+			c.T().Errorf("certificate changed on a full disk: got %s, want %s", after, before)
 		}
 		if !m.Running() {
-			c.T().Fatal("it has ended")
+			c.T().Fatal("swarmd exited")
 		}
 		w.Next(testcluster.WriteGap)
 		fault.Remove()
-		c.Await("its certificate is another and the root is replaced", 30*time.Second, func() error {
+		c.Await("the certificate is renewed and the rotation completes", 30*time.Second, func() error {
 			if certificate(c, name) == before || c.Swarm().GetRootCa().GetRootRotation() != nil {
 				return fmt.Errorf("it is still %s", before)
 			}
 			return nil
 		})
 		if err := m.Stop(); err != nil {
-			c.T().Errorf("it ends with %v", err)
+			c.T().Errorf("it exited with %v", err)
 		}
 		m.Restart()
 		c.AwaitManager(name)
 	})
 }
 
-// Fault 10 in docs/faults.md: whatever a node has to write when its role changes.
-func TestANodeWhoseDiskIsFullWhenItsRoleChangesKeepsItsTasksAndFollowsLater(t *testing.T) {
+// Fault 10 in docs/faults.md: the files written during a role change.
+func TestRoleChangeOnFullDisk(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"state.json.new", "swarm-node.*", "*.log.tmp"} {
 		t.Run(file, func(t *testing.T) {
@@ -63,7 +62,7 @@ func TestANodeWhoseDiskIsFullWhenItsRoleChangesKeepsItsTasksAndFollowsLater(t *t
 				c.Managers(3)
 				c.Workers(1)
 				c.Observe("m1", "m2", "m3")
-				kept := c.KeepsTasks(c.DeployOn("node.hostname==w1", "web", 4)) // whatever role it has
+				kept := c.KeepsTasks(c.DeployOn("node.hostname==w1", "web", 4)) // pinned regardless of role
 				w1 := c.Machine("w1")
 				for _, role := range []api.NodeRole{api.NodeRole_MANAGER, api.NodeRole_WORKER} {
 					fault := w1.Disk.Inject(vfs.Rule{Op: vfs.OpCreate | vfs.OpWrite, Name: file, Err: syscall.ENOSPC})
@@ -72,19 +71,19 @@ func TestANodeWhoseDiskIsFullWhenItsRoleChangesKeepsItsTasksAndFollowsLater(t *t
 					}
 					c.Wait(10 * time.Second)
 					if !w1.Running() {
-						c.T().Fatalf("made a %s on a full disk, it has ended: %v", role, w1.Ended(time.Second))
+						c.T().Fatalf("swarmd exited while becoming a %s on a full disk: %v", role, w1.Ended(time.Second))
 					}
 					if role == api.NodeRole_MANAGER && fault.Hits() == 0 {
-						c.T().Fatal("it had nothing to write")
+						c.T().Fatal("the injected fault was never hit")
 					}
 					if role == api.NodeRole_MANAGER && file != "swarm-node.*" {
-						wantSaid(c, "w1", "the disk of the state directory")
+						awaitStartingMessage(c, "w1", "the disk of the state directory")
 					}
 					fault.Remove()
 					if role == api.NodeRole_MANAGER {
 						c.AwaitManager("w1")
 					} else {
-						c.Await("it is no manager", time.Minute, func() error { return gone(c, "w1") })
+						c.Await("it is demoted", time.Minute, func() error { return checkDemoted(c, "w1") })
 					}
 				}
 				c.AwaitReady("w1")
@@ -94,13 +93,13 @@ func TestANodeWhoseDiskIsFullWhenItsRoleChangesKeepsItsTasksAndFollowsLater(t *t
 	}
 }
 
-// wantSaid waits until a machine's node says on its socket why it is not yet what it is to be.
-func wantSaid(c *testcluster.Cluster, name, why string) {
+// awaitStartingMessage waits until a node reports STARTING with a message containing why.
+func awaitStartingMessage(c *testcluster.Cluster, name, why string) {
 	c.T().Helper()
-	c.Await(name+" says why it does not start", 10*time.Second, func() error {
-		is := c.Status(name)
-		if is.GetState() != skep.StatusResponse_STARTING || !strings.Contains(is.GetMessage(), why) {
-			return fmt.Errorf("it is %v", is)
+	c.Await(name+" reports why it is still starting", 10*time.Second, func() error {
+		info := c.Status(name)
+		if info.GetState() != skep.StatusResponse_STARTING || !strings.Contains(info.GetMessage(), why) {
+			return fmt.Errorf("it is %v", info)
 		}
 		return nil
 	})

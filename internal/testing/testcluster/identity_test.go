@@ -18,7 +18,7 @@ import (
 
 const day = 24 * time.Hour
 
-// identity returns what a machine has on its disk.
+// identity loads a machine's root and certificate from disk.
 func identity(c *testcluster.Cluster, name string) (*ca.Root, *ca.Certificate) {
 	c.T().Helper()
 	root, cert, err := ca.NewFiles(c.Machine(name).Disk, testcluster.StateDir+"/certificates").Load(time.Now())
@@ -28,12 +28,12 @@ func identity(c *testcluster.Cluster, name string) (*ca.Root, *ca.Certificate) {
 	return root, cert
 }
 
-// sleep has machines down together for so long.
-func sleep(c *testcluster.Cluster, d time.Duration, names ...string) {
+// restartWithClock stops the machines and restarts them with a clock offset of d, simulating downtime.
+func restartWithClock(c *testcluster.Cluster, d time.Duration, names ...string) {
 	c.T().Helper()
 	for _, name := range names {
 		if err := c.Machine(name).Stop(); err != nil {
-			c.T().Errorf("%s ends with %v", name, err)
+			c.T().Errorf("%s exited with %v", name, err)
 		}
 	}
 	for _, name := range names {
@@ -42,23 +42,23 @@ func sleep(c *testcluster.Cluster, d time.Duration, names ...string) {
 	}
 }
 
-// wantRenewed waits until machines keep certificates that last, by clocks that are off by d.
+// wantRenewed waits until the machines have fresh certificates, given a clock offset of d.
 func wantRenewed(c *testcluster.Cluster, d time.Duration, names ...string) {
 	c.T().Helper()
 	for _, name := range names {
-		c.Await(name+" has a certificate that lasts", time.Minute, func() error {
+		c.Await(name+" has a fresh certificate", time.Minute, func() error {
 			_, cert := identity(c, name)
 			return cert.Valid(time.Now().Add(d + 80*day))
 		})
 	}
 }
 
-// wantTrusted waits until machines trust the swarm's root of today and no other.
+// wantTrusted waits until the machines trust only the swarm's current root.
 func wantTrusted(c *testcluster.Cluster, names ...string) {
 	c.T().Helper()
 	want := c.Swarm().GetRootCa().GetCaCertHash()
 	for _, name := range names {
-		c.Await(name+" trusts the root of today", time.Minute, func() error {
+		c.Await(name+" trusts the current root", time.Minute, func() error {
 			if root, _ := identity(c, name); ca.HashOf(root.PEM()) != want {
 				return fmt.Errorf("it trusts %s, and not %s", ca.HashOf(root.PEM()), want)
 			}
@@ -67,7 +67,7 @@ func wantTrusted(c *testcluster.Cluster, names ...string) {
 	}
 }
 
-func TestTheRootsKeyLeavesTheDiskWhenTheSwarmHoldsIt(t *testing.T) {
+func TestRootKeyFileIsRemovedAfterInit(t *testing.T) {
 	t.Parallel()
 	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
 		m := c.Found("m1")
@@ -80,41 +80,40 @@ func TestTheRootsKeyLeavesTheDiskWhenTheSwarmHoldsIt(t *testing.T) {
 	})
 }
 
-// Fault 22 in docs/faults.md: both were down for a hundred days, and their certificates
-// ended ten days ago. The manager, alone, lets itself in, and the worker in turn.
-func TestNodesWhoseCertificatesExpiredWhileTheyWereDownComeBack(t *testing.T) {
+// Fault 22 in docs/faults.md. Both nodes are down for 100 days, so their certificates have expired.
+// The manager renews its own, then the worker's.
+func TestExpiredNodesRecover(t *testing.T) {
 	t.Parallel()
 	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
 		c.Found("m1")
 		c.Workers(1)
 		id := c.Status("w1").GetNodeId()
-		sleep(c, 100*day, "m1", "w1")
+		restartWithClock(c, 100*day, "m1", "w1")
 		wantRenewed(c, 100*day, "m1", "w1")
 		if !c.Machine("m1").Logged("the local clock shows") {
 			c.T().Error("the manager's log does not say that the clock may be wrong")
 		}
 		c.AwaitReady("w1")
-		if is := c.Status("w1").GetNodeId(); is != id {
-			c.T().Errorf("the worker came back as node %s, it was %s", is, id)
+		if info := c.Status("w1").GetNodeId(); info != id {
+			c.T().Errorf("the worker came back as node %s, it was %s", info, id)
 		}
 	})
 }
 
-// Fault 22 in docs/faults.md: all three managers were down for too long. None can show the
-// others a certificate that they would take, and still they find each other.
-func TestManagersWhoseCertificatesAllExpiredFindEachOther(t *testing.T) {
+// Fault 22 in docs/faults.md. Every manager's certificate has expired, so none can authenticate to its
+// peers until it has renewed.
+func TestAllManagerCertificatesExpired(t *testing.T) {
 	t.Parallel()
 	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(3)
-		sleep(c, 150*day, c.Names()...)
+		restartWithClock(c, 150*day, c.Names()...)
 		wantRenewed(c, 150*day, c.Names()...)
 	})
 }
 
-// Fault 22 in docs/faults.md: a node keeps its certificate of the new root and goes down
-// before it has heard that this is the swarm's root now. When it is back the managers' certificates
-// lead to the new root only.
-func TestANodeThatWasDownWhenTheRootChangedFollows(t *testing.T) {
+// Fault 22 in docs/faults.md. A node saves a certificate from the new root but stops before saving the
+// root itself. When it returns, manager certificates chain only to the new root.
+func TestNodeMissesRootRotation(t *testing.T) {
 	t.Parallel()
 	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
 		c.Found("m1")
@@ -127,31 +126,31 @@ func TestANodeThatWasDownWhenTheRootChangedFollows(t *testing.T) {
 		}
 		vfstest.WriteFile(c.T(), c.Machine("w1").Disk, testcluster.StateDir+"/certificates/swarm-root-ca.crt", old.PEM())
 
-		// The manager renews, and its new certificate needs no way to the old root any more.
-		sleep(c, 80*day, "m1")
+		// The manager renews, dropping the cross-signed intermediate.
+		restartWithClock(c, 80*day, "m1")
 		c.Await("the manager has renewed", time.Minute, func() error {
 			if _, cert := identity(c, "m1"); strings.Count(string(cert.PEM()), "BEGIN") != 1 {
-				return errors.New("its certificate comes with a way to the old root")
+				return errors.New("certificate still includes the cross-signed intermediate")
 			}
 			return nil
 		})
-		sleep(c, 80*day, "w1")
+		restartWithClock(c, 80*day, "w1")
 		wantTrusted(c, "w1")
 		wantRenewed(c, 80*day, "w1")
 	})
 }
 
-// Fault 21 in docs/faults.md: a clock that is wrong by ten years is named, costs nobody a
-// certificate, and is forgotten when it is right again.
-func TestAWrongClockIsNamedAndForgotten(t *testing.T) {
+// Fault 21 in docs/faults.md. A node whose clock is ten years off logs the likely cause, keeps its
+// certificate and recovers once the clock is corrected.
+func TestWrongClockIsReported(t *testing.T) {
 	t.Parallel()
 	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(3)
 		c.Workers(1)
 		for _, name := range []string{"w1", c.Others(c.AwaitLeader(), "w1")[0]} {
 			before := certificate(c, name)
-			sleep(c, 10*365*day, name)
-			c.Wait(time.Minute) // it tries all ways to another certificate
+			restartWithClock(c, 10*365*day, name)
+			c.Wait(time.Minute) // long enough to try every renewal path
 			for _, text := range []string{"expired at", "the local clock shows", "failed to renew"} {
 				if !c.Machine(name).Logged(text) {
 					c.T().Errorf("the log of %s does not say %q", name, text)
@@ -160,7 +159,7 @@ func TestAWrongClockIsNamedAndForgotten(t *testing.T) {
 			if after := certificate(c, name); after != before {
 				c.T().Errorf("%s has the certificate %s and had %s", name, after, before)
 			}
-			sleep(c, 0, name)
+			restartWithClock(c, 0, name)
 			c.AwaitReady(name)
 			if _, cert := identity(c, name); cert.Valid(time.Now()) != nil {
 				c.T().Errorf("%s keeps a certificate that is not valid: %v", name, cert.Valid(time.Now()))
@@ -169,9 +168,8 @@ func TestAWrongClockIsNamedAndForgotten(t *testing.T) {
 	})
 }
 
-// Fault 36 in docs/faults.md: roots and tokens are replaced while clients write through every
-// manager. No request fails but with the advice to repeat it, and what was worth something before is
-// worth nothing afterwards.
+// Fault 36 in docs/faults.md. During rotation, requests may fail only with retryable errors. Old
+// tokens are rejected afterwards.
 func TestRootsAndTokensRotateUnderLoad(t *testing.T) {
 	t.Parallel()
 	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
@@ -186,21 +184,21 @@ func TestRootsAndTokensRotateUnderLoad(t *testing.T) {
 		w.Next(testcluster.WriteGap)
 		w.Stop()
 		if errs := w.Unadvised(); len(errs) > 0 {
-			c.T().Errorf("clients were told, without the advice to try again: %v", errs)
+			c.T().Errorf("clients got non-retryable errors: %v", errs)
 		}
 		wantTrusted(c, "m1", "m2", "m3", "w1")
 		for _, late := range []*testcluster.Machine{worker, manager} {
 			late.Restart()
 			if err := late.Ended(time.Minute); err == nil || !strings.Contains(err.Error(), "does not match fingerprint") {
-				c.T().Errorf("%s, with an old token, ends with %v", late.Name, err)
+				c.T().Errorf("%s, with an old token, exited with %v", late.Name, err)
 			}
 		}
 	})
 }
 
-// Faults 10 and 22 in docs/faults.md together: a node's new certificate was signed and never
-// kept, since its disk was full or it ended in between, and then its old one expired.
-func TestANodeThatCouldNotKeepItsNewCertificateComesBackAfterTheOldOneExpired(t *testing.T) {
+// Faults 10 and 22 in docs/faults.md. A node fails to save a newly issued certificate, and then its
+// old one expires.
+func TestRecoveryAfterUnsavedRenewal(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Found("m1")
@@ -211,9 +209,9 @@ func TestANodeThatCouldNotKeepItsNewCertificateComesBackAfterTheOldOneExpired(t 
 		for _, name := range c.Names() {
 			c.Machine(name).SetClock(80 * day)
 		}
-		c.Await("a certificate was signed and not kept", time.Minute, func() error {
+		c.Await("saving a new certificate fails", time.Minute, func() error {
 			if fault.Hits() == 0 {
-				return errors.New("there was none")
+				return errors.New("no save attempted yet")
 			}
 			return nil
 		})
@@ -223,10 +221,10 @@ func TestANodeThatCouldNotKeepItsNewCertificateComesBackAfterTheOldOneExpired(t 
 			c.Machine(name).SetClock(100 * day)
 		}
 		if certificate(c, "w1") != before {
-			c.T().Fatal("it has kept another certificate")
+			c.T().Fatal("the new certificate was saved")
 		}
 		c.Restart("w1")
-		awaitAnother(c, "w1", before)
+		awaitNewCertificate(c, "w1", before)
 		c.AwaitReady("w1")
 	})
 }

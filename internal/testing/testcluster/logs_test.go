@@ -17,7 +17,7 @@ import (
 	"skep/internal/testing/testcluster"
 )
 
-// What tasks wrote is read through any manager, also when another one leads than when they were started.
+// Logs are available through every manager, including after a leader change.
 func TestLogsAreReadThroughAnyManager(t *testing.T) {
 	t.Parallel()
 	testcluster.Run(t, 1, func(c *testcluster.Cluster) {

@@ -32,32 +32,32 @@ const (
 	port   = "4242"
 )
 
-// Machine is a machine of the cluster and the swarmd on it.
+// Machine is a simulated host and its swarmd.
 type Machine struct {
 	Name string
 	c    *Cluster
 	host *memnet.Host
 	// Disk is the machine's disk. A crash replaces it.
 	Disk *vfs.Mem
-	// Tasks is where the machine's tasks run. They outlive swarmd, and end with the power.
+	// Tasks is the executor. Its tasks survive a swarmd restart but not a power loss.
 	Tasks *fake.Executor
-	// Stopping is how long tasks that start from now on take to stop.
+	// Stopping is how long new tasks take to stop.
 	Stopping time.Duration
 	// Output is what new tasks log after their first line.
 	Output []string
-	// Config is what the next start of swarmd gets; Machine, Now and Log are set then.
+	// Config is used at the next start, which overrides Machine, Now and Log.
 	Config node.Config
 
-	clock   atomic.Int64 // how far the wall clock is off
+	clock   atomic.Int64 // wall clock offset
 	storage *agent.Memory
 	client  *grpc.ClientConn
 
 	mu      sync.Mutex
-	started map[string]int // how often each task was started
-	run     *run           // nil while swarmd does not run
+	started map[string]int // start count by task ID
+	run     *run           // nil while swarmd is stopped
 }
 
-// run is one process of swarmd.
+// run is one swarmd process.
 type run struct {
 	process *memnet.Process
 	cancel  context.CancelFunc
@@ -69,7 +69,7 @@ type run struct {
 func (c *Cluster) newMachine(name string) *Machine {
 	c.t.Helper()
 	if c.machines[name] != nil {
-		c.t.Fatalf("there is a machine %s already", name)
+		c.t.Fatalf("machine %s already exists", name)
 	}
 	m := &Machine{Name: name, c: c, Disk: vfs.NewMem(), storage: &agent.Memory{}, started: make(map[string]int)}
 	m.host = c.Net.AddHost(name, fmt.Sprintf("10.0.0.%d", len(c.machines)+1))
@@ -107,43 +107,42 @@ func (m *Machine) newExecutor() *fake.Executor {
 	})
 }
 
-// IP is the machine's address.
+// IP returns the machine's address.
 func (m *Machine) IP() string { return m.host.IP() }
 
-// Addr is where others reach a manager on this machine.
+// Addr returns the machine's remote API address.
 func (m *Machine) Addr() string { return net.JoinHostPort(m.IP(), port) }
 
-// Move gives the machine another address, which swarmd announces from its next start on.
+// Move changes the machine's address. swarmd advertises it after the next start.
 func (m *Machine) Move(ip string) {
 	m.c.Logf("%s moves to %s", m.Name, ip)
 	m.host.SetIP(ip)
 	m.Config.Advertise = m.Addr()
 }
 
-// SetClock sets the machine's wall clock off by d. Its timers are not touched.
+// SetClock sets the wall clock offset. Timers are unaffected.
 func (m *Machine) SetClock(d time.Duration) {
 	m.c.Logf("%s: the wall clock is off by %v", m.Name, d)
 	m.clock.Store(int64(d))
 }
 
-// Client returns the services of the machine's socket.
+// Client returns clients for the machine's socket.
 func (m *Machine) Client() client.Clients { return client.New(m.client) }
 
-// Socket is the connection to the machine's socket.
+// Socket returns the connection to the machine's socket.
 func (m *Machine) Socket() *grpc.ClientConn { return m.client }
 
-// Running reports whether swarmd runs.
+// Running reports whether swarmd is running.
 func (m *Machine) Running() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.run != nil
 }
 
-// Logged reports whether swarmd on the machine has logged a text lately.
-func (m *Machine) Logged(text string) bool { return m.c.story.logged(m.Name, text) }
+// Logged reports whether swarmd's recent log lines contain text.
+func (m *Machine) Logged(text string) bool { return m.c.eventLog.logged(m.Name, text) }
 
-// Started returns how often each task of the machine was started, and so what the
-// executor of a machine that lost its power has forgotten too.
+// Started returns the start count of each task, including starts before a power loss.
 func (m *Machine) Started() map[string]int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -157,7 +156,7 @@ func (m *Machine) start() {
 	r := &run{process: m.host.Start(), cancel: cancel, ended: make(chan struct{})}
 	cfg := m.Config
 	cfg.Now = func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) }
-	cfg.Log = slog.New(m.c.story.handler(m.Name))
+	cfg.Log = slog.New(m.c.eventLog.handler(m.Name))
 	lock := &lock{}
 	cfg.Machine = node.Machine{
 		FS:           m.Disk,
@@ -186,27 +185,27 @@ func (m *Machine) start() {
 			m.run = nil
 		}
 		if !r.crashed.Load() {
-			m.c.Logf("%s: swarmd ends: %v", m.Name, err)
+			m.c.Logf("%s: swarmd exited: %v", m.Name, err)
 		}
 	})
 	m.client.ResetConnectBackoff()
 }
 
-// dialTimeout is how long a machine may take to accept a connection, as node's own.
+// dialTimeout matches the node package's dial timeout.
 const dialTimeout = 5 * time.Second
 
-// Restart starts swarmd again with what the disk holds.
+// Restart starts swarmd from the current disk contents.
 func (m *Machine) Restart() {
 	m.c.t.Helper()
 	if m.Running() {
-		m.c.t.Fatalf("%s runs already", m.Name)
+		m.c.t.Fatalf("%s is already running", m.Name)
 	}
 	m.c.Logf("%s starts", m.Name)
 	m.host.PowerOn()
 	m.start()
 }
 
-// Stop stops swarmd as SIGTERM does, waits for its end and returns what it ends with.
+// Stop shuts swarmd down as SIGTERM would and returns its exit error.
 func (m *Machine) Stop() error {
 	m.mu.Lock()
 	r := m.run
@@ -220,14 +219,14 @@ func (m *Machine) Stop() error {
 	return r.err
 }
 
-// Ended waits until swarmd has ended by itself, up to limit, and returns why.
+// Ended waits up to limit for swarmd to exit and returns its exit error.
 func (m *Machine) Ended(limit time.Duration) error {
 	m.c.t.Helper()
 	m.mu.Lock()
 	r := m.run
 	m.mu.Unlock()
 	if r == nil {
-		m.c.t.Fatalf("%s does not run", m.Name)
+		m.c.t.Fatalf("%s is not running", m.Name)
 	}
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
@@ -240,8 +239,7 @@ func (m *Machine) Ended(limit time.Duration) error {
 	}
 }
 
-// Kill ends swarmd as kill -9 does: what it wrote stays, its connections are reset, and
-// the tasks run on.
+// Kill simulates kill -9. Written data survives, connections are reset and tasks keep running.
 func (m *Machine) Kill() {
 	m.c.Logf("%s: kill -9", m.Name)
 	m.crash(func(r *run) {
@@ -250,8 +248,8 @@ func (m *Machine) Kill() {
 	})
 }
 
-// CutPower ends the machine: of what was not synced any part may be left, the tasks are
-// gone, and its peers hear nothing.
+// CutPower simulates a power loss. A random part of the unsynced data survives, tasks die and peers
+// get no reset.
 func (m *Machine) CutPower() {
 	m.c.Logf("%s: no power", m.Name)
 	m.crash(func(*run) {
@@ -267,11 +265,11 @@ func (m *Machine) crash(f func(*run)) {
 	m.run = nil
 	m.mu.Unlock()
 	if r == nil {
-		m.c.t.Fatalf("%s does not run", m.Name)
+		m.c.t.Fatalf("%s is not running", m.Name)
 	}
 	r.crashed.Store(true)
 	f(r)
-	// The process is gone; its goroutines end beside a network and a disk of their own.
+	// Copy the agent's storage, so that the dead process's goroutines cannot modify it as they exit.
 	records, err := m.storage.Load()
 	if err == nil {
 		m.storage = &agent.Memory{}
@@ -283,13 +281,13 @@ func (m *Machine) crash(f func(*run)) {
 	r.cancel()
 }
 
-// Image is all that a machine keeps on its disk at one moment.
+// Image is a point-in-time copy of a machine's disk.
 type Image struct {
 	disk    *vfs.Mem
 	records []agent.Record
 }
 
-// Image copies what the machine keeps, as a backup that is taken while swarmd runs.
+// Image copies the machine's disk. swarmd may be running.
 func (m *Machine) Image() Image {
 	m.c.t.Helper()
 	records, err := m.storage.Load()
@@ -299,12 +297,11 @@ func (m *Machine) Image() Image {
 	return Image{m.Disk.Copy(), records}
 }
 
-// Restore gives a machine on which swarmd does not run a disk as the image has it: an old
-// one of its own, or a copy of another machine's.
+// Restore replaces a stopped machine's disk with an image, which may be from another machine.
 func (m *Machine) Restore(image Image) {
 	m.c.t.Helper()
 	if m.Running() {
-		m.c.t.Fatalf("%s runs", m.Name)
+		m.c.t.Fatalf("%s is running", m.Name)
 	}
 	m.Disk, m.storage = image.disk.Copy(), &agent.Memory{}
 	if err := m.storage.Write(image.records, nil); err != nil {
@@ -312,15 +309,14 @@ func (m *Machine) Restore(image Image) {
 	}
 }
 
-// Pause stops the machine for a while, as far as others can tell: nothing leaves it or
-// reaches it, and what it writes to its disk waits, until resume. The goroutines of a
-// process in a bubble cannot be stopped; its clients on the machine itself go on asking.
+// Pause approximates SIGSTOP, because goroutines cannot be suspended. It isolates the machine and
+// delays its disk writes by d, until resume is called. Local clients can still send requests.
 func (m *Machine) Pause(d time.Duration) (resume func()) {
 	m.c.Logf("%s is paused for %v", m.Name, d)
 	m.c.Net.Isolate(m.Name)
 	fault := m.Disk.Inject(vfs.Rule{Op: vfs.OpWrite | vfs.OpSync, Delay: d})
 	return func() {
-		m.c.Logf("%s goes on", m.Name)
+		m.c.Logf("%s resumes", m.Name)
 		fault.Remove()
 		for _, other := range m.c.Others(m.Name) {
 			m.c.Net.Mend(m.Name, other)
@@ -329,10 +325,10 @@ func (m *Machine) Pause(d time.Duration) (resume func()) {
 	}
 }
 
-// RunningTasks returns the IDs of the tasks that run on the machine, sorted.
+// RunningTasks returns the sorted IDs of the machine's running tasks.
 func (m *Machine) RunningTasks() []string { return m.Tasks.Running() }
 
-// lock is the lock of a state directory: a disk in memory has one process at a time.
+// lock is an in-memory state directory lock.
 type lock struct{ taken atomic.Bool }
 
 func (l *lock) take(string) (io.Closer, error) {
@@ -347,7 +343,7 @@ func (l *lock) Close() error {
 	return nil
 }
 
-// Files returns the names in a directory of the state directory, sorted.
+// Files returns the sorted names in a subdirectory of the state directory.
 func (m *Machine) Files(dir string) []string {
 	names, err := m.Disk.List(StateDir + "/" + dir)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 )
 
 // Fault 29 in docs/faults.md.
-func TestACopiedStateDirectoryOfAnAgentDoesNotMakeSessionsAlternate(t *testing.T) {
+func TestClonedAgentDoesNotFlapSession(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Found("m1")
@@ -51,13 +51,13 @@ func TestACopiedStateDirectoryOfAnAgentDoesNotMakeSessionsAlternate(t *testing.T
 			c.T().Errorf("the node's session moved %d times in half a minute: %v", changes, seen)
 		}
 		if err := twin.Stop(); err != nil {
-			c.Logf("the copy ends with: %v", err)
+			c.Logf("the copy exited with: %v", err)
 		}
 	})
 }
 
 // Fault 29 in docs/faults.md.
-func TestACopiedStateDirectoryOfAManagerDoesNotServeBesideTheFirst(t *testing.T) {
+func TestClonedManagerIsRejected(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -72,16 +72,16 @@ func TestACopiedStateDirectoryOfAManagerDoesNotServeBesideTheFirst(t *testing.T)
 			c.T().Error("a manager and its copy both answer")
 		}
 		if err := twin.Stop(); err != nil {
-			c.Logf("the copy ends with: %v", err)
+			c.Logf("the copy exited with: %v", err)
 		}
-		if !c.Machine("m2").Running() { // the copy was taken for it
+		if !c.Machine("m2").Running() { // the copy may have displaced the original
 			c.Restart("m2")
 		}
 	})
 }
 
 // Fault 30 in docs/faults.md.
-func TestAManagerRolledBackToAnOldCopyDoesNotHarmTheOthers(t *testing.T) {
+func TestRolledBackFollowerExits(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -94,16 +94,15 @@ func TestAManagerRolledBackToAnOldCopyDoesNotHarmTheOthers(t *testing.T) {
 		c.Kill(name)
 		c.Machine(name).Restore(old)
 		c.Restart(name)
-		// It has voted and acknowledged what it does not know of any more.
-		wantForgotten(c, name)
+		// The restored disk lacks votes and entries that the manager has acknowledged.
+		wantRollbackExit(c, name)
 		w.Next(testcluster.WriteGap)
 		rejoin(c, name)
 	})
 }
 
-// Who led is rolled back: the others were told what it had on its disk.
-// Fault 30 in docs/faults.md.
-func TestALeaderRolledBackToAnOldCopyLosesNothing(t *testing.T) {
+// Fault 30 in docs/faults.md. Followers also track how far the leader's log had progressed.
+func TestRolledBackLeaderExits(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -119,16 +118,15 @@ func TestALeaderRolledBackToAnOldCopyLosesNothing(t *testing.T) {
 		}
 		c.Machine(name).Restore(old)
 		c.Restart(name)
-		wantForgotten(c, name)
+		wantRollbackExit(c, name)
 		w.Next(testcluster.WriteGap)
 		rejoin(c, name)
 	})
 }
 
-// Who led when it acknowledged the most has been started again since and knows nothing; who leads
-// now was told.
-// Fault 30 in docs/faults.md.
-func TestAManagerRolledBackWhileLeadershipMovedIsNotLetInAgain(t *testing.T) {
+// Fault 30 in docs/faults.md. The leader that received the acknowledgements has restarted and lost
+// them. The new leader must still detect the rollback.
+func TestRollbackDetectedAfterLeaderChange(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -140,7 +138,7 @@ func TestAManagerRolledBackWhileLeadershipMovedIsNotLetInAgain(t *testing.T) {
 		c.Wait(5 * time.Second)
 		c.Kill(name)
 		c.Wait(time.Second)
-		if err := c.Machine(leader).Stop(); err != nil { // it hands over
+		if err := c.Machine(leader).Stop(); err != nil { // transfers leadership
 			c.T().Fatal(err)
 		}
 		c.Restart(leader)
@@ -149,33 +147,33 @@ func TestAManagerRolledBackWhileLeadershipMovedIsNotLetInAgain(t *testing.T) {
 		w.Next(testcluster.WriteGap)
 		c.Machine(name).Restore(old)
 		c.Restart(name)
-		wantForgotten(c, name)
+		wantRollbackExit(c, name)
 		w.Next(testcluster.WriteGap)
 		rejoin(c, name)
 	})
 }
 
-// wantForgotten waits until a manager has ended because others know that it had more.
-func wantForgotten(c *testcluster.Cluster, name string) {
+// wantRollbackExit waits for a manager to exit because its state was rolled back.
+func wantRollbackExit(c *testcluster.Cluster, name string) {
 	c.T().Helper()
 	err := c.Machine(name).Ended(10 * time.Second)
 	if err == nil || !strings.Contains(err.Error(), "older than what it has acknowledged") {
-		c.T().Fatalf("swarmd with an old state ends with %v, want an error that says so", err)
+		c.T().Fatalf("swarmd exited with %v, want a rollback error", err)
 	}
 }
 
-// rejoin does as the message of a manager that lost its log advises.
+// rejoin follows the recovery steps for a lost log: demote, remove and join again.
 func rejoin(c *testcluster.Cluster, name string) {
 	c.T().Helper()
 	if err := c.SetRole(name, api.NodeRole_WORKER); err != nil {
 		c.T().Fatalf("demote %s: %v", name, err)
 	}
-	c.Await(name+" is no manager", time.Minute, func() error { return gone(c, name) })
+	c.Await(name+" is demoted", time.Minute, func() error { return checkDemoted(c, name) })
 	c.Await(name+" is removed", time.Minute, func() error { return c.RemoveNode(name, true) })
 	c.JoinManager(name + "again")
 }
 
-func gone(c *testcluster.Cluster, name string) error {
+func checkDemoted(c *testcluster.Cluster, name string) error {
 	node, err := c.Node(name)
 	if err != nil {
 		return err
@@ -187,7 +185,7 @@ func gone(c *testcluster.Cluster, name string) error {
 }
 
 // Fault 31 in docs/faults.md.
-func TestAManagerWhoseRaftDirWasDeletedSaysSoAndJoinsAnew(t *testing.T) {
+func TestMissingRaftDirIsFatal(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -201,7 +199,7 @@ func TestAManagerWhoseRaftDirWasDeletedSaysSoAndJoinsAnew(t *testing.T) {
 		c.Restart(name)
 		err := c.Machine(name).Ended(10 * time.Second)
 		if err == nil || !strings.Contains(err.Error(), "the raft log is missing") {
-			c.T().Fatalf("swarmd without its raft directory ends with %v, want an error that says so", err)
+			c.T().Fatalf("swarmd exited with %v, want a missing log error", err)
 		}
 		w.Next(testcluster.WriteGap)
 		rejoin(c, name)
@@ -210,7 +208,7 @@ func TestAManagerWhoseRaftDirWasDeletedSaysSoAndJoinsAnew(t *testing.T) {
 }
 
 // Fault 32 in docs/faults.md.
-func TestAfterAForceNewClusterWorkersComeBackAndNoTaskRestarts(t *testing.T) {
+func TestForceNewClusterKeepsWorkersAndTasks(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -240,10 +238,9 @@ func TestAfterAForceNewClusterWorkersComeBackAndNoTaskRestarts(t *testing.T) {
 		after := c.Swarm()
 		if after.GetId() != before.GetId() || string(after.GetRootCa().GetCaCert()) != string(before.GetRootCa().GetCaCert()) ||
 			after.GetRootCa().GetJoinTokens().String() != before.GetRootCa().GetJoinTokens().String() {
-			c.T().Error("the forced swarm has another ID, CA or other tokens")
+			c.T().Error("the cluster ID, CA or join tokens changed")
 		}
-		// An old member comes back: under its old name it is refused, and disturbs nobody.
-		// Its log is worth nothing any more, and it is a worker: the group does not need it again.
+		// A returning member is rejected from raft and becomes a worker, without disturbing the leader.
 		c.Restart("m1")
 		c.Wait(20 * time.Second)
 		now, err := c.Node("m1")
@@ -258,7 +255,7 @@ func TestAfterAForceNewClusterWorkersComeBackAndNoTaskRestarts(t *testing.T) {
 			c.T().Errorf("%s leads after the old member came back, want m3", leader)
 		}
 		kept()
-		for _, name := range []string{"w1", "w2"} { // ready is what they were before, too
+		for _, name := range []string{"w1", "w2"} { // READY could be stale, so check that they run new tasks
 			c.DeployOn("node.hostname=="+name, "on-"+name, 1)
 		}
 		if got := len(c.Nodes()); got > nodes {
@@ -268,7 +265,7 @@ func TestAfterAForceNewClusterWorkersComeBackAndNoTaskRestarts(t *testing.T) {
 }
 
 // Fault 32 in docs/faults.md: the flag stays on the command line, as in a unit file.
-func TestAManagerThatIsStartedAgainToForceANewClusterKeepsThoseWhoJoined(t *testing.T) {
+func TestForceNewClusterAppliesOnce(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(2)
@@ -297,7 +294,7 @@ func TestAManagerThatIsStartedAgainToForceANewClusterKeepsThoseWhoJoined(t *test
 			c.T().Fatalf("the group has the members %v, want three", before)
 		}
 		for range 2 {
-			// What the others acknowledge meanwhile must not be lost.
+			// Writes acknowledged while m2 is down must survive its restart.
 			c.Kill("m2")
 			w.Next(testcluster.WriteGap)
 			c.Restart("m2")
@@ -308,17 +305,17 @@ func TestAManagerThatIsStartedAgainToForceANewClusterKeepsThoseWhoJoined(t *test
 			}
 		}
 
-		// Who really wants it again is told how.
+		// The error explains how to force a new cluster again.
 		w.Stop()
 		for _, name := range []string{"m2", "m3", "m4"} {
 			c.Kill(name)
 		}
 		c.Restart("m2")
 		note := testcluster.StateDir + "/forced"
-		c.Await("the flag is said to be ignored", time.Minute, func() error {
+		c.Await("the flag is reported as ignored", time.Minute, func() error {
 			_, err := forced.Client().Control.ListClusters(c.T().Context(), &api.ListClustersRequest{})
 			if !strings.Contains(fmt.Sprint(err), "--force-new-cluster is ignored: ") || !strings.Contains(err.Error(), "remove "+note) {
-				return fmt.Errorf("a request ends with %w", err)
+				return fmt.Errorf("request failed with %w", err)
 			}
 			return nil
 		})
@@ -334,7 +331,7 @@ func TestAManagerThatIsStartedAgainToForceANewClusterKeepsThoseWhoJoined(t *test
 	})
 }
 
-func TestAWorkerThatIsPromotedJoinsTheOthersThoughItWasStartedToForceANewCluster(t *testing.T) {
+func TestPromotedWorkerIgnoresForceNewCluster(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(1)
@@ -348,8 +345,8 @@ func TestAWorkerThatIsPromotedJoinsTheOthersThoughItWasStartedToForceANewCluster
 	})
 }
 
-// It asks the others what it is now, and not the manager that runs on it and has no leader any more.
-func TestALeaderThatIsDemotedIsAWorkerWithinTwoSeconds(t *testing.T) {
+// The node must get its new role from the remaining manager, because its own has no leader.
+func TestDemotedLeaderBecomesWorkerPromptly(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(2)
@@ -360,8 +357,8 @@ func TestALeaderThatIsDemotedIsAWorkerWithinTwoSeconds(t *testing.T) {
 		}
 		within(c, 2*time.Second, func() {
 			c.Await(leader+" is a worker", time.Minute, func() error {
-				if is := c.Status(leader); is.GetManager() || is.GetMessage() != "" {
-					return fmt.Errorf("it is %v", is)
+				if info := c.Status(leader); info.GetManager() || info.GetMessage() != "" {
+					return fmt.Errorf("it is %v", info)
 				}
 				return nil
 			})
@@ -370,7 +367,7 @@ func TestALeaderThatIsDemotedIsAWorkerWithinTwoSeconds(t *testing.T) {
 }
 
 // Fault 33 in docs/faults.md.
-func TestAPromoteDemoteRemoveStormEndsInWhatWasAsked(t *testing.T) {
+func TestMembershipChurnConverges(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -412,7 +409,7 @@ func TestAPromoteDemoteRemoveStormEndsInWhatWasAsked(t *testing.T) {
 		}
 		c.AwaitConverged(2 * time.Minute)
 		if refused > steps/2 {
-			c.T().Errorf("%d of %d steps were refused: that was no storm", refused, steps)
+			c.T().Errorf("%d of %d steps were rejected: too little churn", refused, steps)
 		}
 		c.DeployOn("node.role==manager", "after", 1)
 	})
@@ -429,7 +426,7 @@ func running(c *testcluster.Cluster) []string {
 }
 
 // Fault 35 in docs/faults.md.
-func TestAnUnknownStoreActionInTheLogIsRefusedAndNotSkipped(t *testing.T) {
+func TestUnknownStoreActionIsFatal(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		m := c.Found("m1")
@@ -437,8 +434,7 @@ func TestAnUnknownStoreActionInTheLogIsRefusedAndNotSkipped(t *testing.T) {
 		if err := m.Stop(); err != nil {
 			c.T().Fatal(err)
 		}
-		// What a newer manager may have written: an action on a kind of object that
-		// this one does not know (field 77 of StoreAction).
+		// Simulate a newer manager: append an action on an unknown object type (StoreAction field 77).
 		keys, err := ca.NewFiles(m.Disk, testcluster.StateDir+"/certificates").RaftKeys()
 		if err != nil {
 			c.T().Fatal(err)
@@ -464,19 +460,20 @@ func TestAnUnknownStoreActionInTheLogIsRefusedAndNotSkipped(t *testing.T) {
 		if err := log.Close(); err != nil {
 			c.T().Fatal(err)
 		}
-		for range 2 { // and the second start does not skip it either
+		for range 2 { // a second start must not skip the entry either
 			m.Restart()
 			err = m.Ended(10 * time.Second)
 			if err == nil || !strings.Contains(err.Error(), "a newer manager wrote it") {
-				c.T().Fatalf("swarmd with an unknown action in its log ends with %v, want an error that says so", err)
+				c.T().Fatalf("swarmd exited with %v, want an unknown action error", err)
 			}
 		}
 		c.NoChecks()
 	})
 }
 
-// Whoever promotes a node cannot tell whether the others reach it there.
-func TestAPromotedNodeThatNobodyReachesWorksOnAndIsAManagerOnceItIsReached(t *testing.T) {
+// A promoted node with an unreachable address keeps its tasks, and becomes a manager once it is
+// reachable.
+func TestPromoteUnreachableNode(t *testing.T) {
 	t.Parallel()
 	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -489,10 +486,10 @@ func TestAPromotedNodeThatNobodyReachesWorksOnAndIsAManagerOnceItIsReached(t *te
 		if err := c.SetRole("w1", api.NodeRole_MANAGER); err != nil {
 			c.T().Fatal(err)
 		}
-		wantSaid(c, "w1", "the leader cannot reach the new manager at "+elsewhere)
+		awaitStartingMessage(c, "w1", "the leader cannot reach the new manager at "+elsewhere)
 		c.Wait(30 * time.Second)
 		if !w1.Running() {
-			c.T().Fatalf("it has ended: %v", w1.Ended(time.Second))
+			c.T().Fatalf("swarmd exited: %v", w1.Ended(time.Second))
 		}
 		c.AwaitReady("w1")
 		kept()
@@ -503,7 +500,7 @@ func TestAPromotedNodeThatNobodyReachesWorksOnAndIsAManagerOnceItIsReached(t *te
 }
 
 // Fault 49 in docs/faults.md.
-func TestADuplicatedJoinWhoseAnswersWereLostMakesOneNodeAndOneMember(t *testing.T) {
+func TestRetriedJoinIsIdempotent(t *testing.T) {
 	t.Parallel()
 	for _, role := range []api.NodeRole{api.NodeRole_WORKER, api.NodeRole_MANAGER} {
 		t.Run(strings.ToLower(role.String()), func(t *testing.T) {
@@ -516,9 +513,8 @@ func TestADuplicatedJoinWhoseAnswersWereLostMakesOneNodeAndOneMember(t *testing.
 					c.Net.DropAnswers("new", name)
 				}
 				m.Restart()
-				// Some moments after it got through, the answers are lost: of the handshake, of the
-				// request for a certificate, of the join. More than five tries in a row
-				// make swarmd give up, and its next start is another node.
+				// Drop responses at a random stage: handshake, certificate request or raft join. Stay below five
+				// attempts, after which swarmd gives up and would restart as a new node.
 				for range 3 {
 					for _, name := range []string{"m1", "m2", "m3"} {
 						c.Net.RestoreAnswers("new", name)
@@ -543,7 +539,7 @@ func TestADuplicatedJoinWhoseAnswersWereLostMakesOneNodeAndOneMember(t *testing.
 }
 
 // Fault 49 in docs/faults.md.
-func TestADuplicatedUpdateTaskStatusWhoseAnswersWereLostChangesNothing(t *testing.T) {
+func TestRetriedStatusUpdateIsIdempotent(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -552,7 +548,7 @@ func TestADuplicatedUpdateTaskStatusWhoseAnswersWereLostChangesNothing(t *testin
 		c.Wait(time.Second)
 		leader := c.AwaitLeader()
 		for i := range 4 {
-			// Reports arrive, and their answers do not.
+			// Status updates arrive but their responses are lost.
 			for _, name := range []string{"m1", "m2", "m3"} {
 				c.Net.DropAnswers("w1", name)
 			}
@@ -568,13 +564,13 @@ func TestADuplicatedUpdateTaskStatusWhoseAnswersWereLostChangesNothing(t *testin
 			}
 		}
 		if now := c.AwaitLeader(); now != leader {
-			c.T().Errorf("%s leads and %s did before", now, leader)
+			c.T().Errorf("leader is %s, want %s", now, leader)
 		}
 	})
 }
 
 // Fault 21 in docs/faults.md: no mass renewal.
-func TestNobodyRenewsItsCertificateForTheWrongClockOfAnother(t *testing.T) {
+func TestWrongClockDoesNotTriggerPeerRenewals(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -590,7 +586,7 @@ func TestNobodyRenewsItsCertificateForTheWrongClockOfAnother(t *testing.T) {
 		c.Machine("m1").SetClock(10 * 365 * 24 * time.Hour)
 		c.Wait(time.Minute)
 		if after := certificates(); !maps.Equal(before, after) {
-			c.T().Errorf("certificates changed for the clock of m1: %v and %v", before, after)
+			c.T().Errorf("m1's clock caused renewals: before %v, after %v", before, after)
 		}
 		c.Machine("m1").SetClock(0)
 	})

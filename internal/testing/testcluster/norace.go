@@ -2,4 +2,4 @@
 
 package testcluster
 
-const raced = false
+const raceEnabled = false

@@ -10,24 +10,24 @@ import (
 	"skep/api"
 )
 
-// observeEvery is how often an observer reads all tasks.
+// observeEvery is the observer's polling interval.
 const observeEvery = 50 * time.Millisecond
 
-// observer reads the tasks again and again and looks for what must never be.
+// observer polls tasks and records invariant violations.
 type observer struct {
 	end   context.CancelFunc
 	group sync.WaitGroup
 
-	mu     sync.Mutex
-	breach map[string]error // by promise
+	mu         sync.Mutex
+	violations map[string]error // by invariant
 }
 
-// Observe reads all tasks, at one of the machines after the other, until the end.
+// Observe polls tasks from the given machines in turn until the test ends.
 func (c *Cluster) Observe(machines ...string) {
 	c.t.Helper()
 	ctx, end := context.WithCancel(context.Background())
-	o := &observer{end: end, breach: make(map[string]error)}
-	c.watchers = append(c.watchers, o)
+	o := &observer{end: end, violations: make(map[string]error)}
+	c.observers = append(c.observers, o)
 	var at []*Machine
 	for _, name := range machines {
 		at = append(at, c.Machine(name))
@@ -39,7 +39,7 @@ func (c *Cluster) Observe(machines ...string) {
 			r, err := at[i%len(at)].Client().Control.ListTasks(call, &api.ListTasksRequest{})
 			cancel()
 			if err == nil {
-				o.look(seen, r.GetTasks())
+				o.inspect(seen, r.GetTasks())
 			}
 			timer := time.NewTimer(observeEvery)
 			select {
@@ -51,7 +51,7 @@ func (c *Cluster) Observe(machines ...string) {
 	})
 }
 
-func (o *observer) look(seen map[string]*api.Task, tasks []*api.Task) {
+func (o *observer) inspect(seen map[string]*api.Task, tasks []*api.Task) {
 	type slot struct {
 		service string
 		slot    uint64
@@ -63,7 +63,7 @@ func (o *observer) look(seen map[string]*api.Task, tasks []*api.Task) {
 			case t.GetStatus().GetState() < old.GetStatus().GetState():
 				o.found("I4", fmt.Errorf("task %s was %v and is %v", t.GetId(), old.GetStatus().GetState(), t.GetStatus().GetState()))
 			case t.GetDesiredState() < old.GetDesiredState():
-				o.found("I4", fmt.Errorf("task %s should have been %v and should be %v", t.GetId(), old.GetDesiredState(), t.GetDesiredState()))
+				o.found("I4", fmt.Errorf("desired state of task %s went from %v to %v", t.GetId(), old.GetDesiredState(), t.GetDesiredState()))
 			case t.GetMeta().GetVersion().GetIndex() < old.GetMeta().GetVersion().GetIndex():
 				o.found("I2", fmt.Errorf("task %s had version %d and has %d", t.GetId(), old.GetMeta().GetVersion().GetIndex(), t.GetMeta().GetVersion().GetIndex()))
 			}
@@ -80,11 +80,11 @@ func (o *observer) look(seen map[string]*api.Task, tasks []*api.Task) {
 	}
 }
 
-func (o *observer) found(promise string, err error) {
+func (o *observer) found(invariant string, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.breach[promise] == nil {
-		o.breach[promise] = err
+	if o.violations[invariant] == nil {
+		o.violations[invariant] = err
 	}
 }
 
@@ -93,11 +93,11 @@ func (o *observer) stop() {
 	o.group.Wait()
 }
 
-func (c *Cluster) observed(promise string) error {
+func (c *Cluster) observed(invariant string) error {
 	var errs []error
-	for _, o := range c.watchers {
+	for _, o := range c.observers {
 		o.mu.Lock()
-		errs = append(errs, o.breach[promise])
+		errs = append(errs, o.violations[invariant])
 		o.mu.Unlock()
 	}
 	return errors.Join(errs...)

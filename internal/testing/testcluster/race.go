@@ -2,5 +2,4 @@
 
 package testcluster
 
-// raced says that the race detector is on.
-const raced = true
+const raceEnabled = true

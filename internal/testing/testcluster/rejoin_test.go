@@ -8,9 +8,9 @@ import (
 	"skep/internal/testing/testcluster"
 )
 
-// A manager that was away knows a node that was demoted and promoted meanwhile as another member,
-// at first. If that one leads, it is also the only one who can tell.
-func TestALeaderThatBecameAnotherMemberIsHeardByWhoWasAway(t *testing.T) {
+// A node is demoted and promoted while a manager is down, so it gets a new raft ID. If it becomes the
+// leader, the returning manager can learn the new ID only from that node.
+func TestReturningManagerAcceptsLeaderWithNewRaftID(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(5)
@@ -23,20 +23,20 @@ func TestALeaderThatBecameAnotherMemberIsHeardByWhoWasAway(t *testing.T) {
 		if err := c.SetRole(again, api.NodeRole_WORKER); err != nil {
 			c.T().Fatalf("demote %s: %v", again, err)
 		}
-		c.Await(again+" is no manager", time.Minute, func() error { return gone(c, again) })
-		c.Wait(10 * time.Second) // it has become a worker
+		c.Await(again+" is demoted", time.Minute, func() error { return checkDemoted(c, again) })
+		c.Wait(10 * time.Second) // until it is a worker
 		if err := c.SetRole(again, api.NodeRole_MANAGER); err != nil {
 			c.T().Fatalf("promote %s: %v", again, err)
 		}
 		c.AwaitManager(again)
-		c.Wait(5 * time.Second) // it votes
-		hearsOnceBack(c, away, again)
+		c.Wait(5 * time.Second) // until it is a voter
+		wantCatchUp(c, away, again)
 	})
 }
 
-// A manager that was away knows one that was promoted meanwhile as a worker. If that one leads, only it can tell
-// that it may.
-func TestALeaderThatWasAWorkerIsHeardByWhoWasAway(t *testing.T) {
+// A worker is promoted while a manager is down. If it becomes the leader, the returning manager can
+// learn of the promotion only from that node.
+func TestReturningManagerAcceptsPromotedLeader(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(4)
@@ -51,14 +51,14 @@ func TestALeaderThatWasAWorkerIsHeardByWhoWasAway(t *testing.T) {
 			c.T().Fatalf("promote %s: %v", promoted, err)
 		}
 		c.AwaitManager(promoted)
-		c.Wait(5 * time.Second) // it votes
-		hearsOnceBack(c, away, promoted)
+		c.Wait(5 * time.Second) // until it is a voter
+		wantCatchUp(c, away, promoted)
 	})
 }
 
-// hearsOnceBack has a manager lead, starts one that was away, and expects that it follows and that nobody else has
-// to lead for that.
-func hearsOnceBack(c *testcluster.Cluster, away, leader string) {
+// wantCatchUp moves leadership to leader, restarts away and checks that it catches up without a leader
+// change.
+func wantCatchUp(c *testcluster.Cluster, away, leader string) {
 	c.T().Helper()
 	for other := c.AwaitLeader(); other != leader; other = c.AwaitLeader() {
 		c.Isolate(other)
@@ -68,9 +68,9 @@ func hearsOnceBack(c *testcluster.Cluster, away, leader string) {
 	w := c.Writers(4, leader)
 	w.Next(testcluster.WriteGap)
 	c.Restart(away)
-	c.Await(away+" has what was written while it was away", 20*time.Second, func() error { return read(c, away) })
+	c.Await(away+" catches up", 20*time.Second, func() error { return read(c, away) })
 	if now := c.AwaitLeader(); now != leader {
-		c.T().Errorf("%s leads, want %s: nobody who leads was to be troubled", now, leader)
+		c.T().Errorf("leader is %s, want %s", now, leader)
 	}
 	w.Next(testcluster.WriteGap)
 }

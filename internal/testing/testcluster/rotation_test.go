@@ -32,10 +32,10 @@ func update(c *testcluster.Cluster, spec *api.ClusterSpec, rotation *api.KeyRota
 	}
 }
 
-// replaceRoot has the swarm begin to replace its root. It returns a function that waits until that is done.
+// replaceRoot starts a root rotation and returns a function that waits for it to complete.
 func replaceRoot(c *testcluster.Cluster) (replaced func()) {
 	c.T().Helper()
-	c.Logf("the root is to be another")
+	c.Logf("rotate the root")
 	swarm := c.Swarm()
 	spec := proto.CloneOf(swarm.GetSpec())
 	spec.CaConfig.ForceRotate++
@@ -43,8 +43,8 @@ func replaceRoot(c *testcluster.Cluster) (replaced func()) {
 	return func() {
 		c.T().Helper()
 		c.Await("the root is replaced", 3*time.Minute, func() error {
-			if is := c.Swarm().GetRootCa(); is.GetRootRotation() != nil || is.GetCaCertHash() == swarm.GetRootCa().GetCaCertHash() {
-				return errors.New("some have certificates of the old root")
+			if info := c.Swarm().GetRootCa(); info.GetRootRotation() != nil || info.GetCaCertHash() == swarm.GetRootCa().GetCaCertHash() {
+				return errors.New("rotation is still in progress")
 			}
 			return nil
 		})
@@ -52,7 +52,7 @@ func replaceRoot(c *testcluster.Cluster) (replaced func()) {
 }
 
 // Fault 36 in docs/faults.md: the tokens.
-func TestAJoinTokenRotationUnderLoadAndPartitionLocksNobodyOut(t *testing.T) {
+func TestTokenRotationDuringPartition(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -64,11 +64,11 @@ func TestAJoinTokenRotationUnderLoadAndPartitionLocksNobodyOut(t *testing.T) {
 		c.Isolate(cut)
 		update(c, c.Swarm().GetSpec(), &api.KeyRotation{WorkerJoinToken: true, ManagerJoinToken: true})
 		c.Heal()
-		// At every manager, the one that was cut off too, the old token is worth nothing.
+		// Even the manager that was isolated rejects the old token.
 		late.Config.JoinAddr = c.Machine(cut).Addr()
 		late.Restart()
 		if err := late.Ended(30 * time.Second); err == nil || !strings.Contains(err.Error(), "token") {
-			c.T().Fatalf("a join with the old token ends with %v", err)
+			c.T().Fatalf("a join with the old token exited with %v", err)
 		}
 		c.JoinWorker("w2")
 		c.JoinManager("m4")
@@ -77,9 +77,9 @@ func TestAJoinTokenRotationUnderLoadAndPartitionLocksNobodyOut(t *testing.T) {
 	})
 }
 
-// Fault 36 in docs/faults.md: the root. Those who are cut off trust the old one only, and are
-// waited for; whoever has nothing but a certificate of the old one in the end is let in nowhere.
-func TestARootThatIsReplacedDuringAPartitionLocksNobodyOut(t *testing.T) {
+// Fault 36 in docs/faults.md. Root rotation waits for partitioned nodes, which trust only the old
+// root. Afterwards every manager rejects certificates from the old root.
+func TestRootRotationDuringPartition(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -96,9 +96,9 @@ func TestARootThatIsReplacedDuringAPartitionLocksNobodyOut(t *testing.T) {
 		c.Wait(time.Minute + time.Duration(c.Rand.IntN(60))*time.Second)
 		w.Next(testcluster.WriteGap)
 		if c.Swarm().GetRootCa().GetRootRotation() == nil {
-			c.T().Fatal("the old root is gone, and two nodes have no certificate of the new one")
+			c.T().Fatal("rotation completed while two nodes were partitioned")
 		}
-		if c.Rand.IntN(2) == 0 { // what it knows is on its disk
+		if c.Rand.IntN(2) == 0 { // recover from disk alone
 			c.Crash(manager, true)
 			c.Restart(manager)
 		}
@@ -116,16 +116,16 @@ func TestARootThatIsReplacedDuringAPartitionLocksNobodyOut(t *testing.T) {
 				return err
 			}
 			if err := ask(cert); err != nil {
-				c.T().Errorf("%s does not answer who has a certificate of the new root: %v", name, err)
+				c.T().Errorf("%s rejected a certificate from the new root: %v", name, err)
 			}
 			if err := ask(stolen); err == nil || !strings.Contains(err.Error(), "certificate") {
-				c.T().Errorf("%s tells who has one of the old root: %v", name, err)
+				c.T().Errorf("%s did not reject a certificate from the old root: %v", name, err)
 			}
 		}
 	})
 }
 
-// dial connects a host with the manager on a machine, as a node that has this certificate.
+// dial connects from a host to the named manager using cert.
 func dial(c *testcluster.Cluster, from *memnet.Host, name string, root *ca.Root, cert *ca.Certificate) *grpc.ClientConn {
 	c.T().Helper()
 	conn, err := client.Dial(c.Machine(name).Addr(), ca.NewIdentity(root, cert, time.Now).ClientCredentials(ca.ManagerOU),

@@ -13,13 +13,13 @@ import (
 	"skep/client"
 )
 
-// Deploy creates a service of that many processes on workers, and waits until they run.
+// Deploy creates a process service on the workers and waits until all replicas are running.
 func (c *Cluster) Deploy(name string, replicas uint64) *api.Service {
 	c.t.Helper()
 	return c.DeployOn("node.role==worker", name, replicas)
 }
 
-// DeployOn is Deploy on the nodes that a constraint allows.
+// DeployOn is like Deploy with a custom placement constraint.
 func (c *Cluster) DeployOn(constraint, name string, replicas uint64) *api.Service {
 	c.t.Helper()
 	payload, err := anypb.New(&skep.ProcessSpec{Command: "/bin/" + name})
@@ -43,7 +43,7 @@ func (c *Cluster) DeployOn(constraint, name string, replicas uint64) *api.Servic
 	}); err != nil {
 		c.t.Fatalf("create service %s: %v", name, err)
 	}
-	c.Await("the tasks of "+name, patience, func() error {
+	c.Await("the tasks of "+name, awaitTimeout, func() error {
 		if running := len(c.tasksOf(service.GetId())); running != int(replicas) {
 			return fmt.Errorf("%d of %d tasks run", running, replicas)
 		}
@@ -52,10 +52,10 @@ func (c *Cluster) DeployOn(constraint, name string, replicas uint64) *api.Servic
 	return service
 }
 
-// tasksOf returns the machine of each task of a service that should run and does.
+// tasksOf maps a service's running tasks to their node IDs.
 func (c *Cluster) tasksOf(service string) map[string]string {
 	out := make(map[string]string)
-	_ = c.Ask(func(ctx context.Context, m client.Clients) error { // none, then
+	_ = c.Ask(func(ctx context.Context, m client.Clients) error { // empty on error
 		r, err := m.Control.ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{ServiceIds: []string{service}}})
 		for _, t := range r.GetTasks() {
 			if t.GetDesiredState() == api.TaskState_RUNNING && t.GetStatus().GetState() == api.TaskState_RUNNING {
@@ -67,14 +67,14 @@ func (c *Cluster) tasksOf(service string) map[string]string {
 	return out
 }
 
-// KeepsTasks returns a check that no task of a service was restarted since: the same
-// tasks run where they did, and none was started again (I8).
+// KeepsTasks returns a function that checks that none of the service's tasks has moved or restarted
+// since this call (I8).
 func (c *Cluster) KeepsTasks(service *api.Service) (check func()) {
 	before := c.tasksOf(service.GetId())
 	started := c.starts()
 	return func() {
 		c.t.Helper()
-		c.Await("the tasks of "+service.GetSpec().GetAnnotations().GetName()+" are known again", patience, func() error {
+		c.Await("the tasks of "+service.GetSpec().GetAnnotations().GetName()+" are known again", awaitTimeout, func() error {
 			if now := c.tasksOf(service.GetId()); len(now) < len(before) {
 				return fmt.Errorf("%d of %d tasks run", len(now), len(before))
 			}
@@ -85,7 +85,7 @@ func (c *Cluster) KeepsTasks(service *api.Service) (check func()) {
 			c.t.Errorf("I8: tasks were %v and are %v", before, now)
 		}
 		if now := c.starts(); !maps.Equal(now, started) {
-			c.t.Errorf("I8: tasks were started that often: %v; now that often: %v", started, now)
+			c.t.Errorf("I8: task start counts changed from %v to %v", started, now)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"skep/internal/testing/testcluster"
 )
 
-func TestASwarmOfOneRunsTasks(t *testing.T) {
+func TestSingleManagerRestart(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		c.Found("m1")

@@ -9,7 +9,7 @@ import (
 	"skep/internal/testing/testcluster"
 )
 
-func TestASilentLeaderIsWaitedForAsLongAsTheClustersSpecSays(t *testing.T) {
+func TestElectionTickFollowsClusterSpec(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 2, func(c *testcluster.Cluster) {
 		c.Managers(3)
@@ -21,9 +21,9 @@ func TestASilentLeaderIsWaitedForAsLongAsTheClustersSpecSays(t *testing.T) {
 			old, election := c.AwaitLeader(), time.Duration(ticks)*80*time.Millisecond
 			c.Isolate(old)
 			begun := time.Now()
-			c.AwaitAnotherLeader(old, 6*election) // twice for one round, and votes may be split
+			c.AwaitAnotherLeader(old, 6*election) // a round takes up to twice the timeout, and votes may split
 			if took := time.Since(begun); took < election*8/10 {
-				c.T().Errorf("with %d ticks another leads after %v, want about %v or more", ticks, took, election)
+				c.T().Errorf("with %d ticks the election took %v, want about %v or more", ticks, took, election)
 			}
 			c.Heal()
 			c.AwaitManager(old)

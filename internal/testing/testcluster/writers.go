@@ -13,8 +13,8 @@ import (
 	"skep/model"
 )
 
-// Writers are clients that read and update configs at the sockets of some machines,
-// each a few times a second, and record what they are told.
+// Writers is a group of clients that each read and update configs a few times per second and record
+// the results.
 type Writers struct {
 	c       *Cluster
 	History *linear.History
@@ -27,22 +27,19 @@ type Writers struct {
 	failures map[failure]int
 }
 
-// failure is an error that a writer got, and whether it came with the promise that nothing was done and the
-// advice to try again.
+// failure is an error message and whether it was marked as safe to retry.
 type failure struct {
 	text    string
 	advised bool
 }
 
-// WriteGap is the longest time for which no write is acknowledged while a majority of
-// the managers runs and reaches each other.
+// WriteGap is the maximum time between acknowledged writes while a quorum is connected.
 const WriteGap = 3 * time.Second
 
-// writeLimit is how long a writer waits for one answer.
+// writeLimit is the timeout for one request.
 const writeLimit = 5 * time.Second
 
-// Writers starts n clients, shared out over the machines, that work on as many objects
-// as there are clients, half.
+// Writers starts n clients, spread across the machines, that share n/2 objects.
 func (c *Cluster) Writers(n int, machines ...string) *Writers {
 	c.t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
@@ -60,7 +57,7 @@ func (c *Cluster) Writers(n int, machines ...string) *Writers {
 				wrote, err := client.Step(call, api.NewControlClient(at.client))
 				cancel()
 				w.note(wrote, err)
-				// Shorter ones cost the tests a third more and found nothing.
+				// Shorter pauses make the tests a third slower without finding more bugs.
 				pause := time.Duration(50+client.Rand.IntN(250)) * time.Millisecond
 				timer := time.NewTimer(pause)
 				select {
@@ -96,8 +93,7 @@ func (w *Writers) note(wrote bool, err error) {
 	}
 }
 
-// Next waits for the next write that is acknowledged, up to limit, and returns how long
-// that took.
+// Next waits up to limit for the next acknowledged write and returns the time waited.
 func (w *Writers) Next(limit time.Duration) time.Duration {
 	w.c.t.Helper()
 	w.mu.Lock()
@@ -117,12 +113,12 @@ func (w *Writers) Next(limit time.Duration) time.Duration {
 	}
 }
 
-// Failures returns the errors that the writers got, each once.
+// Failures returns the distinct errors that the writers received.
 func (w *Writers) Failures() []string {
 	return append(w.failed(true), w.Unadvised()...)
 }
 
-// Unadvised returns those of the errors after which a client cannot just try again.
+// Unadvised returns the errors that were not marked as safe to retry.
 func (w *Writers) Unadvised() []string { return w.failed(false) }
 
 func (w *Writers) failed(advised bool) []string {

@@ -1,3 +1,3 @@
-// Package vaulttest has a plugin that provides secrets, for tests that run it as a process of its own. The tests say
-// what it answers; it may be asked several things at once.
+// Package vaulttest implements a secret provider plugin that tests run as a separate process. The test
+// supplies the handler, which may be called concurrently.
 package vaulttest

@@ -7,25 +7,25 @@ import (
 	"time"
 )
 
-// Question says which secret is wanted, and for whom.
+// Question is a GetSecret request.
 type Question struct {
 	SecretName, ServiceName, TaskName string
 	SecretLabels                      map[string]string
 }
 
-// Answer has the value of a secret, or why there is none.
+// Answer is a GetSecret response, with either a value or an error.
 type Answer struct {
 	Value []byte
-	// DoNotReuse says that the value is for this task alone.
+	// DoNotReuse restricts the value to the requesting task.
 	DoNotReuse bool
 	Err        string
 }
 
-// Serve answers managers until listener is closed.
+// Serve handles plugin requests until listener is closed.
 func Serve(listener net.Listener, answer func(Question) Answer) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /Plugin.Activate", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = w.Write([]byte(`{"Implements": ["secretprovider"]}`)) // who asked may have gone
+		_, _ = w.Write([]byte(`{"Implements": ["secretprovider"]}`)) // the client may have disconnected
 	})
 	mux.HandleFunc("POST /SecretProvider.GetSecret", func(w http.ResponseWriter, r *http.Request) {
 		var asked Question

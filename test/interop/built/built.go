@@ -18,12 +18,11 @@ func Root(t testing.TB) string {
 			return dir
 		}
 	}
-	t.Fatal("no directory above this one holds api/types.proto")
+	t.Fatal("repository root not found: no parent directory contains api/types.proto")
 	return ""
 }
 
-// Command returns the path of one of our commands: "swarmd", "swarmctl",
-// "recode". They are looked for in $SKEP_BIN, else in bin/ of the repository.
+// Command returns the path of a Skep binary, such as "swarmd", in $SKEP_BIN or the repository's bin/.
 func Command(t testing.TB, name string) string {
 	t.Helper()
 	dir := os.Getenv("SKEP_BIN")

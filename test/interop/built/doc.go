@@ -1,3 +1,2 @@
-// Package built hands tests the binaries that `make interop` has built. It
-// builds nothing itself: a test that finds none fails and says so.
+// Package built locates the binaries built by `make interop`. A missing binary fails the test.
 package built

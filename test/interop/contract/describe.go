@@ -10,9 +10,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Describe says in sorted lines all of files that peers can tell on the wire:
-// a line for each field, enum value and method, and one for each message so
-// that an empty one counts too.
+// Describe returns the wire contract of files as sorted lines: one per message, field, enum value and
+// method.
 func Describe(files ...protoreflect.FileDescriptor) []string {
 	var lines []string
 	for _, f := range files {
@@ -84,11 +83,11 @@ func method(m protoreflect.MethodDescriptor) string {
 		stream[m.IsStreamingServer()], m.Output().FullName(), authorization(m))
 }
 
-// authorizationOption is the number of the method option that says who may call.
+// authorizationOption is the field number of the method option that lists the allowed roles.
 const authorizationOption = 73626345
 
-// authorization reads that option from its encoding, since each side knows it
-// by another Go type: the roles in order, "anyone", or "" when there is none.
+// authorization returns a method's sorted roles, "anyone", or "" if the option is unset. It parses the
+// encoded option, because each side has a different Go type for it.
 func authorization(m protoreflect.MethodDescriptor) string {
 	options, err := proto.Marshal(m.Options())
 	if err != nil {
@@ -115,13 +114,13 @@ type value struct {
 	varint uint64
 }
 
-// fields returns what data holds under number.
+// fields returns the values encoded in data under the given field number.
 func fields(data []byte, number protowire.Number) (out []value) {
 	for len(data) > 0 {
 		n, kind, tag := protowire.ConsumeTag(data)
 		size := protowire.ConsumeFieldValue(n, kind, data[max(tag, 0):])
 		if tag < 0 || size < 0 {
-			return out // Marshal wrote it: this does not happen
+			return out // unreachable: data comes from Marshal
 		}
 		if n == number {
 			var v value

@@ -10,8 +10,8 @@ import (
 	"skep/test/interop/built"
 )
 
-// parties returns our descriptors of the contract and theirs.
-func parties(t *testing.T) (ours, theirs []protoreflect.FileDescriptor) {
+// descriptors returns Skep's and SwarmKit's file descriptors.
+func descriptors(t *testing.T) (ours, theirs []protoreflect.FileDescriptor) {
 	t.Helper()
 	all, err := Ours(t.Context(), built.Root(t))
 	if err != nil {
@@ -29,21 +29,20 @@ func parties(t *testing.T) (ours, theirs []protoreflect.FileDescriptor) {
 	return ours, theirs
 }
 
-func TestOurProtosDescribeTheSameContract(t *testing.T) {
+func TestDescriptorsMatchSwarmKit(t *testing.T) {
 	t.Parallel()
-	ours, theirs := parties(t)
+	ours, theirs := descriptors(t)
 	got, want := Describe(ours...), Describe(theirs...)
 	if len(want) < 1000 {
-		t.Fatalf("their side has %d lines, which cannot be all of the contract", len(want))
+		t.Fatalf("SwarmKit's contract has only %d lines", len(want))
 	}
 	difference(t, got, want)
 }
 
-// The raft messages inside are those of two versions of one library: ours may
-// know more, and knows all that theirs does.
-func TestOurRaftMessagesKnowWhatTheirsDo(t *testing.T) {
+// The two sides use different raft versions, so Skep's messages may have extra fields.
+func TestRaftMessagesAreSuperset(t *testing.T) {
 	t.Parallel()
-	ours, theirs := parties(t)
+	ours, theirs := descriptors(t)
 	got, want := Describe(imported(t, ours, "raftpb")), Describe(imported(t, theirs, "raftpb"))
 	for _, line := range want {
 		if _, found := slices.BinarySearch(got, line); !found {
@@ -80,9 +79,9 @@ func difference(t *testing.T, got, want []string) {
 	}
 }
 
-func TestADifferenceOnTheWireIsADifferenceInTheLines(t *testing.T) {
+func TestDescribe(t *testing.T) {
 	t.Parallel()
-	ours, _ := parties(t)
+	ours, _ := descriptors(t)
 	lines := strings.Join(Describe(ours...), "\n")
 	for _, want := range []string{
 		"message docker.swarmkit.v1.GlobalService\n",
@@ -94,7 +93,7 @@ func TestADifferenceOnTheWireIsADifferenceInTheLines(t *testing.T) {
 		"method docker.swarmkit.v1.NodeCA.NodeCertificateStatus(docker.swarmkit.v1.NodeCertificateStatusRequest) returns (docker.swarmkit.v1.NodeCertificateStatusResponse) for anyone",
 	} {
 		if !strings.Contains(lines, want) {
-			t.Errorf("no line says %q", strings.TrimSpace(want))
+			t.Errorf("missing line %q", strings.TrimSpace(want))
 		}
 	}
 }

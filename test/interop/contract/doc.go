@@ -1,8 +1,6 @@
-// Package contract holds our .proto files against the descriptors and the Go
-// types that the public SwarmKit module registers: every message, field,
-// enum value and method is the same, and what one side writes the other reads.
+// Package contract compares Skep's .proto files with the public SwarmKit module. Every message, field,
+// enum value and method must match, and each side must decode what the other encodes.
 //
-// Three parties exchange messages: "ours" is our .proto files compiled here and
-// used through dynamicpb, "theirs" is the module's generated code, and "recode"
-// is our generated code, run as a process.
+// Three codecs are tested. "Ours" is Skep's .proto files used through dynamicpb, "theirs" is
+// SwarmKit's generated code, and "recode" is Skep's generated code run as a subprocess.
 package contract

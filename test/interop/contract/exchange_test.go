@@ -24,7 +24,7 @@ import (
 // rounds is how many random messages of each type are exchanged.
 const rounds = 30
 
-func TestTheirCodeReadsAndWritesWhatOursDoes(t *testing.T) {
+func TestRoundTripThroughSwarmKit(t *testing.T) {
 	t.Parallel()
 	random, types := generator(t)
 	for _, d := range types {
@@ -43,7 +43,7 @@ func TestTheirCodeReadsAndWritesWhatOursDoes(t *testing.T) {
 	}
 }
 
-func TestOurGeneratedCodeKeepsEveryField(t *testing.T) {
+func TestGeneratedCodePreservesFields(t *testing.T) {
 	t.Parallel()
 	random, types := generator(t)
 	var sent []*dynamicpb.Message
@@ -66,7 +66,7 @@ func TestOurGeneratedCodeKeepsEveryField(t *testing.T) {
 	}
 }
 
-func TestOurGeneratedCodeReadsAndWritesWhatTheirsDoes(t *testing.T) {
+func TestGeneratedCodeRoundTripsSwarmKitMessages(t *testing.T) {
 	t.Parallel()
 	random, types := generator(t)
 	var sent []*dynamicpb.Message
@@ -87,11 +87,10 @@ func TestOurGeneratedCodeReadsAndWritesWhatTheirsDoes(t *testing.T) {
 	}
 }
 
-// generator returns a source of random messages, whose seed it logs, and the
-// types of the contract.
+// generator returns a random message generator and the contract's message types. It logs the seed.
 func generator(t *testing.T) (*Random, []protoreflect.MessageDescriptor) {
 	t.Helper()
-	ours, theirs := parties(t)
+	ours, theirs := descriptors(t)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	raft := imported(t, theirs, "raftpb")
@@ -154,7 +153,7 @@ func decodeTheirs(t *testing.T, d protoreflect.MessageDescriptor, data []byte) g
 	return m
 }
 
-// recode sends data, messages of the types of sent, through our generated code.
+// recode passes data through Skep's generated code. sent gives each message's type.
 func recode(t *testing.T, sent []*dynamicpb.Message, data [][]byte) [][]byte {
 	t.Helper()
 	var in, out, complaint bytes.Buffer

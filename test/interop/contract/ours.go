@@ -11,12 +11,11 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// wirePackage is the package that the contract is about.
+// wirePackage is the protobuf package under comparison.
 const wirePackage = "docker.swarmkit.v1"
 
-// Ours compiles the .proto files of api/ in the repository at root, by the
-// same paths as tools/protogen does, against the raft.proto of the raft version
-// that the main module requires.
+// Ours compiles the .proto files in root/api like tools/protogen does, using the main module's version
+// of raft.proto.
 func Ours(ctx context.Context, root string) ([]protoreflect.FileDescriptor, error) {
 	paths, err := filepath.Glob(filepath.Join(root, "api", "*.proto"))
 	if err != nil {

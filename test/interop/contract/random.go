@@ -10,13 +10,13 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// Random makes messages whose every field may be set, within what both sides
-// are bound to read: valid UTF-8, times that the contract's Go types hold.
+// Random generates messages that both sides must accept: strings are valid UTF-8 and times fit Go's
+// types.
 type Random struct {
 	Rand *rand.Rand
-	// Known says which fields may be set; nil is all of them.
+	// Known selects the fields that may be set. Nil selects all.
 	Known func(protoreflect.FieldDescriptor) bool
-	// Always says which fields are set in every message; nil is none.
+	// Always selects the fields that are always set. Nil selects none.
 	Always func(protoreflect.FieldDescriptor) bool
 }
 
@@ -53,8 +53,8 @@ func (r *Random) oneofs(d protoreflect.MessageDescriptor) map[protoreflect.Name]
 	return chosen
 }
 
-// set decides whether a field is there: mostly, but for messages ever less
-// often the deeper they are, so that the whole stays small.
+// set decides whether to set a field. Nested messages become less likely with depth, to limit the
+// size.
 func (r *Random) set(f protoreflect.FieldDescriptor, depth int) bool {
 	if r.Always != nil && r.Always(f) {
 		return true
@@ -82,8 +82,7 @@ func (r *Random) fill(m *dynamicpb.Message, f protoreflect.FieldDescriptor, dept
 	}
 }
 
-// count is a length for a list or map: shorter the deeper, since raft's
-// messages hold such messages again.
+// count returns a list or map length. It shrinks with depth, because raft messages are recursive.
 func (r *Random) count(depth int) int { return r.Rand.IntN(max(4-depth, 1)) }
 
 func (r *Random) value(f protoreflect.FieldDescriptor, depth int) protoreflect.Value {
@@ -93,7 +92,7 @@ func (r *Random) value(f protoreflect.FieldDescriptor, depth int) protoreflect.V
 	m := r.message(f.Message(), depth+1)
 	switch f.Message().FullName() {
 	case "google.protobuf.Timestamp", "google.protobuf.Duration":
-		// Within 290 years and without a mixed sign, as Go holds them.
+		// Stay within time.Duration's range, with seconds and nanos of the same sign.
 		number := f.Message().Fields()
 		m.Set(number.ByName("seconds"), protoreflect.ValueOfInt64(r.Rand.Int64N(9e9)))
 		m.Set(number.ByName("nanos"), protoreflect.ValueOfInt32(r.Rand.Int32N(1e9)))
@@ -129,7 +128,7 @@ func (r *Random) scalar(f protoreflect.FieldDescriptor) protoreflect.Value {
 	}
 }
 
-// number prefers the edges of what varints hold.
+// number returns a random value biased toward varint boundaries.
 func (r *Random) number() uint64 {
 	switch r.Rand.IntN(4) {
 	case 0:
@@ -158,11 +157,10 @@ func (r *Random) bytes() []byte {
 	return b
 }
 
-// unknownField is a number that no message of the contract has.
+// unknownField is an unused field number.
 const unknownField = 20000
 
-// Unknown adds a field that the contract does not have to m and to every
-// message inside it, as a newer peer would.
+// Unknown adds an unknown field to m and its nested messages, as a newer peer would.
 func (r *Random) Unknown(m protoreflect.Message) {
 	field := protowire.AppendTag(nil, unknownField, protowire.BytesType)
 	m.SetUnknown(protowire.AppendBytes(field, r.bytes()))
@@ -184,7 +182,7 @@ func (r *Random) Unknown(m protoreflect.Message) {
 	})
 }
 
-// Encode writes m with map entries in order, so that equal is equal bytes.
+// Encode marshals m deterministically.
 func Encode(m proto.Message) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(m)
 }

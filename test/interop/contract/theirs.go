@@ -22,7 +22,7 @@ const theirPath = "github.com/docker/swarmkit/api/"
 // itself registers as raft.proto.
 const theirRaft = "go.etcd.io/raft/v3/raftpb/raft.proto"
 
-// theirFiles are all of the contract.
+// theirFiles lists the files that make up the contract.
 var theirFiles = []string{
 	"ca", "control", "dispatcher", "health", "logbroker", "objects",
 	"raft", "resource", "snapshot", "specs", "types", "watch",
@@ -41,15 +41,14 @@ func Theirs() (out []protoreflect.FileDescriptor, err error) {
 	return out, nil
 }
 
-// theirFile returns the file called path, taking it and what it imports into
-// files first where they are not there yet.
+// theirFile returns the descriptor for path, first adding it and its imports to files if needed.
 func theirFile(files *protoregistry.Files, path string) (protoreflect.FileDescriptor, error) {
 	if f, err := files.FindFileByPath(path); err == nil {
 		return f, nil
 	}
 	raw, err := theirDescriptor(path)
 	if raw == nil || err != nil {
-		return nil, err // it only carries options, which are no part of the wire
+		return nil, err // such files only define options, which do not affect the encoding
 	}
 	for _, dependency := range raw.Dependency {
 		if _, err := theirFile(files, dependency); err != nil {
@@ -63,8 +62,8 @@ func theirFile(files *protoregistry.Files, path string) (protoreflect.FileDescri
 	return f, files.RegisterFile(f)
 }
 
-// theirDescriptor looks path up in gogo's registry, or in the standard one
-// where etcd's raft and Google's own files are; nil when neither has it.
+// theirDescriptor looks up path in gogo's registry or the standard one, which has raft and the
+// well-known types. It returns nil if not found.
 func theirDescriptor(path string) (*descriptorpb.FileDescriptorProto, error) {
 	zipped := gogo.FileDescriptor(path)
 	if zipped == nil {
@@ -100,8 +99,7 @@ func registered(path string) *descriptorpb.FileDescriptorProto {
 // plain struct in Go.
 const nullableOption = 65001
 
-// AlwaysWritten returns the names of the fields that their code writes whether
-// they are set or not: unset comes back as set and empty.
+// AlwaysWritten returns the non-nullable fields, which SwarmKit encodes as empty when unset.
 func AlwaysWritten(files ...protoreflect.FileDescriptor) map[protoreflect.FullName]bool {
 	out := map[protoreflect.FullName]bool{}
 	for _, f := range files {
@@ -119,8 +117,7 @@ func AlwaysWritten(files ...protoreflect.FileDescriptor) map[protoreflect.FullNa
 	return out
 }
 
-// messageTypes returns the messages of list and those declared inside them,
-// without the entries of maps.
+// messageTypes returns the messages in list and their nested types, excluding map entries.
 func messageTypes(list protoreflect.MessageDescriptors) (types []protoreflect.MessageDescriptor) {
 	for i := range list.Len() {
 		if d := list.Get(i); !d.IsMapEntry() {

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-func TestTheClusterIsReadWithoutItsKeys(t *testing.T) {
+func TestClusterKeysAreRedacted(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	listed := m.cluster(t)
@@ -20,7 +20,7 @@ func TestTheClusterIsReadWithoutItsKeys(t *testing.T) {
 	}
 	for _, c := range []*api.Cluster{listed, got} {
 		if len(c.RootCA.CAKey) > 0 || len(c.NetworkBootstrapKeys) > 0 || len(c.UnlockKeys) > 0 || len(c.Spec.CAConfig.SigningCAKey) > 0 {
-			t.Errorf("a key of the cluster is shown: %v", c)
+			t.Errorf("cluster key is not redacted: %v", c)
 		}
 		if tokens := c.RootCA.JoinTokens; !strings.HasPrefix(tokens.Worker, "SWMTKN-1-") || !strings.HasPrefix(tokens.Manager, "SWMTKN-1-") {
 			t.Errorf("got join tokens %v", tokens)
@@ -31,7 +31,7 @@ func TestTheClusterIsReadWithoutItsKeys(t *testing.T) {
 	}
 }
 
-func TestWithoutALockThereIsNoUnlockKey(t *testing.T) {
+func TestNoUnlockKeyWithoutAutolock(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	got := must(api.NewCAClient(m.conn).GetUnlockKey(m.ctx, &api.GetUnlockKeyRequest{}))(t)
@@ -40,7 +40,7 @@ func TestWithoutALockThereIsNoUnlockKey(t *testing.T) {
 	}
 }
 
-func TestTheClusterIsUpdatedAsItWasRead(t *testing.T) {
+func TestUpdateCluster(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	c := m.cluster(t)
@@ -60,7 +60,7 @@ func TestTheClusterIsUpdatedAsItWasRead(t *testing.T) {
 	refused(t, err, codes.Aborted, "update out of sequence")
 }
 
-func TestJoinTokensAreRotatedOneByOne(t *testing.T) {
+func TestRotateJoinTokens(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	rotate := func(r api.KeyRotation) (was, is api.JoinTokens) {
@@ -70,7 +70,7 @@ func TestJoinTokensAreRotatedOneByOne(t *testing.T) {
 		}))(t).Cluster
 		return c.RootCA.JoinTokens, updated.RootCA.JoinTokens
 	}
-	// All but the last part, the secret, stays: it says what the root CA is.
+	// Only the trailing secret changes. The prefix identifies the root CA.
 	fixed := func(token string) string { return token[:strings.LastIndex(token, "-")] }
 	if was, is := rotate(api.KeyRotation{WorkerJoinToken: true}); was.Worker == is.Worker || was.Manager != is.Manager || fixed(was.Worker) != fixed(is.Worker) {
 		t.Errorf("rotated the worker token: %v → %v", was, is)
@@ -80,7 +80,7 @@ func TestJoinTokensAreRotatedOneByOne(t *testing.T) {
 	}
 }
 
-func TestANodeIsReadAndUpdated(t *testing.T) {
+func TestGetAndUpdateNode(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	own := m.node(t, m.own)
@@ -88,7 +88,7 @@ func TestANodeIsReadAndUpdated(t *testing.T) {
 		t.Errorf("the manager's node is %v: want the leader, reachable, with its hostname and role", own)
 	}
 	if own.Description.TLSInfo == nil || len(own.Description.TLSInfo.TrustRoot) == 0 {
-		t.Error("the manager's node does not say which root it trusts")
+		t.Error("the manager's node does not report its trust root")
 	}
 	for _, test := range []struct {
 		name    string

@@ -1,14 +1,10 @@
-// Package manager drives a running manager of ours with the public client
-// library, as the reference's own command line and nodes do.
+// Package manager tests a running Skep manager with SwarmKit's libraries.
 //
-//   - Over the control socket: TLS that verifies nothing and shows no
-//     certificate, the library's generated clients, every noun of the Control
-//     API, Watch, Health, and the codes of what is refused.
-//   - As a node: the library's ca package joins and renews, its agent package
-//     keeps the session and runs tasks on an executor in memory. It says nothing
-//     of itself that only our own nodes say.
+//   - SwarmKit's generated clients exercise the Control, Watch and Health APIs and
+//     their error codes over the control socket.
+//   - SwarmKit's ca package joins and renews, and its agent runs tasks on an
+//     in-memory executor. These nodes use no Skep extensions.
 //
-// Every test starts a swarmd of its own, with its state in a temporary directory,
-// on loopback, and stops it again. Nothing waits for a time: a test looks again
-// when the manager's Watch API, or the executor, tells of a change.
+// Each test starts its own swarmd on loopback with a temporary state directory.
+// Tests wait for Watch or executor events instead of sleeping.
 package manager

@@ -14,9 +14,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/drivers"
 )
 
-// A plugin that is written against the library gives a stock worker another secret for each task, and it is
-// taken back with the task.
-func TestAStockPluginGivesAStockWorkerItsSecrets(t *testing.T) {
+// A plugin built on SwarmKit's types provides per-task secrets to a SwarmKit worker. Each secret is
+// withdrawn with its task.
+func TestSecretDriver(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	asked := make(chan drivers.SecretsProviderRequest, 10)
@@ -27,7 +27,7 @@ func TestAStockPluginGivesAStockWorkerItsSecrets(t *testing.T) {
 		decoder := json.NewDecoder(r.Body)
 		decoder.DisallowUnknownFields()
 		if err := decoder.Decode(&request); err != nil {
-			t.Errorf("the plugin does not understand what it is asked: %v", err)
+			t.Errorf("decode plugin request: %v", err)
 		}
 		asked <- request
 		if err := json.NewEncoder(w).Encode(drivers.SecretsProviderResponse{Value: []byte("for " + request.TaskID), DoNotReuse: true}); err != nil {
@@ -60,13 +60,13 @@ func TestAStockPluginGivesAStockWorkerItsSecrets(t *testing.T) {
 		r := <-asked
 		if r.SecretName != "password" || r.SecretLabels["path"] != "db" || r.ServiceID != web.ID || r.ServiceName != "web" || r.ServiceLabels["made-by"] != "test" ||
 			!strings.HasPrefix(r.TaskName, "web.") || r.TaskImage != "example.com/web:1" || r.NodeID != task.NodeID || len(r.ServiceEndpointSpec.Ports) != 1 {
-			t.Errorf("the plugin was asked %+v", r)
+			t.Errorf("unexpected plugin request %+v", r)
 		}
 	}
 	tasks := m.running(t, web.ID)
 	must(m.RemoveService(m.ctx, &api.RemoveServiceRequest{ServiceID: web.ID}))(t)
 	for _, task := range tasks {
-		w.executor.until(m.ctx, t, "its secret is taken back", func() bool {
+		w.executor.until(m.ctx, t, "its secret is withdrawn", func() bool {
 			return !w.executor.hasSecret(identity.CombineTwoIDs(secret.ID, task.ID))
 		})
 	}

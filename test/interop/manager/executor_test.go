@@ -11,16 +11,16 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 )
 
-// executor runs tasks in memory, with the library's own stores of secrets and
-// configs. Whoever waits for it is told of each change.
+// executor runs tasks in memory, using SwarmKit's secret and config stores. It notifies waiters of
+// every change.
 type executor struct {
 	exec.DependencyManager
 	hostname string
 	mu       sync.Mutex
-	cpus     int64         // billionths of a processor that the node has
+	cpus     int64         // in nano-CPUs
 	changed  chan struct{} // closed at the next change
 	runs     map[string]*run
-	node     *api.Node // as it was configured last
+	node     *api.Node // from the last Configure call
 	broken   string    // an image whose tasks do not start
 }
 
@@ -31,7 +31,7 @@ func newExecutor(hostname string) *executor {
 	}
 }
 
-// change runs f and then wakes those who wait.
+// change runs f and wakes all waiters.
 func (e *executor) change(f func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -40,7 +40,7 @@ func (e *executor) change(f func()) {
 	e.changed = make(chan struct{})
 }
 
-// until waits until what holds of the executor; holds may read its fields.
+// until waits for holds to return true. holds may read the executor's fields.
 func (e *executor) until(ctx context.Context, t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for {
@@ -53,7 +53,7 @@ func (e *executor) until(ctx context.Context, t *testing.T, what string, holds f
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			t.Fatalf("it is not so that %s: %v", what, ctx.Err())
+			t.Fatalf("waiting until %s: %v", what, ctx.Err())
 		}
 	}
 }
@@ -88,32 +88,32 @@ func (e *executor) Controller(task *api.Task) (exec.Controller, error) {
 
 // Secrets implements exec.SecretsProvider.
 func (e *executor) Secrets() exec.SecretsManager {
-	return toldSecrets{e.DependencyManager.Secrets(), e}
+	return notifyingSecrets{e.DependencyManager.Secrets(), e}
 }
 
-// toldSecrets tells when secrets are withdrawn.
-type toldSecrets struct {
+// notifyingSecrets wakes waiters when secrets are removed.
+type notifyingSecrets struct {
 	exec.SecretsManager
 	executor *executor
 }
 
-func (s toldSecrets) Remove(ids []string) {
+func (s notifyingSecrets) Remove(ids []string) {
 	s.executor.change(func() { s.SecretsManager.Remove(ids) })
 }
 
-// hasSecret reports whether the node holds a secret; for until.
+// hasSecret reports whether the node has a secret. Call it from an until condition.
 func (e *executor) hasSecret(id string) bool {
 	secret, err := e.DependencyManager.Secrets().Get(id)
 	return err == nil && secret != nil
 }
 
-// hasConfig reports whether the node holds a config; for until.
+// hasConfig reports whether the node has a config. Call it from an until condition.
 func (e *executor) hasConfig(id string) bool {
 	config, err := e.DependencyManager.Configs().Get(id)
 	return err == nil && config != nil
 }
 
-// fail ends a running task as a process does that exits with status 1.
+// fail makes a running task exit with status 1.
 func (e *executor) fail(id string) {
 	e.mu.Lock()
 	r := e.runs[id]
@@ -121,7 +121,7 @@ func (e *executor) fail(id string) {
 	r.end(errors.New("task: non-zero exit (1)"))
 }
 
-// complete ends a running task as a process does that has done its work.
+// complete makes a running task exit successfully.
 func (e *executor) complete(id string) {
 	e.mu.Lock()
 	r := e.runs[id]
@@ -133,7 +133,7 @@ func (e *executor) complete(id string) {
 type run struct {
 	executor *executor
 	task     *api.Task
-	// secret and config are what the task found when it was prepared.
+	// secret and config are the values read by Prepare.
 	secret, config string
 	started        bool
 	removed        bool
@@ -152,7 +152,7 @@ func (r *run) end(err error) {
 // Update implements exec.Controller.
 func (*run) Update(context.Context, *api.Task) error { return nil }
 
-// Prepare implements exec.Controller: it reads what the task may read.
+// Prepare implements exec.Controller. It reads the task's secret and config.
 func (r *run) Prepare(context.Context) error {
 	may := agent.Restrict(r.executor.DependencyManager, r.task)
 	var secret, config string

@@ -7,14 +7,14 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 )
 
-// job is a spec whose tasks are to complete; what fails is tried again at once, so many times.
+// job returns a job spec that retries failed tasks immediately, up to attempts times.
 func job(name string, attempts uint64) *api.ServiceSpec {
 	spec := service(name, 0)
 	spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnFailure, Delay: &types.Duration{}, MaxAttempts: attempts}
 	return spec
 }
 
-// inState returns the tasks of the present run of a job that are in a state.
+// inState returns the tasks of the job's current iteration that are in state.
 func (m *swarmd) inState(t *testing.T, job *api.Service, state api.TaskState) (out []*api.Task) {
 	t.Helper()
 	for _, task := range m.tasks(t, job.ID) {
@@ -25,7 +25,7 @@ func (m *swarmd) inState(t *testing.T, job *api.Service, state api.TaskState) (o
 	return out
 }
 
-func TestAJobCompletesOnceInEachSlot(t *testing.T) {
+func TestReplicatedJob(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	w := m.worker(t, "worker")
@@ -52,16 +52,16 @@ func TestAJobCompletesOnceInEachSlot(t *testing.T) {
 		if got := must(m.ListServiceStatuses(m.ctx, &api.ListServiceStatusesRequest{Services: []string{sums.ID}}))(t).Statuses[0]; got.CompletedTasks != 5 || got.RunningTasks != 0 {
 			t.Errorf("run %d: the status is %v, want 5 completed and none running", run, got)
 		}
-		// Written again, it runs again.
+		// Updating a job runs it again.
 		before := sums.JobStatus.JobIteration.Index
 		if sums = m.update(t, sums.ID, func(*api.ServiceSpec) {}); sums.JobStatus.JobIteration.Index != before+1 {
-			t.Errorf("after another run was asked for it is run %d, was %d", sums.JobStatus.JobIteration.Index, before)
+			t.Errorf("job iteration is %d after an update, was %d", sums.JobStatus.JobIteration.Index, before)
 		}
 	}
 	w.undisturbed(t)
 }
 
-func TestAJobIsTriedAgainAsOftenAsItMay(t *testing.T) {
+func TestJobMaxAttempts(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	w := m.worker(t, "worker")
@@ -69,12 +69,12 @@ func TestAJobIsTriedAgainAsOftenAsItMay(t *testing.T) {
 	spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}}
 	fails := m.create(t, spec)
 	for try := range 3 {
-		m.until(t, "it is tried", func() bool {
+		m.until(t, "an attempt starts", func() bool {
 			return len(m.inState(t, fails, api.TaskStateFailed)) == try && len(m.inState(t, fails, api.TaskStateRunning)) == 1
 		})
 		w.executor.fail(m.inState(t, fails, api.TaskStateRunning)[0].ID)
 	}
-	m.until(t, "nothing of it is to run any more", func() bool {
+	m.until(t, "the job stops retrying", func() bool {
 		for _, task := range m.tasks(t, fails.ID) {
 			if task.Status.State != api.TaskStateFailed || task.DesiredState != api.TaskStateShutdown {
 				return false
@@ -85,7 +85,7 @@ func TestAJobIsTriedAgainAsOftenAsItMay(t *testing.T) {
 	w.undisturbed(t)
 }
 
-func TestAGlobalJobCompletesOnceOnEachNode(t *testing.T) {
+func TestGlobalJob(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	workers := []*worker{m.worker(t, "one"), m.worker(t, "two")}
@@ -107,7 +107,7 @@ func TestAGlobalJobCompletesOnceOnEachNode(t *testing.T) {
 	completeOn(workers[0])
 	completeOn(workers[1])
 	m.until(t, "it has completed on both", func() bool { return len(m.inState(t, clean, api.TaskStateCompleted)) == 2 })
-	// A node that joins later has it, too.
+	// The job also runs on a node that joins later.
 	workers = append(workers, m.worker(t, "three"))
 	completeOn(workers[2])
 	m.until(t, "it has completed on all three", func() bool { return len(m.inState(t, clean, api.TaskStateCompleted)) == 3 })

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// sign asks for a certificate once, with a new key, as the library does.
+// sign requests a certificate for a new key through SwarmKit's ca package.
 func (m *swarmd) sign(t *testing.T, config ca.CertificateRequestConfig) error {
 	t.Helper()
 	ctx := library(t, m, "library")
@@ -34,7 +34,7 @@ func (m member) leaf(t *testing.T) *x509.Certificate {
 	return must(x509.ParseCertificate(m.security.ClientTLSCreds.Config().Certificates[0].Certificate[0]))(t)
 }
 
-func TestAJoinedNodeHasAStockCertificate(t *testing.T) {
+func TestJoinIssuesCompatibleCertificate(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	cluster := m.cluster(t)
@@ -54,7 +54,7 @@ func TestAJoinedNodeHasAStockCertificate(t *testing.T) {
 		!slices.Equal(leaf.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}) {
 		t.Errorf("key usage is %b, extended %v, CA %t", leaf.KeyUsage, leaf.ExtKeyUsage, leaf.IsCA)
 	}
-	// The lifetime begins an hour before, for clocks that are behind.
+	// Certificates are backdated by an hour to allow for clock skew.
 	if life := leaf.NotAfter.Sub(leaf.NotBefore); life < ca.DefaultNodeCertExpiration || life > ca.DefaultNodeCertExpiration+2*time.Hour {
 		t.Errorf("it is valid for %v, want about %v", life, ca.DefaultNodeCertExpiration)
 	}
@@ -64,7 +64,7 @@ func TestAJoinedNodeHasAStockCertificate(t *testing.T) {
 	}
 }
 
-func TestANodeJoinsWithTheAvailabilityItAsksFor(t *testing.T) {
+func TestJoinWithAvailability(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	token := m.cluster(t).RootCA.JoinTokens.Worker
@@ -77,7 +77,7 @@ func TestANodeJoinsWithTheAvailabilityItAsksFor(t *testing.T) {
 	}
 }
 
-func TestANodeWithoutAValidTokenStaysOut(t *testing.T) {
+func TestJoinWithInvalidToken(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	cluster := m.cluster(t)
@@ -86,8 +86,7 @@ func TestANodeWithoutAValidTokenStaysOut(t *testing.T) {
 	const words = "A valid join token is necessary to join this cluster"
 	refused(t, m.sign(t, ca.CertificateRequestConfig{Token: wrong}), codes.InvalidArgument, words)
 	refused(t, m.sign(t, ca.CertificateRequestConfig{}), codes.InvalidArgument, words)
-	// Stock engines cannot be managers of this swarm; they are told before there
-	// is a node of them.
+	// Stock engines cannot be managers. They are rejected before a node is created.
 	refused(t, m.sign(t, ca.CertificateRequestConfig{Token: tokens.Manager}), codes.FailedPrecondition, "worker token")
 
 	updated := must(m.UpdateCluster(m.ctx, &api.UpdateClusterRequest{
@@ -100,7 +99,7 @@ func TestANodeWithoutAValidTokenStaysOut(t *testing.T) {
 	m.member(t, updated.RootCA.JoinTokens.Worker)
 }
 
-// other is another character of a token.
+// other returns a token character different from c.
 func other(c byte) string {
 	if c == '1' {
 		return "2"
@@ -108,7 +107,7 @@ func other(c byte) string {
 	return "1"
 }
 
-func TestATokenOfAnotherSwarmDoesNotTrustThisOne(t *testing.T) {
+func TestJoinWithForeignToken(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	parts := strings.Split(m.cluster(t).RootCA.JoinTokens.Worker, "-")
@@ -117,11 +116,11 @@ func TestATokenOfAnotherSwarmDoesNotTrustThisOne(t *testing.T) {
 	parsed := must(ca.ParseJoinToken(strings.Join(parts, "-")))(t)
 	_, err := ca.GetRemoteCA(library(t, m, "library"), parsed.RootDigest, brokerTo(m.addr))
 	if err == nil || !strings.Contains(err.Error(), "remote CA does not match fingerprint") {
-		t.Errorf("got %v, want that the fingerprint does not match", err)
+		t.Errorf("got %v, want a fingerprint mismatch", err)
 	}
 }
 
-func TestACertificateIsNotIssuedForNothing(t *testing.T) {
+func TestUnauthenticatedRequests(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	conn := m.dial(t, tlsCredentials{&tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}})
@@ -145,7 +144,7 @@ func TestACertificateIsNotIssuedForNothing(t *testing.T) {
 	})
 }
 
-func TestARemovedNodeIsRefused(t *testing.T) {
+func TestRemovedNodeIsRejected(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	w := m.worker(t, "worker")
@@ -153,7 +152,7 @@ func TestARemovedNodeIsRefused(t *testing.T) {
 	_, err := m.RemoveNode(m.ctx, &api.RemoveNodeRequest{NodeID: w.id})
 	refused(t, err, codes.FailedPrecondition, "is not down")
 	must(m.RemoveNode(m.ctx, &api.RemoveNodeRequest{NodeID: w.id, Force: true}))(t)
-	w.executor.until(m.ctx, t, "the worker is told", func() bool { return len(w.failures) > 0 })
+	w.executor.until(m.ctx, t, "the worker's session fails", func() bool { return len(w.failures) > 0 })
 	_, err = m.GetNode(m.ctx, &api.GetNodeRequest{NodeID: w.id})
 	refused(t, err, codes.NotFound, w.id)
 

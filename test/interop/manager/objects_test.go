@@ -36,7 +36,7 @@ func withFiles(spec *api.ServiceSpec, secret *api.Secret, config *api.Config) *a
 	return spec
 }
 
-func TestASecretIsNeverShown(t *testing.T) {
+func TestSecretDataIsRedacted(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	secret := m.createSecret(t, "db.password", "hunter2")
@@ -52,7 +52,7 @@ func TestASecretIsNeverShown(t *testing.T) {
 	}
 	for _, s := range []*api.Secret{secret, got, listed[0], updated} {
 		if len(s.Spec.Data) > 0 {
-			t.Errorf("the data of a secret is shown: %q", s.Spec.Data)
+			t.Errorf("secret data is not redacted: %q", s.Spec.Data)
 		}
 	}
 	_, err := m.UpdateSecret(m.ctx, &api.UpdateSecretRequest{SecretID: secret.ID, SecretVersion: &secret.Meta.Version, Spec: &got.Spec})
@@ -62,7 +62,7 @@ func TestASecretIsNeverShown(t *testing.T) {
 	refused(t, err, codes.InvalidArgument, "only labels may")
 }
 
-func TestAConfigIsShownWithItsData(t *testing.T) {
+func TestConfigDataIsReturned(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	config := m.createConfig(t, "web.conf", "listen 80")
@@ -80,7 +80,7 @@ func TestAConfigIsShownWithItsData(t *testing.T) {
 	refused(t, err, codes.AlreadyExists, "name conflicts with an existing object")
 }
 
-func TestWhatAServiceUsesIsNotRemoved(t *testing.T) {
+func TestSecretsAndConfigsInUseCannotBeRemoved(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	secret, config := m.createSecret(t, "password", "hunter2"), m.createConfig(t, "web.conf", "listen 80")
@@ -98,7 +98,7 @@ func TestWhatAServiceUsesIsNotRemoved(t *testing.T) {
 	refused(t, err, codes.InvalidArgument, "password")
 }
 
-func TestExtensionsHaveResources(t *testing.T) {
+func TestExtensionsAndResources(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	_, err := m.CreateResource(m.ctx, &api.CreateResourceRequest{Annotations: &api.Annotations{Name: "one"}, Kind: "widget"})
@@ -113,8 +113,8 @@ func TestExtensionsHaveResources(t *testing.T) {
 	changes := m.watching(t, &api.WatchRequest{Entries: []*api.WatchRequest_WatchEntry{{Kind: "widget", Action: everyAction}}})
 	payload := &types.Any{TypeUrl: "example.com/widget", Value: []byte{1, 2, 3}}
 	one := must(m.CreateResource(m.ctx, &api.CreateResourceRequest{Annotations: &api.Annotations{Name: "one"}, Kind: "widget", Payload: payload}))(t).Resource
-	if told := must(changes.Recv())(t).Events; len(told) != 1 || told[0].Object.GetResource().GetID() != one.ID {
-		t.Errorf("a watch of the extension's kind is told %v, want the new resource", told)
+	if received := must(changes.Recv())(t).Events; len(received) != 1 || received[0].Object.GetResource().GetID() != one.ID {
+		t.Errorf("watch on the extension's kind got %v, want the new resource", received)
 	}
 	payload = &types.Any{TypeUrl: "example.com/widget", Value: []byte{4}}
 	must(m.UpdateResource(m.ctx, &api.UpdateResourceRequest{ResourceID: one.ID, ResourceVersion: &one.Meta.Version, Payload: payload}))(t)

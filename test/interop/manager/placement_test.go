@@ -14,7 +14,7 @@ func (m *swarmd) label(t *testing.T, id, key, value string) {
 	must(m.UpdateNode(m.ctx, &api.UpdateNodeRequest{NodeID: id, NodeVersion: &n.Meta.Version, Spec: &n.Spec}))(t)
 }
 
-func TestTasksAreWhereTheirConstraintsAreMet(t *testing.T) {
+func TestPlacementConstraints(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	one, two := m.worker(t, "one"), m.worker(t, "two")

@@ -12,22 +12,21 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// node speaks the Dispatcher protocol by hand, message by message.
+// node is a minimal Dispatcher client that tests drive one message at a time.
 type node struct {
 	member
 	api.DispatcherClient
 	m       *swarmd
 	session string
 	stream  api.Dispatcher_SessionClient
-	// last is what the last message of assignments resulted in, and the maps are
-	// what the node holds by now.
+	// last is the ResultsIn of the latest assignments message. The maps hold the current assignments.
 	last    string
 	tasks   map[string]*api.Task
 	secrets map[string]bool
 	configs map[string]bool
 }
 
-// node joins and does not register yet.
+// joined returns a node that has joined but has no session.
 func (m *swarmd) joined(t *testing.T) *node {
 	t.Helper()
 	n := &node{member: m.member(t, m.cluster(t).RootCA.JoinTokens.Worker), m: m}
@@ -46,7 +45,7 @@ func (n *node) register(t *testing.T, session string) *api.SessionMessage {
 	return first
 }
 
-// assigned opens the assignments and takes the first message.
+// assigned opens the Assignments stream and applies the first message.
 func (n *node) assigned(t *testing.T) api.Dispatcher_AssignmentsClient {
 	t.Helper()
 	n.last, n.tasks, n.secrets, n.configs = "", map[string]*api.Task{}, map[string]bool{}, map[string]bool{}
@@ -58,8 +57,8 @@ func (n *node) assigned(t *testing.T) api.Dispatcher_AssignmentsClient {
 	return stream
 }
 
-// take applies one message of assignments, and checks that it follows the last
-// one and that no task lacks what it refers to.
+// take applies one assignments message. It checks the sequence and that every task's dependencies are
+// present.
 func (n *node) take(t *testing.T, stream api.Dispatcher_AssignmentsClient, want api.AssignmentsMessage_Type) {
 	t.Helper()
 	message := must(stream.Recv())(t)
@@ -97,7 +96,7 @@ func (n *node) take(t *testing.T, stream api.Dispatcher_AssignmentsClient, want 
 	}
 }
 
-// takeUntil takes increments until the node holds what it should.
+// takeUntil applies incremental messages until holds returns true.
 func (n *node) takeUntil(t *testing.T, stream api.Dispatcher_AssignmentsClient, holds func() bool) {
 	t.Helper()
 	for !holds() {
@@ -105,7 +104,7 @@ func (n *node) takeUntil(t *testing.T, stream api.Dispatcher_AssignmentsClient, 
 	}
 }
 
-// report says that a task is in a state.
+// report sends a task status update.
 func (n *node) report(task string, state api.TaskState) error {
 	return errorOf(n.UpdateTaskStatus(n.m.ctx, &api.UpdateTaskStatusRequest{
 		SessionID: n.session,
@@ -113,7 +112,7 @@ func (n *node) report(task string, state api.TaskState) error {
 	}))
 }
 
-func TestASessionBeginsWithAllThatANodeNeeds(t *testing.T) {
+func TestSessionMessages(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	n := m.joined(t)
@@ -128,7 +127,7 @@ func TestASessionBeginsWithAllThatANodeNeeds(t *testing.T) {
 		t.Errorf("next heartbeat in %v, want about 5s", beat.Period)
 	}
 
-	// A change of the node is sent whole.
+	// A node change produces a complete session message.
 	now := m.node(t, n.id)
 	now.Spec.Annotations.Labels = map[string]string{"zone": "a"}
 	must(m.UpdateNode(m.ctx, &api.UpdateNodeRequest{NodeID: n.id, NodeVersion: &now.Meta.Version, Spec: &now.Spec}))(t)
@@ -143,7 +142,7 @@ func TestASessionBeginsWithAllThatANodeNeeds(t *testing.T) {
 	}
 }
 
-func TestAssignmentsFollowEachOtherWithoutGaps(t *testing.T) {
+func TestAssignmentSequence(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	n := m.joined(t)
@@ -164,12 +163,12 @@ func TestAssignmentsFollowEachOtherWithoutGaps(t *testing.T) {
 			if err := n.report(id, state); err != nil {
 				t.Fatal(err)
 			}
-			// An answer means that it is committed.
+			// The response is sent only after the update is committed.
 			if got := must(m.GetTask(m.ctx, &api.GetTaskRequest{TaskID: id}))(t).Task.Status; got.State != state || got.Message != "by hand" {
 				t.Errorf("reported %v, Control shows %v", state, got)
 			}
 		}
-		// A task does not go back.
+		// Task state never moves backwards.
 		if err := n.report(id, api.TaskStatePreparing); err != nil {
 			t.Error(err)
 		}
@@ -198,8 +197,8 @@ func TestAssignmentsFollowEachOtherWithoutGaps(t *testing.T) {
 	n.takeUntil(t, assignments, func() bool { return len(n.tasks) == 0 && !n.secrets[secret.ID] && !n.configs[config.ID] })
 }
 
-// Stock nodes take messages of 4 MiB, as the client here does.
-func TestAssignmentsThatAreTooLargeForAMessageComeInSeveral(t *testing.T) {
+// Stock nodes, like this client, accept messages of up to 4 MiB.
+func TestLargeAssignmentsAreSplit(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	n := m.joined(t)
@@ -216,12 +215,12 @@ func TestAssignmentsThatAreTooLargeForAMessageComeInSeveral(t *testing.T) {
 	assignments := n.assigned(t)
 	m.create(t, spec)
 	n.takeUntil(t, assignments, func() bool { return len(n.tasks) == 1 })
-	n.register(t, "") // and all at once
+	n.register(t, "") // a new session must split the full set too
 	assignments = n.assigned(t)
 	n.takeUntil(t, assignments, func() bool { return len(n.tasks) == 1 && len(n.secrets) == 12 })
 }
 
-func TestANodeThatRegistersAgainGetsEverythingAgain(t *testing.T) {
+func TestNewSessionGetsCompleteAssignments(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	n := m.joined(t)
@@ -232,7 +231,7 @@ func TestANodeThatRegistersAgainGetsEverythingAgain(t *testing.T) {
 	oldSession, oldStream := n.session, n.stream
 	n.register(t, "")
 	if _, err := recvAll(oldStream.Recv); err == nil {
-		t.Error("the old session goes on beside the new one")
+		t.Error("the old session is still open")
 	}
 	_, err := n.Heartbeat(m.ctx, &api.HeartbeatRequest{SessionID: oldSession})
 	refused(t, err, codes.InvalidArgument, "session invalid")
@@ -253,7 +252,7 @@ func recvAll[T any](recv func() (T, error)) (last T, err error) {
 	}
 }
 
-func TestANodeSpeaksOnlyForItself(t *testing.T) {
+func TestWorkerAuthorization(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	one, two := m.joined(t), m.joined(t)
@@ -270,11 +269,11 @@ func TestANodeSpeaksOnlyForItself(t *testing.T) {
 	for id := range one.tasks {
 		refused(t, two.report(id, api.TaskStateRunning), codes.PermissionDenied, id)
 		if got := must(m.GetTask(m.ctx, &api.GetTaskRequest{TaskID: id}))(t).Task.Status.State; got != api.TaskStateAssigned {
-			t.Errorf("a task of another node is %v by now", got)
+			t.Errorf("another node's task changed to %v", got)
 		}
 	}
 	if err := two.report("unknown-task", api.TaskStateRunning); err != nil {
-		t.Errorf("a report of a task that is gone: %v, want it passed over", err)
+		t.Errorf("status update for a deleted task: %v, want it ignored", err)
 	}
 
 	conn := m.dial(t, two.security.ClientTLSCreds)
@@ -298,7 +297,7 @@ func TestANodeSpeaksOnlyForItself(t *testing.T) {
 	})
 }
 
-func TestTheTasksOfASilentNodeRunElsewhere(t *testing.T) {
+func TestMissedHeartbeatsRescheduleTasks(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	c := m.cluster(t)
@@ -325,7 +324,7 @@ func TestTheTasksOfASilentNodeRunElsewhere(t *testing.T) {
 	})
 	w.undisturbed(t)
 
-	// It comes back: what it ran there is to stop.
+	// When the node returns, its old task must be shut down.
 	n.register(t, n.session)
 	assignments = n.assigned(t)
 	n.takeUntil(t, assignments, func() bool {
@@ -339,7 +338,7 @@ func TestTheTasksOfASilentNodeRunElsewhere(t *testing.T) {
 	m.until(t, "it is ready again", func() bool { return m.node(t, n.id).Status.State == api.NodeStatus_READY })
 }
 
-func TestAWorkerFromBeforeAssignmentsGetsTheListOfItsTasks(t *testing.T) {
+func TestLegacyTasksStream(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	n := m.joined(t)

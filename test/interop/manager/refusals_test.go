@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// refusal is a request that is not carried out.
+// refusal is a request that must be rejected.
 type refusal struct {
 	name  string
 	code  codes.Code
@@ -19,7 +19,7 @@ type refusal struct {
 	call  func(context.Context) error
 }
 
-// errorOf is a call without what it answers.
+// errorOf discards a call's result and returns its error.
 func errorOf[T any](_ T, err error) error { return err }
 
 // try sends every request and then checks that none changed anything.
@@ -35,12 +35,12 @@ func (m *swarmd) try(t *testing.T, refusals []refusal) {
 	m.createSecret(t, "the-first-change", "x")
 	for _, event := range must(changes.Recv())(t).Events {
 		if event.Object.GetSecret() == nil {
-			t.Errorf("a request was refused and yet there is %v", event)
+			t.Errorf("a rejected request produced event %v", event)
 		}
 	}
 }
 
-func TestASpecThatCannotWorkIsRefused(t *testing.T) {
+func TestInvalidServiceSpecs(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	m.create(t, service("taken", 0))
@@ -57,7 +57,7 @@ func TestASpecThatCannotWorkIsRefused(t *testing.T) {
 		{"a name with a dot", codes.InvalidArgument, "name", func(s *api.ServiceSpec) { s.Annotations.Name = "a.b" }},
 		{"a long name", codes.InvalidArgument, "too long", func(s *api.ServiceSpec) { s.Annotations.Name = strings.Repeat("a", 64) }},
 		{"a name that is taken", codes.AlreadyExists, "name conflicts with an existing object", func(s *api.ServiceSpec) { s.Annotations.Name = "taken" }},
-		{"a name taken in other letters", codes.AlreadyExists, "name conflicts with an existing object", func(s *api.ServiceSpec) { s.Annotations.Name = "Taken" }},
+		{"a name taken in a different case", codes.AlreadyExists, "name conflicts with an existing object", func(s *api.ServiceSpec) { s.Annotations.Name = "Taken" }},
 		{"no runtime", codes.InvalidArgument, "runtime", func(s *api.ServiceSpec) { s.Task.Runtime = nil }},
 		{"the attachment runtime", codes.Unimplemented, "attachment", func(s *api.ServiceSpec) {
 			s.Task.Runtime = &api.TaskSpec_Attachment{Attachment: &api.NetworkAttachmentSpec{ContainerID: "c"}}
@@ -69,16 +69,16 @@ func TestASpecThatCannotWorkIsRefused(t *testing.T) {
 			s.Task.Runtime = &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: "Container", Payload: &types.Any{TypeUrl: "x", Value: []byte("x")}}}
 		}},
 		{"no image", codes.InvalidArgument, "image", func(s *api.ServiceSpec) { s.Task.GetContainer().Image = "" }},
-		{"an image that is none", codes.InvalidArgument, "image", func(s *api.ServiceSpec) { s.Task.GetContainer().Image = "Not An Image" }},
-		{"two mounts at one place", codes.InvalidArgument, "mount", func(s *api.ServiceSpec) {
+		{"an invalid image", codes.InvalidArgument, "image", func(s *api.ServiceSpec) { s.Task.GetContainer().Image = "Not An Image" }},
+		{"duplicate mount targets", codes.InvalidArgument, "mount", func(s *api.ServiceSpec) {
 			mount := api.Mount{Type: api.MountTypeTmpfs, Target: "/tmp"}
 			s.Task.GetContainer().Mounts = []api.Mount{mount, mount}
 		}},
-		{"a health check without time", codes.InvalidArgument, "healthcheck", func(s *api.ServiceSpec) {
+		{"an invalid health check duration", codes.InvalidArgument, "healthcheck", func(s *api.ServiceSpec) {
 			s.Task.GetContainer().Healthcheck = &api.HealthConfig{Test: []string{"CMD", "true"}, Interval: types.DurationProto(time.Microsecond)}
 		}},
 		{"a broken template", codes.InvalidArgument, "", func(s *api.ServiceSpec) { s.Task.GetContainer().Env = []string{"A={{.Nothing.At.All}}"} }},
-		{"too little processor", codes.InvalidArgument, "nano_cpus", func(s *api.ServiceSpec) {
+		{"too little CPU", codes.InvalidArgument, "nano_cpus", func(s *api.ServiceSpec) {
 			s.Task.Resources = &api.ResourceRequirements{Reservations: &api.Resources{NanoCPUs: 1}}
 		}},
 		{"too little memory", codes.InvalidArgument, "memory_bytes", func(s *api.ServiceSpec) {
@@ -93,7 +93,7 @@ func TestASpecThatCannotWorkIsRefused(t *testing.T) {
 		{"a job with an update policy", codes.InvalidArgument, "job", func(s *api.ServiceSpec) {
 			s.Mode, s.Update = &api.ServiceSpec_GlobalJob{GlobalJob: &api.GlobalJob{}}, &api.UpdateConfig{}
 		}},
-		{"a share of failures above one", codes.InvalidArgument, "max_failure_ratio", func(s *api.ServiceSpec) { s.Update = &api.UpdateConfig{MaxFailureRatio: 1.5} }},
+		{"a failure ratio above one", codes.InvalidArgument, "max_failure_ratio", func(s *api.ServiceSpec) { s.Update = &api.UpdateConfig{MaxFailureRatio: 1.5} }},
 		{"an ingress port with dnsrr", codes.InvalidArgument, "dnsrr", func(s *api.ServiceSpec) {
 			s.Endpoint = &api.EndpointSpec{Mode: api.ResolutionModeDNSRoundRobin, Ports: []*api.PortConfig{{TargetPort: 80, PublishedPort: 80}}}
 		}},
@@ -107,10 +107,10 @@ func TestASpecThatCannotWorkIsRefused(t *testing.T) {
 		{"a secret without a target", codes.InvalidArgument, "target", func(s *api.ServiceSpec) {
 			s.Task.GetContainer().Secrets = []*api.SecretReference{{SecretID: "id", SecretName: "name"}}
 		}},
-		{"a secret that is not there", codes.InvalidArgument, "no-such-secret", func(s *api.ServiceSpec) {
+		{"an unknown secret", codes.InvalidArgument, "no-such-secret", func(s *api.ServiceSpec) {
 			s.Task.GetContainer().Secrets = []*api.SecretReference{{SecretID: "id", SecretName: "no-such-secret", Target: &api.SecretReference_File{File: &api.FileTarget{Name: "f"}}}}
 		}},
-		{"a config that is not there", codes.InvalidArgument, "no-such-config", func(s *api.ServiceSpec) {
+		{"an unknown config", codes.InvalidArgument, "no-such-config", func(s *api.ServiceSpec) {
 			s.Task.GetContainer().Configs = []*api.ConfigReference{{ConfigID: "id", ConfigName: "no-such-config", Target: &api.ConfigReference_File{File: &api.FileTarget{Name: "f"}}}}
 		}},
 	}
@@ -125,7 +125,7 @@ func TestASpecThatCannotWorkIsRefused(t *testing.T) {
 	m.try(t, refusals)
 }
 
-func TestARequestThatSaysTooLittleIsRefused(t *testing.T) {
+func TestInvalidRequests(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	web, cluster := m.create(t, service("web", 0)), m.cluster(t)
@@ -168,7 +168,7 @@ func TestARequestThatSaysTooLittleIsRefused(t *testing.T) {
 		}},
 		{"rename service", codes.Unimplemented, "renamed", updated(func(s *api.ServiceSpec) { s.Annotations.Name = "other" })},
 		{"change mode of service", codes.Unimplemented, "mode", updated(func(s *api.ServiceSpec) { s.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}} })},
-		{"roll back what was never updated", codes.FailedPrecondition, "previous", func(ctx context.Context) error {
+		{"roll back without a previous spec", codes.FailedPrecondition, "previous", func(ctx context.Context) error {
 			return errorOf(m.UpdateService(ctx, &api.UpdateServiceRequest{ServiceID: web.ID, ServiceVersion: version, Spec: &web.Spec, Rollback: api.UpdateServiceRequest_PREVIOUS}))
 		}},
 		{"remove unknown service", codes.NotFound, "not found", func(ctx context.Context) error {
@@ -192,11 +192,11 @@ func TestARequestThatSaysTooLittleIsRefused(t *testing.T) {
 		}},
 		{"rename cluster", codes.InvalidArgument, "default", clusterWith(func(s *api.ClusterSpec) { s.Annotations.Name = "other" })},
 		{"certificates of less than an hour", codes.InvalidArgument, "node_cert_expiry", clusterWith(func(s *api.ClusterSpec) { s.CAConfig.NodeCertExpiry = types.DurationProto(time.Minute) })},
-		{"heartbeats back in time", codes.InvalidArgument, "heartbeat_period", clusterWith(func(s *api.ClusterSpec) { s.Dispatcher.HeartbeatPeriod = types.DurationProto(-time.Second) })},
-		{"rotate an unlock key that is not there", codes.FailedPrecondition, "unlock key", func(ctx context.Context) error {
+		{"negative heartbeat period", codes.InvalidArgument, "heartbeat_period", clusterWith(func(s *api.ClusterSpec) { s.Dispatcher.HeartbeatPeriod = types.DurationProto(-time.Second) })},
+		{"rotate the unlock key without autolock", codes.FailedPrecondition, "unlock key", func(ctx context.Context) error {
 			return errorOf(m.UpdateCluster(ctx, &api.UpdateClusterRequest{ClusterID: cluster.ID, ClusterVersion: &cluster.Meta.Version, Spec: &cluster.Spec, Rotation: api.KeyRotation{ManagerUnlockKey: true}}))
 		}},
-		{"a root CA that is none", codes.InvalidArgument, "certificate", clusterWith(func(s *api.ClusterSpec) { s.CAConfig.SigningCACert = []byte("none") })},
+		{"an invalid root CA", codes.InvalidArgument, "certificate", clusterWith(func(s *api.ClusterSpec) { s.CAConfig.SigningCACert = []byte("none") })},
 
 		{"secret without spec", codes.InvalidArgument, "spec", func(ctx context.Context) error { return errorOf(m.CreateSecret(ctx, &api.CreateSecretRequest{})) }},
 		{"secret without name", codes.InvalidArgument, "name", secret("", 1)},
@@ -219,25 +219,25 @@ func TestARequestThatSaysTooLittleIsRefused(t *testing.T) {
 		{"resource without kind", codes.InvalidArgument, "kind", func(ctx context.Context) error {
 			return errorOf(m.CreateResource(ctx, &api.CreateResourceRequest{Annotations: &api.Annotations{Name: "r"}}))
 		}},
-		{"read the output of nothing", codes.InvalidArgument, "selector", func(ctx context.Context) error {
+		{"subscribe to logs without a selector", codes.InvalidArgument, "selector", func(ctx context.Context) error {
 			stream, err := api.NewLogsClient(m.conn).SubscribeLogs(ctx, &api.SubscribeLogsRequest{Selector: &api.LogSelector{}})
 			if err != nil {
 				return err
 			}
 			return errorOf(stream.Recv())
 		}},
-		{"publish output for nobody", codes.InvalidArgument, "subscription", func(ctx context.Context) error {
+		{"publish logs without a subscription", codes.InvalidArgument, "subscription", func(ctx context.Context) error {
 			stream, err := api.NewLogBrokerClient(m.conn).PublishLogs(ctx)
 			if err != nil {
 				return err
 			}
 			return errorOf(stream.CloseAndRecv())
 		}},
-		{"health of what is not there", codes.NotFound, "unknown service", func(context.Context) error { return errorOf(m.health("Nothing")) }},
+		{"health of an unknown service", codes.NotFound, "unknown service", func(context.Context) error { return errorOf(m.health("Nothing")) }},
 	})
 }
 
-func TestWhatManagersSayToEachOtherIsNotServedOnTheSocket(t *testing.T) {
+func TestRaftIsNotServedOnSocket(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	m.try(t, []refusal{
@@ -247,7 +247,7 @@ func TestWhatManagersSayToEachOtherIsNotServedOnTheSocket(t *testing.T) {
 	})
 }
 
-func TestHealthIsAnswered(t *testing.T) {
+func TestHealth(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	for _, part := range []string{"", "ControlAPI"} {

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// tlsCredentials are a TLS client that offers what its configuration says and no
-// more. grpc's own always offer "h2", and refuse a server that does not take it.
+// tlsCredentials offers only the configured ALPN protocols. gRPC's own credentials always offer "h2"
+// and require the server to select it.
 type tlsCredentials struct{ config *tls.Config }
 
 // ClientHandshake implements credentials.TransportCredentials.
@@ -29,7 +29,7 @@ func (c tlsCredentials) ClientHandshake(ctx context.Context, _ string, raw net.C
 	return conn, credentials.TLSInfo{State: conn.ConnectionState()}, nil
 }
 
-// ServerHandshake implements credentials.TransportCredentials; a client has none.
+// ServerHandshake implements credentials.TransportCredentials. It is unused.
 func (tlsCredentials) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	return nil, nil, net.ErrClosed
 }
@@ -45,7 +45,7 @@ func (c tlsCredentials) Clone() credentials.TransportCredentials { return c }
 // OverrideServerName implements credentials.TransportCredentials.
 func (tlsCredentials) OverrideServerName(string) error { return nil }
 
-// dial connects to the manager's port for other nodes.
+// dial connects to the manager's remote API.
 func (m *swarmd) dial(t *testing.T, with credentials.TransportCredentials) *grpc.ClientConn {
 	t.Helper()
 	conn := must(grpc.NewClient("passthrough:///"+m.addr, grpc.WithTransportCredentials(with)))(t)
@@ -53,7 +53,7 @@ func (m *swarmd) dial(t *testing.T, with credentials.TransportCredentials) *grpc
 	return conn
 }
 
-func TestHTTP2IsChosenWhenOfferedAndNotDemanded(t *testing.T) {
+func TestALPNIsOptional(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	w := m.member(t, m.cluster(t).RootCA.JoinTokens.Worker)
@@ -74,7 +74,7 @@ func TestHTTP2IsChosenWhenOfferedAndNotDemanded(t *testing.T) {
 		}
 		conn.Close()
 
-		// Chosen or not, it is gRPC that is spoken.
+		// gRPC works with or without ALPN.
 		got := must(api.NewCAClient(m.dial(t, tlsCredentials{config})).GetRootCACertificate(m.ctx, &api.GetRootCACertificateRequest{}))(t)
 		if len(got.Certificate) == 0 {
 			t.Errorf("offered %q: got no root certificate", offered)
@@ -82,7 +82,7 @@ func TestHTTP2IsChosenWhenOfferedAndNotDemanded(t *testing.T) {
 	}
 }
 
-func TestAStockWorkerRenewsItsCertificateAndGoesOn(t *testing.T) {
+func TestCertificateRenewal(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	w := m.worker(t, "worker")
@@ -90,8 +90,7 @@ func TestAStockWorkerRenewsItsCertificateAndGoesOn(t *testing.T) {
 	m.until(t, "a task runs", func() bool { return len(m.running(t, web.ID)) == 1 })
 	before := m.running(t, web.ID)[0]
 
-	// That the node has something new to say of itself makes the agent open a new
-	// session as soon as it has the new certificate.
+	// Changing the node description makes the agent open a new session once it has the new certificate.
 	old := w.leaf(t)
 	w.executor.change(func() { w.executor.cpus = 16e9 })
 	if err := ca.RenewTLSConfigNow(w.ctx, w.security, w.broker, w.paths.RootCA); err != nil {
@@ -101,10 +100,10 @@ func TestAStockWorkerRenewsItsCertificateAndGoesOn(t *testing.T) {
 		t.Errorf("renewed the certificate of %v as that of %v, with the serial numbers %v and %v", old.Subject, leaf.Subject, old.SerialNumber, leaf.SerialNumber)
 	}
 	if offers := w.security.ClientTLSCreds.Config().NextProtos; len(offers) > 0 {
-		t.Fatalf("after a renewal the library offers %q: this test is to see that offering none works", offers)
+		t.Fatalf("SwarmKit offers ALPN %q after renewal, but this test requires none", offers)
 	}
 	w.executor.until(m.ctx, t, "the worker has another session", func() bool { return w.sessions == 2 })
-	m.until(t, "the manager knows what the node said", func() bool {
+	m.until(t, "the manager has the new description", func() bool {
 		n := m.node(t, w.id)
 		return n.Status.State == api.NodeStatus_READY && n.Description.Resources.NanoCPUs == 16e9
 	})
@@ -117,7 +116,7 @@ func TestAStockWorkerRenewsItsCertificateAndGoesOn(t *testing.T) {
 	w.executor.mu.Lock()
 	defer w.executor.mu.Unlock()
 	for _, err := range w.failures {
-		// The agent may count the end that it made of the first one as a failure.
+		// The agent may report its own cancellation of the first session as a failure.
 		if !errors.Is(err, context.Canceled) && status.Code(err) != codes.Canceled {
 			t.Errorf("a session failed with %v", err)
 		}

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// service is a spec of replicas containers.
+// service returns a replicated container service spec.
 func service(name string, replicas uint64) *api.ServiceSpec {
 	return &api.ServiceSpec{
 		Annotations: api.Annotations{Name: name, Labels: map[string]string{"made-by": "test"}},
@@ -28,7 +28,7 @@ func (m *swarmd) create(t *testing.T, spec *api.ServiceSpec) *api.Service {
 	return must(m.CreateService(m.ctx, &api.CreateServiceRequest{Spec: spec}))(t).Service
 }
 
-// update changes a service as it is now.
+// update applies change to the service's current spec.
 func (m *swarmd) update(t *testing.T, id string, change func(*api.ServiceSpec)) *api.Service {
 	t.Helper()
 	now := must(m.GetService(m.ctx, &api.GetServiceRequest{ServiceID: id}))(t).Service
@@ -38,7 +38,7 @@ func (m *swarmd) update(t *testing.T, id string, change func(*api.ServiceSpec)) 
 	}))(t).Service
 }
 
-// rollBack gives a service its previous spec. While an update goes on its status is written, too: then the service is read again.
+// rollBack restores the previous spec. It retries on conflicts with update status writes.
 func (m *swarmd) rollBack(t *testing.T, id string) *api.Service {
 	t.Helper()
 	for {
@@ -52,7 +52,7 @@ func (m *swarmd) rollBack(t *testing.T, id string) *api.Service {
 	}
 }
 
-func TestAServiceIsCreatedUpdatedAndRemoved(t *testing.T) {
+func TestServiceLifecycle(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	created := m.create(t, service("web", 2))
@@ -74,7 +74,7 @@ func TestAServiceIsCreatedUpdatedAndRemoved(t *testing.T) {
 	if updated.Meta.Version.Index <= created.Meta.Version.Index {
 		t.Errorf("version %d after an update, %d before", updated.Meta.Version.Index, created.Meta.Version.Index)
 	}
-	// Who read it before must not overwrite that.
+	// An update with a stale version is rejected.
 	_, err := m.UpdateService(m.ctx, &api.UpdateServiceRequest{
 		ServiceID: created.ID, ServiceVersion: &created.Meta.Version, Spec: service("web", 5),
 	})
@@ -91,7 +91,7 @@ func TestAServiceIsCreatedUpdatedAndRemoved(t *testing.T) {
 	m.until(t, "the tasks of a removed service that never ran are gone", func() bool { return len(m.tasks(t, created.ID)) == 0 })
 }
 
-func TestServicesAreListedByEveryFilter(t *testing.T) {
+func TestListServicesFilters(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	web, api1 := m.create(t, service("web", 0)), m.create(t, service("api-1", 0))
@@ -108,7 +108,7 @@ func TestServicesAreListedByEveryFilter(t *testing.T) {
 	}{
 		{"none", nil, []*api.Service{web, api1, api2, proc}},
 		{"names", &api.ListServicesRequest_Filters{Names: []string{"web", "api-2"}}, []*api.Service{web, api2}},
-		{"a name in other letters", &api.ListServicesRequest_Filters{Names: []string{"WEB"}}, nil},
+		{"a name in a different case", &api.ListServicesRequest_Filters{Names: []string{"WEB"}}, nil},
 		{"a prefix of names", &api.ListServicesRequest_Filters{NamePrefixes: []string{"api"}}, []*api.Service{api1, api2}},
 		{"an ID", &api.ListServicesRequest_Filters{IDPrefixes: []string{web.ID}}, []*api.Service{web}},
 		{"a label", &api.ListServicesRequest_Filters{Labels: map[string]string{"tier": "back"}}, []*api.Service{api2}},
@@ -124,8 +124,7 @@ func TestServicesAreListedByEveryFilter(t *testing.T) {
 	}
 }
 
-// processRuntime is a process as our executor takes it, written as bytes: the
-// library does not know the message.
+// processRuntime encodes a ProcessSpec manually, because SwarmKit does not define the message.
 func processRuntime(program string) *api.GenericRuntimeSpec {
 	value := protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), program)
 	return &api.GenericRuntimeSpec{Kind: "process", Payload: &types.Any{TypeUrl: "type.googleapis.com/skep.v1.ProcessSpec", Value: value}}
@@ -145,7 +144,7 @@ func sameIDs[T interface{ GetID() string }](got, want []T) bool {
 	return len(got) == len(want)
 }
 
-func TestATaskThatFitsNowhereSaysWhy(t *testing.T) {
+func TestUnschedulableTaskReportsReason(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	spec := service("picky", 2)

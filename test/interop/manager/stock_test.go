@@ -12,8 +12,8 @@ import (
 	stock "github.com/moby/swarmkit/v2/node"
 )
 
-// The whole of the library's node: what it keeps on disk, what brings it back.
-func TestAStockNodeComesBackWithWhatItKept(t *testing.T) {
+// This test runs SwarmKit's full node package, including its on-disk state.
+func TestStockNodeRestart(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	ctx, dir := library(t, m, "stock node"), t.TempDir()
@@ -65,7 +65,7 @@ func TestAStockNodeComesBackWithWhatItKept(t *testing.T) {
 	}
 }
 
-func TestAManagerThatCrashedFindsItsWorkersAndTheirTasks(t *testing.T) {
+func TestManagerCrashKeepsWorkersAndTasks(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	w := m.worker(t, "worker")

@@ -23,25 +23,25 @@ import (
 	"skep/test/interop/built"
 )
 
-// limit is how long anything may take before a test gives up on it.
+// limit is the timeout for all waits.
 const limit = 60 * time.Second
 
-// swarmd is a running manager of ours and the clients of its control socket.
+// swarmd is a running Skep manager with clients for its control socket.
 type swarmd struct {
 	api.ControlClient
 	watch api.WatchClient
 	conn  *grpc.ClientConn
 	dir   string
-	// ctx ends with the test, and with the process if that ends by itself.
+	// ctx is canceled when the test ends or the process exits unexpectedly.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// own is the manager's own node, and addr where other nodes reach it.
+	// own is the manager's node ID and addr is its remote API address.
 	own, addr string
-	// kill ends the process as a crash does.
+	// kill sends SIGKILL to the process.
 	kill func()
 }
 
-// start founds a swarm of one manager that runs no tasks.
+// start initializes a swarm with one manager that runs no tasks.
 func start(t *testing.T) *swarmd {
 	t.Helper()
 	m := &swarmd{dir: t.TempDir()}
@@ -59,14 +59,14 @@ func start(t *testing.T) *swarmd {
 	return m
 }
 
-// crash kills the process and starts it again on what it has on disk.
+// crash kills and restarts the process.
 func (m *swarmd) crash(t *testing.T) {
 	t.Helper()
 	m.kill()
 	m.launch(t, m.addr)
 }
 
-// launch starts the process and connects to it. The test ends it.
+// launch starts the process and connects to it. Test cleanup stops it.
 func (m *swarmd) launch(t *testing.T, listen string) {
 	t.Helper()
 	socket := filepath.Join(m.dir, "sock")
@@ -85,7 +85,7 @@ func (m *swarmd) launch(t *testing.T, listen string) {
 		select {
 		case <-asked:
 		default:
-			fmt.Fprintln(log, "swarmd ended by itself:", err)
+			fmt.Fprintln(log, "swarmd exited unexpectedly:", err)
 			m.cancel()
 		}
 	}()
@@ -93,13 +93,13 @@ func (m *swarmd) launch(t *testing.T, listen string) {
 		close(asked)
 		select {
 		case <-ended:
-			t.Error("swarmd did not live as long as the test")
+			t.Error("swarmd exited before the test ended")
 		default:
 		}
 	})
 	m.kill = func() {
 		end()
-		_ = command.Process.Kill() // it fails if the process ended, which end reports
+		_ = command.Process.Kill() // an early exit is reported separately
 		<-ended
 	}
 	t.Cleanup(func() {
@@ -108,18 +108,18 @@ func (m *swarmd) launch(t *testing.T, listen string) {
 		select {
 		case <-ended:
 		case <-time.After(limit):
-			t.Error("swarmd does not stop; it is killed")
+			t.Error("swarmd did not stop; killing it")
 			_ = command.Process.Kill()
 			<-ended
 		}
 	})
 	m.conn = dialSocket(t, socket)
 	m.ControlClient, m.watch = api.NewControlClient(m.conn), api.NewWatchClient(m.conn)
-	must(m.health("ControlAPI", grpc.WaitForReady(true)))(t) // known from the start, also while it does not serve yet
+	must(m.health("ControlAPI", grpc.WaitForReady(true)))(t) // responds even before the API is serving
 }
 
-// dialSocket connects as the reference's command line does: with TLS that
-// verifies nothing and shows no certificate. What may call is up to the file.
+// dialSocket connects like SwarmKit's CLI, using TLS with no verification or client certificate. File
+// permissions control access.
 func dialSocket(t *testing.T, socket string) *grpc.ClientConn {
 	t.Helper()
 	conn, err := grpc.NewClient("passthrough:///"+socket,
@@ -127,7 +127,7 @@ func dialSocket(t *testing.T, socket string) *grpc.ClientConn {
 		grpc.WithContextDialer(func(ctx context.Context, path string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", path)
 		}),
-		// The socket is there some time after the process.
+		// The socket appears shortly after the process starts.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 10 * time.Millisecond, Multiplier: 1, MaxDelay: 10 * time.Millisecond},
 			MinConnectTimeout: limit,
@@ -139,7 +139,7 @@ func dialSocket(t *testing.T, socket string) *grpc.ClientConn {
 	return conn
 }
 
-// health is how a part of the manager is.
+// health returns the serving status of a manager component.
 func (m *swarmd) health(part string, options ...grpc.CallOption) (api.HealthCheckResponse_ServingStatus, error) {
 	r, err := api.NewHealthClient(m.conn).Check(m.ctx, &api.HealthCheckRequest{Service: part}, options...)
 	if err != nil {
@@ -151,8 +151,7 @@ func (m *swarmd) health(part string, options ...grpc.CallOption) (api.HealthChec
 // everyAction is create, update and remove.
 const everyAction = api.WatchActionKindCreate | api.WatchActionKindUpdate | api.WatchActionKindRemove
 
-// until looks now, and again after every change of the swarm that the manager's
-// Watch API tells of, until what holds.
+// until waits for holds to return true, rechecking after every Watch event.
 func (m *swarmd) until(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	var entries []*api.WatchRequest_WatchEntry
@@ -166,7 +165,7 @@ func (m *swarmd) until(t *testing.T, what string, holds func() bool) {
 				t.Logf("task %s of %s on %s: %v, desired %v: %s %s", task.ID, task.ServiceID, task.NodeID,
 					task.Status.State, task.DesiredState, task.Status.Message, task.Status.Err)
 			}
-			t.Fatalf("it is not so that %s: %v", what, err)
+			t.Fatalf("waiting until %s: %v", what, err)
 		}
 	}
 }
@@ -185,7 +184,7 @@ func (m *swarmd) watching(t *testing.T, r *api.WatchRequest) api.Watch_WatchClie
 		t.Fatal(err)
 	}
 	if len(first.Events) > 0 {
-		t.Fatalf("the first message of a watch has %d events, want none: it only says that the watch is live", len(first.Events))
+		t.Fatalf("the initial watch message has %d events, want none", len(first.Events))
 	}
 	return stream
 }
@@ -200,7 +199,7 @@ func (m *swarmd) node(t *testing.T, id string) *api.Node {
 	return must(m.GetNode(m.ctx, &api.GetNodeRequest{NodeID: id}))(t).Node
 }
 
-// tasks are those of a service; of all services for "".
+// tasks returns a service's tasks, or all tasks if service is "".
 func (m *swarmd) tasks(t *testing.T, service string) []*api.Task {
 	t.Helper()
 	r := &api.ListTasksRequest{}
@@ -210,7 +209,7 @@ func (m *swarmd) tasks(t *testing.T, service string) []*api.Task {
 	return must(m.ListTasks(m.ctx, r))(t).Tasks
 }
 
-// cluster is the one there is.
+// cluster returns the cluster object.
 func (m *swarmd) cluster(t *testing.T) *api.Cluster {
 	t.Helper()
 	clusters := must(m.ListClusters(m.ctx, &api.ListClustersRequest{}))(t).Clusters
@@ -220,7 +219,7 @@ func (m *swarmd) cluster(t *testing.T) *api.Cluster {
 	return clusters[0]
 }
 
-// must returns what a call answered; the test ends if that is an error.
+// must returns a call's result, failing the test on error.
 func must[T any](answer T, err error) func(testing.TB) T {
 	return func(t testing.TB) T {
 		t.Helper()
@@ -231,7 +230,7 @@ func must[T any](answer T, err error) func(testing.TB) T {
 	}
 }
 
-// refused checks the code of an error and that its text says why.
+// refused checks an error's code and message.
 func refused(t *testing.T, err error, want codes.Code, words string) {
 	t.Helper()
 	if status.Code(err) != want || !bytes.Contains([]byte(status.Convert(err).Message()), []byte(words)) {
@@ -239,7 +238,7 @@ func refused(t *testing.T, err error, want codes.Code, words string) {
 	}
 }
 
-// keptLog is what somebody logged, for the report of a test that failed.
+// keptLog buffers log output to print if the test fails.
 type keptLog struct {
 	mu   sync.Mutex
 	text bytes.Buffer

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 )
 
-func TestAStockWorkerRunsTasksWithTheirSecretsAndConfigs(t *testing.T) {
+func TestTasksWithSecretsAndConfigs(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	w := m.worker(t, "worker")
@@ -36,7 +36,7 @@ func TestAStockWorkerRunsTasksWithTheirSecretsAndConfigs(t *testing.T) {
 		t.Errorf("service status is %v, want 2 of 2", got)
 	}
 
-	// Scaled to one: the other is stopped, then forgotten by manager and node.
+	// Scaling down stops one task and removes it from the manager and the node.
 	m.update(t, web.ID, func(s *api.ServiceSpec) { s.GetReplicated().Replicas = 1 })
 	m.until(t, "one task is left", func() bool { return len(m.tasks(t, web.ID)) == 1 })
 	left := m.tasks(t, web.ID)[0]
@@ -50,7 +50,7 @@ func TestAStockWorkerRunsTasksWithTheirSecretsAndConfigs(t *testing.T) {
 	})
 	w.executor.until(m.ctx, t, "the secret stays for the one that runs", func() bool { return w.executor.hasSecret(secret.ID) })
 
-	// The last one gone, nothing of it stays on the node.
+	// Removing the last task withdraws its secret and config.
 	must(m.RemoveService(m.ctx, &api.RemoveServiceRequest{ServiceID: web.ID}))(t)
 	w.executor.until(m.ctx, t, "secret and config are withdrawn", func() bool {
 		return !w.executor.hasSecret(secret.ID) && !w.executor.hasConfig(config.ID)
@@ -59,7 +59,7 @@ func TestAStockWorkerRunsTasksWithTheirSecretsAndConfigs(t *testing.T) {
 	w.undisturbed(t)
 }
 
-func TestATaskThatFailsIsReplacedAndItsEndIsKept(t *testing.T) {
+func TestFailedTaskIsReplaced(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	w := m.worker(t, "worker")
@@ -73,12 +73,12 @@ func TestATaskThatFailsIsReplacedAndItsEndIsKept(t *testing.T) {
 	})
 	ended := must(m.GetTask(m.ctx, &api.GetTaskRequest{TaskID: first.ID}))(t).Task
 	if ended.Status.State != api.TaskStateFailed || ended.Status.Err != "task: non-zero exit (1)" {
-		t.Errorf("the task that failed is shown with %v, want FAILED and why", ended.Status)
+		t.Errorf("failed task has status %v, want FAILED with its error", ended.Status)
 	}
 	w.undisturbed(t)
 }
 
-func TestADrainedNodeShutsItsTasksDown(t *testing.T) {
+func TestDrainNode(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	one := m.worker(t, "one")
@@ -112,7 +112,7 @@ func TestADrainedNodeShutsItsTasksDown(t *testing.T) {
 	two.undisturbed(t)
 }
 
-func TestAnUpdateReplacesRunningTasks(t *testing.T) {
+func TestUpdateReplacesTasks(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	w := m.worker(t, "worker")
@@ -131,7 +131,7 @@ func TestAnUpdateReplacesRunningTasks(t *testing.T) {
 	w.undisturbed(t)
 }
 
-func TestAGlobalServiceHasATaskOnEveryNodeThatRunsContainers(t *testing.T) {
+func TestGlobalService(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	one, two := m.worker(t, "one"), m.worker(t, "two")
@@ -151,7 +151,7 @@ func TestAGlobalServiceHasATaskOnEveryNodeThatRunsContainers(t *testing.T) {
 	two.undisturbed(t)
 }
 
-func TestTasksAreListedByEveryFilter(t *testing.T) {
+func TestListTasksFilters(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	w := m.worker(t, "worker")
@@ -202,7 +202,7 @@ func inSlot(tasks []*api.Task, slot uint64) (out []*api.Task) {
 	return out
 }
 
-func TestAPublishedHostPortIsTakenOncePerNode(t *testing.T) {
+func TestHostPortConflict(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	one, two := m.worker(t, "one"), m.worker(t, "two")
@@ -211,7 +211,7 @@ func TestAPublishedHostPortIsTakenOncePerNode(t *testing.T) {
 		Name: "http", Protocol: api.ProtocolTCP, TargetPort: 80, PublishedPort: 8080, PublishMode: api.PublishModeHost,
 	}}}
 	web := m.create(t, spec)
-	m.until(t, "two of three run and one says why it does not", func() bool {
+	m.until(t, "two tasks run and one is pending with a reason", func() bool {
 		for _, task := range m.tasks(t, web.ID) {
 			if task.Status.State == api.TaskStatePending && strings.Contains(task.Status.Err, "port") {
 				return len(m.running(t, web.ID)) == 2

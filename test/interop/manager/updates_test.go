@@ -25,7 +25,7 @@ func (m *swarmd) withImage(t *testing.T, service, image string) (n int) {
 	return n
 }
 
-// updateState is where the update of a service stands.
+// updateState returns a service's update status.
 func (m *swarmd) updateState(t *testing.T, id string) *api.UpdateStatus {
 	t.Helper()
 	if s := must(m.GetService(m.ctx, &api.GetServiceRequest{ServiceID: id}))(t).Service.UpdateStatus; s != nil {
@@ -34,7 +34,7 @@ func (m *swarmd) updateState(t *testing.T, id string) *api.UpdateStatus {
 	return &api.UpdateStatus{}
 }
 
-// rolling is a service of three tasks that are replaced one after the other.
+// rolling returns a spec with three replicas that are updated one at a time.
 func rolling(order api.UpdateConfig_UpdateOrder, action api.UpdateConfig_FailureAction) *api.ServiceSpec {
 	spec := service("web", 3)
 	spec.Task.Restart.Delay = types.DurationProto(time.Hour)
@@ -43,7 +43,7 @@ func rolling(order api.UpdateConfig_UpdateOrder, action api.UpdateConfig_Failure
 	return spec
 }
 
-func TestARollingUpdateReplacesOneTaskAfterTheOther(t *testing.T) {
+func TestRollingUpdate(t *testing.T) {
 	t.Parallel()
 	for order, least := range map[api.UpdateConfig_UpdateOrder]int{api.UpdateConfig_STOP_FIRST: 2, api.UpdateConfig_START_FIRST: 3} {
 		t.Run(order.String(), func(t *testing.T) {
@@ -64,7 +64,7 @@ func TestARollingUpdateReplacesOneTaskAfterTheOther(t *testing.T) {
 			}
 
 			m.rollBack(t, web.ID)
-			m.until(t, "it is back to what it was", func() bool {
+			m.until(t, "the rollback has completed", func() bool {
 				return m.updateState(t, web.ID).State == api.UpdateStatus_ROLLBACK_COMPLETED && m.withImage(t, web.ID, firstImage) == 3
 			})
 			w.undisturbed(t)
@@ -72,13 +72,13 @@ func TestARollingUpdateReplacesOneTaskAfterTheOther(t *testing.T) {
 	}
 }
 
-func TestAnUpdateThatFailsDoesWhatTheServiceSays(t *testing.T) {
+func TestUpdateFailureAction(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		action api.UpdateConfig_FailureAction
-		state  api.UpdateStatus_UpdateState
-		says   string
-		old    int // tasks that run the old image then
+		action      api.UpdateConfig_FailureAction
+		state       api.UpdateStatus_UpdateState
+		wantMessage string
+		old         int // tasks left on the old image
 	}{
 		{api.UpdateConfig_PAUSE, api.UpdateStatus_PAUSED, "update paused due to failure or early termination of task ", 2},
 		{api.UpdateConfig_CONTINUE, api.UpdateStatus_COMPLETED, "update completed", 0},
@@ -95,8 +95,8 @@ func TestAnUpdateThatFailsDoesWhatTheServiceSays(t *testing.T) {
 			m.until(t, "the update has ended", func() bool {
 				return m.updateState(t, web.ID).State == c.state && m.withImage(t, web.ID, firstImage) == c.old
 			})
-			if got := m.updateState(t, web.ID).Message; !strings.HasPrefix(got, c.says) {
-				t.Errorf("the service says %q, want %q", got, c.says)
+			if got := m.updateState(t, web.ID).Message; !strings.HasPrefix(got, c.wantMessage) {
+				t.Errorf("update message is %q, want %q", got, c.wantMessage)
 			}
 			w.undisturbed(t)
 		})

@@ -17,7 +17,7 @@ func volume(change func(*api.VolumeSpec)) *api.VolumeSpec {
 	return spec
 }
 
-func TestAVolumeThatCannotBeIsRefused(t *testing.T) {
+func TestInvalidVolumeRequests(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	created := func(change func(*api.VolumeSpec)) func(context.Context) error {
@@ -32,7 +32,7 @@ func TestAVolumeThatCannotBeIsRefused(t *testing.T) {
 		{"no access mode", codes.InvalidArgument, "access_mode", created(func(s *api.VolumeSpec) { s.AccessMode = nil })},
 		{"no access type", codes.InvalidArgument, "access type", created(func(s *api.VolumeSpec) { s.AccessMode.AccessType = nil })},
 		{"a secret without a key", codes.InvalidArgument, "secret", created(func(s *api.VolumeSpec) { s.Secrets = []*api.VolumeSecret{{Secret: "id"}} })},
-		{"more than the most", codes.InvalidArgument, "capacity_range", created(func(s *api.VolumeSpec) {
+		{"required size above the limit", codes.InvalidArgument, "capacity_range", created(func(s *api.VolumeSpec) {
 			s.CapacityRange = &api.CapacityRange{RequiredBytes: 2, LimitBytes: 1}
 		})},
 		{"get unknown volume", codes.NotFound, "not found", func(ctx context.Context) error {

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// No driver runs here: a volume that none makes can be described, drained and removed all the same.
-func TestVolumesAreControlled(t *testing.T) {
+// A volume can be inspected, drained and removed even when its driver is not running.
+func TestVolumeLifecycle(t *testing.T) {
 	t.Parallel()
 	m := start(t)
 	password := m.createSecret(t, "storage.password", "hunter2")
@@ -33,7 +33,7 @@ func TestVolumesAreControlled(t *testing.T) {
 	web.Task.GetContainer().Mounts = []api.Mount{{Type: api.MountTypeCluster, Source: "data", Target: "/data"}}
 	m.create(t, web)
 
-	// The manager writes into the volume why it is not made, so it may have changed since it was read.
+	// The manager records provisioning errors in the volume, so its version may have changed.
 	update := func(edit func(*api.VolumeSpec)) error {
 		for {
 			got := must(m.GetVolume(m.ctx, &api.GetVolumeRequest{VolumeID: volume.ID}))(t).Volume

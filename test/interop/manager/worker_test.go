@@ -17,8 +17,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// member is a node that has a certificate of the swarm, with what the library
-// keeps of it.
+// member is a node with a swarm certificate and its SwarmKit security config.
 type member struct {
 	id       string
 	security *ca.SecurityConfig
@@ -26,31 +25,31 @@ type member struct {
 	paths    *ca.SecurityConfigPaths
 }
 
-// worker is a member whose agent, the library's, serves the manager.
+// worker is a member running SwarmKit's agent.
 type worker struct {
 	member
 	ctx      context.Context
 	executor *executor
-	// sessions counts those that were established, and failures has why they
-	// ended; both change under the executor's lock and tell its waiters.
+	// sessions counts established sessions and failures holds their errors. Both are updated through
+	// executor.change.
 	sessions int
 	failures []error
 }
 
-// library is a context in which the library logs for the report of this test.
+// library returns a context that sends SwarmKit's logs to this test.
 func library(t *testing.T, m *swarmd, who string) context.Context {
 	logger := logrus.New()
 	logger.SetOutput(keepLog(t, who))
 	return log.WithLogger(m.ctx, logrus.NewEntry(logger))
 }
 
-// brokerTo knows one manager.
+// brokerTo returns a connection broker for a single manager.
 func brokerTo(addr string) *connectionbroker.Broker {
 	return connectionbroker.New(remotes.NewRemotes(api.Peer{Addr: addr}))
 }
 
-// member joins with a token as a stock node does: it gets the root, holds it
-// against the token, asks for a certificate and waits for it.
+// member joins like a stock node: it downloads the root, verifies it against the token and obtains a
+// certificate.
 func (m *swarmd) member(t *testing.T, token string) member {
 	t.Helper()
 	ctx, broker := library(t, m, "library"), brokerTo(m.addr)
@@ -95,7 +94,7 @@ func (m *swarmd) worker(t *testing.T, hostname string) *worker {
 		for {
 			select {
 			case c := <-changes:
-				// A root that is not the one it has would be a rotation.
+				// RootCert is set only on a rotation.
 				if c.RootCert != nil {
 					t.Errorf("the manager sent %s the root %q", hostname, c.RootCert)
 				}
@@ -140,7 +139,7 @@ func (w *worker) undisturbed(t *testing.T) {
 	}
 }
 
-// running returns the tasks of a service that are observed and wanted running.
+// running returns a service's tasks whose observed and desired states are RUNNING.
 func (m *swarmd) running(t *testing.T, service string) (out []*api.Task) {
 	t.Helper()
 	for _, task := range m.tasks(t, service) {

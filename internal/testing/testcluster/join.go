@@ -6,28 +6,28 @@ import (
 	"skep/api"
 )
 
-// Found starts a machine that founds the swarm, and waits until it leads.
+// Found initializes a swarm on a new machine and waits until it is the leader.
 func (c *Cluster) Found(name string) *Machine {
 	c.t.Helper()
 	m := c.newMachine(name)
-	c.Logf("%s founds a swarm", name)
+	c.Logf("%s initializes a swarm", name)
 	m.start()
 	c.AwaitLeader()
 	return m
 }
 
-// JoinManager adds a machine that joins as a manager, and waits until it votes.
+// JoinManager adds a manager and waits until it is a voter.
 func (c *Cluster) JoinManager(name string) *Machine {
 	c.t.Helper()
 	m := c.Prepare(name, api.NodeRole_MANAGER)
 	c.Logf("%s joins as a manager", name)
 	m.start()
 	c.AwaitManager(name)
-	c.Wait(votes)
+	c.Wait(voterDelay)
 	return m
 }
 
-// JoinWorker adds a machine that joins as a worker, and waits until it is ready.
+// JoinWorker adds a worker and waits until it is ready.
 func (c *Cluster) JoinWorker(name string) *Machine {
 	c.t.Helper()
 	m := c.Prepare(name, api.NodeRole_WORKER)
@@ -37,7 +37,7 @@ func (c *Cluster) JoinWorker(name string) *Machine {
 	return m
 }
 
-// Managers founds a swarm of that many managers, m1, m2, …
+// Managers initializes a swarm with n managers named m1, m2, …
 func (c *Cluster) Managers(n int) {
 	c.t.Helper()
 	c.Found("m1")
@@ -46,7 +46,7 @@ func (c *Cluster) Managers(n int) {
 	}
 }
 
-// Workers joins that many workers, w1, w2, …
+// Workers adds n workers named w1, w2, …
 func (c *Cluster) Workers(n int) {
 	c.t.Helper()
 	for i := 1; i <= n; i++ {
@@ -54,15 +54,13 @@ func (c *Cluster) Workers(n int) {
 	}
 }
 
-// Add adds a machine that knows of no swarm and does not run: set its Config or Restore a
-// disk, then Restart it.
+// Add adds a stopped machine with no swarm state. Set its Config or Restore a disk, then call Restart.
 func (c *Cluster) Add(name string) *Machine {
 	c.t.Helper()
 	return c.newMachine(name)
 }
 
-// Prepare adds a machine that knows where to join in a role, and does not start it:
-// Restart does.
+// Prepare adds a stopped machine configured to join with the given role. Call Restart to start it.
 func (c *Cluster) Prepare(name string, role api.NodeRole) *Machine {
 	c.t.Helper()
 	leader := c.Leader()

@@ -11,13 +11,13 @@ import (
 	"skep/client"
 )
 
-// Control is the control API at a machine's socket.
+// Control returns a control API client for a machine's socket.
 func (c *Cluster) Control(name string) api.ControlClient {
 	c.t.Helper()
 	return c.Machine(name).Client().Control
 }
 
-// Status is what the swarmd of a machine says of itself, nil if it says nothing.
+// Status returns a machine's local status, or nil if swarmd does not respond.
 func (c *Cluster) Status(name string) *skep.StatusResponse {
 	c.t.Helper()
 	m := c.Machine(name)
@@ -26,20 +26,19 @@ func (c *Cluster) Status(name string) *skep.StatusResponse {
 	}
 	ctx, cancel := context.WithTimeout(c.t.Context(), callLimit)
 	defer cancel()
-	is, err := m.Client().Local.Status(ctx, &skep.StatusRequest{})
+	info, err := m.Client().Local.Status(ctx, &skep.StatusRequest{})
 	if err != nil {
 		return nil
 	}
-	return is
+	return info
 }
 
-// Ask calls f with the services of a manager that answers, and a context with a limit.
-// It tries each that runs.
+// Ask calls f on each running manager in turn, with a timeout, until a call succeeds.
 func (c *Cluster) Ask(f func(ctx context.Context, m client.Clients) error) error {
 	c.t.Helper()
-	err := fmt.Errorf("no manager runs")
+	err := fmt.Errorf("no manager is running")
 	for _, name := range c.names {
-		if is := c.Status(name); !is.GetManager() {
+		if info := c.Status(name); !info.GetManager() {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(c.t.Context(), callLimit)
@@ -52,7 +51,7 @@ func (c *Cluster) Ask(f func(ctx context.Context, m client.Clients) error) error
 	return err
 }
 
-// Node returns the node of a machine as the swarm knows it.
+// Node returns a machine's node object.
 func (c *Cluster) Node(name string) (*api.Node, error) {
 	c.t.Helper()
 	var found *api.Node
@@ -68,7 +67,7 @@ func (c *Cluster) Node(name string) (*api.Node, error) {
 				return nil
 			}
 		}
-		return fmt.Errorf("%s is no node of the swarm", name)
+		return fmt.Errorf("%s is not in the swarm", name)
 	})
 	return found, err
 }
@@ -77,7 +76,7 @@ func (c *Cluster) Node(name string) (*api.Node, error) {
 func (c *Cluster) Swarm() *api.Cluster {
 	c.t.Helper()
 	var swarm *api.Cluster
-	c.Await("the cluster object", patience, func() error {
+	c.Await("the cluster object", awaitTimeout, func() error {
 		return c.Ask(func(ctx context.Context, m client.Clients) error {
 			r, err := m.Control.ListClusters(ctx, &api.ListClustersRequest{})
 			if err != nil {
@@ -93,10 +92,10 @@ func (c *Cluster) Swarm() *api.Cluster {
 	return swarm
 }
 
-// SetRole asks for another role of a machine's node, at one manager, once.
+// SetRole sets a node's desired role. It does not retry on a version conflict.
 func (c *Cluster) SetRole(name string, role api.NodeRole) error {
 	c.t.Helper()
-	c.Logf("%s is to be a %v", name, role)
+	c.Logf("set role of %s to %v", name, role)
 	node, err := c.Node(name)
 	if err != nil {
 		return err
@@ -109,10 +108,10 @@ func (c *Cluster) SetRole(name string, role api.NodeRole) error {
 	})
 }
 
-// RemoveNode removes a machine's node from the swarm, at one manager, once.
+// RemoveNode removes a machine's node from the swarm, trying each manager once.
 func (c *Cluster) RemoveNode(name string, force bool) error {
 	c.t.Helper()
-	c.Logf("the node of %s is removed (force: %v)", name, force)
+	c.Logf("remove node %s (force: %v)", name, force)
 	node, err := c.Node(name)
 	if err != nil {
 		return err
@@ -123,11 +122,11 @@ func (c *Cluster) RemoveNode(name string, force bool) error {
 	})
 }
 
-// Nodes returns all nodes as the swarm knows them.
+// Nodes returns all node objects.
 func (c *Cluster) Nodes() []*api.Node {
 	c.t.Helper()
 	var nodes []*api.Node
-	c.Await("the nodes", patience, func() error {
+	c.Await("the nodes", awaitTimeout, func() error {
 		return c.Ask(func(ctx context.Context, m client.Clients) error {
 			r, err := m.Control.ListNodes(ctx, &api.ListNodesRequest{})
 			nodes = r.GetNodes()

@@ -16,13 +16,12 @@ import (
 )
 
 const (
-	// back is how long after the next leader's first write all nodes have a session again.
-	back = 3 * time.Second
-	// flock is how many workers come back.
-	flock = 100
-	// writesOfAChange is how many entries a change of leader itself may cost: it depends on
-	// nothing that grows.
-	writesOfAChange = 20
+	// reconnectLimit is the maximum time from the new leader's first write until all sessions are
+	// restored.
+	reconnectLimit = 3 * time.Second
+	numWorkers     = 100
+	// maxFailoverEntries limits the raft entries written by a leader change, regardless of cluster size.
+	maxFailoverEntries = 20
 )
 
 // metric sums the samples of a manager's metric whose labels have these values.
@@ -52,7 +51,7 @@ func metric(t *testing.T, of *prometheus.Registry, name string, labels ...string
 	return sum
 }
 
-// sessions is how many nodes have a session at a manager, or ask it for one.
+// sessions returns the number of open Session streams on a manager.
 func sessions(t *testing.T, of *prometheus.Registry) int {
 	t.Helper()
 	service, name := "grpc_service="+api.Dispatcher_ServiceDesc.ServiceName, "grpc_method=Session"
@@ -60,7 +59,7 @@ func sessions(t *testing.T, of *prometheus.Registry) int {
 	return int(started - metric(t, of, "grpc_server_handled_total", service, name))
 }
 
-// versions are those of all nodes.
+// versions returns each node's version by ID.
 func versions(c *testcluster.Cluster) map[string]uint64 {
 	out := make(map[string]uint64)
 	for _, n := range c.Nodes() {
@@ -69,7 +68,7 @@ func versions(c *testcluster.Cluster) map[string]uint64 {
 	return out
 }
 
-func TestAllSessionsAreBackThreeSecondsAfterTheNextLeadersFirstWriteAndNoNodeIsRewritten(t *testing.T) {
+func TestSessionsResumeAfterFailoverWithoutNodeWrites(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
 		registries := map[string]*prometheus.Registry{}
@@ -83,7 +82,7 @@ func TestAllSessionsAreBackThreeSecondsAfterTheNextLeadersFirstWriteAndNoNodeIsR
 			c.AwaitManager(name)
 		}
 		like := c.Prepare("w1", api.NodeRole_WORKER).Config
-		for i := range flock {
+		for i := range numWorkers {
 			name := "w" + strconv.Itoa(i+1)
 			if i > 0 {
 				m := c.Add(name)
@@ -98,13 +97,13 @@ func TestAllSessionsAreBackThreeSecondsAfterTheNextLeadersFirstWriteAndNoNodeIsR
 					n++
 				}
 			}
-			if n != flock+3 {
+			if n != numWorkers+3 {
 				return fmt.Errorf("%d nodes are ready", n)
 			}
 			return nil
 		}
 		c.Await("all nodes", time.Minute, ready)
-		kept := c.KeepsTasks(c.Deploy("web", flock))
+		kept := c.KeepsTasks(c.Deploy("web", numWorkers))
 		w := c.Writers(2, "m2", "m3")
 		w.Next(testcluster.WriteGap)
 		w.Stop()
@@ -115,25 +114,25 @@ func TestAllSessionsAreBackThreeSecondsAfterTheNextLeadersFirstWriteAndNoNodeIsR
 		was := index("m2")
 		c.Kill("m1")
 		next := c.AwaitAnotherLeader("m1", failover)
-		begun := time.Now() // its first write, that of its term, was just before
-		c.Await("all sessions", 2*back, func() error {
-			if n := sessions(c.T(), registries[next]); n != flock+2 {
+		begun := time.Now() // the leader has just written its term's first entry
+		c.Await("all sessions", 2*reconnectLimit, func() error {
+			if n := sessions(c.T(), registries[next]); n != numWorkers+2 {
 				return fmt.Errorf("%d nodes have a session", n)
 			}
 			for _, name := range c.Others("m1") {
-				if is := c.Status(name); is.GetState() != skep.StatusResponse_RUNNING {
-					return fmt.Errorf("%s: %s", name, is.GetMessage())
+				if info := c.Status(name); info.GetState() != skep.StatusResponse_RUNNING {
+					return fmt.Errorf("%s: %s", name, info.GetMessage())
 				}
 			}
 			return nil
 		})
-		if took := time.Since(begun); took > back {
-			c.T().Errorf("all sessions are back %v after the first write, want at most %v", took, back)
+		if took := time.Since(begun); took > reconnectLimit {
+			c.T().Errorf("all sessions are back %v after the first write, want at most %v", took, reconnectLimit)
 		}
 		wrote := index(next) - was
 		c.Logf("the change of leader cost %d entries", wrote)
-		if wrote > writesOfAChange {
-			c.T().Errorf("the change of leader cost %d entries, want at most %d", wrote, writesOfAChange)
+		if wrote > maxFailoverEntries {
+			c.T().Errorf("the change of leader cost %d entries, want at most %d", wrote, maxFailoverEntries)
 		}
 		var rewritten []string
 		for id, version := range versions(c) {
@@ -141,7 +140,7 @@ func TestAllSessionsAreBackThreeSecondsAfterTheNextLeadersFirstWriteAndNoNodeIsR
 				rewritten = append(rewritten, id)
 			}
 		}
-		if len(rewritten) > 3 { // of the managers
+		if len(rewritten) > 3 { // the three managers may be rewritten
 			c.T().Errorf("%d nodes were rewritten: %s", len(rewritten), strings.Join(rewritten, ", "))
 		}
 		c.Restart("m1")

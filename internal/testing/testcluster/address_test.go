@@ -11,23 +11,23 @@ import (
 	"skep/internal/testing/testcluster"
 )
 
-// Fault 46 in docs/faults.md: managers get other addresses while they are down, more of
-// them at once than may be lost, so that nobody can write it down before they have found each
-// other. Who takes whose place makes no difference; who cannot know of anybody is told at its start.
-func TestManagersThatMovedAtOnceFindEachOtherAndWorkersFindThem(t *testing.T) {
+// Fault 46 in docs/faults.md. A majority of managers change address while stopped, so they must
+// reconnect before they can commit the change. They may swap addresses. A node with no valid peer
+// address gets one through --join-addr.
+func TestManagersChangeAddressTogether(t *testing.T) {
 	t.Parallel()
 	for _, move := range []struct {
-		name string
-		to   map[string]string // whose place, or an address
-		told map[string]string // whose new address is given to whom with --join-addr
+		name    string
+		to      map[string]string // new address, or the machine whose old address is taken
+		joinVia map[string]string // the machine whose new address is passed as --join-addr
 	}{
 		{name: "two of three", to: map[string]string{"m1": "10.99.0.1", "m2": "10.99.0.2"}},
-		{name: "one to where another was", to: map[string]string{"m1": "m2", "m2": "10.99.0.2"}},
-		{name: "two to each other's place", to: map[string]string{"m1": "m2", "m2": "m1"}},
-		{name: "each to the next one's place", to: map[string]string{"m1": "m2", "m2": "m3", "m3": "m1"}},
+		{name: "one takes another's address", to: map[string]string{"m1": "m2", "m2": "10.99.0.2"}},
+		{name: "two swap addresses", to: map[string]string{"m1": "m2", "m2": "m1"}},
+		{name: "all rotate addresses", to: map[string]string{"m1": "m2", "m2": "m3", "m3": "m1"}},
 		{
-			name: "all to new places", to: map[string]string{"m1": "10.99.0.1", "m2": "10.99.0.2", "m3": "10.99.0.3"},
-			told: map[string]string{"m2": "m1", "m3": "m1", "w1": "m2"},
+			name: "all get new addresses", to: map[string]string{"m1": "10.99.0.1", "m2": "10.99.0.2", "m3": "10.99.0.3"},
+			joinVia: map[string]string{"m2": "m1", "m3": "m1", "w1": "m2"},
 		},
 	} {
 		t.Run(move.name, func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestManagersThatMovedAtOnceFindEachOtherAndWorkersFindThem(t *testing.T) {
 				for name := range was {
 					c.Kill(name)
 				}
-				for name := range move.to { // no two machines have one address
+				for name := range move.to { // use temporary addresses to avoid collisions
 					c.Machine(name).Move("10.98.0." + name[1:])
 				}
 				for name, to := range move.to {
@@ -52,7 +52,7 @@ func TestManagersThatMovedAtOnceFindEachOtherAndWorkersFindThem(t *testing.T) {
 				}
 				for _, name := range []string{"m1", "m2", "m3", "w1"} {
 					m := c.Machine(name)
-					if of, ok := move.told[name]; ok {
+					if of, ok := move.joinVia[name]; ok {
 						if m.Running() {
 							m.Kill()
 						}
@@ -64,7 +64,7 @@ func TestManagersThatMovedAtOnceFindEachOtherAndWorkersFindThem(t *testing.T) {
 				}
 				w.Next(30 * time.Second)
 				for _, name := range []string{"m1", "m2", "m3"} {
-					c.Await(name+" knows where the managers are", 30*time.Second, func() error { return finds(c, name) })
+					c.Await(name+" knows where the managers are", 30*time.Second, func() error { return checkAddresses(c, name) })
 				}
 				c.AwaitConverged(time.Minute)
 				unharmed()
@@ -73,8 +73,8 @@ func TestManagersThatMovedAtOnceFindEachOtherAndWorkersFindThem(t *testing.T) {
 	}
 }
 
-// finds returns an error unless a manager has the addresses of all managers.
-func finds(c *testcluster.Cluster, name string) error {
+// checkAddresses checks that a manager reports every manager's current address.
+func checkAddresses(c *testcluster.Cluster, name string) error {
 	ctx := c.T().Context()
 	nodes, err := c.Control(name).ListNodes(ctx, &api.ListNodesRequest{})
 	if err != nil {
@@ -85,7 +85,7 @@ func finds(c *testcluster.Cluster, name string) error {
 		if !slices.ContainsFunc(nodes.GetNodes(), func(n *api.Node) bool {
 			return n.GetDescription().GetHostname() == other && n.GetManagerStatus().GetAddr() == m.Addr()
 		}) {
-			return fmt.Errorf("%s is not taken to be at %s", other, m.Addr())
+			return fmt.Errorf("%s is not listed at %s", other, m.Addr())
 		}
 	}
 	return nil

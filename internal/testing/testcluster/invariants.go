@@ -15,21 +15,20 @@ import (
 )
 
 const (
-	// checkLimit is how long a history may take to be judged.
+	// checkLimit is the timeout for the linearizability check.
 	checkLimit = 30 * time.Second
-	// convergeLimit is within what the swarm must reach what was asked, once all faults
-	// are over.
+	// convergeLimit is the time allowed for convergence after all faults are healed.
 	convergeLimit = 2 * time.Minute
 )
 
-// promise is what must hold after every fault.
-type promise struct {
+// invariant is a property that must hold after every fault.
+type invariant struct {
 	name  string
 	check func(c *Cluster) error
 }
 
-func promises() []promise {
-	return []promise{
+func invariants() []invariant {
+	return []invariant{
 		{"I1: no acknowledged write is lost", (*Cluster).noWriteIsLost},
 		{"I2: versions only grow", (*Cluster).versionsGrow},
 		{"I3: there is one leader, and managers hold the same state", (*Cluster).oneState},
@@ -38,12 +37,11 @@ func promises() []promise {
 	}
 }
 
-// NoChecks leaves out the promises at the end: of a swarm that is not meant to come
-// back.
+// NoChecks skips the final invariant checks, for a swarm that is not expected to recover.
 func (c *Cluster) NoChecks() { c.unchecked = true }
 
-// check heals the network, waits for the swarm to reach what was asked (I6), stops the
-// writers and checks the promises. What does not end (I7) is found by the bubble.
+// check heals the network, stops the writers, waits for convergence (I6) and checks the invariants.
+// synctest detects leaked goroutines (I7).
 func (c *Cluster) check() {
 	c.t.Helper()
 	if c.unchecked {
@@ -54,17 +52,17 @@ func (c *Cluster) check() {
 		w.Stop()
 	}
 	c.AwaitConverged(convergeLimit)
-	for _, w := range c.watchers {
+	for _, w := range c.observers {
 		w.stop()
 	}
-	for _, p := range promises() {
+	for _, p := range invariants() {
 		if err := p.check(c); err != nil {
 			c.t.Errorf("%s: %v", p.name, err)
 		}
 	}
 }
 
-// managers returns the machines whose managers run, in order.
+// managers returns the machines that are running a manager.
 func (c *Cluster) managers() []string {
 	var out []string
 	for _, name := range c.names {
@@ -75,17 +73,16 @@ func (c *Cluster) managers() []string {
 	return out
 }
 
-// AwaitConverged waits until the swarm has reached what was asked: a manager leads, all
-// managers answer, every node whose machine runs is ready and has the role that it should,
-// and every service has its tasks.
+// AwaitConverged waits until there is a leader, all managers respond, every running node is ready in
+// its desired role, and every replicated service has all its tasks running.
 func (c *Cluster) AwaitConverged(limit time.Duration) {
 	c.t.Helper()
-	c.Await("I6: the swarm reaches what was asked", limit, c.converged)
+	c.Await("I6: the swarm converges", limit, c.converged)
 }
 
 func (c *Cluster) converged() error {
 	if c.Leader() == "" {
-		return fmt.Errorf("nobody leads: %s", c.states())
+		return fmt.Errorf("no leader: %s", c.states())
 	}
 	var nodes []*api.Node
 	var services []*api.Service
@@ -111,24 +108,24 @@ func (c *Cluster) converged() error {
 		}
 	}
 	for _, name := range c.names {
-		is := c.Status(name)
+		info := c.Status(name)
 		if !c.machines[name].Running() {
 			continue
 		}
-		i := slices.IndexFunc(nodes, func(n *api.Node) bool { return n.GetId() == is.GetNodeId() })
+		i := slices.IndexFunc(nodes, func(n *api.Node) bool { return n.GetId() == info.GetNodeId() })
 		if i < 0 {
-			return fmt.Errorf("%s is no node of the swarm: %s", name, c.states())
+			return fmt.Errorf("%s is not in the swarm: %s", name, c.states())
 		}
 		switch n := nodes[i]; {
 		case n.GetStatus().GetState() != api.NodeStatus_READY:
 			return fmt.Errorf("%s is %v: %s", name, n.GetStatus().GetState(), n.GetStatus().GetMessage())
 		case n.GetRole() != n.GetSpec().GetDesiredRole():
 			return fmt.Errorf("%s is a %v and should be a %v", name, n.GetRole(), n.GetSpec().GetDesiredRole())
-		case is.GetManager() != (n.GetRole() == api.NodeRole_MANAGER):
-			return fmt.Errorf("%s runs a manager: %v, its role is %v", name, is.GetManager(), n.GetRole())
-		case (n.GetManagerStatus() != nil) != is.GetManager():
-			return fmt.Errorf("%s runs a manager: %v, its status is %v", name, is.GetManager(), n.GetManagerStatus())
-		case is.GetManager() && n.GetManagerStatus().GetReachability() != api.RaftMemberStatus_REACHABLE:
+		case info.GetManager() != (n.GetRole() == api.NodeRole_MANAGER):
+			return fmt.Errorf("%s runs a manager: %v, its role is %v", name, info.GetManager(), n.GetRole())
+		case (n.GetManagerStatus() != nil) != info.GetManager():
+			return fmt.Errorf("%s runs a manager: %v, its status is %v", name, info.GetManager(), n.GetManagerStatus())
+		case info.GetManager() && n.GetManagerStatus().GetReachability() != api.RaftMemberStatus_REACHABLE:
 			return fmt.Errorf("the manager on %s is %v", name, n.GetManagerStatus().GetReachability())
 		}
 	}
@@ -172,8 +169,8 @@ func (c *Cluster) noWriteIsLost() error {
 	return nil
 }
 
-// oneState compares what the managers answer. The answers are reads at one moment each,
-// so they are asked for until they agree.
+// oneState checks for a single leader and equal state. Managers are read at different times, so the
+// comparison is retried.
 func (c *Cluster) oneState() error {
 	var leaders []string
 	for _, name := range c.names {
@@ -182,7 +179,7 @@ func (c *Cluster) oneState() error {
 		}
 	}
 	if len(leaders) != 1 {
-		return fmt.Errorf("%v say that they lead", leaders)
+		return fmt.Errorf("got leaders %v, want one", leaders)
 	}
 	var differ error
 	for range 50 {
@@ -198,15 +195,15 @@ func (c *Cluster) compare() error {
 	var first, firstName string
 	for _, name := range c.managers() {
 		ctx, cancel := context.WithTimeout(c.t.Context(), callLimit)
-		is, err := state(ctx, c.Machine(name).Client())
+		info, err := state(ctx, c.Machine(name).Client())
 		cancel()
 		switch {
 		case err != nil:
 			return fmt.Errorf("the manager on %s: %w", name, err)
 		case firstName == "":
-			first, firstName = is, name
-		case is != first:
-			return fmt.Errorf("the managers on %s and %s differ: %s", firstName, name, difference(first, is))
+			first, firstName = info, name
+		case info != first:
+			return fmt.Errorf("the managers on %s and %s differ: %s", firstName, name, difference(first, info))
 		}
 	}
 	return nil
@@ -226,7 +223,7 @@ func difference(a, b string) string {
 	return fmt.Sprintf("%v / %v", in(a, b), in(b, a))
 }
 
-// state is all that a manager answers about objects, as text.
+// state returns a manager's objects as text.
 func state(ctx context.Context, m client.Clients) (string, error) {
 	var lines []string
 	add := func(message proto.Message) {
@@ -259,7 +256,7 @@ func state(ctx context.Context, m client.Clients) (string, error) {
 		return "", err
 	}
 	for _, n := range nodes.GetNodes() {
-		// Reachability is what the one that answers sees.
+		// Reachability depends on which manager responds.
 		n = proto.CloneOf(n)
 		n.ManagerStatus = nil
 		add(n)

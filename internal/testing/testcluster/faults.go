@@ -16,9 +16,9 @@ func (c *Cluster) Crash(name string, powerLoss bool) {
 	}
 }
 
-// Partition parts the network into groups; who is in none reaches all. Heal mends it.
+// Partition splits the network into groups until Heal. Machines in no group are unaffected.
 func (c *Cluster) Partition(groups ...[]string) {
-	c.Logf("the network parts into %v", groups)
+	c.Logf("partition the network into %v", groups)
 	c.Net.Partition(groups...)
 }
 
@@ -28,7 +28,7 @@ func (c *Cluster) Isolate(name string) {
 	c.Net.Isolate(name)
 }
 
-// Heal mends the network.
+// Heal restores all network links.
 func (c *Cluster) Heal() {
 	c.Logf("the network heals")
 	c.Net.Heal()

@@ -16,16 +16,15 @@ import (
 	"skep/api/skep"
 )
 
-// Health is what a manager knows of the swarm.
+// Health returns a manager's cluster health report.
 func (n *Node) Health(ctx context.Context) (*skep.ClusterHealthResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	return skep.NewInsightClient(n.conn).ClusterHealth(ctx, &skep.ClusterHealthRequest{})
 }
 
-// Whole waits until every node is ready and every manager votes, is reached, and has
-// the whole log.
-func (s *Swarm) Whole(ctx context.Context, limit time.Duration) error {
+// AwaitHealthy waits until every node is ready and every manager is a reachable, caught-up voter.
+func (s *Swarm) AwaitHealthy(ctx context.Context, limit time.Duration) error {
 	return eventually(ctx, limit, "all nodes are ready and all managers reachable", func(ctx context.Context) error {
 		for _, n := range s.Nodes[:s.Managers] {
 			h, err := n.Health(ctx)
@@ -33,7 +32,7 @@ func (s *Swarm) Whole(ctx context.Context, limit time.Duration) error {
 				return fmt.Errorf("%s: %w", n.Name, err)
 			}
 			if int(h.Voters) != s.Managers || int(h.CanLose) != (s.Managers-1)/2 {
-				return fmt.Errorf("%s says: %s (%d vote, it can lose %d)", n.Name, h.Verdict, h.Voters, h.CanLose)
+				return fmt.Errorf("%s reports: %s (%d voters, can lose %d)", n.Name, h.Verdict, h.Voters, h.CanLose)
 			}
 		}
 		r, err := s.Nodes[0].clients().Control.ListNodes(ctx, &api.ListNodesRequest{})
@@ -53,7 +52,7 @@ func (s *Swarm) Whole(ctx context.Context, limit time.Duration) error {
 	})
 }
 
-// Leader asks around who leads; except is not asked and does not count.
+// Leader waits for a leader other than except and returns it.
 func (s *Swarm) Leader(ctx context.Context, except *Node) (*Node, error) {
 	var leader *Node
 	err := eventually(ctx, 30*time.Second, "a manager leads", func(ctx context.Context) error {
@@ -69,12 +68,12 @@ func (s *Swarm) Leader(ctx context.Context, except *Node) (*Node, error) {
 				return nil
 			}
 		}
-		return errors.New("none says that it leads")
+		return errors.New("no leader")
 	})
 	return leader, err
 }
 
-// Deploy runs a service of examples/hello and waits until all of it runs.
+// Deploy creates a service running examples/hello and waits for it to converge.
 func (s *Swarm) Deploy(ctx context.Context, name string, replicas int) error {
 	out, err := exec.CommandContext(ctx, filepath.Join(s.bin, "swarmctl"), "--socket", s.Nodes[0].Socket, "service", "create", name,
 		"--process", filepath.Join(s.bin, "hello"), "--replicas", strconv.Itoa(replicas), "--publish", "0:80").CombinedOutput()
@@ -86,12 +85,12 @@ func (s *Swarm) Deploy(ctx context.Context, name string, replicas int) error {
 
 // Process is the process of a running task.
 type Process struct {
-	Pid   int32
-	Began string // as the kernel has it: a number used again is another process
+	Pid       int32
+	StartTime string // from /proc, to detect PID reuse
 }
 
-// Tasks returns the processes of all tasks by task ID. A task that does not run, or
-// should not, is an error.
+// Tasks returns each task's process by task ID. It fails unless every task's observed and desired
+// state is RUNNING.
 func (s *Swarm) Tasks(ctx context.Context, n *Node) (map[string]Process, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -105,19 +104,19 @@ func (s *Swarm) Tasks(ctx context.Context, n *Node) (map[string]Process, error) 
 			return nil, fmt.Errorf("task %s is %s and should be %s: %s %s", t.Id, t.GetStatus().GetState(), t.DesiredState, t.GetStatus().GetMessage(), t.GetStatus().GetErr())
 		}
 		p := Process{Pid: t.GetStatus().GetContainer().GetPid()}
-		stat, err := fields(int(p.Pid))
+		stat, err := procStat(int(p.Pid))
 		if err != nil {
 			return nil, fmt.Errorf("the process of task %s: %w", t.Id, err)
 		}
 		const startTime = 19
-		p.Began = stat[startTime]
+		p.StartTime = stat[startTime]
 		out[t.Id] = p
 	}
 	return out, nil
 }
 
-// fields returns what /proc says of a process after its name, which may hold spaces.
-func fields(pid int) ([]string, error) {
+// procStat returns the fields of /proc/PID/stat after the command name, which may contain spaces.
+func procStat(pid int) ([]string, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return nil, err
@@ -125,7 +124,7 @@ func fields(pid int) ([]string, error) {
 	return strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])), nil
 }
 
-// pause waits unless ctx ends.
+// pause sleeps for d or until ctx is done.
 func pause(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -137,7 +136,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// eventually waits until f succeeds, at most for limit.
+// eventually retries f until it succeeds or limit expires.
 func eventually(ctx context.Context, limit time.Duration, what string, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -148,7 +147,7 @@ func eventually(ctx context.Context, limit time.Duration, what string, f func(co
 			return nil
 		}
 		if ctx.Err() == nil || last == nil {
-			last = err // what the end of time interrupts says nothing
+			last = err // prefer an error that the timeout did not cause
 		}
 		if pause(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("waited %v until %s: %w", limit, what, last)
