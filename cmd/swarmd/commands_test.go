@@ -23,7 +23,7 @@ import (
 	"skep/internal/testing/script"
 )
 
-// alive PID… says whether processes run at this moment.
+// alive PID… asserts that the processes are running.
 func alive(ts *testscript.TestScript, neg bool, args []string) {
 	for _, pid := range pids(ts, args) {
 		if r := runs(pid); r == neg {
@@ -32,7 +32,7 @@ func alive(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// gone PID… waits until processes have ended.
+// gone PID… waits for the processes to exit.
 func gone(ts *testscript.TestScript, neg bool, args []string) {
 	if neg {
 		ts.Fatalf("unsupported: ! gone")
@@ -47,7 +47,7 @@ func gone(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// get URL prints what a GET answers.
+// get URL prints the response to a GET request.
 func get(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) != 1 {
 		ts.Fatalf("usage: get URL")
@@ -63,7 +63,7 @@ func get(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// port NAME puts a TCP port into the environment that is free now.
+// port NAME sets the variable NAME to a free TCP port.
 func port(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: port NAME")
@@ -91,7 +91,7 @@ func edit(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(os.WriteFile(file, pattern.ReplaceAll(data, []byte(args[2])), 0o600))
 }
 
-// damage FILE OFFSET turns over the bits of a byte.
+// damage FILE OFFSET inverts one byte.
 func damage(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: damage FILE OFFSET")
@@ -105,16 +105,15 @@ func damage(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(os.WriteFile(file, data, 0o600))
 }
 
-// powercut DIR kills, at once, all that has files below a state directory open:
-// what a machine without power does to swarmd and its tasks. It returns when they
-// have let go of the directory, so that swarmd can start there again.
+// powercut DIR simulates a power loss by killing every process with files open under DIR. It returns
+// once they have released the directory.
 func powercut(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: powercut DIR")
 	}
 	var killed []unix.PollFd
 	for _, p := range running(func(pid int) bool { return holds(pid, ts.MkAbs(args[0])) }) {
-		// One may end with another that was killed.
+		// The process may have exited when another was killed.
 		fd, err := unix.PidfdOpen(p.pid, 0)
 		if errors.Is(err, unix.ESRCH) {
 			continue
@@ -126,8 +125,7 @@ func powercut(ts *testscript.TestScript, neg bool, args []string) {
 		}
 		killed = append(killed, unix.PollFd{Fd: int32(fd), Events: unix.POLLIN})
 	}
-	// A process that is killed holds its files and locks until the last of its
-	// threads is gone, which is when its pidfd says so.
+	// A killed process holds its files and locks until its last thread exits, which the pidfd signals.
 	for i := range killed {
 		script.Poll(ts, 10*time.Second, func() string {
 			if n, _ := unix.Poll(killed[i:i+1], 0); n == 0 {
@@ -138,7 +136,7 @@ func powercut(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// deserted waits until the script has no processes any more.
+// deserted waits until all of the script's processes have exited.
 func deserted(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 0 {
 		ts.Fatalf("usage: deserted")
@@ -155,7 +153,7 @@ func deserted(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-// pids are the numbers in args, of which each may hold several.
+// pids parses args, each of which may hold several PIDs.
 func pids(ts *testscript.TestScript, args []string) []int {
 	var out []int
 	for _, field := range strings.Fields(strings.Join(args, " ")) {
@@ -169,7 +167,7 @@ func pids(ts *testscript.TestScript, args []string) []int {
 	return out
 }
 
-// fill SOCKET COUNT BYTES makes as many configs as large as that, several at a time.
+// fill SOCKET COUNT BYTES concurrently creates COUNT configs of BYTES bytes.
 func fill(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 3 {
 		ts.Fatalf("usage: fill SOCKET COUNT BYTES")

@@ -13,7 +13,7 @@ import (
 	"skep/vfs"
 )
 
-// lockkey DIR BYTE locks a node's key file with an unlock key of 32 such bytes.
+// lockkey DIR BYTE encrypts a node's key file with an unlock key of BYTE repeated 32 times.
 func lockKey(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 || len(args[1]) != 1 {
 		ts.Fatalf("usage: lockkey DIR BYTE")
@@ -22,7 +22,7 @@ func lockKey(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(files.SetKEK(1<<40, bytes.Repeat([]byte(args[1]), 32)))
 }
 
-func TestAnUnlockKeyIsReadAndNeverShown(t *testing.T) {
+func TestUnlockKeyIsParsedAndNotLeaked(t *testing.T) {
 	t.Parallel()
 	const good = "SWMKEY-1-QUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUE" // 32 times A
 	key, err := givenUnlockKey(good, "")

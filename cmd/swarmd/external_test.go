@@ -11,8 +11,8 @@ import (
 	"skep/internal/testing/cfssltest"
 )
 
-// external ROOT FILE starts an external CA that trusts the swarm whose root is in ROOT. It writes its own root to FILE and
-// its address into $EXTERNAL.
+// external ROOT FILE starts an external CA that trusts the swarm root in ROOT. It writes its own root
+// to FILE and its URL to $EXTERNAL.
 func external(t *testing.T, ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: external ROOT FILE")
@@ -27,7 +27,7 @@ func external(t *testing.T, ts *testscript.TestScript, neg bool, args []string) 
 	ts.Setenv("EXTERNAL", cfssltest.Start(t, cfssltest.Config{Root: root, Key: key, Clients: []*ca.Root{trusted, root}}).URL)
 }
 
-// newRoot writes a root that no swarm knows, and its key.
+// newRoot writes a new root certificate and its key.
 func newRoot(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: newroot CERT KEY")

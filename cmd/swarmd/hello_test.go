@@ -17,8 +17,8 @@ func interruptible() (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 }
 
-// hello is what tasks run: a web server on PORT that says who it is, and that
-// ends with the status that is asked for: GET /exit?status=3. When it is told to stop it does not finish what it answers.
+// hello is the test workload: a web server on $PORT that identifies its task. GET /exit?status=3 makes
+// it exit with that status. It does not drain requests on shutdown.
 func hello() {
 	http.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
 	http.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
@@ -45,6 +45,6 @@ func hello() {
 	leave(0)
 }
 
-// leave ends a task or its parent. os.Exit would wait a second first under the
-// race detector, as a task does not inherit the GORACE of its script.
+// leave exits immediately. os.Exit would wait a second under the race detector, because tasks do not
+// inherit the script's GORACE.
 func leave(status int) { syscall.Exit(status) }

@@ -17,17 +17,16 @@ import (
 )
 
 const (
-	// requestLimit is how long a request of a writer may take in all, with its retries.
+	// requestLimit is the timeout for a request, including retries.
 	requestLimit = 20 * time.Second
-	// lull is how long a writer rests between two requests.
+	// lull is the delay between a writer's requests.
 	lull = 5 * time.Millisecond
-	// loadLabel holds what a writer wrote last.
+	// loadLabel holds a writer's latest value.
 	loadLabel = "written"
 )
 
-// A load is several writers at work while a script goes on. Each has a config of its own, whose
-// label it counts up and reads back, and takes the next socket for every request. It makes
-// a request again only where client.Retry does: any other failure is one.
+// load runs writers in the background of a script. Each increments and reads back a label on its own
+// config, rotating through the sockets. Any error that client.Retry does not retry is a failure.
 type load struct {
 	cancel  context.CancelFunc
 	writers sync.WaitGroup
@@ -39,10 +38,10 @@ type load struct {
 	failures []string
 }
 
-// loads are those of scripts that run now, by the script's directory.
+// loads holds the running loads by script directory.
 type loads struct{ byScript sync.Map }
 
-// command is load start WRITERS SOCKET… and load stop, which fails if a request failed.
+// command implements "load start WRITERS SOCKET…" and "load stop", which fails if any request failed.
 func (l *loads) command(ts *testscript.TestScript, neg bool, args []string) {
 	switch {
 	case !neg && len(args) > 2 && args[0] == "start":
@@ -94,7 +93,7 @@ func (w *load) stop() error {
 	return errors.Join(errs...)
 }
 
-// write counts up until ctx ends. A request that is under way then is finished.
+// write increments the label until ctx is done, letting the last request finish.
 func (w *load) write(ctx context.Context, id int) {
 	turn := id
 	request := func(what string, f func(context.Context, api.ControlClient) error) bool {

@@ -12,14 +12,14 @@ import (
 	"time"
 )
 
-// scriptProcess is a process that a script started, itself or through swarmd.
+// scriptProcess is a process started by a script, directly or through swarmd.
 type scriptProcess struct {
 	pid     int
 	command string
 }
 
-// processesOf finds the processes whose home is work, and those that hold files
-// below it open: the parents of tasks.
+// processesOf finds the processes whose HOME is work or, like task supervisors, have files open under
+// it.
 func processesOf(work string) []scriptProcess {
 	return running(func(pid int) bool { return lives(pid, work) || holds(pid, work) })
 }
@@ -54,8 +54,7 @@ func holds(pid int, dir string) bool {
 	})
 }
 
-// runs reports whether a process runs: one that has ended and is not
-// collected yet does not.
+// runs reports whether a process exists and is not a zombie.
 func runs(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -65,8 +64,8 @@ func runs(pid int) bool {
 	return ok && len(state) > 0 && state[0] != 'Z' && state[0] != 'X'
 }
 
-// killAll ends what a script left: one that failed half-way leaves all it has.
-// New ones may appear meanwhile, so it goes on until there are none.
+// killAll kills a script's leftover processes. It repeats until none remain, because they may spawn
+// more.
 func killAll(work string) {
 	for range 100 {
 		left := processesOf(work)
@@ -79,9 +78,9 @@ func killAll(work string) {
 	}
 }
 
-// endHung ends what is left of a script when most of the time that is left has passed, unless what it returns is called
-// before. By then testscript has interrupted the programs that the script itself started, but bash does not mind that, and
-// what it runs does not hear of it: those that are written in Go say what each goroutine does before they end.
+// endHung terminates a script's processes shortly before the test deadline, unless stop is called
+// first. testscript interrupts only its direct children, and bash neither exits nor forwards the
+// signal. Go programs dump their goroutines as they exit.
 func endHung(work string, left time.Duration) (stop func()) {
 	say := time.AfterFunc(left*92/100, func() {
 		for _, p := range processesOf(work) {

@@ -20,14 +20,14 @@ import (
 	"skep/internal/testing/script"
 )
 
-// The test binary plays every program of a script: swarmd, the parents of its
-// tasks, swarmctl, and what the tasks run.
+// The test binary acts as every program in the scripts: swarmd, task supervisors, swarmctl and the
+// workloads.
 func TestMain(m *testing.M) {
 	if process.IsParent() {
 		leave(process.ParentMain())
 	}
-	hearInterrupts()
-	// Scripts wait more than they work. Whoever says -parallel is heard.
+	enableInterrupts()
+	// Scripts mostly wait, so raise the default. An explicit -parallel still overrides it.
 	if err := flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
 	}
@@ -57,15 +57,14 @@ func storageDriver() {
 	}
 }
 
-// A script reads like a session at a terminal. It has a directory of its own,
-// in which swarmd's socket is where swarmctl looks first, and leaves no process
-// behind: the last line of each says so.
+// Each script runs in its own directory, with swarmd's socket at swarmctl's default path. A final
+// "deserted" checks for leaked processes.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	testscript.Run(t, scripts(t, "testdata/script"))
 }
 
-// "make rollout" runs these scripts: they take the better part of a minute.
+// These scripts take most of a minute, so only "make rollout" runs them.
 func TestRollouts(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("SKEP_ROLLOUT") == "" {
@@ -74,11 +73,12 @@ func TestRollouts(t *testing.T) {
 	testscript.Run(t, scripts(t, "testdata/rollout"))
 }
 
-// hearInterrupts undoes what a shell does to programs that it runs in the background: they ignore Ctrl-C, and so would all
-// that the scripts start. Go programs can change that for themselves, but bash, which runs examples/run, cannot.
-func hearInterrupts() {
+// enableInterrupts restores SIGINT for child processes. A shell starts background jobs with SIGINT
+// ignored, and children inherit that. Go programs can undo it, but bash, which runs examples/run,
+// cannot.
+func enableInterrupts() {
 	if signal.Ignored(os.Interrupt) {
-		signal.Notify(make(chan os.Signal, 1), os.Interrupt) // this process goes on without it
+		signal.Notify(make(chan os.Signal, 1), os.Interrupt) // this process still discards the signal
 	}
 }
 
@@ -89,13 +89,13 @@ func scripts(t *testing.T, dir string) testscript.Params {
 		Dir:                 dir,
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
-			// HOME is what a task inherits, so it tells whose process one is.
+			// Tasks inherit HOME, so it identifies the script that owns a process.
 			env.Setenv("HOME", env.WorkDir)
-			// What swarmd takes from its machine should not differ from one to another.
+			// Do not inherit configuration from the host.
 			env.Setenv("SWARM_SOCKET", "")
-			// Under the race detector every program would wait a second before it ends.
+			// Under the race detector, every program would otherwise sleep for a second on exit.
 			env.Setenv("GORACE", "atexit_sleep_ms=0")
-			// What takes less than a second is given ten, as other things run here, too. SKEP_SOON=1s holds it to its word.
+			// Sub-second operations get ten seconds, to allow for load. Set SKEP_SOON=1s to be strict.
 			env.Setenv("SOON", cmp.Or(os.Getenv("SKEP_SOON"), "10s"))
 			examples, err := filepath.Abs("../../examples")
 			if err != nil {

@@ -9,8 +9,8 @@ import (
 	"skep/internal/testing/vaulttest"
 )
 
-// vault is a plugin that provides secrets, on the socket that is its argument. A secret with the label once is
-// another one for each task.
+// vault is a secret provider plugin that listens on the socket in its argument. A secret labeled
+// "once" gets a different value for each task.
 func vault() {
 	listener, err := net.Listen("unix", os.Args[1])
 	if err != nil {

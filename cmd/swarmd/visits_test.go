@@ -20,8 +20,9 @@ import (
 	"skep/client"
 )
 
-// visits are requests to the tasks of a service while a script goes on. Who makes them follows the Watch API as a load
-// balancer would, and sends only to tasks that are to run and do. Nothing is tried twice: a request that fails is lost.
+// visits sends requests to a service's tasks in the background of a script. Like a load balancer, it
+// follows the Watch API and uses only tasks whose desired and observed states are RUNNING. Requests
+// are never retried.
 type visits struct {
 	cancel context.CancelFunc
 	going  sync.WaitGroup
@@ -29,15 +30,16 @@ type visits struct {
 
 	mu     sync.Mutex
 	tasks  map[string]*api.Task
-	known  chan struct{} // closed once there is a task to visit
+	known  chan struct{} // closed once a task is available
 	served map[string]int
 	lost   []string
 }
 
-// visited are those of scripts that run now, by the script's directory.
+// visited holds the running visits by script directory.
 type visited struct{ byScript sync.Map }
 
-// command is visit start VISITORS SERVICE SOCKET… and visit stop, which fails if a request was lost.
+// command implements "visit start VISITORS SERVICE SOCKET…" and "visit stop", which fails if any
+// request was lost.
 func (l *visited) command(ts *testscript.TestScript, neg bool, args []string) {
 	switch {
 	case !neg && len(args) > 3 && args[0] == "start":
@@ -79,7 +81,7 @@ func (l *visited) start(ts *testscript.TestScript, count int, service string, so
 	ts.Defer(func() { _ = v.stop() })
 	v.going.Go(func() {
 		for turn := 0; ctx.Err() == nil; turn++ {
-			_ = v.follow(ctx, v.conns[turn%len(v.conns)], service) // the next manager knows the same
+			_ = v.follow(ctx, v.conns[turn%len(v.conns)], service) // on error, try the next manager
 			select {
 			case <-ctx.Done():
 			case <-time.After(lull):
@@ -112,7 +114,7 @@ func (v *visits) stop() error {
 	return errors.Join(errs...)
 }
 
-// follow keeps up with the tasks of a service for as long as one manager tells of them.
+// follow tracks a service's tasks until the manager's watch fails.
 func (v *visits) follow(ctx context.Context, conn *grpc.ClientConn, service string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -121,7 +123,7 @@ func (v *visits) follow(ctx context.Context, conn *grpc.ClientConn, service stri
 	if err != nil {
 		return err
 	}
-	if _, err := stream.Recv(); err != nil { // it is live
+	if _, err := stream.Recv(); err != nil { // wait until the watch is established
 		return err
 	}
 	listed, err := api.NewControlClient(conn).ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{NamePrefixes: []string{service + "."}}})
@@ -167,7 +169,7 @@ func (v *visits) learn(change func()) {
 	}
 }
 
-// open returns the tasks that are to run and do. The caller holds v.mu.
+// open returns the tasks that can receive requests. The caller holds v.mu.
 func (v *visits) open() []*api.Task {
 	var open []*api.Task
 	for _, t := range v.tasks {
@@ -179,7 +181,7 @@ func (v *visits) open() []*api.Task {
 	return open
 }
 
-// visit makes one request, to the task whose turn it is.
+// visit sends one request to the next task, round-robin.
 func (v *visits) visit(turn int) {
 	v.mu.Lock()
 	open := v.open()
@@ -200,7 +202,7 @@ func (v *visits) visit(turn int) {
 	v.served[name]++
 }
 
-// request makes a GET on a connection of its own: on one that was used before, Go would try again.
+// request sends a GET on a new connection, because net/http retries on reused ones.
 func request(url string) error {
 	c := http.Client{Timeout: requestLimit, Transport: &http.Transport{DisableKeepAlives: true}}
 	answer, err := c.Get(url)

@@ -1,12 +1,11 @@
-// Package engines runs scripts against real Docker Engines that join a manager of ours,
-// unchanged, as workers.
+// Package engines runs scripts against unmodified Docker Engines that join Skep managers as workers.
 //
-// Engines run by twos on this one machine, each with a network, a host name and processes of its own; so does the
-// whole run, which leaves nothing behind, however it ends. Scripts read like a session at a terminal: `swarmctl` talks
-// to the manager, `docker-1` and `docker-2` to the engines, and containers run `peer`, which serves HTTP and asks others.
-// Each founds a swarm of its own, and several run at once; those in testdata/alone, which want the machine for themselves,
-// come afterwards.
+// Each engine has its own network, UTS and PID namespaces. The whole run is also isolated, so it
+// cleans up however it exits. In scripts, `swarmctl` talks to the manager, `docker-1` and `docker-2`
+// talk to the engines, and containers run `peer`, a small HTTP server and client. Each script creates
+// its own swarm. Scripts run in parallel, except for those in testdata/alone.
 //
-// `make test-engines` runs them. It needs root and Debian's docker.io, docker-registry, iproute2 and iptables, and
-// says so when it lacks them. This kernel may have no IPVS: what needs it is looked at as objects, not as traffic.
+// Run them with `make test-engines`. It requires root and Debian's docker.io, docker-registry,
+// iproute2 and iptables. The kernel may lack IPVS, so features that need it are checked through
+// objects rather than traffic.
 package engines

@@ -15,13 +15,13 @@ import (
 	"time"
 )
 
-// needed are the programs that a lab is made of, by the package that has them.
+// needed lists the required programs and the packages that provide them.
 var needed = map[string]string{
 	"dockerd": "docker.io", "containerd": "docker.io", "runc": "docker.io", "docker": "docker.io",
 	"docker-registry": "docker-registry", "ip": "iproute2", "iptables": "iptables", "unshare": "util-linux", "nsenter": "util-linux",
 }
 
-// Check says what the machine lacks.
+// Check reports any missing prerequisites.
 func Check() error {
 	if os.Geteuid() != 0 {
 		return errors.New("this needs root, for engines and their networks: run it as root")
@@ -34,17 +34,17 @@ func Check() error {
 	return nil
 }
 
-// Lab is a network between engines and this machine, by number: nothing leads from one to another.
+// Lab identifies an isolated network that connects a set of engines to the test process.
 type Lab int
 
 func (l Lab) bridge() string { return "skepbr" + strconv.Itoa(int(l)) }
 
 func (l Lab) address(host int) string { return fmt.Sprintf("10.%d.0.%d", 77+int(l), host) }
 
-// Manager is this machine's address.
+// Manager returns the test process's address on the network.
 func (l Lab) Manager() string { return l.address(1) }
 
-// Open makes the network, in the network namespace that this process is in.
+// Open creates the network in the current network namespace.
 func (l Lab) Open() error {
 	return errors.Join(
 		run("ip", "link", "set", "lo", "up"),
@@ -54,21 +54,21 @@ func (l Lab) Open() error {
 	)
 }
 
-// Close takes the network away.
+// Close removes the network.
 func (l Lab) Close() error { return run("ip", "link", "del", l.bridge()) }
 
-// Engine is a Docker Engine on a host of its own.
+// Engine is a Docker Engine on a simulated host.
 type Engine struct {
 	Name, Addr string
 	Socket     string
 	dir        string
 	lab        Lab
 	number     int
-	host       *exec.Cmd // the first process of its namespaces, with whose end all others end
+	host       *exec.Cmd // PID 1 of the host; killing it kills all its processes
 	begin      io.WriteCloser
 }
 
-// NewEngine starts engine number n, from 1 on, with its data below dir. It takes requests when Await returns.
+// NewEngine starts engine n, counting from 1, with its data under dir. Call Await before using it.
 func (l Lab) NewEngine(dir string, n int) (*Engine, error) {
 	e := &Engine{
 		Name: "engine" + strconv.Itoa(n), Addr: l.address(10 + n), lab: l, number: n,
@@ -81,15 +81,15 @@ func (l Lab) NewEngine(dir string, n int) (*Engine, error) {
 	return e, e.Start()
 }
 
-// Start starts the engine, also again after Kill.
+// Start starts the engine, or restarts it after Kill.
 func (e *Engine) Start() error {
 	log, err := os.OpenFile(e.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	// The host waits for its cable before the engine looks at its network. It asks nobody for names: that would take
-	// seconds for each image of a registry that is not here.
+	// The host waits for its veth before starting the engine. DNS is disabled, because lookups for
+	// unreachable registries take seconds.
 	script := `read -r _; mount -t tmpfs none /run; hostname "$1"; shift
 		echo nameserver 127.0.0.1 >/run/resolv.conf; mount --bind /run/resolv.conf /etc/resolv.conf
 		while "$@"; do :; done # a clean exit is a restart`
@@ -102,7 +102,7 @@ func (e *Engine) Start() error {
 	if e.begin, err = e.host.StdinPipe(); err != nil {
 		return err
 	}
-	// As on a machine that starts anew: the numbers of processes that were are taken by others.
+	// Remove stale runtime state, as a reboot would: old PIDs will be reused.
 	for _, left := range []string{"/pid", "/exec"} {
 		if err := os.RemoveAll(e.dir + left); err != nil {
 			return err
@@ -141,7 +141,7 @@ func (e *Engine) Restart() error {
 
 func (e *Engine) log() string { return filepath.Join(e.dir, "log") }
 
-// connect lays the cable and lets the engine begin.
+// connect sets up the veth pair and lets the engine start.
 func (e *Engine) connect() error {
 	wire, pid := e.wire(), strconv.Itoa(e.host.Process.Pid)
 	inside := func(args ...string) error {
@@ -166,7 +166,7 @@ func (e *Engine) connect() error {
 	return err
 }
 
-// awaitOwnNetwork returns when a process has left this one's network.
+// awaitOwnNetwork waits until a process has entered a new network namespace.
 func awaitOwnNetwork(pid int) error {
 	own, err := os.Readlink("/proc/self/ns/net")
 	if err != nil {
@@ -180,7 +180,7 @@ func awaitOwnNetwork(pid int) error {
 	})
 }
 
-// Await returns when the engine answers.
+// Await waits until the engine responds.
 func (e *Engine) Await() error {
 	return eventually(time.Minute, func() error {
 		_, err := e.Docker(nil, "version")
@@ -201,9 +201,9 @@ func (e *Engine) Docker(in io.Reader, args ...string) (string, error) {
 	return string(out), nil
 }
 
-// Leave lets the engine leave its swarm, if it is in one, and starts it anew. An engine goes on for seconds after it has
-// said that it left, and until then has no overlay networks in a swarm that it joins. Where it takes more than a second to
-// tell the others, it never stops listening to them.
+// Leave makes the engine leave its swarm, if any, and restarts it. Without the restart, the engine
+// keeps cleaning up for seconds and has no overlay networks in the next swarm. If notifying its peers
+// takes more than a second, it never closes its gossip listener.
 func (e *Engine) Leave() error {
 	if _, err := e.Docker(nil, "swarm", "leave", "--force"); err != nil && !strings.Contains(err.Error(), "not part of a swarm") {
 		return err
@@ -217,19 +217,19 @@ func (e *Engine) Leave() error {
 	return e.Await()
 }
 
-// Kill ends the engine and all of its containers, as a power cut would.
+// Kill kills the engine and its containers, as a power loss would.
 func (e *Engine) Kill() error {
 	if err := syscall.Kill(-e.host.Process.Pid, syscall.SIGKILL); err != nil {
 		return err
 	}
 	_ = e.host.Wait()                      // it was killed
-	_ = run("ip", "link", "del", e.wire()) // it goes with the other end, some time later
+	_ = run("ip", "link", "del", e.wire()) // the kernel would remove it only after a delay
 	return nil
 }
 
 func (e *Engine) wire() string { return fmt.Sprintf("skepw%d-%d", e.lab, e.number) }
 
-// run runs a program to its end; its output is in the error.
+// run runs a program and includes its output in any error.
 func run(program string, args ...string) error {
 	out, err := exec.Command(program, args...).CombinedOutput()
 	if err != nil {
@@ -238,7 +238,7 @@ func run(program string, args ...string) error {
 	return nil
 }
 
-// eventually waits until f succeeds, at most for limit.
+// eventually retries f until it succeeds or limit expires.
 func eventually(limit time.Duration, f func() error) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -256,7 +256,7 @@ func eventually(limit time.Duration, f func() error) error {
 	}
 }
 
-// signal sends a signal to the engine alone; its containers do not notice.
+// signal sends a signal to dockerd but not to its containers.
 func (e *Engine) signal(s syscall.Signal) error {
 	out, err := exec.Command("pgrep", "--full", "--", "^dockerd --data-root "+e.dir+"/data").Output()
 	if err != nil {

@@ -20,10 +20,10 @@ import (
 	"skep/internal/testing/script"
 )
 
-// image is what containers run. No registry has the name, so that a pull fails at once and what is there is used.
+// image is the test image. Its registry does not exist, so pulls fail fast and the local copy is used.
 const image = "localhost:1/peer:1"
 
-// apart is set in a run that has a network of its own.
+// apart is the environment variable that marks the re-executed test process.
 const apart = "SKEP_ENGINES_APART"
 
 func TestMain(m *testing.M) {
@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// runApart runs these tests again in a network namespace of their own, which ends with them.
+// runApart re-executes the tests in a temporary network namespace.
 func runApart() int {
 	c := exec.Command("unshare", append([]string{"--net", "--", must(os.Executable())}, os.Args[1:]...)...)
 	c.Env = append(os.Environ(), apart+"=1")
@@ -57,7 +57,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// binaries returns where our programs are.
+// binaries returns the directory of Skep's binaries.
 func binaries(t *testing.T) string {
 	t.Helper()
 	bin := must(filepath.Abs(cmp.Or(os.Getenv("SKEP_BIN"), "../../bin")))
@@ -67,20 +67,19 @@ func binaries(t *testing.T) string {
 	return bin
 }
 
-// TestScripts runs as many scripts at once as tests may run in parallel: most of their time they wait. The first by name
-// begins first, so the one that takes longest has that name.
+// TestScripts runs the scripts in parallel, starting them in name order.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, params(t, must(filepath.Glob("testdata/script/*.txtar"))))
 }
 
-// TestAlone has scripts that want the machine for themselves: all its processors for minutes, or its port 2377.
+// TestAlone runs the scripts that need exclusive use of the CPUs or of port 2377.
 func TestAlone(t *testing.T) {
 	for _, path := range must(filepath.Glob("testdata/alone/*.txtar")) {
 		t.Run(filepath.Base(path), func(t *testing.T) { testscript.Run(t, params(t, []string{path})) })
 	}
 }
 
-// params gives each script a pair of engines, as an engine is in one swarm at a time. They end with the test.
+// params gives each script its own engines, because an engine can be in only one swarm.
 func params(t *testing.T, paths []string) testscript.Params {
 	return paramsWithEngines(t, paths, 2)
 }
@@ -113,10 +112,10 @@ func paramsWithEngines(t *testing.T, paths []string, n int) testscript.Params {
 	}
 }
 
-// pair is the key of a script's engines among its values.
+// pair is the testscript value key for a script's engines.
 type pair struct{}
 
-// pairs are engines by twos, each two in a network of their own.
+// pairs is a pool of engine groups, each on its own network.
 type pairs struct {
 	t    *testing.T
 	size int // engines per script
@@ -126,7 +125,7 @@ type pairs struct {
 	free   [][]*Engine
 }
 
-// take returns a pair that no script has. It starts one when there is none.
+// take returns an idle group, starting one if necessary.
 func (p *pairs) take() ([]*Engine, error) {
 	p.mu.Lock()
 	if n := len(p.free) - 1; n >= 0 {
@@ -141,8 +140,8 @@ func (p *pairs) take() ([]*Engine, error) {
 	return start(p.t, lab, p.size)
 }
 
-// give takes the pair of a script back, which first leaves its swarm. Nobody gets one that a failed script may have
-// left in any state.
+// give makes a script's engines leave their swarm and returns them to the pool. A failed script's
+// engines are not reused.
 func (p *pairs) give(script testing.TB, engines []*Engine) {
 	if script.Failed() {
 		script.Logf("the logs of its engines are in %s", filepath.Dir(engines[0].dir))
@@ -159,12 +158,12 @@ func (p *pairs) give(script testing.TB, engines []*Engine) {
 	p.free = append(p.free, engines)
 }
 
-// start starts engines that have the image, in a network of their own. They end with the test.
+// start starts n engines on a new network and loads the image. Test cleanup stops them.
 func start(t *testing.T, lab Lab, n int) ([]*Engine, error) {
 	if err := lab.Open(); err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "skep-engines") //nolint:usetesting // it stays after a failure, and a socket needs a short path
+	dir, err := os.MkdirTemp("", "skep-engines") //nolint:usetesting // kept after a failure, and sockets need a short path
 	if err != nil {
 		return nil, err
 	}
@@ -209,7 +208,7 @@ func start(t *testing.T, lab Lab, n int) ([]*Engine, error) {
 	return engines, nil
 }
 
-// build builds the program peer and returns the only layer of the image, which is that.
+// build compiles peer and returns an image layer that contains it.
 func build(path string) ([]byte, error) {
 	c := exec.Command("go", "build", "-o", path, "./peer")
 	c.Env = append(os.Environ(), "CGO_ENABLED=0")
@@ -233,7 +232,7 @@ func build(path string) ([]byte, error) {
 	return layer.Bytes(), w.Close()
 }
 
-// setup gives a script our programs and the way to each engine.
+// setup adds Skep's binaries and the per-engine commands to a script's environment.
 func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	own := filepath.Join(env.WorkDir, ".bin")
 	if err := os.Mkdir(own, 0o755); err != nil {
@@ -268,7 +267,7 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	return nil
 }
 
-// engine kill|start|restart|stop|continue N does that to an engine.
+// engine implements "engine kill|start|restart|stop|continue N".
 func engine(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: engine kill|start|restart|stop|continue N")

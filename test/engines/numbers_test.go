@@ -60,13 +60,13 @@ func report(what string, skep, docker time.Duration) {
 
 func middle(all []time.Duration) time.Duration { return slices.Sorted(slices.Values(all))[len(all)/2] }
 
-// manager is one that engines can join.
+// manager is a swarm manager that engines can join.
 type manager struct {
 	addr, token string
 	swarmctl    []string
 }
 
-// newManagers makes a swarm of an engine, and one of ours.
+// newManagers starts a stock swarm on engine and a Skep swarm.
 func newManagers(t *testing.T, bin string, engine *Engine) (own, ours manager) {
 	t.Helper()
 	must(engine.Docker(nil, "swarm", "init", "--advertise-addr", engine.Addr))
@@ -98,7 +98,8 @@ func (m manager) ctl(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// starts returns a function that returns when the next container of an engine has started, by the engine's clock.
+// starts returns a function that waits for the engine's next container start and returns its
+// timestamp.
 func starts(t *testing.T, e *Engine) func() time.Time {
 	t.Helper()
 	c := exec.Command("docker", "--host", "unix://"+e.Socket, "events", "--filter", "event=start", "--format", "{{.TimeNano}}")

@@ -1,5 +1,5 @@
-// Command peer is what containers run: it serves HTTP on port 8080, and does one thing when it is told to. A manager has it
-// as a plugin.
+// Command peer is the test workload. It serves HTTP on port 8080 or runs a subcommand, one of which is
+// a secret driver.
 package main
 
 import (
@@ -29,7 +29,7 @@ const usage = `usage: peer                 serve on port 8080, until SIGTERM
        peer vault SOCKET   provide secrets: those that are files in this directory`
 
 func main() {
-	// Health checks of engines are commands of a shell, of which the image has no other.
+	// Engines run health checks with /bin/sh, which in this image is peer itself.
 	if os.Args[0] == "/bin/sh" && len(os.Args) == 3 {
 		os.Args = strings.Fields(os.Args[2])
 	}
@@ -99,7 +99,7 @@ func serve() error {
 	return server.ListenAndServe()
 }
 
-// provide is a secret driver on a socket, which is asked again for each task.
+// provide serves a secret driver that returns non-reusable values.
 func provide(socket string) error {
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
