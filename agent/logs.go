@@ -28,8 +28,6 @@ const (
 	logReadAhead = 64
 	// logBatchBytes is the target size of a published message. The last line may exceed it.
 	logBatchBytes = 64 << 10
-	// logLag is how long a line must wait in the queue for the subscriber to count as behind.
-	logLag = 10 * time.Millisecond
 )
 
 // serveLogs runs a publisher for each log subscription. It returns nil if the manager has no log
@@ -197,12 +195,12 @@ func readTask(ctx context.Context, controller exec.Controller, task *api.Task, o
 	if !ok {
 		return fail(model.Errorf(model.Precondition, "its runtime does not support logs"))
 	}
-	behind := false
+	started := false
 	for m, err := range logger.Logs(ctx, options) {
 		switch removed := errors.Is(err, exec.ErrControllerClosed); {
-		case removed && behind:
+		case removed && started:
 			return send(logstream.Notice(source(), time.Now(), "lines may be missing here: the task was removed while its logs were being read"))
-		case removed:
+		case removed: // like a task that had already left the history
 			return nil
 		case err != nil:
 			return fail(err)
@@ -211,11 +209,10 @@ func readTask(ctx context.Context, controller exec.Controller, task *api.Task, o
 		if m.Notice {
 			line = logstream.Notice(source(), m.Time, string(m.Data))
 		}
-		queued := time.Now()
 		if err := send(line); err != nil {
 			return err
 		}
-		behind = time.Since(queued) > logLag
+		started = true
 	}
 	return nil
 }

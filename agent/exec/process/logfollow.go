@@ -15,7 +15,8 @@ import (
 // maxLine is the length after which a line is split into several messages.
 const maxLine = 64 << 10
 
-// readLogs yields a task's lines. done reports whether the logs are complete.
+// readLogs yields a task's lines. done reports whether the logs are complete. Removing the
+// task does not interrupt a reader, which finishes the files that it has open.
 func readLogs(ctx context.Context, dir directory, options exec.LogOptions, done func() (bool, error)) iter.Seq2[exec.LogMessage, error] {
 	return func(yield func(exec.LogMessage, error) bool) {
 		if err := followLogs(ctx, dir, options, done, yield); err != nil && !errors.Is(err, errStopped) {
@@ -47,6 +48,7 @@ func followLogs(ctx context.Context, dir directory, options exec.LogOptions, don
 		return true
 	}
 	for {
+		closed := context.Cause(ctx)
 		// Check before reading, so that output written just before the exit is not missed.
 		finished, err := done()
 		if err != nil {
@@ -55,36 +57,52 @@ func followLogs(ctx context.Context, dir directory, options exec.LogOptions, don
 		if err := reader.refresh(); err != nil {
 			return err
 		}
-		for {
-			message, err := reader.next()
-			if errors.Is(err, io.EOF) {
-				break
-			}
-			if err != nil {
-				return err
-			}
-			if err := context.Cause(ctx); err != nil {
-				return err
-			}
-			if message.Notice && !emit(lines.flush(reader.last)...) {
-				return errStopped
-			}
-			if line, complete := lines.add(message); complete && !emit(line) {
-				return errStopped
-			}
+		if err := emitAvailable(ctx, reader, &lines, emit); err != nil {
+			return err
 		}
 		last := finished || !options.Follow
 		if last && !emit(lines.flush(reader.last)...) || !emit(tail.drain()...) {
 			return errStopped
 		}
+		if finished && reader.truncated() {
+			yield(exec.LogMessage{Time: reader.last, Notice: true, Data: []byte("lines are missing here: the rest of the log is no longer available")}, nil)
+		}
 		if last {
 			return nil
 		}
-		if err := changes.wait(ctx); err != nil {
+		if closed != nil {
+			return closed
+		}
+		if err := changes.wait(ctx); aborts(err) {
 			return err
 		}
 	}
 }
+
+// emitAvailable emits the complete lines that existed at the reader's last refresh.
+func emitAvailable(ctx context.Context, reader *logReader, lines *lineJoiner, emit func(...exec.LogMessage) bool) error {
+	for {
+		message, err := reader.next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := context.Cause(ctx); aborts(err) {
+			return err
+		}
+		if message.Notice && !emit(lines.flush(reader.last)...) {
+			return errStopped
+		}
+		if line, complete := lines.add(message); complete && !emit(line) {
+			return errStopped
+		}
+	}
+}
+
+// aborts reports whether err stops a reader at once. A closed controller allows one last pass.
+func aborts(err error) bool { return err != nil && !errors.Is(err, exec.ErrControllerClosed) }
 
 func wanted(message exec.LogMessage, options exec.LogOptions) bool {
 	if message.Time.Before(options.Since) {

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -83,4 +84,41 @@ func TestEveryLineHasItsOwnTimestamp(t *testing.T) {
 	w.write(stdout, now, []byte("a\nb\n"))
 	w.write(stderr, now, []byte("c\n"))
 	expectLog(t, w, exec.LogOptions{Since: now.Add(time.Nanosecond)}, func() {}, "b\n", "c\n")
+}
+
+func TestControllerClosedWhileFollowing(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		name   string
+		size   int64
+		remove bool
+		want   string
+	}{
+		{"removed", 1 << 20, true, "a\nb\nc\n"},
+		{"rotated and removed", 1, true, "a\nb\nlines are missing here: the rest of the log is no longer available"},
+		{"still running", 1 << 20, false, "a\nb\nc\n" + exec.ErrControllerClosed.Error()},
+	} {
+		w := newLog(t, test.size)
+		w.write(stdout, time.Now(), []byte("a\nb\n"))
+		c := &controller{dir: w.dir}
+		var got strings.Builder
+		for m, err := range c.Logs(t.Context(), exec.LogOptions{Follow: true}) {
+			if got.Write(m.Data); err != nil {
+				got.WriteString(err.Error())
+			}
+			if got.String() != "a\n" {
+				continue
+			}
+			w.write(stdout, time.Now(), []byte("c\n"))
+			if test.remove {
+				if err := os.RemoveAll(string(w.dir)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			c.life.End()
+		}
+		if got.String() != test.want {
+			t.Errorf("%s: got %q, want %q", test.name, got.String(), test.want)
+		}
+	}
 }

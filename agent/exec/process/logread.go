@@ -67,6 +67,7 @@ type logFile struct {
 	file         *os.File
 	number       int
 	offset, size int64
+	rotated      bool
 }
 
 func (f *logFile) Read(p []byte) (int, error) {
@@ -89,7 +90,7 @@ func (r *logReader) refresh() error {
 		if err != nil {
 			return err
 		}
-		f.size = info.Size()
+		f.size, f.rotated = info.Size(), info.Mode().Perm() == rotatedMode
 	}
 	return nil
 }
@@ -150,6 +151,9 @@ func (r *logReader) next() (exec.LogMessage, error) {
 		}
 	}
 }
+
+// truncated reports whether the last files of a finished log were deleted before they were opened.
+func (r *logReader) truncated() bool { return len(r.files) > 0 && r.files[len(r.files)-1].rotated }
 
 func (r *logReader) close() {
 	for _, f := range r.files {

@@ -28,6 +28,10 @@ const stdout, stderr = "stdout", "stderr"
 // chunk is the maximum payload of a record.
 const chunk = 16 << 10
 
+// rotatedMode marks a log file that has a successor. A reader that holds the file open can check
+// this even after the task's directory is deleted.
+const rotatedMode = 0o400
+
 // logWriter writes both streams to log.1, log.2 and so on, and keeps only the newest files. It
 // drops output on write errors rather than blocking the process, and then writes a notice.
 type logWriter struct {
@@ -59,6 +63,7 @@ func (w *logWriter) write(stream string, now time.Time, data []byte) {
 	}
 	w.buffer = appendRecords(w.buffer, stream, now, data)
 	if w.file != nil && w.size+int64(len(w.buffer)) > w.limits.Size {
+		_ = w.file.Chmod(rotatedMode)
 		_ = w.file.Close() // writes are unbuffered
 		w.file = nil
 	}
