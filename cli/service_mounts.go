@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"github.com/docker/cli/opts"
 
 	"skep/api"
+	"skep/internal/dockerapi/convert"
 	"skep/model"
 )
 
@@ -53,34 +53,7 @@ func parseMount(v string) (*api.Mount, error) {
 	if in.Target == "" {
 		return nil, fmt.Errorf("%q has no target", v)
 	}
-	m := &api.Mount{Source: in.Source, Target: in.Target, Readonly: in.ReadOnly}
-	var err error
-	if m.Type, err = parseEnum[api.Mount_Type](string(in.Type), api.Mount_Type_value); err != nil {
-		return nil, fmt.Errorf("type: %w", err)
-	}
-	if m.Consistency, err = parseEnum[api.Mount_Consistency](cmp.Or(string(in.Consistency), "default"), api.Mount_Consistency_value); err != nil {
-		return nil, fmt.Errorf("consistency: %w", err)
-	}
-	if o := in.BindOptions; o != nil {
-		propagation, err := parseEnum[api.Mount_BindOptions_Propagation](cmp.Or(string(o.Propagation), "rprivate"), api.Mount_BindOptions_Propagation_value)
-		if err != nil {
-			return nil, fmt.Errorf("bind-propagation: %w", err)
-		}
-		m.BindOptions = &api.Mount_BindOptions{
-			Propagation: propagation, Nonrecursive: o.NonRecursive, Createmountpoint: o.CreateMountpoint,
-			Readonlynonrecursive: o.ReadOnlyNonRecursive, Readonlyforcerecursive: o.ReadOnlyForceRecursive,
-		}
-	}
-	if o := in.VolumeOptions; o != nil {
-		m.VolumeOptions = &api.Mount_VolumeOptions{Nocopy: o.NoCopy, Labels: o.Labels, Subpath: o.Subpath}
-		if o.DriverConfig != nil {
-			m.VolumeOptions.DriverConfig = &api.Driver{Name: o.DriverConfig.Name, Options: o.DriverConfig.Options}
-		}
-	}
-	if o := in.TmpfsOptions; o != nil {
-		m.TmpfsOptions = &api.Mount_TmpfsOptions{SizeBytes: o.SizeBytes, Mode: uint32(o.Mode)}
-	}
-	return m, nil
+	return convert.ParseMount(in)
 }
 
 // parseVolume parses the value of docker run's --volume. A lone target is an anonymous volume,

@@ -58,6 +58,13 @@ func containerMount(m *api.Mount) mount.Mount {
 	return out
 }
 
+// ParseMount converts a Docker mount.
+func ParseMount(m mount.Mount) (*api.Mount, error) {
+	var p parser
+	out := p.containerMount(m)
+	return out, p.err
+}
+
 func (p *parser) containerMount(m mount.Mount) *api.Mount {
 	out := &api.Mount{
 		Type:        mountTypes.parse(p, "MountType", m.Type),
