@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -116,10 +117,11 @@ func (e mapEditor) add(values []string, _ bool) error {
 	return nil
 }
 
-func (e mapEditor) remove(value string) bool {
-	_, found := (*e.items)[keyOf(value)]
-	delete(*e.items, keyOf(value))
-	return found
+// remove accepts KEY, or KEY=VALUE for an entry that has this value.
+func (e mapEditor) remove(selector string) bool {
+	before := len(*e.items)
+	maps.DeleteFunc(*e.items, func(key, value string) bool { return selector == key || selector == key+"="+value })
+	return len(*e.items) < before
 }
 
 // keyOf returns the KEY of KEY[=VALUE].

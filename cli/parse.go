@@ -111,9 +111,9 @@ func parseGeneric(v string) (*api.GenericResource, error) {
 
 // parseUlimit parses NAME=SOFT[:HARD].
 func parseUlimit(v string) (*api.ContainerSpec_Ulimit, error) {
-	// Engines accept the address space limit, whose name go-units rejects.
-	checked := v
-	if limits, ok := strings.CutPrefix(v, "as="); ok {
+	// Engines accept upper-case names and the address space limit, which go-units rejects.
+	checked := strings.ToLower(v)
+	if limits, ok := strings.CutPrefix(checked, "as="); ok {
 		checked = "rss=" + limits
 	}
 	u, err := units.ParseUlimit(checked)

@@ -39,6 +39,7 @@ func TestParsePorts(t *testing.T) {
 	check(parseNamedPort, map[string]string{
 		"web:80":              "0:80/tcp HOST web",
 		"dns:53/udp:5353/udp": "5353:53/udp HOST dns",
+		"web:80,mode=ingress": "0:80/tcp INGRESS web",
 		"dns:53:5353/udp":     "5353:53/udp HOST dns",
 		"dns:53/tcp:5353/udp": "",
 		"80":                  "",
@@ -122,6 +123,7 @@ func TestParseFileRef(t *testing.T) {
 		{"password", fileRef{name: "password"}},
 		{"password:tls/key.pem", fileRef{name: "password", target: "tls/key.pem"}},
 		{"password:key,mode=0440,uid=1000,gid=www", fileRef{name: "password", target: "key", mode: 0o440, uid: "1000", gid: "www"}},
+		{"password,uid=,gid=", fileRef{name: "password"}},
 		{"password,mode=0999", fileRef{}},
 		{"password,mode=1777", fileRef{}},
 		{"password,owner=me", fileRef{}},

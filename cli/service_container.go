@@ -74,13 +74,13 @@ func (f *specFlags) capabilityUpdates() {
 		f.late = append(f.late, specFlag{name, func(_ context.Context, d *draft) error { return onContainer(change)(d, *values) }})
 	}
 	edit("add-capability", "Add a Linux capability `CAP`", func(c *api.ContainerSpec, v []string) error {
-		return stringEditor(&c.CapabilityAdd).add(v, true)
+		return stringEditor(&c.CapabilityAdd).add(v, false)
 	})
 	edit("rm-capability", "Drop a Linux capability `CAP`", func(c *api.ContainerSpec, v []string) error {
 		c.CapabilityAdd = slices.DeleteFunc(c.CapabilityAdd, func(have string) bool {
 			return slices.ContainsFunc(v, func(drop string) bool { return opts.NormalizeCapability(drop) == opts.NormalizeCapability(have) })
 		})
-		return stringEditor(&c.CapabilityDrop).add(v, true)
+		return stringEditor(&c.CapabilityDrop).add(v, false)
 	})
 }
 

@@ -16,8 +16,19 @@ import (
 func (f *specFlags) environment() {
 	f.list(listFlag{name: "env-file", usage: "environment variables from a `FILE` of NAME=VALUE lines", merge: true,
 		open: func(_ context.Context, d *draft) (listEditor, error) { return d.envEditor(d.readEnvFile) }})
-	f.list(listFlag{name: "env", short: "e", usage: "an environment variable `NAME[=VALUE]`", key: "NAME",
-		open: func(_ context.Context, d *draft) (listEditor, error) { return d.envEditor(single(opts.ValidateEnv)) }})
+	f.list(listFlag{name: "env", short: "e", usage: "an environment variable `NAME=VALUE`", key: "NAME", expand: opts.ValidateEnv,
+		open: func(_ context.Context, d *draft) (listEditor, error) { return d.envEditor(single(d.parseEnv)) }})
+}
+
+// parseEnv takes a variable literally. A bare NAME unsets a variable of the image.
+func (d *draft) parseEnv(v string) (string, error) {
+	if keyOf(v) == "" {
+		return "", errors.New("a variable has no name: use NAME=VALUE, or --env-rm NAME to remove one")
+	}
+	if _, ok := os.LookupEnv(v); ok {
+		d.warnf(`--env %s unsets the variable; to pass your value as docker does, use --env %[1]s="$%[1]s"`, v)
+	}
+	return v, nil
 }
 
 func (d *draft) envEditor(parse func(string) ([]string, error)) (listEditor, error) {

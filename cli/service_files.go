@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,8 +16,8 @@ import (
 const processFileMode, containerFileMode = 0o400, 0o444
 
 func (f *specFlags) files() {
-	f.list(listFlag{name: "secret", usage: "a `SECRET` to expose as a file (see above)", key: "NAME", open: openSecrets})
-	f.list(listFlag{name: "config", usage: "a `CONFIG` to expose as a file (see above)", key: "NAME", open: openConfigs})
+	f.list(listFlag{name: "secret", usage: "a `SECRET` to expose as a file (see above)", key: "NAME", lateRemove: "rm-secret", open: openSecrets})
+	f.list(listFlag{name: "config", usage: "a `CONFIG` to expose as a file (see above)", key: "NAME", lateRemove: "rm-config", open: openConfigs})
 }
 
 // fileRef is a secret or config that a task reads as a file.
@@ -40,6 +41,7 @@ func parseFileRef(v string) (fileRef, error) {
 	} else {
 		r.name, r.target, fields = name, target, fields[1:]
 	}
+	fields = slices.DeleteFunc(fields, func(field string) bool { return field == "uid=" || field == "gid=" }) // the default owner
 	if err := parseOptions(fields, options); err != nil {
 		return r, err
 	}

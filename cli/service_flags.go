@@ -73,9 +73,7 @@ func (f *specFlags) registerUpdateOnly() {
 	f.capabilityUpdates()
 	addAliases(f.set, map[string]string{
 		"add-secret":         "secret-add",
-		"rm-secret":          "secret-rm",
 		"add-config":         "config-add",
-		"rm-config":          "config-rm",
 		"placement-pref-add": "spread-add",
 		"placement-pref-rm":  "spread-rm",
 	})

@@ -23,8 +23,12 @@ type listFlag struct {
 	key, instead string
 	// merge makes --NAME add to the list instead of replacing it.
 	merge bool
+	// expand, if set, rewrites the values of --NAME-add.
+	expand func(string) (string, error)
+	// lateRemove, if set, names a flag that removes entries after the additions, not before them.
+	lateRemove string
 
-	values, added, removed []string
+	values, added, removed, removedLate []string
 }
 
 // listOpener returns an editor for a list of the draft.
@@ -54,9 +58,16 @@ func (l *listFlag) registerUpdate(set *pflag.FlagSet) {
 	if !l.merge {
 		set.Lookup(l.name).Usage += "; replaces the list"
 	}
-	if l.key != "" {
-		set.StringArrayVar(&l.added, l.name+"-add", nil, "Add or update "+l.usage)
-		set.StringArrayVar(&l.removed, l.name+"-rm", nil, "Remove an entry of --"+l.name+" by `"+l.key+"`")
+	if l.key == "" {
+		return
+	}
+	set.StringArrayVar(&l.added, l.name+"-add", nil, "Add or update "+l.usage)
+	usage := "Remove an entry of --" + l.name + " by `" + l.key + "`"
+	if l.lateRemove != l.name+"-rm" {
+		set.StringArrayVar(&l.removed, l.name+"-rm", nil, usage)
+	}
+	if l.lateRemove != "" {
+		set.StringArrayVar(&l.removedLate, l.lateRemove, nil, usage+", even one that this command adds")
 	}
 }
 
@@ -64,25 +75,31 @@ func (l *listFlag) registerUpdate(set *pflag.FlagSet) {
 // precede additions, so that one command can swap an entry.
 func (f *specFlags) applyLists(ctx context.Context, d *draft) error {
 	before := d.clone()
-	for _, phase := range []struct {
-		suffix string
-		run    func(*listFlag) error
-	}{
-		{"", func(l *listFlag) error { return l.reset(ctx, d) }},
-		{"", func(l *listFlag) error { return l.add(ctx, d, l.values, false) }},
-		{"-rm", func(l *listFlag) error { return l.remove(ctx, d) }},
-		{"-add", func(l *listFlag) error { return l.add(ctx, d, l.added, true) }},
-		{"", func(l *listFlag) error { return l.warnDropped(ctx, before, d) }},
-	} {
-		for _, l := range f.lists {
-			if name := l.name + phase.suffix; f.set.Changed(name) {
-				if err := phase.run(l); err != nil {
-					return fmt.Errorf("--%s: %w", name, err)
-				}
+	var failed error
+	run := func(flag string, step func() error) {
+		if failed == nil && f.set.Changed(flag) {
+			if err := step(); err != nil {
+				failed = fmt.Errorf("--%s: %w", flag, err)
 			}
 		}
 	}
-	return nil
+	for _, l := range f.lists {
+		run(l.name, func() error { return l.reset(ctx, d) })
+	}
+	for _, l := range f.lists {
+		run(l.name, func() error { return l.add(ctx, d, l.values, false) })
+	}
+	for _, l := range f.lists {
+		run(l.name+"-rm", func() error { return l.remove(ctx, d, l.name+"-rm", l.removed) })
+	}
+	for _, l := range f.lists {
+		run(l.name+"-add", func() error { return l.update(ctx, d) })
+		run(l.lateRemove, func() error { return l.remove(ctx, d, l.lateRemove, l.removedLate) })
+	}
+	for _, l := range f.lists {
+		run(l.name, func() error { return l.warnDropped(ctx, before, d) })
+	}
+	return failed
 }
 
 func (l *listFlag) reset(ctx context.Context, d *draft) error {
@@ -101,19 +118,30 @@ func (l *listFlag) add(ctx context.Context, d *draft, values []string, overwrite
 	return e.add(values, overwrite)
 }
 
+// update applies --NAME-add.
+func (l *listFlag) update(ctx context.Context, d *draft) (err error) {
+	values := l.added
+	if l.expand != nil {
+		if values, err = parseAll(values, l.expand); err != nil {
+			return err
+		}
+	}
+	return l.add(ctx, d, values, true)
+}
+
 // remove edits a copy: opening a list allocates its parent message, which would restart the
 // tasks even if nothing was removed.
-func (l *listFlag) remove(ctx context.Context, d *draft) error {
+func (l *listFlag) remove(ctx context.Context, d *draft, flag string, values []string) error {
 	edited := d.clone()
 	e, err := l.open(ctx, edited)
 	if err != nil {
 		return err
 	}
-	for _, v := range l.removed {
+	for _, v := range values {
 		if e.remove(v) {
 			d.spec, d.process = edited.spec, edited.process
 		} else {
-			d.warnf("--%s-rm %s matches nothing", l.name, v)
+			d.warnf("--%s %s matches nothing", flag, v)
 		}
 	}
 	return nil

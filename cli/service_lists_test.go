@@ -35,6 +35,14 @@ func TestUpdateListFlags(t *testing.T) {
 		{"-e A=1", "-e A=2 -e B=3", "-e A=2 -e B=3", ""},
 		{"-e A=1 -e B=2 -e C=3", "--env-add A=9 --env-rm B --env-add D=4", "-e A=9 -e C=3 -e D=4", ""},
 		{"-l a=1 -l b=2", "--label-add c=x,y --label-rm a", "-l b=2 -l c=x,y", ""},
+		{"-l a=1 -l b=2", "--label-rm a --label-add a=3", "-l b=2", ""},
+		{"-l a=1 -l b=2", "--label-rm a=1 --label-rm b=3", "-l b=2", "--label-rm b=3 matches nothing"},
+		{"--secret one", "--secret-rm one --secret-add one:key", "--secret one:key", ""},
+		{"--secret one", "--rm-secret one --add-secret one:key", "", ""},
+		{"--config one:key", "--rm-config one --add-config two:key", "--config two:key", ""},
+		{"--cap-add CHOWN", "--add-capability CHOWN", "--cap-add CHOWN --cap-add CHOWN", ""},
+		{"", "--ulimit NOFILE=1", "--ulimit NOFILE=1:1", ""},
+		{"", "--generic-resources a=1 --generic-resources a=2", "--generic-resource a=2", ""},
 		{"-l a=1", "-l b=2", "-l b=2", "dropped a; use --label-add"},
 		{"-p 80:80 -p 53/udp -p 53", "--publish-rm 80 --publish-rm 53/udp --publish-add 81:80", "-p 53 -p 81:80", ""},
 		{"-p 80:80", "-p 443:443", "-p 443:443", "dropped 80:80/tcp"},
@@ -74,6 +82,21 @@ func TestUpdateListFlags(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBareEnvName(t *testing.T) {
+	t.Setenv("TOKEN", "private")
+	s := newSwarm(t, 1, 0)
+	for _, c := range []struct{ line, want, warning string }{
+		{"service create -d web --image web --env TOKEN", "TOKEN", "--env TOKEN unsets the variable"},
+		{"service update -d web --env-add TOKEN", "TOKEN=private", ""},
+	} {
+		r := s.must(c.line)
+		if got := strings.Join(s.specOf(r).Task.GetContainer().Env, " "); got != c.want || !strings.Contains(r.errs, c.warning) {
+			t.Errorf("%s: got %q and warning %q, want %q and %q", c.line, got, r.errs, c.want, c.warning)
+		}
+	}
+	s.ctl("service", "update", "web", "--env", "").expect(t, ExitError, "a variable has no name")
 }
 
 func TestUpdateRollbackFlag(t *testing.T) {

@@ -63,7 +63,7 @@ func (f *specFlags) resources() {
 	f.list(listFlag{name: "generic-resource", usage: "reservations `KIND=N[,…]` of user-defined resources", key: "KIND",
 		open: onSpec(func(d *draft) listEditor {
 			return sliceEditor[*api.GenericResource]{
-				items: &d.reservations().Generic,
+				items: &d.reservations().Generic, unique: true,
 				parse: func(v string) ([]*api.GenericResource, error) { return parseAll(strings.Split(v, ","), parseGeneric) },
 				key:   func(g *api.GenericResource) string { return g.GetDiscreteResourceSpec().GetKind() },
 			}

@@ -68,19 +68,20 @@ func parsePublish(v string) ([]*api.PortConfig, error) {
 	return s.expand()
 }
 
-// parseNamedPort parses NAME:TARGET[/PROTOCOL][:PUBLISHED[/PROTOCOL]].
+// parseNamedPort parses NAME:TARGET[/PROTOCOL][,mode=MODE][:PUBLISHED[/PROTOCOL]].
 func parseNamedPort(v string) ([]*api.PortConfig, error) {
 	name, rest, ok := strings.Cut(v, ":")
 	if !ok {
 		return nil, fmt.Errorf("%q is not NAME:TARGET[/PROTOCOL][:PUBLISHED]", v)
 	}
 	target, published, _ := strings.Cut(rest, ":")
+	target, mode, _ := strings.Cut(target, ",mode=")
 	target, first, _ := strings.Cut(target, "/")
 	published, second, _ := strings.Cut(published, "/")
 	if first != "" && second != "" && !strings.EqualFold(first, second) {
 		return nil, fmt.Errorf("%q has two different protocols", v)
 	}
-	return portSpec{name: name, published: cmp.Or(published, "0"), target: target, protocol: cmp.Or(first, second), mode: "host"}.expand()
+	return portSpec{name: name, published: cmp.Or(published, "0"), target: target, protocol: cmp.Or(first, second), mode: cmp.Or(mode, "host")}.expand()
 }
 
 // expand returns one mapping per port. Ranges of equal length pair up in order, and a published

@@ -64,7 +64,7 @@ func absolute(command string) string {
 
 // general defines the flags for labels, mode, replicas and logging.
 func (f *specFlags) general() {
-	f.list(listFlag{name: "label", short: "l", usage: "a service label `KEY=VALUE`", key: "KEY",
+	f.list(listFlag{name: "label", short: "l", usage: "a service label `KEY=VALUE`", key: "KEY", lateRemove: "label-rm",
 		open: onSpec(func(d *draft) listEditor { return mapEditor{&d.spec.Annotations.Labels} })})
 	f.text("mode", "Service `MODE`: replicated, global, replicated-job or global-job (default replicated)", func(d *draft, v string) error {
 		switch v {
