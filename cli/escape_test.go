@@ -29,7 +29,7 @@ func TestOutputEscapesControlCharacters(t *testing.T) {
 		})
 		for _, line := range []string{
 			"node ls", "node ls --format {{.Labels}}", "node inspect m3", "node activate m3", "node inspect m3 -o json", "node ls -o json",
-			"cluster health", "cluster inspect", "cluster rotate-ca --timeout 15s",
+			"node ls --format json", "cluster health", "cluster inspect", "cluster rotate-ca --timeout 15s",
 			"task ls -a", "task inspect t1", "task explain t1", "service ls", "service explain web", "service wait web",
 		} {
 			r := s.ctl(strings.Fields(line)...)

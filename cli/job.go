@@ -159,7 +159,7 @@ func (a *app) jobList() *cobra.Command {
 				}},
 				{"RUNNING", func(s *api.Service) string { return strconv.FormatUint(statuses[s.Id].GetRunning(), 10) }},
 				{"STARTED", func(s *api.Service) string { return age(now, s.GetJobStatus().GetLastExecution()) }},
-				{"RUNS", func(s *api.Service) string { return truncate(workload(s.GetSpec().GetTask())) }},
+				{"RUNS", func(s *api.Service) string { return options.truncate(workload(s.GetSpec().GetTask())) }},
 			}})
 		},
 	}

@@ -11,14 +11,15 @@ import (
 
 // listOptions are the flags shared by the ls and ps commands.
 type listOptions struct {
-	quiet   bool
-	filters []string
-	format  string
+	quiet, noTrunc bool
+	filters        []string
+	format         string
 }
 
 // addListFlags defines the list flags on c, whose objects support the given filters.
 func addListFlags[T any](c *cobra.Command, o *listOptions, supported filters[T]) {
 	c.Flags().BoolVarP(&o.quiet, "quiet", "q", false, "Only display IDs")
+	c.Flags().BoolVar(&o.noTrunc, "no-trunc", false, "Do not truncate output")
 	c.Flags().StringArrayVarP(&o.filters, "filter", "f", nil, "Filter by `KEY=VALUE`: "+oneOf(sortedKeys(supported)))
 	c.Flags().StringVar(&o.format, "format", "", "Format rows with a Go `TEMPLATE`, 'table TEMPLATE' or 'json'")
 }

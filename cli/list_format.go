@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -14,20 +13,29 @@ import (
 	"skep/internal/escape"
 )
 
-// templateRow is the data of a --format template, keyed by field name. Labels are stored under
-// labelPrefix, which no field name can have.
+// templateRow is the data of a --format template: escaped values, keyed by field name. Labels and
+// the unescaped values are stored under prefixes that no field name can have.
 type templateRow map[string]string
 
-const labelPrefix = "label:"
+const labelPrefix, rawPrefix = "label:", "raw:"
+
+func (r templateRow) set(field, value string) {
+	r[field], r[rawPrefix+field] = escape.Line(value), value
+}
 
 // Label implements {{.Label "key"}}.
 func (r templateRow) Label(key string) string { return r[labelPrefix+key] }
 
 // MarshalJSON implements {{json .}}.
 func (r templateRow) MarshalJSON() ([]byte, error) {
-	fields := maps.Clone(map[string]string(r))
-	maps.DeleteFunc(fields, func(name, _ string) bool { return strings.HasPrefix(name, labelPrefix) })
-	return json.Marshal(fields)
+	fields := map[string]string{}
+	for key, value := range r {
+		if field, ok := strings.CutPrefix(key, rawPrefix); ok {
+			fields[field] = value
+		}
+	}
+	data, err := json.Marshal(fields)
+	return escape.JSON(data), err
 }
 
 // templateHeader is the data for the header line of a table template.
@@ -89,14 +97,14 @@ func (l listing[T]) printTemplate(w io.Writer, format string, items []T) error {
 func (l listing[T]) row(item T) templateRow {
 	row := templateRow{}
 	for _, c := range slices.Concat(l.columns, l.extra) {
-		row[fieldName(c.title)] = escape.Line(c.value(item))
+		row.set(fieldName(c.title), c.value(item))
 	}
 	labels := l.labels(item)
 	var all []string
 	for _, key := range sortedKeys(labels) {
 		row[labelPrefix+key] = escape.Line(labels[key])
-		all = append(all, escape.Line(key+"="+labels[key]))
+		all = append(all, key+"="+labels[key])
 	}
-	row["Labels"] = strings.Join(all, ",")
+	row.set("Labels", strings.Join(all, ","))
 	return row
 }

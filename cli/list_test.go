@@ -39,6 +39,10 @@ func TestListFilterAndFormat(t *testing.T) {
 			t.Errorf("%s --format %q: got %+v, want %q", c.command, c.format, r, c.want)
 		}
 	}
+	long := strings.Repeat("x", 50)
+	s.must("service create -d long --image " + long)
+	s.must("service ls").expect(t, ExitOK, "x…")
+	s.must("service ls --no-trunc").expect(t, ExitOK, long)
 	s.ctl("service", "ls", "-f", "colour=red").expect(t, ExitError, "id, label, mode or name")
 	s.ctl("service", "ls", "-q", "-f", "name=").expect(t, ExitError, "invalid filter")
 	s.ctl("node", "ls", "-f", "role=master").expect(t, ExitError, "choose manager or worker")

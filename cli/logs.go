@@ -51,7 +51,7 @@ func (f *logFlags) register(c *cobra.Command) {
 	flags := c.Flags()
 	flags.BoolVarP(&f.follow, "follow", "f", false, "Follow log output")
 	flags.Var(&f.tail, "tail", "Show only the last `N` lines of each task (0 or all for every line)")
-	flags.StringVar(&f.since, "since", "", "Show logs since `TIME`: a timestamp (2026-01-02T15:04:05Z) or an age (10m)")
+	flags.StringVar(&f.since, "since", "", "Show logs since `TIME`: a timestamp (2026-01-02T15:04:05Z), a date, Unix time or an age (10m)")
 	flags.BoolVar(&f.stdout, "stdout", false, "Show only standard output")
 	flags.BoolVar(&f.stderr, "stderr", false, "Show only standard error")
 	flags.BoolVarP(&f.timestamps, "timestamps", "t", false, "Show timestamps")
@@ -73,15 +73,32 @@ func (f *logFlags) options(now time.Time) (*api.LogSubscriptionOptions, error) {
 	if f.since == "" {
 		return o, nil
 	}
-	at, err := time.Parse(time.RFC3339Nano, f.since)
-	if ago, parseErr := time.ParseDuration(f.since); parseErr == nil {
-		at, err = now.Add(-ago), nil
-	}
-	if err != nil {
+	at, ok := parseSince(f.since, now)
+	if !ok {
 		return nil, fmt.Errorf("--since %q is neither a timestamp, such as 2026-01-02T15:04:05Z, nor a duration, such as 10m", f.since)
 	}
 	o.Since = timestamppb.New(at)
 	return o, nil
+}
+
+// parseSince parses an age, Unix time, or a date or timestamp. The default zone is that of now.
+func parseSince(v string, now time.Time) (time.Time, bool) {
+	if ago, err := time.ParseDuration(v); err == nil {
+		return now.Add(-ago), true
+	}
+	// A smaller number is more likely an age without a unit, or a date without dashes.
+	const minUnixTime = 1e8 * time.Second
+	if unix, err := time.ParseDuration(v + "s"); err == nil && unix >= minUnixTime {
+		return time.Unix(0, 0).Add(unix), true
+	}
+	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		for _, zone := range []string{"Z07:00", ""} {
+			if at, err := time.ParseInLocation(layout+zone, v, now.Location()); err == nil {
+				return at, true
+			}
+		}
+	}
+	return time.Time{}, false
 }
 
 func (a *app) serviceLogs() *cobra.Command {

@@ -230,10 +230,14 @@ func TestLogPrefixColour(t *testing.T) {
 
 func TestLogsSince(t *testing.T) {
 	t.Parallel()
-	now := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
+	now := time.Date(2026, 1, 2, 17, 4, 5, 0, time.FixedZone("", 2*60*60))
 	for since, want := range map[string]string{
 		"10m":                       "2026-01-02T14:54:05Z",
 		"2026-01-01T00:00:00+01:00": "2025-12-31T23:00:00Z",
+		"2026-01-02":                "2026-01-01T22:00:00Z",
+		"2026-01-02T13:23:37.5":     "2026-01-02T11:23:37Z",
+		"1700000000.5":              "2023-11-14T22:13:20Z",
+		"20260102":                  `--since "20260102" is neither`,
 		"yesterday":                 `--since "yesterday" is neither`,
 		"10":                        `--since "10" is neither`,
 	} {
@@ -249,8 +253,8 @@ func TestLogsSince(t *testing.T) {
 }
 
 func TestTailAll(t *testing.T) {
-t.Parallel()
-if v := tailValue(5); v.Set("all") != nil || v != 0 {
-t.Errorf("got a tail of %d, want 0", v)
-}
+	t.Parallel()
+	if v := tailValue(5); v.Set("all") != nil || v != 0 {
+		t.Errorf("got a tail of %d, want 0", v)
+	}
 }

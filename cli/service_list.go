@@ -38,7 +38,7 @@ func (a *app) serviceList() *cobra.Command {
 				{"NAME", serviceName},
 				{"MODE", serviceMode},
 				{"REPLICAS", func(s *api.Service) string { return replicasText(statuses[s.Id]) }},
-				{"RUNS", func(s *api.Service) string { return truncate(workload(s.GetSpec().GetTask())) }},
+				{"RUNS", func(s *api.Service) string { return options.truncate(workload(s.GetSpec().GetTask())) }},
 				{"ERROR", func(s *api.Service) string { return statuses[s.Id].GetReason() }},
 			}, extra: []column[*api.Service]{
 				{"STATE", func(s *api.Service) string { return title(statuses[s.Id].GetState()) }},
@@ -88,10 +88,10 @@ func workload(spec *api.TaskSpec) string {
 	return ""
 }
 
-// truncate shortens text to fit a table column.
-func truncate(text string) string {
+// truncate shortens text to fit a table column, unless --no-trunc is set.
+func (o listOptions) truncate(text string) string {
 	const maximum = 40
-	if r := []rune(escape.Line(text)); len(r) > maximum {
+	if r := []rune(escape.Line(text)); len(r) > maximum && !o.noTrunc {
 		return string(r[:maximum-1]) + "…"
 	}
 	return text
