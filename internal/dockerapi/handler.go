@@ -74,7 +74,7 @@ func New(cfg Config) *Handler {
 
 // Run records swarm events until ctx is canceled, then closes idle connections to the engine.
 func (h *Handler) Run(ctx context.Context) {
-	h.history.record(ctx, api.NewWatchClient(h.conn), h.log)
+	h.history.record(ctx, h.conn, h.log)
 	if h.engine != nil {
 		h.engine.transport.CloseIdleConnections()
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/events"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -53,7 +54,7 @@ func (h *eventHistory) read(from uint64) (batch []*events.Message, end uint64, m
 
 // record fills the history until ctx is canceled. It keeps retrying on a worker or a locked
 // manager, which may be promoted or unlocked at any time.
-func (h *eventHistory) record(ctx context.Context, client api.WatchClient, log *slog.Logger) {
+func (h *eventHistory) record(ctx context.Context, conn grpc.ClientConnInterface, log *slog.Logger) {
 	const allActions = api.WatchActionKind_WATCH_ACTION_CREATE | api.WatchActionKind_WATCH_ACTION_UPDATE | api.WatchActionKind_WATCH_ACTION_REMOVE
 	req := &api.WatchRequest{IncludeOldObject: true}
 	for _, kind := range convert.EventTypes() {
@@ -61,7 +62,7 @@ func (h *eventHistory) record(ctx context.Context, client api.WatchClient, log *
 	}
 	retry := backoff.Backoff{Initial: 20 * time.Millisecond, Max: time.Second}
 	for {
-		err := h.watch(ctx, client, req)
+		err := h.watch(ctx, conn, req)
 		if req.ResumeFrom != nil && status.Code(err) == codes.FailedPrecondition {
 			log.Warn("cannot resume swarm events; Docker API clients may miss some", "error", err)
 			req.ResumeFrom = nil
@@ -73,8 +74,15 @@ func (h *eventHistory) record(ctx context.Context, client api.WatchClient, log *
 }
 
 // watch records the events of one stream and advances req.ResumeFrom past them.
-func (h *eventHistory) watch(ctx context.Context, client api.WatchClient, req *api.WatchRequest) error {
-	stream, err := client.Watch(ctx, proto.CloneOf(req))
+func (h *eventHistory) watch(ctx context.Context, conn grpc.ClientConnInterface, req *api.WatchRequest) error {
+	if req.ResumeFrom == nil {
+		// A starting manager replays its raft log, which a watch would report as new events.
+		// A linearizable read returns only after the replay.
+		if _, err := api.NewControlClient(conn).ListClusters(ctx, &api.ListClustersRequest{}); err != nil {
+			return err
+		}
+	}
+	stream, err := api.NewWatchClient(conn).Watch(ctx, proto.CloneOf(req))
 	if err != nil {
 		return err
 	}
