@@ -37,6 +37,8 @@ func (d downgrade) apply(r *http.Request) (string, error) {
 	switch route := r.Method + " " + r.URL.Path; {
 	case route == "POST /volumes/prune" && d.loses("1.42"):
 		return d.volumePruneQuery(r)
+	case route == "GET /system/df": // the client would read the older format as all zeros
+		features = append(features, feature{"this disk usage format", "1.52", true})
 	case route == "POST /containers/create":
 		body, err := decode[containerBody](r)
 		if err != nil {
@@ -46,7 +48,7 @@ func (d downgrade) apply(r *http.Request) (string, error) {
 	}
 	for _, f := range features {
 		if f.used && d.loses(f.since) {
-			return "", invalid("%s requires API version %s, but this node's Docker Engine supports %s; remove the option or upgrade the engine", f.name, f.since, d.to)
+			return "", invalid("%s requires API version %s, but this node's Docker Engine supports %s; upgrade the engine, or set DOCKER_API_VERSION=%[3]s so that the client does without it", f.name, f.since, d.to)
 		}
 	}
 	return r.URL.RawQuery, nil

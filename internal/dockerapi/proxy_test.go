@@ -20,6 +20,13 @@ import (
 // proxyTo serves a handler in front of an engine with API 1.41. It has no gRPC connection, so a
 // request that depends on the manager fails.
 func proxyTo(t *testing.T, serve http.HandlerFunc) (proxy, engine *httptest.Server) {
+	engine = startEngine(t, "1.41", serve)
+	proxy = httptest.NewServer(dockerapi.New(dockerapi.Config{Engine: engine.Listener.Addr().String()}))
+	t.Cleanup(proxy.Close)
+	return proxy, engine
+}
+
+func startEngine(t *testing.T, version string, serve http.HandlerFunc) *httptest.Server {
 	socket := filepath.Join(t.TempDir(), "s")
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
@@ -27,13 +34,11 @@ func proxyTo(t *testing.T, serve http.HandlerFunc) (proxy, engine *httptest.Serv
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", serve)
-	mux.HandleFunc("/_ping", func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Api-Version", "1.41") })
-	engine = &httptest.Server{Listener: listener, Config: &http.Server{Handler: mux}}
+	mux.HandleFunc("/_ping", func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Api-Version", version) })
+	engine := &httptest.Server{Listener: listener, Config: &http.Server{Handler: mux}}
 	engine.Start()
 	t.Cleanup(engine.Close)
-	proxy = httptest.NewServer(dockerapi.New(dockerapi.Config{Engine: socket}))
-	t.Cleanup(proxy.Close)
-	return proxy, engine
+	return engine
 }
 
 func TestOlderEngine(t *testing.T) {
@@ -52,6 +57,8 @@ func TestOlderEngine(t *testing.T) {
 	docker.expect("POST /v1.50/containers/x/stop?signal=INT", 400, "signal requires")
 	docker.expect("POST /v1.50/volumes/prune", 400, "named volumes")
 	docker.expect(`POST /v1.50/volumes/prune?filters={"all":["true"],"label":["a"]}`, 200, `prune {"label":["a"]}`)
+	docker.expect("GET /v1.52/system/df", 400, "DOCKER_API_VERSION=1.41")
+	docker.expect("GET /v1.51/system/df", 200, "/v1.41/system/df")
 	docker.expect("POST /swarm%2Fleave", 404, "")
 	engine.Close()
 	docker.expect("GET /containers/json", 503, "cannot reach the Docker Engine")

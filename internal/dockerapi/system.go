@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
+	"github.com/moby/moby/client/pkg/versions"
 	"google.golang.org/grpc/status"
 
 	"skep/api"
@@ -25,6 +26,21 @@ const dockerVersion = "29.0.0+skep"
 
 // pingTimeout limits how long a hung engine delays /_ping, which starts every docker command.
 const pingTimeout = time.Second
+
+// minAnnouncedVersion is the oldest API version that all current clients accept from a server.
+const minAnnouncedVersion = "1.44"
+
+// announcedVersion returns the API version that clients should negotiate, given the engine's, or ""
+// if no engine answers. It follows the engine because bodies are passed through untranslated.
+func announcedVersion(engine string) string {
+	switch {
+	case engine == "" || versions.GreaterThan(engine, maxAPIVersion):
+		return maxAPIVersion
+	case versions.LessThan(engine, minAnnouncedVersion):
+		return minAnnouncedVersion
+	}
+	return engine
+}
 
 func (h *Handler) ping(w http.ResponseWriter, r *http.Request) error {
 	header := w.Header()
@@ -44,6 +60,7 @@ func (h *Handler) ping(w http.ResponseWriter, r *http.Request) error {
 	}
 	if h.engine != nil {
 		features, _ := h.engine.ping(ctx) // swarm commands work without the engine
+		header.Set("Api-Version", announcedVersion(features.Get("Api-Version")))
 		for _, name := range []string{"Builder-Version", "Docker-Experimental"} {
 			if value := features.Get(name); value != "" {
 				header.Set(name, value)
@@ -59,7 +76,7 @@ func (h *Handler) getVersion(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		out = system.VersionResponse{Version: dockerVersion, Os: runtime.GOOS, Arch: runtime.GOARCH, GoVersion: runtime.Version(), GitCommit: version.Commit()}
 	}
-	out.Platform.Name, out.APIVersion, out.MinAPIVersion = "Skep", maxAPIVersion, minAPIVersion
+	out.Platform.Name, out.APIVersion, out.MinAPIVersion = "Skep", announcedVersion(out.APIVersion), minAPIVersion
 	out.Components = append(out.Components, system.ComponentVersion{
 		Name:    "Skep",
 		Version: version.Number,
@@ -81,6 +98,10 @@ func (h *Handler) getInfo(w http.ResponseWriter, r *http.Request) error {
 	// The set of fields depends on the engine's version.
 	fields, err := getFromEngine[map[string]json.RawMessage](r.Context(), h.engine, "/info", nil)
 	if err == nil && fields != nil {
+		var engine struct{ NodeAddr string }
+		if info.NodeAddr == "" && json.Unmarshal(fields["Swarm"], &engine) == nil {
+			info.NodeAddr = engine.NodeAddr
+		}
 		if fields["Swarm"], err = marshal(info); err != nil {
 			return err
 		}
