@@ -40,6 +40,10 @@ func (r Redirect) Apply(t *api.Task) *api.Task {
 	for _, m := range t.GetSpec().GetContainer().GetMounts() {
 		if r.matches(m) {
 			m.Source = r.To
+			if m.BindOptions != nil {
+				// While swarmd is stopped, the engine would put a directory in the socket's place.
+				m.BindOptions.Createmountpoint = false
+			}
 		}
 	}
 	return t
