@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"os/user"
@@ -43,6 +44,8 @@ func listenDockerAPI(cfg Config) (*dockerSocket, error) {
 		if err := os.Chown(path, -1, gid); err != nil {
 			return nil, errors.Join(fmt.Errorf("--docker-api-group: %w", err), s.Close())
 		}
+	} else if err := inheritGroup(path, cfg.Engine); err != nil {
+		cfg.Log.Warn("failed to give the Docker API socket the group of the engine's socket; set --docker-api-group", slog.Any("error", err))
 	}
 	info, err := os.Stat(path)
 	if err != nil {
@@ -52,6 +55,27 @@ func listenDockerAPI(cfg Config) (*dockerSocket, error) {
 	s.id = fmt.Sprintf("%d-%d", info.Sys().(*syscall.Stat_t).Ino, info.ModTime().UnixNano())
 	return s, nil
 }
+
+// inheritGroup gives the socket at path the group that may use the engine's socket, so
+// that users and non-root tasks in the docker group keep their access. That group is
+// already root on this machine. A group chosen in the socket unit is kept.
+func inheritGroup(path, engine string) error {
+	if engine == "" {
+		return nil
+	}
+	own, ownErr := os.Stat(path)
+	source, sourceErr := os.Stat(engine)
+	if err := errors.Join(ownErr, sourceErr); err != nil {
+		return err
+	}
+	const groupWrite = 0o020
+	if groupOf(own) != os.Getegid() || source.Mode()&groupWrite == 0 {
+		return nil
+	}
+	return os.Chown(path, -1, groupOf(source))
+}
+
+func groupOf(info os.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Gid) }
 
 // lookUpGroup resolves a group name or number. It returns -1 for "".
 func lookUpGroup(name string) (int, error) {
