@@ -182,7 +182,7 @@ type managerConn struct {
 // connReusable reports whether the manager itself ended the session and can accept a new one on
 // the same connection.
 func connReusable(err error) bool {
-	_, advised := model.Advised(err)
+	_, advised := model.RetryAfter(err)
 	code := status.Code(err)
 	return advised || code == codes.Aborted || code == codes.NotFound // the next leader does not know the session
 }
@@ -284,7 +284,7 @@ func (a *Agent) describe(ctx context.Context) (*api.NodeDescription, error) {
 
 // configure passes changes of the node and the network keys to the executor.
 func (a *Agent) configure(ctx context.Context, message *api.SessionMessage) error {
-	if node := message.GetNode(); node != nil && !model.SameToItself(node, a.node) {
+	if node := message.GetNode(); node != nil && !model.SameNodeForAgent(node, a.node) {
 		if err := a.cfg.Executor.Configure(ctx, node); err != nil {
 			return fmt.Errorf("configure the executor: %w", err)
 		}

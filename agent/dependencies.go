@@ -40,19 +40,19 @@ func isFinalPart(changes []*api.AssignmentChange) bool {
 
 // replace swaps the contents atomically, so that a concurrent reader never misses an entry that
 // stays assigned. last is false if more parts may follow.
-func (v *dependencyStore) replace(secrets map[string]*api.Secret, configs map[string]*api.Config, last bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.secrets, v.configs, v.complete = secrets, configs, last
+func (s *dependencyStore) replace(secrets map[string]*api.Secret, configs map[string]*api.Config, last bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.secrets, s.configs, s.complete = secrets, configs, last
 }
 
 // change applies an incremental update. A nil value deletes its ID.
-func (v *dependencyStore) change(secrets map[string]*api.Secret, configs map[string]*api.Config, last bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	change(&v.secrets, secrets)
-	change(&v.configs, configs)
-	v.complete = v.complete || last
+func (s *dependencyStore) change(secrets map[string]*api.Secret, configs map[string]*api.Config, last bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.secrets, secrets)
+	change(&s.configs, configs)
+	s.complete = s.complete || last
 }
 
 func change[T any](stored *map[string]*T, changes map[string]*T) {
@@ -69,32 +69,32 @@ func change[T any](stored *map[string]*T, changes map[string]*T) {
 }
 
 // holding returns the digest of the contents. whole is false if more parts may follow.
-func (v *dependencyStore) holding(summer *model.Summer) (sum model.Holding, whole bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	for id, secret := range v.secrets {
-		sum = sum.Plus(summer.Object(id, secret.GetMeta()))
+func (s *dependencyStore) holding(hasher *model.AssignmentHasher) (sum model.AssignmentDigest, whole bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, secret := range s.secrets {
+		sum = sum.Plus(hasher.Object(id, secret.GetMeta()))
 	}
-	for id, config := range v.configs {
-		sum = sum.Plus(summer.Object(id, config.GetMeta()))
+	for id, config := range s.configs {
+		sum = sum.Plus(hasher.Object(id, config.GetMeta()))
 	}
-	return sum, v.complete
+	return sum, s.complete
 }
 
 // secret looks up a secret without a task's access check, for CSI drivers.
-func (v *dependencyStore) secret(id string) (*api.Secret, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if secret := v.secrets[id]; secret != nil {
+func (s *dependencyStore) secret(id string) (*api.Secret, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if secret := s.secrets[id]; secret != nil {
 		return secret, nil
 	}
 	return nil, fmt.Errorf("secret %s not found: the managers have not sent it", id)
 }
 
-func (v *dependencyStore) setNode(node template.Node) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.node = node
+func (s *dependencyStore) setNode(node template.Node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.node = node
 }
 
 // taskDependencies restricts access to the secrets, configs and volumes that one task references.
@@ -106,18 +106,18 @@ type taskDependencies struct {
 
 var _ exec.Dependencies = taskDependencies{}
 
-func (s taskDependencies) Node() template.Node {
-	s.deps.mu.Lock()
-	defer s.deps.mu.Unlock()
-	return s.deps.node
+func (d taskDependencies) Node() template.Node {
+	d.deps.mu.Lock()
+	defer d.deps.mu.Unlock()
+	return d.deps.node
 }
 
-func (s taskDependencies) Secret(id string) (*api.Secret, error) {
-	return find(s, "secret", id, model.SecretsOf(s.task.GetSpec()), func(v *dependencyStore) map[string]*api.Secret { return v.secrets })
+func (d taskDependencies) Secret(id string) (*api.Secret, error) {
+	return find(d, "secret", id, model.SecretsOf(d.task.GetSpec()), func(v *dependencyStore) map[string]*api.Secret { return v.secrets })
 }
 
-func (s taskDependencies) Config(id string) (*api.Config, error) {
-	return find(s, "config", id, model.ConfigsOf(s.task.GetSpec()), func(v *dependencyStore) map[string]*api.Config { return v.configs })
+func (d taskDependencies) Config(id string) (*api.Config, error) {
+	return find(d, "config", id, model.ConfigsOf(d.task.GetSpec()), func(v *dependencyStore) map[string]*api.Config { return v.configs })
 }
 
 func find[T any](s taskDependencies, kind, id string, referred iter.Seq[model.Reference], of func(*dependencyStore) map[string]*T) (*T, error) {

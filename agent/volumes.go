@@ -12,11 +12,11 @@ import (
 	"skep/model"
 )
 
-func (s taskDependencies) Volume(id string) (string, error) {
-	if !slices.ContainsFunc(s.task.GetVolumes(), func(v *api.VolumeAttachment) bool { return v.GetId() == id }) {
-		return "", fmt.Errorf("volume %s is not assigned to task %s", id, s.task.GetId())
+func (d taskDependencies) Volume(id string) (string, error) {
+	if !slices.ContainsFunc(d.task.GetVolumes(), func(v *api.VolumeAttachment) bool { return v.GetId() == id }) {
+		return "", fmt.Errorf("volume %s is not assigned to task %s", id, d.task.GetId())
 	}
-	return s.volumes.Path(id)
+	return d.volumes.Path(id)
 }
 
 // retryNow wakes all tasks that are waiting to retry.
@@ -69,10 +69,10 @@ func (s *session) reportVolumes(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-s.agent.worker.volumes.News():
+		case <-s.agent.worker.volumes.UnmountedReady():
 		}
 		request := &api.UpdateVolumeStatusRequest{SessionId: s.id}
-		for _, id := range s.agent.worker.volumes.GivenUp() {
+		for _, id := range s.agent.worker.volumes.TakeUnmounted() {
 			request.Updates = append(request.Updates, &api.UpdateVolumeStatusRequest_VolumeStatusUpdate{Id: id, Unpublished: true})
 		}
 		if len(request.Updates) == 0 {

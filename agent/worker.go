@@ -48,7 +48,7 @@ type entry struct {
 	// reassigned is set if the task was assigned again during its removal.
 	reassigned *api.Task
 	// digest caches the result of holding for the task and status in digestOf.
-	digest   model.Holding
+	digest   model.AssignmentDigest
 	digestOf struct {
 		task   *api.Task
 		status *api.TaskStatus
@@ -57,9 +57,9 @@ type entry struct {
 
 // holding returns the task's digest. It is cached because a leader change makes every node in the
 // cluster need it at once.
-func (e *entry) holding(summer *model.Summer) model.Holding {
+func (e *entry) holding(hasher *model.AssignmentHasher) model.AssignmentDigest {
 	if status := e.status(); e.digestOf.task != e.task || e.digestOf.status != status {
-		e.digest = summer.Task(e.task, status)
+		e.digest = hasher.Task(e.task, status)
 		e.digestOf.task, e.digestOf.status = e.task, status
 	}
 	return e.digest
@@ -217,12 +217,12 @@ func (w *worker) assign(ctx context.Context, a assignment) error {
 // holding returns the digest of the node's assignments. It is empty until a complete assignment
 // has arrived, and while a reassigned task is being removed.
 func (w *worker) holding() string {
-	var summer model.Summer
-	sum, whole := w.deps.holding(&summer)
+	var hasher model.AssignmentHasher
+	sum, whole := w.deps.holding(&hasher)
 	if !whole {
 		return ""
 	}
-	sum = sum.Plus(w.volumes.Holding(&summer))
+	sum = sum.Plus(w.volumes.Digest(&hasher))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range w.tasks {
@@ -230,7 +230,7 @@ func (w *worker) holding() string {
 			return ""
 		}
 		if !e.gone {
-			sum = sum.Plus(e.holding(&summer))
+			sum = sum.Plus(e.holding(&hasher))
 		}
 	}
 	return sum.String()

@@ -193,8 +193,8 @@ func (f *Files) NextKey() (Key, error) {
 	return next, f.replaceKey(file)
 }
 
-// AskedKey returns the key stored by NextKey, if its certificate has not been saved yet.
-func (f *Files) AskedKey() (Key, bool) {
+// PendingKey returns the key stored by NextKey, if its certificate has not been saved yet.
+func (f *Files) PendingKey() (Key, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	file, err := f.readKey()

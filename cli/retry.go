@@ -24,20 +24,20 @@ type retryingConn struct {
 	err io.Writer // receives a notice before the first retry
 }
 
-func (p retryingConn) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
+func (c retryingConn) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
 	_, hasDeadline := ctx.Deadline()
 	start, notified := time.Now(), false
 	for {
 		attemptStart := time.Now()
-		err := p.ClientConnInterface.Invoke(ctx, method, request, response, options...)
-		delay, advised := model.Advised(err)
+		err := c.ClientConnInterface.Invoke(ctx, method, request, response, options...)
+		delay, advised := model.RetryAfter(err)
 		delay = max(delay, pollInterval)
 		attemptTime := time.Since(attemptStart) // expected duration of the next attempt
 		if !advised || hasDeadline || time.Since(start)+delay+attemptTime > retryBudget {
 			return err
 		}
 		if !notified {
-			fmt.Fprintln(p.err, "No manager is available; retrying for", retryBudget)
+			fmt.Fprintln(c.err, "No manager is available; retrying for", retryBudget)
 			notified = true
 		}
 		select {

@@ -63,7 +63,7 @@ func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error
 				return w.step(time.Now(), latest)
 			},
 		})
-	case model.Everywhere(svc.GetSpec()):
+	case model.IsGlobal(svc.GetSpec()):
 		statuses, _ := a.convergence(ctx, svc) // only for the warning; the change itself succeeded
 		latest = statuses[svc.Id]
 	}

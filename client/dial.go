@@ -109,21 +109,21 @@ func recordHandshakes(c credentials.TransportCredentials) *handshakeRecorder {
 	return &handshakeRecorder{TransportCredentials: c, latest: new(atomic.Pointer[error])}
 }
 
-func (n *handshakeRecorder) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	conn, info, err := n.TransportCredentials.ClientHandshake(ctx, authority, raw)
+func (r *handshakeRecorder) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := r.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	if err != nil {
-		n.latest.Store(&err)
+		r.latest.Store(&err)
 	} else {
-		n.latest.Store(nil)
+		r.latest.Store(nil)
 	}
 	return conn, info, err
 }
 
-func (n *handshakeRecorder) Clone() credentials.TransportCredentials { return n }
+func (r *handshakeRecorder) Clone() credentials.TransportCredentials { return r }
 
 // err returns the result of the latest handshake.
-func (n *handshakeRecorder) err() error {
-	if p := n.latest.Load(); p != nil {
+func (r *handshakeRecorder) err() error {
+	if p := r.latest.Load(); p != nil {
 		return *p
 	}
 	return nil

@@ -43,7 +43,7 @@ func Retry() grpc.DialOption {
 
 // retryAfter reports when and whether a failed call may be retried.
 func retryAfter(name string, err error) (time.Duration, bool) {
-	if delay, ok := model.Advised(err); ok {
+	if delay, ok := model.RetryAfter(err); ok {
 		return max(delay, shortRetry), true
 	}
 	return shortRetry, status.Code(err) == codes.Unavailable && reads(name)

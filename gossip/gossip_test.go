@@ -172,7 +172,10 @@ func TestSeedsDiscoverEachOther(t *testing.T) {
 		go func() { seeds[i].Run(ctx); ended <- struct{}{} }()
 	}
 	seeds[0].relay.record(&networkdb.NetworkEntry{NodeName: "seed1", NetworkId: "back", LamportTime: 3})
-	until(t, "they meet", func() bool { seeds[0].Look(); return strings.Contains(known(t, seeds[1].relay.state()), "seed1@back") })
+	until(t, "they meet", func() bool {
+		seeds[0].ContactPeers()
+		return strings.Contains(known(t, seeds[1].relay.state()), "seed1@back")
+	})
 	for _, s := range seeds {
 		s.SetKeys(keys(2, 3, 4))
 	}

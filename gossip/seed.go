@@ -50,7 +50,7 @@ type Config struct {
 	// Engines, if set, returns the addresses of all engines in the swarm, including those
 	// that are down. It makes the seed yield the port to local engines: the seed only
 	// listens while there are engines and none is on this machine, and Run returns if it
-	// finds the port in use. Call Look when the addresses change.
+	// finds the port in use. Call ContactPeers when the addresses change.
 	Engines func() []string
 	// Log may be nil.
 	Log *slog.Logger
@@ -91,8 +91,8 @@ func (s *Seed) SetKeys(keys []*api.EncryptionKey) {
 	s.wake()
 }
 
-// Look makes the seed contact missing peers immediately.
-func (s *Seed) Look() {
+// ContactPeers makes the seed contact missing peers immediately.
+func (s *Seed) ContactPeers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wake()

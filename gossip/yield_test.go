@@ -13,7 +13,7 @@ func TestSeedYieldsPortToLocalEngine(t *testing.T) {
 	s := New(Config{Name: "seed", Host: host, Port: 17946, Peers: func() []string { return nil }, Engines: func() []string { return *engines.Load() }})
 	setEngines := func(addrs ...string) {
 		engines.Store(&addrs)
-		s.Look()
+		s.ContactPeers()
 	}
 	setEngines()
 	if s.needed() {

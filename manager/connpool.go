@@ -27,57 +27,57 @@ type peerPools struct {
 }
 
 // get returns the pool for addr.
-func (c *peerPools) get(addr string) (grpc.ClientConnInterface, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
+func (pp *peerPools) get(addr string) (grpc.ClientConnInterface, error) {
+	pp.mu.Lock()
+	defer pp.mu.Unlock()
+	if pp.closed {
 		return nil, model.Errorf(model.Unavailable, "connect to the manager at %s: this manager is stopping", addr)
 	}
-	if p := c.byAddr[addr]; p != nil {
+	if p := pp.byAddr[addr]; p != nil {
 		return p, nil
 	}
-	if c.byAddr == nil {
-		c.byAddr = map[string]*connPool{}
+	if pp.byAddr == nil {
+		pp.byAddr = map[string]*connPool{}
 	}
-	p := &connPool{dial: func() (*grpc.ClientConn, error) { return c.dial(addr) }}
-	c.byAddr[addr] = p
+	p := &connPool{dial: func() (*grpc.ClientConn, error) { return pp.dial(addr) }}
+	pp.byAddr[addr] = p
 	return p, nil
 }
 
 // retain retires every pool whose address is not in addrs.
-func (c *peerPools) retain(addrs map[string]bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for addr, p := range c.byAddr {
+func (pp *peerPools) retain(addrs map[string]bool) {
+	pp.mu.Lock()
+	defer pp.mu.Unlock()
+	for addr, p := range pp.byAddr {
 		if addrs[addr] {
 			continue
 		}
-		delete(c.byAddr, addr)
-		if c.retired == nil {
-			c.retired = map[*connPool]*time.Timer{}
+		delete(pp.byAddr, addr)
+		if pp.retired == nil {
+			pp.retired = map[*connPool]*time.Timer{}
 		}
-		c.retired[p] = time.AfterFunc(drainTimeout, func() {
-			c.mu.Lock()
-			delete(c.retired, p)
-			c.mu.Unlock()
+		pp.retired[p] = time.AfterFunc(drainTimeout, func() {
+			pp.mu.Lock()
+			delete(pp.retired, p)
+			pp.mu.Unlock()
 			p.close()
 		})
 	}
 }
 
 // close closes all pools and prevents new ones.
-func (c *peerPools) close() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.closed = true
-	for _, p := range c.byAddr {
+func (pp *peerPools) close() {
+	pp.mu.Lock()
+	defer pp.mu.Unlock()
+	pp.closed = true
+	for _, p := range pp.byAddr {
 		p.close()
 	}
-	for p, timer := range c.retired {
+	for p, timer := range pp.retired {
 		timer.Stop()
 		p.close()
 	}
-	c.byAddr, c.retired = nil, nil
+	pp.byAddr, pp.retired = nil, nil
 }
 
 // maxRequestsPerConn leaves headroom below the server's stream limit, because the server may

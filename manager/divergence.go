@@ -46,7 +46,7 @@ type roster struct {
 	leader           uint64
 }
 
-func (j roster) size() int { return len(j.voters) + len(j.learners) }
+func (r roster) size() int { return len(r.voters) + len(r.learners) }
 
 // checkpoint is the state after applying the entry at index.
 type checkpoint struct {
@@ -63,8 +63,8 @@ type comparison struct {
 
 // disputed reports whether a recent mismatch still awaits a verdict. Such a comparison is kept
 // even outside digestWindow.
-func (o *comparison) disputed() bool {
-	return !o.since.IsZero() && time.Since(o.since) < 2*tieBreakTimeout
+func (c *comparison) disputed() bool {
+	return !c.since.IsZero() && time.Since(c.since) < 2*tieBreakTimeout
 }
 
 func newDivergence(buildID string, self func() uint64, members func() roster, announce func(uint64, []byte), log *slog.Logger) *divergence {

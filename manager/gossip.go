@@ -79,7 +79,7 @@ func (m *Manager) followEngines(ctx context.Context) {
 	_, sub := m.store.SubscribeWhere(moved, 1, store.KindKey(store.KindNode))
 	defer sub.Close()
 	for {
-		m.seed.Look()
+		m.seed.ContactPeers()
 		select {
 		case <-sub.Ready():
 		case <-ctx.Done():

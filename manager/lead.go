@@ -26,7 +26,7 @@ const (
 // permanentError is a leader failure that a restart cannot fix.
 type permanentError struct{ error }
 
-func (h permanentError) Unwrap() error { return h.error }
+func (e permanentError) Unwrap() error { return e.error }
 
 // leadWhenElected runs the leader components during each term that this manager leads, until ctx
 // is done or they fail permanently.
@@ -149,12 +149,12 @@ func (m *Manager) serve(ctx context.Context) error {
 	m.failure.set("")
 	m.serving.set(true)
 	if m.seed != nil {
-		m.seed.Look() // engines may have lost their seed along with the previous leader
+		m.seed.ContactPeers() // engines may have lost their seed along with the previous leader
 	}
 	m.cfg.Log.InfoContext(ctx, "became leader", slog.String("node.id", m.cfg.Identity.NodeID()))
 	<-ctx.Done()
 	m.serving.set(false) // before waiting, so that new requests go to the next leader
-	m.services.logs.Dismiss()
+	m.services.logs.CloseListeners()
 	return group.Wait()
 }
 

@@ -232,8 +232,8 @@ func TestSingleManagerRestartsComponentsWithBackoff(t *testing.T) {
 			fall <- errDied
 			synctest.Wait()
 			if want > 0 {
-				if m.Leading() || !strings.Contains(m.Waits(), "canary: the canary died") || !strings.Contains(m.Leadership().Absence(), "the canary died") {
-					t.Errorf("fall %d: it leads: %t; it waits since %q, and nobody leads since %q", i, m.Leading(), m.Waits(), m.Leadership().Absence())
+				if m.Leading() || !strings.Contains(m.NotReadyReason(), "canary: the canary died") || !strings.Contains(m.Leadership().Absence(), "the canary died") {
+					t.Errorf("fall %d: it leads: %t; it waits since %q, and nobody leads since %q", i, m.Leading(), m.NotReadyReason(), m.Leadership().Absence())
 				}
 			}
 			if err := m.AwaitServing(t.Context()); err != nil {
@@ -251,8 +251,8 @@ func TestSingleManagerRestartsComponentsWithBackoff(t *testing.T) {
 		if err := m.AwaitServing(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if pause := time.Since(failure); pause > minRestartDelay/2 || m.Waits() != "" {
-			t.Errorf("long after the others it leads again after %v and waits since %q", pause, m.Waits())
+		if pause := time.Since(failure); pause > minRestartDelay/2 || m.NotReadyReason() != "" {
+			t.Errorf("long after the others it leads again after %v and waits since %q", pause, m.NotReadyReason())
 		}
 	})
 }

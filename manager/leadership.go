@@ -30,7 +30,7 @@ func (l leadership) ReadBarrier(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := l.m.store.ReadAt(ctx, index); err != nil || l.m.Founded() {
+	if _, err := l.m.store.ReadAt(ctx, index); err != nil || l.m.Initialized() {
 		return err
 	}
 	return l.m.AwaitServing(ctx)
@@ -47,7 +47,7 @@ func (l leadership) Joined() bool { return l.m.Joined() }
 func (l leadership) Absence() string {
 	node := l.m.raft.Load()
 	if node == nil {
-		return l.m.Waits()
+		return l.m.NotReadyReason()
 	}
 	if err := node.Full(); err != nil {
 		return err.Error()

@@ -212,8 +212,8 @@ func (m *Manager) open(join *raft.JoinInfo) error {
 // Store returns this manager's replica of the cluster state.
 func (m *Manager) Store() *store.Store { return m.store }
 
-// Founded reports whether the swarm's cluster object is durable.
-func (m *Manager) Founded() bool {
+// Initialized reports whether the swarm's cluster object is durable.
+func (m *Manager) Initialized() bool {
 	_, ok := m.store.Read().Clusters.Get(m.cfg.Identity.ClusterID())
 	return ok
 }
@@ -242,8 +242,8 @@ func (m *Manager) AwaitServing(ctx context.Context) error {
 	}
 }
 
-// Waits explains why the manager is not ready, or returns "" if it is.
-func (m *Manager) Waits() string {
+// NotReadyReason explains why the manager is not ready, or returns "" if it is.
+func (m *Manager) NotReadyReason() string {
 	if joinStatus, _ := m.joinStatus.get(); joinStatus != "" {
 		return joinStatus
 	}

@@ -85,8 +85,8 @@ func TestFirstLeaderBootstrapsSwarm(t *testing.T) {
 	t.Parallel()
 	cfg := founder(t)
 	m, stop := lead(t, cfg)
-	if !m.Founded() || !m.Leading() {
-		t.Errorf("founded %t, leading %t; want both", m.Founded(), m.Leading())
+	if !m.Initialized() || !m.Leading() {
+		t.Errorf("founded %t, leading %t; want both", m.Initialized(), m.Leading())
 	}
 	c := cluster(t, m)
 	if c.Id != cfg.Identity.ClusterID() || string(c.GetRootCa().GetCaKey()) != string(cfg.Founding.RootKey) {

@@ -10,36 +10,38 @@ import (
 	"skep/api"
 )
 
-// HoldingMetadata is the gRPC metadata key under which a Skep agent sends its Holding when it
+// HoldingMetadata is the gRPC metadata key under which a Skep agent sends its AssignmentDigest when it
 // requests assignments. If the digest matches the manager's, the manager skips the initial full
 // set. Docker's agents and managers do not use it.
 const HoldingMetadata = "skep-holding"
 
-// Holding is an order-independent 128-bit digest of a node's assignments: its tasks and their
+// AssignmentDigest is an order-independent 128-bit digest of a node's assignments: its tasks and their
 // statuses, secrets, configs and volumes. It need not resist forgery, because a collision affects
 // only the node that sent it.
-type Holding [2]uint64
+type AssignmentDigest [2]uint64
 
 // Plus combines two digests.
-func (h Holding) Plus(part Holding) Holding { return Holding{h[0] + part[0], h[1] + part[1]} }
+func (h AssignmentDigest) Plus(part AssignmentDigest) AssignmentDigest {
+	return AssignmentDigest{h[0] + part[0], h[1] + part[1]}
+}
 
 // String returns 32 hexadecimal digits.
-func (h Holding) String() string { return fmt.Sprintf("%016x%016x", h[0], h[1]) }
+func (h AssignmentDigest) String() string { return fmt.Sprintf("%016x%016x", h[0], h[1]) }
 
-// Summer computes the Holding of individual assignments, caching task specs by pointer. The zero
+// AssignmentHasher computes the AssignmentDigest of individual assignments, caching task specs by pointer. The zero
 // value is ready to use. It is not safe for concurrent use.
-type Summer struct {
-	specs      map[*api.TaskSpec]Holding
+type AssignmentHasher struct {
+	specs      map[*api.TaskSpec]AssignmentDigest
 	item, spec []byte
 }
 
 // Task returns the digest of a task and its status. It excludes the fields that managers
 // maintain: Meta, AppliedBy and AppliedAt.
-func (s *Summer) Task(task *api.Task, status *api.TaskStatus) Holding {
+func (s *AssignmentHasher) Task(task *api.Task, status *api.TaskStatus) AssignmentDigest {
 	spec, known := s.specs[task.GetSpec()]
 	if !known {
 		if s.specs == nil {
-			s.specs = make(map[*api.TaskSpec]Holding)
+			s.specs = make(map[*api.TaskSpec]AssignmentDigest)
 		}
 		s.spec = appendMessage(s.spec[:0], task.GetSpec())
 		spec = sumOf(s.spec)
@@ -71,7 +73,7 @@ func (s *Summer) Task(task *api.Task, status *api.TaskStatus) Holding {
 }
 
 // Object returns the digest of a secret or config, based on its ID and version.
-func (s *Summer) Object(id string, meta *api.Meta) Holding {
+func (s *AssignmentHasher) Object(id string, meta *api.Meta) AssignmentDigest {
 	s.item = appendText(s.item[:0], id)
 	s.item = appendMessage(s.item, meta.GetVersion())
 	s.item = appendMessage(s.item, meta.GetUpdatedAt())
@@ -79,14 +81,14 @@ func (s *Summer) Object(id string, meta *api.Meta) Holding {
 }
 
 // Volume returns the digest of a volume assignment.
-func (s *Summer) Volume(v *api.VolumeAssignment) Holding {
+func (s *AssignmentHasher) Volume(v *api.VolumeAssignment) AssignmentDigest {
 	s.item = appendMessage(s.item[:0], v)
 	return sumOf(s.item)
 }
 
-func sumOf(item []byte) Holding {
+func sumOf(item []byte) AssignmentDigest {
 	sum := sha256.Sum256(item)
-	return Holding{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
+	return AssignmentDigest{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
 }
 
 func appendText(b []byte, texts ...string) []byte {

@@ -15,9 +15,9 @@ import (
 // from being forgotten: a node would go without the change.
 func TestHoldingCoversEveryTaskField(t *testing.T) {
 	t.Parallel()
-	sum := func(task *api.Task) model.Holding {
-		var summer model.Summer
-		return summer.Task(task, task.GetStatus())
+	sum := func(task *api.Task) model.AssignmentDigest {
+		var hasher model.AssignmentHasher
+		return hasher.Task(task, task.GetStatus())
 	}
 	task, full := &api.Task{Status: &api.TaskStatus{}}, &api.Task{}
 	badinput.Fill(full.ProtoReflect(), 3, "other")
@@ -45,9 +45,9 @@ func BenchmarkHolding(b *testing.B) {
 		Spec:   &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "web", Command: []string{"sh"}}}},
 		Status: &api.TaskStatus{State: api.TaskState_RUNNING, Message: "started"},
 	}
-	var summer model.Summer
+	var hasher model.AssignmentHasher
 	b.ReportAllocs()
 	for b.Loop() {
-		summer.Task(task, task.GetStatus())
+		hasher.Task(task, task.GetStatus())
 	}
 }

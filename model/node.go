@@ -17,9 +17,9 @@ func CheckNode(spec *api.NodeSpec) error {
 	return CheckWellFormed("node", spec)
 }
 
-// SameToItself reports whether a and b are equal apart from Meta, Status and Description. An
+// SameNodeForAgent reports whether a and b are equal apart from Meta, Status and Description. An
 // agent need not be notified of changes to those fields.
-func SameToItself(a, b *api.Node) bool {
+func SameNodeForAgent(a, b *api.Node) bool {
 	if a == b || a == nil || b == nil {
 		return a == b
 	}

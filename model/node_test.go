@@ -23,11 +23,11 @@ func TestSameToItselfIgnoresReportedFields(t *testing.T) {
 	} {
 		other := proto.CloneOf(node)
 		proto.Merge(other, parse(&api.Node{}, change))
-		if model.SameToItself(node, other) != want || model.SameToItself(other, node) != want {
+		if model.SameNodeForAgent(node, other) != want || model.SameNodeForAgent(other, node) != want {
 			t.Errorf("with %q: want same %v", change, want)
 		}
 	}
-	if !model.SameToItself(nil, nil) || model.SameToItself(node, nil) || model.SameToItself(nil, node) {
+	if !model.SameNodeForAgent(nil, nil) || model.SameNodeForAgent(node, nil) || model.SameNodeForAgent(nil, node) {
 		t.Error("no node is the same as no node only")
 	}
 }

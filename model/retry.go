@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Advised returns the retry delay if err is Unavailable with google.rpc.RetryInfo. Managers
+// RetryAfter returns the retry delay if err is Unavailable with google.rpc.RetryInfo. Managers
 // return such an error only for requests that had no effect.
-func Advised(err error) (time.Duration, bool) {
+func RetryAfter(err error) (time.Duration, bool) {
 	st := status.Convert(err)
 	if st.Code() != codes.Unavailable {
 		return 0, false

@@ -33,7 +33,7 @@ func TestAdvisedRequiresRetryInfo(t *testing.T) {
 		{errors.New("no status"), 0, false},
 		{nil, 0, false},
 	} {
-		if after, ok := model.Advised(test.err); after != test.after || ok != test.ok {
+		if after, ok := model.RetryAfter(test.err); after != test.after || ok != test.ok {
 			t.Errorf("%v: %v after %v, want %v after %v", test.err, ok, after, test.ok, test.after)
 		}
 	}

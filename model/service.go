@@ -66,8 +66,8 @@ func checkSkepLabels(labels map[string]string) error {
 	return nil
 }
 
-// Everywhere reports whether spec is a global service or a global job.
-func Everywhere(spec *api.ServiceSpec) bool {
+// IsGlobal reports whether spec is a global service or a global job.
+func IsGlobal(spec *api.ServiceSpec) bool {
 	return spec.GetGlobal() != nil || spec.GetGlobalJob() != nil
 }
 

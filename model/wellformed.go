@@ -34,16 +34,16 @@ func CheckWellFormed(what string, m proto.Message) error {
 // violation describes an invalid value. Its path is built as the recursion unwinds.
 type violation struct{ path, text string }
 
-func (f *violation) under(name string) *violation {
-	if f == nil {
+func (v *violation) under(name string) *violation {
+	if v == nil {
 		return nil
 	}
-	if f.path == "" {
-		f.path = name
+	if v.path == "" {
+		v.path = name
 	} else {
-		f.path = name + "." + f.path
+		v.path = name + "." + v.path
 	}
-	return f
+	return v
 }
 
 func checkMessage(m protoreflect.Message) *violation {

@@ -91,7 +91,7 @@ func (n *node) avoided() []string {
 // unreachable reports whether err is a transport failure rather than a manager's
 // response.
 func unreachable(err error) bool {
-	_, advised := model.Advised(err)
+	_, advised := model.RetryAfter(err)
 	code := status.Code(err)
 	return code == codes.Unavailable && !advised || code == codes.DeadlineExceeded
 }

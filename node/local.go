@@ -39,7 +39,7 @@ func (l localServer) Status(context.Context, *skep.StatusRequest) (*skep.StatusR
 	case n.leaving.Load() != nil:
 		r.State = skep.StatusResponse_LEAVING
 		r.Message = "leaving the swarm"
-	case m != nil && m.Waits() == "":
+	case m != nil && m.NotReadyReason() == "":
 		r.Leader = m.Leading()
 		if err := n.expired(); err != nil {
 			r.Message = "renewing the certificate: " + err.Error()
@@ -52,7 +52,7 @@ func (l localServer) Status(context.Context, *skep.StatusRequest) (*skep.StatusR
 		r.Message = "renewing the certificate: " + n.expired().Error()
 	case m != nil:
 		r.State = skep.StatusResponse_STARTING
-		r.Message = m.Waits()
+		r.Message = m.NotReadyReason()
 	case !n.registered.Load():
 		r.State = skep.StatusResponse_STARTING
 		r.Message = "not registered with a manager; trying " + n.managers.String()

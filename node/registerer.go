@@ -16,30 +16,30 @@ type scopedRegisterer struct {
 }
 
 // Register implements prometheus.Registerer.
-func (l *scopedRegisterer) Register(c prometheus.Collector) error {
-	if err := l.Registerer.Register(c); err != nil {
+func (r *scopedRegisterer) Register(c prometheus.Collector) error {
+	if err := r.Registerer.Register(c); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.collectors = append(l.collectors, c)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.collectors = append(r.collectors, c)
 	return nil
 }
 
 // MustRegister implements prometheus.Registerer.
-func (l *scopedRegisterer) MustRegister(collectors ...prometheus.Collector) {
+func (r *scopedRegisterer) MustRegister(collectors ...prometheus.Collector) {
 	for _, c := range collectors {
-		if err := l.Register(c); err != nil {
+		if err := r.Register(c); err != nil {
 			panic(err)
 		}
 	}
 }
 
-func (l *scopedRegisterer) unregisterAll() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, c := range l.collectors {
-		l.Unregister(c)
+func (r *scopedRegisterer) unregisterAll() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, c := range r.collectors {
+		r.Unregister(c)
 	}
-	l.collectors = nil
+	r.collectors = nil
 }

@@ -111,7 +111,7 @@ func (n *node) recoverCertificate(ctx context.Context) (*ca.Root, *ca.Certificat
 	root, cert, err := j.Recover(ctx, n.identity, n.identity.Certificate().Key())
 	if model.KindOf(err) == model.Denied {
 		// The managers may have issued a newer certificate that this node never saved.
-		if asked, ok := n.files.AskedKey(); ok {
+		if asked, ok := n.files.PendingKey(); ok {
 			if root, cert, retryErr := j.Recover(ctx, n.identity, asked); retryErr == nil {
 				return root, cert, nil
 			}
@@ -169,17 +169,17 @@ type rootWatchingCreds struct {
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (h rootWatchingCreds) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	conn, info, err := h.TransportCredentials.ClientHandshake(ctx, authority, raw)
+func (c rootWatchingCreds) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := c.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	var unknown x509.UnknownAuthorityError
 	if errors.As(err, &unknown) {
 		select {
-		case h.unknownRoot <- struct{}{}:
+		case c.unknownRoot <- struct{}{}:
 		default:
 		}
 	}
 	return conn, info, err
 }
 
-// Clone returns h, which is immutable.
-func (h rootWatchingCreds) Clone() credentials.TransportCredentials { return h }
+// Clone returns c, which is immutable.
+func (c rootWatchingCreds) Clone() credentials.TransportCredentials { return c }

@@ -39,8 +39,8 @@ import (
 // watermark is a log position that a member is known to have persisted.
 type watermark struct{ term, index uint64 }
 
-func (m watermark) less(o watermark) bool {
-	return m.term < o.term || m.term == o.term && m.index < o.index
+func (w watermark) less(o watermark) bool {
+	return w.term < o.term || w.term == o.term && w.index < o.index
 }
 
 // maxWatermarks bounds the number of members tracked.
@@ -53,25 +53,25 @@ type watermarks struct {
 }
 
 // raise raises a member's watermark and reports whether it changed.
-func (h *watermarks) raise(id uint64, cur watermark) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	prev, known := h.byID[id]
-	if !prev.less(cur) || !known && len(h.byID) >= maxWatermarks {
+func (w *watermarks) raise(id uint64, cur watermark) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	prev, known := w.byID[id]
+	if !prev.less(cur) || !known && len(w.byID) >= maxWatermarks {
 		return false
 	}
-	if h.byID == nil {
-		h.byID = map[uint64]watermark{}
+	if w.byID == nil {
+		w.byID = map[uint64]watermark{}
 	}
-	h.byID[id] = cur
+	w.byID[id] = cur
 	return true
 }
 
-func (h *watermarks) forget(removed []uint64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (w *watermarks) forget(removed []uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	for _, id := range removed {
-		delete(h.byID, id)
+		delete(w.byID, id)
 	}
 }
 
@@ -148,10 +148,10 @@ func (l *loop) membership() *membership {
 }
 
 // recordOwn advances own past responses that will be sent after the next sync.
-func (g *fence) recordOwn(responses []*raftpb.Message) {
+func (f *fence) recordOwn(responses []*raftpb.Message) {
 	for _, r := range responses {
-		if cur := watermarkOf(r); g.own.less(cur) {
-			g.own = cur
+		if cur := watermarkOf(r); f.own.less(cur) {
+			f.own = cur
 		}
 	}
 }
@@ -266,7 +266,7 @@ func (l *loop) checkFence() error {
 
 // hasQuorum reports whether the peers that reported form a quorum with this member.
 // Learners count: they receive the same watermarks and may have been promoted.
-func (g *fence) hasQuorum(members *membership, id uint64) bool {
+func (f *fence) hasQuorum(members *membership, id uint64) bool {
 	voters := len(members.conf.GetVoters())
 	switch {
 	case voters == 0:
@@ -276,7 +276,7 @@ func (g *fence) hasQuorum(members *membership, id uint64) bool {
 	}
 	reported := 0
 	for _, m := range members.members {
-		if m.GetRaftId() != id && g.reported[m.GetRaftId()] {
+		if m.GetRaftId() != id && f.reported[m.GetRaftId()] {
 			reported++
 		}
 	}

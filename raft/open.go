@@ -58,7 +58,7 @@ func (n *Node) open() error {
 			return fmt.Errorf("create the raft directory: %w", err)
 		}
 	}
-	if err := n.snapshots.Forsake(); err != nil {
+	if err := n.snapshots.RemoveUnadopted(); err != nil {
 		return err
 	}
 	newest, err := n.restoreNewest()

@@ -17,9 +17,9 @@ import (
 // logGrowth measures the log applied since the last snapshot.
 type logGrowth struct{ entries, bytes uint64 }
 
-func (d *logGrowth) add(e *raftpb.Entry) {
-	d.entries++
-	d.bytes += entrySize(e)
+func (g *logGrowth) add(e *raftpb.Entry) {
+	g.entries++
+	g.bytes += entrySize(e)
 }
 
 // Snapshot thresholds; see Config.SnapshotEntries.
@@ -27,8 +27,8 @@ const largeLogBytes, minLogRatio = 16 << 20, 2
 
 // snapshotDue weighs the cost of rewriting a snapshot of the given size against that of
 // keeping the log in memory and replaying it at startup.
-func (d *logGrowth) snapshotDue(entries, bytes, size uint64) bool {
-	return d.bytes >= min(bytes, max(size/2, largeLogBytes)) || d.entries >= entries && d.bytes >= minLogRatio*size
+func (g *logGrowth) snapshotDue(entries, bytes, size uint64) bool {
+	return g.bytes >= min(bytes, max(size/2, largeLogBytes)) || g.entries >= entries && g.bytes >= minLogRatio*size
 }
 
 // requestSnapshot asks the applier to take a snapshot even if none is due.
@@ -141,9 +141,9 @@ type contextWriter struct {
 	w   io.Writer
 }
 
-func (u *contextWriter) Write(p []byte) (int, error) {
-	if err := u.ctx.Err(); err != nil {
+func (w *contextWriter) Write(p []byte) (int, error) {
+	if err := w.ctx.Err(); err != nil {
 		return 0, err
 	}
-	return u.w.Write(p)
+	return w.w.Write(p)
 }

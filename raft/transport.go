@@ -43,34 +43,34 @@ type connectivity struct {
 }
 
 // set reports whether the value changed.
-func (r *connectivity) set(id uint64, reachable bool) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if prev, known := r.byID[id]; known && prev == reachable {
+func (c *connectivity) set(id uint64, reachable bool) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if prev, known := c.byID[id]; known && prev == reachable {
 		return false
 	}
-	if r.byID == nil {
-		r.byID = map[uint64]bool{}
+	if c.byID == nil {
+		c.byID = map[uint64]bool{}
 	}
-	r.byID[id] = reachable
+	c.byID[id] = reachable
 	return true
 }
 
 // prune drops the entries of non-members.
-func (r *connectivity) prune(m *membership) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for id := range r.byID {
+func (c *connectivity) prune(m *membership) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id := range c.byID {
 		if m.find(id) == nil {
-			delete(r.byID, id)
+			delete(c.byID, id)
 		}
 	}
 }
 
-func (r *connectivity) get(id uint64) (reachable, known bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	reachable, known = r.byID[id]
+func (c *connectivity) get(id uint64) (reachable, known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	reachable, known = c.byID[id]
 	return reachable, known
 }
 

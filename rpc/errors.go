@@ -88,9 +88,9 @@ func statusOf(err error) error {
 	return st.Err()
 }
 
-// Later returns an Unavailable error for a request that had no effect and should not be
+// RetryAfterError returns an Unavailable error for a request that had no effect and should not be
 // retried before delay. Forwarding managers do not retry it if delay is LeaderWait or more.
-func Later(delay time.Duration, format string, args ...any) error {
+func RetryAfterError(delay time.Duration, format string, args ...any) error {
 	st := status.New(codes.Unavailable, sanitizeMessage(fmt.Sprintf(format, args...)))
 	return withDetail(st, &errdetails.RetryInfo{RetryDelay: durationpb.New(delay)}).Err()
 }

@@ -17,19 +17,19 @@ type expiringCredentials struct {
 	now func() time.Time
 }
 
-func (l *expiringCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	conn, info, err := l.TransportCredentials.ServerHandshake(raw)
+func (c *expiringCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := c.TransportCredentials.ServerHandshake(raw)
 	if err != nil {
 		return nil, nil, err
 	}
 	if peer, ok := info.(ca.Peer); ok && !peer.NotAfter.IsZero() {
-		conn = closeAt(conn, peer.NotAfter, l.now)
+		conn = closeAt(conn, peer.NotAfter, c.now)
 	}
 	return conn, info, nil
 }
 
-// Clone returns l, which has no state.
-func (l *expiringCredentials) Clone() credentials.TransportCredentials { return l }
+// Clone returns c, which has no state.
+func (c *expiringCredentials) Clone() credentials.TransportCredentials { return c }
 
 // expiringConn is a connection that closes at a wall-clock time.
 type expiringConn struct {
@@ -57,8 +57,8 @@ func closeAt(conn net.Conn, end time.Time, now func() time.Time) *expiringConn {
 }
 
 // Close closes the connection.
-func (l *expiringConn) Close() error {
-	l.closed.Store(true)
-	l.timer.Stop()
-	return l.Conn.Close()
+func (c *expiringConn) Close() error {
+	c.closed.Store(true)
+	c.timer.Stop()
+	return c.Conn.Close()
 }

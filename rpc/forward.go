@@ -57,9 +57,9 @@ func newLeaderCall(ctx context.Context) *leaderCall {
 }
 
 // end cancels the call and waits for its watcher.
-func (p *leaderCall) end() {
-	p.cancel(nil)
-	p.watcher.Wait()
+func (c *leaderCall) end() {
+	c.cancel(nil)
+	c.watcher.Wait()
 }
 
 // cancelOnLeaderChange cancels p when leader is replaced: immediately if p is still
@@ -92,18 +92,18 @@ func (s *server) cancelOnLeaderChange(p *leaderCall, leader LeaderInfo, after fu
 // handoverGrace returns how long to keep waiting for a unary call after a leader change. A manager
 // that transferred leadership will still respond, but a frozen or partitioned one will not. Any
 // reply to a health check, even an error, tells them apart.
-func (p *leaderCall) handoverGrace() time.Duration {
-	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(p.ctx, nil), formerLeaderTimeout)
+func (c *leaderCall) handoverGrace() time.Duration {
+	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(c.ctx, nil), formerLeaderTimeout)
 	defer cancel()
-	if _, err := api.NewHealthClient(p.conn).Check(ctx, &api.HealthCheckRequest{}); status.Code(err) == codes.DeadlineExceeded {
+	if _, err := api.NewHealthClient(c.conn).Check(ctx, &api.HealthCheckRequest{}); status.Code(err) == codes.DeadlineExceeded {
 		return 0
 	}
 	return LeaderWait
 }
 
 // failed converts a cancellation caused by a leader change to Unavailable.
-func (p *leaderCall) failed(err error) error {
-	if err != nil && status.Code(err) == codes.Canceled && errors.Is(context.Cause(p.ctx), errLeaderChanged) {
+func (c *leaderCall) failed(err error) error {
+	if err != nil && status.Code(err) == codes.Canceled && errors.Is(context.Cause(c.ctx), errLeaderChanged) {
 		return status.Error(codes.Unavailable, errLeaderChanged.Error())
 	}
 	return err
@@ -216,13 +216,13 @@ func safeToRetry(err error) bool {
 	if st := status.Convert(err); st.Code() == codes.ResourceExhausted && strings.Contains(st.Message(), notLeaderText) {
 		return true
 	}
-	delay, advised := model.Advised(err)
+	delay, advised := model.RetryAfter(err)
 	return advised && delay < LeaderWait
 }
 
 // isTransportError reports whether err came from the connection, not from the leader.
 func isTransportError(err error) bool {
-	_, advised := model.Advised(err)
+	_, advised := model.RetryAfter(err)
 	return status.Code(err) == codes.Unavailable && !advised
 }
 

@@ -118,7 +118,7 @@ func TestShutdownErrorDependsOnCaller(t *testing.T) {
 		advised bool
 	}{{t.Context(), session, false}, {passed, session, true}, {t.Context(), &method{service: "Control"}, true}} {
 		err := statusOf(c.method.shutdownError(c.ctx, errStopping()))
-		if _, advised := model.Advised(err); advised != c.advised || status.Code(err) != codes.Unavailable {
+		if _, advised := model.RetryAfter(err); advised != c.advised || status.Code(err) != codes.Unavailable {
 			t.Errorf("%s is told %v, advised to try again: %t, want %t", c.method.service, err, advised, c.advised)
 		}
 	}

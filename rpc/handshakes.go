@@ -19,7 +19,7 @@ const handshakesPerPeer = 64
 // nodes connect at once after a failover.
 type handshakeLimiter struct {
 	credentials.TransportCredentials
-	cpu Turns
+	cpu CPUSemaphore
 
 	mu    sync.Mutex
 	peers map[string]*peerSlots
@@ -32,16 +32,16 @@ type peerSlots struct {
 }
 
 func newHandshakeLimiter(c credentials.TransportCredentials) *handshakeLimiter {
-	return &handshakeLimiter{TransportCredentials: c, cpu: NewTurns(), peers: make(map[string]*peerSlots)}
+	return &handshakeLimiter{TransportCredentials: c, cpu: NewCPUSemaphore(), peers: make(map[string]*peerSlots)}
 }
 
-func (p *handshakeLimiter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (l *handshakeLimiter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	addr := raw.RemoteAddr().String()
 	if host, _, err := net.SplitHostPort(addr); err == nil {
 		addr = host
 	}
-	t := p.enter(addr)
-	defer p.leave(addr, t)
+	t := l.enter(addr)
+	defer l.leave(addr, t)
 	timer := time.NewTimer(connectTimeout)
 	defer timer.Stop()
 	select {
@@ -50,34 +50,34 @@ func (p *handshakeLimiter) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 		return nil, nil, model.Errorf(model.Exhausted, "too many concurrent handshakes from %s", addr)
 	}
 	defer func() { <-t.free }()
-	throttled := throttle(raw, p.cpu)
+	throttled := throttle(raw, l.cpu)
 	defer throttled.end()
-	conn, info, err := p.TransportCredentials.ServerHandshake(throttled)
+	conn, info, err := l.TransportCredentials.ServerHandshake(throttled)
 	if err != nil {
 		return nil, nil, fmt.Errorf("connection from %s: %w", addr, err)
 	}
 	return conn, info, nil
 }
 
-// Clone returns p, so that clones share its limits.
-func (p *handshakeLimiter) Clone() credentials.TransportCredentials { return p }
+// Clone returns l, so that clones share its limits.
+func (l *handshakeLimiter) Clone() credentials.TransportCredentials { return l }
 
-func (p *handshakeLimiter) enter(addr string) *peerSlots {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	t := p.peers[addr]
+func (l *handshakeLimiter) enter(addr string) *peerSlots {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := l.peers[addr]
 	if t == nil {
 		t = &peerSlots{free: make(chan struct{}, handshakesPerPeer)}
-		p.peers[addr] = t
+		l.peers[addr] = t
 	}
 	t.users++
 	return t
 }
 
-func (p *handshakeLimiter) leave(addr string, t *peerSlots) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (l *handshakeLimiter) leave(addr string, t *peerSlots) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if t.users--; t.users == 0 {
-		delete(p.peers, addr)
+		delete(l.peers, addr)
 	}
 }

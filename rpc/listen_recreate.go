@@ -36,82 +36,82 @@ type recreatingListener struct {
 }
 
 // Accept checks the socket file while it waits. It must not be called concurrently.
-func (k *recreatingListener) Accept() (net.Conn, error) {
+func (l *recreatingListener) Accept() (net.Conn, error) {
 	for {
-		conn, err := k.current().Accept()
-		if !errors.Is(err, os.ErrDeadlineExceeded) || k.deadlinePassed() {
+		conn, err := l.current().Accept()
+		if !errors.Is(err, os.ErrDeadlineExceeded) || l.deadlinePassed() {
 			return conn, err
 		}
-		k.recreateIfMissing()
+		l.recreateIfMissing()
 	}
 }
 
-func (k *recreatingListener) recreateIfMissing() {
-	if _, err := os.Lstat(k.path); !errors.Is(err, fs.ErrNotExist) {
+func (l *recreatingListener) recreateIfMissing() {
+	if _, err := os.Lstat(l.path); !errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	next, err := ListenLocal(k.path)
+	next, err := ListenLocal(l.path)
 	if err != nil {
-		if k.lastErr != err.Error() { // log each error once
-			k.lastErr = err.Error()
-			k.log.Error("failed to recreate deleted socket", slog.String("socket", k.path), slog.Any("error", err))
+		if l.lastErr != err.Error() { // log each error once
+			l.lastErr = err.Error()
+			l.log.Error("failed to recreate deleted socket", slog.String("socket", l.path), slog.Any("error", err))
 		}
 		return
 	}
-	k.lastErr = ""
-	k.log.Warn("recreated deleted socket", slog.String("socket", k.path))
-	_ = k.replace(next.(deadlineListener)).Close()
+	l.lastErr = ""
+	l.log.Warn("recreated deleted socket", slog.String("socket", l.path))
+	_ = l.replace(next.(deadlineListener)).Close()
 }
 
 // replace installs next and returns the listener to close.
-func (k *recreatingListener) replace(next deadlineListener) deadlineListener {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.closed {
+func (l *recreatingListener) replace(next deadlineListener) deadlineListener {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
 		return next
 	}
-	old := k.socket
-	k.socket = next
+	old := l.socket
+	l.socket = next
 	return old
 }
 
 // current returns the listener, with a deadline no later than the next check.
-func (k *recreatingListener) current() net.Listener {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	_ = k.arm() // Accept reports the error
-	return k.socket
+func (l *recreatingListener) current() net.Listener {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_ = l.arm() // Accept reports the error
+	return l.socket
 }
 
-// arm sets the earlier of k.deadline and the next check as the deadline. k.mu must be held.
-func (k *recreatingListener) arm() error {
+// arm sets the earlier of l.deadline and the next check as the deadline. l.mu must be held.
+func (l *recreatingListener) arm() error {
 	next := time.Now().Add(socketCheckInterval)
-	if !k.deadline.IsZero() && k.deadline.Before(next) {
-		next = k.deadline
+	if !l.deadline.IsZero() && l.deadline.Before(next) {
+		next = l.deadline
 	}
-	return k.socket.SetDeadline(next)
+	return l.socket.SetDeadline(next)
 }
 
-func (k *recreatingListener) deadlinePassed() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return !k.deadline.IsZero() && !time.Now().Before(k.deadline)
+func (l *recreatingListener) deadlinePassed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.deadline.IsZero() && !time.Now().Before(l.deadline)
 }
 
-func (k *recreatingListener) SetDeadline(t time.Time) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.deadline = t
-	return k.arm()
+func (l *recreatingListener) SetDeadline(t time.Time) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.deadline = t
+	return l.arm()
 }
 
-func (k *recreatingListener) Addr() net.Addr { return &net.UnixAddr{Name: k.path, Net: "unix"} }
+func (l *recreatingListener) Addr() net.Addr { return &net.UnixAddr{Name: l.path, Net: "unix"} }
 
 // Close closes the socket and removes its file.
-func (k *recreatingListener) Close() error {
-	k.mu.Lock()
-	k.closed = true
-	socket := k.socket
-	k.mu.Unlock()
+func (l *recreatingListener) Close() error {
+	l.mu.Lock()
+	l.closed = true
+	socket := l.socket
+	l.mu.Unlock()
 	return socket.Close()
 }

@@ -22,39 +22,39 @@ func newTrackingListener(l deadlineListener) *trackingListener {
 }
 
 // Accept returns the next connection.
-func (a *trackingListener) Accept() (net.Conn, error) {
-	conn, err := a.deadlineListener.Accept()
+func (l *trackingListener) Accept() (net.Conn, error) {
+	conn, err := l.deadlineListener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	c := &trackedConn{Conn: conn, listener: a}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.closed {
+	c := &trackedConn{Conn: conn, listener: l}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
 		_ = conn.Close()
 		return nil, net.ErrClosed
 	}
-	a.pending[c] = struct{}{}
+	l.pending[c] = struct{}{}
 	return c, nil
 }
 
 // Close closes the listener and all pending connections.
-func (a *trackingListener) Close() error {
-	err := a.deadlineListener.Close()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.closed = true
-	for c := range a.pending {
+func (l *trackingListener) Close() error {
+	err := l.deadlineListener.Close()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed = true
+	for c := range l.pending {
 		_ = c.Conn.Close()
 	}
-	clear(a.pending)
+	clear(l.pending)
 	return err
 }
 
-func (a *trackingListener) untrack(c *trackedConn) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.pending, c)
+func (l *trackingListener) untrack(c *trackedConn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.pending, c)
 }
 
 // trackedConn is a connection accepted by a trackingListener.

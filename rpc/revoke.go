@@ -48,62 +48,62 @@ func newRevoker(a Authorizer) *revoker {
 
 // enter registers s until leave is called. It reauthorizes s to catch changes made before
 // the registration.
-func (l *revoker) enter(s *liveStream) error {
-	l.mu.Lock()
+func (r *revoker) enter(s *liveStream) error {
+	r.mu.Lock()
 	for _, id := range s.nodes {
 		if id == "" {
 			continue
 		}
-		if l.streams[id] == nil {
-			l.streams[id] = make(map[*liveStream]struct{})
+		if r.streams[id] == nil {
+			r.streams[id] = make(map[*liveStream]struct{})
 		}
-		l.streams[id][s] = struct{}{}
+		r.streams[id][s] = struct{}{}
 	}
-	if l.count++; l.count == 1 && l.follow != nil {
+	if r.count++; r.count == 1 && r.follow != nil {
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			l.follow(ctx, l.changed)
+			r.follow(ctx, r.changed)
 		}()
-		l.stop = func() { cancel(); <-done }
+		r.stop = func() { cancel(); <-done }
 	}
-	l.mu.Unlock()
+	r.mu.Unlock()
 	return s.reauthorize()
 }
 
-func (l *revoker) leave(s *liveStream) {
-	l.mu.Lock()
+func (r *revoker) leave(s *liveStream) {
+	r.mu.Lock()
 	for _, id := range s.nodes {
-		delete(l.streams[id], s)
-		if len(l.streams[id]) == 0 {
-			delete(l.streams, id)
+		delete(r.streams[id], s)
+		if len(r.streams[id]) == 0 {
+			delete(r.streams, id)
 		}
 	}
 	stop := func() {}
-	if l.count--; l.count == 0 && l.stop != nil {
-		stop, l.stop = l.stop, nil
+	if r.count--; r.count == 0 && r.stop != nil {
+		stop, r.stop = r.stop, nil
 	}
-	l.mu.Unlock()
+	r.mu.Unlock()
 	stop() // outside the lock, which the goroutine needs
 }
 
 // changed reauthorizes the streams of a node, or of all nodes if nodeID is empty.
-func (l *revoker) changed(nodeID string) {
+func (r *revoker) changed(nodeID string) {
 	var affected []*liveStream
-	l.mu.Lock()
+	r.mu.Lock()
 	if nodeID != "" {
-		for s := range l.streams[nodeID] {
+		for s := range r.streams[nodeID] {
 			affected = append(affected, s)
 		}
 	} else {
-		for _, streams := range l.streams {
+		for _, streams := range r.streams {
 			for s := range streams {
 				affected = append(affected, s)
 			}
 		}
 	}
-	l.mu.Unlock()
+	r.mu.Unlock()
 	for _, s := range affected {
 		if err := s.reauthorize(); err != nil {
 			s.abort(err)

@@ -194,7 +194,7 @@ func TestUnappliedRequestIsRetryable(t *testing.T) {
 		f := newFollower(t, bubbled(t, leads, old))
 		began := time.Now()
 		err := f.requests()["unary"](t.Context())
-		if _, advised := model.Advised(err); !advised || !strings.Contains(err.Error(), "nothing was applied") {
+		if _, advised := model.RetryAfter(err); !advised || !strings.Contains(err.Error(), "nothing was applied") {
 			t.Errorf("error %v", err)
 		}
 		if took := time.Since(began); took < LeaderWait || took > LeaderWait+time.Second {
@@ -309,7 +309,7 @@ func TestStreamToDeadLeaderIsCanceled(t *testing.T) {
 		began := time.Now()
 		_, err = s.Recv()
 		took := time.Since(began)
-		if _, advised := model.Advised(err); !advised || took < 2*time.Second || took > 2*time.Second+2*spreadPerStream {
+		if _, advised := model.RetryAfter(err); !advised || took < 2*time.Second || took > 2*time.Second+2*spreadPerStream {
 			t.Errorf("after %v it ends with %v", took, err)
 		}
 	})

@@ -101,8 +101,8 @@ func TestMountAndUnmount(t *testing.T) {
 	}
 	m.use("a", false)
 	v.Ended()
-	<-v.News()
-	if ids := v.GivenUp(); !slices.Equal(ids, []string{"a"}) {
+	<-v.UnmountedReady()
+	if ids := v.TakeUnmounted(); !slices.Equal(ids, []string{"a"}) {
 		t.Errorf("given up: %v", ids)
 	}
 	if left, err := os.ReadDir(m.dir); err != nil || len(left) > 0 {
@@ -136,7 +136,7 @@ func TestUnmountAfterRestart(t *testing.T) {
 	if left, err := os.ReadDir(m.dir); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
-	if ids := v.GivenUp(); len(ids) > 0 {
+	if ids := v.TakeUnmounted(); len(ids) > 0 {
 		t.Errorf("told of %v, for which nobody waits", ids)
 	}
 }
@@ -167,7 +167,7 @@ func TestStaleVolumeIsRemounted(t *testing.T) {
 	if got := driver.Calls()[before:]; !slices.Equal(got, want) {
 		t.Errorf("the driver was asked for %q, want %q", got, want)
 	}
-	if ids := v.GivenUp(); len(ids) > 0 {
+	if ids := v.TakeUnmounted(); len(ids) > 0 {
 		t.Errorf("the managers are told that %v left", ids)
 	}
 }
@@ -186,7 +186,7 @@ func TestReassignedVolumeIsNotReported(t *testing.T) {
 	m.use("a", false)
 	v.Ended()
 	m.there(v, "a")
-	if ids := v.GivenUp(); len(ids) > 0 {
+	if ids := v.TakeUnmounted(); len(ids) > 0 {
 		t.Errorf("given up: %v", ids)
 	}
 }
@@ -200,7 +200,7 @@ func TestAssignmentsIgnoredAfterLeave(t *testing.T) {
 	}
 	v.Assign(change("a", "dir", api.AssignmentChange_UPDATE))
 	v.Replace(change("b", "dir", api.AssignmentChange_UPDATE), nil)
-	if v.Holding(new(model.Summer)) != (model.Holding{}) {
+	if v.Digest(new(model.AssignmentHasher)) != (model.AssignmentDigest{}) {
 		t.Error("it holds volumes again")
 	}
 }
@@ -211,7 +211,7 @@ func TestRemoveVolumeWithMissingDriver(t *testing.T) {
 	v, _ := m.agent()
 	v.Assign(change("a", "gone", api.AssignmentChange_UPDATE))
 	v.Assign(change("a", "gone", api.AssignmentChange_REMOVE))
-	<-v.News()
+	<-v.UnmountedReady()
 	if err := v.Leave(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -236,7 +236,7 @@ func TestVolumeDataIsNeverDeleted(t *testing.T) {
 	if data, err := os.ReadFile(file); err != nil || string(data) != "data" {
 		t.Errorf("the file holds %q, %v", data, err)
 	}
-	if ids := v.GivenUp(); len(ids) > 0 {
+	if ids := v.TakeUnmounted(); len(ids) > 0 {
 		t.Errorf("%v is there, and the managers are told that it is not", ids)
 	}
 }

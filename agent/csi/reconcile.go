@@ -80,7 +80,7 @@ func (s *Volumes) markUnmounted(v *volume) {
 	defer s.mu.Unlock()
 	if v.report {
 		s.unreported[v.id] = true
-		signal(s.news)
+		signal(s.unmounted)
 	}
 	v.unmounting, v.report = false, false
 	if v.wanted == nil {

@@ -45,7 +45,7 @@ type Volumes struct {
 	mu         sync.Mutex
 	volumes    map[string]*volume
 	unreported map[string]bool
-	news       chan struct{}
+	unmounted  chan struct{}
 	closed     bool          // Leave was called; assignments are ignored
 	empty      chan struct{} // if not nil, closed when the last volume is gone
 }
@@ -69,7 +69,7 @@ const recordFile = "driver.json"
 
 // New returns a Volumes that includes the volumes a previous agent left in cfg.Dir.
 func New(cfg Config) *Volumes {
-	s := &Volumes{cfg: cfg, volumes: map[string]*volume{}, unreported: map[string]bool{}, news: make(chan struct{}, 1)}
+	s := &Volumes{cfg: cfg, volumes: map[string]*volume{}, unreported: map[string]bool{}, unmounted: make(chan struct{}, 1)}
 	s.drivers = drivers{finder: plugin.Finder{Dir: cfg.Drivers, Engine: cfg.Engine}, spawn: cfg.Spawn, changed: cfg.Described, known: map[string]*driver{}}
 	if cfg.Dir == "" {
 		return s
@@ -181,13 +181,13 @@ func (s *Volumes) Leave(ctx context.Context) error {
 	}
 }
 
-// Holding returns the digest of the assigned volumes.
-func (s *Volumes) Holding(summer *model.Summer) (sum model.Holding) {
+// Digest returns the digest of the assigned volumes.
+func (s *Volumes) Digest(hasher *model.AssignmentHasher) (sum model.AssignmentDigest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, v := range s.volumes {
 		if v.wanted != nil {
-			sum = sum.Plus(summer.Volume(v.wanted))
+			sum = sum.Plus(hasher.Volume(v.wanted))
 		}
 	}
 	return sum
@@ -255,11 +255,11 @@ func (s *Volumes) Registered() {
 	clear(s.unreported)
 }
 
-// News receives a value when GivenUp may have results.
-func (s *Volumes) News() <-chan struct{} { return s.news }
+// UnmountedReady receives a value when TakeUnmounted may have results.
+func (s *Volumes) UnmountedReady() <-chan struct{} { return s.unmounted }
 
-// GivenUp returns the volumes unmounted at the managers' request since the last call.
-func (s *Volumes) GivenUp() []string {
+// TakeUnmounted returns the volumes unmounted at the managers' request since the last call.
+func (s *Volumes) TakeUnmounted() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var ids []string

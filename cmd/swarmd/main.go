@@ -12,8 +12,8 @@ import (
 
 func main() {
 	// The process executor re-executes this binary as the supervisor of each task.
-	if process.IsParent() {
-		os.Exit(process.ParentMain())
+	if process.IsShim() {
+		os.Exit(process.ShimMain())
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// Restore default signal handling, so that a second signal exits immediately.

@@ -23,8 +23,8 @@ import (
 // The test binary acts as every program in the scripts: swarmd, task supervisors, swarmctl and the
 // workloads.
 func TestMain(m *testing.M) {
-	if process.IsParent() {
-		leave(process.ParentMain())
+	if process.IsShim() {
+		leave(process.ShimMain())
 	}
 	enableInterrupts()
 	// Scripts mostly wait, so raise the default. An explicit -parallel still overrides it.

@@ -16,12 +16,12 @@ type allocationKey struct {
 	port    port
 }
 
-// waitKeys returns the wait queues to wake when t is released.
-func (t allocationKey) waitKeys() []string {
-	if t.network == "" {
-		return []string{portQueue(t.port), anyPortQueue(t.port.protocol)}
+// waitKeys returns the wait queues to wake when k is released.
+func (k allocationKey) waitKeys() []string {
+	if k.network == "" {
+		return []string{portQueue(k.port), anyPortQueue(k.port.protocol)}
 	}
-	return []string{anyAddressQueue(t.network), addressQueue(t.network, t.addr)}
+	return []string{anyAddressQueue(k.network), addressQueue(k.network, k.addr)}
 }
 
 // allocationsOf yields the resources that o holds. A terminal task holds none.
@@ -85,26 +85,26 @@ type allocations struct {
 }
 
 // Build implements store.View.
-func (h *allocations) Build(s *store.Snapshot) {
-	*h = allocations{refs: map[allocationKey]int{}, used: map[string]int{}, nodeTasks: map[string]map[string]int{}}
+func (a *allocations) Build(s *store.Snapshot) {
+	*a = allocations{refs: map[allocationKey]int{}, used: map[string]int{}, nodeTasks: map[string]map[string]int{}}
 	for t := range s.Tasks.All() {
-		h.count(t, 1)
+		a.count(t, 1)
 	}
 	for v := range s.Services.All() {
-		h.count(v, 1)
+		a.count(v, 1)
 	}
 	for n := range s.Nodes.All() {
-		h.count(n, 1)
+		a.count(n, 1)
 	}
 }
 
 // Apply implements store.View.
-func (h *allocations) Apply(c store.Change) {
+func (a *allocations) Apply(c store.Change) {
 	if allocationsUnchanged(c) {
 		return
 	}
-	h.count(c.Old, -1)
-	h.count(c.New, 1)
+	a.count(c.Old, -1)
+	a.count(c.New, 1)
 }
 
 // allocationsUnchanged is a cheap check that c allocates and releases nothing. It has false negatives.
@@ -130,37 +130,37 @@ func shared(a, b []*api.NetworkAttachment) bool {
 	return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0]
 }
 
-func (h *allocations) count(o store.Object, sign int) {
+func (a *allocations) count(o store.Object, sign int) {
 	for t := range allocationsOf(o) {
-		before := h.refs[t]
-		if h.refs[t] = before + sign; h.refs[t] == 0 {
-			delete(h.refs, t)
+		before := a.refs[t]
+		if a.refs[t] = before + sign; a.refs[t] == 0 {
+			delete(a.refs, t)
 		}
-		if t.network == "" || before != 0 && h.refs[t] != 0 {
+		if t.network == "" || before != 0 && a.refs[t] != 0 {
 			continue
 		}
-		if h.used[t.network] += sign; h.used[t.network] == 0 {
-			delete(h.used, t.network)
+		if a.used[t.network] += sign; a.used[t.network] == 0 {
+			delete(a.used, t.network)
 		}
 	}
 	task, _ := o.(*api.Task)
 	if node := attachedNode(task); node != "" {
-		h.attach(node, task.GetNetworks(), sign)
+		a.attach(node, task.GetNetworks(), sign)
 	}
 }
 
-func (h *allocations) attach(node string, attachments []*api.NetworkAttachment, sign int) {
-	if h.nodeTasks[node] == nil {
-		h.nodeTasks[node] = map[string]int{}
+func (a *allocations) attach(node string, attachments []*api.NetworkAttachment, sign int) {
+	if a.nodeTasks[node] == nil {
+		a.nodeTasks[node] = map[string]int{}
 	}
 	for _, at := range attachments {
 		id := at.GetNetwork().GetId()
-		if h.nodeTasks[node][id] += sign; h.nodeTasks[node][id] == 0 {
-			delete(h.nodeTasks[node], id)
+		if a.nodeTasks[node][id] += sign; a.nodeTasks[node][id] == 0 {
+			delete(a.nodeTasks[node], id)
 		}
 	}
-	if len(h.nodeTasks[node]) == 0 {
-		delete(h.nodeTasks, node)
+	if len(a.nodeTasks[node]) == 0 {
+		delete(a.nodeTasks, node)
 	}
 }
 
@@ -172,11 +172,11 @@ func attachedNode(t *api.Task) string {
 	return t.GetNodeId()
 }
 
-func (h *allocations) has(t allocationKey) bool { return h.refs[t] > 0 }
+func (a *allocations) has(t allocationKey) bool { return a.refs[t] > 0 }
 
 // heldByOther reports whether an object other than o holds t.
-func (h *allocations) heldByOther(t allocationKey, o store.Object) bool {
-	return h.refs[t] > refCount(o, t)
+func (a *allocations) heldByOther(t allocationKey, o store.Object) bool {
+	return a.refs[t] > refCount(o, t)
 }
 
 // refCount counts the references from o to t.

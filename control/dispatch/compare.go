@@ -26,8 +26,8 @@ func samePayload(a, b proto.Message) bool {
 	return false
 }
 
-// Matters reports whether a task change can affect its node's assignments. Most status reports cannot.
-func Matters(c store.Change) bool {
+// AffectsAssignments reports whether a task change can affect its node's assignments. Most status reports cannot.
+func AffectsAssignments(c store.Change) bool {
 	prev, _ := c.Old.(*api.Task)
 	cur, _ := c.New.(*api.Task)
 	if prev == nil || cur == nil {

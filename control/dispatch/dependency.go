@@ -25,14 +25,14 @@ func (s *Set) eachDependency(task *api.Task, yield func(dependency)) {
 }
 
 // lookup returns the stored object, or nil if it is missing or its value comes from a driver.
-func (n dependency) lookup(snapshot *store.Snapshot) proto.Message {
-	switch n.kind {
+func (d dependency) lookup(snapshot *store.Snapshot) proto.Message {
+	switch d.kind {
 	case store.KindSecret:
-		if secret, ok := snapshot.Secrets.Get(n.id); ok && secret.GetSpec().GetDriver() == nil {
+		if secret, ok := snapshot.Secrets.Get(d.id); ok && secret.GetSpec().GetDriver() == nil {
 			return secret
 		}
 	case store.KindConfig:
-		if config, ok := snapshot.Configs.Get(n.id); ok {
+		if config, ok := snapshot.Configs.Get(d.id); ok {
 			return config
 		}
 	}
@@ -40,7 +40,7 @@ func (n dependency) lookup(snapshot *store.Snapshot) proto.Message {
 }
 
 // update returns the change that sends object to the worker.
-func (n dependency) update(object proto.Message) *api.AssignmentChange {
+func (d dependency) update(object proto.Message) *api.AssignmentChange {
 	change := &api.AssignmentChange{Assignment: &api.Assignment{}}
 	switch object := object.(type) {
 	case *api.Secret:
@@ -52,13 +52,13 @@ func (n dependency) update(object proto.Message) *api.AssignmentChange {
 }
 
 // remove returns the change that removes the object from the worker.
-func (n dependency) remove() *api.AssignmentChange {
+func (d dependency) remove() *api.AssignmentChange {
 	change := &api.AssignmentChange{Assignment: &api.Assignment{}, Action: api.AssignmentChange_REMOVE}
-	switch n.kind {
+	switch d.kind {
 	case store.KindSecret:
-		change.Assignment.Item = &api.Assignment_Secret{Secret: &api.Secret{Id: n.id}}
+		change.Assignment.Item = &api.Assignment_Secret{Secret: &api.Secret{Id: d.id}}
 	case store.KindConfig:
-		change.Assignment.Item = &api.Assignment_Config{Config: &api.Config{Id: n.id}}
+		change.Assignment.Item = &api.Assignment_Config{Config: &api.Config{Id: d.id}}
 	}
 	return change
 }

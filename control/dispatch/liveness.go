@@ -135,9 +135,9 @@ func (l *Liveness) schedule(w *timer) {
 	l.due = min(l.due, w.slot)
 }
 
-func (w *timer) unlink() {
-	if w.next != nil {
-		w.prev.next, w.next.prev = w.next, w.prev
-		w.prev, w.next = nil, nil
+func (t *timer) unlink() {
+	if t.next != nil {
+		t.prev.next, t.next.prev = t.next, t.prev
+		t.prev, t.next = nil, nil
 	}
 }

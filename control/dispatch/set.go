@@ -68,7 +68,7 @@ func (s *Set) Complete(snapshot *store.Snapshot) []*api.AssignmentsMessage {
 	return s.Resume(snapshot, "")
 }
 
-// Resume is Complete for a worker that sent a digest (model.Holding) of its assignments and task
+// Resume is Complete for a worker that sent a digest (model.AssignmentDigest) of its assignments and task
 // statuses. If the digest matches snapshot, Resume returns one empty INCREMENTAL message that applies to
 // the digest. This is the usual case after a leader change.
 func (s *Set) Resume(snapshot *store.Snapshot, holding string) []*api.AssignmentsMessage {
@@ -83,25 +83,25 @@ func (s *Set) Resume(snapshot *store.Snapshot, holding string) []*api.Assignment
 	return s.completeMessages(snapshot)
 }
 
-// digest returns the expected model.Holding, or "" if a match would not prove that the worker is in sync.
+// digest returns the expected model.AssignmentDigest, or "" if a match would not prove that the worker is in sync.
 func (s *Set) digest(snapshot *store.Snapshot) string {
 	if len(s.provided) > 0 { // the driver may have returned different values earlier
 		return ""
 	}
-	var summer model.Summer
-	sum, settled := s.volumesDigest(&summer)
+	var hasher model.AssignmentHasher
+	sum, settled := s.volumesDigest(&hasher)
 	if !settled {
 		return ""
 	}
 	for _, a := range s.tasks {
-		sum = sum.Plus(summer.Task(a.task, a.task.GetStatus()))
+		sum = sum.Plus(hasher.Task(a.task, a.task.GetStatus()))
 	}
 	for n := range s.deps {
 		switch object := s.find(snapshot, n).(type) {
 		case *api.Secret:
-			sum = sum.Plus(summer.Object(n.id, object.GetMeta()))
+			sum = sum.Plus(hasher.Object(n.id, object.GetMeta()))
 		case *api.Config:
-			sum = sum.Plus(summer.Object(n.id, object.GetMeta()))
+			sum = sum.Plus(hasher.Object(n.id, object.GetMeta()))
 		}
 	}
 	return sum.String()
@@ -178,7 +178,7 @@ func (s *Set) completeMessages(snapshot *store.Snapshot) []*api.AssignmentsMessa
 	return s.messages(api.AssignmentsMessage_COMPLETE, changes, unsplit)
 }
 
-// Apply updates the set from commits and returns the messages to send. Changes rejected by [Matters]
+// Apply updates the set from commits and returns the messages to send. Changes rejected by [AffectsAssignments]
 // may be omitted. Secrets and configs are read from snapshot, which must include the last commit.
 func (s *Set) Apply(snapshot *store.Snapshot, commits []store.Commit) []*api.AssignmentsMessage {
 	for _, commit := range commits {

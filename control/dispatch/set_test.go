@@ -84,20 +84,20 @@ func (w *worker) apply(messages []*api.AssignmentsMessage) {
 
 // holding sums up what the worker has, of which it knows the status in snapshot.
 func (w *worker) holding(snapshot *store.Snapshot) string {
-	var summer model.Summer
-	var sum model.Holding
+	var hasher model.AssignmentHasher
+	var sum model.AssignmentDigest
 	for id, task := range w.tasks {
 		now, _ := snapshot.Tasks.Get(id)
-		sum = sum.Plus(summer.Task(task, now.GetStatus()))
+		sum = sum.Plus(hasher.Task(task, now.GetStatus()))
 	}
 	for id, secret := range w.secrets {
-		sum = sum.Plus(summer.Object(id, secret.GetMeta()))
+		sum = sum.Plus(hasher.Object(id, secret.GetMeta()))
 	}
 	for id, config := range w.configs {
-		sum = sum.Plus(summer.Object(id, config.GetMeta()))
+		sum = sum.Plus(hasher.Object(id, config.GetMeta()))
 	}
 	for _, volume := range w.volumes {
-		sum = sum.Plus(summer.Volume(volume))
+		sum = sum.Plus(hasher.Volume(volume))
 	}
 	return sum.String()
 }
@@ -258,7 +258,7 @@ func TestSetKeepsWorkerInSync(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		s := store.NewLocal(store.Config{Freeze: true})
-		snapshot, changes := s.SubscribeWhere(dispatch.Matters, 1000, store.NodeTasks(node), store.NodeVolumes(node), store.KindKey(store.KindSecret), store.KindKey(store.KindConfig))
+		snapshot, changes := s.SubscribeWhere(dispatch.AffectsAssignments, 1000, store.NodeTasks(node), store.NodeVolumes(node), store.KindKey(store.KindSecret), store.KindKey(store.KindConfig))
 		defer changes.Close()
 		w := &worker{t: t, store: s}
 		set := dispatch.NewSet(node)
@@ -405,7 +405,7 @@ func TestSetSkipsStatusAndReleasesSecrets(t *testing.T) {
 	create(t, s, secret("s", "x"), config("s", "y"), task)
 	snapshot, changes := s.Subscribe(10, store.NodeTasks(node))
 	defer changes.Close()
-	_, mattering := s.SubscribeWhere(dispatch.Matters, 10, store.NodeTasks(node))
+	_, mattering := s.SubscribeWhere(dispatch.AffectsAssignments, 10, store.NodeTasks(node))
 	defer mattering.Close()
 	set, w := dispatch.NewSet(node), &worker{t: t, store: s}
 	w.apply(set.Complete(snapshot))

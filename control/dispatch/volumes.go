@@ -105,12 +105,12 @@ func (s *Set) volumeChanges() (changes, removals []*api.AssignmentChange) {
 }
 
 // volumesDigest returns the digest of the volumes. settled is false if a removal must be sent.
-func (s *Set) volumesDigest(summer *model.Summer) (sum model.Holding, settled bool) {
+func (s *Set) volumesDigest(hasher *model.AssignmentHasher) (sum model.AssignmentDigest, settled bool) {
 	for _, v := range s.volumes {
 		if v.unpublishing {
 			return sum, false
 		}
-		sum = sum.Plus(summer.Volume(v.assignment))
+		sum = sum.Plus(hasher.Volume(v.assignment))
 	}
 	return sum, true
 }

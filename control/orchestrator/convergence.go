@@ -39,7 +39,7 @@ func Convergence(svc *api.Service, tasks iter.Seq[*api.Task], nodes Nodes) *skep
 			members = append(members, t)
 		}
 	}
-	if model.Everywhere(svc.GetSpec()) {
+	if model.IsGlobal(svc.GetSpec()) {
 		c.countNodes(members)
 	} else {
 		c.countReplicas(members)

@@ -23,7 +23,7 @@ func (c *convergence) taskError(t *api.Task) string {
 // describe formats a task's slot name and error: "web.2: no suitable node".
 func (c *convergence) describe(t *api.Task) string {
 	slot := strconv.FormatUint(t.GetSlot(), 10)
-	if model.Everywhere(c.svc.GetSpec()) {
+	if model.IsGlobal(c.svc.GetSpec()) {
 		slot = t.GetNodeId()
 	}
 	return fmt.Sprintf("%s.%s: %s", c.svc.GetSpec().GetAnnotations().GetName(), slot,

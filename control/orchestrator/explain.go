@@ -41,7 +41,7 @@ func givenUp(svc *api.Service, t *api.Task, others []*api.Task) bool {
 	case slices.ContainsFunc(others, func(o *api.Task) bool { return occupies(o) && model.ByCreation(o, t) > 0 }):
 		return false
 	case model.EndedByItself(t):
-	case wanted(t), slices.ContainsFunc(others, wanted), model.Everywhere(svc.GetSpec()): // a global task returns with its node
+	case wanted(t), slices.ContainsFunc(others, wanted), model.IsGlobal(svc.GetSpec()): // a global task returns with its node
 		return false
 	}
 	done := t.GetStatus().GetState() == api.TaskState_COMPLETE && (model.Job(svc.GetSpec()) || policy.GetCondition() != api.RestartPolicy_ANY)

@@ -63,7 +63,7 @@ func (v *view) Apply(c store.Change) {
 }
 
 func (v *view) setMode(id string, svc *api.Service) {
-	if model.Everywhere(svc.GetSpec()) {
+	if model.IsGlobal(svc.GetSpec()) {
 		v.global[id] = true
 		return
 	}

@@ -103,7 +103,7 @@ func plan(_ *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
 
 func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 	svc, exists := s.Services.Get(k.service)
-	if exists && !model.Everywhere(svc.GetSpec()) {
+	if exists && !model.IsGlobal(svc.GetSpec()) {
 		k.node = "" // the first slot of a job is 0
 	}
 	kept := slotTasks(s, k)

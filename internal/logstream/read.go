@@ -51,7 +51,7 @@ func Read(ctx context.Context, client api.LogsClient, request *api.SubscribeLogs
 		if time.Since(started) > stableAfter {
 			lastSuccess = time.Now()
 		}
-		delay, retryable := model.Advised(err)
+		delay, retryable := model.RetryAfter(err)
 		if !options.GetFollow() || !retryable || time.Since(lastSuccess) > retryBudget {
 			return err
 		}

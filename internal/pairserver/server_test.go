@@ -15,7 +15,9 @@ import (
 
 func TestPairNeedsTheEnginesCurrentChallenge(t *testing.T) {
 	run(t, func(c *cluster) {
-		try := func(engine, proof string) bool { return must(c.server.Pair(c.as("worker"), request(engine, proof))).Paired }
+		try := func(engine, proof string) bool {
+			return must(c.server.Pair(c.as("worker"), request(engine, proof))).Paired
+		}
 		c.equal("no proof", try("e1", "") || try("e2", "") || try("e1", ""), false)
 		first := c.challenge("e1")
 		c.equal("challenge sent to the caller", c.challenge("worker"), "")
@@ -195,7 +197,7 @@ func TestHealthReportsEngineProblems(t *testing.T) {
 		c.pair("manager", request("e1", ""))
 		health := func() *skep.ClusterHealthResponse {
 			raft := insight.Raft{Leader: 1, Members: []insight.Member{{RaftID: 1, NodeID: "manager"}}}
-			return insight.Judge(time.Now(), raft, nil, c.store.Read().Nodes.All())
+			return insight.EvaluateHealth(time.Now(), raft, nil, c.store.Read().Nodes.All())
 		}
 		c.equal("leader", health().LeaderNodeId, "e1")
 		must(c.server.ReportEngine(c.as("manager"), &skep.ReportEngineRequest{Problem: "unreachable"}))

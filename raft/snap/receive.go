@@ -19,7 +19,7 @@ var ErrFull = errors.New("the disk is full")
 const recvSuffix = ".recv"
 
 // Incoming is a snapshot being received. Until Adopt, List and Tidy ignore its file and
-// Forsake removes it. It is not safe for concurrent use.
+// RemoveUnadopted removes it. It is not safe for concurrent use.
 type Incoming struct {
 	dir   Dir
 	index uint64
@@ -121,8 +121,8 @@ func (s *Incoming) wrap(err error) error {
 	return fmt.Errorf("write received raft snapshot %s: %w", s.name, err)
 }
 
-// Forsake removes received files that were never adopted. Call it only at startup.
-func (d Dir) Forsake() error {
+// RemoveUnadopted removes received files that were never adopted. Call it only at startup.
+func (d Dir) RemoveUnadopted() error {
 	names, err := d.FS.List(d.Path)
 	if err != nil {
 		return fmt.Errorf("list raft snapshots: %w", err)

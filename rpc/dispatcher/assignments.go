@@ -67,7 +67,7 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 			return err
 		}
 	}
-	snapshot, tasks := d.store.SubscribeWhere(dispatch.Matters, maxPendingChanges, store.NodeTasks(s.node), store.NodeVolumes(s.node))
+	snapshot, tasks := d.store.SubscribeWhere(dispatch.AffectsAssignments, maxPendingChanges, store.NodeTasks(s.node), store.NodeVolumes(s.node))
 	defer tasks.Close()
 	deps := dependencyWatcher{store: d.store}
 	defer deps.close()
@@ -123,38 +123,38 @@ type dependencyWatcher struct {
 
 // follow resubscribes if the dependencies of set changed. It returns the new subscription's
 // snapshot, or nil.
-func (n *dependencyWatcher) follow(set *dispatch.Set) *store.Snapshot {
-	if set.NeedsVersion() == n.version {
+func (w *dependencyWatcher) follow(set *dispatch.Set) *store.Snapshot {
+	if set.NeedsVersion() == w.version {
 		return nil
 	}
-	n.close()
+	w.close()
 	var keys []store.Key
-	if keys, n.version = set.Needs(); len(keys) == 0 {
+	if keys, w.version = set.Needs(); len(keys) == 0 {
 		return nil
 	}
 	var snapshot *store.Snapshot
-	snapshot, n.watched = n.store.Subscribe(maxPendingChanges, keys...)
+	snapshot, w.watched = w.store.Subscribe(maxPendingChanges, keys...)
 	return snapshot
 }
 
-func (n *dependencyWatcher) ready() <-chan struct{} {
-	if n.watched == nil {
+func (w *dependencyWatcher) ready() <-chan struct{} {
+	if w.watched == nil {
 		return nil
 	}
-	return n.watched.Ready()
+	return w.watched.Ready()
 }
 
 // take drains the subscription and returns the current state.
-func (n *dependencyWatcher) take() *store.Snapshot {
-	if _, resync := n.watched.Take(); resync {
-		return n.watched.Resync()
+func (w *dependencyWatcher) take() *store.Snapshot {
+	if _, resync := w.watched.Take(); resync {
+		return w.watched.Resync()
 	}
-	return n.store.Read()
+	return w.store.Read()
 }
 
-func (n *dependencyWatcher) close() {
-	if n.watched != nil {
-		n.watched.Close()
-		n.watched = nil
+func (w *dependencyWatcher) close() {
+	if w.watched != nil {
+		w.watched.Close()
+		w.watched = nil
 	}
 }

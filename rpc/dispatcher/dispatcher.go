@@ -60,7 +60,7 @@ type Dispatcher struct {
 	store    *store.Store
 	log      *slog.Logger
 	sessions *sessions
-	cpu      rpc.Turns // limits concurrent assignment computations
+	cpu      rpc.CPUSemaphore // limits concurrent assignment computations
 	info     atomic.Pointer[clusterInfo]
 	delay    prometheus.Observer
 }
@@ -88,7 +88,7 @@ func New(cfg Config) *Dispatcher {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	d := &Dispatcher{cfg: cfg, store: cfg.Store, log: cfg.Log, sessions: newSessions(cfg.NewID), cpu: rpc.NewTurns()}
+	d := &Dispatcher{cfg: cfg, store: cfg.Store, log: cfg.Log, sessions: newSessions(cfg.NewID), cpu: rpc.NewCPUSemaphore()}
 	delay := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "swarm_dispatcher_scheduling_delay_seconds",
 		Help:    "Time from the creation of a task until it runs.",
@@ -187,10 +187,10 @@ func (d *Dispatcher) publish(snapshot *store.Snapshot, managers []*api.WeightedP
 	}
 }
 
-func (n *clusterInfo) same(m *clusterInfo) bool {
-	return n.period == m.period && string(n.root) == string(m.root) &&
-		slices.EqualFunc(n.managers, m.managers, equal[*api.WeightedPeer]) &&
-		slices.EqualFunc(n.keys, m.keys, equal[*api.EncryptionKey])
+func (i *clusterInfo) same(m *clusterInfo) bool {
+	return i.period == m.period && string(i.root) == string(m.root) &&
+		slices.EqualFunc(i.managers, m.managers, equal[*api.WeightedPeer]) &&
+		slices.EqualFunc(i.keys, m.keys, equal[*api.EncryptionKey])
 }
 
 func equal[M proto.Message](a, b M) bool { return proto.Equal(a, b) }

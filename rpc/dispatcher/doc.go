@@ -8,7 +8,7 @@
 // Guarantees:
 //   - A caller can access only its own node's assignments and statuses.
 //   - Assignments come from committed state. Each message is complete, or follows without a
-//     gap from the previous message or from the node's digest (model.Holding).
+//     gap from the previous message or from the node's digest (model.AssignmentDigest).
 //   - A failing secret driver delays only the tasks that use it, and their status shows the
 //     error. Only a stream's first message waits for drivers, for up to a second.
 //   - UpdateTaskStatus returns after the commit. It rejects other nodes' tasks

@@ -135,13 +135,13 @@ func (r *sessions) enter(node, id, addr string, now time.Time, grace time.Durati
 	}
 	if s := m.session; s == nil || s.id != id {
 		if s != nil && s.addr != addr && s.addr != "" && addr != "" {
-			return nil, nil, rpc.Later(rateWindow, "node %s has a session from %s, but this request is from %s: if the state directory was copied, delete the copy and join again; if the address changed, the node can register once its old session expires", node, s.addr, addr)
+			return nil, nil, rpc.RetryAfterError(rateWindow, "node %s has a session from %s, but this request is from %s: if the state directory was copied, delete the copy and join again; if the address changed, the node can register once its old session expires", node, s.addr, addr)
 		}
 		if now.Sub(m.registered) > rateWindow {
 			m.attempts = 0
 		}
 		if m.attempts++; m.attempts > maxRegistrations {
-			return nil, nil, rpc.Later(rateWindow, "node %s registers too often: %d times within %v; check whether two nodes use copies of one state directory", node, m.attempts, rateWindow)
+			return nil, nil, rpc.RetryAfterError(rateWindow, "node %s registers too often: %d times within %v; check whether two nodes use copies of one state directory", node, m.attempts, rateWindow)
 		}
 		m.end(model.Errorf(model.Conflict, "node %s registered a new session", node))
 		m.registered = now

@@ -41,47 +41,47 @@ type resolvedSecrets struct {
 }
 
 // follow starts fetches for tasks that lack secrets and cancels obsolete ones.
-func (d *secretFetcher) follow(ctx context.Context, set *dispatch.Set) {
+func (f *secretFetcher) follow(ctx context.Context, set *dispatch.Set) {
 	lacking := set.Lacking()
-	for id, stop := range d.fetching {
+	for id, stop := range f.fetching {
 		if lacking[id] == nil {
 			stop()
-			delete(d.fetching, id)
+			delete(f.fetching, id)
 		}
 	}
 	for id := range lacking {
-		if d.fetching[id] != nil {
+		if f.fetching[id] != nil {
 			continue
 		}
-		if d.fetching == nil {
-			d.fetching, d.results = make(map[string]context.CancelFunc), make(chan resolvedSecrets)
+		if f.fetching == nil {
+			f.fetching, f.results = make(map[string]context.CancelFunc), make(chan resolvedSecrets)
 		}
 		ctx, stop := context.WithCancel(ctx)
-		d.fetching[id] = stop
-		d.group.Go(func() { d.fetch(ctx, id) })
+		f.fetching[id] = stop
+		f.group.Go(func() { f.fetch(ctx, id) })
 	}
 }
 
 // take adds fetched secrets to set and returns the resulting messages.
-func (d *secretFetcher) take(set *dispatch.Set, snapshot *store.Snapshot, result resolvedSecrets) []*api.AssignmentsMessage {
-	if stop := d.fetching[result.task]; stop != nil {
+func (f *secretFetcher) take(set *dispatch.Set, snapshot *store.Snapshot, result resolvedSecrets) []*api.AssignmentsMessage {
+	if stop := f.fetching[result.task]; stop != nil {
 		stop()
-		delete(d.fetching, result.task)
+		delete(f.fetching, result.task)
 	}
 	return set.Provide(snapshot, result.task, result.secrets)
 }
 
 // await collects results for up to initialFetchWait and reports whether there were any.
-func (d *secretFetcher) await(ctx context.Context, set *dispatch.Set, snapshot *store.Snapshot) (fetched bool) {
+func (f *secretFetcher) await(ctx context.Context, set *dispatch.Set, snapshot *store.Snapshot) (fetched bool) {
 	if len(set.Lacking()) == 0 {
 		return false
 	}
 	timer := time.NewTimer(initialFetchWait)
 	defer timer.Stop()
-	for d.follow(ctx, set); len(set.Lacking()) > 0; {
+	for f.follow(ctx, set); len(set.Lacking()) > 0; {
 		select {
-		case result := <-d.results:
-			d.take(set, snapshot, result)
+		case result := <-f.results:
+			f.take(set, snapshot, result)
 			fetched = true
 		case <-timer.C:
 			return fetched
@@ -93,27 +93,27 @@ func (d *secretFetcher) await(ctx context.Context, set *dispatch.Set, snapshot *
 }
 
 // close cancels all fetches and waits for them.
-func (d *secretFetcher) close() {
-	for _, stop := range d.fetching {
+func (f *secretFetcher) close() {
+	for _, stop := range f.fetching {
 		stop()
 	}
-	d.group.Wait()
+	f.group.Wait()
 }
 
 // fetch retries until it has all of a task's driver-backed secrets or the task is running.
 // It records failures in the task's status.
-func (d *secretFetcher) fetch(ctx context.Context, id string) {
+func (f *secretFetcher) fetch(ctx context.Context, id string) {
 	retry := backoff.Backoff{Initial: minFetchDelay, Max: maxFetchDelay}
-	for d.dispatcher.sessions.isCurrent(d.session) {
-		snapshot := d.dispatcher.store.Read()
+	for f.dispatcher.sessions.isCurrent(f.session) {
+		snapshot := f.dispatcher.store.Read()
 		task, ok := snapshot.Tasks.Get(id)
 		if !ok || task.GetStatus().GetState() >= api.TaskState_RUNNING {
 			return
 		}
-		secrets, err := d.dispatcher.driverSecrets(ctx, snapshot, task)
+		secrets, err := f.dispatcher.driverSecrets(ctx, snapshot, task)
 		if err == nil {
 			select {
-			case d.results <- resolvedSecrets{id, secrets}:
+			case f.results <- resolvedSecrets{id, secrets}:
 			case <-ctx.Done():
 			}
 			return
@@ -121,7 +121,7 @@ func (d *secretFetcher) fetch(ctx context.Context, id string) {
 		if ctx.Err() != nil {
 			return
 		}
-		d.dispatcher.recordSecretError(ctx, id, err)
+		f.dispatcher.recordSecretError(ctx, id, err)
 		if retry.Wait(ctx) != nil {
 			return
 		}

@@ -37,7 +37,7 @@ func (d *Dispatcher) Session(request *api.SessionRequest, stream grpc.ServerStre
 			return errRemoved(s.node)
 		}
 		challenge := s.challenge.Load()
-		if now := d.info.Load(); now != sentInfo || challenge != sentChallenge || !model.SameToItself(node, sentNode) {
+		if now := d.info.Load(); now != sentInfo || challenge != sentChallenge || !model.SameNodeForAgent(node, sentNode) {
 			err := stream.Send(&api.SessionMessage{
 				SessionId:            s.id,
 				Node:                 node,

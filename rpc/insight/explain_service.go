@@ -47,7 +47,7 @@ func explainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.Se
 	if model.UpdatePaused(svc) {
 		e.Next = pausedUpdateAdvice(svc)
 	}
-	if model.Everywhere(svc.GetSpec()) {
+	if model.IsGlobal(svc.GetSpec()) {
 		e.LeftOut = leftOut(s, svc, reporter())
 	}
 	return e

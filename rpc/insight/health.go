@@ -26,8 +26,8 @@ const (
 	manyVoters = 7
 )
 
-// Judge evaluates the health of the managers at time now. The cluster may be nil.
-func Judge(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.Node]) *skep.ClusterHealthResponse {
+// EvaluateHealth reports the health of the managers at time now. The cluster may be nil.
+func EvaluateHealth(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.Node]) *skep.ClusterHealthResponse {
 	f := gather(now, raft, cluster, nodes)
 	r := &skep.ClusterHealthResponse{
 		Term: raft.Term, CommitIndex: raft.Commit,

@@ -169,7 +169,7 @@ func TestJudge(t *testing.T) {
 	t.Parallel()
 	datadriven.RunTest(t, "testdata/health.txt", func(t *testing.T, d *datadriven.TestData) string {
 		s := draw(t, d.Input)
-		r := insight.Judge(now(), s.raft, s.cluster, slices.Values(s.nodes))
+		r := insight.EvaluateHealth(now(), s.raft, s.cluster, slices.Values(s.nodes))
 		var b strings.Builder
 		fmt.Fprintf(&b, "%s: %s\n", r.State, r.Verdict)
 		if p := r.RootRotation; p != nil {
@@ -196,7 +196,7 @@ func TestHealthIncludesRaftStatus(t *testing.T) {
 		alpha leader version=v1 cert=60d/90d
 		beta learner behind=7
 		delta`)
-	r := insight.Judge(now(), s.raft, s.cluster, slices.Values(s.nodes))
+	r := insight.EvaluateHealth(now(), s.raft, s.cluster, slices.Values(s.nodes))
 	if !r.Autolock || r.RootDigest != "sha256:OLD" || r.Term != 3 || r.CommitIndex != 10_000 || r.LeaderNodeId != "id-alpha" || r.Voters != 2 || r.Quorum != 2 || r.CanLose != 0 {
 		t.Errorf("got %v, want term 3 at 10000, led by alpha, 2 voters that are both needed, locked", r)
 	}
@@ -227,7 +227,7 @@ func TestRotationListsBlockedNodesFirst(t *testing.T) {
 		text += fmt.Sprintf("w%02d\n", i)
 	}
 	s := draw(t, text+"x down\n")
-	p := insight.Judge(now(), s.raft, s.cluster, slices.Values(s.nodes)).RootRotation
+	p := insight.EvaluateHealth(now(), s.raft, s.cluster, slices.Values(s.nodes)).RootRotation
 	if p.Nodes != 32 || p.Converged != 1 || len(p.Waiting) != 20 || p.Waiting[0].Hostname != "x" || p.Waiting[1].Hostname != "w00" {
 		t.Errorf("got %v, want 1 of 32 nodes, and 20 that are waited for, x and w00 first", p)
 	}
@@ -238,7 +238,7 @@ func TestRotationListsBlockedNodesFirst(t *testing.T) {
 
 func TestJudgeWithoutCluster(t *testing.T) {
 	t.Parallel()
-	r := insight.Judge(now(), insight.Raft{}, nil, slices.Values([]*api.Node{nil, {Id: "n", Certificate: &api.Certificate{Certificate: []byte("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")}}}))
+	r := insight.EvaluateHealth(now(), insight.Raft{}, nil, slices.Values([]*api.Node{nil, {Id: "n", Certificate: &api.Certificate{Certificate: []byte("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")}}}))
 	if r.State != skep.ClusterHealthResponse_UNKNOWN || r.Verdict == "" || r.CanLose != 0 {
 		t.Errorf("got %v, want that nothing is known", r)
 	}

@@ -119,5 +119,5 @@ func (s *Server) ClusterHealth(ctx context.Context, _ *skep.ClusterHealthRequest
 	}
 	snapshot := s.cfg.Store.Read()
 	cluster, _ := snapshot.Clusters.Get(s.cfg.ClusterID)
-	return Judge(s.cfg.Now(), raft, cluster, snapshot.Nodes.All()), nil
+	return EvaluateHealth(s.cfg.Now(), raft, cluster, snapshot.Nodes.All()), nil
 }

@@ -158,12 +158,12 @@ func (b *Broker) prune(node string) {
 }
 
 // notify wakes the node's listener.
-func (s *mailbox) notify() {
-	if s.listener == nil {
+func (m *mailbox) notify() {
+	if m.listener == nil {
 		return
 	}
 	select {
-	case s.listener.wake <- struct{}{}:
+	case m.listener.wake <- struct{}{}:
 	default:
 	}
 }
@@ -182,9 +182,9 @@ func (b *Broker) addListener(node string) *listener {
 	return mailbox.listener
 }
 
-// Dismiss closes all listeners. Call it after losing leadership. It uses the same staggered
+// CloseListeners closes all listeners. Call it after losing leadership. It uses the same staggered
 // delays as the dispatcher, because agents drop their session when this stream fails.
-func (b *Broker) Dismiss() {
+func (b *Broker) CloseListeners() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := b.listeners

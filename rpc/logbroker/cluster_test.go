@@ -62,7 +62,7 @@ func inBubble(t *testing.T, test func(c *cluster)) {
 		lost := make(chan struct{})
 		c.lose = sync.OnceFunc(func() {
 			close(lost)
-			c.broker.Dismiss()
+			c.broker.CloseListeners()
 		})
 		c.broker = logbroker.New(logbroker.Config{Store: c.store, NewID: c.ids, Leading: func() (bool, <-chan struct{}) {
 			select {

@@ -31,9 +31,9 @@ func TestAStreamIsDismissedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{})
 		first := b.addListener("n1")
-		b.Dismiss()
+		b.CloseListeners()
 		second := b.addListener("n1")
-		b.Dismiss()
+		b.CloseListeners()
 		for _, l := range []*listener{first, second} {
 			<-l.dismissed
 			b.removeListener("n1", l)

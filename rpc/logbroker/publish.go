@@ -20,7 +20,7 @@ func (b *Broker) ListenSubscriptions(_ *api.ListenSubscriptionsRequest, stream g
 	}
 	l := b.addListener(node)
 	defer b.removeListener(node, l)
-	if leading, _ := b.cfg.Leading(); !leading { // checked after addListener, so that Dismiss cannot miss l
+	if leading, _ := b.cfg.Leading(); !leading { // checked after addListener, so that CloseListeners cannot miss l
 		return errNotLeading()
 	}
 	announced := make(map[string]bool)

@@ -86,7 +86,7 @@ func (b *Broker) watch(selector *api.LogSelector, follow bool) (*store.Snapshot,
 			keys = append(keys, store.ObjectKey(store.KindTask, id))
 		}
 	}
-	return b.cfg.Store.SubscribeWhere(dispatch.Matters, maxPendingChanges, keys...)
+	return b.cfg.Store.SubscribeWhere(dispatch.AffectsAssignments, maxPendingChanges, keys...)
 }
 
 // subscriber is the state of one SubscribeLogs call.
@@ -101,27 +101,27 @@ type subscriber struct {
 	blocked time.Duration
 }
 
-func (r *subscriber) now() time.Time { return time.Now().Add(-r.blocked) }
+func (s *subscriber) now() time.Time { return time.Now().Add(-s.blocked) }
 
-func (r *subscriber) run(ctx context.Context, changes *store.Subscription, changed <-chan struct{}) error {
+func (s *subscriber) run(ctx context.Context, changes *store.Subscription, changed <-chan struct{}) error {
 	ticks := time.NewTicker(tickInterval)
 	defer ticks.Stop()
 	var restarts <-chan time.Time
-	if r.options.GetFollow() {
+	if s.options.GetFollow() {
 		restarts = time.Tick(restartInterval)
 	}
 	// Nodes added from now on have only new output, which the tail must not cut.
-	untailed := model.Shallow(r.options)
+	untailed := model.Shallow(s.options)
 	untailed.Tail = 0
 	for {
-		if err := r.syncFeeds(untailed); err != nil {
+		if err := s.syncFeeds(untailed); err != nil {
 			return err
 		}
-		if err := r.send(r.tracker.takeNotices()); err != nil {
+		if err := s.send(s.tracker.takeNotices()); err != nil {
 			return err
 		}
-		if r.tracker.done() {
-			if missing := r.tracker.incomplete(); missing != "" {
+		if s.tracker.done() {
+			if missing := s.tracker.incomplete(); missing != "" {
 				return status.Error(codes.Unknown, missing) // same code as SwarmKit
 			}
 			return nil
@@ -131,101 +131,101 @@ func (r *subscriber) run(ctx context.Context, changes *store.Subscription, chang
 			return context.Cause(ctx)
 		case <-changed:
 			return errNotLeading()
-		case in := <-r.batches:
-			if err := r.forward(in); err != nil {
+		case in := <-s.batches:
+			if err := s.forward(in); err != nil {
 				return err
 			}
 		case <-changes.Ready():
-			r.follow(changes)
+			s.follow(changes)
 		case <-restarts:
-			for node := range r.tracker.nodes {
-				r.restartFailed(r.subscription, node)
+			for node := range s.tracker.nodes {
+				s.restartFailed(s.subscription, node)
 			}
 		case <-ticks.C:
-			r.tracker.tick(r.now(), r.listens)
+			s.tracker.tick(s.now(), s.listens)
 		}
 	}
 }
 
 // syncFeeds adds and removes feeds to match the tracker.
-func (r *subscriber) syncFeeds(options *api.LogSubscriptionOptions) error {
-	for _, node := range r.tracker.changed {
-		progress := r.tracker.nodes[node]
+func (s *subscriber) syncFeeds(options *api.LogSubscriptionOptions) error {
+	for _, node := range s.tracker.changed {
+		progress := s.tracker.nodes[node]
 		if progress.finished {
-			r.release(r.subscription, node)
+			s.release(s.subscription, node)
 			continue
 		}
-		selector := r.selector
-		if !r.options.GetFollow() {
+		selector := s.selector
+		if !s.options.GetFollow() {
 			selector = &api.LogSelector{TaskIds: progress.tasks}
 		}
-		if !r.addFeed(node, &feed{subscription: r.subscription, selector: selector, options: options, cursor: logstream.NewCursor(options, time.Now())}) {
+		if !s.addFeed(node, &feed{subscription: s.subscription, selector: selector, options: options, cursor: logstream.NewCursor(options, time.Now())}) {
 			return model.Errorf(model.Exhausted, "node %s has reached the limit of %d concurrent log readers: close some and try again", progress.name, maxFeedsPerNode)
 		}
 	}
-	r.tracker.changed = nil
+	s.tracker.changed = nil
 	return nil
 }
 
 // send blocks while the client is not reading.
-func (r *subscriber) send(messages []*api.LogMessage) error {
+func (s *subscriber) send(messages []*api.LogMessage) error {
 	if len(messages) == 0 {
 		return nil
 	}
 	began := time.Now()
-	err := r.stream.Send(&api.SubscribeLogsMessage{Messages: messages})
-	r.blocked += time.Since(began)
+	err := s.stream.Send(&api.SubscribeLogsMessage{Messages: messages})
+	s.blocked += time.Since(began)
 	return err
 }
 
 // forward sends the new messages of a batch and updates the tracker.
-func (r *subscriber) forward(in batch) error {
+func (s *subscriber) forward(in batch) error {
 	messages, current := in.feed.filter(in)
 	if !current {
 		return nil
 	}
-	r.tracker.received(r.now(), in.node)
-	if streams := r.options.GetStreams(); len(streams) > 0 { // Docker Engines ignore this option
+	s.tracker.received(s.now(), in.node)
+	if streams := s.options.GetStreams(); len(streams) > 0 { // Docker Engines ignore this option
 		messages = slices.DeleteFunc(messages, func(m *api.LogMessage) bool {
 			return !slices.Contains(streams, m.GetStream()) && !logstream.IsNotice(m)
 		})
 	}
-	if err := r.send(messages); err != nil {
+	if err := s.send(messages); err != nil {
 		return err
 	}
 	switch in.end {
 	case streamFinished:
-		r.tracker.closed(in.node)
+		s.tracker.closed(in.node)
 	case streamFailed:
-		r.tracker.lost(in.node)
+		s.tracker.lost(in.node)
 	case streamOpen:
 	}
 	return nil
 }
 
 // follow applies task changes to the tracker.
-func (r *subscriber) follow(changes *store.Subscription) {
+func (s *subscriber) follow(changes *store.Subscription) {
 	commits, resync := changes.Take()
 	if resync {
 		snapshot := changes.Resync()
-		for _, id := range r.selector.GetServiceIds() {
+		for _, id := range s.selector.GetServiceIds() {
 			for task := range snapshot.TasksOf(id) {
-				r.tracker.change(r.now(), snapshot, store.Change{Kind: store.KindTask, New: task})
+				s.tracker.change(s.now(), snapshot, store.Change{Kind: store.KindTask, New: task})
 			}
 		}
-		for _, id := range r.selector.GetTaskIds() {
+		for _, id := range s.selector.GetTaskIds() {
 			change := store.Change{Kind: store.KindTask, Old: &api.Task{Id: id}}
 			if task, ok := snapshot.Tasks.Get(id); ok {
 				change.New = task
 			}
-			r.tracker.change(r.now(), snapshot, change)
+			s.tracker.change(s.now(), snapshot, change)
 		}
 		return
 	}
-	snapshot := r.cfg.Store.Read()
+	snapshot := s.cfg.Store.Read()
 	for _, commit := range commits {
 		for _, change := range commit.Changes {
-			r.tracker.change(r.now(), snapshot, change)
+			s.tracker.change(s.now(), snapshot, change)
 		}
 	}
 }

@@ -4,7 +4,7 @@
 // # The shim
 //
 // Each task runs under a shim: the agent's binary re-executed as "skep-task" (see
-// IsParent and ParentMain), with 2 to 3 MB of private memory. The shim has its own
+// IsShim and ShimMain), with 2 to 3 MB of private memory. The shim has its own
 // session and survives the agent. It
 //
 //   - starts the process as the leader of a new session and process group,

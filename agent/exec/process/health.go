@@ -241,14 +241,14 @@ func probeCommand(ctx context.Context, command func(context.Context, []string) *
 // excerpt keeps the start of a probe's output.
 type excerpt struct{ kept []byte }
 
-func (b *excerpt) Write(p []byte) (int, error) {
+func (e *excerpt) Write(p []byte) (int, error) {
 	const limit = 256
-	b.kept = append(b.kept, p[:min(len(p), limit-len(b.kept))]...)
+	e.kept = append(e.kept, p[:min(len(p), limit-len(e.kept))]...)
 	return len(p), nil
 }
 
-func (b *excerpt) quote() string {
-	if text := strings.TrimSpace(string(b.kept)); text != "" {
+func (e *excerpt) quote() string {
+	if text := strings.TrimSpace(string(e.kept)); text != "" {
 		return ": " + text
 	}
 	return ""

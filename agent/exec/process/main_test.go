@@ -32,8 +32,8 @@ import (
 // a task runs, and an agent that dies.
 func TestMain(m *testing.M) {
 	// syscall.Exit, since with the race detector os.Exit takes a second.
-	if process.IsParent() {
-		syscall.Exit(process.ParentMain())
+	if process.IsShim() {
+		syscall.Exit(process.ShimMain())
 	}
 	if len(os.Args) > 1 && os.Args[1] == "workload" {
 		if err := workload(os.Args[2], os.Args[3:]); err != nil {

@@ -48,13 +48,13 @@ func openPidfd(id identity) (*pidfd, error) {
 }
 
 // wait returns true when the process has exited, and false after interrupt.
-func (h *pidfd) wait() bool {
-	return h.conn.Read(func(fd uintptr) bool { return exited(int(fd)) }) == nil
+func (p *pidfd) wait() bool {
+	return p.conn.Read(func(fd uintptr) bool { return exited(int(fd)) }) == nil
 }
 
 // waitUntil is wait with a deadline.
-func (h *pidfd) waitUntil(deadline time.Time) bool {
-	return h.file.SetReadDeadline(deadline) == nil && h.wait()
+func (p *pidfd) waitUntil(deadline time.Time) bool {
+	return p.file.SetReadDeadline(deadline) == nil && p.wait()
 }
 
 // exited reports whether the process of a pidfd has exited.
@@ -68,12 +68,12 @@ func exited(fd int) bool {
 }
 
 // interrupt makes current and future calls to wait return.
-func (h *pidfd) interrupt() { _ = h.file.SetReadDeadline(time.Unix(1, 0)) }
+func (p *pidfd) interrupt() { _ = p.file.SetReadDeadline(time.Unix(1, 0)) }
 
 // signal sends a signal. It returns nil if the process has exited.
-func (h *pidfd) signal(signal syscall.Signal) error {
+func (p *pidfd) signal(signal syscall.Signal) error {
 	var err error
-	control := h.conn.Control(func(fd uintptr) {
+	control := p.conn.Control(func(fd uintptr) {
 		err = unix.PidfdSendSignal(int(fd), signal, nil, 0)
 	})
 	if err = errors.Join(control, err); errors.Is(err, unix.ESRCH) {
@@ -82,4 +82,4 @@ func (h *pidfd) signal(signal syscall.Signal) error {
 	return err
 }
 
-func (h *pidfd) close() { _ = h.file.Close() }
+func (p *pidfd) close() { _ = p.file.Close() }

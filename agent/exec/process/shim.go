@@ -28,17 +28,17 @@ const (
 // reportFD is the descriptor on which a shim writes its startReport.
 const reportFD = 3
 
-// IsParent reports whether this process was started as a task's shim. Every binary that creates an
+// IsShim reports whether this process was started as a task's shim. Every binary that creates an
 // Executor must check it at the top of main:
 //
-//	if process.IsParent() {
-//		os.Exit(process.ParentMain())
+//	if process.IsShim() {
+//		os.Exit(process.ShimMain())
 //	}
-func IsParent() bool { return len(os.Args) == 2 && os.Args[0] == shimName }
+func IsShim() bool { return len(os.Args) == 2 && os.Args[0] == shimName }
 
-// ParentMain runs the shim until all of the task's processes have exited. It returns the shim's
+// ShimMain runs the shim until all of the task's processes have exited. It returns the shim's
 // own exit status.
-func ParentMain() int {
+func ShimMain() int {
 	// PR_SET_PDEATHSIG fires when the forking thread exits, so that thread must stay alive.
 	runtime.LockOSThread()
 	if err := runShim(); err != nil {
@@ -102,28 +102,28 @@ const (
 )
 
 // begin locks the task, starts its process and writes run.json.
-func (p *shim) begin() startReport {
-	already, err := p.acquireLock()
+func (sh *shim) begin() startReport {
+	already, err := sh.acquireLock()
 	if already || err != nil {
 		return reportOf(runRecord{}, already, err)
 	}
 	var run runRecord
-	if err := p.prepare(&run); err != nil {
+	if err := sh.prepare(&run); err != nil {
 		return reportOf(run, false, err)
 	}
 	// Write run.json before forking, so that no process exists without a record of its shim.
-	err = p.config.Directory.write(runFile, run)
+	err = sh.config.Directory.write(runFile, run)
 	if err == nil {
-		err = p.start()
+		err = sh.start()
 	}
 	if err != nil {
-		return reportOf(run, false, errors.Join(err, p.undo()))
+		return reportOf(run, false, errors.Join(err, sh.undo()))
 	}
-	if run.Process, err = identityOf(p.pid); err == nil {
-		err = p.config.Directory.write(runFile, run)
+	if run.Process, err = identityOf(sh.pid); err == nil {
+		err = sh.config.Directory.write(runFile, run)
 	}
 	if err != nil {
-		return reportOf(run, false, errors.Join(err, killTree(p.reaped), p.undo()))
+		return reportOf(run, false, errors.Join(err, killTree(sh.reaped), sh.undo()))
 	}
 	return reportOf(run, false, nil)
 }
@@ -137,12 +137,12 @@ func reportOf(run runRecord, already bool, err error) startReport {
 }
 
 // acquireLock ensures that a task is started at most once.
-func (p *shim) acquireLock() (already bool, err error) {
-	lock, err := os.OpenFile(p.config.Directory.path(lockFile), os.O_CREATE|os.O_RDWR, 0o600)
+func (sh *shim) acquireLock() (already bool, err error) {
+	lock, err := os.OpenFile(sh.config.Directory.path(lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return false, err
 	}
-	p.lock = lock
+	sh.lock = lock
 	err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		return true, nil
@@ -150,10 +150,10 @@ func (p *shim) acquireLock() (already bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("lock %s: %w", lock.Name(), err)
 	}
-	return p.config.Directory.read(runFile, &runRecord{})
+	return sh.config.Directory.read(runFile, &runRecord{})
 }
 
-func (p *shim) prepare(run *runRecord) error {
+func (sh *shim) prepare(run *runRecord) error {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("become a subreaper: %w", err)
 	}
@@ -168,7 +168,7 @@ func (p *shim) prepare(run *runRecord) error {
 }
 
 // start starts the process, in its cgroups, with its output in pipes.
-func (p *shim) start() error {
+func (sh *shim) start() error {
 	null, err := os.OpenFile(os.DevNull, os.O_RDONLY, 0)
 	if err != nil {
 		return err
@@ -182,20 +182,20 @@ func (p *shim) start() error {
 		}
 		defer func() { _ = unix.Close(write) }()
 		files = append(files, uintptr(write))
-		p.pipe = append(p.pipe, read)
-		p.copy.Go(func() { p.logs.copy(stream, read) })
+		sh.pipe = append(sh.pipe, read)
+		sh.copy.Go(func() { sh.logs.copy(stream, read) })
 	}
-	groups := p.config.Holdings.Cgroups
+	groups := sh.config.Holdings.Cgroups
 	if err := enterCgroups(groups); err != nil {
 		return errors.Join(fmt.Errorf("enter the cgroup of the task: %w", err), leaveCgroups(groups))
 	}
-	pid, err := syscall.ForkExec(p.config.Path, p.config.Args, &syscall.ProcAttr{
-		Dir:   p.config.Dir,
-		Env:   p.config.Env,
+	pid, err := syscall.ForkExec(sh.config.Path, sh.config.Args, &syscall.ProcAttr{
+		Dir:   sh.config.Dir,
+		Env:   sh.config.Env,
 		Files: files,
 		Sys: &syscall.SysProcAttr{
 			Setsid:     true,
-			Credential: p.config.User.credential(),
+			Credential: sh.config.User.credential(),
 			Pdeathsig:  syscall.SIGKILL,
 		},
 	})
@@ -203,9 +203,9 @@ func (p *shim) start() error {
 		fmt.Fprintln(os.Stderr, "leave the cgroup of the task:", left)
 	}
 	if err != nil {
-		return startError(p.config, err)
+		return startError(sh.config, err)
 	}
-	p.pid = pid
+	sh.pid = pid
 	return nil
 }
 
@@ -235,56 +235,56 @@ func startError(config shimConfig, err error) error {
 }
 
 // undo rolls back a failed start.
-func (p *shim) undo() error {
-	p.drain()
-	return os.Remove(p.config.Directory.path(runFile))
+func (sh *shim) undo() error {
+	sh.drain()
+	return os.Remove(sh.config.Directory.path(runFile))
 }
 
 // watch handles stop requests until the process exits. During a graceful stop the rest of its
 // process group gets the full grace period, because a shell often exits before its children.
-func (p *shim) watch(children, requests <-chan os.Signal) {
+func (sh *shim) watch(children, requests <-chan os.Signal) {
 	var timer <-chan time.Time
-	for p.reap(); !p.finished(); p.reap() {
+	for sh.reap(); !sh.finished(); sh.reap() {
 		select {
 		case <-children:
 		case request := <-requests:
 			switch {
 			case request == signalKill:
-				p.kill()
-			case request == signalStop && p.stage == running:
-				p.stage = delayed
-				timer = time.After(p.config.StopDelay)
+				sh.kill()
+			case request == signalStop && sh.stage == running:
+				sh.stage = delayed
+				timer = time.After(sh.config.StopDelay)
 			}
 		case <-timer:
-			if p.stage == delayed {
-				p.stage = signalled
-				p.signal(p.config.StopSignal)
-				timer = time.After(p.config.StopGrace)
+			if sh.stage == delayed {
+				sh.stage = signalled
+				sh.signal(sh.config.StopSignal)
+				timer = time.After(sh.config.StopGrace)
 			} else {
-				p.kill()
+				sh.kill()
 			}
 		}
 	}
 }
 
-func (p *shim) finished() bool {
-	return !p.exitedAt.IsZero() && (p.stage != signalled || errors.Is(unix.Kill(-p.pid, 0), unix.ESRCH))
+func (sh *shim) finished() bool {
+	return !sh.exitedAt.IsZero() && (sh.stage != signalled || errors.Is(unix.Kill(-sh.pid, 0), unix.ESRCH))
 }
 
-func (p *shim) kill() {
-	p.stage = killed
-	p.signal(syscall.SIGKILL)
+func (sh *shim) kill() {
+	sh.stage = killed
+	sh.signal(syscall.SIGKILL)
 }
 
 // signal signals the process group, unless its leader has been reaped and the ID may be reused.
-func (p *shim) signal(s syscall.Signal) {
-	if p.exitedAt.IsZero() {
-		_ = unix.Kill(-p.pid, s)
+func (sh *shim) signal(s syscall.Signal) {
+	if sh.exitedAt.IsZero() {
+		_ = unix.Kill(-sh.pid, s)
 	}
 }
 
 // reap reaps all exited children.
-func (p *shim) reap() {
+func (sh *shim) reap() {
 	for {
 		var status unix.WaitStatus
 		pid, err := unix.Wait4(-1, &status, unix.WNOHANG, nil)
@@ -293,27 +293,27 @@ func (p *shim) reap() {
 		case err != nil || pid <= 0:
 			return
 		default:
-			p.reaped(pid, status)
+			sh.reaped(pid, status)
 		}
 	}
 }
 
-func (p *shim) reaped(pid int, status unix.WaitStatus) {
-	if pid == p.pid {
-		p.status, p.exitedAt = status, time.Now()
+func (sh *shim) reaped(pid int, status unix.WaitStatus) {
+	if pid == sh.pid {
+		sh.status, sh.exitedAt = status, time.Now()
 	}
 }
 
 // finish kills the remaining descendants, releases resources and writes exit.json.
-func (p *shim) finish() error {
-	errs := []error{killTree(p.reaped)}
-	p.drain()
-	exit := exitOf(p.status)
-	exit.Time = p.exitedAt
-	if exit.Code != 0 && ranOutOfMemory(p.config.Holdings.Cgroups) {
+func (sh *shim) finish() error {
+	errs := []error{killTree(sh.reaped)}
+	sh.drain()
+	exit := exitOf(sh.status)
+	exit.Time = sh.exitedAt
+	if exit.Code != 0 && ranOutOfMemory(sh.config.Holdings.Cgroups) {
 		exit.Cause = "out of memory: the task exceeded its memory limit; raise the limit or reduce its usage"
 	}
-	errs = append(errs, p.config.Holdings.release(), p.config.Directory.write(exitFile, exit))
+	errs = append(errs, sh.config.Holdings.release(), sh.config.Directory.write(exitFile, exit))
 	return errors.Join(errs...)
 }
 
@@ -329,13 +329,13 @@ func exitOf(status unix.WaitStatus) exitRecord {
 
 // drain reads the remaining output. The deadline covers a write end that was passed to a process
 // outside the task.
-func (p *shim) drain() {
-	for _, pipe := range p.pipe {
+func (sh *shim) drain() {
+	for _, pipe := range sh.pipe {
 		_ = pipe.SetReadDeadline(time.Now().Add(time.Second))
 	}
-	p.copy.Wait()
-	for _, pipe := range p.pipe {
+	sh.copy.Wait()
+	for _, pipe := range sh.pipe {
 		_ = pipe.Close()
 	}
-	p.logs.close()
+	sh.logs.close()
 }

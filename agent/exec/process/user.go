@@ -117,9 +117,9 @@ func parseID(text string) (uint32, error) {
 }
 
 // chown makes the user the owner of path.
-func (p taskUser) chown(path string) error {
-	if p.account == nil {
+func (u taskUser) chown(path string) error {
+	if u.account == nil {
 		return nil
 	}
-	return os.Lchown(path, int(p.account.UID), int(p.account.GID))
+	return os.Lchown(path, int(u.account.UID), int(u.account.GID))
 }

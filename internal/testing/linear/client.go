@@ -146,7 +146,7 @@ func recordFailure(p Pending, err error) {
 
 // retryable reports whether err carries retry advice, which guarantees that nothing was applied.
 func retryable(err error) bool {
-	_, ok := model.Advised(err)
+	_, ok := model.RetryAfter(err)
 	return ok
 }
 

@@ -21,7 +21,7 @@ func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys
 // slotOf returns the slot number of t or, for a global service, its node.
 func slotOf(s *store.Snapshot, t *api.Task) string {
 	svc, exists := s.Services.Get(t.GetServiceId())
-	if !exists && t.GetSlot() == 0 || model.Everywhere(svc.GetSpec()) {
+	if !exists && t.GetSlot() == 0 || model.IsGlobal(svc.GetSpec()) {
 		return t.GetNodeId()
 	}
 	return strconv.FormatUint(t.GetSlot(), 10)

@@ -83,7 +83,7 @@ func (w *Writers) note(wrote bool, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil {
-		_, advised := model.Advised(err)
+		_, advised := model.RetryAfter(err)
 		w.failures[failure{err.Error(), advised}]++
 	}
 	if wrote {

@@ -6,17 +6,17 @@ import (
 	"sync/atomic"
 )
 
-// Turns is a semaphore for CPU-bound work that leaves one processor free.
+// CPUSemaphore is a semaphore for CPU-bound work that leaves one processor free.
 //
 // The Go scheduler has no priorities. Without a limit, an event that wakes a goroutine for
 // every node can delay raft heartbeats long enough to trigger an election.
-type Turns chan struct{}
+type CPUSemaphore chan struct{}
 
-// NewTurns returns a semaphore with all slots free.
-func NewTurns() Turns { return make(Turns, max(1, runtime.GOMAXPROCS(0)-1)) }
+// NewCPUSemaphore returns a semaphore with all slots free.
+func NewCPUSemaphore() CPUSemaphore { return make(CPUSemaphore, max(1, runtime.GOMAXPROCS(0)-1)) }
 
 // Do calls work while holding a slot. work must not block.
-func (t Turns) Do(work func()) {
+func (t CPUSemaphore) Do(work func()) {
 	t <- struct{}{}
 	defer func() { <-t }()
 	work()
@@ -25,12 +25,12 @@ func (t Turns) Do(work func()) {
 // throttledConn holds a CPU slot during a handshake, except while blocked in Read.
 type throttledConn struct {
 	net.Conn
-	cpu  Turns
+	cpu  CPUSemaphore
 	done atomic.Bool
 }
 
 // throttle acquires a slot. Call end after the handshake to release it.
-func throttle(raw net.Conn, cpu Turns) *throttledConn {
+func throttle(raw net.Conn, cpu CPUSemaphore) *throttledConn {
 	cpu <- struct{}{}
 	return &throttledConn{Conn: raw, cpu: cpu}
 }
