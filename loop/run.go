@@ -3,15 +3,15 @@ package loop
 import (
 	"context"
 	"errors"
-	"runtime"
 	"time"
 
+	"skep/internal/backoff"
 	"skep/model"
 )
 
 const (
-	firstPause = time.Second // after an unexpected step error
-	lastPause  = 30 * time.Second
+	initialPause = time.Second // after an unexpected step error
+	maxPause     = 30 * time.Second
 )
 
 // Run plans dirty keys and runs effects until ctx is done. It then waits for the effects and closes
@@ -23,6 +23,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	defer effects.wait()
 	defer cancel()
 	var pause time.Duration
+	retry := backoff.Backoff{Initial: initialPause, Max: maxPause}
 	for {
 		next, busy, err := r.Step(r.now())
 		for _, a := range r.takeEffects() {
@@ -31,6 +32,7 @@ func (r *Runner) Run(ctx context.Context) error {
 		switch {
 		case err == nil:
 			pause = 0
+			retry.Reset()
 		case errors.As(err, &skippedError{}):
 			r.log.Error("control loop skipped writes", "error", err)
 		case model.KindOf(err) == model.Unavailable, model.KindOf(err) == model.Exhausted:
@@ -38,7 +40,7 @@ func (r *Runner) Run(ctx context.Context) error {
 			r.log.Debug("control loop step rejected", "error", err)
 		default:
 			r.log.Error("control loop step failed", "error", err)
-			pause = min(max(firstPause, 2*pause), lastPause)
+			pause = retry.Next()
 		}
 		if err := r.await(ctx, next, busy, pause); err != nil {
 			return nil
@@ -53,7 +55,6 @@ func (r *Runner) await(ctx context.Context, next time.Time, busy bool, pause tim
 	}
 	settled := r.Settled()
 	if busy && settled == nil {
-		runtime.Gosched() // whoever waits for the store goes first
 		return ctx.Err()
 	}
 	ready := r.Ready()
