@@ -20,6 +20,27 @@ const DefaultUpdateDeadline = 10 * time.Minute
 // [RanNote]. The status keeps only the latest transition.
 const RanLabel = "skep.ran"
 
+// ReplacesLabel is the task label that holds the ID of the assigned task that an update displaced
+// for it. Restarts during the update inherit it.
+const ReplacesLabel = "skep.replaces"
+
+// OutgoingLabel marks a running task whose start-first replacement exists. The scheduler ignores
+// such a task when it spreads the service.
+const OutgoingLabel = "skep.outgoing"
+
+// Replaces returns the value of ReplacesLabel, or "".
+func Replaces(t *api.Task) string { return t.GetAnnotations().GetLabels()[ReplacesLabel] }
+
+// Outgoing reports whether t has OutgoingLabel.
+func Outgoing(t *api.Task) bool { return t.GetAnnotations().GetLabels()[OutgoingLabel] != "" }
+
+// ExitedDuringUpdate reports whether t has the current spec version and exited on its own after the
+// latest update of s was started or resumed.
+func ExitedDuringUpdate(s *api.Service, t *api.Task) bool {
+	return t.GetSpecVersion().GetIndex() == s.GetSpecVersion().GetIndex() && EndedByItself(t) &&
+		!StateChangedAt(t).Before(s.GetUpdateStatus().GetStartedAt().AsTime())
+}
+
 // Updating reports whether an update or rollback is in progress.
 func Updating(s *api.Service) bool {
 	state := s.GetUpdateStatus().GetState()
@@ -50,12 +71,31 @@ func UpdateRules(s *api.Service) *api.UpdateConfig {
 	return updateWithDefaults(s.GetSpec().GetUpdate())
 }
 
-// UpdateDeadline returns how long an updated task may take to reach RUNNING.
+// UpdateDeadline returns the value of UpdateDeadlineLabel or the default. See also [StartDeadline].
 func UpdateDeadline(s *api.Service) time.Duration {
 	if d, err := time.ParseDuration(s.GetSpec().GetAnnotations().GetLabels()[UpdateDeadlineLabel]); err == nil && d > 0 {
 		return d
 	}
 	return DefaultUpdateDeadline
+}
+
+// startupAllowance is the default deadline of a task that its node is working on. It is generous
+// because managers see neither the progress of a pull nor a health check defined by the image.
+const startupAllowance = time.Hour
+
+// StartDeadline returns how long the updated task t may take to reach RUNNING. Unless the service
+// sets a deadline, it grows once the node prepares t, to allow for the pull and the health check.
+func StartDeadline(s *api.Service, t *api.Task) time.Duration {
+	if s.GetSpec().GetAnnotations().GetLabels()[UpdateDeadlineLabel] != "" || t.GetStatus().GetState() < api.TaskState_PREPARING {
+		return UpdateDeadline(s)
+	}
+	check := t.GetSpec().GetContainer().GetHealthcheck()
+	startPeriod, interval := check.GetStartPeriod(), check.GetInterval()
+	if process, err := Process(t.GetSpec()); err == nil && process != nil {
+		startPeriod, interval = process.GetHealth().GetStartPeriod(), process.GetHealth().GetInterval()
+	}
+	const limit = 365 * 24 * time.Hour // keeps the sum from overflowing
+	return startupAllowance + min(startPeriod.AsDuration(), limit) + min(interval.AsDuration(), limit)
 }
 
 // RanNote returns the RanLabel value for a running task: its start time on the manager's clock

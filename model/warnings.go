@@ -11,10 +11,20 @@ import (
 // They are accepted because Docker accepts them. Clients show the warnings on create and update.
 func ServiceWarnings(spec *api.ServiceSpec) []string {
 	warnings := placementWarnings(spec.GetTask().GetPlacement())
+	warnings = append(warnings, restartWarnings(taskWithDefaults(spec.GetTask()).GetRestart())...)
 	if Job(spec) && spec.GetRollback() != nil {
 		warnings = append(warnings, "the rollback config is ignored: jobs are rerun, not rolled back")
 	}
 	return warnings
+}
+
+func restartWarnings(p *api.RestartPolicy) []string {
+	window, delay := p.GetWindow().AsDuration(), p.GetDelay().AsDuration()
+	if p.GetCondition() == api.RestartPolicy_NONE || window == 0 || float64(window) > float64(p.GetMaxAttempts())*float64(delay) {
+		return nil
+	}
+	return []string{fmt.Sprintf("the restart limit can never be reached: %d attempt(s) with a delay of %s do not fit in the window of %s; "+
+		"lengthen the window or omit it", p.GetMaxAttempts(), delay, window)}
 }
 
 func placementWarnings(p *api.Placement) []string {

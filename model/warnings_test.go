@@ -73,3 +73,19 @@ func TestIsIngress(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreachableRestartLimitWarns(t *testing.T) {
+	t.Parallel()
+	for policy, want := range map[string]bool{
+		`max_attempts: 1 window { seconds: 5 }`:                      true, // the default delay
+		`max_attempts: 3 window { seconds: 6 } delay { seconds: 2 }`: true,
+		`max_attempts: 3 window { seconds: 7 } delay { seconds: 2 }`: false,
+		`max_attempts: 3`:       false,
+		`window { seconds: 1 }`: false,
+	} {
+		warnings := model.ServiceWarnings(parse(&api.ServiceSpec{}, `task { restart { condition: ANY `+policy+` } }`))
+		if got := strings.Contains(strings.Join(warnings, ""), "can never be reached"); got != want {
+			t.Errorf("%s: got %q, want a warning: %t", policy, warnings, want)
+		}
+	}
+}

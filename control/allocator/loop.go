@@ -1,6 +1,9 @@
 package allocator
 
 import (
+	"maps"
+	"slices"
+
 	"skep/api"
 	"skep/loop"
 	"skep/model"
@@ -95,6 +98,11 @@ func (a *allocator) networkKeys(prev, cur *api.Network, dirty func(key)) {
 	n := cur
 	if n == nil {
 		n = prev
+	}
+	for _, node := range slices.Sorted(maps.Keys(a.held.nodeTasks)) {
+		if a.held.nodeTasks[node][n.GetId()] > 0 {
+			dirty(key{kind: store.KindNode, id: node})
+		}
 	}
 	for _, queue := range []string{networkQueue(n.GetId()), networkQueue(n.GetSpec().GetAnnotations().GetName()), anyAddressQueue(n.GetId())} {
 		if a.waiting.has(queue) {

@@ -66,6 +66,7 @@ func sameAnnotations(a, b *api.Annotations) bool {
 func withoutManagerLabels(labels map[string]string) map[string]string {
 	labels = maps.Clone(labels)
 	delete(labels, model.RanLabel)
+	delete(labels, model.OutgoingLabel)
 	return labels
 }
 

@@ -40,7 +40,7 @@ func (o *orchestrator) excess(s *store.Snapshot, n *api.Node) []*api.Task {
 // current spec, and a global job always finishes on its node.
 func (o *orchestrator) matchesNode(s *store.Snapshot, n *api.Node, t *api.Task) bool {
 	if !o.view.global[t.GetServiceId()] {
-		return model.Suits(n, t.GetSpec())
+		return placementHolds(s, n, t)
 	}
 	svc, _ := s.Services.Get(t.GetServiceId())
 	return model.Job(svc.GetSpec()) || model.Suits(n, svc.GetSpec().GetTask())

@@ -23,6 +23,8 @@ func (p *planner) job(svc *api.Service, k key) {
 	switch {
 	case k.aspect == aspectSize:
 		p.beginRun(svc, k)
+	case k.aspect == aspectUpdate && model.RollingBack(svc): // a job is rerun, so there is nothing to roll
+		p.setUpdateStatus(svc, api.UpdateStatus_ROLLBACK_COMPLETED, "rollback completed")
 	case k.aspect != aspectSlot:
 	case r == nil || r.iteration != iterationOf(svc):
 		p.out.Again(key{aspect: aspectSize, id: k.id})

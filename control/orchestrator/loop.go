@@ -45,11 +45,12 @@ func (a slotID) compare(b slotID) int {
 type aspect uint8
 
 const (
-	aspectSize   aspect = iota // the number of slots
-	aspectSpec                 // whether an update must start
-	aspectUpdate               // the progress of the update
-	aspectSlot                 // the tasks of one slot
-	aspectNode                 // the consequences of a node change
+	aspectSize      aspect = iota // the number of slots
+	aspectSpec                    // whether an update must start
+	aspectPlacement               // whether tasks still meet the constraints
+	aspectUpdate                  // the progress of the update
+	aspectSlot                    // the tasks of one slot
+	aspectNode                    // the consequences of a node change
 )
 
 type orchestrator struct {
@@ -87,7 +88,11 @@ func serviceKeys(prev, cur *api.Service, dirty func(aspect)) {
 		dirty(aspectSize)
 		if prev != nil && cur != nil {
 			dirty(aspectSpec)
+			dirty(aspectUpdate)
 		}
+	}
+	if constraintsChanged(prev, cur) {
+		dirty(aspectPlacement)
 	}
 	if prev.GetUpdateStatus() != cur.GetUpdateStatus() {
 		dirty(aspectSpec)
@@ -108,6 +113,9 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 	}
 	if r := o.rollouts[service]; r != nil {
 		r.stale[o.view.slotOf(t)] = true
+		if prev == nil || unplaceable(prev) != unplaceable(cur) {
+			dirty(key{aspect: aspectUpdate, id: service})
+		}
 	}
 	created, removed := prev == nil, cur == nil
 	at := key{aspect: aspectSlot, id: service, slot: o.view.slotOf(t)}
@@ -187,7 +195,7 @@ func (o *orchestrator) alone(s *store.Snapshot) func(*api.Task) bool {
 // settled reports whether a slot containing only t needs no work. Most slots that a new leader finds
 // are settled, and skipping them here keeps the check outside the store lock.
 func (o *orchestrator) settled(s *store.Snapshot, t *api.Task) bool {
-	if t.GetDesiredState() != api.TaskState_RUNNING || ended(t) || t.GetNodeId() == "" {
+	if t.GetDesiredState() != api.TaskState_RUNNING || ended(t) || t.GetNodeId() == "" || model.Outgoing(t) {
 		return false
 	}
 	node, _ := s.Nodes.Get(t.GetNodeId())
@@ -244,6 +252,8 @@ func (p *planner) service(svc *api.Service, k key, replicas uint64) {
 		}
 	case aspectSpec:
 		p.startUpdate(svc)
+	case aspectPlacement:
+		p.checkPlacement(k.id)
 	case aspectUpdate:
 		p.update(svc, k)
 	case aspectSlot:

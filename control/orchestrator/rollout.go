@@ -27,10 +27,12 @@ type rollout struct {
 	order   []slotID // slots in update order, possibly including finished ones; nil if it must be recomputed
 	todo    int      // slots still to update
 	updated int      // slots with a task created by this update
+	spare   int      // updated slots in which no assigned task was displaced
 
-	active map[slotID]bool // updated slots that may still count against parallelism
-	failed map[slotID]bool // updated slots with a failed task
-	ran    map[slotID]bool // updated slots with a task whose start time is not recorded yet
+	unplaced map[slotID]bool // updated slots with nothing but an unplaceable task
+	active   map[slotID]bool // updated slots that may still count against parallelism
+	failed   map[slotID]bool // updated slots with a failed task
+	ran      map[slotID]bool // updated slots with a task whose start time is not recorded yet
 }
 
 // progress is the state of an update in one slot.
@@ -43,6 +45,7 @@ type progress struct {
 
 	// The remaining fields describe the tasks created by this update.
 	updated  bool        // there is at least one
+	spare    bool        // the newest did not displace an assigned task
 	starting *api.Task   // wanted but not running yet
 	since    time.Time   // when the deadline of starting began
 	reached  time.Time   // when the first one started running or exited
@@ -70,7 +73,8 @@ func (p *planner) rollout(svc *api.Service) *rollout {
 func (p *planner) newRollout(svc *api.Service) *rollout {
 	r := &rollout{
 		spec: svc.GetSpec(), status: svc.GetUpdateStatus(), config: model.UpdateRules(svc), differs: differsFrom(svc.GetSpec()),
-		slots: map[slotID]*progress{}, stale: map[slotID]bool{}, active: map[slotID]bool{}, failed: map[slotID]bool{}, ran: map[slotID]bool{},
+		slots: map[slotID]*progress{}, stale: map[slotID]bool{}, unplaced: map[slotID]bool{},
+		active: map[slotID]bool{}, failed: map[slotID]bool{}, ran: map[slotID]bool{},
 	}
 	tasks := map[slotID][]*api.Task{}
 	for t := range p.s.TasksOf(svc.GetId()) {
@@ -126,7 +130,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		}
 		g.unsettled = g.unsettled || t.GetDesiredState() < api.TaskState_RUNNING
 		if model.Updating(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex() {
-			g.observe(r, t)
+			g.observe(svc, r, t)
 		}
 	}
 	if last == nil {
@@ -136,9 +140,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		g.reached = time.Time{} // a start-first retry is in flight
 	}
 	g.unsettled = g.unsettled || current+old != 1
-	// A failed start-first replacement is retried if the restart policy allows or the update was resumed.
-	retry := !ended(last) || mayRestart(svc, last, without(tasks, last)) || model.StateChangedAt(last).Before(r.status.GetStartedAt().AsTime())
-	g.todo = current == 0 && (outdated(last) || old > 0 && retry) && p.updatable(svc, at)
+	g.todo = current == 0 && (outdated(last) || old > 0 && retryHandover(svc, last, tasks)) && p.updatable(svc, at)
 	g.since = p.deadlineStart(svc, g.starting, tasks)
 	return g
 }
@@ -175,12 +177,15 @@ func (p *planner) deadlineStart(svc *api.Service, starting *api.Task, tasks []*a
 }
 
 // observe accounts for a task created by the update.
-func (g *progress) observe(r *rollout, t *api.Task) {
-	g.updated = true
+func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task) {
+	g.updated, g.spare = true, model.Replaces(t) == ""
 	reach := func(when time.Time) {
 		if g.reached.IsZero() || when.Before(g.reached) {
 			g.reached = when
 		}
+	}
+	if model.WhyStopped(t) != "" {
+		return // it was evicted, and its replacement has to start again
 	}
 	ran := model.RanAt(t)
 	if !ran.IsZero() {
@@ -190,9 +195,8 @@ func (g *progress) observe(r *rollout, t *api.Task) {
 	case ended(t):
 		end := model.StateChangedAt(t)
 		reach(end)
-		early := model.RanFor(t) <= r.config.GetMonitor().AsDuration()
-		// Resuming an update resets started_at, which discards earlier failures.
-		if model.EndedByItself(t) && early && !end.Before(r.status.GetStartedAt().AsTime()) {
+		early := model.RanFor(t) <= r.monitor()
+		if early && model.ExitedDuringUpdate(svc, t) && !succeeded(svc, t) {
 			g.failed = append(g.failed, t)
 		}
 	case runs(t):
@@ -213,6 +217,8 @@ func (r *rollout) put(at slotID, g *progress) {
 	}
 	r.todo += boolToInt(cur.todo) - boolToInt(prev.todo)
 	r.updated += boolToInt(cur.updated) - boolToInt(prev.updated)
+	r.spare += boolToInt(cur.spare) - boolToInt(prev.spare)
+	mark(r.unplaced, at, unplaceable(cur.starting) && !cur.serving)
 	mark(r.active, at, cur.updated)
 	mark(r.failed, at, len(cur.failed) > 0)
 	mark(r.ran, at, len(cur.ran) > 0)
@@ -221,15 +227,15 @@ func (r *rollout) put(at slotID, g *progress) {
 	}
 }
 
-func boolToInt(cur bool) int {
-	if cur {
+func boolToInt(b bool) int {
+	if b {
 		return 1
 	}
 	return 0
 }
 
-func mark(set map[slotID]bool, at slotID, cur bool) {
-	if cur {
+func mark(set map[slotID]bool, at slotID, member bool) {
+	if member {
 		set[at] = true
 	} else {
 		delete(set, at)
@@ -273,85 +279,6 @@ func (r *rollout) lastReached() time.Time {
 		if g.reached.After(last) {
 			last = g.reached
 		}
-	}
-	return last
-}
-
-// timing is the part of a rollout's state that depends on the current time.
-type timing struct {
-	// busy counts the slots being replaced or waiting out the update delay.
-	busy int
-	// late is the newest task that missed its start deadline, and lateCount the number of such tasks.
-	late      *api.Task
-	lateCount int
-	// next is when these values change, or zero if they never do.
-	next time.Time
-}
-
-func (p *planner) timing(svc *api.Service, r *rollout) timing {
-	var m timing
-	deadline, delay := model.UpdateDeadline(svc), r.config.GetDelay().AsDuration()
-	for at := range r.active {
-		g := r.slots[at]
-		reached := g.reached
-		if reached.IsZero() && g.starting != nil {
-			if g.since.IsZero() {
-				m.busy++ // a predecessor is stopping; its exit requeues the update
-				continue
-			}
-			if reached = g.since.Add(deadline); reached.After(p.env.Now) {
-				m.busy++
-				m.wake(reached)
-				continue
-			}
-			m.lateCount++
-			if m.late == nil || model.ByCreation(g.starting, m.late) > 0 {
-				m.late = g.starting
-			}
-		}
-		switch end := reached.Add(delay); {
-		case p.stillWaiting(end, delay):
-			m.busy++
-			m.wake(end)
-		case !g.reached.IsZero():
-			delete(r.active, at)
-		}
-	}
-	return m
-}
-
-func (m *timing) wake(at time.Time) {
-	if m.next.IsZero() || at.Before(m.next) {
-		m.next = at
-	}
-}
-
-// maxClockSkew is the tolerated difference between manager clocks.
-const maxClockSkew = time.Minute
-
-// stillWaiting reports whether a wait of length delay that expires at end is still running. An end
-// further away than delay means the clock was set back, and the wait counts as over.
-func (p *planner) stillWaiting(end time.Time, delay time.Duration) bool {
-	left := end.Sub(p.env.Now)
-	return left > 0 && left <= delay+maxClockSkew
-}
-
-// failure returns the newest failed task if the failure action must be taken, otherwise nil.
-func (r *rollout) failure(m timing) *api.Task {
-	if r.config.GetFailureAction() == api.UpdateConfig_CONTINUE {
-		return nil
-	}
-	failures, last := m.lateCount, m.late
-	for at := range r.failed {
-		for _, t := range r.slots[at].failed {
-			failures++
-			if last == nil || model.ByCreation(t, last) > 0 {
-				last = t
-			}
-		}
-	}
-	if float32(failures) <= r.config.GetMaxFailureRatio()*float32(r.updated+r.todo) {
-		return nil
 	}
 	return last
 }

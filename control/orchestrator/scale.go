@@ -3,6 +3,7 @@ package orchestrator
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"skep/api"
@@ -58,7 +59,7 @@ func (p *planner) scale(svc *api.Service, k key, replicas uint64) {
 			slots = p.view.of(k.id) // nil until the first task exists
 		}
 	case have > replicas:
-		p.removeSlots(k, p.surplus(k, slots, replicas))
+		p.removeSlots(k, p.surplus(svc, replicas))
 	}
 }
 
@@ -77,64 +78,92 @@ func (p *planner) removeSlots(k key, slots []uint64) {
 	}
 }
 
+// slotHealth orders slots for a scale-down, which removes the highest values first.
+type slotHealth int
+
+const (
+	slotLive       slotHealth = iota // running, or starting on a node
+	slotRestarting                   // the last task exited, and its replacement is not running yet
+	slotUnplaced                     // without a node that it can stay on
+	slotDead                         // nothing runs or is about to
+)
+
 // candidate is a slot that a scale-down may remove.
 type candidate struct {
 	slot    uint64
-	node    string
+	health  slotHealth
+	node    *api.Node
 	running bool
-	copy    int // number of better candidates on the same node
+	rank    int // scratch space for interleave
 }
 
-const last = int(^uint(0) >> 1)
-
-// surplus returns the slots to remove in a scale-down: first unassigned or overlapping slots, then
-// slots on the fullest nodes. Ties remove non-running tasks and high numbers first.
-func (p *planner) surplus(k key, slots *slotTable, keep uint64) []uint64 {
-	candidates := p.candidates(k, slots)
+// surplus returns the slots to remove in a scale-down. Unhealthy slots go first. The rest are chosen to
+// leave the most even spread: over each placement preference in turn, then over nodes. Ties remove
+// starting tasks and high slot numbers.
+func (p *planner) surplus(svc *api.Service, keep uint64) []uint64 {
+	candidates := p.candidates(svc) // sorted below so that the ones to keep come first
 	slices.SortFunc(candidates, func(a, b candidate) int {
-		return cmp.Or(compareBool(b.running, a.running), cmp.Compare(a.slot, b.slot))
+		return cmp.Or(cmp.Compare(a.health, b.health), compareBool(b.running, a.running), cmp.Compare(a.slot, b.slot))
 	})
-	copies := map[string]int{}
-	for i := range candidates {
-		c := &candidates[i]
-		if c.node == "" {
-			c.copy = last
-			continue
-		}
-		c.copy = copies[c.node]
-		copies[c.node]++
+	interleave(candidates, (*api.Node).GetId)
+	for levels := model.Levels(placementOf(svc.GetSpec())); len(levels) > 0; levels = levels[:len(levels)-1] {
+		interleave(candidates, func(n *api.Node) string {
+			var path []byte
+			for _, level := range levels {
+				path = strconv.AppendQuote(path, level.Value(n))
+			}
+			return string(path)
+		})
 	}
-	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(a.copy, b.copy) })
-	gone := candidates[keep:]
-	slices.Reverse(gone)
-	slices.SortStableFunc(gone, func(a, b candidate) int { return strings.Compare(a.node, b.node) }) // one message per agent
-	surplus := make([]uint64, len(gone))
-	for i, c := range gone {
+	removed := candidates[keep:]
+	slices.Reverse(removed)
+	// Batch by node, so that each agent gets one message.
+	slices.SortStableFunc(removed, func(a, b candidate) int { return strings.Compare(a.node.GetId(), b.node.GetId()) })
+	surplus := make([]uint64, len(removed))
+	for i, c := range removed {
 		surplus[i] = c.slot
 	}
 	return surplus
 }
 
-func (p *planner) candidates(k key, slots *slotTable) []candidate {
-	bySlot := make(map[uint64]*api.Task, slots.size())
-	several := map[uint64]bool{}
-	for t := range p.s.TasksOf(k.id) {
-		if !occupies(t) {
-			continue
+// interleave reorders candidates of equal health round-robin by group, keeping the order within each
+// group. Every prefix of the result is spread over the groups as evenly as possible.
+func interleave(candidates []candidate, groupOf func(*api.Node) string) {
+	seen := map[string]int{}
+	for i, c := range candidates {
+		if c.node != nil {
+			group := groupOf(c.node)
+			candidates[i].rank = seen[group]
+			seen[group]++
 		}
-		o, seen := bySlot[t.GetSlot()]
-		if seen && wanted(o) && wanted(t) {
-			several[t.GetSlot()] = true
-		}
-		if !seen || wanted(t) && !wanted(o) || wanted(t) == wanted(o) && model.ByCreation(t, o) > 0 {
-			bySlot[t.GetSlot()] = t
+	}
+	slices.SortStableFunc(candidates, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.health, b.health), cmp.Compare(a.rank, b.rank))
+	})
+}
+
+// candidates describes the occupied slots of a service.
+func (p *planner) candidates(svc *api.Service) []candidate {
+	bySlot := map[uint64][]*api.Task{}
+	for t := range p.s.TasksOf(svc.GetId()) {
+		if occupies(t) {
+			bySlot[t.GetSlot()] = append(bySlot[t.GetSlot()], t)
 		}
 	}
 	candidates := make([]candidate, 0, len(bySlot))
-	for slot, t := range bySlot {
-		c := candidate{slot: slot, node: t.GetNodeId(), running: t.GetStatus().GetState() == api.TaskState_RUNNING}
-		if several[slot] {
-			c.node = ""
+	for slot, tasks := range bySlot {
+		slices.SortFunc(tasks, model.ByCreation)
+		c := candidate{slot: slot, health: slotDead}
+		for i, t := range tasks {
+			switch n := p.nodeOf(t); {
+			case !wanted(t) || ended(t):
+			case n == nil || !p.mayStay(p.s, n, t):
+				c.health = min(c.health, slotUnplaced)
+			case !runs(t) && i > 0 && model.EndedByItself(tasks[i-1]):
+				c.health, c.node = min(c.health, slotRestarting), n
+			default: // during a handover, the newer task decides where the slot is
+				c.health, c.node, c.running = slotLive, n, c.running || runs(t)
+			}
 		}
 		candidates = append(candidates, c)
 	}

@@ -22,6 +22,11 @@ func (p *planner) reconcile(svc *api.Service, k key) {
 	case 0:
 		p.refill(svc, k, tasks)
 	case 1:
+		if model.Outgoing(live[0]) { // the handover was abandoned
+			p.setOutgoing(live[0], false)
+			p.out.Again(k)
+			return
+		}
 		p.reconcileTask(svc, k, live[0], without(tasks, live[0]))
 	default:
 		p.reconcileOverlap(svc, k, live, tasks)
@@ -50,7 +55,7 @@ func (p *planner) reconcileOverlap(svc *api.Service, k key, live, tasks []*api.T
 		case t.GetNodeId() != "" && !p.mayStay(p.s, node, t):
 			reason = evictionReason(p.s, t, node)
 		case model.Outdated(svc, t, node):
-			reason = "the service was updated"
+			reason = reasonUpdated
 		}
 		p.stop(t, reason)
 	}
@@ -59,7 +64,7 @@ func (p *planner) reconcileOverlap(svc *api.Service, k key, live, tasks []*api.T
 
 // handoverPending reports whether before must keep running until next is running.
 func (p *planner) handoverPending(svc *api.Service, next, before *api.Task) bool {
-	return !p.serving(next) && p.serving(before) &&
+	return !p.serving(next) && !succeeded(svc, next) && p.serving(before) &&
 		!model.Outdated(svc, next, p.nodeOf(next)) && model.Outdated(svc, before, p.nodeOf(before))
 }
 

@@ -82,3 +82,36 @@ func hasPort(t *api.Task, ports []*api.PortConfig) bool {
 		})
 	})
 }
+
+// setOutgoing sets or clears model.OutgoingLabel on t.
+func (p *planner) setOutgoing(t *api.Task, outgoing bool) {
+	t = model.Shallow(t)
+	annotate(t, model.OutgoingLabel, "true")
+	if !outgoing {
+		delete(t.GetAnnotations().GetLabels(), model.OutgoingLabel)
+	}
+	p.out.Update(t)
+}
+
+// maxHandoverFailures is how often the replacement of a running task may fail before the update leaves
+// the slot alone. The reaper keeps the first and last failure of an update whatever the history limit,
+// so a larger number could not always be counted.
+const maxHandoverFailures = 2
+
+// retryHandover reports whether to try again in a slot where the old task outlived its replacement last.
+func retryHandover(svc *api.Service, last *api.Task, tasks []*api.Task) bool {
+	if !model.ExitedDuringUpdate(svc, last) {
+		return true // it was evicted, or the update was resumed or superseded since
+	}
+	if !model.Updating(svc) || !mayRestart(svc, last, without(tasks, last)) {
+		return false
+	}
+	if policy := svc.GetSpec().GetTask().GetRestart(); policy.GetMaxAttempts() > 0 && policy.GetWindow().AsDuration() == 0 {
+		return true // the restart policy sets the limit
+	}
+	failures := 0
+	for _, t := range tasks {
+		failures += boolToInt(model.ExitedDuringUpdate(svc, t))
+	}
+	return failures < maxHandoverFailures
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -42,7 +43,7 @@ func drained(n *api.Node) bool {
 // mayStay reports whether t may stay on n, capacity aside. The placement of global services is checked
 // by reconcileGlobal instead.
 func (o *orchestrator) mayStay(s *store.Snapshot, n *api.Node, t *api.Task) bool {
-	return !lost(n) && !drained(n) && volumeEvictionReason(s, t) == "" && (o.view.global[t.GetServiceId()] || model.Suits(n, t.GetSpec()))
+	return !lost(n) && !drained(n) && volumeEvictionReason(s, t) == "" && (o.view.global[t.GetServiceId()] || placementHolds(s, n, t))
 }
 
 // nodeOf returns the node of t, or nil if t is unassigned or the node was removed.
@@ -98,9 +99,12 @@ func (p *planner) setDesired(t *api.Task, s api.TaskState) {
 	p.out.Update(t)
 }
 
-// create adds a task to a slot. The task has desired state READY if it must wait for a predecessor or
-// for the restart delay.
-func (p *planner) create(svc *api.Service, at slotID) {
+// create adds a task to a slot.
+func (p *planner) create(svc *api.Service, at slotID) { p.out.Create(p.newTask(svc, at)) }
+
+// newTask returns the next task of a slot. It has desired state READY if it must wait for a
+// predecessor or for the restart delay.
+func (p *planner) newTask(svc *api.Service, at slotID) *api.Task {
 	if p.status == nil {
 		p.status = &api.TaskStatus{
 			State:     api.TaskState_NEW,
@@ -126,13 +130,16 @@ func (p *planner) create(svc *api.Service, at slotID) {
 		t.JobIteration = job.GetJobIteration()
 	}
 	if model.UpdatePaused(svc) { // do not spread a spec that may be broken
-		if last := lastOccupant(others); last != nil {
+		if last := incumbent(svc, others); last != nil && p.missingDependency(last.GetSpec()) == "" {
 			t.Spec, t.SpecVersion = last.GetSpec(), last.GetSpecVersion()
 		} else if !model.WasRollingBack(svc) && svc.GetPreviousSpec() != nil {
 			t.Spec, t.SpecVersion = svc.GetPreviousSpec().GetTask(), svc.GetPreviousSpecVersion()
 		}
 	}
 	if last := lastOccupant(others); last != nil && model.EndedByItself(last) {
+		if id := model.Replaces(last); id != "" && (model.Updating(svc) || model.UpdatePaused(svc)) {
+			annotate(t, model.ReplacesLabel, id)
+		}
 		if tries := model.TriesAfter(svc, last); tries > 0 {
 			annotate(t, model.TriesLabel, strconv.Itoa(tries))
 		}
@@ -140,7 +147,20 @@ func (p *planner) create(svc *api.Service, at slotID) {
 	if start, known := p.startsAt(svc, others); !known || start.After(p.env.Now) {
 		t.DesiredState = api.TaskState_READY
 	}
-	p.out.Create(t)
+	return t
+}
+
+// incumbent returns the task whose spec a slot was last running. That is the newest task, unless it is a
+// start-first replacement that never took over. A rollback never returns to the task it replaced.
+func incumbent(svc *api.Service, tasks []*api.Task) *api.Task {
+	last := lastOccupant(tasks)
+	for _, t := range tasks {
+		if t.GetId() == model.Replaces(last) && !model.WasRollingBack(svc) && model.ExitedDuringUpdate(svc, last) &&
+			!strings.HasPrefix(model.WhyStopped(t), reasonUpdated) {
+			return t
+		}
+	}
+	return last
 }
 
 // lastOccupant returns the newest task that is not marked for removal. tasks is sorted oldest first.

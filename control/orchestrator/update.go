@@ -30,7 +30,12 @@ func (p *planner) startUpdate(svc *api.Service) {
 	for _, at := range unsettled {
 		p.out.Again(key{aspect: aspectSlot, id: svc.GetId(), slot: at})
 	}
-	if !model.Updating(svc) && !model.UpdatePaused(svc) && r.todo > 0 {
+	switch {
+	case model.Updating(svc), model.UpdatePaused(svc), r.todo == 0:
+	case svc.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED:
+		// The rollback skipped a node. An update could fail and return to the rejected spec.
+		p.setUpdateStatus(svc, api.UpdateStatus_ROLLBACK_STARTED, "rollback in progress")
+	default:
 		p.setUpdateStatus(svc, api.UpdateStatus_UPDATING, "update in progress")
 	}
 }
@@ -83,7 +88,7 @@ func (p *planner) update(svc *api.Service, k key) {
 		return
 	}
 	if r.todo == 0 && now.busy == 0 {
-		monitor := r.config.GetMonitor().AsDuration()
+		monitor := r.monitor()
 		end := r.lastReached().Add(monitor)
 		if !p.stillWaiting(end, monitor) {
 			p.complete(svc, r)
@@ -96,10 +101,13 @@ func (p *planner) update(svc *api.Service, k key) {
 	}
 }
 
+// reasonUpdated starts the stop reason of a task that an update replaced.
+const reasonUpdated = "the service was updated"
+
 // replace creates a task of the current spec in a slot. Unless the order is start-first, it also stops
 // the old task.
 func (p *planner) replace(svc *api.Service, at slotID, r *rollout) {
-	reason := "the service was updated"
+	reason := reasonUpdated
 	if model.RollingBack(svc) {
 		reason = "the service was rolled back"
 	}
@@ -110,16 +118,23 @@ func (p *planner) replace(svc *api.Service, at slotID, r *rollout) {
 	if startFirst && p.stopFirst[svc.GetId()](at) {
 		startFirst, reason = false, reason+"; stopped first because no node can run an additional task"
 	}
-	for _, t := range p.slotTasks(key{id: svc.GetId(), slot: at}) {
-		if wanted(t) && (!startFirst || ended(t) || !runs(t)) {
-			if ended(t) {
-				p.stop(t, "")
-				continue
-			}
+	tasks := p.slotTasks(key{id: svc.GetId(), slot: at})
+	for _, t := range tasks {
+		switch {
+		case !wanted(t):
+		case ended(t):
+			p.stop(t, "")
+		case startFirst && runs(t):
+			p.setOutgoing(t, true)
+		default:
 			p.stop(t, reason)
 		}
 	}
-	p.create(svc, at)
+	next := p.newTask(svc, at)
+	if id := displaced(svc, tasks); id != "" {
+		annotate(next, model.ReplacesLabel, id)
+	}
+	p.out.Create(next)
 }
 
 // rolledBackPrefix starts the status message of an automatic rollback.
@@ -129,10 +144,10 @@ const rolledBackPrefix = "update rolled back "
 func (p *planner) fail(svc *api.Service, t *api.Task) {
 	reason := "due to failure or early termination of task " + t.GetId()
 	if !ended(t) {
-		reason = fmt.Sprintf("because task %s did not start within %s", t.GetId(), model.UpdateDeadline(svc))
+		reason = fmt.Sprintf("because task %s did not start within %s", t.GetId(), model.StartDeadline(svc, t))
 	}
 	rollBack := !model.RollingBack(svc) && svc.GetSpec().GetUpdate().GetFailureAction() == api.UpdateConfig_ROLLBACK && svc.GetPreviousSpec() != nil
-	if missing := p.missingDependency(svc.GetPreviousSpec()); rollBack && missing != "" {
+	if missing := p.missingDependency(svc.GetPreviousSpec().GetTask()); rollBack && missing != "" {
 		rollBack, reason = false, reason+"; cannot roll back: "+missing+" was removed"
 	}
 	switch {
@@ -148,13 +163,13 @@ func (p *planner) fail(svc *api.Service, t *api.Task) {
 }
 
 // missingDependency names a removed secret or config that spec refers to, or returns "".
-func (p *planner) missingDependency(spec *api.ServiceSpec) string {
-	for r := range model.SecretsOf(spec.GetTask()) {
+func (p *planner) missingDependency(spec *api.TaskSpec) string {
+	for r := range model.SecretsOf(spec) {
 		if _, ok := p.s.Secrets.Get(r.ID); !ok {
 			return "secret " + cmp.Or(r.Name, r.ID)
 		}
 	}
-	for r := range model.ConfigsOf(spec.GetTask()) {
+	for r := range model.ConfigsOf(spec) {
 		if _, ok := p.s.Configs.Get(r.ID); !ok {
 			return "config " + cmp.Or(r.Name, r.ID)
 		}
@@ -169,7 +184,7 @@ func (p *planner) complete(svc *api.Service, r *rollout) {
 	}
 	outcome := "completed"
 	if old > 0 {
-		outcome = fmt.Sprintf("completed, but for %d of its tasks: the new ones failed, and the old ones go on", old)
+		outcome = fmt.Sprintf("completed with failures: %d old task(s) still running", old)
 	}
 	if model.RollingBack(svc) {
 		message := "rollback " + outcome
@@ -188,7 +203,7 @@ func (p *planner) setUpdateStatus(svc *api.Service, state api.UpdateStatus_Updat
 	now := timestamppb.New(p.env.Now)
 	status := &api.UpdateStatus{State: state, Message: message, StartedAt: svc.GetUpdateStatus().GetStartedAt()}
 	switch state {
-	case api.UpdateStatus_UPDATING:
+	case api.UpdateStatus_UPDATING, api.UpdateStatus_ROLLBACK_STARTED:
 		status.StartedAt = now
 	case api.UpdateStatus_COMPLETED, api.UpdateStatus_ROLLBACK_COMPLETED:
 		status.CompletedAt = now

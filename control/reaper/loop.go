@@ -1,7 +1,12 @@
 package reaper
 
 import (
+	"cmp"
 	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/loop"
@@ -53,9 +58,9 @@ func (h *history) changedKeys(c store.Change, dirty func(key)) {
 		}
 	case *api.Service:
 		prev, _ := c.Old.(*api.Service)
-		// The failures of an update can be deleted once it ends or is superseded.
-		updateEnded := model.Updating(prev) && (!model.Updating(cur) || prev.GetSpecVersion().GetIndex() != cur.GetSpecVersion().GetIndex())
-		if prev != nil && (updateEnded || attempts(prev) != attempts(cur)) {
+		// The failures of an update can be deleted once it ends, is resumed or is superseded.
+		updateEnded := model.Updating(prev) && prev.GetUpdateStatus() != cur.GetUpdateStatus()
+		if prev != nil && (updateEnded || !proto.Equal(restartPolicy(prev), restartPolicy(cur))) {
 			dirty(key{service: cur.GetId(), all: true})
 		}
 	case *api.Cluster:
@@ -75,7 +80,7 @@ func allKeys(s *store.Snapshot, dirty func(key)) {
 	}
 }
 
-func plan(_ *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
+func plan(env *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
 	for i, k := range keys {
 		if out.Full() {
 			out.Again(keys[i:]...)
@@ -89,6 +94,7 @@ func plan(_ *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
 				}
 			}
 		case k.service != "":
+			shutDownUnassigned(env.Now, slotTasks(s, k), out)
 			reapSlot(s, k, out)
 		case k.task != "":
 			t, ok := s.Tasks.Get(k.task)
@@ -129,7 +135,8 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 	if waits(last) && len(kept) > 1 {
 		last = kept[len(kept)-2]
 	}
-	needed := map[*api.Task]bool{last: true, failedUpdate(svc, kept): true}
+	firstExit, lastExit := updateExits(svc, kept)
+	needed := map[*api.Task]bool{last: true, firstExit: true, lastExit: true}
 	slices.SortStableFunc(kept, func(a, b *api.Task) int { return model.StateChangedAt(a).Compare(model.StateChangedAt(b)) })
 	trim := func(limit int64, counts func(*api.Task) bool) {
 		for _, t := range kept {
@@ -144,24 +151,57 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 			}
 		}
 	}
-	n := attempts(svc)
+	n := restartPolicy(svc).GetMaxAttempts()
 	if n == 0 {
 		trim(retained, func(*api.Task) bool { return true })
 		return
 	}
-	trim(int64(min(n, 1<<30))+1, model.EndedByItself)
+	for _, t := range countedAttempts(restartPolicy(svc), kept) {
+		needed[t] = true
+	}
+	trim(min(retained, int64(min(n, 1<<30))+1), model.EndedByItself)
 	trim(retained, func(t *api.Task) bool { return !model.EndedByItself(t) })
 }
 
-// failedUpdate returns the newest task of the current update that exited on its own, or nil. tasks is
-// sorted oldest first.
-func failedUpdate(svc *api.Service, tasks []*api.Task) *api.Task {
+// countedAttempts returns the exits that the restart policy can still count: the latest, and up to max
+// attempts within the window before it. tasks is sorted by the time of the last state change.
+func countedAttempts(policy *api.RestartPolicy, tasks []*api.Task) []*api.Task {
+	var exits []*api.Task
+	window := policy.GetWindow().AsDuration()
 	for _, t := range slices.Backward(tasks) {
-		if model.Updating(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex() && model.EndedByItself(t) {
-			return t
+		expired := window > 0 && len(exits) > 0 && model.StateChangedAt(exits[0]).Sub(model.StateChangedAt(t)) >= window
+		if expired || uint64(len(exits)) > policy.GetMaxAttempts() {
+			break
+		}
+		if model.EndedByItself(t) {
+			exits = append(exits, t)
 		}
 	}
-	return nil
+	return exits
+}
+
+// updateExits returns the first and last task that exited during the update in progress, or nil. The
+// update times its delay and monitor period from the first, so a crash loop must not displace it.
+func updateExits(svc *api.Service, tasks []*api.Task) (first, last *api.Task) {
+	for _, t := range tasks {
+		if model.Updating(svc) && model.ExitedDuringUpdate(svc, t) {
+			first, last = cmp.Or(first, t), t
+		}
+	}
+	return first, last
+}
+
+// shutDownUnassigned makes tasks terminal that were stopped before they reached a node. No agent will
+// report on them, so they would otherwise keep their addresses and be listed as pending.
+func shutDownUnassigned(now time.Time, tasks []*api.Task, out *loop.Plan[key]) {
+	for _, t := range tasks {
+		if t.GetDesiredState() == api.TaskState_SHUTDOWN && t.GetStatus().GetState() < api.TaskState_ASSIGNED {
+			t = model.Shallow(t)
+			t.Status = &api.TaskStatus{State: api.TaskState_SHUTDOWN, Timestamp: timestamppb.New(now), Message: "shut down before it was scheduled"}
+			t.Networks = nil
+			out.Update(t)
+		}
+	}
 }
 
 // slotTasks returns the tasks of a service in a slot or on a node.
@@ -193,7 +233,7 @@ func finished(t *api.Task) bool {
 	return model.Terminal(state) || state < api.TaskState_ASSIGNED && t.GetDesiredState() > api.TaskState_COMPLETE
 }
 
-func attempts(svc *api.Service) uint64 { return svc.GetSpec().GetTask().GetRestart().GetMaxAttempts() }
+func restartPolicy(svc *api.Service) *api.RestartPolicy { return svc.GetSpec().GetTask().GetRestart() }
 
 func retention(cluster *api.Cluster) int64 {
 	orchestration := cluster.GetSpec().GetOrchestration()

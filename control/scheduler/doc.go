@@ -20,6 +20,9 @@
 // CPU or memory, then the most active tasks. Such a service lands on a single node unless it has
 // reservations or a per-node limit.
 //
+// An update keeps the spread. The old task of a start-first handover does not count for keys 2 and 3,
+// and a stop-first replacement with reservations or host ports is scheduled after its predecessor exits.
+//
 // A preassigned task is checked only against its own node. A task that fits nowhere stays PENDING, and
 // its status gives the number of nodes rejected by each filter. It is retried only when a candidate
 // node joins, changes or frees resources.

@@ -125,13 +125,23 @@ func active(t *api.Task) bool {
 
 // pending reports whether t is waiting to be scheduled.
 func pending(t *api.Task) bool {
-	return t.GetStatus().GetState() == api.TaskState_PENDING && t.GetDesiredState() <= api.TaskState_COMPLETE
+	return t.GetStatus().GetState() == api.TaskState_PENDING && t.GetDesiredState() <= api.TaskState_COMPLETE && !deferred(t)
+}
+
+// deferred reports whether t is a stop-first replacement that competes with its predecessor for
+// resources or host ports. Scheduling it before the predecessor exits could rule out the best node.
+func deferred(t *api.Task) bool {
+	if t.GetDesiredState() != api.TaskState_READY || t.GetNodeId() != "" || model.Replaces(t) == "" {
+		return false
+	}
+	r := t.GetSpec().GetResources().GetReservations()
+	return r.GetNanoCpus() > 0 || r.GetMemoryBytes() > 0 || len(r.GetGeneric()) > 0 || len(portsOf(t)) > 0
 }
 
 // sameUsage reports whether two versions of a task are accounted identically.
 func sameUsage(prev, cur *api.Task) bool {
 	return prev.GetNodeId() == cur.GetNodeId() && prev.GetServiceId() == cur.GetServiceId() && holds(prev) == holds(cur) && active(prev) == active(cur) &&
-		prev.GetSpec() == cur.GetSpec() && prev.GetEndpoint() == cur.GetEndpoint() &&
+		prev.GetSpec() == cur.GetSpec() && prev.GetEndpoint() == cur.GetEndpoint() && model.Outgoing(prev) == model.Outgoing(cur) &&
 		sameSlice(prev.GetAssignedGenericResources(), cur.GetAssignedGenericResources()) && sameSlice(prev.GetVolumes(), cur.GetVolumes())
 }
 

@@ -15,7 +15,8 @@ type view struct {
 	nodes    []*node // by index; nil where one was forgotten
 	byID     map[string]*node
 	vacant   []int              // free indexes in nodes
-	services map[string]*spread // by service ID
+	services map[string]*spread // active tasks by service ID, except outgoing ones
+	outgoing map[string]*spread // tasks being replaced start-first; they count only for max replicas
 	groups   map[groupKey]*group
 	classes  map[string]*class
 	binpack  map[string]bool // services with the binpack strategy
@@ -46,6 +47,7 @@ func (v *view) Build(s *store.Snapshot) {
 	*v = view{
 		byID:     map[string]*node{},
 		services: map[string]*spread{},
+		outgoing: map[string]*spread{},
 		groups:   map[groupKey]*group{},
 		classes:  map[string]*class{},
 		binpack:  map[string]bool{},
@@ -171,13 +173,17 @@ func (v *view) addUsage(t *api.Task, sign int32) *node {
 	n.account(t, sign)
 	v.useVolumes(t, n, int(sign))
 	if id := t.GetServiceId(); id != "" && active(t) {
-		s, ok := v.services[id]
+		spreads := v.services
+		if model.Outgoing(t) {
+			spreads = v.outgoing
+		}
+		s, ok := spreads[id]
 		if !ok {
 			s = &spread{}
-			v.services[id] = s
+			spreads[id] = s
 		}
 		if s.add(n, sign); s.empty() {
-			delete(v.services, id)
+			delete(spreads, id)
 		}
 	}
 	return n
@@ -257,7 +263,7 @@ func (v *view) fits(d *requirements, n *node) bool {
 }
 
 func (v *view) belowMaxReplicas(d *requirements, n *node) bool {
-	return d.perNode == 0 || uint64(v.services[d.service].on(n)) < d.perNode
+	return d.perNode == 0 || uint64(v.services[d.service].on(n)+v.outgoing[d.service].on(n)) < d.perNode
 }
 
 // enqueue adds a pending task to its group or, if preassigned, to its node's queue.

@@ -69,7 +69,7 @@ func (c *Cluster) draw(tb TB, words []string) error {
 		return c.volume(tb, words[1], words[2:])
 	case words[0] == "remove" && len(words) == 3:
 		kind := map[string]store.Kind{"service": store.KindService, "node": store.KindNode, "task": store.KindTask,
-			"network": store.KindNetwork, "volume": store.KindVolume}[words[1]]
+			"network": store.KindNetwork, "volume": store.KindVolume, "secret": store.KindSecret}[words[1]]
 		c.Do(tb, func(tx *store.Tx) error { return tx.Remove(kind, words[2]) })
 	case words[0] == "task" && len(words) == 3:
 		state, ok := api.TaskState_value[words[2]]

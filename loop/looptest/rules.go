@@ -16,7 +16,7 @@ var writers = map[string]map[protoreflect.Name]bool{
 	"scheduler":    fields("node_id", "assigned_generic_resources", "volumes", "status"),
 	"agent":        fields("status"),
 	"orphans":      fields("status"),
-	"reaper":       fields("desired_state"),
+	"reaper":       fields("desired_state", "status", "networks"),
 }
 
 // states gives the inclusive range of observed states that each component may set.
@@ -24,6 +24,7 @@ var states = map[string][2]api.TaskState{
 	"allocator": {api.TaskState_NEW, api.TaskState_PENDING},
 	"scheduler": {api.TaskState_PENDING, api.TaskState_ASSIGNED},
 	"agent":     {api.TaskState_ACCEPTED, api.TaskState_REJECTED},
+	"reaper":    {api.TaskState_SHUTDOWN, api.TaskState_SHUTDOWN},
 	"orphans":   {api.TaskState_ORPHANED, api.TaskState_ORPHANED},
 }
 

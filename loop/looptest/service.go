@@ -24,8 +24,6 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 	if ok {
 		svc = model.Shallow(svc)
 		spec = model.Shallow(svc.GetSpec())
-		svc.PreviousSpec, svc.PreviousSpecVersion = svc.GetSpec(), svc.GetSpecVersion()
-		svc.UpdateStatus = nil
 	} else {
 		svc = &api.Service{Id: name}
 	}
@@ -79,12 +77,11 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 	if job := svc.GetJobStatus(); ok && job != nil && model.RunsAgain(svc.GetSpec(), spec) {
 		svc.JobStatus = &api.JobStatus{JobIteration: &api.Version{Index: job.GetJobIteration().GetIndex() + 1}}
 	}
-	svc.Spec = spec
-	svc.SpecVersion = &api.Version{Index: svc.GetMeta().GetVersion().GetIndex()}
 	c.Do(tb, func(tx *store.Tx) error {
 		if ok {
-			return tx.Update(svc)
+			return tx.Update(model.Updated(svc, spec, model.UpdateUnfinished(svc, tx.TasksOf(name), tx.Nodes.Get), c.now))
 		}
+		svc.Spec, svc.SpecVersion = spec, &api.Version{}
 		return tx.Create(svc)
 	})
 	return nil
@@ -157,6 +154,9 @@ func setTaskOption(spec *api.TaskSpec, k, v string) error {
 		spec.Resources = &api.ResourceRequirements{Reservations: reserved}
 	case "constraint":
 		placement.Constraints = append(append([]string(nil), placement.GetConstraints()...), v)
+		if v == "none" {
+			placement.Constraints = nil
+		}
 		spec.Placement = placement
 	case "platform":
 		os, arch, _ := strings.Cut(v, "/")

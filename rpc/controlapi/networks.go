@@ -1,6 +1,7 @@
 package controlapi
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -74,9 +75,9 @@ func (s *Server) RemoveNetwork(ctx context.Context, r *api.RemoveNetworkRequest)
 			return model.Errorf(model.Precondition, "network %.80q is predefined: it cannot be removed; only remove networks that you created", name)
 		}
 		if model.IsIngress(n.GetSpec()) {
-			return checkIngressUnused(tx.Snapshot, name)
+			return cmp.Or(checkIngressUnused(tx.Snapshot, name), checkNoRollbackNeedsNetwork(tx.Snapshot, n))
 		}
-		return checkNetworkUnused(tx.Snapshot, n)
+		return cmp.Or(checkNetworkUnused(tx.Snapshot, n), checkNoRollbackNeedsNetwork(tx.Snapshot, n))
 	})
 	if err != nil {
 		return nil, err

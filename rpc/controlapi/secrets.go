@@ -101,33 +101,9 @@ func checkUnused(s *store.Snapshot, o store.Object, name string, users iter.Seq[
 	if names := namesOf(users); len(names) > 0 {
 		return model.Errorf(model.Invalid, "%s %.80q is in use by the following service(s): %s; update or remove them first", store.KindOf(o), name, quoteNames(names))
 	}
-	names := namesOf(func(yield func(*api.Service) bool) {
-		for v := range s.Services.All() {
-			for r := range references(v.GetPreviousSpec().GetTask()) {
-				if r.ID == o.GetId() && mayRollBack(s, v) && !yield(v) {
-					return
-				}
-			}
-		}
+	return checkNoRollbackNeeds(s, model.Invalid, o, name, func(spec *api.ServiceSpec) bool {
+		return slices.ContainsFunc(slices.Collect(references(spec.GetTask())), func(r model.Reference) bool { return r.ID == o.GetId() })
 	})
-	if len(names) > 0 {
-		return model.Errorf(model.Invalid, "%s %.80q is in use by the following service(s), which are being updated: %s. A rollback would need it; wait for the update to finish", store.KindOf(o), name, quoteNames(names))
-	}
-	return nil
-}
-
-// mayRollBack reports whether v has an unfinished update, including one so recent that
-// it has no status yet.
-func mayRollBack(s *store.Snapshot, v *api.Service) bool {
-	if v.GetUpdateStatus() != nil {
-		return model.Updating(v) || model.UpdatePaused(v)
-	}
-	for t := range s.TasksOf(v.GetId()) {
-		if !model.Terminal(t.GetStatus().GetState()) && t.GetSpecVersion().GetIndex() == v.GetPreviousSpecVersion().GetIndex() {
-			return true
-		}
-	}
-	return false
 }
 
 // namesOf returns the sorted, unique names of services.

@@ -1,6 +1,7 @@
 package controlapi
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -53,18 +54,24 @@ func checkPorts(s *store.Snapshot, id string, e *api.EndpointSpec) error {
 	if len(wanted) == 0 {
 		return nil
 	}
+	conflict := func(held []*api.PortConfig) *api.PortConfig {
+		for _, p := range held {
+			if want, ok := wanted[portOf(p)]; ok && (want.GetPublishMode() != api.PortConfig_HOST || p.GetPublishMode() != api.PortConfig_HOST) {
+				return want
+			}
+		}
+		return nil
+	}
 	for other := range s.Services.All() {
 		if other.GetId() == id {
 			continue
 		}
-		for _, held := range [][]*api.PortConfig{other.GetSpec().GetEndpoint().GetPorts(), other.GetEndpoint().GetPorts()} {
-			for _, p := range held {
-				want, ok := wanted[portOf(p)]
-				if !ok || want.GetPublishMode() == api.PortConfig_HOST && p.GetPublishMode() == api.PortConfig_HOST {
-					continue
-				}
-				return model.Errorf(model.Invalid, "port %s is already in use by service %q (%s): a port in ingress mode is reserved on every node; publish another port", model.PortText(want), other.GetSpec().GetAnnotations().GetName(), other.GetId())
-			}
+		name := other.GetSpec().GetAnnotations().GetName()
+		if p := cmp.Or(conflict(other.GetSpec().GetEndpoint().GetPorts()), conflict(other.GetEndpoint().GetPorts())); p != nil {
+			return model.Errorf(model.Invalid, "port %s is already in use by service %q (%s): a port in ingress mode is reserved on every node; publish another port", model.PortText(p), name, other.GetId())
+		}
+		if p := conflict(other.GetPreviousSpec().GetEndpoint().GetPorts()); p != nil && mayRollBack(s, other) {
+			return model.Errorf(model.Invalid, "port %s is already in use by service %q (%s), which is being updated. A rollback would need it; wait for the update to finish", model.PortText(p), name, other.GetId())
 		}
 	}
 	return nil

@@ -11,9 +11,8 @@ import (
 	"skep/store"
 )
 
-// UpdateService replaces a service's spec or rolls it back. The new spec version is the
-// service's version before the update, which differs from the spec version of every
-// existing task. Updating a job reruns it, unless only its concurrency changed.
+// UpdateService replaces a service's spec or rolls it back. See model.Updated for the effect
+// on an unfinished update. Updating a job reruns it, unless only its concurrency changed.
 func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest) (*api.UpdateServiceResponse, error) {
 	if err := s.checkService(r.GetSpec()); err != nil {
 		return nil, err
@@ -22,7 +21,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 	switch r.GetRollback() {
 	case api.UpdateServiceRequest_NONE:
 		next = func(tx *store.Tx, old *api.Service) (*api.Service, error) {
-			return updated(tx.Snapshot, old, r.GetSpec())
+			return updated(tx, old, r.GetSpec())
 		}
 	case api.UpdateServiceRequest_PREVIOUS:
 		next = rolledBack
@@ -49,19 +48,16 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 }
 
 // updated returns a copy of old with a new spec.
-func updated(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (*api.Service, error) {
+func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Service, error) {
 	if err := checkImmutable(old.GetSpec(), spec); err != nil {
 		return nil, err
 	}
 	portsChanged := !proto.Equal(old.GetSpec().GetEndpoint(), spec.GetEndpoint())
-	if err := checkAgainstCluster(s, old.GetId(), spec, portsChanged); err != nil {
+	if err := checkAgainstCluster(tx.Snapshot, old.GetId(), spec, portsChanged); err != nil {
 		return nil, err
 	}
-	v := model.Shallow(old)
-	v.Spec, v.SpecVersion = model.KeepCredentials(old.GetSpec(), spec), old.GetMeta().GetVersion()
-	v.PreviousSpec, v.PreviousSpecVersion = old.GetSpec(), old.GetSpecVersion()
-	v.UpdateStatus = nil
-	return v, nil
+	unfinished := model.UpdateUnfinished(old, tx.TasksOf(old.GetId()), tx.Nodes.Get)
+	return model.Updated(old, model.KeepCredentials(old.GetSpec(), spec), unfinished, tx.Now()), nil
 }
 
 // rolledBack returns a copy of old with its current and previous specs swapped.

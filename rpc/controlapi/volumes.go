@@ -100,6 +100,9 @@ func (s *Server) RemoveVolume(ctx context.Context, r *api.RemoveVolumeRequest) (
 		case v.GetPendingDelete():
 			return nil
 		}
+		if err := checkNoRollbackNeedsVolume(tx.Snapshot, v); err != nil {
+			return err
+		}
 		v = model.Shallow(v)
 		v.PendingDelete = true
 		return tx.Update(v)

@@ -9,6 +9,9 @@ import (
 	"skep/model"
 )
 
+// badImage is the image whose tasks always fail to start.
+const badImage = "bad"
+
 // agent simulates a worker. Its view of the assignments can lag behind the store.
 type agent struct {
 	hardware string                   // node options for looptest
@@ -117,6 +120,8 @@ func (w *world) act(node string, skipOneIn int) {
 		switch desired := a.desired[id]; {
 		case desired > api.TaskState_COMPLETE:
 			w.end(node, id, api.TaskState_SHUTDOWN)
+		case running && t.GetSpec().GetContainer().GetImage() == badImage:
+			w.end(node, id, api.TaskState_FAILED)
 		case running && state < api.TaskState_RUNNING:
 			w.exec("task %s RUNNING", id)
 		case running && desired == api.TaskState_COMPLETE:

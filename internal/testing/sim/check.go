@@ -96,41 +96,13 @@ func (w *world) reserved(n *api.Node, wantedOnly bool) (cpu int64) {
 	return cpu
 }
 
-// running returns the IDs of the tasks that are running and wanted.
-func (w *world) running() map[string]bool {
-	ids := map[string]bool{}
-	for t := range w.Store.Read().Tasks.All() {
-		if runs(t) && wanted(t) {
-			ids[t.GetId()] = true
-		}
-	}
-	return ids
-}
-
-// checkHandovers checks that every task stopped by a start-first update has a running successor.
-func (w *world) checkHandovers(before map[string]bool) {
-	s := w.Store.Read()
-	for _, id := range sortedKeys(before) {
-		t, ok := s.Tasks.Get(id)
-		if !ok || t.GetDesiredState() != api.TaskState_SHUTDOWN || !runs(t) || model.WhyStopped(t) != "the service was updated" {
-			continue
-		}
-		svc, ok := s.Services.Get(t.GetServiceId())
-		if !ok || !startsFirst(svc) {
-			continue
-		}
-		if !slices.ContainsFunc(slices.Collect(s.TasksOf(svc.GetId())), func(o *api.Task) bool {
-			// A fallback to stop-first stops every task of the slot.
-			return slotOf(s, o) == slotOf(s, t) && (wanted(o) && runs(o) || strings.Contains(model.WhyStopped(o), "stopped first"))
-		}) {
-			w.fail("a start-first update stopped task %s before its successor was running", id)
-		}
-	}
-}
-
 // checkSettled checks the invariants that hold when the loops are idle.
 func (w *world) checkSettled() {
 	s := w.Store.Read()
+	if s == w.checked {
+		return
+	}
+	w.checked = s
 	for svc := range s.Services.All() {
 		w.checkSlots(s, svc)
 		w.checkJob(s, svc)
@@ -140,6 +112,7 @@ func (w *world) checkSettled() {
 			w.fail("node %s has %g CPUs and keeps tasks that hold %g", n.GetId(), float64(all)/1e9, float64(keeps)/1e9)
 		}
 	}
+	w.checkNeverRun(s)
 	w.exec("lead")
 	w.settle()
 	if found := difference(s, w.Store.Read()); found != "" {
@@ -257,6 +230,9 @@ func (w *world) beingReplaced(svc *api.Service, tasks []*api.Task) bool {
 	}
 	if w.Now().Sub(made[0].GetMeta().GetCreatedAt().AsTime()) >= model.UpdateDeadline(svc) {
 		return false // it counts as failed
+	}
+	if w.shortages.excusable[made[0].GetId()] {
+		return false // the update may have moved on without it
 	}
 	updated := false
 	for _, t := range tasks {

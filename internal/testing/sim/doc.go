@@ -1,6 +1,6 @@
 // Package sim is a deterministic simulator for the control loops. It runs them over the real store with
 // simulated agents, in one goroutine and in fake time. A seed determines the events: service changes,
-// node failures, drains and relabels, task crashes, lagging agents and leader changes.
+// node failures, drains and relabels, object removals, task crashes, lagging agents and leader changes.
 //
 // These invariants hold after every event:
 //
@@ -16,9 +16,15 @@
 //   - An update respects its parallelism.
 //   - The wanted tasks of a node fit its capacity, even after it shrinks.
 //   - A job uses its full concurrency and never reruns a completed slot.
+//   - An unfinished update has the last good spec as its rollback target, with its secrets and networks.
+//   - A healthy task was stopped only because of the current spec, its node or its volume.
+//   - A replacement did not worsen the spread if it could have taken its predecessor's node.
+//   - A scale-down removed dead slots first and left the best spread.
+//   - A task that will never run is terminal and has no addresses.
 //   - A new leader writes nothing: incremental and full planning agree.
 //
-// Finally all faults are healed, and every service must converge within ten minutes.
+// After the last event, every update must complete, pause or roll back with the faults still in place.
+// Then all faults are healed, and every service must converge within ten minutes.
 //
 // A run is recorded as a looptest script, which can be copied into a loop's testdata and reduced there.
 package sim

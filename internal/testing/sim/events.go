@@ -17,7 +17,6 @@ const largeCluster, largeEvery = 200, 100
 
 // begin creates the cluster. Most are small, because small clusters expose the same bugs faster.
 func (w *world) begin() {
-	w.exec("network small subnet=10.0.1.0/28") // small enough to be exhausted
 	ingress, nodes := "10.0.0.0/24", 2+w.rand.IntN(pick(w, 3, 3, 3, 30))
 	if w.large {
 		ingress, nodes = "10.1.0.0/16", nodes+largeCluster // every node needs an ingress address
@@ -30,7 +29,6 @@ func (w *world) begin() {
 		w.exec("node %s %s", name, a.hardware)
 	}
 	w.makeVolumes()
-	w.makeSecrets()
 	for range 1 + w.rand.IntN(3) {
 		w.create()
 	}
@@ -63,6 +61,7 @@ func (w *world) names() []string {
 }
 
 func (w *world) create() {
+	w.createObjects()
 	w.services++
 	mode := pick(w, "", "", "", "", " mode=global", fmt.Sprintf(" mode=job:%d/%d", 1+w.rand.IntN(5), 1+w.rand.IntN(3)), " mode=global-job")
 	if mode == "" {
@@ -88,6 +87,7 @@ func (w *world) randomOptions() string {
 	some(2, "delay=%ds", w.rand.IntN(6))
 	some(3, "restart=%s", pick(w, "any", "on-failure", "none"))
 	some(4, "attempts=%d", w.rand.IntN(4))
+	some(6, "window=%ds", w.rand.IntN(20))
 	some(3, "cpu=%d", w.rand.IntN(3))
 	some(4, "per-node=%d", w.rand.IntN(3))
 	some(4, "spread=%s", pick(w, "zone", "rack", "zone,rack"))
@@ -95,7 +95,7 @@ func (w *world) randomOptions() string {
 	some(3, "update.parallelism=%d", w.rand.IntN(4))
 	some(3, "update.order=%s", pick(w, "start-first", "stop-first"))
 	some(3, "update.failure=%s", pick(w, "pause", "continue", "rollback"))
-	some(4, "update.delay=%ds", w.rand.IntN(5))
+	some(4, "update.delay=%ds", w.rand.IntN(8))
 	some(4, "update.ratio=%s", pick(w, "0", "0.3", "1"))
 	some(6, "rollback.parallelism=%d", w.rand.IntN(3))
 	some(6, "deadline=%ds", 10+w.rand.IntN(50))
@@ -124,7 +124,7 @@ func events() []event {
 		{2, func(w *world, node, _ string) { w.remove(node) }},
 		{2, func(w *world, node, _ string) {
 			if w.exists(node) {
-				w.exec("node %s zone=%s", node, pick(w, "a", "b"))
+				w.exec("node %s %s", node, pick(w, "zone=a", "zone=b", "rack=0", "rack=1"))
 			}
 		}},
 		{3, func(w *world, node, _ string) {
@@ -134,13 +134,19 @@ func events() []event {
 		}},
 		{6, func(w *world, _, service string) {
 			if svc, _ := w.Store.Read().Services.Get(service); svc.GetSpec().GetReplicated() != nil {
-				w.exec("service %s replicas=%d", service, w.rand.IntN(7))
+				w.update(service, fmt.Sprintf("replicas=%d", w.rand.IntN(7)))
 			}
 		}},
 		{8, func(w *world, _, service string) {
-			w.exec("service %s image=%d%s%s", service, 1+w.rand.IntN(4), w.someSecrets(), w.randomOptions())
+			w.createObjects()
+			network := pick(w, "", "", "", "", "", " network=none", " network=none network=small")
+			w.update(service, "image="+pick(w, "1", "2", "3", "4", badImage)+w.someSecrets()+network+w.randomOptions())
 		}},
-		{2, func(w *world, _, service string) { w.exec("rollback %s", service) }},
+		{3, func(w *world, _, service string) {
+			w.update(service, "constraint=none"+pick(w, "", " constraint=node.labels.zone==a", " constraint=node.labels.rack!=0"))
+		}},
+		{4, func(w *world, _, _ string) { w.removeObject() }},
+		{2, func(w *world, _, service string) { w.rollBack(service) }},
 		{2, func(w *world, _, service string) { w.exec("pause %s", service) }},
 		{3, func(w *world, _, service string) { w.exec("resume %s", service) }},
 		{1, func(w *world, _, service string) { w.exec("remove service %s", service) }},
@@ -187,14 +193,18 @@ func (w *world) crash(node string) {
 func (w *world) heal() {
 	for _, node := range w.nodes() {
 		w.setUp(node, true)
-		w.exec("node %s availability=active cpu=100 zone=a", node)
+		w.exec("node %s availability=active cpu=100 zone=a rack=1", node)
 	}
 	w.activateVolumes()
 	for _, name := range w.names() {
-		w.exec("service %s image=last network=none cpu=0 per-node=0 restart=any attempts=0 delay=1s update.parallelism=0 update.delay=0s update.failure=continue update.monitor=1s", name)
+		w.update(name, "image=last network=none cpu=0 per-node=0 restart=any attempts=0 delay=1s update.parallelism=0 update.delay=0s update.failure=continue update.monitor=1s")
 	}
 	for range 60 {
+		before := w.Store.Read()
 		w.work(3)
+		if w.Store.Read() == before && w.Settle(w).IsZero() {
+			break // nothing happens or is scheduled to
+		}
 		w.wait(10 * time.Second)
 	}
 	w.work(4)

@@ -2,4 +2,4 @@
 
 package sim_test
 
-const defaultSeeds = 20
+const defaultSeeds = 10

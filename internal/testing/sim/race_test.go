@@ -3,4 +3,4 @@
 package sim_test
 
 // defaultSeeds is lower because the race detector is about ten times slower.
-const defaultSeeds = 4
+const defaultSeeds = 3

@@ -9,12 +9,6 @@ import (
 	"skep/model"
 )
 
-func (w *world) makeSecrets() {
-	for _, name := range []string{"x1", "x2", "x3"} {
-		w.exec("secret %s", name)
-	}
-}
-
 // someSecrets returns random secret options for a service.
 func (w *world) someSecrets() string {
 	return pick(w, "", "", " secret=x1", " secret=x2", " secret=x2 secret=x3")
@@ -55,7 +49,9 @@ func (w *world) checkSecrets(node string) {
 			continue
 		}
 		for secret := range model.SecretsOf(t.GetSpec()) {
-			needed[secret.ID] = true
+			if _, ok := w.Store.Read().Secrets.Get(secret.ID); ok {
+				needed[secret.ID] = true
+			}
 		}
 	}
 	if has := w.agent(node).secrets; !maps.Equal(has, needed) {

@@ -7,11 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"skep/api"
 	"skep/control/allocator"
 	"skep/control/orchestrator"
 	"skep/control/reaper"
 	"skep/control/scheduler"
 	"skep/loop/looptest"
+	"skep/store"
 )
 
 // Failure is an invariant violation, with the information to reproduce it.
@@ -38,11 +40,14 @@ func NewCluster() *looptest.Cluster {
 // Run simulates steps events and then heals the cluster. It returns the script and, on error, a *Failure.
 func Run(seed uint64, steps int) (script string, err error) {
 	w := &world{
-		Cluster: NewCluster(),
-		rand:    rand.New(rand.NewPCG(seed, 0)),
-		agents:  map[string]*agent{},
-		large:   seed%largeEvery == 0,
+		Cluster:   NewCluster(),
+		rand:      rand.New(rand.NewPCG(seed, 0)),
+		agents:    map[string]*agent{},
+		shortages: shortages{spare: map[serviceVersion]bool{}, excusable: map[string]bool{}},
+		lastGood:  map[string]*api.TaskSpec{},
+		large:     seed%largeEvery == 0,
 	}
+	defer w.Store.Observe(&w.shortages)()
 	step := 0
 	defer func() {
 		script = w.script.String()
@@ -66,6 +71,7 @@ func Run(seed uint64, steps int) (script string, err error) {
 			w.checkSettled()
 		}
 	}
+	w.checkUpdatesEnd()
 	w.heal()
 	return script, nil
 }
@@ -73,11 +79,15 @@ func Run(seed uint64, steps int) (script string, err error) {
 // world is a cluster and its simulated agents.
 type world struct {
 	*looptest.Cluster
-	rand     *rand.Rand
-	script   strings.Builder
-	agents   map[string]*agent
-	services int // number created so far
-	large    bool
+	rand      *rand.Rand
+	script    strings.Builder
+	agents    map[string]*agent
+	services  int // number created so far
+	large     bool
+	checked   *store.Snapshot // by checkSettled, at the current time
+	shortages shortages
+	// lastGood is the task spec that each service had when it was last seen with no update pending.
+	lastGood map[string]*api.TaskSpec
 }
 
 // violation is the panic value that aborts a run.
@@ -96,16 +106,33 @@ var _ looptest.TB = (*world)(nil)
 // exec runs a script line and records it.
 func (w *world) exec(format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
-	w.script.WriteString(line)
-	w.script.WriteByte('\n')
+	if strings.HasPrefix(line, "task ") {
+		w.runLoops() // Draw would do so too, but unchecked
+	}
+	w.record(line)
 	w.Draw(w, line)
 }
 
-func (w *world) wait(d time.Duration) { w.exec("wait %s", d) }
+func (w *world) record(line string) { w.script.WriteString(line + "\n") }
 
-// settle runs the loops until they are idle.
+func (w *world) wait(d time.Duration) {
+	w.checked = nil
+	w.exec("wait %s", d)
+}
+
+// settle is runLoops as a line of the script.
 func (w *world) settle() {
-	before := w.running()
-	w.exec("settle")
-	w.checkHandovers(before)
+	w.record("settle")
+	w.runLoops()
+}
+
+// runLoops runs the loops until they are idle and checks their decisions.
+func (w *world) runLoops() {
+	before := w.Store.Read()
+	w.Settle(w)
+	after := w.Store.Read()
+	if after != before {
+		w.checkDecisions(before, after)
+	}
+	w.checkRollbackTargets(after)
 }

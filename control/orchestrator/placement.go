@@ -1,0 +1,48 @@
+package orchestrator
+
+import (
+	"slices"
+
+	"skep/api"
+	"skep/model"
+	"skep/store"
+)
+
+// placementHolds reports whether a task of a replicated service may stay on n as far as placement
+// is concerned. A node that meets the service's current constraints always qualifies. A task that
+// predates those constraints also stays while its node meets its own or the previous spec's, so
+// that the update moves it at the configured pace.
+func placementHolds(s *store.Snapshot, n *api.Node, t *api.Task) bool {
+	own := t.GetSpec().GetPlacement()
+	if !model.HasRuntime(n, model.RuntimeOf(t.GetSpec())) || !model.RunsOn(n.GetDescription().GetPlatform(), own.GetPlatforms()) {
+		return false
+	}
+	if model.MeetsConstraints(n, own) {
+		return true
+	}
+	svc, ok := s.Services.Get(t.GetServiceId())
+	if !ok || slices.Equal(own.GetConstraints(), placementOf(svc.GetSpec()).GetConstraints()) {
+		return false
+	}
+	return model.MeetsConstraints(n, placementOf(svc.GetSpec())) ||
+		svc.GetPreviousSpec() != nil && model.MeetsConstraints(n, placementOf(svc.GetPreviousSpec()))
+}
+
+func placementOf(spec *api.ServiceSpec) *api.Placement { return spec.GetTask().GetPlacement() }
+
+// constraintsChanged reports whether a service change can make placementHolds false for a task.
+func constraintsChanged(prev, cur *api.Service) bool {
+	differ := func(a, b *api.ServiceSpec) bool {
+		return a != nil && (b == nil || !slices.Equal(placementOf(a).GetConstraints(), placementOf(b).GetConstraints()))
+	}
+	return differ(prev.GetSpec(), cur.GetSpec()) || differ(prev.GetPreviousSpec(), cur.GetPreviousSpec())
+}
+
+// checkPlacement queues the slots whose tasks must leave their nodes after a constraint change.
+func (p *planner) checkPlacement(service string) {
+	for t := range p.s.TasksOf(service) {
+		if wanted(t) && t.GetNodeId() != "" && !p.mayStay(p.s, p.nodeOf(t), t) {
+			p.out.Again(key{aspect: aspectSlot, id: service, slot: p.view.slotOf(t)})
+		}
+	}
+}

@@ -1,0 +1,267 @@
+package sim_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"skep/api"
+	"skep/internal/testing/sim"
+	"skep/loop/looptest"
+	"skep/model"
+)
+
+// scenario runs all loops for a service named web, with prompt agents. The image decides what a task
+// does: "bad" fails, "bad-in-slot-1" fails there only, "slow" is pulled for ever, and "once…" exits 0.
+type scenario struct {
+	*looptest.Cluster
+	t          *testing.T
+	started    []string // images, in order
+	minRunning int      // since the last call of do
+}
+
+func newScenario(t *testing.T, script string) *scenario {
+	t.Helper()
+	t.Parallel()
+	s := &scenario{Cluster: sim.NewCluster(), t: t}
+	s.do(script, 10)
+	return s
+}
+
+// do runs a script, whose lines may be separated by semicolons, and lets some seconds pass.
+func (s *scenario) do(script string, seconds int) {
+	s.t.Helper()
+	s.Draw(s.t, strings.ReplaceAll(script, ";", "\n"))
+	s.minRunning = len(s.running())
+	for range 4 * seconds {
+		s.Settle(s.t)
+		for _, t := range s.Tasks() {
+			s.advance(t)
+		}
+		s.Settle(s.t)
+		s.minRunning = min(s.minRunning, len(s.running()))
+		s.Wait(time.Second / 4)
+	}
+}
+
+func (s *scenario) advance(t *api.Task) {
+	state, image := t.GetStatus().GetState(), t.GetSpec().GetContainer().GetImage()
+	switch {
+	case !model.HoldsResources(state):
+	case !model.Wanted(t.GetDesiredState()):
+		s.Report(s.t, t.GetId(), api.TaskState_SHUTDOWN)
+	case state == api.TaskState_ASSIGNED && t.GetDesiredState() == api.TaskState_RUNNING:
+		s.started = append(s.started, image)
+		switch {
+		case image == "bad", image == "bad-in-slot-1" && t.GetSlot() == 1:
+			state = api.TaskState_FAILED
+		case image == "slow":
+			state = api.TaskState_PREPARING
+		case strings.HasPrefix(image, "once"):
+			state = api.TaskState_COMPLETE
+		default:
+			state = api.TaskState_RUNNING
+		}
+		s.Report(s.t, t.GetId(), state)
+	}
+}
+
+// running returns the running tasks of web as sorted NODE:IMAGE strings.
+func (s *scenario) running() []string {
+	var tasks []string
+	for t := range s.Store.Read().TasksOf("web") {
+		if t.GetStatus().GetState() == api.TaskState_RUNNING {
+			tasks = append(tasks, t.GetNodeId()+":"+t.GetSpec().GetContainer().GetImage())
+		}
+	}
+	slices.Sort(tasks)
+	return tasks
+}
+
+func (s *scenario) check(ok bool, format string, args ...any) {
+	s.t.Helper()
+	if !ok {
+		s.t.Fatalf("%s\n%s", fmt.Sprintf(format, args...), s.Text())
+	}
+}
+
+func (s *scenario) expect(state api.UpdateStatus_UpdateState, running string) {
+	s.t.Helper()
+	svc, _ := s.Store.Read().Services.Get("web")
+	gotState, got := svc.GetUpdateStatus().GetState(), strings.Join(s.running(), " ")
+	s.check(gotState == state && got == running, "got %s with %q, want %s with %q", gotState, got, state, running)
+}
+
+func TestRollbackReturnsToLastGoodSpec(t *testing.T) {
+	for change, want := range map[string]string{
+		"service web replicas=2":            "a:good a:good",
+		"settle; service web replicas=2":    "a:good a:good",
+		"settle; service web delay=1s":      "a:good",
+		"settle; pause web; service web":    "a:good",
+		"settle; lead; service web log=txt": "a:good",
+	} {
+		t.Run(change, func(t *testing.T) {
+			s := newScenario(t, "node a; service web image=good update.failure=rollback")
+			s.do("service web image=bad;"+change, 20)
+			s.expect(api.UpdateStatus_ROLLBACK_COMPLETED, want)
+		})
+	}
+}
+
+func TestTasksFollowCurrentConstraints(t *testing.T) {
+	s := newScenario(t, "node a old=y new=y; node b other=y; service web replicas=2 image=1 constraint=node.labels.old==y")
+	s.do("service web constraint=none constraint=node.labels.new==y; settle; node a old=n; settle; lead", 10)
+	s.check(s.minRunning == 2 && len(s.Tasks()) == 2, "removing the old label stopped tasks")
+
+	s.do("service web constraint=none constraint=node.labels.other==y", 20)
+	s.expect(api.UpdateStatus_COMPLETED, "b:1 b:1")
+	s.check(s.minRunning == 1, "the tasks were not moved one at a time")
+}
+
+func TestUpdateIgnoresExistingShortage(t *testing.T) {
+	for _, options := range []string{"per-node=1", "per-node=1 update.order=start-first", "cpu=1", "port=80", "per-node=1 update.delay=8s deadline=5s"} {
+		t.Run(options, func(t *testing.T) {
+			s := newScenario(t, "node a cpu=1; node b cpu=1; node c cpu=1; service web replicas=3 image=1 "+options)
+			s.do("node c availability=drain", 5)
+			for _, image := range []string{"2", "3"} {
+				s.do("service web image="+image, 30)
+				s.expect(api.UpdateStatus_COMPLETED, "a:"+image+" b:"+image)
+				s.check(s.minRunning >= 1, "parallelism was exceeded")
+			}
+		})
+	}
+}
+
+func TestUpdateSurvivesDrainHalfway(t *testing.T) {
+	s := newScenario(t, "node a; node b; node c; service web replicas=3 image=1 per-node=1 update.delay=3s")
+	s.do("service web image=2", 2)
+	s.do("node a availability=drain", 30)
+	s.expect(api.UpdateStatus_COMPLETED, "b:2 c:2")
+	s.check(s.minRunning >= 1, "parallelism was exceeded")
+}
+
+func TestUpdateStopsAtShortageItCauses(t *testing.T) {
+	s := newScenario(t, "node a; node b; service web replicas=3 image=1 per-node=1 deadline=5s")
+	for _, typo := range []string{"x", "y"} {
+		s.do("service web constraint=node.labels.zone=="+typo, 20)
+		s.expect(api.UpdateStatus_PAUSED, "b:1")
+	}
+}
+
+func TestExpectedExitCompletesUpdate(t *testing.T) {
+	for _, options := range []string{"image=once-1 restart=none", "image=once-1 restart=on-failure", "restart=none update.order=start-first"} {
+		t.Run(options, func(t *testing.T) {
+			s := newScenario(t, "node a; service web update.failure=rollback "+options)
+			s.do("service web image=once-2", 20)
+			s.expect(api.UpdateStatus_COMPLETED, "")
+			s.check(slices.Equal(s.started[1:], []string{"once-2"}), "started %v", s.started)
+		})
+	}
+}
+
+func TestScaleDownRemovesDeadSlotsFirst(t *testing.T) {
+	for _, options := range []string{"restart=none", "delay=1h"} {
+		t.Run(options, func(t *testing.T) {
+			s := newScenario(t, "node a; node b; service web replicas=4 image=1 "+options)
+			s.do("task t1 FAILED; task t3 FAILED; settle; service web replicas=2", 5)
+			s.expect(api.UpdateStatus_UNKNOWN, "b:1 b:1")
+		})
+	}
+}
+
+func TestScaleDownFollowsPreferences(t *testing.T) {
+	s := newScenario(t, "node a zone=x; node b zone=x; node c zone=x; node d zone=y; service web replicas=8 image=1 spread=zone")
+	s.do("service web replicas=4", 5)
+	s.expect(api.UpdateStatus_UNKNOWN, "a:1 b:1 d:1 d:1")
+}
+
+func TestUpdateKeepsSpread(t *testing.T) {
+	for _, options := range []string{"cpu=1", "cpu=1 update.parallelism=0", "update.order=start-first", "update.order=start-first update.parallelism=2"} {
+		t.Run(options, func(t *testing.T) {
+			s := newScenario(t, "node a cpu=9; node b cpu=2; node c cpu=1; service web replicas=3 image=1 "+options)
+			s.do("service other replicas=3 constraint=node.hostname==c", 5)
+			s.do("service web image=2", 20)
+			s.expect(api.UpdateStatus_COMPLETED, "a:2 b:2 c:2")
+		})
+	}
+}
+
+func TestUnplaceableHistoryHoldsNoAddresses(t *testing.T) {
+	s := newScenario(t, "node a network=overlay; network n subnet=10.0.1.0/29 gateway=10.0.1.1; service web network=n constraint=node.labels.x==y")
+	for i := range 4 {
+		s.do(fmt.Sprint("service web image=", i), 1)
+	}
+	s.check(strings.Count(s.Text(), "PENDING") == 1, "replaced tasks are listed as pending")
+	s.do("node a x=y", 10)
+	s.expect(api.UpdateStatus_COMPLETED, "a:3")
+}
+
+func TestFailingUpdateEndsWithContinue(t *testing.T) {
+	for options, running := range map[string]string{
+		"update.order=start-first":                         "a:1 a:1",
+		"update.order=start-first attempts=1440 window=1s": "a:1 a:1",
+		"update.monitor=20s":                               "",
+		"update.delay=10s":                                 "",
+	} {
+		t.Run(options, func(t *testing.T) {
+			s := newScenario(t, "retain 1; node a; service web replicas=2 image=1 delay=1s update.failure=continue "+options)
+			s.do("service web image=bad", 30)
+			s.expect(api.UpdateStatus_COMPLETED, running)
+			s.do("lead", 1)
+			s.expect(api.UpdateStatus_COMPLETED, running)
+		})
+	}
+}
+
+func TestMonitorOutlastsUpdateDelay(t *testing.T) {
+	s := newScenario(t, "node a; service web image=1 update.delay=20s update.failure=rollback")
+	s.do("service web image=2", 10)
+	s.do("task t2 FAILED", 30)
+	s.expect(api.UpdateStatus_ROLLBACK_COMPLETED, "a:1")
+}
+
+func TestFailureRatioCountsSlots(t *testing.T) {
+	s := newScenario(t, "node a; service web replicas=6 delay=0s update.ratio=0.3")
+	s.do("service web image=bad-in-slot-1", 20)
+	s.expect(api.UpdateStatus_COMPLETED, strings.TrimSpace(strings.Repeat("a:bad-in-slot-1 ", 5)))
+}
+
+func TestHistoryOutsideRestartWindowIsTrimmed(t *testing.T) {
+	s := newScenario(t, "node a; service web image=bad delay=0s attempts=1440 window=1s")
+	s.check(len(s.started) == 40 && len(s.Tasks()) == 6, "%d records after %d starts", len(s.Tasks()), len(s.started))
+}
+
+func TestRestartLimitHoldsWithShortHistory(t *testing.T) {
+	s := newScenario(t, "retain 0; node a; service web image=bad delay=0s attempts=7 window=1m")
+	s.check(len(s.started) == 8, "started %d times, want 8", len(s.started))
+}
+
+func TestDefaultDeadlineAllowsLongPull(t *testing.T) {
+	s := newScenario(t, "node a; service web")
+	s.do("service web image=slow", 5)
+	s.do("wait 59m", 1)
+	s.expect(api.UpdateStatus_UPDATING, "")
+	s.do("wait 1m", 1)
+	s.expect(api.UpdateStatus_PAUSED, "")
+}
+
+func TestJobRollbackEnds(t *testing.T) {
+	s := newScenario(t, "node a; service web mode=job:1; service web image=2; rollback web")
+	s.expect(api.UpdateStatus_ROLLBACK_COMPLETED, "")
+}
+
+func TestRollbackResumesOnSkippedNode(t *testing.T) {
+	s := newScenario(t, "node a; service web mode=global image=1; service web image=2")
+	s.do("node a availability=pause; rollback web", 10)
+	s.do("node a availability=active", 10)
+	s.expect(api.UpdateStatus_ROLLBACK_COMPLETED, "a:1")
+}
+
+func TestPausedStartFirstRestartsOldVersion(t *testing.T) {
+	s := newScenario(t, "node a; service web image=1 update.order=start-first")
+	s.do("service web image=bad", 5)
+	s.do("task t1 FAILED", 10)
+	s.expect(api.UpdateStatus_PAUSED, "a:1")
+}

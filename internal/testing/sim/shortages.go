@@ -1,0 +1,35 @@
+package sim
+
+import (
+	"skep/api"
+	"skep/model"
+	"skep/store"
+)
+
+// shortages records the tasks that an update need not wait for. It observes the store because a task
+// can be unplaceable for a single step.
+type shortages struct {
+	spare     map[serviceVersion]bool // versions with a task that displaced no other
+	excusable map[string]bool         // IDs of their tasks that lacked capacity at some time
+}
+
+type serviceVersion struct {
+	service string
+	version uint64
+}
+
+// Changed implements store.Observer.
+func (s *shortages) Changed(changes []store.Change) {
+	for _, c := range changes {
+		if t, ok := c.New.(*api.Task); ok {
+			v := serviceVersion{t.GetServiceId(), t.GetSpecVersion().GetIndex()}
+			s.spare[v] = s.spare[v] || model.Replaces(t) == ""
+			if s.spare[v] && t.GetStatus().GetErr() != "" {
+				s.excusable[t.GetId()] = true
+			}
+		}
+	}
+}
+
+// Reset implements store.Observer. The record outlives a leader change.
+func (s *shortages) Reset(*store.Snapshot) {}

@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"skep/api"
+	"skep/model"
+	"skep/store"
+)
+
+// slotTasks maps each occupied slot of svc to its newest live, assigned task, or to nil.
+func slotTasks(s *store.Snapshot, svc *api.Service) map[uint64]*api.Task {
+	slots := map[uint64]*api.Task{}
+	for t := range s.TasksOf(svc.GetId()) {
+		switch newest := slots[t.GetSlot()]; {
+		case live(t) && assigned(t) && (newest == nil || model.ByCreation(t, newest) > 0):
+			slots[t.GetSlot()] = t
+		case t.GetDesiredState() < api.TaskState_REMOVE:
+			slots[t.GetSlot()] = newest
+		}
+	}
+	return slots
+}
+
+// imbalance returns how many more slots are on the side of node a than on the side of node b, at the
+// first spread level that separates the two. Above 1, moving a task from a to b improves the spread.
+func imbalance(s *store.Snapshot, svc *api.Service, slots map[uint64]*api.Task, a, b *api.Node) int {
+	levels := model.Levels(svc.GetSpec().GetTask().GetPlacement())
+	sharedDepth := func(x, y *api.Node) int {
+		for i, level := range levels {
+			if level.Value(x) != level.Value(y) {
+				return i
+			}
+		}
+		if x.GetId() != y.GetId() {
+			return len(levels)
+		}
+		return len(levels) + 1
+	}
+	diff, depth := 0, sharedDepth(a, b)
+	for _, t := range slots {
+		switch n := nodeOf(s, t); {
+		case n == nil:
+		case sharedDepth(n, a) > depth:
+			diff++
+		case sharedDepth(n, b) > depth:
+			diff--
+		}
+	}
+	return diff
+}
+
+// checkReplacementSpread checks that the newly assigned task t would not have been better placed on the
+// node of the task it replaces.
+func (w *world) checkReplacementSpread(tr transition, t *api.Task) {
+	s, svc := tr.after, tr.cur
+	old, _ := s.Tasks.Get(model.Replaces(t))
+	home := nodeOf(s, old)
+	if t.GetSlot() == 0 || model.Packs(svc) || model.Outdated(svc, t, nil) ||
+		model.NodeLost(home) || home.GetSpec().GetAvailability() != api.NodeSpec_ACTIVE || !model.Suits(home, t.GetSpec()) {
+		return
+	}
+	free, replicas := freeCPU(s, home), uint64(0)
+	if !wanted(old) && !ended(old) {
+		free += cpuOf(old) // t has to wait for it anyway
+	}
+	for o := range s.TasksOf(svc.GetId()) {
+		if o.GetNodeId() == home.GetId() && live(o) {
+			replicas++
+		}
+		if o.GetStatus().GetState() == api.TaskState_FAILED && !model.Outdated(svc, o, nil) {
+			return // avoiding nodes with failures takes precedence over spread
+		}
+	}
+	if limit := t.GetSpec().GetPlacement().GetMaxReplicas(); free < cpuOf(t) || limit > 0 && replicas >= limit {
+		return
+	}
+	slots := slotTasks(s, svc)
+	for o := range s.TasksOf(svc.GetId()) {
+		if live(o) && !assigned(o) && model.Replaces(o) != "" {
+			return // the spread is undecided until every replacement has a node
+		}
+		if earlier, _ := tr.before.Tasks.Get(o.GetId()); live(o) && assigned(o) && !assigned(earlier) && model.Outdated(svc, o, nil) {
+			return // o was placed in the same run by the rules of an older spec
+		}
+	}
+	if imbalance(s, svc, slots, nodeOf(s, t), home) > 1 {
+		w.fail("task %s worsens the spread on node %s; it could have replaced %s on %s", t.GetId(), t.GetNodeId(), old.GetId(), home.GetId())
+	}
+}
+
+// checkScaleDown checks the choice of the running tasks that a scale-down removed.
+func (w *world) checkScaleDown(tr transition, removed []*api.Task) {
+	s, svc := tr.before, tr.cur
+	slots, kept := slotTasks(s, svc), slotTasks(tr.after, svc)
+	if uint64(len(slots)) <= svc.GetSpec().GetReplicated().GetReplicas() {
+		w.fail("healthy task %s was removed, but %s had no surplus", removed[0].GetId(), svc.GetId())
+	}
+	for t := range s.TasksOf(svc.GetId()) {
+		if live(t) && assigned(t) && (evictable(s, svc, t) || tr.prev.GetUpdateStatus() == nil && model.Outdated(svc, t, nodeOf(s, t))) {
+			return // tasks may have been moved in the same run
+		}
+	}
+	for slot := range kept {
+		if kept[slot] = slots[slot]; kept[slot] == nil {
+			w.fail("running task %s was removed, but %s keeps a slot with no live task on a node", removed[0].GetId(), svc.GetId())
+		}
+	}
+	for _, t := range removed {
+		for _, other := range kept {
+			if imbalance(s, svc, kept, nodeOf(s, other), nodeOf(s, slots[t.GetSlot()])) > 1 {
+				w.fail("removing task %s did not leave the best spread of %s", t.GetId(), svc.GetId())
+			}
+		}
+	}
+}

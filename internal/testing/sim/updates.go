@@ -1,0 +1,121 @@
+package sim
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/model"
+	"skep/rpc/controlapi"
+	"skep/store"
+)
+
+// update changes the spec of a service.
+func (w *world) update(service, options string) {
+	s := w.Store.Read()
+	if svc, _ := s.Services.Get(service); !updatePending(s, svc) {
+		w.lastGood[service] = svc.GetSpec().GetTask()
+	}
+	w.exec("service %s %s", service, options)
+}
+
+// rollBack requests a rollback, which declares the previous spec good.
+func (w *world) rollBack(service string) {
+	w.createObjects() // the API rejects a spec with missing objects
+	if svc, _ := w.Store.Read().Services.Get(service); svc.GetPreviousSpec() != nil {
+		w.lastGood[service] = svc.GetPreviousSpec().GetTask()
+	}
+	w.exec("rollback %s", service)
+}
+
+// updatePending reports whether svc has a spec that is not fully rolled out.
+func updatePending(s *store.Snapshot, svc *api.Service) bool {
+	if state := svc.GetUpdateStatus().GetState(); state != api.UpdateStatus_UNKNOWN && state != api.UpdateStatus_COMPLETED {
+		return state < api.UpdateStatus_COMPLETED
+	}
+	for t := range s.TasksOf(svc.GetId()) {
+		n := nodeOf(s, t)
+		if wanted(t) && model.Outdated(svc, t, n) && (t.GetSlot() > 0 || n.GetSpec().GetAvailability() != api.NodeSpec_PAUSE) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkRollbackTargets checks that updates would roll back, and did roll back, to the last good spec.
+func (w *world) checkRollbackTargets(s *store.Snapshot) {
+	for svc := range s.Services.All() {
+		target := svc.GetPreviousSpec()
+		switch svc.GetUpdateStatus().GetState() {
+		case api.UpdateStatus_UNKNOWN, api.UpdateStatus_COMPLETED:
+			continue
+		case api.UpdateStatus_ROLLBACK_STARTED, api.UpdateStatus_ROLLBACK_PAUSED, api.UpdateStatus_ROLLBACK_COMPLETED:
+			target = svc.GetSpec()
+		}
+		if good := w.lastGood[svc.GetId()]; !proto.Equal(target.GetTask(), good) {
+			w.fail("the rollback target of %s is {%v}, want {%v}", svc.GetId(), target.GetTask(), good)
+		}
+	}
+}
+
+// createObjects creates the secrets and the network that services may use, unless they exist.
+func (w *world) createObjects() {
+	s := w.Store.Read()
+	for _, name := range []string{"x1", "x2", "x3"} {
+		if _, ok := s.Secrets.Get(name); !ok {
+			w.exec("secret %s", name)
+		}
+	}
+	if _, ok := s.Networks.Get("small"); !ok {
+		w.exec("network small subnet=10.0.1.0/28") // small enough to be exhausted
+	}
+}
+
+// removeObject asks the control API to remove a secret or network. The API must refuse if the rollback
+// target of an unfinished update needs it.
+func (w *world) removeObject() {
+	server := controlapi.New(controlapi.Config{Store: w.Store})
+	kind, id := "secret", pick(w, "x1", "x2", "x3", "small")
+	var err error
+	if id == "small" {
+		kind = "network"
+		_, err = server.RemoveNetwork(context.Background(), &api.RemoveNetworkRequest{NetworkId: id})
+	} else {
+		_, err = server.RemoveSecret(context.Background(), &api.RemoveSecretRequest{SecretId: id})
+	}
+	if err != nil {
+		return // in use, or already removed
+	}
+	w.record("remove " + kind + " " + id)
+	s := w.Store.Read()
+	for svc := range s.Services.All() {
+		good := w.lastGood[svc.GetId()]
+		needed := slices.ContainsFunc(good.GetNetworks(), func(n *api.NetworkAttachmentConfig) bool { return n.GetTarget() == id }) ||
+			slices.ContainsFunc(good.GetContainer().GetSecrets(), func(r *api.SecretReference) bool { return r.GetSecretId() == id })
+		if needed && !model.Job(svc.GetSpec()) && updatePending(s, svc) {
+			w.fail("%s %s was removed, but %s needs it to roll back", kind, id, svc.GetId())
+		}
+	}
+}
+
+// checkUpdatesEnd checks that every update ends without an operator's help and without any repair.
+func (w *world) checkUpdatesEnd() {
+	if w.large {
+		return // updating hundreds of nodes one by one takes long and shows nothing new
+	}
+	for rounds := 20 + 10*w.Store.Read().Tasks.Len(); ; rounds-- {
+		w.work(4)
+		services := slices.Collect(w.Store.Read().Services.All())
+		i := slices.IndexFunc(services, model.Updating)
+		if i < 0 {
+			return
+		}
+		if rounds == 0 {
+			w.fail("the update of %s does not end", services[i].GetId())
+		}
+		w.wait(5 * time.Minute)
+	}
+}

@@ -1,0 +1,69 @@
+package model
+
+import (
+	"iter"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+)
+
+// UpdateUnfinished reports whether the current spec of s has yet to prove itself, which makes the
+// previous spec the last good one. That is the case while an update is running or paused, before
+// it starts, and if it ended without replacing every task. tasks are the tasks of s.
+func UpdateUnfinished(s *api.Service, tasks iter.Seq[*api.Task], node func(id string) (*api.Node, bool)) bool {
+	if s.GetPreviousSpec() == nil || Job(s.GetSpec()) {
+		return false
+	}
+	switch s.GetUpdateStatus().GetState() {
+	case api.UpdateStatus_UPDATING, api.UpdateStatus_PAUSED:
+		return true
+	case api.UpdateStatus_ROLLBACK_STARTED, api.UpdateStatus_ROLLBACK_PAUSED, api.UpdateStatus_ROLLBACK_COMPLETED:
+		return false
+	}
+	if sameTemplate(s.GetSpec(), s.GetPreviousSpec()) {
+		return false
+	}
+	for t := range tasks {
+		n, _ := node(t.GetNodeId())
+		skipped := Everywhere(s.GetSpec()) && n.GetSpec().GetAvailability() == api.NodeSpec_PAUSE
+		if Wanted(t.GetDesiredState()) && !skipped && Outdated(s, t, n) {
+			return true
+		}
+	}
+	return false
+}
+
+// Updated returns a copy of s with a new spec. unfinished is the result of [UpdateUnfinished]: an
+// unfinished update keeps its rollback target.
+//
+// A change that needs no new tasks, such as scaling, joins an unfinished update instead of
+// superseding it. The spec version stays, so that the update's tasks are still monitored, and a
+// new replica count also applies after a rollback. As in Docker, any change ends a pause.
+func Updated(s *api.Service, spec *api.ServiceSpec, unfinished bool, now time.Time) *api.Service {
+	v := Shallow(s)
+	v.Spec, v.SpecVersion, v.UpdateStatus = spec, s.GetMeta().GetVersion(), nil
+	if !unfinished {
+		v.PreviousSpec, v.PreviousSpecVersion = s.GetSpec(), s.GetSpecVersion()
+		return v
+	}
+	if !sameTemplate(s.GetSpec(), spec) {
+		return v
+	}
+	if spec.GetReplicated().GetReplicas() != s.GetSpec().GetReplicated().GetReplicas() {
+		v.PreviousSpec = Shallow(s.GetPreviousSpec())
+		v.PreviousSpec.Mode = spec.GetMode()
+	}
+	if resumed, paused := Resumed(s, now); paused {
+		v.SpecVersion, v.UpdateStatus = s.GetSpecVersion(), resumed
+	} else if Updating(s) {
+		v.SpecVersion, v.UpdateStatus = s.GetSpecVersion(), s.GetUpdateStatus()
+	}
+	return v
+}
+
+// sameTemplate reports whether two specs produce identical tasks.
+func sameTemplate(a, b *api.ServiceSpec) bool {
+	return proto.Equal(a.GetTask(), b.GetTask()) && sameEndpoint(a.GetEndpoint(), b.GetEndpoint())
+}
