@@ -21,7 +21,7 @@ VULN := $(GO) tool -modfile=$(CURDIR)/tools/govulncheck/go.mod govulncheck
 
 .PHONY: help
 help: ## List the targets.
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-22s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-25s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## Build the commands into bin/.
@@ -41,15 +41,15 @@ test-install: ## Run a service from the package, the archive and `make install` 
 	packaging/test
 
 .PHONY: run
-run: build ## Run a swarm of this machine with examples/hello; Ctrl-C stops both.
+run: build ## Run a one-node swarm with examples/hello; Ctrl-C stops it.
 	@exec examples/run
 
 .PHONY: dev
-dev: build ## Run three managers and two workers on this machine; Ctrl-C stops all.
+dev: build ## Run three managers and two workers on this machine; Ctrl-C stops them.
 	@exec examples/dev
 
 .PHONY: test
-test: ## Run the tests (minutes; needs Go only).
+test: ## Run the unit and cluster tests (needs only Go).
 	$(GO) test ./...
 
 .PHONY: race
@@ -57,11 +57,11 @@ race: ## Run the tests under the race detector.
 	CGO_ENABLED=1 $(GO) test -race -timeout=30m ./...
 
 .PHONY: sim
-sim: ## Run the simulator of the loops over SEEDS seeds (10000 take a quarter of an hour).
+sim: ## Run the control loop simulator on SEEDS seeds (default 10000; slow).
 	$(GO) test -count=1 -timeout=0 ./internal/testing/sim -seeds $${SEEDS:-10000}
 
 .PHONY: rollout
-rollout: ## Update a service of a real swarm under load and kill its leaders: no request is lost (a minute).
+rollout: ## Check that a rolling update drops no requests while leaders are killed.
 	SKEP_ROLLOUT=1 $(GO) test -count=1 -run=TestRollouts ./cmd/swarmd
 
 # The previous release, which this tree must stay compatible with.
@@ -85,16 +85,16 @@ test-memory: build ## Hold 100,000 pending replicas in a 256 MB cgroup and resta
 	SKEP_MEMORY_SWARMD=$(BIN)/swarmd $(GO) test -count=1 -v -run=TestManagerFitsInCgroup ./cmd/swarmd
 
 .PHONY: test-docker
-test-docker: ## Run the docker executor against an engine of its own (needs root and Debian's docker.io).
+test-docker: ## Test the docker executor against a private engine (needs root, docker.io).
 	agent/exec/docker/testdata/engine $(GO) test -count=1 ./agent/exec/docker
 
 .PHONY: interop
-interop: build ## Check against the public SwarmKit module, and drive our binaries with it.
+interop: build ## Test compatibility with the SwarmKit Go module, its client and its agent.
 	$(GO) build -o $(BIN)/ ./internal/testing/recode
 	cd test/interop && SKEP_BIN=$(BIN) $(GO) test -count=1 ./...
 
 .PHONY: test-engines
-test-engines: build ## Let real Docker Engines join as workers (needs root, docker.io, docker-registry, ip, iptables).
+test-engines: build ## Test with real Docker Engines (needs root, docker.io, docker-registry, ip, iptables).
 	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -count=1 -parallel=3 -timeout=30m ./...
 
 .PHONY: test-engines-slow
@@ -102,17 +102,17 @@ test-engines-slow: build ## Run the engine scripts that take minutes each.
 	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -parallel=1 -timeout=60m -run=TestSlow .
 
 .PHONY: bench-engines
-bench-engines: build ## Measure joining and starting beside what an engine does by itself.
+bench-engines: build ## Compare join and container start times with those of a standalone engine.
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestNumbers .
 
 CHAOS = cd test/chaos && CHAOS_ROUNDS=$(1) $(GO) test -count=1 -v -failfast
 
 .PHONY: chaos
-chaos: build ## Kill, stop and cut off leaders of real swarms, 50 times each (needs root, ip, nft).
+chaos: build ## Kill, freeze and partition leaders, 50 times each (needs root, ip, nft).
 	$(call CHAOS,$${CHAOS_ROUNDS:-50}) -timeout=0 .
 
 .PHONY: chaos-short
-chaos-short: build ## The same in three minutes: 3 times each.
+chaos-short: build ## Run the chaos tests with 3 rounds each.
 	$(call CHAOS,$${CHAOS_ROUNDS:-3}) -short -timeout=15m .
 
 .PHONY: bench
@@ -136,7 +136,7 @@ lint: ## Run golangci-lint on every module (its first build takes a minute or tw
 	for m in $(MODULES); do (cd $$m && $(LINT) run ./...); done
 
 .PHONY: check
-check: build vet lint test ## What must pass before a commit: build, vet, lint, test.
+check: build vet lint test ## Build, vet, lint and test; run this before committing.
 
 .PHONY: generate
 generate: ## Regenerate api/**/*.pb.go and the CLI reference in docs/reference/.
@@ -145,7 +145,7 @@ generate: ## Regenerate api/**/*.pb.go and the CLI reference in docs/reference/.
 	for p in swarmctl swarmd; do tools/cli-reference $(BIN)/$$p >docs/reference/$$p.md; done
 
 .PHONY: vuln
-vuln: ## Look for known vulnerabilities (needs the network; no part of check).
+vuln: ## Check dependencies for known vulnerabilities (needs network access).
 	$(VULN) ./...
 
 .PHONY: clean
