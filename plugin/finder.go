@@ -59,6 +59,7 @@ func (f Finder) Driver(ctx context.Context, name string) (*Driver, error) {
 }
 
 // NodeDrivers returns the sorted names of the plugins that may implement the CSI Node service.
+// If the engine fails, it returns the plugins in Dir along with the error.
 func (f Finder) NodeDrivers(ctx context.Context) ([]string, error) {
 	names, err := f.Dir.Names()
 	if err != nil || f.Engine == "" {

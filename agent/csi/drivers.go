@@ -31,9 +31,10 @@ type drivers struct {
 	spawn   func(func(context.Context))
 	changed func()
 
-	once  sync.Once // starts watch
-	mu    sync.Mutex
-	known map[string]*driver
+	once   sync.Once // starts watch
+	mu     sync.Mutex
+	known  map[string]*driver
+	listed []string // the last result of list
 }
 
 type driver struct {
@@ -41,11 +42,26 @@ type driver struct {
 	probed chan struct{}    // closed when the probe in flight finishes; nil if there is none
 }
 
-func (d *drivers) describe(ctx context.Context) ([]*api.NodeCSIInfo, error) {
+// list returns the sorted driver names. After an error, such as an engine outage, it also includes
+// the names that it returned last time.
+func (d *drivers) list(ctx context.Context) ([]string, error) {
 	names, err := d.finder.NodeDrivers(ctx)
-	if err != nil || d.finder == (plugin.Finder{}) {
-		return nil, err
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err != nil {
+		names = append(names, d.listed...)
+		slices.Sort(names)
 	}
+	d.listed = slices.Compact(names)
+	return d.listed, err
+}
+
+// describe returns the drivers that have responded. The result is usable even with an error.
+func (d *drivers) describe(ctx context.Context) ([]*api.NodeCSIInfo, error) {
+	if d.finder == (plugin.Finder{}) {
+		return nil, nil
+	}
+	names, err := d.list(ctx)
 	d.once.Do(func() { d.spawn(func(ctx context.Context) { d.watch(ctx, names) }) })
 	ctx, cancel := context.WithTimeout(ctx, firstProbeWait)
 	defer cancel()
@@ -69,7 +85,7 @@ func (d *drivers) describe(ctx context.Context) ([]*api.NodeCSIInfo, error) {
 			infos = append(infos, info)
 		}
 	}
-	return infos, nil
+	return infos, err
 }
 
 // watch calls d.changed when drivers are added or removed.
@@ -86,7 +102,7 @@ func (d *drivers) watch(ctx context.Context, before []string) {
 			continue
 		case <-scan.C:
 		}
-		if now, err := d.finder.NodeDrivers(ctx); err == nil && !slices.Equal(now, before) {
+		if now, _ := d.list(ctx); !slices.Equal(now, before) {
 			before = now
 			d.changed()
 		}
