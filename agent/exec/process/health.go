@@ -10,6 +10,7 @@ import (
 	osexec "os/exec"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -226,16 +227,37 @@ func probeHTTP(ctx context.Context, port uint32, path string) error {
 func probeCommand(ctx context.Context, command func(context.Context, []string) *osexec.Cmd, argv []string) error {
 	var output excerpt
 	cmd := command(ctx, argv)
-	cmd.Stdout, cmd.Stderr = &output, &output
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	cmd.WaitDelay = time.Second
-	if err := cmd.Run(); err != nil {
+	if err := runWithOutput(cmd, &output); err != nil {
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		}
 		return fmt.Errorf("%s: %w%s", argv[0], err, output.quote())
 	}
 	return nil
+}
+
+// runWithOutput runs cmd and copies its output to w. Unlike the pipe that os/exec would create,
+// this one belongs to the command's user, who can therefore open /dev/stdout and /dev/stderr.
+func runWithOutput(cmd *osexec.Cmd, w io.Writer) error {
+	p, err := newPipe()
+	if err != nil {
+		return err
+	}
+	defer p.close()
+	if user := cmd.SysProcAttr.Credential; user != nil {
+		if err := p.write.Chown(int(user.Uid), int(user.Gid)); err != nil {
+			return err
+		}
+	}
+	cmd.Stdout, cmd.Stderr = p.write, p.write
+	var copying sync.WaitGroup
+	copying.Go(func() { _, _ = io.Copy(w, p.read) })
+	err = cmd.Run()
+	_ = p.write.Close()
+	_ = p.read.SetReadDeadline(time.Now().Add(time.Second)) // a child may have inherited the pipe
+	copying.Wait()
+	return err
 }
 
 // excerpt keeps the start of a probe's output.

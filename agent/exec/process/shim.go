@@ -65,6 +65,11 @@ func runShim() error {
 	for n := range config.Reserved {
 		unix.CloseOnExec(reportFD + 1 + n) // held until the shim exits
 	}
+	if work := config.Holdings.Work; work != "" {
+		if err := exemptFromCleanup(work); err != nil {
+			fmt.Fprintln(os.Stderr, "lock the working directory:", err)
+		}
+	}
 	p := &shim{config: config, logs: &logWriter{dir: config.Directory, limits: config.Logs}}
 	result := p.begin()
 	err := errors.Join(json.NewEncoder(reportPipe).Encode(result), reportPipe.Close())
@@ -75,6 +80,16 @@ func runShim() error {
 	debug.FreeOSMemory()
 	p.watch(children, requests)
 	return p.finish()
+}
+
+// exemptFromCleanup holds a shared lock on a temporary directory until this process exits.
+// systemd-tmpfiles deletes old files in /tmp, but skips locked directories.
+func exemptFromCleanup(dir string) error {
+	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	return unix.Flock(fd, unix.LOCK_SH|unix.LOCK_NB)
 }
 
 // shim supervises the process of one task.
@@ -184,6 +199,12 @@ func (sh *shim) start() error {
 		files = append(files, uintptr(write))
 		sh.pipe = append(sh.pipe, read)
 		sh.copy.Go(func() { sh.logs.copy(stream, read) })
+		// Opening /dev/stdout or /dev/stderr checks the pipe's owner.
+		if user := sh.config.User; user != nil {
+			if err := unix.Fchown(write, int(user.UID), int(user.GID)); err != nil {
+				return fmt.Errorf("give the task's user access to %s: %w", stream, err)
+			}
+		}
 	}
 	groups := sh.config.Holdings.Cgroups
 	if err := enterCgroups(groups); err != nil {

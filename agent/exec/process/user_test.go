@@ -109,3 +109,22 @@ func TestSecretsPreferRun(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
+
+func TestOtherUserCanReopenItsOutput(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	spec := shellSpec("if (: >/dev/stdout 2>/dev/stderr); then echo opened; else echo denied; fi; echo result; exec sleep 1000")
+	spec.Health = &skep.HealthCheck{
+		Probe: &skep.HealthCheck_Command{Command: &skep.CommandProbe{Argv: []string{"sh", "-c", ": >/dev/stdout 2>/dev/stderr"}}},
+	}
+	spec.User = "65432:65431"
+	contains(t, lines(t, start(t, newMachine(t).open(t), taskOf(newID(), spec), exectest.Dependencies{}), "result"), "opened")
+}
+
+func TestTemporaryWorkDirIsLockedAgainstCleanup(t *testing.T) {
+	t.Parallel()
+	needRoot(t)
+	spec := shellSpec("flock --nonblock --conflict-exit-code 42 . true || status=$?; echo status=$status")
+	spec.User = "65432:65431"
+	contains(t, lines(t, start(t, newMachine(t).open(t), taskOf(newID(), spec), exectest.Dependencies{}), ""), "status=42")
+}
