@@ -102,7 +102,7 @@ test-engines-slow: build ## Run the engine scripts that take minutes each.
 	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -parallel=1 -timeout=60m -run=TestSlow .
 
 .PHONY: bench-engines
-bench-engines: build ## Compare join and container start times with those of a standalone engine.
+bench-engines: build ## Compare join and container start times with stock Docker.
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestNumbers .
 
 CHAOS = cd test/chaos && CHAOS_ROUNDS=$(1) $(GO) test -count=1 -v -failfast

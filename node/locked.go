@@ -58,7 +58,7 @@ func (l lockedServer) Unlock(_ context.Context, r *skep.UnlockRequest) (*skep.Un
 
 // Leave fails because leaving needs the encrypted state.
 func (l lockedServer) Leave(*skep.LeaveRequest, grpc.ServerStreamingServer[skep.LeaveProgress]) error {
-	return model.Errorf(model.Precondition, "this manager is locked and cannot stop the tasks that run here: unlock it first with 'swarmctl cluster unlock'; if the key is lost, stop swarmd and what it runs, have another manager remove this node with 'swarmctl node rm --force', and start over with an empty --state-dir")
+	return model.Errorf(model.Precondition, "this manager is locked and cannot stop the tasks that run here: unlock it first with 'swarmctl cluster unlock'; if the key is lost, stop swarmd and its tasks, have another manager remove this node with 'swarmctl node rm --force', and start over with an empty --state-dir")
 }
 
 // refuse returns an error without retry advice, since unlocking needs an operator.

@@ -186,7 +186,7 @@ func (s *Server) admit(ctx context.Context, token string) (api.NodeRole, error) 
 	switch {
 	case manager && !isSkepNode(ctx):
 		return 0, model.Errorf(model.Precondition,
-			"join: this swarm does not take stock engines as managers: join this engine with the worker token, \"swarmctl cluster join-token worker\" prints it")
+			"join: this swarm does not accept Docker Engines as managers: use the worker token from 'swarmctl cluster join-token worker'")
 	case manager:
 		return api.NodeRole_MANAGER, nil
 	case worker:

@@ -222,7 +222,7 @@ func TestJoinsThatMustFailSayWhyAndChangeNothing(t *testing.T) {
 	}{
 		{"a wrong secret", wrong, nil, "test", "A valid join token is necessary to join this cluster"},
 		{"the token of another swarm", other.tokens.GetWorker(), nil, "test", "remote CA does not match fingerprint"},
-		{"the manager token of a stock engine", s.tokens.GetManager(), nil, "", "does not take stock engines as managers"},
+		{"the manager token of a stock engine", s.tokens.GetManager(), nil, "", "does not accept Docker Engines as managers"},
 		{"a clock before the root", own, func() time.Time { return before }, "test", "set the clock"},
 	}
 	for _, test := range tests {

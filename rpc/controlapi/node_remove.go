@@ -76,7 +76,7 @@ func checkRemoval(m pair.Machine, members map[string]*api.RaftMember, force bool
 	}
 	ready := func(n *api.Node) bool { return n.GetStatus().GetState() == api.NodeStatus_READY }
 	if slices.ContainsFunc(m.Nodes(), ready) && !force {
-		return model.Errorf(model.Precondition, "node %.80q is not down and can't be removed: its agent is still connected; stop it and wait until the node is down, or use force", n.GetId())
+		return model.Errorf(model.Precondition, "node %.80q is not down and can't be removed: a node is marked down three heartbeats after it stops or leaves; wait for that, or use --force", n.GetId())
 	}
 	return nil
 }
