@@ -63,6 +63,10 @@ func (p *planner) update(svc *api.Service, k key) {
 		delete(p.rollouts, k.id)
 		return
 	}
+	if mode := svc.GetSpec().GetReplicated(); mode != nil && p.view.of(k.id).size() > mode.GetReplicas() {
+		p.out.Again(key{aspect: aspectSize, id: k.id}, k) // scale down first, while healthy slots are still running
+		return
+	}
 	r := p.rollout(svc)
 	if !p.recordStartTimes(r) {
 		p.out.Again(k)
