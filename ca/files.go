@@ -142,6 +142,29 @@ func (f *Files) Save(root *Root, cert *Certificate) error {
 	return nil
 }
 
+// Create is like Save for a node that has no identity yet. Unless unlockKey is zero, the key file
+// is locked from the start, so the key never reaches the disk unencrypted.
+func (f *Files) Create(root *Root, cert *Certificate, unlockKey UnlockKey) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if _, err := f.fs.Stat(path.Join(f.dir, keyName)); err == nil {
+		return model.Errorf(model.Precondition, "%s already contains a node key", f.dir)
+	}
+	if err := f.saveRoot(root); err != nil {
+		return err
+	}
+	if !unlockKey.IsZero() {
+		f.keks = [][]byte{unlockKey.Bytes()}
+	}
+	if err := f.replaceKey(keyFile{key: cert.key, kek: unlockKey.Bytes()}); err != nil {
+		return err
+	}
+	if err := f.write(certFile, cert.pem); err != nil {
+		return err
+	}
+	return f.rename(certFile)
+}
+
 // completeFailedSave finishes an earlier Save that returned an error between its two
 // renames. Otherwise a retry would overwrite the only certificate that matches the key.
 func (f *Files) completeFailedSave() error {

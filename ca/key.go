@@ -34,6 +34,15 @@ func NewKey() (Key, error) {
 	return Key{private}, nil
 }
 
+// ParseKey is the inverse of Key.Reveal.
+func ParseKey(text []byte) (Key, error) {
+	file, err := parseKeyFile(text)
+	return file.key, err
+}
+
+// Reveal returns the key as unencrypted PEM.
+func (k Key) Reveal() ([]byte, error) { return encodePrivateKey(k.private, nil) }
+
 // keyOf is the inverse of Key.raw.
 func keyOf(raw *[nodeKeySize]byte) (Key, error) {
 	private, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), raw[:])

@@ -3,7 +3,6 @@ package manager
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -11,6 +10,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/control/allocator"
+	"skep/control/rotator"
 	"skep/model"
 	"skep/store"
 )
@@ -82,24 +82,11 @@ func createDefaultNetworks(tx *store.Tx) error {
 // demoteLost demotes the managers that --force-new-cluster removed from raft. Otherwise one that
 // came back could rejoin on its own and count toward quorum again.
 func (m *Manager) demoteLost(ctx context.Context) error {
-	members := make(map[string]bool)
+	var members []string
 	for _, member := range m.raft.Load().Status().Members {
-		members[member.GetNodeId()] = true
+		members = append(members, member.GetNodeId())
 	}
-	return m.store.Update(ctx, func(tx *store.Tx) error {
-		for _, n := range slices.Collect(tx.Nodes.All()) {
-			if members[n.GetId()] || n.GetRole() != api.NodeRole_MANAGER && n.GetSpec().GetDesiredRole() != api.NodeRole_MANAGER {
-				continue
-			}
-			worker := model.Shallow(n)
-			worker.Role, worker.Spec = api.NodeRole_WORKER, model.Shallow(n.GetSpec())
-			worker.Spec.DesiredRole = api.NodeRole_WORKER
-			if err := tx.Update(worker); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	return m.store.Update(ctx, func(tx *store.Tx) error { return rotator.DemoteExcept(tx, members...) })
 }
 
 func newCluster(id *ca.Identity, founding *Founding) (*api.Cluster, error) {

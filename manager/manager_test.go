@@ -259,6 +259,9 @@ func TestEveryServiceIsRegistered(t *testing.T) {
 	remote, local := registrar{}, registrar{}
 	m.Register(remote)
 	m.RegisterLocal(local)
+	if remote["skep.v1.Backup"] || !local["skep.v1.Backup"] {
+		t.Error("Backup must be offered on the socket only")
+	}
 	between := map[string]bool{"docker.swarmkit.v1.Raft": true, "docker.swarmkit.v1.RaftMembership": true}
 	for _, file := range []protoreflect.FileDescriptor{
 		api.File_api_ca_proto, api.File_api_control_proto, api.File_api_dispatcher_proto, api.File_api_health_proto,

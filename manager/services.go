@@ -90,7 +90,7 @@ func (m *Manager) newServices(external *ca.External) services {
 
 // Register registers the services offered over TCP.
 func (m *Manager) Register(r grpc.ServiceRegistrar) {
-	m.RegisterLocal(r)
+	m.registerShared(r)
 	member := &raftserver.Raft{
 		Members: group{m}.Members, Removed: group{m}.Removed, Member: lazyMember{m}, Hashes: m.divergence.receive,
 		Connected: m.builds.set, Found: m.transport.Found, Reached: m.transport.Address, Metrics: m.services.rejected,
@@ -103,6 +103,12 @@ func (m *Manager) Register(r grpc.ServiceRegistrar) {
 
 // RegisterLocal registers the services offered on the control socket, which exclude raft.
 func (m *Manager) RegisterLocal(r grpc.ServiceRegistrar) {
+	m.registerShared(r)
+	skep.RegisterBackupServer(r, m.backupServer())
+}
+
+// registerShared registers the services offered both over TCP and on the control socket.
+func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	s := m.services
 	api.RegisterControlServer(r, s.control)
 	skep.RegisterRolloutServer(r, s.control.Rollout())

@@ -185,15 +185,23 @@ func (n *Node) load(index uint64) (snap.Meta, error) {
 	return r.Meta, nil
 }
 
+// randomID returns a raft ID that is non-zero, and positive as an int64.
+func randomID() (uint64, error) {
+	var b [8]byte
+	if _, err := rand.Read(b[:]); err != nil {
+		return 0, fmt.Errorf("generate raft ID: %w", err)
+	}
+	return binary.LittleEndian.Uint64(b[:])>>1 | 1, nil
+}
+
 // bootstrap creates the log of a new group.
 func (n *Node) bootstrap(logs wal.Config) (*wal.Log, *wal.Recovered, error) {
 	id := n.cfg.ID
 	if id == 0 {
-		var b [8]byte
-		if _, err := rand.Read(b[:]); err != nil {
-			return nil, nil, fmt.Errorf("generate raft ID: %w", err)
+		var err error
+		if id, err = randomID(); err != nil {
+			return nil, nil, err
 		}
-		id = binary.LittleEndian.Uint64(b[:])>>1 | 1 // non-zero, and positive as an int64
 	}
 	first, err := firstEntry(id, n.cfg.NodeID, n.cfg.Addr)
 	if err != nil {

@@ -29,6 +29,7 @@ func routeOf(fullMethod string) Route {
 		api.Control_ListResources_FullMethodName,
 		api.Control_GetVolume_FullMethodName,
 		api.Control_ListVolumes_FullMethodName,
+		skep.Backup_CreateBackup_FullMethodName,
 		skep.Insight_ExplainTask_FullMethodName,
 		skep.Insight_ExplainService_FullMethodName,
 		skep.ServiceInsight_Convergence_FullMethodName,

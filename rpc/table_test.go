@@ -57,7 +57,10 @@ func offered(r grpc.ServiceRegistrar) {
 }
 
 // own is what only the socket offers.
-func own(r grpc.ServiceRegistrar) { skep.RegisterLocalServer(r, skep.UnimplementedLocalServer{}) }
+func own(r grpc.ServiceRegistrar) {
+	skep.RegisterLocalServer(r, skep.UnimplementedLocalServer{})
+	skep.RegisterBackupServer(r, skep.UnimplementedBackupServer{})
+}
 
 // certificate is one of node id, made by s at some time.
 func (s swarm) certificate(t *testing.T, id, org string, role api.NodeRole, at time.Time) []tls.Certificate {

@@ -3,7 +3,7 @@ package store
 import "sync"
 
 // NewLocal returns a leader store that commits transactions immediately, in memory. It
-// is for tests and simulations.
+// is for tests, simulations and offline edits.
 func NewLocal(cfg Config) *Store {
 	s := New(cfg)
 	s.SetLog(&memoryLog{store: s})

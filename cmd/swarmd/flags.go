@@ -108,7 +108,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVarP(&o.logLevel, "log-level", "l", "info", "minimum log `LEVEL`: debug, info, warn or error")
 	f.StringVar(&o.listenMetrics, "listen-metrics", "", "`ADDRESS` that serves Prometheus metrics over HTTP at /metrics")
 	f.StringVar(&o.listenDebug, "listen-debug", "", "`ADDRESS` that serves profiles over HTTP at /debug/pprof/")
-	c.AddCommand(debugCommand())
+	c.AddCommand(debugCommand(), restoreCommand())
 	return c
 }
 

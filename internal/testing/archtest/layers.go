@@ -21,8 +21,9 @@ var layers = map[string]int{
 	"processors":    2,
 	"vfs":           2,
 
-	"internal/snappb": 3,
-	"model":           3,
+	"internal/backupkey": 3,
+	"internal/snappb":    3,
+	"model":              3,
 
 	"store":                      4,
 	"internal/logstream":         4,
@@ -55,6 +56,7 @@ var layers = map[string]int{
 
 	"agent":                7,
 	"cli":                  7,
+	"internal/backup":      7,
 	"internal/dockerapi":   7,
 	"internal/localengine": 7,
 	"internal/pairserver":  7,

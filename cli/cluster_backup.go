@@ -1,0 +1,153 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skep/api/skep"
+	"skep/internal/backupkey"
+	"skep/internal/cleantext"
+	"skep/vfs"
+)
+
+func (a *app) clusterBackup() *cobra.Command {
+	var keyFile, publicKey string
+	c := &cobra.Command{
+		Use: "backup FILE", Short: "Save an encrypted backup of the swarm", Args: arguments(1, 1),
+		Long: `Save an encrypted backup of the swarm, for 'swarmd restore'.
+
+The backup holds all objects, including secrets and the CA key, but no volume
+data. FILE must not exist; - means standard output. Unless a key is given, a new
+one is printed on standard output. The backup cannot be restored without it.`,
+		Example: "  swarmctl cluster backup first.backup > backup.key\n  swarmctl cluster backup second.backup --key-file backup.key",
+	}
+	c.Flags().StringVar(&keyFile, "key-file", "", "Encrypt with the backup key in `FILE`")
+	c.Flags().StringVar(&publicKey, "public-key", "", "Encrypt with the public `KEY` (age1...) of a backup key")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		ctx, name := c.Context(), args[0]
+		// An empty value, such as an unset shell variable, must not select a new key.
+		switch hasFile, hasPublic := c.Flags().Changed("key-file"), c.Flags().Changed("public-key"); {
+		case name == "":
+			return errors.New("the name of the backup file is empty")
+		case hasFile && hasPublic:
+			return errors.New("--key-file and --public-key: give one of them")
+		case hasFile:
+			var err error
+			if publicKey, err = readPublicKey(keyFile); err != nil {
+				return fmt.Errorf("--key-file: %w", err)
+			}
+		case !hasPublic:
+			return a.backupWithNewKey(ctx, name)
+		}
+		if name != "-" {
+			return createFile(name, func(w io.Writer) error { return a.downloadBackup(ctx, w, publicKey) })
+		}
+		if out, ok := a.Out.(*os.File); ok && term.IsTerminal(int(out.Fd())) {
+			return errors.New("cannot write a backup to a terminal: redirect the output, or give a file name")
+		}
+		return a.downloadBackup(ctx, a.Out, publicKey)
+	}
+	return c
+}
+
+// readPublicKey returns the public half of the secret key in file.
+func readPublicKey(file string) (string, error) {
+	text, err := cleantext.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
+	key, err := backupkey.Parse(text)
+	if err != nil {
+		return "", err
+	}
+	return key.Recipient().String(), nil
+}
+
+func (a *app) backupWithNewKey(ctx context.Context, name string) error {
+	if name == "-" {
+		return errors.New("a backup to standard output needs --key-file or --public-key")
+	}
+	key, err := backupkey.Generate()
+	if err != nil {
+		return err
+	}
+	if err := createFile(name, func(w io.Writer) error {
+		if err := a.downloadBackup(ctx, w, key.Recipient().String()); err != nil {
+			return err
+		}
+		// If the key cannot be printed, the backup is useless and must not be kept.
+		_, err := fmt.Fprintf(a.Out, "# public key: %s\n%s\n", key.Recipient(), key)
+		return err
+	}); err != nil {
+		return err
+	}
+	fmt.Fprintf(a.Err, "Saved %s. Store the key apart from it, and not on a manager: 'swarmd restore' needs both.\n", name)
+	return nil
+}
+
+func (a *app) downloadBackup(ctx context.Context, w io.Writer, publicKey string) error {
+	conn, err := a.dial()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := skep.NewBackupClient(conn).CreateBackup(ctx, &skep.BackupRequest{PublicKey: publicKey})
+	if err != nil {
+		return err
+	}
+	for {
+		chunk, err := stream.Recv()
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case status.Code(err) == codes.Unimplemented:
+			return errors.New("this manager does not support backups: upgrade it, or stop it and copy its state directory")
+		case err != nil:
+			return err
+		}
+		if _, err := w.Write(chunk.GetData()); err != nil {
+			return err
+		}
+	}
+}
+
+// createFile durably creates a new file with mode 0600. The file gets its name only once write has
+// succeeded.
+func createFile(name string, write func(io.Writer) error) error {
+	errExists := fmt.Errorf("%s already exists: choose another name, or remove it", name)
+	if _, err := os.Lstat(name); err == nil {
+		return errExists
+	}
+	temp, err := os.CreateTemp(filepath.Dir(name), ".swarmctl-*.partial")
+	if err != nil {
+		return fmt.Errorf("create %s: %w", name, errors.Unwrap(err))
+	}
+	defer func() { _ = os.Remove(temp.Name()) }()
+	defer temp.Close()
+	if err := write(temp); err != nil {
+		return err
+	}
+	if err := temp.Sync(); err != nil {
+		return err
+	}
+	// Unlike a rename, a link never replaces a file. Some file systems do not support links.
+	if err = os.Link(temp.Name(), name); errors.Is(err, fs.ErrExist) {
+		return errExists
+	} else if err != nil {
+		if err := os.Rename(temp.Name(), name); err != nil {
+			return err
+		}
+	}
+	return vfs.OS().SyncDir(filepath.Dir(name))
+}

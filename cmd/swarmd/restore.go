@@ -1,0 +1,108 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"skep/internal/cleantext"
+	"skep/internal/escape"
+	"skep/node"
+)
+
+// backupKeyVariable is the environment variable that may hold the backup key.
+const backupKeyVariable = "SWARM_BACKUP_KEY"
+
+func restoreCommand() *cobra.Command {
+	var stateDir, keyFile string
+	c := &cobra.Command{
+		Use:   "restore FILE",
+		Short: "Create a manager's state directory from a backup",
+		Long: `Verify a file from 'swarmctl cluster backup' and create a state directory in which
+the manager that took the backup is the only manager. Then stop all old managers and
+start swarmd at the address of one of them. Workers reconnect and keep their tasks.
+
+The key is read from --key-file, $` + backupKeyVariable + ` or a terminal prompt. If FILE
+is -, the backup is read from standard input. If the swarm uses autolock, the unlock
+key is printed on standard output.`,
+		Example: "  swarmd restore swarm.backup --key-file backup.key",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return errors.New("restore takes one argument, the backup file\nSee 'swarmd restore --help'")
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			in := c.InOrStdin()
+			if args[0] != "-" {
+				file, err := os.Open(args[0])
+				if err != nil {
+					return err
+				}
+				defer file.Close()
+				in = file
+			}
+			key, err := backupKey(keyFile, c.ErrOrStderr())
+			if err != nil {
+				return err
+			}
+			r, err := node.Restore(c.Context(), node.Config{StateDir: stateDir}, in, key)
+			if err != nil {
+				return fmt.Errorf("restore %s: %w", args[0], err)
+			}
+			printRestored(c.OutOrStdout(), c.ErrOrStderr(), r)
+			return nil
+		},
+	}
+	c.Flags().StringVarP(&stateDir, "state-dir", "d", "/var/lib/swarmd", "`DIR` to restore into; it must be empty or missing")
+	c.Flags().StringVar(&keyFile, "key-file", "", "`FILE` that holds the backup key")
+	return c
+}
+
+// backupKey returns the key from file or the environment, or prompts for it.
+func backupKey(file string, prompt io.Writer) (string, error) {
+	if file != "" {
+		key, err := cleantext.ReadFile(file)
+		if err != nil {
+			return "", fmt.Errorf("--key-file: %w", err)
+		}
+		return key, nil
+	}
+	if key := os.Getenv(backupKeyVariable); key != "" {
+		return key, nil
+	}
+	stdin := int(os.Stdin.Fd())
+	if !term.IsTerminal(stdin) {
+		return "", fmt.Errorf("the backup key is required: give it with --key-file or $%s", backupKeyVariable)
+	}
+	fmt.Fprint(prompt, "Backup key: ")
+	defer fmt.Fprintln(prompt)
+	typed, err := term.ReadPassword(stdin)
+	return string(typed), err
+}
+
+// printRestored prints the operator's next steps.
+func printRestored(out, notes io.Writer, r *node.Restored) {
+	fmt.Fprintf(notes, "Restored manager %s of swarm %s as of %s.\n", escape.Line(r.Hostname), escape.Line(r.ClusterID), r.Created.Format(time.RFC3339))
+	fmt.Fprintf(notes, "Stop all old managers, then start swarmd at %s or at another old manager's address.\n", escape.Line(r.Addr))
+	if r.Paired {
+		fmt.Fprintln(notes, "The manager was paired with a Docker Engine: start it with --engine.")
+	}
+	switch {
+	case r.Expired && r.ExternalCA:
+		fmt.Fprintln(notes, "Warning: the manager's certificate has expired, and only the external CA can renew it. Nodes cannot connect until then. Have the CA accept the expired client certificate, or use a newer backup.")
+	case r.Expired:
+		fmt.Fprintln(notes, "The manager's certificate has expired. swarmd renews it when it starts.")
+	case r.ExternalCA:
+		fmt.Fprintln(notes, "The swarm uses an external CA, which must be reachable to add nodes and renew certificates.")
+	}
+	if !r.UnlockKey.IsZero() {
+		fmt.Fprintln(notes, "Autolock is on. The manager needs the unlock key from the time of the backup:")
+		fmt.Fprintln(out, r.UnlockKey.Reveal())
+	}
+}

@@ -1,0 +1,142 @@
+package testcluster_test
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"syscall"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/testing/testcluster"
+	"skep/node"
+	"skep/vfs"
+)
+
+type backupFile struct {
+	data []byte
+	key  string
+}
+
+func takeBackup(c *testcluster.Cluster, name string) backupFile {
+	c.T().Helper()
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		c.T().Fatal(err)
+	}
+	b := backupFile{key: key.String()}
+	stream, err := skep.NewBackupClient(c.Machine(name).Socket()).CreateBackup(c.T().Context(), &skep.BackupRequest{PublicKey: key.Recipient().String()})
+	for err == nil {
+		var chunk *skep.BackupChunk
+		chunk, err = stream.Recv()
+		b.data = append(b.data, chunk.GetData()...)
+	}
+	if !errors.Is(err, io.EOF) {
+		c.T().Fatal(err)
+	}
+	return b
+}
+
+// restore restores b onto disk, with a clock offset of d.
+func (b backupFile) restore(c *testcluster.Cluster, disk *vfs.Mem, d time.Duration) (*node.Restored, error) {
+	return node.Restore(c.T().Context(), node.Config{
+		StateDir: testcluster.StateDir,
+		Now:      func() time.Time { return time.Now().Add(d) },
+		Machine:  node.Machine{FS: disk, Lock: func(string) (io.Closer, error) { return io.NopCloser(nil), nil }},
+	}, bytes.NewReader(b.data), b.key)
+}
+
+// restartFrom starts a stopped machine from b, after a power loss that follows the restore.
+func restartFrom(c *testcluster.Cluster, name string, b backupFile, d time.Duration) *node.Restored {
+	c.T().Helper()
+	disk := vfs.NewMem()
+	r, err := b.restore(c, disk, d)
+	if err != nil {
+		c.T().Fatal(err)
+	}
+	c.Machine(name).Disk = disk.Crash(c.Rand)
+	c.Restart(name)
+	c.AwaitLeader()
+	return r
+}
+
+func TestRestoreFromFollowerBackup(t *testing.T) {
+	t.Parallel()
+	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
+		c.Managers(3)
+		c.Workers(2)
+		kept := c.KeepsTasks(c.Deploy("web", 4))
+		b := takeBackup(c, "m3")
+		for _, name := range []string{"m1", "m2", "m3"} {
+			c.Kill(name)
+		}
+		c.Wait(time.Minute)
+		restartFrom(c, "m3", b, 0)
+		c.AwaitReady("w1")
+		c.AwaitReady("w2")
+
+		// The old managers return as workers and can be promoted again.
+		for _, name := range []string{"m1", "m2"} {
+			c.Restart(name)
+			c.Wait(30 * time.Second)
+			c.AwaitReady(name)
+			if c.Status(name).GetManager() {
+				c.T().Fatalf("%s is still a manager", name)
+			}
+			if err := c.SetRole(name, api.NodeRole_MANAGER); err != nil {
+				c.T().Fatal(err)
+			}
+			c.AwaitManager(name)
+		}
+		c.Wait(5 * time.Second)
+		c.Kill("m3")
+		c.AwaitAnotherLeader("m3", time.Minute)
+		c.Restart("m3")
+		c.AwaitManager("m3")
+		kept()
+	})
+}
+
+// All certificates in the backup have expired. The worker has renewed its own since.
+func TestRestoreWithExpiredCertificate(t *testing.T) {
+	t.Parallel()
+	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
+		c.Found("m1")
+		c.Workers(1)
+		kept := c.KeepsTasks(c.Deploy("web", 2))
+		b := takeBackup(c, "m1")
+		restartWithClock(c, 100*day, "m1", "w1")
+		wantRenewed(c, 100*day, "m1", "w1")
+		c.Kill("m1")
+		if r := restartFrom(c, "m1", b, 100*day); !r.Expired {
+			c.T().Error("the expired certificate was not reported")
+		}
+		wantRenewed(c, 100*day, "m1")
+		c.Wait(time.Minute)
+		c.AwaitReady("w1")
+		kept()
+	})
+}
+
+func TestFailedRestoreLeavesNoFiles(t *testing.T) {
+	t.Parallel()
+	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
+		c.Found("m1")
+		b := takeBackup(c, "m1")
+		for skip := 0; ; skip++ {
+			disk := vfs.NewMem()
+			disk.Inject(vfs.Rule{Op: vfs.OpCreate | vfs.OpRename | vfs.OpSyncDir, Skip: skip, Count: 1, Err: syscall.EIO})
+			_, err := b.restore(c, disk, 0)
+			if err == nil && skip > 0 {
+				return
+			}
+			if left, _ := disk.List(testcluster.StateDir); !errors.Is(err, syscall.EIO) || len(left) > 0 {
+				c.T().Fatalf("fault at operation %d: got error %v and files %v", skip, err, left)
+			}
+		}
+	})
+}

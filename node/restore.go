@@ -1,0 +1,116 @@
+package node
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"skep/ca"
+	"skep/internal/backup"
+	"skep/internal/pair"
+	"skep/raft"
+	"skep/vfs"
+)
+
+// Restored describes the manager that Restore created.
+type Restored struct {
+	// Created is when the backup was taken.
+	Created time.Time
+	// Addr is the address that the manager advertised then.
+	ClusterID, Hostname, Addr string
+	// UnlockKey is needed to start the manager. It is zero without autolock.
+	UnlockKey ca.UnlockKey
+	// Paired is set if the manager ran with Config.Engine.
+	Paired bool
+	// Expired is set if the manager must renew its certificate before nodes can connect.
+	Expired bool
+	// ExternalCA is set if the swarm does not hold its root CA key.
+	ExternalCA bool
+}
+
+// Restore creates the state directory of a swarm's only manager from a backup and its secret key.
+// It uses StateDir, Machine and Now from cfg. The directory must be empty or missing, and nothing is
+// written until the whole backup has been verified.
+func Restore(ctx context.Context, cfg Config, file io.Reader, key string) (*Restored, error) {
+	now := time.Now()
+	if cfg.Now != nil {
+		now = cfg.Now()
+	}
+	name, err := filepath.Abs(cfg.StateDir)
+	if err != nil {
+		return nil, err
+	}
+	machine := cfg.Machine.withDefaults(cfg.Log)
+	d := &stateDir{fs: machine.FS, path: name}
+	if err := d.checkEmpty(); err != nil {
+		return nil, err
+	}
+	b, err := backup.Read(ctx, file, key, now)
+	if err != nil {
+		return nil, err
+	}
+	unlockKey, err := ca.UnlockKeyIn(b.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	if err := vfs.MakeDir(d.fs, d.path); err != nil {
+		return nil, fmt.Errorf("create the state directory: %w", err)
+	}
+	if d.lock, err = machine.Lock(d.join(lockName)); err != nil {
+		return nil, err
+	}
+	defer d.lock.Close()
+	if err := d.checkEmpty(); err != nil { // another process may have written before the lock
+		return nil, err
+	}
+	if err := d.restore(b, unlockKey); err != nil {
+		return nil, errors.Join(err, d.remove(stateFile), d.remove(certificatesDir), d.remove(raftDir))
+	}
+	return &Restored{
+		Created: b.Created, ClusterID: b.Cluster.GetId(), Hostname: b.Node.GetDescription().GetHostname(), Addr: b.Addr,
+		UnlockKey:  unlockKey,
+		Paired:     pair.RecordOf(b.Node).Engine != "",
+		Expired:    now.After(b.Certificate.NotAfter),
+		ExternalCA: len(b.Cluster.GetRootCa().GetCaKey()) == 0,
+	}, nil
+}
+
+// checkEmpty rejects a directory that contains anything but the lock file.
+func (d *stateDir) checkEmpty() error {
+	names, err := d.fs.List(d.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("state directory: %w", err)
+	}
+	if slices.ContainsFunc(names, func(name string) bool { return name != lockName }) {
+		return fmt.Errorf("%s is not empty: stop swarmd and move the directory aside, or give --state-dir a new directory", d.path)
+	}
+	return nil
+}
+
+// restore writes state.json last, so that swarmd rejects the result of an interrupted restore.
+func (d *stateDir) restore(b *backup.Backup, unlockKey ca.UnlockKey) error {
+	var raftKey [ca.RaftKeySize]byte
+	if _, err := rand.Read(raftKey[:]); err != nil {
+		return err
+	}
+	member := raft.Config{FS: d.fs, Dir: d.join(raftDir), Key: raftKey, NodeID: b.Node.GetId(), Addr: b.Addr}
+	id, err := raft.Seed(member, b.State, b.State.Version(), b.RaftIDs)
+	if err != nil {
+		return err
+	}
+	files := ca.NewFiles(d.fs, d.join(certificatesDir))
+	if err := files.Create(b.Root, b.Certificate, unlockKey); err != nil {
+		return err
+	}
+	if err := files.SetRaftKey(raftKey); err != nil {
+		return err
+	}
+	// The manager list stays empty: the restored manager must not contact its former peers.
+	return d.save(state{RaftID: id, EngineID: pair.RecordOf(b.Node).Engine})
+}
