@@ -14,7 +14,7 @@ import (
 	"skep/api/skep"
 )
 
-// files are all that package api and package skep register.
+// files returns the proto files registered by packages api and skep.
 func files(t *testing.T) []protoreflect.FileDescriptor {
 	t.Helper()
 	own := []protoreflect.FullName{
@@ -37,7 +37,7 @@ func files(t *testing.T) []protoreflect.FileDescriptor {
 
 func TestUnknownFieldsSurviveARoundTripInEveryMessage(t *testing.T) {
 	t.Parallel()
-	const number = 20000 // no message here has it
+	const number = 20000 // unused by every message
 	unknown := protowire.AppendString(protowire.AppendTag(nil, number, protowire.BytesType), "from a newer peer")
 	for _, f := range files(t) {
 		for _, d := range messageTypes(f.Messages()) {
@@ -48,7 +48,7 @@ func TestUnknownFieldsSurviveARoundTripInEveryMessage(t *testing.T) {
 			sent := kind.New()
 			sent.SetUnknown(unknown)
 			for i := range d.Fields().Len() {
-				// The messages inside, too; of a oneof, its last.
+				// Cover nested messages too. In a oneof, the last field wins.
 				if f := d.Fields().Get(i); f.Message() != nil && !f.IsMap() && !f.IsList() {
 					sent.Mutable(f).Message().SetUnknown(unknown)
 				}
@@ -97,13 +97,13 @@ func TestEveryMethodHasAuthorization(t *testing.T) {
 				}
 				for _, role := range rule.GetRoles() {
 					if !slices.Contains(known, role) {
-						t.Errorf("%s is for role %q, which is none of %v", m.FullName(), role, known)
+						t.Errorf("%s allows role %q, want one of %v", m.FullName(), role, known)
 					}
 				}
 			}
 		}
 	}
 	if methods < 60 {
-		t.Errorf("found %d methods, which cannot be all", methods)
+		t.Errorf("found %d methods, want at least 60", methods)
 	}
 }

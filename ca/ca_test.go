@@ -11,7 +11,7 @@ import (
 	"skep/api"
 )
 
-// begin is the moment at which the tests' clocks stand.
+// begin is the fixed time of the test clocks.
 var begin = time.Date(2026, 3, 1, 12, 0, 20, 0, time.UTC)
 
 func at(t time.Time) func() time.Time { return func() time.Time { return t } }
@@ -65,8 +65,8 @@ func (s swarm) sign(t testing.TB, key Key, nodeID string, role api.NodeRole, whe
 	return cert
 }
 
-// future returns a root of somebody's own that begins a year after begin.
-func future(t testing.TB) []byte {
+// future returns a user-supplied root that becomes valid a year after begin.
+func futureRoot(t testing.TB) []byte {
 	t.Helper()
 	key, err := NewKey()
 	if err != nil {

@@ -48,9 +48,9 @@ type side struct {
 	err  error
 }
 
-// shake lets both sides shake hands. A server that refuses a client's
-// certificate is heard by the client at its first read only, so both speak.
-func shake(t *testing.T, client, server credentials.TransportCredentials) (c, s side) {
+// handshake runs a TLS handshake and exchanges data, because a client only learns on its first
+// read that the server rejected its certificate.
+func handshake(t *testing.T, client, server credentials.TransportCredentials) (c, s side) {
 	t.Helper()
 	left, right := pair(t)
 	done := make(chan side, 1)
@@ -75,7 +75,7 @@ func finish(conn net.Conn, info credentials.AuthInfo, err error) side {
 	return side{conn, p, err}
 }
 
-// stock speaks TLS with a configuration as it is, as other implementations do.
+// stock uses an unmodified tls.Config, as other implementations do.
 type stock struct{ config *tls.Config }
 
 func (s stock) ClientHandshake(ctx context.Context, _ string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
@@ -102,7 +102,7 @@ func negotiated(t *testing.T, conn net.Conn) string {
 	t.Helper()
 	c, ok := conn.(*tls.Conn)
 	if !ok {
-		t.Fatalf("a %T is no TLS connection", conn)
+		t.Fatalf("got %T, want a TLS connection", conn)
 	}
 	return c.ConnectionState().NegotiatedProtocol
 }
@@ -111,7 +111,7 @@ func TestHandshakeIdentifiesBothPeers(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	manager, worker := s.identity(t, "m", api.NodeRole_MANAGER, begin), s.identity(t, "w", api.NodeRole_WORKER, begin)
-	c, srv := shake(t, worker.ClientCredentials(ManagerOU), manager.ServerCredentials())
+	c, srv := handshake(t, worker.ClientCredentials(ManagerOU), manager.ServerCredentials())
 	if c.err != nil || srv.err != nil {
 		t.Fatal(c.err, srv.err)
 	}
@@ -138,13 +138,13 @@ func TestALPNIsSelectedWhenOfferedAndNotDemanded(t *testing.T) {
 	}{
 		{"a first session", []string{"h2"}, "h2"},
 		{"a session after a renewal", nil, ""},
-		{"a client that speaks more", []string{"http/1.1", "h2"}, "h2"},
+		{"client offers several protocols", []string{"http/1.1", "h2"}, "h2"},
 	}
 	for _, test := range tests {
 		t.Run("client: "+test.name, func(t *testing.T) {
 			t.Parallel()
 			client := stock{&tls.Config{RootCAs: s.root.pool, ServerName: ManagerOU, NextProtos: test.offers, Time: at(begin), Certificates: []tls.Certificate{worker.pair}}}
-			c, srv := shake(t, client, manager.ServerCredentials())
+			c, srv := handshake(t, client, manager.ServerCredentials())
 			if c.err != nil || srv.err != nil {
 				t.Fatal(c.err, srv.err)
 			}
@@ -158,7 +158,7 @@ func TestALPNIsSelectedWhenOfferedAndNotDemanded(t *testing.T) {
 		t.Run("server: "+test.name, func(t *testing.T) {
 			t.Parallel()
 			server := stock{&tls.Config{Certificates: []tls.Certificate{manager.Certificate().pair}, NextProtos: test.offers, Time: at(begin)}}
-			c, srv := shake(t, NewIdentity(s.root, worker, at(begin)).ClientCredentials(ManagerOU), server)
+			c, srv := handshake(t, NewIdentity(s.root, worker, at(begin)).ClientCredentials(ManagerOU), server)
 			if c.err != nil || srv.err != nil {
 				t.Fatal(c.err, srv.err)
 			}
@@ -176,7 +176,7 @@ func TestClientWithoutCertificateIsAnonymous(t *testing.T) {
 	for name, root := range map[string]*Root{"that knows the root": s.root, "that downloads the root": nil} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, srv := shake(t, JoinCredentials(root, at(begin)), manager.ServerCredentials())
+			c, srv := handshake(t, JoinCredentials(root, at(begin)), manager.ServerCredentials())
 			if c.err != nil || srv.err != nil {
 				t.Fatal(c.err, srv.err)
 			}
@@ -184,7 +184,7 @@ func TestClientWithoutCertificateIsAnonymous(t *testing.T) {
 				t.Errorf("the server sees %+v", srv.peer)
 			}
 			if root == nil && c.peer.NodeID != "" {
-				t.Errorf("the client believes an unverified name: %+v", c.peer)
+				t.Errorf("the client trusts an unverified name: %+v", c.peer)
 			}
 		})
 	}
@@ -206,10 +206,10 @@ func TestHandshakeErrors(t *testing.T) {
 		{"a client of another swarm", foreign.identity(t, "w", api.NodeRole_WORKER, begin).ClientCredentials(ManagerOU), manager.ServerCredentials(), "another swarm", ""},
 		{"a client of another swarm that trusts us", NewIdentity(s.root, foreign.issue(t, "w", api.NodeRole_WORKER, begin, 0), at(begin)).ClientCredentials(ManagerOU), manager.ServerCredentials(), "", "another swarm"},
 		{"a manager of another swarm with our root", worker.ClientCredentials(ManagerOU), other.identity(t, "m", api.NodeRole_MANAGER, begin).ServerCredentials(), `belongs to swarm ["other"]`, ""},
-		{"a worker that plays manager", worker.ClientCredentials(ManagerOU), s.identity(t, "w2", api.NodeRole_WORKER, begin).ServerCredentials(), "swarm-manager", ""},
-		{"a worker that plays the CA", JoinCredentials(s.root, at(begin)), s.identity(t, "w2", api.NodeRole_WORKER, begin).ServerCredentials(), "swarm-ca", ""},
+		{"worker impersonates a manager", worker.ClientCredentials(ManagerOU), s.identity(t, "w2", api.NodeRole_WORKER, begin).ServerCredentials(), "swarm-manager", ""},
+		{"worker impersonates the CA", JoinCredentials(s.root, at(begin)), s.identity(t, "w2", api.NodeRole_WORKER, begin).ServerCredentials(), "swarm-ca", ""},
 		{"our certificate expired", s.identity(t, "w", api.NodeRole_WORKER, late).ClientCredentials(ManagerOU), manager.ServerCredentials(), "expired at", ""},
-		{"our clock is before our certificate", s.identity(t, "w", api.NodeRole_WORKER, early).ClientCredentials(ManagerOU), manager.ServerCredentials(), "set the clock", ""},
+		{"own certificate is not yet valid", s.identity(t, "w", api.NodeRole_WORKER, early).ClientCredentials(ManagerOU), manager.ServerCredentials(), "set the clock", ""},
 		{"the client's certificate expired", worker.ClientCredentials(ManagerOU), s.identity(t, "m", api.NodeRole_MANAGER, late).ServerCredentials(), "", "expired at"},
 		{"the manager's clock is behind", worker.ClientCredentials(ManagerOU), s.identity(t, "m", api.NodeRole_MANAGER, early).ServerCredentials(), "", "set the clock"},
 		{"a joining node's clock is behind", JoinCredentials(s.root, at(early)), manager.ServerCredentials(), "set the clock", ""},
@@ -219,15 +219,15 @@ func TestHandshakeErrors(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			c, srv := shake(t, test.client, test.server)
-			for who, said := range map[string]struct {
+			c, srv := handshake(t, test.client, test.server)
+			for who, result := range map[string]struct {
 				err  error
 				want string
 			}{"client": {c.err, test.clientSays}, "server": {srv.err, test.serverSays}} {
-				if said.err == nil {
-					t.Errorf("the %s was content", who)
-				} else if !strings.Contains(said.err.Error(), said.want) {
-					t.Errorf("the %s says %q, want %q", who, said.err, said.want)
+				if result.err == nil {
+					t.Errorf("the %s returned no error", who)
+				} else if !strings.Contains(result.err.Error(), result.want) {
+					t.Errorf("%s error = %q, want %q", who, result.err, result.want)
 				}
 			}
 		})
@@ -239,7 +239,7 @@ func TestANewIdentityIsUsedByTheNextHandshake(t *testing.T) {
 	s := newSwarm(t, "cluster")
 	manager, node := s.identity(t, "m", api.NodeRole_MANAGER, begin), s.identity(t, "n", api.NodeRole_WORKER, begin)
 	client, server := node.ClientCredentials(ManagerOU), manager.ServerCredentials()
-	if _, srv := shake(t, client, server); srv.peer.OUs[0] != WorkerOU {
+	if _, srv := handshake(t, client, server); srv.peer.OUs[0] != WorkerOU {
 		t.Fatalf("peer %+v", srv.peer)
 	}
 	changed := node.Changed()
@@ -247,9 +247,9 @@ func TestANewIdentityIsUsedByTheNextHandshake(t *testing.T) {
 	select {
 	case <-changed:
 	default:
-		t.Error("Replace woke nobody")
+		t.Error("Replace sent no notification")
 	}
-	if _, srv := shake(t, client, server); srv.peer.OUs[0] != ManagerOU {
+	if _, srv := handshake(t, client, server); srv.peer.OUs[0] != ManagerOU {
 		t.Errorf("peer %+v", srv.peer)
 	}
 	if node.Role() != api.NodeRole_MANAGER {

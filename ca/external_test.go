@@ -15,20 +15,20 @@ import (
 	"skep/model"
 )
 
-// asking is a manager that asks external CAs for a swarm whose root has no key there.
-type asking struct {
+// externalFixture is a manager that has no root key and signs through external CAs.
+type externalFixture struct {
 	root     *ca.Root
 	key      []byte
 	external *ca.External
 }
 
-func newAsking(t *testing.T) asking {
+func newExternalFixture(t *testing.T) externalFixture {
 	t.Helper()
 	root, key, cert, err := ca.Bootstrap("cluster", "manager", time.Now(), ca.DefaultLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return asking{root: root, key: key, external: &ca.External{Identity: ca.NewIdentity(root, cert, nil)}}
+	return externalFixture{root: root, key: key, external: &ca.External{Identity: ca.NewIdentity(root, cert, nil)}}
 }
 
 func request(t *testing.T) (ca.Key, []byte) {
@@ -50,7 +50,7 @@ func subject() ca.Subject {
 
 func TestExternalCASigns(t *testing.T) {
 	t.Parallel()
-	a := newAsking(t)
+	a := newExternalFixture(t)
 	server := cfssltest.Start(t, cfssltest.Config{Root: a.root, Key: a.key})
 	key, csr := request(t)
 	if err := a.external.Probe(t.Context(), server.URL); err != nil {
@@ -65,15 +65,14 @@ func TestExternalCASigns(t *testing.T) {
 		t.Fatalf("%v, %v", cert, err)
 	}
 	if server.Signed() != 1 {
-		t.Errorf("it signed %d times, want once", server.Signed())
+		t.Errorf("signed %d times, want once", server.Signed())
 	}
 }
 
-// What an external CA may do wrong, and whether that is final: a request that was
-// refused fails, one that may go better later waits.
+// A rejected request fails permanently. A transient failure is retryable.
 func TestExternalCAErrors(t *testing.T) {
 	t.Parallel()
-	a := newAsking(t)
+	a := newExternalFixture(t)
 	answer := func(status int, body string) func(*cfssltest.Config) {
 		return func(c *cfssltest.Config) {
 			c.Answer = func(w http.ResponseWriter, _ *http.Request) {
@@ -96,14 +95,14 @@ func TestExternalCAErrors(t *testing.T) {
 	}{
 		{"refused", "request refused: policy (code 7)", model.Invalid, answer(http.StatusBadRequest, `{"success":false,"errors":[{"code":7,"message":"policy"}]}`)},
 		{"refused with status 200", "request refused: policy (code 7)", model.Invalid, answer(http.StatusOK, `{"success":false,"errors":[{"code":7,"message":"policy"}]}`)},
-		{"refused without a word", "without a reason", model.Invalid, answer(http.StatusOK, `{"success":false}`)},
+		{"refused without a reason", "without a reason", model.Invalid, answer(http.StatusOK, `{"success":false}`)},
 		{"server error with a reason", "database", model.Unavailable, answer(http.StatusInternalServerError, `{"success":false,"errors":[{"code":11000,"message":"database"}]}`)},
 		{"rate limited", "slow down", model.Unavailable, answer(http.StatusTooManyRequests, `{"success":false,"errors":[{"message":"slow down"}]}`)},
 		{"broken", "HTTP status 500", model.Unavailable, answer(http.StatusInternalServerError, "oops")},
 		{"no JSON", "not valid CFSSL JSON", model.Unavailable, answer(http.StatusOK, "<html>")},
-		{"nothing in it", "contains no certificate", model.Unavailable, answer(http.StatusOK, `{"success":true,"result":{}}`)},
+		{"empty result", "contains no certificate", model.Unavailable, answer(http.StatusOK, `{"success":true,"result":{}}`)},
 		{"too large", "larger than", model.Unavailable, answer(http.StatusOK, strings.Repeat("x", 300<<10))},
-		{"elsewhere", "HTTP status 302", model.Unavailable, func(c *cfssltest.Config) {
+		{"redirect", "HTTP status 302", model.Unavailable, func(c *cfssltest.Config) {
 			c.Answer = func(w http.ResponseWriter, r *http.Request) {
 				http.Redirect(w, r, "https://127.0.0.1:1/", http.StatusFound)
 			}
@@ -113,8 +112,8 @@ func TestExternalCAErrors(t *testing.T) {
 		{"another swarm", "its subject is", model.Invalid, change(func(c *x509.Certificate) { c.Subject.Organization = []string{"other"} })},
 		{"a CA", "it is a CA certificate", model.Invalid, change(func(c *x509.Certificate) { c.IsCA = true })},
 		{"expired", "expired", model.Invalid, change(func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })},
-		{"strangers are not let in", "certificate", model.Unavailable, func(c *cfssltest.Config) { c.Clients = []*ca.Root{other} }},
-		{"a stranger", "certificate", model.Unavailable, func(c *cfssltest.Config) { c.Root, c.Key, c.Clients = other, otherKey, []*ca.Root{a.root} }},
+		{"client is not trusted", "certificate", model.Unavailable, func(c *cfssltest.Config) { c.Clients = []*ca.Root{other} }},
+		{"server is not trusted", "certificate", model.Unavailable, func(c *cfssltest.Config) { c.Root, c.Key, c.Clients = other, otherKey, []*ca.Root{a.root} }},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -142,25 +141,25 @@ func TestExternalCAErrors(t *testing.T) {
 
 func TestExternalCAFailover(t *testing.T) {
 	t.Parallel()
-	a := newAsking(t)
+	a := newExternalFixture(t)
 	gone, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	away := "https://" + gone.Addr().String() + "/sign"
+	unreachable := "https://" + gone.Addr().String() + "/sign"
 	if err := gone.Close(); err != nil {
 		t.Fatal(err)
 	}
 	server := cfssltest.Start(t, cfssltest.Config{Root: a.root, Key: a.key})
 	_, csr := request(t)
-	if _, err := a.external.Sign(t.Context(), []string{away, server.URL}, a.root, csr, subject()); err != nil {
+	if _, err := a.external.Sign(t.Context(), []string{unreachable, server.URL}, a.root, csr, subject()); err != nil {
 		t.Error(err)
 	}
-	_, err = a.external.Sign(t.Context(), []string{away}, a.root, csr, subject())
-	if model.KindOf(err) != model.Unavailable || !strings.Contains(err.Error(), away) {
-		t.Errorf("got %v, want Unavailable with %s", err, away)
+	_, err = a.external.Sign(t.Context(), []string{unreachable}, a.root, csr, subject())
+	if model.KindOf(err) != model.Unavailable || !strings.Contains(err.Error(), unreachable) {
+		t.Errorf("got %v, want Unavailable with %s", err, unreachable)
 	}
-	if err := a.external.Probe(t.Context(), away); model.KindOf(err) != model.Unavailable {
+	if err := a.external.Probe(t.Context(), unreachable); model.KindOf(err) != model.Unavailable {
 		t.Errorf("probe: got %v, want Unavailable", err)
 	}
 	if _, err := a.external.Sign(t.Context(), nil, a.root, csr, subject()); model.KindOf(err) != model.Precondition {
@@ -170,7 +169,7 @@ func TestExternalCAFailover(t *testing.T) {
 
 func TestExternalCACrossSigns(t *testing.T) {
 	t.Parallel()
-	a := newAsking(t)
+	a := newExternalFixture(t)
 	next, nextKey, err := ca.NewRoot(time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -182,19 +181,19 @@ func TestExternalCACrossSigns(t *testing.T) {
 	}
 	checkTrustedByBoth(t, a.root, next, nextKey, cross)
 
-	stubborn := cfssltest.Start(t, cfssltest.Config{Root: a.root, Key: a.key, Change: func(c *x509.Certificate) { c.IsCA = false }})
-	if _, err := a.external.CrossSign(t.Context(), []string{stubborn.URL}, a.root, next, nextKey); model.KindOf(err) != model.Invalid {
-		t.Errorf("an intermediate that is no CA: got %v, want Invalid", err)
+	nonCA := cfssltest.Start(t, cfssltest.Config{Root: a.root, Key: a.key, Change: func(c *x509.Certificate) { c.IsCA = false }})
+	if _, err := a.external.CrossSign(t.Context(), []string{nonCA.URL}, a.root, next, nextKey); model.KindOf(err) != model.Invalid {
+		t.Errorf("non-CA intermediate: got %v, want Invalid", err)
 	}
-	hanging, cancel := context.WithCancel(t.Context())
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := a.external.CrossSign(hanging, []string{server.URL}, a.root, next, nextKey); err == nil {
-		t.Error("it was asked for nobody")
+	if _, err := a.external.CrossSign(canceled, []string{server.URL}, a.root, next, nextKey); err == nil {
+		t.Error("CrossSign succeeded after its context was done")
 	}
 }
 
-// checkTrustedByBoth checks that what next signs is trusted by who knows next only
-// and, with the intermediate, by who knows old only.
+// checkTrustedByBoth checks that a certificate signed by next verifies against next and,
+// through the intermediate, against old.
 func checkTrustedByBoth(t *testing.T, old, next *ca.Root, nextKey, cross []byte) {
 	t.Helper()
 	if err := ca.CheckIntermediate(cross, old, next, time.Now()); err != nil {
@@ -213,7 +212,7 @@ func checkTrustedByBoth(t *testing.T, old, next *ca.Root, nextKey, cross []byte)
 	for who, root := range map[string]*ca.Root{"old": old, "new": next} {
 		cert, err := ca.NewCertificate(root, chain, key)
 		if err != nil {
-			t.Errorf("who trusts the %s root does not trust the new certificate: %v", who, err)
+			t.Errorf("the new certificate does not verify against the %s root: %v", who, err)
 			continue
 		}
 		subject, public := cert.Issuer(root)
@@ -223,6 +222,6 @@ func checkTrustedByBoth(t *testing.T, old, next *ca.Root, nextKey, cross []byte)
 		}
 	}
 	if _, err := ca.NewCertificate(old, leaf, key); err == nil {
-		t.Error("the old root vouches for the new certificate without the intermediate")
+		t.Error("the new certificate verifies against the old root without the intermediate")
 	}
 }

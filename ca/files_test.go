@@ -133,7 +133,7 @@ func TestDamagedFileErrors(t *testing.T) {
 		{"certificate of another key", certFile, s.issue(t, "n", api.NodeRole_WORKER, begin, 0).PEM(), "another key"},
 		{"certificate of another swarm", certFile, other.issue(t, "n", api.NodeRole_WORKER, begin, 0).PEM(), "another key"},
 		{"huge file", keyName, make([]byte, maxFile+1), "larger than"},
-		{"raft key that is no base64", keyName, badHeader, "raft-dek"},
+		{"raft key is not base64", keyName, badHeader, "raft-dek"},
 		{"raft key that is too short", keyName, shortHeader, "holds 1 bytes"},
 	}
 	for _, test := range tests {
@@ -165,7 +165,7 @@ func TestDamagedFileErrors(t *testing.T) {
 			}
 			for _, want := range []string{test.want, test.file, advice} {
 				if !strings.Contains(err.Error(), want) {
-					t.Errorf("error %q does not say %q", err, want)
+					t.Errorf("error %q does not contain %q", err, want)
 				}
 			}
 		})
@@ -179,7 +179,7 @@ func TestAClockBeforeTheRootIsNamed(t *testing.T) {
 	if err := files.Save(s.root, s.issue(t, "n", api.NodeRole_WORKER, begin, 0)); err != nil {
 		t.Fatal(err)
 	}
-	theirs, err := ParseRoot(future(t), begin.AddDate(1, 0, 0))
+	theirs, err := ParseRoot(futureRoot(t), begin.AddDate(1, 0, 0))
 	if err == nil {
 		err = files.SaveRoot(theirs)
 	}
@@ -191,11 +191,12 @@ func TestAClockBeforeTheRootIsNamed(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	if err != nil && strings.Contains(err.Error(), "remove the state directory") {
-		t.Errorf("a wrong clock is no reason to start over: %v", err)
+		t.Errorf("a clock error advises removing the state directory: %v", err)
 	}
 }
 
-// A certificate may be issued and never kept: the key that it is for is there before.
+// The key is stored before it is used in a request, because a certificate may be issued but
+// never saved.
 func TestNextKeyIsStableUntilSave(t *testing.T) {
 	t.Parallel()
 	s, mem := newSwarm(t, "cluster"), vfs.NewMem()
@@ -209,9 +210,9 @@ func TestNextKeyIsStableUntilSave(t *testing.T) {
 		return key
 	}
 	key := next(files)
-	for says, image := range mem.CrashImages() {
+	for desc, image := range mem.CrashImages() {
 		if !next(NewFiles(image, certificates)).private.Equal(key.private) {
-			t.Errorf("after a power cut it is another one: %s", says)
+			t.Errorf("the key changed after power loss: %s", desc)
 		}
 	}
 	for _, step := range []struct {
@@ -221,9 +222,9 @@ func TestNextKeyIsStableUntilSave(t *testing.T) {
 	}{
 		{"nothing", func() error { return nil }, true},
 		{"a new root", func() error { return files.SaveRoot(s.root) }, true},
-		{"a lock, since it was in the clear before", func() error { return files.SetKEK(1, testKEK(1)) }, false},
-		{"another lock", func() error { return files.SetKEK(2, testKEK(2)) }, true},
-		{"the end of being a manager", files.ForgetRaftKeys, true},
+		{"locking a plaintext key", func() error { return files.SetKEK(1, testKEK(1)) }, false},
+		{"changing the unlock key", func() error { return files.SetKEK(2, testKEK(2)) }, true},
+		{"demotion", files.ForgetRaftKeys, true},
 		{"a certificate", func() error { return files.Save(s.root, s.sign(t, key, "n", api.NodeRole_WORKER, begin, 0)) }, false},
 	} {
 		if err := step.do(); err != nil {
@@ -231,14 +232,14 @@ func TestNextKeyIsStableUntilSave(t *testing.T) {
 		}
 		after := next(files)
 		if same := after.private.Equal(key.private); same != step.same {
-			t.Errorf("after %s it is the same: %v, want %v", step.name, same, step.same)
+			t.Errorf("after %s: key unchanged = %v, want %v", step.name, same, step.same)
 		}
 		key = after
 	}
 }
 
-// Whatever a power cut leaves of a renewal, the node has its old identity or its
-// new one, and the raft log's key. Fault 5 in docs/faults.md: the certificate.
+// After power loss during a renewal, the node has the raft key and either its old or its new
+// identity. Fault 5 in docs/faults.md: the certificate.
 func TestAPowerCutAnywhereInARenewalLeavesOneWholeIdentity(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
@@ -246,8 +247,8 @@ func TestAPowerCutAnywhereInARenewalLeavesOneWholeIdentity(t *testing.T) {
 	second := s.issue(t, "n", api.NodeRole_MANAGER, begin, 0)
 	raftKey := [RaftKeySize]byte{42}
 	seen := make(map[api.NodeRole]int)
-	const changing = vfs.OpCreate | vfs.OpWrite | vfs.OpSync | vfs.OpRemove | vfs.OpRename | vfs.OpMkdir | vfs.OpSyncDir
-	// Stop after each operation in turn, then look at every state that it leaves.
+	const mutatingOps = vfs.OpCreate | vfs.OpWrite | vfs.OpSync | vfs.OpRemove | vfs.OpRename | vfs.OpMkdir | vfs.OpSyncDir
+	// Stop after each operation in turn and check every crash image.
 	for steps := 0; ; steps++ {
 		mem := vfs.NewMem()
 		files := NewFiles(mem, certificates)
@@ -256,7 +257,7 @@ func TestAPowerCutAnywhereInARenewalLeavesOneWholeIdentity(t *testing.T) {
 		}
 		var images []*vfs.Mem
 		stopped := errors.New("the machine stops")
-		fault := mem.Inject(vfs.Rule{Op: changing, Skip: steps, Err: stopped})
+		fault := mem.Inject(vfs.Rule{Op: mutatingOps, Skip: steps, Err: stopped})
 		err := files.Save(s.root, second)
 		fault.Remove()
 		if err != nil && !errors.Is(err, stopped) {
@@ -284,7 +285,7 @@ func TestAPowerCutAnywhereInARenewalLeavesOneWholeIdentity(t *testing.T) {
 		}
 	}
 	if seen[first.Role] == 0 || seen[second.Role] == 0 {
-		t.Errorf("the test saw %v: it does not cover both outcomes", seen)
+		t.Errorf("outcomes = %v, want both covered", seen)
 	}
 }
 
@@ -307,16 +308,16 @@ func TestAFullDiskLeavesTheOldIdentity(t *testing.T) {
 	}
 	mem.SetCapacity(1 << 20)
 	if err := files.Save(s.root, next); err != nil {
-		t.Fatalf("with space again: %v", err)
+		t.Fatalf("after freeing space: %v", err)
 	}
 	if _, cert, err := files.Load(begin); err != nil || cert.Role != api.NodeRole_MANAGER {
 		t.Fatalf("%v, %v", cert, err)
 	}
 }
 
-// TestRenewalRecoversFromFullDisk has a renewal fail for lack of space at
-// each operation on the disk, and then another one, before each operation of which the power
-// may be cut: there is a whole identity at any time.
+// TestRenewalRecoversFromFullDisk fails a renewal with ENOSPC at each disk operation, then
+// simulates power loss before each operation of the retry. A complete identity must always
+// load.
 // Fault 10 in docs/faults.md: the certificate.
 func TestRenewalRecoversFromFullDisk(t *testing.T) {
 	t.Parallel()
@@ -338,7 +339,7 @@ func TestRenewalRecoversFromFullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		if again := files.Save(s.root, third); again == nil && failed {
-			t.Fatalf("after %d operations: there is no space, and the next renewal has its files", steps)
+			t.Fatalf("after %d operations: Save succeeded on a full disk", steps)
 		}
 		fault.Remove()
 		whole := func(when string, image *vfs.Mem) {
@@ -359,11 +360,11 @@ func TestRenewalRecoversFromFullDisk(t *testing.T) {
 			whole(when, mem.Copy())
 		})
 		if err := files.Save(s.root, third); err != nil {
-			t.Fatalf("with space again, after %d operations without: %v", steps, err)
+			t.Fatalf("disk full after %d operations, then freed: %v", steps, err)
 		}
 		mem.Trace(nil)
 		if _, cert, err := NewFiles(mem.Crash(random), certificates).Load(begin); err != nil || !third.key.private.Equal(cert.key.private) {
-			t.Fatalf("with space again, after %d operations without: the identity is not the last one (%v)", steps, err)
+			t.Fatalf("disk full after %d operations, then freed: loaded a stale identity (%v)", steps, err)
 		}
 	}
 }

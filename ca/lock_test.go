@@ -15,11 +15,11 @@ import (
 	"skep/vfs/vfstest"
 )
 
-const changing = vfs.OpCreate | vfs.OpWrite | vfs.OpSync | vfs.OpRemove | vfs.OpRename | vfs.OpMkdir | vfs.OpSyncDir
+const mutatingOps = vfs.OpCreate | vfs.OpWrite | vfs.OpSync | vfs.OpRemove | vfs.OpRename | vfs.OpMkdir | vfs.OpSyncDir
 
 func testKEK(b byte) []byte { return bytes.Repeat([]byte{b}, kekSize) }
 
-// manager makes files of a manager with a raft key.
+// managerFiles creates a manager's files, including a raft key.
 func managerFiles(t *testing.T, s swarm, mem *vfs.Mem) *Files {
 	t.Helper()
 	files := NewFiles(mem, certificates)
@@ -37,7 +37,7 @@ func TestALockedManagerNeedsItsUnlockKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := files.Load(begin); err != nil {
-		t.Errorf("whoever locked it can no longer read it: %v", err)
+		t.Errorf("Load after locking: %v", err)
 	}
 	again := NewFiles(mem, certificates)
 	for name, err := range map[string]error{
@@ -71,7 +71,7 @@ func TestALockedManagerNeedsItsUnlockKey(t *testing.T) {
 	if key, ok, err := currentKey(again); err != nil || !ok || key != [RaftKeySize]byte{42} {
 		t.Fatalf("unlocked, the raft key is %v, %v", ok, err)
 	}
-	// A new certificate keeps the lock, and ends that the node key was exposed.
+	// Renewal keeps the lock and replaces the exposed node key.
 	want := LockState{Locked: true, Version: 5, Rotate: true, Renew: true}
 	if got, err := again.LockState(); got != want || err != nil {
 		t.Errorf("state %+v, %v; want %+v", got, err, want)
@@ -80,7 +80,7 @@ func TestALockedManagerNeedsItsUnlockKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := again.LockState(); got != want || err != nil {
-		t.Errorf("state after a renewal that had begun before %+v, %v; want %+v", got, err, want)
+		t.Errorf("state after a renewal started before locking = %+v, %v; want %+v", got, err, want)
 	}
 	key, err := again.NextKey()
 	if err != nil {
@@ -94,7 +94,7 @@ func TestALockedManagerNeedsItsUnlockKey(t *testing.T) {
 		t.Errorf("state after a renewal %+v, %v; want %+v", got, err, want)
 	}
 	if third(NewFiles(mem, certificates).Load(begin)) == nil {
-		t.Error("a renewal took the lock away")
+		t.Error("renewal removed the lock")
 	}
 	if err := again.SetKEK(7, nil); err != nil {
 		t.Fatal(err)
@@ -116,7 +116,7 @@ func TestOnlyANewerVersionChangesTheLock(t *testing.T) {
 		kek     []byte
 		opens   []byte
 	}{
-		{3, nil, nil}, // it is not locked as it is
+		{3, nil, nil}, // already unlocked
 		{5, testKEK(1), testKEK(1)},
 		{5, testKEK(2), testKEK(1)},
 		{4, nil, testKEK(1)},
@@ -140,7 +140,7 @@ func opensWith(mem *vfs.Mem, kek []byte) error {
 	files := NewFiles(mem, certificates)
 	if kek != nil {
 		if err := third(files.Load(begin)); !errors.Is(err, ErrLocked) {
-			return fmt.Errorf("it is not locked: %w", err)
+			return fmt.Errorf("key file is not locked: %w", err)
 		}
 		if err := files.Unlock(kek); err != nil {
 			return err
@@ -174,9 +174,8 @@ func TestAfterAPowerCutExactlyOneOfOldAndNewKeyOpensTheFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			seen, looked := [2]int{}, map[string]bool{}
-			check := func(op, says string, image *vfs.Mem) {
-				// How much there is of the new file under its other name makes no
-				// difference, whether there is one might.
+			check := func(op, desc string, image *vfs.Mem) {
+				// Deduplicate images. Only the existence of the temporary file matters, not its content.
 				names, err := image.List(certificates)
 				if err != nil {
 					t.Fatal(err)
@@ -189,7 +188,7 @@ func TestAfterAPowerCutExactlyOneOfOldAndNewKeyOpensTheFile(t *testing.T) {
 				oldErr, newErr := opensWith(image.Copy(), c.old), opensWith(image.Copy(), c.new)
 				switch {
 				case (oldErr == nil) == (newErr == nil):
-					t.Fatalf("before %s, %s: the old key: %v; the new one: %v", op, says, oldErr, newErr)
+					t.Fatalf("before %s, %s: the old key: %v; the new one: %v", op, desc, oldErr, newErr)
 				case oldErr == nil:
 					seen[0]++
 				default:
@@ -197,28 +196,28 @@ func TestAfterAPowerCutExactlyOneOfOldAndNewKeyOpensTheFile(t *testing.T) {
 				}
 			}
 			mem.Trace(func(op vfs.Op, name string) {
-				for says, image := range mem.CrashImages() {
-					check(op.String()+" "+name, says, image)
+				for desc, image := range mem.CrashImages() {
+					check(op.String()+" "+name, desc, image)
 				}
 			})
 			if err := files.SetKEK(2, c.new); err != nil {
 				t.Fatal(err)
 			}
 			mem.Trace(nil)
-			for says, image := range mem.CrashImages() {
-				check("the end", says, image)
+			for desc, image := range mem.CrashImages() {
+				check("the end", desc, image)
 				if err := opensWith(image, c.new); err != nil {
 					t.Errorf("SetKEK returned, and the new key does not open it: %v", err)
 				}
 			}
 			if seen[0] == 0 || seen[1] == 0 {
-				t.Errorf("the test saw %v: it does not cover both outcomes", seen)
+				t.Errorf("outcomes = %v, want both covered", seen)
 			}
 		})
 	}
 }
 
-// Whatever operation fails, the process that goes on knows the key of its file.
+// Whichever operation fails, the running process can still decrypt its key file.
 func TestAFailedChangeOfTheLockIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
@@ -228,7 +227,7 @@ func TestAFailedChangeOfTheLockIsTriedAgain(t *testing.T) {
 		if err := files.SetKEK(1, testKEK(1)); err != nil {
 			t.Fatal(err)
 		}
-		fault := mem.Inject(vfs.Rule{Op: changing, Skip: steps, Count: 1, Err: syscall.ENOSPC})
+		fault := mem.Inject(vfs.Rule{Op: mutatingOps, Skip: steps, Count: 1, Err: syscall.ENOSPC})
 		err := files.SetKEK(2, testKEK(2))
 		fault.Remove()
 		if err == nil && fault.Hits() == 0 {
@@ -238,7 +237,7 @@ func TestAFailedChangeOfTheLockIsTriedAgain(t *testing.T) {
 			t.Fatalf("operation %d failed: %v", steps, err)
 		}
 		if err := errors.Join(files.SetKEK(2, testKEK(2)), opensWith(mem, testKEK(2))); err != nil {
-			t.Fatalf("operation %d failed, and again: %v", steps, err)
+			t.Fatalf("retry after operation %d failed: %v", steps, err)
 		}
 	}
 }
@@ -256,7 +255,7 @@ func TestAPowerCutInARotationOfTheRaftKeyLosesNeitherKey(t *testing.T) {
 		var step string
 		var fresh *[RaftKeySize]byte // once BeginRotation returned
 		mem.Trace(func(op vfs.Op, name string) {
-			for says, image := range mem.CrashImages() {
+			for desc, image := range mem.CrashImages() {
 				at := NewFiles(image, certificates)
 				if kek != nil {
 					if err := at.Unlock(kek); err != nil {
@@ -265,14 +264,14 @@ func TestAPowerCutInARotationOfTheRaftKeyLosesNeitherKey(t *testing.T) {
 				}
 				keys, err := at.RaftKeys()
 				if err != nil || keys.Current == nil {
-					t.Fatalf("%s, before %s of %s, %s: %v", step, op, name, says, err)
+					t.Fatalf("%s, before %s of %s, %s: %v", step, op, name, desc, err)
 				}
 				old := *keys.Current == [RaftKeySize]byte{42}
 				switch {
 				case step == "begin" && !old:
-					t.Fatalf("%s: the old key is gone", says)
+					t.Fatalf("%s: the old key is gone", desc)
 				case step == "finish" && (*keys.Write() != *fresh || old == (keys.Pending == nil)):
-					t.Fatalf("%s: keys are lost, pending %v", says, keys.Pending != nil)
+					t.Fatalf("%s: keys are lost, pending %v", desc, keys.Pending != nil)
 				}
 			}
 		})
@@ -282,7 +281,7 @@ func TestAPowerCutInARotationOfTheRaftKeyLosesNeitherKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		if again, err := files.BeginRotation(); err != nil || *again.Pending != *keys.Pending {
-			t.Errorf("a rotation that began twice has two keys: %v", err)
+			t.Errorf("a second BeginRotation changed the pending key: %v", err)
 		}
 		fresh = keys.Pending
 		step = "finish"
@@ -291,10 +290,10 @@ func TestAPowerCutInARotationOfTheRaftKeyLosesNeitherKey(t *testing.T) {
 		}
 		mem.Trace(nil)
 		if got, err := files.RaftKeys(); err != nil || *got.Current != *fresh || got.Pending != nil {
-			t.Errorf("the rotation did not end: %v", err)
+			t.Errorf("the rotation did not finish: %v", err)
 		}
 		if state, err := files.LockState(); err != nil || state.Rotate {
-			t.Errorf("it wants another rotation: %+v, %v", state, err)
+			t.Errorf("Rotate is still set: %+v, %v", state, err)
 		}
 	}
 }
@@ -310,7 +309,7 @@ func TestLockingDuringARotationCallsForAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	if state, err := files.LockState(); err != nil || !state.Rotate {
-		t.Errorf("the pending key was on disk in the clear, and stays: %+v, %v", state, err)
+		t.Errorf("Rotate is not set although the pending key was stored in plaintext: %+v, %v", state, err)
 	}
 }
 
@@ -363,7 +362,7 @@ func TestALockedKeyFileHoldsNoKeyInTheClear(t *testing.T) {
 func fromBase64(text string) []byte {
 	b, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return nil // a header that holds no record
+		return nil // not a base64 header
 	}
 	return b
 }

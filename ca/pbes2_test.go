@@ -40,7 +40,7 @@ func TestKeysThatOpensslEncryptedAreRead(t *testing.T) {
 
 func TestAnEncryptedKeyIsReadBack(t *testing.T) {
 	t.Parallel()
-	kek := testKEK(0) // bytes that no text has
+	kek := testKEK(0) // non-printable bytes
 	for n := range 40 {
 		plain := bytes.Repeat([]byte{7}, n)
 		der, err := encryptPKCS8(plain, kek)
@@ -48,14 +48,14 @@ func TestAnEncryptedKeyIsReadBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n >= 16 && bytes.Contains(der, plain) {
-			t.Errorf("%d bytes stand there in the clear", n)
+			t.Errorf("%d bytes: the output contains the plaintext", n)
 		}
 		if got, err := decryptPKCS8(der, kek); err != nil || !bytes.Equal(got, plain) {
 			t.Errorf("%d bytes are read back as %d: %v", n, len(got), err)
 		}
 		for cut := range der {
 			if _, err := decryptPKCS8(der[:cut], kek); err == nil {
-				t.Errorf("%d of %d bytes pass for an encrypted key", cut, len(der))
+				t.Errorf("a key truncated to %d of %d bytes was accepted", cut, len(der))
 			}
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"skep/vfs"
 )
 
-// renewal is a node with a Renewer in a bubble. Each request is noted.
+// renewal runs a Renewer under synctest and records its requests.
 type renewal struct {
 	s        swarm
 	identity *Identity
@@ -22,18 +22,18 @@ type renewal struct {
 
 	mu      sync.Mutex
 	asked   []time.Time
-	role    api.NodeRole // of what is issued
-	refused error        // or why nothing is
+	role    api.NodeRole // role of issued certificates
+	refused error        // if set, requests fail with this error
 }
 
-// answers says what the next requests are answered with.
-func (r *renewal) answers(role api.NodeRole, refused error) {
+// respondWith sets the response to subsequent requests.
+func (r *renewal) respondWith(role api.NodeRole, refused error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.role, r.refused = role, refused
 }
 
-// requests returns when the node asked.
+// requests returns the time of each request.
 func (r *renewal) requests() []time.Time {
 	synctest.Wait()
 	r.mu.Lock()
@@ -84,7 +84,7 @@ func TestCertificateIsRenewedRepeatedly(t *testing.T) {
 		r := newRenewal(t, api.NodeRole_WORKER, nil)
 		time.Sleep(64 * time.Hour)
 		if len(r.requests()) != 0 {
-			t.Fatalf("renewed at %v, before its time", r.requests()[0].Sub(began))
+			t.Fatalf("renewed too early, at %v", r.requests()[0].Sub(began))
 		}
 		time.Sleep(70 * time.Hour)
 		if len(r.requests()) != 2 {
@@ -105,14 +105,14 @@ func TestFailedRenewalBacksOff(t *testing.T) {
 		time.Sleep(80 * time.Hour)
 		asked := r.requests()
 		if n := len(asked); n < 10 || n > 60 {
-			t.Fatalf("asked %d times in 15 h", n)
+			t.Fatalf("got %d requests in 15 h", n)
 		}
 		first := asked[1].Sub(asked[0])
 		last := asked[len(asked)-1].Sub(asked[len(asked)-2])
 		if first > time.Second || last < 30*time.Minute || last > retryMax {
 			t.Errorf("first pause %s, last %s, began at %s", first, last, asked[0].Sub(began))
 		}
-		r.answers(api.NodeRole_WORKER, nil)
+		r.respondWith(api.NodeRole_WORKER, nil)
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
 		if got := r.identity.Certificate().NotAfter; got.Before(began.Add(150 * time.Hour)) {
@@ -128,20 +128,20 @@ func TestRequestedRenewalRepeatsUntilRoleMatches(t *testing.T) {
 		time.Sleep(time.Hour)
 		r.renewer.Renew(api.NodeRole_MANAGER)
 		if len(r.requests()) != 1 {
-			t.Fatalf("asked %d times, want once and at once", len(r.requests()))
+			t.Fatalf("got %d requests, want one immediately", len(r.requests()))
 		}
-		for range 50 { // the session repeats what it says
+		for range 50 { // the session reports the role repeatedly
 			r.renewer.Renew(api.NodeRole_MANAGER)
 			synctest.Wait()
 		}
 		if len(r.requests()) != 1 {
-			t.Fatalf("asked %d times for the same wish", len(r.requests()))
+			t.Fatalf("got %d requests for one role change", len(r.requests()))
 		}
 		time.Sleep(time.Minute)
 		if n := len(r.requests()); n < 8 || n > 20 {
-			t.Errorf("asked %d times in a minute", n)
+			t.Errorf("got %d requests in a minute", n)
 		}
-		r.answers(api.NodeRole_MANAGER, nil)
+		r.respondWith(api.NodeRole_MANAGER, nil)
 		time.Sleep(retryUrgentMax)
 		synctest.Wait()
 		if r.identity.Role() != api.NodeRole_MANAGER {
@@ -150,7 +150,7 @@ func TestRequestedRenewalRepeatsUntilRoleMatches(t *testing.T) {
 		n := len(r.requests())
 		time.Sleep(time.Hour)
 		if len(r.requests()) != n {
-			t.Errorf("asked %d times more once it had its role", len(r.requests())-n)
+			t.Errorf("got %d more requests after the role matched", len(r.requests())-n)
 		}
 	})
 }
@@ -160,40 +160,39 @@ func TestAClockThatIsSetIsNoticedWithinAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRenewal(t, api.NodeRole_WORKER, nil)
 		_ = r
-		// The renewer looks again each hour rather than sleeping for days.
+		// The renewer checks the clock hourly instead of sleeping for days.
 		if got := r.renewer.wait(time.Now().Add(100 * time.Hour)); got != clockCheckInterval {
-			t.Errorf("it sleeps %s", got)
+			t.Errorf("wait = %s, want clockCheckInterval", got)
 		}
 	})
 }
 
-// A manager whose clock is ahead issues itself what is worth nothing when the clock is right again.
+// A certificate issued while the clock was ahead is invalid once the clock is corrected.
 func TestACertificateThatIsNotValidYetIsReplacedWithinSeconds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRenewal(t, api.NodeRole_WORKER, errors.New("nobody answers"))
 		ahead := r.s.issue(t, "n", api.NodeRole_WORKER, time.Now().Add(1000*time.Hour), 100*time.Hour)
 		r.identity.Replace(r.identity.Root(), ahead)
-		time.Sleep(2 * time.Hour) // it is noticed within an hour, and tried in vain for one more
+		time.Sleep(2 * time.Hour) // up to an hour to detect it, then an hour of failed attempts
 		before := r.requests()
 		if len(before) < 2 || before[len(before)-1].Sub(before[len(before)-2]) > retryUrgentMax {
-			t.Fatalf("it asked at %v, want it to ask every few seconds", before)
+			t.Fatalf("requests at %v, want one every few seconds", before)
 		}
-		r.answers(api.NodeRole_WORKER, nil)
+		r.respondWith(api.NodeRole_WORKER, nil)
 		time.Sleep(retryUrgentMax)
 		if err := r.identity.Certificate().Valid(time.Now()); err != nil {
-			t.Errorf("it has a certificate that is worth nothing: %v", err)
+			t.Errorf("the certificate is still invalid: %v", err)
 		}
 		asked := len(r.requests())
 		time.Sleep(10 * time.Hour)
 		if got := len(r.requests()); got != asked {
-			t.Errorf("it asked %d times more, though its certificate is valid", got-asked)
+			t.Errorf("got %d more requests although the certificate is valid", got-asked)
 		}
 	})
 }
 
-// A certificate that is about to end is asked for more often, one that has ended as
-// if somebody waited for it.
+// Retries become more frequent near expiry, and urgent after it.
 func TestBackoffShrinksNearExpiry(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -204,7 +203,7 @@ func TestBackoffShrinksNearExpiry(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		asked := r.requests()
 		if n := len(asked) - before; n < 400 || n > 700 {
-			t.Errorf("asked %d times in the last hour and the next, want about 500", n)
+			t.Errorf("got %d requests within an hour of expiry, want about 500", n)
 		}
 		for i := before + 1; i < len(asked); i++ {
 			if gap := asked[i].Sub(asked[i-1]); gap > time.Hour/12 {

@@ -28,7 +28,7 @@ func newRoot(t *testing.T) (*ca.Root, []byte) {
 	return root, key
 }
 
-// selfSigned makes a certificate of somebody's own.
+// selfSigned creates a certificate like one a user would supply.
 func selfSigned(t *testing.T, change func(*x509.Certificate)) []byte {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -58,15 +58,15 @@ func TestSigningRootValidation(t *testing.T) {
 	}{
 		{"with its key", "", root.PEM(), key},
 		{"without a key", "", root.PEM(), nil},
-		{"somebody's own", "", good, nil},
+		{"user-supplied", "", good, nil},
 		{"with blank lines around", "", append([]byte("\n \n"), append(bytes.Clone(root.PEM()), '\n', '\n')...), key},
 		{"a key alone", "a key and no certificate", nil, key},
-		{"another's key", "does not match", root.PEM(), otherKey},
+		{"mismatched key", "does not match", root.PEM(), otherKey},
 		{"garbage", "no PEM certificate", []byte("garbage"), nil},
 		{"two roots", "got 2 certificates", append(bytes.Clone(root.PEM()), good...), nil},
 		{"a leaf", "may not sign certificates", selfSigned(t, func(c *x509.Certificate) { c.IsCA, c.KeyUsage = false, x509.KeyUsageDigitalSignature }), nil},
-		{"soon over", "at least another year", selfSigned(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(364 * 24 * time.Hour) }), nil},
-		{"over", "expired at", selfSigned(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }), nil},
+		{"expires soon", "at least another year", selfSigned(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(364 * 24 * time.Hour) }), nil},
+		{"expired", "expired at", selfSigned(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }), nil},
 	}
 	for _, test := range tests {
 		got, err := ca.ParseSigningRoot(test.cert, test.key, time.Now())
@@ -93,20 +93,20 @@ func TestCrossSignedChainVerifiesUnderBothRoots(t *testing.T) {
 	}
 	checkTrustedByBoth(t, old, next, nextKey, cross)
 	if err := ca.CheckIntermediate(cross, next, next, time.Now()); model.KindOf(err) != model.Invalid {
-		t.Errorf("the new root passes for the one that signed: %v", err)
+		t.Errorf("intermediate with the wrong issuer: %v", err)
 	}
 	if err := ca.CheckIntermediate(cross, old, old, time.Now()); model.KindOf(err) != model.Invalid {
-		t.Errorf("an intermediate passes for another root's: %v", err)
+		t.Errorf("intermediate for the wrong root: %v", err)
 	}
 	if err := ca.CheckIntermediate(cross, old, next, time.Now().AddDate(-9, 0, 0)); err != nil {
-		t.Errorf("it was signed with a clock that was nine years ahead: %v", err)
+		t.Errorf("intermediate signed with a clock nine years ahead: %v", err)
 	}
 	if old.SharesKey(next) || !old.SharesKey(old) {
-		t.Error("which roots share a key is wrong")
+		t.Error("SharesKey must be true only for the same root")
 	}
 }
 
-// node is a node of a swarm with its files.
+// node creates a node's identity, files and certificate.
 func node(t *testing.T, root *ca.Root, rootKey, intermediate []byte) (*ca.Identity, *ca.Files, *ca.Certificate) {
 	t.Helper()
 	signer, err := ca.NewSigner(root, rootKey)
@@ -129,8 +129,8 @@ func node(t *testing.T, root *ca.Root, rootKey, intermediate []byte) (*ca.Identi
 	return ca.NewIdentity(root, cert, nil), files, cert
 }
 
-// A node trusts another root only if that vouches for the certificate that it has:
-// otherwise it could not prove to anybody who it is.
+// A node trusts a new root only if its own certificate verifies against that root. Otherwise
+// it could no longer authenticate.
 func TestANodeTrustsANewRootOfItsSwarmAndNoOther(t *testing.T) {
 	t.Parallel()
 	old, oldKey := newRoot(t)
@@ -162,12 +162,12 @@ func TestANodeTrustsANewRootOfItsSwarmAndNoOther(t *testing.T) {
 		t.Errorf("a refused root was stored: %v", err)
 	}
 
-	// A bundle of both is what a swarm may go through.
+	// A swarm may use a bundle of both roots during a transition.
 	if changed, err := identity.Trust(files, append(bytes.Clone(old.PEM()), foreign.PEM()...)); !changed || err != nil {
 		t.Errorf("a bundle that holds the old root: %v, %v, want a change", changed, err)
 	}
 
-	// The certificate of a rotation: signed by the new root, with the way to the old one.
+	// During a rotation, a certificate is signed by the new root and chains to the old one.
 	identity, files, _ = node(t, next, nextKey, cross)
 	if changed, err := identity.Trust(files, old.PEM()); !changed || err != nil {
 		t.Fatalf("back to the old root by way of the intermediate: %v, %v", changed, err)
@@ -179,7 +179,7 @@ func TestANodeTrustsANewRootOfItsSwarmAndNoOther(t *testing.T) {
 	select {
 	case <-woken:
 	default:
-		t.Error("nobody was told")
+		t.Error("Trust sent no notification")
 	}
 	root, cert, err := files.Load(time.Now())
 	if err != nil || root.Digest() != next.Digest() || cert.NodeID != "n" || identity.Root().Digest() != next.Digest() {
@@ -187,8 +187,8 @@ func TestANodeTrustsANewRootOfItsSwarmAndNoOther(t *testing.T) {
 	}
 }
 
-// A certificate that was asked for under the old root arrives when the new one is
-// trusted already: the new one stays.
+// A renewal that started under the old root must not restore that root after the node has
+// switched to the new one.
 func TestConcurrentRenewalKeepsNewRoot(t *testing.T) {
 	t.Parallel()
 	old, oldKey := newRoot(t)

@@ -170,7 +170,7 @@ func TestInvalidCSRs(t *testing.T) {
 			t.Parallel()
 			_, err := newSwarm(t, "c").signer.Sign(test.request, Subject{NodeID: "n", Org: "c"}, begin, 0)
 			if form := CheckRequest(test.request); form == nil != (test.want == "signature") {
-				t.Errorf("its form is judged %v", form)
+				t.Errorf("CheckRequest = %v", form)
 			}
 			if err == nil || !strings.Contains(err.Error(), test.want) || model.KindOf(err) != model.Invalid {
 				t.Errorf("error %v, want %q", err, test.want)
@@ -207,7 +207,7 @@ func TestInvalidRootBundles(t *testing.T) {
 		{"a key", s.keyPEM, begin, "not a certificate", model.Invalid},
 		{"not self-signed", node.PEM(), begin, "not self-signed", model.Invalid},
 		{"too many", bytes.Repeat(s.root.PEM(), maxRoots+1), begin, "more than", model.Invalid},
-		{"clock before it", future(t), begin, "set the clock", model.Precondition},
+		{"clock before it", futureRoot(t), begin, "set the clock", model.Precondition},
 		{"expired", s.root.PEM(), begin.AddDate(30, 0, 0), "expired at", model.Precondition},
 	}
 	for _, test := range tests {

@@ -75,10 +75,10 @@ func TestInvalidTokens(t *testing.T) {
 				t.Fatalf("error %v (kind %d), want %q (kind %d)", err, model.KindOf(err), test.want, test.kind)
 			}
 			if test.token != "" && !strings.HasPrefix(err.Error(), "invalid join token") {
-				t.Errorf("error %q does not begin with the words that people look for", err)
+				t.Errorf("error %q lacks the standard prefix", err)
 			}
 			if strings.Contains(err.Error(), secret) {
-				t.Errorf("the error tells the secret: %v", err)
+				t.Errorf("the error leaks the secret: %v", err)
 			}
 		})
 	}
@@ -94,7 +94,7 @@ func TestSecretsAreRedacted(t *testing.T) {
 		fmt.Sprint(key), fmt.Sprintf("%v %+v %#v", key, key, key), key.LogValue().String(),
 	} {
 		if strings.Contains(text, token.secret) || strings.Contains(text, "private") || !strings.Contains(text, "[secret]") {
-			t.Errorf("it prints as %q", text)
+			t.Errorf("formatted as %q", text)
 		}
 	}
 }

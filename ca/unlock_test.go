@@ -35,7 +35,7 @@ func TestUnlockKeyRoundTrip(t *testing.T) {
 	}
 	var none UnlockKey
 	if !none.IsZero() || none.Reveal() != "" || none.Bytes() != nil || none == key {
-		t.Error("no key is not treated as none")
+		t.Error("the zero key is not treated as absent")
 	}
 }
 
@@ -63,7 +63,7 @@ func TestInvalidUnlockKeys(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if err != nil && strings.Contains(err.Error(), text[20:40]) {
-			t.Errorf("%s: the error tells the key", name)
+			t.Errorf("%s: the error leaks the key", name)
 		}
 	}
 	if _, err := UnlockKeyOf(make([]byte, 31)); model.KindOf(err) != model.Invalid {
@@ -118,7 +118,7 @@ func FuzzUnlockKey(f *testing.F) {
 			return
 		}
 		if key.Reveal() != strings.TrimSpace(text) {
-			t.Errorf("read from %q, it is written otherwise", text)
+			t.Errorf("%q does not round-trip", text)
 		}
 	})
 }

@@ -23,8 +23,8 @@ import (
 	"skep/model"
 )
 
-// scripted is a manager that answers as a test says, over memory.
-type scripted struct {
+// fakeManager is an in-memory manager with scripted responses.
+type fakeManager struct {
 	api.UnimplementedCAServer
 	api.UnimplementedNodeCAServer
 	root    *ca.Root
@@ -34,16 +34,16 @@ type scripted struct {
 	csr     []byte
 	version []string
 	extra   int // bytes after the root
-	// Each answers one call of the method, the last goes on answering.
+	// One response per call. The last one repeats.
 	issue  []func() error
 	status []func(*api.NodeCertificateStatusResponse) error
 }
 
-func (s *scripted) GetRootCACertificate(context.Context, *api.GetRootCACertificateRequest) (*api.GetRootCACertificateResponse, error) {
+func (s *fakeManager) GetRootCACertificate(context.Context, *api.GetRootCACertificateRequest) (*api.GetRootCACertificateResponse, error) {
 	return &api.GetRootCACertificateResponse{Certificate: append(bytes.Clone(s.root.PEM()), make([]byte, s.extra)...)}, nil
 }
 
-func (s *scripted) IssueNodeCertificate(ctx context.Context, r *api.IssueNodeCertificateRequest) (*api.IssueNodeCertificateResponse, error) {
+func (s *fakeManager) IssueNodeCertificate(ctx context.Context, r *api.IssueNodeCertificateRequest) (*api.IssueNodeCertificateResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.calls, s.csr = append(s.calls, "issue"), r.GetCsr()
@@ -54,7 +54,7 @@ func (s *scripted) IssueNodeCertificate(ctx context.Context, r *api.IssueNodeCer
 	return &api.IssueNodeCertificateResponse{NodeId: "n"}, f()
 }
 
-func (s *scripted) NodeCertificateStatus(ctx context.Context, _ *api.NodeCertificateStatusRequest) (*api.NodeCertificateStatusResponse, error) {
+func (s *fakeManager) NodeCertificateStatus(ctx context.Context, _ *api.NodeCertificateStatusRequest) (*api.NodeCertificateStatusResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.calls = append(s.calls, "status")
@@ -74,8 +74,8 @@ func (s *scripted) NodeCertificateStatus(ctx context.Context, _ *api.NodeCertifi
 	return resp, ctx.Err()
 }
 
-// join runs the joining of a node to a scripted manager in a bubble.
-func join(t *testing.T, s *scripted) (*ca.Certificate, time.Duration, error) {
+// join joins a node to a fakeManager under synctest.
+func join(t *testing.T, s *fakeManager) (*ca.Certificate, time.Duration, error) {
 	t.Helper()
 	root, keyPEM, cert, err := ca.Bootstrap("cluster", "m", time.Now(), 0)
 	if err != nil {
@@ -107,20 +107,20 @@ func join(t *testing.T, s *scripted) (*ca.Certificate, time.Duration, error) {
 	return issued, time.Since(began), err
 }
 
-func fine() error                                     { return nil }
+func accepted() error                                 { return nil }
 func issued(*api.NodeCertificateStatusResponse) error { return nil }
-func away() error                                     { return status.Error(codes.Unavailable, "no leader") }
+func noLeader() error                                 { return status.Error(codes.Unavailable, "no leader") }
 func slow(*api.NodeCertificateStatusResponse) error {
 	return status.Error(codes.DeadlineExceeded, "later")
 }
-func leaving(*api.NodeCertificateStatusResponse) error {
+func shuttingDown(*api.NodeCertificateStatusResponse) error {
 	return status.Error(codes.Unavailable, "stopping")
 }
 func rotating(r *api.NodeCertificateStatusResponse) error {
 	r.Status.State = api.IssuanceStatus_ROTATE
 	return nil
 }
-func anothers(r *api.NodeCertificateStatusResponse) error {
+func staleRequest(r *api.NodeCertificateStatusResponse) error {
 	r.Certificate.Csr = []byte("of an older request")
 	return nil
 }
@@ -142,18 +142,18 @@ func TestJoinRetriesTransientErrors(t *testing.T) {
 		status []answer
 		calls  int
 		took   time.Duration
-		want   model.Kind // Internal: it joins
+		want   model.Kind // Internal means success
 	}{
-		{"at once", []func() error{fine}, []answer{issued}, 2, 0, model.Internal},
-		{"rotating already", []func() error{fine}, []answer{rotating}, 2, 0, model.Internal},
-		{"signed later", []func() error{fine}, []answer{slow, slow, issued}, 4, 0, model.Internal},
-		{"an older answer first", []func() error{fine}, []answer{anothers, issued}, 3, 100 * time.Millisecond, model.Internal},
-		{"never ours", []func() error{fine}, []answer{anothers}, 52, supersededAfter, model.Precondition},
-		{"no leader at first", []func() error{away, away, fine}, []answer{issued}, 4, 2 * attemptPause, model.Internal},
-		{"the manager leaves meanwhile: the request is not made twice", []func() error{fine}, []answer{leaving, issued}, 3, attemptPause, model.Internal},
-		{"never a leader", []func() error{away}, []answer{issued}, attempts, (attempts - 1) * attemptPause, model.Unavailable},
-		{"refused", []func() error{fine}, []answer{refused}, 2, 0, model.Invalid},
-		{"garbage", []func() error{fine}, []answer{garbage}, 2, 0, model.Invalid},
+		{"issued immediately", []func() error{accepted}, []answer{issued}, 2, 0, model.Internal},
+		{"rotating already", []func() error{accepted}, []answer{rotating}, 2, 0, model.Internal},
+		{"signed later", []func() error{accepted}, []answer{slow, slow, issued}, 4, 0, model.Internal},
+		{"stale response first", []func() error{accepted}, []answer{staleRequest, issued}, 3, 100 * time.Millisecond, model.Internal},
+		{"request superseded", []func() error{accepted}, []answer{staleRequest}, 52, supersededAfter, model.Precondition},
+		{"no leader at first", []func() error{noLeader, noLeader, accepted}, []answer{issued}, 4, 2 * attemptPause, model.Internal},
+		{"manager shutdown does not repeat the request", []func() error{accepted}, []answer{shuttingDown, issued}, 3, attemptPause, model.Internal},
+		{"never a leader", []func() error{noLeader}, []answer{issued}, attempts, (attempts - 1) * attemptPause, model.Unavailable},
+		{"refused", []func() error{accepted}, []answer{refused}, 2, 0, model.Invalid},
+		{"garbage", []func() error{accepted}, []answer{garbage}, 2, 0, model.Invalid},
 		{"wrong token", []func() error{func() error {
 			return status.Error(codes.InvalidArgument, "A valid join token is necessary to join this cluster")
 		}}, nil, 1, 0, model.Invalid},
@@ -162,7 +162,7 @@ func TestJoinRetriesTransientErrors(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := &scripted{issue: test.issue, status: test.status}
+				s := &fakeManager{issue: test.issue, status: test.status}
 				cert, took, err := join(t, s)
 				if (err == nil) != (test.want == model.Internal) || err != nil && model.KindOf(err) != test.want {
 					t.Errorf("error %v, want kind %d", err, test.want)
@@ -185,7 +185,7 @@ func TestUntrustedResponseSizeIsLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for extra, want := range map[int]string{maxResponse / 2: "does not match fingerprint", maxResponse: "larger than max"} {
-			_, _, err := join(t, &scripted{extra: extra, issue: []func() error{fine}})
+			_, _, err := join(t, &fakeManager{extra: extra, issue: []func() error{accepted}})
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%d bytes after the root: got %v, want an error with %q", extra, err, want)
 			}

@@ -15,8 +15,8 @@ func peers(addrs ...string) []*api.WeightedPeer {
 	return list
 }
 
-// share returns how often each address is picked of a thousand.
-func share(m *Managers, except ...string) map[string]int {
+// pickCounts returns how often each address is chosen in 1000 picks.
+func pickCounts(m *Managers, except ...string) map[string]int {
 	random := rand.New(rand.NewPCG(1, 2))
 	picked := make(map[string]int)
 	for range 1000 {
@@ -30,7 +30,7 @@ func share(m *Managers, except ...string) map[string]int {
 func TestEqualWeightsArePickedEqually(t *testing.T) {
 	t.Parallel()
 	m := NewManagers("a", "b", "c", "")
-	for addr, n := range share(m) {
+	for addr, n := range pickCounts(m) {
 		if n < 250 || n > 420 {
 			t.Errorf("%q was picked %d times of 1000", addr, n)
 		}
@@ -46,13 +46,13 @@ func TestFailingManagerIsPickedLessOften(t *testing.T) {
 	for range 5 {
 		m.Failed("a")
 	}
-	if n := share(m)["a"]; n > 5 {
+	if n := pickCounts(m)["a"]; n > 5 {
 		t.Errorf("after failures it was picked %d times of 1000", n)
 	}
 	for range 10 {
 		m.Succeeded("a")
 	}
-	if n := share(m)["a"]; n < 400 {
+	if n := pickCounts(m)["a"]; n < 400 {
 		t.Errorf("after successes it was picked %d times of 1000", n)
 	}
 }
@@ -64,7 +64,7 @@ func TestIfAllFailOneIsStillPicked(t *testing.T) {
 		m.Failed("a")
 		m.Failed("b")
 	}
-	if picked := share(m); picked["a"] < 300 || picked["b"] < 300 {
+	if picked := pickCounts(m); picked["a"] < 300 || picked["b"] < 300 {
 		t.Errorf("picked %v", picked)
 	}
 	if _, ok := new(Managers).Pick(0.5); ok {
@@ -75,10 +75,10 @@ func TestIfAllFailOneIsStillPicked(t *testing.T) {
 func TestTriedManagersArePickedLast(t *testing.T) {
 	t.Parallel()
 	m := NewManagers("a", "b")
-	if picked := share(m, "a"); picked["a"] != 0 || picked["b"] != 1000 {
+	if picked := pickCounts(m, "a"); picked["a"] != 0 || picked["b"] != 1000 {
 		t.Errorf("picked %v", picked)
 	}
-	if picked := share(m, "a", "b"); len(picked) != 2 {
+	if picked := pickCounts(m, "a", "b"); len(picked) != 2 {
 		t.Errorf("with all tried, picked %v", picked)
 	}
 }
@@ -93,12 +93,12 @@ func TestASessionsListReplacesTheKnownOne(t *testing.T) {
 	if got := m.String(); got != "a, c" {
 		t.Errorf("managers %q, want a and c", got)
 	}
-	if n := share(m)["a"]; n > 5 {
-		t.Errorf("what was observed of a is forgotten: picked %d times", n)
+	if n := pickCounts(m)["a"]; n > 5 {
+		t.Errorf("the weight of a was reset: picked %d times", n)
 	}
 	m.Set(nil)
 	if got := m.String(); got != "a, c" {
-		t.Errorf("an empty list left %q: nobody would be left to ask", got)
+		t.Errorf("an empty list changed the managers to %q", got)
 	}
 	back := new(Managers)
 	back.Set(m.Peers())

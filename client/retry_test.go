@@ -18,14 +18,14 @@ import (
 	"skep/api"
 )
 
-// refusing answers each call with the next of its errors, then with none.
-type refusing struct {
+// failingServer returns its errors in order, one per call, and then succeeds.
+type failingServer struct {
 	api.UnimplementedControlServer
 	errs  []error
 	calls int
 }
 
-func (r *refusing) next() error {
+func (r *failingServer) next() error {
 	r.calls++
 	if len(r.errs) == 0 {
 		return nil
@@ -35,11 +35,11 @@ func (r *refusing) next() error {
 	return err
 }
 
-func (r *refusing) CreateConfig(context.Context, *api.CreateConfigRequest) (*api.CreateConfigResponse, error) {
+func (r *failingServer) CreateConfig(context.Context, *api.CreateConfigRequest) (*api.CreateConfigResponse, error) {
 	return &api.CreateConfigResponse{}, r.next()
 }
 
-func (r *refusing) ListConfigs(context.Context, *api.ListConfigsRequest) (*api.ListConfigsResponse, error) {
+func (r *failingServer) ListConfigs(context.Context, *api.ListConfigsRequest) (*api.ListConfigsResponse, error) {
 	return &api.ListConfigsResponse{}, r.next()
 }
 
@@ -53,7 +53,7 @@ func read(ctx context.Context, c api.ControlClient) error {
 	return err
 }
 
-func advised(after time.Duration) error {
+func retryAfterError(after time.Duration) error {
 	st, err := status.New(codes.Unavailable, "no leader").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(after)})
 	if err != nil {
 		return err
@@ -72,20 +72,20 @@ func TestSafeCallsAreRetried(t *testing.T) {
 		calls int
 		took  time.Duration
 	}{
-		{"a write that the manager advises to try again", write, []error{advised(time.Second), advised(2 * time.Second)}, codes.OK, 3, 3 * time.Second},
-		{"a write whose answer got lost is for the caller to look into", write, []error{lost}, codes.Unavailable, 1, 0},
-		{"a read whose answer got lost", read, []error{lost, lost}, codes.OK, 3, 100 * time.Millisecond},
+		{"write with RetryInfo", write, []error{retryAfterError(time.Second), retryAfterError(2 * time.Second)}, codes.OK, 3, 3 * time.Second},
+		{"write with a lost response is not retried", write, []error{lost}, codes.Unavailable, 1, 0},
+		{"read with a lost response", read, []error{lost, lost}, codes.OK, 3, 100 * time.Millisecond},
 		{"a conflict", write, []error{status.Error(codes.Aborted, "update out of sequence")}, codes.Aborted, 1, 0},
-		{"an outcome that nobody knows", write, []error{status.Error(codes.Unknown, "outcome unknown")}, codes.Unknown, 1, 0},
-		{"the deadline ends it with what was answered last", write, []error{advised(time.Minute)}, codes.Unavailable, 1, 10 * time.Second},
-		{"advice without a delay is no reason to hurry", write, []error{advised(0)}, codes.OK, 2, 50 * time.Millisecond},
+		{"unknown outcome", write, []error{status.Error(codes.Unknown, "outcome unknown")}, codes.Unknown, 1, 0},
+		{"deadline returns the last error", write, []error{retryAfterError(time.Minute)}, codes.Unavailable, 1, 10 * time.Second},
+		{"zero retry delay uses the minimum", write, []error{retryAfterError(0)}, codes.OK, 2, 50 * time.Millisecond},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				l := bufconn.Listen(1 << 16)
-				s := &refusing{errs: tt.errs}
+				s := &failingServer{errs: tt.errs}
 				g := grpc.NewServer()
 				api.RegisterControlServer(g, s)
 				served := make(chan error, 1)
@@ -119,7 +119,7 @@ func TestCallsWaitForConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := bufconn.Listen(1 << 16)
 		g := grpc.NewServer()
-		api.RegisterControlServer(g, &refusing{})
+		api.RegisterControlServer(g, &failingServer{})
 		served := make(chan error, 1)
 		up := time.Now().Add(7 * time.Second)
 		time.AfterFunc(7*time.Second, func() { served <- g.Serve(l) })

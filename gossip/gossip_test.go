@@ -46,13 +46,13 @@ func TestSecondOldestKeyIsPrimary(t *testing.T) {
 	}
 }
 
-// known returns who the relay says is where, "-" before those who leave.
+// known formats a relay's memberships as node@network, prefixed with "-" if leaving.
 func known(t *testing.T, state []byte) string {
 	t.Helper()
 	var m networkdb.Message
 	var all networkdb.PushPull
 	if err := proto.Unmarshal(state, &m); err != nil || m.GetType() != networkdb.Message_PUSH_PULL {
-		t.Fatalf("got %v (%v), want all that is known", &m, err)
+		t.Fatalf("got %v (%v), want a push/pull message", &m, err)
 	}
 	if err := proto.Unmarshal(m.GetData(), &all); err != nil {
 		t.Fatal(err)
@@ -82,17 +82,17 @@ func TestRelaySharesMemberships(t *testing.T) {
 		want   string
 	}{
 		{"an engine joins a network", event(join, 3, "a", "back"), "a@back"},
-		{"another says what it knows", pack(networkdb.Message_PUSH_PULL, &networkdb.PushPull{Networks: []*networkdb.NetworkEntry{
+		{"a peer pushes its state", pack(networkdb.Message_PUSH_PULL, &networkdb.PushPull{Networks: []*networkdb.NetworkEntry{
 			{NodeName: "b", NetworkId: "back", LamportTime: 5}, {NodeName: "a", NetworkId: "front", LamportTime: 2}}}), "a@back a@front b@back"},
 		{"an engine leaves", event(leave, 6, "a", "back"), "-a@back a@front b@back"},
-		{"old news come late", event(join, 4, "a", "back"), "-a@back a@front b@back"},
-		{"several at once", pack(networkdb.Message_COMPOUND, &networkdb.Compound{Messages: []*networkdb.Compound_Part{
+		{"stale event", event(join, 4, "a", "back"), "-a@back a@front b@back"},
+		{"compound message", pack(networkdb.Message_COMPOUND, &networkdb.Compound{Messages: []*networkdb.Compound_Part{
 			{Payload: event(join, 7, "a", "back")}, {Payload: event(join, 8, "c", "back")}}}), "a@back a@front b@back c@back"},
-		{"one leaves who was never there", event(leave, 8, "d", "back"), "a@back a@front b@back c@back"},
-		{"noise", []byte("\x08\x01\x12\xff"), "a@back a@front b@back c@back"},
+		{"an unknown node leaves", event(leave, 8, "d", "back"), "a@back a@front b@back c@back"},
+		{"malformed message", []byte("\x08\x01\x12\xff"), "a@back a@front b@back c@back"},
 	} {
 		if to, reply := r.handle(step.handle); to != "" || reply != nil {
-			t.Errorf("%s: it is answered, and nobody waits for that", step.why)
+			t.Errorf("%s: unexpected reply", step.why)
 		}
 		if got := known(t, r.state()); got != step.want {
 			t.Errorf("%s: got %q, want %q", step.why, got, step.want)
@@ -102,7 +102,7 @@ func TestRelaySharesMemberships(t *testing.T) {
 		t.Errorf("after a is gone: %q", known(t, r.state()))
 	}
 	if r.time() <= 8 {
-		t.Errorf("its clock is at %d, want later than all it has heard", r.time())
+		t.Errorf("Lamport time = %d, want later than every event", r.time())
 	}
 }
 
@@ -111,17 +111,17 @@ func TestRelayMemoryIsBounded(t *testing.T) {
 	r, first := newRelay("seed"), strings.Repeat("0", maxKeyLen-1)
 	r.record(&networkdb.NetworkEntry{NodeName: "a", NetworkId: strings.Repeat("x", maxKeyLen)})
 	if len(r.entries) != 0 {
-		t.Error("it remembers a network with a name that none has")
+		t.Error("the relay stored an invalid network ID")
 	}
 	for i := range maxEntries + 1 {
 		r.record(&networkdb.NetworkEntry{NodeName: "a", NetworkId: fmt.Sprintf("%0*d", maxKeyLen-1, i), LamportTime: math.MaxUint32})
 	}
 	if size := len(r.state()); size >= 20<<20 {
-		t.Errorf("its state has %d bytes, more than others take", size)
+		t.Errorf("the state has %d bytes, more than peers accept", size)
 	}
 	r.record(&networkdb.NetworkEntry{NodeName: "a", NetworkId: first, LamportTime: math.MaxUint64, Leaving: true})
 	if len(r.entries) != maxEntries || !r.entries[membership{"a", first}].GetLeaving() {
-		t.Errorf("it remembers %d seats, want %d and what is new of them", len(r.entries), maxEntries)
+		t.Errorf("got %d memberships, want %d with updates still applied", len(r.entries), maxEntries)
 	}
 }
 
@@ -155,11 +155,11 @@ func TestBulkSyncGetsReply(t *testing.T) {
 		t.Errorf("answered %q with %d bytes", to, len(reply))
 	}
 	if to, _ := ask(false); to != "" {
-		t.Errorf("an answer is answered to %q: that would never end", to)
+		t.Errorf("replied to a reply from %q, which would loop", to)
 	}
 }
 
-// Two seeds find each other, hand on what they know, follow new keys and make room for an engine.
+// Two seeds discover each other, exchange state, follow key rotation and yield to an engine.
 func TestSeedsDiscoverEachOther(t *testing.T) {
 	t.Parallel()
 	hosts := []string{"127.0.77.1", "127.0.77.2"}
@@ -172,21 +172,20 @@ func TestSeedsDiscoverEachOther(t *testing.T) {
 		go func() { seeds[i].Run(ctx); ended <- struct{}{} }()
 	}
 	seeds[0].relay.record(&networkdb.NetworkEntry{NodeName: "seed1", NetworkId: "back", LamportTime: 3})
-	until(t, "they meet", func() bool {
+	until(t, "the seeds discover each other", func() bool {
 		seeds[0].ContactPeers()
 		return strings.Contains(known(t, seeds[1].relay.state()), "seed1@back")
 	})
 	for _, s := range seeds {
 		s.SetKeys(keys(2, 3, 4))
 	}
-	until(t, "both are there with the new keys", func() bool { return seeds[0].count() == 2 && seeds[1].count() == 2 })
+	until(t, "both seeds are members with the new keys", func() bool { return seeds[0].count() == 2 && seeds[1].count() == 2 })
 	cancel()
 	<-ended
 	<-ended
 }
 
-// A peer that takes a call and says nothing holds up the seed for a while, and what is to be done meanwhile no longer
-// than that.
+// An unresponsive peer delays shutdown by at most one attempt.
 func TestStoppingSeedSkipsRemainingPeers(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -216,7 +215,7 @@ func TestStoppingSeedSkipsRemainingPeers(t *testing.T) {
 	select {
 	case <-ended:
 	case c := <-calls:
-		t.Errorf("it ends, and calls %v first", c.LocalAddr())
+		t.Errorf("the seed dialed %v while stopping", c.LocalAddr())
 	}
 }
 
@@ -230,7 +229,7 @@ func TestASeedKeepsItsKeysWhenItIsGivenNone(t *testing.T) {
 	}
 }
 
-// An engine on the manager's machine lets others in just as well: that is no fault.
+// A port conflict is not an error: an engine on the manager's host can act as the seed.
 func TestSeedWaitsWhilePortIsInUse(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.79.1:17946")
@@ -246,7 +245,7 @@ func TestSeedWaitsWhilePortIsInUse(t *testing.T) {
 	ended := make(chan struct{})
 	go func() { s.Run(ctx); close(ended) }()
 	if line := <-logged; !strings.Contains(line, "level=INFO") || !strings.Contains(line, "gossip port is in use") {
-		t.Errorf("it says %s", line)
+		t.Errorf("unexpected log line: %s", line)
 	}
 	cancel()
 	<-ended
@@ -274,18 +273,18 @@ func until(t *testing.T, what string, is func() bool) {
 		select {
 		case <-tick.C:
 		case <-late:
-			t.Fatalf("after 20 s: not yet so that %s", what)
+			t.Fatalf("timed out after 20s waiting until %s", what)
 		}
 	}
 }
 
-// A manager behind a machine that translates addresses listens at those that it has.
+// A manager behind NAT listens on its local addresses.
 func TestNonLocalHostBindsAllInterfaces(t *testing.T) {
 	t.Parallel()
 	for host, want := range map[string]string{
 		"127.0.0.1": "127.0.0.1 127.0.0.1",
 		"localhost": "127.0.0.1 127.0.0.1",
-		"192.0.2.1": "192.0.2.1 0.0.0.0", // for documentation: nobody has it
+		"192.0.2.1": "192.0.2.1 0.0.0.0", // reserved for documentation, so never local
 	} {
 		known, bind, err := New(Config{Name: "seed", Host: host, Port: freePort(t)}).addresses()
 		if got := known + " " + bind; got != want || err != nil {

@@ -8,8 +8,8 @@ import (
 	"skep/raft"
 )
 
-// Whoever has moved often does not know who leads: what the leader sends goes to the old
-// address. So it asks all.
+// A member whose address changed may not know the leader, whose messages go to the old
+// address. It therefore tries every member.
 func TestAddressesListsLeaderFirst(t *testing.T) {
 	t.Parallel()
 	members := []*api.RaftMember{{RaftId: 1, Addr: "a"}, {RaftId: 2, Addr: "b"}, {RaftId: 3, Addr: "c"}}
@@ -25,7 +25,7 @@ func TestAddressesListsLeaderFirst(t *testing.T) {
 	} {
 		itself, others := addresses(raft.Status{ID: c.id, Leader: c.leader, Members: members})
 		if itself != c.itself || !slices.Equal(others, c.others) {
-			t.Errorf("member %d, led by %d, is at %q and asks %q; want %q and %q", c.id, c.leader, itself, others, c.itself, c.others)
+			t.Errorf("member %d, leader %d: got own address %q and peers %q; want %q and %q", c.id, c.leader, itself, others, c.itself, c.others)
 		}
 	}
 }

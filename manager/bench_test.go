@@ -13,12 +13,12 @@ import (
 	"skep/vfs"
 )
 
-// A manager that starts with a large state: how long until it serves, and how long writes take in the
-// seconds after that, in which its first digest is taken.
+// BenchmarkStart measures startup time with a large state, and write latency while the first
+// digest is computed.
 func BenchmarkStart(b *testing.B) {
 	const objects, each, writes = 100_000, 500, 512
 	disk := vfs.NewMem()
-	cfg := founder(b)
+	cfg := bootstrapConfig(b)
 	cfg.FS = disk
 	m, stop := lead(b, cfg)
 	config := func(id string, data byte) *api.Config {

@@ -18,9 +18,9 @@ import (
 	"skep/rpc"
 )
 
-// isClosed reports whether a way takes no more requests, and none of its connections is open.
+// isClosed reports whether a pool and all its connections are closed.
 func isClosed(c grpc.ClientConnInterface) bool {
-	p := c.(*connPool) //nolint:forcetypeassert // of this test
+	p := c.(*connPool) //nolint:forcetypeassert // always a pool here
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.closed && !slices.ContainsFunc(p.conns, func(c *pooledConn) bool { return c.GetState() != connectivity.Shutdown })
@@ -44,27 +44,26 @@ func TestRetiredPoolsDrainBeforeClosing(t *testing.T) {
 		c.retain(map[string]bool{"a": true})
 		<-time.After(drainTimeout - time.Second)
 		if isClosed(b) {
-			t.Error("it was closed before it could answer")
+			t.Error("the pool was closed before it could drain")
 		}
-		again := get("b") // it is a member again
+		again := get("b") // b rejoins
 		c.retain(map[string]bool{"a": true, "b": true})
 		<-time.After(2 * time.Second)
 		if !isClosed(b) || isClosed(a) || again == b || isClosed(again) || get("a") != a || get("b") != again {
-			t.Errorf("closed: the former member's %t, the member's %t, the new one's %t; want the first alone", isClosed(b), isClosed(a), isClosed(again))
+			t.Errorf("closed: former member %t, member %t, rejoined member %t; want only the first", isClosed(b), isClosed(a), isClosed(again))
 		}
 		c.retain(map[string]bool{"a": true})
 		c.close()
 		if !isClosed(a) || !isClosed(again) {
-			t.Error("one is open after all were closed")
+			t.Error("a pool is still open after close")
 		}
 		if _, err := c.get("a"); model.KindOf(err) != model.Unavailable {
-			t.Errorf("another one is made then: %v", err)
+			t.Errorf("get after close: got %v, want Unavailable", err)
 		}
 	})
 }
 
-// The sessions of a thousand agents that are passed on need more streams than a server takes on one
-// connection.
+// Forwarding a thousand agent sessions exceeds the server's per-connection stream limit.
 func TestPoolGrowsWhenFull(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -92,7 +91,7 @@ func TestPoolGrowsWhenFull(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // what has ended makes room
+		for range 2 { // finished streams free their slots
 			ctx, end := context.WithTimeout(t.Context(), time.Minute)
 			for i := range 3 * rpc.DefaultMaxStreams {
 				stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/of/agents")
@@ -106,7 +105,7 @@ func TestPoolGrowsWhenFull(t *testing.T) {
 			end()
 			synctest.Wait()
 		}
-		if got, want := len(conn.(*connPool).conns), 3*rpc.DefaultMaxStreams/maxRequestsPerConn; got != want { //nolint:forcetypeassert // of this test
+		if got, want := len(conn.(*connPool).conns), 3*rpc.DefaultMaxStreams/maxRequestsPerConn; got != want { //nolint:forcetypeassert // always a pool here
 			t.Errorf("%d connections, want %d", got, want)
 		}
 	})

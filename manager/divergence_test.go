@@ -19,19 +19,21 @@ import (
 	"skep/store"
 )
 
-// comparing is managers that apply the same log, and tell each other what they hold.
-type comparing struct {
+// digestGroup is a set of managers that apply the same log and exchange digests.
+type digestGroup struct {
 	members  []*replica
 	compares []*divergence
 	ended    []chan error
 }
 
-// newComparing begins n managers, with raft ids from 1 on; 1 leads.
-func newComparing(ctx context.Context, n int) *comparing { return newComparingWithLearners(ctx, n, 0) }
+// newDigestGroup starts n managers with raft IDs 1 to n. Manager 1 is the leader.
+func newDigestGroup(ctx context.Context, n int) *digestGroup {
+	return newDigestGroupWithLearners(ctx, n, 0)
+}
 
-// newComparingWithLearners is newComparing where the last ones have no vote.
-func newComparingWithLearners(ctx context.Context, n, learners int) *comparing {
-	c := &comparing{}
+// newDigestGroupWithLearners is like newDigestGroup, but the last members are learners.
+func newDigestGroupWithLearners(ctx context.Context, n, learners int) *digestGroup {
+	c := &digestGroup{}
 	ids := make([]uint64, n)
 	members := roster{voters: ids[:n-learners], learners: ids[n-learners:], leader: 1}
 	for i := range n {
@@ -53,7 +55,7 @@ func newComparingWithLearners(ctx context.Context, n, learners int) *comparing {
 	return c
 }
 
-// entry returns one that writes a config.
+// entry returns a log entry that writes a config.
 func entry(t *testing.T, name string) []byte {
 	t.Helper()
 	b, err := proto.Marshal(&api.InternalRaftRequest{Action: []*api.StoreAction{{
@@ -66,9 +68,9 @@ func entry(t *testing.T, name string) []byte {
 	return b
 }
 
-// apply has all apply entries from to to; the one at index canary comes out another one on
-// the members of wrong.
-func (c *comparing) apply(t *testing.T, from, to, canary uint64, wrong ...int) {
+// apply applies the given range of entries on every member. The members listed in wrong get a
+// different entry at index canary.
+func (c *digestGroup) apply(t *testing.T, from, to, canary uint64, wrong ...int) {
 	t.Helper()
 	for i, r := range c.members {
 		for index := from; index <= to; index++ {
@@ -78,7 +80,7 @@ func (c *comparing) apply(t *testing.T, from, to, canary uint64, wrong ...int) {
 					data = entry(t, "canary")
 				}
 			}
-			if index%7 != 0 { // some are for raft alone
+			if index%7 != 0 { // the rest are raft-internal entries
 				if err := r.Apply([]raft.Entry{{Index: index, Term: 1, Data: data}}); err != nil {
 					t.Fatal(err)
 				}
@@ -96,24 +98,24 @@ func TestDivergedManagerExitsWithinOneInterval(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		managers int
-		wrong    []int // from 0 on; 0 leads
+		wrong    []int // zero-based; 0 is the leader
 		stops    []int
 		why      string
 	}{
-		"one of three":          {3, []int{2}, []int{2}, "2 of 3 managers agree"},
-		"the leader of three":   {3, []int{0}, []int{0}, "2 of 3 managers agree"},
-		"two of five":           {5, []int{1, 3}, []int{1, 3}, "3 of 5 managers agree"},
-		"the follower of two":   {2, []int{1}, []int{1}, "no majority agrees"},
-		"the leader of two":     {2, []int{0}, []int{1}, "no majority agrees"},
-		"nobody":                {3, nil, nil, ""},
-		"nobody of one manager": {1, nil, nil, ""},
+		"one of three":        {3, []int{2}, []int{2}, "2 of 3 managers agree"},
+		"the leader of three": {3, []int{0}, []int{0}, "2 of 3 managers agree"},
+		"two of five":         {5, []int{1, 3}, []int{1, 3}, "3 of 5 managers agree"},
+		"the follower of two": {2, []int{1}, []int{1}, "no majority agrees"},
+		"the leader of two":   {2, []int{0}, []int{1}, "no majority agrees"},
+		"nobody":              {3, nil, nil, ""},
+		"single manager":      {1, nil, nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				g := newComparing(ctx, c.managers)
+				g := newDigestGroup(ctx, c.managers)
 				g.apply(t, 1, 3*digestInterval, 2*digestInterval+10, c.wrong...)
 				stopped := map[int]error{}
 				for i, ended := range g.ended {
@@ -127,7 +129,7 @@ func TestDivergedManagerExitsWithinOneInterval(t *testing.T) {
 				}
 				for _, i := range c.stops {
 					if err := stopped[i]; err == nil || !strings.Contains(err.Error(), c.why) || !strings.Contains(err.Error(), "join it again") {
-						t.Errorf("manager %d ended with %v, want %q and what to do", i, err, c.why)
+						t.Errorf("manager %d exited with %v, want %q and advice", i, err, c.why)
 					}
 				}
 			})
@@ -140,7 +142,7 @@ func TestDifferentBuildsAreNeverCompared(t *testing.T) {
 	for _, managers := range []int{2, 3} {
 		for upgraded := range managers {
 			synctest.Test(t, func(t *testing.T) {
-				g := newComparing(t.Context(), managers)
+				g := newDigestGroup(t.Context(), managers)
 				g.compares[upgraded].tag = newDigestTag("another build")
 				g.apply(t, 1, digestInterval, 10, upgraded)
 				time.Sleep(3 * tieBreakTimeout)
@@ -171,24 +173,24 @@ func TestDivergenceWaitsForTieBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		g := newComparing(ctx, 3)
+		g := newDigestGroup(ctx, 3)
 		away := g.members[2]
 		g.members = g.members[:2]
 		g.apply(t, 1, digestInterval, 10, 1)
 		select {
 		case err := <-g.ended[1]:
-			t.Fatalf("it did not wait: %v", err)
+			t.Fatalf("exited before the tie was broken: %v", err)
 		default:
 		}
 		g.members = []*replica{away}
-		g.apply(t, 1, digestInterval, 10, 0) // the third is as the second
+		g.apply(t, 1, digestInterval, 10, 0) // the third manager agrees with the second
 		select {
 		case err := <-g.ended[0]:
 			if err == nil {
-				t.Error("the leader ended without an error")
+				t.Error("the leader exited without an error")
 			}
 		default:
-			t.Error("the leader goes on, which two others contradict")
+			t.Error("the outvoted leader is still running")
 		}
 	})
 }
@@ -198,11 +200,11 @@ func TestLeaderBreaksTieAfterTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		g := newComparing(ctx, 3)
+		g := newDigestGroup(ctx, 3)
 		g.members = g.members[:2]
 		g.apply(t, 1, digestInterval, 10, 1)
 		if err := <-g.ended[1]; err == nil || !strings.Contains(err.Error(), "the leader's is") {
-			t.Errorf("the follower ended with %v", err)
+			t.Errorf("the follower exited with %v", err)
 		}
 	})
 }
@@ -212,14 +214,14 @@ func TestDisputeOutlivesDigestWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		g := newComparing(ctx, 3)
+		g := newDigestGroup(ctx, 3)
 		g.members = g.members[:2]
 		for from, begun := uint64(0), time.Now(); len(g.ended[1]) == 0; from += digestInterval {
 			if time.Since(begun) > 2*tieBreakTimeout {
-				t.Fatal("the follower that differs goes on")
+				t.Fatal("the diverged follower is still running")
 			}
 			g.apply(t, from+1, from+digestInterval, 10, 1)
-			<-time.After(tieBreakTimeout / digestsKept / 2) // of the bubble
+			<-time.After(tieBreakTimeout / digestsKept / 2) // fake time
 		}
 	})
 }
@@ -229,9 +231,9 @@ func TestLearnerDigestsDoNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		g := newComparingWithLearners(ctx, 4, 1)
+		g := newDigestGroupWithLearners(ctx, 4, 1)
 		g.apply(t, 1, digestInterval, 10, 0, 3)
-		<-time.After(2 * tieBreakTimeout) // of the bubble
+		<-time.After(2 * tieBreakTimeout) // fake time
 		for i, want := range []bool{true, false, false, true} {
 			if stopped := len(g.ended[i]) > 0; stopped != want {
 				t.Errorf("manager %d stopped: %t, want %t", i, stopped, want)
@@ -243,19 +245,19 @@ func TestLearnerDigestsDoNotCount(t *testing.T) {
 func TestPeerCannotEvictDigests(t *testing.T) {
 	t.Parallel()
 	for name, indexes := range map[string][]uint64{
-		"the largest of all":         {math.MaxUint64},
-		"the largest that is one":    {math.MaxUint64 - digestInterval + 1},
-		"each one a bit further":     {5 * digestInterval, 16 * digestInterval, 31 * digestInterval, 46 * digestInterval, 200 * digestInterval},
-		"none":                       {0},
-		"one that is not compared":   {digestInterval + 1},
-		"just what is not taken now": {digestWindow + digestInterval},
+		"maximum index":           {math.MaxUint64},
+		"maximum digest index":    {math.MaxUint64 - digestInterval + 1},
+		"increasing indexes":      {5 * digestInterval, 16 * digestInterval, 31 * digestInterval, 46 * digestInterval, 200 * digestInterval},
+		"none":                    {0},
+		"not a digest index":      {digestInterval + 1},
+		"just outside the window": {digestWindow + digestInterval},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				g := newComparing(ctx, 3)
+				g := newDigestGroup(ctx, 3)
 				for _, d := range g.compares {
 					for _, index := range indexes {
 						d.receive(3, index, d.tag.encode(store.Digest{}))
@@ -268,16 +270,16 @@ func TestPeerCannotEvictDigests(t *testing.T) {
 				select {
 				case err := <-g.ended[1]:
 					if err == nil || !strings.Contains(err.Error(), "2 of 3 managers agree") {
-						t.Errorf("the manager that differs ended with %v", err)
+						t.Errorf("the diverged manager exited with %v", err)
 					}
 				case <-time.After(time.Minute):
-					t.Error("the manager that differs goes on")
+					t.Error("the diverged manager is still running")
 				}
 				d := g.compares[0]
 				d.mu.Lock()
 				defer d.mu.Unlock()
 				if n := len(d.comparisons[digestInterval].digests); n != 3 || len(d.comparisons) > 2*digestsKept+1 {
-					t.Errorf("%d of 3 opinions are kept, of %d indexes", n, len(d.comparisons))
+					t.Errorf("kept %d of 3 digests and %d indexes", n, len(d.comparisons))
 				}
 			})
 		})
@@ -288,39 +290,39 @@ func TestDivergenceIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		members int
-		says    string
+		wantLog string
 	}{
-		"of two the leader":  {2, "there is no majority: managers that differ from the leader will exit; keep their state directories"},
-		"of three the other": {3, "diverged from the majority and will exit: remove them"},
+		"two managers":   {2, "there is no majority: managers that differ from the leader will exit; keep their state directories"},
+		"three managers": {3, "diverged from the majority and will exit: remove them"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				g := newComparing(ctx, test.members)
+				g := newDigestGroup(ctx, test.members)
 				var log strings.Builder
 				g.compares[0].log = slog.New(slog.NewTextHandler(&log, nil))
 				g.apply(t, 1, digestInterval, 10, 1)
 				if err := <-g.ended[1]; err == nil {
-					t.Error("the manager that differs ended without an error")
+					t.Error("the diverged manager exited without an error")
 				}
 				synctest.Wait()
-				if !strings.Contains(log.String(), test.says) || strings.Count(log.String(), "\n") != 1 {
-					t.Errorf("the leader says %q, want once %q", log.String(), test.says)
+				if !strings.Contains(log.String(), test.wantLog) || strings.Count(log.String(), "\n") != 1 {
+					t.Errorf("the leader logged %q, want %q once", log.String(), test.wantLog)
 				}
 			})
 		})
 	}
 }
 
-// The index of a restored state is not known until something is applied: nothing is said of it.
+// A restored state has no known index until an entry is applied, so no digest is sent for it.
 func TestARestoredStateIsComparedFromTheNextIntervalOn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		g := newComparing(ctx, 3)
+		g := newDigestGroup(ctx, 3)
 		all := g.members
 		g.members = all[:2]
 		g.apply(t, 1, digestInterval+20, 0)
@@ -337,7 +339,7 @@ func TestARestoredStateIsComparedFromTheNextIntervalOn(t *testing.T) {
 		for i, ended := range g.ended {
 			select {
 			case err := <-ended:
-				t.Errorf("manager %d ended with %v", i, err)
+				t.Errorf("manager %d exited with %v", i, err)
 			default:
 			}
 		}
@@ -347,7 +349,7 @@ func TestARestoredStateIsComparedFromTheNextIntervalOn(t *testing.T) {
 	})
 }
 
-// A manager that is alone has nobody to compare with, and hashes nothing until another one joins.
+// A single manager computes no digests until a second one joins.
 func TestSingleManagerSkipsHashing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

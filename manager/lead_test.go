@@ -23,7 +23,7 @@ import (
 	"skep/vfs"
 )
 
-// swarm is managers of one swarm, each on a host of its own.
+// swarm is a set of managers, each on its own host.
 type swarm struct {
 	net     *memnet.Net
 	root    *ca.Root
@@ -37,12 +37,12 @@ func newSwarm() *swarm {
 	return &swarm{net: memnet.New(1), cluster: model.NewID(rand.Reader), ended: map[*Manager]chan error{}}
 }
 
-// add runs a manager: the first founds the swarm, and the others join it there.
+// add starts a manager. The first one bootstraps the swarm and later ones join it.
 func (s *swarm) add(t *testing.T, name, ip string, prepare ...func(*Manager)) *Manager {
 	t.Helper()
-	founds := s.root == nil
+	bootstraps := s.root == nil
 	now := time.Now()
-	if founds {
+	if bootstraps {
 		var err error
 		if s.root, s.rootKey, err = ca.NewRoot(now); err != nil {
 			t.Fatal(err)
@@ -58,7 +58,7 @@ func (s *swarm) add(t *testing.T, name, ip string, prepare ...func(*Manager)) *M
 		},
 	}
 	_, _ = rand.Read(cfg.RaftKey[:]) // never fails
-	if founds {
+	if bootstraps {
 		cfg.Founding = &Founding{RootKey: s.rootKey}
 	} else {
 		cfg.Managers = func() []string { return []string{"10.0.0.1:4242"} }
@@ -121,22 +121,23 @@ func (s *swarm) run(t *testing.T, m *Manager, host *memnet.Host, creds credentia
 	s.stop = append(s.stop, func() {
 		cancel()
 		if err := <-ended; err != nil {
-			t.Errorf("a manager ended with %v", err)
+			t.Errorf("a manager exited with %v", err)
 		}
 		server.Stop()
 		<-served
 	})
 }
 
-// end stops all managers, none of which may have ended before.
+// end stops all managers. None may have exited earlier.
 func (s *swarm) end() {
 	for _, stop := range s.stop {
 		stop()
 	}
 }
 
-// faulty gives a manager a leader's part that falls whenever something is sent to the channel.
-func faulty(m *Manager) chan<- error {
+// addFailingComponent adds a leader component that fails with each error sent to the returned
+// channel.
+func addFailingComponent(m *Manager) chan<- error {
 	errs := make(chan error)
 	real := m.components
 	m.components = func() []component {
@@ -159,8 +160,8 @@ func TestComponentFailureTransfersLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm()
 		defer s.end()
-		var fall chan<- error
-		m1 := s.add(t, "m1", "10.0.0.1", func(m *Manager) { fall = faulty(m) })
+		var failures chan<- error
+		m1 := s.add(t, "m1", "10.0.0.1", func(m *Manager) { failures = addFailingComponent(m) })
 		if err := m1.AwaitServing(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -176,21 +177,21 @@ func TestComponentFailureTransfersLeadership(t *testing.T) {
 		for len((group{m1}).status().Members) < 2 || len((group{m1}).status().Learners) > 0 {
 			<-m1.raft.Load().Changed()
 		}
-		<-time.After(time.Second) // m2 cannot take over before it knows that it has a vote
-		fall <- errDied
+		<-time.After(time.Second) // let m2 learn that it is a voter
+		failures <- errDied
 		if err := m2.AwaitServing(within(t, 2*time.Second)); err != nil {
 			t.Fatalf("the other manager does not lead: %v", err)
 		}
 		<-time.After(10 * time.Second)
 		if leader, _ := m1.leader.get(); m1.Leading() || leader.NodeID != "m2" {
-			t.Errorf("the leader is %q for the manager whose part fell, and it leads: %t; want m2 alone", leader.NodeID, m1.Leading())
+			t.Errorf("m1 reports leader %q, leading %t; want m2, false", leader.NodeID, m1.Leading())
 		}
 		if err := m2.store.Update(t.Context(), func(tx *store.Tx) error {
 			return tx.Create(&api.Config{Id: "c", Spec: &api.ConfigSpec{Annotations: &api.Annotations{Name: "c"}}})
 		}); err != nil {
 			t.Error(err)
 		}
-		// It has connections to the members only.
+		// Only connections to members are kept.
 		was, err := m1.conns.get("10.0.0.9:4242")
 		if err != nil {
 			t.Fatal(err)
@@ -201,11 +202,11 @@ func TestComponentFailureTransfersLeadership(t *testing.T) {
 		}
 		m2.HandOver(t.Context())
 		if err := m1.AwaitServing(within(t, 10*time.Second)); err != nil {
-			t.Errorf("it does not lead again when it is elected: %v", err)
+			t.Errorf("no leadership after re-election: %v", err)
 		}
 		<-time.After(drainTimeout + time.Second)
 		if !isClosed(was) || isClosed(is) {
-			t.Errorf("closed: the connection to where no member is %t, the one to a member %t; want the first alone", isClosed(was), isClosed(is))
+			t.Errorf("closed: non-member connection %t, member connection %t; want only the first", isClosed(was), isClosed(is))
 		}
 	})
 }
@@ -222,54 +223,54 @@ func TestSingleManagerRestartsComponentsWithBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm()
 		defer s.end()
-		var fall chan<- error
-		m := s.add(t, "m1", "10.0.0.1", func(m *Manager) { fall = faulty(m) })
+		var failures chan<- error
+		m := s.add(t, "m1", "10.0.0.1", func(m *Manager) { failures = addFailingComponent(m) })
 		for i, want := range []time.Duration{0, minRestartDelay, 2 * minRestartDelay, 4 * minRestartDelay, 8 * minRestartDelay, 16 * minRestartDelay, maxRestartDelay, maxRestartDelay} {
 			if err := m.AwaitServing(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			failure := time.Now()
-			fall <- errDied
+			failures <- errDied
 			synctest.Wait()
 			if want > 0 {
 				if m.Leading() || !strings.Contains(m.NotReadyReason(), "canary: the canary died") || !strings.Contains(m.Leadership().Absence(), "the canary died") {
-					t.Errorf("fall %d: it leads: %t; it waits since %q, and nobody leads since %q", i, m.Leading(), m.NotReadyReason(), m.Leadership().Absence())
+					t.Errorf("failure %d: Leading = %t, NotReadyReason = %q, Absence = %q", i, m.Leading(), m.NotReadyReason(), m.Leadership().Absence())
 				}
 			}
 			if err := m.AwaitServing(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			if pause := time.Since(failure); pause < want || pause > want+time.Second/2 {
-				t.Errorf("fall %d: it leads again after %v, want %v", i, pause, want)
+				t.Errorf("failure %d: restarted after %v, want %v", i, pause, want)
 			}
 		}
-		// Errors that are far between have little to do with each other.
+		// The backoff resets after a stable period.
 		<-time.After(stableAfter + time.Second)
 		failure := time.Now()
-		fall <- context.Canceled // whatever its error is: nobody has stopped it
+		failures <- context.Canceled // counts as a failure, because the component was not stopped
 		synctest.Wait()
 		if err := m.AwaitServing(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if pause := time.Since(failure); pause > minRestartDelay/2 || m.NotReadyReason() != "" {
-			t.Errorf("long after the others it leads again after %v and waits since %q", pause, m.NotReadyReason())
+			t.Errorf("after a stable period: restarted after %v, NotReadyReason = %q", pause, m.NotReadyReason())
 		}
 	})
 }
 
 func TestLogWithoutClusterIsFatal(t *testing.T) {
 	t.Parallel()
-	m := ofItself(t)
+	m := newUnstartedManager(t)
 	if err := m.raft.Load().Close(); err != nil {
 		t.Fatal(err)
 	}
 	cfg := m.cfg
-	cfg.Founding = nil // as if what it knew were lost
+	cfg.Founding = nil // simulate lost bootstrap data
 	m, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := m.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "contains no cluster") {
-		t.Errorf("it ends with %v", err)
+		t.Errorf("Run returned %v", err)
 	}
 }

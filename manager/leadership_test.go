@@ -17,18 +17,18 @@ import (
 	"skep/vfs"
 )
 
-// A hand-over leaves no goroutine, timer or lock behind, and what is as it should be is not written
-// again: not a node, not a task, not the cluster.
+// A leader change must not leak goroutines, timers or locks, or rewrite unchanged nodes, tasks
+// or the cluster.
 func TestRepeatedElectionsLeakAndWriteNothing(t *testing.T) { //nolint:paralleltest // it counts goroutines
 	synctest.Test(t, func(t *testing.T) {
-		m := ofItself(t)
+		m := newUnstartedManager(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- m.raft.Load().Run(ctx) }()
 		defer func() {
 			cancel()
 			if err := <-ended; err != nil {
-				t.Errorf("raft ended with %v", err)
+				t.Errorf("raft exited with %v", err)
 			}
 		}()
 		for term, changed := m.replica.term.get(); term == 0; term, changed = m.replica.term.get() {
@@ -48,7 +48,7 @@ func TestRepeatedElectionsLeakAndWriteNothing(t *testing.T) { //nolint:parallelt
 		}
 		leadOnce(t, m)
 		synctest.Wait()
-		goroutines, version := inBubbles(), m.store.Read().Version()
+		goroutines, version := synctestGoroutines(), m.store.Read().Version()
 		for range 100 {
 			leadOnce(t, m)
 		}
@@ -56,23 +56,24 @@ func TestRepeatedElectionsLeakAndWriteNothing(t *testing.T) { //nolint:parallelt
 		if now := m.store.Read().Version(); now != version {
 			t.Errorf("100 changes of leader wrote %d times", now-version)
 		}
-		if now := inBubbles(); now != goroutines {
-			t.Errorf("%d goroutines have become %d", goroutines, now)
+		if now := synctestGoroutines(); now != goroutines {
+			t.Errorf("goroutine count changed from %d to %d", goroutines, now)
 		}
 		if serving, _ := m.serving.get(); serving {
-			t.Error("it serves though it leads no more")
+			t.Error("still serving after losing leadership")
 		}
 	})
 }
 
-// inBubbles counts the goroutines of bubbles: the runtime has some that come and go.
-func inBubbles() int {
+// synctestGoroutines counts goroutines in synctest bubbles, which excludes the runtime's
+// transient ones.
+func synctestGoroutines() int {
 	stacks := make([]byte, 4<<20)
 	return bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte("synctest bubble "))
 }
 
-// ofItself is a manager that founds a swarm and whose Run is the test's.
-func ofItself(t *testing.T) *Manager {
+// newUnstartedManager returns a bootstrapping manager that the test drives in place of Run.
+func newUnstartedManager(t *testing.T) *Manager {
 	t.Helper()
 	root, key, cert, err := ca.Bootstrap(model.NewID(rand.Reader), model.NewID(rand.Reader), time.Now(), ca.DefaultLifetime)
 	if err != nil {
@@ -91,7 +92,7 @@ func ofItself(t *testing.T) *Manager {
 	return m
 }
 
-// leadOnce is one term of two seconds.
+// leadOnce runs one two-second leadership term.
 func leadOnce(t *testing.T, m *Manager) {
 	t.Helper()
 	lost, ended := make(chan struct{}), make(chan error, 1)
@@ -102,7 +103,7 @@ func leadOnce(t *testing.T, m *Manager) {
 	<-time.After(2 * time.Second)
 	close(lost)
 	if err := <-ended; err == nil {
-		t.Error("it goes on to lead")
+		t.Error("got no error after losing leadership")
 	}
 }
 

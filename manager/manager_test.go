@@ -24,8 +24,8 @@ import (
 	"skep/vfs"
 )
 
-// founder is the configuration of the first manager of a new swarm.
-func founder(t testing.TB) manager.Config {
+// bootstrapConfig returns the configuration of a new swarm's first manager.
+func bootstrapConfig(t testing.TB) manager.Config {
 	t.Helper()
 	root, key, cert, err := ca.Bootstrap(model.NewID(rand.Reader), model.NewID(rand.Reader), time.Now(), ca.DefaultLifetime)
 	if err != nil {
@@ -44,7 +44,7 @@ func founder(t testing.TB) manager.Config {
 	}
 }
 
-// lead runs a manager until it leads. stop ends it.
+// lead starts a manager and waits until it is the leader.
 func lead(t testing.TB, cfg manager.Config) (m *manager.Manager, stop func()) {
 	t.Helper()
 	m, err := manager.New(cfg)
@@ -58,7 +58,7 @@ func lead(t testing.TB, cfg manager.Config) (m *manager.Manager, stop func()) {
 		t.Helper()
 		cancel()
 		if err := <-ended; err != nil {
-			t.Errorf("it ends with %v", err)
+			t.Errorf("Run returned %v", err)
 		}
 		ended <- nil
 	}
@@ -66,50 +66,50 @@ func lead(t testing.TB, cfg manager.Config) (m *manager.Manager, stop func()) {
 	limit, done := context.WithTimeout(t.Context(), 20*time.Second)
 	defer done()
 	if err := m.AwaitServing(limit); err != nil {
-		t.Fatalf("it does not lead: %v", err)
+		t.Fatalf("wait for leadership: %v", err)
 	}
 	return m, stop
 }
 
-// cluster is the one cluster of a manager's store.
+// cluster returns the store's only cluster object.
 func cluster(t *testing.T, m *manager.Manager) *api.Cluster {
 	t.Helper()
 	clusters := slices.Collect(m.Store().Read().Clusters.All())
 	if len(clusters) != 1 {
-		t.Fatalf("there are %d clusters, want one", len(clusters))
+		t.Fatalf("got %d clusters, want one", len(clusters))
 	}
 	return clusters[0]
 }
 
 func TestFirstLeaderBootstrapsSwarm(t *testing.T) {
 	t.Parallel()
-	cfg := founder(t)
+	cfg := bootstrapConfig(t)
 	m, stop := lead(t, cfg)
 	if !m.Initialized() || !m.Leading() {
-		t.Errorf("founded %t, leading %t; want both", m.Initialized(), m.Leading())
+		t.Errorf("initialized %t, leading %t; want both", m.Initialized(), m.Leading())
 	}
 	c := cluster(t, m)
 	if c.Id != cfg.Identity.ClusterID() || string(c.GetRootCa().GetCaKey()) != string(cfg.Founding.RootKey) {
-		t.Errorf("the cluster is %s, want %s with the founder's key", c.Id, cfg.Identity.ClusterID())
+		t.Errorf("the cluster is %s, want %s with the bootstrap key", c.Id, cfg.Identity.ClusterID())
 	}
 	tokens := c.GetRootCa().GetJoinTokens()
 	if tokens.GetWorker() == tokens.GetManager() || tokens.GetWorker() == "" {
-		t.Error("the join tokens of workers and managers are not two")
+		t.Error("want distinct, non-empty worker and manager join tokens")
 	}
 	n, ok := m.Store().Read().Nodes.Get(cfg.Identity.NodeID())
 	if !ok || n.Role != api.NodeRole_MANAGER || n.GetSpec().GetMembership() != api.NodeSpec_ACCEPTED {
-		t.Errorf("its own node is %v", n)
+		t.Errorf("manager node = %v", n)
 	}
 	stop()
 	if m.Leading() {
-		t.Error("it leads after it has ended")
+		t.Error("still leading after stop")
 	}
 }
 
 func TestRunReturnsShutdownErrors(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := founder(t)
+		cfg := bootstrapConfig(t)
 		disk := vfs.NewMem()
 		cfg.FS = disk
 		m, err := manager.New(cfg)
@@ -132,29 +132,29 @@ func TestRunReturnsShutdownErrors(t *testing.T) {
 		synctest.Wait()
 		cancel()
 		if err := <-ended; !errors.Is(err, syscall.EIO) || errors.Is(err, context.Canceled) {
-			t.Errorf("it ends with %v, want that its log could not be written and nothing else", err)
+			t.Errorf("Run returned %v, want only the log write error", err)
 		}
 	})
 }
 
-// The root's key is on disk until the cluster object is, so a founder may come
-// back with it.
+// The root key stays on disk until the cluster object is stored, so the first manager may
+// restart with it.
 func TestBootstrapRunsOnce(t *testing.T) {
 	t.Parallel()
-	cfg := founder(t)
+	cfg := bootstrapConfig(t)
 	m, stop := lead(t, cfg)
 	first := cluster(t, m)
 	stop()
 	m, _ = lead(t, cfg)
 	if again := cluster(t, m); again.GetRootCa().GetJoinTokens().GetWorker() != first.GetRootCa().GetJoinTokens().GetWorker() {
-		t.Error("the second start made other join tokens")
+		t.Error("the restart changed the join tokens")
 	}
 }
 
 func TestAcknowledgedWritesSurvivePowerLoss(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
-		cfg := founder(t)
+		cfg := bootstrapConfig(t)
 		disk := vfs.NewMem()
 		cfg.FS = disk
 		m, stop := lead(t, cfg)
@@ -177,7 +177,7 @@ func TestAcknowledgedWritesSurvivePowerLoss(t *testing.T) {
 
 func TestEmptiedLogDoesNotBootstrap(t *testing.T) {
 	t.Parallel()
-	cfg := founder(t)
+	cfg := bootstrapConfig(t)
 	cfg.Founding = nil
 	m, err := manager.New(cfg)
 	if err != nil {
@@ -187,7 +187,7 @@ func TestEmptiedLogDoesNotBootstrap(t *testing.T) {
 	defer cancel()
 	err = m.Run(ctx)
 	if err == nil || !strings.Contains(err.Error(), "has no raft log") || !strings.Contains(err.Error(), "restore it from a backup") {
-		t.Errorf("it ends with %v", err)
+		t.Errorf("Run returned %v", err)
 	}
 }
 
@@ -195,7 +195,7 @@ func TestEmptiedLogDoesNotBootstrap(t *testing.T) {
 func TestFullDiskRejectsWritesAndRecovers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := founder(t)
+		cfg := bootstrapConfig(t)
 		disk := vfs.NewMem()
 		cfg.FS = disk
 		m, stop := lead(t, cfg)
@@ -206,7 +206,7 @@ func TestFullDiskRejectsWritesAndRecovers(t *testing.T) {
 			}
 		}
 		var under []*store.Pending
-		for _, name := range []string{"first", "second"} { // what is written ahead may take one
+		for _, name := range []string{"first", "second"} { // one may fit in preallocated space
 			p, err := m.Store().Propose(create(name))
 			if err != nil {
 				t.Fatal(err)
@@ -219,21 +219,21 @@ func TestFullDiskRejectsWritesAndRecovers(t *testing.T) {
 		}
 		err := m.Store().Update(t.Context(), create("third"))
 		if model.KindOf(err) != model.Unavailable || !strings.Contains(err.Error(), "bytes must be free") || !strings.Contains(err.Error(), "in raft") {
-			t.Errorf("a write to a full disk ended with %v; want the directory and what space it needs", err)
+			t.Errorf("write to a full disk: got %v, want the directory and the required space", err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		if err := m.Leadership().ReadBarrier(ctx); err != nil {
-			t.Errorf("it answers no reads: %v", err)
+			t.Errorf("read with a full disk: %v", err)
 		}
 		disk.SetCapacity(0)
 		for _, p := range under {
 			if err := p.Wait(t.Context()); err != nil {
-				t.Errorf("what was under way when the disk was full ended with %v", err)
+				t.Errorf("in-flight write: %v", err)
 			}
 		}
 		if err := m.Store().Update(t.Context(), create("third")); err != nil {
-			t.Errorf("with space again a write ended with %v", err)
+			t.Errorf("write after freeing space: %v", err)
 		}
 		stop()
 		cfg.Founding = nil
@@ -245,14 +245,14 @@ func TestFullDiskRejectsWritesAndRecovers(t *testing.T) {
 	})
 }
 
-// registrar notes the names of services.
+// registrar records service names.
 type registrar map[string]bool
 
 func (r registrar) RegisterService(d *grpc.ServiceDesc, _ any) { r[d.ServiceName] = true }
 
 func TestEveryServiceIsRegistered(t *testing.T) {
 	t.Parallel()
-	m, err := manager.New(founder(t))
+	m, err := manager.New(bootstrapConfig(t))
 	if err != nil {
 		t.Fatal(err)
 	}

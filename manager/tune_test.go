@@ -15,7 +15,7 @@ import (
 func TestRaftSettingsApplyWithoutRestart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cfg := founder(t)
+		cfg := bootstrapConfig(t)
 		disk := vfs.NewMem()
 		cfg.FS = disk
 		m, _ := lead(t, cfg)
@@ -48,14 +48,14 @@ func TestRaftSettingsApplyWithoutRestart(t *testing.T) {
 			synctest.Wait()
 		}
 		if got := write("before"); got != 0 {
-			t.Errorf("there are %d snapshots before 10,000 entries", got)
+			t.Errorf("got %d snapshots before 10,000 entries", got)
 		}
 		configure(&api.RaftConfig{SnapshotInterval: 10, KeepOldSnapshots: 4, HeartbeatTick: 1, ElectionTick: 10})
 		for i := range 6 {
 			write(fmt.Sprint("more", i))
 		}
 		if got := write("after"); got < 3 || got > 5 {
-			t.Errorf("there are %d snapshots, want more than the two that there always are, and not more than five", got)
+			t.Errorf("got %d snapshots, want 3 to 5", got)
 		}
 	})
 }

@@ -11,8 +11,7 @@ import (
 	"skep/model"
 )
 
-// TestHoldingCoversEveryTaskField keeps a field that is added to the contract
-// from being forgotten: a node would go without the change.
+// A new task field must be covered by the digest, or nodes would miss changes to it.
 func TestHoldingCoversEveryTaskField(t *testing.T) {
 	t.Parallel()
 	sum := func(task *api.Task) model.AssignmentDigest {
@@ -22,8 +21,8 @@ func TestHoldingCoversEveryTaskField(t *testing.T) {
 	task, full := &api.Task{Status: &api.TaskStatus{}}, &api.Task{}
 	badinput.Fill(full.ProtoReflect(), 3, "other")
 	for _, c := range []struct {
-		of   func(*api.Task) protoreflect.Message
-		book map[protoreflect.Name]bool // the managers' bookkeeping
+		of      func(*api.Task) protoreflect.Message
+		ignored map[protoreflect.Name]bool // the managers' bookkeeping
 	}{
 		{(*api.Task).ProtoReflect, map[protoreflect.Name]bool{"meta": true}},
 		{func(t *api.Task) protoreflect.Message { return t.GetStatus().ProtoReflect() }, map[protoreflect.Name]bool{"applied_by": true, "applied_at": true}},
@@ -32,8 +31,8 @@ func TestHoldingCoversEveryTaskField(t *testing.T) {
 		for i := range fields.Len() {
 			field, changed := fields.Get(i), proto.CloneOf(task)
 			c.of(changed).Set(field, c.of(full).Get(field))
-			if counts := sum(changed) != sum(task); counts == c.book[field.Name()] {
-				t.Errorf("%s counts: %v", field.FullName(), counts)
+			if counts := sum(changed) != sum(task); counts == c.ignored[field.Name()] {
+				t.Errorf("%s affects the digest: %v", field.FullName(), counts)
 			}
 		}
 	}

@@ -15,23 +15,23 @@ import (
 	"skep/model"
 )
 
-// Each case of testdata/check writes what differs from a good spec (see
-// goodSpecs), in the text form of protobuf, and the verdict. without=(a.b)
-// takes a field away first; long=(a.b) gives a text field 1 MB.
+// Each case in testdata/check gives overrides for a valid spec (see goodSpecs) in protobuf
+// text format, and the expected result. without=(a.b) clears a field first; long=(a.b) sets a
+// text field to 1 MB.
 func TestSpecsAreChecked(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/check", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			good, ok := goodSpecs()[d.Cmd]
 			if !ok {
-				d.Fatalf(t, "no spec is called %q", d.Cmd)
+				d.Fatalf(t, "unknown spec %q", d.Cmd)
 			}
 			spec := good.spec
 			for _, arg := range d.CmdArgs {
 				for _, path := range arg.Vals {
 					switch arg.Key {
 					case "without":
-						takeAway(spec.ProtoReflect(), strings.Split(path, "."))
+						clearField(spec.ProtoReflect(), strings.Split(path, "."))
 					case "long":
 						lengthen(spec.ProtoReflect(), strings.Split(path, "."))
 					default:
@@ -49,7 +49,7 @@ func TestSpecsAreChecked(t *testing.T) {
 	})
 }
 
-// A nil spec, and one with nothing in it, are errors and no panic.
+// Nil and empty specs return an error instead of panicking.
 func TestNilSpecIsInvalid(t *testing.T) {
 	t.Parallel()
 	for name, err := range map[string]error{
@@ -78,7 +78,7 @@ type goodSpec struct {
 	check func() error
 }
 
-// goodSpecs returns one accepted spec of each kind, and how it is checked.
+// goodSpecs returns a valid spec of each kind with its validation function.
 func goodSpecs() map[string]goodSpec {
 	container := parse(&api.ServiceSpec{}, `
 		annotations { name: "web" }
@@ -131,13 +131,13 @@ func verdict(err error) string {
 	return fmt.Sprintf("%s: %v\n", kinds[model.KindOf(err)], err)
 }
 
-func takeAway(m protoreflect.Message, path []string) {
+func clearField(m protoreflect.Message, path []string) {
 	field := m.Descriptor().Fields().ByName(protoreflect.Name(path[0]))
 	if len(path) == 1 {
 		m.Clear(field)
 		return
 	}
-	takeAway(m.Mutable(field).Message(), path[1:])
+	clearField(m.Mutable(field).Message(), path[1:])
 }
 
 func lengthen(m protoreflect.Message, path []string) {

@@ -25,8 +25,8 @@ func TestCredentialsStayWithTheirRegistry(t *testing.T) {
 		{"another version of the image", image("r.example/web:1", "key"), image("r.example/web:2", ""), "key"},
 		{"new credentials", image("r.example/web:1", "key"), image("r.example/web:1", "new"), "new"},
 		{"an image of another registry", image("r.example/web:1", "key"), image("s.example/web:1", ""), ""},
-		{"a name without a registry is another one", image("r.example/web:1", "key"), image("web:1", ""), ""},
-		{"there were none", image("r.example/web:1", ""), image("r.example/web:2", ""), ""},
+		{"default registry", image("r.example/web:1", "key"), image("web:1", ""), ""},
+		{"no previous credentials", image("r.example/web:1", ""), image("r.example/web:2", ""), ""},
 		{"no container any more", image("r.example/web:1", "key"), &api.ServiceSpec{Task: &api.TaskSpec{}}, ""},
 	} {
 		if got := model.KeepCredentials(test.old, test.next).GetTask().GetContainer().GetPullOptions().GetRegistryAuth(); got != test.want {

@@ -12,23 +12,23 @@ import (
 func TestDemotionCountsOnlyVoters(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		members string // a capital letter votes, another learns; one with ! after it cannot be reached
-		demoted string // who is being demoted already
+		members string // upper case: voter; lower case: learner; trailing !: unreachable
+		demoted string // members already being demoted
 		demote  string
-		says    string // "": it may be
+		wantErr string // expected error, or "" if allowed
 	}{
-		"the second of two":                             {"AB", "", "B", ""},
-		"the only one":                                  {"A", "", "A", "attempting to demote the last manager of the swarm: promote another node first"},
-		"one of three while another is away":            {"ABC!", "", "B", `demoting node "B" would leave 1 reachable managers of 2 (0 more are being demoted)`},
-		"the one that is away":                          {"ABC!", "", "C", ""},
-		"a learner that is away, of two":                {"Ac!d!", "", "c", ""},
-		"the other one too":                             {"Ac!d!", "c", "d", ""},
-		"one of three while a learner is there":         {"ABC!d", "", "B", `demoting node "B" would leave 1 reachable managers of 2 (0 more are being demoted)`},
-		"one of two while two learners are away":        {"ABc!d!", "", "B", ""},
-		"the only one that votes":                       {"Acd", "c", "A", "the others are being demoted (1) or still catching up (2); promote another node"},
-		"the last of two, as the other is demoted":      {"AB", "B", "A", "the others are being demoted (1) or still catching up (0)"},
-		"a learner while the voters have lost a member": {"AB!c", "", "c", "would leave 1 reachable managers of 2"},
-		"one that is no member":                         {"AB", "", "X", `node "X" is not a member of raft`},
+		"the second of two":                        {"AB", "", "B", ""},
+		"only manager":                             {"A", "", "A", "attempting to demote the last manager of the swarm: promote another node first"},
+		"one of three with another unreachable":    {"ABC!", "", "B", `demoting node "B" would leave 1 reachable managers of 2 (0 more are being demoted)`},
+		"unreachable voter":                        {"ABC!", "", "C", ""},
+		"first unreachable learner":                {"Ac!d!", "", "c", ""},
+		"second unreachable learner":               {"Ac!d!", "c", "d", ""},
+		"reachable learner does not count":         {"ABC!d", "", "B", `demoting node "B" would leave 1 reachable managers of 2 (0 more are being demoted)`},
+		"one of two with unreachable learners":     {"ABc!d!", "", "B", ""},
+		"only voter":                               {"Acd", "c", "A", "the others are being demoted (1) or still catching up (2); promote another node"},
+		"the last of two, as the other is demoted": {"AB", "B", "A", "the others are being demoted (1) or still catching up (0)"},
+		"learner without quorum":                   {"AB!c", "", "c", "would leave 1 reachable managers of 2"},
+		"non-member":                               {"AB", "", "X", `node "X" is not a member of raft`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -50,8 +50,8 @@ func TestDemotionCountsOnlyVoters(t *testing.T) {
 				}
 				return api.NodeRole_MANAGER, true
 			})
-			if (err == nil) != (test.says == "") || !strings.Contains(fmt.Sprint(err), test.says) && err != nil {
-				t.Errorf("got %v, want %q", err, test.says)
+			if (err == nil) != (test.wantErr == "") || !strings.Contains(fmt.Sprint(err), test.wantErr) && err != nil {
+				t.Errorf("got %v, want %q", err, test.wantErr)
 			}
 		})
 	}

@@ -28,6 +28,6 @@ func TestSameToItselfIgnoresReportedFields(t *testing.T) {
 		}
 	}
 	if !model.SameNodeForAgent(nil, nil) || model.SameNodeForAgent(node, nil) || model.SameNodeForAgent(nil, node) {
-		t.Error("no node is the same as no node only")
+		t.Error("nil must equal only nil")
 	}
 }

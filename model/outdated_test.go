@@ -41,7 +41,7 @@ func TestATaskIsOutdatedWhenAnUpdateHasToReplaceIt(t *testing.T) {
 		}
 	}
 	if model.Outdated(nil, nil, nil) {
-		t.Error("nothing is outdated against nothing")
+		t.Error("Outdated(nil, nil, nil) = true")
 	}
 }
 

@@ -17,8 +17,8 @@ func TestPlatformAliases(t *testing.T) {
 	}{
 		{"nothing listed", engine, nil, true},
 		{"nothing listed, nothing known", nil, nil, true},
-		{"registry's name", engine, []*api.Platform{{Os: "linux", Architecture: "amd64"}}, true},
-		{"kernel's name, Go's node", &api.Platform{Os: "linux", Architecture: "arm64"}, []*api.Platform{{Os: "Linux", Architecture: "AARCH64"}}, true},
+		{"registry architecture name", engine, []*api.Platform{{Os: "linux", Architecture: "amd64"}}, true},
+		{"kernel architecture name", &api.Platform{Os: "linux", Architecture: "arm64"}, []*api.Platform{{Os: "Linux", Architecture: "AARCH64"}}, true},
 		{"another system", engine, []*api.Platform{{Os: "windows", Architecture: "amd64"}}, false},
 		{"another architecture", engine, []*api.Platform{{Os: "linux", Architecture: "arm64"}}, false},
 		{"the second of two", engine, []*api.Platform{{Os: "linux", Architecture: "arm64"}, {Os: "linux", Architecture: "amd64"}}, true},

@@ -10,7 +10,7 @@ import (
 	"skep/api"
 )
 
-// show prints resources as they are parsed.
+// show formats resources in the syntax that ParseGenericResources accepts.
 func show(rs []*api.GenericResource) string {
 	items := make([]string, len(rs))
 	for i, r := range rs {
@@ -91,7 +91,7 @@ func TestAClaimTakesNumbersOrTheFirstFreeNames(t *testing.T) {
 	}
 }
 
-// Nothing is given twice, and what was given back can be given again.
+// No resource is claimed twice, and released resources can be claimed again.
 func TestClaimsNeverExceedTheNode(t *testing.T) {
 	t.Parallel()
 	node, err := ParseGenericResources("gpu=U1,gpu=U2,gpu=U3,fpga=4")
@@ -126,11 +126,11 @@ func TestClaimsNeverExceedTheNode(t *testing.T) {
 				}
 			}
 			if numbers > 4 {
-				t.Fatalf("%d of 4 fpga are given", numbers)
+				t.Fatalf("%d of 4 fpga are claimed", numbers)
 			}
 			for name, n := range names {
 				if n > 1 {
-					t.Fatalf("gpu %s is given %d times", name, n)
+					t.Fatalf("gpu %s is claimed %d times", name, n)
 				}
 			}
 		}
@@ -138,7 +138,7 @@ func TestClaimsNeverExceedTheNode(t *testing.T) {
 			use.Give(claimed)
 		}
 		if !use.Equal(&GenericUse{}) {
-			t.Fatal("all was given back, yet something is taken")
+			t.Fatal("resources are still in use after releasing every claim")
 		}
 	})
 }

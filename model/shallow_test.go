@@ -10,14 +10,13 @@ import (
 	"skep/model"
 )
 
-// Whatever a message has, its copy shares.
 func TestShallowCopiesEveryField(t *testing.T) {
 	t.Parallel()
 	for _, m := range []proto.Message{&api.Task{}, &api.Node{}} {
 		all := reflect.ValueOf(m).Elem()
 		for i := range all.NumField() {
 			if field := all.Field(i); field.CanSet() {
-				field.Set(something(field.Type()))
+				field.Set(nonZero(field.Type()))
 			}
 		}
 		m.ProtoReflect().SetUnknown([]byte{0xfa, 0x3f, 0}) // field 1023, empty
@@ -34,14 +33,14 @@ func TestShallowCopiesEveryField(t *testing.T) {
 	}
 }
 
-// something returns a value that is not zero.
-func something(of reflect.Type) reflect.Value {
+// nonZero returns a non-zero value of the given type.
+func nonZero(of reflect.Type) reflect.Value {
 	switch of.Kind() {
 	case reflect.Pointer:
 		return reflect.New(of.Elem())
 	case reflect.Slice:
 		v := reflect.MakeSlice(of, 1, 1)
-		v.Index(0).Set(something(of.Elem()))
+		v.Index(0).Set(nonZero(of.Elem()))
 		return v
 	case reflect.String:
 		return reflect.ValueOf("x").Convert(of)

@@ -28,19 +28,19 @@ import (
 
 const lockDir, lockCerts = "state/raft", "state/certificates"
 
-// lockable is a manager on a disk in memory whose key file is kept as its cluster object
-// says.
+// lockable is a manager on an in-memory disk whose key file tracks the cluster's autolock
+// setting.
 type lockable struct {
 	disk     *vfs.Mem
 	files    *ca.Files
 	identity *ca.Identity
 	rootKey  []byte
 	manager  *manager.Manager
-	// end waits for all of it.
+	// end stops the manager and waits for its goroutines.
 	end func()
 }
 
-// newLockable founds a swarm.
+// newLockable bootstraps a swarm.
 func newLockable(t *testing.T) *lockable {
 	t.Helper()
 	root, rootKey, cert, err := ca.Bootstrap(model.NewID(rand.Reader), model.NewID(rand.Reader), time.Now(), ca.DefaultLifetime)
@@ -58,7 +58,7 @@ func newLockable(t *testing.T) *lockable {
 	return l
 }
 
-// resume starts a manager on what a kill or a power cut left, which opens with key.
+// resume starts a manager from a crash image, unlocking it with key.
 func (l *lockable) resume(t *testing.T, image *vfs.Mem, key ca.UnlockKey) *lockable {
 	t.Helper()
 	r := &lockable{disk: image, files: ca.NewFiles(image, lockCerts), rootKey: l.rootKey}
@@ -80,7 +80,7 @@ func (l *lockable) resume(t *testing.T, image *vfs.Mem, key ca.UnlockKey) *locka
 	return r
 }
 
-// run runs the manager, and what keeps its key file.
+// run starts the manager and the goroutines that maintain its key file.
 func (l *lockable) run(t *testing.T, cfg manager.Config) {
 	t.Helper()
 	cfg.Identity, cfg.FS, cfg.Dir, cfg.Addr = l.identity, l.disk, lockDir, "127.0.0.1:4242"
@@ -103,10 +103,10 @@ func (l *lockable) run(t *testing.T, cfg manager.Config) {
 	l.end = func() { cancel(); parts.Wait() }
 	parts.Go(func() {
 		if err := l.manager.Run(ctx); err != nil {
-			t.Errorf("the manager ends with %v", err)
+			t.Errorf("the manager exited with %v", err)
 		}
 	})
-	parts.Go(func() { _ = renewer.Run(ctx) }) // it ends with ctx
+	parts.Go(func() { _ = renewer.Run(ctx) }) // returns when ctx is done
 	parts.Go(func() { keeper.follow(ctx, l.manager.Store(), l.identity.ClusterID()) })
 	parts.Go(func() { keeper.rotateExposedKeys(ctx) })
 	if err := l.manager.AwaitServing(ctx); err != nil {
@@ -114,8 +114,8 @@ func (l *lockable) run(t *testing.T, cfg manager.Config) {
 	}
 }
 
-// wants returns the unlock key that the swarm has.
-func (l *lockable) wants(t *testing.T) ca.UnlockKey {
+// unlockKey returns the cluster's unlock key.
+func (l *lockable) unlockKey(t *testing.T) ca.UnlockKey {
 	t.Helper()
 	cluster, _ := l.manager.Store().Read().Clusters.Get(l.identity.ClusterID())
 	key, err := ca.UnlockKeyIn(cluster)
@@ -125,7 +125,7 @@ func (l *lockable) wants(t *testing.T) ca.UnlockKey {
 	return key
 }
 
-// issue makes another certificate, with a new key, for the node that has one.
+// issue renews the node's certificate with a new key.
 func (l *lockable) issue(root *ca.Root, cert *ca.Certificate) (*ca.Root, *ca.Certificate, error) {
 	key, err := l.files.NextKey()
 	if err != nil {
@@ -160,7 +160,7 @@ func (l *lockable) set(ctx context.Context, key ca.UnlockKey) error {
 	})
 }
 
-// settled waits until the key file is as key wants it and nothing is left to be done.
+// settled waits until the key file matches key and no rotation or renewal is pending.
 func (l *lockable) settled(t *testing.T, key ca.UnlockKey, pause func()) {
 	t.Helper()
 	var is ca.LockState
@@ -178,13 +178,13 @@ func (l *lockable) settled(t *testing.T, key ca.UnlockKey, pause func()) {
 	t.Fatalf("after a minute the key file is %+v", is)
 }
 
-// opens opens a key file with key, or without if it is zero, and reads all that it is
-// for: the node's key, the log and its snapshots.
+// opens unlocks the key file, unless key is zero, and reads the node key, the log and the
+// snapshots.
 func opens(image *vfs.Mem, key ca.UnlockKey) error {
 	files := ca.NewFiles(image, lockCerts)
 	is, err := files.LockState()
 	if locked := errors.Is(err, ca.ErrLocked); locked != !key.IsZero() {
-		return fmt.Errorf("it is locked: %t (%+v, %w)", locked, is, err)
+		return fmt.Errorf("locked = %t (%+v, %w)", locked, is, err)
 	}
 	if !key.IsZero() {
 		if err := files.Unlock(key.Bytes()); err != nil {
@@ -211,7 +211,7 @@ func opens(image *vfs.Mem, key ca.UnlockKey) error {
 	return err
 }
 
-// exposed says what a locked image has in the clear, "" if nothing.
+// exposed describes a plaintext key found in a locked image, or returns "".
 func exposed(t *testing.T, image *vfs.Mem, key ca.UnlockKey) string {
 	t.Helper()
 	files := ca.NewFiles(image, lockCerts)
@@ -225,7 +225,7 @@ func exposed(t *testing.T, image *vfs.Mem, key ca.UnlockKey) string {
 	for _, dir := range []string{lockCerts, lockDir, lockDir + "/log", lockDir + "/snapshots"} {
 		names, err := image.List(dir)
 		if err != nil {
-			continue // not made yet
+			continue // not created yet
 		}
 		for _, name := range names {
 			info, err := image.Stat(path.Join(dir, name))
@@ -256,11 +256,10 @@ func exposed(t *testing.T, image *vfs.Mem, key ca.UnlockKey) string {
 	return ""
 }
 
-// Fault 37. TestUnlockKeyChangeSurvivesPowerLoss cuts the power before every
-// operation on the disk while the swarm's unlock key is made, replaced and dropped under
-// load, each with all that follows from it. What is left opens with exactly one of the old
-// and the new key, and when that is one, has nothing in the clear. A manager that starts on some of
-// these goes on to what the swarm wants.
+// Fault 37. TestUnlockKeyChangeSurvivesPowerLoss simulates power loss before every disk
+// operation while the unlock key is set, rotated and removed under load. Each image must open
+// with exactly one of the old and new keys and, if locked, hold no plaintext key. Managers
+// restarted from a sample of the images must converge on the cluster's setting.
 func TestUnlockKeyChangeSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -347,7 +346,7 @@ func TestUnlockKeyChangeSurvivesPowerLoss(t *testing.T) {
 			random.Shuffle(len(lefts), func(i, j int) { lefts[i], lefts[j] = lefts[j], lefts[i] })
 			for _, left := range lefts[:min(len(lefts), 12)] {
 				again := l.resume(t, left.image, left.key)
-				want := again.wants(t)
+				want := again.unlockKey(t)
 				again.settled(t, want, func() { time.Sleep(100 * time.Millisecond) })
 				if !want.IsZero() {
 					if what := exposed(t, again.disk, want); what != "" {
@@ -360,25 +359,25 @@ func TestUnlockKeyChangeSurvivesPowerLoss(t *testing.T) {
 				}
 			}
 			if seen[0] == 0 || seen[1] == 0 {
-				t.Errorf("%s: the test saw %v: it does not cover both outcomes", step.name, seen)
+				t.Errorf("%s: outcomes = %v, want both covered", step.name, seen)
 			}
 			after, err := l.files.RaftKeys()
 			if err != nil {
 				t.Fatal(err)
 			}
-			// Keys that were in the clear are worth nothing any more; others stay.
-			joiningRaft := step.old.IsZero()
-			if replaced := *before.Current != *after.Current; replaced != joiningRaft {
-				t.Errorf("%s: the log has a new key: %t, want %t", step.name, replaced, joiningRaft)
+			// Only keys that were stored in plaintext are replaced.
+			wasPlaintext := step.old.IsZero()
+			if replaced := *before.Current != *after.Current; replaced != wasPlaintext {
+				t.Errorf("%s: the log has a new key: %t, want %t", step.name, replaced, wasPlaintext)
 			}
-			if renewed := !bytes.Equal(cert, l.identity.Certificate().PEM()); renewed != joiningRaft {
-				t.Errorf("%s: the node has a new key: %t, want %t", step.name, renewed, joiningRaft)
+			if renewed := !bytes.Equal(cert, l.identity.Certificate().PEM()); renewed != wasPlaintext {
+				t.Errorf("%s: the node has a new key: %t, want %t", step.name, renewed, wasPlaintext)
 			}
 		}
 	})
 }
 
-// fingerprint tells images apart whose keys or files are not the same ones.
+// fingerprint identifies an image by its key file and file names.
 func fingerprint(image *vfs.Mem) string {
 	what := ""
 	for _, dir := range []string{lockCerts, lockDir + "/log", lockDir + "/snapshots"} {

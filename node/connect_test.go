@@ -19,8 +19,8 @@ import (
 	"skep/client"
 )
 
-// knowing is a node that knows some managers.
-func knowing(t *testing.T, managers ...string) *node {
+// nodeWithManagers returns a node with the given manager list.
+func nodeWithManagers(t *testing.T, managers ...string) *node {
 	t.Helper()
 	root, _, cert, err := ca.Bootstrap("node", "cluster", time.Now(), ca.DefaultLifetime)
 	if err != nil {
@@ -34,11 +34,11 @@ func knowing(t *testing.T, managers ...string) *node {
 	return &node{dir: dir, identity: ca.NewIdentity(root, cert, time.Now), managers: client.NewManagers(managers...)}
 }
 
-// Every session ends with an error one day. What tells good managers from bad
-// ones is whether they registered the node.
+// Every session eventually fails, so a manager's weight depends on whether registration
+// succeeded.
 func TestAManagerThatRegisteredTheNodeIsPreferred(t *testing.T) {
 	t.Parallel()
-	n := knowing(t, "127.0.0.1:1")
+	n := nodeWithManagers(t, "127.0.0.1:1")
 	before := n.managers.Peers()[0].GetWeight()
 	for _, c := range []struct {
 		registers bool
@@ -73,13 +73,13 @@ func TestLastFailedManagerIsTriedLast(t *testing.T) {
 		{"a connection that was refused", false, status.Error(codes.Unavailable, "connection refused"), false},
 		{"a manager that did not register the node", false, advised.Err(), false},
 		{"a session whose manager was killed", true, fmt.Errorf("session: %w", status.Error(codes.Unavailable, "EOF")), false},
-		{"a session whose manager fell silent", true, fmt.Errorf("heartbeat: %w", status.Error(codes.DeadlineExceeded, "")), false},
-		{"a session whose manager passed it on to a leader that is gone", true, fmt.Errorf("session: %w", advised.Err()), true},
+		{"heartbeat timeout", true, fmt.Errorf("heartbeat: %w", status.Error(codes.DeadlineExceeded, "")), false},
+		{"session forwarded to a lost leader", true, fmt.Errorf("session: %w", advised.Err()), true},
 		{"a session that the node ended", true, errors.New("the node's description changed"), true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			n := knowing(t, a, b)
+			n := nodeWithManagers(t, a, b)
 			again := 0
 			for range 100 {
 				n.lastFailed, n.managers = "", client.NewManagers(a, b)
@@ -93,16 +93,16 @@ func TestLastFailedManagerIsTriedLast(t *testing.T) {
 			}
 		})
 	}
-	n := knowing(t, a)
+	n := nodeWithManagers(t, a)
 	for range 2 {
 		if got := pick(t, n, false, errors.New("refused")); got != a {
-			t.Errorf("the only one that is known is picked again, got %q", got)
+			t.Errorf("picked %q, want the only known manager", got)
 		}
 	}
 }
 
-// A manager that the others have given up, or have not taken in yet, is in its own list: it would
-// wait for a leader that it does not have.
+// A manager that was removed or has not joined yet is still in its own list. Connecting to
+// itself would block, because it has no leader.
 func TestLocalManagerIsLastResort(t *testing.T) {
 	t.Parallel()
 	const own, a, b = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"
@@ -110,14 +110,14 @@ func TestLocalManagerIsLastResort(t *testing.T) {
 		known, picked []string
 		lastFailed    string
 	}{
-		"two others":                         {[]string{own, a, b}, []string{a, b}, ""},
-		"two others, one of which just fell": {[]string{own, a, b}, []string{a}, b},
-		"one other, which just fell":         {[]string{own, a}, []string{a}, a},
-		"no other":                           {[]string{own}, []string{own}, ""},
+		"two others":                   {[]string{own, a, b}, []string{a, b}, ""},
+		"two others, one just failed":  {[]string{own, a, b}, []string{a}, b},
+		"one other, which just failed": {[]string{own, a}, []string{a}, a},
+		"no other":                     {[]string{own}, []string{own}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := knowing(t)
+			n := nodeWithManagers(t)
 			n.addr.Store(new(own))
 			picked := map[string]bool{}
 			for range 100 {
@@ -125,25 +125,25 @@ func TestLocalManagerIsLastResort(t *testing.T) {
 				picked[pick(t, n, true, nil)] = true
 			}
 			if got := slices.Sorted(maps.Keys(picked)); !slices.Equal(got, test.picked) {
-				t.Errorf("it asked %q, want %q", got, test.picked)
+				t.Errorf("picked %q, want %q", got, test.picked)
 			}
 		})
 	}
 }
 
-// Who renews the certificate may have begun before the address is known.
+// The certificate renewer may start before the address is known.
 func TestSeedManagerListUpdatesInPlace(t *testing.T) {
 	t.Parallel()
-	n := knowing(t)
+	n := nodeWithManagers(t)
 	asks := n.joiner()
 	n.seedManagerList("127.0.0.1:1")
 	n.seedManagerList("127.0.0.1:2")
 	if got := asks.Managers.String(); got != "127.0.0.1:1" {
-		t.Errorf("it asks %q, want the first address", got)
+		t.Errorf("managers = %q, want the first address", got)
 	}
 }
 
-// pick has a session at one of the managers that n knows, and returns which.
+// pick simulates one session and returns the address of the chosen manager.
 func pick(t *testing.T, n *node, registered bool, ended error) string {
 	t.Helper()
 	conn, done, err := n.connectRemote(t.Context())

@@ -11,15 +11,14 @@ import (
 	"skep/vfs"
 )
 
-// onDisk is a machine that has a disk in memory.
+// onDisk returns a Machine backed by an in-memory disk.
 func onDisk(disk *vfs.Mem) Machine {
 	return Machine{FS: disk, Lock: func(string) (io.Closer, error) { return io.NopCloser(nil), nil }}
 }
 
-// TestNodeStateSurvivesPowerLoss cuts the power before each operation on the disk
-// from the making of a state directory on: what is left opens, with what was last written or with what
-// was being written.
-// Fault 5 in docs/faults.md: what a node knows of itself.
+// TestNodeStateSurvivesPowerLoss simulates power loss before each disk operation, starting
+// with the creation of the state directory. Each image must hold the old or the new state.
+// Fault 5 in docs/faults.md: node state.
 func TestNodeStateSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
@@ -30,12 +29,12 @@ func TestNodeStateSurvivesPowerLoss(t *testing.T) {
 			images++
 			d, err := openStateDir(onDisk(image), "/state")
 			if err != nil {
-				t.Errorf("a power cut before %s of %s, of which is left %s: %v", op, name, what, err)
+				t.Errorf("power loss before %s of %s, image %s: %v", op, name, what, err)
 				continue
 			}
 			is, err := d.load()
 			if err != nil || is.RaftID != before.RaftID && is.RaftID != after.RaftID {
-				t.Errorf("a power cut before %s of %s, of which is left %s: %+v, %v", op, name, what, is, err)
+				t.Errorf("power loss before %s of %s, image %s: %+v, %v", op, name, what, is, err)
 			}
 		}
 	})
@@ -51,11 +50,11 @@ func TestNodeStateSurvivesPowerLoss(t *testing.T) {
 		before = after
 	}
 	if images < 50 {
-		t.Errorf("%d images were looked at, which proves little", images)
+		t.Errorf("checked %d images, want at least 50", images)
 	}
 }
 
-// Fault 10 in docs/faults.md: what a node knows of itself.
+// Fault 10 in docs/faults.md: node state.
 func TestNodeStateUnchangedOnFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
@@ -83,10 +82,10 @@ func TestNodeStateUnchangedOnFullDisk(t *testing.T) {
 			}
 		}
 		if names, err := disk.List("/state"); err != nil || slices.Contains(names, stateFile+newSuffix) {
-			t.Errorf("no space for a %s: what could not be written takes some up: %q, %v", op, names, err)
+			t.Errorf("no space for a %s: a temporary file remains: %q, %v", op, names, err)
 		}
 	}
 	if err := d.edit(next); err != nil {
-		t.Errorf("with space again: %v", err)
+		t.Errorf("after freeing space: %v", err)
 	}
 }

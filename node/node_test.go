@@ -20,8 +20,8 @@ import (
 	"skep/node"
 )
 
-// machine is what a node needs of its machine, all in one directory.
-func machine(t *testing.T) node.Config {
+// testConfig returns a node configuration with all paths in one temporary directory.
+func testConfig(t *testing.T) node.Config {
 	t.Helper()
 	dir := t.TempDir()
 	return node.Config{
@@ -33,10 +33,10 @@ func machine(t *testing.T) node.Config {
 	}
 }
 
-// running is a node that runs, and leads.
+// running is a started node that has become the leader.
 type running struct {
-	localServer skep.LocalClient
-	stop        func() error
+	local skep.LocalClient
+	stop  func() error
 }
 
 // start runs a node until stop is called or the test ends, and waits until it leads.
@@ -53,7 +53,7 @@ func start(t *testing.T, cfg node.Config) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &running{localServer: skep.NewLocalClient(conn)}
+	r := &running{local: skep.NewLocalClient(conn)}
 	r.stop = sync.OnceValue(func() error {
 		_ = conn.Close()
 		cancel()
@@ -61,43 +61,43 @@ func start(t *testing.T, cfg node.Config) *running {
 	})
 	t.Cleanup(func() {
 		if err := r.stop(); err != nil {
-			t.Errorf("the node ends with %v", err)
+			t.Errorf("the node exited with %v", err)
 		}
 	})
-	// A read waits for somebody who leads.
+	// Reads block until there is a leader.
 	if _, err := api.NewControlClient(conn).ListClusters(starting, &api.ListClustersRequest{}, grpc.WaitForReady(true)); err != nil {
 		t.Fatalf("the node does not lead: %v", err)
 	}
 	return r
 }
 
-// refused runs a node that cannot start, and returns why.
-func sessionErr(t *testing.T, cfg node.Config) string {
+// startError runs a node that must fail to start and returns the error text.
+func startError(t *testing.T, cfg node.Config) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	err := node.Run(ctx, cfg)
 	if err == nil {
-		t.Fatal("the node runs")
+		t.Fatal("the node started, want an error")
 	}
 	return err.Error()
 }
 
 func TestIdentitySurvivesRestart(t *testing.T) {
 	t.Parallel()
-	cfg := machine(t)
+	cfg := testConfig(t)
 	var id, cluster string
 	for range 3 {
 		r := start(t, cfg)
-		is, err := r.localServer.Status(t.Context(), &skep.StatusRequest{})
+		is, err := r.local.Status(t.Context(), &skep.StatusRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if !is.Manager || len(is.Managers) != 1 {
-			t.Errorf("it says %v", is)
+			t.Errorf("status = %v", is)
 		}
 		if id != "" && (is.NodeId != id || is.ClusterId != cluster) {
-			t.Errorf("it is node %s of cluster %s, and was %s of %s", is.NodeId, is.ClusterId, id, cluster)
+			t.Errorf("got node %s of cluster %s, want %s of %s", is.NodeId, is.ClusterId, id, cluster)
 		}
 		id, cluster = is.NodeId, is.ClusterId
 		if err := r.stop(); err != nil {
@@ -108,7 +108,7 @@ func TestIdentitySurvivesRestart(t *testing.T) {
 
 func TestClockOutsideRootValidityIsReported(t *testing.T) {
 	t.Parallel()
-	cfg := machine(t)
+	cfg := testConfig(t)
 	if err := start(t, cfg).stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -118,15 +118,15 @@ func TestClockOutsideRootValidityIsReported(t *testing.T) {
 		shift time.Duration
 		want  []string
 	}{
-		{"it is thirty years ahead", 30 * 365 * 24 * time.Hour, []string{"swarm-root-ca.crt", "expired", "clock"}},
+		{"clock thirty years ahead", 30 * 365 * 24 * time.Hour, []string{"swarm-root-ca.crt", "expired", "clock"}},
 	} {
 		t.Run(c.why, func(t *testing.T) {
 			cfg := cfg
 			cfg.Now = func() time.Time { return time.Now().Add(c.shift) }
-			got := sessionErr(t, cfg)
+			got := startError(t, cfg)
 			for _, want := range c.want {
 				if !strings.Contains(got, want) {
-					t.Errorf("it says %q, without %q", got, want)
+					t.Errorf("error %q does not contain %q", got, want)
 				}
 			}
 			if after := contents(t, cfg.StateDir); after != before {
@@ -139,11 +139,11 @@ func TestClockOutsideRootValidityIsReported(t *testing.T) {
 	}
 }
 
-// A power cut may come at any moment of the first start.
+// Power may fail at any point of the first start.
 func TestInterruptedBootstrapResumes(t *testing.T) {
 	t.Parallel()
-	founded := machine(t)
-	if err := start(t, founded).stop(); err != nil {
+	initialized := testConfig(t)
+	if err := start(t, initialized).stop(); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
@@ -155,8 +155,8 @@ func TestInterruptedBootstrapResumes(t *testing.T) {
 	} {
 		t.Run(c.why, func(t *testing.T) {
 			t.Parallel()
-			cfg := machine(t)
-			if err := os.CopyFS(cfg.StateDir, os.DirFS(founded.StateDir)); err != nil {
+			cfg := testConfig(t)
+			if err := os.CopyFS(cfg.StateDir, os.DirFS(initialized.StateDir)); err != nil {
 				t.Fatal(err)
 			}
 			for _, file := range c.lose {
@@ -173,7 +173,7 @@ func TestInterruptedBootstrapResumes(t *testing.T) {
 
 func TestAStateDirectoryWithoutItsCertificatesIsLeftAlone(t *testing.T) {
 	t.Parallel()
-	cfg := machine(t)
+	cfg := testConfig(t)
 	if err := start(t, cfg).stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -182,8 +182,8 @@ func TestAStateDirectoryWithoutItsCertificatesIsLeftAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := contents(t, cfg.StateDir)
-	if got := sessionErr(t, cfg); !strings.Contains(got, certificates+" is missing") || !strings.Contains(got, "--state-dir") {
-		t.Errorf("it says %q", got)
+	if got := startError(t, cfg); !strings.Contains(got, certificates+" is missing") || !strings.Contains(got, "--state-dir") {
+		t.Errorf("unexpected error %q", got)
 	}
 	if after := contents(t, cfg.StateDir); after != before {
 		t.Errorf("the state directory has changed:\n%s\nwas\n%s", after, before)
@@ -197,30 +197,30 @@ func TestInvalidConfigWritesNothing(t *testing.T) {
 		change func(*node.Config)
 		want   string
 	}{
-		{"an executor that is none", func(c *node.Config) { c.Executor = "podman" }, `--executor "podman": choose`},
-		{"no address to listen on", func(c *node.Config) { c.Listen = "here" }, `--listen-remote-api "here" is not an address: use HOST:PORT`},
-		{"no address to join", func(c *node.Config) { c.JoinAddr = "over there" }, `--join-addr "over there" is not an address: use HOST or HOST:PORT`},
-		{"an address that is every address", func(c *node.Config) { c.Advertise = "0.0.0.0" }, "--advertise-remote-api 0.0.0.0 is a wildcard address"},
-		{"the same of IPv6", func(c *node.Config) { c.Advertise = "[::]:4242" }, "--advertise-remote-api [::]:4242 is a wildcard address"},
+		{"unknown executor", func(c *node.Config) { c.Executor = "podman" }, `--executor "podman": choose`},
+		{"invalid listen address", func(c *node.Config) { c.Listen = "here" }, `--listen-remote-api "here" is not an address: use HOST:PORT`},
+		{"invalid join address", func(c *node.Config) { c.JoinAddr = "over there" }, `--join-addr "over there" is not an address: use HOST or HOST:PORT`},
+		{"IPv4 wildcard address", func(c *node.Config) { c.Advertise = "0.0.0.0" }, "--advertise-remote-api 0.0.0.0 is a wildcard address"},
+		{"IPv6 wildcard address", func(c *node.Config) { c.Advertise = "[::]:4242" }, "--advertise-remote-api [::]:4242 is a wildcard address"},
 		{"an address without a host", func(c *node.Config) { c.Advertise = ":4242" }, "has no host"},
 		{"an address with a scheme", func(c *node.Config) { c.Advertise = "tcp://a:1" }, "is not an address"},
 		{"an address without a port", func(c *node.Config) { c.Advertise = "a:0" }, "invalid port 0"},
 	} {
 		t.Run(c.why, func(t *testing.T) {
 			t.Parallel()
-			cfg := machine(t)
+			cfg := testConfig(t)
 			c.change(&cfg)
-			if got := sessionErr(t, cfg); !strings.Contains(got, c.want) {
-				t.Errorf("it says %q, want %q", got, c.want)
+			if got := startError(t, cfg); !strings.Contains(got, c.want) {
+				t.Errorf("got error %q, want %q", got, c.want)
 			}
 			if _, err := os.Stat(cfg.StateDir); !os.IsNotExist(err) {
-				t.Errorf("it made a state directory: %v", err)
+				t.Errorf("the state directory was created: %v", err)
 			}
 		})
 	}
 }
 
-// contents lists the files below dir with a sum of what is in them.
+// contents lists the files under dir with their checksums.
 func contents(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder

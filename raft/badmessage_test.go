@@ -12,7 +12,7 @@ import (
 	"skep/raft"
 )
 
-// plausible returns a message of a type that a member could get now.
+// plausible returns a message of the given type that is valid for the receiver's status.
 func plausible(typ raftpb.MessageType, from uint64, to raft.Status) *raftpb.Message {
 	m := &raftpb.Message{Type: typ.Enum(), From: &from, To: &to.ID, Term: &to.Term, Index: &to.LastIndex, LogTerm: &to.Term, Commit: &to.LastIndex}
 	switch typ {
@@ -65,7 +65,7 @@ func sendMutants(t *testing.T, typ raftpb.MessageType, leads bool) {
 	for what, mutant := range badinput.Mutants(plausible(typ, from, as)) {
 		to, from := pair()
 		m := mutant.(*raftpb.Message)
-		renew(m, from, as, to.node.Status())
+		retarget(m, from, as, to.node.Status())
 		if err := to.node.Step(t.Context(), m); err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
@@ -73,7 +73,7 @@ func sendMutants(t *testing.T, typ raftpb.MessageType, leads bool) {
 		select {
 		case err := <-to.err:
 			if to.err <- err; err == nil {
-				t.Fatalf("%s: the member ended", what)
+				t.Fatalf("%s: the member exited without an error", what)
 			}
 			g = newGroup(t, 1, 3, smallSegments)
 		default:
@@ -81,8 +81,9 @@ func sendMutants(t *testing.T, typ raftpb.MessageType, leads bool) {
 	}
 }
 
-// renew has a message say of its receiver as it is what it said of it as it was.
-func renew(m *raftpb.Message, from uint64, was, is raft.Status) {
+// retarget updates the IDs, terms and indexes in m from the receiver's old status to its
+// current one.
+func retarget(m *raftpb.Message, from uint64, was, is raft.Status) {
 	if m.GetTo() == was.ID && m.GetFrom() != 0 {
 		m.From, m.To = &from, &is.ID
 	}

@@ -16,7 +16,7 @@ import (
 	"skep/vfs"
 )
 
-// counter is a state machine that only tells proposers that they are done.
+// counter is a state machine that only acknowledges proposals.
 type counter struct {
 	mu      sync.Mutex
 	node    *raft.Node
@@ -131,7 +131,7 @@ func BenchmarkFlush(b *testing.B) {
 	}
 }
 
-// BenchmarkSync is the limit: what the disk takes for one small write in place.
+// BenchmarkSync measures the baseline: one small in-place write and sync.
 func BenchmarkSync(b *testing.B) {
 	f, err := vfs.OS().Create(filepath.Join(b.TempDir(), "file"))
 	if err != nil {
@@ -162,8 +162,8 @@ func BenchmarkSync(b *testing.B) {
 	}
 }
 
-// BenchmarkOpen measures recovery: 100,000 entries of 600 bytes, which is about what
-// lies between two snapshots at most.
+// BenchmarkOpen measures recovery of 100,000 entries of 600 bytes, roughly the maximum between
+// two snapshots.
 func BenchmarkOpen(b *testing.B) {
 	cfg := wal.Config{FS: vfs.OS(), Dir: b.TempDir(), Key: seal.Key{1}}
 	l, err := wal.Create(cfg, 1, "node", wal.HardState{Term: 1}, nil)

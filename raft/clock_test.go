@@ -13,7 +13,7 @@ import (
 func TestTunedHeartbeatInterval(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 2, usual)
+		g := newGroup(t, 1, 2, productionTiming)
 		for _, c := range []struct{ heartbeat, election, in100Ticks int }{
 			{0, 0, 100}, {1, 50, 100}, {2, 40, 50}, {5, 50, 20}, {20, 50, 20}, {1, 3, 100},
 		} {
@@ -21,7 +21,7 @@ func TestTunedHeartbeatInterval(t *testing.T) {
 				r.node.Tune(raft.Tuning{HeartbeatTicks: c.heartbeat, ElectionTicks: c.election})
 			}
 			before := g.net.sent(raftpb.MsgHeartbeat)
-			<-time.After(8 * time.Second) // of the bubble
+			<-time.After(8 * time.Second) // fake time
 			if got := g.net.sent(raftpb.MsgHeartbeat) - before; got < c.in100Ticks-2 || got > c.in100Ticks+2 {
 				t.Errorf("%+v: %d heartbeats", c, got)
 			}
@@ -32,15 +32,15 @@ func TestTunedHeartbeatInterval(t *testing.T) {
 func TestShorterElectionTimeoutDoesNotDisruptGroup(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 3, usual)
+		g := newGroup(t, 1, 3, productionTiming)
 		was := g.leader().node.Status()
 		for _, id := range g.others(g.follower()) {
 			g.running[id].node.Tune(raft.Tuning{HeartbeatTicks: 25, ElectionTicks: 250})
 		}
 		asked := g.net.sent(raftpb.MsgPreVote)
-		<-time.After(time.Minute) // of the bubble
+		<-time.After(time.Minute) // fake time
 		if g.net.sent(raftpb.MsgPreVote) == asked {
-			t.Error("nobody lost patience")
+			t.Error("no election timer fired")
 		}
 		if is := g.leader().node.Status(); is.ID != was.ID || is.Term != was.Term {
 			t.Errorf("%x leads in term %d, want %x in term %d", is.ID, is.Term, was.ID, was.Term)
@@ -51,19 +51,19 @@ func TestShorterElectionTimeoutDoesNotDisruptGroup(t *testing.T) {
 func TestFailoverScalesWithElectionTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 3, usual)
+		g := newGroup(t, 1, 3, productionTiming)
 		for _, r := range g.running {
 			r.node.Tune(raft.Tuning{ElectionTicks: 100})
 		}
 		g.net.set(func() { g.net.delay = 200 * time.Millisecond })
 		old := g.leader().node.ID()
 		g.halt(old)
-		<-time.After(time.Second) // of the bubble: its last heartbeats arrive
+		<-time.After(time.Second) // let the last heartbeats arrive
 		began := time.Now()
 		g.gone(old, g.others(old)...)
 		g.leader()
 		if took := time.Since(began); took > 2*time.Second {
-			t.Errorf("another leads after %s, want one round of votes", took)
+			t.Errorf("failover took %s, want one round of votes", took)
 		}
 	})
 }

@@ -13,16 +13,17 @@ import (
 	"skep/vfs"
 )
 
-// small makes everything happen often: snapshots, new segments, their removal.
-func small(fsys vfs.FS) raft.Config {
+// smallConfig uses low limits so that snapshots, segment rotation and segment removal are
+// frequent.
+func smallConfig(fsys vfs.FS) raft.Config {
 	cfg := config(fsys)
 	cfg.SnapshotEntries, cfg.SegmentBytes, cfg.KeepEntries = 6, 600, 2
 	return cfg
 }
 
-// surviving checks that a state is what a crash may leave: all of before, then everything
-// in acked, in that order, perhaps with something between that was proposed too.
-func surviving(state, before, acked []string, proposed func(string) bool) error {
+// checkRecovered checks that state holds before and then acked, in order. Unacknowledged
+// proposals may be interleaved with acked.
+func checkRecovered(state, before, acked []string, proposed func(string) bool) error {
 	if len(state) < len(before) || !slices.Equal(state[:len(before)], before) {
 		return fmt.Errorf("the state begins with %q, want %q", state[:min(len(state), len(before))], before)
 	}
@@ -31,9 +32,9 @@ func surviving(state, before, acked []string, proposed func(string) bool) error 
 	for _, data := range state[len(before):] {
 		switch {
 		case seen[data]:
-			return fmt.Errorf("%q is there twice", data)
+			return fmt.Errorf("%q was applied twice", data)
 		case !proposed(data):
-			return fmt.Errorf("%q is there, and nobody proposed it", data)
+			return fmt.Errorf("%q was applied but never proposed", data)
 		case len(left) > 0 && left[0] == data:
 			left = left[1:]
 		}
@@ -45,8 +46,8 @@ func surviving(state, before, acked []string, proposed func(string) bool) error 
 	return nil
 }
 
-// TestRandomPowerCutsLoseNothingThatWasAcknowledged has three writers and a power cut
-// before a random operation on the disk, again and again on what is left.
+// Three writers run until power fails before a random disk operation. Each round restarts from
+// the previous crash image.
 // Fault 5 in docs/faults.md.
 func TestRandomPowerCutsLoseNothingThatWasAcknowledged(t *testing.T) {
 	t.Parallel()
@@ -56,17 +57,17 @@ func TestRandomPowerCutsLoseNothingThatWasAcknowledged(t *testing.T) {
 			var before []string
 			for round := range uint64(5) {
 				r := rand.New(rand.NewPCG(seed, round))
-				story := fmt.Sprintf("seed %d round %d", seed, round)
+				label := fmt.Sprintf("seed %d round %d", seed, round)
 				var acked []string
-				m, acked = untilPowerCut(t, m, r, story)
-				again := lead(t, small(m))
+				m, acked = untilPowerCut(t, m, r, label)
+				again := lead(t, smallConfig(m))
 				state := again.contents()
 				if err := again.stop(); err != nil {
-					t.Fatalf("%s: %v", story, err)
+					t.Fatalf("%s: %v", label, err)
 				}
-				own := func(data string) bool { return strings.HasPrefix(data, story) }
-				if err := surviving(state, before, acked, own); err != nil {
-					t.Fatalf("%s: %v", story, err)
+				own := func(data string) bool { return strings.HasPrefix(data, label) }
+				if err := checkRecovered(state, before, acked, own); err != nil {
+					t.Fatalf("%s: %v", label, err)
 				}
 				before = state
 			}
@@ -74,9 +75,9 @@ func TestRandomPowerCutsLoseNothingThatWasAcknowledged(t *testing.T) {
 	}
 }
 
-// untilPowerCut runs a node with writers until the power is cut, and returns what is left
-// of the disk and what was acknowledged before.
-func untilPowerCut(t *testing.T, m *vfs.Mem, r *rand.Rand, story string) (left *vfs.Mem, acked []string) {
+// untilPowerCut runs a node with writers until power fails. It returns the crash image and the
+// acknowledged entries.
+func untilPowerCut(t *testing.T, m *vfs.Mem, r *rand.Rand, label string) (left *vfs.Mem, acked []string) {
 	t.Helper()
 	machine := newMachine(t)
 	cut := make(chan struct{})
@@ -92,7 +93,7 @@ func untilPowerCut(t *testing.T, m *vfs.Mem, r *rand.Rand, story string) (left *
 			close(cut)
 		}
 	})
-	node := startMachine(t, small(m), machine)
+	node := startMachine(t, smallConfig(m), machine)
 	node.lead(t)
 	var writers sync.WaitGroup
 	for w := range 3 {
@@ -101,9 +102,9 @@ func untilPowerCut(t *testing.T, m *vfs.Mem, r *rand.Rand, story string) (left *
 				select {
 				case <-cut:
 					return
-				case o := <-machine.propose(fmt.Sprintf("%s writer %d entry %d %s", story, w, i, padding))[0]:
+				case o := <-machine.propose(fmt.Sprintf("%s writer %d entry %d %s", label, w, i, padding))[0]:
 					if o != applied {
-						t.Errorf("%s: a proposal was %s", story, o)
+						t.Errorf("%s: a proposal was %s", label, o)
 						return
 					}
 				}
@@ -112,15 +113,14 @@ func untilPowerCut(t *testing.T, m *vfs.Mem, r *rand.Rand, story string) (left *
 	}
 	writers.Wait()
 	if err := node.stop(); err != nil {
-		t.Fatalf("%s: %v", story, err)
+		t.Fatalf("%s: %v", label, err)
 	}
 	return left, acked
 }
 
-// TestCrashAtEveryStep cuts the power before each operation on the disk, while entries
-// are written, segments begin, snapshots are written and renamed and old files removed,
-// and recovers from the states which that may leave: all of them, or if there are very
-// many, the first ones and some at random.
+// TestCrashAtEveryStep simulates power loss before each disk operation during appends, segment
+// rotation, snapshots and cleanup. It recovers from every crash image or, if there are too
+// many, from the first ones and a random sample.
 // Fault 9 in docs/faults.md.
 func TestCrashAtEveryStep(t *testing.T) {
 	t.Parallel()
@@ -133,17 +133,17 @@ func TestCrashAtEveryStep(t *testing.T) {
 		recover := func(step, what string, image *vfs.Mem, acked []string) {
 			t.Helper()
 			images++
-			r := lead(t, small(image))
+			r := lead(t, smallConfig(image))
 			state := r.contents()
 			if err := r.stop(); err != nil {
 				t.Fatalf("before %s, %s: %v", step, what, err)
 			}
 			own := func(data string) bool { return strings.HasPrefix(data, "entry ") }
-			if err := surviving(state, nil, acked, own); err != nil {
+			if err := checkRecovered(state, nil, acked, own); err != nil {
 				t.Fatalf("before %s, %s: %v", step, what, err)
 			}
 		}
-		var mu sync.Mutex // the log and a snapshot may be written at once
+		var mu sync.Mutex // log and snapshot writes are concurrent
 		m.Trace(func(op vfs.Op, name string) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -161,7 +161,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 				recover(step, "at random", m.Crash(random), acked)
 			}
 		})
-		r := startMachine(t, small(m), machine)
+		r := startMachine(t, smallConfig(m), machine)
 		r.lead(t)
 		for _, data := range numbered(1, 60) {
 			r.apply(t, data)

@@ -10,14 +10,16 @@ import (
 	"skep/vfs"
 )
 
-// usual sets the clock that managers have: a silent leader is missed after 800 ms at least.
-func usual(c *raft.Config) { c.Tick, c.ElectionTicks, c.HeartbeatTicks = 80*time.Millisecond, 10, 1 }
+// productionTiming uses the managers' default timing, with an 800 ms minimum election timeout.
+func productionTiming(c *raft.Config) {
+	c.Tick, c.ElectionTicks, c.HeartbeatTicks = 80*time.Millisecond, 10, 1
+}
 
-// gone has members hear, within a few milliseconds of each other, that another's process has ended.
-func (g *group) gone(id uint64, hear ...uint64) {
-	for _, other := range hear {
+// gone reports to the given members, a few milliseconds apart, that member id has exited.
+func (g *group) gone(id uint64, recipients ...uint64) {
+	for _, other := range recipients {
 		g.running[other].node.ReportGone(id)
-		<-time.After(3 * time.Millisecond) // of the bubble
+		<-time.After(3 * time.Millisecond) // fake time
 	}
 }
 
@@ -25,12 +27,12 @@ func TestFastFailoverOnLeaderExit(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		members int
-		disk    time.Duration // what a sync takes
+		disk    time.Duration // sync latency
 		within  time.Duration
 	}{
 		{3, 0, 500 * time.Millisecond},
 		{3, 40 * time.Millisecond, 500 * time.Millisecond},
-		// Where all that are left have to agree, it may take the usual election after all.
+		// When a quorum needs every survivor, failover may fall back to a regular election.
 		{5, 0, 3 * time.Second},
 		{5, 40 * time.Millisecond, 3 * time.Second},
 		{7, 0, 3 * time.Second},
@@ -38,7 +40,7 @@ func TestFastFailoverOnLeaderExit(t *testing.T) {
 		t.Run(fmt.Sprintf("%d members, a sync takes %s", c.members, c.disk), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				g := newGroup(t, 1, c.members, usual)
+				g := newGroup(t, 1, c.members, productionTiming)
 				if c.disk > 0 {
 					for _, disk := range g.disks {
 						disk.Inject(vfs.Rule{Op: vfs.OpSync, Delay: c.disk})
@@ -51,7 +53,7 @@ func TestFastFailoverOnLeaderExit(t *testing.T) {
 					g.gone(old, g.others(old)...)
 					next := g.leader()
 					if took := time.Since(began); took > c.within {
-						t.Errorf("another leads after %s, want %s at most", took, c.within)
+						t.Errorf("failover took %s, want at most %s", took, c.within)
 					}
 					next.apply(t, fmt.Sprint("after ", old))
 				}
@@ -63,7 +65,7 @@ func TestFastFailoverOnLeaderExit(t *testing.T) {
 func TestFalseReportGoneIsHarmless(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 5, usual)
+		g := newGroup(t, 1, 5, productionTiming)
 		leader := g.leader()
 		was := leader.node.Status()
 		for _, id := range g.others(was.ID) {

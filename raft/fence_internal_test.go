@@ -15,13 +15,13 @@ import (
 	"skep/model"
 )
 
-// TestFenceRules goes through testdata/fence: what a member's disk had at the start, what it
-// said since, and what others tell it.
+// TestFenceRules runs testdata/fence.txt. Each case gives a member's initial disk state, its
+// later responses and the watermarks that peers report.
 func TestFenceRules(t *testing.T) {
 	t.Parallel()
 	datadriven.RunTest(t, "testdata/fence.txt", func(t *testing.T, d *datadriven.TestData) string {
 		t.Helper()
-		l, prev := aLoop(t, d), false
+		l, prev := loopFromArgs(t, d), false
 		var out []string
 		for _, line := range strings.Split(d.Input, "\n") {
 			err := act(t, l, strings.Fields(line))
@@ -42,9 +42,9 @@ func TestFenceRules(t *testing.T) {
 	})
 }
 
-// aLoop is the loop of member 1, as the directive says: the term and the last index of its disk, the
-// commit index there, who votes, and who else is a member or was one.
-func aLoop(t *testing.T, d *datadriven.TestData) *loop {
+// loopFromArgs builds member 1's loop from the directive: the stored term, last index and
+// commit index, and the voters, other members and removed members.
+func loopFromArgs(t *testing.T, d *datadriven.TestData) *loop {
 	t.Helper()
 	group := Native
 	if d.HasArg("mixed") {
@@ -106,8 +106,9 @@ func parseMark(t *testing.T, s string) watermark {
 	return watermark{parse(t, term), parse(t, index)}
 }
 
-// act does what a line says: "starts", "acknowledges 5/7", "votes 6", "hears-of-term 9", "added 4",
-// "2 tells" something that is known of member 1, or nothing, "2 leads 5/7", with its term and commit index.
+// act executes one input line: "starts", "acknowledges 5/7", "votes 6", "hears-of-term 9",
+// "added 4", "2 tells" with an optional watermark for member 1, or "2 leads 5/7" with the
+// leader's term and commit index.
 func act(t *testing.T, l *loop, words []string) error {
 	t.Helper()
 	switch words[0] {
@@ -148,7 +149,7 @@ func actOther(t *testing.T, l *loop, from uint64, words []string) error {
 		cur := parseMark(t, words[1])
 		return l.checkRollback(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &from, Term: &cur.term, Commit: &cur.index})
 	default:
-		t.Fatalf("%q does nothing", words)
+		t.Fatalf("unknown action %q", words)
 		return nil
 	}
 }
@@ -167,9 +168,9 @@ func TestNonMemberWatermarksAreIgnored(t *testing.T) {
 		had []*skep.Had
 	}{
 		{2, []*skep.Had{{Member: 3, Term: 5, Index: 7}, {Member: 4, Term: 5, Index: 7}, {Member: 2, Term: 5, Index: 6}, {Member: 1, Term: 1, Index: 1}}},
-		{3, []*skep.Had{{Member: 3, Term: 4, Index: 99}, {Member: 2, Term: 6, Index: 1}, {}}}, // of before, and of a later term
-		{4, []*skep.Had{{Member: 3, Term: 50, Index: 7}}},                                     // it was removed
-		{8, []*skep.Had{{Member: 2, Term: 50, Index: 7}}},                                     // it is no member
+		{3, []*skep.Had{{Member: 3, Term: 4, Index: 99}, {Member: 2, Term: 6, Index: 1}, {}}}, // one stale, one from a later term
+		{4, []*skep.Had{{Member: 3, Term: 50, Index: 7}}},                                     // removed member
+		{8, []*skep.Had{{Member: 2, Term: 50, Index: 7}}},                                     // non-member
 	} {
 		if err := l.receiveWatermarks(said.by, said.had); err != nil {
 			t.Fatal(err)
@@ -180,23 +181,23 @@ func TestNonMemberWatermarksAreIgnored(t *testing.T) {
 		got = append(got, strings.Join([]string{strconv.FormatUint(h.GetMember(), 10), strconv.FormatUint(h.GetTerm(), 10), strconv.FormatUint(h.GetIndex(), 10)}, "/"))
 	}
 	if want := "2/6/1 3/5/7"; strings.Join(got, " ") != want {
-		t.Errorf("it remembers %q, want %q", got, want)
+		t.Errorf("watermarks = %q, want %q", got, want)
 	}
 	n.watermarks.forget([]uint64{2})
 	if len(n.Had()) != 1 {
-		t.Error("it remembers a member that was removed")
+		t.Error("the watermark of a removed member was kept")
 	}
 	for id := range uint64(2 * maxWatermarks) {
 		n.watermarks.raise(id+100, watermark{1, 1})
 	}
 	if got := len(n.Had()); got > maxWatermarks {
-		t.Errorf("it remembers %d members", got)
+		t.Errorf("got %d watermarks, want at most maxWatermarks", got)
 	}
 }
 
-// While raft takes several messages at once it may lose the leadership before the loop hears of
-// it. Its Progress has then all that was proposed, on the disk or not: to be told of that later
-// would end this member.
+// Raft may lose leadership within a batch of messages, before the loop notices. Its Progress
+// then includes unsynced proposals. Recording that as a watermark could later make this member
+// exit as rolled back.
 func TestDeposedLeaderRecordsNoUnsyncedWatermark(t *testing.T) {
 	t.Parallel()
 	n := &Node{id: 1, cfg: Config{ElectionTicks: 10, HeartbeatTicks: 1, Log: slog.New(slog.DiscardHandler)}}
@@ -243,6 +244,6 @@ func TestDeposedLeaderRecordsNoUnsyncedWatermark(t *testing.T) {
 	step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(2)), To: &n.id, Term: new(term + 1)})
 	l.updateProgress()
 	if got, want := n.watermarks.byID[n.id], (watermark{term, synced}); got != want {
-		t.Errorf("it is noted to have had %v, want %v", got, want)
+		t.Errorf("watermark = %v, want %v", got, want)
 	}
 }

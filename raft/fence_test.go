@@ -16,13 +16,13 @@ import (
 	"skep/vfs"
 )
 
-// wantForgotten waits until a member has ended since others know that it had more.
-func (g *group) wantForgotten(id uint64) {
+// wantRollbackExit waits for a member to exit because its log is behind its watermark.
+func (g *group) wantRollbackExit(id uint64) {
 	g.t.Helper()
 	r := g.running[id]
 	time.AfterFunc(10*time.Second, r.end)
 	if err := r.wait(); err == nil || !strings.Contains(err.Error(), "older than what it has acknowledged") {
-		g.t.Errorf("member %d, rolled back, ends with %v; want an error that says so", id, err)
+		g.t.Errorf("member %d exited with %v, want a rollback error", id, err)
 	}
 	g.net.set(func() { delete(g.net.nodes, id) })
 	delete(g.running, id)
@@ -33,21 +33,22 @@ func TestRolledBackMemberExits(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
 		members int
-		// leads tells that who led is rolled back, and not a follower; leader is another then.
+		// leads rolls back the leader instead of a follower. The leader argument below is then another
+		// member.
 		leads bool
-		// meanwhile is what happens while it is away.
+		// meanwhile runs while the member is down.
 		meanwhile func(g *group, leader, third uint64)
-		// voted tells that after the copy was made it had only to do with an election.
+		// voted means that the member only took part in an election after the disk was copied.
 		voted bool
 	}{
 		"the same leader": {members: 3, meanwhile: func(*group, uint64, uint64) {}},
-		"another leads": {members: 3, meanwhile: func(g *group, _, third uint64) {
+		"new leader": {members: 3, meanwhile: func(g *group, _, third uint64) {
 			if err := g.leader().node.TransferLeadership(g.t.Context(), third); err != nil {
 				g.t.Fatal(err)
 			}
 			g.apply("after")
 		}},
-		"who led knows nothing any more": {members: 3, meanwhile: func(g *group, leader, third uint64) {
+		"leader restarted": {members: 3, meanwhile: func(g *group, leader, third uint64) {
 			if err := g.leader().node.TransferLeadership(g.t.Context(), third); err != nil {
 				g.t.Fatal(err)
 			}
@@ -55,15 +56,15 @@ func TestRolledBackMemberExits(t *testing.T) {
 			g.start(leader, nil)
 			g.apply("after")
 		}},
-		"who led is gone":               {members: 3, meanwhile: func(g *group, leader, _ uint64) { g.halt(leader) }},
-		"it led":                        {members: 3, leads: true, meanwhile: func(g *group, _, _ uint64) { g.apply("after") }},
-		"it led, and is back at once":   {members: 3, leads: true, meanwhile: func(*group, uint64, uint64) {}},
-		"it led, and one other is gone": {members: 3, leads: true, meanwhile: func(g *group, _, third uint64) { g.halt(third) }},
-		"one of two":                    {members: 2, meanwhile: func(*group, uint64, uint64) {}},
-		"one of two, which led":         {members: 2, leads: true, meanwhile: func(*group, uint64, uint64) {}},
-		"one of five, and two are gone": {members: 5, meanwhile: func(g *group, leader, third uint64) { g.halt(leader); g.halt(third) }},
-		"one of five, which led":        {members: 5, leads: true, meanwhile: func(g *group, _, third uint64) { g.halt(third); g.apply("after") }},
-		"all that it forgot is a term":  {members: 3, voted: true, meanwhile: func(*group, uint64, uint64) {}},
+		"leader down":                        {members: 3, meanwhile: func(g *group, leader, _ uint64) { g.halt(leader) }},
+		"former leader":                      {members: 3, leads: true, meanwhile: func(g *group, _, _ uint64) { g.apply("after") }},
+		"former leader restarts immediately": {members: 3, leads: true, meanwhile: func(*group, uint64, uint64) {}},
+		"former leader with a peer down":     {members: 3, leads: true, meanwhile: func(g *group, _, third uint64) { g.halt(third) }},
+		"one of two":                         {members: 2, meanwhile: func(*group, uint64, uint64) {}},
+		"leader of two":                      {members: 2, leads: true, meanwhile: func(*group, uint64, uint64) {}},
+		"one of five with two down":          {members: 5, meanwhile: func(g *group, leader, third uint64) { g.halt(leader); g.halt(third) }},
+		"leader of five":                     {members: 5, leads: true, meanwhile: func(g *group, _, third uint64) { g.halt(third); g.apply("after") }},
+		"only a term is lost":                {members: 3, voted: true, meanwhile: func(*group, uint64, uint64) {}},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -95,7 +96,7 @@ func TestRolledBackMemberExits(t *testing.T) {
 				test.meanwhile(g, leader, third)
 				g.disks[victim] = old
 				g.start(victim, nil)
-				g.wantForgotten(victim)
+				g.wantRollbackExit(victim)
 			})
 		})
 	}
@@ -110,7 +111,7 @@ func TestMemberRolledBackToSingleNodeExits(t *testing.T) {
 		old := g.disks[1].Copy()
 		g.join(2)
 		g.join(3)
-		g.settle("all vote", func(s raft.Status) bool { return len(s.Members) == 3 && len(s.Learners) == 0 })
+		g.settle("all members are voters", func(s raft.Status) bool { return len(s.Members) == 3 && len(s.Learners) == 0 })
 		if err := g.running[1].node.TransferLeadership(t.Context(), 3); err != nil {
 			t.Fatal(err)
 		}
@@ -122,16 +123,16 @@ func TestMemberRolledBackToSingleNodeExits(t *testing.T) {
 		g.apply("after")
 		g.disks[1] = old
 		g.start(1, nil)
-		g.wantForgotten(1)
+		g.wantRollbackExit(1)
 	})
 }
 
-// lonely returns a group of so many members of which only the first runs, which led.
-func lonely(t *testing.T, members int) (*group, raft.Status) {
+// groupWithOneRunning returns a group in which only member 1, the former leader, is running.
+func groupWithOneRunning(t *testing.T, members int) (*group, raft.Status) {
 	t.Helper()
 	g := newGroup(t, 1, members, nil)
 	g.apply(numbered(1, 10)...)
-	g.settle("all have it", nil)
+	g.settle("the entries are replicated", nil)
 	if s := g.running[1].node.Status(); s.Leader != s.ID {
 		t.Fatalf("%d leads, want the first", s.Leader)
 	}
@@ -155,7 +156,7 @@ func TestClosedFenceBlocksElections(t *testing.T) {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				g, s := lonely(t, members)
+				g, s := groupWithOneRunning(t, members)
 				node := g.running[1].node
 				asks := func(from uint64, typ raftpb.MessageType, term uint64) {
 					if err := node.Step(t.Context(), &raftpb.Message{
@@ -173,22 +174,22 @@ func TestClosedFenceBlocksElections(t *testing.T) {
 				for need := members / 2; need > 1; need-- {
 					node.Told(uint64(need), nil)
 				}
-				node.Told(77, nil) // who is no member does not count
+				node.Told(77, nil) // non-members do not count
 				time.Sleep(5 * time.Second)
 				if n := g.net.sent(raftpb.MsgPreVoteResp) + g.net.sent(raftpb.MsgVoteResp) + g.net.sent(raftpb.MsgPreVote) + g.net.sent(raftpb.MsgVote); n > 0 {
-					t.Fatalf("it sent %d messages of an election", n)
+					t.Fatalf("sent %d election messages, want none", n)
 				}
-				// A request that waits is answered when it may be, unless it is void by now.
+				// Deferred vote requests are answered when the fence opens, unless they are stale.
 				asks(2, raftpb.MsgVote, s.Term+2)
 				time.Sleep(100 * time.Millisecond)
 				node.Told(uint64(members), nil)
 				synctest.Wait()
 				if n := g.net.sent(raftpb.MsgVoteResp); n != 1 || g.net.sent(raftpb.MsgPreVote) != 0 {
-					t.Errorf("once it might, it answered %d requests, want the one that is not old", n)
+					t.Errorf("answered %d requests after the fence opened, want only the current one", n)
 				}
 				time.Sleep(3 * time.Second)
 				if g.net.sent(raftpb.MsgPreVote) == 0 {
-					t.Error("it does not stand for election")
+					t.Error("the member did not campaign")
 				}
 			})
 		})
@@ -198,7 +199,7 @@ func TestClosedFenceBlocksElections(t *testing.T) {
 func TestClosedFenceAllowsReplication(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g, s := lonely(t, 3)
+		g, s := groupWithOneRunning(t, 3)
 		from, term := uint64(2), s.Term+1
 		entry := &raftpb.Entry{Index: new(s.LastIndex + 1), Term: &term, Data: []byte("theirs")}
 		if err := g.running[1].node.Step(t.Context(), &raftpb.Message{
@@ -209,20 +210,20 @@ func TestClosedFenceAllowsReplication(t *testing.T) {
 		}
 		synctest.Wait()
 		if got := g.running[1].contents(); !slices.Contains(got, "theirs") {
-			t.Errorf("it has %q", got)
+			t.Errorf("state = %q", got)
 		}
 	})
 }
 
-// The others may elect somebody whose own vote is not on its disk yet. It leads then, and is not
-// to be told afterwards that it has forgotten that.
+// A candidate can win before its own vote is synced. A crash at that point must not be
+// reported as a rollback.
 func TestUnsyncedLeaderEntriesAreNotRollback(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {
 		synctest.Test(t, func(t *testing.T) {
 			g := newGroup(t, 1, 3, nil)
 			g.apply(numbered(1, 10)...)
-			g.settle("all have it", nil)
+			g.settle("the entries are replicated", nil)
 			next := g.follower()
 			g.disks[next].Inject(vfs.Rule{Op: vfs.OpSync, Delay: 3 * time.Second})
 			if err := g.leader().node.TransferLeadership(t.Context(), next); err != nil {
@@ -230,17 +231,17 @@ func TestUnsyncedLeaderEntriesAreNotRollback(t *testing.T) {
 			}
 			time.Sleep(400 * time.Millisecond)
 			if s := g.running[next].node.Status(); s.Leader != next {
-				t.Fatalf("%d leads, want the one with the slow disk to", s.Leader)
+				t.Fatalf("leader = %d, want the member with the slow disk", s.Leader)
 			}
 			g.crash(next, rand.New(rand.NewPCG(seed, 1)))
 			g.start(next, nil)
 			g.apply("after")
-			g.settle("it is back", nil)
+			g.settle("the restarted member catches up", nil)
 		})
 	}
 }
 
-// What was acknowledged to a leader that could not commit it gives way to what another one has.
+// A new leader may overwrite entries that were acknowledged but never committed.
 func TestTruncationByNewLeaderIsNotRollback(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -250,35 +251,35 @@ func TestTruncationByNewLeaderIsNotRollback(t *testing.T) {
 		id := old.node.ID()
 		with := g.others(id)[0]
 		rest := slices.DeleteFunc(g.others(id), func(o uint64) bool { return o == with })
-		g.net.part([]uint64{id, with}, rest)
+		g.net.partition([]uint64{id, with}, rest)
 		old.propose(slices.Repeat([]string{"lost"}, 30)...)
-		time.Sleep(500 * time.Millisecond) // they tell each other that both have it
+		time.Sleep(500 * time.Millisecond) // let both exchange watermarks
 		g.net.set(func() { g.net.cut[link{id, with}], g.net.cut[link{with, id}] = true, true })
 		time.Sleep(3 * time.Second)
 		g.apply(numbered(11, 12)...)
 		g.net.heal()
-		g.settle("all agree", nil)
+		g.settle("the group converges", nil)
 		for _, again := range []uint64{id, with} {
 			g.halt(again)
 			g.start(again, nil)
-			g.settle("it is back", nil)
+			g.settle("the restarted member catches up", nil)
 		}
 		if got := g.leader().contents(); !slices.Equal(got, numbered(1, 12)) {
-			t.Errorf("there is %q", got)
+			t.Errorf("state = %q", got)
 		}
 	})
 }
 
-// TestCrashIsNotRollback cuts the power of members with slow disks, parts the network and
-// hands over leadership at random. That no member ends by itself is looked at whenever one is
-// halted, and at the end.
+// TestCrashIsNotRollback randomly combines power loss, slow disks, partitions and leadership
+// transfers. Each halt, including the final ones, checks that the member did not exit with an
+// error.
 func TestCrashIsNotRollback(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 30))
 			members := 2 + r.IntN(4)
-			g := newGroup(t, seed, members, short)
+			g := newGroup(t, seed, members, shortLog)
 			t.Cleanup(func() {
 				if t.Failed() {
 					t.Logf("seed %d, %d members", seed, members)
@@ -295,11 +296,12 @@ func TestCrashIsNotRollback(t *testing.T) {
 				case k == 4 && up != nil:
 					up.propose(fmt.Sprint("step ", step), fmt.Sprint("and ", step))
 				case k == 5 && up != nil:
-					// Of the log alone: those of a snapshot hold a lock, and nobody waits for one in a bubble.
+					// Delay only log syncs. Snapshot syncs hold a mutex, and synctest cannot advance time while a
+					// goroutine waits for one.
 					fault := g.disks[id].Inject(vfs.Rule{Op: vfs.OpSync, Name: "*.log", Delay: time.Duration(r.IntN(1500)) * time.Millisecond})
 					time.AfterFunc(time.Duration(r.IntN(3000))*time.Millisecond, fault.Remove)
 				case k == 6:
-					g.net.part([]uint64{id}, slices.DeleteFunc(ids(members), func(o uint64) bool { return o == id }))
+					g.net.partition([]uint64{id}, slices.DeleteFunc(ids(members), func(o uint64) bool { return o == id }))
 					time.AfterFunc(time.Duration(r.IntN(2000))*time.Millisecond, g.net.heal)
 				case k == 7 && up != nil:
 					go func() { _ = up.node.TransferLeadership(t.Context(), 0) }()
@@ -313,9 +315,9 @@ func TestCrashIsNotRollback(t *testing.T) {
 				}
 			}
 			for <-g.leader().propose("after")[0] != applied {
-				time.Sleep(10 * time.Millisecond) // a handover is under way
+				time.Sleep(10 * time.Millisecond) // a leadership transfer is in progress
 			}
-			g.settle("all agree", nil)
+			g.settle("the group converges", nil)
 			for _, id := range ids(members) {
 				g.halt(id)
 			}
@@ -336,7 +338,7 @@ func TestWatermarksAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
 		g.apply(numbered(1, 10)...)
-		g.settle("all have it", nil)
+		g.settle("the entries are replicated", nil)
 		time.Sleep(time.Second)
 		s := g.leader().node.Status()
 		for id, r := range g.running {
@@ -346,7 +348,7 @@ func TestWatermarksAreShared(t *testing.T) {
 			}
 			for _, other := range ids(3) {
 				if want := [2]uint64{s.Term, s.LastIndex}; got[other] != want && other != id {
-					t.Errorf("member %d knows that %d had %v, want %v", id, other, got[other], want)
+					t.Errorf("member %d: watermark of %d = %v, want %v", id, other, got[other], want)
 				}
 			}
 		}
@@ -355,7 +357,7 @@ func TestWatermarksAreShared(t *testing.T) {
 		time.Sleep(time.Second)
 		known := slices.IndexFunc(g.running[1].node.Had(), func(h *skep.Had) bool { return h.GetMember() == 3 })
 		if known < 0 {
-			t.Error("a member that was started again has not been told of the third")
+			t.Error("the restarted member did not receive the third member's watermark")
 		}
 	})
 }

@@ -17,7 +17,7 @@ import (
 	"skep/vfs"
 )
 
-// survivor returns the configuration of a member whose group has ended, and what it has.
+// survivor stops the group and returns one member's configuration and state.
 func survivor(t *testing.T, g *group, id uint64) (raft.Config, []string) {
 	t.Helper()
 	state := g.running[id].contents()
@@ -29,13 +29,13 @@ func survivor(t *testing.T, g *group, id uint64) (raft.Config, []string) {
 	return cfg, state
 }
 
-// wantAlone checks that a node is all there is, and that others were removed.
+// wantAlone checks that r is the only member and that the given members were removed.
 func wantAlone(t *testing.T, r *running, removed ...uint64) {
 	t.Helper()
 	s := r.node.Status()
 	got := slices.Sorted(slices.Values(s.Removed))
 	if len(s.Members) != 1 || len(s.Learners) != 0 || s.Leader != s.ID || !slices.Equal(got, removed) {
-		t.Errorf("the group is %v with the learners %v, led by %x, without %v; want only this one, without %v", s.Members, s.Learners, s.Leader, got, removed)
+		t.Errorf("got members %v, learners %v, leader %x, removed %v; want one member and removed %v", s.Members, s.Learners, s.Leader, got, removed)
 	}
 }
 
@@ -45,18 +45,18 @@ func TestForceNewKeepsDataAndRejectsOldMembers(t *testing.T) {
 		name    string
 		change  func(*raft.Config)
 		entries int
-	}{{"from the log", nil, 20}, {"from a snapshot and the log", short, 47}} {
+	}{{"from the log", nil, 20}, {"from a snapshot and the log", shortLog, 47}} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, 1, 3, c.change)
 				g.apply(numbered(1, c.entries)...)
-				g.settle("all have it", nil)
+				g.settle("the entries are replicated", nil)
 				cfg, want := survivor(t, g, 2)
 				cfg.Addr = "10.1.1.1:2377"
 				r := lead(t, cfg)
 				if got := r.contents(); !slices.Equal(got, want) {
-					t.Errorf("it has %d entries, want %d", len(got), len(want))
+					t.Errorf("got %d entries, want %d", len(got), len(want))
 				}
 				wantAlone(t, r, 1, 3)
 				if got := r.node.Status().Members[0].GetAddr(); got != cfg.Addr {
@@ -68,7 +68,7 @@ func TestForceNewKeepsDataAndRejectsOldMembers(t *testing.T) {
 						t.Errorf("a message of %d: %v, want ErrRemoved", old, err)
 					}
 				}
-				for _, again := range []bool{true, false} { // the flag stayed, or is gone
+				for _, again := range []bool{true, false} { // restart with and without the flag
 					r.apply(t, fmt.Sprint(again))
 					want = append(want, fmt.Sprint(again))
 					if err := r.stop(); err != nil {
@@ -78,7 +78,7 @@ func TestForceNewKeepsDataAndRejectsOldMembers(t *testing.T) {
 					r = lead(t, cfg)
 					wantAlone(t, r, 1, 3)
 					if got := r.contents(); !slices.Equal(got, want) {
-						t.Errorf("it has %q, want %q", got, want)
+						t.Errorf("state = %q, want %q", got, want)
 					}
 				}
 			})
@@ -89,14 +89,14 @@ func TestForceNewKeepsDataAndRejectsOldMembers(t *testing.T) {
 func TestForceNewStopsOldMembers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 3, short)
+		g := newGroup(t, 1, 3, shortLog)
 		g.apply(numbered(1, 20)...)
-		g.settle("all have it", nil)
+		g.settle("the entries are replicated", nil)
 		for id := uint64(1); id <= 3; id++ {
 			g.halt(id)
 		}
 		force := true
-		g.change = func(c *raft.Config) { short(c); c.ForceNew = force }
+		g.change = func(c *raft.Config) { shortLog(c); c.ForceNew = force }
 		g.start(1, nil)
 		g.running[1].lead(t)
 		force = false
@@ -104,7 +104,7 @@ func TestForceNewStopsOldMembers(t *testing.T) {
 		old := g.running[2]
 		delete(g.running, 2)
 		if err := old.wait(); !errors.Is(err, raft.ErrRemoved) {
-			t.Errorf("the old member ended with %v, want ErrRemoved", err)
+			t.Errorf("the old member exited with %v, want ErrRemoved", err)
 		}
 		g.apply(numbered(21, 40)...)
 		g.join(4)
@@ -117,19 +117,19 @@ func TestForceNewPromotesLearner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 1, nil)
 		g.apply(numbered(1, 400)...)
-		g.net.delay = 300 * time.Millisecond // it is not promoted so soon
+		g.net.delay = 300 * time.Millisecond // delay promotion
 		g.join(2)
 		for g.running[2].node.Status().Applied < 5 {
 			time.Sleep(50 * time.Millisecond)
 		}
 		if s := g.running[2].node.Status(); len(s.Members) == 2 && len(s.Learners) == 0 {
-			t.Fatal("it votes already")
+			t.Fatal("the learner was already promoted")
 		}
 		cfg, want := survivor(t, g, 2)
 		r := lead(t, cfg)
 		wantAlone(t, r, 1)
 		if got := r.contents(); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
-			t.Errorf("it has %d entries, want at least %d", len(got), len(want))
+			t.Errorf("got %d entries, want at least %d", len(got), len(want))
 		}
 	})
 }
@@ -146,11 +146,11 @@ func TestForceNewRejectsNonMember(t *testing.T) {
 		}
 		cfg.ForceNew, cfg.StateMachine = true, newMachine(t)
 		if _, err := raft.New(cfg); model.KindOf(err) != model.Precondition {
-			t.Errorf("got %v, want a refusal", err)
+			t.Errorf("got %v, want Precondition", err)
 		}
 		joins.ForceNew, joins.StateMachine = true, newMachine(t)
 		if _, err := raft.New(joins); err == nil {
-			t.Error("it joins and is forced to be alone at once")
+			t.Error("New accepted both joining and forcing a new group")
 		}
 	})
 }
@@ -158,9 +158,9 @@ func TestForceNewRejectsNonMember(t *testing.T) {
 func TestForceNewSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 3, short)
+		g := newGroup(t, 1, 3, shortLog)
 		g.apply(numbered(1, 25)...)
-		g.settle("all have it", nil)
+		g.settle("the entries are replicated", nil)
 		cfg, want := survivor(t, g, 3)
 		disk := g.disks[3]
 		random := rand.New(rand.NewPCG(1, 1))
@@ -182,7 +182,7 @@ func TestForceNewSurvivesPowerLoss(t *testing.T) {
 			r := lead(t, cfg)
 			wantAlone(t, r, 1, 2)
 			if got := r.contents(); !slices.Equal(got, want) {
-				t.Errorf("image %d: it has %q, want %q", i, got, want)
+				t.Errorf("image %d: state = %q, want %q", i, got, want)
 			}
 			if err := r.stop(); err != nil {
 				t.Fatal(err)

@@ -30,17 +30,17 @@ func TestFullDiskTransfersLeadership(t *testing.T) {
 			}
 		}
 		if next := g.leader(); next == old {
-			t.Error("a member leads whose disk is full")
+			t.Error("the member with the full disk is still the leader")
 		}
 		if _, err := old.node.ReadIndex(t.Context()); err != nil {
-			t.Errorf("it cannot tell what is current: %v", err)
+			t.Errorf("read with a full disk: %v", err)
 		}
 		g.disks[id].SetCapacity(0)
 		time.Sleep(2 * time.Second)
-		g.settle("it has caught up", nil)
+		g.settle("the member catches up", nil)
 		g.halt(id)
 		g.start(id, nil)
-		g.settle("it has started again", nil)
+		g.settle("the restarted member catches up", nil)
 	})
 }
 
@@ -55,15 +55,15 @@ func TestSoleMemberRecoversFromFullDisk(t *testing.T) {
 		outcomes := r.propose(numbered(11, 60)...)
 		time.Sleep(5 * time.Second)
 		if got := r.contents(); len(got) >= 60 {
-			t.Fatal("it wrote to a full disk")
+			t.Fatal("writes succeeded on a full disk")
 		}
 		if err := r.node.Full(); model.KindOf(err) != model.Unavailable || !strings.Contains(err.Error(), "bytes must be free") {
-			t.Errorf("it says %v, and should name the space that it needs", err)
+			t.Errorf("Full() = %v, want the required space", err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := r.node.ReadIndex(ctx); err != nil {
-			t.Errorf("it cannot be read: %v", err)
+			t.Errorf("read with a full disk: %v", err)
 		}
 		disk.SetCapacity(0)
 		for _, o := range outcomes {
@@ -72,25 +72,24 @@ func TestSoleMemberRecoversFromFullDisk(t *testing.T) {
 			}
 		}
 		if err := r.node.Full(); err != nil {
-			t.Errorf("with space again it says %v", err)
+			t.Errorf("Full() = %v after freeing space", err)
 		}
 		disk.SetCapacity(disk.Used())
 		r.propose(numbered(61, 100)...)
 		time.Sleep(time.Second)
 		if err := r.stop(); err != nil {
-			t.Errorf("a member whose disk is full ended with %v", err)
+			t.Errorf("the member with the full disk exited with %v", err)
 		}
 		disk.SetCapacity(0)
 		g.start(1, nil)
 		g.running[1].lead(t)
 		if got := g.running[1].contents(); len(got) < 60 || !slices.Equal(got[:60], numbered(1, 60)) {
-			t.Errorf("after that it has %q", got)
+			t.Errorf("state after restart = %q", got)
 		}
 	})
 }
 
-// TestSnapshotInstallWaitsForSpace has a member that takes a snapshot
-// find no space at each step of it.
+// TestSnapshotInstallWaitsForSpace injects ENOSPC at each step of installing a snapshot.
 // Fault 10 in docs/faults.md: the snapshot of another member.
 func TestSnapshotInstallWaitsForSpace(t *testing.T) {
 	t.Parallel()
@@ -108,35 +107,35 @@ func TestSnapshotInstallWaitsForSpace(t *testing.T) {
 		t.Run(fmt.Sprintf("%s of %s after %d", step.Op, step.Name, step.Skip), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				g := newGroup(t, 1, 3, short)
+				g := newGroup(t, 1, 3, shortLog)
 				g.apply(numbered(1, 15)...)
 				away := g.follower()
-				g.net.part([]uint64{away}, g.others(away))
+				g.net.partition([]uint64{away}, g.others(away))
 				g.apply(numbered(16, 100)...)
 				step.Err = syscall.ENOSPC
 				fault := g.disks[away].Inject(step)
 				g.net.heal()
 				time.Sleep(5 * time.Second)
 				if fault.Hits() == 0 {
-					t.Fatal("it did not get there")
+					t.Fatal("the fault never triggered")
 				}
 				if got := g.running[away].contents(); len(got) > 15 {
-					t.Errorf("without space it has %d entries", len(got))
+					t.Errorf("applied %d entries with a full disk", len(got))
 				}
 				g.apply(numbered(101, 110)...)
 				fault.Remove()
-				g.settle("it has caught up", nil)
+				g.settle("the member catches up", nil)
 				if g.net.snapshots == 0 {
 					t.Error("no snapshot was sent")
 				}
 				if left := files(t, g.disks[away], "snapshots"); slices.ContainsFunc(left, func(name string) bool { return !strings.HasSuffix(name, ".snap") }) {
-					t.Errorf("of what failed the files %q stay", left)
+					t.Errorf("the failed install left files behind: %q", left)
 				}
 				g.halt(away)
 				g.start(away, nil)
-				g.settle("it has started again", nil)
+				g.settle("the restarted member catches up", nil)
 				if got := g.running[away].contents(); !slices.Equal(got, numbered(1, 110)) {
-					t.Errorf("it has %q", got)
+					t.Errorf("state = %q", got)
 				}
 			})
 		})

@@ -29,7 +29,7 @@ func TestThreeMembersElectReplicateAndSurviveTheLossOfTheLeader(t *testing.T) {
 		began := time.Now()
 		next := g.leader()
 		if took := time.Since(began); took > 2*time.Second {
-			t.Errorf("it took %s until another led, want at most two seconds", took)
+			t.Errorf("failover took %s, want at most 2s", took)
 		}
 		next.apply(t, numbered(51, 60)...)
 		g.start(leader.node.ID(), nil)
@@ -55,11 +55,11 @@ func TestFlappingFollowerKeepsLeader(t *testing.T) {
 				began := time.Now()
 				leader.apply(t, numbered(100*round, 100*round+10)...)
 				if took := time.Since(began); took > time.Second {
-					t.Errorf("ten writes took %s while a follower was away", took)
+					t.Errorf("ten writes took %s with a follower down", took)
 				}
 				time.Sleep(3 * time.Second)
 				g.start(id, nil)
-				g.settle("it has caught up", nil)
+				g.settle("the member catches up", nil)
 			}
 		}
 		if s := leader.node.Status(); s.Term != term || s.Leader != s.ID {
@@ -80,9 +80,9 @@ func TestSimultaneousShutdown(t *testing.T) {
 			g.start(id+1, nil)
 		}
 		g.leader().apply(t, "after")
-		g.settle("all have it", nil)
+		g.settle("the entries are replicated", nil)
 		if got := g.leader().contents(); !slices.Equal(got, append(numbered(1, 30), "after")) {
-			t.Errorf("after all came back there is %q", got)
+			t.Errorf("state after restart = %q", got)
 		}
 	})
 }
@@ -95,22 +95,22 @@ func TestAMinorityNeitherWritesNorReads(t *testing.T) {
 		old.apply(t, "before")
 		rest := []uint64{1, 2, 3}
 		rest = slices.DeleteFunc(rest, func(id uint64) bool { return id == old.node.ID() })
-		g.net.part([]uint64{old.node.ID()}, rest)
+		g.net.partition([]uint64{old.node.ID()}, rest)
 		lost := old.propose("lost")[0]
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		if _, err := old.node.ReadIndex(ctx); model.KindOf(err) != model.Unavailable {
-			t.Errorf("a leader without followers read: %v", err)
+			t.Errorf("read on an isolated leader: got %v, want Unavailable", err)
 		}
 		g.leader().apply(t, "on the other side")
 		g.net.heal()
 		if got := <-lost; got == applied {
-			t.Error("a leader without followers wrote")
+			t.Error("an isolated leader committed a write")
 		}
 		began := time.Now()
-		g.settle("all agree", nil)
+		g.settle("the group converges", nil)
 		if took := time.Since(began); took > 2*time.Second {
-			t.Errorf("it took %s until all agreed", took)
+			t.Errorf("convergence took %s", took)
 		}
 	})
 }
@@ -126,14 +126,14 @@ func TestEveryMemberReadsWhatWasAcknowledged(t *testing.T) {
 			for id, r := range g.running {
 				index, err := r.node.ReadIndex(t.Context())
 				if err != nil || index < acked {
-					t.Errorf("member %d may read at %d, %v, though %d is acknowledged", id, index, err, acked)
+					t.Errorf("member %d: ReadIndex = %d, %v; want at least %d", id, index, err, acked)
 				}
 			}
 		}
 	})
 }
 
-// read asks a member for where to read, and says how long the answer took.
+// read calls ReadIndex on a member and reports the latency.
 func (g *group) read(id uint64) <-chan time.Duration {
 	took, began := make(chan time.Duration, 1), time.Now()
 	go func() {
@@ -145,8 +145,8 @@ func (g *group) read(id uint64) <-chan time.Duration {
 	return took
 }
 
-// A follower passes what it is asked as a leader on to the next one, in the name of whoever
-// asked; which no member may do. That no message leaves in another's name, network checks.
+// The raft library makes a former leader forward reads under the original sender's ID, which
+// members must not do. The test network rejects such messages.
 func TestReadRetriedOnNewLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -154,7 +154,7 @@ func TestReadRetriedOnNewLeader(t *testing.T) {
 		old := g.leader()
 		rest := g.others(old.node.ID())
 		next, reader := rest[0], rest[1]
-		g.net.part([]uint64{next}, []uint64{reader})
+		g.net.partition([]uint64{next}, []uint64{reader})
 		if err := old.node.TransferLeadership(t.Context(), next); err != nil {
 			t.Fatal(err)
 		}
@@ -165,7 +165,7 @@ func TestReadRetriedOnNewLeader(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 		g.net.heal()
 		if d := <-took; d > 150*time.Millisecond {
-			t.Errorf("the read took %s, of which the new leader was away 50ms: it was not asked again at once", d)
+			t.Errorf("the read took %s after a 50ms outage, want an immediate retry", d)
 		}
 	})
 }
@@ -177,7 +177,7 @@ func TestReadRetriedOnReelection(t *testing.T) {
 		leader := g.leader()
 		rest := g.others(leader.node.ID())
 		other, reader := rest[0], rest[1]
-		g.net.part([]uint64{leader.node.ID(), other}, []uint64{reader})
+		g.net.partition([]uint64{leader.node.ID(), other}, []uint64{reader})
 		took := g.read(reader)
 		for _, to := range []uint64{other, leader.node.ID()} {
 			if err := g.leader().node.TransferLeadership(t.Context(), to); err != nil {
@@ -186,11 +186,11 @@ func TestReadRetriedOnReelection(t *testing.T) {
 			time.Sleep(20 * time.Millisecond)
 		}
 		if s := g.running[reader].node.Status(); s.Leader != leader.node.ID() {
-			t.Fatalf("for the reader %x leads", s.Leader)
+			t.Fatalf("the reader's leader is %x", s.Leader)
 		}
 		g.net.heal()
 		if d := <-took; d > 200*time.Millisecond {
-			t.Errorf("the read took %s: the leader of another term was not asked at once", d)
+			t.Errorf("the read took %s, want an immediate retry in the new term", d)
 		}
 	})
 }
@@ -201,12 +201,12 @@ func TestReadRetriedOnReconnect(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
 		leader := g.leader()
 		reader := g.others(leader.node.ID())[0]
-		g.net.part([]uint64{leader.node.ID()}, []uint64{reader})
+		g.net.partition([]uint64{leader.node.ID()}, []uint64{reader})
 		took := g.read(reader)
 		time.Sleep(20 * time.Millisecond)
 		g.net.heal()
 		if d := <-took; d > 150*time.Millisecond {
-			t.Errorf("the read took %s, and the leader was away for 20ms: it was not asked again at once", d)
+			t.Errorf("the read took %s after a 20ms outage, want an immediate retry", d)
 		}
 	})
 }
@@ -230,7 +230,7 @@ func TestProposalsDuringSyncShareOneMessage(t *testing.T) {
 			}
 		}
 		g.net.set(func() { entries = g.net.seen[raftpb.MsgApp] - entries })
-		// To each follower: the first, the others, and what tells that they are committed.
+		// Each follower receives the first entry, one batch with the rest, and the commit notices.
 		if entries > 8 {
 			t.Errorf("21 entries took %d messages, want at most 8", entries)
 		}
@@ -248,10 +248,10 @@ func TestLeadershipIsHandedOver(t *testing.T) {
 				t.Fatal(err)
 			}
 			if took := time.Since(began); took > 50*time.Millisecond {
-				t.Errorf("it took %s, want at most 50ms", took)
+				t.Errorf("the transfer took %s, want at most 50ms", took)
 			}
 			if next := g.leader(); next == old {
-				t.Error("the same member leads")
+				t.Error("the leader did not change")
 			}
 		}
 		if err := g.leader().node.TransferLeadership(t.Context(), 77); model.KindOf(err) != model.Precondition {
@@ -272,7 +272,7 @@ func TestShutdownTransfersLeadership(t *testing.T) {
 		delete(g.running, old.node.ID())
 		g.leader()
 		if took := time.Since(began); took > 100*time.Millisecond {
-			t.Errorf("it took %s until another led", took)
+			t.Errorf("the transfer took %s", took)
 		}
 	})
 }
@@ -283,7 +283,7 @@ func TestMembersAreAddedUpdatedAndRemoved(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
 		leader := g.leader()
 		leader.apply(t, "a")
-		for range 2 { // it is the same the second time
+		for range 2 { // the change is idempotent
 			if err := leader.node.AddMember(t.Context(), member(2)); err != nil {
 				t.Error(err)
 			}
@@ -309,7 +309,7 @@ func TestMembersAreAddedUpdatedAndRemoved(t *testing.T) {
 			t.Errorf("the removed member's Run returned %v", err)
 		}
 		if err := leader.node.AddMember(t.Context(), member(gone)); model.KindOf(err) != model.Precondition {
-			t.Errorf("an id that was removed was taken: %v", err)
+			t.Errorf("reusing a removed ID: got %v, want Precondition", err)
 		}
 		g.settle("two are left", func(s raft.Status) bool { return len(s.Members) == 2 && slices.Equal(s.Removed, []uint64{gone}) })
 		for id, r := range g.running {
@@ -337,7 +337,7 @@ func TestARemovalThatWouldLoseTheQuorumIsRefused(t *testing.T) {
 		g.halt(away)
 		time.Sleep(3 * time.Second)
 		if err := leader.node.RemoveMember(t.Context(), there); model.KindOf(err) != model.Precondition {
-			t.Errorf("got %v, want a refusal", err)
+			t.Errorf("got %v, want Precondition", err)
 		}
 		s := leader.node.Status()
 		for _, m := range s.Members {
@@ -350,13 +350,13 @@ func TestARemovalThatWouldLoseTheQuorumIsRefused(t *testing.T) {
 			}
 		}
 		if err := leader.node.RemoveMember(t.Context(), away); err != nil {
-			t.Errorf("the one that is away cannot be removed: %v", err)
+			t.Errorf("remove the unreachable member: %v", err)
 		}
 		if err := leader.node.RemoveMember(t.Context(), there); err != nil {
-			t.Errorf("of two that are there, one cannot be removed: %v", err)
+			t.Errorf("remove one of two reachable members: %v", err)
 		}
 		if err := leader.node.RemoveMember(t.Context(), leader.node.ID()); model.KindOf(err) != model.Precondition {
-			t.Errorf("the last one: got %v, want a refusal", err)
+			t.Errorf("remove the last member: got %v, want Precondition", err)
 		}
 	})
 }
@@ -383,7 +383,7 @@ func TestStalledLeaderStepsDown(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, 1, 3, nil)
 				g.apply(numbered(1, 10)...)
-				g.settle("all have it", nil)
+				g.settle("the entries are replicated", nil)
 				old := g.leader()
 				release := c.holdUp(g, old)
 				defer release()
@@ -391,7 +391,7 @@ func TestStalledLeaderStepsDown(t *testing.T) {
 				began := time.Now()
 				for old.node.Status().Leader == old.node.ID() {
 					if time.Since(began) > c.limit {
-						t.Fatalf("it still leads after %s", c.limit)
+						t.Fatalf("still the leader after %s", c.limit)
 					}
 					time.Sleep(10 * time.Millisecond)
 				}
@@ -400,22 +400,23 @@ func TestStalledLeaderStepsDown(t *testing.T) {
 					t.Errorf("the next write took %s, want %s at most", took, c.limit+time.Second)
 				}
 				release()
-				g.settle("all agree", nil)
+				g.settle("the group converges", nil)
 			})
 		})
 	}
 }
 
-// An answer may be one to an earlier process of this member, or made up: it answers no read, and ends nothing.
+// A response that is forged or meant for an earlier process must neither complete a read nor
+// stop the member.
 func TestReadIgnoresForeignResponses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
 		g.apply("before")
-		g.settle("all have it", nil)
+		g.settle("the entries are replicated", nil)
 		id := g.follower()
 		s := g.running[id].node.Status()
-		g.net.part([]uint64{id}, g.others(id)) // so that nobody answers
+		g.net.partition([]uint64{id}, g.others(id)) // block real responses
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
 		read := make(chan error, 1)
@@ -432,7 +433,7 @@ func TestReadIgnoresForeignResponses(t *testing.T) {
 			}
 		}
 		if err := <-read; model.KindOf(err) != model.Unavailable {
-			t.Errorf("it read with another's answer: %v", err)
+			t.Errorf("a foreign response completed the read: %v", err)
 		}
 	})
 }

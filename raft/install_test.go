@@ -15,10 +15,10 @@ import (
 	"skep/vfs"
 )
 
-// short makes logs that are compacted soon.
-func short(c *raft.Config) { c.SnapshotEntries, c.SegmentBytes, c.KeepEntries = 10, 2000, 2 }
+// shortLog makes the log compact frequently.
+func shortLog(c *raft.Config) { c.SnapshotEntries, c.SegmentBytes, c.KeepEntries = 10, 2000, 2 }
 
-// apply proposes through whoever leads, and waits for what follows.
+// apply proposes through the current leader and waits for the result.
 func (g *group) apply(data ...string) {
 	g.t.Helper()
 	leader := g.leader()
@@ -42,22 +42,22 @@ func (g *group) follower() uint64 {
 func TestNewMemberCatchesUpAfterCompaction(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 1, short)
+		g := newGroup(t, 1, 1, shortLog)
 		g.apply(numbered(1, 100)...)
 		for id := uint64(2); id <= 3; id++ {
 			g.join(id)
-			g.settle("it votes", func(s raft.Status) bool { return len(s.Members) == int(id) && len(s.Learners) == 0 })
+			g.settle("the new member is a voter", func(s raft.Status) bool { return len(s.Members) == int(id) && len(s.Learners) == 0 })
 			if got := g.running[id].restores; got != 1 {
 				t.Errorf("member %d restored %d snapshots, want 1", id, got)
 			}
 		}
 		g.apply(numbered(101, 130)...)
-		g.settle("all have it", nil)
+		g.settle("the entries are replicated", nil)
 		g.halt(2)
 		g.start(2, nil)
-		g.settle("it has started again", nil)
+		g.settle("the restarted member catches up", nil)
 		if got := g.running[2].contents(); !slices.Equal(got, numbered(1, 130)) {
-			t.Errorf("it has %q", got)
+			t.Errorf("state = %q", got)
 		}
 	})
 }
@@ -67,24 +67,24 @@ func TestLaggingMemberCatchesUp(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		crash bool
-	}{{"it was away", false}, {"its power was cut", true}} {
+	}{{"without a crash", false}, {"its power was cut", true}} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				g := newGroup(t, 1, 3, short)
+				g := newGroup(t, 1, 3, shortLog)
 				g.apply(numbered(1, 15)...)
 				away := g.follower()
 				if c.crash {
 					g.crash(away, rand.New(rand.NewPCG(1, 1)))
 				} else {
-					g.net.part([]uint64{away}, g.others(away))
+					g.net.partition([]uint64{away}, g.others(away))
 				}
 				g.apply(numbered(16, 100)...)
 				if c.crash {
 					g.start(away, nil)
 				}
 				g.net.heal()
-				g.settle("it has caught up", nil)
+				g.settle("the member catches up", nil)
 				if g.net.snapshots == 0 {
 					t.Error("no snapshot was sent")
 				}
@@ -92,27 +92,27 @@ func TestLaggingMemberCatchesUp(t *testing.T) {
 					t.Error("no snapshot was restored")
 				}
 				g.apply(numbered(101, 150)...)
-				g.settle("all have it", nil)
+				g.settle("the entries are replicated", nil)
 				if got := files(t, g.disks[away], "snapshots"); len(got) > 2 {
-					t.Errorf("the snapshots %q stay", got)
+					t.Errorf("snapshots = %q, want at most two", got)
 				}
 			})
 		})
 	}
 }
 
-// A member that lacks no more entries than are kept before a snapshot gets those, and no snapshot.
+// A member that lags within the retained entries catches up without a snapshot.
 func TestRetainedEntriesAvoidSnapshot(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		keep  uint64
-		tuned bool // while the members run
+		tuned bool // changed at runtime
 		want  bool
 	}{
-		"two entries are kept":              {keep: 2, want: true},
-		"a hundred are kept":                {keep: 100},
-		"a hundred are kept from now on":    {keep: 100, tuned: true},
-		"two are kept from now on, not 100": {keep: 2, tuned: true, want: true},
+		"two entries are kept":     {keep: 2, want: true},
+		"a hundred are kept":       {keep: 100},
+		"raised to 100 at runtime": {keep: 100, tuned: true},
+		"lowered to 2 at runtime":  {keep: 2, tuned: true, want: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -129,44 +129,44 @@ func TestRetainedEntriesAvoidSnapshot(t *testing.T) {
 				}
 				g.apply(numbered(1, 15)...)
 				away := g.follower()
-				g.net.part([]uint64{away}, g.others(away))
+				g.net.partition([]uint64{away}, g.others(away))
 				g.apply(numbered(16, 65)...)
 				g.net.heal()
-				g.settle("it has caught up", nil)
+				g.settle("the member catches up", nil)
 				if got := g.net.snapshots > 0; got != test.want {
-					t.Errorf("that it got a snapshot is %v, want %v", got, test.want)
+					t.Errorf("snapshot sent = %v, want %v", got, test.want)
 				}
 			})
 		})
 	}
 }
 
-// A member's own snapshot may take so long that two of others have come meanwhile: what it tidies
-// up then is not the one that is just taking the place of all.
+// Two snapshots may arrive during one slow local snapshot. Its cleanup must not delete the
+// snapshot being installed.
 func TestLocalSnapshotKeepsReceivedSnapshot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 3, short)
+		g := newGroup(t, 1, 3, shortLog)
 		away := g.follower()
 		own := g.disks[away].Inject(vfs.Rule{Op: vfs.OpSync, Name: "*.snap.tmp", Delay: 100 * time.Second, Count: 1})
 		g.apply(numbered(1, 15)...)
 		catchUp := func(from, to int) {
 			t.Helper()
-			g.net.part([]uint64{away}, g.others(away))
+			g.net.partition([]uint64{away}, g.others(away))
 			g.apply(numbered(from, to)...)
 			g.net.heal()
-			<-time.After(10 * time.Second) // of the bubble
+			<-time.After(10 * time.Second) // fake time
 		}
 		catchUp(16, 100)
 		restart := g.disks[away].Inject(vfs.Rule{Op: vfs.OpSync, Name: "*.log.tmp", Delay: 120 * time.Second, Count: 1})
 		catchUp(101, 200)
 		if own.Hits() != 1 || restart.Hits() != 1 {
-			t.Fatalf("%d of its own and %d of the others' snapshots are under way, want one of each", own.Hits(), restart.Hits())
+			t.Fatalf("%d local and %d received snapshots in progress, want one of each", own.Hits(), restart.Hits())
 		}
-		<-time.After(4 * time.Minute) // of the bubble
-		g.settle("it has caught up", nil)
+		<-time.After(4 * time.Minute) // fake time
+		g.settle("the member catches up", nil)
 		if got := g.running[away].contents(); !slices.Equal(got, numbered(1, 200)) {
-			t.Errorf("it has %d entries, want 200", len(got))
+			t.Errorf("got %d entries, want 200", len(got))
 		}
 	})
 }
@@ -185,25 +185,25 @@ func (g *group) others(than uint64) []uint64 {
 func TestSnapshotReplacesUncommittedEntries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 3, short)
+		g := newGroup(t, 1, 3, shortLog)
 		g.apply(numbered(1, 8)...)
 		old := g.leader()
 		id := old.node.ID()
-		g.net.part([]uint64{id}, g.others(id))
+		g.net.partition([]uint64{id}, g.others(id))
 		old.propose(slices.Repeat([]string{"lost"}, 60)...)
 		synctest.Wait()
 		time.Sleep(3 * time.Second)
 		g.apply(numbered(9, 40)...)
 		g.net.heal()
-		g.settle("all agree", nil)
+		g.settle("the group converges", nil)
 		if g.net.snapshots == 0 {
 			t.Error("no snapshot was sent")
 		}
 		g.halt(id)
 		g.start(id, nil)
-		g.settle("it has started again", nil)
+		g.settle("the restarted member catches up", nil)
 		if got := g.running[id].contents(); !slices.Equal(got, numbered(1, 40)) {
-			t.Errorf("it has %q", got)
+			t.Errorf("state = %q", got)
 		}
 	})
 }
@@ -211,15 +211,15 @@ func TestSnapshotReplacesUncommittedEntries(t *testing.T) {
 func TestInterruptedSnapshotResumes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 1, short)
+		g := newGroup(t, 1, 1, shortLog)
 		for i := range 30 {
 			g.apply(fmt.Sprint(i, strings.Repeat("x", 1000)))
 		}
 		g.net.breakAfter = 5
 		g.join(2)
-		g.settle("it votes", func(s raft.Status) bool { return len(s.Members) == 2 && len(s.Learners) == 0 })
+		g.settle("the new member is a voter", func(s raft.Status) bool { return len(s.Members) == 2 && len(s.Learners) == 0 })
 		if g.net.resumed < 5 || g.net.snapshots != 1 {
-			t.Errorf("%d snapshots came, %d times one went on, want 1 and at least 5", g.net.snapshots, g.net.resumed)
+			t.Errorf("got %d snapshots and %d resumptions, want 1 and at least 5", g.net.snapshots, g.net.resumed)
 		}
 	})
 }
@@ -227,7 +227,7 @@ func TestInterruptedSnapshotResumes(t *testing.T) {
 func TestLeaderChangeDuringSnapshot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 1, 3, short)
+		g := newGroup(t, 1, 3, shortLog)
 		away := g.follower()
 		g.halt(away)
 		for i := range 40 {
@@ -235,7 +235,7 @@ func TestLeaderChangeDuringSnapshot(t *testing.T) {
 		}
 		g.start(away, nil)
 		for round := range 4 {
-			time.Sleep(50 * time.Millisecond) // it takes twice as long at least
+			time.Sleep(50 * time.Millisecond) // the transfer takes at least twice as long
 			if round == 3 {
 				break
 			}
@@ -243,14 +243,14 @@ func TestLeaderChangeDuringSnapshot(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		g.settle("it has caught up", nil)
+		g.settle("the member catches up", nil)
 		if g.net.snapshots == 0 {
 			t.Error("no snapshot was sent")
 		}
 	})
 }
 
-// otherVoter returns the member that neither leads nor is away.
+// otherVoter returns a follower other than away.
 func (g *group) otherVoter(away uint64) uint64 {
 	leader := g.leader().node.ID()
 	for id := range g.running {
@@ -261,15 +261,15 @@ func (g *group) otherVoter(away uint64) uint64 {
 	return 0
 }
 
-// TestSnapshotInstallSurvivesPowerLoss cuts the power of a member before each
-// operation on its disk from the moment it asks for a snapshot until it has caught up.
+// TestSnapshotInstallSurvivesPowerLoss simulates power loss before each disk operation while a
+// member catches up from a snapshot.
 // Fault 9 in docs/faults.md: a snapshot of another member.
 func TestSnapshotInstallSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	steps, behind := map[string]bool{}, 0
 	for cut, more := 1, true; more; cut++ {
 		synctest.Test(t, func(t *testing.T) {
-			g := newGroup(t, 1, 3, short)
+			g := newGroup(t, 1, 3, shortLog)
 			g.apply(numbered(1, 15)...)
 			away := g.follower()
 			g.halt(away)
@@ -289,7 +289,7 @@ func TestSnapshotInstallSurvivesPowerLoss(t *testing.T) {
 			})
 			g.start(away, nil)
 			if n >= cut {
-				g.net.set(func() { delete(g.net.nodes, away) }) // it had not begun to run
+				g.net.set(func() { delete(g.net.nodes, away) }) // power failed during startup
 			}
 			for range 300 {
 				time.Sleep(10 * time.Millisecond)
@@ -308,7 +308,7 @@ func TestSnapshotInstallSurvivesPowerLoss(t *testing.T) {
 			steps[step] = true
 			log, err := offline.Open(left, g.configs[away].Dir, g.configs[away].Key).Log()
 			if err != nil {
-				t.Errorf("before %s (operation %d) the log is said to be damaged: %v", step, cut, err)
+				t.Errorf("before %s (operation %d): log reported as damaged: %v", step, cut, err)
 			}
 			if log.Behind > 0 {
 				behind++
@@ -317,10 +317,10 @@ func TestSnapshotInstallSurvivesPowerLoss(t *testing.T) {
 			g.disks[away] = left
 			g.start(away, nil)
 			g.apply("after")
-			g.settle(fmt.Sprintf("it has caught up after a power cut before %s (operation %d)", step, cut), nil)
+			g.settle(fmt.Sprintf("the member catches up after power loss before %s (operation %d)", step, cut), nil)
 			g.halt(away)
 			g.start(away, nil)
-			g.settle("it has started again", nil)
+			g.settle("the restarted member catches up", nil)
 		})
 	}
 	for _, step := range []string{"create recv", "write recv", "sync recv", "rename recv", "syncdir raft/snapshots", "rename tmp", "remove snap", "remove log"} {
@@ -329,6 +329,6 @@ func TestSnapshotInstallSurvivesPowerLoss(t *testing.T) {
 		}
 	}
 	if behind == 0 {
-		t.Error("no power cut left a log that has not got to the snapshot")
+		t.Error("no crash image had a log behind its snapshot")
 	}
 }

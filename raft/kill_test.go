@@ -17,7 +17,7 @@ import (
 // writes until it is killed.
 const victimDir = "SKEP_RAFT_TEST_VICTIM_DIR"
 
-// reporter is a testing.TB for a process that is no test.
+// reporter implements testing.TB for the child process.
 type reporter struct{ testing.TB }
 
 func (reporter) Helper()                           {}
@@ -30,7 +30,7 @@ func (reporter) Fatal(args ...any)                 { panic(fmt.Sprint(args...)) 
 
 // victim proposes with several writers and prints what was acknowledged.
 func victim(dir string) {
-	cfg := small(vfs.OS())
+	cfg := smallConfig(vfs.OS())
 	cfg.Dir = dir
 	t := reporter{}
 	r := lead(t, cfg)
@@ -55,14 +55,14 @@ func TestAKilledProcessLosesNothingItAcknowledged(t *testing.T) {
 	dir := t.TempDir()
 	var acked []string
 	for round := range 4 {
-		acked = append(acked, killed(t, dir, 50+round*77)...)
+		acked = append(acked, runAndKill(t, dir, 50+round*77)...)
 	}
-	cfg := small(vfs.OS())
+	cfg := smallConfig(vfs.OS())
 	cfg.Dir = dir
 	state := map[string]bool{}
 	for _, data := range lead(t, cfg).contents() {
 		if state[data] {
-			t.Errorf("%q is there twice", data)
+			t.Errorf("%q was applied twice", data)
 		}
 		state[data] = true
 	}
@@ -73,8 +73,9 @@ func TestAKilledProcessLosesNothingItAcknowledged(t *testing.T) {
 	}
 }
 
-// killed runs a victim, kills it after so many acknowledgements and returns them.
-func killed(t *testing.T, dir string, after int) []string {
+// runAndKill starts a victim, kills it after the given number of acknowledgements and returns
+// them.
+func runAndKill(t *testing.T, dir string, after int) []string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
 	cmd.Env = append(os.Environ(), victimDir+"="+dir)
@@ -102,7 +103,7 @@ func killed(t *testing.T, dir string, after int) []string {
 		}
 	}
 	if err := cmd.Wait(); err == nil || len(acked) < after {
-		t.Fatalf("the process ended by itself after %d acknowledgements (%v): %s", len(acked), err, stderr.String())
+		t.Fatalf("the process exited early after %d acknowledgements (%v): %s", len(acked), err, stderr.String())
 	}
 	return acked
 }

@@ -20,28 +20,28 @@ import (
 	"skep/vfs"
 )
 
-// listener writes down what a state machine hears. It can be made to wait in Apply.
-type listener struct {
-	mu    sync.Mutex
-	story []string
-	hold  chan struct{}
-	term  uint64 // that it leads in, as far as it knows
-	queue [][]byte
+// recorder is a state machine that records its callbacks. Apply can be made to block.
+type recorder struct {
+	mu     sync.Mutex
+	events []string
+	hold   chan struct{}
+	term   uint64 // term of the last Lead call; 0 after Follow
+	queue  [][]byte
 }
 
-// propose has n gather what was said.
-func (l *listener) propose(n *Node, data string) {
+// propose queues data for n to gather.
+func (l *recorder) propose(n *Node, data string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queue = append(l.queue, []byte(data))
 	n.Wake()
 }
 
-func (l *listener) Gather(term uint64) [][]byte {
+func (l *recorder) Gather(term uint64) [][]byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if term != l.term {
-		l.story = append(l.story, "asked in another term")
+		l.events = append(l.events, "asked in another term")
 		return nil
 	}
 	queue := l.queue
@@ -49,22 +49,22 @@ func (l *listener) Gather(term uint64) [][]byte {
 	return queue
 }
 
-func (l *listener) hear(format string, args ...any) {
+func (l *recorder) record(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.story = append(l.story, fmt.Sprintf(format, args...))
+	l.events = append(l.events, fmt.Sprintf(format, args...))
 }
 
-// heard returns what was heard since the last time.
-func (l *listener) heard() []string {
+// takeEvents returns and clears the recorded callbacks.
+func (l *recorder) takeEvents() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	story := l.story
-	l.story = nil
-	return story
+	events := l.events
+	l.events = nil
+	return events
 }
 
-func (l *listener) Apply(entries []Entry) error {
+func (l *recorder) Apply(entries []Entry) error {
 	l.mu.Lock()
 	hold := l.hold
 	l.mu.Unlock()
@@ -72,34 +72,34 @@ func (l *listener) Apply(entries []Entry) error {
 		<-hold
 	}
 	for _, e := range entries {
-		l.hear("apply %s", e.Data)
+		l.record("apply %s", e.Data)
 	}
 	return nil
 }
 
-func (l *listener) Refused(data [][]byte) {
+func (l *recorder) Refused(data [][]byte) {
 	for _, d := range data {
-		l.hear("refuse %s", d)
+		l.record("refuse %s", d)
 	}
 }
 
-func (l *listener) Applied(_, _ uint64)             {}
-func (l *listener) Lead(term uint64)                { l.hear("lead"); l.leads(term) }
-func (l *listener) Follow()                         { l.hear("follow"); l.leads(0) }
-func (l *listener) End()                            {}
-func (l *listener) Snapshot() (Snapshot, error)     { return nil, errors.New("no snapshots here") }
-func (l *listener) Restore(io.Reader, func()) error { return errors.New("no snapshots here") }
+func (l *recorder) Applied(_, _ uint64)             {}
+func (l *recorder) Lead(term uint64)                { l.record("lead"); l.leads(term) }
+func (l *recorder) Follow()                         { l.record("follow"); l.leads(0) }
+func (l *recorder) End()                            {}
+func (l *recorder) Snapshot() (Snapshot, error)     { return nil, errors.New("no snapshots here") }
+func (l *recorder) Restore(io.Reader, func()) error { return errors.New("no snapshots here") }
 
-func (l *listener) leads(term uint64) {
+func (l *recorder) leads(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.term, l.queue = term, nil
 }
 
-// listen runs a node that leads, on a slow disk, and returns it with what it hears.
-func listen(t *testing.T) (*Node, *listener) {
+// startRecorded starts a leader on a slow disk and returns it with its recorder.
+func startRecorded(t *testing.T) (*Node, *recorder) {
 	t.Helper()
-	l := &listener{}
+	l := &recorder{}
 	m := vfs.NewMem()
 	n, err := New(Config{FS: m, Dir: "raft", Key: [32]byte{1}, NodeID: "node", StateMachine: l})
 	if err != nil {
@@ -116,20 +116,19 @@ func listen(t *testing.T) (*Node, *listener) {
 		}
 	})
 	synctest.Wait()
-	wantHeard(t, l, "lead")
+	wantEvents(t, l, "lead")
 	m.Inject(vfs.Rule{Op: vfs.OpSync, Delay: 50 * time.Millisecond})
 	return n, l
 }
 
-func wantHeard(t *testing.T, l *listener, want ...string) {
+func wantEvents(t *testing.T, l *recorder, want ...string) {
 	t.Helper()
-	if got := l.heard(); !slices.Equal(got, want) {
-		t.Errorf("it heard %q, want %q", got, want)
+	if got := l.takeEvents(); !slices.Equal(got, want) {
+		t.Errorf("events = %q, want %q", got, want)
 	}
 }
 
-// depose has another member, which leads in a later term, send an entry that follows
-// what is committed, in place of what is not.
+// depose delivers an entry from the leader of a later term, overwriting the uncommitted tail.
 func depose(n *Node, data string) {
 	s := n.Status()
 	entry := &raftpb.Entry{Index: new(s.Commit + 1), Term: new(s.Term + 5), Data: []byte(data)}
@@ -142,27 +141,27 @@ func depose(n *Node, data string) {
 func TestFollowPrecedesNextLeadersEntries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, l := listen(t)
+		n, l := startRecorded(t)
 		l.propose(n, "lost")
 		synctest.Wait()
 		depose(n, "theirs")
 		synctest.Wait()
-		wantHeard(t, l, "follow")
+		wantEvents(t, l, "follow")
 		time.Sleep(time.Second / 2)
-		wantHeard(t, l, "apply theirs")
-		// The other one is silent from here on, and alone decides who is the only voter.
+		wantEvents(t, l, "apply theirs")
+		// The other leader sends nothing more, so the only voter re-elects itself.
 		time.Sleep(5 * time.Second)
-		wantHeard(t, l, "lead")
+		wantEvents(t, l, "lead")
 		l.propose(n, "own")
 		time.Sleep(time.Second)
-		wantHeard(t, l, "apply own")
+		wantEvents(t, l, "apply own")
 	})
 }
 
 func TestQueuedProposalsRefusedOnLeadershipLoss(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, l := listen(t)
+		n, l := startRecorded(t)
 		large := strings.Repeat("x", 90)
 		l.mu.Lock()
 		l.queue = [][]byte{[]byte(large), []byte("one more " + large), []byte("another")}
@@ -171,45 +170,45 @@ func TestQueuedProposalsRefusedOnLeadershipLoss(t *testing.T) {
 		synctest.Wait()
 		depose(n, "theirs")
 		synctest.Wait()
-		wantHeard(t, l, "follow", "refuse one more "+large, "refuse another")
+		wantEvents(t, l, "follow", "refuse one more "+large, "refuse another")
 	})
 }
 
 func TestStaleTermProposalsAreDropped(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, l := listen(t)
+		n, l := startRecorded(t)
 		l.mu.Lock()
 		l.hold = make(chan struct{})
 		l.mu.Unlock()
 		l.propose(n, "slow")
-		time.Sleep(time.Second / 2) // it is committed, and its Apply does not return
+		time.Sleep(time.Second / 2) // the entry commits and Apply blocks
 		depose(n, "theirs")
 		synctest.Wait()
-		// The state machine does not know yet. What it proposes now may rest on what is lost.
+		// The state machine has not seen Follow yet, so its proposals may depend on lost entries.
 		l.propose(n, "stale")
 		synctest.Wait()
-		wantHeard(t, l)
+		wantEvents(t, l)
 		time.Sleep(5 * time.Second)
 		if s := n.Status(); s.Leader != s.ID {
-			t.Errorf("the leader is %x, want it to lead again", s.Leader)
+			t.Errorf("leader = %x, want this member re-elected", s.Leader)
 		}
 		l.propose(n, "stale too")
 		synctest.Wait()
-		wantHeard(t, l, "asked in another term")
+		wantEvents(t, l, "asked in another term")
 		l.mu.Lock()
 		close(l.hold)
 		l.hold = nil
 		l.mu.Unlock()
 		synctest.Wait()
-		wantHeard(t, l, "apply slow", "follow", "apply theirs", "lead")
+		wantEvents(t, l, "apply slow", "follow", "apply theirs", "lead")
 	})
 }
 
 func TestProposalsOverLimitWaitInOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, l := listen(t)
+		n, l := startRecorded(t)
 		var want []string
 		for i := range 20 {
 			data := fmt.Sprint(i, strings.Repeat("x", i*15)) // some are too large by themselves
@@ -221,18 +220,18 @@ func TestProposalsOverLimitWaitInOrder(t *testing.T) {
 			t.Errorf("raft holds %d entries at once", s.LastIndex-s.Commit)
 		}
 		time.Sleep(5 * time.Second)
-		wantHeard(t, l, want...)
+		wantEvents(t, l, want...)
 	})
 }
 
 func TestAReadThatWaitsSurvivesALossOfLeadership(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, _ := listen(t)
+		n, _ := startRecorded(t)
 		depose(n, "theirs")
 		synctest.Wait()
 		if n.localReadIndex.Load() != 0 {
-			t.Error("a member that was deposed answers reads by itself")
+			t.Error("a deposed leader still serves reads locally")
 		}
 		began := time.Now()
 		index, err := n.ReadIndex(t.Context())
@@ -279,20 +278,20 @@ func TestMembershipChanges(t *testing.T) {
 			t.Errorf("after %s of %d: %q, want %q", c.change.GetType(), c.change.GetNodeId(), got, c.want)
 		}
 		if len(before.members) > 0 && &before.members[0] == &m.members[0] {
-			t.Error("a change altered the membership before it")
+			t.Error("a change mutated the previous membership")
 		}
 	}
 	if !m.onlyVoter(5) || m.onlyVoter(3) {
 		t.Error("5 is the only voter")
 	}
 	if _, err := m.apply(&raftpb.ConfChange{NodeId: new(uint64(9)), Context: []byte{255}}, nil); err == nil {
-		t.Error("a member that cannot be read is taken")
+		t.Error("an undecodable member was accepted")
 	}
 }
 
 func TestMixedGroupOptions(t *testing.T) {
 	t.Parallel()
-	base := Config{FS: vfs.NewMem(), Dir: "raft", Key: [32]byte{1}, StateMachine: &listener{}}
+	base := Config{FS: vfs.NewMem(), Dir: "raft", Key: [32]byte{1}, StateMachine: &recorder{}}
 	native, err := base.withDefaults()
 	if err != nil {
 		t.Fatal(err)
@@ -314,7 +313,7 @@ func TestMixedGroupOptions(t *testing.T) {
 	}
 	for _, o := range []bool{n.CheckQuorum, m.CheckQuorum, n.DisableProposalForwarding, m.DisableProposalForwarding, n.AsyncStorageWrites, m.AsyncStorageWrites} {
 		if !o {
-			t.Errorf("an option that every group has is off: %+v %+v", n, m)
+			t.Errorf("a required option is disabled: %+v %+v", n, m)
 		}
 	}
 }
@@ -328,7 +327,7 @@ func TestCanceledReadsAreDropped(t *testing.T) {
 	for round := range uint64(3) {
 		for range 100 {
 			if _, err := n.ReadIndex(ctx); model.KindOf(err) != model.Unavailable {
-				t.Fatalf("got %v, want it to be unavailable", err)
+				t.Fatalf("got %v, want Unavailable", err)
 			}
 		}
 		for _, e := range n.events.take() {
@@ -336,13 +335,13 @@ func TestCanceledReadsAreDropped(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if round == 1 { // those of the second round were asked of a leader that is silent
+		if round == 1 { // in the second round, reads are in flight to an unresponsive leader
 			l.reads.inFlight = map[uint64][]read{round: l.reads.waiting}
 			l.reads.waiting = nil
 		}
 		l.tickReads()
 		if len(l.reads.waiting)+len(l.reads.inFlight) != 0 {
-			t.Errorf("round %d: %d calls wait and %d rounds are asked, want none", round, len(l.reads.waiting), len(l.reads.inFlight))
+			t.Errorf("round %d: %d reads waiting and %d rounds in flight, want none", round, len(l.reads.waiting), len(l.reads.inFlight))
 		}
 	}
 }

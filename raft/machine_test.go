@@ -23,8 +23,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// machine is a state machine whose state is the list of what it applied. It keeps the
-// rules that raft.StateMachine states for its user, and reports when raft breaks its own.
+// machine is a state machine whose state is the list of applied entries. It follows the
+// raft.StateMachine contract and fails the test if raft violates it.
 type machine struct {
 	t testing.TB
 
@@ -32,28 +32,28 @@ type machine struct {
 	node     *raft.Node
 	state    []string
 	index    uint64
-	term     uint64 // in which it leads; 0: it does not
-	ledIn    uint64 // the last one in which it led, as long as somebody waits for what it proposed then
+	term     uint64 // current leadership term; 0 for a follower
+	ledIn    uint64 // last leadership term, while it has pending proposals
 	waiting  []*waiter
-	queue    [][]byte // of what is waited for: not gathered yet
+	queue    [][]byte // proposals not yet gathered
 	changed  chan struct{}
 	refused  []string
-	story    []string // Lead and Follow
-	acked    []string // what was proposed here and applied
+	events   []string // Lead and Follow
+	acked    []string // local proposals that were applied
 	restores int      // calls of Restore
 
 	failApply error
-	stall     chan struct{} // what Apply waits for, unless nil
+	stall     chan struct{} // if non-nil, Apply blocks on it
 }
 
-// waiter is somebody who proposed.
+// waiter is a pending proposal.
 type waiter struct {
 	data    string
 	outcome chan outcome
 }
 
-// patience is how long who proposed waits for the next leader.
-const patience = 4 * time.Second
+// outcomeTimeout is how long a pending proposal waits for the next leader.
+const outcomeTimeout = 4 * time.Second
 
 type outcome string
 
@@ -68,7 +68,7 @@ func newMachine(t testing.TB) *machine {
 	return &machine{t: t, changed: make(chan struct{})}
 }
 
-// notify wakes all who wait for a change, with the lock held.
+// notify wakes all waiters. The caller must hold m.mu.
 func (m *machine) notify() {
 	close(m.changed)
 	m.changed = make(chan struct{})
@@ -114,7 +114,7 @@ func (m *machine) Apply(entries []raft.Entry) error {
 		m.state = append(m.state, string(e.Data))
 		if m.ledIn != 0 && e.Term == m.ledIn {
 			if len(m.waiting) == 0 || m.waiting[0].data != string(e.Data) {
-				m.t.Errorf("entry %d of the own term is %q, which is not what was proposed next", e.Index, e.Data)
+				m.t.Errorf("entry %d of this leader's term is %q, want the next proposal", e.Index, e.Data)
 				continue
 			}
 			m.acked = append(m.acked, string(e.Data))
@@ -173,10 +173,10 @@ func (m *machine) Lead(term uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.term != 0 {
-		m.t.Errorf("leads in term %d while it leads in %d", term, m.term)
+		m.t.Errorf("Lead(%d) called while leading in term %d", term, m.term)
 	}
 	m.term, m.ledIn = term, term
-	m.story = append(m.story, fmt.Sprintf("lead %d at %d", term, m.index))
+	m.events = append(m.events, fmt.Sprintf("lead %d at %d", term, m.index))
 	m.notify()
 }
 
@@ -184,15 +184,15 @@ func (m *machine) Follow() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.term == 0 {
-		m.t.Error("follows though it does not lead")
+		m.t.Error("Follow called on a follower")
 	}
 	m.term = 0
-	m.story = append(m.story, "follow")
+	m.events = append(m.events, "follow")
 	m.refuse(m.queue)
 	m.queue = nil
-	// A member that hears of no other leader, or cannot apply what it has, keeps nobody waiting.
+	// Time out pending proposals in case no leader appears or applying stalls.
 	term := m.ledIn
-	time.AfterFunc(patience, func() {
+	time.AfterFunc(outcomeTimeout, func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if m.ledIn == term {
@@ -207,7 +207,7 @@ func (m *machine) End() {
 	m.settle(unknown)
 }
 
-// settle ends the waiting for what was proposed in a term that is over.
+// settle completes the pending proposals of a finished term.
 func (m *machine) settle(as outcome) {
 	for _, w := range m.waiting {
 		w.outcome <- as
@@ -243,8 +243,7 @@ func (s snapshot) WriteAtEase(w io.Writer, _ func()) (int64, error) {
 	return int64(n), err
 }
 
-// propose proposes and returns where the outcome comes; refused at once if the machine
-// does not lead.
+// propose returns an outcome channel for each proposal. A follower refuses immediately.
 func (m *machine) propose(data ...string) []<-chan outcome {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -263,7 +262,7 @@ func (m *machine) propose(data ...string) []<-chan outcome {
 	return out
 }
 
-// acknowledged returns what was proposed here and applied.
+// acknowledged returns the local proposals that were applied.
 func (m *machine) acknowledged() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -276,7 +275,7 @@ func (m *machine) contents() []string {
 	return m.state[:len(m.state):len(m.state)]
 }
 
-// running is a node that runs.
+// running is a started node and its state machine.
 type running struct {
 	*machine
 	node *raft.Node
@@ -284,7 +283,7 @@ type running struct {
 	err  chan error
 }
 
-// config is the configuration that most tests want.
+// config returns the default test configuration.
 func config(fsys vfs.FS) raft.Config {
 	return raft.Config{FS: fsys, Dir: "raft", Key: [32]byte{1, 2, 3}, NodeID: "node", Addr: "10.0.0.1:2377"}
 }
@@ -311,7 +310,7 @@ func startMachine(t testing.TB, cfg raft.Config, m *machine) *running {
 	return r
 }
 
-// stop ends the node, if it has not ended, and returns what Run returned.
+// stop stops the node and returns Run's error. It is idempotent.
 func (r *running) stop() error {
 	r.end()
 	return r.wait()
@@ -320,14 +319,14 @@ func (r *running) stop() error {
 // wait waits until Run has returned, and returns its error.
 func (r *running) wait() error {
 	err := <-r.err
-	r.err <- err // for whoever asks again
+	r.err <- err // for later calls
 	return err
 }
 
 // lead waits until the node leads.
 func (r *running) lead(t testing.TB) {
 	t.Helper()
-	r.until(t.Context(), "it leads", func() bool { return r.term != 0 })
+	r.until(t.Context(), "the node is the leader", func() bool { return r.term != 0 })
 }
 
 // lead starts a node and waits until it leads.
@@ -338,7 +337,7 @@ func lead(t testing.TB, cfg raft.Config) *running {
 	return r
 }
 
-// apply proposes, one after the other, and wants everything applied.
+// apply proposes each entry in turn and fails the test unless it is applied.
 func (r *running) apply(t testing.TB, data ...string) {
 	t.Helper()
 	for _, d := range data {

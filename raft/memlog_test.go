@@ -16,7 +16,7 @@ import (
 func memEntries(term, from, to uint64) []*raftpb.Entry {
 	var out []*raftpb.Entry
 	for i := from; i <= to; i++ {
-		out = append(out, &raftpb.Entry{Index: &i, Term: &term, Data: make([]byte, 76)}) // 100 with the rest
+		out = append(out, &raftpb.Entry{Index: &i, Term: &term, Data: make([]byte, 76)}) // 100 bytes with overhead
 	}
 	return out
 }
@@ -44,7 +44,7 @@ func TestMemLogImplementsStorage(t *testing.T) {
 	first, _ := m.FirstIndex()
 	last, _ := m.LastIndex()
 	if first != 11 || last != 15 {
-		t.Errorf("it has %d to %d, want 11 to 15", first, last)
+		t.Errorf("indexes are %d to %d, want 11 to 15", first, last)
 	}
 	for index, want := range map[uint64]struct {
 		term uint64
@@ -87,7 +87,7 @@ func TestAppendPreservesReturnedSlices(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if out[2].GetTerm() != 1 {
-		t.Error("what was handed out has changed")
+		t.Error("a previously returned slice was modified")
 	}
 }
 
@@ -99,8 +99,8 @@ func TestCompactingKeepsSomeEntriesWithinBounds(t *testing.T) {
 		want            string
 	}{
 		{"none", 0, 1000, "8.1: 9.1 10.1"},
-		{"as many as asked", 3, 1000, "5.1: 6.1 7.1 8.1 9.1 10.1"},
-		{"as many as bytes allow", 3, 250, "6.1: 7.1 8.1 9.1 10.1"},
+		{"entry limit", 3, 1000, "5.1: 6.1 7.1 8.1 9.1 10.1"},
+		{"byte limit", 3, 250, "6.1: 7.1 8.1 9.1 10.1"},
 		{"all", 100, 10000, "0.0: 1.1 2.1 3.1 4.1 5.1 6.1 7.1 8.1 9.1 10.1"},
 	} {
 		m := newMemLog(&raftpb.Snapshot{}, wal.HardState{}, memEntries(1, 1, 10))
@@ -118,8 +118,8 @@ func TestCompactingKeepsSomeEntriesWithinBounds(t *testing.T) {
 	}
 }
 
-// Before it stands for election raft looks for changes of membership in all entries of which it does not know that they were
-// applied. It panicked when a snapshot was faster than that news.
+// Before campaigning, raft scans the entries it considers unapplied for membership changes. It
+// panics if they have been compacted.
 func TestCompactionKeepsUnappliedEntries(t *testing.T) {
 	t.Parallel()
 	m := newMemLog(&raftpb.Snapshot{}, wal.HardState{Term: 1, Commit: 10}, memEntries(1, 1, 10))

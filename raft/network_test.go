@@ -27,36 +27,36 @@ type network struct {
 	mu     sync.Mutex
 	random *rand.Rand
 	nodes  map[uint64]*raft.Node
-	wires  map[uint64]*wire
+	wires  map[uint64]*fakeTransport
 	links  map[link]chan packet
 	cut    map[link]bool
-	met    map[link][2]*raft.Node // who has a connection
+	met    map[link][2]*raft.Node // connected pairs
 	loss   float64
 	delay  time.Duration
 	jitter time.Duration
 	seen   map[raftpb.MessageType]int
 
-	entryBytes         int // that were sent
-	breakAfter         int // chunks of a snapshot, then the connection breaks
-	snapshots, resumed int // that came whole; attempts that went on
+	entryBytes         int // total sent
+	breakAfter         int // snapshot chunks before the connection breaks
+	snapshots, resumed int // completed and resumed transfers
 }
 
 type link struct{ from, to uint64 }
 
-// packet is a message; without one, what a member knows of the others.
+// packet carries a message, or the sender's watermarks if m is nil.
 type packet struct {
 	due time.Time
 	m   *raftpb.Message
 }
 
-// connects is how often members look for those to whom they have no connection.
-const connects = 20 * time.Millisecond
+// connectInterval is how often members dial disconnected peers.
+const connectInterval = 20 * time.Millisecond
 
 func newNetwork(t *testing.T, seed uint64) *network {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	n := &network{
 		ctx: ctx, random: rand.New(rand.NewPCG(seed, 7)), delay: time.Millisecond,
-		nodes: map[uint64]*raft.Node{}, wires: map[uint64]*wire{}, links: map[link]chan packet{}, cut: map[link]bool{},
+		nodes: map[uint64]*raft.Node{}, wires: map[uint64]*fakeTransport{}, links: map[link]chan packet{}, cut: map[link]bool{},
 		met: map[link][2]*raft.Node{}, seen: map[raftpb.MessageType]int{},
 	}
 	n.wg.Go(n.connect)
@@ -67,8 +67,8 @@ func newNetwork(t *testing.T, seed uint64) *network {
 	return n
 }
 
-// wire is one member's transport.
-type wire struct {
+// fakeTransport is one member's transport.
+type fakeTransport struct {
 	net *network
 	id  uint64
 
@@ -76,19 +76,19 @@ type wire struct {
 	members []*api.RaftMember
 }
 
-func (w *wire) SetMembers(members []*api.RaftMember) {
+func (w *fakeTransport) SetMembers(members []*api.RaftMember) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.members = members
 }
 
-func (w *wire) knows(id uint64) bool {
+func (w *fakeTransport) knows(id uint64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.ContainsFunc(w.members, func(m *api.RaftMember) bool { return m.GetRaftId() == id })
 }
 
-func (w *wire) Send(messages []*raftpb.Message) {
+func (w *fakeTransport) Send(messages []*raftpb.Message) {
 	for _, m := range messages {
 		if m.GetFrom() != w.id || m.GetTo() == w.id || m.GetTo() == 0 {
 			panic(fmt.Sprintf("%x sends a %s of %x to %x", w.id, m.GetType(), m.GetFrom(), m.GetTo()))
@@ -99,7 +99,7 @@ func (w *wire) Send(messages []*raftpb.Message) {
 	}
 }
 
-func (w *wire) Tell() {
+func (w *fakeTransport) Tell() {
 	w.mu.Lock()
 	members := w.members
 	w.mu.Unlock()
@@ -110,9 +110,9 @@ func (w *wire) Tell() {
 	}
 }
 
-// connect makes connections and has the two ends tell each other what they know.
+// connect periodically connects members and exchanges their watermarks.
 func (n *network) connect() {
-	ticker := time.NewTicker(connects)
+	ticker := time.NewTicker(connectInterval)
 	defer ticker.Stop()
 	for {
 		n.set(n.meet)
@@ -213,8 +213,8 @@ func (n *network) deliver(l link, m *raftpb.Message) {
 	}
 }
 
-// snapshot sends the snapshot of a MsgSnap in chunks, each of which takes as long as a
-// message, in as many attempts as it takes while both members are there.
+// snapshot transfers a MsgSnap's snapshot in chunks, each with one message delay. It retries
+// while both members are running.
 func (n *network) snapshot(l link, from *raft.Node, m *raftpb.Message) {
 	out, err := from.OpenSnapshot(m.GetTo(), m.GetSnapshot().GetMetadata().GetIndex())
 	if err != nil {
@@ -242,11 +242,11 @@ func (n *network) snapshot(l link, from *raft.Node, m *raftpb.Message) {
 	from.ReportSnapshot(l.to, false)
 }
 
-// attempt sends at most limit chunks, if that is not zero.
+// attempt sends at most limit chunks. Zero means no limit.
 func (n *network) attempt(l link, to *raft.Node, m *raftpb.Message, out *raft.OutgoingSnapshot, limit int) error {
 	in, err := to.ReceiveSnapshot(m, raft.SnapshotHeader{ID: out.ID, Members: out.Members, Removed: out.Removed})
 	if err != nil {
-		<-time.After(10 * n.delay) // of the bubble
+		<-time.After(10 * n.delay) // fake time
 		return err
 	}
 	if in.Offset() > 0 {
@@ -288,8 +288,8 @@ func (n *network) set(f func()) {
 	f()
 }
 
-// part cuts all links between the groups.
-func (n *network) part(groups ...[]uint64) {
+// partition cuts all links between the groups.
+func (n *network) partition(groups ...[]uint64) {
 	n.set(func() {
 		for i, a := range groups {
 			for j, b := range groups {
@@ -309,7 +309,7 @@ func (n *network) heal() {
 	n.set(func() { clear(n.cut); n.loss, n.jitter = 0, 0 })
 }
 
-// group is several members.
+// group is a raft group on a test network.
 type group struct {
 	t       *testing.T
 	net     *network
@@ -331,7 +331,7 @@ func newGroup(t *testing.T, seed uint64, n int, change func(*raft.Config)) *grou
 	for id := uint64(2); id <= uint64(n); id++ {
 		g.join(id)
 	}
-	g.settle("all vote", func(s raft.Status) bool { return len(s.Members) == n && len(s.Learners) == 0 })
+	g.settle("all members are voters", func(s raft.Status) bool { return len(s.Members) == n && len(s.Learners) == 0 })
 	return g
 }
 
@@ -342,7 +342,7 @@ func (g *group) start(id uint64, join *raft.JoinInfo) {
 	}
 	cfg := config(g.disks[id])
 	cfg.ID, cfg.NodeID, cfg.Addr = id, fmt.Sprint("node", id), fmt.Sprintf("10.0.0.%d:2377", id)
-	w := &wire{net: g.net, id: id}
+	w := &fakeTransport{net: g.net, id: id}
 	cfg.Transport, cfg.Join = w, join
 	if g.change != nil {
 		g.change(&cfg)
@@ -353,7 +353,7 @@ func (g *group) start(id uint64, join *raft.JoinInfo) {
 	g.net.set(func() { g.net.nodes[id], g.net.wires[id] = r.node, w })
 }
 
-// halt ends a member as it is: nothing that it would still do reaches others.
+// halt disconnects a member and then stops it, so peers see no graceful shutdown.
 func (g *group) halt(id uint64) {
 	g.net.set(func() { delete(g.net.nodes, id) })
 	if err := g.running[id].stop(); err != nil {
@@ -364,7 +364,7 @@ func (g *group) halt(id uint64) {
 
 // crash cuts a member's power.
 func (g *group) crash(id uint64, r *rand.Rand) {
-	g.net.set(func() { delete(g.net.nodes, id) }) // or it would be heard saying what this disk does not have
+	g.net.set(func() { delete(g.net.nodes, id) }) // first, so it cannot acknowledge entries missing from the image
 	g.disks[id] = g.disks[id].Crash(r)
 	g.halt(id)
 }
@@ -384,7 +384,7 @@ func (g *group) join(id uint64) {
 	g.start(id, &raft.JoinInfo{ID: id, Members: s.Members, Removed: s.Removed})
 }
 
-// leader waits until one leads that a majority of the running members follows.
+// leader waits for a leader that a majority of the running members follow.
 func (g *group) leader() *running {
 	g.t.Helper()
 	for range 1000 {
@@ -402,9 +402,9 @@ func (g *group) leader() *running {
 				return r
 			}
 		}
-		<-time.After(10 * time.Millisecond) // of the bubble
+		<-time.After(10 * time.Millisecond) // fake time
 	}
-	g.t.Fatal("nobody leads")
+	g.t.Fatal("no leader was elected")
 	return nil
 }
 
@@ -412,7 +412,7 @@ func (g *group) leader() *running {
 func (g *group) settle(what string, ok func(raft.Status) bool) {
 	g.t.Helper()
 	for range 3000 {
-		<-time.After(10 * time.Millisecond) // of the bubble
+		<-time.After(10 * time.Millisecond) // fake time
 		same, index := true, uint64(0)
 		for _, r := range g.running {
 			s := r.node.Status()
@@ -429,7 +429,7 @@ func (g *group) settle(what string, ok func(raft.Status) bool) {
 	for id, r := range g.running {
 		g.t.Logf("member %d: %+v", id, r.node.Status())
 	}
-	g.t.Fatalf("waited in vain until %s", what)
+	g.t.Fatalf("timed out waiting until %s", what)
 }
 
 // same checks that the members, which are settled, have the same state.

@@ -26,7 +26,7 @@ func TestSoleMemberElectsItselfAndPersists(t *testing.T) {
 		began := time.Now()
 		r := lead(t, config(m))
 		if took := time.Since(began); took != 0 {
-			t.Errorf("it took %s until it led, want no tick to pass", took)
+			t.Errorf("the election took %s, want no tick to pass", took)
 		}
 		r.apply(t, "a", "b", "c")
 		first := r.node.Status()
@@ -35,7 +35,7 @@ func TestSoleMemberElectsItselfAndPersists(t *testing.T) {
 		}
 		r = lead(t, config(m))
 		if got, want := r.contents(), []string{"a", "b", "c"}; !slices.Equal(got, want) {
-			t.Errorf("after a restart it has %q, want %q", got, want)
+			t.Errorf("state after restart = %q, want %q", got, want)
 		}
 		s := r.node.Status()
 		if s.ID != first.ID || s.Leader != s.ID || s.Term <= first.Term || s.Applied != s.Commit || s.Commit != s.LastIndex {
@@ -58,9 +58,9 @@ func TestLeadFollowsReplay(t *testing.T) {
 		}
 		r = start(t, config(m))
 		led := 0
-		r.until(t.Context(), "it leads", func() bool { led = len(r.state); return r.term != 0 })
+		r.until(t.Context(), "the node is the leader", func() bool { led = len(r.state); return r.term != 0 })
 		if led != 500 {
-			t.Errorf("it led with %d entries applied, want 500", led)
+			t.Errorf("Lead was called with %d entries applied, want 500", led)
 		}
 	})
 }
@@ -99,8 +99,8 @@ func TestSlowDiskDoesNotBlockTicks(t *testing.T) {
 		r := lead(t, config(m))
 		m.Inject(vfs.Rule{Op: vfs.OpSync, Delay: 10 * time.Second, Count: 1})
 		r.apply(t, "a")
-		if want := 1; len(r.story) != want {
-			t.Errorf("during a sync of ten seconds it did %q, want to go on leading", r.story)
+		if want := 1; len(r.events) != want {
+			t.Errorf("events during a 10s sync = %q, want no leadership change", r.events)
 		}
 	})
 }
@@ -117,13 +117,13 @@ func TestProposalsAreRefusedAfterItStops(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := <-inFlight; got != unknown {
-			t.Errorf("what was being written is %s, want %s", got, unknown)
+			t.Errorf("the in-flight proposal is %s, want %s", got, unknown)
 		}
 		if got := <-r.propose("late")[0]; got != refused {
 			t.Errorf("a late proposal is %s, want %s", got, refused)
 		}
-		if want := "follow"; r.story[len(r.story)-1] != want {
-			t.Errorf("the story is %q, want it to end with %q", r.story, want)
+		if want := "follow"; r.events[len(r.events)-1] != want {
+			t.Errorf("events = %q, want %q last", r.events, want)
 		}
 	})
 }
@@ -137,7 +137,7 @@ func TestNoLeadershipCallbacksOnEarlyStop(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := r.node.Run(t.Context()); err == nil {
-			t.Error("a second Run went on")
+			t.Error("a second Run succeeded")
 		}
 	})
 }
@@ -147,7 +147,7 @@ func TestLeaderReadIsLinearizable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
 		r := start(t, config(m))
-		// It waits for a leader.
+		// The read blocks until there is a leader.
 		if _, err := r.node.ReadIndex(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -164,7 +164,7 @@ func TestLeaderReadIsLinearizable(t *testing.T) {
 			}
 			r.mu.Lock()
 			if index < r.index {
-				t.Errorf("a read may be as old as %d, though %d is acknowledged", index, r.index)
+				t.Errorf("read index = %d, want at least %d", index, r.index)
 			}
 			r.mu.Unlock()
 		}
@@ -175,18 +175,18 @@ func TestAReadWithoutALeaderIsUnavailable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
-		m.Inject(vfs.Rule{Op: vfs.OpSync, Skip: 1, Delay: time.Hour}) // its vote
+		m.Inject(vfs.Rule{Op: vfs.OpSync, Skip: 1, Delay: time.Hour}) // stall the sync of the vote
 		r := start(t, config(m))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := r.node.ReadIndex(ctx); model.KindOf(err) != model.Unavailable || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v, want it to be unavailable", err)
+			t.Errorf("got %v, want Unavailable", err)
 		}
 		if err := r.stop(); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := r.node.ReadIndex(t.Context()); model.KindOf(err) != model.Unavailable {
-			t.Errorf("got %v, want it to be unavailable", err)
+			t.Errorf("got %v, want Unavailable", err)
 		}
 	})
 }
@@ -212,19 +212,19 @@ func TestAfterAFailedWriteNothingIsAcknowledged(t *testing.T) {
 				}
 				for _, part := range []string{"raft/log/0000000000000001.log", "check the disk"} {
 					if !strings.Contains(err.Error(), part) {
-						t.Errorf("%q does not say %q", err, part)
+						t.Errorf("%q does not contain %q", err, part)
 					}
 				}
 				for _, o := range outcomes {
 					if got := <-o; got == applied {
-						t.Error("what may not be on disk was acknowledged")
+						t.Error("an unsynced entry was acknowledged")
 					}
 				}
 				fault.Remove()
 				r = lead(t, config(m))
 				r.apply(t, "d")
 				if got := r.contents(); got[0] != "a" || got[len(got)-1] != "d" {
-					t.Errorf("after the restart it has %q", got)
+					t.Errorf("state after restart = %q", got)
 				}
 			})
 		})
@@ -263,8 +263,8 @@ func TestForeignDirectoryIsRejected(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name, c := range map[string]struct {
-			change func(*raft.Config)
-			says   string
+			change   func(*raft.Config)
+			wantText string
 		}{
 			"another node":    {func(c *raft.Config) { c.NodeID = "other" }, "belongs to node"},
 			"another raft id": {func(c *raft.Config) { c.ID = 78 }, "belongs to raft member"},
@@ -276,8 +276,8 @@ func TestForeignDirectoryIsRejected(t *testing.T) {
 			other := cfg
 			c.change(&other)
 			other.StateMachine = newMachine(t)
-			if _, err := raft.New(other); err == nil || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("%s: got %v, want %q", name, err, c.says)
+			if _, err := raft.New(other); err == nil || !strings.Contains(err.Error(), c.wantText) {
+				t.Errorf("%s: got %v, want %q", name, err, c.wantText)
 			}
 		}
 		cfg.StateMachine = nil
@@ -352,7 +352,7 @@ func TestTheLibraryLogsAtDebugOnly(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := strings.Contains(text.String(), "raft library"); got != want {
-				t.Errorf("at level %s it says: %s", level, text.String())
+				t.Errorf("log at level %s: %s", level, text.String())
 			}
 		}
 	})

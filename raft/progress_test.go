@@ -2,18 +2,18 @@ package raft
 
 import "testing"
 
-// A learner is made a voter when it keeps up, however few entries it lacks.
+// Promotion depends on whether a learner keeps up, not on how many entries it lacks.
 func TestLearnerCatchUpRounds(t *testing.T) {
 	t.Parallel()
 	const limit = 10
 	for name, c := range map[string]struct {
 		match func(tick int) uint64
-		from  int // the tick from which it is prompt; 0 for never
+		from  int // first tick at which it has caught up; 0 for never
 	}{
-		"it has all at once":              {func(int) uint64 { return 200 }, 2},
-		"it takes long, then keeps up":    {func(tick int) uint64 { return min(uint64(tick), 200) }, 201},
-		"a narrow link never gets so far": {func(tick int) uint64 { return uint64(tick) / 4 }, 0},
-		"nothing comes":                   {func(int) uint64 { return 0 }, 0},
+		"catches up immediately": {func(int) uint64 { return 200 }, 2},
+		"catches up slowly":      {func(tick int) uint64 { return min(uint64(tick), 200) }, 201},
+		"link too slow":          {func(tick int) uint64 { return uint64(tick) / 4 }, 0},
+		"no progress":            {func(int) uint64 { return 0 }, 0},
 	} {
 		var prev progress
 		first := 0
@@ -26,7 +26,7 @@ func TestLearnerCatchUpRounds(t *testing.T) {
 			prev = p
 		}
 		if first != c.from {
-			t.Errorf("%s: it is prompt from tick %d, not %d", name, first, c.from)
+			t.Errorf("%s: caught up at tick %d, want %d", name, first, c.from)
 		}
 	}
 }

@@ -16,9 +16,10 @@ import (
 	"skep/vfs/vfstest"
 )
 
-// keyed is small with the keys that a key file holds: the pending one is written with.
-func keyed(fsys vfs.FS, current [32]byte, pending *[32]byte) raft.Config {
-	cfg := small(fsys)
+// keyedConfig is smallConfig with the given keys. The pending key, if any, is used for
+// writing.
+func keyedConfig(fsys vfs.FS, current [32]byte, pending *[32]byte) raft.Config {
+	cfg := smallConfig(fsys)
 	cfg.Key = current
 	if pending != nil {
 		cfg.Key, cfg.OldKeys = *pending, [][32]byte{current}
@@ -32,23 +33,23 @@ func TestAfterARotationTheNewKeyIsEnough(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := vfs.NewMem()
 			a, b := [32]byte{1}, [32]byte{2}
-			r := lead(t, keyed(m, a, nil))
+			r := lead(t, keyedConfig(m, a, nil))
 			want := numbered(1, entries)
 			r.apply(t, want...)
 			r.settled()
 			if err := r.node.RotateKey(t.Context(), b); err != nil {
 				t.Fatal(err)
 			}
-			// It was idle; what comes after is written with the new key, too.
+			// Entries written after an idle rotation also use the new key.
 			copied := m.Copy()
 			r.apply(t, "more")
 			if err := r.stop(); err != nil {
 				t.Fatal(err)
 			}
 			for _, image := range []*vfs.Mem{copied, m} {
-				again := lead(t, keyed(image, b, nil))
+				again := lead(t, keyedConfig(image, b, nil))
 				if got := again.contents(); len(got) < entries || !slices.Equal(got[:entries], want) {
-					t.Errorf("%d entries: with the new key alone it has %q", entries, got)
+					t.Errorf("%d entries: state with only the new key = %q", entries, got)
 				}
 				if err := again.stop(); err != nil {
 					t.Fatal(err)
@@ -58,9 +59,8 @@ func TestAfterARotationTheNewKeyIsEnough(t *testing.T) {
 	}
 }
 
-// TestPowerCutsWhileTheKeyIsRotatedLoseNothing cuts the power before operations on the
-// disk while the key is rotated under load, and opens what is left with the keys that the
-// key file then has.
+// Power fails before disk operations during a key rotation under load. Each image must open
+// with the keys that the key file held at that point.
 // Fault 37 in docs/faults.md: the log and its snapshots.
 func TestPowerCutsWhileTheKeyIsRotatedLoseNothing(t *testing.T) {
 	t.Parallel()
@@ -73,7 +73,7 @@ func TestPowerCutsWhileTheKeyIsRotatedLoseNothing(t *testing.T) {
 			current, pending := [32]byte{1}, (*[32]byte)(nil)
 			during := 0
 			own := func(data string) bool { return strings.HasPrefix(data, "entry ") }
-			r := startMachine(t, keyed(m, current, nil), machine)
+			r := startMachine(t, keyedConfig(m, current, nil), machine)
 			r.lead(t)
 			m.Trace(func(op vfs.Op, name string) {
 				mu.Lock()
@@ -83,12 +83,12 @@ func TestPowerCutsWhileTheKeyIsRotatedLoseNothing(t *testing.T) {
 				}
 				acked := machine.acknowledged()
 				for _, image := range []*vfs.Mem{m.Crash(random), m.Copy()} {
-					again := lead(t, keyed(image, current, pending))
+					again := lead(t, keyedConfig(image, current, pending))
 					state := again.contents()
 					if err := again.stop(); err != nil {
 						t.Fatalf("seed %d, before %s of %s: %v", seed, op, name, err)
 					}
-					if err := surviving(state, nil, acked, own); err != nil {
+					if err := checkRecovered(state, nil, acked, own); err != nil {
 						t.Fatalf("seed %d, before %s of %s: %v", seed, op, name, err)
 					}
 				}
@@ -98,7 +98,7 @@ func TestPowerCutsWhileTheKeyIsRotatedLoseNothing(t *testing.T) {
 				for i := range byte(2) {
 					key := [32]byte{2, i}
 					mu.Lock()
-					pending = &key // the key file is first
+					pending = &key // the key file is updated first
 					mu.Unlock()
 					if err := r.node.RotateKey(t.Context(), key); err != nil {
 						t.Error(err)
@@ -113,7 +113,7 @@ func TestPowerCutsWhileTheKeyIsRotatedLoseNothing(t *testing.T) {
 			rotating.Wait()
 			m.Trace(nil)
 			if during < 10 {
-				t.Errorf("seed %d: %d operations while the key was rotated prove little", seed, during)
+				t.Errorf("seed %d: %d operations during rotation, want at least 10", seed, during)
 			}
 			if err := r.stop(); err != nil {
 				t.Fatal(err)
@@ -126,7 +126,7 @@ func TestNothingThatWasReplicatedIsReadableOnDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
-		r := lead(t, keyed(m, [32]byte{1}, nil))
+		r := lead(t, keyedConfig(m, [32]byte{1}, nil))
 		const secret = "recognisable secret"
 		for i := range 20 {
 			r.apply(t, fmt.Sprintf("%s %d", secret, i))
@@ -147,12 +147,12 @@ func TestNothingThatWasReplicatedIsReadableOnDisk(t *testing.T) {
 			for _, name := range names {
 				seen++
 				if bytes.Contains(vfstest.ReadFile(t, m, path.Join(dir, name)), []byte(secret)) {
-					t.Errorf("%s/%s shows it", dir, name)
+					t.Errorf("%s/%s contains the plaintext", dir, name)
 				}
 			}
 		}
 		if seen < 2 {
-			t.Errorf("%d files prove nothing", seen)
+			t.Errorf("checked %d files, want at least 2", seen)
 		}
 	})
 }

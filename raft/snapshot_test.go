@@ -16,7 +16,7 @@ import (
 	"skep/vfs/vfstest"
 )
 
-// settled waits until all that follows from what was done is done.
+// settled waits until the node is idle.
 func (r *running) settled() { synctest.Wait() }
 
 func TestASnapshotReplacesTheLogBeforeIt(t *testing.T) {
@@ -47,7 +47,7 @@ func TestASnapshotReplacesTheLogBeforeIt(t *testing.T) {
 				}
 				r = lead(t, cfg)
 				if got := r.contents(); !slices.Equal(got, want) {
-					t.Errorf("after a restart it has %d entries, want %d", len(got), len(want))
+					t.Errorf("after a restart: got %d entries, want %d", len(got), len(want))
 				}
 				if s := r.node.Status(); len(s.Members) != 1 || s.Members[0].GetAddr() != cfg.Addr {
 					t.Errorf("the members are %v", s.Members)
@@ -69,7 +69,7 @@ func TestOldSegmentsOfTheLogAreRemoved(t *testing.T) {
 			r.settled()
 		}
 		if got := files(t, m, "log"); len(got) > 5 {
-			t.Errorf("of 1,000 KiB the segments %q of 40 KiB are left", got)
+			t.Errorf("40 KiB segments after writing 1,000 KiB = %q, want at most 5", got)
 		}
 	})
 }
@@ -145,18 +145,18 @@ func TestADamagedSnapshotFallsBackToTheOneBeforeAndTheLog(t *testing.T) {
 		newest := path.Join("raft/snapshots", names[1])
 		for what, spoil := range map[string]func(m *vfs.Mem){
 			"a bit is flipped": func(m *vfs.Mem) { flip(t, m, newest) },
-			"it is cut short":  func(m *vfs.Mem) { cutShort(t, m, newest) },
-			"it is empty":      func(m *vfs.Mem) { vfstest.WriteFile(t, m, newest, nil) },
-			"it is gone":       func(m *vfs.Mem) { mustRemove(t, m, newest) },
+			"truncated":        func(m *vfs.Mem) { cutShort(t, m, newest) },
+			"empty":            func(m *vfs.Mem) { vfstest.WriteFile(t, m, newest, nil) },
+			"missing":          func(m *vfs.Mem) { mustRemove(t, m, newest) },
 		} {
 			m, cfg := whole.Copy(), cfg
 			spoil(m)
 			cfg.FS = m
 			r := lead(t, cfg)
 			if got := r.contents(); !slices.Equal(got, want) {
-				t.Fatalf("%s: it has %q, want %q", what, got, want)
+				t.Fatalf("%s: state = %q, want %q", what, got, want)
 			}
-			// The damaged one is not kept as the fallback of the next.
+			// The damaged snapshot must not be kept as a fallback.
 			for _, data := range numbered(46, 60) {
 				r.apply(t, data)
 				r.settled()
@@ -165,7 +165,7 @@ func TestADamagedSnapshotFallsBackToTheOneBeforeAndTheLog(t *testing.T) {
 				t.Errorf("%s: the snapshots are %q, want no %q", what, got, names[1])
 			}
 			if err := r.stop(); err != nil {
-				t.Errorf("%s: it ends with %v", what, err)
+				t.Errorf("%s: Run returned %v", what, err)
 			}
 		}
 	})
@@ -200,19 +200,19 @@ func TestDamagedSnapshotsWithoutTheLogAreFatal(t *testing.T) {
 		if err := r.stop(); err != nil {
 			t.Fatal(err)
 		}
-		var says []string
+		var wantText []string
 		for _, name := range files(t, m, "snapshots") {
 			flip(t, m, path.Join("raft/snapshots", name))
-			says = append(says, name, "at offset", "restore the state directory")
+			wantText = append(wantText, name, "at offset", "restore the state directory")
 		}
 		cfg.StateMachine = newMachine(t)
 		_, err := raft.New(cfg)
 		if err == nil {
-			t.Fatal("it opened without the state")
+			t.Fatal("New succeeded without a usable snapshot")
 		}
-		for _, part := range append(says, "missing") {
+		for _, part := range append(wantText, "missing") {
 			if !strings.Contains(err.Error(), part) {
-				t.Errorf("%q does not say %q", err, part)
+				t.Errorf("%q does not contain %q", err, part)
 			}
 		}
 	})
@@ -240,7 +240,7 @@ func TestSnapshotRetriedAfterFullDisk(t *testing.T) {
 			r.settled()
 		}
 		if got := files(t, m, "snapshots"); len(got) == 0 {
-			t.Error("there is space, and no snapshot")
+			t.Error("no snapshot after freeing space")
 		}
 	})
 }
@@ -252,7 +252,7 @@ func TestNoSnapshotDuringReplay(t *testing.T) {
 		cfg := config(m)
 		full := m.Inject(vfs.Rule{Op: vfs.OpWrite, Name: "*.snap.tmp", Err: syscall.ENOSPC})
 		r := lead(t, cfg)
-		for range 9 { // more than is given to the state machine at once
+		for range 9 { // more than one apply batch
 			r.apply(t, strings.Repeat("x", 2<<20))
 		}
 		last := r.node.Status().Applied
@@ -263,7 +263,7 @@ func TestNoSnapshotDuringReplay(t *testing.T) {
 		r = lead(t, cfg)
 		r.settled()
 		if got, want := files(t, m, "snapshots"), fmt.Sprintf("%016x", last); len(got) != 1 || got[0] < want {
-			t.Errorf("it has the snapshots %q, want one at entry %s or after it", got, want)
+			t.Errorf("snapshots = %q, want one at or after entry %s", got, want)
 		}
 	})
 }
@@ -297,15 +297,15 @@ func TestTunedSnapshotRetention(t *testing.T) {
 			return files(t, m, "snapshots")
 		}
 		if got := write(1, 100, 100); len(got) != 0 {
-			t.Errorf("there are the snapshots %q, want none before 10,000 entries", got)
+			t.Errorf("snapshots = %q, want none before 10,000 entries", got)
 		}
 		r.node.Tune(raft.Tuning{SnapshotEntries: 10, KeepSnapshots: 3, KeepEntries: 7})
 		if got := write(101, 2000, 100); len(got) != 4 {
-			t.Errorf("there are the snapshots %q, want the newest and 3 more", got)
+			t.Errorf("snapshots = %q, want the newest and 3 more", got)
 		}
 		r.node.Tune(raft.Tuning{SnapshotEntries: 10})
 		if got := write(2001, 2100, 8000); len(got) != 2 {
-			t.Errorf("there are the snapshots %q, want the newest and the one before it", got)
+			t.Errorf("snapshots = %q, want the newest and the one before it", got)
 		}
 		r.node.Tune(raft.Tuning{SnapshotEntries: 10, KeepSnapshots: 3})
 		before := write(2101, 2200, 32000)
@@ -314,7 +314,7 @@ func TestTunedSnapshotRetention(t *testing.T) {
 		}
 		for _, old := range before {
 			if slices.Contains(files(t, m, "snapshots"), old) {
-				t.Errorf("the snapshot %s, with the old key, is there after the rotation", old)
+				t.Errorf("snapshot %s with the old key survived the rotation", old)
 			}
 		}
 	})

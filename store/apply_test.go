@@ -13,8 +13,8 @@ import (
 	"skep/store"
 )
 
-// history is the log of a leader that made, changed and removed tasks of two services, large
-// enough that more than one goroutine decodes it.
+// history returns a log that creates, updates and removes tasks of two services. It is large
+// enough to be decoded in parallel.
 func history(t *testing.T) []store.Entry {
 	t.Helper()
 	s, log := held(store.Config{})
@@ -75,7 +75,7 @@ func TestBatchedApplyMatchesSequential(t *testing.T) {
 		s.CheckFrozen()
 		commits, resync := sub.Take()
 		if resync {
-			t.Fatal("the subscriber was told to resync")
+			t.Fatal("unexpected resync")
 		}
 		return s, commits
 	}
@@ -86,10 +86,10 @@ func TestBatchedApplyMatchesSequential(t *testing.T) {
 			s, commits := apply(sizes...)
 			got := s.Read()
 			if hash(t, got) != hash(t, want.Read()) || got.Version() != want.Read().Version() || s.AppliedIndex() != want.AppliedIndex() {
-				t.Error("it leads to another state")
+				t.Error("the states differ")
 			}
 			if !slices.EqualFunc(ids(commits), ids(wantCommits), slices.Equal) {
-				t.Error("subscribers get other changes")
+				t.Error("subscribers received different changes")
 			}
 			for i, c := range commits {
 				if c.Index != wantCommits[i].Index || c.Version != wantCommits[i].Version {
@@ -105,8 +105,8 @@ func TestBatchedApplyMatchesSequential(t *testing.T) {
 	}
 }
 
-// What is looked up in a restored state, and how it goes on from there, is as if it had been
-// applied: the tables are made in another way.
+// Restore builds its tables differently from Apply. Lookups and later writes must still give
+// the same results.
 func TestRestoredStateMatchesApplied(t *testing.T) {
 	t.Parallel()
 	entries := history(t)
@@ -119,7 +119,7 @@ func TestRestoredStateMatchesApplied(t *testing.T) {
 	}
 	a, b := applied.Read(), restored.Read()
 	if hash(t, a) != hash(t, b) {
-		t.Error("it leads to another state")
+		t.Error("the states differ")
 	}
 	in := func(tasks func(func(*api.Task) bool)) (out []string) {
 		for k := range tasks {
@@ -139,7 +139,7 @@ func TestRestoredStateMatchesApplied(t *testing.T) {
 		}
 	}
 	if !slices.Equal(in(a.Tasks.All()), in(b.Tasks.All())) {
-		t.Error("the tasks are in another order")
+		t.Error("the task order differs")
 	}
 }
 

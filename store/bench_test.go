@@ -19,8 +19,8 @@ import (
 	"skep/store"
 )
 
-// cluster fills a store with services of 1,000 tasks each on 1,000 nodes.
-// Tasks are of a real one's size: about 600 bytes encoded.
+// cluster fills a store with services of 1,000 tasks each on 1,000 nodes. Tasks have a
+// realistic size of about 600 bytes encoded.
 func cluster(b testing.TB, tasks int) (s *store.Store, ids []string) {
 	b.Helper()
 	s = store.NewLocal(store.Config{})
@@ -29,7 +29,7 @@ func cluster(b testing.TB, tasks int) (s *store.Store, ids []string) {
 
 func populate(b testing.TB, s *store.Store, tasks int) (ids []string) {
 	b.Helper()
-	nodes := make([]string, 1000) // whose IDs tasks share, as the scheduler gives them
+	nodes := make([]string, 1000) // tasks share these strings, as they do when scheduled
 	for i := range nodes {
 		nodes[i] = fmt.Sprintf("node%021d", i)
 	}
@@ -93,8 +93,8 @@ func report(tx *store.Tx, id string, n int) error {
 	return tx.Update(t)
 }
 
-// cpuTime is what the process has used so far, the collector included: on a
-// machine that others use it says more than the time that has passed.
+// cpuTime returns the process's CPU time, including GC. On a shared machine it is more
+// reliable than wall time.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -103,11 +103,10 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// P1 of performance.md.
 func BenchmarkUpdateTaskStatus(b *testing.B) {
 	s, ids := cluster(b, 100_000)
-	n := 0          // never the same status twice: that would be no write
-	for range ids { // until the heap has the size that it keeps: to be given memory is no part of a write
+	n := 0          // vary the status, because unchanged objects are not written
+	for range ids { // warm up so that heap growth is not measured
 		must(b, s.Update(context.Background(), func(tx *store.Tx) error {
 			n++
 			return report(tx, ids[n*7919%len(ids)], n)
@@ -146,8 +145,7 @@ func BenchmarkUpdateTaskStatus(b *testing.B) {
 	}
 }
 
-// asyncLog applies what it gathers on a goroutine of its own, as raft does when it is
-// the only voter; without a disk.
+// asyncLog applies proposals on its own goroutine, like single-voter raft without a disk.
 type asyncLog struct {
 	store *store.Store
 	call  chan struct{}
@@ -179,7 +177,7 @@ func BenchmarkConcurrentWriters(b *testing.B) {
 			defer close(log.call)
 			var ids atomic.Uint64
 			b.ReportAllocs()
-			b.SetParallelism((clients + 1) / 2) // for each of the processors, of which these machines have two
+			b.SetParallelism((clients + 1) / 2) // per processor; assumes GOMAXPROCS=2
 			cpu := cpuTime()
 			b.RunParallel(func(pb *testing.PB) {
 				for pb.Next() {
@@ -196,8 +194,8 @@ func BenchmarkConcurrentWriters(b *testing.B) {
 	}
 }
 
-// P9 of performance.md: events for 1,000 nodes, to watchers of one node each, of
-// which one never takes anything.
+// BenchmarkFanOut publishes events for 1,000 nodes to per-node watchers, one of which never
+// reads.
 func BenchmarkFanOut(b *testing.B) {
 	for _, watchers := range []int{10, 1_000, 10_000} {
 		b.Run(fmt.Sprintf("watchers=%d", watchers), func(b *testing.B) {
@@ -232,7 +230,7 @@ func BenchmarkFanOut(b *testing.B) {
 	}
 }
 
-// P11 of performance.md: what a restart reads and a snapshot writes.
+// BenchmarkSaveAndRestore measures writing and loading a snapshot.
 func BenchmarkSaveAndRestore(b *testing.B) {
 	s, _ := cluster(b, 100_000)
 	data := saved(b, s.Read())
@@ -258,13 +256,13 @@ func BenchmarkSaveAndRestore(b *testing.B) {
 	})
 }
 
-// keptLog applies at once, and keeps what it was given.
-type keptLog struct {
+// recordingLog applies entries immediately and records them.
+type recordingLog struct {
 	store   *store.Store
 	entries []store.Entry
 }
 
-func (l *keptLog) Wake() {
+func (l *recordingLog) Wake() {
 	for _, d := range l.store.Gather(1) {
 		e := store.Entry{Index: uint64(len(l.entries)) + 1, Term: 1, Data: d}
 		l.entries = append(l.entries, e)
@@ -274,13 +272,12 @@ func (l *keptLog) Wake() {
 	}
 }
 
-// P11 of performance.md: what a restart replays behind the snapshot that it begins with. Nobody
-// subscribes to anything yet.
+// BenchmarkReplay measures log replay after a restart, with no subscribers.
 func BenchmarkReplay(b *testing.B) {
 	const tasks = 100_000
-	for _, each := range []int{1, 100} { // tasks that one entry is about
+	for _, each := range []int{1, 100} { // tasks per entry
 		b.Run(fmt.Sprintf("tasks=%d/batch=%d", tasks, each), func(b *testing.B) {
-			log := &keptLog{}
+			log := &recordingLog{}
 			log.store = store.New(store.Config{Log: log})
 			log.store.Lead(1)
 			ids := populate(b, log.store, tasks)

@@ -56,8 +56,7 @@ func target(a *api.StoreAction) store.Object {
 	return m.Get(field).Message().Interface().(store.Object)
 }
 
-// The other direction: what a stock manager encodes, a task's spec in the
-// middle of it and a field that nobody here knows at the end.
+// A stock manager encodes the spec in the middle of a task and may append unknown fields.
 func TestSwarmKitEntriesApply(t *testing.T) {
 	t.Parallel()
 	s := store.New(store.Config{})
@@ -80,8 +79,7 @@ func TestSwarmKitEntriesApply(t *testing.T) {
 	}
 }
 
-// Every field of a task, those that come one day too, survives the log and a
-// saved state.
+// Every task field, including ones added later, must survive the log and a snapshot.
 func TestEveryFieldOfATaskIsEncoded(t *testing.T) {
 	t.Parallel()
 	full := &api.Task{}
@@ -111,7 +109,7 @@ func mustGet(t testing.TB, s *store.Store, id string) *api.Task {
 	return k
 }
 
-// fill sets every field of m, messages to the given depth, and one that nobody knows.
+// fill sets every field of m to the given depth and adds an unknown field.
 func fill(m protoreflect.Message, depth int) {
 	badinput.Fill(m, depth, "x")
 	m.SetUnknown([]byte{0xf8, 0x07, 1})

@@ -115,13 +115,13 @@ func TestTransactionsGatherWhileTheLogIsBusy(t *testing.T) {
 			synctest.Wait()
 		}
 		if got := s.Gather(2); got != nil {
-			t.Errorf("%d were given to the log of another term", len(got))
+			t.Errorf("Gather returned %d proposals for another term", len(got))
 		}
 		if log.held = s.Gather(1); len(log.held) != 5 {
-			t.Errorf("%d had gathered, want 5", len(log.held))
+			t.Errorf("Gather returned %d proposals, want 5", len(log.held))
 		}
 		if got := s.Gather(1); got != nil {
-			t.Errorf("%d were given twice", len(got))
+			t.Errorf("Gather returned %d proposals twice", len(got))
 		}
 		log.commit(t, s, 5)
 	})
@@ -132,11 +132,11 @@ func TestOutcomeAfterLeadershipLoss(t *testing.T) {
 	tests := []struct {
 		name string
 		then func(*testing.T, *store.Store, *heldLog)
-		want model.Kind // of what was in the log; 0 is none
+		want model.Kind // error kind of the logged write; 0 for none
 		ok   bool
 		took time.Duration
 	}{
-		{"the next leader has it", func(t *testing.T, s *store.Store, log *heldLog) { log.commit(t, s, 1) }, 0, true, 0},
+		{"the next leader commits the entry", func(t *testing.T, s *store.Store, log *heldLog) { log.commit(t, s, 1) }, 0, true, 0},
 		{"the next leader has other entries", func(t *testing.T, s *store.Store, log *heldLog) {
 			other, theirs := held(store.Config{})
 			propose(t, other, create(service("s4", "theirs")))
@@ -144,11 +144,11 @@ func TestOutcomeAfterLeadershipLoss(t *testing.T) {
 			s.Applied(1, 2)
 		}, model.Unavailable, false, 0},
 		{"the next leader begins its term", func(_ *testing.T, s *store.Store, _ *heldLog) { s.Applied(1, 2) }, model.Unavailable, false, 0},
-		{"the log refuses it after all", func(_ *testing.T, s *store.Store, log *heldLog) { s.Refused([][]byte{log.take(0)}) }, model.Unavailable, false, 0},
-		{"it leads again", func(_ *testing.T, s *store.Store, _ *heldLog) { s.Applied(1, 3); s.Lead(3) }, model.Unavailable, false, 0},
-		{"nobody leads", func(*testing.T, *store.Store, *heldLog) { <-time.After(time.Minute) }, model.Unknown, false, 4 * time.Second},
-		{"the manager ends", func(_ *testing.T, s *store.Store, _ *heldLog) { s.End() }, model.Unknown, false, 0},
-		{"it may be in a snapshot", func(t *testing.T, s *store.Store, _ *heldLog) {
+		{"the log refuses the entry", func(_ *testing.T, s *store.Store, log *heldLog) { s.Refused([][]byte{log.take(0)}) }, model.Unavailable, false, 0},
+		{"re-elected", func(_ *testing.T, s *store.Store, _ *heldLog) { s.Applied(1, 3); s.Lead(3) }, model.Unavailable, false, 0},
+		{"no leader", func(*testing.T, *store.Store, *heldLog) { <-time.After(time.Minute) }, model.Unknown, false, 4 * time.Second},
+		{"the manager stops", func(_ *testing.T, s *store.Store, _ *heldLog) { s.End() }, model.Unknown, false, 0},
+		{"a snapshot is installed", func(t *testing.T, s *store.Store, _ *heldLog) {
 			other, _ := held(store.Config{})
 			var saved bytes.Buffer
 			_, err := other.Read().WriteTo(&saved)
@@ -179,7 +179,7 @@ func TestOutcomeAfterLeadershipLoss(t *testing.T) {
 				wantKind(t, gathered, model.Unavailable)
 				select {
 				case <-ended:
-					t.Errorf("the one in the log ended before anybody could know: %v", inLog)
+					t.Errorf("the logged write returned before its outcome was known: %v", inLog)
 				default:
 				}
 				if s.Proposed() != s.Read() {
@@ -195,10 +195,10 @@ func TestOutcomeAfterLeadershipLoss(t *testing.T) {
 					wantKind(t, inLog, tt.want)
 				}
 				if took != tt.took {
-					t.Errorf("it was known after %s, want %s", took, tt.took)
+					t.Errorf("returned after %s, want %s", took, tt.took)
 				}
 				if _, there := s.Read().Services.Get("s1"); there != tt.ok {
-					t.Errorf("the service is there: %t, want %t", there, tt.ok)
+					t.Errorf("service exists = %t, want %t", there, tt.ok)
 				}
 			})
 		})
@@ -218,7 +218,7 @@ func TestRefusedEntriesFailAndOthersStayInDoubt(t *testing.T) {
 	log.commit(t, s, 1)
 	must(t, taken.Wait(t.Context()))
 	if _, ok := s.Proposed().Services.Get("s1"); !ok || s.Proposed().Services.Len() != 1 {
-		t.Error("the proposed head is not what the log has led to")
+		t.Error("the proposed head does not match the log")
 	}
 	log.term = 2
 	s.Lead(2)
@@ -241,7 +241,7 @@ func TestForeignEntriesRebaseInFlightWrites(t *testing.T) {
 	log.commit(t, s, 1)
 	must(t, mine.Wait(t.Context()))
 	if s.Read().Services.Len() != 2 {
-		t.Errorf("there are %d services, want both", s.Read().Services.Len())
+		t.Errorf("got %d services, want both", s.Read().Services.Len())
 	}
 }
 
@@ -265,7 +265,7 @@ func TestEntriesAreAppliedUnconditionally(t *testing.T) {
 		t.Errorf("s1 has version %d, want the one in the log", got)
 	}
 	if s.Read().Services.Len() != 2 {
-		t.Errorf("there are %d services, want 2", s.Read().Services.Len())
+		t.Errorf("got %d services, want 2", s.Read().Services.Len())
 	}
 }
 
@@ -323,7 +323,7 @@ func TestUpdateWaitsForCapacity(t *testing.T) {
 		go func() { second = s.Update(t.Context(), func(*store.Tx) error { ran++; return nil }) }()
 		synctest.Wait()
 		if ran != 0 {
-			t.Fatalf("%d functions ran with no room", ran)
+			t.Fatalf("%d transactions ran without capacity", ran)
 		}
 		cancel()
 		synctest.Wait()
@@ -336,7 +336,7 @@ func TestUpdateWaitsForCapacity(t *testing.T) {
 		must(t, second)
 		must(t, big.Wait(t.Context()))
 		if ran != 1 {
-			t.Errorf("%d functions ran, want the one that went on waiting", ran)
+			t.Errorf("%d transactions ran, want only the uncanceled one", ran)
 		}
 	})
 }
@@ -359,7 +359,7 @@ func TestUncommittedReadsAreNotReturned(t *testing.T) {
 				go do()
 				synctest.Wait()
 				if returned {
-					t.Fatal("it returned before what it read was committed")
+					t.Fatal("Update returned before the state it read was committed")
 				}
 				log.commit(t, s, 1)
 				synctest.Wait()
@@ -391,7 +391,7 @@ func TestCanceledUpdateHasUnknownOutcome(t *testing.T) {
 	}
 	log.commit(t, s, 1)
 	if s.Read().Services.Len() != 1 {
-		t.Error("the write was committed and is not there")
+		t.Error("the committed write is missing")
 	}
 }
 
@@ -424,12 +424,12 @@ func TestReadAtWaitsForTheIndex(t *testing.T) {
 		}()
 		synctest.Wait()
 		if got != nil {
-			t.Fatal("it did not wait")
+			t.Fatal("ReadAt did not wait")
 		}
 		log.commit(t, s, 1)
 		synctest.Wait()
 		if got != s.Read() {
-			t.Error("it did not return the state at the index")
+			t.Error("ReadAt did not return the state at the index")
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()

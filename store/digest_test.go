@@ -28,8 +28,8 @@ func digest(t interface {
 	return d
 }
 
-// Whoever applied a state entry by entry and took digests on the way, applied it from the
-// log, restored it, or comes from another state altogether says the same.
+// A digest depends only on the state, whether it is computed incrementally, from scratch,
+// after a restore or from an unrelated digest.
 func TestEqualStatesHaveEqualDigestsAfterAnyHistory(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -39,7 +39,7 @@ func TestEqualStatesHaveEqualDigestsAfterAnyHistory(t *testing.T) {
 		for range rapid.IntRange(1, 40).Draw(t, "entries") {
 			_, err := leader.Propose(func(tx *store.Tx) error {
 				for range rapid.IntRange(1, 4).Draw(t, "writes") {
-					scribble(t, tx)
+					randomWrite(t, tx)
 				}
 				return nil
 			})
@@ -55,10 +55,10 @@ func TestEqualStatesHaveEqualDigestsAfterAnyHistory(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if rapid.Bool().Draw(t, "the leader takes one") {
+			if rapid.Bool().Draw(t, "digest on the leader") {
 				led = digest(t, led, leader.Read())
 			}
-			if rapid.Bool().Draw(t, "the follower takes one") {
+			if rapid.Bool().Draw(t, "digest on the follower") {
 				followed = digest(t, followed, follower.Read())
 			}
 			if rapid.IntRange(0, 9).Draw(t, "restore") == 0 {
@@ -88,8 +88,8 @@ func TestEqualStatesHaveEqualDigestsAfterAnyHistory(t *testing.T) {
 	})
 }
 
-// scribble does one write.
-func scribble(t *rapid.T, tx *store.Tx) {
+// randomWrite performs one random write.
+func randomWrite(t *rapid.T, tx *store.Tx) {
 	id := fmt.Sprint("o", rapid.IntRange(0, 20).Draw(t, "object"))
 	k, ok := tx.Tasks.Get(id)
 	switch what := rapid.IntRange(0, 3).Draw(t, "what"); {
@@ -111,9 +111,8 @@ func scribble(t *rapid.T, tx *store.Tx) {
 	}
 }
 
-// TestDigestDetectsFieldChange takes an object of each kind with every field
-// set, three messages deep, and changes one field after the other: one that is set is dropped, and
-// gets another value; one that is not, since another of its oneof is, takes its place.
+// TestDigestDetectsFieldChange fills an object of each kind three messages deep and changes
+// one field at a time. Set fields are cleared and modified; unset oneof fields are selected.
 // Fault 50 in docs/faults.md: what the canary can see.
 func TestDigestDetectsFieldChange(t *testing.T) {
 	t.Parallel()
@@ -130,14 +129,14 @@ func TestDigestDetectsFieldChange(t *testing.T) {
 			eachField(o.ProtoReflect(), o.ProtoReflect().Descriptor().Name(), func(path protoreflect.Name) {
 				changed++
 				if bytes.Equal(digestAlone(t, o), whole) {
-					t.Errorf("with another %s it has the same digest", path)
+					t.Errorf("changing %s did not change the digest", path)
 				}
 			})
 			if changed < 10 {
-				t.Errorf("%d fields were changed, which cannot be all", changed)
+				t.Errorf("changed %d fields, want at least 10", changed)
 			}
 			if !bytes.Equal(digestAlone(t, o), whole) {
-				t.Error("the test has not put everything back")
+				t.Error("the test did not restore the object")
 			}
 		})
 	}
@@ -163,7 +162,7 @@ func eachField(m protoreflect.Message, path protoreflect.Name, f func(path proto
 			}
 			continue
 		}
-		old := proto.Clone(m.Interface()).ProtoReflect().Get(field) // what is cleared in place is gone
+		old := proto.Clone(m.Interface()).ProtoReflect().Get(field) // clone, because Clear works in place
 		m.Clear(field)
 		f(name)
 		m.Set(field, old)
@@ -197,7 +196,7 @@ func eachField(m protoreflect.Message, path protoreflect.Name, f func(path proto
 	m.SetUnknown(unknown)
 }
 
-// other returns another value than old.
+// other returns a value different from old.
 func other(field protoreflect.FieldDescriptor, old protoreflect.Value) protoreflect.Value {
 	switch v := old.Interface().(type) {
 	case bool:
@@ -224,8 +223,8 @@ func other(field protoreflect.FieldDescriptor, old protoreflect.Value) protorefl
 	panic(fmt.Sprintf("%s is a %T", field.FullName(), old.Interface()))
 }
 
-// digestAlone returns the digest of a state that is one object, just as it is: it is applied, as
-// from the log, and nothing stamps it.
+// digestAlone returns the digest of a state that holds only o. It applies o as a log entry so
+// that its metadata is unchanged.
 func digestAlone(t *testing.T, o store.Object) []byte {
 	t.Helper()
 	action := &api.StoreAction{Action: api.StoreActionKind_STORE_ACTION_CREATE}
@@ -253,7 +252,7 @@ func TestDigestSubtractsRemovedObjects(t *testing.T) {
 		}))
 		gone := digest(t, before, s.Read())
 		if bytes.Equal(gone.Bytes(), before.Bytes()) || !bytes.Equal(gone.Bytes(), (store.Digest{}).Bytes()) {
-			t.Errorf("%T: the digest without it is %x, with it %x, of nothing %x", o, gone.Bytes(), before.Bytes(), store.Digest{}.Bytes())
+			t.Errorf("%T: digest after removal %x, before %x, empty %x", o, gone.Bytes(), before.Bytes(), store.Digest{}.Bytes())
 		}
 	}
 }
@@ -263,11 +262,12 @@ func TestDigestFormatsAreNotComparable(t *testing.T) {
 	own := store.Digest{}.Bytes()
 	other := append([]byte{own[0] + 1}, own[1:]...)
 	if !store.Comparable(own, own) || store.Comparable(own, other) || store.Comparable(own, nil) {
-		t.Error("a digest is compared with one that is none, or of another format")
+		t.Error("only digests of the same format must be comparable")
 	}
 }
 
-// What a digest costs after 256 entries of 100,000 tasks, and from nothing.
+// BenchmarkDigest measures a digest of 100,000 tasks, incrementally after 256 entries and from
+// scratch.
 func BenchmarkDigest(b *testing.B) {
 	s, ids := cluster(b, 100_000)
 	whole := digest(b, store.Digest{}, s.Read())

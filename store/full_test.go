@@ -40,7 +40,7 @@ func TestFullLogRejectsUpdatesAndServesReads(t *testing.T) {
 		full := model.Errorf(model.Unavailable, "the disk is full")
 		l.full.Store(&full)
 		if err := s.Update(t.Context(), create("refused")); !errors.Is(err, full) || model.KindOf(err) != model.Unavailable {
-			t.Errorf("got %v, want that the disk is full", err)
+			t.Errorf("got %v, want the disk-full error", err)
 		}
 		if n := l.len(); n != 1 {
 			t.Errorf("the log was given %d entries, want the one from before", n)

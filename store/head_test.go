@@ -47,17 +47,17 @@ func TestFailedTransactionKeepsOtherWrites(t *testing.T) {
 		must(t, tx.Remove(store.KindConfig, "a"))
 		return no
 	}); !errors.Is(err, no) {
-		t.Fatalf("got %v, want what the function said", err)
+		t.Fatalf("got %v, want the transaction's error", err)
 	}
 	before := s.Proposed()
 	propose(t, s, create(&api.Config{Id: "c"}))
 	if got := configs(before); got != "[a]" {
-		t.Errorf("who looked in between has %s, want [a]", got)
+		t.Errorf("the earlier snapshot has %s, want [a]", got)
 	}
 	log.gather()
 	log.commit(t, s, 2)
 	if got := configs(s.Read()); got != "[a c]" {
-		t.Errorf("in the end there are %s, want [a c]", got)
+		t.Errorf("final configs = %s, want [a c]", got)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestReadSeesOnlyCommittedWrites(t *testing.T) {
 	log.gather()
 	propose(t, s, func(tx *store.Tx) error {
 		must(t, tx.Remove(store.KindConfig, "a"))
-		return tx.Create(&api.Config{Id: "c", Spec: named("a")}) // it takes the name over
+		return tx.Create(&api.Config{Id: "c", Spec: named("a")}) // reuse the name
 	})
 	log.commit(t, s, 2)
 	read := s.Read()
@@ -82,7 +82,7 @@ func TestReadSeesOnlyCommittedWrites(t *testing.T) {
 	log.gather()
 	log.commit(t, s, 1)
 	if got := configs(s.Read()); got != "[b c]" || configs(read) != "[a b]" {
-		t.Errorf("got %s, and who has read before %s; want [b c] and [a b]", got, configs(read))
+		t.Errorf("got %s, and %s in the earlier snapshot; want [b c] and [a b]", got, configs(read))
 	}
 }
 

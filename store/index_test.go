@@ -13,7 +13,7 @@ import (
 	"skep/store/storetest"
 )
 
-// After any history a look-up yields what a scan of all objects does.
+// After any sequence of writes, an index lookup matches a full scan.
 func TestIndexesMatchObjects(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -34,20 +34,20 @@ func TestIndexesMatchObjects(t *testing.T) {
 }
 
 func checkLookUps(t *rapid.T, s *store.Snapshot) {
-	type place struct {
+	type slotKey struct {
 		service string
 		slot    uint64
 	}
-	of, on, in := map[string][]string{}, map[string][]string{}, map[place][]string{}
+	of, on, in := map[string][]string{}, map[string][]string{}, map[slotKey][]string{}
 	for k := range s.Tasks.All() {
 		of[k.ServiceId] = append(of[k.ServiceId], k.Id)
 		on[k.NodeId] = append(on[k.NodeId], k.Id)
-		in[place{k.ServiceId, k.Slot}] = append(in[place{k.ServiceId, k.Slot}], k.Id)
+		in[slotKey{k.ServiceId, k.Slot}] = append(in[slotKey{k.ServiceId, k.Slot}], k.Id)
 	}
 	for _, id := range []string{"service1", "service2", "service3"} {
 		sameIDs(t, "TasksOf "+id, s.TasksOf(id), of[id])
 		for slot := range uint64(4) {
-			sameIDs(t, "TasksInSlot "+id, s.TasksInSlot(id, slot), in[place{id, slot}])
+			sameIDs(t, "TasksInSlot "+id, s.TasksInSlot(id, slot), in[slotKey{id, slot}])
 		}
 	}
 	for _, id := range []string{"node1", "node2", "node3", "node4"} {
@@ -120,6 +120,6 @@ func TestIterationIgnoresLaterWrites(t *testing.T) {
 		return nil
 	}))
 	if got := count(s.Read().TasksOn("n3")); got != 200 {
-		t.Errorf("there are %d tasks on n3, want 200", got)
+		t.Errorf("got %d tasks on n3, want 200", got)
 	}
 }

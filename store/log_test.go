@@ -11,7 +11,7 @@ import (
 	"skep/store"
 )
 
-// heldLog keeps what it gathers until the test commits or refuses it.
+// heldLog holds proposals until the test commits or refuses them.
 type heldLog struct {
 	store *store.Store
 
@@ -19,7 +19,7 @@ type heldLog struct {
 	term  uint64
 	held  [][]byte
 	index uint64
-	busy  bool // it gathers nothing
+	busy  bool // if set, Wake does not gather
 }
 
 func (l *heldLog) Wake() {
@@ -30,7 +30,7 @@ func (l *heldLog) Wake() {
 	}
 }
 
-// gather takes what has gathered while the log was busy.
+// gather collects the proposals queued while the log was busy.
 func (l *heldLog) gather() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -53,7 +53,7 @@ func (l *heldLog) pop() []byte {
 	return d
 }
 
-// next takes an index.
+// next allocates an index.
 func (l *heldLog) next() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +61,7 @@ func (l *heldLog) next() uint64 {
 	return l.index
 }
 
-// take removes entry i from what is held.
+// take removes and returns held entry i.
 func (l *heldLog) take(i int) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,7 +76,7 @@ func (l *heldLog) len() int {
 	return len(l.held)
 }
 
-// held returns a store that leads and its log.
+// held returns a leader's store and its log.
 func held(cfg store.Config) (*store.Store, *heldLog) {
 	l := &heldLog{term: 1}
 	cfg.Log = l
@@ -86,7 +86,7 @@ func held(cfg store.Config) (*store.Store, *heldLog) {
 	return l.store, l
 }
 
-// entry is what another manager would have put in the log.
+// entry encodes actions as another manager would.
 func entry(t testing.TB, actions ...*api.StoreAction) []byte {
 	t.Helper()
 	data, err := proto.Marshal(&api.InternalRaftRequest{Id: 77, Action: actions})
@@ -98,7 +98,7 @@ func createAction(v *api.Service) *api.StoreAction {
 	return &api.StoreAction{Action: api.StoreActionKind_STORE_ACTION_CREATE, Target: &api.StoreAction_Service{Service: v}}
 }
 
-// written returns the object with what a leader stamps on it.
+// written sets the object's version, as a leader would.
 func written(v *api.Service, version uint64) *api.Service {
 	v.Meta = &api.Meta{Version: &api.Version{Index: version}}
 	return v

@@ -16,20 +16,21 @@ import (
 	"skep/store/storetest"
 )
 
-// group is managers that agree on a log, with the agreement left out: what is in
-// log is committed, what the leader has handed over may be or not.
+// group simulates managers that share a log, without consensus. Entries in log are committed;
+// the leader's held proposals may or may not be.
 type group struct {
 	members []*member
 	leader  *member
 	term    uint64
 	log     []logged // entry i has index i+1
 	sent    []*sent
-	// installed is whether a member took a snapshot: it may have waited for what is in it.
+	// installed is set once a member installs a snapshot, which can leave its pending writes with
+	// an unknown outcome.
 	installed bool
 	seen      []seen
 }
 
-// seen is a state that somebody has, and what it was like.
+// seen is a snapshot held by a reader, with its hash when it was read.
 type seen struct {
 	state *store.Snapshot
 	hash  string
@@ -79,7 +80,7 @@ func (g *group) catchUp(t *rapid.T, m *member, to int) {
 	}
 }
 
-// propose runs a transaction of random writes and one that marks it.
+// propose runs a transaction of random writes plus a marker object.
 func (g *group) propose(t *rapid.T) {
 	marker := fmt.Sprint("marker", len(g.sent))
 	p, err := g.leader.store.Propose(func(tx *store.Tx) error {
@@ -94,7 +95,7 @@ func (g *group) propose(t *rapid.T) {
 	g.sent = append(g.sent, &sent{marker, p})
 }
 
-// fail runs a transaction of random writes that is not to be.
+// fail runs a transaction of random writes that returns an error.
 func (g *group) fail(t *rapid.T) {
 	no := errors.New("no")
 	if _, err := g.leader.store.Propose(func(tx *store.Tx) error {
@@ -103,7 +104,7 @@ func (g *group) fail(t *rapid.T) {
 		}
 		return no
 	}); !errors.Is(err, no) {
-		t.Fatalf("got %v, want what the function said", err)
+		t.Fatalf("got %v, want the transaction's error", err)
 	}
 }
 
@@ -120,7 +121,7 @@ func (g *group) look(t *rapid.T) {
 	g.seen = append(g.seen, seen{s, hashOf(t, s)})
 }
 
-// accept commits the first n of what the leader has handed over.
+// accept commits the leader's first n held proposals.
 func (g *group) accept(t *rapid.T, n int) {
 	for range n {
 		data := g.leader.held.pop()
@@ -145,14 +146,14 @@ func (g *group) elect(t *rapid.T) {
 	g.leader.held.held = nil
 	g.leader = rapid.SampledFrom(g.members).Draw(t, "leader")
 	g.term++
-	g.log = append(g.log, logged{term: g.term}) // which a leader begins with
+	g.log = append(g.log, logged{term: g.term}) // the new leader's empty entry
 	g.catchUp(t, g.leader, len(g.log))
 	g.leader.held.term = g.term
 	g.leader.store.Lead(g.term)
 }
 
-// A committed write is on every manager, a refused one on none, and all
-// managers are equal at the same index, whoever led in between.
+// Across leader changes, committed writes reach every manager, refused writes reach none, and
+// managers at the same index are equal.
 func TestManagersThatApplyTheSameLogAreEqual(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -195,7 +196,7 @@ func TestManagersThatApplyTheSameLogAreEqual(t *testing.T) {
 				to.store.Applied(uint64(to.applied), g.log[to.applied-1].term)
 			},
 		})
-		g.elect(t) // so that nothing is on its way
+		g.elect(t) // resolve in-flight proposals
 		want, err := g.leader.store.Read().Hash()
 		if err != nil {
 			t.Fatal(err)
@@ -219,9 +220,9 @@ func TestManagersThatApplyTheSameLogAreEqual(t *testing.T) {
 			case err == nil && !there:
 				t.Fatalf("%s was acknowledged and is lost", x.marker)
 			case err != nil && model.KindOf(err) == model.Unavailable && there:
-				t.Fatalf("%s was said not to be written and is there: %v", x.marker, err)
+				t.Fatalf("%s was reported as refused but exists: %v", x.marker, err)
 			case model.KindOf(err) == model.Unknown && !g.installed:
-				t.Fatalf("%s: nobody can tell, though all is applied: %v", x.marker, err)
+				t.Fatalf("%s: outcome unknown although the whole log is applied: %v", x.marker, err)
 			case err != nil && model.KindOf(err) != model.Unavailable && model.KindOf(err) != model.Unknown:
 				t.Fatalf("%s: %v", x.marker, err)
 			}

@@ -18,7 +18,7 @@ func saved(t testing.TB, s *store.Snapshot) []byte {
 	n, err := s.WriteTo(&b)
 	must(t, err)
 	if n != int64(b.Len()) {
-		t.Errorf("WriteTo says %d bytes, wrote %d", n, b.Len())
+		t.Errorf("WriteTo returned %d bytes, wrote %d", n, b.Len())
 	}
 	return b.Bytes()
 }
@@ -65,7 +65,7 @@ func TestRestoreSpanningSeveralBatches(t *testing.T) {
 	other := store.New(store.Config{})
 	must(t, other.Restore(bytes.NewReader(saved(t, s.Read()))))
 	if got := other.Read(); hash(t, got) != hash(t, s.Read()) || count(got.TasksOn("n1")) != 2001 {
-		t.Error("the restored state is another one")
+		t.Error("the restored state differs")
 	}
 }
 
@@ -78,7 +78,7 @@ func TestRestoreRebuildsIndexes(t *testing.T) {
 	must(t, other.Restore(bytes.NewReader(data)))
 	got := other.Read()
 	if hash(t, got) != hash(t, s.Read()) || got.Version() != s.Read().Version() || !bytes.Equal(saved(t, got), data) {
-		t.Error("the restored state is another one")
+		t.Error("the restored state differs")
 	}
 	if _, ok := got.Services.Named("Web"); !ok {
 		t.Error("the service is not found by its name")
@@ -111,7 +111,7 @@ func TestEqualSpecsAreOneObjectAfterDecoding(t *testing.T) {
 		v, _ := s.Services.Get("s1")
 		k, _ := s.Tasks.Get("t1")
 		if v.Spec.Task != k.Spec {
-			t.Errorf("%s: the task has a spec of its own", name)
+			t.Errorf("%s: the task does not share the service's spec", name)
 		}
 	}
 }
@@ -125,16 +125,16 @@ func TestABrokenStateIsRefusedWithAReason(t *testing.T) {
 		data []byte
 		want string
 	}{
-		"nothing":         {nil, "read the header"},
-		"something else":  {[]byte("#!/bin/sh\nexit 0"), "not a saved state"},
-		"a newer format":  {append([]byte("skepstor"), 2, 1, 0, 0), "run the release that wrote it"},
-		"format 0":        {append([]byte("skepstor"), 0, 1, 0, 0), "invalid format 0"},
-		"cut short":       {good[:len(good)/2], "truncated"},
-		"without its end": {good[:len(good)-2], "truncated"},
-		"too large":       {append([]byte("skepstor"), 1, 1, 0xff, 0xff, 0xff, 0xff, 0x7f), "exceeds the limit"},
-		"wrong number":    {append(bytes.Clone(good[:len(good)-1]), 99), "expected 99"},
-		"more behind it":  {append(bytes.Clone(good), 0), "unexpected data"},
-		"not an object":   {append([]byte("skepstor"), 1, 1, 2, 8, 1, 0, 1), "missing object"},
+		"empty":              {nil, "read the header"},
+		"wrong file type":    {[]byte("#!/bin/sh\nexit 0"), "not a saved state"},
+		"a newer format":     {append([]byte("skepstor"), 2, 1, 0, 0), "run the release that wrote it"},
+		"format 0":           {append([]byte("skepstor"), 0, 1, 0, 0), "invalid format 0"},
+		"cut short":          {good[:len(good)/2], "truncated"},
+		"missing trailer":    {good[:len(good)-2], "truncated"},
+		"too large":          {append([]byte("skepstor"), 1, 1, 0xff, 0xff, 0xff, 0xff, 0x7f), "exceeds the limit"},
+		"wrong object count": {append(bytes.Clone(good[:len(good)-1]), 99), "expected 99"},
+		"trailing data":      {append(bytes.Clone(good), 0), "unexpected data"},
+		"not an object":      {append([]byte("skepstor"), 1, 1, 2, 8, 1, 0, 1), "missing object"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -189,7 +189,7 @@ func FuzzRestore(f *testing.F) {
 		again := store.New(store.Config{})
 		must(t, again.Restore(bytes.NewReader(saved(t, s.Read()))))
 		if hash(t, again.Read()) != hash(t, s.Read()) {
-			t.Error("what was restored does not survive another round")
+			t.Error("the restored state does not round-trip")
 		}
 	})
 }

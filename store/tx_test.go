@@ -117,7 +117,7 @@ func TestWriteAfterTransactionPanics(t *testing.T) {
 	}))
 	defer func() {
 		if recover() == nil || s.Read().Services.Len() != 1 {
-			t.Error("the write was taken")
+			t.Error("the write was accepted")
 		}
 	}()
 	_ = leaked.Create(service("s2", "shop"))

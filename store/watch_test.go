@@ -14,7 +14,7 @@ import (
 	"skep/store"
 )
 
-// ids returns the IDs of what changed, commit by commit.
+// ids returns the IDs of the changed objects in each commit.
 func ids(commits []store.Commit) (out [][]string) {
 	for _, c := range commits {
 		var in []string
@@ -73,7 +73,7 @@ func TestSubscriptionMatchesKeys(t *testing.T) {
 			commits, resync := subs[name].Take()
 			wantIDs(t, commits, want...)
 			if resync {
-				t.Error("it was told to resync")
+				t.Error("unexpected resync")
 			}
 		})
 	}
@@ -91,7 +91,7 @@ func TestSubscribeWhereFilters(t *testing.T) {
 	must(t, s.Update(t.Context(), move("t1", "n3")))
 	select {
 	case <-sub.Ready():
-		t.Error("it was woken")
+		t.Error("unexpected wakeup")
 	default:
 	}
 	if commits, resync := sub.Take(); len(commits) != 0 || resync {
@@ -145,7 +145,7 @@ func TestNothingIsMissedBetweenASnapshotAndItsSubscription(t *testing.T) {
 				<-sub.Ready()
 				commits, resync := sub.Take()
 				if resync {
-					t.Error("it was told to resync")
+					t.Error("unexpected resync")
 					return
 				}
 				for _, c := range commits {
@@ -175,13 +175,13 @@ func TestOverflowForcesResync(t *testing.T) {
 		t.Fatalf("got %d commits and resync %t, want none and true", len(commits), resync)
 	}
 	if n := sub.Resync().Tasks.Len(); n != 5 {
-		t.Errorf("it resumes from a state with %d tasks, want 5", n)
+		t.Errorf("Resync returned %d tasks, want 5", n)
 	}
 	must(t, s.Update(t.Context(), create(task("t5", "", "", 0))))
 	commits, resync = sub.Take()
 	wantIDs(t, commits, "t5")
 	if resync {
-		t.Error("it was told to resync again")
+		t.Error("unexpected resync")
 	}
 }
 
@@ -193,7 +193,7 @@ func TestRestoreForcesResync(t *testing.T) {
 	must(t, s.Restore(bytes.NewReader(saved(t, s.Read()))))
 	<-sub.Ready()
 	if _, resync := sub.Take(); !resync {
-		t.Error("it was not told to resync")
+		t.Error("got no resync")
 	}
 	_, _, err := s.Since(1, 10, store.AllKey())
 	wantKind(t, err, model.Precondition)
@@ -207,10 +207,10 @@ func TestAClosedSubscriptionGetsNothing(t *testing.T) {
 	sub.Close()
 	must(t, s.Update(t.Context(), create(task("t1", "", "", 0))))
 	if commits, _ := sub.Take(); len(commits) != 0 {
-		t.Error("the closed one got a commit")
+		t.Error("the closed subscription received a commit")
 	}
 	if commits, _ := other.Take(); len(commits) != 1 {
-		t.Error("the other one did not")
+		t.Error("the open subscription missed the commit")
 	}
 }
 
@@ -269,25 +269,25 @@ func TestTheHistoryIsBoundedByBytesToo(t *testing.T) {
 	wantIDs(t, commits, "c8", "c9")
 }
 
-// recorder notes what an observer is told.
-type recorder struct{ told []string }
+// recorder records observer callbacks.
+type recorder struct{ events []string }
 
 func (r *recorder) Changed(changes []store.Change) {
 	for _, c := range changes {
-		r.told = append(r.told, c.ID())
+		r.events = append(r.events, c.ID())
 	}
 }
 
 func (r *recorder) Reset(s *store.Snapshot) {
-	r.told = append(r.told, fmt.Sprintf("reset to %d tasks", s.Tasks.Len()))
+	r.events = append(r.events, fmt.Sprintf("reset to %d tasks", s.Tasks.Len()))
 }
 
 func (r *recorder) want(t testing.TB, want ...string) {
 	t.Helper()
-	if !slices.Equal(r.told, want) {
-		t.Errorf("the observer was told %q, want %q", r.told, want)
+	if !slices.Equal(r.events, want) {
+		t.Errorf("the observer received %q, want %q", r.events, want)
 	}
-	r.told = nil
+	r.events = nil
 }
 
 func TestAnObserverFollowsTheProposedHead(t *testing.T) {
@@ -320,7 +320,7 @@ func TestAnObserverFollowsTheProposedHead(t *testing.T) {
 	other.want(t, "reset to 1 tasks", "t3", "reset to 1 tasks")
 }
 
-// busy writes, and has leadership begin anew, while it looks at the state for the first time.
+// busy is an observer that runs writes and leadership changes from within Reset.
 type busy struct {
 	recorder
 	meanwhile []func()

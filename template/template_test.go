@@ -238,19 +238,19 @@ func TestExpansionBudget(t *testing.T) {
 		nested += fmt.Sprintf("{{define \"%d\"}}{{template \"%d\"}}{{template \"%d\"}}{{end}}", i, i+1, i+1)
 	}
 	for name, text := range map[string]string{
-		"a loop over a number":      "{{range 1000000000000}}{{end}}",
-		"its other branch":          "{{range 0}}{{else}}{{range 1000000000000}}{{end}}{{end}}",
-		"loops in loops":            "{{range 100000}}{{range 100000}}{{if true}}{{end}}{{end}}{{end}}",
-		"a long body":               "{{range 100000}}" + strings.Repeat("{{$y := eq 1 1}}", 1000) + "{{end}}",
-		"templates in templates":    nested + "{{define \"40\"}}{{end}}",
-		"a text that doubles":       "{{$x := \"xxxxxxxx\"}}" + doubled,
-		"joined with itself":        "{{$x := \"xxxxxxxx\"}}" + strings.ReplaceAll(doubled, "join \"\" $x $x", "join $x \"\" $x \"\""),
-		"printed twice":             "{{$x := \"xxxxxxxx\"}}" + strings.ReplaceAll(doubled, "join \"\"", "print"),
-		"printed by a format":       "{{$x := \"xxxxxxxx\"}}" + strings.ReplaceAll(doubled, "join \"\"", "printf \"%[1]s%[1]s\""),
-		"escaped again and again":   "{{$x := `\\`}}" + strings.ReplaceAll(doubled, "join \"\" $x $x", "js $x"),
-		"very wide":                 "{{$x := printf \"" + strings.Repeat("%999999d", 1000) + "\" 1}}",
-		"as wide as its argument":   "{{$x := printf \"" + strings.Repeat("%[1]*[1]d", 1000) + "\" 999999}}",
-		"a payment that gives back": "{{range 1000000000000}}{{pay -1000000}}{{end}}",
+		"a loop over a number":    "{{range 1000000000000}}{{end}}",
+		"loop in an else branch":  "{{range 0}}{{else}}{{range 1000000000000}}{{end}}{{end}}",
+		"nested loops":            "{{range 100000}}{{range 100000}}{{if true}}{{end}}{{end}}{{end}}",
+		"a long body":             "{{range 100000}}" + strings.Repeat("{{$y := eq 1 1}}", 1000) + "{{end}}",
+		"nested templates":        nested + "{{define \"40\"}}{{end}}",
+		"a text that doubles":     "{{$x := \"xxxxxxxx\"}}" + doubled,
+		"joined with itself":      "{{$x := \"xxxxxxxx\"}}" + strings.ReplaceAll(doubled, "join \"\" $x $x", "join $x \"\" $x \"\""),
+		"printed twice":           "{{$x := \"xxxxxxxx\"}}" + strings.ReplaceAll(doubled, "join \"\"", "print"),
+		"printed by a format":     "{{$x := \"xxxxxxxx\"}}" + strings.ReplaceAll(doubled, "join \"\"", "printf \"%[1]s%[1]s\""),
+		"repeated escaping":       "{{$x := `\\`}}" + strings.ReplaceAll(doubled, "join \"\" $x $x", "js $x"),
+		"very wide":               "{{$x := printf \"" + strings.Repeat("%999999d", 1000) + "\" 1}}",
+		"as wide as its argument": "{{$x := printf \"" + strings.Repeat("%[1]*[1]d", 1000) + "\" 999999}}",
+		"negative budget charge":  "{{range 1000000000000}}{{pay -1000000}}{{end}}",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -265,7 +265,7 @@ func TestBudgetIsSharedWithinSpec(t *testing.T) {
 	t.Parallel()
 	spec := &skep.ProcessSpec{Args: slices.Repeat([]string{"{{range 200000}}{{end}}"}, 1000)}
 	if _, err := data().Process(spec); err == nil || !strings.Contains(err.Error(), "too long") {
-		t.Fatalf("got %v, want an error that says that it takes too long", err)
+		t.Fatalf("got %v, want a budget error", err)
 	}
 }
 
@@ -284,7 +284,7 @@ func TestTypicalTemplatesFitBudget(t *testing.T) {
 	}
 }
 
-// FuzzExpand holds that no text of a user can do worse than an error.
+// FuzzExpand checks that no template panics or exceeds the output limit.
 func FuzzExpand(f *testing.F) {
 	f.Add("{{.Service.Name}}")
 	f.Add(`{{join "," .Task.ID "x"}}{{range .Service.Labels}}{{.}}{{end}}`)

@@ -64,13 +64,13 @@ func content(t *testing.T, m *vfs.Mem, dir string) string {
 func images(t *testing.T, m *vfs.Mem, dir string) []string {
 	t.Helper()
 	seen := map[string]bool{}
-	for says, image := range m.CrashImages() {
+	for desc, image := range m.CrashImages() {
 		if _, err := image.List(dir); errors.Is(err, fs.ErrNotExist) {
 			seen["no directory"] = true
 			continue
 		}
-		if says == "" && len(seen) > 0 {
-			t.Error("an image does not say what it is")
+		if desc == "" && len(seen) > 0 {
+			t.Error("an image has no description")
 		}
 		seen[content(t, image, dir)] = true
 	}
@@ -210,7 +210,7 @@ func TestAfterAFailedSyncALaterOneSavesNothing(t *testing.T) {
 		t.Errorf("programs see %q, want %q", got, "a=xyz")
 	}
 	if fault.Hits() != 1 {
-		t.Errorf("the fault took hold %d times, want once", fault.Hits())
+		t.Errorf("the fault triggered %d times, want once", fault.Hits())
 	}
 }
 
@@ -228,7 +228,7 @@ func TestFaultRuleMatching(t *testing.T) {
 	create(t, m, "b", "x")
 	fault.Remove()
 	if fault.Hits() != 1 {
-		t.Errorf("the fault took hold %d times, want once", fault.Hits())
+		t.Errorf("the fault triggered %d times, want once", fault.Hits())
 	}
 }
 
@@ -241,7 +241,7 @@ func TestAFullDiskWritesWhatFits(t *testing.T) {
 	if n != 2 || !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("the write wrote %d bytes and got %v, want 2 and ENOSPC", n, err)
 	}
-	put(t, f, "abcdef", 0) // what is there may be overwritten
+	put(t, f, "abcdef", 0) // overwriting needs no space
 	if err := m.Remove("a"); err != nil {
 		t.Fatal(err)
 	}
@@ -265,8 +265,8 @@ func TestDirectWritesAreOfWholeBlocksOnly(t *testing.T) {
 		off  int64
 	}{
 		{"half a block", blocks[:vfs.BlockBytes/2], 0},
-		{"to the middle of one", blocks, vfs.BlockBytes / 2},
-		{"from the middle of one", blocks[1 : vfs.BlockBytes+1], 0},
+		{"unaligned offset", blocks, vfs.BlockBytes / 2},
+		{"unaligned buffer", blocks[1 : vfs.BlockBytes+1], 0},
 	} {
 		if _, err := f.WriteAt(c.p, c.off); !errors.Is(err, syscall.EINVAL) {
 			t.Errorf("%s: got error %v, want EINVAL", c.name, err)

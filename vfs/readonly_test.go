@@ -25,9 +25,9 @@ func TestReadOnlyRejectsMutations(t *testing.T) {
 		}
 	}
 	if got := string(vfstest.ReadFile(t, r, "a")); got != "content" {
-		t.Errorf("it reads %q", got)
+		t.Errorf("content = %q", got)
 	}
 	if names, err := r.List("."); err != nil || len(names) != 1 {
-		t.Errorf("it has %q, %v", names, err)
+		t.Errorf("List = %q, %v", names, err)
 	}
 }

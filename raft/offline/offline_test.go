@@ -28,7 +28,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// replica is a store as raft's state machine; it says when it leads.
+// replica adapts a store to raft.StateMachine and signals when it becomes the leader.
 type replica struct {
 	*store.Store
 	leads chan struct{}
@@ -104,7 +104,7 @@ func service(i int) *api.Service {
 	}
 }
 
-// files is the content of all files below raft/.
+// files returns the contents of all files under raft/.
 func files(t *testing.T, fsys vfs.FS) map[string]string {
 	t.Helper()
 	out := map[string]string{}
@@ -183,7 +183,7 @@ func TestAFlippedBitIsNamedWithFileAndOffset(t *testing.T) {
 			}
 			for i, e := range found.Entries {
 				if !proto.Equal(e, whole.Entries[i]) {
-					t.Errorf("a bit at %d of %s: entry %d is another one", at, segment.File, e.GetIndex())
+					t.Errorf("bit flip at %d of %s: entry %d differs", at, segment.File, e.GetIndex())
 				}
 			}
 		}
@@ -208,7 +208,7 @@ func TestADamagedSnapshotIsNamedWithFileAndOffset(t *testing.T) {
 	if _, _, err := d.Snapshot(indexes[0]); !errors.As(err, &damage) || damage.File != file || damage.Offset == 0 || damage.Offset > at {
 		t.Errorf("a bit at %d of %s: %v", at, file, err)
 	}
-	// The log still reaches back to the one before it.
+	// The log still reaches back to the previous snapshot.
 	if _, err := d.Log(); err != nil {
 		t.Error(err)
 	}
@@ -233,7 +233,7 @@ func TestTornTailIsNotDamage(t *testing.T) {
 		t.Errorf("the cut is %+v", found.Cut)
 	}
 	if found.LastIndex != whole.LastIndex-1 && found.LastIndex != whole.LastIndex {
-		t.Errorf("it ends with %d, the whole one with %d", found.LastIndex, whole.LastIndex)
+		t.Errorf("last index = %d; the intact log ends at %d", found.LastIndex, whole.LastIndex)
 	}
 	if got := string(vfstest.ReadFile(t, m, last.File)); got != string(content) {
 		t.Error("the tail was cut off")
@@ -295,12 +295,12 @@ func TestDumpHasNoSecrets(t *testing.T) {
 	}
 	var out strings.Builder
 	for _, e := range found.Entries {
-		said, err := offline.Decode(e)
+		decoded, err := offline.Decode(e)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if said.Request != nil {
-			fmt.Fprintln(&out, prototext.Format(said.Request))
+		if decoded.Request != nil {
+			fmt.Fprintln(&out, prototext.Format(decoded.Request))
 		}
 	}
 	indexes, err := d.Snapshots()
@@ -380,7 +380,7 @@ func TestAnEntryThatCannotBeDecodedIsAnErrorThatNamesIt(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if said, err := offline.Decode(&raftpb.Entry{Index: new(uint64(7))}); err != nil || said != (offline.Entry{}) {
-		t.Errorf("an empty entry: %+v, %v", said, err)
+	if decoded, err := offline.Decode(&raftpb.Entry{Index: new(uint64(7))}); err != nil || decoded != (offline.Entry{}) {
+		t.Errorf("an empty entry: %+v, %v", decoded, err)
 	}
 }

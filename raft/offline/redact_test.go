@@ -11,8 +11,7 @@ import (
 	"skep/raft/offline"
 )
 
-// What a field of bytes holds is a secret unless it is in this list. Whoever adds one
-// decides here.
+// Every bytes field is redacted unless it is listed here. Review new fields against this list.
 func TestUnredactedBytesFieldsAreAllowlisted(t *testing.T) {
 	t.Parallel()
 	seen := map[protoreflect.FullName]bool{}
@@ -52,9 +51,9 @@ func TestUnredactedBytesFieldsAreAllowlisted(t *testing.T) {
 		"Privileges.SeccompOpts.profile", "RootCA.ca_cert", "RootRotation.ca_cert", "RootRotation.cross_signed_ca_cert",
 	}
 	if !slices.Equal(shown, want) {
-		t.Errorf("shown are\n%q, want\n%q", shown, want)
+		t.Errorf("unredacted fields:\n%q, want\n%q", shown, want)
 	}
 	if len(seen) < 50 {
-		t.Errorf("%d messages cannot be all", len(seen))
+		t.Errorf("visited %d messages, want at least 50", len(seen))
 	}
 }

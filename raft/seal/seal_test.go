@@ -66,7 +66,7 @@ func TestTwoFilesNeverShareAKeystream(t *testing.T) {
 	_, b := newBox(t)
 	content := []byte("the same content, number and tag")
 	if bytes.Equal(a.Seal(nil, 1, 1, content), b.Seal(nil, 1, 1, content)) {
-		t.Error("two files seal alike")
+		t.Error("two files produced the same ciphertext")
 	}
 }
 
@@ -74,7 +74,7 @@ func TestTheContentIsNotReadable(t *testing.T) {
 	t.Parallel()
 	_, box := newBox(t)
 	if bytes.Contains(box.Seal(nil, 1, 1, []byte("a secret")), []byte("secret")) {
-		t.Error("the content stands in the frame")
+		t.Error("the frame contains the plaintext")
 	}
 }
 
@@ -91,7 +91,7 @@ func TestAnyAlteredBitOfAFrameIsNoticed(t *testing.T) {
 	}
 	for n := range good {
 		if _, err := box.Next(nil, good[:n]); err == nil {
-			t.Errorf("the first %d bytes of a frame pass for it", n)
+			t.Errorf("a frame truncated to %d bytes was accepted", n)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !bytes.Equal(got, want) {
-				t.Errorf("%d bytes are read that are not the %d written", len(got), len(want))
+				t.Errorf("the %d bytes read differ from the %d written", len(got), len(want))
 			}
 			w := meta(42)
 			if m.Index != w.Index || m.Term != w.Term || m.ID != w.ID || m.Owner != w.Owner ||
@@ -184,11 +184,11 @@ func TestTidyKeepsListedAndForeignFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(names) != 3 || !slices.Contains(names, "README") {
-		t.Errorf("left are %q", names)
+		t.Errorf("remaining files = %q", names)
 	}
 }
 
-// TestACrashLeavesAWholeSnapshotOrNone looks at the disk before each operation.
+// Crash images are checked before each disk operation.
 // Fault 9 in docs/faults.md.
 func TestACrashLeavesAWholeSnapshotOrNone(t *testing.T) {
 	t.Parallel()
@@ -206,7 +206,7 @@ func TestACrashLeavesAWholeSnapshotOrNone(t *testing.T) {
 				t.Fatal(err)
 			}
 			if len(indexes) == 0 || indexes[0] < least {
-				t.Fatalf("%s: left are %v, want %d", what, indexes, least)
+				t.Fatalf("%s: snapshots = %v, want %d", what, indexes, least)
 			}
 			want := map[uint64]string{1: "old", 2: "new"}[indexes[0]]
 			if got, _, err := load(dir(image), indexes[0]); err != nil || string(got) != want {
@@ -254,7 +254,7 @@ func TestAFailedSyncIsAnError(t *testing.T) {
 	}
 }
 
-// FuzzVerify reads a snapshot file that is anything at all.
+// FuzzVerify reads arbitrary snapshot files.
 func FuzzVerify(f *testing.F) {
 	m := vfs.NewMem()
 	d := newDir(f, m)
@@ -269,12 +269,12 @@ func FuzzVerify(f *testing.F) {
 		m := m.Copy()
 		vfstest.WriteFile(t, m, d.File(1), data)
 		if state, _, err := load(dir(m), 1); err == nil && string(state) != "some state" {
-			t.Fatalf("a snapshot that nobody wrote is read: %q", state)
+			t.Fatalf("loaded a state that was never written: %q", state)
 		}
 	})
 }
 
-// FuzzMeta puts anything at all where the metadata stands.
+// FuzzMeta reads snapshots with arbitrary metadata.
 func FuzzMeta(f *testing.F) {
 	f.Add([]byte{10, 4, 16, 1, 24, 1})
 	f.Add([]byte{24, 255})
@@ -287,7 +287,7 @@ func FuzzMeta(f *testing.F) {
 		}
 		vfstest.WriteFile(t, m, d.File(1), box.Seal(box.Seal(header, 0, 0, content), 1, 1, nil))
 		if meta, err := d.Verify(1); err == nil && (meta.Index != 1 || meta.Conf == nil) {
-			t.Fatalf("metadata of snapshot %d passes for that of 1", meta.Index)
+			t.Fatalf("metadata of snapshot %d was accepted for snapshot 1", meta.Index)
 		}
 	})
 }

@@ -17,7 +17,7 @@ func BenchmarkMessages(b *testing.B) {
 	x, y := n.start(b, 1), n.start(b, 2, func(m *manager, _ *transport.Config) {
 		m.stepped = func(*raftpb.Message) { <-free }
 	})
-	know(x, y)
+	formGroup(x, y)
 	data := make([]byte, 1<<10)
 	b.SetBytes(int64(len(data)))
 	b.ReportAllocs()

@@ -15,37 +15,37 @@ import (
 
 func at(addr string) option { return func(m *manager, _ *transport.Config) { m.addr = addr } }
 
-func told(addrs ...string) option {
+func hints(addrs ...string) option {
 	return func(_ *manager, cfg *transport.Config) { cfg.Elsewhere = func() []string { return addrs } }
 }
 
-// Fault 46: members' addresses change while they are down, and nobody writes that down, since
-// that takes a majority whose members reach each other. They are found by whatever one of them
-// says or sees, and nothing gets to one in another's place.
+// Fault 46: addresses change while members are down, and the change cannot be committed
+// without a quorum. Members must find each other through address hints, and no message may
+// reach the wrong member.
 func TestMovedMembersReconnect(t *testing.T) {
 	t.Parallel()
 	const records = 3 // host1 to host3, at port 1
 	for _, c := range []struct {
-		name   string
-		places [records]string
-		told   [records][]string
-		apart  bool
+		name      string
+		addresses [records]string
+		hints     [records][]string
+		apart     bool
 	}{
-		{name: "one moved", places: [records]string{"new1:1", "host2:1", "host3:1"}},
-		{name: "two of three moved", places: [records]string{"new1:1", "new2:1", "host3:1"}},
-		{name: "one is where another was, which moved", places: [records]string{"host2:1", "new2:1", "host3:1"}},
-		{name: "two are in each other's place", places: [records]string{"host2:1", "host1:1", "host3:1"}},
-		{name: "all three are in the next one's place", places: [records]string{"host2:1", "host3:1", "host1:1"}},
+		{name: "one moved", addresses: [records]string{"new1:1", "host2:1", "host3:1"}},
+		{name: "two of three moved", addresses: [records]string{"new1:1", "new2:1", "host3:1"}},
+		{name: "one took a moved member's address", addresses: [records]string{"host2:1", "new2:1", "host3:1"}},
+		{name: "two swapped addresses", addresses: [records]string{"host2:1", "host1:1", "host3:1"}},
+		{name: "all three rotated addresses", addresses: [records]string{"host2:1", "host3:1", "host1:1"}},
 		{
-			name: "all three moved, and each of two is told of one", places: [records]string{"new1:1", "new2:1", "new3:1"},
-			told: [records][]string{{"new2:1"}, nil, {"new1:1"}},
+			name: "all moved, two have one hint each", addresses: [records]string{"new1:1", "new2:1", "new3:1"},
+			hints: [records][]string{{"new2:1"}, nil, {"new1:1"}},
 		},
 		{
-			name: "all three moved, and one is told of the others, with one address that leads nowhere", places: [records]string{"new1:1", "new2:1", "new3:1"},
-			told: [records][]string{nil, {"nowhere:1", "new1:1", "new3:1"}, nil},
+			name: "all moved, one has all hints and a dead address", addresses: [records]string{"new1:1", "new2:1", "new3:1"},
+			hints: [records][]string{nil, {"nowhere:1", "new1:1", "new3:1"}, nil},
 		},
 		{
-			name: "all three moved, and nobody is told of anybody", places: [records]string{"new1:1", "new2:1", "new3:1"},
+			name: "all moved, no hints", addresses: [records]string{"new1:1", "new2:1", "new3:1"},
 			apart: true,
 		},
 	} {
@@ -57,12 +57,12 @@ func TestMovedMembersReconnect(t *testing.T) {
 				var members []*api.RaftMember
 				for i := range records {
 					id := uint64(i + 1) //nolint:gosec // small
-					m := n.start(t, id, at(c.places[i]), told(c.told[i]...))
+					m := n.start(t, id, at(c.addresses[i]), hints(c.hints[i]...))
 					all = append(all, m)
 					members = append(members, &api.RaftMember{RaftId: id, NodeId: m.node, Addr: fmt.Sprintf("host%d:1", id)})
 				}
 				for _, m := range all {
-					m.knows(members...)
+					m.setMembers(members...)
 				}
 				time.Sleep(10 * time.Second)
 				synctest.Wait()
@@ -91,11 +91,11 @@ func TestMovedMembersReconnect(t *testing.T) {
 					got := m.messages()
 					slices.Sort(got)
 					if !slices.Equal(got, want) {
-						t.Errorf("%d got %v, not %v", m.id, got, want)
+						t.Errorf("%d got %v, want %v", m.id, got, want)
 					}
 					for _, other := range all {
-						if addr := other.tr.Address(m.id); addr != c.places[i] {
-							t.Errorf("%d reaches %d at %q, not at %s", other.id, m.id, addr, c.places[i])
+						if addr := other.tr.Address(m.id); addr != c.addresses[i] {
+							t.Errorf("%d reaches %d at %q, not at %s", other.id, m.id, addr, c.addresses[i])
 						}
 					}
 				}
@@ -104,36 +104,36 @@ func TestMovedMembersReconnect(t *testing.T) {
 	}
 }
 
-// Fault 46: what a member says of itself holds until the group agrees on an address for it.
+// Fault 46: a member's address hint applies until the group commits an address for it.
 func TestRecordedAddressOverridesHint(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		a, b := n.start(t, 1, at("host1:1")), n.start(t, 2, at("said:1"))
 		record := &api.RaftMember{RaftId: 2, NodeId: "node2", Addr: "host2:1"}
-		a.knows(a.member(), record)
-		b.knows(a.member(), record)
+		a.setMembers(a.member(), record)
+		b.setMembers(a.member(), record)
 		time.Sleep(3 * time.Second)
 		if addr := a.tr.Address(2); addr != "said:1" {
-			t.Fatalf("the member is reached at %q, not where it said", addr)
+			t.Fatalf("address = %q, want the hint", addr)
 		}
 		b.serve("agreed:1", b.services...)
-		a.knows(a.member(), &api.RaftMember{RaftId: 2, NodeId: "node2", Addr: "agreed:1"})
+		a.setMembers(a.member(), &api.RaftMember{RaftId: 2, NodeId: "node2", Addr: "agreed:1"})
 		time.Sleep(3 * time.Second)
 		if addr := a.tr.Address(2); addr != "agreed:1" {
-			t.Errorf("the member is reached at %q, not where the group agreed", addr)
+			t.Errorf("address = %q, want the committed address", addr)
 		}
 	})
 }
 
-// Fault 46: a member may say what it likes: where another one answers nothing is sent, and where
-// the group has it it is reached all the same.
+// Fault 46: a hint that points to another member is rejected, and the recorded address is
+// still used.
 func TestHintToWrongPeerIsRejected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		a, b, c := n.start(t, 1, at("host1:1")), n.start(t, 2, at("host2:1")), n.start(t, 3, at("host3:1"))
-		know(a, b, c)
+		formGroup(a, b, c)
 		n.cut("host2:1")
 		a.tr.Found(2, "host3:1")
 		time.Sleep(3 * time.Second)
@@ -143,7 +143,7 @@ func TestHintToWrongPeerIsRejected(t *testing.T) {
 			t.Errorf("the member, reached at %q, got %v", a.tr.Address(2), got)
 		}
 		if got := c.messages(); len(got) > 0 {
-			t.Errorf("the one in its place got %v", got)
+			t.Errorf("the wrong member received %v", got)
 		}
 	})
 }
@@ -161,8 +161,8 @@ func TestAckClearsQueueOverflow(t *testing.T) {
 		a.tr.Send(messages)
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
-		if a.lost == before || !a.sees(2) {
-			t.Errorf("reported lost %d times, and reachable after that: %v; want at least once, and true", a.lost-before, a.sees(2))
+		if a.lost == before || !a.isReachable(2) {
+			t.Errorf("reported lost %d times, and reachable after that: %v; want at least once, and true", a.lost-before, a.isReachable(2))
 		}
 	})
 }

@@ -29,29 +29,29 @@ import (
 	"skep/rpc/raftserver"
 )
 
-// lingering is how long gRPC may take to say farewell.
-const lingering = 10 * time.Second
+// closeGrace is how long gRPC may take to close a connection.
+const closeGrace = 10 * time.Second
 
 // network connects managers in memory.
 type network struct {
 	mu        sync.Mutex
 	listeners map[string]*bufconn.Listener
-	cables    []*cable
-	dead      map[string]bool // addresses from which nothing comes and to which nothing gets
-	rate      int             // bytes a second that the link to an address carries; 0: no bound
+	conns     []*clientConn
+	dead      map[string]bool // addresses whose traffic is dropped
+	rate      int             // bytes per second to each address; 0 is unlimited
 	busy      map[string]time.Time
 	dials     map[string]int
 	carried   int
 }
 
 func newNetwork(t testing.TB) *network {
-	// gRPC goes on for a while after Close where a link is slow. In a bubble this takes no time.
-	t.Cleanup(func() { <-time.After(lingering) })
+	// On a slow link, gRPC goroutines outlive Close. The wait is instant under synctest.
+	t.Cleanup(func() { <-time.After(closeGrace) })
 	return &network{listeners: map[string]*bufconn.Listener{}, dead: map[string]bool{}, dials: map[string]int{}, busy: map[string]time.Time{}}
 }
 
-// cable is the dialing end of a connection.
-type cable struct {
+// clientConn is the dialing end of a connection.
+type clientConn struct {
 	net.Conn
 	n      *network
 	addr   string
@@ -59,13 +59,13 @@ type cable struct {
 	closed chan struct{}
 }
 
-func (c *cable) Close() error {
+func (c *clientConn) Close() error {
 	c.once.Do(func() { close(c.closed) })
 	return c.Conn.Close()
 }
 
 // Write loses what is written while the address is dead, as an IP network does.
-func (c *cable) Write(p []byte) (int, error) {
+func (c *clientConn) Write(p []byte) (int, error) {
 	c.n.mu.Lock()
 	dead := c.n.dead[c.addr]
 	c.n.carried += len(p)
@@ -108,9 +108,9 @@ func (n *network) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &cable{Conn: conn, n: n, addr: addr, closed: make(chan struct{})}
+	c := &clientConn{Conn: conn, n: n, addr: addr, closed: make(chan struct{})}
 	n.mu.Lock()
-	n.cables = append(n.cables, c)
+	n.conns = append(n.conns, c)
 	n.mu.Unlock()
 	return c, nil
 }
@@ -119,7 +119,7 @@ func (n *network) dial(ctx context.Context, addr string) (net.Conn, error) {
 func (n *network) cut(addr string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, c := range n.cables {
+	for _, c := range n.conns {
 		if c.addr == addr {
 			_ = c.Close()
 		}
@@ -132,10 +132,10 @@ func (n *network) set(f func()) {
 	f()
 }
 
-// named are credentials that say a name in clear, where TLS would prove it.
-type named string
+// fakeCredentials exchange node names in plaintext instead of using TLS.
+type fakeCredentials string
 
-func (c named) handshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (c fakeCredentials) handshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	said := make(chan error, 1)
 	go func() {
 		_, err := conn.Write(append([]byte{byte(len(c))}, c...))
@@ -156,30 +156,30 @@ func (c named) handshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) 
 	}, nil
 }
 
-func (c named) ClientHandshake(ctx context.Context, _ string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (c fakeCredentials) ClientHandshake(ctx context.Context, _ string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	return c.handshake(conn)
 }
 
-func (c named) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (c fakeCredentials) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	return c.handshake(conn)
 }
-func (c named) Info() credentials.ProtocolInfo {
+func (c fakeCredentials) Info() credentials.ProtocolInfo {
 	return credentials.ProtocolInfo{SecurityProtocol: "named"}
 }
-func (c named) Clone() credentials.TransportCredentials { return c }
-func (c named) OverrideServerName(string) error         { return nil }
+func (c fakeCredentials) Clone() credentials.TransportCredentials { return c }
+func (c fakeCredentials) OverrideServerName(string) error         { return nil }
 
-// swarm is what a server asks of the store: whoever has a certificate is a manager.
+// swarm is an authorizer that treats every authenticated node as a manager.
 type swarm struct{}
 
 func (swarm) ClusterID() string                      { return "org" }
 func (swarm) Node(string) (api.NodeRole, bool, bool) { return api.NodeRole_MANAGER, true, false }
 func (swarm) Certified(string) time.Time             { return time.Time{} }
 
-// manager is a member with a transport and a server, and in the place of raft it notes what
-// comes.
+// manager is a member with a real transport and server. It records incoming calls instead of
+// running raft.
 type manager struct {
 	t       testing.TB
 	n       *network
@@ -191,7 +191,7 @@ type manager struct {
 	stopped func()
 
 	raft        api.RaftServer
-	replication skep.ReplicationServer // nil: it is a stock manager
+	replication skep.ReplicationServer // nil for a stock manager
 	services    []func(grpc.ServiceRegistrar)
 
 	mu        sync.Mutex
@@ -200,23 +200,23 @@ type manager struct {
 	got       []*raftpb.Message
 	hashes    []string
 	had       []*skep.Had
-	told      []string // who said what, in order with got
+	told      []string // received watermarks, with their position in got
 	reachable map[uint64]bool
 	lost      int      // reports that a member is unreachable
 	gone      int      // calls of Removed
-	ended     []uint64 // whom ReportGone named
+	ended     []uint64 // IDs passed to ReportGone
 	reports   []string
 	snapshots []*transport.Outgoing
 	opened    int
 	partial   map[string]*partial
 	whole     [][]byte
-	received  int                   // bytes of snapshots, repeated ones too
-	stepped   func(*raftpb.Message) // instead of noting it
+	received  int                   // snapshot bytes, including duplicates
+	stepped   func(*raftpb.Message) // if set, called instead of recording the message
 }
 
 type option func(*manager, *transport.Config)
 
-// start starts a manager at addr. It ends with the test, or by stop.
+// start runs a manager until stop is called or the test ends.
 func (n *network) start(t testing.TB, id uint64, options ...option) *manager {
 	t.Helper()
 	m := &manager{
@@ -224,7 +224,7 @@ func (n *network) start(t testing.TB, id uint64, options ...option) *manager {
 		reachable: map[uint64]bool{}, partial: map[string]*partial{},
 	}
 	cfg := transport.Config{Self: id, Host: m, Dial: func(addr string) (*grpc.ClientConn, error) {
-		return client.Dial(addr, named(m.node), grpc.WithContextDialer(n.dial))
+		return client.Dial(addr, fakeCredentials(m.node), grpc.WithContextDialer(n.dial))
 	}, Connect: func(ctx context.Context, _, addr string) (net.Conn, error) { return n.dial(ctx, addr) }}
 	m.srv = &raftserver.Raft{Member: m, Members: m.Members, Removed: m.Removeds, Hashes: m.hash}
 	m.raft, m.replication = m.srv, &raftserver.Replication{Raft: m.srv}
@@ -259,7 +259,7 @@ func (n *network) start(t testing.TB, id uint64, options ...option) *manager {
 // serve listens at addr.
 func (m *manager) serve(addr string, services ...func(grpc.ServiceRegistrar)) {
 	m.t.Helper()
-	server, err := rpc.NewServer(rpc.Config{Credentials: named(m.node), Authorizer: swarm{}}, services...)
+	server, err := rpc.NewServer(rpc.Config{Credentials: fakeCredentials(m.node), Authorizer: swarm{}}, services...)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -279,14 +279,14 @@ func (m *manager) serve(addr string, services ...func(grpc.ServiceRegistrar)) {
 	m.t.Cleanup(m.stopped)
 }
 
-// know says who the members are, to all of them.
-func know(managers ...*manager) {
+// formGroup gives every manager the full member list.
+func formGroup(managers ...*manager) {
 	var members []*api.RaftMember
 	for _, m := range managers {
 		members = append(members, m.member())
 	}
 	for _, m := range managers {
-		m.knows(members...)
+		m.setMembers(members...)
 	}
 }
 
@@ -294,7 +294,7 @@ func (m *manager) member() *api.RaftMember {
 	return &api.RaftMember{RaftId: m.id, NodeId: m.node, Addr: m.addr}
 }
 
-func (m *manager) knows(members ...*api.RaftMember) {
+func (m *manager) setMembers(members ...*api.RaftMember) {
 	m.set(func() { m.members = members })
 	m.tr.SetMembers(members)
 }
@@ -358,7 +358,7 @@ func (m *manager) ReportSnapshot(id uint64, ok bool) {
 	m.set(func() { m.reports = append(m.reports, fmt.Sprintf("%d %t", id, ok)) })
 }
 
-// messages returns what came, as "from:index".
+// messages returns the received messages as "from:index".
 func (m *manager) messages() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -369,7 +369,7 @@ func (m *manager) messages() []string {
 	return out
 }
 
-func (m *manager) sees(id uint64) bool {
+func (m *manager) isReachable(id uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.reachable[id]
@@ -380,7 +380,7 @@ func (m *manager) message(t raftpb.MessageType, to *manager, index uint64) *raft
 	return &raftpb.Message{Type: t.Enum(), From: &m.id, To: &to.id, Index: &index, Term: new(uint64(1))}
 }
 
-// partial is a snapshot that is being received. What is written stays, as on a disk.
+// partial is a partly received snapshot. Its data persists across streams.
 type partial struct {
 	m     *manager
 	id    string
@@ -437,8 +437,8 @@ func (m *manager) OpenSnapshot(_, index uint64) (*transport.Outgoing, error) {
 	return nil, model.Errorf(model.NotFound, "no snapshot at %d", index)
 }
 
-// holds gives m a snapshot of so many bytes, which it returns.
-func (m *manager) holds(index uint64, size int) []byte {
+// addSnapshot gives m a snapshot of the given size and returns its data.
+func (m *manager) addSnapshot(index uint64, size int) []byte {
 	data := make([]byte, size)
 	for i := range data {
 		data[i] = byte(i*7 + i>>8 + int(index))

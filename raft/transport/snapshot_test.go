@@ -16,14 +16,14 @@ import (
 	"skep/rpc/raftserver"
 )
 
-// TestSnapshotResumesRepeatedly is fault 34 in small.
+// TestSnapshotResumesRepeatedly is a scaled-down version of fault 34.
 func TestSnapshotResumesRepeatedly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
 		n.set(func() { n.rate = 10 << 20 / 8 }) // 10 Mbit/s
 		const size = 8 << 20
-		data := a.holds(10, size)
+		data := a.addSnapshot(10, size)
 		a.tr.Send([]*raftpb.Message{a.snapshotMessage(b, 9)})
 		for range 5 {
 			time.Sleep(time.Second)
@@ -35,9 +35,9 @@ func TestSnapshotResumesRepeatedly(t *testing.T) {
 			t.Fatalf("%d snapshots", len(b.whole))
 		}
 		if b.received != size {
-			t.Errorf("%d bytes were taken, want each of %d once", b.received, size)
+			t.Errorf("received %d bytes, want exactly %d", b.received, size)
 		}
-		// What was under way is sent again: the window, and what the link held.
+		// In-flight data is resent: the flow-control window plus the link's buffer.
 		if most := size + size/50 + 6*(600<<10); n.carried > most {
 			t.Errorf("%d bytes were sent, want at most %d", n.carried, most)
 		}
@@ -47,7 +47,7 @@ func TestSnapshotResumesRepeatedly(t *testing.T) {
 	})
 }
 
-// tampering changes what a stream brings.
+// tampering modifies incoming snapshot requests.
 type tampering struct {
 	skep.ReplicationServer
 	change func(*skep.SnapshotRequest)
@@ -74,7 +74,7 @@ func TestCorruptChunkIsResent(t *testing.T) {
 	t.Parallel()
 	const size = 2 << 20
 	tests := map[string]struct {
-		damage   func(r *skep.SnapshotRequest) bool // reports whether it did
+		damage   func(r *skep.SnapshotRequest) bool // reports whether it modified r
 		received int
 	}{
 		"a chunk": {func(r *skep.SnapshotRequest) bool {
@@ -84,14 +84,14 @@ func TestCorruptChunkIsResent(t *testing.T) {
 			}
 			return false
 		}, size},
-		"the whole": {func(r *skep.SnapshotRequest) bool {
+		"the checksum": {func(r *skep.SnapshotRequest) bool {
 			if e := r.GetEnd(); e != nil {
 				e.Crc++
 				return true
 			}
 			return false
 		}, 2 * size},
-		"its length": {func(r *skep.SnapshotRequest) bool {
+		"the length": {func(r *skep.SnapshotRequest) bool {
 			if e := r.GetEnd(); e != nil {
 				e.Size--
 				return true
@@ -116,14 +116,14 @@ func TestCorruptChunkIsResent(t *testing.T) {
 						}
 					}}
 				})
-				know(a, b)
+				formGroup(a, b)
 				synctest.Wait()
-				data := a.holds(10, size)
+				data := a.addSnapshot(10, size)
 				a.tr.Send([]*raftpb.Message{a.snapshotMessage(b, 9)})
 				time.Sleep(5 * time.Second)
 				synctest.Wait()
 				if damaged != 1 || len(b.whole) != 1 || !bytes.Equal(b.whole[0], data) || b.received != test.received {
-					t.Errorf("damaged %d times, %d snapshots, %d bytes taken, want %d", damaged, len(b.whole), b.received, test.received)
+					t.Errorf("damaged %d times, %d snapshots, %d bytes received, want %d", damaged, len(b.whole), b.received, test.received)
 				}
 			})
 		})
@@ -135,7 +135,7 @@ func TestSnapshotCanceledByNewTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
 		n.set(func() { n.rate = 128 << 10 })
-		a.holds(10, 4<<20)
+		a.addSnapshot(10, 4<<20)
 		a.tr.Send([]*raftpb.Message{a.snapshotMessage(b, 9)})
 		time.Sleep(time.Second)
 		later := a.message(raftpb.MsgAppResp, b, 1)
@@ -158,7 +158,7 @@ func TestSnapshotResumesInNewTerm(t *testing.T) {
 		n, a, b := pair(t)
 		n.set(func() { n.rate = 1 << 20 })
 		const size = 4 << 20
-		data := a.holds(10, size)
+		data := a.addSnapshot(10, size)
 		a.tr.Send([]*raftpb.Message{a.snapshotMessage(b, 9)})
 		time.Sleep(time.Second)
 		again := a.snapshotMessage(b, 9)
@@ -167,7 +167,7 @@ func TestSnapshotResumesInNewTerm(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		if len(b.whole) != 1 || !bytes.Equal(b.whole[0], data) || b.received != size {
-			t.Fatalf("%d snapshots, %d bytes taken", len(b.whole), b.received)
+			t.Fatalf("%d snapshots, %d bytes received", len(b.whole), b.received)
 		}
 		if last := b.got[len(b.got)-1]; last.GetTerm() != 3 || last.GetSnapshot().GetMetadata().GetIndex() != 10 {
 			t.Errorf("raft got %v", last)
@@ -184,7 +184,7 @@ func TestASnapshotThatCannotBeOpenedOrSentIsReported(t *testing.T) {
 		if !slices.Equal(a.reports, []string{"2 false"}) {
 			t.Errorf("without a snapshot: %v", a.reports)
 		}
-		a.holds(10, 1<<20)
+		a.addSnapshot(10, 1<<20)
 		b.stopped()
 		a.tr.Send([]*raftpb.Message{a.snapshotMessage(b, 9)})
 		time.Sleep(time.Minute)
@@ -195,15 +195,15 @@ func TestASnapshotThatCannotBeOpenedOrSentIsReported(t *testing.T) {
 	})
 }
 
-// A connection that fell silent is known to be over at one end only: the receiver has the old
-// stream still when the new one comes.
+// Only the sender detects a stalled connection, so the receiver still has the old stream when
+// the new one arrives.
 func TestSnapshotResumesAfterStalledStream(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
 		n.set(func() { n.rate = 1 << 20 })
 		const size = 4 << 20
-		data := a.holds(10, size)
+		data := a.addSnapshot(10, size)
 		a.tr.Send([]*raftpb.Message{a.snapshotMessage(b, 9)})
 		time.Sleep(time.Second)
 		n.set(func() { n.dead["host2"] = true })
@@ -212,7 +212,7 @@ func TestSnapshotResumesAfterStalledStream(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		synctest.Wait()
 		if len(b.whole) != 1 || !bytes.Equal(b.whole[0], data) || b.received != size {
-			t.Errorf("%d snapshots, %d bytes taken, want %d", len(b.whole), b.received, size)
+			t.Errorf("%d snapshots, %d bytes received, want %d", len(b.whole), b.received, size)
 		}
 	})
 }

@@ -17,7 +17,7 @@ import (
 	"skep/raft/transport"
 )
 
-// oldStock is a manager that knows ProcessRaftMessage alone.
+// oldStock is a manager that implements only ProcessRaftMessage.
 type oldStock struct {
 	api.UnimplementedRaftServer
 	mu  sync.Mutex
@@ -40,7 +40,7 @@ func TestStockManagerGetsOneRPCPerMessage(t *testing.T) {
 		old := &oldStock{}
 		a, b := n.start(t, 1), n.start(t, 2, stock)
 		c := n.start(t, 3, stock, func(m *manager, _ *transport.Config) { m.raft = old })
-		know(a, b, c)
+		formGroup(a, b, c)
 		time.Sleep(time.Second)
 		var want []string
 		for i := range uint64(100) {
@@ -69,9 +69,9 @@ func TestAStockManagerGetsASnapshotInParts(t *testing.T) {
 		b := n.start(t, 2, stock, func(m *manager, _ *transport.Config) {
 			m.srv.Restore = func(_ context.Context, m *raftpb.Message) error { restored = m; return nil }
 		})
-		know(a, b)
+		formGroup(a, b)
 		time.Sleep(time.Second)
-		a.holds(10, 5)
+		a.addSnapshot(10, 5)
 		a.tr.Send([]*raftpb.Message{a.snapshotMessage(b, 9)})
 		synctest.Wait()
 		if !bytes.Equal(restored.GetSnapshot().GetData(), content) || restored.GetSnapshot().GetMetadata().GetIndex() != 10 {
@@ -88,13 +88,13 @@ func TestRemovalByStockManagerIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		a, b := n.start(t, 1), n.start(t, 2, stock)
-		know(a, b)
+		formGroup(a, b)
 		time.Sleep(time.Second)
 		b.set(func() { b.removed = []uint64{1}; b.members = nil })
 		a.tr.Send([]*raftpb.Message{a.message(raftpb.MsgHeartbeat, b, 9)})
 		synctest.Wait()
 		if a.gone == 0 {
-			t.Error("it was not told")
+			t.Error("the removal was not reported")
 		}
 	})
 }

@@ -16,14 +16,14 @@ import (
 	"skep/raft/transport"
 )
 
-// pair is two managers that know each other, and have connections.
+// pair returns two connected managers.
 func pair(t *testing.T) (*network, *manager, *manager) {
 	t.Helper()
 	n := newNetwork(t)
 	a, b := n.start(t, 1), n.start(t, 2)
-	know(a, b)
+	formGroup(a, b)
 	synctest.Wait()
-	if !a.sees(2) || !b.sees(1) {
+	if !a.isReachable(2) || !b.isReachable(1) {
 		t.Fatal("there is no connection")
 	}
 	return n, a, b
@@ -75,14 +75,14 @@ func TestWatermarksSentOnConnectAndChange(t *testing.T) {
 			m.set(func() { m.had = []*skep.Had{{Member: 2, Term: 3, Index: index}} })
 		}
 		knows(a, 4)
-		know(a)
-		b.knows(a.member(), b.member())
+		formGroup(a)
+		b.setMembers(a.member(), b.member())
 		b.tr.Send([]*raftpb.Message{b.message(raftpb.MsgVote, a, 1)})
 		synctest.Wait()
-		a.knows(a.member(), b.member())
+		a.setMembers(a.member(), b.member())
 		synctest.Wait()
-		// b connected, and was answered; then a did. Neither had heard a message before.
-		for range 5000 { // however often it is said
+		// Both sides exchanged watermarks on connecting, before any message.
+		for range 5000 { // repeated updates coalesce
 			knows(a, 5)
 			a.tr.Tell()
 		}
@@ -93,11 +93,11 @@ func TestWatermarksSentOnConnectAndChange(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if len(a.told) == 0 || a.told[0] != "2 after 0:" {
-			t.Errorf("the first was told %q, want that the other knows nothing, before its message", a.told)
+			t.Errorf("a received %q, want empty watermarks before the first message", a.told)
 		}
 		first, last := b.told[0], b.told[len(b.told)-1]
 		if first != "1 after 0: 2=3/4" || last != "1 after 0: 2=3/5" || len(b.told) > 20 {
-			t.Errorf("the second was told %q", b.told)
+			t.Errorf("b received %q", b.told)
 		}
 	})
 }
@@ -109,8 +109,8 @@ func TestReconnect(t *testing.T) {
 		n.cut("host2")
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if !a.sees(2) || a.lost == 0 {
-			t.Fatalf("reachable %v, lost %d", a.sees(2), a.lost)
+		if !a.isReachable(2) || a.lost == 0 {
+			t.Fatalf("reachable %v, lost %d", a.isReachable(2), a.lost)
 		}
 		a.tr.Send([]*raftpb.Message{a.message(raftpb.MsgHeartbeat, b, 9)})
 		synctest.Wait()
@@ -127,14 +127,14 @@ func TestProcessExitIsReported(t *testing.T) {
 		n.cut("host2")
 		synctest.Wait()
 		if len(a.ended) > 0 {
-			t.Error("a broken connection is taken for a manager that has ended")
+			t.Error("a broken connection was reported as a process exit")
 		}
 		time.Sleep(time.Second)
 		began := time.Now()
 		b.stopped()
 		synctest.Wait()
 		if took := time.Since(began); !slices.Equal(a.ended, []uint64{2}) || took > 0 {
-			t.Errorf("%v have ended after %s, want member 2 at once", a.ended, took)
+			t.Errorf("exits %v reported after %s, want member 2 immediately", a.ended, took)
 		}
 	})
 }
@@ -144,19 +144,19 @@ func TestASilentConnectionIsNoticedWithinAnElectionAndReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
 		n.set(func() { n.dead["host2"] = true })
-		time.Sleep(1300 * time.Millisecond) // half an election until it is asked, one without an answer
+		time.Sleep(1300 * time.Millisecond) // half an election timeout until the probe, then one without a reply
 		synctest.Wait()
-		if a.sees(2) {
-			t.Fatal("a dead connection still counts")
+		if a.isReachable(2) {
+			t.Fatal("the peer is still reachable over a dead connection")
 		}
 		if len(a.ended) > 0 {
-			t.Error("a machine that is silent is taken for one whose manager has ended")
+			t.Error("an unresponsive host was reported as a process exit")
 		}
 		time.Sleep(20 * time.Second)
 		n.set(func() { n.dead["host2"] = false })
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if !a.sees(2) {
+		if !a.isReachable(2) {
 			t.Fatal("a second after the network is back there is no connection")
 		}
 		a.tr.Send([]*raftpb.Message{a.message(raftpb.MsgVote, b, 9)})
@@ -176,8 +176,8 @@ func TestSetTimeoutExtendsWatchdog(t *testing.T) {
 		for _, want := range []bool{true, false} {
 			time.Sleep(3 * time.Second)
 			synctest.Wait()
-			if got := a.sees(2); got != want {
-				t.Fatalf("the connection counts: %t, want %t", got, want)
+			if got := a.isReachable(2); got != want {
+				t.Fatalf("reachable = %t, want %t", got, want)
 			}
 		}
 	})
@@ -187,7 +187,7 @@ func TestASnapshotArrives(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b := pair(t)
-		data := a.holds(10, 3<<20+17)
+		data := a.addSnapshot(10, 3<<20+17)
 		a.tr.Send([]*raftpb.Message{a.snapshotMessage(b, 9)})
 		synctest.Wait()
 		if len(b.whole) != 1 || !slices.Equal(b.whole[0], data) {
@@ -203,15 +203,15 @@ func TestAMemberThatIsRemovedLosesItsConnectionAtOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b := pair(t)
-		// b hears of it first: a's stream stands, and its next message is refused.
+		// b applies the removal first, so it rejects the next message on a's open stream.
 		b.set(func() { b.removed = []uint64{1}; b.members = b.members[1:] })
 		a.tr.Send([]*raftpb.Message{a.message(raftpb.MsgHeartbeat, b, 9)})
 		synctest.Wait()
 		if got := b.messages(); len(got) > 0 {
-			t.Errorf("of a removed member came %v", got)
+			t.Errorf("received %v from a removed member", got)
 		}
 		if a.gone == 0 {
-			t.Error("a removed member was not told")
+			t.Error("the removed member was not notified")
 		}
 		b.tr.SetMembers(b.members)
 		synctest.Wait()
@@ -234,17 +234,17 @@ func TestSendNeverWaitsAndReportsWhatItDrops(t *testing.T) {
 			a.tr.Send([]*raftpb.Message{m})
 		}
 		if time.Since(began) > 0 {
-			t.Errorf("it took %s", time.Since(began))
+			t.Errorf("Send blocked for %s", time.Since(began))
 		}
 		if a.lost == before {
-			t.Error("what was dropped was not reported")
+			t.Error("dropped messages were not reported")
 		}
 		huge := a.message(raftpb.MsgApp, b, 1)
 		huge.Entries = []*raftpb.Entry{{Data: make([]byte, 5<<20)}}
 		before = a.lost
 		a.tr.Send([]*raftpb.Message{huge})
 		if a.lost == before {
-			t.Error("a message that nobody takes was not reported")
+			t.Error("an undeliverable message was not reported")
 		}
 	})
 }
@@ -265,7 +265,7 @@ func TestHeartbeatsDoNotStarveBehindEntriesAndASnapshotOnASlowLink(t *testing.T)
 				last = time.Now()
 			}
 		}
-		data := a.holds(10, 1<<20)
+		data := a.addSnapshot(10, 1<<20)
 		a.tr.Send([]*raftpb.Message{a.snapshotMessage(b, 9)})
 		for i := range uint64(250) { // 20 s
 			if i < 50 { // 16 KB each
@@ -280,8 +280,8 @@ func TestHeartbeatsDoNotStarveBehindEntriesAndASnapshotOnASlowLink(t *testing.T)
 		if beats < 100 || worst > 1600*time.Millisecond {
 			t.Errorf("%d heartbeats, %s between two of them", beats, worst)
 		}
-		if !a.sees(2) || a.lost > 0 {
-			t.Errorf("a link that is slow was taken for a broken one: lost %d", a.lost)
+		if !a.isReachable(2) || a.lost > 0 {
+			t.Errorf("a slow link was reported unreachable %d times", a.lost)
 		}
 		if len(b.whole) != 1 || !slices.Equal(b.whole[0], data) {
 			t.Errorf("%d snapshots", len(b.whole))
@@ -294,7 +294,7 @@ func TestAddressChangeReconnects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
 		b.serve("elsewhere", b.services...)
-		a.knows(a.member(), &api.RaftMember{RaftId: 2, NodeId: "node2", Addr: "elsewhere"})
+		a.setMembers(a.member(), &api.RaftMember{RaftId: 2, NodeId: "node2", Addr: "elsewhere"})
 		synctest.Wait()
 		a.tr.Send([]*raftpb.Message{a.message(raftpb.MsgHeartbeat, b, 9)})
 		synctest.Wait()
@@ -309,12 +309,12 @@ func TestWrongPeerTriggersAddressLookup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)
 		a, b, c := n.start(t, 1), n.start(t, 2), n.start(t, 3)
-		know(a, b, c)
-		// a believes that b is where c is; c knows better.
-		a.knows(a.member(), &api.RaftMember{RaftId: 2, NodeId: "node2", Addr: "host3"}, c.member())
+		formGroup(a, b, c)
+		// a has c's address for b. c has the correct one.
+		a.setMembers(a.member(), &api.RaftMember{RaftId: 2, NodeId: "node2", Addr: "host3"}, c.member())
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
-		if !a.sees(2) {
+		if !a.isReachable(2) {
 			t.Fatal("the member was not found")
 		}
 		a.tr.Send([]*raftpb.Message{a.message(raftpb.MsgVote, b, 9)})
@@ -323,7 +323,7 @@ func TestWrongPeerTriggersAddressLookup(t *testing.T) {
 			t.Errorf("the member got %v", got)
 		}
 		if got := c.messages(); len(got) > 0 {
-			t.Errorf("the one in its place got %v", got)
+			t.Errorf("the wrong member received %v", got)
 		}
 	})
 }
@@ -333,10 +333,10 @@ func TestQueuedMessageShortensBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
 		b.stopped()
-		time.Sleep(30 * time.Second) // until the pauses are long
+		time.Sleep(30 * time.Second) // let the backoff grow
 		synctest.Wait()
 		b2 := n.start(t, 2)
-		know(a, b2)
+		formGroup(a, b2)
 		a.tr.Send([]*raftpb.Message{a.message(raftpb.MsgVote, b, 9)})
 		time.Sleep(200 * time.Millisecond)
 		a.tr.Send([]*raftpb.Message{a.message(raftpb.MsgVote, b, 10)})
@@ -364,16 +364,16 @@ func TestStateHashesAreAnnounced(t *testing.T) {
 func TestATransportNeedsAHostAndRunsOnce(t *testing.T) {
 	t.Parallel()
 	if _, err := transport.New(transport.Config{}); err == nil {
-		t.Error("without a way to dial there is a transport")
+		t.Error("New accepted a config without a dialer")
 	}
 	synctest.Test(t, func(t *testing.T) {
 		_, a, _ := pair(t)
 		if a.tr.Run(t.Context()) == nil {
-			t.Error("it ran twice")
+			t.Error("a second Run succeeded")
 		}
-		lonely, err := transport.New(transport.Config{Dial: func(string) (*grpc.ClientConn, error) { return nil, errors.ErrUnsupported }})
-		if err != nil || lonely.Run(t.Context()) == nil {
-			t.Errorf("it ran for nobody: %v", err)
+		hostless, err := transport.New(transport.Config{Dial: func(string) (*grpc.ClientConn, error) { return nil, errors.ErrUnsupported }})
+		if err != nil || hostless.Run(t.Context()) == nil {
+			t.Errorf("want Run to fail without a host; New returned %v", err)
 		}
 	})
 }
@@ -381,12 +381,12 @@ func TestATransportNeedsAHostAndRunsOnce(t *testing.T) {
 func TestUnknownLeaderIsAnswered(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		before *api.RaftMember // what the one that was away knows of the leader's node
-		others bool            // it reaches another one, who knows all
+		before *api.RaftMember // the returning member's stale record of the leader's node
+		others bool            // whether an up-to-date member is reachable
 	}{
-		"the leader is new":                        {nil, true},
-		"the leader was another member, and there": {&api.RaftMember{RaftId: 33, NodeId: "node3", Addr: "host3"}, false},
-		"the leader was another member elsewhere":  {&api.RaftMember{RaftId: 33, NodeId: "node3", Addr: "elsewhere"}, true},
+		"the leader is new":                       {nil, true},
+		"the leader rejoined at the same address": {&api.RaftMember{RaftId: 33, NodeId: "node3", Addr: "host3"}, false},
+		"the leader rejoined at another address":  {&api.RaftMember{RaftId: 33, NodeId: "node3", Addr: "elsewhere"}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -394,8 +394,8 @@ func TestUnknownLeaderIsAnswered(t *testing.T) {
 				n := newNetwork(t)
 				away, other, leader := n.start(t, 1), n.start(t, 2), n.start(t, 3)
 				all := []*api.RaftMember{away.member(), other.member(), leader.member()}
-				other.knows(all...)
-				leader.knows(all...)
+				other.setMembers(all...)
+				leader.setMembers(all...)
 				known := []*api.RaftMember{away.member()}
 				if test.others {
 					known = append(known, other.member())
@@ -403,24 +403,24 @@ func TestUnknownLeaderIsAnswered(t *testing.T) {
 				if test.before != nil {
 					known = append(known, test.before)
 				}
-				away.knows(known...)
+				away.setMembers(known...)
 				synctest.Wait()
 				leader.tr.Send([]*raftpb.Message{leader.message(raftpb.MsgHeartbeat, away, 0)})
 				time.Sleep(2 * time.Second)
 				away.tr.Send([]*raftpb.Message{away.message(raftpb.MsgAppResp, leader, 5)})
 				synctest.Wait()
 				if got := leader.messages(); !slices.Contains(got, "1:5") {
-					t.Fatalf("the leader heard %v, want an answer", got)
+					t.Fatalf("the leader received %v, want a response", got)
 				}
-				away.knows(known...) // what it applies tells of others first
+				away.setMembers(known...) // earlier membership changes are applied first
 				dials := 0
 				n.set(func() { dials = n.dials["host3"] })
 				away.set(func() { delete(away.reachable, 3) })
-				away.knows(all...)
+				away.setMembers(all...)
 				away.tr.Send([]*raftpb.Message{away.message(raftpb.MsgAppResp, leader, 6)})
 				synctest.Wait()
-				if got := leader.messages(); !slices.Contains(got, "1:6") || !away.sees(3) {
-					t.Errorf("once it is a member it heard %v, and is seen: %t", got, away.sees(3))
+				if got := leader.messages(); !slices.Contains(got, "1:6") || !away.isReachable(3) {
+					t.Errorf("after being added, the leader received %v; reachable = %t", got, away.isReachable(3))
 				}
 				n.set(func() {
 					if n.dials["host3"] != dials {

@@ -11,8 +11,8 @@ import (
 	"skep/vfs/vfstest"
 )
 
-// FuzzOpen opens a log whose last segment is anything at all. It must say what is wrong,
-// or find entries that follow each other.
+// FuzzOpen opens a log with an arbitrary last segment. Open must report damage or return
+// consecutive entries.
 func FuzzOpen(f *testing.F) {
 	whole := vfs.NewMem()
 	fill(f, whole, 20)
@@ -38,8 +38,7 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// FuzzContent puts anything at all into records that are sealed as they should be, as only
-// a faulty release could.
+// FuzzContent puts arbitrary data in correctly sealed records, as a buggy release could.
 func FuzzContent(f *testing.F) {
 	f.Add([]byte{3, 2, 1, 0, 1, 'a'}, uint64(5))
 	f.Add([]byte{2, 1, 1, 1, 3, 2, 1, 0, 0}, uint64(5))

@@ -60,7 +60,7 @@ func TestSegmentsAfterARotationNeedTheNewKeyOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, any := l.OldKeys(); !any {
-		t.Error("entry 5 is not in a snapshot, and its key is not needed")
+		t.Error("the old key is reported unused although entry 5 is not in a snapshot")
 	}
 	if _, _, err := wal.Open(withKeys(m.Copy(), keyFile{current: b}), 4); !errors.Is(err, seal.ErrKey) {
 		t.Errorf("entry 5 without its key: %v, want %v", err, seal.ErrKey)
@@ -81,9 +81,8 @@ func TestSegmentsAfterARotationNeedTheNewKeyOnly(t *testing.T) {
 	wantEntries(t, r, 6, 6)
 }
 
-// TestPowerCutsDuringRotationsLoseNothing appends, rotates and releases at random and
-// cuts the power before every operation on the disk. What is left is opened with the
-// keys that the key file has at that moment.
+// The test appends, rotates and releases at random, simulating power loss before every disk
+// operation. Each image must open with the keys that the key file held at that point.
 // Fault 37 in docs/faults.md: the log.
 func TestPowerCutsDuringRotationsLoseNothing(t *testing.T) {
 	t.Parallel()
@@ -148,7 +147,7 @@ func TestPowerCutsDuringRotationsLoseNothing(t *testing.T) {
 		}
 		m.Trace(nil)
 		if rotations == 0 {
-			t.Errorf("seed %d: there was no rotation, which proves nothing", seed)
+			t.Errorf("seed %d: no rotation was exercised", seed)
 		}
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
@@ -156,8 +155,7 @@ func TestPowerCutsDuringRotationsLoseNothing(t *testing.T) {
 	}
 }
 
-// TestAFullDiskIsNoticedBeforeAnythingIsWritten fills the disk before each batch in turn,
-// and frees it again.
+// The disk is filled before each batch in turn and then freed.
 // Fault 10 in docs/faults.md: another segment.
 func TestAFullDiskIsNoticedBeforeAnythingIsWritten(t *testing.T) {
 	t.Parallel()
@@ -188,7 +186,7 @@ func TestAFullDiskIsNoticedBeforeAnythingIsWritten(t *testing.T) {
 			wantEntries(t, r, 1, i-1)
 			m.SetCapacity(1 << 20)
 			if _, err := l.Flush(); err != nil {
-				t.Fatalf("entry %d, with space again: %v", i, err)
+				t.Fatalf("entry %d, after freeing space: %v", i, err)
 			}
 		}
 		if err := l.Close(); err != nil {
@@ -202,11 +200,11 @@ func TestAFullDiskIsNoticedBeforeAnythingIsWritten(t *testing.T) {
 		wantEntries(t, r, 1, 12)
 	}
 	if refused == 0 {
-		t.Error("the disk was never full, which proves nothing")
+		t.Error("the disk was never full")
 	}
 }
 
-// Fault 10 in docs/faults.md: what is written ahead.
+// Fault 10 in docs/faults.md: preallocation.
 func TestFailedPreallocationFreesSpace(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
@@ -235,7 +233,7 @@ func TestTheLogIsNotReadableOnDisk(t *testing.T) {
 	flush(t, l, nil, entry(2, 1, "a secret that nobody must see"))
 	for _, name := range segments(t, m) {
 		if strings.Contains(string(vfstest.ReadFile(t, m, name)), "secret") {
-			t.Errorf("the entry stands in %s", name)
+			t.Errorf("%s contains the plaintext", name)
 		}
 	}
 	if text := fmt.Sprintf("%v %#v", seal.NewRing(seal.Key{1}), seal.NewRing(seal.Key{1})); text != "[secret] [secret]" {

@@ -27,12 +27,12 @@ const (
 	owner = "node"
 )
 
-// config makes a log with small segments in fsys.
+// config returns a configuration with small segments.
 func config(fsys vfs.FS) wal.Config {
 	return wal.Config{FS: fsys, Dir: "log", Key: seal.Key{1}, SegmentBytes: 1200, AheadBytes: 512}
 }
 
-// blocks makes a log whose segments have several blocks, written ahead one by one.
+// blocks returns a configuration whose segments are preallocated one block at a time.
 func blocks(fsys vfs.FS) wal.Config {
 	c := config(fsys)
 	c.SegmentBytes, c.AheadBytes = 5*vfs.BlockBytes, vfs.BlockBytes
@@ -56,7 +56,7 @@ func create(t testing.TB, fsys vfs.FS) *wal.Log {
 	return l
 }
 
-// flush makes entries durable, one batch.
+// flush writes and syncs entries as one batch.
 func flush(t testing.TB, l *wal.Log, state *wal.HardState, entries ...*raftpb.Entry) {
 	t.Helper()
 	l.Append(state, entries)
@@ -77,8 +77,8 @@ func fill(t testing.TB, fsys vfs.FS, n uint64) {
 	}
 }
 
-// says writes entries as "index.term=data".
-func says(entries []*raftpb.Entry) string {
+// formatEntries formats entries as "index.term=data".
+func formatEntries(entries []*raftpb.Entry) string {
 	var b strings.Builder
 	for _, e := range entries {
 		fmt.Fprintf(&b, "%d.%d=%s ", e.GetIndex(), e.GetTerm(), e.GetData())
@@ -99,7 +99,7 @@ func wantEntries(t *testing.T, r *wal.Recovered, from, to uint64) {
 	t.Helper()
 	for i, e := range r.Entries {
 		if e.GetIndex() != from+uint64(i) {
-			t.Fatalf("entry %d stands where %d should", e.GetIndex(), from+uint64(i))
+			t.Fatalf("got entry %d, want %d", e.GetIndex(), from+uint64(i))
 		}
 	}
 	if got := uint64(len(r.Entries)); got != to-from+1 || r.LastIndex != to {
@@ -148,14 +148,14 @@ func TestAppendOverwritesTail(t *testing.T) {
 	l := create(t, m)
 	flush(t, l, nil, entry(2, 1, "a"), entry(3, 1, "b"), entry(4, 1, "c"))
 	flush(t, l, &wal.HardState{Term: 2, Commit: 1}, entry(3, 2, "B"))
-	// Two that replace each other in one batch, as a busy disk makes them.
+	// With a busy disk, one append may overwrite another in the same batch.
 	l.Append(nil, []*raftpb.Entry{entry(4, 2, "C"), entry(5, 2, "D")})
 	flush(t, l, &wal.HardState{Term: 3, Commit: 2}, entry(5, 3, "E"))
 	r, err := reopen(m, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := says(r.Entries), "1.1=first 2.1=a 3.2=B 4.2=C 5.3=E "; got != want {
+	if got, want := formatEntries(r.Entries), "1.1=first 2.1=a 3.2=B 4.2=C 5.3=E "; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if r.LastTerm != 3 {
@@ -168,31 +168,31 @@ func TestACommitIndexAloneIsNotWorthASync(t *testing.T) {
 	m := vfs.NewMem()
 	l := create(t, m)
 	if l.Append(&wal.HardState{Term: 1, Commit: 1}, nil) {
-		t.Error("an unchanged hard state calls for a flush")
+		t.Error("an unchanged hard state requires a flush")
 	}
 	flush(t, l, nil, entry(2, 1, "a"))
 	if l.Append(&wal.HardState{Term: 1, Commit: 2}, nil) {
-		t.Error("a new commit index calls for a flush")
+		t.Error("a new commit index requires a flush")
 	}
 	if !l.Append(&wal.HardState{Term: 1, Vote: id, Commit: 2}, nil) {
-		t.Error("a vote calls for no flush")
+		t.Error("a vote does not require a flush")
 	}
 	flush(t, l, nil)
 	if !l.Append(&wal.HardState{Term: 2, Vote: id, Commit: 2}, nil) {
-		t.Error("a new term calls for no flush")
+		t.Error("a new term does not require a flush")
 	}
 }
 
-// A leader may learn that an entry is committed, by the disks of others, before its own
-// disk has it: both are then in one batch, and a new segment may begin before that.
+// Followers can commit an entry before the leader syncs it. The entry and its commit index
+// then share a batch, and a new segment may start before that batch.
 func TestNewSegmentUsesFlushedHardState(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	l := create(t, m)
 	m.Trace(func(op vfs.Op, name string) {
-		for says, image := range m.CrashImages() {
+		for text, image := range m.CrashImages() {
 			if _, err := reopen(image, 0); err != nil {
-				t.Errorf("a crash before %v of %s, of which is left %s: %v", op, name, says, err)
+				t.Errorf("crash before %v of %s, image %s: %v", op, name, text, err)
 			}
 		}
 	})
@@ -201,7 +201,7 @@ func TestNewSegmentUsesFlushedHardState(t *testing.T) {
 	}
 	m.Trace(nil)
 	if _, segments := l.Size(); segments < 2 {
-		t.Errorf("the log has %d segments, which proves nothing", segments)
+		t.Errorf("got %d segments, want at least 2", segments)
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
@@ -222,7 +222,7 @@ func TestLargeBatchIsAtomic(t *testing.T) {
 	if len(r.Entries[3].GetData()) != 3*len(big) {
 		t.Errorf("entry 4 has %d bytes, want %d", len(r.Entries[3].GetData()), 3*len(big))
 	}
-	// Without its last record nothing of the batch is left.
+	// Losing the last record discards the whole batch.
 	name := segments(t, m)[0]
 	data := vfstest.ReadFile(t, m, name)
 	cut := len(data)
@@ -236,7 +236,7 @@ func TestLargeBatchIsAtomic(t *testing.T) {
 	wantEntries(t, r, 1, 1)
 }
 
-// What could not be removed is still counted, and its key still needed, until it is.
+// A segment still counts, and its key is still needed, until its removal succeeds.
 func TestOldSegmentsThatCannotBeRemovedAreTriedAgain(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
@@ -288,7 +288,7 @@ func TestReleaseRemovesOldSegments(t *testing.T) {
 	}
 	wantEntries(t, r, 51, 61)
 	if r.State.Vote != id {
-		t.Error("the vote went with the old segments")
+		t.Error("the vote was lost with the old segments")
 	}
 	_, err = reopen(m, 1)
 	wantDamage(t, err, "missing")
@@ -317,7 +317,7 @@ func truncate(t testing.TB, m *vfs.Mem, name string, size int64) {
 	}
 }
 
-// wantDamage checks that err says which file is damaged, where, how, and what to do.
+// wantDamage checks that err is a DamageError with a file name, advice and the given text.
 func wantDamage(t *testing.T, err error, text string) *seal.DamageError {
 	t.Helper()
 	var damage *seal.DamageError
@@ -333,8 +333,7 @@ func wantDamage(t *testing.T, err error, text string) *seal.DamageError {
 	return damage
 }
 
-// lastRecord returns where the last record of data, which is written ahead with zeros,
-// begins and ends.
+// lastRecord returns the bounds of the last record in a zero-padded segment.
 func lastRecord(data []byte) (begin, end int) {
 	at := seal.HeaderSize
 	for at+seal.FrameHeaderSize < len(data) {
@@ -372,7 +371,7 @@ func TestATornLastRecordIsCutOffAtAnyByte(t *testing.T) {
 			if at > begin && (r.Cut == nil || r.Cut.File != name || r.Cut.Offset != int64(begin)) {
 				t.Fatalf("%s %d bytes into the record: cut %+v, want offset %d", kind, at-begin, r.Cut, begin)
 			}
-			if _, err := reopen(m, 0); err != nil { // and again, with segments behind it
+			if _, err := reopen(m, 0); err != nil { // again, now with later segments
 				t.Fatal(err)
 			}
 		}
@@ -397,7 +396,7 @@ func TestBitFlipIsNotTornWrite(t *testing.T) {
 			flipped[at] ^= 1 << (at % 8)
 			vfstest.WriteFile(t, m, name, flipped)
 			r, err := reopen(m, 0)
-			if at >= end { // space that was only written ahead
+			if at >= end { // preallocated space
 				if err != nil {
 					t.Fatalf("byte %d of the unused end of %s: %v", at-end, name, err)
 				}
@@ -424,7 +423,7 @@ func TestAHoleBeforeALaterBatchIsFatalEvenIfItLooksTorn(t *testing.T) {
 	flush(t, l, nil, entry(3, 1, "b"))
 	name := segments(t, m)[0]
 	data := vfstest.ReadFile(t, m, name)
-	clear(data[512:1024]) // a lost sector of what was synced
+	clear(data[512:1024]) // lose a synced sector
 	vfstest.WriteFile(t, m, name, data)
 	_, err := reopen(m, 0)
 	wantDamage(t, err, "a valid record follows")
@@ -440,7 +439,7 @@ func TestOpenErrors(t *testing.T) {
 		spoil func(m *vfs.Mem, cfg *wal.Config)
 		after uint64
 		file  string
-		says  string
+		text  string
 	}{
 		{"a missing segment in the middle", func(m *vfs.Mem, _ *wal.Config) { remove(t, m, names[1]) }, 0, names[1], "missing"},
 		{"a missing first segment", func(m *vfs.Mem, _ *wal.Config) { remove(t, m, names[0]) }, 0, names[0], "missing"},
@@ -453,7 +452,7 @@ func TestOpenErrors(t *testing.T) {
 			truncate(t, m, names[0], int64(begin))
 		}, 0, names[0], "are missing"},
 		{"an empty segment", func(m *vfs.Mem, _ *wal.Config) { truncate(t, m, names[2], 0) }, 0, names[2], "header"},
-		{"a segment under another's name", func(m *vfs.Mem, _ *wal.Config) { vfstest.WriteFile(t, m, names[1], vfstest.ReadFile(t, m, names[2])) }, 0, names[1], "another name"},
+		{"a misnamed segment", func(m *vfs.Mem, _ *wal.Config) { vfstest.WriteFile(t, m, names[1], vfstest.ReadFile(t, m, names[2])) }, 0, names[1], "another name"},
 		{"another key", func(_ *vfs.Mem, cfg *wal.Config) { cfg.Key = seal.Key{2} }, 0, names[len(names)-1], "swarm-node.key"},
 		{"a foreign file", func(m *vfs.Mem, _ *wal.Config) {
 			vfstest.WriteFile(t, m, names[2], []byte("something that somebody else put here, and of some length too"))
@@ -470,7 +469,7 @@ func TestOpenErrors(t *testing.T) {
 			c.spoil(m, &cfg)
 			before := m.Copy()
 			_, _, err := wal.Open(cfg, c.after)
-			if damage := wantDamage(t, err, c.says); damage.File != c.file {
+			if damage := wantDamage(t, err, c.text); damage.File != c.file {
 				t.Errorf("%q is about %s, want %s", err, damage.File, c.file)
 			}
 			for _, name := range segments(t, before) {
@@ -489,7 +488,7 @@ func remove(t *testing.T, m *vfs.Mem, name string) {
 	}
 }
 
-// newer returns a segment that says that it is of a format of the future.
+// newer returns a segment whose header has a future format version.
 func newer(data []byte) []byte {
 	header, _, err := seal.New(seal.Kind{Magic: string(data[:8]), Format: 2}, seal.Key{1})
 	if err != nil {
@@ -503,7 +502,7 @@ func TestGapBeforeSnapshotIsIgnored(t *testing.T) {
 	m := vfs.NewMem()
 	fill(t, m, 60)
 	names := segments(t, m)
-	remove(t, m, names[1]) // as a crash can leave it when old segments are removed
+	remove(t, m, names[1]) // simulate a crash during segment removal
 	r, err := reopen(m, 50)
 	if err != nil {
 		t.Fatal(err)
@@ -511,15 +510,15 @@ func TestGapBeforeSnapshotIsIgnored(t *testing.T) {
 	wantEntries(t, r, 51, 60)
 }
 
-// TestBackupCopiesShareNoNonce opens a log and a copy of it, as a backup that is restored
-// beside or after the original is, and lets each go its own way: what both had stays as it is, and
-// what each adds is in files that are sealed with a salt of their own, even where both add the same.
+// TestBackupCopiesShareNoNonce appends the same entries to several copies of a log, as if a
+// backup were restored repeatedly. Existing segments must not be extended, and each new
+// segment must have a unique salt.
 // Fault 30 in docs/faults.md: no nonce is used twice with one key.
 func TestBackupCopiesShareNoNonce(t *testing.T) {
 	t.Parallel()
 	backup := vfs.NewMem()
 	fill(t, backup, 20)
-	// A backup of a machine that runs ends in the middle of what is written ahead, or of a record.
+	// A live backup may end in preallocated space or in the middle of a record.
 	whole := segments(t, backup)
 	name := whole[len(whole)-1]
 	begin, end := lastRecord(vfstest.ReadFile(t, backup, name))
@@ -544,19 +543,19 @@ func TestBackupCopiesShareNoNonce(t *testing.T) {
 				data := vfstest.ReadFile(t, m, file)
 				if slices.Contains(whole, file) {
 					if old := vfstest.ReadFile(t, image, file); !bytes.HasPrefix(old, data) {
-						t.Errorf("%s, future %d: something was sealed in %s, which was there before", what, future, file)
+						t.Errorf("%s, copy %d: existing segment %s was written to", what, future, file)
 					}
 					continue
 				}
 				added++
 				salt := string(data[16:48])
 				if other := salts[salt]; other != "" {
-					t.Errorf("%s, future %d: %s has the salt of %s", what, future, file, other)
+					t.Errorf("%s, copy %d: %s has the salt of %s", what, future, file, other)
 				}
-				salts[salt] = fmt.Sprintf("%s of future %d", file, future)
+				salts[salt] = fmt.Sprintf("%s of copy %d", file, future)
 			}
 			if added < 2 {
-				t.Errorf("%s, future %d: %d files were added, which proves little", what, future, added)
+				t.Errorf("%s, copy %d: %d files were added, want at least 2", what, future, added)
 			}
 		}
 	}
@@ -592,8 +591,7 @@ func TestFailedSyncIsPermanent(t *testing.T) {
 			if err := l.Close(); err != nil {
 				t.Fatal(err)
 			}
-			// A new process on the same machine reads what is in the page cache. What
-			// it takes for good must be on the disk afterwards.
+			// A restarted process reads from the page cache. Everything it recovers must be made durable.
 			r, err := reopen(m, 0)
 			if err != nil {
 				t.Fatal(err)
@@ -603,8 +601,8 @@ func TestFailedSyncIsPermanent(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%s: %v", what, err)
 				}
-				if says(after.Entries) != says(r.Entries) {
-					t.Fatalf("%s: %q was recovered, and is %q after a power cut", what, says(r.Entries), says(after.Entries))
+				if formatEntries(after.Entries) != formatEntries(r.Entries) {
+					t.Fatalf("%s: %q was recovered, and is %q after a power cut", what, formatEntries(r.Entries), formatEntries(after.Entries))
 				}
 			}
 		})
@@ -651,8 +649,7 @@ func fullDisk(t *testing.T, settings func(vfs.FS) wal.Config) {
 	}
 }
 
-// TestEveryCrashImageHasWhatWasAcknowledged looks at the disk before each operation that
-// the log makes, in every state a power cut could leave.
+// Every possible crash image is checked before each disk operation.
 // Fault 5 in docs/faults.md: the log.
 func TestEveryCrashImageHasWhatWasAcknowledged(t *testing.T) {
 	t.Parallel()
@@ -673,8 +670,8 @@ func TestEveryCrashImageHasWhatWasAcknowledged(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", what, err)
 			}
-			if got := says(r.Entries); got != says(acked) && got != says(inFlight) {
-				t.Fatalf("%s: got %q, want %q or %q", what, got, says(acked), says(inFlight))
+			if got := formatEntries(r.Entries); got != formatEntries(acked) && got != formatEntries(inFlight) {
+				t.Fatalf("%s: got %q, want %q or %q", what, got, formatEntries(acked), formatEntries(inFlight))
 			}
 		}
 	}
@@ -705,27 +702,26 @@ func TestEveryCrashImageHasWhatWasAcknowledged(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := reopen(m, 0); err != nil { // recovery may be cut short too
+	if _, err := reopen(m, 0); err != nil { // recovery can crash too
 		t.Fatal(err)
 	}
 	check()
 	if n := len(segments(t, m)); n < 3 {
-		t.Errorf("the log has %d segments, want the images to have seen some begin", n)
+		t.Errorf("got %d segments, want at least 3 to cover rotation", n)
 	}
 	t.Logf("%d images", images)
 }
 
-// TestRandomCrashesOneAfterAnotherLoseNothing cuts the power again and again, also during
-// recovery.
+// Power fails repeatedly, including during recovery.
 // Fault 5 in docs/faults.md: the log.
 func TestRandomCrashesOneAfterAnotherLoseNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(150) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		var story []string
+		var events []string
 		fail := func(format string, args ...any) {
 			t.Helper()
-			t.Fatalf("seed %d: %s\n%s", seed, fmt.Sprintf(format, args...), strings.Join(story, "\n"))
+			t.Fatalf("seed %d: %s\n%s", seed, fmt.Sprintf(format, args...), strings.Join(events, "\n"))
 		}
 		m := vfs.NewMem()
 		l := create(t, m)
@@ -736,13 +732,12 @@ func TestRandomCrashesOneAfterAnotherLoseNothing(t *testing.T) {
 		acked := []*raftpb.Entry{entry(1, 1, "first")}
 		released := uint64(0)
 		for round := range 6 {
-			// The power goes at some operation; the disk is what it is at that moment,
-			// and what is acknowledged later does not count.
+			// Capture the crash image at a random operation and ignore later acknowledgements.
 			left := 1 + r.IntN(40)
 			var crashed *vfs.Mem
 			m.Trace(func(op vfs.Op, name string) {
 				if left--; left == 0 {
-					story = append(story, fmt.Sprintf("round %d: power cut before %s of %s", round, op, name))
+					events = append(events, fmt.Sprintf("round %d: power cut before %s of %s", round, op, name))
 					crashed = m.Crash(r)
 				}
 			})
@@ -763,11 +758,11 @@ func TestRandomCrashesOneAfterAnotherLoseNothing(t *testing.T) {
 				}
 				if crashed == nil {
 					acked = inFlight
-					story = append(story, fmt.Sprintf("round %d: %d entries", round, len(acked)))
+					events = append(events, fmt.Sprintf("round %d: %d entries", round, len(acked)))
 				}
 				if crashed == nil && r.IntN(8) == 0 {
 					released = uint64(len(acked)) - 2
-					story = append(story, fmt.Sprintf("round %d: release %d", round, released))
+					events = append(events, fmt.Sprintf("round %d: release %d", round, released))
 					if err := l.Release(released); err != nil {
 						fail("release: %v", err)
 					}
@@ -776,7 +771,7 @@ func TestRandomCrashesOneAfterAnotherLoseNothing(t *testing.T) {
 			for recovered := false; !recovered; {
 				m = crashed
 				crashed = nil
-				if r.IntN(2) == 0 { // recovery is cut short
+				if r.IntN(2) == 0 { // crash during recovery
 					left := r.IntN(8)
 					m.Trace(func(vfs.Op, string) {
 						if left--; left == 0 {
@@ -790,16 +785,16 @@ func TestRandomCrashesOneAfterAnotherLoseNothing(t *testing.T) {
 				}
 				m.Trace(nil)
 				if crashed != nil {
-					story = append(story, "power cut in recovery")
+					events = append(events, "power cut in recovery")
 					continue
 				}
-				got := says(found.Entries)
+				got := formatEntries(found.Entries)
 				switch {
-				case got == says(acked[released:]):
-				case got == says(inFlight[released:]):
+				case got == formatEntries(acked[released:]):
+				case got == formatEntries(inFlight[released:]):
 					acked = inFlight
 				default:
-					fail("round %d: got %q\nwant %q\nor %q", round, got, says(acked[released:]), says(inFlight[released:]))
+					fail("round %d: got %q\nwant %q\nor %q", round, got, formatEntries(acked[released:]), formatEntries(inFlight[released:]))
 				}
 				l, recovered = log, true
 			}
@@ -814,13 +809,13 @@ func TestLogMayEndBeforeReceivedSnapshot(t *testing.T) {
 		cfg.Restart = &term
 		return cfg
 	}
-	t.Run("a crash before it begins anew", func(t *testing.T) {
+	t.Run("crash before the log restarts", func(t *testing.T) {
 		t.Parallel()
 		for name, c := range map[string]struct{ index, term, behind uint64 }{
-			"the log ends before":               {50, 3, 50},
-			"the log has another entry there":   {29, 3, 29},
-			"the log has the entry":             {20, 1, 0},
-			"the log has the entry, and is all": {30, 1, 0},
+			"the log ends before":             {50, 3, 50},
+			"the log has another entry there": {29, 3, 29},
+			"the log has the entry":           {20, 1, 0},
+			"the log ends at the entry":       {30, 1, 0},
 		} {
 			m := vfs.NewMem()
 			fill(t, m, 30)
@@ -829,7 +824,7 @@ func TestLogMayEndBeforeReceivedSnapshot(t *testing.T) {
 				t.Errorf("%s: %d entries, behind %d, %v, want 30 and %d", name, len(found.Entries), found.Behind, err, c.behind)
 			}
 			if c.behind > 0 && (found.LastIndex != c.index || found.LastTerm != c.term || found.State.Commit < c.index) {
-				t.Errorf("%s: it is said to go on after %d.%d, with %+v", name, found.LastIndex, found.LastTerm, found.State)
+				t.Errorf("%s: the log resumes after %d.%d with %+v", name, found.LastIndex, found.LastTerm, found.State)
 			}
 		}
 	})
@@ -850,17 +845,17 @@ func TestLogMayEndBeforeReceivedSnapshot(t *testing.T) {
 				t.Fatal(err)
 			}
 			found, err := wal.Inspect(received(m, 3), at)
-			if err != nil || found.Behind != 0 || found.BeforeIndex != at || says(found.Entries) != fmt.Sprintf("%d.3=anew ", at+1) || len(found.Unused) == 0 {
-				t.Errorf("at %d: %q after %d, unused %q, %v", at, says(found.Entries), found.BeforeIndex, found.Unused, err)
+			if err != nil || found.Behind != 0 || found.BeforeIndex != at || formatEntries(found.Entries) != fmt.Sprintf("%d.3=anew ", at+1) || len(found.Unused) == 0 {
+				t.Errorf("at %d: %q after %d, unused %q, %v", at, formatEntries(found.Entries), found.BeforeIndex, found.Unused, err)
 			}
 		}
 	})
-	t.Run("a snapshot of its own", func(t *testing.T) {
+	t.Run("local snapshot", func(t *testing.T) {
 		t.Parallel()
 		m := vfs.NewMem()
 		fill(t, m, 30)
 		if _, err := wal.Inspect(config(m), 50); err == nil {
-			t.Error("a log that ends before a snapshot of this member is said to be whole")
+			t.Error("a log that ends before a local snapshot was accepted")
 		}
 	})
 }

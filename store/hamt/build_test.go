@@ -13,7 +13,7 @@ import (
 
 func TestCollectMatchesSet(t *testing.T) {
 	t.Parallel()
-	for name, hash := range map[string]func(string) uint64{"spread": spread, "crowded": crowd} {
+	for name, hash := range map[string]func(string) uint64{"spread": uniformHash, "crowded": collidingHash} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(t *rapid.T) {
@@ -37,7 +37,7 @@ func TestCollectMatchesSet(t *testing.T) {
 						t.Fatalf("Get(%q) = %d, %t, want %d", k, got, ok, i)
 					}
 				}
-				// Writes find the shape that they expect: what is taken away again leaves nothing.
+				// Deletes must behave the same on a bulk-built trie.
 				var edit hamt.Edit
 				for _, k := range keys {
 					built, grown = built.Delete(&edit, k), grown.Delete(&edit, k)
@@ -60,7 +60,7 @@ func BenchmarkCollect(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		hamt.Collect(spread, len(keys), func(yield func(string, int) bool) {
+		hamt.Collect(uniformHash, len(keys), func(yield func(string, int) bool) {
 			for i, k := range keys {
 				if !yield(k, i) {
 					return

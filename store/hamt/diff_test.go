@@ -13,7 +13,7 @@ import (
 func TestSinceYieldsAllDifferences(t *testing.T) {
 	t.Parallel()
 	same := func(a, b int) bool { return a == b }
-	for name, hash := range map[string]func(string) uint64{"spread": spread, "crowded": crowd} {
+	for name, hash := range map[string]func(string) uint64{"spread": uniformHash, "crowded": collidingHash} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(t *rapid.T) {
@@ -34,7 +34,7 @@ func TestSinceYieldsAllDifferences(t *testing.T) {
 				got := content(old)
 				for k, d := range m.Since(old, same) {
 					if v, ok := got[k]; ok != d.HadOld || v != d.Old {
-						t.Fatalf("it says that %q was %d, %t; it was %d, %t", k, d.Old, d.HadOld, v, ok)
+						t.Fatalf("old value of %q = %d, %t; want %d, %t", k, d.Old, d.HadOld, v, ok)
 					}
 					if d.HadOld && d.HasNew && d.Old == d.New || !d.HadOld && !d.HasNew {
 						t.Fatalf("%q is yielded and did not change", k)
@@ -45,7 +45,7 @@ func TestSinceYieldsAllDifferences(t *testing.T) {
 					}
 				}
 				if want := content(m); !maps.Equal(got, want) {
-					t.Fatalf("with the differences it is %v, want %v", got, want)
+					t.Fatalf("after applying the differences: got %v, want %v", got, want)
 				}
 			})
 		})
@@ -54,7 +54,7 @@ func TestSinceYieldsAllDifferences(t *testing.T) {
 
 func TestSinceSkipsSharedNodes(t *testing.T) {
 	t.Parallel()
-	m := hamt.New[string, int](spread)
+	m := hamt.New[string, int](uniformHash)
 	for i := range 100_000 {
 		m = m.Set(nil, fmt.Sprint("key", i), i)
 	}

@@ -12,16 +12,16 @@ import (
 	"skep/store/hamt"
 )
 
-func spread(k string) uint64 { h := fnv.New64a(); h.Write([]byte(k)); return h.Sum64() }
+func uniformHash(k string) uint64 { h := fnv.New64a(); h.Write([]byte(k)); return h.Sum64() }
 
-// crowd gives few different hashes, so that deep levels and lists are reached.
-func crowd(k string) uint64 { return uint64(len(k)%3) << 59 }
+// collidingHash returns few distinct hashes, to exercise deep levels and collision lists.
+func collidingHash(k string) uint64 { return uint64(len(k)%3) << 59 }
 
 func content(m hamt.Map[string, int]) map[string]int { return maps.Collect(m.All()) }
 
 func TestVersionsAreImmutable(t *testing.T) {
 	t.Parallel()
-	for name, hash := range map[string]func(string) uint64{"spread": spread, "crowded": crowd} {
+	for name, hash := range map[string]func(string) uint64{"spread": uniformHash, "crowded": collidingHash} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(t *rapid.T) {
@@ -80,7 +80,7 @@ func TestTheOrderDependsOnTheContentOnly(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfDistinct(rapid.StringMatching(`[a-z]{1,3}`), func(s string) string { return s }).Draw(t, "keys")
 		extra := rapid.SliceOf(rapid.StringMatching(`[0-9]{1,3}`)).Draw(t, "added and removed")
-		a, b := hamt.New[string, int](spread), hamt.New[string, int](spread)
+		a, b := hamt.New[string, int](uniformHash), hamt.New[string, int](uniformHash)
 		for _, k := range keys {
 			a = a.Set(nil, k, 0)
 		}
@@ -106,7 +106,7 @@ func order(m hamt.Map[string, int]) (keys []string) {
 
 func BenchmarkSet(b *testing.B) {
 	keys := make([]string, 100_000)
-	full := hamt.New[string, *int](spread)
+	full := hamt.New[string, *int](uniformHash)
 	var edit hamt.Edit
 	for i := range keys {
 		keys[i] = fmt.Sprintf("%025d", i*7919)
@@ -131,7 +131,7 @@ func BenchmarkSet(b *testing.B) {
 
 func BenchmarkGet(b *testing.B) {
 	keys := make([]string, 100_000)
-	m := hamt.New[string, int](spread)
+	m := hamt.New[string, int](uniformHash)
 	var edit hamt.Edit
 	for i := range keys {
 		keys[i] = fmt.Sprintf("%025d", i*7919)
