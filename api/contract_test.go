@@ -35,7 +35,7 @@ func files(t *testing.T) []protoreflect.FileDescriptor {
 	return out
 }
 
-func TestUnknownFieldsSurviveARoundTripInEveryMessage(t *testing.T) {
+func TestUnknownFieldsSurviveRoundTripInEveryMessage(t *testing.T) {
 	t.Parallel()
 	const number = 20000 // unused by every message
 	unknown := protowire.AppendString(protowire.AppendTag(nil, number, protowire.BytesType), "from a newer peer")

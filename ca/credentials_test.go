@@ -126,7 +126,7 @@ func TestHandshakeIdentifiesBothPeers(t *testing.T) {
 	}
 }
 
-func TestALPNIsSelectedWhenOfferedAndNotDemanded(t *testing.T) {
+func TestALPNIsOptional(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	manager := s.identity(t, "m", api.NodeRole_MANAGER, begin)
@@ -234,7 +234,7 @@ func TestHandshakeErrors(t *testing.T) {
 	}
 }
 
-func TestANewIdentityIsUsedByTheNextHandshake(t *testing.T) {
+func TestNewIdentityIsUsedByNextHandshake(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	manager, node := s.identity(t, "m", api.NodeRole_MANAGER, begin), s.identity(t, "n", api.NodeRole_WORKER, begin)
@@ -257,7 +257,7 @@ func TestANewIdentityIsUsedByTheNextHandshake(t *testing.T) {
 	}
 }
 
-func TestAChainWithAnIntermediateIsSent(t *testing.T) {
+func TestChainWithIntermediateIsSent(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	node := s.issue(t, "n", api.NodeRole_WORKER, begin, 0)

@@ -28,7 +28,7 @@ func currentKey(f *Files) (key [RaftKeySize]byte, ok bool, err error) {
 	return *keys.Write(), true, nil
 }
 
-func TestAnIdentityIsReadBackAsItWasSaved(t *testing.T) {
+func TestIdentityRoundTrip(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	cert := s.issue(t, "node1", api.NodeRole_MANAGER, begin, 0)
@@ -59,7 +59,7 @@ func TestAnIdentityIsReadBackAsItWasSaved(t *testing.T) {
 	}
 }
 
-func TestTheRaftKeyOutlivesRenewals(t *testing.T) {
+func TestRaftKeyOutlivesRenewals(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	files := NewFiles(vfs.NewMem(), certificates)
@@ -172,7 +172,7 @@ func TestDamagedFileErrors(t *testing.T) {
 	}
 }
 
-func TestAClockBeforeTheRootIsNamed(t *testing.T) {
+func TestClockBeforeRootValidityIsReported(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	files := NewFiles(vfs.NewMem(), certificates)
@@ -240,7 +240,7 @@ func TestNextKeyIsStableUntilSave(t *testing.T) {
 
 // After power loss during a renewal, the node has the raft key and either its old or its new
 // identity. Fault 5 in docs/faults.md: the certificate.
-func TestAPowerCutAnywhereInARenewalLeavesOneWholeIdentity(t *testing.T) {
+func TestRenewalSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	first := s.issue(t, "n", api.NodeRole_WORKER, begin, 0)
@@ -290,7 +290,7 @@ func TestAPowerCutAnywhereInARenewalLeavesOneWholeIdentity(t *testing.T) {
 }
 
 // Fault 10 in docs/faults.md: the certificate.
-func TestAFullDiskLeavesTheOldIdentity(t *testing.T) {
+func TestFullDiskLeavesOldIdentity(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	mem := vfs.NewMem()
@@ -369,7 +369,7 @@ func TestRenewalRecoversFromFullDisk(t *testing.T) {
 	}
 }
 
-func TestRenewalComesBetweenHalfAndFourFifthsOfTheLifetime(t *testing.T) {
+func TestRenewAtRange(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	cert := s.issue(t, "n", api.NodeRole_WORKER, begin, 100*time.Hour)

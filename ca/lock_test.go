@@ -29,7 +29,7 @@ func managerFiles(t *testing.T, s swarm, mem *vfs.Mem) *Files {
 	return files
 }
 
-func TestALockedManagerNeedsItsUnlockKey(t *testing.T) {
+func TestLockedManagerNeedsItsUnlockKey(t *testing.T) {
 	t.Parallel()
 	s, mem := newSwarm(t, "cluster"), vfs.NewMem()
 	files := managerFiles(t, s, mem)
@@ -107,7 +107,7 @@ func TestALockedManagerNeedsItsUnlockKey(t *testing.T) {
 func second[A any](_ A, err error) error        { return err }
 func third[A, B any](_ A, _ B, err error) error { return err }
 
-func TestOnlyANewerVersionChangesTheLock(t *testing.T) {
+func TestOnlyNewerVersionChangesLock(t *testing.T) {
 	t.Parallel()
 	s, mem := newSwarm(t, "cluster"), vfs.NewMem()
 	files := managerFiles(t, s, mem)
@@ -157,7 +157,7 @@ func opensWith(mem *vfs.Mem, kek []byte) error {
 }
 
 // Fault 37 in docs/faults.md: the key file.
-func TestAfterAPowerCutExactlyOneOfOldAndNewKeyOpensTheFile(t *testing.T) {
+func TestSetKEKIsAtomic(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	for _, c := range []struct {
@@ -218,7 +218,7 @@ func TestAfterAPowerCutExactlyOneOfOldAndNewKeyOpensTheFile(t *testing.T) {
 }
 
 // Whichever operation fails, the running process can still decrypt its key file.
-func TestAFailedChangeOfTheLockIsTriedAgain(t *testing.T) {
+func TestSetKEKCanBeRetried(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	for steps := 0; ; steps++ {
@@ -243,7 +243,7 @@ func TestAFailedChangeOfTheLockIsTriedAgain(t *testing.T) {
 }
 
 // Fault 37 in docs/faults.md: the key file.
-func TestAPowerCutInARotationOfTheRaftKeyLosesNeitherKey(t *testing.T) {
+func TestRaftKeyRotationSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	for _, kek := range [][]byte{nil, testKEK(1)} {
@@ -298,7 +298,7 @@ func TestAPowerCutInARotationOfTheRaftKeyLosesNeitherKey(t *testing.T) {
 	}
 }
 
-func TestLockingDuringARotationCallsForAnother(t *testing.T) {
+func TestLockingDuringRotationRotatesAgain(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	files := managerFiles(t, s, vfs.NewMem())
@@ -313,7 +313,7 @@ func TestLockingDuringARotationCallsForAnother(t *testing.T) {
 	}
 }
 
-func TestALockedKeyFileHoldsNoKeyInTheClear(t *testing.T) {
+func TestLockedKeyFileHasNoPlaintextKeys(t *testing.T) {
 	t.Parallel()
 	s, mem := newSwarm(t, "cluster"), vfs.NewMem()
 	files := managerFiles(t, s, mem)

@@ -23,7 +23,7 @@ func readPEM(t testing.TB, name string) []byte {
 }
 
 // The files were made by openssl 3.0: one key, plain and encrypted with "skep-test".
-func TestKeysThatOpensslEncryptedAreRead(t *testing.T) {
+func TestDecryptOpenSSLKeys(t *testing.T) {
 	t.Parallel()
 	plain := readPEM(t, "plain.pem")
 	for _, name := range []string{"aes256-sha256.pem", "aes128-sha1.pem"} {
@@ -38,7 +38,7 @@ func TestKeysThatOpensslEncryptedAreRead(t *testing.T) {
 	}
 }
 
-func TestAnEncryptedKeyIsReadBack(t *testing.T) {
+func TestEncryptedKeyRoundTrip(t *testing.T) {
 	t.Parallel()
 	kek := testKEK(0) // non-printable bytes
 	for n := range 40 {

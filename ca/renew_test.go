@@ -155,7 +155,7 @@ func TestRequestedRenewalRepeatsUntilRoleMatches(t *testing.T) {
 	})
 }
 
-func TestAClockThatIsSetIsNoticedWithinAnHour(t *testing.T) {
+func TestRenewerChecksClockHourly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRenewal(t, api.NodeRole_WORKER, nil)
@@ -168,7 +168,7 @@ func TestAClockThatIsSetIsNoticedWithinAnHour(t *testing.T) {
 }
 
 // A certificate issued while the clock was ahead is invalid once the clock is corrected.
-func TestACertificateThatIsNotValidYetIsReplacedWithinSeconds(t *testing.T) {
+func TestNotYetValidCertificateIsRenewedUrgently(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRenewal(t, api.NodeRole_WORKER, errors.New("nobody answers"))

@@ -131,7 +131,7 @@ func node(t *testing.T, root *ca.Root, rootKey, intermediate []byte) (*ca.Identi
 
 // A node trusts a new root only if its own certificate verifies against that root. Otherwise
 // it could no longer authenticate.
-func TestANodeTrustsANewRootOfItsSwarmAndNoOther(t *testing.T) {
+func TestTrustAcceptsOnlyOwnSwarmRoots(t *testing.T) {
 	t.Parallel()
 	old, oldKey := newRoot(t)
 	next, nextKey := newRoot(t)

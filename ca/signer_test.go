@@ -19,7 +19,7 @@ import (
 	"skep/model"
 )
 
-func TestARootIsWhatStockPeersExpect(t *testing.T) {
+func TestRootMatchesSwarmKitProfile(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	root := leaf(t, s.root.PEM())
@@ -38,7 +38,7 @@ func TestARootIsWhatStockPeersExpect(t *testing.T) {
 	checkCritical(t, root, "2.5.29.15", "2.5.29.19")
 }
 
-func TestANodeCertificateIsWhatStockPeersExpect(t *testing.T) {
+func TestNodeCertificateMatchesSwarmKitProfile(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "thecluster")
 	tests := []struct {
@@ -91,7 +91,7 @@ func checkCritical(t *testing.T, cert *x509.Certificate, oids ...string) {
 	}
 }
 
-func TestALifetimeThatIsTooShortIsTheDefault(t *testing.T) {
+func TestShortLifetimeUsesDefault(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	for _, lifetime := range []time.Duration{0, -time.Hour, MinLifetime - 1} {
@@ -102,7 +102,7 @@ func TestALifetimeThatIsTooShortIsTheDefault(t *testing.T) {
 	}
 }
 
-func TestOnlyThePublicKeyOfARequestCounts(t *testing.T) {
+func TestSignUsesOnlyCSRPublicKey(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, "cluster")
 	key, _ := NewKey()
@@ -179,7 +179,7 @@ func TestInvalidCSRs(t *testing.T) {
 	}
 }
 
-func TestARootKeyOfAnotherRootIsRefused(t *testing.T) {
+func TestMismatchedRootKeyIsRejected(t *testing.T) {
 	t.Parallel()
 	a, b := newSwarm(t, "a"), newSwarm(t, "b")
 	if _, err := NewSigner(a.root, b.keyPEM); err == nil || !strings.Contains(err.Error(), "matches none") {

@@ -99,7 +99,7 @@ func TestSecretsAreRedacted(t *testing.T) {
 	}
 }
 
-func TestNothingEqualsAnEmptyToken(t *testing.T) {
+func TestEmptyTokenNeverMatches(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		presented, expected string

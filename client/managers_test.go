@@ -57,7 +57,7 @@ func TestFailingManagerIsPickedLessOften(t *testing.T) {
 	}
 }
 
-func TestIfAllFailOneIsStillPicked(t *testing.T) {
+func TestPickWhenAllManagersFail(t *testing.T) {
 	t.Parallel()
 	m := NewManagers("a", "b")
 	for range 20 {
@@ -83,7 +83,7 @@ func TestTriedManagersArePickedLast(t *testing.T) {
 	}
 }
 
-func TestASessionsListReplacesTheKnownOne(t *testing.T) {
+func TestSessionReplacesManagerList(t *testing.T) {
 	t.Parallel()
 	m := NewManagers("a", "b")
 	for range 20 {

@@ -219,7 +219,7 @@ func TestStoppingSeedSkipsRemainingPeers(t *testing.T) {
 	}
 }
 
-func TestASeedKeepsItsKeysWhenItIsGivenNone(t *testing.T) {
+func TestSeedIgnoresEmptyKeyList(t *testing.T) {
 	t.Parallel()
 	s := New(Config{Name: "seed"})
 	s.SetKeys(keys(1, 2, 3))

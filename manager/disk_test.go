@@ -12,7 +12,7 @@ import (
 	"skep/vfs"
 )
 
-func TestFullDiskIsReportedBeforeTheLogNeedsSpace(t *testing.T) {
+func TestFullDiskIsReportedBeforeLogNeedsSpace(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	runtime.LockOSThread() // never unlocked, so the thread and its mount namespace end with the test

@@ -317,7 +317,7 @@ func TestDivergenceIsLoggedOnce(t *testing.T) {
 }
 
 // A restored state has no known index until an entry is applied, so no digest is sent for it.
-func TestARestoredStateIsComparedFromTheNextIntervalOn(t *testing.T) {
+func TestRestoredStateIsComparedAtNextInterval(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())

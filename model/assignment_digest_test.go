@@ -12,7 +12,7 @@ import (
 )
 
 // A new task field must be covered by the digest, or nodes would miss changes to it.
-func TestHoldingCoversEveryTaskField(t *testing.T) {
+func TestAssignmentDigestCoversEveryTaskField(t *testing.T) {
 	t.Parallel()
 	sum := func(task *api.Task) model.AssignmentDigest {
 		var hasher model.AssignmentHasher
@@ -38,7 +38,7 @@ func TestHoldingCoversEveryTaskField(t *testing.T) {
 	}
 }
 
-func BenchmarkHolding(b *testing.B) {
+func BenchmarkAssignmentDigest(b *testing.B) {
 	task := &api.Task{
 		Id: "t1", ServiceId: "web", NodeId: "n1", Slot: 7, DesiredState: api.TaskState_RUNNING, SpecVersion: &api.Version{Index: 7},
 		Spec:   &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "web", Command: []string{"sh"}}}},

@@ -7,7 +7,7 @@ import (
 	"skep/api"
 )
 
-func TestAConstraintComparesOneAttributeOfANode(t *testing.T) {
+func TestConstraintMatches(t *testing.T) {
 	t.Parallel()
 	node := &api.Node{
 		Id:   "n1",
@@ -76,7 +76,7 @@ func has(node *api.Node, anchor string) bool {
 	return found
 }
 
-func TestANodeWithoutDescriptionComparesAsEmpty(t *testing.T) {
+func TestNodeWithoutDescriptionComparesAsEmpty(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]bool{
 		"node.hostname==a": false, "node.hostname!=a": true,

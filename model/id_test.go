@@ -9,7 +9,7 @@ import (
 	"skep/model"
 )
 
-func TestAnIDIsItsRandomBytesInBase36(t *testing.T) {
+func TestIDIsBase36(t *testing.T) {
 	t.Parallel()
 	all := [][]byte{make([]byte, 17), bytes.Repeat([]byte{0xff}, 17)}
 	for range 1000 {

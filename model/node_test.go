@@ -9,7 +9,7 @@ import (
 	"skep/model"
 )
 
-func TestSameToItselfIgnoresReportedFields(t *testing.T) {
+func TestSameNodeForAgentIgnoresReportedFields(t *testing.T) {
 	t.Parallel()
 	node := parse(&api.Node{}, `id: "n" spec { availability: ACTIVE }`)
 	for change, want := range map[string]bool{

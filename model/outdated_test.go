@@ -9,7 +9,7 @@ import (
 	"skep/model"
 )
 
-func TestATaskIsOutdatedWhenAnUpdateHasToReplaceIt(t *testing.T) {
+func TestOutdated(t *testing.T) {
 	t.Parallel()
 	node := parse(&api.Node{}, `id: "n1" description { hostname: "a" }`)
 	service := func(change string) *api.Service {
@@ -68,7 +68,7 @@ func TestWithDefaultsReturnsCopy(t *testing.T) {
 	model.WithDefaults(nil)
 }
 
-func TestATaskIsNamedAfterItsServiceAndSlot(t *testing.T) {
+func TestTaskName(t *testing.T) {
 	t.Parallel()
 	for want, task := range map[string]string{
 		"web.3.t1":  `id: "t1" slot: 3 service_annotations { name: "web" }`,
@@ -81,7 +81,7 @@ func TestATaskIsNamedAfterItsServiceAndSlot(t *testing.T) {
 	}
 }
 
-func TestAnUpdateOfASecretOrConfigChangesLabelsOnly(t *testing.T) {
+func TestSecretAndConfigUpdatesChangeOnlyLabels(t *testing.T) {
 	t.Parallel()
 	old := &api.SecretSpec{Annotations: &api.Annotations{Name: "db"}, Data: []byte("a")}
 	for _, c := range []struct {
@@ -108,7 +108,7 @@ func TestAnUpdateOfASecretOrConfigChangesLabelsOnly(t *testing.T) {
 	}
 }
 
-func TestReferencesOfATaskAreThoseOfItsContainerAndItsResources(t *testing.T) {
+func TestTaskReferences(t *testing.T) {
 	t.Parallel()
 	spec := parse(&api.TaskSpec{}, `
 		container { secrets { secret_id: "s1" secret_name: "a" } configs { config_id: "c1" config_name: "b" } }

@@ -56,7 +56,7 @@ func TestGenericResourcesAreNumbersOrNames(t *testing.T) {
 	}
 }
 
-func TestAClaimTakesNumbersOrTheFirstFreeNames(t *testing.T) {
+func TestClaimTakesNumbersOrFirstFreeNames(t *testing.T) {
 	t.Parallel()
 	node, err := ParseGenericResources("gpu=U1,gpu=U2,gpu=U3,fpga=4")
 	if err != nil {
@@ -92,7 +92,7 @@ func TestAClaimTakesNumbersOrTheFirstFreeNames(t *testing.T) {
 }
 
 // No resource is claimed twice, and released resources can be claimed again.
-func TestClaimsNeverExceedTheNode(t *testing.T) {
+func TestClaimsNeverExceedNode(t *testing.T) {
 	t.Parallel()
 	node, err := ParseGenericResources("gpu=U1,gpu=U2,gpu=U3,fpga=4")
 	if err != nil {

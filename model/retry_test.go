@@ -13,7 +13,7 @@ import (
 	"skep/model"
 )
 
-func TestAdvisedRequiresRetryInfo(t *testing.T) {
+func TestRetryAfterRequiresRetryInfo(t *testing.T) {
 	t.Parallel()
 	with := func(code codes.Code) error {
 		st, err := status.New(code, "no leader").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Second)})

@@ -8,7 +8,7 @@ import (
 	"skep/model"
 )
 
-func TestTasksAreInTheOrderOfTheirCreation(t *testing.T) {
+func TestTasksSortByCreation(t *testing.T) {
 	t.Parallel()
 	tasks := []*api.Task{
 		parse(&api.Task{}, `id: "a" meta { created_at { seconds: 2 } }`),

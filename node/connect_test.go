@@ -36,7 +36,7 @@ func nodeWithManagers(t *testing.T, managers ...string) *node {
 
 // Every session eventually fails, so a manager's weight depends on whether registration
 // succeeded.
-func TestAManagerThatRegisteredTheNodeIsPreferred(t *testing.T) {
+func TestRegistrationRaisesManagerWeight(t *testing.T) {
 	t.Parallel()
 	n := nodeWithManagers(t, "127.0.0.1:1")
 	before := n.managers.Peers()[0].GetWeight()
@@ -89,7 +89,7 @@ func TestLastFailedManagerIsTriedLast(t *testing.T) {
 				}
 			}
 			if (again > 0) != test.both {
-				t.Errorf("it was picked again %d times of 100", again)
+				t.Errorf("the failed manager was picked again %d times of 100", again)
 			}
 		})
 	}

@@ -171,7 +171,7 @@ func TestInterruptedBootstrapResumes(t *testing.T) {
 	}
 }
 
-func TestAStateDirectoryWithoutItsCertificatesIsLeftAlone(t *testing.T) {
+func TestMissingCertificatesLeaveStateUnchanged(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
 	if err := start(t, cfg).stop(); err != nil {

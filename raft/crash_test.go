@@ -49,7 +49,7 @@ func checkRecovered(state, before, acked []string, proposed func(string) bool) e
 // Three writers run until power fails before a random disk operation. Each round restarts from
 // the previous crash image.
 // Fault 5 in docs/faults.md.
-func TestRandomPowerCutsLoseNothingThatWasAcknowledged(t *testing.T) {
+func TestRandomPowerLossKeepsAcknowledgedEntries(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(40) {
 		synctest.Test(t, func(t *testing.T) {

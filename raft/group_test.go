@@ -19,7 +19,7 @@ import (
 	"skep/vfs"
 )
 
-func TestThreeMembersElectReplicateAndSurviveTheLossOfTheLeader(t *testing.T) {
+func TestElectionReplicationAndFailover(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
@@ -87,7 +87,7 @@ func TestSimultaneousShutdown(t *testing.T) {
 	})
 }
 
-func TestAMinorityNeitherWritesNorReads(t *testing.T) {
+func TestMinorityNeitherWritesNorReads(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
@@ -115,7 +115,7 @@ func TestAMinorityNeitherWritesNorReads(t *testing.T) {
 	})
 }
 
-func TestEveryMemberReadsWhatWasAcknowledged(t *testing.T) {
+func TestReadIndexCoversAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
@@ -237,7 +237,7 @@ func TestProposalsDuringSyncShareOneMessage(t *testing.T) {
 	})
 }
 
-func TestLeadershipIsHandedOver(t *testing.T) {
+func TestTransferLeadership(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)
@@ -323,7 +323,7 @@ func TestMembersAreAddedUpdatedAndRemoved(t *testing.T) {
 	})
 }
 
-func TestARemovalThatWouldLoseTheQuorumIsRefused(t *testing.T) {
+func TestRemoveMemberPreservesQuorum(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 3, nil)

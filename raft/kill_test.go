@@ -50,7 +50,7 @@ func victim(dir string) {
 	writers.Wait()
 }
 
-func TestAKilledProcessLosesNothingItAcknowledged(t *testing.T) {
+func TestKillKeepsAcknowledgedEntries(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	var acked []string

@@ -224,7 +224,7 @@ func TestProposalsOverLimitWaitInOrder(t *testing.T) {
 	})
 }
 
-func TestAReadThatWaitsSurvivesALossOfLeadership(t *testing.T) {
+func TestPendingReadSurvivesLeadershipLoss(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, _ := startRecorded(t)

@@ -91,7 +91,7 @@ func TestAppendPreservesReturnedSlices(t *testing.T) {
 	}
 }
 
-func TestCompactingKeepsSomeEntriesWithinBounds(t *testing.T) {
+func TestCompactionRetentionLimits(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name            string

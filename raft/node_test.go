@@ -105,7 +105,7 @@ func TestSlowDiskDoesNotBlockTicks(t *testing.T) {
 	})
 }
 
-func TestProposalsAreRefusedAfterItStops(t *testing.T) {
+func TestProposalsRefusedAfterStop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -171,7 +171,7 @@ func TestLeaderReadIsLinearizable(t *testing.T) {
 	})
 }
 
-func TestAReadWithoutALeaderIsUnavailable(t *testing.T) {
+func TestReadWithoutLeaderIsUnavailable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -191,7 +191,7 @@ func TestAReadWithoutALeaderIsUnavailable(t *testing.T) {
 	})
 }
 
-func TestAfterAFailedWriteNothingIsAcknowledged(t *testing.T) {
+func TestFailedWriteIsNotAcknowledged(t *testing.T) {
 	t.Parallel()
 	for name, rule := range map[string]vfs.Rule{
 		"sync fails once":  {Op: vfs.OpSync, Count: 1, Err: syscall.EIO},
@@ -231,7 +231,7 @@ func TestAfterAFailedWriteNothingIsAcknowledged(t *testing.T) {
 	}
 }
 
-func TestAnEntryThatCannotBeAppliedIsFatal(t *testing.T) {
+func TestApplyErrorIsFatal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := lead(t, config(vfs.NewMem()))
@@ -287,7 +287,7 @@ func TestForeignDirectoryIsRejected(t *testing.T) {
 	})
 }
 
-func TestALostLogIsNotReplacedByAnEmptyOne(t *testing.T) {
+func TestMissingLogIsNotRecreated(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -340,7 +340,7 @@ func TestMetricsRegisteredDuringRun(t *testing.T) {
 	})
 }
 
-func TestTheLibraryLogsAtDebugOnly(t *testing.T) {
+func TestLibraryLogsAtDebugOnly(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for level, want := range map[slog.Level]bool{slog.LevelDebug: true, slog.LevelInfo: false} {

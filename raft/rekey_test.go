@@ -27,7 +27,7 @@ func keyedConfig(fsys vfs.FS, current [32]byte, pending *[32]byte) raft.Config {
 	return cfg
 }
 
-func TestAfterARotationTheNewKeyIsEnough(t *testing.T) {
+func TestRotationRetiresOldKey(t *testing.T) {
 	t.Parallel()
 	for _, entries := range []int{0, 1, 6, 20} {
 		synctest.Test(t, func(t *testing.T) {
@@ -62,7 +62,7 @@ func TestAfterARotationTheNewKeyIsEnough(t *testing.T) {
 // Power fails before disk operations during a key rotation under load. Each image must open
 // with the keys that the key file held at that point.
 // Fault 37 in docs/faults.md: the log and its snapshots.
-func TestPowerCutsWhileTheKeyIsRotatedLoseNothing(t *testing.T) {
+func TestRekeySurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
 		synctest.Test(t, func(t *testing.T) {
@@ -122,7 +122,7 @@ func TestPowerCutsWhileTheKeyIsRotatedLoseNothing(t *testing.T) {
 	}
 }
 
-func TestNothingThatWasReplicatedIsReadableOnDisk(t *testing.T) {
+func TestReplicatedDataIsEncrypted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()

@@ -19,7 +19,7 @@ import (
 // settled waits until the node is idle.
 func (r *running) settled() { synctest.Wait() }
 
-func TestASnapshotReplacesTheLogBeforeIt(t *testing.T) {
+func TestSnapshotThresholds(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*raft.Config){
 		"by entries": func(c *raft.Config) { c.SnapshotEntries = 100 },
@@ -57,7 +57,7 @@ func TestASnapshotReplacesTheLogBeforeIt(t *testing.T) {
 	}
 }
 
-func TestOldSegmentsOfTheLogAreRemoved(t *testing.T) {
+func TestOldSegmentsOfLogAreRemoved(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -74,7 +74,7 @@ func TestOldSegmentsOfTheLogAreRemoved(t *testing.T) {
 	})
 }
 
-func TestALargeStateIsNotWrittenAgainForAFewSmallEntries(t *testing.T) {
+func TestLargeStateDefersSnapshot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -138,7 +138,7 @@ func flip(t *testing.T, m *vfs.Mem, name string) {
 }
 
 // Fault 8 in docs/faults.md.
-func TestADamagedSnapshotFallsBackToTheOneBeforeAndTheLog(t *testing.T) {
+func TestDamagedSnapshotFallsBackToPrevious(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		whole, names, cfg, want := twoSnapshots(t)
@@ -186,7 +186,7 @@ func mustRemove(t *testing.T, m *vfs.Mem, name string) {
 }
 
 // Fault 8 in docs/faults.md.
-func TestDamagedSnapshotsWithoutTheLogAreFatal(t *testing.T) {
+func TestDamagedSnapshotsWithoutLogAreFatal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -268,7 +268,7 @@ func TestNoSnapshotDuringReplay(t *testing.T) {
 	})
 }
 
-func TestASnapshotThatFailsOtherwiseIsFatal(t *testing.T) {
+func TestSnapshotIOErrorIsFatal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()

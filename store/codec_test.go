@@ -80,7 +80,7 @@ func TestSwarmKitEntriesApply(t *testing.T) {
 }
 
 // Every task field, including ones added later, must survive the log and a snapshot.
-func TestEveryFieldOfATaskIsEncoded(t *testing.T) {
+func TestEveryFieldOfTaskIsEncoded(t *testing.T) {
 	t.Parallel()
 	full := &api.Task{}
 	fill(full.ProtoReflect(), 3)

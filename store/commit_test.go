@@ -71,7 +71,7 @@ func propose(t testing.TB, s *store.Store, f func(*store.Tx) error) *store.Pendi
 	return p
 }
 
-func TestAVersionFollowsTheAppliedIndexAndTheLastVersionGiven(t *testing.T) {
+func TestVersionAssignment(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
 	for range 10 {
@@ -91,7 +91,7 @@ func TestAVersionFollowsTheAppliedIndexAndTheLastVersionGiven(t *testing.T) {
 	}
 }
 
-func TestAllWritesOfATransactionShareOneVersionAndOneTime(t *testing.T) {
+func TestTransactionSharesVersionAndTimestamp(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	must(t, s.Update(t.Context(), create(service("s1", "web"), task("t1", "s1", "", 1))))
@@ -105,7 +105,7 @@ func TestAllWritesOfATransactionShareOneVersionAndOneTime(t *testing.T) {
 	}
 }
 
-func TestTransactionsGatherWhileTheLogIsBusy(t *testing.T) {
+func TestTransactionsGatherWhileLogIsBusy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, log := held(store.Config{})
@@ -269,7 +269,7 @@ func TestEntriesAreAppliedUnconditionally(t *testing.T) {
 	}
 }
 
-func TestAnEntryThatCannotBeAppliedIsAnError(t *testing.T) {
+func TestApplyRejectsInvalidEntries(t *testing.T) {
 	t.Parallel()
 	newKind := protowire.AppendTag(nil, 2, protowire.BytesType)
 	newKind = protowire.AppendBytes(newKind, protowire.AppendBytes(
@@ -296,7 +296,7 @@ func TestAnEntryThatCannotBeAppliedIsAnError(t *testing.T) {
 	}
 }
 
-func TestATransactionAboveTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
+func TestOversizedTransactionIsRejected(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	big := &api.Config{Id: "c1", Spec: &api.ConfigSpec{Annotations: &api.Annotations{Name: "big"}, Data: make([]byte, 3<<19)}}
@@ -395,7 +395,7 @@ func TestCanceledUpdateHasUnknownOutcome(t *testing.T) {
 	}
 }
 
-func TestAPanicInATransactionLeavesTheStoreUsable(t *testing.T) {
+func TestPanicInTransactionLeavesStoreUsable(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	func() {
@@ -411,7 +411,7 @@ func TestAPanicInATransactionLeavesTheStoreUsable(t *testing.T) {
 	must(t, s.Update(t.Context(), create(service("s1", "web"))))
 }
 
-func TestReadAtWaitsForTheIndex(t *testing.T) {
+func TestReadAtWaitsForIndex(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, log := held(store.Config{})

@@ -63,7 +63,7 @@ func TestFullLogRejectsUpdatesAndServesReads(t *testing.T) {
 	})
 }
 
-func TestStallFailsUpdatesUntilTheNextCommit(t *testing.T) {
+func TestStallFailsUpdatesUntilNextCommit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := &heldLog{}

@@ -12,7 +12,7 @@ import (
 	"skep/store/storetest"
 )
 
-func TestCountsFollowEveryHistory(t *testing.T) {
+func TestCountsMatchRebuiltView(t *testing.T) {
 	t.Parallel()
 	storetest.CheckView(t, store.NewCounts)
 }

@@ -154,7 +154,7 @@ func (g *group) elect(t *rapid.T) {
 
 // Across leader changes, committed writes reach every manager, refused writes reach none, and
 // managers at the same index are equal.
-func TestManagersThatApplyTheSameLogAreEqual(t *testing.T) {
+func TestReplicasConverge(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		g := &group{term: 1}

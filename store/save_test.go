@@ -116,7 +116,7 @@ func TestEqualSpecsAreOneObjectAfterDecoding(t *testing.T) {
 	}
 }
 
-func TestABrokenStateIsRefusedWithAReason(t *testing.T) {
+func TestRestoreErrors(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	must(t, s.Update(t.Context(), create(oneOfEach()...)))

@@ -45,7 +45,7 @@ func wantKind(t testing.TB, err error, kind model.Kind) {
 	}
 }
 
-func TestATransactionSeesItsOwnWrites(t *testing.T) {
+func TestTransactionSeesItsOwnWrites(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	must(t, s.Update(t.Context(), func(tx *store.Tx) error {
@@ -64,7 +64,7 @@ func TestATransactionSeesItsOwnWrites(t *testing.T) {
 	}
 }
 
-func TestNamesAreUniqueWhateverTheirCase(t *testing.T) {
+func TestNamesAreCaseInsensitive(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	must(t, s.Update(t.Context(), create(service("s1", "Web"))))
@@ -73,7 +73,7 @@ func TestNamesAreUniqueWhateverTheirCase(t *testing.T) {
 	must(t, s.Update(t.Context(), create(service("s2", "wEB"))))
 }
 
-func TestEditRefusesAnotherVersion(t *testing.T) {
+func TestEditRejectsStaleVersion(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	must(t, s.Update(t.Context(), create(service("s1", "web"))))
@@ -123,7 +123,7 @@ func TestWriteAfterTransactionPanics(t *testing.T) {
 	_ = leaked.Create(service("s2", "shop"))
 }
 
-func TestATransactionThatFailsLeavesNothing(t *testing.T) {
+func TestFailedTransactionRollsBack(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	must(t, s.Update(t.Context(), create(service("s1", "web"))))
@@ -140,7 +140,7 @@ func TestATransactionThatFailsLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestTimesAreStampedOnceAndOnEachWrite(t *testing.T) {
+func TestTimestamps(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1000, 0)
 	s := store.NewLocal(store.Config{Now: func() time.Time { now = now.Add(time.Second); return now }})
@@ -148,7 +148,7 @@ func TestTimesAreStampedOnceAndOnEachWrite(t *testing.T) {
 	v, err := store.Edit(t.Context(), s, "s1", nil, func(v *api.Service) error { v.PendingDelete = true; return nil })
 	must(t, err)
 	if got := v.Meta.UpdatedAt.AsTime().Sub(v.Meta.CreatedAt.AsTime()); got != time.Second {
-		t.Errorf("it was updated %v after it was created, want 1s", got)
+		t.Errorf("UpdatedAt - CreatedAt = %v, want 1s", got)
 	}
 }
 

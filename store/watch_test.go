@@ -121,7 +121,7 @@ func TestCommitVersionAndIndex(t *testing.T) {
 	}
 }
 
-func TestNothingIsMissedBetweenASnapshotAndItsSubscription(t *testing.T) {
+func TestNoGapBetweenSnapshotAndSubscription(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	const writers, each = 4, 50
@@ -199,7 +199,7 @@ func TestRestoreForcesResync(t *testing.T) {
 	wantKind(t, err, model.Precondition)
 }
 
-func TestAClosedSubscriptionGetsNothing(t *testing.T) {
+func TestClosedSubscriptionGetsNothing(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	_, sub := s.Subscribe(10, store.AllKey())
@@ -214,7 +214,7 @@ func TestAClosedSubscriptionGetsNothing(t *testing.T) {
 	}
 }
 
-func TestAWatchResumesAfterAVersionOrAnIndex(t *testing.T) {
+func TestWatchResumesAfterVersionOrIndex(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{HistoryEntries: 3})
 	for i := range 5 {
@@ -256,7 +256,7 @@ func TestAWatchResumesAfterAVersionOrAnIndex(t *testing.T) {
 	wantKind(t, err, model.Unavailable)
 }
 
-func TestTheHistoryIsBoundedByBytesToo(t *testing.T) {
+func TestHistoryByteLimit(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{HistoryBytes: 1000})
 	for i := range 10 {
@@ -290,7 +290,7 @@ func (r *recorder) want(t testing.TB, want ...string) {
 	r.events = nil
 }
 
-func TestAnObserverFollowsTheProposedHead(t *testing.T) {
+func TestObserverFollowsProposedHead(t *testing.T) {
 	t.Parallel()
 	s, log := held(store.Config{})
 	r, other := &recorder{}, &recorder{}
@@ -353,7 +353,7 @@ func TestObserverResetDoesNotBlockWrites(t *testing.T) {
 	b.want(t, "reset to 0 tasks", "reset to 1 tasks", "t2", "t3")
 }
 
-func TestAnObserverThatWasSilencedIsResetWhenTheTransactionFails(t *testing.T) {
+func TestFailedTransactionResetsSilencedObserver(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	r := &recorder{}

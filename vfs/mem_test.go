@@ -85,14 +85,14 @@ func wantImages(t *testing.T, m *vfs.Mem, dir string, want ...string) {
 	}
 }
 
-func TestACrashKeepsWhatWasSynced(t *testing.T) {
+func TestCrashKeepsSyncedData(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	create(t, m, "a", "x")
 	wantImages(t, m, ".", "a=x")
 }
 
-func TestACrashMayLoseOrTearWhatWasNotSynced(t *testing.T) {
+func TestCrashMayLoseOrTearUnsyncedData(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	f := create(t, m, "a", "x")
@@ -102,7 +102,7 @@ func TestACrashMayLoseOrTearWhatWasNotSynced(t *testing.T) {
 	wantImages(t, m, ".", "a=x", "a=xy", "a=xyz", "a=x..w", "a=xyzw")
 }
 
-func TestACrashMayLoseSectorsOfOneWrite(t *testing.T) {
+func TestCrashMayLoseSectorsOfOneWrite(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	f := create(t, m, "a", "")
@@ -112,7 +112,7 @@ func TestACrashMayLoseSectorsOfOneWrite(t *testing.T) {
 	}
 }
 
-func TestACrashMayLoseANameOrARename(t *testing.T) {
+func TestCrashMayLoseNameOrRename(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	f := create(t, m, "old", "x")
@@ -138,7 +138,7 @@ func TestACrashMayLoseANameOrARename(t *testing.T) {
 	}
 }
 
-func TestACrashMayLoseANewDirectory(t *testing.T) {
+func TestCrashMayLoseNewDirectory(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	if err := m.MkdirAll("d", 0o700); err != nil {
@@ -153,7 +153,7 @@ func TestACrashMayLoseANewDirectory(t *testing.T) {
 	wantImages(t, m, "d/e", "")
 }
 
-func TestARandomCrashIsOneOfTheImages(t *testing.T) {
+func TestRandomCrashIsOneOfImages(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	f := create(t, m, "a", "x")
@@ -176,7 +176,7 @@ func TestARandomCrashIsOneOfTheImages(t *testing.T) {
 	}
 }
 
-func TestACopyKeepsWhatAKilledProcessWrote(t *testing.T) {
+func TestCopyKeepsUnsyncedData(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	f, err := m.Create("a")
@@ -192,7 +192,7 @@ func TestACopyKeepsWhatAKilledProcessWrote(t *testing.T) {
 	wantImages(t, c, ".", "a=x")
 }
 
-func TestAfterAFailedSyncALaterOneSavesNothing(t *testing.T) {
+func TestFailedSyncDropsDirtyData(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	f := create(t, m, "a", "x")
@@ -232,7 +232,7 @@ func TestFaultRuleMatching(t *testing.T) {
 	}
 }
 
-func TestAFullDiskWritesWhatFits(t *testing.T) {
+func TestFullDiskShortWrite(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	f := create(t, m, "a", "1234")
@@ -251,7 +251,7 @@ func TestAFullDiskWritesWhatFits(t *testing.T) {
 	}
 }
 
-func TestDirectWritesAreOfWholeBlocksOnly(t *testing.T) {
+func TestDirectWritesRequireAlignment(t *testing.T) {
 	t.Parallel()
 	f, err := vfs.NewMem().Create("a")
 	if err != nil {
@@ -287,7 +287,7 @@ func TestUnchangedBytesCannotTear(t *testing.T) {
 	}
 }
 
-func TestASlowSyncCoversWhatWasWrittenBeforeIt(t *testing.T) {
+func TestSlowSyncCoversEarlierWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
@@ -309,7 +309,7 @@ func TestASlowSyncCoversWhatWasWrittenBeforeIt(t *testing.T) {
 	})
 }
 
-func TestTraceSeesEachStepBeforeItHappens(t *testing.T) {
+func TestTraceRunsBeforeEachOperation(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	var steps []string

@@ -120,7 +120,7 @@ func files(t *testing.T, fsys vfs.FS) map[string]string {
 	return out
 }
 
-func TestLogAndSnapshotsAreReadAndNothingIsWritten(t *testing.T) {
+func TestInspectionIsReadOnly(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	write(t, m, 40, 10)
@@ -160,7 +160,7 @@ func TestLogAndSnapshotsAreReadAndNothingIsWritten(t *testing.T) {
 	}
 }
 
-func TestAFlippedBitIsNamedWithFileAndOffset(t *testing.T) {
+func TestLogDamageReportsFileAndOffset(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	write(t, m, 12, 1000)
@@ -190,7 +190,7 @@ func TestAFlippedBitIsNamedWithFileAndOffset(t *testing.T) {
 	}
 }
 
-func TestADamagedSnapshotIsNamedWithFileAndOffset(t *testing.T) {
+func TestSnapshotDamageReportsFileAndOffset(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	write(t, m, 12, 5)
@@ -327,7 +327,7 @@ func TestDumpHasNoSecrets(t *testing.T) {
 	}
 }
 
-func TestRedactLeavesNoSecretInAnyKindOfObject(t *testing.T) {
+func TestRedactCoversEveryKind(t *testing.T) {
 	t.Parallel()
 	const hidden = "TOPSECRET"
 	env := []string{"A=" + hidden, hidden}
@@ -369,7 +369,7 @@ func TestRedactLeavesNoSecretInAnyKindOfObject(t *testing.T) {
 	}
 }
 
-func TestAnEntryThatCannotBeDecodedIsAnErrorThatNamesIt(t *testing.T) {
+func TestDecodeErrorNamesEntry(t *testing.T) {
 	t.Parallel()
 	for name, e := range map[string]*raftpb.Entry{
 		"no transaction": {Index: new(uint64(7)), Type: raftpb.EntryNormal.Enum(), Data: []byte{0xff}},

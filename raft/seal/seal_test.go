@@ -24,7 +24,7 @@ func newBox(t testing.TB) ([]byte, *seal.Box) {
 	return header, box
 }
 
-func TestFramesAreReadAsTheyWereSealed(t *testing.T) {
+func TestFrameRoundTrip(t *testing.T) {
 	t.Parallel()
 	header, box := newBox(t)
 	data := header
@@ -60,7 +60,7 @@ func TestFramesAreReadAsTheyWereSealed(t *testing.T) {
 }
 
 // Fault 30 in docs/faults.md: no nonce is used twice with one key.
-func TestTwoFilesNeverShareAKeystream(t *testing.T) {
+func TestTwoFilesNeverShareKeystream(t *testing.T) {
 	t.Parallel()
 	_, a := newBox(t)
 	_, b := newBox(t)
@@ -70,7 +70,7 @@ func TestTwoFilesNeverShareAKeystream(t *testing.T) {
 	}
 }
 
-func TestTheContentIsNotReadable(t *testing.T) {
+func TestFrameIsEncrypted(t *testing.T) {
 	t.Parallel()
 	_, box := newBox(t)
 	if bytes.Contains(box.Seal(nil, 1, 1, []byte("a secret")), []byte("secret")) {
@@ -78,7 +78,7 @@ func TestTheContentIsNotReadable(t *testing.T) {
 	}
 }
 
-func TestAnyAlteredBitOfAFrameIsNoticed(t *testing.T) {
+func TestFrameCorruptionIsDetected(t *testing.T) {
 	t.Parallel()
 	_, box := newBox(t)
 	good := box.Seal(nil, 3, 9, []byte("content"))
@@ -96,7 +96,7 @@ func TestAnyAlteredBitOfAFrameIsNoticed(t *testing.T) {
 	}
 }
 
-func TestAFrameOfAnotherFileDoesNotOpen(t *testing.T) {
+func TestForeignFrameIsRejected(t *testing.T) {
 	t.Parallel()
 	_, a := newBox(t)
 	_, b := newBox(t)

@@ -11,7 +11,7 @@ import (
 	"skep/vfs"
 )
 
-func TestSnapshotsAreReadWithAnyKeyOfTheRingAndWrittenWithTheCurrentOne(t *testing.T) {
+func TestSnapshotKeyRing(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	if err := vfs.MakeDir(m, "snapshots"); err != nil {

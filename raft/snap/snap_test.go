@@ -75,7 +75,7 @@ func randomBytes(n int) []byte {
 	return b
 }
 
-func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
+func TestSnapshotRoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{0, 1, 1000, 256 << 10, 256<<10 + 1, 3 << 20} {
 		t.Run(fmt.Sprintf("%d bytes", size), func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
 }
 
 // Fault 8 in docs/faults.md.
-func TestAnyDamageOfASnapshotIsNoticedBeforeItsEnd(t *testing.T) {
+func TestSnapshotDamageIsDetected(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	d := newDir(t, m)
@@ -131,7 +131,7 @@ func TestAnyDamageOfASnapshotIsNoticedBeforeItsEnd(t *testing.T) {
 	}
 }
 
-func TestASnapshotUnderAnotherNameIsRefused(t *testing.T) {
+func TestMisnamedSnapshotIsRejected(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	d := newDir(t, m)
@@ -190,7 +190,7 @@ func TestTidyKeepsListedAndForeignFiles(t *testing.T) {
 
 // Crash images are checked before each disk operation.
 // Fault 9 in docs/faults.md.
-func TestACrashLeavesAWholeSnapshotOrNone(t *testing.T) {
+func TestSnapshotWriteIsAtomic(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	d := newDir(t, m)
@@ -228,7 +228,7 @@ func TestACrashLeavesAWholeSnapshotOrNone(t *testing.T) {
 }
 
 // Fault 10 in docs/faults.md: a snapshot.
-func TestAFullDiskLeavesNoHalfSnapshot(t *testing.T) {
+func TestFullDiskLeavesNoPartialSnapshot(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	d := newDir(t, m)
@@ -241,7 +241,7 @@ func TestAFullDiskLeavesNoHalfSnapshot(t *testing.T) {
 	}
 }
 
-func TestAFailedSyncIsAnError(t *testing.T) {
+func TestFailedSyncIsError(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	d := newDir(t, m)

@@ -175,7 +175,7 @@ func TestSnapshotResumesInNewTerm(t *testing.T) {
 	})
 }
 
-func TestASnapshotThatCannotBeOpenedOrSentIsReported(t *testing.T) {
+func TestSnapshotFailureIsReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)

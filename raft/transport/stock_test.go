@@ -57,7 +57,7 @@ func TestStockManagerGetsOneRPCPerMessage(t *testing.T) {
 	})
 }
 
-func TestAStockManagerGetsASnapshotInParts(t *testing.T) {
+func TestStockManagerGetsSnapshotInParts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t)

@@ -139,7 +139,7 @@ func TestProcessExitIsReported(t *testing.T) {
 	})
 }
 
-func TestASilentConnectionIsNoticedWithinAnElectionAndReplaced(t *testing.T) {
+func TestStalledConnectionIsReplaced(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
@@ -183,7 +183,7 @@ func TestSetTimeoutExtendsWatchdog(t *testing.T) {
 	})
 }
 
-func TestASnapshotArrives(t *testing.T) {
+func TestSnapshotArrives(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b := pair(t)
@@ -199,7 +199,7 @@ func TestASnapshotArrives(t *testing.T) {
 	})
 }
 
-func TestAMemberThatIsRemovedLosesItsConnectionAtOnce(t *testing.T) {
+func TestRemovedMemberIsDisconnected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b := pair(t)
@@ -221,7 +221,7 @@ func TestAMemberThatIsRemovedLosesItsConnectionAtOnce(t *testing.T) {
 	})
 }
 
-func TestSendNeverWaitsAndReportsWhatItDrops(t *testing.T) {
+func TestSendDropsInsteadOfBlocking(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
@@ -249,7 +249,7 @@ func TestSendNeverWaitsAndReportsWhatItDrops(t *testing.T) {
 	})
 }
 
-func TestHeartbeatsDoNotStarveBehindEntriesAndASnapshotOnASlowLink(t *testing.T) {
+func TestHeartbeatsDoNotStarveOnSlowLink(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, a, b := pair(t)
@@ -361,7 +361,7 @@ func TestStateHashesAreAnnounced(t *testing.T) {
 	})
 }
 
-func TestATransportNeedsAHostAndRunsOnce(t *testing.T) {
+func TestTransportNeedsHostAndRunsOnce(t *testing.T) {
 	t.Parallel()
 	if _, err := transport.New(transport.Config{}); err == nil {
 		t.Error("New accepted a config without a dialer")

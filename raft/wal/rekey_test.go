@@ -35,7 +35,7 @@ func withKeys(fsys vfs.FS, keys keyFile) wal.Config {
 	return cfg
 }
 
-func TestSegmentsAfterARotationNeedTheNewKeyOnly(t *testing.T) {
+func TestSegmentsAfterRotationNeedNewKeyOnly(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	fill(t, m, 5)
@@ -84,7 +84,7 @@ func TestSegmentsAfterARotationNeedTheNewKeyOnly(t *testing.T) {
 // The test appends, rotates and releases at random, simulating power loss before every disk
 // operation. Each image must open with the keys that the key file held at that point.
 // Fault 37 in docs/faults.md: the log.
-func TestPowerCutsDuringRotationsLoseNothing(t *testing.T) {
+func TestLogRekeySurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(15) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -157,7 +157,7 @@ func TestPowerCutsDuringRotationsLoseNothing(t *testing.T) {
 
 // The disk is filled before each batch in turn and then freed.
 // Fault 10 in docs/faults.md: another segment.
-func TestAFullDiskIsNoticedBeforeAnythingIsWritten(t *testing.T) {
+func TestFlushRecoversFromFullDisk(t *testing.T) {
 	t.Parallel()
 	refused := 0
 	for spare := range int64(40) {
@@ -226,7 +226,7 @@ func TestFailedPreallocationFreesSpace(t *testing.T) {
 	}
 }
 
-func TestTheLogIsNotReadableOnDisk(t *testing.T) {
+func TestLogIsEncrypted(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	l := create(t, m)

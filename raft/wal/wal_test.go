@@ -131,7 +131,7 @@ func TestReopenLog(t *testing.T) {
 	wantEntries(t, r, 31, 40)
 }
 
-func TestThereIsNoLogInAnEmptyDirectory(t *testing.T) {
+func TestOpenEmptyDirectory(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	if err := vfs.MakeDir(m, "log"); err != nil {
@@ -163,7 +163,7 @@ func TestAppendOverwritesTail(t *testing.T) {
 	}
 }
 
-func TestACommitIndexAloneIsNotWorthASync(t *testing.T) {
+func TestCommitIndexNeedsNoSync(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	l := create(t, m)
@@ -237,7 +237,7 @@ func TestLargeBatchIsAtomic(t *testing.T) {
 }
 
 // A segment still counts, and its key is still needed, until its removal succeeds.
-func TestOldSegmentsThatCannotBeRemovedAreTriedAgain(t *testing.T) {
+func TestFailedSegmentRemovalIsRetried(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	fill(t, m, 300)
@@ -348,7 +348,7 @@ func lastRecord(data []byte) (begin, end int) {
 }
 
 // Fault 6 in docs/faults.md.
-func TestATornLastRecordIsCutOffAtAnyByte(t *testing.T) {
+func TestTornTailIsTruncated(t *testing.T) {
 	t.Parallel()
 	whole := vfs.NewMem()
 	fill(t, whole, 7)
@@ -415,7 +415,7 @@ func TestBitFlipIsNotTornWrite(t *testing.T) {
 }
 
 // Fault 7 in docs/faults.md.
-func TestAHoleBeforeALaterBatchIsFatalEvenIfItLooksTorn(t *testing.T) {
+func TestHoleBeforeValidBatchIsFatal(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	l := create(t, m)
@@ -610,7 +610,7 @@ func TestFailedSyncIsPermanent(t *testing.T) {
 }
 
 // Fault 10 in docs/faults.md: an append.
-func TestAFullDiskIsNoticedBeforeARecordIsWritten(t *testing.T) {
+func TestFullDiskLeavesNoPartialRecord(t *testing.T) {
 	t.Parallel()
 	for name, settings := range map[string]func(vfs.FS) wal.Config{"in the next segment": config, "in the next block": blocks} {
 		t.Run(name, func(t *testing.T) {
@@ -651,7 +651,7 @@ func fullDisk(t *testing.T, settings func(vfs.FS) wal.Config) {
 
 // Every possible crash image is checked before each disk operation.
 // Fault 5 in docs/faults.md: the log.
-func TestEveryCrashImageHasWhatWasAcknowledged(t *testing.T) {
+func TestCrashImagesKeepAcknowledgedEntries(t *testing.T) {
 	t.Parallel()
 	m := vfs.NewMem()
 	if err := vfs.MakeDir(m, "log"); err != nil {
@@ -714,7 +714,7 @@ func TestEveryCrashImageHasWhatWasAcknowledged(t *testing.T) {
 
 // Power fails repeatedly, including during recovery.
 // Fault 5 in docs/faults.md: the log.
-func TestRandomCrashesOneAfterAnotherLoseNothing(t *testing.T) {
+func TestRepeatedCrashesKeepAcknowledgedEntries(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(150) {
 		r := rand.New(rand.NewPCG(seed, 1))

@@ -75,7 +75,7 @@ func TestVersionsAreImmutable(t *testing.T) {
 
 func has(m map[string]int, k string) bool { _, ok := m[k]; return ok }
 
-func TestTheOrderDependsOnTheContentOnly(t *testing.T) {
+func TestOrderDependsOnContentOnly(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfDistinct(rapid.StringMatching(`[a-z]{1,3}`), func(s string) string { return s }).Draw(t, "keys")
