@@ -31,7 +31,7 @@ func TestAssignmentGapReopensStream(t *testing.T) {
 		m := &manager{assignments: func(n int, send func(*api.AssignmentsMessage)) error {
 			if n == 1 {
 				send(complete("1", assign("a")))
-				send(incremental("7", "8", withdraw("a"))) // something is missing before it
+				send(incremental("7", "8", withdraw("a"))) // sequence gap
 				return nil
 			}
 			send(complete("1", assign("a")))
@@ -41,7 +41,7 @@ func TestAssignmentGapReopensStream(t *testing.T) {
 		machine := machine()
 		w := run(t, m, machine, nil)
 		defer w.stop()
-		pass(time.Minute)
+		advance(time.Minute)
 		if m.opened() != 2 || m.sessions() != 1 {
 			t.Errorf("%d streams in %d sessions, want 2 in 1", m.opened(), m.sessions())
 		}
@@ -61,11 +61,11 @@ func TestRepeatedGapsEndSession(t *testing.T) {
 		defer w.stop()
 		synctest.Wait()
 		if m.opened() > 4 {
-			t.Errorf("%d streams at once", m.opened())
+			t.Errorf("%d streams were opened without delay", m.opened())
 		}
-		pass(time.Minute)
+		advance(time.Minute)
 		if m.sessions() < 2 {
-			t.Error("the session went on")
+			t.Error("the session did not end")
 		}
 	})
 }
@@ -98,14 +98,14 @@ func TestRegistrationTimeout(t *testing.T) {
 		m := &manager{silent: true}
 		w := run(t, m, machine(), nil)
 		defer w.stop()
-		pass(5*time.Second + 50*time.Millisecond)
+		advance(5*time.Second + 50*time.Millisecond)
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if len(m.began) != 2 {
 			t.Fatalf("%d sessions were tried", len(m.began))
 		}
 		if waited := m.began[1].Sub(m.began[0]); waited != 5*time.Second+50*time.Millisecond {
-			t.Errorf("the second came after %v", waited)
+			t.Errorf("the second attempt came after %v", waited)
 		}
 	})
 }
@@ -120,7 +120,7 @@ func TestStatusReportsAreBatched(t *testing.T) {
 			return fake.Script{Preparing: 100 * time.Millisecond, Starting: 100 * time.Millisecond}
 		}}), nil)
 		defer w.stop()
-		pass(time.Minute)
+		advance(time.Minute)
 		for id, state := range m.reported() {
 			if state != api.TaskState_RUNNING {
 				t.Errorf("%s was last reported %v", id, state)
@@ -145,14 +145,14 @@ func TestFailedReportIsResent(t *testing.T) {
 		}}
 		w := run(t, m, machine(), nil)
 		defer w.stop()
-		pass(time.Second)
+		advance(time.Second)
 		if m.sessions() < 2 {
 			t.Fatalf("%d sessions", m.sessions())
 		}
 		m.mu.Lock()
 		m.answer, m.reports = nil, nil
 		m.mu.Unlock()
-		pass(20 * time.Second)
+		advance(20 * time.Second)
 		if got := m.reported()["a"]; got != api.TaskState_RUNNING {
 			t.Errorf("a was reported %v", got)
 		}
@@ -179,7 +179,7 @@ func TestSessionsReuseConnection(t *testing.T) {
 					return nil
 				}
 				w := run(t, m, machine(), nil)
-				pass(time.Second)
+				advance(time.Second)
 				w.stop()
 				if m.sessions() != 2 || m.lines != c.lines {
 					t.Errorf("%d sessions over %d connections, want 2 over %d", m.sessions(), m.lines, c.lines)
@@ -216,10 +216,10 @@ func TestKnownStatusIsNotResent(t *testing.T) {
 			return nil
 		}
 		w := run(t, m, machine(), nil)
-		pass(2 * time.Minute)
+		advance(2 * time.Minute)
 		w.stop()
 		if got := m.reported(); len(got) != 1 || got["lost"] != api.TaskState_RUNNING {
-			t.Errorf("the second manager was told %v, want what it did not know", got)
+			t.Errorf("the second manager received %v, want only new statuses", got)
 		}
 	})
 }
@@ -235,21 +235,21 @@ func TestSessionIDIsReused(t *testing.T) {
 		}}
 		w := run(t, m, machine(), nil)
 		defer w.stop()
-		pass(time.Second)
+		advance(time.Second)
 		if m.sessions() != 2 || m.request(0).GetSessionId() != "" || m.request(1).GetSessionId() != "session1" {
-			t.Errorf("%d sessions, the last asked for by %v", m.sessions(), m.request(m.sessions()-1))
+			t.Errorf("%d sessions, last request: %v", m.sessions(), m.request(m.sessions()-1))
 		}
 	})
 }
 
-// describing is a machine whose description can change.
-type describing struct {
+// mutableExecutor is an executor whose node description can change.
+type mutableExecutor struct {
 	*fake.Executor
 	mu   sync.Mutex
 	cpus int64
 }
 
-func (d *describing) Describe(context.Context) (*api.NodeDescription, error) {
+func (d *mutableExecutor) Describe(context.Context) (*api.NodeDescription, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return &api.NodeDescription{Hostname: "h", Resources: &api.Resources{NanoCpus: d.cpus}}, nil
@@ -261,25 +261,25 @@ func TestDescriptionChangeRestartsSession(t *testing.T) {
 			send(complete("1"))
 			return nil
 		}}
-		machine := &describing{Executor: machine(), cpus: 1}
+		machine := &mutableExecutor{Executor: machine(), cpus: 1}
 		w := run(t, m, machine, nil)
 		defer w.stop()
-		pass(5 * time.Minute)
+		advance(5 * time.Minute)
 		if m.sessions() != 1 {
 			t.Fatalf("%d sessions though nothing changed", m.sessions())
 		}
 		machine.mu.Lock()
 		machine.cpus = 2
 		machine.mu.Unlock()
-		pass(21 * time.Second)
+		advance(21 * time.Second)
 		if m.sessions() != 2 || m.request(1).GetDescription().GetResources().GetNanoCpus() != 2 {
-			t.Errorf("%d sessions, the last asked for by %v", m.sessions(), m.request(m.sessions()-1))
+			t.Errorf("%d sessions, last request: %v", m.sessions(), m.request(m.sessions()-1))
 		}
 		machine.mu.Lock()
 		machine.cpus = 3
 		machine.mu.Unlock()
 		w.Refresh()
-		pass(0)
+		advance(0)
 		if m.sessions() != 3 {
 			t.Error("Refresh did not look at the description")
 		}
@@ -298,17 +298,17 @@ func TestAdoptedTaskWaitsForSecrets(t *testing.T) {
 			send(complete("1", change(with), &api.AssignmentChange{Assignment: &api.Assignment{Item: &api.Assignment_Secret{Secret: &api.Secret{Id: "s.a", Spec: &api.SecretSpec{Data: []byte("own")}}}}}))
 			return nil
 		}}
-		machine := &reading{Executor: machine(), secret: "s"}
+		machine := &secretExecutor{Executor: machine(), secret: "s"}
 		w := run(t, m, machine, storage)
 		defer w.stop()
-		pass(10*time.Second + time.Millisecond)
+		advance(10*time.Second + time.Millisecond)
 		if got := machine.Running(); len(got) != 0 {
-			t.Fatalf("%v run without their secret", got)
+			t.Fatalf("tasks %v are running without their secret", got)
 		}
 		close(ready)
-		synctest.Wait() // and not at the next try
+		synctest.Wait() // without waiting for a retry
 		if got := machine.Running(); len(got) != 1 {
-			t.Fatalf("it does not run, reported %v", m.reported())
+			t.Fatalf("task is not running; reported state: %v", m.reported())
 		}
 		if got := machine.got(); got != "own" {
 			t.Errorf("it read %q", got)
@@ -316,8 +316,8 @@ func TestAdoptedTaskWaitsForSecrets(t *testing.T) {
 	})
 }
 
-// A set of more than 4 MiB comes in parts: first all that runs or is prepared, then
-// what these need.
+// An assignment set over 4 MiB arrives in parts: running and prepared tasks first, then their
+// dependencies.
 func TestSecretInLaterAssignmentPart(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		with := task("a")
@@ -349,47 +349,47 @@ func TestSecretInLaterAssignmentPart(t *testing.T) {
 			send(parts[1])
 			return nil
 		}}
-		machine := &reading{Executor: machine(), secret: "s"}
+		machine := &secretExecutor{Executor: machine(), secret: "s"}
 		w := run(t, m, machine, storage)
 		defer w.stop()
-		pass(10*time.Second + time.Millisecond)
+		advance(10*time.Second + time.Millisecond)
 		if got := m.reported()["a"]; got != api.TaskState_PREPARING {
-			t.Errorf("before its secret it was reported %v", got)
+			t.Errorf("reported state before the secret arrived: %v", got)
 		}
 		close(goOn)
-		synctest.Wait() // and not at the next try
+		synctest.Wait() // without waiting for a retry
 		if got := machine.got(); got != "late" {
-			t.Errorf("it read %q, reported %v", got, m.reported()["a"])
+			t.Errorf("task read %q; reported state: %v", got, m.reported()["a"])
 		}
 	})
 }
 
-// reading is a machine whose tasks read a secret when they are prepared.
-type reading struct {
+// secretExecutor is an executor whose tasks read a secret in Prepare.
+type secretExecutor struct {
 	*fake.Executor
 	secret string
 	mu     sync.Mutex
 	read   string
 }
 
-func (r *reading) Controller(task *api.Task, deps exec.Dependencies) (exec.Controller, error) {
+func (r *secretExecutor) Controller(task *api.Task, deps exec.Dependencies) (exec.Controller, error) {
 	c, err := r.Executor.Controller(task, deps)
-	return &readingController{c, r, deps}, err
+	return &secretController{c, r, deps}, err
 }
 
-func (r *reading) got() string {
+func (r *secretExecutor) got() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.read
 }
 
-type readingController struct {
+type secretController struct {
 	exec.Controller
-	machine *reading
+	machine *secretExecutor
 	deps    exec.Dependencies
 }
 
-func (c *readingController) Prepare(ctx context.Context) error {
+func (c *secretController) Prepare(ctx context.Context) error {
 	secret, err := c.deps.Secret(c.machine.secret)
 	if err != nil {
 		return err
@@ -408,19 +408,19 @@ func TestMissingSecretFailsTask(t *testing.T) {
 			send(complete("1", change(with)))
 			return nil
 		}}
-		w := run(t, m, &reading{Executor: machine(), secret: "s"}, nil)
+		w := run(t, m, &secretExecutor{Executor: machine(), secret: "s"}, nil)
 		defer w.stop()
-		pass(time.Minute)
+		advance(time.Minute)
 		if got := m.reported()["a"]; got != api.TaskState_REJECTED {
-			t.Errorf("it was reported %v", got)
+			t.Errorf("unexpected reported state: %v", got)
 		}
 	})
 }
 
-// refusing is a machine that can run nothing.
-type refusing struct{ *fake.Executor }
+// rejectingExecutor rejects every task.
+type rejectingExecutor struct{ *fake.Executor }
 
-func (refusing) Controller(*api.Task, exec.Dependencies) (exec.Controller, error) {
+func (rejectingExecutor) Controller(*api.Task, exec.Dependencies) (exec.Controller, error) {
 	return nil, errors.New("unsupported runtime")
 }
 
@@ -434,14 +434,14 @@ func TestUnsupportedTaskIsRejected(t *testing.T) {
 			return nil
 		}}
 		storage := &agent.Memory{}
-		w := run(t, m, refusing{machine()}, storage)
+		w := run(t, m, rejectingExecutor{machine()}, storage)
 		defer w.stop()
-		pass(time.Second)
+		advance(time.Second)
 		if got := m.reported()["a"]; got != api.TaskState_REJECTED {
-			t.Errorf("it was reported %v", got)
+			t.Errorf("unexpected reported state: %v", got)
 		}
 		close(removed)
-		pass(time.Second)
+		advance(time.Second)
 		if left, _ := storage.Load(); len(left) != 0 {
 			t.Errorf("left in the storage: %v", left)
 		}
@@ -456,13 +456,13 @@ func TestRemovalResumesAfterRestart(t *testing.T) {
 			return nil
 		}}
 		w := run(t, m, machine, storage)
-		pass(time.Second)
+		advance(time.Second)
 		w.stop()
 		write(t, storage, nil, []agent.Record{{ID: "a", Gone: true}})
-		m.assignments = func(int, func(*api.AssignmentsMessage)) error { return nil } // no word from the managers
+		m.assignments = func(int, func(*api.AssignmentsMessage)) error { return nil } // send no assignments
 		w = run(t, m, machine, storage)
 		defer w.stop()
-		pass(time.Second)
+		advance(time.Second)
 		if got := machine.Running(); !slices.Equal(got, []string{"b"}) {
 			t.Errorf("%v run", got)
 		}
@@ -477,29 +477,29 @@ func TestTaskReassignedDuringRemoval(t *testing.T) {
 		machine := fake.New(fake.Config{Script: func(*api.Task) fake.Script { return fake.Script{Stopping: time.Minute} }})
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
 			send(complete("1", assign("a")))
-			pass := time.After(time.Second)
-			<-pass
+			elapsed := time.After(time.Second)
+			<-elapsed
 			send(incremental("1", "2", withdraw("a")))
 			send(incremental("2", "3", assign("a")))
 			return nil
 		}}
 		w := run(t, m, machine, nil)
 		defer w.stop()
-		pass(5 * time.Minute)
+		advance(5 * time.Minute)
 		if got := machine.Running(); !slices.Equal(got, []string{"a"}) {
 			t.Errorf("%v run", got)
 		}
 	})
 }
 
-// broken is a storage whose disk is full.
-type broken struct {
+// fullStorage simulates a full disk.
+type fullStorage struct {
 	agent.Memory
 	mu   sync.Mutex
 	full bool
 }
 
-func (b *broken) Write(changed []agent.Record, deleted []string) error {
+func (b *fullStorage) Write(changed []agent.Record, deleted []string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.full {
@@ -510,7 +510,7 @@ func (b *broken) Write(changed []agent.Record, deleted []string) error {
 
 func TestTaskIsStoredBeforeStart(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		storage := &broken{full: true}
+		storage := &fullStorage{full: true}
 		m := &manager{assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
 			send(complete("1", assign("a")))
 			return nil
@@ -518,16 +518,16 @@ func TestTaskIsStoredBeforeStart(t *testing.T) {
 		machine := machine()
 		w := run(t, m, machine, storage)
 		defer w.stop()
-		pass(time.Minute)
+		advance(time.Minute)
 		if got := machine.Running(); len(got) != 0 {
 			t.Errorf("%v run", got)
 		}
 		storage.mu.Lock()
 		storage.full = false
 		storage.mu.Unlock()
-		pass(10 * time.Second)
+		advance(10 * time.Second)
 		if got := machine.Running(); len(got) != 1 {
-			t.Errorf("%v run once there is room", got)
+			t.Errorf("running tasks after disk space was freed: %v", got)
 		}
 		records, _ := storage.Load()
 		if len(records) != 1 || records[0].Status.GetState() != api.TaskState_RUNNING || !proto.Equal(records[0].Task, task("a")) {

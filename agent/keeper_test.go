@@ -11,7 +11,7 @@ import (
 	"skep/api"
 )
 
-// keeper is a machine that can say which tasks it still has.
+// keeper is an executor that can list its tasks.
 type keeper struct{ *fake.Executor }
 
 func (k keeper) Tasks() ([]string, error) { return k.Running(), nil }
@@ -30,15 +30,15 @@ func TestOrphansRemovedBeforeFirstSession(t *testing.T) {
 		}}
 		storage := &agent.Memory{}
 		w := run(t, m, machine, storage)
-		pass(time.Second)
+		advance(time.Second)
 		w.stop()
 		if err := storage.Write(nil, []string{"lost"}); err != nil {
 			t.Fatal(err)
 		}
-		m.assignments = func(int, func(*api.AssignmentsMessage)) error { return nil } // no word from the managers
+		m.assignments = func(int, func(*api.AssignmentsMessage)) error { return nil } // send no assignments
 		w = run(t, m, machine, storage)
 		defer w.stop()
-		pass(time.Second)
+		advance(time.Second)
 		if got := machine.Running(); !slices.Equal(got, []string{"known"}) {
 			t.Errorf("%v run, want the task that the storage knows", got)
 		}

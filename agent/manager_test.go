@@ -20,25 +20,24 @@ import (
 	"skep/internal/testing/inproc"
 )
 
-// manager is the other end, played by a test: it does what it is told, right or
-// wrong.
+// manager is a scriptable fake dispatcher. Tests can make it violate the protocol.
 type manager struct {
 	api.UnimplementedDispatcherServer
-	// assignments serves a stream, the n-th, counted from 1.
+	// assignments serves the nth stream, counting from 1.
 	assignments func(n int, send func(*api.AssignmentsMessage)) error
 	tasks       func(send func(*api.TasksMessage)) error
-	// silent keeps the first message of a session back.
+	// silent withholds the first session message.
 	silent bool
-	// slow is how long a report takes.
+	// slow is the latency of a status report.
 	slow time.Duration
-	// answer is the error of a report.
+	// answer determines the error returned for a status report.
 	answer error
 
 	mu       sync.Mutex
 	requests []*api.SessionRequest
 	began    []time.Time
 	streams  int
-	lines    int // connections that were made
+	lines    int // number of connections opened
 	reports  [][]*api.UpdateTaskStatusRequest_TaskStatusUpdate
 }
 
@@ -97,21 +96,21 @@ func (m *manager) UpdateTaskStatus(ctx context.Context, request *api.UpdateTaskS
 	return &api.UpdateTaskStatusResponse{}, answer
 }
 
-// sessions returns how many sessions there were.
+// sessions returns the number of sessions opened.
 func (m *manager) sessions() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.requests)
 }
 
-// opened returns how many streams of assignments there were.
+// opened returns the number of assignment streams opened.
 func (m *manager) opened() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.streams
 }
 
-// request returns the n-th request for a session, counted from 0.
+// request returns the nth session request, counting from 0.
 func (m *manager) request(n int) *api.SessionRequest {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -131,7 +130,7 @@ func (m *manager) reported() map[string]api.TaskState {
 	return states
 }
 
-// worker is a running agent and what it runs on.
+// worker is a running agent with its dependencies.
 type worker struct {
 	*agent.Agent
 	executor exec.Executor
@@ -139,7 +138,7 @@ type worker struct {
 	stop     func()
 }
 
-// run starts an agent of manager with executor and storage, until stop.
+// run starts an agent connected to the fake manager. It runs until stop is called.
 func run(t *testing.T, m *manager, executor exec.Executor, storage agent.Storage) *worker {
 	t.Helper()
 	w := &worker{executor: executor, storage: storage}
@@ -165,7 +164,7 @@ func run(t *testing.T, m *manager, executor exec.Executor, storage agent.Storage
 	w.stop = sync.OnceFunc(func() {
 		cancel()
 		if err := <-done; err != nil {
-			t.Errorf("the agent ended with %v", err)
+			t.Errorf("the agent returned %v", err)
 		}
 	})
 	return w
@@ -205,8 +204,8 @@ func task(id string) *api.Task {
 	}
 }
 
-// pass lets time pass in the bubble, and all that follows from it happen.
-func pass(d time.Duration) {
+// advance advances fake time and waits for goroutines to settle.
+func advance(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }

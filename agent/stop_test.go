@@ -20,7 +20,7 @@ func TestStopTasksReportsAndPersists(t *testing.T) {
 			return nil
 		}}
 		w := run(t, m, machine, storage)
-		pass(10 * time.Second)
+		advance(10 * time.Second)
 		if err := w.StopTasks(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -32,7 +32,7 @@ func TestStopTasksReportsAndPersists(t *testing.T) {
 		w.stop()
 		w = run(t, m, machine, storage)
 		defer w.stop()
-		pass(time.Minute)
+		advance(time.Minute)
 		if got := machine.Running(); len(got) != 0 {
 			t.Errorf("%v run again", got)
 		}
@@ -42,7 +42,7 @@ func TestStopTasksReportsAndPersists(t *testing.T) {
 	})
 }
 
-// Whoever stops a machine that has just started wants its tasks stopped, too.
+// Stopping a node right after startup must also stop the tasks it is still resuming.
 func TestStopTasksWaitsForResume(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		machine, storage := machine(), &agent.Memory{}
@@ -51,7 +51,7 @@ func TestStopTasksWaitsForResume(t *testing.T) {
 			return nil
 		}}
 		w := run(t, m, machine, storage)
-		pass(10 * time.Second)
+		advance(10 * time.Second)
 		w.stop()
 		w = run(t, m, machine, storage)
 		defer w.stop()
@@ -64,7 +64,7 @@ func TestStopTasksWaitsForResume(t *testing.T) {
 	})
 }
 
-// A replacement is made ready first, and told to run after the delay of its service.
+// A replacement is prepared first and started after the service's delay.
 func TestStopTasksAfterUpdate(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		version := func(n uint64, desired api.TaskState) *api.AssignmentChange {
@@ -80,15 +80,15 @@ func TestStopTasksAfterUpdate(t *testing.T) {
 		}}
 		w := run(t, m, machine(), nil)
 		defer w.stop()
-		pass(10 * time.Second)
+		advance(10 * time.Second)
 		if got := m.reported()["a"]; got != api.TaskState_RUNNING {
-			t.Fatalf("it was reported %v, want RUNNING", got)
+			t.Fatalf("reported %v, want RUNNING", got)
 		}
 		if err := w.StopTasks(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got := m.reported()["a"]; got != api.TaskState_SHUTDOWN {
-			t.Errorf("it was reported %v, want SHUTDOWN", got)
+			t.Errorf("reported %v, want SHUTDOWN", got)
 		}
 	})
 }
@@ -102,7 +102,7 @@ func TestStopTasksTimeout(t *testing.T) {
 		}}
 		w := run(t, m, machine, nil)
 		defer w.stop()
-		pass(10 * time.Second)
+		advance(10 * time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if err := w.StopTasks(ctx); err != nil {

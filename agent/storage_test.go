@@ -14,8 +14,8 @@ import (
 	"skep/api"
 )
 
-// storages are the implementations of Storage; each open gives the same one
-// again, as a restart does.
+// storages lists the Storage implementations. Calling open again reopens the same data, as after a
+// restart.
 func storages(t *testing.T) map[string]func() agent.Storage {
 	memory := &agent.Memory{}
 	path := filepath.Join(t.TempDir(), "worker", "tasks.db")

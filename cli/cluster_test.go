@@ -117,7 +117,7 @@ func TestClusterInspect(t *testing.T) {
 		r := s.ctl("cluster", "inspect", "-o", "json")
 		r.expect(t, ExitOK, `"auto_lock_managers": true`, `"root_rotation": {`)
 		if strings.Contains(r.out, "ca_key") {
-			t.Errorf("a key is shown: %s", r.out)
+			t.Errorf("output contains a key: %s", r.out)
 		}
 	})
 }
@@ -196,7 +196,7 @@ func TestAutolockPrintsUnlockKey(t *testing.T) {
 		s.ctl("cluster", "update", "--rotate-unlock-key").expect(t, ExitOK, clusterID+"\nUnlock key: SWMKEY-1-Ag")
 		s.ctl("cluster", "update", "--autolock=false").expect(t, ExitOK, clusterID+"\n")
 		if s.clusterNow().Spec.EncryptionConfig.AutoLockManagers {
-			t.Error("managers are locked still")
+			t.Error("autolock is still enabled")
 		}
 	})
 }
@@ -216,13 +216,13 @@ func TestUnlockReadsStdinAndWaits(t *testing.T) {
 		r := s.with(t.Context(), "", "cluster", "unlock", goodKey)
 		r.expect(t, ExitError, "do not pass the key as an argument")
 		if strings.Contains(r.errs, goodKey) {
-			t.Errorf("the key is repeated: %s", r.errs)
+			t.Errorf("output echoes the key: %s", r.errs)
 		}
 		start := time.Now()
 		r = s.with(t.Context(), "Unlock key: "+goodKey+"\n", "cluster", "unlock")
 		r.expect(t, ExitOK, "manager: reads its log\n", "manager: unlocked\n")
 		if waited := time.Since(start); waited != 2*time.Second || r.out != "" {
-			t.Errorf("it came back after %s with %q, want 2s and nothing", waited, r.out)
+			t.Errorf("returned after %s with %q, want 2s and nothing", waited, r.out)
 		}
 	})
 }
@@ -251,11 +251,11 @@ func TestRotateCAReportsProgress(t *testing.T) {
 			": 0/3 nodes rotated\n", ": 1/3 nodes", ": 2/3 nodes rotated\n",
 			": 2/3 nodes rotated; waiting for host-w2 (it is down)\n",
 			"waiting for a manager: no manager leads", ": 2/3 nodes",
-			// It has no reason any more, but nothing has moved for ten seconds.
+			// No blocking reason remains, but there has been no progress for ten seconds.
 			": 2/3 nodes rotated; waiting for host-w2\n",
 			": 3/3 nodes", "all nodes rotated\n")
 		if waited := time.Since(start); waited < 18*time.Second || waited > 19*time.Second {
-			t.Errorf("it came back after %s, want 18s", waited)
+			t.Errorf("returned after %s, want 18s", waited)
 		}
 	})
 }
@@ -318,7 +318,7 @@ func TestWorkerLeave(t *testing.T) {
 		r := s.ctl("cluster", "leave")
 		r.expect(t, ExitOK, "This node has left the swarm.\n", "leave: stops its tasks\n", "leave: leaves the other managers\n", "leave: removes what is on disk\n")
 		if len(s.left) != 1 || s.left[0].Force {
-			t.Errorf("it was asked %v, want one request without force", s.left)
+			t.Errorf("received %v, want one request without force", s.left)
 		}
 	})
 }
@@ -328,7 +328,7 @@ func TestManagerLeaveRequiresForce(t *testing.T) {
 		s.with(t.Context(), "y\n", "cluster", "leave").expect(t, ExitError,
 			"Error: this node is a manager: the remaining 2 could not tolerate a failure.\nDemote it first with 'swarmctl node demote m1', or use --force.\n")
 		if len(s.left) != 0 {
-			t.Errorf("it was asked to leave: %v", s.left)
+			t.Errorf("unexpected leave requests: %v", s.left)
 		}
 		s.ctl("cluster", "leave", "--force").expect(t, ExitOK, "This node has left the swarm.")
 	})
@@ -355,11 +355,11 @@ func TestDescribeLeave(t *testing.T) {
 		managers, unreachable int
 		want                  string
 	}{
-		{"the last takes all with it", 1, 0, "Leaving destroys the swarm"},
-		{"of two one is left", 2, 0, "only one manager would remain"},
+		{"last manager", 1, 0, "Leaving destroys the swarm"},
+		{"two become one", 2, 0, "only one manager would remain"},
 		{"three become two", 3, 0, "the remaining 2 could not tolerate a failure"},
 		{"five become four", 5, 0, "the remaining 4 could lose 1"},
-		{"without it the rest is too few", 3, 1, "lose its quorum (2 managers remaining, 2 needed, 1 reachable)"},
+		{"quorum would be lost", 3, 1, "lose its quorum (2 managers remaining, 2 needed, 1 reachable)"},
 	} {
 		h := &skep.ClusterHealthResponse{Voters: uint32(c.managers)}
 		for i := range c.managers {
@@ -373,7 +373,7 @@ func TestDescribeLeave(t *testing.T) {
 			h.Managers = append(h.Managers, m)
 		}
 		if got, last := describeLeave(h, "m"); !strings.Contains(got, c.want) || last != (c.managers == 1) {
-			t.Errorf("%s: got %q and that it is the last: %v; want %q", c.why, got, last, c.want)
+			t.Errorf("%s: got %q, last: %v; want %q", c.why, got, last, c.want)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// file is what stat says of one place.
+// file is a fake stat result.
 type file struct {
 	mode fs.FileMode
 	uid  int
@@ -35,7 +35,7 @@ func TestFindSocket(t *testing.T) {
 	for _, c := range []struct {
 		why, flag, env string
 		files          map[string]file
-		want           string // "!" and a part of the error
+		want           string // for errors, "!" followed by a substring
 	}{
 		{why: "the flag comes first", flag: "a", env: "b", want: "a"},
 		{why: "then the environment", env: "b", files: map[string]file{localSocket: mine}, want: "b"},

@@ -21,7 +21,7 @@ import (
 	"skep/store"
 )
 
-// logs are managers that answer one reader after the other.
+// logs is a fake Logs service with one scripted response per subscription.
 type logs struct {
 	api.UnimplementedLogsServer
 	mu      sync.Mutex
@@ -46,8 +46,8 @@ func (l *logs) SubscribeLogs(r *api.SubscribeLogsRequest, stream grpc.ServerStre
 	return answer.err
 }
 
-// wrote is a line that a task on m1 wrote so many seconds after the epoch.
-func wrote(task string, at int64, text string) *api.LogMessage {
+// logLine returns a message from a task on m1, timestamped in seconds after the epoch.
+func logLine(task string, at int64, text string) *api.LogMessage {
 	return &api.LogMessage{
 		Context: &api.LogContext{TaskId: task, NodeId: "m1"}, Timestamp: timestamppb.New(time.Unix(at, 0)),
 		Stream: api.LogStream_LOG_STREAM_STDOUT, Data: []byte(text),
@@ -72,10 +72,10 @@ func withWeb(s *swarm) {
 func TestLogsPrefixLinesAndReportGaps(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		withWeb(s)
-		trouble := wrote("t1", 3, "trouble\n")
+		trouble := logLine("t1", 3, "trouble\n")
 		trouble.Stream = api.LogStream_LOG_STREAM_STDERR
 		l := &logs{answers: []logAnswer{{
-			lines: []*api.LogMessage{wrote("t1", 1, "one\n"), wrote("t10", 2, "no newline"), trouble, wrote("gone", 4, "four\n")},
+			lines: []*api.LogMessage{logLine("t1", 1, "one\n"), logLine("t10", 2, "no newline"), trouble, logLine("gone", 4, "four\n")},
 			err:   status.Error(codes.Unknown, "warning: incomplete log stream: node b\n is down"),
 		}}}
 		api.RegisterLogsServer(s.conn, l)
@@ -94,9 +94,9 @@ func TestLogsPrefixLinesAndReportGaps(t *testing.T) {
 func TestLogsJoinPartsAndFailAfterNotice(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		withWeb(s)
-		first := wrote("t1", 1, "one ")
+		first := logLine("t1", 1, "one ")
 		api.RegisterLogsServer(s.conn, &logs{answers: []logAnswer{{lines: []*api.LogMessage{
-			first, wrote("t1", 1, "line\n"), logstream.Notice(first.GetContext(), time.Unix(2, 0), "gap\x1b"), wrote("t1", 3, "end"),
+			first, logLine("t1", 1, "line\n"), logstream.Notice(first.GetContext(), time.Unix(2, 0), "gap\x1b"), logLine("t1", 3, "end"),
 		}}}})
 		r := s.ctl("service", "logs", "web")
 		if r.status != ExitError || r.out != "web.1@host-m1 | one line\nweb.1@host-m1 | end\n" || !strings.HasPrefix(r.errs, "web.1@host-m1 | skep: gap\\x1b\nError: incomplete") {
@@ -111,7 +111,7 @@ func TestLogsAreSortedByTime(t *testing.T) {
 			bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 				withWeb(s)
 				api.RegisterLogsServer(s.conn, &logs{answers: []logAnswer{{lines: []*api.LogMessage{
-					wrote("t10", 2, "two\n"), wrote("t10", 4, "four\n"), wrote("t1", 1, "one\n"), wrote("t1", 3, "three\n"), wrote("t1", 3, "and a half\n"),
+					logLine("t10", 2, "two\n"), logLine("t10", 4, "four\n"), logLine("t1", 1, "one\n"), logLine("t1", 3, "three\n"), logLine("t1", 3, "and a half\n"),
 				}}}})
 				r := s.ctl("service", "logs", "--raw", follow, "web")
 				if want := "one\ntwo\nthree\nand a half\nfour\n"; r.status != ExitOK || r.out != want {
@@ -122,20 +122,20 @@ func TestLogsAreSortedByTime(t *testing.T) {
 	}
 }
 
-// talk is what a manager says to who asks for logs.
-type talk struct {
+// logsFunc serves log subscriptions with a function.
+type logsFunc struct {
 	api.UnimplementedLogsServer
 	say func(grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error
 }
 
-func (s talk) SubscribeLogs(_ *api.SubscribeLogsRequest, stream grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error {
+func (s logsFunc) SubscribeLogs(_ *api.SubscribeLogsRequest, stream grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error {
 	return s.say(stream)
 }
 
-// times notes when each write came.
-type times []time.Time
+// timedWriter records the time of each write.
+type timedWriter []time.Time
 
-func (w *times) Write(p []byte) (int, error) {
+func (w *timedWriter) Write(p []byte) (int, error) {
 	*w = append(*w, time.Now())
 	return len(p), nil
 }
@@ -143,10 +143,10 @@ func (w *times) Write(p []byte) (int, error) {
 func TestLogsFlushUnderContinuousOutput(t *testing.T) {
 	for follow, longest := range map[bool]time.Duration{true: liveHold, false: batchHold} {
 		synctest.Test(t, func(t *testing.T) {
-			conn, came := &inproc.Conn{}, &times{}
-			api.RegisterLogsServer(conn, talk{say: func(stream grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error {
+			conn, came := &inproc.Conn{}, &timedWriter{}
+			api.RegisterLogsServer(conn, logsFunc{say: func(stream grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error {
 				for i := range int64(100) {
-					if err := stream.Send(&api.SubscribeLogsMessage{Messages: []*api.LogMessage{wrote("t1", i, "word\n")}}); err != nil {
+					if err := stream.Send(&api.SubscribeLogsMessage{Messages: []*api.LogMessage{logLine("t1", i, "word\n")}}); err != nil {
 						return err
 					}
 					time.Sleep(100 * time.Millisecond)
@@ -177,9 +177,9 @@ func TestLogsFollowResumesAfterLeaderChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		l := &logs{answers: []logAnswer{
-			{[]*api.LogMessage{wrote("t1", 1, "one\n"), wrote("t10", 2, "two\n"), wrote("t1", 3, "three\n")}, electing.Err()},
+			{[]*api.LogMessage{logLine("t1", 1, "one\n"), logLine("t10", 2, "two\n"), logLine("t1", 3, "three\n")}, electing.Err()},
 			{nil, electing.Err()},
-			{[]*api.LogMessage{wrote("t10", 2, "two\n"), wrote("t1", 3, "three\n"), wrote("t1", 4, "four\n")}, nil},
+			{[]*api.LogMessage{logLine("t10", 2, "two\n"), logLine("t1", 3, "three\n"), logLine("t1", 4, "four\n")}, nil},
 		}}
 		api.RegisterLogsServer(s.conn, l)
 		r := s.ctl("service", "logs", "--follow", "--raw", "--tail", "5", "web")

@@ -14,14 +14,14 @@ import (
 	"skep/store"
 )
 
-// join makes a node a learner of raft.
+// join adds a node to raft as a learner.
 func (s *swarm) join(id string, raftID uint64, match uint64) {
 	s.locked(func() {
 		s.raft.Members = append(s.raft.Members, insight.Member{RaftID: raftID, NodeID: id, Addr: addrOf(int(raftID)), Learner: true, Reachability: api.RaftMemberStatus_REACHABLE, Match: match})
 	})
 }
 
-// member changes what raft knows of a node.
+// member edits a node's raft status.
 func (s *swarm) member(id string, change func(*insight.Member)) {
 	s.locked(func() {
 		for i := range s.raft.Members {
@@ -32,7 +32,7 @@ func (s *swarm) member(id string, change func(*insight.Member)) {
 	})
 }
 
-// depart takes a node out of raft.
+// depart removes a node from raft.
 func (s *swarm) depart(id string) {
 	s.locked(func() {
 		var left []insight.Member
@@ -61,7 +61,7 @@ func TestPromoteWaitsForVoter(t *testing.T) {
 		r.expect(t, ExitOK, "host-w1: obtaining a manager certificate\n", "host-w1: joining the raft group\n", "host-w1: catching up: 60 entries to go\n",
 			"host-w1: catching up: 1 entry to go\n", "host-w1: catching up\n", "host-w1: is a voting manager\n")
 		if waited := time.Since(start); waited != 5*time.Second || r.out != "" {
-			t.Errorf("it came back after %s with %q, want 5s and nothing", waited, r.out)
+			t.Errorf("returned after %s with %q, want 5s and nothing", waited, r.out)
 		}
 		s.ctl("node", "promote", "w1").expect(t, ExitError, "Error: node host-w1 is already a manager\n")
 	})
@@ -99,7 +99,7 @@ func TestPromoteSeveralNodes(t *testing.T) {
 		start := time.Now()
 		s.ctl("node", "promote", "w1", "w2", "nobody").expect(t, ExitNotFound, "host-w1: is a voting manager\n", "host-w2: is a voting manager\n", `node "nobody" not found`)
 		if waited := time.Since(start); waited != 2*time.Second {
-			t.Errorf("it took %s, want 2s for both", waited)
+			t.Errorf("took %s, want 2s for both", waited)
 		}
 	})
 }
@@ -124,7 +124,7 @@ func TestPromoteInterrupted(t *testing.T) {
 		s.after(time.Second, cancel)
 		s.with(ctx, "", "node", "promote", "w1").expect(t, ExitInterrupted, "interrupted; the operation continues in the background, see 'swarmctl node inspect host-w1'")
 		if s.nodeNow("w1").Spec.DesiredRole != api.NodeRole_MANAGER {
-			t.Error("the promotion was taken back")
+			t.Error("the promotion was reverted")
 		}
 	})
 }

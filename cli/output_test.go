@@ -75,7 +75,7 @@ func TestAge(t *testing.T) {
 		}
 	}
 	if got := age(now, nil); got != "" {
-		t.Errorf("no time: got %q", got)
+		t.Errorf("missing timestamp: got %q", got)
 	}
 }
 

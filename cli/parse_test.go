@@ -52,7 +52,7 @@ func TestParseQuantities(t *testing.T) {
 	for _, c := range []struct {
 		parse func(string) (int64, error)
 		in    string
-		want  int64 // -1: refused
+		want  int64 // -1 for an error
 	}{
 		{parseCPUs, "0.5", 500_000_000},
 		{parseCPUs, "2", 2_000_000_000},
@@ -118,7 +118,7 @@ func TestParseFileRef(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		in   string
-		want fileRef // without a name: refused
+		want fileRef // no name means an error
 	}{
 		{"password", fileRef{name: "password"}},
 		{"password:tls/key.pem", fileRef{name: "password", target: "tls/key.pem"}},

@@ -17,33 +17,33 @@ func TestRetryingConn(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		name     string
-		err      error
-		waits    time.Duration // the manager waits for a leader before it says so
-		timeLeft time.Duration // it is over
-		want     int
-		says     string
-		asked    int
-		took     time.Duration
+		name    string
+		err     error
+		waits   time.Duration // how long the manager waits for a leader before failing
+		failFor time.Duration // time until the error clears
+		want    int
+		says    string
+		asked   int
+		took    time.Duration
 	}{
 		{"another manager leads soon", electing.Err(), 0, 1300 * time.Millisecond, ExitOK, "No manager is available; retrying for 5s\n", 4, 1500 * time.Millisecond},
 		{"no other manager can lead", electing.Err(), 0, time.Minute, ExitUnavailable, "Error: the swarm has no leader\n", 11, 5 * time.Second},
 		{"another manager leads while this one waits", electing.Err(), 4 * time.Second, 2 * time.Second, ExitOK, "", 1, 4 * time.Second},
-		{"the one that led finds out that it does not", electing.Err(), 1500 * time.Millisecond, 3 * time.Second, ExitOK, "retrying", 2, 3500 * time.Millisecond},
+		{"leader steps down", electing.Err(), 1500 * time.Millisecond, 3 * time.Second, ExitOK, "retrying", 2, 3500 * time.Millisecond},
 		{"the manager has waited for a leader itself", electing.Err(), 4 * time.Second, time.Minute, ExitUnavailable, "Error: the swarm has no leader\n", 1, 4 * time.Second},
 		{"nothing listens", status.Error(codes.Unavailable, "connection error"), 0, time.Minute, ExitUnavailable, "Error: connection error\n", 1, 0},
-		{"the connection broke off, and nobody knows what was done", status.Error(codes.Unavailable, "error reading from server: EOF"), 0, time.Minute, ExitUnavailable, "EOF", 1, 0},
-		{"the manager does not know what was done", status.Error(codes.Unknown, "outcome unknown"), 0, time.Minute, ExitError, "outcome unknown", 1, 0},
+		{"connection lost with unknown outcome", status.Error(codes.Unavailable, "error reading from server: EOF"), 0, time.Minute, ExitUnavailable, "EOF", 1, 0},
+		{"manager reports unknown outcome", status.Error(codes.Unknown, "outcome unknown"), 0, time.Minute, ExitError, "outcome unknown", 1, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 				s.err, s.waits = c.err, c.waits
-				over := time.AfterFunc(c.timeLeft, func() { s.locked(func() { s.err = nil }) })
+				over := time.AfterFunc(c.failFor, func() { s.locked(func() { s.err = nil }) })
 				defer over.Stop()
 				begun := time.Now()
 				s.with(t.Context(), "data", "config", "create", "site", "-").expect(t, c.want, c.says)
 				if took := time.Since(begun); s.asked != c.asked || took != c.took {
-					t.Errorf("it was asked %d times in %s, want %d times in %s", s.asked, took, c.asked, c.took)
+					t.Errorf("called %d times in %s, want %d times in %s", s.asked, took, c.asked, c.took)
 				}
 			})
 		})

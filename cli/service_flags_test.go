@@ -36,7 +36,7 @@ func TestSwitchToImageDropsProcessSecrets(t *testing.T) {
 	}
 }
 
-// draftOf is what service create makes of flags.
+// draftOf returns the draft that service create builds from flags.
 func draftOf(t *testing.T, args ...string) (*draft, error) {
 	t.Helper()
 	set := pflag.NewFlagSet("create", pflag.ContinueOnError)

@@ -27,7 +27,7 @@ func TestServiceInspect(t *testing.T) {
 		"Updates: 2 at once, start-first, 1s delay, rollback on failure of more than 25%",
 	} {
 		if !strings.Contains(got, want) {
-			t.Errorf("it shows %q, without %q", got, want)
+			t.Errorf("output %q does not contain %q", got, want)
 		}
 	}
 }

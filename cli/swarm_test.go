@@ -32,8 +32,8 @@ import (
 	"skep/store"
 )
 
-// swarm is a manager's services over a store of their own, and what a test lets
-// happen behind them: raft's view, and this node. It lives in a synctest bubble.
+// swarm runs a manager's services on a private store, with a fake raft status and local node. It
+// must run in a synctest bubble.
 type swarm struct {
 	t     *testing.T
 	store *store.Store
@@ -42,22 +42,22 @@ type swarm struct {
 	mu   sync.Mutex
 	raft insight.Raft
 	node *skep.StatusResponse
-	// err, if set, is what every request that needs a leader gets.
+	// err, if set, is returned by every request that needs a leader.
 	err error
-	// waits is how long such a request waits for one.
+	// waits is how long such a request waits for a leader.
 	waits time.Duration
-	// asked is how often a config was to be created.
+	// asked counts CreateConfig calls.
 	asked int
-	// meanwhile, if set, happens once between the reading of a node and its change.
+	// meanwhile, if set, runs once between reading a node and updating it.
 	meanwhile func()
-	// left are the requests to leave that came.
+	// left records the leave requests received.
 	left []*skep.LeaveRequest
 }
 
 const clusterID = "cluster0"
 
-// newSwarm makes a swarm of managers, the first of which leads and is this node,
-// and workers.
+// newSwarm creates a swarm of managers and workers. The first manager is the leader and the local
+// node.
 func newSwarm(t *testing.T, managers, workers int) *swarm {
 	t.Helper()
 	s := &swarm{t: t, store: store.NewLocal(store.Config{Now: time.Now, Freeze: true}), raft: insight.Raft{Leader: 1, Term: 2, Commit: 100}}
@@ -122,8 +122,8 @@ func (s *swarm) members() []*api.RaftMember {
 	return members
 }
 
-// after lets something happen some time from now: a little earlier, so that who
-// looks at that moment has it behind him.
+// after runs a function just before a delay elapses, so that a poll at that instant sees its
+// effect.
 func (s *swarm) after(d time.Duration, happen func()) {
 	time.AfterFunc(d-pollInterval/5, happen)
 }
@@ -171,7 +171,7 @@ func (s *swarm) nodeNow(id string) *api.Node {
 	return n
 }
 
-// result is what one run of swarmctl left behind.
+// result is the output and exit status of one swarmctl run.
 type result struct {
 	status    int
 	out, errs string
@@ -188,24 +188,23 @@ func (s *swarm) with(ctx context.Context, in string, args ...string) result {
 	return result{code, out.String(), errs.String()}
 }
 
-// expect checks the exit status and that each part is in what was said, on either
-// stream, in this order.
+// expect checks the exit status and that the parts appear in order in the combined output.
 func (r result) expect(t *testing.T, code int, parts ...string) {
 	t.Helper()
 	all := r.out + r.errs
 	if r.status != code {
-		t.Errorf("exit status %d, want %d; it says:\n%s", r.status, code, all)
+		t.Errorf("exit status %d, want %d; output:\n%s", r.status, code, all)
 	}
 	for _, part := range parts {
 		i := strings.Index(all, part)
 		if i < 0 {
-			t.Fatalf("it does not say %q (here):\n%s", part, r.out+r.errs)
+			t.Fatalf("%q is missing or out of order:\n%s", part, r.out+r.errs)
 		}
 		all = all[i+len(part):]
 	}
 }
 
-// control is the control API; what a later version of it does is done here.
+// control wraps the control API with test behavior.
 type control struct {
 	*controlapi.Server
 	s *swarm
@@ -234,7 +233,7 @@ func (c *control) CreateConfig(ctx context.Context, r *api.CreateConfigRequest) 
 	return c.Server.CreateConfig(ctx, r)
 }
 
-// UpdateCluster acts on root, lock and keys, too.
+// UpdateCluster also applies changes to the root CA, autolock and keys.
 func (c *control) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest) (*api.UpdateClusterResponse, error) {
 	config, old := r.Spec.GetCaConfig(), c.s.clusterNow()
 	if index := r.GetClusterVersion().GetIndex(); index != old.GetMeta().GetVersion().GetIndex() {
@@ -275,7 +274,7 @@ func newRoot(t *testing.T) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// converge gives a node a certificate of the new root.
+// converge gives a node a certificate issued by the new root.
 func (s *swarm) converge(id string) {
 	block, _ := pem.Decode(s.clusterNow().GetRootCa().GetRootRotation().GetCaCert())
 	root, err := x509.ParseCertificate(block.Bytes)
@@ -288,7 +287,7 @@ func (s *swarm) converge(id string) {
 	})
 }
 
-// adopt makes the new root the one that is trusted.
+// adopt makes the new root the trusted root.
 func (s *swarm) adopt() {
 	s.editCluster(func(c *api.Cluster) {
 		c.RootCa.CaCert = c.RootCa.RootRotation.CaCert
@@ -319,7 +318,7 @@ func (s *swarm) leaderless() error {
 	return err
 }
 
-// leading answers while there is a leader.
+// leading responds only while there is a leader.
 type leading struct {
 	*insight.Server
 	s *swarm
@@ -332,8 +331,8 @@ func (l leading) ClusterHealth(ctx context.Context, r *skep.ClusterHealthRequest
 	return l.Server.ClusterHealth(ctx, r)
 }
 
-// local is the node's own service: it is locked with one key, and leaves in three
-// steps of a second.
+// local is a fake Local service. It accepts one unlock key, and leaving takes three one-second
+// steps.
 type local struct {
 	skep.UnimplementedLocalServer
 	s *swarm

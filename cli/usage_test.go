@@ -35,17 +35,17 @@ func TestUsageErrors(t *testing.T) {
 			}
 			for _, want := range c.want {
 				if !strings.Contains(errs.String(), want) {
-					t.Errorf("it says %q, without %q", errs.String(), want)
+					t.Errorf("output %q does not contain %q", errs.String(), want)
 				}
 			}
 			if out.Len() > 0 {
-				t.Errorf("standard output holds %q", out.String())
+				t.Errorf("unexpected standard output %q", out.String())
 			}
 		})
 	}
 }
 
-// A help text that names a type of Go, or repeats an empty default, was forgotten.
+// Help must not show Go type names or empty defaults.
 func TestHelpNamesFlagValues(t *testing.T) {
 	t.Parallel()
 	for _, command := range [][]string{
@@ -69,7 +69,7 @@ func TestHelpNamesFlagValues(t *testing.T) {
 				}
 			}
 			if len(command) > 1 && !strings.Contains(out.String(), "Examples:") {
-				t.Error("it has no example")
+				t.Error("the command has no example")
 			}
 		})
 	}

@@ -18,7 +18,7 @@ import (
 	"skep/store"
 )
 
-// copier keeps a secret for every config: a loop as small as they get.
+// copier is a minimal loop that maintains one secret per config.
 func copier(plan func(env *loop.Env, s *store.Snapshot, key string, out *loop.Plan[string])) loop.Loop[string] {
 	return loop.Loop[string]{
 		Name: "copier",
@@ -55,7 +55,7 @@ func copyOnce(_ *loop.Env, s *store.Snapshot, key string, out *loop.Plan[string]
 	}
 }
 
-// marker turns every secret internal, after whoever made it.
+// marker marks the secrets created by earlier loops as internal.
 func marker() loop.Loop[string] {
 	return loop.Loop[string]{
 		Name: "marker",
@@ -131,7 +131,7 @@ func step(t *testing.T, r *loop.Runner, now time.Time) (next time.Time, busy boo
 	return next, busy
 }
 
-func TestOneStepTakesObjectsThroughAllLoopsInOneWriteEach(t *testing.T) {
+func TestStepRunsAllLoopsAndWritesEachObjectOnce(t *testing.T) {
 	t.Parallel()
 	const objects = 100
 	s := store.NewLocal(store.Config{Freeze: true})
@@ -164,7 +164,7 @@ func TestOneStepTakesObjectsThroughAllLoopsInOneWriteEach(t *testing.T) {
 	}
 }
 
-func TestAStepIsBoundedAndTheRestFollows(t *testing.T) {
+func TestStepSizeIsBounded(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	r := runner(s, 10, copier(copyOnce))
@@ -184,7 +184,7 @@ func TestAStepIsBoundedAndTheRestFollows(t *testing.T) {
 	}
 }
 
-func TestAKeyIsWokenAtItsTimeUnlessItIsPlannedBefore(t *testing.T) {
+func TestKeyWakesOnTimeUnlessReplanned(t *testing.T) {
 	t.Parallel()
 	start := time.Unix(1000, 0)
 	var planned []time.Time
@@ -203,7 +203,7 @@ func TestAKeyIsWokenAtItsTimeUnlessItIsPlannedBefore(t *testing.T) {
 		t.Fatalf("next is %v, want %v: the time that was asked for last", next, want)
 	}
 	if next, _ = step(t, r, start.Add(time.Millisecond)); len(planned) != 1 || next.IsZero() {
-		t.Fatalf("planned %v before its time", planned)
+		t.Fatalf("planned %v too early", planned)
 	}
 	if next, _ = step(t, r, start.Add(time.Second)); !next.Equal(start.Add(2 * time.Second)) {
 		t.Fatalf("next is %v, want 2 s after the start", next)
@@ -219,7 +219,7 @@ func TestAKeyIsWokenAtItsTimeUnlessItIsPlannedBefore(t *testing.T) {
 	}
 }
 
-func TestAWakeKeepsToTheMonotonicClock(t *testing.T) {
+func TestWakeUsesMonotonicClock(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	now := time.Now()
@@ -232,7 +232,7 @@ func TestAWakeKeepsToTheMonotonicClock(t *testing.T) {
 	}
 }
 
-func TestEverythingIsDirtyWhenTheProposedHeadIsLost(t *testing.T) {
+func TestLostProposalMarksAllKeysDirty(t *testing.T) {
 	t.Parallel()
 	log := &heldLog{}
 	s := store.New(store.Config{Log: log})
@@ -284,7 +284,7 @@ func TestStepsInFlightAreBounded(t *testing.T) {
 	}
 	settled := r.Settled()
 	if settled == nil {
-		t.Fatal("a fifth step may be taken")
+		t.Fatal("a fifth in-flight step was allowed")
 	}
 	if _, busy := step(t, r, time.Time{}); !busy || s.Proposed().Secrets.Len() != 4 {
 		t.Fatalf("busy is %v with %d written, want true with 4", busy, s.Proposed().Secrets.Len())
@@ -321,7 +321,7 @@ func TestOnlyInvalidWriteIsSkipped(t *testing.T) {
 	}
 }
 
-func TestABigStepIsCutByBytes(t *testing.T) {
+func TestLargeStepIsSplitByBytes(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	r := runner(s, 0, copier(func(_ *loop.Env, _ *store.Snapshot, key string, out *loop.Plan[string]) {
@@ -339,7 +339,7 @@ func TestABigStepIsCutByBytes(t *testing.T) {
 	}
 }
 
-func TestAnObjectThatOutgrowsTheLogHoldsUpNothingElse(t *testing.T) {
+func TestOversizedObjectDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	grow := copier(func(_ *loop.Env, s *store.Snapshot, key string, out *loop.Plan[string]) {
@@ -362,7 +362,7 @@ func TestAnObjectThatOutgrowsTheLogHoldsUpNothingElse(t *testing.T) {
 }
 
 // Each write fits, together they do not.
-func TestLargeObjectsOfSeveralLoopsGoOneByOne(t *testing.T) {
+func TestLargeWritesFromSeveralLoopsAreSplit(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	large := func(kind string) loop.Loop[string] {
@@ -392,7 +392,7 @@ func TestLargeObjectsOfSeveralLoopsGoOneByOne(t *testing.T) {
 	}
 }
 
-func TestACheckSeesEveryWriteWithItsWriter(t *testing.T) {
+func TestCheckSeesEveryWriteAndWriter(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
 	var seen []string
@@ -409,14 +409,14 @@ func TestACheckSeesEveryWriteWithItsWriter(t *testing.T) {
 	defer r.Close()
 	addConfigs(t, s, 1)
 	if _, _, err := r.Step(time.Time{}); err == nil || !strings.Contains(err.Error(), "not its own") {
-		t.Errorf("got error %v, want what the check said", err)
+		t.Errorf("got error %v, want the check's error", err)
 	}
 	if want := []string{"copier c0000", "marker c0000"}; !slices.Equal(seen, want) {
 		t.Errorf("the check saw %v, want %v", seen, want)
 	}
 }
 
-// heldLog keeps entries until it is told to commit them.
+// heldLog buffers entries until commit is called.
 type heldLog struct{ index uint64 }
 
 func (l *heldLog) Wake() {}
@@ -452,7 +452,7 @@ func TestSkippedWriteDelaysRequeue(t *testing.T) {
 	}
 }
 
-func TestMetricsCountWhatLoopsDo(t *testing.T) {
+func TestLoopMetrics(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()
 	metrics, err := loop.NewMetrics(reg)

@@ -27,7 +27,7 @@ func run(t *testing.T, r *loop.Runner) {
 	})
 }
 
-func TestRunPlansAtOnceAndInTime(t *testing.T) {
+func TestRunPlansOnChangeAndOnTimer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
@@ -41,7 +41,7 @@ func TestRunPlansAtOnceAndInTime(t *testing.T) {
 		}))
 		run(t, r)
 		synctest.Wait()
-		time.Sleep(time.Second) // in the bubble: nothing happens meanwhile
+		time.Sleep(time.Second) // fake time
 		addConfigs(t, s, 1)
 		synctest.Wait()
 		time.Sleep(time.Minute)
@@ -72,17 +72,17 @@ func TestRunWaitsForStepsInFlight(t *testing.T) {
 	})
 }
 
-// deed is an effect that tells when it is done.
-type deed struct {
+// testEffect is an effect whose execution tests can observe.
+type testEffect struct {
 	on, what string
 	do       func(context.Context) error
 }
 
-func (d deed) Key() (on, what string) { return d.on, d.what }
+func (d testEffect) Key() (on, what string) { return d.on, d.what }
 
-func (d deed) Do(ctx context.Context, _ *store.Store) error { return d.do(ctx) }
+func (d testEffect) Do(ctx context.Context, _ *store.Store) error { return d.do(ctx) }
 
-func TestAnEffectIsDoneAfterItsStepAndTriedAgain(t *testing.T) {
+func TestEffectRunsAfterCommitAndIsRetried(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		log := &heldLog{}
@@ -99,13 +99,13 @@ func TestAnEffectIsDoneAfterItsStepAndTriedAgain(t *testing.T) {
 		}
 		r := runner(s, 0, copier(func(env *loop.Env, s *store.Snapshot, key string, out *loop.Plan[string]) {
 			copyOnce(env, s, key, out)
-			out.Effect(deed{key, "", do})
+			out.Effect(testEffect{key, "", do})
 		}))
 		addConfigs(t, s, 1)
 		run(t, r)
 		synctest.Wait()
 		if len(done) > 0 {
-			t.Fatal("an effect was carried out before its step was committed")
+			t.Fatal("an effect ran before its step was committed")
 		}
 		log.commit(t, s)
 		log.commit(t, s)
@@ -118,7 +118,7 @@ func TestAnEffectIsDoneAfterItsStepAndTriedAgain(t *testing.T) {
 	})
 }
 
-func TestEffectsOfOneKeyFollowEachOther(t *testing.T) {
+func TestEffectsWithSameKeyAreSerialized(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := store.NewLocal(store.Config{})
@@ -132,7 +132,7 @@ func TestEffectsOfOneKeyFollowEachOther(t *testing.T) {
 			return nil
 		}
 		r := runner(s, 0, copier(func(_ *loop.Env, _ *store.Snapshot, _ string, out *loop.Plan[string]) {
-			out.Effect(deed{"all", "", do})
+			out.Effect(testEffect{"all", "", do})
 		}))
 		run(t, r)
 		addConfigs(t, s, 1)
@@ -141,12 +141,12 @@ func TestEffectsOfOneKeyFollowEachOther(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if most != 1 || done != 2 {
-			t.Errorf("%d at once and %d in all, want 1 and 2: what was asked for meanwhile is done once", most, done)
+			t.Errorf("%d at once and %d in all, want 1 and 2: queued requests are coalesced", most, done)
 		}
 	})
 }
 
-// An effect that failed waits longer each time, but not when something else is to be done.
+// A failing effect backs off, but a different action runs immediately.
 func TestNewActionSkipsEffectBackoff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -154,8 +154,8 @@ func TestNewActionSkipsEffectBackoff(t *testing.T) {
 		start := time.Now()
 		var done []string
 		r := runner(s, 0, copier(func(_ *loop.Env, s *store.Snapshot, _ string, out *loop.Plan[string]) {
-			what := fmt.Sprint(s.Configs.Len() / 3) // every third config changes what is to be done
-			out.Effect(deed{"all", what, func(context.Context) error {
+			what := fmt.Sprint(s.Configs.Len() / 3) // every third config changes the action
+			out.Effect(testEffect{"all", what, func(context.Context) error {
 				done = append(done, what+" after "+time.Since(start).String())
 				if what == "0" || len(done) == 1 {
 					return errors.New("not now")
@@ -185,7 +185,7 @@ func TestRunWaitsForEffects(t *testing.T) {
 		s := store.NewLocal(store.Config{})
 		ended := false
 		r := runner(s, 0, copier(func(_ *loop.Env, _ *store.Snapshot, key string, out *loop.Plan[string]) {
-			out.Effect(deed{key, "", func(ctx context.Context) error {
+			out.Effect(testEffect{key, "", func(ctx context.Context) error {
 				<-ctx.Done()
 				ended = true
 				return ctx.Err()
@@ -207,7 +207,7 @@ func TestRefusedEffectIsRetriedSlowly(t *testing.T) {
 		start := time.Now()
 		var seconds []float64
 		r := runner(s, 0, copier(func(_ *loop.Env, _ *store.Snapshot, key string, out *loop.Plan[string]) {
-			out.Effect(deed{key, "", func(context.Context) error {
+			out.Effect(testEffect{key, "", func(context.Context) error {
 				seconds = append(seconds, time.Since(start).Seconds())
 				return loop.ErrRefused
 			}})

@@ -22,7 +22,7 @@ func TestSocketLookup(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "file.sock"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// Drivers that were made for others call their socket csi.sock, each in a directory of its own.
+	// Drivers written for other orchestrators use csi.sock in a per-driver directory.
 	if err := os.Symlink(filepath.Join(dir, "disks.sock"), filepath.Join(dir, "linked.sock")); err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestSocketLookup(t *testing.T) {
 	}
 	for _, none := range []string{"", filepath.Join(dir, "none")} {
 		if names, err := plugin.Dir(none).Names(); err != nil || len(names) > 0 {
-			t.Errorf("in directory %q there are %q, %v", none, names, err)
+			t.Errorf("directory %q: got %q, %v", none, names, err)
 		}
 	}
 	for name, want := range map[string]model.Kind{"gone": model.Precondition, "": model.Invalid, "../nfs": model.Invalid, ".nfs": model.Invalid} {
@@ -67,6 +67,6 @@ func TestDriverResponseLimits(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	faulty.Fault("CreateVolume", func(ctx context.Context) error { cancel(); return plugintest.Hang(ctx) })
 	if err := create(ctx, "a"); err == nil {
-		t.Error("a call that was given up is a success")
+		t.Error("a canceled call succeeded")
 	}
 }

@@ -11,15 +11,15 @@ import (
 	"skep/store"
 )
 
-// attachTo asks for a place on a network, and says which node got it.
-func (v *visit) attachTo(network string) (string, error) {
+// attachTo requests a network attachment and reports which node received it.
+func (v *authClient) attachTo(network string) (string, error) {
 	r, err := v.ResourceAllocator.AttachNetwork(v.ctx, &api.AttachNetworkRequest{Config: &api.NetworkAttachmentConfig{Target: network}})
 	task, _ := v.store.Read().Tasks.Get(r.GetAttachmentId())
 	return "attached on " + task.GetNodeId(), err
 }
 
-// detachThatOf ends an attachment that a node has.
-func (v *visit) detachThatOf(node string) (string, error) {
+// detachFrom removes a node's attachment.
+func (v *authClient) detachFrom(node string) (string, error) {
 	const id = "attachment"
 	if err := v.store.Update(v.ctx, func(tx *store.Tx) error {
 		return tx.Create(&api.Task{Id: id, NodeId: node, Spec: &api.TaskSpec{Runtime: &api.TaskSpec_Attachment{Attachment: &api.NetworkAttachmentSpec{}}}})
@@ -33,10 +33,10 @@ func (v *visit) detachThatOf(node string) (string, error) {
 	return "detached", nil
 }
 
-// follow has a manager follow the logs of a node's task at the leader.
-func (o *office) follow(node string) grpc.ServerStreamingClient[api.SubscribeLogsMessage] {
+// follow subscribes as a manager, on the leader, to the logs of a node's task.
+func (o *authCluster) follow(node string) grpc.ServerStreamingClient[api.SubscribeLogsMessage] {
 	o.t.Helper()
-	v := o.visit(asker{id: "m3", org: swarmID, role: api.NodeRole_MANAGER}, 0)
+	v := o.authClient(principal{id: "m3", org: swarmID, role: api.NodeRole_MANAGER}, 0)
 	stream, err := v.Logs.SubscribeLogs(v.ctx, &api.SubscribeLogsRequest{
 		Selector: &api.LogSelector{TaskIds: []string{"task of " + node}}, Options: &api.LogSubscriptionOptions{Follow: true},
 	})
@@ -46,8 +46,8 @@ func (o *office) follow(node string) grpc.ServerStreamingClient[api.SubscribeLog
 	return stream
 }
 
-// listen returns the first subscription that the node is told of.
-func (v *visit) listen() (*api.SubscriptionMessage, error) {
+// listen returns the first subscription that the node receives.
+func (v *authClient) listen() (*api.SubscriptionMessage, error) {
 	stream, err := v.LogBroker.ListenSubscriptions(v.ctx, &api.ListenSubscriptionsRequest{})
 	if err != nil {
 		return nil, err
@@ -55,8 +55,8 @@ func (v *visit) listen() (*api.SubscriptionMessage, error) {
 	return stream.Recv()
 }
 
-// foreignSubscription is one that another node was told of.
-func (v *visit) foreignSubscription() string {
+// foreignSubscription returns a subscription sent to another node.
+func (v *authClient) foreignSubscription() string {
 	v.t.Helper()
 	v.follow("other")
 	told, err := v.other().listen()
@@ -66,23 +66,24 @@ func (v *visit) foreignSubscription() string {
 	return told.GetId()
 }
 
-// publish sends a line of its own task.
-func (v *visit) publish(subscription string) error {
+// publish sends a log line for the caller's own task.
+func (v *authClient) publish(subscription string) error {
 	stream, err := v.LogBroker.PublishLogs(v.ctx)
 	if err != nil {
 		return err
 	}
 	line := &api.LogMessage{Context: &api.LogContext{NodeId: v.node, TaskId: "task of " + v.node}, Data: []byte("a line")}
 	err = stream.Send(&api.PublishLogsMessage{SubscriptionId: subscription, Messages: []*api.LogMessage{line}, Close: true})
-	if err != nil && !errors.Is(err, io.EOF) { // at EOF the answer says why
+	if err != nil && !errors.Is(err, io.EOF) { // on EOF, the response carries the error
 		return err
 	}
 	_, err = stream.CloseAndRecv()
 	return err
 }
 
-// publishOwn answers the first subscription that it is told of, while there is an older one for another node.
-func (v *visit) publishOwn() (string, error) {
+// publishOwn publishes to the caller's first subscription while an older one exists for another
+// node.
+func (v *authClient) publishOwn() (string, error) {
 	v.foreignSubscription()
 	reader := v.follow(v.node)
 	told, err := v.listen()

@@ -20,19 +20,19 @@ func TestOnlyLeaderReportsUnknownNodeAsRemoved(t *testing.T) {
 	tests := map[string]struct {
 		leader  LeaderInfo
 		node    string
-		removed bool // it is said that it was
+		removed bool // whether the node is reported as removed
 	}{
-		"the leader, of one it does not know":    {LeaderInfo{Self: true}, "new", true},
-		"a follower, of one it does not know":    {LeaderInfo{NodeID: "other", Addr: "h"}, "new", false},
-		"without a leader, of one it knows not":  {LeaderInfo{}, "new", false},
-		"a follower, of one it knows is removed": {LeaderInfo{NodeID: "other", Addr: "h"}, "gone", true},
+		"leader, unknown node":    {LeaderInfo{Self: true}, "new", true},
+		"follower, unknown node":  {LeaderInfo{NodeID: "other", Addr: "h"}, "new", false},
+		"no leader, unknown node": {LeaderInfo{}, "new", false},
+		"follower, removed node":  {LeaderInfo{NodeID: "other", Addr: "h"}, "gone", true},
 	}
 	for name, test := range tests {
 		l := &term{leader: test.leader}
 		srv := &server{cfg: Config{Authorizer: NewMembers(s.store, org), Now: time.Now, Leadership: l}}
 		_, err := srv.storedRole(Identity{NodeID: test.node, Org: org, Roles: []string{ca.ManagerOU}})
 		if model.KindOf(err) != model.Denied || strings.Contains(err.Error(), "was removed from the swarm") != test.removed {
-			t.Errorf("%s: it is told %v; that it was removed: want %t", name, err, test.removed)
+			t.Errorf("%s: got %v; want removed: %t", name, err, test.removed)
 		}
 	}
 }
@@ -49,25 +49,25 @@ func TestLeaderlessManagerAcceptsRecentlyPromotedPeer(t *testing.T) {
 	none, other := LeaderInfo{}, LeaderInfo{NodeID: "other", Addr: "h"}
 	tests := map[string]struct {
 		node   string
-		from   time.Time // of the manager's certificate that it shows
+		from   time.Time // start of the peer certificate's validity
 		leader LeaderInfo
 		heard  bool
 	}{
-		"a worker that was promoted":                  {"worker", stored.Add(time.Second), none, true},
-		"and leads":                                   {"worker", stored.Add(time.Second), LeaderInfo{NodeID: "worker", Addr: "h"}, true},
-		"but another leads, who would have said so":   {"worker", stored.Add(time.Second), other, false},
-		"a manager that was demoted, not certified":   {"worker", stored, none, false},
-		"a manager that was demoted and certified":    {"worker", stored.Add(-time.Hour), none, false},
-		"a worker of whom nothing says how old it is": {"bare", stored.Add(time.Hour), none, false},
-		"one that nobody has told of":                 {"new", stored, none, true},
-		"one that was removed":                        {"removed", stored.Add(time.Hour), none, false},
+		"a worker that was promoted":                {"worker", stored.Add(time.Second), none, true},
+		"promoted worker is the leader":             {"worker", stored.Add(time.Second), LeaderInfo{NodeID: "worker", Addr: "h"}, true},
+		"another manager is the leader":             {"worker", stored.Add(time.Second), other, false},
+		"a manager that was demoted, not certified": {"worker", stored, none, false},
+		"a manager that was demoted and certified":  {"worker", stored.Add(-time.Hour), none, false},
+		"worker of unknown age":                     {"bare", stored.Add(time.Hour), none, false},
+		"unknown node":                              {"new", stored, none, true},
+		"removed node":                              {"removed", stored.Add(time.Hour), none, false},
 	}
 	for name, test := range tests {
 		srv := &server{cfg: Config{Authorizer: NewMembers(s.store, org), Now: time.Now, Leadership: &term{leader: test.leader}}}
 		m := &method{full: "raft", service: api.Raft_ServiceDesc.ServiceName, roles: []string{ca.ManagerOU}}
 		_, err := srv.authorize(Identity{NodeID: test.node, Org: org, Roles: []string{ca.ManagerOU}, NotBefore: test.from}, m)
 		if heard := err == nil; heard != test.heard || !heard && model.KindOf(err) != model.Denied {
-			t.Errorf("%s: heard %t (%v), want %t", name, heard, err, test.heard)
+			t.Errorf("%s: received %t (%v), want %t", name, heard, err, test.heard)
 		}
 	}
 }

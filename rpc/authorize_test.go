@@ -88,7 +88,7 @@ func TestAuthorizationByRole(t *testing.T) {
 	}
 }
 
-func TestADemotedManagerActsAsAWorker(t *testing.T) {
+func TestDemotedManagerIsAuthorizedAsWorker(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.node(t, "n", api.NodeRole_WORKER)

@@ -16,8 +16,7 @@ import (
 	"skep/client"
 )
 
-// BenchmarkEmptyCall is what a call costs before it does anything: 64 callers
-// over 8 connections.
+// BenchmarkEmptyCall measures per-call overhead with 64 callers on 8 connections.
 func BenchmarkEmptyCall(b *testing.B) {
 	s := newSwarm(b)
 	s.node(b, "m2", api.NodeRole_MANAGER)
@@ -41,7 +40,7 @@ func BenchmarkEmptyCall(b *testing.B) {
 		})
 	}
 	b.Run("transport=tls", func(b *testing.B) {
-		addr := s.remote(b, Config{Leadership: &place{}}, h.register)
+		addr := s.remote(b, Config{Leadership: &leaderView{}}, h.register)
 		id := s.identity(b, "m2", org, api.NodeRole_MANAGER)
 		call(b, func() client.Clients { return dial(b, addr, id) })
 	})
@@ -51,7 +50,7 @@ func BenchmarkEmptyCall(b *testing.B) {
 			b.Fatal(err)
 		}
 		self := s.identity(b, "manager", org, api.NodeRole_MANAGER)
-		path := serve(b, l, Config{Credentials: LocalCredentials(self.ServerCredentials()), Local: Self(self, ""), Leadership: &place{}}, h.register)
+		path := serve(b, l, Config{Credentials: LocalCredentials(self.ServerCredentials()), Local: Self(self, ""), Leadership: &leaderView{}}, h.register)
 		call(b, func() client.Clients {
 			conn, err := client.DialSocket(path)
 			if err != nil {
@@ -63,8 +62,8 @@ func BenchmarkEmptyCall(b *testing.B) {
 	})
 }
 
-// BenchmarkForward is what a follower and the leader do together for a message of a stream,
-// and for a request, that the follower passes on.
+// BenchmarkForward measures the combined follower and leader cost of forwarding a stream message or
+// a unary request.
 func BenchmarkForward(b *testing.B) {
 	m := newManagers(b)
 	worker := m.identity(b, "worker", org, api.NodeRole_WORKER)

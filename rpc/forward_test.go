@@ -24,14 +24,14 @@ import (
 	"skep/store"
 )
 
-// place is one manager's view of who leads, with connections to the others.
-type place struct {
+// leaderView is one manager's view of the leader, with connections to its peers.
+type leaderView struct {
 	term
 	conns map[string]grpc.ClientConnInterface
 	link  atomic.Pointer[net.Conn] // the latest connection to another manager
 }
 
-func (p *place) Connect(leader LeaderInfo) (grpc.ClientConnInterface, error) {
+func (p *leaderView) Connect(leader LeaderInfo) (grpc.ClientConnInterface, error) {
 	return p.conns[leader.Addr], nil
 }
 
@@ -39,51 +39,51 @@ func (p *place) Connect(leader LeaderInfo) (grpc.ClientConnInterface, error) {
 type managers struct {
 	swarm
 	addrs  [3]string
-	places [3]*place
+	views  [3]*leaderView
 	ids    [3]*ca.Identity
-	served [3]*answers
+	served [3]*fakeHandlers
 }
 
-// answers are what a manager does with requests.
-type answers struct {
+// fakeHandlers holds a manager's scripted request handlers.
+type fakeHandlers struct {
 	api.UnimplementedControlServer
 	api.UnimplementedDispatcherServer
 	api.UnimplementedLogBrokerServer
 	api.UnimplementedNodeCAServer
 	skep.UnimplementedRolloutServer
 	calls    atomic.Int32
-	asked    atomic.Value // the session that was asked for last
+	asked    atomic.Value // the most recently requested session
 	remove   func(context.Context) error
 	sessions func(grpc.ServerStreamingServer[api.SessionMessage]) error
 	publish  func(grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse]) error
 	issue    func(context.Context)
 }
 
-func (a *answers) RemoveService(ctx context.Context, _ *api.RemoveServiceRequest) (*api.RemoveServiceResponse, error) {
+func (a *fakeHandlers) RemoveService(ctx context.Context, _ *api.RemoveServiceRequest) (*api.RemoveServiceResponse, error) {
 	a.calls.Add(1)
 	return &api.RemoveServiceResponse{}, a.remove(ctx)
 }
 
-func (a *answers) Pause(ctx context.Context, _ *skep.PauseRolloutRequest) (*skep.PauseRolloutResponse, error) {
+func (a *fakeHandlers) Pause(ctx context.Context, _ *skep.PauseRolloutRequest) (*skep.PauseRolloutResponse, error) {
 	a.calls.Add(1)
 	return &skep.PauseRolloutResponse{}, a.remove(ctx)
 }
 
-func (a *answers) Session(r *api.SessionRequest, stream grpc.ServerStreamingServer[api.SessionMessage]) error {
+func (a *fakeHandlers) Session(r *api.SessionRequest, stream grpc.ServerStreamingServer[api.SessionMessage]) error {
 	a.asked.Store(r.GetSessionId())
 	return a.sessions(stream)
 }
 
-func (a *answers) PublishLogs(stream grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse]) error {
+func (a *fakeHandlers) PublishLogs(stream grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse]) error {
 	return a.publish(stream)
 }
 
-func (a *answers) IssueNodeCertificate(ctx context.Context, _ *api.IssueNodeCertificateRequest) (*api.IssueNodeCertificateResponse, error) {
+func (a *fakeHandlers) IssueNodeCertificate(ctx context.Context, _ *api.IssueNodeCertificateRequest) (*api.IssueNodeCertificateResponse, error) {
 	a.issue(ctx)
 	return &api.IssueNodeCertificateResponse{}, nil
 }
 
-func (a *answers) register(r grpc.ServiceRegistrar) {
+func (a *fakeHandlers) register(r grpc.ServiceRegistrar) {
 	api.RegisterControlServer(r, a)
 	api.RegisterDispatcherServer(r, a)
 	api.RegisterLogBrokerServer(r, a)
@@ -99,15 +99,15 @@ func newManagers(t testing.TB) *managers {
 	for i, name := range []string{"m1", "m2", "m3"} {
 		m.node(t, name, api.NodeRole_MANAGER)
 		m.ids[i] = m.identity(t, name, org, api.NodeRole_MANAGER)
-		m.places[i] = &place{conns: map[string]grpc.ClientConnInterface{}}
-		m.places[i].barrier = func(context.Context) error { return nil }
-		m.served[i] = &answers{}
+		m.views[i] = &leaderView{conns: map[string]grpc.ClientConnInterface{}}
+		m.views[i].barrier = func(context.Context) error { return nil }
+		m.served[i] = &fakeHandlers{}
 		l := loopback(t)
 		m.addrs[i] = serve(t, l, Config{
-			Credentials: m.ids[i].ServerCredentials(), Authorizer: NewMembers(m.store, org), Leadership: m.places[i], Addr: l.Addr().String(),
+			Credentials: m.ids[i].ServerCredentials(), Authorizer: NewMembers(m.store, org), Leadership: m.views[i], Addr: l.Addr().String(),
 		}, m.served[i].register)
 	}
-	for i, p := range m.places {
+	for i, p := range m.views {
 		for _, addr := range m.addrs {
 			conn, err := client.Dial(addr, m.ids[i].ClientCredentials(ca.ManagerOU), grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 				conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
@@ -125,14 +125,14 @@ func newManagers(t testing.TB) *managers {
 	return m
 }
 
-// lead tells all who leads.
+// lead sets the leader on every manager.
 func (m *managers) lead(leader int) {
-	for i, p := range m.places {
+	for i, p := range m.views {
 		p.elect(LeaderInfo{Self: i == leader, NodeID: m.ids[leader].NodeID(), Addr: m.addrs[leader]})
 	}
 }
 
-func TestARequestIsForwardedWithItsCallerHeadersAndDeadline(t *testing.T) {
+func TestForwardingKeepsCallerHeadersAndDeadline(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	var seen Identity
@@ -257,7 +257,7 @@ func TestLeaderResponseArrivesWhileClientIsSending(t *testing.T) {
 	}
 }
 
-func TestACallerWithoutRightsIsRefusedThroughAFollowerToo(t *testing.T) {
+func TestUnauthorizedCallerIsRejectedViaFollower(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	m.served[0].remove = func(context.Context) error { return nil }
@@ -273,20 +273,20 @@ func TestACallerWithoutRightsIsRefusedThroughAFollowerToo(t *testing.T) {
 		{"removed", m.identity(t, "removed", org, manager)},
 	}
 	for _, test := range tests {
-		for place, addr := range map[string]string{"leader": m.addrs[0], "follower": m.addrs[1]} {
+		for via, addr := range map[string]string{"leader": m.addrs[0], "follower": m.addrs[1]} {
 			c := dial(t, addr, test.id).Control
 			for what, ctx := range map[string]context.Context{"plain": t.Context(), "forged": forged, "redirected": redirected} {
 				_, err := c.RemoveService(ctx, &api.RemoveServiceRequest{})
 				code := status.Code(err)
-				// Who says that it passes a request on to a follower gets no further.
-				if code != codes.PermissionDenied && (place == "leader" || what == "plain" || code != codes.ResourceExhausted) {
-					t.Errorf("%s, %s, %s: %v", test.name, place, what, err)
+				// A follower rejects a request that is marked as already forwarded.
+				if code != codes.PermissionDenied && (via == "leader" || what == "plain" || code != codes.ResourceExhausted) {
+					t.Errorf("%s, %s, %s: %v", test.name, via, what, err)
 				}
 			}
 		}
 	}
 	if n := m.served[0].calls.Load(); n != 0 {
-		t.Errorf("%d requests were carried out", n)
+		t.Errorf("%d requests were handled", n)
 	}
 }
 
@@ -298,7 +298,7 @@ func TestSocketCallerIsForwardedAsManager(t *testing.T) {
 	}
 	direct := Identity{NodeID: "m2", Org: org, Roles: []string{ca.ManagerOU}}
 	if got := forwardedIdentity(md(Identity{NodeID: "m2", Local: true}), direct); got.NodeID != "m2" || got.Forwarder != "" {
-		t.Errorf("of the socket: %+v", got)
+		t.Errorf("socket caller: %+v", got)
 	}
 	if got := forwardedIdentity(md(Identity{Addr: "10.0.0.9:1"}), direct); got.NodeID != "" || got.Org != "" || len(got.Roles) != 0 || got.Forwarder != "m2" {
 		t.Errorf("without a certificate: %+v", got)
@@ -309,24 +309,24 @@ func TestRequestIsForwardedOnlyOnce(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	m.served[2].remove = func(context.Context) error { return nil }
-	// The second believes in the first, which follows the third.
-	m.places[0].elect(LeaderInfo{NodeID: "m3", Addr: m.addrs[2]})
+	// The second manager follows the first, which follows the third.
+	m.views[0].elect(LeaderInfo{NodeID: "m3", Addr: m.addrs[2]})
 	ctx := metadata.AppendToOutgoingContext(t.Context(), metaRedirect, "10.0.0.1:1")
 	if _, err := dial(t, m.addrs[0], m.ids[1]).Control.RemoveService(ctx, &api.RemoveServiceRequest{}); status.Code(err) != codes.ResourceExhausted {
-		t.Errorf("passed on twice: %v", err)
+		t.Errorf("forwarded twice: %v", err)
 	}
-	m.places[2].elect(LeaderInfo{Self: true})
-	timer := time.AfterFunc(retryPause, func() { m.places[1].elect(LeaderInfo{NodeID: "m3", Addr: m.addrs[2]}) })
+	m.views[2].elect(LeaderInfo{Self: true})
+	timer := time.AfterFunc(retryPause, func() { m.views[1].elect(LeaderInfo{NodeID: "m3", Addr: m.addrs[2]}) })
 	defer timer.Stop()
 	if _, err := dial(t, m.addrs[1], m.ids[1]).Control.RemoveService(t.Context(), &api.RemoveServiceRequest{}); err != nil {
-		t.Errorf("after the follower heard of its leader: %v", err)
+		t.Errorf("after the follower learned the leader: %v", err)
 	}
 	if n := m.served[2].calls.Load(); n != 1 {
 		t.Errorf("carried out %d times, want once", n)
 	}
 }
 
-func TestAWriteWhoseAnswerIsLostHasAnUnknownOutcomeAndIsNotRepeated(t *testing.T) {
+func TestWriteWithLostResponseIsNotRetried(t *testing.T) {
 	t.Parallel()
 	for name, write := range map[string]func(context.Context, grpc.ClientConnInterface) error{
 		"of a service": func(ctx context.Context, c grpc.ClientConnInterface) error {
@@ -342,7 +342,7 @@ func TestAWriteWhoseAnswerIsLostHasAnUnknownOutcomeAndIsNotRepeated(t *testing.T
 			t.Parallel()
 			m := newManagers(t)
 			m.served[0].remove = func(ctx context.Context) error {
-				_ = (*m.places[1].link.Load()).Close() // while the answer is due
+				_ = (*m.views[1].link.Load()).Close() // before the response is sent
 				<-ctx.Done()
 				return nil
 			}
@@ -378,7 +378,7 @@ func TestLocalMethodsAreNotForwarded(t *testing.T) {
 func TestReadIsAuthorizedAfterBarrier(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
-	m.places[1].barrier = func(ctx context.Context) error { // this manager learns of the removal only now
+	m.views[1].barrier = func(ctx context.Context) error { // this manager learns of the removal only now
 		return m.store.Update(ctx, func(tx *store.Tx) error { return tx.Remove(store.KindNode, "m3") })
 	}
 	if _, err := dial(t, m.addrs[1], m.ids[2]).Control.GetNode(t.Context(), &api.GetNodeRequest{}); status.Code(err) != codes.PermissionDenied {
@@ -399,11 +399,11 @@ func TestNonManagerCannotForward(t *testing.T) {
 	}
 	for who, id := range map[string]*ca.Identity{
 		"worker":  m.identity(t, "worker", org, api.NodeRole_WORKER),
-		"demoted": m.identity(t, "demoted", org, api.NodeRole_MANAGER), // a moment ago it was a manager, and passed on what others ask
+		"demoted": m.identity(t, "demoted", org, api.NodeRole_MANAGER), // recently a manager that forwarded requests
 	} {
-		for place, addr := range map[string]string{"leader": m.addrs[0], "follower": m.addrs[1]} {
-			if who == "demoted" && place == "follower" {
-				continue // refused as a loop, whoever it is
+		for via, addr := range map[string]string{"leader": m.addrs[0], "follower": m.addrs[1]} {
+			if who == "demoted" && via == "follower" {
+				continue // rejected as a forwarding loop for every caller
 			}
 			c := dial(t, addr, id)
 			for what, said := range claims {
@@ -413,12 +413,12 @@ func TestNonManagerCannotForward(t *testing.T) {
 					_, err = session.Recv()
 				}
 				if status.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), "cannot forward requests") {
-					t.Errorf("%s, %s, %s: a session ends with %v", who, place, what, err)
+					t.Errorf("%s, %s, %s: a session ends with %v", who, via, what, err)
 				}
 				if _, err := c.NodeCA.IssueNodeCertificate(ctx, &api.IssueNodeCertificateRequest{}); err != nil {
-					t.Errorf("%s, %s, %s: what is open to all: %v", who, place, what, err)
+					t.Errorf("%s, %s, %s: public method: %v", who, via, what, err)
 				} else if id := <-seen; id.NodeID != "" || id.Org != "" || len(id.Roles) != 0 {
-					t.Errorf("%s, %s, %s: it is seen as %+v", who, place, what, id)
+					t.Errorf("%s, %s, %s: caller is %+v", who, via, what, id)
 				}
 			}
 		}
@@ -457,10 +457,10 @@ func TestCancellationReachesLeader(t *testing.T) {
 		<-began
 		cancel()
 		if err := <-ended; !errors.Is(err, context.Canceled) {
-			t.Errorf("%s: at the leader it ends with %v", name, err)
+			t.Errorf("%s: the leader got %v", name, err)
 		}
 		if err := <-result; status.Code(err) != codes.Canceled {
-			t.Errorf("%s: the caller hears %v", name, err)
+			t.Errorf("%s: the caller got %v", name, err)
 		}
 	}
 }
@@ -487,7 +487,7 @@ func TestForwardedStreamKeepsHeadersAndTrailers(t *testing.T) {
 	}
 	var trailer metadata.MD
 	if _, err := c.Control.RemoveService(t.Context(), &api.RemoveServiceRequest{}, grpc.Trailer(&trailer)); err != nil || first(trailer, "last") != "word" {
-		t.Errorf("of a unary call: trailers %v, error %v", trailer, err)
+		t.Errorf("unary call: trailers %v, error %v", trailer, err)
 	}
 }
 
@@ -513,7 +513,7 @@ func TestLeaderLossIsRetryableOnStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.lead(2)
-	_ = (*m.places[1].link.Load()).Close()
+	_ = (*m.views[1].link.Load()).Close()
 	if _, err := session.Recv(); !safeToRetry(err) {
 		t.Errorf("the stream ends with %v", err)
 	}
@@ -522,7 +522,7 @@ func TestLeaderLossIsRetryableOnStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	if msg, err := session.Recv(); err != nil || msg.GetSessionId() != "of the next leader" {
-		t.Errorf("the next stream says %v, %v", msg, err)
+		t.Errorf("the next stream returned %v, %v", msg, err)
 	}
 }
 
@@ -544,9 +544,9 @@ func TestForwardedMessagesAreNotDecoded(t *testing.T) {
 		name, request, answer string
 		code                  codes.Code
 	}{
-		{"what is known to none of them", "\x12\x01a" + unknown, "\x0a\x01a" + unknown, codes.OK},
+		{"unknown field", "\x12\x01a" + unknown, "\x0a\x01a" + unknown, codes.OK},
 		{"nothing", "", unknown, codes.OK},
-		{"what is no message is for the leader to refuse", "\x12\x7f", "", codes.Internal},
+		{"malformed message is rejected by the leader", "\x12\x7f", "", codes.Internal},
 	} {
 		stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, api.Dispatcher_Session_FullMethodName, grpc.ForceCodecV2(newFrameCodec()))
 		if err != nil {
@@ -560,9 +560,9 @@ func TestForwardedMessagesAreNotDecoded(t *testing.T) {
 			t.Errorf("%s: %q, %v, want %q, %v", test.name, answer.data, err, test.answer, test.code)
 		}
 	}
-	// Also by the one that comes to lead meanwhile.
+	// The same applies if the follower becomes leader in the meantime.
 	r := &replayStream{codec: newFrameCodec(), read: &frame{data: []byte("\x12\x7f")}}
 	if err := r.RecvMsg(&api.SessionRequest{}); status.Code(err) != codes.Internal {
-		t.Errorf("read again, what is no message gives %v", err)
+		t.Errorf("replaying a malformed message returned %v", err)
 	}
 }

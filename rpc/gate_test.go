@@ -30,12 +30,12 @@ func TestGateWaitsForRequests(t *testing.T) {
 		time.AfterFunc(3*time.Second, g.leave)
 		time.AfterFunc(2*time.Second, func() {
 			if err := g.enter(); model.KindOf(err) != model.Unavailable {
-				t.Errorf("who comes late is told %v", err)
+				t.Errorf("request after close: got %v", err)
 			}
 		})
 		g.Close(t.Context())
 		if took := time.Since(began); took != 3*time.Second {
-			t.Errorf("it closed after %s, want to wait for the last one", took)
+			t.Errorf("closed after %s, want to wait for the last request", took)
 		}
 	})
 }
@@ -45,7 +45,7 @@ func TestIdleGateClosesImmediately(t *testing.T) {
 	var g Gate
 	g.Close(t.Context())
 	if err := g.enter(); model.KindOf(err) != model.Unavailable {
-		t.Errorf("who comes late is told %v", err)
+		t.Errorf("request after close: got %v", err)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestGateCloseHonorsContext(t *testing.T) {
 		defer cancel()
 		g.Close(ctx)
 		if ctx.Err() == nil {
-			t.Error("it closed with a request inside")
+			t.Error("the gate closed with a request in flight")
 		}
 		g.leave()
 	})
@@ -86,7 +86,7 @@ func TestGateStaggersStreamCancellation(t *testing.T) {
 				streams.Go(func() {
 					<-ctx.Done()
 					if err := g.removeStream(stream, ctx.Err()); status.Code(err) != codes.Unavailable {
-						t.Errorf("its caller is told %v, want to ask another manager", err)
+						t.Errorf("the caller got %v, want a retry on another manager", err)
 					}
 					mu.Lock()
 					defer mu.Unlock()
@@ -100,10 +100,10 @@ func TestGateStaggersStreamCancellation(t *testing.T) {
 		}
 		streams.Wait()
 		if len(ended) < nodes/2 {
-			t.Errorf("%d nodes ended at %d times", nodes, len(ended))
+			t.Errorf("%d streams ended at %d distinct times", nodes, len(ended))
 		}
 		if _, err := g.addStream("late", nil); model.KindOf(err) != model.Unavailable {
-			t.Errorf("who comes late is told %v", err)
+			t.Errorf("request after close: got %v", err)
 		}
 	})
 }
@@ -119,7 +119,7 @@ func TestShutdownErrorDependsOnCaller(t *testing.T) {
 	}{{t.Context(), session, false}, {passed, session, true}, {t.Context(), &method{service: "Control"}, true}} {
 		err := statusOf(c.method.shutdownError(c.ctx, errStopping()))
 		if _, advised := model.RetryAfter(err); advised != c.advised || status.Code(err) != codes.Unavailable {
-			t.Errorf("%s is told %v, advised to try again: %t, want %t", c.method.service, err, advised, c.advised)
+			t.Errorf("%s: got %v, retryable: %t, want %t", c.method.service, err, advised, c.advised)
 		}
 	}
 }

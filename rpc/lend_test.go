@@ -14,7 +14,7 @@ import (
 	"skep/client"
 )
 
-func TestALentSocketServesAnotherAfterItsReturn(t *testing.T) {
+func TestLentSocketIsReusable(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "s")
 	socket, err := ListenLocal(path)
@@ -58,7 +58,7 @@ func TestALentSocketServesAnotherAfterItsReturn(t *testing.T) {
 		began := time.Now()
 		stop()
 		if took := time.Since(began); took > connectTimeout/2 {
-			t.Errorf("a client that says nothing held up the end for %s", took)
+			t.Errorf("a silent client delayed shutdown by %s", took)
 		}
 		_ = silent.Close() // the server has closed it
 		if err := loan.Return(); err != nil {

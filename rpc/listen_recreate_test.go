@@ -17,8 +17,7 @@ import (
 	"skep/internal/testing/logtest"
 )
 
-// Fault 47 in docs/faults.md: the socket is removed while a node answers there, and its
-// directory with it.
+// Fault 47 in docs/faults.md: the socket and its directory are deleted while in use.
 func TestDeletedSocketIsRecreated(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "run")
@@ -67,11 +66,11 @@ func TestDeletedSocketIsRecreated(t *testing.T) {
 		}
 	}
 	if !strings.Contains(log.String(), "recreated deleted socket") {
-		t.Errorf("the log says %q", log)
+		t.Errorf("unexpected log: %q", log)
 	}
 }
 
-// Fault 47 in docs/faults.md: something else is there.
+// Fault 47 in docs/faults.md: another file replaces the socket.
 func TestReplacedSocketIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "s")
@@ -87,6 +86,6 @@ func TestReplacedSocketIsLeftAlone(t *testing.T) {
 		t.Error(err)
 	}
 	if data, err := os.ReadFile(path); string(data) != "precious" {
-		t.Errorf("it is %q now: %v", data, err)
+		t.Errorf("the file now contains %q: %v", data, err)
 	}
 }

@@ -23,7 +23,7 @@ import (
 	"skep/client"
 )
 
-// Fault 47 in docs/faults.md: its permissions.
+// Fault 47 in docs/faults.md: socket permissions.
 func TestSocketPermissions(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "made")
@@ -51,10 +51,10 @@ func TestExistingFileAtSocketPath(t *testing.T) {
 	tests := []struct {
 		name string
 		put  func(t *testing.T, path string)
-		want string // empty: it is replaced
+		want string // empty if the file is replaced
 	}{
 		{"nothing", func(*testing.T, string) {}, ""},
-		{"the socket of an ended process", func(t *testing.T, path string) {
+		{"stale socket", func(t *testing.T, path string) {
 			l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 			if err != nil {
 				t.Fatal(err)
@@ -64,7 +64,7 @@ func TestExistingFileAtSocketPath(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, ""},
-		{"a socket that is served", func(t *testing.T, path string) {
+		{"live socket", func(t *testing.T, path string) {
 			l, err := ListenLocal(path)
 			if err != nil {
 				t.Fatal(err)
@@ -107,14 +107,14 @@ func TestExistingFileAtSocketPath(t *testing.T) {
 				t.Fatalf("error %v, want %q", err, test.want)
 			}
 			if after, err := os.Lstat(path); err != nil || !os.SameFile(before, after) {
-				t.Errorf("it was touched: %v", err)
+				t.Errorf("the existing file was modified: %v", err)
 			}
 		})
 	}
 }
 
-// Fault 47 in docs/faults.md: it was removed while it was served.
-func TestClosingLeavesTheSocketOfASuccessor(t *testing.T) {
+// Fault 47 in docs/faults.md: the socket is deleted while in use.
+func TestCloseKeepsSuccessorSocket(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "s")
 	first, err := ListenLocal(path)
@@ -139,10 +139,9 @@ func TestClosingLeavesTheSocketOfASuccessor(t *testing.T) {
 	}
 }
 
-// TestListenAfterSocketWasDeleted removes the socket of a server that runs. Who
-// is connected stays so; whoever starts there next gets a socket of its own, with its own mode, and
-// the first one's end does not take it away.
-// Fault 47 in docs/faults.md.
+// Fault 47 in docs/faults.md: a running server's socket is deleted. Existing connections survive.
+// The next server creates its own socket with its own mode, and stopping the first server does not
+// remove it.
 func TestListenAfterSocketWasDeleted(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "s")
@@ -203,13 +202,12 @@ func TestListenAfterSocketWasDeleted(t *testing.T) {
 	}
 }
 
-// TestSocketOwnedByAnotherUser puts the socket of another user there: one whose process has ended
-// is replaced by one that is this process's, one that is served is left alone.
-// Fault 47 in docs/faults.md: a foreign owner.
+// Fault 47 in docs/faults.md: another user owns the socket. A stale socket is replaced and a live
+// one is left alone.
 func TestSocketOwnedByAnotherUser(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
-		t.Skip("only root can give a socket to another user")
+		t.Skip("changing a socket's owner requires root")
 	}
 	const other = 12345
 	for _, served := range []bool{false, true} {
@@ -235,7 +233,7 @@ func TestSocketOwnedByAnotherUser(t *testing.T) {
 		owner := info.Sys().(*syscall.Stat_t).Uid
 		if served {
 			if err == nil || !strings.Contains(err.Error(), "in use by another process") || owner != other {
-				t.Errorf("the socket that somebody else serves: error %v, and its owner is %d", err, owner)
+				t.Errorf("another user's live socket: error %v, owner %d", err, owner)
 			}
 			continue
 		}
@@ -243,7 +241,7 @@ func TestSocketOwnedByAnotherUser(t *testing.T) {
 			t.Fatal(err)
 		}
 		if owner != 0 || info.Mode() != fs.ModeSocket|0o660 {
-			t.Errorf("the socket that took the place of somebody else's is of %d with mode %v", owner, info.Mode())
+			t.Errorf("the replacement socket has owner %d and mode %v", owner, info.Mode())
 		}
 		if err := own.Close(); err != nil {
 			t.Error(err)
@@ -251,7 +249,7 @@ func TestSocketOwnedByAnotherUser(t *testing.T) {
 	}
 }
 
-func TestAPathThatIsTooLongIsNamed(t *testing.T) {
+func TestSocketPathTooLong(t *testing.T) {
 	t.Parallel()
 	_, err := ListenLocal(filepath.Join(t.TempDir(), strings.Repeat("x", 110)))
 	if err == nil || !strings.Contains(err.Error(), "choose a shorter one") {
@@ -259,7 +257,7 @@ func TestAPathThatIsTooLongIsNamed(t *testing.T) {
 	}
 }
 
-func TestAnOccupiedPortIsNamed(t *testing.T) {
+func TestPortInUse(t *testing.T) {
 	t.Parallel()
 	l := loopback(t)
 	defer l.Close()
@@ -272,13 +270,12 @@ func TestAnOccupiedPortIsNamed(t *testing.T) {
 	}
 }
 
-// skipping is TLS as the reference's CLI speaks it over the socket: nothing is
-// verified, no certificate shown.
-func skipping() credentials.TransportCredentials {
+// unverifiedTLS matches SwarmKit's CLI on the socket: no verification and no client certificate.
+func unverifiedTLS() credentials.TransportCredentials {
 	return credentials.NewTLS(&tls.Config{InsecureSkipVerify: true})
 }
 
-func TestTheSocketServesPlainAndTLS(t *testing.T) {
+func TestSocketServesPlaintextAndTLS(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	self := s.identity(t, "manager", org, api.NodeRole_MANAGER)
@@ -293,7 +290,7 @@ func TestTheSocketServesPlainAndTLS(t *testing.T) {
 	}, health{check: func(ctx context.Context) error { callers <- Caller(ctx); return nil }}.register)
 	for name, options := range map[string][]grpc.DialOption{
 		"plain":                        nil,
-		"TLS without a certificate":    {grpc.WithTransportCredentials(skipping())},
+		"TLS without a certificate":    {grpc.WithTransportCredentials(unverifiedTLS())},
 		"TLS with a worker's identity": {grpc.WithTransportCredentials(s.identity(t, "w", org, api.NodeRole_WORKER).ClientCredentials(ca.ManagerOU))},
 	} {
 		conn, err := client.DialSocket(path, options...)
@@ -313,7 +310,7 @@ func TestTheSocketServesPlainAndTLS(t *testing.T) {
 	}
 }
 
-func TestASocketWithoutACertificateServesPlainOnly(t *testing.T) {
+func TestSocketWithoutCertificateServesPlaintextOnly(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "s")
 	l, err := ListenLocal(path)
@@ -330,7 +327,7 @@ func TestASocketWithoutACertificateServesPlainOnly(t *testing.T) {
 	if _, err := client.New(plain).Health.Check(t.Context(), &api.HealthCheckRequest{}); err != nil {
 		t.Error(err)
 	}
-	secure, err := client.DialSocket(path, grpc.WithTransportCredentials(skipping()))
+	secure, err := client.DialSocket(path, grpc.WithTransportCredentials(unverifiedTLS()))
 	if err != nil {
 		t.Fatal(err)
 	}

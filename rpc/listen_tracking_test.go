@@ -13,11 +13,10 @@ import (
 	"skep/api"
 )
 
-// A server that waited for whoever connects and says nothing would be stopped by
-// the first port scan for as long as it likes.
+// A client that connects and sends nothing, such as a port scanner, must not block shutdown.
 func TestSilentClientDoesNotDelayStop(t *testing.T) {
 	t.Parallel()
-	const patience = connectTimeout / 4 // far less than a handshake may take
+	const maxWait = connectTimeout / 4 // well below the handshake timeout
 	s := newSwarm(t)
 	local := Config{Credentials: LocalCredentials(nil), Local: func() Identity { return Identity{NodeID: "m"} }}
 	remote := Config{
@@ -65,8 +64,8 @@ func TestSilentClientDoesNotDelayStop(t *testing.T) {
 			<-watched.begun
 			began := time.Now()
 			test.end(g)
-			if took := time.Since(began); took > patience {
-				t.Errorf("the end took %v", took)
+			if took := time.Since(began); took > maxWait {
+				t.Errorf("shutdown took %v", took)
 			}
 			if err := <-served; err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 				t.Error(err)
@@ -75,7 +74,7 @@ func TestSilentClientDoesNotDelayStop(t *testing.T) {
 	}
 }
 
-// watched is a listener that tells when the server begins with a connection.
+// watched is a listener that signals when the server starts handling a connection.
 type watched struct {
 	net.Listener
 	begun chan struct{}
@@ -98,7 +97,7 @@ func (c watchedConn) SetDeadline(t time.Time) error {
 	return c.Conn.SetDeadline(t)
 }
 
-func TestARequestInFlightOutlivesTheListener(t *testing.T) {
+func TestInFlightRequestOutlivesListener(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.node(t, "m2", api.NodeRole_MANAGER)
@@ -127,7 +126,7 @@ func TestARequestInFlightOutlivesTheListener(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Error(err)
 	}
-	<-served // nothing is accepted any more
+	<-served // the server has stopped accepting
 	close(answer)
 	if err := <-done; err != nil {
 		t.Errorf("the request ended with %v", err)

@@ -37,9 +37,9 @@ import (
 	"skep/store"
 )
 
-// office are two managers with what they serve to nodes: m1 leads, m2 passes on. Both look
-// at one store.
-type office struct {
+// authCluster runs the node-facing services of two managers on one store. m1 is the leader and m2
+// forwards.
+type authCluster struct {
 	t      *testing.T
 	store  *store.Store
 	root   *ca.Root
@@ -47,25 +47,25 @@ type office struct {
 	tokens *api.JoinTokens
 	remote [2]string
 	socket [2]string
-	known  map[string]bool // the nodes of the store at the beginning
+	known  map[string]bool // the nodes initially in the store
 }
 
 const swarmID = "thecluster"
 
-// leads is what a manager of an office knows of raft.
-type leads struct {
+// fixedLeader is a manager's raft view in an authCluster.
+type fixedLeader struct {
 	leader rpc.LeaderInfo
 	conn   grpc.ClientConnInterface
 }
 
-func (l *leads) Leader() (rpc.LeaderInfo, <-chan struct{})                { return l.leader, nil }
-func (l *leads) ReadBarrier(context.Context) error                        { return nil }
-func (l *leads) Connect(rpc.LeaderInfo) (grpc.ClientConnInterface, error) { return l.conn, nil }
-func (l *leads) Joined() bool                                             { return true }
-func (l *leads) Absence() string                                          { return "" }
+func (l *fixedLeader) Leader() (rpc.LeaderInfo, <-chan struct{})                { return l.leader, nil }
+func (l *fixedLeader) ReadBarrier(context.Context) error                        { return nil }
+func (l *fixedLeader) Connect(rpc.LeaderInfo) (grpc.ClientConnInterface, error) { return l.conn, nil }
+func (l *fixedLeader) Joined() bool                                             { return true }
+func (l *fixedLeader) Absence() string                                          { return "" }
 
-// newOffice returns one with so many managers, and their sockets if need be.
-func newOffice(t *testing.T, managers int, sockets bool) *office {
+// newAuthCluster starts the given number of managers, optionally with sockets.
+func newAuthCluster(t *testing.T, managers int, sockets bool) *authCluster {
 	t.Helper()
 	root, key, _, err := ca.Bootstrap(swarmID, "m1", time.Now(), 0)
 	if err != nil {
@@ -79,7 +79,7 @@ func newOffice(t *testing.T, managers int, sockets bool) *office {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := &office{t: t, store: store.NewLocal(store.Config{}), root: root, signer: signer, tokens: rootCA.GetJoinTokens(), known: map[string]bool{}}
+	o := &authCluster{t: t, store: store.NewLocal(store.Config{}), root: root, signer: signer, tokens: rootCA.GetJoinTokens(), known: map[string]bool{}}
 	o.fill(rootCA)
 	newID := func() string { return model.NewID(rand.Reader) }
 	var leader *grpc.ClientConn
@@ -104,7 +104,7 @@ func newOffice(t *testing.T, managers int, sockets bool) *office {
 			t.Fatal(err)
 		}
 		o.remote[i] = l.Addr().String()
-		p := &leads{leader: rpc.LeaderInfo{Self: i == 0, NodeID: "m1", Addr: o.remote[0]}}
+		p := &fixedLeader{leader: rpc.LeaderInfo{Self: i == 0, NodeID: "m1", Addr: o.remote[0]}}
 		if i == 0 {
 			o.run(d)
 			if leader, err = client.Dial(o.remote[0], o.identity("m2", swarmID, api.NodeRole_MANAGER).ClientCredentials(ca.ManagerOU)); err != nil {
@@ -131,7 +131,7 @@ func newOffice(t *testing.T, managers int, sockets bool) *office {
 }
 
 // fill makes two networks, nodes, and a task and a volume for each.
-func (o *office) fill(rootCA *api.RootCA) {
+func (o *authCluster) fill(rootCA *api.RootCA) {
 	o.t.Helper()
 	objects := []store.Object{&api.Cluster{
 		Id: swarmID, RootCa: rootCA, Spec: &api.ClusterSpec{Annotations: &api.Annotations{Name: "default"}},
@@ -168,8 +168,8 @@ func (o *office) fill(rootCA *api.RootCA) {
 	}
 }
 
-// run has a dispatcher serve nodes until the test ends.
-func (o *office) run(d *dispatcher.Dispatcher) {
+// run runs a dispatcher until the test ends.
+func (o *authCluster) run(d *dispatcher.Dispatcher) {
 	o.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -185,7 +185,7 @@ func (o *office) run(d *dispatcher.Dispatcher) {
 	}
 }
 
-func (o *office) serve(l net.Listener, cfg rpc.Config, register ...func(grpc.ServiceRegistrar)) {
+func (o *authCluster) serve(l net.Listener, cfg rpc.Config, register ...func(grpc.ServiceRegistrar)) {
 	o.t.Helper()
 	g, err := rpc.NewServer(cfg, register...)
 	if err != nil {
@@ -201,7 +201,7 @@ func (o *office) serve(l net.Listener, cfg rpc.Config, register ...func(grpc.Ser
 	})
 }
 
-func (o *office) identity(id, org string, role api.NodeRole) *ca.Identity {
+func (o *authCluster) identity(id, org string, role api.NodeRole) *ca.Identity {
 	o.t.Helper()
 	key, err := ca.NewKey()
 	if err != nil {
@@ -222,8 +222,8 @@ func (o *office) identity(id, org string, role api.NodeRole) *ca.Identity {
 	return ca.NewIdentity(o.root, cert, nil)
 }
 
-// certificate is what an asker shows.
-func (o *office) certificate(a asker) []tls.Certificate {
+// certificate is the certificate that a principal presents.
+func (o *authCluster) certificate(a principal) []tls.Certificate {
 	o.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -241,16 +241,16 @@ func (o *office) certificate(a asker) []tls.Certificate {
 	return []tls.Certificate{{Certificate: [][]byte{block.Bytes}, PrivateKey: key}}
 }
 
-// asker is a column of the table: who asks, and what it says of itself.
-type asker struct {
+// principal is a column of the table: a caller and the identity it claims.
+type principal struct {
 	name, id, org string
 	role          api.NodeRole
 	forges        bool
 }
 
-func askers() []asker {
+func principals() []principal {
 	const worker, manager = api.NodeRole_WORKER, api.NodeRole_MANAGER
-	return []asker{
+	return []principal{
 		{name: "no cert"},
 		{name: "wrong org", id: "m3", org: "other", role: manager},
 		{name: "worker", id: "worker", org: swarmID, role: worker},
@@ -263,30 +263,30 @@ func askers() []asker {
 	}
 }
 
-// visit is one of them at a manager of an office.
-type visit struct {
-	*office
+// authClient is a principal connected to one manager.
+type authClient struct {
+	*authCluster
 	client.Clients
 	ctx context.Context
-	// node is who it is by its certificate; of who has none, the worker.
+	// node is the node ID in the certificate, or the worker's ID if there is no certificate.
 	node string
 }
 
-func (o *office) visit(a asker, place int) *visit {
+func (o *authCluster) authClient(a principal, managerIndex int) *authClient {
 	o.t.Helper()
 	var conn *grpc.ClientConn
 	var err error
-	v := &visit{office: o, ctx: o.t.Context(), node: "worker"}
+	v := &authClient{authCluster: o, ctx: o.t.Context(), node: "worker"}
 	if a.name == "unix socket" {
-		v.node = []string{"m1", "m2"}[place]
-		conn, err = client.DialSocket(o.socket[place])
+		v.node = []string{"m1", "m2"}[managerIndex]
+		conn, err = client.DialSocket(o.socket[managerIndex])
 	} else {
 		cfg := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12} //nolint:gosec // the servers are on trial, not the client
 		if a.id != "" {
 			v.node = a.id
 			cfg.Certificates = o.certificate(a)
 		}
-		conn, err = client.Dial(o.remote[place], credentials.NewTLS(cfg))
+		conn, err = client.Dial(o.remote[managerIndex], credentials.NewTLS(cfg))
 	}
 	if err != nil {
 		o.t.Fatal(err)
@@ -300,7 +300,7 @@ func (o *office) visit(a asker, place int) *visit {
 }
 
 // register opens a session and returns its first message.
-func (v *visit) register() (*api.SessionMessage, error) {
+func (v *authClient) register() (*api.SessionMessage, error) {
 	stream, err := v.Dispatcher.Session(v.ctx, &api.SessionRequest{})
 	if err != nil {
 		return nil, err
@@ -308,13 +308,13 @@ func (v *visit) register() (*api.SessionMessage, error) {
 	return stream.Recv()
 }
 
-// other is another node, at the leader.
-func (v *visit) other() *visit {
-	return v.visit(asker{id: "other", org: swarmID, role: api.NodeRole_WORKER}, 0)
+// other connects to the leader as another node.
+func (v *authClient) other() *authClient {
+	return v.authClient(principal{id: "other", org: swarmID, role: api.NodeRole_WORKER}, 0)
 }
 
-// foreign is a session of another node, which has registered at the leader.
-func (v *visit) foreign() string {
+// foreign returns a session that another node opened on the leader.
+func (v *authClient) foreign() string {
 	v.t.Helper()
 	message, err := v.other().register()
 	if err != nil {
@@ -323,10 +323,10 @@ func (v *visit) foreign() string {
 	return message.GetSessionId()
 }
 
-// words are what became of a request.
-func words(said string, err error) string {
+// outcomeText describes the result of a request.
+func outcomeText(result string, err error) string {
 	if err == nil {
-		return said
+		return result
 	}
 	if code := status.Code(err); code != codes.PermissionDenied {
 		return fmt.Sprintf("%v: %s", code, status.Convert(err).Message())
@@ -334,7 +334,7 @@ func words(said string, err error) string {
 	return "denied"
 }
 
-func (v *visit) issue(token string) (string, error) {
+func (v *authClient) issue(token string) (string, error) {
 	key, err := ca.NewKey()
 	if err != nil {
 		return "", err
@@ -355,13 +355,13 @@ func (v *visit) issue(token string) (string, error) {
 	return "that of " + r.GetNodeId() + ", as " + as, nil
 }
 
-func (v *visit) certificateOf(node string) (string, error) {
+func (v *authClient) certificateOf(node string) (string, error) {
 	r, err := v.NodeCA.NodeCertificateStatus(v.ctx, &api.NodeCertificateStatusRequest{NodeId: node})
 	return string(r.GetCertificate().GetCertificate()), err
 }
 
-// assigned names the tasks and volumes that a session is told of.
-func (v *visit) assigned(session string) (string, error) {
+// assigned lists the tasks and volumes sent to a session.
+func (v *authClient) assigned(session string) (string, error) {
 	stream, err := v.Dispatcher.Assignments(v.ctx, &api.AssignmentsRequest{SessionId: session})
 	if err != nil {
 		return "", err
@@ -374,8 +374,8 @@ func (v *visit) assigned(session string) (string, error) {
 	return strings.Join(told, ", "), err
 }
 
-// listed is assigned for nodes that do not know assignments.
-func (v *visit) listed(session string) (string, error) {
+// listed is like assigned but uses the legacy Tasks RPC.
+func (v *authClient) listed(session string) (string, error) {
 	stream, err := v.Dispatcher.Tasks(v.ctx, &api.TasksRequest{SessionId: session})
 	if err != nil {
 		return "", err
@@ -388,8 +388,8 @@ func (v *visit) listed(session string) (string, error) {
 	return strings.Join(tasks, ", "), err
 }
 
-// reportTasks says that its own task runs, among items that it may not say.
-func (v *visit) reportTasks(session string) (string, error) {
+// reportTasks reports the caller's task as running, in a batch with unauthorized items.
+func (v *authClient) reportTasks(session string) (string, error) {
 	var updates []*api.UpdateTaskStatusRequest_TaskStatusUpdate
 	for _, id := range []string{"task of other", "task of nobody", "task of " + v.node} {
 		updates = append(updates, &api.UpdateTaskStatusRequest_TaskStatusUpdate{TaskId: id, Status: &api.TaskStatus{State: api.TaskState_RUNNING}})
@@ -404,8 +404,8 @@ func (v *visit) reportTasks(session string) (string, error) {
 	return written(run, err)
 }
 
-// reportVolumes says that its own volume is let go, among items that it may not say.
-func (v *visit) reportVolumes(session string) (string, error) {
+// reportVolumes reports the caller's volume as unpublished, in a batch with unauthorized items.
+func (v *authClient) reportVolumes(session string) (string, error) {
 	var updates []*api.UpdateVolumeStatusRequest_VolumeStatusUpdate
 	for _, id := range []string{"volume of other", "volume of nobody", "volume of " + v.node} {
 		updates = append(updates, &api.UpdateVolumeStatusRequest_VolumeStatusUpdate{Id: id, Unpublished: true})
@@ -420,23 +420,23 @@ func (v *visit) reportVolumes(session string) (string, error) {
 	return written(free, err)
 }
 
-// written says what was written, also beside an error.
+// written describes the writes made, even if the request failed.
 func written(ids []string, err error) (string, error) {
 	slices.Sort(ids)
 	if len(ids) == 0 {
 		return "nothing is written", err
 	}
-	said := "written: " + strings.Join(ids, ", ")
+	result := "written: " + strings.Join(ids, ", ")
 	if err != nil {
-		return words("", err) + " of one item; " + said, nil
+		return outcomeText("", err) + " of one item; " + result, nil
 	}
-	return said, nil
+	return result, nil
 }
 
-// acts are the rows: what is done to whose object.
-func acts() map[string]func(*visit) (string, error) {
-	own := func(f func(*visit, string) (string, error)) func(*visit) (string, error) {
-		return func(v *visit) (string, error) {
+// objectActions are the table rows: an operation and the owner of its object.
+func objectActions() map[string]func(*authClient) (string, error) {
+	own := func(f func(*authClient, string) (string, error)) func(*authClient) (string, error) {
+		return func(v *authClient) (string, error) {
 			message, err := v.register()
 			if err != nil {
 				return "", err
@@ -444,8 +444,8 @@ func acts() map[string]func(*visit) (string, error) {
 			return f(v, message.GetSessionId())
 		}
 	}
-	others := func(f func(*visit, string) (string, error)) func(*visit) (string, error) {
-		return func(v *visit) (string, error) {
+	others := func(f func(*authClient, string) (string, error)) func(*authClient) (string, error) {
+		return func(v *authClient) (string, error) {
 			id := v.foreign()
 			if _, err := v.register(); err != nil {
 				return "", err
@@ -453,69 +453,68 @@ func acts() map[string]func(*visit) (string, error) {
 			return f(v, id)
 		}
 	}
-	beat := func(v *visit, session string) (string, error) {
+	beat := func(v *authClient, session string) (string, error) {
 		r, err := v.Dispatcher.Heartbeat(v.ctx, &api.HeartbeatRequest{SessionId: session})
 		if err == nil && r.GetPeriod().AsDuration() <= 0 {
 			err = errors.New("no period")
 		}
 		return "OK", err
 	}
-	return map[string]func(*visit) (string, error){
-		"certificate without a token":   func(v *visit) (string, error) { return v.issue("") },
-		"certificate with the token":    func(v *visit) (string, error) { return v.issue(v.tokens.GetWorker()) },
-		"status of its own certificate": func(v *visit) (string, error) { return v.certificateOf(v.node) },
-		"status of another's":           func(v *visit) (string, error) { return v.certificateOf("other") },
-		"session": func(v *visit) (string, error) {
+	return map[string]func(*authClient) (string, error){
+		"certificate without a token":   func(v *authClient) (string, error) { return v.issue("") },
+		"certificate with the token":    func(v *authClient) (string, error) { return v.issue(v.tokens.GetWorker()) },
+		"status of its own certificate": func(v *authClient) (string, error) { return v.certificateOf(v.node) },
+		"status of another's":           func(v *authClient) (string, error) { return v.certificateOf("other") },
+		"session": func(v *authClient) (string, error) {
 			message, err := v.register()
 			return "that of " + message.GetNode().GetId(), err
 		},
 		"heartbeat in its session":     own(beat),
 		"heartbeat in another's":       others(beat),
-		"assignments in its session":   own((*visit).assigned),
-		"assignments in another's":     others((*visit).assigned),
-		"list of tasks in its session": own((*visit).listed),
-		"list of tasks in another's":   others((*visit).listed),
-		"task statuses in its session": own((*visit).reportTasks),
-		"task statuses in another's":   others((*visit).reportTasks),
-		"volume status in its session": own((*visit).reportVolumes),
-		"volume status in another's":   others((*visit).reportVolumes),
+		"assignments in its session":   own((*authClient).assigned),
+		"assignments in another's":     others((*authClient).assigned),
+		"list of tasks in its session": own((*authClient).listed),
+		"list of tasks in another's":   others((*authClient).listed),
+		"task statuses in its session": own((*authClient).reportTasks),
+		"task statuses in another's":   others((*authClient).reportTasks),
+		"volume status in its session": own((*authClient).reportVolumes),
+		"volume status in another's":   others((*authClient).reportVolumes),
 
-		"attach to an attachable network": func(v *visit) (string, error) { return v.attachTo("attachable") },
-		"attach to another network":       func(v *visit) (string, error) { return v.attachTo("closed") },
-		"detach its own":                  func(v *visit) (string, error) { return v.detachThatOf(v.node) },
-		"detach another's":                func(v *visit) (string, error) { return v.detachThatOf("other") },
-		"logs for its subscription":       (*visit).publishOwn,
-		"logs for another's":              func(v *visit) (string, error) { return "published", v.publish(v.foreignSubscription()) },
+		"attach to an attachable network": func(v *authClient) (string, error) { return v.attachTo("attachable") },
+		"attach to another network":       func(v *authClient) (string, error) { return v.attachTo("closed") },
+		"detach its own":                  func(v *authClient) (string, error) { return v.detachFrom(v.node) },
+		"detach another's":                func(v *authClient) (string, error) { return v.detachFrom("other") },
+		"logs for its subscription":       (*authClient).publishOwn,
+		"logs for another's":              func(v *authClient) (string, error) { return "published", v.publish(v.foreignSubscription()) },
 	}
 }
 
-// TestObjectAuthorizationMatrix runs the cells of the table that depend on
-// whose object it is with the real servers, at the leader and through a follower. The door's
-// cells are TestTheTableOfWhoMayCallWhat.
+// TestObjectAuthorizationMatrix checks ownership rules against the real servers, on the leader and
+// through a follower. TestMethodAuthorizationMatrix covers per-method rules.
 func TestObjectAuthorizationMatrix(t *testing.T) {
 	t.Parallel()
 	tried := map[string]bool{}
 	datadriven.RunTest(t, filepath.Join("testdata", "whose_object"), func(t *testing.T, d *datadriven.TestData) string {
 		t.Helper()
 		name := strings.TrimSpace(d.Input)
-		act := acts()[name]
+		act := objectActions()[name]
 		if act == nil {
 			t.Fatalf("no such row: %q", name)
 		}
 		tried[name] = true
-		cells := make([][2]string, len(askers()))
-		t.Run(name, func(t *testing.T) { // returns when all cells are there
-			for i, a := range askers() {
-				for place, at := range []string{"leader", "follower"} {
+		cells := make([][2]string, len(principals()))
+		t.Run(name, func(t *testing.T) { // waits for all cells
+			for i, a := range principals() {
+				for managerIndex, at := range []string{"leader", "follower"} {
 					t.Run(a.name+", "+at, func(t *testing.T) {
 						t.Parallel()
-						cells[i][place] = words(act(newOffice(t, place+1, a.name == "unix socket").visit(a, place)))
+						cells[i][managerIndex] = outcomeText(act(newAuthCluster(t, managerIndex+1, a.name == "unix socket").authClient(a, managerIndex)))
 					})
 				}
 			}
 		})
 		var out strings.Builder
-		for i, a := range askers() {
+		for i, a := range principals() {
 			cells := cells[i]
 			fmt.Fprintf(&out, "%s: %s", a.name, cells[0])
 			if cells[1] != cells[0] {
@@ -525,7 +524,7 @@ func TestObjectAuthorizationMatrix(t *testing.T) {
 		}
 		return out.String()
 	})
-	for name := range acts() {
+	for name := range objectActions() {
 		if !tried[name] {
 			t.Errorf("row %q is not in the table", name)
 		}

@@ -25,8 +25,8 @@ import (
 type bubble struct {
 	swarm
 	net    *memnet.Net
-	places [2]*place
-	served [2]*answers
+	views  [2]*leaderView
+	served [2]*fakeHandlers
 	watch  watch
 }
 
@@ -44,16 +44,16 @@ func newBubble(t *testing.T) *bubble {
 	for i, name := range names {
 		b.node(t, name, api.NodeRole_MANAGER)
 		id := b.identity(t, name, org, api.NodeRole_MANAGER)
-		b.places[i] = &place{conns: map[string]grpc.ClientConnInterface{}}
-		b.places[i].barrier = func(context.Context) error { return nil }
-		b.places[i].elect(LeaderInfo{Self: i == 0, NodeID: "m1", Addr: addrs[0]})
-		b.served[i] = &answers{
+		b.views[i] = &leaderView{conns: map[string]grpc.ClientConnInterface{}}
+		b.views[i].barrier = func(context.Context) error { return nil }
+		b.views[i].elect(LeaderInfo{Self: i == 0, NodeID: "m1", Addr: addrs[0]})
+		b.served[i] = &fakeHandlers{
 			sessions: func(s grpc.ServerStreamingServer[api.SessionMessage]) error {
 				<-s.Context().Done()
 				return s.Context().Err()
 			},
 			publish: func(s grpc.ClientStreamingServer[api.PublishLogsMessage, api.PublishLogsResponse]) error {
-				_, err := s.Recv() // nobody sends
+				_, err := s.Recv() // blocks, since the client never sends
 				return err
 			},
 		}
@@ -62,9 +62,9 @@ func newBubble(t *testing.T) *bubble {
 			t.Fatal(err)
 		}
 		serve(t, l, Config{
-			Credentials: id.ServerCredentials(), Authorizer: NewMembers(b.store, org), Leadership: b.places[i], Addr: addrs[i],
+			Credentials: id.ServerCredentials(), Authorizer: NewMembers(b.store, org), Leadership: b.views[i], Addr: addrs[i],
 		}, b.served[i].register, b.watch.register)
-		b.places[i].conns[addrs[0]] = b.dial(t, name, addrs[0], id)
+		b.views[i].conns[addrs[0]] = b.dial(t, name, addrs[0], id)
 	}
 	return b
 }
@@ -82,7 +82,7 @@ func (b *bubble) dial(t *testing.T, host, addr string, id *ca.Identity) *grpc.Cl
 	return conn
 }
 
-// the streams on which nothing is said, and what opens them.
+// idle lists the idle streams and how to open each.
 var idle = map[string]func(context.Context, client.Clients) (recv func() error, err error){
 	"session": func(ctx context.Context, c client.Clients) (func() error, error) {
 		s, err := c.Dispatcher.Session(ctx, &api.SessionRequest{})
@@ -98,20 +98,20 @@ var idle = map[string]func(context.Context, client.Clients) (recv func() error, 
 	},
 }
 
-// ending is a stream whose end is awaited.
-type ending struct {
+// pendingStream is a stream that the test expects to end.
+type pendingStream struct {
 	err error
 	at  time.Time
 	end chan struct{}
 }
 
-func (b *bubble) begin(t *testing.T, what, host, addr string, id *ca.Identity) *ending {
+func (b *bubble) begin(t *testing.T, what, host, addr string, id *ca.Identity) *pendingStream {
 	t.Helper()
 	recv, err := idle[what](t.Context(), client.New(b.dial(t, host, addr, id)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &ending{end: make(chan struct{})}
+	e := &pendingStream{end: make(chan struct{})}
 	go func() {
 		defer close(e.end)
 		for e.err == nil {
@@ -169,17 +169,17 @@ func TestRevocationCancelsIdleStreams(t *testing.T) {
 	tests := []struct {
 		name, stream, caller string
 		happens              func(*testing.T, *bubble)
-		direct, through      bool // whether it ends, at the leader and through a follower
+		direct, through      bool // whether the stream ends, on the leader and through a follower
 	}{
 		{"a worker is removed", "session", "worker", removal("worker"), true, true},
-		{"a worker that is to say something is removed", "publish", "worker", removal("worker"), true, true},
+		{"a worker with a client stream is removed", "publish", "worker", removal("worker"), true, true},
 		{"a worker's certificate is blacklisted", "session", "worker", blacklisting("worker"), true, true},
 		{"another worker is removed", "session", "worker", removal("other"), false, false},
 		{"a manager that watches is removed", "watch", "third", removal("third"), true, true},
 		{"a manager that watches is demoted", "watch", "third", demotion("third"), true, true},
 		{"a demoted manager is a worker", "session", "third", demotion("third"), false, false},
-		{"who passes it on is removed", "session", "worker", removal("m2"), false, true},
-		{"who passes it on is demoted", "publish", "worker", demotion("m2"), false, true},
+		{"the forwarder is removed", "session", "worker", removal("m2"), false, true},
+		{"the forwarder is demoted", "publish", "worker", demotion("m2"), false, true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -194,27 +194,27 @@ func TestRevocationCancelsIdleStreams(t *testing.T) {
 					role = api.NodeRole_MANAGER
 				}
 				id := b.identity(t, test.caller, org, role)
-				streams := map[*ending]bool{
+				streams := map[*pendingStream]bool{
 					b.begin(t, test.stream, "caller", bubbleAddr0, id): test.direct,
 					b.begin(t, test.stream, "caller", bubbleAddr1, id): test.through,
 				}
-				<-time.After(2 * sessionSetupTimeout) // the two wait for each other
+				<-time.After(2 * sessionSetupTimeout) // the two sessions are set up one at a time
 				began := time.Now()
 				test.happens(t, b)
 				time.Sleep(5 * time.Second)
 				code := codes.PermissionDenied
 				if test.stream == "publish" {
-					code = codes.Canceled // gRPC says so by itself when the wait for a message is ended
+					code = codes.Canceled // gRPC returns this when a blocked Recv is canceled
 				}
 				for e, ends := range streams {
 					select {
 					case <-e.end:
 						if took := e.at.Sub(began); !ends || took > 100*time.Millisecond || status.Code(e.err) != code {
-							t.Errorf("it ended after %v with %v; should it: %t", took, e.err, ends)
+							t.Errorf("the stream ended after %v with %v; want ended: %t", took, e.err, ends)
 						}
 					default:
 						if ends {
-							t.Error("it goes on")
+							t.Error("the stream is still open")
 						}
 					}
 				}
@@ -247,7 +247,7 @@ func TestRevocationCancelsBlockedStreams(t *testing.T) {
 		select {
 		case <-ended:
 		default:
-			t.Error("the handler still waits for room to send")
+			t.Error("the handler is still blocked in Send")
 		}
 	})
 }
@@ -266,14 +266,14 @@ func TestConnectionClosesWhenCertificateExpires(t *testing.T) {
 				time.Sleep(left - time.Second)
 				select {
 				case <-e.end:
-					t.Fatalf("it ended early: %v", e.err)
+					t.Fatalf("the stream ended early: %v", e.err)
 				default:
 				}
 				time.Sleep(2 * time.Second)
 				select {
 				case <-e.end:
 				default:
-					t.Error("it goes on")
+					t.Error("the stream is still open")
 				}
 			})
 		})
@@ -296,7 +296,7 @@ func TestConnectionToDeadPeerIsClosed(t *testing.T) {
 		began := time.Now()
 		<-ended
 		if took := time.Since(began); took > keepaliveTime+keepaliveTimeout {
-			t.Errorf("its requests ended after %v", took)
+			t.Errorf("the peer's requests ended after %v", took)
 		}
 	})
 }

@@ -17,7 +17,7 @@ import (
 
 const org = "thecluster"
 
-// swarm is a root, its signer and a store whose cluster has them.
+// swarm is a root CA, its signer and a store configured with them.
 type swarm struct {
 	root   *ca.Root
 	signer *ca.Signer
@@ -57,7 +57,7 @@ func (s swarm) node(t testing.TB, id string, role api.NodeRole) {
 	s.write(t, func(tx *store.Tx) error { return tx.Create(&api.Node{Id: id, Role: role}) })
 }
 
-// identity is that of a node whose certificate lives as long as usual, or as it is told.
+// identity returns a node identity with the default or the given certificate lifetime.
 func (s swarm) identity(t testing.TB, id, org string, role api.NodeRole, lives ...time.Duration) *ca.Identity {
 	t.Helper()
 	key, err := ca.NewKey()

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-func TestEveryMethodOfTheContractHasARuleAndARoute(t *testing.T) {
+func TestEveryMethodHasRuleAndRoute(t *testing.T) {
 	t.Parallel()
 	services := 0
 	protoregistry.GlobalFiles.RangeFiles(func(file protoreflect.FileDescriptor) bool {
@@ -30,14 +30,14 @@ func TestEveryMethodOfTheContractHasARuleAndARoute(t *testing.T) {
 			}
 			for _, m := range methods {
 				if !m.open && len(m.roles) == 0 {
-					t.Errorf("%s is for nobody", m.full)
+					t.Errorf("%s allows no callers", m.full)
 				}
 			}
 		}
 		return true
 	})
 	if services < 12 {
-		t.Errorf("only %d services were looked at", services)
+		t.Errorf("only %d services were checked", services)
 	}
 }
 
@@ -58,7 +58,7 @@ func TestWritesAreRoutedToLeader(t *testing.T) {
 	}
 }
 
-func TestAMethodWithoutARuleDoesNotStart(t *testing.T) {
+func TestMethodWithoutRuleFailsStartup(t *testing.T) {
 	t.Parallel()
 	_, err := NewServer(Config{Credentials: insecure.NewCredentials(), Authorizer: denyAll{}}, func(r grpc.ServiceRegistrar) {
 		healthpb.RegisterHealthServer(r, healthpb.UnimplementedHealthServer{})

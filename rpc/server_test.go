@@ -24,7 +24,7 @@ import (
 	"skep/model"
 )
 
-// member is a manager's connection to a server of one Health and one Watch.
+// member connects as a manager to a server with Health and Watch services.
 func member(t *testing.T, cfg Config, check func(context.Context) error, stream func(grpc.ServerStreamingServer[api.WatchMessage]) error) client.Clients {
 	t.Helper()
 	s := newSwarm(t)
@@ -33,7 +33,7 @@ func member(t *testing.T, cfg Config, check func(context.Context) error, stream 
 	return dial(t, addr, s.identity(t, "m2", org, api.NodeRole_MANAGER))
 }
 
-func TestAPanicFailsItsOwnRequestOnly(t *testing.T) {
+func TestPanicFailsOnlyItsRequest(t *testing.T) {
 	t.Parallel()
 	registry := prometheus.NewRegistry()
 	var log logtest.Buffer
@@ -58,7 +58,7 @@ func TestAPanicFailsItsOwnRequestOnly(t *testing.T) {
 		t.Errorf("stream: %v", err)
 	}
 	if text := log.String(); !strings.Contains(text, "secret detail") || !strings.Contains(text, "server_test.go") {
-		t.Errorf("the log does not say what happened: %s", text)
+		t.Errorf("the panic is missing from the log: %s", text)
 	}
 	if n := testutil.CollectAndCount(registry, "skep_rpc_panics_total"); n != 2 {
 		t.Errorf("%d series of panics, want 2", n)
@@ -111,11 +111,11 @@ func TestErrorCodesAndRetryInfo(t *testing.T) {
 		}
 	}
 	if statusOf(nil) != nil {
-		t.Error("nil is an error")
+		t.Error("nil was converted to an error")
 	}
 }
 
-func TestAnErrorThatQuotesGarbageStillArrives(t *testing.T) {
+func TestErrorWithGarbageTextIsDelivered(t *testing.T) {
 	t.Parallel()
 	garbage := strings.Repeat("\xff\x00ä", 100_000)
 	c := member(t, Config{}, func(context.Context) error { return model.Errorf(model.Unavailable, "no %s", garbage) }, nil)
@@ -125,7 +125,7 @@ func TestAnErrorThatQuotesGarbageStillArrives(t *testing.T) {
 	}
 }
 
-func TestAMessageThatIsTooLargeIsRefused(t *testing.T) {
+func TestOversizedMessageIsRejected(t *testing.T) {
 	t.Parallel()
 	c := member(t, Config{}, func(context.Context) error { return nil }, nil)
 	_, err := c.Health.Check(t.Context(), &api.HealthCheckRequest{Service: strings.Repeat("x", MaxReceive)})
@@ -189,7 +189,7 @@ grpc_server_msg_sent_total{grpc_method="Watch",grpc_service="docker.swarmkit.v1.
 	}
 }
 
-// term is who leads, as raft would say it.
+// term is a fake source of raft leadership.
 type term struct {
 	mu      sync.Mutex
 	leader  LeaderInfo
@@ -225,25 +225,25 @@ func (l *term) elect(info LeaderInfo) {
 
 func (l *term) ReadBarrier(ctx context.Context) error { return l.barrier(ctx) }
 
-func TestARequestWaitsForALeaderAndIsWokenByItsElection(t *testing.T) {
+func TestRequestWaitsForLeaderElection(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name     string
 		route    Route
-		deadline time.Duration // of the request; 0 is none
-		elected  time.Duration // when; 0 is at the start, below 0 is never
+		deadline time.Duration // request deadline; 0 for none
+		elected  time.Duration // election time; 0 for immediately, negative for never
 		other    bool          // another manager is elected
 		took     time.Duration
 		want     model.Kind // Internal: no error
 	}{
-		{"it leads", Leader, 0, 0, false, 0, model.Internal},
-		{"it is elected later", Leader, 0, time.Second, false, time.Second, model.Internal},
-		{"nobody is", Leader, 0, -1, false, LeaderWait, model.Unavailable},
+		{"already leader", Leader, 0, 0, false, 0, model.Internal},
+		{"elected later", Leader, 0, time.Second, false, time.Second, model.Internal},
+		{"no leader elected", Leader, 0, -1, false, LeaderWait, model.Unavailable},
 		{"the deadline is sooner", Leader, time.Second, -1, false, time.Second, model.Unavailable},
-		{"another is", Leader, 0, time.Second, true, time.Second, model.Internal},
+		{"another manager elected", Leader, 0, time.Second, true, time.Second, model.Internal},
 		{"a read waits for its barrier", Read, 0, time.Second, false, time.Second, model.Internal},
 		{"a read without a leader", Read, 0, -1, false, LeaderWait, model.Unavailable},
-		{"what is local does not wait", Local, 0, -1, false, 0, model.Internal},
+		{"a local method does not wait", Local, 0, -1, false, 0, model.Internal},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -287,7 +287,7 @@ func TestARequestWaitsForALeaderAndIsWokenByItsElection(t *testing.T) {
 					var elsewhere *forward
 					elsewhere, err = srv.toLeader(ctx, Identity{})
 					if (elsewhere != nil) != test.other || test.other && elsewhere.leader.Addr != "10.0.0.2:4242" {
-						t.Errorf("it is answered at %v, want another manager: %t", elsewhere, test.other)
+						t.Errorf("answered at %v, want another manager: %t", elsewhere, test.other)
 					}
 				}
 				if took := time.Since(began); took != test.took {

@@ -12,7 +12,7 @@ import (
 	"skep/model"
 )
 
-// silentStream is a stream that takes what is sent.
+// silentStream discards sent messages.
 type silentStream struct {
 	grpc.ServerStream
 	ctx context.Context
@@ -41,7 +41,7 @@ func TestSessionSetupIsQueued(t *testing.T) {
 		if err := sent.SendMsg(nil); err != nil {
 			t.Fatal(err)
 		}
-		sent.release() // when its stream ends, much later
+		sent.release() // as when the stream ends later
 		failed.release()
 		synctest.Wait()
 		if len(inside) != maxSessionSetups {
@@ -50,7 +50,7 @@ func TestSessionSetupIsQueued(t *testing.T) {
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
 		if _, err := e.acquire("gone", silentStream{ctx: gone}); err == nil {
-			t.Error("who went away had a turn")
+			t.Error("a canceled stream acquired a slot")
 		}
 		for range 3*maxSessionSetups - 2 {
 			(<-inside).release()
@@ -74,12 +74,12 @@ func TestSilentStreamReleasesItsSlot(t *testing.T) {
 		}
 		next.release()
 		if took := time.Since(began); took != sessionSetupTimeout {
-			t.Errorf("the next one waited %s behind those who say nothing, want %s", took, sessionSetupTimeout)
+			t.Errorf("the next stream waited %s behind silent streams, want %s", took, sessionSetupTimeout)
 		}
-		<-time.After(sessionSetupTimeout) // a turn that ends by itself ends once
+		<-time.After(sessionSetupTimeout) // a timed-out slot is released only once
 		synctest.Wait()
 		if len(e.slots)+len(e.nodes) != 0 {
-			t.Errorf("%d turns and places are taken by nobody", len(e.slots)+len(e.nodes))
+			t.Errorf("%d slots and queue entries leaked", len(e.slots)+len(e.nodes))
 		}
 	})
 }
@@ -89,11 +89,11 @@ func TestRetryingNodeDoesNotStarveOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newSessionQueue()
 		const asks = 64 * maxSessionSetups
-		answers := make(chan error, asks)
+		results := make(chan error, asks)
 		for range asks {
 			go func() {
 				_, err := e.acquire("n1", silentStream{ctx: t.Context()})
-				answers <- err
+				results <- err
 			}()
 		}
 		synctest.Wait()
@@ -108,22 +108,22 @@ func TestRetryingNodeDoesNotStarveOthers(t *testing.T) {
 		next.release()
 		released := 0
 		for i := range asks {
-			switch err := <-answers; {
+			switch err := <-results; {
 			case err == nil:
 				released++
 			case model.KindOf(err) != model.Conflict:
-				t.Errorf("a stream whose place another took got %v", err)
+				t.Errorf("the superseded stream got %v", err)
 			case i == asks-1 && time.Since(began) > sessionSetupTimeout:
-				t.Errorf("it was told after %s", time.Since(began))
+				t.Errorf("the superseded stream returned after %s", time.Since(began))
 			}
 		}
-		if released != 2 { // the first, and the last after it
+		if released != 2 { // the first and the last stream
 			t.Errorf("%d streams of one node were served, want the first and the last", released)
 		}
 		<-time.After(sessionSetupTimeout)
 		synctest.Wait()
 		if len(e.slots)+len(e.nodes) != 0 {
-			t.Errorf("%d turns and places are taken by nobody", len(e.slots)+len(e.nodes))
+			t.Errorf("%d slots and queue entries leaked", len(e.slots)+len(e.nodes))
 		}
 	})
 }

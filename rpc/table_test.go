@@ -31,15 +31,15 @@ import (
 	"skep/client"
 )
 
-// between are the services of managers among themselves, which the socket does not offer.
-func between(r grpc.ServiceRegistrar) {
+// peerServices are the manager-to-manager services, which the socket does not serve.
+func peerServices(r grpc.ServiceRegistrar) {
 	api.RegisterRaftServer(r, api.UnimplementedRaftServer{})
 	api.RegisterRaftMembershipServer(r, api.UnimplementedRaftMembershipServer{})
 	skep.RegisterDiskServer(r, skep.UnimplementedDiskServer{})
 	skep.RegisterReplicationServer(r, skep.UnimplementedReplicationServer{})
 }
 
-// offered are all others. Whoever is let in hears that nobody implements them.
+// offered are the remaining services. Authorized callers get Unimplemented.
 func offered(r grpc.ServiceRegistrar) {
 	api.RegisterCAServer(r, api.UnimplementedCAServer{})
 	api.RegisterNodeCAServer(r, api.UnimplementedNodeCAServer{})
@@ -56,13 +56,13 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterRolloutServer(r, skep.UnimplementedRolloutServer{})
 }
 
-// own is what only the socket offers.
+// own registers the socket-only services.
 func own(r grpc.ServiceRegistrar) {
 	skep.RegisterLocalServer(r, skep.UnimplementedLocalServer{})
 	skep.RegisterBackupServer(r, skep.UnimplementedBackupServer{})
 }
 
-// certificate is one of node id, made by s at some time.
+// certificate returns a certificate for node id, issued by s at the given time.
 func (s swarm) certificate(t *testing.T, id, org string, role api.NodeRole, at time.Time) []tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -88,8 +88,8 @@ type caller struct {
 	context func(context.Context) context.Context
 }
 
-// callers makes the columns of the table that hold for whole methods. What depends on
-// whose object it is, is tried where the objects are.
+// callers returns the columns of the per-method table. TestObjectAuthorizationMatrix covers
+// ownership rules.
 func callers(t *testing.T) []*caller {
 	t.Helper()
 	s, foreign := newSwarm(t), newSwarm(t)
@@ -103,10 +103,10 @@ func callers(t *testing.T) []*caller {
 	for i, name := range []string{"m1", "m2"} {
 		l := loopback(t)
 		id := s.identity(t, name, org, api.NodeRole_MANAGER)
-		p := &place{conns: map[string]grpc.ClientConnInterface{}}
+		p := &leaderView{conns: map[string]grpc.ClientConnInterface{}}
 		p.barrier = func(context.Context) error { return nil }
 		cfg := Config{Credentials: id.ServerCredentials(), Authorizer: NewMembers(s.store, org), Leadership: p, Addr: l.Addr().String()}
-		remote[i] = serve(t, l, cfg, offered, between)
+		remote[i] = serve(t, l, cfg, offered, peerServices)
 		socket, err := ListenLocal(filepath.Join(t.TempDir(), "s"))
 		if err != nil {
 			t.Fatal(err)
@@ -173,14 +173,14 @@ func callers(t *testing.T) []*caller {
 	return all
 }
 
-// try calls a method with an empty request and says in a word what became of it.
+// try calls a method with an empty request and summarizes the outcome.
 func (c *caller) try(ctx context.Context, at int, m *method) string {
 	ctx, cancel := context.WithTimeout(c.context(ctx), time.Minute)
 	defer cancel()
 	stream, err := c.conns[at].NewStream(ctx, &grpc.StreamDesc{ServerStreams: m.serverStreams, ClientStreams: m.clientStreams}, m.full, grpc.ForceCodecV2(newFrameCodec()))
 	if err == nil {
 		if err = stream.SendMsg(&frame{}); err == nil || errors.Is(err, io.EOF) {
-			_ = stream.CloseSend() // the answer tells
+			_ = stream.CloseSend() // the response carries any error
 			err = stream.RecvMsg(&frame{})
 		}
 	}
@@ -193,15 +193,15 @@ func (c *caller) try(ctx context.Context, at int, m *method) string {
 	case st.Code() == codes.PermissionDenied:
 		return "denied"
 	case st.Code() == codes.ResourceExhausted && strings.Contains(st.Message(), notLeaderText):
-		return "denied" // who says that it passes a request on to a follower gets no further
+		return "denied" // a follower rejects requests marked as already forwarded
 	case isTransportError(err):
 		return "no handshake"
 	}
 	return fmt.Sprintf("%v", err)
 }
 
-// TestMethodAuthorizationMatrix runs each row of the table for every method of its group and
-// every caller, at the leader and through a follower that passes on, over TLS.
+// TestMethodAuthorizationMatrix checks every method and caller in the table over TLS, on the leader
+// and through a follower.
 func TestMethodAuthorizationMatrix(t *testing.T) {
 	t.Parallel()
 	all := callers(t)

@@ -21,11 +21,11 @@ import (
 	"skep/model"
 )
 
-// follower is a manager in a bubble that believes in the leader that reach reaches, and what
-// it does with requests when it leads itself.
+// follower is a manager in fake time. It forwards through reach, and handles requests itself once
+// elected.
 type follower struct {
-	*place
-	answers
+	*leaderView
+	fakeHandlers
 	client client.Clients
 }
 
@@ -35,19 +35,19 @@ var (
 	itself    = LeaderInfo{Self: true, NodeID: "m2", Addr: "m2:4242"}
 )
 
-// bubbled serves in memory and returns how it is reached.
-func bubbled(t *testing.T, leadership Leadership, a *answers) func(context.Context, string) (net.Conn, error) {
+// serveInMemory starts an in-memory server and returns its dialer.
+func serveInMemory(t *testing.T, leadership Leadership, a *fakeHandlers) func(context.Context, string) (net.Conn, error) {
 	t.Helper()
 	l := bufconn.Listen(1 << 16)
-	var callers atomic.Int32 // a node has one place in line
+	var callers atomic.Int32 // each node gets one queue entry
 	serve(t, l, Config{
 		Credentials: LocalCredentials(nil), Local: func() Identity { return Identity{NodeID: fmt.Sprint("n", callers.Add(1))} }, Leadership: leadership,
 	}, a.register)
 	return func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }
 }
 
-// reached returns a connection over what reach returns.
-func reached(t *testing.T, reach func(context.Context, string) (net.Conn, error)) *grpc.ClientConn {
+// dialWith returns a client connection that dials with reach.
+func dialWith(t *testing.T, reach func(context.Context, string) (net.Conn, error)) *grpc.ClientConn {
 	t.Helper()
 	conn, err := grpc.NewClient("passthrough:///m", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(reach), grpc.WithIdleTimeout(0))
 	if err != nil {
@@ -57,13 +57,13 @@ func reached(t *testing.T, reach func(context.Context, string) (net.Conn, error)
 	return conn
 }
 
-// newFollower returns one that reaches its leader by reach.
+// newFollower returns a follower that dials its leader with reach.
 func newFollower(t *testing.T, reach func(context.Context, string) (net.Conn, error)) *follower {
 	t.Helper()
-	f := &follower{place: &place{conns: map[string]grpc.ClientConnInterface{}}}
+	f := &follower{leaderView: &leaderView{conns: map[string]grpc.ClientConnInterface{}}}
 	f.elect(oldLeader)
-	f.conns[oldLeader.Addr] = reached(t, reach)
-	f.client = client.New(reached(t, bubbled(t, f.place, &f.answers)))
+	f.conns[oldLeader.Addr] = dialWith(t, reach)
+	f.client = client.New(dialWith(t, serveInMemory(t, f.leaderView, &f.fakeHandlers)))
 	f.remove = func(context.Context) error { return nil }
 	f.sessions = func(s grpc.ServerStreamingServer[api.SessionMessage]) error {
 		if f.asked.Load() != "asked" {
@@ -85,7 +85,7 @@ func newFollower(t *testing.T, reach func(context.Context, string) (net.Conn, er
 	return f
 }
 
-// requests are one of each kind, and say whether they were answered by m2.
+// requests has one request of each kind. The streams check that m2 responded.
 func (f *follower) requests() map[string]func(context.Context) error {
 	return map[string]func(context.Context) error{
 		"unary": func(ctx context.Context) error {
@@ -115,7 +115,7 @@ func (f *follower) requests() map[string]func(context.Context) error {
 
 func refused(context.Context, string) (net.Conn, error) { return nil, errors.New("connection refused") }
 
-// silent is a machine without power: nobody says that it is not there.
+// silent simulates a powered-off host: dialing hangs instead of failing.
 func silent(ctx context.Context, _ string) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }
 
 func TestNewLeaderServesPendingRequestLocally(t *testing.T) {
@@ -133,7 +133,7 @@ func TestNewLeaderServesPendingRequestLocally(t *testing.T) {
 						t.Errorf("%v, %d calls here", err, f.calls.Load())
 					}
 					if took := time.Since(began); took != 2*time.Second {
-						t.Errorf("it took %v, want two seconds: it is woken by the election", took)
+						t.Errorf("took %v, want two seconds: it is woken by the election", took)
 					}
 				})
 			})
@@ -150,7 +150,7 @@ func TestPendingRequestGoesToNextLeader(t *testing.T) {
 				f := newFollower(t, silent)
 				next := newFollower(t, refused)
 				next.elect(itself)
-				f.conns[newLeader.Addr] = reached(t, bubbled(t, next.place, &next.answers))
+				f.conns[newLeader.Addr] = dialWith(t, serveInMemory(t, next.leaderView, &next.fakeHandlers))
 				time.AfterFunc(time.Second, func() { f.elect(newLeader) })
 				if err := f.requests()[kind](t.Context()); err != nil || next.calls.Load()+f.calls.Load() != 1 {
 					t.Errorf("%v, %d calls there", err, next.calls.Load())
@@ -167,13 +167,13 @@ func TestForwardingRetriesUntilElected(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				nothing := model.Errorf(model.Unavailable, "leadership was lost: nothing was applied")
-				old := &answers{
+				old := &fakeHandlers{
 					remove:   func(context.Context) error { return nothing },
 					sessions: func(grpc.ServerStreamingServer[api.SessionMessage]) error { return nothing },
 				}
-				leads := &place{}
-				leads.elect(itself)
-				f := newFollower(t, bubbled(t, leads, old))
+				view := &leaderView{}
+				view.elect(itself)
+				f := newFollower(t, serveInMemory(t, view, old))
 				time.AfterFunc(time.Second+retryPause/2, func() { f.elect(itself) }) // between two tries
 				if err := f.requests()[kind](t.Context()); err != nil || f.calls.Load() != 1 {
 					t.Errorf("%v, %d calls here", err, f.calls.Load())
@@ -186,19 +186,19 @@ func TestForwardingRetriesUntilElected(t *testing.T) {
 func TestUnappliedRequestIsRetryable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		leads := &place{}
-		leads.elect(itself)
-		old := &answers{remove: func(context.Context) error {
+		view := &leaderView{}
+		view.elect(itself)
+		old := &fakeHandlers{remove: func(context.Context) error {
 			return model.Errorf(model.Unavailable, "leadership was lost: nothing was applied")
 		}}
-		f := newFollower(t, bubbled(t, leads, old))
+		f := newFollower(t, serveInMemory(t, view, old))
 		began := time.Now()
 		err := f.requests()["unary"](t.Context())
 		if _, advised := model.RetryAfter(err); !advised || !strings.Contains(err.Error(), "nothing was applied") {
 			t.Errorf("error %v", err)
 		}
 		if took := time.Since(began); took < LeaderWait || took > LeaderWait+time.Second {
-			t.Errorf("it took %v, want about %v", took, LeaderWait)
+			t.Errorf("took %v, want about %v", took, LeaderWait)
 		}
 	})
 }
@@ -209,18 +209,18 @@ func TestWriteToDeadLeaderHasUnknownOutcome(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				leads := &place{}
-				leads.elect(itself)
-				old := &answers{remove: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }} // it never answers
-				f := newFollower(t, bubbled(t, leads, old))
+				view := &leaderView{}
+				view.elect(itself)
+				old := &fakeHandlers{remove: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }} // it never answers
+				f := newFollower(t, serveInMemory(t, view, old))
 				time.AfterFunc(time.Second, func() { f.elect(next) })
 				began := time.Now()
 				err := f.requests()["unary"](t.Context())
 				if !outcomeUnknown(err) || !strings.Contains(err.Error(), "outcome unknown: the connection to the leader at m1:4242 was lost") || f.calls.Load() != 0 {
-					t.Errorf("error %v, %d calls here", err, f.calls.Load())
+					t.Errorf("error %v, %d local calls", err, f.calls.Load())
 				}
 				if took := time.Since(began); took != time.Second+LeaderWait {
-					t.Errorf("it took %v, want %v after the other leads", took, LeaderWait)
+					t.Errorf("took %v, want %v after the other leads", took, LeaderWait)
 				}
 			})
 		})
@@ -243,10 +243,10 @@ func (c mutedConn) Write(p []byte) (int, error) {
 func TestWriteToFrozenLeaderFailsSoonAfterElection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		leads := &place{}
-		leads.elect(itself)
+		view := &leaderView{}
+		view.elect(itself)
 		var muted atomic.Bool
-		dial := bubbled(t, leads, &answers{remove: func(ctx context.Context) error { muted.Store(true); <-ctx.Done(); return ctx.Err() }})
+		dial := serveInMemory(t, view, &fakeHandlers{remove: func(ctx context.Context) error { muted.Store(true); <-ctx.Done(); return ctx.Err() }})
 		f := newFollower(t, func(ctx context.Context, addr string) (net.Conn, error) {
 			conn, err := dial(ctx, addr)
 			return mutedConn{conn, &muted}, err
@@ -263,9 +263,9 @@ func TestWriteToFrozenLeaderFailsSoonAfterElection(t *testing.T) {
 func TestRequestCompletesDuringLeadershipTransfer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		leads := &place{}
-		leads.elect(itself)
-		old := &answers{}
+		view := &leaderView{}
+		view.elect(itself)
+		old := &fakeHandlers{}
 		old.remove = func(ctx context.Context) error {
 			timer := time.NewTimer(2 * time.Second)
 			defer timer.Stop()
@@ -276,7 +276,7 @@ func TestRequestCompletesDuringLeadershipTransfer(t *testing.T) {
 				return ctx.Err()
 			}
 		}
-		f := newFollower(t, bubbled(t, leads, old))
+		f := newFollower(t, serveInMemory(t, view, old))
 		time.AfterFunc(time.Second, func() { f.elect(newLeader) })
 		if err := f.requests()["unary"](t.Context()); err != nil || old.calls.Load() != 1 {
 			t.Errorf("error %v after %d calls", err, old.calls.Load())
@@ -287,16 +287,16 @@ func TestRequestCompletesDuringLeadershipTransfer(t *testing.T) {
 func TestStreamToDeadLeaderIsCanceled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		leads := &place{}
-		leads.elect(itself)
-		old := &answers{sessions: func(s grpc.ServerStreamingServer[api.SessionMessage]) error {
+		view := &leaderView{}
+		view.elect(itself)
+		old := &fakeHandlers{sessions: func(s grpc.ServerStreamingServer[api.SessionMessage]) error {
 			if err := s.Send(&api.SessionMessage{}); err != nil {
 				return err
 			}
 			<-s.Context().Done()
 			return s.Context().Err()
 		}}
-		f := newFollower(t, bubbled(t, leads, old))
+		f := newFollower(t, serveInMemory(t, view, old))
 		s, err := f.client.Dispatcher.Session(t.Context(), &api.SessionRequest{})
 		if err == nil {
 			_, err = s.Recv()
@@ -310,24 +310,24 @@ func TestStreamToDeadLeaderIsCanceled(t *testing.T) {
 		_, err = s.Recv()
 		took := time.Since(began)
 		if _, advised := model.RetryAfter(err); !advised || took < 2*time.Second || took > 2*time.Second+2*spreadPerStream {
-			t.Errorf("after %v it ends with %v", took, err)
+			t.Errorf("after %v the stream ended with %v", took, err)
 		}
 	})
 }
 
-// Those who were asking a leader that does not answer hold up nobody once there is another.
+// Sessions stuck on a dead leader must not block new sessions after an election.
 func TestDeadLeaderDoesNotHoldSessionSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		leads := &place{}
-		leads.elect(itself)
-		mute := &answers{sessions: func(s grpc.ServerStreamingServer[api.SessionMessage]) error {
+		view := &leaderView{}
+		view.elect(itself)
+		mute := &fakeHandlers{sessions: func(s grpc.ServerStreamingServer[api.SessionMessage]) error {
 			<-s.Context().Done()
 			return s.Context().Err()
 		}}
-		next := &answers{sessions: func(s grpc.ServerStreamingServer[api.SessionMessage]) error { return s.Send(&api.SessionMessage{}) }}
-		f := newFollower(t, bubbled(t, leads, mute))
-		f.conns[newLeader.Addr] = reached(t, bubbled(t, leads, next))
+		next := &fakeHandlers{sessions: func(s grpc.ServerStreamingServer[api.SessionMessage]) error { return s.Send(&api.SessionMessage{}) }}
+		f := newFollower(t, serveInMemory(t, view, mute))
+		f.conns[newLeader.Addr] = dialWith(t, serveInMemory(t, view, next))
 		ended := make(chan error)
 		for range 3 * maxSessionSetups {
 			go func() { ended <- f.requests()["server stream"](t.Context()) }()
@@ -341,21 +341,21 @@ func TestDeadLeaderDoesNotHoldSessionSlots(t *testing.T) {
 			}
 		}
 		if took := time.Since(began); took > 0 || served != 2*maxSessionSetups {
-			t.Errorf("%d were served after %v, want the %d who waited for their turn to be at once", served, took, 2*maxSessionSetups)
+			t.Errorf("%d were served after %v, want the %d queued sessions served immediately", served, took, 2*maxSessionSetups)
 		}
 	})
 }
 
-func TestALoopIsRefusedAlsoWhileLeadersChange(t *testing.T) {
+func TestForwardingLoopIsRejectedDuringElection(t *testing.T) {
 	t.Parallel()
 	m := newManagers(t)
 	m.served[1].remove = func(context.Context) error { return nil }
-	m.places[1].elect(LeaderInfo{NodeID: "m3", Addr: m.addrs[2]})
-	m.places[2].elect(LeaderInfo{NodeID: "m2", Addr: m.addrs[1]})
-	timer := time.AfterFunc(3*retryPause, func() { m.places[1].elect(LeaderInfo{Self: true, NodeID: "m2", Addr: m.addrs[1]}) })
+	m.views[1].elect(LeaderInfo{NodeID: "m3", Addr: m.addrs[2]})
+	m.views[2].elect(LeaderInfo{NodeID: "m2", Addr: m.addrs[1]})
+	timer := time.AfterFunc(3*retryPause, func() { m.views[1].elect(LeaderInfo{Self: true, NodeID: "m2", Addr: m.addrs[1]}) })
 	defer timer.Stop()
 	if _, err := dial(t, m.addrs[1], m.ids[0]).Control.RemoveService(t.Context(), &api.RemoveServiceRequest{}); err != nil {
-		t.Errorf("once one of two that pass on to each other leads: %v", err)
+		t.Errorf("after one manager in the loop became leader: %v", err)
 	}
 	if n := m.served[1].calls.Load(); n != 1 || m.served[2].calls.Load() != 0 {
 		t.Errorf("carried out %d times there, want once", n)

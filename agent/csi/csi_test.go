@@ -20,7 +20,7 @@ import (
 	"skep/plugin/plugintest"
 )
 
-// machine is a node as its volumes see it: what outlives an agent, and one agent after the other.
+// machine holds the node state that survives agent restarts.
 type machine struct {
 	*testing.T
 	drivers, dir string
@@ -35,7 +35,7 @@ func newMachine(t *testing.T) *machine {
 	return &machine{T: t, drivers: t.TempDir(), dir: t.TempDir(), used: map[string]bool{}, arrived: make(chan struct{}, 100), described: make(chan struct{}, 100)}
 }
 
-// agent returns the volumes as an agent has them that was just started; end stops it.
+// agent returns the volumes of a newly started agent. Call end to stop it.
 func (m *machine) agent() (v *Volumes, end func()) {
 	ctx, cancel := context.WithCancel(m.Context())
 	var running sync.WaitGroup
@@ -63,8 +63,8 @@ func change(id, driver string, action api.AssignmentChange_AssignmentAction) []*
 		Volume: &api.VolumeAssignment{Id: id, VolumeId: "x" + id, Driver: &api.Driver{Name: driver}}}}}}
 }
 
-// there waits until a volume is, and returns its path.
-func (m *machine) there(v *Volumes, id string) string {
+// awaitMounted waits until a volume is mounted and returns its path.
+func (m *machine) awaitMounted(v *Volumes, id string) string {
 	m.Helper()
 	for {
 		path, err := v.Path(id)
@@ -84,20 +84,20 @@ func TestMountAndUnmount(t *testing.T) {
 	driver := plugintest.Start(t, m.drivers, "dir", "here")
 	v, _ := m.agent()
 	v.Assign(change("a", "dir", api.AssignmentChange_UPDATE))
-	path := m.there(v, "a")
+	path := m.awaitMounted(v, "a")
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
 		t.Fatalf("nothing is at %s: %v", path, err)
 	}
 
-	// It stays as long as a task has it, though the managers want it back. New tasks do not get it.
+	// An unassigned volume stays mounted while a task uses it, but is unavailable to new tasks.
 	m.use("a", true)
 	v.Assign(change("a", "dir", api.AssignmentChange_REMOVE))
 	if _, err := v.Path("a"); !exec.IsTemporary(err) {
-		t.Errorf("a volume that is to leave is given away: %v", err)
+		t.Errorf("unassigned volume is still available: %v", err)
 	}
 	v.Ended()
 	if slices.Contains(driver.Calls(), "NodeUnpublishVolume") {
-		t.Error("the volume was taken from a task that uses it")
+		t.Error("the volume was unmounted while in use")
 	}
 	m.use("a", false)
 	v.Ended()
@@ -120,15 +120,15 @@ func TestUnmountAfterRestart(t *testing.T) {
 	plugintest.Start(t, m.drivers, "dir", "here")
 	v, end := m.agent()
 	v.Assign(append(change("a", "dir", api.AssignmentChange_UPDATE), change("b", "dir", api.AssignmentChange_UPDATE)...))
-	m.there(v, "a")
-	kept := m.there(v, "b")
+	m.awaitMounted(v, "a")
+	kept := m.awaitMounted(v, "b")
 	end()
 
-	// The managers know nothing of a any more.
+	// Volume a is no longer in the assignments.
 	v, _ = m.agent()
 	v.Replace(change("b", "dir", api.AssignmentChange_UPDATE), map[string]bool{"b": true})
-	if path := m.there(v, "b"); path != kept {
-		t.Errorf("the volume that stays moved from %s to %s", kept, path)
+	if path := m.awaitMounted(v, "b"); path != kept {
+		t.Errorf("the retained volume moved from %s to %s", kept, path)
 	}
 	if err := v.Leave(t.Context()); err != nil {
 		t.Error(err)
@@ -137,11 +137,12 @@ func TestUnmountAfterRestart(t *testing.T) {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 	if ids := v.TakeUnmounted(); len(ids) > 0 {
-		t.Errorf("told of %v, for which nobody waits", ids)
+		t.Errorf("unexpected unpublish report for %v", ids)
 	}
 }
 
-// While a node is cut off the managers may have a volume detached from it, and attached again for another task.
+// During a partition the managers may detach a volume from the node and reattach it for another
+// task.
 func TestStaleVolumeIsRemounted(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
@@ -149,43 +150,43 @@ func TestStaleVolumeIsRemounted(t *testing.T) {
 	v, _ := m.agent()
 	both := append(change("kept", "dir", api.AssignmentChange_UPDATE), change("away", "dir", api.AssignmentChange_UPDATE)...)
 	v.Assign(both)
-	m.there(v, "kept")
-	m.there(v, "away")
+	m.awaitMounted(v, "kept")
+	m.awaitMounted(v, "away")
 	m.use("kept", true)
 	m.use("away", true)
 	before := len(driver.Calls())
 
 	v.Replace(both, map[string]bool{"kept": true})
-	m.there(v, "kept")
+	m.awaitMounted(v, "kept")
 	if _, err := v.Path("away"); !exec.IsTemporary(err) {
-		t.Errorf("a volume that may be dead is given away: %v", err)
+		t.Errorf("possibly stale volume is available: %v", err)
 	}
 	m.use("away", false) // its old task has stopped
 	v.Ended()
-	m.there(v, "away")
+	m.awaitMounted(v, "away")
 	want := []string{"NodeUnpublishVolume", "NodeUnstageVolume", "NodeStageVolume", "NodePublishVolume"}
 	if got := driver.Calls()[before:]; !slices.Equal(got, want) {
 		t.Errorf("the driver was asked for %q, want %q", got, want)
 	}
 	if ids := v.TakeUnmounted(); len(ids) > 0 {
-		t.Errorf("the managers are told that %v left", ids)
+		t.Errorf("%v was reported as unpublished", ids)
 	}
 }
 
-// A volume that comes back while it is being unmounted is there: the managers must not hear that it left.
+// A volume that is reassigned during its unmount must not be reported as unpublished.
 func TestReassignedVolumeIsNotReported(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	plugintest.Start(t, m.drivers, "dir", "here")
 	v, _ := m.agent()
 	v.Assign(change("a", "dir", api.AssignmentChange_UPDATE))
-	m.there(v, "a")
+	m.awaitMounted(v, "a")
 	m.use("a", true)
 	v.Assign(change("a", "dir", api.AssignmentChange_REMOVE))
 	v.Assign(change("a", "dir", api.AssignmentChange_UPDATE))
 	m.use("a", false)
 	v.Ended()
-	m.there(v, "a")
+	m.awaitMounted(v, "a")
 	if ids := v.TakeUnmounted(); len(ids) > 0 {
 		t.Errorf("given up: %v", ids)
 	}
@@ -201,7 +202,7 @@ func TestAssignmentsIgnoredAfterLeave(t *testing.T) {
 	v.Assign(change("a", "dir", api.AssignmentChange_UPDATE))
 	v.Replace(change("b", "dir", api.AssignmentChange_UPDATE), nil)
 	if v.Digest(new(model.AssignmentHasher)) != (model.AssignmentDigest{}) {
-		t.Error("it holds volumes again")
+		t.Error("volumes were accepted after leaving")
 	}
 }
 
@@ -223,25 +224,25 @@ func TestVolumeDataIsNeverDeleted(t *testing.T) {
 	driver := plugintest.Start(t, m.drivers, "dir", "here")
 	v, _ := m.agent()
 	v.Assign(change("a", "dir", api.AssignmentChange_UPDATE))
-	file := filepath.Join(m.there(v, "a"), "dear")
+	file := filepath.Join(m.awaitMounted(v, "a"), "dear")
 	if err := os.WriteFile(file, []byte("data"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// This driver says that it has taken the volume away, and has not.
+	// This driver reports success without unmounting.
 	asked := make(chan struct{}, 100)
 	driver.Fault("NodeUnstageVolume", func(context.Context) error { asked <- struct{}{}; return nil })
 	v.Assign(change("a", "dir", api.AssignmentChange_REMOVE))
 	<-asked
-	<-asked // and again
+	<-asked // the retry
 	if data, err := os.ReadFile(file); err != nil || string(data) != "data" {
 		t.Errorf("the file holds %q, %v", data, err)
 	}
 	if ids := v.TakeUnmounted(); len(ids) > 0 {
-		t.Errorf("%v is there, and the managers are told that it is not", ids)
+		t.Errorf("%v is still mounted but was reported as unpublished", ids)
 	}
 }
 
-// The directory of a node is for its own user, and tasks may run as others if that is root.
+// The state directory is private, but an agent that runs as root may run tasks as other users.
 func TestVolumesAccessibleToOtherUsers(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
@@ -253,7 +254,7 @@ func TestVolumesAccessibleToOtherUsers(t *testing.T) {
 	plugintest.Start(t, m.drivers, "dir", "here")
 	v, _ := m.agent()
 	v.Assign(change("a", "dir", api.AssignmentChange_UPDATE))
-	m.there(v, "a")
+	m.awaitMounted(v, "a")
 	want := os.FileMode(0o700)
 	if os.Geteuid() == 0 {
 		want = 0o711
@@ -273,7 +274,7 @@ func TestHungDriverBlocksOnlyItsVolumes(t *testing.T) {
 	plugintest.Start(t, m.drivers, "dir", "here")
 	v, _ := m.agent()
 
-	// The node is described without it, and anew when it has answered.
+	// The node description omits the driver until it responds.
 	if infos := v.Describe(t.Context()); len(infos) != 1 || infos[0].GetPluginName() != "dir" || infos[0].GetNodeId() != "here" {
 		t.Errorf("described as %v", infos)
 	}
@@ -286,9 +287,9 @@ func TestHungDriverBlocksOnlyItsVolumes(t *testing.T) {
 
 	v.Assign(append(change("a", "hangs", api.AssignmentChange_UPDATE), change("b", "dir", api.AssignmentChange_UPDATE)...))
 	<-asked
-	m.there(v, "b")
+	m.awaitMounted(v, "b")
 	if _, err := v.Path("a"); !exec.IsTemporary(err) {
-		t.Errorf("a volume that its driver did not bring is given away: %v", err)
+		t.Errorf("unmounted volume is available: %v", err)
 	}
 }
 

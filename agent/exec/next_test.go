@@ -15,23 +15,23 @@ import (
 	"skep/api"
 )
 
-// TestNextDecidesAsTheTextsSay reads testdata/next. A file is one story:
+// TestNext runs testdata/next. Each file is one scenario:
 //
 //	task desired=STATE state=STATE    a task as the agent finds it
-//	desired STATE                     the managers change their mind; a verb under way is cancelled
+//	desired STATE                     sets the desired state and cancels the current action
 //	done VERB [exit=N] [pid=N] [port=N] [error text]
 //
-// and the answer is each status and what is to be done next.
+// The output lists each status and the next action.
 func TestNext(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/next", func(t *testing.T, path string) {
 		t.Parallel()
-		var s story
+		var s scenario
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			t.Helper()
 			switch d.Cmd {
 			case "task":
-				s = story{
+				s = scenario{
 					task:   &api.Task{DesiredState: state(t, d, "desired")},
 					status: &api.TaskStatus{State: state(t, d, "state")},
 				}
@@ -48,14 +48,14 @@ func TestNext(t *testing.T) {
 	})
 }
 
-type story struct {
+type scenario struct {
 	task   *api.Task
 	status *api.TaskStatus
 	now    time.Time
 }
 
-// follow does what the agent does until a verb is to be carried out.
-func (s *story) follow(outcome exec.Outcome) string {
+// follow advances the task as the agent would, until a controller call is needed.
+func (s *scenario) follow(outcome exec.Outcome) string {
 	var out strings.Builder
 	for {
 		s.now = s.now.Add(time.Second)
@@ -173,7 +173,7 @@ func TestNextTerminatesFromEveryState(t *testing.T) {
 				}
 				status, outcome = step.Status, exec.Outcome{Verb: step.Verb}
 				if steps++; steps > 20 {
-					t.Fatalf("state %v, desired %v: no rest after %d steps, now at %v", api.TaskState(from), api.TaskState(desired), steps, status.State)
+					t.Fatalf("state %v, desired %v: no fixed point after %d steps, now at %v", api.TaskState(from), api.TaskState(desired), steps, status.State)
 				}
 			}
 		}
@@ -184,20 +184,20 @@ func TestCancelledDoHasNoOutcome(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if got := exec.Do(ctx, waits{}, exec.Wait); got.Verb != exec.None || got.Err != nil {
+	if got := exec.Do(ctx, blockingController{}, exec.Wait); got.Verb != exec.None || got.Err != nil {
 		t.Fatalf("got %+v, want the zero outcome", got)
 	}
 	ctx, cancel = context.WithTimeout(t.Context(), 0)
 	defer cancel()
-	if got := exec.Do(ctx, waits{}, exec.Wait); got.Verb != exec.Wait || !exec.IsTemporary(got.Err) {
+	if got := exec.Do(ctx, blockingController{}, exec.Wait); got.Verb != exec.Wait || !exec.IsTemporary(got.Err) {
 		t.Fatalf("got %+v, want a temporary error of wait", got)
 	}
 }
 
-// waits is a task that runs until its context ends.
-type waits struct{ exec.Controller }
+// blockingController runs until its context is canceled.
+type blockingController struct{ exec.Controller }
 
-func (waits) Wait(ctx context.Context) error {
+func (blockingController) Wait(ctx context.Context) error {
 	<-ctx.Done()
 	return ctx.Err()
 }

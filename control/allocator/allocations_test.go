@@ -14,11 +14,11 @@ import (
 
 func TestAllocationsMatchRebuild(t *testing.T) {
 	t.Parallel()
-	storetest.CheckView(t, func() store.View { return &allocations{} }, storetest.AnyWrite, anyHolding)
+	storetest.CheckView(t, func() store.View { return &allocations{} }, storetest.AnyWrite, randomAllocation)
 }
 
-// anyHolding gives something to a task, a service or a node that there is, or takes it back.
-func anyHolding(t *rapid.T, tx *store.Tx) {
+// randomAllocation adds or releases an allocation on an existing task, service or node.
+func randomAllocation(t *rapid.T, tx *store.Tx) {
 	attachments := func() []*api.NetworkAttachment {
 		var all []*api.NetworkAttachment
 		for i := range rapid.IntRange(0, 2).Draw(t, "networks") {
@@ -87,6 +87,6 @@ func TestWaitQueuesAreFIFO(t *testing.T) {
 		}
 	}
 	if len(w.queues)+len(w.at) > 0 {
-		t.Errorf("%v are left, want nobody", w.at)
+		t.Errorf("%v are left, want none", w.at)
 	}
 }

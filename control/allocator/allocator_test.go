@@ -92,7 +92,7 @@ func TestDroppingNetworkUnblocksTask(t *testing.T) {
 	}
 }
 
-func TestAContainerIsAttachedWithoutAService(t *testing.T) {
+func TestStandaloneContainerAttachment(t *testing.T) {
 	t.Parallel()
 	c := cluster()
 	c.Draw(t, "network back subnet=10.0.1.0/24")

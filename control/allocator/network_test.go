@@ -11,10 +11,10 @@ import (
 	"skep/store"
 )
 
-// vxlans is the option in which overlay drivers look for their VXLAN IDs.
+// vxlans is the overlay driver option that lists VXLAN IDs.
 const vxlans = "com.docker.network.driver.overlay.vxlanid_list"
 
-// swarm is a store with a cluster object that has these address pools.
+// swarm returns a store whose cluster has the given address pools.
 func swarm(t *testing.T, size uint32, pools ...string) *store.Store {
 	t.Helper()
 	s := store.NewLocal(store.Config{Freeze: true})
@@ -42,7 +42,7 @@ func build(s *store.Store, name string, change func(*api.NetworkSpec)) (n *api.N
 	return n, err
 }
 
-func TestNetworksShareNothing(t *testing.T) {
+func TestNetworkAllocationsAreUnique(t *testing.T) {
 	t.Parallel()
 	s := swarm(t, 0)
 	subnets, ids := map[string]bool{}, map[string]bool{}
@@ -54,25 +54,25 @@ func TestNetworksShareNothing(t *testing.T) {
 		c, id := n.GetIpam().GetConfigs()[0], n.GetDriverState().GetOptions()[vxlans]
 		start, whole := strings.CutSuffix(c.GetSubnet(), "0/24")
 		if subnets[c.GetSubnet()] || ids[id] || id == "" || !whole || c.GetGateway() != start+"1" {
-			t.Errorf("network %d has subnet %v, gateway %s and ID %q, which another has, or which make no sense",
+			t.Errorf("network %d has a duplicate or invalid subnet %v, gateway %s or ID %q",
 				i, c.GetSubnet(), c.GetGateway(), id)
 		}
 		subnets[c.GetSubnet()], ids[id] = true, true
 	}
 }
 
-func TestTheIngressNetworkIsTheFirst(t *testing.T) {
+func TestIngressNetworkGetsFirstAllocation(t *testing.T) {
 	t.Parallel()
 	n, err := build(swarm(t, 0), "ingress", func(spec *api.NetworkSpec) { spec.Ingress = true })
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := n.GetIpam().GetConfigs()[0].GetSubnet() + " " + n.GetDriverState().GetOptions()[vxlans]; got != "10.0.0.0/24 4096" {
-		t.Errorf("it has %s, want 10.0.0.0/24 4096, as engines know it", got)
+		t.Errorf("got %s, want Docker's default 10.0.0.0/24 4096", got)
 	}
 }
 
-// Engines encrypt as soon as the option is there, also if it says false.
+// Engines encrypt whenever the option is present, even with the value false.
 func TestEncryptionIsOptIn(t *testing.T) {
 	t.Parallel()
 	s := swarm(t, 0)
@@ -89,7 +89,7 @@ func TestEncryptionIsOptIn(t *testing.T) {
 	}
 }
 
-func TestANetworkIsBuiltOrRefused(t *testing.T) {
+func TestNetworkValidation(t *testing.T) {
 	t.Parallel()
 	subnet := func(subnets ...string) func(*api.NetworkSpec) {
 		return func(spec *api.NetworkSpec) {
@@ -105,34 +105,34 @@ func TestANetworkIsBuiltOrRefused(t *testing.T) {
 		want   string // subnets with gateways, or a part of the error
 		kind   model.Kind
 	}{
-		{"a subnet of its own", subnet("172.20.0.0/16"), "172.20.0.0/16 172.20.0.1", 0},
-		{"written by one of its addresses", subnet("172.20.0.9/16"), "172.20.0.0/16 172.20.0.1", 0},
+		{"explicit subnet", subnet("172.20.0.0/16"), "172.20.0.0/16 172.20.0.1", 0},
+		{"subnet with host bits", subnet("172.20.0.9/16"), "172.20.0.0/16 172.20.0.1", 0},
 		{"IPv6 comes with IPv4", subnet("fd00::/64"), "10.5.0.0/30 10.5.0.1, fd00::/64 fd00::1", 0},
-		{"a part of another", subnet("10.5.0.6/32"), "overlaps 10.5.0.4/30 of network \"first\"", model.Invalid},
-		{"twice the same", subnet("172.20.0.0/16", "172.20.1.0/24"), "overlaps 172.20.0.0/16 of network \"next\"", model.Invalid},
+		{"overlapping subnet", subnet("10.5.0.6/32"), "overlaps 10.5.0.4/30 of network \"first\"", model.Invalid},
+		{"duplicate subnet", subnet("172.20.0.0/16", "172.20.1.0/24"), "overlaps 172.20.0.0/16 of network \"next\"", model.Invalid},
 		{"too small", subnet("172.20.0.0/31"), "no room", model.Invalid},
 		{"nothing left for the gateway", func(spec *api.NetworkSpec) {
 			reserved := map[string]string{"a": "172.20.0.1", "b": "172.20.0.2"}
 			spec.Ipam = &api.IPAMOptions{Configs: []*api.IPAMConfig{{Subnet: "172.20.0.0/30", Reserved: reserved}}}
 		}, "reserved leaves no address", model.Invalid},
-		{"one that each node has for itself", func(spec *api.NetworkSpec) {
+		{"node-local network", func(spec *api.NetworkSpec) {
 			spec.DriverConfig = &api.Driver{Name: "macvlan"}
 			spec.ConfigFrom = &api.NetworkSpec_Network{Network: "lan"}
 		}, "", 0},
-		{"an IPAM driver for one of each node", func(spec *api.NetworkSpec) {
+		{"node-local with IPAM driver", func(spec *api.NetworkSpec) {
 			spec.DriverConfig, spec.Ipam = &api.Driver{Name: "macvlan"}, &api.IPAMOptions{Driver: &api.Driver{Name: "infoblox"}}
 		}, "network.ipam.driver", model.Invalid},
-		{"settings of a node and others besides", func(spec *api.NetworkSpec) {
+		{"config-from with other settings", func(spec *api.NetworkSpec) {
 			spec.DriverConfig = &api.Driver{Name: "macvlan", Options: map[string]string{"parent": "eth0"}}
 			spec.ConfigFrom = &api.NetworkSpec_Network{Network: "lan"}
 		}, "engines reject", model.Invalid},
-		{"an ingress network of each node", func(spec *api.NetworkSpec) {
+		{"node-local ingress", func(spec *api.NetworkSpec) {
 			spec.Ingress, spec.DriverConfig = true, &api.Driver{Name: "bridge"}
 		}, "ingress network cannot be node-local", model.Invalid},
-		{"settings of a node for all of them", func(spec *api.NetworkSpec) {
+		{"config-from on a multi-host network", func(spec *api.NetworkSpec) {
 			spec.ConfigFrom = &api.NetworkSpec_Network{Network: "lan"}
 		}, "network.config_from", model.Invalid},
-		{"a driver that nobody knows", func(spec *api.NetworkSpec) {
+		{"unknown driver", func(spec *api.NetworkSpec) {
 			spec.DriverConfig = &api.Driver{Name: "weave"}
 		}, "network.driver_config.name", model.Invalid},
 		{"an IPAM driver", func(spec *api.NetworkSpec) {

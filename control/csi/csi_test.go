@@ -16,7 +16,7 @@ import (
 	"skep/store"
 )
 
-// What the loop decides is in testdata/publish.txt.
+// The cases are in testdata/publish.txt.
 func TestDecisions(t *testing.T) {
 	t.Parallel()
 	datadriven.RunTest(t, "testdata/publish.txt", func(t *testing.T, d *datadriven.TestData) string {
@@ -38,7 +38,7 @@ func TestDecisions(t *testing.T) {
 	})
 }
 
-// swarm is a store with the loop over it.
+// swarm is a store with the CSI loop.
 type swarm struct {
 	*testing.T
 	store  *store.Store
@@ -87,8 +87,8 @@ func (s *swarm) settle() []loop.Effect {
 	}
 }
 
-// carryOut settles and carries out effects until there are none, and returns their errors.
-func (s *swarm) carryOut() (errs []error) {
+// runEffects settles and runs effects until none remain, and returns their errors.
+func (s *swarm) runEffects() (errs []error) {
 	s.Helper()
 	for {
 		effects := s.settle()
@@ -112,8 +112,8 @@ func (s *swarm) volume(id string) *api.Volume {
 	return v
 }
 
-// draw carries out "node NAME [down] [driver]", "task NODE STATE" and "volume [shared] [new] [removed] [NODE=STATE]…". There
-// is one volume, which the tasks use.
+// draw applies "node NAME [down] [driver]", "task NODE STATE" and "volume [shared] [new] [removed]
+// [NODE=STATE]…". All tasks use the same volume.
 func (s *swarm) draw(words []string) {
 	switch words[0] {
 	case "node":
@@ -148,7 +148,7 @@ func volume(name, driver string) *api.Volume {
 		Annotations: &api.Annotations{Name: name}, Driver: &api.Driver{Name: driver}, AccessMode: &api.VolumeAccessMode{}}}
 }
 
-// node is one that is ready; "down" makes it another, any other word is a driver that runs there.
+// node returns a node that is ready unless "down" is given. Other words name its drivers.
 func node(id string, words ...string) *api.Node {
 	n := &api.Node{Id: id, Status: &api.NodeStatus{State: api.NodeStatus_READY}, Description: &api.NodeDescription{}}
 	for _, w := range words {

@@ -28,30 +28,30 @@ func TestVolumeLifecycle(t *testing.T) {
 	v := volume("data", "dir")
 	v.Spec.Secrets = []*api.VolumeSecret{{Key: "password", Secret: "s"}}
 	s.put(node("a", "dir"), &api.Secret{Id: "s", Spec: &api.SecretSpec{Annotations: &api.Annotations{Name: "s"}, Data: []byte("x")}}, v)
-	s.mustCarryOut()
+	s.mustRunEffects()
 	if got := s.volume("data").GetVolumeInfo().GetVolumeId(); got != "id of data" {
 		t.Errorf("the volume was created as %q", got)
 	}
 
 	s.put(task("t", "a", "data", api.TaskState_ASSIGNED))
 	change(s, "data", func(v *api.Volume) { v.PublishStatus = []*api.VolumePublishStatus{{NodeId: "a"}} })
-	s.mustCarryOut()
+	s.mustRunEffects()
 	want := &api.VolumePublishStatus{NodeId: "a", State: api.VolumePublishStatus_PUBLISHED,
 		PublishContext: map[string]string{"device": "sd of machine a", model.CSINodeIDKey: "machine a"}}
 	if got := model.PublishedTo(s.volume("data"), "a"); !proto.Equal(got, want) {
 		t.Errorf("published as %v, want %v", got, want)
 	}
 
-	// The node is removed: what the driver calls it is known all the same.
+	// The node's CSI ID must remain known after the node is removed.
 	s.write(func(tx *store.Tx) error { return tx.Remove(store.KindNode, "a") })
-	s.mustCarryOut()
+	s.mustRunEffects()
 	if on := driver.Attached("id of data"); len(on) > 0 {
-		t.Errorf("the driver has the volume still attached to %v", on)
+		t.Errorf("the volume is still attached to %v", on)
 	}
 	change(s, "data", func(v *api.Volume) { v.PendingDelete = true })
-	s.mustCarryOut()
+	s.mustRunEffects()
 	if v := s.volume("data"); v != nil {
-		t.Errorf("the volume was to go, and is %v", v)
+		t.Errorf("the volume was not deleted: %v", v)
 	}
 	calls := []string{"CreateVolume", "ControllerPublishVolume machine a", "ControllerUnpublishVolume machine a", "DeleteVolume"}
 	if got := driver.Calls(); !slices.Equal(got, calls) {
@@ -59,14 +59,14 @@ func TestVolumeLifecycle(t *testing.T) {
 	}
 }
 
-func (s *swarm) mustCarryOut() {
+func (s *swarm) mustRunEffects() {
 	s.Helper()
-	if errs := s.carryOut(); len(errs) > 0 {
+	if errs := s.runEffects(); len(errs) > 0 {
 		s.Fatal(errs)
 	}
 }
 
-// What a driver has against a step stands in the volume until the step is done.
+// A driver error stays on the volume until the operation succeeds.
 func TestVolumeReportsDriverErrors(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -84,7 +84,7 @@ func TestVolumeReportsDriverErrors(t *testing.T) {
 	for _, call := range []string{"CreateVolume", "ControllerPublishVolume", "DeleteVolume"} {
 		driver.Fault(call, plugintest.Refuse("out of order"))
 	}
-	s.carryOut()
+	s.runEffects()
 	for id, want := range map[string]string{
 		"attached": "driver dir, ControllerPublishVolume: out of order",
 		"created":  "driver dir, CreateVolume: out of order",
@@ -93,7 +93,7 @@ func TestVolumeReportsDriverErrors(t *testing.T) {
 		"lonely":   "does not run on the node",
 	} {
 		if got := s.volume(id).GetPublishStatus()[0].GetMessage(); !strings.Contains(got, want) {
-			t.Errorf("%s says %q, want %q", id, got, want)
+			t.Errorf("%s: got %q, want %q", id, got, want)
 		}
 	}
 	for _, call := range []string{"CreateVolume", "ControllerPublishVolume", "DeleteVolume"} {
@@ -102,7 +102,7 @@ func TestVolumeReportsDriverErrors(t *testing.T) {
 	for _, id := range []string{"attached", "created", "deleted", "liar"} {
 		err := syncEffect{volume: id}.Do(t.Context(), s.store) // no driver at all
 		if err == nil {
-			t.Errorf("%s needed no driver", id)
+			t.Errorf("%s succeeded without a driver", id)
 		}
 		err = s.syncEffect(dir, id)
 		if (err != nil) != (id == "liar") {
@@ -120,8 +120,8 @@ func TestVolumeReportsDriverErrors(t *testing.T) {
 	}
 }
 
-// The driver deletes what it made for a volume that was removed while it was at work.
-func TestAVolumeThatIsRemovedWhileItIsCreatedIsDeleted(t *testing.T) {
+// If a volume is removed during CreateVolume, its new storage is deleted.
+func TestVolumeRemovedDuringCreateIsDeleted(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	driver := plugintest.Start(t, dir, "dir", "leader")
@@ -131,17 +131,17 @@ func TestAVolumeThatIsRemovedWhileItIsCreatedIsDeleted(t *testing.T) {
 		change(s, "data", func(v *api.Volume) { v.PendingDelete = true })
 		return nil
 	})
-	s.mustCarryOut()
+	s.mustRunEffects()
 	if v := s.volume("data"); v != nil {
-		t.Errorf("the volume was to go, and is %v", v)
+		t.Errorf("the volume was not deleted: %v", v)
 	}
 	if got, want := driver.Calls(), []string{"CreateVolume", "DeleteVolume"}; !slices.Equal(got, want) {
 		t.Errorf("the driver was asked for %q, want %q", got, want)
 	}
 }
 
-// A driver that made a volume, and whose answer never came, is left with nothing when the volume is removed.
-func TestAVolumeWhoseCreationWasNotAnsweredIsDeleted(t *testing.T) {
+// Removing a volume must not leak storage if the CreateVolume response was lost.
+func TestVolumeIsDeletedAfterLostCreateResponse(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		fails plugintest.Fault
@@ -157,14 +157,14 @@ func TestAVolumeWhoseCreationWasNotAnsweredIsDeleted(t *testing.T) {
 			s := newSwarm(t, dir)
 			s.put(volume("data", "dir"))
 			driver.Fault("CreateVolume", test.fails)
-			s.carryOut()
+			s.runEffects()
 			if name == "no answer" {
 				driver.Fault("CreateVolume", nil)
 			}
 			change(s, "data", func(v *api.Volume) { v.PendingDelete = true })
-			s.mustCarryOut()
+			s.mustRunEffects()
 			if v := s.volume("data"); v != nil {
-				t.Errorf("the volume was to go, and is %v", v)
+				t.Errorf("the volume was not deleted: %v", v)
 			}
 			if got := driver.Calls(); !slices.Equal(got, test.calls) {
 				t.Errorf("the driver was asked for %q, want %q", got, test.calls)
@@ -178,8 +178,8 @@ func (s *swarm) syncEffect(dir, id string) error {
 	return syncEffect{drivers: plugin.Finder{Dir: plugin.Dir(dir)}, volume: id}.Do(s.Context(), s.store)
 }
 
-// What a driver refused is asked again after a while, or when what is due for the volume is not the same any more, as the
-// key tells: work that was not refused does not wait.
+// A failed operation is retried after a backoff. Different work has a different key, so it does not
+// wait for that backoff.
 func TestEffectKeyDependsOnNodeAndDriverID(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, t.TempDir())
@@ -188,20 +188,20 @@ func TestEffectKeyDependsOnNodeAndDriverID(t *testing.T) {
 	v.Spec.AccessMode = &api.VolumeAccessMode{Scope: api.VolumeAccessMode_MULTI_NODE, Sharing: api.VolumeAccessMode_ALL}
 	v.PublishStatus = []*api.VolumePublishStatus{{NodeId: "a"}}
 	s.put(node("a"), node("b", "dir"), task("t", "a", "data", api.TaskState_ASSIGNED), task("u", "b", "data", api.TaskState_ASSIGNED), v)
-	last := "" // what was asked for
+	last := "" // the previous operation
 	for _, step := range []struct {
 		name   string
 		change func(*api.Volume)
 		other  bool
 	}{
 		{"the first", func(*api.Volume) {}, true},
-		{"the driver's complaint", func(v *api.Volume) {
+		{"driver error", func(v *api.Volume) {
 			v.PublishStatus = []*api.VolumePublishStatus{{NodeId: "a", Message: "out of order"}}
 		}, false},
 		{"another node", func(v *api.Volume) {
 			v.PublishStatus = append(v.PublishStatus[:1:1], &api.VolumePublishStatus{NodeId: "b"})
 		}, true},
-		{"a name that the driver has for the first node", func(v *api.Volume) {
+		{"CSI ID of the first node", func(v *api.Volume) {
 			publishContext := map[string]string{model.CSINodeIDKey: "machine a"}
 			v.PublishStatus = []*api.VolumePublishStatus{{NodeId: "a", PublishContext: publishContext}, v.PublishStatus[1]}
 		}, true},
@@ -209,7 +209,7 @@ func TestEffectKeyDependsOnNodeAndDriverID(t *testing.T) {
 		change(s, "data", step.change)
 		effects := s.settle()
 		if len(effects) == 0 {
-			t.Fatalf("%s: nothing is asked of the driver", step.name)
+			t.Fatalf("%s: no driver operation was planned", step.name)
 		}
 		_, op := effects[len(effects)-1].Key()
 		if other := op != last; other != step.other {
@@ -219,7 +219,7 @@ func TestEffectKeyDependsOnNodeAndDriverID(t *testing.T) {
 	}
 }
 
-func TestADriverThatHangsStallsItsOwnVolumesOnly(t *testing.T) {
+func TestHungDriverBlocksOnlyItsVolumes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	hangs := plugintest.Start(t, dir, "hangs", "leader")
@@ -240,14 +240,14 @@ func TestADriverThatHangsStallsItsOwnVolumesOnly(t *testing.T) {
 	_, changes := s.store.Subscribe(1000, store.KindKey(store.KindVolume))
 	defer changes.Close()
 	<-createRequested
-	<-createRequested // both wait at once
+	<-createRequested // both calls are in flight
 	s.put(volume("data", "dir"))
 	for s.volume("data").GetVolumeInfo() == nil {
 		<-changes.Ready()
 		changes.Take()
 	}
 	if s.volume("stuck1").GetVolumeInfo() != nil {
-		t.Error("a volume was created without an answer")
+		t.Error("a volume was created before the driver responded")
 	}
 }
 

@@ -16,7 +16,7 @@ var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 const period = 5 * time.Second
 
-func TestANodeThatBeatsIsNeverExpired(t *testing.T) {
+func TestHeartbeatsPreventExpiry(t *testing.T) {
 	t.Parallel()
 	var l dispatch.Liveness
 	now := start
@@ -31,14 +31,14 @@ func TestANodeThatBeatsIsNeverExpired(t *testing.T) {
 	}
 }
 
-func TestASilentNodeIsExpiredOnceAndOnTime(t *testing.T) {
+func TestSilentNodeExpiresOnceAtDeadline(t *testing.T) {
 	t.Parallel()
 	var l dispatch.Liveness
 	l.Beat("a", start, 3*period)
 	for range 20 {
 		next := l.Next()
 		if next.IsZero() {
-			t.Fatal("nothing is due though a node is watched")
+			t.Fatal("no step is scheduled for a tracked node")
 		}
 		got := l.Step(next)
 		late := next.Sub(start) - 3*period
@@ -65,7 +65,7 @@ func TestLivenessIgnoresOwnStall(t *testing.T) {
 	if got := l.Step(woken); len(got) != 0 {
 		t.Fatalf("expired %v right after a pause", got)
 	}
-	// It has as long as it had left when the pause began.
+	// The node keeps the time it had left when the pause began.
 	expired := 0
 	for next := l.Next(); !next.IsZero(); next = l.Next() {
 		if expired += len(l.Step(next)); next.After(woken.Add(4 * period)) {
@@ -77,10 +77,9 @@ func TestLivenessIgnoresOwnStall(t *testing.T) {
 	}
 }
 
-// TestLivenessAgreesWithAListOfDeadlines holds the wheel against the obvious
-// implementation: a node expires at the first step after its deadline, at most
-// two slots late, never before.
-func TestLivenessAgreesWithAListOfDeadlines(t *testing.T) {
+// TestLivenessMatchesReferenceModel compares the timing wheel with a list of deadlines. A node
+// expires at the first step after its deadline, at most two slots late.
+func TestLivenessMatchesReferenceModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var l dispatch.Liveness
@@ -151,7 +150,7 @@ func BenchmarkLivenessBeat(b *testing.B) {
 			b.ReportAllocs()
 			i, now := 0, start
 			for b.Loop() {
-				// As often as it would be: every node once a period, a step when due.
+				// Use realistic rates: one heartbeat per node per period, and a step when due.
 				now = now.Add(period / time.Duration(nodes))
 				l.Beat(ids[i%nodes], now, 3*period)
 				if next := l.Next(); !next.After(now) {

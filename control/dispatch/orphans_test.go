@@ -12,7 +12,7 @@ import (
 	"skep/store"
 )
 
-func TestTasksOfANodeThatWasDownForADayAreOrphaned(t *testing.T) {
+func TestTasksAreOrphanedAfterOneDayDown(t *testing.T) {
 	t.Parallel()
 	now := start
 	s := store.NewLocal(store.Config{Freeze: true, Now: func() time.Time { return now }})
@@ -27,7 +27,7 @@ func TestTasksOfANodeThatWasDownForADayAreOrphaned(t *testing.T) {
 
 	next := step(t, runner, now)
 	if want := now.Add(dispatch.OrphanAfter); !next.Equal(want) {
-		t.Fatalf("it wakes at %v, want %v", next, want)
+		t.Fatalf("next wakeup at %v, want %v", next, want)
 	}
 	expect := func(id string, want api.TaskState) {
 		t.Helper()
@@ -43,7 +43,7 @@ func TestTasksOfANodeThatWasDownForADayAreOrphaned(t *testing.T) {
 	expect("elsewhere", api.TaskState_RUNNING)
 }
 
-func TestANodeThatCameBackKeepsItsTasks(t *testing.T) {
+func TestRecoveredNodeKeepsTasks(t *testing.T) {
 	t.Parallel()
 	now := start
 	s := store.NewLocal(store.Config{Now: func() time.Time { return now }})
@@ -54,7 +54,7 @@ func TestANodeThatCameBackKeepsItsTasks(t *testing.T) {
 	now = now.Add(time.Hour)
 	setNode(t, s, api.NodeStatus_READY)
 	if next := step(t, runner, now); !next.IsZero() {
-		t.Fatalf("it still wakes at %v", next)
+		t.Fatalf("a wakeup is still scheduled at %v", next)
 	}
 }
 

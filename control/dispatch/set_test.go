@@ -21,7 +21,7 @@ import (
 
 const node = "node"
 
-// worker is the other end: it applies messages as the contract says.
+// worker models an agent that applies assignment messages according to the protocol.
 type worker struct {
 	t       failer
 	store   *store.Store
@@ -30,7 +30,7 @@ type worker struct {
 	secrets map[string]*api.Secret
 	configs map[string]*api.Config
 	volumes map[string]*api.VolumeAssignment
-	leaving map[string]bool // volumes that it was told to give up, since the stream began
+	leaving map[string]bool // volumes unassigned since the stream began
 }
 
 type failer interface {
@@ -48,7 +48,7 @@ func (w *worker) apply(messages []*api.AssignmentsMessage) {
 			w.last, w.tasks, w.secrets, w.configs = "", map[string]*api.Task{}, map[string]*api.Secret{}, map[string]*api.Config{}
 			w.volumes, w.leaving = map[string]*api.VolumeAssignment{}, map[string]bool{}
 		} else if len(m.GetChanges()) == 0 {
-			w.t.Fatalf("a message that says nothing")
+			w.t.Fatalf("empty message")
 		}
 		if m.GetAppliesTo() != w.last {
 			w.t.Fatalf("a gap: the message applies to %q, the last one resulted in %q", m.GetAppliesTo(), w.last)
@@ -64,7 +64,7 @@ func (w *worker) apply(messages []*api.AssignmentsMessage) {
 			switch item := c.GetAssignment().GetItem().(type) {
 			case *api.Assignment_Task:
 				if !update && !proto.Equal(item.Task, &api.Task{Id: item.Task.GetId()}) {
-					w.t.Fatalf("a removal that says more than the ID: %v", item.Task)
+					w.t.Fatalf("a removal contains more than the ID: %v", item.Task)
 				}
 				if update && w.tasks[item.Task.GetId()] == nil {
 					began = append(began, item.Task)
@@ -82,7 +82,7 @@ func (w *worker) apply(messages []*api.AssignmentsMessage) {
 	}
 }
 
-// holding sums up what the worker has, of which it knows the status in snapshot.
+// holding summarizes the worker's assignments, using the task statuses in snapshot.
 func (w *worker) holding(snapshot *store.Snapshot) string {
 	var hasher model.AssignmentHasher
 	var sum model.AssignmentDigest
@@ -102,8 +102,8 @@ func (w *worker) holding(snapshot *store.Snapshot) string {
 	return sum.String()
 }
 
-// resume opens a new stream as our own agents do. The worker knows the status of its tasks,
-// which are its own news. If it is sent nothing, it has all it should.
+// resume opens a new stream as a Skep agent does. The worker knows its own task statuses. If it
+// receives no changes, it must already be in sync.
 func (w *worker) resume(set *dispatch.Set, snapshot *store.Snapshot) {
 	w.t.Helper()
 	holding := w.holding(snapshot)
@@ -119,7 +119,7 @@ func (w *worker) resume(set *dispatch.Set, snapshot *store.Snapshot) {
 	w.last = messages[0].GetResultsIn()
 }
 
-// checkNeeds holds the worker to: a task that begins has what it needs.
+// checkNeeds checks that every starting task has its dependencies.
 func (w *worker) checkNeeds(began []*api.Task) {
 	w.t.Helper()
 	for _, task := range began {
@@ -129,14 +129,14 @@ func (w *worker) checkNeeds(began []*api.Task) {
 		for ref := range model.SecretsOf(task.GetSpec()) {
 			stored, exists := w.store.Read().Secrets.Get(ref.ID)
 			if !exists || w.secretOf(task, ref.ID) != nil || stored.GetSpec().GetDriver() != nil && !model.Wanted(task.GetDesiredState()) {
-				continue // one that is to end does not wait for a driver
+				continue // a stopping task does not wait for a driver
 			}
 			w.t.Fatalf("task %s came before its secret %s", task.GetId(), ref.ID)
 		}
 	}
 }
 
-// secretOf finds a secret as agents do: a value for this task alone goes first.
+// secretOf looks up a secret as agents do, preferring a task-specific value.
 func (w *worker) secretOf(task *api.Task, id string) *api.Secret {
 	if own := w.secrets[model.SecretFor(id, task.GetId())]; own != nil {
 		return own
@@ -144,8 +144,9 @@ func (w *worker) secretOf(task *api.Task, id string) *api.Secret {
 	return w.secrets[id]
 }
 
-// checkAll holds the set to its sentence: a node has its tasks, and just those secrets and configs that
-// its live tasks and volumes refer to. Of what drivers give it may have less, but not a task that cannot start for that.
+// checkAll checks that a node has its tasks and exactly the secrets and configs that its live tasks
+// and volumes reference. A driver secret may be missing, but then the tasks that need it to start
+// must be withheld too.
 func (w *worker) checkAll(snapshot *store.Snapshot) {
 	w.t.Helper()
 	if got, want := w.describe(), w.shouldHave(snapshot); !slices.Equal(got, want) {
@@ -167,7 +168,7 @@ func (w *worker) checkAll(snapshot *store.Snapshot) {
 	}
 	for id := range w.secrets {
 		if !needed[id] {
-			w.t.Fatalf("the worker has secret %s, which no live task and no volume of it refers to", id)
+			w.t.Fatalf("the worker has secret %s, which no live task or volume references", id)
 		}
 	}
 }
@@ -179,12 +180,12 @@ func put[T any](t failer, m map[string]*T, id string, v *T, update bool) {
 		return
 	}
 	if m[id] == nil {
-		t.Fatalf("%s is taken back, but the worker has none", id)
+		t.Fatalf("%s was removed, but the worker does not have it", id)
 	}
 	delete(m, id)
 }
 
-// describe is all that the worker has, but for what it reports itself and what drivers gave.
+// describe lists the worker's assignments, excluding task statuses and driver secrets.
 func (w *worker) describe() []string {
 	var all []string
 	for _, task := range w.tasks {
@@ -207,7 +208,7 @@ func describeTask(task *api.Task) string {
 	return fmt.Sprintf("task %s desired %v slot %d", task.GetId(), task.GetDesiredState(), task.GetSlot())
 }
 
-// shouldHave is the same from scratch, by the words of the contract.
+// shouldHave computes the expected result of describe from scratch.
 func (w *worker) shouldHave(s *store.Snapshot) []string {
 	all := map[string]bool{}
 	for task := range s.Tasks.All() {
@@ -232,7 +233,7 @@ func (w *worker) shouldHave(s *store.Snapshot) []string {
 			}
 		}
 	}
-	volumesThere(s, all)
+	expectedVolumes(s, all)
 	var sorted []string
 	for s := range all {
 		sorted = append(sorted, s)
@@ -241,7 +242,7 @@ func (w *worker) shouldHave(s *store.Snapshot) []string {
 	return sorted
 }
 
-// waits reports whether a task is to start, and a driver has yet to give a secret of it.
+// waits reports whether a starting task is waiting for a driver secret.
 func (w *worker) waits(s *store.Snapshot, task *api.Task) bool {
 	for ref := range model.SecretsOf(task.GetSpec()) {
 		if secret, ok := s.Secrets.Get(ref.ID); ok && secret.GetSpec().GetDriver() != nil && w.secretOf(task, ref.ID) == nil {
@@ -251,9 +252,8 @@ func (w *worker) waits(s *store.Snapshot, task *api.Task) bool {
 	return false
 }
 
-// TestSetKeepsWorkerInSync runs random histories. Whatever the
-// mix of changes, lost changes, new streams, and drivers that give their secrets late, what was
-// sent adds up to the set computed from scratch.
+// TestSetKeepsWorkerInSync runs random histories of changes, dropped events, new streams and late
+// driver secrets. The messages sent must add up to the set computed from scratch.
 func TestSetKeepsWorkerInSync(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -275,7 +275,7 @@ func TestSetKeepsWorkerInSync(t *testing.T) {
 			write(func(tx *store.Tx) error { return tx.Create(config(id, "first")) })
 		}
 		for _, id := range []string{"d1", "d2"} {
-			write(func(tx *store.Tx) error { return tx.Create(driven(id)) })
+			write(func(tx *store.Tx) error { return tx.Create(driverSecret(id)) })
 		}
 		for i, state := range []api.TaskState{api.TaskState_ASSIGNED, api.TaskState_ASSIGNED, api.TaskState_PREPARING, api.TaskState_RUNNING} {
 			task := newTask(fmt.Sprint("t", i), state)
@@ -311,7 +311,7 @@ func TestSetKeepsWorkerInSync(t *testing.T) {
 				state := api.TaskState(rapid.SampledFrom([]int32{192, 256, 512, 576, 832}).Draw(t, "state"))
 				id := taskID.Draw(t, "id")
 				if w.tasks[id] == nil && !model.Terminal(state) {
-					return // nobody could say so of a task that is not there
+					return // a node cannot report on a task it does not have
 				}
 				edit(id, func(task *api.Task) {
 					if state > task.GetStatus().GetState() {
@@ -360,7 +360,7 @@ func TestSetKeepsWorkerInSync(t *testing.T) {
 				w.t = t
 				w.apply(set.Provide(snapshot, id, given(snapshot, set.Lacking()[id], rapid.Bool().Draw(t, "reuse"))))
 				if w.tasks[id] == nil {
-					t.Fatalf("the worker does not have task %s, though drivers gave all it needs", id)
+					t.Fatalf("the worker lacks task %s although its secrets are resolved", id)
 				}
 			},
 			"another manager": func(t *rapid.T) {
@@ -373,7 +373,7 @@ func TestSetKeepsWorkerInSync(t *testing.T) {
 				snapshot = changes.Resync()
 				w.apply(set.Complete(snapshot))
 			},
-			"a new stream for a worker that says what it holds": func(t *rapid.T) {
+			"resumed stream": func(t *rapid.T) {
 				snapshot = changes.Resync()
 				w.t = t
 				w.resume(set, snapshot)
@@ -412,7 +412,7 @@ func TestSetSkipsStatusAndReleasesSecrets(t *testing.T) {
 	for _, state := range []api.TaskState{api.TaskState_ACCEPTED, api.TaskState_RUNNING} {
 		report(t, s, "t", state)
 		if commits, _ := mattering.Take(); len(commits) != 0 {
-			t.Fatalf("that it is %v matters: %v", state, commits)
+			t.Fatalf("a change to state %v was treated as relevant: %v", state, commits)
 		}
 		commits, _ := changes.Take()
 		if got := set.Apply(s.Read(), commits); len(got) != 0 {
@@ -428,13 +428,14 @@ func TestSetSkipsStatusAndReleasesSecrets(t *testing.T) {
 	}
 }
 
-// A task that had begun when another manager took over is sent at once, and its secret when the driver has
-// answered. Of a value for all, the node keeps one until the last task is over, and the next one is asked for anew.
+// After a failover, a task that has already started is sent immediately and its secret follows when
+// the driver responds. The node keeps a shared value until its last task stops. A later task
+// fetches a new value.
 func TestDriverSecretIsRemovedWithLastTask(t *testing.T) {
 	t.Parallel()
 	for _, reuse := range []bool{false, true} {
 		s := store.NewLocal(store.Config{Freeze: true})
-		create(t, s, driven("d1"))
+		create(t, s, driverSecret("d1"))
 		for _, id := range []string{"t1", "t2"} {
 			task := newTask(id, api.TaskState_PREPARING)
 			refer(task, "d1")
@@ -469,7 +470,7 @@ func TestDriverSecretIsRemovedWithLastTask(t *testing.T) {
 		commits, _ := changes.Take()
 		w.apply(set.Apply(s.Read(), commits))
 		if set.Lacking()["t3"] == nil || w.tasks["t3"] != nil {
-			t.Errorf("reuse %v: the next task got what was taken back", reuse)
+			t.Errorf("reuse %v: the next task got the revoked value", reuse)
 		}
 	}
 }
@@ -495,7 +496,7 @@ func TestSplitCompleteListsRunningTasksFirst(t *testing.T) {
 	}
 	for i, m := range messages {
 		if size := proto.Size(m); i < len(messages)-1 && size < 2<<20 {
-			t.Errorf("message %d has %d bytes: an agent takes one of less than 2 MiB for the last", i, size)
+			t.Errorf("message %d has %d bytes: agents treat a message under 2 MiB as the last part", i, size)
 		}
 		w.apply([]*api.AssignmentsMessage{m})
 		for j := 1; j < 12; j += 3 {
@@ -509,8 +510,8 @@ func TestSplitCompleteListsRunningTasksFirst(t *testing.T) {
 	}
 }
 
-// TestResumeInSyncSendsNoChanges opens a second stream for a worker that says what it
-// holds: whatever differs, be it that the managers do not know a status, brings everything.
+// TestResumeInSyncSendsNoChanges reopens a stream with a summary of the worker's state. Any
+// difference, even an unreported status, triggers a full resync.
 func TestResumeInSyncSendsNoChanges(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -519,7 +520,7 @@ func TestResumeInSyncSendsNoChanges(t *testing.T) {
 		complete bool
 	}{
 		{"nothing", func(*store.Tx, *api.Task) error { return nil }, false},
-		{"who took the last report", func(tx *store.Tx, task *api.Task) error {
+		{"manager that applied the last report", func(tx *store.Tx, task *api.Task) error {
 			task.Status = &api.TaskStatus{State: api.TaskState_RUNNING, AppliedBy: "m2"}
 			return tx.Update(task)
 		}, false},
@@ -531,8 +532,8 @@ func TestResumeInSyncSendsNoChanges(t *testing.T) {
 			task.DesiredState = api.TaskState_SHUTDOWN
 			return tx.Update(task)
 		}, true},
-		{"a task more", func(tx *store.Tx, _ *api.Task) error { return tx.Create(newTask("more", api.TaskState_ASSIGNED)) }, true},
-		{"a task less", func(tx *store.Tx, task *api.Task) error { return tx.Remove(store.KindTask, task.GetId()) }, true},
+		{"task added", func(tx *store.Tx, _ *api.Task) error { return tx.Create(newTask("more", api.TaskState_ASSIGNED)) }, true},
+		{"task removed", func(tx *store.Tx, task *api.Task) error { return tx.Remove(store.KindTask, task.GetId()) }, true},
 		{"a secret", func(tx *store.Tx, _ *api.Task) error {
 			old, _ := tx.Secrets.Get("s1")
 			next := model.Shallow(old)
@@ -563,9 +564,8 @@ func TestResumeInSyncSendsNoChanges(t *testing.T) {
 	}
 }
 
-// TestEveryFieldOfATaskIsCompared keeps a field that is added to the contract
-// from being forgotten.
-func TestEveryFieldOfATaskIsCompared(t *testing.T) {
+// TestAllTaskFieldsAreCompared fails if a new Task field is left out of the comparison.
+func TestAllTaskFieldsAreCompared(t *testing.T) {
 	t.Parallel()
 	own := map[protoreflect.Name]bool{"status": true, "meta": true, "id": true, "node_id": true}
 	full := &api.Task{}
@@ -587,7 +587,7 @@ func TestEveryFieldOfATaskIsCompared(t *testing.T) {
 			set := dispatch.NewSet(node)
 			set.Complete(snapshot)
 			if _, err := store.Edit(t.Context(), s, "t", nil, func(task *api.Task) error {
-				task.Spec = proto.CloneOf(task.GetSpec()) // equal, another object
+				task.Spec = proto.CloneOf(task.GetSpec()) // equal value, different pointer
 				task.ProtoReflect().Set(field, full.ProtoReflect().Get(field))
 				return nil
 			}); err != nil {
@@ -635,14 +635,14 @@ func secret(id, value string) *api.Secret {
 	return &api.Secret{Id: id, Spec: &api.SecretSpec{Annotations: &api.Annotations{Name: id}, Data: []byte(value)}}
 }
 
-// driven is a secret whose value comes from a driver.
-func driven(id string) *api.Secret {
+// driverSecret returns a secret whose value comes from a driver.
+func driverSecret(id string) *api.Secret {
 	s := secret(id, "")
 	s.Spec.Driver = &api.Driver{Name: "vault"}
 	return s
 }
 
-// given is what drivers give for a task, to be used for others too or not.
+// given returns driver values for a task, either reusable or task-specific.
 func given(s *store.Snapshot, task *api.Task, reuse bool) []*api.Secret {
 	var secrets []*api.Secret
 	for ref := range model.SecretsOf(task.GetSpec()) {

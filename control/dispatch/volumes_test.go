@@ -10,14 +10,14 @@ import (
 	"skep/store"
 )
 
-// take takes what is said of a volume. What a worker is to give up it can do with what it is told alone.
+// take applies a volume assignment. A removal must carry everything needed to unpublish.
 func (w *worker) take(v *api.VolumeAssignment, update bool) {
 	w.t.Helper()
 	if v.GetVolumeId() == "" || v.GetDriver().GetName() == "" {
-		w.t.Fatalf("volume %s comes without what its driver calls it: %v", v.GetId(), v)
+		w.t.Fatalf("volume %s lacks its CSI volume ID: %v", v.GetId(), v)
 	}
 	if _, ours := v.GetPublishContext()[model.CSINodeIDKey]; ours {
-		w.t.Fatalf("the driver is told what is the managers': %v", v)
+		w.t.Fatalf("manager-only data was sent to the driver: %v", v)
 	}
 	if update {
 		w.volumes[v.GetId()] = v
@@ -34,7 +34,7 @@ func (w *worker) describeVolumes() []string {
 		all = append(all, describeVolume(v.GetId(), v.GetPublishContext()["device"]))
 	}
 	for id := range w.leaving {
-		// Also one that is gone meanwhile was told once.
+		// This includes volumes that were deleted after being sent.
 		if v, _ := w.store.Read().Volumes.Get(id); model.PublishedTo(v, node).GetState() == api.VolumePublishStatus_PENDING_NODE_UNPUBLISH {
 			all = append(all, "volume "+id+" is to be given up")
 		}
@@ -44,8 +44,8 @@ func (w *worker) describeVolumes() []string {
 
 func describeVolume(id, device string) string { return fmt.Sprintf("volume %s at %s", id, device) }
 
-// volumesThere adds what the worker is to have of volumes, with the secrets of those.
-func volumesThere(s *store.Snapshot, all map[string]bool) {
+// expectedVolumes adds the volumes that the worker should have, and their secrets.
+func expectedVolumes(s *store.Snapshot, all map[string]bool) {
 	for v := range s.Volumes.All() {
 		p := model.PublishedTo(v, node)
 		switch {
@@ -63,7 +63,7 @@ func volumesThere(s *store.Snapshot, all map[string]bool) {
 	}
 }
 
-// anyVolume creates, publishes, takes back or removes one of two volumes.
+// anyVolume creates, publishes, unpublishes or removes one of two volumes.
 func anyVolume(t *rapid.T, tx *store.Tx) error {
 	id := rapid.SampledFrom([]string{"v1", "v2"}).Draw(t, "volume")
 	old, ok := tx.Volumes.Get(id)

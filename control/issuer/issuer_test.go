@@ -22,7 +22,7 @@ import (
 
 const clusterID = "thecluster"
 
-// cluster is a store whose cluster object has a root with its key.
+// cluster is a store with a root CA and its key.
 type cluster struct {
 	store  *store.Store
 	root   *ca.Root
@@ -56,7 +56,7 @@ func (c cluster) write(t testing.TB, f func(*store.Tx) error) {
 	}
 }
 
-// node makes a node with a request in a state.
+// node creates a node with a CSR in the given issuance state.
 func (c cluster) node(t testing.TB, id string, role api.NodeRole, state api.IssuanceStatus_State, membership api.NodeSpec_Membership) ca.Key {
 	t.Helper()
 	key, err := ca.NewKey()
@@ -109,7 +109,7 @@ func (c cluster) settle(t testing.TB, i *Issuer) []error {
 	}
 }
 
-func TestWhatIsSigned(t *testing.T) {
+func TestSigningDependsOnNodeState(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, true)
 	tests := []struct {
@@ -151,7 +151,7 @@ func TestWhatIsSigned(t *testing.T) {
 	}
 }
 
-func TestTheRoleInTheCertificateIsTheNodesAtThisMoment(t *testing.T) {
+func TestCertificateUsesCurrentRole(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, true)
 	key := c.node(t, "n", api.NodeRole_WORKER, api.IssuanceStatus_RENEW, api.NodeSpec_ACCEPTED)
@@ -169,7 +169,7 @@ func TestTheRoleInTheCertificateIsTheNodesAtThisMoment(t *testing.T) {
 	}
 }
 
-func TestABadRequestFailsWithTheReason(t *testing.T) {
+func TestInvalidCSRFailsWithReason(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, true)
 	c.node(t, "n", api.NodeRole_WORKER, api.IssuanceStatus_PENDING, api.NodeSpec_ACCEPTED)
@@ -188,7 +188,7 @@ func TestABadRequestFailsWithTheReason(t *testing.T) {
 	}
 }
 
-func TestWithoutAKeyARequestWaits(t *testing.T) {
+func TestRequestWaitsForSigningKey(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, false)
 	c.node(t, "n", api.NodeRole_WORKER, api.IssuanceStatus_PENDING, api.NodeSpec_ACCEPTED)
@@ -211,7 +211,7 @@ func TestWithoutAKeyARequestWaits(t *testing.T) {
 	}
 }
 
-func TestARequestThatIsReplacedWhileItIsSignedIsNotAnswered(t *testing.T) {
+func TestCSRReplacedDuringSigningIsNotIssued(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, true)
 	c.node(t, "n", api.NodeRole_WORKER, api.IssuanceStatus_PENDING, api.NodeSpec_ACCEPTED)
@@ -226,16 +226,16 @@ func TestARequestThatIsReplacedWhileItIsSignedIsNotAnswered(t *testing.T) {
 	newer.Certificate = model.Shallow(old.Certificate)
 	newer.Certificate.Csr = []byte("newer")
 	if sameRequest(newer, old) {
-		t.Error("another request passes for the one that was signed")
+		t.Error("a different CSR matched the signed request")
 	}
 	promoted := model.Shallow(old)
 	promoted.Role = api.NodeRole_MANAGER
 	if sameRequest(promoted, old) {
-		t.Error("a request for another role passes for the one that was signed")
+		t.Error("a different role matched the signed request")
 	}
 }
 
-func TestANodeThatIsGoneNeedsNoSignature(t *testing.T) {
+func TestRemovedNodeIsNotSigned(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, true)
 	if err := (signature{issuer: New(Config{ClusterID: clusterID}), nodeID: "gone"}).Do(context.Background(), c.store); err != nil {
@@ -243,8 +243,8 @@ func TestANodeThatIsGoneNeedsNoSignature(t *testing.T) {
 	}
 }
 
-// While roots rotate, the new one signs, and the chain leads to the old one too.
-func TestWhileRootsRotateTheNewOneSigns(t *testing.T) {
+// During a rotation the new root signs, and the chain also verifies against the old root.
+func TestNewRootSignsDuringRotation(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, true)
 	next, nextKey, err := ca.NewRoot(time.Now())
@@ -268,14 +268,14 @@ func TestWhileRootsRotateTheNewOneSigns(t *testing.T) {
 		}
 		return key, c.certificate(t, id).GetCertificate()
 	}
-	issued("before") // so that what it is made of is known already
+	issued("before") // warm the signer cache
 	c.changeRoot(t, func(r *api.RootCA) {
 		r.RootRotation = &api.RootRotation{CaCert: next.PEM(), CaKey: nextKey, CrossSignedCaCert: cross}
 	})
 	key, chain := issued("during")
 	for what, root := range map[string]*ca.Root{"old": c.root, "new": next} {
 		if cert, err := ca.NewCertificate(root, chain, key); err != nil || !cert.NotAfter.After(time.Now()) {
-			t.Errorf("who trusts the %s root refuses it: %v", what, err)
+			t.Errorf("verification against the %s root: %v", what, err)
 		}
 	}
 	c.changeRoot(t, func(r *api.RootCA) {
@@ -286,7 +286,7 @@ func TestWhileRootsRotateTheNewOneSigns(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := ca.NewCertificate(c.root, chain, key); err == nil || bytes.Count(chain, []byte("BEGIN")) != 1 {
-		t.Error("after the rotation the old root is still led to")
+		t.Error("the chain still leads to the old root after the rotation")
 	}
 }
 
@@ -301,9 +301,8 @@ func (c cluster) changeRoot(t *testing.T, f func(*api.RootCA)) {
 	})
 }
 
-// A swarm whose root's key an external CA has: it signs, its refusal is final, its
-// absence is not.
-func TestAnExternalCASigns(t *testing.T) {
+// An external CA holds the root key. A rejection is final, but an outage is retried.
+func TestExternalCASigning(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, false)
 	signer, err := ca.NewSigner(c.root, c.keyPEM)
@@ -349,7 +348,7 @@ func TestAnExternalCASigns(t *testing.T) {
 	use(other.URL)
 	nodeKey := c.node(t, "n", api.NodeRole_WORKER, api.IssuanceStatus_PENDING, api.NodeSpec_ACCEPTED)
 	if errs := c.settle(t, i); len(errs) != 1 || !strings.Contains(errs[0].Error(), "HTTP status 502") {
-		t.Errorf("while the CA is away: %v", errs)
+		t.Errorf("while the CA is unavailable: %v", errs)
 	}
 	if s := c.certificate(t, "n").GetStatus().GetState(); s != api.IssuanceStatus_PENDING {
 		t.Errorf("while the CA is away the request is %s, want PENDING", s)
@@ -372,9 +371,9 @@ func TestAnExternalCASigns(t *testing.T) {
 	}
 }
 
-// A manager whose certificate expired takes a new one out of its own log, for the
-// same key, if it is a manager there.
-func TestAManagerIssuesItselfWhatItsOwnStateAllows(t *testing.T) {
+// A manager with an expired certificate issues itself a new one for the same key, if its local log
+// lists it as a manager.
+func TestSelfIssueFollowsLocalState(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, true)
 	signer, err := ca.NewSigner(c.root, c.keyPEM)
@@ -395,7 +394,7 @@ func TestAManagerIssuesItselfWhatItsOwnStateAllows(t *testing.T) {
 		}
 		cert, err := ca.NewCertificate(c.root, chain, key)
 		if err != nil || cert.Valid(later()) == nil {
-			t.Fatalf("it should have expired: %v", err)
+			t.Fatalf("the certificate should have expired: %v", err)
 		}
 		return cert
 	}

@@ -14,8 +14,7 @@ import (
 	"skep/store"
 )
 
-// BenchmarkScaleByOne is an update, as it comes over the wire, that adds one
-// replica to a service of many.
+// BenchmarkScaleByOne adds one replica to a large service, using a freshly decoded spec.
 func BenchmarkScaleByOne(b *testing.B) {
 	for _, replicas := range []uint64{100, 10_000} {
 		b.Run(fmt.Sprintf("replicas=%d", replicas), func(b *testing.B) {
@@ -40,7 +39,8 @@ func BenchmarkScaleByOne(b *testing.B) {
 	}
 }
 
-// BenchmarkRollingUpdate replaces all tasks of a service, 500 at a time, with agents that do at once what they are told.
+// BenchmarkRollingUpdate replaces all tasks of a service, 500 at a time, with agents that respond
+// instantly.
 func BenchmarkRollingUpdate(b *testing.B) {
 	const replicas = 5000
 	b.ReportAllocs()
@@ -91,7 +91,7 @@ func BenchmarkRollingUpdate(b *testing.B) {
 	}
 }
 
-// BenchmarkLead is a new leader that finds a service on every node as it should be.
+// BenchmarkLead measures a new leader reconciling a converged global service.
 func BenchmarkLead(b *testing.B) {
 	for _, nodes := range []int{100, 1000} {
 		b.Run(fmt.Sprintf("nodes=%d/services=20", nodes), func(b *testing.B) {

@@ -9,7 +9,7 @@ import (
 	"skep/model"
 )
 
-// A new leader that finds more to write than goes into one step knows what is being worked on all the same.
+// A new leader must track active job tasks even if reconciliation takes several steps.
 func TestAJobStaysWithinItsLimitWhenManyTasksFailUnderANewLeader(t *testing.T) {
 	t.Parallel()
 	c := looptest.New(orchestrator.Loop())

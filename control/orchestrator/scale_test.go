@@ -13,7 +13,7 @@ import (
 	"skep/store"
 )
 
-// An agent is told of what is written together in one message: in the order of slots there would be one for each task.
+// An agent gets one message per commit. Writing in slot order would send one message per task.
 func TestRemovalIsBatchedByNode(t *testing.T) {
 	t.Parallel()
 	const nodes, replicas = 4, 16
@@ -53,10 +53,10 @@ func TestRemovalIsBatchedByNode(t *testing.T) {
 	}
 }
 
-// A step ends between two slots: what has ended in one of which the rest went alone would be replaced.
+// A step must not split a slot, or a terminal task left behind in it would be replaced.
 func TestZeroReplicasCreatesNoTasks(t *testing.T) {
 	t.Parallel()
-	const replicas = 300 // more than a step takes
+	const replicas = 300 // more than fit in one step
 	c := looptest.New(orchestrator.Loop())
 	c.Draw(t, "node a\nnode b")
 	c.Draw(t, fmt.Sprintf("service web replicas=%d", replicas))

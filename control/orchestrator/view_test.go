@@ -13,8 +13,7 @@ func TestViewMatchesRebuild(t *testing.T) {
 	storetest.CheckView(t, func() store.View { return &view{} })
 }
 
-// Equal leaves out from which number on a free slot is looked for: that is a
-// lower bound, which depends on what was asked.
+// Equal ignores the free-slot search hint, a lower bound that depends on earlier queries.
 func (v *view) Equal(o store.View) bool {
 	return maps.Equal(v.global, o.(*view).global) && maps.EqualFunc(v.services, o.(*view).services, func(a, b *slotTable) bool {
 		return a.tasks == b.tasks && a.filled == b.filled && maps.EqualFunc(a.blocks, b.blocks, func(x, y *[blockSize]count) bool { return *x == *y }) &&

@@ -41,7 +41,7 @@ func remembers(c *looptest.Cluster) string {
 	return strings.Join(ids, " ")
 }
 
-func TestRemovedNodesAreForgottenAWeekAfterTheirCertificatesEnd(t *testing.T) {
+func TestRemovedNodesArePrunedWeekAfterCertificateExpiry(t *testing.T) {
 	t.Parallel()
 	c := looptest.New(reaper.RemovedNodes())
 	in := func(d time.Duration) *timestamppb.Timestamp { return timestamppb.New(c.Now().Add(d)) }
@@ -84,7 +84,7 @@ func TestNewLeaderPrunesRemovedNodes(t *testing.T) {
 	first.Settle(t)
 	second := looptest.New(reaper.RemovedNodes())
 	remember(t, second, "n", timestamppb.New(second.Now().Add(day)))
-	second.Wait(9 * day) // nobody led
+	second.Wait(9 * day) // without a leader
 	if second.Settle(t); remembers(second) != "" {
 		t.Errorf("remembered are %s", remembers(second))
 	}

@@ -17,19 +17,19 @@ import (
 	"skep/store"
 )
 
-// Each file is a story of the network keys of one swarm.
+// Each file is a network key scenario for one swarm.
 //
-//	found            the swarm begins
-//	moved            the swarm begins with the keys that another implementation left: three of
-//	                 gossip, none for what is encrypted between machines
+//	found            initializes the swarm
+//	moved            initializes the swarm with keys from another implementation: three for
+//	                 gossip, none for IPsec
 //	lead             another manager leads
 //	wait 12h         time passes
-//	no-randomness    keys cannot be made, until it is said again
-//	forget           somebody removes the record of when keys were changed
+//	no-randomness    toggles failure of the random source
+//	forget           deletes the last rotation time
 //
-// Each prints how many writes there were, when the loop wakes next, and the keys by their secrets
-// in the order of their making, and their lamport times after that of the first.
-func TestHowNetworkKeysAreRotated(t *testing.T) {
+// Each command prints the write count, the next wakeup and the keys. Keys are numbered in creation
+// order, with Lamport times relative to the first.
+func TestNetworkKeyRotation(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/keys", func(t *testing.T, path string) {
 		random := &counter{}
@@ -64,7 +64,7 @@ func TestHowNetworkKeysAreRotated(t *testing.T) {
 					return tx.Delete(record)
 				})
 			default:
-				t.Fatalf("there is no command %q", d.Cmd)
+				t.Fatalf("unknown command %q", d.Cmd)
 			}
 			next := c.Settle(t)
 			out := fmt.Sprintf("writes: %d, next in %v\n", c.Store.Read().Version()-before, next.Sub(c.Now()).Round(time.Millisecond))
@@ -100,7 +100,7 @@ func showKeys(c *api.Cluster) string {
 	return out.String()
 }
 
-// counter is randomness that is told apart: the first key is of ones, the next of twos.
+// counter is a predictable random source: the first key is all ones, the second all twos.
 type counter struct {
 	n      byte
 	broken bool
@@ -115,9 +115,9 @@ func (c *counter) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// The clock begins somewhere in 16 bits, as that of the others does, and goes on from the highest
-// that any key has, however the record came to be.
-func TestTheClockOfNetworkKeysNeverGoesBack(t *testing.T) {
+// As in SwarmKit, the Lamport clock starts at a random 16-bit value. It always continues from the
+// highest time of any stored key.
+func TestNetworkKeyClockIsMonotonic(t *testing.T) {
 	t.Parallel()
 	c := looptest.New(rotator.Keys{ClusterID: "c"}.Loop())
 	c.Do(t, func(tx *store.Tx) error { return tx.Create(&api.Cluster{Id: "c"}) })

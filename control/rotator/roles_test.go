@@ -20,7 +20,7 @@ import (
 	"skep/store"
 )
 
-// Each file is a story of the managers of one swarm. The first of them leads.
+// Each file is a role change scenario for one swarm. The first manager is the leader.
 //
 //	managers NAME…   nodes that are managers, and members of raft
 //	workers NAME…    nodes that are workers
@@ -29,13 +29,14 @@ import (
 //	remove NAME…     their objects are removed
 //	join NAME…       they are added to raft, as Join does
 //	learners NAME…   nodes that are managers, and members of raft that do not vote
-//	cut NAME…        they are not reached any more; if the leader is not, another leads
-//	mend NAME…       they are reached again
-//	lead NAME        it leads
+//	cut NAME…        partitions them; a partitioned leader is replaced
+//	mend NAME…       reconnects them
+//	lead NAME        makes it the leader
 //	wait 1s          time passes
 //
-// Each prints how many writes it took (its own is one for each name), what raft did, and the nodes.
-func TestHowRolesChange(t *testing.T) {
+// Each command prints the write count (including its own, one per name), the raft operations and
+// the nodes.
+func TestRoleChanges(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/roles", func(t *testing.T, path string) {
 		synctest.Test(t, func(t *testing.T) {
@@ -55,9 +56,8 @@ func TestHowRolesChange(t *testing.T) {
 	})
 }
 
-// Role in the store is membership of raft when all is quiet, and nothing that the rotator does
-// leaves a group that cannot agree on anything.
-func TestNoStormOfPromotionsDemotionsAndRemovalsBreaksTheGroup(t *testing.T) {
+// Once settled, stored roles match raft membership. The rotator never causes a loss of quorum.
+func TestRandomRoleChangesPreserveQuorum(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
 		synctest.Test(t, func(t *testing.T) {
@@ -103,24 +103,24 @@ func storm(s *swarm, r *rand.Rand) {
 		s.joinAll()
 	}
 	s.do("mend", names)
-	for range 4 { // an effect that failed may wait half a minute
+	for range 4 { // a failed effect may back off for 30 s
 		s.do("wait", []string{"40s"})
 		s.joinAll()
 	}
 	members := s.raft.ids()
 	for n := range s.store.Read().Nodes.All() {
 		if manager := n.GetRole() == api.NodeRole_MANAGER; n.GetRole() != n.GetSpec().GetDesiredRole() || manager != slices.Contains(members, n.GetId()) {
-			s.t.Errorf("node %s is %v and is to be %v; raft has %v", n.GetId(), n.GetRole(), n.GetSpec().GetDesiredRole(), members)
+			s.t.Errorf("node %s has role %v, desired %v; raft members: %v", n.GetId(), n.GetRole(), n.GetSpec().GetDesiredRole(), members)
 		}
 	}
 	for _, id := range members {
 		if _, ok := s.store.Read().Nodes.Get(id); !ok {
-			s.t.Errorf("node %s was removed and is in raft", id)
+			s.t.Errorf("removed node %s is still in raft", id)
 		}
 	}
 	for n := range s.store.Read().Nodes.All() {
 		if n.GetStatus().GetMessage() != "" {
-			s.t.Errorf("node %s says %q though nothing waits", n.GetId(), n.GetStatus().GetMessage())
+			s.t.Errorf("node %s reports %q with no change pending", n.GetId(), n.GetStatus().GetMessage())
 		}
 	}
 }
@@ -131,7 +131,7 @@ type swarm struct {
 	store *store.Store
 	raft  *fakeGroup
 	story []string
-	// leads is who the runner runs for, "" if nobody; end stops it.
+	// leads is the manager that hosts the runner, or "" if none. end stops the runner.
 	leads string
 	end   func()
 }
@@ -180,7 +180,7 @@ func (s *swarm) do(command string, args []string) {
 			s.settle()
 			<-time.After(d)
 		default:
-			s.t.Fatalf("there is no command %q", command)
+			s.t.Fatalf("unknown command %q", command)
 		}
 	}
 	s.settle()
@@ -212,8 +212,8 @@ func (s *swarm) want(id string, role api.NodeRole) {
 	})
 }
 
-// others reports whether another member is to stay a manager: the control API lets nobody demote
-// or remove the last one.
+// others reports whether another member will remain a manager. The control API rejects demoting or
+// removing the last one.
 func (s *swarm) others(name string) bool {
 	return slices.ContainsFunc(s.raft.ids(), func(id string) bool {
 		n, ok := s.store.Read().Nodes.Get(id)
@@ -221,7 +221,7 @@ func (s *swarm) others(name string) bool {
 	})
 }
 
-// joinAll lets the nodes join that were made managers, as their daemons do.
+// joinAll adds promoted nodes to raft, as their daemons would.
 func (s *swarm) joinAll() {
 	for n := range s.store.Read().Nodes.All() {
 		if n.GetRole() == api.NodeRole_MANAGER && n.GetSpec().GetDesiredRole() == api.NodeRole_MANAGER &&
@@ -231,7 +231,7 @@ func (s *swarm) joinAll() {
 	}
 }
 
-// settle runs the loop where the leader is, until nothing happens any more.
+// settle runs the loop on the leader until it is idle.
 func (s *swarm) settle() {
 	for {
 		synctest.Wait()
@@ -254,7 +254,7 @@ func (s *swarm) settle() {
 		s.end = func() {
 			cancel()
 			if err := <-ended; err != nil {
-				s.t.Errorf("the runner of %s ended with %v", leader, err)
+				s.t.Errorf("the runner on %s returned %v", leader, err)
 			}
 		}
 	}
@@ -267,7 +267,7 @@ func (s *swarm) stop() {
 
 func (s *swarm) show() string {
 	var out strings.Builder
-	for _, line := range s.raft.tell() {
+	for _, line := range s.raft.drainEvents() {
 		fmt.Fprintf(&out, "raft: %s\n", line)
 	}
 	members := s.raft.ids()
@@ -294,13 +294,12 @@ func (s *swarm) show() string {
 	return out.String()
 }
 
-// fakeGroup is a raft group as its members see it: it changes one member at a time, with a
-// majority that can be reached.
+// fakeGroup models raft membership. It changes one member at a time and requires a quorum.
 type fakeGroup struct {
 	broke func(format string, args ...any)
 
 	mu      sync.Mutex
-	members []string // the learners are among them
+	members []string // includes learners
 	learns  map[string]bool
 	first   string
 	cut     map[string]bool
@@ -320,8 +319,8 @@ func (g *fakeGroup) leader() string {
 	return g.first
 }
 
-// tell returns what happened since it was last called.
-func (g *fakeGroup) tell() []string {
+// drainEvents returns the events since the last call.
+func (g *fakeGroup) drainEvents() []string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	told := g.told
@@ -329,7 +328,7 @@ func (g *fakeGroup) tell() []string {
 	return told
 }
 
-// change changes the group and elects a leader if the one it has cannot go on.
+// change edits the group and elects a new leader if needed.
 func (g *fakeGroup) change(f func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -344,7 +343,7 @@ func (g *fakeGroup) change(f func()) {
 	g.changed = make(chan struct{})
 }
 
-// majority reports whether members can agree on anything: those of them that vote.
+// majority reports whether the voters among members have a quorum.
 func (g *fakeGroup) majority(members []string) bool {
 	reached, voters := 0, 0
 	for _, id := range members {
@@ -391,7 +390,7 @@ func (g *fakeGroup) mayJoin(id string) bool {
 	return g.first != "" && !g.cut[id]
 }
 
-// memberOf is the group as one member that leads it sees it.
+// memberOf is the leader's view of the group.
 type memberOf struct {
 	group *fakeGroup
 	id    string
@@ -445,7 +444,7 @@ func (m memberOf) RemoveMember(ctx context.Context, id uint64) error {
 	}
 }
 
-// remove takes a member out if the group can agree on that now.
+// remove removes a member if the group has a quorum.
 func (m memberOf) remove(id uint64) (changed <-chan struct{}, done bool, err error) {
 	g := m.group
 	g.mu.Lock()

@@ -21,25 +21,25 @@ import (
 	"skep/store"
 )
 
-// Each file is a story of one swarm with the root A, and of others that it rotates to.
+// Each file is a rotation scenario for a swarm that starts with root A.
 //
-//	node NAME…        nodes that are READY and have and show certificates of the root
-//	joined NAME…      nodes that were given a certificate of the root that signs now,
-//	                  and have not said anything yet
-//	pending NAME      a node that was not let in
+//	node NAME…        READY nodes that report a certificate from the current root
+//	joined NAME…      nodes with a certificate from the signing root
+//	                  that have not reported it yet
+//	pending NAME      a node that was not accepted
 //	nodes N           n1 to nN
 //	rotate ROOT       UpdateCluster begins a rotation
-//	cancel            and ends it
+//	cancel            cancels the rotation
 //	ask NAME…         nodes ask for a certificate
-//	given NAME…       nodes are given one of the root that signs now
-//	shows NAME… ROOT  nodes say whose certificate they have
+//	given NAME…       issues certificates from the signing root
+//	shows NAME… ROOT  nodes report their certificate's issuer
 //	down, up NAME…    nodes are down, or back
 //	remove NAME…      nodes are removed
-//	wait 1s           time passes, and what is due happens
-//	no-randomness     join tokens cannot be made, until it is said again
+//	wait 1s           advances time and runs due work
+//	no-randomness     toggles failure of the random source
 //
-// Each prints the swarm's root and where nodes are, those together that are alike.
-func TestHowARootIsRotated(t *testing.T) {
+// Each command prints the current root and the nodes, grouped by state.
+func TestRootRotation(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/root", func(t *testing.T, path string) {
 		r := newRotation(t)
@@ -152,7 +152,7 @@ func (r *rotation) edits(t *testing.T, command, id string) func(*api.Node) {
 	case "remove":
 		return nil
 	}
-	t.Fatalf("there is no command %q", command)
+	t.Fatalf("unknown command %q", command)
 	return nil
 }
 
@@ -210,7 +210,7 @@ func (r *rotation) name(cert []byte) string {
 	return "?"
 }
 
-// issue signs a certificate with the root that signs now.
+// issue signs a certificate with the current signing root.
 func (r *rotation) issue(t *testing.T, id string) *api.Certificate {
 	t.Helper()
 	name := r.name(r.root().GetCaCert())

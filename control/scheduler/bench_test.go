@@ -10,7 +10,7 @@ import (
 	"skep/store"
 )
 
-// overRacks asks to be spread over regions, their zones, and the racks in these.
+// overRacks spreads by region, then zone, then rack.
 var overRacks = &api.TaskSpec{Placement: &api.Placement{Preferences: []*api.PlacementPreference{
 	spreadOver("region"), spreadOver("zone"), spreadOver("rack"),
 }}}
@@ -53,7 +53,7 @@ func decide(b *testing.B, nodes, tasks int, task func(i int) *api.Task) {
 		for _, t := range pendings {
 			v.applyTask(nil, t)
 		}
-		for _, p := range v.pools { // as it is in a cluster that is at work
+		for _, p := range v.pools { // as in a running cluster
 			v.poolRanking(p, order{})
 		}
 		v.layoutOf(model.Levels(pendings[0].GetSpec().GetPlacement()))
@@ -61,7 +61,7 @@ func decide(b *testing.B, nodes, tasks int, task func(i int) *api.Task) {
 		for _, t := range pendings {
 			byID[t.GetId()] = t
 		}
-		runtime.GC() // what was made until here is not to be collected meanwhile
+		runtime.GC() // keep setup garbage out of the measurement
 		b.StartTimer()
 		placed := 0
 		for _, c := range v.classes {
@@ -118,8 +118,8 @@ func benchNode(i int) *api.Node {
 	}
 }
 
-// BenchmarkAnEventWhileServicesFitNowhere measures what others pay for services that wait for room: a task that comes to
-// a node and ends there, and a node that is paused and goes on.
+// BenchmarkAnEventWhileServicesFitNowhere measures the overhead that unschedulable services add to
+// other events: a task starting and stopping, and a node pausing and resuming.
 func BenchmarkAnEventWhileServicesFitNowhere(b *testing.B) {
 	for _, waiting := range []int{0, 1_000, 10_000} {
 		for _, samePlacement := range []bool{true, false} {
@@ -153,7 +153,7 @@ func BenchmarkAnEventWhileServicesFitNowhere(b *testing.B) {
 	}
 }
 
-// waitForRoom makes so many services that no node has room for, with equal needs or each with its own.
+// waitForRoom creates services that fit on no node, with identical or distinct requirements.
 func waitForRoom(b testing.TB, v *view, services int, samePlacement bool) {
 	b.Helper()
 	for i := range services {

@@ -15,7 +15,7 @@ import (
 	"skep/store"
 )
 
-// A task goes only where its networks can be had.
+// A task is assigned only to a node that supports its networks.
 func TestNodesNeedTheDriversOfATasksNetworks(t *testing.T) {
 	t.Parallel()
 	const missing = "no suitable node (missing plugin on 1 node)"
@@ -28,9 +28,9 @@ func TestNodesNeedTheDriversOfATasksNetworks(t *testing.T) {
 		{"node n network=weave:latest", []string{"weave"}, ""},
 		{"node n network=overlay", []string{"overlay", "weave"}, missing},
 		{"node n network=bridge", []string{"overlay"}, missing},
-		{"node n runtime=container", []string{"overlay"}, missing},       // it lists no network at all, as agents without an engine do
+		{"node n runtime=container", []string{"overlay"}, missing},       // no network drivers, like an agent without an engine
 		{"node n", []string{"predefined host", "predefined bridge"}, ""}, // every node has these
-		{"node n", []string{"bridge"}, missing},                          // and this is one that a user made
+		{"node n", []string{"bridge"}, missing},                          // a user-defined network
 		{"node n", nil, ""},
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
@@ -58,7 +58,7 @@ func TestAReportNamesTheDriverThatANodeLacks(t *testing.T) {
 	}
 }
 
-// Tasks share a spec, and are still told apart by the networks that they were given.
+// Tasks with the same spec are still distinguished by their network attachments.
 func TestTasksOfOneSpecMayNeedDifferentDrivers(t *testing.T) {
 	t.Parallel()
 	c := looptest.New(scheduler.Loop())
@@ -79,7 +79,7 @@ func container() *api.TaskSpec {
 	return &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "web"}}}
 }
 
-// attach makes a task as the allocator leaves it, on a network of each driver.
+// attach creates an allocated task with one network per driver.
 func attach(t *testing.T, c *looptest.Cluster, id string, spec *api.TaskSpec, drivers []string) {
 	t.Helper()
 	task := &api.Task{Id: id, Spec: spec, Status: &api.TaskStatus{State: api.TaskState_PENDING, Timestamp: timestamppb.New(c.Now())}, DesiredState: api.TaskState_RUNNING}

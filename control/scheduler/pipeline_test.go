@@ -13,8 +13,8 @@ import (
 	"skep/store"
 )
 
-// BenchmarkPipeline measures all loops over a store whose log is memory: from the
-// creation of a service until every task is assigned.
+// BenchmarkPipeline measures all loops on an in-memory log, from service creation until every task
+// is assigned.
 func BenchmarkPipeline(b *testing.B) {
 	for _, c := range []struct{ nodes, replicas int }{{1, 1}, {1_000, 1_000}, {1_000, 10_000}, {1_000, 100_000}} {
 		b.Run(fmt.Sprintf("nodes=%d/tasks=%d", c.nodes, c.replicas), func(b *testing.B) {
@@ -44,8 +44,7 @@ func BenchmarkPipeline(b *testing.B) {
 	}
 }
 
-// BenchmarkPlans measures what 10,000 running tasks on 1,000 nodes cost when
-// something happens to many of them at once.
+// BenchmarkPlans measures bulk changes to 10,000 running tasks on 1,000 nodes.
 func BenchmarkPlans(b *testing.B) {
 	const nodes, replicas = 1_000, 10_000
 	for name, happen := range map[string]func(tx *store.Tx) error{

@@ -11,8 +11,7 @@ import (
 	"skep/store"
 )
 
-// A task that the log does not take with a node in it keeps those behind it from
-// being placed. That must not be for ever.
+// A task whose assignment the log rejects must not block later tasks forever.
 func TestATaskThatCannotBeWrittenIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})

@@ -11,8 +11,8 @@ import (
 	"skep/store"
 )
 
-// To find out why many services wait takes as long as there are services and nodes. Nobody can write meanwhile, so it
-// must not happen in one step.
+// Explaining pending tasks scales with services and nodes and blocks writers, so it must be split
+// across steps.
 func TestWhyManyServicesWaitIsFoundOutInSeveralSteps(t *testing.T) {
 	t.Parallel()
 	const nodes, services, most = 2000, 100, 32
@@ -82,7 +82,7 @@ func TestWhyManyServicesWaitIsFoundOutInSeveralSteps(t *testing.T) {
 	pause("n7")
 	settle("no suitable node (insufficient resources on 2000 nodes; 1 node not available for new tasks)")
 
-	// What changes while that is being found out is not forgotten.
+	// Changes made during a review are not lost.
 	pause("n8")
 	now = now.Add(time.Hour)
 	if _, busy, err := r.Step(now); err != nil || !busy {

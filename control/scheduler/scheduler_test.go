@@ -11,7 +11,7 @@ import (
 	"skep/loop/looptest"
 )
 
-// loops are all that a task passes, in order.
+// loops lists the loops that a task passes through, in order.
 func loops() []loop.Any {
 	return []loop.Any{orchestrator.Loop(), allocator.Loop(), scheduler.Loop(), reaper.Loop()}
 }

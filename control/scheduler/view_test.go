@@ -20,14 +20,13 @@ func TestViewMatchesRebuild(t *testing.T) {
 	storetest.CheckView(t, func() store.View { return &view{} })
 }
 
-// Equal compares what the view knows: of nodes, of services and of what is
-// pending. Pools are compared too, as far as both have them; other caches and what
-// is remembered of failures are no part of it.
+// Equal compares nodes, services, pending tasks and the pools present in both views. It ignores
+// other caches and the failure history.
 func (v *view) Equal(o store.View) bool {
 	return v.String() == o.(*view).String() && v.poolsRight()
 }
 
-// String shows what the view knows.
+// String formats the view for failure messages.
 func (v *view) String() string {
 	var b strings.Builder
 	for _, id := range slices.Sorted(maps.Keys(v.byID)) {
@@ -63,7 +62,7 @@ func sorted(q queue) []string {
 	return ids
 }
 
-// poolsRight reports whether every pool has the nodes that it should.
+// poolsRight reports whether every pool contains the expected nodes.
 func (v *view) poolsRight() bool {
 	for _, p := range v.pools {
 		size := 0
@@ -85,8 +84,8 @@ func (v *view) poolsRight() bool {
 	return true
 }
 
-// However nodes come, go, fill up and move between zones, the first node of a board is the best of
-// all that fit: of the zone with fewest tasks of the service, if they are spread over zones.
+// After any sequence of node changes, the top-ranked node is the best one that fits. With a spread
+// preference, it is in the zone with the fewest tasks of the service.
 func TestRankingReturnsBestNode(t *testing.T) {
 	t.Parallel()
 	zones := model.Levels(&api.Placement{Preferences: []*api.PlacementPreference{spreadOver("zone")}})
@@ -132,7 +131,7 @@ func TestRankingReturnsBestNode(t *testing.T) {
 	})
 }
 
-// bestBySearch looks at every node.
+// bestBySearch finds the best node by brute force.
 func (v *view) bestBySearch(b *ranking) *node {
 	inZone := map[string]int32{}
 	zone := func(n *node) string { return n.object.GetSpec().GetAnnotations().GetLabels()["zone"] }
@@ -156,7 +155,7 @@ func (v *view) bestBySearch(b *ranking) *node {
 	return best
 }
 
-// A service with few tasks is placed without an order of its own, and no worse.
+// A small service is placed equally well without its own node ranking.
 func TestPoolScanMatchesGroupRanking(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -195,7 +194,7 @@ func TestPoolScanMatchesGroupRanking(t *testing.T) {
 	})
 }
 
-// Labels may take ever new values. What is known of the old ones goes.
+// State for unused label values is dropped, so it cannot grow without bound.
 func TestALayoutDoesNotGrowWithLabelsThatChange(t *testing.T) {
 	t.Parallel()
 	v := &view{}

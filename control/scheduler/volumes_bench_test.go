@@ -8,7 +8,7 @@ import (
 	"skep/loop/looptest"
 )
 
-// BenchmarkVolumes places tasks that each get a volume for themselves, one that is theirs or any of a group.
+// BenchmarkVolumes schedules tasks that each need an exclusive volume, by name or from a group.
 func BenchmarkVolumes(b *testing.B) {
 	const nodes = 100
 	for _, tasks := range []int{250, 500, 1000} {

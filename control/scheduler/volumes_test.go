@@ -43,7 +43,7 @@ func anyVolume(t *rapid.T, tx *store.Tx) {
 	}
 }
 
-// anyPlacement gives a task that has no node one, with a volume, which may not even be there.
+// anyPlacement assigns an unassigned task to a node, with a volume that may not exist.
 func anyPlacement(t *rapid.T, tx *store.Tx) {
 	for task := range tx.Tasks.All() {
 		if task.GetNodeId() != "" {
@@ -60,7 +60,7 @@ func anyPlacement(t *rapid.T, tx *store.Tx) {
 	}
 }
 
-// anyRequest has a task wait for volumes, on whatever node or on one.
+// anyRequest creates a pending task that needs volumes, with or without a preassigned node.
 func anyRequest(t *rapid.T, tx *store.Tx) {
 	for task := range tx.Tasks.All() {
 		if task.GetStatus().GetState() >= api.TaskState_ASSIGNED {
@@ -81,7 +81,7 @@ func anyRequest(t *rapid.T, tx *store.Tx) {
 	}
 }
 
-// String shows what is known of volumes.
+// String formats the volume state for failure messages.
 func (v *volumes) String() string {
 	var b strings.Builder
 	for _, id := range slices.Sorted(maps.Keys(v.byID)) {

@@ -7,7 +7,7 @@ import (
 	"skep/model"
 )
 
-// What fits nowhere costs nothing until there is room for it: no event of a node that still lacks it wakes it.
+// An unschedulable task is not woken by events from nodes where it still does not fit.
 func TestWaitingClassWakesOnlyForCandidateNodes(t *testing.T) {
 	t.Parallel()
 	v := manyNodes(t, 10)

@@ -9,7 +9,7 @@ import (
 	"skep/store"
 )
 
-func TestEachPartWritesItsOwnFieldsOnly(t *testing.T) {
+func TestFieldOwnership(t *testing.T) {
 	t.Parallel()
 	task := &api.Task{Id: "t", ServiceId: "web", Status: &api.TaskStatus{State: api.TaskState_RUNNING}, DesiredState: api.TaskState_RUNNING}
 	state := func(s api.TaskState) func(*api.Task) {
@@ -22,17 +22,17 @@ func TestEachPartWritesItsOwnFieldsOnly(t *testing.T) {
 		write   func(*api.Task)
 		allowed bool
 	}{
-		"the orchestrator stops a task":              {"orchestrator", desired(api.TaskState_SHUTDOWN), true},
-		"the orchestrator takes a stop back":         {"orchestrator", desired(api.TaskState_READY), false},
-		"the orchestrator places a task":             {"orchestrator", node, false},
-		"the scheduler places a task":                {"scheduler", node, true},
-		"the scheduler stops a task":                 {"scheduler", desired(api.TaskState_SHUTDOWN), false},
-		"an agent says that its task failed":         {"agent", state(api.TaskState_FAILED), true},
-		"an agent takes a state back":                {"agent", state(api.TaskState_STARTING), false},
-		"an agent gives its task up":                 {"agent", state(api.TaskState_ORPHANED), false},
-		"a task of a lost node is given up":          {"orphans", state(api.TaskState_ORPHANED), true},
-		"a task of a lost node is said to fail":      {"orphans", state(api.TaskState_FAILED), false},
-		"somebody who is not in the table writes it": {"somebody", state(api.TaskState_FAILED), false},
+		"the orchestrator stops a task":       {"orchestrator", desired(api.TaskState_SHUTDOWN), true},
+		"the orchestrator reverts a stop":     {"orchestrator", desired(api.TaskState_READY), false},
+		"the orchestrator places a task":      {"orchestrator", node, false},
+		"the scheduler places a task":         {"scheduler", node, true},
+		"the scheduler stops a task":          {"scheduler", desired(api.TaskState_SHUTDOWN), false},
+		"an agent reports a failure":          {"agent", state(api.TaskState_FAILED), true},
+		"an agent reverts a state":            {"agent", state(api.TaskState_STARTING), false},
+		"an agent orphans its task":           {"agent", state(api.TaskState_ORPHANED), false},
+		"a lost node's task is orphaned":      {"orphans", state(api.TaskState_ORPHANED), true},
+		"a lost node's task is marked failed": {"orphans", state(api.TaskState_FAILED), false},
+		"unknown writer":                      {"somebody", state(api.TaskState_FAILED), false},
 	} {
 		is := model.Shallow(task)
 		c.write(is)
@@ -43,7 +43,7 @@ func TestEachPartWritesItsOwnFieldsOnly(t *testing.T) {
 	}
 }
 
-func TestTasksComeFromTheOrchestratorAndGoWithTheReaper(t *testing.T) {
+func TestTaskCreationAndDeletionOwnership(t *testing.T) {
 	t.Parallel()
 	task := &api.Task{Id: "t", ServiceId: "web", Status: &api.TaskStatus{State: api.TaskState_NEW}}
 	for _, writer := range []string{"orchestrator", "scheduler", "reaper"} {

@@ -18,7 +18,7 @@ import (
 	"skep/plugin/secrets"
 )
 
-// serve has a plugin called vault answer with handler, and returns the directory of its socket.
+// serve runs handler as a plugin named vault and returns its socket directory.
 func serve(t *testing.T, handler http.HandlerFunc) plugin.Dir {
 	t.Helper()
 	dir := t.TempDir()
@@ -73,10 +73,10 @@ func TestRequestBody(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got.GetSpec().GetData()) != "hush" || got.GetId() != "s1" || got.GetInternal() {
-		t.Errorf("the driver gave %v", got)
+		t.Errorf("the driver returned %v", got)
 	}
 	if len(stored.GetSpec().GetData()) > 0 {
-		t.Error("the value went into the stored secret")
+		t.Error("the value leaked into the stored secret")
 	}
 	text, err := json.Marshal(asked)
 	if err != nil {
@@ -86,7 +86,7 @@ func TestRequestBody(t *testing.T) {
 		`"ServiceEndpointSpec":{"Mode":1,"Ports":[{"Name":"web","Protocol":1,"PublishMode":1,"PublishedPort":8080,"TargetPort":80}]},` +
 		`"ServiceHostname":"h","ServiceID":"w1","ServiceLabels":{"tier":"front"},"ServiceName":"web","TaskID":"t1","TaskImage":"web:1","TaskName":"web.2.t1"}`
 	if string(text) != want {
-		t.Errorf("it was asked\n%s\nwant\n%s", text, want)
+		t.Errorf("received\n%s\nwant\n%s", text, want)
 	}
 }
 
@@ -104,25 +104,25 @@ func TestDoNotReuse(t *testing.T) {
 	}
 }
 
-// Whatever a driver answers, the error says what is wrong with it and nothing of what may be secret.
+// Errors describe a bad response without quoting anything that may be secret.
 func TestErrorsDoNotLeakValues(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		answer string
 		want   string
 	}{
-		"refuses":               {`{"Err": "no policy for web"}`, `driver "vault" returned an error: no policy for web`},
-		"no JSON":               {`hunter2`, "invalid response"},
-		"a value in the clear":  {`{"Value": "hunter2!"}`, "invalid response"},
-		"a value of other type": {`{"Value": {"hunter2": 1}}`, "invalid response"},
-		"too large":             {`{"Value": "` + strings.Repeat("hunter2A", 128_000) + `"}`, "limit is 511999 bytes"},
-		"just too large":        {`{"Value": "` + strings.Repeat("hunt", 170_667) + `"}`, "limit is 511999 bytes"},
-		"without end":           {"", "limit is 511999 bytes"},
+		"refuses":          {`{"Err": "no policy for web"}`, `driver "vault" returned an error: no policy for web`},
+		"invalid JSON":     {`hunter2`, "invalid response"},
+		"unencoded value":  {`{"Value": "hunter2!"}`, "invalid response"},
+		"wrong value type": {`{"Value": {"hunter2": 1}}`, "invalid response"},
+		"too large":        {`{"Value": "` + strings.Repeat("hunter2A", 128_000) + `"}`, "limit is 511999 bytes"},
+		"just too large":   {`{"Value": "` + strings.Repeat("hunt", 170_667) + `"}`, "limit is 511999 bytes"},
+		"endless response": {"", "limit is 511999 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			plugins := secrets.New(serve(t, func(w http.ResponseWriter, _ *http.Request) {
-				for c.answer == "" { // until nobody reads any more
+				for c.answer == "" { // until the client disconnects
 					if _, err := io.WriteString(w, strings.Repeat("hunter2", 1000)); err != nil {
 						return
 					}
@@ -131,7 +131,7 @@ func TestErrorsDoNotLeakValues(t *testing.T) {
 			}))
 			got, err := plugins.Secret(t.Context(), secret(), task())
 			if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunt") {
-				t.Errorf("got %v and error %v, want one that says %q and no value", got, err, c.want)
+				t.Errorf("got %v and error %v, want one containing %q and no value", got, err, c.want)
 			}
 		})
 	}
@@ -154,14 +154,14 @@ func TestCheck(t *testing.T) {
 		status         int
 		want           string // "" for none
 	}{
-		"a provider":                          {"vault", `{"Implements": ["secretprovider"]}`, http.StatusOK, ""},
-		"one that does not know the question": {"vault", "404 page not found", http.StatusNotFound, ""},
-		"a driver of volumes":                 {"vault", `{"Implements": ["VolumeDriver"]}`, http.StatusOK, "does not provide secrets"},
-		"latest tag":                          {"vault:latest", "{}", http.StatusOK, ""},
-		"managed, no engine":                  {"org/vault:1", "", http.StatusOK, "start swarmd with --engine"},
-		"nobody":                              {"other", "", http.StatusOK, "on the leader: plugin other not found: no socket at"},
-		"another one's name in a path":        {"vault/../other", "", http.StatusOK, "invalid plugin name"},
-		"another one's name in a URL":         {"other@vault", "", http.StatusOK, "plugin other@vault not found"},
+		"a provider":            {"vault", `{"Implements": ["secretprovider"]}`, http.StatusOK, ""},
+		"unsupported endpoint":  {"vault", "404 page not found", http.StatusNotFound, ""},
+		"volume driver":         {"vault", `{"Implements": ["VolumeDriver"]}`, http.StatusOK, "does not provide secrets"},
+		"latest tag":            {"vault:latest", "{}", http.StatusOK, ""},
+		"managed, no engine":    {"org/vault:1", "", http.StatusOK, "start swarmd with --engine"},
+		"nobody":                {"other", "", http.StatusOK, "on the leader: plugin other not found: no socket at"},
+		"name with path syntax": {"vault/../other", "", http.StatusOK, "invalid plugin name"},
+		"name with URL syntax":  {"other@vault", "", http.StatusOK, "plugin other@vault not found"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -176,7 +176,7 @@ func TestCheck(t *testing.T) {
 				return
 			}
 			if model.KindOf(err) != model.Precondition || !strings.Contains(err.Error(), c.want) {
-				t.Errorf("got error %v, want one of kind Precondition that says %q", err, c.want)
+				t.Errorf("got error %v, want one of kind Precondition containing %q", err, c.want)
 			}
 		})
 	}

@@ -15,7 +15,7 @@ import (
 	"skep/store"
 )
 
-func TestNoRequestBreaksTheServer(t *testing.T) {
+func TestMalformedRequests(t *testing.T) {
 	t.Parallel()
 	root, key, _, err := ca.Bootstrap(clusterID, "manager", time.Now(), 0)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"skep/store"
 )
 
-// disk is a log that is durable as raft's is, without its protocol: what gathers
-// while one write is made durable shares the next.
+// disk is a durable log without consensus. As in raft, entries that arrive during one sync are
+// batched into the next.
 type disk struct {
 	store *store.Store
 	file  *os.File
@@ -23,7 +23,7 @@ type disk struct {
 
 	mu    sync.Mutex
 	syncs int
-	spent time.Duration // in them
+	spent time.Duration // total time spent syncing
 }
 
 func newDisk(b *testing.B, s *store.Store) *disk {
@@ -78,8 +78,8 @@ func (d *disk) run(b *testing.B) {
 	}
 }
 
-// BenchmarkJoin is a thousand nodes that join at once: TLS, request, signature,
-// commit, answer; both sides in this process.
+// BenchmarkJoin measures 1,000 concurrent joins, including TLS, signing and commit. Clients and
+// server share this process.
 func BenchmarkJoin(b *testing.B) {
 	const nodes = 1000
 	syncs, spent := 0, time.Duration(0)

@@ -18,7 +18,7 @@ import (
 	"skep/store"
 )
 
-func TestAManagerJoinsWithTheManagerToken(t *testing.T) {
+func TestJoinWithManagerToken(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.issue(t)
@@ -36,7 +36,7 @@ func TestAManagerJoinsWithTheManagerToken(t *testing.T) {
 	}
 }
 
-func TestTheRoleIsThatOfTheTokenThatMatched(t *testing.T) {
+func TestTokenDeterminesRole(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	srv := New(Config{Store: s.store, ClusterID: clusterID})
@@ -44,7 +44,7 @@ func TestTheRoleIsThatOfTheTokenThatMatched(t *testing.T) {
 	csr := request(t)
 	ids := map[string]api.NodeRole{}
 	for token, want := range map[string]api.NodeRole{s.tokens.GetWorker(): api.NodeRole_WORKER, s.tokens.GetManager(): api.NodeRole_MANAGER} {
-		for range 2 { // the second is a repetition
+		for range 2 { // the second call is a retry
 			resp, err := srv.IssueNodeCertificate(ours, &api.IssueNodeCertificateRequest{Role: 1 - want, Csr: csr, Token: token})
 			if err != nil {
 				t.Fatal(err)
@@ -52,8 +52,8 @@ func TestTheRoleIsThatOfTheTokenThatMatched(t *testing.T) {
 			ids[resp.GetNodeId()] = want
 		}
 	}
-	// The same request with the other token is not the same node: what a worker's
-	// token made must not be handed to whoever shows a manager's.
+	// The same CSR with the other token creates a different node. A manager token must not return a
+	// node created with a worker token.
 	if len(ids) != 2 {
 		t.Errorf("nodes %v, want one for each token", ids)
 	}
@@ -93,7 +93,7 @@ func TestRotatedTokenIsRejected(t *testing.T) {
 	}
 }
 
-func TestADemotedManagerRenewsAsAWorkerOnly(t *testing.T) {
+func TestDemotedManagerRenewsAsWorker(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.issue(t)
@@ -102,7 +102,7 @@ func TestADemotedManagerRenewsAsAWorkerOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	edit(t, s, cert.NodeID, func(n *api.Node) { n.Role = api.NodeRole_WORKER })
-	// Its old certificate says manager, and the token beside it is not looked at.
+	// Both the manager role in the old certificate and the token are ignored.
 	old := rpc.WithCaller(t.Context(), rpc.Identity{NodeID: cert.NodeID, Org: clusterID, Roles: []string{ca.ManagerOU}})
 	srv := New(Config{Store: s.store, ClusterID: clusterID})
 	resp, err := srv.IssueNodeCertificate(old, &api.IssueNodeCertificateRequest{Csr: request(t), Token: s.tokens.GetManager(), Role: api.NodeRole_MANAGER})
@@ -151,7 +151,7 @@ func TestUnlockKeyIsForManagersOnly(t *testing.T) {
 		}
 		edit(t, s, cert.NodeID, func(n *api.Node) { n.Role = api.NodeRole_WORKER }) // demoted, if it was a manager
 		if resp, err := ask(ca.NewIdentity(root, cert, nil)); err == nil {
-			t.Errorf("a node that is a worker got %d bytes", len(resp.GetUnlockKey()))
+			t.Errorf("a worker got %d bytes", len(resp.GetUnlockKey()))
 		}
 	}
 }
@@ -179,15 +179,15 @@ func TestAnonymousStatusRequestsAreLimited(t *testing.T) {
 		synctest.Wait()
 		err = ask(t.Context(), rpc.Identity{Addr: "10.0.0.1:5000"})
 		if model.KindOf(err) != model.Exhausted || !strings.Contains(err.Error(), "10.0.0.1") {
-			t.Errorf("the third from one address: %v", err)
+			t.Errorf("third request from one address: %v", err)
 		}
 		brief, cancel := context.WithCancel(t.Context())
 		cancel()
 		for name, id := range map[string]rpc.Identity{
-			"another address":             {Addr: "10.0.0.2:4000"},
-			"a member at the same":        {Addr: "10.0.0.1:4000", NodeID: "m", Org: clusterID},
-			"the socket":                  {Local: true},
-			"an address that has no port": {Addr: "@"},
+			"another address":              {Addr: "10.0.0.2:4000"},
+			"a member at the same address": {Addr: "10.0.0.1:4000", NodeID: "m", Org: clusterID},
+			"the socket":                   {Local: true},
+			"an address that has no port":  {Addr: "@"},
 		} {
 			if err := ask(brief, id); !errors.Is(err, context.Canceled) {
 				t.Errorf("%s does not wait: %v", name, err)
@@ -197,7 +197,7 @@ func TestAnonymousStatusRequestsAreLimited(t *testing.T) {
 		<-ended
 		<-ended
 		if err := ask(brief, rpc.Identity{Addr: "10.0.0.1:5000"}); !errors.Is(err, context.Canceled) {
-			t.Errorf("after those left: %v", err)
+			t.Errorf("after earlier requests ended: %v", err)
 		}
 		if len(srv.waiting.byHost) != 0 {
 			t.Errorf("still counted: %v", srv.waiting.byHost)
@@ -205,7 +205,7 @@ func TestAnonymousStatusRequestsAreLimited(t *testing.T) {
 	})
 }
 
-func TestARemovedNodeLearnsNoCertificateStatus(t *testing.T) {
+func TestRemovedNodeCannotReadCertificateStatus(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	srv := New(Config{Store: s.store, ClusterID: clusterID})

@@ -26,8 +26,7 @@ import (
 
 const clusterID = "thecluster"
 
-// swarm is a manager as far as certificates go: a store, an issuer and a server
-// with mTLS on a port of this machine.
+// swarm is the CA part of a manager: a store, an issuer and an mTLS server on a local port.
 type swarm struct {
 	identity *ca.Identity
 	store    *store.Store
@@ -40,7 +39,7 @@ func newSwarm(t testing.TB) swarm {
 	return newSwarmOn(t, store.NewLocal(store.Config{}))
 }
 
-// newSwarmOn begins a swarm on a store that leads.
+// newSwarmOn initializes a swarm on a leader's store.
 func newSwarmOn(t testing.TB, on *store.Store) swarm {
 	t.Helper()
 	root, key, cert, err := ca.Bootstrap(clusterID, "manager", time.Now(), 0)
@@ -89,7 +88,7 @@ func (s swarm) write(t testing.TB, f func(*store.Tx) error) {
 	}
 }
 
-// issue signs what waits until the test ends.
+// issue signs pending requests until the test ends.
 func (s swarm) issue(t testing.TB) {
 	t.Helper()
 	runner := loop.NewRunner(loop.Config{
@@ -131,7 +130,7 @@ func request(t testing.TB) []byte {
 	return csr
 }
 
-func TestANodeJoinsWithTheWorkerToken(t *testing.T) {
+func TestJoinWithWorkerToken(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.issue(t)
@@ -155,7 +154,7 @@ func TestANodeJoinsWithTheWorkerToken(t *testing.T) {
 	}
 }
 
-func TestANodeRenewsItsOwnCertificateWithTheRoleOfTheStore(t *testing.T) {
+func TestRenewalUsesStoredRole(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.issue(t)
@@ -186,7 +185,7 @@ func TestANodeRenewsItsOwnCertificateWithTheRoleOfTheStore(t *testing.T) {
 	}
 }
 
-func TestAManagerThatCannotBeReachedIsNamed(t *testing.T) {
+func TestJoinErrorNamesUnreachableManager(t *testing.T) {
 	t.Parallel()
 	l, err := rpc.ListenRemote("127.0.0.1:0")
 	if err != nil {
@@ -204,7 +203,7 @@ func TestAManagerThatCannotBeReachedIsNamed(t *testing.T) {
 	}
 }
 
-func TestJoinsThatMustFailSayWhyAndChangeNothing(t *testing.T) {
+func TestInvalidJoinsAreRejected(t *testing.T) {
 	t.Parallel()
 	s, other := newSwarm(t), newSwarm(t)
 	s.issue(t)
@@ -236,10 +235,10 @@ func TestJoinsThatMustFailSayWhyAndChangeNothing(t *testing.T) {
 				t.Errorf("error %v, want %q and the manager's address", err, test.want)
 			}
 			if err != nil && strings.Contains(err.Error(), test.token[len(test.token)-20:]) {
-				t.Errorf("the error tells the token: %v", err)
+				t.Errorf("the error leaks the token: %v", err)
 			}
 			if took := time.Since(began); took > time.Second {
-				t.Errorf("it took %s to say what no other attempt can mend", took)
+				t.Errorf("a permanent error took %s to return", took)
 			}
 			if n := s.store.Read().Nodes.Len(); n != 1 {
 				t.Errorf("%d nodes", n)
@@ -248,12 +247,12 @@ func TestJoinsThatMustFailSayWhyAndChangeNothing(t *testing.T) {
 	}
 }
 
-// as returns the context of a request by a node with a certificate.
+// as returns a request context authenticated as a node.
 func as(ctx context.Context, nodeID, org string) context.Context {
 	return rpc.WithCaller(ctx, rpc.Identity{NodeID: nodeID, Org: org, Roles: []string{ca.WorkerOU}})
 }
 
-func TestRequestsThatAreRefusedChangeNothing(t *testing.T) {
+func TestRejectedRequestsChangeNothing(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	srv := New(Config{Store: s.store, ClusterID: clusterID})
@@ -292,7 +291,7 @@ func TestRequestsThatAreRefusedChangeNothing(t *testing.T) {
 	}
 }
 
-func TestANodeOfAnotherSwarmWithTheSameRootGetsANewID(t *testing.T) {
+func TestForeignNodeWithSameRootGetsNewID(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	srv := New(Config{Store: s.store, ClusterID: clusterID})
@@ -302,7 +301,7 @@ func TestANodeOfAnotherSwarmWithTheSameRootGetsANewID(t *testing.T) {
 	}
 }
 
-func TestARepeatedRenewalIsTheSameRequest(t *testing.T) {
+func TestRenewalIsIdempotent(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	srv := New(Config{Store: s.store, ClusterID: clusterID})
@@ -316,7 +315,7 @@ func TestARepeatedRenewalIsTheSameRequest(t *testing.T) {
 		if now := s.store.Read().Version(); i == 0 {
 			version = now
 		} else if now != version {
-			t.Errorf("repetition %d wrote again", i)
+			t.Errorf("retry %d wrote to the store", i)
 		}
 	}
 	if _, err := store.Edit(ctx, s.store, "manager", nil, func(n *api.Node) error { n.Role = api.NodeRole_WORKER; return nil }); err != nil {
@@ -326,11 +325,11 @@ func TestARepeatedRenewalIsTheSameRequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	if node, _ := s.store.Read().Nodes.Get("manager"); node.GetCertificate().GetRole() != api.NodeRole_WORKER {
-		t.Error("with another role it is another request, and was ignored")
+		t.Error("a renewal after a role change was ignored")
 	}
 }
 
-func TestARepeatedJoinIsTheSameNode(t *testing.T) {
+func TestJoinIsIdempotent(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	srv := New(Config{Store: s.store, ClusterID: clusterID})
@@ -342,15 +341,15 @@ func TestARepeatedJoinIsTheSameNode(t *testing.T) {
 	version := s.store.Read().Version()
 	second, err := srv.IssueNodeCertificate(t.Context(), req)
 	if err != nil || second.GetNodeId() != first.GetNodeId() || s.store.Read().Version() != version {
-		t.Errorf("asked again it became %s, first it was %s (%v)", second.GetNodeId(), first.GetNodeId(), err)
+		t.Errorf("retry got node %s, want %s (%v)", second.GetNodeId(), first.GetNodeId(), err)
 	}
 	other, err := srv.IssueNodeCertificate(t.Context(), &api.IssueNodeCertificateRequest{Csr: request(t), Token: s.tokens.GetWorker()})
 	if err != nil || other.GetNodeId() == first.GetNodeId() {
-		t.Errorf("another request became the same node (%v)", err)
+		t.Errorf("a different request got the same node (%v)", err)
 	}
 }
 
-func TestAnIDThatIsTakenIsReplaced(t *testing.T) {
+func TestNodeIDCollisionIsRetried(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	csr := request(t)
@@ -368,7 +367,7 @@ func TestAnIDThatIsTakenIsReplaced(t *testing.T) {
 	}
 }
 
-func TestTheIDOfARemovedNodeIsNotGivenAgain(t *testing.T) {
+func TestRemovedNodeIDIsNotReused(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	srv := New(Config{Store: s.store, ClusterID: clusterID})
@@ -385,7 +384,7 @@ func TestTheIDOfARemovedNodeIsNotGivenAgain(t *testing.T) {
 	}
 }
 
-func TestAStatusRequestWaitsUntilTheAnswerIsFinal(t *testing.T) {
+func TestStatusRequestWaitsForFinalState(t *testing.T) {
 	t.Parallel()
 	for _, final := range []api.IssuanceStatus_State{api.IssuanceStatus_ISSUED, api.IssuanceStatus_FAILED, api.IssuanceStatus_ROTATE} {
 		t.Run(final.String(), func(t *testing.T) {
@@ -404,14 +403,14 @@ func TestAStatusRequestWaitsUntilTheAnswerIsFinal(t *testing.T) {
 				}
 				got <- err
 			}()
-			for range 100 { // many changes that are no answer, more than the backlog
+			for range 100 { // overflow the backlog with irrelevant changes
 				edit(t, s, joined.GetNodeId(), func(n *api.Node) {
 					n.Spec = &api.NodeSpec{Membership: api.NodeSpec_ACCEPTED, Availability: 1 - n.Spec.Availability}
 				})
 			}
 			select {
 			case err := <-got:
-				t.Fatalf("answered before there was an answer: %v", err)
+				t.Fatalf("returned before the state was final: %v", err)
 			default:
 			}
 			edit(t, s, joined.GetNodeId(), func(n *api.Node) {
@@ -432,7 +431,7 @@ func edit(t *testing.T, s swarm, id string, f func(*api.Node)) {
 	}
 }
 
-func TestAStatusRequestEndsWhenTheNodeIsRemovedOrTheCallerLeaves(t *testing.T) {
+func TestStatusRequestEndsOnRemovalOrCancellation(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	srv := New(Config{Store: s.store, ClusterID: clusterID})
@@ -456,15 +455,15 @@ func TestAStatusRequestEndsWhenTheNodeIsRemovedOrTheCallerLeaves(t *testing.T) {
 	}
 	cancel()
 	if err := <-got; !errors.Is(err, context.Canceled) {
-		t.Errorf("the caller left: %v", err)
+		t.Errorf("after cancellation: %v", err)
 	}
 	s.write(t, func(tx *store.Tx) error { return tx.Remove(store.KindNode, joined.GetNodeId()) })
 	if err := <-got; model.KindOf(err) != model.NotFound {
-		t.Errorf("the node was removed: %v", err)
+		t.Errorf("after node removal: %v", err)
 	}
 }
 
-func TestARequestThatCannotBeSignedFails(t *testing.T) {
+func TestUnsignableRequestFails(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	s.issue(t)
@@ -479,7 +478,7 @@ func TestARequestThatCannotBeSignedFails(t *testing.T) {
 	}
 }
 
-func TestTheRootAndTheUnlockKey(t *testing.T) {
+func TestGetRootAndUnlockKey(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t)
 	conn, err := client.Dial(s.addr, ca.JoinCredentials(nil, nil))
@@ -493,7 +492,7 @@ func TestTheRootAndTheUnlockKey(t *testing.T) {
 		t.Errorf("root: %v", err)
 	}
 	if _, err := anybody.CA.GetUnlockKey(t.Context(), &api.GetUnlockKeyRequest{}); status.Code(err) != codes.PermissionDenied {
-		t.Errorf("the unlock key for anybody: %v", err)
+		t.Errorf("anonymous unlock key request: %v", err)
 	}
 	secure, err := client.Dial(s.addr, s.identity.ClientCredentials(ca.ManagerOU))
 	if err != nil {
@@ -506,6 +505,6 @@ func TestTheRootAndTheUnlockKey(t *testing.T) {
 	}
 	empty := New(Config{Store: store.NewLocal(store.Config{}), ClusterID: clusterID})
 	if _, err := empty.GetRootCACertificate(t.Context(), nil); model.KindOf(err) != model.Unavailable {
-		t.Errorf("a manager that still starts: %v", err)
+		t.Errorf("while the manager is starting: %v", err)
 	}
 }

@@ -12,23 +12,23 @@ import (
 	"skep/store"
 )
 
-// Every RPC of Control, with each field missing, wrong or huge: an answer, or an
-// error with a sensible kind that has changed nothing; never a panic.
-func TestNoRequestBreaksTheServer(t *testing.T) {
+// Call every Control RPC with each field missing, invalid or huge. It must either succeed or return
+// a client error without changing the store.
+func TestMalformedRequests(t *testing.T) {
 	t.Parallel()
-	badinput.Try(t, &api.Control_ServiceDesc, freshServer(t), goodRequests(t), sensible)
+	badinput.Try(t, &api.Control_ServiceDesc, freshServer(t), goodRequests(t), isClientError)
 }
 
 func FuzzControl(f *testing.F) {
-	badinput.Fuzz(f, &api.Control_ServiceDesc, freshServer(f), goodRequests(f), sensible)
+	badinput.Fuzz(f, &api.Control_ServiceDesc, freshServer(f), goodRequests(f), isClientError)
 }
 
-// freshServer returns what makes servers over the same small cluster.
+// freshServer returns a factory for servers with identical small clusters.
 func freshServer(t testing.TB) func(testing.TB) badinput.Server {
 	var all []store.Object
 	for line := range lines(cluster) {
 		o := object(t, line)
-		if c, ok := o.(*api.Cluster); ok { // one whose root can be rotated
+		if c, ok := o.(*api.Cluster); ok { // give it a root that can be rotated
 			root, key, err := ca.NewRoot(now())
 			if err != nil {
 				t.Fatal(err)
@@ -45,8 +45,7 @@ func freshServer(t testing.TB) func(testing.TB) badinput.Server {
 	}
 }
 
-// goodRequests returns requests that are carried out, or refused for a reason
-// that comes after all checks of the request itself.
+// goodRequests returns requests that pass validation. They may still fail later checks.
 func goodRequests(t testing.TB) []proto.Message {
 	const version = `{ index: 1 }`
 	var requests []proto.Message
@@ -111,7 +110,7 @@ func goodRequests(t testing.TB) []proto.Message {
 	return requests
 }
 
-// Specs with something in every corner that has rules.
+// These specs set every validated field.
 const (
 	container = `
 		annotations { name: "new" labels { key: "a" value: "b" } }

@@ -8,7 +8,7 @@ import (
 	"skep/store"
 )
 
-// Counting costs the tasks of the services that are asked for, and copies none.
+// Counting visits only the requested services' tasks and does not copy them.
 func BenchmarkListServiceStatuses(b *testing.B) {
 	for _, tasks := range []int{10, 1000} {
 		b.Run(fmt.Sprintf("services=100/tasks=%d", tasks), func(b *testing.B) {

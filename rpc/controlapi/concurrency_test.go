@@ -11,11 +11,11 @@ import (
 	"skep/rpc/controlapi"
 )
 
-// Of many services that ask for one port at once, one gets it.
-func TestAPortIsTakenOnce(t *testing.T) {
+// Only one of many concurrent requests for a port succeeds.
+func TestConcurrentPortClaims(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `network id: "ingress" spec { annotations { name: "ingress" } ingress: true }`)
-	created := together(newServer(s), 20, func(server *controlapi.Server, i int) error {
+	created := concurrently(newServer(s), 20, func(server *controlapi.Server, i int) error {
 		_, err := server.CreateService(t.Context(), parse(t, &api.CreateServiceRequest{}, fmt.Sprintf(
 			`spec { annotations { name: "s%d" } task { container { image: "x" } } replicated { } endpoint { ports { target_port: 80 published_port: 80 } } }`, i)))
 		return err
@@ -29,11 +29,11 @@ func TestAPortIsTakenOnce(t *testing.T) {
 	}
 }
 
-// Of many updates made from one version, one is carried out.
-func TestAVersionIsUpdatedOnce(t *testing.T) {
+// Only one of many concurrent updates from the same version succeeds.
+func TestConcurrentUpdatesConflict(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, cluster)
-	updated := together(newServer(s), 20, func(server *controlapi.Server, i int) error {
+	updated := concurrently(newServer(s), 20, func(server *controlapi.Server, i int) error {
 		_, err := server.UpdateNode(t.Context(), parse(t, &api.UpdateNodeRequest{}, fmt.Sprintf(
 			`node_id: "worker" node_version { index: 1 } spec { membership: ACCEPTED annotations { labels { key: "i" value: "%d" } } }`, i)))
 		return err
@@ -47,9 +47,9 @@ func TestAVersionIsUpdatedOnce(t *testing.T) {
 	}
 }
 
-// together calls f n times at once, gives the errors to failed, and returns how
-// often f succeeded.
-func together(server *controlapi.Server, n int, f func(*controlapi.Server, int) error, failed func(error)) int {
+// concurrently runs n parallel calls of f, passes errors to failed and returns the number of
+// successes.
+func concurrently(server *controlapi.Server, n int, f func(*controlapi.Server, int) error, failed func(error)) int {
 	var done atomic.Int64
 	var calls sync.WaitGroup
 	for i := range n {

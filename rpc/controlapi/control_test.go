@@ -17,14 +17,14 @@ import (
 	"skep/store"
 )
 
-// Each file is a story on a cluster of its own (see the constant cluster):
+// Each file is a scenario on a fresh cluster (see the constant cluster):
 //
-//	call METHOD         a request as text; prints the answer, of a list only the
+//	call METHOD         a request as text; prints the response, a list's
 //	                    IDs, or the kind of the error and its text
-//	create              one object a line, past the control API
+//	create              one object per line, bypassing the control API
 //	show KIND ID        prints what the store holds
 //
-// Times are left out.
+// Timestamps are omitted.
 func TestControl(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/control", func(t *testing.T, path string) {
@@ -39,7 +39,7 @@ func TestControl(t *testing.T) {
 					if err != nil {
 						return fmt.Sprintf("%s: %v\n", kindName(err), err)
 					}
-					return said(answer) + "\n"
+					return formatMessage(answer) + "\n"
 				case "create":
 					if err := s.Update(t.Context(), func(tx *store.Tx) error {
 						for line := range lines(d.Input) {
@@ -55,7 +55,7 @@ func TestControl(t *testing.T) {
 				case "show":
 					for o := range objects(s.Read()) {
 						if store.KindOf(o).String() == d.CmdArgs[0].Key && o.GetId() == d.CmdArgs[1].Key {
-							return said(o) + "\n"
+							return formatMessage(o) + "\n"
 						}
 					}
 					return "nothing\n"
@@ -83,7 +83,7 @@ func call(t testing.TB, server *controlapi.Server, method, text string) (proto.M
 		}
 		return answer.(proto.Message), nil
 	}
-	t.Fatalf("no method is called %q", method)
+	t.Fatalf("unknown method %q", method)
 	return nil, nil
 }
 
@@ -98,9 +98,9 @@ func kindName(err error) string {
 	return "internal"
 }
 
-// said prints a message on one line: an answer without fields as "done", a list
-// as the IDs of its objects, anything else without times.
-func said(m proto.Message) string {
+// formatMessage prints a message on one line: "done" if it is empty, IDs for a list, and otherwise
+// its fields without timestamps.
+func formatMessage(m proto.Message) string {
 	fields := m.ProtoReflect().Descriptor().Fields()
 	if fields.Len() == 0 {
 		return "done"
@@ -137,8 +137,7 @@ func clearTimes(m protoreflect.Message) {
 	})
 }
 
-// No answer to any request holds a secret, a private key, a gossip key or an
-// unlock key.
+// No response contains a secret, a private key, a gossip key or an unlock key.
 func TestResponsesContainNoSecrets(t *testing.T) {
 	t.Parallel()
 	for _, r := range goodRequests(t) {

@@ -13,14 +13,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	_ "skep/api/skep" // so that text can hold a ProcessSpec
+	_ "skep/api/skep" // registers ProcessSpec for text parsing
 	"skep/model"
 	"skep/rpc/controlapi"
 	"skep/store"
 	"skep/template"
 )
 
-// cluster is a small cluster as text, one object a line.
+// cluster is a small cluster in text form, one object per line.
 const cluster = `
 cluster   id: "cluster" spec { annotations { name: "default" } } root_ca { ca_key: "KEY" ca_cert: "CERT" join_tokens { worker: "W" manager: "M" } root_rotation { ca_key: "KEY" ca_cert: "C2" } } network_bootstrap_keys { key: "KEY" } unlock_keys { key: "KEY" } encryption_key_lamport_clock: 3
 node      id: "manager" spec { desired_role: MANAGER membership: ACCEPTED } role: MANAGER status { state: READY } description { hostname: "alpha" }
@@ -54,7 +54,7 @@ task      id: "sweep.2" service_id: "sweep" node_id: "manager" job_iteration { i
 task      id: "lost" service_id: "removed" spec { attachment { } } annotations { name: "lost" }
 `
 
-// now is when everything in these tests happens.
+// now is the fixed time of these tests.
 func now() time.Time { return time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC) }
 
 // newStore returns a store that holds the objects of text; all have version 1.
@@ -101,7 +101,7 @@ func newServer(s *store.Store) *controlapi.Server {
 	})
 }
 
-// stateOf returns a hash of all that a store holds.
+// stateOf returns a hash of the store's contents.
 func stateOf(s *store.Store) string {
 	snapshot := s.Read()
 	h := xxhash.New()
@@ -141,9 +141,8 @@ func parse[M proto.Message](t testing.TB, m M, text string) M {
 	return m
 }
 
-// sensible reports whether a client can make sense of err: an error with a kind,
-// and not one that says that the manager itself is broken.
-func sensible(err error) bool {
+// isClientError reports whether err has a kind that does not indicate an internal failure.
+func isClientError(err error) bool {
 	switch model.KindOf(err) {
 	case model.Internal, model.Unknown, model.Unavailable:
 		return false
@@ -171,7 +170,7 @@ func object(t testing.TB, line string) store.Object {
 	}
 	o, ok := kinds[kind]
 	if !ok {
-		t.Fatalf("no kind is called %q", kind)
+		t.Fatalf("unknown kind %q", kind)
 	}
 	return parse(t, o, fields)
 }

@@ -8,7 +8,7 @@ import (
 	"skep/rpc/controlapi"
 )
 
-// Where engines cannot encrypt, a network that needs it is refused, unless somebody says that they can.
+// An encrypted network is rejected without kernel support, unless the check is overridden.
 func TestEncryptedNetworkNeedsKernelSupport(t *testing.T) {
 	t.Parallel()
 	cannot := func() error { return model.Errorf(model.Precondition, "no ESP") }
@@ -27,7 +27,7 @@ func TestEncryptedNetworkNeedsKernelSupport(t *testing.T) {
 				Annotations: &api.Annotations{Name: name, Labels: test.labels}, DriverConfig: &api.Driver{Name: "overlay", Options: test.options},
 			}})
 			if (err != nil) != test.refused || err != nil && model.KindOf(err) != model.Precondition {
-				t.Errorf("CreateNetwork: %v; it is to be refused: %v", err, test.refused)
+				t.Errorf("CreateNetwork: %v; want error: %v", err, test.refused)
 			}
 		})
 	}

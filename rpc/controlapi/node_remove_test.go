@@ -21,8 +21,7 @@ import (
 	"skep/store"
 )
 
-// A node with more tasks than one transaction may write is removed all the same,
-// and each task is given up.
+// Removal orphans every task of the node, even if they do not fit in one transaction.
 func TestRemoveNodeOrphansTasksInBatches(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `
@@ -42,8 +41,7 @@ func TestRemoveNodeOrphansTasksInBatches(t *testing.T) {
 	}
 }
 
-// A removal that was cut short after its first transaction is ended by the same
-// request; after that there is nothing left to remove.
+// Repeating the request completes a removal that was interrupted after its first transaction.
 func TestInterruptedRemoveNodeCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `cluster id: "c" spec { annotations { name: "default" } }`)
@@ -60,8 +58,8 @@ func TestInterruptedRemoveNodeCanBeRepeated(t *testing.T) {
 	}
 }
 
-// A removed node is an object of its own, and the cluster shows it together with
-// those that it lists itself.
+// Each removed node is stored as a separate object. Cluster responses merge these with the
+// cluster's own blacklist.
 func TestRemovedNodeIsRecordedUntilCertificateExpires(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `
@@ -102,13 +100,13 @@ func TestRemovedNodeIsRecordedUntilCertificateExpires(t *testing.T) {
 		if len(refused) != 5 || refused["listed"].GetExpiry().GetSeconds() != 7 {
 			t.Errorf("refused are %v", refused)
 		}
-		for _, id := range []string{"n", "brief"} { // which may have had one that lasted longer
+		for _, id := range []string{"n", "brief"} { // an earlier certificate may expire later
 			if got := refused[id].GetExpiry().AsTime(); !got.Equal(expiry) {
 				t.Errorf("the certificates of node %s end %v, want %v", id, got, expiry)
 			}
 		}
 		if got := refused["young"].GetExpiry().AsTime(); !got.Equal(now()) {
-			t.Errorf("a node that had no certificate is remembered by %v", got)
+			t.Errorf("a node without a certificate was recorded as %v", got)
 		}
 		if refused["odd"] == nil || refused["odd"].GetExpiry() != nil {
 			t.Errorf("a certificate that cannot be read: %v, want one that is refused for ever", refused["odd"])
@@ -122,7 +120,7 @@ func TestRemovedNodeIsRecordedUntilCertificateExpires(t *testing.T) {
 	}
 }
 
-// Whether the first node is removed or the thousandth, what is written is the same.
+// The thousandth removal writes as much as the first.
 func TestRemoveNodeCostIsConstant(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `cluster id: "c" spec { annotations { name: "default" } }`)
@@ -151,13 +149,12 @@ func TestRemoveNodeCostIsConstant(t *testing.T) {
 		sub.Close()
 		sizes = append(sizes, size)
 	}
-	if first, last := sizes[1], sizes[len(sizes)-1]; last > first+16 || last == 0 { // numbers grow by a byte
+	if first, last := sizes[1], sizes[len(sizes)-1]; last > first+16 || last == 0 { // allow for longer varints
 		t.Errorf("the second removal wrote %d bytes, the last one %d", first, last)
 	}
 }
 
-// A resource that a user gave a node's name neither keeps the node from being
-// removed nor passes for the memory of its removal.
+// A user resource named after a node neither blocks its removal nor counts as a removal record.
 func TestRemoveNodeWithConflictingResourceName(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `
@@ -181,8 +178,7 @@ func TestRemoveNodeWithConflictingResourceName(t *testing.T) {
 	}
 }
 
-// What remembers removed nodes is read like any resource, and written by nobody
-// else.
+// Removed-node records can be read through the resource API but not written.
 func TestInternalResourcesAreReadOnly(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `
@@ -208,14 +204,14 @@ func TestInternalResourcesAreReadOnly(t *testing.T) {
 		}
 	}
 	if stateOf(s) != before {
-		t.Error("what was refused changed something")
+		t.Error("a rejected request changed the store")
 	}
 	for request, want := range map[string]string{``: "[r]", `filters { kind: "skep.removed-node" }`: "[n]", `filters { kind: "route" }`: "[r]"} {
-		if answer, err := call(t, server, "ListResources", request); err != nil || said(answer) != want {
+		if answer, err := call(t, server, "ListResources", request); err != nil || formatMessage(answer) != want {
 			t.Errorf("ListResources %s: %v, %v, want %s", request, answer, err, want)
 		}
 	}
-	if answer, err := call(t, server, "GetResource", `resource_id: "n"`); err != nil || !strings.Contains(said(answer), "skep.v1.RemovedNode") {
+	if answer, err := call(t, server, "GetResource", `resource_id: "n"`); err != nil || !strings.Contains(formatMessage(answer), "skep.v1.RemovedNode") {
 		t.Errorf("GetResource: %v, %v", answer, err)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"skep/store"
 )
 
-// What a request costs follows from what there is, not from how often it asks for it.
-// The test is alone while it measures: it is not parallel.
+// Repeating an ID must not increase the cost of a request. The test measures allocations, so it is
+// not parallel.
 func TestRepeatedIDsAreDeduplicated(t *testing.T) {
 	const tasks, times, most = 1000, 20_000, 32 << 20
 	all := []store.Object{&api.Node{Id: "n"}, &api.Service{Id: "s", Spec: &api.ServiceSpec{
@@ -37,7 +37,7 @@ func TestRepeatedIDsAreDeduplicated(t *testing.T) {
 		"ListServiceStatuses": func() (int, error) {
 			r, err := server.ListServiceStatuses(t.Context(), &api.ListServiceStatusesRequest{Services: again("s")})
 			first, last := r.GetStatuses()[0], r.GetStatuses()[times-1]
-			if first != last { // counting takes time, and little memory
+			if first != last { // allocations alone would not reveal recounting
 				t.Error("the tasks were counted more than once")
 			}
 			return int(last.GetRunningTasks()), err

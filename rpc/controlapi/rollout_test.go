@@ -24,13 +24,13 @@ func TestPauseAndResumeUpdate(t *testing.T) {
 		want  api.UpdateStatus_UpdateState
 		says  string
 	}{
-		"an update is paused":             {api.UpdateStatus_UPDATING, pause, api.UpdateStatus_PAUSED, "update paused on request"},
-		"a rollback is paused":            {api.UpdateStatus_ROLLBACK_STARTED, pause, api.UpdateStatus_ROLLBACK_PAUSED, "rollback paused on request"},
-		"an update goes on":               {api.UpdateStatus_PAUSED, resume, api.UpdateStatus_UPDATING, "update in progress"},
-		"a rollback goes on":              {api.UpdateStatus_ROLLBACK_PAUSED, resume, api.UpdateStatus_ROLLBACK_STARTED, "rollback in progress"},
-		"what is over is not paused":      {api.UpdateStatus_COMPLETED, pause, api.UpdateStatus_COMPLETED, "nothing to pause"},
-		"what is paused is not again":     {api.UpdateStatus_PAUSED, pause, api.UpdateStatus_PAUSED, "nothing to pause"},
-		"what is under way is no resumed": {api.UpdateStatus_UPDATING, resume, api.UpdateStatus_UPDATING, "nothing to resume"},
+		"an update is paused":    {api.UpdateStatus_UPDATING, pause, api.UpdateStatus_PAUSED, "update paused on request"},
+		"a rollback is paused":   {api.UpdateStatus_ROLLBACK_STARTED, pause, api.UpdateStatus_ROLLBACK_PAUSED, "rollback paused on request"},
+		"an update is resumed":   {api.UpdateStatus_PAUSED, resume, api.UpdateStatus_UPDATING, "update in progress"},
+		"a rollback is resumed":  {api.UpdateStatus_ROLLBACK_PAUSED, resume, api.UpdateStatus_ROLLBACK_STARTED, "rollback in progress"},
+		"pause after completion": {api.UpdateStatus_COMPLETED, pause, api.UpdateStatus_COMPLETED, "nothing to pause"},
+		"pause while paused":     {api.UpdateStatus_PAUSED, pause, api.UpdateStatus_PAUSED, "nothing to pause"},
+		"resume while running":   {api.UpdateStatus_UPDATING, resume, api.UpdateStatus_UPDATING, "nothing to resume"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -45,25 +45,25 @@ func TestPauseAndResumeUpdate(t *testing.T) {
 			}
 			svc, _ := s.Read().Services.Get("web")
 			if got := svc.GetUpdateStatus().GetState(); got != test.want {
-				t.Errorf("it is %s, want %s", got, test.want)
+				t.Errorf("got %s, want %s", got, test.want)
 			}
 			rest := model.Shallow(svc)
 			rest.UpdateStatus, rest.Meta = before.GetUpdateStatus(), before.GetMeta()
 			if !proto.Equal(rest, before) {
-				t.Errorf("it has written more than the state of the update: %v, before %v", rest, before)
+				t.Errorf("more than the update state changed: %v, before %v", rest, before)
 			}
-			said := svc.GetUpdateStatus().GetMessage()
+			message := svc.GetUpdateStatus().GetMessage()
 			if err != nil {
-				said = err.Error()
+				message = err.Error()
 			}
-			if !strings.Contains(said, test.says) || test.state == test.want != (model.KindOf(err) == model.Precondition) {
-				t.Errorf("it says %q, %v; want %q", said, err, test.says)
+			if !strings.Contains(message, test.says) || test.state == test.want != (model.KindOf(err) == model.Precondition) {
+				t.Errorf("got %q, %v; want %q", message, err, test.says)
 			}
 		})
 	}
 }
 
-func TestNoRequestBreaksRollout(t *testing.T) {
+func TestMalformedRolloutRequests(t *testing.T) {
 	t.Parallel()
 	fresh := freshServer(t)
 	badinput.Try(t, &skep.Rollout_ServiceDesc, func(t testing.TB) badinput.Server {
@@ -72,5 +72,5 @@ func TestNoRequestBreaksRollout(t *testing.T) {
 			Rollout() skep.RolloutServer
 		}).Rollout()
 		return s
-	}, []proto.Message{&skep.PauseRolloutRequest{ServiceId: "web"}, &skep.ResumeRolloutRequest{ServiceId: "web"}}, sensible)
+	}, []proto.Message{&skep.PauseRolloutRequest{ServiceId: "web"}, &skep.ResumeRolloutRequest{ServiceId: "web"}}, isClientError)
 }

@@ -17,19 +17,19 @@ import (
 	"skep/store"
 )
 
-// Each file is a story of a swarm whose root is called A. B and C are other roots.
+// Each file is a scenario for a swarm with root A. B and C are other roots.
 //
-//	update ARGS     UpdateCluster with what the cluster's spec says, and
+//	update ARGS     UpdateCluster with the current spec, plus
 //	                  cert=ROOT  the certificate of a root to sign with
 //	                  key=ROOT   the key of a root
 //	                  force      the next number of force_rotate
-//	                  external=(CA,…)  what external CAs there are: ROOT is one that signs
-//	                                   with that root and says so, own is A's without a
+//	                  external=(CA,…)  the external CAs: ROOT signs
+//	                                   with and declares that root, own uses A without a
 //	                                   certificate, gone:ROOT cannot be reached,
-//	                  plain has no TLS, rubbish a certificate that is none; none is none
-//	                prints what the cluster's root is then, or the error
+//	                  plain has no TLS, rubbish has an invalid certificate, none clears the list
+//	                prints the resulting root, or the error
 //
-// Of a root that the swarm made itself it prints "new".
+// A generated root is printed as "new".
 func TestUpdateClusterPlansRoot(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/root", func(t *testing.T, path string) {
@@ -57,7 +57,7 @@ func TestUpdateClusterPlansRoot(t *testing.T) {
 			_, err := r.server.UpdateCluster(t.Context(), &api.UpdateClusterRequest{ClusterId: "c", ClusterVersion: c.GetMeta().GetVersion(), Spec: spec})
 			if err != nil {
 				if now, _ := r.store.Read().Clusters.Get("c"); now != c {
-					t.Errorf("%s: the update is refused and has changed the cluster", d.Pos)
+					t.Errorf("%s: a rejected update changed the cluster", d.Pos)
 				}
 				return r.words(fmt.Sprintf("%s: %v", kindName(err), err))
 			}
@@ -66,13 +66,13 @@ func TestUpdateClusterPlansRoot(t *testing.T) {
 	})
 }
 
-// roots are a swarm and roots with names.
+// roots is a swarm with a set of named root CAs.
 type roots struct {
 	store  *store.Store
 	server *controlapi.Server
 	roots  map[string]*ca.Root
 	keys   map[string][]byte
-	urls   map[string]string // of external CAs
+	urls   map[string]string // external CA URLs
 }
 
 func newRoots(t *testing.T) *roots {
@@ -153,7 +153,7 @@ func (r *roots) start(t *testing.T, root string, gone bool) string {
 	return cfssltest.Start(t, cfssltest.Config{Root: r.roots[root], Key: r.keys[root], Clients: []*ca.Root{r.roots["A"]}, Now: now}).URL
 }
 
-// words returns text with the names of external CAs instead of their addresses.
+// words replaces external CA addresses in text with their names.
 func (r *roots) words(text string) string {
 	for name, url := range r.urls {
 		text = strings.ReplaceAll(text, url, "https://"+name)
@@ -161,7 +161,7 @@ func (r *roots) words(text string) string {
 	return regexp.MustCompile(`dial tcp [0-9.]+:[0-9]+`).ReplaceAllString(text, "dial")
 }
 
-// name returns what a certificate, PEM, is called.
+// name returns the name of a PEM certificate.
 func (r *roots) name(cert []byte) string {
 	for name, root := range r.roots {
 		if ca.SameCertificate(root.PEM(), cert) {
@@ -171,7 +171,7 @@ func (r *roots) name(cert []byte) string {
 	return "new"
 }
 
-// show prints the root of the cluster, and checks what always holds of it.
+// show prints the cluster's root and checks its invariants.
 func (r *roots) show(t *testing.T) string {
 	t.Helper()
 	c, _ := r.store.Read().Clusters.Get("c")
@@ -180,13 +180,13 @@ func (r *roots) show(t *testing.T) string {
 		t.Error("the spec keeps the signing certificate")
 	}
 	if root.GetCaCertHash() != ca.HashOf(root.GetCaCert()) {
-		t.Error("the hash is another certificate's")
+		t.Error("the hash does not match the certificate")
 	}
 	out := "root " + r.with(t, root.GetCaCert(), root.GetCaKey())
 	if rotation := root.GetRootRotation(); rotation != nil {
 		for _, external := range c.GetSpec().GetCaConfig().GetExternalCas() {
-			if len(external.GetCaCert()) == 0 { // it would sign for the next one, whose key it does not have
-				t.Errorf("the external CA at %s signs for whatever root the swarm has", external.GetUrl())
+			if len(external.GetCaCert()) == 0 { // it would be used for the next root, whose key it lacks
+				t.Errorf("the external CA at %s is not pinned to a root", external.GetUrl())
 			}
 		}
 		out += ", rotates to " + r.with(t, rotation.GetCaCert(), rotation.GetCaKey())

@@ -9,8 +9,8 @@ import (
 	"skep/store"
 )
 
-// Each change of the lock and of its key, by what the cluster holds after it.
-func TestTheUnlockKeyFollowsTheSpec(t *testing.T) {
+// Check the stored keys after each autolock change and key rotation.
+func TestUnlockKeyFollowsSpec(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, `cluster id: "c" spec { annotations { name: "default" } } unlock_keys { subsystem: "other" key: "x" }`)
 	server := newServer(s)
@@ -21,7 +21,7 @@ func TestTheUnlockKeyFollowsTheSpec(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c.GetUnlockKeys()[0].GetSubsystem() != "other" {
-			t.Errorf("the keys of others are gone: %d left", len(c.GetUnlockKeys()))
+			t.Errorf("other subsystems' keys were deleted: %d left", len(c.GetUnlockKeys()))
 		}
 		return key
 	}
@@ -39,20 +39,20 @@ func TestTheUnlockKeyFollowsTheSpec(t *testing.T) {
 	update(true, false)
 	first := held()
 	if first.IsZero() || len(first.Bytes()) != ca.UnlockKeySize {
-		t.Fatal("locking made no key")
+		t.Fatal("enabling autolock did not create a key")
 	}
 	update(true, false)
 	if !bytes.Equal(held().Bytes(), first.Bytes()) {
-		t.Error("an update that leaves the lock alone changed the key")
+		t.Error("an unrelated update changed the key")
 	}
 	update(true, true)
 	second := held()
 	if second.IsZero() || bytes.Equal(second.Bytes(), first.Bytes()) {
-		t.Error("rotating made no other key")
+		t.Error("rotation did not change the key")
 	}
 	update(false, false)
 	if !held().IsZero() {
-		t.Error("unlocking left the key")
+		t.Error("disabling autolock did not delete the key")
 	}
 	update(true, true)
 	if third := held(); third.IsZero() || bytes.Equal(third.Bytes(), second.Bytes()) || bytes.Equal(third.Bytes(), first.Bytes()) {

@@ -8,7 +8,7 @@ import (
 	"skep/model"
 )
 
-// What a driver gives to a task cannot be given to the driver of a volume: there is no task to ask for.
+// Driver secrets are fetched per task, so a volume cannot use one.
 func TestVolumeRejectsDriverSecret(t *testing.T) {
 	t.Parallel()
 	server := newServer(newStore(t, `secret id: "lent" spec { annotations { name: "lent" } driver { name: "vault" } }`))

@@ -17,10 +17,10 @@ import (
 	"skep/rpc"
 )
 
-// served is a dispatcher whose handlers n1 calls, which is registered as session1.
+// served is a dispatcher with n1 registered as session1.
 type served struct{ *cluster }
 
-// sensible is what a worker may be answered.
+// sensible defines the acceptable responses to a worker.
 func sensible(err error) bool {
 	switch model.KindOf(err) {
 	case model.Invalid, model.NotFound, model.Denied, model.Exhausted:
@@ -62,7 +62,7 @@ func TestMalformedWorkerRequests(t *testing.T) {
 				tried := 0
 				for what, mutant := range badinput.Mutants(request) {
 					if _, err := proto.Marshal(mutant); err != nil {
-						continue // could not have arrived
+						continue // not representable on the wire
 					}
 					before := s.store.Read().Version()
 					err := s.call(mutant)
@@ -70,7 +70,7 @@ func TestMalformedWorkerRequests(t *testing.T) {
 						t.Errorf("%s: %v", what, err)
 					}
 					if err != nil && s.store.Read().Version() != before {
-						t.Errorf("%s: the answer is %v, and the state changed", what, err)
+						t.Errorf("%s: returned %v but changed the state", what, err)
 					}
 					if tried++; err == nil {
 						s.stop()
@@ -79,7 +79,7 @@ func TestMalformedWorkerRequests(t *testing.T) {
 				}
 				s.stop()
 				if tried == 0 {
-					t.Error("nothing was tried")
+					t.Error("no requests were tested")
 				}
 			})
 		})
@@ -96,8 +96,8 @@ func serve(t *testing.T) *served {
 	return s
 }
 
-// call gives a request to its handler as it is, without a wire that would repair
-// what is nil in it. A stream is left after its first message.
+// call invokes the handler directly, because encoding would normalize nil fields. Streams are
+// closed after their first message.
 func (s *served) call(request proto.Message) (err error) {
 	ctx, cancel := context.WithCancel(rpc.WithCaller(s.Context(), rpc.Identity{NodeID: "n1", Addr: "192.0.2.7:1"}))
 	defer cancel()
@@ -124,7 +124,7 @@ func (s *served) call(request proto.Message) (err error) {
 	return err
 }
 
-// firstMessage is a stream whose client goes away after one message.
+// firstMessage is a stream whose client disconnects after one message.
 type firstMessage struct {
 	ctx    context.Context
 	cancel func()

@@ -72,8 +72,8 @@ func connect(d *dispatcher.Dispatcher, node string) *inproc.Conn {
 	return conn
 }
 
-// BenchmarkStatuses is what a manager does with the reports of many nodes, each
-// with an open stream of assignments, without log and network.
+// BenchmarkStatuses measures status reports from many nodes with open assignment streams, excluding
+// the raft log and the network.
 func BenchmarkStatuses(b *testing.B) {
 	for _, size := range []struct{ nodes, tasks int }{{1, 100}, {1000, 100}} {
 		b.Run(fmt.Sprintf("nodes=%d/tasks=%d", size.nodes, size.tasks), func(b *testing.B) {
@@ -121,8 +121,8 @@ func BenchmarkStatuses(b *testing.B) {
 	}
 }
 
-// BenchmarkIdleAgents is what agents and their sessions cost in memory, both
-// ends together, without what gRPC needs for the connections.
+// BenchmarkIdleAgents measures the memory of idle sessions on both ends, excluding gRPC
+// connections.
 func BenchmarkIdleAgents(b *testing.B) {
 	const agents = 1000
 	for b.Loop() {
@@ -158,7 +158,7 @@ func BenchmarkIdleAgents(b *testing.B) {
 				}
 			}
 		}
-		<-time.After(100 * time.Millisecond) // and their streams are open
+		<-time.After(100 * time.Millisecond) // let the streams open
 		runtime.GC()
 		runtime.ReadMemStats(&after)
 		b.ReportMetric(float64(after.HeapInuse-before.HeapInuse)/agents, "heap-B/agent")

@@ -37,11 +37,11 @@ type cluster struct {
 	driver     driver
 }
 
-// driver gives the value of a secret for a task, and says whether it is for that one alone.
+// driver returns a secret's value for a task and whether the value is task-specific.
 type driver func(ctx context.Context, secret, task string) (value string, own bool, err error)
 
-// drive has secrets without data of their own come from a driver.
-func (c *cluster) drive(f driver) {
+// setDriver sets the driver that resolves external secrets.
+func (c *cluster) setDriver(f driver) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.driver = f
@@ -63,12 +63,12 @@ func (c *cluster) provide(ctx context.Context, secret *api.Secret, task *api.Tas
 	return secret, nil
 }
 
-// driven is a secret that a driver gives.
-func driven(id string) *api.Secret {
+// driverSecret returns a secret whose value comes from a driver.
+func driverSecret(id string) *api.Secret {
 	return &api.Secret{Id: id, Spec: &api.SecretSpec{Annotations: &api.Annotations{Name: id}, Driver: &api.Driver{Name: "vault"}}}
 }
 
-// inBubble runs a test on a cluster that leads, with the nodes n1 and n2.
+// inBubble runs a test in fake time against a leader with nodes n1 and n2.
 func inBubble(t *testing.T, test func(c *cluster)) {
 	t.Helper()
 	t.Parallel()
@@ -155,24 +155,24 @@ type machine struct {
 	storage  *agent.Memory
 	agent    *agent.Agent
 	conn     *inproc.Conn
-	// stop kills the agent: its tasks run on.
+	// stop kills the agent and leaves its tasks running.
 	stop func()
 	mu   sync.Mutex
 	// said is the last session message.
 	said     *api.SessionMessage
 	sessions map[string]bool
-	cut      bool // nothing can be reached
-	// complete is how often it was sent everything.
+	cut      bool // simulates a partition
+	// complete counts the full assignment sets received.
 	complete int
 }
 
-// line is a machine's connection, on which it notes how often it is sent everything.
-type line struct {
+// countingConn is a machine's connection. It counts full assignment sets.
+type countingConn struct {
 	*inproc.Conn
 	m *machine
 }
 
-func (l line) NewStream(ctx context.Context, desc *grpc.StreamDesc, name string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+func (l countingConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, name string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	stream, err := l.Conn.NewStream(ctx, desc, name, opts...)
 	return received{stream, l.m}, err
 }
@@ -198,7 +198,7 @@ func (m *machine) completeSoFar() int {
 	return m.complete
 }
 
-// executor remembers what each task may see.
+// executor records the dependencies visible to each task.
 type executor struct {
 	*fake.Executor
 	mu   sync.Mutex
@@ -238,7 +238,7 @@ func (m *machine) start() {
 				return nil, nil, status.Error(codes.Unavailable, "the cable is cut")
 			}
 			m.conn = m.c.conn(m.id)
-			return line{m.conn, m}, func(bool, error) { m.conn.Close() }, nil
+			return countingConn{m.conn, m}, func(bool, error) { m.conn.Close() }, nil
 		},
 		Notify: func(message *api.SessionMessage) {
 			m.mu.Lock()
@@ -265,7 +265,7 @@ func (m *machine) start() {
 	})
 }
 
-// sessionsSoFar returns how many sessions there were.
+// sessionsSoFar returns the number of sessions opened.
 func (m *machine) sessionsSoFar() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -279,8 +279,8 @@ func (m *machine) message() *api.SessionMessage {
 	return m.said
 }
 
-// reach makes the network work, or not.
-func (m *machine) reach(works bool) {
+// setReachable connects or partitions the machine.
+func (m *machine) setReachable(works bool) {
 	m.mu.Lock()
 	m.cut = !works
 	conn := m.conn
@@ -299,7 +299,7 @@ func (c *cluster) create(objects ...store.Object) {
 	}
 }
 
-// task is assigned to node, and refers to secrets and to configs of the same IDs.
+// task returns a task assigned to node that references secrets and configs with the same IDs.
 func task(id, node string, secrets ...string) *api.Task {
 	container := &api.ContainerSpec{Image: "web"}
 	for _, id := range secrets {
@@ -340,10 +340,10 @@ func (c *cluster) node(id string) *api.Node {
 	return node
 }
 
-// until waits, for a minute of the bubble's time, until what becomes so.
+// until waits up to a minute of fake time for a condition.
 func (c *cluster) until(what string, so func() bool) {
 	c.Helper()
-	for end := time.Now().Add(time.Minute); ; pass(10 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); ; advance(10 * time.Millisecond) {
 		synctest.Wait()
 		if so() {
 			return
@@ -366,8 +366,8 @@ func (c *cluster) untilNode(id string, want api.NodeStatus_State) {
 	c.until(fmt.Sprintf("node %s is %v", id, want), func() bool { return c.node(id).GetStatus().GetState() == want })
 }
 
-// pass lets time pass in the bubble.
-func pass(d time.Duration) { <-time.After(d) }
+// advance advances fake time.
+func advance(d time.Duration) { <-time.After(d) }
 
 func codeOf(t *testing.T, err error, want codes.Code) {
 	t.Helper()

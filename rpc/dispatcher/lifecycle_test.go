@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestANodeThatRegistersIsReadyAndKnowsItsCluster(t *testing.T) {
+func TestRegistrationMarksNodeReadyAndSendsClusterInfo(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		defer m.stop()
@@ -54,7 +54,7 @@ func TestUnchangedRegistrationWritesNothing(t *testing.T) {
 	})
 }
 
-func TestATaskRunsStopsAndIsRemoved(t *testing.T) {
+func TestTaskLifecycle(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		defer m.stop()
@@ -101,7 +101,7 @@ func TestStatusUpdatesAreBatched(t *testing.T) {
 	})
 }
 
-func TestAnAgentThatRestartsAdoptsWhatStillRuns(t *testing.T) {
+func TestRestartedAgentAdoptsRunningTasks(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		c.create(task("t1", "n1"), task("t2", "n1"))
@@ -110,7 +110,7 @@ func TestAnAgentThatRestartsAdoptsWhatStillRuns(t *testing.T) {
 		pid := c.task("t1").GetStatus().GetContainer().GetPid()
 		m.stop()
 		m.executor.End("t2", 3)
-		pass(time.Second)
+		advance(time.Second)
 		m.start()
 		defer m.stop()
 		c.untilState("t2", api.TaskState_FAILED)
@@ -129,11 +129,11 @@ func TestHeartbeatTimeoutAndRecovery(t *testing.T) {
 		defer m.stop()
 		c.create(task("t1", "n1"))
 		c.untilState("t1", api.TaskState_RUNNING)
-		pass(time.Minute)
+		advance(time.Minute)
 		if got := c.node("n1").GetStatus().GetState(); got != api.NodeStatus_READY {
 			c.Fatalf("it is %v though it sends heartbeats", got)
 		}
-		m.reach(false)
+		m.setReachable(false)
 		cut := time.Now()
 		c.untilNode("n1", api.NodeStatus_DOWN)
 		if took := time.Since(cut); took < 9*time.Second || took > 17*time.Second {
@@ -142,7 +142,7 @@ func TestHeartbeatTimeoutAndRecovery(t *testing.T) {
 		if got := c.node("n1").GetStatus().GetMessage(); got != "heartbeat failure" {
 			c.Errorf("the message is %q", got)
 		}
-		m.reach(true)
+		m.setReachable(true)
 		c.untilNode("n1", api.NodeStatus_READY)
 		if got := c.node("n1").GetStatus().GetMessage(); got != "" {
 			c.Errorf("it is back with the message %q", got)
@@ -153,7 +153,7 @@ func TestHeartbeatTimeoutAndRecovery(t *testing.T) {
 	})
 }
 
-func TestWhenAManagerStopsItsNodesLookForAnother(t *testing.T) {
+func TestNodesReconnectWhenManagerStops(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		defer m.stop()
@@ -161,22 +161,21 @@ func TestWhenAManagerStopsItsNodesLookForAnother(t *testing.T) {
 		c.untilState("t1", api.TaskState_RUNNING)
 		before := c.store.Read().Version()
 		c.stop()
-		pass(time.Second)
+		advance(time.Second)
 		c.lead()
 		c.until("it has another session", func() bool { return m.sessionsSoFar() == 2 })
-		pass(time.Minute)
+		advance(time.Minute)
 		if got := c.node("n1").GetStatus().GetState(); got != api.NodeStatus_READY {
 			c.Errorf("it is %v after the change", got)
 		}
-		if after := c.store.Read().Version(); after != before+1 { // n2, which never came
+		if after := c.store.Read().Version(); after != before+1 { // one write for n2, which never registered
 			c.Errorf("the change of leader wrote %d times", after-before)
 		}
 	})
 }
 
-// A thousand nodes that come back to the next leader at once are sent what they lack, which
-// is nothing for most.
-func TestTheNextLeaderSendsANodeOnlyWhatItLacks(t *testing.T) {
+// After a failover all nodes reconnect at once. Most are in sync and need no assignments resent.
+func TestNewLeaderSendsOnlyMissingAssignments(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		defer m.stop()
@@ -184,10 +183,10 @@ func TestTheNextLeaderSendsANodeOnlyWhatItLacks(t *testing.T) {
 		change := func(f func()) {
 			c.stop()
 			// Sessions outlive the term by rpc.Spread, and would still deliver the change.
-			pass(time.Second)
+			advance(time.Second)
 			f()
 			c.lead()
-			pass(10 * time.Second)
+			advance(10 * time.Second)
 		}
 		c.untilState("t1", api.TaskState_RUNNING)
 		c.untilState("t2", api.TaskState_RUNNING)
@@ -206,7 +205,7 @@ func TestTheNextLeaderSendsANodeOnlyWhatItLacks(t *testing.T) {
 			}
 		}
 		c.untilState("t2", api.TaskState_SHUTDOWN)
-		c.desire("t1", api.TaskState_SHUTDOWN) // a change after a stream that began with nothing
+		c.desire("t1", api.TaskState_SHUTDOWN) // a change on a stream that resumed in sync
 		c.untilState("t1", api.TaskState_SHUTDOWN)
 	})
 }
@@ -237,23 +236,23 @@ func TestFormerLeaderDeliversChangesUntilTheSessionEnds(t *testing.T) {
 	})
 }
 
-func TestAfterAChangeOfLeaderNodesThatDoNotComeBackAreDown(t *testing.T) {
+func TestMissingNodesGoDownAfterFailover(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		c.untilNode("n1", api.NodeStatus_READY)
 		c.stop()
 		m.stop()
 		c.lead()
-		pass(29 * time.Second)
+		advance(29 * time.Second)
 		if got := c.node("n1").GetStatus().GetState(); got != api.NodeStatus_READY {
 			c.Fatalf("it is %v before its time was over", got)
 		}
-		pass(2 * time.Second)
+		advance(2 * time.Second)
 		c.untilNode("n1", api.NodeStatus_DOWN)
 	})
 }
 
-func TestSecretsReachATaskBeforeItStartsAndAreTakenBackAfter(t *testing.T) {
+func TestSecretsArriveBeforeStartAndAreRevokedAfterStop(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		defer m.stop()
@@ -318,7 +317,7 @@ func TestSessionReportsClusterChanges(t *testing.T) {
 	})
 }
 
-func TestARemovedNodeLosesItsSessionAtOnce(t *testing.T) {
+func TestNodeRemovalEndsSession(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		m := c.machine("n1", nil)
 		defer m.stop()
@@ -331,7 +330,7 @@ func TestARemovedNodeLosesItsSessionAtOnce(t *testing.T) {
 				c.Errorf("session %s still counts", id)
 			}
 		}
-		pass(time.Minute)
+		advance(time.Minute)
 		if m.sessionsSoFar() != 1 {
 			c.Errorf("it registered again: %d sessions", m.sessionsSoFar())
 		}

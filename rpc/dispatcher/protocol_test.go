@@ -18,7 +18,7 @@ import (
 	"skep/store"
 )
 
-// client speaks the protocol by hand, as one node.
+// client makes raw dispatcher calls as one node.
 type client struct {
 	api.DispatcherClient
 	c    *cluster
@@ -41,7 +41,7 @@ func (n *client) session(id string) (*api.SessionMessage, grpc.ServerStreamingCl
 	return message, stream, err
 }
 
-// register is session for those to whom it must succeed.
+// register is like session but fails the test on error.
 func (n *client) register() string {
 	n.c.Helper()
 	message, _, err := n.session("")
@@ -65,7 +65,7 @@ func update(task string, state api.TaskState) *api.UpdateTaskStatusRequest_TaskS
 	return &api.UpdateTaskStatusRequest_TaskStatusUpdate{TaskId: task, Status: &api.TaskStatus{State: state, Timestamp: timestamppb.New(time.Unix(int64(state), 0))}}
 }
 
-func TestANewSessionOfANodeEndsItsOldOne(t *testing.T) {
+func TestNewSessionReplacesOldSession(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		first, second := c.client("n1"), c.client("n1")
 		defer first.stop()
@@ -93,25 +93,25 @@ func TestSecondMachineCannotTakeLiveSession(t *testing.T) {
 		conn := c.connFrom("n1", "192.0.2.8:4711")
 		second := &client{api.NewDispatcherClient(conn), c, conn.Close}
 		defer second.stop()
-		for range 5 { // and the first is not held to have registered too often
+		for range 5 { // these do not count against the first machine's rate limit
 			_, _, err = second.session("")
 			codeOf(c.T, err, codes.Unavailable)
 		}
 		codeOf(c.T, first.heartbeat(message.GetSessionId()), codes.OK)
-		// A node that has moved names its session.
+		// A node that changed address presents its session ID.
 		moved, _, err := second.session(message.GetSessionId())
 		if err != nil || moved.GetSessionId() != message.GetSessionId() {
 			c.Fatalf("got session %q, %v, want %q", moved.GetSessionId(), err, message.GetSessionId())
 		}
 		_, err = stream.Recv()
 		codeOf(c.T, err, codes.Aborted)
-		// When the session is over, anybody gets the next.
-		pass(time.Minute)
+		// Once the session ends, either machine can register.
+		advance(time.Minute)
 		second.register()
 	})
 }
 
-func TestASessionIsResumedByItsID(t *testing.T) {
+func TestSessionResumesByID(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -119,7 +119,7 @@ func TestASessionIsResumedByItsID(t *testing.T) {
 		if err != nil {
 			c.Fatal(err)
 		}
-		for range 5 { // and that is no registration
+		for range 5 { // resuming does not count as a registration
 			again, stream, err := n.session(first.GetSessionId())
 			if err != nil || again.GetSessionId() != first.GetSessionId() {
 				c.Fatalf("got session %q, %v, want %q", again.GetSessionId(), err, first.GetSessionId())
@@ -143,12 +143,12 @@ func TestRegistrationIsRateLimited(t *testing.T) {
 		other := c.client("n2")
 		defer other.stop()
 		other.register()
-		pass(9 * time.Second)
+		advance(9 * time.Second)
 		n.register()
 	})
 }
 
-func TestAnUnknownNodeIsNotRegistered(t *testing.T) {
+func TestUnknownNodeCannotRegister(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n9")
 		defer n.stop()
@@ -174,7 +174,7 @@ func TestUnavailableBeforeRun(t *testing.T) {
 	})
 }
 
-func TestHeartbeatsFollowTheClusterAndSpread(t *testing.T) {
+func TestHeartbeatPeriodFollowsSpecWithJitter(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -207,13 +207,13 @@ func TestHeartbeatsFollowTheClusterAndSpread(t *testing.T) {
 		}
 		synctest.Wait()
 		between(900*time.Millisecond, 1100*time.Millisecond)
-		pass(4 * time.Second)
+		advance(4 * time.Second)
 		synctest.Wait()
 		codeOf(c.T, n.heartbeat(id), codes.NotFound)
 	})
 }
 
-func TestANodeIsHeldToAShorterPeriodOnlyOnceItKnowsIt(t *testing.T) {
+func TestShorterPeriodAppliesAfterNodeReceivesIt(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -227,13 +227,13 @@ func TestANodeIsHeldToAShorterPeriodOnlyOnceItKnowsIt(t *testing.T) {
 		}
 		synctest.Wait()
 		codeOf(c.T, n.report(id), codes.OK)
-		pass(4 * time.Second)
+		advance(4 * time.Second)
 		synctest.Wait()
 		if got := c.node("n1").GetStatus().GetState(); got != api.NodeStatus_READY {
 			c.Errorf("it is %v before its next heartbeat is due", got)
 		}
 		codeOf(c.T, n.heartbeat(id), codes.OK)
-		pass(4 * time.Second)
+		advance(4 * time.Second)
 		synctest.Wait()
 		if got := c.node("n1").GetStatus().GetState(); got != api.NodeStatus_DOWN {
 			c.Errorf("it is %v four periods after it was told of the shorter one", got)
@@ -241,13 +241,13 @@ func TestANodeIsHeldToAShorterPeriodOnlyOnceItKnowsIt(t *testing.T) {
 	})
 }
 
-func TestAnyMessageOfASessionCountsAsAHeartbeat(t *testing.T) {
+func TestAnySessionMessageCountsAsHeartbeat(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
 		id := n.register()
 		for range 10 {
-			pass(10 * time.Second)
+			advance(10 * time.Second)
 			codeOf(c.T, n.report(id), codes.OK)
 		}
 		if got := c.node("n1").GetStatus().GetState(); got != api.NodeStatus_READY {
@@ -330,7 +330,7 @@ func TestLongTaskErrorIsTruncated(t *testing.T) {
 	})
 }
 
-func TestAReportThatIsTooLargeForOneEntryIsSplit(t *testing.T) {
+func TestOversizedReportIsSplit(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()
@@ -378,8 +378,8 @@ func TestReleasedVolumesAreUnpublished(t *testing.T) {
 	})
 }
 
-// The managers took the volume back from a node that was lost, and gave it to the node anew: to detach it for what the
-// node says of the first time would take it from the tasks that use it now.
+// The volume was detached from a lost node and then published to it again. Acting on the node's
+// report about the first publication would detach a volume in use.
 func TestStaleUnpublishIsIgnored(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
@@ -434,7 +434,7 @@ func TestSlowStreamResyncsWithoutGap(t *testing.T) {
 		}
 		c.create(task("gone", "n1"))
 		synctest.Wait()
-		for i := range 30 { // more changes than may wait
+		for i := range 30 { // overflow the backlog
 			if err := c.store.Update(c.Context(), func(tx *store.Tx) error {
 				for j := range 100 {
 					if err := tx.Create(task(fmt.Sprint("t", 100*i+j), "n1")); err != nil {
@@ -491,13 +491,13 @@ func TestLegacyTasksStream(t *testing.T) {
 		next(1)
 		c.create(task("t3", "n1"))
 		next(2)
-		codeOf(c.T, n.report(id, update("t1", api.TaskState_RUNNING)), codes.OK) // no news to a worker
+		codeOf(c.T, n.report(id, update("t1", api.TaskState_RUNNING)), codes.OK) // not echoed to the worker
 		c.remove(store.KindTask, "t1")
 		next(1)
 	})
 }
 
-func TestStreamsOfASessionEndWithIt(t *testing.T) {
+func TestStreamsEndWithSession(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		n := c.client("n1")
 		defer n.stop()

@@ -13,10 +13,10 @@ import (
 	"skep/api"
 )
 
-// Fault 42 in docs/faults.md: of sessions that came and went nothing is left, be they
-// thousands, or the million that SKEP_SESSIONS asks for.
+// Fault 42 in docs/faults.md: closed sessions must not leak. SKEP_SESSIONS raises the count from
+// the default of a few thousand.
 func TestSessionsDoNotLeak(t *testing.T) {
-	const nodes, inARow = 100, 3 // a node that registers oftener has to wait
+	const nodes, inARow = 100, 3 // stay within the registration rate limit
 	sessions := 12_000
 	if wanted := os.Getenv("SKEP_SESSIONS"); wanted != "" {
 		var err error
@@ -24,7 +24,7 @@ func TestSessionsDoNotLeak(t *testing.T) {
 			t.Fatalf("SKEP_SESSIONS: %v", err)
 		}
 	}
-	// Not parallel: what others allocate would count.
+	// Not parallel: other tests' allocations would be counted.
 	synctest.Test(t, func(t *testing.T) {
 		_, d := benchmarked(t, nodes, 0)
 		synctest.Wait()
@@ -45,29 +45,29 @@ func TestSessionsDoNotLeak(t *testing.T) {
 					}
 					conn.Close()
 				}
-				pass(9 * time.Second)
+				advance(9 * time.Second)
 			}
 			synctest.Wait()
 		}
 		openAndClose(sessions / 10)
-		heap, goroutines := held()
+		heap, goroutines := resourceUsage()
 		openAndClose(sessions)
-		heapAfter, goroutinesAfter := held()
+		heapAfter, goroutinesAfter := resourceUsage()
 		t.Logf("after %d sessions: %d KiB of heap and %d goroutines; after %d: %d KiB and %d", sessions/10, heap>>10, goroutines, sessions, heapAfter>>10, goroutinesAfter)
 		if goroutinesAfter != goroutines {
 			t.Errorf("%d goroutines became %d", goroutines, goroutinesAfter)
 		}
-		// What the runtime itself keeps is no multiple of the sessions.
+		// Allow for constant runtime overhead.
 		if grown := int64(heapAfter) - int64(heap); grown > int64(heap)/100+64<<10 {
-			t.Errorf("%d sessions left %d bytes", sessions, grown)
+			t.Errorf("%d sessions leaked %d bytes", sessions, grown)
 		}
 	})
 }
 
-// held returns what is on the heap, and how many goroutines there are.
-func held() (heap uint64, goroutines int) {
+// resourceUsage returns the heap size and the goroutine count.
+func resourceUsage() (heap uint64, goroutines int) {
 	runtime.GC()
-	runtime.GC() // what finalizers let go of
+	runtime.GC() // collect objects released by finalizers
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc, runtime.NumGoroutine()

@@ -15,9 +15,9 @@ import (
 	"skep/store"
 )
 
-// TestTheWholeLifeOfATaskOverGRPC is the protocol once over the real server and
-// its interceptors, on a unix socket, with the agent's state in a file.
-func TestTheWholeLifeOfATaskOverGRPC(t *testing.T) {
+// TestTaskLifecycleOverGRPC uses the real server and interceptors on a Unix socket, with the
+// agent's state on disk.
+func TestTaskLifecycleOverGRPC(t *testing.T) {
 	t.Parallel()
 	s, d := benchmarked(t, 1, 0)
 	server, err := rpc.NewServer(rpc.Config{
@@ -82,7 +82,7 @@ func TestTheWholeLifeOfATaskOverGRPC(t *testing.T) {
 			case <-changes.Ready():
 				changes.Take()
 			case <-t.Context().Done():
-				t.Fatal("it never ended")
+				t.Fatal("timed out")
 			}
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"skep/store"
 )
 
-// A test draws a cluster, lets the loops settle, and asks about every task that is not history, or that is the last of it.
+// Each case builds a cluster, lets the loops settle and explains every current or most recent task.
 func TestExplainTask(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/explain", explainFile)
@@ -80,7 +80,7 @@ func TestExplainServiceLimitsTasks(t *testing.T) {
 	}
 }
 
-// Why a driver gives no secret stands in the status of the task, where the dispatcher writes it.
+// The dispatcher records secret driver errors in the task status.
 func TestExplainTaskWaitingForSecret(t *testing.T) {
 	t.Parallel()
 	c := sim.NewCluster()
@@ -107,11 +107,11 @@ func TestExplainTaskSince(t *testing.T) {
 	c.Settle(t)
 	since := c.Now()
 	c.Wait(time.Hour)
-	c.Draw(t, "node b cpu=1") // another try changes nothing
+	c.Draw(t, "node b cpu=1") // another scheduling attempt changes nothing
 	c.Settle(t)
 	e := insight.ExplainTask(c.Now(), c.Store.Read(), c.Tasks()[0])
 	if got := since.Sub(e.Since.AsTime()).Abs(); got > time.Second {
-		t.Errorf("it waits since %s, want %s", e.Since.AsTime(), since)
+		t.Errorf("waiting since %s, want %s", e.Since.AsTime(), since)
 	}
 }
 
@@ -153,6 +153,6 @@ func TestExplainGlobalServiceListsSkippedNodes(t *testing.T) {
 		got = append(got, n.Hostname+" "+strings.Join(n.Lacks, ", "))
 	}
 	if want := []string{"b does not meet node.labels.zone==x (it has y)", "c is drained"}; !slices.Equal(got, want) {
-		t.Errorf("it has no task on %q, want %q", got, want)
+		t.Errorf("no task on %q, want %q", got, want)
 	}
 }

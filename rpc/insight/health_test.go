@@ -22,28 +22,27 @@ import (
 	"skep/rpc/insight"
 )
 
-// now is when everything in these tests is judged.
+// now is the fixed time of these tests.
 func now() time.Time { return time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC) }
 
-// swarm is what a case draws.
+// swarm is the cluster described by a test case.
 type swarm struct {
 	raft    insight.Raft
 	cluster *api.Cluster
 	nodes   []*api.Node
 }
 
-// draw reads a swarm, one node a line: its name, then words.
+// draw parses a swarm with one node per line: a name followed by attributes.
 //
-//	leader, learner, unreachable, unknown   a member of raft that is that
+//	leader, learner, unreachable, unknown   a raft member in that state
 //	voter                                   a member of raft that is reachable
-//	promoted                                a worker that is to be a manager
-//	down, disconnected, refused             what its node's status or certificate says
+//	promoted                                a worker whose desired role is manager
+//	down, disconnected, refused             the node's status or certificate state
 //	new-root                                its certificate is of the new root
 //	addr=A since=AGO behind=N version=V
 //	cert=LEFT/ALL                           validity of its certificate
 //
-// "autolock", "rotating" and "root=LEFT/ALL" on a line of "swarm" are the
-// cluster's.
+// A "swarm" line sets the cluster attributes "autolock", "rotating" and "root=LEFT/ALL".
 func draw(t *testing.T, text string) swarm {
 	t.Helper()
 	const commit = 10_000
@@ -103,7 +102,7 @@ func draw(t *testing.T, text string) swarm {
 			case "rotating":
 				s.cluster.RootCa.RootRotation = &api.RootRotation{CaCert: target, CaKey: []byte("KEY")}
 			default:
-				t.Fatalf("%q is no word for a node", word)
+				t.Fatalf("unknown node attribute %q", word)
 			}
 		}
 		if name == "swarm" {
@@ -117,7 +116,7 @@ func draw(t *testing.T, text string) swarm {
 	return s
 }
 
-// duration reads "3d" too.
+// duration parses a duration, including days such as "3d".
 func duration(t *testing.T, text string) time.Duration {
 	t.Helper()
 	days, err := strconv.Atoi(strings.TrimSuffix(text, "d"))
@@ -131,7 +130,7 @@ func duration(t *testing.T, text string) time.Duration {
 	return d
 }
 
-// certificate makes one that is valid for ALL, of which LEFT is left.
+// certificate returns a certificate with lifetime ALL that expires in LEFT.
 func certificate(t *testing.T, validity string) []byte {
 	t.Helper()
 	left, all, _ := strings.Cut(validity, "/")
@@ -140,7 +139,7 @@ func certificate(t *testing.T, validity string) []byte {
 	return bundle
 }
 
-// root makes the root that is rotated to.
+// root creates the target root of a rotation.
 func root(t *testing.T) (subject, key, bundle []byte) {
 	t.Helper()
 	return selfSigned(t, now(), now().AddDate(20, 0, 0))
@@ -165,7 +164,7 @@ func selfSigned(t *testing.T, from, to time.Time) (subject, key, bundle []byte) 
 	return c.RawSubject, c.RawSubjectPublicKeyInfo, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-func TestJudge(t *testing.T) {
+func TestEvaluateHealth(t *testing.T) {
 	t.Parallel()
 	datadriven.RunTest(t, "testdata/health.txt", func(t *testing.T, d *datadriven.TestData) string {
 		s := draw(t, d.Input)
@@ -236,7 +235,7 @@ func TestRotationListsBlockedNodesFirst(t *testing.T) {
 	}
 }
 
-func TestJudgeWithoutCluster(t *testing.T) {
+func TestEvaluateHealthWithoutCluster(t *testing.T) {
 	t.Parallel()
 	r := insight.EvaluateHealth(now(), insight.Raft{}, nil, slices.Values([]*api.Node{nil, {Id: "n", Certificate: &api.Certificate{Certificate: []byte("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")}}}))
 	if r.State != skep.ClusterHealthResponse_UNKNOWN || r.Verdict == "" || r.CanLose != 0 {

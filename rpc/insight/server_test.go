@@ -23,7 +23,7 @@ import (
 	"skep/store"
 )
 
-// serve returns a server over a store that holds what s draws.
+// serve returns a server whose store contains the swarm s.
 func serve(t testing.TB, s swarm) *insight.Server {
 	t.Helper()
 	db := store.NewLocal(store.Config{Now: now, Freeze: true})
@@ -61,7 +61,7 @@ func TestClusterHealth(t *testing.T) {
 	}
 	// "KEY" is "S0VZ" in base64.
 	if text := protojson.Format(r); containsAny(text, "TOKEN", "S0VZ", "KEY") {
-		t.Errorf("a secret is in the answer: %s", text)
+		t.Errorf("the response contains a secret: %s", text)
 	}
 }
 
@@ -78,7 +78,7 @@ func containsAny(text string, words ...string) bool {
 	return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(text, w) })
 }
 
-// group is a view of raft that changes.
+// group is a mutable fake raft status.
 type group struct {
 	mu      sync.Mutex
 	raft    insight.Raft
@@ -144,12 +144,12 @@ func TestUnreachableSince(t *testing.T) {
 		g.turn(2, api.RaftMemberStatus_REACHABLE)
 		synctest.Wait()
 		if got := since(); !got.IsZero() {
-			t.Errorf("unreachable since %s, want that it is reachable", got)
+			t.Errorf("unreachable since %s, want reachable", got)
 		}
 		g.turn(2, api.RaftMemberStatus_UNREACHABLE)
 		synctest.Wait()
 		stop()
-		// Whoever leads anew knows nothing of before.
+		// A new leadership term discards the earlier timestamps.
 		time.Sleep(time.Hour)
 		defer lead()()
 		synctest.Wait()

@@ -17,7 +17,7 @@ import (
 
 var web = &api.LogSelector{ServiceIds: []string{"web"}}
 
-func TestTheOutputOfAServiceComesFromAllItsNodes(t *testing.T) {
+func TestServiceLogsComeFromAllNodes(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		_, stop1 := c.machine("n1", 3)
 		defer stop1()
@@ -26,7 +26,7 @@ func TestTheOutputOfAServiceComesFromAllItsNodes(t *testing.T) {
 		c.task("a", "n1")
 		c.task("b", "n1")
 		c.task("c", "n2")
-		pass(time.Second)
+		advance(time.Second)
 		for _, test := range []struct {
 			selector *api.LogSelector
 			options  *api.LogSubscriptionOptions
@@ -72,7 +72,7 @@ func TestFollowEndsWhenTaskStops(t *testing.T) {
 		e, stop := c.machine("n1", 2)
 		defer stop()
 		c.task("a", "n1")
-		pass(time.Second)
+		advance(time.Second)
 		time.AfterFunc(time.Hour, func() { e.End("a", 0) })
 		began := time.Now()
 		got, err := c.read(&api.LogSelector{TaskIds: []string{"a"}}, &api.LogSubscriptionOptions{Follow: true}).all()
@@ -90,7 +90,7 @@ func TestSilentNodeTimesOut(t *testing.T) {
 		_, stop := c.machine("n1", 1)
 		defer stop()
 		c.task("a", "n1")
-		pass(time.Second)
+		advance(time.Second)
 		c.create(&api.Task{Id: "b", ServiceId: "web", NodeId: "n2", Status: &api.TaskStatus{State: api.TaskState_RUNNING}})
 		conn := c.conn("n2")
 		defer conn.Close()
@@ -108,7 +108,7 @@ func TestSilentNodeTimesOut(t *testing.T) {
 	})
 }
 
-// Engines are played here by the protocol alone.
+// Raw protocol calls stand in for engines.
 func TestSlowSubscriberBlocksOnlyItsPublishers(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.create(&api.Task{Id: "a", ServiceId: "web", NodeId: "n1", Status: &api.TaskStatus{State: api.TaskState_RUNNING}})
@@ -143,7 +143,7 @@ func TestSlowSubscriberBlocksOnlyItsPublishers(t *testing.T) {
 		}
 		slow := c.read(web, nil)
 		publish()
-		pass(20 * time.Second) // the node is not to blame
+		advance(20 * time.Second) // backpressure must not time out the node
 		for _, n := range sent {
 			if n.Load() > 10 {
 				c.Errorf("%d messages were taken for a reader that has read none", n.Load())
@@ -160,8 +160,9 @@ func TestSlowSubscriberBlocksOnlyItsPublishers(t *testing.T) {
 	})
 }
 
-// What a node does wrong ends its stream at once, also while the reader does not read: only the first waits to tell it.
-func TestStreamsThatBreakDoNotPileUpBehindASlowReader(t *testing.T) {
+// A protocol error ends a publisher's stream immediately, even if the subscriber is blocked. Only
+// the first failed stream waits to report it.
+func TestFailedStreamsDoNotAccumulateBehindSlowSubscriber(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		c.create(&api.Task{Id: "a", ServiceId: "web", NodeId: "n1", Status: &api.TaskStatus{State: api.TaskState_RUNNING}})
 		conn := c.conn("n1")
@@ -186,7 +187,7 @@ func TestStreamsThatBreakDoNotPileUpBehindASlowReader(t *testing.T) {
 			go func() {
 				for range times {
 					if stream.Send(message) != nil {
-						break // the answer tells why
+						break // the response carries the error
 					}
 				}
 				_, err := stream.CloseAndRecv()
@@ -244,7 +245,7 @@ func TestNodeReceivesItsSubscriptions(t *testing.T) {
 		}
 		message, stderr := line(subscription.GetId(), "n1", "a"), line(subscription.GetId(), "n1", "a")
 		stderr.Messages[0].Stream = api.LogStream_LOG_STREAM_STDERR
-		message.Messages = append(message.Messages, stderr.Messages...) // which was not asked for
+		message.Messages = append(message.Messages, stderr.Messages...) // stderr was not requested
 		if err := stream.Send(message); err != nil {
 			c.Fatal(err)
 		}
@@ -360,7 +361,7 @@ func TestInvalidRequests(t *testing.T) {
 			}
 			for _, message := range test.messages {
 				if stream.Send(message) != nil {
-					break // the answer tells why
+					break // the response carries the error
 				}
 			}
 			if _, err := stream.CloseAndRecv(); status.Code(err) != test.code {
@@ -377,7 +378,7 @@ func TestTailDoesNotCutTasksThatStartLater(t *testing.T) {
 			defer stop()
 		}
 		c.task("a", "n1")
-		pass(time.Second)
+		advance(time.Second)
 		r := c.read(web, &api.LogSubscriptionOptions{Follow: true, Tail: -2})
 		c.task("b", "n1")
 		c.task("c", "n2")

@@ -29,14 +29,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// cluster is a manager that leads, and the nodes n1, n2 and n3, without a network.
+// cluster is an in-memory leader with nodes n1, n2 and n3.
 type cluster struct {
 	*testing.T
 	store      *store.Store
 	dispatcher *dispatcher.Dispatcher
 	broker     *logbroker.Broker
 	ids        func() string
-	lose       func() // has the manager lead no more
+	lose       func() // ends leadership
 }
 
 func inBubble(t *testing.T, test func(c *cluster)) {
@@ -100,7 +100,7 @@ func (c *cluster) task(id, node string) {
 	c.create(&api.Task{Id: id, ServiceId: "web", NodeId: node, Spec: &api.TaskSpec{}, DesiredState: api.TaskState_RUNNING, Status: &api.TaskStatus{State: api.TaskState_ASSIGNED}})
 }
 
-// conn connects as a node, or as the socket of a manager's.
+// conn connects as a node or as a client of the manager's socket.
 func (c *cluster) conn(node string) *inproc.Conn {
 	conn := &inproc.Conn{
 		Admit: func(ctx context.Context) context.Context {
@@ -149,7 +149,7 @@ func (c *cluster) machine(id string, lines int) (e *fake.Executor, stop func()) 
 	return e, func() { cancel(); running.Wait() }
 }
 
-// reader is somebody who reads logs.
+// reader is a log subscriber.
 type reader struct {
 	api.Logs_SubscribeLogsClient
 	stop func()
@@ -194,5 +194,5 @@ func (r reader) all() (string, error) {
 	}
 }
 
-// pass lets time pass in the bubble.
-func pass(d time.Duration) { <-time.After(d) }
+// advance advances fake time.
+func advance(d time.Duration) { <-time.After(d) }

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 )
 
-// A stream notices only after a while that another of its node listens, and perhaps not before that one has gone, too.
+// A stream may notice that it was replaced only after its replacement has also closed.
 func TestReplacedListenerGetsNothing(t *testing.T) {
 	t.Parallel()
 	b := New(Config{})
@@ -13,7 +13,7 @@ func TestReplacedListenerGetsNothing(t *testing.T) {
 	b.addFeed("n1", &feed{subscription: &subscription{id: "s"}})
 	second := b.addListener("n1")
 	if got := b.pending("n1", first, map[string]bool{}); got != nil {
-		t.Errorf("the first tells %v, which the second would not any more", got)
+		t.Errorf("the replaced listener consumed %v", got)
 	}
 	if got := b.pending("n1", second, map[string]bool{}); len(got) != 1 {
 		t.Errorf("the second tells %v, want the subscription", got)
@@ -21,12 +21,12 @@ func TestReplacedListenerGetsNothing(t *testing.T) {
 	b.release(&subscription{id: "s"}, "n1")
 	b.removeListener("n1", second)
 	if got := b.pending("n1", first, map[string]bool{}); got != nil {
-		t.Errorf("the first tells %v when nobody has the seat", got)
+		t.Errorf("the replaced listener got %v after its replacement closed", got)
 	}
 }
 
-// A manager may lead again, and lose that, too, before a stream of the first time has ended.
-func TestAStreamIsDismissedOnce(t *testing.T) {
+// A manager may lose leadership twice before a stream from the first term ends.
+func TestStreamIsDismissedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{})
@@ -39,7 +39,7 @@ func TestAStreamIsDismissedOnce(t *testing.T) {
 			b.removeListener("n1", l)
 		}
 		if b.listens("n1") || len(b.mailboxes) != 0 || b.listeners != 0 {
-			t.Errorf("seats %v and %d listeners are left", b.mailboxes, b.listeners)
+			t.Errorf("leaked entries %v and %d listeners", b.mailboxes, b.listeners)
 		}
 	})
 }

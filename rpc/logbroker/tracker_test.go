@@ -14,20 +14,20 @@ import (
 	"skep/store"
 )
 
-// TestTracker reads testdata/tracker. A case is one story:
+// TestTracker runs testdata/tracker. Each case is one scenario:
 //
-//	swarm                      the nodes and tasks there are, a line each
+//	swarm                      the initial nodes and tasks, one per line
 //	read [follow] [service=ID] [nodes=ID] [tasks=(ID,…)]
-//	task ID NODE STATE         a task is new or another one; NODE is - for none
-//	says|all|breaks NODE       a node sends something, says that this was all, or breaks off
+//	task ID NODE STATE         creates or updates a task; NODE is - for none
+//	says|all|breaks NODE       a node publishes, finishes or disconnects
 //	wait SECONDS [away=NODE]   time passes; a node that is away has no session
 //
-// and the answer is who is told what, and how the stream ends.
+// The output lists the messages to each recipient and how the stream ends.
 func TestTracker(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/tracker", func(t *testing.T, path string) {
 		t.Parallel()
-		var s story
+		var s scenario
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			t.Helper()
 			return s.play(t, d)
@@ -35,13 +35,13 @@ func TestTracker(t *testing.T) {
 	})
 }
 
-type story struct {
+type scenario struct {
 	store   *store.Store
 	tracker *tracker
 	now     time.Time
 }
 
-func (s *story) play(t *testing.T, d *datadriven.TestData) string {
+func (s *scenario) play(t *testing.T, d *datadriven.TestData) string {
 	t.Helper()
 	word := func(i int) string { return d.CmdArgs[i].Key }
 	switch d.Cmd {
@@ -95,7 +95,7 @@ func (s *story) play(t *testing.T, d *datadriven.TestData) string {
 	return s.say()
 }
 
-func (s *story) put(t *testing.T, o store.Object) {
+func (s *scenario) put(t *testing.T, o store.Object) {
 	t.Helper()
 	err := s.store.Update(t.Context(), func(tx *store.Tx) error {
 		if task, ok := o.(*api.Task); ok {
@@ -129,7 +129,7 @@ func taskOf(id, node, state string) *api.Task {
 	return t
 }
 
-func (s *story) say() string {
+func (s *scenario) say() string {
 	var out strings.Builder
 	slices.Sort(s.tracker.changed)
 	for _, id := range s.tracker.changed {
@@ -157,10 +157,10 @@ func (s *story) say() string {
 	return out.String()
 }
 
-// Changes of followed tasks that came too fast for the reader are made up for, also the end of a task.
+// After an event overflow the tracker resyncs, and detects tasks that stopped in the meantime.
 func TestFollowResyncsAfterOverflow(t *testing.T) {
 	t.Parallel()
-	s := story{store: store.NewLocal(store.Config{Freeze: true}), now: time.Unix(1000, 0)}
+	s := scenario{store: store.NewLocal(store.Config{Freeze: true}), now: time.Unix(1000, 0)}
 	for _, id := range []string{"1ends", "2goes", "3stays"} {
 		s.put(t, taskOf(id, "-", "PENDING"))
 	}

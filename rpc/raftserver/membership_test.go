@@ -28,7 +28,7 @@ type members struct {
 	removed  []uint64
 	learners []uint64
 	changes  []string
-	// adding runs when a member is being added, added when it is.
+	// adding runs before a member is added, and added runs after.
 	adding, added func()
 }
 
@@ -77,14 +77,13 @@ func (g *members) TransferLeadership(context.Context, uint64) error {
 	return nil
 }
 
-// joinable is a leader m1 (raft id 1) that knows some nodes, and where their managers
-// answer, each with its own certificate.
+// joinable is a leader m1 (raft ID 1) and a set of nodes, each listening with its own certificate.
 type joinable struct {
 	*Membership
 	group *members
-	// at is where the manager of a node listens.
+	// at holds each node's manager address.
 	at map[string]string
-	// health is of the one that wants to join.
+	// health is the joining node's health service.
 	health *Health
 }
 
@@ -156,13 +155,13 @@ func newJoinable(t *testing.T) *joinable {
 	return j
 }
 
-// join asks as a node that calls from 127.0.0.1, and says that it is of ours.
+// join calls Join from 127.0.0.1 as a Skep node.
 func (j *joinable) join(t *testing.T, node, addr string) (*api.JoinResponse, error) {
 	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(ca.VersionMetadata, "test"))
 	return j.Join(rpc.WithCaller(ctx, rpc.Identity{NodeID: node, Addr: "127.0.0.1:40000"}), &api.JoinRequest{Addr: addr})
 }
 
-// refused checks the kind and the text of an error, and that the group is as it was.
+// refused checks the error kind and message, and that membership is unchanged.
 func (j *joinable) refused(t *testing.T, err error, kind model.Kind, says string) {
 	t.Helper()
 	if model.KindOf(err) != kind || !strings.Contains(fmt.Sprint(err), says) {
@@ -184,26 +183,26 @@ func TestRejectedJoinChangesNothing(t *testing.T) {
 	if err := nobody.Close(); err != nil {
 		t.Fatal(err)
 	}
-	t.Run("a request that is wrong by itself", func(t *testing.T) {
+	t.Run("invalid request", func(t *testing.T) {
 		for name, test := range map[string]struct {
 			node, addr string
 			kind       model.Kind
 			says       string
 		}{
-			"without a certificate":                   {"", j.at["m2"], model.Denied, "requires a manager certificate"},
-			"a worker":                                {"worker", j.at["m2"], model.Denied, "node worker is a worker: it cannot join the managers; promote it first"},
-			"a node that is being promoted":           {"promoted", j.at["m2"], model.Denied, "node promoted is a worker"},
-			"a manager that is being demoted":         {"demoted", j.at["m2"], model.Denied, "node demoted is being demoted: it cannot join the managers; promote it first"},
-			"a node that was removed":                 {"removed", j.at["m2"], model.Denied, "node removed is not part of this swarm, or was removed from it: leave and join again with a token"},
-			"at no address":                           {"m2", "", model.Invalid, "expected HOST:PORT; set --advertise-remote-api"},
-			"at a host without a port":                {"m2", "192.0.2.7", model.Invalid, "expected HOST:PORT"},
-			"at port 0":                               {"m2", "192.0.2.7:0", model.Invalid, "the port must be between 1 and 65535"},
-			"at a named port":                         {"m2", "192.0.2.7:http", model.Invalid, "the port must be between 1 and 65535"},
-			"at a host that is none":                  {"m2", strings.Repeat("h", 254) + ":4242", model.Invalid, "the host name is too long (254 characters)"},
-			"where nobody answers":                    {"m2", gone, model.Precondition, "connection refused\"; set --advertise-remote-api to a reachable address and open that port in the firewall"},
-			"at another manager's address":            {"m2", j.at["m3"], model.Precondition, `belongs to node "m3", not node m2 that is joining: set --advertise-remote-api`},
-			"at another's address, by an empty host":  {"m2", ":" + port(t, j.at["m3"]), model.Precondition, `belongs to node "m3", not node m2`},
-			"at the port of nobody, by an empty host": {"m2", ":" + port(t, gone), model.Precondition, "cannot reach the new manager at 127.0.0.1:" + port(t, gone)},
+			"without a certificate":                  {"", j.at["m2"], model.Denied, "requires a manager certificate"},
+			"a worker":                               {"worker", j.at["m2"], model.Denied, "node worker is a worker: it cannot join the managers; promote it first"},
+			"a node that is being promoted":          {"promoted", j.at["m2"], model.Denied, "node promoted is a worker"},
+			"a manager that is being demoted":        {"demoted", j.at["m2"], model.Denied, "node demoted is being demoted: it cannot join the managers; promote it first"},
+			"a node that was removed":                {"removed", j.at["m2"], model.Denied, "node removed is not part of this swarm, or was removed from it: leave and join again with a token"},
+			"at no address":                          {"m2", "", model.Invalid, "expected HOST:PORT; set --advertise-remote-api"},
+			"at a host without a port":               {"m2", "192.0.2.7", model.Invalid, "expected HOST:PORT"},
+			"at port 0":                              {"m2", "192.0.2.7:0", model.Invalid, "the port must be between 1 and 65535"},
+			"at a named port":                        {"m2", "192.0.2.7:http", model.Invalid, "the port must be between 1 and 65535"},
+			"invalid host":                           {"m2", strings.Repeat("h", 254) + ":4242", model.Invalid, "the host name is too long (254 characters)"},
+			"unreachable address":                    {"m2", gone, model.Precondition, "connection refused\"; set --advertise-remote-api to a reachable address and open that port in the firewall"},
+			"at another manager's address":           {"m2", j.at["m3"], model.Precondition, `belongs to node "m3", not node m2 that is joining: set --advertise-remote-api`},
+			"at another's address, by an empty host": {"m2", ":" + port(t, j.at["m3"]), model.Precondition, `belongs to node "m3", not node m2`},
+			"closed port with empty host":            {"m2", ":" + port(t, gone), model.Precondition, "cannot reach the new manager at 127.0.0.1:" + port(t, gone)},
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -212,7 +211,7 @@ func TestRejectedJoinChangesNothing(t *testing.T) {
 			})
 		}
 	})
-	t.Run("without saying where it calls from", func(t *testing.T) {
+	t.Run("missing remote address", func(t *testing.T) {
 		_, err := j.Join(rpc.WithCaller(t.Context(), rpc.Identity{NodeID: "m2"}), &api.JoinRequest{Addr: "0.0.0.0:4242"})
 		j.refused(t, err, model.Invalid, "the host is unspecified and the source address is unknown")
 	})
@@ -220,15 +219,15 @@ func TestRejectedJoinChangesNothing(t *testing.T) {
 		_, err := j.Join(rpc.WithCaller(t.Context(), rpc.Identity{NodeID: "stock", Addr: "127.0.0.1:1"}), &api.JoinRequest{Addr: j.at["m2"]})
 		j.refused(t, err, model.Precondition, "node stock runs a stock engine")
 	})
-	t.Run("before its raft takes messages", func(t *testing.T) {
+	t.Run("raft not yet serving", func(t *testing.T) {
 		j.health.Set(PartRaft, api.HealthCheckResponse_NOT_SERVING)
 		defer j.health.Set(PartRaft, api.HealthCheckResponse_SERVING)
 		_, err := j.join(t, "m2", j.at["m2"])
 		j.refused(t, err, model.Unavailable, "is not ready for raft yet (NOT_SERVING): try again")
 	})
-	// None of that is held against the node.
+	// Earlier rejections do not block a valid join.
 	if _, err := j.join(t, "m2", j.at["m2"]); err != nil {
-		t.Errorf("the right request: %v", err)
+		t.Errorf("valid request: %v", err)
 	}
 }
 
@@ -241,7 +240,7 @@ func port(t *testing.T, addr string) string {
 	return port
 }
 
-// Fault 49: whoever has no answer asks again, and is one member.
+// Fault 49: retrying after a lost response does not add a second member.
 func TestJoinIsIdempotent(t *testing.T) {
 	t.Parallel()
 	j := newJoinable(t)
@@ -251,19 +250,19 @@ func TestJoinIsIdempotent(t *testing.T) {
 	}
 	again, err := j.join(t, "m2", j.at["m2"])
 	if err != nil || again.GetRaftId() != first.GetRaftId() || first.GetRaftId() == 0 {
-		t.Errorf("asked twice it is member %d and %d: %v", first.GetRaftId(), again.GetRaftId(), err)
+		t.Errorf("two joins returned members %d and %d: %v", first.GetRaftId(), again.GetRaftId(), err)
 	}
 	if want := []string{"add m2 at " + j.at["m2"]}; !slices.Equal(j.group.changes, want) {
 		t.Errorf("the group's changes are %v, want %v", j.group.changes, want)
 	}
 	if len(again.GetMembers()) != 2 {
-		t.Errorf("it is told of %v, want both members", again.GetMembers())
+		t.Errorf("got %v, want both members", again.GetMembers())
 	}
 }
 
-// The contract: a manager that does not know its address leaves the host out, or says that it is
-// unspecified, and the leader takes the one that it calls from.
-func TestTheLeaderFillsInAHostThatIsNotSpecified(t *testing.T) {
+// If the host is empty or unspecified, the protocol requires the leader to use the caller's remote
+// address.
+func TestJoinFillsInUnspecifiedHost(t *testing.T) {
 	t.Parallel()
 	for _, host := range []string{"", "0.0.0.0", "::"} {
 		j := newJoinable(t)
@@ -272,7 +271,7 @@ func TestTheLeaderFillsInAHostThatIsNotSpecified(t *testing.T) {
 			t.Fatalf("host %q: %v", host, err)
 		}
 		if got := r.GetMembers()[1].GetAddr(); got != j.at["m2"] {
-			t.Errorf("host %q: it is a member at %s, want %s", host, got, j.at["m2"])
+			t.Errorf("host %q: member address is %s, want %s", host, got, j.at["m2"])
 		}
 	}
 }
@@ -283,12 +282,12 @@ func TestJoinUpdatesAddress(t *testing.T) {
 	j.group.all = append(j.group.all, &api.RaftMember{RaftId: 2, NodeId: "m2", Addr: "192.0.2.2:4242"})
 	r, err := j.join(t, "m2", j.at["m2"])
 	if err != nil || r.GetRaftId() != 2 {
-		t.Fatalf("it is member %d, want 2: %v", r.GetRaftId(), err)
+		t.Fatalf("got member %d, want 2: %v", r.GetRaftId(), err)
 	}
 	if want := []string{"move m2 to " + j.at["m2"]}; !slices.Equal(j.group.changes, want) {
 		t.Errorf("the group's changes are %v, want %v", j.group.changes, want)
 	}
-	// An address is of one member: who is there already keeps it.
+	// An address that is in use stays with its current member.
 	j = newJoinable(t)
 	j.group.all = append(j.group.all, &api.RaftMember{RaftId: 3, NodeId: "m3", Addr: j.at["m2"]})
 	_, err = j.join(t, "m2", j.at["m2"])
@@ -315,7 +314,7 @@ func TestJoinRollsBackAfterConcurrentDemotion(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			// Who asked does not wait any more when the node has become a member.
+			// The caller has canceled by the time the member is added.
 			ctx, gone := context.WithCancel(rpc.WithCaller(t.Context(), rpc.Identity{NodeID: "m2"}))
 			defer gone()
 			j.group.added = gone
@@ -338,16 +337,16 @@ func TestLeaveValidation(t *testing.T) {
 		group   []*api.RaftMember
 		caller  rpc.Identity
 		leaving *api.RaftMember
-		kind    model.Kind // 0: it may
+		kind    model.Kind // 0 if allowed
 		says    string
 		changes []string
 	}{
-		"nobody is named":              {two, rpc.Identity{NodeID: "m2"}, nil, model.Invalid, "node.raft_id is required", nil},
+		"no member specified":          {two, rpc.Identity{NodeID: "m2"}, nil, model.Invalid, "node.raft_id is required", nil},
 		"without a certificate":        {two, rpc.Identity{}, &api.RaftMember{RaftId: 2}, model.Denied, "a manager can only remove itself; demote the other node instead", nil},
 		"a worker for a manager":       {two, rpc.Identity{NodeID: "worker"}, &api.RaftMember{RaftId: 2}, model.Denied, "a manager can only remove itself", nil},
 		"a manager for another":        {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 1}, model.Denied, "raft member 1 is another node", nil},
-		"a member that never was":      {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 77}, model.NotFound, "raft member 4d is unknown", nil},
-		"one that has left":            {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 5}, 0, "", nil},
+		"unknown member":               {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 77}, model.NotFound, "raft member 4d is unknown", nil},
+		"former member":                {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 5}, 0, "", nil},
 		"the second of two":            {two, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 2}, 0, "", []string{"remove 2"}},
 		"one of three":                 {three, rpc.Identity{NodeID: "m3"}, &api.RaftMember{RaftId: 3}, 0, "", []string{"remove 3"}},
 		"the leader, which hands over": {two, rpc.Identity{NodeID: "m1", Local: true}, &api.RaftMember{RaftId: 1}, model.Unavailable, "leadership was transferred: retry", []string{"hand over"}},
@@ -355,7 +354,7 @@ func TestLeaveValidation(t *testing.T) {
 			two[:1], rpc.Identity{NodeID: "m1", Local: true}, &api.RaftMember{RaftId: 1}, model.Precondition,
 			"the last manager cannot leave: promote another node first", nil,
 		},
-		"one whose leaving leaves one of two reachable": {
+		"quorum would be lost": {
 			[]*api.RaftMember{three[0], three[1], {RaftId: 3, NodeId: "m3", Status: away}}, rpc.Identity{NodeID: "m2"}, &api.RaftMember{RaftId: 2},
 			model.Precondition, "without this manager 1 of 2 would be reachable", nil,
 		},
@@ -384,7 +383,7 @@ func TestLeaveIgnoresLearnersForQuorum(t *testing.T) {
 	for name, test := range map[string]struct {
 		away, learners []uint64
 		leaves         uint64
-		says           string // "": it may
+		says           string // empty if allowed
 	}{
 		"a learner, while other learners are away":             {[]uint64{3, 4}, []uint64{2, 3, 4}, 2, ""},
 		"a voter that only a learner could stand in for":       {[]uint64{3}, []uint64{4}, 2, "without this manager 1 of 2 would be reachable"},
@@ -406,15 +405,15 @@ func TestLeaveIgnoresLearnersForQuorum(t *testing.T) {
 			_, err := (&Membership{Group: g}).Leave(rpc.WithCaller(t.Context(), rpc.Identity{NodeID: fmt.Sprintf("m%d", test.leaves)}), &api.LeaveRequest{Node: &api.RaftMember{RaftId: test.leaves}})
 			switch {
 			case test.says == "" && (err != nil || !slices.Equal(g.changes, []string{fmt.Sprintf("remove %d", test.leaves)})):
-				t.Errorf("the group's changes are %v, and it says %v; want it removed", g.changes, err)
+				t.Errorf("got changes %v and error %v; want it removed", g.changes, err)
 			case test.says != "" && (model.KindOf(err) != model.Precondition || !strings.Contains(fmt.Sprint(err), test.says) || len(g.changes) > 0):
-				t.Errorf("the group's changes are %v, and it says %v; want Precondition and %q", g.changes, err, test.says)
+				t.Errorf("got changes %v and error %v; want Precondition and %q", g.changes, err, test.says)
 			}
 		})
 	}
 }
 
-// A raft id is used once, also when chance gives the same number again.
+// A raft ID is never reused, even if the random source repeats it.
 func TestRaftIDsAreNotReused(t *testing.T) {
 	t.Parallel()
 	j := newJoinable(t)

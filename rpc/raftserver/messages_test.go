@@ -28,13 +28,13 @@ import (
 	"skep/rpc"
 )
 
-// recorder is a raft member that notes what it is given. Its snapshots stay in memory.
+// recorder is a fake raft member that records its input and keeps snapshots in memory.
 type recorder struct {
 	mu        sync.Mutex
 	got       []*raftpb.Message
 	reachable []uint64
 	had       []*skep.Had
-	told      []string // by whom, of how many, after how many messages
+	told      []string // sender, count and number of preceding messages
 	met       []uint64
 	partial   []byte
 	whole     [][]byte
@@ -69,7 +69,7 @@ func (r *recorder) Commit(context.Context) error {
 func (r *recorder) Abort()       { r.partial = nil; r.aborted++ }
 func (r *recorder) Close() error { return nil }
 
-// serve is a server of member 1; 2 and 3 are members too, and 3 leads; 4 was one.
+// serve returns the server of member 1. Its peers are 2 and the leader 3. Member 4 was removed.
 func serve() (*Raft, *recorder, *prometheus.Registry) {
 	registry, member := prometheus.NewRegistry(), &recorder{}
 	return &Raft{
@@ -90,7 +90,7 @@ func msg(t raftpb.MessageType, from, to uint64) *raftpb.Message {
 	return &raftpb.Message{Type: t.Enum(), From: &from, To: &to, Term: new(uint64(1)), Index: new(uint64(5))}
 }
 
-// TestSenderIsAuthenticated is fault 48.
+// TestSenderIsAuthenticated covers fault 48.
 func TestSenderIsAuthenticated(t *testing.T) {
 	t.Parallel()
 	socket := rpc.WithCaller(context.Background(), rpc.Identity{NodeID: "n2", Local: true})
@@ -102,27 +102,27 @@ func TestSenderIsAuthenticated(t *testing.T) {
 		code   codes.Code
 		reason string
 	}{
-		"a member":                               {from("n2"), msg(raftpb.MsgHeartbeat, 2, 1), true, codes.OK, ""},
-		"a member's vote":                        {from("n2"), msg(raftpb.MsgVote, 2, 1), true, codes.OK, ""},
-		"in another member's name":               {from("n2"), msg(raftpb.MsgApp, 3, 1), false, codes.PermissionDenied, mismatch},
-		"in this member's own name":              {from("n2"), msg(raftpb.MsgApp, 1, 1), false, codes.PermissionDenied, mismatch},
-		"a member under an id that nobody knows": {from("n2"), msg(raftpb.MsgApp, 9, 1), false, codes.PermissionDenied, mismatch},
-		"in nobody's name":                       {from("n2"), msg(raftpb.MsgApp, 0, 1), false, codes.PermissionDenied, mismatch},
-		"somebody new, as a member":              {from("n9"), msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, mismatch},
-		"a leader that is new here":              {from("n9"), msg(raftpb.MsgApp, 9, 1), true, codes.OK, ""},
-		"a candidate that is new here":           {from("n9"), msg(raftpb.MsgVote, 9, 1), false, codes.OK, unknown},
-		"one that was removed":                   {from("n4"), msg(raftpb.MsgApp, 4, 1), false, codes.NotFound, removed},
-		"in the name of one that was removed":    {from("n2"), msg(raftpb.MsgApp, 4, 1), false, codes.NotFound, removed},
-		"without a certificate":                  {from(""), msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, forwarded},
-		"over the socket":                        {socket, msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, forwarded},
-		"forwarded":                              {proxied, msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, forwarded},
-		"for another member":                     {from("n2"), msg(raftpb.MsgApp, 2, 3), false, codes.OK, misdirected},
-		"a proposal":                             {from("n2"), msg(raftpb.MsgProp, 2, 1), false, codes.OK, unexpected},
-		"what raft says to its storage":          {from("n2"), msg(raftpb.MsgStorageAppend, 2, 1), false, codes.OK, unexpected},
-		"what raft says to itself":               {from("n2"), msg(raftpb.MsgHup, 2, 1), false, codes.OK, unexpected},
-		"of a type that there is not":            {from("n2"), msg(99, 2, 1), false, codes.OK, unexpected},
-		"nothing":                                {from("n2"), nil, false, codes.OK, ""},
-		"an empty message":                       {from("n2"), &raftpb.Message{}, false, codes.OK, ""},
+		"a member":                     {from("n2"), msg(raftpb.MsgHeartbeat, 2, 1), true, codes.OK, ""},
+		"a member's vote":              {from("n2"), msg(raftpb.MsgVote, 2, 1), true, codes.OK, ""},
+		"another member's ID":          {from("n2"), msg(raftpb.MsgApp, 3, 1), false, codes.PermissionDenied, mismatch},
+		"the receiver's ID":            {from("n2"), msg(raftpb.MsgApp, 1, 1), false, codes.PermissionDenied, mismatch},
+		"member with unknown ID":       {from("n2"), msg(raftpb.MsgApp, 9, 1), false, codes.PermissionDenied, mismatch},
+		"no sender ID":                 {from("n2"), msg(raftpb.MsgApp, 0, 1), false, codes.PermissionDenied, mismatch},
+		"new node with a member's ID":  {from("n9"), msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, mismatch},
+		"a leader that is new here":    {from("n9"), msg(raftpb.MsgApp, 9, 1), true, codes.OK, ""},
+		"a candidate that is new here": {from("n9"), msg(raftpb.MsgVote, 9, 1), false, codes.OK, unknown},
+		"removed member":               {from("n4"), msg(raftpb.MsgApp, 4, 1), false, codes.NotFound, removed},
+		"a removed member's ID":        {from("n2"), msg(raftpb.MsgApp, 4, 1), false, codes.NotFound, removed},
+		"without a certificate":        {from(""), msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, forwarded},
+		"over the socket":              {socket, msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, forwarded},
+		"forwarded":                    {proxied, msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, forwarded},
+		"for another member":           {from("n2"), msg(raftpb.MsgApp, 2, 3), false, codes.OK, misdirected},
+		"a proposal":                   {from("n2"), msg(raftpb.MsgProp, 2, 1), false, codes.OK, unexpected},
+		"storage message":              {from("n2"), msg(raftpb.MsgStorageAppend, 2, 1), false, codes.OK, unexpected},
+		"local message":                {from("n2"), msg(raftpb.MsgHup, 2, 1), false, codes.OK, unexpected},
+		"unknown type":                 {from("n2"), msg(99, 2, 1), false, codes.OK, unexpected},
+		"nothing":                      {from("n2"), nil, false, codes.OK, ""},
+		"an empty message":             {from("n2"), &raftpb.Message{}, false, codes.OK, ""},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -136,7 +136,7 @@ func TestSenderIsAuthenticated(t *testing.T) {
 					stream := &parts{ctx: test.ctx, in: []*api.StreamRaftMessageRequest{{Message: test.m}}}
 					err := s.StreamRaftMessage(stream)
 					if (err == nil) != stream.answered {
-						t.Errorf("answered: %v, and the error is %v", stream.answered, err)
+						t.Errorf("responded: %v, error: %v", stream.answered, err)
 					}
 					return err
 				},
@@ -148,7 +148,7 @@ func TestSenderIsAuthenticated(t *testing.T) {
 					t.Errorf("%s: %v, %d messages taken", way, err, len(member.got))
 				}
 				if code := codeOf(err); code == codes.NotFound && err.Error() != transport.TextRemoved {
-					t.Errorf("%s: the text is %q", way, err)
+					t.Errorf("%s: unexpected error text %q", way, err)
 				}
 				if test.reason != "" && counted(t, registry, test.reason) == 0 {
 					t.Errorf("%s: not counted as %s", way, test.reason)
@@ -158,7 +158,7 @@ func TestSenderIsAuthenticated(t *testing.T) {
 	}
 }
 
-// codeOf is the code that rpc makes of an error.
+// codeOf returns the gRPC code that rpc maps an error to.
 func codeOf(err error) codes.Code {
 	var known *model.Error
 	switch {
@@ -199,7 +199,7 @@ func TestStreamClosesWhenSenderIsRemoved(t *testing.T) {
 	}{
 		"messages, and an end":         {"n2", []*skep.MessagesRequest{hello, heartbeat, heartbeat}, 2, []uint64{0, 7, 7}, codes.OK},
 		"no hello":                     {"n2", []*skep.MessagesRequest{heartbeat}, 0, nil, codes.InvalidArgument},
-		"somebody else's hello":        {"n3", []*skep.MessagesRequest{hello}, 0, nil, codes.PermissionDenied},
+		"another sender's hello":       {"n3", []*skep.MessagesRequest{hello}, 0, nil, codes.PermissionDenied},
 		"a hello for another member":   {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 3}}}, 0, nil, codes.FailedPrecondition},
 		"another sender's message":     {"n2", []*skep.MessagesRequest{hello, {Messages: []*raftpb.Message{msg(raftpb.MsgReadIndex, 3, 1)}}, heartbeat}, 1, []uint64{0, 7}, codes.OK},
 		"a removed member's message":   {"n2", []*skep.MessagesRequest{hello, {Messages: []*raftpb.Message{msg(raftpb.MsgApp, 4, 1)}}, heartbeat}, 1, []uint64{0, 7}, codes.OK},
@@ -218,14 +218,14 @@ func TestStreamClosesWhenSenderIsRemoved(t *testing.T) {
 				err = nil
 			}
 			if strings.HasSuffix(name, "'s message") && counted(t, registry, mismatch) != 1 {
-				t.Error("what is not the sender's is not counted")
+				t.Error("the sender mismatch was not counted")
 			}
 			if codeOf(err) != test.code || len(member.got) != test.taken || !slices.Equal(stream.acks, test.acks) {
 				t.Errorf("%v, %d messages, acks %v", err, len(member.got), stream.acks)
 			}
 		})
 	}
-	t.Run("removed on a stream that stands", func(t *testing.T) {
+	t.Run("removed while the stream is open", func(t *testing.T) {
 		t.Parallel()
 		s, member, registry := serve()
 		gone := false
@@ -254,15 +254,15 @@ func TestDurabilityRecordsPrecedeMessages(t *testing.T) {
 		told   []string
 		taken  int
 	}{
-		"with the hello":          {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}, Had: known, Messages: []*raftpb.Message{heartbeat}}}, []string{"2 2 0"}, 1},
-		"a release without it":    {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}}, {Messages: []*raftpb.Message{heartbeat}}}, []string{"2 0 0"}, 1},
-		"and later":               {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}, Messages: []*raftpb.Message{heartbeat}}, {Had: known, Messages: []*raftpb.Message{heartbeat}}}, []string{"2 0 0", "2 2 1"}, 2},
-		"empty and twice":         {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}, Had: []*skep.Had{{}, {}, known[0], known[0]}}}, []string{"2 4 0"}, 0},
-		"of somebody unknown":     {"n9", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 9, To: 1}, Had: known}}, []string{"9 2 0"}, 0},
-		"in another's name":       {"n3", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}, Had: known}}, nil, 0},
-		"of one that was removed": {"n4", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 4, To: 1}, Had: known}}, nil, 0},
-		"for another member":      {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 3}, Had: known}}, nil, 0},
-		"without a hello":         {"n2", []*skep.MessagesRequest{{Had: known}}, nil, 0},
+		"with the hello":       {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}, Had: known, Messages: []*raftpb.Message{heartbeat}}}, []string{"2 2 0"}, 1},
+		"a release without it": {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}}, {Messages: []*raftpb.Message{heartbeat}}}, []string{"2 0 0"}, 1},
+		"and later":            {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}, Messages: []*raftpb.Message{heartbeat}}, {Had: known, Messages: []*raftpb.Message{heartbeat}}}, []string{"2 0 0", "2 2 1"}, 2},
+		"empty and twice":      {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}, Had: []*skep.Had{{}, {}, known[0], known[0]}}}, []string{"2 4 0"}, 0},
+		"unknown sender":       {"n9", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 9, To: 1}, Had: known}}, []string{"9 2 0"}, 0},
+		"another member's ID":  {"n3", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}, Had: known}}, nil, 0},
+		"removed sender":       {"n4", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 4, To: 1}, Had: known}}, nil, 0},
+		"for another member":   {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 3}, Had: known}}, nil, 0},
+		"without a hello":      {"n2", []*skep.MessagesRequest{{Had: known}}, nil, 0},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -272,7 +272,7 @@ func TestDurabilityRecordsPrecedeMessages(t *testing.T) {
 			stream := &messages{ctx: from(test.caller), in: test.in}
 			_ = (&Replication{Raft: s}).Messages(stream)
 			if !slices.Equal(member.told, test.told) || len(member.got) != test.taken {
-				t.Errorf("told %q with %d messages, want %q with %d", member.told, len(member.got), test.told, test.taken)
+				t.Errorf("got %q with %d messages, want %q with %d", member.told, len(member.got), test.told, test.taken)
 			}
 			if answered := len(stream.had) == 1 && stream.had[0].GetIndex() == 9; answered != (test.told != nil) {
 				t.Errorf("answered %v", stream.had)
@@ -281,7 +281,7 @@ func TestDurabilityRecordsPrecedeMessages(t *testing.T) {
 	}
 }
 
-func TestACandidateThatCannotBeReachedGetsNoVote(t *testing.T) {
+func TestUnreachableCandidateGetsNoVote(t *testing.T) {
 	t.Parallel()
 	for _, healthy := range []bool{true, false} {
 		s, member, registry := serve()
@@ -307,16 +307,16 @@ func snapshotPart(index uint64, data string) *raftpb.Message {
 	return m
 }
 
-func TestOnlyTheHashesOfMembersArePassedOn(t *testing.T) {
+func TestOnlyMemberHashesAreAccepted(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		caller string
 		id     uint64
 		want   []uint64
 	}{
-		"a member":              {"n2", 2, []uint64{512}},
-		"somebody not known":    {"n9", 9, nil},
-		"a node that is no one": {"", 2, nil},
+		"a member":      {"n2", 2, []uint64{512}},
+		"unknown node":  {"n9", 9, nil},
+		"empty node ID": {"", 2, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -351,8 +351,8 @@ func TestStockSnapshotIsAssembled(t *testing.T) {
 		"parts of two snapshots":    {[]*raftpb.Message{snapshotPart(9, "ab"), snapshotPart(8, "cd")}, "", codes.InvalidArgument},
 		"a part of another type":    {[]*raftpb.Message{snapshotPart(9, "ab"), other}, "", codes.InvalidArgument},
 		"a message twice":           {[]*raftpb.Message{other, other}, "", codes.InvalidArgument},
-		"a part that is not there":  {[]*raftpb.Message{snapshotPart(9, "ab"), nil}, "", codes.InvalidArgument},
-		"more than is taken":        {[]*raftpb.Message{snapshotPart(9, "abcd"), snapshotPart(9, "efgh")}, "", codes.ResourceExhausted},
+		"missing part":              {[]*raftpb.Message{snapshotPart(9, "ab"), nil}, "", codes.InvalidArgument},
+		"over the size limit":       {[]*raftpb.Message{snapshotPart(9, "abcd"), snapshotPart(9, "efgh")}, "", codes.ResourceExhausted},
 		"nothing":                   {nil, "", codes.OK},
 		"of another member's":       {[]*raftpb.Message{msg(raftpb.MsgSnap, 3, 1)}, "", codes.PermissionDenied},
 		"a part without a snapshot": {[]*raftpb.Message{snapshotPart(9, "ab"), msg(raftpb.MsgSnap, 2, 1)}, "", codes.InvalidArgument},
@@ -376,7 +376,7 @@ func TestStockSnapshotIsAssembled(t *testing.T) {
 			}
 		})
 	}
-	t.Run("nobody takes them, of which the first part is enough", func(t *testing.T) {
+	t.Run("no receiver, rejected at the first part", func(t *testing.T) {
 		t.Parallel()
 		s, _, _ := serve()
 		stream := &parts{ctx: from("n2")}
@@ -387,7 +387,7 @@ func TestStockSnapshotIsAssembled(t *testing.T) {
 			t.Errorf("%v, and %d of 3 parts are left; want 2", err, len(stream.in))
 		}
 	})
-	t.Run("nobody takes them", func(t *testing.T) {
+	t.Run("no receiver", func(t *testing.T) {
 		t.Parallel()
 		s, member, _ := serve()
 		_, err := s.ProcessRaftMessage(from("n2"), &api.ProcessRaftMessageRequest{Message: snapshotPart(9, "x")})
@@ -421,21 +421,21 @@ func TestIncompleteSnapshotIsRejected(t *testing.T) {
 		whole  string
 		code   codes.Code
 	}{
-		"all of it":              {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab"), chunk(2, "c"), end("abc")}, "abc", codes.OK},
-		"an empty one":           {"n2", []*skep.SnapshotRequest{header(2), end("")}, "", codes.OK},
-		"a damaged chunk":        {"n2", []*skep.SnapshotRequest{header(2), damagedChunk}, "", codes.DataLoss},
-		"a gap":                  {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab"), chunk(3, "d")}, "", codes.InvalidArgument},
-		"a chunk twice":          {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab"), chunk(0, "ab")}, "", codes.InvalidArgument},
-		"an empty chunk":         {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "")}, "", codes.InvalidArgument},
-		"too large a chunk":      {"n2", []*skep.SnapshotRequest{header(2), chunk(0, string(make([]byte, transport.MaxChunk+1)))}, "", codes.InvalidArgument},
-		"another sum at the end": {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab"), end("ax")}, "", codes.DataLoss},
-		"a shorter end":          {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab"), end("a")}, "", codes.DataLoss},
-		"no end":                 {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab")}, "", codes.InvalidArgument},
-		"no header":              {"n2", []*skep.SnapshotRequest{chunk(0, "ab")}, "", codes.InvalidArgument},
-		"two headers":            {"n2", []*skep.SnapshotRequest{header(2), header(2)}, "", codes.InvalidArgument},
-		"an empty part":          {"n2", []*skep.SnapshotRequest{header(2), {}}, "", codes.InvalidArgument},
-		"another member's":       {"n3", []*skep.SnapshotRequest{header(2)}, "", codes.PermissionDenied},
-		"a removed member's":     {"n4", []*skep.SnapshotRequest{header(4)}, "", codes.NotFound},
+		"all of it":          {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab"), chunk(2, "c"), end("abc")}, "abc", codes.OK},
+		"an empty one":       {"n2", []*skep.SnapshotRequest{header(2), end("")}, "", codes.OK},
+		"a damaged chunk":    {"n2", []*skep.SnapshotRequest{header(2), damagedChunk}, "", codes.DataLoss},
+		"a gap":              {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab"), chunk(3, "d")}, "", codes.InvalidArgument},
+		"a chunk twice":      {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab"), chunk(0, "ab")}, "", codes.InvalidArgument},
+		"an empty chunk":     {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "")}, "", codes.InvalidArgument},
+		"too large a chunk":  {"n2", []*skep.SnapshotRequest{header(2), chunk(0, string(make([]byte, transport.MaxChunk+1)))}, "", codes.InvalidArgument},
+		"checksum mismatch":  {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab"), end("ax")}, "", codes.DataLoss},
+		"a shorter end":      {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab"), end("a")}, "", codes.DataLoss},
+		"no end":             {"n2", []*skep.SnapshotRequest{header(2), chunk(0, "ab")}, "", codes.InvalidArgument},
+		"no header":          {"n2", []*skep.SnapshotRequest{chunk(0, "ab")}, "", codes.InvalidArgument},
+		"two headers":        {"n2", []*skep.SnapshotRequest{header(2), header(2)}, "", codes.InvalidArgument},
+		"an empty part":      {"n2", []*skep.SnapshotRequest{header(2), {}}, "", codes.InvalidArgument},
+		"another member's":   {"n3", []*skep.SnapshotRequest{header(2)}, "", codes.PermissionDenied},
+		"a removed member's": {"n4", []*skep.SnapshotRequest{header(4)}, "", codes.NotFound},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -458,19 +458,19 @@ func TestResumedSnapshotIsChecksummed(t *testing.T) {
 	s, member, _ := serve()
 	r := &Replication{Raft: s}
 	if err := r.Snapshot(&snapshots{ctx: from("n2"), in: []*skep.SnapshotRequest{header(2), chunk(0, "ab")}}); err == nil {
-		t.Fatal("it ended well without an end")
+		t.Fatal("a truncated stream succeeded")
 	}
-	member.partial[0] = 'x' // and the disk lost what was there
+	member.partial[0] = 'x' // corrupt the partial snapshot
 	stream := &snapshots{ctx: from("n2"), in: []*skep.SnapshotRequest{header(2), chunk(2, "cd"), end("xbcd")}}
 	if err := r.Snapshot(stream); codeOf(err) != codes.DataLoss || member.aborted != 1 {
-		t.Errorf("a whole with another sum: %v", err)
+		t.Errorf("checksum mismatch: got %v", err)
 	}
 	if len(stream.offsets) == 0 || stream.offsets[0] != 2 {
-		t.Errorf("it went on at %v", stream.offsets)
+		t.Errorf("resumed at %v", stream.offsets)
 	}
 }
 
-// The fakes of streams: what comes in is there already.
+// Fake streams with preloaded input.
 
 type parts struct {
 	grpc.ServerStream
@@ -534,7 +534,7 @@ func pop[T any](in *[]*T) (*T, error) {
 	return first, nil
 }
 
-func TestNoRaftMessageBreaksTheServer(t *testing.T) {
+func TestMalformedRaftMessages(t *testing.T) {
 	t.Parallel()
 	fresh := func(testing.TB) badinput.Server {
 		s, member, _ := serve()
@@ -560,7 +560,7 @@ func sensible(err error) bool {
 	}
 }
 
-// decoded reads messages with their lengths before them; what cannot be read is left out.
+// decoded parses length-prefixed messages and skips invalid ones.
 func decoded[T any, P interface {
 	*T
 	proto.Message
@@ -599,14 +599,14 @@ func FuzzStreamRaftMessage(f *testing.F) {
 		s.MaxSnapshot = 100
 		s.Restore = func(_ context.Context, m *raftpb.Message) error {
 			if n := len(m.GetSnapshot().GetData()); n > s.MaxSnapshot {
-				t.Errorf("a snapshot of %d bytes was taken", n)
+				t.Errorf("a snapshot of %d bytes was accepted", n)
 			}
 			return nil
 		}
 		stream := &parts{ctx: from("n2"), in: decoded[api.StreamRaftMessageRequest](data)}
 		err := s.StreamRaftMessage(stream)
 		if err != nil && !sensible(err) {
-			t.Errorf("not a sensible error: %v", err)
+			t.Errorf("unexpected error kind: %v", err)
 		}
 		for _, m := range member.got {
 			if m.GetFrom() != 2 || m.GetTo() != 1 || !isPeerMessage(m.GetType()) || m.GetType() == raftpb.MsgSnap {
@@ -623,7 +623,7 @@ func FuzzMessages(f *testing.F) {
 		s, member, _ := serve()
 		err := (&Replication{Raft: s}).Messages(&messages{ctx: from("n2"), in: decoded[skep.MessagesRequest](data)})
 		if err != nil && !errors.Is(err, io.EOF) && !sensible(err) {
-			t.Errorf("not a sensible error: %v", err)
+			t.Errorf("unexpected error kind: %v", err)
 		}
 		for _, m := range member.got {
 			if m.GetFrom() != 2 || m.GetTo() != 1 || !isPeerMessage(m.GetType()) || m.GetType() == raftpb.MsgSnap {
@@ -645,7 +645,7 @@ func FuzzSnapshot(f *testing.F) {
 		}
 		err := (&Replication{Raft: s}).Snapshot(&snapshots{ctx: from("n2"), in: in})
 		if err != nil && !errors.Is(err, io.EOF) && !sensible(err) {
-			t.Errorf("not a sensible error: %v", err)
+			t.Errorf("unexpected error kind: %v", err)
 		}
 		for _, whole := range member.whole {
 			if err != nil || len(whole) > len(want) || string(whole) != string(want[:len(whole)]) {
@@ -674,20 +674,20 @@ func TestRejoinedLeaderIsAcceptedWhenLeaderless(t *testing.T) {
 	tests := map[string]struct {
 		caller string
 		m      *raftpb.Message
-		leader uint64 // of those that are known
+		leader uint64 // among the known members
 		code   codes.Code
 		reason string
 	}{
-		"it leads":                                   {"n2", msg(raftpb.MsgApp, 9, 1), 0, codes.OK, ""},
-		"it shows that it leads":                     {"n2", msg(raftpb.MsgHeartbeat, 9, 1), 0, codes.OK, ""},
-		"it wants a vote":                            {"n2", msg(raftpb.MsgVote, 9, 1), 0, codes.OK, unknown},
-		"somebody leads who is known":                {"n2", msg(raftpb.MsgApp, 9, 1), 3, codes.PermissionDenied, mismatch},
-		"this one leads":                             {"n2", msg(raftpb.MsgApp, 9, 1), 1, codes.PermissionDenied, mismatch},
-		"in the name of a member":                    {"n2", msg(raftpb.MsgApp, 3, 1), 0, codes.PermissionDenied, mismatch},
-		"in the name of one that was removed":        {"n2", msg(raftpb.MsgApp, 4, 1), 0, codes.NotFound, removed},
-		"somebody new":                               {"n9", msg(raftpb.MsgApp, 9, 1), 0, codes.OK, ""},
-		"somebody new, while another one leads":      {"n9", msg(raftpb.MsgApp, 9, 1), 3, codes.OK, ""},
-		"somebody new, who is only a member's equal": {"n9", msg(raftpb.MsgAppResp, 9, 1), 0, codes.OK, unknown},
+		"sender is leader":              {"n2", msg(raftpb.MsgApp, 9, 1), 0, codes.OK, ""},
+		"sender asserts leadership":     {"n2", msg(raftpb.MsgHeartbeat, 9, 1), 0, codes.OK, ""},
+		"vote request":                  {"n2", msg(raftpb.MsgVote, 9, 1), 0, codes.OK, unknown},
+		"known leader exists":           {"n2", msg(raftpb.MsgApp, 9, 1), 3, codes.PermissionDenied, mismatch},
+		"receiver is leader":            {"n2", msg(raftpb.MsgApp, 9, 1), 1, codes.PermissionDenied, mismatch},
+		"a member's ID":                 {"n2", msg(raftpb.MsgApp, 3, 1), 0, codes.PermissionDenied, mismatch},
+		"a removed member's ID":         {"n2", msg(raftpb.MsgApp, 4, 1), 0, codes.NotFound, removed},
+		"new node":                      {"n9", msg(raftpb.MsgApp, 9, 1), 0, codes.OK, ""},
+		"new node while another leads":  {"n9", msg(raftpb.MsgApp, 9, 1), 3, codes.OK, ""},
+		"new node that is not a leader": {"n9", msg(raftpb.MsgAppResp, 9, 1), 0, codes.OK, unknown},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -705,7 +705,7 @@ func TestRejoinedLeaderIsAcceptedWhenLeaderless(t *testing.T) {
 			}
 			taken := test.reason == ""
 			if codeOf(err) != test.code || (len(member.got) == 1) != taken || slices.Equal(member.met, []uint64{9}) != taken {
-				t.Errorf("%v, %d messages taken, met %v", err, len(member.got), member.met)
+				t.Errorf("%v, %d messages accepted, new peers %v", err, len(member.got), member.met)
 			}
 			if !taken && counted(t, registry, test.reason) == 0 {
 				t.Errorf("not counted as %s", test.reason)

@@ -32,11 +32,11 @@ func TestHealthCheck(t *testing.T) {
 	h.Set(raftserver.PartRaft, api.HealthCheckResponse_SERVING)
 	check(raftserver.PartRaft, api.HealthCheckResponse_SERVING)
 	if _, err := h.Check(t.Context(), &api.HealthCheckRequest{Service: raftserver.PartControlAPI}); model.KindOf(err) != model.NotFound {
-		t.Errorf("a part that nobody set: got %v, want NotFound", err)
+		t.Errorf("unset component: got %v, want NotFound", err)
 	}
 }
 
-func TestTheAddressOfAMemberIsResolved(t *testing.T) {
+func TestResolveMemberAddress(t *testing.T) {
 	t.Parallel()
 	s := newRaft()
 	got, err := s.ResolveAddress(t.Context(), &api.ResolveAddressRequest{RaftId: 7})
@@ -48,7 +48,7 @@ func TestTheAddressOfAMemberIsResolved(t *testing.T) {
 	}
 }
 
-func TestNoRequestBreaksTheServers(t *testing.T) {
+func TestMalformedRequests(t *testing.T) {
 	t.Parallel()
 	serve := func(impl any) func(testing.TB) badinput.Server {
 		return func(testing.TB) badinput.Server {
@@ -62,12 +62,12 @@ func TestNoRequestBreaksTheServers(t *testing.T) {
 	badinput.Try(t, &api.Health_ServiceDesc, serve(&raftserver.Health{}), []proto.Message{&api.HealthCheckRequest{Service: "x"}}, sensible)
 	badinput.Try(t, &api.Raft_ServiceDesc, serve(newRaft()), []proto.Message{&api.ResolveAddressRequest{RaftId: 7}, &api.ProcessRaftMessageRequest{}}, sensible)
 	badinput.Try(t, &api.RaftMembership_ServiceDesc, func(t testing.TB) badinput.Server {
-		alone := &alone{}
+		group := &singleMember{}
 		return badinput.Server{
-			Impl: &raftserver.Membership{Group: alone, Store: store.NewLocal(store.Config{}), Dial: func(addr string) (*grpc.ClientConn, error) {
+			Impl: &raftserver.Membership{Group: group, Store: store.NewLocal(store.Config{}), Dial: func(addr string) (*grpc.ClientConn, error) {
 				return nil, errors.New("nobody is at " + addr)
 			}},
-			State: func() string { return fmt.Sprint(alone.changes) },
+			State: func() string { return fmt.Sprint(group.changes) },
 		}
 	}, []proto.Message{&api.JoinRequest{Addr: "h:1"}, &api.LeaveRequest{Node: &api.RaftMember{RaftId: 7}}}, func(err error) bool {
 		switch model.KindOf(err) {
@@ -79,20 +79,20 @@ func TestNoRequestBreaksTheServers(t *testing.T) {
 	})
 }
 
-// alone is a group of one member, which counts the attempts to change it.
-type alone struct{ changes int }
+// singleMember is a one-member group that counts attempted membership changes.
+type singleMember struct{ changes int }
 
-func (*alone) ID() uint64                 { return 7 }
-func (*alone) Removed() []uint64          { return nil }
-func (*alone) Learners() []uint64         { return nil }
-func (*alone) Members() []*api.RaftMember { return []*api.RaftMember{{RaftId: 7, NodeId: "n"}} }
+func (*singleMember) ID() uint64                 { return 7 }
+func (*singleMember) Removed() []uint64          { return nil }
+func (*singleMember) Learners() []uint64         { return nil }
+func (*singleMember) Members() []*api.RaftMember { return []*api.RaftMember{{RaftId: 7, NodeId: "n"}} }
 
-func (a *alone) AddMember(context.Context, *api.RaftMember) error    { return a.change() }
-func (a *alone) UpdateMember(context.Context, *api.RaftMember) error { return a.change() }
-func (a *alone) RemoveMember(context.Context, uint64) error          { return a.change() }
-func (a *alone) TransferLeadership(context.Context, uint64) error    { return a.change() }
+func (a *singleMember) AddMember(context.Context, *api.RaftMember) error    { return a.change() }
+func (a *singleMember) UpdateMember(context.Context, *api.RaftMember) error { return a.change() }
+func (a *singleMember) RemoveMember(context.Context, uint64) error          { return a.change() }
+func (a *singleMember) TransferLeadership(context.Context, uint64) error    { return a.change() }
 
-func (a *alone) change() error {
+func (a *singleMember) change() error {
 	a.changes++
 	return model.Errorf(model.Precondition, "it is alone")
 }

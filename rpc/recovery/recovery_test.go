@@ -35,8 +35,7 @@ const (
 	day       = 24 * time.Hour
 )
 
-// swarm is a manager as far as certificates go, in a bubble; nodes that renew
-// reach it in memory.
+// swarm is the CA part of a manager, in fake time on an in-memory network.
 type swarm struct {
 	root     *ca.Root
 	signer   *ca.Signer
@@ -44,8 +43,7 @@ type swarm struct {
 	listener *bufconn.Listener
 }
 
-// newSwarm begins a swarm whose own certificate is renewed by nobody: it lives as long
-// as the root.
+// newSwarm initializes a swarm whose manager certificate lasts as long as the root.
 func newSwarm(t *testing.T) *swarm {
 	t.Helper()
 	root, keyPEM, cert, err := ca.Bootstrap(clusterID, "manager", time.Now(), 1000*day)
@@ -100,7 +98,7 @@ func (s *swarm) write(t *testing.T, f func(*store.Tx) error) {
 	}
 }
 
-// node makes a node whose certificate begins now.
+// node creates a node whose certificate is valid from now.
 func (s *swarm) node(t *testing.T, id string, role api.NodeRole) *ca.Identity {
 	t.Helper()
 	key, err := ca.NewKey()
@@ -133,8 +131,7 @@ func (s *swarm) joiner() *client.Joiner {
 	}
 }
 
-// Fault 22, the half of it that is about certificates: nodes were down for longer
-// than theirs lived.
+// Fault 22, certificates: nodes were down until after their certificates expired.
 func TestExpiredCertificateIsRenewed(t *testing.T) {
 	t.Parallel()
 	for _, role := range []api.NodeRole{api.NodeRole_WORKER, api.NodeRole_MANAGER} {
@@ -145,18 +142,18 @@ func TestExpiredCertificateIsRenewed(t *testing.T) {
 				n := s.node(t, "n", role)
 				time.Sleep(80 * day)
 				if _, _, err := s.joiner().Renew(t.Context(), n, n.Certificate().Key()); model.KindOf(err) != model.Precondition || !strings.Contains(err.Error(), "expired") {
-					t.Errorf("an expired certificate renews: %v", err)
+					t.Errorf("normal renewal with an expired certificate: %v", err)
 				}
 				root, cert, err := s.joiner().Recover(t.Context(), n, n.Certificate().Key())
 				if err != nil {
 					t.Fatal(err)
 				}
 				if cert.NodeID != "n" || cert.Role != role || cert.ClusterID != clusterID || cert.Valid(time.Now()) != nil {
-					t.Errorf("came back as %s, %s of %s", cert.NodeID, cert.Role, cert.ClusterID)
+					t.Errorf("recovered as %s, %s of %s", cert.NodeID, cert.Role, cert.ClusterID)
 				}
 				n.Replace(root, cert)
 				if _, next, err := s.joiner().Renew(t.Context(), n, n.Certificate().Key()); err != nil || next.NodeID != "n" {
-					t.Errorf("then it renews as everybody: %v", err)
+					t.Errorf("normal renewal after recovery: %v", err)
 				}
 				if got := s.store.Read().Nodes.Len(); got != 2 {
 					t.Errorf("%d nodes, want the manager and the one that came back", got)
@@ -216,13 +213,13 @@ func TestRecoveryRejectsWrongIdentity(t *testing.T) {
 			{"the key of another node", "n", request(gone.Certificate().Key()), model.Denied},
 			{"a node that is gone", "gone", request(gone.Certificate().Key()), model.Denied},
 			{"a node that was removed", "removed", request(removed.Certificate().Key()), model.Denied},
-			{"a node that never was", "never", request(other), model.Denied},
+			{"unknown node", "never", request(other), model.Denied},
 			{"a node without a certificate", "manager", request(other), model.Denied},
 			{"no node", "", request(other), model.Invalid},
 			{"a huge ID", strings.Repeat("x", 1<<20), request(other), model.Invalid},
 			{"no request", "n", nil, model.Invalid},
 			{"garbage", "n", []byte("garbage"), model.Invalid},
-			{"garbage for a node that never was", "never", []byte("garbage"), model.Invalid},
+			{"garbage for an unknown node", "never", []byte("garbage"), model.Invalid},
 			{"a certificate for a request", "n", n.Certificate().PEM(), model.Invalid},
 		} {
 			_, err := srv.Renew(t.Context(), &skep.RecoveryRequest{NodeId: test.id, Csr: test.csr})
@@ -235,14 +232,14 @@ func TestRecoveryRejectsWrongIdentity(t *testing.T) {
 		}
 		for _, w := range words {
 			if w != words[0] {
-				t.Errorf("which of the reasons it is shows in the words:\n%s\n%s", w, words[0])
+				t.Errorf("the error reveals the rejection reason:\n%s\n%s", w, words[0])
 			}
 		}
 		if after := s.store.Read().Version(); after != before {
-			t.Error("what was refused changed something")
+			t.Error("a rejected request changed the store")
 		}
 		if _, _, err := s.joiner().Recover(t.Context(), n, n.Certificate().Key()); err != nil {
-			t.Errorf("the node itself: %v", err)
+			t.Errorf("valid recovery: %v", err)
 		}
 	})
 }
@@ -250,11 +247,11 @@ func TestRecoveryRejectsWrongIdentity(t *testing.T) {
 func TestRecoveryWindow(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		after time.Duration // the certificate ended
+		after time.Duration // time since the certificate expired
 		want  model.Kind
 		said  string
 	}{
-		"before it begins":     {-lifetime - 2*time.Hour, 0, ""},
+		"not yet valid":        {-lifetime - 2*time.Hour, 0, ""},
 		"long before":          {-12 * time.Hour, 0, "-----BEGIN CERTIFICATE"},
 		"its clock runs ahead": {-30 * time.Minute, 0, ""},
 		"just expired":         {time.Minute, 0, ""},
@@ -285,7 +282,7 @@ func TestRecoveryWindow(t *testing.T) {
 	}
 }
 
-// Fault 10: what was signed could not be kept.
+// Fault 10: the node could not save the issued certificate.
 func TestUnsavedCertificateIsReturnedAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -303,7 +300,7 @@ func TestUnsavedCertificateIsReturnedAgain(t *testing.T) {
 		}
 		first, version := recovered(copied), s.store.Read().Version()
 		if again := recovered(copied); string(again.PEM()) != string(first.PEM()) || s.store.Read().Version() != version {
-			t.Error("it is another one, or something was written")
+			t.Error("the certificate or the store changed")
 		}
 		if _, err := store.Edit(t.Context(), s.store, "n", nil, func(n *api.Node) error {
 			n.Certificate = model.Shallow(n.Certificate)
@@ -314,10 +311,10 @@ func TestUnsavedCertificateIsReturnedAgain(t *testing.T) {
 		}
 		version = s.store.Read().Version()
 		if next := recovered(copied); string(next.PEM()) != string(first.PEM()) || s.store.Read().Version() != version {
-			t.Error("who is not the node may make requests in its name")
+			t.Error("an impostor's request was accepted")
 		}
 
-		// The node renews with a new key, and does not keep that either.
+		// The node renews with a new key and again fails to save the result.
 		n.Replace(s.root, first)
 		key, err := ca.NewKey()
 		if err != nil {
@@ -329,14 +326,14 @@ func TestUnsavedCertificateIsReturnedAgain(t *testing.T) {
 		recovered(key)
 		time.Sleep(10 * day)
 		if _, _, err := s.joiner().Recover(t.Context(), n, copied); model.KindOf(err) != model.Denied {
-			t.Errorf("a copy of what the node had before: %v", err)
+			t.Errorf("with a copy of the old credentials: %v", err)
 		}
 		recovered(key)
 	})
 }
 
-// Fault 49: the answer was lost, and the node asks again.
-func TestARepeatedRecoveryIsTheSameRequest(t *testing.T) {
+// Fault 49: the node retries after a lost response.
+func TestRecoveryIsIdempotent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm(t)
@@ -355,7 +352,7 @@ func TestARepeatedRecoveryIsTheSameRequest(t *testing.T) {
 		}
 		ask()
 		ask()
-		synctest.Wait() // it is signed
+		synctest.Wait() // wait for signing
 		version := s.store.Read().Version()
 		ask()
 		if s.store.Read().Version() != version {
@@ -364,7 +361,7 @@ func TestARepeatedRecoveryIsTheSameRequest(t *testing.T) {
 	})
 }
 
-func TestRecoveryIsLimitedForEachAddress(t *testing.T) {
+func TestRecoveryIsRateLimitedPerAddress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwarm(t)
@@ -391,23 +388,23 @@ func TestRecoveryIsLimitedForEachAddress(t *testing.T) {
 			t.Errorf("%d requests were taken at once, want %d", taken, burst)
 		}
 		if ask(rpc.Identity{Addr: "10.0.0.2:1"}) != model.Denied || ask(rpc.Identity{Addr: "10.0.0.1:1", Local: true}) != model.Denied {
-			t.Error("others are limited with it")
+			t.Error("the limit affected another address")
 		}
 		time.Sleep(refillInterval)
 		if ask(rpc.Identity{Addr: "10.0.0.1:1"}) != model.Denied || ask(rpc.Identity{Addr: "10.0.0.1:1"}) != model.Exhausted {
-			t.Errorf("after %v one more is taken, and no two", refillInterval)
+			t.Errorf("want exactly one more request allowed after %v", refillInterval)
 		}
 		for i := range 3 * maxHosts {
 			srv.limit.allow(fmt.Sprintf("%d.%d.0.9:1", i>>8, i&255), time.Now())
 		}
 		if len(srv.limit.byHost) > maxHosts+1 {
-			t.Errorf("%d addresses are remembered", len(srv.limit.byHost))
+			t.Errorf("%d addresses are still tracked", len(srv.limit.byHost))
 		}
 	})
 }
 
-// A manager that was alone, and all managers of a swarm that was switched off for
-// too long, begin with a certificate out of their own state.
+// A sole manager, or every manager after a long full shutdown, issues its own certificate from
+// local state.
 func TestManagerSelfIssuesCertificate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -421,14 +418,14 @@ func TestManagerSelfIssuesCertificate(t *testing.T) {
 			t.Fatal(err)
 		}
 		if cert.NodeID != "n" || cert.Role != api.NodeRole_MANAGER || cert.ClusterID != clusterID || cert.Valid(time.Now()) != nil || time.Until(cert.NotAfter) > ca.MinLifetime+time.Minute {
-			t.Errorf("it is %s, %s of %s until %s", cert.NodeID, cert.Role, cert.ClusterID, cert.NotAfter)
+			t.Errorf("got %s, %s of %s, valid until %s", cert.NodeID, cert.Role, cert.ClusterID, cert.NotAfter)
 		}
 		if s.store.Read().Version() != version {
-			t.Error("it wrote to the store")
+			t.Error("self-issuing wrote to the store")
 		}
 		n.Replace(s.root, cert)
 		if _, renewed, err := s.joiner().Renew(t.Context(), n, n.Certificate().Key()); err != nil || renewed.Role != api.NodeRole_MANAGER {
-			t.Errorf("then it renews as everybody: %v", err)
+			t.Errorf("normal renewal after self-issuing: %v", err)
 		}
 		if _, _, err := i.SelfIssue(t.Context(), s.store.Read(), worker.Certificate()); model.KindOf(err) != model.Denied {
 			t.Errorf("a worker: %v", err)
@@ -439,7 +436,7 @@ func TestManagerSelfIssuesCertificate(t *testing.T) {
 	})
 }
 
-func TestNoRequestBreaksTheServer(t *testing.T) {
+func TestMalformedRequests(t *testing.T) {
 	t.Parallel()
 	fresh := func(t testing.TB) badinput.Server {
 		s := store.NewLocal(store.Config{})

@@ -40,7 +40,7 @@ func on(t *testing.T, node string) context.Context {
 	return rpc.WithCaller(t.Context(), rpc.Identity{NodeID: node})
 }
 
-func TestAContainerIsAttachedAndDetached(t *testing.T) {
+func TestAttachAndDetach(t *testing.T) {
 	t.Parallel()
 	server, s := serve(t)
 	r, err := server.AttachNetwork(on(t, "a"), &api.AttachNetworkRequest{
@@ -53,13 +53,13 @@ func TestAContainerIsAttachedAndDetached(t *testing.T) {
 		t.Fatalf("the container is task %v, want one on its node that is to run", task)
 	}
 	if how := task.GetSpec().GetNetworks()[0]; how.GetTarget() != "open-id" || how.GetAddresses()[0] != "10.0.1.7" {
-		t.Errorf("it is attached as %v, want to the network's ID with the address that was asked for", how)
+		t.Errorf("got attachment %v, want the network's ID and the requested address", how)
 	}
 	if _, err := server.DetachNetwork(on(t, "b"), &api.DetachNetworkRequest{AttachmentId: task.GetId()}); model.KindOf(err) != model.Denied {
-		t.Errorf("another node may end it: %v", err)
+		t.Errorf("detach by another node: %v", err)
 	}
 	if _, err := server.DetachNetwork(on(t, "a"), &api.DetachNetworkRequest{AttachmentId: task.GetId()}); err != nil || s.Read().Tasks.Len() != 0 {
-		t.Errorf("it is not detached: %v", err)
+		t.Errorf("the container is still attached: %v", err)
 	}
 }
 
@@ -72,7 +72,7 @@ func TestInvalidAttachments(t *testing.T) {
 		}
 	}
 	if s.Read().Tasks.Len() != 0 {
-		t.Error("a refused container has a task")
+		t.Error("a rejected attachment created a task")
 	}
 }
 
@@ -89,7 +89,7 @@ func TestAttachmentLimit(t *testing.T) {
 		}
 	}
 	if err := attach("a"); model.KindOf(err) != model.Exhausted || s.Read().Tasks.Len() != 1000 {
-		t.Errorf("one more: %v, and there are %d", err, s.Read().Tasks.Len())
+		t.Errorf("over the limit: got %v with %d attachments", err, s.Read().Tasks.Len())
 	}
 	if err := attach("b"); err != nil {
 		t.Errorf("another node: %v", err)

@@ -30,7 +30,7 @@ func TestWatch(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		synctest.Test(t, func(t *testing.T) {
-			c := &story{t: t, store: store.NewLocal(store.Config{Freeze: true, HistoryEntries: 8})}
+			c := &scenario{t: t, store: store.NewLocal(store.Config{Freeze: true, HistoryEntries: 8})}
 			defer c.end()
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				switch d.Cmd {
@@ -41,25 +41,25 @@ func TestWatch(t *testing.T) {
 				case "crowd":
 					var n int
 					d.ScanArgs(t, "n", &n)
-					c.crowd(n)
-					return errorsIn(c.heard()) // how much got through before is chance
+					c.flood(n)
+					return errorsIn(c.drainMessages()) // the number of events before the error varies
 				default:
 					d.Fatalf(t, "unknown command %q", d.Cmd)
 				}
-				return c.heard()
+				return c.drainMessages()
 			})
 		})
 	})
 }
 
-type story struct {
+type scenario struct {
 	t       *testing.T
 	store   *store.Store
 	watches []*stream
 	running sync.WaitGroup
 }
 
-func (c *story) watch(name, text string) {
+func (c *scenario) watch(name, text string) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	w := &stream{name: name, ctx: ctx, cancel: cancel}
 	c.watches = append(c.watches, w)
@@ -71,7 +71,7 @@ func (c *story) watch(name, text string) {
 	c.running.Go(func() { w.ended(server.Watch(r, w)) })
 }
 
-func (c *story) do(text string) {
+func (c *scenario) do(text string) {
 	err := c.store.Update(c.t.Context(), func(tx *store.Tx) error {
 		for line := range strings.Lines(text) {
 			verb, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -96,10 +96,9 @@ func (c *story) do(text string) {
 	}
 }
 
-// crowd changes the store n times while no watch gets anything sent. One that has
-// taken what waited so far is stuck with its first message, so what overflows a
-// watch for certain is twice its limit, and one more.
-func (c *story) crowd(n int) {
+// flood changes the store n times while all watches are blocked. A watch may already have dequeued
+// one full batch, so a guaranteed overflow takes twice its limit plus one.
+func (c *scenario) flood(n int) {
 	for _, w := range c.watches {
 		w.mu.Lock()
 	}
@@ -111,8 +110,8 @@ func (c *story) crowd(n int) {
 	}
 }
 
-// heard returns what the watches were sent since the last call.
-func (c *story) heard() string {
+// drainMessages returns the messages sent to the watches since the last call.
+func (c *scenario) drainMessages() string {
 	synctest.Wait()
 	var all strings.Builder
 	for _, w := range c.watches {
@@ -126,9 +125,9 @@ func (c *story) heard() string {
 	return all.String()
 }
 
-func errorsIn(heard string) string {
+func errorsIn(output string) string {
 	var found strings.Builder
-	for line := range strings.Lines(heard) {
+	for line := range strings.Lines(output) {
 		if strings.Contains(line, "error of kind") {
 			found.WriteString(line)
 		}
@@ -136,15 +135,14 @@ func errorsIn(heard string) string {
 	return found.String()
 }
 
-func (c *story) end() {
+func (c *scenario) end() {
 	for _, w := range c.watches {
 		w.cancel()
 	}
 	c.running.Wait()
 }
 
-// stream is a client that writes down what it receives. While somebody holds mu
-// it does not read.
+// stream records the messages it receives. Holding mu blocks it.
 type stream struct {
 	grpc.ServerStream
 	name   string
@@ -167,7 +165,7 @@ func (s *stream) Send(m *api.WatchMessage) error {
 	default:
 		events := make([]string, len(m.GetEvents()))
 		for i, e := range m.GetEvents() {
-			events[i] = said(e)
+			events[i] = formatMessage(e)
 		}
 		s.lines = append(s.lines, fmt.Sprintf("%d %s", m.GetVersion().GetIndex(), strings.Join(events, ", ")))
 	}
@@ -182,7 +180,7 @@ func (s *stream) ended(err error) {
 	}
 }
 
-func said(e *api.WatchMessage_Event) string {
+func formatMessage(e *api.WatchMessage_Event) string {
 	action := strings.ToLower(strings.TrimPrefix(e.GetAction().String(), "WATCH_ACTION_"))
 	text := action + " " + identified(e.GetObject())
 	if e.GetOldObject() != nil {
@@ -191,7 +189,7 @@ func said(e *api.WatchMessage_Event) string {
 	return text
 }
 
-// identified prints an object in full, but for its meta.
+// identified prints an object without its meta.
 func identified(o *api.Object) string {
 	m := o.ProtoReflect()
 	field := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
@@ -234,7 +232,7 @@ func object(t testing.TB, text string) store.Object {
 	}
 	o, ok := kinds[kind]
 	if !ok {
-		t.Fatalf("no kind is called %q", kind)
+		t.Fatalf("unknown kind %q", kind)
 	}
 	if err := prototext.Unmarshal([]byte(fields), o); err != nil {
 		t.Fatal(err)
@@ -242,11 +240,11 @@ func object(t testing.TB, text string) store.Object {
 	return o
 }
 
-// Any request, however wrong, ends with a sensible error or is live.
-func TestNoRequestBreaksAWatch(t *testing.T) {
+// A malformed request must either fail with a client error or start a watch.
+func TestMalformedRequests(t *testing.T) {
 	t.Parallel()
 	s := store.NewLocal(store.Config{})
-	c := &story{t: t, store: s}
+	c := &scenario{t: t, store: s}
 	c.do(`create task id: "t1" service_id: "web" slot: 1 annotations { indices { key: "a" val: "b" } }`)
 	stop := make(chan struct{})
 	close(stop)

@@ -18,13 +18,13 @@ import (
 	"skep/template"
 )
 
-// image is what testdata/engine gives the engine. Its registry does not answer.
+// image is loaded into the engine by testdata/engine. Its registry is unreachable.
 const image = "localhost:1/box:1"
 
-// machine is an engine on which executors follow each other.
+// machine is an engine shared by successive executors.
 type machine struct{ config docker.Config }
 
-// newMachine skips the test where there is no engine to be had.
+// newMachine skips the test if no engine is available.
 func newMachine(t testing.TB) *machine {
 	t.Helper()
 	host := os.Getenv("SKEP_ENGINE")
@@ -38,7 +38,7 @@ func (m *machine) open(t testing.TB) *docker.Executor {
 	t.Helper()
 	e, err := docker.New(m.config)
 	if err != nil {
-		t.Fatalf("make an executor: %v", err)
+		t.Fatalf("create the executor: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := e.Close(); err != nil {
@@ -67,7 +67,7 @@ func (m *machine) Task(_ *testing.T, b exectest.Behaviour) *api.Task {
 	return task
 }
 
-// task returns one whose container is told args.
+// task returns a task whose container runs with args.
 func (m *machine) task(args ...string) *api.Task {
 	return &api.Task{
 		Id: newID("task"), ServiceId: "service1", NodeId: m.config.Node, Slot: 2,
@@ -86,7 +86,7 @@ func TestConformance(t *testing.T) {
 	exectest.Run(t, func(t *testing.T) exectest.Machine { return newMachine(t) })
 }
 
-// control returns a controller of task, which is gone after the test.
+// control returns a controller for task and removes the task on cleanup.
 func control(t testing.TB, e *docker.Executor, task *api.Task, deps exectest.Dependencies) exec.Controller {
 	t.Helper()
 	deps.On = template.Node{ID: task.GetNodeId(), Hostname: "host1"}
@@ -102,7 +102,7 @@ func control(t testing.TB, e *docker.Executor, task *api.Task, deps exectest.Dep
 	return c
 }
 
-// lines returns all that a task writes until it ends.
+// lines returns a task's output until it exits.
 func lines(t testing.TB, c exec.Controller) string {
 	t.Helper()
 	var out strings.Builder
@@ -111,7 +111,7 @@ func lines(t testing.TB, c exec.Controller) string {
 			t.Fatalf("logs: %v", err)
 		}
 		if message.Time.IsZero() {
-			t.Errorf("%.20q has no time", message.Data)
+			t.Errorf("%.20q has no timestamp", message.Data)
 		}
 		out.Write(message.Data)
 	}
@@ -156,7 +156,7 @@ func TestUnrelatedContainerIsUntouched(t *testing.T) {
 		t.Errorf("remove: %v", err)
 	}
 	if status, err := c.(exec.ContainerStatuser).ContainerStatus(t.Context()); err != nil || status.GetPid() <= 0 {
-		t.Errorf("container status: got %v, %v; want that it runs on", status, err)
+		t.Errorf("container status: got %v, %v; want running", status, err)
 	}
 }
 

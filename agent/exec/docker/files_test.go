@@ -39,7 +39,7 @@ func TestSecretAndConfigMounts(t *testing.T) {
 		"/plain -r-------- 0 0 {{as it is}} <nil>\n",
 	} {
 		if !strings.Contains(seen, want) {
-			t.Errorf("the container says %q, want %q in it", seen, want)
+			t.Errorf("the container printed %q, want %q in it", seen, want)
 		}
 	}
 	if err := c.Wait(t.Context()); err != nil {
@@ -77,6 +77,6 @@ func TestClusterVolumeMount(t *testing.T) {
 	}
 	seen := lines(t, start(t, e, task, exectest.Dependencies{Volumes: map[string]string{"v1": dir}}))
 	if want := "/data/web/file -rw------- 0 0 content <nil>\n"; !strings.Contains(seen, want) {
-		t.Errorf("the container says %q, want %q in it", seen, want)
+		t.Errorf("the container printed %q, want %q in it", seen, want)
 	}
 }

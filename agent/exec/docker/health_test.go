@@ -44,11 +44,11 @@ func TestHealthCheckLifecycle(t *testing.T) {
 	}
 	err := <-result
 	if err == nil || exec.IsTemporary(err) || !strings.Contains(err.Error(), "unhealthy container: not well") {
-		t.Errorf("wait: got %v, want what the probe said", err)
+		t.Errorf("wait: got %v, want the probe's output", err)
 	}
 	var exit *exec.ExitError
 	if err := c.Wait(t.Context()); err != nil && !errors.As(err, &exit) {
-		t.Errorf("wait again: got %v, want that it has ended", err)
+		t.Errorf("wait again: got %v, want exited", err)
 	}
 }
 
@@ -61,7 +61,7 @@ func TestNeverHealthyFailsStart(t *testing.T) {
 		t.Fatalf("prepare: %v", err)
 	}
 	if err := c.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "unhealthy container: not well") {
-		t.Errorf("start: got %v, want what the probe said", err)
+		t.Errorf("start: got %v, want the probe's output", err)
 	}
 	status, err := c.(exec.ContainerStatuser).ContainerStatus(t.Context())
 	if err != nil || status.GetContainerId() == "" || status.GetPid() != 0 {

@@ -17,13 +17,13 @@ import (
 	"skep/api"
 )
 
-// registry is an engine of API 1.40 as far as images go: pulling one gives its name the next ID, and it makes
-// containers without running them.
+// registry fakes the image endpoints of Engine API 1.40. Each pull assigns a new image ID.
+// Containers are created but never run.
 type registry struct {
 	mu       sync.Mutex
 	pulled   int
 	images   map[string]string // name → ID
-	needed   map[string]bool   // by a container
+	needed   map[string]bool   // images in use by a container
 	auth     string
 	requests []string
 }
@@ -125,7 +125,7 @@ func TestUnusedImagesArePruned(t *testing.T) {
 		t.Errorf("asked to remove %q, want the old ones, once", got)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "2")); err != nil {
-		t.Errorf("the image that is needed: %v, want that it is remembered", err)
+		t.Errorf("image in use: got %v, want it still tracked", err)
 	}
 }
 

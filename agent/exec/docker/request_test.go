@@ -15,8 +15,8 @@ import (
 	"skep/template"
 )
 
-// TestAnEngineIsAskedForWhatTheSpecSays reads testdata/request: a task, and all that is not empty in what the
-// engine is asked for, or why this executor does not run it.
+// TestCreateRequest runs testdata/request. Each case is a task, followed by the non-empty fields of
+// the create request or by the rejection error.
 func TestCreateRequest(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata/request", func(t *testing.T, path string) {
@@ -57,7 +57,7 @@ func TestCreateRequest(t *testing.T) {
 	})
 }
 
-// set returns what is not empty in a part of a request, a line each.
+// set returns the non-empty fields of part of a request, one per line.
 func set(t *testing.T, part any) []string {
 	t.Helper()
 	text, err := json.Marshal(part)

@@ -91,7 +91,7 @@ func TestEnd(t *testing.T) {
 		t.Fatalf("running: got %v, want a", got)
 	}
 	if !e.End("a", 9) || e.End("a", 9) || e.End("b", 9) {
-		t.Error("End reports something else than that it ended a running task")
+		t.Error("End must return true only when it stops a running task")
 	}
 	var exit *exec.ExitError
 	if err := c.Wait(t.Context()); !errors.As(err, &exit) || exit.Code != 9 {

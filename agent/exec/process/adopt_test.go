@@ -19,8 +19,8 @@ import (
 	"skep/agent/exec/exectest"
 )
 
-// deadAgent runs an agent in a process of its own until it has started a task,
-// kills it with -9 and returns the task's ID.
+// deadAgent runs an agent subprocess until it starts a task, sends it SIGKILL and returns the task
+// ID.
 func deadAgent(t *testing.T, m *machine, workload ...string) string {
 	t.Helper()
 	id := newID()
@@ -35,13 +35,13 @@ func deadAgent(t *testing.T, m *machine, workload ...string) string {
 	}
 	line, err := bufio.NewReader(stdout).ReadString('\n')
 	if err != nil || line != "started\n" {
-		t.Fatalf("the agent says %q, %v", line, err)
+		t.Fatalf("agent output: %q, %v", line, err)
 	}
 	if err := agent.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	if err := agent.Wait(); err == nil {
-		t.Fatal("the agent ended by itself")
+		t.Fatal("the agent exited before it was killed")
 	}
 	return id
 }
@@ -110,10 +110,10 @@ func TestProbeDiesWithAgent(t *testing.T) {
 	}
 	defer func() { _ = unix.Close(probe) }()
 	if err := errors.Join(agent.Process.Kill(), agent.Wait()); err == nil {
-		t.Fatal("the agent ended by itself")
+		t.Fatal("the agent exited before it was killed")
 	}
-	const patience = 5000 // ms
-	if n, err := unix.Poll([]unix.PollFd{{Fd: int32(probe), Events: unix.POLLIN}}, patience); n == 0 {
+	const maxWait = 5000 // ms
+	if n, err := unix.Poll([]unix.PollFd{{Fd: int32(probe), Events: unix.POLLIN}}, maxWait); n == 0 {
 		t.Errorf("probe %d outlived the agent (%v)", pid, err)
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
@@ -127,7 +127,7 @@ func TestExitWhileAgentIsDown(t *testing.T) {
 	m := newMachine(t)
 	begin := time.Now()
 	id := deadAgent(t, m, "exit", "9", "last words")
-	// Its output goes on until the end, without an executor.
+	// Output is still captured while no executor is running.
 	waitForFile(t, filepath.Join(m.config.Dir, id, "exit.json"))
 
 	c := control(t, m.open(t), taskOf(id, running("run")), exectest.Dependencies{})
@@ -159,7 +159,7 @@ func TestReusedPIDIsNotAdopted(t *testing.T) {
 	if err := c.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// The machine restarted, so no exit record, and our own pid stands in the file.
+	// Simulate a reboot: there is no exit record, and the recorded PID now belongs to this process.
 	dir := filepath.Join(m.config.Dir, task.GetId())
 	record := map[string]any{
 		"parent":  map[string]any{"pid": os.Getpid(), "start": 1},
@@ -196,7 +196,7 @@ func TestOrphansAreListedAndRemoved(t *testing.T) {
 		t.Errorf("tasks: got %q, %v; want none", tasks, err)
 	}
 	if err := e.Remove(t.Context(), "../"+id); err == nil {
-		t.Error("remove: a path passed for an ID")
+		t.Error("remove: a path was accepted as an ID")
 	}
 }
 
@@ -243,7 +243,7 @@ func TestTornRunRecord(t *testing.T) {
 		e := m.open(t)
 		c := control(t, e, task, exectest.Dependencies{})
 		if err := c.Wait(t.Context()); err == nil {
-			t.Errorf("%s: wait: got no error, want how it ended", file)
+			t.Errorf("%s: wait: got no error, want the exit status", file)
 		}
 		if err := c.Remove(t.Context()); err != nil {
 			t.Errorf("%s: remove: %v", file, err)

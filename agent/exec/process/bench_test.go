@@ -11,8 +11,8 @@ import (
 	"skep/agent/exec/exectest"
 )
 
-// BenchmarkLife is a task from its assignment to its removal; start-ms of it is
-// what a user waits for, and parent-KB what a parent has of its own.
+// BenchmarkLife measures a task from assignment to removal. start-ms is the start latency and
+// parent-KB is the shim's private memory.
 func BenchmarkLife(b *testing.B) {
 	e := newMachine(b).open(b)
 	var anonymous, started float64
@@ -38,7 +38,7 @@ func BenchmarkLife(b *testing.B) {
 	b.ReportMetric(anonymous/float64(b.N), "parent-KB")
 }
 
-// memoryOf returns the memory in KB that a process shares with no file.
+// memoryOf returns the anonymous memory of a process in KB.
 func memoryOf(b *testing.B, pid int) float64 {
 	b.Helper()
 	file, err := os.Open(fmt.Sprintf("/proc/%d/status", pid))

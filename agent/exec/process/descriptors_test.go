@@ -11,8 +11,8 @@ import (
 	"skep/agent/exec/exectest"
 )
 
-// withoutDescriptors runs f where this process may open so many files more. It
-// is not for parallel tests.
+// withoutDescriptors runs f with a limited number of free file descriptors. Do not use it in
+// parallel tests.
 func withoutDescriptors(t *testing.T, more int, f func()) {
 	t.Helper()
 	lowest, err := os.Open(os.DevNull)
@@ -38,8 +38,8 @@ func withoutDescriptors(t *testing.T, more int, f func()) {
 	f()
 }
 
-// An agent that adopts while it is short of descriptors cannot see what runs;
-// that is no reason to take it for dead, and sweep it away.
+// An agent that runs out of descriptors during adoption cannot inspect a task. It must not treat
+// the task as dead and kill its processes.
 func TestTaskSurvivesDescriptorExhaustion(t *testing.T) { //nolint:paralleltest // it limits the whole process
 	m := newMachine(t)
 	id := deadAgent(t, m, "run")

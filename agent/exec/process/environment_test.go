@@ -84,7 +84,7 @@ func TestDynamicPortsAreUnique(t *testing.T) {
 	e := m.open(t)
 	for n := range 6 {
 		if n == 3 {
-			e = m.open(t) // that does not know of the first three
+			e = m.open(t) // the new executor is unaware of the first three
 		}
 		c := start(t, e, m.Task(t, behaviour), exectest.Dependencies{})
 		status, err := c.(exec.PortStatuser).PortStatus(t.Context())
@@ -93,7 +93,7 @@ func TestDynamicPortsAreUnique(t *testing.T) {
 		}
 		port := status.GetPorts()[0].GetPublishedPort()
 		if seen[port] {
-			t.Errorf("port %d was given twice", port)
+			t.Errorf("port %d was allocated twice", port)
 		}
 		seen[port] = true
 	}
@@ -133,7 +133,7 @@ func TestSecretAndConfigFiles(t *testing.T) {
 		if description, err := m.open(t).Describe(t.Context()); err != nil {
 			t.Fatal(err)
 		} else if label := description.GetEngine().GetLabels()[process.LabelSecrets]; where == "in memory" && strings.HasPrefix(label, "memory: ") && strings.HasPrefix(secrets, m.config.Dir) {
-			t.Errorf("secrets lie in %s, the node says %q", secrets, label)
+			t.Errorf("secrets are in %s, but the node reports %q", secrets, label)
 		}
 		if err := c.Shutdown(t.Context()); err != nil {
 			t.Fatalf("shutdown: %v", err)
@@ -187,7 +187,7 @@ func TestPendingSecretIsTemporary(t *testing.T) {
 	spec := running("files")
 	spec.Secrets = []*skep.FileReference{{Id: "s1", Name: "password"}}
 	e := newMachine(t).open(t)
-	c, err := e.Controller(taskOf(newID(), spec), late{})
+	c, err := e.Controller(taskOf(newID(), spec), pendingDependencies{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,10 +199,10 @@ func TestPendingSecretIsTemporary(t *testing.T) {
 	}
 }
 
-// late has nothing yet.
-type late struct{ exectest.Dependencies }
+// pendingDependencies simulates dependencies that have not arrived yet.
+type pendingDependencies struct{ exectest.Dependencies }
 
-func (late) Secret(string) (*api.Secret, error) {
+func (pendingDependencies) Secret(string) (*api.Secret, error) {
 	return nil, exec.Temporary(errors.New("it has not arrived"))
 }
 
@@ -220,7 +220,7 @@ func TestVolumeEnvironment(t *testing.T) {
 	if err := c.Prepare(t.Context()); err != nil {
 		t.Fatalf("prepare: %v", err)
 	}
-	delete(volumes, "v1") // the managers want it back before the task starts
+	delete(volumes, "v1") // unassigned before the task starts
 	if err := c.Start(t.Context()); !exec.IsTemporary(err) {
 		t.Errorf("start: got %v, want a temporary error", err)
 	}
@@ -231,7 +231,7 @@ func TestVolumeEnvironment(t *testing.T) {
 	contains(t, lines(t, c, ""), "SKEP_VOLUME_WEB_DATA=/volumes/v1")
 }
 
-// Without the right to switch users the task is refused with what to do.
+// Without permission to switch users, the task is rejected with a hint.
 func TestTaskUser(t *testing.T) {
 	t.Parallel()
 	own, err := user.Current()
@@ -263,7 +263,7 @@ func TestTaskUser(t *testing.T) {
 		if out.Err == nil {
 			continue
 		}
-		// The binary of this test may lie where another user cannot reach it.
+		// The test binary may be inaccessible to other users.
 		if verb == exec.Start && strings.Contains(out.Err.Error(), "needs permission to execute") {
 			return
 		}
@@ -272,7 +272,7 @@ func TestTaskUser(t *testing.T) {
 	output := lines(t, c, "")
 	contains(t, output, "uid=65432 gid=65431")
 	if slices.Contains(output, "cwd="+m.config.Dir) {
-		t.Errorf("its directory is in the agent's: %q", output)
+		t.Errorf("the task directory is inside the agent's: %q", output)
 	}
 }
 
@@ -361,7 +361,7 @@ func TestExecErrors(t *testing.T) {
 		if err := c.Prepare(t.Context()); err != nil {
 			t.Fatalf("prepare: %v", err)
 		}
-		for range 2 { // it leaves nothing that would make the second try different
+		for range 2 { // the first attempt must not affect the second
 			if err := c.Start(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("start: got %v, want %q", err, want)
 			}

@@ -17,7 +17,7 @@ import (
 	"skep/api/skep"
 )
 
-// serving returns a task that serves on a port of the node's choice.
+// serving returns a task that listens on a dynamic port.
 func serving(health *skep.HealthCheck, args ...string) *api.Task {
 	spec := running("serve", args...)
 	spec.Health = health
@@ -42,10 +42,10 @@ func TestStartWaitsForHealth(t *testing.T) {
 	t.Parallel()
 	for name, check := range probes() {
 		c := start(t, newMachine(t).open(t), serving(check), exectest.Dependencies{})
-		if name != "command" { // it asks nobody who has to be ready
+		if name != "command" { // the command probe does not contact the server
 			response, err := http.Get(url(t, c) + "/healthz")
 			if err != nil {
-				t.Fatalf("%s: started, but it does not answer: %v", name, err)
+				t.Fatalf("%s: started but not responding: %v", name, err)
 			}
 			if err := response.Body.Close(); err != nil {
 				t.Error(err)
@@ -85,7 +85,7 @@ func TestUnhealthyTaskIsStopped(t *testing.T) {
 		t.Errorf("wait: got %v, want an unhealthy process and its status 500", err)
 	}
 	if pid := pidOf(t, c); alive(pid) {
-		t.Errorf("process %d runs on", pid)
+		t.Errorf("process %d is still running", pid)
 	}
 }
 
@@ -104,10 +104,10 @@ func TestNeverHealthyTaskIsStopped(t *testing.T) {
 	}
 	err := c.Start(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "unhealthy process") || !strings.Contains(err.Error(), "not today") {
-		t.Errorf("start: got %v, want an unhealthy process, and what the probe said", err)
+		t.Errorf("start: got %v, want an unhealthy process, and the probe's output", err)
 	}
 	if pid := pidOf(t, c); alive(pid) {
-		t.Errorf("process %d runs on", pid)
+		t.Errorf("process %d is still running", pid)
 	}
 }
 
@@ -134,7 +134,7 @@ func TestProbeTimeout(t *testing.T) {
 		Probe:    &skep.HealthCheck_Command{Command: &skep.CommandProbe{Argv: []string{script}}},
 		Timeout:  durationpb.New(200 * time.Millisecond),
 		Interval: durationpb.New(time.Millisecond),
-		Retries:  10, // on a busy machine the first ones may be over before their script begins
+		Retries:  10, // under load, early probes may time out before their script starts
 	}
 	c := control(t, newMachine(t).open(t), taskOf(newID(), spec), exectest.Dependencies{})
 	if err := c.Prepare(t.Context()); err != nil {
@@ -150,7 +150,7 @@ func TestProbeTimeout(t *testing.T) {
 	for line := range strings.Lines(string(data)) {
 		var pid int
 		if _, err := fmt.Sscan(line, &pid); err != nil || alive(pid) {
-			t.Errorf("probe %q runs on, %v", line, err)
+			t.Errorf("probe %q is still running, %v", line, err)
 		}
 	}
 }

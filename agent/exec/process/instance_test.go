@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// unreadable returns a task whose parent is gone and whose exit record can be
-// read only after heal: a directory stands in its place.
+// unreadable returns a task whose shim has exited. Its exit record is replaced by a directory until
+// heal is called.
 func unreadable(t *testing.T) (i *instance, heal func(exitRecord)) {
 	t.Helper()
 	i = &instance{task: "t", dir: directory(t.TempDir()), exited: make(chan struct{})}
@@ -33,7 +33,7 @@ func TestExitRecordReadIsRetried(t *testing.T) {
 		go func() { result <- i.watch(nil) }()
 		synctest.Wait()
 		if i.hasExited() {
-			t.Fatalf("it ended as %+v, want that it is not known yet", i.exit)
+			t.Fatalf("got exit %+v, want none yet", i.exit)
 		}
 		heal(exitRecord{Code: 3})
 		if err := <-result; err != nil || !i.hasExited() || i.exit.Lost || i.exit.Code != 3 {
@@ -51,10 +51,10 @@ func TestUnreadableExitRecordMarksTaskLost(t *testing.T) {
 			t.Errorf("got %v, want errUnread", err)
 		}
 		if !i.hasExited() || !i.exit.Lost || !strings.Contains(i.exit.Cause, "is a directory") {
-			t.Errorf("got %+v, want that it is lost and why", i.exit)
+			t.Errorf("got %+v, want lost with a reason", i.exit)
 		}
 		if took := time.Since(begin); took < 30*time.Second || took > 2*time.Minute {
-			t.Errorf("it took %v, want about a minute", took)
+			t.Errorf("took %v, want about a minute", took)
 		}
 	})
 }
@@ -87,7 +87,7 @@ func TestLoadWithUnreadableRecord(t *testing.T) {
 
 func TestEarlierBootIsNotAdopted(t *testing.T) {
 	t.Parallel()
-	// This process itself has the pid and start time that the task had.
+	// The test process has the task's recorded PID and start time.
 	self, err := identityOf(os.Getpid())
 	if err != nil {
 		t.Fatal(err)
@@ -110,7 +110,7 @@ func TestEarlierBootIsNotAdopted(t *testing.T) {
 		}
 		i, err := load("t", dir)
 		if err != nil || i.hasExited() == c.lives || i.hasExited() && (!i.exit.Lost || i.run.Process.Pid != 0) {
-			t.Errorf("of %s: got %+v, %v; want that it lives %v", c.what, i, err, c.lives)
+			t.Errorf("of %s: got %+v, %v; want lifetime %v", c.what, i, err, c.lives)
 		}
 		if i != nil && i.shim != nil {
 			i.shim.close()

@@ -40,11 +40,11 @@ func TestPidfdChecksIdentity(t *testing.T) {
 	}
 	defer h.close()
 	if h.waitUntil(time.Now()) {
-		t.Error("wait: this process has ended")
+		t.Error("wait: reported a live process as exited")
 	}
 	h.interrupt()
 	if h.wait() {
-		t.Error("wait: an interrupt did not end it")
+		t.Error("wait: did not return on interrupt")
 	}
 	for _, other := range []identity{{Pid: self.Pid, Start: self.Start + 1}, {Pid: 1 << 22, Start: 1}, {}} {
 		if _, err := openPidfd(other); !errors.Is(err, errGone) {
@@ -132,14 +132,14 @@ func TestUsedPortIsSkipped(t *testing.T) {
 		t.Fatalf("got %v, %v; want 80 and two others", first, err)
 	}
 	defer releasePorts(first)
-	// Another agent comes to the same number, which is reserved but not in use.
+	// Another agent tries the same port, which is reserved but not bound.
 	var other portAllocator
 	other.next.Store(first[1].number - firstPort - 1)
 	second, err := other.take([]*api.PortConfig{{}})
 	if err != nil || second[0].number == first[1].number {
 		t.Fatalf("got %v, %v; want another than %d", second, err, first[1].number)
 	}
-	// One that is in use, but not reserved.
+	// A port that is bound but not reserved.
 	listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", second[0].number))
 	if err != nil {
 		t.Fatal(err)
@@ -154,8 +154,7 @@ func TestUsedPortIsSkipped(t *testing.T) {
 	releasePorts(third)
 }
 
-// FuzzRecords: what goes into the log comes out of it, and no file makes the
-// reader do worse than leave a line out.
+// FuzzRecords checks that log records round-trip and that a corrupt file at worst loses lines.
 func FuzzRecords(f *testing.F) {
 	f.Add([]byte("one\ntwo\n\nthree"))
 	f.Add([]byte("2026-01-02T15:04:05.000000000Z stdout F x\n"))

@@ -17,8 +17,8 @@ import (
 	"skep/api"
 )
 
-// Where the machine has no cgroups for us the task runs without limits, and the
-// node says why; where it has them the limits hold.
+// With writable cgroups the limits are enforced. Otherwise the task runs without limits and the
+// node reports why.
 func TestMemoryLimit(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder

@@ -52,7 +52,7 @@ func TestLogStreamsAndLines(t *testing.T) {
 	if none := collect(t, c, exec.LogOptions{Since: time.Now()}); len(none) != 0 {
 		t.Errorf("since now: got %s, want nothing", none)
 	}
-	// The file itself is for people.
+	// The file is human-readable.
 	data, err := os.ReadFile(filepath.Join(m.config.Dir, task.GetId(), "log.1"))
 	if err != nil || !strings.Contains(string(data), "Z stdout F out 1\n") {
 		t.Errorf("log.1: got %q, %v; want records of text", data, err)
@@ -94,7 +94,7 @@ func TestFollowAcrossRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	result := make(chan string)
-	go func() { // before there is anything to follow
+	go func() { // start before the log exists
 		var text strings.Builder
 		for message, err := range c.(exec.Logger).Logs(t.Context(), exec.LogOptions{Follow: true}) {
 			if err != nil {
@@ -133,7 +133,7 @@ func TestFollowCancellation(t *testing.T) {
 	if !errors.Is(last, context.Canceled) {
 		t.Errorf("got %v, want context.Canceled", last)
 	}
-	// With a negative tail nothing of what is there is wanted.
+	// A negative tail skips the existing output.
 	for message, err := range c.(exec.Logger).Logs(ended(), exec.LogOptions{Follow: true, Tail: -1}) {
 		if err == nil {
 			t.Errorf("got %q", message.Data)

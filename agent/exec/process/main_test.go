@@ -28,8 +28,7 @@ import (
 	"skep/template"
 )
 
-// The test binary plays three parts besides its own: the parent of a task, what
-// a task runs, and an agent that dies.
+// The test binary also acts as the task shim, as the workload and as an agent to be killed.
 func TestMain(m *testing.M) {
 	// syscall.Exit, since with the race detector os.Exit takes a second.
 	if process.IsShim() {
@@ -43,14 +42,14 @@ func TestMain(m *testing.M) {
 		syscall.Exit(0)
 	}
 	code := m.Run()
-	if left := leftBehind(); len(left) > 0 {
+	if left := leakedProcesses(); len(left) > 0 {
 		fmt.Fprintln(os.Stderr, "processes of tasks were left behind:", left)
 		code = 1
 	}
 	os.Exit(code)
 }
 
-// workload is what tasks of the tests run.
+// workload is the program that test tasks run.
 func workload(name string, args []string) error {
 	switch name {
 	case "run":
@@ -75,20 +74,20 @@ func workload(name string, args []string) error {
 		for s := range signals {
 			fmt.Println("ignored", s)
 		}
-	case "signal": // says which signal it gets, and ends with 7
+	case "signal": // prints the signal it receives and exits with 7
 		signals := make(chan os.Signal, 1)
 		signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGUSR2)
 		fmt.Println("ready")
 		fmt.Println("got", <-signals)
 		syscall.Exit(7)
-	case "slow-child": // ends at once when asked, its child a little later
+	case "slow-child": // exits immediately on a signal; its child exits later
 		child := osexec.Command(os.Args[0], "workload", "grace", args[0])
 		child.Stdout = os.Stdout
 		if err := child.Start(); err != nil {
 			return err
 		}
 		return syscall.Pause()
-	case "grace": // waits for a file after it was asked to end
+	case "grace": // waits for a file after the stop signal
 		signals := make(chan os.Signal, 1)
 		signal.Notify(signals, syscall.SIGTERM)
 		fmt.Println("ready")
@@ -117,7 +116,7 @@ func workload(name string, args []string) error {
 	case "detach":
 		child := osexec.Command(os.Args[0], "workload", "pause")
 		child.Stdout = os.Stdout
-		child.Env = []string{} // it hides where it comes from
+		child.Env = []string{} // hide which task it belongs to
 		child.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 		if err := child.Start(); err != nil {
 			return err
@@ -126,7 +125,7 @@ func workload(name string, args []string) error {
 	case "pause":
 		signal.Ignore(syscall.SIGTERM, syscall.SIGHUP)
 		return syscall.Pause()
-	case "print": // both streams, in turn
+	case "print": // alternates between stdout and stderr
 		for n := range 3 {
 			fmt.Fprintln(os.Stdout, "out", n)
 			fmt.Fprintln(os.Stderr, "err", n)
@@ -187,13 +186,13 @@ func workload(name string, args []string) error {
 		}
 	case "agent": // starts a task and waits to be killed
 		return agent(args[0], args[1], &skep.ProcessSpec{Command: os.Args[0], Args: args[2:]})
-	case "probing": // as an agent that waits for a probe, which hangs
+	case "probing": // an agent that waits for a hung probe
 		spec := running("run")
 		spec.Health = &skep.HealthCheck{Probe: &skep.HealthCheck_Command{Command: &skep.CommandProbe{
 			Argv: []string{executable(), "workload", "hang", args[2]},
 		}}}
 		return agent(args[0], args[1], spec)
-	case "hang": // says its pid in a file
+	case "hang": // writes its PID to a file
 		if err := os.WriteFile(args[0]+".new", []byte(strconv.Itoa(os.Getpid())), 0o600); err != nil {
 			return err
 		}
@@ -207,7 +206,7 @@ func workload(name string, args []string) error {
 	return nil
 }
 
-// serve answers on its port, as healthy as it is told to be.
+// serve runs a server with configurable health on the task's port.
 func serve() error {
 	var sick atomic.Bool
 	mux := http.NewServeMux()
@@ -243,15 +242,15 @@ func agent(dir, id string, spec *skep.ProcessSpec) error {
 	return syscall.Pause()
 }
 
-// prefix is that of the IDs of all tasks of this run of the tests.
+// prefix is the task ID prefix for this test run.
 var prefix = "test" + strconv.Itoa(os.Getpid()) + "x"
 
 var ids atomic.Int64
 
 func newID() string { return prefix + strconv.FormatInt(ids.Add(1), 10) }
 
-// leftBehind returns what of any task of this run is still alive.
-func leftBehind() []string {
+// leakedProcesses returns the task processes of this test run that are still alive.
+func leakedProcesses() []string {
 	var left []string
 	paths, _ := filepath.Glob("/proc/[0-9]*/environ")
 	for _, path := range paths {
@@ -271,7 +270,7 @@ func leftBehind() []string {
 func taskOf(id string, spec *skep.ProcessSpec) *api.Task {
 	payload, err := anypb.New(spec)
 	if err != nil {
-		panic(err) // a message of ours that cannot be encoded
+		panic(err) // the spec is always encodable
 	}
 	return &api.Task{
 		Id: id, ServiceId: "service1", NodeId: "node1", Slot: 2,
@@ -291,15 +290,15 @@ func running(name string, args ...string) *skep.ProcessSpec {
 func executable() string {
 	path, err := os.Executable()
 	if err != nil {
-		panic(err) // a test that does not know itself
+		panic(err) // cannot locate the test binary
 	}
 	return path
 }
 
-// node is where the tasks of the tests run.
+// node describes the test node.
 var node = template.Node{ID: "node1", Hostname: "host1", Platform: template.Platform{Architecture: "x86_64", OS: "linux"}}
 
-// machine is a directory in which executors follow each other.
+// machine is a state directory shared by successive executors.
 type machine struct{ config process.Config }
 
 func newMachine(t testing.TB) *machine {
@@ -311,7 +310,7 @@ func (m *machine) open(t testing.TB) *process.Executor {
 	t.Helper()
 	e, err := process.New(m.config)
 	if err != nil {
-		t.Fatalf("make an executor: %v", err)
+		t.Fatalf("create the executor: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := e.Close(); err != nil {
@@ -345,7 +344,7 @@ func TestConformance(t *testing.T) {
 	exectest.Run(t, func(t *testing.T) exectest.Machine { return newMachine(t) })
 }
 
-// control returns a controller of task, which is gone after the test.
+// control returns a controller for task and removes the task on cleanup.
 func control(t testing.TB, e *process.Executor, task *api.Task, deps exectest.Dependencies) exec.Controller {
 	t.Helper()
 	deps.On = node
@@ -372,8 +371,7 @@ func start(t testing.TB, e *process.Executor, task *api.Task, deps exectest.Depe
 	return c
 }
 
-// lines returns what the task writes, up to the line until, or to its end when
-// that is empty.
+// lines returns the task's output up to the line until, or all of it if until is empty.
 func lines(t testing.TB, c exec.Controller, until string) []string {
 	t.Helper()
 	var out []string
@@ -388,7 +386,7 @@ func lines(t testing.TB, c exec.Controller, until string) []string {
 		}
 	}
 	if until != "" {
-		t.Fatalf("the task ended and never said %q, but %q", until, out)
+		t.Fatalf("the task exited without printing %q; output: %q", until, out)
 	}
 	return out
 }
@@ -404,7 +402,7 @@ func pidOf(t testing.TB, c exec.Controller) int {
 	return int(status.GetPid())
 }
 
-// alive reports whether a process exists and is no zombie.
+// alive reports whether a process exists and is not a zombie.
 func alive(pid int) bool {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -76,7 +76,7 @@ func TestTerminateSkipsGracePeriod(t *testing.T) {
 	wantExit(t, c.Wait(t.Context()), 137, "SIGKILL")
 }
 
-// A shell ends at once when it is asked to; what it started has the grace too.
+// A shell exits immediately on the stop signal. Its children still get the grace period.
 func TestGracePeriodCoversProcessGroup(t *testing.T) {
 	t.Parallel()
 	fifo := filepath.Join(t.TempDir(), "fifo")
@@ -89,7 +89,7 @@ func TestGracePeriodCoversProcessGroup(t *testing.T) {
 	ready(t, c)
 	result := make(chan error)
 	go func() { result <- c.Shutdown(t.Context()) }()
-	// Opens when the child has had its signal.
+	// Blocks until the child has received the signal.
 	gate, err := os.OpenFile(fifo, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -183,7 +183,7 @@ func TestTaskDiesWithShim(t *testing.T) {
 		t.Errorf("wait: got %v, want that the parent was killed", err)
 	}
 	if alive(pid) {
-		t.Errorf("process %d outlived its parent", pid)
+		t.Errorf("process %d outlived its shim", pid)
 	}
 	status, err := c.(exec.ContainerStatuser).ContainerStatus(t.Context())
 	if err != nil || status.GetExitCode() != -1 {
@@ -191,8 +191,7 @@ func TestTaskDiesWithShim(t *testing.T) {
 	}
 }
 
-// Children that the process left in its session are found although neither their
-// parent nor the task's is there any more.
+// Processes left in the task's session are found even after their parent and the shim have exited.
 func TestSweepAfterShimCrash(t *testing.T) {
 	t.Parallel()
 	fifo := filepath.Join(t.TempDir(), "fifo")
