@@ -40,18 +40,22 @@ func UpdateUnfinished(s *api.Service, tasks iter.Seq[*api.Task], node func(id st
 //
 // A change that needs no new tasks, such as scaling, joins an unfinished update instead of
 // superseding it. The spec version stays, so that the update's tasks are still monitored, and a
-// new replica count also applies after a rollback. As in Docker, any change ends a pause.
+// new replica count also applies after a rollback. Scaling also joins an unfinished rollback, which
+// would otherwise be reported as a successful update. As in Docker, any change ends a pause.
 func Updated(s *api.Service, spec *api.ServiceSpec, unfinished bool, now time.Time) *api.Service {
 	v := Shallow(s)
 	v.Spec, v.SpecVersion, v.UpdateStatus = spec, s.GetMeta().GetVersion(), nil
-	if !unfinished {
+	same := sameTemplate(s.GetSpec(), spec)
+	scaled := same && spec.GetReplicated().GetReplicas() != s.GetSpec().GetReplicated().GetReplicas()
+	joinsRollback := scaled && (RollingBack(s) || WasRollingBack(s))
+	if !unfinished && !joinsRollback {
 		v.PreviousSpec, v.PreviousSpecVersion = s.GetSpec(), s.GetSpecVersion()
 		return v
 	}
-	if !sameTemplate(s.GetSpec(), spec) {
+	if !same {
 		return v
 	}
-	if spec.GetReplicated().GetReplicas() != s.GetSpec().GetReplicated().GetReplicas() {
+	if scaled && s.GetPreviousSpec() != nil {
 		v.PreviousSpec = Shallow(s.GetPreviousSpec())
 		v.PreviousSpec.Mode = spec.GetMode()
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/pair"
 	"skep/model"
 	"skep/store"
 )
@@ -59,14 +60,26 @@ func (p *planner) hasCapacity(n *api.Node, spec *api.TaskSpec, old *api.Task) bo
 	}
 	want, has := spec.GetResources().GetReservations(), n.GetDescription().GetResources()
 	cpu, mem, taken := has.GetNanoCpus(), has.GetMemoryBytes(), model.GenericUse{}
-	for t := range p.s.TasksOn(n.GetId()) {
-		if holds(t) && t.GetId() != old.GetId() {
+	for _, t := range p.holders(n) {
+		if t.GetId() != old.GetId() {
 			r := t.GetSpec().GetResources().GetReservations()
 			cpu, mem = cpu-r.GetNanoCpus(), mem-r.GetMemoryBytes()
-			taken.Take(t.GetAssignedGenericResources())
+			if t.GetNodeId() == n.GetId() {
+				taken.Take(t.GetAssignedGenericResources())
+			}
 		}
 	}
 	return cpu >= want.GetNanoCpus() && mem >= want.GetMemoryBytes() && taken.Fits(has.GetGeneric(), want.GetGeneric())
+}
+
+// holders returns the tasks that hold CPU, memory and host ports on the machine of n. The two halves
+// of a pair share them.
+func (p *planner) holders(n *api.Node) []*api.Task {
+	tasks := slices.Collect(p.s.TasksOn(n.GetId()))
+	if partner := pair.PartnerID(n); partner != "" {
+		tasks = slices.AppendSeq(tasks, p.s.TasksOn(partner))
+	}
+	return slices.DeleteFunc(tasks, func(t *api.Task) bool { return !holds(t) })
 }
 
 // holds reports whether t is wanted and holds resources on its node.

@@ -157,10 +157,10 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 	}
 	exit, exits := c.recentExits(tasks)
 	switch {
+	case oldRuns && c.Update.GetCompletedAt() != nil: // the replacement failed or missed its deadline
+		c.fail(last, "the previous version keeps running")
 	case wanted(last) && last.GetStatus().GetState() <= api.TaskState_ASSIGNED && last.GetStatus().GetErr() != "":
 		c.blocked = cmp.Or(c.blocked, last)
-	case oldRuns && !wanted(last) && c.Update.GetCompletedAt() != nil:
-		c.fail(last, "the previous version keeps running")
 	case oldRuns: // the update decides whether to try again
 	case givenUp(c.svc, last, earlier):
 		c.GivenUp++

@@ -3,6 +3,8 @@ package orchestrator
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/model"
 	"skep/store"
@@ -45,4 +47,20 @@ func (p *planner) checkPlacement(service string) {
 			p.out.Again(key{aspect: aspectSlot, id: service, slot: p.view.slotOf(t)})
 		}
 	}
+}
+
+// withLatestPlacement returns the spec with which a task of spec restarts while an update is paused.
+// A task outlives placement changes that its node satisfies, so its own constraints may be obsolete.
+// It then takes the placement of the last good spec.
+func withLatestPlacement(svc *api.Service, spec *api.TaskSpec) *api.TaskSpec {
+	good := svc.GetPreviousSpec().GetTask()
+	if model.WasRollingBack(svc) {
+		good = svc.GetSpec().GetTask()
+	}
+	moved := model.Shallow(spec)
+	moved.Placement = good.GetPlacement()
+	if proto.Equal(moved, good) && !proto.Equal(spec, svc.GetSpec().GetTask()) {
+		return good
+	}
+	return spec
 }

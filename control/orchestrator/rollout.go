@@ -119,6 +119,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		if !occupies(t) {
 			continue
 		}
+		before := last
 		last = t
 		switch {
 		case !wanted(t):
@@ -130,6 +131,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		}
 		g.unsettled = g.unsettled || t.GetDesiredState() < api.TaskState_RUNNING
 		if model.Updating(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex() {
+			g.spare = g.isSpare(before, t)
 			g.observe(svc, r, t)
 		}
 	}
@@ -178,7 +180,7 @@ func (p *planner) deadlineStart(svc *api.Service, starting *api.Task, tasks []*a
 
 // observe accounts for a task created by the update.
 func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task) {
-	g.updated, g.spare = true, model.Replaces(t) == ""
+	g.updated = true
 	reach := func(when time.Time) {
 		if g.reached.IsZero() || when.Before(g.reached) {
 			g.reached = when

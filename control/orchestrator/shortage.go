@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -37,6 +38,22 @@ func displaced(svc *api.Service, tasks []*api.Task) string {
 		}
 	}
 	return inherited
+}
+
+// isSpare reports whether the update created t without displacing an assigned task. before is the
+// preceding task of the slot, or nil. It decides for the tasks of an older manager, which does not set
+// model.ReplacesLabel.
+func (g *progress) isSpare(before, t *api.Task) bool {
+	switch {
+	case model.Replaces(t) != "":
+		return false
+	case g.updated:
+		return g.spare || !model.EndedByItself(before)
+	case !assigned(before) || before.GetStatus().GetAppliedAt() == nil: // no agent reported on it
+		return true
+	}
+	reason := model.WhyStopped(before)
+	return !wanted(before) && !strings.HasPrefix(reason, reasonUpdated) && !strings.HasPrefix(reason, reasonRolledBack)
 }
 
 // excused returns the slots with an unplaceable task that the update does not wait for.

@@ -28,8 +28,9 @@ func (p *planner) mustStopFirst(svc *api.Service) func(slotID) bool {
 		}
 	}
 	eligible := func(n *api.Node) bool {
+		takesPort := func(t *api.Task) bool { return t.GetServiceId() != svc.GetId() && hasPort(t, ports) }
 		return n.GetStatus().GetState() == api.NodeStatus_READY && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE &&
-			model.Suits(n, spec)
+			model.Suits(n, spec) && (len(ports) == 0 || !slices.ContainsFunc(p.holders(n), takesPort))
 	}
 	if svc.GetSpec().GetGlobal() == nil {
 		for n := range p.s.Nodes.All() {

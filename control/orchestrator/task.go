@@ -131,7 +131,7 @@ func (p *planner) newTask(svc *api.Service, at slotID) *api.Task {
 	}
 	if model.UpdatePaused(svc) { // do not spread a spec that may be broken
 		if last := incumbent(svc, others); last != nil && p.missingDependency(last.GetSpec()) == "" {
-			t.Spec, t.SpecVersion = last.GetSpec(), last.GetSpecVersion()
+			t.Spec, t.SpecVersion = withLatestPlacement(svc, last.GetSpec()), last.GetSpecVersion()
 		} else if !model.WasRollingBack(svc) && svc.GetPreviousSpec() != nil {
 			t.Spec, t.SpecVersion = svc.GetPreviousSpec().GetTask(), svc.GetPreviousSpecVersion()
 		}

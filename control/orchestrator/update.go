@@ -105,15 +105,18 @@ func (p *planner) update(svc *api.Service, k key) {
 	}
 }
 
-// reasonUpdated starts the stop reason of a task that an update replaced.
-const reasonUpdated = "the service was updated"
+// These start the stop reason of a task that an update replaced. They are read back from stored tasks.
+const (
+	reasonUpdated    = "the service was updated"
+	reasonRolledBack = "the service was rolled back"
+)
 
 // replace creates a task of the current spec in a slot. Unless the order is start-first, it also stops
 // the old task.
 func (p *planner) replace(svc *api.Service, at slotID, r *rollout) {
 	reason := reasonUpdated
 	if model.RollingBack(svc) {
-		reason = "the service was rolled back"
+		reason = reasonRolledBack
 	}
 	startFirst := r.config.GetOrder() == api.UpdateConfig_START_FIRST
 	if _, known := p.stopFirst[svc.GetId()]; startFirst && !known {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
@@ -106,6 +107,7 @@ func (w *world) checkSettled() {
 	for svc := range s.Services.All() {
 		w.checkSlots(s, svc)
 		w.checkJob(s, svc)
+		w.checkStatus(s, svc)
 	}
 	for n := range s.Nodes.All() {
 		if keeps, all := w.reserved(n, true), n.GetDescription().GetResources().GetNanoCpus(); keeps > all {
@@ -272,6 +274,9 @@ func (w *world) checkHealed() {
 		}
 		if got != want {
 			w.fail("%s did not converge: %d of %d tasks", svc.GetId(), got, want)
+		}
+		if c := statusOf(s, svc); c.GetState() != skep.ServiceConvergence_CONVERGED {
+			w.fail("%s has converged, but its status is {%v}", svc.GetId(), c)
 		}
 	}
 }

@@ -8,9 +8,13 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/api/skep"
+	"skep/control/orchestrator"
+	"skep/internal/pair"
 	"skep/internal/testing/sim"
 	"skep/loop/looptest"
 	"skep/model"
+	"skep/store"
 )
 
 // scenario runs all loops for a service named web, with prompt agents. The image decides what a task
@@ -94,6 +98,14 @@ func (s *scenario) expect(state api.UpdateStatus_UpdateState, running string) {
 	s.check(gotState == state && got == running, "got %s with %q, want %s with %q", gotState, got, state, running)
 }
 
+func (s *scenario) expectStatus(want skep.ServiceConvergence_State) {
+	s.t.Helper()
+	snapshot := s.Store.Read()
+	svc, _ := snapshot.Services.Get("web")
+	got := orchestrator.Convergence(svc, snapshot.TasksOf("web"), &snapshot.Nodes)
+	s.check(got.GetState() == want, "got status {%v}, want %s", got, want)
+}
+
 func TestRollbackReturnsToLastGoodSpec(t *testing.T) {
 	for change, want := range map[string]string{
 		"service web replicas=2":            "a:good a:good",
@@ -156,6 +168,7 @@ func TestExpectedExitCompletesUpdate(t *testing.T) {
 			s := newScenario(t, "node a; service web update.failure=rollback "+options)
 			s.do("service web image=once-2", 20)
 			s.expect(api.UpdateStatus_COMPLETED, "")
+			s.expectStatus(skep.ServiceConvergence_CONVERGED)
 			s.check(slices.Equal(s.started[1:], []string{"once-2"}), "started %v", s.started)
 		})
 	}
@@ -264,4 +277,62 @@ func TestPausedStartFirstRestartsOldVersion(t *testing.T) {
 	s.do("service web image=bad", 5)
 	s.do("task t1 FAILED", 10)
 	s.expect(api.UpdateStatus_PAUSED, "a:1")
+}
+
+func TestScalingJoinsRollback(t *testing.T) {
+	for _, change := range []string{"service web replicas=2", "pause web; service web replicas=2"} {
+		t.Run(change, func(t *testing.T) {
+			s := newScenario(t, "node a; service web image=good update.failure=rollback")
+			s.do("service web image=bad", 2)
+			s.expect(api.UpdateStatus_ROLLBACK_STARTED, "a:good")
+			s.do(change, 10)
+			s.expect(api.UpdateStatus_ROLLBACK_COMPLETED, "a:good a:good")
+		})
+	}
+}
+
+func TestPausedUpdateRestartsWithLatestConstraints(t *testing.T) {
+	s := newScenario(t, "node a old=y new=y; service web replicas=2 image=1 constraint=node.labels.old==y")
+	s.do("service web constraint=none constraint=node.labels.new==y; settle; node a old=n; settle; service web image=bad", 5)
+	s.do("task t2 FAILED", 10)
+	s.expect(api.UpdateStatus_PAUSED, "a:1")
+}
+
+func TestStartFirstSeesOtherServices(t *testing.T) {
+	const web = "; settle; service web image=1 update.order=start-first "
+	paired := fmt.Sprintf("node a cpu=2 %sswarmd=b; node b cpu=2 %[1]sengine=a; ", pair.LabelPrefix)
+	for name, script := range map[string]string{
+		"host port":   "node a; node b; service other port=80 constraint=node.hostname==b" + web + "port=80",
+		"paired node": paired + "service other cpu=1 constraint=node.hostname==b" + web + "cpu=1 constraint=node.hostname==a",
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScenario(t, script)
+			s.do("service web image=2", 10)
+			s.expect(api.UpdateStatus_COMPLETED, "a:2")
+		})
+	}
+}
+
+func TestUpdateOfOlderLeaderStopsAtShortage(t *testing.T) {
+	s := newScenario(t, "node a; service web replicas=2 image=1 deadline=10s")
+	s.do("service web constraint=node.labels.zone==typo", 2)
+	s.Do(t, func(tx *store.Tx) error {
+		task, _ := tx.Tasks.Get("t3")
+		task = model.Shallow(task)
+		task.Annotations = nil // older managers do not set model.ReplacesLabel
+		return tx.Update(task)
+	})
+	s.do("lead", 15)
+	s.expect(api.UpdateStatus_PAUSED, "a:1")
+}
+
+func TestAbandonedHandoverFails(t *testing.T) {
+	for _, change := range []string{"image=bad", "image=slow", "constraint=node.labels.zone==typo"} {
+		t.Run(change, func(t *testing.T) {
+			s := newScenario(t, "node a; service web image=1 deadline=8s update.order=start-first update.failure=continue")
+			s.do("service web "+change, 20)
+			s.expect(api.UpdateStatus_COMPLETED, "a:1")
+			s.expectStatus(skep.ServiceConvergence_FAILED)
+		})
+	}
 }

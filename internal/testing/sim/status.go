@@ -1,0 +1,30 @@
+package sim
+
+import (
+	"skep/api"
+	"skep/api/skep"
+	"skep/control/orchestrator"
+	"skep/model"
+	"skep/store"
+)
+
+func statusOf(s *store.Snapshot, svc *api.Service) *skep.ServiceConvergence {
+	return orchestrator.Convergence(svc, s.TasksOf(svc.GetId()), &s.Nodes)
+}
+
+// checkStatus checks that the status that users see agrees with the idle loops: a service is
+// progressing only while something is left to happen, and converged only if no replica has yet to start.
+func (w *world) checkStatus(s *store.Snapshot, svc *api.Service) {
+	busy, starting := model.Updating(svc), false
+	for t := range s.TasksOf(svc.GetId()) {
+		steady := runs(t) && t.GetDesiredState() == api.TaskState_RUNNING
+		busy = busy || wanted(t) && !steady && !completed(t) || !ended(t) && !steady
+		starting = starting || live(t) && !runs(t) && t.GetSlot() > 0
+	}
+	switch c := statusOf(s, svc); {
+	case c.GetState() == skep.ServiceConvergence_PROGRESSING && !busy:
+		w.fail("nothing is left to happen to %s, but its status is {%v}", svc.GetId(), c)
+	case c.GetState() == skep.ServiceConvergence_CONVERGED && starting:
+		w.fail("a replica of %s has yet to start, but its status is {%v}", svc.GetId(), c)
+	}
+}
