@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/control/orchestrator"
 	"skep/internal/escape"
 	"skep/model"
 )
@@ -39,6 +40,7 @@ func (a *app) serviceWait() *cobra.Command {
 func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error {
 	w := serviceWaiter{
 		name: serviceName(svc), kind: "service", goal: "converge", stable: flags.stable,
+		failedEarlier:  orchestrator.FailedInEverySlot(svc.GetUpdateStatus()),
 		expectRollback: model.RollingBack(svc) || svc.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED,
 	}
 	if w.job = model.Job(svc.GetSpec()); w.job {
@@ -84,6 +86,7 @@ type serviceWaiter struct {
 	name, kind, goal string
 	job              bool
 	expectRollback   bool // a rollback began before the wait, so its completion is no failure
+	failedEarlier    bool // an update failed before the wait, so only the present state counts
 	stable           time.Duration
 
 	previous  *skep.ServiceConvergence
@@ -97,6 +100,8 @@ func (w *serviceWaiter) step(now time.Time, c *skep.ServiceConvergence) (step, e
 	case c.Update.GetState() == api.UpdateStatus_ROLLBACK_COMPLETED && !w.expectRollback:
 		return step{}, exitf(ExitFailed, "service %s was rolled back: %s\nSee 'swarmctl service ps --all %[1]s'.",
 			w.name, escape.Line(strings.TrimPrefix(c.Update.Message, "rollback completed: ")))
+	case c.State == skep.ServiceConvergence_CONVERGED && orchestrator.FailedInEverySlot(c.Update) && !w.failedEarlier:
+		return step{}, exitf(ExitFailed, "service %s failed to converge: %s\nSee 'swarmctl service ps --all %[1]s'.", w.name, c.Update.Message)
 	case c.State == skep.ServiceConvergence_FAILED:
 		see := fmt.Sprintf("'swarmctl %s ps --all %s'", w.kind, w.name)
 		if c.FailedTaskId != "" {

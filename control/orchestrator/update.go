@@ -184,6 +184,14 @@ func (p *planner) missingDependency(spec *api.TaskSpec) string {
 	return ""
 }
 
+const outcomeAllFailed = "completed with failures: a new task failed in every slot"
+
+// FailedInEverySlot reports whether an update completed only because its failure action is continue.
+// The service may still look converged between two crashes, or recover later.
+func FailedInEverySlot(status *api.UpdateStatus) bool {
+	return status.GetMessage() == "update "+outcomeAllFailed
+}
+
 func (p *planner) complete(svc *api.Service, r *rollout) {
 	old := 0
 	for _, g := range r.slots {
@@ -192,6 +200,8 @@ func (p *planner) complete(svc *api.Service, r *rollout) {
 	outcome := "completed"
 	if old > 0 {
 		outcome = fmt.Sprintf("completed with failures: %d old task(s) still running", old)
+	} else if r.config.GetFailureAction() == api.UpdateConfig_CONTINUE && r.updated > 0 && len(r.failed) == r.updated {
+		outcome = outcomeAllFailed
 	}
 	if model.RollingBack(svc) {
 		message := "rollback " + outcome
