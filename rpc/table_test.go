@@ -54,6 +54,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterServiceInsightServer(r, skep.UnimplementedServiceInsightServer{})
 	skep.RegisterRecoveryServer(r, skep.UnimplementedRecoveryServer{})
 	skep.RegisterRolloutServer(r, skep.UnimplementedRolloutServer{})
+	skep.RegisterPairingServer(r, skep.UnimplementedPairingServer{})
 }
 
 // own registers the socket-only services.
