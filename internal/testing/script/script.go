@@ -52,7 +52,7 @@ func Until(ts *testscript.TestScript, neg bool, args []string) {
 		defer cancel()
 		c := exec.CommandContext(ctx, lookPath(ts, command[0]), command[1:]...)
 		c.Dir, c.Stdout, c.Stderr, c.WaitDelay = ts.MkAbs("."), &out, &errs, time.Second
-		for _, name := range []string{"PATH", "HOME", "WORK", "TMPDIR", "GORACE", "SWARM_SOCKET"} {
+		for _, name := range []string{"PATH", "HOME", "WORK", "TMPDIR", "GORACE", "SWARM_SOCKET", "DOCKER_HOST"} {
 			c.Env = append(c.Env, name+"="+ts.Getenv(name))
 		}
 		err := c.Run()
