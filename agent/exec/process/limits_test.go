@@ -58,7 +58,7 @@ func TestDelegatedCgroupV1(t *testing.T) {
 	var groups []string
 	script := "set -e"
 	for _, controller := range []string{"cpu", "memory"} {
-		dir, err := os.MkdirTemp("/sys/fs/cgroup/"+controller, "skep-test-")
+		dir, err := os.MkdirTemp("/sys/fs/cgroup/"+controller, "skep-test-") //nolint:usetesting // creates a cgroup
 		if err != nil {
 			t.Skip("needs root and cgroup v1:", err)
 		}

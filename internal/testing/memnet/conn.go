@@ -78,7 +78,7 @@ func (l *link) delay(r *rand.Rand) time.Duration {
 		d += time.Duration(r.Int64N(int64(l.Jitter)))
 	}
 	if l.Loss > 0 {
-		for backoff := retransmitMin; r.Float64() < l.Loss && backoff < retransmitMax; backoff *= 2 {
+		for backoff := minRetransmit; r.Float64() < l.Loss && backoff < maxRetransmit; backoff *= 2 {
 			d += backoff
 		}
 	}
@@ -180,7 +180,7 @@ func (d *direction) changed() {
 	if !d.blocked() && !d.blockedSince.IsZero() {
 		// TCP backs off exponentially, so the next retransmission can be as far away as the outage was long.
 		now := time.Now()
-		limit := min(max(now.Sub(d.blockedSince), retransmitMin), retransmitMax)
+		limit := min(max(now.Sub(d.blockedSince), minRetransmit), maxRetransmit)
 		next := now.Add(time.Duration(d.rand.Int64N(int64(limit))))
 		for i := range d.inFlight {
 			if d.inFlight[i].at.Before(next) {

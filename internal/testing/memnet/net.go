@@ -11,9 +11,9 @@ import (
 const (
 	// DefaultWindow is the maximum number of unread bytes in one direction.
 	DefaultWindow = 256 << 10
-	// retransmitMin and retransmitMax bound the retransmission timeout, as on Linux.
-	retransmitMin = 200 * time.Millisecond
-	retransmitMax = 120 * time.Second
+	// minRetransmit and maxRetransmit bound the retransmission timeout, as on Linux.
+	minRetransmit = 200 * time.Millisecond
+	maxRetransmit = 120 * time.Second
 )
 
 // Link describes one direction between two hosts. The zero value delivers instantly.
