@@ -6,16 +6,6 @@ import (
 	"skep/api"
 )
 
-// Holding is the former name of AssignmentDigest.
-//
-// Deprecated: Use [AssignmentDigest].
-type Holding = AssignmentDigest
-
-// Summer is the former name of AssignmentHasher.
-//
-// Deprecated: Use [AssignmentHasher].
-type Summer = AssignmentHasher
-
 // SameToItself is the former name of SameNodeForAgent.
 //
 // Deprecated: Use [SameNodeForAgent].
