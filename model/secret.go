@@ -114,7 +114,7 @@ func checkSameDriver(field string, before, after *api.Driver) error {
 	if after.GetName() == "" || proto.Equal(before, after) {
 		return nil
 	}
-	return Errorf(Invalid, "%s cannot change from %.80q to %.80q: only labels may be updated; create a replacement and update the services that use it", field, before.GetName(), after.GetName())
+	return Errorf(Invalid, "%s cannot change from %.80q to %.80q: only updates to Labels are allowed; create a replacement and update the services that use it", field, before.GetName(), after.GetName())
 }
 
 func checkOnlyLabels(what string, before, after *api.Annotations, oldData, newData []byte) error {
@@ -122,7 +122,7 @@ func checkOnlyLabels(what string, before, after *api.Annotations, oldData, newDa
 		return Errorf(Invalid, "%s %.80q cannot be renamed to %.80q: only labels may change", what, before.GetName(), after.GetName())
 	}
 	if len(newData) > 0 && !bytes.Equal(oldData, newData) {
-		return Errorf(Invalid, "the data of %s %.80q cannot change: only labels may be updated; create a replacement and update the services that use it", what, before.GetName())
+		return Errorf(Invalid, "the data of %s %.80q cannot change: only updates to Labels are allowed; create a replacement and update the services that use it", what, before.GetName())
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func TestSecretDataIsRedacted(t *testing.T) {
 	refused(t, err, codes.Aborted, "update out of sequence")
 	got.Spec.Data = []byte("other")
 	_, err = m.UpdateSecret(m.ctx, &api.UpdateSecretRequest{SecretID: secret.ID, SecretVersion: &updated.Meta.Version, Spec: &got.Spec})
-	refused(t, err, codes.InvalidArgument, "only labels may")
+	refused(t, err, codes.InvalidArgument, "only updates to Labels are allowed")
 }
 
 func TestConfigDataIsReturned(t *testing.T) {
