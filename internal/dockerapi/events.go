@@ -185,7 +185,7 @@ func readEvents(body io.ReadCloser, handle func(event)) error {
 func sendEvents(w http.ResponseWriter, batch []event) bool {
 	flush := http.NewResponseController(w).Flush
 	for _, e := range batch {
-		if newEncoder(w).Encode(e) != nil || flush() != nil {
+		if json.NewEncoder(w).Encode(e) != nil || flush() != nil {
 			return false
 		}
 	}

@@ -14,10 +14,20 @@ const jsonType = "application/json"
 const listBufferSize = 64 << 10
 
 // newEncoder leaves HTML characters unescaped, since docker inspect prints responses verbatim.
+// It writes no newlines: shell scripts expect a whole list on one line.
 func newEncoder(w io.Writer) *json.Encoder {
-	e := json.NewEncoder(w)
+	e := json.NewEncoder(newlineTrimmer{w})
 	e.SetEscapeHTML(false)
 	return e
+}
+
+type newlineTrimmer struct{ io.Writer }
+
+func (w newlineTrimmer) Write(p []byte) (int, error) {
+	if n, err := w.Writer.Write(bytes.TrimSuffix(p, []byte("\n"))); err != nil {
+		return n, err
+	}
+	return len(p), nil
 }
 
 func marshal[T any](v T) (json.RawMessage, error) {
@@ -33,21 +43,24 @@ func writeJSON[T any](w http.ResponseWriter, code int, v T) error {
 	}
 	w.Header().Set("Content-Type", jsonType)
 	w.WriteHeader(code)
-	_, _ = w.Write(body) // fails only if the client is gone
+	_, _ = w.Write(append(body, '\n')) // fails only if the client is gone
 	return nil
 }
 
 // writeList converts and encodes one element at a time, so the response is never held in memory.
 func writeList[T, D any](w http.ResponseWriter, items []T, toDocker func(T) D) {
+	writeArray(w, items, func(out io.Writer, item T) error { return newEncoder(out).Encode(toDocker(item)) })
+}
+
+func writeArray[T any](w http.ResponseWriter, items []T, write func(io.Writer, T) error) {
 	w.Header().Set("Content-Type", jsonType)
 	out := bufio.NewWriterSize(w, listBufferSize)
-	encoder := newEncoder(out)
 	out.WriteByte('[')
 	for i, item := range items {
 		if i > 0 {
 			out.WriteByte(',')
 		}
-		if encoder.Encode(toDocker(item)) != nil {
+		if write(out, item) != nil {
 			return // the unterminated array tells the client
 		}
 	}

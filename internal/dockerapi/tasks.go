@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"skep/api"
-	"skep/internal/dockerapi/convert"
 	"skep/model"
 )
 
@@ -41,12 +40,7 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 	if want.NodeIds, err = findIDs(ctx, f["node"], h.findNode); err != nil {
 		return err
 	}
-	resp, err := h.control.ListTasks(ctx, &api.ListTasksRequest{Filters: want})
-	if err != nil {
-		return err
-	}
-	writeList(w, resp.Tasks, convert.Task)
-	return nil
+	return h.writeTaskList(ctx, w, &api.ListTasksRequest{Filters: want})
 }
 
 // runtimes returns the runtimes to list. Network attachments and plugins are hidden by default.

@@ -38,7 +38,7 @@ func Task(t *api.Task) swarm.Task {
 		Status:       taskStatus(t.GetStatus()),
 		DesiredState: taskStates[t.GetDesiredState()],
 		NetworksAttachments: each(t.GetNetworks(), func(a *api.NetworkAttachment) swarm.NetworkAttachment {
-			return swarm.NetworkAttachment{Network: TaskNetwork(a.Network), Addresses: parsable(a.Addresses, netip.ParsePrefix)}
+			return swarm.NetworkAttachment{Network: TaskNetwork(a.Network), Addresses: TaskAddresses(a)}
 		}),
 		GenericResources: each(t.GetAssignedGenericResources(), genericResource),
 		Volumes: each(t.GetVolumes(), func(v *api.VolumeAttachment) swarm.VolumeAttachment {
@@ -49,6 +49,11 @@ func Task(t *api.Task) swarm.Task {
 		out.JobIteration = &swarm.Version{Index: i.Index}
 	}
 	return out
+}
+
+// TaskAddresses returns a task's addresses on one network.
+func TaskAddresses(a *api.NetworkAttachment) []netip.Prefix {
+	return parsable(a.GetAddresses(), netip.ParsePrefix)
 }
 
 func taskStatus(s *api.TaskStatus) swarm.TaskStatus {
