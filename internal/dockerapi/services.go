@@ -71,14 +71,10 @@ func (h *Handler) serviceStatuses(ctx context.Context, services []*api.Service) 
 }
 
 func (h *Handler) inspectService(w http.ResponseWriter, r *http.Request) error {
-	s, err := h.findService(r.Context(), r.PathValue("id"))
-	if err != nil {
-		return err
-	}
 	if boolParam(r, "insertDefaults") {
-		s.Spec = model.WithDefaults(s.Spec)
+		return inspect(h.findService, convert.ServiceWithDefaults)(w, r)
 	}
-	return writeJSON(w, http.StatusOK, convert.Service(s))
+	return inspect(h.findService, convert.Service)(w, r)
 }
 
 // serviceBody is the body of a create or update request.

@@ -83,8 +83,14 @@ func (h *Handler) unlockSwarm(_ http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if _, err := ca.ParseUnlockKey(body.UnlockKey); err != nil {
+		return invalid("%v", err)
+	}
 	_, err = h.local.Unlock(r.Context(), &skep.UnlockRequest{UnlockKey: body.UnlockKey})
-	if status.Code(err) == codes.FailedPrecondition {
+	switch s := status.Convert(err); s.Code() {
+	case codes.InvalidArgument:
+		return errorf(http.StatusUnauthorized, "%s", s.Message())
+	case codes.FailedPrecondition:
 		return errorf(http.StatusConflict, "swarm is not locked")
 	}
 	return err

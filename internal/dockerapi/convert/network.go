@@ -18,6 +18,7 @@ const SwarmScope = "swarm"
 func Network(n *api.Network) network.Network {
 	spec := n.GetSpec()
 	state, ipam := cmp.Or(n.GetDriverState(), spec.GetDriverConfig()), cmp.Or(n.GetIpam(), spec.GetIpam())
+	subnets := append([]network.IPAMConfig{}, each(ipam.GetConfigs(), subnet)...) // never null
 	return network.Network{
 		Name:       spec.GetAnnotations().GetName(),
 		ID:         n.GetId(),
@@ -26,7 +27,7 @@ func Network(n *api.Network) network.Network {
 		Driver:     state.GetName(),
 		EnableIPv4: true,
 		EnableIPv6: spec.GetIpv6Enabled(),
-		IPAM:       network.IPAM{Driver: ipam.GetDriver().GetName(), Options: ipam.GetDriver().GetOptions(), Config: each(ipam.GetConfigs(), subnet)},
+		IPAM:       network.IPAM{Driver: ipam.GetDriver().GetName(), Options: ipam.GetDriver().GetOptions(), Config: subnets},
 		Internal:   spec.GetInternal(),
 		Attachable: spec.GetAttachable(),
 		Ingress:    model.IsIngress(spec),

@@ -1,6 +1,8 @@
 package convert
 
 import (
+	"cmp"
+
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/proto"
 
@@ -44,6 +46,18 @@ func Service(s *api.Service) swarm.Service {
 	}
 	if j := s.GetJobStatus(); j != nil {
 		out.JobStatus = &swarm.JobStatus{JobIteration: swarm.Version{Index: j.JobIteration.GetIndex()}, LastExecution: timestamp(j.LastExecution)}
+	}
+	return out
+}
+
+// ServiceWithDefaults is like Service, but fills in the spec's defaults and empty sections.
+func ServiceWithDefaults(s *api.Service) swarm.Service {
+	out := Service(s)
+	out.Spec = ServiceSpec(model.WithDefaults(s.GetSpec()))
+	if t := &out.Spec.TaskTemplate; t.Runtime == swarm.RuntimeContainer {
+		t.Resources = cmp.Or(t.Resources, &swarm.ResourceRequirements{})
+		t.Placement = cmp.Or(t.Placement, &swarm.Placement{})
+		t.ContainerSpec.DNSConfig = cmp.Or(t.ContainerSpec.DNSConfig, &swarm.DNSConfig{})
 	}
 	return out
 }

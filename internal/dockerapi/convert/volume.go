@@ -1,6 +1,7 @@
 package convert
 
 import (
+	"slices"
 	"time"
 
 	"github.com/moby/moby/api/types/volume"
@@ -44,6 +45,8 @@ func Volume(v *api.Volume) volume.Volume {
 			return &volume.PublishStatus{NodeID: s.NodeId, State: publishStates[s.State], PublishContext: s.PublishContext}
 		}),
 	}
+	// An entry without a node tracks the creation of the volume itself.
+	cluster.PublishStatus = slices.DeleteFunc(cluster.PublishStatus, func(s *volume.PublishStatus) bool { return s.NodeID == "" })
 	if i := v.GetVolumeInfo(); i != nil {
 		cluster.Info = &volume.Info{
 			CapacityBytes:      i.CapacityBytes,
