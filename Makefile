@@ -101,6 +101,17 @@ test-engines: build ## Test with real Docker Engines (needs root, docker.io, doc
 test-engines-slow: build ## Run the engine scripts that take minutes each.
 	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -parallel=1 -timeout=60m -run=TestSlow .
 
+.PHONY: test-docker-api-versions
+test-docker-api-versions: build ## Compare the Docker API with engines 26 and 28, which it downloads.
+	for v in 26 28; do \
+		tools/get-engine $$v $(BIN)/engine$$v; \
+		PATH=$(BIN)/engine$$v/bin:$$PATH SKEP_BIN=$(BIN) $(GO) test -C test/engines -count=1 -timeout=20m -run='TestDifferential|TestScripts/docker-api' .; \
+	done
+
+.PHONY: bench-docker-api
+bench-docker-api: build ## Measure the Docker API beside a stock manager (BENCH_SERVICES=1000; needs root).
+	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestDockerAPINumbers .
+
 .PHONY: bench-engines
 bench-engines: build ## Compare join and container start times with stock Docker.
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestNumbers .
