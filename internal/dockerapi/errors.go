@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 
 	"github.com/moby/moby/api/types/common"
@@ -30,6 +31,13 @@ func errorf(code int, format string, args ...any) *httpError {
 
 func invalid(format string, args ...any) *httpError {
 	return errorf(http.StatusBadRequest, format, args...)
+}
+
+// reject drains the request body before it answers. Otherwise the connection may close while the
+// client is still writing, and the client reports a broken pipe instead of e.
+func reject(w http.ResponseWriter, r *http.Request, e *httpError) {
+	_, _ = io.CopyN(io.Discard, r.Body, maxBody)
+	writeError(w, e)
 }
 
 func writeError(w http.ResponseWriter, e *httpError) {

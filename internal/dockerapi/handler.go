@@ -65,7 +65,7 @@ func New(cfg Config) *Handler {
 	for pattern, serve := range h.routes() {
 		h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			if err := serve(w, r); err != nil {
-				writeError(w, h.classify(r.Context(), err))
+				reject(w, r, h.classify(r.Context(), err))
 			}
 		})
 	}
@@ -156,13 +156,13 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, err := url.ParseQuery(r.URL.RawQuery)
 	switch {
 	case versions.LessThan(requested, minAPIVersion):
-		writeError(w, invalid("client version %s is too old. Minimum supported API version is %s", requested, minAPIVersion))
+		reject(w, r, invalid("client version %s is too old. Minimum supported API version is %s", requested, minAPIVersion))
 	case versions.GreaterThan(requested, maxAPIVersion):
-		writeError(w, invalid("client version %s is too new. Maximum supported API version is %s", requested, maxAPIVersion))
+		reject(w, r, invalid("client version %s is too new. Maximum supported API version is %s", requested, maxAPIVersion))
 	case err != nil: // URL.Query would silently drop the parameter
-		writeError(w, invalid("invalid query string: %v", err))
+		reject(w, r, invalid("invalid query string: %v", err))
 	case !utf8.ValidString(r.URL.Path):
-		writeError(w, invalid("the path is not valid UTF-8"))
+		reject(w, r, invalid("the path is not valid UTF-8"))
 	default:
 		http.StripPrefix(prefix, h.mux).ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), versionKey{}, requested)))
 	}

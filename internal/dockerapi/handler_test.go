@@ -263,3 +263,13 @@ func FuzzRequests(f *testing.F) {
 		})
 	})
 }
+
+func TestRejectedRequestsAreDrained(t *testing.T) {
+	for _, target := range []string{"/swarm/join", "/containers/create", "/v1.1/services/create"} {
+		w, body := httptest.NewRecorder(), strings.NewReader(webSpec)
+		dockerapi.New(dockerapi.Config{}).ServeHTTP(w, httptest.NewRequest(http.MethodPost, target, body))
+		if w.Code < 400 || body.Len() > 0 {
+			t.Errorf("%s: status %d with %d bytes unread", target, w.Code, body.Len())
+		}
+	}
+}
