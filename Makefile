@@ -112,6 +112,10 @@ test-docker-api-versions: build ## Compare the Docker API with engines 26 and 28
 bench-docker-api: build ## Measure the Docker API beside a stock manager (BENCH_SERVICES=1000; needs root).
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestDockerAPINumbers .
 
+.PHONY: test-takeover
+test-takeover: build ## Run all takeover cases and faults (SKEP_ENGINES=DIR:DIR adds other dockerd versions).
+	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -v -timeout=90m -run=TestTakeover .
+
 .PHONY: bench-engines
 bench-engines: build ## Compare join and container start times with stock Docker.
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestNumbers .

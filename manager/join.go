@@ -70,7 +70,7 @@ func (m *Manager) requestJoin(ctx context.Context, addr string) (*raft.JoinInfo,
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	if err := requireSkepManager(ctx, conn); err != nil {
+	if err := m.checkJoin(ctx, conn); err != nil {
 		return nil, err
 	}
 	return join(metadata.AppendToOutgoingContext(ctx, ca.VersionMetadata, m.cfg.Version), conn, m.cfg.Addr)
@@ -85,8 +85,7 @@ func join(ctx context.Context, conn grpc.ClientConnInterface, addr string) (*raf
 }
 
 // requireSkepManager returns a FailedPrecondition error if conn leads to a Docker manager. Docker
-// would add this manager as a voter immediately, and then lose quorum because the two cannot share
-// a log.
+// would add this manager as a voter immediately, without the checks and the backup of a takeover.
 //
 // The probe is a replication stream without a hello. It has no side effects, and every version of
 // Skep rejects it with InvalidArgument.
@@ -103,7 +102,7 @@ func requireSkepManager(ctx context.Context, conn grpc.ClientConnInterface) erro
 		return nil
 	case codes.Unimplemented:
 		return status.Error(codes.FailedPrecondition, "this swarm is managed by Docker, and swarmd cannot be one of its managers: "+
-			"remove this node with 'docker node rm --force', then join with the worker token and an empty state directory")
+			"remove this node with 'docker node rm --force', then join with the worker token and an empty state directory, or use --takeover")
 	default:
 		return err
 	}

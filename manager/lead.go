@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skep/internal/backoff"
+	"skep/internal/takeover"
 	"skep/loop"
 )
 
@@ -119,6 +120,9 @@ type component struct {
 func (m *Manager) serve(ctx context.Context) error {
 	if err := m.bootstrap(ctx); err != nil {
 		return fmt.Errorf("initialize the swarm: %w", err)
+	}
+	if err := takeover.PrepareLeader(ctx, m.store); err != nil {
+		return fmt.Errorf("prepare to lead Docker managers: %w", err)
 	}
 	if m.forcing {
 		if err := m.demoteLost(ctx); err != nil {

@@ -16,9 +16,11 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/ca"
 	"skep/control/issuer"
 	"skep/gossip"
+	"skep/internal/takeover"
 	"skep/internal/version"
 	"skep/loop"
 	"skep/model"
@@ -76,6 +78,10 @@ type Config struct {
 	GossipYields bool
 	// Paired is set if the node has its own engine, which serves as the seed instead.
 	Paired bool
+	// Takeover allows joining a raft group of Docker managers.
+	Takeover bool
+	// DescribeHost, if set, identifies this node's engine and sockets for a takeover.
+	DescribeHost func(context.Context) (*skep.DescribeHostResponse, error)
 	// Version is reported to other managers.
 	Version string
 	// Refused, if set, returns why the other managers reject this node, or "" if they do not.
@@ -118,6 +124,9 @@ type Manager struct {
 	services services
 	issuer   *issuer.Issuer
 	seed     *gossip.Seed // nil unless Config.Gossip is set
+	takeover *takeover.Server
+	// mixed is true while the swarm has Docker managers, and steering while nodes should avoid them.
+	mixed, steering atomic.Bool
 }
 
 // New opens the raft log, if one exists, and restores the store from it. Its errors are suitable
@@ -150,7 +159,7 @@ func New(cfg Config) (*Manager, error) {
 	m.builds.set(cfg.Identity.NodeID(), m.localBuild())
 	m.store = store.New(store.Config{Now: cfg.Now, Logger: cfg.Log, Metrics: cfg.Metrics})
 	m.divergence = newDivergence(version.BuildID(), group{m}.ID, group{m}.roster, func(index uint64, hash []byte) { m.transport.Announce(index, hash) }, cfg.Log)
-	m.replica = &replica{store: m.store, compare: m.divergence.capture}
+	m.replica = &replica{store: m.store, compare: m.compareState}
 	if cfg.Metrics != nil {
 		var err error
 		if m.metrics, err = loop.NewMetrics(cfg.Metrics); err != nil {
@@ -163,6 +172,7 @@ func New(cfg Config) (*Manager, error) {
 	var err error
 	if m.transport, err = transport.New(transport.Config{
 		Build: m.localBuild(), Addr: cfg.Addr, Dial: cfg.Dial, Connect: cfg.Connect, Elsewhere: cfg.Managers, Log: cfg.Log, Metrics: cfg.Metrics,
+		StockSnapshot: m.openDockerSnapshot,
 	}); err != nil {
 		return nil, err
 	}
@@ -183,6 +193,7 @@ func New(cfg Config) (*Manager, error) {
 	external := &ca.External{Identity: cfg.Identity, Dial: cfg.Connect}
 	m.issuer = issuer.New(issuer.Config{ClusterID: cfg.Identity.ClusterID(), Now: cfg.Now, External: external})
 	m.services = m.newServices(external)
+	m.takeover = m.newTakeoverServer()
 	if cfg.Gossip && !cfg.Paired {
 		m.seed = m.newSeed()
 	}
@@ -313,9 +324,12 @@ func (m *Manager) Run(ctx context.Context) error {
 	group.Go(func() error { return m.leadWhenElected(ctx) })
 	group.Go(func() error { m.watchLeader(ctx); return nil })
 	group.Go(func() error { m.publishAddress(ctx); return nil })
-	group.Go(func() error { m.followCluster(ctx, m.tune); return nil })
+	group.Go(func() error { m.followTuning(ctx); return nil })
 	group.Go(func() error { m.runGossip(ctx); return nil })
 	group.Go(func() error { return m.divergence.Run(ctx) })
+	if m.cfg.Takeover {
+		group.Go(func() error { m.takeover.Run(ctx); return nil })
+	}
 	err := group.Wait()
 	stop()
 	return errors.Join(err, transportGroup.Wait())

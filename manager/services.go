@@ -18,6 +18,7 @@ import (
 	"skep/control/scheduler"
 	"skep/gossip"
 	"skep/internal/pairserver"
+	"skep/internal/takeover"
 	"skep/loop"
 	"skep/plugin"
 	"skep/plugin/secrets"
@@ -83,7 +84,8 @@ func (m *Manager) newServices(external *ca.External) services {
 		logs:     logbroker.New(logbroker.Config{Store: m.store, Leading: m.serving.get, NewID: newID}),
 		dispatcher: dispatcher.New(dispatcher.Config{
 			Store: m.store, NodeID: m.cfg.Identity.NodeID(), Peers: m.peers, NewID: newID,
-			Provide: plugins.Secret, Log: m.cfg.Log, Metrics: m.cfg.Metrics,
+			DeferDown: func() bool { return takeover.InGracePeriod(m.store.Read(), m.cfg.Now()) },
+			Provide:   plugins.Secret, Log: m.cfg.Log, Metrics: m.cfg.Metrics,
 		}),
 	}
 }
@@ -94,11 +96,12 @@ func (m *Manager) Register(r grpc.ServiceRegistrar) {
 	member := &raftserver.Raft{
 		Members: group{m}.Members, Removed: group{m}.Removed, Member: lazyMember{m}, Hashes: m.divergence.receive,
 		Connected: m.builds.set, Found: m.transport.Found, Reached: m.transport.Address, Metrics: m.services.rejected,
+		Restore: m.receiveDockerSnapshot,
 	}
 	api.RegisterRaftServer(r, member)
 	skep.RegisterDiskServer(r, diskServer{m: m})
 	skep.RegisterReplicationServer(r, &raftserver.Replication{Raft: member})
-	api.RegisterRaftMembershipServer(r, &raftserver.Membership{Group: group{m}, Store: m.store, Dial: m.cfg.Dial})
+	api.RegisterRaftMembershipServer(r, &raftserver.Membership{Group: group{m}, Store: m.store, Dial: m.cfg.Dial, AdmitsEngines: m.admitsEngines})
 }
 
 // RegisterLocal registers the services offered on the control socket, which exclude raft.
@@ -123,6 +126,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 		Store: m.store, ClusterID: m.cfg.Identity.ClusterID(), Challenge: s.dispatcher.Challenge,
 		Supported: func() error { return m.requireCapability(capabilityPairing) },
 	})
+	skep.RegisterTakeoverServer(r, m.takeover)
 	skep.RegisterInsightServer(r, s.insight)
 	skep.RegisterServiceInsightServer(r, s.insight)
 	s.recovery.Register(r)
@@ -172,7 +176,7 @@ func (m *Manager) peers() ([]*api.WeightedPeer, <-chan struct{}) {
 		if member.GetNodeId() == m.cfg.Identity.NodeID() {
 			addr = m.cfg.Addr
 		}
-		peers = append(peers, &api.WeightedPeer{Peer: &api.Peer{NodeId: member.GetNodeId(), Addr: addr}, Weight: managerWeight})
+		peers = append(peers, &api.WeightedPeer{Peer: &api.Peer{NodeId: member.GetNodeId(), Addr: addr}, Weight: m.weightOf(member.GetNodeId())})
 	}
 	slices.SortFunc(peers, func(a, b *api.WeightedPeer) int { return strings.Compare(a.Peer.NodeId, b.Peer.NodeId) })
 	return peers, changed

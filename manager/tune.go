@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"skep/api"
+	"skep/internal/takeover"
 	"skep/model"
 	"skep/raft"
 	"skep/store"
@@ -32,10 +33,38 @@ func (m *Manager) followCluster(ctx context.Context, onChange func(*api.Cluster)
 	}
 }
 
+// followTuning calls tune whenever the cluster object or the set of Docker managers changes, until
+// ctx is done.
+func (m *Manager) followTuning(ctx context.Context) {
+	_, sub := m.store.SubscribeWhere(func(c store.Change) bool {
+		return c.Kind == store.KindCluster || takeover.IsDockerManager(c.Old) != takeover.IsDockerManager(c.New)
+	}, 1, store.KindKey(store.KindCluster), store.KindKey(store.KindNode))
+	defer sub.Close()
+	for {
+		head := m.store.Read()
+		if cluster, ok := head.Clusters.Get(m.cfg.Identity.ClusterID()); ok {
+			m.tune(cluster, takeover.Mixed(head))
+		}
+		select {
+		case <-sub.Ready():
+		case <-ctx.Done():
+			return
+		}
+		if _, resync := sub.Take(); resync {
+			sub.Resync()
+		}
+	}
+}
+
 // tune applies the cluster's raft settings.
-func (m *Manager) tune(cluster *api.Cluster) {
+func (m *Manager) tune(cluster *api.Cluster, mixed bool) {
 	node := m.raft.Load()
-	node.Tune(tuningOf(cluster.GetSpec().GetRaft()))
+	tuning := tuningOf(cluster.GetSpec().GetRaft())
+	if mixed {
+		tuning = mixedTuning(tuning)
+	}
+	node.Tune(tuning)
+	m.mixed.Store(mixed)
 	m.transport.SetTimeout(node.ElectionTime())
 }
 

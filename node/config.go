@@ -66,6 +66,9 @@ type Config struct {
 	// Engine is the socket of a local Docker Engine to pair with. The engine joins the
 	// swarm, and the two appear as one node. If Engine is empty, a stored pairing is undone.
 	Engine string
+	// Takeover makes a new node join the swarm that Engine manages, as an additional
+	// manager. It is ignored on later starts.
+	Takeover bool
 	// DockerAPI is the path of a unix socket that serves the Docker Engine API, and
 	// DockerAPIGroup the name or ID of its group. Both are optional.
 	DockerAPI, DockerAPIGroup string
@@ -140,6 +143,10 @@ func (c Config) checkDocker() error {
 		return errors.New("--docker-api-group without --listen-docker-api: specify the socket")
 	case c.DockerAPI != "" && (samePath(c.DockerAPI, c.Engine) || samePath(c.DockerAPI, c.Socket)):
 		return fmt.Errorf("--listen-docker-api %s is also the socket of --engine or --listen-control-api: give it a path of its own, such as /run/skep/docker.sock", c.DockerAPI)
+	case c.Takeover && c.Engine == "":
+		return errors.New("--takeover without --engine: specify the socket of the local Docker manager")
+	case c.Takeover && (c.JoinAddr != "" || c.AutoLock || len(c.AddressPools) > 0):
+		return errors.New("--takeover with --join-addr, --autolock or --default-addr-pool: the swarm and its settings come from the engine; omit these flags")
 	case c.Engine == "":
 	case c.Executor == executorDocker:
 		return errors.New("--engine with --executor docker: the paired engine already runs the containers; omit --executor")

@@ -39,6 +39,8 @@ type state struct {
 	EngineID string `json:"engine_id,omitempty"`
 	// EngineJoinedDrained is set from when swarmd joins the engine until the two are paired.
 	EngineJoinedDrained bool `json:"engine_joined_drained,omitempty"`
+	// Takeover is zero unless the swarm was taken over from Docker.
+	Takeover takeoverState `json:"takeover,omitzero"`
 }
 
 // stateDir is the state directory of a node. One process at a time owns it.

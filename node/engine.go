@@ -30,7 +30,7 @@ const (
 // this node becomes a member, so that a failure leaves nothing to clean up. root is the
 // root CA of the swarm at JoinAddr, or nil for a new swarm.
 func (n *node) checkEngine(ctx context.Context, root *ca.Root) error {
-	if n.engine == nil {
+	if n.engine == nil || n.cfg.Takeover {
 		return nil
 	}
 	m, err := n.engine.Membership(ctx)
@@ -93,7 +93,7 @@ func (n *node) maintainPairing(ctx context.Context) {
 		}
 		return
 	}
-	link := localengine.Link{Engine: n.engine, Node: linkedNode{n}, JoinToken: n.cfg.JoinToken, Wake: n.pairingWake, Log: n.cfg.Log}
+	link := localengine.Link{Engine: n.engine, Node: linkedNode{n}, JoinToken: n.cfg.JoinToken, Wake: n.pairingWake, Paused: n.pairingPaused, Log: n.cfg.Log}
 	link.Advertise, _ = splitOptionalPort(n.cfg.Advertise)
 	if s := n.dockerAPI; s != nil {
 		link.APISocket, link.APISocketID = s.path, s.id

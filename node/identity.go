@@ -127,6 +127,9 @@ func (n *node) join(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 	if err := n.files.Save(root, cert); err != nil {
 		return nil, nil, err
 	}
+	if n.cfg.Takeover { // beginTakeover has saved the state
+		return root, cert, nil
+	}
 	return root, cert, n.dir.save(state{Managers: []string{n.cfg.JoinAddr}})
 }
 

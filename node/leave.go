@@ -37,6 +37,9 @@ func newLeaveAttempt(m *manager.Manager) *leaveAttempt {
 func (l localServer) Leave(r *skep.LeaveRequest, stream grpc.ServerStreamingServer[skep.LeaveProgress]) error {
 	n := l.n
 	m := n.manager.Load()
+	if m != nil && m.Mixed() {
+		return model.Errorf(model.Precondition, "a takeover is in progress: use 'swarmctl takeover revert', or finish it first")
+	}
 	if (m != nil || n.isManager()) && !r.GetForce() {
 		return model.Errorf(model.Precondition, "this node is a manager: demote it first with 'swarmctl node demote' on another manager; if it is the last manager, leaving destroys the swarm: use --force")
 	}
@@ -127,11 +130,18 @@ func (n *node) awaitLeave(ctx context.Context) (left bool) {
 
 // deleteState deletes the node's swarm state. All components must have stopped.
 func (n *node) deleteState() error {
+	if err := n.removeSwarmFiles(); err != nil {
+		return err
+	}
+	n.cfg.Log.Info("this node has left the swarm", slog.String("node.id", n.identity.NodeID()))
+	return n.dir.save(state{})
+}
+
+func (n *node) removeSwarmFiles() error {
 	for _, name := range []string{raftDir, removedDir, workerDir, tasksDir, forcedFile, certificatesDir} {
 		if err := n.dir.remove(name); err != nil {
 			return fmt.Errorf("remove swarm state: %w", err)
 		}
 	}
-	n.cfg.Log.Info("this node has left the swarm", slog.String("node.id", n.identity.NodeID()))
-	return n.dir.save(state{})
+	return nil
 }

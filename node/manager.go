@@ -100,6 +100,7 @@ func (n *node) newManager(ctx context.Context, listening net.Addr, metrics *scop
 		Dial: n.dialManager, Connect: n.machine.Dial, Managers: n.otherManagers(addr), Opened: n.raftOpened, Refused: n.denied, Settled: !n.joiningRaft,
 		ForceNew: force, Forced: n.recordForced, Unforced: ignoredReason, PluginDir: n.cfg.PluginDir, Gossip: gossipEnabled(n.cfg.Gossip, addr),
 		GossipYields: n.cfg.Gossip == "auto", Paired: n.engine != nil, PluginEngine: n.cfg.pluginEngine(),
+		Takeover: n.inTakeover.Load(), DescribeHost: n.describeHost,
 	}
 	if n.cfg.Metrics != nil {
 		cfg.Metrics = metrics
@@ -134,6 +135,7 @@ func (n *node) serveManager(ctx context.Context, m *manager.Manager, remote net.
 	gate := &rpc.Gate{}
 	cfg := n.socketConfig()
 	cfg.Leadership, cfg.Addr, cfg.Gate = m.Leadership(), *n.addr.Load(), gate
+	cfg.Screen = m.Screen
 	stopLocal, err := n.serveSocket(group, cfg, n.registerLocal, m.RegisterLocal)
 	if err != nil {
 		return errors.Join(err, remote.Close())
@@ -190,6 +192,7 @@ func (n *node) remoteServer(m *manager.Manager, gate *rpc.Gate) (*grpc.Server, e
 		Leadership:  m.Leadership(),
 		Addr:        *n.addr.Load(),
 		Gate:        gate,
+		Screen:      m.Screen,
 		Now:         n.cfg.Now,
 		Log:         n.cfg.Log,
 		Metrics:     n.grpcMetrics,

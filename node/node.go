@@ -90,6 +90,7 @@ type node struct {
 	pairing     atomic.Pointer[pair.Record]
 	pairingWake chan struct{}
 	stopPairing func()
+	inTakeover  atomic.Bool // see takeoverState.Active
 }
 
 // Run runs a node until ctx is canceled, the node leaves the swarm, or a fatal error
@@ -165,6 +166,9 @@ func (n *node) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if known.Takeover.Reverted {
+		return n.completeRevert()
+	}
 	n.pairing.Store(&pair.Record{Engine: known.EngineID})
 	// An existing member also tries JoinAddr, in case the managers have moved.
 	n.managers = client.NewManagers(append(known.Managers, n.cfg.JoinAddr)...)
@@ -178,6 +182,9 @@ func (n *node) run(ctx context.Context) (err error) {
 	}
 	if err != nil {
 		return err
+	}
+	if member {
+		n.applyTakeover(known.Takeover)
 	}
 	if member && n.isManager() || !member && n.cfg.JoinAddr == "" {
 		// Listen before initializing a swarm, so that a port conflict leaves no state behind.
@@ -199,7 +206,9 @@ func (n *node) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(n.serve(ctx), closeAgent()); err != nil {
+	if err := errors.Join(n.serve(ctx), closeAgent()); errors.Is(err, errReverted) {
+		return n.completeRevert()
+	} else if err != nil {
 		return err
 	}
 	select {
@@ -221,6 +230,11 @@ func (n *node) closeRemote() {
 // becomeMember obtains an identity. Joining can be slow, so the control socket reports
 // status in the meantime.
 func (n *node) becomeMember(ctx context.Context) error {
+	if n.cfg.Takeover {
+		if err := n.beginTakeover(ctx); err != nil {
+			return err
+		}
+	}
 	if n.cfg.JoinAddr == "" {
 		return n.obtainIdentity(ctx)
 	}
@@ -324,6 +338,7 @@ func (n *node) serve(ctx context.Context) error {
 	pairing.Go(func() { n.maintainPairing(pairingCtx) })
 	n.stopPairing = func() { cancelPairing(); pairing.Wait() }
 	defer n.stopPairing()
+	group.Go(func() error { return n.awaitRevert(base) })
 	group.Go(func() error { n.handleLeaveRequests(base); return nil })
 	n.cfg.Log.InfoContext(ctx, "swarmd started", slog.String("node.id", n.identity.NodeID()), slog.String("role", ca.OU(n.identity.Role())),
 		slog.String("socket", n.cfg.Socket))

@@ -59,7 +59,7 @@ type changeQueue struct {
 // belongs to a removed member.
 func (n *Node) AddMember(ctx context.Context, member *api.RaftMember) error {
 	typ := raftpb.ConfChangeAddLearnerNode
-	if n.cfg.Group == Mixed {
+	if n.mixed() {
 		typ = raftpb.ConfChangeAddNode
 	}
 	if n.members.Load().find(member.GetRaftId()) != nil {
@@ -109,7 +109,7 @@ func (n *Node) putMember(ctx context.Context, verb string, typ raftpb.ConfChange
 // fails with model.Precondition if the group would lose its quorum.
 func (n *Node) RemoveMember(ctx context.Context, id uint64) error {
 	err := n.requestChange(ctx, &changeRequest{
-		proposal:  &raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: &id},
+		proposal:  &raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: &id, Context: n.removalContext()},
 		satisfied: func(m *membership) bool { return m.find(id) == nil },
 		check:     func(l *loop) error { return l.checkRemove(id) },
 	})

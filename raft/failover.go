@@ -32,7 +32,7 @@ func (n *Node) ReportGone(id uint64) {
 }
 
 func (l *loop) startFailover() {
-	if l.isLeader() || l.cfg.Group == Mixed || l.raw.ForgetLeader() != nil {
+	if l.isLeader() || l.mixed() || l.raw.ForgetLeader() != nil {
 		return
 	}
 	// Wait one tick so that the other members notice too.

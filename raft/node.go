@@ -33,6 +33,7 @@ type Node struct {
 	snapshotSize      atomic.Uint64 // bytes in the newest snapshot
 	writing           atomic.Bool   // a snapshot is being written
 	snapshotRequested atomic.Bool   // a snapshot request is queued for the applier
+	compacting        atomic.Bool   // see Compact
 	tuning            atomic.Pointer[Tuning]
 	rotation          rotation
 	incoming          incoming

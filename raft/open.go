@@ -139,6 +139,9 @@ func (n *Node) restore(dir string, newest restoredSnapshot, found *wal.Recovered
 			"file", cut.File, "offset", cut.Offset, "bytes", cut.Bytes)
 	}
 	members := &membership{conf: meta.Conf, members: meta.Members, removed: meta.Removed}
+	if err := n.commitLastRemoval(members, found); err != nil {
+		return err
+	}
 	if n.cfg.ForceNew {
 		if err := n.forceNew(members, found); err != nil {
 			return err

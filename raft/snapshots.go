@@ -115,7 +115,7 @@ func (n *Node) writeSnapshot(ctx context.Context, meta snap.Meta, state Snapshot
 		}
 		return nil // a received snapshot is newer
 	}
-	n.mem.compact(n.raftSnapshot(meta), n.tuning.Load().KeepEntries, keepBytes)
+	n.mem.compact(n.raftSnapshot(meta), n.keepEntries(meta.Index), keepBytes)
 	older, err := n.retainedSnapshots(meta.Index)
 	if err == nil {
 		err = n.snapshots.Tidy(slices.Concat(keep, older, []uint64{meta.Index})...)

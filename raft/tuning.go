@@ -19,6 +19,9 @@ type Tuning struct {
 	// HeartbeatTicks is the maximum heartbeat interval while the timeout is lengthened. The
 	// leader never sends fewer heartbeats per timeout than Config implies. Default: 1.
 	HeartbeatTicks int
+	// Group set to Mixed adapts a running native node to stock managers: new members vote
+	// at once, and there are no early elections. PreVote stays on; stock managers answer it.
+	Group Group
 }
 
 func (c Config) tuning() Tuning {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/model"
@@ -44,6 +45,11 @@ func (s *server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 	ctx, fwd, err := s.admit(ctx, info.FullMethod)
 	if err != nil {
 		return nil, err
+	}
+	if request, ok := req.(proto.Message); ok && s.cfg.Screen != nil {
+		if err := s.cfg.Screen(request); err != nil {
+			return nil, err
+		}
 	}
 	if fwd != nil {
 		resp, err := s.forwardUnary(ctx, fwd, s.methods[info.FullMethod], req)

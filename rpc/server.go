@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -55,6 +56,8 @@ type Config struct {
 	Leadership Leadership
 	// Gate, if set, drains requests on shutdown. Servers may share one.
 	Gate *Gate
+	// Screen, if set, may refuse a unary request before it is handled or forwarded.
+	Screen func(request proto.Message) error
 	// Unknown returns the error for unregistered methods. The default is Unimplemented.
 	Unknown func(fullMethod string) error
 	// MaxStreams bounds the concurrent streams of one connection; 0 is DefaultMaxStreams,

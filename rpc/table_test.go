@@ -36,6 +36,7 @@ func peerServices(r grpc.ServiceRegistrar) {
 	api.RegisterRaftServer(r, api.UnimplementedRaftServer{})
 	api.RegisterRaftMembershipServer(r, api.UnimplementedRaftMembershipServer{})
 	skep.RegisterDiskServer(r, skep.UnimplementedDiskServer{})
+	skep.RegisterTakeoverServer(r, skep.UnimplementedTakeoverServer{})
 	skep.RegisterReplicationServer(r, skep.UnimplementedReplicationServer{})
 }
 

@@ -27,6 +27,7 @@ type options struct {
 	engine, dockerAPI, dockerAPIGroup   string
 	unlockKey, unlockKeyFile            string
 	stopTasks, forceNew, autolock       bool
+	takeover                            bool
 	addressPools                        []string
 	subnetSize, dataPathPort            uint32
 	logLevel                            string
@@ -83,6 +84,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVarP(&o.stateDir, "state-dir", "d", "/var/lib/swarmd", "`DIR` for the node's persistent state")
 	f.StringVar(&o.socket, "listen-control-api", "/var/run/swarmd.sock", "unix socket `PATH` of the control API")
 	f.StringVar(&o.engine, "engine", "", "socket `PATH` of a local Docker Engine that joins the swarm and runs this node's containers")
+	f.BoolVar(&o.takeover, "takeover", false, "join the swarm that --engine manages, to take it over from Docker; ignored on later starts")
 	f.StringVar(&o.dockerAPI, "listen-docker-api", "", "unix socket `PATH` that serves the Docker Engine API; access means root on every node")
 	f.StringVar(&o.dockerAPIGroup, "docker-api-group", "", "`GROUP` (name or ID) that may use the Docker Engine API socket (default: the group of the --engine socket)")
 	f.StringVar(&o.listen, "listen-remote-api", "0.0.0.0:4242", "`ADDRESS` to listen on for other nodes (port 0 picks a free port)")
@@ -108,7 +110,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVarP(&o.logLevel, "log-level", "l", "info", "minimum log `LEVEL`: debug, info, warn or error")
 	f.StringVar(&o.listenMetrics, "listen-metrics", "", "`ADDRESS` that serves Prometheus metrics over HTTP at /metrics")
 	f.StringVar(&o.listenDebug, "listen-debug", "", "`ADDRESS` that serves profiles over HTTP at /debug/pprof/")
-	c.AddCommand(debugCommand(), restoreCommand())
+	c.AddCommand(debugCommand(), restoreCommand(), takeoverCommand())
 	return c
 }
 
@@ -160,6 +162,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Generic:         generic,
 		Executor:        o.executor,
 		Engine:          strings.TrimPrefix(o.engine, "unix://"),
+		Takeover:        o.takeover,
 		DockerAPI:       strings.TrimPrefix(o.dockerAPI, "unix://"),
 		DockerAPIGroup:  o.dockerAPIGroup,
 		PluginDir:       o.pluginDir,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
 
 	"skep/internal/pair"
@@ -37,6 +38,20 @@ func New(socket string) (*Engine, error) {
 // Close closes idle connections.
 func (e *Engine) Close() error { return e.client.Close() }
 
+// Socket returns the absolute path of the engine's socket.
+func (e *Engine) Socket() string { return e.socket }
+
+// Info returns the engine's system information.
+func (e *Engine) Info(ctx context.Context) (system.Info, error) {
+	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
+	defer cancel()
+	r, err := e.client.Info(ctx, client.InfoOptions{})
+	if err != nil {
+		return system.Info{}, fmt.Errorf("the Docker Engine at %s is unreachable: start dockerd, or correct --engine: %w", e.socket, err)
+	}
+	return r.Info, nil
+}
+
 // Membership is an engine's view of its swarm.
 type Membership struct {
 	// Joined is false if the engine is in no swarm.
@@ -50,19 +65,17 @@ type Membership struct {
 
 // Membership queries the engine. It fails unless the engine is a worker or in no swarm.
 func (e *Engine) Membership(ctx context.Context) (Membership, error) {
-	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
-	defer cancel()
-	r, err := e.client.Info(ctx, client.InfoOptions{})
+	all, err := e.Info(ctx)
 	if err != nil {
-		return Membership{}, fmt.Errorf("the Docker Engine at %s is unreachable: start dockerd, or correct --engine: %w", e.socket, err)
+		return Membership{}, err
 	}
-	info := r.Info.Swarm
+	info := all.Swarm
 	switch {
 	case info.ControlAvailable || info.LocalNodeState == swarm.LocalNodeStateLocked:
-		return Membership{}, fmt.Errorf("the Docker Engine at %s is a manager of another swarm: take it out of that swarm with 'docker swarm leave', or omit --engine", e.socket)
+		return Membership{}, fmt.Errorf("the Docker Engine at %s is a manager of another swarm: take it out of that swarm with 'docker swarm leave', omit --engine, or use --takeover to keep that swarm", e.socket)
 	case info.LocalNodeState == swarm.LocalNodeStateError:
 		return Membership{}, fmt.Errorf("the Docker Engine at %s has a failed swarm membership: reset it with 'docker swarm leave': %s", e.socket, info.Error)
-	case r.Info.LiveRestoreEnabled:
+	case all.LiveRestoreEnabled:
 		return Membership{}, fmt.Errorf("the Docker Engine at %s has live-restore enabled, which Docker does not support in a swarm: turn it off in daemon.json", e.socket)
 	}
 	m := Membership{

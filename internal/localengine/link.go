@@ -48,6 +48,8 @@ type Link struct {
 	Advertise string
 	// APISocket and APISocketID describe swarmd's Docker API socket, if it has one.
 	APISocket, APISocketID string
+	// Paused, if set, suspends the checks while it returns true.
+	Paused func() bool
 	// Wake triggers an immediate check.
 	Wake <-chan struct{}
 	Log  *slog.Logger
@@ -80,6 +82,10 @@ func (l *Link) Run(ctx context.Context) {
 
 // check runs sync, publishes its outcome and reports whether the engine is healthy.
 func (l *Link) check(ctx context.Context) bool {
+	if l.Paused != nil && l.Paused() {
+		l.failingSince = time.Time{}
+		return false
+	}
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	conn, addr, err := l.Node.DialManager()

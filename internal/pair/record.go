@@ -18,6 +18,7 @@ const (
 	problemLabel      = LabelPrefix + "problem"
 	swarmdLabel       = LabelPrefix + "swarmd"
 	managerLabel      = LabelPrefix + "manager"
+	heldLabel         = LabelPrefix + "held"
 	engineSocketLabel = LabelPrefix + "engine-socket"
 	apiSocketLabel    = LabelPrefix + "api-socket"
 	apiSocketIDLabel  = LabelPrefix + "api-socket-id"
@@ -41,6 +42,9 @@ type Record struct {
 	Swarmd   string   // node ID of its swarmd
 	Manager  bool     // its swarmd verified the pairing as a manager
 	Redirect Redirect // only with Manager
+
+	// Held is set on a formerly paired engine that must not act on its promotion yet.
+	Held bool
 }
 
 func labels(n *api.Node) map[string]string { return n.GetSpec().GetAnnotations().GetLabels() }
@@ -53,6 +57,7 @@ func RecordOf(n *api.Node) Record {
 		Problem:  l[problemLabel],
 		Swarmd:   l[swarmdLabel],
 		Manager:  l[managerLabel] != "",
+		Held:     l[heldLabel] != "",
 		Redirect: Redirect{From: l[engineSocketLabel], To: l[apiSocketLabel], SocketID: l[apiSocketIDLabel]},
 	}
 }
@@ -69,6 +74,9 @@ func WithRecord(n *api.Node, r Record) *api.Node {
 	}
 	if r.Manager {
 		stored[managerLabel] = "true"
+	}
+	if r.Held {
+		stored[heldLabel] = "true"
 	}
 	maps.DeleteFunc(stored, func(_, value string) bool { return value == "" })
 	for key, value := range labels(n) {
@@ -94,6 +102,16 @@ func WithSpec(n *api.Node, spec *api.NodeSpec) *api.Node {
 		updated.Spec.DesiredRole = n.GetSpec().GetDesiredRole()
 	}
 	return WithRecord(updated, record)
+}
+
+// AsSeenByItself returns n as its own agent should see it, without a held promotion.
+func AsSeenByItself(n *api.Node) *api.Node {
+	if labels(n)[heldLabel] == "" {
+		return n
+	}
+	n = proto.CloneOf(n)
+	n.Role = n.GetCertificate().GetRole()
+	return n
 }
 
 // PartnerID returns the ID of the other half of n's pair, or "".

@@ -40,6 +40,8 @@ type Config struct {
 	// Peers returns the managers that nodes may connect to, and a channel that is closed when
 	// the list changes. Required.
 	Peers func() (managers []*api.WeightedPeer, changed <-chan struct{})
+	// DeferDown, if set, postpones marking nodes as DOWN while it returns true.
+	DeferDown func() bool
 	// NewID generates session IDs. Required.
 	NewID func() string
 	// Provide fetches a secret's value for a task from its driver; see secrets.Plugins. It is
@@ -63,6 +65,7 @@ type Dispatcher struct {
 	cpu      rpc.CPUSemaphore // limits concurrent assignment computations
 	info     atomic.Pointer[clusterInfo]
 	delay    prometheus.Observer
+	refresh  chan struct{} // see RefreshPeers
 }
 
 // clusterInfo is an immutable copy of the cluster settings sent to every node.
@@ -88,7 +91,7 @@ func New(cfg Config) *Dispatcher {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	d := &Dispatcher{cfg: cfg, store: cfg.Store, log: cfg.Log, sessions: newSessions(cfg.NewID), cpu: rpc.NewCPUSemaphore()}
+	d := &Dispatcher{cfg: cfg, store: cfg.Store, log: cfg.Log, sessions: newSessions(cfg.NewID), cpu: rpc.NewCPUSemaphore(), refresh: make(chan struct{}, 1)}
 	delay := prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "swarm_dispatcher_scheduling_delay_seconds",
 		Help:    "Time from the creation of a task until it runs.",
@@ -126,6 +129,9 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 		case <-timer.C:
 		case <-d.sessions.sooner:
 		case <-peersChanged:
+			managers, peersChanged = d.cfg.Peers()
+			d.publish(d.store.Read(), managers)
+		case <-d.refresh:
 			managers, peersChanged = d.cfg.Peers()
 			d.publish(d.store.Read(), managers)
 		case <-changes.Ready():
@@ -204,6 +210,10 @@ func (d *Dispatcher) period() time.Duration {
 
 // markDown marks nodes as DOWN. Transient write failures are rescheduled.
 func (d *Dispatcher) markDown(ctx context.Context, nodes []string) error {
+	if len(nodes) > 0 && d.cfg.DeferDown != nil && d.cfg.DeferDown() {
+		d.sessions.retry(time.Now(), nodes)
+		return nil
+	}
 	for batch := range slices.Chunk(nodes, batchSize) {
 		err := d.store.Update(ctx, func(tx *store.Tx) error {
 			for _, id := range batch {

@@ -31,6 +31,8 @@ type session struct {
 	cause error
 	// wake signals that the node object may have changed.
 	wake chan struct{}
+	// forwarder is the ID of the manager that forwards the Session stream, or "".
+	forwarder atomic.Pointer[string]
 	// challenge is the pending pairing challenge, if any.
 	challenge atomic.Pointer[string]
 	// assignFrom, if set, is the earliest time to send assignments.

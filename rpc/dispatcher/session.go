@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
+	"skep/internal/pair"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
@@ -40,7 +41,7 @@ func (d *Dispatcher) Session(request *api.SessionRequest, stream grpc.ServerStre
 		if now := d.info.Load(); now != sentInfo || challenge != sentChallenge || !model.SameNodeForAgent(node, sentNode) {
 			err := stream.Send(&api.SessionMessage{
 				SessionId:            s.id,
-				Node:                 node,
+				Node:                 pair.AsSeenByItself(node),
 				Managers:             withChallenge(now.managers, challenge),
 				NetworkBootstrapKeys: now.keys,
 				RootCA:               now.root,
@@ -81,6 +82,7 @@ func (d *Dispatcher) register(ctx context.Context, request *api.SessionRequest) 
 	if err != nil {
 		return nil, nil, err
 	}
+	s.forwarder.Store(new(caller.Forwarder))
 	// The session must exist before this write: markDown checks for it in its transaction.
 	_, err = store.Edit(ctx, d.store, caller.NodeID, nil, func(node *api.Node) error {
 		node.Status = &api.NodeStatus{State: api.NodeStatus_READY, Addr: host(caller.Addr)}

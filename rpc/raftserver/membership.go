@@ -64,6 +64,8 @@ type Membership struct {
 	Dial func(addr string) (*grpc.ClientConn, error)
 	// NewRaftID returns an unused ID from 1 to 2⁶³-1. The default is random.
 	NewRaftID func() uint64
+	// AdmitsEngines, if set, reports whether Docker's managers may join, as during a takeover.
+	AdmitsEngines func() bool
 
 	once sync.Once
 	sem  chan struct{} // capacity 1; held while changing membership
@@ -163,7 +165,7 @@ func (s *Membership) mayJoin(ctx context.Context, nodeID string) error {
 	if md, _ := metadata.FromIncomingContext(ctx); len(md.Get(ca.VersionMetadata)) > 0 || n.GetDescription() == nil {
 		return nil
 	}
-	if model.CheckPromotion(n) != nil {
+	if model.CheckPromotion(n) != nil && (s.AdmitsEngines == nil || !s.AdmitsEngines()) {
 		return model.Errorf(model.Precondition, "node %s runs a stock engine, whose manager is not compatible with Skep; join it as a worker", nodeID)
 	}
 	return nil

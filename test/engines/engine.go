@@ -64,14 +64,16 @@ type Engine struct {
 	dir        string
 	lab        Lab
 	number     int
+	bin        string    // directory of a dockerd that replaces the installed one
 	host       *exec.Cmd // PID 1 of the host; killing it kills all its processes
 	begin      io.WriteCloser
 }
 
 // NewEngine starts engine n, counting from 1, with its data under dir. Call Await before using it.
-func (l Lab) NewEngine(dir string, n int) (*Engine, error) {
+// If bin is not empty, dockerd and containerd are taken from that directory.
+func (l Lab) NewEngine(dir, bin string, n int) (*Engine, error) {
 	e := &Engine{
-		Name: "engine" + strconv.Itoa(n), Addr: l.address(10 + n), lab: l, number: n,
+		Name: "engine" + strconv.Itoa(n), Addr: l.address(10 + n), lab: l, number: n, bin: bin,
 		dir: filepath.Join(dir, "engine"+strconv.Itoa(n)),
 	}
 	e.Socket = filepath.Join(e.dir, "docker.sock")
@@ -97,6 +99,9 @@ func (e *Engine) Start() error {
 		"sh", "-c", script, "sh", e.Name,
 		"dockerd", "--data-root", e.dir+"/data", "--exec-root", e.dir+"/exec", "--pidfile", e.dir+"/pid", "-H", "unix://"+e.Socket,
 		"--insecure-registry", e.lab.Manager()+"/24", "--node-generic-resource", fmt.Sprintf("gpu=U%d", e.number))
+	if e.bin != "" {
+		e.host.Env = append(os.Environ(), "PATH="+e.bin+string(os.PathListSeparator)+os.Getenv("PATH"))
+	}
 	e.host.Stdout, e.host.Stderr = log, log
 	e.host.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	if e.begin, err = e.host.StdinPipe(); err != nil {

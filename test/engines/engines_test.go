@@ -72,13 +72,6 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, params(t, must(filepath.Glob("testdata/script/*.txtar"))))
 }
 
-// TestAlone runs the scripts that need exclusive use of the CPUs or of port 2377.
-func TestAlone(t *testing.T) {
-	for _, path := range must(filepath.Glob("testdata/alone/*.txtar")) {
-		t.Run(filepath.Base(path), func(t *testing.T) { testscript.Run(t, params(t, []string{path})) })
-	}
-}
-
 // params gives each script its own engines, because an engine can be in only one swarm.
 func params(t *testing.T, paths []string) testscript.Params {
 	return paramsWithEngines(t, paths, 2)
@@ -159,7 +152,9 @@ func (p *pairs) give(script testing.TB, engines []*Engine) {
 }
 
 // start starts n engines on a new network and loads the image. Test cleanup stops them.
-func start(t *testing.T, lab Lab, n int) ([]*Engine, error) {
+// bins selects the Docker versions of the first engines.
+func start(t *testing.T, lab Lab, n int, bins ...string) ([]*Engine, error) {
+	bins = append(bins, make([]string, n)...)
 	if err := lab.Open(); err != nil {
 		return nil, err
 	}
@@ -185,7 +180,7 @@ func start(t *testing.T, lab Lab, n int) ([]*Engine, error) {
 		}
 	})
 	for i := range n {
-		e, err := lab.NewEngine(dir, i+1)
+		e, err := lab.NewEngine(dir, bins[i], i+1)
 		if e != nil {
 			engines = append(engines, e)
 		}
@@ -263,7 +258,6 @@ func setup(env *testscript.Env, bin string, engines []*Engine) error {
 	env.Setenv("MANAGER", manager+":2377")
 	env.Setenv("IMAGE", image)
 	env.Setenv("REGISTRY", manager+":5000")
-	env.Setenv("DOCS", must(filepath.Abs("../../docs")))
 	return nil
 }
 

@@ -19,6 +19,7 @@ import (
 
 const usage = `usage: peer                 serve on port 8080, until SIGTERM
        peer get URL        print what a GET answers
+       peer poll URL       GET for ever, and print each answer or failure
        peer resolve NAME   print the addresses of a name
        peer cat FILE       print a file, with its mode and owner
        peer env            print the environment
@@ -47,6 +48,14 @@ func run(args []string) error {
 	switch args[0] {
 	case "get":
 		return get(what)
+	case "poll":
+		for {
+			if err := get(what); err != nil {
+				fmt.Println("failed:", err)
+			}
+			http.DefaultClient.CloseIdleConnections() // resolve the name again
+			time.Sleep(250 * time.Millisecond)
+		}
 	case "resolve":
 		addresses, err := net.LookupHost(what)
 		fmt.Println(strings.Join(addresses, "\n"))

@@ -1,0 +1,107 @@
+package manager
+
+import (
+	"context"
+	"io"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/takeover"
+	"skep/model"
+	"skep/raft"
+	"skep/store"
+)
+
+const (
+	// ticksPerDockerTick converts Docker's one-second ticks to Skep's.
+	ticksPerDockerTick = 13
+	// mixedHeartbeatTicks limits heartbeats, each of which is an RPC to a Docker manager.
+	mixedHeartbeatTicks = 3
+	// lastResortWeight makes an engine pick a manager only after the others have failed.
+	lastResortWeight = -100
+)
+
+func (m *Manager) newTakeoverServer() *takeover.Server {
+	host := m.cfg.DescribeHost
+	if host == nil {
+		host = func(context.Context) (*skep.DescribeHostResponse, error) { return &skep.DescribeHostResponse{}, nil }
+	}
+	return &takeover.Server{
+		NodeID: m.cfg.Identity.NodeID(), Store: m.store, Raft: m.raft.Load, Leading: m.Leading,
+		Sessions: m.services.dispatcher, Dial: m.cfg.Dial, Host: host, Now: m.cfg.Now, Log: m.cfg.Log,
+		Steer: func(toSkep bool) {
+			m.steering.Store(toSkep)
+			m.services.dispatcher.RefreshPeers()
+		},
+	}
+}
+
+// Mixed reports whether this manager shares the swarm with Docker managers.
+func (m *Manager) Mixed() bool { return m.mixed.Load() }
+
+// Screen refuses requests that are unsupported while the swarm has Docker managers.
+func (m *Manager) Screen(request proto.Message) error {
+	if !m.Mixed() {
+		return nil
+	}
+	return takeover.Screen(request)
+}
+
+// admitsEngines reports whether a Docker Engine with the manager role may join raft.
+func (m *Manager) admitsEngines() bool { return m.Mixed() && !m.takeover.Demoting() }
+
+// weightOf returns the selection weight that agents get for a manager.
+func (m *Manager) weightOf(nodeID string) int64 {
+	if m.steering.Load() {
+		if n, _ := m.store.Read().Nodes.Get(nodeID); takeover.IsDockerManager(n) {
+			return lastResortWeight
+		}
+	}
+	return managerWeight
+}
+
+// mixedTuning adapts t to Docker managers, which count the same ticks in seconds.
+func mixedTuning(t raft.Tuning) raft.Tuning {
+	t.Group, t.HeartbeatTicks = raft.Mixed, mixedHeartbeatTicks
+	t.ElectionTicks = max(t.ElectionTicks, model.ElectionTicks) * ticksPerDockerTick
+	return t
+}
+
+// compareState passes a state to the divergence check, unless the swarm has Docker
+// managers: replicas that started from different Docker snapshots encode objects differently.
+func (m *Manager) compareState(index uint64, state func() *store.Snapshot) {
+	if !m.cfg.Takeover && !m.Mixed() || !takeover.Mixed(state()) {
+		m.divergence.capture(index, state)
+	}
+}
+
+func (m *Manager) receiveDockerSnapshot(ctx context.Context, message *raftpb.Message) error {
+	node := m.raft.Load()
+	if node == nil {
+		return errNoLog()
+	}
+	return takeover.ReceiveSnapshot(ctx, node, &api.RaftMember{RaftId: node.ID(), NodeId: m.cfg.Identity.NodeID(), Addr: m.cfg.Addr}, message)
+}
+
+func (m *Manager) openDockerSnapshot(index uint64) (io.ReadCloser, error) {
+	return takeover.OpenSnapshot(m.raft.Load(), index)
+}
+
+// checkJoin returns an error if this manager must not call Join on conn.
+func (m *Manager) checkJoin(ctx context.Context, conn grpc.ClientConnInterface) error {
+	if !m.cfg.Takeover {
+		return requireSkepManager(ctx, conn)
+	}
+	// A Docker leader admits any manager certificate, even that of a node it just demoted.
+	r, err := api.NewControlClient(conn).GetNode(ctx, &api.GetNodeRequest{NodeId: m.cfg.Identity.NodeID()})
+	if err == nil && r.GetNode().GetSpec().GetDesiredRole() != api.NodeRole_MANAGER {
+		return status.Error(codes.PermissionDenied, "this node was demoted")
+	}
+	return err
+}

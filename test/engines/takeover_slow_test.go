@@ -1,0 +1,202 @@
+//go:build slow
+
+package engines
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// mixedVersions returns the installed Docker, followed by those in $SKEP_ENGINES.
+func mixedVersions() []string {
+	return append([]string{""}, filepath.SplitList(os.Getenv("SKEP_ENGINES"))...)
+}
+
+func TestTakeoverThreeManagers(t *testing.T) {
+	s := newDockerSwarm(t, 3, 1, mixedVersions()...)
+	s.first.run("for i in $(seq 11); do head -c 450000 /dev/urandom | docker config create big$i -; done")
+	// Docker keeps 500 entries before a snapshot.
+	s.first.run("docker swarm update --snapshot-interval 300")
+	for i := range 600 {
+		if err := s.first.createConfig(s.first.Socket, fmt.Sprint("filler", i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.first.run("docker swarm update --autolock")
+	s.first.until("find "+s.first.dir+"/data/swarm/raft -name '*.snap' -size +4M", "snap")
+	s.roundTrip()
+	for _, h := range s.managers {
+		h.run("cat "+h.dir+"/swarmd.log", "installed a raft snapshot")
+		h.run("cat "+h.dir+"/data/swarm/certificates/swarm-node.key", "ENCRYPTED")
+	}
+}
+
+// interrupt runs a takeover command on h, and kills victim's swarmd when it reports a step.
+// It then restarts that swarmd.
+func (s *dockerSwarm) interrupt(h *shellHost, command, step string, victim *shellHost) {
+	s.t.Helper()
+	// The shell starts in advance, so that the kill follows the step without delay.
+	killer := victim.command(s.t.Context(), "pid=$(cat /run/swarmd.pid); read -r _; kill -KILL $pid")
+	trigger := must(killer.StdinPipe())
+	c := h.command(s.t.Context(), "swarmctl takeover "+command+" --yes 2>&1")
+	lines := bufio.NewScanner(must(c.StdoutPipe()))
+	if err := errors.Join(killer.Start(), c.Start()); err != nil {
+		s.t.Fatal(err)
+	}
+	for lines.Scan() {
+		s.t.Log(time.Now().Format(time.TimeOnly), lines.Text())
+		if strings.HasPrefix(lines.Text(), step) {
+			fmt.Fprintln(trigger)
+		}
+	}
+	trigger.Close()
+	s.t.Logf("%s, with swarmd on %s killed at %q: %v", command, victim.Name, step, c.Wait())
+	if err := killer.Wait(); err != nil {
+		s.t.Fatalf("%s did not reach %q: %v", command, step, err)
+	}
+	<-victim.exited
+	victim.startSwarmd()
+}
+
+// awaitManagers waits until every swarmd serves reads.
+func (s *dockerSwarm) awaitManagers() {
+	s.t.Helper()
+	for _, h := range s.managers {
+		h.until("swarmctl node ls", "Leader")
+	}
+}
+
+func (s *dockerSwarm) crash(h *shellHost) {
+	s.t.Helper()
+	h.killSwarmd()
+	h.startSwarmd()
+	s.awaitManagers()
+}
+
+// The only swarmd of an autolocked swarm is killed in every phase.
+func TestTakeoverKillsOneMachine(t *testing.T) {
+	versions := mixedVersions()
+	s := newDockerSwarm(t, 1, 0, versions[len(versions)-1])
+	h := s.first
+	h.env = []string{"SWARM_UNLOCK_KEY=" + h.run("docker swarm update --autolock >/dev/null; docker swarm unlock-key -q")}
+	s.startTrial()
+	h.run("cat /var/lib/swarmd/certificates/swarm-node.key", "ENCRYPTED")
+	s.crash(h)
+	for _, step := range []string{"Taking leadership", "Switching to native raft"} {
+		s.interrupt(h, "finish", step, h)
+		s.awaitManagers()
+	}
+	s.finish(h)
+	s.crash(h)
+	for _, step := range []string{"Waiting for the Docker manager", "Transferring leadership"} {
+		s.interrupt(h, "revert", step, h)
+		s.awaitManagers()
+	}
+	s.revert(h)
+}
+
+// The leader, which is the swarmd that runs the command, and a follower are killed in every phase.
+func TestTakeoverKillsThreeManagers(t *testing.T) {
+	s := newDockerSwarm(t, 3, 0, mixedVersions()...)
+	a, b, c := s.managers[0], s.managers[1], s.managers[2]
+	s.startTrial()
+	s.crash(b)
+	s.interrupt(a, "finish", "Demoting the Docker manager on engine2", a)
+	s.awaitManagers()
+	s.interrupt(b, "finish", "Restarting", c)
+	s.awaitManagers()
+	s.finish(b)
+	s.crash(b)
+	s.interrupt(a, "revert", "Waiting for the Docker manager on engine2", a)
+	s.awaitManagers()
+	s.interrupt(b, "revert", "Waiting for the Docker manager", c)
+	for _, h := range s.managers {
+		h.awaitExit()
+	}
+	s.verifySocketMounts(viaDocker, "/var/run/docker.sock")
+}
+
+// The Docker leader's host loses power during the trial.
+func TestTakeoverDockerLeaderLost(t *testing.T) {
+	s := newDockerSwarm(t, 3, 0, mixedVersions()...)
+	lost, other := s.first, s.managers[1]
+	s.startTrial()
+	other.run("swarmctl takeover status", `engine1 \(Docker\).*leader`, "can lose 2 of 6")
+	if err := lost.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	other.until(viaSkep+" node ls", `engine[23].*Leader`)
+	other.until("echo 1 | " + viaSkep + " config create during-outage -")
+	other.fails("swarmctl takeover finish --yes", "engine1 .* is unreachable")
+	if err := errors.Join(lost.Start(), lost.Await()); err != nil {
+		t.Fatal(err)
+	}
+	lost.boot()
+	lost.startSwarmd()
+	s.awaitManagers()
+	// The lost host's containers are replaced, and the client's requests to them failed.
+	lost.until("docker ps", "shop_web", "shop_proxy", "shop_admin")
+	s.awaitServices(viaSkep)
+	s.objects, s.containers[lost] = s.describe(lost, viaSkep), lost.run(listContainers)
+	delete(s.containers, s.last)
+	s.finish(other)
+	lost.run(viaSkep+" config ls", "during-outage")
+}
+
+// A manager that was added under Skep becomes a Docker manager, and the swarm is taken over again.
+func TestTakeoverTwice(t *testing.T) {
+	s := newDockerSwarm(t, 1, 1, mixedVersions()...)
+	s.startTrial()
+	s.finish(s.first)
+	s.last.startDaemon("swarmd --engine /var/run/docker.sock --listen-docker-api /run/skep/docker.sock --join-addr " +
+		s.first.Addr + " --join-token " + s.first.run(viaSkep+" swarm join-token -q manager"))
+	s.managers = s.hosts
+	s.awaitServices(viaSkep)
+	s.objects = s.describe(s.first, viaSkep)
+	s.revert(s.first)
+	s.startTrial()
+	s.interrupt(s.last, "finish", "Checking that every node", s.last)
+	s.awaitManagers()
+	s.revert(s.first)
+}
+
+// A worker cannot reach Skep's port. The trial survives, and can be reverted.
+func TestTakeoverFirewall(t *testing.T) {
+	s := newDockerSwarm(t, 1, 1)
+	s.last.fails(documented("Check")[0], "not a swarm manager")
+	s.last.run("iptables -A OUTPUT -p tcp --dport 4242 -j DROP")
+	s.startTrial()
+	s.first.fails("swarmctl takeover finish --yes", "engine2 did not connect.*:4242.*no manager was demoted")
+	s.first.run("swarmctl takeover status", "Phase: +Trial")
+	s.verify(viaDocker)
+	s.revert(s.first)
+	s.first.until("docker node ls", "engine2 +Ready")
+	s.verify(viaDocker)
+}
+
+// A trial is reverted. In a second one the only swarmd is lost, and Docker recovers as documented.
+func TestTakeoverWayOut(t *testing.T) {
+	s := newDockerSwarm(t, 1, 0)
+	h := s.first
+	s.startTrial()
+	s.revert(h)
+	s.startTrial()
+	h.killSwarmd()
+	h.until("! docker node ls")
+	for _, line := range documented("If the only swarmd is lost") {
+		h.run(strings.ReplaceAll(line, "192.0.2.10", h.Addr))
+	}
+	// Docker stops the tasks, and does not restart this one: it exits with status 0.
+	h.run("docker service update --force --no-resolve-image -d shop_admin")
+	s.awaitServices(viaDocker)
+	h.run("docker node ls -q | wc -l", "^1$")
+	h.until("docker exec $(docker ps -qf name=shop_web) /peer cat /run/secrets/password", "correct horse")
+	h.startSwarmd() // a swarmd that does return stays out
+	h.awaitExit()
+}
