@@ -113,8 +113,9 @@ bench-docker-api: build ## Measure the Docker API beside a stock manager (BENCH_
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestDockerAPINumbers .
 
 .PHONY: test-takeover
-test-takeover: build ## Run all takeover cases and faults (SKEP_ENGINES=DIR:DIR adds other dockerd versions).
-	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -v -timeout=90m -run=TestTakeover .
+test-takeover: build ## Run all takeover cases and faults, mixing in engines 26 and 28.
+	for v in 26 28; do tools/get-engine $$v $(BIN)/engine$$v; done
+	cd test/engines && SKEP_ENGINES=$(BIN)/engine26/bin:$(BIN)/engine28/bin SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -v -timeout=90m -run=TestTakeover .
 
 .PHONY: bench-engines
 bench-engines: build ## Compare join and container start times with stock Docker.
