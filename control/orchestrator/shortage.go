@@ -67,7 +67,8 @@ func (r *rollout) excused() map[slotID]bool {
 	})
 	excused := map[slotID]bool{}
 	for _, at := range slots[:min(len(slots), r.spare)] {
-		excused[at] = true
+		// A global task is pinned to its node, so it cannot take over another slot's shortage.
+		mark(excused, at, at.node == "" || r.slots[at].spare)
 	}
 	return excused
 }
