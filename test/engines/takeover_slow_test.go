@@ -19,7 +19,7 @@ func mixedVersions() []string {
 }
 
 func TestTakeoverThreeManagers(t *testing.T) {
-	s := newDockerSwarm(t, 3, 1, mixedVersions()...)
+	s := newTakeoverSwarm(t, 3, 1, mixedVersions()...)
 	s.first.run("for i in $(seq 11); do head -c 450000 /dev/urandom | docker config create big$i -; done")
 	// Docker keeps 500 entries before a snapshot.
 	s.first.run("docker swarm update --snapshot-interval 300")
@@ -39,7 +39,7 @@ func TestTakeoverThreeManagers(t *testing.T) {
 
 // interrupt runs a takeover command on h, and kills victim's swarmd when it reports a step.
 // It then restarts that swarmd.
-func (s *dockerSwarm) interrupt(h *shellHost, command, step string, victim *shellHost) {
+func (s *takeoverSwarm) interrupt(h *shellHost, command, step string, victim *shellHost) {
 	s.t.Helper()
 	// The shell starts in advance, so that the kill follows the step without delay.
 	killer := victim.command(s.t.Context(), "pid=$(cat /run/swarmd.pid); read -r _; kill -KILL $pid")
@@ -65,14 +65,14 @@ func (s *dockerSwarm) interrupt(h *shellHost, command, step string, victim *shel
 }
 
 // awaitManagers waits until every swarmd serves reads.
-func (s *dockerSwarm) awaitManagers() {
+func (s *takeoverSwarm) awaitManagers() {
 	s.t.Helper()
 	for _, h := range s.managers {
 		h.until("swarmctl node ls", "Leader")
 	}
 }
 
-func (s *dockerSwarm) crash(h *shellHost) {
+func (s *takeoverSwarm) crash(h *shellHost) {
 	s.t.Helper()
 	h.killSwarmd()
 	h.startSwarmd()
@@ -82,7 +82,7 @@ func (s *dockerSwarm) crash(h *shellHost) {
 // The only swarmd of an autolocked swarm is killed in every phase.
 func TestTakeoverKillsOneMachine(t *testing.T) {
 	versions := mixedVersions()
-	s := newDockerSwarm(t, 1, 0, versions[len(versions)-1])
+	s := newTakeoverSwarm(t, 1, 0, versions[len(versions)-1])
 	h := s.first
 	h.env = []string{"SWARM_UNLOCK_KEY=" + h.run("docker swarm update --autolock >/dev/null; docker swarm unlock-key -q")}
 	s.startTrial()
@@ -103,7 +103,7 @@ func TestTakeoverKillsOneMachine(t *testing.T) {
 
 // The leader, which is the swarmd that runs the command, and a follower are killed in every phase.
 func TestTakeoverKillsThreeManagers(t *testing.T) {
-	s := newDockerSwarm(t, 3, 0, mixedVersions()...)
+	s := newTakeoverSwarm(t, 3, 0, mixedVersions()...)
 	a, b, c := s.managers[0], s.managers[1], s.managers[2]
 	s.startTrial()
 	s.crash(b)
@@ -124,7 +124,7 @@ func TestTakeoverKillsThreeManagers(t *testing.T) {
 
 // The Docker leader's host loses power during the trial.
 func TestTakeoverDockerLeaderLost(t *testing.T) {
-	s := newDockerSwarm(t, 3, 0, mixedVersions()...)
+	s := newTakeoverSwarm(t, 3, 0, mixedVersions()...)
 	lost, other := s.first, s.managers[1]
 	s.startTrial()
 	other.run("swarmctl takeover status", `engine1 \(Docker\).*leader`, "can lose 2 of 6")
@@ -151,7 +151,7 @@ func TestTakeoverDockerLeaderLost(t *testing.T) {
 
 // A manager that was added under Skep becomes a Docker manager, and the swarm is taken over again.
 func TestTakeoverTwice(t *testing.T) {
-	s := newDockerSwarm(t, 1, 1, mixedVersions()...)
+	s := newTakeoverSwarm(t, 1, 1, mixedVersions()...)
 	s.startTrial()
 	s.finish(s.first)
 	s.last.startDaemon("swarmd --engine /var/run/docker.sock --listen-docker-api /run/skep/docker.sock --join-addr " +
@@ -168,7 +168,7 @@ func TestTakeoverTwice(t *testing.T) {
 
 // A worker cannot reach Skep's port. The trial survives, and can be reverted.
 func TestTakeoverFirewall(t *testing.T) {
-	s := newDockerSwarm(t, 1, 1)
+	s := newTakeoverSwarm(t, 1, 1)
 	s.last.fails(documented("Check")[0], "not a swarm manager")
 	s.last.run("iptables -A OUTPUT -p tcp --dport 4242 -j DROP")
 	s.startTrial()
@@ -182,7 +182,7 @@ func TestTakeoverFirewall(t *testing.T) {
 
 // A trial is reverted. In a second one the only swarmd is lost, and Docker recovers as documented.
 func TestTakeoverWayOut(t *testing.T) {
-	s := newDockerSwarm(t, 1, 0)
+	s := newTakeoverSwarm(t, 1, 0)
 	h := s.first
 	s.startTrial()
 	s.revert(h)

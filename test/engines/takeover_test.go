@@ -13,14 +13,14 @@ const viaDocker, viaSkep = "docker", "docker -H unix:///run/skep/docker.sock"
 
 // TestTakeoverOneMachine follows docs/migrating.md there and back.
 func TestTakeoverOneMachine(t *testing.T) {
-	s := newDockerSwarm(t, 1, 0)
+	s := newTakeoverSwarm(t, 1, 0)
 	s.first.run(documented("Check")[0], "two of two")
 	s.first.fails(documented("Check")[0]+" --listen-remote-api 0.0.0.0:2377", "Blocker: .*address already in use")
 	s.roundTrip()
 }
 
-// dockerSwarm is a swarm that Docker created, with a workload that must survive.
-type dockerSwarm struct {
+// takeoverSwarm is a swarm that Docker created, with a workload that must survive.
+type takeoverSwarm struct {
 	t               *testing.T
 	hosts, managers []*shellHost
 	first, last     *shellHost
@@ -31,13 +31,13 @@ type dockerSwarm struct {
 
 const listContainers = "docker ps --format '{{.Names}} {{.ID}}' | grep -v shop_proxy | sort"
 
-func newDockerSwarm(t *testing.T, managers, workers int, bins ...string) *dockerSwarm {
+func newTakeoverSwarm(t *testing.T, managers, workers int, bins ...string) *takeoverSwarm {
 	engines, err := start(t, 0, managers+workers, bins...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("logs are in %s", filepath.Dir(engines[0].dir))
-	s := &dockerSwarm{t: t, containers: map[*shellHost]string{}}
+	s := &takeoverSwarm{t: t, containers: map[*shellHost]string{}}
 	for _, e := range engines {
 		h := &shellHost{Engine: e, t: t}
 		h.boot()
@@ -66,19 +66,19 @@ func newDockerSwarm(t *testing.T, managers, workers int, bins ...string) *docker
 	return s
 }
 
-func (s *dockerSwarm) deploy(docker string) {
+func (s *takeoverSwarm) deploy(docker string) {
 	s.t.Helper()
 	s.first.run(docker + " stack deploy --resolve-image never -c " + must(filepath.Abs("testdata/takeover/stack.yml")) + " shop")
 }
 
-func (s *dockerSwarm) awaitServices(docker string) {
+func (s *takeoverSwarm) awaitServices(docker string) {
 	s.t.Helper()
 	s.first.until(docker+" service ls", "shop_admin .* 1/1", "job .*1/1 completed",
 		fmt.Sprintf("shop_web .* %[1]d/%[1]d", len(s.hosts)), fmt.Sprintf("shop_proxy .* %[1]d/%[1]d", len(s.managers)))
 }
 
 // describe prints the identities and allocations that a takeover must preserve.
-func (s *dockerSwarm) describe(h *shellHost, docker string) string {
+func (s *takeoverSwarm) describe(h *shellHost, docker string) string {
 	s.t.Helper()
 	return h.run(strings.ReplaceAll(`
 		docker info -f '{{.Swarm.Cluster.ID}}'
@@ -90,7 +90,7 @@ func (s *dockerSwarm) describe(h *shellHost, docker string) string {
 }
 
 // verify checks that nothing has restarted, changed or failed.
-func (s *dockerSwarm) verify(docker string) {
+func (s *takeoverSwarm) verify(docker string) {
 	s.t.Helper()
 	s.awaitServices(docker)
 	if got := s.describe(s.first, docker); got != s.objects {
@@ -109,7 +109,7 @@ func (s *dockerSwarm) verify(docker string) {
 	}
 }
 
-func (s *dockerSwarm) startTrial() {
+func (s *takeoverSwarm) startTrial() {
 	s.t.Helper()
 	for _, h := range s.managers {
 		h.run("rm -rf /var/lib/swarmd")
@@ -120,21 +120,21 @@ func (s *dockerSwarm) startTrial() {
 }
 
 // follow runs the commands of a section of the guide on h.
-func (s *dockerSwarm) follow(h *shellHost, heading string, patterns ...string) {
+func (s *takeoverSwarm) follow(h *shellHost, heading string, patterns ...string) {
 	s.t.Helper()
 	began := time.Now()
 	out := h.run(strings.Join(documented(heading), "\n"), patterns...)
 	s.t.Logf("%s took %v:\n%s", heading, time.Since(began).Round(100*time.Millisecond), out)
 }
 
-func (s *dockerSwarm) finish(h *shellHost) {
+func (s *takeoverSwarm) finish(h *shellHost) {
 	s.t.Helper()
 	s.follow(h, "Finish", "Skep manages the swarm")
 	h.run("swarmctl takeover status", "Phase: +Finished")
 	s.verifySocketMounts(viaSkep, "/run/skep/docker.sock")
 }
 
-func (s *dockerSwarm) revert(h *shellHost) {
+func (s *takeoverSwarm) revert(h *shellHost) {
 	s.t.Helper()
 	s.follow(h, "Go back", "Docker manages the swarm")
 	for _, m := range s.managers {
@@ -144,7 +144,7 @@ func (s *dockerSwarm) revert(h *shellHost) {
 }
 
 // verifySocketMounts is verify for a swarm with one kind of manager, whose socket is given.
-func (s *dockerSwarm) verifySocketMounts(docker, socket string) {
+func (s *takeoverSwarm) verifySocketMounts(docker, socket string) {
 	s.t.Helper()
 	s.first.run(docker+" node ls -q | wc -l", fmt.Sprintf("^%d$", len(s.hosts)))
 	for _, m := range s.managers {
@@ -154,7 +154,7 @@ func (s *dockerSwarm) verifySocketMounts(docker, socket string) {
 }
 
 // roundTrip takes the swarm over and hands it back, making changes in every phase.
-func (s *dockerSwarm) roundTrip() {
+func (s *takeoverSwarm) roundTrip() {
 	h := s.first
 	proxyTasks := func(docker string, generations int) {
 		h.run(docker+" service ps -q shop_proxy | wc -l", fmt.Sprintf("^%d$", generations*len(s.managers)))
