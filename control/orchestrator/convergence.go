@@ -165,7 +165,8 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 	case givenUp(c.svc, last, earlier):
 		c.GivenUp++
 		c.fail(last, "it will not be restarted")
-	case completed(last) && exit == last && !shouldReplace(c.svc, last, earlier):
+	case completed(last) && (exit == last || !model.IsGlobal(c.svc.GetSpec())) && !shouldReplace(c.svc, last, earlier):
+		// This includes an evicted replica that finished anyway. An evicted global task is recreated.
 		c.Completed++
 		return
 	case c.job: // the restart policy limits a job's attempts

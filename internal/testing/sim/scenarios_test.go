@@ -344,3 +344,9 @@ func TestGlobalUpdateWaitsForNodeItCannotPlace(t *testing.T) {
 	s.do("service web image=2 cpu=2", 20)
 	s.expect(api.UpdateStatus_UPDATING, "a:2 c:1")
 }
+
+func TestReplicaThatFinishesOnLostNodeConverges(t *testing.T) {
+	s := newScenario(t, "node a; service web image=1 restart=none")
+	s.do("node a state=down; settle; node a state=ready; task t1 COMPLETE", 1)
+	s.expectStatus(skep.ServiceConvergence_CONVERGED)
+}
