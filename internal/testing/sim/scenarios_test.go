@@ -350,3 +350,9 @@ func TestReplicaThatFinishesOnLostNodeConverges(t *testing.T) {
 	s.do("node a state=down; settle; node a state=ready; task t1 COMPLETE", 1)
 	s.expectStatus(skep.ServiceConvergence_CONVERGED)
 }
+
+func TestNewNodeDoesNotExcuseGlobalShortage(t *testing.T) {
+	s := newScenario(t, "node a cpu=1; node b cpu=1; service web mode=global image=1 deadline=5s")
+	s.do("service web image=2 cpu=2; settle; node c cpu=2", 20)
+	s.expect(api.UpdateStatus_PAUSED, "b:1 c:2")
+}
