@@ -32,10 +32,11 @@ var layers = map[string]int{
 	"internal/registry":          4,
 	"internal/dockerapi/convert": 4,
 
-	"agent/exec": 5,
-	"ca":         5,
-	"loop":       5,
-	"plugin":     5,
+	"agent/exec":       5,
+	"ca":               5,
+	"internal/compose": 5,
+	"loop":             5,
+	"plugin":           5,
 
 	"agent/csi":            6,
 	"agent/exec/docker":    6,

@@ -1,0 +1,134 @@
+package compose
+
+import (
+	"fmt"
+	"io"
+
+	"skep/api"
+)
+
+// Labels that docker stack deploy sets.
+const (
+	// NamespaceLabel holds the name of the stack that an object belongs to.
+	NamespaceLabel = "com.docker.stack.namespace"
+	// ImageLabel holds a service's image as the file names it, before it is pinned to a digest.
+	ImageLabel = "com.docker.stack.image"
+)
+
+// Options select the files of a stack.
+type Options struct {
+	// Name is the stack's name, which prefixes the names of its objects.
+	Name string
+	// Files are the Compose files. Later ones override earlier ones, and "-" stands for Stdin.
+	Files []string
+	Stdin io.Reader
+	// Env holds the variables that the files can use, in the form of os.Environ.
+	Env []string
+}
+
+// Stack is what docker stack deploy would send to a manager. Each list is sorted by name.
+type Stack struct {
+	Name     string
+	Networks []Network
+	Secrets  []Secret
+	Configs  []Config
+	Services []Service
+	// External lists the objects that services use and the stack does not create.
+	External []External
+	Warnings []Warning
+}
+
+// Network is a network that the stack creates.
+type Network struct {
+	Spec   *api.NetworkSpec
+	Source Position
+}
+
+// Secret is a secret that the stack creates. Spec includes the data.
+type Secret struct {
+	Spec   *api.SecretSpec
+	Source Position
+}
+
+// Config is a config that the stack creates. Spec includes the data.
+type Config struct {
+	Spec   *api.ConfigSpec
+	Source Position
+}
+
+// Service is a service of the stack.
+//
+// Spec refers to other objects by their full names, which the caller resolves to IDs: the Target of
+// a network attachment, the SecretName and ConfigName of a reference, and the Config of a
+// credential spec. The image is not pinned, and ForceUpdate is 0.
+type Service struct {
+	Spec *api.ServiceSpec
+	// DependsOn is sorted by name. It names only services of this stack and forms no cycle.
+	DependsOn []Dependency
+	Source    Position
+}
+
+// Dependency is an entry of depends_on.
+type Dependency struct {
+	// Service is the full name of the other service, with the stack's prefix.
+	Service   string
+	Condition Condition
+	// Optional is set by "required: false": the deploy continues if the condition is not met.
+	Optional bool
+	Source   Position
+}
+
+// Condition is the state that a dependency must reach before its dependents are deployed.
+type Condition string
+
+// The conditions of depends_on.
+const (
+	Started   Condition = "service_started"
+	Healthy   Condition = "service_healthy"
+	Completed Condition = "service_completed_successfully"
+)
+
+// External is an object that must exist before the stack is deployed. The networks host and bridge
+// can be among them.
+type External struct {
+	Kind   Kind
+	Name   string
+	Source Position
+}
+
+// Kind is the type of an external object.
+type Kind string
+
+// The kinds of external objects. Volumes are absent because each node has its own.
+const (
+	KindNetwork Kind = "network"
+	KindSecret  Kind = "secret"
+	KindConfig  Kind = "config"
+)
+
+// Position locates a key in a Compose file.
+type Position struct {
+	File string
+	Line int    // 0 if unknown
+	Key  string // such as services.web.ports.0; empty for the whole file
+}
+
+// String formats p as "stack.yml:12: services.web.image".
+func (p Position) String() string {
+	text := p.File
+	if p.Line > 0 {
+		text += fmt.Sprintf(":%d", p.Line)
+	}
+	if p.Key != "" {
+		text += ": " + p.Key
+	}
+	return text
+}
+
+// Warning reports a part of a file that has no effect, or not the effect that it seems to have.
+type Warning struct {
+	Source  Position
+	Message string
+}
+
+func (w Warning) String() string { return w.Source.String() + ": " + w.Message }
