@@ -16,6 +16,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/userfile"
 )
 
 // rotationStall is how long a rotation may make no progress before healthy pending nodes are
@@ -189,7 +190,7 @@ func rotationText(p *skep.RootRotationProgress, all bool) string {
 
 // readPEMFile rejects a blank file, which the API would treat as an omitted field.
 func readPEMFile(path string) ([]byte, error) {
-	data, err := readFile(path, maxTextFile)
+	data, err := userfile.Read(path, userfile.MaxText)
 	if err == nil && strings.TrimSpace(string(data)) == "" {
 		return nil, fmt.Errorf("%s is empty: expected a PEM file", path)
 	}

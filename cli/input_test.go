@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"skep/internal/userfile"
 	"skep/model"
 )
 
@@ -43,8 +44,8 @@ func TestInputSizeLimits(t *testing.T) {
 	for line, limit := range map[string]int{
 		"secret create z /dev/zero":                       model.MaxSecretSize,
 		"config create z /dev/zero":                       model.MaxConfigSize,
-		"service create z --image z --env-file /dev/zero": maxTextFile,
-		"cluster rotate-ca --ca-cert /dev/zero":           maxTextFile,
+		"service create z --image z --env-file /dev/zero": userfile.MaxText,
+		"cluster rotate-ca --ca-cert /dev/zero":           userfile.MaxText,
 	} {
 		s.ctl(strings.Fields(line)...).expect(t, ExitError, fmt.Sprintf("/dev/zero is too large: the limit is %d bytes", limit))
 	}

@@ -1,15 +1,13 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"os"
-	"strings"
 
 	"github.com/docker/cli/opts"
-	"github.com/docker/cli/pkg/kvfile"
+
+	"skep/internal/userfile"
 )
 
 // environment defines --env-file before --env, so that --env takes precedence.
@@ -44,42 +42,8 @@ func (d *draft) envEditor(parse func(string) ([]string, error)) (listEditor, err
 	return e, nil
 }
 
-// readEnvFile reads a file in the format of docker's --env-file: values are literal, and a
-// bare name takes its value from swarmctl's environment.
 func (d *draft) readEnvFile(path string) ([]string, error) {
-	data, err := readFile(path, maxTextFile)
-	if err != nil {
-		return nil, err
-	}
-	text, err := decodeText(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	var env []string
-	for i, line := range strings.Split(text, "\n") {
-		// Parse line by line, because kvfile's errors have no line numbers.
-		entry, err := kvfile.ParseFromReader(strings.NewReader(line), func(name string) (string, bool) {
-			value, ok := os.LookupEnv(name)
-			if !ok {
-				d.warnf("%s:%d: skipped: the line has no '=' and names no variable of the current environment", path, i+1)
-			}
-			return value, ok
-		})
-		if errors.Is(err, bufio.ErrTooLong) {
-			return nil, fmt.Errorf("%s:%d: the line exceeds the limit of %s; use a config for large values", path, i+1, bytesText(bufio.MaxScanTokenSize))
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%s:%d: %w; write NAME=VALUE", path, i+1, err)
-		}
-		if name, value, _ := strings.Cut(line, "="); len(entry) > 0 && hasShellSyntax(value) {
-			d.warnf("%s:%d: quotes and '#' are part of the value of %s, as with docker --env-file", path, i+1, strings.TrimSpace(name))
-		}
-		env = append(env, entry...)
-	}
-	return env, nil
-}
-
-// hasShellSyntax reports whether a shell or Compose would strip quotes or a comment from value.
-func hasShellSyntax(value string) bool {
-	return strings.IndexAny(value, `"'`) == 0 || strings.Contains(value, " #")
+	env, warnings, err := userfile.ReadEnv(path, os.LookupEnv)
+	d.warnings = append(d.warnings, warnings...)
+	return env, err
 }
