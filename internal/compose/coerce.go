@@ -1,0 +1,265 @@
+package compose
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/docker/cli/cli/compose/loader"
+	"github.com/docker/cli/cli/compose/types"
+	"github.com/docker/go-connections/nat"
+	"github.com/docker/go-units"
+	"github.com/google/shlex"
+)
+
+// coerce converts a value to the form that Docker's loader decodes into a t. The Compose
+// Specification allows more: other keys, which get a warning, and strings for numbers and booleans.
+// Invalid values are reported here, because the loader's errors name neither file nor key.
+func (d *document) coerce(value any, t reflect.Type, key string) (any, error) {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	var err error
+	switch value := value.(type) {
+	case nil:
+		return value, nil
+	case []any:
+		for i := 0; i < len(value) && err == nil && t.Kind() == reflect.Slice; i++ {
+			if t == reflect.TypeFor[types.HostsList]() && !strings.ContainsAny(text(value[i]), "=:") {
+				return nil, d.at(join(key, strconv.Itoa(i))).errorf("has no address: write HOST=ADDRESS")
+			}
+			value[i], err = d.coerce(value[i], t.Elem(), join(key, strconv.Itoa(i)))
+		}
+		return value, err
+	case mapping:
+		if t == reflect.TypeFor[types.HostsList]() {
+			return hostsList(value), nil
+		}
+		return value, d.coerceMapping(value, t, key)
+	}
+	if s, ok := value.(string); ok && t.Kind() == reflect.Uint32 && strings.HasSuffix(key, ".mode") {
+		return d.fileMode(s, key)
+	}
+	if value, err = d.coerceScalar(text(value), t, key); err != nil {
+		return nil, d.at(key).errorf("%w", err)
+	}
+	if t == reflect.TypeFor[types.ServicePortConfig]() {
+		return value, d.chargePorts(value, key)
+	}
+	return value, nil
+}
+
+func (d *document) coerceMapping(m mapping, t reflect.Type, key string) error {
+	for _, name := range sortedKeys(m) {
+		var err error
+		switch elem := elementType(t, name); {
+		case t.Kind() == reflect.Struct && decodedButUnused(t, name):
+			d.ignore(m, key, name)
+		case elem != nil:
+			m[name], err = d.coerce(m[name], elem, join(key, name))
+		case !strings.HasPrefix(name, "x-"):
+			d.ignore(m, key, name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// elementType returns the type that a key of a mapping is decoded into, or nil if there is none.
+func elementType(t reflect.Type, name string) reflect.Type {
+	if t.Kind() == reflect.Map {
+		return t.Elem()
+	}
+	for field := range t.Fields() {
+		if cmp.Or(field.Tag.Get("mapstructure"), strings.ToLower(field.Name)) == name {
+			return field.Type
+		}
+	}
+	return nil
+}
+
+func (d *document) coerceScalar(s string, t reflect.Type, key string) (any, error) {
+	switch t {
+	case reflect.TypeFor[types.Duration]():
+		if _, err := time.ParseDuration(s); err != nil {
+			return nil, fmt.Errorf("%.40q is not a duration; write it as 10s or 1m30s", s)
+		}
+		return s, nil
+	case reflect.TypeFor[types.UnitBytes]():
+		return parseSize(s)
+	case reflect.TypeFor[types.ShellCommand]():
+		return s, d.checkCommand(s, key)
+	case reflect.TypeFor[types.ServicePortConfig]():
+		return d.shortPort(s, key)
+	case reflect.TypeFor[types.ServiceVolumeConfig]():
+		return s, d.checkShortVolume(s, key)
+	case reflect.TypeFor[types.External]():
+		t = reflect.TypeFor[bool]()
+	case reflect.TypeFor[types.UlimitsConfig]():
+		t = reflect.TypeFor[int]()
+	}
+	switch t.Kind() {
+	case reflect.Bool:
+		return parseBool(s)
+	case reflect.Float32:
+		f, err := strconv.ParseFloat(s, 64)
+		if err != nil {
+			return nil, fmt.Errorf("%.40q is not a number", s)
+		}
+		return f, nil
+	case reflect.Int, reflect.Int64, reflect.Uint32, reflect.Uint64:
+		if strings.HasSuffix(key, ".tmpfs.size") {
+			return parseSize(s)
+		}
+		return parseInteger(s, t)
+	default:
+		return s, nil
+	}
+}
+
+// fileMode parses a mode that is given as a string. The Compose Specification reads it as octal.
+// Docker accepts it only from a variable, and reads it as decimal.
+func (d *document) fileMode(s, key string) (int, error) {
+	digits, octal := strings.CutPrefix(s, "0o")
+	base := 8
+	if d.interpolated[key] && !octal {
+		base = 10
+		if len(s) > 1 && s[0] == '0' {
+			d.warnf(d.at(key), "a mode from a variable is read as a decimal number, as docker stack deploy does; write 0o%s for octal", s[1:])
+		}
+	}
+	mode, err := strconv.ParseUint(digits, base, 31)
+	if err != nil {
+		return 0, d.at(key).errorf("%.40q is not a file mode; write it as 0o440", s)
+	}
+	return int(mode), nil
+}
+
+func parseInteger(s string, t reflect.Type) (int, error) {
+	minimum, maximum := int64(math.MinInt), int64(math.MaxInt)
+	if t.Kind() == reflect.Uint32 {
+		maximum = math.MaxInt32
+	}
+	if t.Kind() == reflect.Uint32 || t.Kind() == reflect.Uint64 {
+		minimum = 0
+	}
+	n, err := strconv.ParseInt(s, 10, 64)
+	switch {
+	case errors.Is(err, strconv.ErrSyntax):
+		return 0, fmt.Errorf("%.40q is not an integer", s)
+	case err != nil || n < minimum || n > maximum:
+		return 0, fmt.Errorf("%.40s is out of range: must be from %d to %d", s, minimum, maximum)
+	}
+	return int(n), nil
+}
+
+func parseSize(s string) (int, error) {
+	n, err := units.RAMInBytes(s)
+	if err != nil || n < 0 {
+		return 0, fmt.Errorf("%.40q is not a size; write it as 512M or 2G", s)
+	}
+	return int(n), nil
+}
+
+// parseBool accepts the booleans of YAML 1.1, as Docker does.
+func parseBool(s string) (bool, error) {
+	switch strings.ToLower(s) {
+	case "true", "yes", "y", "on":
+		return true, nil
+	case "false", "no", "n", "off":
+		return false, nil
+	}
+	return false, fmt.Errorf("must be true or false, not %.40q", s)
+}
+
+func (d *document) checkCommand(command, key string) error {
+	words, err := shlex.Split(command)
+	if err != nil {
+		return errors.New("has an unclosed quote or ends with a backslash; fix it, or write the command as a list")
+	}
+	if strings.Contains(command, " #") && !slices.ContainsFunc(words, func(w string) bool { return strings.Contains(w, "#") }) {
+		d.warnf(d.at(key), "the words from # on are a comment; to pass them, write the command as a list")
+	}
+	return nil
+}
+
+// shortPort removes the address from [[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL].
+func (d *document) shortPort(s, key string) (string, error) {
+	ports, err := nat.ParsePortSpec(s)
+	if err != nil {
+		return "", fmt.Errorf("%w; write PUBLISHED:TARGET[/PROTOCOL]", err)
+	}
+	parts := strings.Split(s, ":")
+	if len(parts) <= 2 {
+		return s, nil
+	}
+	if address := ports[0].Binding.HostIP; address != "" && address != "0.0.0.0" && address != "::" {
+		d.warnf(d.at(key), "the address %s is ignored: a swarm publishes a port on all addresses of a node", address)
+	}
+	return strings.Join(parts[len(parts)-2:], ":"), nil
+}
+
+// chargePorts counts the ports that a range expands to.
+func (d *document) chargePorts(short any, key string) error {
+	ports, err := nat.ParsePortSpec(text(short))
+	if err != nil {
+		return d.at(key).errorf("%w", err)
+	}
+	count := len(ports)
+	if first, last, err := nat.ParsePortRangeToInt(ports[0].Binding.HostPort); err == nil {
+		count = max(count, last-first+1)
+	}
+	if count > maxPortRange {
+		return d.at(key).errorf("the range has %d ports and the limit is %d; attach the service to the host's network instead", count, maxPortRange)
+	}
+	return d.charge(key, count, 0)
+}
+
+// maxPortRange bounds the time that Docker's loader takes, which is quadratic in the size of a range.
+const maxPortRange = 4096
+
+// checkShortVolume checks [SOURCE:]TARGET[:OPTION,…], whose unknown options Docker skips silently.
+func (d *document) checkShortVolume(s, key string) error {
+	volume, err := loader.ParseVolume(s)
+	if err != nil {
+		return fmt.Errorf("%w; write SOURCE:TARGET[:OPTIONS]", err)
+	}
+	options, ok := strings.CutPrefix(s, volume.Source+":"+volume.Target+":")
+	if !ok {
+		return nil
+	}
+	for option := range strings.SplitSeq(options, ",") {
+		if !slices.Contains([]string{"ro", "rw", "nocopy", "private", "rprivate", "shared", "rshared", "slave", "rslave"}, option) {
+			d.warnf(d.at(key), "the option %.40q is ignored: a stack supports ro, rw, nocopy and the propagation modes", option)
+		}
+	}
+	return nil
+}
+
+// hostsList converts extra_hosts from a mapping, which may give a host several addresses.
+func hostsList(hosts mapping) []any {
+	var out []any
+	for host, addresses := range hosts {
+		for _, address := range list(addresses) {
+			out = append(out, host+":"+text(address))
+		}
+	}
+	slices.SortFunc(out, func(a, b any) int { return cmp.Compare(text(a), text(b)) })
+	return out
+}
+
+// text formats a scalar as Docker's loader does.
+func text(value any) string {
+	if value == nil {
+		return ""
+	}
+	return fmt.Sprint(value)
+}

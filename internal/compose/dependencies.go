@@ -1,0 +1,84 @@
+package compose
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// takeDependencies moves depends_on, in either syntax, from a service to its extras.
+func (d *document) takeDependencies(service mapping, key string, extras *serviceExtras) {
+	key += ".depends_on"
+	switch entries := service["depends_on"].(type) {
+	case []any:
+		for i, name := range entries {
+			extras.dependsOn[text(name)] = Dependency{Condition: Started, Source: d.at(join(key, strconv.Itoa(i)))}
+		}
+	case mapping:
+		for name, value := range entries {
+			entry, _ := value.(mapping)
+			extras.dependsOn[name] = Dependency{Condition: Condition(text(entry["condition"])), Optional: entry["required"] == false, Source: d.at(join(key, name))}
+			if restart, _ := parseBool(text(entry["restart"])); restart {
+				d.ignore(entry, join(key, name), "restart")
+			}
+		}
+	}
+	delete(service, "depends_on")
+}
+
+// dependencies returns the dependencies of a service on the deployed services. Others are no
+// error, because Docker ignores depends_on and existing files name services of other stacks.
+func (b *builder) dependencies(name string) []Dependency {
+	var out []Dependency
+	all := b.extras[name].dependsOn
+	for _, other := range sortedKeys(all) {
+		dependency := all[other]
+		if b.deployed(other) {
+			dependency.Service = b.scoped(other, "")
+			out = append(out, dependency)
+		} else if !dependency.Optional {
+			b.warnf(dependency.Source, "ignored: the stack deploys no service %.80q", other)
+		}
+	}
+	return out
+}
+
+// deployed reports whether the files define a service, and one of its profiles, if any, is active.
+func (b *builder) deployed(name string) bool {
+	extras := b.extras[name]
+	if extras == nil {
+		return false
+	}
+	return len(extras.profiles) == 0 || slices.ContainsFunc(strings.Split(b.env["COMPOSE_PROFILES"], ","), func(active string) bool {
+		return active == "*" || slices.Contains(extras.profiles, strings.TrimSpace(active))
+	})
+}
+
+// checkCycles reports the first cycle of dependencies, at the entry that closes it.
+func (b *builder) checkCycles() error {
+	done := map[string]bool{}
+	var visit func(path []string) error
+	visit = func(path []string) error {
+		name := path[len(path)-1]
+		if done[name] || !b.deployed(name) {
+			return nil
+		}
+		dependsOn := b.extras[name].dependsOn
+		for _, other := range sortedKeys(dependsOn) {
+			if i := slices.Index(path, other); i >= 0 {
+				return dependsOn[other].Source.errorf("dependency cycle: %s -> %s; remove one of these dependencies", strings.Join(path[i:], " -> "), other)
+			}
+			if err := visit(append(path, other)); err != nil {
+				return err
+			}
+		}
+		done[name] = true
+		return nil
+	}
+	for _, name := range sortedKeys(b.extras) {
+		if err := visit([]string{name}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

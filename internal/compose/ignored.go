@@ -1,0 +1,55 @@
+package compose
+
+import (
+	"reflect"
+
+	"github.com/docker/cli/cli/compose/types"
+)
+
+// ignore removes a key that has no effect in a stack, and warns about it.
+func (d *document) ignore(m mapping, parent, name string) {
+	delete(m, name)
+	d.warnf(d.at(join(parent, name)), "ignored: %s", whyIgnored(join(parent, name), name))
+}
+
+// decodedButUnused reports whether Docker's loader has a field for a key that never reaches a spec.
+func decodedButUnused(t reflect.Type, name string) bool {
+	switch name {
+	case "container_name", "expose", "tmpfs":
+		return t == reflect.TypeFor[types.ServiceConfig]()
+	case "ipv4_address", "ipv6_address", "x-cluster-spec":
+		return true
+	}
+	return false
+}
+
+func whyIgnored(key, name string) string {
+	if key == "name" {
+		return "a stack takes its name from the command line"
+	}
+	switch name {
+	case "build":
+		return "a swarm does not build images; push the image to a registry"
+	case "container_name":
+		return "a swarm names its containers; other services reach this one by its service name"
+	case "expose", "links", "external_links":
+		return "services on the same network reach each other by name, on all ports"
+	case "network_mode":
+		return "for the host's network, attach the service to an external network named host"
+	case "host_ip":
+		return "a swarm publishes a port on all addresses of a node"
+	case "tmpfs", "shm_size":
+		return "add an entry with type: tmpfs to volumes"
+	case "cpus", "cpu_count", "cpu_percent", "cpu_period", "cpu_quota", "cpu_shares", "mem_limit", "mem_reservation", "pids_limit":
+		return "use deploy.resources"
+	case "scale":
+		return "use deploy.replicas"
+	case "volumes_from", "volume_driver":
+		return "declare the volume under the top-level volumes key and mount it in each service"
+	case "x-cluster-spec":
+		return "create the cluster volume with 'swarmctl volume create'"
+	case "oom_score_adj", "group_add", "dns_opt", "security_opt":
+		return "docker stack deploy does not apply it, so neither does Skep"
+	}
+	return "not supported in a stack"
+}

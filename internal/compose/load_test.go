@@ -1,0 +1,99 @@
+package compose
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/rogpeppe/go-internal/txtar"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+)
+
+// TestLoad runs the cases in testdata/*.txt. The input is stack.yml, followed by other files in
+// txtar format, of which those named *.yml are overrides. The arguments are the environment. The
+// command "load" prints the stack, and "check" only its warnings.
+func TestLoad(t *testing.T) {
+	t.Parallel()
+	files, _ := filepath.Glob("testdata/*.txt")
+	for _, file := range files {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			t.Parallel()
+			datadriven.RunTest(t, file, runCase)
+		})
+	}
+}
+
+func runCase(t *testing.T, d *datadriven.TestData) string {
+	t.Helper()
+	dir, archive := t.TempDir(), txtar.Parse([]byte("-- stack.yml --\n"+d.Input))
+	o := Options{Name: "app"}
+	for _, f := range archive.Files {
+		if path := write(t, dir, f.Name, string(f.Data)); strings.HasSuffix(path, ".yml") {
+			o.Files = append(o.Files, path)
+		}
+	}
+	for _, arg := range d.CmdArgs {
+		o.Env = append(o.Env, arg.Key+"="+strings.Join(arg.Vals, ","))
+	}
+	var out string
+	switch stack, err := Load(t.Context(), o); {
+	case err != nil:
+		out = "error: " + err.Error() + "\n"
+	case d.Cmd == "check":
+		out = describe(t, &Stack{Warnings: stack.Warnings})
+	default:
+		out = describe(t, stack)
+	}
+	return strings.ReplaceAll(strings.ReplaceAll(out, `"`+dir, `"DIR`), dir+"/", "")
+}
+
+func write(t *testing.T, dir, name, content string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func describe(t *testing.T, s *Stack) string {
+	t.Helper()
+	var out strings.Builder
+	spec := func(kind string, m proto.Message) {
+		data, err := protojson.Marshal(m)
+		if err == nil {
+			data, err = json.Marshal(json.RawMessage(data)) // removes protojson's random spaces
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprintf(&out, "%s %s\n", kind, strings.ReplaceAll(string(data), `"`+NamespaceLabel+`":"app"`, "STACK"))
+	}
+	for _, n := range s.Networks {
+		spec("network", n.Spec)
+	}
+	for _, secret := range s.Secrets {
+		spec("secret", secret.Spec)
+	}
+	for _, c := range s.Configs {
+		spec("config", c.Spec)
+	}
+	for _, service := range s.Services {
+		spec("service", service.Spec)
+		for _, d := range service.DependsOn {
+			fmt.Fprintf(&out, "  after %s %s optional=%t (%s)\n", d.Service, d.Condition, d.Optional, d.Source)
+		}
+	}
+	for _, e := range s.External {
+		fmt.Fprintf(&out, "external %s %s (%s)\n", e.Kind, e.Name, e.Source)
+	}
+	for _, w := range s.Warnings {
+		fmt.Fprintln(&out, "warning:", w)
+	}
+	return out.String()
+}
