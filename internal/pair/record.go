@@ -105,12 +105,13 @@ func WithSpec(n *api.Node, spec *api.NodeSpec) *api.Node {
 }
 
 // AsSeenByItself returns n as its own agent should see it, without a held promotion.
+// An engine acts on the desired role, not on the role.
 func AsSeenByItself(n *api.Node) *api.Node {
 	if labels(n)[heldLabel] == "" {
 		return n
 	}
 	n = proto.CloneOf(n)
-	n.Role = n.GetCertificate().GetRole()
+	n.Role, n.Spec.DesiredRole = n.GetCertificate().GetRole(), n.GetCertificate().GetRole()
 	return n
 }
 

@@ -35,6 +35,19 @@ func TestTakeoverThreeManagers(t *testing.T) {
 		h.run("cat "+h.dir+"/swarmd.log", "installed a raft snapshot")
 		h.run("cat "+h.dir+"/data/swarm/certificates/swarm-node.key", "ENCRYPTED")
 	}
+	// The others rejoin through the first engine, so they must not act on their promotion before it listens.
+	listening := s.first.lastLogged("Listening for connections")
+	for _, h := range s.managers[1:] {
+		if promoted := h.lastLogged("forced certificate renewal.*swarm-worker"); promoted.Before(listening) {
+			t.Errorf("%s acted on its promotion at %v, before %s listened at %v", h.Name, promoted, s.first.Name, listening)
+		}
+	}
+}
+
+// lastLogged returns the time of the last line of dockerd's log that matches pattern.
+func (h *shellHost) lastLogged(pattern string) time.Time {
+	h.t.Helper()
+	return must(time.Parse(time.RFC3339Nano, h.run("grep '"+pattern+"' "+h.log()+` | tail -n 1 | cut -d '"' -f 2`, ".")))
 }
 
 // interrupt runs a takeover command on h, and kills victim's swarmd when it reports a step.
