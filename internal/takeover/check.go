@@ -56,9 +56,11 @@ func check(objects *api.StoreSnapshot, engineID, socket string) (Report, error) 
 	r.checkNodes(s)
 	r.checkObjects(s)
 	for _, engine := range dockerManagers(s) {
-		for _, t := range socketTasks(s, engine, socket) {
+		tasks := socketTasks(s, engine, socket)
+		for _, t := range tasks {
 			r.Restarts = append(r.Restarts, describeRestart(t))
 		}
+		r.Blockers = append(r.Blockers, pauseBlockers(engine, tasks)...)
 	}
 	if err := simulate(scratch); err != nil {
 		r.block("Skep's control loops fail on this state: %v", err)

@@ -86,6 +86,8 @@ func (s *Server) planFinish(ctx context.Context) (hosts map[string]host, blocker
 			blockers = append(blockers, "start swarmd with --takeover on "+nameOf(engine))
 		case len(tasks) > 0 && h.redirect.To == "":
 			blockers = append(blockers, fmt.Sprintf("restart swarmd on %s with --listen-docker-api, because %s mounts the Docker socket", nameOf(engine), model.TaskName(tasks[0])))
+		default:
+			blockers = append(blockers, pauseBlockers(engine, tasks)...)
 		}
 	}
 	return hosts, blockers

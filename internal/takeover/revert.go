@@ -65,6 +65,7 @@ func revertBlockers(s *store.Snapshot) []string {
 		if !isReady(n) {
 			blockers = append(blockers, fmt.Sprintf("the engine on %s is not ready: start it, or demote the node", nameOf(n)))
 		}
+		blockers = append(blockers, pauseBlockers(n, socketTasks(s, n, pair.RecordOf(n).Redirect.From))...)
 	}
 	for v := range s.Volumes.All() {
 		blockers = append(blockers, "remove cluster volume "+store.NameOf(v))

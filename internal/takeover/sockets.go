@@ -51,6 +51,16 @@ func describeRestart(t *api.Task) string {
 	return fmt.Sprintf("%s will restart once: it mounts a manager's Docker socket", model.TaskName(t))
 }
 
+// pauseBlockers returns a blocker if engine is paused and has one of the tasks to restart. A
+// paused node accepts no replacement, so the restart could leave the service down.
+func pauseBlockers(engine *api.Node, tasks []*api.Task) []string {
+	i := slices.IndexFunc(tasks, replaceable)
+	if i < 0 || engine.GetSpec().GetAvailability() != api.NodeSpec_PAUSE {
+		return nil
+	}
+	return []string{fmt.Sprintf("activate or drain %s: it is paused, and %s must restart because it mounts the Docker socket", nameOf(engine), model.TaskName(tasks[i]))}
+}
+
 // replaceStaleTasks restarts the stale tasks one at a time.
 func (c command) replaceStaleTasks(ctx context.Context) error {
 	for _, t := range staleTasks(c.Store.Read()) {

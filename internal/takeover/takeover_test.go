@@ -63,6 +63,30 @@ func TestCheck(t *testing.T) {
 	}
 }
 
+func TestPausedManagerBlocksSocketRestarts(t *testing.T) {
+	const paused, mount = "ACCEPTED availability: PAUSE", `"nginx" mounts { source: "/run/docker.sock" target: "/s" }`
+	for name, c := range map[string]struct {
+		oldNew []string
+		want   int
+	}{
+		"paused":             {[]string{"ACCEPTED", paused}, 0},
+		"socket":             {[]string{`"nginx"`, mount}, 0},
+		"paused with socket": {[]string{"ACCEPTED", paused, `"nginx"`, mount}, 1},
+	} {
+		r, err := check(parse(t, c.oldNew...), "e", "")
+		if err != nil || len(r.Blockers) != c.want {
+			t.Errorf("%s: the check found %q, %v; want %d blockers", name, r.Blockers, err, c.want)
+		}
+		s, err := convert(parse(t, c.oldNew...))
+		if err == nil {
+			err = s.Update(t.Context(), func(tx *store.Tx) error { return pairEngines(tx, map[string]host{"e": {swarmd: "s"}}, nil) })
+		}
+		if got := revertBlockers(s.Read()); err != nil || len(got) != c.want {
+			t.Errorf("%s: a revert found %q, %v; want %d blockers", name, got, err, c.want)
+		}
+	}
+}
+
 func TestCheckRejectsDuplicateIDs(t *testing.T) {
 	if _, err := check(parse(t, `id: "s"`, `id: "e"`), "e", ""); err == nil || !strings.Contains(err.Error(), "duplicate") {
 		t.Errorf("got %v, want an error about the duplicate", err)
@@ -101,7 +125,7 @@ func TestFinishAndRevertRestoreTheEngine(t *testing.T) {
 	}
 
 	engine, swarmd = step(reverting, promoteEngines)
-	if pair.AsSeenByItself(engine).Role != api.NodeRole_WORKER {
+	if seen := pair.AsSeenByItself(engine); seen.Role != api.NodeRole_WORKER || seen.Spec.DesiredRole != api.NodeRole_WORKER {
 		t.Error("the engine sees its promotion before its turn")
 	}
 	if !proto.Equal(pair.WithRecord(engine, pair.Record{}).Spec, original.Spec) || swarmd.Spec.Availability != api.NodeSpec_DRAIN {
