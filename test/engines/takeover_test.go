@@ -53,7 +53,7 @@ func newTakeoverSwarm(t *testing.T, managers, workers int, bins ...string) *take
 		h.run("docker swarm join --token " + s.first.run("docker swarm join-token -q "+role) + " " + s.first.Addr)
 	}
 	s.first.run("docker node update --label-add disk=ssd engine1; printf 'correct horse' | docker secret create password -")
-	s.deploy(viaDocker)
+	s.deploy(viaDocker, "shop")
 	s.first.run("docker service create -d --no-resolve-image --name job --mode replicated-job " + image + " exit 0")
 	s.awaitServices(viaDocker)
 	s.last.until("docker exec $(docker ps -qf name=shop_web) /peer resolve web | wc -l", fmt.Sprintf("^%d$", len(s.hosts)))
@@ -66,9 +66,10 @@ func newTakeoverSwarm(t *testing.T, managers, workers int, bins ...string) *take
 	return s
 }
 
-func (s *takeoverSwarm) deploy(docker string) {
+// deploy deploys the stack of the given name from testdata/takeover.
+func (s *takeoverSwarm) deploy(docker, name string) {
 	s.t.Helper()
-	s.first.run(docker + " stack deploy --resolve-image never -c " + must(filepath.Abs("testdata/takeover/stack.yml")) + " shop")
+	s.first.run(docker + " stack deploy --resolve-image never -c " + must(filepath.Abs("testdata/takeover/"+name+".yml")) + " " + name)
 }
 
 func (s *takeoverSwarm) awaitServices(docker string) {
@@ -174,7 +175,10 @@ func (s *takeoverSwarm) roundTrip() {
 	s.verify(viaSkep)
 
 	written := h.writeDuring(func() { s.finish(h) })
-	s.deploy(viaSkep)
+	s.deploy(viaSkep, "shop")
+	s.deploy(viaSkep, "extra")
+	h.until(viaSkep+" stack ps extra", "Pending")
+	extraTask := h.run(viaSkep + " stack ps -q extra")
 	h.run(viaSkep + " service create -d --no-resolve-image --name late --replicas 0 --secret password " + image)
 	h.run(createProcess)
 	h.fails("swarmctl takeover revert --yes", "remove process service sleeper")
@@ -183,7 +187,9 @@ func (s *takeoverSwarm) roundTrip() {
 	proxyTasks(viaSkep, 2)
 
 	s.revert(s.managers[len(s.managers)-1])
-	s.deploy(viaDocker)
+	s.deploy(viaDocker, "shop")
+	s.deploy(viaDocker, "extra")
+	h.run("docker stack ps -q -f _up-to-date=true -f desired-state=running extra", `\A`+extraTask+`\z`)
 	h.startSwarmd() // the leftover flag starts no second takeover
 	h.awaitExit()
 	s.verify(viaDocker)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/swarm"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"skep/api"
@@ -114,16 +115,18 @@ func healthcheck(h *api.HealthConfig) *container.HealthConfig {
 	}
 }
 
+// healthcheck stores zero durations, as Docker does. A Docker manager compares encodings, so after
+// a reverted takeover it would otherwise replace the tasks of an unchanged stack.
 func (p *parser) healthcheck(h *container.HealthConfig) *api.HealthConfig {
 	if h == nil {
 		return nil
 	}
 	return &api.HealthConfig{
 		Test:          h.Test,
-		Interval:      durationIfSet(h.Interval),
-		Timeout:       durationIfSet(h.Timeout),
-		StartPeriod:   durationIfSet(h.StartPeriod),
-		StartInterval: durationIfSet(h.StartInterval),
+		Interval:      durationpb.New(h.Interval),
+		Timeout:       durationpb.New(h.Timeout),
+		StartPeriod:   durationpb.New(h.StartPeriod),
+		StartInterval: durationpb.New(h.StartInterval),
 		Retries:       narrow[int32](p, "Healthcheck.Retries", h.Retries),
 	}
 }

@@ -168,6 +168,18 @@ func TestScalingKeepsTheStoredTaskSpec(t *testing.T) {
 	}
 }
 
+func TestNewPlacementKeepsTheStoredContainerSpec(t *testing.T) {
+	old := &api.ServiceSpec{Task: &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{
+		Mounts: []*api.Mount{{Type: api.Mount_TMPFS, TmpfsOptions: &api.Mount_TmpfsOptions{Options: "null"}}},
+	}}}}
+	spec := ServiceSpec(old)
+	spec.TaskTemplate.Placement = &swarm.Placement{Constraints: []string{"node.role==manager"}}
+	got, err := ParseServiceUpdate(old, spec)
+	if err != nil || !proto.Equal(got.Task.GetContainer(), old.Task.GetContainer()) || len(got.Task.Placement.Constraints) != 1 {
+		t.Fatalf("got %v, %v", got, err)
+	}
+}
+
 // FuzzServiceSpec checks that whatever is accepted survives being read and written back.
 func FuzzServiceSpec(f *testing.F) {
 	f.Add(`{"TaskTemplate":{"ContainerSpec":{"Secrets":[null],"Configs":[{}],"Ulimits":[null],"DNSConfig":{"Nameservers":[""]}}}}`)

@@ -109,7 +109,7 @@ func ParseServiceSpec(s swarm.ServiceSpec) (*api.ServiceSpec, error) {
 }
 
 // ParseServiceUpdate converts a spec that replaces old. It keeps the parts of old that the Docker
-// API cannot express. If the task template is unchanged it keeps old's exactly, because even an
+// API cannot express. An unchanged task template or container spec is kept exactly, because even an
 // equivalent encoding would replace every task.
 func ParseServiceUpdate(old *api.ServiceSpec, s swarm.ServiceSpec) (*api.ServiceSpec, error) {
 	next, err := ParseServiceSpec(s)
@@ -123,12 +123,11 @@ func ParseServiceUpdate(old *api.ServiceSpec, s swarm.ServiceSpec) (*api.Service
 		return next, nil
 	}
 	next.Task.ResourceReferences = old.GetTask().GetResourceReferences()
-	if generic := old.GetTask().GetGeneric(); generic != nil {
-		if !proto.Equal(next.Task.GetContainer(), unchanged.GetContainer()) {
-			return nil, model.Errorf(model.Invalid, "service %s uses the %s runtime, so container settings do not apply; change it with swarmctl service update",
-				old.GetAnnotations().GetName(), generic.Kind)
-		}
-		next.Task.Runtime = old.Task.Runtime
+	if proto.Equal(next.Task.GetContainer(), unchanged.GetContainer()) {
+		next.Task.Runtime = proto.CloneOf(old.GetTask()).GetRuntime()
+	} else if generic := old.GetTask().GetGeneric(); generic != nil {
+		return nil, model.Errorf(model.Invalid, "service %s uses the %s runtime, so container settings do not apply; change it with swarmctl service update",
+			old.GetAnnotations().GetName(), generic.Kind)
 	}
 	return next, nil
 }
