@@ -37,8 +37,10 @@ func (d downgrade) apply(r *http.Request) (string, error) {
 	switch route := r.Method + " " + r.URL.Path; {
 	case route == "POST /volumes/prune" && d.loses("1.42"):
 		return d.volumePruneQuery(r)
-	case route == "GET /system/df": // the client would read the older format as all zeros
-		features = append(features, feature{"this disk usage format", "1.52", true})
+	case route == "GET /system/df":
+		// The client would read the older format as all zeros. One that names no version expects
+		// the format of the announced version, which is the engine's.
+		features = append(features, feature{"this disk usage format", "1.52", pathVersion(r.Context()) != ""})
 	case route == "POST /containers/create":
 		body, err := decode[containerBody](r)
 		if err != nil {

@@ -166,7 +166,8 @@ func (h *Handler) pastEvents(ctx context.Context, q eventQuery, history []*event
 	return past, err
 }
 
-// readEvents consumes and closes an engine's event stream.
+// readEvents consumes and closes an engine's event stream. It skips swarm events, which an engine
+// reports while it is a manager during a takeover, because the history has them too.
 func readEvents(body io.ReadCloser, handle func(event)) error {
 	defer body.Close()
 	for decoder := json.NewDecoder(body); ; {
@@ -176,7 +177,9 @@ func readEvents(body io.ReadCloser, handle func(event)) error {
 		} else if err != nil {
 			return fmt.Errorf("read the engine's events: %w", err)
 		}
-		handle(e)
+		if e.value.Scope != convert.SwarmScope {
+			handle(e)
+		}
 	}
 }
 

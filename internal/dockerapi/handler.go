@@ -149,10 +149,12 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Api-Version", maxAPIVersion)
 	w.Header().Set("Ostype", runtime.GOOS)
 	w.Header().Set("Server", "Skep/"+version.Number)
-	prefix, requested := "", maxAPIVersion
+	var prefix, inPath string
 	if m := versionPrefix.FindStringSubmatch(r.URL.Path); m != nil {
-		prefix, requested = "/v"+m[1], m[1]
+		prefix, inPath = "/v"+m[1], m[1]
 	}
+	r = r.WithContext(context.WithValue(r.Context(), versionKey{}, inPath))
+	requested := apiVersion(r.Context())
 	_, err := url.ParseQuery(r.URL.RawQuery)
 	switch {
 	case versions.LessThan(requested, minAPIVersion):
@@ -164,14 +166,17 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !utf8.ValidString(r.URL.Path):
 		reject(w, r, invalid("the path is not valid UTF-8"))
 	default:
-		http.StripPrefix(prefix, h.mux).ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), versionKey{}, requested)))
+		http.StripPrefix(prefix, h.mux).ServeHTTP(w, r)
 	}
 }
 
 type versionKey struct{}
 
-// apiVersion returns the API version of the request that ctx belongs to.
-func apiVersion(ctx context.Context) string { return ctx.Value(versionKey{}).(string) }
+// pathVersion returns the API version in the path of the request that ctx belongs to, or "".
+func pathVersion(ctx context.Context) string { return ctx.Value(versionKey{}).(string) }
+
+// apiVersion is like pathVersion, but defaults to the newest version.
+func apiVersion(ctx context.Context) string { return cmp.Or(pathVersion(ctx), maxAPIVersion) }
 
 func (h *Handler) passThrough(w http.ResponseWriter, r *http.Request) error {
 	if h.engine == nil {

@@ -59,6 +59,7 @@ func TestOlderEngine(t *testing.T) {
 	docker.expect(`POST /v1.50/volumes/prune?filters={"all":["true"],"label":["a"]}`, 200, `prune {"label":["a"]}`)
 	docker.expect("GET /v1.52/system/df", 400, "DOCKER_API_VERSION=1.41")
 	docker.expect("GET /v1.51/system/df", 200, "/v1.41/system/df")
+	docker.expect("GET /system/df", 200, "/v1.41/system/df")
 	docker.expect("POST /swarm%2Fleave", 404, "")
 	engine.Close()
 	docker.expect("GET /containers/json", 503, "cannot reach the Docker Engine")

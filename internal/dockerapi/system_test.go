@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -44,4 +45,11 @@ func TestAnnouncedVersion(t *testing.T) {
 func TestWorkerAddress(t *testing.T) {
 	docker := pairedWorker(t, "1.41", `{"Swarm":{"NodeAddr":"192.0.2.7"}}`)
 	docker.expect("GET /info", 200, `"NodeAddr":"192.0.2.7","LocalNodeState":"active"`)
+}
+
+func TestEngineContributesOnlyLocalEvents(t *testing.T) {
+	docker := pairedWorker(t, "1.41", `{"Type":"service","scope":"swarm"} {"Type":"container","scope":"local"}`)
+	if got := docker.expect("GET /events?until=1", 200, "container"); strings.Contains(got, "service") {
+		t.Errorf("the engine's copy of a swarm event was passed on: %s", got)
+	}
 }
