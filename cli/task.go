@@ -151,6 +151,8 @@ func filtersByState(o listOptions) bool {
 func taskProblem(t *api.Task) string {
 	s := t.GetStatus()
 	switch {
+	case model.Disconnected(t):
+		return model.DisconnectedText
 	case s.GetErr() != "":
 		return s.GetErr()
 	case t.DesiredState > api.TaskState_RUNNING:

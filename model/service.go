@@ -43,6 +43,9 @@ func CheckService(spec *api.ServiceSpec) error {
 	if err := checkSkepLabels(spec.GetAnnotations().GetLabels()); err != nil {
 		return err
 	}
+	if err := checkDisconnectGrace(spec); err != nil {
+		return err
+	}
 	if err := checkEndpoint(spec.GetEndpoint()); err != nil {
 		return err
 	}
@@ -54,7 +57,7 @@ func CheckService(spec *api.ServiceSpec) error {
 
 // checkSkepLabels validates the service labels that Skep interprets.
 func checkSkepLabels(labels map[string]string) error {
-	for _, name := range []string{BackoffLabel, UpdateDeadlineLabel} {
+	for _, name := range []string{BackoffLabel, UpdateDeadlineLabel, DisconnectGraceLabel} {
 		text, given := labels[name]
 		if d, err := time.ParseDuration(text); given && (err != nil || d <= 0) {
 			return Errorf(Invalid, "label %s is %.80q: must be a positive duration such as 90s or 5m", name, text)

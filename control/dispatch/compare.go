@@ -67,6 +67,8 @@ func withoutManagerLabels(labels map[string]string) map[string]string {
 	labels = maps.Clone(labels)
 	delete(labels, model.RanLabel)
 	delete(labels, model.OutgoingLabel)
+	delete(labels, model.DisconnectedLabel)
+	delete(labels, model.ReconnectedLabel)
 	return labels
 }
 

@@ -161,6 +161,8 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 		c.fail(last, "the previous version keeps running")
 	case wanted(last) && last.GetStatus().GetState() <= api.TaskState_ASSIGNED && last.GetStatus().GetErr() != "":
 		c.blocked = cmp.Or(c.blocked, last)
+	case model.Disconnected(last):
+		c.blocked = cmp.Or(c.blocked, last)
 	case oldRuns: // the update decides whether to try again
 	case givenUp(c.svc, last, earlier):
 		c.GivenUp++

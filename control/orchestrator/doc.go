@@ -13,6 +13,8 @@
 //     predecessors have stopped.
 //   - A task on a down, drained or removed node is replaced without delay if the restart policy allows
 //     restarts. A job task is always replaced in that case.
+//   - A task on a down node stays wanted until its replacement has a node, so a node that returns keeps
+//     the tasks that were not replaced. model.DisconnectGraceLabel delays the replacement.
 //   - A task is evicted when its node stops matching its constraints, platform or runtime. A node whose
 //     capacity drops below its reservations loses as few tasks as possible.
 //   - Tasks of a removed service get desired state REMOVE.

@@ -35,7 +35,11 @@ func (p *planner) reconcileGlobal(svc *api.Service, k key) {
 		p.reconcile(svc, k)
 		return
 	}
-	for _, t := range p.slotTasks(k) {
+	tasks := p.slotTasks(k)
+	if exists && p.reconcileDisconnected(svc, k, tasks) {
+		return
+	}
+	for _, t := range tasks {
 		switch {
 		case !exists && occupies(t):
 			p.setDesired(t, api.TaskState_REMOVE)

@@ -88,7 +88,7 @@ func (p *planner) reconcileJobSlot(svc *api.Service, r *jobRun, k key) {
 		return
 	}
 	last := tasks[len(tasks)-1]
-	if !model.EndedByItself(last) || shouldReplace(svc, last, without(tasks, last)) {
+	if !model.EndedByItself(last) || wanted(last) && lostWithNode(last) || shouldReplace(svc, last, without(tasks, last)) {
 		r.active[k.slot] = true
 	}
 	p.reconcile(svc, k)
@@ -106,6 +106,7 @@ func (p *planner) reconcileJobNode(svc *api.Service, k key, tasks []*api.Task) {
 		}
 	case slices.ContainsFunc(tasks, completed):
 		p.stopRedundant(tasks)
+	case lost(n) && p.reconcileDisconnected(svc, k, tasks):
 	case lost(n) || drained(n):
 		for _, t := range tasks {
 			if wanted(t) && !ended(t) {

@@ -91,7 +91,7 @@ func serviceKeys(prev, cur *api.Service, dirty func(aspect)) {
 			dirty(aspectUpdate)
 		}
 	}
-	if constraintsChanged(prev, cur) {
+	if constraintsChanged(prev, cur) || model.DisconnectGrace(prev) != model.DisconnectGrace(cur) {
 		dirty(aspectPlacement)
 	}
 	if prev.GetUpdateStatus() != cur.GetUpdateStatus() {
@@ -130,6 +130,8 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 			dirty(key{aspect: aspectSize, id: service})
 		}
 		dirty(key{aspect: aspectUpdate, id: service})
+	case cur.GetDesiredState() < api.TaskState_RUNNING && assigned(cur) && !assigned(prev):
+		dirty(at) // a standby has found a node
 	case runs(cur) && !runs(prev):
 		if o.view.of(service).count(t.GetSlot()).all > 1 {
 			dirty(at) // a start-first handover may be due
@@ -195,7 +197,7 @@ func (o *orchestrator) alone(s *store.Snapshot) func(*api.Task) bool {
 // settled reports whether a slot containing only t needs no work. Most slots that a new leader finds
 // are settled, and skipping them here keeps the check outside the store lock.
 func (o *orchestrator) settled(s *store.Snapshot, t *api.Task) bool {
-	if t.GetDesiredState() != api.TaskState_RUNNING || ended(t) || t.GetNodeId() == "" || model.Outgoing(t) {
+	if t.GetDesiredState() != api.TaskState_RUNNING || ended(t) || t.GetNodeId() == "" || model.Outgoing(t) || model.Disconnected(t) {
 		return false
 	}
 	node, _ := s.Nodes.Get(t.GetNodeId())

@@ -125,7 +125,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		case !wanted(t):
 		case outdated(t):
 			old++
-			g.serving = g.serving || runs(t)
+			g.serving = g.serving || runs(t) && !model.Disconnected(t)
 		default:
 			current++
 		}
@@ -186,8 +186,8 @@ func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task) {
 			g.reached = when
 		}
 	}
-	if model.WhyStopped(t) != "" {
-		return // it was evicted, and its replacement has to start again
+	if model.WhyStopped(t) != "" || model.Disconnected(t) {
+		return // it was evicted or its node is down, and its replacement has to start again
 	}
 	ran := model.RanAt(t)
 	if !ran.IsZero() {

@@ -29,7 +29,7 @@ func displaced(svc *api.Service, tasks []*api.Task) string {
 	good, inherited := svc.GetPreviousSpec().GetTask(), ""
 	for _, t := range tasks {
 		switch {
-		case !wanted(t):
+		case !wanted(t), model.Disconnected(t):
 		case assigned(t):
 			return t.GetId()
 		case model.RollingBack(svc):
@@ -47,6 +47,8 @@ func (g *progress) isSpare(before, t *api.Task) bool {
 	switch {
 	case model.Replaces(t) != "":
 		return false
+	case model.Disconnected(before):
+		return true
 	case g.updated:
 		return g.spare || !model.EndedByItself(before)
 	case !assigned(before) || before.GetStatus().GetAppliedAt() == nil: // no agent reported on it

@@ -12,6 +12,9 @@ import (
 // reconcile advances one slot of a service.
 func (p *planner) reconcile(svc *api.Service, k key) {
 	tasks := p.slotTasks(k)
+	if p.reconcileDisconnected(svc, k, tasks) {
+		return
+	}
 	var live []*api.Task
 	for _, t := range tasks {
 		if wanted(t) {

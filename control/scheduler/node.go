@@ -128,6 +128,9 @@ func pending(t *api.Task) bool {
 	return t.GetStatus().GetState() == api.TaskState_PENDING && t.GetDesiredState() <= api.TaskState_COMPLETE && !deferred(t)
 }
 
+// leaving reports whether t is about to be replaced, and so must not affect the spread of its service.
+func leaving(t *api.Task) bool { return model.Outgoing(t) || model.Disconnected(t) }
+
 // deferred reports whether t is a stop-first replacement that competes with its predecessor for
 // resources or host ports. Scheduling it before the predecessor exits could rule out the best node.
 func deferred(t *api.Task) bool {
@@ -141,7 +144,7 @@ func deferred(t *api.Task) bool {
 // sameUsage reports whether two versions of a task are accounted identically.
 func sameUsage(prev, cur *api.Task) bool {
 	return prev.GetNodeId() == cur.GetNodeId() && prev.GetServiceId() == cur.GetServiceId() && holds(prev) == holds(cur) && active(prev) == active(cur) &&
-		prev.GetSpec() == cur.GetSpec() && prev.GetEndpoint() == cur.GetEndpoint() && model.Outgoing(prev) == model.Outgoing(cur) &&
+		prev.GetSpec() == cur.GetSpec() && prev.GetEndpoint() == cur.GetEndpoint() && leaving(prev) == leaving(cur) &&
 		sameSlice(prev.GetAssignedGenericResources(), cur.GetAssignedGenericResources()) && sameSlice(prev.GetVolumes(), cur.GetVolumes())
 }
 

@@ -174,7 +174,7 @@ func (v *view) addUsage(t *api.Task, sign int32) *node {
 	v.useVolumes(t, n, int(sign))
 	if id := t.GetServiceId(); id != "" && active(t) {
 		spreads := v.services
-		if model.Outgoing(t) {
+		if leaving(t) {
 			spreads = v.outgoing
 		}
 		s, ok := spreads[id]

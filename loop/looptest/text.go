@@ -26,6 +26,9 @@ func (c *Cluster) Text() string {
 		if why := model.WhyStopped(t); why != "" {
 			fmt.Fprintf(&b, " (%s)", why)
 		}
+		if model.Disconnected(t) {
+			b.WriteString(" (disconnected)")
+		}
 		for _, r := range t.GetAssignedGenericResources() {
 			if n := r.GetNamedResourceSpec(); n != nil {
 				fmt.Fprintf(&b, " %s=%s", n.GetKind(), n.GetValue())

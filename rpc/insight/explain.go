@@ -67,6 +67,8 @@ func explainTask(now time.Time, s *store.Snapshot, t *api.Task, reporter func() 
 		explainEnd(now, s, t, e)
 	case t.GetDesiredState() > api.TaskState_COMPLETE:
 		set(skep.TaskExplanation_STOPPED, "", "The task is being stopped: %s.", cmp.Or(model.WhyStopped(t), "its slot was removed"))
+	case down && model.Disconnected(t):
+		explainDisconnected(now, s, t, e, name)
 	case down:
 		set(skep.TaskExplanation_NODE_DOWN, "restart "+name+", or wait for its tasks to be rescheduled", "Node %s is down, so the task's state is unknown.", name)
 	case state == api.TaskState_RUNNING:

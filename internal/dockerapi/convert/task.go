@@ -6,6 +6,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"skep/api"
+	"skep/model"
 )
 
 var taskStates = enum[api.TaskState, swarm.TaskState]{
@@ -44,6 +45,11 @@ func Task(t *api.Task) swarm.Task {
 		Volumes: each(t.GetVolumes(), func(v *api.VolumeAttachment) swarm.VolumeAttachment {
 			return swarm.VolumeAttachment{ID: v.Id, Source: v.Source, Target: v.Target}
 		}),
+	}
+	if model.Disconnected(t) {
+		// Proxies such as Traefik send traffic to every running task. Orphaned is Docker's state for
+		// a task whose node is gone.
+		out.Status.State, out.Status.Err = swarm.TaskStateOrphaned, model.DisconnectedText
 	}
 	if i := t.GetJobIteration(); i != nil {
 		out.JobIteration = &swarm.Version{Index: i.Index}

@@ -166,7 +166,7 @@ func (w *world) checkSlots(s *store.Snapshot, svc *api.Service) {
 		slices.SortFunc(tasks, model.ByCreation)
 		live, past, member, job := 0, 0, false, model.Job(svc.GetSpec())
 		for _, t := range tasks {
-			if wanted(t) && (!ended(t) || !job) {
+			if wanted(t) && (!ended(t) || !job) && !model.Disconnected(t) {
 				live++
 			}
 			if ended(t) && (!job || !completed(t)) {

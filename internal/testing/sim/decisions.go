@@ -89,6 +89,7 @@ func (w *world) checkStop(tr transition, t *api.Task, reason string) {
 	}
 	switch {
 	case succeeded:
+	case model.Disconnected(t) && model.NodeLost(nodeOf(tr.before, t)): // it serves nothing
 	case !justified(tr.prev) && !justified(tr.cur):
 		w.fail("healthy task %s was stopped without cause (%s)", t.GetId(), reason)
 	case reason == "the service was updated" && startsFirst(tr.prev) && startsFirst(tr.cur) && !stoppedFirst:

@@ -100,6 +100,7 @@ func (w *world) randomOptions() string {
 	some(6, "rollback.parallelism=%d", w.rand.IntN(3))
 	some(6, "deadline=%ds", 10+w.rand.IntN(50))
 	some(6, "backoff=%ds", 5+w.rand.IntN(20))
+	some(4, "grace=%ds", 5+w.rand.IntN(60))
 	return b.String()
 }
 

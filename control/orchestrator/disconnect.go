@@ -1,0 +1,139 @@
+package orchestrator
+
+import (
+	"slices"
+	"time"
+
+	"skep/api"
+	"skep/model"
+)
+
+// A node that is down may only be cut off, and a desired state can never be lowered. So the node's
+// tasks are marked with model.DisconnectedLabel, and each is stopped only once another node has
+// been found for its slot. Until then the replacement is a standby with desired state READY. It
+// cannot start, even if the scheduler assigns it to the old node as that returns.
+
+// reportWindow is how long a node that returned may take to report the tasks that exited while it
+// was down.
+const reportWindow = 30 * time.Second
+
+// reconcileDisconnected handles a slot whose task is on a node that is down or has just returned. It
+// returns false if the ordinary rules apply to the slot.
+func (p *planner) reconcileDisconnected(svc *api.Service, k key, tasks []*api.Task) bool {
+	i := slices.IndexFunc(tasks, wanted)
+	if i < 0 {
+		return false
+	}
+	t := tasks[i]
+	var standby []*api.Task
+	for _, o := range tasks[i+1:] {
+		if wanted(o) {
+			standby = append(standby, o)
+		}
+	}
+	marked := !labelTime(t, model.DisconnectedLabel).IsZero()
+	switch {
+	case !marked && len(standby) > 0: // a handover, in which the other task takes over
+		return false
+	case lostWithNode(t) && (k.slot.node != "" || replacesEvicted(svc)):
+		p.stop(t, "node "+nameOf(p.nodeOf(t))+" was down")
+		if len(standby) == 0 && p.acceptsTasks(k) && (k.slot.node == "" || ineligibleReason(svc, p.nodeOf(t)) == "") {
+			p.create(svc, k.slot)
+		}
+	case ended(t), !marked && !p.mayKeep(svc, t):
+		return false
+	case !marked:
+		p.setDisconnected(t, true)
+	case !lost(p.nodeOf(t)):
+		p.discard(standby)
+		p.setDisconnected(t, false)
+	case !p.mayKeep(svc, t) && len(standby) == 0:
+		return false
+	case !p.mayKeep(svc, t), slices.ContainsFunc(standby, assigned):
+		p.stop(t, evictionReason(p.s, t, p.nodeOf(t)))
+	case len(standby) > 0:
+		if model.UpdatePaused(svc) || !model.Outdated(svc, standby[0], nil) {
+			return true // its assignment requeues the slot
+		}
+		p.discard(standby)
+	default:
+		p.createStandby(svc, k, t)
+		return true
+	}
+	p.out.Again(k)
+	return true
+}
+
+// mayKeep reports whether t was started on a node that is down, and could stay if the node returned.
+// A task with cluster volumes could not, because they are detached from the node.
+func (p *planner) mayKeep(svc *api.Service, t *api.Task) bool {
+	n := p.nodeOf(t)
+	if n == nil || !lost(n) || drained(n) || !assigned(t) || t.GetDesiredState() < api.TaskState_RUNNING || len(t.GetVolumes()) > 0 {
+		return false
+	}
+	return p.matchesNode(p.s, n, t)
+}
+
+// createStandby creates the replacement of the disconnected task t once its grace period is over.
+func (p *planner) createStandby(svc *api.Service, k key, t *api.Task) {
+	at, replaced := ReplacedAt(svc, t)
+	switch {
+	case !replaced:
+	case p.stillWaiting(at, model.DisconnectGrace(svc)) && model.DisconnectGrace(svc) > 0:
+		p.out.WakeAt(k, at)
+	default:
+		next := p.newTask(svc, k.slot)
+		next.DesiredState = api.TaskState_READY
+		p.out.Create(next)
+	}
+}
+
+// ReplacedAt returns when the grace period of a disconnected task ends. replaced is false if the task
+// is never replaced on another node.
+func ReplacedAt(svc *api.Service, t *api.Task) (at time.Time, replaced bool) {
+	return labelTime(t, model.DisconnectedLabel).Add(model.DisconnectGrace(svc)), !model.IsGlobal(svc.GetSpec()) && replacesEvicted(svc)
+}
+
+// replacesEvicted reports whether svc replaces a replica that did not exit on its own.
+func replacesEvicted(svc *api.Service) bool { return shouldReplace(svc, nil, nil) }
+
+// lostWithNode reports whether t exited while its node was down, as in a reboot. That is an eviction
+// rather than an exit for the restart policy to judge: a service that exits with status 0 when its
+// machine shuts down must start again even under on-failure.
+func lostWithNode(t *api.Task) bool {
+	if !ended(t) {
+		return false
+	}
+	return !labelTime(t, model.DisconnectedLabel).IsZero() || model.StateChangedAt(t).Before(labelTime(t, model.ReconnectedLabel).Add(reportWindow))
+}
+
+// discard removes the standby tasks that were never started. They leave no history.
+func (p *planner) discard(standby []*api.Task) {
+	for _, t := range standby {
+		if t.GetDesiredState() < api.TaskState_RUNNING {
+			p.setDesired(t, api.TaskState_REMOVE)
+		}
+	}
+}
+
+// setDisconnected records that the node of t went down or returned.
+func (p *planner) setDisconnected(t *api.Task, disconnected bool) {
+	set, unset := model.DisconnectedLabel, model.ReconnectedLabel
+	if !disconnected {
+		set, unset = unset, set
+	}
+	t = model.Shallow(t)
+	annotate(t, set, p.env.Now.UTC().Format(time.RFC3339Nano))
+	delete(t.GetAnnotations().GetLabels(), unset)
+	p.out.Update(t)
+}
+
+// labelTime returns the time in a label of t, or the zero time.
+func labelTime(t *api.Task, label string) time.Time {
+	text := t.GetAnnotations().GetLabels()[label]
+	if text == "" {
+		return time.Time{}
+	}
+	at, _ := time.Parse(time.RFC3339Nano, text) // zero if invalid
+	return at
+}
