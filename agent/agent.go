@@ -56,7 +56,7 @@ type Config struct {
 }
 
 const (
-	// rpcTimeout bounds a heartbeat, and the wait for a session's first message.
+	// rpcTimeout bounds describing the node, and is the minimum of Agent.timeout.
 	rpcTimeout = 5 * time.Second
 	// describeInterval is how often the agent checks the node description for changes.
 	describeInterval = 20 * time.Second
@@ -72,8 +72,11 @@ type Agent struct {
 	// State carried from one session to the next. Sessions never overlap, so it needs no lock.
 	sessionID string
 	period    time.Duration // heartbeat period; 0 if unknown
-	node      *api.Node
-	keys      []*api.EncryptionKey
+	// timeout bounds a heartbeat, and the wait for a session's first message. It grows with the
+	// period, because reconnecting to the busy manager of a large swarm only adds to its load.
+	timeout time.Duration
+	node    *api.Node
+	keys    []*api.EncryptionKey
 }
 
 // New returns an agent that does nothing until Run.
@@ -101,7 +104,7 @@ func New(cfg Config) (*Agent, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	a := &Agent{cfg: cfg, refresh: make(chan struct{}, 1), resumed: make(chan struct{})}
+	a := &Agent{cfg: cfg, timeout: rpcTimeout, refresh: make(chan struct{}, 1), resumed: make(chan struct{})}
 	a.worker = newWorker(cfg, a.Refresh)
 	return a, nil
 }

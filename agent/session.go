@@ -46,7 +46,7 @@ func (a *Agent) runSession(ctx context.Context, conn grpc.ClientConnInterface, d
 	group, ctx := errgroup.WithContext(ctx)
 
 	s := &session{agent: a, client: api.NewDispatcherClient(conn), broker: api.NewLogBrokerClient(conn)}
-	timeout := time.AfterFunc(rpcTimeout, func() { cancel(errors.New("timed out waiting for the manager")) })
+	timeout := time.AfterFunc(a.timeout, func() { cancel(errors.New("timed out waiting for the manager")) })
 	defer timeout.Stop()
 	messages, err := s.client.Session(ctx, &api.SessionRequest{Description: description, SessionId: a.sessionID})
 	if err != nil {
@@ -120,6 +120,7 @@ func (s *session) heartbeatLoop(ctx context.Context, description *api.NodeDescri
 				return fmt.Errorf("heartbeat: %w", err)
 			}
 			s.agent.period = max(period, minHeartbeatPeriod)
+			s.agent.timeout = max(rpcTimeout, period/2)
 			next.Reset(s.agent.period)
 		case <-describe.C:
 			recheck = true
@@ -147,7 +148,7 @@ func (s *session) firstHeartbeatDelay() time.Duration {
 }
 
 func (s *session) heartbeat(ctx context.Context) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.agent.timeout)
 	defer cancel()
 	response, err := s.client.Heartbeat(ctx, &api.HeartbeatRequest{SessionId: s.id})
 	return response.GetPeriod().AsDuration(), err

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"net"
 	"slices"
 	"strings"
 
@@ -89,6 +90,9 @@ func (m *Manager) newServices(external *ca.External) services {
 		}),
 	}
 }
+
+// Heard counts a request from a node as a heartbeat. Use it as rpc.Config.Heard.
+func (m *Manager) Heard(nodeID string) { m.services.dispatcher.Heard(nodeID) }
 
 // Register registers the services offered over TCP.
 func (m *Manager) Register(r grpc.ServiceRegistrar) {
@@ -180,6 +184,15 @@ func (m *Manager) peers() ([]*api.WeightedPeer, <-chan struct{}) {
 	}
 	slices.SortFunc(peers, func(a, b *api.WeightedPeer) int { return strings.Compare(a.Peer.NodeId, b.Peer.NodeId) })
 	return peers, changed
+}
+
+// IsManagerHost reports whether a raft member advertises an address on host.
+func (m *Manager) IsManagerHost(host string) bool {
+	peers, _ := m.peers()
+	return slices.ContainsFunc(peers, func(p *api.WeightedPeer) bool {
+		advertised, _, err := net.SplitHostPort(p.GetPeer().GetAddr())
+		return err == nil && advertised == host
+	})
 }
 
 func (m *Manager) pluginFinder() plugin.Finder {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -35,6 +36,8 @@ type Machine struct {
 	ListenLocal, ListenRemote func(addr string) (net.Listener, error)
 	// Dial opens a "tcp" or "unix" connection.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// MaxFiles is the number of file descriptors that the process may open.
+	MaxFiles int
 	// Executor overrides Config.Executor.
 	Executor exec.Executor
 	// Storage persists the agent's tasks. It defaults to a database in the state
@@ -58,7 +61,19 @@ func (m Machine) withDefaults(log *slog.Logger) Machine {
 	if m.Dial == nil {
 		m.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	}
+	if m.MaxFiles == 0 {
+		m.MaxFiles = maxFiles()
+	}
 	return m
+}
+
+// maxFiles returns the process's limit on open files.
+func maxFiles() int {
+	var limit unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
+		return math.MaxInt32
+	}
+	return int(min(limit.Cur, math.MaxInt32))
 }
 
 // lockFile takes an exclusive lock on a file. The file is never removed, because

@@ -146,7 +146,7 @@ func (n *node) serveManager(ctx context.Context, m *manager.Manager, remote net.
 	}
 	n.roleOnce.Do(func() { close(n.roleStarted) })
 	group.Go(func() error {
-		if err := server.Serve(remote); !errors.Is(err, grpc.ErrServerStopped) {
+		if err := server.Serve(rpc.LimitConnections(remote, n.machine.MaxFiles, m.IsManagerHost, n.cfg.Log)); !errors.Is(err, grpc.ErrServerStopped) {
 			return err
 		}
 		return nil
@@ -193,6 +193,7 @@ func (n *node) remoteServer(m *manager.Manager, gate *rpc.Gate) (*grpc.Server, e
 		Addr:        *n.addr.Load(),
 		Gate:        gate,
 		Screen:      m.Screen,
+		Heard:       m.Heard,
 		Now:         n.cfg.Now,
 		Log:         n.cfg.Log,
 		Metrics:     n.grpcMetrics,

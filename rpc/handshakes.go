@@ -36,10 +36,7 @@ func newHandshakeLimiter(c credentials.TransportCredentials) *handshakeLimiter {
 }
 
 func (l *handshakeLimiter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	addr := raw.RemoteAddr().String()
-	if host, _, err := net.SplitHostPort(addr); err == nil {
-		addr = host
-	}
+	addr := remoteHost(raw)
 	t := l.enter(addr)
 	defer l.leave(addr, t)
 	timer := time.NewTimer(connectTimeout)

@@ -181,6 +181,9 @@ func (s *server) admit(ctx context.Context, fullMethod string) (context.Context,
 	if id, err = s.authorize(id, m); err != nil {
 		return nil, nil, err
 	}
+	if m.route == Leader && s.cfg.Heard != nil {
+		s.cfg.Heard(id.NodeID)
+	}
 	if m.route == Read {
 		if err := s.read(ctx, m); err != nil {
 			return nil, nil, err

@@ -33,9 +33,11 @@ const (
 	// connectTimeout limits the TLS and HTTP/2 handshakes.
 	connectTimeout = 20 * time.Second
 	// An idle connection is pinged after keepaliveTime, and closed if the peer does not respond
-	// within keepaliveTimeout.
-	keepaliveTime    = 10 * time.Second
-	keepaliveTimeout = 5 * time.Second
+	// within keepaliveTimeout. This only frees resources; heartbeats decide whether a node is
+	// down. Shorter times would ping every node of a large swarm between its heartbeats, and
+	// drop healthy connections when either side is overloaded.
+	keepaliveTime    = time.Minute
+	keepaliveTimeout = 30 * time.Second
 	// clientPings is the minimum interval between client pings.
 	clientPings = 2 * time.Second
 )
@@ -58,6 +60,9 @@ type Config struct {
 	Gate *Gate
 	// Screen, if set, may refuse a unary request before it is handled or forwarded.
 	Screen func(request proto.Message) error
+	// Heard, if set, is called with the node ID of each authorized request that the leader
+	// serves, before the request waits in any queue. It must not block.
+	Heard func(nodeID string)
 	// Unknown returns the error for unregistered methods. The default is Unimplemented.
 	Unknown func(fullMethod string) error
 	// MaxStreams bounds the concurrent streams of one connection; 0 is DefaultMaxStreams,

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"time"
 
@@ -11,9 +12,9 @@ import (
 )
 
 // maxSessionSetups limits how many node sessions are set up or forwarded concurrently.
-// After a failover all nodes reconnect together, which could otherwise starve raft
-// heartbeats.
-const maxSessionSetups = 16
+// After a failover all nodes reconnect together, which could otherwise starve raft and
+// the established sessions. A setup mostly waits for a commit, so each core gets several.
+func maxSessionSetups() int { return 8 * max(2, runtime.GOMAXPROCS(0)) }
 
 // sessionSetupTimeout is how long a stream may hold a slot, so that a silent client cannot
 // block others.
@@ -30,7 +31,7 @@ type sessionQueue struct {
 }
 
 func newSessionQueue() *sessionQueue {
-	return &sessionQueue{slots: make(chan struct{}, maxSessionSetups), nodes: make(map[string]*queuedStream)}
+	return &sessionQueue{slots: make(chan struct{}, maxSessionSetups()), nodes: make(map[string]*queuedStream)}
 }
 
 // queuedStream is a Session stream that waits for a slot or holds one.

@@ -25,8 +25,8 @@ func TestSessionSetupIsQueued(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := newSessionQueue()
-		inside := make(chan *queuedStream, 3*maxSessionSetups)
-		for i := range 3 * maxSessionSetups {
+		inside := make(chan *queuedStream, 3*maxSessionSetups())
+		for i := range 3 * maxSessionSetups() {
 			go func() {
 				if queuedStream, err := e.acquire(fmt.Sprint("n", i), silentStream{ctx: t.Context()}); err == nil {
 					inside <- queuedStream
@@ -34,8 +34,8 @@ func TestSessionSetupIsQueued(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
-		if len(inside) != maxSessionSetups {
-			t.Fatalf("%d are served at a time, want %d", len(inside), maxSessionSetups)
+		if len(inside) != maxSessionSetups() {
+			t.Fatalf("%d are served at a time, want %d", len(inside), maxSessionSetups())
 		}
 		sent, failed := <-inside, <-inside
 		if err := sent.SendMsg(nil); err != nil {
@@ -44,15 +44,15 @@ func TestSessionSetupIsQueued(t *testing.T) {
 		sent.release() // as when the stream ends later
 		failed.release()
 		synctest.Wait()
-		if len(inside) != maxSessionSetups {
-			t.Errorf("%d are served after two have been, want %d", len(inside), maxSessionSetups)
+		if len(inside) != maxSessionSetups() {
+			t.Errorf("%d are served after two have been, want %d", len(inside), maxSessionSetups())
 		}
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
 		if _, err := e.acquire("gone", silentStream{ctx: gone}); err == nil {
 			t.Error("a canceled stream acquired a slot")
 		}
-		for range 3*maxSessionSetups - 2 {
+		for range 3*maxSessionSetups() - 2 {
 			(<-inside).release()
 		}
 	})
@@ -62,7 +62,7 @@ func TestSilentStreamReleasesItsSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := newSessionQueue()
-		for i := range maxSessionSetups {
+		for i := range maxSessionSetups() {
 			if _, err := e.acquire(fmt.Sprint("n", i), silentStream{ctx: t.Context()}); err != nil {
 				t.Fatal(err)
 			}
@@ -88,7 +88,7 @@ func TestRetryingNodeDoesNotStarveOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := newSessionQueue()
-		const asks = 64 * maxSessionSetups
+		asks := 64 * maxSessionSetups()
 		results := make(chan error, asks)
 		for range asks {
 			go func() {

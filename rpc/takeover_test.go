@@ -329,19 +329,19 @@ func TestDeadLeaderDoesNotHoldSessionSlots(t *testing.T) {
 		f := newFollower(t, serveInMemory(t, view, mute))
 		f.conns[newLeader.Addr] = dialWith(t, serveInMemory(t, view, next))
 		ended := make(chan error)
-		for range 3 * maxSessionSetups {
+		for range 3 * maxSessionSetups() {
 			go func() { ended <- f.requests()["server stream"](t.Context()) }()
 		}
 		<-time.After(sessionSetupTimeout / 2)
 		began, served := time.Now(), 0
 		f.elect(newLeader)
-		for range 3 * maxSessionSetups {
+		for range 3 * maxSessionSetups() {
 			if <-ended == nil {
 				served++
 			}
 		}
-		if took := time.Since(began); took > 0 || served != 2*maxSessionSetups {
-			t.Errorf("%d were served after %v, want the %d queued sessions served immediately", served, took, 2*maxSessionSetups)
+		if took := time.Since(began); took > 0 || served != 2*maxSessionSetups() {
+			t.Errorf("%d were served after %v, want the %d queued sessions served immediately", served, took, 2*maxSessionSetups())
 		}
 	})
 }

@@ -14,7 +14,8 @@
 //   - A task is withheld until the caller has fetched its driver-backed secrets ([Set.Lacking],
 //     [Set.Provide]). Other tasks are not delayed.
 //
-// [Liveness] is a timer wheel for heartbeat deadlines, with constant cost per heartbeat.
+// [Liveness] is a timer wheel for heartbeat deadlines, with constant cost per heartbeat. [MinPeriod] and
+// [MassSilence] are the rules for large swarms and for many nodes failing together.
 //
 // [Orphans] is the loop that marks tasks ORPHANED after their node has been down for a day.
 //

@@ -7,8 +7,13 @@ const (
 	resolution = 100 * time.Millisecond
 	// slots * resolution is the horizon. Later deadlines go in the last slot and are rescheduled from it.
 	slots = 512
-	// stallThreshold is how late a Step must be to indicate that this process was suspended.
-	stallThreshold = time.Second
+	// pulse is the maximum number of slots between two Steps. A stall shows only as a late Step, so
+	// this is how much of a stall can go unnoticed.
+	pulse = 5
+	// stallThreshold is how late a Step must be to indicate that this process stalled.
+	stallThreshold = 250 * time.Millisecond
+	// longStall is a stall during which the agents' calls, which time out after 5 seconds, may have failed.
+	longStall = 4 * time.Second
 )
 
 // Liveness tracks the heartbeat deadlines of nodes. The zero value is ready to use.
@@ -16,9 +21,9 @@ const (
 // Extending a deadline does not move the node in the wheel. The node is rescheduled when its old slot
 // comes due, which is once per grace period instead of once per heartbeat.
 //
-// Time during which this process was suspended does not count against nodes, because it could not
-// receive their heartbeats. When Step is over a second late, all deadlines are extended by the time
-// since the last call.
+// Time during which this process was suspended or starved of CPU does not count against nodes, because
+// it could not receive their heartbeats. When Step is late, all deadlines are extended by the delay.
+// After a long stall the agents have to reconnect, so no node expires for [ReconnectTime].
 type Liveness struct {
 	nodes map[string]*timer
 	wheel [slots]timer // list heads
@@ -26,14 +31,15 @@ type Liveness struct {
 	// position, and due is the first slot that may be non-empty.
 	at, due int64
 	epoch   time.Time
-	// seen is when Beat or Step was last called.
-	seen time.Time
+	// floor is the earliest time since epoch at which any node expires.
+	floor time.Duration
 }
 
 // timer is a node's entry in the circular list of a slot.
 type timer struct {
 	id         string
 	deadline   time.Duration // since epoch
+	grace      time.Duration
 	slot       int64
 	prev, next *timer
 }
@@ -46,7 +52,7 @@ func (l *Liveness) Beat(node string, now time.Time, grace time.Duration) {
 		w = &timer{id: node}
 		l.nodes[node] = w
 	}
-	w.deadline = now.Sub(l.epoch) + grace
+	w.deadline, w.grace = now.Sub(l.epoch)+grace, grace
 	// Only a new or earlier deadline needs rescheduling now.
 	if w.next == nil || slotOf(w.deadline) < w.slot {
 		l.schedule(w)
@@ -59,6 +65,21 @@ func (l *Liveness) Forget(node string) {
 		w.unlink()
 		delete(l.nodes, node)
 	}
+}
+
+// Tracks reports whether node has a deadline.
+func (l *Liveness) Tracks(node string) bool { return l.nodes[node] != nil }
+
+// Overdue returns the nodes that have used more than half of their grace period, in unspecified order.
+func (l *Liveness) Overdue(now time.Time) []string {
+	l.observe(now)
+	var overdue []string
+	for id, w := range l.nodes {
+		if w.deadline-now.Sub(l.epoch) < w.grace/2 {
+			overdue = append(overdue, id)
+		}
+	}
+	return overdue
 }
 
 // Len returns the number of tracked nodes.
@@ -85,7 +106,7 @@ func (l *Liveness) Step(now time.Time) []string {
 		for w := head.next; w != head; {
 			following := w.next
 			w.unlink()
-			if w.deadline > elapsed {
+			if w.deadline = max(w.deadline, l.floor); w.deadline > elapsed {
 				l.schedule(w)
 			} else {
 				delete(l.nodes, w.id)
@@ -94,7 +115,7 @@ func (l *Liveness) Step(now time.Time) []string {
 			w = following
 		}
 	}
-	for l.due = l.at + 1; l.due < l.at+slots; l.due++ {
+	for l.due = l.at + 1; l.due < l.at+pulse; l.due++ {
 		if head := &l.wheel[l.due%slots]; head.next != head {
 			break
 		}
@@ -107,17 +128,19 @@ func (l *Liveness) observe(now time.Time) {
 	switch {
 	case l.nodes == nil:
 		l.nodes = make(map[string]*timer)
-		l.epoch, l.due = now, slots
+		l.epoch, l.due = now, pulse
 		for i := range l.wheel {
 			l.wheel[i].next, l.wheel[i].prev = &l.wheel[i], &l.wheel[i]
 		}
 	case len(l.nodes) == 0: // the wheel does not advance while empty
 		l.at = int64(now.Sub(l.epoch) / resolution)
-		l.due = l.at + slots
+		l.due = l.at + pulse
 	case now.Sub(l.Next()) > stallThreshold:
-		l.epoch = l.epoch.Add(now.Sub(l.seen))
+		stall := now.Sub(l.Next())
+		if l.epoch = l.epoch.Add(stall); stall > longStall {
+			l.floor = now.Sub(l.epoch) + ReconnectTime
+		}
 	}
-	l.seen = now
 }
 
 // slotOf returns the first tick at or after deadline.

@@ -35,7 +35,7 @@ func TestSilentNodeExpiresOnceAtDeadline(t *testing.T) {
 	t.Parallel()
 	var l dispatch.Liveness
 	l.Beat("a", start, 3*period)
-	for range 20 {
+	for range 100 {
 		next := l.Next()
 		if next.IsZero() {
 			t.Fatal("no step is scheduled for a tracked node")
@@ -74,6 +74,44 @@ func TestLivenessIgnoresOwnStall(t *testing.T) {
 	}
 	if expired != 1 {
 		t.Fatalf("expired %d nodes within the grace after the pause, want 1", expired)
+	}
+}
+
+// A stall must be noticed even if it ends just as a deadline passes, and if it comes in short pieces.
+func TestStallsNeverExpireALiveNode(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		var l dispatch.Liveness
+		now, running := start, time.Duration(0) // running excludes the stalls
+		l.Beat("a", now, 3*period)
+		for l.Len() > 0 {
+			var stall time.Duration
+			if rapid.IntRange(0, 3).Draw(t, "stalls") == 3 {
+				stall = time.Duration(rapid.IntRange(300, 20_000).Draw(t, "ms")) * time.Millisecond
+			}
+			running += l.Next().Sub(now)
+			if l.Next().Sub(now) > time.Second {
+				t.Fatalf("a stall of %v could go unnoticed", l.Next().Sub(now))
+			}
+			now = l.Next().Add(stall)
+			if expired := l.Step(now); len(expired) > 0 && running < 3*period {
+				t.Fatalf("expired after the process ran for %v", running)
+			}
+		}
+	})
+}
+
+func TestAgentsMayReconnectAfterLongStall(t *testing.T) {
+	t.Parallel()
+	var l dispatch.Liveness
+	l.Beat("a", start, time.Second)
+	woken := start.Add(10 * time.Second)
+	now := woken
+	for len(l.Step(now)) == 0 {
+		now = l.Next()
+	}
+	if got := now.Sub(woken); got != dispatch.ReconnectTime {
+		t.Errorf("expired %v after the stall, want %v", got, dispatch.ReconnectTime)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,6 +36,7 @@ type cluster struct {
 	mu         sync.Mutex
 	ids        int
 	driver     driver
+	stall      atomic.Int64 // how long the next call to Config.Peers blocks Run
 }
 
 // driver returns a secret's value for a task and whether the value is task-specific.
@@ -95,6 +97,9 @@ func newCluster(t *testing.T) *cluster {
 	c.dispatcher = dispatcher.New(dispatcher.Config{
 		Store: c.store, NodeID: "m",
 		Peers: func() ([]*api.WeightedPeer, <-chan struct{}) {
+			if stall := c.stall.Swap(0); stall > 0 {
+				advance(time.Duration(stall))
+			}
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return c.peers, c.others

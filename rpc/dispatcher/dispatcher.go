@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/control/dispatch"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
@@ -112,9 +113,10 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	defer changes.Close()
 	managers, peersChanged := d.cfg.Peers()
 	d.publish(snapshot, managers)
-	d.sessions.open(time.Now(), expected(snapshot), 2*maxMissedHeartbeats*d.info.Load().period)
+	d.sessions.open(time.Now(), expected(snapshot), max(2*maxMissedHeartbeats*d.basePeriod(), dispatch.ReconnectTime))
 	defer d.sessions.close(model.Errorf(model.Conflict, "node must disconnect: this manager is no longer the leader"))
 
+	marker := downMarker{Dispatcher: d}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -128,6 +130,10 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 			return nil
 		case <-timer.C:
 		case <-d.sessions.sooner:
+		case <-marker.release:
+			if err := marker.releaseBatch(ctx); err != nil {
+				return err
+			}
 		case <-peersChanged:
 			managers, peersChanged = d.cfg.Peers()
 			d.publish(d.store.Read(), managers)
@@ -137,7 +143,7 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 		case <-changes.Ready():
 			d.changed(changes, managers)
 		}
-		if err := d.markDown(ctx, d.sessions.expire(time.Now())); err != nil {
+		if err := marker.timedOut(ctx, d.sessions.expire(time.Now())); err != nil {
 			return err
 		}
 	}
@@ -201,48 +207,26 @@ func (i *clusterInfo) same(m *clusterInfo) bool {
 
 func equal[M proto.Message](a, b M) bool { return proto.Equal(a, b) }
 
+// basePeriod returns the heartbeat period: the cluster's setting, or longer in a large swarm.
+func (d *Dispatcher) basePeriod() time.Duration {
+	return max(d.info.Load().period, dispatch.MinPeriod(d.store.Read().Nodes.Len()))
+}
+
 // period returns the heartbeat period with jitter applied.
 func (d *Dispatcher) period() time.Duration {
-	period := d.info.Load().period
+	period := d.basePeriod()
 	jitter := min(maxJitter, period/10)
 	return period - jitter + time.Duration(d.cfg.Random()*float64(2*jitter))
 }
 
-// markDown marks nodes as DOWN. Transient write failures are rescheduled.
-func (d *Dispatcher) markDown(ctx context.Context, nodes []string) error {
-	if len(nodes) > 0 && d.cfg.DeferDown != nil && d.cfg.DeferDown() {
-		d.sessions.retry(time.Now(), nodes)
-		return nil
-	}
-	for batch := range slices.Chunk(nodes, batchSize) {
-		err := d.store.Update(ctx, func(tx *store.Tx) error {
-			for _, id := range batch {
-				node, ok := tx.Nodes.Get(id)
-				// A node that has a session again has written READY, or is about to.
-				if !ok || node.GetStatus().GetState() == api.NodeStatus_DOWN || d.sessions.has(id) {
-					continue
-				}
-				node = model.Shallow(node)
-				node.Status = &api.NodeStatus{
-					State:   api.NodeStatus_DOWN,
-					Message: "heartbeat failure",
-					Addr:    node.GetStatus().GetAddr(),
-				}
-				if err := tx.Update(node); err != nil {
-					return err
-				}
-				d.log.Info("node is down: heartbeat timed out", "node.id", id)
-			}
-			return nil
-		})
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case model.KindOf(err) == model.Unavailable || model.KindOf(err) == model.Unknown:
-			d.sessions.retry(time.Now(), batch)
-		case err != nil:
-			return err
-		}
-	}
-	return nil
+// registrationGrace returns the timeout of a node that may not know the current period, which it
+// learns only from a heartbeat.
+func (d *Dispatcher) registrationGrace() time.Duration {
+	return maxMissedHeartbeats * max(d.basePeriod(), defaultPeriod)
+}
+
+// Heard counts a request from a node as a heartbeat, even if the request then waits or fails. It
+// has no effect on a node that has already timed out.
+func (d *Dispatcher) Heard(nodeID string) {
+	d.sessions.heard(nodeID, time.Now(), d.registrationGrace())
 }

@@ -5,6 +5,10 @@
 // status, description or address, and when its heartbeats time out. A new leader gives
 // every node that is not DOWN twice the usual grace period to reconnect.
 //
+// The heartbeat period grows with the swarm, so that the total rate is bounded. Any request
+// from a node counts as a heartbeat, and the manager's own stalls do not count against nodes.
+// When most nodes time out together, they become DISCONNECTED and are marked DOWN slowly.
+//
 // Guarantees:
 //   - A caller can access only its own node's assignments and statuses.
 //   - Assignments come from committed state. Each message is complete, or follows without a

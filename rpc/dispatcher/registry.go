@@ -43,6 +43,8 @@ type session struct {
 	// grace is the heartbeat timeout. It is based on the period last sent to the node, which
 	// may be longer than the cluster's current one.
 	grace time.Duration
+	// used is when a request last named this session.
+	used time.Time
 	// Closed when a newer stream takes over.
 	messages, assignments chan struct{}
 	opens                 int
@@ -136,7 +138,7 @@ func (r *sessions) enter(node, id, addr string, now time.Time, grace time.Durati
 		r.members[node] = m
 	}
 	if s := m.session; s == nil || s.id != id {
-		if s != nil && s.addr != addr && s.addr != "" && addr != "" {
+		if s != nil && s.addr != addr && s.addr != "" && addr != "" && now.Sub(s.used) < s.grace {
 			return nil, nil, rpc.RetryAfterError(rateWindow, "node %s has a session from %s, but this request is from %s: if the state directory was copied, delete the copy and join again; if the address changed, the node can register once its old session expires", node, s.addr, addr)
 		}
 		if now.Sub(m.registered) > rateWindow {
@@ -149,7 +151,7 @@ func (r *sessions) enter(node, id, addr string, now time.Time, grace time.Durati
 		m.registered = now
 		m.session = &session{id: r.newID(), node: node, grace: grace, ended: make(chan struct{}), wake: make(chan struct{}, 1)}
 	}
-	m.session.addr, m.session.grace = addr, max(m.session.grace, grace)
+	m.session.addr, m.session.grace, m.session.used = addr, max(m.session.grace, grace), now
 	takeOver(&m.session.messages)
 	r.beat(node, now, m.session.grace)
 	return m.session, m.session.messages, nil
@@ -183,6 +185,33 @@ func (r *sessions) heartbeat(node, id string, now time.Time, grace time.Duration
 	return nil
 }
 
+// heard extends the deadline of a node that has one. grace applies if the node has no session.
+func (r *sessions) heard(node string, now time.Time, grace time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.running || !r.live.Tracks(node) {
+		return
+	}
+	if m := r.members[node]; m != nil && m.session != nil {
+		grace = m.session.grace
+	}
+	r.beat(node, now, grace)
+}
+
+// expects reports whether a node has yet to time out.
+func (r *sessions) expects(node string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.live.Tracks(node)
+}
+
+// overdue returns the nodes that have missed a heartbeat but have not timed out.
+func (r *sessions) overdue(now time.Time) []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.live.Overdue(now)
+}
+
 func (r *sessions) lookUp(node, id string, now time.Time) (*session, error) {
 	if !r.running {
 		return nil, errNotRunning()
@@ -194,6 +223,7 @@ func (r *sessions) lookUp(node, id string, now time.Time) (*session, error) {
 	case m.session.id != id:
 		return nil, model.Errorf(model.Invalid, "session invalid: node %s has a different session", node)
 	}
+	m.session.used = now
 	r.beat(node, now, m.session.grace)
 	return m.session, nil
 }

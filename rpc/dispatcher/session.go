@@ -76,14 +76,12 @@ func (d *Dispatcher) register(ctx context.Context, request *api.SessionRequest) 
 	if err := model.CheckWellFormed("description", request.GetDescription()); err != nil {
 		return nil, nil, err
 	}
-	// The node learns the current period only from its first heartbeat.
-	grace := maxMissedHeartbeats * max(d.info.Load().period, defaultPeriod)
-	s, replaced, err := d.sessions.enter(caller.NodeID, request.GetSessionId(), host(caller.Addr), time.Now(), grace)
+	s, replaced, err := d.sessions.enter(caller.NodeID, request.GetSessionId(), host(caller.Addr), time.Now(), d.registrationGrace())
 	if err != nil {
 		return nil, nil, err
 	}
 	s.forwarder.Store(new(caller.Forwarder))
-	// The session must exist before this write: markDown checks for it in its transaction.
+	// The session must exist before this write: downMarker checks for it in its transaction.
 	_, err = store.Edit(ctx, d.store, caller.NodeID, nil, func(node *api.Node) error {
 		node.Status = &api.NodeStatus{State: api.NodeStatus_READY, Addr: host(caller.Addr)}
 		if description := request.GetDescription(); description != nil && !proto.Equal(node.GetDescription(), description) {

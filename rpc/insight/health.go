@@ -57,6 +57,7 @@ func EvaluateHealth(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.S
 	h.checkCertificates()
 	h.checkSharedHosts()
 	h.checkEngines()
+	h.checkSilence()
 	h.checkTransitions()
 	h.checkSize()
 	slices.SortStableFunc(h.response.Problems, func(x, y *skep.Problem) int { return cmp.Compare(y.Severity, x.Severity) })

@@ -45,6 +45,8 @@ type Machine struct {
 	Stopping time.Duration
 	// Output is what new tasks log after their first line.
 	Output []string
+	// MaxFiles is the open file limit at the next start. Zero means that of the test process.
+	MaxFiles int
 	// Config is used at the next start, which overrides Machine, Now and Log.
 	Config node.Config
 
@@ -168,6 +170,7 @@ func (m *Machine) start() {
 			defer cancel()
 			return r.process.DialContext(ctx, network, addr)
 		},
+		MaxFiles: m.MaxFiles,
 		Executor: m.Tasks,
 		Storage:  m.storage,
 	}
