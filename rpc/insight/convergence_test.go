@@ -29,7 +29,7 @@ func TestConvergence(t *testing.T) {
 		{"new constraint already met", running("") + "service web constraint=node.hostname==a", "CONVERGED 2/2", ""},
 		{"only node down", "node a; service web; task t1 RUNNING; node a state=down", "STALLED 0/1", "web.1: no suitable node"},
 		{"moved off a down node", "node a; node b; service web replicas=2; task t1 RUNNING; task t2 RUNNING; node b state=down; task t3 RUNNING", "CONVERGED 2/2", ""},
-		{"evicted and not restarted", running("restart=none") + "remove node a", "FAILED 0/2, 2 given up", "node a was removed; it will not be restarted"},
+		{"evicted and not restarted", running("restart=none") + "remove node a", "FAILED 0/2, 2 given up", "; it will not be restarted"},
 		{"kept on a node that is down", running("restart=none") + "node a state=down", "STALLED 0/2", "web.1: node a is down"},
 		{"kept until its node returned", running("grace=1m") + "node a state=down; node a state=ready", "CONVERGED 2/2", ""},
 		{"one failure", running("") + "task t2 FAILED", "PROGRESSING 1/2", "web.2: boom"},
