@@ -14,7 +14,7 @@ COMMIT := $(shell git describe --always --abbrev=7 --dirty=.dirty --exclude='*' 
 GO_LDFLAGS := -X skep/internal/version.commit=$(COMMIT)
 
 COMMANDS := $(patsubst %/main.go,./%,$(wildcard cmd/*/main.go examples/*/main.go))
-MODULES := tools/protogen test/interop test/chaos test/engines
+MODULES := tools/protogen test/interop test/browser test/chaos test/engines
 
 LINT := $(GO) tool -modfile=$(CURDIR)/tools/golangci-lint/go.mod golangci-lint
 VULN := $(GO) tool -modfile=$(CURDIR)/tools/govulncheck/go.mod govulncheck
@@ -92,6 +92,10 @@ test-docker: ## Test the docker executor against a private engine (needs root, d
 interop: build ## Test compatibility with the SwarmKit Go module, its client and its agent.
 	$(GO) build -o $(BIN)/ ./internal/testing/recode
 	cd test/interop && SKEP_BIN=$(BIN) $(GO) test -count=1 ./...
+
+.PHONY: test-browser
+test-browser: build ## Test the dashboard in headless Chromium (SCREENSHOTS=DIR keeps pictures).
+	cd test/browser && SKEP_BIN=$(BIN) $(GO) test -count=1 .
 
 .PHONY: test-engines
 test-engines: build ## Test with real Docker Engines (needs root, docker.io, docker-registry, ip, iptables).

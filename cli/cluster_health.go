@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
+	"skep/internal/describe"
 	"skep/internal/escape"
 )
 
@@ -62,30 +63,7 @@ func (a *app) leaderless(ctx context.Context, reason error) *skep.ClusterHealthR
 	if err != nil {
 		return nil
 	}
-	h := &skep.ClusterHealthResponse{
-		State:   skep.ClusterHealthResponse_NO_QUORUM,
-		Verdict: "The swarm cannot be changed: it has no leader.",
-		Problems: []*skep.Problem{{
-			Severity: skep.Problem_CRITICAL, What: "there is no leader", Why: a.text(reason),
-			Next: "start the missing managers; if they are permanently lost, restart a remaining one with 'swarmd --force-new-cluster'",
-		}},
-	}
-	if node.State == skep.StatusResponse_LOCKED {
-		h.Verdict = "This manager is locked."
-		h.Problems[0].What, h.Problems[0].Next = "this manager cannot decrypt its state", "unlock it with 'swarmctl cluster unlock'"
-	}
-	if node.Addr != "" {
-		h.Managers = append(h.Managers, &skep.ManagerHealth{NodeId: node.NodeId, Addr: node.Addr, Version: node.Version, Reachability: skep.ManagerHealth_REACHABLE})
-	}
-	for _, addr := range node.Managers {
-		if addr != node.Addr {
-			h.Managers = append(h.Managers, &skep.ManagerHealth{Addr: addr})
-		}
-	}
-	if node.Message != "" && !strings.Contains(h.Problems[0].Why, node.Message) {
-		h.Problems = append(h.Problems, &skep.Problem{Severity: skep.Problem_NOTE, What: "this node is not ready", Why: node.Message})
-	}
-	return h
+	return describe.Leaderless(node, a.text(reason))
 }
 
 func (a *app) printHealth(now time.Time, h *skep.ClusterHealthResponse) error {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
+	"skep/internal/describe"
 	"skep/model"
 )
 
@@ -177,12 +178,12 @@ func (a *app) jobPs() *cobra.Command {
 func lastAttempts(tasks []*api.Task, all bool) []*api.Task {
 	last := map[string]*api.Task{}
 	for _, t := range tasks {
-		slot := shortTaskName(t)
+		slot := describe.TaskName(t)
 		if before := last[slot]; before == nil || model.ByCreation(before, t) < 0 {
 			last[slot] = t
 		}
 	}
-	return slices.DeleteFunc(tasks, func(t *api.Task) bool { return !all && last[shortTaskName(t)] != t })
+	return slices.DeleteFunc(tasks, func(t *api.Task) bool { return !all && last[describe.TaskName(t)] != t })
 }
 
 func (a *app) jobRemove() *cobra.Command {

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/describe"
 	"skep/internal/escape"
 	"skep/internal/logstream"
 )
@@ -353,7 +354,7 @@ func (p *logPrinter) nameOf(ctx context.Context, of *api.LogContext) string {
 		return task + "@" + node
 	}
 	if r, err := p.control.GetTask(ctx, &api.GetTaskRequest{TaskId: task}); err == nil {
-		task = shortTaskName(r.GetTask())
+		task = describe.TaskName(r.GetTask())
 	}
 	if r, err := p.control.GetNode(ctx, &api.GetNodeRequest{NodeId: node}); err == nil {
 		node = nodeName(r.GetNode())

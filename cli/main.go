@@ -93,6 +93,7 @@ directory (if you own it), and /var/run/swarmd.sock.
 			Use: "version", Short: "Print the version", Args: arguments(0, 0),
 			Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version.String()) },
 		})
+	root.AddCommand(a.ui())
 	addUsageHints(root)
 	return root
 }

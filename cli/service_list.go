@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/describe"
 	"skep/internal/escape"
 )
 
@@ -37,7 +37,7 @@ func (a *app) serviceList() *cobra.Command {
 				{"ID", (*api.Service).GetId},
 				{"NAME", serviceName},
 				{"MODE", serviceMode},
-				{"REPLICAS", func(s *api.Service) string { return replicasText(statuses[s.Id]) }},
+				{"REPLICAS", func(s *api.Service) string { return describe.Replicas(statuses[s.Id]) }},
 				{"RUNS", func(s *api.Service) string { return options.truncate(workload(s.GetSpec().GetTask())) }},
 				{"ERROR", func(s *api.Service) string { return statuses[s.Id].GetReason() }},
 			}, extra: []column[*api.Service]{
@@ -49,14 +49,6 @@ func (a *app) serviceList() *cobra.Command {
 	}
 	addListFlags(c, &options, supported)
 	return c
-}
-
-func replicasText(c *skep.ServiceConvergence) string {
-	text := fmt.Sprintf("%d/%d", c.GetRunning(), c.GetDesired())
-	if c.GetCompleted() > 0 {
-		text += fmt.Sprintf(" (%d completed)", c.GetCompleted())
-	}
-	return text
 }
 
 func serviceMode(s *api.Service) string {

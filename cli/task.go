@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"skep/api"
+	"skep/internal/describe"
 	"skep/model"
 )
 
@@ -44,7 +44,7 @@ func (a *app) tasks(control api.ControlClient) finder[*api.Task] {
 // inSlot resolves a slot name such as "web.3" to its newest active task, or to its newest task if
 // none is active.
 func inSlot(name string, tasks []*api.Task) (*api.Task, bool) {
-	tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool { return shortTaskName(t) != name })
+	tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool { return describe.TaskName(t) != name })
 	if live := activeTasks(slices.Clone(tasks), false); len(live) > 0 {
 		tasks = live
 	}
@@ -114,14 +114,14 @@ func (a *app) printTasks(ctx context.Context, control api.ControlClient, tasks [
 	}
 	return list(a, options, tasks, listing[*api.Task]{filters: taskFilters(names), labels: taskLabels, columns: []column[*api.Task]{
 		{"ID", func(t *api.Task) string { return t.Id }},
-		{"NAME", shortTaskName},
+		{"NAME", describe.TaskName},
 		{"NODE", node},
 		{"DESIRED", desired},
 		{"STATE", state},
 		{"PORTS", func(t *api.Task) string {
 			return strings.Join(portTexts(t.GetStatus().GetPortStatus().GetPorts()), ",")
 		}},
-		{"ERROR", taskProblem},
+		{"ERROR", describe.TaskProblem},
 	}, extra: []column[*api.Task]{
 		{"IMAGE", func(t *api.Task) string { return workload(t.GetSpec()) }},
 		{"DESIRED STATE", desired},
@@ -147,37 +147,11 @@ func filtersByState(o listOptions) bool {
 	return slices.ContainsFunc(o.filters, func(f string) bool { return strings.EqualFold(strings.TrimSpace(keyOf(f)), "desired-state") })
 }
 
-// taskProblem returns the task's error or the reason it was stopped.
-func taskProblem(t *api.Task) string {
-	s := t.GetStatus()
-	switch {
-	case model.Disconnected(t):
-		return model.DisconnectedText
-	case s.GetErr() != "":
-		return s.GetErr()
-	case t.DesiredState > api.TaskState_RUNNING:
-		return model.WhyStopped(t)
-	}
-	return ""
-}
-
 func taskName(t *api.Task) string {
 	if name := t.GetAnnotations().GetName(); name != "" {
 		return name
 	}
-	return shortTaskName(t) + "." + t.Id
-}
-
-// shortTaskName is the name without the task's own ID: "web.3".
-func shortTaskName(t *api.Task) string {
-	if short, ok := strings.CutSuffix(t.GetAnnotations().GetName(), "."+t.Id); ok {
-		return short
-	}
-	slot := strconv.FormatUint(t.Slot, 10)
-	if t.Slot == 0 {
-		slot = t.NodeId
-	}
-	return cmp.Or(t.GetServiceAnnotations().GetName(), t.ServiceId) + "." + slot
+	return describe.TaskName(t) + "." + t.Id
 }
 
 func portTexts(ports []*api.PortConfig) []string {

@@ -20,6 +20,7 @@ import (
 	"skep/gossip"
 	"skep/internal/pairserver"
 	"skep/internal/takeover"
+	"skep/internal/uitoken"
 	"skep/loop"
 	"skep/plugin"
 	"skep/plugin/secrets"
@@ -130,6 +131,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 		Store: m.store, ClusterID: m.cfg.Identity.ClusterID(), Challenge: s.dispatcher.Challenge,
 		Supported: func() error { return m.requireCapability(capabilityPairing) },
 	})
+	skep.RegisterDashboardTokensServer(r, &uitoken.Server{Store: m.store, NewID: newID, Now: m.cfg.Now})
 	skep.RegisterTakeoverServer(r, m.takeover)
 	skep.RegisterInsightServer(r, s.insight)
 	skep.RegisterServiceInsightServer(r, s.insight)

@@ -87,6 +87,9 @@ type Config struct {
 	StopTasks bool
 	// ListenMetrics and ListenDebug are optional HTTP addresses for metrics and pprof.
 	ListenMetrics, ListenDebug string
+	// ListenUI is the optional address of the dashboard. UICert and UIKey are the paths of its PEM
+	// certificate and key, which any address other than loopback requires.
+	ListenUI, UICert, UIKey string
 	// Version is the software version that the node reports.
 	Version string
 	// Now is the clock for certificates and stored timestamps. It defaults to time.Now.
@@ -128,6 +131,9 @@ func (c Config) check() error {
 		return fmt.Errorf("--listen-remote-api %q is not an address: use HOST:PORT, such as 0.0.0.0:4242", c.Listen)
 	}
 	if err := c.checkDocker(); err != nil {
+		return err
+	}
+	if err := c.dashboardEndpoint().Check(); err != nil {
 		return err
 	}
 	return checkAdvertised(c.Advertise)

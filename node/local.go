@@ -29,6 +29,7 @@ func (l localServer) Status(context.Context, *skep.StatusRequest) (*skep.StatusR
 		Manager:   m != nil,
 		Version:   n.cfg.Version,
 	}
+	r.DashboardUrl = n.dashboardURL
 	if addr := n.addr.Load(); addr != nil {
 		r.Addr = *addr
 	}

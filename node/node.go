@@ -85,6 +85,8 @@ type node struct {
 
 	engine    *localengine.Engine // nil without Config.Engine
 	dockerAPI *dockerSocket       // nil without Config.DockerAPI
+	// dashboardURL is empty without Config.ListenUI.
+	dashboardURL string
 	// pairing is this node's last known pairing record. pairingWake triggers
 	// maintainPairing, and stopPairing stops it and waits for it.
 	pairing     atomic.Pointer[pair.Record]
@@ -162,6 +164,11 @@ func (n *node) run(ctx context.Context) (err error) {
 		}
 		defer stop()
 	}
+	stopDashboard, err := n.serveDashboard(ctx)
+	if err != nil {
+		return err
+	}
+	defer stopDashboard()
 	known, err := n.dir.load()
 	if err != nil {
 		return err

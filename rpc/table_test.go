@@ -51,6 +51,7 @@ func offered(r grpc.ServiceRegistrar) {
 	api.RegisterLogBrokerServer(r, api.UnimplementedLogBrokerServer{})
 	api.RegisterResourceAllocatorServer(r, api.UnimplementedResourceAllocatorServer{})
 	api.RegisterWatchServer(r, api.UnimplementedWatchServer{})
+	skep.RegisterDashboardTokensServer(r, skep.UnimplementedDashboardTokensServer{})
 	skep.RegisterInsightServer(r, skep.UnimplementedInsightServer{})
 	skep.RegisterServiceInsightServer(r, skep.UnimplementedServiceInsightServer{})
 	skep.RegisterRecoveryServer(r, skep.UnimplementedRecoveryServer{})

@@ -706,7 +706,9 @@ type StatusResponse struct {
 	Message string               `protobuf:"bytes,7,opt,name=message,proto3" json:"message,omitempty"`
 	State   StatusResponse_State `protobuf:"varint,8,opt,name=state,proto3,enum=skep.v1.StatusResponse_State" json:"state,omitempty"`
 	// Address at which others reach this manager; empty on a worker.
-	Addr          string `protobuf:"bytes,9,opt,name=addr,proto3" json:"addr,omitempty"`
+	Addr string `protobuf:"bytes,9,opt,name=addr,proto3" json:"addr,omitempty"`
+	// URL of this node's dashboard; empty without --listen-ui.
+	DashboardUrl  string `protobuf:"bytes,10,opt,name=dashboard_url,json=dashboardUrl,proto3" json:"dashboard_url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -800,6 +802,13 @@ func (x *StatusResponse) GetState() StatusResponse_State {
 func (x *StatusResponse) GetAddr() string {
 	if x != nil {
 		return x.Addr
+	}
+	return ""
+}
+
+func (x *StatusResponse) GetDashboardUrl() string {
+	if x != nil {
+		return x.DashboardUrl
 	}
 	return ""
 }
@@ -1022,7 +1031,7 @@ const file_api_skep_skep_proto_rawDesc = "" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"\x1e\n" +
 	"\bTCPProbe\x12\x12\n" +
 	"\x04port\x18\x01 \x01(\rR\x04port\"\x0f\n" +
-	"\rStatusRequest\"\xea\x02\n" +
+	"\rStatusRequest\"\x8f\x03\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -1033,7 +1042,9 @@ const file_api_skep_skep_proto_rawDesc = "" +
 	"\aversion\x18\x06 \x01(\tR\aversion\x12\x18\n" +
 	"\amessage\x18\a \x01(\tR\amessage\x123\n" +
 	"\x05state\x18\b \x01(\x0e2\x1d.skep.v1.StatusResponse.StateR\x05state\x12\x12\n" +
-	"\x04addr\x18\t \x01(\tR\x04addr\"U\n" +
+	"\x04addr\x18\t \x01(\tR\x04addr\x12#\n" +
+	"\rdashboard_url\x18\n" +
+	" \x01(\tR\fdashboardUrl\"U\n" +
 	"\x05State\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aJOINING\x10\x01\x12\n" +

@@ -30,6 +30,7 @@ type options struct {
 	takeover                            bool
 	addressPools                        []string
 	subnetSize, dataPathPort            uint32
+	listenUI, uiCert, uiKey             string
 	logLevel                            string
 	listenMetrics, listenDebug          string
 }
@@ -108,6 +109,9 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.BoolVar(&o.forceNew, "force-new-cluster", false, "recover from a lost quorum by making this node the only manager; ignored on later starts")
 	f.BoolVar(&o.stopTasks, "stop-tasks", false, "stop this node's tasks when swarmd stops")
 	f.StringVarP(&o.logLevel, "log-level", "l", "info", "minimum log `LEVEL`: debug, info, warn or error")
+	f.StringVar(&o.listenUI, "listen-ui", "", "`ADDRESS` that serves the read-only dashboard on a manager; log in with 'swarmctl ui token'")
+	f.StringVar(&o.uiCert, "ui-cert", "", "`FILE` with the dashboard's PEM certificate chain; required unless --listen-ui is a loopback address")
+	f.StringVar(&o.uiKey, "ui-key", "", "`FILE` with the PEM private key of --ui-cert")
 	f.StringVar(&o.listenMetrics, "listen-metrics", "", "`ADDRESS` that serves Prometheus metrics over HTTP at /metrics")
 	f.StringVar(&o.listenDebug, "listen-debug", "", "`ADDRESS` that serves profiles over HTTP at /debug/pprof/")
 	c.AddCommand(debugCommand(), restoreCommand(), takeoverCommand())
@@ -175,6 +179,9 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		SubnetSize:      o.subnetSize,
 		DataPathPort:    o.dataPathPort,
 		ForceNewCluster: o.forceNew,
+		ListenUI:        o.listenUI,
+		UICert:          o.uiCert,
+		UIKey:           o.uiKey,
 		ListenMetrics:   o.listenMetrics,
 		ListenDebug:     o.listenDebug,
 		Version:         version.String(),

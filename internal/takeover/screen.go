@@ -24,6 +24,8 @@ func Screen(request proto.Message) error {
 		feature, reason = "pairing is", "Docker managers do not support it"
 	case *skep.PauseRolloutRequest, *skep.ResumeRolloutRequest:
 		feature, reason = "pausing and resuming updates is", "Docker managers do not support it"
+	case *skep.CreateDashboardTokenRequest, *skep.RevokeDashboardTokenRequest:
+		feature, reason = "dashboard tokens are", "Docker managers do not issue them"
 	case *skep.ClusterHealthRequest:
 		feature, reason = "the health report is", "Docker managers do not provide it"
 	default:

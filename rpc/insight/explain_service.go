@@ -23,10 +23,11 @@ func (s *Server) ExplainService(_ context.Context, r *skep.ExplainServiceRequest
 	if !ok {
 		return nil, model.Errorf(model.NotFound, "service %.80q not found", r.GetServiceId())
 	}
-	return explainService(s.cfg.Now(), snapshot, svc), nil
+	return ExplainService(s.cfg.Now(), snapshot, svc), nil
 }
 
-func explainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.ServiceExplanation {
+// ExplainService explains the state of svc in snapshot s at time now.
+func ExplainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.ServiceExplanation {
 	e := &skep.ServiceExplanation{ServiceId: svc.GetId(), Name: svc.GetSpec().GetAnnotations().GetName(), Update: svc.GetUpdateStatus().GetMessage()}
 	e.Convergence = orchestrator.Convergence(svc, s.TasksOf(svc.GetId()), &s.Nodes)
 	e.Verdict = serviceVerdict(svc, e.Convergence)

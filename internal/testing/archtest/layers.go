@@ -27,6 +27,7 @@ var layers = map[string]int{
 	"model":              3,
 
 	"store":                      4,
+	"internal/describe":          4,
 	"internal/logstream":         4,
 	"internal/unixsocket":        4,
 	"template":                   4,
@@ -36,6 +37,7 @@ var layers = map[string]int{
 	"agent/exec":       5,
 	"ca":               5,
 	"internal/compose": 5,
+	"internal/uitoken": 5,
 	"loop":             5,
 	"plugin":           5,
 
@@ -72,6 +74,7 @@ var layers = map[string]int{
 	"rpc/recovery":         7,
 	"rpc/resourceapi":      7,
 	"rpc/watchapi":         7,
+	"internal/dashboard":   8,
 	"manager":              8,
 	"node":                 9,
 	"cmd/swarmbench":       10,

@@ -1,0 +1,17 @@
+// Package dashboard serves a read-only web view of the swarm.
+//
+// Every page URL returns the same document, which holds no data. Its script requests the same path
+// under /data with a bearer token, and receives the rendered page as server-sent events whenever it
+// changes. The token is not a cookie, because browsers send cookies to every port of a host,
+// including the ports that tasks publish.
+//
+// Pages are rendered from the manager's own replica, so they work without a leader. Only the health
+// report and logs come from the leader.
+//
+// # Guarantees
+//
+//   - Templates receive view types, never stored objects, so a field appears only if it is copied.
+//   - Labels, errors and logs pass through a redactor, which hides environment values and secrets.
+//   - Every list is paged or cut off, and every text is clipped, so the size of a page is bounded.
+//   - An open stream checks its token before each event.
+package dashboard

@@ -1,0 +1,176 @@
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/testing/inproc"
+	"skep/internal/uitoken"
+	"skep/rpc"
+	"skep/rpc/insight"
+	"skep/store"
+)
+
+// fixture is a dashboard on an in-memory store. It also stands in for the manager and its node.
+type fixture struct {
+	rpc.Leadership
+	skep.UnimplementedLocalServer
+	api.UnimplementedLogsServer
+	t       testing.TB
+	store   *store.Store
+	server  *Server
+	handler http.Handler
+	tokens  *uitoken.Server
+	token   string
+	logs    chan *api.LogMessage
+
+	leaderless, worker atomic.Bool
+	clockOffset        atomic.Int64
+	// catchUp, if set, runs at each read barrier.
+	catchUp func()
+}
+
+func newFixture(t testing.TB) *fixture {
+	f := &fixture{t: t, store: store.NewLocal(store.Config{}), logs: make(chan *api.LogMessage, 10)}
+	f.create(&api.Cluster{Id: "cluster"}, newNode("m1"))
+	now := func() time.Time { return time.Now().Add(time.Duration(f.clockOffset.Load())) }
+	conn := &inproc.Conn{}
+	t.Cleanup(conn.Close)
+	skep.RegisterLocalServer(conn, f)
+	api.RegisterLogsServer(conn, f)
+	skep.RegisterInsightServer(conn, insight.New(insight.Config{Store: f.store, ClusterID: "cluster", Now: now, Raft: func() insight.Raft {
+		return insight.Raft{Leader: 1, Members: []insight.Member{{RaftID: 1, NodeID: "m1", Reachability: api.RaftMemberStatus_REACHABLE}}}
+	}}))
+	f.server = New(Config{Conn: conn, Now: now, Log: slog.New(slog.DiscardHandler), Manager: func() Manager {
+		if f.worker.Load() {
+			return nil
+		}
+		return fixtureManager{f}
+	}})
+	f.handler = f.server.handler((&Listener{}).servesHost)
+	f.tokens = &uitoken.Server{Store: f.store, NewID: func() string { return "token" }, Now: now}
+	r, err := f.tokens.CreateToken(t.Context(), &skep.CreateDashboardTokenRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.token = r.Token
+	return f
+}
+
+type fixtureManager struct{ f *fixture }
+
+func (m fixtureManager) Store() *store.Store        { return m.f.store }
+func (m fixtureManager) Leadership() rpc.Leadership { return m.f }
+
+func (f *fixture) Leader() (rpc.LeaderInfo, <-chan struct{}) {
+	return rpc.LeaderInfo{Self: !f.leaderless.Load()}, nil
+}
+
+func (f *fixture) Absence() string { return "of 3 managers this one cannot reach m2, m3" }
+
+func (f *fixture) ReadBarrier(context.Context) error {
+	if f.leaderless.Load() {
+		return context.DeadlineExceeded
+	}
+	if f.catchUp != nil {
+		f.catchUp()
+	}
+	return nil
+}
+
+func (f *fixture) SubscribeLogs(_ *api.SubscribeLogsRequest, stream grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error {
+	for {
+		select {
+		case m := <-f.logs:
+			if err := stream.Send(&api.SubscribeLogsMessage{Messages: []*api.LogMessage{m}}); err != nil {
+				return err
+			}
+		case <-stream.Context().Done():
+			return nil
+		}
+	}
+}
+
+func (f *fixture) create(objects ...store.Object) {
+	f.t.Helper()
+	for len(objects) > 0 {
+		batch, _ := head(objects, 100)
+		objects = objects[len(batch):]
+		if err := f.store.Update(f.t.Context(), func(tx *store.Tx) error {
+			for _, o := range batch {
+				if err := tx.Create(o); err != nil {
+					return err
+				}
+			}
+			return nil
+		}); err != nil {
+			f.t.Fatal(err)
+		}
+	}
+}
+
+func (f *fixture) revoke() {
+	f.t.Helper()
+	if _, err := f.tokens.RevokeToken(f.t.Context(), &skep.RevokeDashboardTokenRequest{Id: "token"}); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f *fixture) get(url, token string) *httptest.ResponseRecorder {
+	r, w := httptest.NewRequest(http.MethodGet, url, nil), httptest.NewRecorder()
+	r.Header.Set("Authorization", "Bearer "+token)
+	f.handler.ServeHTTP(w, r)
+	return w
+}
+
+// page returns the rendered page at path, and checks that it contains each wanted text.
+func (f *fixture) page(path string, wanted ...string) string {
+	f.t.Helper()
+	w := f.get("http://localhost/data"+path, f.token)
+	if w.Code != http.StatusOK {
+		f.t.Fatalf("%s: status %d: %s", path, w.Code, w.Body)
+	}
+	for _, want := range wanted {
+		if !strings.Contains(w.Body.String(), want) {
+			f.t.Errorf("%s lacks %q:\n%.5000s", path, want, w.Body)
+		}
+	}
+	return w.Body.String()
+}
+
+func newNode(id string) *api.Node {
+	return &api.Node{
+		Id: id, Spec: &api.NodeSpec{}, Status: &api.NodeStatus{State: api.NodeStatus_READY},
+		Description: &api.NodeDescription{Hostname: "host-" + id, Resources: &api.Resources{NanoCpus: 4e9, MemoryBytes: 8 << 30}},
+	}
+}
+
+func newService(name string, replicas int, env ...string) *api.Service {
+	return &api.Service{Id: name, Spec: &api.ServiceSpec{
+		Annotations: &api.Annotations{Name: name, Labels: map[string]string{}},
+		Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: uint64(replicas)}},
+		Task: &api.TaskSpec{
+			Runtime:   &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "localhost:1/app", Env: env}},
+			Resources: &api.ResourceRequirements{Reservations: &api.Resources{NanoCpus: 25e7, MemoryBytes: 1 << 30}},
+		},
+	}}
+}
+
+// newTask returns a task with the ID SERVICE-SLOT.
+func newTask(svc *api.Service, slot int, node string, state api.TaskState, problem string) *api.Task {
+	return &api.Task{
+		Id: fmt.Sprintf("%s-%d", svc.Id, slot), ServiceId: svc.Id, ServiceAnnotations: svc.Spec.Annotations, Slot: uint64(slot), NodeId: node,
+		Spec: svc.Spec.Task, DesiredState: api.TaskState_RUNNING, Status: &api.TaskStatus{State: state, Err: problem},
+	}
+}

@@ -1,0 +1,139 @@
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"skep/api"
+	"skep/internal/escape"
+	"skep/internal/logstream"
+	"skep/model"
+	"skep/store"
+)
+
+const (
+	// maxLogTasks is the number of tasks beyond which a service's logs are only shown per task.
+	maxLogTasks = 250
+	// backlogLines is the number of earlier lines to request, divided among the tasks.
+	backlogLines = 500
+)
+
+var colourSequence = regexp.MustCompile("\x1b\\[[0-9;]*m")
+
+type logLine struct {
+	// Time is in Unix milliseconds.
+	Time   int64  `json:"time"`
+	Task   string `json:"task"`
+	Text   string `json:"text"`
+	Stderr bool   `json:"stderr,omitempty"`
+}
+
+// logSource is a log subscription for the tasks of one service.
+type logSource struct {
+	serviceID string
+	request   *api.SubscribeLogsRequest
+	// redactor hides the values of the tasks in covered.
+	redactor redactor
+	covered  map[string]bool
+}
+
+// newLogSource selects the logs of a task or, if taskID is empty, of a service. Without a source, it
+// returns the reason.
+func newLogSource(s *store.Snapshot, serviceID, taskID string) (source *logSource, reason string) {
+	selector, tasks := &api.LogSelector{TaskIds: []string{taskID}}, 1
+	if taskID != "" {
+		t, _ := s.Tasks.Get(taskID)
+		serviceID = t.GetServiceId()
+	} else {
+		selector, tasks = &api.LogSelector{ServiceIds: []string{serviceID}}, 0
+		for range s.TasksOf(serviceID) {
+			tasks++
+		}
+	}
+	if _, ok := s.Services.Get(serviceID); !ok {
+		return nil, "There are no logs: the service or task no longer exists."
+	}
+	if tasks > maxLogTasks {
+		return nil, fmt.Sprintf("The service has more than %d tasks. Open a task to see its logs.", maxLogTasks)
+	}
+	options := &api.LogSubscriptionOptions{Follow: true, Tail: -int64(backlogLines/max(tasks, 1)) - 1}
+	return &logSource{serviceID: serviceID, request: &api.SubscribeLogsRequest{Selector: selector, Options: options}}, ""
+}
+
+// lines prepares messages for display. It drops those of a deleted task, whose environment is unknown.
+func (l *logSource) lines(s *store.Snapshot, messages []*api.LogMessage) []logLine {
+	var lines []logLine
+	for _, m := range messages {
+		t, ok := s.Tasks.Get(m.GetContext().GetTaskId())
+		if !ok {
+			continue
+		}
+		if !l.covered[t.GetId()] {
+			l.redactor, l.covered = redactorOf(s, l.serviceID), map[string]bool{}
+			for other := range s.TasksOf(l.serviceID) {
+				l.covered[other.GetId()] = true
+			}
+		}
+		text := l.redactor.redact(colourSequence.ReplaceAllString(string(m.GetData()), ""))
+		text = strings.ReplaceAll(strings.TrimRight(text, "\r\n"), "\t", "    ")
+		lines = append(lines, logLine{
+			Time: m.GetTimestamp().AsTime().UnixMilli(), Task: escape.Line(taskLink(s, t).Text),
+			Text: escape.Lines(clip(text, maxLogLineLen)), Stderr: m.GetStream() == api.LogStream_LOG_STREAM_STDERR,
+		})
+	}
+	return lines
+}
+
+// serveLogs streams the logs of the service or task that the query names.
+func (s *Server) serveLogs(w http.ResponseWriter, r *http.Request) {
+	m, err := s.authorize(r)
+	if err != nil {
+		return // the browser reconnects and receives the error
+	}
+	source, reason := newLogSource(m.Store().Read(), r.URL.Query().Get("service"), r.URL.Query().Get("task"))
+	if source == nil {
+		_ = send(w, event{End: reason})
+		return
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	defer cancel()
+	batches, ended := make(chan []*api.LogMessage), make(chan error, 1)
+	reader.Go(func() {
+		ended <- logstream.Read(ctx, api.NewLogsClient(s.cfg.Conn), source.request, func(batch []*api.LogMessage) error {
+			select {
+			case batches <- batch:
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		})
+	})
+	for e := (event{}); send(w, e) == nil && e.End == ""; {
+		var batch []*api.LogMessage
+		select {
+		case batch = <-batches:
+		case <-time.After(refreshInterval):
+		case err := <-ended:
+			if _, retryable := model.RetryAfter(err); retryable || ctx.Err() != nil {
+				return
+			}
+			e.End = "End of the logs."
+			if err != nil {
+				e.End = escape.Line(redactorOf(m.Store().Read(), source.serviceID).message(status.Convert(err).Message()))
+			}
+		}
+		if m, err = s.authorize(r); err != nil {
+			return
+		}
+		e.Lines = source.lines(m.Store().Read(), batch)
+	}
+}

@@ -1,0 +1,156 @@
+package dashboard
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/docker/go-units"
+
+	"skep/api"
+	"skep/internal/pair"
+	"skep/model"
+	"skep/store"
+)
+
+func nodePath(id string) string { return "/nodes/" + id }
+
+type nodeBox struct {
+	Name        link
+	State       badge
+	Role, Addr  string
+	CPU, Memory meter
+	// Chips are the node's unfinished tasks. MoreTasks counts those that have no chip.
+	Chips     []chip
+	MoreTasks int
+}
+
+// meter is the reserved part of a resource.
+type meter struct {
+	Reserved, Total int64
+	Text            string
+}
+
+// chip stands for the tasks of one service that are in the same state.
+type chip struct {
+	Service link
+	State   badge
+	Count   int
+}
+
+func nodeBoxes(r request, machines []pair.Machine) []nodeBox {
+	boxes := make([]nodeBox, len(machines))
+	for i, m := range machines {
+		boxes[i] = newNodeBox(r.snapshot, m)
+	}
+	return boxes
+}
+
+func newNodeBox(s *store.Snapshot, m pair.Machine) nodeBox {
+	n := m.View()
+	total := n.GetDescription().GetResources()
+	box := nodeBox{
+		Name: link{nodeName(n), nodePath(n.GetId())}, State: nodeBadge(n), Role: words(n.GetRole()), Addr: clip(n.GetStatus().GetAddr(), maxNameLen),
+		CPU: meter{Total: total.GetNanoCpus()}, Memory: meter{Total: total.GetMemoryBytes()},
+	}
+	type group struct {
+		service string
+		state   badge
+	}
+	index := map[group]int{}
+	for _, half := range m.Nodes() {
+		for t := range s.TasksOn(half.GetId()) {
+			state := t.GetStatus().GetState()
+			if model.Terminal(state) {
+				continue
+			}
+			if model.HoldsResources(state) {
+				reserved := t.GetSpec().GetResources().GetReservations()
+				box.CPU.Reserved += reserved.GetNanoCpus()
+				box.Memory.Reserved += reserved.GetMemoryBytes()
+			}
+			key := group{t.GetServiceId(), taskBadge(t, half)}
+			i, ok := index[key]
+			if !ok {
+				i, index[key] = len(box.Chips), len(box.Chips)
+				box.Chips = append(box.Chips, chip{Service: serviceLink(t), State: key.state})
+			}
+			box.Chips[i].Count++
+		}
+	}
+	slices.SortFunc(box.Chips, func(a, b chip) int {
+		return cmp.Or(cmp.Compare(a.Service.Text, b.Service.Text), cmp.Compare(a.State.Text, b.State.Text))
+	})
+	shown, _ := head(box.Chips, chipsPerNode)
+	for _, c := range box.Chips[len(shown):] {
+		box.MoreTasks += c.Count
+	}
+	box.Chips = shown
+	box.CPU.Text = fmt.Sprintf("%s of %s", cpus(box.CPU.Reserved), cpus(box.CPU.Total))
+	box.Memory.Text = fmt.Sprintf("%s of %s", size(box.Memory.Reserved), size(box.Memory.Total))
+	return box
+}
+
+func cpus(nano int64) string { return strconv.FormatFloat(float64(nano/1e6)/1e3, 'f', -1, 64) }
+
+func size(bytes int64) string { return units.BytesSize(float64(bytes)) }
+
+func nodeBadge(n *api.Node) badge {
+	switch state, availability := n.GetStatus().GetState(), n.GetSpec().GetAvailability(); {
+	case state == api.NodeStatus_DOWN:
+		return badge{words(state), toneBad}
+	case state != api.NodeStatus_READY:
+		return badge{words(state), toneWarning}
+	case availability != api.NodeSpec_ACTIVE:
+		return badge{words(availability), toneBusy}
+	default:
+		return badge{words(state), toneGood}
+	}
+}
+
+type nodeList struct {
+	Nodes []nodeBox
+	Pager pager
+}
+
+func (s *Server) nodesPage(r request) page {
+	machines, pager := paginate(r, s.summarize(r.snapshot).machines, nodesPerPage)
+	return page{"nodes", nodeList{nodeBoxes(r, machines), pager}}
+}
+
+type nodeDetail struct {
+	nodeBox
+	ID, Availability, Platform, Engine, Message string
+	Labels                                      labelList
+	Tasks                                       taskTable
+}
+
+func (s *Server) nodePage(r request) page {
+	stored, ok := r.snapshot.Nodes.Get(r.PathValue("id"))
+	if !ok {
+		return notFound("node")
+	}
+	m := pair.MachineOf(r.snapshot.Nodes.Get, stored)
+	var tasks []*api.Task
+	for _, half := range m.Nodes() {
+		tasks = slices.AppendSeq(tasks, r.snapshot.TasksOn(half.GetId()))
+	}
+	slices.SortFunc(tasks, func(a, b *api.Task) int {
+		if a.ServiceId == b.ServiceId {
+			return bySlot(a, b)
+		}
+		return cmp.Or(cmp.Compare(a.GetServiceAnnotations().GetName(), b.GetServiceAnnotations().GetName()), cmp.Compare(a.ServiceId, b.ServiceId))
+	})
+	n := m.View()
+	d := nodeDetail{
+		nodeBox: newNodeBox(r.snapshot, m), ID: n.GetId(), Availability: words(n.GetSpec().GetAvailability()),
+		Engine:  clip(n.GetDescription().GetEngine().GetEngineVersion(), maxNameLen),
+		Message: redactor{}.message(n.GetStatus().GetMessage()), Labels: redactor{}.labels(n.GetSpec().GetAnnotations().GetLabels()),
+		Tasks: newTaskTable(r, tasks, newRedactors(r.snapshot)),
+	}
+	if p := n.GetDescription().GetPlatform(); p != nil {
+		d.Platform = clip(p.GetOs()+"/"+model.Architecture(p.GetArchitecture()), maxNameLen)
+	}
+	return page{"node", d}
+}

@@ -1,0 +1,169 @@
+package dashboard
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"skep/api"
+	"skep/internal/pair"
+	"skep/store"
+)
+
+func TestProblemsComeFirst(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	fine, big, down := newService("fine", 1), newService("big", 3), newNode("w1")
+	fine.Spec.Annotations.Labels[stackLabel], big.Spec.Annotations.Labels[stackLabel] = "aaa", "zzz"
+	big.Spec.Task.Resources.Reservations.MemoryBytes = 64 << 30
+	down.Status.State = api.NodeStatus_DOWN
+	f.create(down, fine, big, newTask(fine, 1, "m1", api.TaskState_RUNNING, ""))
+	for slot := range 3 {
+		f.create(newTask(big, slot+1, "", api.TaskState_PENDING, "no suitable node"))
+	}
+	rest := f.page("/")
+	for _, want := range []string{"node host-w1 is down", "service big", "no suitable node", "there is one manager", "zzz", "0 of 1 converged", "aaa", "1 of 1 converged"} {
+		var found bool
+		if _, rest, found = strings.Cut(rest, want); !found {
+			t.Fatalf("%q is missing or out of order:\n%s", want, f.page("/"))
+		}
+	}
+	if page := f.page("/services/big", "insufficient resources", "2 more not running"); strings.Count(page, "None of the 2 nodes") != 1 {
+		t.Errorf("want one explanation for three equal tasks:\n%s", page)
+	}
+	f.page("/tasks/big-2", "None of the 2 nodes")
+	f.page("/services/gone", "This service does not exist")
+}
+
+func TestOverviewWithoutALeader(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.create(newService("web", 0))
+	f.leaderless.Store(true)
+	f.page("/", "no quorum", "cannot reach m2, m3", "--force-new-cluster", "/services/web")
+	f.page("/services/web", `role="alert">This manager has no leader`)
+}
+
+func TestPairedMachineIsOneNode(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	swarmd, web := newNode("swarmd"), newService("web", 2)
+	swarmd.Role = api.NodeRole_MANAGER
+	f.create(pair.WithRecord(swarmd, pair.Record{Engine: "engine"}), pair.WithRecord(newNode("engine"), pair.Record{Swarmd: "swarmd"}),
+		web, newTask(web, 1, "engine", api.TaskState_RUNNING, ""), newTask(web, 2, "swarmd", api.TaskState_RUNNING, ""))
+	if page := f.page("/nodes", "host-engine", "manager", "×2", "0.5 of 4", "2GiB of 8GiB"); strings.Count(page, "<article") != 2 {
+		t.Errorf("want boxes for m1 and the pair:\n%s", page)
+	}
+	for _, page := range []string{f.page("/nodes/engine", "web.1", "web.2"), f.page("/services/web", "/nodes/engine")} {
+		if strings.Contains(page, pair.LabelPrefix) || strings.Contains(page, "/nodes/swarmd") {
+			t.Errorf("the page shows the pairing:\n%s", page)
+		}
+	}
+}
+
+func TestSearchAndPaging(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	web := newService("web", rowsPerPage+1)
+	web.Spec.Annotations.Labels[stackLabel] = "shop"
+	f.create(web, newService("db", 0))
+	for slot := range rowsPerPage + 1 {
+		f.create(newTask(web, slot+1, "m1", api.TaskState_RUNNING, ""))
+	}
+	if page := f.page("/search?q=+SHOP", "/services/web"); strings.Contains(page, "/services/db") {
+		t.Errorf("db matches:\n%s", page)
+	}
+	f.page("/search?q=host-m", "/nodes/m1")
+	f.page("/search?q=web-51", "web.51")
+	f.page("/search?q=missing", "Nothing matches")
+	for _, number := range []string{"", "0", "-1", "x"} {
+		f.page("/services/web?page="+number, "1–50 of 51", `href="?page=2"`, ">web.50<")
+	}
+	for _, number := range []string{"2", "99999999999999999999"} {
+		f.page("/services/web?page="+number, "51–51 of 51", `href="?page=1"`, ">web.51<")
+	}
+}
+
+func TestUserTextStaysText(t *testing.T) {
+	t.Parallel()
+	const markup = "\"><script>x</script>\u202e"
+	f := newFixture(t)
+	web, n := newService("web", 1), newNode("w1")
+	web.Spec.Annotations.Labels = map[string]string{stackLabel: markup, markup: markup}
+	web.Spec.Task.GetContainer().Image = markup
+	n.Description.Hostname, n.Status.Message, n.Spec.Annotations = markup, markup, web.Spec.Annotations
+	f.create(web, n, newTask(web, 1, "w1", api.TaskState_REJECTED, markup))
+	for _, path := range []string{"/", "/services", "/services/web", "/nodes", "/nodes/w1", "/tasks/web-1", "/search?q=<script>"} {
+		if page := f.page(path, `&lt;script&gt;x&lt;/script&gt;\u202e`); strings.Contains(page, "<script") || strings.Contains(page, "\u202e") {
+			t.Errorf("%s:\n%s", path, page)
+		}
+	}
+}
+
+// largeSwarm has 100,000 tasks on 1,000 nodes. Half belong to one service, which also has pending
+// tasks. text is used for all hostnames, images and errors, and for many labels.
+func largeSwarm(t testing.TB, text string) *fixture {
+	const nodes, services = 1000, 1000
+	f := newFixture(t)
+	labels := map[string]string{}
+	for i := range 2 * maxLabels {
+		labels[fmt.Sprint(i, text)] = text
+	}
+	var objects []store.Object
+	for i := range nodes {
+		n := newNode(fmt.Sprint("n", i))
+		n.Description.Hostname = text
+		objects = append(objects, n)
+	}
+	for i := range services + 1 {
+		replicas := 50
+		if i == 0 {
+			replicas = 50_000
+		}
+		svc := newService(fmt.Sprintf("s%062d", i), replicas, "KEY=value")
+		svc.Id, svc.Spec.Task.GetContainer().Image = fmt.Sprint("s", i), text
+		objects = append(objects, svc)
+		for slot := 1; slot <= replicas; slot++ {
+			task := newTask(svc, slot, fmt.Sprint("n", (i+slot)%nodes), api.TaskState_RUNNING, "")
+			if slot <= 60 && i <= 60 {
+				task.NodeId, task.Status = "", &api.TaskStatus{State: api.TaskState_PENDING, Err: text}
+			}
+			objects = append(objects, task)
+		}
+		if svc.Spec.Annotations = (&api.Annotations{Name: serviceName(svc), Labels: map[string]string{stackLabel: fmt.Sprint(i/10, text)}}); i == 0 {
+			svc.Spec.Annotations.Labels = labels
+		}
+	}
+	f.create(objects...)
+	return f
+}
+
+func largePages() []string {
+	return []string{"/", "/services", "/services/s0", "/services/s0?page=500", "/nodes", "/nodes/n1", "/tasks/s0-1", "/search?q=s0-10", "/search"}
+}
+
+func TestPagesOfALargeSwarmAreSmall(t *testing.T) {
+	t.Parallel()
+	f := largeSwarm(t, strings.Repeat(`"`, 600)) // each character is escaped as five
+	for _, path := range largePages() {
+		size := len(f.page(path, "&#34;"))
+		if t.Logf("%s: %d KB", path, size/1000); size >= 500_000 {
+			t.Errorf("%s has %d bytes", path, size)
+		}
+	}
+}
+
+// BenchmarkPages renders each page without a cached summary, as after a change.
+func BenchmarkPages(b *testing.B) {
+	f := largeSwarm(b, "some ordinary text")
+	for _, path := range largePages() {
+		b.Run(path, func(b *testing.B) {
+			var size int
+			for b.Loop() {
+				f.server.summary.Store(nil)
+				size = len(f.page(path))
+			}
+			b.ReportMetric(float64(size)/1000, "KB")
+		})
+	}
+}

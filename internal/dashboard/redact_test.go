@@ -1,0 +1,84 @@
+package dashboard
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+	"skep/template"
+)
+
+// Every confidential value in this test contains "leak", which no response may.
+func TestConfidentialValuesAppearNowhere(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	web := newService("web", 3, "A=leak-current", "B=quoted\"leak", "C=leak-line-1\nleak-line-2", "D=leak-{{.Task.Slot}}-leak")
+	container := web.Spec.Task.GetContainer()
+	container.Args, container.Command = []string{"leak-argument"}, []string{"leak-command"}
+	container.Secrets = []*api.SecretReference{{SecretId: "secret", SecretName: "secret"}}
+	container.PullOptions = &api.ContainerSpec_PullOptions{RegistryAuth: "leak-registry"}
+	web.PreviousSpec = newService("web", 3, "A=leak-previous").Spec
+	echo := `leak-current leak-previous leak-older "quoted\"leak" leak-line-2 leak-2-leak leak-secret leak-registry ` +
+		`SWMTKN-1-leak-leak SWMKEY-1-leak+leak SKEPUI-1-leak-leak postgres://me:leak@db`
+	web.Spec.Annotations.Labels = map[string]string{"note": echo, "leak-current": "", "traefik.http.middlewares.m.basicauth.users": "me:leak"}
+	web.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED, Message: echo, StartedAt: timestamppb.Now()}
+	older := newTask(newService("web", 3, "A=leak-older"), 1, "m1", api.TaskState_FAILED, echo)
+	clipped := newTask(web, 3, "m1", api.TaskState_FAILED, strings.Repeat(".", maxMessageLen-6)+"leak-current")
+
+	// A template error quotes only the start of a long value.
+	process := &skep.ProcessSpec{Command: "/bin/app", Args: []string{"leak-argument"}, Env: []string{"E=" + strings.Repeat("leak", 50) + "{{.Missing}}"}}
+	_, templateErr := template.Data{}.Process(process)
+	payload, _ := anypb.New(process)
+	job := newService("job", 1)
+	job.Spec.Task.Runtime = &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: model.ProcessKind, Payload: payload}}
+
+	f.create(&api.Secret{Id: "secret", Spec: &api.SecretSpec{Data: []byte("leak-secret\n")}},
+		web, older, clipped, newTask(web, 2, "m1", api.TaskState_ASSIGNED, echo), job, newTask(job, 1, "m1", api.TaskState_REJECTED, templateErr.Error()))
+	responses := map[string]string{}
+	for _, path := range []string{"/", "/services", "/services/web", "/services/job", "/nodes/m1", "/tasks/web-1", "/tasks/web-2", "/tasks/job-1", "/search?q=web", "/search?q=job-1"} {
+		responses[path] = f.page(path, hidden)
+	}
+	next := f.stream("/logs?service=web")
+	f.logs <- &api.LogMessage{Context: &api.LogContext{TaskId: "web-2"}, Data: []byte(echo + "\n")}
+	for open := true; open && responses["logs"] == ""; {
+		var e event
+		if e, open = next(); len(e.Lines) > 0 {
+			responses["logs"] = fmt.Sprint(e.Lines)
+		}
+	}
+	if !strings.Contains(responses["logs"], "postgres://me:"+hidden+"@db") {
+		t.Errorf("logs: %q", responses["logs"])
+	}
+	for name, response := range responses {
+		if i := strings.Index(response, "leak"); i >= 0 {
+			t.Errorf("%s: …%.200s", name, response[max(i-100, 0):])
+		}
+	}
+	f.page("/search?q=leak-current", "Nothing matches")
+}
+
+func TestRedactionKeepsTextReadable(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.create(newService("postgres", 1, "N=1", "DEBUG=true", "USER=postgres", "EMPTY=", "INHERITED", "SHORT=abcd", "LONG=abcd-efgh", "OVERLAP=gh-ijkl"))
+	redactor := redactorOf(f.store.Read(), "postgres")
+	for text, want := range map[string]string{
+		"task postgres.1 exited with 1: true":         "task postgres.1 exited with 1: true",
+		"N=1 EMPTY= INHERITED":                        "N=[hidden] EMPTY= INHERITED",
+		"abcd-efgh-ijkl abcd":                         "[hidden] [hidden]",
+		"environment variable HOME is not set":        "environment variable HOME is not set",
+		`invalid environment variable "X=a\x00b"`:     "invalid environment variable [hidden]",
+		"invalid environment variable: =value":        "invalid environment variable: [hidden]",
+		"see http://host:80/a@b and user@example.com": "see http://host:80/a@b and user@example.com",
+	} {
+		if got := redactor.message(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}

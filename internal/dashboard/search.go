@@ -1,0 +1,52 @@
+package dashboard
+
+import (
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/internal/pair"
+	"skep/model"
+)
+
+const (
+	// minIDPrefix is the shortest prefix that matches an ID. Shorter ones would match by chance.
+	minIDPrefix = 5
+	maxNodeHits = 12
+)
+
+type searchResults struct {
+	Query  string
+	Stacks []stackGroup
+	Nodes  []nodeBox
+	Tasks  taskTable
+	More   int
+}
+
+// searchPage matches only text that pages show unredacted, so that a search cannot confirm a hidden value.
+func (s *Server) searchPage(r request) page {
+	results := searchResults{Query: clip(strings.TrimSpace(r.URL.Query().Get("q")), maxNameLen)}
+	query := strings.ToLower(results.Query)
+	matchesID := func(id string) bool { return len(query) >= minIDPrefix && strings.HasPrefix(id, query) }
+	matches := func(texts ...string) bool {
+		return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(strings.ToLower(text), query) })
+	}
+	summary, redactors := s.summarize(r.snapshot), newRedactors(r.snapshot)
+	services, moreServices := head(slices.DeleteFunc(slices.Clone(summary.services), func(s serviceStatus) bool {
+		return !matchesID(s.service.GetId()) && !matches(serviceName(s.service), s.stack(), workload(s.service.GetSpec().GetTask()))
+	}), maxSearchHits)
+	machines, moreNodes := head(slices.DeleteFunc(slices.Clone(summary.machines), func(m pair.Machine) bool {
+		return !matchesID(m.Engine.GetId()) && !matches(nodeName(m.Engine), m.Engine.GetStatus().GetAddr())
+	}), maxNodeHits)
+	var tasks []*api.Task
+	for t := range r.snapshot.Tasks.All() {
+		if matchesID(t.GetId()) {
+			tasks = append(tasks, t)
+		}
+	}
+	slices.SortFunc(tasks, model.ByCreation)
+	tasks, moreTasks := head(tasks, maxSearchHits)
+	results.Stacks, results.Nodes = stackGroups(summary, services, redactors), nodeBoxes(r, machines)
+	results.Tasks, results.More = newTaskTable(r, tasks, redactors), moreServices+moreNodes+moreTasks
+	return page{"search", results}
+}

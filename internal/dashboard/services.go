@@ -1,0 +1,157 @@
+package dashboard
+
+import (
+	"cmp"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/describe"
+	"skep/model"
+	"skep/rpc/insight"
+)
+
+const (
+	maxPorts        = 20
+	maxExplanations = 5
+)
+
+func servicePath(id string) string { return "/services/" + id }
+
+type serviceRow struct {
+	Name                       link
+	State                      badge
+	Workload, Replicas, Reason string
+	// Done of Desired slots run the current spec or have completed.
+	Done, Desired uint64
+}
+
+func newServiceRow(s serviceStatus, redactor redactor) serviceRow {
+	c := s.convergence
+	return serviceRow{
+		Name: link{serviceName(s.service), servicePath(s.service.GetId())}, State: convergenceBadge(c.State),
+		Workload: workload(s.service.GetSpec().GetTask()), Replicas: describe.Replicas(c), Reason: redactor.message(c.Reason),
+		Done: doneSlots(s), Desired: c.Desired,
+	}
+}
+
+func doneSlots(s serviceStatus) uint64 {
+	if model.Job(s.service.GetSpec()) {
+		return s.convergence.Completed
+	}
+	return s.convergence.UpToDate + s.convergence.Completed
+}
+
+func convergenceBadge(state skep.ServiceConvergence_State) badge {
+	switch state {
+	case skep.ServiceConvergence_CONVERGED:
+		return badge{words(state), toneGood}
+	case skep.ServiceConvergence_STALLED:
+		return badge{words(state), toneWarning}
+	case skep.ServiceConvergence_FAILED:
+		return badge{words(state), toneBad}
+	}
+	return badge{words(state), toneBusy}
+}
+
+// stackGroup is a stack with some of its services. Services outside any stack have an empty Name.
+type stackGroup struct {
+	Name             string
+	State            badge
+	Converged, Total int
+	Services         []serviceRow
+}
+
+// stackGroups groups services, which are in the order of summary.services.
+func stackGroups(summary *summary, services []serviceStatus, redactors redactors) []stackGroup {
+	var groups []stackGroup
+	for i, s := range services {
+		if i == 0 || s.stack() != services[i-1].stack() {
+			stack := summary.stacks[s.stack()]
+			groups = append(groups, stackGroup{Name: clip(s.stack(), maxNameLen), State: convergenceBadge(stack.worst), Converged: stack.converged, Total: stack.services})
+		}
+		group := &groups[len(groups)-1]
+		group.Services = append(group.Services, newServiceRow(s, redactors.of(s.service.GetId())))
+	}
+	return groups
+}
+
+type serviceList struct {
+	Stacks []stackGroup
+	Pager  pager
+}
+
+func (s *Server) servicesPage(r request) page {
+	summary := s.summarize(r.snapshot)
+	services, pager := paginate(r, summary.services, rowsPerPage)
+	return page{"services", serviceList{stackGroups(summary, services, newRedactors(r.snapshot)), pager}}
+}
+
+type serviceDetail struct {
+	serviceRow
+	ID, Stack, Mode, Verdict, Next string
+	Job                            bool
+	Update                         *updateStatus
+	Ports                          []string
+	Labels                         labelList
+	Explanations                   []explanation
+	MoreExplanations               int
+	LeftOut                        []nearMiss
+	Tasks                          taskTable
+}
+
+type updateStatus struct{ State, Message, Started string }
+
+func (s *Server) servicePage(r request) page {
+	svc, ok := r.snapshot.Services.Get(r.PathValue("id"))
+	if !ok {
+		if svc, ok = r.snapshot.Services.Named(r.PathValue("id")); !ok {
+			return notFound("service")
+		}
+	}
+	redactors := newRedactors(r.snapshot)
+	e, redactor := insight.ExplainService(r.now, r.snapshot, svc), redactors.of(svc.GetId())
+	status := serviceStatus{svc, e.Convergence}
+	d := serviceDetail{
+		serviceRow: newServiceRow(status, redactor),
+		ID:         svc.GetId(), Stack: clip(status.stack(), maxNameLen), Mode: model.ModeName(svc.GetSpec()), Job: model.Job(svc.GetSpec()),
+		Verdict: e.Verdict, Next: redactor.message(e.Next), Ports: portTexts(svc.GetEndpoint().GetPorts()),
+		Labels: redactor.labels(svc.GetSpec().GetAnnotations().GetLabels()), LeftOut: nearMisses(e.LeftOut, redactor),
+	}
+	if u := svc.GetUpdateStatus(); u.GetStartedAt() != nil {
+		d.Update = &updateStatus{words(u.GetState()), redactor.message(u.GetMessage()), timestamp(u.GetStartedAt().AsTime())}
+	}
+	// Replicas usually wait for the same reason, which is shown once.
+	distinct := slices.CompactFunc(slices.Clone(e.Tasks), func(a, b *skep.TaskExplanation) bool { return a.Verdict == b.Verdict && a.Next == b.Next })
+	distinct, _ = head(distinct, maxExplanations)
+	for _, t := range distinct {
+		d.Explanations = append(d.Explanations, newExplanation(r, t, redactor))
+	}
+	d.MoreExplanations = len(e.Tasks) + int(e.More) - len(distinct)
+	tasks := slices.Collect(r.snapshot.TasksOf(svc.GetId()))
+	slices.SortFunc(tasks, bySlot)
+	d.Tasks = newTaskTable(r, tasks, redactors)
+	return page{"service", d}
+}
+
+// bySlot orders the tasks of a service by slot, or by node in the global modes, and then newest first.
+func bySlot(a, b *api.Task) int {
+	if a.Slot != b.Slot {
+		return cmp.Compare(a.Slot, b.Slot)
+	}
+	if a.Slot == 0 && a.NodeId != b.NodeId {
+		return cmp.Compare(a.NodeId, b.NodeId)
+	}
+	return model.ByCreation(b, a)
+}
+
+func portTexts(ports []*api.PortConfig) []string {
+	var texts []string
+	for _, p := range ports[:min(len(ports), maxPorts)] {
+		texts = append(texts, model.PortText(p))
+	}
+	if len(ports) > maxPorts {
+		texts = append(texts, "…")
+	}
+	return texts
+}

@@ -1,0 +1,86 @@
+package dashboard
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/control/orchestrator"
+	"skep/internal/pair"
+	"skep/store"
+)
+
+// stackLabel groups services into a stack.
+const stackLabel = "com.docker.stack.namespace"
+
+// summary holds the results that need a scan of all tasks. It is immutable and shared by requests.
+type summary struct {
+	version uint64
+	// services are grouped by stack, with the stacks in the worst state first.
+	services []serviceStatus
+	stacks   map[string]*stackStatus
+	// machines are sorted by state, worst first, and then by name.
+	machines []pair.Machine
+}
+
+type serviceStatus struct {
+	service     *api.Service
+	convergence *skep.ServiceConvergence
+}
+
+func (s serviceStatus) stack() string {
+	return s.service.GetSpec().GetAnnotations().GetLabels()[stackLabel]
+}
+
+type stackStatus struct {
+	services, converged int
+	worst               skep.ServiceConvergence_State
+}
+
+// summarize returns the summary of a snapshot.
+func (s *Server) summarize(snapshot *store.Snapshot) *summary {
+	if cached := s.summary.Load(); cached != nil && cached.version == snapshot.Version() {
+		return cached
+	}
+	result, _, _ := s.summarizing.Do(strconv.FormatUint(snapshot.Version(), 10), func() (any, error) {
+		fresh := newSummary(snapshot)
+		s.summary.Store(fresh)
+		return fresh, nil
+	})
+	return result.(*summary)
+}
+
+func newSummary(snapshot *store.Snapshot) *summary {
+	s := &summary{version: snapshot.Version(), stacks: map[string]*stackStatus{}}
+	for svc := range snapshot.Services.All() {
+		status := serviceStatus{svc, orchestrator.Convergence(svc, snapshot.TasksOf(svc.GetId()), &snapshot.Nodes)}
+		s.services = append(s.services, status)
+		stack := cmp.Or(s.stacks[status.stack()], &stackStatus{})
+		s.stacks[status.stack()] = stack
+		stack.services++
+		stack.worst = max(stack.worst, status.convergence.State)
+		if status.convergence.State == skep.ServiceConvergence_CONVERGED {
+			stack.converged++
+		}
+	}
+	// A rollout does not reorder the list, so that rows stay in place while someone watches it.
+	urgency := func(of serviceStatus) tone { return max(convergenceBadge(s.stacks[of.stack()].worst).Tone, toneBusy) }
+	slices.SortFunc(s.services, func(a, b serviceStatus) int {
+		if a.stack() == b.stack() {
+			return cmp.Compare(serviceName(a.service), serviceName(b.service))
+		}
+		return cmp.Or(cmp.Compare(urgency(b), urgency(a)), cmp.Compare(a.stack(), b.stack()))
+	})
+	for n := range snapshot.Nodes.All() {
+		if m := pair.MachineOf(snapshot.Nodes.Get, n); m.Engine == n {
+			s.machines = append(s.machines, m)
+		}
+	}
+	slices.SortFunc(s.machines, func(a, b pair.Machine) int {
+		return cmp.Or(cmp.Compare(nodeBadge(b.Engine).Tone, nodeBadge(a.Engine).Tone),
+			cmp.Compare(nodeName(a.Engine), nodeName(b.Engine)), cmp.Compare(a.Engine.GetId(), b.Engine.GetId()))
+	})
+	return s
+}

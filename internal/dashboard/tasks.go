@@ -1,0 +1,138 @@
+package dashboard
+
+import (
+	"cmp"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/describe"
+	"skep/internal/pair"
+	"skep/model"
+	"skep/rpc/insight"
+	"skep/store"
+)
+
+const maxNearMisses = 5
+
+type taskRow struct {
+	Name, Node             link
+	State                  badge
+	Since, Workload, Cause string
+	// Past is set for a task that has stopped.
+	Past bool
+}
+
+type taskTable struct {
+	Rows  []taskRow
+	Pager pager
+}
+
+func newTaskTable(r request, tasks []*api.Task, redactors redactors) taskTable {
+	tasks, pager := paginate(r, tasks, rowsPerPage)
+	table := taskTable{Pager: pager}
+	for _, t := range tasks {
+		table.Rows = append(table.Rows, newTaskRow(r.snapshot, t, redactors.of(t.GetServiceId())))
+	}
+	return table
+}
+
+func newTaskRow(s *store.Snapshot, t *api.Task, redactor redactor) taskRow {
+	n, _ := s.Nodes.Get(t.GetNodeId())
+	row := taskRow{
+		Name: taskLink(s, t), State: taskBadge(t, n), Since: timestamp(model.StateChangedAt(t)), Workload: workload(t.GetSpec()),
+		Node: link{Text: t.GetNodeId()}, Cause: redactor.message(describe.TaskProblem(t)), Past: model.Terminal(t.GetStatus().GetState()),
+	}
+	if n != nil {
+		row.Node = link{nodeName(n), nodePath(pair.ID(n))}
+	}
+	return row
+}
+
+// taskLink names a task, with its node's name in place of the ID if it is global.
+func taskLink(s *store.Snapshot, t *api.Task) link {
+	name := describe.TaskName(t)
+	if n, ok := s.Nodes.Get(t.GetNodeId()); ok {
+		name = strings.Replace(name, n.GetId(), nodeName(n), 1)
+	}
+	return link{clip(name, maxNameLen), "/tasks/" + t.GetId()}
+}
+
+// taskBadge returns the state of a task on node n, which is nil if it has none.
+func taskBadge(t *api.Task, n *api.Node) badge {
+	switch state := t.GetStatus().GetState(); {
+	case state == api.TaskState_FAILED, state == api.TaskState_REJECTED:
+		return badge{words(state), toneBad}
+	case model.Terminal(state):
+		return badge{words(state), toneIdle}
+	case t.GetNodeId() != "" && model.NodeLost(n):
+		return badge{"unknown", toneWarning}
+	case !model.Wanted(t.GetDesiredState()):
+		return badge{"stopping", toneIdle}
+	case state == api.TaskState_RUNNING:
+		return badge{"running", toneGood}
+	case t.GetStatus().GetErr() != "":
+		return badge{words(state), toneWarning}
+	default:
+		return badge{words(state), toneBusy}
+	}
+}
+
+type explanation struct {
+	Task          link
+	Verdict, Next string
+	Exclusions    []string
+	Nearest       []nearMiss
+}
+
+type nearMiss struct {
+	Node  link
+	Lacks string
+}
+
+func newExplanation(r request, e *skep.TaskExplanation, redactor redactor) explanation {
+	t, _ := r.snapshot.Tasks.Get(e.TaskId)
+	out := explanation{Task: taskLink(r.snapshot, t), Verdict: redactor.message(e.Verdict), Next: redactor.message(e.Next), Nearest: nearMisses(e.Nearest, redactor)}
+	for _, x := range e.Exclusions {
+		out.Exclusions = append(out.Exclusions, redactor.message(x.Text))
+	}
+	return out
+}
+
+func nearMisses(misses []*skep.NearMiss, redactor redactor) []nearMiss {
+	var out []nearMiss
+	for _, m := range misses[:min(len(misses), maxNearMisses)] {
+		node := link{clip(cmp.Or(m.Hostname, m.NodeId), maxNameLen), nodePath(m.NodeId)}
+		out = append(out, nearMiss{node, redactor.message(strings.Join(m.Lacks, ", and "))})
+	}
+	return out
+}
+
+type taskDetail struct {
+	taskRow
+	ID          string
+	Service     link
+	Ports       []string
+	Explanation explanation
+}
+
+func (s *Server) taskPage(r request) page {
+	t, ok := r.snapshot.Tasks.Get(r.PathValue("id"))
+	if !ok {
+		return notFound("task")
+	}
+	redactor := redactorOf(r.snapshot, t.GetServiceId())
+	return page{"task", taskDetail{
+		taskRow: newTaskRow(r.snapshot, t, redactor), ID: t.GetId(), Service: serviceLink(t),
+		Ports:       portTexts(t.GetStatus().GetPortStatus().GetPorts()),
+		Explanation: newExplanation(r, insight.ExplainTask(r.now, r.snapshot, t), redactor),
+	}}
+}
+
+// serviceLink returns the service of a task. A network attachment has none.
+func serviceLink(t *api.Task) link {
+	if t.GetServiceId() == "" {
+		return link{Text: model.RuntimeOf(t.GetSpec())}
+	}
+	return link{t.GetServiceAnnotations().GetName(), servicePath(t.GetServiceId())}
+}

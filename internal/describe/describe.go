@@ -1,0 +1,45 @@
+package describe
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+)
+
+// TaskName returns a task's name without its ID: "web.3".
+func TaskName(t *api.Task) string {
+	if short, ok := strings.CutSuffix(t.GetAnnotations().GetName(), "."+t.Id); ok {
+		return short
+	}
+	slot := strconv.FormatUint(t.Slot, 10)
+	if t.Slot == 0 {
+		slot = t.NodeId
+	}
+	return cmp.Or(t.GetServiceAnnotations().GetName(), t.ServiceId) + "." + slot
+}
+
+// TaskProblem returns a task's error or the reason it was stopped.
+func TaskProblem(t *api.Task) string {
+	s := t.GetStatus()
+	switch {
+	case s.GetErr() != "":
+		return s.GetErr()
+	case t.DesiredState > api.TaskState_RUNNING:
+		return model.WhyStopped(t)
+	}
+	return ""
+}
+
+// Replicas returns the running and desired counts of a service: "2/3".
+func Replicas(c *skep.ServiceConvergence) string {
+	text := fmt.Sprintf("%d/%d", c.GetRunning(), c.GetDesired())
+	if c.GetCompleted() > 0 {
+		text += fmt.Sprintf(" (%d completed)", c.GetCompleted())
+	}
+	return text
+}
