@@ -140,6 +140,10 @@ bench: build ## Run the Go benchmarks and swarmbench's suite.
 	$(GO) test -run='^$$' -bench=. -benchmem ./...
 	$(BIN)/swarmbench suite --swarmd $(BIN)/swarmd
 
+.PHONY: bench-scale
+bench-scale: build ## Plot the manager's CPU time and memory by swarm size, for docs/performance.md.
+	$(BIN)/swarmbench scale --swarmd $(BIN)/swarmd --svg docs/scale.svg $(BENCH_FLAGS)
+
 .PHONY: bench-compare
 bench-compare: build ## Run swarmbench against Skep and Docker Engine 26, interleaved (needs root, docker.io).
 	tools/get-engine 26 $(BIN)/engine26

@@ -31,6 +31,9 @@ func deployCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := f.checkStayedReady(c.Context(), control); err != nil {
+				return fmt.Errorf("check failed: %w", err)
+			}
 			if err := d.result(agents, replicas).print(c.OutOrStdout(), c.ErrOrStderr()); err != nil {
 				return err
 			}
@@ -46,8 +49,9 @@ func deployCommand() *cobra.Command {
 
 // deployment is a service and the time until all its replicas were running.
 type deployment struct {
-	service *api.Service
-	took    time.Duration
+	service  *api.Service
+	replicas int
+	took     time.Duration
 }
 
 func (d deployment) result(agents, replicas int) result {
@@ -55,12 +59,23 @@ func (d deployment) result(agents, replicas int) result {
 		Detail: fmt.Sprintf("%.0f tasks/s", float64(replicas)/d.took.Seconds()), Check: "one running task per slot, spread evenly over the agents"}
 }
 
-// measureDeploy creates a service, waits until the manager reports all replicas
-// running, and verifies their placement.
+// measureDeploy deploys a service and verifies the placement of its tasks.
 func measureDeploy(ctx context.Context, control api.ControlClient, f *fleet, replicas int) (deployment, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	d, err := deploy(ctx, control, f, replicas)
+	if err != nil {
+		return d, err
+	}
+	if err := d.check(ctx, control, f, replicas); err != nil {
+		return d, fmt.Errorf("check failed: %w", err)
+	}
+	return d, nil
+}
+
+// deploy creates a service and waits until the manager reports all replicas running.
+func deploy(ctx context.Context, control api.ControlClient, f *fleet, replicas int) (deployment, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeoutFor(replicas))
 	defer cancel()
-	start := time.Now()
+	start, before := time.Now(), f.received.Load()
 	r, err := control.CreateService(ctx, &api.CreateServiceRequest{Spec: &api.ServiceSpec{
 		Annotations: &api.Annotations{Name: fmt.Sprintf("bench-%d", start.UnixNano())},
 		Task: &api.TaskSpec{
@@ -72,21 +87,23 @@ func measureDeploy(ctx context.Context, control api.ControlClient, f *fleet, rep
 	if err != nil {
 		return deployment{}, err
 	}
-	d := deployment{service: r.Service}
-	if err := awaitRunning(ctx, control, r.Service.Id, uint64(replicas)); err != nil {
+	d := deployment{service: r.Service, replicas: replicas}
+	// Each poll makes the manager count the tasks, so polling starts only when the agents have them all.
+	for f.received.Load()-before < int64(replicas) {
+		if err := sleep(ctx, max(100*time.Microsecond, time.Since(start)/200)); err != nil {
+			return d, fmt.Errorf("%d of %d tasks have reached an agent: %w", f.received.Load()-before, replicas, err)
+		}
+	}
+	if err := awaitRunning(ctx, control, r.Service.Id, uint64(replicas), start); err != nil {
 		return d, err
 	}
 	d.took = time.Since(start)
-	if err := d.check(ctx, control, f, replicas); err != nil {
-		return d, fmt.Errorf("check failed: %w", err)
-	}
 	return d, nil
 }
 
-// awaitRunning polls until n tasks are running. The interval is 2% of the elapsed
-// time, which bounds the measurement error without overloading a slow manager.
-func awaitRunning(ctx context.Context, control api.ControlClient, id string, n uint64) error {
-	start := time.Now()
+// awaitRunning polls until n tasks are running. The interval is 2% of the time since
+// start, which bounds the measurement error without overloading a slow manager.
+func awaitRunning(ctx context.Context, control api.ControlClient, id string, n uint64, start time.Time) error {
 	for {
 		r, err := control.ListServiceStatuses(ctx, &api.ListServiceStatusesRequest{Services: []string{id}})
 		if err != nil {
@@ -143,14 +160,14 @@ func (d deployment) remove(ctx context.Context, control api.ControlClient) error
 }
 
 func (d deployment) awaitGone(ctx context.Context, control api.ControlClient) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, timeoutFor(d.replicas))
 	defer cancel()
 	for {
 		r, err := control.ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{ServiceIds: []string{d.service.Id}}})
 		if err != nil || len(r.Tasks) == 0 {
 			return err
 		}
-		if err := sleep(ctx, 20*time.Millisecond); err != nil {
+		if err := sleep(ctx, 20*time.Millisecond+time.Duration(len(r.Tasks))*100*time.Microsecond); err != nil {
 			return fmt.Errorf("%d tasks of a removed service are left: %w", len(r.Tasks), err)
 		}
 	}

@@ -223,7 +223,7 @@ func (f *failover) stopOnce(ctx context.Context, t cluster, fleet *fleet, w *wri
 // awaitSessions waits until every agent has a session newer than t. It returns
 // the start time of the last one.
 func awaitSessions(ctx context.Context, f *fleet, t time.Time) (time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, timeoutFor(len(f.nodes)))
 	defer cancel()
 	for {
 		n, last := f.sessions.after(t)
@@ -231,7 +231,7 @@ func awaitSessions(ctx context.Context, f *fleet, t time.Time) (time.Time, error
 			return last, nil
 		}
 		if err := sleep(ctx, 10*time.Millisecond); err != nil {
-			return last, fmt.Errorf("check failed: only %d of %d agents reconnected within a minute", n, len(f.nodes))
+			return last, fmt.Errorf("check failed: only %d of %d agents reconnected", n, len(f.nodes))
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -29,6 +30,11 @@ type fleet struct {
 	sessions sessions
 	stop     context.CancelFunc
 	ended    sync.WaitGroup
+	// received counts the tasks that have reached an agent.
+	received atomic.Int64
+
+	mu       sync.Mutex
+	versions map[string]uint64 // see notify
 }
 
 // startFleet joins n agents to the managers at addrs and waits until all are ready.
@@ -42,12 +48,16 @@ func startFleet(ctx context.Context, control api.ControlClient, n int, addrs ...
 		return nil, err
 	}
 	run, stop := context.WithCancel(ctx)
-	f := &fleet{nodes: map[string]bool{}, stop: stop}
+	f := &fleet{nodes: map[string]bool{}, stop: stop, versions: map[string]uint64{}}
+	count := func(*api.Task) fake.Script {
+		f.received.Add(1)
+		return fake.Script{}
+	}
 	for i, id := range identities {
 		f.nodes[id.NodeID()] = true
 		managers, previous := client.NewManagers(addrs...), ""
 		a, err := agent.New(agent.Config{
-			NodeID: id.NodeID(), Executor: fake.New(fake.Config{}), Hostname: fmt.Sprintf("bench-%d", i),
+			NodeID: id.NodeID(), Executor: fake.New(fake.Config{Script: count}), Hostname: fmt.Sprintf("bench-%d", i), Notify: f.notify,
 			Connect: func(context.Context) (grpc.ClientConnInterface, agent.Done, error) {
 				addr, _ := managers.Pick(rand.Float64(), previous) // addrs is not empty
 				conn, err := client.Dial(addr, id.ClientCredentials(ca.ManagerOU))
@@ -83,9 +93,18 @@ func (f *fleet) close() {
 	f.ended.Wait()
 }
 
+// timeoutFor returns how long to wait for the manager to handle n agents or tasks.
+func timeoutFor(n int) time.Duration { return 2*time.Minute + time.Duration(n)*50*time.Millisecond }
+
+// awaitReady waits until every agent has registered, and then confirms that with the manager.
 func (f *fleet) awaitReady(ctx context.Context, control api.ControlClient) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, timeoutFor(len(f.nodes)))
 	defer cancel()
+	for f.registered() < len(f.nodes) {
+		if sleep(ctx, 10*time.Millisecond) != nil {
+			return fmt.Errorf("only %d of %d agents have registered", f.registered(), len(f.nodes))
+		}
+	}
 	for {
 		r, err := control.ListNodes(ctx, &api.ListNodesRequest{})
 		if err != nil {
@@ -100,12 +119,46 @@ func (f *fleet) awaitReady(ctx context.Context, control api.ControlClient) error
 		if ready == len(f.nodes) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if sleep(ctx, time.Second) != nil {
 			return fmt.Errorf("only %d of %d agents are ready", ready, len(f.nodes))
-		case <-time.After(50*time.Millisecond + time.Duration(len(f.nodes))*200*time.Microsecond): // a long list is expensive
 		}
 	}
+}
+
+// notify records the version of a node at its first registration.
+func (f *fleet) notify(message *api.SessionMessage) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if n := message.GetNode(); n != nil && f.versions[n.GetId()] == 0 {
+		f.versions[n.GetId()] = n.GetMeta().GetVersion().GetIndex()
+	}
+}
+
+func (f *fleet) registered() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.versions)
+}
+
+// checkStayedReady fails if a node was written after its first registration. That shows a node that
+// was marked down, even if it has returned since.
+func (f *fleet) checkStayedReady(ctx context.Context, control api.ControlClient) error {
+	r, err := control.ListNodes(ctx, &api.ListNodesRequest{})
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	changed := 0
+	for _, n := range r.Nodes {
+		if f.nodes[n.Id] && n.GetMeta().GetVersion().GetIndex() != f.versions[n.Id] {
+			changed++
+		}
+	}
+	if changed > 0 {
+		return fmt.Errorf("%d of %d nodes did not stay ready", changed, len(f.nodes))
+	}
+	return nil
 }
 
 func workerToken(ctx context.Context, control api.ControlClient) (ca.Token, error) {

@@ -26,7 +26,7 @@ func main() {
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	root.AddCommand(echoCommand(), echoServerCommand(), bareServerCommand(), writesCommand(), deployCommand(),
-		idleCommand(), certsCommand(), failoverCommand(), writersCommand(), suiteCommand(), compareCommand())
+		idleCommand(), certsCommand(), failoverCommand(), writersCommand(), suiteCommand(), compareCommand(), scaleCommand())
 	if err := root.ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		os.Exit(1)
