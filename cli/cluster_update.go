@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
+	"skep/internal/flagname"
 )
 
 func (a *app) clusterUpdate() *cobra.Command {
@@ -104,7 +105,7 @@ func (f *clusterFlags) register(c *cobra.Command) {
 	flags.Uint32Var(&f.electionTick, "election-tick", 0, "Start an election after `N` ticks of 80 ms without a leader (10 to 250); raise for slow links or hosts")
 	flags.StringSliceVar(&f.rotate, "rotate-join-token", nil, "Rotate the join token for `ROLE` (worker or manager)")
 	flags.BoolVar(&f.rotateUnlockKey, "rotate-unlock-key", false, "Rotate the unlock key and print the new one")
-	addAliases(flags, map[string]string{
+	flagname.AddAliases(flags, map[string]string{
 		"task-history-limit":   "taskhistory",
 		"dispatcher-heartbeat": "heartbeatperiod",
 		"cert-expiry":          "certexpiry",

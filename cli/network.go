@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/flagname"
 	"skep/model"
 )
 
@@ -109,7 +110,7 @@ containers can attach to it; native processes use their node's network.`,
 	f.StringVarP(&driver, "driver", "d", "", "Network `DRIVER`: overlay (default), or node-local bridge, ipvlan or macvlan")
 	f.StringVar(&from, "config-from", "", "Copy the configuration from this config-only `NETWORK` on each node")
 	options = pairs(f, "opt", "", "Driver option `KEY[=VALUE]`, such as encrypted")
-	addAliases(f, map[string]string{"opts": "opt"})
+	flagname.AddAliases(f, map[string]string{"opts": "opt"})
 	f.StringVar(&ipamDriver, "ipam-driver", "", "IP address management `DRIVER` (default: built in)")
 	return c
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/types/known/durationpb"
+
+	"skep/internal/flagname"
 )
 
 const specSyntaxHelp = `Flag values:
@@ -50,7 +52,7 @@ func newSpecFlags(set *pflag.FlagSet) *specFlags {
 	f.resources()
 	f.lifecycle()
 	f.container()
-	addAliases(set, map[string]string{
+	flagname.AddAliases(set, map[string]string{
 		"workdir":                 "dir",
 		"limit-cpu":               "cpu-limit",
 		"limit-memory":            "memory-limit",
@@ -71,7 +73,7 @@ func (f *specFlags) registerUpdateOnly() {
 		l.registerUpdate(f.set)
 	}
 	f.capabilityUpdates()
-	addAliases(f.set, map[string]string{
+	flagname.AddAliases(f.set, map[string]string{
 		"add-secret":         "secret-add",
 		"add-config":         "config-add",
 		"placement-pref-add": "spread-add",

@@ -8,10 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-)
 
-// maxEditDistance limits how far a suggestion may be from what the user typed.
-const maxEditDistance = 2
+	"skep/internal/flagname"
+)
 
 // commandGroup returns a command that only holds subcommands.
 func commandGroup(use, short string, subcommands ...*cobra.Command) *cobra.Command {
@@ -29,7 +28,7 @@ func rejectUnknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	c.SuggestionsMinimumDistance = maxEditDistance
+	c.SuggestionsMinimumDistance = flagname.MaxEditDistance
 	err := fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath())
 	if similar := c.SuggestionsFor(args[0]); len(similar) > 0 {
 		err = fmt.Errorf("%w: did you mean %s?", err, strings.Join(similar, " or "))
@@ -44,7 +43,7 @@ func arguments(minimum, maximum int) cobra.PositionalArgs {
 		case len(args) < minimum && len(args) == 0:
 			return errors.New("an argument is missing")
 		case len(args) < minimum:
-			return fmt.Errorf("%d arguments are needed, got %d", minimum, len(args))
+			return fmt.Errorf("expected %d arguments, got %d", minimum, len(args))
 		case maximum >= 0 && len(args) > maximum:
 			return fmt.Errorf("unexpected argument %q", args[maximum])
 		}
@@ -94,11 +93,7 @@ func usageError(c *cobra.Command, err error) error {
 			err = fmt.Errorf("--%s: %q is not %s", invalid.GetFlag().Name, invalid.GetValue(), wants)
 		}
 	}
-	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedShortnames() == "" {
-		if nearest := nearestFlag(c.Flags(), unknown.GetSpecifiedName()); nearest != "" {
-			err = fmt.Errorf("%w: did you mean --%s?", err, nearest)
-		}
-	}
+	err = flagname.Suggest(c.Flags(), err)
 	if c.HasSubCommands() {
 		return fmt.Errorf("%w\nSee '%s --help'", err, c.CommandPath())
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api"
+	"skep/internal/flagname"
 	"skep/internal/version"
 	"skep/model"
 	"skep/node"
@@ -77,8 +78,8 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 			return node.Run(c.Context(), cfg)
 		},
 	}
-	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
-		return fmt.Errorf("%w\nSee 'swarmd --help'", err)
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		return fmt.Errorf("%w\nSee '%s --help'", flagname.Suggest(c.Flags(), err), c.CommandPath())
 	})
 	f := c.Flags()
 	f.SortFlags = false
@@ -114,6 +115,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.uiKey, "ui-key", "", "`FILE` with the PEM private key of --ui-cert")
 	f.StringVar(&o.listenMetrics, "listen-metrics", "", "`ADDRESS` that serves Prometheus metrics over HTTP at /metrics")
 	f.StringVar(&o.listenDebug, "listen-debug", "", "`ADDRESS` that serves profiles over HTTP at /debug/pprof/")
+	flagname.AddAliases(f, map[string]string{"listen-addr": "listen-remote-api", "advertise-addr": "advertise-remote-api", "token": "join-token"})
 	c.AddCommand(debugCommand(), restoreCommand(), takeoverCommand())
 	return c
 }

@@ -13,6 +13,7 @@ var layers = map[string]int{
 	"internal/cleantext": 1,
 	"internal/backoff":   1,
 	"internal/escape":    1,
+	"internal/flagname":  1,
 	"internal/version":   1,
 
 	"api/networkdb": 2,
