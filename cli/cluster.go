@@ -160,7 +160,7 @@ func orNew[T any](p **T) *T {
 }
 
 func (a *app) clusterJoinToken() *cobra.Command {
-	var quiet bool
+	var quiet, rotate bool
 	c := &cobra.Command{
 		Use: "join-token worker|manager", Short: "Print the command that joins a node to the swarm",
 		Args: arguments(1, 1), ValidArgs: []string{"worker", "manager"},
@@ -174,14 +174,19 @@ func (a *app) clusterJoinToken() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var token string
-			switch tokens := cluster.GetRootCa().GetJoinTokens(); args[0] {
-			case "worker":
-				token = tokens.GetWorker()
-			case "manager":
-				token = tokens.GetManager()
-			default:
+			manager := args[0] == "manager"
+			if !manager && args[0] != "worker" {
 				return fmt.Errorf("invalid role %q: choose worker or manager", args[0])
+			}
+			if rotate {
+				rotation := &api.KeyRotation{WorkerJoinToken: !manager, ManagerJoinToken: manager}
+				if cluster, err = a.updateCluster(c.Context(), control, cluster, cluster.Spec, rotation); err != nil {
+					return err
+				}
+			}
+			token := cluster.GetRootCa().GetJoinTokens().GetWorker()
+			if manager {
+				token = cluster.GetRootCa().GetJoinTokens().GetManager()
 			}
 			if quiet {
 				fmt.Fprintln(a.Out, token)
@@ -196,6 +201,7 @@ func (a *app) clusterJoinToken() *cobra.Command {
 		},
 	}
 	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display the token")
+	c.Flags().BoolVar(&rotate, "rotate", false, "Replace the token first; nodes that have joined are not affected")
 	return c
 }
 

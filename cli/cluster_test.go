@@ -131,6 +131,16 @@ func TestJoinTokenUsesReachableManager(t *testing.T) {
 	})
 }
 
+func TestJoinTokenRotatesOnlyItsRole(t *testing.T) {
+	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
+		before := s.must("cluster join-token -q worker").out
+		s.must("cluster join-token --rotate manager")
+		s.ctl("cluster", "join-token", "--rotate", "wroker").expect(t, ExitError, `invalid role "wroker"`)
+		s.ctl("cluster", "join-token", "-q", "worker").expect(t, ExitOK, before)
+		s.ctl("cluster", "join-token", "--rotate", "worker").expect(t, ExitOK, "--join-token SWMTKN-new\n")
+	})
+}
+
 func TestClusterUpdate(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join(t.TempDir(), "root.pem")

@@ -16,7 +16,8 @@ func (a *app) config() *cobra.Command {
 	template := func(c *api.Config) string { return c.GetSpec().GetTemplating().GetName() }
 	return dataCommands[*api.Config]{
 		kind: "config", short: "Manage configs", argument: "CONFIG",
-		finder: a.configs, name: name, labels: specLabels[*api.Config], maxSize: model.MaxConfigSize,
+		example: "  swarmctl config create site.conf ./site.conf\n  swarmctl config create node.conf ./node.conf.tmpl --template",
+		finder:  a.configs, name: name, labels: specLabels[*api.Config], maxSize: model.MaxConfigSize,
 		create: func(ctx context.Context, control api.ControlClient, c content) (*api.Config, error) {
 			r, err := control.CreateConfig(ctx, &api.CreateConfigRequest{Spec: &api.ConfigSpec{
 				Annotations: c.annotations, Data: c.data, Templating: c.templating}})

@@ -86,6 +86,19 @@ func TestServiceListDoesNotDownloadTasks(t *testing.T) {
 	}
 }
 
+func TestJobListShowsWhyAJobFailed(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, 1, 0)
+	job, _ := s.store.Read().Services.Get(strings.TrimSpace(s.must("job run -d once --image web --restart-condition none").out))
+	s.write(func(tx *store.Tx) error {
+		return tx.Create(&api.Task{
+			Id: "t1", ServiceId: job.Id, NodeId: "m1", Spec: job.Spec.Task, JobIteration: job.GetJobStatus().GetJobIteration(),
+			DesiredState: api.TaskState_SHUTDOWN, Status: &api.TaskStatus{State: api.TaskState_FAILED, Err: "no database"},
+		})
+	})
+	s.ctl("job", "ls").expect(t, ExitOK, "0/1", "once.0: no database; it will not be restarted\n")
+}
+
 func TestWaitRestartsStabilityCheckForNewTask(t *testing.T) {
 	t.Parallel()
 	w := serviceWaiter{stable: 2 * time.Second}

@@ -19,6 +19,7 @@ import (
 type dataCommands[T object] struct {
 	kind, short string
 	argument    string // placeholder in usage lines
+	example     string // of the create command
 	finder      func(api.ControlClient) finder[T]
 	create      func(ctx context.Context, control api.ControlClient, c content) (T, error)
 	remove      func(ctx context.Context, control api.ControlClient, id string) error
@@ -49,9 +50,7 @@ func (d dataCommands[T]) createCommand(a *app) *cobra.Command {
 	var labels *map[string]string
 	c := &cobra.Command{
 		Use: "create [NAME] [FILE|-]", Short: "Create a " + d.kind + " from a file or standard input", Args: arguments(0, 2),
-		Example: fmt.Sprintf("  swarmctl %[1]s create site.conf ./site.conf\n"+
-			"  printf hunter2 | swarmctl %[1]s create password -\n"+
-			"  swarmctl %[1]s create node.conf ./node.conf.tmpl --template", d.kind),
+		Example: d.example,
 		RunE: func(c *cobra.Command, args []string) error {
 			name, rest, err := nameArg(name, args)
 			if err != nil {

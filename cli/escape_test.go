@@ -29,7 +29,8 @@ func TestOutputEscapesControlCharacters(t *testing.T) {
 		})
 		for _, line := range []string{
 			"node ls", "node ls --format {{.Labels}}", "node inspect m3", "node activate m3", "node inspect m3 -o json", "node ls -o json",
-			"node ls --format json", "cluster health", "cluster inspect", "cluster rotate-ca --timeout 15s",
+			"node ls --format json", "task ls -a --format json",
+			"cluster health", "cluster inspect", "cluster rotate-ca --timeout 15s",
 			"task ls -a", "task inspect t1", "task explain t1", "service ls", "service explain web", "service wait web",
 		} {
 			r := s.ctl(strings.Fields(line)...)
@@ -37,7 +38,7 @@ func TestOutputEscapesControlCharacters(t *testing.T) {
 			if strings.HasSuffix(line, "json") {
 				want = strings.Replace(want, `\x1b`, `\u001b`, 1)
 			}
-			if !strings.Contains(got, want) || strings.ContainsAny(got, "\x1b\r\u009b\u202e") || strings.Contains(got, "\nforged") {
+			if !strings.Contains(got, want) || strings.ContainsAny(got, "\x1b\r\u009b\u202e") || strings.Contains(got, "\nforged") || strings.Contains(got, `\\x1b`) {
 				t.Errorf("%s printed %q", line, got)
 			}
 		}

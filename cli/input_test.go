@@ -18,6 +18,8 @@ func TestEnvFile(t *testing.T) {
 	for _, c := range []struct{ name, content, want, problem string }{
 		{"comments", "# one\n\n  A=1\nB=", "A=1|B=|Z=flag", ""},
 		{"literal values", "A=\"x y\" # z \n", `A="x y" # z |Z=flag`, "part of the value of A"},
+		{"trailing space", "A=1\nB=2 \n", "A=1|B=2 |Z=flag", "env:2: surrounding spaces are part of the value of B"},
+		{"leading space", "A= 1\n", "A= 1|Z=flag", "surrounding spaces"},
 		{"BOM and CRLF", "\ufeffA=1\r\nB=2\r\n", "A=1|B=2|Z=flag", ""},
 		{"CR", "A=1\rB=2\r", "A=1|B=2|Z=flag", ""},
 		{"UTF-16", "\xff\xfeA\x00=\x00\xe9\x00\r\x00\n\x00", "A=é|Z=flag", ""},

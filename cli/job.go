@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -44,11 +45,9 @@ the existing job of that name runs again.
   swarmctl job run migrate`,
 	}
 	flags := newSpecFlags(c.Flags())
-	for _, name := range []string{"mode", "replicas"} {
-		if err := c.Flags().MarkHidden(name); err != nil {
-			panic(err) // the flag is defined above
-		}
-	}
+	c.Flags().VisitAll(func(f *pflag.Flag) { // a job is rerun, never updated or rolled back
+		f.Hidden = f.Name == "mode" || f.Name == "replicas" || strings.HasPrefix(f.Name, "update-") || strings.HasPrefix(f.Name, "rollback-")
+	})
 	c.Flags().Uint64Var(&times, "times", 1, "Run `N` tasks to completion")
 	c.Flags().BoolVar(&global, "global", false, "Run one task on every node")
 	waiting.register(c.Flags())
@@ -161,6 +160,7 @@ func (a *app) jobList() *cobra.Command {
 				{"RUNNING", func(s *api.Service) string { return strconv.FormatUint(statuses[s.Id].GetRunning(), 10) }},
 				{"STARTED", func(s *api.Service) string { return age(now, s.GetJobStatus().GetLastExecution()) }},
 				{"RUNS", func(s *api.Service) string { return options.truncate(workload(s.GetSpec().GetTask())) }},
+				{"ERROR", func(s *api.Service) string { return statuses[s.Id].GetReason() }},
 			}})
 		},
 	}

@@ -43,8 +43,11 @@ func (a *app) nodes(control api.ControlClient) finder[*api.Node] {
 }
 
 // nodeName returns a node's name for display. It is escaped because the node chooses it.
-func nodeName(n *api.Node) string {
-	return escape.Line(cmp.Or(n.GetDescription().GetHostname(), n.GetSpec().GetAnnotations().GetName(), n.Id))
+func nodeName(n *api.Node) string { return escape.Line(rawNodeName(n)) }
+
+// rawNodeName is for listings, which match filters against the exact name and escape their own output.
+func rawNodeName(n *api.Node) string {
+	return cmp.Or(n.GetDescription().GetHostname(), n.GetSpec().GetAnnotations().GetName(), n.Id)
 }
 
 func nodeNames(ctx context.Context, control api.ControlClient) (map[string]string, error) {
@@ -54,7 +57,7 @@ func nodeNames(ctx context.Context, control api.ControlClient) (map[string]strin
 	}
 	names := make(map[string]string, len(r.Nodes))
 	for _, n := range r.Nodes {
-		names[n.Id] = nodeName(n)
+		names[n.Id] = rawNodeName(n)
 	}
 	return names, nil
 }
@@ -77,7 +80,7 @@ func (a *app) nodeList() *cobra.Command {
 			slices.SortStableFunc(r.Nodes, func(x, y *api.Node) int { return strings.Compare(nodeName(x), nodeName(y)) })
 			return list(a, options, r.Nodes, listing[*api.Node]{filters: supported, labels: specLabels[*api.Node], columns: []column[*api.Node]{
 				{"ID", (*api.Node).GetId},
-				{"HOSTNAME", nodeName},
+				{"HOSTNAME", rawNodeName},
 				{"STATUS", func(n *api.Node) string { return title(n.GetStatus().GetState()) }},
 				{"AVAILABILITY", func(n *api.Node) string { return title(n.GetSpec().GetAvailability()) }},
 				{"ROLE", func(n *api.Node) string { return title(n.Role) }},
@@ -95,7 +98,7 @@ func (a *app) nodeList() *cobra.Command {
 // nodeFilters follows Docker: label selects engine labels, and node.label node labels.
 func nodeFilters() filters[*api.Node] {
 	engineLabels := func(n *api.Node) map[string]string { return n.GetDescription().GetEngine().GetLabels() }
-	return commonFilters(nodeName, engineLabels, filters[*api.Node]{
+	return commonFilters(rawNodeName, engineLabels, filters[*api.Node]{
 		"node.label": byLabel(specLabels[*api.Node]),
 		"role":       byValue(func(n *api.Node) string { return n.Role.String() }, "manager", "worker"),
 		"membership": byValue(func(n *api.Node) string { return n.GetSpec().GetMembership().String() }, "accepted", "pending"),

@@ -37,7 +37,7 @@ func (c retryingConn) Invoke(ctx context.Context, method string, request, respon
 			return err
 		}
 		if !notified {
-			fmt.Fprintln(c.err, "No manager is available; retrying for", retryBudget)
+			fmt.Fprintln(c.err, "The swarm cannot handle the request yet; retrying for", retryBudget)
 			notified = true
 		}
 		select {

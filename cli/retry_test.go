@@ -26,7 +26,7 @@ func TestRetryingConn(t *testing.T) {
 		asked   int
 		took    time.Duration
 	}{
-		{"another manager leads soon", electing.Err(), 0, 1300 * time.Millisecond, ExitOK, "No manager is available; retrying for 5s\n", 4, 1500 * time.Millisecond},
+		{"another manager leads soon", electing.Err(), 0, 1300 * time.Millisecond, ExitOK, "The swarm cannot handle the request yet; retrying for 5s\n", 4, 1500 * time.Millisecond},
 		{"no other manager can lead", electing.Err(), 0, time.Minute, ExitUnavailable, "Error: the swarm has no leader\n", 11, 5 * time.Second},
 		{"another manager leads while this one waits", electing.Err(), 4 * time.Second, 2 * time.Second, ExitOK, "", 1, 4 * time.Second},
 		{"leader steps down", electing.Err(), 1500 * time.Millisecond, 3 * time.Second, ExitOK, "retrying", 2, 3500 * time.Millisecond},

@@ -17,7 +17,8 @@ func (a *app) secret() *cobra.Command {
 	template := func(s *api.Secret) string { return s.GetSpec().GetTemplating().GetName() }
 	return dataCommands[*api.Secret]{
 		kind: "secret", short: "Manage secrets", argument: "SECRET", hasDriver: true,
-		finder: a.secrets, name: name, labels: specLabels[*api.Secret], maxSize: model.MaxSecretSize,
+		example: "  swarmctl secret create site.key ./site.key\n  printf hunter2 | swarmctl secret create password -",
+		finder:  a.secrets, name: name, labels: specLabels[*api.Secret], maxSize: model.MaxSecretSize,
 		create: func(ctx context.Context, control api.ControlClient, c content) (*api.Secret, error) {
 			spec := &api.SecretSpec{Annotations: c.annotations, Data: c.data, Driver: c.driver, Templating: c.templating}
 			r, err := control.CreateSecret(ctx, &api.CreateSecretRequest{Spec: spec})

@@ -77,8 +77,8 @@ func (f *specFlags) updateConfig(name string, of func(*draft) **api.UpdateConfig
 func (f *specFlags) health() {
 	check := func(p *skep.ProcessSpec) *skep.HealthCheck { return orNew(&p.Health) }
 	config := func(c *api.ContainerSpec) *api.HealthConfig { return orNew(&c.Healthcheck) }
-	duration := func(name string, value time.Duration, usage string, process func(*skep.HealthCheck) **durationpb.Duration, container func(*api.HealthConfig) **durationpb.Duration) {
-		f.duration(name, value, usage, onEither(
+	duration := func(name, usage string, process func(*skep.HealthCheck) **durationpb.Duration, container func(*api.HealthConfig) **durationpb.Duration) {
+		f.duration(name, 0, usage, onEither(
 			func(p *skep.ProcessSpec, v *durationpb.Duration) { *process(check(p)) = v },
 			func(c *api.ContainerSpec, v *durationpb.Duration) { *container(config(c)) = v }))
 	}
@@ -97,11 +97,11 @@ func (f *specFlags) health() {
 		}
 		return nil
 	}))
-	duration("health-interval", 10*time.Second, "`TIME` between health checks",
+	duration("health-interval", "`TIME` between health checks (default 10s for a process; the image's or 30s for a container)",
 		func(h *skep.HealthCheck) **durationpb.Duration { return &h.Interval }, func(h *api.HealthConfig) **durationpb.Duration { return &h.Interval })
-	duration("health-timeout", 5*time.Second, "Maximum `TIME` for one health check",
+	duration("health-timeout", "Maximum `TIME` for one health check (default 5s for a process; the image's or 30s for a container)",
 		func(h *skep.HealthCheck) **durationpb.Duration { return &h.Timeout }, func(h *api.HealthConfig) **durationpb.Duration { return &h.Timeout })
-	duration("health-start-period", 0, "Startup `TIME` during which failed checks do not count",
+	duration("health-start-period", "Startup `TIME` during which failed checks do not count",
 		func(h *skep.HealthCheck) **durationpb.Duration { return &h.StartPeriod }, func(h *api.HealthConfig) **durationpb.Duration { return &h.StartPeriod })
 	f.duration("health-start-interval", 0, "`TIME` between health checks during the start period", onContainer(func(c *api.ContainerSpec, v *durationpb.Duration) error {
 		config(c).StartInterval = v

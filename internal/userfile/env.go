@@ -35,8 +35,12 @@ func ReadEnv(path string, lookup func(string) (string, bool)) (env, warnings []s
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s:%d: %w; write NAME=VALUE", path, i+1, err)
 		}
-		if name, value, _ := strings.Cut(line, "="); len(entry) > 0 && hasShellSyntax(value) {
+		switch name, value, _ := strings.Cut(line, "="); {
+		case len(entry) == 0:
+		case hasShellSyntax(value):
 			warnings = append(warnings, fmt.Sprintf("%s:%d: quotes and '#' are part of the value of %s, as with docker --env-file", path, i+1, strings.TrimSpace(name)))
+		case value != strings.TrimSpace(value):
+			warnings = append(warnings, fmt.Sprintf("%s:%d: surrounding spaces are part of the value of %s, as with docker --env-file", path, i+1, strings.TrimSpace(name)))
 		}
 		env = append(env, entry...)
 	}
