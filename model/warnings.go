@@ -2,7 +2,9 @@ package model
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
+	"strings"
 
 	"skep/api"
 )
@@ -12,8 +14,25 @@ import (
 func ServiceWarnings(spec *api.ServiceSpec) []string {
 	warnings := placementWarnings(spec.GetTask().GetPlacement())
 	warnings = append(warnings, restartWarnings(taskWithDefaults(spec.GetTask()).GetRestart())...)
+	warnings = append(warnings, containerWarnings(spec.GetTask().GetContainer())...)
 	if Job(spec) && spec.GetRollback() != nil {
 		warnings = append(warnings, "the rollback config is ignored: jobs are rerun, not rolled back")
+	}
+	return warnings
+}
+
+func containerWarnings(c *api.ContainerSpec) []string {
+	var warnings []string
+	for _, m := range c.GetMounts() {
+		// A backslash or a colon suggests a Windows path, and a template may expand to an absolute one.
+		if source := m.GetSource(); m.GetType() == api.Mount_BIND && !strings.HasPrefix(source, "/") && !strings.ContainsAny(source, `\:{`) {
+			warnings = append(warnings, fmt.Sprintf("no task can start: the bind mount source %.200q is not an absolute path", source))
+		}
+	}
+	for _, server := range c.GetDnsConfig().GetNameservers() {
+		if _, err := netip.ParseAddr(server); err != nil {
+			warnings = append(warnings, fmt.Sprintf("DNS server %.80q cannot be used: it is not an IP address", server))
+		}
 	}
 	return warnings
 }

@@ -89,3 +89,20 @@ func TestUnreachableRestartLimitWarns(t *testing.T) {
 		}
 	}
 }
+
+func TestUnusableContainerSettingsWarn(t *testing.T) {
+	t.Parallel()
+	for container, want := range map[string]string{
+		`mounts { type: BIND source: "~/data" target: "/d" }`:            `no task can start: the bind mount source "~/data" is not an absolute path`,
+		`mounts { type: BIND source: "/data" target: "/d" }`:             "",
+		`mounts { type: BIND source: "C:/data" target: "/d" }`:           "",
+		`mounts { type: BIND source: "{{.Service.Name}}" target: "/d" }`: "",
+		`mounts { type: VOLUME source: "data" target: "/d" }`:            "",
+		`dns_config { nameservers: ["192.0.2.1", "::1", "192.0.2"] }`:    `DNS server "192.0.2" cannot be used: it is not an IP address`,
+	} {
+		warnings := model.ServiceWarnings(parse(&api.ServiceSpec{}, `task { container { `+container+` } }`))
+		if got := strings.Join(warnings, "\n"); got != want {
+			t.Errorf("%s: got %q, want %q", container, got, want)
+		}
+	}
+}

@@ -36,7 +36,7 @@ func (s *Store) Follow() {
 	s.leading = false
 	s.cancelTerm()
 	s.committedHead()
-	s.cfg.Logger.Info("store stopped accepting writes", "raft.index", s.applied, "in flight", len(s.inFlight))
+	s.cfg.Logger.Info("store stopped accepting writes", "raft.index", s.applied, "uncommitted", len(s.inFlight))
 	gathered := s.inFlight[:s.gathered:s.gathered]
 	s.inFlight, s.gathered = s.inFlight[s.gathered:], 0
 	s.failAll()

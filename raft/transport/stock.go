@@ -105,7 +105,7 @@ func frames(m *raftpb.Message, state io.Reader, send func(*raftpb.Message) error
 		n, err := io.ReadFull(state, buf)
 		end := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 		if err != nil && !end {
-			return fmt.Errorf("read the snapshot for a stock manager: %w", err)
+			return fmt.Errorf("read the snapshot for a Docker manager: %w", err)
 		}
 		if n > 0 || first {
 			frame := proto.CloneOf(m)
@@ -122,11 +122,11 @@ func frames(m *raftpb.Message, state io.Reader, send func(*raftpb.Message) error
 
 func (p *member) sendStockSnapshot(ctx context.Context, conn *grpc.ClientConn, addr string, m *raftpb.Message) error {
 	if p.t.cfg.StockSnapshot == nil {
-		return errors.New("sending snapshots to a stock manager is not supported")
+		return errors.New("sending snapshots to a Docker manager is not supported")
 	}
 	state, err := p.t.cfg.StockSnapshot(m.GetSnapshot().GetMetadata().GetIndex())
 	if err != nil {
-		return fmt.Errorf("create a snapshot for a stock manager: %w", err)
+		return fmt.Errorf("create a snapshot for a Docker manager: %w", err)
 	}
 	return errors.Join(p.stream(ctx, &link{conn: conn, addr: addr}, m, state), state.Close())
 }

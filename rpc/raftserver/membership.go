@@ -166,7 +166,7 @@ func (s *Membership) mayJoin(ctx context.Context, nodeID string) error {
 		return nil
 	}
 	if model.CheckPromotion(n) != nil && (s.AdmitsEngines == nil || !s.AdmitsEngines()) {
-		return model.Errorf(model.Precondition, "node %s runs a stock engine, whose manager is not compatible with Skep; join it as a worker", nodeID)
+		return model.Errorf(model.Precondition, "node %s runs a Docker Engine, whose manager is not compatible with Skep; join it as a worker", nodeID)
 	}
 	return nil
 }

@@ -217,7 +217,7 @@ func TestRejectedJoinChangesNothing(t *testing.T) {
 	})
 	t.Run("a stock engine", func(t *testing.T) {
 		_, err := j.Join(rpc.WithCaller(t.Context(), rpc.Identity{NodeID: "stock", Addr: "127.0.0.1:1"}), &api.JoinRequest{Addr: j.at["m2"]})
-		j.refused(t, err, model.Precondition, "node stock runs a stock engine")
+		j.refused(t, err, model.Precondition, "node stock runs a Docker Engine")
 	})
 	t.Run("raft not yet serving", func(t *testing.T) {
 		j.health.Set(PartRaft, api.HealthCheckResponse_NOT_SERVING)

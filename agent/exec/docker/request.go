@@ -27,7 +27,7 @@ const (
 func check(task *api.Task) error {
 	spec := task.GetSpec().GetContainer()
 	if spec == nil {
-		return fmt.Errorf("unsupported runtime %s: this node runs containers only; place the task on a node that runs it (node.plugins)", model.RuntimeOf(task.GetSpec()))
+		return fmt.Errorf("unsupported runtime %s: this node runs containers only; use a node with a matching --executor", model.RuntimeOf(task.GetSpec()))
 	}
 	if spec.GetImage() == "" {
 		return fmt.Errorf("the container has no image; specify one, such as nginx:1.27")

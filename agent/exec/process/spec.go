@@ -26,7 +26,7 @@ const defaultGrace = 10 * time.Second
 func decode(task *api.Task) (*skep.ProcessSpec, error) {
 	generic := task.GetSpec().GetGeneric()
 	if generic.GetKind() != kind {
-		return nil, fmt.Errorf("unsupported runtime %s: this node runs processes only; place the task on a node that runs it (node.plugins)", runtimeOf(task))
+		return nil, fmt.Errorf("unsupported runtime %s: this node runs processes only; use a node with a matching --executor", runtimeOf(task))
 	}
 	spec := &skep.ProcessSpec{}
 	if err := generic.GetPayload().UnmarshalTo(spec); err != nil {
