@@ -89,7 +89,8 @@ func TestServiceListDoesNotDownloadTasks(t *testing.T) {
 func TestJobListShowsWhyAJobFailed(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 1, 0)
-	job, _ := s.store.Read().Services.Get(strings.TrimSpace(s.must("job run -d once --image web --restart-condition none").out))
+	id := strings.TrimSpace(s.must("job run -d once --image web --restart-condition none").out)
+	job, _ := s.store.Read().Services.Get(id)
 	s.write(func(tx *store.Tx) error {
 		return tx.Create(&api.Task{
 			Id: "t1", ServiceId: job.Id, NodeId: "m1", Spec: job.Spec.Task, JobIteration: job.GetJobStatus().GetJobIteration(),

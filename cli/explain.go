@@ -136,6 +136,6 @@ func explainTask(s *summary, e *skep.TaskExplanation, now time.Time) {
 		s.line("Next", e.Next)
 	}
 	for _, t := range e.Attempts {
-		s.line("Previous", strings.TrimSpace(fmt.Sprintf("%s %s %s", t.State, age(now, t.EndedAt), t.Error)))
+		s.line("Previous", strings.TrimSuffix(fmt.Sprintf("%s %s: %s", t.State, age(now, t.EndedAt), t.Error), ": "))
 	}
 }
