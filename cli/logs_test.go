@@ -125,11 +125,11 @@ func TestLogsAreSortedByTime(t *testing.T) {
 // logsFunc serves log subscriptions with a function.
 type logsFunc struct {
 	api.UnimplementedLogsServer
-	say func(grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error
+	serve func(grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error
 }
 
 func (s logsFunc) SubscribeLogs(_ *api.SubscribeLogsRequest, stream grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error {
-	return s.say(stream)
+	return s.serve(stream)
 }
 
 // timedWriter records the time of each write.
@@ -144,7 +144,7 @@ func TestLogsFlushUnderContinuousOutput(t *testing.T) {
 	for follow, longest := range map[bool]time.Duration{true: liveHold, false: batchHold} {
 		synctest.Test(t, func(t *testing.T) {
 			conn, came := &inproc.Conn{}, &timedWriter{}
-			api.RegisterLogsServer(conn, logsFunc{say: func(stream grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error {
+			api.RegisterLogsServer(conn, logsFunc{serve: func(stream grpc.ServerStreamingServer[api.SubscribeLogsMessage]) error {
 				for i := range int64(100) {
 					if err := stream.Send(&api.SubscribeLogsMessage{Messages: []*api.LogMessage{logLine("t1", i, "word\n")}}); err != nil {
 						return err
@@ -195,13 +195,13 @@ func TestLogsFollowResumesAfterLeaderChange(t *testing.T) {
 func TestLogsFollowFailsWithoutLeader(t *testing.T) {
 	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
 		withWeb(s)
-		nobody, err := status.New(codes.Unavailable, "the swarm has no leader").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Second)})
+		noLeader, err := status.New(codes.Unavailable, "the swarm has no leader").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Second)})
 		if err != nil {
 			t.Fatal(err)
 		}
 		l := &logs{answers: make([]logAnswer, 100)}
 		for i := range l.answers {
-			l.answers[i].err = nobody.Err()
+			l.answers[i].err = noLeader.Err()
 		}
 		api.RegisterLogsServer(s.conn, l)
 		s.ctl("service", "logs", "--follow", "web").expect(t, ExitUnavailable, "Error: the swarm has no leader")

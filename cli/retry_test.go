@@ -17,14 +17,14 @@ func TestRetryingConn(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		name    string
-		err     error
-		waits   time.Duration // how long the manager waits for a leader before failing
-		failFor time.Duration // time until the error clears
-		want    int
-		says    string
-		asked   int
-		took    time.Duration
+		name     string
+		err      error
+		waits    time.Duration // how long the manager waits for a leader before failing
+		failFor  time.Duration // time until the error clears
+		want     int
+		wantText string
+		asked    int
+		took     time.Duration
 	}{
 		{"another manager leads soon", electing.Err(), 0, 1300 * time.Millisecond, ExitOK, "The swarm cannot handle the request yet; retrying for 5s\n", 4, 1500 * time.Millisecond},
 		{"no other manager can lead", electing.Err(), 0, time.Minute, ExitUnavailable, "Error: the swarm has no leader\n", 11, 5 * time.Second},
@@ -41,7 +41,7 @@ func TestRetryingConn(t *testing.T) {
 				over := time.AfterFunc(c.failFor, func() { s.locked(func() { s.err = nil }) })
 				defer over.Stop()
 				begun := time.Now()
-				s.with(t.Context(), "data", "config", "create", "site", "-").expect(t, c.want, c.says)
+				s.with(t.Context(), "data", "config", "create", "site", "-").expect(t, c.want, c.wantText)
 				if took := time.Since(begun); s.asked != c.asked || took != c.took {
 					t.Errorf("called %d times in %s, want %d times in %s", s.asked, took, c.asked, c.took)
 				}

@@ -27,7 +27,7 @@ func TestFenceRules(t *testing.T) {
 			err := act(t, l, strings.Fields(line))
 			switch {
 			case model.KindOf(err) == model.Precondition && strings.Contains(err.Error(), "older than what it has acknowledged"):
-				return line + ": it ends\n"
+				return line + ": it exits\n"
 			case err != nil:
 				t.Fatal(err)
 			case l.fence.open != prev:
@@ -106,8 +106,8 @@ func parseMark(t *testing.T, s string) watermark {
 	return watermark{parse(t, term), parse(t, index)}
 }
 
-// act executes one input line: "starts", "acknowledges 5/7", "votes 6", "hears-of-term 9",
-// "added 4", "2 tells" with an optional watermark for member 1, or "2 leads 5/7" with the
+// act executes one input line: "starts", "acknowledges 5/7", "votes 6", "sees-term 9",
+// "added 4", "2 reports" with an optional watermark for member 1, or "2 leads 5/7" with the
 // leader's term and commit index.
 func act(t *testing.T, l *loop, words []string) error {
 	t.Helper()
@@ -115,13 +115,13 @@ func act(t *testing.T, l *loop, words []string) error {
 	case "starts":
 		return l.checkFence()
 	case "acknowledges":
-		said := parseMark(t, words[1])
-		l.fence.recordOwn([]*raftpb.Message{{Type: raftpb.MsgAppResp.Enum(), Term: &said.term, Index: &said.index}})
+		acked := parseMark(t, words[1])
+		l.fence.recordOwn([]*raftpb.Message{{Type: raftpb.MsgAppResp.Enum(), Term: &acked.term, Index: &acked.index}})
 	case "votes":
 		l.fence.recordOwn([]*raftpb.Message{{Type: raftpb.MsgVoteResp.Enum(), Term: new(parse(t, words[1]))}})
 	case "refuses":
 		l.fence.recordOwn([]*raftpb.Message{{Type: raftpb.MsgAppResp.Enum(), Term: new(parse(t, words[1])), Index: new(uint64(999)), Reject: new(true)}})
-	case "hears-of-term":
+	case "sees-term":
 		l.term = parse(t, words[1])
 	case "added":
 		m := *l.members.Load()
@@ -138,7 +138,7 @@ func act(t *testing.T, l *loop, words []string) error {
 func actOther(t *testing.T, l *loop, from uint64, words []string) error {
 	t.Helper()
 	switch words[0] {
-	case "tells":
+	case "reports":
 		var had []*skep.Had
 		if len(words) > 1 {
 			cur := parseMark(t, words[1])
@@ -163,7 +163,7 @@ func TestNonMemberWatermarksAreIgnored(t *testing.T) {
 	if l.fence, err = l.newFence(); err != nil {
 		t.Fatal(err)
 	}
-	for _, said := range []struct {
+	for _, report := range []struct {
 		by  uint64
 		had []*skep.Had
 	}{
@@ -172,7 +172,7 @@ func TestNonMemberWatermarksAreIgnored(t *testing.T) {
 		{4, []*skep.Had{{Member: 3, Term: 50, Index: 7}}},                                     // removed member
 		{8, []*skep.Had{{Member: 2, Term: 50, Index: 7}}},                                     // non-member
 	} {
-		if err := l.receiveWatermarks(said.by, said.had); err != nil {
+		if err := l.receiveWatermarks(report.by, report.had); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -59,11 +59,11 @@ func (v *authClient) listen() (*api.SubscriptionMessage, error) {
 func (v *authClient) foreignSubscription() string {
 	v.t.Helper()
 	v.follow("other")
-	told, err := v.other().listen()
+	subscription, err := v.other().listen()
 	if err != nil {
 		v.t.Fatal(err)
 	}
-	return told.GetId()
+	return subscription.GetId()
 }
 
 // publish sends a log line for the caller's own task.
@@ -86,16 +86,16 @@ func (v *authClient) publish(subscription string) error {
 func (v *authClient) publishOwn() (string, error) {
 	v.foreignSubscription()
 	reader := v.follow(v.node)
-	told, err := v.listen()
+	subscription, err := v.listen()
 	if err != nil {
 		return "", err
 	}
-	if err := v.publish(told.GetId()); err != nil {
+	if err := v.publish(subscription.GetId()); err != nil {
 		return "", err
 	}
 	read, err := reader.Recv()
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s of %s", read.GetMessages()[0].GetData(), told.GetSelector().GetTaskIds()[0]), nil
+	return fmt.Sprintf("%s of %s", read.GetMessages()[0].GetData(), subscription.GetSelector().GetTaskIds()[0]), nil
 }

@@ -48,10 +48,10 @@ func TestLeaderlessManagerAcceptsRecentlyPromotedPeer(t *testing.T) {
 	})
 	none, other := LeaderInfo{}, LeaderInfo{NodeID: "other", Addr: "h"}
 	tests := map[string]struct {
-		node   string
-		from   time.Time // start of the peer certificate's validity
-		leader LeaderInfo
-		heard  bool
+		node     string
+		from     time.Time // start of the peer certificate's validity
+		leader   LeaderInfo
+		accepted bool
 	}{
 		"a worker that was promoted":                {"worker", stored.Add(time.Second), none, true},
 		"promoted worker is the leader":             {"worker", stored.Add(time.Second), LeaderInfo{NodeID: "worker", Addr: "h"}, true},
@@ -66,8 +66,8 @@ func TestLeaderlessManagerAcceptsRecentlyPromotedPeer(t *testing.T) {
 		srv := &server{cfg: Config{Authorizer: NewMembers(s.store, org), Now: time.Now, Leadership: &term{leader: test.leader}}}
 		m := &method{full: "raft", service: api.Raft_ServiceDesc.ServiceName, roles: []string{ca.ManagerOU}}
 		_, err := srv.authorize(Identity{NodeID: test.node, Org: org, Roles: []string{ca.ManagerOU}, NotBefore: test.from}, m)
-		if heard := err == nil; heard != test.heard || !heard && model.KindOf(err) != model.Denied {
-			t.Errorf("%s: received %t (%v), want %t", name, heard, err, test.heard)
+		if accepted := err == nil; accepted != test.accepted || !accepted && model.KindOf(err) != model.Denied {
+			t.Errorf("%s: received %t (%v), want %t", name, accepted, err, test.accepted)
 		}
 	}
 }

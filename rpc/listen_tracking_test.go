@@ -25,10 +25,10 @@ func TestSilentClientDoesNotDelayStop(t *testing.T) {
 	}
 	stop, drain := (*grpc.Server).Stop, (*grpc.Server).GracefulStop
 	for _, test := range []struct {
-		name string
-		cfg  Config
-		says string
-		end  func(*grpc.Server)
+		name  string
+		cfg   Config
+		sends string
+		end   func(*grpc.Server)
 	}{
 		{"remote, nothing", remote, "", stop},
 		{"remote, nothing, drained", remote, "", drain},
@@ -58,7 +58,7 @@ func TestSilentClientDoesNotDelayStop(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = conn.Close() }()
-			if _, err := conn.Write([]byte(test.says)); err != nil {
+			if _, err := conn.Write([]byte(test.sends)); err != nil {
 				t.Fatal(err)
 			}
 			<-watched.begun

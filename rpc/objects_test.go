@@ -494,7 +494,7 @@ func objectActions() map[string]func(*authClient) (string, error) {
 func TestObjectAuthorizationMatrix(t *testing.T) {
 	t.Parallel()
 	tried := map[string]bool{}
-	datadriven.RunTest(t, filepath.Join("testdata", "whose_object"), func(t *testing.T, d *datadriven.TestData) string {
+	datadriven.RunTest(t, filepath.Join("testdata", "object_ownership"), func(t *testing.T, d *datadriven.TestData) string {
 		t.Helper()
 		name := strings.TrimSpace(d.Input)
 		act := objectActions()[name]

@@ -209,7 +209,7 @@ func TestMethodAuthorizationMatrix(t *testing.T) {
 	t.Parallel()
 	all := callers(t)
 	tried := map[string]bool{}
-	datadriven.RunTest(t, filepath.Join("testdata", "who_may_call_what"), func(t *testing.T, d *datadriven.TestData) string {
+	datadriven.RunTest(t, filepath.Join("testdata", "method_authorization"), func(t *testing.T, d *datadriven.TestData) string {
 		t.Helper()
 		var group []*method
 		for _, line := range strings.Fields(d.Input) {

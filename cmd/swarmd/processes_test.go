@@ -82,14 +82,14 @@ func killAll(work string) {
 // first. testscript interrupts only its direct children, and bash neither exits nor forwards the
 // signal. Go programs dump their goroutines as they exit.
 func endHung(work string, left time.Duration) (stop func()) {
-	say := time.AfterFunc(left*92/100, func() {
+	reportTimer := time.AfterFunc(left*92/100, func() {
 		for _, p := range processesOf(work) {
 			_ = syscall.Kill(p.pid, syscall.SIGQUIT)
 		}
 	})
 	end := time.AfterFunc(left*95/100, func() { killAll(work) })
 	return func() {
-		say.Stop()
+		reportTimer.Stop()
 		end.Stop()
 	}
 }

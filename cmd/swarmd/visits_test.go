@@ -49,7 +49,7 @@ func (l *visited) command(ts *testscript.TestScript, neg bool, args []string) {
 	case !neg && len(args) == 1 && args[0] == "stop":
 		running, ok := l.byScript.LoadAndDelete(ts.Getenv("WORK"))
 		if !ok {
-			ts.Fatalf("nobody visits")
+			ts.Fatalf("no visitors are running")
 		}
 		v, _ := running.(*visits)
 		ts.Check(v.stop())
@@ -76,7 +76,7 @@ func (l *visited) start(ts *testscript.TestScript, count int, service string, so
 		v.conns = append(v.conns, conn)
 	}
 	if _, twice := l.byScript.LoadOrStore(ts.Getenv("WORK"), v); twice {
-		ts.Fatalf("somebody visits already")
+		ts.Fatalf("visitors are already running")
 	}
 	ts.Defer(func() { _ = v.stop() })
 	v.going.Go(func() {
@@ -187,7 +187,7 @@ func (v *visits) visit(turn int) {
 	open := v.open()
 	v.mu.Unlock()
 	began := time.Now()
-	err, name := errors.New("no task is to run and does"), "nobody"
+	err, name := errors.New("no task is running"), "none"
 	if len(open) > 0 {
 		t := open[turn%len(open)]
 		name = t.GetAnnotations().GetName()

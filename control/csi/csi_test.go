@@ -31,7 +31,7 @@ func TestDecisions(t *testing.T) {
 				fmt.Fprintf(&out, "%s on %s: %s\n", v.GetId(), p.GetNodeId(), p.GetState())
 			}
 			for _, step := range due(v) {
-				fmt.Fprintf(&out, "the driver is to %s\n", strings.TrimSpace(map[operation]string{create: "create it", attach: "attach it to ", detach: "detach it from ", remove: "delete it"}[step.op]+step.node))
+				fmt.Fprintf(&out, "next driver call: %s\n", strings.TrimSpace(map[operation]string{create: "create", attach: "attach to ", detach: "detach from ", remove: "delete"}[step.op]+step.node))
 			}
 		}
 		return out.String()

@@ -274,7 +274,7 @@ func (s *swarm) show() string {
 	for _, n := range slices.SortedFunc(s.store.Read().Nodes.All(), func(a, b *api.Node) int { return strings.Compare(a.GetId(), b.GetId()) }) {
 		fmt.Fprintf(&out, "%s %s", n.GetId(), strings.ToLower(n.GetRole().String()))
 		if want := n.GetSpec().GetDesiredRole(); want != n.GetRole() {
-			fmt.Fprintf(&out, ", is to be %s", strings.ToLower(want.String()))
+			fmt.Fprintf(&out, ", desired role %s", strings.ToLower(want.String()))
 		}
 		if i := slices.Index(members, n.GetId()); i >= 0 {
 			members = slices.Delete(members, i, i+1)
@@ -303,7 +303,7 @@ type fakeGroup struct {
 	learns  map[string]bool
 	first   string
 	cut     map[string]bool
-	told    []string
+	calls   []string
 	changed chan struct{}
 }
 
@@ -323,9 +323,9 @@ func (g *fakeGroup) leader() string {
 func (g *fakeGroup) drainEvents() []string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	told := g.told
-	g.told = nil
-	return told
+	calls := g.calls
+	g.calls = nil
+	return calls
 }
 
 // change edits the group and elects a new leader if needed.
@@ -461,7 +461,7 @@ func (m memberOf) remove(id uint64) (changed <-chan struct{}, done bool, err err
 	case agreed:
 		g.change(func() {
 			g.members = left
-			g.told = append(g.told, fmt.Sprintf("%s removes %c", m.id, rune(id)))
+			g.calls = append(g.calls, fmt.Sprintf("%s removes %c", m.id, rune(id)))
 		})
 	}
 	return changed, agreed, nil
@@ -473,11 +473,11 @@ func (m memberOf) TransferLeadership(_ context.Context, _ uint64) error {
 		g := m.group
 		i := slices.IndexFunc(g.members, func(id string) bool { return id != m.id && !g.cut[id] && !g.learns[id] })
 		if i < 0 {
-			err = model.Errorf(model.Precondition, "nobody is there to take over")
+			err = model.Errorf(model.Precondition, "no member can take over")
 			return
 		}
 		g.first = g.members[i]
-		g.told = append(g.told, fmt.Sprintf("%s hands over to %s", m.id, g.first))
+		g.calls = append(g.calls, fmt.Sprintf("%s hands over to %s", m.id, g.first))
 	})
 	return err
 }

@@ -136,10 +136,10 @@ func (n *network) set(f func()) {
 type fakeCredentials string
 
 func (c fakeCredentials) handshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	said := make(chan error, 1)
+	result := make(chan error, 1)
 	go func() {
 		_, err := conn.Write(append([]byte{byte(len(c))}, c...))
-		said <- err
+		result <- err
 	}()
 	size := []byte{0}
 	_, err := io.ReadFull(conn, size)
@@ -147,7 +147,7 @@ func (c fakeCredentials) handshake(conn net.Conn) (net.Conn, credentials.AuthInf
 	if err == nil {
 		_, err = io.ReadFull(conn, name)
 	}
-	if err = errors.Join(err, <-said); err != nil {
+	if err = errors.Join(err, <-result); err != nil {
 		return nil, nil, err
 	}
 	return conn, ca.Peer{
@@ -194,24 +194,24 @@ type manager struct {
 	replication skep.ReplicationServer // nil for a stock manager
 	services    []func(grpc.ServiceRegistrar)
 
-	mu        sync.Mutex
-	members   []*api.RaftMember
-	removed   []uint64
-	got       []*raftpb.Message
-	hashes    []string
-	had       []*skep.Had
-	told      []string // received watermarks, with their position in got
-	reachable map[uint64]bool
-	lost      int      // reports that a member is unreachable
-	gone      int      // calls of Removed
-	ended     []uint64 // IDs passed to ReportGone
-	reports   []string
-	snapshots []*transport.Outgoing
-	opened    int
-	partial   map[string]*partial
-	whole     [][]byte
-	received  int                   // snapshot bytes, including duplicates
-	stepped   func(*raftpb.Message) // if set, called instead of recording the message
+	mu         sync.Mutex
+	members    []*api.RaftMember
+	removed    []uint64
+	got        []*raftpb.Message
+	hashes     []string
+	had        []*skep.Had
+	watermarks []string // received watermarks, with their position in got
+	reachable  map[uint64]bool
+	lost       int      // reports that a member is unreachable
+	gone       int      // calls of Removed
+	ended      []uint64 // IDs passed to ReportGone
+	reports    []string
+	snapshots  []*transport.Outgoing
+	opened     int
+	partial    map[string]*partial
+	whole      [][]byte
+	received   int                   // snapshot bytes, including duplicates
+	stepped    func(*raftpb.Message) // if set, called instead of recording the message
 }
 
 type option func(*manager, *transport.Config)
@@ -347,11 +347,11 @@ func (m *manager) Had() []*skep.Had {
 	return m.had
 }
 func (m *manager) Told(id uint64, had []*skep.Had) {
-	said := fmt.Sprint(id, " after ", len(m.messages()), ":")
+	report := fmt.Sprint(id, " after ", len(m.messages()), ":")
 	for _, h := range had {
-		said += fmt.Sprintf(" %d=%d/%d", h.GetMember(), h.GetTerm(), h.GetIndex())
+		report += fmt.Sprintf(" %d=%d/%d", h.GetMember(), h.GetTerm(), h.GetIndex())
 	}
-	m.set(func() { m.told = append(m.told, said) })
+	m.set(func() { m.watermarks = append(m.watermarks, report) })
 }
 func (m *manager) Removed() { m.set(func() { m.gone++ }) }
 func (m *manager) ReportSnapshot(id uint64, ok bool) {

@@ -92,12 +92,12 @@ func TestWatermarksSentOnConnectAndChange(t *testing.T) {
 		n.cut("host2")
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if len(a.told) == 0 || a.told[0] != "2 after 0:" {
-			t.Errorf("a received %q, want empty watermarks before the first message", a.told)
+		if len(a.watermarks) == 0 || a.watermarks[0] != "2 after 0:" {
+			t.Errorf("a received %q, want empty watermarks before the first message", a.watermarks)
 		}
-		first, last := b.told[0], b.told[len(b.told)-1]
-		if first != "1 after 0: 2=3/4" || last != "1 after 0: 2=3/5" || len(b.told) > 20 {
-			t.Errorf("b received %q", b.told)
+		first, last := b.watermarks[0], b.watermarks[len(b.watermarks)-1]
+		if first != "1 after 0: 2=3/4" || last != "1 after 0: 2=3/5" || len(b.watermarks) > 20 {
+			t.Errorf("b received %q", b.watermarks)
 		}
 	})
 }

@@ -19,10 +19,10 @@ func TestPauseAndResumeUpdate(t *testing.T) {
 		resume = "resume"
 	)
 	for name, test := range map[string]struct {
-		state api.UpdateStatus_UpdateState
-		ask   string
-		want  api.UpdateStatus_UpdateState
-		says  string
+		state    api.UpdateStatus_UpdateState
+		ask      string
+		want     api.UpdateStatus_UpdateState
+		wantText string
 	}{
 		"an update is paused":    {api.UpdateStatus_UPDATING, pause, api.UpdateStatus_PAUSED, "update paused on request"},
 		"a rollback is paused":   {api.UpdateStatus_ROLLBACK_STARTED, pause, api.UpdateStatus_ROLLBACK_PAUSED, "rollback paused on request"},
@@ -56,8 +56,8 @@ func TestPauseAndResumeUpdate(t *testing.T) {
 			if err != nil {
 				message = err.Error()
 			}
-			if !strings.Contains(message, test.says) || test.state == test.want != (model.KindOf(err) == model.Precondition) {
-				t.Errorf("got %q, %v; want %q", message, err, test.says)
+			if !strings.Contains(message, test.wantText) || test.state == test.want != (model.KindOf(err) == model.Precondition) {
+				t.Errorf("got %q, %v; want %q", message, err, test.wantText)
 			}
 		})
 	}

@@ -115,13 +115,13 @@ func TestSlowSubscriberBlocksOnlyItsPublishers(t *testing.T) {
 		conn := c.conn("n1")
 		defer conn.Close()
 		node := api.NewLogBrokerClient(conn)
-		told, err := node.ListenSubscriptions(c.Context(), &api.ListenSubscriptionsRequest{})
+		subscriptions, err := node.ListenSubscriptions(c.Context(), &api.ListenSubscriptionsRequest{})
 		if err != nil {
 			c.Fatal(err)
 		}
 		sent := map[string]*atomic.Int64{}
 		publish := func() {
-			subscription, err := told.Recv()
+			subscription, err := subscriptions.Recv()
 			if err != nil {
 				c.Fatal(err)
 			}
@@ -168,13 +168,13 @@ func TestFailedStreamsDoNotAccumulateBehindSlowSubscriber(t *testing.T) {
 		conn := c.conn("n1")
 		defer conn.Close()
 		node := api.NewLogBrokerClient(conn)
-		told, err := node.ListenSubscriptions(c.Context(), &api.ListenSubscriptionsRequest{})
+		subscriptions, err := node.ListenSubscriptions(c.Context(), &api.ListenSubscriptionsRequest{})
 		if err != nil {
 			c.Fatal(err)
 		}
 		slow := c.read(web, nil)
 		defer slow.stop()
-		subscription, err := told.Recv()
+		subscription, err := subscriptions.Recv()
 		if err != nil {
 			c.Fatal(err)
 		}
@@ -230,14 +230,14 @@ func TestNodeReceivesItsSubscriptions(t *testing.T) {
 			return stream, client, conn.Close
 		}
 		other, _, end := listen("n2")
-		heard := make(chan error, 1)
-		go func() { _, err := other.Recv(); heard <- err }()
+		otherResult := make(chan error, 1)
+		go func() { _, err := other.Recv(); otherResult <- err }()
 
 		r := c.read(web, &api.LogSubscriptionOptions{Follow: true, Tail: -4, Streams: []api.LogStream{api.LogStream_LOG_STREAM_STDOUT}})
-		told, node, hangUp := listen("n1") // after the subscription began
-		subscription, err := told.Recv()
+		subscriptions, node, hangUp := listen("n1") // after the subscription began
+		subscription, err := subscriptions.Recv()
 		if err != nil || subscription.GetOptions().GetTail() != -4 || subscription.GetSelector().GetServiceIds()[0] != "web" {
-			c.Fatalf("told %v, %v", subscription, err)
+			c.Fatalf("received %v, %v", subscription, err)
 		}
 		stream, err := node.PublishLogs(c.Context())
 		if err != nil {
@@ -256,23 +256,23 @@ func TestNodeReceivesItsSubscriptions(t *testing.T) {
 
 		// After a reconnect the tail is replaced by a start time.
 		hangUp()
-		told, _, hangUp = listen("n1")
-		if over, err := told.Recv(); err != nil || !over.GetClose() || over.GetId() != subscription.GetId() {
-			c.Errorf("told %v, %v; want the end of what it was told before", over, err)
+		subscriptions, _, hangUp = listen("n1")
+		if over, err := subscriptions.Recv(); err != nil || !over.GetClose() || over.GetId() != subscription.GetId() {
+			c.Errorf("received %v, %v; want the earlier subscription closed", over, err)
 		}
-		subscription, err = told.Recv()
+		subscription, err = subscriptions.Recv()
 		since := subscription.GetOptions().GetSince().AsTime()
 		if err != nil || subscription.GetOptions().GetTail() != 0 || since.Sub(message.GetMessages()[0].GetTimestamp().AsTime()) != -time.Second {
-			c.Errorf("told %v, %v; want a replay that overlaps the last message", subscription, err)
+			c.Errorf("received %v, %v; want a replay that overlaps the last message", subscription, err)
 		}
 		r.stop()
-		if over, err := told.Recv(); err != nil || !over.GetClose() || over.GetId() != subscription.GetId() {
-			c.Errorf("told %v, %v; want the end of %s", over, err, subscription.GetId())
+		if over, err := subscriptions.Recv(); err != nil || !over.GetClose() || over.GetId() != subscription.GetId() {
+			c.Errorf("received %v, %v; want the end of %s", over, err, subscription.GetId())
 		}
 		hangUp()
 		end()
-		if err := <-heard; status.Code(err) != codes.Unavailable {
-			c.Errorf("a node that has no task of it was told of the subscription (%v)", err)
+		if err := <-otherResult; status.Code(err) != codes.Unavailable {
+			c.Errorf("a node without a selected task received the subscription (%v)", err)
 		}
 	})
 }
@@ -283,7 +283,7 @@ func TestLosingLeadershipEndsStreams(t *testing.T) {
 		r := c.read(web, &api.LogSubscriptionOptions{Follow: true})
 		conn := c.conn("n1")
 		defer conn.Close()
-		told, err := api.NewLogBrokerClient(conn).ListenSubscriptions(c.Context(), &api.ListenSubscriptionsRequest{})
+		subscriptions, err := api.NewLogBrokerClient(conn).ListenSubscriptions(c.Context(), &api.ListenSubscriptionsRequest{})
 		if err != nil {
 			c.Fatal(err)
 		}
@@ -292,11 +292,11 @@ func TestLosingLeadershipEndsStreams(t *testing.T) {
 		if _, err := r.all(); status.Code(err) != codes.Unavailable {
 			c.Errorf("the reader got %v", err)
 		}
-		if _, err := told.Recv(); status.Code(err) != codes.Aborted {
+		if _, err := subscriptions.Recv(); status.Code(err) != codes.Aborted {
 			c.Errorf("the node got %v", err)
 		}
 		if _, err := c.read(web, nil).all(); status.Code(err) != codes.Unavailable {
-			c.Errorf("who comes later got %v", err)
+			c.Errorf("a later subscriber got %v", err)
 		}
 	})
 }
@@ -331,11 +331,11 @@ func TestInvalidRequests(t *testing.T) {
 			defer conn.Close()
 			conns[node] = api.NewLogBrokerClient(conn)
 		}
-		told, err := conns["n1"].ListenSubscriptions(c.Context(), &api.ListenSubscriptionsRequest{})
+		subscriptions, err := conns["n1"].ListenSubscriptions(c.Context(), &api.ListenSubscriptionsRequest{})
 		if err != nil {
 			c.Fatal(err)
 		}
-		subscription, err := told.Recv()
+		subscription, err := subscriptions.Recv()
 		if err != nil {
 			c.Fatal(err)
 		}

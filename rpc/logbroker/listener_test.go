@@ -16,7 +16,7 @@ func TestReplacedListenerGetsNothing(t *testing.T) {
 		t.Errorf("the replaced listener consumed %v", got)
 	}
 	if got := b.pending("n1", second, map[string]bool{}); len(got) != 1 {
-		t.Errorf("the second tells %v, want the subscription", got)
+		t.Errorf("the second listener got %v, want the subscription", got)
 	}
 	b.release(&subscription{id: "s"}, "n1")
 	b.removeListener("n1", second)

@@ -19,7 +19,7 @@ import (
 //	swarm                      the initial nodes and tasks, one per line
 //	read [follow] [service=ID] [nodes=ID] [tasks=(ID,…)]
 //	task ID NODE STATE         creates or updates a task; NODE is - for none
-//	says|all|breaks NODE       a node publishes, finishes or disconnects
+//	sends|all|breaks NODE      a node publishes, finishes or disconnects
 //	wait SECONDS [away=NODE]   time passes; a node that is away has no session
 //
 // The output lists the messages to each recipient and how the stream ends.
@@ -76,7 +76,7 @@ func (s *scenario) play(t *testing.T, d *datadriven.TestData) string {
 		task := taskOf(word(0), word(1), word(2))
 		s.put(t, task)
 		s.tracker.change(s.now, s.store.Read(), store.Change{Kind: store.KindTask, New: task})
-	case "says":
+	case "sends":
 		s.tracker.received(s.now, word(0))
 	case "all":
 		s.tracker.closed(word(0))
@@ -92,7 +92,7 @@ func (s *scenario) play(t *testing.T, d *datadriven.TestData) string {
 	default:
 		d.Fatalf(t, "no such command")
 	}
-	return s.say()
+	return s.output()
 }
 
 func (s *scenario) put(t *testing.T, o store.Object) {
@@ -129,7 +129,7 @@ func taskOf(id, node, state string) *api.Task {
 	return t
 }
 
-func (s *scenario) say() string {
+func (s *scenario) output() string {
 	var out strings.Builder
 	slices.Sort(s.tracker.changed)
 	for _, id := range s.tracker.changed {

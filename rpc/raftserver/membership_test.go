@@ -162,10 +162,10 @@ func (j *joinable) join(t *testing.T, node, addr string) (*api.JoinResponse, err
 }
 
 // refused checks the error kind and message, and that membership is unchanged.
-func (j *joinable) refused(t *testing.T, err error, kind model.Kind, says string) {
+func (j *joinable) refused(t *testing.T, err error, kind model.Kind, wantText string) {
 	t.Helper()
-	if model.KindOf(err) != kind || !strings.Contains(fmt.Sprint(err), says) {
-		t.Errorf("got %v, want kind %v and %q", err, kind, says)
+	if model.KindOf(err) != kind || !strings.Contains(fmt.Sprint(err), wantText) {
+		t.Errorf("got %v, want kind %v and %q", err, kind, wantText)
 	}
 	if len(j.group.changes) > 0 {
 		t.Errorf("the group was changed: %v", j.group.changes)
@@ -175,19 +175,19 @@ func (j *joinable) refused(t *testing.T, err error, kind model.Kind, says string
 func TestRejectedJoinChangesNothing(t *testing.T) {
 	t.Parallel()
 	j := newJoinable(t)
-	nobody, err := net.Listen("tcp", "127.0.0.1:0")
+	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	gone := nobody.Addr().String()
-	if err := nobody.Close(); err != nil {
+	gone := closed.Addr().String()
+	if err := closed.Close(); err != nil {
 		t.Fatal(err)
 	}
 	t.Run("invalid request", func(t *testing.T) {
 		for name, test := range map[string]struct {
 			node, addr string
 			kind       model.Kind
-			says       string
+			wantText   string
 		}{
 			"without a certificate":                  {"", j.at["m2"], model.Denied, "requires a manager certificate"},
 			"a worker":                               {"worker", j.at["m2"], model.Denied, "node worker is a worker: it cannot join the managers; promote it first"},
@@ -207,7 +207,7 @@ func TestRejectedJoinChangesNothing(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				_, err := j.join(t, test.node, test.addr)
-				j.refused(t, err, test.kind, test.says)
+				j.refused(t, err, test.kind, test.wantText)
 			})
 		}
 	})
@@ -334,12 +334,12 @@ func TestLeaveValidation(t *testing.T) {
 	two := []*api.RaftMember{{RaftId: 1, NodeId: "m1"}, {RaftId: 2, NodeId: "m2"}}
 	three := append(slices.Clone(two), &api.RaftMember{RaftId: 3, NodeId: "m3"})
 	for name, test := range map[string]struct {
-		group   []*api.RaftMember
-		caller  rpc.Identity
-		leaving *api.RaftMember
-		kind    model.Kind // 0 if allowed
-		says    string
-		changes []string
+		group    []*api.RaftMember
+		caller   rpc.Identity
+		leaving  *api.RaftMember
+		kind     model.Kind // 0 if allowed
+		wantText string
+		changes  []string
 	}{
 		"no member specified":          {two, rpc.Identity{NodeID: "m2"}, nil, model.Invalid, "node.raft_id is required", nil},
 		"without a certificate":        {two, rpc.Identity{}, &api.RaftMember{RaftId: 2}, model.Denied, "a manager can only remove itself; demote the other node instead", nil},
@@ -365,10 +365,10 @@ func TestLeaveValidation(t *testing.T) {
 			s := &Membership{Group: g}
 			_, err := s.Leave(rpc.WithCaller(t.Context(), test.caller), &api.LeaveRequest{Node: test.leaving})
 			switch {
-			case test.says == "" && err != nil:
+			case test.wantText == "" && err != nil:
 				t.Errorf("refused: %v", err)
-			case test.says != "" && (model.KindOf(err) != test.kind || !strings.Contains(fmt.Sprint(err), test.says)):
-				t.Errorf("got %v, want kind %v and %q", err, test.kind, test.says)
+			case test.wantText != "" && (model.KindOf(err) != test.kind || !strings.Contains(fmt.Sprint(err), test.wantText)):
+				t.Errorf("got %v, want kind %v and %q", err, test.kind, test.wantText)
 			}
 			if !slices.Equal(g.changes, test.changes) {
 				t.Errorf("the group's changes are %v, want %v", g.changes, test.changes)
@@ -383,7 +383,7 @@ func TestLeaveIgnoresLearnersForQuorum(t *testing.T) {
 	for name, test := range map[string]struct {
 		away, learners []uint64
 		leaves         uint64
-		says           string // empty if allowed
+		wantText       string // empty if allowed
 	}{
 		"a learner, while other learners are away":             {[]uint64{3, 4}, []uint64{2, 3, 4}, 2, ""},
 		"a voter that only a learner could stand in for":       {[]uint64{3}, []uint64{4}, 2, "without this manager 1 of 2 would be reachable"},
@@ -404,10 +404,10 @@ func TestLeaveIgnoresLearnersForQuorum(t *testing.T) {
 			}
 			_, err := (&Membership{Group: g}).Leave(rpc.WithCaller(t.Context(), rpc.Identity{NodeID: fmt.Sprintf("m%d", test.leaves)}), &api.LeaveRequest{Node: &api.RaftMember{RaftId: test.leaves}})
 			switch {
-			case test.says == "" && (err != nil || !slices.Equal(g.changes, []string{fmt.Sprintf("remove %d", test.leaves)})):
+			case test.wantText == "" && (err != nil || !slices.Equal(g.changes, []string{fmt.Sprintf("remove %d", test.leaves)})):
 				t.Errorf("got changes %v and error %v; want it removed", g.changes, err)
-			case test.says != "" && (model.KindOf(err) != model.Precondition || !strings.Contains(fmt.Sprint(err), test.says) || len(g.changes) > 0):
-				t.Errorf("got changes %v and error %v; want Precondition and %q", g.changes, err, test.says)
+			case test.wantText != "" && (model.KindOf(err) != model.Precondition || !strings.Contains(fmt.Sprint(err), test.wantText) || len(g.changes) > 0):
+				t.Errorf("got changes %v and error %v; want Precondition and %q", g.changes, err, test.wantText)
 			}
 		})
 	}

@@ -30,15 +30,15 @@ import (
 
 // recorder is a fake raft member that records its input and keeps snapshots in memory.
 type recorder struct {
-	mu        sync.Mutex
-	got       []*raftpb.Message
-	reachable []uint64
-	had       []*skep.Had
-	told      []string // sender, count and number of preceding messages
-	met       []uint64
-	partial   []byte
-	whole     [][]byte
-	aborted   int
+	mu         sync.Mutex
+	got        []*raftpb.Message
+	reachable  []uint64
+	had        []*skep.Had
+	watermarks []string // sender, count and number of preceding messages
+	met        []uint64
+	partial    []byte
+	whole      [][]byte
+	aborted    int
 }
 
 func (r *recorder) ID() uint64 { return 1 }
@@ -52,7 +52,7 @@ func (r *recorder) Meet(id uint64, _ string)  { r.met = append(r.met, id) }
 func (r *recorder) ReportReachable(id uint64) { r.reachable = append(r.reachable, id) }
 func (r *recorder) Had() []*skep.Had          { return r.had }
 func (r *recorder) Told(id uint64, had []*skep.Had) {
-	r.told = append(r.told, fmt.Sprintf("%d %d %d", id, len(had), len(r.got)))
+	r.watermarks = append(r.watermarks, fmt.Sprintf("%d %d %d", id, len(had), len(r.got)))
 }
 func (r *recorder) ReceiveSnapshot(*raftpb.Message, transport.Header) (Incoming, error) {
 	return r, nil
@@ -249,10 +249,10 @@ func TestDurabilityRecordsPrecedeMessages(t *testing.T) {
 	heartbeat := msg(raftpb.MsgHeartbeat, 2, 1)
 	known := []*skep.Had{{Member: 1, Term: 5, Index: 9}, {Member: 3, Term: 5, Index: 7}}
 	tests := map[string]struct {
-		caller string
-		in     []*skep.MessagesRequest
-		told   []string
-		taken  int
+		caller     string
+		in         []*skep.MessagesRequest
+		watermarks []string
+		taken      int
 	}{
 		"with the hello":       {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}, Had: known, Messages: []*raftpb.Message{heartbeat}}}, []string{"2 2 0"}, 1},
 		"a release without it": {"n2", []*skep.MessagesRequest{{Hello: &skep.Hello{From: 2, To: 1}}, {Messages: []*raftpb.Message{heartbeat}}}, []string{"2 0 0"}, 1},
@@ -271,10 +271,10 @@ func TestDurabilityRecordsPrecedeMessages(t *testing.T) {
 			member.had = known[:1]
 			stream := &messages{ctx: from(test.caller), in: test.in}
 			_ = (&Replication{Raft: s}).Messages(stream)
-			if !slices.Equal(member.told, test.told) || len(member.got) != test.taken {
-				t.Errorf("got %q with %d messages, want %q with %d", member.told, len(member.got), test.told, test.taken)
+			if !slices.Equal(member.watermarks, test.watermarks) || len(member.got) != test.taken {
+				t.Errorf("got %q with %d messages, want %q with %d", member.watermarks, len(member.got), test.watermarks, test.taken)
 			}
-			if answered := len(stream.had) == 1 && stream.had[0].GetIndex() == 9; answered != (test.told != nil) {
+			if answered := len(stream.had) == 1 && stream.had[0].GetIndex() == 9; answered != (test.watermarks != nil) {
 				t.Errorf("answered %v", stream.had)
 			}
 		})

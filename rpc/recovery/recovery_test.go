@@ -247,9 +247,9 @@ func TestRecoveryRejectsWrongIdentity(t *testing.T) {
 func TestRecoveryWindow(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		after time.Duration // time since the certificate expired
-		want  model.Kind
-		said  string
+		after    time.Duration // time since the certificate expired
+		want     model.Kind
+		wantText string
 	}{
 		"not yet valid":        {-lifetime - 2*time.Hour, 0, ""},
 		"long before":          {-12 * time.Hour, 0, "-----BEGIN CERTIFICATE"},
@@ -271,10 +271,10 @@ func TestRecoveryWindow(t *testing.T) {
 				}
 				resp, err := New(Config{Store: s.store, ClusterID: clusterID, Now: now}).Renew(t.Context(), &skep.RecoveryRequest{NodeId: "n", Csr: csr})
 				if test.want == 0 {
-					if err != nil || resp.GetNodeId() != "n" || !strings.HasPrefix(string(resp.GetCertificate()), test.said) || test.said == "" && len(resp.GetCertificate()) > 0 {
+					if err != nil || resp.GetNodeId() != "n" || !strings.HasPrefix(string(resp.GetCertificate()), test.wantText) || test.wantText == "" && len(resp.GetCertificate()) > 0 {
 						t.Errorf("%v, %v", resp, err)
 					}
-				} else if model.KindOf(err) != test.want || !strings.Contains(err.Error(), test.said) {
+				} else if model.KindOf(err) != test.want || !strings.Contains(err.Error(), test.wantText) {
 					t.Errorf("error %v", err)
 				}
 			})

@@ -50,7 +50,7 @@ func TestAttachAndDetach(t *testing.T) {
 	}
 	task, ok := s.Read().Tasks.Get(r.GetAttachmentId())
 	if !ok || task.GetNodeId() != "a" || task.GetSpec().GetAttachment().GetContainerId() != "c" || task.GetDesiredState() != api.TaskState_RUNNING {
-		t.Fatalf("the container is task %v, want one on its node that is to run", task)
+		t.Fatalf("the container is task %v, want a task on its node with desired state RUNNING", task)
 	}
 	if how := task.GetSpec().GetNetworks()[0]; how.GetTarget() != "open-id" || how.GetAddresses()[0] != "10.0.1.7" {
 		t.Errorf("got attachment %v, want the network's ID and the requested address", how)

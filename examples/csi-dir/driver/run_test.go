@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Who mixes up --socket and --data keeps what is there.
+// Swapping --socket and --data must not delete any files.
 func TestOnlyStaleSocketIsReplaced(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
