@@ -20,7 +20,7 @@ const clusterName = "default"
 func (a *app) cluster() *cobra.Command {
 	return commandGroup("cluster", "Manage the swarm",
 		a.clusterHealth(), a.clusterInspect(), a.clusterList(), a.clusterUpdate(), a.clusterJoinToken(),
-		a.clusterRotateCA(), a.clusterUnlockKey(), a.clusterUnlock(), a.clusterBackup(), a.clusterLeave())
+		a.clusterRotateCA(), a.clusterUnlockKey(), a.clusterUnlock(), a.clusterBackup(), a.clusterLeave(), a.clusterRebalance())
 }
 
 func (a *app) clusters(control api.ControlClient) finder[*api.Cluster] {

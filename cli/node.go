@@ -22,7 +22,7 @@ func (a *app) node() *cobra.Command {
 		a.nodeAvailability("activate", "Allow new tasks on one or more nodes", "active", api.NodeSpec_ACTIVE),
 		a.nodeAvailability("pause", "Stop scheduling new tasks on one or more nodes", "paused", api.NodeSpec_PAUSE),
 		a.nodePromote(), a.nodeDemote(),
-		a.nodeAvailability("drain", "Move all tasks off one or more nodes", "drained", api.NodeSpec_DRAIN),
+		a.nodeDrain(), a.nodePrune(),
 	)
 }
 

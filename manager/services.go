@@ -120,6 +120,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	s := m.services
 	api.RegisterControlServer(r, s.control)
 	skep.RegisterRolloutServer(r, s.control.Rollout())
+	skep.RegisterMaintenanceServer(r, s.control.Maintenance())
 	api.RegisterWatchServer(r, s.watch)
 	s.ca.Register(r)
 	api.RegisterDispatcherServer(r, s.dispatcher)

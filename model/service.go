@@ -57,7 +57,7 @@ func CheckService(spec *api.ServiceSpec) error {
 
 // checkSkepLabels validates the service labels that Skep interprets.
 func checkSkepLabels(labels map[string]string) error {
-	for _, name := range []string{BackoffLabel, UpdateDeadlineLabel, DisconnectGraceLabel} {
+	for _, name := range []string{BackoffLabel, UpdateDeadlineLabel, DisconnectGraceLabel, MoveDeadlineLabel} {
 		text, given := labels[name]
 		if d, err := time.ParseDuration(text); given && (err != nil || d <= 0) {
 			return Errorf(Invalid, "label %s is %.80q: must be a positive duration such as 90s or 5m", name, text)
@@ -66,7 +66,7 @@ func checkSkepLabels(labels map[string]string) error {
 	if strategy, given := labels[StrategyLabel]; given && strategy != strategySpread && strategy != strategyBinpack {
 		return Errorf(Invalid, "label %s is %.80q: must be %s or %s", StrategyLabel, strategy, strategySpread, strategyBinpack)
 	}
-	return nil
+	return checkMinAvailable(labels)
 }
 
 // IsGlobal reports whether spec is a global service or a global job.

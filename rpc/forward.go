@@ -229,7 +229,8 @@ func isTransportError(err error) bool {
 // writes reports whether m is a write that is unsafe to repeat blindly.
 func (m *method) writes() bool {
 	return m.service == api.Control_ServiceDesc.ServiceName || m.service == api.RaftMembership_ServiceDesc.ServiceName ||
-		m.service == api.ResourceAllocator_ServiceDesc.ServiceName || m.service == skep.Rollout_ServiceDesc.ServiceName
+		m.service == api.ResourceAllocator_ServiceDesc.ServiceName || m.service == skep.Rollout_ServiceDesc.ServiceName ||
+		m.service == skep.Maintenance_ServiceDesc.ServiceName
 }
 
 // forwardStream relays a stream to the leader until either side closes it. If it returns

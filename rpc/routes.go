@@ -33,6 +33,7 @@ func routeOf(fullMethod string) Route {
 		skep.DashboardTokens_ListTokens_FullMethodName,
 		skep.Insight_ExplainTask_FullMethodName,
 		skep.Insight_ExplainService_FullMethodName,
+		skep.Maintenance_ListMoves_FullMethodName,
 		skep.ServiceInsight_Convergence_FullMethodName,
 		skep.Insight_Addresses_FullMethodName:
 		return Read
@@ -70,6 +71,9 @@ func routeOf(fullMethod string) Route {
 		skep.Pairing_Pair_FullMethodName,
 		skep.Pairing_Unpair_FullMethodName,
 		skep.Pairing_ReportEngine_FullMethodName,
+		skep.Maintenance_Drain_FullMethodName,
+		skep.Maintenance_Rebalance_FullMethodName,
+		skep.Maintenance_PruneNodes_FullMethodName,
 		skep.Rollout_Pause_FullMethodName,
 		skep.Rollout_Resume_FullMethodName,
 		api.Dispatcher_Session_FullMethodName,

@@ -56,6 +56,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterServiceInsightServer(r, skep.UnimplementedServiceInsightServer{})
 	skep.RegisterRecoveryServer(r, skep.UnimplementedRecoveryServer{})
 	skep.RegisterRolloutServer(r, skep.UnimplementedRolloutServer{})
+	skep.RegisterMaintenanceServer(r, skep.UnimplementedMaintenanceServer{})
 	skep.RegisterPairingServer(r, skep.UnimplementedPairingServer{})
 }
 

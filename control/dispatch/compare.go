@@ -69,6 +69,8 @@ func withoutManagerLabels(labels map[string]string) map[string]string {
 	delete(labels, model.OutgoingLabel)
 	delete(labels, model.DisconnectedLabel)
 	delete(labels, model.ReconnectedLabel)
+	delete(labels, model.MoveLabel)
+	delete(labels, model.MoveCancelledLabel)
 	return labels
 }
 

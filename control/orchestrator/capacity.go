@@ -75,11 +75,16 @@ func (p *planner) hasCapacity(n *api.Node, spec *api.TaskSpec, old *api.Task) bo
 // holders returns the tasks that hold CPU, memory and host ports on the machine of n. The two halves
 // of a pair share them.
 func (p *planner) holders(n *api.Node) []*api.Task {
+	return slices.DeleteFunc(p.machineTasks(n), func(t *api.Task) bool { return !holds(t) })
+}
+
+// machineTasks returns the tasks on n and on the other half of its pair.
+func (p *planner) machineTasks(n *api.Node) []*api.Task {
 	tasks := slices.Collect(p.s.TasksOn(n.GetId()))
 	if partner := pair.PartnerID(n); partner != "" {
 		tasks = slices.AppendSeq(tasks, p.s.TasksOn(partner))
 	}
-	return slices.DeleteFunc(tasks, func(t *api.Task) bool { return !holds(t) })
+	return tasks
 }
 
 // holds reports whether t is wanted and holds resources on its node.

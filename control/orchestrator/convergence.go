@@ -62,6 +62,8 @@ type convergence struct {
 	problem  *api.Task // the newest task that shows why a slot is not running
 	failed   *api.Task // the first task that makes the service fail
 	failure  string    // why it does
+	leaving  *api.Task // the first running task that a drain or rebalance has yet to move
+	starting bool      // a wanted task is not running yet
 }
 
 func (c *convergence) countReplicas(tasks []*api.Task) {
@@ -140,9 +142,10 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 	if running {
 		c.Running++
 	}
+	leaves := c.noteMove(tasks)
 	if upToDate {
 		c.UpToDate++
-	} else if len(tasks) > 0 {
+	} else if len(tasks) > 0 && !leaves {
 		c.diagnose(tasks, running)
 	}
 }
@@ -220,7 +223,7 @@ func (c *convergence) conclude() {
 	}
 	done := c.Completed >= c.Desired
 	if !c.job {
-		done = !c.excess && c.UpToDate+c.Completed == c.Desired
+		done = !c.excess && c.leaving == nil && c.UpToDate+c.Completed == c.Desired
 	}
 	// While an update runs, its own rules decide about success and failure.
 	switch updating := model.Updating(c.svc); {
@@ -239,6 +242,8 @@ func (c *convergence) conclude() {
 		c.State, c.Reason = skep.ServiceConvergence_STALLED, c.describe(c.blocked)
 	case c.problem != nil:
 		c.State, c.Reason = skep.ServiceConvergence_PROGRESSING, c.describe(c.problem)
+	case c.leaving != nil:
+		c.concludeMove()
 	default:
 		c.State = skep.ServiceConvergence_PROGRESSING
 	}

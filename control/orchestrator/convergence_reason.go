@@ -22,12 +22,15 @@ func (c *convergence) taskError(t *api.Task) string {
 
 // describe formats a task's slot name and error: "web.2: no suitable node".
 func (c *convergence) describe(t *api.Task) string {
+	return slotName(c.svc, t) + ": " + cmp.Or(c.taskError(t), strings.ToLower(t.GetStatus().GetState().String()))
+}
+
+func slotName(svc *api.Service, t *api.Task) string {
 	slot := strconv.FormatUint(t.GetSlot(), 10)
-	if model.IsGlobal(c.svc.GetSpec()) {
+	if model.IsGlobal(svc.GetSpec()) {
 		slot = t.GetNodeId()
 	}
-	return fmt.Sprintf("%s.%s: %s", c.svc.GetSpec().GetAnnotations().GetName(), slot,
-		cmp.Or(c.taskError(t), strings.ToLower(t.GetStatus().GetState().String())))
+	return cmp.Or(svc.GetSpec().GetAnnotations().GetName(), t.GetServiceId()) + "." + slot
 }
 
 // taskWithLogs returns the ID of t if it ran and exited, and otherwise "".

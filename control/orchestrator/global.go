@@ -39,8 +39,12 @@ func (p *planner) reconcileGlobal(svc *api.Service, k key) {
 	if exists && p.reconcileDisconnected(svc, k, tasks) {
 		return
 	}
-	for _, t := range tasks {
+	stays := drained(node) && model.Suits(node, svc.GetSpec().GetTask()) // one running task, until it is moved
+	for _, t := range slices.Backward(tasks) {
 		switch {
+		case stays && p.serving(t):
+			stays = false
+			p.noticeDrain(t)
 		case !exists && occupies(t):
 			p.setDesired(t, api.TaskState_REMOVE)
 		case wanted(t):

@@ -49,6 +49,7 @@ const (
 	aspectSpec                    // whether an update must start
 	aspectPlacement               // whether tasks still meet the constraints
 	aspectUpdate                  // the progress of the update
+	aspectMove                    // the tasks that a drain or rebalance moves
 	aspectSlot                    // the tasks of one slot
 	aspectNode                    // the consequences of a node change
 )
@@ -69,6 +70,9 @@ func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 	case store.KindService:
 		prev, _ := c.Old.(*api.Service)
 		cur, _ := c.New.(*api.Service)
+		if o.view.moving[c.ID()] > 0 {
+			dirty(key{aspect: aspectMove, id: c.ID()})
+		}
 		serviceKeys(prev, cur, func(a aspect) { dirty(key{aspect: a, id: c.ID()}) })
 	case store.KindNode:
 		prev, _ := c.Old.(*api.Node)
@@ -111,6 +115,7 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 	if service == "" {
 		return
 	}
+	o.moveKeys(service, prev, cur, dirty) // first, so that moves precede the next step of an update
 	if r := o.rollouts[service]; r != nil {
 		r.stale[o.view.slotOf(t)] = true
 		if prev == nil || unplaceable(prev) != unplaceable(cur) {
@@ -137,6 +142,8 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 			dirty(at) // a start-first handover may be due
 		}
 		dirty(key{aspect: aspectUpdate, id: service})
+	case stranded(cur):
+		dirty(at)
 	}
 }
 
@@ -168,6 +175,9 @@ func (o *orchestrator) allKeys(s *store.Snapshot, dirty func(key)) {
 			dirty(key{aspect: aspectNode, id: n.GetId()})
 		}
 	}
+	for _, id := range o.view.movingServices() {
+		dirty(key{aspect: aspectMove, id: id})
+	}
 	alone := o.alone(s)
 	for t := range s.Tasks.All() {
 		if svc, _ := s.Services.Get(t.GetServiceId()); svc != nil && !model.Job(svc.GetSpec()) && (!alone(t) || !o.settled(s, t)) {
@@ -197,12 +207,12 @@ func (o *orchestrator) alone(s *store.Snapshot) func(*api.Task) bool {
 // settled reports whether a slot containing only t needs no work. Most slots that a new leader finds
 // are settled, and skipping them here keeps the check outside the store lock.
 func (o *orchestrator) settled(s *store.Snapshot, t *api.Task) bool {
-	if t.GetDesiredState() != api.TaskState_RUNNING || ended(t) || t.GetNodeId() == "" || model.Outgoing(t) || model.Disconnected(t) {
+	if t.GetDesiredState() != api.TaskState_RUNNING || ended(t) || t.GetNodeId() == "" || model.Outgoing(t) || model.Disconnected(t) || stranded(t) {
 		return false
 	}
 	node, _ := s.Nodes.Get(t.GetNodeId())
 	svc, _ := s.Services.Get(t.GetServiceId())
-	return o.mayStay(s, node, t) && !model.Outdated(svc, t, node)
+	return o.mayStay(s, node, t) && !drained(node) && !model.Outdated(svc, t, node)
 }
 
 func (o *orchestrator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
@@ -258,6 +268,8 @@ func (p *planner) service(svc *api.Service, k key, replicas uint64) {
 		p.checkPlacement(k.id)
 	case aspectUpdate:
 		p.update(svc, k)
+	case aspectMove:
+		p.move(svc, k)
 	case aspectSlot:
 		if global {
 			p.reconcileGlobal(svc, k)
@@ -271,7 +283,7 @@ func (p *planner) service(svc *api.Service, k key, replicas uint64) {
 // have become ineligible or outdated, and the node's slot of every global service.
 func (p *planner) node(k key) {
 	n, _ := p.s.Nodes.Get(k.id)
-	if !lost(n) && !drained(n) {
+	if !lost(n) {
 		for _, t := range p.excess(p.s, n) {
 			if p.out.Full() {
 				p.out.Again(k)
@@ -292,5 +304,8 @@ func (p *planner) node(k key) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.view.global)) {
 		p.out.Again(key{aspect: aspectSlot, id: id, slot: slotID{node: k.id}})
+	}
+	for _, id := range p.view.movingServices() {
+		p.out.Again(key{aspect: aspectMove, id: id})
 	}
 }

@@ -39,6 +39,7 @@ type rollout struct {
 type progress struct {
 	todo    bool // the slot still has to be updated
 	serving bool // an outdated task is running
+	leaving bool // that task is being drained, so the update need not wait for it
 	// unsettled means that the slot has no wanted task, several, or one waiting to start. A spec change can
 	// affect such a slot without making it outdated.
 	unsettled bool
@@ -52,6 +53,9 @@ type progress struct {
 	failed   []*api.Task // exited within the monitor period
 	ran      []*api.Task // running, with no start time recorded yet
 }
+
+// staying reports whether an outdated task is running that only the update would stop.
+func (g *progress) staying() bool { return g.serving && !g.leaving }
 
 // rollout returns the progress of the service's update or, if none is running, the work one would do.
 func (p *planner) rollout(svc *api.Service) *rollout {
@@ -126,12 +130,13 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		case outdated(t):
 			old++
 			g.serving = g.serving || runs(t) && !model.Disconnected(t)
+			g.leaving = g.leaving || draining(t)
 		default:
 			current++
 		}
 		g.unsettled = g.unsettled || t.GetDesiredState() < api.TaskState_RUNNING
 		if model.Updating(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex() {
-			g.spare = g.isSpare(before, t)
+			g.spare = g.isSpare(before, t) || replacesDraining(t, tasks)
 			g.observe(svc, r, t)
 		}
 	}
@@ -214,13 +219,13 @@ func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task) {
 func (r *rollout) put(at slotID, g *progress) {
 	prev := cmp.Or(r.slots[at], &progress{})
 	cur := cmp.Or(g, &progress{})
-	if cur.todo && (!prev.todo || prev.serving != cur.serving || len(prev.failed) != len(cur.failed)) {
+	if cur.todo && (!prev.todo || prev.staying() != cur.staying() || len(prev.failed) != len(cur.failed)) {
 		r.order = nil
 	}
 	r.todo += boolToInt(cur.todo) - boolToInt(prev.todo)
 	r.updated += boolToInt(cur.updated) - boolToInt(prev.updated)
 	r.spare += boolToInt(cur.spare) - boolToInt(prev.spare)
-	mark(r.unplaced, at, unplaceable(cur.starting) && !cur.serving)
+	mark(r.unplaced, at, unplaceable(cur.starting) && !cur.staying())
 	mark(r.active, at, cur.updated)
 	mark(r.failed, at, len(cur.failed) > 0)
 	mark(r.ran, at, len(cur.ran) > 0)
@@ -244,7 +249,7 @@ func mark(set map[slotID]bool, at slotID, member bool) {
 	}
 }
 
-// nextSlots returns up to n slots to update. Slots with no running task go first, because updating
+// nextSlots returns up to n slots to update. Slots with no task that stays go first, because updating
 // them costs no capacity. Retries go after first attempts.
 func (r *rollout) nextSlots(n int) []slotID {
 	if r.order == nil {
@@ -255,7 +260,7 @@ func (r *rollout) nextSlots(n int) []slotID {
 		}
 		slices.SortFunc(r.order, func(a, b slotID) int {
 			x, y := r.slots[a], r.slots[b]
-			return cmp.Or(compareBool(x.serving, y.serving), cmp.Compare(len(x.failed), len(y.failed)), a.compare(b))
+			return cmp.Or(compareBool(x.staying(), y.staying()), cmp.Compare(len(x.failed), len(y.failed)), a.compare(b))
 		})
 	}
 	over := func(at slotID) bool { return r.slots[at] == nil || !r.slots[at].todo }

@@ -157,7 +157,7 @@ func (p *planner) candidates(svc *api.Service) []candidate {
 		for i, t := range tasks {
 			switch n := p.nodeOf(t); {
 			case !wanted(t) || ended(t):
-			case n == nil || !p.mayStay(p.s, n, t):
+			case n == nil || drained(n) || !p.mayStay(p.s, n, t):
 				c.health = min(c.health, slotUnplaced)
 			case !runs(t) && i > 0 && model.EndedByItself(tasks[i-1]):
 				c.health, c.node = min(c.health, slotRestarting), n

@@ -19,6 +19,7 @@ func (p *planner) reconcile(svc *api.Service, k key) {
 	for _, t := range tasks {
 		if wanted(t) {
 			live = append(live, t)
+			p.noticeDrain(t)
 		}
 	}
 	switch len(live) {
@@ -32,6 +33,10 @@ func (p *planner) reconcile(svc *api.Service, k key) {
 		}
 		p.reconcileTask(svc, k, live[0], without(tasks, live[0]))
 	default:
+		if model.Moving(live[0]) && k.slot.node == "" {
+			p.reconcileMove(svc, k, live, tasks)
+			return
+		}
 		p.reconcileOverlap(svc, k, live, tasks)
 	}
 }
@@ -90,6 +95,9 @@ func (p *planner) reconcileTask(svc *api.Service, k key, t *api.Task, others []*
 		if shouldReplace(svc, t, others) && p.acceptsTasks(k) {
 			p.create(svc, k.slot)
 		}
+	case stranded(t): // the task that it was to replace is gone, so any node will do
+		p.stop(t, "node "+nameOf(p.nodeOf(t))+" cannot run it")
+		p.create(svc, k.slot)
 	case t.GetDesiredState() < api.TaskState_RUNNING && p.due(svc, k, others):
 		p.setDesired(t, goal(svc))
 	}

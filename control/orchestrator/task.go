@@ -43,7 +43,8 @@ func drained(n *api.Node) bool {
 // mayStay reports whether t may stay on n, capacity aside. The placement of global services is checked
 // by reconcileGlobal instead.
 func (o *orchestrator) mayStay(s *store.Snapshot, n *api.Node, t *api.Task) bool {
-	return !lost(n) && !drained(n) && volumeEvictionReason(s, t) == "" && (o.view.global[t.GetServiceId()] || placementHolds(s, n, t))
+	return !lost(n) && (!drained(n) || outlastsDrain(t)) && volumeEvictionReason(s, t) == "" &&
+		(o.view.global[t.GetServiceId()] || placementHolds(s, n, t))
 }
 
 // nodeOf returns the node of t, or nil if t is unassigned or the node was removed.
@@ -155,6 +156,9 @@ func (p *planner) newTask(svc *api.Service, at slotID) *api.Task {
 func incumbent(svc *api.Service, tasks []*api.Task) *api.Task {
 	last := lastOccupant(tasks)
 	for _, t := range tasks {
+		if wanted(t) && model.Moving(t) {
+			return t
+		}
 		if t.GetId() == model.Replaces(last) && !model.WasRollingBack(svc) && model.ExitedDuringUpdate(svc, last) &&
 			!strings.HasPrefix(model.WhyStopped(t), reasonUpdated) {
 			return t

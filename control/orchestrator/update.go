@@ -195,7 +195,7 @@ func FailedInEverySlot(status *api.UpdateStatus) bool {
 func (p *planner) complete(svc *api.Service, r *rollout) {
 	old := 0
 	for _, g := range r.slots {
-		old += boolToInt(g.updated && g.serving)
+		old += boolToInt(g.updated && g.staying())
 	}
 	outcome := "completed"
 	if old > 0 {

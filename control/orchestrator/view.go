@@ -1,6 +1,9 @@
 package orchestrator
 
 import (
+	"maps"
+	"slices"
+
 	"skep/api"
 	"skep/model"
 	"skep/store"
@@ -11,6 +14,8 @@ type view struct {
 	services map[string]*slotTable
 	// global is the set of global services and global jobs.
 	global map[string]bool
+	// moving counts the wanted tasks that are marked to move, by service ID.
+	moving map[string]int
 }
 
 // slotTable holds the task counts of one service. It uses blocks because slot numbers are usually
@@ -33,7 +38,7 @@ const blockSize = 64
 
 // Build implements store.View.
 func (v *view) Build(s *store.Snapshot) {
-	v.services, v.global = map[string]*slotTable{}, map[string]bool{}
+	v.services, v.global, v.moving = map[string]*slotTable{}, map[string]bool{}, map[string]int{}
 	for svc := range s.Services.All() {
 		v.setMode(svc.GetId(), svc)
 	}
@@ -51,7 +56,8 @@ func (v *view) Apply(c store.Change) {
 	}
 	prev, _ := c.Old.(*api.Task)
 	cur, _ := c.New.(*api.Task)
-	if prev != nil && cur != nil && occupies(prev) == occupies(cur) && wanted(prev) == wanted(cur) && prev.GetServiceId() == cur.GetServiceId() && prev.GetSlot() == cur.GetSlot() {
+	if prev != nil && cur != nil && occupies(prev) == occupies(cur) && wanted(prev) == wanted(cur) && model.Moving(prev) == model.Moving(cur) &&
+		prev.GetServiceId() == cur.GetServiceId() && prev.GetSlot() == cur.GetSlot() {
 		return
 	}
 	if prev != nil {
@@ -91,7 +97,15 @@ func (v *view) add(t *api.Task, sign int32) {
 	if s.add(t.GetSlot(), sign, occupies(t), wanted(t)); s.tasks == 0 {
 		delete(v.services, id)
 	}
+	if wanted(t) && model.Moving(t) {
+		if v.moving[id] += int(sign); v.moving[id] == 0 {
+			delete(v.moving, id)
+		}
+	}
 }
+
+// movingServices returns the sorted IDs of the services that have a task marked to move.
+func (v *view) movingServices() []string { return slices.Sorted(maps.Keys(v.moving)) }
 
 // of returns the slot table of a service, or nil if it has no tasks.
 func (v *view) of(service string) *slotTable { return v.services[service] }

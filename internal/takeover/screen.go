@@ -26,6 +26,8 @@ func Screen(request proto.Message) error {
 		feature, reason = "pausing and resuming updates is", "Docker managers do not support it"
 	case *skep.CreateDashboardTokenRequest, *skep.RevokeDashboardTokenRequest:
 		feature, reason = "dashboard tokens are", "Docker managers do not issue them"
+	case *skep.DrainRequest, *skep.RebalanceRequest, *skep.PruneNodesRequest:
+		feature, reason = "drain options, rebalancing and pruning are", "Docker managers do not support them"
 	case *skep.ClusterHealthRequest:
 		feature, reason = "the health report is", "Docker managers do not provide it"
 	default:

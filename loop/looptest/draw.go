@@ -27,10 +27,13 @@ import (
 //	rollback web
 //	pause web
 //	resume web
+//	move t1 b
+//	force t1
 //	lead
 //	wait 5s
 //	settle
 //
+// "move" marks a task for a rebalance to a node, and "force" for a forced drain.
 // "lead" simulates a leader change, "wait" advances the clock without planning, and "settle" runs the
 // loops until they are idle.
 //
@@ -90,6 +93,10 @@ func (c *Cluster) draw(tb TB, words []string) error {
 		return c.draw(tb, []string{"task", words[1], words[3]})
 	case len(words) == 2 && (words[0] == "rollback" || words[0] == "pause" || words[0] == "resume"):
 		return c.controlUpdate(tb, words[0], words[1])
+	case words[0] == "move" && len(words) == 3:
+		c.move(tb, words[1], model.Move{Deadline: c.now.Add(model.DefaultMoveDeadline), Target: words[2]})
+	case words[0] == "force" && len(words) == 2:
+		c.move(tb, words[1], model.Move{})
 	case words[0] == "lead":
 		c.Lead()
 	case words[0] == "settle":
@@ -110,6 +117,17 @@ func (c *Cluster) draw(tb TB, words []string) error {
 		return fmt.Errorf("unknown command")
 	}
 	return nil
+}
+
+func (c *Cluster) move(tb TB, id string, m model.Move) {
+	tb.Helper()
+	c.Do(tb, func(tx *store.Tx) error {
+		t, ok := tx.Tasks.Get(id)
+		if !ok {
+			return fmt.Errorf("unknown task %s", id)
+		}
+		return tx.Update(model.WithMove(t, m))
+	})
 }
 
 // controlUpdate pauses, resumes or rolls back an update. An inapplicable action does nothing.

@@ -59,7 +59,8 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 			}
 			continue
 		}
-		if label := map[string]string{"deadline": model.UpdateDeadlineLabel, "backoff": model.BackoffLabel, "strategy": model.StrategyLabel, "grace": model.DisconnectGraceLabel}[k]; label != "" {
+		if label := map[string]string{"deadline": model.UpdateDeadlineLabel, "backoff": model.BackoffLabel, "strategy": model.StrategyLabel,
+			"grace": model.DisconnectGraceLabel, "min-available": model.MinAvailableLabel, "move-deadline": model.MoveDeadlineLabel}[k]; label != "" {
 			labels := map[string]string{label: v}
 			for other, value := range spec.GetAnnotations().GetLabels() {
 				if other != label {

@@ -29,6 +29,9 @@ func (c *Cluster) Text() string {
 		if model.Disconnected(t) {
 			b.WriteString(" (disconnected)")
 		}
+		if why := t.GetAnnotations().GetLabels()[model.MoveCancelledLabel]; why != "" {
+			fmt.Fprintf(&b, " (not moved: %s)", why)
+		}
 		for _, r := range t.GetAssignedGenericResources() {
 			if n := r.GetNamedResourceSpec(); n != nil {
 				fmt.Fprintf(&b, " %s=%s", n.GetKind(), n.GetValue())

@@ -18,8 +18,8 @@ const (
 	orphanMessage = "Task belonged to a node that has been deleted"
 	// These limits keep a transaction well below the maximum entry size of both Skep and
 	// stock managers.
-	maxOrphansPerTx     = 150
-	maxOrphanBytesPerTx = 1 << 20
+	maxTasksPerTx     = 150
+	maxTaskBytesPerTx = 1 << 20
 )
 
 // RemoveNode deletes a node, revokes its certificate and orphans its tasks. A node with
@@ -28,16 +28,25 @@ const (
 // Both halves of a pair are removed together.
 func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveNodeRequest) (*api.RemoveNodeResponse, error) {
 	members := s.membersByNode()
-	ids, more := []string{r.GetNodeId()}, false
+	err := s.removeNode(ctx, r.GetNodeId(), func(m pair.Machine) error { return checkRemoval(m, members, r.GetForce()) })
+	if err != nil {
+		return nil, err
+	}
+	return &api.RemoveNodeResponse{}, nil
+}
+
+// removeNode removes a node unless check, which runs in the first transaction, returns an error.
+func (s *Server) removeNode(ctx context.Context, id string, check func(pair.Machine) error) error {
+	ids, more := []string{id}, false
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
-		m, err := findMachine(tx.Snapshot, r.GetNodeId())
+		m, err := findMachine(tx.Snapshot, id)
 		if err != nil {
-			if more = r.GetNodeId() != "" && hasOrphans(tx.Snapshot, r.GetNodeId()); more {
+			if more = id != "" && hasOrphans(tx.Snapshot, id); more {
 				return nil
 			}
 			return err
 		}
-		if err := checkRemoval(m, members, r.GetForce()); err != nil {
+		if err := check(m); err != nil {
 			return err
 		}
 		ids = nil
@@ -59,10 +68,7 @@ func (s *Server) RemoveNode(ctx context.Context, r *api.RemoveNodeRequest) (*api
 			return failed
 		})
 	}
-	if err != nil {
-		return nil, err
-	}
-	return &api.RemoveNodeResponse{}, nil
+	return err
 }
 
 func checkRemoval(m pair.Machine, members map[string]*api.RaftMember, force bool) error {
@@ -145,7 +151,7 @@ func orphanBatch(tx *store.Tx, nodeID string) (more bool, err error) {
 			continue
 		}
 		size += proto.Size(t)
-		if len(orphans) > 0 && (len(orphans) == maxOrphansPerTx || size > maxOrphanBytesPerTx) {
+		if len(orphans) > 0 && (len(orphans) == maxTasksPerTx || size > maxTaskBytesPerTx) {
 			more = true
 			break
 		}

@@ -37,7 +37,7 @@ type Config struct {
 	NewJoinToken func(caCert []byte) (string, error)
 	// External is the client for external CAs. If it is nil, they are Unimplemented.
 	External ExternalCA
-	// Now is the clock for certificates. It defaults to time.Now.
+	// Now is the clock for certificates and deadlines. It defaults to time.Now.
 	Now func() time.Time
 }
 

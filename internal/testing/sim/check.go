@@ -62,18 +62,18 @@ func (w *world) checkLive() {
 	s := w.Store.Read()
 	for _, slot := range sortedKeys(live) {
 		ids := live[slot]
-		if len(ids) < 2 || len(ids) == 2 && isHandover(s, ids) {
+		if len(ids) < 2 || len(ids) == 2 && w.isHandover(s, ids) {
 			continue
 		}
 		w.fail("%d tasks run in %s: %s", len(ids), slot, strings.Join(ids, ", "))
 	}
 }
 
-// isHandover reports whether two tasks have different spec versions.
-func isHandover(s *store.Snapshot, ids []string) bool {
+// isHandover reports whether two tasks have different spec versions, or one started during a move.
+func (w *world) isHandover(s *store.Snapshot, ids []string) bool {
 	a, _ := s.Tasks.Get(ids[0])
 	b, _ := s.Tasks.Get(ids[1])
-	return a.GetSpecVersion().GetIndex() != b.GetSpecVersion().GetIndex()
+	return a.GetSpecVersion().GetIndex() != b.GetSpecVersion().GetIndex() || w.history.handovers[ids[0]] || w.history.handovers[ids[1]]
 }
 
 // checkNodes checks that reservations never grow beyond a node's capacity.
@@ -115,6 +115,7 @@ func (w *world) checkSettled() {
 		}
 	}
 	w.checkNeverRun(s)
+	w.checkDeadlines(s)
 	w.exec("lead")
 	w.settle()
 	if found := difference(s, w.Store.Read()); found != "" {
@@ -177,7 +178,9 @@ func (w *world) checkSlots(s *store.Snapshot, svc *api.Service) {
 		if member {
 			members++
 		}
-		if live > 2 || live == 2 && !slices.ContainsFunc(tasks, func(t *api.Task) bool { return wanted(t) && runs(t) && model.Outdated(svc, t, nil) }) {
+		if live > 2 || live == 2 && !slices.ContainsFunc(tasks, func(t *api.Task) bool {
+			return wanted(t) && runs(t) && (model.Outdated(svc, t, nil) || model.Moving(t))
+		}) {
 			w.fail("%d tasks are wanted in %s.%s", live, svc.GetId(), name)
 		}
 		if job && live > 0 && slices.ContainsFunc(tasks, func(t *api.Task) bool {
@@ -239,7 +242,7 @@ func (w *world) beingReplaced(svc *api.Service, tasks []*api.Task) bool {
 	updated := false
 	for _, t := range tasks {
 		reason := model.WhyStopped(t)
-		if t.GetDesiredState() >= api.TaskState_REMOVE || strings.Contains(reason, "node ") || strings.Contains(reason, "volume ") || ended(t) && reason == "" {
+		if t.GetDesiredState() >= api.TaskState_REMOVE || model.Moving(t) || strings.Contains(reason, "node ") || strings.Contains(reason, "volume ") || ended(t) && reason == "" {
 			return false // the new task may be a restart
 		}
 		updated = updated || reason == "the service was updated"

@@ -33,8 +33,13 @@ func freeCPU(s *store.Snapshot, n *api.Node) int64 {
 
 // evictable reports whether the node or a volume of t justifies stopping it under the spec of svc.
 func evictable(s *store.Snapshot, svc *api.Service, t *api.Task) bool {
+	return drained(nodeOf(s, t)) || unfit(s, svc, t)
+}
+
+// unfit reports whether t must stop at once, whether or not its node is drained.
+func unfit(s *store.Snapshot, svc *api.Service, t *api.Task) bool {
 	n := nodeOf(s, t)
-	return model.NodeLost(n) || n.GetSpec().GetAvailability() == api.NodeSpec_DRAIN || !model.Suits(n, svc.GetSpec().GetTask()) ||
+	return model.NodeLost(n) || !model.Suits(n, svc.GetSpec().GetTask()) ||
 		cpuOf(t) > 0 && freeCPU(s, n) < 0 ||
 		slices.ContainsFunc(t.GetVolumes(), func(a *api.VolumeAttachment) bool {
 			v, _ := s.Volumes.Get(a.GetId())
@@ -56,6 +61,7 @@ func (w *world) checkDecisions(before, after *store.Snapshot) {
 		}
 		prev, _ := before.Services.Get(svc.GetId())
 		tr := transition{before, after, prev, svc}
+		w.checkMoves(tr)
 		var removed []*api.Task
 		for t := range after.TasksOf(svc.GetId()) {
 			old, _ := before.Tasks.Get(t.GetId())
@@ -88,8 +94,8 @@ func (w *world) checkStop(tr transition, t *api.Task, reason string) {
 		return evictable(tr.before, svc, t) || model.Outdated(svc, t, nodeOf(tr.before, t))
 	}
 	switch {
-	case succeeded:
-	case model.Disconnected(t) && model.NodeLost(nodeOf(tr.before, t)): // it serves nothing
+	case succeeded, strings.HasPrefix(reason, rebalanced): // see checkMoves
+	case model.NodeLost(nodeOf(tr.before, t)): // it serves nothing
 	case !justified(tr.prev) && !justified(tr.cur):
 		w.fail("healthy task %s was stopped without cause (%s)", t.GetId(), reason)
 	case reason == "the service was updated" && startsFirst(tr.prev) && startsFirst(tr.cur) && !stoppedFirst:

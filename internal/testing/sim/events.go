@@ -101,6 +101,8 @@ func (w *world) randomOptions() string {
 	some(6, "deadline=%ds", 10+w.rand.IntN(50))
 	some(6, "backoff=%ds", 5+w.rand.IntN(20))
 	some(4, "grace=%ds", 5+w.rand.IntN(60))
+	some(3, "min-available=%s", pick(w, "0", "1", "2", "3", "50%"))
+	some(4, "move-deadline=%ds", 5+w.rand.IntN(60))
 	return b.String()
 }
 
@@ -122,6 +124,8 @@ func events() []event {
 				w.exec("node %s availability=%s", node, pick(w, "active", "active", "drain", "pause"))
 			}
 		}},
+		{1, func(w *world, node, _ string) { w.forceDrain(node) }},
+		{4, func(w *world, _, _ string) { w.rebalance() }},
 		{2, func(w *world, node, _ string) { w.remove(node) }},
 		{2, func(w *world, node, _ string) {
 			if w.exists(node) {

@@ -23,7 +23,7 @@ func (s *shortages) Changed(changes []store.Change) {
 	for _, c := range changes {
 		if t, ok := c.New.(*api.Task); ok {
 			v := serviceVersion{t.GetServiceId(), t.GetSpecVersion().GetIndex()}
-			s.spare[v] = s.spare[v] || model.Replaces(t) == ""
+			s.spare[v] = s.spare[v] || model.Replaces(t) == "" || model.Moving(t)
 			if s.spare[v] && t.GetStatus().GetErr() != "" {
 				s.excusable[t.GetId()] = true
 			}

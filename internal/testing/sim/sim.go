@@ -44,10 +44,12 @@ func Run(seed uint64, steps int) (script string, err error) {
 		rand:      rand.New(rand.NewPCG(seed, 0)),
 		agents:    map[string]*agent{},
 		shortages: shortages{spare: map[serviceVersion]bool{}, excusable: map[string]bool{}},
+		history:   moveHistory{handovers: map[string]bool{}},
 		lastGood:  map[string]*api.TaskSpec{},
 		large:     seed%largeEvery == 0,
 	}
 	defer w.Store.Observe(&w.shortages)()
+	defer w.Store.Observe(&w.history)()
 	step := 0
 	defer func() {
 		script = w.script.String()
@@ -86,6 +88,7 @@ type world struct {
 	large     bool
 	checked   *store.Snapshot // by checkSettled, at the current time
 	shortages shortages
+	history   moveHistory
 	// lastGood is the task spec that each service had when it was last seen with no update pending.
 	lastGood map[string]*api.TaskSpec
 }

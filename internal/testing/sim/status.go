@@ -18,13 +18,13 @@ func (w *world) checkStatus(s *store.Snapshot, svc *api.Service) {
 	busy, starting := model.Updating(svc), false
 	for t := range s.TasksOf(svc.GetId()) {
 		steady := runs(t) && t.GetDesiredState() == api.TaskState_RUNNING
-		busy = busy || wanted(t) && !steady && !completed(t) || !ended(t) && !steady
-		starting = starting || live(t) && !runs(t) && t.GetSlot() > 0
+		busy = busy || wanted(t) && model.Moving(t) || wanted(t) && !steady && !completed(t) || !ended(t) && !steady
+		starting = starting || live(t) && (!runs(t) || model.Moving(t)) && t.GetSlot() > 0
 	}
 	switch c := statusOf(s, svc); {
 	case c.GetState() == skep.ServiceConvergence_PROGRESSING && !busy:
 		w.fail("nothing is left to happen to %s, but its status is {%v}", svc.GetId(), c)
 	case c.GetState() == skep.ServiceConvergence_CONVERGED && starting:
-		w.fail("a replica of %s has yet to start, but its status is {%v}", svc.GetId(), c)
+		w.fail("a replica of %s has yet to start or move, but its status is {%v}", svc.GetId(), c)
 	}
 }

@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"skep/api"
+	"skep/api/skep"
+)
+
+func (a *app) nodeDrain() *cobra.Command {
+	var flags moveFlags
+	var wait, force bool
+	c := &cobra.Command{
+		Use: "drain NODE…", Short: "Move all tasks off one or more nodes", Args: arguments(1, -1),
+		Long: `Move all tasks off one or more nodes, and schedule no new ones there.
+
+Each service moves in its update order, at its update parallelism, and keeps the
+number of replicas in its label skep.disruption.min-available running. Tasks that
+have not moved by the deadline are stopped. 'swarmctl node activate' ends a drain.
+
+With --wait, --force or --deadline, the node may be draining already.`,
+		Example: "  swarmctl node drain --wait host-1\n  swarmctl node drain --force host-1 host-2",
+	}
+	c.Flags().BoolVar(&wait, "wait", false, "Wait until the tasks have moved, and show what blocks them")
+	c.Flags().BoolVarP(&force, "force", "f", false, "Stop all tasks now")
+	flags.register(c, "Stop the tasks that have not moved after `TIME`")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if c.Flags().Changed("timeout") && !wait {
+			return usageError(c, errors.New("--timeout limits the wait, so it needs --wait; to limit the drain, use --deadline"))
+		}
+		control, err := a.control()
+		if err != nil {
+			return err
+		}
+		maintenance, err := a.maintenance()
+		if err != nil {
+			return err
+		}
+		var nodes []*api.Node
+		failed := each(c.Context(), a, a.nodes(control), args, func(n *api.Node) (err error) {
+			switch deadline := flags.requestedDeadline(c); {
+			case force, deadline != nil:
+				_, err = maintenance.Drain(c.Context(), &skep.DrainRequest{NodeId: n.Id, Force: force, Deadline: deadline})
+			case n.GetSpec().GetAvailability() != api.NodeSpec_DRAIN:
+				err = editNode(c.Context(), control, n, func(s *api.NodeSpec) { s.Availability = api.NodeSpec_DRAIN })
+			case !wait:
+				err = fmt.Errorf("node %s is already drained", nodeName(n))
+			}
+			if err == nil && wait {
+				nodes = append(nodes, n)
+			}
+			return err
+		})
+		// All nodes are draining by now, so no task moves from one of them to another.
+		for _, n := range nodes {
+			if err := a.awaitDrain(c.Context(), maintenance, n, flags); err != nil {
+				return errors.Join(failed, err)
+			}
+		}
+		return failed
+	}
+	return c
+}
+
+// awaitDrain waits until n runs no task. It warns about tasks that were stopped without a replacement.
+func (a *app) awaitDrain(ctx context.Context, maintenance skep.MaintenanceClient, n *api.Node, flags moveFlags) error {
+	var moves []*skep.TaskMove
+	seen := map[string]bool{} // the node's history also has the tasks of earlier drains
+	poll := func(ctx context.Context) (step, error) {
+		r, err := maintenance.ListMoves(ctx, &skep.ListMovesRequest{NodeId: n.Id})
+		if err != nil {
+			return step{}, err
+		}
+		moves = r.Moves
+		for _, m := range moves {
+			if unfinished(m) {
+				seen[m.TaskId] = true
+			}
+		}
+		return moveProgress(moves, len(seen)), nil
+	}
+	if _, err := poll(ctx); err != nil {
+		return err
+	}
+	name := nodeName(n)
+	err := a.await(ctx, operation{name: name, what: "node " + name + " to drain", see: "swarmctl node drain --wait " + name, flags: flags.waitFor(moves), poll: poll})
+	if err != nil {
+		return err
+	}
+	warned := map[string]bool{}
+	for _, m := range moves {
+		if m.State == skep.TaskMove_UNREPLACED && !warned[m.Name] {
+			warned[m.Name] = true
+			a.warn(m.Name + " was stopped and is not running elsewhere: " + m.Reason)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,43 @@
+package orchestrator
+
+import (
+	"cmp"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+)
+
+// noteMove reports whether a slot has a running task that has yet to move, and records what hinders
+// its replacement.
+func (c *convergence) noteMove(tasks []*api.Task) bool {
+	var old *api.Task
+	for _, t := range tasks {
+		c.starting = c.starting || wanted(t) && !runs(t)
+		if outlastsDrain(t) && c.serving(t) && (model.Moving(t) || drained(c.nodeOf(t))) {
+			old = t
+		}
+	}
+	if old == nil {
+		return false
+	}
+	c.leaving = cmp.Or(c.leaving, old)
+	switch last := slices.MaxFunc(tasks, model.ByCreation); {
+	case last == old:
+	case wanted(last) && last.GetStatus().GetErr() != "", model.EndedByItself(last) && draining(old):
+		c.blocked = cmp.Or(c.blocked, last)
+	}
+	return true
+}
+
+// concludeMove sets the status of a service that has a task to move and no other problem.
+func (c *convergence) concludeMove() {
+	t, minimum := c.leaving, model.MinAvailable(c.svc, c.Desired)
+	c.State, c.Reason = skep.ServiceConvergence_PROGRESSING, slotName(c.svc, t)+": moving off node "+nameOf(c.nodeOf(t))
+	// Whether a volume forces stop-first is unknown here. If it does not, a replacement is starting.
+	stopsFirst := !prefersStartFirst(c.svc, t) || hasStaticAddress(t) || len(t.GetVolumes()) > 0
+	if stopsFirst && !c.starting && c.Running <= minimum {
+		c.State, c.Reason = skep.ServiceConvergence_STALLED, c.Reason+", but "+belowMinimum(c.Running, minimum)
+	}
+}

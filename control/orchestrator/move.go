@@ -1,0 +1,174 @@
+package orchestrator
+
+import (
+	"cmp"
+	"slices"
+
+	"skep/api"
+	"skep/model"
+)
+
+// move advances the moves of a service as far as its parallelism and minimum availability allow.
+func (p *planner) move(svc *api.Service, k key) {
+	if mode := svc.GetSpec().GetReplicated(); mode != nil && p.view.of(k.id).size() > mode.GetReplicas() {
+		p.out.Again(key{aspect: aspectSize, id: k.id}, k) // surplus slots must not count as available
+		return
+	}
+	var timer timing
+	d := p.survey(svc)
+	for _, m := range d.departures {
+		if p.out.Full() {
+			p.out.Again(k)
+			return
+		}
+		switch step := p.decide(d, m); step.action {
+		case actionWait:
+			timer.wake(m.Deadline)
+			if !step.retry.IsZero() {
+				timer.wake(step.retry)
+			}
+		case actionMark:
+			p.out.Update(model.WithMove(m.task, model.Move{Deadline: p.env.Now.Add(model.MoveDeadline(svc))}))
+		case actionCancel:
+			p.cancelMove(svc, m, step.reason)
+		case actionPrepare:
+			next := p.replacement(svc, m)
+			next.NodeId = m.Target
+			if !p.startsFirst(svc, m.task) {
+				next.DesiredState = api.TaskState_READY
+			}
+			p.setOutgoing(m.task, true)
+			p.out.Create(next)
+			d.handovers++
+		case actionStop:
+			p.vacate(d, m, step.reason)
+		}
+	}
+	if !timer.next.IsZero() {
+		p.out.WakeAt(k, timer.next)
+	}
+}
+
+// replacement returns the task that takes over from m. During an update it has the new spec, and the
+// update treats it as its own.
+func (p *planner) replacement(svc *api.Service, m departure) *api.Task {
+	next := p.newTask(svc, m.slot)
+	if !model.UpdatePaused(svc) && model.Outdated(svc, m.task, p.nodeOf(m.task)) {
+		annotate(next, model.ReplacesLabel, m.task.GetId())
+	}
+	return next
+}
+
+// vacate stops the task of m before a replacement is running.
+func (p *planner) vacate(d *disruption, m departure, reason string) {
+	if m.next == nil && m.slot.node == "" && shouldReplace(d.svc, m.task, nil) {
+		next := p.replacement(d.svc, m) // before the stop, while the task is the slot's incumbent
+		next.DesiredState = api.TaskState_READY
+		p.out.Create(next)
+		d.starting++
+	} else if m.next != nil {
+		d.handovers, d.starting = d.handovers-1, d.starting+1
+	}
+	p.stop(m.task, reason)
+	d.available--
+}
+
+// cancelMove leaves the task of m on its node. A replacement that has not taken over is removed rather
+// than stopped, because the restart policy judges a slot by its newest task.
+func (p *planner) cancelMove(svc *api.Service, m departure, reason string) {
+	p.out.Update(model.WithoutMove(m.task, reason))
+	switch next := m.next; {
+	case next == nil, ended(next), p.serving(next):
+	case next.GetDesiredState() == api.TaskState_RUNNING && p.handoverPending(svc, next, m.task): // the update needs it
+	default:
+		p.setDesired(next, api.TaskState_REMOVE)
+	}
+	p.out.Again(key{aspect: aspectSlot, id: svc.GetId(), slot: m.slot})
+}
+
+// reconcileMove handles a slot with several wanted tasks, oldest first, of which the first is moving.
+func (p *planner) reconcileMove(svc *api.Service, k key, live, tasks []*api.Task) {
+	old, next := live[0], live[len(live)-1]
+	for _, t := range live[1 : len(live)-1] {
+		p.stop(t, "another task occupies its slot")
+	}
+	move, _ := model.MoveOf(old)
+	giveUp := func(reason string) {
+		if move.Target != "" { // a drain tries again
+			p.out.Update(model.WithoutMove(old, reason))
+		}
+	}
+	outdated := model.Outdated(svc, old, p.nodeOf(old))
+	switch {
+	case !p.serving(old):
+		p.stop(old, evictionReason(p.s, old, p.nodeOf(old)))
+	case !outdated && !model.UpdatePaused(svc) && model.Outdated(svc, next, p.nodeOf(next)):
+		p.setDesired(next, api.TaskState_REMOVE)
+	case p.serving(next), outdated && succeeded(svc, next):
+		p.stop(old, p.moveReason(old, move))
+	case ended(next):
+		p.stop(next, "")
+		giveUp("its replacement exited: " + exitText(next))
+	case next.GetNodeId() != "" && !p.mayStay(p.s, p.nodeOf(next), next):
+		p.setDesired(next, api.TaskState_REMOVE)
+		giveUp(evictionReason(p.s, next, p.nodeOf(next)))
+	case stranded(next):
+		p.setDesired(next, api.TaskState_REMOVE)
+		giveUp("node " + nameOf(p.nodeOf(next)) + " cannot run its replacement: " + next.GetStatus().GetErr())
+	case next.GetDesiredState() < api.TaskState_RUNNING && (p.startsFirst(svc, old) || model.Replaces(next) != "") && p.due(svc, k, without(tasks, next)):
+		p.setDesired(next, api.TaskState_RUNNING)
+	}
+}
+
+// stranded reports whether a rebalance created t for a node that cannot run it.
+func stranded(t *api.Task) bool { return t.GetSlot() > 0 && t.GetNodeId() != "" && unplaceable(t) }
+
+// moveReason returns the stop reason of a task that moved.
+func (p *planner) moveReason(t *api.Task, move model.Move) string {
+	if move.Target == "" {
+		return "node " + nameOf(p.nodeOf(t)) + " is drained"
+	}
+	return "rebalanced to node " + p.nodeName(move.Target)
+}
+
+func (p *planner) nodeName(id string) string {
+	n, _ := p.s.Nodes.Get(id)
+	return cmp.Or(nameOf(n), id)
+}
+
+// outlastsDrain reports whether t keeps running on a drained node until it is moved. Tasks of jobs and
+// tasks that are not running yet are evicted at once.
+func outlastsDrain(t *api.Task) bool { return runs(t) && t.GetDesiredState() == api.TaskState_RUNNING }
+
+// draining reports whether a drain is moving t, or has moved it.
+func draining(t *api.Task) bool {
+	move, ok := model.MoveOf(t)
+	return ok && move.Target == ""
+}
+
+// noticeDrain queues the moves of a service if its task t is on a drained node and is not moving yet.
+func (p *planner) noticeDrain(t *api.Task) {
+	if drained(p.nodeOf(t)) && !draining(t) && p.serving(t) {
+		p.out.Again(key{aspect: aspectMove, id: t.GetServiceId()})
+	}
+}
+
+// moveKeys marks the services whose moves a change of one of service's tasks can unblock.
+func (o *orchestrator) moveKeys(service string, prev, cur *api.Task, dirty func(key)) {
+	if o.view.moving[service] > 0 || model.Moving(prev) {
+		dirty(key{aspect: aspectMove, id: service})
+	}
+	if len(o.view.moving) > 0 && prev != nil && !ended(prev) && (cur == nil || ended(cur)) {
+		for _, id := range o.view.movingServices() {
+			if o.view.global[id] { // it waits for the other tasks of its node
+				dirty(key{aspect: aspectMove, id: id})
+			}
+		}
+	}
+}
+
+// replacesDraining reports whether t displaced one of tasks that had to leave its node anyway.
+func replacesDraining(t *api.Task, tasks []*api.Task) bool {
+	id := model.Replaces(t)
+	return id != "" && slices.ContainsFunc(tasks, func(o *api.Task) bool { return o.GetId() == id && draining(o) })
+}

@@ -1,0 +1,152 @@
+package orchestrator
+
+import (
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/pair"
+	"skep/loop"
+	"skep/model"
+	"skep/store"
+)
+
+// MoveReporter describes the moves in one snapshot by the rules that the orchestrator acts on.
+type MoveReporter struct {
+	p        *planner
+	services map[string]*disruption
+}
+
+// NewMoveReporter returns a reporter for snapshot s at time now.
+func NewMoveReporter(s *store.Snapshot, now time.Time) *MoveReporter {
+	o := &orchestrator{view: &view{global: map[string]bool{}}}
+	return &MoveReporter{p: &planner{orchestrator: o, env: &loop.Env{Now: now}, s: s}, services: map[string]*disruption{}}
+}
+
+// On returns the progress of t in leaving its node, or nil if no drain or rebalance concerns t.
+func (r *MoveReporter) On(t *api.Task) *skep.TaskMove {
+	p := r.p
+	svc, ok := p.s.Services.Get(t.GetServiceId())
+	node := p.nodeOf(t)
+	move, marked := model.MoveOf(t)
+	cancelled := t.GetAnnotations().GetLabels()[model.MoveCancelledLabel]
+	evicted := drained(node) && t.GetServiceId() != "" && !p.stopped(t)
+	if !evicted && (!ok || !marked && cancelled == "") {
+		return nil
+	}
+	p.view.setMode(t.GetServiceId(), svc)
+	report := DescribeMove(p.s, t, move.Target)
+	if !move.Deadline.IsZero() {
+		report.Deadline = timestamppb.New(move.Deadline)
+	}
+	switch {
+	case !evicted && !marked:
+		report.State, report.Reason = skep.TaskMove_CANCELLED, cancelled
+	case wanted(t) && !p.stopped(t):
+		report.State, report.Reason = r.pending(svc, t)
+	case !p.stopped(t):
+		report.State, report.Reason = skep.TaskMove_MOVING, "it is stopping"
+	default:
+		report.State, report.Reason = r.outcome(t, move)
+	}
+	return report
+}
+
+// DescribeMove returns a TaskMove that names t, its node and the target node, which may be "".
+func DescribeMove(s *store.Snapshot, t *api.Task, target string) *skep.TaskMove {
+	p := &planner{s: s}
+	svc, _ := s.Services.Get(t.GetServiceId())
+	return &skep.TaskMove{
+		TaskId: t.GetId(), ServiceId: t.GetServiceId(), Name: slotName(svc, t),
+		NodeId: pair.PublicID(s.Nodes.Get, t.GetNodeId()), Hostname: p.nodeName(t.GetNodeId()),
+		TargetNodeId: pair.PublicID(s.Nodes.Get, target), TargetHostname: p.nodeName(target),
+	}
+}
+
+// pending describes a task that has not been stopped yet.
+func (r *MoveReporter) pending(svc *api.Service, t *api.Task) (skep.TaskMove_State, string) {
+	d, known := r.services[t.GetServiceId()]
+	if !known {
+		d = r.p.survey(svc)
+		r.services[t.GetServiceId()] = d
+	}
+	i, found := slices.BinarySearchFunc(d.departures, r.p.view.slotOf(t), func(m departure, at slotID) int { return m.slot.compare(at) })
+	if !found || svc == nil {
+		return skep.TaskMove_MOVING, "it is about to be stopped"
+	}
+	switch step := r.p.decide(d, d.departures[i]); {
+	case step.action != actionWait:
+		return skep.TaskMove_WAITING, "it is next in line"
+	case step.blocked:
+		return skep.TaskMove_BLOCKED, step.reason
+	case d.departures[i].next != nil:
+		return skep.TaskMove_MOVING, step.reason
+	default:
+		return skep.TaskMove_WAITING, step.reason
+	}
+}
+
+// outcome describes a task that has stopped, by the task that followed it.
+func (r *MoveReporter) outcome(t *api.Task, move model.Move) (skep.TaskMove_State, string) {
+	at := r.p.view.slotOf(t)
+	tasks := r.p.slotTasks(key{id: t.GetServiceId(), slot: at})
+	last := lastOccupant(tasks)
+	switch {
+	case at.node != "", last == nil, slices.ContainsFunc(tasks, r.p.serving):
+		return skep.TaskMove_DONE, model.WhyStopped(t)
+	case !wanted(last):
+		return skep.TaskMove_UNREPLACED, "the restart policy allows no replacement"
+	}
+	if before := lastOccupant(without(tasks, last)); before != t && model.EndedByItself(before) {
+		return skep.TaskMove_UNREPLACED, "its replacement exited: " + exitText(before)
+	}
+	step := r.p.awaitReplacement(last)
+	if step.blocked || !move.Deadline.After(r.p.env.Now) {
+		return skep.TaskMove_UNREPLACED, step.reason
+	}
+	return skep.TaskMove_MOVING, step.reason
+}
+
+// Immovable returns why a rebalance must leave the tasks of a replicated service where they are, or "".
+// localData allows moving tasks away from the data that they keep on their nodes.
+func (r *MoveReporter) Immovable(svc *api.Service, localData bool) string {
+	p, replicas := r.p, svc.GetSpec().GetReplicated().GetReplicas()
+	if model.Updating(svc) || model.UpdatePaused(svc) {
+		return "its update has not finished"
+	}
+	for t := range p.s.TasksOf(svc.GetId()) {
+		switch {
+		case !wanted(t):
+		case model.Moving(t), drained(p.nodeOf(t)):
+			return "its tasks are being moved already"
+		case !p.serving(t):
+			return "not all of its tasks are running"
+		case !shouldReplace(svc, t, nil):
+			return "its restart condition is none"
+		case p.irreplaceable(t):
+			return "its tasks hold a cluster volume or static address that a replacement cannot get until they stop"
+		case !p.startsFirst(svc, t) && replicas <= model.MinAvailable(svc, replicas):
+			return "it is stop-first, and " + model.MinAvailableLabel + " lets no replica stop"
+		}
+	}
+	if localData {
+		return ""
+	}
+	return localMount(svc.GetSpec().GetTask())
+}
+
+// localMount describes the first mount of spec whose data would stay behind on the node, or returns "".
+func localMount(spec *api.TaskSpec) string {
+	for _, m := range spec.GetContainer().GetMounts() {
+		switch driver := m.GetVolumeOptions().GetDriverConfig().GetName(); {
+		case m.GetType() == api.Mount_VOLUME && (driver == "" || driver == "local"):
+			return "it has a local volume at " + m.GetTarget()
+		case m.GetType() == api.Mount_BIND && !m.GetReadonly():
+			return "it has a writable bind mount at " + m.GetTarget()
+		}
+	}
+	return ""
+}
