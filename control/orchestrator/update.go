@@ -131,7 +131,7 @@ func (p *planner) replace(svc *api.Service, at slotID, r *rollout) {
 		case !wanted(t):
 		case ended(t):
 			p.stop(t, "")
-		case startFirst && runs(t) && !model.Disconnected(t):
+		case startFirst && runs(t) && !lost(p.nodeOf(t)):
 			p.setOutgoing(t, true)
 		default:
 			p.stop(t, reason)
