@@ -118,7 +118,7 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 	o.moveKeys(service, prev, cur, dirty) // first, so that moves precede the next step of an update
 	if r := o.rollouts[service]; r != nil {
 		r.stale[o.view.slotOf(t)] = true
-		if prev == nil || unplaceable(prev) != unplaceable(cur) {
+		if prev == nil || unplaceable(prev) != unplaceable(cur) || prev.GetAnnotations() != cur.GetAnnotations() {
 			dirty(key{aspect: aspectUpdate, id: service})
 		}
 	}
