@@ -37,9 +37,10 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// runApart re-executes the tests in a temporary network namespace.
+// runApart re-executes the tests in a temporary network namespace. It also restores SIGINT, which a
+// shell ignores in background jobs, and with which scripts stop their programs.
 func runApart() int {
-	c := exec.Command("unshare", append([]string{"--net", "--", must(os.Executable())}, os.Args[1:]...)...)
+	c := exec.Command("env", append([]string{"--default-signal=INT", "unshare", "--net", "--", must(os.Executable())}, os.Args[1:]...)...)
 	c.Env = append(os.Environ(), apart+"=1")
 	c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
