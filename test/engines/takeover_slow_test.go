@@ -213,3 +213,41 @@ func TestTakeoverWayOut(t *testing.T) {
 	h.startSwarmd() // a swarmd that does return stays out
 	h.awaitExit()
 }
+
+// A worker is down during finish. It learned Skep's address in the trial, so it returns.
+func TestTakeoverWorkerDown(t *testing.T) {
+	s := newTakeoverSwarm(t, 1, 1)
+	manager, worker := s.first, s.last
+	s.startTrial()
+	worker.until("cat "+worker.dir+"/data/swarm/state.json", ":4242")
+	if err := worker.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	manager.until("docker node ls", "engine2 +Down")
+	s.follow(manager, "Finish", "nodes are down.*engine2", "Skep manages the swarm")
+	if err := errors.Join(worker.Start(), worker.Await()); err != nil {
+		t.Fatal(err)
+	}
+	manager.until(viaSkep+" node ls", "engine2 +Ready")
+	s.awaitServices(viaSkep)
+}
+
+// A backup from the trial is restored as docs/operations.md describes.
+func TestTakeoverTrialBackup(t *testing.T) {
+	s := newTakeoverSwarm(t, 1, 1)
+	manager, worker := s.first, s.last
+	s.startTrial()
+	worker.until("cat "+worker.dir+"/data/swarm/state.json", ":4242")
+	oldNode := manager.run("docker info -f '{{.Swarm.NodeID}}'")
+	manager.run("cd; swarmctl cluster backup backup >key")
+	manager.killSwarmd()
+	manager.run("cd; docker swarm leave --force; rm -r /var/lib/swarmd; swarmd restore backup --key-file key")
+	manager.startSwarmd()
+	manager.until(viaSkep+" node ls", `engine1 +Ready +Drain +Leader +\d`, "engine2 +Ready")
+	manager.run(viaSkep + " node rm --force " + oldNode)
+	manager.run(viaSkep + " node update --availability active --label-add disk=ssd engine1")
+	s.awaitServices(viaSkep)
+	if got := worker.run(listContainers); got != s.containers[worker] {
+		t.Errorf("the worker's containers:\n%s\nwant:\n%s", got, s.containers[worker])
+	}
+}

@@ -53,7 +53,7 @@ func newTakeoverSwarm(t *testing.T, managers, workers int, bins ...string) *take
 		h.run("docker swarm join --token " + s.first.run("docker swarm join-token -q "+role) + " " + s.first.Addr)
 	}
 	s.first.run("docker node update --label-add disk=ssd engine1; printf 'correct horse' | docker secret create password -")
-	s.deploy(viaDocker, "shop")
+	s.first.deploy(viaDocker, "shop")
 	s.first.run("docker service create -d --no-resolve-image --name job --mode replicated-job " + image + " exit 0")
 	s.awaitServices(viaDocker)
 	s.last.until("docker exec $(docker ps -qf name=shop_web) /peer resolve web | wc -l", fmt.Sprintf("^%d$", len(s.hosts)))
@@ -67,9 +67,9 @@ func newTakeoverSwarm(t *testing.T, managers, workers int, bins ...string) *take
 }
 
 // deploy deploys the stack of the given name from testdata/takeover.
-func (s *takeoverSwarm) deploy(docker, name string) {
-	s.t.Helper()
-	s.first.run(docker + " stack deploy --resolve-image never -c " + must(filepath.Abs("testdata/takeover/"+name+".yml")) + " " + name)
+func (h *shellHost) deploy(docker, name string) {
+	h.t.Helper()
+	h.run(docker + " stack deploy --resolve-image never -c " + must(filepath.Abs("testdata/takeover/"+name+".yml")) + " " + name)
 }
 
 func (s *takeoverSwarm) awaitServices(docker string) {
@@ -175,8 +175,8 @@ func (s *takeoverSwarm) roundTrip() {
 	s.verify(viaSkep)
 
 	written := h.writeDuring(func() { s.finish(h) })
-	s.deploy(viaSkep, "shop")
-	s.deploy(viaSkep, "extra")
+	h.deploy(viaSkep, "shop")
+	h.deploy(viaSkep, "extra")
 	h.until(viaSkep+" stack ps extra", "Pending")
 	extraTask := h.run(viaSkep + " stack ps -q extra")
 	h.run(viaSkep + " service create -d --no-resolve-image --name late --replicas 0 --secret password " + image)
@@ -186,9 +186,10 @@ func (s *takeoverSwarm) roundTrip() {
 	s.verify(viaSkep)
 	proxyTasks(viaSkep, 2)
 
-	s.revert(s.managers[len(s.managers)-1])
-	s.deploy(viaDocker, "shop")
-	s.deploy(viaDocker, "extra")
+	leader := s.managers[len(s.managers)-1]
+	s.revert(leader)
+	h.deploy(viaDocker, "shop")
+	leader.deploy(viaDocker, "extra") // an older manager would drop fields that the leader has stored
 	h.run("docker stack ps -q -f _up-to-date=true -f desired-state=running extra", `\A`+extraTask+`\z`)
 	h.startSwarmd() // the leftover flag starts no second takeover
 	h.awaitExit()

@@ -5,7 +5,7 @@ services:
     image: localhost:1/peer:1
     secrets: [password]
     healthcheck: {test: [CMD, /peer, exit, "0"], interval: 2s}
-    volumes: ["data:/data", "/tmp:/host:ro", {type: tmpfs, target: /tmp, tmpfs: {size: 1000000}}]
+    volumes: ["data:/data", "/tmp:/host:ro"]
     dns: [192.0.2.53]
     ulimits: {nofile: 1000}
     deploy:
