@@ -11,6 +11,17 @@ func NewLocal(cfg Config) *Store {
 	return s
 }
 
+// NewFork is like NewLocal, but starts from a snapshot of another store. Writes to the
+// fork do not affect that store.
+func NewFork(from *Snapshot, cfg Config) *Store {
+	s := New(cfg)
+	s.committed.Store(from)
+	s.applied = from.version
+	s.SetLog(&memoryLog{store: s, index: from.version})
+	s.Lead(1)
+	return s
+}
+
 type memoryLog struct {
 	mu    sync.Mutex
 	store *Store
