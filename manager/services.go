@@ -19,6 +19,7 @@ import (
 	"skep/control/scheduler"
 	"skep/gossip"
 	"skep/internal/pairserver"
+	"skep/internal/stack"
 	"skep/internal/takeover"
 	"skep/internal/uitoken"
 	"skep/loop"
@@ -33,6 +34,7 @@ import (
 	"skep/rpc/recovery"
 	"skep/rpc/resourceapi"
 	"skep/rpc/watchapi"
+	"skep/store"
 	"skep/template"
 )
 
@@ -121,6 +123,10 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	api.RegisterControlServer(r, s.control)
 	skep.RegisterRolloutServer(r, s.control.Rollout())
 	skep.RegisterMaintenanceServer(r, s.control.Maintenance())
+	skep.RegisterStacksServer(r, &stack.Server{
+		Store: m.store, Now: m.cfg.Now, Screen: m.Screen,
+		Control: func(over *store.Store) api.ControlServer { return s.control.WithStore(over) },
+	})
 	api.RegisterWatchServer(r, s.watch)
 	s.ca.Register(r)
 	api.RegisterDispatcherServer(r, s.dispatcher)

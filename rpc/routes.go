@@ -35,6 +35,7 @@ func routeOf(fullMethod string) Route {
 		skep.Insight_ExplainService_FullMethodName,
 		skep.Maintenance_ListMoves_FullMethodName,
 		skep.ServiceInsight_Convergence_FullMethodName,
+		skep.Stacks_Plan_FullMethodName,
 		skep.Insight_Addresses_FullMethodName:
 		return Read
 	case api.Control_UpdateNode_FullMethodName,
@@ -76,6 +77,7 @@ func routeOf(fullMethod string) Route {
 		skep.Maintenance_PruneNodes_FullMethodName,
 		skep.Rollout_Pause_FullMethodName,
 		skep.Rollout_Resume_FullMethodName,
+		skep.Stacks_Apply_FullMethodName,
 		api.Dispatcher_Session_FullMethodName,
 		api.Dispatcher_Heartbeat_FullMethodName,
 		api.Dispatcher_UpdateTaskStatus_FullMethodName,

@@ -57,6 +57,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterRecoveryServer(r, skep.UnimplementedRecoveryServer{})
 	skep.RegisterRolloutServer(r, skep.UnimplementedRolloutServer{})
 	skep.RegisterMaintenanceServer(r, skep.UnimplementedMaintenanceServer{})
+	skep.RegisterStacksServer(r, skep.UnimplementedStacksServer{})
 	skep.RegisterPairingServer(r, skep.UnimplementedPairingServer{})
 }
 

@@ -195,7 +195,9 @@ type ServiceConvergence struct {
 	// When the newest up-to-date task was reported running.
 	RunningSince *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=running_since,json=runningSince,proto3" json:"running_since,omitempty"`
 	// The latest update, from the same snapshot as the counts.
-	Update        *api.UpdateStatus `protobuf:"bytes,10,opt,name=update,proto3" json:"update,omitempty"`
+	Update *api.UpdateStatus `protobuf:"bytes,10,opt,name=update,proto3" json:"update,omitempty"`
+	// Slots that are not up to date yet, but whose new task is starting or awaits its health check.
+	Starting      uint64 `protobuf:"varint,11,opt,name=starting,proto3" json:"starting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -300,6 +302,13 @@ func (x *ServiceConvergence) GetUpdate() *api.UpdateStatus {
 	return nil
 }
 
+func (x *ServiceConvergence) GetStarting() uint64 {
+	if x != nil {
+		return x.Starting
+	}
+	return 0
+}
+
 var File_api_skep_convergence_proto protoreflect.FileDescriptor
 
 const file_api_skep_convergence_proto_rawDesc = "" +
@@ -312,7 +321,7 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\bservices\x18\x01 \x03(\v2*.skep.v1.ConvergenceResponse.ServicesEntryR\bservices\x1aX\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xe0\x03\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xfc\x03\n" +
 	"\x12ServiceConvergence\x127\n" +
 	"\x05state\x18\x01 \x01(\x0e2!.skep.v1.ServiceConvergence.StateR\x05state\x12\x18\n" +
 	"\adesired\x18\x02 \x01(\x04R\adesired\x12\x18\n" +
@@ -325,7 +334,8 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\x0efailed_task_id\x18\b \x01(\tR\ffailedTaskId\x12?\n" +
 	"\rrunning_since\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\frunningSince\x128\n" +
 	"\x06update\x18\n" +
-	" \x01(\v2 .docker.swarmkit.v1.UpdateStatusR\x06update\"M\n" +
+	" \x01(\v2 .docker.swarmkit.v1.UpdateStatusR\x06update\x12\x1a\n" +
+	"\bstarting\x18\v \x01(\x04R\bstarting\"M\n" +
 	"\x05State\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\r\n" +
 	"\tCONVERGED\x10\x01\x12\x0f\n" +

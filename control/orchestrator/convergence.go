@@ -125,13 +125,14 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 		c.Completed++
 		return
 	}
-	running, upToDate := false, false
+	running, upToDate, starting := false, false, false
 	for _, t := range tasks {
 		serving, outdated := c.serving(t), wanted(t) && c.outdated(t)
 		running, c.excess = running || serving, c.excess || outdated
 		if model.UpdatePaused(c.svc) && model.EndedByItself(t) && !c.outdated(t) {
 			c.noteProblem(t) // it explains the pause even if the slot runs again
 		}
+		starting = starting || wanted(t) && !outdated && t.GetStatus().GetState() == api.TaskState_STARTING
 		if serving && !outdated {
 			upToDate = true
 			if at := t.GetStatus().GetAppliedAt(); at.AsTime().After(c.RunningSince.AsTime()) {
@@ -146,6 +147,7 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 	if upToDate {
 		c.UpToDate++
 	} else if len(tasks) > 0 && !leaves {
+		c.Starting += uint64(boolToInt(starting))
 		c.diagnose(tasks, running)
 	}
 }

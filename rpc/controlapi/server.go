@@ -103,6 +103,13 @@ func New(cfg Config) *Server {
 	return s
 }
 
+// WithStore returns a server with the same rules over another store, for dry runs.
+func (s *Server) WithStore(other *store.Store) *Server {
+	copied := *s
+	copied.store = other
+	return &copied
+}
+
 // find returns the object with the given ID, or an error for the client.
 func find[T store.Object](s *store.Snapshot, id string) (T, error) {
 	var zero T

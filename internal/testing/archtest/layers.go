@@ -65,6 +65,7 @@ var layers = map[string]int{
 	"internal/dockerapi":   7,
 	"internal/localengine": 7,
 	"internal/pairserver":  7,
+	"internal/stack":       7,
 	"internal/takeover":    7,
 	"rpc/caserver":         7,
 	"rpc/controlapi":       7,

@@ -47,6 +47,8 @@ type Machine struct {
 	Output []string
 	// MaxFiles is the open file limit at the next start. Zero means that of the test process.
 	MaxFiles int
+	// Script, if set, replaces Stopping and Output. Set it before the machine gets tasks.
+	Script func(*api.Task) fake.Script
 	// Config is used at the next start, which overrides Machine, Now and Log.
 	Config node.Config
 
@@ -104,6 +106,9 @@ func (m *Machine) newExecutor() *fake.Executor {
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			m.started[t.GetId()]++
+			if m.Script != nil {
+				return m.Script(t)
+			}
 			return fake.Script{Stopping: m.Stopping, Output: append([]string{"started on " + m.Name}, m.Output...)}
 		},
 	})

@@ -1,0 +1,168 @@
+package stack
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+	"skep/store"
+)
+
+// deployment writes a stack to a store.
+type deployment struct {
+	*request
+	store   *store.Store
+	control api.ControlServer
+	screen  func(proto.Message) error
+
+	// matching holds the versions of each declared secret and config that have the requested
+	// content, oldest first.
+	matching map[objectKey][]file
+	changes  []*skep.StackChange
+}
+
+func (s *Server) newDeployment(r *request, over *store.Store) *deployment {
+	return &deployment{request: r, store: over, control: s.Control(over), screen: s.Screen, matching: map[objectKey][]file{}}
+}
+
+// objectError is an error that concerns one object.
+type objectError struct {
+	objectKey
+	err error
+}
+
+func (e *objectError) Error() string { return fmt.Sprintf("%s %.80s: %v", e.kind, e.name, e.err) }
+func (e *objectError) Unwrap() error { return e.err }
+
+func errorOf(kind store.Kind, name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &objectError{objectKey{kind, name}, err}
+}
+
+// record adds a change to the result and returns it.
+func (d *deployment) record(kind store.Kind, name string, action skep.StackChange_Action) *skep.StackChange {
+	change := &skep.StackChange{Kind: kind.String(), Name: name, Action: action}
+	d.changes = append(d.changes, change)
+	return change
+}
+
+func (d *deployment) apply(ctx context.Context) (*skep.ApplyStackResponse, error) {
+	selected := map[string]bool{}
+	for _, name := range d.options.Services {
+		selected[name] = true
+	}
+	if err := d.checkRevisions(selected); err != nil {
+		return nil, err
+	}
+	if err := d.prepare(ctx, func(err error) error { return err }); err != nil {
+		return nil, err
+	}
+	response := &skep.ApplyStackResponse{}
+	for _, s := range d.services {
+		if name := s.Spec.Annotations.Name; selected[name] {
+			written, _, err := d.service(ctx, s.Spec)
+			if err != nil {
+				return nil, errorOf(store.KindService, name, err)
+			}
+			response.Services = append(response.Services, written)
+		}
+	}
+	if d.options.Collect {
+		if err := d.collect(ctx); err != nil {
+			return nil, err
+		}
+	}
+	response.Changes = d.changes
+	return response, nil
+}
+
+// prepare does everything that precedes the services. It passes the outcome for each object to
+// handle, and stops if that returns an error.
+func (d *deployment) prepare(ctx context.Context, handle func(error) error) error {
+	// As in Docker, pruning comes first, so that a renamed service can keep its ports.
+	for _, s := range d.prunable() {
+		name := s.GetSpec().GetAnnotations().GetName()
+		_, err := d.control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: s.Id})
+		if err := handle(errorOf(store.KindService, name, ignoreNotFound(err))); err != nil {
+			return err
+		}
+		d.record(store.KindService, name, skep.StackChange_REMOVE)
+	}
+	for _, spec := range d.networks {
+		if err := handle(errorOf(store.KindNetwork, spec.Annotations.Name, d.network(ctx, spec))); err != nil {
+			return err
+		}
+	}
+	stored := versionsIn(d.store.Read())
+	for _, f := range d.files {
+		if err := handle(errorOf(f.kind, f.name(), d.file(ctx, f, stored[f.key()]))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *deployment) prunable() []*api.Service {
+	if !d.options.Prune {
+		return nil
+	}
+	var found []*api.Service
+	for s := range d.store.Read().Services.All() {
+		if a := s.GetSpec().GetAnnotations(); d.owns(a) && !d.declared[objectKey{store.KindService, a.GetName()}] {
+			found = append(found, s)
+		}
+	}
+	slices.SortFunc(found, func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) })
+	return found
+}
+
+// network creates a network unless it exists. Networks cannot be updated.
+func (d *deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
+	name := spec.Annotations.Name
+	old, exists := d.store.Read().Networks.Named(name)
+	if !exists {
+		if _, err := d.control.CreateNetwork(ctx, &api.CreateNetworkRequest{Spec: spec}); err != nil {
+			return raced(err)
+		}
+		d.record(store.KindNetwork, name, skep.StackChange_CREATE).Warnings = model.NetworkWarnings(spec)
+		return nil
+	}
+	if !d.owns(old.GetSpec().GetAnnotations()) {
+		return model.Errorf(model.Exists, "it already exists outside this stack; declare it as external, or choose another name")
+	}
+	if err := model.CheckNetwork(spec); err != nil {
+		return err
+	}
+	change := d.record(store.KindNetwork, name, skep.StackChange_NONE)
+	var paths []string
+	for _, f := range diff(networkFields(old.GetSpec()), networkFields(spec)) {
+		paths = append(paths, f.Path)
+	}
+	if len(paths) > 0 {
+		change.Warnings = []string{fmt.Sprintf("the change to %s is ignored: a network cannot be updated; rename it, or remove the stack first", strings.Join(paths, ", "))}
+	}
+	return nil
+}
+
+// raced turns the error of creating an object that did not exist a moment ago into a conflict.
+func raced(err error) error {
+	if model.KindOf(err) == model.Exists {
+		return model.Errorf(model.Conflict, "%w", err)
+	}
+	return err
+}
+
+func ignoreNotFound(err error) error {
+	if model.KindOf(err) == model.NotFound {
+		return nil
+	}
+	return err
+}

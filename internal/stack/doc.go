@@ -1,0 +1,17 @@
+// Package stack implements the Stacks service, which plans and applies stacks.
+//
+// Both methods run the same deployment through the Control service, so its validation is the only
+// one. Apply runs it on the cluster's store. Plan runs it on a fork of that store, together with
+// the orchestrator, allocator and scheduler, and with agents on which every task starts.
+//
+// # Guarantees
+//
+//   - An object that already matches the request is not written. A service therefore keeps its
+//     rollback target, and a completed job does not run again.
+//   - A task template with no differing field keeps its stored encoding, and so its tasks.
+//   - Changed content of a secret or config creates a version with the next number. Content is
+//     compared here and never hashed into a name, label or response.
+//   - A version is collected only if no current spec, previous spec or wanted task uses it.
+//
+// The service keeps no state. The client orders the services and waits for them.
+package stack

@@ -1,0 +1,253 @@
+package stack
+
+import (
+	"cmp"
+	"context"
+	"crypto/subtle"
+	"iter"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+	"skep/store"
+)
+
+// versionOfLabel marks the second and later versions of a secret or config. It holds the name of
+// the first, which is the name that Docker uses.
+const versionOfLabel = "skep.stack.version-of"
+
+// file is a secret or a config. A requested one has no ID.
+type file struct {
+	kind               store.Kind
+	id                 string
+	meta               *api.Meta
+	annotations        *api.Annotations
+	data               []byte
+	templating, driver *api.Driver
+}
+
+func secretFile(s *api.SecretSpec) file {
+	return file{kind: store.KindSecret, annotations: s.GetAnnotations(), data: s.GetData(), templating: s.GetTemplating(), driver: s.GetDriver()}
+}
+
+func configFile(c *api.ConfigSpec) file {
+	return file{kind: store.KindConfig, annotations: c.GetAnnotations(), data: c.GetData(), templating: c.GetTemplating()}
+}
+
+func (f file) stored(o store.Object) file {
+	f.id, f.meta = o.GetId(), o.GetMeta()
+	return f
+}
+
+func (f file) secretSpec() *api.SecretSpec {
+	return &api.SecretSpec{Annotations: f.annotations, Data: f.data, Templating: f.templating, Driver: f.driver}
+}
+
+func (f file) configSpec() *api.ConfigSpec {
+	return &api.ConfigSpec{Annotations: f.annotations, Data: f.data, Templating: f.templating}
+}
+
+func (f file) name() string { return f.annotations.GetName() }
+
+// key returns the name that all versions of f share.
+func (f file) key() objectKey {
+	return objectKey{f.kind, cmp.Or(f.annotations.GetLabels()[versionOfLabel], f.name())}
+}
+
+// number returns the version number, starting at 1.
+func (f file) number() int {
+	if f.name() == f.key().name {
+		return 1
+	}
+	n, _ := strconv.ParseUint(f.name()[strings.LastIndex(f.name(), "v")+1:], 10, 30) // 0 if labelled by hand
+	return int(n)
+}
+
+// asVersion returns f under the name of one of its versions.
+func (f file) asVersion(name string) file {
+	if first := f.name(); name != first {
+		f.annotations = &api.Annotations{Name: name, Labels: maps.Clone(f.annotations.GetLabels())}
+		f.annotations.Labels[versionOfLabel] = first
+	}
+	return f
+}
+
+func (f file) sameContent(other file) bool {
+	return subtle.ConstantTimeCompare(f.data, other.data) == 1 && proto.Equal(f.templating, other.templating) && proto.Equal(f.driver, other.driver)
+}
+
+// versionsIn groups the secrets and configs of a snapshot by key, oldest version first.
+func versionsIn(s *store.Snapshot) map[objectKey][]file {
+	versions := map[objectKey][]file{}
+	add := func(f file) { versions[f.key()] = append(versions[f.key()], f) }
+	for o := range s.Secrets.All() {
+		if !o.GetInternal() {
+			add(secretFile(o.GetSpec()).stored(o))
+		}
+	}
+	for o := range s.Configs.All() {
+		add(configFile(o.GetSpec()).stored(o))
+	}
+	for _, files := range versions {
+		slices.SortFunc(files, func(a, b file) int { return cmp.Compare(a.number(), b.number()) })
+	}
+	return versions
+}
+
+// file makes sure that a version with the requested content exists.
+func (d *deployment) file(ctx context.Context, want file, versions []file) error {
+	if want.key().name != want.name() {
+		return model.Errorf(model.Invalid, "the label %s is reserved; remove it", versionOfLabel)
+	}
+	var matching []file
+	for _, v := range versions {
+		if v.sameContent(want) {
+			matching = append(matching, v)
+		}
+	}
+	if len(matching) == 0 {
+		return d.createVersion(ctx, want, versions)
+	}
+	d.matching[want.key()] = matching
+	newest := matching[len(matching)-1]
+	want = want.asVersion(newest.name())
+	fields := diff(labelFields(newest.annotations), labelFields(want.annotations))
+	if len(fields) == 0 {
+		d.record(want.kind, want.key().name, skep.StackChange_NONE)
+		return nil
+	}
+	var err error
+	if want.kind == store.KindSecret {
+		_, err = d.control.UpdateSecret(ctx, &api.UpdateSecretRequest{SecretId: newest.id, SecretVersion: newest.meta.GetVersion(), Spec: want.secretSpec()})
+	} else {
+		_, err = d.control.UpdateConfig(ctx, &api.UpdateConfigRequest{ConfigId: newest.id, ConfigVersion: newest.meta.GetVersion(), Spec: want.configSpec()})
+	}
+	d.record(want.kind, want.key().name, skep.StackChange_UPDATE).Fields = fields
+	return err
+}
+
+func (d *deployment) createVersion(ctx context.Context, want file, versions []file) error {
+	if slices.ContainsFunc(versions, func(v file) bool { return !d.owns(v.annotations) }) {
+		return model.Errorf(model.Exists, "it already exists outside this stack, with other content; declare it as external, or choose another name")
+	}
+	key := want.key()
+	if len(versions) > 0 {
+		want = want.asVersion(d.freeName(key, versions[len(versions)-1].number()+1))
+	}
+	var warnings []string
+	if want.kind == store.KindSecret {
+		r, err := d.control.CreateSecret(ctx, &api.CreateSecretRequest{Spec: want.secretSpec()})
+		if err != nil {
+			return raced(err)
+		}
+		want, warnings = want.stored(r.Secret), model.SecretWarnings(want.secretSpec())
+	} else {
+		r, err := d.control.CreateConfig(ctx, &api.CreateConfigRequest{Spec: want.configSpec()})
+		if err != nil {
+			return raced(err)
+		}
+		want = want.stored(r.Config)
+	}
+	d.matching[key] = []file{want}
+	change := d.record(key.kind, key.name, skep.StackChange_CREATE)
+	change.Warnings = warnings
+	if len(versions) > 0 {
+		change.Action, change.Version = skep.StackChange_UPDATE, want.name()
+	}
+	return nil
+}
+
+// freeName returns the name for a version with at least the given number: "NAME.v2".
+func (d *deployment) freeName(key objectKey, number int) string {
+	const maxName = 64
+	for ; ; number++ {
+		suffix := ".v" + strconv.Itoa(number)
+		name := key.name[:min(len(key.name), maxName-len(suffix))] + suffix
+		if _, taken := fileNamed(d.store.Read(), objectKey{key.kind, name}); !taken && !d.declared[objectKey{key.kind, name}] {
+			return name
+		}
+	}
+}
+
+func fileNamed(s *store.Snapshot, key objectKey) (file, bool) {
+	if key.kind == store.KindSecret {
+		o, ok := s.Secrets.Named(key.name)
+		return secretFile(o.GetSpec()).stored(o), ok
+	}
+	o, ok := s.Configs.Named(key.name)
+	return configFile(o.GetSpec()).stored(o), ok
+}
+
+// collect removes the stack's superseded versions that nothing uses. As in Docker, a secret or
+// config that merely left the stack file stays.
+func (d *deployment) collect(ctx context.Context) error {
+	s := d.store.Read()
+	var superseded []file
+	for key, versions := range versionsIn(s) {
+		for _, v := range versions {
+			current := slices.ContainsFunc(d.matching[key], func(m file) bool { return m.id == v.id })
+			if d.owns(v.annotations) && !current && (d.declared[key] || v.name() != key.name) {
+				superseded = append(superseded, v)
+			}
+		}
+	}
+	if len(superseded) == 0 {
+		return nil
+	}
+	slices.SortFunc(superseded, func(a, b file) int { return cmp.Or(cmp.Compare(a.kind, b.kind), strings.Compare(a.name(), b.name())) })
+	used := usedFiles(s)
+	for _, v := range superseded {
+		if used[v.id] {
+			continue
+		}
+		var err error
+		if v.kind == store.KindSecret {
+			_, err = d.control.RemoveSecret(ctx, &api.RemoveSecretRequest{SecretId: v.id})
+		} else {
+			_, err = d.control.RemoveConfig(ctx, &api.RemoveConfigRequest{ConfigId: v.id})
+		}
+		switch kind := model.KindOf(err); {
+		case err == nil:
+			d.record(v.kind, v.name(), skep.StackChange_COLLECT)
+		case kind == model.NotFound, kind == model.Invalid, kind == model.Precondition: // removed or used since the snapshot, or used by a volume
+		default:
+			return errorOf(v.kind, v.name(), err)
+		}
+	}
+	return nil
+}
+
+// usedFiles returns the IDs of the secrets and configs in current specs, previous specs and wanted tasks.
+func usedFiles(s *store.Snapshot) map[string]bool {
+	specs := map[*api.TaskSpec]bool{}
+	for v := range s.Services.All() {
+		specs[v.GetSpec().GetTask()], specs[v.GetPreviousSpec().GetTask()] = true, true
+	}
+	for t := range s.Tasks.All() {
+		if live(t) {
+			specs[t.GetSpec()] = true
+		}
+	}
+	used := map[string]bool{}
+	for spec := range specs {
+		maps.Insert(used, fileIDs(spec))
+	}
+	return used
+}
+
+// fileIDs yields the IDs of the secrets and configs of a task, as the entries of a set.
+func fileIDs(spec *api.TaskSpec) iter.Seq2[string, bool] {
+	return func(yield func(string, bool) bool) {
+		for _, r := range slices.AppendSeq(slices.Collect(model.SecretsOf(spec)), model.ConfigsOf(spec)) {
+			if !yield(r.ID, true) {
+				return
+			}
+		}
+	}
+}

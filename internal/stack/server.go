@@ -1,0 +1,134 @@
+package stack
+
+import (
+	"errors"
+	"io"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+	"skep/store"
+)
+
+// Limits of one stack.
+const (
+	maxObjects = 5000
+	maxBytes   = 64 << 20
+)
+
+// Server serves Stacks. Store, Control and Now are required.
+type Server struct {
+	skep.UnimplementedStacksServer
+	Store *store.Store
+	// Control returns the Control service over Store or a fork of it.
+	Control func(*store.Store) api.ControlServer
+	Now     func() time.Time
+	// Screen, if set, may refuse a service as it would refuse a request to create it.
+	Screen func(request proto.Message) error
+}
+
+// Plan reports what deploying a stack would do.
+func (s *Server) Plan(stream grpc.ClientStreamingServer[skep.StackPart, skep.StackPlan]) error {
+	r, err := receive(stream.Recv)
+	if err != nil {
+		return err
+	}
+	plan, err := s.plan(stream.Context(), r)
+	if err != nil {
+		return err
+	}
+	return stream.SendAndClose(plan)
+}
+
+// Apply writes part of a stack.
+func (s *Server) Apply(stream grpc.ClientStreamingServer[skep.StackPart, skep.ApplyStackResponse]) error {
+	r, err := receive(stream.Recv)
+	if err != nil {
+		return err
+	}
+	response, err := s.newDeployment(r, s.Store).apply(stream.Context())
+	if err != nil {
+		return err
+	}
+	return stream.SendAndClose(response)
+}
+
+// request is a received stack.
+type request struct {
+	options  *skep.StackOptions
+	networks []*api.NetworkSpec
+	files    []file
+	services []*skep.StackService
+	declared map[objectKey]bool
+}
+
+// objectKey names an object.
+type objectKey struct {
+	kind store.Kind
+	name string
+}
+
+func receive(next func() (*skep.StackPart, error)) (*request, error) {
+	first, err := next()
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	r := &request{options: first.GetOptions(), declared: map[objectKey]bool{}}
+	if r.options.GetName() == "" {
+		return nil, model.Errorf(model.Invalid, "the stack has no name: send the options first")
+	}
+	for size := 0; ; {
+		part, err := next()
+		if errors.Is(err, io.EOF) {
+			return r, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if size += proto.Size(part); size > maxBytes || len(r.declared) == maxObjects {
+			return nil, model.Errorf(model.Exhausted, "the stack is too large: the maximum is %d objects and %d MiB; split it into several stacks", maxObjects, maxBytes>>20)
+		}
+		if err := r.add(part); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (r *request) add(part *skep.StackPart) error {
+	var kind store.Kind
+	var annotations *api.Annotations
+	switch p := part.GetPart().(type) {
+	case *skep.StackPart_Network:
+		kind, annotations = store.KindNetwork, p.Network.GetAnnotations()
+		r.networks = append(r.networks, p.Network)
+	case *skep.StackPart_Secret:
+		kind, annotations = store.KindSecret, p.Secret.GetAnnotations()
+		r.files = append(r.files, secretFile(p.Secret))
+	case *skep.StackPart_Config:
+		kind, annotations = store.KindConfig, p.Config.GetAnnotations()
+		r.files = append(r.files, configFile(p.Config))
+	case *skep.StackPart_Service:
+		kind, annotations = store.KindService, p.Service.GetSpec().GetAnnotations()
+		r.services = append(r.services, p.Service)
+	default:
+		return model.Errorf(model.Invalid, "unexpected part of a stack: send a network, secret, config or service after the options")
+	}
+	key := objectKey{kind, annotations.GetName()}
+	switch {
+	case !r.owns(annotations):
+		return model.Errorf(model.Invalid, "%s %.80q does not belong to stack %.80q: set its label %s", kind, key.name, r.options.Name, model.StackLabel)
+	case r.declared[key]:
+		return model.Errorf(model.Invalid, "%s %.80q is declared twice: give each a name of its own", kind, key.name)
+	}
+	r.declared[key] = true
+	return nil
+}
+
+// owns reports whether an object with these annotations belongs to the stack.
+func (r *request) owns(a *api.Annotations) bool {
+	return a.GetLabels()[model.StackLabel] == r.options.Name
+}

@@ -1,0 +1,191 @@
+package stack
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+
+	"github.com/moby/moby/api/pkg/authconfig"
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/control/orchestrator"
+	"skep/model"
+	"skep/store"
+)
+
+// credentialsPath is the field that stands for the credentials of --with-registry-auth.
+const credentialsPath = "registry credentials"
+
+// service creates or updates a service and returns it, redacted.
+func (d *deployment) service(ctx context.Context, want *api.ServiceSpec) (*api.Service, *skep.StackChange, error) {
+	if d.screen != nil {
+		if err := d.screen(&api.CreateServiceRequest{Spec: want}); err != nil {
+			return nil, nil, err
+		}
+	}
+	// The control loops also write to a service, which makes an update fail.
+	const attempts = 10
+	for attempt := 1; ; attempt++ {
+		s := d.store.Read()
+		old, _ := s.Services.Named(want.Annotations.Name)
+		spec, change, err := d.decide(s, old, want)
+		if err != nil {
+			return nil, nil, err
+		}
+		written, err := d.write(ctx, old, spec, change.Action)
+		if model.KindOf(err) == model.Conflict && attempt < attempts {
+			continue
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		change.Revision = d.revision(written)
+		d.changes = append(d.changes, change)
+		return written, change, nil
+	}
+}
+
+func (d *deployment) write(ctx context.Context, old *api.Service, spec *api.ServiceSpec, action skep.StackChange_Action) (*api.Service, error) {
+	switch action {
+	case skep.StackChange_NONE:
+		return model.RedactService(old), nil
+	case skep.StackChange_CREATE:
+		r, err := d.control.CreateService(ctx, &api.CreateServiceRequest{Spec: spec})
+		return r.GetService(), raced(err)
+	default:
+		r, err := d.control.UpdateService(ctx, &api.UpdateServiceRequest{ServiceId: old.Id, ServiceVersion: old.GetMeta().GetVersion(), Spec: spec})
+		return r.GetService(), err
+	}
+}
+
+// decide returns the spec to write and the change that it makes. old is nil for a new service.
+func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.ServiceSpec) (*api.ServiceSpec, *skep.StackChange, error) {
+	name, spec := want.Annotations.Name, proto.CloneOf(want)
+	if old != nil && !d.owns(old.GetSpec().GetAnnotations()) {
+		return nil, nil, model.Errorf(model.Exists, "it already exists outside this stack; remove it, or choose another name")
+	}
+	if err := d.resolve(s, spec.Task, old.GetSpec().GetTask()); err != nil {
+		return nil, nil, err
+	}
+	// The comparison below must not hide an invalid spec.
+	if err := model.CheckService(spec); err != nil {
+		return nil, nil, err
+	}
+	change := &skep.StackChange{Kind: store.KindService.String(), Name: name, Action: skep.StackChange_CREATE, Warnings: model.ServiceWarnings(spec)}
+	if old != nil {
+		change.Fields = d.merge(s, old.GetSpec(), spec)
+		change.Action = actionFor(s, old, change.Fields)
+	} else {
+		change.Fields = diff(fields{}, serviceFields(s, spec))
+	}
+	if !d.options.ShowEnv {
+		hideEnvironment(change.Fields)
+	}
+	if expected, ok := d.options.Revisions[name]; ok && expected != d.revision(old) && (old == nil || len(change.Fields) > 0) {
+		return nil, nil, errModified()
+	}
+	switch change.Action {
+	case skep.StackChange_NONE:
+		change.Fields = nil
+	case skep.StackChange_RETRY:
+		if !model.Job(spec) { // any update reruns a job
+			spec.Task.ForceUpdate++
+		}
+	}
+	return spec, change, nil
+}
+
+// merge copies into spec what a deployment keeps of old, and returns the fields that still differ.
+func (d *deployment) merge(s *store.Snapshot, old, spec *api.ServiceSpec) []*skep.FieldChange {
+	spec.Task.ForceUpdate, spec.Annotations.Indices = old.GetTask().GetForceUpdate(), old.GetAnnotations().GetIndices()
+	if d.options.PreserveScale && old.GetReplicated() != nil && spec.GetReplicated() != nil {
+		spec.Mode = old.Mode
+	}
+	fields := diff(serviceFields(s, old), serviceFields(s, spec))
+	differs := func(of section) bool {
+		return slices.ContainsFunc(fields, func(f *skep.FieldChange) bool { return sectionOf(f.Path) == of })
+	}
+	credentials := spec.Task.GetContainer().GetPullOptions()
+	// Even an equivalent encoding would replace every task.
+	if placement := spec.Task.Placement; !differs(sectionTask) {
+		spec.Task, spec.Networks = proto.CloneOf(old.GetTask()), old.GetNetworks()
+		if differs(sectionPlacement) {
+			spec.Task.Placement = placement
+		}
+	}
+	if credentials != nil {
+		if before := old.GetTask().GetContainer().GetPullOptions(); sameLogin(before, credentials) {
+			credentials = before
+		} else {
+			fields = append(fields, &skep.FieldChange{Path: credentialsPath, Old: new(hidden), New: new(hidden)})
+		}
+		spec.Task.GetContainer().PullOptions = credentials
+	}
+	return fields
+}
+
+// sameLogin compares credentials, which each client encodes in its own way.
+func sameLogin(a, b *api.ContainerSpec_PullOptions) bool {
+	x, errX := authconfig.Decode(a.GetRegistryAuth())
+	y, errY := authconfig.Decode(b.GetRegistryAuth())
+	if errX != nil || errY != nil {
+		return a.GetRegistryAuth() == b.GetRegistryAuth()
+	}
+	return x.Username == y.Username && x.Password == y.Password && x.IdentityToken == y.IdentityToken && x.RegistryToken == y.RegistryToken
+}
+
+// actionFor decides what happens to an existing service.
+func actionFor(s *store.Snapshot, old *api.Service, fields []*skep.FieldChange) skep.StackChange_Action {
+	if slices.ContainsFunc(fields, func(f *skep.FieldChange) bool { return f.Path != credentialsPath }) {
+		return skep.StackChange_UPDATE
+	}
+	switch status := orchestrator.Convergence(old, s.TasksOf(old.Id), s.Nodes); {
+	case status.Completed > 0 && status.Completed == status.Desired:
+		return skep.StackChange_NONE // a fresh login must not repeat a migration
+	case status.State == skep.ServiceConvergence_FAILED && status.Running == 0:
+		return skep.StackChange_RETRY
+	case model.UpdatePaused(old):
+		return skep.StackChange_RESUME
+	case len(fields) > 0:
+		return skep.StackChange_UPDATE
+	}
+	return skep.StackChange_NONE
+}
+
+// revision identifies the spec of a service. It is "" for nil.
+func (d *deployment) revision(s *api.Service) string {
+	if s == nil {
+		return ""
+	}
+	spec := model.Shallow(model.RedactService(s).GetSpec())
+	if d.options.PreserveScale && spec.GetReplicated() != nil {
+		spec.Mode = nil // an autoscaler may change it at any time
+	}
+	data, _ := proto.MarshalOptions{Deterministic: true}.Marshal(spec) // the store has encoded it before
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:16])
+}
+
+// checkRevisions verifies that the services of earlier requests are as those left them, so that two
+// concurrent deployments cannot both succeed with a mixture of their specs.
+func (d *deployment) checkRevisions(selected map[string]bool) error {
+	s := d.store.Read()
+	for _, service := range d.services {
+		name := service.Spec.Annotations.Name
+		expected, ok := d.options.Revisions[name]
+		current, _ := s.Services.Named(name)
+		// The client reports a rollback, with its cause, when it waits for the service.
+		rolledBack := model.RollingBack(current) || model.WasRollingBack(current) || current.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED
+		if ok && !selected[name] && !rolledBack && expected != d.revision(current) {
+			return errorOf(store.KindService, name, errModified())
+		}
+	}
+	return nil
+}
+
+func errModified() error {
+	return model.Errorf(model.Conflict, "another client changed it during the deployment; wait for that client to finish and deploy again")
+}

@@ -1,0 +1,172 @@
+package stack
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+	"skep/control/allocator"
+	"skep/control/orchestrator"
+	"skep/control/scheduler"
+	"skep/loop"
+	"skep/model"
+	"skep/store"
+)
+
+// These limit the memory and time that a plan takes on a manager.
+const (
+	maxNewTasks = 20_000
+	maxSteps    = 200_000
+)
+
+// simulation runs the control loops on a fork of the store, in simulated time. It stands in for
+// the agents of the services that it follows: every task that reaches a node starts.
+type simulation struct {
+	before *store.Snapshot
+	store  *store.Store
+	runner *loop.Runner
+	close  func()
+	now    time.Time
+
+	followed  map[string]*followed // by service ID
+	changed   []string             // IDs of tasks that an agent may have to act on
+	created   int
+	steps     int
+	truncated bool
+}
+
+// followed is a service of the stack.
+type followed struct {
+	completes bool // its tasks exit successfully
+	// unplaced holds why tasks had no node when everything else had settled, by task ID. A task
+	// that is assigned later is dropped. A new task that a rollback stops remains.
+	unplaced map[string]string
+}
+
+func newSimulation(from *store.Snapshot, now time.Time) *simulation {
+	s := &simulation{before: from, now: now, followed: map[string]*followed{}}
+	s.store = store.NewFork(from, store.Config{Now: s.tick, HistoryEntries: 1})
+	s.runner = loop.NewRunner(loop.Config{
+		Store: s.store,
+		Loops: []loop.Any{orchestrator.Loop(), allocator.Loop(), scheduler.Loop()},
+		NewID: func() string { s.created++; return fmt.Sprintf("planned%018d", s.created) },
+		Rand:  rand.New(rand.NewPCG(1, 1)),
+	})
+	stop := s.store.Observe(s)
+	s.close = func() { stop(); s.runner.Close() }
+	return s
+}
+
+// tick gives every transaction a time of its own, because tasks are ordered by their creation.
+func (s *simulation) tick() time.Time {
+	s.now = s.now.Add(time.Microsecond)
+	return s.now
+}
+
+// Reset implements store.Observer.
+func (*simulation) Reset(*store.Snapshot) {}
+
+// Changed implements store.Observer.
+func (s *simulation) Changed(changes []store.Change) {
+	for _, c := range changes {
+		if t, ok := c.New.(*api.Task); ok && s.followed[t.ServiceId] != nil {
+			s.changed = append(s.changed, t.Id)
+		}
+	}
+}
+
+func (s *simulation) follow(serviceID string, completes bool) {
+	s.followed[serviceID] = &followed{completes: completes, unplaced: map[string]string{}}
+	for t := range s.store.Read().TasksOf(serviceID) {
+		s.changed = append(s.changed, t.Id)
+	}
+}
+
+// settle runs until the followed services have finished their updates and nothing else happens.
+func (s *simulation) settle(ctx context.Context) error {
+	for ; ctx.Err() == nil; s.steps++ {
+		if s.truncated = s.created > maxNewTasks || s.steps > maxSteps; s.truncated {
+			return nil
+		}
+		next, busy, err := s.runner.Step(s.now)
+		if err != nil && model.KindOf(err) != model.Exhausted { // the runner retries with a smaller step
+			return fmt.Errorf("simulate the deployment: %w", err)
+		}
+		switch {
+		case busy:
+		case len(s.changed) > 0:
+			if err := s.runAgents(); err != nil {
+				return fmt.Errorf("simulate the agents: %w", err)
+			}
+		case next.IsZero() || !s.updating():
+			return nil
+		case next.After(s.now):
+			s.now = next
+		}
+	}
+	return ctx.Err()
+}
+
+func (s *simulation) updating() bool {
+	services := s.store.Read().Services
+	for id := range s.followed {
+		if v, _ := services.Get(id); model.Updating(v) {
+			return true
+		}
+	}
+	return false
+}
+
+// runAgents advances each changed task by one state, and notes the tasks without a node.
+func (s *simulation) runAgents() error {
+	ids := s.changed
+	s.changed = nil
+	for _, id := range ids {
+		// One transaction per task, because the size of a transaction is limited.
+		_, err := s.store.Propose(func(tx *store.Tx) error {
+			t, _ := tx.Tasks.Get(id)
+			service := s.followed[t.GetServiceId()]
+			if service == nil {
+				return nil
+			}
+			if t.GetStatus().GetState() < api.TaskState_ASSIGNED {
+				if _, existed := s.before.Tasks.Get(id); existed && !live(t) {
+					delete(service.unplaced, id)
+				} else if live(t) && t.GetStatus().GetErr() != "" {
+					service.unplaced[id] = t.Status.Err
+				}
+				return nil
+			}
+			delete(service.unplaced, id)
+			node, _ := tx.Nodes.Get(t.NodeId)
+			state := nextState(t, service.completes)
+			if model.NodeLost(node) || state <= t.Status.State {
+				return nil
+			}
+			t = model.Shallow(t)
+			t.Status = &api.TaskStatus{State: state, Timestamp: timestamppb.New(tx.Now()), AppliedAt: timestamppb.New(tx.Now())}
+			return tx.Update(t)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nextState returns the state that an agent reports next for an assigned task.
+func nextState(t *api.Task, completes bool) api.TaskState {
+	switch state := t.GetStatus().GetState(); {
+	case model.Terminal(state):
+		return state
+	case !model.Wanted(t.DesiredState):
+		return api.TaskState_SHUTDOWN
+	case state == api.TaskState_RUNNING && (t.DesiredState == api.TaskState_COMPLETE || completes):
+		return api.TaskState_COMPLETE
+	}
+	return min(t.DesiredState, api.TaskState_RUNNING)
+}
