@@ -50,6 +50,8 @@ type operation struct {
 	flags waitFlags
 	// interval, if set, overrides pollInterval.
 	interval time.Duration
+	// elapsed is the part of the timeout that earlier steps of the command have used.
+	elapsed time.Duration
 	// poll returns the current progress.
 	poll func(context.Context) (step, error)
 }
@@ -64,7 +66,7 @@ type step struct {
 // await polls o until it completes, fails or times out. It keeps polling while the manager is
 // unavailable. Cancelling ctx stops the wait, not the operation.
 func (a *app) await(ctx context.Context, o operation) error {
-	waiting, cancel := context.WithTimeout(ctx, o.flags.timeout)
+	waiting, cancel := context.WithTimeout(ctx, o.flags.timeout-o.elapsed)
 	defer cancel()
 	out := a.Err
 	if o.flags.quiet {

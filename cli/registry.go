@@ -48,7 +48,7 @@ func (f *specFlags) registry() {
 		case d.container() == nil:
 			return errContainerOnly
 		}
-		platforms, err := pinImage(ctx, d.container())
+		platforms, err := pinImage(ctx, d.container(), true)
 		if err == nil && !f.set.Changed("platform") {
 			d.placement().Platforms = platforms
 		}
@@ -57,8 +57,12 @@ func (f *specFlags) registry() {
 }
 
 // pinImage adds the current digest to the image of c and returns the image's platforms.
-func pinImage(ctx context.Context, c *api.ContainerSpec) ([]*api.Platform, error) {
-	name, auth, err := registryLogin(c.Image)
+func pinImage(ctx context.Context, c *api.ContainerSpec, useLogin bool) ([]*api.Platform, error) {
+	name, err := reference.ParseNormalizedNamed(c.Image)
+	var auth registrytypes.AuthConfig
+	if useLogin {
+		name, auth, err = registryLogin(c.Image)
+	}
 	if err != nil {
 		return nil, err
 	}

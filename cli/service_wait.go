@@ -36,10 +36,10 @@ func (a *app) serviceWait() *cobra.Command {
 	return c
 }
 
-// wait polls a service until it converges, fails or the timeout expires.
-func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error {
-	w := serviceWaiter{
-		name: serviceName(svc), kind: "service", goal: "converge", stable: flags.stable,
+// newServiceWaiter returns a waiter for svc as it was just read or written.
+func newServiceWaiter(svc *api.Service, stable time.Duration) *serviceWaiter {
+	w := &serviceWaiter{
+		name: serviceName(svc), kind: "service", goal: "converge", stable: stable,
 		failedEarlier:  orchestrator.FailedInEverySlot(svc.GetUpdateStatus()),
 		expectRollback: model.RollingBack(svc) || svc.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED,
 	}
@@ -49,6 +49,12 @@ func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error
 	if w.job || hasHealthCheck(svc) {
 		w.stable = 0
 	}
+	return w
+}
+
+// wait polls a service until it converges, fails or the timeout expires.
+func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error {
+	w := newServiceWaiter(svc, flags.stable)
 	var latest *skep.ServiceConvergence
 	var err error
 	switch {

@@ -1,0 +1,145 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+)
+
+func (a *app) stack() *cobra.Command {
+	return commandGroup("stack", "Manage stacks from Compose files", a.stackPlan(), a.stackDeploy(), a.stackList(), a.stackPs(), a.stackRemove())
+}
+
+// stackFilter selects the objects of a stack, or of all stacks if name is empty.
+func stackFilter(name string) map[string]string { return map[string]string{model.StackLabel: name} }
+
+func stackServices(ctx context.Context, control api.ControlClient, name string) ([]*api.Service, error) {
+	r, err := control.ListServices(ctx, &api.ListServicesRequest{Filters: &api.ListServicesRequest_Filters{Labels: stackFilter(name)}})
+	slices.SortFunc(r.GetServices(), func(x, y *api.Service) int { return cmp.Compare(serviceName(x), serviceName(y)) })
+	return r.GetServices(), err
+}
+
+// stackArguments is like arguments, but rejects an empty name, which would select every stack.
+func stackArguments(minimum, maximum int) cobra.PositionalArgs {
+	return cobra.MatchAll(arguments(minimum, maximum), func(_ *cobra.Command, args []string) error {
+		if slices.Contains(args, "") {
+			return exitf(ExitError, "the name of the stack is empty")
+		}
+		return nil
+	})
+}
+
+func errNoStack(name string) error {
+	return exitf(ExitNotFound, "stack %q not found; 'swarmctl stack ls' lists them", name)
+}
+
+// stackRow lets a summary be listed like an object.
+type stackRow struct{ *skep.StackSummary }
+
+func (r stackRow) GetId() string { return r.Name } //nolint:revive,staticcheck // the name in generated code
+
+func (a *app) stackList() *cobra.Command {
+	var options listOptions
+	supported := filters[stackRow]{"name": commonFilters(stackRow.GetId, nil, nil)["name"]}
+	c := &cobra.Command{
+		Use: "ls", Aliases: []string{"list"}, Short: "List stacks", Args: arguments(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			control, err := a.control()
+			if err != nil {
+				return err
+			}
+			services, err := stackServices(c.Context(), control, "")
+			if err != nil {
+				return err
+			}
+			statuses, err := a.convergence(c.Context(), services...)
+			if err != nil {
+				return err
+			}
+			return list(a, options, summarizeStacks(services, statuses), listing[stackRow]{
+				filters: supported, labels: func(stackRow) map[string]string { return nil },
+				columns: []column[stackRow]{
+					{"NAME", stackRow.GetName},
+					{"SERVICES", func(s stackRow) string { return strconv.Itoa(int(s.Services)) }},
+					{"CONVERGED", func(s stackRow) string { return strconv.Itoa(int(s.Converged)) }},
+					{"STATE", func(s stackRow) string {
+						return title(skep.ServiceConvergence_State(skep.ServiceConvergence_State_value[s.State]))
+					}},
+					{"ERROR", stackRow.GetReason},
+				},
+			})
+		},
+	}
+	addListFlags(c, &options, supported)
+	return c
+}
+
+func summarizeStacks(services []*api.Service, statuses map[string]*skep.ServiceConvergence) []stackRow {
+	stacks, worst := map[string]*skep.StackSummary{}, map[string]skep.ServiceConvergence_State{}
+	for _, service := range services {
+		name, status := specLabels(service)[model.StackLabel], statuses[service.Id]
+		if status == nil {
+			continue // removed since it was listed
+		}
+		s := cmp.Or(stacks[name], &skep.StackSummary{Name: name})
+		stacks[name] = s
+		s.Services++
+		if status.State == skep.ServiceConvergence_CONVERGED {
+			s.Converged++
+		}
+		if status.State > worst[name] {
+			worst[name], s.State, s.Reason = status.State, status.State.String(), status.Reason
+		}
+	}
+	var rows []stackRow
+	for _, name := range sortedKeys(stacks) {
+		rows = append(rows, stackRow{stacks[name]})
+	}
+	return rows
+}
+
+func (a *app) stackPs() *cobra.Command {
+	var all bool
+	var options listOptions
+	c := &cobra.Command{
+		Use: "ps STACK", Short: "List the tasks of a stack", Args: stackArguments(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			control, err := a.control()
+			if err != nil {
+				return err
+			}
+			services, err := stackServices(c.Context(), control, args[0])
+			if err != nil {
+				return err
+			}
+			if len(services) == 0 {
+				return errNoStack(args[0])
+			}
+			tasks, err := tasksOfServices(c.Context(), control, services...)
+			if err != nil {
+				return err
+			}
+			return a.printTasks(c.Context(), control, activeTasks(tasks, all || filtersByState(options)), options)
+		},
+	}
+	c.Flags().BoolVarP(&all, "all", "a", false, "Include stopped tasks")
+	addListFlags(c, &options, taskFilters(nil))
+	return c
+}
+
+// tasksOfServices lists the tasks of at least one service.
+func tasksOfServices(ctx context.Context, control api.ControlClient, services ...*api.Service) ([]*api.Task, error) {
+	filters := &api.ListTasksRequest_Filters{}
+	for _, s := range services {
+		filters.ServiceIds = append(filters.ServiceIds, s.Id)
+	}
+	r, err := control.ListTasks(ctx, &api.ListTasksRequest{Filters: filters})
+	return r.GetTasks(), err
+}

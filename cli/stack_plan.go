@@ -1,0 +1,151 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"skep/api/skep"
+	"skep/internal/escape"
+)
+
+func (a *app) stackPlan() *cobra.Command {
+	var flags stackFlags
+	c := &cobra.Command{
+		Use: "plan -c FILE STACK", Short: "Show what deploying a stack would change", Args: stackArguments(1, 1),
+		Long: `Show what 'swarmctl stack deploy' would change, which tasks it would restart, and
+which tasks could not be placed. Nothing is written.
+
+The exit status is 0 if the swarm matches the files, and 2 if there are changes.`,
+		Example: "  swarmctl stack plan -c compose.yml app\n  swarmctl stack plan -c compose.yml -c prod.yml --prune -o json app",
+	}
+	flags.register(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		_, plan, err := a.planStack(c, args[0], flags)
+		if err != nil {
+			return err
+		}
+		if a.format == "json" {
+			err = a.printPlanJSON(plan)
+		} else {
+			printPlan(a.Out, plan)
+		}
+		if err == nil && plan.GetChanged() {
+			return exitf(ExitChanges, "")
+		}
+		return err
+	}
+	return c
+}
+
+func (a *app) printPlanJSON(plan *skep.StackPlan) error {
+	for _, c := range plan.Changes {
+		c.Revision = "" // a hash that covers the environment
+	}
+	return inspect(a, plan, nil)
+}
+
+func printPlan(w io.Writer, plan *skep.StackPlan) {
+	line := func(format string, args ...any) { fmt.Fprintln(w, escape.Line(fmt.Sprintf(format, args...))) }
+	actions := map[skep.StackChange_Action]int{}
+	var restarted, started, stopped int
+	for _, c := range plan.Changes {
+		notes := changeNotes(c)
+		if c.Action == skep.StackChange_NONE && len(notes) == 0 {
+			continue
+		}
+		sign, _ := actionWords(c.Action)
+		line("%s %s %s%s", sign, c.Kind, c.Name, changeEffects(c))
+		for _, f := range c.Fields {
+			line("    %s", fieldText(f))
+		}
+		for _, note := range notes {
+			line("    ! %s", note)
+		}
+		actions[c.Action]++
+		restarted, started, stopped = restarted+len(c.Replaced), started+int(c.Started), stopped+len(c.Stopped)
+	}
+	if len(actions) > 0 {
+		fmt.Fprintln(w)
+	}
+	if plan.Truncated {
+		line("The stack has too many tasks to simulate: the numbers of tasks are incomplete.")
+	}
+	if !plan.GetChanged() {
+		line("No changes: stack %s matches its files.", plan.Stack)
+		return
+	}
+	line("Plan: %d to create, %d to update, %d to remove. Tasks: %d restart, %d start, %d stop.", actions[skep.StackChange_CREATE],
+		actions[skep.StackChange_UPDATE]+actions[skep.StackChange_RESUME], actions[skep.StackChange_REMOVE], restarted, started, stopped)
+}
+
+// actionWords returns the sign of an action in a plan, and its verb once it is done.
+func actionWords(action skep.StackChange_Action) (sign, done string) {
+	switch action {
+	case skep.StackChange_CREATE:
+		return "+", "Created"
+	case skep.StackChange_UPDATE:
+		return "~", "Updated"
+	case skep.StackChange_RESUME:
+		return "~", "Resumed"
+	case skep.StackChange_RETRY:
+		return "=", "Retrying"
+	case skep.StackChange_REMOVE:
+		return "-", "Removed"
+	case skep.StackChange_COLLECT:
+		return "-", "Removed unused"
+	}
+	return "=", ""
+}
+
+// changeEffects returns the consequences of a change: ": restarts 2 tasks, starts 1 task".
+func changeEffects(c *skep.StackChange) string {
+	var effects []string
+	add := func(applies bool, text string) {
+		if applies {
+			effects = append(effects, text)
+		}
+	}
+	add(c.Version != "", "new version "+c.Version)
+	add(c.Action == skep.StackChange_RESUME, "resumes the paused update")
+	add(c.Action == skep.StackChange_RETRY, "has failed and is tried again")
+	add(c.Action == skep.StackChange_COLLECT, "unused version")
+	add(len(c.Replaced) > 0, "restarts "+taskCount(len(c.Replaced)))
+	add(c.Started > 0, "starts "+taskCount(int(c.Started)))
+	add(len(c.Stopped) > 0, "stops "+taskCount(len(c.Stopped)))
+	if len(effects) == 0 {
+		return ""
+	}
+	return ": " + strings.Join(effects, ", ")
+}
+
+// changeNotes returns what the user should know about an object, whether it changes or not.
+func changeNotes(c *skep.StackChange) []string {
+	var notes []string
+	for _, u := range c.Unplaced {
+		notes = append(notes, fmt.Sprintf("%s cannot be placed: %s", taskCount(int(u.Count)), u.Reason))
+	}
+	return append(notes, c.Warnings...)
+}
+
+func fieldText(f *skep.FieldChange) string {
+	text := fmt.Sprintf("~ %s: %s -> %s", f.Path, f.GetOld(), f.GetNew())
+	if f.Old == nil {
+		text = fmt.Sprintf("+ %s: %s", f.Path, f.GetNew())
+	} else if f.New == nil {
+		text = fmt.Sprintf("- %s: %s", f.Path, f.GetOld())
+	}
+	if f.Restarts > 0 {
+		text += "  (restarts " + taskCount(int(f.Restarts)) + ")"
+	}
+	return text
+}
+
+func taskCount(n int) string {
+	if n == 1 {
+		return "1 task"
+	}
+	return fmt.Sprintf("%d tasks", n)
+}

@@ -1,0 +1,169 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skep/api"
+	"skep/internal/escape"
+	"skep/model"
+)
+
+func (a *app) stackRemove() *cobra.Command {
+	var waiting waitFlags
+	c := &cobra.Command{
+		Use: "rm STACK…", Aliases: []string{"remove", "down"}, Short: "Remove one or more stacks", Args: stackArguments(1, -1),
+		Long: `Remove the services of a stack, wait until their tasks are gone, and then remove its
+secrets, configs and networks. Volumes and external objects stay.`,
+	}
+	waiting.registerDetach(c.Flags())
+	waiting.registerTimeout(c.Flags())
+	c.RunE = func(c *cobra.Command, args []string) error {
+		control, err := a.control()
+		if err != nil {
+			return err
+		}
+		var first error
+		for _, name := range args {
+			r := stackRemoval{app: a, control: control, name: name, flags: waiting}
+			if err := r.run(c.Context()); first == nil {
+				first = err
+			} else if err != nil {
+				fmt.Fprintln(a.Err, "Error:", a.text(err))
+			}
+		}
+		return first
+	}
+	return c
+}
+
+// stackRemoval removes one stack. It finds everything by label, so a second run resumes the first.
+type stackRemoval struct {
+	*app
+	control api.ControlClient
+	name    string
+	flags   waitFlags
+
+	found bool
+	kept  []string // why objects could not be removed
+}
+
+func (r *stackRemoval) run(ctx context.Context) error {
+	for _, remove := range []func(context.Context) error{r.removeServices, r.awaitTasks, r.removeSecrets, r.removeConfigs, r.removeNetworks} {
+		if err := remove(ctx); err != nil {
+			return err
+		}
+	}
+	switch {
+	case len(r.kept) > 0:
+		return fmt.Errorf("stack %s was not removed completely:\n%s", r.name, strings.Join(r.kept, "\n"))
+	case !r.found:
+		return errNoStack(r.name)
+	}
+	return nil
+}
+
+// awaitTasks waits until the stack's tasks are gone or, with --detach, told to stop.
+func (r *stackRemoval) awaitTasks(ctx context.Context) error {
+	var stranded, most int
+	err := r.await(ctx, operation{
+		name: r.name, what: "the tasks of stack " + r.name + " to stop", see: "swarmctl task ls --all", flags: r.flags,
+		poll: func(ctx context.Context) (step, error) {
+			listed, err := r.control.ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{Labels: stackFilter(r.name)}})
+			if err != nil {
+				return step{}, err
+			}
+			nodes, err := r.control.ListNodes(ctx, &api.ListNodesRequest{})
+			if err != nil {
+				return step{}, err
+			}
+			left := 0
+			stranded = 0
+			for _, t := range listed.Tasks {
+				reachable := slices.ContainsFunc(nodes.Nodes, func(n *api.Node) bool { return n.Id == t.NodeId && !model.NodeLost(n) })
+				switch {
+				case model.Wanted(t.DesiredState), !r.flags.detach && (reachable || t.NodeId == ""):
+					left++
+				case !reachable && t.NodeId != "" && !model.Terminal(t.GetStatus().GetState()):
+					stranded++
+				}
+			}
+			if most = max(most, left); most == 0 {
+				return step{reached: true}, nil
+			}
+			r.found = true
+			return step{text: taskCount(left) + " left", done: most - left, all: most, reached: left == 0}, nil
+		},
+	})
+	if ExitStatus(err) == ExitTimeout || ExitStatus(err) == ExitInterrupted {
+		return exitf(ExitStatus(err), "%s\nRun the command again to remove the stack's secrets, configs and networks.", r.text(err))
+	}
+	if err == nil && stranded > 0 {
+		r.warn(fmt.Sprintf("stack %s has %s on nodes that are down; each node stops them when it returns", r.name, taskCount(stranded)))
+	}
+	return err
+}
+
+// removed reports the outcome of a removal. It returns only errors that also prevent the next ones.
+func (r *stackRemoval) removed(kind, name string, err error) error {
+	r.found = true
+	switch status.Code(err) {
+	case codes.OK:
+		fmt.Fprintln(r.Out, "Removed", kind, escape.Line(name))
+	case codes.NotFound:
+	case codes.InvalidArgument, codes.FailedPrecondition: // used outside the stack
+		r.kept = append(r.kept, r.text(err))
+	default:
+		return err
+	}
+	return nil
+}
+
+func (r *stackRemoval) removeServices(ctx context.Context) error {
+	services, err := stackServices(ctx, r.control, r.name)
+	return cmp.Or(err, removeAll(r, "service", services, func(id string) error {
+		_, err := r.control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: id})
+		return err
+	}))
+}
+
+func (r *stackRemoval) removeSecrets(ctx context.Context) error {
+	listed, err := r.control.ListSecrets(ctx, &api.ListSecretsRequest{Filters: &api.ListSecretsRequest_Filters{Labels: stackFilter(r.name)}})
+	return cmp.Or(err, removeAll(r, "secret", listed.GetSecrets(), func(id string) error {
+		_, err := r.control.RemoveSecret(ctx, &api.RemoveSecretRequest{SecretId: id})
+		return err
+	}))
+}
+
+func (r *stackRemoval) removeConfigs(ctx context.Context) error {
+	listed, err := r.control.ListConfigs(ctx, &api.ListConfigsRequest{Filters: &api.ListConfigsRequest_Filters{Labels: stackFilter(r.name)}})
+	return cmp.Or(err, removeAll(r, "config", listed.GetConfigs(), func(id string) error {
+		_, err := r.control.RemoveConfig(ctx, &api.RemoveConfigRequest{ConfigId: id})
+		return err
+	}))
+}
+
+func (r *stackRemoval) removeNetworks(ctx context.Context) error {
+	listed, err := r.control.ListNetworks(ctx, &api.ListNetworksRequest{Filters: &api.ListNetworksRequest_Filters{Labels: stackFilter(r.name)}})
+	return cmp.Or(err, removeAll(r, "network", listed.GetNetworks(), func(id string) error {
+		_, err := r.control.RemoveNetwork(ctx, &api.RemoveNetworkRequest{NetworkId: id})
+		return err
+	}))
+}
+
+func removeAll[T annotated[S], S annotatedSpec](r *stackRemoval, kind string, objects []T, remove func(id string) error) error {
+	slices.SortFunc(objects, func(x, y T) int { return cmp.Compare(specName[T, S](x), specName[T, S](y)) })
+	for _, o := range objects {
+		if err := r.removed(kind, specName[T, S](o), remove(o.GetId())); err != nil {
+			return err
+		}
+	}
+	return nil
+}

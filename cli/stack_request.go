@@ -1,0 +1,183 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/compose"
+)
+
+// stackFlags are the flags that stack plan and stack deploy share.
+type stackFlags struct {
+	files                                    []string
+	resolveImage                             string
+	prune, preserveScale, sendLogin, showEnv bool
+}
+
+func (f *stackFlags) register(c *cobra.Command) {
+	set := c.Flags()
+	set.StringSliceVarP(&f.files, "compose-file", "c", nil, "Compose `FILE`, or - for standard input; later files override earlier ones")
+	set.BoolVar(&f.prune, "prune", false, "Remove services that are no longer in the files")
+	set.BoolVar(&f.preserveScale, "preserve-scale", false, "Keep the current replica counts")
+	set.StringVar(&f.resolveImage, "resolve-image", resolveAlways, "`WHEN` to query the registry for image digests: always, changed or never")
+	set.BoolVar(&f.sendLogin, "with-registry-auth", false, "Send your 'docker login' credentials for the images' registries to the nodes")
+	set.BoolVar(&f.showEnv, "show-env", false, "Show the values of environment variables in the plan")
+}
+
+// stackRequest is a stack that is ready to be sent to a manager.
+type stackRequest struct {
+	*compose.Stack
+	flags   stackFlags
+	control api.ControlClient
+	client  skep.StacksClient
+}
+
+// planStack reads a stack's files and has a manager validate and plan them.
+func (a *app) planStack(c *cobra.Command, name string, flags stackFlags) (*stackRequest, *skep.StackPlan, error) {
+	ctx := c.Context()
+	if len(flags.files) == 0 {
+		return nil, nil, usageError(c, errors.New("specify a Compose file with --compose-file"))
+	}
+	if choices := []string{resolveAlways, resolveChanged, resolveNever}; !slices.Contains(choices, flags.resolveImage) {
+		return nil, nil, usageError(c, fmt.Errorf("invalid --resolve-image %q: choose %s", flags.resolveImage, oneOf(choices)))
+	}
+	stack, err := compose.Load(ctx, compose.Options{Name: name, Files: flags.files, Stdin: a.In, Env: os.Environ()})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, w := range stack.Warnings {
+		a.warn(w.String())
+	}
+	r := &stackRequest{Stack: stack, flags: flags}
+	if r.control, err = a.control(); err != nil {
+		return nil, nil, err
+	}
+	r.client = skep.NewStacksClient(a.conn)
+	if err := a.prepareImages(ctx, r); err != nil {
+		return nil, nil, err
+	}
+	options := r.options()
+	options.Prune = flags.prune
+	plan, err := sendStack(ctx, r.client.Plan, r, options)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(plan.Problems) > 0 {
+		lines := make([]string, len(plan.Problems))
+		for i, p := range plan.Problems {
+			lines[i] = fmt.Sprintf("%s: %s %s: %s", r.source(p.Kind, p.Name), p.Kind, p.Name, p.Message)
+		}
+		return nil, nil, fmt.Errorf("%s\nNothing was changed", strings.Join(lines, "\n"))
+	}
+	return r, plan, nil
+}
+
+func (r *stackRequest) options() *skep.StackOptions {
+	return &skep.StackOptions{Name: r.Name, PreserveScale: r.flags.preserveScale, ShowEnv: r.flags.showEnv}
+}
+
+// sourcedPart is an object of a stack and the place that declares it.
+type sourcedPart struct {
+	part       *skep.StackPart
+	kind, name string
+	source     compose.Position
+}
+
+func (r *stackRequest) parts() []sourcedPart {
+	var parts []sourcedPart
+	add := func(kind string, spec annotatedSpec, source compose.Position, part *skep.StackPart) {
+		parts = append(parts, sourcedPart{part, kind, spec.GetAnnotations().GetName(), source})
+	}
+	for _, n := range r.Networks {
+		add("network", n.Spec, n.Source, &skep.StackPart{Part: &skep.StackPart_Network{Network: n.Spec}})
+	}
+	for _, s := range r.Secrets {
+		add("secret", s.Spec, s.Source, &skep.StackPart{Part: &skep.StackPart_Secret{Secret: s.Spec}})
+	}
+	for _, c := range r.Configs {
+		add("config", c.Spec, c.Source, &skep.StackPart{Part: &skep.StackPart_Config{Config: c.Spec}})
+	}
+	stages, awaited := r.stages(), r.awaitedToComplete()
+	for _, s := range r.Services {
+		name := s.Spec.Annotations.Name
+		service := &skep.StackService{Spec: s.Spec, Stage: stages[name], AwaitedToComplete: awaited[name]}
+		add("service", s.Spec, s.Source, &skep.StackPart{Part: &skep.StackPart_Service{Service: service}})
+	}
+	return parts
+}
+
+// source returns where the files declare an object.
+func (r *stackRequest) source(kind, name string) compose.Position {
+	for _, p := range r.parts() {
+		if p.kind == kind && p.name == name {
+			return p.source
+		}
+	}
+	for _, e := range r.External {
+		if string(e.Kind) == kind && e.Name == name {
+			return e.Source
+		}
+	}
+	return compose.Position{File: r.flags.files[0]}
+}
+
+// stages returns the length of each service's longest chain of dependencies.
+func (r *stackRequest) stages() map[string]uint32 {
+	stages := map[string]uint32{}
+	for changed := true; changed; {
+		changed = false
+		for _, s := range r.Services {
+			for _, d := range s.DependsOn {
+				if name := s.Spec.Annotations.Name; stages[name] <= stages[d.Service] {
+					stages[name], changed = stages[d.Service]+1, true
+				}
+			}
+		}
+	}
+	return stages
+}
+
+func (r *stackRequest) awaitedToComplete() map[string]bool {
+	awaited := map[string]bool{}
+	for _, s := range r.Services {
+		for _, d := range s.DependsOn {
+			awaited[d.Service] = awaited[d.Service] || d.Condition == compose.Completed
+		}
+	}
+	return awaited
+}
+
+// sendStack streams a stack to one of the methods of the Stacks service.
+func sendStack[Response any](ctx context.Context, open func(context.Context, ...grpc.CallOption) (grpc.ClientStreamingClient[skep.StackPart, Response], error),
+	r *stackRequest, options *skep.StackOptions,
+) (*Response, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := open(ctx)
+	if err == nil {
+		err = stream.Send(&skep.StackPart{Part: &skep.StackPart_Options{Options: options}})
+	}
+	for _, p := range r.parts() {
+		if err == nil {
+			err = stream.Send(p.part)
+		}
+	}
+	var response *Response
+	if err == nil || errors.Is(err, io.EOF) { // the manager has responded early
+		response, err = stream.CloseAndRecv()
+	}
+	if isUnimplemented(err) {
+		return nil, fmt.Errorf("this manager or the leader does not support stacks; finish the upgrade or takeover, or use 'docker stack deploy': %w", err)
+	}
+	return response, err
+}
