@@ -37,7 +37,7 @@ func (s *Server) plan(ctx context.Context, r *request) (*skep.StackPlan, error) 
 		}
 		name := service.Spec.Annotations.Name
 		v, _, err := d.service(ctx, service.Spec)
-		if err := problems.add(errorOf(store.KindService, name, err)); err != nil {
+		if err := problems.add(errorOf(store.KindService, name, cmp.Or(err, checkCompletes(service)))); err != nil {
 			return nil, err
 		}
 		if written[name] = v; v != nil {
@@ -60,6 +60,16 @@ func (s *Server) plan(ctx context.Context, r *request) (*skep.StackPlan, error) 
 		}
 	}
 	return &skep.StackPlan{Stack: r.options.Name, Changed: &changed, Changes: d.changes, Truncated: sim.truncated}, nil
+}
+
+// checkCompletes rejects waiting for the completion of a service whose tasks are always restarted.
+func checkCompletes(s *skep.StackService) error {
+	policy := s.Spec.GetTask().GetRestart()
+	if s.AwaitedToComplete && !model.Job(s.Spec) && (policy == nil || policy.Condition == api.RestartPolicy_ANY) {
+		return model.Errorf(model.Invalid, "another service waits for it to complete, but it is restarted whenever it exits; "+
+			"set deploy.restart_policy.condition to none or on-failure")
+	}
+	return nil
 }
 
 // problems collects the first error of each object.

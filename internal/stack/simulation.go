@@ -53,7 +53,7 @@ func newSimulation(from *store.Snapshot, now time.Time) *simulation {
 	s.runner = loop.NewRunner(loop.Config{
 		Store: s.store,
 		Loops: []loop.Any{orchestrator.Loop(), allocator.Loop(), scheduler.Loop()},
-		NewID: func() string { s.created++; return fmt.Sprintf("planned%018d", s.created) },
+		NewID: func() string { s.created++; return fmt.Sprintf("planned-%d-%09d", from.Version(), s.created) },
 		Rand:  rand.New(rand.NewPCG(1, 1)),
 	})
 	stop := s.store.Observe(s)

@@ -1,0 +1,249 @@
+package stack
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+	"skep/rpc/controlapi"
+	"skep/store"
+)
+
+// fixture is a server over a store with ready nodes. cli tests the service on whole swarms.
+type fixture struct {
+	*Server
+	tb testing.TB
+}
+
+func newFixture(tb testing.TB, nodes int) fixture {
+	tb.Helper()
+	s := store.NewLocal(store.Config{Freeze: true})
+	control := controlapi.New(controlapi.Config{Store: s, NewID: func() string { return model.NewID(rand.Reader) }})
+	for i := range nodes {
+		n := &api.Node{Id: fmt.Sprint("n", i), Spec: &api.NodeSpec{Membership: api.NodeSpec_ACCEPTED}, Status: &api.NodeStatus{State: api.NodeStatus_READY}, Description: &api.NodeDescription{}}
+		if err := s.Update(tb.Context(), func(tx *store.Tx) error { return tx.Create(n) }); err != nil {
+			tb.Fatal(err)
+		}
+	}
+	return fixture{&Server{Store: s, Now: time.Now, Control: func(over *store.Store) api.ControlServer { return control.WithStore(over) }}, tb}
+}
+
+func named(name string) *api.Annotations {
+	return &api.Annotations{Name: name, Labels: map[string]string{model.StackLabel: "app"}}
+}
+
+func containerService(name, image string, replicas uint64) *api.ServiceSpec {
+	return &api.ServiceSpec{
+		Annotations: named(name),
+		Task:        &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: image}}},
+		Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: replicas}},
+	}
+}
+
+func servicePart(spec *api.ServiceSpec) *skep.StackPart {
+	return &skep.StackPart{Part: &skep.StackPart_Service{Service: &skep.StackService{Spec: spec}}}
+}
+
+func secretPart(name, data string) *skep.StackPart {
+	return &skep.StackPart{Part: &skep.StackPart_Secret{Secret: &api.SecretSpec{Annotations: named(name), Data: []byte(data)}}}
+}
+
+// receiveParts receives the stack "app" with all its services selected.
+func receiveParts(parts ...*skep.StackPart) (*request, error) {
+	options := &skep.StackOptions{Name: "app", Collect: true}
+	for _, p := range parts {
+		options.Services = append(options.Services, p.GetService().GetSpec().GetAnnotations().GetName())
+	}
+	parts = append([]*skep.StackPart{{Part: &skep.StackPart_Options{Options: options}}}, parts...)
+	return receive(func() (*skep.StackPart, error) {
+		if len(parts) == 0 {
+			return nil, io.EOF
+		}
+		defer func() { parts = parts[1:] }()
+		return proto.CloneOf(parts[0]), nil
+	})
+}
+
+func (f fixture) request(parts []*skep.StackPart) *request {
+	f.tb.Helper()
+	r, err := receiveParts(parts...)
+	if err != nil {
+		f.tb.Fatal(err)
+	}
+	return r
+}
+
+func (f fixture) mustPlan(parts ...*skep.StackPart) *skep.StackPlan {
+	f.tb.Helper()
+	plan, err := f.plan(f.tb.Context(), f.request(parts))
+	if err != nil {
+		f.tb.Fatal(err)
+	}
+	return plan
+}
+
+// mustApply also runs the new tasks, or completes them if they belong to a job.
+func (f fixture) mustApply(parts ...*skep.StackPart) *skep.ApplyStackResponse {
+	f.tb.Helper()
+	sim := newSimulation(f.Store.Read(), time.Now())
+	defer sim.close()
+	response, err := f.newDeployment(f.request(parts), sim.store).apply(f.tb.Context())
+	for _, s := range response.GetServices() {
+		sim.follow(s.Id, false)
+	}
+	if err == nil {
+		err = sim.settle(f.tb.Context())
+	}
+	if err != nil {
+		f.tb.Fatal(err)
+	}
+	f.Store = sim.store
+	return response
+}
+
+func TestMalformedStacksAreRejected(t *testing.T) {
+	t.Parallel()
+	foreign := containerService("web", "web", 1)
+	foreign.Annotations.Labels = nil
+	var many, large []*skep.StackPart
+	for i := range maxObjects + 1 {
+		many = append(many, secretPart(fmt.Sprint("s", i), "x"))
+	}
+	for i := range 17 {
+		large = append(large, secretPart(fmt.Sprint("s", i), strings.Repeat("x", 4<<20)))
+	}
+	for _, test := range []struct {
+		want  string
+		parts []*skep.StackPart
+	}{
+		{"unexpected part", []*skep.StackPart{{}}},
+		{"does not belong", []*skep.StackPart{servicePart(nil)}},
+		{"does not belong", []*skep.StackPart{servicePart(foreign)}},
+		{"declared twice", []*skep.StackPart{secretPart("a", "1"), secretPart("a", "2")}},
+		{"too large", many},
+		{"too large", large},
+	} {
+		if _, err := receiveParts(test.parts...); err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("got %v, want %q", err, test.want)
+		}
+	}
+	if _, err := receive(func() (*skep.StackPart, error) { return nil, io.EOF }); model.KindOf(err) != model.Invalid {
+		t.Errorf("an empty stream: %v", err)
+	}
+}
+
+func TestPlanReportsEveryInvalidObjectOnce(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 1)
+	f.Screen = func(request proto.Message) error {
+		if request.(*api.CreateServiceRequest).Spec.Annotations.Name == "screened" {
+			return model.Errorf(model.Precondition, "not during a takeover")
+		}
+		return nil
+	}
+	user, awaited, reserved := containerService("user", "web", 1), servicePart(containerService("awaited", "web", 1)), secretPart("reserved", "x")
+	user.Task.GetContainer().Secrets = []*api.SecretReference{{SecretName: "empty"}}
+	awaited.GetService().AwaitedToComplete = true
+	reserved.GetSecret().Annotations.Labels[versionOfLabel] = "other"
+	plan := f.mustPlan(secretPart("empty", ""), reserved, servicePart(user), servicePart(&api.ServiceSpec{Annotations: named("bare")}),
+		awaited, servicePart(containerService("screened", "web", 1)))
+	var names []string
+	for _, p := range plan.Problems {
+		names = append(names, p.Name)
+	}
+	if got := strings.Join(names, " "); got != "empty reserved bare awaited screened" || len(plan.Changes) > 0 {
+		t.Errorf("got %v", plan)
+	}
+}
+
+func TestPlanStopsSimulatingAtItsLimit(t *testing.T) {
+	t.Parallel()
+	plan := newFixture(t, 1).mustPlan(servicePart(containerService("web", "web", 1_000_000)))
+	if !plan.Truncated || plan.Changes[0].Started > 2*maxNewTasks {
+		t.Errorf("truncated: %t after %d tasks", plan.Truncated, plan.Changes[0].Started)
+	}
+}
+
+func TestNewCredentialsRestartNothing(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 1)
+	stack := func(login string) []*skep.StackPart {
+		web, job := containerService("web", "web", 2), containerService("job", "job", 0)
+		job.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}}
+		if login != "" {
+			options := &api.ContainerSpec_PullOptions{RegistryAuth: base64.URLEncoding.EncodeToString([]byte(login))}
+			web.Task.GetContainer().PullOptions, job.Task.GetContainer().PullOptions = options, options
+		}
+		return []*skep.StackPart{servicePart(web), servicePart(job)}
+	}
+	f.mustApply(stack(`{"username":"a","password":"1"}`)...)
+	for _, same := range []string{"", `{"password":"1","username":"a","serveraddress":"hub"}`} {
+		if plan := f.mustPlan(stack(same)...); plan.GetChanged() {
+			t.Errorf("the login %q changes %v", same, plan)
+		}
+	}
+	changes := f.mustPlan(stack(`{"username":"a","password":"2"}`)...).Changes
+	if web, job := changes[0], changes[1]; web.Action != skep.StackChange_UPDATE || len(web.Replaced) > 0 || web.Fields[0].GetNew() != hidden || job.Action != skep.StackChange_NONE {
+		t.Errorf("a new password changes %v", changes)
+	}
+}
+
+func TestEquivalentEncodingKeepsTasks(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 1)
+	stored, sent := containerService("web", "web", 2), containerService("web", "web", 3)
+	stored.Task.GetContainer().Env, sent.Task.GetContainer().Env = []string{"B=2", "A=1"}, []string{"A=1", "B=2"}
+	stored.Task.Resources, stored.Task.GetContainer().DnsConfig = &api.ResourceRequirements{}, &api.ContainerSpec_DNSConfig{}
+	sent.Task.Placement = &api.Placement{MaxReplicas: 5}
+	f.mustApply(servicePart(stored))
+	if c := f.mustPlan(servicePart(sent)).Changes[0]; len(c.Fields) != 2 || len(c.Replaced) > 0 || c.Started != 1 {
+		t.Errorf("got %v, want only one more task", c)
+	}
+}
+
+func TestVersionsOfAProcessSecretWithALongName(t *testing.T) {
+	t.Parallel()
+	f, name := newFixture(t, 0), strings.Repeat("n", 64)
+	payload, err := anypb.New(&skep.ProcessSpec{Command: "run", Secrets: []*skep.FileReference{{Name: name}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	spec := containerService("web", "", 0)
+	spec.Task.Runtime = &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: model.ProcessKind, Payload: payload}}
+	taken := secretPart(name[:61]+".v2", "unrelated")
+	f.mustApply(secretPart(name, "1"), taken, servicePart(spec))
+	p, err := model.Process(f.mustApply(secretPart(name, "2"), taken, servicePart(spec)).Services[0].Spec.Task)
+	if err != nil || p.Secrets[0].Name != name[:61]+".v3" || model.FileTarget(p.Secrets[0]) != name {
+		t.Errorf("got %v, %v; want the next free name under the old path", p, err)
+	}
+	if plan := f.mustPlan(secretPart(name, "2"), taken, servicePart(spec)); plan.GetChanged() {
+		t.Errorf("changes remain: %v", plan)
+	}
+}
+
+// BenchmarkPlan plans a new image for 100 services of 3 replicas on 5 nodes.
+func BenchmarkPlan(b *testing.B) {
+	f := newFixture(b, 5)
+	stack := func(image string) (parts []*skep.StackPart) {
+		for i := range 100 {
+			parts = append(parts, servicePart(containerService(fmt.Sprint("s", i), image, 3)))
+		}
+		return parts
+	}
+	f.mustApply(stack("web:1")...)
+	for b.Loop() {
+		if plan := f.mustPlan(stack("web:2")...); len(plan.Changes[99].Replaced) != 3 {
+			b.Fatal(plan.Changes[99])
+		}
+	}
+}
