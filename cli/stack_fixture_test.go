@@ -35,6 +35,7 @@ func runStackSwarm(t *testing.T, managers, workers int, f func(*stackSwarm)) {
 }
 
 func newStackSwarm(c *testcluster.Cluster, managers, workers int) *stackSwarm {
+	c.Plugins = []*api.PluginDescription{{Type: "Network", Name: "overlay"}}
 	c.Managers(managers)
 	c.Workers(workers)
 	c.NoChecks() // the tests leave failing services behind

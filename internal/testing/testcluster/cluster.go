@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"skep/api"
 	"skep/internal/testing/memnet"
 )
 
@@ -36,6 +37,8 @@ type Cluster struct {
 	Net *memnet.Net
 	// Rand is derived from the seed.
 	Rand *rand.Rand
+	// Plugins are reported by the machines created from now on, in addition to their runtimes.
+	Plugins []*api.PluginDescription
 
 	t         *testing.T
 	seed      uint64

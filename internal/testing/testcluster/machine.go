@@ -100,7 +100,7 @@ func (m *Machine) newExecutor() *fake.Executor {
 			Hostname:  m.Name,
 			Platform:  &api.Platform{Architecture: "x86_64", Os: "linux"},
 			Resources: &api.Resources{NanoCpus: 64e9, MemoryBytes: 64 << 30},
-			Engine:    &api.EngineDescription{Plugins: []*api.PluginDescription{{Type: "Runtime", Name: "process"}, {Type: "Runtime", Name: "container"}}},
+			Engine:    &api.EngineDescription{Plugins: append([]*api.PluginDescription{{Type: "Runtime", Name: "process"}, {Type: "Runtime", Name: "container"}}, m.c.Plugins...)},
 		},
 		Script: func(t *api.Task) fake.Script {
 			m.mu.Lock()
