@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/describe"
 	"skep/model"
 )
 
@@ -42,7 +43,7 @@ func (d *stackDeployment) explain(ctx context.Context, f *serviceFailure) error 
 	}
 	t := slices.MaxFunc(tasks, model.ByCreation)
 	if cause := t.GetStatus().GetErr(); !strings.Contains(f.Error(), cause) {
-		text += fmt.Sprintf("\nTask %s: %s", shortTaskName(t), cause)
+		text += fmt.Sprintf("\nTask %s: %s", describe.TaskName(t), cause)
 	}
 	if t.GetStatus().GetState() != api.TaskState_REJECTED {
 		text += "\n" + d.lastLogLines(ctx, control, t)
@@ -57,9 +58,9 @@ func (a *app) lastLogLines(ctx context.Context, control api.ControlClient, t *ap
 	err := captured.logs(ctx, control, &api.LogSelector{TaskIds: []string{t.Id}}, logFlags{tail: failureLogLines, raw: true})
 	switch {
 	case output.Len() > 0:
-		return "Last log lines of " + shortTaskName(t) + ":\n  | " + strings.ReplaceAll(strings.TrimSuffix(output.String(), "\n"), "\n", "\n  | ")
+		return "Last log lines of " + describe.TaskName(t) + ":\n  | " + strings.ReplaceAll(strings.TrimSuffix(output.String(), "\n"), "\n", "\n  | ")
 	case err != nil:
-		return "The logs of " + shortTaskName(t) + " are unavailable: " + a.text(err)
+		return "The logs of " + describe.TaskName(t) + " are unavailable: " + a.text(err)
 	}
-	return "Task " + shortTaskName(t) + " wrote no logs."
+	return "Task " + describe.TaskName(t) + " wrote no logs."
 }

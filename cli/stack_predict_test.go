@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"skep/api"
+	"skep/internal/describe"
 	"skep/internal/testing/testcluster"
 	"skep/model"
 )
@@ -161,7 +162,7 @@ func effectsBetween(before, after []*api.Task) taskEffects {
 		ids := map[string]string{}
 		for _, t := range tasks {
 			if model.Wanted(t.DesiredState) {
-				ids[shortTaskName(t)] = t.Id
+				ids[describe.TaskName(t)] = t.Id
 			}
 		}
 		return ids
