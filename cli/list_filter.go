@@ -46,6 +46,15 @@ func byLabel[T any](labels func(T) map[string]string) filter[T] {
 
 // apply returns the items that match every key of the KEY=VALUE arguments.
 func (f filters[T]) apply(args []string, items []T) ([]T, error) {
+	matches, err := f.parse(args)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(items, func(item T) bool { return !matches(item) }), nil
+}
+
+// parse returns a function that reports whether an item matches every key of the arguments.
+func (f filters[T]) parse(args []string) (matches func(T) bool, err error) {
 	values := map[string][]string{}
 	for _, arg := range args {
 		key, value, _ := strings.Cut(arg, "=")
@@ -58,10 +67,14 @@ func (f filters[T]) apply(args []string, items []T) ([]T, error) {
 		}
 		values[key] = append(values[key], value)
 	}
-	for key, wanted := range values {
-		items = slices.DeleteFunc(items, func(item T) bool { return !f[key].accepts(item, wanted) })
-	}
-	return items, nil
+	return func(item T) bool {
+		for key, wanted := range values {
+			if !f[key].accepts(item, wanted) {
+				return false
+			}
+		}
+		return true
+	}, nil
 }
 
 func (f filter[T]) accepts(item T, values []string) bool {

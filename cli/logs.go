@@ -71,15 +71,21 @@ func (f *logFlags) options(now time.Time) (*api.LogSubscriptionOptions, error) {
 	if f.stderr {
 		o.Streams = append(o.Streams, api.LogStream_LOG_STREAM_STDERR)
 	}
-	if f.since == "" {
-		return o, nil
+	var err error
+	o.Since, err = sinceFlag(f.since, now)
+	return o, err
+}
+
+// sinceFlag converts the value of --since. It returns nil if the flag is not set.
+func sinceFlag(value string, now time.Time) (*timestamppb.Timestamp, error) {
+	if value == "" {
+		return nil, nil
 	}
-	at, ok := parseSince(f.since, now)
+	at, ok := parseSince(value, now)
 	if !ok {
-		return nil, fmt.Errorf("--since %q is neither a timestamp, such as 2026-01-02T15:04:05Z, nor a duration, such as 10m", f.since)
+		return nil, fmt.Errorf("--since %q is neither a timestamp, such as 2026-01-02T15:04:05Z, nor a duration, such as 10m", value)
 	}
-	o.Since = timestamppb.New(at)
-	return o, nil
+	return timestamppb.New(at), nil
 }
 
 // parseSince parses an age, Unix time, or a date or timestamp. The default zone is that of now.

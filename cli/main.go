@@ -88,7 +88,7 @@ directory (if you own it), and /var/run/swarmd.sock.
 	flags.StringVarP(&a.socket, "socket", "s", "", "Path of the node's control `SOCKET` (env SWARM_SOCKET)")
 	flags.StringVarP(&a.format, "output", "o", "table", "Output `FORMAT`: table or json")
 	flags.BoolVarP(&a.noResolve, "no-resolve", "n", false, "Do not map IDs to names")
-	root.AddCommand(a.service(), a.stack(), a.job(), a.task(), a.node(), a.cluster(), a.network(), a.secret(), a.config(), a.volume(), a.takeover(),
+	root.AddCommand(a.service(), a.stack(), a.job(), a.task(), a.node(), a.cluster(), a.network(), a.secret(), a.config(), a.volume(), a.takeover(), a.events(),
 		&cobra.Command{
 			Use: "version", Short: "Print the version", Args: arguments(0, 0),
 			Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version.String()) },

@@ -121,7 +121,7 @@ func (a *app) printTasks(ctx context.Context, control api.ControlClient, tasks [
 		{"PORTS", func(t *api.Task) string {
 			return strings.Join(portTexts(t.GetStatus().GetPortStatus().GetPorts()), ",")
 		}},
-		{"ERROR", describe.TaskProblem},
+		{"ERROR", model.TaskCause},
 	}, extra: []column[*api.Task]{
 		{"IMAGE", func(t *api.Task) string { return workload(t.GetSpec()) }},
 		{"DESIRED STATE", desired},

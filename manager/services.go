@@ -128,6 +128,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 		Control: func(over *store.Store) api.ControlServer { return s.control.WithStore(over) },
 	})
 	api.RegisterWatchServer(r, s.watch)
+	skep.RegisterEventsServer(r, s.watch.Events(m.cfg.Now))
 	s.ca.Register(r)
 	api.RegisterDispatcherServer(r, s.dispatcher)
 	api.RegisterHealthServer(r, s.health)

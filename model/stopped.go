@@ -1,6 +1,10 @@
 package model
 
-import "skep/api"
+import (
+	"cmp"
+
+	"skep/api"
+)
 
 // StoppedLabel is the task label that records why the orchestrator stopped the task.
 const StoppedLabel = "skep.stopped"
@@ -16,3 +20,16 @@ func EndedByItself(task *api.Task) bool {
 	}
 	return false
 }
+
+// TaskCause returns why a task is waiting, disconnected, failed or was stopped, or "" if nothing
+// is known.
+func TaskCause(task *api.Task) string {
+	if Disconnected(task) {
+		return DisconnectedText
+	}
+	return cmp.Or(task.GetStatus().GetErr(), WhyStopped(task))
+}
+
+// StopCause returns why a task whose desired state is past COMPLETE has to stop. Tasks that are
+// scaled away or belong to a removed service have no recorded reason.
+func StopCause(task *api.Task) string { return cmp.Or(WhyStopped(task), "its slot was removed") }

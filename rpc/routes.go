@@ -31,6 +31,7 @@ func routeOf(fullMethod string) Route {
 		api.Control_ListVolumes_FullMethodName,
 		skep.Backup_CreateBackup_FullMethodName,
 		skep.DashboardTokens_ListTokens_FullMethodName,
+		skep.Events_Stream_FullMethodName,
 		skep.Insight_ExplainTask_FullMethodName,
 		skep.Insight_ExplainService_FullMethodName,
 		skep.Maintenance_ListMoves_FullMethodName,

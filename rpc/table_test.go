@@ -52,6 +52,7 @@ func offered(r grpc.ServiceRegistrar) {
 	api.RegisterResourceAllocatorServer(r, api.UnimplementedResourceAllocatorServer{})
 	api.RegisterWatchServer(r, api.UnimplementedWatchServer{})
 	skep.RegisterDashboardTokensServer(r, skep.UnimplementedDashboardTokensServer{})
+	skep.RegisterEventsServer(r, skep.UnimplementedEventsServer{})
 	skep.RegisterInsightServer(r, skep.UnimplementedInsightServer{})
 	skep.RegisterServiceInsightServer(r, skep.UnimplementedServiceInsightServer{})
 	skep.RegisterRecoveryServer(r, skep.UnimplementedRecoveryServer{})

@@ -17,7 +17,7 @@ func (c *convergence) taskError(t *api.Task) string {
 	if n := c.nodeOf(t); t.GetNodeId() != "" && !ended(t) && lost(n) {
 		return "node " + cmp.Or(nameOf(n), t.GetNodeId()) + " is down"
 	}
-	return cmp.Or(t.GetStatus().GetErr(), model.WhyStopped(t))
+	return model.TaskCause(t)
 }
 
 // describe formats a task's slot name and error: "web.2: no suitable node".

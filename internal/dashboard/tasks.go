@@ -41,7 +41,7 @@ func newTaskRow(s *store.Snapshot, t *api.Task, redactor redactor) taskRow {
 	n, _ := s.Nodes.Get(t.GetNodeId())
 	row := taskRow{
 		Name: taskLink(s, t), State: taskBadge(t, n), Since: timestamp(model.StateChangedAt(t)), Workload: workload(t.GetSpec()),
-		Node: link{Text: t.GetNodeId()}, Cause: redactor.message(describe.TaskProblem(t)), Past: model.Terminal(t.GetStatus().GetState()),
+		Node: link{Text: t.GetNodeId()}, Cause: redactor.message(model.TaskCause(t)), Past: model.Terminal(t.GetStatus().GetState()),
 	}
 	if n != nil {
 		row.Node = link{nodeName(n), nodePath(pair.ID(n))}

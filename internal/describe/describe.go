@@ -8,7 +8,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/model"
 )
 
 // TaskName returns a task's name without its ID: "web.3".
@@ -21,18 +20,6 @@ func TaskName(t *api.Task) string {
 		slot = t.NodeId
 	}
 	return cmp.Or(t.GetServiceAnnotations().GetName(), t.ServiceId) + "." + slot
-}
-
-// TaskProblem returns a task's error or the reason it was stopped.
-func TaskProblem(t *api.Task) string {
-	s := t.GetStatus()
-	switch {
-	case s.GetErr() != "":
-		return s.GetErr()
-	case t.DesiredState > api.TaskState_RUNNING:
-		return model.WhyStopped(t)
-	}
-	return ""
 }
 
 // Replicas returns the running and desired counts of a service: "2/3".

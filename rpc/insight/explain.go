@@ -66,7 +66,7 @@ func explainTask(now time.Time, s *store.Snapshot, t *api.Task, reporter func() 
 	case model.Terminal(state):
 		explainEnd(now, s, t, e)
 	case t.GetDesiredState() > api.TaskState_COMPLETE:
-		set(skep.TaskExplanation_STOPPED, "", "The task is being stopped: %s.", cmp.Or(model.WhyStopped(t), "its slot was removed"))
+		set(skep.TaskExplanation_STOPPED, "", "The task is being stopped: %s.", model.StopCause(t))
 	case down && model.Disconnected(t):
 		explainDisconnected(now, s, t, e, name)
 	case down:
@@ -181,6 +181,6 @@ func outcome(a *skep.Attempt) string {
 func attempt(t *api.Task) *skep.Attempt {
 	return &skep.Attempt{
 		TaskId: t.GetId(), NodeId: t.GetNodeId(), EndedAt: timestamppb.New(model.StateChangedAt(t)),
-		State: strings.ToLower(t.GetStatus().GetState().String()), Error: cmp.Or(t.GetStatus().GetErr(), model.WhyStopped(t)),
+		State: strings.ToLower(t.GetStatus().GetState().String()), Error: model.TaskCause(t),
 	}
 }

@@ -1,5 +1,5 @@
 // Package watchapi implements the Watch service, which streams committed changes from the
-// local store.
+// local store, and the Events service, which reduces them to task and node transitions.
 //
 // # Guarantees
 //
@@ -21,4 +21,9 @@
 // removal. A filter that does not apply to the kind is Invalid, except that referenced_*
 // filters match all objects other than services and tasks. A request without entries
 // matches everything.
+//
+// # Events
+//
+// An event stream has no queue. It reads the store's history one page at a time, and sends a
+// GAP event where that history no longer has the next commit.
 package watchapi

@@ -1,0 +1,157 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skep/api/skep"
+	"skep/internal/escape"
+)
+
+const (
+	eventTimeLayout = "2006-01-02T15:04:05.000Z07:00"
+	// reconnectDelay is the pause before an interrupted event stream is resumed.
+	reconnectDelay = time.Second
+)
+
+func (a *app) events() *cobra.Command {
+	var (
+		filterArgs []string
+		since      string
+		request    skep.EventsRequest
+	)
+	c := &cobra.Command{
+		Use: "events", Short: "Stream task and node transitions with their causes", Args: arguments(0, 0),
+		Long: `Stream task and node transitions with their causes, one per line.
+
+The stream continues through leader changes and restarts of swarmd. Where events
+may be missing, it has an event of type gap, which filters never hide.`,
+		Example: `  swarmctl events
+  swarmctl events --since 10m --no-follow --filter service=web
+  swarmctl events --filter state=failed --filter state=down -o json`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			matches, err := eventFilters().parse(filterArgs)
+			if err != nil {
+				return err
+			}
+			if request.Since, err = sinceFlag(since, time.Now()); err != nil {
+				return err
+			}
+			if request.NoFollow && request.Since == nil {
+				return errors.New("--no-follow without --since prints nothing: add a time, such as --since 10m")
+			}
+			return a.followEvents(c.Context(), &request, matches)
+		},
+	}
+	c.Flags().StringArrayVarP(&filterArgs, "filter", "f", nil, "Filter by `KEY=VALUE`: "+oneOf(sortedKeys(eventFilters())))
+	c.Flags().StringVar(&since, "since", "", "Start at `TIME`: a timestamp (2026-01-02T15:04:05Z), a date, Unix time or an age (10m)")
+	c.Flags().BoolVar(&request.NoFollow, "no-follow", false, "Exit after the past events that --since selects")
+	return c
+}
+
+func eventFilters() filters[*skep.Event] {
+	return filters[*skep.Event]{
+		"type": byValue(func(e *skep.Event) string { return e.Type.String() }, "node", "task"),
+		"state": byValue((*skep.Event).GetState,
+			"new", "pending", "assigned", "accepted", "preparing", "ready", "starting", "running", "stopping",
+			"complete", "shutdown", "failed", "rejected", "orphaned", "removed",
+			"joined", "unknown", "down", "disconnected", "active", "pause", "drain", "manager", "worker"),
+		"node":    {match: func(e *skep.Event, v string) bool { return e.NodeId == v || strings.EqualFold(e.NodeName, v) }},
+		"service": {match: func(e *skep.Event, v string) bool { return e.ServiceId == v || strings.EqualFold(e.ServiceName, v) }},
+		"task":    {match: func(e *skep.Event, v string) bool { return e.TaskId == v || strings.HasPrefix(e.TaskName+".", v+".") }},
+	}
+}
+
+// followEvents prints the matching events. Once the stream has started, it is resumed for as long
+// as the manager is unavailable.
+func (a *app) followEvents(ctx context.Context, request *skep.EventsRequest, matches func(*skep.Event) bool) error {
+	conn, err := a.dial()
+	if err != nil {
+		return err
+	}
+	connected := false
+	for {
+		stream, err := skep.NewEventsClient(conn).Stream(ctx, request)
+		for err == nil {
+			var r *skep.EventsResponse
+			if r, err = stream.Recv(); err == nil {
+				connected, err = true, a.printEvents(r.GetEvents(), matches)
+				request = &skep.EventsRequest{After: r.GetIndex(), Since: request.GetSince(), NoFollow: request.GetNoFollow()}
+			}
+		}
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case status.Code(err) == codes.Unimplemented:
+			return errors.New("this manager does not support events: upgrade its swarmd")
+		case status.Code(err) != codes.Unavailable || request.GetAfter() == 0 || request.GetNoFollow():
+			return err
+		case connected:
+			connected = false
+			a.warn("the connection to the manager was lost; the events resume when it is available")
+		}
+		select {
+		case <-time.After(reconnectDelay):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (a *app) printEvents(events []*skep.Event, matches func(*skep.Event) bool) error {
+	var out bytes.Buffer
+	for _, e := range events {
+		if e.GetType() != skep.Event_GAP && !matches(e) {
+			continue
+		}
+		if a.format == "json" {
+			data, err := marshalJSON(e)
+			if err != nil {
+				return err
+			}
+			if err := json.Compact(&out, data); err != nil {
+				return err
+			}
+		} else {
+			out.WriteString(escape.Line(a.eventText(e)))
+		}
+		out.WriteByte('\n')
+	}
+	_, err := out.WriteTo(a.Out)
+	return err
+}
+
+// eventText formats an event: "TIME task web.1.ID on node-1: running -> failed (exit code 1)".
+func (a *app) eventText(e *skep.Event) string {
+	task, node := e.GetTaskName(), cmp.Or(e.GetNodeName(), e.GetNodeId())
+	if a.noResolve {
+		task, node = e.GetTaskId(), e.GetNodeId()
+	}
+	subject, change := "node "+node, e.GetState()
+	switch {
+	case e.GetType() == skep.Event_GAP:
+		subject, change = "gap", "events may be missing"
+	case e.GetType() == skep.Event_TASK && node == "":
+		subject = "task " + task
+	case e.GetType() == skep.Event_TASK:
+		subject = "task " + task + " on " + node
+	}
+	if e.GetPrevious() != "" && e.GetPrevious() != e.GetState() {
+		change = e.GetPrevious() + " -> " + change
+	}
+	if e.GetCause() != "" {
+		change += " (" + e.GetCause() + ")"
+	}
+	return fmt.Sprintf("%s %s: %s", e.GetTime().AsTime().Local().Format(eventTimeLayout), subject, change)
+}
