@@ -40,6 +40,11 @@ test-install: ## Run a service from the package, the archive and `make install` 
 	$(MAKE) dist ARCHS=$$($(GO) env GOHOSTARCH)
 	packaging/test
 
+.PHONY: test-alerts
+test-alerts: ## Test the alert rules (needs promtool).
+	promtool check rules packaging/prometheus/alerts.yml
+	promtool test rules packaging/prometheus/alerts_test.yml
+
 .PHONY: run
 run: build ## Run a one-node swarm with examples/hello; Ctrl-C stops it.
 	@exec examples/run

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"skep/api"
 	"skep/raft"
 )
@@ -27,7 +30,7 @@ func (m *Manager) publishAddress(ctx context.Context) {
 		case !known && now.Leader == now.ID:
 			_ = node.UpdateMember(ctx, &api.RaftMember{RaftId: now.ID, NodeId: m.cfg.Identity.NodeID(), Addr: m.cfg.Addr}) // retried by the loop
 		default:
-			m.sendAddress(ctx, others)
+			m.sendAddress(ctx, others, !known)
 		}
 		var retry <-chan time.Time
 		if self != m.cfg.Addr || now.Leader == 0 {
@@ -43,28 +46,32 @@ func (m *Manager) publishAddress(ctx context.Context) {
 	}
 }
 
-// sendAddress sends this manager's address to the first peer that accepts it.
-func (m *Manager) sendAddress(ctx context.Context, others []string) {
-	for _, addr := range others {
-		_, err := m.requestJoin(ctx, addr)
+// sendAddress sends this manager's address to the first peer that accepts it. Unless the
+// address has moved, an unavailable peer is expected, and the transport has already logged it.
+func (m *Manager) sendAddress(ctx context.Context, others []*api.RaftMember, moved bool) {
+	for _, peer := range others {
+		_, err := m.requestJoin(ctx, peer.GetAddr())
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		m.cfg.Log.WarnContext(ctx, "failed to publish this manager's address", slog.String("addr", m.cfg.Addr), slog.String("asked", addr), slog.Any("error", err))
+		if moved || status.Code(err) != codes.Unavailable {
+			m.cfg.Log.WarnContext(ctx, "failed to publish this manager's address to a peer",
+				slog.String("addr", m.cfg.Addr), slog.String("node.id", peer.GetNodeId()), slog.Any("error", err))
+		}
 	}
 }
 
-// addresses returns this member's recorded address and those of its peers, leader first.
+// addresses returns this member's recorded address and its peers, leader first.
 // Followers are included because they forward requests if the leader's address is stale.
-func addresses(s raft.Status) (self string, others []string) {
+func addresses(s raft.Status) (self string, others []*api.RaftMember) {
 	for _, member := range s.Members {
 		switch member.GetRaftId() {
 		case s.ID:
 			self = member.GetAddr()
 		case s.Leader:
-			others = slices.Insert(others, 0, member.GetAddr())
+			others = slices.Insert(others, 0, member)
 		default:
-			others = append(others, member.GetAddr())
+			others = append(others, member)
 		}
 	}
 	return self, others

@@ -23,7 +23,11 @@ func TestAddressesListsLeaderFirst(t *testing.T) {
 		{2, 2, "b", []string{"a", "c"}},
 		{4, 1, "", []string{"a", "b", "c"}},
 	} {
-		itself, others := addresses(raft.Status{ID: c.id, Leader: c.leader, Members: members})
+		itself, peers := addresses(raft.Status{ID: c.id, Leader: c.leader, Members: members})
+		var others []string
+		for _, peer := range peers {
+			others = append(others, peer.GetAddr())
+		}
 		if itself != c.itself || !slices.Equal(others, c.others) {
 			t.Errorf("member %d, leader %d: got own address %q and peers %q; want %q and %q", c.id, c.leader, itself, others, c.itself, c.others)
 		}

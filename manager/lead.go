@@ -163,12 +163,16 @@ func (m *Manager) serve(ctx context.Context) error {
 }
 
 func (m *Manager) leaderComponents() []component {
-	return []component{
+	components := []component{
 		{"dispatcher", m.services.dispatcher.Run},
 		{"insight", m.services.insight.Run},
 		{"disk monitor", m.monitorDisks},
 		{"loops", m.runLoops},
 	}
+	if m.stateMetrics != nil {
+		components = append(components, component{"metrics", m.stateMetrics.Run})
+	}
+	return components
 }
 
 // runLoops runs the control loops. Their initial full scan does not block requests.

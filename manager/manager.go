@@ -20,6 +20,8 @@ import (
 	"skep/ca"
 	"skep/control/issuer"
 	"skep/gossip"
+	"skep/internal/loghandler"
+	"skep/internal/statemetrics"
 	"skep/internal/takeover"
 	"skep/internal/version"
 	"skep/loop"
@@ -105,6 +107,10 @@ type Manager struct {
 	builds     builds
 	divergence *divergence
 	metrics    *loop.Metrics
+	// stateMetrics is nil without Config.Metrics.
+	stateMetrics *statemetrics.Collector
+	// nodes is a recent copy of the store's nodes that can be read without the store's lock.
+	nodes atomic.Pointer[store.Table[*api.Node]]
 	// serving is true while this manager is the leader and accepts leader requests.
 	serving watched[bool]
 	// leader is the current leader. It is this manager only while serving is true.
@@ -156,16 +162,14 @@ func New(cfg Config) (*Manager, error) {
 		cfg.Opened = func(uint64) error { return nil }
 	}
 	m := &Manager{cfg: cfg, forcing: cfg.ForceNew, stopping: make(chan struct{}), removed: make(chan struct{}), conns: peerPools{dial: cfg.Dial}}
+	cfg.Log = slog.New(loghandler.NameNodes(cfg.Log.Handler(), m.hostname))
+	m.cfg.Log = cfg.Log
 	m.builds.set(cfg.Identity.NodeID(), m.localBuild())
 	m.store = store.New(store.Config{Now: cfg.Now, Logger: cfg.Log, Metrics: cfg.Metrics})
 	m.divergence = newDivergence(version.BuildID(), group{m}.ID, group{m}.roster, func(index uint64, hash []byte) { m.transport.Announce(index, hash) }, cfg.Log)
 	m.replica = &replica{store: m.store, compare: m.compareState}
 	if cfg.Metrics != nil {
-		var err error
-		if m.metrics, err = loop.NewMetrics(cfg.Metrics); err != nil {
-			return nil, fmt.Errorf("register metrics: %w", err)
-		}
-		if err = m.registerLeader(cfg.Metrics); err != nil {
+		if err := m.registerMetrics(cfg.Metrics); err != nil {
 			return nil, fmt.Errorf("register metrics: %w", err)
 		}
 	}
@@ -323,6 +327,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	})
 	group.Go(func() error { return m.leadWhenElected(ctx) })
 	group.Go(func() error { m.watchLeader(ctx); return nil })
+	group.Go(func() error { m.followHostnames(ctx); return nil })
 	group.Go(func() error { m.publishAddress(ctx); return nil })
 	group.Go(func() error { m.followTuning(ctx); return nil })
 	group.Go(func() error { m.runGossip(ctx); return nil })

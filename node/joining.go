@@ -22,9 +22,11 @@ func (j joiningServer) Status(context.Context, *skep.StatusRequest) (*skep.Statu
 		State:    skep.StatusResponse_JOINING,
 		Managers: []string{j.addr},
 		Version:  j.version,
-		Message:  "joining the swarm of the manager at " + j.addr,
+		Message:  j.message(),
 	}, nil
 }
+
+func (j joiningServer) message() string { return "joining the swarm of the manager at " + j.addr }
 
 // Unlock fails because the node is not locked.
 func (j joiningServer) Unlock(context.Context, *skep.UnlockRequest) (*skep.UnlockResponse, error) {
@@ -38,6 +40,7 @@ func (j joiningServer) refuse(string) error {
 // serveJoining serves the control socket until stop is called.
 func (n *node) serveJoining() (stop func() error, err error) {
 	j := joiningServer{addr: n.cfg.JoinAddr, version: n.cfg.Version}
+	n.starting.Store(new(j.message()))
 	var group errgroup.Group
 	end, err := n.serveSocket(&group, rpc.Config{
 		Credentials: rpc.LocalCredentials(nil),

@@ -20,7 +20,25 @@ type localServer struct {
 }
 
 func (l localServer) Status(context.Context, *skep.StatusRequest) (*skep.StatusResponse, error) {
-	n := l.n
+	return l.n.status(), nil
+}
+
+// notReadyReason explains why the node cannot do the work of its role, or returns "" if it can.
+func (n *node) notReadyReason() string {
+	if why := n.starting.Load(); why != nil {
+		return *why
+	}
+	s, m := n.status(), n.manager.Load()
+	switch {
+	case s.GetState() == skep.StatusResponse_RUNNING:
+		return ""
+	case s.GetState() == skep.StatusResponse_STARTING && m != nil:
+		return cmp.Or(m.Leadership().Absence(), s.GetMessage())
+	}
+	return s.GetMessage()
+}
+
+func (n *node) status() *skep.StatusResponse {
 	m := n.manager.Load()
 	r := &skep.StatusResponse{
 		State:     skep.StatusResponse_RUNNING,
@@ -61,7 +79,7 @@ func (l localServer) Status(context.Context, *skep.StatusRequest) (*skep.StatusR
 			r.Message += ": " + why.Message()
 		}
 	}
-	return r, nil
+	return r
 }
 
 // Unlock fails because the node is not locked.

@@ -91,6 +91,7 @@ func (n *node) unlock(ctx context.Context, managers []string) error {
 	if err != nil {
 		return err
 	}
+	defer n.starting.Store(n.starting.Swap(new(lockedMessage)))
 	n.cfg.Log.WarnContext(ctx, "this manager is locked; waiting for 'swarmctl cluster unlock'", slog.String("socket", n.cfg.Socket))
 	select {
 	case <-l.opened:

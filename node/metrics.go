@@ -1,6 +1,39 @@
 package node
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"errors"
+	"math"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sys/unix"
+
+	"skep/vfs"
+)
+
+// registerHostMetrics registers the gauges that need no identity, so that a locked or joining node
+// has them too.
+func (n *node) registerHostMetrics() error {
+	if n.cfg.Metrics == nil {
+		return nil
+	}
+	err := n.registerFlag("skep_node_ready", "1 if /readyz succeeds, otherwise 0.", func() bool { return n.notReadyReason() == "" })
+	if n.machine.FS != vfs.OS() {
+		return err
+	}
+	disk := func(name, help string, blocks func(unix.Statfs_t) uint64) error {
+		return n.registerGauge(name, help, func() float64 {
+			var stat unix.Statfs_t
+			if unix.Statfs(n.dir.path, &stat) != nil {
+				return math.NaN()
+			}
+			return float64(blocks(stat)) * float64(stat.Bsize)
+		})
+	}
+	return errors.Join(err,
+		disk("skep_node_disk_size_bytes", "Size of the state directory's file system.", func(s unix.Statfs_t) uint64 { return s.Blocks }),
+		disk("skep_node_disk_available_bytes", "Free space on the state directory's file system.", func(s unix.Statfs_t) uint64 { return s.Bavail }),
+	)
+}
 
 // registerMetrics registers gauges for the node's identity and role.
 func (n *node) registerMetrics() error {
@@ -12,18 +45,30 @@ func (n *node) registerMetrics() error {
 		ConstLabels: prometheus.Labels{"swarm_id": n.identity.ClusterID(), "node_id": n.identity.NodeID()},
 	})
 	info.Set(1)
-	manager := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "swarm_node_manager", Help: "Whether this node runs a manager: 1 or 0.",
-	}, func() float64 {
-		if n.manager.Load() != nil {
+	return errors.Join(
+		n.cfg.Metrics.Register(info),
+		n.registerFlag("swarm_node_manager", "Whether this node runs a manager: 1 or 0.", func() bool { return n.manager.Load() != nil }),
+		n.registerGauge("skep_node_certificate_start_timestamp_seconds", "When this node's certificate became valid.", func() float64 {
+			return float64(n.identity.Certificate().NotBefore.Unix())
+		}),
+		n.registerGauge("skep_node_certificate_expiry_timestamp_seconds", "When this node's certificate expires.", func() float64 {
+			return float64(n.identity.Certificate().NotAfter.Unix())
+		}),
+		n.registerGauge("skep_node_root_certificate_expiry_timestamp_seconds", "When the swarm's root certificate expires.", func() float64 {
+			return float64(n.identity.Root().Certificates()[0].NotAfter.Unix())
+		}),
+	)
+}
+
+func (n *node) registerGauge(name, help string, value func() float64) error {
+	return n.cfg.Metrics.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
+}
+
+func (n *node) registerFlag(name, help string, value func() bool) error {
+	return n.registerGauge(name, help, func() float64 {
+		if value() {
 			return 1
 		}
 		return 0
 	})
-	for _, c := range []prometheus.Collector{info, manager} {
-		if err := n.cfg.Metrics.Register(c); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -21,6 +21,7 @@ import (
 	"skep/ca"
 	"skep/client"
 	"skep/internal/localengine"
+	"skep/internal/loghandler"
 	"skep/internal/pair"
 	"skep/manager"
 	"skep/rpc"
@@ -61,6 +62,8 @@ type node struct {
 	registered atomic.Bool
 	// localFailed is set if the last session with the local manager failed to register.
 	localFailed atomic.Bool
+	// starting describes what the node is waiting for until its components run. It is then nil.
+	starting atomic.Pointer[string]
 	// stalled is the reason why the node cannot assume its role, or nil.
 	stalled atomic.Pointer[string]
 	// lastFailed is the manager that last failed to respond. Only the agent's goroutine
@@ -104,6 +107,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+	cfg.Log = slog.New(loghandler.Throttle(cfg.Log.Handler()))
 	if err := cfg.normalizeAddrs(); err != nil {
 		return err
 	}
@@ -157,6 +161,12 @@ func (n *node) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer n.socket.Close()
+	n.starting.Store(new("swarmd is starting"))
+	stopHTTP, err := n.startHTTP(ctx)
+	if err != nil {
+		return err
+	}
+	defer stopHTTP()
 	if n.cfg.DockerAPI != "" {
 		stop, err := n.serveDockerAPI(ctx)
 		if err != nil {
@@ -286,7 +296,9 @@ func (n *node) newAgent() (close func() error, err error) {
 
 // notify applies a session message: the manager list, the root CA and the node's role.
 func (n *node) notify(m *api.SessionMessage) {
-	n.registered.Store(m != nil)
+	if !n.registered.Swap(m != nil) && m != nil {
+		n.cfg.Log.Info("registered with the managers")
+	}
 	if m == nil { // the session has ended
 		return
 	}
@@ -327,10 +339,7 @@ func (n *node) serve(ctx context.Context) error {
 	base, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	group, base := errgroup.WithContext(base)
-	if err := n.startHTTP(base, group); err != nil {
-		end()
-		return errors.Join(err, ignoreCanceled(group.Wait()))
-	}
+	n.starting.Store(nil)
 	agentCtx, stopAgent := context.WithCancel(base)
 	defer stopAgent()
 	group.Go(func() error { return ignoreCanceled(n.runRole(base)) })
@@ -371,24 +380,6 @@ func (n *node) stopTasks(ctx context.Context) {
 	if err := n.agent.StopTasks(ctx); err != nil {
 		n.cfg.Log.WarnContext(ctx, "failed to stop some tasks", slog.Any("error", err))
 	}
-}
-
-func (n *node) startHTTP(ctx context.Context, group *errgroup.Group) error {
-	if n.cfg.ListenMetrics != "" && n.cfg.Metrics != nil {
-		run, err := serveHTTP(ctx, "--listen-metrics", n.cfg.ListenMetrics, n.metricsHandler())
-		if err != nil {
-			return err
-		}
-		group.Go(run)
-	}
-	if n.cfg.ListenDebug != "" {
-		run, err := serveHTTP(ctx, "--listen-debug", n.cfg.ListenDebug, debugHandler())
-		if err != nil {
-			return err
-		}
-		group.Go(run)
-	}
-	return nil
 }
 
 func ignoreCanceled(err error) error {

@@ -16,6 +16,7 @@ contents:
   - {src: share/bash-completion/completions/*, dst: /usr/share/bash-completion/completions/}
   - {src: share/fish/vendor_completions.d/*, dst: /usr/share/fish/vendor_completions.d/}
   - {src: share/zsh/site-functions/*, dst: /usr/share/zsh/vendor-completions/}
+  - {src: share/skep/alerts.yml, dst: /usr/share/skep/alerts.yml}
   - {src: share/doc/skep/LICENSE, dst: /usr/share/doc/skep/copyright}
   - src: share/doc/skep/swarmd.env
     dst: /etc/default/swarmd

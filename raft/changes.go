@@ -248,7 +248,7 @@ func (l *loop) promote() {
 		}
 		cc, err := newConfChange(raftpb.ConfChangeAddNode, member)
 		if err != nil {
-			l.cfg.Log.Error("failed to promote raft learner", "raft.id", id, "error", err)
+			l.cfg.Log.Error("failed to promote raft learner", "node.id", member.GetNodeId(), "error", err)
 			continue
 		}
 		if l.promoting == nil {

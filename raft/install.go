@@ -80,7 +80,7 @@ func (n *Node) install(ctx context.Context, m *raftpb.Message) error {
 	case <-ctx.Done():
 		return nil
 	}
-	n.cfg.Log.Info("installed a raft snapshot from the leader", "raft.index", index, "from", o.message.GetFrom())
+	n.cfg.Log.Info("installed a raft snapshot from the leader", "raft.index", index, "node.id", n.nodeID(o.message.GetFrom()))
 	return nil
 }
 

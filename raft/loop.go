@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -186,7 +187,8 @@ func (l *loop) applyConfChange(cc *raftpb.ConfChange, index uint64) error {
 	}
 	l.setMembers(&members)
 	l.publish()
-	l.cfg.Log.Info("raft membership changed", "raft.id", l.id, "change", cc.GetType().String(), "member", cc.GetNodeId(),
+	member := cmp.Or(members.find(cc.GetNodeId()), before.find(cc.GetNodeId()))
+	l.cfg.Log.Info("raft membership changed", "change", cc.GetType().String(), "node.id", member.GetNodeId(), "addr", member.GetAddr(),
 		"voters", len(members.conf.GetVoters()), "learners", len(members.conf.GetLearners()))
 	if cc.GetType() == raftpb.ConfChangeRemoveNode && cc.GetNodeId() == l.id {
 		return ErrRemoved
@@ -250,7 +252,11 @@ func (l *loop) updateRole(rd etcdraft.Ready) {
 	l.leaderContact = l.ticks
 	if l.lead != leader {
 		l.retryReads()
-		l.cfg.Log.Info("raft leader changed", "raft.leader", l.lead, "raft.term", l.term, "raft.id", l.id)
+		if l.lead == etcdraft.None {
+			l.cfg.Log.Info("raft has no leader", "raft.term", l.term)
+		} else {
+			l.cfg.Log.Info("raft leader changed", "node.id", l.nodeID(l.lead), "raft.term", l.term)
+		}
 	}
 	if led == l.isLeader() {
 		return
@@ -345,7 +351,7 @@ func (l *loop) tickGroup() {
 	if reason := l.stepDownReason(); reason != "" && l.transfers.lastStepDown+l.electionTicks() <= l.ticks {
 		l.transfers.lastStepDown = l.ticks
 		if to := l.transferTarget(); to != 0 {
-			l.cfg.Log.Warn("raft leader is unhealthy; transferring leadership", "raft.id", l.id, "to", to, "why", reason)
+			l.cfg.Log.Warn("raft leader is unhealthy; transferring leadership to another manager", "node.id", l.nodeID(to), "why", reason)
 			l.raw.TransferLeader(to)
 		}
 	}

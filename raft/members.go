@@ -27,6 +27,9 @@ func (m *membership) find(id uint64) *api.RaftMember {
 	return nil
 }
 
+// nodeID returns the node ID of a member, or "" if it is unknown.
+func (n *Node) nodeID(id uint64) string { return n.members.Load().find(id).GetNodeId() }
+
 func (m *membership) isVoter(id uint64) bool { return slices.Contains(m.conf.GetVoters(), id) }
 
 // rejects reports whether a committed change must be skipped. The result is

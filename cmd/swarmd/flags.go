@@ -113,7 +113,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.listenUI, "listen-ui", "", "`ADDRESS` that serves the read-only dashboard on a manager; log in with 'swarmctl ui token'")
 	f.StringVar(&o.uiCert, "ui-cert", "", "`FILE` with the dashboard's PEM certificate chain; required unless --listen-ui is a loopback address")
 	f.StringVar(&o.uiKey, "ui-key", "", "`FILE` with the PEM private key of --ui-cert")
-	f.StringVar(&o.listenMetrics, "listen-metrics", "", "`ADDRESS` that serves Prometheus metrics over HTTP at /metrics")
+	f.StringVar(&o.listenMetrics, "listen-metrics", "", "`ADDRESS` that serves /metrics, /healthz and /readyz over HTTP")
 	f.StringVar(&o.listenDebug, "listen-debug", "", "`ADDRESS` that serves profiles over HTTP at /debug/pprof/")
 	flagname.AddAliases(f, map[string]string{"listen-addr": "listen-remote-api", "advertise-addr": "advertise-remote-api", "token": "join-token"})
 	c.AddCommand(debugCommand(), restoreCommand(), takeoverCommand())

@@ -34,6 +34,7 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
 		"swarmd":   main,
 		"swarmctl": swarmctl,
+		"fetch":    fetch,
 		"hello":    hello,
 		"vault":    vault,
 		"csi-dir":  storageDriver,
@@ -116,6 +117,7 @@ func scripts(t *testing.T, dir string) testscript.Params {
 			"alive":    alive,
 			"gone":     gone,
 			"get":      get,
+			"exported": exported,
 			"port":     port,
 			"edit":     edit,
 			"fill":     fill,

@@ -16,6 +16,8 @@ var layers = map[string]int{
 	"internal/flagname":  1,
 	"internal/version":   1,
 
+	"internal/loghandler": 1,
+
 	"api/networkdb": 2,
 	"api/skep":      2,
 	"internal/pair": 2,
@@ -58,6 +60,8 @@ var layers = map[string]int{
 	"gossip":               6,
 	"raft":                 6,
 	"rpc":                  6,
+
+	"internal/statemetrics": 7,
 
 	"agent":                7,
 	"cli":                  7,

@@ -1,0 +1,142 @@
+package statemetrics
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/control/allocator"
+	"skep/control/orchestrator"
+	"skep/model"
+	"skep/store"
+)
+
+const (
+	minPause, maxPause = time.Second, 30 * time.Second
+	// pauseFactor times the duration of a refresh is the pause after it. This limits refreshes to
+	// 2% of a core while the state keeps changing.
+	pauseFactor = 50
+)
+
+// Collector is a prometheus.Collector for the cluster state.
+type Collector struct {
+	store  *store.Store
+	latest atomic.Pointer[gauges]
+
+	descs                                          []*prometheus.Desc
+	desired, running, upToDate, completed          *prometheus.Desc
+	state, updateState                             *prometheus.Desc
+	subnets, usedSubnets, addresses, usedAddresses *prometheus.Desc
+}
+
+// New returns a collector for the state in s.
+func New(s *store.Store) *Collector {
+	c := &Collector{store: s}
+	desc := func(name, help string, labels ...string) *prometheus.Desc {
+		d := prometheus.NewDesc(name, help, labels, nil)
+		c.descs = append(c.descs, d)
+		return d
+	}
+	c.desired = desc("skep_service_desired_tasks", "Replicas, eligible nodes or total completions of a service.", "service", "mode")
+	c.running = desc("skep_service_running_tasks", "Slots with a running task on a node that is not down.", "service", "mode")
+	c.upToDate = desc("skep_service_up_to_date_tasks", "Running slots that need no update.", "service", "mode")
+	c.completed = desc("skep_service_completed_tasks", "Slots whose task exited successfully and will not be restarted.", "service", "mode")
+	c.state = desc("skep_service_state", "1 for the current status of a service, otherwise 0.", "service", "state")
+	c.updateState = desc("skep_service_update_state", "1 for the state of a service's latest update, otherwise 0.", "service", "state")
+	c.subnets = desc("skep_address_pool_subnets", "Subnets that an address pool can provide.", "pool")
+	c.usedSubnets = desc("skep_address_pool_used_subnets", "Subnets of an address pool that are in use.", "pool")
+	c.addresses = desc("skep_network_addresses", "Addresses that a network can provide.", "network")
+	c.usedAddresses = desc("skep_network_used_addresses", "Addresses of a network that tasks, services and nodes hold.", "network")
+	return c
+}
+
+// Run keeps the metrics current until ctx is done.
+func (c *Collector) Run(ctx context.Context) error {
+	defer c.latest.Store(nil)
+	var previous *store.Snapshot
+	for {
+		began := time.Now()
+		if s := c.store.Read(); s != previous {
+			var g gauges
+			c.measureServices(&g, s)
+			c.measureAddresses(&g, s)
+			c.latest.Store(&g)
+			previous = s
+		}
+		select {
+		case <-time.After(min(max(pauseFactor*time.Since(began), minPause), maxPause)):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (c *Collector) measureServices(g *gauges, s *store.Snapshot) {
+	for svc := range s.Services.All() {
+		status := orchestrator.Convergence(svc, s.TasksOf(svc.GetId()), &s.Nodes)
+		name, mode := store.NameOf(svc), strings.ReplaceAll(model.ModeName(svc.GetSpec()), " ", "-")
+		g.add(c.desired, status.GetDesired(), name, mode)
+		g.add(c.running, status.GetRunning(), name, mode)
+		g.add(c.upToDate, status.GetUpToDate(), name, mode)
+		g.add(c.completed, status.GetCompleted(), name, mode)
+		g.addEnum(c.state, skep.ServiceConvergence_State_name, int32(status.GetState()), name)
+		g.addEnum(c.updateState, api.UpdateStatus_UpdateState_name, int32(status.GetUpdate().GetState()), name)
+	}
+}
+
+func (c *Collector) measureAddresses(g *gauges, s *store.Snapshot) {
+	pools, spaces := allocator.Usage(s)
+	for _, p := range pools {
+		g.add(c.subnets, p.Subnets, p.Prefix.String())
+		g.add(c.usedSubnets, p.Used, p.Prefix.String())
+	}
+	for _, space := range spaces {
+		g.add(c.addresses, space.Size, store.NameOf(space.Network))
+		g.add(c.usedAddresses, space.Tasks+space.Services+space.Nodes, store.NameOf(space.Network))
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (c *Collector) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range c.descs {
+		out <- d
+	}
+}
+
+// Collect implements prometheus.Collector. It does not read the store.
+func (c *Collector) Collect(out chan<- prometheus.Metric) {
+	if g := c.latest.Load(); g != nil {
+		for _, m := range *g {
+			out <- m
+		}
+	}
+}
+
+// gauges is the result of one refresh.
+type gauges []prometheus.Metric
+
+func (g *gauges) add(d *prometheus.Desc, value uint64, labels ...string) {
+	m, err := prometheus.NewConstMetric(d, prometheus.GaugeValue, float64(value), labels...)
+	if err != nil {
+		m = prometheus.NewInvalidMetric(d, err)
+	}
+	*g = append(*g, m)
+}
+
+// addEnum adds one gauge for each value of an enum except its zero value, which means unknown.
+func (g *gauges) addEnum(d *prometheus.Desc, names map[int32]string, current int32, service string) {
+	for number, name := range names {
+		switch number {
+		case 0:
+		case current:
+			g.add(d, 1, service, strings.ToLower(name))
+		default:
+			g.add(d, 0, service, strings.ToLower(name))
+		}
+	}
+}
