@@ -11,7 +11,7 @@
 //   - A task that exits is replaced according to the restart policy. The replacement has desired state
 //     READY, so that it is scheduled and prepared, until the restart delay has passed and its
 //     predecessors have stopped.
-//   - A task on a down, drained or removed node is replaced without delay if the restart policy allows
+//   - A task on a down or removed node is replaced without delay if the restart policy allows
 //     restarts. A job task is always replaced in that case.
 //   - A task on a down node stays wanted until its replacement has a node, so a node that returns keeps
 //     the tasks that were not replaced. model.DisconnectGraceLabel delays the replacement.
@@ -21,7 +21,7 @@
 //   - A job completes once per slot, numbered from 0, or once per node. Each run is an iteration, and
 //     tasks of earlier iterations are removed.
 //
-// Except during a start-first update, a slot never has two live tasks. A replacement waits for its
+// Except during a start-first update or move, a slot never has two live tasks. A replacement waits for its
 // predecessor to stop unless the predecessor's node is down or removed.
 //
 // # Updates
@@ -33,6 +33,17 @@
 // Progress is derived from the tasks and Service.update_status alone. Every update and rollback has its
 // own spec version, which identifies the tasks it created. Their start time is recorded in
 // model.RanLabel, because a task status keeps only the time of the last transition.
+//
+// # Moves
+//
+// A drain and a rebalance both mark running tasks with a model.Move. The orchestrator marks the tasks
+// of a drained node itself, and the control API marks those of a rebalance. Marked tasks are replaced
+// in the service's update order, within its parallelism and model.MinAvailable. At its deadline, a
+// drain stops the task and a rebalance leaves it. Job tasks and tasks that are not running yet leave a
+// drained node at once, and global tasks leave last.
+//
+// Every decision is derived from the service's tasks, so while a service has a marked task, each step
+// that changes one of its tasks scans them all.
 //
 // # State
 //

@@ -50,7 +50,7 @@ func (r *MoveReporter) On(t *api.Task) *skep.TaskMove {
 	case !p.stopped(t):
 		report.State, report.Reason = skep.TaskMove_MOVING, "it is stopping"
 	default:
-		report.State, report.Reason = r.outcome(t, move)
+		report.State, report.Reason = r.outcome(svc, t)
 	}
 	return report
 }
@@ -90,7 +90,7 @@ func (r *MoveReporter) pending(svc *api.Service, t *api.Task) (skep.TaskMove_Sta
 }
 
 // outcome describes a task that has stopped, by the task that followed it.
-func (r *MoveReporter) outcome(t *api.Task, move model.Move) (skep.TaskMove_State, string) {
+func (r *MoveReporter) outcome(svc *api.Service, t *api.Task) (skep.TaskMove_State, string) {
 	at := r.p.view.slotOf(t)
 	tasks := r.p.slotTasks(key{id: t.GetServiceId(), slot: at})
 	last := lastOccupant(tasks)
@@ -99,12 +99,14 @@ func (r *MoveReporter) outcome(t *api.Task, move model.Move) (skep.TaskMove_Stat
 		return skep.TaskMove_DONE, model.WhyStopped(t)
 	case !wanted(last):
 		return skep.TaskMove_UNREPLACED, "the restart policy allows no replacement"
+	case last == t:
+		return skep.TaskMove_UNREPLACED, "its node is down"
 	}
 	if before := lastOccupant(without(tasks, last)); before != t && model.EndedByItself(before) {
 		return skep.TaskMove_UNREPLACED, "its replacement exited: " + exitText(before)
 	}
 	step := r.p.awaitReplacement(last)
-	if step.blocked || !move.Deadline.After(r.p.env.Now) {
+	if step.blocked || r.p.env.Now.Sub(model.StateChangedAt(t)) > model.MoveDeadline(svc) {
 		return skep.TaskMove_UNREPLACED, step.reason
 	}
 	return skep.TaskMove_MOVING, step.reason

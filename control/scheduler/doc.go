@@ -27,6 +27,8 @@
 // its status gives the number of nodes rejected by each filter. It is retried only when a candidate
 // node joins, changes or frees resources.
 //
+// [Rebalance] plans moves by the same rules, on request. It writes nothing.
+//
 // # Data structures
 //
 // The tasks of one service version form a group, and groups with equal requirements form a class. The

@@ -73,6 +73,7 @@ func explainTask(now time.Time, s *store.Snapshot, t *api.Task, reporter func() 
 		set(skep.TaskExplanation_NODE_DOWN, "restart "+name+", or wait for its tasks to be rescheduled", "Node %s is down, so the task's state is unknown.", name)
 	case state == api.TaskState_RUNNING:
 		set(skep.TaskExplanation_NONE, "", "The task is running on %s.", name)
+		explainMove(now, s, t, e)
 	case state == api.TaskState_NEW:
 		set(skep.TaskExplanation_NETWORK, "", "The task is waiting for the allocator: %s.", cmp.Or(t.GetStatus().GetErr(), "queued"))
 	case state == api.TaskState_PENDING:

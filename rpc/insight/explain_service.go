@@ -34,7 +34,7 @@ func ExplainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.Se
 	var notRunning []*api.Task
 	for t := range s.TasksOf(svc.GetId()) {
 		state := t.GetStatus().GetState()
-		fine := state == api.TaskState_RUNNING && !model.Disconnected(t) || state == api.TaskState_COMPLETE && model.Job(svc.GetSpec())
+		fine := state == api.TaskState_RUNNING && !model.Disconnected(t) && !model.Moving(t) || state == api.TaskState_COMPLETE && model.Job(svc.GetSpec())
 		if model.Wanted(t.GetDesiredState()) && !fine || orchestrator.GivenUp(s, t) {
 			notRunning = append(notRunning, t)
 		}

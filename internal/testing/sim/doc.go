@@ -1,12 +1,15 @@
 // Package sim is a deterministic simulator for the control loops. It runs them over the real store with
 // simulated agents, in one goroutine and in fake time. A seed determines the events: service changes,
-// node failures, drains and relabels, object removals, task crashes, lagging agents and leader changes.
+// node failures, drains, rebalances and relabels, object removals,
+// task crashes, lagging agents and leader changes.
 //
 // These invariants hold after every event:
 //
 //   - Each loop writes only its own fields, and task states never decrease (looptest.WriteRules).
 //   - A slot runs at most one task, or two during a start-first handover.
 //   - A start-first update stops a task only after its successor runs, unless no node can run both.
+//   - A drain or rebalance follows the update order and keeps the service's minimum running, except by
+//     force or at a drain's deadline. A rebalance stops a task only once its replacement is prepared.
 //   - No node is overcommitted, and no address, ingress port or exclusive volume has two owners.
 //   - A connected agent has exactly the secrets of its live tasks.
 //
@@ -15,6 +18,7 @@
 //   - Every service has the right number of slots, each with bounded history.
 //   - An update respects its parallelism.
 //   - The wanted tasks of a node fit its capacity, even after it shrinks.
+//   - Every task on a drained node has a deadline, and no move outlives its own.
 //   - A job uses its full concurrency and never reruns a completed slot.
 //   - An unfinished update has the last good spec as its rollback target, with its secrets and networks.
 //   - A healthy task was stopped only because of the current spec, its node or its volume.

@@ -56,7 +56,9 @@ func (s *scenario) advance(t *api.Task) {
 	case !model.HoldsResources(state):
 	case !model.Wanted(t.GetDesiredState()):
 		s.Report(s.t, t.GetId(), api.TaskState_SHUTDOWN)
-	case state == api.TaskState_ASSIGNED && t.GetDesiredState() == api.TaskState_RUNNING:
+	case state == api.TaskState_ASSIGNED && t.GetDesiredState() == api.TaskState_READY:
+		s.Report(s.t, t.GetId(), api.TaskState_READY)
+	case (state == api.TaskState_ASSIGNED || state == api.TaskState_READY) && t.GetDesiredState() == api.TaskState_RUNNING:
 		s.started = append(s.started, image)
 		switch {
 		case image == "bad", image == "bad-in-slot-1" && t.GetSlot() == 1:

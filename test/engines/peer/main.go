@@ -20,6 +20,8 @@ import (
 const usage = `usage: peer                 serve on port 8080, until SIGTERM
        peer get URL        print what a GET answers
        peer poll URL       GET for ever, and print each answer or failure
+       peer slow           serve after three seconds, and finish open requests on SIGTERM
+       peer visit NAME     GET from any address of a name for ever, and print each answer or failure
        peer resolve NAME   print the addresses of a name
        peer cat FILE       print a file, with its mode and owner
        peer env            print the environment
@@ -56,6 +58,10 @@ func run(args []string) error {
 			http.DefaultClient.CloseIdleConnections() // resolve the name again
 			time.Sleep(250 * time.Millisecond)
 		}
+	case "slow":
+		return serveSlowly()
+	case "visit":
+		visit(what)
 	case "resolve":
 		addresses, err := net.LookupHost(what)
 		fmt.Println(strings.Join(addresses, "\n"))

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+// serveSlowly is a server with a start-up time and a graceful shutdown.
+func serveSlowly() error {
+	host, err := os.Hostname()
+	if err != nil {
+		return err
+	}
+	time.Sleep(3 * time.Second)
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "hello from", host) })
+	server := &http.Server{Addr: ":8080", ReadHeaderTimeout: 5 * time.Second}
+	failed := make(chan error, 1)
+	go func() { failed <- server.ListenAndServe() }()
+	select {
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+		return server.Shutdown(context.Background())
+	}
+}
+
+// visit sends requests to a name for ever. Each one resolves the name and tries every address.
+func visit(name string) {
+	for {
+		addresses, err := net.LookupHost(name)
+		for _, address := range addresses {
+			failure := get("http://" + net.JoinHostPort(address, "8080"))
+			if failure == nil {
+				err = nil
+				break
+			}
+			err = errors.Join(err, failure)
+		}
+		if err != nil {
+			fmt.Println("failed:", err)
+		}
+		http.DefaultClient.CloseIdleConnections()
+		time.Sleep(100 * time.Millisecond)
+	}
+}
