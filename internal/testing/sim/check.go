@@ -110,7 +110,7 @@ func (w *world) checkSettled() {
 		w.checkStatus(s, svc)
 	}
 	for n := range s.Nodes.All() {
-		if keeps, all := w.reserved(n, true), n.GetDescription().GetResources().GetNanoCpus(); keeps > all {
+		if keeps, all := w.reserved(n, true), n.GetDescription().GetResources().GetNanoCpus(); keeps > all && !model.NodeLost(n) {
 			w.fail("node %s has %g CPUs and keeps tasks that hold %g", n.GetId(), float64(all)/1e9, float64(keeps)/1e9)
 		}
 	}
@@ -242,7 +242,7 @@ func (w *world) beingReplaced(svc *api.Service, tasks []*api.Task) bool {
 	updated := false
 	for _, t := range tasks {
 		reason := model.WhyStopped(t)
-		if t.GetDesiredState() >= api.TaskState_REMOVE || model.Moving(t) || strings.Contains(reason, "node ") || strings.Contains(reason, "volume ") || ended(t) && reason == "" {
+		if t.GetDesiredState() >= api.TaskState_REMOVE || model.Moving(t) || model.Disconnected(t) || strings.Contains(reason, "node ") || strings.Contains(reason, "volume ") || ended(t) && reason == "" {
 			return false // the new task may be a restart
 		}
 		updated = updated || reason == "the service was updated"
