@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc/credentials"
 
@@ -19,7 +18,7 @@ const handshakesPerPeer = 64
 // nodes connect at once after a failover.
 type handshakeLimiter struct {
 	credentials.TransportCredentials
-	cpu CPUSemaphore
+	cpu *handshakeSlots
 
 	mu    sync.Mutex
 	peers map[string]*peerSlots
@@ -27,27 +26,23 @@ type handshakeLimiter struct {
 
 // peerSlots is the handshake semaphore of one IP address.
 type peerSlots struct {
-	free  chan struct{}
+	handshakeSlots
 	users int // running and waiting handshakes; guarded by handshakeLimiter.mu
 }
 
 func newHandshakeLimiter(c credentials.TransportCredentials) *handshakeLimiter {
-	return &handshakeLimiter{TransportCredentials: c, cpu: NewCPUSemaphore(), peers: make(map[string]*peerSlots)}
+	return &handshakeLimiter{TransportCredentials: c, cpu: &handshakeSlots{free: cpuSlots()}, peers: make(map[string]*peerSlots)}
 }
 
 func (l *handshakeLimiter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	addr := remoteHost(raw)
 	t := l.enter(addr)
 	defer l.leave(addr, t)
-	timer := time.NewTimer(connectTimeout)
-	defer timer.Stop()
-	select {
-	case t.free <- struct{}{}:
-	case <-timer.C:
+	if !t.acquire() {
 		return nil, nil, model.Errorf(model.Exhausted, "too many concurrent handshakes from %s", addr)
 	}
-	defer func() { <-t.free }()
-	throttled := throttle(raw, l.cpu)
+	defer t.release()
+	throttled := &throttledConn{Conn: raw, cpu: l.cpu}
 	defer throttled.end()
 	conn, info, err := l.TransportCredentials.ServerHandshake(throttled)
 	if err != nil {
@@ -64,7 +59,7 @@ func (l *handshakeLimiter) enter(addr string) *peerSlots {
 	defer l.mu.Unlock()
 	t := l.peers[addr]
 	if t == nil {
-		t = &peerSlots{free: make(chan struct{}, handshakesPerPeer)}
+		t = &peerSlots{handshakeSlots: handshakeSlots{free: handshakesPerPeer}}
 		l.peers[addr] = t
 	}
 	t.users++

@@ -122,3 +122,30 @@ func TestHandshakesLeaveOneProcessorFree(t *testing.T) {
 		}
 	})
 }
+
+// Fault 23 in docs/faults.md. Handshakes arrive twice as fast as the server can compute them.
+func TestHandshakeBacklogDoesNotDelayEveryClient(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const clients, agentTimeout = 100, 5 * time.Second
+		p, free := newHandshakeLimiter(&busyCreds{}), make(chan struct{})
+		p.cpu = &handshakeSlots{free: 1}
+		close(free)
+		inTime := make(chan struct{}, clients)
+		var all sync.WaitGroup
+		for i := range clients {
+			all.Go(func() {
+				began := time.Now()
+				_, _, _ = p.ServerHandshake(peerConn{addr: fmt.Sprintf("10.0.0.%d:1", i), free: free})
+				if time.Since(began) < agentTimeout {
+					inTime <- struct{}{}
+				}
+			})
+			<-time.After(time.Second / 2)
+		}
+		all.Wait()
+		if len(inTime) < clients/2 || p.cpu.free != 1 {
+			t.Errorf("%d handshakes finished in time and %d slots are free, want at least %d and 1", len(inTime), p.cpu.free, clients/2)
+		}
+	})
+}

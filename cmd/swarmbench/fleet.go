@@ -54,6 +54,11 @@ func startFleet(ctx context.Context, control api.ControlClient, n int, addrs ...
 		return fake.Script{}
 	}
 	for i, id := range identities {
+		// The agents share a process, which cannot complete all their handshakes at once.
+		if err := f.awaitRegistered(ctx, i+1-joiners); err != nil {
+			f.close()
+			return nil, err
+		}
 		f.nodes[id.NodeID()] = true
 		managers, previous := client.NewManagers(addrs...), ""
 		a, err := agent.New(agent.Config{
@@ -100,10 +105,8 @@ func timeoutFor(n int) time.Duration { return 2*time.Minute + time.Duration(n)*5
 func (f *fleet) awaitReady(ctx context.Context, control api.ControlClient) error {
 	ctx, cancel := context.WithTimeout(ctx, timeoutFor(len(f.nodes)))
 	defer cancel()
-	for f.registered() < len(f.nodes) {
-		if sleep(ctx, 10*time.Millisecond) != nil {
-			return fmt.Errorf("only %d of %d agents have registered", f.registered(), len(f.nodes))
-		}
+	if err := f.awaitRegistered(ctx, len(f.nodes)); err != nil {
+		return err
 	}
 	for {
 		r, err := control.ListNodes(ctx, &api.ListNodesRequest{})
@@ -123,6 +126,17 @@ func (f *fleet) awaitReady(ctx context.Context, control api.ControlClient) error
 			return fmt.Errorf("only %d of %d agents are ready", ready, len(f.nodes))
 		}
 	}
+}
+
+func (f *fleet) awaitRegistered(ctx context.Context, n int) error {
+	ctx, cancel := context.WithTimeout(ctx, timeoutFor(n+joiners))
+	defer cancel()
+	for f.registered() < n {
+		if err := sleep(ctx, 2*time.Millisecond); err != nil {
+			return fmt.Errorf("only %d of %d agents have registered: %w", f.registered(), len(f.nodes), err)
+		}
+	}
+	return nil
 }
 
 // notify records the version of a node at its first registration.
