@@ -26,7 +26,7 @@ var layers = map[string]int{
 
 	"internal/backupkey": 3,
 	"internal/snappb":    3,
-	"internal/userfile": 3,
+	"internal/userfile":  3,
 	"model":              3,
 
 	"store":                      4,
