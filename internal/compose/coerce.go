@@ -49,6 +49,9 @@ func (d *document) coerce(value any, t reflect.Type, key string) (any, error) {
 	if value, err = d.coerceScalar(text(value), t, key); err != nil {
 		return nil, d.at(key).errorf("%w", err)
 	}
+	if b, ok := value.(bool); ok {
+		d.setToFalse[key] = !b
+	}
 	if t == reflect.TypeFor[types.ServicePortConfig]() {
 		return value, d.chargePorts(value, key)
 	}

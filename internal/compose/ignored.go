@@ -44,7 +44,7 @@ func whyIgnored(key, name string) string {
 		return "use deploy.resources"
 	case "scale":
 		return "use deploy.replicas"
-	case "volumes_from", "volume_driver":
+	case "volumes_from":
 		return "declare the volume under the top-level volumes key and mount it in each service"
 	case "x-cluster-spec":
 		return "create the cluster volume with 'swarmctl volume create'"

@@ -12,22 +12,21 @@ import (
 
 	"github.com/docker/cli/cli/compose/loader"
 	"github.com/docker/cli/cli/compose/types"
-	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"skep/internal/userfile"
 )
 
 // reader holds the state of one call of Load.
 type reader struct {
-	name   string
-	dir    string // the directory of the first file, which all relative paths start from
-	env    map[string]string
-	schema *jsonschema.Schema
+	name string
+	dir  string // the directory of the first file, which all relative paths start from
+	env  map[string]string
 
 	documents     []*document
 	extras        map[string]*serviceExtras // by the service's key
 	warnings      []Warning
 	reportedUnset map[string]bool // variable names
+	setToFalse    map[string]bool // keys, according to the last file that sets each
 }
 
 // Load reads, validates and merges the files of a stack.
@@ -71,14 +70,16 @@ func newReader(o Options) (*reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{name: o.Name, dir: filepath.Dir(first), env: map[string]string{}, extras: map[string]*serviceExtras{}, reportedUnset: map[string]bool{}}
+	r := &reader{
+		name: o.Name, dir: filepath.Dir(first), env: map[string]string{},
+		extras: map[string]*serviceExtras{}, reportedUnset: map[string]bool{}, setToFalse: map[string]bool{},
+	}
 	for _, entry := range o.Env {
 		if name, value, ok := strings.Cut(entry, "="); ok {
 			r.env[name] = value
 		}
 	}
-	r.schema, err = compileSchema()
-	return r, err
+	return r, nil
 }
 
 // read returns one file in the dialect of Docker's loader.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/compose-spec/compose-go/v2/schema"
 	"github.com/santhosh-tekuri/jsonschema/v6"
@@ -14,8 +15,10 @@ import (
 	"golang.org/x/text/message"
 )
 
-// compileSchema compiles compose-go's schema of the Compose Specification. Its own validator returns
+// specification returns compose-go's schema of the Compose Specification. Its own validator returns
 // only text, from which the key cannot be recovered.
+var specification = sync.OnceValues(compileSchema)
+
 func compileSchema() (*jsonschema.Schema, error) {
 	const name = "urn:compose-spec"
 	parsed, err := jsonschema.UnmarshalJSON(strings.NewReader(schema.Schema))
@@ -58,7 +61,11 @@ type violation struct {
 
 // validate reports the most specific violation of the schema.
 func (d *document) validate() error {
-	err := d.schema.Validate(d.root)
+	compiled, err := specification()
+	if err != nil {
+		return err
+	}
+	err = compiled.Validate(d.root)
 	invalid, ok := errors.AsType[*jsonschema.ValidationError](err)
 	if !ok {
 		return err

@@ -53,35 +53,6 @@ func (s serviceBuilder) checkImage() {
 	}
 }
 
-// reportMerge warns where Docker's rules for override files lose or garble a setting.
-func (s serviceBuilder) reportMerge() {
-	extras := s.extras[s.Name]
-	if extras.healthTests > 1 {
-		s.warnf(s.at(s.key+".healthcheck.test"), "appended to the test of an earlier file, as docker stack deploy does; set it in only one file")
-	}
-	type identity struct {
-		published, target uint32
-		protocol          string
-	}
-	identify := func(p types.ServicePortConfig) identity {
-		id := identity{published: p.Published, protocol: cmp.Or(p.Protocol, string(network.TCP))}
-		if p.Published == 0 {
-			id.target = p.Target
-		}
-		return id
-	}
-	kept := map[identity]bool{}
-	for _, p := range s.Ports {
-		kept[identify(p)] = true
-	}
-	for _, p := range extras.ports {
-		if id := identify(p); !kept[id] {
-			s.warnf(s.at(s.key+".ports"), "%d:%d/%s is dropped: like docker stack deploy, merging files keeps one entry per published port; define the service in only one file",
-				p.Published, p.Target, id.protocol)
-		}
-	}
-}
-
 // spec returns the request of docker stack deploy. Sections that it always sends, even if empty,
 // are part of that: their absence would count as a change.
 func (s serviceBuilder) spec() swarm.ServiceSpec {

@@ -54,7 +54,7 @@ services:
       timeout: 3s
       retries: 4
       start_period: 20s
-    depends_on: [db]
+    depends_on: [merged]
     networks:
       front:
         aliases: [www, site]
