@@ -13,7 +13,6 @@ import (
 
 	"github.com/docker/cli/cli/compose/loader"
 	"github.com/docker/cli/cli/compose/types"
-	"github.com/docker/go-connections/nat"
 	"github.com/docker/go-units"
 	"github.com/google/shlex"
 )
@@ -51,9 +50,6 @@ func (d *document) coerce(value any, t reflect.Type, key string) (any, error) {
 	}
 	if b, ok := value.(bool); ok {
 		d.setToFalse[key] = !b
-	}
-	if t == reflect.TypeFor[types.ServicePortConfig]() {
-		return value, d.chargePorts(value, key)
 	}
 	return value, nil
 }
@@ -100,8 +96,6 @@ func (d *document) coerceScalar(s string, t reflect.Type, key string) (any, erro
 		return parseSize(s)
 	case reflect.TypeFor[types.ShellCommand]():
 		return s, d.checkCommand(s, key)
-	case reflect.TypeFor[types.ServicePortConfig]():
-		return d.shortPort(s, key)
 	case reflect.TypeFor[types.ServiceVolumeConfig]():
 		return s, d.checkShortVolume(s, key)
 	case reflect.TypeFor[types.External]():
@@ -123,9 +117,11 @@ func (d *document) coerceScalar(s string, t reflect.Type, key string) (any, erro
 			return parseSize(s)
 		}
 		return parseInteger(s, t)
-	default:
-		return s, nil
 	}
+	if d.respelled[key] && !strings.HasSuffix(key, ".cpus") {
+		d.warnf(d.at(key), "YAML reads the value as a number, which turns 1.10 into 1.1 and 010 into 8; put it in quotes")
+	}
+	return s, nil
 }
 
 // fileMode parses a mode that is given as a string. The Compose Specification reads it as octal.
@@ -193,41 +189,6 @@ func (d *document) checkCommand(command, key string) error {
 	}
 	return nil
 }
-
-// shortPort removes the address from [[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL].
-func (d *document) shortPort(s, key string) (string, error) {
-	ports, err := nat.ParsePortSpec(s)
-	if err != nil {
-		return "", fmt.Errorf("%w; write PUBLISHED:TARGET[/PROTOCOL]", err)
-	}
-	parts := strings.Split(s, ":")
-	if len(parts) <= 2 {
-		return s, nil
-	}
-	if address := ports[0].Binding.HostIP; address != "" && address != "0.0.0.0" && address != "::" {
-		d.warnf(d.at(key), "the address %s is ignored: a swarm publishes a port on all addresses of a node", address)
-	}
-	return strings.Join(parts[len(parts)-2:], ":"), nil
-}
-
-// chargePorts counts the ports that a range expands to.
-func (d *document) chargePorts(short any, key string) error {
-	ports, err := nat.ParsePortSpec(text(short))
-	if err != nil {
-		return d.at(key).errorf("%w", err)
-	}
-	count := len(ports)
-	if first, last, err := nat.ParsePortRangeToInt(ports[0].Binding.HostPort); err == nil {
-		count = max(count, last-first+1)
-	}
-	if count > maxPortRange {
-		return d.at(key).errorf("the range has %d ports and the limit is %d; attach the service to the host's network instead", count, maxPortRange)
-	}
-	return d.charge(key, count, 0)
-}
-
-// maxPortRange bounds the time that Docker's loader takes, which is quadratic in the size of a range.
-const maxPortRange = 4096
 
 // checkShortVolume checks [SOURCE:]TARGET[:OPTION,…], whose unknown options Docker skips silently.
 func (d *document) checkShortVolume(s, key string) error {

@@ -157,12 +157,7 @@ func (d *document) reduceService(name string, service mapping, t reflect.Type) e
 	if check, _ := service["healthcheck"].(mapping); check["test"] != nil {
 		extras.healthTests++
 	}
-	var ports []types.ServicePortConfig
-	if err := loader.Transform(service["ports"], &ports); err != nil {
-		return d.at(key+".ports").errorf("%w", err)
-	}
-	extras.ports = append(extras.ports, ports...)
-	return nil
+	return d.expandPorts(service, key+".ports", extras)
 }
 
 // takeEnvFiles moves the variables of env_file into environment, which takes precedence. Docker's

@@ -29,6 +29,8 @@ type document struct {
 	lines map[string]int
 	// interpolated holds the keys whose values used a variable.
 	interpolated map[string]bool
+	// respelled holds the keys of numbers that format differently from how they are written.
+	respelled    map[string]bool
 	values, size int // counted against the limits
 }
 
@@ -74,7 +76,7 @@ func (d *document) parse(text string) error {
 		err = decoder.Decode(&second)
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		return d.syntaxError(err)
+		return d.syntaxError(err, text)
 	}
 	if len(second.Content) > 0 && second.Content[0].ShortTag() != "!!null" {
 		d.warnf(Position{File: d.file, Line: second.Line}, "only the first YAML document is read; move the others to files of their own")
@@ -89,10 +91,25 @@ func (d *document) parse(text string) error {
 	return nil
 }
 
-func (d *document) syntaxError(err error) error {
+func (d *document) syntaxError(err error, text string) error {
 	at, message := d.at(""), strings.TrimPrefix(err.Error(), "yaml: ")
 	if _, err := fmt.Sscanf(message, "line %d:", &at.Line); err == nil {
 		_, message, _ = strings.Cut(message, ": ")
+	}
+	// The parser's messages do not name the characters that copying and pasting brings in.
+	for i, line := range strings.Split(text, "\n") {
+		var cause string
+		switch {
+		case strings.HasPrefix(line, "```"):
+			cause = "is a Markdown fence; remove it"
+		case strings.HasPrefix(strings.TrimLeft(line, " "), "\t"):
+			cause = "is indented with a tab; use spaces"
+		case strings.Contains(line, "\u00a0"):
+			cause = "has a no-break space; use a plain space"
+		default:
+			continue
+		}
+		return at.errorf("invalid YAML: %s; line %d %s", message, i+1, cause)
 	}
 	return at.errorf("invalid YAML: %s", message)
 }
@@ -142,6 +159,9 @@ func (d *document) scalar(n *yaml.Node, key string) (any, error) {
 	var out any
 	if err := n.Decode(&out); err != nil {
 		return nil, d.at(key).errorf("the value is not a valid %s", n.ShortTag())
+	}
+	if tag := n.ShortTag(); (tag == "!!int" || tag == "!!float") && text(out) != n.Value {
+		d.respelled[key] = true
 	}
 	return out, nil
 }

@@ -84,7 +84,7 @@ func newReader(o Options) (*reader, error) {
 
 // read returns one file in the dialect of Docker's loader.
 func (r *reader) read(path string, o Options) (*document, error) {
-	d := &document{reader: r, file: path, lines: map[string]int{}, interpolated: map[string]bool{}}
+	d := &document{reader: r, file: path, lines: map[string]int{}, interpolated: map[string]bool{}, respelled: map[string]bool{}}
 	var data []byte
 	var err error
 	if path == "-" && o.Stdin != nil {

@@ -175,7 +175,8 @@ func (s serviceBuilder) endpoint() *swarm.EndpointSpec {
 		})
 	}
 	if s.extras[s.Name].process == nil { // a process gets the first port in the file as its PORT
-		slices.SortStableFunc(out.Ports, func(x, y swarm.PortConfig) int { return cmp.Compare(x.PublishedPort, y.PublishedPort) })
+		// Not a stable sort: this one orders ties as the docker CLI does up to version 28.
+		slices.SortFunc(out.Ports, func(x, y swarm.PortConfig) int { return cmp.Compare(x.PublishedPort, y.PublishedPort) })
 	}
 	return out
 }

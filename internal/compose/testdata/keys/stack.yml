@@ -70,6 +70,7 @@ services:
       - 8200-8201:200
       - 9001
       - 9000
+      - 999-1000
       - {target: 80, published: 8080, protocol: tcp, mode: host}
       - {target: 81}
     volumes:
