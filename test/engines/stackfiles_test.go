@@ -47,6 +47,7 @@ func TestStackFiles(t *testing.T) {
 		t.Run(version+"/override", func(t *testing.T) { c.compare(t, false, keyFiles+"/stack.yml", keyFiles+"/override.yml") })
 		if version >= "28" {
 			t.Run(version+"/recent keys", func(t *testing.T) { c.compare(t, false, keyFiles+"/recent.yml") })
+			t.Run(version+"/recent override", func(t *testing.T) { c.compare(t, false, keyFiles+"/recent.yml", keyFiles+"/recent-override.yml") })
 		}
 	}
 }

@@ -1,4 +1,4 @@
-# With override.yml and recent.yml, this file uses every key that docker stack deploy accepts.
+# With recent.yml, this file uses every key that docker stack deploy accepts.
 version: "3.9"
 
 x-timing: &timing
@@ -135,7 +135,7 @@ services:
     ulimits: {nofile: {soft: 1, hard: 2}}
     networks: {front: {aliases: [base]}}
     ports: ["7001:1", "7000:1"]
-    volumes: ["data:/b", "data:/a"]
+    volumes: ["data:/a"]
     secrets: [password]
     credential_spec: {file: spec.json}
     deploy:
