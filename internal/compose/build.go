@@ -85,7 +85,7 @@ func (b *builder) scoped(key, name string) string { return cmp.Or(name, b.name+"
 func (b *builder) labels(own map[string]string) map[string]string {
 	out := map[string]string{}
 	maps.Copy(out, own)
-	out[NamespaceLabel] = b.name
+	out[model.StackLabel] = b.name
 	return out
 }
 

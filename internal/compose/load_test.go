@@ -12,6 +12,8 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"skep/model"
 )
 
 // TestLoad runs the cases in testdata/*.txt. The input is stack.yml, followed by other files in
@@ -72,7 +74,7 @@ func describe(t *testing.T, s *Stack) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		fmt.Fprintf(&out, "%s %s\n", kind, strings.ReplaceAll(string(data), `"`+NamespaceLabel+`":"app"`, "STACK"))
+		fmt.Fprintf(&out, "%s %s\n", kind, strings.ReplaceAll(string(data), `"`+model.StackLabel+`":"app"`, "STACK"))
 	}
 	for _, n := range s.Networks {
 		spec("network", n.Spec)

@@ -7,13 +7,8 @@ import (
 	"skep/api"
 )
 
-// Labels that docker stack deploy sets.
-const (
-	// NamespaceLabel holds the name of the stack that an object belongs to.
-	NamespaceLabel = "com.docker.stack.namespace"
-	// ImageLabel holds a service's image as the file names it, before it is pinned to a digest.
-	ImageLabel = "com.docker.stack.image"
-)
+// ImageLabel holds a service's image as the file names it, before it is pinned to a digest.
+const ImageLabel = "com.docker.stack.image"
 
 // Options select the files of a stack.
 type Options struct {
