@@ -93,7 +93,7 @@ func (c stackClients) compare(t *testing.T, runs bool, files ...string) {
 	}
 	deploy := map[string][]string{
 		c.docker:   append([]string{"stack", "deploy"}, args...),
-		c.swarmctl: append([]string{"stack", "deploy", "--detach"}, args...),
+		c.swarmctl: append([]string{"stack", "deploy", "--detach", "--timeout", "1m"}, args...),
 	}
 	var created []map[string]string
 	for _, order := range [][2]string{{c.docker, c.swarmctl}, {c.swarmctl, c.docker}} {

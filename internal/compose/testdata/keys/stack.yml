@@ -54,7 +54,7 @@ services:
       timeout: 3s
       retries: 4
       start_period: 20s
-    depends_on: [merged]
+    depends_on: [ignored] # has no tasks to wait for
     networks:
       front:
         aliases: [www, site]
@@ -170,6 +170,7 @@ services:
     shm_size: 64M
     tmpfs: /run
     userns_mode: host
+    deploy: {replicas: 0}
 
 networks:
   front:
