@@ -18,7 +18,7 @@ services:
     volumes: ["./site:/b"]
     secrets: [{source: password, target: other}, named]
     deploy:
-      replicas: 0
+      replicas: 4
       placement: {constraints: [node.platform.os == linux]}
       resources: {limits: {memory: 128M}}
 

@@ -2,6 +2,7 @@
 services:
   job:
     image: localhost:1/job
+    command: first
     oom_score_adj: 500
     extra_hosts: ["a=10.0.0.1", "b=[fd00::1]"]
     healthcheck: {test: [CMD, check], start_period: 1m, start_interval: 2s}
@@ -17,6 +18,10 @@ services:
   everywhere:
     image: localhost:1/job
     deploy: {mode: global-job}
+
+  scaled:
+    image: localhost:1/job
+    deploy: {replicas: 3}
 
 volumes:
   data:

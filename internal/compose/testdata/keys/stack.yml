@@ -123,7 +123,6 @@ services:
 
   merged:
     image: localhost:1/merged:1
-    command: first
     tty: true
     dns: 10.0.0.1
     cap_add: [CHOWN]
