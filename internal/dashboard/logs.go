@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/http"
@@ -28,7 +29,7 @@ const (
 var colourSequence = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
 type logLine struct {
-	// Time is in Unix milliseconds.
+	// Time is in Unix microseconds.
 	Time   int64  `json:"time"`
 	Task   string `json:"task"`
 	Text   string `json:"text"`
@@ -42,6 +43,13 @@ type logSource struct {
 	// redactor hides the values of the tasks in covered.
 	redactor redactor
 	covered  map[string]bool
+	// clipped holds the outputs that are in the middle of a long line, which arrives in parts.
+	clipped map[output]bool
+}
+
+type output struct {
+	taskID string
+	stream api.LogStream
 }
 
 // newLogSource selects the logs of a task or, if taskID is empty, of a service. Without a source, it
@@ -64,7 +72,7 @@ func newLogSource(s *store.Snapshot, serviceID, taskID string) (source *logSourc
 		return nil, fmt.Sprintf("The service has more than %d tasks. Open a task to see its logs.", maxLogTasks)
 	}
 	options := &api.LogSubscriptionOptions{Follow: true, Tail: -int64(backlogLines/max(tasks, 1)) - 1}
-	return &logSource{serviceID: serviceID, request: &api.SubscribeLogsRequest{Selector: selector, Options: options}}, ""
+	return &logSource{serviceID: serviceID, clipped: map[output]bool{}, request: &api.SubscribeLogsRequest{Selector: selector, Options: options}}, ""
 }
 
 // lines prepares messages for display. It drops those of a deleted task, whose environment is unknown.
@@ -72,7 +80,7 @@ func (l *logSource) lines(s *store.Snapshot, messages []*api.LogMessage) []logLi
 	var lines []logLine
 	for _, m := range messages {
 		t, ok := s.Tasks.Get(m.GetContext().GetTaskId())
-		if !ok {
+		if !ok || l.continuesLongLine(m) {
 			continue
 		}
 		if !l.covered[t.GetId()] {
@@ -84,11 +92,24 @@ func (l *logSource) lines(s *store.Snapshot, messages []*api.LogMessage) []logLi
 		text := l.redactor.redact(colourSequence.ReplaceAllString(string(m.GetData()), ""))
 		text = strings.ReplaceAll(strings.TrimRight(text, "\r\n"), "\t", "    ")
 		lines = append(lines, logLine{
-			Time: m.GetTimestamp().AsTime().UnixMilli(), Task: escape.Line(taskLink(s, t).Text),
+			Time: m.GetTimestamp().AsTime().UnixMicro(), Task: escape.Line(taskLink(s, t).Text),
 			Text: escape.Lines(clip(text, maxLogLineLen)), Stderr: m.GetStream() == api.LogStream_LOG_STREAM_STDERR,
 		})
 	}
 	return lines
+}
+
+// continuesLongLine reports whether m is a later part of a clipped line. It could start in the middle
+// of a confidential value, where no redactor would recognize it.
+func (l *logSource) continuesLongLine(m *api.LogMessage) bool {
+	key := output{m.GetContext().GetTaskId(), m.GetStream()}
+	continues := l.clipped[key]
+	if bytes.HasSuffix(m.GetData(), []byte{'\n'}) {
+		delete(l.clipped, key)
+	} else if len(m.GetData()) > maxLogLineLen {
+		l.clipped[key] = true
+	}
+	return continues
 }
 
 // serveLogs streams the logs of the service or task that the query names.

@@ -3,7 +3,9 @@ package dashboard
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"skep/api"
 	"skep/internal/pair"
@@ -100,10 +102,10 @@ func TestUserTextStaysText(t *testing.T) {
 	}
 }
 
-// largeSwarm has 100,000 tasks on 1,000 nodes. Half belong to one service, which also has pending
-// tasks. text is used for all hostnames, images and errors, and for many labels.
-func largeSwarm(t testing.TB, text string) *fixture {
-	const nodes, services = 1000, 1000
+// largeSwarm has 100,000 tasks. Half belong to one service, and the others to 1,000. Some are
+// pending. text is used for all hostnames, images and errors, and for many labels.
+func largeSwarm(t testing.TB, nodes int, text string) *fixture {
+	const services = 1000
 	f := newFixture(t)
 	labels := map[string]string{}
 	for i := range 2 * maxLabels {
@@ -144,7 +146,7 @@ func largePages() []string {
 
 func TestPagesOfALargeSwarmAreSmall(t *testing.T) {
 	t.Parallel()
-	f := largeSwarm(t, strings.Repeat(`"`, 600)) // each character is escaped as five
+	f := largeSwarm(t, 1000, strings.Repeat(`"`, 600)) // each character is escaped as five
 	for _, path := range largePages() {
 		size := len(f.page(path, "&#34;"))
 		if t.Logf("%s: %d KB", path, size/1000); size >= 500_000 {
@@ -155,15 +157,24 @@ func TestPagesOfALargeSwarmAreSmall(t *testing.T) {
 
 // BenchmarkPages renders each page without a cached summary, as after a change.
 func BenchmarkPages(b *testing.B) {
-	f := largeSwarm(b, "some ordinary text")
-	for _, path := range largePages() {
-		b.Run(path, func(b *testing.B) {
-			var size int
-			for b.Loop() {
-				f.server.summary.Store(nil)
-				size = len(f.page(path))
-			}
-			b.ReportMetric(float64(size)/1000, "KB")
-		})
+	for _, nodes := range []int{5, 1000} {
+		f := largeSwarm(b, nodes, "some ordinary text")
+		for _, path := range largePages() {
+			b.Run(fmt.Sprintf("nodes=%d%s", nodes, path), func(b *testing.B) {
+				size, start := 0, cpuTime()
+				for b.Loop() {
+					f.server.summary.Store(nil)
+					size = len(f.page(path))
+				}
+				b.ReportMetric(float64((cpuTime()-start).Milliseconds())/float64(b.N), "cpu-ms/op")
+				b.ReportMetric(float64(size)/1000, "KB")
+			})
+		}
 	}
+}
+
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

@@ -82,3 +82,19 @@ func TestRedactionKeepsTextReadable(t *testing.T) {
 		}
 	}
 }
+
+func TestLongLogLineIsClipped(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	web := newService("web", 1, "A=confidential")
+	f.create(web, newTask(web, 1, "m1", api.TaskState_RUNNING, ""))
+	source, _ := newLogSource(f.store.Read(), "web", "")
+	var messages []*api.LogMessage
+	for _, part := range []string{strings.Repeat(".", 16<<10) + "confi", "dential\n", "\x1b[31mnext\x1b[0m\a\r\n"} {
+		messages = append(messages, &api.LogMessage{Context: &api.LogContext{TaskId: "web-1"}, Data: []byte(part)})
+	}
+	lines := source.lines(f.store.Read(), messages)
+	if len(lines) != 2 || lines[0].Text != strings.Repeat(".", maxLogLineLen)+"…" || lines[1].Text != `next\a` {
+		t.Errorf("got %.50v", lines)
+	}
+}

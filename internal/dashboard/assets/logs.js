@@ -28,7 +28,7 @@ function append(lines) {
     const row = document.createElement("div");
     row.dataset.time = time;
     row.classList.toggle("stderr", Boolean(stderr));
-    for (const part of [new Date(time).toLocaleTimeString("en-GB"), task, text]) {
+    for (const part of [new Date(time / 1000).toLocaleTimeString("en-GB"), task, text]) {
       row.appendChild(document.createElement("span")).textContent = part;
     }
     // Lines arrive node by node, not in order of time.
