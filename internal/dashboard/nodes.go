@@ -87,6 +87,9 @@ func newNodeBox(s *store.Snapshot, m pair.Machine) nodeBox {
 		box.MoreTasks += c.Count
 	}
 	box.Chips = shown
+	if box.State.Text == words(api.NodeSpec_DRAIN) && len(shown) > 0 {
+		box.State.Text = "draining"
+	}
 	box.CPU.Text = fmt.Sprintf("%s of %s", cpus(box.CPU.Reserved), cpus(box.CPU.Total))
 	box.Memory.Text = fmt.Sprintf("%s of %s", size(box.Memory.Reserved), size(box.Memory.Total))
 	return box

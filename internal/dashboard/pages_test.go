@@ -2,13 +2,16 @@ package dashboard
 
 import (
 	"fmt"
+	"html/template"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"skep/api"
+	"skep/control/orchestrator"
 	"skep/internal/pair"
+	"skep/model"
 	"skep/store"
 )
 
@@ -61,6 +64,22 @@ func TestPairedMachineIsOneNode(t *testing.T) {
 			t.Errorf("the page shows the pairing:\n%s", page)
 		}
 	}
+}
+
+func TestDrainProgress(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	web, n := newService("web", 1), newNode("w1")
+	web.Spec.Annotations.Labels[model.MinAvailableLabel] = "1"
+	n.Spec.Availability = api.NodeSpec_DRAIN
+	task := model.WithMove(newTask(web, 1, "w1", api.TaskState_RUNNING, ""), model.Move{Deadline: time.Now().Add(time.Hour)})
+	f.create(web, n, task)
+	reason := orchestrator.NewMoveReporter(f.store.Read(), time.Now()).On(task).GetReason()
+	if reason == "" {
+		t.Fatal("the move is not blocked")
+	}
+	f.page("/nodes", "draining", "<i>moving</i>")
+	f.page("/nodes/w1", template.HTMLEscapeString(reason))
 }
 
 func TestSearchAndPaging(t *testing.T) {

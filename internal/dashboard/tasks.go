@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/control/orchestrator"
 	"skep/internal/describe"
 	"skep/internal/pair"
 	"skep/model"
@@ -30,18 +31,22 @@ type taskTable struct {
 
 func newTaskTable(r request, tasks []*api.Task, redactors redactors) taskTable {
 	tasks, pager := paginate(r, tasks, rowsPerPage)
-	table := taskTable{Pager: pager}
+	table, moves := taskTable{Pager: pager}, orchestrator.NewMoveReporter(r.snapshot, r.now)
 	for _, t := range tasks {
-		table.Rows = append(table.Rows, newTaskRow(r.snapshot, t, redactors.of(t.GetServiceId())))
+		table.Rows = append(table.Rows, newTaskRow(r.snapshot, t, moves, redactors.of(t.GetServiceId())))
 	}
 	return table
 }
 
-func newTaskRow(s *store.Snapshot, t *api.Task, redactor redactor) taskRow {
+func newTaskRow(s *store.Snapshot, t *api.Task, moves *orchestrator.MoveReporter, redactor redactor) taskRow {
+	cause := model.TaskCause(t)
+	if cause == "" && model.Moving(t) {
+		cause = moves.On(t).GetReason()
+	}
 	n, _ := s.Nodes.Get(t.GetNodeId())
 	row := taskRow{
 		Name: taskLink(s, t), State: taskBadge(t, n), Since: timestamp(model.StateChangedAt(t)), Workload: workload(t.GetSpec()),
-		Node: link{Text: t.GetNodeId()}, Cause: redactor.message(model.TaskCause(t)), Past: model.Terminal(t.GetStatus().GetState()),
+		Node: link{Text: t.GetNodeId()}, Cause: redactor.message(cause), Past: model.Terminal(t.GetStatus().GetState()),
 	}
 	if n != nil {
 		row.Node = link{nodeName(n), nodePath(pair.ID(n))}
@@ -69,6 +74,8 @@ func taskBadge(t *api.Task, n *api.Node) badge {
 		return badge{"unknown", toneWarning}
 	case !model.Wanted(t.GetDesiredState()):
 		return badge{"stopping", toneIdle}
+	case model.Moving(t):
+		return badge{"moving", toneBusy}
 	case state == api.TaskState_RUNNING:
 		return badge{"running", toneGood}
 	case t.GetStatus().GetErr() != "":
@@ -123,7 +130,8 @@ func (s *Server) taskPage(r request) page {
 	}
 	redactor := redactorOf(r.snapshot, t.GetServiceId())
 	return page{"task", taskDetail{
-		taskRow: newTaskRow(r.snapshot, t, redactor), ID: t.GetId(), Service: serviceLink(t),
+		taskRow: newTaskRow(r.snapshot, t, orchestrator.NewMoveReporter(r.snapshot, r.now), redactor),
+		ID:      t.GetId(), Service: serviceLink(t),
 		Ports:       portTexts(t.GetStatus().GetPortStatus().GetPorts()),
 		Explanation: newExplanation(r, insight.ExplainTask(r.now, r.snapshot, t), redactor),
 	}}

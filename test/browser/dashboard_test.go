@@ -112,7 +112,7 @@ func (s *scenario) drain() {
 	s.see("#nodes", s.leader.name+" manager ready")
 	for _, m := range []*manager{s.leader, s.other} {
 		s.leader.ctl("node", "drain", m.name)
-		s.see("#nodes", m.name+" manager drain[^_]* No tasks")
+		s.see("#nodes", m.name+" manager drain [^_]* No tasks")
 	}
 	s.see("#nodes", s.watched.name+" manager ready CPUs reserved 0.5 of [^_]* 512MiB of [^_]* shop_db shop_web ×4$")
 	s.see("#stack-shop > header", "2 of 2 converged")
