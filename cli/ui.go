@@ -51,8 +51,8 @@ revoked. It is printed only once. Its ID and a login link go to standard error.`
 				}
 				fmt.Fprintln(a.Out, r.Token)
 				fmt.Fprintf(a.Err, "Token %s expires at %s.\n", r.Info.GetId(), r.Info.GetExpiresAt().AsTime().Format(time.RFC3339))
-				switch node, err := skep.NewLocalClient(a.conn).Status(c.Context(), &skep.StatusRequest{}); {
-				case err != nil: // the link is only a convenience
+				switch node, _ := skep.NewLocalClient(a.conn).Status(c.Context(), &skep.StatusRequest{}); {
+				case node == nil: // the token is usable without a link
 				case node.DashboardUrl == "":
 					fmt.Fprintln(a.Err, "This manager serves no dashboard: start swarmd with --listen-ui, or use the token on one that does.")
 				default:

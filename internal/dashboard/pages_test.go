@@ -19,7 +19,7 @@ func TestProblemsComeFirst(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	fine, big, down := newService("fine", 1), newService("big", 3), newNode("w1")
-	fine.Spec.Annotations.Labels[stackLabel], big.Spec.Annotations.Labels[stackLabel] = "aaa", "zzz"
+	fine.Spec.Annotations.Labels[model.StackLabel], big.Spec.Annotations.Labels[model.StackLabel] = "aaa", "zzz"
 	big.Spec.Task.Resources.Reservations.MemoryBytes = 64 << 30
 	down.Status.State = api.NodeStatus_DOWN
 	f.create(down, fine, big, newTask(fine, 1, "m1", api.TaskState_RUNNING, ""))
@@ -86,7 +86,7 @@ func TestSearchAndPaging(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	web := newService("web", rowsPerPage+1)
-	web.Spec.Annotations.Labels[stackLabel] = "shop"
+	web.Spec.Annotations.Labels[model.StackLabel] = "shop"
 	f.create(web, newService("db", 0))
 	for slot := range rowsPerPage + 1 {
 		f.create(newTask(web, slot+1, "m1", api.TaskState_RUNNING, ""))
@@ -110,7 +110,7 @@ func TestUserTextStaysText(t *testing.T) {
 	const markup = "\"><script>x</script>\u202e"
 	f := newFixture(t)
 	web, n := newService("web", 1), newNode("w1")
-	web.Spec.Annotations.Labels = map[string]string{stackLabel: markup, markup: markup}
+	web.Spec.Annotations.Labels = map[string]string{model.StackLabel: markup, markup: markup}
 	web.Spec.Task.GetContainer().Image = markup
 	n.Description.Hostname, n.Status.Message, n.Spec.Annotations = markup, markup, web.Spec.Annotations
 	f.create(web, n, newTask(web, 1, "w1", api.TaskState_REJECTED, markup))
@@ -151,7 +151,7 @@ func largeSwarm(t testing.TB, nodes int, text string) *fixture {
 			}
 			objects = append(objects, task)
 		}
-		if svc.Spec.Annotations = (&api.Annotations{Name: serviceName(svc), Labels: map[string]string{stackLabel: fmt.Sprint(i/10, text)}}); i == 0 {
+		if svc.Spec.Annotations = (&api.Annotations{Name: serviceName(svc), Labels: map[string]string{model.StackLabel: fmt.Sprint(i/10, text)}}); i == 0 {
 			svc.Spec.Annotations.Labels = labels
 		}
 	}

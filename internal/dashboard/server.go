@@ -75,7 +75,7 @@ func (s *Server) Serve(ctx context.Context, l *Listener) error {
 		// Anyone who can connect can cause these errors.
 		ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
 	}
-	defer server.Close()
+	defer func() { _ = server.Close() }()
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
 	select {
@@ -86,7 +86,9 @@ func (s *Server) Serve(ctx context.Context, l *Listener) error {
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	_ = server.Shutdown(grace) // Close disconnects the remaining clients
-	<-served
+	if err := <-served; !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
 	return nil
 }
 

@@ -82,7 +82,7 @@ func (f *fixture) stream(path string) (next func() (event, bool)) {
 	f.t.Cleanup(server.Close)
 	r, _ := http.NewRequestWithContext(f.t.Context(), http.MethodGet, server.URL+"/data"+path, nil)
 	r.Header = http.Header{"Accept": {eventStreamType}, "Authorization": {"Bearer " + f.token}}
-	response, err := server.Client().Do(r) //nolint:bodyclose // closed at cleanup
+	response, err := server.Client().Do(r)
 	if err != nil {
 		f.t.Fatal(err)
 	}

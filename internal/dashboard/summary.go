@@ -9,11 +9,9 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/internal/pair"
+	"skep/model"
 	"skep/store"
 )
-
-// stackLabel groups services into a stack.
-const stackLabel = "com.docker.stack.namespace"
 
 // summary holds the results that need a scan of all tasks. It is immutable and shared by requests.
 type summary struct {
@@ -31,7 +29,7 @@ type serviceStatus struct {
 }
 
 func (s serviceStatus) stack() string {
-	return s.service.GetSpec().GetAnnotations().GetLabels()[stackLabel]
+	return s.service.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
 }
 
 type stackStatus struct {

@@ -29,7 +29,11 @@ type scenario struct {
 func TestDashboard(t *testing.T) {
 	managers := startSwarm(t)
 	s := &scenario{tab: openBrowser(t)}
-	first := slices.IndexFunc(managers, func(m *manager) bool { return m.name == m.health().leader() })
+	var first int
+	eventually(t, "there is a leader", func() bool {
+		first = slices.IndexFunc(managers, func(m *manager) bool { return m.name == m.health().leader() })
+		return first >= 0
+	})
 	s.leader, s.other, s.watched = managers[first], managers[(first+1)%3], managers[(first+2)%3]
 	s.token = s.other.ctl("ui", "token")
 	for _, step := range []func(){s.logIn, s.deploy, s.markupStaysText, s.update, s.explain, s.drain, s.leaderChange, s.loseQuorum, s.revoke} {
