@@ -66,7 +66,7 @@ func (s *stackSwarm) script(t *api.Task) fake.Script {
 		}
 		return script
 	}
-	return fake.Script{Stopping: time.Second}
+	return fake.Script{Stopping: 150 * time.Millisecond}
 }
 
 func (s *stackSwarm) write(name, content string) {

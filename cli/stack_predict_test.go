@@ -36,6 +36,7 @@ func (r *randomStack) add() {
 	if r.IntN(4) == 0 {
 		s.deploy = map[string]string{"mode": "global"}
 	}
+	s.deploy["update_config"] = "{monitor: 100ms}" // polling through the default period takes most of the test's time
 	s.keys["configs"], s.keys["secrets"] = r.pick("", "[one]", "[two]"), r.pick("", "[password]")
 	r.services[fmt.Sprint("s", s.number)] = s
 }
@@ -61,7 +62,7 @@ func (r *randomStack) edit() {
 		s.deploy["placement"] = r.pick("", "{constraints: [node.role==worker]}", "{constraints: [node.hostname!=w1]}",
 			"{constraints: [node.hostname!=m1, node.hostname!=w2]}", "{preferences: [{spread: node.labels.zone}]}")
 	case 8:
-		s.deploy["update_config"] = r.pick("", "{parallelism: 2}", "{parallelism: 0, order: start-first}", "{order: start-first, delay: 1s}")
+		s.deploy["update_config"] = "{monitor: 100ms" + r.pick("", ", parallelism: 2", ", parallelism: 0, order: start-first", ", order: start-first, delay: 200ms") + "}"
 	case 9:
 		s.keys["ports"] = r.pick("", fmt.Sprintf(`["%d:80"]`, 8000+s.number), fmt.Sprintf(`["%d:81"]`, 8000+s.number), `["80"]`)
 	case 10:
