@@ -57,7 +57,7 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest) error {
 	}
 	for _, image := range sortedKeys(lookups) {
 		if err := lookups[image].err; err != nil {
-			a.warn(fmt.Sprintf("cannot get the digest of %s: %v; services keep the digest they have, or each node resolves the image itself", image, err))
+			a.warn(fmt.Sprintf("%v; services keep the digest they have, or each node resolves the image itself", err))
 		}
 	}
 	logins := map[string]string{} // by image, because a credential helper is slow
