@@ -26,9 +26,9 @@ func stackServices(ctx context.Context, control api.ControlClient, name string) 
 	return r.GetServices(), err
 }
 
-// stackArguments is like arguments, but rejects an empty name, which would select every stack.
-func stackArguments(minimum, maximum int) cobra.PositionalArgs {
-	return cobra.MatchAll(arguments(minimum, maximum), func(_ *cobra.Command, args []string) error {
+// stackArguments requires one to maximum names. It rejects an empty name, which would select every stack.
+func stackArguments(maximum int) cobra.PositionalArgs {
+	return cobra.MatchAll(arguments(1, maximum), func(_ *cobra.Command, args []string) error {
 		if slices.Contains(args, "") {
 			return exitf(ExitError, "the name of the stack is empty")
 		}
@@ -43,7 +43,7 @@ func errNoStack(name string) error {
 // stackRow lets a summary be listed like an object.
 type stackRow struct{ *skep.StackSummary }
 
-func (r stackRow) GetId() string { return r.Name } //nolint:revive,staticcheck // the name in generated code
+func (r stackRow) GetId() string { return r.Name } //nolint:staticcheck // the name in generated code
 
 func (a *app) stackList() *cobra.Command {
 	var options listOptions
@@ -109,7 +109,7 @@ func (a *app) stackPs() *cobra.Command {
 	var all bool
 	var options listOptions
 	c := &cobra.Command{
-		Use: "ps STACK", Short: "List the tasks of a stack", Args: stackArguments(1, 1),
+		Use: "ps STACK", Short: "List the tasks of a stack", Args: stackArguments(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			control, err := a.control()
 			if err != nil {

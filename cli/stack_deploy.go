@@ -21,7 +21,7 @@ func (a *app) stackDeploy() *cobra.Command {
 	var flags stackFlags
 	var waiting waitFlags
 	c := &cobra.Command{
-		Use: "deploy -c FILE STACK", Aliases: []string{"up"}, Short: "Deploy or update a stack", Args: stackArguments(1, 1),
+		Use: "deploy -c FILE STACK", Aliases: []string{"up"}, Short: "Deploy or update a stack", Args: stackArguments(1),
 		Long: `Validate a stack, deploy its services in the order of depends_on, and wait until
 they converge. After a failure or an interruption, run the command again to resume.
 

@@ -14,7 +14,7 @@ import (
 func (a *app) stackPlan() *cobra.Command {
 	var flags stackFlags
 	c := &cobra.Command{
-		Use: "plan -c FILE STACK", Short: "Show what deploying a stack would change", Args: stackArguments(1, 1),
+		Use: "plan -c FILE STACK", Short: "Show what deploying a stack would change", Args: stackArguments(1),
 		Long: `Show what 'swarmctl stack deploy' would change, which tasks it would restart, and
 which tasks could not be placed. Nothing is written.
 

@@ -19,7 +19,7 @@ import (
 func (a *app) stackRemove() *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
-		Use: "rm STACK…", Aliases: []string{"remove", "down"}, Short: "Remove one or more stacks", Args: stackArguments(1, -1),
+		Use: "rm STACK…", Aliases: []string{"remove", "down"}, Short: "Remove one or more stacks", Args: stackArguments(-1),
 		Long: `Remove the services of a stack, wait until their tasks are gone, and then remove its
 secrets, configs and networks. Volumes and external objects stay.`,
 	}

@@ -68,7 +68,7 @@ func (d *deployment) apply(ctx context.Context) (*skep.ApplyStackResponse, error
 	response := &skep.ApplyStackResponse{}
 	for _, s := range d.services {
 		if name := s.Spec.Annotations.Name; selected[name] {
-			written, _, err := d.service(ctx, s.Spec)
+			written, err := d.service(ctx, s.Spec)
 			if err != nil {
 				return nil, errorOf(store.KindService, name, err)
 			}

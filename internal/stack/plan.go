@@ -36,7 +36,7 @@ func (s *Server) plan(ctx context.Context, r *request) (*skep.StackPlan, error) 
 			}
 		}
 		name := service.Spec.Annotations.Name
-		v, _, err := d.service(ctx, service.Spec)
+		v, err := d.service(ctx, service.Spec)
 		if err := problems.add(errorOf(store.KindService, name, cmp.Or(err, checkCompletes(service)))); err != nil {
 			return nil, err
 		}

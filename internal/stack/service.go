@@ -20,10 +20,10 @@ import (
 const credentialsPath = "registry credentials"
 
 // service creates or updates a service and returns it, redacted.
-func (d *deployment) service(ctx context.Context, want *api.ServiceSpec) (*api.Service, *skep.StackChange, error) {
+func (d *deployment) service(ctx context.Context, want *api.ServiceSpec) (*api.Service, error) {
 	if d.screen != nil {
 		if err := d.screen(&api.CreateServiceRequest{Spec: want}); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	// The control loops also write to a service, which makes an update fail.
@@ -33,18 +33,18 @@ func (d *deployment) service(ctx context.Context, want *api.ServiceSpec) (*api.S
 		old, _ := s.Services.Named(want.Annotations.Name)
 		spec, change, err := d.decide(s, old, want)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		written, err := d.write(ctx, old, spec, change.Action)
 		if model.KindOf(err) == model.Conflict && attempt < attempts {
 			continue
 		}
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		change.Revision = d.revision(written)
 		d.changes = append(d.changes, change)
-		return written, change, nil
+		return written, nil
 	}
 }
 
