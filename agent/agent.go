@@ -72,8 +72,7 @@ type Agent struct {
 	// State carried from one session to the next. Sessions never overlap, so it needs no lock.
 	sessionID string
 	period    time.Duration // heartbeat period; 0 if unknown
-	// timeout bounds a heartbeat, and the wait for a session's first message. It grows with the
-	// period, because reconnecting to the busy manager of a large swarm only adds to its load.
+	// timeout bounds a heartbeat, and the wait for a session's first message. See adaptTimeout.
 	timeout time.Duration
 	node    *api.Node
 	keys    []*api.EncryptionKey
@@ -224,6 +223,9 @@ func (a *Agent) runSessions(ctx context.Context, description *api.NodeDescriptio
 		}
 		if time.Since(began) < maxFirstHeartbeat {
 			a.period = 0 // the period may have been shortened, making the first heartbeat late
+		}
+		if errors.Is(err, errRegistrationTimeout) {
+			a.timeout = max(a.timeout, min(2*a.timeout, maxAdaptedTimeout))
 		}
 		var changed descriptionChanged
 		if errors.As(err, &changed) {

@@ -110,6 +110,52 @@ func TestRegistrationTimeout(t *testing.T) {
 	})
 }
 
+func TestRegistrationTimeoutGrows(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		m := &manager{silent: true}
+		w := run(t, m, machine(), nil)
+		defer w.stop()
+		advance(time.Minute)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		for i, want := range []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second, 20 * time.Second} {
+			if got := m.began[i+1].Sub(m.began[i]).Truncate(time.Second); got != want {
+				t.Errorf("attempt %d lasted %v, want %v", i+1, got, want)
+			}
+		}
+	})
+}
+
+func TestHeartbeatTimeoutAdaptsToSlowManager(t *testing.T) {
+	for name, c := range map[string]struct {
+		period   time.Duration
+		lags     []time.Duration
+		sessions int
+	}{
+		"sudden silence": {5 * time.Second, []time.Duration{0, 6 * time.Second}, 2},
+		"growing lag":    {5 * time.Second, []time.Duration{2 * time.Second, 7 * time.Second, 19 * time.Second}, 1},
+		"large swarm":    {25 * time.Second, []time.Duration{0, 30 * time.Second}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				lags := make(chan time.Duration, len(c.lags))
+				for _, lag := range c.lags {
+					lags <- lag
+				}
+				close(lags)
+				m := &manager{period: c.period, lag: func() time.Duration { return <-lags }}
+				m.assignments = func(int, func(*api.AssignmentsMessage)) error { return nil }
+				w := run(t, m, machine(), nil)
+				defer w.stop()
+				advance(2 * time.Minute)
+				if got := m.sessions(); got != c.sessions {
+					t.Errorf("got %d sessions, want %d", got, c.sessions)
+				}
+			})
+		})
+	}
+}
+
 func TestStatusReportsAreBatched(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		m := &manager{slow: time.Second, assignments: func(_ int, send func(*api.AssignmentsMessage)) error {

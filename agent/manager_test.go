@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -28,6 +29,9 @@ type manager struct {
 	tasks       func(send func(*api.TasksMessage)) error
 	// silent withholds the first session message.
 	silent bool
+	// period is the heartbeat period, 5 seconds if zero, and lag the latency of a heartbeat.
+	period time.Duration
+	lag    func() time.Duration
 	// slow is the latency of a status report.
 	slow time.Duration
 	// answer determines the error returned for a status report.
@@ -57,8 +61,15 @@ func (m *manager) Session(request *api.SessionRequest, stream grpc.ServerStreami
 	return nil
 }
 
-func (m *manager) Heartbeat(context.Context, *api.HeartbeatRequest) (*api.HeartbeatResponse, error) {
-	return &api.HeartbeatResponse{Period: durationpb.New(5 * time.Second)}, nil
+func (m *manager) Heartbeat(ctx context.Context, _ *api.HeartbeatRequest) (*api.HeartbeatResponse, error) {
+	if m.lag != nil {
+		select {
+		case <-time.After(m.lag()):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return &api.HeartbeatResponse{Period: durationpb.New(cmp.Or(m.period, 5*time.Second))}, nil
 }
 
 func (m *manager) Assignments(_ *api.AssignmentsRequest, stream grpc.ServerStreamingServer[api.AssignmentsMessage]) error {

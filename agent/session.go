@@ -26,6 +26,10 @@ const (
 	// maxFirstHeartbeat caps the delay of a session's first heartbeat, because the period may have
 	// been shortened since the last session. Skep managers wait at least three times as long.
 	maxFirstHeartbeat = 5 * time.Second
+	// A call may take timeoutFactor times as long as the last one, up to maxAdaptedTimeout.
+	timeoutFactor, maxAdaptedTimeout = 4, 20 * time.Second
+	// reconnectAllowance is the time left to find another manager after a heartbeat timed out.
+	reconnectAllowance = 15 * time.Second
 	// maxGaps is how often a session reopens the assignments stream after a sequence gap.
 	maxGaps = 3
 )
@@ -46,7 +50,8 @@ func (a *Agent) runSession(ctx context.Context, conn grpc.ClientConnInterface, d
 	group, ctx := errgroup.WithContext(ctx)
 
 	s := &session{agent: a, client: api.NewDispatcherClient(conn), broker: api.NewLogBrokerClient(conn)}
-	timeout := time.AfterFunc(a.timeout, func() { cancel(errors.New("timed out waiting for the manager")) })
+	began := time.Now()
+	timeout := time.AfterFunc(a.timeout, func() { cancel(errRegistrationTimeout) })
 	defer timeout.Stop()
 	messages, err := s.client.Session(ctx, &api.SessionRequest{Description: description, SessionId: a.sessionID})
 	if err != nil {
@@ -57,6 +62,7 @@ func (a *Agent) runSession(ctx context.Context, conn grpc.ClientConnInterface, d
 		return false, fmt.Errorf("register: %w", cause(ctx, err))
 	}
 	timeout.Stop()
+	a.timeout = max(a.timeout, min(timeoutFactor*time.Since(began), maxAdaptedTimeout))
 	s.id, a.sessionID = first.GetSessionId(), first.GetSessionId()
 	if err := s.handle(ctx, first); err != nil {
 		return true, err
@@ -73,6 +79,15 @@ func (a *Agent) runSession(ctx context.Context, conn grpc.ClientConnInterface, d
 	cancel(err)
 	_ = group.Wait()
 	return true, err
+}
+
+var errRegistrationTimeout = errors.New("timed out waiting for the manager")
+
+// adaptTimeout sets the timeout of the next call from the duration of the last. Giving up on a slow
+// manager costs both sides a handshake, which makes the manager slower still. A node is down two
+// periods after a heartbeat was due, so a long period leaves time to wait.
+func (a *Agent) adaptTimeout(took time.Duration) {
+	a.timeout = max(rpcTimeout, 2*a.period-reconnectAllowance, min(timeoutFactor*took, maxAdaptedTimeout))
 }
 
 // cause returns the cause of ctx if it is done, and otherwise err.
@@ -115,12 +130,13 @@ func (s *session) heartbeatLoop(ctx context.Context, description *api.NodeDescri
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-next.C:
+			began := time.Now()
 			period, err := s.heartbeat(ctx)
 			if err != nil {
 				return fmt.Errorf("heartbeat: %w", err)
 			}
 			s.agent.period = max(period, minHeartbeatPeriod)
-			s.agent.timeout = max(rpcTimeout, period/2)
+			s.agent.adaptTimeout(time.Since(began))
 			next.Reset(s.agent.period)
 		case <-describe.C:
 			recheck = true
