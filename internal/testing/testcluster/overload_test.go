@@ -19,6 +19,7 @@ import (
 	"skep/client"
 	"skep/internal/testing/memnet"
 	"skep/internal/testing/testcluster"
+	"skep/rpc"
 	"skep/vfs"
 )
 
@@ -310,7 +311,7 @@ func TestNoisyWorkerDoesNotDisturbOthers(t *testing.T) {
 			return metric(c.T(), registry, "grpc_server_handled_total", "grpc_method=Heartbeat", "grpc_code=OK")
 		}
 		before := heartbeats()
-		c.Wait(11500 * time.Millisecond) // between two rounds of new streams
+		c.Wait(11 * time.Second)
 		if n := heartbeats() - before; n < 2*4 {
 			c.T().Errorf("four agents sent %v heartbeats in two periods", n)
 		}
@@ -319,8 +320,9 @@ func TestNoisyWorkerDoesNotDisturbOthers(t *testing.T) {
 				c.T().Errorf("%s lost its session", name)
 			}
 		}
-		if n := sessions(c.T(), registry); n > 4+2 {
-			c.T().Errorf("%d Session streams are open, want one per node and one waiting", n)
+		// A silent stream gives up its setup slot after a second, but stays open.
+		if n := sessions(c.T(), registry) - 4; n > rpc.DefaultMaxStreams {
+			c.T().Errorf("the noisy worker has %d streams open, want at most %d", n, rpc.DefaultMaxStreams)
 		}
 		begun := time.Now()
 		c.JoinWorker("w4")
