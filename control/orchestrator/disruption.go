@@ -231,11 +231,11 @@ func (p *planner) volumeTies(t *api.Task) (exclusive, shared bool) {
 	for _, a := range t.GetVolumes() {
 		v, ok := p.s.Volumes.Get(a.GetId())
 		writes := slices.ContainsFunc(mounts, func(m model.VolumeMount) bool { return m.Target == a.GetTarget() && !m.ReadOnly })
-		switch mode := v.GetSpec().GetAccessMode(); {
+		switch {
 		case !ok:
-		case mode.GetSharing() == api.VolumeAccessMode_NONE, mode.GetSharing() == api.VolumeAccessMode_ONE_WRITER && writes:
+		case excludesOthers(v, !writes):
 			exclusive = true
-		case mode.GetScope() == api.VolumeAccessMode_SINGLE_NODE:
+		case v.GetSpec().GetAccessMode().GetScope() == api.VolumeAccessMode_SINGLE_NODE:
 			shared = true
 		}
 	}

@@ -61,8 +61,7 @@ func (p *planner) holdsExclusiveVolume(svc *api.Service) bool {
 		needs[m.Source]++
 		held, free := false, 0
 		for _, v := range p.volumesFor(m) {
-			sharing := v.GetSpec().GetAccessMode().GetSharing()
-			exclusive := sharing == api.VolumeAccessMode_NONE || sharing == api.VolumeAccessMode_ONE_WRITER && !m.ReadOnly
+			exclusive := excludesOthers(v, m.ReadOnly)
 			switch {
 			case exclusive && has[v.GetId()]:
 				held = true
@@ -75,6 +74,12 @@ func (p *planner) holdsExclusiveVolume(svc *api.Service) bool {
 		}
 	}
 	return false
+}
+
+// excludesOthers reports whether a task that mounts v keeps a task with the same mount from using it.
+func excludesOthers(v *api.Volume, readOnly bool) bool {
+	sharing := v.GetSpec().GetAccessMode().GetSharing()
+	return sharing == api.VolumeAccessMode_NONE || sharing == api.VolumeAccessMode_ONE_WRITER && !readOnly
 }
 
 // volumesFor returns the volumes that match a mount, by name or by group.
