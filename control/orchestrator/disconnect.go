@@ -40,16 +40,16 @@ func (p *planner) reconcileDisconnected(svc *api.Service, k key, tasks []*api.Ta
 		if len(standby) == 0 && p.acceptsTasks(k) && (k.slot.node == "" || ineligibleReason(svc, p.nodeOf(t)) == "") {
 			p.create(svc, k.slot)
 		}
-	case ended(t), !marked && !p.mayKeep(svc, t):
+	case ended(t), !marked && !p.mayKeep(t):
 		return false
 	case !marked:
 		p.setDisconnected(t, true)
 	case !lost(p.nodeOf(t)):
 		p.discard(standby)
 		p.setDisconnected(t, false)
-	case !p.mayKeep(svc, t) && len(standby) == 0:
+	case !p.mayKeep(t) && len(standby) == 0:
 		return false
-	case !p.mayKeep(svc, t), slices.ContainsFunc(standby, assigned):
+	case !p.mayKeep(t), slices.ContainsFunc(standby, assigned):
 		p.stop(t, evictionReason(p.s, t, p.nodeOf(t)))
 	case len(standby) > 0:
 		if model.UpdatePaused(svc) || !model.Outdated(svc, standby[0], nil) {
@@ -66,7 +66,7 @@ func (p *planner) reconcileDisconnected(svc *api.Service, k key, tasks []*api.Ta
 
 // mayKeep reports whether t was started on a node that is down, and could stay if the node returned.
 // A task with cluster volumes could not, because they are detached from the node.
-func (p *planner) mayKeep(svc *api.Service, t *api.Task) bool {
+func (p *planner) mayKeep(t *api.Task) bool {
 	n := p.nodeOf(t)
 	if n == nil || !lost(n) || drained(n) || !assigned(t) || t.GetDesiredState() < api.TaskState_RUNNING || len(t.GetVolumes()) > 0 {
 		return false
