@@ -121,7 +121,7 @@ func (s serviceBuilder) reportContainerKeys() {
 
 // probe combines the timing in healthcheck with its test or with a probe of x-skep.
 func (s serviceBuilder) probe(h *api.HealthConfig, x *extension) *skep.HealthCheck {
-	out := &skep.HealthCheck{Interval: h.GetInterval(), Timeout: h.GetTimeout(), StartPeriod: h.GetStartPeriod(), Retries: uint32(h.GetRetries())}
+	out := &skep.HealthCheck{Interval: unlessZero(h.GetInterval()), Timeout: unlessZero(h.GetTimeout()), StartPeriod: unlessZero(h.GetStartPeriod()), Retries: uint32(h.GetRetries())}
 	test := h.GetTest()
 	switch {
 	case len(test) > 0 && test[0] == "NONE":
@@ -142,4 +142,12 @@ func (s serviceBuilder) probe(h *api.HealthConfig, x *extension) *skep.HealthChe
 		s.failf(s.key+".healthcheck", "has no probe: set test to a command, or set x-skep.health_http or x-skep.health_tcp")
 	}
 	return out
+}
+
+// unlessZero omits a duration that the file does not set. Older agents reject a zero.
+func unlessZero(d *durationpb.Duration) *durationpb.Duration {
+	if d.AsDuration() == 0 {
+		return nil
+	}
+	return d
 }

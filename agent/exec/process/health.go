@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +34,8 @@ type health struct {
 // newHealth returns nil when there is nothing to check.
 func newHealth(check *skep.HealthCheck, ports []*api.PortConfig, command func(context.Context, []string) *osexec.Cmd) *health {
 	h := &health{
-		interval:    durationOr(check.GetInterval(), 10*time.Second),
-		timeout:     durationOr(check.GetTimeout(), 5*time.Second),
+		interval:    cmp.Or(check.GetInterval().AsDuration(), 10*time.Second),
+		timeout:     cmp.Or(check.GetTimeout().AsDuration(), 5*time.Second),
 		startPeriod: check.GetStartPeriod().AsDuration(),
 		retries:     int(check.GetRetries()),
 	}
@@ -81,8 +82,8 @@ func checkHealth(check *skep.HealthCheck, ports []*api.PortConfig) error {
 		if d == nil {
 			continue
 		}
-		if value := d.AsDuration(); d.CheckValid() != nil || value < 0 || value == 0 && name != "start period" {
-			return fmt.Errorf("health check: invalid %s %v; use a positive duration or omit it", name, value)
+		if value := d.AsDuration(); d.CheckValid() != nil || value < 0 {
+			return fmt.Errorf("health check: invalid %s %v; use a positive duration, or 0 for the default", name, value)
 		}
 	}
 	port, needed := uint32(0), true

@@ -122,6 +122,22 @@ func TestExitBeforeHealthy(t *testing.T) {
 	wantExit(t, c.Start(t.Context()), 5, "exited before becoming healthy")
 }
 
+// The manager accepts a zero duration as a request for the default.
+func TestZeroProbeDurationsAreDefaults(t *testing.T) {
+	t.Parallel()
+	spec, zero := running("run"), durationpb.New(0)
+	spec.Health = &skep.HealthCheck{
+		Probe: &skep.HealthCheck_Command{Command: &skep.CommandProbe{Argv: []string{"true"}}}, Interval: zero, Timeout: zero, StartPeriod: zero,
+	}
+	c := control(t, newMachine(t).open(t), taskOf(newID(), spec), exectest.Dependencies{})
+	if err := c.Prepare(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestProbeTimeout(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "pids")
