@@ -40,7 +40,7 @@ services:
 			"! 1 task cannot be placed: no suitable node (insufficient resources",
 			"~ service app_web: restarts 2 tasks, starts 1 task\n", "+ deploy.labels.team: a\n",
 			"+ deploy.placement.constraints: [node.role==worker]  (restarts 1 task)\n", "~ deploy.replicas: 2 -> 3\n",
-			"~ environment.TOKEN: (hidden) -> (hidden)  (restarts 2 tasks)\n", "1 to create, 1 to update, 1 to remove")
+			"~ environment.TOKEN: [hidden] -> [hidden]  (restarts 2 tasks)\n", "1 to create, 1 to update, 1 to remove")
 		r.lacks(s.t, "first", "second")
 		s.stack("plan", "-o", "json").lacks(s.t, "first", "second", "revision", "app_old")
 		s.stack("plan", "--show-env").expect(s.t, ExitChanges, "first -> second")

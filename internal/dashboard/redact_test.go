@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/redact"
 	"skep/model"
 	"skep/template"
 )
@@ -42,7 +43,7 @@ func TestConfidentialValuesAppearNowhere(t *testing.T) {
 		web, older, clipped, newTask(web, 2, "m1", api.TaskState_ASSIGNED, echo), job, newTask(job, 1, "m1", api.TaskState_REJECTED, templateErr.Error()))
 	responses := map[string]string{}
 	for _, path := range []string{"/", "/services", "/services/web", "/services/job", "/nodes/m1", "/tasks/web-1", "/tasks/web-2", "/tasks/job-1", "/search?q=web", "/search?q=job-1"} {
-		responses[path] = f.page(path, hidden)
+		responses[path] = f.page(path, redact.Hidden)
 	}
 	next := f.stream("/logs?service=web")
 	f.logs <- &api.LogMessage{Context: &api.LogContext{TaskId: "web-2"}, Data: []byte(echo + "\n")}
@@ -52,7 +53,7 @@ func TestConfidentialValuesAppearNowhere(t *testing.T) {
 			responses["logs"] = fmt.Sprint(e.Lines)
 		}
 	}
-	if !strings.Contains(responses["logs"], "postgres://me:"+hidden+"@db") {
+	if !strings.Contains(responses["logs"], "postgres://me:"+redact.Hidden+"@db") {
 		t.Errorf("logs: %q", responses["logs"])
 	}
 	for name, response := range responses {

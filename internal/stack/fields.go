@@ -46,19 +46,6 @@ func diff(before, after fields) []*skep.FieldChange {
 	return changes
 }
 
-// hidden stands for a value that may be confidential.
-const hidden = "(hidden)"
-
-func hideEnvironment(changes []*skep.FieldChange) {
-	for _, c := range changes {
-		for _, value := range []*string{c.Old, c.New} {
-			if value != nil && strings.HasPrefix(c.Path, "environment.") {
-				*value = hidden
-			}
-		}
-	}
-}
-
 // section is the part of a service spec that a field is in, which decides its effect on tasks.
 type section int
 

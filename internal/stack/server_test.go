@@ -14,9 +14,11 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/redact"
 	"skep/model"
 	"skep/rpc/controlapi"
 	"skep/store"
+	"skep/template"
 )
 
 // fixture is a server over a store with ready nodes. cli tests the service on whole swarms.
@@ -28,7 +30,7 @@ type fixture struct {
 func newFixture(tb testing.TB, nodes int) fixture {
 	tb.Helper()
 	s := store.NewLocal(store.Config{Freeze: true})
-	control := controlapi.New(controlapi.Config{Store: s, NewID: func() string { return model.NewID(rand.Reader) }})
+	control := controlapi.New(controlapi.Config{Store: s, CheckTemplates: template.Check, NewID: func() string { return model.NewID(rand.Reader) }})
 	for i := range nodes {
 		n := &api.Node{Id: fmt.Sprint("n", i), Spec: &api.NodeSpec{Membership: api.NodeSpec_ACCEPTED}, Status: &api.NodeStatus{State: api.NodeStatus_READY}, Description: &api.NodeDescription{}}
 		if err := s.Update(tb.Context(), func(tx *store.Tx) error { return tx.Create(n) }); err != nil {
@@ -193,7 +195,7 @@ func TestNewCredentialsRestartNothing(t *testing.T) {
 		}
 	}
 	changes := f.mustPlan(stack(`{"username":"a","password":"2"}`)...).Changes
-	if web, job := changes[0], changes[1]; web.Action != skep.StackChange_UPDATE || len(web.Replaced) > 0 || web.Fields[0].GetNew() != hidden || job.Action != skep.StackChange_NONE {
+	if web, job := changes[0], changes[1]; web.Action != skep.StackChange_UPDATE || len(web.Replaced) > 0 || web.Fields[0].GetNew() != redact.Hidden || job.Action != skep.StackChange_NONE {
 		t.Errorf("a new password changes %v", changes)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
+	"skep/internal/redact"
 	"skep/model"
 	"skep/store"
 )
@@ -81,9 +82,7 @@ func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	} else {
 		change.Fields = diff(fields{}, serviceFields(s, spec))
 	}
-	if !d.options.ShowEnv {
-		hideEnvironment(change.Fields)
-	}
+	d.hideInFields(change.Fields, confidentialValues(s, spec, old.GetSpec()))
 	if expected, ok := d.options.Revisions[name]; ok && expected != d.revision(old) && (old == nil || len(change.Fields) > 0) {
 		return nil, nil, errModified()
 	}
@@ -120,7 +119,7 @@ func (d *deployment) merge(s *store.Snapshot, old, spec *api.ServiceSpec) []*ske
 		if before := old.GetTask().GetContainer().GetPullOptions(); sameLogin(before, credentials) {
 			credentials = before
 		} else {
-			fields = append(fields, &skep.FieldChange{Path: credentialsPath, Old: new(hidden), New: new(hidden)})
+			fields = append(fields, &skep.FieldChange{Path: credentialsPath, Old: new(redact.Hidden), New: new(redact.Hidden)})
 		}
 		spec.Task.GetContainer().PullOptions = credentials
 	}

@@ -59,6 +59,7 @@ var layers = map[string]int{
 	"control/scheduler":    6,
 	"gossip":               6,
 	"raft":                 6,
+	"internal/redact":      6,
 	"rpc":                  6,
 
 	"internal/statemetrics": 7,
