@@ -90,7 +90,8 @@ func violations(err *jsonschema.ValidationError) []violation {
 		names := strings.NewReplacer("object", "a mapping", "array", "a list", "string", "a string", "number", "a number",
 			"integer", "an integer", "boolean", "true or false", "null", "empty")
 		slices.Sort(types)
-		return []violation{{path: path, message: "must be " + names.Replace(strings.Join(slices.Compact(types), " or "))}}
+		types = slices.Compact(types)
+		return []violation{{path: path, message: "must be " + names.Replace(strings.Join(types, " or ")) + stringHint(path, types)}}
 	}
 	var out []violation
 	for _, cause := range err.Causes {
@@ -112,6 +113,21 @@ func violations(err *jsonschema.ValidationError) []violation {
 	default:
 		return []violation{{path: path, message: k.LocalizedString(message.NewPrinter(language.English))}}
 	}
+}
+
+// stringHint explains how to write a value that may only be a string. Quotes alone would turn a
+// size into bytes, and leave a duration invalid.
+func stringHint(path, types []string) string {
+	if len(path) == 0 || !slices.Equal(types, []string{"string"}) {
+		return ""
+	}
+	switch path[len(path)-1] {
+	case "memory":
+		return " with a unit, such as 512M"
+	case "delay", "interval", "monitor", "start_interval", "start_period", "stop_grace_period", "timeout", "window":
+		return " with a unit, such as 30s"
+	}
+	return "; put it in quotes"
 }
 
 // wantedTypes returns the allowed types if all that err reports is that the value at the given
