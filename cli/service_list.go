@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -14,7 +15,6 @@ import (
 
 func (a *app) serviceList() *cobra.Command {
 	var options listOptions
-	supported := serviceFilters()
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List services", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -27,28 +27,33 @@ func (a *app) serviceList() *cobra.Command {
 				return err
 			}
 			slices.SortStableFunc(r.Services, func(x, y *api.Service) int { return strings.Compare(serviceName(x), serviceName(y)) })
-			var statuses map[string]*skep.ServiceConvergence
-			if !options.quiet && a.format == "table" {
-				if statuses, err = a.convergence(c.Context(), r.Services...); err != nil {
-					return err
-				}
-			}
-			return list(a, options, r.Services, listing[*api.Service]{filters: supported, labels: specLabels[*api.Service], columns: []column[*api.Service]{
-				{"ID", (*api.Service).GetId},
-				{"NAME", serviceName},
-				{"MODE", serviceMode},
-				{"REPLICAS", func(s *api.Service) string { return describe.Replicas(statuses[s.Id]) }},
-				{"RUNS", func(s *api.Service) string { return options.truncate(workload(s.GetSpec().GetTask())) }},
-				{"ERROR", func(s *api.Service) string { return statuses[s.Id].GetReason() }},
-			}, extra: []column[*api.Service]{
-				{"STATE", func(s *api.Service) string { return title(statuses[s.Id].GetState()) }},
-				{"IMAGE", func(s *api.Service) string { return workload(s.GetSpec().GetTask()) }},
-				{"PORTS", func(s *api.Service) string { return strings.Join(portTexts(s.GetEndpoint().GetPorts()), ",") }},
-			}})
+			return a.printServices(c.Context(), r.Services, options)
 		},
 	}
-	addListFlags(c, &options, supported)
+	addListFlags(c, &options, serviceFilters())
 	return c
+}
+
+func (a *app) printServices(ctx context.Context, services []*api.Service, options listOptions) error {
+	var statuses map[string]*skep.ServiceConvergence
+	if !options.quiet && a.format == "table" {
+		var err error
+		if statuses, err = a.convergence(ctx, services...); err != nil {
+			return err
+		}
+	}
+	return list(a, options, services, listing[*api.Service]{filters: serviceFilters(), labels: specLabels[*api.Service], columns: []column[*api.Service]{
+		{"ID", (*api.Service).GetId},
+		{"NAME", serviceName},
+		{"MODE", serviceMode},
+		{"REPLICAS", func(s *api.Service) string { return describe.Replicas(statuses[s.Id]) }},
+		{"RUNS", func(s *api.Service) string { return options.truncate(workload(s.GetSpec().GetTask())) }},
+		{"ERROR", func(s *api.Service) string { return statuses[s.Id].GetReason() }},
+	}, extra: []column[*api.Service]{
+		{"STATE", func(s *api.Service) string { return title(statuses[s.Id].GetState()) }},
+		{"IMAGE", func(s *api.Service) string { return workload(s.GetSpec().GetTask()) }},
+		{"PORTS", func(s *api.Service) string { return strings.Join(portTexts(s.GetEndpoint().GetPorts()), ",") }},
+	}})
 }
 
 func serviceMode(s *api.Service) string {

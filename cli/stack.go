@@ -14,7 +14,7 @@ import (
 )
 
 func (a *app) stack() *cobra.Command {
-	return commandGroup("stack", "Manage stacks from Compose files", a.stackPlan(), a.stackDeploy(), a.stackList(), a.stackPs(), a.stackRemove())
+	return commandGroup("stack", "Manage stacks from Compose files", a.stackPlan(), a.stackDeploy(), a.stackList(), a.stackServiceList(), a.stackPs(), a.stackRemove())
 }
 
 // stackFilter selects the objects of a stack, or of all stacks if name is empty.
@@ -105,6 +105,35 @@ func summarizeStacks(services []*api.Service, statuses map[string]*skep.ServiceC
 	return rows
 }
 
+func (a *app) stackServiceList() *cobra.Command {
+	var options listOptions
+	c := &cobra.Command{
+		Use: "services STACK", Short: "List the services of a stack", Args: stackArguments(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			control, err := a.control()
+			if err != nil {
+				return err
+			}
+			services, err := existingStack(c.Context(), control, args[0])
+			if err != nil {
+				return err
+			}
+			return a.printServices(c.Context(), services, options)
+		},
+	}
+	addListFlags(c, &options, serviceFilters())
+	return c
+}
+
+// existingStack returns the services of a stack, which must have some.
+func existingStack(ctx context.Context, control api.ControlClient, name string) ([]*api.Service, error) {
+	services, err := stackServices(ctx, control, name)
+	if err == nil && len(services) == 0 {
+		return nil, errNoStack(name)
+	}
+	return services, err
+}
+
 func (a *app) stackPs() *cobra.Command {
 	var all bool
 	var options listOptions
@@ -115,12 +144,9 @@ func (a *app) stackPs() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			services, err := stackServices(c.Context(), control, args[0])
+			services, err := existingStack(c.Context(), control, args[0])
 			if err != nil {
 				return err
-			}
-			if len(services) == 0 {
-				return errNoStack(args[0])
 			}
 			tasks, err := tasksOfServices(c.Context(), control, services...)
 			if err != nil {

@@ -75,6 +75,9 @@ func printPlan(w io.Writer, plan *skep.StackPlan) {
 	}
 	if !plan.GetChanged() {
 		line("No changes: stack %s matches its files.", plan.Stack)
+		if actions[skep.StackChange_RETRY] > 0 {
+			line("A deploy would start its failed services again.")
+		}
 		return
 	}
 	line("Plan: %d to create, %d to update, %d to remove. Tasks: %d restart, %d start, %d stop.", actions[skep.StackChange_CREATE],

@@ -22,10 +22,16 @@ func TestStackPlanShowsFieldsAndWritesNothing(t *testing.T) {
 	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
 		s.write("stack.yml", "services: {web: {image: web:1, environment: {TOKEN: first}, deploy: {replicas: 2}}, old: {image: web}}")
 		s.stack("plan").expect(s.t, ExitChanges, "+ network app_default", "+ service app_web: starts 2 tasks", "+ image: web:1", "3 to create")
+		s.stack("plan").lacks(s.t, "com.docker.stack", "deploy.name", "isolation")
 		s.expectNames("service")
 		s.expectNames("network")
 		s.stack("deploy").expect(s.t, ExitOK, "Created network app_default", "Created service app_web", "Stack app has converged")
 		s.stack("plan").expect(s.t, ExitOK, "No changes")
+		s.ctl("service", "create", "outsider", "--image", "web", "--replicas", "0").expect(s.t, ExitOK)
+		listed := s.ctl("stack", "services", "app")
+		listed.expect(s.t, ExitOK, "app_old", "app_web", "2/2")
+		listed.lacks(s.t, "outsider")
+		s.ctl("stack", "services", "other").expect(s.t, ExitNotFound)
 
 		s.write("stack.yml", `
 services:
@@ -36,13 +42,15 @@ services:
   big: {image: web, deploy: {replicas: 3, resources: {reservations: {memory: 40G}}}}
 `)
 		r := s.stack("plan", "--prune")
+		r.lacks(s.t, "stays")
 		r.expect(s.t, ExitChanges, "- service app_old: stops 1 task", "+ deploy.resources.reservations.memory: 40GiB",
 			"! 1 task cannot be placed: no suitable node (insufficient resources",
 			"~ service app_web: restarts 2 tasks, starts 1 task\n", "+ deploy.labels.team: a\n",
 			"+ deploy.placement.constraints: [node.role==worker]  (restarts 1 task)\n", "~ deploy.replicas: 2 -> 3\n",
 			"~ environment.TOKEN: [hidden] -> [hidden]  (restarts 2 tasks)\n", "1 to create, 1 to update, 1 to remove")
 		r.lacks(s.t, "first", "second")
-		s.stack("plan", "-o", "json").lacks(s.t, "first", "second", "revision", "app_old")
+		s.stack("plan", "-o", "json").lacks(s.t, "first", "second", "revision", "REMOVE")
+		s.stack("plan").expect(s.t, ExitChanges, "= service app_old\n    ! it is not in the files and stays; --prune removes it")
 		s.stack("plan", "--show-env").expect(s.t, ExitChanges, "first -> second")
 	})
 }
@@ -132,6 +140,9 @@ services:
 				r.lacks(s.t, "line 02", "\x1b")
 				s.expectNames("service", "app_db", "app_migrate")
 				s.ctl("stack", "ls").expect(s.t, ExitOK, "app", "2", "1", "Failed", "app_migrate")
+
+				s.write("partial.yml", "services: {db: {image: web}, migrate: {image: flaky, deploy: {"+oneShot+"restart_policy: {condition: none}}}}")
+				s.stackFrom("partial.yml", "plan").expect(s.t, ExitOK, "No changes", "would start its failed services again")
 
 				s.write("repaired", "")
 				s.stack("deploy").expect(s.t, ExitOK, "Retrying service app_migrate", "Created service app_web")

@@ -114,6 +114,11 @@ func (d *deployment) prunable() []*api.Service {
 	if !d.options.Prune {
 		return nil
 	}
+	return d.undeclared()
+}
+
+// undeclared returns the stack's services that the request lacks.
+func (d *deployment) undeclared() []*api.Service {
 	var found []*api.Service
 	for s := range d.store.Read().Services.All() {
 		if a := s.GetSpec().GetAnnotations(); d.owns(a) && !d.declared[objectKey{store.KindService, a.GetName()}] {

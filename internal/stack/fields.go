@@ -46,6 +46,16 @@ func diff(before, after fields) []*skep.FieldChange {
 	return changes
 }
 
+// withoutBoilerplate drops the fields of a new service that say nothing about it.
+func withoutBoilerplate(f fields) fields {
+	for _, path := range []string{"deploy.name", "deploy.labels." + model.StackLabel, "deploy.labels.com.docker.stack.image", "labels." + model.StackLabel} {
+		delete(f, path)
+	}
+	defaults := fields{"deploy.mode": "replicated", "deploy.endpoint_mode": "vip", "deploy.restart_policy.max_attempts": "0", "isolation": "default"}
+	maps.DeleteFunc(f, func(path, text string) bool { return defaults[path] == text })
+	return f
+}
+
 // section is the part of a service spec that a field is in, which decides its effect on tasks.
 type section int
 
@@ -117,6 +127,9 @@ func serviceFields(s *store.Snapshot, spec *api.ServiceSpec) fields {
 	}
 	f.add("", reflect.ValueOf(docker))
 	if p, _ := model.Process(spec.GetTask()); p != nil { // an invalid payload is never stored
+		delete(f, "image") // a placeholder of the Docker form
+		delete(f, "entrypoint")
+		f.set("x-skep.process", quote(p.Command))
 		p.Command, p.Args, p.Env, p.Directory, p.User = "", nil, nil, "", "" // part of the Docker form
 		for _, r := range slices.Concat(p.Secrets, p.Configs) {
 			r.Id, r.Target = "", model.FileTarget(r)

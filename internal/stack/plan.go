@@ -60,6 +60,9 @@ func (s *Server) plan(ctx context.Context, r *request) (*skep.StackPlan, error) 
 			sim.describe(c, old, written[c.Name])
 		}
 	}
+	for _, left := range d.undeclared() { // none is left after pruning
+		d.record(store.KindService, store.NameOf(left), skep.StackChange_NONE).Warnings = []string{"it is not in the files and stays; --prune removes it"}
+	}
 	return &skep.StackPlan{Stack: r.options.Name, Changed: &changed, Changes: d.changes, Truncated: sim.truncated}, nil
 }
 

@@ -80,7 +80,7 @@ func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		change.Fields = d.merge(s, old.GetSpec(), spec)
 		change.Action = actionFor(s, old, change.Fields)
 	} else {
-		change.Fields = diff(fields{}, serviceFields(s, spec))
+		change.Fields = diff(fields{}, withoutBoilerplate(serviceFields(s, spec)))
 	}
 	d.hideInFields(change.Fields, confidentialValues(s, spec, old.GetSpec()))
 	if expected, ok := d.options.Revisions[name]; ok && expected != d.revision(old) && (old == nil || len(change.Fields) > 0) {
