@@ -19,6 +19,7 @@ type disruption struct {
 	available  uint64      // slots with a running task
 	handovers  uint64      // departures that have a replacement
 	starting   uint64      // slots with no running task, unless no node can run one
+	failing    *api.Task   // the last exit in the lowest starting slot that is being restarted, or nil
 }
 
 // departure is a running task that is marked to move or is on a drained node.
@@ -40,7 +41,7 @@ func (p *planner) survey(svc *api.Service) *disruption {
 	d := &disruption{svc: svc, minimum: model.MinAvailable(svc, p.fullSize(svc))}
 	for at, tasks := range slots {
 		slices.SortFunc(tasks, model.ByCreation)
-		live := slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return !wanted(t) })
+		live := p.withoutKept(svc, slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return !wanted(t) }))
 		available := func(t *api.Task) bool {
 			return p.serving(t) && !lost(p.nodeOf(t)) && (at.node == "" || model.Suits(p.nodeOf(t), svc.GetSpec().GetTask()))
 		}
@@ -51,6 +52,10 @@ func (p *planner) survey(svc *api.Service) *disruption {
 			d.available++
 		case !unplaceable(live[0]), slices.ContainsFunc(tasks, p.stopping), len(model.VolumeMounts(live[0].GetSpec())) > 0:
 			d.starting++ // a task is also unplaceable while its volume is being released
+			last := lastOccupant(without(tasks, live[0]))
+			if model.EndedByItself(last) && (d.failing == nil || last.GetSlot() < d.failing.GetSlot()) {
+				d.failing = last
+			}
 		}
 		move, marked := model.MoveOf(live[0])
 		if !marked && !drained(p.nodeOf(live[0])) || !available(live[0]) {
@@ -65,6 +70,18 @@ func (p *planner) survey(svc *api.Service) *disruption {
 	}
 	slices.SortFunc(d.departures, func(a, b departure) int { return a.slot.compare(b.slot) })
 	return d
+}
+
+// withoutKept drops a task that is kept on a down node from the wanted tasks of a slot, because no move
+// should wait for it. It stands in for its standby while that is about to be created.
+func (p *planner) withoutKept(svc *api.Service, live []*api.Task) []*api.Task {
+	if len(live) == 0 || !model.Disconnected(live[0]) || !lost(p.nodeOf(live[0])) {
+		return live
+	}
+	if at, replaced := ReplacedAt(svc, live[0]); len(live) == 1 && replaced && !at.After(p.env.Now) {
+		return live
+	}
+	return live[1:]
 }
 
 // fullSize returns the number of tasks that a service has when no node is drained.
@@ -167,7 +184,11 @@ func (p *planner) decideStopFirst(d *disruption, m departure) moveStep {
 	}
 	// The users of a single-node volume must all stop before any of them can start elsewhere.
 	if _, shared := p.volumeTies(m.task); !shared && d.exceedsParallelism(busy) {
-		return d.awaitTurn()
+		step := d.awaitTurn()
+		if d.failing != nil {
+			step.reason, step.blocked = step.reason+", but "+slotName(d.svc, d.failing)+" exited: "+exitText(d.failing), true
+		}
+		return step
 	}
 	return p.stopIfAvailable(d, m, action)
 }
@@ -190,7 +211,7 @@ func (d *disruption) exceedsParallelism(busy uint64) bool {
 }
 
 func (d *disruption) awaitTurn() moveStep {
-	return moveStep{reason: fmt.Sprintf("waiting for other replicas to start (update parallelism is %d)", model.MoveRules(d.svc).GetParallelism())}
+	return moveStep{reason: fmt.Sprintf("other replicas must start first (update parallelism is %d)", model.MoveRules(d.svc).GetParallelism())}
 }
 
 // awaitReplacement describes the wait for a replacement that is not running yet.

@@ -62,7 +62,7 @@ func ineligibleReason(svc *api.Service, n *api.Node) string {
 	case lost(n):
 		return "node " + name + " is down"
 	case drained(n):
-		return "node " + name + " is drained"
+		return drainReason(n)
 	case !model.Suits(n, svc.GetSpec().GetTask()):
 		return "node " + name + " no longer meets the service's constraints"
 	}

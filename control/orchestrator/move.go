@@ -126,7 +126,7 @@ func stranded(t *api.Task) bool { return t.GetSlot() > 0 && t.GetNodeId() != "" 
 // moveReason returns the stop reason of a task that moved.
 func (p *planner) moveReason(t *api.Task, move model.Move) string {
 	if move.Target == "" {
-		return "node " + nameOf(p.nodeOf(t)) + " is drained"
+		return drainReason(p.nodeOf(t))
 	}
 	return "rebalanced to node " + p.nodeName(move.Target)
 }

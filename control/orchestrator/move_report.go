@@ -33,7 +33,8 @@ func (r *MoveReporter) On(t *api.Task) *skep.TaskMove {
 	node := p.nodeOf(t)
 	move, marked := model.MoveOf(t)
 	cancelled := t.GetAnnotations().GetLabels()[model.MoveCancelledLabel]
-	evicted := drained(node) && t.GetServiceId() != "" && !p.stopped(t)
+	// A drain marks only running tasks. It also concerns those that it stops at once, and those of a down node.
+	evicted := drained(node) && t.GetServiceId() != "" && assigned(t) && (!ended(t) || model.WhyStopped(t) == drainReason(node))
 	if !evicted && (!ok || !marked && cancelled == "") {
 		return nil
 	}
@@ -45,8 +46,10 @@ func (r *MoveReporter) On(t *api.Task) *skep.TaskMove {
 	switch {
 	case !evicted && !marked:
 		report.State, report.Reason = skep.TaskMove_CANCELLED, cancelled
-	case wanted(t) && !p.stopped(t):
+	case wanted(t) && (!p.stopped(t) || evicted):
 		report.State, report.Reason = r.pending(svc, t)
+	case !p.stopped(t) && node.GetStatus().GetState() == api.NodeStatus_DISCONNECTED:
+		report.State, report.Reason = skep.TaskMove_MOVING, "its node is disconnected, so it counts as stopped only once the node is down"
 	case !p.stopped(t):
 		report.State, report.Reason = skep.TaskMove_MOVING, "it is stopping"
 	default:
@@ -94,8 +97,13 @@ func (r *MoveReporter) outcome(svc *api.Service, t *api.Task) (skep.TaskMove_Sta
 	at := r.p.view.slotOf(t)
 	tasks := r.p.slotTasks(key{id: t.GetServiceId(), slot: at})
 	last := lastOccupant(tasks)
+	// A later task of the slot on the same node means that t belongs to an earlier drain.
+	cameBack := func(o *api.Task) bool {
+		return o.GetNodeId() == t.GetNodeId() && model.ByCreation(o, t) > 0 && model.Moving(o)
+	}
+	finished := last != t && completed(last) && !mayRestart(svc, last, nil)
 	switch {
-	case at.node != "", last == nil, slices.ContainsFunc(tasks, r.p.serving):
+	case at.node != "", last == nil, finished, slices.ContainsFunc(tasks, r.p.serving), slices.ContainsFunc(tasks, cameBack):
 		return skep.TaskMove_DONE, model.WhyStopped(t)
 	case !wanted(last):
 		return skep.TaskMove_UNREPLACED, "the restart policy allows no replacement"
@@ -106,7 +114,8 @@ func (r *MoveReporter) outcome(svc *api.Service, t *api.Task) (skep.TaskMove_Sta
 		return skep.TaskMove_UNREPLACED, "its replacement exited: " + exitText(before)
 	}
 	step := r.p.awaitReplacement(last)
-	if step.blocked || r.p.env.Now.Sub(model.StateChangedAt(t)) > model.MoveDeadline(svc) {
+	stoppedAt := t.GetMeta().GetUpdatedAt().AsTime() // a down node reports no state change
+	if step.blocked || r.p.env.Now.Sub(stoppedAt) > model.MoveDeadline(svc) {
 		return skep.TaskMove_UNREPLACED, step.reason
 	}
 	return skep.TaskMove_MOVING, step.reason

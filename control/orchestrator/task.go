@@ -69,7 +69,7 @@ func evictionReason(s *store.Snapshot, t *api.Task, node *api.Node) string {
 	case lost(node):
 		return "node " + nameOf(node) + " is down"
 	case drained(node):
-		return "node " + nameOf(node) + " is drained"
+		return drainReason(node)
 	}
 	if reason := volumeEvictionReason(s, t); reason != "" {
 		return reason
@@ -79,6 +79,8 @@ func evictionReason(s *store.Snapshot, t *api.Task, node *api.Node) string {
 	}
 	return "node " + nameOf(node) + " no longer has the required platform or runtime"
 }
+
+func drainReason(n *api.Node) string { return "node " + nameOf(n) + " is drained" }
 
 // nameOf returns the hostname of n, or its ID if it has none.
 func nameOf(n *api.Node) string { return cmp.Or(n.GetDescription().GetHostname(), n.GetId()) }

@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/control/orchestrator"
 	"skep/control/scheduler"
 	"skep/model"
 )
@@ -75,6 +76,86 @@ func TestBlockedDrainEndsAtDeadline(t *testing.T) {
 			s.expectRunning("b:1 c:1")
 		})
 	}
+}
+
+// expectMove checks what a waiting client is told about a task.
+func (s *scenario) expectMove(id string, state skep.TaskMove_State, reason string) {
+	s.t.Helper()
+	snapshot := s.Store.Read()
+	t, _ := snapshot.Tasks.Get(id)
+	got := orchestrator.NewMoveReporter(snapshot, s.Now()).On(t)
+	s.check(got.GetState() == state && strings.Contains(got.GetReason(), reason), "got move {%v}, want %s with %q", got, state, reason)
+}
+
+func TestDrainDoesNotWaitForReplicaOnDownNode(t *testing.T) {
+	for options, want := range map[string]string{
+		"grace=1h":                 "a:1 c:1",
+		"per-node=1":               "a:1",
+		"grace=1h min-available=1": "a:1 b:1",
+	} {
+		t.Run(options, func(t *testing.T) {
+			s := newScenario(t, "node a; node b; service web replicas=2 image=1 "+options)
+			if strings.HasPrefix(options, "grace") {
+				s.do("node c", 1)
+			}
+			s.do("node a state=down", 1)
+			s.do("node b availability=drain", 2)
+			s.expectRunning(want) // a reports nothing while it is down
+		})
+	}
+}
+
+func TestDrainWaitsForReplacementOfReplicaOnDownNode(t *testing.T) {
+	s := newScenario(t, "node a; node b; service web replicas=2 image=1")
+	s.do("node c; node a state=down; node b availability=drain; settle", 0)
+	s.expectMove("t2", skep.TaskMove_WAITING, "other replicas must start first")
+}
+
+func TestDrainNamesFailingReplica(t *testing.T) {
+	s := newScenario(t, "node a; service web replicas=2 image=bad-in-slot-1 delay=1m")
+	s.do("node b; node a availability=drain", 1)
+	s.expectMove("t2", skep.TaskMove_BLOCKED, "but web.1 exited")
+}
+
+func TestDrainReportsTasksThatItStopsAtOnce(t *testing.T) {
+	for name, c := range map[string]struct{ service, change string }{
+		"down node":     {"image=1 grace=2h", "node a state=down; settle; node a availability=drain"},
+		"down in drain": {"image=1 update.order=start-first", "node a availability=drain; settle; node a state=down"},
+		"job":           {"image=1 mode=job:1", "node a availability=drain"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScenario(t, "node a; service web "+c.service)
+			s.do("wait 1h; "+c.change, 1)
+			s.expectMove("t1", skep.TaskMove_UNREPLACED, "no suitable node")
+			s.do("node b; settle", 0)
+			s.expectMove("t1", skep.TaskMove_MOVING, "its replacement is starting on b")
+			s.do("task t2 RUNNING; settle", 0)
+			s.expectMove("t1", skep.TaskMove_DONE, "")
+		})
+	}
+}
+
+func TestDrainDoesNotWaitForTaskOfEarlierDrain(t *testing.T) {
+	s := newScenario(t, "node a; service web image=1")
+	s.do("node a availability=drain", 1)
+	s.do("node a availability=active", 1)
+	s.do("node a availability=drain", 1)
+	s.do("node b; settle", 0)
+	s.expectMove("t1", skep.TaskMove_DONE, "")
+	s.expectMove("t2", skep.TaskMove_MOVING, "its replacement is starting on b")
+}
+
+func TestDrainNamesDisconnectedNode(t *testing.T) {
+	s := newScenario(t, "node a; service web image=1")
+	s.do("node b; node a state=disconnected availability=drain; settle", 0)
+	s.expectMove("t1", skep.TaskMove_MOVING, "its node is disconnected")
+}
+
+func TestDrainedJobTaskIsDoneOnceItsReplacementCompletes(t *testing.T) {
+	s := newScenario(t, "node a; service web image=1 mode=job:1")
+	s.do("node b; node a availability=drain", 1)
+	s.do("task t2 COMPLETE", 1)
+	s.expectMove("t1", skep.TaskMove_DONE, "")
 }
 
 func TestActivatingNodeEndsDrain(t *testing.T) {

@@ -52,8 +52,9 @@ func (s *scenario) do(script string, seconds int) {
 
 func (s *scenario) advance(t *api.Task) {
 	state, image := t.GetStatus().GetState(), t.GetSpec().GetContainer().GetImage()
+	node, _ := s.Store.Read().Nodes.Get(t.GetNodeId())
 	switch {
-	case !model.HoldsResources(state):
+	case !model.HoldsResources(state), model.NodeLost(node):
 	case !model.Wanted(t.GetDesiredState()):
 		s.Report(s.t, t.GetId(), api.TaskState_SHUTDOWN)
 	case state == api.TaskState_ASSIGNED && t.GetDesiredState() == api.TaskState_READY:
