@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/internal/pair"
 	"skep/model"
@@ -76,6 +78,23 @@ func TestForcedDrainMarksEveryTaskOfAPair(t *testing.T) {
 		}
 		s.after(time.Second, func() { s.ctl("node", "activate", "w1") })
 		s.ctl("node", "drain", "--wait", "w1").expect(t, ExitError, "0/201 tasks done", "is not draining")
+	})
+}
+
+func TestDrainProgressNamesReplicaBeforeGlobalTask(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t, 1, 2)
+		s.runOn("w1", "agent", 1)
+		s.runOn("w1", "web", 1)
+		s.write(func(tx *store.Tx) error {
+			agent, _ := tx.Services.Get("agent")
+			agent = proto.CloneOf(agent)
+			agent.Spec.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}}
+			return tx.Update(agent)
+		})
+		s.ctl("node", "drain", "--wait", "--timeout", "1s", "w1").expect(t, ExitTimeout, "0/2 tasks done; web.1 is waiting")
+		s.ctl("node", "drain", "--wait", "w2").expect(t, ExitOK, "no tasks left")
 	})
 }
 

@@ -65,6 +65,10 @@ func unfinished(m *skep.TaskMove) bool {
 func moveProgress(moves []*skep.TaskMove, total int) step {
 	left := slices.DeleteFunc(slices.Clone(moves), func(m *skep.TaskMove) bool { return !unfinished(m) })
 	s := step{done: total - len(left), all: total, reached: len(left) == 0}
+	if total == 0 {
+		s.text = "no tasks left"
+		return s
+	}
 	s.text = fmt.Sprintf("%d/%d tasks done", s.done, s.all)
 	for _, state := range []skep.TaskMove_State{skep.TaskMove_BLOCKED, skep.TaskMove_MOVING, skep.TaskMove_WAITING} {
 		i := slices.IndexFunc(left, func(m *skep.TaskMove) bool { return m.State == state })

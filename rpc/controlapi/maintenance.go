@@ -122,7 +122,8 @@ func servicesToRebalance(s *store.Snapshot, ids []string) ([]*api.Service, error
 	return services, nil
 }
 
-// ListMoves reports moves by name. For a node, it omits what earlier rebalances left in the history.
+// ListMoves reports moves by name, with global tasks last because they only wait for the others. For a
+// node, it omits what earlier rebalances left in the history.
 func (m *maintenance) ListMoves(_ context.Context, r *skep.ListMovesRequest) (*skep.ListMovesResponse, error) {
 	s := m.control.store.Read()
 	reporter, response := orchestrator.NewMoveReporter(s, m.control.now()), &skep.ListMovesResponse{}
@@ -151,8 +152,14 @@ func (m *maintenance) ListMoves(_ context.Context, r *skep.ListMovesRequest) (*s
 			}
 		}
 	}
+	rank := func(move *skep.TaskMove) int {
+		if svc, _ := s.Services.Get(move.ServiceId); model.IsGlobal(svc.GetSpec()) {
+			return 1
+		}
+		return 0
+	}
 	slices.SortFunc(response.Moves, func(a, b *skep.TaskMove) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.TaskId, b.TaskId))
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(a.Name, b.Name), strings.Compare(a.TaskId, b.TaskId))
 	})
 	return response, nil
 }
