@@ -156,6 +156,25 @@ func TestHeartbeatTimeoutAdaptsToSlowManager(t *testing.T) {
 	}
 }
 
+func TestCancelledHeartbeatDoesNotHideWhySessionEnded(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		beating := make(chan struct{})
+		m := &manager{lag: sync.OnceValue(func() time.Duration { close(beating); return time.Hour })}
+		m.assignments = func(int, func(*api.AssignmentsMessage)) error {
+			<-beating
+			return status.Error(codes.Unavailable, "the leader changed")
+		}
+		w := run(t, m, machine(), nil)
+		defer w.stop()
+		advance(6 * time.Second)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if len(m.closed) == 0 || !strings.HasPrefix(m.closed[0].Error(), "assignments: ") {
+			t.Errorf("sessions ended with %v, want the error of the assignments stream first", m.closed)
+		}
+	})
+}
+
 func TestStatusReportsAreBatched(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		m := &manager{slow: time.Second, assignments: func(_ int, send func(*api.AssignmentsMessage)) error {

@@ -41,7 +41,8 @@ type manager struct {
 	requests []*api.SessionRequest
 	began    []time.Time
 	streams  int
-	lines    int // number of connections opened
+	lines    int     // number of connections opened
+	closed   []error // why each was closed
 	reports  [][]*api.UpdateTaskStatusRequest_TaskStatusUpdate
 }
 
@@ -162,7 +163,12 @@ func run(t *testing.T, m *manager, executor exec.Executor, storage agent.Storage
 			m.lines++
 			conn := &inproc.Conn{}
 			api.RegisterDispatcherServer(conn, m)
-			return conn, func(bool, error) { conn.Close() }, nil
+			return conn, func(_ bool, err error) {
+				conn.Close()
+				m.mu.Lock()
+				defer m.mu.Unlock()
+				m.closed = append(m.closed, err)
+			}, nil
 		},
 		Random: func() float64 { return 0.5 },
 	})

@@ -133,7 +133,7 @@ func (s *session) heartbeatLoop(ctx context.Context, description *api.NodeDescri
 			began := time.Now()
 			period, err := s.heartbeat(ctx)
 			if err != nil {
-				return fmt.Errorf("heartbeat: %w", err)
+				return cause(ctx, fmt.Errorf("heartbeat: %w", err))
 			}
 			s.agent.period = max(period, minHeartbeatPeriod)
 			s.agent.adaptTimeout(time.Since(began))
