@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,8 +16,26 @@ func ServiceWarnings(spec *api.ServiceSpec) []string {
 	warnings := placementWarnings(spec.GetTask().GetPlacement())
 	warnings = append(warnings, restartWarnings(taskWithDefaults(spec.GetTask()).GetRestart())...)
 	warnings = append(warnings, containerWarnings(spec.GetTask().GetContainer())...)
+	warnings = append(warnings, labelWarnings(spec)...)
 	if Job(spec) && spec.GetRollback() != nil {
 		warnings = append(warnings, "the rollback config is ignored: jobs are rerun, not rolled back")
+	}
+	return warnings
+}
+
+// labelWarnings reports labels that look like Skep's settings but are misspelled or misplaced.
+func labelWarnings(spec *api.ServiceSpec) []string {
+	known := []string{DisconnectGraceLabel, MoveDeadlineLabel, MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel}
+	var warnings []string
+	for _, name := range slices.Sorted(maps.Keys(spec.GetAnnotations().GetLabels())) {
+		if strings.HasPrefix(name, internalPrefix) && !slices.Contains(known, name) {
+			warnings = append(warnings, fmt.Sprintf("label %.80q has no effect: Skep's service labels are %s", name, strings.Join(known, ", ")))
+		}
+	}
+	for _, name := range known {
+		if _, given := spec.GetTask().GetContainer().GetLabels()[name]; given {
+			warnings = append(warnings, fmt.Sprintf("label %s has no effect on a container: set it with --label, or under deploy.labels in a stack file", name))
+		}
 	}
 	return warnings
 }

@@ -106,3 +106,18 @@ func TestUnusableContainerSettingsWarn(t *testing.T) {
 		}
 	}
 }
+
+func TestIneffectiveLabelsWarn(t *testing.T) {
+	t.Parallel()
+	for spec, want := range map[string]string{
+		`annotations { labels { key: "skep.disruption.min-available" value: "1" } }`: "",
+		`annotations { labels { key: "traefik.enable" value: "true" } }`:             "",
+		`annotations { labels { key: "skep.disruption.minavailable" value: "1" } }`:  `label "skep.disruption.minavailable" has no effect`,
+		`task { container { labels { key: "skep.disconnect.grace" value: "5m" } } }`: "label skep.disconnect.grace has no effect on a container",
+	} {
+		warnings := strings.Join(model.ServiceWarnings(parse(&api.ServiceSpec{}, spec)), "\n")
+		if got, _, _ := strings.Cut(warnings, ":"); got != want {
+			t.Errorf("%s: got %q, want %q", spec, warnings, want)
+		}
+	}
+}
