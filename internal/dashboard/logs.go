@@ -58,7 +58,9 @@ func newLogSource(s *store.Snapshot, serviceID, taskID string) (source *logSourc
 	selector, tasks := &api.LogSelector{TaskIds: []string{taskID}}, 1
 	if taskID != "" {
 		t, _ := s.Tasks.Get(taskID)
-		serviceID = t.GetServiceId()
+		if serviceID = t.GetServiceId(); usesRemovedSecret(s, t) {
+			return nil, "The logs are not shown: they could contain a secret that was removed. Use 'swarmctl task logs'."
+		}
 	} else {
 		selector, tasks = &api.LogSelector{ServiceIds: []string{serviceID}}, 0
 		for range s.TasksOf(serviceID) {
@@ -75,12 +77,23 @@ func newLogSource(s *store.Snapshot, serviceID, taskID string) (source *logSourc
 	return &logSource{serviceID: serviceID, clipped: map[output]bool{}, request: &api.SubscribeLogsRequest{Selector: selector, Options: options}}, ""
 }
 
-// lines prepares messages for display. It drops those of a deleted task, whose environment is unknown.
+// usesRemovedSecret reports whether t had a secret whose content is no longer known.
+func usesRemovedSecret(s *store.Snapshot, t *api.Task) bool {
+	for reference := range model.SecretsOf(t.GetSpec()) {
+		if _, exists := s.Secrets.Get(reference.ID); !exists {
+			return true
+		}
+	}
+	return false
+}
+
+// lines prepares messages for display. It drops those of a task whose environment or secrets were
+// deleted, because no redactor could recognize them.
 func (l *logSource) lines(s *store.Snapshot, messages []*api.LogMessage) []logLine {
 	var lines []logLine
 	for _, m := range messages {
 		t, ok := s.Tasks.Get(m.GetContext().GetTaskId())
-		if !ok || l.continuesLongLine(m) {
+		if !ok || usesRemovedSecret(s, t) || l.continuesLongLine(m) {
 			continue
 		}
 		if !l.covered[t.GetId()] {

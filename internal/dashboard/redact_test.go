@@ -84,6 +84,25 @@ func TestRedactionKeepsTextReadable(t *testing.T) {
 	}
 }
 
+// A stack deploy removes old versions of a secret while their tasks are still in the history.
+func TestLogsOfATaskWithARemovedSecretAreWithheld(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	web, older := newService("web", 2), newService("web", 2)
+	older.Spec.Task.GetContainer().Secrets = []*api.SecretReference{{SecretId: "removed", SecretName: "password"}}
+	f.create(web, newTask(older, 1, "m1", api.TaskState_SHUTDOWN, ""), newTask(web, 2, "m1", api.TaskState_RUNNING, ""))
+	source, _ := newLogSource(f.store.Read(), "web", "")
+	lines := source.lines(f.store.Read(), []*api.LogMessage{
+		{Context: &api.LogContext{TaskId: "web-1"}, Data: []byte("leak\n")}, {Context: &api.LogContext{TaskId: "web-2"}, Data: []byte("shown\n")},
+	})
+	if len(lines) != 1 || lines[0].Text != "shown" {
+		t.Errorf("got %v", lines)
+	}
+	if source, reason := newLogSource(f.store.Read(), "", "web-1"); source != nil || !strings.Contains(reason, "secret that was removed") {
+		t.Errorf("the task's page says %q", reason)
+	}
+}
+
 func TestLongLogLineIsClipped(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
