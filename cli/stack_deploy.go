@@ -60,7 +60,7 @@ type stackDeployment struct {
 	services []*stackService
 	byName   map[string]*stackService
 	pruned   bool
-	// failure is that of a service which its dependents do not require. It is returned at the end.
+	// failure is the first one that did not stop the deployment. It is returned at the end.
 	failure error
 }
 
@@ -69,6 +69,7 @@ type stackService struct {
 	compose.Service
 	name     string
 	changes  bool // according to the plan
+	retried  bool // the only change is that it starts again after an earlier failure
 	revision string
 
 	// These are set once the service is written.
@@ -87,7 +88,7 @@ func newStackDeployment(a *app, r *stackRequest, plan *skep.StackPlan, flags wai
 	}
 	for _, c := range plan.Changes {
 		if s := d.byName[c.Name]; s != nil && c.Kind == "service" {
-			s.changes, s.revision = c.Action != skep.StackChange_NONE, c.Revision
+			s.changes, s.retried, s.revision = c.Action != skep.StackChange_NONE, c.Action == skep.StackChange_RETRY, c.Revision
 		}
 	}
 	return d
@@ -279,7 +280,9 @@ func (d *stackDeployment) fail(s *stackService, cause error) error {
 		}
 	}
 	failure := &serviceFailure{s, cause}
-	if required || !optional && !d.flags.detach {
+	// A service that was failing already must not keep the others from being deployed, which may repair it.
+	causedByFiles := s.changes && !s.retried
+	if required || causedByFiles && !optional && !d.flags.detach {
 		return failure
 	}
 	if s.failed = true; d.failure == nil && !d.flags.detach {

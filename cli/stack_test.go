@@ -175,6 +175,21 @@ func TestStackDeployContinuesWithoutAnOptionalDependency(t *testing.T) {
 	})
 }
 
+func TestStackDeployIsNotBlockedByAnEarlierFailure(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = `
+services:
+  broken: {image: missing}
+  db: {image: "slow:%d"}
+  web: {image: "web:%[1]d", depends_on: {db: {condition: service_healthy}}}
+`
+		s.write("stack.yml", fmt.Sprintf(file, 1))
+		s.stack("deploy", "--timeout", "1m").expect(s.t, ExitFailed, "No such image: missing", "Not deployed yet: app_web")
+		s.write("stack.yml", fmt.Sprintf(file, 2))
+		s.stack("deploy", "--timeout", "1m").expect(s.t, ExitFailed, "No such image: missing", "Created service app_web")
+	})
+}
+
 func TestStackVersionsSecretsAndConfigs(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.write("conf", "one")
