@@ -152,7 +152,9 @@ func (p *planner) startsAt(svc *api.Service, others []*api.Task) (start time.Tim
 		return p.env.Now, true
 	}
 	last := slices.MaxFunc(others, model.ByCreation)
-	if !occupies(last) || !model.EndedByItself(last) || model.Outdated(svc, last, p.nodeOf(last)) {
+	// While an update is paused, an outdated task restarts with its own spec.
+	updated := !model.UpdatePaused(svc) && model.Outdated(svc, last, p.nodeOf(last))
+	if !occupies(last) || !model.EndedByItself(last) || updated {
 		return p.env.Now, true // not a restart
 	}
 	at, delay := model.StateChangedAt(last), model.RestartDelay(svc, last)
