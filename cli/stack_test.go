@@ -186,7 +186,7 @@ services:
 		s.write("stack.yml", fmt.Sprintf(file, 1))
 		s.stack("deploy", "--timeout", "1m").expect(s.t, ExitFailed, "No such image: missing", "Not deployed yet: app_web")
 		s.write("stack.yml", fmt.Sprintf(file, 2))
-		s.stack("deploy", "--timeout", "1m").expect(s.t, ExitFailed, "No such image: missing", "Created service app_web")
+		s.stack("deploy", "--timeout", "1m").expect(s.t, ExitFailed, "Created service app_web", "No such image: missing")
 	})
 }
 
