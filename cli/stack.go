@@ -43,7 +43,7 @@ func errNoStack(name string) error {
 // stackRow lets a summary be listed like an object.
 type stackRow struct{ *skep.StackSummary }
 
-func (r stackRow) GetId() string { return r.Name } //nolint:staticcheck // the name in generated code
+func (r stackRow) GetId() string { return r.Name }
 
 func (a *app) stackList() *cobra.Command {
 	var options listOptions
