@@ -18,10 +18,11 @@ type agent struct {
 	up       bool                     // connected to the manager
 	desired  map[string]api.TaskState // by task ID, as last received
 	runs     map[string]run
-	reserved int64           // nano-CPUs reserved at the last check
-	fenced   map[string]bool // tasks whose volumes were detached when the node was lost
-	set      *dispatch.Set   // nil until the session starts
-	secrets  map[string]bool // received secrets
+	exits    map[string]api.TaskState // by task ID, not yet reported
+	reserved int64                    // nano-CPUs reserved at the last check
+	fenced   map[string]bool          // tasks whose volumes were detached when the node was lost
+	set      *dispatch.Set            // nil until the session starts
+	secrets  map[string]bool          // received secrets
 }
 
 // run is a live task on an agent.
@@ -34,7 +35,7 @@ type run struct {
 func (w *world) agent(node string) *agent {
 	a, ok := w.agents[node]
 	if !ok {
-		a = &agent{desired: map[string]api.TaskState{}, runs: map[string]run{}, fenced: map[string]bool{}}
+		a = &agent{desired: map[string]api.TaskState{}, runs: map[string]run{}, exits: map[string]api.TaskState{}, fenced: map[string]bool{}}
 		w.agents[node] = a
 	}
 	return a
@@ -118,6 +119,8 @@ func (w *world) act(node string, skipOneIn int) {
 		_, running := a.runs[id]
 		state := t.GetStatus().GetState()
 		switch desired := a.desired[id]; {
+		case model.Terminal(a.exits[id]):
+			w.end(node, id, a.exits[id])
 		case desired > api.TaskState_COMPLETE:
 			w.end(node, id, api.TaskState_SHUTDOWN)
 		case running && t.GetSpec().GetContainer().GetImage() == badImage:
@@ -136,10 +139,16 @@ func (w *world) act(node string, skipOneIn int) {
 	}
 }
 
-// end stops a task and reports its state if the agent is connected.
+// end stops a task and reports its state, or keeps the state until the agent is connected.
 func (w *world) end(node, id string, state api.TaskState) {
-	delete(w.agent(node).runs, id)
-	if _, ok := w.Store.Read().Tasks.Get(id); ok && w.agent(node).up {
+	a := w.agent(node)
+	delete(a.runs, id)
+	if !a.up {
+		a.exits[id] = state
+		return
+	}
+	delete(a.exits, id)
+	if _, ok := w.Store.Read().Tasks.Get(id); ok {
 		w.exec("task %s %s", id, state)
 	}
 }
