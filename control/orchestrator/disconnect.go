@@ -97,6 +97,12 @@ func ReplacedAt(svc *api.Service, t *api.Task) (at time.Time, replaced bool) {
 // replacesEvicted reports whether svc replaces a replica that did not exit on its own.
 func replacesEvicted(svc *api.Service) bool { return shouldReplace(svc, nil, nil) }
 
+// disconnectRulesChanged reports whether a service change can affect ReplacedAt.
+func disconnectRulesChanged(prev, cur *api.Service) bool {
+	return prev != nil && cur != nil &&
+		(model.DisconnectGrace(prev) != model.DisconnectGrace(cur) || replacesEvicted(prev) != replacesEvicted(cur))
+}
+
 // lostWithNode reports whether t exited while its node was down, as in a reboot. That is an eviction
 // rather than an exit for the restart policy to judge: a service that exits with status 0 when its
 // machine shuts down must start again even under on-failure.

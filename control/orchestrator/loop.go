@@ -95,7 +95,7 @@ func serviceKeys(prev, cur *api.Service, dirty func(aspect)) {
 			dirty(aspectUpdate)
 		}
 	}
-	if constraintsChanged(prev, cur) || model.DisconnectGrace(prev) != model.DisconnectGrace(cur) {
+	if constraintsChanged(prev, cur) || disconnectRulesChanged(prev, cur) {
 		dirty(aspectPlacement)
 	}
 	if prev.GetUpdateStatus() != cur.GetUpdateStatus() {
