@@ -157,6 +157,9 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 	slices.SortFunc(tasks, model.ByCreation)
 	last, earlier := tasks[len(tasks)-1], tasks[:len(tasks)-1]
+	if i := slices.IndexFunc(earlier, model.Disconnected); i >= 0 && !wanted(last) {
+		last, earlier = earlier[i], earlier[:i] // the later tasks were abandoned replacements
+	}
 	if c.outdated(last) {
 		return // an update will replace it
 	}

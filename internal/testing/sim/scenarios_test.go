@@ -359,3 +359,11 @@ func TestNewNodeDoesNotExcuseGlobalShortage(t *testing.T) {
 	s.do("service web image=2 cpu=2; settle; node c cpu=2", 20)
 	s.expect(api.UpdateStatus_PAUSED, "b:1 c:2")
 }
+
+func TestKeptTaskWithAbandonedReplacementIsStalled(t *testing.T) {
+	s := newScenario(t, "node a; service web image=1 restart=none update.order=start-first")
+	s.do("service web image=slow", 1)
+	s.do("rollback web", 10)
+	s.do("node a state=down", 1)
+	s.expectStatus(skep.ServiceConvergence_STALLED)
+}
