@@ -239,9 +239,6 @@ func (w *world) beingReplaced(svc *api.Service, tasks []*api.Task) bool {
 	if w.shortages.excusable[made[0].GetId()] {
 		return false // the update may have moved on without it
 	}
-	if made[0].GetAnnotations().GetLabels()[model.ReconnectedLabel] != "" {
-		return false // an update does not wait for a node that is down
-	}
 	updated := false
 	for _, t := range tasks {
 		reason := model.WhyStopped(t)

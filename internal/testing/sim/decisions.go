@@ -87,6 +87,9 @@ func (w *world) checkStop(tr transition, t *api.Task, reason string) {
 	for o := range tr.after.TasksOf(t.GetServiceId()) {
 		if slotOf(tr.after, o) == slotOf(tr.after, t) {
 			succeeded = succeeded || live(o) && runs(o) || completed(o) && model.ByCreation(o, t) > 0
+			if earlier, _ := tr.before.Tasks.Get(o.GetId()); live(earlier) && runs(earlier) && model.Replaces(o) == t.GetId() {
+				succeeded = true // a forced drain may have stopped it in the same step
+			}
 			stoppedFirst = stoppedFirst || strings.Contains(model.WhyStopped(o), "stopped first")
 		}
 	}

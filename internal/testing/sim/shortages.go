@@ -9,8 +9,11 @@ import (
 // shortages records the tasks that an update need not wait for. It observes the store because a task
 // can be unplaceable for a single step.
 type shortages struct {
-	spare     map[serviceVersion]bool // versions with a task that displaced no other
-	excusable map[string]bool         // IDs of their tasks that lacked capacity at some time
+	spare map[serviceVersion]bool // versions with a task that displaced no other
+	// excusable holds the IDs of their tasks that lacked capacity at some time, of tasks whose node went
+	// down, and of the replacements of tasks that were being drained.
+	excusable map[string]bool
+	moved     map[string]bool // IDs of the tasks that are being moved
 }
 
 type serviceVersion struct {
@@ -24,7 +27,8 @@ func (s *shortages) Changed(changes []store.Change) {
 		if t, ok := c.New.(*api.Task); ok {
 			v := serviceVersion{t.GetServiceId(), t.GetSpecVersion().GetIndex()}
 			s.spare[v] = s.spare[v] || model.Replaces(t) == "" || model.Moving(t)
-			if s.spare[v] && t.GetStatus().GetErr() != "" {
+			s.moved[t.GetId()] = model.Moving(t)
+			if s.spare[v] && t.GetStatus().GetErr() != "" || model.Disconnected(t) || s.moved[model.Replaces(t)] {
 				s.excusable[t.GetId()] = true
 			}
 		}

@@ -6,12 +6,13 @@ import (
 	"skep/store"
 )
 
-// slotTasks maps each occupied slot of svc to its newest live, assigned task, or to nil.
+// slotTasks maps each occupied slot of svc to its newest live, assigned task, or to nil. A task on
+// a node that is down does not count.
 func slotTasks(s *store.Snapshot, svc *api.Service) map[uint64]*api.Task {
 	slots := map[uint64]*api.Task{}
 	for t := range s.TasksOf(svc.GetId()) {
 		switch newest := slots[t.GetSlot()]; {
-		case live(t) && assigned(t) && (newest == nil || model.ByCreation(t, newest) > 0):
+		case live(t) && assigned(t) && !model.Disconnected(t) && (newest == nil || model.ByCreation(t, newest) > 0):
 			slots[t.GetSlot()] = t
 		case t.GetDesiredState() < api.TaskState_REMOVE:
 			slots[t.GetSlot()] = newest
