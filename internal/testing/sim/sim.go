@@ -43,7 +43,7 @@ func Run(seed uint64, steps int) (script string, err error) {
 		Cluster:   NewCluster(),
 		rand:      rand.New(rand.NewPCG(seed, 0)),
 		agents:    map[string]*agent{},
-		shortages: shortages{spare: map[serviceVersion]bool{}, excusable: map[string]bool{}, moved: map[string]bool{}},
+		shortages: shortages{spare: map[serviceVersion]bool{}, excusable: map[string]bool{}, moved: map[string]bool{}, created: map[serviceVersion][]string{}},
 		history:   moveHistory{handovers: map[string]bool{}},
 		lastGood:  map[string]*api.TaskSpec{},
 		large:     seed%largeEvery == 0,
