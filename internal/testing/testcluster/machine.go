@@ -59,6 +59,7 @@ type Machine struct {
 	mu      sync.Mutex
 	started map[string]int // start count by task ID
 	run     *run           // nil while swarmd is stopped
+	latest  *run           // the last run, even after it has exited
 }
 
 // run is one swarmd process.
@@ -180,7 +181,7 @@ func (m *Machine) start() {
 		Storage:  m.storage,
 	}
 	m.mu.Lock()
-	m.run = r
+	m.run, m.latest = r, r
 	m.mu.Unlock()
 	m.c.processes.Go(func() {
 		defer close(r.ended)
@@ -231,10 +232,10 @@ func (m *Machine) Stop() error {
 func (m *Machine) Ended(limit time.Duration) error {
 	m.c.t.Helper()
 	m.mu.Lock()
-	r := m.run
+	r := m.latest
 	m.mu.Unlock()
-	if r == nil {
-		m.c.t.Fatalf("%s is not running", m.Name)
+	if r == nil || r.crashed.Load() {
+		m.c.t.Fatalf("%s was killed or never started", m.Name)
 	}
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
