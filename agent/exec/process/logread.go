@@ -29,23 +29,24 @@ func streamOf(name []byte) api.LogStream {
 
 func cutLine(data []byte) (line, rest []byte, ends bool) { return bytes.Cut(data, []byte{'\n'}) }
 
-// parseRecord reads one line of a log, without its newline.
+// parseRecord reads one line of a log, without its newline. A request for the tail parses every
+// record before it sends anything, so this allocates only the data.
 func parseRecord(line []byte) (exec.LogMessage, error) {
-	fields := bytes.SplitN(line, []byte{' '}, 4)
-	if len(fields) != 4 {
+	timestamp, rest, _ := bytes.Cut(line, []byte{' '})
+	name, rest, _ := bytes.Cut(rest, []byte{' '})
+	tag, data, ok := bytes.Cut(rest, []byte{' '})
+	if !ok {
 		return exec.LogMessage{}, fmt.Errorf("read a log record: %q", line)
 	}
-	at, err := time.Parse(recordTime, string(fields[0]))
-	if err != nil {
+	message := exec.LogMessage{Stream: streamOf(name), Notice: string(tag) == noticeTag}
+	if err := message.Time.UnmarshalText(timestamp); err != nil {
 		return exec.LogMessage{}, fmt.Errorf("read a log record: %w", err)
 	}
-	stream := streamOf(fields[1])
-	if stream == api.LogStream_LOG_STREAM_UNKNOWN {
-		return exec.LogMessage{}, fmt.Errorf("read a log record: stream %q", fields[1])
+	if message.Stream == api.LogStream_LOG_STREAM_UNKNOWN {
+		return exec.LogMessage{}, fmt.Errorf("read a log record: stream %q", name)
 	}
-	message := exec.LogMessage{Time: at, Stream: stream, Data: slices.Clone(fields[3])}
-	message.Notice = string(fields[2]) == noticeTag
-	if string(fields[2]) == "F" {
+	message.Data = append(make([]byte, 0, len(data)+1), data...)
+	if string(tag) == "F" {
 		message.Data = append(message.Data, '\n')
 	}
 	return message, nil
