@@ -71,10 +71,10 @@ func (s *handshakeSlots) release() {
 // throttledConn holds a CPU slot from each read of a handshake until the next.
 type throttledConn struct {
 	net.Conn
-	cpu  *handshakeSlots
-	done atomic.Bool
-	// Used only during the handshake.
-	holding, answered bool
+	cpu      *handshakeSlots
+	done     atomic.Bool
+	answered atomic.Bool // set by Write, which may run concurrently with Read
+	holding  bool        // used only during the handshake
 }
 
 // end releases the slot. Call it after the handshake.
@@ -97,7 +97,7 @@ func (c *throttledConn) Read(p []byte) (int, error) {
 	}
 	c.release()
 	n, err := c.Conn.Read(p)
-	if c.answered {
+	if c.answered.Load() {
 		c.cpu.resume()
 	} else if !c.cpu.acquire() {
 		return 0, os.ErrDeadlineExceeded
@@ -108,8 +108,6 @@ func (c *throttledConn) Read(p []byte) (int, error) {
 
 // Write writes to the connection.
 func (c *throttledConn) Write(p []byte) (int, error) {
-	if !c.done.Load() {
-		c.answered = true
-	}
+	c.answered.Store(true)
 	return c.Conn.Write(p)
 }
