@@ -115,6 +115,7 @@ services:
 				s.expectTaskCount("app_migrate", 1)
 
 				s.deploy(fmt.Sprintf(file, 2, oneShot), "--detach")
+				s.Wait(time.Second) // in fake time; --detach returns before the orchestrator creates the tasks
 				last := len(s.tasks("app_migrate")) - 1
 				if migration := s.tasks("app_migrate")[last]; migration.Spec.GetContainer().Image != "once:2" ||
 					migration.Status.State != api.TaskState_COMPLETE || created("app_web", 1).Before(settled("app_migrate", last)) {
