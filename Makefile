@@ -9,9 +9,9 @@ BIN := $(CURDIR)/bin
 PREFIX ?= /usr/local
 ARCHS ?= amd64 arm64
 
-VERSION := $(shell sed -n 's/^const Number = "\(.*\)"/\1/p' internal/version/version.go)
+VERSION := $(shell sed -n 's/^const Number = "\(.*\)"/\1/p' internal/sys/version/version.go)
 COMMIT := $(shell git describe --always --abbrev=7 --dirty=.dirty --exclude='*' 2>/dev/null)
-GO_LDFLAGS := -X skep/internal/version.commit=$(COMMIT)
+GO_LDFLAGS := -X skep/internal/sys/version.commit=$(COMMIT)
 
 COMMANDS := $(patsubst %/main.go,./%,$(wildcard cmd/*/main.go examples/*/main.go))
 MODULES := tools/protogen test/interop test/browser test/chaos test/engines

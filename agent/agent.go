@@ -16,7 +16,7 @@ import (
 
 	"skep/agent/exec"
 	"skep/api"
-	"skep/internal/backoff"
+	"skep/internal/sys/backoff"
 	"skep/model"
 	"skep/template"
 )

@@ -19,7 +19,7 @@ import (
 
 	"skep/agent/exec"
 	"skep/api"
-	"skep/internal/logstream"
+	"skep/internal/observe/logstream"
 	"skep/model"
 )
 

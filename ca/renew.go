@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/backoff"
+	"skep/internal/sys/backoff"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"math/big"
 	"strings"
 
-	"skep/internal/cleantext"
+	"skep/internal/text/cleantext"
 	"skep/model"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/cleantext"
+	"skep/internal/text/cleantext"
 	"skep/model"
 )
 

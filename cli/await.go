@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 )
 
 // pollInterval is the time between status requests while a command waits.

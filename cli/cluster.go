@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 	"skep/model"
 )
 

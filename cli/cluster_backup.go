@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/backupkey"
-	"skep/internal/cleantext"
+	"skep/internal/backup/backupkey"
+	"skep/internal/text/cleantext"
 	"skep/vfs"
 )
 

@@ -16,7 +16,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/userfile"
+	"skep/internal/text/userfile"
 )
 
 // rotationStall is how long a rotation may make no progress before healthy pending nodes are

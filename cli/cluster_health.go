@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
-	"skep/internal/describe"
-	"skep/internal/escape"
+	"skep/internal/observe/describe"
+	"skep/internal/text/escape"
 )
 
 func (a *app) clusterHealth() *cobra.Command {

@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 )
 
 func (a *app) clusterRebalance() *cobra.Command {

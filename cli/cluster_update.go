@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
-	"skep/internal/flagname"
+	"skep/internal/text/flagname"
 )
 
 func (a *app) clusterUpdate() *cobra.Command {

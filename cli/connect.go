@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/version"
+	"skep/internal/sys/version"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 )
 
 const (

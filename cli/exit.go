@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 )
 
 // The exit statuses of swarmctl. They are part of its interface.

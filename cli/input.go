@@ -1,6 +1,6 @@
 package cli
 
-import "skep/internal/userfile"
+import "skep/internal/text/userfile"
 
 // readInput reads a file, or standard input if path is empty or "-".
 func (a *app) readInput(path string, limit int) ([]byte, error) {

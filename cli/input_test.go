@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"skep/internal/userfile"
+	"skep/internal/text/userfile"
 	"skep/model"
 )
 

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
-	"skep/internal/describe"
+	"skep/internal/observe/describe"
 	"skep/model"
 )
 

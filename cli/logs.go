@@ -18,9 +18,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/describe"
-	"skep/internal/escape"
-	"skep/internal/logstream"
+	"skep/internal/observe/describe"
+	"skep/internal/observe/logstream"
+	"skep/internal/text/escape"
 )
 
 // stampLayout is RFC 3339 with a fixed width.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 	"google.golang.org/grpc"
 
-	"skep/internal/version"
+	"skep/internal/sys/version"
 )
 
 // Streams are the files a command reads and writes.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )

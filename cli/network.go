@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/flagname"
+	"skep/internal/text/flagname"
 	"skep/model"
 )
 

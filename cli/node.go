@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 )
 
 func (a *app) node() *cobra.Command {

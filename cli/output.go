@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 )
 
 // object is a swarm object with an ID.

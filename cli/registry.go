@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/registry"
+	"skep/internal/docker/registry"
 )
 
 // registry defines the flags that involve the image's registry.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 )
 
 const (

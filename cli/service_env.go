@@ -7,7 +7,7 @@ import (
 
 	"github.com/docker/cli/opts"
 
-	"skep/internal/userfile"
+	"skep/internal/text/userfile"
 )
 
 // environment defines --env-file before --env, so that --env takes precedence.

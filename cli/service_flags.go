@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"skep/internal/flagname"
+	"skep/internal/text/flagname"
 )
 
 const specSyntaxHelp = `Flag values:

@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/describe"
-	"skep/internal/escape"
+	"skep/internal/observe/describe"
+	"skep/internal/text/escape"
 )
 
 func (a *app) serviceList() *cobra.Command {

@@ -12,7 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 	"skep/model"
 )
 

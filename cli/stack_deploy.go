@@ -13,8 +13,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/compose"
-	"skep/internal/escape"
+	"skep/internal/stack/compose"
+	"skep/internal/text/escape"
 )
 
 func (a *app) stackDeploy() *cobra.Command {

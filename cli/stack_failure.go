@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/describe"
+	"skep/internal/observe/describe"
 	"skep/model"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/distribution/reference"
 
 	"skep/api"
-	"skep/internal/compose"
+	"skep/internal/stack/compose"
 )
 
 // The values of --resolve-image.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/internal/compose"
+	"skep/internal/stack/compose"
 )
 
 func TestSetImage(t *testing.T) {

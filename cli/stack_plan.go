@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 )
 
 func (a *app) stackPlan() *cobra.Command {

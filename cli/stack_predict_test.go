@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"skep/api"
-	"skep/internal/describe"
+	"skep/internal/observe/describe"
 	"skep/internal/testing/testcluster"
 	"skep/model"
 )

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 	"skep/model"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/compose"
+	"skep/internal/stack/compose"
 )
 
 // stackFlags are the flags that stack plan and stack deploy share.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 )
 
 // swarmdExitTimeout is how long swarmd gets to exit at the end of a revert.

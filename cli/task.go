@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api"
-	"skep/internal/describe"
+	"skep/internal/observe/describe"
 	"skep/model"
 )
 

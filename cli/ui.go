@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api/skep"
-	"skep/internal/escape"
-	"skep/internal/uitoken"
+	"skep/internal/dashboard/uitoken"
+	"skep/internal/text/escape"
 )
 
 func (a *app) ui() *cobra.Command {

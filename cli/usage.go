@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"skep/internal/flagname"
+	"skep/internal/text/flagname"
 )
 
 // commandGroup returns a command that only holds subcommands.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"skep/internal/backoff"
+	"skep/internal/sys/backoff"
 	"skep/store"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"skep/internal/backoff"
+	"skep/internal/sys/backoff"
 	"skep/model"
 )
 

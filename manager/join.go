@@ -16,7 +16,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/backoff"
+	"skep/internal/sys/backoff"
 	"skep/raft"
 )
 

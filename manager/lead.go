@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"skep/internal/backoff"
-	"skep/internal/takeover"
+	"skep/internal/docker/takeover"
+	"skep/internal/sys/backoff"
 	"skep/loop"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"skep/api"
-	"skep/internal/statemetrics"
+	"skep/internal/observe/statemetrics"
 	"skep/loop"
 	"skep/rpc"
 )

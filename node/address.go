@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"skep/internal/cleantext"
+	"skep/internal/text/cleantext"
 )
 
 // defaultJoinPort is the port that managers listen on by default.

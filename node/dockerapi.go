@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"skep/internal/dockerapi"
+	"skep/internal/docker/dockerapi"
 )
 
 // serveDockerAPI serves the Docker Engine API until stop is called. The handler is a

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"skep/internal/unixsocket"
+	"skep/internal/sys/unixsocket"
 )
 
 // dockerSocket is the listener of the Docker Engine API.

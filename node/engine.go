@@ -16,8 +16,8 @@ import (
 	"skep/api/skep"
 	"skep/ca"
 	"skep/client"
-	"skep/internal/localengine"
-	"skep/internal/pair"
+	"skep/internal/docker/localengine"
+	"skep/internal/state/pair"
 )
 
 const (

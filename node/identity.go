@@ -11,7 +11,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
-	"skep/internal/cleantext"
+	"skep/internal/text/cleantext"
 	"skep/model"
 	"skep/vfs"
 )

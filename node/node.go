@@ -20,9 +20,9 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
-	"skep/internal/localengine"
-	"skep/internal/loghandler"
-	"skep/internal/pair"
+	"skep/internal/docker/localengine"
+	"skep/internal/observe/loghandler"
+	"skep/internal/state/pair"
 	"skep/manager"
 	"skep/rpc"
 )

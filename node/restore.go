@@ -13,7 +13,7 @@ import (
 
 	"skep/ca"
 	"skep/internal/backup"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/raft"
 	"skep/vfs"
 )

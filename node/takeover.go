@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/takeover"
+	"skep/internal/docker/takeover"
 )
 
 const (

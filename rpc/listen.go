@@ -6,7 +6,7 @@ import (
 	"net"
 	"syscall"
 
-	"skep/internal/unixsocket"
+	"skep/internal/sys/unixsocket"
 	"skep/model"
 )
 

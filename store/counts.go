@@ -2,7 +2,7 @@ package store
 
 import (
 	"skep/api"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 )
 
 // counts is a View of the number of objects per state. It saves each metrics scrape a

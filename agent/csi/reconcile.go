@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/backoff"
+	"skep/internal/sys/backoff"
 	"skep/plugin"
 )
 

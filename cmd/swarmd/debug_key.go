@@ -10,7 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"skep/ca"
-	"skep/internal/cleantext"
+	"skep/internal/text/cleantext"
 	"skep/vfs"
 )
 

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 	"skep/raft/offline"
 	"skep/raft/snap"
 	"skep/raft/wal"

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api"
-	"skep/internal/flagname"
-	"skep/internal/version"
+	"skep/internal/sys/version"
+	"skep/internal/text/flagname"
 	"skep/model"
 	"skep/node"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"skep/internal/cleantext"
-	"skep/internal/escape"
+	"skep/internal/text/cleantext"
+	"skep/internal/text/escape"
 	"skep/node"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"skep/internal/escape"
-	"skep/internal/localengine"
-	"skep/internal/takeover"
+	"skep/internal/docker/localengine"
+	"skep/internal/docker/takeover"
+	"skep/internal/text/escape"
 )
 
 func takeoverCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )

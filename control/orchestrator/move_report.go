@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/loop"
 	"skep/model"
 	"skep/store"

@@ -2,7 +2,7 @@ package scheduler
 
 import (
 	"skep/api"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 )
 

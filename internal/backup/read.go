@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/control/rotator"
-	"skep/internal/backupkey"
+	"skep/internal/backup/backupkey"
 	"skep/model"
 	"skep/store"
 )

@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/backupkey"
+	"skep/internal/backup/backupkey"
 )
 
 func must[T any](v T, err error) T {

@@ -8,7 +8,7 @@ import (
 
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/backupkey"
+	"skep/internal/backup/backupkey"
 	"skep/model"
 	"skep/store"
 )

@@ -15,8 +15,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/dashboard/uitoken"
 	"skep/internal/testing/inproc"
-	"skep/internal/uitoken"
 	"skep/rpc"
 	"skep/rpc/insight"
 	"skep/store"

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
-	"skep/internal/escape"
-	"skep/internal/logstream"
+	"skep/internal/observe/logstream"
+	"skep/internal/text/escape"
 	"skep/model"
 	"skep/store"
 )

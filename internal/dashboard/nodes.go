@@ -9,7 +9,7 @@ import (
 	"github.com/docker/go-units"
 
 	"skep/api"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )

@@ -11,8 +11,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/describe"
-	"skep/internal/pair"
+	"skep/internal/observe/describe"
+	"skep/internal/state/pair"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"skep/internal/escape"
+	"skep/internal/text/escape"
 	"skep/rpc"
 	"skep/store"
 )

@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/control/orchestrator"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"skep/api"
-	"skep/internal/redact"
+	"skep/internal/observe/redact"
 	"skep/store"
 )
 

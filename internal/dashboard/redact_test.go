@@ -10,7 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/redact"
+	"skep/internal/observe/redact"
 	"skep/model"
 	"skep/template"
 )

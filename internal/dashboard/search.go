@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 )
 

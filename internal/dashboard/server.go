@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 
-	"skep/internal/uitoken"
+	"skep/internal/dashboard/uitoken"
 	"skep/rpc"
 	"skep/store"
 )

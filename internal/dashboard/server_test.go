@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/uitoken"
+	"skep/internal/dashboard/uitoken"
 )
 
 func TestDataNeedsAToken(t *testing.T) {

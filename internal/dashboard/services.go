@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/describe"
+	"skep/internal/observe/describe"
 	"skep/model"
 	"skep/rpc/insight"
 )

@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )

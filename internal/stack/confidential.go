@@ -6,7 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/redact"
+	"skep/internal/observe/redact"
 	"skep/store"
 )
 

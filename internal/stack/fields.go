@@ -17,7 +17,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/dockerapi/convert"
+	"skep/internal/docker/convert"
 	"skep/model"
 	"skep/store"
 )

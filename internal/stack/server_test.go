@@ -14,7 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/redact"
+	"skep/internal/observe/redact"
 	"skep/model"
 	"skep/rpc/controlapi"
 	"skep/store"

@@ -12,7 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
-	"skep/internal/redact"
+	"skep/internal/observe/redact"
 	"skep/model"
 	"skep/store"
 )

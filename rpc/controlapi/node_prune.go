@@ -12,7 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )

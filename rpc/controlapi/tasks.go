@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )

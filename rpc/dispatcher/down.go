@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/control/dispatch"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )

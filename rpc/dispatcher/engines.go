@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"skep/api"
 	"skep/control/dispatch"
-	"skep/internal/backoff"
+	"skep/internal/sys/backoff"
 	"skep/model"
 	"skep/store"
 )

@@ -14,7 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )

@@ -10,7 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/gossip"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/model"
 )
 

@@ -14,7 +14,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 )
 
 // maxWaiting limits the pending nodes listed for a root rotation.

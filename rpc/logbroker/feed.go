@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"skep/api"
-	"skep/internal/logstream"
+	"skep/internal/observe/logstream"
 )
 
 // errClosed means that the subscriber has disconnected.

@@ -11,7 +11,7 @@ import (
 
 	"skep/api"
 	"skep/control/dispatch"
-	"skep/internal/logstream"
+	"skep/internal/observe/logstream"
 	"skep/model"
 	"skep/store"
 )

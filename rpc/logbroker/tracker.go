@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api"
-	"skep/internal/logstream"
+	"skep/internal/observe/logstream"
 	"skep/model"
 	"skep/store"
 )

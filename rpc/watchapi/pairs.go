@@ -2,7 +2,7 @@ package watchapi
 
 import (
 	"skep/api"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/store"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/backoff"
+	"skep/internal/sys/backoff"
 )
 
 // health runs a task's health check.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/agent/exec"
-	"skep/internal/backoff"
+	"skep/internal/sys/backoff"
 )
 
 // instance is a task that was started on this machine.

@@ -10,7 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
-	"skep/internal/pair"
+	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
 	"skep/loop/looptest"
 	"skep/model"

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
-	"skep/internal/version"
+	"skep/internal/sys/version"
 	"skep/store"
 )
 

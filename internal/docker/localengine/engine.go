@@ -1,0 +1,118 @@
+package localengine
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/swarm"
+	"github.com/moby/moby/api/types/system"
+	"github.com/moby/moby/client"
+
+	"skep/internal/state/pair"
+)
+
+const infoTimeout = 10 * time.Second
+
+// Engine is a client for a Docker Engine's unix socket.
+type Engine struct {
+	socket string
+	client *client.Client
+}
+
+// New returns a client for the engine at socket. It does not connect yet.
+func New(socket string) (*Engine, error) {
+	socket, err := filepath.Abs(socket)
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.New(client.WithHost("unix://" + socket))
+	if err != nil {
+		return nil, fmt.Errorf("--engine %s: %w", socket, err)
+	}
+	return &Engine{socket: socket, client: c}, nil
+}
+
+// Close closes idle connections.
+func (e *Engine) Close() error { return e.client.Close() }
+
+// Socket returns the absolute path of the engine's socket.
+func (e *Engine) Socket() string { return e.socket }
+
+// Info returns the engine's system information.
+func (e *Engine) Info(ctx context.Context) (system.Info, error) {
+	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
+	defer cancel()
+	r, err := e.client.Info(ctx, client.InfoOptions{})
+	if err != nil {
+		return system.Info{}, fmt.Errorf("the Docker Engine at %s is unreachable: start dockerd, or correct --engine: %w", e.socket, err)
+	}
+	return r.Info, nil
+}
+
+// Membership is an engine's view of its swarm.
+type Membership struct {
+	// Joined is false if the engine is in no swarm.
+	Joined bool
+	// NodeID is empty until the engine has a certificate.
+	NodeID string
+
+	active    bool
+	challenge string
+}
+
+// Membership queries the engine. It fails unless the engine is a worker or in no swarm.
+func (e *Engine) Membership(ctx context.Context) (Membership, error) {
+	all, err := e.Info(ctx)
+	if err != nil {
+		return Membership{}, err
+	}
+	info := all.Swarm
+	switch {
+	case info.ControlAvailable || info.LocalNodeState == swarm.LocalNodeStateLocked:
+		return Membership{}, fmt.Errorf("the Docker Engine at %s is a manager of another swarm: take it out of that swarm with 'docker swarm leave', omit --engine, or use --takeover to keep that swarm", e.socket)
+	case info.LocalNodeState == swarm.LocalNodeStateError:
+		return Membership{}, fmt.Errorf("the Docker Engine at %s has a failed swarm membership: reset it with 'docker swarm leave': %s", e.socket, info.Error)
+	case all.LiveRestoreEnabled:
+		return Membership{}, fmt.Errorf("the Docker Engine at %s has live-restore enabled, which Docker does not support in a swarm: turn it off in daemon.json", e.socket)
+	}
+	m := Membership{
+		Joined: info.LocalNodeState != swarm.LocalNodeStateInactive,
+		NodeID: info.NodeID,
+		active: info.LocalNodeState == swarm.LocalNodeStateActive,
+	}
+	for _, peer := range info.RemoteManagers {
+		if challenge, ok := strings.CutPrefix(peer.NodeID, pair.ChallengePrefix); ok {
+			m.challenge = challenge
+		}
+	}
+	return m, nil
+}
+
+// joinDrained joins the engine as a drained worker, so that it gets no tasks until it
+// has the labels and the role of its pair.
+func (e *Engine) joinDrained(ctx context.Context, manager, token, advertise string) error {
+	_, err := e.client.SwarmJoin(ctx, client.SwarmJoinOptions{
+		ListenAddr:    "0.0.0.0", // required, although a worker serves no API
+		AdvertiseAddr: advertise,
+		RemoteAddrs:   []string{manager},
+		JoinToken:     token,
+		Availability:  swarm.NodeAvailabilityDrain,
+	})
+	if err != nil {
+		return fmt.Errorf("join the Docker Engine to the manager at %s: %w", manager, err)
+	}
+	return nil
+}
+
+// Leave takes the engine out of its swarm, provided that it is still the node nodeID.
+func (e *Engine) Leave(ctx context.Context, nodeID string) error {
+	m, err := e.Membership(ctx)
+	if err != nil || nodeID == "" || m.NodeID != nodeID {
+		return err
+	}
+	_, err = e.client.SwarmLeave(ctx, client.SwarmLeaveOptions{})
+	return err
+}

@@ -1,0 +1,196 @@
+package localengine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skep/api/skep"
+	"skep/internal/state/pair"
+	"skep/internal/sys/backoff"
+)
+
+const (
+	// checkInterval is the time between two checks of a healthy engine.
+	checkInterval = 10 * time.Second
+	// syncTimeout bounds one check. An engine may take 20 seconds to join.
+	syncTimeout = 40 * time.Second
+	// reportAfter is how long a problem must last to be reported. Short ones are normal
+	// while dockerd or swarmd starts.
+	reportAfter = 5 * time.Second
+)
+
+// Node is what a Link needs from swarmd.
+type Node interface {
+	// DialManager connects to a manager, and returns the address at which the engine
+	// can reach it.
+	DialManager() (conn *grpc.ClientConn, addr string, err error)
+	// JoinedDrained returns the value last passed to SetJoinedDrained, even after a restart.
+	JoinedDrained() (bool, error)
+	SetJoinedDrained(bool) error
+}
+
+// Link keeps an engine paired with this swarmd.
+type Link struct {
+	Engine *Engine
+	Node   Node
+	// JoinToken is the token that swarmd was started with. Only a worker needs it.
+	JoinToken string
+	// Advertise is the host that the engine advertises. If empty, the engine chooses.
+	Advertise string
+	// APISocket and APISocketID describe swarmd's Docker API socket, if it has one.
+	APISocket, APISocketID string
+	// Paused, if set, suspends the checks while it returns true.
+	Paused func() bool
+	// Wake triggers an immediate check.
+	Wake <-chan struct{}
+	Log  *slog.Logger
+
+	port         gossipPort
+	failingSince time.Time
+	logged       string
+	reported     *string // nil until the leader has accepted a report
+}
+
+// Run maintains the pairing until ctx is canceled.
+func (l *Link) Run(ctx context.Context) {
+	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: 2 * time.Second}
+	for {
+		delay := checkInterval
+		if l.check(ctx) {
+			retry.Reset()
+		} else {
+			delay = retry.Next()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-l.Wake:
+			retry.Reset()
+		case <-time.After(delay):
+		}
+	}
+}
+
+// check runs sync, publishes its outcome and reports whether the engine is healthy.
+func (l *Link) check(ctx context.Context) bool {
+	if l.Paused != nil && l.Paused() {
+		l.failingSince = time.Time{}
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	conn, addr, err := l.Node.DialManager()
+	if err != nil {
+		l.log(ctx, describe(err))
+		return false
+	}
+	defer conn.Close()
+	leader := skep.NewPairingClient(conn)
+	problem := describe(l.sync(ctx, leader, addr))
+	switch {
+	case problem == "":
+		l.failingSince = time.Time{}
+	case l.failingSince.IsZero():
+		l.failingSince = time.Now()
+		return false
+	case time.Since(l.failingSince) < reportAfter:
+		return false
+	}
+	l.log(ctx, problem)
+	if l.reported == nil || *l.reported != problem {
+		l.reported = nil
+		if _, err := leader.ReportEngine(ctx, &skep.ReportEngineRequest{Problem: problem}); err != nil {
+			return false
+		}
+		l.reported = &problem
+	}
+	return problem == ""
+}
+
+// sync takes the next step towards a verified pairing. It returns nil once there is one.
+func (l *Link) sync(ctx context.Context, leader skep.PairingClient, managerAddr string) error {
+	m, err := l.Engine.Membership(ctx)
+	if err == nil && !m.Joined {
+		if err = l.join(ctx, leader, managerAddr); err == nil {
+			m, err = l.Engine.Membership(ctx)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if m.NodeID == "" {
+		return errors.New("the Docker Engine is still joining a swarm: check that it can reach the managers")
+	}
+	drained, err := l.Node.JoinedDrained()
+	if err != nil {
+		return err
+	}
+	r, err := leader.Pair(ctx, &skep.PairRequest{
+		EngineNodeId: m.NodeID, Proof: m.challenge, JoinedDrained: drained,
+		EngineSocket: l.Engine.socket, ApiSocket: l.APISocket, ApiSocketId: l.APISocketID,
+	})
+	if err != nil {
+		return err
+	}
+	if !r.GetPaired() {
+		return errors.New("the Docker Engine has not received the pairing challenge: check that it can reach the managers")
+	}
+	if err := l.Node.SetJoinedDrained(false); err != nil {
+		return err
+	}
+	return l.port.check(m.active)
+}
+
+func (l *Link) join(ctx context.Context, leader skep.PairingClient, managerAddr string) error {
+	// An engine that finds the port taken does not try again until it restarts.
+	if err := l.port.check(false); err != nil {
+		return err
+	}
+	r, err := leader.EngineToken(ctx, &skep.EngineTokenRequest{Token: l.JoinToken})
+	if err != nil {
+		return err
+	}
+	advertise := ""
+	if l.Advertise != "" { // the engine accepts no host names
+		ip, err := net.ResolveIPAddr("ip", l.Advertise)
+		if err != nil {
+			return fmt.Errorf("resolve --advertise-remote-api for the Docker Engine: %w", err)
+		}
+		advertise = ip.String()
+	}
+	if err := l.Node.SetJoinedDrained(true); err != nil {
+		return err
+	}
+	l.Log.InfoContext(ctx, "joining the Docker Engine to the swarm", slog.String("engine", l.Engine.socket))
+	return l.Engine.joinDrained(ctx, managerAddr, r.GetToken(), advertise)
+}
+
+// log logs a problem, or its end, once.
+func (l *Link) log(ctx context.Context, problem string) {
+	switch problem {
+	case l.logged:
+	case "":
+		l.Log.InfoContext(ctx, "the Docker Engine is paired and healthy")
+	default:
+		l.Log.WarnContext(ctx, "Docker Engine check failed; retrying", slog.String("error", problem))
+	}
+	l.logged = problem
+}
+
+// describe returns the text of err in a form that ReportEngine accepts, or "" for nil.
+func describe(err error) string {
+	if status.Code(err) == codes.Unimplemented {
+		return "the managers do not support --engine yet: upgrade all of them"
+	}
+	text := status.Convert(err).Message()
+	return strings.ToValidUTF8(text[:min(len(text), pair.MaxValueLen)], "")
+}

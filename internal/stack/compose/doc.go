@@ -1,0 +1,12 @@
+// Package compose reads Compose files and returns the specs that docker stack deploy would send.
+//
+// Each file is parsed, interpolated and validated against the Compose Specification with
+// compose-go. It is then reduced to the older dialect of docker stack deploy, whose own loader
+// expands the short syntaxes and merges the files. compose-go does both differently, and any
+// difference in a spec would replace tasks when a user switches between the two commands. The
+// result goes through Docker's API types and internal/docker/convert, like a request of the
+// docker CLI.
+//
+// The package reads local files only and never contacts a manager. Errors and warnings name the
+// file and key.
+package compose

@@ -1,0 +1,189 @@
+package compose
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/distribution/reference"
+	"github.com/docker/cli/cli/compose/types"
+	"github.com/docker/cli/opts"
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/swarm"
+
+	"skep/internal/docker/convert"
+)
+
+// serviceBuilder builds the spec of one service.
+type serviceBuilder struct {
+	*builder
+	types.ServiceConfig
+	key string // services.NAME
+}
+
+func (b *builder) addService(config types.ServiceConfig) {
+	s := serviceBuilder{builder: b, ServiceConfig: config, key: "services." + config.Name}
+	if !b.deployed(s.Name) {
+		b.warnf(b.at(s.key+".profiles"), "the service is not deployed, because COMPOSE_PROFILES names none of its profiles")
+		return
+	}
+	s.reportMerge()
+	spec, err := convert.ParseServiceSpec(s.spec())
+	if err != nil {
+		b.failf(s.key, "%w", err)
+		return
+	}
+	if x := b.extras[s.Name].process; x != nil {
+		s.makeProcess(spec, x)
+	} else {
+		s.checkImage()
+		spec.Annotations.Labels[ImageLabel] = s.Image
+	}
+	b.stack.Services = append(b.stack.Services, Service{Spec: spec, DependsOn: b.dependencies(s.Name), Source: b.at(s.key)})
+}
+
+func (s serviceBuilder) checkImage() {
+	if s.Image == "" {
+		s.failf(s.key, "has no image; set image, or x-skep.process for a native process")
+	} else if _, err := reference.ParseAnyReference(s.Image); err != nil {
+		s.failf(s.key+".image", "%.200q is not an image: %w", s.Image, err)
+	}
+}
+
+// spec returns the request of docker stack deploy. Sections that it always sends, even if empty,
+// are part of that: their absence would count as a change.
+func (s serviceBuilder) spec() swarm.ServiceSpec {
+	spec := swarm.ServiceSpec{
+		Annotations: swarm.Annotations{Name: s.scoped(s.Name, ""), Labels: s.labels(s.Deploy.Labels)},
+		TaskTemplate: swarm.TaskSpec{
+			ContainerSpec: s.container(),
+			Networks:      s.attachments(),
+			Placement:     s.placement(),
+			Resources:     s.resources(),
+			RestartPolicy: s.restartPolicy(),
+		},
+		Mode:           s.mode(),
+		UpdateConfig:   updateConfig(s.Deploy.UpdateConfig),
+		RollbackConfig: updateConfig(s.Deploy.RollbackConfig),
+		EndpointSpec:   s.endpoint(),
+	}
+	if l := s.Logging; l != nil {
+		spec.TaskTemplate.LogDriver = &swarm.Driver{Name: l.Driver, Options: l.Options}
+	}
+	return spec
+}
+
+func (s serviceBuilder) container() *swarm.ContainerSpec {
+	c := &swarm.ContainerSpec{
+		Image: s.Image, Command: s.Entrypoint, Args: s.Command, Dir: s.WorkingDir, User: s.User,
+		Labels: s.labels(s.Labels), Hostname: s.Hostname, DNSConfig: s.dns(), Sysctls: s.Sysctls,
+		Init: s.Init, TTY: s.Tty, OpenStdin: s.StdinOpen, ReadOnly: s.ReadOnly, Isolation: container.Isolation(s.Isolation),
+		StopSignal: s.StopSignal, StopGracePeriod: types.ConvertDurationPtr(s.StopGracePeriod), Healthcheck: s.healthcheck(),
+		Mounts: s.mounts(), Secrets: s.secrets(), Privileges: &swarm.Privileges{},
+	}
+	c.Configs, c.Privileges.CredentialSpec = s.configs()
+	c.CapabilityAdd, c.CapabilityDrop = opts.EffectiveCapAddCapDrop(s.CapAdd, s.CapDrop)
+	for name, value := range s.Environment {
+		if value != nil {
+			name += "=" + *value
+		}
+		c.Env = append(c.Env, name)
+	}
+	slices.Sort(c.Env)
+	for _, entry := range s.ExtraHosts {
+		host, address, _ := strings.Cut(entry, ":")
+		c.Hosts = append(c.Hosts, address+" "+host)
+	}
+	for _, name := range sortedKeys(s.Ulimits) {
+		u := s.Ulimits[name]
+		c.Ulimits = append(c.Ulimits, &container.Ulimit{Name: name, Soft: int64(cmp.Or(u.Single, u.Soft)), Hard: int64(cmp.Or(u.Single, u.Hard))})
+	}
+	return c
+}
+
+func (s serviceBuilder) dns() *swarm.DNSConfig {
+	if len(s.DNS)+len(s.DNSSearch) == 0 {
+		return nil
+	}
+	out := &swarm.DNSConfig{Search: s.DNSSearch}
+	for _, server := range s.DNS {
+		address, err := netip.ParseAddr(server)
+		if err != nil {
+			s.failf(s.key+".dns", "%.80q is not an IP address", server)
+		}
+		out.Nameservers = append(out.Nameservers, address)
+	}
+	return out
+}
+
+func (s serviceBuilder) healthcheck() *container.HealthConfig {
+	h := s.HealthCheck
+	switch {
+	case h == nil:
+		return nil
+	case h.Disable:
+		if len(h.Test) > 0 {
+			s.failf(s.key+".healthcheck.disable", "conflicts with test; remove one of them")
+		}
+		return &container.HealthConfig{Test: []string{"NONE"}}
+	}
+	return &container.HealthConfig{
+		Test:          h.Test,
+		Interval:      time.Duration(valueOr(h.Interval, 0)),
+		Timeout:       time.Duration(valueOr(h.Timeout, 0)),
+		StartPeriod:   time.Duration(valueOr(h.StartPeriod, 0)),
+		StartInterval: time.Duration(valueOr(h.StartInterval, 0)),
+		Retries:       int(valueOr(h.Retries, 0)),
+	}
+}
+
+// attachments returns the service's networks, each with the service's key as an alias.
+func (s serviceBuilder) attachments() []swarm.NetworkAttachmentConfig {
+	if s.extras[s.Name].process != nil {
+		return nil
+	}
+	names := sortedKeys(s.Networks)
+	if len(names) == 0 {
+		names = []string{defaultNetwork}
+	}
+	s.usedNetworks = append(s.usedNetworks, names...)
+	var out []swarm.NetworkAttachmentConfig
+	for _, name := range names {
+		declared, ok := s.config.Networks[name]
+		if !ok && name != defaultNetwork {
+			s.undefined(s.key+".networks", "networks", name)
+		}
+		own := valueOr(s.Networks[name], types.ServiceNetworkConfig{})
+		a := swarm.NetworkAttachmentConfig{Target: s.scoped(name, declared.Name), Aliases: own.Aliases, DriverOpts: own.DriverOpts}
+		if container.NetworkMode(a.Target).IsUserDefined() { // host and bridge have no aliases
+			a.Aliases = append(a.Aliases, s.Name)
+		}
+		out = append(out, a)
+	}
+	slices.SortStableFunc(out, func(x, y swarm.NetworkAttachmentConfig) int { return cmp.Compare(x.Target, y.Target) })
+	return out
+}
+
+func (s serviceBuilder) endpoint() *swarm.EndpointSpec {
+	out := &swarm.EndpointSpec{Mode: swarm.ResolutionMode(strings.ToLower(s.Deploy.EndpointMode))}
+	for _, p := range s.Ports {
+		out.Ports = append(out.Ports, swarm.PortConfig{
+			PublishedPort: p.Published, TargetPort: p.Target, Protocol: network.IPProtocol(p.Protocol), PublishMode: swarm.PortConfigPublishMode(p.Mode),
+		})
+	}
+	if s.extras[s.Name].process == nil { // a process gets the first port in the file as its PORT
+		// Not a stable sort: this one orders ties as the docker CLI does up to version 28.
+		slices.SortFunc(out.Ports, func(x, y swarm.PortConfig) int { return cmp.Compare(x.PublishedPort, y.PublishedPort) })
+	}
+	return out
+}
+
+func valueOr[T any](p *T, fallback T) T {
+	if p == nil {
+		return fallback
+	}
+	return *p
+}
