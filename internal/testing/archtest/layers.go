@@ -9,7 +9,9 @@ import (
 // layers assigns each directory a layer. A package may import only lower layers. An unlisted directory
 // belongs to its nearest listed ancestor. Keep the table in docs/ARCHITECTURE.md in sync.
 var layers = map[string]int{
-	"api":                     1,
+	"api": 0,
+
+	"api/skep":                1,
 	"internal/text/cleantext": 1,
 	"internal/sys/backoff":    1,
 	"internal/text/escape":    1,
@@ -18,11 +20,10 @@ var layers = map[string]int{
 
 	"internal/observe/loghandler": 1,
 
-	"api/networkdb":       2,
-	"api/skep":            2,
-	"internal/state/pair": 2,
-	"processors":          2,
-	"vfs":                 2,
+	"api/networkdb":  2,
+	"internal/state": 2,
+	"processors":     2,
+	"vfs":            2,
 
 	"internal/backup/backupkey": 3,
 	"internal/snappb":           3,

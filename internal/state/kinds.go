@@ -1,0 +1,49 @@
+package state
+
+import (
+	"strings"
+
+	"skep/api"
+)
+
+// The kinds of Skep's own resources. Each is also the ID and name of its extension.
+const (
+	RemovedNodeKind    = "skep.removed-node"
+	NetworkKeysKind    = "skep.network-keys"
+	DashboardTokenKind = "skep.ui-token"
+	TakeoverKind       = "skep.takeover"
+)
+
+// Kind is a resource kind that Skep defines.
+type Kind struct {
+	Name string
+	// Description is stored in the kind's extension.
+	Description string
+}
+
+// Kinds returns every resource kind that Skep defines.
+func Kinds() []Kind {
+	return []Kind{
+		{Name: RemovedNodeKind, Description: "Nodes removed from the swarm, kept until their certificates expire."},
+		{Name: NetworkKeysKind},
+		{Name: DashboardTokenKind, Description: "Hashes of dashboard tokens."},
+		{Name: TakeoverKind},
+	}
+}
+
+// Reserved reports whether a resource kind is reserved for Skep and therefore read-only for users.
+func Reserved(kind string) bool { return strings.HasPrefix(kind, Prefix) }
+
+// Registration returns the extension that the caller must create before it writes a resource of one of
+// [Kinds]. needed is false if the extension exists. named looks up an extension by name.
+func Registration(kind string, named func(string) (*api.Extension, bool)) (e *api.Extension, needed bool) {
+	if _, exists := named(kind); exists {
+		return nil, false
+	}
+	for _, k := range Kinds() {
+		if k.Name == kind {
+			return &api.Extension{Id: kind, Annotations: &api.Annotations{Name: kind}, Description: k.Description}, true
+		}
+	}
+	panic("state: resource kind " + kind + " is missing from Kinds")
+}

@@ -1,0 +1,108 @@
+package state
+
+// Prefix starts the name of every label and resource kind that Skep defines.
+const Prefix = "skep."
+
+// Task labels. Managers write them, and agents ignore them.
+const (
+	StoppedLabel       = "skep.stopped"
+	RanLabel           = "skep.ran"
+	ReplacesLabel      = "skep.replaces"
+	OutgoingLabel      = "skep.outgoing"
+	TriesLabel         = "skep.tries"
+	DisconnectedLabel  = "skep.disconnected"
+	ReconnectedLabel   = "skep.reconnected"
+	MoveLabel          = "skep.move"
+	MoveCancelledLabel = "skep.move.cancelled"
+)
+
+// Service labels. Users write them.
+const (
+	DisconnectGraceLabel = "skep.disconnect.grace"
+	MoveDeadlineLabel    = "skep.disruption.deadline"
+	MinAvailableLabel    = "skep.disruption.min-available"
+	BackoffLabel         = "skep.restart.backoff"
+	StrategyLabel        = "skep.strategy"
+	UpdateDeadlineLabel  = "skep.update.deadline"
+)
+
+// Node labels that store a pairing record. Package pair reads and writes them.
+const (
+	PairLabelPrefix       = "skep.pair."
+	PairEngineLabel       = PairLabelPrefix + "engine"
+	PairProblemLabel      = PairLabelPrefix + "problem"
+	PairSwarmdLabel       = PairLabelPrefix + "swarmd"
+	PairManagerLabel      = PairLabelPrefix + "manager"
+	PairHeldLabel         = PairLabelPrefix + "held"
+	PairEngineSocketLabel = PairLabelPrefix + "engine-socket"
+	PairAPISocketLabel    = PairLabelPrefix + "api-socket"
+	PairAPISocketIDLabel  = PairLabelPrefix + "api-socket-id"
+)
+
+// Labels of other objects.
+const (
+	// ProcessLimitsLabel and ProcessSecretsLabel describe a process executor in its node's description.
+	ProcessLimitsLabel  = "skep.process.limits"
+	ProcessSecretsLabel = "skep.process.secrets"
+	// EncryptionLabel lets a user skip the kernel check for an encrypted network.
+	EncryptionLabel = "skep.encryption"
+	// VersionOfLabel holds the name in the stack file of a versioned secret or config.
+	VersionOfLabel = "skep.stack.version-of"
+)
+
+// Object is a type of object that carries labels.
+type Object string
+
+// The objects that carry Skep's labels.
+const (
+	OnTask           Object = "task"
+	OnService        Object = "service"
+	OnNode           Object = "node"
+	OnEngine         Object = "engine description"
+	OnNetwork        Object = "network"
+	OnSecretOrConfig Object = "secret or config"
+)
+
+// Label is a label that Skep interprets.
+type Label struct {
+	Key string
+	On  Object
+}
+
+// Labels returns every label that Skep interprets.
+func Labels() []Label {
+	var labels []Label
+	for _, on := range []Object{OnTask, OnService, OnNode, OnEngine, OnNetwork, OnSecretOrConfig} {
+		for _, key := range LabelsOn(on) {
+			labels = append(labels, Label{Key: key, On: on})
+		}
+	}
+	return labels
+}
+
+// LabelsOn returns the keys of Skep's labels on one type of object.
+func LabelsOn(object Object) []string {
+	switch object {
+	case OnTask:
+		return []string{
+			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel,
+			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel,
+		}
+	case OnService:
+		return []string{
+			DisconnectGraceLabel, MoveDeadlineLabel, MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel,
+		}
+	case OnNode:
+		return []string{
+			PairEngineLabel, PairProblemLabel, PairSwarmdLabel, PairManagerLabel, PairHeldLabel,
+			PairEngineSocketLabel, PairAPISocketLabel, PairAPISocketIDLabel,
+		}
+	case OnEngine:
+		return []string{ProcessLimitsLabel, ProcessSecretsLabel}
+	case OnNetwork:
+		return []string{EncryptionLabel}
+	case OnSecretOrConfig:
+		return []string{VersionOfLabel}
+	}
+	return nil
+}
