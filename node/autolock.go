@@ -150,7 +150,7 @@ func (n *node) startLocker(ctx context.Context, m *manager.Manager, run func(fun
 			// A pending role change renews the key anyway, and must not be reverted.
 			role := n.identity.Role()
 			if self, ok := m.Store().Read().Nodes.Get(n.identity.NodeID()); ok && self.GetRole() == role {
-				n.renewer.Renew(role)
+				n.certs.renewer.Renew(role)
 			}
 		},
 	}
@@ -169,7 +169,7 @@ func (n *node) adoptUnlockKey(ctx context.Context, own string) error {
 		return err
 	}
 	for range fetchKeyAttempts {
-		others := n.otherManagers(own)()
+		others := n.conn.otherManagers(own)()
 		if len(others) == 0 {
 			break
 		}
@@ -189,7 +189,7 @@ func (n *node) adoptUnlockKey(ctx context.Context, own string) error {
 func (n *node) fetchUnlockKey(ctx context.Context, addr string) (version uint64, key ca.UnlockKey, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchKeyTimeout)
 	defer cancel()
-	conn, err := n.dialManager(addr)
+	conn, err := n.conn.dialManager(addr)
 	if err != nil {
 		return 0, key, err
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -17,54 +17,74 @@ import (
 	"skep/model"
 )
 
+// connector chooses a manager for each of a member's connections, and remembers how they ended.
+type connector struct {
+	cfg      *Config
+	machine  Machine
+	dir      *stateDir
+	socket   *controlSocket
+	role     *roleState
+	identity *ca.Identity
+	managers *client.Managers
+	// unknownRoot signals that a manager presented a certificate from an untrusted root.
+	unknownRoot chan struct{}
+
+	// localFailed is set if the last session with the local manager failed to register.
+	localFailed atomic.Bool
+	// lastFailed is the manager that last failed to respond. Only the agent's goroutine uses it.
+	lastFailed string
+	// sessionErr is why the last remote registration failed. A successful session clears it.
+	sessionErr atomic.Pointer[status.Status]
+}
+
 // connect opens a connection for the agent's sessions. It prefers the local manager
 // once that has joined the raft group. After a failed local session it tries a remote
 // manager, because the local one may have been removed from the group.
-func (n *node) connect(ctx context.Context) (grpc.ClientConnInterface, agent.Done, error) {
+func (c *connector) connect(ctx context.Context) (grpc.ClientConnInterface, agent.Done, error) {
 	select {
-	case <-n.roleStarted: // until then the only manager may be the one about to start here
+	case <-c.role.started: // until then the only manager may be the one about to start here
 	case <-ctx.Done():
 		return nil, nil, context.Cause(ctx)
 	}
-	if m := n.manager.Load(); m != nil && m.Joined() && !n.localFailed.Swap(false) {
-		return n.connectLocal()
+	if m := c.role.manager.Load(); m != nil && m.Joined() && !c.localFailed.Swap(false) {
+		return c.connectLocal()
 	}
-	return n.connectRemote(ctx)
+	return c.connectRemote(ctx)
 }
 
 // connectLocal connects to the local manager over the control socket.
-func (n *node) connectLocal() (grpc.ClientConnInterface, agent.Done, error) {
-	conn, err := n.dialSocket()
+func (c *connector) connectLocal() (grpc.ClientConnInterface, agent.Done, error) {
+	conn, err := c.socket.dial()
 	if err != nil {
 		return nil, nil, err
 	}
 	return conn, func(registered bool, _ error) {
-		n.localFailed.Store(!registered)
+		c.localFailed.Store(!registered)
 		_ = conn.Close()
 	}, nil
 }
 
 // connectRemote connects to one of the known managers. A manager that registered the
 // node counts as healthy, however the session ended.
-func (n *node) connectRemote(context.Context) (grpc.ClientConnInterface, agent.Done, error) {
-	addr, ok := n.managers.Pick(rand.Float64(), n.avoided()...)
+func (c *connector) connectRemote(context.Context) (grpc.ClientConnInterface, agent.Done, error) {
+	addr, ok := c.managers.Pick(rand.Float64(), c.avoided()...)
 	if !ok {
-		return nil, nil, fmt.Errorf("no manager is known: %s lists none; join again with an empty --state-dir", n.dir.join(stateFile))
+		return nil, nil, fmt.Errorf("no manager is known: %s lists none; join again with an empty --state-dir", c.dir.join(stateFile))
 	}
-	conn, err := n.dialManager(addr)
+	conn, err := c.dialManager(addr)
 	if err != nil {
 		return nil, nil, err
 	}
 	return conn, func(registered bool, err error) {
 		if registered {
-			n.managers.Succeeded(addr)
+			c.managers.Succeeded(addr)
 		} else {
-			n.managers.Failed(addr)
-			n.recordSessionError(err)
+			c.managers.Failed(addr)
+			c.recordSessionError(err)
 		}
-		n.lastFailed = ""
+		c.lastFailed = ""
 		if !registered || unreachable(err) {
-			n.lastFailed = addr
+			c.lastFailed = addr
 		}
 		_ = conn.Close()
 	}, nil
@@ -72,11 +92,11 @@ func (n *node) connectRemote(context.Context) (grpc.ClientConnInterface, agent.D
 
 // avoided returns the managers to try only as a last resort: the one that failed last,
 // and the local one, which has no leader to forward to until it has joined the group.
-func (n *node) avoided() []string {
+func (c *connector) avoided() []string {
 	var own []string
 	others := 0
-	for _, p := range n.managers.Peers() {
-		if addr := n.addr.Load(); p.GetPeer().GetNodeId() == n.identity.NodeID() || addr != nil && p.GetPeer().GetAddr() == *addr {
+	for _, p := range c.managers.Peers() {
+		if addr := c.role.addr.Load(); p.GetPeer().GetNodeId() == c.identity.NodeID() || addr != nil && p.GetPeer().GetAddr() == *addr {
 			own = append(own, p.GetPeer().GetAddr())
 		} else {
 			others++
@@ -85,7 +105,7 @@ func (n *node) avoided() []string {
 	if others < 2 {
 		return own // retrying the only remote manager is better than trying the local one
 	}
-	return append(own, n.lastFailed)
+	return append(own, c.lastFailed)
 }
 
 // unreachable reports whether err is a transport failure rather than a manager's
@@ -97,7 +117,7 @@ func unreachable(err error) bool {
 }
 
 // recordSessionError stores why registration failed, for status and error messages.
-func (n *node) recordSessionError(err error) {
+func (c *connector) recordSessionError(err error) {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return
 	}
@@ -106,29 +126,25 @@ func (n *node) recordSessionError(err error) {
 	if errors.As(err, &answer) {
 		why = answer.GRPCStatus()
 	}
-	n.sessionErr.Store(why)
+	c.sessionErr.Store(why)
 }
 
 // denied returns the managers' reason for rejecting this node's identity, or "".
-func (n *node) denied() string {
-	if why := n.sessionErr.Load(); why.Code() == codes.PermissionDenied {
+func (c *connector) denied() string {
+	if why := c.sessionErr.Load(); why.Code() == codes.PermissionDenied {
 		return why.Message()
 	}
 	return ""
 }
 
-// dialSocket returns a connection to this node's control socket.
-func (n *node) dialSocket() (*grpc.ClientConn, error) {
-	return client.DialSocket(n.cfg.Socket, grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-		return n.machine.Dial(ctx, "unix", n.cfg.Socket)
-	}))
-}
-
 // dialManager returns a connection to the manager at addr with this node's certificate.
-func (n *node) dialManager(addr string) (*grpc.ClientConn, error) {
-	return client.Dial(addr, rootWatchingCreds{n.identity.ClientCredentials(ca.ManagerOU), n.unknownRoot}, grpc.WithContextDialer(n.dialTCP))
+func (c *connector) dialManager(addr string) (*grpc.ClientConn, error) {
+	creds := rootWatchingCreds{c.identity.ClientCredentials(ca.ManagerOU), c.unknownRoot}
+	return client.Dial(addr, creds, grpc.WithContextDialer(c.machine.dialTCP))
 }
 
-func (n *node) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	return n.machine.Dial(ctx, "tcp", addr)
+func (c *connector) joiner() *client.Joiner { return newJoiner(c.cfg, c.machine, c.managers) }
+
+func newJoiner(cfg *Config, machine Machine, managers *client.Managers) *client.Joiner {
+	return &client.Joiner{Managers: managers, Version: cfg.Version, Now: cfg.Now, Log: cfg.Log, Dial: machine.dialTCP}
 }

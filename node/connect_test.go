@@ -19,8 +19,8 @@ import (
 	"skep/client"
 )
 
-// nodeWithManagers returns a node with the given manager list.
-func nodeWithManagers(t *testing.T, managers ...string) *node {
+// connectorTo returns a connector with the given manager list.
+func connectorTo(t *testing.T, managers ...string) *connector {
 	t.Helper()
 	root, _, cert, err := ca.Bootstrap("node", "cluster", time.Now(), ca.DefaultLifetime)
 	if err != nil {
@@ -31,14 +31,17 @@ func nodeWithManagers(t *testing.T, managers ...string) *node {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = dir.release() })
-	return &node{dir: dir, identity: ca.NewIdentity(root, cert, time.Now), managers: client.NewManagers(managers...)}
+	return &connector{
+		cfg: &Config{}, dir: dir, role: newRoleState(),
+		identity: ca.NewIdentity(root, cert, time.Now), managers: client.NewManagers(managers...),
+	}
 }
 
 // Every session eventually fails, so a manager's weight depends on whether registration
 // succeeded.
 func TestRegistrationRaisesManagerWeight(t *testing.T) {
 	t.Parallel()
-	n := nodeWithManagers(t, "127.0.0.1:1")
+	n := connectorTo(t, "127.0.0.1:1")
 	before := n.managers.Peers()[0].GetWeight()
 	for _, c := range []struct {
 		registers bool
@@ -79,7 +82,7 @@ func TestLastFailedManagerIsTriedLast(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			n := nodeWithManagers(t, a, b)
+			n := connectorTo(t, a, b)
 			again := 0
 			for range 100 {
 				n.lastFailed, n.managers = "", client.NewManagers(a, b)
@@ -93,7 +96,7 @@ func TestLastFailedManagerIsTriedLast(t *testing.T) {
 			}
 		})
 	}
-	n := nodeWithManagers(t, a)
+	n := connectorTo(t, a)
 	for range 2 {
 		if got := pick(t, n, false, errors.New("refused")); got != a {
 			t.Errorf("picked %q, want the only known manager", got)
@@ -117,8 +120,8 @@ func TestLocalManagerIsLastResort(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := nodeWithManagers(t)
-			n.addr.Store(new(own))
+			n := connectorTo(t)
+			n.role.addr.Store(new(own))
 			picked := map[string]bool{}
 			for range 100 {
 				n.lastFailed, n.managers = test.lastFailed, client.NewManagers(test.known...)
@@ -134,7 +137,7 @@ func TestLocalManagerIsLastResort(t *testing.T) {
 // The certificate renewer may start before the address is known.
 func TestSeedManagerListUpdatesInPlace(t *testing.T) {
 	t.Parallel()
-	n := nodeWithManagers(t)
+	n := connectorTo(t)
 	asks := n.joiner()
 	n.seedManagerList("127.0.0.1:1")
 	n.seedManagerList("127.0.0.1:2")
@@ -144,7 +147,7 @@ func TestSeedManagerListUpdatesInPlace(t *testing.T) {
 }
 
 // pick simulates one session and returns the address of the chosen manager.
-func pick(t *testing.T, n *node, registered bool, ended error) string {
+func pick(t *testing.T, n *connector, registered bool, ended error) string {
 	t.Helper()
 	conn, done, err := n.connectRemote(t.Context())
 	if err != nil {

@@ -23,14 +23,14 @@ func (n *node) serveDashboard(ctx context.Context) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := n.dialSocket()
+	conn, err := n.socket.dial()
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
 	n.dashboardURL = listener.URL()
 	n.cfg.Log.InfoContext(ctx, "serving the dashboard; log in with 'swarmctl ui token'", slog.String("url", n.dashboardURL))
 	server := dashboard.New(dashboard.Config{Conn: conn, Now: n.cfg.Now, Log: n.cfg.Log, Manager: func() dashboard.Manager {
-		if m := n.manager.Load(); m != nil {
+		if m := n.role.manager.Load(); m != nil {
 			return m
 		}
 		return nil

@@ -206,3 +206,23 @@ func (d *stateDir) remove(elem ...string) error {
 	}
 	return nil
 }
+
+// checkNew prevents a node that lost its certificates from starting as a new node.
+func (d *stateDir) checkNew() error {
+	for _, dir := range []string{raftDir, workerDir} {
+		if found, err := d.has(dir); err == nil && found {
+			return fmt.Errorf("%s is missing, but %s holds a node's state: restore the certificates from a backup, or start over with an empty --state-dir",
+				d.join(certificatesDir), d.join(dir))
+		}
+	}
+	return nil
+}
+
+func (d *stateDir) removeSwarmFiles() error {
+	for _, name := range []string{raftDir, removedDir, workerDir, tasksDir, forcedFile, certificatesDir} {
+		if err := d.remove(name); err != nil {
+			return fmt.Errorf("remove swarm state: %w", err)
+		}
+	}
+	return nil
+}

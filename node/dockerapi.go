@@ -18,7 +18,7 @@ func (n *node) serveDockerAPI(ctx context.Context) (stop func(), err error) {
 	if n.dockerAPI, err = listenDockerAPI(n.cfg); err != nil {
 		return nil, err
 	}
-	conn, err := n.dialSocket()
+	conn, err := n.socket.dial()
 	if err != nil {
 		return nil, errors.Join(err, n.dockerAPI.Close())
 	}

@@ -3,19 +3,16 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/ca"
-	"skep/client"
 	"skep/internal/docker/localengine"
 	"skep/internal/state/pair"
 )
@@ -26,85 +23,90 @@ const (
 	unpairRetry       = 5 * time.Second
 )
 
-// checkEngine rejects an engine that is unreachable or in another swarm. It runs before
-// this node becomes a member, so that a failure leaves nothing to clean up. root is the
-// root CA of the swarm at JoinAddr, or nil for a new swarm.
-func (n *node) checkEngine(ctx context.Context, root *ca.Root) error {
-	if n.engine == nil || n.cfg.Takeover {
-		return nil
-	}
-	m, err := n.engine.Membership(ctx)
-	if err != nil || !m.Joined {
-		return err
-	}
-	if root != nil && m.NodeID != "" {
-		if err := n.lookUpNode(ctx, root, m.NodeID); status.Code(err) != codes.NotFound {
-			return err
-		}
-	}
-	return fmt.Errorf("the Docker Engine at %s belongs to another swarm: take it out with 'docker swarm leave', or join that swarm with --join-addr", n.cfg.Engine)
+// pairer keeps a member paired with the Docker Engine on its machine.
+type pairer struct {
+	cfg       *Config
+	dir       *stateDir
+	socket    *controlSocket
+	role      *roleState
+	conn      *connector
+	engine    *localengine.Engine // nil without Config.Engine
+	dockerAPI *dockerSocket       // nil without Config.DockerAPI
+	paused    func() bool
+	wakeup    chan struct{}
+
+	// record is this node's last known pairing record.
+	record atomic.Pointer[pair.Record]
+	// stop ends what start began, and waits for it.
+	stop func()
 }
 
-// lookUpNode returns NotFound unless the swarm at JoinAddr has the given node.
-func (n *node) lookUpNode(ctx context.Context, root *ca.Root, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, engineCallTimeout)
-	defer cancel()
-	conn, err := client.Dial(n.cfg.JoinAddr, ca.JoinCredentials(root, n.cfg.Now), grpc.WithContextDialer(n.dialTCP))
-	if err != nil {
-		return err
+func (n *node) newPairer(engineID string) *pairer {
+	p := &pairer{
+		cfg: &n.cfg, dir: n.dir, socket: n.socket, role: n.role, conn: n.conn,
+		engine: n.engine, dockerAPI: n.dockerAPI, paused: n.pairingPaused, wakeup: make(chan struct{}, 1),
 	}
-	defer conn.Close()
-	_, err = api.NewNodeCAClient(conn).NodeCertificateStatus(ctx, &api.NodeCertificateStatusRequest{NodeId: id})
-	return err
+	p.record.Store(&pair.Record{Engine: engineID})
+	return p
 }
 
-// updatePairing applies the pairing record of this node from a session message.
-func (n *node) updatePairing(self *api.Node) {
+func (p *pairer) start(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { p.maintain(ctx) })
+	p.stop = func() { cancel(); running.Wait() }
+}
+
+// engineID returns the node ID of the paired engine, or "".
+func (p *pairer) engineID() string { return p.record.Load().Engine }
+
+// update applies the pairing record of this node from a session message.
+func (p *pairer) update(self *api.Node) {
 	record := pair.RecordOf(self)
-	if previous := n.pairing.Swap(&record); previous.Engine != record.Engine {
-		n.cfg.Log.Info("engine pairing changed", slog.String("engine.id", record.Engine))
-		if err := n.dir.edit(func(s *state) bool { s.EngineID = record.Engine; return true }); err != nil {
-			n.cfg.Log.Warn("failed to save the engine's node ID", slog.Any("error", err))
+	if previous := p.record.Swap(&record); previous.Engine != record.Engine {
+		p.cfg.Log.Info("engine pairing changed", slog.String("engine.id", record.Engine))
+		if err := p.dir.edit(func(s *state) bool { s.EngineID = record.Engine; return true }); err != nil {
+			p.cfg.Log.Warn("failed to save the engine's node ID", slog.Any("error", err))
 		}
 	}
-	n.wakePairing()
+	p.wake()
 }
 
-func (n *node) wakePairing() {
+func (p *pairer) wake() {
 	select {
-	case n.pairingWake <- struct{}{}:
+	case p.wakeup <- struct{}{}:
 	default:
 	}
 }
 
-// maintainPairing makes the stored pairing follow Config.Engine until ctx is canceled.
-func (n *node) maintainPairing(ctx context.Context) {
-	if !await(ctx, 0, n.pairingWake, nil) { // the first session
+// maintain makes the stored pairing follow Config.Engine until ctx is canceled.
+func (p *pairer) maintain(ctx context.Context) {
+	if !await(ctx, 0, p.wakeup, nil) { // the first session
 		return
 	}
-	if n.engine == nil {
-		for *n.pairing.Load() != (pair.Record{}) {
-			if err := n.unpair(ctx); err != nil {
-				n.cfg.Log.WarnContext(ctx, "failed to unpair the Docker Engine; retrying", slog.Any("error", err))
+	if p.engine == nil {
+		for *p.record.Load() != (pair.Record{}) {
+			if err := p.unpair(ctx); err != nil {
+				p.cfg.Log.WarnContext(ctx, "failed to unpair the Docker Engine; retrying", slog.Any("error", err))
 			}
-			if !await(ctx, unpairRetry, n.pairingWake, nil) {
+			if !await(ctx, unpairRetry, p.wakeup, nil) {
 				return
 			}
 		}
 		return
 	}
-	link := localengine.Link{Engine: n.engine, Node: linkedNode{n}, JoinToken: n.cfg.JoinToken, Wake: n.pairingWake, Paused: n.pairingPaused, Log: n.cfg.Log}
-	link.Advertise, _ = splitOptionalPort(n.cfg.Advertise)
-	if s := n.dockerAPI; s != nil {
+	link := localengine.Link{Engine: p.engine, Node: linkedNode{p}, JoinToken: p.cfg.JoinToken, Wake: p.wakeup, Paused: p.paused, Log: p.cfg.Log}
+	link.Advertise, _ = splitOptionalPort(p.cfg.Advertise)
+	if s := p.dockerAPI; s != nil {
 		link.APISocket, link.APISocketID = s.path, s.id
 	}
 	link.Run(ctx)
 }
 
-func (n *node) unpair(ctx context.Context) error {
+func (p *pairer) unpair(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, engineCallTimeout)
 	defer cancel()
-	conn, _, err := linkedNode{n}.DialManager()
+	conn, _, err := linkedNode{p}.DialManager()
 	if err != nil {
 		return err
 	}
@@ -114,38 +116,38 @@ func (n *node) unpair(ctx context.Context) error {
 }
 
 // leaveEngine takes the paired engine out of the swarm, which stops its containers.
-func (n *node) leaveEngine(ctx context.Context) error {
-	n.stopPairing() // or it would join the engine again
+func (p *pairer) leaveEngine(ctx context.Context) error {
+	p.stop() // or it would join the engine again
 	ctx, cancel := context.WithTimeout(ctx, engineCallTimeout)
 	defer cancel()
-	return n.engine.Leave(ctx, n.pairing.Load().Engine)
+	return p.engine.Leave(ctx, p.engineID())
 }
 
 // linkedNode implements localengine.Node.
-type linkedNode struct{ *node }
+type linkedNode struct{ *pairer }
 
 // DialManager prefers the local manager. An engine that joins through it advertises the
 // manager's address, which is where the other engines look for a gossip peer.
-func (n linkedNode) DialManager() (*grpc.ClientConn, string, error) {
-	if addr := n.addr.Load(); addr != nil {
-		conn, err := n.dialSocket()
+func (p linkedNode) DialManager() (*grpc.ClientConn, string, error) {
+	if addr := p.role.addr.Load(); addr != nil {
+		conn, err := p.socket.dial()
 		return conn, *addr, err
 	}
-	addr, ok := n.managers.Pick(rand.Float64())
+	addr, ok := p.conn.managers.Pick(rand.Float64())
 	if !ok {
 		return nil, "", errors.New("no manager is known")
 	}
-	conn, err := n.dialManager(addr)
+	conn, err := p.conn.dialManager(addr)
 	return conn, addr, err
 }
 
-func (n linkedNode) JoinedDrained() (bool, error) {
-	s, err := n.dir.load()
+func (p linkedNode) JoinedDrained() (bool, error) {
+	s, err := p.dir.load()
 	return s.EngineJoinedDrained, err
 }
 
-func (n linkedNode) SetJoinedDrained(drained bool) error {
-	return n.dir.edit(func(s *state) bool {
+func (p linkedNode) SetJoinedDrained(drained bool) error {
+	return p.dir.edit(func(s *state) bool {
 		changed := s.EngineJoinedDrained != drained
 		s.EngineJoinedDrained = drained
 		return changed

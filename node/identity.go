@@ -27,7 +27,7 @@ const (
 func (n *node) loadIdentity(ctx context.Context) (member bool, err error) {
 	root, cert, err := n.files.Load(n.cfg.Now())
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, n.checkNew()
+		return false, n.dir.checkNew()
 	}
 	if err != nil {
 		return false, err
@@ -45,17 +45,6 @@ func (n *node) loadIdentity(ctx context.Context) (member bool, err error) {
 	}
 	n.identity = ca.NewIdentity(root, cert, n.cfg.Now)
 	return true, nil
-}
-
-// checkNew prevents a node that lost its certificates from starting as a new node.
-func (n *node) checkNew() error {
-	for _, dir := range []string{raftDir, workerDir} {
-		if found, err := n.dir.has(dir); err == nil && found {
-			return fmt.Errorf("%s is missing, but %s holds a node's state: restore the certificates from a backup, or start over with an empty --state-dir",
-				n.dir.join(certificatesDir), n.dir.join(dir))
-		}
-	}
-	return nil
 }
 
 // obtainIdentity joins the swarm at JoinAddr, or initializes a new swarm.
@@ -134,19 +123,16 @@ func (n *node) join(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 }
 
 func (n *node) requestIdentity(ctx context.Context, token ca.Token) (*ca.Root, *ca.Certificate, error) {
-	root, err := n.joiner().DownloadRoot(ctx, token.Digest)
+	joiner := newJoiner(&n.cfg, n.machine, n.managers)
+	root, err := joiner.DownloadRoot(ctx, token.Digest)
 	if err != nil {
 		return nil, nil, err
 	}
 	if err := n.checkEngine(ctx, root); err != nil {
 		return nil, nil, err
 	}
-	cert, err := n.joiner().RequestCertificate(ctx, root, token, n.cfg.Availability)
+	cert, err := joiner.RequestCertificate(ctx, root, token, n.cfg.Availability)
 	return root, cert, err
-}
-
-func (n *node) joiner() *client.Joiner {
-	return &client.Joiner{Managers: n.managers, Version: n.cfg.Version, Now: n.cfg.Now, Log: n.cfg.Log, Dial: n.dialTCP}
 }
 
 // raftKeys returns the raft log's encryption keys, and creates one if there is no log
@@ -176,4 +162,26 @@ func (n *node) raftKeys() (ca.RaftKeys, error) {
 		return keys, err
 	}
 	return keys, n.files.SetRaftKey(*keys.Current)
+}
+
+// maintainIdentity starts the goroutines that renew the certificate, follow root
+// rotations and report both to the managers.
+func (n *node) maintainIdentity(ctx context.Context, run func(func() error)) {
+	run(func() error { return ignoreCanceled(n.certs.renewer.Run(ctx)) })
+	run(func() error { n.certs.followRoot(ctx); return nil })
+	run(func() error { n.reportIdentity(ctx); return nil })
+}
+
+// reportIdentity refreshes the node description when the certificate or root changes.
+func (n *node) reportIdentity(ctx context.Context) {
+	for {
+		changed := n.identity.Changed()
+		select {
+		case <-changed:
+			n.agent.Refresh()
+			n.pairing.wake() // a promotion needs the pairing to be verified again
+		case <-ctx.Done():
+			return
+		}
+	}
 }

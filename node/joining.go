@@ -42,7 +42,7 @@ func (n *node) serveJoining() (stop func() error, err error) {
 	j := joiningServer{addr: n.cfg.JoinAddr, version: n.cfg.Version}
 	n.starting.Store(new(j.message()))
 	var group errgroup.Group
-	end, err := n.serveSocket(&group, rpc.Config{
+	end, err := n.socket.serve(&group, rpc.Config{
 		Credentials: rpc.LocalCredentials(nil),
 		Local:       func() rpc.Identity { return rpc.Identity{} },
 		Unknown:     j.refuse,

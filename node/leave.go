@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,6 +17,32 @@ import (
 
 // leaveTimeout bounds the removal of this manager from the raft group.
 const leaveTimeout = 15 * time.Second
+
+// leaveState tracks the node's attempts to leave the swarm.
+type leaveState struct {
+	// attempt is the current or successful attempt. requests passes it to handleLeaveRequests.
+	attempt  atomic.Pointer[leaveAttempt]
+	requests chan *leaveAttempt
+	// left is closed once an attempt has succeeded.
+	left chan struct{}
+}
+
+func newLeaveState() *leaveState {
+	return &leaveState{requests: make(chan *leaveAttempt, 1), left: make(chan struct{})}
+}
+
+// await waits for an attempt in progress and reports whether the node has left.
+func (l *leaveState) await(ctx context.Context) (left bool) {
+	d := l.attempt.Load()
+	if d == nil {
+		return false
+	}
+	select {
+	case <-d.done:
+	case <-ctx.Done():
+	}
+	return isClosed(l.left)
+}
 
 // leaveAttempt is one attempt to leave the swarm.
 type leaveAttempt struct {
@@ -36,7 +63,7 @@ func newLeaveAttempt(m *manager.Manager) *leaveAttempt {
 // node's state is deleted after the response, once all components have stopped.
 func (l localServer) Leave(r *skep.LeaveRequest, stream grpc.ServerStreamingServer[skep.LeaveProgress]) error {
 	n := l.n
-	m := n.manager.Load()
+	m := n.role.manager.Load()
 	if m != nil && m.Mixed() {
 		return model.Errorf(model.Precondition, "a takeover is in progress: use 'swarmctl takeover revert', or finish it first")
 	}
@@ -44,10 +71,10 @@ func (l localServer) Leave(r *skep.LeaveRequest, stream grpc.ServerStreamingServ
 		return model.Errorf(model.Precondition, "this node is a manager: demote it first with 'swarmctl node demote' on another manager; if it is the last manager, leaving destroys the swarm: use --force")
 	}
 	d := newLeaveAttempt(m)
-	if !n.leaving.CompareAndSwap(nil, d) {
+	if !n.leaving.attempt.CompareAndSwap(nil, d) {
 		return model.Errorf(model.Precondition, "this node is already leaving")
 	}
-	n.leaveRequests <- d // never blocks: n.leaving admits one attempt at a time
+	n.leaving.requests <- d // never blocks: n.leaving admits one attempt at a time
 	for {
 		select {
 		case text, more := <-d.progress:
@@ -65,17 +92,17 @@ func (l localServer) Leave(r *skep.LeaveRequest, stream grpc.ServerStreamingServ
 func (n *node) handleLeaveRequests(ctx context.Context) {
 	for {
 		select {
-		case d := <-n.leaveRequests:
+		case d := <-n.leaving.requests:
 			d.err = n.leave(ctx, d)
 			if d.err == nil {
-				close(n.left)
+				close(n.leaving.left)
 			} else {
 				n.cfg.Log.WarnContext(ctx, "failed to leave the swarm", slog.Any("error", d.err))
-				n.leaving.Store(nil)
+				n.leaving.attempt.Store(nil)
 			}
 			close(d.progress)
 			close(d.done)
-		case <-n.left:
+		case <-n.leaving.left:
 			return
 		case <-ctx.Done():
 			return
@@ -87,12 +114,12 @@ func (n *node) handleLeaveRequests(ctx context.Context) {
 // before anything has changed, so a refusal by the leader stops no task. Without a
 // leader the node leaves anyway: the other managers may have formed a new group.
 func (n *node) leave(ctx context.Context, d *leaveAttempt) error {
-	if m := d.manager; m != nil && !m.Alone() && n.denied() == "" { // a removed node cannot ask
+	if m := d.manager; m != nil && !m.Alone() && n.conn.denied() == "" { // a removed node cannot ask
 		d.progress <- "leaving the raft group"
 		limited, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
 		switch err := m.Leave(limited); {
-		case errors.Is(err, manager.ErrNobodyLeads) && ctx.Err() == nil && n.manager.Load() == m: // otherwise the manager has stopped
+		case errors.Is(err, manager.ErrNobodyLeads) && ctx.Err() == nil && n.role.manager.Load() == m: // otherwise the manager has stopped
 			d.progress <- "no leader is reachable: if other managers still list this node, demote and remove it there"
 		case err != nil:
 			return fmt.Errorf("leave the raft group: %w", err)
@@ -101,7 +128,7 @@ func (n *node) leave(ctx context.Context, d *leaveAttempt) error {
 	d.progress <- "stopping tasks"
 	n.stopTasks(ctx)
 	if n.engine != nil {
-		if err := n.leaveEngine(ctx); err != nil {
+		if err := n.pairing.leaveEngine(ctx); err != nil {
 			d.progress <- "the Docker Engine did not leave; run 'docker swarm leave' on it: " + err.Error()
 		}
 	}
@@ -109,39 +136,11 @@ func (n *node) leave(ctx context.Context, d *leaveAttempt) error {
 	return nil
 }
 
-// awaitLeave waits for a leave attempt in progress and reports whether the node has
-// left.
-func (n *node) awaitLeave(ctx context.Context) (left bool) {
-	d := n.leaving.Load()
-	if d == nil {
-		return false
-	}
-	select {
-	case <-d.done:
-	case <-ctx.Done():
-	}
-	select {
-	case <-n.left:
-		return true
-	default:
-		return false
-	}
-}
-
 // deleteState deletes the node's swarm state. All components must have stopped.
 func (n *node) deleteState() error {
-	if err := n.removeSwarmFiles(); err != nil {
+	if err := n.dir.removeSwarmFiles(); err != nil {
 		return err
 	}
 	n.cfg.Log.Info("this node has left the swarm", slog.String("node.id", n.identity.NodeID()))
 	return n.dir.save(state{})
-}
-
-func (n *node) removeSwarmFiles() error {
-	for _, name := range []string{raftDir, removedDir, workerDir, tasksDir, forcedFile, certificatesDir} {
-		if err := n.dir.remove(name); err != nil {
-			return fmt.Errorf("remove swarm state: %w", err)
-		}
-	}
-	return nil
 }

@@ -28,7 +28,7 @@ func (n *node) notReadyReason() string {
 	if why := n.starting.Load(); why != nil {
 		return *why
 	}
-	s, m := n.status(), n.manager.Load()
+	s, m := n.status(), n.role.manager.Load()
 	switch {
 	case s.GetState() == skep.StatusResponse_RUNNING:
 		return ""
@@ -39,43 +39,43 @@ func (n *node) notReadyReason() string {
 }
 
 func (n *node) status() *skep.StatusResponse {
-	m := n.manager.Load()
+	m := n.role.manager.Load()
 	r := &skep.StatusResponse{
 		State:     skep.StatusResponse_RUNNING,
-		NodeId:    cmp.Or(n.pairing.Load().Engine, n.identity.NodeID()),
+		NodeId:    cmp.Or(n.pairing.engineID(), n.identity.NodeID()),
 		ClusterId: n.identity.ClusterID(),
 		Manager:   m != nil,
 		Version:   n.cfg.Version,
 	}
 	r.DashboardUrl = n.dashboardURL
-	if addr := n.addr.Load(); addr != nil {
+	if addr := n.role.addr.Load(); addr != nil {
 		r.Addr = *addr
 	}
 	for _, p := range n.managers.Peers() {
 		r.Managers = append(r.Managers, p.GetPeer().GetAddr())
 	}
 	switch {
-	case n.leaving.Load() != nil:
+	case n.leaving.attempt.Load() != nil:
 		r.State = skep.StatusResponse_LEAVING
 		r.Message = "leaving the swarm"
 	case m != nil && m.NotReadyReason() == "":
 		r.Leader = m.Leading()
-		if err := n.expired(); err != nil {
+		if err := n.certs.expired(); err != nil {
 			r.Message = "renewing the certificate: " + err.Error()
 		}
-	case n.stalled.Load() != nil:
+	case n.role.stalled.Load() != nil:
 		r.State = skep.StatusResponse_STARTING
-		r.Message = *n.stalled.Load()
-	case n.expired() != nil:
+		r.Message = *n.role.stalled.Load()
+	case n.certs.expired() != nil:
 		r.State = skep.StatusResponse_STARTING
-		r.Message = "renewing the certificate: " + n.expired().Error()
+		r.Message = "renewing the certificate: " + n.certs.expired().Error()
 	case m != nil:
 		r.State = skep.StatusResponse_STARTING
 		r.Message = m.NotReadyReason()
 	case !n.registered.Load():
 		r.State = skep.StatusResponse_STARTING
 		r.Message = "not registered with a manager; trying " + n.managers.String()
-		if why := n.sessionErr.Load(); why != nil {
+		if why := n.conn.sessionErr.Load(); why != nil {
 			r.Message += ": " + why.Message()
 		}
 	}
@@ -92,7 +92,7 @@ func (n *node) registerLocal(r grpc.ServiceRegistrar) { skep.RegisterLocalServer
 // socketConfig returns the base configuration of the control socket's server.
 func (n *node) socketConfig() rpc.Config {
 	addr := "127.0.0.1:0"
-	if a := n.addr.Load(); a != nil {
+	if a := n.role.addr.Load(); a != nil {
 		addr = *a
 	}
 	return rpc.Config{
@@ -107,14 +107,14 @@ func (n *node) socketConfig() rpc.Config {
 
 // notManager returns the error for a method that this node does not serve.
 func (n *node) notManager(fullMethod string) error {
-	if n.manager.Load() != nil {
+	if n.role.manager.Load() != nil {
 		return model.Errorf(model.Unimplemented, "%s is not served here", fullMethod)
 	}
-	if why := n.stalled.Load(); why != nil {
+	if why := n.role.stalled.Load(); why != nil {
 		return model.Errorf(model.Unavailable, "%s", *why)
 	}
 	text := fmt.Sprintf("this node is a worker and cannot answer %s: ask a manager (%s)", fullMethod[strings.LastIndexByte(fullMethod, '/')+1:], n.managers)
-	if why := n.sessionErr.Load(); why != nil {
+	if why := n.conn.sessionErr.Load(); why != nil {
 		text += "; it has no session with them: " + why.Message()
 	}
 	return model.Errorf(model.Precondition, "%s", text)

@@ -80,7 +80,7 @@ func (n *node) unlock(ctx context.Context, managers []string) error {
 	}
 	l := lockedServer{files: n.files, managers: managers, version: n.cfg.Version, opened: make(chan struct{}), once: &sync.Once{}}
 	var group errgroup.Group
-	stop, err := n.serveSocket(&group, rpc.Config{
+	stop, err := n.socket.serve(&group, rpc.Config{
 		Credentials: rpc.LocalCredentials(nil),
 		Local:       func() rpc.Identity { return rpc.Identity{} },
 		Unknown:     l.refuse,

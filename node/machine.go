@@ -67,6 +67,10 @@ func (m Machine) withDefaults(log *slog.Logger) Machine {
 	return m
 }
 
+func (m Machine) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	return m.Dial(ctx, "tcp", addr)
+}
+
 // maxFiles returns the process's limit on open files.
 func maxFiles() int {
 	var limit unix.Rlimit

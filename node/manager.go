@@ -32,10 +32,10 @@ func (n *node) runManager(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, remote.Close())
 	}
-	defer n.clearManager()
+	defer n.role.clearManager()
 	err = n.serveManager(ctx, m, remote)
 	switch {
-	case n.awaitLeave(ctx): // the state is deleted on exit
+	case n.leaving.await(ctx): // the state is deleted on exit
 		return nil
 	case !n.isManager():
 		return nil // runWorker deletes the manager state
@@ -43,11 +43,6 @@ func (n *node) runManager(ctx context.Context) error {
 		return n.archiveRaftLog(ctx)
 	}
 	return err
-}
-
-func (n *node) clearManager() {
-	n.manager.Store(nil)
-	n.addr.Store(nil)
 }
 
 // listenRemote returns the remote API listener. If the port is in use after a
@@ -89,7 +84,7 @@ func (n *node) newManager(ctx context.Context, listening net.Addr, metrics *scop
 	if err := n.checkAddrConflict(addr); err != nil {
 		return nil, err
 	}
-	n.seedManagerList(addr)
+	n.conn.seedManagerList(addr)
 	force, ignoredReason, err := n.shouldForceNew(ctx)
 	if err != nil {
 		return nil, err
@@ -97,7 +92,7 @@ func (n *node) newManager(ctx context.Context, listening net.Addr, metrics *scop
 	cfg := manager.Config{
 		Identity: n.identity, FS: n.machine.FS, Dir: n.dir.join(raftDir), RaftKey: *keys.Write(), OldRaftKeys: keys.Read(),
 		Addr: addr, Now: n.cfg.Now, Log: n.cfg.Log, Version: n.cfg.Version,
-		Dial: n.dialManager, Connect: n.machine.Dial, Managers: n.otherManagers(addr), Opened: n.raftOpened, Refused: n.denied, Settled: !n.joiningRaft,
+		Dial: n.conn.dialManager, Connect: n.machine.Dial, Managers: n.conn.otherManagers(addr), Opened: n.raftOpened, Refused: n.conn.denied, Settled: !n.joiningRaft,
 		ForceNew: force, Forced: n.recordForced, Unforced: ignoredReason, PluginDir: n.cfg.PluginDir, Gossip: gossipEnabled(n.cfg.Gossip, addr),
 		GossipYields: n.cfg.Gossip == "auto", Paired: n.engine != nil, PluginEngine: n.cfg.pluginEngine(),
 		Takeover: n.inTakeover.Load(), DescribeHost: n.describeHost,
@@ -121,8 +116,8 @@ func (n *node) newManager(ctx context.Context, listening net.Addr, metrics *scop
 		return nil, err
 	}
 	n.hadRole = true
-	n.addr.Store(&addr)
-	n.manager.Store(m)
+	n.role.addr.Store(&addr)
+	n.role.manager.Store(m)
 	return m, nil
 }
 
@@ -134,9 +129,9 @@ func (n *node) serveManager(ctx context.Context, m *manager.Manager, remote net.
 	group, running := errgroup.WithContext(running)
 	gate := &rpc.Gate{}
 	cfg := n.socketConfig()
-	cfg.Leadership, cfg.Addr, cfg.Gate = m.Leadership(), *n.addr.Load(), gate
+	cfg.Leadership, cfg.Addr, cfg.Gate = m.Leadership(), *n.role.addr.Load(), gate
 	cfg.Screen = m.Screen
-	stopLocal, err := n.serveSocket(group, cfg, n.registerLocal, m.RegisterLocal)
+	stopLocal, err := n.socket.serve(group, cfg, n.registerLocal, m.RegisterLocal)
 	if err != nil {
 		return errors.Join(err, remote.Close())
 	}
@@ -144,7 +139,7 @@ func (n *node) serveManager(ctx context.Context, m *manager.Manager, remote net.
 	if err != nil {
 		return errors.Join(err, stopLocal(abortTimeout), remote.Close())
 	}
-	n.roleOnce.Do(func() { close(n.roleStarted) })
+	n.role.markStarted()
 	group.Go(func() error {
 		if err := server.Serve(rpc.LimitConnections(remote, n.machine.MaxFiles, m.IsManagerHost, n.cfg.Log)); !errors.Is(err, grpc.ErrServerStopped) {
 			return err
@@ -170,8 +165,8 @@ func (n *node) serveManager(ctx context.Context, m *manager.Manager, remote net.
 	drain(server, abortTimeout)
 	// If the node is leaving, keep the control socket open for progress messages. The
 	// agent reports its stopping tasks to the remaining managers.
-	n.clearManager()
-	n.awaitLeave(ctx)
+	n.role.clearManager()
+	n.leaving.await(ctx)
 	err = stopLocal(abortTimeout)
 	return errors.Join(ignoreCanceled(group.Wait()), err)
 }
@@ -190,7 +185,7 @@ func (n *node) remoteServer(m *manager.Manager, gate *rpc.Gate) (*grpc.Server, e
 		Credentials: n.identity.ServerCredentials(),
 		Authorizer:  rpc.NewMembers(m.Store(), n.identity.ClusterID()),
 		Leadership:  m.Leadership(),
-		Addr:        *n.addr.Load(),
+		Addr:        *n.role.addr.Load(),
 		Gate:        gate,
 		Screen:      m.Screen,
 		Heard:       m.Heard,
@@ -216,4 +211,14 @@ func (n *node) removeBootstrapKey(ctx context.Context, m *manager.Manager) error
 func gossipEnabled(mode, addr string) bool {
 	host, err := netip.ParseAddrPort(addr)
 	return mode == "on" || mode == "auto" && (err != nil || !host.Addr().IsLoopback())
+}
+
+// checkAddrConflict rejects advertising the address of the only manager that this node
+// could join.
+func (n *node) checkAddrConflict(addr string) error {
+	had, err := n.dir.has(raftDir)
+	if err != nil || had || n.rootKey != nil || len(n.managers.Peers()) == 0 || len(n.conn.otherManagers(addr)()) > 0 {
+		return err
+	}
+	return fmt.Errorf("advertised address %s belongs to the only other known manager: give --advertise-remote-api an address of this machine, and --listen-remote-api a port of its own", addr)
 }

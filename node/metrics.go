@@ -16,12 +16,12 @@ func (n *node) registerHostMetrics() error {
 	if n.cfg.Metrics == nil {
 		return nil
 	}
-	err := n.registerFlag("skep_node_ready", "1 if /readyz succeeds, otherwise 0.", func() bool { return n.notReadyReason() == "" })
+	err := registerFlag(n.cfg.Metrics, "skep_node_ready", "1 if /readyz succeeds, otherwise 0.", func() bool { return n.notReadyReason() == "" })
 	if n.machine.FS != vfs.OS() {
 		return err
 	}
 	disk := func(name, help string, blocks func(unix.Statfs_t) uint64) error {
-		return n.registerGauge(name, help, func() float64 {
+		return registerGauge(n.cfg.Metrics, name, help, func() float64 {
 			var stat unix.Statfs_t
 			if unix.Statfs(n.dir.path, &stat) != nil {
 				return math.NaN()
@@ -47,25 +47,25 @@ func (n *node) registerMetrics() error {
 	info.Set(1)
 	return errors.Join(
 		n.cfg.Metrics.Register(info),
-		n.registerFlag("swarm_node_manager", "Whether this node runs a manager: 1 or 0.", func() bool { return n.manager.Load() != nil }),
-		n.registerGauge("skep_node_certificate_start_timestamp_seconds", "When this node's certificate became valid.", func() float64 {
+		registerFlag(n.cfg.Metrics, "swarm_node_manager", "Whether this node runs a manager: 1 or 0.", func() bool { return n.role.manager.Load() != nil }),
+		registerGauge(n.cfg.Metrics, "skep_node_certificate_start_timestamp_seconds", "When this node's certificate became valid.", func() float64 {
 			return float64(n.identity.Certificate().NotBefore.Unix())
 		}),
-		n.registerGauge("skep_node_certificate_expiry_timestamp_seconds", "When this node's certificate expires.", func() float64 {
+		registerGauge(n.cfg.Metrics, "skep_node_certificate_expiry_timestamp_seconds", "When this node's certificate expires.", func() float64 {
 			return float64(n.identity.Certificate().NotAfter.Unix())
 		}),
-		n.registerGauge("skep_node_root_certificate_expiry_timestamp_seconds", "When the swarm's root certificate expires.", func() float64 {
+		registerGauge(n.cfg.Metrics, "skep_node_root_certificate_expiry_timestamp_seconds", "When the swarm's root certificate expires.", func() float64 {
 			return float64(n.identity.Root().Certificates()[0].NotAfter.Unix())
 		}),
 	)
 }
 
-func (n *node) registerGauge(name, help string, value func() float64) error {
-	return n.cfg.Metrics.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
+func registerGauge(r prometheus.Registerer, name, help string, value func() float64) error {
+	return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 }
 
-func (n *node) registerFlag(name, help string, value func() bool) error {
-	return n.registerGauge(name, help, func() float64 {
+func registerFlag(r prometheus.Registerer, name, help string, value func() bool) error {
+	return registerGauge(r, name, help, func() float64 {
 		if value() {
 			return 1
 		}

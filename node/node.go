@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/status"
 
 	"skep/agent"
 	"skep/api"
@@ -22,8 +20,6 @@ import (
 	"skep/client"
 	"skep/internal/docker/localengine"
 	"skep/internal/observe/loghandler"
-	"skep/internal/state/pair"
-	"skep/manager"
 	"skep/rpc"
 )
 
@@ -45,57 +41,35 @@ type node struct {
 	cfg         Config
 	machine     Machine
 	dir         *stateDir
-	files       *ca.Files
-	identity    *ca.Identity
-	rootKey     []byte           // set until a new swarm's cluster object is durable
-	managers    *client.Managers // shared; never reassigned once components run
-	renewer     *ca.Renewer
-	agent       *agent.Agent
+	socket      *controlSocket
+	role        *roleState
+	leaving     *leaveState
 	grpcMetrics *rpc.Metrics
-	// socket is the control socket. It stays open while successive servers use it.
-	socket net.Listener
-	// remote is the remote API listener, if it was opened ahead of the manager.
-	remote net.Listener
-	// manager is nil unless a manager is running.
-	manager    atomic.Pointer[manager.Manager]
-	addr       atomic.Pointer[string] // the manager's advertised address
-	registered atomic.Bool
-	// localFailed is set if the last session with the local manager failed to register.
-	localFailed atomic.Bool
-	// starting describes what the node is waiting for until its components run. It is then nil.
-	starting atomic.Pointer[string]
-	// stalled is the reason why the node cannot assume its role, or nil.
-	stalled atomic.Pointer[string]
-	// lastFailed is the manager that last failed to respond. Only the agent's goroutine
-	// uses it.
-	lastFailed string
-	// sessionErr is why the last remote registration failed. A successful session clears
-	// it.
-	sessionErr atomic.Pointer[status.Status]
-	// unknownRoot signals that a manager presented a certificate from an untrusted root.
-	unknownRoot chan struct{}
-	// roleStarted is closed once the node first runs as a worker or manager.
-	roleStarted chan struct{}
-	roleOnce    sync.Once
-	// left is closed once a Leave request has succeeded.
-	left chan struct{}
-	// leaving is the current or successful leave attempt. leaveRequests passes it to
-	// handleLeaveRequests.
-	leaving       atomic.Pointer[leaveAttempt]
-	leaveRequests chan *leaveAttempt
-	hadRole       bool // the node has run as a worker or manager in this process
-	joiningRaft   bool // it joined with a manager token in this process and has no raft log yet
-
-	engine    *localengine.Engine // nil without Config.Engine
-	dockerAPI *dockerSocket       // nil without Config.DockerAPI
+	engine      *localengine.Engine // nil without Config.Engine
+	dockerAPI   *dockerSocket       // nil without Config.DockerAPI
 	// dashboardURL is empty without Config.ListenUI.
 	dashboardURL string
-	// pairing is this node's last known pairing record. pairingWake triggers
-	// maintainPairing, and stopPairing stops it and waits for it.
-	pairing     atomic.Pointer[pair.Record]
-	pairingWake chan struct{}
-	stopPairing func()
-	inTakeover  atomic.Bool // see takeoverState.Active
+
+	files    *ca.Files
+	managers *client.Managers // shared; never reassigned once components run
+	rootKey  []byte           // set until a new swarm's cluster object is durable
+
+	// These exist once the node is a member.
+	identity *ca.Identity
+	conn     *connector
+	certs    *certKeeper
+	pairing  *pairer
+	agent    *agent.Agent
+
+	// starting describes what the node is waiting for until its components run. It is then nil.
+	starting   atomic.Pointer[string]
+	registered atomic.Bool
+	inTakeover atomic.Bool // see takeoverState.Active
+
+	// Once components run, only runRole uses these.
+	remote      net.Listener // the remote API listener, if it was opened ahead of the manager
+	hadRole     bool         // the node has run as a worker or manager in this process
+	joiningRaft bool         // it joined with a manager token in this process and has no raft log yet
 }
 
 // Run runs a node until ctx is canceled, the node leaves the swarm, or a fatal error
@@ -114,15 +88,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.check(); err != nil {
 		return err
 	}
-	n := &node{
-		cfg:           cfg,
-		machine:       cfg.Machine.withDefaults(cfg.Log),
-		roleStarted:   make(chan struct{}),
-		left:          make(chan struct{}),
-		leaveRequests: make(chan *leaveAttempt, 1),
-		unknownRoot:   make(chan struct{}, 1),
-		pairingWake:   make(chan struct{}, 1),
-	}
+	n := &node{cfg: cfg, machine: cfg.Machine.withDefaults(cfg.Log), role: newRoleState(), leaving: newLeaveState()}
 	if cfg.Metrics != nil {
 		n.grpcMetrics = rpc.NewMetrics(cfg.Metrics)
 	}
@@ -141,26 +107,16 @@ func Run(ctx context.Context, cfg Config) error {
 		defer governing.Wait()
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
-		governing.Go(func() { cfg.Govern(ctx, Activity{OnlySyncs: n.onlySyncs, LeadsLearner: n.leadsLearner}) })
+		governing.Go(func() { cfg.Govern(ctx, Activity{OnlySyncs: n.role.onlySyncs, LeadsLearner: n.role.leadsLearner}) })
 	}
 	return errors.Join(ignoreCanceled(n.run(ctx)), n.dir.release())
 }
 
-func (n *node) onlySyncs() bool {
-	m := n.manager.Load()
-	return m != nil && m.Joined() && (!m.Leading() || m.Alone())
-}
-
-func (n *node) leadsLearner() bool {
-	m := n.manager.Load()
-	return m != nil && m.LeadsLearner()
-}
-
 func (n *node) run(ctx context.Context) (err error) {
-	if n.socket, err = n.machine.ListenLocal(n.cfg.Socket); err != nil {
+	if n.socket, err = openControlSocket(n.machine, n.cfg.Socket); err != nil {
 		return err
 	}
-	defer n.socket.Close()
+	defer n.socket.listener.Close()
 	n.starting.Store(new("swarmd is starting"))
 	stopHTTP, err := n.startHTTP(ctx)
 	if err != nil {
@@ -186,7 +142,6 @@ func (n *node) run(ctx context.Context) (err error) {
 	if known.Takeover.Reverted {
 		return n.completeRevert()
 	}
-	n.pairing.Store(&pair.Record{Engine: known.EngineID})
 	// An existing member also tries JoinAddr, in case the managers have moved.
 	n.managers = client.NewManagers(append(known.Managers, n.cfg.JoinAddr)...)
 	n.files = ca.NewFiles(n.machine.FS, n.dir.join(certificatesDir))
@@ -216,6 +171,11 @@ func (n *node) run(ctx context.Context) (err error) {
 		}
 		n.joiningRaft = n.isManager()
 	}
+	n.conn = &connector{
+		cfg: &n.cfg, machine: n.machine, dir: n.dir, socket: n.socket, role: n.role,
+		identity: n.identity, managers: n.managers, unknownRoot: make(chan struct{}, 1),
+	}
+	n.certs, n.pairing = newCertKeeper(n.conn, n.files), n.newPairer(known.EngineID)
 	if err := n.registerMetrics(); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}
@@ -228,12 +188,10 @@ func (n *node) run(ctx context.Context) (err error) {
 	} else if err != nil {
 		return err
 	}
-	select {
-	case <-n.left:
+	if isClosed(n.leaving.left) {
 		return n.deleteState()
-	default:
-		return nil
 	}
+	return nil
 }
 
 // closeRemote closes the remote API listener unless a manager has taken it over.
@@ -262,8 +220,7 @@ func (n *node) becomeMember(ctx context.Context) error {
 	return errors.Join(n.obtainIdentity(ctx), stop())
 }
 
-// newAgent creates the agent and the certificate renewer. Call close after the agent
-// has stopped.
+// newAgent creates the agent. Call close after it has stopped.
 func (n *node) newAgent() (close func() error, err error) {
 	executor, err := n.executor()
 	if err != nil {
@@ -278,13 +235,9 @@ func (n *node) newAgent() (close func() error, err error) {
 		return nil, errors.Join(err, closeExecutor())
 	}
 	close = func() error { return errors.Join(closeExecutor(), closeStorage()) }
-	n.renewer = ca.NewRenewer(ca.RenewerConfig{
-		Identity: n.identity, Files: n.files, Rand: rand.Float64, Log: n.cfg.Log,
-		Obtain: n.obtainCertificate,
-	})
 	n.agent, err = agent.New(agent.Config{
 		NodeID: n.identity.NodeID(), Executor: executor, Storage: storage,
-		Connect: n.connect, Notify: n.notify, Hostname: n.cfg.Hostname, TLSInfo: n.tlsInfo,
+		Connect: n.conn.connect, Notify: n.notify, Hostname: n.cfg.Hostname, TLSInfo: n.tlsInfo,
 		PluginDir: n.cfg.PluginDir, PluginEngine: n.cfg.executorEngine(), VolumesDir: n.dir.join(volumesDir),
 		Now: n.cfg.Now, Log: n.cfg.Log,
 	})
@@ -302,9 +255,9 @@ func (n *node) notify(m *api.SessionMessage) {
 	if m == nil { // the session has ended
 		return
 	}
-	n.sessionErr.Store(nil)
+	n.conn.sessionErr.Store(nil)
 	n.managers.Set(m.GetManagers())
-	n.trust(m.GetRootCA())
+	n.certs.trust(m.GetRootCA())
 	var addrs []string
 	for _, p := range n.managers.Peers() {
 		addrs = append(addrs, p.GetPeer().GetAddr())
@@ -319,10 +272,10 @@ func (n *node) notify(m *api.SessionMessage) {
 		n.cfg.Log.Warn("failed to save the list of managers", slog.Any("error", err))
 	}
 	if self := m.GetNode(); self != nil {
-		n.updatePairing(self)
+		n.pairing.update(self)
 		role := self.GetRole()
 		if role != n.identity.Role() || self.GetCertificate().GetStatus().GetState() == api.IssuanceStatus_ROTATE {
-			n.renewer.Renew(role)
+			n.certs.renewer.Renew(role)
 		}
 	}
 }
@@ -349,11 +302,8 @@ func (n *node) serve(ctx context.Context) error {
 		return ignoreCanceled(n.agent.Run(agentCtx))
 	})
 	n.maintainIdentity(agentCtx, group.Go)
-	pairingCtx, cancelPairing := context.WithCancel(agentCtx)
-	var pairing sync.WaitGroup
-	pairing.Go(func() { n.maintainPairing(pairingCtx) })
-	n.stopPairing = func() { cancelPairing(); pairing.Wait() }
-	defer n.stopPairing()
+	n.pairing.start(agentCtx)
+	defer n.pairing.stop()
 	group.Go(func() error { return n.awaitRevert(base) })
 	group.Go(func() error { n.handleLeaveRequests(base); return nil })
 	n.cfg.Log.InfoContext(ctx, "swarmd started", slog.String("node.id", n.identity.NodeID()), slog.String("role", ca.OU(n.identity.Role())),
@@ -361,11 +311,11 @@ func (n *node) serve(ctx context.Context) error {
 
 	select {
 	case <-ctx.Done():
-		n.awaitLeave(base) // the node may already be out of the raft group
+		n.leaving.await(base) // the node may already be out of the raft group
 		if n.cfg.StopTasks {
 			n.stopTasks(base)
 		}
-	case <-n.left:
+	case <-n.leaving.left:
 	case <-base.Done(): // a component failed; group.Wait returns its error
 	}
 	stopAgent()

@@ -23,7 +23,7 @@ func (n *node) runRole(ctx context.Context) error {
 			err = n.runWorker(ctx)
 		}
 		switch {
-		case err != nil && diskFull(err) && n.started():
+		case err != nil && diskFull(err) && n.role.hasStarted():
 			// A running node keeps supervising its tasks. At startup the error is fatal instead,
 			// so that the operator sees it.
 			if err := n.stall(ctx, "the disk of the state directory, "+n.dir.path+", is full: this node cannot run as a manager or change its role; free some space and it will retry", err, func() error { return nil }); err != nil {
@@ -32,7 +32,7 @@ func (n *node) runRole(ctx context.Context) error {
 		case err != nil:
 			return err
 		}
-		if n.awaitLeave(ctx) {
+		if n.leaving.await(ctx) {
 			<-ctx.Done()
 		}
 	}
@@ -70,28 +70,18 @@ func (n *node) runWorker(parent context.Context) error {
 	ctx, end := n.roleContext(parent, api.NodeRole_WORKER)
 	defer end()
 	group, ctx := errgroup.WithContext(ctx)
-	stop, err := n.serveSocket(group, n.socketConfig(), func(r grpc.ServiceRegistrar) { n.registerLocal(r) })
+	stop, err := n.socket.serve(group, n.socketConfig(), func(r grpc.ServiceRegistrar) { n.registerLocal(r) })
 	if err != nil {
 		return err
 	}
 	n.joiningRaft = false
-	n.roleOnce.Do(func() { close(n.roleStarted) })
+	n.role.markStarted()
 	<-ctx.Done()
-	n.awaitLeave(parent)
+	n.leaving.await(parent)
 	err = stop(drainTimeout)
 	return errors.Join(ignoreCanceled(group.Wait()), err)
 }
 
 func diskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
-
-// started reports whether the node has run as a worker or manager yet.
-func (n *node) started() bool {
-	select {
-	case <-n.roleStarted:
-		return true
-	default:
-		return false
-	}
 }

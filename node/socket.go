@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"net"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"skep/client"
 	"skep/rpc"
 )
 
@@ -17,14 +19,37 @@ const (
 	drainTimeout, abortTimeout = 2 * time.Second, 200 * time.Millisecond
 )
 
-// serveSocket serves the control socket until stop is called. The socket stays open for
+// controlSocket is the node's unix socket. It stays open while successive servers use it.
+type controlSocket struct {
+	path     string
+	listener net.Listener
+	machine  Machine
+}
+
+func openControlSocket(machine Machine, path string) (*controlSocket, error) {
+	listener, err := machine.ListenLocal(path)
+	if err != nil {
+		return nil, err
+	}
+	return &controlSocket{path: path, listener: listener, machine: machine}, nil
+}
+
+func (s *controlSocket) dial() (*grpc.ClientConn, error) {
+	return client.DialSocket(s.path, grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+		return s.machine.Dial(ctx, "unix", s.path)
+	}))
+}
+
+// serve serves the control socket until stop is called. The socket stays open for
 // the next server.
-func (n *node) serveSocket(group *errgroup.Group, cfg rpc.Config, services ...func(grpc.ServiceRegistrar)) (stop func(time.Duration) error, err error) {
+func (s *controlSocket) serve(
+	group *errgroup.Group, cfg rpc.Config, services ...func(grpc.ServiceRegistrar),
+) (stop func(time.Duration) error, err error) {
 	server, err := rpc.NewServer(cfg, services...)
 	if err != nil {
 		return nil, err
 	}
-	loan, err := rpc.Lend(n.socket)
+	loan, err := rpc.Lend(s.listener)
 	if err != nil {
 		server.Stop()
 		return nil, err

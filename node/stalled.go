@@ -17,22 +17,22 @@ const stallRetry = 5 * time.Second
 // Meanwhile tasks keep running and the control socket reports text and the latest
 // error.
 func (n *node) stall(ctx context.Context, text string, err error, retry func() error) error {
-	defer n.stalled.Store(nil)
+	defer n.role.stalled.Store(nil)
 	report := func(err error) {
 		err = fmt.Errorf("%s: %w", text, err)
 		why := err.Error()
-		n.stalled.Store(&why)
+		n.role.stalled.Store(&why)
 		n.cfg.Log.ErrorContext(ctx, "cannot assume the node's role", slog.Any("error", err), slog.Duration("retry", stallRetry))
 	}
 	report(err)
 	var group errgroup.Group
-	stop, err := n.serveSocket(&group, n.socketConfig(), n.registerLocal)
+	stop, err := n.socket.serve(&group, n.socketConfig(), n.registerLocal)
 	if err != nil {
 		return err
 	}
-	n.roleOnce.Do(func() { close(n.roleStarted) })
-	for await(ctx, stallRetry, n.left, nil) {
-		if n.awaitLeave(ctx) {
+	n.role.markStarted()
+	for await(ctx, stallRetry, n.leaving.left, nil) {
+		if n.leaving.await(ctx) {
 			<-ctx.Done()
 			break
 		}

@@ -102,7 +102,7 @@ func (n *node) describeHost(ctx context.Context) (*skep.DescribeHostResponse, er
 
 // pairingPaused reports whether the engine may be a manager of this swarm.
 func (n *node) pairingPaused() bool {
-	m := n.manager.Load()
+	m := n.role.manager.Load()
 	return n.inTakeover.Load() && m != nil && (!m.Founded() || m.Mixed())
 }
 
@@ -110,8 +110,8 @@ func (n *node) pairingPaused() bool {
 // canceled.
 func (n *node) awaitRevert(ctx context.Context) error {
 	for n.engine != nil && await(ctx, dismissalInterval, nil, nil) {
-		m := n.manager.Load()
-		working := n.registered.Load() && (n.pairing.Load().Engine != "" || m != nil && m.Waits() == "")
+		m := n.role.manager.Load()
+		working := n.registered.Load() && (n.pairing.engineID() != "" || m != nil && m.Waits() == "")
 		if n.inTakeover.Load() && !working && n.dismissed(ctx) {
 			return errReverted
 		}
@@ -138,5 +138,5 @@ func (n *node) completeRevert() error {
 		return err
 	}
 	n.cfg.Log.Info("the swarm was handed back to Docker; to use swarmd again, remove its state directory", slog.String("dir", n.dir.path))
-	return n.removeSwarmFiles()
+	return n.dir.removeSwarmFiles()
 }

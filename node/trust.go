@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"time"
 
@@ -18,26 +19,23 @@ import (
 // rootLookupInterval is the minimum time between two lookups of a new root CA.
 const rootLookupInterval = 5 * time.Second
 
-// maintainIdentity starts the goroutines that renew the certificate, follow root
-// rotations and report both to the managers.
-func (n *node) maintainIdentity(ctx context.Context, run func(func() error)) {
-	run(func() error { return ignoreCanceled(n.renewer.Run(ctx)) })
-	run(func() error { n.followRoot(ctx); return nil })
-	run(func() error { n.reportIdentity(ctx); return nil })
+// certKeeper renews a member's certificate and follows root rotations.
+type certKeeper struct {
+	cfg      *Config
+	dir      *stateDir
+	files    *ca.Files
+	identity *ca.Identity
+	role     *roleState
+	conn     *connector
+	renewer  *ca.Renewer
 }
 
-// reportIdentity refreshes the node description when the certificate or root changes.
-func (n *node) reportIdentity(ctx context.Context) {
-	for {
-		changed := n.identity.Changed()
-		select {
-		case <-changed:
-			n.agent.Refresh()
-			n.wakePairing() // a promotion needs the pairing to be verified again
-		case <-ctx.Done():
-			return
-		}
-	}
+func newCertKeeper(conn *connector, files *ca.Files) *certKeeper {
+	k := &certKeeper{cfg: conn.cfg, dir: conn.dir, files: files, identity: conn.identity, role: conn.role, conn: conn}
+	k.renewer = ca.NewRenewer(ca.RenewerConfig{
+		Identity: k.identity, Files: files, Rand: rand.Float64, Log: k.cfg.Log, Obtain: k.obtainCertificate,
+	})
+	return k
 }
 
 // obtainCertificate gets a new certificate. A valid certificate is renewed over mutual
@@ -45,23 +43,23 @@ func (n *node) reportIdentity(ctx context.Context) {
 // key instead. A manager that reaches no peer issues itself a short-lived certificate
 // from its own log, which lets a swarm restart after all its managers' certificates
 // have expired.
-func (n *node) obtainCertificate(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
-	if n.expired() == nil {
-		return n.renew(ctx)
+func (k *certKeeper) obtainCertificate(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
+	if k.expired() == nil {
+		return k.renew(ctx)
 	}
-	if root, cert, err := n.files.Load(n.cfg.Now()); err == nil && cert.Valid(n.cfg.Now()) == nil {
+	if root, cert, err := k.files.Load(k.cfg.Now()); err == nil && cert.Valid(k.cfg.Now()) == nil {
 		// The clock has been corrected, and the certificate on disk is valid again.
 		// Self-issued certificates are never saved.
-		n.identity.Replace(root, cert)
-		return n.renew(ctx)
+		k.identity.Replace(root, cert)
+		return k.renew(ctx)
 	}
 	select {
-	case <-n.roleStarted: // a manager must know its own address first
+	case <-k.role.started: // a manager must know its own address first
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	}
-	m := n.manager.Load()
-	root, cert, err := n.recoverCertificate(ctx)
+	m := k.role.manager.Load()
+	root, cert, err := k.recoverCertificate(ctx)
 	if err == nil || m == nil || model.KindOf(err) == model.Denied {
 		return root, cert, err
 	}
@@ -69,88 +67,88 @@ func (n *node) obtainCertificate(ctx context.Context) (*ca.Root, *ca.Certificate
 	if selfErr != nil {
 		return nil, nil, errors.Join(err, selfErr)
 	}
-	n.cfg.Log.WarnContext(ctx, "certificate is not valid and no other manager renewed it; using a self-issued certificate for one hour",
+	k.cfg.Log.WarnContext(ctx, "certificate is not valid and no other manager renewed it; using a self-issued certificate for one hour",
 		slog.String("node.id", cert.NodeID), slog.Any("error", err))
-	n.identity.Replace(root, cert)
-	return n.renew(ctx)
+	k.identity.Replace(root, cert)
+	return k.renew(ctx)
 }
 
 // renew requests a new certificate using the current one. A manager prefers to ask a
 // peer, which only accepts the request if their clocks roughly agree. Otherwise a
 // leader with a slow clock would issue itself a certificate that its peers consider
 // expired.
-func (n *node) renew(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
-	key, err := n.files.NextKey()
+func (k *certKeeper) renew(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
+	key, err := k.files.NextKey()
 	if err != nil {
 		return nil, nil, err // do not request a certificate for a key that cannot be saved
 	}
-	j := n.joiner()
-	if addr := n.addr.Load(); addr != nil && n.manager.Load() != nil {
-		if others := n.otherPeers(*addr); len(others) > 0 {
+	j := k.conn.joiner()
+	if addr := k.role.addr.Load(); addr != nil && k.role.manager.Load() != nil {
+		if others := k.conn.otherPeers(*addr); len(others) > 0 {
 			j.Managers = client.NewManagers(others...)
 		}
 	}
-	return j.Renew(ctx, n.identity, key)
+	return j.Renew(ctx, k.identity, key)
 }
 
 // expired returns an error if the certificate has expired or is not yet valid.
-func (n *node) expired() error { return n.identity.Certificate().Valid(n.cfg.Now()) }
+func (k *certKeeper) expired() error { return k.identity.Certificate().Valid(k.cfg.Now()) }
 
 // recoverCertificate asks the other managers to replace an invalid certificate.
-func (n *node) recoverCertificate(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
+func (k *certKeeper) recoverCertificate(ctx context.Context) (*ca.Root, *ca.Certificate, error) {
 	own := ""
-	if addr := n.addr.Load(); addr != nil {
+	if addr := k.role.addr.Load(); addr != nil {
 		own = *addr
 	}
-	others := n.otherManagers(own)()
+	others := k.conn.otherManagers(own)()
 	if len(others) == 0 {
-		return nil, nil, model.Errorf(model.Unavailable, "%w; there is no other manager to ask for a new one", n.expired())
+		return nil, nil, model.Errorf(model.Unavailable, "%w; there is no other manager to ask for a new one", k.expired())
 	}
-	j := n.joiner()
+	j := k.conn.joiner()
 	j.Managers = client.NewManagers(others...)
-	root, cert, err := j.Recover(ctx, n.identity, n.identity.Certificate().Key())
+	root, cert, err := j.Recover(ctx, k.identity, k.identity.Certificate().Key())
 	if model.KindOf(err) == model.Denied {
 		// The managers may have issued a newer certificate that this node never saved.
-		if asked, ok := n.files.PendingKey(); ok {
-			if root, cert, retryErr := j.Recover(ctx, n.identity, asked); retryErr == nil {
+		if asked, ok := k.files.PendingKey(); ok {
+			if root, cert, retryErr := j.Recover(ctx, k.identity, asked); retryErr == nil {
 				return root, cert, nil
 			}
 		}
 	}
 	if err != nil {
-		return nil, nil, errors.Join(err, n.expired()) // err comes first so that it determines the kind
+		return nil, nil, errors.Join(err, k.expired()) // err comes first so that it determines the kind
 	}
 	return root, cert, nil
 }
 
 // trust adopts a root bundle sent by a manager, if it belongs to this swarm.
-func (n *node) trust(bundle []byte) {
-	changed, err := n.identity.Trust(n.files, bundle)
+func (k *certKeeper) trust(bundle []byte) {
+	changed, err := k.identity.Trust(k.files, bundle)
 	switch {
 	case diskFull(err):
-		n.cfg.Log.Error("cannot save the new root certificate: the disk of the state directory is full; free some space", slog.String("dir", n.dir.path), slog.Any("error", err))
+		k.cfg.Log.Error("cannot save the new root certificate: the disk of the state directory is full; free some space", slog.String("dir", k.dir.path), slog.Any("error", err))
 	case err != nil:
-		n.cfg.Log.Warn("rejected the root certificate sent by a manager", slog.Any("error", err))
+		k.cfg.Log.Warn("rejected the root certificate sent by a manager", slog.Any("error", err))
 	case changed:
-		n.cfg.Log.Info("adopted the swarm's new root certificate", slog.String("digest", ca.HashOf(bundle)))
+		k.cfg.Log.Info("adopted the swarm's new root certificate", slog.String("digest", ca.HashOf(bundle)))
 	}
 }
 
 // followRoot looks up the current root whenever a manager presents a certificate from
 // an unknown one. That happens if the node was offline during a root rotation.
-func (n *node) followRoot(ctx context.Context) {
+func (k *certKeeper) followRoot(ctx context.Context) {
 	for {
 		select {
-		case <-n.unknownRoot:
+		case <-k.conn.unknownRoot:
 		case <-ctx.Done():
 			return
 		}
-		next, err := n.joiner().FollowRoot(ctx, n.identity)
+		next, err := k.conn.joiner().FollowRoot(ctx, k.identity)
 		switch {
 		case err == nil:
-			n.trust(next.Root().PEM())
+			k.trust(next.Root().PEM())
 		case ctx.Err() == nil:
-			n.cfg.Log.WarnContext(ctx, "a manager's certificate is signed by an unknown root, and no verifiable new root was found", slog.Any("error", err))
+			k.cfg.Log.WarnContext(ctx, "a manager's certificate is signed by an unknown root, and no verifiable new root was found", slog.Any("error", err))
 		}
 		timer := time.NewTimer(rootLookupInterval)
 		select {
