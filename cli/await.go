@@ -63,30 +63,36 @@ type step struct {
 	reached   bool
 }
 
+// poller waits for operations and reports their progress.
+type poller struct {
+	conn     *connection
+	progress io.Writer
+}
+
 // await polls o until it completes, fails or times out. It keeps polling while the manager is
 // unavailable. Cancelling ctx stops the wait, not the operation.
-func (a *app) await(ctx context.Context, o operation) error {
+func (p poller) await(ctx context.Context, o operation) error {
 	waiting, cancel := context.WithTimeout(ctx, o.flags.timeout-o.elapsed)
 	defer cancel()
-	out := a.Err
+	out := p.progress
 	if o.flags.quiet {
 		out = io.Discard
 	}
-	p := newReporter(out, o.name)
-	defer p.end()
+	reporter := newReporter(out, o.name)
+	defer reporter.end()
 	var last step
 	for {
 		now, err := o.poll(waiting)
 		switch {
 		case err == nil:
 			last = now
-			p.report(last)
+			reporter.report(last)
 			if last.reached {
 				return nil
 			}
 		case status.Code(err) == codes.Unavailable && waiting.Err() == nil:
-			last.text = "waiting for a manager: " + a.text(err)
-			p.report(last)
+			last.text = "waiting for a manager: " + p.conn.errorText(err)
+			reporter.report(last)
 		// The manager may notice the deadline before we do.
 		case waiting.Err() != nil, status.Code(err) == codes.DeadlineExceeded: // reported below
 		default:

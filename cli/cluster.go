@@ -17,13 +17,15 @@ import (
 
 const clusterName = "default"
 
-func (a *app) cluster() *cobra.Command {
+func newClusterCommand(a *app) *cobra.Command {
 	return commandGroup("cluster", "Manage the swarm",
-		a.clusterHealth(), a.clusterInspect(), a.clusterList(), a.clusterUpdate(), a.clusterJoinToken(),
-		a.clusterRotateCA(), a.clusterUnlockKey(), a.clusterUnlock(), a.clusterBackup(), a.clusterLeave(), a.clusterRebalance())
+		newClusterHealthCommand(a), newClusterInspectCommand(a), newClusterListCommand(a), newClusterUpdateCommand(a),
+		newClusterJoinTokenCommand(a), newClusterRotateCACommand(a), newClusterUnlockKeyCommand(a),
+		newClusterUnlockCommand(a), newClusterBackupCommand(a), newClusterLeaveCommand(a),
+		newClusterRebalanceCommand(a))
 }
 
-func (a *app) clusters(control api.ControlClient) finder[*api.Cluster] {
+func clusterFinder(control api.ControlClient) finder[*api.Cluster] {
 	return finder[*api.Cluster]{
 		kind: "cluster",
 		name: func(c *api.Cluster) string { return c.GetSpec().GetAnnotations().GetName() },
@@ -39,14 +41,14 @@ func (a *app) clusters(control api.ControlClient) finder[*api.Cluster] {
 	}
 }
 
-func (a *app) clusterList() *cobra.Command {
+func newClusterListCommand(a *app) *cobra.Command {
 	var options listOptions
 	supported := commonFilters[*api.Cluster](specName, specLabels, nil)
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List clusters", Args: arguments(0, 0),
 		Example: "  swarmctl cluster ls\n  swarmctl cluster ls -q",
 		RunE: func(c *cobra.Command, _ []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -54,7 +56,7 @@ func (a *app) clusterList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return list(a, options, r.Clusters, listing[*api.Cluster]{filters: supported, labels: specLabels[*api.Cluster], columns: []column[*api.Cluster]{
+			return list(a.console, options, r.Clusters, listing[*api.Cluster]{filters: supported, labels: specLabels[*api.Cluster], columns: []column[*api.Cluster]{
 				{"ID", (*api.Cluster).GetId},
 				{"NAME", func(c *api.Cluster) string { return c.GetSpec().GetAnnotations().GetName() }},
 			}})
@@ -64,38 +66,38 @@ func (a *app) clusterList() *cobra.Command {
 	return c
 }
 
-func (a *app) clusterInspect() *cobra.Command {
+func newClusterInspectCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "inspect [NAME]", Short: "Display the swarm's settings", Args: arguments(0, 1),
 		Example: "  swarmctl cluster inspect\n  swarmctl cluster inspect -o json",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			cluster, err := a.clusters(control).find(c.Context(), clusterArg(args))
+			cluster, err := clusterFinder(control).find(c.Context(), clusterArg(args))
 			if err != nil {
 				return err
 			}
 			if a.format == "json" {
-				return inspect(a, cluster, nil)
+				return inspect(a.console, cluster, nil)
 			}
 			r, err := control.ListNodes(c.Context(), &api.ListNodesRequest{Filters: &api.ListNodesRequest_Filters{Roles: []api.NodeRole{api.NodeRole_MANAGER}}})
 			if err != nil {
 				return err
 			}
-			rotation := a.rotation(c.Context(), cluster)
-			return inspect(a, cluster, func(s *summary) { summarizeCluster(s, cluster, r.Nodes, rotation) })
+			rotation := a.conn.rotation(c.Context(), cluster)
+			return inspect(a.console, cluster, func(s *summary) { summarizeCluster(s, cluster, r.Nodes, rotation) })
 		},
 	}
 }
 
 // rotation describes the root CA rotation in progress, or returns "" if there is none.
-func (a *app) rotation(ctx context.Context, c *api.Cluster) string {
-	if c.GetRootCa().GetRootRotation() == nil {
+func (c *connection) rotation(ctx context.Context, cluster *api.Cluster) string {
+	if cluster.GetRootCa().GetRootRotation() == nil {
 		return ""
 	}
-	insight, err := a.insight()
+	insight, err := c.insight()
 	if err != nil {
 		return "in progress"
 	}
@@ -159,18 +161,18 @@ func orNew[T any](p **T) *T {
 	return *p
 }
 
-func (a *app) clusterJoinToken() *cobra.Command {
+func newClusterJoinTokenCommand(a *app) *cobra.Command {
 	var quiet, rotate bool
 	c := &cobra.Command{
 		Use: "join-token worker|manager", Short: "Print the command that joins a node to the swarm",
 		Args: arguments(1, 1), ValidArgs: []string{"worker", "manager"},
 		Example: "  swarmctl cluster join-token worker\n  TOKEN=$(swarmctl cluster join-token -q worker)",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			cluster, err := a.clusters(control).find(c.Context(), clusterName)
+			cluster, err := clusterFinder(control).find(c.Context(), clusterName)
 			if err != nil {
 				return err
 			}
@@ -180,7 +182,7 @@ func (a *app) clusterJoinToken() *cobra.Command {
 			}
 			if rotate {
 				rotation := &api.KeyRotation{WorkerJoinToken: !manager, ManagerJoinToken: manager}
-				if cluster, err = a.updateCluster(c.Context(), control, cluster, cluster.Spec, rotation); err != nil {
+				if cluster, err = updateCluster(c.Context(), control, cluster, cluster.Spec, rotation); err != nil {
 					return err
 				}
 			}

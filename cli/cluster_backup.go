@@ -20,7 +20,7 @@ import (
 	"skep/vfs"
 )
 
-func (a *app) clusterBackup() *cobra.Command {
+func newClusterBackupCommand(a *app) *cobra.Command {
 	var keyFile, publicKey string
 	c := &cobra.Command{
 		Use: "backup FILE", Short: "Save an encrypted backup of the swarm", Args: arguments(1, 1),
@@ -50,12 +50,12 @@ one is printed on standard output. The backup cannot be restored without it.`,
 			return a.backupWithNewKey(ctx, name)
 		}
 		if name != "-" {
-			return createFile(name, func(w io.Writer) error { return a.downloadBackup(ctx, w, publicKey) })
+			return createFile(name, func(w io.Writer) error { return a.conn.downloadBackup(ctx, w, publicKey) })
 		}
 		if out, ok := a.Out.(*os.File); ok && term.IsTerminal(int(out.Fd())) {
 			return errors.New("cannot write a backup to a terminal: redirect the output, or give a file name")
 		}
-		return a.downloadBackup(ctx, a.Out, publicKey)
+		return a.conn.downloadBackup(ctx, a.Out, publicKey)
 	}
 	return c
 }
@@ -82,7 +82,7 @@ func (a *app) backupWithNewKey(ctx context.Context, name string) error {
 		return err
 	}
 	if err := createFile(name, func(w io.Writer) error {
-		if err := a.downloadBackup(ctx, w, key.Recipient().String()); err != nil {
+		if err := a.conn.downloadBackup(ctx, w, key.Recipient().String()); err != nil {
 			return err
 		}
 		// If the key cannot be printed, the backup is useless and must not be kept.
@@ -95,8 +95,8 @@ func (a *app) backupWithNewKey(ctx context.Context, name string) error {
 	return nil
 }
 
-func (a *app) downloadBackup(ctx context.Context, w io.Writer, publicKey string) error {
-	conn, err := a.dial()
+func (c *connection) downloadBackup(ctx context.Context, w io.Writer, publicKey string) error {
+	conn, err := c.dial()
 	if err != nil {
 		return err
 	}

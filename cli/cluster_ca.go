@@ -26,7 +26,7 @@ const rotationStall = 10 * time.Second
 // maxListedNodes limits the node names in a progress line.
 const maxListedNodes = 3
 
-func (a *app) clusterRotateCA() *cobra.Command {
+func newClusterRotateCACommand(a *app) *cobra.Command {
 	var certFile, keyFile string
 	var external []string
 	var cancel bool
@@ -59,11 +59,11 @@ change with the root: get the new ones with 'swarmctl cluster join-token'.`,
 		case certFile == "" && slices.ContainsFunc(external, func(v string) bool { return v != "" }):
 			return usageError(c, errors.New("--external-ca requires --ca-cert: an external CA cannot sign for a root that the swarm generates"))
 		}
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
-		cluster, err := a.clusters(control).find(c.Context(), clusterArg(args))
+		cluster, err := clusterFinder(control).find(c.Context(), clusterArg(args))
 		if err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ change with the root: get the new ones with 'swarmctl cluster join-token'.`,
 		default:
 			config.ForceRotate++
 		}
-		updated, err := a.updateCluster(c.Context(), control, cluster, spec, nil)
+		updated, err := updateCluster(c.Context(), control, cluster, spec, nil)
 		if err != nil {
 			return err
 		}
@@ -115,12 +115,12 @@ func (a *app) finishRotation(ctx context.Context, c *api.Cluster, flags waitFlag
 		fmt.Fprintln(a.Out, target)
 		return nil
 	}
-	insight, err := a.insight()
+	insight, err := a.conn.insight()
 	if err != nil {
 		return err
 	}
 	r := rotationTracker{target: target, since: time.Now()}
-	err = a.await(ctx, operation{
+	err = a.poller.await(ctx, operation{
 		name: "root certificate", what: "the root CA rotation", see: "swarmctl cluster health", flags: flags,
 		poll: func(ctx context.Context) (step, error) {
 			h, err := insight.ClusterHealth(ctx, &skep.ClusterHealthRequest{})

@@ -18,7 +18,7 @@ import (
 	"skep/internal/text/escape"
 )
 
-func (a *app) clusterHealth() *cobra.Command {
+func newClusterHealthCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "health", Short: "Check the health and fault tolerance of the managers", Args: arguments(0, 0),
 		Long: `Check the health and fault tolerance of the managers.
@@ -27,13 +27,13 @@ The exit status is 3 if a swarm of three or more managers cannot tolerate anothe
 failure or if a manager's disk is full, 7 if there is no leader, and 0 otherwise.`,
 		Example: "  swarmctl cluster health\n  swarmctl cluster health -o json",
 		RunE: func(c *cobra.Command, _ []string) error {
-			insight, err := a.insight()
+			insight, err := a.conn.insight()
 			if err != nil {
 				return err
 			}
 			health, err := insight.ClusterHealth(c.Context(), &skep.ClusterHealthRequest{})
 			if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded {
-				health = a.leaderless(c.Context(), err)
+				health = a.conn.leaderless(c.Context(), err)
 			}
 			if health == nil {
 				return err
@@ -54,8 +54,8 @@ failure or if a manager's disk is full, 7 if there is no leader, and 0 otherwise
 
 // leaderless builds a health report from the local node's status, for use when there is no leader.
 // It returns nil if the local node does not respond either.
-func (a *app) leaderless(ctx context.Context, reason error) *skep.ClusterHealthResponse {
-	local, err := a.local()
+func (c *connection) leaderless(ctx context.Context, reason error) *skep.ClusterHealthResponse {
+	local, err := c.local()
 	if err != nil {
 		return nil
 	}
@@ -63,34 +63,34 @@ func (a *app) leaderless(ctx context.Context, reason error) *skep.ClusterHealthR
 	if err != nil {
 		return nil
 	}
-	return describe.Leaderless(node, a.text(reason))
+	return describe.Leaderless(node, c.errorText(reason))
 }
 
-func (a *app) printHealth(now time.Time, h *skep.ClusterHealthResponse) error {
-	if a.format == "json" {
+func (c *console) printHealth(now time.Time, h *skep.ClusterHealthResponse) error {
+	if c.format == "json" {
 		data, err := marshalJSON(h)
 		if err == nil {
-			_, err = fmt.Fprintf(a.Out, "%s\n", data)
+			_, err = fmt.Fprintf(c.Out, "%s\n", data)
 		}
 		return err
 	}
-	fmt.Fprintln(a.Out, escape.Line(h.Verdict))
+	fmt.Fprintln(c.Out, escape.Line(h.Verdict))
 	if len(h.Managers) > 0 {
-		fmt.Fprintln(a.Out)
-		if err := rows(a, h.Managers, healthColumns(now)); err != nil {
+		fmt.Fprintln(c.Out)
+		if err := rows(c, h.Managers, healthColumns(now)); err != nil {
 			return err
 		}
 	}
 	if p := h.RootRotation; p != nil {
-		fmt.Fprintf(a.Out, "\nRoot CA rotation in progress: %s\n", escape.Line(rotationText(p, true)))
+		fmt.Fprintf(c.Out, "\nRoot CA rotation in progress: %s\n", escape.Line(rotationText(p, true)))
 	}
 	for _, p := range h.Problems {
-		fmt.Fprintf(a.Out, "\n%s: %s\n", severity(p.Severity), escape.Line(p.What))
+		fmt.Fprintf(c.Out, "\n%s: %s\n", severity(p.Severity), escape.Line(p.What))
 		if p.Why != "" {
-			fmt.Fprintf(a.Out, "  why:  %s\n", escape.Line(p.Why))
+			fmt.Fprintf(c.Out, "  why:  %s\n", escape.Line(p.Why))
 		}
 		if p.Next != "" {
-			fmt.Fprintf(a.Out, "  next: %s\n", escape.Line(p.Next))
+			fmt.Fprintf(c.Out, "  next: %s\n", escape.Line(p.Next))
 		}
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 	"skep/api/skep"
 )
 
-func (a *app) clusterLeave() *cobra.Command {
+func newClusterLeaveCommand(a *app) *cobra.Command {
 	var force bool
 	c := &cobra.Command{
 		Use: "leave", Short: "Leave the swarm", Args: arguments(0, 0),
@@ -30,7 +30,7 @@ the swarm is destroyed with its services, secrets and certificates.`,
 	}
 	c.Flags().BoolVarP(&force, "force", "f", false, "Leave without confirmation, even if this node is a manager")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		local, err := a.local()
+		local, err := a.conn.local()
 		if err != nil {
 			return err
 		}
@@ -50,7 +50,7 @@ the swarm is destroyed with its services, secrets and certificates.`,
 
 // confirmLeave asks the user to confirm that a manager should leave. It fails without a terminal.
 func (a *app) confirmLeave(ctx context.Context, node *skep.StatusResponse) (bool, error) {
-	leaveImpact, last := a.leaveImpact(ctx, node)
+	leaveImpact, last := a.conn.leaveImpact(ctx, node)
 	in, ok := a.In.(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) || !isTerminal(a.Err) {
 		next := fmt.Sprintf("Demote it first with 'swarmctl node demote %s', or use --force.", node.NodeId)
@@ -70,12 +70,12 @@ func (a *app) confirmLeave(ctx context.Context, node *skep.StatusResponse) (bool
 }
 
 // leaveImpact fetches the cluster's health and returns [describeLeave] for the local manager.
-func (a *app) leaveImpact(ctx context.Context, node *skep.StatusResponse) (text string, last bool) {
+func (c *connection) leaveImpact(ctx context.Context, node *skep.StatusResponse) (text string, last bool) {
 	const unknown = "the effect on the quorum is unknown because there is no leader."
 	if node.State == skep.StatusResponse_LOCKED {
 		return "it is locked, and leaving deletes its state.", true
 	}
-	insight, err := a.insight()
+	insight, err := c.insight()
 	if err != nil {
 		return unknown, false
 	}

@@ -21,7 +21,7 @@ import (
 // unlockVariable is the environment variable that may hold the unlock key.
 const unlockVariable = "SWARM_UNLOCK_KEY"
 
-func (a *app) clusterUnlockKey() *cobra.Command {
+func newClusterUnlockKeyCommand(a *app) *cobra.Command {
 	var quiet, rotate bool
 	c := &cobra.Command{
 		Use: "unlock-key [NAME]", Short: "Display or rotate the unlock key", Args: arguments(0, 1),
@@ -35,11 +35,11 @@ still needs the previous key.`,
 	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "Only display the key")
 	c.Flags().BoolVar(&rotate, "rotate", false, "Rotate the unlock key")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
-		cluster, err := a.clusters(control).find(c.Context(), clusterArg(args))
+		cluster, err := clusterFinder(control).find(c.Context(), clusterArg(args))
 		if err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ still needs the previous key.`,
 			return errors.New("there is no unlock key: autolock is disabled; enable it with 'swarmctl cluster update --autolock'")
 		}
 		if rotate {
-			_, err := a.updateCluster(c.Context(), control, cluster, proto.CloneOf(cluster.Spec), &api.KeyRotation{ManagerUnlockKey: true})
+			_, err := updateCluster(c.Context(), control, cluster, proto.CloneOf(cluster.Spec), &api.KeyRotation{ManagerUnlockKey: true})
 			if err != nil {
 				return err
 			}
@@ -58,7 +58,7 @@ still needs the previous key.`,
 }
 
 func (a *app) printUnlockKey(ctx context.Context, quiet bool) error {
-	conn, err := a.dial()
+	conn, err := a.conn.dial()
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (a *app) printUnlockKey(ctx context.Context, quiet bool) error {
 	return nil
 }
 
-func (a *app) clusterUnlock() *cobra.Command {
+func newClusterUnlockCommand(a *app) *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
 		Use: "unlock", Short: "Unlock the local manager",
@@ -101,7 +101,7 @@ get the key, run 'swarmctl cluster unlock-key' on a running manager.`,
 	waiting.registerDetach(c.Flags())
 	waiting.registerTimeout(c.Flags())
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		local, err := a.local()
+		local, err := a.conn.local()
 		if err != nil {
 			return err
 		}
@@ -120,7 +120,7 @@ get the key, run 'swarmctl cluster unlock-key' on a running manager.`,
 		if _, err := local.Unlock(c.Context(), &skep.UnlockRequest{UnlockKey: key}); err != nil || waiting.detach {
 			return err
 		}
-		return a.await(c.Context(), operation{
+		return a.poller.await(c.Context(), operation{
 			name: "manager", what: "the manager to start", see: "swarmctl cluster health", flags: waiting,
 			poll: func(ctx context.Context) (step, error) {
 				r, err := local.Status(ctx, &skep.StatusRequest{})
@@ -145,19 +145,19 @@ func startupStep(r *skep.StatusResponse) step {
 }
 
 // unlockKey returns the key from env if that is set, and otherwise reads it from standard input.
-func (a *app) unlockKey(env string) (string, error) {
+func (c *console) unlockKey(env string) (string, error) {
 	text := env
-	if in, ok := a.In.(*os.File); text == "" && ok && term.IsTerminal(int(in.Fd())) {
-		fmt.Fprint(a.Err, "Unlock key: ")
+	if in, ok := c.In.(*os.File); text == "" && ok && term.IsTerminal(int(in.Fd())) {
+		fmt.Fprint(c.Err, "Unlock key: ")
 		typed, err := term.ReadPassword(int(in.Fd()))
-		fmt.Fprintln(a.Err)
+		fmt.Fprintln(c.Err)
 		if err != nil {
 			return "", fmt.Errorf("read the unlock key: %w", err)
 		}
 		text = string(typed)
 	} else if text == "" {
 		const maxInput = 4 << 10
-		read, err := io.ReadAll(io.LimitReader(a.In, maxInput))
+		read, err := io.ReadAll(io.LimitReader(c.In, maxInput))
 		if err != nil {
 			return "", fmt.Errorf("read the unlock key from standard input: %w", err)
 		}

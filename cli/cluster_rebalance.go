@@ -13,7 +13,7 @@ import (
 	"skep/internal/text/escape"
 )
 
-func (a *app) clusterRebalance() *cobra.Command {
+func newClusterRebalanceCommand(a *app) *cobra.Command {
 	var flags moveFlags
 	var plan bool
 	request := &skep.RebalanceRequest{}
@@ -36,18 +36,18 @@ replacement. A move that is blocked is cancelled, and the command exits with 3.`
 		if plan == request.Apply {
 			return usageError(c, errors.New("specify either --plan to list the moves or --apply to make them"))
 		}
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
 		request.Deadline = flags.requestedDeadline(c)
-		if err := each(c.Context(), a, a.services(control), args, func(s *api.Service) error {
+		if err := each(c.Context(), a, serviceFinder(control), args, func(s *api.Service) error {
 			request.ServiceIds = append(request.ServiceIds, s.Id)
 			return nil
 		}); err != nil {
 			return err
 		}
-		maintenance, err := a.maintenance()
+		maintenance, err := a.conn.maintenance()
 		if err != nil {
 			return err
 		}
@@ -63,21 +63,21 @@ replacement. A move that is blocked is cancelled, and the command exits with 3.`
 	return c
 }
 
-func (a *app) printRebalance(r *skep.RebalanceResponse) error {
-	if a.format == "json" {
-		return inspect(a, r, nil)
+func (c *console) printRebalance(r *skep.RebalanceResponse) error {
+	if c.format == "json" {
+		return inspect(c, r, nil)
 	}
 	for _, skipped := range r.Skipped {
-		a.warn("skipped service " + skipped.Name + ": " + skipped.Reason)
+		c.warn("skipped service " + skipped.Name + ": " + skipped.Reason)
 	}
 	if r.Truncated {
-		a.warn(fmt.Sprintf("a plan holds at most %d moves; rebalance again after these", len(r.Moves)))
+		c.warn(fmt.Sprintf("a plan holds at most %d moves; rebalance again after these", len(r.Moves)))
 	}
 	if len(r.Moves) == 0 {
-		_, err := fmt.Fprintln(a.Out, "No tasks to move.")
+		_, err := fmt.Fprintln(c.Out, "No tasks to move.")
 		return err
 	}
-	return rows(a, r.Moves, []column[*skep.TaskMove]{
+	return rows(c, r.Moves, []column[*skep.TaskMove]{
 		{"TASK", (*skep.TaskMove).GetName},
 		{"FROM", (*skep.TaskMove).GetHostname},
 		{"TO", (*skep.TaskMove).GetTargetHostname},
@@ -102,7 +102,10 @@ func (a *app) awaitRebalance(ctx context.Context, maintenance skep.MaintenanceCl
 	if _, err := poll(ctx); err != nil {
 		return err
 	}
-	if err := a.await(ctx, operation{name: "rebalance", what: "the tasks to move", see: "swarmctl service ls", flags: flags.waitFor(moves), poll: poll}); err != nil {
+	if err := a.poller.await(ctx, operation{
+		name: "rebalance", what: "the tasks to move", see: "swarmctl service ls",
+		flags: flags.waitFor(moves), poll: poll,
+	}); err != nil {
 		return err
 	}
 	var failures []string

@@ -239,7 +239,7 @@ func TestUnlockReadsStdinAndWaits(t *testing.T) {
 
 func TestUnlockPrefersEnvironment(t *testing.T) {
 	t.Parallel()
-	a := &app{Streams: Streams{In: strings.NewReader(wrongKey)}}
+	a := &console{Streams: Streams{In: strings.NewReader(wrongKey)}}
 	if got, err := a.unlockKey(goodKey); err != nil || got != goodKey {
 		t.Errorf("got %q, %v, want the one of the environment", got, err)
 	}

@@ -16,7 +16,7 @@ import (
 	"skep/internal/text/flagname"
 )
 
-func (a *app) clusterUpdate() *cobra.Command {
+func newClusterUpdateCommand(a *app) *cobra.Command {
 	var f clusterFlags
 	c := &cobra.Command{
 		Use: "update [NAME] [flags]", Short: "Update the swarm's settings", Args: arguments(0, 1),
@@ -27,11 +27,11 @@ func (a *app) clusterUpdate() *cobra.Command {
 	}
 	f.register(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
-		cluster, err := a.clusters(control).find(c.Context(), clusterArg(args))
+		cluster, err := clusterFinder(control).find(c.Context(), clusterArg(args))
 		if err != nil {
 			return err
 		}
@@ -50,7 +50,7 @@ func (a *app) clusterUpdate() *cobra.Command {
 			return usageError(c, errors.New("no changes detected"))
 		}
 		was := cluster.GetSpec().GetEncryptionConfig().GetAutoLockManagers()
-		updated, err := a.updateCluster(c.Context(), control, cluster, spec, rotation)
+		updated, err := updateCluster(c.Context(), control, cluster, spec, rotation)
 		if err != nil {
 			return err
 		}
@@ -69,7 +69,7 @@ func (a *app) clusterUpdate() *cobra.Command {
 }
 
 // updateCluster writes spec. It fails if the cluster has changed since c was read.
-func (a *app) updateCluster(ctx context.Context, control api.ControlClient, c *api.Cluster, spec *api.ClusterSpec, rotation *api.KeyRotation) (*api.Cluster, error) {
+func updateCluster(ctx context.Context, control api.ControlClient, c *api.Cluster, spec *api.ClusterSpec, rotation *api.KeyRotation) (*api.Cluster, error) {
 	r, err := control.UpdateCluster(ctx, &api.UpdateClusterRequest{
 		ClusterId: c.Id, ClusterVersion: c.GetMeta().GetVersion(), Spec: spec, Rotation: rotation})
 	return r.GetCluster(), err

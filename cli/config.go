@@ -11,13 +11,13 @@ import (
 	"skep/model"
 )
 
-func (a *app) config() *cobra.Command {
+func newConfigCommand(a *app) *cobra.Command {
 	name := func(c *api.Config) string { return c.GetSpec().GetAnnotations().GetName() }
 	template := func(c *api.Config) string { return c.GetSpec().GetTemplating().GetName() }
 	return dataCommands[*api.Config]{
 		kind: "config", short: "Manage configs", argument: "CONFIG",
 		example: "  swarmctl config create site.conf ./site.conf\n  swarmctl config create node.conf ./node.conf.tmpl --template",
-		finder:  a.configs, name: name, labels: specLabels[*api.Config], maxSize: model.MaxConfigSize,
+		finder:  configFinder, name: name, labels: specLabels[*api.Config], maxSize: model.MaxConfigSize,
 		create: func(ctx context.Context, control api.ControlClient, c content) (*api.Config, error) {
 			r, err := control.CreateConfig(ctx, &api.CreateConfigRequest{Spec: &api.ConfigSpec{
 				Annotations: c.annotations, Data: c.data, Templating: c.templating}})
@@ -39,7 +39,7 @@ func (a *app) config() *cobra.Command {
 	}.command(a)
 }
 
-func (a *app) configs(control api.ControlClient) finder[*api.Config] {
+func configFinder(control api.ControlClient) finder[*api.Config] {
 	return finder[*api.Config]{
 		kind: "config",
 		name: func(c *api.Config) string { return c.GetSpec().GetAnnotations().GetName() },

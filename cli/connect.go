@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -22,16 +23,27 @@ const (
 	maxMessage = 1 << 30
 )
 
+// connection is the link to a node's control socket. It is opened on first use.
+type connection struct {
+	socket  string    // the value of --socket
+	notices io.Writer // is told when a request is retried
+
+	// These are set by dial.
+	path  string
+	grpc  grpc.ClientConnInterface
+	close func() error
+}
+
 // dial returns the connection to the node's socket, creating it on first use.
-func (a *app) dial() (grpc.ClientConnInterface, error) {
-	if a.conn != nil {
-		return a.conn, nil
+func (c *connection) dial() (grpc.ClientConnInterface, error) {
+	if c.grpc != nil {
+		return c.grpc, nil
 	}
-	path, err := findSocket(a.socket, os.Getenv("SWARM_SOCKET"), os.Stat)
+	path, err := findSocket(c.socket, os.Getenv("SWARM_SOCKET"), os.Stat)
 	if err != nil {
 		return nil, err
 	}
-	a.path = path
+	c.path = path
 	conn, err := grpc.NewClient("unix:"+path,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
@@ -39,41 +51,56 @@ func (a *app) dial() (grpc.ClientConnInterface, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", path, err)
 	}
-	a.conn = conn
-	a.close = func() { _ = conn.Close() } // the process is about to exit
-	return a.conn, nil
+	c.grpc = conn
+	c.close = conn.Close
+	return c.grpc, nil
 }
 
-func (a *app) control() (api.ControlClient, error) {
-	conn, err := a.dial()
+// release closes the connection if dial has opened it.
+func (c *connection) release() {
+	if c.close != nil {
+		_ = c.close() // the process is about to exit
+	}
+}
+
+func (c *connection) control() (api.ControlClient, error) {
+	conn, err := c.dial()
 	if err != nil {
 		return nil, err
 	}
-	return api.NewControlClient(retryingConn{conn, a.Err}), nil
+	return api.NewControlClient(retryingConn{conn, c.notices}), nil
 }
 
-func (a *app) rollout() (skep.RolloutClient, error) {
-	conn, err := a.dial()
+func (c *connection) rollout() (skep.RolloutClient, error) {
+	conn, err := c.dial()
 	if err != nil {
 		return nil, err
 	}
-	return skep.NewRolloutClient(retryingConn{conn, a.Err}), nil
+	return skep.NewRolloutClient(retryingConn{conn, c.notices}), nil
 }
 
-func (a *app) local() (skep.LocalClient, error) {
-	conn, err := a.dial()
+func (c *connection) local() (skep.LocalClient, error) {
+	conn, err := c.dial()
 	if err != nil {
 		return nil, err
 	}
 	return skep.NewLocalClient(conn), nil
 }
 
-func (a *app) insight() (skep.InsightClient, error) {
-	conn, err := a.dial()
+func (c *connection) insight() (skep.InsightClient, error) {
+	conn, err := c.dial()
 	if err != nil {
 		return nil, err
 	}
 	return skep.NewInsightClient(conn), nil
+}
+
+func (c *connection) maintenance() (skep.MaintenanceClient, error) {
+	conn, err := c.dial()
+	if err != nil {
+		return nil, err
+	}
+	return skep.NewMaintenanceClient(retryingConn{conn, c.notices}), nil
 }
 
 // findSocket returns the path of the control socket. A socket under the working directory is used

@@ -15,12 +15,12 @@ import (
 )
 
 // convergence returns the status of services by ID. Services that no longer exist are omitted.
-func (a *app) convergence(ctx context.Context, services ...*api.Service) (map[string]*skep.ServiceConvergence, error) {
-	conn, err := a.dial()
+func (c *connection) convergence(ctx context.Context, services ...*api.Service) (map[string]*skep.ServiceConvergence, error) {
+	conn, err := c.dial()
 	if err != nil {
 		return nil, err
 	}
-	conn = retryingConn{conn, a.Err}
+	conn = retryingConn{conn, c.notices}
 	ids := make([]string, len(services))
 	for i, s := range services {
 		ids[i] = s.Id

@@ -37,7 +37,7 @@ func (c *meteredConn) Invoke(ctx context.Context, method string, request, respon
 
 func (c *meteredConn) ctl(t *testing.T, line string) result {
 	var out, errs strings.Builder
-	a := &app{Streams: Streams{Out: &out, Err: &errs}, conn: c}
+	a := newApp(Streams{Out: &out, Err: &errs}, &connection{grpc: c})
 	code := a.run(t.Context(), strings.Fields(line))
 	return result{code, out.String(), errs.String()}
 }

@@ -74,7 +74,7 @@ func (d dataCommands[T]) createCommand(a *app) *cobra.Command {
 					return err
 				}
 			}
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -125,7 +125,7 @@ func (d dataCommands[T]) listCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List " + d.kind + "s", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -136,7 +136,7 @@ func (d dataCommands[T]) listCommand(a *app) *cobra.Command {
 			slices.SortStableFunc(items, func(x, y T) int { return d.created(y).AsTime().Compare(d.created(x).AsTime()) })
 			now := time.Now()
 			created := func(v T) string { return age(now, d.created(v)) }
-			return list(a, options, items, listing[T]{
+			return list(a.console, options, items, listing[T]{
 				filters: supported, labels: d.labels,
 				columns: append(d.columns, column[T]{"CREATED", created}),
 				extra:   []column[T]{{"CREATED AT", created}},
@@ -151,7 +151,7 @@ func (d dataCommands[T]) inspectCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "inspect " + d.argument, Short: "Display details of a " + d.kind, Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -159,7 +159,7 @@ func (d dataCommands[T]) inspectCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return inspect(a, found, func(s *summary) { d.summarize(s, found) })
+			return inspect(a.console, found, func(s *summary) { d.summarize(s, found) })
 		},
 	}
 }
@@ -168,7 +168,7 @@ func (d dataCommands[T]) removeCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "rm " + d.argument + "…", Aliases: []string{"remove"}, Short: "Remove one or more " + d.kind + "s", Args: arguments(1, -1),
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}

@@ -25,7 +25,7 @@ const (
 	reconnectDelay = time.Second
 )
 
-func (a *app) events() *cobra.Command {
+func newEventsCommand(a *app) *cobra.Command {
 	var (
 		filterArgs []string
 		since      string
@@ -76,7 +76,7 @@ func eventFilters() filters[*skep.Event] {
 // followEvents prints the matching events. Once the stream has started, it is resumed for as long
 // as the manager is unavailable.
 func (a *app) followEvents(ctx context.Context, request *skep.EventsRequest, matches func(*skep.Event) bool) error {
-	conn, err := a.dial()
+	conn, err := a.conn.dial()
 	if err != nil {
 		return err
 	}
@@ -109,13 +109,13 @@ func (a *app) followEvents(ctx context.Context, request *skep.EventsRequest, mat
 	}
 }
 
-func (a *app) printEvents(events []*skep.Event, matches func(*skep.Event) bool) error {
+func (c *console) printEvents(events []*skep.Event, matches func(*skep.Event) bool) error {
 	var out bytes.Buffer
 	for _, e := range events {
 		if e.GetType() != skep.Event_GAP && !matches(e) {
 			continue
 		}
-		if a.format == "json" {
+		if c.format == "json" {
 			data, err := marshalJSON(e)
 			if err != nil {
 				return err
@@ -124,18 +124,18 @@ func (a *app) printEvents(events []*skep.Event, matches func(*skep.Event) bool) 
 				return err
 			}
 		} else {
-			out.WriteString(escape.Line(a.eventText(e)))
+			out.WriteString(escape.Line(c.eventText(e)))
 		}
 		out.WriteByte('\n')
 	}
-	_, err := out.WriteTo(a.Out)
+	_, err := out.WriteTo(c.Out)
 	return err
 }
 
 // eventText formats an event: "TIME task web.1.ID on node-1: running -> failed (exit code 1)".
-func (a *app) eventText(e *skep.Event) string {
+func (c *console) eventText(e *skep.Event) string {
 	task, node := e.GetTaskName(), cmp.Or(e.GetNodeName(), e.GetNodeId())
-	if a.noResolve {
+	if c.noResolve {
 		task, node = e.GetTaskId(), e.GetNodeId()
 	}
 	subject, change := "node "+node, e.GetState()

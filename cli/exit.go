@@ -77,8 +77,8 @@ func ExitStatus(err error) int {
 	return ExitError
 }
 
-// text formats err for the user, without gRPC's "rpc error: code = ..." prefix.
-func (a *app) text(err error) string {
+// errorText formats err for the user, without gRPC's "rpc error: code = ..." prefix.
+func (c *connection) errorText(err error) string {
 	var grpcErr interface {
 		error
 		GRPCStatus() *status.Status
@@ -95,7 +95,7 @@ func (a *app) text(err error) string {
 			reason = plain
 		}
 		return fmt.Sprintf("%scannot connect to swarmd at %s: %s\nIs swarmd running? Specify another socket with --socket or SWARM_SOCKET.",
-			prefix, a.path, strings.TrimPrefix(reason, "transport: Error while dialing: "))
+			prefix, c.path, strings.TrimPrefix(reason, "transport: Error while dialing: "))
 	}
 	return escape.Line(prefix + s.Message())
 }

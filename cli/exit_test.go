@@ -10,7 +10,7 @@ import (
 
 func TestErrorTextOmitsGRPCPrefix(t *testing.T) {
 	t.Parallel()
-	a := &app{path: "swarmd.sock"}
+	conn := &connection{path: "swarmd.sock"}
 	notFound := status.Error(codes.NotFound, "secret x not found")
 	noConnection := status.Error(codes.Unavailable, `connection error: desc = "transport: Error while dialing: refused"`)
 	const hint = "cannot connect to swarmd at swarmd.sock: refused\nIs swarmd running? Specify another socket with --socket or SWARM_SOCKET."
@@ -24,7 +24,7 @@ func TestErrorTextOmitsGRPCPrefix(t *testing.T) {
 		{noConnection, hint},
 		{fmt.Errorf("--secret: %w", noConnection), "--secret: " + hint},
 	} {
-		if got := a.text(c.err); got != c.want {
+		if got := conn.errorText(c.err); got != c.want {
 			t.Errorf("text(%v) = %q, want %q", c.err, got, c.want)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 )
 
-func (a *app) taskExplain() *cobra.Command {
+func newTaskExplainCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "explain TASK", Short: "Explain why a task is not running", Args: arguments(1, 1),
 		Long: `Explain why a task is not running and how to fix it.
@@ -41,15 +41,15 @@ Fields of -o json (empty fields are omitted):
   attempts    Earlier tasks of the slot, newest first: task_id, node_id, ended_at, state, error`,
 		Example: "  swarmctl task explain web.3\n  swarmctl task explain web.3 -o json",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			insight, err := a.insight()
+			insight, err := a.conn.insight()
 			if err != nil {
 				return err
 			}
-			t, err := a.tasks(control).find(c.Context(), args[0])
+			t, err := taskFinder(control).find(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -57,12 +57,12 @@ Fields of -o json (empty fields are omitted):
 			if err != nil {
 				return err
 			}
-			return inspect(a, e, func(s *summary) { explainTask(s, e, time.Now()) })
+			return inspect(a.console, e, func(s *summary) { explainTask(s, e, time.Now()) })
 		},
 	}
 }
 
-func (a *app) serviceExplain() *cobra.Command {
+func newServiceExplainCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "explain SERVICE", Short: "Explain why a service has not converged", Args: arguments(1, 1),
 		Long: `Explain why a service has not converged.
@@ -79,15 +79,15 @@ Fields of -o json (empty fields are omitted):
   left_out     Nodes without a task of a global service: node_id, hostname, lacks`,
 		Example: "  swarmctl service explain web",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			insight, err := a.insight()
+			insight, err := a.conn.insight()
 			if err != nil {
 				return err
 			}
-			svc, err := a.services(control).find(c.Context(), args[0])
+			svc, err := serviceFinder(control).find(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -95,7 +95,7 @@ Fields of -o json (empty fields are omitted):
 			if err != nil {
 				return err
 			}
-			return inspect(a, e, func(s *summary) {
+			return inspect(a.console, e, func(s *summary) {
 				s.line("Service", e.Name)
 				if c := e.Convergence; c != nil {
 					s.line("State", strings.TrimSuffix(title(c.State)+": "+c.Reason, ": "))

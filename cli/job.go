@@ -19,11 +19,12 @@ import (
 	"skep/model"
 )
 
-func (a *app) job() *cobra.Command {
-	return commandGroup("job", "Manage jobs", a.jobRun(), a.jobList(), a.jobPs(), a.jobRemove())
+func newJobCommand(a *app) *cobra.Command {
+	return commandGroup("job", "Manage jobs",
+		newJobRunCommand(a), newJobListCommand(a), newJobPsCommand(a), newJobRemoveCommand(a))
 }
 
-func (a *app) jobRun() *cobra.Command {
+func newJobRunCommand(a *app) *cobra.Command {
 	var times uint64
 	var global bool
 	var waiting waitFlags
@@ -56,7 +57,7 @@ the existing job of that name runs again.
 		if len(before) != 1 {
 			return usageError(c, fmt.Errorf("expected one job, got %d arguments", len(before)))
 		}
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
@@ -77,7 +78,7 @@ the existing job of that name runs again.
 			}
 			spec.Mode = &api.ServiceSpec_GlobalJob{GlobalJob: &api.GlobalJob{}}
 		}
-		d := newDraft(spec, a, control)
+		d := newDraft(spec, a.console, control)
 		if err := flags.apply(c.Context(), d, after); err != nil {
 			return err
 		}
@@ -92,9 +93,9 @@ the existing job of that name runs again.
 	return c
 }
 
-// jobs finds services that are jobs.
-func (a *app) jobs(control api.ControlClient) finder[*api.Service] {
-	f := a.services(control)
+// jobFinder finds services that are jobs.
+func jobFinder(control api.ControlClient) finder[*api.Service] {
+	f := serviceFinder(control)
 	f.kind = "job"
 	get, list := f.get, f.list
 	f.get = func(ctx context.Context, id string) (*api.Service, error) {
@@ -113,7 +114,7 @@ func (a *app) jobs(control api.ControlClient) finder[*api.Service] {
 
 // runAgain starts a new iteration of an existing job.
 func (a *app) runAgain(ctx context.Context, control api.ControlClient, name string, waiting waitFlags) error {
-	s, err := a.services(control).find(ctx, name)
+	s, err := serviceFinder(control).find(ctx, name)
 	switch {
 	case status.Code(err) == codes.NotFound || ExitStatus(err) == ExitNotFound:
 		return fmt.Errorf("there is no job %s to run again; to create it, specify --image IMAGE for a container or --process CMD for a native process", name)
@@ -130,13 +131,13 @@ func (a *app) runAgain(ctx context.Context, control api.ControlClient, name stri
 	return a.wait(ctx, again, waiting)
 }
 
-func (a *app) jobList() *cobra.Command {
+func newJobListCommand(a *app) *cobra.Command {
 	var options listOptions
 	supported := serviceFilters()
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List jobs", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -146,12 +147,12 @@ func (a *app) jobList() *cobra.Command {
 			}
 			jobs := slices.DeleteFunc(r.Services, func(s *api.Service) bool { return !model.Job(s.GetSpec()) })
 			slices.SortStableFunc(jobs, func(x, y *api.Service) int { return strings.Compare(serviceName(x), serviceName(y)) })
-			statuses, err := a.convergence(c.Context(), jobs...)
+			statuses, err := a.conn.convergence(c.Context(), jobs...)
 			if err != nil {
 				return err
 			}
 			now := time.Now()
-			return list(a, options, jobs, listing[*api.Service]{filters: supported, labels: specLabels[*api.Service], columns: []column[*api.Service]{
+			return list(a.console, options, jobs, listing[*api.Service]{filters: supported, labels: specLabels[*api.Service], columns: []column[*api.Service]{
 				{"ID", (*api.Service).GetId},
 				{"NAME", serviceName},
 				{"COMPLETED", func(s *api.Service) string {
@@ -168,8 +169,8 @@ func (a *app) jobList() *cobra.Command {
 	return c
 }
 
-func (a *app) jobPs() *cobra.Command {
-	c := a.psCommand(a.jobs, lastAttempts)
+func newJobPsCommand(a *app) *cobra.Command {
+	c := newPsCommand(a, jobFinder, lastAttempts)
 	c.Use, c.Short = "ps JOB…", "List the tasks of one or more jobs"
 	return c
 }
@@ -186,8 +187,8 @@ func lastAttempts(tasks []*api.Task, all bool) []*api.Task {
 	return slices.DeleteFunc(tasks, func(t *api.Task) bool { return !all && last[describe.TaskName(t)] != t })
 }
 
-func (a *app) jobRemove() *cobra.Command {
-	c := a.serviceRemoveCommand(a.jobs)
+func newJobRemoveCommand(a *app) *cobra.Command {
+	c := newRemoveServicesCommand(a, jobFinder)
 	c.Use, c.Short = "rm JOB…", "Remove one or more jobs"
 	return c
 }

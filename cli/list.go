@@ -34,24 +34,24 @@ type listing[T any] struct {
 }
 
 // list filters items and prints them as IDs, JSON, a template or a table.
-func list[T object](a *app, o listOptions, items []T, l listing[T]) error {
+func list[T object](c *console, o listOptions, items []T, l listing[T]) error {
 	items, err := l.filters.apply(o.filters, items)
 	switch {
 	case err != nil:
 		return err
-	case o.format != "" && (o.quiet || a.format == "json"):
+	case o.format != "" && (o.quiet || c.format == "json"):
 		return errors.New("--format cannot be combined with --quiet or --output json")
 	case o.quiet:
 		for _, item := range items {
-			fmt.Fprintln(a.Out, item.GetId())
+			fmt.Fprintln(c.Out, item.GetId())
 		}
 		return nil
-	case a.format == "json":
-		return writeJSONArray(a.Out, items)
+	case c.format == "json":
+		return writeJSONArray(c.Out, items)
 	case o.format != "" && o.format != "table":
-		return l.printTemplate(a.Out, o.format, items)
+		return l.printTemplate(c.Out, o.format, items)
 	}
-	return rows(a, items, l.columns)
+	return rows(c, items, l.columns)
 }
 
 // annotated is an object whose spec has a name and labels.

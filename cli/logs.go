@@ -108,12 +108,12 @@ func parseSince(v string, now time.Time) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-func (a *app) serviceLogs() *cobra.Command {
-	return a.logsCommand(&cobra.Command{
+func newServiceLogsCommand(a *app) *cobra.Command {
+	return newLogsCommand(a, &cobra.Command{
 		Use: "logs SERVICE…", Short: "Fetch the logs of one or more services",
 		Example: "  swarmctl service logs --follow --tail 10 web\n  swarmctl service logs --since 5m --stderr web db",
 	}, func(ctx context.Context, control api.ControlClient, arg string, selector *api.LogSelector) error {
-		service, err := a.services(control).find(ctx, arg)
+		service, err := serviceFinder(control).find(ctx, arg)
 		if err != nil {
 			return err
 		}
@@ -122,12 +122,12 @@ func (a *app) serviceLogs() *cobra.Command {
 	})
 }
 
-func (a *app) taskLogs() *cobra.Command {
-	return a.logsCommand(&cobra.Command{
+func newTaskLogsCommand(a *app) *cobra.Command {
+	return newLogsCommand(a, &cobra.Command{
 		Use: "logs TASK…", Short: "Fetch the logs of one or more tasks",
 		Example: "  swarmctl task logs --follow hello.1\n  swarmctl task logs --tail 20 web.1 web.2",
 	}, func(ctx context.Context, control api.ControlClient, arg string, selector *api.LogSelector) error {
-		task, err := a.tasks(control).find(ctx, arg)
+		task, err := taskFinder(control).find(ctx, arg)
 		if err != nil {
 			return err
 		}
@@ -136,12 +136,12 @@ func (a *app) taskLogs() *cobra.Command {
 	})
 }
 
-// logsCommand makes c a logs command. It calls add to put each argument into the selector.
-func (a *app) logsCommand(c *cobra.Command, add func(context.Context, api.ControlClient, string, *api.LogSelector) error) *cobra.Command {
+// newLogsCommand makes c a logs command. It calls add to put each argument into the selector.
+func newLogsCommand(a *app, c *cobra.Command, add func(context.Context, api.ControlClient, string, *api.LogSelector) error) *cobra.Command {
 	var flags logFlags
 	c.Args = arguments(1, -1)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
@@ -164,11 +164,11 @@ func (a *app) logs(ctx context.Context, control api.ControlClient, selector *api
 	if err != nil {
 		return err
 	}
-	conn, err := a.dial()
+	conn, err := a.conn.dial()
 	if err != nil {
 		return err
 	}
-	p := &logPrinter{app: a, control: control, flags: flags, prefixes: make(map[string]prefix)}
+	p := &logPrinter{console: a.console, control: control, flags: flags, prefixes: make(map[string]prefix)}
 	err = p.copy(ctx, api.NewLogsClient(conn), &api.SubscribeLogsRequest{Selector: selector, Options: options})
 	err = cmp.Or(err, p.endLine())
 	// The protocol calls this a warning, but the output is incomplete.
@@ -183,7 +183,7 @@ func (a *app) logs(ctx context.Context, control api.ControlClient, selector *api
 
 // logPrinter prints lines of several tasks.
 type logPrinter struct {
-	*app
+	*console
 	control  api.ControlClient
 	flags    logFlags
 	prefixes map[string]prefix // by task

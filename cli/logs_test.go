@@ -153,7 +153,7 @@ func TestLogsFlushUnderContinuousOutput(t *testing.T) {
 				}
 				return nil
 			}})
-			p := &logPrinter{app: &app{Streams: Streams{Out: came}, noResolve: true}, prefixes: map[string]prefix{}}
+			p := &logPrinter{console: &console{Streams: Streams{Out: came}, noResolve: true}, prefixes: map[string]prefix{}}
 			began := time.Now()
 			request := &api.SubscribeLogsRequest{Options: &api.LogSubscriptionOptions{Follow: follow}}
 			if err := p.copy(t.Context(), api.NewLogsClient(conn), request); err != nil || len(*came) != 100 {
@@ -210,7 +210,7 @@ func TestLogsFollowFailsWithoutLeader(t *testing.T) {
 
 func TestLogPrefixColour(t *testing.T) {
 	t.Parallel()
-	p := &logPrinter{app: &app{noResolve: true}, prefixes: make(map[string]prefix)}
+	p := &logPrinter{console: &console{noResolve: true}, prefixes: make(map[string]prefix)}
 	for _, c := range []struct {
 		task     string
 		coloured bool

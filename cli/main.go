@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
-	"google.golang.org/grpc"
 
 	"skep/internal/sys/version"
 )
@@ -20,27 +19,28 @@ type Streams struct {
 	Out, Err io.Writer
 }
 
-// app is one run of swarmctl: its streams, global flags and connection.
+// app is one run of swarmctl. Commands are built from it, and share its parts.
 type app struct {
-	Streams
-	socket    string
-	format    string
-	noResolve bool
-	conn      grpc.ClientConnInterface
-	close     func()
-	path      string // of the socket that conn is for
+	*console
+	conn   *connection
+	poller poller
+}
+
+func newApp(streams Streams, conn *connection) *app {
+	conn.notices = streams.Err
+	return &app{console: &console{Streams: streams}, conn: conn, poller: poller{conn: conn, progress: streams.Err}}
 }
 
 // Main runs swarmctl with args, which exclude the program name, and returns the exit status.
 // Cancelling ctx interrupts the command.
 func Main(ctx context.Context, args []string, streams Streams) int {
-	a := &app{Streams: streams, close: func() {}}
-	defer func() { a.close() }()
-	return a.run(ctx, args)
+	conn := &connection{}
+	defer conn.release()
+	return newApp(streams, conn).run(ctx, args)
 }
 
 func (a *app) run(ctx context.Context, args []string) int {
-	root := a.root()
+	root := newRootCommand(a)
 	root.SetArgs(args)
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
@@ -53,12 +53,14 @@ func (a *app) run(ctx context.Context, args []string) int {
 		}
 	}
 	if err != nil && err.Error() != "" { // an empty error only sets the exit status
-		fmt.Fprintln(a.Err, "Error:", a.text(err))
+		a.printError(err)
 	}
 	return ExitStatus(err)
 }
 
-func (a *app) root() *cobra.Command {
+func (a *app) printError(err error) { fmt.Fprintln(a.Err, "Error:", a.conn.errorText(err)) }
+
+func newRootCommand(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "swarmctl",
 		Short: "Control a swarm",
@@ -85,15 +87,17 @@ directory (if you own it), and /var/run/swarmd.sock.
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	flags := root.PersistentFlags()
-	flags.StringVarP(&a.socket, "socket", "s", "", "Path of the node's control `SOCKET` (env SWARM_SOCKET)")
+	flags.StringVarP(&a.conn.socket, "socket", "s", "", "Path of the node's control `SOCKET` (env SWARM_SOCKET)")
 	flags.StringVarP(&a.format, "output", "o", "table", "Output `FORMAT`: table or json")
 	flags.BoolVarP(&a.noResolve, "no-resolve", "n", false, "Do not map IDs to names")
-	root.AddCommand(a.service(), a.stack(), a.job(), a.task(), a.node(), a.cluster(), a.network(), a.secret(), a.config(), a.volume(), a.takeover(), a.events(),
+	root.AddCommand(newServiceCommand(a), newStackCommand(a), newJobCommand(a), newTaskCommand(a), newNodeCommand(a),
+		newClusterCommand(a), newNetworkCommand(a), newSecretCommand(a), newConfigCommand(a), newVolumeCommand(a),
+		newTakeoverCommand(a), newEventsCommand(a),
 		&cobra.Command{
 			Use: "version", Short: "Print the version", Args: arguments(0, 0),
 			Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version.String()) },
 		})
-	root.AddCommand(a.ui())
+	root.AddCommand(newUICommand(a))
 	addUsageHints(root)
 	return root
 }

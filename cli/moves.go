@@ -12,14 +12,6 @@ import (
 	"skep/api/skep"
 )
 
-func (a *app) maintenance() (skep.MaintenanceClient, error) {
-	conn, err := a.dial()
-	if err != nil {
-		return nil, err
-	}
-	return skep.NewMaintenanceClient(retryingConn{conn, a.Err}), nil
-}
-
 // moveFlags are the flags that drain and rebalance share.
 type moveFlags struct {
 	waitFlags

@@ -14,12 +14,13 @@ import (
 	"skep/model"
 )
 
-func (a *app) network() *cobra.Command {
+func newNetworkCommand(a *app) *cobra.Command {
 	return commandGroup("network", "Manage networks",
-		a.networkCreate(), a.networkList(), a.networkInspect(), a.networkIPAM(), a.networkRemove())
+		newNetworkCreateCommand(a), newNetworkListCommand(a), newNetworkInspectCommand(a), newNetworkIPAMCommand(a),
+		newNetworkRemoveCommand(a))
 }
 
-func (a *app) networks(control api.ControlClient) finder[*api.Network] {
+func networkFinder(control api.ControlClient) finder[*api.Network] {
 	return finder[*api.Network]{
 		kind: "network",
 		name: networkName,
@@ -57,7 +58,7 @@ func (f subnetFlags) configs() ([]*api.IPAMConfig, error) {
 	return configs, nil
 }
 
-func (a *app) networkCreate() *cobra.Command {
+func newNetworkCreateCommand(a *app) *cobra.Command {
 	var name, driver, ipamDriver, from string
 	var subnets subnetFlags
 	spec := &api.NetworkSpec{}
@@ -84,7 +85,7 @@ containers can attach to it; native processes use their node's network.`,
 			if spec.Ipam.Configs, err = subnets.configs(); err != nil {
 				return err
 			}
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -115,7 +116,7 @@ containers can attach to it; native processes use their node's network.`,
 	return c
 }
 
-func (a *app) networkList() *cobra.Command {
+func newNetworkListCommand(a *app) *cobra.Command {
 	var options listOptions
 	supported := commonFilters(networkName, specLabels, filters[*api.Network]{
 		"name":   byText(networkName, strings.Contains),
@@ -124,16 +125,16 @@ func (a *app) networkList() *cobra.Command {
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List networks", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			networks, err := a.networks(control).list(c.Context(), query{})
+			networks, err := networkFinder(control).list(c.Context(), query{})
 			if err != nil {
 				return err
 			}
 			slices.SortFunc(networks, func(x, y *api.Network) int { return strings.Compare(networkName(x), networkName(y)) })
-			return list(a, options, networks, listing[*api.Network]{filters: supported, labels: specLabels[*api.Network], columns: []column[*api.Network]{
+			return list(a.console, options, networks, listing[*api.Network]{filters: supported, labels: specLabels[*api.Network], columns: []column[*api.Network]{
 				{"ID", (*api.Network).GetId},
 				{"NAME", networkName},
 				{"DRIVER", func(n *api.Network) string { return n.GetDriverState().GetName() }},
@@ -153,19 +154,19 @@ func subnetsOf(n *api.Network) []string {
 	return subnets
 }
 
-func (a *app) networkInspect() *cobra.Command {
+func newNetworkInspectCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "inspect NETWORK", Short: "Display details of a network", Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			n, err := a.networks(control).find(c.Context(), args[0])
+			n, err := networkFinder(control).find(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			return inspect(a, n, func(s *summary) {
+			return inspect(a.console, n, func(s *summary) {
 				s.line("ID", n.GetId())
 				s.line("Name", networkName(n))
 				s.line("Driver", n.GetDriverState().GetName())
@@ -189,11 +190,11 @@ func (a *app) networkInspect() *cobra.Command {
 	}
 }
 
-func (a *app) networkIPAM() *cobra.Command {
+func newNetworkIPAMCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "ipam", Short: "Display subnet and address usage", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			insight, err := a.insight()
+			insight, err := a.conn.insight()
 			if err != nil {
 				return err
 			}
@@ -202,7 +203,7 @@ func (a *app) networkIPAM() *cobra.Command {
 				return err
 			}
 			if a.format == "json" {
-				return inspect(a, r, nil)
+				return inspect(a.console, r, nil)
 			}
 			number := func(of func(*skep.NetworkAddresses) uint64) func(*skep.NetworkAddresses) string {
 				return func(n *skep.NetworkAddresses) string { return fmt.Sprint(of(n)) }
@@ -211,7 +212,7 @@ func (a *app) networkIPAM() *cobra.Command {
 				fmt.Fprintf(a.Out, "Pool %s: %d of %d subnets /%d in use\n", p.GetPrefix(), p.GetUsed(), p.GetSubnets(), p.GetSubnetBits())
 			}
 			fmt.Fprintln(a.Out)
-			return rows(a, r.GetNetworks(), []column[*skep.NetworkAddresses]{
+			return rows(a.console, r.GetNetworks(), []column[*skep.NetworkAddresses]{
 				{"NETWORK", (*skep.NetworkAddresses).GetName},
 				{"SUBNET", func(n *skep.NetworkAddresses) string { return strings.Join(n.GetSubnets(), ", ") }},
 				{"USED", func(n *skep.NetworkAddresses) string {
@@ -226,15 +227,15 @@ func (a *app) networkIPAM() *cobra.Command {
 	}
 }
 
-func (a *app) networkRemove() *cobra.Command {
+func newNetworkRemoveCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "rm NETWORK…", Aliases: []string{"remove"}, Short: "Remove one or more networks", Args: arguments(1, -1),
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			return each(c.Context(), a, a.networks(control), args, func(n *api.Network) error {
+			return each(c.Context(), a, networkFinder(control), args, func(n *api.Network) error {
 				if _, err := control.RemoveNetwork(c.Context(), &api.RemoveNetworkRequest{NetworkId: n.GetId()}); err != nil {
 					return err
 				}

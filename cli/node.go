@@ -16,17 +16,17 @@ import (
 	"skep/internal/text/escape"
 )
 
-func (a *app) node() *cobra.Command {
+func newNodeCommand(a *app) *cobra.Command {
 	return commandGroup("node", "Manage nodes",
-		a.nodeList(), a.nodeInspect(), a.nodeUpdate(), a.nodeRemove(),
-		a.nodeAvailability("activate", "Allow new tasks on one or more nodes", "active", api.NodeSpec_ACTIVE),
-		a.nodeAvailability("pause", "Stop scheduling new tasks on one or more nodes", "paused", api.NodeSpec_PAUSE),
-		a.nodePromote(), a.nodeDemote(),
-		a.nodeDrain(), a.nodePrune(),
+		newNodeListCommand(a), newNodeInspectCommand(a), newNodeUpdateCommand(a), newNodeRemoveCommand(a),
+		newNodeAvailabilityCommand(a, "activate", "Allow new tasks on one or more nodes", "active", api.NodeSpec_ACTIVE),
+		newNodeAvailabilityCommand(a, "pause", "Stop scheduling new tasks on one or more nodes", "paused", api.NodeSpec_PAUSE),
+		newNodePromoteCommand(a), newNodeDemoteCommand(a),
+		newNodeDrainCommand(a), newNodePruneCommand(a),
 	)
 }
 
-func (a *app) nodes(control api.ControlClient) finder[*api.Node] {
+func nodeFinder(control api.ControlClient) finder[*api.Node] {
 	return finder[*api.Node]{
 		kind: "node",
 		name: nodeName,
@@ -62,14 +62,14 @@ func nodeNames(ctx context.Context, control api.ControlClient) (map[string]strin
 	return names, nil
 }
 
-func (a *app) nodeList() *cobra.Command {
+func newNodeListCommand(a *app) *cobra.Command {
 	var options listOptions
 	supported := nodeFilters()
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List nodes", Args: arguments(0, 0),
 		Example: "  swarmctl node ls\n  swarmctl node ls -q",
 		RunE: func(c *cobra.Command, _ []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -78,7 +78,7 @@ func (a *app) nodeList() *cobra.Command {
 				return err
 			}
 			slices.SortStableFunc(r.Nodes, func(x, y *api.Node) int { return strings.Compare(nodeName(x), nodeName(y)) })
-			return list(a, options, r.Nodes, listing[*api.Node]{filters: supported, labels: specLabels[*api.Node], columns: []column[*api.Node]{
+			return list(a.console, options, r.Nodes, listing[*api.Node]{filters: supported, labels: specLabels[*api.Node], columns: []column[*api.Node]{
 				{"ID", (*api.Node).GetId},
 				{"HOSTNAME", rawNodeName},
 				{"STATUS", func(n *api.Node) string { return title(n.GetStatus().GetState()) }},
@@ -116,21 +116,21 @@ func managerStatus(n *api.Node) string {
 	return title(m.Reachability)
 }
 
-func (a *app) nodeInspect() *cobra.Command {
+func newNodeInspectCommand(a *app) *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use: "inspect NODE", Short: "Display details of a node and its tasks", Args: arguments(1, 1),
 		Example: "  swarmctl node inspect host-1\n  swarmctl node inspect host-1 --all",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			n, err := a.nodes(control).find(c.Context(), args[0])
+			n, err := nodeFinder(control).find(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			if err := inspect(a, n, func(s *summary) { summarizeNode(s, n) }); err != nil || a.format == "json" {
+			if err := inspect(a.console, n, func(s *summary) { summarizeNode(s, n) }); err != nil || a.format == "json" {
 				return err
 			}
 			r, err := control.ListTasks(c.Context(), &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{NodeIds: []string{n.Id}}})
@@ -213,16 +213,16 @@ func retryOnConflict[T interface{ GetMeta() *api.Meta }](object T, write func(T)
 	}
 }
 
-func (a *app) nodeAvailability(verb, short, already string, want api.NodeSpec_Availability) *cobra.Command {
+func newNodeAvailabilityCommand(a *app, verb, short, already string, want api.NodeSpec_Availability) *cobra.Command {
 	return &cobra.Command{
 		Use: verb + " NODE…", Short: short, Args: arguments(1, -1),
 		Example: "  swarmctl node " + verb + " host-1 host-2",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			return each(c.Context(), a, a.nodes(control), args, func(n *api.Node) error {
+			return each(c.Context(), a, nodeFinder(control), args, func(n *api.Node) error {
 				if n.GetSpec().GetAvailability() == want {
 					return fmt.Errorf("node %s is already %s", nodeName(n), already)
 				}
@@ -232,7 +232,7 @@ func (a *app) nodeAvailability(verb, short, already string, want api.NodeSpec_Av
 	}
 }
 
-func (a *app) nodeUpdate() *cobra.Command {
+func newNodeUpdateCommand(a *app) *cobra.Command {
 	var replace, add *map[string]string
 	var remove []string
 	var availability, role string
@@ -240,11 +240,11 @@ func (a *app) nodeUpdate() *cobra.Command {
 		Use: "update NODE", Short: "Update a node", Args: arguments(1, 1),
 		Example: "  swarmctl node update host-1 --label-add zone=a --label-rm old",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			n, err := a.nodes(control).find(c.Context(), args[0])
+			n, err := nodeFinder(control).find(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -300,7 +300,7 @@ func editLabels(labels *map[string]string, add map[string]string, remove []strin
 	}
 }
 
-func (a *app) nodeRemove() *cobra.Command {
+func newNodeRemoveCommand(a *app) *cobra.Command {
 	var force bool
 	c := &cobra.Command{
 		Use: "rm NODE…", Aliases: []string{"remove"}, Short: "Remove one or more nodes from the swarm", Args: arguments(1, -1),
@@ -310,11 +310,11 @@ Demote a manager first with 'swarmctl node demote', even if it is down. A worker
 that has left is marked down after three missed heartbeats, 15 seconds by default.`,
 		Example: "  swarmctl node rm host-1\n  swarmctl node demote host-2 && swarmctl node rm host-2",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			return each(c.Context(), a, a.nodes(control), args, func(n *api.Node) error {
+			return each(c.Context(), a, nodeFinder(control), args, func(n *api.Node) error {
 				_, err := control.RemoveNode(c.Context(), &api.RemoveNodeRequest{NodeId: n.Id, Force: force})
 				if err == nil {
 					fmt.Fprintln(a.Out, n.Id)

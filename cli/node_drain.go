@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 )
 
-func (a *app) nodeDrain() *cobra.Command {
+func newNodeDrainCommand(a *app) *cobra.Command {
 	var flags moveFlags
 	var wait, force bool
 	c := &cobra.Command{
@@ -32,16 +32,16 @@ With --wait, --force or --deadline, the node may be draining already.`,
 		if c.Flags().Changed("timeout") && !wait {
 			return usageError(c, errors.New("--timeout limits the wait, so it needs --wait; to limit the drain, use --deadline"))
 		}
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
-		maintenance, err := a.maintenance()
+		maintenance, err := a.conn.maintenance()
 		if err != nil {
 			return err
 		}
 		var nodes []*api.Node
-		failed := each(c.Context(), a, a.nodes(control), args, func(n *api.Node) (err error) {
+		failed := each(c.Context(), a, nodeFinder(control), args, func(n *api.Node) (err error) {
 			switch deadline := flags.requestedDeadline(c); {
 			case force, deadline != nil:
 				_, err = maintenance.Drain(c.Context(), &skep.DrainRequest{NodeId: n.Id, Force: force, Deadline: deadline})
@@ -87,7 +87,10 @@ func (a *app) awaitDrain(ctx context.Context, maintenance skep.MaintenanceClient
 		return err
 	}
 	name := nodeName(n)
-	err := a.await(ctx, operation{name: name, what: "node " + name + " to drain", see: "swarmctl node drain --wait " + name, flags: flags.waitFor(moves), poll: poll})
+	err := a.poller.await(ctx, operation{
+		name: name, what: "node " + name + " to drain", see: "swarmctl node drain --wait " + name,
+		flags: flags.waitFor(moves), poll: poll,
+	})
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 )
 
-func (a *app) nodePrune() *cobra.Command {
+func newNodePruneCommand(a *app) *cobra.Command {
 	var downFor time.Duration
 	var dryRun bool
 	c := &cobra.Command{
@@ -24,7 +24,7 @@ its labels, restarts its count. Managers are never removed; demote them first.`,
 			if !c.Flags().Changed("down-for") {
 				return usageError(c, errors.New("--down-for is required: specify how long a node must have been down, such as 72h"))
 			}
-			maintenance, err := a.maintenance()
+			maintenance, err := a.conn.maintenance()
 			if err != nil {
 				return err
 			}
@@ -33,12 +33,12 @@ its labels, restarts its count. Managers are never removed; demote them first.`,
 				return err
 			}
 			if a.format == "json" {
-				return inspect(a, r, nil)
+				return inspect(a.console, r, nil)
 			}
 			for _, skipped := range r.Skipped {
 				a.warn("skipped node " + skipped.Name + ": " + skipped.Reason)
 			}
-			return rows(a, r.Nodes, []column[*skep.PrunedNode]{
+			return rows(a.console, r.Nodes, []column[*skep.PrunedNode]{
 				{"ID", (*skep.PrunedNode).GetId},
 				{"HOSTNAME", (*skep.PrunedNode).GetHostname},
 				{"DOWN SINCE", func(n *skep.PrunedNode) string { return age(time.Now(), n.DownSince) }},

@@ -12,7 +12,7 @@ import (
 	"skep/api/skep"
 )
 
-func (a *app) nodePromote() *cobra.Command {
+func newNodePromoteCommand(a *app) *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
 		Use: "promote NODE…", Short: "Promote one or more nodes to manager", Args: arguments(1, -1),
@@ -25,13 +25,13 @@ tolerate one failure and five tolerate two; an even number adds no tolerance.`,
 	waiting.registerDetach(c.Flags())
 	waiting.registerTimeout(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
 		// Request all promotions before waiting, so that the nodes catch up in parallel.
 		var requested []*api.Node
-		err = each(c.Context(), a, a.nodes(control), args, func(n *api.Node) error {
+		err = each(c.Context(), a, nodeFinder(control), args, func(n *api.Node) error {
 			if err := setRole(c.Context(), control, n, api.NodeRole_MANAGER); err != nil {
 				return err
 			}
@@ -39,10 +39,10 @@ tolerate one failure and five tolerate two; an even number adds no tolerance.`,
 			return nil
 		})
 		for _, n := range requested {
-			if failed := a.awaitRole(c.Context(), control, n, waiting, "to become a voting manager", a.promotionStep); failed != nil && err == nil {
+			if failed := a.awaitRole(c.Context(), control, n, waiting, "to become a voting manager", a.conn.promotionStep); failed != nil && err == nil {
 				err = failed
 			} else if failed != nil {
-				fmt.Fprintln(a.Err, "Error:", a.text(failed))
+				a.printError(failed)
 			}
 		}
 		return err
@@ -50,7 +50,7 @@ tolerate one failure and five tolerate two; an even number adds no tolerance.`,
 	return c
 }
 
-func (a *app) nodeDemote() *cobra.Command {
+func newNodeDemoteCommand(a *app) *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
 		Use: "demote NODE…", Short: "Demote one or more managers to worker", Args: arguments(1, -1),
@@ -63,15 +63,15 @@ preserve the quorum.`,
 	waiting.registerDetach(c.Flags())
 	waiting.registerTimeout(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
-		return each(c.Context(), a, a.nodes(control), args, func(n *api.Node) error {
+		return each(c.Context(), a, nodeFinder(control), args, func(n *api.Node) error {
 			if err := setRole(c.Context(), control, n, api.NodeRole_WORKER); err != nil {
 				return err
 			}
-			return a.awaitRole(c.Context(), control, n, waiting, "to become a worker", a.demotionStep)
+			return a.awaitRole(c.Context(), control, n, waiting, "to become a worker", a.conn.demotionStep)
 		})
 	}
 	return c
@@ -102,7 +102,7 @@ func (a *app) awaitRole(ctx context.Context, control api.ControlClient, n *api.N
 		return nil
 	}
 	name := nodeName(n)
-	return a.await(ctx, operation{
+	return a.poller.await(ctx, operation{
 		name: name, what: "node " + name + " " + what, see: "swarmctl node inspect " + name, flags: flags,
 		poll: func(ctx context.Context) (step, error) { return poll(ctx, control, n) },
 	})
@@ -118,7 +118,7 @@ func currentNode(ctx context.Context, control api.ControlClient, n *api.Node) (*
 }
 
 // promotionStep returns the progress of n's promotion.
-func (a *app) promotionStep(ctx context.Context, control api.ControlClient, n *api.Node) (step, error) {
+func (c *connection) promotionStep(ctx context.Context, control api.ControlClient, n *api.Node) (step, error) {
 	n, err := currentNode(ctx, control, n)
 	if err != nil {
 		return step{}, err
@@ -135,7 +135,7 @@ func (a *app) promotionStep(ctx context.Context, control api.ControlClient, n *a
 	case m.Reachability != api.RaftMemberStatus_REACHABLE && !m.Leader:
 		return step{text: "joined, but the leader cannot reach it at " + m.Addr}, nil
 	}
-	insight, err := a.insight()
+	insight, err := c.insight()
 	if err != nil {
 		return step{}, err
 	}
@@ -158,11 +158,11 @@ func (a *app) promotionStep(ctx context.Context, control api.ControlClient, n *a
 }
 
 // demotionStep returns the progress of n's demotion.
-func (a *app) demotionStep(ctx context.Context, control api.ControlClient, n *api.Node) (step, error) {
+func (c *connection) demotionStep(ctx context.Context, control api.ControlClient, n *api.Node) (step, error) {
 	now, err := currentNode(ctx, control, n)
 	if status.Code(err) == codes.FailedPrecondition {
 		// The demoted node may be the local one, which no longer serves the control API.
-		if local, localErr := a.local(); localErr == nil {
+		if local, localErr := c.local(); localErr == nil {
 			if r, localErr := local.Status(ctx, &skep.StatusRequest{}); localErr == nil && r.NodeId == n.Id && !r.Manager {
 				return step{text: "is a worker", reached: true}, nil
 			}

@@ -17,6 +17,13 @@ import (
 	"skep/internal/text/escape"
 )
 
+// console is the user's side of a command: its streams and the flags that shape the output.
+type console struct {
+	Streams
+	format    string // "table" or "json"
+	noResolve bool   // print IDs instead of names
+}
+
 // object is a swarm object with an ID.
 type object interface {
 	proto.Message
@@ -30,18 +37,18 @@ type column[T any] struct {
 }
 
 // rows prints items as a table.
-func rows[T any](a *app, items []T, columns []column[T]) error {
-	out := &trimmer{w: a.Out}
+func rows[T any](c *console, items []T, columns []column[T]) error {
+	out := &trimmer{w: c.Out}
 	w := table(out)
 	titles := make([]string, len(columns))
-	for i, c := range columns {
-		titles[i] = c.title
+	for i, column := range columns {
+		titles[i] = column.title
 	}
 	fmt.Fprintln(w, strings.Join(titles, "\t"))
 	for _, item := range items {
 		cells := make([]string, len(columns))
-		for i, c := range columns {
-			cells[i] = escape.Line(c.value(item))
+		for i, column := range columns {
+			cells[i] = escape.Line(column.value(item))
 		}
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
@@ -49,16 +56,16 @@ func rows[T any](a *app, items []T, columns []column[T]) error {
 }
 
 // inspect prints one object as JSON, or as lines of "name: value".
-func inspect(a *app, m proto.Message, lines func(*summary)) error {
-	if a.format == "json" {
+func inspect(c *console, m proto.Message, lines func(*summary)) error {
+	if c.format == "json" {
 		data, err := marshalJSON(m)
 		if err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.Out, "%s\n", data)
+		_, err = fmt.Fprintf(c.Out, "%s\n", data)
 		return err
 	}
-	s := &summary{w: table(a.Out)}
+	s := &summary{w: table(c.Out)}
 	lines(s)
 	return s.w.Flush()
 }
@@ -176,8 +183,8 @@ func title(enum fmt.Stringer) string {
 	return s[:1] + strings.ToLower(s[1:])
 }
 
-func (a *app) warn(warnings ...string) {
+func (c *console) warn(warnings ...string) {
 	for _, w := range warnings {
-		fmt.Fprintln(a.Err, "Warning:", escape.Line(w))
+		fmt.Fprintln(c.Err, "Warning:", escape.Line(w))
 	}
 }

@@ -13,7 +13,7 @@ import (
 func TestTableWithEmptyCells(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	a := &app{Streams: Streams{Out: &out}, format: "table"}
+	a := &console{Streams: Streams{Out: &out}, format: "table"}
 	columns := []column[*api.Config]{
 		{"ID", (*api.Config).GetId},
 		{"NAME", func(c *api.Config) string { return c.GetSpec().GetAnnotations().GetName() }},
@@ -50,7 +50,7 @@ func TestListQuietAndJSON(t *testing.T) {
 		{"json", false, nil, "[]\n"},
 	} {
 		var out strings.Builder
-		a := &app{Streams: Streams{Out: &out}, format: c.format}
+		a := &console{Streams: Streams{Out: &out}, format: c.format}
 		if err := list(a, listOptions{quiet: c.quiet}, c.items, listing[*api.Config]{}); err != nil {
 			t.Fatal(err)
 		}

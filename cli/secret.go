@@ -11,14 +11,14 @@ import (
 	"skep/model"
 )
 
-func (a *app) secret() *cobra.Command {
+func newSecretCommand(a *app) *cobra.Command {
 	name := func(s *api.Secret) string { return s.GetSpec().GetAnnotations().GetName() }
 	driver := func(s *api.Secret) string { return s.GetSpec().GetDriver().GetName() }
 	template := func(s *api.Secret) string { return s.GetSpec().GetTemplating().GetName() }
 	return dataCommands[*api.Secret]{
 		kind: "secret", short: "Manage secrets", argument: "SECRET", hasDriver: true,
 		example: "  swarmctl secret create site.key ./site.key\n  printf hunter2 | swarmctl secret create password -",
-		finder:  a.secrets, name: name, labels: specLabels[*api.Secret], maxSize: model.MaxSecretSize,
+		finder:  secretFinder, name: name, labels: specLabels[*api.Secret], maxSize: model.MaxSecretSize,
 		create: func(ctx context.Context, control api.ControlClient, c content) (*api.Secret, error) {
 			spec := &api.SecretSpec{Annotations: c.annotations, Data: c.data, Driver: c.driver, Templating: c.templating}
 			r, err := control.CreateSecret(ctx, &api.CreateSecretRequest{Spec: spec})
@@ -43,7 +43,7 @@ func (a *app) secret() *cobra.Command {
 	}.command(a)
 }
 
-func (a *app) secrets(control api.ControlClient) finder[*api.Secret] {
+func secretFinder(control api.ControlClient) finder[*api.Secret] {
 	return finder[*api.Secret]{
 		kind: "secret",
 		name: func(s *api.Secret) string { return s.GetSpec().GetAnnotations().GetName() },

@@ -12,14 +12,18 @@ import (
 	"skep/api"
 )
 
-func (a *app) service() *cobra.Command {
+func newServiceCommand(a *app) *cobra.Command {
 	c := commandGroup("service", "Manage services",
-		a.serviceCreate(), a.serviceList(), a.servicePs(), a.serviceInspect(), a.serviceExplain(), a.serviceLogs(), a.serviceUpdate(), a.serviceRollback(), a.servicePause(), a.serviceResume(), a.serviceRestart(), a.serviceScale(), a.serviceWait(), a.serviceRemove())
+		newServiceCreateCommand(a), newServiceListCommand(a), newServicePsCommand(a), newServiceInspectCommand(a),
+		newServiceExplainCommand(a), newServiceLogsCommand(a), newServiceUpdateCommand(a),
+		newServiceRollbackCommand(a), newServicePauseCommand(a), newServiceResumeCommand(a),
+		newServiceRestartCommand(a), newServiceScaleCommand(a), newServiceWaitCommand(a),
+		newServiceRemoveCommand(a))
 	c.Aliases = []string{"svc"}
 	return c
 }
 
-func (a *app) services(control api.ControlClient) finder[*api.Service] {
+func serviceFinder(control api.ControlClient) finder[*api.Service] {
 	return finder[*api.Service]{
 		kind: "service",
 		name: serviceName,
@@ -37,7 +41,7 @@ func (a *app) services(control api.ControlClient) finder[*api.Service] {
 
 func serviceName(s *api.Service) string { return s.GetSpec().GetAnnotations().GetName() }
 
-func (a *app) serviceScale() *cobra.Command {
+func newServiceScaleCommand(a *app) *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
 		Use: "scale SERVICE=N…", Short: "Scale one or more replicated services", Args: arguments(1, -1),
@@ -45,7 +49,7 @@ func (a *app) serviceScale() *cobra.Command {
 	}
 	waiting.register(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
@@ -56,7 +60,7 @@ func (a *app) serviceScale() *cobra.Command {
 		// Scale all services before waiting, so that a stalled one does not block the others.
 		var ids []string
 		for _, g := range goals {
-			s, err := a.scale(c.Context(), control, g)
+			s, err := scaleService(c.Context(), control, g)
 			if err != nil {
 				return err
 			}
@@ -66,7 +70,7 @@ func (a *app) serviceScale() *cobra.Command {
 		if waiting.detach {
 			return nil
 		}
-		return each(c.Context(), a, a.services(control), ids, func(s *api.Service) error {
+		return each(c.Context(), a, serviceFinder(control), ids, func(s *api.Service) error {
 			return a.wait(c.Context(), s, waiting)
 		})
 	}
@@ -89,9 +93,9 @@ func parseScale(v string) (scaleGoal, error) {
 	return scaleGoal{name, replicas}, nil
 }
 
-// scale sets a service's replica count and returns the updated service.
-func (a *app) scale(ctx context.Context, control api.ControlClient, g scaleGoal) (*api.Service, error) {
-	s, err := a.services(control).find(ctx, g.service)
+// scaleService sets a service's replica count and returns the updated service.
+func scaleService(ctx context.Context, control api.ControlClient, g scaleGoal) (*api.Service, error) {
+	s, err := serviceFinder(control).find(ctx, g.service)
 	if err != nil {
 		return nil, err
 	}
@@ -103,14 +107,16 @@ func (a *app) scale(ctx context.Context, control api.ControlClient, g scaleGoal)
 	return updateService(ctx, control, s, spec, api.UpdateServiceRequest_NONE)
 }
 
-func (a *app) serviceRemove() *cobra.Command { return a.serviceRemoveCommand(a.services) }
+func newServiceRemoveCommand(a *app) *cobra.Command {
+	return newRemoveServicesCommand(a, serviceFinder)
+}
 
-// serviceRemoveCommand builds the rm command for services or jobs.
-func (a *app) serviceRemoveCommand(find func(api.ControlClient) finder[*api.Service]) *cobra.Command {
+// newRemoveServicesCommand builds the rm command for services or jobs.
+func newRemoveServicesCommand(a *app, find func(api.ControlClient) finder[*api.Service]) *cobra.Command {
 	return &cobra.Command{
 		Use: "rm SERVICE…", Aliases: []string{"remove"}, Short: "Remove one or more services", Args: arguments(1, -1),
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}

@@ -9,7 +9,7 @@ import (
 	"skep/model"
 )
 
-func (a *app) serviceCreate() *cobra.Command {
+func newServiceCreateCommand(a *app) *cobra.Command {
 	var name string
 	var waiting waitFlags
 	c := &cobra.Command{
@@ -41,7 +41,7 @@ These service labels change how it runs:
 		if len(rest) > 0 {
 			return usageError(c, fmt.Errorf("unexpected argument %q: use --image for the image, and put the task's arguments after --", rest[0]))
 		}
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ These service labels change how it runs:
 			Annotations: &api.Annotations{Name: name},
 			Task:        &api.TaskSpec{},
 			Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 1}},
-		}, a, control)
+		}, a.console, control)
 		if err := flags.apply(c.Context(), d, after); err != nil {
 			return err
 		}

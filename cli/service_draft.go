@@ -16,15 +16,15 @@ import (
 
 // draft is a service spec being edited.
 type draft struct {
-	app      *app
+	console  *console
 	control  api.ControlClient
 	spec     *api.ServiceSpec
 	process  *skep.ProcessSpec // the unpacked payload, or nil if the task is not a process
 	warnings []string          // printed once the manager has accepted the spec
 }
 
-func newDraft(spec *api.ServiceSpec, a *app, control api.ControlClient) *draft {
-	d := &draft{app: a, control: control, spec: spec}
+func newDraft(spec *api.ServiceSpec, console *console, control api.ControlClient) *draft {
+	d := &draft{console: console, control: control, spec: spec}
 	if spec.Task == nil {
 		spec.Task = &api.TaskSpec{}
 	}
@@ -39,7 +39,7 @@ func newDraft(spec *api.ServiceSpec, a *app, control api.ControlClient) *draft {
 }
 
 func (d *draft) clone() *draft {
-	return &draft{app: d.app, control: d.control, spec: proto.CloneOf(d.spec), process: proto.CloneOf(d.process)}
+	return &draft{console: d.console, control: d.control, spec: proto.CloneOf(d.spec), process: proto.CloneOf(d.process)}
 }
 
 func (d *draft) warnf(format string, args ...any) {
@@ -48,8 +48,8 @@ func (d *draft) warnf(format string, args ...any) {
 
 // printWarnings prints the warnings about the flags and the resulting spec.
 func (d *draft) printWarnings() {
-	d.app.warn(d.warnings...)
-	d.app.warn(model.ServiceWarnings(d.spec)...)
+	d.console.warn(d.warnings...)
+	d.console.warn(model.ServiceWarnings(d.spec)...)
 }
 
 // pack stores the process in the spec, with references that make the manager deliver its

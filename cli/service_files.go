@@ -101,7 +101,7 @@ func containerFile(r fileRef) *api.FileTarget {
 }
 
 func openSecrets(ctx context.Context, d *draft) (listEditor, error) {
-	resolve := fileResolver(ctx, d, d.app.secrets(d.control))
+	resolve := fileResolver(ctx, d, secretFinder(d.control))
 	switch {
 	case d.process != nil:
 		return processFileEditor(&d.process.Secrets, resolve), nil
@@ -116,7 +116,7 @@ func openSecrets(ctx context.Context, d *draft) (listEditor, error) {
 }
 
 func openConfigs(ctx context.Context, d *draft) (listEditor, error) {
-	resolve := fileResolver(ctx, d, d.app.configs(d.control))
+	resolve := fileResolver(ctx, d, configFinder(d.control))
 	switch {
 	case d.process != nil:
 		return processFileEditor(&d.process.Configs, resolve), nil

@@ -12,20 +12,20 @@ import (
 	"skep/api/skep"
 )
 
-func (a *app) serviceInspect() *cobra.Command {
+func newServiceInspectCommand(a *app) *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use: "inspect SERVICE", Short: "Display details of a service and its tasks", Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			s, err := a.services(control).find(c.Context(), args[0])
+			s, err := serviceFinder(control).find(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			if err := inspect(a, s, func(out *summary) { summarizeService(out, s) }); err != nil || a.format == "json" {
+			if err := inspect(a.console, s, func(out *summary) { summarizeService(out, s) }); err != nil || a.format == "json" {
 				return err
 			}
 			r, err := control.ListTasks(c.Context(), &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{ServiceIds: []string{s.Id}}})

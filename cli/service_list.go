@@ -13,12 +13,12 @@ import (
 	"skep/internal/text/escape"
 )
 
-func (a *app) serviceList() *cobra.Command {
+func newServiceListCommand(a *app) *cobra.Command {
 	var options listOptions
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List services", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -38,11 +38,11 @@ func (a *app) printServices(ctx context.Context, services []*api.Service, option
 	var statuses map[string]*skep.ServiceConvergence
 	if !options.quiet && a.format == "table" {
 		var err error
-		if statuses, err = a.convergence(ctx, services...); err != nil {
+		if statuses, err = a.conn.convergence(ctx, services...); err != nil {
 			return err
 		}
 	}
-	return list(a, options, services, listing[*api.Service]{filters: serviceFilters(), labels: specLabels[*api.Service], columns: []column[*api.Service]{
+	return list(a.console, options, services, listing[*api.Service]{filters: serviceFilters(), labels: specLabels[*api.Service], columns: []column[*api.Service]{
 		{"ID", (*api.Service).GetId},
 		{"NAME", serviceName},
 		{"MODE", serviceMode},
@@ -94,16 +94,16 @@ func (o listOptions) truncate(text string) string {
 	return text
 }
 
-func (a *app) servicePs() *cobra.Command { return a.psCommand(a.services, activeTasks) }
+func newServicePsCommand(a *app) *cobra.Command { return newPsCommand(a, serviceFinder, activeTasks) }
 
-// psCommand builds the ps command for services or jobs. which selects the tasks to show.
-func (a *app) psCommand(find func(api.ControlClient) finder[*api.Service], which func(tasks []*api.Task, all bool) []*api.Task) *cobra.Command {
+// newPsCommand builds the ps command for services or jobs. which selects the tasks to show.
+func newPsCommand(a *app, find func(api.ControlClient) finder[*api.Service], which func(tasks []*api.Task, all bool) []*api.Task) *cobra.Command {
 	var all bool
 	var options listOptions
 	c := &cobra.Command{
 		Use: "ps SERVICE…", Short: "List the tasks of one or more services", Args: arguments(1, -1),
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}

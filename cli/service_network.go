@@ -15,7 +15,7 @@ func (f *specFlags) networks() {
 
 // openNetworks edits the attachments. They are stored by ID, which survives the reuse of a name.
 func openNetworks(ctx context.Context, d *draft) (listEditor, error) {
-	networks := d.app.networks(d.control)
+	networks := networkFinder(d.control)
 	all, err := networks.list(ctx, query{})
 	if err != nil {
 		return nil, err

@@ -11,15 +11,15 @@ import (
 	"skep/api/skep"
 )
 
-func (a *app) serviceRollback() *cobra.Command {
-	return a.rolloutCommand("rollback", "Revert one or more services to their previous spec", "  swarmctl service rollback web",
+func newServiceRollbackCommand(a *app) *cobra.Command {
+	return newRolloutCommand(a, "rollback", "Revert one or more services to their previous spec", "  swarmctl service rollback web",
 		func(ctx context.Context, control api.ControlClient, s *api.Service) (*api.Service, error) {
 			return updateService(ctx, control, s, s.Spec, api.UpdateServiceRequest_PREVIOUS)
 		})
 }
 
-func (a *app) serviceRestart() *cobra.Command {
-	return a.rolloutCommand("restart", "Restart one or more services with a rolling update", "  swarmctl service restart web worker",
+func newServiceRestartCommand(a *app) *cobra.Command {
+	return newRolloutCommand(a, "restart", "Restart one or more services with a rolling update", "  swarmctl service restart web worker",
 		func(ctx context.Context, control api.ControlClient, s *api.Service) (*api.Service, error) {
 			spec := proto.CloneOf(s.Spec)
 			if spec.Task == nil {
@@ -30,10 +30,10 @@ func (a *app) serviceRestart() *cobra.Command {
 		})
 }
 
-func (a *app) serviceResume() *cobra.Command {
-	return a.rolloutCommand("resume", "Resume the paused update of one or more services", "  swarmctl service resume web",
+func newServiceResumeCommand(a *app) *cobra.Command {
+	return newRolloutCommand(a, "resume", "Resume the paused update of one or more services", "  swarmctl service resume web",
 		func(ctx context.Context, _ api.ControlClient, s *api.Service) (*api.Service, error) {
-			rollout, err := a.rollout()
+			rollout, err := a.conn.rollout()
 			if err != nil {
 				return nil, err
 			}
@@ -42,19 +42,19 @@ func (a *app) serviceResume() *cobra.Command {
 		})
 }
 
-// rolloutCommand builds a command that calls change for each named service and then waits for all
+// newRolloutCommand builds a command that calls change for each named service and then waits for all
 // of them.
-func (a *app) rolloutCommand(verb, short, example string, change func(context.Context, api.ControlClient, *api.Service) (*api.Service, error)) *cobra.Command {
+func newRolloutCommand(a *app, verb, short, example string, change func(context.Context, api.ControlClient, *api.Service) (*api.Service, error)) *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{Use: verb + " SERVICE…", Short: short, Args: arguments(1, -1), Example: example}
 	waiting.register(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
 		var changed []*api.Service
-		err = each(c.Context(), a, a.services(control), args, func(s *api.Service) error {
+		err = each(c.Context(), a, serviceFinder(control), args, func(s *api.Service) error {
 			s, err := change(c.Context(), control, s)
 			if err != nil {
 				return err
@@ -73,20 +73,20 @@ func (a *app) rolloutCommand(verb, short, example string, change func(context.Co
 	return c
 }
 
-func (a *app) servicePause() *cobra.Command {
+func newServicePauseCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "pause SERVICE…", Short: "Pause the update of one or more services", Args: arguments(1, -1),
 		Long: "Pause the update of one or more services. Each task keeps its current version.\nContinue with 'swarmctl service resume', or revert with 'swarmctl service rollback'.",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			rollout, err := a.rollout()
+			rollout, err := a.conn.rollout()
 			if err != nil {
 				return err
 			}
-			return each(c.Context(), a, a.services(control), args, func(s *api.Service) error {
+			return each(c.Context(), a, serviceFinder(control), args, func(s *api.Service) error {
 				if _, err := rollout.Pause(c.Context(), &skep.PauseRolloutRequest{ServiceId: s.Id}); err != nil {
 					return err
 				}

@@ -12,7 +12,7 @@ import (
 	"skep/api"
 )
 
-func (a *app) serviceUpdate() *cobra.Command {
+func newServiceUpdateCommand(a *app) *cobra.Command {
 	var force, rollback bool
 	var waiting waitFlags
 	c := &cobra.Command{
@@ -38,11 +38,11 @@ Use its -add and -rm forms, such as --env-add, to change single entries.
 		if len(before) != 1 {
 			return usageError(c, fmt.Errorf("expected one service, got %d arguments", len(before)))
 		}
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
-		s, err := a.services(control).find(c.Context(), before[0])
+		s, err := serviceFinder(control).find(c.Context(), before[0])
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ Use its -add and -rm forms, such as --env-add, to change single entries.
 				return fmt.Errorf("--rollback cannot be combined with %s", cmp.Or(other, "arguments"))
 			}
 		}
-		d := newDraft(proto.CloneOf(s.GetSpec()), a, control)
+		d := newDraft(proto.CloneOf(s.GetSpec()), a.console, control)
 		if err := flags.apply(c.Context(), d, after); err != nil {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 	"skep/model"
 )
 
-func (a *app) serviceWait() *cobra.Command {
+func newServiceWaitCommand(a *app) *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
 		Use: "wait SERVICE…", Short: "Wait for one or more services to converge", Args: arguments(1, -1),
@@ -25,11 +25,11 @@ func (a *app) serviceWait() *cobra.Command {
 	waiting.registerTimeout(c.Flags())
 	waiting.registerStable(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
-		return each(c.Context(), a, a.services(control), args, func(s *api.Service) error {
+		return each(c.Context(), a, serviceFinder(control), args, func(s *api.Service) error {
 			return a.wait(c.Context(), s, waiting)
 		})
 	}
@@ -59,11 +59,11 @@ func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error
 	var err error
 	switch {
 	case !flags.detach:
-		err = a.await(ctx, operation{
+		err = a.poller.await(ctx, operation{
 			name: w.name, what: w.kind + " " + w.name + " to " + w.goal, see: "swarmctl service explain " + w.name, flags: flags,
 			interval: 100 * time.Millisecond,
 			poll: func(ctx context.Context) (step, error) {
-				statuses, err := a.convergence(ctx, svc)
+				statuses, err := a.conn.convergence(ctx, svc)
 				if err != nil {
 					return step{}, err
 				}
@@ -72,7 +72,7 @@ func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error
 			},
 		})
 	case model.IsGlobal(svc.GetSpec()):
-		statuses, _ := a.convergence(ctx, svc) // only for the warning; the change itself succeeded
+		statuses, _ := a.conn.convergence(ctx, svc) // only for the warning; the change itself succeeded
 		latest = statuses[svc.Id]
 	}
 	if latest.GetState() == skep.ServiceConvergence_CONVERGED && latest.Reason != "" {

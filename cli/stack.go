@@ -13,8 +13,10 @@ import (
 	"skep/model"
 )
 
-func (a *app) stack() *cobra.Command {
-	return commandGroup("stack", "Manage stacks from Compose files", a.stackPlan(), a.stackDeploy(), a.stackList(), a.stackServiceList(), a.stackPs(), a.stackRemove())
+func newStackCommand(a *app) *cobra.Command {
+	return commandGroup("stack", "Manage stacks from Compose files",
+		newStackPlanCommand(a), newStackDeployCommand(a), newStackListCommand(a), newStackServiceListCommand(a),
+		newStackPsCommand(a), newStackRemoveCommand(a))
 }
 
 // stackFilter selects the objects of a stack, or of all stacks if name is empty.
@@ -45,13 +47,13 @@ type stackRow struct{ *skep.StackSummary }
 
 func (r stackRow) GetId() string { return r.Name }
 
-func (a *app) stackList() *cobra.Command {
+func newStackListCommand(a *app) *cobra.Command {
 	var options listOptions
 	supported := filters[stackRow]{"name": commonFilters(stackRow.GetId, nil, nil)["name"]}
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List stacks", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -59,11 +61,11 @@ func (a *app) stackList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			statuses, err := a.convergence(c.Context(), services...)
+			statuses, err := a.conn.convergence(c.Context(), services...)
 			if err != nil {
 				return err
 			}
-			return list(a, options, summarizeStacks(services, statuses), listing[stackRow]{
+			return list(a.console, options, summarizeStacks(services, statuses), listing[stackRow]{
 				filters: supported, labels: func(stackRow) map[string]string { return nil },
 				columns: []column[stackRow]{
 					{"NAME", stackRow.GetName},
@@ -105,12 +107,12 @@ func summarizeStacks(services []*api.Service, statuses map[string]*skep.ServiceC
 	return rows
 }
 
-func (a *app) stackServiceList() *cobra.Command {
+func newStackServiceListCommand(a *app) *cobra.Command {
 	var options listOptions
 	c := &cobra.Command{
 		Use: "services STACK", Short: "List the services of a stack", Args: stackArguments(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -134,13 +136,13 @@ func existingStack(ctx context.Context, control api.ControlClient, name string) 
 	return services, err
 }
 
-func (a *app) stackPs() *cobra.Command {
+func newStackPsCommand(a *app) *cobra.Command {
 	var all bool
 	var options listOptions
 	c := &cobra.Command{
 		Use: "ps STACK", Short: "List the tasks of a stack", Args: stackArguments(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}

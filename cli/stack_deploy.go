@@ -17,7 +17,7 @@ import (
 	"skep/internal/text/escape"
 )
 
-func (a *app) stackDeploy() *cobra.Command {
+func newStackDeployCommand(a *app) *cobra.Command {
 	var flags stackFlags
 	var waiting waitFlags
 	c := &cobra.Command{
@@ -101,7 +101,7 @@ func (d *stackDeployment) run(ctx context.Context) error {
 	}
 	if err != nil {
 		if pending := d.names(func(s *stackService) bool { return s.written == nil && s.changes }); len(pending) > 0 {
-			return exitf(ExitStatus(err), "%s\nNot deployed yet: %s. Run the command again to resume.", d.text(err), strings.Join(pending, ", "))
+			return exitf(ExitStatus(err), "%s\nNot deployed yet: %s. Run the command again to resume.", d.conn.errorText(err), strings.Join(pending, ", "))
 		}
 		return err
 	}
@@ -125,7 +125,7 @@ func (d *stackDeployment) deployServices(ctx context.Context) error {
 		if err := d.apply(ctx, d.ready(), false); err != nil || d.finished() {
 			return err
 		}
-		if err := d.await(ctx, d.operation(d.flags, d.poll)); err != nil || d.finished() {
+		if err := d.poller.await(ctx, d.operation(d.flags, d.poll)); err != nil || d.finished() {
 			return err
 		}
 	}
@@ -216,7 +216,7 @@ func (d *stackDeployment) apply(ctx context.Context, services []*stackService, c
 		return step{reached: true}, err
 	})
 	o.elapsed = 0 // a wait that used up the timeout must not cut a write short
-	if err := d.await(ctx, o); err != nil {
+	if err := d.poller.await(ctx, o); err != nil {
 		return err
 	}
 	d.pruned = true
@@ -251,7 +251,7 @@ func (d *stackDeployment) poll(ctx context.Context) (step, error) {
 			written = append(written, s.written)
 		}
 	}
-	statuses, err := d.convergence(ctx, written...)
+	statuses, err := d.conn.convergence(ctx, written...)
 	if err != nil {
 		return step{}, err
 	}

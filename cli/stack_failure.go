@@ -29,7 +29,7 @@ type serviceFailure struct {
 func (d *stackDeployment) explain(ctx context.Context, f *serviceFailure) error {
 	ctx, cancel := context.WithTimeout(ctx, failureBudget)
 	defer cancel()
-	text, control := d.text(f.error), d.request.control
+	text, control := d.conn.errorText(f.error), d.request.control
 	tasks, _ := tasksOfServices(ctx, control, f.service.written) // the failure matters more than its details
 	tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool {
 		if id := f.service.status.GetFailedTaskId(); id != "" {
@@ -53,14 +53,13 @@ func (d *stackDeployment) explain(ctx context.Context, f *serviceFailure) error 
 
 func (a *app) lastLogLines(ctx context.Context, control api.ControlClient, t *api.Task) string {
 	var output bytes.Buffer
-	captured := *a
-	captured.Out, captured.Err = &output, &output
+	captured := app{console: &console{Streams: Streams{Out: &output, Err: &output}}, conn: a.conn}
 	err := captured.logs(ctx, control, &api.LogSelector{TaskIds: []string{t.Id}}, logFlags{tail: failureLogLines, raw: true})
 	switch {
 	case output.Len() > 0:
 		return "Last log lines of " + describe.TaskName(t) + ":\n  | " + strings.ReplaceAll(strings.TrimSuffix(output.String(), "\n"), "\n", "\n  | ")
 	case err != nil:
-		return "The logs of " + describe.TaskName(t) + " are unavailable: " + a.text(err)
+		return "The logs of " + describe.TaskName(t) + " are unavailable: " + a.conn.errorText(err)
 	}
 	return "Task " + describe.TaskName(t) + " wrote no logs."
 }

@@ -78,7 +78,7 @@ func (s *stackSwarm) write(name, content string) {
 
 func (s *stackSwarm) ctl(args ...string) result {
 	var out, errs bytes.Buffer
-	a := &app{Streams: Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, conn: s.Machine(s.via).Socket(), close: func() {}}
+	a := newApp(Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, &connection{grpc: s.Machine(s.via).Socket()})
 	code := a.run(s.t.Context(), args)
 	return result{code, out.String(), errs.String()}
 }

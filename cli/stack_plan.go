@@ -11,7 +11,7 @@ import (
 	"skep/internal/text/escape"
 )
 
-func (a *app) stackPlan() *cobra.Command {
+func newStackPlanCommand(a *app) *cobra.Command {
 	var flags stackFlags
 	c := &cobra.Command{
 		Use: "plan -c FILE STACK", Short: "Show what deploying a stack would change", Args: stackArguments(1),
@@ -40,11 +40,11 @@ The exit status is 0 if the swarm matches the files, and 2 if there are changes.
 	return c
 }
 
-func (a *app) printPlanJSON(plan *skep.StackPlan) error {
-	for _, c := range plan.Changes {
-		c.Revision = "" // a hash that covers the environment
+func (c *console) printPlanJSON(plan *skep.StackPlan) error {
+	for _, change := range plan.Changes {
+		change.Revision = "" // a hash that covers the environment
 	}
-	return inspect(a, plan, nil)
+	return inspect(c, plan, nil)
 }
 
 func printPlan(w io.Writer, plan *skep.StackPlan) {

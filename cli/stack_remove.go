@@ -16,7 +16,7 @@ import (
 	"skep/model"
 )
 
-func (a *app) stackRemove() *cobra.Command {
+func newStackRemoveCommand(a *app) *cobra.Command {
 	var waiting waitFlags
 	c := &cobra.Command{
 		Use: "rm STACK…", Aliases: []string{"remove", "down"}, Short: "Remove one or more stacks", Args: stackArguments(-1),
@@ -26,7 +26,7 @@ secrets, configs and networks. Volumes and external objects stay.`,
 	waiting.registerDetach(c.Flags())
 	waiting.registerTimeout(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		control, err := a.control()
+		control, err := a.conn.control()
 		if err != nil {
 			return err
 		}
@@ -36,7 +36,7 @@ secrets, configs and networks. Volumes and external objects stay.`,
 			if err := r.run(c.Context()); first == nil {
 				first = err
 			} else if err != nil {
-				fmt.Fprintln(a.Err, "Error:", a.text(err))
+				a.printError(err)
 			}
 		}
 		return first
@@ -73,7 +73,7 @@ func (r *stackRemoval) run(ctx context.Context) error {
 // awaitTasks waits until the stack's tasks are gone or, with --detach, told to stop.
 func (r *stackRemoval) awaitTasks(ctx context.Context) error {
 	var stranded, most int
-	err := r.await(ctx, operation{
+	err := r.poller.await(ctx, operation{
 		name: r.name, what: "the tasks of stack " + r.name + " to stop", see: "swarmctl task ls --all", flags: r.flags,
 		poll: func(ctx context.Context) (step, error) {
 			listed, err := r.control.ListTasks(ctx, &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{Labels: stackFilter(r.name)}})
@@ -103,7 +103,7 @@ func (r *stackRemoval) awaitTasks(ctx context.Context) error {
 		},
 	})
 	if ExitStatus(err) == ExitTimeout || ExitStatus(err) == ExitInterrupted {
-		return exitf(ExitStatus(err), "%s\nRun the command again to remove the stack's secrets, configs and networks.", r.text(err))
+		return exitf(ExitStatus(err), "%s\nRun the command again to remove the stack's secrets, configs and networks.", r.conn.errorText(err))
 	}
 	if err == nil && stranded > 0 {
 		r.warn(fmt.Sprintf("stack %s has %s on nodes that are down; each node stops them when it returns", r.name, taskCount(stranded)))
@@ -119,7 +119,7 @@ func (r *stackRemoval) removed(kind, name string, err error) error {
 		fmt.Fprintln(r.Out, "Removed", kind, escape.Line(name))
 	case codes.NotFound:
 	case codes.InvalidArgument, codes.FailedPrecondition: // used outside the stack
-		r.kept = append(r.kept, r.text(err))
+		r.kept = append(r.kept, r.conn.errorText(err))
 	default:
 		return err
 	}

@@ -59,10 +59,10 @@ func (a *app) planStack(c *cobra.Command, name string, flags stackFlags) (*stack
 		a.warn(w.String())
 	}
 	r := &stackRequest{Stack: stack, flags: flags}
-	if r.control, err = a.control(); err != nil {
+	if r.control, err = a.conn.control(); err != nil {
 		return nil, nil, err
 	}
-	r.client = skep.NewStacksClient(a.conn)
+	r.client = skep.NewStacksClient(a.conn.grpc)
 	if err := a.prepareImages(ctx, r); err != nil {
 		return nil, nil, err
 	}

@@ -184,7 +184,7 @@ func (s *swarm) ctl(args ...string) result { return s.with(s.t.Context(), "", ar
 // with runs swarmctl with standard input.
 func (s *swarm) with(ctx context.Context, in string, args ...string) result {
 	var out, errs bytes.Buffer
-	a := &app{Streams: Streams{In: strings.NewReader(in), Out: &out, Err: &errs}, conn: s.conn, close: func() {}, path: "test.sock"}
+	a := newApp(Streams{In: strings.NewReader(in), Out: &out, Err: &errs}, &connection{grpc: s.conn, path: "test.sock"})
 	code := a.run(ctx, args)
 	return result{code, out.String(), errs.String()}
 }

@@ -23,27 +23,27 @@ const swarmdExitTimeout = time.Minute
 // takeoverCall is the Finish or Revert method of skep.TakeoverClient.
 type takeoverCall func(skep.TakeoverClient, context.Context, *skep.TakeoverRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[skep.TakeoverProgress], error)
 
-func (a *app) takeover() *cobra.Command {
+func newTakeoverCommand(a *app) *cobra.Command {
 	return commandGroup("takeover", "Manage the takeover of a Docker swarm",
-		a.takeoverStatus(),
-		a.takeoverAction(skep.TakeoverClient.Finish, "Skep manages the swarm.", &cobra.Command{
+		newTakeoverStatusCommand(a),
+		newTakeoverActionCommand(a, skep.TakeoverClient.Finish, "Skep manages the swarm.", &cobra.Command{
 			Use: "finish", Short: "Replace the Docker managers with Skep's",
 			Long: `Check that every node can reach Skep, demote the Docker managers, and restart the
 tasks that mount a manager's Docker socket. Run it again to resume after an interruption.`,
 		}),
-		a.takeoverAction(skep.TakeoverClient.Revert, "Docker manages the swarm.", &cobra.Command{
+		newTakeoverActionCommand(a, skep.TakeoverClient.Revert, "Docker manages the swarm.", &cobra.Command{
 			Use: "revert", Short: "Hand the swarm back to Docker",
 			Long: `Hand the swarm back to the managers' Docker Engines, with all changes made since the
 takeover. swarmd exits on every manager. Run it again to resume after an interruption.`,
 		}))
 }
 
-func (a *app) takeoverStatus() *cobra.Command {
+func newTakeoverStatusCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show the phase, the managers and the next step", Args: arguments(0, 0),
 		Example: "  swarmctl takeover status",
 		RunE: func(c *cobra.Command, _ []string) error {
-			conn, err := a.dial()
+			conn, err := a.conn.dial()
 			if err != nil {
 				return err
 			}
@@ -51,7 +51,7 @@ func (a *app) takeoverStatus() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return inspect(a, r, func(s *summary) {
+			return inspect(a.console, r, func(s *summary) {
 				s.line("Phase", title(r.Phase))
 				var managers []string
 				for _, m := range r.Managers {
@@ -83,8 +83,8 @@ func describeTakeoverManager(m *skep.TakeoverManager) string {
 	return fmt.Sprintf("%s (%s) at %s, %s", m.Hostname, kind, m.Addr, state)
 }
 
-// takeoverAction completes c: it prints the plan, asks for confirmation and runs call.
-func (a *app) takeoverAction(call takeoverCall, done string, c *cobra.Command) *cobra.Command {
+// newTakeoverActionCommand completes c: it prints the plan, asks for confirmation and runs call.
+func newTakeoverActionCommand(a *app, call takeoverCall, done string, c *cobra.Command) *cobra.Command {
 	c.Args, c.Example = arguments(0, 0), "  swarmctl takeover "+c.Use+" --yes"
 	yes := c.Flags().BoolP("yes", "y", false, "Do not ask for confirmation")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -106,7 +106,7 @@ func (a *app) takeoverAction(call takeoverCall, done string, c *cobra.Command) *
 }
 
 func (a *app) followTakeover(ctx context.Context, call takeoverCall, request *skep.TakeoverRequest) error {
-	conn, err := a.dial()
+	conn, err := a.conn.dial()
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (a *app) followTakeover(ctx context.Context, call takeoverCall, request *sk
 		case ctx.Err() != nil:
 			return exitf(ExitInterrupted, "interrupted; run the command again to resume")
 		case exiting && status.Code(err) != codes.FailedPrecondition:
-			return a.awaitSwarmdExit(ctx)
+			return a.conn.awaitSwarmdExit(ctx)
 		case errors.Is(err, io.EOF):
 			return nil
 		case status.Code(err) == codes.Unavailable && !request.DryRun:
@@ -135,11 +135,11 @@ func (a *app) followTakeover(ctx context.Context, call takeoverCall, request *sk
 }
 
 // awaitSwarmdExit waits until swarmd has removed its control socket.
-func (a *app) awaitSwarmdExit(ctx context.Context) error {
+func (c *connection) awaitSwarmdExit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, swarmdExitTimeout)
 	defer cancel()
 	for {
-		if _, err := os.Stat(a.path); errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(c.path); errors.Is(err, os.ErrNotExist) {
 			return nil
 		}
 		select {

@@ -15,11 +15,13 @@ import (
 	"skep/model"
 )
 
-func (a *app) task() *cobra.Command {
-	return commandGroup("task", "Manage tasks", a.taskList(), a.taskInspect(), a.taskExplain(), a.taskRemove(), a.taskLogs())
+func newTaskCommand(a *app) *cobra.Command {
+	return commandGroup("task", "Manage tasks",
+		newTaskListCommand(a), newTaskInspectCommand(a), newTaskExplainCommand(a), newTaskRemoveCommand(a),
+		newTaskLogsCommand(a))
 }
 
-func (a *app) tasks(control api.ControlClient) finder[*api.Task] {
+func taskFinder(control api.ControlClient) finder[*api.Task] {
 	f := finder[*api.Task]{
 		kind: "task",
 		name: taskName,
@@ -56,14 +58,14 @@ func inSlot(name string, tasks []*api.Task) (*api.Task, bool) {
 	}), true
 }
 
-func (a *app) taskList() *cobra.Command {
+func newTaskListCommand(a *app) *cobra.Command {
 	var all bool
 	var options listOptions
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List tasks", Args: arguments(0, 0),
 		Example: "  swarmctl task ls\n  swarmctl task ls --all -o json",
 		RunE: func(c *cobra.Command, _ []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -112,7 +114,7 @@ func (a *app) printTasks(ctx context.Context, control api.ControlClient, tasks [
 	state := func(t *api.Task) string {
 		return strings.TrimSpace(title(t.GetStatus().GetState()) + " " + age(now, t.GetStatus().GetTimestamp()))
 	}
-	return list(a, options, tasks, listing[*api.Task]{filters: taskFilters(names), labels: taskLabels, columns: []column[*api.Task]{
+	return list(a.console, options, tasks, listing[*api.Task]{filters: taskFilters(names), labels: taskLabels, columns: []column[*api.Task]{
 		{"ID", func(t *api.Task) string { return t.Id }},
 		{"NAME", describe.TaskName},
 		{"NODE", node},
@@ -162,19 +164,19 @@ func portTexts(ports []*api.PortConfig) []string {
 	return out
 }
 
-func (a *app) taskInspect() *cobra.Command {
+func newTaskInspectCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "inspect TASK", Short: "Display details of a task", Args: arguments(1, 1),
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			t, err := a.tasks(control).find(c.Context(), args[0])
+			t, err := taskFinder(control).find(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			return inspect(a, t, func(s *summary) { summarizeTask(s, t, time.Now()) })
+			return inspect(a.console, t, func(s *summary) { summarizeTask(s, t, time.Now()) })
 		},
 	}
 }
@@ -205,16 +207,16 @@ func summarizeTask(s *summary, t *api.Task, now time.Time) {
 	s.line("Runs", workload(t.GetSpec()))
 }
 
-func (a *app) taskRemove() *cobra.Command {
+func newTaskRemoveCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "rm TASK…", Aliases: []string{"remove"}, Short: "Remove one or more tasks; their service replaces them",
 		Args: arguments(1, -1),
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			return each(c.Context(), a, a.tasks(control), args, func(t *api.Task) error {
+			return each(c.Context(), a, taskFinder(control), args, func(t *api.Task) error {
 				_, err := control.RemoveTask(c.Context(), &api.RemoveTaskRequest{TaskId: t.Id})
 				if err == nil {
 					fmt.Fprintln(a.Out, t.Id)

@@ -12,25 +12,25 @@ import (
 	"skep/internal/text/escape"
 )
 
-func (a *app) ui() *cobra.Command {
-	token := a.uiToken()
-	token.AddCommand(a.uiTokenList(), a.uiTokenRemove())
+func newUICommand(a *app) *cobra.Command {
+	token := newUITokenCommand(a)
+	token.AddCommand(newUITokenListCommand(a), newUITokenRemoveCommand(a))
 	return commandGroup("ui", "Manage access to the dashboard", token)
 }
 
 // withTokens calls f with a DashboardTokens client, and explains the error of an older manager.
-func (a *app) withTokens(f func(skep.DashboardTokensClient) error) error {
-	conn, err := a.dial()
+func (c *connection) withTokens(f func(skep.DashboardTokensClient) error) error {
+	conn, err := c.dial()
 	if err != nil {
 		return err
 	}
-	if err = f(skep.NewDashboardTokensClient(retryingConn{conn, a.Err})); isUnimplemented(err) {
+	if err = f(skep.NewDashboardTokensClient(retryingConn{conn, c.notices})); isUnimplemented(err) {
 		return exitf(ExitError, "this manager or the leader predates the dashboard: upgrade swarmd on the managers")
 	}
 	return err
 }
 
-func (a *app) uiToken() *cobra.Command {
+func newUITokenCommand(a *app) *cobra.Command {
 	var name string
 	var ttl time.Duration
 	c := &cobra.Command{
@@ -41,17 +41,17 @@ The token works on every manager that runs with --listen-ui, until it expires or
 revoked. It is printed only once. Its ID and a login link go to standard error.`,
 		Example: "  swarmctl ui token\n  swarmctl ui token --name office-screen --ttl 720h",
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withTokens(func(tokens skep.DashboardTokensClient) error {
+			return a.conn.withTokens(func(tokens skep.DashboardTokensClient) error {
 				r, err := tokens.CreateToken(c.Context(), &skep.CreateDashboardTokenRequest{Name: name, Ttl: durationpb.New(ttl)})
 				if err != nil {
 					return err
 				}
 				if a.format == "json" {
-					return inspect(a, r, nil)
+					return inspect(a.console, r, nil)
 				}
 				fmt.Fprintln(a.Out, r.Token)
 				fmt.Fprintf(a.Err, "Token %s expires at %s.\n", r.Info.GetId(), r.Info.GetExpiresAt().AsTime().Format(time.RFC3339))
-				switch node, _ := skep.NewLocalClient(a.conn).Status(c.Context(), &skep.StatusRequest{}); {
+				switch node, _ := skep.NewLocalClient(a.conn.grpc).Status(c.Context(), &skep.StatusRequest{}); {
 				case node == nil: // the token is usable without a link
 				case node.DashboardUrl == "":
 					fmt.Fprintln(a.Err, "This manager serves no dashboard: start swarmd with --listen-ui, or use the token on one that does.")
@@ -67,19 +67,19 @@ revoked. It is printed only once. Its ID and a login link go to standard error.`
 	return c
 }
 
-func (a *app) uiTokenList() *cobra.Command {
+func newUITokenListCommand(a *app) *cobra.Command {
 	var options listOptions
 	supported := filters[*skep.DashboardToken]{"name": {match: func(t *skep.DashboardToken, v string) bool { return t.Name == v }}}
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List dashboard tokens", Args: arguments(0, 0),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.withTokens(func(tokens skep.DashboardTokensClient) error {
+			return a.conn.withTokens(func(tokens skep.DashboardTokensClient) error {
 				r, err := tokens.ListTokens(c.Context(), &skep.ListDashboardTokensRequest{})
 				if err != nil {
 					return err
 				}
 				now := time.Now()
-				return list(a, options, r.Tokens, listing[*skep.DashboardToken]{filters: supported, columns: []column[*skep.DashboardToken]{
+				return list(a.console, options, r.Tokens, listing[*skep.DashboardToken]{filters: supported, columns: []column[*skep.DashboardToken]{
 					{"ID", (*skep.DashboardToken).GetId},
 					{"NAME", (*skep.DashboardToken).GetName},
 					{"CREATED", func(t *skep.DashboardToken) string { return age(now, t.CreatedAt) }},
@@ -92,12 +92,12 @@ func (a *app) uiTokenList() *cobra.Command {
 	return c
 }
 
-func (a *app) uiTokenRemove() *cobra.Command {
+func newUITokenRemoveCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "rm ID…", Aliases: []string{"remove", "revoke"}, Short: "Revoke one or more dashboard tokens", Args: arguments(1, -1),
 		Example: "  swarmctl ui token rm $(swarmctl ui token ls -q)",
 		RunE: func(c *cobra.Command, ids []string) error {
-			return a.withTokens(func(tokens skep.DashboardTokensClient) error {
+			return a.conn.withTokens(func(tokens skep.DashboardTokensClient) error {
 				var first error // a mistyped ID must not leave the other tokens valid
 				for _, id := range ids {
 					switch _, err := tokens.RevokeToken(c.Context(), &skep.RevokeDashboardTokenRequest{Id: id}); {
@@ -106,7 +106,7 @@ func (a *app) uiTokenRemove() *cobra.Command {
 					case first == nil:
 						first = err
 					default:
-						fmt.Fprintln(a.Err, "Error:", a.text(err))
+						a.printError(err)
 					}
 				}
 				return first

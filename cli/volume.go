@@ -12,17 +12,17 @@ import (
 	"skep/api"
 )
 
-func (a *app) volume() *cobra.Command {
+func newVolumeCommand(a *app) *cobra.Command {
 	return commandGroup("volume", "Manage cluster volumes",
-		a.volumeCreate(), a.volumeList(), a.volumeInspect(), a.volumeUpdate(),
-		a.volumeAvailability("activate", "Allow new tasks to use one or more volumes", "active", api.VolumeSpec_ACTIVE),
-		a.volumeAvailability("pause", "Prevent new tasks from using one or more volumes", "paused", api.VolumeSpec_PAUSE),
-		a.volumeAvailability("drain", "Stop the tasks that use one or more volumes", "drained", api.VolumeSpec_DRAIN),
-		a.volumeRemove(),
+		newVolumeCreateCommand(a), newVolumeListCommand(a), newVolumeInspectCommand(a), newVolumeUpdateCommand(a),
+		newVolumeAvailabilityCommand(a, "activate", "Allow new tasks to use one or more volumes", "active", api.VolumeSpec_ACTIVE),
+		newVolumeAvailabilityCommand(a, "pause", "Prevent new tasks from using one or more volumes", "paused", api.VolumeSpec_PAUSE),
+		newVolumeAvailabilityCommand(a, "drain", "Stop the tasks that use one or more volumes", "drained", api.VolumeSpec_DRAIN),
+		newVolumeRemoveCommand(a),
 	)
 }
 
-func (a *app) volumes(control api.ControlClient) finder[*api.Volume] {
+func volumeFinder(control api.ControlClient) finder[*api.Volume] {
 	return finder[*api.Volume]{
 		kind: "volume",
 		name: volumeName,
@@ -40,7 +40,7 @@ func (a *app) volumes(control api.ControlClient) finder[*api.Volume] {
 
 func volumeName(v *api.Volume) string { return v.GetSpec().GetAnnotations().GetName() }
 
-func (a *app) volumeList() *cobra.Command {
+func newVolumeListCommand(a *app) *cobra.Command {
 	var options listOptions
 	supported := commonFilters(volumeName, specLabels, filters[*api.Volume]{
 		"name":   byText(volumeName, strings.Contains),
@@ -51,7 +51,7 @@ func (a *app) volumeList() *cobra.Command {
 		Use: "ls", Aliases: []string{"list"}, Short: "List volumes", Args: arguments(0, 0),
 		Example: "  swarmctl volume ls\n  swarmctl volume ls -q",
 		RunE: func(c *cobra.Command, _ []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -60,7 +60,7 @@ func (a *app) volumeList() *cobra.Command {
 				return err
 			}
 			slices.SortStableFunc(r.Volumes, func(x, y *api.Volume) int { return strings.Compare(volumeName(x), volumeName(y)) })
-			return list(a, options, r.Volumes, listing[*api.Volume]{filters: supported, labels: specLabels[*api.Volume], columns: []column[*api.Volume]{
+			return list(a.console, options, r.Volumes, listing[*api.Volume]{filters: supported, labels: specLabels[*api.Volume], columns: []column[*api.Volume]{
 				{"ID", (*api.Volume).GetId},
 				{"NAME", volumeName},
 				{"GROUP", func(v *api.Volume) string { return v.GetSpec().GetGroup() }},
@@ -89,16 +89,16 @@ func volumeStatus(v *api.Volume) string {
 	return fmt.Sprintf("in use on %d nodes", on)
 }
 
-func (a *app) volumeInspect() *cobra.Command {
+func newVolumeInspectCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "inspect VOLUME", Short: "Display details of a volume", Args: arguments(1, 1),
 		Example: "  swarmctl volume inspect data",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			v, err := a.volumes(control).find(c.Context(), args[0])
+			v, err := volumeFinder(control).find(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -106,7 +106,7 @@ func (a *app) volumeInspect() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return inspect(a, v, func(s *summary) { summarizeVolume(s, v, nodes) })
+			return inspect(a.console, v, func(s *summary) { summarizeVolume(s, v, nodes) })
 		},
 	}
 }
@@ -156,7 +156,7 @@ func editVolume(ctx context.Context, control api.ControlClient, v *api.Volume, e
 	})
 }
 
-func (a *app) volumeUpdate() *cobra.Command {
+func newVolumeUpdateCommand(a *app) *cobra.Command {
 	var add *map[string]string
 	var remove []string
 	var availability string
@@ -164,14 +164,14 @@ func (a *app) volumeUpdate() *cobra.Command {
 		Use: "update VOLUME", Short: "Update a volume", Args: arguments(1, 1),
 		Example: "  swarmctl volume update data --label-add tier=gold --label-rm old",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
 			if changedExcept(c) == "" {
 				return fmt.Errorf("nothing to change: specify --label-add, --label-rm or --availability")
 			}
-			v, err := a.volumes(control).find(c.Context(), args[0])
+			v, err := volumeFinder(control).find(c.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -193,16 +193,16 @@ func (a *app) volumeUpdate() *cobra.Command {
 	return c
 }
 
-func (a *app) volumeAvailability(verb, short, already string, want api.VolumeSpec_VolumeAvailability) *cobra.Command {
+func newVolumeAvailabilityCommand(a *app, verb, short, already string, want api.VolumeSpec_VolumeAvailability) *cobra.Command {
 	return &cobra.Command{
 		Use: verb + " VOLUME…", Short: short, Args: arguments(1, -1),
 		Example: "  swarmctl volume " + verb + " data",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			return each(c.Context(), a, a.volumes(control), args, func(v *api.Volume) error {
+			return each(c.Context(), a, volumeFinder(control), args, func(v *api.Volume) error {
 				if v.GetSpec().GetAvailability() == want {
 					return fmt.Errorf("volume %s is already %s", volumeName(v), already)
 				}
@@ -212,7 +212,7 @@ func (a *app) volumeAvailability(verb, short, already string, want api.VolumeSpe
 	}
 }
 
-func (a *app) volumeRemove() *cobra.Command {
+func newVolumeRemoveCommand(a *app) *cobra.Command {
 	var force bool
 	c := &cobra.Command{
 		Use: "rm VOLUME…", Aliases: []string{"remove"}, Short: "Remove one or more volumes", Args: arguments(1, -1),
@@ -224,11 +224,11 @@ use, without calling its driver. The data stays in the storage backend; dependin
 on the driver, a new volume with the same name finds it again.`,
 		Example: "  swarmctl volume drain data && swarmctl volume rm data\n  swarmctl volume rm --force lost",
 		RunE: func(c *cobra.Command, args []string) error {
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
-			return each(c.Context(), a, a.volumes(control), args, func(v *api.Volume) error {
+			return each(c.Context(), a, volumeFinder(control), args, func(v *api.Volume) error {
 				_, err := control.RemoveVolume(c.Context(), &api.RemoveVolumeRequest{VolumeId: v.Id, Force: force})
 				if err == nil {
 					fmt.Fprintln(a.Out, v.Id)

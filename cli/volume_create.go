@@ -9,7 +9,7 @@ import (
 	"skep/api"
 )
 
-func (a *app) volumeCreate() *cobra.Command {
+func newVolumeCreateCommand(a *app) *cobra.Command {
 	var name, driver, group, scope, sharing, kind, size, limit string
 	var secrets []string
 	var options, labels *map[string]string
@@ -33,7 +33,7 @@ func (a *app) volumeCreate() *cobra.Command {
 			if spec.CapacityRange, err = parseCapacity(size, limit); err != nil {
 				return err
 			}
-			control, err := a.control()
+			control, err := a.conn.control()
 			if err != nil {
 				return err
 			}
@@ -42,7 +42,7 @@ func (a *app) volumeCreate() *cobra.Command {
 				if !ok {
 					return fmt.Errorf("--secret: %q is not KEY=SECRET", v)
 				}
-				secret, err := a.secrets(control).find(c.Context(), of)
+				secret, err := secretFinder(control).find(c.Context(), of)
 				if err != nil {
 					return err
 				}
