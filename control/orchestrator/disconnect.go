@@ -1,7 +1,6 @@
 package orchestrator
 
 import (
-	"slices"
 	"time"
 
 	"skep/api"
@@ -17,61 +16,53 @@ import (
 // was down.
 const reportWindow = 30 * time.Second
 
-// reconcileDisconnected handles a slot whose task is on a node that is down or has just returned. It
-// returns false if the ordinary rules apply to the slot.
-func (p *planner) reconcileDisconnected(svc *api.Service, k key, tasks []*api.Task) bool {
-	i := slices.IndexFunc(tasks, wanted)
-	if i < 0 {
-		return false
-	}
-	t := tasks[i]
-	var standby []*api.Task
-	for _, o := range tasks[i+1:] {
-		if wanted(o) {
-			standby = append(standby, o)
-		}
-	}
-	marked := !labelTime(t, model.DisconnectedLabel).IsZero()
-	switch {
-	case !marked && len(standby) > 0: // a handover, in which the other task takes over
-		return false
-	case lostWithNode(t) && (k.slot.node != "" || replacesEvicted(svc)):
+// advanceDisconnected advances a slot whose task is on a node that is down or has just returned.
+func (p *planner) advanceDisconnected(s *slot) {
+	t := s.oldest()
+	switch s.state {
+	case slotLostWithNode:
 		p.stop(t, "node "+nameOf(p.nodeOf(t))+" was down")
-		if len(standby) == 0 && p.acceptsTasks(k) && (k.slot.node == "" || ineligibleReason(svc, p.nodeOf(t)) == "") {
-			p.create(svc, k.slot)
+		if len(s.standbys()) == 0 && p.takesNewTask(s.svc, s.key.slot) {
+			p.create(s.svc, s.key.slot)
 		}
-	case ended(t), !marked && !p.mayKeep(t):
-		return false
-	case !marked:
+	case slotNodeDown:
 		p.setDisconnected(t, true)
-	case !lost(p.nodeOf(t)):
-		p.discard(standby)
+	case slotNodeReturned:
+		p.discard(s.standbys())
 		p.setDisconnected(t, false)
-	case !p.mayKeep(t) && len(standby) == 0:
-		return false
-	case !p.mayKeep(t), slices.ContainsFunc(standby, assigned):
-		p.stop(t, evictionReason(p.s, t, p.nodeOf(t)))
-	case len(standby) > 0:
-		if model.UpdatePaused(svc) || !model.Outdated(svc, standby[0], nil) {
-			return true // its assignment requeues the slot
-		}
-		p.discard(standby)
-	default:
-		p.createStandby(svc, k, t)
-		return true
+	case slotReleased:
+		p.evict(t)
+	case slotStandbyOutdated:
+		p.discard(s.standbys())
+	case slotStandby:
+		return // its assignment requeues the slot
+	case slotKept:
+		p.createStandby(s.svc, s.key, t)
+		return
 	}
-	p.out.Again(k)
-	return true
+	p.out.Again(s.key)
 }
+
+// reconcileDisconnected advances a slot on a node that takes no tasks, if its task is or was kept there.
+// It returns false if the slot is in any other state.
+func (p *planner) reconcileDisconnected(svc *api.Service, k key, tasks []*api.Task) bool {
+	s := p.classify(svc, k, tasks)
+	if s.state.disconnected() {
+		p.advanceDisconnected(s)
+	}
+	return s.state.disconnected()
+}
+
+// markedDisconnected reports whether t was found on a down node that has not been seen to return.
+func markedDisconnected(t *api.Task) bool { return !labelTime(t, model.DisconnectedLabel).IsZero() }
 
 // mayKeep reports whether t was started on a node that is down, and could stay if the node returned.
 // A task with cluster volumes could not, because they are detached from the node.
 func (p *planner) mayKeep(t *api.Task) bool {
 	n := p.nodeOf(t)
-	if n == nil || !lost(n) || drained(n) || !assigned(t) || t.GetDesiredState() < api.TaskState_RUNNING || len(t.GetVolumes()) > 0 {
-		return false
-	}
-	return p.matchesNode(p.s, n, t)
+	onlyDown := n != nil && lost(n) && !drained(n)
+	started := assigned(t) && t.GetDesiredState() >= api.TaskState_RUNNING
+	return onlyDown && started && len(t.GetVolumes()) == 0 && p.matchesNode(p.s, n, t)
 }
 
 // createStandby creates the replacement of the disconnected task t once its grace period is over.
@@ -110,7 +101,8 @@ func lostWithNode(t *api.Task) bool {
 	if !ended(t) {
 		return false
 	}
-	return !labelTime(t, model.DisconnectedLabel).IsZero() || model.StateChangedAt(t).Before(labelTime(t, model.ReconnectedLabel).Add(reportWindow))
+	reportsUntil := labelTime(t, model.ReconnectedLabel).Add(reportWindow)
+	return markedDisconnected(t) || model.StateChangedAt(t).Before(reportsUntil)
 }
 
 // discard removes the standby tasks that were never started. They leave no history.

@@ -58,7 +58,7 @@ func (p *planner) survey(svc *api.Service) *disruption {
 			}
 		}
 		move, marked := model.MoveOf(live[0])
-		if !marked && !drained(p.nodeOf(live[0])) || !available(live[0]) {
+		if departs := marked || drained(p.nodeOf(live[0])); !departs || !available(live[0]) {
 			continue
 		}
 		m := departure{Move: move, slot: at, task: live[0], tasks: tasks}

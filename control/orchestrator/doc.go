@@ -21,6 +21,8 @@
 //   - A job completes once per slot, numbered from 0, or once per node. Each run is an iteration, and
 //     tasks of earlier iterations are removed.
 //
+// The rule table in slotstate.go gives each slot a named state, and slot.go acts on that state.
+//
 // Except during a start-first update or move, a slot never has two live tasks. A replacement waits for its
 // predecessor to stop unless the predecessor's node is down or removed.
 //

@@ -88,7 +88,8 @@ func (p *planner) reconcileJobSlot(svc *api.Service, r *jobRun, k key) {
 		return
 	}
 	last := tasks[len(tasks)-1]
-	if !model.EndedByItself(last) || wanted(last) && lostWithNode(last) || shouldReplace(svc, last, without(tasks, last)) {
+	rebooted := wanted(last) && lostWithNode(last)
+	if !model.EndedByItself(last) || rebooted || shouldReplace(svc, last, without(tasks, last)) {
 		r.active[k.slot] = true
 	}
 	p.reconcile(svc, k)

@@ -149,7 +149,8 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 
 // becameUnavailable reports whether a node just went down, was drained or was removed.
 func becameUnavailable(prev, cur *api.Node) bool {
-	return lost(cur) && !lost(prev) || drained(cur) && !drained(prev)
+	wentDown, wasDrained := lost(cur) && !lost(prev), drained(cur) && !drained(prev)
+	return wentDown || wasDrained
 }
 
 // eligibilityChanged reports whether a node change can affect which tasks may run on it.
@@ -207,7 +208,8 @@ func (o *orchestrator) alone(s *store.Snapshot) func(*api.Task) bool {
 // settled reports whether a slot containing only t needs no work. Most slots that a new leader finds
 // are settled, and skipping them here keeps the check outside the store lock.
 func (o *orchestrator) settled(s *store.Snapshot, t *api.Task) bool {
-	if t.GetDesiredState() != api.TaskState_RUNNING || ended(t) || t.GetNodeId() == "" || model.Outgoing(t) || model.Disconnected(t) || stranded(t) {
+	started := t.GetDesiredState() == api.TaskState_RUNNING && t.GetNodeId() != "" && !ended(t)
+	if !started || model.Outgoing(t) || model.Disconnected(t) || stranded(t) {
 		return false
 	}
 	node, _ := s.Nodes.Get(t.GetNodeId())

@@ -86,37 +86,38 @@ func (p *planner) cancelMove(svc *api.Service, m departure, reason string) {
 	p.out.Again(key{aspect: aspectSlot, id: svc.GetId(), slot: m.slot})
 }
 
-// reconcileMove handles a slot with several wanted tasks, oldest first, of which the first is moving.
-func (p *planner) reconcileMove(svc *api.Service, k key, live, tasks []*api.Task) {
-	old, next := live[0], live[len(live)-1]
-	for _, t := range live[1 : len(live)-1] {
-		p.stop(t, "another task occupies its slot")
-	}
+// advanceMove advances a slot whose oldest wanted task is moving and has a replacement.
+func (p *planner) advanceMove(s *slot) {
+	old, next := s.oldest(), s.newest()
+	p.stopExtra(s.live[1 : len(s.live)-1])
 	move, _ := model.MoveOf(old)
 	giveUp := func(reason string) {
 		if move.Target != "" { // a drain tries again
 			p.out.Update(model.WithoutMove(old, reason))
 		}
 	}
-	outdated := model.Outdated(svc, old, p.nodeOf(old))
-	switch {
-	case !p.serving(old):
-		p.stop(old, evictionReason(p.s, old, p.nodeOf(old)))
-	case !outdated && !model.UpdatePaused(svc) && model.Outdated(svc, next, p.nodeOf(next)):
+	switch s.state {
+	case slotMoveSourceLost:
+		p.evict(old)
+	case slotMoveOutdated:
 		p.setDesired(next, api.TaskState_REMOVE)
-	case p.serving(next), outdated && succeeded(svc, next):
+	case slotMoveDone:
 		p.stop(old, p.moveReason(old, move))
-	case ended(next):
+	case slotMoveFailed:
 		p.stop(next, "")
 		giveUp("its replacement exited: " + exitText(next))
-	case next.GetNodeId() != "" && !p.mayStay(p.s, p.nodeOf(next), next):
+	case slotMoveMisplaced:
 		p.setDesired(next, api.TaskState_REMOVE)
-		giveUp(evictionReason(p.s, next, p.nodeOf(next)))
-	case stranded(next):
-		p.setDesired(next, api.TaskState_REMOVE)
-		giveUp("node " + nameOf(p.nodeOf(next)) + " cannot run its replacement: " + next.GetStatus().GetErr())
-	case next.GetDesiredState() < api.TaskState_RUNNING && (p.startsFirst(svc, old) || model.Replaces(next) != "") && p.due(svc, k, without(tasks, next)):
-		p.setDesired(next, api.TaskState_RUNNING)
+		if p.mustLeave(next) {
+			giveUp(evictionReason(p.s, next, p.nodeOf(next)))
+		} else {
+			giveUp("node " + nameOf(p.nodeOf(next)) + " cannot run its replacement: " + next.GetStatus().GetErr())
+		}
+	case slotMoving:
+		overlaps := p.startsFirst(s.svc, old) || model.Replaces(next) != ""
+		if overlaps && next.GetDesiredState() < api.TaskState_RUNNING {
+			p.startWhenDue(s, next)
+		}
 	}
 }
 

@@ -26,8 +26,8 @@ func placementHolds(s *store.Snapshot, n *api.Node, t *api.Task) bool {
 	if !ok || slices.Equal(own.GetConstraints(), placementOf(svc.GetSpec()).GetConstraints()) {
 		return false
 	}
-	return model.MeetsConstraints(n, placementOf(svc.GetSpec())) ||
-		svc.GetPreviousSpec() != nil && model.MeetsConstraints(n, placementOf(svc.GetPreviousSpec()))
+	meets := func(spec *api.ServiceSpec) bool { return model.MeetsConstraints(n, placementOf(spec)) }
+	return meets(svc.GetSpec()) || (svc.GetPreviousSpec() != nil && meets(svc.GetPreviousSpec()))
 }
 
 func placementOf(spec *api.ServiceSpec) *api.Placement { return spec.GetTask().GetPlacement() }
@@ -43,7 +43,7 @@ func constraintsChanged(prev, cur *api.Service) bool {
 // checkPlacement queues the slots whose tasks must leave their nodes after a constraint change.
 func (p *planner) checkPlacement(service string) {
 	for t := range p.s.TasksOf(service) {
-		if wanted(t) && t.GetNodeId() != "" && !p.mayStay(p.s, p.nodeOf(t), t) {
+		if wanted(t) && p.mustLeave(t) {
 			p.out.Again(key{aspect: aspectSlot, id: service, slot: p.view.slotOf(t)})
 		}
 	}

@@ -29,7 +29,8 @@ func mayRestart(svc *api.Service, t *api.Task, others []*api.Task) bool {
 
 // shouldReplace reports whether t gets a replacement when it stops. An evicted job task always does.
 func shouldReplace(svc *api.Service, t *api.Task, others []*api.Task) bool {
-	return model.Job(svc.GetSpec()) && !model.EndedByItself(t) || mayRestart(svc, t, others)
+	evictedJob := model.Job(svc.GetSpec()) && !model.EndedByItself(t)
+	return evictedJob || mayRestart(svc, t, others)
 }
 
 // attempts counts the restarts that preceded t: the tasks of the same spec version or job iteration

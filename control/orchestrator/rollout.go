@@ -115,45 +115,51 @@ func memoize[T any](f func(*T) bool) func(*T) bool {
 
 // progress computes the state of one slot from its tasks, oldest first. It returns nil for a vacant slot.
 func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api.Task) *progress {
-	outdated := func(t *api.Task) bool { return r.differs(t) && model.Outdated(svc, t, p.nodeOf(t)) }
+	last := lastOccupant(tasks)
+	if last == nil {
+		return nil
+	}
+	outdated := func(t *api.Task) bool { return r.differs(t) && p.outdated(svc, t) }
 	g := &progress{}
-	current, old := 0, 0
-	var last *api.Task
+	current, old, waiting := 0, 0, false
+	var before *api.Task
 	for _, t := range tasks {
 		if !occupies(t) {
 			continue
 		}
-		before := last
-		last = t
 		switch {
 		case !wanted(t):
 		case outdated(t):
 			old++
-			g.serving = g.serving || runs(t) && !model.Disconnected(t)
+			g.serving = g.serving || (runs(t) && !model.Disconnected(t))
 			g.leaving = g.leaving || draining(t)
 		default:
 			current++
 		}
-		g.unsettled = g.unsettled || t.GetDesiredState() < api.TaskState_RUNNING
+		waiting = waiting || t.GetDesiredState() < api.TaskState_RUNNING
 		if model.Updating(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex() {
 			g.spare = g.isSpare(before, t) || replacesDraining(t, tasks)
 			g.observe(svc, r, t)
 		}
-	}
-	if last == nil {
-		return nil
+		before = t
 	}
 	if g.serving && g.starting != nil {
 		g.reached = time.Time{} // a start-first retry is in flight
 	}
-	g.unsettled = g.unsettled || current+old != 1
-	g.todo = current == 0 && (outdated(last) || old > 0 && retryHandover(svc, last, tasks)) && p.updatable(svc, at)
+	g.unsettled = waiting || current+old != 1
+	switch {
+	case current > 0: // the slot has its new task
+	case outdated(last): // the update has not reached the slot
+		g.todo = p.takesNewTask(svc, at)
+	case old > 0: // the old task outlived its replacement
+		g.todo = retryHandover(svc, last, tasks) && p.takesNewTask(svc, at)
+	}
 	g.since = p.deadlineStart(svc, g.starting, tasks)
 	return g
 }
 
-// updatable reports whether an update applies to a slot. It skips nodes that cannot take a new task.
-func (p *planner) updatable(svc *api.Service, at slotID) bool {
+// takesNewTask reports whether a slot can take a task of the current spec. An update skips the others.
+func (p *planner) takesNewTask(svc *api.Service, at slotID) bool {
 	if at.node == "" {
 		return true
 	}

@@ -10,127 +10,116 @@ import (
 )
 
 // reconcile advances one slot of a service.
-func (p *planner) reconcile(svc *api.Service, k key) {
-	tasks := p.slotTasks(k)
-	if p.reconcileDisconnected(svc, k, tasks) {
+func (p *planner) reconcile(svc *api.Service, k key) { p.advance(p.classify(svc, k, p.slotTasks(k))) }
+
+// advance takes the step that the state of a slot calls for.
+func (p *planner) advance(s *slot) {
+	if s.state.disconnected() {
+		p.advanceDisconnected(s)
 		return
 	}
-	var live []*api.Task
-	for _, t := range tasks {
-		if wanted(t) {
-			live = append(live, t)
-			p.noticeDrain(t)
-		}
+	for _, t := range s.live {
+		p.noticeDrain(t)
 	}
-	switch len(live) {
-	case 0:
-		p.refill(svc, k, tasks)
-	case 1:
-		if model.Outgoing(live[0]) { // the handover was abandoned
-			p.setOutgoing(live[0], false)
-			p.out.Again(k)
-			return
-		}
-		p.reconcileTask(svc, k, live[0], without(tasks, live[0]))
+	switch s.state {
+	case slotClosed:
+	case slotVacant:
+		p.create(s.svc, s.key.slot)
+	case slotFinished:
+		p.noticeOutdated(s, lastOccupant(s.tasks))
+	case slotMoveSourceLost, slotMoveOutdated, slotMoveDone, slotMoveFailed, slotMoveMisplaced, slotMoving:
+		p.advanceMove(s)
+	case slotHandoverAbandoned:
+		p.setOutgoing(s.best(), false)
+		p.out.Again(s.key)
+	case slotHandoverFailed:
+		p.stopExtra(s.ranked[2:])
+		p.stop(s.best(), "") // the update decides whether and when to retry
+	case slotDuplicated:
+		p.stopDuplicates(s)
+		p.out.Again(s.key)
 	default:
-		if model.Moving(live[0]) && k.slot.node == "" {
-			p.reconcileMove(svc, k, live, tasks)
-			return
-		}
-		p.reconcileOverlap(svc, k, live, tasks)
+		p.advanceTask(s)
 	}
 }
 
-// reconcileOverlap handles a slot with several wanted tasks: a start-first handover, or duplicates.
-func (p *planner) reconcileOverlap(svc *api.Service, k key, live, tasks []*api.Task) {
-	slices.SortFunc(live, func(a, b *api.Task) int { return p.compare(svc, b, a) })
-	next, before := live[0], live[1]
-	if p.handoverPending(svc, next, before) {
-		for _, t := range live[2:] {
+// advanceTask starts or replaces the best task of a slot. An outdated task stays until the update
+// reaches its slot.
+func (p *planner) advanceTask(s *slot) {
+	if len(s.ranked) > 2 { // a handover needs two
+		p.stopExtra(s.ranked[2:])
+	}
+	t := s.best()
+	p.noticeOutdated(s, t)
+	switch s.state {
+	case slotRejectedEarly:
+		p.wakeWhenDue(s, t)
+	case slotExited, slotEvicted:
+		p.evict(t)
+		if shouldReplace(s.svc, t, s.others(t)) && p.acceptsTasks(s.key) {
+			p.create(s.svc, s.key.slot)
+		}
+	case slotStranded: // the task that it was to replace is gone, so any node will do
+		p.stop(t, "node "+nameOf(p.nodeOf(t))+" cannot run it")
+		p.create(s.svc, s.key.slot)
+	case slotWaiting:
+		p.startWhenDue(s, t)
+	}
+}
+
+// evict stops a task that has exited or cannot stay on its node.
+func (p *planner) evict(t *api.Task) { p.stop(t, evictionReason(p.s, t, p.nodeOf(t))) }
+
+// stopExtra stops tasks that are neither side of a handover.
+func (p *planner) stopExtra(tasks []*api.Task) {
+	for _, t := range tasks {
+		p.stop(t, "another task occupies its slot")
+	}
+}
+
+// stopDuplicates stops all but the best task of a slot. This also completes a start-first handover.
+func (p *planner) stopDuplicates(s *slot) {
+	for _, t := range s.ranked[1:] {
+		switch {
+		case p.mustLeave(t):
+			p.evict(t)
+		case p.outdated(s.svc, t):
+			p.stop(t, reasonUpdated)
+		default:
 			p.stop(t, "another task occupies its slot")
 		}
-		if ended(next) {
-			p.stop(next, "") // the update decides whether and when to retry
-			return
-		}
-		p.reconcileTask(svc, k, next, without(tasks, next))
+	}
+}
+
+// mayStart reports whether the next task of a slot may start now, given the slot's other tasks.
+func (p *planner) mayStart(svc *api.Service, others []*api.Task) bool {
+	start, known := p.startsAt(svc, others)
+	return known && !start.After(p.env.Now)
+}
+
+// startWhenDue starts the waiting task t, or requeues its slot for when it may start.
+func (p *planner) startWhenDue(s *slot, t *api.Task) {
+	if p.mayStart(s.svc, s.others(t)) {
+		p.setDesired(t, goal(s.svc))
 		return
 	}
-	for _, t := range live[1:] {
-		node := p.nodeOf(t)
-		reason := "another task occupies its slot"
-		switch {
-		case t.GetNodeId() != "" && !p.mayStay(p.s, node, t):
-			reason = evictionReason(p.s, t, node)
-		case model.Outdated(svc, t, node):
-			reason = reasonUpdated
-		}
-		p.stop(t, reason)
-	}
-	p.out.Again(k)
+	p.wakeWhenDue(s, t)
 }
 
-// handoverPending reports whether before must keep running until next is running.
-func (p *planner) handoverPending(svc *api.Service, next, before *api.Task) bool {
-	return !p.serving(next) && !succeeded(svc, next) && p.serving(before) &&
-		!model.Outdated(svc, next, p.nodeOf(next)) && model.Outdated(svc, before, p.nodeOf(before))
-}
-
-// serving reports whether t is running on a node where it may stay.
-func (p *planner) serving(t *api.Task) bool {
-	return runs(t) && p.mayStay(p.s, p.nodeOf(t), t)
-}
-
-// reconcileTask starts or replaces the newest wanted task of a slot. An outdated task stays until the
-// update reaches its slot.
-func (p *planner) reconcileTask(svc *api.Service, k key, t *api.Task, others []*api.Task) {
-	if p.needsNewUpdate(svc, t) && p.acceptsTasks(k) {
-		p.out.Again(key{aspect: aspectSpec, id: k.id})
-	}
-	switch {
-	case ended(t) && t.GetDesiredState() < api.TaskState_RUNNING && !p.due(svc, k, others):
-		// The node rejected the task during the restart delay. Wait out the delay before retrying.
-	case ended(t), t.GetNodeId() != "" && !p.mayStay(p.s, p.nodeOf(t), t):
-		p.stop(t, evictionReason(p.s, t, p.nodeOf(t)))
-		if shouldReplace(svc, t, others) && p.acceptsTasks(k) {
-			p.create(svc, k.slot)
-		}
-	case stranded(t): // the task that it was to replace is gone, so any node will do
-		p.stop(t, "node "+nameOf(p.nodeOf(t))+" cannot run it")
-		p.create(svc, k.slot)
-	case t.GetDesiredState() < api.TaskState_RUNNING && p.due(svc, k, others):
-		p.setDesired(t, goal(svc))
+// wakeWhenDue requeues a slot when the restart delay of t ends. A predecessor that is still stopping
+// requeues the slot by itself.
+func (p *planner) wakeWhenDue(s *slot, t *api.Task) {
+	if start, known := p.startsAt(s.svc, s.others(t)); known {
+		p.out.WakeAt(s.key, start)
 	}
 }
 
-// due reports whether the next task of a slot may start now. If the restart delay is still running, it
-// schedules a wake-up. A predecessor that stops requeues the slot by itself.
-func (p *planner) due(svc *api.Service, k key, others []*api.Task) bool {
-	start, known := p.startsAt(svc, others)
-	if known && start.After(p.env.Now) {
-		p.out.WakeAt(k, start)
-		return false
+// noticeOutdated queues a new update if t is outdated and no update in progress will replace it.
+func (p *planner) noticeOutdated(s *slot, t *api.Task) {
+	idle := !model.Updating(s.svc) && !model.UpdatePaused(s.svc)
+	if idle && p.outdated(s.svc, t) && p.acceptsTasks(s.key) {
+		p.out.Again(key{aspect: aspectSpec, id: s.key.id})
 	}
-	return known
-}
-
-// refill handles a slot with no wanted task. It creates one if the restart policy allows, or if the
-// slot is a node that has become eligible for a global service again.
-func (p *planner) refill(svc *api.Service, k key, tasks []*api.Task) {
-	last, pinned := lastOccupant(tasks), k.slot.node != ""
-	switch {
-	case !p.acceptsTasks(k):
-	case last == nil && !pinned: // the slot was scaled away
-	case last == nil, pinned && !model.EndedByItself(last), shouldReplace(svc, last, without(tasks, last)):
-		p.create(svc, k.slot)
-	case p.needsNewUpdate(svc, last):
-		p.out.Again(key{aspect: aspectSpec, id: k.id})
-	}
-}
-
-// needsNewUpdate reports whether t is outdated and no update in progress will replace it.
-func (p *planner) needsNewUpdate(svc *api.Service, t *api.Task) bool {
-	return !model.Updating(svc) && !model.UpdatePaused(svc) && model.Outdated(svc, t, p.nodeOf(t))
 }
 
 // acceptsTasks reports whether a task may be created in a slot. A node slot must be up and active.
@@ -153,7 +142,7 @@ func (p *planner) startsAt(svc *api.Service, others []*api.Task) (start time.Tim
 	}
 	last := slices.MaxFunc(others, model.ByCreation)
 	// While an update is paused, an outdated task restarts with its own spec.
-	updated := !model.UpdatePaused(svc) && model.Outdated(svc, last, p.nodeOf(last))
+	updated := !model.UpdatePaused(svc) && p.outdated(svc, last)
 	if !occupies(last) || !model.EndedByItself(last) || updated {
 		return p.env.Now, true // not a restart
 	}
@@ -176,7 +165,7 @@ func (p *planner) compare(svc *api.Service, a, b *api.Task) int {
 		return int(t.GetStatus().GetState())
 	}
 	current := func(t *api.Task) int {
-		if model.Outdated(svc, t, p.nodeOf(t)) {
+		if p.outdated(svc, t) {
 			return 0
 		}
 		return 1
