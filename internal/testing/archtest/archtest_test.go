@@ -18,7 +18,7 @@ var rules = []struct {
 	{"there are no init functions", Inits},
 	{"package variables hold no state", Variables},
 	{"no test sleeps in real time", Sleeps},
-	{"docs/faults.md lists existing tests", Faults},
+	{"every fault has existing tests", Faults},
 }
 
 func TestRepository(t *testing.T) {

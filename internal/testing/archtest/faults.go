@@ -11,34 +11,44 @@ import (
 )
 
 const (
-	faultPage = "docs/faults.md"
-	lastFault = 50
+	faultPage   = "docs/faults.md"
+	testingPage = "docs/testing.md"
+	lastFault   = 50
 )
 
-// Faults checks that every test listed in docs/faults.md exists, and that every fault mentioned in a
-// test's comment has a row.
+// Faults checks that docs/testing.md lists existing tests for every fault in docs/faults.md, and that
+// every fault mentioned in a test's comment is described there.
 func Faults(t *Tree) []Violation {
-	rows, out := t.faultRows()
-	tests := t.tests()
-	for _, row := range rows {
-		for _, test := range row.tests {
+	rows, out := t.faultRows(faultPage, "number", "fault", "behavior")
+	testRows, invalid := t.faultRows(testingPage, "number", "tests")
+	out = append(out, invalid...)
+	tests, tested := t.tests(), map[int]bool{}
+	for _, row := range testRows {
+		if !hasFault(rows, row.fault) {
+			out = append(out, Violation{row.where, fmt.Sprintf("fault %d is not in %s", row.fault, faultPage),
+				"describe the fault there, or remove the row"})
+		}
+		for _, test := range listedTests(row.cells[1]) {
+			tested[row.fault] = true
 			if !tests[test] {
 				out = append(out, Violation{row.where, fmt.Sprintf("fault %d names %s, which does not exist", row.fault, test),
 					"update the row with the test's current package and name"})
 			}
 		}
-		if len(row.tests) == 0 {
-			out = append(out, Violation{row.where, fmt.Sprintf("fault %d names no test", row.fault),
-				"list tests as `package` `TestName`, or remove the row"})
+	}
+	for _, row := range rows {
+		if !tested[row.fault] {
+			out = append(out, Violation{row.where, fmt.Sprintf("fault %d has no test in %s", row.fault, testingPage),
+				"list its tests there as `package` `TestName`"})
 		}
 	}
 	for _, p := range t.allPackages() {
 		for _, f := range p.Files {
 			for _, fn := range f.tests() {
 				for _, fault := range faultsIn(fn.Doc.Text()) {
-					if !slices.ContainsFunc(rows, func(r faultRow) bool { return r.fault == fault }) {
+					if !hasFault(rows, fault) {
 						out = append(out, Violation{t.at(fn), fmt.Sprintf("%s is about fault %d, which %s does not have", fn.Name.Name, fault, faultPage),
-							"add a row with the fault, the expected behavior and this test"})
+							"describe the fault there, and list this test in " + testingPage})
 					}
 				}
 			}
@@ -47,39 +57,47 @@ func Faults(t *Tree) []Violation {
 	return out
 }
 
-// faultRow is a row of the fault table.
+// faultRow is a table row that starts with a fault's number.
 type faultRow struct {
 	where string
 	fault int
-	tests []string // "package.Test"
+	cells []string
 }
 
-// faultRows parses the table rows that start with a number.
-func (t *Tree) faultRows() (rows []faultRow, out []Violation) {
-	quoted := regexp.MustCompile("`([^`]+)`")
-	for i, line := range strings.Split(t.Pages[faultPage], "\n") {
+func hasFault(rows []faultRow, fault int) bool {
+	return slices.ContainsFunc(rows, func(r faultRow) bool { return r.fault == fault })
+}
+
+// faultRows parses the page's table rows that start with a number, which must have the given columns.
+func (t *Tree) faultRows(page string, columns ...string) (rows []faultRow, out []Violation) {
+	for i, line := range strings.Split(t.Pages[page], "\n") {
 		cells := strings.Split(strings.Trim(line, "| "), "|")
 		fault, err := strconv.Atoi(strings.TrimSpace(cells[0]))
 		if err != nil {
 			continue
 		}
-		row := faultRow{where: fmt.Sprintf("%s:%d", faultPage, i+1), fault: fault}
-		if fault < 1 || fault > lastFault || slices.ContainsFunc(rows, func(r faultRow) bool { return r.fault == fault }) || len(cells) != 4 {
-			out = append(out, Violation{row.where, fmt.Sprintf("invalid row for fault %d (%d cells)", fault, len(cells)),
-				fmt.Sprintf("use one row per fault from 1 to %d, with four cells: number, fault, behavior, tests", lastFault)})
+		where := fmt.Sprintf("%s:%d", page, i+1)
+		if fault < 1 || fault > lastFault || hasFault(rows, fault) || len(cells) != len(columns) {
+			out = append(out, Violation{where, fmt.Sprintf("invalid row for fault %d (%d cells)", fault, len(cells)),
+				fmt.Sprintf("use one row per fault from 1 to %d, with the cells %s", lastFault, strings.Join(columns, ", "))})
 			continue
 		}
-		dir := ""
-		for _, q := range quoted.FindAllStringSubmatch(cells[3], -1) {
-			if isTest(q[1]) {
-				row.tests = append(row.tests, dir+"."+q[1])
-			} else {
-				dir = q[1]
-			}
-		}
-		rows = append(rows, row)
+		rows = append(rows, faultRow{where, fault, cells})
 	}
 	return rows, out
+}
+
+// listedTests turns a cell such as "`raft` `TestOne` `TestTwo`" into names of the form "package.Test".
+func listedTests(cell string) (tests []string) {
+	dir := ""
+	for _, quoted := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cell, -1) {
+		if isTest(quoted[1]) {
+			tests = append(tests, dir+"."+quoted[1])
+		} else {
+			dir = quoted[1]
+		}
+	}
+	return tests
 }
 
 // allPackages returns the packages of all modules.

@@ -53,8 +53,10 @@ func (b Violation) String() string { return b.Where + ": " + b.What + "\n\t" + b
 // testdata. In nested modules it parses only tests.
 func Load(fsys fs.FS) (*Tree, error) {
 	t := &Tree{Fset: token.NewFileSet(), Pages: map[string]string{}}
-	if page, err := fs.ReadFile(fsys, faultPage); err == nil {
-		t.Pages[faultPage] = string(page)
+	for _, name := range []string{faultPage, testingPage} {
+		if page, err := fs.ReadFile(fsys, name); err == nil {
+			t.Pages[name] = string(page)
+		}
 	}
 	byDir := map[string]*Package{}
 	other := "" // the enclosing nested module, if any
