@@ -19,13 +19,16 @@ import (
 )
 
 func newClusterHealthCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	var strict bool
+	c := &cobra.Command{
 		Use: "health", Short: "Check the health and fault tolerance of the managers", Args: arguments(0, 0),
 		Long: `Check the health and fault tolerance of the managers.
 
 The exit status is 3 if a swarm of three or more managers cannot tolerate another
-failure or if a manager's disk is full, 7 if there is no leader, and 0 otherwise.`,
-		Example: "  swarmctl cluster health\n  swarmctl cluster health -o json",
+failure, if a manager's disk is full, or if a fault on the nodes keeps services from
+working. It is 7 if there is no leader, and 0 otherwise. With --strict, it is also 3
+if there is a warning.`,
+		Example: "  swarmctl cluster health\n  swarmctl cluster health --strict\n  swarmctl cluster health -o json",
 		RunE: func(c *cobra.Command, _ []string) error {
 			insight, err := a.conn.insight()
 			if err != nil {
@@ -47,9 +50,14 @@ failure or if a manager's disk is full, 7 if there is no leader, and 0 otherwise
 			case skep.ClusterHealthResponse_NO_QUORUM:
 				return exitf(ExitUnavailable, "")
 			}
+			if strict && health.State != skep.ClusterHealthResponse_HEALTHY {
+				return exitf(ExitFailed, "")
+			}
 			return nil
 		},
 	}
+	c.Flags().BoolVar(&strict, "strict", false, "exit with status 3 on warnings too")
+	return c
 }
 
 // leaderless builds a health report from the local node's status, for use when there is no leader.

@@ -55,6 +55,12 @@ host-m3   Reachable  10.0.0.3:4242  0                    v1
 	})
 }
 
+func TestStrictHealthAcceptsNotes(t *testing.T) {
+	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
+		s.ctl("cluster", "health", "--strict").expect(t, ExitOK, "Note: there is one manager")
+	})
+}
+
 func TestHealthJSON(t *testing.T) {
 	bubble(t, 3, 0, func(t *testing.T, s *swarm) {
 		s.locked(func() { s.raft.Members[2].Reachability = api.RaftMemberStatus_UNREACHABLE })
@@ -99,6 +105,7 @@ func TestHealthShowsRootRotation(t *testing.T) {
 			"The swarm cannot lose its only manager.\n", "7305 days left",
 			"\nRoot CA rotation in progress: 1/6 nodes rotated; waiting for host-w4 (it is down), host-w1, host-w2 and 2 more\n",
 			"\nWarning: the root CA rotation is blocked by node host-w4\n")
+		s.ctl("cluster", "health", "--strict").expect(t, ExitFailed, "\nWarning: the root CA rotation is blocked")
 	})
 }
 

@@ -71,10 +71,19 @@ type healthCheck struct {
 	response *skep.ClusterHealthResponse
 	// present is the number of reachable voters whose disk is not full.
 	present uint32
+	// failures summarizes the problems that make the state CRITICAL even if the managers are well.
+	failures []string
 }
 
 func (h *healthCheck) problem(severity skep.Problem_Severity, what, why, next string) {
 	h.response.Problems = append(h.response.Problems, &skep.Problem{Severity: severity, What: what, Why: why, Next: next})
+}
+
+// failure reports a problem that keeps services from working. Unlike other problems, it makes
+// 'swarmctl cluster health' fail without --strict.
+func (h *healthCheck) failure(what, why, next string) {
+	h.problem(skep.Problem_CRITICAL, what, why, next)
+	h.failures = append(h.failures, what)
 }
 
 func (h *healthCheck) anyDiskFull() bool { return slices.ContainsFunc(h.managers, (*manager).diskFull) }
@@ -291,6 +300,9 @@ func (h *healthCheck) conclude() {
 		r.Verdict = fmt.Sprintf("The swarm can lose %d of its %d managers.", r.CanLose, voters)
 	}
 	switch {
+	case len(h.failures) > 0:
+		r.State = skep.ClusterHealthResponse_CRITICAL
+		r.Verdict = fmt.Sprintf("The swarm needs attention: %s. %s", h.failures[0], r.Verdict)
 	case voters > 2 && r.CanLose == 0:
 		r.State = skep.ClusterHealthResponse_CRITICAL
 	case len(r.Problems) > 0 && r.Problems[0].Severity >= skep.Problem_WARNING:
