@@ -3,7 +3,6 @@ package ca_test
 import (
 	"context"
 	"crypto/x509"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/internal/testing/cfssltest"
+	"skep/internal/testing/testhost"
 	"skep/model"
 )
 
@@ -142,14 +142,7 @@ func TestExternalCAErrors(t *testing.T) {
 func TestExternalCAFailover(t *testing.T) {
 	t.Parallel()
 	a := newExternalFixture(t)
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	unreachable := "https://" + gone.Addr().String() + "/sign"
-	if err := gone.Close(); err != nil {
-		t.Fatal(err)
-	}
+	unreachable := "https://" + testhost.Addr(t) + "/sign"
 	server := cfssltest.Start(t, cfssltest.Config{Root: a.root, Key: a.key})
 	_, csr := request(t)
 	if _, err := a.external.Sign(t.Context(), []string{unreachable, server.URL}, a.root, csr, subject()); err != nil {

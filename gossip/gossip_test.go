@@ -16,6 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/networkdb"
+	"skep/internal/testing/testhost"
 )
 
 func keys(times ...uint64) []*api.EncryptionKey {
@@ -286,19 +287,9 @@ func TestNonLocalHostBindsAllInterfaces(t *testing.T) {
 		"localhost": "127.0.0.1 127.0.0.1",
 		"192.0.2.1": "192.0.2.1 0.0.0.0", // reserved for documentation, so never local
 	} {
-		known, bind, err := New(Config{Name: "seed", Host: host, Port: freePort(t)}).addresses()
+		known, bind, err := New(Config{Name: "seed", Host: host, Port: testhost.Port(t)}).addresses()
 		if got := known + " " + bind; got != want || err != nil {
 			t.Errorf("%s: %s (%v), want %s", host, got, err, want)
 		}
 	}
-}
-
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"skep/internal/testing/testhost"
 	"skep/vfs"
 )
 
@@ -17,7 +18,7 @@ func TestFullDiskIsReportedBeforeLogNeedsSpace(t *testing.T) {
 	dir := t.TempDir()
 	runtime.LockOSThread() // never unlocked, so the thread and its mount namespace end with the test
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		t.Skip("needs a mount namespace:", err)
+		testhost.Lacks(t, "a mount namespace: "+err.Error())
 	}
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/testing/testhost"
 )
 
 // Fault 47 in docs/faults.md: socket permissions.
@@ -207,7 +208,7 @@ func TestListenAfterSocketWasDeleted(t *testing.T) {
 func TestSocketOwnedByAnotherUser(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
-		t.Skip("changing a socket's owner requires root")
+		testhost.Lacks(t, "root, to change a socket's owner")
 	}
 	const other = 12345
 	for _, served := range []bool{false, true} {

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"regexp"
 	"strconv"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -21,6 +21,7 @@ import (
 	"skep/api"
 	"skep/client"
 	"skep/internal/testing/script"
+	"skep/internal/testing/testhost"
 )
 
 // alive PID… asserts that the processes are running.
@@ -63,16 +64,15 @@ func get(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// port NAME sets the variable NAME to a free TCP port.
+// scriptTest is the key of the script's test among its values.
+type scriptTest struct{}
+
+// port NAME sets the variable NAME to a TCP port that is reserved until the script ends.
 func port(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: port NAME")
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	ts.Check(err)
-	_, number, err := net.SplitHostPort(l.Addr().String())
-	ts.Check(errors.Join(err, l.Close()))
-	ts.Setenv(args[0], number)
+	ts.Setenv(args[0], strconv.Itoa(testhost.Port(ts.Value(scriptTest{}).(testing.TB))))
 }
 
 // edit FILE OLD NEW replaces a pattern in a file.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,12 +19,13 @@ import (
 
 	"skep/api"
 	"skep/client"
+	"skep/internal/testing/testhost"
 )
 
 func TestManagerFitsInCgroup(t *testing.T) {
 	swarmd := os.Getenv("SKEP_MEMORY_SWARMD")
 	if swarmd == "" {
-		t.Skip("needs root; run make test-memory")
+		t.Skip("make test-memory runs it")
 	}
 	cgroup, dir := newMemoryCgroup(t, 256_000_000), t.TempDir()
 	var pending uint64
@@ -96,12 +96,7 @@ type limitedManager struct {
 
 func startLimitedManager(t *testing.T, swarmd, cgroup, dir string) *limitedManager {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	socket, metricsAddr := filepath.Join(dir, "control.sock"), l.Addr().String()
+	socket, metricsAddr := filepath.Join(dir, "control.sock"), testhost.Addr(t)
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, cgroup,
 		swarmd, "--state-dir", filepath.Join(dir, "state"), "--plugin-dir", filepath.Join(dir, "plugins"),
 		"--listen-control-api", socket, "--listen-remote-api", "127.0.0.1:0", "--listen-metrics", metricsAddr,

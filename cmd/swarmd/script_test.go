@@ -90,6 +90,7 @@ func scripts(t *testing.T, dir string) testscript.Params {
 		Dir:                 dir,
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
+			env.Values[scriptTest{}] = env.T()
 			// Tasks inherit HOME, so it identifies the script that owns a process.
 			env.Setenv("HOME", env.WorkDir)
 			// Do not inherit configuration from the host.

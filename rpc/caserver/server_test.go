@@ -18,6 +18,7 @@ import (
 	"skep/ca"
 	"skep/client"
 	"skep/control/issuer"
+	"skep/internal/testing/testhost"
 	"skep/loop"
 	"skep/model"
 	"skep/rpc"
@@ -187,17 +188,10 @@ func TestRenewalUsesStoredRole(t *testing.T) {
 
 func TestJoinErrorNamesUnreachableManager(t *testing.T) {
 	t.Parallel()
-	l, err := rpc.ListenRemote("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	addr := testhost.Addr(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	_, err = (&client.Joiner{Managers: client.NewManagers(addr)}).DownloadRoot(ctx, "")
+	_, err := (&client.Joiner{Managers: client.NewManagers(addr)}).DownloadRoot(ctx, "")
 	if model.KindOf(err) != model.Unavailable || !strings.Contains(err.Error(), addr) || !strings.Contains(err.Error(), "check the address") {
 		t.Errorf("error %v", err)
 	}

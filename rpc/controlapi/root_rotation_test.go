@@ -2,7 +2,6 @@ package controlapi_test
 
 import (
 	"fmt"
-	"net"
 	"regexp"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/internal/testing/cfssltest"
+	"skep/internal/testing/testhost"
 	"skep/rpc/controlapi"
 	"skep/store"
 )
@@ -143,12 +143,7 @@ func (r *roots) external(t *testing.T, names []string) []*api.ExternalCA {
 func (r *roots) start(t *testing.T, root string, gone bool) string {
 	t.Helper()
 	if gone {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		return "https://" + l.Addr().String() + "/sign"
+		return "https://" + testhost.Addr(t) + "/sign"
 	}
 	return cfssltest.Start(t, cfssltest.Config{Root: r.roots[root], Key: r.keys[root], Clients: []*ca.Root{r.roots["A"]}, Now: now}).URL
 }

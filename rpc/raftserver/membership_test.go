@@ -16,6 +16,7 @@ import (
 	"skep/api"
 	"skep/ca"
 	"skep/client"
+	"skep/internal/testing/testhost"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
@@ -175,14 +176,7 @@ func (j *joinable) refused(t *testing.T, err error, kind model.Kind, wantText st
 func TestRejectedJoinChangesNothing(t *testing.T) {
 	t.Parallel()
 	j := newJoinable(t)
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	gone := closed.Addr().String()
-	if err := closed.Close(); err != nil {
-		t.Fatal(err)
-	}
+	gone := testhost.Addr(t)
 	t.Run("invalid request", func(t *testing.T) {
 		for name, test := range map[string]struct {
 			node, addr string

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"net"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,9 +33,8 @@ func startSwarm(t *testing.T) []*manager {
 		if err != nil {
 			t.Fatal(err)
 		}
-		host := fmt.Sprintf("127.0.42.%d", i+1)
-		addrs := freeAddrs(t, host, 2)
-		m := &manager{t: t, name: name, dir: dir, addr: addrs[0], ui: addrs[1]}
+		host := ownLoopbackHost()
+		m := &manager{t: t, name: name, dir: dir, addr: host + ":14242", ui: host + ":18420"}
 		t.Cleanup(func() {
 			m.stop(syscall.SIGTERM)
 			if log, _ := os.ReadFile(filepath.Join(dir, "log")); t.Failed() {
@@ -54,17 +53,10 @@ func startSwarm(t *testing.T) []*manager {
 	return managers
 }
 
-func freeAddrs(t *testing.T, host string, n int) []string {
-	var addrs []string
-	for range n {
-		l, err := net.Listen("tcp", host+":0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		addrs = append(addrs, l.Addr().String())
-	}
-	return addrs
+// ownLoopbackHost returns a random loopback address. The kernel never picks a port below its ephemeral
+// range, so such a port on this address stays free while a manager restarts.
+func ownLoopbackHost() string {
+	return fmt.Sprintf("127.%d.%d.%d", 1+rand.N(254), rand.N(256), 1+rand.N(254))
 }
 
 func binary(name string) string {

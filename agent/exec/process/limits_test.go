@@ -15,6 +15,7 @@ import (
 	"skep/agent/exec/exectest"
 	"skep/agent/exec/process"
 	"skep/api"
+	"skep/internal/testing/testhost"
 )
 
 // With writable cgroups the limits are enforced. Otherwise the task runs without limits and the
@@ -60,7 +61,7 @@ func TestDelegatedCgroupV1(t *testing.T) {
 	for _, controller := range []string{"cpu", "memory"} {
 		dir, err := os.MkdirTemp("/sys/fs/cgroup/"+controller, "skep-test-") //nolint:usetesting // creates a cgroup
 		if err != nil {
-			t.Skip("needs root and cgroup v1:", err)
+			testhost.Lacks(t, "root and cgroup v1: "+err.Error())
 		}
 		t.Cleanup(func() {
 			if err := os.Remove(dir); err != nil {

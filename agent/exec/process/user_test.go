@@ -15,12 +15,13 @@ import (
 	"skep/agent/exec/process"
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/testing/testhost"
 )
 
 func needRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		testhost.Lacks(t, "root")
 	}
 }
 
@@ -96,7 +97,7 @@ func TestSecretsPreferRun(t *testing.T) {
 	// Not parallel: the exit of this thread would kill probes that other tests forked from it.
 	runtime.LockOSThread() // never unlocked, so the thread and its mount namespace end with the test
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		t.Skip("needs a mount namespace:", err)
+		testhost.Lacks(t, "a mount namespace: "+err.Error())
 	}
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		t.Fatal(err)

@@ -5,7 +5,6 @@ package upgrade
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +19,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/client"
+	"skep/internal/testing/testhost"
 )
 
 // timeout bounds each wait. It only matters when the test fails.
@@ -76,7 +76,7 @@ func newCluster(t *testing.T) *cluster {
 // newNode prepares a node and starts its CSI plugin.
 func (c *cluster) newNode(name string) *node {
 	t := c.t
-	n := &node{name: name, addr: freeAddr(t), metrics: freeAddr(t), socket: filepath.Join(c.dir, name+".sock")}
+	n := &node{name: name, addr: testhost.Addr(t), metrics: testhost.Addr(t), socket: filepath.Join(c.dir, name+".sock")}
 	conn := must(client.DialSocket(n.socket, client.Retry(), grpc.WithConnectParams(grpc.ConnectParams{
 		Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1, MaxDelay: 50 * time.Millisecond},
 		MinConnectTimeout: timeout,
@@ -95,12 +95,6 @@ func (c *cluster) newNode(name string) *node {
 	}
 	c.spawn(n, filepath.Join(c.current, "csi-dir"), "--socket", filepath.Join(plugins, "dir.sock"), "--data", "volumes", "--node", name, "--shared")
 	return n
-}
-
-func freeAddr(t *testing.T) string {
-	listener := must(net.Listen("tcp", "127.0.0.2:0"))(t) // outgoing connections take their ports on 127.0.0.1
-	defer listener.Close()
-	return listener.Addr().String()
 }
 
 // spawn starts a process that logs to n's log and is killed when the test finishes.

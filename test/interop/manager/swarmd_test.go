@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -47,7 +48,8 @@ func start(t *testing.T) *swarmd {
 	m := &swarmd{dir: t.TempDir()}
 	m.ctx, m.cancel = context.WithTimeout(context.Background(), limit)
 	t.Cleanup(m.cancel)
-	m.launch(t, "127.0.0.1:0")
+	// A port below the ephemeral range, on a loopback address of its own, stays free during a crash.
+	m.launch(t, fmt.Sprintf("127.%d.%d.%d:14242", 1+rand.N(254), rand.N(256), 1+rand.N(254)))
 	m.until(t, "the manager's own node is ready", func() bool {
 		for _, n := range m.nodes(t) {
 			if n.ManagerStatus != nil && n.Status.State == api.NodeStatus_READY {
