@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -14,7 +15,7 @@ import (
 // like a credential.
 type redactor struct{ values func() redact.Values }
 
-// redactorOf returns a redactor that also hides the environment values and secrets of a service,
+// redactorOf returns a redactor that also hides the confidential values of a service,
 // its previous spec and its tasks. It reads them on first use.
 func redactorOf(s *store.Snapshot, serviceID string) redactor {
 	return redactor{sync.OnceValue(func() redact.Values {
@@ -23,24 +24,10 @@ func redactorOf(s *store.Snapshot, serviceID string) redactor {
 		for t := range s.TasksOf(serviceID) {
 			specs[t.GetSpec()] = true // equal specs share one pointer
 		}
-		values := redact.Values{}
-		for spec := range specs {
-			addValues(values, s, spec)
-		}
+		values := redact.Of(s, slices.Collect(maps.Keys(specs))...)
 		values.Except(serviceName(svc), workload(svc.GetSpec().GetTask()))
 		return values
 	})}
-}
-
-func addValues(v redact.Values, s *store.Snapshot, spec *api.TaskSpec) {
-	v.AddVariables(spec, func(string) bool { return true })
-	v.AddSecrets(s, spec)
-	for name, option := range spec.GetLogDriver().GetOptions() {
-		if redact.IsCredential(name) {
-			v.Add(option)
-		}
-	}
-	v.Add(spec.GetContainer().GetPullOptions().GetRegistryAuth())
 }
 
 // valuesIn returns the values to search text for.

@@ -19,17 +19,17 @@ import (
 func TestConfidentialValuesAppearNowhere(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	web := newService("web", 3, "A=leak-current", "B=quoted\"leak", "C=leak-line-1\nleak-line-2", "D=leak-{{.Task.Slot}}-leak")
+	web := newService("web", 3, "A_TOKEN=leak-current", "B_TOKEN=quoted\"leak", "C_TOKEN=leak-line-1\nleak-line-2", "D_TOKEN=leak-{{.Task.Slot}}-leak")
 	container := web.Spec.Task.GetContainer()
 	container.Args, container.Command = []string{"leak-argument"}, []string{"leak-command"}
 	container.Secrets = []*api.SecretReference{{SecretId: "secret", SecretName: "secret"}}
 	container.PullOptions = &api.ContainerSpec_PullOptions{RegistryAuth: "leak-registry"}
-	web.PreviousSpec = newService("web", 3, "A=leak-previous").Spec
+	web.PreviousSpec = newService("web", 3, "A_TOKEN=leak-previous").Spec
 	echo := `leak-current leak-previous leak-older "quoted\"leak" leak-line-2 leak-2-leak leak-secret leak-registry ` +
 		`SWMTKN-1-leak-leak SWMKEY-1-leak+leak SKEPUI-1-leak-leak postgres://me:leak@db`
 	web.Spec.Annotations.Labels = map[string]string{"note": echo, "leak-current": "", "traefik.http.middlewares.m.basicauth.users": "me:leak"}
 	web.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED, Message: echo, StartedAt: timestamppb.Now()}
-	older := newTask(newService("web", 3, "A=leak-older"), 1, "m1", api.TaskState_FAILED, echo)
+	older := newTask(newService("web", 3, "A_TOKEN=leak-older"), 1, "m1", api.TaskState_FAILED, echo)
 	clipped := newTask(web, 3, "m1", api.TaskState_FAILED, strings.Repeat(".", maxMessageLen-6)+"leak-current")
 
 	// A template error quotes only the start of a long value.
@@ -67,11 +67,13 @@ func TestConfidentialValuesAppearNowhere(t *testing.T) {
 func TestRedactionKeepsTextReadable(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.create(newService("postgres", 1, "N=1", "DEBUG=true", "USER=postgres", "EMPTY=", "INHERITED", "SHORT=abcd", "LONG=abcd-efgh", "OVERLAP=gh-ijkl"))
+	f.create(newService("postgres", 1, "PW=1", "AUTH=true", "PASSWORD=postgres", "EMPTY_KEY=", "INHERITED",
+		"SHORT_KEY=abcd", "LONG_KEY=abcd-efgh", "OVERLAP_KEY=gh-ijkl", "LEVEL=error", "DB_HOST=database"))
 	redactor := redactorOf(f.store.Read(), "postgres")
 	for text, want := range map[string]string{
 		"task postgres.1 exited with 1: true":         "task postgres.1 exited with 1: true",
-		"N=1 EMPTY= INHERITED":                        "N=[hidden] EMPTY= INHERITED",
+		"error: could not connect to database":        "error: could not connect to database",
+		"PW=1 EMPTY_KEY= INHERITED":                   "PW=[hidden] EMPTY_KEY= INHERITED",
 		"abcd-efgh-ijkl abcd":                         "[hidden] [hidden]",
 		"environment variable HOME is not set":        "environment variable HOME is not set",
 		`invalid environment variable "X=a\x00b"`:     "invalid environment variable [hidden]",
@@ -106,7 +108,7 @@ func TestLogsOfATaskWithARemovedSecretAreWithheld(t *testing.T) {
 func TestLongLogLineIsClipped(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	web := newService("web", 1, "A=confidential")
+	web := newService("web", 1, "A_TOKEN=confidential")
 	f.create(web, newTask(web, 1, "m1", api.TaskState_RUNNING, ""))
 	source, _ := newLogSource(f.store.Read(), "web", "")
 	var messages []*api.LogMessage

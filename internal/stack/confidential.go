@@ -10,18 +10,11 @@ import (
 	"skep/store"
 )
 
-// Plans end up in CI logs, and stack files often put one password into a variable, a command and a
-// health check. Unlike the dashboard, a plan hides other variables only in the environment: a port
-// or a domain name must stay readable elsewhere.
-
-// confidentialValues returns the secrets of the specs and the variables that hold credentials.
-func confidentialValues(s *store.Snapshot, specs ...*api.ServiceSpec) redact.Values {
-	values := redact.Values{}
-	for _, spec := range specs {
-		values.AddSecrets(s, spec.GetTask())
-		values.AddVariables(spec.GetTask(), redact.IsCredential)
-	}
-	values.Except(specs[0].GetAnnotations().GetName(), specs[0].GetTask().GetContainer().GetImage())
+// confidentialValues returns what a plan must hide of a service's new and old spec. Plans end up in
+// CI logs, and stack files often put one password into a variable, a command and a health check.
+func confidentialValues(s *store.Snapshot, spec, old *api.ServiceSpec) redact.Values {
+	values := redact.Of(s, spec.GetTask(), old.GetTask())
+	values.Except(spec.GetAnnotations().GetName(), spec.GetTask().GetContainer().GetImage())
 	return values
 }
 
@@ -43,14 +36,15 @@ func (r *request) hideInFields(changes []*skep.FieldChange, values redact.Values
 	}
 }
 
-func (r *request) hideInProblems(problems []*skep.StackProblem) {
+func (r *request) hideInProblems(snapshot *store.Snapshot, problems []*skep.StackProblem) {
 	if r.options.ShowEnv {
 		return
 	}
-	values := redact.Values{}
+	var specs []*api.TaskSpec
 	for _, s := range r.services {
-		values.AddVariables(s.Spec.GetTask(), redact.IsCredential)
+		specs = append(specs, s.Spec.GetTask())
 	}
+	values := redact.Of(snapshot, specs...)
 	for _, p := range problems {
 		if message := values.Message(p.Message); message != p.Message {
 			p.Message = message + "; add --show-env to see the whole error"

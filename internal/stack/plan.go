@@ -45,7 +45,7 @@ func (s *Server) plan(ctx context.Context, r *request) (*skep.StackPlan, error) 
 		}
 	}
 	if len(problems.list) > 0 {
-		d.hideInProblems(problems.list)
+		d.hideInProblems(sim.store.Read(), problems.list)
 		return &skep.StackPlan{Stack: r.options.Name, Problems: problems.list}, nil
 	}
 	if err := cmp.Or(sim.settle(ctx), d.collect(ctx)); err != nil {

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/dashboard/uitoken"
 	"skep/model"
 	"skep/store"
 )
@@ -21,27 +20,38 @@ const Hidden = "[hidden]"
 // such as "1", would match unrelated text and is hidden only after its variable's name.
 const minHiddenLen = 4
 
-var (
-	// valueSeparator splits a value into the parts that a task can print verbatim on one line.
-	valueSeparator = regexp.MustCompile(`\{\{.*?\}\}|[\r\n]`)
-	// credential matches the swarm's tokens and keys, and the password in a URL or in options. Its
-	// groups are hidden.
-	credential = regexp.MustCompile(`((?:SWMTKN-\d-|SWMKEY-\d-|` + uitoken.Prefix + `)[\w+/=-]+)|://[^\s/:@]*:([^\s/]+)@|(?i:password)=([^\s,"\]}]+)`)
-	// environmentError matches errors of the template package and of container runtimes, which quote
-	// excerpts of a value that no search for the whole value would find. Its groups are hidden.
-	environmentError = regexp.MustCompile(`(?is)environment variable(?:: (.+)|(?: [^\s:"]+)?:? ((?:expand |").*))`)
-	credentialName   = regexp.MustCompile(`(?i)passw|secret|token|credential|authorization|auth\.users|api[-_.]?key|(?:^|_)(?:pass|pwd|key)$`)
-)
-
-// IsCredential reports whether the name of a variable, label or option suggests a credential.
-func IsCredential(name string) bool { return credentialName.MatchString(name) }
+// valueSeparator splits a value into the parts that a task can print verbatim on one line.
+var valueSeparator = regexp.MustCompile(`\{\{.*?\}\}|[\r\n]`)
 
 // Values maps confidential text to the length of its prefix that stays visible. A nil set hides
 // only text that looks like a credential.
 type Values map[string]int
 
-// Add adds a value, also in its quoted form.
-func (v Values) Add(value string) {
+// Of returns the confidential values of task specs.
+func Of(s *store.Snapshot, specs ...*api.TaskSpec) Values {
+	v := Values{}
+	for _, spec := range specs {
+		for reference := range model.SecretsOf(spec) {
+			secret, _ := s.Secrets.Get(reference.ID)
+			v.add(string(secret.GetSpec().GetData()))
+		}
+		for name, option := range spec.GetLogDriver().GetOptions() {
+			if IsCredential(name) {
+				v.add(option)
+			}
+		}
+		container := spec.GetContainer()
+		process, _ := model.Process(spec) // a task that cannot be decoded never ran
+		v.add(container.GetPullOptions().GetRegistryAuth())
+		v.addVariables(slices.Concat(container.GetEnv(), process.GetEnv()))
+		v.addArguments(slices.Concat(container.GetCommand(), container.GetArgs(), process.GetArgs()))
+		v.addArguments(container.GetHealthcheck().GetTest())
+	}
+	return v
+}
+
+// add adds a value, also in its quoted form.
+func (v Values) add(value string) {
 	for _, part := range valueSeparator.Split(value, -1) {
 		if part = strings.TrimSpace(part); len(part) >= minHiddenLen {
 			quoted := strconv.Quote(part)
@@ -50,25 +60,37 @@ func (v Values) Add(value string) {
 	}
 }
 
-// AddVariables adds the values of the selected environment variables of a task.
-func (v Values) AddVariables(spec *api.TaskSpec, selected func(name string) bool) {
-	process, _ := model.Process(spec) // a task that cannot be decoded never ran
-	for _, entry := range slices.Concat(spec.GetContainer().GetEnv(), process.GetEnv()) {
+// addVariables adds the credentials among NAME=VALUE entries. Of a URL, it adds only the password.
+func (v Values) addVariables(entries []string) {
+	for _, entry := range entries {
 		name, value, _ := strings.Cut(entry, "=")
-		if !selected(name) {
+		v.addParts(value, slices.Concat(findCredentials(value), findGroups(value, dsnPassword)))
+		if !holdsCredential(name, value) {
 			continue
 		}
-		if v.Add(value); value != "" && len(value) < minHiddenLen {
+		if v.add(value); value != "" && len(value) < minHiddenLen {
 			v[entry] = len(name + "=")
 		}
 	}
 }
 
-// AddSecrets adds the content of a task's secrets.
-func (v Values) AddSecrets(s *store.Snapshot, spec *api.TaskSpec) {
-	for reference := range model.SecretsOf(spec) {
-		secret, _ := s.Secrets.Get(reference.ID)
-		v.Add(string(secret.GetSpec().GetData()))
+// addArguments adds the credentials in a command, so that they are also hidden where they stand alone.
+func (v Values) addArguments(args []string) {
+	for i, arg := range args {
+		v.addParts(arg, findCredentials(arg)) // it may be a shell command
+		switch match := optionArgument.FindStringSubmatch(arg); {
+		case match == nil:
+		case match[1] != "":
+			v.add(strings.TrimPrefix(match[1], "="))
+		case i+1 < len(args) && !strings.HasPrefix(args[i+1], "--"):
+			v.add(args[i+1])
+		}
+	}
+}
+
+func (v Values) addParts(text string, parts []span) {
+	for _, part := range parts {
+		v.add(strings.Trim(text[part.start:part.end], `"'`))
 	}
 }
 
@@ -84,7 +106,7 @@ func (v Values) Except(shown ...string) {
 func (v Values) Text(text string) string { return v.hide(text, nil) }
 
 // Message is like Text, and also hides the excerpts of environment values that an error may quote.
-func (v Values) Message(text string) string { return v.hide(text, findGroups(environmentError, text)) }
+func (v Values) Message(text string) string { return v.hide(text, findGroups(text, environmentError)) }
 
 // span is a range of bytes.
 type span struct{ start, end int }
@@ -92,7 +114,7 @@ type span struct{ start, end int }
 // hide hides the confidential parts of text, and the given spans. It finds all parts before it
 // hides any, because they may overlap.
 func (v Values) hide(text string, spans []span) string {
-	spans = slices.Concat(spans, findGroups(credential, text), v.find(text))
+	spans = slices.Concat(spans, findCredentials(text), v.find(text))
 	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.start, b.start) })
 	var out strings.Builder
 	done := 0
@@ -116,19 +138,6 @@ func (v Values) find(text string) []span {
 			}
 			spans = append(spans, span{from + i + visible, from + i + len(value)})
 			from += i + len(value)
-		}
-	}
-	return spans
-}
-
-// findGroups returns the parts of text that the groups of pattern match.
-func findGroups(pattern *regexp.Regexp, text string) []span {
-	var spans []span
-	for _, match := range pattern.FindAllStringSubmatchIndex(text, -1) {
-		for group := range slices.Chunk(match[2:], 2) {
-			if group[0] >= 0 {
-				spans = append(spans, span{group[0], group[1]})
-			}
 		}
 	}
 	return spans

@@ -1,0 +1,43 @@
+package redact
+
+import (
+	"testing"
+
+	"skep/api"
+)
+
+func TestText(t *testing.T) {
+	t.Parallel()
+	values := Of(nil, &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{
+		Env: []string{
+			"LEVEL=error", "DB_HOST=database.internal", "PORT=5432", "DB_PASSWORD=hunter2",
+			"DB_PASSWORD_FILE=/run/secrets/db", "DATABASE_URL=postgres://app:in-url@database/shop",
+			"DSN=app:in-dsn@tcp(database)/shop", "STRIPE=sk_live_4eC39HqLyjWDarjtT1zd", "ADMIN=$2y$10$abc",
+		},
+		Args: []string{"--password", "next argument", "--api-token=with space", "sh -c 'run --secret in-shell'"},
+	}}})
+	for text, want := range map[string]string{
+		"error: could not connect to database.internal:5432": "error: could not connect to database.internal:5432",
+		"read /run/secrets/db":                               "read /run/secrets/db",
+		"postgres://app:in-url@database/shop":                "postgres://app:[hidden]@database/shop",
+
+		"tried hunter2, in-url and in-dsn":             "tried [hidden], [hidden] and [hidden]",
+		"sk_live_4eC39HqLyjWDarjtT1zd or $2y$10$abc":   "[hidden] or [hidden]",
+		"tried next argument, with space and in-shell": "tried [hidden], [hidden] and [hidden]",
+
+		"[redis-server, --requirepass, X, --port, 1]": "[redis-server, --requirepass, [hidden], --port, 1]",
+		"[run, --password, X]":                        "[run, --password, [hidden]]",
+		"[run, --api-token=X]":                        "[run, --api-token=[hidden]]",
+		`[run, --password, "X, Y", -v]`:               "[run, --password, [hidden], -v]",
+		`[sh, -c, "run --password X,Y -v"]`:           `[sh, -c, "run --password [hidden] -v"]`,
+		`[sh, -c, "run --password \"X Y\" -v"]`:       `[sh, -c, "run --password [hidden] -v"]`,
+		"run --password 'X Y' --token Z":              "run --password [hidden] --token [hidden]",
+		"GET /hook?page=2&token=X":                    "GET /hook?page=2&token=[hidden]",
+
+		"run --password-file /pw --no-password --verbose": "run --password-file /pw --no-password --verbose",
+	} {
+		if got := values.Text(text); got != want {
+			t.Errorf("%s:\n got %s\nwant %s", text, got, want)
+		}
+	}
+}
