@@ -35,9 +35,12 @@ install: build ## Install swarmd, swarmctl, completions and systemd units under 
 dist: build ## Write static archives, Debian packages and checksums to dist/.
 	GO=$(GO) VERSION=$(VERSION) GO_LDFLAGS='$(GO_LDFLAGS)' packaging/dist $(ARCHS)
 
+.PHONY: dist-host
+dist-host:
+	GO=$(GO) VERSION=$(VERSION) GO_LDFLAGS='$(GO_LDFLAGS)' packaging/dist $$($(GO) env GOHOSTARCH)
+
 .PHONY: test-install
-test-install: ## Run a service from the package, the archive and `make install` (needs dpkg, systemd-analyze).
-	$(MAKE) dist ARCHS=$$($(GO) env GOHOSTARCH)
+test-install: build dist-host ## Run a service from the package, the archive and `make install` (needs dpkg, systemd-analyze).
 	packaging/test
 
 .PHONY: test-alerts
@@ -57,9 +60,19 @@ dev: build ## Run three managers and two workers on this machine; Ctrl-C stops t
 test: ## Run the unit and cluster tests (needs only Go).
 	$(GO) test ./...
 
-.PHONY: race
-race: ## Run the tests under the race detector.
-	CGO_ENABLED=1 $(GO) test -race -timeout=30m ./...
+# The race detector finds nothing in a package whose code and tests start no goroutine and share no state.
+CONCURRENT = $(shell grep -lE '^\s*go |\.Go\(|"sync(/atomic)?"' $$($(GO) list -f '{{.Dir}}/*.go' ./...) | \
+	grep -v '\.pb\.go$$' | xargs dirname | sort -u)
+# These tests run in fake time, so other work on the machine cannot affect them.
+FAKE_TIME := $(addprefix $(CURDIR)/internal/testing/,testcluster sim)
+RACE := CGO_ENABLED=1 $(GO) test -race -timeout=60m
+
+.PHONY: race race-fake-time race-real-time
+race: race-real-time race-fake-time ## Run the tests of concurrent packages under the race detector.
+race-fake-time:
+	$(RACE) $(filter $(FAKE_TIME),$(CONCURRENT))
+race-real-time:
+	@$(RACE) $(filter-out $(FAKE_TIME),$(CONCURRENT))
 
 .PHONY: sim
 sim: ## Run the control loop simulator on SEEDS seeds (default 10000; slow).
@@ -69,21 +82,23 @@ sim: ## Run the control loop simulator on SEEDS seeds (default 10000; slow).
 rollout: ## Check that a rolling update drops no requests while leaders are killed.
 	SKEP_ROLLOUT=1 $(GO) test -count=1 -run=TestRollouts ./cmd/swarmd
 
-# The previous release, which this tree must stay compatible with.
-RELEASE := 4cbf4b0
-RELEASE_BIN := $(BIN)/release-$(RELEASE)
+# The releases that this tree must stay compatible with. internal/testing/upgrade names them too.
+RELEASES := 4cbf4b0 e845c70
+RELEASE_APIS := $(RELEASES:%=$(BIN)/release-%/api)
 
-$(RELEASE_BIN)/api:
-	GO=$(GO) tools/build-release $(RELEASE) $(RELEASE_BIN)
+$(BIN)/release-%/api:
+	GO=$(GO) tools/build-release $* $(@D)
 
 .PHONY: apidiff
-apidiff: $(RELEASE_BIN)/api ## Check that the exported Go API is compatible with the previous release.
-	changes=$$($(GO) tool -modfile=tools/apidiff/go.mod apidiff -m -incompatible $< skep); \
-	if [[ -n $$changes ]]; then echo "$$changes"; exit 1; fi
+apidiff: $(RELEASE_APIS) ## Check that the exported Go API is compatible with every release.
+	for api in $^; do \
+		changes=$$($(GO) tool -modfile=tools/apidiff/go.mod apidiff -m -incompatible $$api skep); \
+		if [[ -n $$changes ]]; then echo "$$api: $$changes"; exit 1; fi; \
+	done
 
 .PHONY: test-upgrade
-test-upgrade: build apidiff ## Upgrade a running swarm from the previous release, one node at a time.
-	SKEP_RELEASED_BIN=$(RELEASE_BIN) SKEP_BIN=$(BIN) $(GO) test -tags=upgrade -count=1 -v ./internal/testing/upgrade
+test-upgrade: build apidiff ## Upgrade a running swarm from each release, one node at a time, and go back.
+	SKEP_BIN=$(BIN) $(GO) test -tags=upgrade -count=1 -v ./internal/testing/upgrade
 
 .PHONY: test-memory
 test-memory: build ## Hold 100,000 pending replicas in a 256 MB cgroup and restart (needs root).

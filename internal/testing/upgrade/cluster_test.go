@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,6 +16,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
 	"skep/api/skep"
@@ -25,20 +27,26 @@ import (
 // timeout bounds each wait. It only matters when the test fails.
 const timeout = 2 * time.Minute
 
+// The released commits. "make test-upgrade" builds each into $SKEP_BIN/release-COMMIT.
+const firstRelease, lastRelease = "4cbf4b0", "e845c70"
+
 // cluster is a swarm of swarmd processes on loopback.
 type cluster struct {
 	t *testing.T
 	// released and current are the directories with each version's binaries.
 	released, current string
-	dir, unlockKey    string
-	managers          []*node
-	worker            *node
+	// cli is the one whose swarmctl is used, at first the released one.
+	cli            string
+	dir, unlockKey string
+	managers       []*node
+	worker         *node
 }
 
 type node struct {
 	client.Clients
 	insight                     skep.InsightClient
 	name, addr, metrics, socket string
+	flags                       []string
 	process                     *exec.Cmd
 }
 
@@ -53,24 +61,43 @@ func must[T any](v T, err error) func(*testing.T) T {
 }
 
 // newCluster starts three autolocked managers and a worker, all of the released version.
-func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, released: os.Getenv("SKEP_RELEASED_BIN"), current: os.Getenv("SKEP_BIN"), dir: t.TempDir()}
-	if c.released == "" || c.current == "" {
-		t.Fatal("SKEP_RELEASED_BIN and SKEP_BIN are not set: run make test-upgrade")
+func newCluster(t *testing.T, release string) *cluster {
+	bin := os.Getenv("SKEP_BIN")
+	if bin == "" {
+		t.Fatal("SKEP_BIN is not set: run make test-upgrade")
 	}
+	released := filepath.Join(bin, "release-"+release)
+	c := &cluster{t: t, released: released, current: bin, cli: released, dir: t.TempDir()}
 	first := c.newNode("m1")
 	c.managers = []*node{first}
 	c.start(first, c.released, "--autolock")
 	c.unlockKey = c.swarmctl("cluster", "unlock-key", "-q")
-	join := func(name, role string) *node {
-		n := c.newNode(name)
-		c.start(n, c.released, "--join-addr", first.addr, "--join-token", c.swarmctl("cluster", "join-token", "-q", role))
-		return n
-	}
-	c.managers = append(c.managers, join("m2", "manager"), join("m3", "manager"))
-	c.worker = join("w1", "worker")
+	c.managers = append(c.managers, c.join("m2", "manager"), c.join("m3", "manager"))
+	c.worker = c.join("w1", "worker")
 	c.awaitHealthy()
 	return c
+}
+
+// join adds a node of the released version.
+func (c *cluster) join(name, role string) *node {
+	n, token := c.newNode(name), c.swarmctl("cluster", "join-token", "-q", role)
+	c.start(n, c.released, "--join-addr", c.managers[0].addr, "--join-token", token)
+	return n
+}
+
+// updateSwarm changes the swarm's settings.
+func (c *cluster) updateSwarm(change func(*api.ClusterSpec)) {
+	ctx, control := c.context(), c.managers[0].Control
+	swarm := must(control.ListClusters(ctx, &api.ListClustersRequest{}))(c.t).Clusters[0]
+	change(swarm.Spec)
+	must(control.UpdateCluster(ctx, &api.UpdateClusterRequest{
+		ClusterId: swarm.Id, ClusterVersion: swarm.Meta.Version, Spec: swarm.Spec,
+	}))(c.t)
+}
+
+// tolerateSlowNodes keeps a node from being marked down just because the test machine is slow.
+func (c *cluster) tolerateSlowNodes() {
+	c.updateSwarm(func(spec *api.ClusterSpec) { spec.Dispatcher.HeartbeatPeriod = durationpb.New(timeout) })
 }
 
 // newNode prepares a node and starts its CSI plugin.
@@ -113,7 +140,8 @@ func (c *cluster) spawn(n *node, program string, args ...string) *exec.Cmd {
 // start runs the swarmd in bin and waits until it is running. A restarted manager must come up
 // locked.
 func (c *cluster) start(n *node, bin string, flags ...string) {
-	locked := n.process != nil && n != c.worker
+	locked := n.process != nil && slices.Contains(c.managers, n)
+	flags = append(flags, n.flags...)
 	n.process = c.spawn(n, filepath.Join(bin, "swarmd"), append(flags, "--hostname", n.name, "--state-dir", n.name, "--gossip", "off",
 		"--plugin-dir", n.name+"-plugins", "--listen-control-api", n.socket, "--listen-remote-api", n.addr, "--listen-metrics", n.metrics)...)
 	if locked {
@@ -130,11 +158,11 @@ func (c *cluster) stop(n *node) {
 	}
 }
 
-// swarmctl runs the released CLI against the first manager.
+// swarmctl runs the CLI against the first manager.
 func (c *cluster) swarmctl(args ...string) string {
 	c.t.Helper()
 	var stderr strings.Builder
-	cmd := exec.CommandContext(c.context(), filepath.Join(c.released, "swarmctl"), append([]string{"-s", c.managers[0].socket}, args...)...)
+	cmd := exec.CommandContext(c.context(), filepath.Join(c.cli, "swarmctl"), append([]string{"-s", c.managers[0].socket}, args...)...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {

@@ -1,3 +1,3 @@
-// Package upgrade tests a rolling upgrade from the previous release with real swarmd processes.
-// Run it with "make test-upgrade", which builds both versions.
+// Package upgrade tests rolling upgrades from each release with real swarmd processes.
+// Run it with "make test-upgrade", which builds all versions.
 package upgrade

@@ -13,7 +13,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
 	"skep/internal/sys/version"
@@ -29,7 +28,16 @@ const (
 )
 
 func TestRollingUpgrade(t *testing.T) {
-	c := newCluster(t)
+	t.Parallel()
+	for _, release := range []string{firstRelease, lastRelease} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			upgradeUnderWrites(t, newCluster(t, release))
+		})
+	}
+}
+
+func upgradeUnderWrites(t *testing.T, c *cluster) {
 	extension := c.populate()
 	c.awaitStarts(tasks)
 	m1, m2, m3 := c.managers[0], c.managers[1], c.managers[2]
@@ -98,11 +106,10 @@ func (c *cluster) populate() (extensionID string) {
 		return &api.Annotations{Name: name, Labels: map[string]string{"a": "1", "b": "2"}}
 	}
 	// Keep the log short, so that a restarted manager catches up from the other version's snapshot.
-	swarm := must(control.ListClusters(ctx, &api.ListClustersRequest{}))(t).Clusters[0]
-	swarm.Spec.Raft.SnapshotInterval, swarm.Spec.Raft.LogEntriesForSlowFollowers = snapshotInterval, 10
-	// A node must not be marked down just because the test machine is slow.
-	swarm.Spec.Dispatcher.HeartbeatPeriod = durationpb.New(timeout)
-	must(control.UpdateCluster(ctx, &api.UpdateClusterRequest{ClusterId: swarm.Id, ClusterVersion: swarm.Meta.Version, Spec: swarm.Spec}))(t)
+	c.updateSwarm(func(spec *api.ClusterSpec) {
+		spec.Raft.SnapshotInterval, spec.Raft.LogEntriesForSlowFollowers = snapshotInterval, 10
+	})
+	c.tolerateSlowNodes()
 
 	must(control.CreateSecret(ctx, &api.CreateSecretRequest{Spec: &api.SecretSpec{Annotations: named("secret"), Data: []byte("password")}}))(t)
 	must(control.CreateConfig(ctx, &api.CreateConfigRequest{Spec: &api.ConfigSpec{Annotations: named("config"), Data: []byte("setting")}}))(t)

@@ -1,0 +1,143 @@
+//go:build upgrade
+
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"skep/api"
+	"skep/internal/testing/testhost"
+)
+
+const stackFile = `services:
+  web:
+    x-skep: {process: sh}
+    command: [-c, 'while [ -d %s ]; do sleep 1; done']
+    configs: [{source: settings, target: settings}]
+    deploy:
+      placement: {constraints: [node.role==manager]}
+      update_config: {monitor: 100ms}
+configs:
+  settings: {content: %s}
+`
+
+// The data that e845c70 introduced must keep its meaning through an upgrade, and after going back.
+func TestUpgradeDuringMaintenance(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, lastRelease)
+	m1, lost := c.managers[0], c.join("w2", "worker")
+	extension := must(m1.Control.CreateExtension(c.context(), &api.CreateExtensionRequest{
+		Annotations: &api.Annotations{Name: "widget"},
+	}))(t).Extension.Id
+
+	stack := filepath.Join(c.dir, "stack.yml")
+	for _, content := range []string{"first", "second"} {
+		if err := os.WriteFile(stack, fmt.Appendf(nil, stackFile, c.dir, content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.swarmctl("stack", "deploy", "-c", stack, "shop")
+	}
+	token := c.swarmctl("ui", "token")
+	// Both services are pinned, so their replacements cannot start.
+	c.createPinned("draining", "w1", "--update-order=start-first", "--label=skep.disruption.deadline=1h")
+	c.createPinned("kept", "w2")
+	c.swarmctl("node", "drain", "w1")
+	lost.process.Process.Kill()
+	c.awaitTask("draining", "skep.move")
+	kept := c.awaitTask("kept", "skep.disconnected")
+	c.tolerateSlowNodes()
+	backup, key := filepath.Join(c.dir, "backup"), filepath.Join(c.dir, "backup.key")
+	if err := os.WriteFile(key, []byte(c.swarmctl("cluster", "backup", backup)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	before := c.objects(m1, extension)
+	m1.flags = []string{"--listen-ui", testhost.Addr(t)}
+	verify := func() {
+		t.Helper()
+		c.awaitDashboard(m1.flags[1], token)
+		c.swarmctl("stack", "plan", "-c", stack, "shop") // it exits with 2 if the config is not recognized
+		c.swarmctl("config", "inspect", "shop_settings.v2")
+	}
+	for _, bin := range []string{c.current, c.released, c.current} {
+		t.Log("restart every node with", bin)
+		for _, n := range append(slices.Clone(c.managers), c.worker) {
+			c.stop(n)
+			c.start(n, bin)
+		}
+		c.cli = bin
+		verify()
+		compare(t, m1, before, c.objects(m1, extension))
+	}
+
+	// The new version finishes what the released one began.
+	c.start(lost, c.current)
+	if back := c.awaitTask("kept", "skep.reconnected"); back.Id != kept.Id {
+		t.Errorf("task %s runs instead of the kept task %s", back.Id, kept.Id)
+	}
+	c.swarmctl("service", "update", "draining", "--detach", "--constraint-rm", "node.hostname==w1")
+	c.swarmctl("node", "drain", "--wait", "w1")
+
+	for _, m := range c.managers {
+		c.stop(m)
+	}
+	m1.name = "restored"
+	restore := exec.CommandContext(c.context(), filepath.Join(c.current, "swarmd"),
+		"restore", backup, "--key-file", key, "-d", filepath.Join(c.dir, m1.name))
+	if out, err := restore.CombinedOutput(); err != nil {
+		t.Fatalf("restore the released backup: %v\n%s", err, out)
+	}
+	c.start(m1, c.current)
+	verify()
+	if spec := c.swarmctl("service", "inspect", "draining"); !strings.Contains(spec, "w1") {
+		t.Errorf("the restored service lacks its earlier constraint:\n%s", spec)
+	}
+}
+
+// createPinned starts a task that runs until the test's directory is removed.
+func (c *cluster) createPinned(name, hostname string, flags ...string) {
+	c.swarmctl(slices.Concat([]string{"service", "create", name, "--constraint", "node.hostname==" + hostname}, flags,
+		[]string{"--process", "sh", "--", "-c", `while [ -d "$0" ]; do sleep 1; done`, c.dir})...)
+}
+
+// awaitTask waits until a running task of the service has the label.
+func (c *cluster) awaitTask(service, label string) (found *api.Task) {
+	c.t.Helper()
+	c.eventually(func(ctx context.Context) error {
+		list, err := c.managers[0].Control.ListTasks(ctx, &api.ListTasksRequest{})
+		for _, t := range list.GetTasks() {
+			running := t.DesiredState == api.TaskState_RUNNING && t.Status.State == api.TaskState_RUNNING
+			if running && t.ServiceAnnotations.GetName() == service && t.Annotations.GetLabels()[label] != "" {
+				found = t
+				return nil
+			}
+		}
+		return fmt.Errorf("no running task of %s has the label %s: %w", service, label, err)
+	})
+	return found
+}
+
+// awaitDashboard waits until the dashboard accepts the token.
+func (c *cluster) awaitDashboard(addr, token string) {
+	c.t.Helper()
+	c.eventually(func(ctx context.Context) error {
+		request := must(http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/data/", nil))(c.t)
+		request.Header.Set("Authorization", "Bearer "+token)
+		response, err := new(http.Client).Do(request)
+		if err != nil {
+			return err
+		}
+		if response.Body.Close(); response.StatusCode != http.StatusOK {
+			return fmt.Errorf("the dashboard answers %s", response.Status)
+		}
+		return nil
+	})
+}
