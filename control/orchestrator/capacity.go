@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/fit"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -47,29 +48,24 @@ func (o *orchestrator) matchesNode(s *store.Snapshot, n *api.Node, t *api.Task) 
 	return model.Job(svc.GetSpec()) || model.Suits(n, svc.GetSpec().GetTask())
 }
 
-// reserves reports whether spec has resource reservations.
-func reserves(spec *api.TaskSpec) bool {
-	want := spec.GetResources().GetReservations()
-	return want.GetNanoCpus() > 0 || want.GetMemoryBytes() > 0 || len(want.GetGeneric()) > 0
-}
-
-// hasCapacity reports whether n has the resources for another task of spec, ignoring the task old.
-func (p *planner) hasCapacity(n *api.Node, spec *api.TaskSpec, old *api.Task) bool {
-	if !reserves(spec) {
+// hasCapacity reports whether n has the resources for another task with these needs, once the task old
+// has stopped. old may be nil.
+func (p *planner) hasCapacity(n *api.Node, needs *fit.Needs, old *api.Task) bool {
+	if !needs.Reserves() {
 		return true
 	}
-	want, has := spec.GetResources().GetReservations(), n.GetDescription().GetResources()
-	cpu, mem, taken := has.GetNanoCpus(), has.GetMemoryBytes(), model.GenericUse{}
+	room := fit.Room{Partner: &fit.Room{}}
+	room.SetCapacity(n)
 	for _, t := range p.holders(n) {
-		if t.GetId() != old.GetId() {
-			r := t.GetSpec().GetResources().GetReservations()
-			cpu, mem = cpu-r.GetNanoCpus(), mem-r.GetMemoryBytes()
-			if t.GetNodeId() == n.GetId() {
-				taken.Take(t.GetAssignedGenericResources())
-			}
+		switch {
+		case t.GetId() == old.GetId():
+		case t.GetNodeId() == n.GetId():
+			room.Hold(t)
+		default:
+			room.Partner.Hold(t)
 		}
 	}
-	return cpu >= want.GetNanoCpus() && mem >= want.GetMemoryBytes() && taken.Fits(has.GetGeneric(), want.GetGeneric())
+	return room.HasResources(needs)
 }
 
 // holders returns the tasks that hold CPU, memory and host ports on the machine of n. The two halves

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/fit"
 	"skep/model"
 )
 
@@ -116,7 +117,7 @@ func (p *planner) reconcileJobNode(svc *api.Service, k key, tasks []*api.Task) {
 		}
 	case len(tasks) > 0:
 		p.reconcile(svc, k)
-	case n.GetStatus().GetState() == api.NodeStatus_READY && p.acceptsTasks(k) && model.Suits(n, svc.GetSpec().GetTask()):
+	case fit.Available(n) && model.Suits(n, svc.GetSpec().GetTask()):
 		p.create(svc, k.slot)
 	}
 }

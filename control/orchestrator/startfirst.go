@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/fit"
 	"skep/model"
 )
 
@@ -16,35 +17,39 @@ func (p *planner) mustStopFirst(svc *api.Service) func(slotID) bool {
 		return always
 	}
 	spec := svc.GetSpec().GetTask()
-	limit, ports := spec.GetPlacement().GetMaxReplicas(), hostPorts(svc.GetSpec().GetEndpoint())
-	if limit == 0 && len(ports) == 0 && !reserves(spec) {
+	limit := spec.GetPlacement().GetMaxReplicas()
+	needs := fit.NeedsOf(spec, svc.GetSpec().GetEndpoint().GetPorts())
+	if limit == 0 && !needs.Competes() {
 		return never
 	}
-	on, full := map[string]uint64{}, map[string]bool{}
+	replicas, full := map[string]uint64{}, map[string]bool{} // by node; full of the service's own tasks
 	for t := range p.s.TasksOf(svc.GetId()) {
 		if n := t.GetNodeId(); n != "" && wanted(t) && !ended(t) {
-			on[n]++
-			full[n] = full[n] || on[n] == limit || hasPort(t, ports)
+			replicas[n]++
+			full[n] = full[n] || !fit.BelowLimit(replicas[n], limit) || needs.Clashes(model.HostPorts(t))
 		}
 	}
+	takesPort := func(t *api.Task) bool { return t.GetServiceId() != svc.GetId() && needs.Clashes(model.HostPorts(t)) }
 	eligible := func(n *api.Node) bool {
-		takesPort := func(t *api.Task) bool { return t.GetServiceId() != svc.GetId() && hasPort(t, ports) }
-		return n.GetStatus().GetState() == api.NodeStatus_READY && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE &&
-			model.Suits(n, spec) && (len(ports) == 0 || !slices.ContainsFunc(p.holders(n), takesPort))
+		if !fit.Available(n) || !model.Suits(n, spec) {
+			return false
+		}
+		return len(needs.Ports) == 0 || !slices.ContainsFunc(p.holders(n), takesPort)
 	}
+	crowded := func(n *api.Node) bool { return full[n.GetId()] || !p.hasCapacity(n, &needs, nil) }
 	if svc.GetSpec().GetGlobal() == nil {
 		for n := range p.s.Nodes.All() {
-			if !full[n.GetId()] && eligible(n) && p.hasCapacity(n, spec, nil) {
+			if eligible(n) && !crowded(n) {
 				return never
 			}
 		}
 	}
+	stoppingHelps := func(old *api.Task) bool {
+		n := p.nodeOf(old)
+		return wanted(old) && crowded(n) && eligible(n) && p.hasCapacity(n, &needs, old)
+	}
 	return func(at slotID) bool {
-		return slices.ContainsFunc(p.slotTasks(key{id: svc.GetId(), slot: at}), func(old *api.Task) bool {
-			n := p.nodeOf(old)
-			short := full[n.GetId()] || !p.hasCapacity(n, spec, nil)
-			return wanted(old) && short && eligible(n) && p.hasCapacity(n, spec, old) // otherwise stopping it would not help
-		})
+		return slices.ContainsFunc(p.slotTasks(key{id: svc.GetId(), slot: at}), stoppingHelps)
 	}
 }
 
@@ -66,22 +71,6 @@ func (p *planner) holdsStaticAddress(svc *api.Service) bool {
 		}
 	}
 	return false
-}
-
-// hostPorts returns the fixed host-mode ports of spec.
-func hostPorts(spec *api.EndpointSpec) []*api.PortConfig {
-	return slices.DeleteFunc(slices.Clone(spec.GetPorts()), func(p *api.PortConfig) bool {
-		return p.GetPublishMode() != api.PortConfig_HOST || p.GetPublishedPort() == 0
-	})
-}
-
-// hasPort reports whether t publishes one of the given host ports.
-func hasPort(t *api.Task, ports []*api.PortConfig) bool {
-	return len(ports) > 0 && slices.ContainsFunc(model.HostPorts(t), func(has *api.PortConfig) bool {
-		return slices.ContainsFunc(ports, func(p *api.PortConfig) bool {
-			return p.GetPublishedPort() == has.GetPublishedPort() && p.GetProtocol() == has.GetProtocol()
-		})
-	})
 }
 
 // setOutgoing sets or clears model.OutgoingLabel on t.

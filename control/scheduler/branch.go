@@ -45,9 +45,9 @@ const (
 func (v *view) entryOf(r *ranking, n *node, tasks int32) entry {
 	e := entry{id: prefix(n.id), index: int32(n.index)}
 	if r.order.binpack { // fullest first, then most tasks
-		e.load = (maxLoad-uint64(n.utilization()*maxLoad))<<loadBits | (maxLoad - uint64(min(n.active, maxLoad)))
+		e.load = (maxLoad-uint64(n.Utilization()*maxLoad))<<loadBits | (maxLoad - uint64(min(n.active, maxLoad)))
 	} else {
-		e.cpu, e.mem = n.freeCPU(), n.freeMem()
+		e.cpu, e.mem = n.FreeCPU(), n.FreeMemory()
 		e.load = uint64(min(tasks, maxLoad))<<loadBits | uint64(min(n.active, maxLoad))
 	}
 	if r.req != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/fit"
 	"skep/model"
 )
 
@@ -30,9 +31,9 @@ func (f filter) text(nodes int) string {
 // filters lists the checks. All are evaluated for every node, so that every obstacle is reported.
 var filters = []filter{
 	{"1 node not available for new tasks", "%d nodes not available for new tasks",
-		func(_ *view, _ *requirements, n *node) bool { return available(n.object) }, availabilityDetail},
+		func(_ *view, _ *requirements, n *node) bool { return fit.Available(n.object) }, availabilityDetail},
 	{"insufficient resources on 1 node", "insufficient resources on %d nodes",
-		func(_ *view, d *requirements, n *node) bool { return n.hasResources(d) }, resourcesDetail},
+		func(_ *view, d *requirements, n *node) bool { return n.HasResources(&d.Needs) }, resourcesDetail},
 	{"missing plugin on 1 node", "missing plugin on %d nodes",
 		func(_ *view, d *requirements, n *node) bool { return d.pluginsOn(n.object) }, pluginsDetail},
 	{"scheduling constraints not satisfied on 1 node", "scheduling constraints not satisfied on %d nodes",
@@ -44,7 +45,7 @@ var filters = []filter{
 	{"unsupported runtime on 1 node", "unsupported runtime on %d nodes",
 		func(_ *view, d *requirements, n *node) bool { return model.HasRuntime(n.object, d.runtime) }, runtimeDetail},
 	{"host-mode port already in use on 1 node", "host-mode port already in use on %d nodes",
-		func(_ *view, d *requirements, n *node) bool { return n.hasPorts(d) }, portsDetail},
+		func(_ *view, d *requirements, n *node) bool { return n.HasPorts(&d.Needs) }, portsDetail},
 	{"max replicas per node limit exceed on 1 node", "max replicas per node limit exceed on %d nodes",
 		func(v *view, d *requirements, n *node) bool { return v.belowMaxReplicas(d, n) }, maxReplicasDetail},
 	{"cannot fulfill requested CSI volume mounts on 1 node", "cannot fulfill requested CSI volume mounts on %d nodes",

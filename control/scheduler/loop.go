@@ -177,7 +177,7 @@ func (p *planner) assign(d *requirements, t *api.Task, n *node) {
 	t.NodeId = n.id
 	t.Volumes, _ = p.chooseVolumes(d, n)
 	if wanted := t.GetSpec().GetResources().GetReservations().GetGeneric(); len(wanted) > 0 {
-		t.AssignedGenericResources, _ = n.generic.Claim(n.resources().GetGeneric(), wanted)
+		t.AssignedGenericResources = n.PickGeneric(wanted)
 	}
 	if p.assigned == nil {
 		p.assigned = &api.TaskStatus{
@@ -204,8 +204,8 @@ func (p *planner) confirm(k key) {
 	}
 	next := model.Shallow(t)
 	next.Volumes, _ = p.chooseVolumes(d, n)
-	if len(d.generic) > 0 {
-		next.AssignedGenericResources, _ = n.generic.Claim(n.resources().GetGeneric(), d.generic)
+	if len(d.Generic) > 0 {
+		next.AssignedGenericResources = n.PickGeneric(d.Generic)
 	}
 	next.Status = &api.TaskStatus{
 		State:     api.TaskState_ASSIGNED,

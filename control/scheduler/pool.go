@@ -49,7 +49,7 @@ func (v *view) wait(c *class) {
 	if len(p.waiting) == 0 {
 		p.minCPU, p.minMem = math.MaxInt64, math.MaxInt64
 	}
-	p.minCPU, p.minMem = min(p.minCPU, c.req.cpu), min(p.minMem, c.req.mem)
+	p.minCPU, p.minMem = min(p.minCPU, c.req.CPU), min(p.minMem, c.req.Memory)
 	c.waiting, c.pos = true, len(p.waiting)
 	p.waiting = append(p.waiting, c)
 }

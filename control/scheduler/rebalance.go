@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/fit"
 	"skep/model"
 	"skep/store"
 )
@@ -100,7 +101,7 @@ func (r *rebalancer) newBalance(svc *api.Service) *balance {
 	b := &balance{svc: svc, levels: model.Levels(svc.GetSpec().GetTask().GetPlacement()), movable: map[*node][]*api.Task{}}
 	for _, t := range slices.SortedFunc(r.s.TasksOf(svc.GetId()), func(a, b *api.Task) int { return cmp.Compare(a.GetSlot(), b.GetSlot()) }) {
 		n := r.byID[t.GetNodeId()]
-		if !active(t) || model.Outgoing(t) || !available(n.object) {
+		if !active(t) || model.Outgoing(t) || !fit.Available(n.object) {
 			continue
 		}
 		if b.movable[n] = append(b.movable[n], t); b.req == nil {
@@ -251,7 +252,7 @@ func (r *rebalancer) relocateTask(b *balance, from, to *node) bool {
 	next := model.Shallow(t)
 	next.NodeId = to.id
 	next.Volumes, _ = r.chooseVolumes(b.req, to)
-	next.AssignedGenericResources, _ = to.generic.Claim(to.resources().GetGeneric(), b.req.generic)
+	next.AssignedGenericResources = to.PickGeneric(b.req.Generic)
 	r.addUsage(next, 1)
 	from.active--
 	return true

@@ -100,19 +100,19 @@ func (n *requirements) gap(on *node) float64 {
 		}
 		return float64(req-max(free, 0)) / float64(req)
 	}
-	return part(n.cpu, on.freeCPU()) + part(n.mem, on.freeMem())
+	return part(n.CPU, on.FreeCPU()) + part(n.Memory, on.FreeMemory())
 }
 
 func resourcesDetail(_ *view, d *requirements, n *node) string {
 	var detail []string
-	if free := max(n.freeCPU(), 0); d.cpu > free {
-		detail = append(detail, fmt.Sprintf("%.4g of the %.4g CPUs", float64(d.cpu-free)/1e9, float64(d.cpu)/1e9))
+	if free := max(n.FreeCPU(), 0); d.CPU > free {
+		detail = append(detail, fmt.Sprintf("%.4g of the %.4g CPUs", float64(d.CPU-free)/1e9, float64(d.CPU)/1e9))
 	}
-	if free := max(n.freeMem(), 0); d.mem > free {
-		detail = append(detail, fmt.Sprintf("%s of the %s of memory", formatBytes(d.mem-free), formatBytes(d.mem)))
+	if free := max(n.FreeMemory(), 0); d.Memory > free {
+		detail = append(detail, fmt.Sprintf("%s of the %s of memory", formatBytes(d.Memory-free), formatBytes(d.Memory)))
 	}
-	for _, g := range d.generic {
-		if kind := g.GetDiscreteResourceSpec().GetKind(); !n.generic.Fits(n.resources().GetGeneric(), []*api.GenericResource{g}) {
+	for _, g := range d.Generic {
+		if kind := g.GetDiscreteResourceSpec().GetKind(); !n.HasGeneric([]*api.GenericResource{g}) {
 			detail = append(detail, fmt.Sprintf("%d %s", g.GetDiscreteResourceSpec().GetValue(), kind))
 		}
 	}
@@ -185,9 +185,9 @@ func runtimeDetail(_ *view, d *requirements, _ *node) string {
 
 func portsDetail(_ *view, d *requirements, n *node) string {
 	var taken []string
-	for _, p := range d.ports {
-		if n.portInUse(p) {
-			taken = append(taken, fmt.Sprintf("%d/%s", p.number, strings.ToLower(p.protocol.String())))
+	for _, p := range d.Ports {
+		if n.PortInUse(p) {
+			taken = append(taken, p.String())
 		}
 	}
 	return "has another task on port " + strings.Join(taken, " and ")

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/fit"
 	"skep/model"
 )
 
@@ -19,33 +20,22 @@ type requirements struct {
 	unmeetable  bool // the constraints do not parse: no node meets them
 
 	// Dependent on the node's other tasks.
-	cpu, mem int64
-	generic  []*api.GenericResource
-	ports    []port
-	volumes  []model.VolumeMount
-	perNode  uint64 // maximum replicas per node; 0 means unlimited
-	service  string // counted for perNode
+	fit.Needs
+	volumes []model.VolumeMount
+	perNode uint64 // maximum replicas per node; 0 means unlimited
+	service string // counted for perNode
 }
 
 // plugin is a driver that a node must advertise.
 type plugin struct{ kind, name string }
 
-// port is a host port.
-type port struct {
-	protocol api.PortConfig_Protocol
-	number   uint32
-}
-
 func requirementsOf(t *api.Task) *requirements {
 	spec := t.GetSpec()
-	reserved := spec.GetResources().GetReservations()
 	n := &requirements{
 		runtime:   runtimeOf(spec),
 		plugins:   pluginsOf(t),
 		platforms: spec.GetPlacement().GetPlatforms(),
-		cpu:       reserved.GetNanoCpus(),
-		mem:       reserved.GetMemoryBytes(),
-		generic:   reserved.GetGeneric(),
+		Needs:     fit.NeedsOf(spec, t.GetEndpoint().GetPorts()),
 		perNode:   spec.GetPlacement().GetMaxReplicas(),
 	}
 	if n.perNode > 0 {
@@ -54,7 +44,6 @@ func requirementsOf(t *api.Task) *requirements {
 	var err error
 	n.constraints, err = model.ParseConstraints(spec.GetPlacement().GetConstraints())
 	n.unmeetable = err != nil
-	n.ports = portsOf(t)
 	n.volumes = model.VolumeMounts(spec)
 	return n
 }
@@ -100,17 +89,6 @@ func pluginsOf(t *api.Task) []plugin {
 	return plugins
 }
 
-// portsOf returns the fixed host ports of t.
-func portsOf(t *api.Task) []port {
-	var ports []port
-	for _, p := range t.GetEndpoint().GetPorts() {
-		if p.GetPublishMode() == api.PortConfig_HOST && p.GetPublishedPort() != 0 {
-			ports = append(ports, port{p.GetProtocol(), p.GetPublishedPort()})
-		}
-	}
-	return ports
-}
-
 // poolKey encodes the load-independent requirements.
 func (n *requirements) poolKey() string {
 	var b strings.Builder
@@ -132,16 +110,16 @@ func (n *requirements) poolKey() string {
 
 // classKey extends a pool key with the load-dependent requirements.
 func (n *requirements) classKey(pool string) string {
-	if n.cpu == 0 && n.mem == 0 && len(n.generic) == 0 && len(n.ports) == 0 && len(n.volumes) == 0 && n.perNode == 0 {
+	if !n.Competes() && len(n.volumes) == 0 && n.perNode == 0 {
 		return pool
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s cpu %d mem %d", pool, n.cpu, n.mem)
-	for _, g := range n.generic {
+	fmt.Fprintf(&b, "%s cpu %d mem %d", pool, n.CPU, n.Memory)
+	for _, g := range n.Generic {
 		fmt.Fprintf(&b, " generic %q %d %q", g.GetDiscreteResourceSpec().GetKind(), g.GetDiscreteResourceSpec().GetValue(), g.GetNamedResourceSpec().GetKind())
 	}
-	for _, p := range n.ports {
-		fmt.Fprintf(&b, " port %d/%d", p.number, p.protocol)
+	for _, p := range n.Ports {
+		fmt.Fprintf(&b, " port %d/%d", p.Number, p.Protocol)
 	}
 	for _, m := range n.volumes {
 		fmt.Fprintf(&b, " volume %q at %q read-only %t", m.Source, m.Target, m.ReadOnly)
@@ -154,11 +132,8 @@ func (n *requirements) classKey(pool string) string {
 
 // eligible reports whether node meets the load-independent requirements.
 func (n *requirements) eligible(node *api.Node) bool {
-	return available(node) && model.HasRuntime(node, n.runtime) && n.pluginsOn(node) && n.constraintsMet(node) && model.RunsOn(node.GetDescription().GetPlatform(), n.platforms)
-}
-
-func available(node *api.Node) bool {
-	return node.GetStatus().GetState() == api.NodeStatus_READY && node.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE
+	return fit.Available(node) && model.HasRuntime(node, n.runtime) && n.pluginsOn(node) &&
+		n.constraintsMet(node) && model.RunsOn(node.GetDescription().GetPlatform(), n.platforms)
 }
 
 // pluginsOn reports whether node has the required plugins. A node with no engine description passes,

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/fit"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -119,11 +120,13 @@ func (v *view) applyNode(prev, cur *api.Node) {
 // linkPartner updates the link between n and the other half of its pair.
 func (v *view) linkPartner(n *node) {
 	if old := n.partner; old != nil {
-		n.partner, old.partner = nil, nil
+		n.setPartner(nil)
+		old.setPartner(nil)
 		v.nodeChanged(old, true)
 	}
 	if p, ok := v.byID[pair.PartnerID(n.object)]; ok && pair.PartnerID(p.object) == n.id {
-		n.partner, p.partner = p, n
+		n.setPartner(p)
+		p.setPartner(n)
 	}
 }
 
@@ -245,7 +248,7 @@ func (v *view) invalidate(n *node, mayFit bool) {
 		}
 	}
 	for _, p := range n.pools {
-		if len(p.waiting) == 0 || n.freeCPU() < p.minCPU && p.minCPU > 0 || n.freeMem() < p.minMem && p.minMem > 0 {
+		if len(p.waiting) == 0 || !n.HasResources(&fit.Needs{CPU: p.minCPU, Memory: p.minMem}) {
 			continue
 		}
 		for i := len(p.waiting) - 1; i >= 0; i-- {
@@ -259,11 +262,12 @@ func (v *view) invalidate(n *node, mayFit bool) {
 
 // fits reports whether n meets the load-dependent requirements of d.
 func (v *view) fits(d *requirements, n *node) bool {
-	return n.hasResources(d) && n.hasPorts(d) && v.belowMaxReplicas(d, n) && v.hasVolumes(d, n)
+	return n.HasResources(&d.Needs) && n.HasPorts(&d.Needs) && v.belowMaxReplicas(d, n) && v.hasVolumes(d, n)
 }
 
 func (v *view) belowMaxReplicas(d *requirements, n *node) bool {
-	return d.perNode == 0 || uint64(v.services[d.service].on(n)+v.outgoing[d.service].on(n)) < d.perNode
+	return d.perNode == 0 || // saves the look-ups
+		fit.BelowLimit(uint64(v.services[d.service].on(n)+v.outgoing[d.service].on(n)), d.perNode)
 }
 
 // enqueue adds a pending task to its group or, if preassigned, to its node's queue.

@@ -31,8 +31,10 @@ func (v *view) String() string {
 	var b strings.Builder
 	for _, id := range slices.Sorted(maps.Keys(v.byID)) {
 		n := v.byID[id]
-		fmt.Fprintf(&b, "node %s version %d holds %d active %d cpu %d mem %d generic %v ports %v pinned %v\n", id,
-			n.object.GetMeta().GetVersion().GetIndex(), n.held, n.active, n.cpu, n.mem, n.generic, n.ports, sorted(n.pinned))
+		room := n.Room
+		room.Partner = nil // an address
+		fmt.Fprintf(&b, "node %s version %d holds %d active %d room %v pinned %v\n", id,
+			n.object.GetMeta().GetVersion().GetIndex(), n.held, n.active, room, sorted(n.pinned))
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.services)) {
 		for _, node := range slices.Sorted(maps.Keys(v.byID)) {

@@ -30,6 +30,7 @@ var layers = map[string]int{
 	"internal/text/userfile":    3,
 	"model":                     3,
 
+	"internal/fit":               4,
 	"store":                      4,
 	"internal/observe/describe":  4,
 	"internal/observe/logstream": 4,
