@@ -3,16 +3,12 @@ package stack
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/control/allocator"
-	"skep/control/orchestrator"
-	"skep/control/scheduler"
-	"skep/loop"
+	"skep/internal/simulate"
 	"skep/model"
 	"skep/store"
 )
@@ -28,13 +24,11 @@ const (
 type simulation struct {
 	before *store.Snapshot
 	store  *store.Store
-	runner *loop.Runner
+	leader *simulate.Leader
 	close  func()
-	now    time.Time
 
 	followed  map[string]*followed // by service ID
 	changed   []string             // IDs of tasks that an agent may have to act on
-	created   int
 	steps     int
 	truncated bool
 }
@@ -48,23 +42,11 @@ type followed struct {
 }
 
 func newSimulation(from *store.Snapshot, now time.Time) *simulation {
-	s := &simulation{before: from, now: now, followed: map[string]*followed{}}
-	s.store = store.NewFork(from, store.Config{Now: s.tick, HistoryEntries: 1})
-	s.runner = loop.NewRunner(loop.Config{
-		Store: s.store,
-		Loops: []loop.Any{orchestrator.Loop(), allocator.Loop(), scheduler.Loop()},
-		NewID: func() string { s.created++; return fmt.Sprintf("planned-%d-%09d", from.Version(), s.created) },
-		Rand:  rand.New(rand.NewPCG(1, 1)),
-	})
+	leader := simulate.New(from, now)
+	s := &simulation{before: from, leader: leader, store: leader.Store, followed: map[string]*followed{}}
 	stop := s.store.Observe(s)
-	s.close = func() { stop(); s.runner.Close() }
+	s.close = func() { stop(); leader.Close() }
 	return s
-}
-
-// tick gives every transaction a time of its own, because tasks are ordered by their creation.
-func (s *simulation) tick() time.Time {
-	s.now = s.now.Add(time.Microsecond)
-	return s.now
 }
 
 // Reset implements store.Observer.
@@ -89,10 +71,10 @@ func (s *simulation) follow(serviceID string, completes bool) {
 // settle runs until the followed services have finished their updates and nothing else happens.
 func (s *simulation) settle(ctx context.Context) error {
 	for ; ctx.Err() == nil; s.steps++ {
-		if s.truncated = s.created > maxNewTasks || s.steps > maxSteps; s.truncated {
+		if s.truncated = s.leader.Created() > maxNewTasks || s.steps > maxSteps; s.truncated {
 			return nil
 		}
-		next, busy, err := s.runner.Step(s.now)
+		next, busy, err := s.leader.Step()
 		if err != nil && model.KindOf(err) != model.Exhausted { // the runner retries with a smaller step
 			return fmt.Errorf("simulate the deployment: %w", err)
 		}
@@ -104,8 +86,8 @@ func (s *simulation) settle(ctx context.Context) error {
 			}
 		case next.IsZero() || !s.updating():
 			return nil
-		case next.After(s.now):
-			s.now = next
+		default:
+			s.leader.AdvanceTo(next)
 		}
 	}
 	return ctx.Err()

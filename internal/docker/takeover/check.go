@@ -62,10 +62,11 @@ func check(objects *api.StoreSnapshot, engineID, socket string) (Report, error) 
 		}
 		r.Blockers = append(r.Blockers, pauseBlockers(engine, tasks)...)
 	}
-	if err := simulate(scratch); err != nil {
+	after, err := elect(s)
+	if err != nil {
 		r.block("Skep's control loops fail on this state: %v", err)
 	}
-	r.compare(s, scratch.Read())
+	r.compare(s, after)
 	slices.Sort(r.Blockers)
 	slices.Sort(r.Warnings)
 	slices.Sort(r.Restarts)

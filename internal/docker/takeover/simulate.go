@@ -2,18 +2,13 @@ package takeover
 
 import (
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	mathrand "math/rand/v2"
 	"slices"
 	"time"
 
 	"skep/api"
-	"skep/control/allocator"
-	"skep/control/orchestrator"
-	"skep/control/scheduler"
-	"skep/loop"
+	"skep/internal/simulate"
 	"skep/model"
 	"skep/store"
 )
@@ -21,19 +16,16 @@ import (
 // maxSteps bounds a simulation. It allows for over a million writes.
 const maxSteps = 10_000
 
-// simulate does to a scratch store what a newly elected Skep leader would.
-func simulate(scratch *store.Store) error {
-	runner := loop.NewRunner(loop.Config{
-		Store: scratch, Loops: []loop.Any{orchestrator.Loop(), allocator.Loop(), scheduler.Loop()},
-		NewID: func() string { return model.NewID(rand.Reader) }, Rand: mathrand.New(mathrand.NewPCG(0, 0)),
-	})
-	defer runner.Close()
+// elect returns the state after a newly elected Skep leader has acted on s.
+func elect(s *store.Snapshot) (*store.Snapshot, error) {
+	leader := simulate.New(s, time.Now())
+	defer leader.Close()
 	for range maxSteps {
-		if _, busy, err := runner.Step(time.Now()); err != nil || !busy {
-			return err
+		if _, busy, err := leader.Step(); err != nil || !busy {
+			return leader.Store.Read(), err
 		}
 	}
-	return errors.New("they do not converge")
+	return leader.Store.Read(), errors.New("they do not converge")
 }
 
 // compare reports the disruptive changes that a simulation made.

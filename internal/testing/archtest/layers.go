@@ -43,6 +43,7 @@ var layers = map[string]int{
 	"ca":                         5,
 	"internal/stack/compose":     5,
 	"internal/dashboard/uitoken": 5,
+	"internal/feature":           5,
 	"loop":                       5,
 	"plugin":                     5,
 
@@ -72,8 +73,7 @@ var layers = map[string]int{
 	"internal/docker/dockerapi":   7,
 	"internal/docker/localengine": 7,
 	"internal/docker/pairserver":  7,
-	"internal/stack":              7,
-	"internal/docker/takeover":    7,
+	"internal/simulate":           7,
 	"rpc/caserver":                7,
 	"rpc/controlapi":              7,
 	"rpc/dispatcher":              7,
@@ -84,12 +84,14 @@ var layers = map[string]int{
 	"rpc/resourceapi":             7,
 	"rpc/watchapi":                7,
 	"internal/dashboard":          8,
-	"manager":                     8,
-	"node":                        9,
-	"cmd/swarmbench":              10,
-	"cmd/swarmctl":                10,
-	"cmd/swarmd":                  10,
-	"examples":                    10,
+	"internal/docker/takeover":    8,
+	"internal/stack":              8,
+	"manager":                     9,
+	"node":                        10,
+	"cmd/swarmbench":              11,
+	"cmd/swarmctl":                11,
+	"cmd/swarmd":                  11,
+	"examples":                    11,
 }
 
 // layerOf returns dir or its nearest ancestor in layers, and that directory's layer.
