@@ -1,25 +1,18 @@
 package manager
 
 import (
-	"slices"
-	"strings"
 	"sync"
 
-	"skep/api/skep"
-	"skep/model"
-	"skep/rpc/insight"
-)
+	"google.golang.org/protobuf/proto"
 
-// A capability names replicated data that older managers cannot apply or would misinterpret. Code
-// that writes such data must call requireCapability first. Names are never reused or withdrawn.
-const (
-	// capabilityPairing covers the records that pair a swarmd with a Docker Engine.
-	capabilityPairing = "pairing"
+	"skep/api/skep"
+	"skep/internal/feature"
+	"skep/rpc/insight"
 )
 
 // localBuild returns the description that this manager sends to its peers.
 func (m *Manager) localBuild() *skep.Build {
-	return &skep.Build{Version: m.cfg.Version, Capabilities: []string{capabilityPairing}}
+	return &skep.Build{Version: m.cfg.Version, Capabilities: feature.Capabilities(feature.Table())}
 }
 
 // builds holds the build that each manager reported when it last connected. A manager reconnects
@@ -45,23 +38,22 @@ func (b *builds) get(nodeID string) (build *skep.Build, connected bool) {
 	return build, connected
 }
 
-// requireCapability returns a Precondition error unless every member, including learners, is known
-// to have the capability. It does not read the store, so it may be called in a transaction.
-func (m *Manager) requireCapability(capability string) error {
-	var remedies []string
-	for _, member := range (group{m}).Members() {
-		switch build, connected := m.builds.get(member.GetNodeId()); {
-		case !connected:
-			remedies = append(remedies, "start or remove the manager at "+member.GetAddr()+", whose version is unknown")
-		case !slices.Contains(build.GetCapabilities(), capability):
-			remedies = append(remedies, "upgrade the manager at "+member.GetAddr())
-		}
+// Screen refuses a request that uses a feature which some manager of the swarm does not support.
+// Use it as rpc.Config.Screen.
+func (m *Manager) Screen(request proto.Message) error { return m.features.Screen(request) }
+
+// featureSwarm implements feature.Swarm.
+type featureSwarm struct{ *Manager }
+
+func (s featureSwarm) Members() []feature.Member {
+	var members []feature.Member
+	for _, member := range (group{s.Manager}).Members() {
+		build, connected := s.builds.get(member.GetNodeId())
+		members = append(members, feature.Member{
+			Addr: member.GetAddr(), Connected: connected, Capabilities: build.GetCapabilities(),
+		})
 	}
-	if len(remedies) == 0 {
-		return nil
-	}
-	slices.Sort(remedies)
-	return model.Errorf(model.Precondition, "%s must be supported by every manager: %s", capability, strings.Join(remedies, "; "))
+	return members
 }
 
 // raftHealth returns the raft status with the version that each member reported.

@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/feature"
 	"skep/model"
 	"skep/raft/transport"
 	"skep/store"
@@ -19,7 +20,7 @@ func TestCapabilityRequiresEveryMember(t *testing.T) {
 		peer    *skep.Build
 		wantErr string
 	}{
-		"newer peer":                {&skep.Build{Version: "9.0.0", Capabilities: []string{"future", capabilityPairing}}, ""},
+		"newer peer":                {&skep.Build{Version: "9.0.0", Capabilities: []string{"future", feature.PairingCapability}}, ""},
 		"peer lacks the capability": {&skep.Build{Version: "0.1.5"}, "upgrade the manager at 10.0.0.2:4242"},
 		"peer reports no build":     {nil, "upgrade the manager at 10.0.0.2:4242"},
 	} {
@@ -29,7 +30,7 @@ func TestCapabilityRequiresEveryMember(t *testing.T) {
 				s := newSwarm()
 				defer s.end()
 				leader := s.leaderExpecting(t, "m2")
-				if err := leader.requireCapability(capabilityPairing); err != nil {
+				if err := leader.features.Supported(feature.PairingCapability); err != nil {
 					t.Fatalf("single manager: %v", err)
 				}
 				peer := s.add(t, "m2", "10.0.0.2", func(m *Manager) {
@@ -92,7 +93,7 @@ func (s *swarm) leaderExpecting(t *testing.T, nodeID string) *Manager {
 
 func wantCapabilityError(t *testing.T, m *Manager, want string) {
 	t.Helper()
-	switch err := m.requireCapability(capabilityPairing); {
+	switch err := m.features.Supported(feature.PairingCapability); {
 	case want == "" && err != nil:
 		t.Errorf("unexpected error: %v", err)
 	case want != "" && (model.KindOf(err) != model.Precondition || !strings.Contains(err.Error(), want)):

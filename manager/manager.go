@@ -21,6 +21,7 @@ import (
 	"skep/control/issuer"
 	"skep/gossip"
 	"skep/internal/docker/takeover"
+	"skep/internal/feature"
 	"skep/internal/observe/loghandler"
 	"skep/internal/observe/statemetrics"
 	"skep/internal/sys/version"
@@ -105,6 +106,7 @@ type Manager struct {
 	transport  *transport.Transport
 	conns      peerPools
 	builds     builds
+	features   *feature.Gate
 	divergence *divergence
 	metrics    *loop.Metrics
 	// stateMetrics is nil without Config.Metrics.
@@ -164,6 +166,7 @@ func New(cfg Config) (*Manager, error) {
 	m := &Manager{cfg: cfg, forcing: cfg.ForceNew, stopping: make(chan struct{}), removed: make(chan struct{}), conns: peerPools{dial: cfg.Dial}}
 	cfg.Log = slog.New(loghandler.NameNodes(cfg.Log.Handler(), m.hostname))
 	m.cfg.Log = cfg.Log
+	m.features = feature.NewGate(feature.Table(), featureSwarm{m})
 	m.builds.set(cfg.Identity.NodeID(), m.localBuild())
 	m.store = store.New(store.Config{Now: cfg.Now, Logger: cfg.Log, Metrics: cfg.Metrics})
 	m.divergence = newDivergence(version.BuildID(), group{m}.ID, group{m}.roster, func(index uint64, hash []byte) { m.transport.Announce(index, hash) }, cfg.Log)

@@ -21,6 +21,7 @@ import (
 	"skep/internal/dashboard/uitoken"
 	"skep/internal/docker/pairserver"
 	"skep/internal/docker/takeover"
+	"skep/internal/feature"
 	"skep/internal/stack"
 	"skep/loop"
 	"skep/plugin"
@@ -137,7 +138,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	api.RegisterResourceAllocatorServer(r, &resourceapi.Server{Store: m.store, NewID: newID})
 	skep.RegisterPairingServer(r, &pairserver.Server{
 		Store: m.store, ClusterID: m.cfg.Identity.ClusterID(), Challenge: s.dispatcher.Challenge,
-		Supported: func() error { return m.requireCapability(capabilityPairing) },
+		Supported: func() error { return m.features.Supported(feature.PairingCapability) },
 	})
 	skep.RegisterDashboardTokensServer(r, &uitoken.Server{Store: m.store, NewID: newID, Now: m.cfg.Now})
 	skep.RegisterTakeoverServer(r, m.takeover)

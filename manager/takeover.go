@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/api/skep"
@@ -44,14 +43,6 @@ func (m *Manager) newTakeoverServer() *takeover.Server {
 
 // Mixed reports whether this manager shares the swarm with Docker managers.
 func (m *Manager) Mixed() bool { return m.mixed.Load() }
-
-// Screen refuses requests that are unsupported while the swarm has Docker managers.
-func (m *Manager) Screen(request proto.Message) error {
-	if !m.Mixed() {
-		return nil
-	}
-	return takeover.Screen(request)
-}
 
 // admitsEngines reports whether a Docker Engine with the manager role may join raft.
 func (m *Manager) admitsEngines() bool { return m.Mixed() && !m.takeover.Demoting() }

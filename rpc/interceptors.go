@@ -85,6 +85,11 @@ func (s *server) routeStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 	if err != nil {
 		return err
 	}
+	if m := s.methods[info.FullMethod]; m != nil && s.cfg.Screen != nil {
+		if err := s.cfg.Screen(m.emptyRequest); err != nil {
+			return err
+		}
+	}
 	if info.FullMethod == api.Dispatcher_Session_FullMethodName {
 		e, err := s.queue.acquire(Caller(ctx).NodeID, ss)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/dynamicpb"
 
 	"skep/api"
 )
@@ -21,6 +22,7 @@ type method struct {
 	route         Route
 
 	serverStreams, clientStreams bool
+	emptyRequest                 proto.Message // read-only
 
 	series atomic.Pointer[series] // created on first use
 }
@@ -49,6 +51,7 @@ func methodsOf(service string) ([]*method, error) {
 			return nil, fmt.Errorf("serve %s: no route: add it to rpc/routes.go", m.full)
 		}
 		m.serverStreams, m.clientStreams = md.IsStreamingServer(), md.IsStreamingClient()
+		m.emptyRequest = dynamicpb.NewMessage(md.Input())
 		methods = append(methods, m)
 	}
 	return methods, nil

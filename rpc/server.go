@@ -58,7 +58,8 @@ type Config struct {
 	Leadership Leadership
 	// Gate, if set, drains requests on shutdown. Servers may share one.
 	Gate *Gate
-	// Screen, if set, may refuse a unary request before it is handled or forwarded.
+	// Screen, if set, may refuse a request before it is handled or forwarded. When a stream opens,
+	// it is called with an empty request.
 	Screen func(request proto.Message) error
 	// Heard, if set, is called with the node ID of each authorized request that the leader
 	// serves, before the request waits in any queue. It must not block.

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/client"
@@ -298,5 +299,24 @@ func TestRequestWaitsForLeaderElection(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestScreenCoversCallsAndStreams(t *testing.T) {
+	t.Parallel()
+	refuse := func(request proto.Message) error {
+		return model.Errorf(model.Precondition, "refused %s", proto.MessageName(request).Name())
+	}
+	c := member(t, Config{Screen: refuse}, func(context.Context) error { return nil },
+		func(grpc.ServerStreamingServer[api.WatchMessage]) error { return nil })
+	if _, err := c.Health.Check(t.Context(), &api.HealthCheckRequest{}); status.Convert(err).Message() != "refused HealthCheckRequest" {
+		t.Errorf("call: got %v, want a refusal", err)
+	}
+	stream, err := c.Watch.Watch(t.Context(), &api.WatchRequest{})
+	if err == nil {
+		_, err = stream.Recv()
+	}
+	if status.Convert(err).Message() != "refused WatchRequest" {
+		t.Errorf("stream: got %v, want a refusal", err)
 	}
 }

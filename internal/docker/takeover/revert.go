@@ -14,6 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/feature"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -56,7 +57,7 @@ func pairedManagers(s *store.Snapshot) []*api.Node {
 
 // revertBlockers returns what prevents handing a native swarm to Docker.
 func revertBlockers(s *store.Snapshot) []string {
-	var blockers []string
+	blockers := feature.RevertBlockers(feature.Table(), s)
 	engines := pairedManagers(s)
 	if len(engines) == 0 {
 		blockers = append(blockers, "no manager has a Docker Engine: start one with --engine")
@@ -66,17 +67,6 @@ func revertBlockers(s *store.Snapshot) []string {
 			blockers = append(blockers, fmt.Sprintf("the engine on %s is not ready: start it, or demote the node", nameOf(n)))
 		}
 		blockers = append(blockers, pauseBlockers(n, socketTasks(s, n, pair.RecordOf(n).Redirect.From))...)
-	}
-	for v := range s.Volumes.All() {
-		blockers = append(blockers, "remove cluster volume "+store.NameOf(v))
-	}
-	for service := range s.Services.All() {
-		if runsProcess(service.GetSpec()) {
-			blockers = append(blockers, "remove process service "+store.NameOf(service))
-		}
-	}
-	for _, n := range nodesWhere(s, func(n *api.Node) bool { return model.RunsSwarmd(n) && !pair.Hidden(n) }) {
-		blockers = append(blockers, fmt.Sprintf("remove node %s, which has no Docker Engine", nameOf(n)))
 	}
 	slices.Sort(blockers)
 	return blockers

@@ -1,0 +1,9 @@
+// Package feature lists what Skep adds to SwarmKit, and decides when each addition may be used.
+//
+// [Table] has one row per feature. A row names the feature's RPCs, labels and resource kinds, and
+// has a rule for each situation in which the swarm includes software that does not know it: a
+// takeover trial, a revert to Docker, and an older Skep manager.
+//
+// The zero value of every rule denies, and [Gate] refuses a skep.v1 method that has no row. Tests
+// fail for a method, label or kind without a row.
+package feature

@@ -1,0 +1,100 @@
+package feature
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/store"
+)
+
+// Feature is a row of the table.
+type Feature struct {
+	// Name is the subject of the feature's errors. Plural selects the verb.
+	Name   string
+	Plural bool
+
+	// RPCs are the skep.v1 methods to which the rules apply. OpenRPCs are always served: they read
+	// the feature's data or switch it off.
+	RPCs, OpenRPCs []string
+	// Settings are the service labels with which users turn the feature on.
+	Settings []string
+	// Labels and Kinds are the labels and resource kinds that Skep itself writes.
+	Labels, Kinds []string
+	// Requested, if set, reports whether a request uses the feature other than by RPC or setting.
+	Requested func(request proto.Message) bool
+	// Stored, if set, describes the objects that use the feature other than by label or kind.
+	Stored func(*store.Snapshot) []string
+
+	Trial TrialRule
+	// Because tells users why Docker managers rule the feature out.
+	Because string
+
+	Revert RevertRule
+
+	Older OlderRule
+	// Capability is the name by which a manager tells its peers that it has the feature. It is
+	// never reused or withdrawn.
+	Capability string
+}
+
+// TrialRule says what happens to a request while the swarm has Docker managers. It does not depend
+// on which manager leads.
+type TrialRule int
+
+const (
+	// RefusedInTrial rejects the request.
+	RefusedInTrial TrialRule = iota
+	// AllowedInTrial serves it. The feature may have no effect while a Docker manager leads.
+	AllowedInTrial
+)
+
+// RevertRule says what happens to stored data when the swarm is handed back to Docker.
+type RevertRule int
+
+const (
+	// BlocksRevert makes the operator remove every object that uses the feature first.
+	BlocksRevert RevertRule = iota
+	// IgnoredByDocker leaves the data, if there is any, in place and without effect.
+	IgnoredByDocker
+	// ConvertedOnRevert has the revert translate the data for Docker.
+	ConvertedOnRevert
+)
+
+// OlderRule says what happens beside a Skep manager that predates the feature.
+type OlderRule int
+
+const (
+	// NeedsCapability has the leader reject a request until every manager reports the capability.
+	NeedsCapability OlderRule = iota
+	// HandlerNeedsCapability leaves that check to the handlers, because only some of their calls
+	// store new data. They call [Gate.Supported].
+	HandlerNeedsCapability
+	// SafeWithOlder needs no check: an older manager replicates the data unchanged. While it leads,
+	// the feature has no effect and its RPCs are unimplemented.
+	SafeWithOlder
+)
+
+// usedBy reports whether a request uses f through its contents.
+func (f *Feature) usedBy(request proto.Message) bool {
+	if f.Requested != nil && f.Requested(request) {
+		return true
+	}
+	return hasLabel(serviceSpecOf(request).GetAnnotations(), f.Settings)
+}
+
+// serviceSpecOf returns the spec that a request would store, or nil.
+func serviceSpecOf(request proto.Message) *api.ServiceSpec {
+	if r, ok := request.(interface{ GetSpec() *api.ServiceSpec }); ok {
+		return r.GetSpec()
+	}
+	return nil
+}
+
+func hasLabel(a *api.Annotations, keys []string) bool {
+	return slices.ContainsFunc(keys, func(key string) bool {
+		_, ok := a.GetLabels()[key]
+		return ok
+	})
+}

@@ -1,0 +1,120 @@
+package feature
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"skep/api"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+)
+
+// RevertBlockers returns what an operator must do before Docker can manage the swarm again.
+func RevertBlockers(table []Feature, s *store.Snapshot) []string {
+	var blockers []string
+	for _, f := range table {
+		if f.Revert != BlocksRevert {
+			continue
+		}
+		for _, object := range f.objects(s) {
+			blockers = append(blockers, "remove "+object)
+		}
+	}
+	slices.Sort(blockers)
+	return blockers
+}
+
+// objects describes the stored objects that use f.
+func (f *Feature) objects(s *store.Snapshot) []string {
+	var found []string
+	if f.Stored != nil {
+		found = f.Stored(s)
+	}
+	for _, label := range state.Labels() {
+		if slices.Contains(f.Labels, label.Key) {
+			found = append(found, labelled(s, label)...)
+		}
+	}
+	for _, key := range f.Settings {
+		found = append(found, labelled(s, state.Label{Key: key, On: state.OnService})...)
+	}
+	for o := range s.Resources.All() {
+		if slices.Contains(f.Kinds, o.GetKind()) {
+			found = append(found, fmt.Sprintf("resource %s of kind %s", store.NameOf(o), o.GetKind()))
+		}
+	}
+	return found
+}
+
+// labelled describes the objects that carry a label.
+func labelled(s *store.Snapshot, label state.Label) []string {
+	var found []string
+	add := func(o store.Object, a *api.Annotations) {
+		if _, ok := a.GetLabels()[label.Key]; ok {
+			found = append(found, fmt.Sprintf("label %s of %s %s", label.Key, label.On, cmp.Or(store.NameOf(o), o.GetId())))
+		}
+	}
+	switch label.On {
+	case state.OnService:
+		for o := range s.Services.All() {
+			add(o, o.GetSpec().GetAnnotations())
+		}
+	case state.OnTask:
+		for o := range s.Tasks.All() {
+			add(o, o.GetAnnotations())
+		}
+	case state.OnNode:
+		for o := range s.Nodes.All() {
+			add(o, o.GetSpec().GetAnnotations())
+		}
+	case state.OnNetwork:
+		for o := range s.Networks.All() {
+			add(o, o.GetSpec().GetAnnotations())
+		}
+	case state.OnSecretOrConfig:
+		for o := range s.Secrets.All() {
+			add(o, o.GetSpec().GetAnnotations())
+		}
+		for o := range s.Configs.All() {
+			add(o, o.GetSpec().GetAnnotations())
+		}
+	case state.OnEngine: // reported by an agent; an operator cannot remove it
+	}
+	return found
+}
+
+func clusterVolumes(s *store.Snapshot) []string {
+	var found []string
+	for v := range s.Volumes.All() {
+		found = append(found, "cluster volume "+store.NameOf(v))
+	}
+	return found
+}
+
+func processServices(s *store.Snapshot) []string {
+	var found []string
+	for service := range s.Services.All() {
+		if runsProcess(service.GetSpec()) {
+			found = append(found, "process service "+store.NameOf(service))
+		}
+	}
+	return found
+}
+
+func runsProcess(spec *api.ServiceSpec) bool {
+	return spec.GetTask().GetGeneric().GetKind() == model.ProcessKind
+}
+
+func nodesWithoutEngine(s *store.Snapshot) []string {
+	var found []string
+	for n := range s.Nodes.All() {
+		if model.RunsSwarmd(n) && !pair.MachineOf(s.Nodes.Get, n).Paired() {
+			name := cmp.Or(n.GetDescription().GetHostname(), n.GetId())
+			found = append(found, fmt.Sprintf("node %s, which has no Docker Engine", name))
+		}
+	}
+	return found
+}

@@ -1,0 +1,160 @@
+package feature
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+)
+
+// PairingCapability covers the records that pair a swarmd with a Docker Engine.
+const PairingCapability = "pairing"
+
+// Table returns every feature.
+func Table() []Feature { return slices.Concat(workloads(), operations(), membership()) }
+
+// workloads returns the features that affect how services run.
+func workloads() []Feature {
+	return []Feature{{
+		Name: "cluster volumes", Plural: true,
+		Requested: func(r proto.Message) bool { _, ok := r.(*api.CreateVolumeRequest); return ok },
+		Stored:    clusterVolumes,
+		Because:   "Docker managers before version 23 cannot store them",
+		Trial:     RefusedInTrial, Revert: BlocksRevert, Older: SafeWithOlder,
+	}, {
+		Name: "process services", Plural: true,
+		Requested: func(r proto.Message) bool { return runsProcess(serviceSpecOf(r)) },
+		Stored:    processServices,
+		Labels:    []string{state.ProcessLimitsLabel, state.ProcessSecretsLabel},
+		Because:   "Docker managers cannot schedule them",
+		Trial:     RefusedInTrial, Revert: BlocksRevert, Older: SafeWithOlder,
+	}, {
+		Name:     "placement strategy",
+		Settings: []string{state.StrategyLabel},
+		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name:     "restart backoff",
+		Settings: []string{state.BackoffLabel},
+		Labels:   []string{state.TriesLabel},
+		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name:     "update tracking",
+		Settings: []string{state.UpdateDeadlineLabel},
+		Labels:   []string{state.RanLabel, state.ReplacesLabel, state.OutgoingLabel},
+		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "stop reasons", Plural: true,
+		Labels: []string{state.StoppedLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name:     "keeping tasks on a disconnected node",
+		Settings: []string{state.DisconnectGraceLabel},
+		Labels:   []string{state.DisconnectedLabel, state.ReconnectedLabel},
+		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name:     "moving tasks",
+		RPCs:     []string{skep.Maintenance_ListMoves_FullMethodName},
+		Settings: []string{state.MinAvailableLabel, state.MoveDeadlineLabel},
+		Labels:   []string{state.MoveLabel, state.MoveCancelledLabel},
+		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "stacks", Plural: true,
+		RPCs:   []string{skep.Stacks_Plan_FullMethodName, skep.Stacks_Apply_FullMethodName},
+		Labels: []string{state.VersionOfLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}}
+}
+
+// operations returns the features with which operators inspect and maintain a swarm.
+func operations() []Feature {
+	return []Feature{{
+		Name:    "pausing and resuming updates",
+		RPCs:    []string{skep.Rollout_Pause_FullMethodName, skep.Rollout_Resume_FullMethodName},
+		Because: "Docker managers do not support it",
+		Trial:   RefusedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "drain options, rebalancing and pruning", Plural: true,
+		RPCs: []string{
+			skep.Maintenance_Drain_FullMethodName, skep.Maintenance_Rebalance_FullMethodName,
+			skep.Maintenance_PruneNodes_FullMethodName,
+		},
+		Because: "Docker managers do not support them",
+		Trial:   RefusedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "dashboard tokens", Plural: true,
+		RPCs: []string{
+			skep.DashboardTokens_CreateToken_FullMethodName, skep.DashboardTokens_RevokeToken_FullMethodName,
+		},
+		OpenRPCs: []string{skep.DashboardTokens_ListTokens_FullMethodName},
+		Kinds:    []string{state.DashboardTokenKind},
+		Because:  "Docker managers do not issue them",
+		Trial:    RefusedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name:     "the health report",
+		RPCs:     []string{skep.Insight_ClusterHealth_FullMethodName},
+		OpenRPCs: []string{skep.Disk_Status_FullMethodName},
+		Because:  "Docker managers do not provide it",
+		Trial:    RefusedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "explanations and events", Plural: true,
+		RPCs: []string{
+			skep.Insight_ExplainTask_FullMethodName, skep.Insight_ExplainService_FullMethodName,
+			skep.Insight_Addresses_FullMethodName, skep.ServiceInsight_Convergence_FullMethodName,
+			skep.Events_Stream_FullMethodName,
+		},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "backups", Plural: true,
+		RPCs:  []string{skep.Backup_CreateBackup_FullMethodName},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}}
+}
+
+// membership returns the features that make machines part of a swarm.
+func membership() []Feature {
+	return []Feature{{
+		Name:     "pairing",
+		RPCs:     []string{skep.Pairing_EngineToken_FullMethodName, skep.Pairing_Pair_FullMethodName},
+		OpenRPCs: []string{skep.Pairing_Unpair_FullMethodName, skep.Pairing_ReportEngine_FullMethodName},
+		Because:  "Docker managers do not support it",
+		Labels: []string{
+			state.PairEngineLabel, state.PairProblemLabel, state.PairSwarmdLabel, state.PairManagerLabel,
+			state.PairHeldLabel, state.PairEngineSocketLabel, state.PairAPISocketLabel, state.PairAPISocketIDLabel,
+		},
+		Capability: PairingCapability,
+		Trial:      RefusedInTrial, Revert: ConvertedOnRevert, Older: HandlerNeedsCapability,
+	}, {
+		Name: "swarmd nodes", Plural: true,
+		RPCs: []string{
+			skep.Local_Status_FullMethodName, skep.Local_Unlock_FullMethodName, skep.Local_Leave_FullMethodName,
+			skep.Recovery_Renew_FullMethodName,
+		},
+		Stored: nodesWithoutEngine,
+		Trial:  AllowedInTrial, Revert: BlocksRevert, Older: SafeWithOlder,
+	}, {
+		Name:  "remembering removed nodes",
+		Kinds: []string{state.RemovedNodeKind},
+		Trial: AllowedInTrial, Revert: ConvertedOnRevert, Older: SafeWithOlder,
+	}, {
+		Name:   "overlay encryption",
+		Labels: []string{state.EncryptionLabel},
+		Kinds:  []string{state.NetworkKeysKind},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name:  "replication",
+		RPCs:  []string{skep.Replication_Messages_FullMethodName, skep.Replication_Snapshot_FullMethodName},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "takeover",
+		RPCs: []string{
+			skep.Takeover_Status_FullMethodName, skep.Takeover_Finish_FullMethodName,
+			skep.Takeover_Revert_FullMethodName, skep.Takeover_Describe_FullMethodName,
+			skep.Takeover_Yield_FullMethodName,
+		},
+		Kinds: []string{state.TakeoverKind},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}}
+}
