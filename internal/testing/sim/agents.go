@@ -29,7 +29,7 @@ type agent struct {
 type run struct {
 	service string
 	slot    string // slot number or node ID
-	lost    bool   // its node was declared down, or removed, while it ran
+	lost    bool   // its node was declared down or removed, and it was not taken back
 }
 
 func (w *world) agent(node string) *agent {
@@ -96,9 +96,13 @@ func (w *world) syncAgent(node string) {
 			a.desired[t.GetId()] = t.GetDesiredState()
 		}
 	}
-	for id := range a.runs {
-		if _, ok := a.desired[id]; !ok {
+	for id, r := range a.runs {
+		switch desired, ok := a.desired[id]; {
+		case !ok:
 			delete(a.runs, id) // an agent stops tasks that are no longer assigned
+		case model.Wanted(desired):
+			r.lost = false // the manager kept it
+			a.runs[id] = r
 		}
 	}
 	w.syncSecrets(node)

@@ -36,10 +36,6 @@ func ended(t *api.Task) bool { return model.Terminal(t.GetStatus().GetState()) }
 
 func completed(t *api.Task) bool { return t.GetStatus().GetState() == api.TaskState_COMPLETE }
 
-func startsFirst(svc *api.Service) bool {
-	return model.UpdateRules(svc).GetOrder() == api.UpdateConfig_START_FIRST
-}
-
 // checkAlways checks the invariants that hold after every event.
 func (w *world) checkAlways() {
 	w.checkLive()
@@ -48,18 +44,19 @@ func (w *world) checkAlways() {
 	w.checkVolumes()
 }
 
-// checkLive checks that agents run one task per slot, or two during a handover. Lost tasks are exempt.
+// checkLive checks that agents run one task per slot, or two during a handover. A lost task is
+// exempt once the manager has given it up.
 func (w *world) checkLive() {
-	live := map[string][]string{}
+	s, live := w.Store.Read(), map[string][]string{}
 	for _, node := range w.nodes() {
 		a := w.agents[node]
 		for _, id := range sortedKeys(a.runs) {
-			if r := a.runs[id]; !r.lost {
+			t, exists := s.Tasks.Get(id)
+			if r := a.runs[id]; !r.lost || exists && wanted(t) && !model.NodeLost(nodeOf(s, t)) {
 				live[r.service+"."+r.slot] = append(live[r.service+"."+r.slot], id)
 			}
 		}
 	}
-	s := w.Store.Read()
 	for _, slot := range sortedKeys(live) {
 		ids := live[slot]
 		if len(ids) < 2 || len(ids) == 2 && w.isHandover(s, ids) {
@@ -69,11 +66,13 @@ func (w *world) checkLive() {
 	}
 }
 
-// isHandover reports whether two tasks have different spec versions, or one started during a move.
+// isHandover reports whether start-first order lets two tasks overlap, for an update or a move.
 func (w *world) isHandover(s *store.Snapshot, ids []string) bool {
 	a, _ := s.Tasks.Get(ids[0])
 	b, _ := s.Tasks.Get(ids[1])
-	return a.GetSpecVersion().GetIndex() != b.GetSpecVersion().GetIndex() || w.history.handovers[ids[0]] || w.history.handovers[ids[1]]
+	old := w.recordOf(slices.MinFunc([]*api.Task{a, b}, model.ByCreation))
+	updated := a.GetSpecVersion().GetIndex() != b.GetSpecVersion().GetIndex()
+	return old.mayOverlap && (updated || old.moved)
 }
 
 // checkNodes checks that reservations never grow beyond a node's capacity.
@@ -152,22 +151,18 @@ func difference(prev, cur *store.Snapshot) string {
 }
 
 func brief(t *api.Task) string {
-	return fmt.Sprintf("%s → %s on %q at %s (%s)", t.GetStatus().GetState(), t.GetDesiredState(), t.GetNodeId(), looptest.Addresses(t.GetNetworks()), model.WhyStopped(t))
+	return fmt.Sprintf("%s → %s on %q at %s %v", t.GetStatus().GetState(), t.GetDesiredState(), t.GetNodeId(),
+		looptest.Addresses(t.GetNetworks()), t.GetAnnotations().GetLabels())
 }
 
-// checkSlots checks the slot count, history and update parallelism of a service.
+// checkSlots checks the slot count and history of a service.
 func (w *world) checkSlots(s *store.Snapshot, svc *api.Service) {
-	slots := map[string][]*api.Task{}
-	for t := range s.TasksOf(svc.GetId()) {
-		slots[slotOf(s, t)] = append(slots[slotOf(s, t)], t)
-	}
-	members, replacing := uint64(0), 0
+	slots, members := slotsOf(s, svc), uint64(0)
 	for _, name := range sortedKeys(slots) {
 		tasks := slots[name]
-		slices.SortFunc(tasks, model.ByCreation)
 		live, past, member, job := 0, 0, false, model.Job(svc.GetSpec())
 		for _, t := range tasks {
-			if wanted(t) && (!ended(t) || !job) && !model.Disconnected(t) {
+			if wanted(t) && (!ended(t) || !job) && !onLostNode(s, t) {
 				live++
 			}
 			if ended(t) && (!job || !completed(t)) {
@@ -179,7 +174,7 @@ func (w *world) checkSlots(s *store.Snapshot, svc *api.Service) {
 			members++
 		}
 		if live > 2 || live == 2 && !slices.ContainsFunc(tasks, func(t *api.Task) bool {
-			return wanted(t) && runs(t) && (model.Outdated(svc, t, nil) || model.Moving(t))
+			return wanted(t) && runs(t) && (model.Outdated(svc, t, nil) || w.recordOf(t).moved)
 		}) {
 			w.fail("%d tasks are wanted in %s.%s", live, svc.GetId(), name)
 		}
@@ -191,17 +186,9 @@ func (w *world) checkSlots(s *store.Snapshot, svc *api.Service) {
 		if past > historyLimit+1 && svc.GetSpec().GetTask().GetRestart().GetMaxAttempts() == 0 {
 			w.fail("%d finished tasks are kept in %s.%s", past, svc.GetId(), name)
 		}
-		if w.beingReplaced(svc, tasks) {
-			replacing++
-		}
 	}
 	if r := svc.GetSpec().GetReplicated(); r != nil && members != r.GetReplicas() {
 		w.fail("%s has %d slots, want %d", svc.GetId(), members, r.GetReplicas())
-	}
-	// With max attempts, the history that shows a slot was already updated may have been reaped.
-	forgets := svc.GetSpec().GetTask().GetRestart().GetMaxAttempts() > 0
-	if limit := model.UpdateRules(svc).GetParallelism(); model.Updating(svc) && !forgets && limit > 0 && replacing > int(limit) {
-		w.fail("%d slots of %s are being replaced, but parallelism is %d", replacing, svc.GetId(), limit)
 	}
 }
 
@@ -220,34 +207,6 @@ func (w *world) checkJob(s *store.Snapshot, svc *api.Service) {
 	if free := job.GetTotalCompletions() - uint64(len(begun)); job != nil && live < min(job.GetMaxConcurrent(), live+free) {
 		w.fail("%s has %d live tasks, concurrency %d and %d unstarted slots", svc.GetId(), live, job.GetMaxConcurrent(), free)
 	}
-}
-
-// beingReplaced reports whether an update created a task in the slot that has not run or failed yet.
-func (w *world) beingReplaced(svc *api.Service, tasks []*api.Task) bool {
-	var made []*api.Task
-	for _, t := range tasks {
-		if t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex() {
-			made = append(made, t)
-		}
-	}
-	if len(made) != 1 || len(tasks) == 1 || !wanted(made[0]) || made[0].GetStatus().GetState() >= api.TaskState_RUNNING {
-		return false
-	}
-	if w.Now().Sub(made[0].GetMeta().GetCreatedAt().AsTime()) >= model.UpdateDeadline(svc) {
-		return false // it counts as failed
-	}
-	if w.shortages.excusable[made[0].GetId()] {
-		return false // the update may have moved on without it
-	}
-	updated := false
-	for _, t := range tasks {
-		reason := model.WhyStopped(t)
-		if t.GetDesiredState() >= api.TaskState_REMOVE || model.Moving(t) || model.Disconnected(t) || strings.Contains(reason, "node ") || strings.Contains(reason, "volume ") || ended(t) && reason == "" {
-			return false // the new task may be a restart
-		}
-		updated = updated || reason == "the service was updated"
-	}
-	return updated
 }
 
 // checkHealed checks that every service has converged.

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"slices"
-	"strings"
 
 	"skep/api"
 	"skep/model"
@@ -17,6 +16,10 @@ func nodeOf(s *store.Snapshot, t *api.Task) *api.Node {
 func live(t *api.Task) bool { return t != nil && wanted(t) && !ended(t) }
 
 func assigned(t *api.Task) bool { return t.GetStatus().GetState() >= api.TaskState_ASSIGNED }
+
+func onLostNode(s *store.Snapshot, t *api.Task) bool {
+	return assigned(t) && model.NodeLost(nodeOf(s, t))
+}
 
 func cpuOf(t *api.Task) int64 { return t.GetSpec().GetResources().GetReservations().GetNanoCpus() }
 
@@ -69,7 +72,7 @@ func (w *world) checkDecisions(before, after *store.Snapshot) {
 			case healthy && t.GetDesiredState() == api.TaskState_REMOVE && t.GetSlot() > 0:
 				removed = append(removed, old)
 			case healthy && !wanted(t):
-				w.checkStop(tr, old, model.WhyStopped(t))
+				w.checkStop(tr, old)
 			case live(t) && assigned(t) && !assigned(old):
 				w.checkReplacementSpread(tr, t)
 			}
@@ -82,28 +85,57 @@ func (w *world) checkDecisions(before, after *store.Snapshot) {
 
 // checkStop checks that there was a reason to stop the healthy task t, and that a start-first update
 // waited for its successor.
-func (w *world) checkStop(tr transition, t *api.Task, reason string) {
-	succeeded, stoppedFirst := false, false
-	for o := range tr.after.TasksOf(t.GetServiceId()) {
-		if slotOf(tr.after, o) == slotOf(tr.after, t) {
-			succeeded = succeeded || live(o) && runs(o) || completed(o) && model.ByCreation(o, t) > 0
-			if earlier, _ := tr.before.Tasks.Get(o.GetId()); live(earlier) && runs(earlier) && model.Replaces(o) == t.GetId() {
-				succeeded = true // a forced drain may have stopped it in the same step
-			}
-			stoppedFirst = stoppedFirst || strings.Contains(model.WhyStopped(o), "stopped first")
-		}
-	}
-	justified := func(svc *api.Service) bool {
-		return evictable(tr.before, svc, t) || model.Outdated(svc, t, nodeOf(tr.before, t))
-	}
+func (w *world) checkStop(tr transition, t *api.Task) {
+	// The successor may have been stopped in the same run, for example by a forced drain.
+	succeeded := slices.ContainsFunc(slotsOf(tr.before, tr.prev)[slotOf(tr.before, t)], func(o *api.Task) bool {
+		return o != t && live(o) && runs(o) || completed(o) && model.ByCreation(o, t) > 0
+	})
 	switch {
-	case succeeded, strings.HasPrefix(reason, rebalanced): // see checkMoves
-	case model.NodeLost(nodeOf(tr.before, t)): // it serves nothing
-	case !justified(tr.prev) && !justified(tr.cur):
-		w.fail("healthy task %s was stopped without cause (%s)", t.GetId(), reason)
-	case reason == "the service was updated" && startsFirst(tr.prev) && startsFirst(tr.cur) && !stoppedFirst:
+	case succeeded, evictable(tr.before, tr.prev, t), evictable(tr.before, tr.cur, t):
+	case w.recordOf(t).rebalanced && !tr.outdates(t): // see checkMoves
+	case !tr.outdates(t):
+		w.fail("healthy task %s was stopped without cause", t.GetId())
+	case w.recordOf(t).rebalanced, !startsFirst(tr.prev), !startsFirst(tr.cur):
+	case fitsBeside(tr.before, tr.prev, t) && fitsBeside(tr.after, tr.cur, t):
 		w.fail("a start-first update stopped task %s before its successor was running", t.GetId())
 	}
+}
+
+// outdates reports whether t is outdated before or after the transition.
+func (tr transition) outdates(t *api.Task) bool {
+	n := nodeOf(tr.before, t)
+	return model.Outdated(tr.prev, t, n) || model.Outdated(tr.cur, t, n)
+}
+
+func hasStaticAddress(spec *api.TaskSpec) bool {
+	return slices.ContainsFunc(spec.GetNetworks(), func(n *api.NetworkAttachmentConfig) bool {
+		return len(n.GetAddresses()) > 0
+	})
+}
+
+// fitsBeside reports whether some node can run a new task of svc while old is still running.
+func fitsBeside(s *store.Snapshot, svc *api.Service, old *api.Task) bool {
+	spec := svc.GetSpec().GetTask()
+	if hasStaticAddress(spec) || len(model.VolumeMounts(spec)) > 0 {
+		return false
+	}
+	for n := range s.Nodes.All() {
+		if model.IsGlobal(svc.GetSpec()) && n.GetId() != old.GetNodeId() {
+			continue
+		}
+		replicas, limit := uint64(0), spec.GetPlacement().GetMaxReplicas()
+		for t := range s.TasksOn(n.GetId()) {
+			if t.GetServiceId() == svc.GetId() && !ended(t) {
+				replicas++
+			}
+		}
+		eligible := !model.NodeLost(n) && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE && model.Suits(n, spec)
+		hasRoom := freeCPU(s, n) >= spec.GetResources().GetReservations().GetNanoCpus() && (limit == 0 || replicas < limit)
+		if eligible && hasRoom {
+			return true
+		}
+	}
+	return false
 }
 
 // checkNeverRun checks that tasks stopped before assignment are terminal and hold no addresses.

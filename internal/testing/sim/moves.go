@@ -2,7 +2,7 @@ package sim
 
 import (
 	"slices"
-	"strings"
+	"time"
 
 	"skep/api"
 	"skep/control/orchestrator"
@@ -10,25 +10,6 @@ import (
 	"skep/model"
 	"skep/store"
 )
-
-// rebalanced starts the stop reason of a task that a rebalance moved.
-const rebalanced = "rebalanced to node "
-
-// moveHistory records the tasks that a start-first move ran beside their replacements. It observes the
-// store because a cancelled move leaves no trace.
-type moveHistory struct{ handovers map[string]bool }
-
-// Changed implements store.Observer.
-func (h *moveHistory) Changed(changes []store.Change) {
-	for _, c := range changes {
-		if t, ok := c.New.(*api.Task); ok && model.Moving(t) && model.Outgoing(t) {
-			h.handovers[t.GetId()] = true
-		}
-	}
-}
-
-// Reset implements store.Observer. The record outlives a leader change.
-func (h *moveHistory) Reset(*store.Snapshot) {}
 
 func drained(n *api.Node) bool { return n.GetSpec().GetAvailability() == api.NodeSpec_DRAIN }
 
@@ -40,6 +21,7 @@ func (w *world) forceDrain(node string) {
 	for _, t := range slices.SortedFunc(w.Store.Read().TasksOn(node), model.ByCreation) {
 		if live(t) && t.GetDesiredState() == api.TaskState_RUNNING {
 			w.exec("force %s", t.GetId())
+			w.recordOf(t).forced = true
 		}
 	}
 }
@@ -54,6 +36,36 @@ func (w *world) rebalance() {
 	})
 	for _, m := range plan.Moves {
 		w.exec("move %s %s", m.Task.GetId(), m.Target)
+		record := w.recordOf(m.Task)
+		record.endDrain()
+		record.moved, record.rebalanced = true, true
+	}
+}
+
+func (r *taskRecord) endDrain() {
+	r.forced, r.earliestDeadline, r.latestDeadline = false, time.Time{}, time.Time{}
+}
+
+// recordDrains starts and cancels the deadlines of drains, just before the loops see them.
+func (w *world) recordDrains(s *store.Snapshot) {
+	for t := range s.Tasks.All() {
+		if !live(t) || !runs(t) || onLostNode(s, t) {
+			continue
+		}
+		switch record := w.recordOf(t); {
+		case !drained(nodeOf(s, t)):
+			record.endDrain()
+		case record.latestDeadline.IsZero():
+			// An automatic rollback may restore the previous deadline before the drain is noticed.
+			svc, _ := s.Services.Get(t.GetServiceId())
+			current, restored := model.MoveDeadline(svc), model.MoveDeadline(svc)
+			if model.Updating(svc) {
+				restored = model.MoveDeadline(&api.Service{Spec: svc.GetPreviousSpec()})
+			}
+			record.moved = true
+			record.earliestDeadline = w.Now().Add(min(current, restored))
+			record.latestDeadline = w.Now().Add(max(current, restored) + time.Millisecond)
+		}
 	}
 }
 
@@ -72,17 +84,16 @@ func (w *world) checkMoves(tr transition) {
 		if !live(old) || !runs(old) || wanted(t) || unfit(tr.before, tr.prev, old) || unfit(tr.before, tr.cur, old) {
 			continue
 		}
-		move, _ := model.MoveOf(t)
-		switch reason := model.WhyStopped(t); {
-		case strings.HasSuffix(reason, "by force"), strings.HasSuffix(reason, "at the deadline"):
-			if move.Deadline.After(w.Now()) || move.Target != "" {
-				w.fail("task %s was stopped before its deadline, or by a rebalance that expired (%s)", t.GetId(), reason)
-			}
-		case strings.HasSuffix(reason, "is drained"), strings.HasPrefix(reason, rebalanced):
-			if w.checkOrder(tr, t) {
-				voluntary = t
-				delete(available, slotOf(tr.after, t))
-			}
+		record, onDrainedNode := w.recordOf(t), drained(nodeOf(tr.before, old))
+		paused := model.UpdatePaused(tr.prev) && model.UpdatePaused(tr.cur)
+		switch {
+		case !onDrainedNode && !record.rebalanced:
+		case t.GetDesiredState() == api.TaskState_REMOVE: // a scale-down
+		case tr.outdates(old) && !paused: // an update may have stopped it
+		case onDrainedNode && (record.forced || !record.earliestDeadline.After(w.Now())):
+		case w.checkOrder(tr, t):
+			voluntary = t
+			delete(available, slotOf(tr.after, t))
 		}
 	}
 	if minimum := min(minAvailable(tr.before, tr.prev), minAvailable(tr.before, tr.cur)); voluntary != nil && uint64(len(available)) < minimum {
@@ -106,11 +117,11 @@ func (w *world) checkOrder(tr transition, t *api.Task) (interrupted bool) {
 		restart := svc.GetSpec().GetTask().GetRestart()
 		return svc.GetSpec().GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST && (restart == nil || restart.GetCondition() != api.RestartPolicy_NONE)
 	}
-	static := slices.ContainsFunc(t.GetSpec().GetNetworks(), func(n *api.NetworkAttachmentConfig) bool { return len(n.GetAddresses()) > 0 })
+	static := hasStaticAddress(t.GetSpec())
 	switch {
 	case t.GetSlot() > 0 && mustOverlap(tr.prev) && mustOverlap(tr.cur) && len(t.GetVolumes()) == 0 && !static:
 		w.fail("a start-first move stopped task %s before its replacement was running", t.GetId())
-	case strings.HasPrefix(model.WhyStopped(t), rebalanced) && !prepared:
+	case !drained(nodeOf(tr.before, t)) && !prepared:
 		w.fail("a rebalance stopped task %s before its replacement was prepared", t.GetId())
 	}
 	return true
@@ -126,13 +137,14 @@ func minAvailable(s *store.Snapshot, svc *api.Service) uint64 {
 	return model.MinAvailable(svc, size)
 }
 
-// checkDeadlines checks that every task left on a drained node has a deadline, and that no move outlives its own.
+// checkDeadlines checks that only running tasks stay on a drained node, and only until their deadline.
 func (w *world) checkDeadlines(s *store.Snapshot) {
 	for t := range s.Tasks.All() {
-		move, marked := model.MoveOf(t)
-		n := nodeOf(s, t)
-		if live(t) && assigned(t) && !model.NodeLost(n) && (marked && runs(t) || drained(n)) && !move.Deadline.After(w.Now()) {
-			w.fail("task %s is still on node %s, with the deadline %s", t.GetId(), n.GetId(), move.Deadline)
+		if !live(t) || !assigned(t) || onLostNode(s, t) || !drained(nodeOf(s, t)) {
+			continue
+		}
+		if record := w.recordOf(t); record.forced || !record.latestDeadline.After(w.Now()) {
+			w.fail("task %s is still on the drained node %s", t.GetId(), t.GetNodeId())
 		}
 	}
 }

@@ -2,4 +2,4 @@
 
 package sim_test
 
-const defaultSeeds = 10
+const defaultSeeds = 100

@@ -3,4 +3,4 @@
 package sim_test
 
 // defaultSeeds is lower because the race detector is about ten times slower.
-const defaultSeeds = 3
+const defaultSeeds = 5

@@ -40,16 +40,13 @@ func NewCluster() *looptest.Cluster {
 // Run simulates steps events and then heals the cluster. It returns the script and, on error, a *Failure.
 func Run(seed uint64, steps int) (script string, err error) {
 	w := &world{
-		Cluster:   NewCluster(),
-		rand:      rand.New(rand.NewPCG(seed, 0)),
-		agents:    map[string]*agent{},
-		shortages: shortages{spare: map[serviceVersion]bool{}, excusable: map[string]bool{}, moved: map[string]bool{}, created: map[serviceVersion][]string{}},
-		history:   moveHistory{handovers: map[string]bool{}},
-		lastGood:  map[string]*api.TaskSpec{},
-		large:     seed%largeEvery == 0,
+		Cluster:  NewCluster(),
+		rand:     rand.New(rand.NewPCG(seed, 0)),
+		agents:   map[string]*agent{},
+		records:  map[string]*taskRecord{},
+		lastGood: map[string]*api.TaskSpec{},
+		large:    seed%largeEvery == 0,
 	}
-	defer w.Store.Observe(&w.shortages)()
-	defer w.Store.Observe(&w.history)()
 	step := 0
 	defer func() {
 		script = w.script.String()
@@ -81,14 +78,13 @@ func Run(seed uint64, steps int) (script string, err error) {
 // world is a cluster and its simulated agents.
 type world struct {
 	*looptest.Cluster
-	rand      *rand.Rand
-	script    strings.Builder
-	agents    map[string]*agent
-	services  int // number created so far
-	large     bool
-	checked   *store.Snapshot // by checkSettled, at the current time
-	shortages shortages
-	history   moveHistory
+	rand     *rand.Rand
+	script   strings.Builder
+	agents   map[string]*agent
+	services int // number created so far
+	large    bool
+	checked  *store.Snapshot        // by checkSettled, at the current time
+	records  map[string]*taskRecord // by task ID
 	// lastGood is the task spec that each service had when it was last seen with no update pending.
 	lastGood map[string]*api.TaskSpec
 }
@@ -132,10 +128,29 @@ func (w *world) settle() {
 // runLoops runs the loops until they are idle and checks their decisions.
 func (w *world) runLoops() {
 	before := w.Store.Read()
-	w.Settle(w)
+	w.recordDrains(before)
+	w.stepUntilIdle()
 	after := w.Store.Read()
 	if after != before {
 		w.checkDecisions(before, after)
 	}
 	w.checkRollbackTargets(after)
+}
+
+// stepUntilIdle is Settle with a check after each step.
+func (w *world) stepUntilIdle() {
+	for range 10_000 {
+		before := w.Store.Read()
+		next, busy, err := w.Runner.Step(w.Now())
+		if err != nil {
+			w.fail("step: %v", err)
+		}
+		if after := w.Store.Read(); after != before {
+			w.checkStep(before, after)
+		}
+		if !busy && (next.IsZero() || next.After(w.Now())) {
+			return
+		}
+	}
+	w.fail("the loops do not settle")
 }

@@ -12,7 +12,7 @@ func slotTasks(s *store.Snapshot, svc *api.Service) map[uint64]*api.Task {
 	slots := map[uint64]*api.Task{}
 	for t := range s.TasksOf(svc.GetId()) {
 		switch newest := slots[t.GetSlot()]; {
-		case live(t) && assigned(t) && !model.Disconnected(t) && (newest == nil || model.ByCreation(t, newest) > 0):
+		case live(t) && assigned(t) && !onLostNode(s, t) && (newest == nil || model.ByCreation(t, newest) > 0):
 			slots[t.GetSlot()] = t
 		case t.GetDesiredState() < api.TaskState_REMOVE:
 			slots[t.GetSlot()] = newest
@@ -53,7 +53,7 @@ func imbalance(s *store.Snapshot, svc *api.Service, slots map[uint64]*api.Task, 
 // node of the task it replaces.
 func (w *world) checkReplacementSpread(tr transition, t *api.Task) {
 	s, svc := tr.after, tr.cur
-	old, _ := s.Tasks.Get(model.Replaces(t))
+	old := w.displacedBy(s, t)
 	home := nodeOf(s, old)
 	if t.GetSlot() == 0 || model.Packs(svc) || model.Outdated(svc, t, nil) ||
 		model.NodeLost(home) || home.GetSpec().GetAvailability() != api.NodeSpec_ACTIVE || !model.Suits(home, t.GetSpec()) {
@@ -76,7 +76,7 @@ func (w *world) checkReplacementSpread(tr transition, t *api.Task) {
 	}
 	slots := slotTasks(s, svc)
 	for o := range s.TasksOf(svc.GetId()) {
-		if live(o) && !assigned(o) && model.Replaces(o) != "" {
+		if live(o) && !assigned(o) && hasCurrentVersion(svc, o) {
 			return // the spread is undecided until every replacement has a node
 		}
 		if earlier, _ := tr.before.Tasks.Get(o.GetId()); live(o) && assigned(o) && !assigned(earlier) && model.Outdated(svc, o, nil) {

@@ -1,0 +1,140 @@
+package sim
+
+import (
+	"slices"
+
+	"skep/api"
+	"skep/model"
+	"skep/store"
+)
+
+// rulesOf returns the update or rollback settings in effect. It is nil for the defaults.
+func rulesOf(svc *api.Service) *api.UpdateConfig {
+	if isRollback(svc) {
+		return svc.GetSpec().GetRollback()
+	}
+	return svc.GetSpec().GetUpdate()
+}
+
+func isRollback(svc *api.Service) bool {
+	return svc.GetUpdateStatus().GetState() >= api.UpdateStatus_ROLLBACK_STARTED
+}
+
+func startsFirst(svc *api.Service) bool {
+	return rulesOf(svc).GetOrder() == api.UpdateConfig_START_FIRST
+}
+
+func hasCurrentVersion(svc *api.Service, t *api.Task) bool {
+	return t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex()
+}
+
+// slotsOf returns the tasks of svc by slot.
+func slotsOf(s *store.Snapshot, svc *api.Service) map[string][]*api.Task {
+	slots := map[string][]*api.Task{}
+	for t := range s.TasksOf(svc.GetId()) {
+		name := slotOf(s, t)
+		slots[name] = append(slots[name], t)
+	}
+	return slots
+}
+
+// checkStep records the tasks that one step of the loops created, and checks the parallelism of the
+// updates that it advanced.
+func (w *world) checkStep(before, after *store.Snapshot) {
+	for svc := range after.Services.All() {
+		if model.Job(svc.GetSpec()) {
+			continue
+		}
+		var slots map[string][]*api.Task
+		advanced := false
+		overlaps := startsFirst(svc) || svc.GetSpec().GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST
+		for t := range after.TasksOf(svc.GetId()) {
+			if overlaps {
+				w.recordOf(t).mayOverlap = true
+			}
+			if _, existed := before.Tasks.Get(t.GetId()); existed {
+				continue
+			}
+			if slots == nil {
+				slots = slotsOf(before, svc)
+			}
+			w.recordCreation(before, svc, t, slots[slotOf(after, t)])
+			advanced = advanced || w.recordOf(t).replacement
+		}
+		if advanced {
+			w.checkParallelism(before, after, svc)
+		}
+	}
+}
+
+// recordCreation records which of the earlier tasks of its slot the new task t displaces.
+func (w *world) recordCreation(s *store.Snapshot, svc *api.Service, t *api.Task, earlier []*api.Task) {
+	if !model.Updating(svc) {
+		return
+	}
+	record := w.recordOf(t)
+	for _, o := range earlier {
+		switch {
+		case !wanted(o), !assigned(o):
+		case hasCurrentVersion(svc, o) && ended(o):
+			record.displaced = w.recordOf(o).displaced
+		case hasCurrentVersion(svc, o):
+			*record = taskRecord{mayOverlap: record.mayOverlap}
+			return // o was evicted or is moving
+		case !ended(o) && model.Outdated(svc, o, nodeOf(s, o)) && !evictable(s, svc, o) && !w.recordOf(o).rebalanced:
+			record.displaced, record.replacement = o.GetId(), true
+		}
+	}
+}
+
+// checkParallelism checks how many slots wait for the first report on a replacement.
+//
+// Replicas that had no node before the update do not block it. They compete for the capacity that it
+// frees, so each of them excuses one replacement, and only while that has no node.
+func (w *world) checkParallelism(before, after *store.Snapshot, svc *api.Service) {
+	limit := 1
+	if rules := rulesOf(svc); rules != nil {
+		limit = int(rules.GetParallelism())
+	}
+	waiting, unplaced, spare := 0, 0, 0
+	for _, tasks := range slotsOf(after, svc) {
+		own := slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return !hasCurrentVersion(svc, t) })
+		if len(own) == 0 {
+			continue
+		}
+		t := slices.MaxFunc(own, model.ByCreation)
+		if w.recordOf(t).displaced == "" || drained(nodeOf(before, w.displacedBy(before, t))) {
+			spare++
+		}
+		if len(own) > 1 || !w.awaitsReport(before, svc, t) {
+			continue
+		}
+		waiting++
+		old, existed := before.Tasks.Get(t.GetId())
+		if existed && !assigned(old) && !occupiesNode(before, w.displacedBy(before, t)) {
+			unplaced++
+		}
+	}
+	if n := waiting - min(unplaced, spare); limit > 0 && n > limit {
+		w.fail("%d slots of %s are being replaced, but parallelism is %d", n, svc.GetId(), limit)
+	}
+}
+
+// displacedBy returns the task that t displaced, or nil.
+func (w *world) displacedBy(s *store.Snapshot, t *api.Task) *api.Task {
+	old, _ := s.Tasks.Get(w.recordOf(t).displaced)
+	return old
+}
+
+// occupiesNode reports whether t has yet to stop on a node that is up and not drained.
+func occupiesNode(s *store.Snapshot, t *api.Task) bool {
+	return t != nil && !ended(t) && !model.NodeLost(nodeOf(s, t)) && !drained(nodeOf(s, t))
+}
+
+// awaitsReport reports whether t is a replacement that can still start in time, and has not.
+func (w *world) awaitsReport(s *store.Snapshot, svc *api.Service, t *api.Task) bool {
+	pending := live(t) && !runs(t) && w.recordOf(t).replacement
+	late := w.Now().Sub(t.GetMeta().GetCreatedAt().AsTime()) >= model.UpdateDeadline(svc)
+	lost := assigned(t) && model.NodeLost(nodeOf(s, t))
+	return pending && !late && !lost
+}

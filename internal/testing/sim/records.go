@@ -1,0 +1,34 @@
+package sim
+
+import (
+	"time"
+
+	"skep/api"
+)
+
+// taskRecord is what the simulator saw happen to a task. The checks use it instead of the labels and
+// messages that the loops write, so that a wrong decision cannot excuse itself.
+type taskRecord struct {
+	// displaced is the ID of the assigned task that an update replaced by this one, or by an earlier
+	// one that failed.
+	displaced string
+	// replacement means that the update itself created the task, rather than a restart.
+	replacement bool
+	// mayOverlap means that its service had start-first order at some time while it was live.
+	mayOverlap bool
+	// moved means that it was rebalanced, or its node drained, at some time.
+	moved      bool
+	rebalanced bool
+	forced     bool
+	// The deadline of its drain is in this range. Both are zero unless its node is drained.
+	earliestDeadline, latestDeadline time.Time
+}
+
+func (w *world) recordOf(t *api.Task) *taskRecord {
+	r, ok := w.records[t.GetId()]
+	if !ok {
+		r = &taskRecord{}
+		w.records[t.GetId()] = r
+	}
+	return r
+}
