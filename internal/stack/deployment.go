@@ -137,7 +137,8 @@ func (d *deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
 		if _, err := d.control.CreateNetwork(ctx, &api.CreateNetworkRequest{Spec: spec}); err != nil {
 			return raced(err)
 		}
-		d.record(store.KindNetwork, name, skep.StackChange_CREATE).Warnings = model.NetworkWarnings(spec)
+		change := d.record(store.KindNetwork, name, skep.StackChange_CREATE)
+		change.Fields, change.Warnings = diff(fields{}, newNetworkFields(spec)), model.NetworkWarnings(spec)
 		return nil
 	}
 	if !d.owns(old.GetSpec().GetAnnotations()) {

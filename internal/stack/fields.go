@@ -46,7 +46,7 @@ func diff(before, after fields) []*skep.FieldChange {
 	return changes
 }
 
-// withoutBoilerplate drops the fields of a new service that say nothing about it.
+// withoutBoilerplate drops the fields of a new object that say nothing about it.
 func withoutBoilerplate(f fields) fields {
 	for _, path := range []string{"deploy.name", "deploy.labels." + model.StackLabel, "deploy.labels.com.docker.stack.image", "labels." + model.StackLabel} {
 		delete(f, path)
@@ -95,6 +95,14 @@ func networkFields(spec *api.NetworkSpec) fields {
 	f := fields{}
 	f.add("", reflect.ValueOf(n))
 	return f
+}
+
+// newNetworkFields returns the settings in which a network differs from a default one.
+func newNetworkFields(spec *api.NetworkSpec) fields {
+	f, defaults := networkFields(spec), networkFields(&api.NetworkSpec{})
+	delete(f, "name")
+	maps.DeleteFunc(f, func(path, text string) bool { return defaults[path] == text })
+	return withoutBoilerplate(f)
 }
 
 // serviceFields describes a spec with names in place of IDs.

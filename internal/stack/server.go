@@ -10,14 +10,9 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/limit"
 	"skep/model"
 	"skep/store"
-)
-
-// Limits of one stack.
-const (
-	maxObjects = 5000
-	maxBytes   = 64 << 20
 )
 
 // Server serves Stacks. Store, Control and Now are required.
@@ -64,6 +59,8 @@ type request struct {
 	files    []file
 	services []*skep.StackService
 	declared map[objectKey]bool
+	// serviceLabels holds the requested labels by the name of the service.
+	serviceLabels map[string]map[string]string
 }
 
 // objectKey names an object.
@@ -78,10 +75,12 @@ func receive(next func() (*skep.StackPart, error)) (*request, error) {
 		return nil, err
 	}
 	r := &request{options: first.GetOptions(), declared: map[objectKey]bool{}}
+	r.serviceLabels = map[string]map[string]string{}
 	if r.options.GetName() == "" {
 		return nil, model.Errorf(model.Invalid, "the stack has no name: send the options first")
 	}
-	for size := 0; ; {
+	var size limit.Meter
+	for {
 		part, err := next()
 		if errors.Is(err, io.EOF) {
 			return r, nil
@@ -89,8 +88,8 @@ func receive(next func() (*skep.StackPart, error)) (*request, error) {
 		if err != nil {
 			return nil, err
 		}
-		if size += proto.Size(part); size > maxBytes || len(r.declared) == maxObjects {
-			return nil, model.Errorf(model.Exhausted, "the stack is too large: the maximum is %d objects and %d MiB; split it into several stacks", maxObjects, maxBytes>>20)
+		if err := size.Add(part); err != nil {
+			return nil, err
 		}
 		if err := r.add(part); err != nil {
 			return nil, err
@@ -114,6 +113,7 @@ func (r *request) add(part *skep.StackPart) error {
 	case *skep.StackPart_Service:
 		kind, annotations = store.KindService, p.Service.GetSpec().GetAnnotations()
 		r.services = append(r.services, p.Service)
+		r.serviceLabels[annotations.GetName()] = annotations.GetLabels()
 	default:
 		return model.Errorf(model.Invalid, "unexpected part of a stack: send a network, secret, config or service after the options")
 	}

@@ -15,6 +15,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/observe/redact"
+	"skep/internal/stack/limit"
 	"skep/model"
 	"skep/rpc/controlapi"
 	"skep/store"
@@ -118,7 +119,7 @@ func TestMalformedStacksAreRejected(t *testing.T) {
 	foreign := containerService("web", "web", 1)
 	foreign.Annotations.Labels = nil
 	var many, large []*skep.StackPart
-	for i := range maxObjects + 1 {
+	for i := range limit.MaxObjects + 1 {
 		many = append(many, secretPart(fmt.Sprint("s", i), "x"))
 	}
 	for i := range 17 {

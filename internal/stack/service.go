@@ -154,17 +154,26 @@ func actionFor(s *store.Snapshot, old *api.Service, fields []*skep.FieldChange) 
 	return skep.StackChange_NONE
 }
 
-// revision identifies the spec of a service. It is "" for nil.
-func (d *deployment) revision(s *api.Service) string {
-	if s == nil {
+// revision identifies the part of a service that the files set, in whatever encoding. It leaves out
+// what tools change on a deployed service: the counter of forced updates, the registry login, service
+// labels of their own and, with PreserveScale, the number of replicas. It is "" for nil.
+func (d *deployment) revision(service *api.Service) string {
+	if service == nil {
 		return ""
 	}
-	spec := model.Shallow(model.RedactService(s).GetSpec())
+	spec := model.RedactService(service).GetSpec()
+	set := serviceFields(d.store.Read(), spec)
+	delete(set, "force_update")
 	if d.options.PreserveScale && spec.GetReplicated() != nil {
-		spec.Mode = nil // an autoscaler may change it at any time
+		delete(set, "deploy.replicas")
 	}
-	data, _ := proto.MarshalOptions{Deterministic: true}.Marshal(spec) // the store has encoded it before
-	sum := sha256.Sum256(data)
+	declared := d.serviceLabels[spec.GetAnnotations().GetName()]
+	for key := range spec.GetAnnotations().GetLabels() {
+		if _, ok := declared[key]; !ok {
+			delete(set, "deploy.labels."+key)
+		}
+	}
+	sum := sha256.Sum256([]byte(set.String()))
 	return hex.EncodeToString(sum[:16])
 }
 

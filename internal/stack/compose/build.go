@@ -10,8 +10,10 @@ import (
 	"github.com/docker/cli/cli/compose/types"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/swarm"
+	"google.golang.org/protobuf/proto"
 
 	"skep/internal/docker/convert"
+	"skep/internal/stack/limit"
 	"skep/internal/text/userfile"
 	"skep/model"
 )
@@ -25,6 +27,7 @@ type builder struct {
 	*reader
 	config *types.Config
 	stack  *Stack
+	size   limit.Meter
 	err    error
 
 	usedNetworks []string // keys
@@ -44,6 +47,13 @@ func (b *builder) at(key string) Position {
 func (b *builder) failf(key, format string, args ...any) {
 	if b.err == nil {
 		b.err = b.at(key).errorf(format, args...)
+	}
+}
+
+// measure counts an object against the limits of a stack.
+func (b *builder) measure(key string, spec proto.Message) {
+	if err := b.size.Add(spec); err != nil {
+		b.failf(key, "%w", err)
 	}
 }
 
@@ -130,6 +140,7 @@ func (b *builder) addNetwork(name string, n types.NetworkConfig) {
 	if err != nil {
 		b.failf(key, "%w", err)
 	}
+	b.measure(key, spec)
 	b.stack.Networks = append(b.stack.Networks, Network{Spec: spec, Source: b.at(key)})
 }
 
@@ -142,7 +153,9 @@ func (b *builder) addSecret(name string, o types.FileObjectConfig) {
 	if spec.Driver == nil {
 		spec.Data = b.data(key, o, model.MaxSecretSize)
 	}
-	b.stack.Secrets = append(b.stack.Secrets, Secret{Spec: convert.ParseSecretSpec(spec), Source: b.at(key)})
+	parsed := convert.ParseSecretSpec(spec)
+	b.measure(key, parsed)
+	b.stack.Secrets = append(b.stack.Secrets, Secret{Spec: parsed, Source: b.at(key)})
 }
 
 func (b *builder) addConfig(name string, o types.FileObjectConfig) {
@@ -151,7 +164,9 @@ func (b *builder) addConfig(name string, o types.FileObjectConfig) {
 	}
 	key := objectKey(KindConfig, name)
 	spec := swarm.ConfigSpec{Annotations: b.annotations(KindConfig, name, o.Name, o.Labels), Data: b.data(key, o, model.MaxConfigSize), Templating: driver(o.TemplateDriver, nil)}
-	b.stack.Configs = append(b.stack.Configs, Config{Spec: convert.ParseConfigSpec(spec), Source: b.at(key)})
+	parsed := convert.ParseConfigSpec(spec)
+	b.measure(key, parsed)
+	b.stack.Configs = append(b.stack.Configs, Config{Spec: parsed, Source: b.at(key)})
 }
 
 func driver(name string, options map[string]string) *swarm.Driver {
@@ -162,7 +177,10 @@ func driver(name string, options map[string]string) *swarm.Driver {
 }
 
 // data returns the content of a secret or config, byte for byte.
-func (b *builder) data(key string, o types.FileObjectConfig, limit int) []byte {
+func (b *builder) data(key string, o types.FileObjectConfig, maxSize int) []byte {
+	if b.err != nil {
+		return nil // the stack is refused, possibly for its size
+	}
 	if content, ok := o.Extras[contentKey]; ok {
 		return []byte(text(content))
 	}
@@ -173,7 +191,7 @@ func (b *builder) data(key string, o types.FileObjectConfig, limit int) []byte {
 		}
 		return []byte(value)
 	}
-	data, err := userfile.Read(o.File, limit)
+	data, err := userfile.Read(o.File, maxSize)
 	if err != nil {
 		b.failf(key+".file", "%w", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -99,5 +100,29 @@ func TestLargeStack(t *testing.T) {
 	stack, err := Load(t.Context(), Options{Name: "app", Files: []string{"-"}, Stdin: strings.NewReader(largeStack(100))})
 	if err != nil || len(stack.Services) != 100 {
 		t.Fatalf("got %v, want 100 services", err)
+	}
+}
+
+// The test is not parallel, because it measures what the process allocates.
+func TestOversizedStackIsRefusedBeforeAllFilesAreRead(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, "large", strings.Repeat("x", 500_000))
+	for _, section := range []string{"configs", "secrets"} {
+		text := "services: {web: {image: web}}\n" + section + ":\n"
+		for i := range 2000 {
+			text += fmt.Sprintf("  c%04d: {file: large}\n", i)
+		}
+		write(t, dir, "stack.yml", text)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := Load(t.Context(), Options{Name: "app", Files: []string{dir + "/stack.yml"}})
+		runtime.ReadMemStats(&after)
+		want := section + ".c0134: the stack is too large: the maximum is 5000 objects and 64 MiB"
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated >= 2000*500_000 {
+			t.Errorf("%s: allocated %d MiB, enough for every file", section, allocated>>20)
+		}
 	}
 }

@@ -42,6 +42,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 		s.checkImage()
 		spec.Annotations.Labels[ImageLabel] = s.Image
 	}
+	b.measure(s.key, spec)
 	b.stack.Services = append(b.stack.Services, Service{Spec: spec, DependsOn: b.dependencies(s.Name), Source: b.at(s.key)})
 }
 

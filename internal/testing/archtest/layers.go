@@ -41,6 +41,7 @@ var layers = map[string]int{
 
 	"agent/exec":                 5,
 	"ca":                         5,
+	"internal/stack/limit":       4,
 	"internal/stack/compose":     5,
 	"internal/dashboard/uitoken": 5,
 	"internal/feature":           5,
