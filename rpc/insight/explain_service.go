@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
@@ -70,7 +72,20 @@ func serviceVerdict(svc *api.Service, c *skep.ServiceConvergence) string {
 // pausedUpdateAdvice returns the suggested action for a paused update.
 func pausedUpdateAdvice(svc *api.Service) string {
 	name := svc.GetSpec().GetAnnotations().GetName()
+	if !rollbackChangesSpec(svc) {
+		return fmt.Sprintf("fix the cause, then continue with 'swarmctl service resume %s'", name)
+	}
 	return fmt.Sprintf("revert with 'swarmctl service rollback %s', or continue with 'swarmctl service resume %[1]s'", name)
+}
+
+// rollbackChangesSpec reports whether svc has a previous spec that differs by more than a restart.
+func rollbackChangesSpec(svc *api.Service) bool {
+	if svc.GetPreviousSpec().GetTask() == nil {
+		return false
+	}
+	previous := proto.CloneOf(svc.GetPreviousSpec())
+	previous.Task.ForceUpdate = svc.GetSpec().GetTask().GetForceUpdate()
+	return !proto.Equal(previous, svc.GetSpec())
 }
 
 // leftOut returns the nodes that have no task of a global service, with the reasons.
