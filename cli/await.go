@@ -3,7 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -52,6 +54,8 @@ type operation struct {
 	interval time.Duration
 	// elapsed is the part of the timeout that earlier steps of the command have used.
 	elapsed time.Duration
+	// reporter, if set, continues the report of an earlier step of the command.
+	reporter reporter
 	// poll returns the current progress.
 	poll func(context.Context) (step, error)
 }
@@ -61,6 +65,34 @@ type step struct {
 	text      string
 	done, all int // for the progress bar; zero if there is nothing to count
 	reached   bool
+	parts     []part
+}
+
+// part is the progress of a piece of an operation, such as one service of a stack.
+type part struct {
+	name, text string
+	finished   bool
+}
+
+// unfinished returns an indented line for each unfinished part. If that would exceed maxLines, the
+// last line counts the rest.
+func (s step) unfinished(maxLines int) []string {
+	var lines []string
+	for _, p := range s.parts {
+		if !p.finished {
+			lines = append(lines, "  "+escape.Line(p.name+" "+p.text))
+		}
+	}
+	if shown := maxLines - 1; len(lines) > maxLines {
+		return append(lines[:shown], fmt.Sprintf("  and %d more", len(lines)-shown))
+	}
+	return lines
+}
+
+// String formats s for an error message.
+func (s step) String() string {
+	const maxLines = 10
+	return strings.Join(append([]string{escape.Line(s.text)}, s.unfinished(maxLines)...), "\n")
 }
 
 // poller waits for operations and reports their progress.
@@ -69,16 +101,19 @@ type poller struct {
 	progress io.Writer
 }
 
+func (p poller) reporter(name string, flags waitFlags) reporter {
+	if flags.quiet {
+		return newReporter(io.Discard, name)
+	}
+	return newReporter(p.progress, name)
+}
+
 // await polls o until it completes, fails or times out. It keeps polling while the manager is
 // unavailable. Cancelling ctx stops the wait, not the operation.
 func (p poller) await(ctx context.Context, o operation) error {
 	waiting, cancel := context.WithTimeout(ctx, o.flags.timeout-o.elapsed)
 	defer cancel()
-	out := p.progress
-	if o.flags.quiet {
-		out = io.Discard
-	}
-	reporter := newReporter(out, o.name)
+	reporter := cmp.Or(o.reporter, p.reporter(o.name, o.flags))
 	defer reporter.end()
 	var last step
 	for {
@@ -106,7 +141,8 @@ func (p poller) await(ctx context.Context, o operation) error {
 		if ctx.Err() != nil {
 			return exitf(ExitInterrupted, "interrupted; the operation continues in the background, see '%s'", o.see)
 		}
-		return exitf(ExitTimeout, "timed out after %s waiting for %s: %s\nThe operation continues, see '%s'.", o.flags.timeout, o.what, escape.Line(last.text), o.see)
+		return exitf(ExitTimeout, "timed out after %s waiting for %s: %s\nThe operation continues, see '%s'.",
+			o.flags.timeout, o.what, last, o.see)
 	}
 }
 

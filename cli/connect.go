@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 
 	"google.golang.org/grpc"
@@ -32,6 +33,8 @@ type connection struct {
 	path  string
 	grpc  grpc.ClientConnInterface
 	close func() error
+	// servesDocker asks the socket, once, whether it serves the Docker API.
+	servesDocker func() bool
 }
 
 // dial returns the connection to the node's socket, creating it on first use.
@@ -53,6 +56,7 @@ func (c *connection) dial() (grpc.ClientConnInterface, error) {
 	}
 	c.grpc = conn
 	c.close = conn.Close
+	c.servesDocker = sync.OnceValue(func() bool { return servesDockerAPI(path) })
 	return c.grpc, nil
 }
 

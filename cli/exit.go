@@ -87,6 +87,10 @@ func (c *connection) errorText(err error) string {
 		return escape.Lines(err.Error())
 	}
 	s := grpcErr.GRPCStatus()
+	if c.isDockerSocket(s.Code()) {
+		return fmt.Sprintf("%s is a Docker socket, but swarmctl needs swarmd's control socket\n"+
+			"Set --socket or SWARM_SOCKET to that socket, by default %s.", escape.Line(c.path), systemSocket)
+	}
 	// Keep the context that wrapping errors added.
 	prefix, _ := strings.CutSuffix(err.Error(), grpcErr.Error())
 	// gRPC identifies a failed connection only by this text.

@@ -147,6 +147,11 @@ func newLogsCommand(a *app, c *cobra.Command, add func(context.Context, api.Cont
 		}
 		selector := &api.LogSelector{}
 		for _, arg := range args {
+			if a.noResolve {
+				if err := checkTailSlip(c.Context(), control, arg); err != nil {
+					return err
+				}
+			}
 			if err := add(c.Context(), control, arg, selector); err != nil {
 				return err
 			}

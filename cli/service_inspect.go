@@ -2,11 +2,14 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"skep/api"
 	"skep/api/skep"
@@ -25,7 +28,17 @@ func newServiceInspectCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := inspect(a.console, s, func(out *summary) { summarizeService(out, s) }); err != nil || a.format == "json" {
+			if a.format == "json" {
+				return inspect(a.console, s, nil)
+			}
+			networks, err := networkTexts(c.Context(), control, s)
+			if err != nil {
+				return err
+			}
+			if err := inspect(a.console, s, func(out *summary) {
+				summarizeService(out, s)
+				out.lines("Network", networks)
+			}); err != nil {
 				return err
 			}
 			r, err := control.ListTasks(c.Context(), &api.ListTasksRequest{Filters: &api.ListTasksRequest_Filters{ServiceIds: []string{s.Id}}})
@@ -51,7 +64,7 @@ func summarizeService(s *summary, svc *api.Service) {
 		s.linef("Replicas", "%d", r.Replicas)
 	}
 	if u := svc.UpdateStatus; u != nil {
-		s.line("Update", strings.TrimSpace(title(u.State)+" "+u.Message))
+		s.line("Update", updateStatusText(u))
 	}
 	s.line("Runs", workload(task))
 	summarizeWorkload(s, task)
@@ -64,6 +77,44 @@ func summarizeService(s *summary, svc *api.Service) {
 	for _, p := range spec.GetEndpoint().GetPorts() {
 		s.line("Port", publishedPortText(p))
 	}
+}
+
+// updateStatusText returns the state of an update, and what its message adds to that: "Paused on request".
+func updateStatusText(u *api.UpdateStatus) string {
+	name := title(u.State)
+	lower := strings.ToLower(name)
+	for _, repetition := range []string{lower, "update " + lower, "update in progress", "rollback in progress"} {
+		if rest, ok := strings.CutPrefix(u.Message, repetition); ok {
+			return name + rest
+		}
+	}
+	return strings.TrimSuffix(name+": "+u.Message, ": ")
+}
+
+// networkTexts describes the networks of a service: "back, alias db, virtual IP 10.0.1.2/24".
+func networkTexts(ctx context.Context, control api.ControlClient, svc *api.Service) ([]string, error) {
+	attachments := svc.GetSpec().GetTask().GetNetworks()
+	if len(attachments) == 0 {
+		attachments = svc.GetSpec().GetNetworks() // where old clients put them
+	}
+	var texts []string
+	for _, attachment := range attachments {
+		r, err := control.GetNetwork(ctx, &api.GetNetworkRequest{NetworkId: attachment.Target})
+		if err != nil && status.Code(err) != codes.NotFound {
+			return nil, err
+		}
+		text := cmp.Or(specName(r.GetNetwork()), attachment.Target)
+		for _, alias := range attachment.Aliases {
+			text += ", alias " + alias
+		}
+		for _, ip := range svc.GetEndpoint().GetVirtualIps() {
+			if ip.NetworkId == attachment.Target && ip.Addr != "" {
+				text += ", virtual IP " + ip.Addr
+			}
+		}
+		texts = append(texts, text)
+	}
+	return texts, nil
 }
 
 func summarizeResources(s *summary, name string, r *api.Resources) {

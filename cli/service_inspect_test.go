@@ -31,3 +31,19 @@ func TestServiceInspect(t *testing.T) {
 		}
 	}
 }
+
+func TestUpdateStatusSaysEachFactOnce(t *testing.T) {
+	t.Parallel()
+	for want, status := range map[string]*api.UpdateStatus{
+		"Completed":               {State: api.UpdateStatus_COMPLETED, Message: "update completed"},
+		"Updating":                {State: api.UpdateStatus_UPDATING, Message: "update in progress"},
+		"Paused on request":       {State: api.UpdateStatus_PAUSED, Message: "update paused on request"},
+		"Rollback completed: why": {State: api.UpdateStatus_ROLLBACK_COMPLETED, Message: "rollback completed: why"},
+		"Rollback started: why":   {State: api.UpdateStatus_ROLLBACK_STARTED, Message: "why"},
+		"Paused":                  {State: api.UpdateStatus_PAUSED},
+	} {
+		if got := updateStatusText(status); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

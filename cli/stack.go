@@ -16,7 +16,7 @@ import (
 func newStackCommand(a *app) *cobra.Command {
 	return commandGroup("stack", "Manage stacks from Compose files",
 		newStackPlanCommand(a), newStackDeployCommand(a), newStackListCommand(a), newStackServiceListCommand(a),
-		newStackPsCommand(a), newStackRemoveCommand(a))
+		newStackPsCommand(a), newStackLogsCommand(a), newStackRemoveCommand(a))
 }
 
 // stackFilter selects the objects of a stack, or of all stacks if name is empty.
@@ -159,6 +159,21 @@ func newStackPsCommand(a *app) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&all, "all", "a", false, "Include stopped tasks")
 	addListFlags(c, &options, taskFilters(nil))
+	return c
+}
+
+func newStackLogsCommand(a *app) *cobra.Command {
+	c := newLogsCommand(a, &cobra.Command{
+		Use: "logs STACK…", Short: "Fetch the logs of all services of one or more stacks",
+		Example: "  swarmctl stack logs --follow --tail 10 app",
+	}, func(ctx context.Context, control api.ControlClient, name string, selector *api.LogSelector) error {
+		services, err := existingStack(ctx, control, name)
+		for _, s := range services {
+			selector.ServiceIds = append(selector.ServiceIds, s.Id)
+		}
+		return err
+	})
+	c.Args = stackArguments(-1)
 	return c
 }
 

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,11 +35,7 @@ With --detach, the command waits only for the services that others depend on.`,
 			return err
 		}
 		d := newStackDeployment(a, r, plan, waiting)
-		for _, change := range plan.Changes {
-			for _, note := range changeNotes(change) {
-				a.warn(fmt.Sprintf("%s %s: %s", change.Kind, change.Name, note))
-			}
-		}
+		a.warn(noteLines(groupNotes(notesOf(plan)))...)
 		if a.format == "json" {
 			if err := a.printPlanJSON(plan); err != nil {
 				return err
@@ -56,12 +51,25 @@ type stackDeployment struct {
 	*app
 	request  *stackRequest
 	flags    waitFlags
+	reporter reporter
 	began    time.Time
 	services []*stackService
 	byName   map[string]*stackService
 	pruned   bool
 	// failure is the first one that did not stop the deployment. It is returned at the end.
-	failure error
+	failure *serviceFailure
+	// stalledSince is when the last service that could make progress stopped doing so, or zero.
+	stalledSince time.Time
+}
+
+// stallGrace is how long a deployment that has a failed service waits for stalled ones. A task can be
+// pending for a moment until another has released its resources.
+const stallGrace = 2 * time.Second
+
+// serviceFailure is the error of one service of a stack.
+type serviceFailure struct {
+	service *stackService
+	error
 }
 
 // stackService is the progress of one service.
@@ -71,6 +79,8 @@ type stackService struct {
 	changes  bool // according to the plan
 	retried  bool // the only change is that it starts again after an earlier failure
 	revision string
+	// awaitedToComplete is set if another service depends on its completion.
+	awaitedToComplete bool
 
 	// These are set once the service is written.
 	written *api.Service
@@ -82,8 +92,11 @@ type stackService struct {
 
 func newStackDeployment(a *app, r *stackRequest, plan *skep.StackPlan, flags waitFlags) *stackDeployment {
 	d := &stackDeployment{app: a, request: r, flags: flags, began: time.Now(), byName: map[string]*stackService{}}
+	d.reporter = a.poller.reporter(r.Name, flags)
+	awaited := r.awaitedToComplete()
 	for _, s := range r.Services {
 		service := &stackService{Service: s, name: s.Spec.Annotations.Name}
+		service.awaitedToComplete = awaited[service.name]
 		d.services, d.byName[service.name] = append(d.services, service), service
 	}
 	for _, c := range plan.Changes {
@@ -95,11 +108,7 @@ func newStackDeployment(a *app, r *stackRequest, plan *skep.StackPlan, flags wai
 }
 
 func (d *stackDeployment) run(ctx context.Context) error {
-	err := d.deployServices(ctx)
-	if failed, ok := errors.AsType[*serviceFailure](cmp.Or(err, d.failure)); ok {
-		err = d.explain(ctx, failed)
-	}
-	if err != nil {
+	if err := d.outcome(ctx, d.deployServices(ctx)); err != nil {
 		if pending := d.names(func(s *stackService) bool { return s.written == nil && s.changes }); len(pending) > 0 {
 			return exitf(ExitStatus(err), "%s\nNot deployed yet: %s. Run the command again to resume.", d.conn.errorText(err), strings.Join(pending, ", "))
 		}
@@ -109,15 +118,43 @@ func (d *stackDeployment) run(ctx context.Context) error {
 	if err := d.apply(ctx, nil, true); err != nil {
 		return err
 	}
+	var notes []objectNote
 	for _, s := range d.services {
 		if s.status.GetState() == skep.ServiceConvergence_CONVERGED && s.status.Reason != "" {
-			d.warn(fmt.Sprintf("service %s: %s", s.name, s.status.Reason))
+			notes = append(notes, objectNote{"service", s.name, s.status.Reason})
 		}
 	}
+	d.warn(noteLines(groupNotes(notes))...)
 	if !d.flags.detach {
 		d.say("Stack %s has converged", d.request.Name)
 	}
 	return nil
+}
+
+// outcome returns the error of a deployment whose wait ended with err, which may be nil. Once a
+// service has failed, that is the outcome, even if the wait for the others timed out.
+func (d *stackDeployment) outcome(ctx context.Context, err error) error {
+	failure, stopped := errors.AsType[*serviceFailure](err)
+	if !stopped {
+		if d.failure == nil || err != nil && ExitStatus(err) != ExitTimeout {
+			return err
+		}
+		failure = d.failure
+	}
+	explained := d.explainFailure(ctx, failure.service.written, failure.service.status, failure.error)
+	text := d.conn.errorText(explained)
+	others := step{text: "Other services:"}
+	for _, s := range d.services {
+		// A service that has merely not started yet says nothing about a failure that stopped the deployment.
+		troubled := s.failed || s.status.GetReason() != "" || !stopped
+		if p := d.partOf(s); s != failure.service && s.written != nil && !p.finished && troubled {
+			others.parts = append(others.parts, p)
+		}
+	}
+	if len(others.parts) > 0 {
+		text += "\n" + others.String()
+	}
+	return exitf(ExitStatus(explained), "%s", text)
 }
 
 func (d *stackDeployment) deployServices(ctx context.Context) error {
@@ -125,7 +162,9 @@ func (d *stackDeployment) deployServices(ctx context.Context) error {
 		if err := d.apply(ctx, d.ready(), false); err != nil || d.finished() {
 			return err
 		}
-		if err := d.poller.await(ctx, d.operation(d.flags, d.poll)); err != nil || d.finished() {
+		o := d.operation(d.flags, d.poll)
+		o.reporter = d.reporter
+		if err := d.poller.await(ctx, o); err != nil || d.finished() {
 			return err
 		}
 	}
@@ -266,7 +305,33 @@ func (d *stackDeployment) poll(ctx context.Context) (step, error) {
 			}
 		}
 	}
+	switch {
+	case !d.stalled():
+		d.stalledSince = time.Time{}
+	case d.stalledSince.IsZero():
+		d.stalledSince = time.Now()
+	case d.failure != nil && time.Since(d.stalledSince) >= stallGrace:
+		return step{}, d.failure
+	}
 	return d.progress(), nil
+}
+
+// stalled reports whether no service can make progress until something changes in the swarm.
+func (d *stackDeployment) stalled() bool {
+	progressing := func(s *stackService) bool {
+		return s.written != nil && !s.failed && !s.settled() && !s.stalled()
+	}
+	return len(d.ready()) == 0 && !slices.ContainsFunc(d.services, progressing)
+}
+
+func (s *stackService) stalled() bool {
+	freesResourcesSoon := s.waiter.job && s.status.GetRunning() > 0
+	return s.status.GetState() == skep.ServiceConvergence_STALLED && s.status.Starting == 0 && !freesResourcesSoon
+}
+
+// settled reports whether s has converged and, if another service waits for that, completed.
+func (s *stackService) settled() bool {
+	return s.step.reached && (!s.awaitedToComplete || s.meets(compose.Completed))
 }
 
 // fail records the failure of a service, and returns it if the deployment cannot go on.
@@ -280,6 +345,8 @@ func (d *stackDeployment) fail(s *stackService, cause error) error {
 		}
 	}
 	failure := &serviceFailure{s, cause}
+	// The first line has the cause; the rest is advice.
+	s.step.text, _, _ = strings.Cut(strings.TrimPrefix(cause.Error(), s.waiter.kind+" "+s.name+" "), "\n")
 	// A service that was failing already must not keep the others from being deployed, which may repair it.
 	causedByFiles := s.changes && !s.retried
 	if required || causedByFiles && !optional && !d.flags.detach {
@@ -293,27 +360,22 @@ func (d *stackDeployment) fail(s *stackService, cause error) error {
 
 func (d *stackDeployment) progress() step {
 	p := step{all: len(d.services), reached: d.finished() || len(d.ready()) > 0}
-	var active, waiting []string
-	awaited := d.request.awaitedToComplete()
 	for _, s := range d.services {
-		switch {
-		case s.written == nil:
-			if unmet := d.unmet(s); unmet != nil {
-				waiting = append(waiting, fmt.Sprintf("%s waits for %s (%s)", s.name, unmet.Service, unmet.Condition))
-			}
-		case s.failed:
-			active = append(active, s.name+" failed")
-		case !s.step.reached, awaited[s.name] && !s.meets(compose.Completed):
-			active = append(active, s.name+" "+s.step.text)
-		default:
+		part := d.partOf(s)
+		if p.parts = append(p.parts, part); part.finished {
 			p.done++
 		}
 	}
-	const shown = 4
-	details := append(active, waiting...)
-	if len(details) > shown {
-		details = append(details[:shown], fmt.Sprintf("%d more", len(details)-shown))
-	}
-	p.text = strings.Join(slices.Insert(details, 0, fmt.Sprintf("%d/%d services", p.done, p.all)), "; ")
+	p.text = fmt.Sprintf("%d/%d services", p.done, p.all)
 	return p
+}
+
+func (d *stackDeployment) partOf(s *stackService) part {
+	if s.written != nil {
+		return part{name: s.name, text: s.step.text, finished: !s.failed && s.settled()}
+	}
+	if unmet := d.unmet(s); unmet != nil {
+		return part{name: s.name, text: fmt.Sprintf("waits for %s (%s)", unmet.Service, unmet.Condition)}
+	}
+	return part{name: s.name, text: "is ready to be deployed"}
 }

@@ -55,11 +55,7 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	for _, image := range sortedKeys(lookups) {
-		if err := lookups[image].err; err != nil {
-			a.warn(fmt.Sprintf("%v; services keep the digest they have, or each node resolves the image itself", err))
-		}
-	}
+	a.warn(lookupWarnings(lookups)...)
 	logins := map[string]string{} // by image, because a credential helper is slow
 	for _, s := range r.Services {
 		c, old := s.Spec.GetTask().GetContainer(), current[s.Spec.Annotations.Name]

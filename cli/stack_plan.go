@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -51,8 +52,13 @@ func printPlan(w io.Writer, plan *skep.StackPlan) {
 	line := func(format string, args ...any) { fmt.Fprintln(w, escape.Line(fmt.Sprintf(format, args...))) }
 	actions := map[skep.StackChange_Action]int{}
 	var restarted, started, stopped int
+	shared := sharedNotes(plan)
 	for _, c := range plan.Changes {
-		notes := changeNotes(c)
+		notes := slices.DeleteFunc(changeNotes(c), func(text string) bool {
+			return slices.ContainsFunc(shared, func(same []objectNote) bool {
+				return same[0].kind == c.Kind && same[0].text == text
+			})
+		})
 		if c.Action == skep.StackChange_NONE && len(notes) == 0 {
 			continue
 		}
@@ -67,7 +73,10 @@ func printPlan(w io.Writer, plan *skep.StackPlan) {
 		actions[c.Action]++
 		restarted, started, stopped = restarted+len(c.Replaced), started+int(c.Started), stopped+len(c.Stopped)
 	}
-	if len(actions) > 0 {
+	for _, note := range noteLines(shared) {
+		line("! %s", note)
+	}
+	if len(actions)+len(shared) > 0 {
 		fmt.Fprintln(w)
 	}
 	if plan.Truncated {
@@ -82,6 +91,12 @@ func printPlan(w io.Writer, plan *skep.StackPlan) {
 	}
 	line("Plan: %d to create, %d to update, %d to remove. Tasks: %d restart, %d start, %d stop.", actions[skep.StackChange_CREATE],
 		actions[skep.StackChange_UPDATE]+actions[skep.StackChange_RESUME], actions[skep.StackChange_REMOVE], restarted, started, stopped)
+}
+
+// sharedNotes returns the groups of notes that are so large that a plan prints them once, at its end.
+func sharedNotes(plan *skep.StackPlan) [][]objectNote {
+	const maxRepeats = 3
+	return slices.DeleteFunc(groupNotes(notesOf(plan)), func(same []objectNote) bool { return len(same) <= maxRepeats })
 }
 
 // actionWords returns the sign of an action in a plan, and its verb once it is done.

@@ -55,9 +55,7 @@ func (a *app) planStack(c *cobra.Command, name string, flags stackFlags) (*stack
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, w := range stack.Warnings {
-		a.warn(w.String())
-	}
+	a.warn(fileWarnings(stack.Warnings)...)
 	r := &stackRequest{Stack: stack, flags: flags}
 	if r.control, err = a.conn.control(); err != nil {
 		return nil, nil, err

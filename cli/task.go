@@ -91,6 +91,16 @@ func activeTasks(tasks []*api.Task, all bool) []*api.Task {
 
 // printTasks lists tasks by service and slot, the newest of a slot first.
 func (a *app) printTasks(ctx context.Context, control api.ControlClient, tasks []*api.Task, options listOptions) error {
+	var failures map[string]string
+	if !options.quiet && a.format == "table" {
+		err := nameTasks(ctx, control, tasks)
+		if err != nil {
+			return err
+		}
+		if failures, err = earlierFailures(ctx, control, tasks); err != nil {
+			return err
+		}
+	}
 	slices.SortStableFunc(tasks, func(x, y *api.Task) int {
 		return cmp.Or(
 			strings.Compare(x.GetServiceAnnotations().GetName(), y.GetServiceAnnotations().GetName()),
@@ -123,7 +133,7 @@ func (a *app) printTasks(ctx context.Context, control api.ControlClient, tasks [
 		{"PORTS", func(t *api.Task) string {
 			return strings.Join(portTexts(t.GetStatus().GetPortStatus().GetPorts()), ",")
 		}},
-		{"ERROR", model.TaskCause},
+		{"ERROR", func(t *api.Task) string { return cmp.Or(model.TaskCause(t), failures[t.Id]) }},
 	}, extra: []column[*api.Task]{
 		{"IMAGE", func(t *api.Task) string { return workload(t.GetSpec()) }},
 		{"DESIRED STATE", desired},

@@ -56,3 +56,10 @@ func parseTasks(t *testing.T, lines string) []*api.Task {
 	}
 	return tasks
 }
+
+func TestTaskStoredWithoutANameIsListedUnderItsService(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, 1, 0)
+	s.deploy("", &api.TaskStatus{State: api.TaskState_NEW})
+	s.ctl("service", "ps", "web").expect(t, ExitOK, " web.1 ")
+}

@@ -87,6 +87,9 @@ func expectedValue(flag *pflag.Flag) string {
 
 // usageError appends the usage of c to err.
 func usageError(c *cobra.Command, err error) error {
+	if isTailSlip(c, err) {
+		return errors.New(tailHint)
+	}
 	var invalid *pflag.InvalidValueError
 	if errors.As(err, &invalid) {
 		if wants := expectedValue(invalid.GetFlag()); wants != "" {

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/observe/describe"
+	"skep/internal/text/escape"
 	"skep/model"
 )
 
@@ -19,36 +21,37 @@ const (
 	failureBudget = 15 * time.Second
 )
 
-// serviceFailure is the error of one service of a stack.
-type serviceFailure struct {
-	service *stackService
-	error
-}
-
-// explain returns the failure with the error and the last log lines of the task that caused it.
-func (d *stackDeployment) explain(ctx context.Context, f *serviceFailure) error {
+// explainFailure adds to the failure of svc the error and the last log lines of the task that caused
+// it. status is the one that showed the failure.
+func (a *app) explainFailure(ctx context.Context, svc *api.Service, status *skep.ServiceConvergence,
+	failure error,
+) error {
+	control, err := a.conn.control()
+	if err != nil {
+		return failure
+	}
 	ctx, cancel := context.WithTimeout(ctx, failureBudget)
 	defer cancel()
-	text, control := d.conn.errorText(f.error), d.request.control
-	tasks, _ := tasksOfServices(ctx, control, f.service.written) // the failure matters more than its details
+	text := a.conn.errorText(failure)
+	tasks, _ := tasksOfServices(ctx, control, svc) // the failure matters more than its details
 	tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool {
-		if id := f.service.status.GetFailedTaskId(); id != "" {
+		if id := status.GetFailedTaskId(); id != "" {
 			return t.Id != id
 		}
 		return !model.EndedByItself(t) || t.GetStatus().GetErr() == "" ||
-			model.StateChangedAt(t).Before(f.service.written.GetMeta().GetUpdatedAt().AsTime())
+			model.StateChangedAt(t).Before(svc.GetMeta().GetUpdatedAt().AsTime())
 	})
 	if len(tasks) == 0 {
-		return exitf(ExitStatus(f.error), "%s", text)
+		return failure
 	}
 	t := slices.MaxFunc(tasks, model.ByCreation)
-	if cause := t.GetStatus().GetErr(); !strings.Contains(f.Error(), cause) {
-		text += fmt.Sprintf("\nTask %s: %s", describe.TaskName(t), cause)
+	if cause := t.GetStatus().GetErr(); !strings.Contains(failure.Error(), cause) {
+		text += fmt.Sprintf("\nTask %s: %s", describe.TaskName(t), escape.Line(cause))
 	}
 	if t.GetStatus().GetState() != api.TaskState_REJECTED {
-		text += "\n" + d.lastLogLines(ctx, control, t)
+		text += "\n" + a.lastLogLines(ctx, control, t)
 	}
-	return exitf(ExitStatus(f.error), "%s", text)
+	return exitf(ExitStatus(failure), "%s", text)
 }
 
 func (a *app) lastLogLines(ctx context.Context, control api.ControlClient, t *api.Task) string {

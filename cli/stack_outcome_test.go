@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"skep/model"
+)
+
+const unplaceable = "{image: web, deploy: {placement: {constraints: [node.labels.gpu==true]}}}"
+
+func TestStackDeployStopsWhenTheRestCannotProgress(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", `
+services:
+  crash: {image: crash, deploy: {restart_policy: {delay: 1s}}}
+  gpu: `+unplaceable+`
+  web: {image: web, depends_on: [gpu]}
+`)
+		for range 3 {
+			began := time.Now()
+			s.stack("deploy").expect(s.t, ExitFailed, "Error: service app_crash failed", "| line 12",
+				"Other services:\n  app_gpu 0/1 running", "constraints not satisfied", "Not deployed yet: app_web")
+			if took := time.Since(began); took > 30*time.Second { // in fake time
+				s.t.Errorf("the deployment took %s", took)
+			}
+			s.ctl("service", "explain", "app_crash").lacks(s.t, "service rollback")
+		}
+	})
+}
+
+func TestStackDeployReportsAFailureRatherThanATimeout(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", "services: {broken: {image: missing}}")
+		s.stack("deploy").expect(s.t, ExitFailed)
+		s.write("stack.yml", "services: {broken: {image: missing}, db: {image: slow}}")
+		s.stack("deploy", "--timeout", "15s").expect(s.t, ExitFailed,
+			"app: app_broken failed to converge", "Error: service app_broken failed", "No such image", "\n  app_db 0/1")
+	})
+}
+
+func TestServiceCommandsPrintTheLogsOfTheFailedTask(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.ctl("service", "create", "web", "--image", "web").expect(s.t, ExitOK)
+		s.ctl("service", "update", "web", "--image", "crash", "--update-on-failure", "rollback").
+			expect(s.t, ExitFailed, "was rolled back", "Last log lines of web.1", "| line 03", "| line 12")
+		s.ctl("service", "update", "web", "--image", "crash").
+			expect(s.t, ExitFailed, "update paused", "Last log lines of web.1", "| line 12")
+		s.ctl("service", "explain", "web").expect(s.t, ExitOK, "swarmctl service rollback web")
+		s.ctl("job", "run", "once", "--image", "crash", "--restart-condition", "none").
+			expect(s.t, ExitFailed, "Last log lines of once", "| line 12")
+	})
+}
+
+func TestOnlyAChangeToWhatTheFilesSetIsAConflict(t *testing.T) {
+	const file = `
+services:
+  cron: {image: web, deploy: {replicas: 0, labels: {schedule: daily}}}
+  db: {image: "slow:%d"}
+  late: {image: "web:%[1]d", deploy: {replicas: 0, labels: {schedule: daily}}, depends_on: [db]}
+`
+	for _, test := range []struct {
+		update, flag string
+		want         int
+	}{
+		{"--replicas 1 --force", "--preserve-scale", ExitOK},
+		{"--force", "--prune", ExitOK},
+		{"--label-add last-run=now", "--prune", ExitOK},
+		{"--replicas 1 --force", "--prune", ExitConflict},
+		{"--label-add schedule=hourly", "--preserve-scale", ExitConflict},
+		{"--image web:other", "--preserve-scale", ExitConflict},
+	} {
+		// The deployment has already written app_cron, and has yet to write app_late.
+		for _, service := range []string{"app_cron", "app_late"} {
+			t.Run(service+" "+test.update+" "+test.flag, func(t *testing.T) {
+				runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+					s.deploy(strings.ReplaceAll(fmt.Sprintf(file, 1), "slow", "web"))
+					s.write("stack.yml", fmt.Sprintf(file, 2))
+					done := make(chan result)
+					go func() { done <- s.stack("deploy", test.flag) }()
+					s.Wait(5 * time.Second)
+					s.ctl(strings.Fields("service update -d "+service+" "+test.update)...).expect(s.t, ExitOK)
+					(<-done).expect(s.t, test.want)
+				})
+			})
+		}
+	}
+}
+
+func TestOversizedStackIsAnError(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("large", strings.Repeat("x", model.MaxConfigSize))
+		file := "services: {web: {image: web}}\nconfigs:\n"
+		for i := range 1000 {
+			file += fmt.Sprintf("  c%d: {file: large}\n", i)
+		}
+		s.write("stack.yml", file)
+		s.stack("plan").expect(s.t, ExitError, "stack.yml:", "the stack is too large", "64 MiB")
+	})
+}

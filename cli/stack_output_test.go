@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestStackGroupsEqualWarnings(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		file := "services:\n"
+		for i := range 12 {
+			file += fmt.Sprintf("  s%02d: {container_name: old, privileged: true, %s\n", i, unplaceable[1:])
+		}
+		s.write("stack.yml", file+"  z: {image: web, pid: host}\n")
+		r := s.stack("deploy", "--timeout", "5s")
+		r.expect(s.t, ExitTimeout, "stack.yml:2: services.s00.container_name: ignored: ",
+			"(also services.s01.container_name, services.s02.container_name, services.s03.container_name and 8 more)\n",
+			"services.s03.privileged and 8 more; services.z.pid)\n",
+			"Warning: services app_s00, app_s01, app_s02 and 9 more: 1 task cannot be placed",
+			"to converge: 1/13 services\n  app_s00 0/1 running", "\n  and 3 more\n")
+		if n := strings.Count(r.errs, "Warning:"); n != 3 {
+			s.t.Errorf("got %d warnings, want 3:\n%s", n, r.errs)
+		}
+		r = s.stack("plan")
+		r.expect(s.t, ExitOK, "! services app_s00, app_s01, app_s02 and 9 more: 1 task cannot be placed")
+		r.lacks(s.t, "= service")
+	})
+}
+
+func TestFailedLookupsAreGroupedByCause(t *testing.T) {
+	t.Parallel()
+	refused := errors.New("connection refused")
+	got := lookupWarnings(map[string]*imageLookup{
+		"a": {err: fmt.Errorf("look up a: %w", refused)}, "b": {err: errors.New("b not found")},
+		"c": {err: fmt.Errorf("look up c: %w", refused)}, "d": {},
+	})
+	if len(got) != 2 || !strings.HasPrefix(got[0], "look up a: connection refused (also c);") ||
+		!strings.HasPrefix(got[1], "b not found;") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestStackProgressInAPipeHasOnlyChanges(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", `
+services:
+  db: {image: slow}
+  gpu: `+unplaceable+`
+  web: {image: web, depends_on: {db: {condition: service_healthy}}}
+`)
+		r := s.stack("deploy", "--timeout", "70s")
+		r.expect(s.t, ExitTimeout, "app: app_web waits for app_db", "app: app_db 1/1 running\n", "app: 2/3 services\n")
+		seen := map[string]bool{}
+		for line := range strings.Lines(r.errs) {
+			if _, text, isProgress := strings.Cut(line, " app: "); isProgress && seen[text] {
+				s.t.Errorf("%q is repeated in:\n%s", text, r.errs)
+			} else {
+				seen[text] = true
+			}
+		}
+	})
+}
+
+func TestProgressOnATerminalHasALinePerUnfinishedPart(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	r := &screenReporter{out: &out, name: "app", size: func() (int, int) { return 20, 5 }}
+	expect := func(want string) {
+		t.Helper()
+		if out.String() != want {
+			t.Errorf("got %q, want %q", out.String(), want)
+		}
+		out.Reset()
+	}
+	r.report(step{text: "0/9", parts: slices.Repeat([]part{{name: "db", text: "0/1"}}, 9)})
+	expect("\r\x1b[Japp 0/9\n  db 0/1\n  db 0/1\n  and 7 more")
+	later := step{text: "1/2", parts: []part{{"db", "1/1", true}, {"web", "waits for something long", false}}}
+	r.report(later)
+	expect("\x1b[3A\r\x1b[Japp 1/2\n  web waits for som")
+	r.report(later)
+	expect("")
+	r.end()
+	expect("\x1b[1A\r\x1b[Japp 1/2\n")
+}
+
+func TestNetworksInPlansAndInspect(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = `
+services:
+  web: {image: "web:%d", networks: [back, default]}
+networks:
+  back: {internal: true, ipam: {config: [{subnet: 10.9.0.0/24}]}}
+`
+		s.write("stack.yml", fmt.Sprintf(file, 1))
+		s.stack("plan").expect(s.t, ExitChanges, "+ network app_back\n    + internal: true\n"+
+			"    + ipam.config: [{subnet: 10.9.0.0/24}]\n+ network app_default\n+ service")
+		s.deploy(fmt.Sprintf(file, 1))
+		s.deploy(fmt.Sprintf(file, 2))
+		s.ctl("service", "inspect", "app_web").expect(s.t, ExitOK, "Update:", " Completed\n",
+			"Network:", " app_back, alias web, virtual IP 10.9.0.", "app_default")
+	})
+}
+
+func TestTaskListsAndLogsOfAStack(t *testing.T) {
+	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
+		s.deploy(`
+services:
+  crash: {image: crash, deploy: {restart_policy: {delay: 1m}, placement: {constraints: [node.role==worker]}}}
+  web: {image: web, deploy: {placement: {constraints: [node.role==manager]}}}
+`, "--detach")
+		s.ctl("service", "create", "-d", "outsider", "--image", "crash").expect(s.t, ExitOK)
+		s.Wait(4 * time.Second)
+		s.ctl("stack", "ps", "app").expect(s.t, ExitOK, "app_crash.1", "Ready", "previous task: ", "7", "app_web.1")
+
+		r := s.ctl("node", "ps", "w1")
+		r.expect(s.t, ExitOK, "app_crash.1", "previous task: ")
+		r.lacks(s.t, "app_web", "Failed")
+		s.ctl("node", "ps", "--all", "w1", "m1").expect(s.t, ExitOK, "Failed", "app_web.1")
+		r = s.ctl("node", "ps")
+		r.expect(s.t, ExitOK, "app_web.1")
+		r.lacks(s.t, "app_crash")
+		s.ctl("node", "ps", "nobody").expect(s.t, ExitNotFound)
+
+		r = s.ctl("stack", "logs", "--tail", "2", "app")
+		r.expect(s.t, ExitOK, "app_crash.1@w1 | line 11", "line 12")
+		r.lacks(s.t, "line 10", "outsider")
+		s.ctl("stack", "logs", "other").expect(s.t, ExitNotFound)
+		s.ctl("stack", "logs", "").expect(s.t, ExitError, "empty")
+	})
+}
