@@ -15,6 +15,10 @@ var (
 	ErrTaskStarted = errors.New("task: already started")
 	// ErrControllerClosed is returned by operations after Close.
 	ErrControllerClosed = errors.New("task: controller is closed")
+	// ErrNodeStopped is returned by Start and Wait for a task that ended because its machine shut
+	// down or lost power. The task is reported as SHUTDOWN, so its exit does not count as a success
+	// or a failure under the restart policy.
+	ErrNodeStopped = errors.New("its node was shut down or restarted")
 )
 
 // ExitError reports a non-zero exit code.

@@ -93,6 +93,11 @@ func (m stateMachine) applyOutcome(outcome Outcome) (Step, bool) {
 		status := m.move(success, message)
 		m.attach(status, outcome)
 		return Step{Status: status, Again: true}, true
+	case errors.Is(err, ErrNodeStopped):
+		status := m.move(api.TaskState_SHUTDOWN, "shutdown")
+		status.Err = ErrNodeStopped.Error()
+		m.attach(status, outcome)
+		return Step{Status: status}, true
 	case IsTemporary(err) && m.stopping() && outcome.Verb != Shutdown:
 		return Step{}, false // do not retry for a task that is stopping
 	case IsTemporary(err):

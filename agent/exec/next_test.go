@@ -121,6 +121,8 @@ func outcome(t *testing.T, d *datadriven.TestData) exec.Outcome {
 		out.Err = &exec.ExitError{Code: code}
 	case d.HasArg("temporary"):
 		out.Err = exec.Temporary(errors.New(text))
+	case d.HasArg("node-stopped"):
+		out.Err = fmt.Errorf("%v: %w", out.Verb, exec.ErrNodeStopped)
 	case d.HasArg("cancelled"):
 		out.Err = fmt.Errorf("%v: %w", out.Verb, context.Canceled)
 	case d.HasArg("already"):

@@ -109,7 +109,7 @@ func (c *controller) awaitHealthy(ctx context.Context, i *instance) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, errExited):
-		if failed := i.exit.err(); failed != nil {
+		if failed := i.result(); failed != nil {
 			return fmt.Errorf("exited before becoming healthy: %w", failed)
 		}
 		return nil // it exited successfully before a probe passed
@@ -146,7 +146,7 @@ func (c *controller) Wait(ctx context.Context) error {
 	}
 	select {
 	case <-i.exited:
-		return i.exit.err()
+		return i.result()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

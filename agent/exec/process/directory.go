@@ -20,6 +20,7 @@ const (
 	lockFile       = "lock"
 	runFile        = "run.json"
 	exitFile       = "exit.json"
+	shutdownFile   = "shutdown"
 	allocationFile = "holdings.json"
 	errorFile      = "parent.err"
 	workDir        = "work"
@@ -35,6 +36,9 @@ type runRecord struct {
 	Process identity `json:"process"`
 }
 
+// precedes reports whether the record is from a boot other than the given, current one.
+func (r runRecord) precedes(boot string) bool { return r.Boot != "" && boot != "" && r.Boot != boot }
+
 // exitRecord describes how a task exited.
 type exitRecord struct {
 	// Code is the exit code, or 128 + N if the process was killed by signal N.
@@ -44,6 +48,8 @@ type exitRecord struct {
 	Cause string `json:"cause,omitempty"`
 	// Lost means that the shim left no record, so Code is unknown.
 	Lost bool `json:"lost,omitempty"`
+	// Stopped means that the shim had received a stop request.
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 // allocation lists the resources that a task holds outside its directory.

@@ -26,6 +26,7 @@
 //	lock           held by the shim, so that a task never has two
 //	run.json       boot ID, and PID and start time of the shim and the process
 //	exit.json      exit code and time
+//	shutdown       present if StopAll stopped the task
 //	holdings.json  resources outside this directory: ports, files, cgroups
 //	log.N          output; the highest N is the newest
 //	parent.err     the shim's stderr

@@ -21,6 +21,8 @@ type instance struct {
 	shim *pidfd
 	// child is true if this process started the shim and must reap it.
 	child bool
+	// rebooted is true if the task was started before the machine's current boot.
+	rebooted bool
 
 	// exited is closed when all of the task's processes are gone. exit is valid from then on.
 	exited chan struct{}
@@ -38,6 +40,7 @@ func load(task string, dir directory) (*instance, error) {
 	case (err != nil || !started) && locked(dir):
 		return nil, beingStarted(task)
 	case err != nil: // torn by a machine crash, which also killed the task
+		i.rebooted = true
 		return i, errors.Join(err, i.tryFinalize())
 	case !started:
 		return nil, nil
@@ -46,7 +49,8 @@ func load(task string, dir directory) (*instance, error) {
 	if err != nil {
 		return nil, exec.Temporary(err)
 	}
-	if was := i.run.Boot; was != "" && boot != "" && was != boot {
+	if i.run.precedes(boot) {
+		i.rebooted = true
 		i.run.Process = identity{} // the PID and session ID may have been reused
 		return i, i.tryFinalize()
 	}
@@ -154,7 +158,18 @@ func (i *instance) markLost(cause string) error {
 	return errors.Join(err, unread, held.release())
 }
 
-// err converts the record to the result of Wait.
+// result returns the result of Wait for a task that has exited.
+func (i *instance) result() error {
+	_, err := os.Stat(i.dir.path(shutdownFile))
+	stoppedForShutdown := err == nil
+	endedByReboot := i.rebooted && (i.exit.Lost || i.exit.Stopped)
+	if stoppedForShutdown || endedByReboot {
+		return exec.ErrNodeStopped
+	}
+	return i.exit.err()
+}
+
+// err converts the record to an error, or to nil for exit code 0.
 func (e exitRecord) err() error {
 	switch {
 	case e.Lost:

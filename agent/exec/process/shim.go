@@ -79,7 +79,7 @@ func runShim() error {
 	// A failed report is not fatal: a restarted agent reads run.json.
 	debug.FreeOSMemory()
 	p.watch(children, requests)
-	return p.finish()
+	return p.finish(requests)
 }
 
 // exemptFromCleanup holds a shared lock on a temporary directory until this process exits.
@@ -326,11 +326,13 @@ func (sh *shim) reaped(pid int, status unix.WaitStatus) {
 }
 
 // finish kills the remaining descendants, releases resources and writes exit.json.
-func (sh *shim) finish() error {
+func (sh *shim) finish(requests <-chan os.Signal) error {
 	errs := []error{killTree(sh.reaped)}
 	sh.drain()
 	exit := exitOf(sh.status)
 	exit.Time = sh.exitedAt
+	// At shutdown, init signals all processes at once, so the task may exit before watch sees the request.
+	exit.Stopped = sh.stage != running || len(requests) > 0
 	if exit.Code != 0 && ranOutOfMemory(sh.config.Holdings.Cgroups) {
 		exit.Cause = "out of memory: the task exceeded its memory limit; raise the limit or reduce its usage"
 	}
