@@ -198,7 +198,7 @@ func newClusterJoinTokenCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(a.Out, "swarmd --join-addr %s --join-token %s\n", escape.Line(addr), token)
+			fmt.Fprintf(a.Out, "SWARM_JOIN_TOKEN=%s swarmd --join-addr %s\n", token, escape.Line(addr))
 			return nil
 		},
 	}

@@ -25,7 +25,10 @@ deleted from disk.
 Demote a manager first with 'swarmctl node demote', so that it no longer counts
 towards the quorum. With --force, a manager asks the leader to remove it, and
 leaves anyway after 15 seconds without a leader. When the last manager leaves,
-the swarm is destroyed with its services, secrets and certificates.`,
+the swarm is destroyed with its services, secrets and certificates.
+
+Under the packaged systemd units, the node stays out of any swarm until you remove
+/var/lib/swarmd/left and restart swarmd.`,
 		Example: "  swarmctl cluster leave\n  swarmctl cluster leave --force",
 	}
 	c.Flags().BoolVarP(&force, "force", "f", false, "Leave without confirmation, even if this node is a manager")

@@ -131,7 +131,7 @@ func TestClusterInspect(t *testing.T) {
 
 func TestJoinTokenUsesReachableManager(t *testing.T) {
 	bubble(t, 3, 0, func(t *testing.T, s *swarm) {
-		s.ctl("cluster", "join-token", "manager").expect(t, ExitOK, "swarmd --join-addr 10.0.0.1:4242 --join-token SWMTKN-m\n")
+		s.ctl("cluster", "join-token", "manager").expect(t, ExitOK, "SWARM_JOIN_TOKEN=SWMTKN-m swarmd --join-addr 10.0.0.1:4242\n")
 		s.locked(func() { s.raft.Leader, s.raft.Members[2].Reachability = 0, api.RaftMemberStatus_UNREACHABLE })
 		s.locked(func() { s.raft.Members[0].Reachability = api.RaftMemberStatus_UNREACHABLE })
 		s.ctl("cluster", "join-token", "worker").expect(t, ExitOK, "--join-addr 10.0.0.2:4242 ")
@@ -144,7 +144,7 @@ func TestJoinTokenRotatesOnlyItsRole(t *testing.T) {
 		s.must("cluster join-token --rotate manager")
 		s.ctl("cluster", "join-token", "--rotate", "wroker").expect(t, ExitError, `invalid role "wroker"`)
 		s.ctl("cluster", "join-token", "-q", "worker").expect(t, ExitOK, before)
-		s.ctl("cluster", "join-token", "--rotate", "worker").expect(t, ExitOK, "--join-token SWMTKN-new\n")
+		s.ctl("cluster", "join-token", "--rotate", "worker").expect(t, ExitOK, "SWARM_JOIN_TOKEN=SWMTKN-new swarmd")
 	})
 }
 

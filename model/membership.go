@@ -26,7 +26,7 @@ func CheckPromotion(n *api.Node) error {
 	if n.GetDescription() == nil {
 		return Errorf(Precondition, "node %.80q can't be promoted: it has not connected yet; wait until it is ready", n.GetId())
 	}
-	return Errorf(Precondition, "node %.80q can't be promoted: it runs a Docker Engine, whose manager is not compatible with Skep; on its host, run 'swarmd --engine /var/run/docker.sock --join-addr MANAGER:4242 --join-token WORKER_TOKEN', then promote it again", n.GetId())
+	return Errorf(Precondition, "node %.80q can't be promoted: it runs a Docker Engine, whose manager is not compatible with Skep; on its host, run 'swarmd --engine /var/run/docker.sock --join-addr MANAGER:4242 --join-token-file FILE' with the worker token, then promote it again", n.GetId())
 }
 
 // Quorum describes the voters that remain after a membership change.

@@ -38,8 +38,13 @@ type Config struct {
 	// new node initializes a swarm. On later starts JoinAddr is an additional manager
 	// address to try, and the token is ignored.
 	JoinAddr, JoinToken string
-	// JoinTokenFile replaces JoinToken. It is read only for the first join.
+	// JoinTokenFile replaces JoinToken. A member does not need the file, unless it is a worker
+	// whose Engine has to join.
 	JoinTokenFile string
+	// NoRejoin keeps a node that has left its swarm from joining or initializing one, until the
+	// file "left" is removed from StateDir. Run then rejects all requests with that explanation.
+	// It does the same after a reverted takeover, where it would otherwise return.
+	NoRejoin bool
 	// UnlockKey decrypts the state of a locked manager. If it is unset, a locked manager
 	// waits for an Unlock request.
 	UnlockKey ca.UnlockKey
@@ -72,7 +77,8 @@ type Config struct {
 	// DockerAPI is the path of a unix socket that serves the Docker Engine API, and
 	// DockerAPIGroup the name or ID of its group. Both are optional.
 	DockerAPI, DockerAPIGroup string
-	// DockerAPIListener is an inherited listener at DockerAPI, as from socket activation.
+	// DockerAPIListener is an inherited listener, as from socket activation. If it is not at
+	// DockerAPI, both sockets are served.
 	DockerAPIListener net.Listener
 	// PluginDir holds the sockets (NAME.sock) of CSI drivers and secret providers.
 	PluginDir string

@@ -33,11 +33,15 @@ func (n *node) serveDockerAPI(ctx context.Context) (stop func(), err error) {
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() { handler.Run(ctx) })
-	serving.Go(func() {
-		if err := server.Serve(n.dockerAPI); !errors.Is(err, http.ErrServerClosed) {
+	serve := func(l net.Listener) {
+		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			n.cfg.Log.ErrorContext(ctx, "the Docker API server failed; restart swarmd", slog.Any("error", err))
 		}
-	})
+	}
+	serving.Go(func() { serve(n.dockerAPI) })
+	if extra := n.dockerAPI.extra; extra != nil {
+		serving.Go(func() { serve(extra) })
+	}
 	return func() {
 		cancel()
 		_ = server.Close()

@@ -19,6 +19,9 @@ type dockerSocket struct {
 	net.Listener
 	path string // absolute
 	id   string // changes when the socket file is recreated
+	// extra is an inherited listener at another path, or nil. It is served too, because its
+	// clients would otherwise wait forever.
+	extra net.Listener
 }
 
 // listenDockerAPI creates the configured Docker API socket or adopts the inherited one.
@@ -32,13 +35,12 @@ func listenDockerAPI(cfg Config) (*dockerSocket, error) {
 		return nil, err
 	}
 	s := &dockerSocket{Listener: cfg.DockerAPIListener, path: path}
-	if s.Listener == nil {
+	if s.Listener == nil || !samePath(s.Addr().String(), path) {
+		s.extra = s.Listener
 		// Members of the socket's group must be able to enter its directory.
 		if s.Listener, err = unixsocket.Listen(cfg.DockerAPI, 0o755, "--listen-docker-api"); err != nil {
 			return nil, err
 		}
-	} else if inherited := s.Addr().String(); !samePath(inherited, path) {
-		return nil, fmt.Errorf("--listen-docker-api %s differs from the socket passed by systemd, %s: use the same path, or omit the flag", path, inherited)
 	}
 	if gid >= 0 {
 		if err := os.Chown(path, -1, gid); err != nil {

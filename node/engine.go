@@ -95,7 +95,10 @@ func (p *pairer) maintain(ctx context.Context) {
 		}
 		return
 	}
-	link := localengine.Link{Engine: p.engine, Node: linkedNode{p}, JoinToken: p.cfg.JoinToken, Wake: p.wakeup, Paused: p.paused, Log: p.cfg.Log}
+	link := localengine.Link{Engine: p.engine, Node: linkedNode{p}, Wake: p.wakeup, Paused: p.paused, Log: p.cfg.Log}
+	if token, err := p.cfg.joinToken(); err == nil { // the leader asks for a token if it needs one
+		link.JoinToken = token.Reveal()
+	}
 	link.Advertise, _ = splitOptionalPort(p.cfg.Advertise)
 	if s := p.dockerAPI; s != nil {
 		link.APISocket, link.APISocketID = s.path, s.id

@@ -91,7 +91,8 @@ func (c Config) joinToken() (ca.Token, error) {
 		}
 		return ca.ParseToken(text)
 	case c.JoinToken == "":
-		return ca.Token{}, errors.New("--join-addr without --join-token: this node has not joined a swarm yet; 'swarmctl cluster join-token worker' on a manager prints the token")
+		return ca.Token{}, errors.New("--join-addr without a join token: this node has not joined a swarm yet; " +
+			"set $SWARM_JOIN_TOKEN or --join-token-file; 'swarmctl cluster join-token worker' on a manager prints the token")
 	}
 	return ca.ParseToken(c.JoinToken)
 }

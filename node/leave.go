@@ -138,8 +138,16 @@ func (n *node) leave(ctx context.Context, d *leaveAttempt) error {
 
 // deleteState deletes the node's swarm state. All components must have stopped.
 func (n *node) deleteState() error {
+	// The marker is written first, so that no crash leaves a directory that looks new.
+	// A full disk may have room for it only afterwards.
+	marked := n.dir.write(nil, leftFile) == nil
 	if err := n.dir.removeSwarmFiles(); err != nil {
 		return err
+	}
+	if !marked {
+		if err := n.dir.write(nil, leftFile); err != nil {
+			return fmt.Errorf("record that this node has left: %w", err)
+		}
 	}
 	n.cfg.Log.Info("this node has left the swarm", slog.String("node.id", n.identity.NodeID()))
 	return n.dir.save(state{})

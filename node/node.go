@@ -139,8 +139,8 @@ func (n *node) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if known.Takeover.Reverted {
-		return n.completeRevert()
+	if out, err := n.remainOut(ctx, known); out || err != nil {
+		return err
 	}
 	// An existing member also tries JoinAddr, in case the managers have moved.
 	n.managers = client.NewManagers(append(known.Managers, n.cfg.JoinAddr)...)
@@ -170,6 +170,9 @@ func (n *node) run(ctx context.Context) (err error) {
 			return err
 		}
 		n.joiningRaft = n.isManager()
+	}
+	if err := n.dir.clearLeft(); err != nil {
+		return err
 	}
 	n.conn = &connector{
 		cfg: &n.cfg, machine: n.machine, dir: n.dir, socket: n.socket, role: n.role,

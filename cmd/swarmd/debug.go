@@ -36,7 +36,7 @@ $SWARM_UNLOCK_KEY is set.`,
 		RunE: help,
 	}
 	f := c.PersistentFlags()
-	f.StringVarP(&o.stateDir, "state-dir", "d", "/var/lib/swarmd", "state `DIR` of the manager")
+	f.StringVarP(&o.stateDir, "state-dir", "d", defaultStateDir, "state `DIR` of the manager")
 	f.StringVar(&o.keyFile, "unlock-key-file", "", "`FILE` with the swarm's unlock key, for a locked manager")
 	f.StringVarP(&o.format, "output", "o", "text", "output `FORMAT`: text, or json (one object per line, with proto field names)")
 	c.AddCommand(o.logCommand(), o.snapshotCommand())

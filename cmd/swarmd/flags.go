@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"strings"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -18,6 +19,12 @@ import (
 	"skep/node"
 )
 
+const (
+	defaultStateDir = "/var/lib/swarmd"
+	// joinTokenVariable is the environment variable that may hold the join token.
+	joinTokenVariable = "SWARM_JOIN_TOKEN"
+)
+
 // options holds the raw flag values.
 type options struct {
 	stateDir, socket, listen, advertise string
@@ -28,7 +35,7 @@ type options struct {
 	engine, dockerAPI, dockerAPIGroup   string
 	unlockKey, unlockKeyFile            string
 	stopTasks, forceNew, autolock       bool
-	takeover                            bool
+	takeover, noRejoin                  bool
 	addressPools                        []string
 	subnetSize, dataPathPort            uint32
 	listenUI, uiCert, uiKey             string
@@ -46,12 +53,15 @@ func command() *cobra.Command {
 It shuts down on SIGINT and SIGTERM. Tasks keep running and are adopted on the next
 start, unless --stop-tasks is set.
 
+To join, swarmd needs a token from 'swarmctl cluster join-token'. The token is read
+from --join-token-file, --join-token or $` + joinTokenVariable + `.
+
 A locked manager needs the swarm's unlock key to start. The key is read
 from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one swarmd waits for
 'swarmctl cluster unlock'.`,
 		Example: `  swarmd --state-dir /var/lib/swarmd
   swarmd --engine /var/run/docker.sock --listen-docker-api /run/skep/docker.sock
-  swarmd --state-dir /var/lib/swarmd --join-addr 192.0.2.10:4242 --join-token SWMTKN-1-…
+  swarmd --state-dir /var/lib/swarmd --join-addr 192.0.2.10:4242 --join-token-file /root/token
   swarmd --state-dir /var/lib/swarmd --unlock-key-file /run/keys/swarm
   swarmd --listen-remote-api 127.0.0.1:0 --state-dir ./state --listen-control-api ./swarmd.sock`,
 		Version: version.String(),
@@ -83,7 +93,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	})
 	f := c.Flags()
 	f.SortFlags = false
-	f.StringVarP(&o.stateDir, "state-dir", "d", "/var/lib/swarmd", "`DIR` for the node's persistent state")
+	f.StringVarP(&o.stateDir, "state-dir", "d", defaultStateDir, "`DIR` for the node's persistent state")
 	f.StringVar(&o.socket, "listen-control-api", "/var/run/swarmd.sock", "unix socket `PATH` of the control API")
 	f.StringVar(&o.engine, "engine", "", "socket `PATH` of a local Docker Engine that joins the swarm and runs this node's containers")
 	f.BoolVar(&o.takeover, "takeover", false, "join the swarm that --engine manages, to take it over from Docker; ignored on later starts")
@@ -92,8 +102,11 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.listen, "listen-remote-api", "0.0.0.0:4242", "`ADDRESS` to listen on for other nodes (port 0 picks a free port)")
 	f.StringVar(&o.advertise, "advertise-remote-api", "", "`ADDRESS` or network interface advertised to other nodes (default: the source address of the default route, or loopback)")
 	f.StringVar(&o.joinAddr, "join-addr", "", "`ADDRESS` of a manager to join (default port 4242); on an existing member, an additional manager address to try")
-	f.StringVar(&o.joinToken, "join-token", "", "`TOKEN` for the first join, from 'swarmctl cluster join-token'")
-	f.StringVar(&o.joinTokenFile, "join-token-file", "", "`FILE` that holds the join token; read only for the first join")
+	f.StringVar(&o.joinToken, "join-token", "",
+		"`TOKEN` for the first join; visible in the process list, so prefer $"+joinTokenVariable+" or a file")
+	f.StringVar(&o.joinTokenFile, "join-token-file", "", "`FILE` that holds the join token")
+	f.BoolVar(&o.noRejoin, "no-rejoin", false,
+		"after leaving a swarm, stay out until the file 'left' is removed from --state-dir; the systemd unit sets this")
 	f.StringVar(&o.availability, "availability", "active", "initial availability `MODE`: active, pause or drain")
 	f.StringVar(&o.hostname, "hostname", "", "`NAME` of this node (default: the machine's hostname)")
 	f.StringVar(&o.generic, "generic-node-resources", "", "user-defined resources as `KIND=VALUE`, such as fpga=2,gpu=U1,gpu=U2")
@@ -116,7 +129,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.listenMetrics, "listen-metrics", "", "`ADDRESS` that serves /metrics, /healthz and /readyz over HTTP")
 	f.StringVar(&o.listenDebug, "listen-debug", "", "`ADDRESS` that serves profiles over HTTP at /debug/pprof/")
 	flagname.AddAliases(f, map[string]string{"listen-addr": "listen-remote-api", "advertise-addr": "advertise-remote-api", "token": "join-token"})
-	c.AddCommand(debugCommand(), restoreCommand(), takeoverCommand())
+	c.AddCommand(debugCommand(), restoreCommand(), stopProcessesCommand(), takeoverCommand())
 	return c
 }
 
@@ -129,11 +142,17 @@ func (o options) config(log io.Writer) (node.Config, error) {
 	if !ok {
 		return node.Config{}, fmt.Errorf("--availability %q: choose active, pause or drain", o.availability)
 	}
+	token := o.joinToken
+	if token == "" && o.joinTokenFile == "" {
+		token = strings.TrimSpace(os.Getenv(joinTokenVariable))
+	}
 	switch {
 	case o.joinAddr == "" && o.joinToken != "":
 		return node.Config{}, fmt.Errorf("--join-token without --join-addr: specify the manager to join")
 	case o.joinAddr == "" && o.joinTokenFile != "":
 		return node.Config{}, fmt.Errorf("--join-token-file without --join-addr: specify the manager to join")
+	case o.joinAddr == "" && token != "":
+		return node.Config{}, fmt.Errorf("$%s without --join-addr: specify the manager to join", joinTokenVariable)
 	case o.joinToken != "" && o.joinTokenFile != "":
 		return node.Config{}, fmt.Errorf("--join-token and --join-token-file: give one of them")
 	case o.joinAddr != "" && o.autolock:
@@ -161,8 +180,9 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Listen:          o.listen,
 		Advertise:       o.advertise,
 		JoinAddr:        o.joinAddr,
-		JoinToken:       o.joinToken,
+		JoinToken:       token,
 		JoinTokenFile:   o.joinTokenFile,
+		NoRejoin:        o.noRejoin,
 		Availability:    api.NodeSpec_Availability(availability),
 		Hostname:        o.hostname,
 		Generic:         generic,

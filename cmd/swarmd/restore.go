@@ -59,7 +59,7 @@ key is printed on standard output.`,
 			return nil
 		},
 	}
-	c.Flags().StringVarP(&stateDir, "state-dir", "d", "/var/lib/swarmd", "`DIR` to restore into; it must be empty or missing")
+	c.Flags().StringVarP(&stateDir, "state-dir", "d", defaultStateDir, "`DIR` to restore into; it must be empty or missing")
 	c.Flags().StringVar(&keyFile, "key-file", "", "`FILE` that holds the backup key")
 	return c
 }

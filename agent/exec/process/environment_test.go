@@ -66,6 +66,7 @@ func TestTaskEnvironment(t *testing.T) {
 
 func TestAgentEnvironmentIsNotLeaked(t *testing.T) {
 	t.Setenv("SWARM_UNLOCK_KEY", "secret")
+	t.Setenv("SWARM_JOIN_TOKEN", "secret")
 	c := start(t, newMachine(t).open(t), taskOf(newID(), running("environ")), exectest.Dependencies{})
 	for _, line := range lines(t, c, "") {
 		for _, name := range []string{"SWARM_", "GOMAXPROCS", "GOGC"} {

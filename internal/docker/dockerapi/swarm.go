@@ -104,7 +104,7 @@ func refuseInit(http.ResponseWriter, *http.Request) error {
 }
 
 func refuseJoin(http.ResponseWriter, *http.Request) error {
-	return errorf(http.StatusServiceUnavailable, `%s To join another one, run "swarmctl cluster leave" and start swarmd with --join-addr and --join-token.`, alreadyInSwarm)
+	return errorf(http.StatusServiceUnavailable, `%s To join another one, run "swarmctl cluster leave" and start swarmd with --join-addr and --join-token-file.`, alreadyInSwarm)
 }
 
 func refuseLeave(http.ResponseWriter, *http.Request) error {

@@ -39,7 +39,7 @@ func (s *Server) EngineToken(ctx context.Context, r *skep.EngineTokenRequest) (*
 	cluster, _ := snapshot.Clusters.Get(s.ClusterID)
 	token := cluster.GetRootCa().GetJoinTokens().GetWorker()
 	if !calledByManager(ctx, swarmd) && subtle.ConstantTimeCompare([]byte(token), []byte(r.GetToken())) != 1 {
-		return nil, model.Errorf(model.Denied, "a worker needs the current worker token to join its engine: restart swarmd with --join-addr and the --join-token from 'swarmctl cluster join-token worker'")
+		return nil, model.Errorf(model.Denied, "a worker needs the current worker token to join its engine: restart swarmd with --join-addr and, in $SWARM_JOIN_TOKEN or --join-token-file, the token from 'swarmctl cluster join-token worker'")
 	}
 	return &skep.EngineTokenResponse{Token: token}, nil
 }
