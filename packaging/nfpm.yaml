@@ -18,11 +18,8 @@ contents:
   - {src: share/zsh/site-functions/*, dst: /usr/share/zsh/vendor-completions/}
   - {src: share/skep/alerts.yml, dst: /usr/share/skep/alerts.yml}
   - {src: share/doc/skep/LICENSE, dst: /usr/share/doc/skep/copyright}
-  - src: share/doc/skep/swarmd.env
-    dst: /etc/default/swarmd
-    type: config|noreplace
-    file_info:
-      mode: 0600 # may hold a join token
+  - {src: share/doc/skep/swarmd.env, dst: /usr/share/skep/swarmd.env}
 scripts:
   postinstall: ../debian/postinst
   preremove: ../debian/prerm
+  postremove: ../debian/postrm
