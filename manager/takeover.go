@@ -41,7 +41,8 @@ func (m *Manager) newTakeoverServer() *takeover.Server {
 	}
 }
 
-// Mixed reports whether this manager shares the swarm with Docker managers.
+// Mixed reports whether a takeover or a revert is in progress, which is so exactly while the swarm
+// has Docker managers. It is takeover.Mixed of the local state, kept up to date by followTuning.
 func (m *Manager) Mixed() bool { return m.mixed.Load() }
 
 // admitsEngines reports whether a Docker Engine with the manager role may join raft.
@@ -67,9 +68,11 @@ func mixedTuning(t raft.Tuning) raft.Tuning {
 // compareState passes a state to the divergence check, unless the swarm has Docker
 // managers: replicas that started from different Docker snapshots encode objects differently.
 func (m *Manager) compareState(index uint64, state func() *store.Snapshot) {
-	if !m.cfg.Takeover && !m.Mixed() || !takeover.Mixed(state()) {
-		m.divergence.capture(index, state)
+	// Mixed lags while the log is replayed, so it only saves other managers the look at the state.
+	if possible := m.cfg.Takeover || m.Mixed(); possible && takeover.Mixed(state()) {
+		return
 	}
+	m.divergence.capture(index, state)
 }
 
 func (m *Manager) receiveDockerSnapshot(ctx context.Context, message *raftpb.Message) error {

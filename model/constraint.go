@@ -222,7 +222,7 @@ func (c Constraint) Anchor() (anchor string, ok bool) {
 func Anchors(node *api.Node, yield func(anchor string)) {
 	platform := node.GetDescription().GetPlatform()
 	yield(nodeID.anchor("", node.GetId()))
-	if pair.Hidden(node) {
+	if !pair.Listed(node) {
 		yield(nodeID.anchor("", pair.ID(node)))
 	}
 	yield(nodeHostname.anchor("", node.GetDescription().GetHostname()))

@@ -75,7 +75,7 @@ func Restore(ctx context.Context, cfg Config, file io.Reader, key string) (*Rest
 	return &Restored{
 		Created: b.Created, ClusterID: b.Cluster.GetId(), Hostname: b.Node.GetDescription().GetHostname(), Addr: b.Addr,
 		UnlockKey:  unlockKey,
-		Paired:     pair.RecordOf(b.Node).Engine != "",
+		Paired:     pair.EngineID(b.Node) != "",
 		Expired:    now.After(b.Certificate.NotAfter),
 		ExternalCA: len(b.Cluster.GetRootCa().GetCaKey()) == 0,
 	}, nil
@@ -112,5 +112,5 @@ func (d *stateDir) restore(b *backup.Backup, unlockKey ca.UnlockKey) error {
 		return err
 	}
 	// The manager list stays empty: the restored manager must not contact its former peers.
-	return d.save(state{RaftID: id, EngineID: pair.RecordOf(b.Node).Engine})
+	return d.save(state{RaftID: id, EngineID: pair.EngineID(b.Node)})
 }

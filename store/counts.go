@@ -37,7 +37,7 @@ func (c *counts) Apply(ch Change) {
 func (c *counts) count(o Object, n int) {
 	switch o := o.(type) {
 	case *api.Node:
-		if !pair.Hidden(o) {
+		if pair.Listed(o) {
 			add(c.Nodes, o.GetStatus().GetState(), n)
 		}
 	case *api.Task:

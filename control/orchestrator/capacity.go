@@ -76,9 +76,9 @@ func (p *planner) holders(n *api.Node) []*api.Task {
 
 // machineTasks returns the tasks on n and on the other half of its pair.
 func (p *planner) machineTasks(n *api.Node) []*api.Task {
-	tasks := slices.Collect(p.s.TasksOn(n.GetId()))
-	if partner := pair.PartnerID(n); partner != "" {
-		tasks = slices.AppendSeq(tasks, p.s.TasksOn(partner))
+	var tasks []*api.Task
+	for _, id := range pair.StoredIDs(p.s.Nodes.Get, []string{n.GetId()}) {
+		tasks = slices.AppendSeq(tasks, p.s.TasksOn(id))
 	}
 	return tasks
 }

@@ -43,7 +43,7 @@ func (n *node) setPartner(partner *node) {
 // delegates reports whether the other half of n's pair is the one to consider for d.
 // Explanations skip n then, so that they count each machine once.
 func (n *node) delegates(d *requirements) bool {
-	return n.partner != nil && pair.Hidden(n.object) == (d.runtime == model.RuntimeContainer)
+	return n.partner != nil && pair.Listed(n.object) != (d.runtime == model.RuntimeContainer)
 }
 
 // unreferenced reports whether the node is removed and no task refers to it.

@@ -124,10 +124,19 @@ func (v *view) linkPartner(n *node) {
 		old.setPartner(nil)
 		v.nodeChanged(old, true)
 	}
-	if p, ok := v.byID[pair.PartnerID(n.object)]; ok && pair.PartnerID(p.object) == n.id {
-		n.setPartner(p)
-		p.setPartner(n)
+	if m := pair.MachineOf(v.nodeObject, n.object); m.Paired() {
+		engine, swarmd := v.byID[m.Engine.GetId()], v.byID[m.Swarmd.GetId()]
+		engine.setPartner(swarmd)
+		swarmd.setPartner(engine)
 	}
+}
+
+// nodeObject implements pair.Lookup.
+func (v *view) nodeObject(id string) (*api.Node, bool) {
+	if n, ok := v.byID[id]; ok {
+		return n.object, true
+	}
+	return nil, false
 }
 
 func (v *view) applyTask(prev, cur *api.Task) {

@@ -71,11 +71,7 @@ func newSummary(snapshot *store.Snapshot) *summary {
 		}
 		return cmp.Or(cmp.Compare(urgency(b), urgency(a)), cmp.Compare(a.stack(), b.stack()))
 	})
-	for n := range snapshot.Nodes.All() {
-		if m := pair.MachineOf(snapshot.Nodes.Get, n); m.Engine == n {
-			s.machines = append(s.machines, m)
-		}
-	}
+	s.machines = slices.Collect(pair.Machines(snapshot.Nodes.Get, snapshot.Nodes.All()))
 	slices.SortFunc(s.machines, func(a, b pair.Machine) int {
 		return cmp.Or(cmp.Compare(nodeBadge(b.Engine).Tone, nodeBadge(a.Engine).Tone),
 			cmp.Compare(nodeName(a.Engine), nodeName(b.Engine)), cmp.Compare(a.Engine.GetId(), b.Engine.GetId()))

@@ -36,11 +36,8 @@ func (m *maintenance) PruneNodes(ctx context.Context, r *skep.PruneNodesRequest)
 		return checkRemoval(machine, members, false)
 	}
 	response := &skep.PruneNodesResponse{}
-	for _, n := range slices.SortedFunc(s.Nodes.All(), compareHostnames) {
-		machine := pair.MachineOf(s.Nodes.Get, n)
-		if machine.Engine != n {
-			continue
-		}
+	for machine := range pair.Machines(s.Nodes.Get, slices.Values(slices.SortedFunc(s.Nodes.All(), compareHostnames))) {
+		n := machine.Engine
 		err := check(machine)
 		if err == nil && !r.GetDryRun() {
 			err = m.control.removeNode(ctx, n.GetId(), check)

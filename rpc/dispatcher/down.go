@@ -67,7 +67,7 @@ func (m *downMarker) massSilence(s *store.Snapshot, timedOut []string) bool {
 	silent, machines := 0, 0
 	for node := range s.Nodes.All() {
 		state := stateOf(node)
-		if pair.Hidden(node) || state != api.NodeStatus_READY && state != api.NodeStatus_DISCONNECTED {
+		if !pair.Listed(node) || state != api.NodeStatus_READY && state != api.NodeStatus_DISCONNECTED {
 			continue
 		}
 		if machines++; state == api.NodeStatus_DISCONNECTED || overdue[node.GetId()] {
@@ -81,7 +81,7 @@ func (m *downMarker) massSilence(s *store.Snapshot, timedOut []string) bool {
 func (m *downMarker) releaseBatch(ctx context.Context) error {
 	waiting, machines := map[string][]string{}, 0 // node IDs by machine
 	for node := range m.store.Read().Nodes.All() {
-		if !pair.Hidden(node) {
+		if pair.Listed(node) {
 			machines++
 		}
 		if stateOf(node) == api.NodeStatus_DISCONNECTED && !m.sessions.expects(node.GetId()) {

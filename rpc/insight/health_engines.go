@@ -22,12 +22,7 @@ func machinesOf(nodes iter.Seq[*api.Node]) []pair.Machine {
 		byID[n.GetId()] = n
 	}
 	lookup := func(id string) (*api.Node, bool) { return byID[id], byID[id] != nil }
-	var machines []pair.Machine
-	for _, n := range all {
-		if m := pair.MachineOf(lookup, n); m.Engine == n {
-			machines = append(machines, m)
-		}
-	}
+	machines := slices.Collect(pair.Machines(lookup, slices.Values(all)))
 	slices.SortStableFunc(machines, func(a, b pair.Machine) int { return strings.Compare(nodeName(a.Engine), nodeName(b.Engine)) })
 	return machines
 }
@@ -37,7 +32,7 @@ func (h *healthCheck) checkEngines() {
 	down := func(n *api.Node) bool { return n.GetStatus().GetState() == api.NodeStatus_DOWN }
 	for _, m := range h.machines {
 		name := nodeName(m.Engine)
-		switch problem := pair.RecordOf(m.Swarmd).Problem; {
+		switch problem := m.Problem(); {
 		case down(m.Swarmd) && !down(m.Engine) && m.Swarmd.GetRole() == api.NodeRole_WORKER:
 			h.problem(skep.Problem_WARNING, fmt.Sprintf("swarmd on node %s is down", name),
 				"its Docker Engine keeps running containers, but the node cannot become a manager",

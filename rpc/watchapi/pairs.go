@@ -11,8 +11,8 @@ func partnerKeys(s *store.Snapshot, r *api.WatchRequest) []store.Key {
 	var keys []store.Key
 	for _, entry := range r.GetEntries() {
 		for _, f := range entry.GetFilters() {
-			if n, _ := s.Nodes.Get(f.GetId() + f.GetNodeId()); pair.PartnerID(n) != "" {
-				keys = append(keys, store.ObjectKey(store.KindNode, pair.PartnerID(n)), store.NodeTasks(pair.PartnerID(n)))
+			for _, id := range pair.StoredIDs(s.Nodes.Get, []string{f.GetId() + f.GetNodeId()})[1:] {
+				keys = append(keys, store.ObjectKey(store.KindNode, id), store.NodeTasks(id))
 			}
 		}
 	}
@@ -31,7 +31,7 @@ func clientChanges(s *store.Snapshot, changes []store.Change) []store.Change {
 	}
 	visible := make([]store.Change, 0, len(changes))
 	for _, c := range changes {
-		if n, ok := c.New.(*api.Node); ok && pair.Hidden(n) {
+		if n, ok := c.New.(*api.Node); ok && !pair.Listed(n) {
 			// A change of the swarmd alone is an update of the pair.
 			if engine, ok := s.Nodes.Get(pair.ID(n)); ok && after.changed[engine.GetId()] == nil {
 				c.Old, c.New = engine, engine
@@ -61,7 +61,7 @@ func (o nodeOverlay) get(id string) (*api.Node, bool) {
 func (o nodeOverlay) view(object store.Object) store.Object {
 	switch object := object.(type) {
 	case *api.Node:
-		if pair.Hidden(object) {
+		if !pair.Listed(object) {
 			return nil
 		}
 		return pair.MachineOf(o.get, object).View()

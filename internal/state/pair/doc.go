@@ -8,5 +8,8 @@
 // Clients see the View of a pair. It has the engine's ID, description and status, and
 // the swarmd's role. Both halves carry the same user labels and availability.
 //
+// Only the code that creates and dissolves pairs may use a Record. All other code works
+// with Machines and the IDs that clients know; internal/testing/archtest enforces this.
+//
 // All functions are pure and leave their arguments unmodified.
 package pair

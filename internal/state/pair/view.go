@@ -2,6 +2,7 @@ package pair
 
 import (
 	"cmp"
+	"iter"
 
 	"google.golang.org/protobuf/proto"
 
@@ -29,6 +30,27 @@ func MachineOf(lookup Lookup, n *api.Node) Machine {
 	}
 	return Machine{Engine: n, Swarmd: partner}
 }
+
+// Machines returns the machines that nodes form, each once, in the order of their listed nodes.
+func Machines(lookup Lookup, nodes iter.Seq[*api.Node]) iter.Seq[Machine] {
+	return func(yield func(Machine) bool) {
+		for n := range nodes {
+			if m := MachineOf(lookup, n); m.Engine == n && !yield(m) {
+				return
+			}
+		}
+	}
+}
+
+// Listed reports whether n stands for its machine in lists and counts. It is for code that follows
+// changes and sees one node at a time; other code ranges over Machines.
+func Listed(n *api.Node) bool { return !Hidden(n) }
+
+// EngineID returns the node ID of the engine that a swarmd is paired with, or "".
+func EngineID(swarmd *api.Node) string { return RecordOf(swarmd).Engine }
+
+// Problem returns why the swarmd of m cannot use its engine, or "".
+func (m Machine) Problem() string { return RecordOf(m.Swarmd).Problem }
 
 // Paired reports whether m consists of two nodes.
 func (m Machine) Paired() bool { return m.Engine != m.Swarmd }

@@ -14,6 +14,7 @@ var rules = []struct {
 	{"every package has a doc.go", Docs},
 	{"no package has a generic name", Names},
 	{"only rpc creates a gRPC server", Servers},
+	{"only pairing code reads the pairing record", Machines},
 	{"no forbidden module is imported", Imports},
 	{"there are no init functions", Inits},
 	{"package variables hold no state", Variables},
