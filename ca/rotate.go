@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"slices"
 	"time"
 
 	"skep/model"
@@ -57,14 +58,7 @@ func SameCertificate(a, b []byte) bool {
 
 // SharesKey reports whether the two roots have a public key in common.
 func (r *Root) SharesKey(other *Root) bool {
-	for _, a := range r.certs {
-		for _, b := range other.certs {
-			if bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(other.certs, r.hasKeyOf)
 }
 
 // CrossSign returns next's first certificate as a PEM intermediate signed by s. With it,

@@ -129,14 +129,71 @@ func node(t *testing.T, root *ca.Root, rootKey, intermediate []byte) (*ca.Identi
 	return ca.NewIdentity(root, cert, nil), files, cert
 }
 
-// A node trusts a new root only if its own certificate verifies against that root. Otherwise
-// it could no longer authenticate.
-func TestTrustAcceptsOnlyOwnSwarmRoots(t *testing.T) {
+// rotatingNode returns a node that has a certificate from next, but still trusts old.
+func rotatingNode(t *testing.T, old, next *ca.Root, nextKey, cross []byte) (*ca.Identity, *ca.Files) {
+	t.Helper()
+	identity, files, cert := node(t, next, nextKey, cross)
+	if err := files.SaveRoot(old); err != nil {
+		t.Fatal(err)
+	}
+	identity.Replace(old, cert)
+	return identity, files
+}
+
+// The node's files are only those that every release writes at the end of a rotation.
+func TestRetiredRootIsNotTrustedAgain(t *testing.T) {
+	t.Parallel()
+	old, oldKey := newRoot(t)
+	next, nextKey := newRoot(t)
+	cross := crossSign(t, old, oldKey, next)
+	_, files, _ := node(t, next, nextKey, cross)
+	root, cert, err := files.Load(time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	identity := ca.NewIdentity(root, cert, nil)
+	_, _, oldCert := node(t, old, oldKey, nil)
+
+	for name, retired := range map[string]*ca.Root{"alone": old, "in a bundle": bundleOf(t, next, old)} {
+		_, downloaded := identity.Trusting(retired)
+		_, sent := identity.Trust(files, retired.PEM())
+		renewed := identity.Take(files, retired, retired, oldCert)
+		for way, err := range map[string]error{"downloaded": downloaded, "sent": sent, "with a renewal": renewed} {
+			if model.KindOf(err) != model.Denied || !strings.Contains(err.Error(), "retired") {
+				t.Errorf("%s, %s: got %v, want Denied as retired", name, way, err)
+			}
+		}
+	}
+	if kept, _, err := files.Load(time.Now()); err != nil || kept.Digest() != next.Digest() || identity.Root() != root {
+		t.Errorf("the root has changed: %v", err)
+	}
+
+	// Only the current root can bring the old one back, with a rotation of its own.
+	identity, files = rotatingNode(t, next, old, oldKey, crossSign(t, next, nextKey, old))
+	if changed, err := identity.Trust(files, old.PEM()); !changed || err != nil {
+		t.Errorf("a rotation back to the old root: %v, %v", changed, err)
+	}
+}
+
+func TestDownloadedBundleCannotAddUnrelatedRoot(t *testing.T) {
 	t.Parallel()
 	old, oldKey := newRoot(t)
 	next, nextKey := newRoot(t)
 	foreign, _ := newRoot(t)
-	signer, err := ca.NewSigner(old, oldKey)
+	identity, _ := rotatingNode(t, old, next, nextKey, crossSign(t, old, oldKey, next))
+	for _, own := range []*ca.Root{old, next} {
+		if _, err := identity.Trusting(own); err != nil {
+			t.Errorf("a root of this swarm: %v", err)
+		}
+		if _, err := identity.Trusting(bundleOf(t, own, foreign)); model.KindOf(err) != model.Denied {
+			t.Errorf("with another root appended: got %v, want Denied", err)
+		}
+	}
+}
+
+func crossSign(t *testing.T, by *ca.Root, key []byte, next *ca.Root) []byte {
+	t.Helper()
+	signer, err := ca.NewSigner(by, key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,6 +201,26 @@ func TestTrustAcceptsOnlyOwnSwarmRoots(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return cross
+}
+
+func bundleOf(t *testing.T, a, b *ca.Root) *ca.Root {
+	t.Helper()
+	root, err := ca.ParseRoot(append(bytes.Clone(a.PEM()), b.PEM()...), time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return root
+}
+
+// A node trusts a new root only if its own certificate verifies against that root. Otherwise
+// it could no longer authenticate.
+func TestTrustAcceptsOnlyOwnSwarmRoots(t *testing.T) {
+	t.Parallel()
+	old, oldKey := newRoot(t)
+	next, nextKey := newRoot(t)
+	foreign, _ := newRoot(t)
+	cross := crossSign(t, old, oldKey, next)
 
 	identity, files, _ := node(t, old, oldKey, nil)
 	for what, bundle := range map[string][]byte{"another swarm's root": foreign.PEM(), "the new root, before it has signed": next.PEM()} {
@@ -168,10 +245,7 @@ func TestTrustAcceptsOnlyOwnSwarmRoots(t *testing.T) {
 	}
 
 	// During a rotation, a certificate is signed by the new root and chains to the old one.
-	identity, files, _ = node(t, next, nextKey, cross)
-	if changed, err := identity.Trust(files, old.PEM()); !changed || err != nil {
-		t.Fatalf("back to the old root by way of the intermediate: %v, %v", changed, err)
-	}
+	identity, files = rotatingNode(t, old, next, nextKey, cross)
 	woken := identity.Changed()
 	if changed, err := identity.Trust(files, next.PEM()); !changed || err != nil {
 		t.Fatalf("the new root: %v, %v", changed, err)
@@ -193,19 +267,8 @@ func TestConcurrentRenewalKeepsNewRoot(t *testing.T) {
 	t.Parallel()
 	old, oldKey := newRoot(t)
 	next, nextKey := newRoot(t)
-	signer, err := ca.NewSigner(old, oldKey)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cross, err := signer.CrossSign(next)
-	if err != nil {
-		t.Fatal(err)
-	}
-	identity, files, cert := node(t, next, nextKey, cross)
-	if _, err := identity.Trust(files, old.PEM()); err != nil {
-		t.Fatal(err)
-	}
-	asked := identity.Root()
+	identity, files := rotatingNode(t, old, next, nextKey, crossSign(t, old, oldKey, next))
+	asked, cert := identity.Root(), identity.Certificate()
 	if _, err := identity.Trust(files, next.PEM()); err != nil {
 		t.Fatal(err)
 	}

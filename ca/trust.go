@@ -21,19 +21,26 @@ func (c *Certificate) Under(root *Root) (*Certificate, error) {
 // Key returns the certificate's private key.
 func (c *Certificate) Key() Key { return c.key }
 
-// Trusting returns a copy of i that trusts root. It returns Denied if root does not verify
-// the node's certificate.
+// Trusting returns a copy of i that trusts root. root may come from an unauthenticated
+// peer: the result is Denied unless it verifies the node's certificate, and each new root in it
+// has issued that certificate and is not retired.
 func (i *Identity) Trusting(root *Root) (*Identity, error) {
 	cert, err := i.Certificate().Under(root)
 	if err != nil {
 		return nil, foreignRoot(i, root, err)
 	}
+	if err := i.checkNotRetired(root); err != nil {
+		return nil, err
+	}
+	if err := i.checkIssuers(root); err != nil {
+		return nil, err
+	}
 	return NewIdentity(root, cert, i.now), nil
 }
 
 // Trust saves and installs a PEM root bundle received from a manager, provided that it
-// verifies the node's certificate. It reports whether the root changed, and is cheap if
-// not.
+// verifies the node's certificate and is not retired. It reports whether the root changed,
+// and is cheap if not.
 func (i *Identity) Trust(files *Files, bundle []byte) (changed bool, err error) {
 	if len(bundle) == 0 || bytes.Equal(bundle, i.Root().PEM()) {
 		return false, nil
@@ -48,6 +55,9 @@ func (i *Identity) Trust(files *Files, bundle []byte) (changed bool, err error) 
 	if err != nil {
 		return false, foreignRoot(i, root, err)
 	}
+	if err := i.checkNotRetired(root); err != nil {
+		return false, err
+	}
 	if err := files.SaveRoot(root); err != nil {
 		return false, err
 	}
@@ -57,7 +67,7 @@ func (i *Identity) Trust(files *Files, bundle []byte) (changed bool, err error) 
 
 // Take saves and installs a renewed certificate. asked is the root trusted at the time of
 // the request, and root is the one that verified cert. If Trust has installed a newer root
-// in the meantime and it also verifies cert, the newer root is kept.
+// in the meantime and it also verifies cert, the newer root is kept. A retired root is Denied.
 func (i *Identity) Take(files *Files, asked, root *Root, cert *Certificate) error {
 	i.saving.Lock()
 	defer i.saving.Unlock()
@@ -65,6 +75,9 @@ func (i *Identity) Take(files *Files, asked, root *Root, cert *Certificate) erro
 		if under, err := cert.Under(newer); err == nil {
 			root, cert = newer, under
 		}
+	}
+	if err := i.checkNotRetired(root); err != nil {
+		return err
 	}
 	if err := files.Save(root, cert); err != nil {
 		return err

@@ -144,7 +144,7 @@ func (j *Joiner) withRootUpdate(ctx context.Context, identity *ca.Identity, requ
 }
 
 // FollowRoot downloads the managers' current root and returns a copy of identity that
-// trusts it. It returns Denied unless that root verifies the node's certificate.
+// trusts it. It returns Denied for a root that ca.Identity.Trusting rejects.
 func (j *Joiner) FollowRoot(ctx context.Context, identity *ca.Identity) (*ca.Identity, error) {
 	var next *ca.Identity
 	err := j.download(ctx, "download the new root certificate", func(bundle []byte) error {

@@ -13,6 +13,7 @@ import (
 
 	"skep/ca"
 	"skep/client"
+	"skep/manager"
 	"skep/model"
 )
 
@@ -63,7 +64,7 @@ func (k *certKeeper) obtainCertificate(ctx context.Context) (*ca.Root, *ca.Certi
 	if err == nil || m == nil || model.KindOf(err) == model.Denied {
 		return root, cert, err
 	}
-	root, cert, selfErr := m.SelfIssue(ctx)
+	root, cert, selfErr := k.selfIssue(ctx, m)
 	if selfErr != nil {
 		return nil, nil, errors.Join(err, selfErr)
 	}
@@ -71,6 +72,20 @@ func (k *certKeeper) obtainCertificate(ctx context.Context) (*ca.Root, *ca.Certi
 		slog.String("node.id", cert.NodeID), slog.Any("error", err))
 	k.identity.Replace(root, cert)
 	return k.renew(ctx)
+}
+
+// selfIssue returns a certificate from m's own log. That log may end before a rotation that the
+// node has seen complete, so its root is not taken for granted.
+func (k *certKeeper) selfIssue(ctx context.Context, m *manager.Manager) (*ca.Root, *ca.Certificate, error) {
+	root, cert, err := m.SelfIssue(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if _, rejected := k.identity.Trusting(root); rejected != nil {
+		root = k.identity.Root()
+		cert, err = cert.Under(root)
+	}
+	return root, cert, err
 }
 
 // renew requests a new certificate using the current one. A manager prefers to ask a

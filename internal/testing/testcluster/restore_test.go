@@ -140,3 +140,33 @@ func TestFailedRestoreLeavesNoFiles(t *testing.T) {
 		}
 	})
 }
+
+func TestBackupFromBeforeRootRotationIsNotTrusted(t *testing.T) {
+	t.Parallel()
+	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
+		c.Found("m1")
+		c.Workers(2)
+		b := takeBackup(c, "m1")
+		replaceRoot(c)()
+		wantTrusted(c, c.Names()...)
+		current, _ := identity(c, "w1")
+		c.Kill("m1")
+		c.Kill("w2")
+		restartFrom(c, "m1", b, 0)
+		c.Restart("w2")
+		c.Wait(2 * time.Minute)
+		c.Deploy("web", 3)
+		for _, name := range []string{"w1", "w2"} {
+			if root, _ := identity(c, name); root.Digest() != current.Digest() {
+				c.T().Errorf("%s trusts the retired root", name)
+			}
+			if tasks := c.Machine(name).Started(); len(tasks) > 0 {
+				c.T().Errorf("%s ran tasks of the restored manager: %v", name, tasks)
+			}
+			if !c.Machine(name).Logged("was retired by a CA rotation") {
+				c.T().Errorf("%s did not log why it rejects the manager", name)
+			}
+		}
+		c.NoChecks() // the workers never return
+	})
+}
