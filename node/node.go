@@ -109,7 +109,11 @@ func Run(ctx context.Context, cfg Config) error {
 		defer stop()
 		governing.Go(func() { cfg.Govern(ctx, Activity{OnlySyncs: n.role.onlySyncs, LeadsLearner: n.role.leadsLearner}) })
 	}
-	return errors.Join(ignoreCanceled(n.run(ctx)), n.dir.release())
+	err = n.run(ctx)
+	if ctx.Err() != nil && n.starting.Load() != nil { // otherwise serve has logged it
+		n.logStop(ctx, context.Cause(ctx))
+	}
+	return errors.Join(ignoreOwnCancel(ctx, err), n.dir.release())
 }
 
 func (n *node) run(ctx context.Context) (err error) {
@@ -158,7 +162,8 @@ func (n *node) run(ctx context.Context) (err error) {
 	if member {
 		n.applyTakeover(known.Takeover)
 	}
-	if member && n.isManager() || !member && n.cfg.JoinAddr == "" {
+	initializing := !member && n.cfg.JoinAddr == ""
+	if initializing || (member && n.isManager() && !n.promotionPending()) {
 		// Listen before initializing a swarm, so that a port conflict leaves no state behind.
 		if n.remote, err = n.machine.ListenRemote(n.cfg.Listen); err != nil {
 			return err
@@ -298,11 +303,11 @@ func (n *node) serve(ctx context.Context) error {
 	n.starting.Store(nil)
 	agentCtx, stopAgent := context.WithCancel(base)
 	defer stopAgent()
-	group.Go(func() error { return ignoreCanceled(n.runRole(base)) })
+	group.Go(func() error { return ignoreOwnCancel(base, n.runRole(base)) })
 	agentEnded := make(chan struct{})
 	group.Go(func() error {
 		defer close(agentEnded)
-		return ignoreCanceled(n.agent.Run(agentCtx))
+		return ignoreOwnCancel(agentCtx, n.agent.Run(agentCtx))
 	})
 	n.maintainIdentity(agentCtx, group.Go)
 	n.pairing.start(agentCtx)
@@ -314,17 +319,20 @@ func (n *node) serve(ctx context.Context) error {
 
 	select {
 	case <-ctx.Done():
+		n.logStop(ctx, context.Cause(ctx))
 		n.leaving.await(base) // the node may already be out of the raft group
 		if n.cfg.StopTasks {
 			n.stopTasks(base)
 		}
 	case <-n.leaving.left:
+		n.logStop(ctx, errors.New("this node is leaving the swarm"))
 	case <-base.Done(): // a component failed; group.Wait returns its error
+		n.logStop(ctx, context.Cause(base))
 	}
 	stopAgent()
 	<-agentEnded
 	end()
-	return ignoreCanceled(group.Wait())
+	return group.Wait()
 }
 
 func (n *node) stopTasks(ctx context.Context) {
@@ -333,6 +341,20 @@ func (n *node) stopTasks(ctx context.Context) {
 	if err := n.agent.StopTasks(ctx); err != nil {
 		n.cfg.Log.WarnContext(ctx, "failed to stop some tasks", slog.Any("error", err))
 	}
+}
+
+// logStop logs before the shutdown, which may be slow or cut short.
+func (n *node) logStop(ctx context.Context, reason error) {
+	n.cfg.Log.InfoContext(ctx, "swarmd is stopping", slog.String("reason", reason.Error()))
+}
+
+// ignoreOwnCancel drops a cancellation error only if ctx explains it. Any other would end swarmd
+// without a reason.
+func ignoreOwnCancel(ctx context.Context, err error) error {
+	if ctx.Err() == nil {
+		return err
+	}
+	return ignoreCanceled(err)
 }
 
 func ignoreCanceled(err error) error {

@@ -23,10 +23,17 @@ func (n *node) runRole(ctx context.Context) error {
 			err = n.runWorker(ctx)
 		}
 		switch {
+		case err != nil && ctx.Err() != nil:
+			return err
 		case err != nil && diskFull(err) && n.role.hasStarted():
 			// A running node keeps supervising its tasks. At startup the error is fatal instead,
 			// so that the operator sees it.
 			if err := n.stall(ctx, "the disk of the state directory, "+n.dir.path+", is full: this node cannot run as a manager or change its role; free some space and it will retry", err, func() error { return nil }); err != nil {
+				return err
+			}
+		case err != nil && n.promotionPending():
+			const text = "this node was promoted but cannot run its manager; retrying"
+			if err := n.stall(ctx, text, err, func() error { return nil }); err != nil {
 				return err
 			}
 		case err != nil:
@@ -37,6 +44,18 @@ func (n *node) runRole(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// promotionPending reports whether the node has a manager's certificate but is not a raft member
+// yet. If its manager fails, exiting would only leave its tasks unsupervised. The result is false
+// while an operator waits for the outcome of a start: a new swarm, a join or --force-new-cluster.
+func (n *node) promotionPending() bool {
+	forcing := n.cfg.ForceNewCluster && !n.hadRole
+	if !n.isManager() || n.rootKey != nil || n.joiningRaft || forcing {
+		return false
+	}
+	s, err := n.dir.load()
+	return err == nil && s.RaftID == 0
 }
 
 // roleContext returns a context that is canceled when the node no longer has the given
