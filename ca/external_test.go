@@ -148,7 +148,7 @@ func TestExternalCAFailover(t *testing.T) {
 	if _, err := a.external.Sign(t.Context(), []string{unreachable, server.URL}, a.root, csr, subject()); err != nil {
 		t.Error(err)
 	}
-	_, err = a.external.Sign(t.Context(), []string{unreachable}, a.root, csr, subject())
+	_, err := a.external.Sign(t.Context(), []string{unreachable}, a.root, csr, subject())
 	if model.KindOf(err) != model.Unavailable || !strings.Contains(err.Error(), unreachable) {
 		t.Errorf("got %v, want Unavailable with %s", err, unreachable)
 	}
