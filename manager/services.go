@@ -26,6 +26,7 @@ import (
 	"skep/loop"
 	"skep/plugin"
 	"skep/plugin/secrets"
+	"skep/rpc"
 	"skep/rpc/caserver"
 	"skep/rpc/controlapi"
 	"skep/rpc/dispatcher"
@@ -97,6 +98,11 @@ func (m *Manager) newServices(external *ca.External) services {
 
 // Heard counts a request from a node as a heartbeat. Use it as rpc.Config.Heard.
 func (m *Manager) Heard(nodeID string) { m.services.dispatcher.Heard(nodeID) }
+
+// Refused lists a node that is not a member in the health report. Use it as rpc.Config.Refused.
+func (m *Manager) Refused(caller rpc.Identity, hostname string) {
+	m.services.insight.Refused(caller.NodeID, hostname, caller.Addr)
+}
 
 // Register registers the services offered over TCP.
 func (m *Manager) Register(r grpc.ServiceRegistrar) {

@@ -189,6 +189,7 @@ func (n *node) remoteServer(m *manager.Manager, gate *rpc.Gate) (*grpc.Server, e
 		Gate:        gate,
 		Screen:      m.Screen,
 		Heard:       m.Heard,
+		Refused:     m.Refused,
 		Now:         n.cfg.Now,
 		Log:         n.cfg.Log,
 		Metrics:     n.grpcMetrics,

@@ -83,6 +83,9 @@ func (s *server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 func (s *server) routeStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	ctx, fwd, err := s.admit(ss.Context(), info.FullMethod)
 	if err != nil {
+		if info.FullMethod == api.Dispatcher_Session_FullMethodName && model.KindOf(err) == model.Denied {
+			s.reportRefused(ss)
+		}
 		return err
 	}
 	if m := s.methods[info.FullMethod]; m != nil && s.cfg.Screen != nil {

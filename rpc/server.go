@@ -64,6 +64,9 @@ type Config struct {
 	// Heard, if set, is called with the node ID of each authorized request that the leader
 	// serves, before the request waits in any queue. It must not block.
 	Heard func(nodeID string)
+	// Refused, if set, is called on the leader when a node that has a valid certificate but is not
+	// a member asks for a session. The hostname is the caller's own claim. It must not block.
+	Refused func(caller Identity, hostname string)
 	// Unknown returns the error for unregistered methods. The default is Unimplemented.
 	Unknown func(fullMethod string) error
 	// MaxStreams bounds the concurrent streams of one connection; 0 is DefaultMaxStreams,

@@ -28,7 +28,10 @@ const (
 
 // EvaluateHealth reports the health of the managers at time now. The cluster may be nil.
 func EvaluateHealth(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.Node]) *skep.ClusterHealthResponse {
-	f := gather(now, raft, cluster, nodes)
+	return evaluate(gather(now, raft, cluster, nodes), raft, cluster)
+}
+
+func evaluate(f facts, raft Raft, cluster *api.Cluster) *skep.ClusterHealthResponse {
 	r := &skep.ClusterHealthResponse{
 		Term: raft.Term, CommitIndex: raft.Commit,
 		Autolock:     cluster.GetSpec().GetEncryptionConfig().GetAutoLockManagers(),
@@ -58,6 +61,7 @@ func EvaluateHealth(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.S
 	h.checkSharedHosts()
 	h.checkEngines()
 	h.checkSilence()
+	h.checkRefused()
 	h.checkTransitions()
 	h.checkSize()
 	slices.SortStableFunc(h.response.Problems, func(x, y *skep.Problem) int { return cmp.Compare(y.Severity, x.Severity) })

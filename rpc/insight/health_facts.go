@@ -27,7 +27,9 @@ type facts struct {
 	machines []pair.Machine
 	// absent names the promoted nodes that are not yet raft members.
 	absent []string
-	root   *x509.Certificate // nil if it cannot be read
+	// refused lists the nodes that recently asked for a session without being members.
+	refused []refusal
+	root    *x509.Certificate // nil if it cannot be read
 	// rotation is nil unless a root rotation is in progress.
 	rotation *skep.RootRotationProgress
 }

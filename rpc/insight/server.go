@@ -55,7 +55,8 @@ type Member struct {
 type Server struct {
 	skep.UnimplementedInsightServer
 	skep.UnimplementedServiceInsightServer
-	cfg Config
+	cfg      Config
+	refusals refusals
 
 	mu sync.Mutex
 	// unreachableSince is keyed by raft ID.
@@ -119,5 +120,7 @@ func (s *Server) ClusterHealth(ctx context.Context, _ *skep.ClusterHealthRequest
 	}
 	snapshot := s.cfg.Store.Read()
 	cluster, _ := snapshot.Clusters.Get(s.cfg.ClusterID)
-	return EvaluateHealth(s.cfg.Now(), raft, cluster, snapshot.Nodes.All()), nil
+	f := gather(s.cfg.Now(), raft, cluster, snapshot.Nodes.All())
+	f.refused = s.refusals.recent()
+	return evaluate(f, raft, cluster), nil
 }

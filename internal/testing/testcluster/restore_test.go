@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -168,5 +169,43 @@ func TestBackupFromBeforeRootRotationIsNotTrusted(t *testing.T) {
 			}
 		}
 		c.NoChecks() // the workers never return
+	})
+}
+
+func TestHealthNamesNodeThatJoinedAfterBackup(t *testing.T) {
+	t.Parallel()
+	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
+		c.Found("m1")
+		b := takeBackup(c, "m1")
+		w1 := c.JoinWorker("w1")
+		c.DeployOn("node.hostname==w1", "web", 1)
+		c.Kill("m1")
+		restartFrom(c, "m1", b, 0)
+		warnings := func() (texts []string) {
+			health, err := skep.NewInsightClient(c.Machine("m1").Socket()).ClusterHealth(c.T().Context(), &skep.ClusterHealthRequest{})
+			if err != nil {
+				c.T().Fatal(err)
+			}
+			for _, p := range health.GetProblems() {
+				if p.GetSeverity() >= skep.Problem_WARNING {
+					texts = append(texts, p.GetWhat()+": "+p.GetNext())
+				}
+			}
+			return texts
+		}
+		want := "not members: w1 (" + w1.IP() + "): on each, run 'swarmctl cluster leave'"
+		for range 10 { // the warning lasts as long as the node keeps trying
+			c.Wait(30 * time.Second)
+			if got := warnings(); len(got) != 1 || !strings.Contains(got[0], want) {
+				c.T().Fatalf("got warnings %q, want %q", got, want)
+			}
+		}
+		if err := errors.Join(leave(c.T().Context(), c, "w1"), w1.Ended(time.Minute)); err != nil {
+			c.T().Fatal(err)
+		}
+		c.Wait(2 * time.Minute)
+		if got, tasks := warnings(), w1.RunningTasks(); len(got)+len(tasks) > 0 {
+			c.T().Errorf("after the remedy: warnings %q, tasks %q", got, tasks)
+		}
 	})
 }
