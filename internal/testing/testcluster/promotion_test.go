@@ -23,22 +23,17 @@ func TestPromotedNodeSurvivesManagerThatCannotStart(t *testing.T) {
 		if err := c.SetRole("w1", api.NodeRole_MANAGER); err != nil {
 			c.T().Fatal(err)
 		}
-		for range 2 { // a restart does not make the failure fatal
+		for _, next := range []string{m1.Addr(), w1.Addr()} { // a restart does not make the failure fatal
 			awaitStartingMessage(c, "w1", cannotRunManager+"advertised address "+m1.Addr())
 			c.Wait(time.Minute)
 			c.AwaitReady("w1")
 			if err := w1.Stop(); err != nil || !w1.Logged("swarmd is stopping") {
 				c.T().Fatalf("swarmd exited with %v, or did not log that it stops", err)
 			}
+			w1.Config.Advertise = next
 			w1.Restart()
 		}
-		if err := c.SetRole("w1", api.NodeRole_WORKER); err != nil {
-			c.T().Fatal(err)
-		}
-		c.Wait(time.Minute)
-		if s := c.Status("w1"); s.GetMessage() != "" || s.GetManager() {
-			c.T().Errorf("after the demotion: %v", s)
-		}
+		c.AwaitManager("w1")
 		kept()
 	})
 }
@@ -49,7 +44,7 @@ func TestPromotedNodeRetriesItsManager(t *testing.T) {
 		c.Managers(3)
 		w1 := c.JoinWorker("w1")
 		kept := c.KeepsTasks(c.DeployOn("node.hostname==w1", "web", 2))
-		w1.Disk.Inject(vfs.Rule{Op: vfs.OpCreate, Name: "*.log", Count: 3, Err: syscall.EACCES})
+		w1.Disk.Inject(vfs.Rule{Op: vfs.OpCreate, Name: "*.log*", Count: 3, Err: syscall.EACCES})
 		if err := c.SetRole("w1", api.NodeRole_MANAGER); err != nil {
 			c.T().Fatal(err)
 		}

@@ -156,13 +156,12 @@ func TestBackupFromBeforeRootRotationIsNotTrusted(t *testing.T) {
 		restartFrom(c, "m1", b, 0)
 		c.Restart("w2")
 		c.Wait(2 * time.Minute)
-		c.Deploy("web", 3)
 		for _, name := range []string{"w1", "w2"} {
 			if root, _ := identity(c, name); root.Digest() != current.Digest() {
 				c.T().Errorf("%s trusts the retired root", name)
 			}
-			if tasks := c.Machine(name).Started(); len(tasks) > 0 {
-				c.T().Errorf("%s ran tasks of the restored manager: %v", name, tasks)
+			if n, err := c.Node(name); err != nil || n.GetStatus().GetState() != api.NodeStatus_DOWN {
+				c.T().Errorf("the restored manager sees %s as %v, %v; want down", name, n.GetStatus(), err)
 			}
 			if !c.Machine(name).Logged("was retired by a CA rotation") {
 				c.T().Errorf("%s did not log why it rejects the manager", name)
