@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"skep/internal/state"
 	"skep/internal/text/escape"
 )
 
@@ -93,13 +93,9 @@ func (c *connection) errorText(err error) string {
 	}
 	// Keep the context that wrapping errors added.
 	prefix, _ := strings.CutSuffix(err.Error(), grpcErr.Error())
-	// gRPC identifies a failed connection only by this text.
-	if reason, ok := strings.CutPrefix(s.Message(), "connection error: desc = "); ok && s.Code() == codes.Unavailable {
-		if plain, err := strconv.Unquote(reason); err == nil {
-			reason = plain
-		}
+	if reason, ok := state.DialFailure(s.Message()); ok && s.Code() == codes.Unavailable {
 		return fmt.Sprintf("%scannot connect to swarmd at %s: %s\nIs swarmd running? Specify another socket with --socket or SWARM_SOCKET.",
-			prefix, c.path, strings.TrimPrefix(reason, "transport: Error while dialing: "))
+			prefix, c.path, reason)
 	}
 	return escape.Line(prefix + s.Message())
 }

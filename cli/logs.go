@@ -20,6 +20,7 @@ import (
 	"skep/api"
 	"skep/internal/observe/describe"
 	"skep/internal/observe/logstream"
+	"skep/internal/state"
 	"skep/internal/text/escape"
 )
 
@@ -177,7 +178,7 @@ func (a *app) logs(ctx context.Context, control api.ControlClient, selector *api
 	err = p.copy(ctx, api.NewLogsClient(conn), &api.SubscribeLogsRequest{Selector: selector, Options: options})
 	err = cmp.Or(err, p.endLine())
 	// The protocol calls this a warning, but the output is incomplete.
-	if missing, ok := strings.CutPrefix(status.Convert(err).Message(), "warning: "); ok {
+	if missing, ok := state.IncompleteLogs(status.Convert(err).Message()); ok {
 		return exitf(ExitError, "%s", escape.Line(missing))
 	}
 	if err == nil && p.incomplete {

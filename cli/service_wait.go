@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +11,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
+	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/model"
 )
@@ -108,7 +108,7 @@ func (w *serviceWaiter) step(now time.Time, c *skep.ServiceConvergence) (step, e
 		return step{}, exitf(ExitNotFound, "%s %s was removed while waiting", w.kind, w.name)
 	case c.Update.GetState() == api.UpdateStatus_ROLLBACK_COMPLETED && !w.expectRollback:
 		return step{}, exitf(ExitFailed, "service %s was rolled back: %s\nSee 'swarmctl service ps --all %[1]s'.",
-			w.name, escape.Line(strings.TrimPrefix(c.Update.Message, "rollback completed: ")))
+			w.name, escape.Line(state.RollbackCause(c.Update)))
 	case c.State == skep.ServiceConvergence_CONVERGED && orchestrator.FailedInEverySlot(c.Update) && !w.failedEarlier:
 		return step{}, exitf(ExitFailed, "service %s failed to converge: %s\nSee 'swarmctl service ps --all %[1]s'.", w.name, c.Update.Message)
 	case c.State == skep.ServiceConvergence_FAILED:

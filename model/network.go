@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // PredefinedLabel marks the built-in node-local networks, which users cannot create or remove.
@@ -14,7 +15,7 @@ const EncryptedOption = "encrypted"
 
 // EncryptionLabel, set to "unchecked" on a network, skips the check that the manager's kernel
 // supports overlay encryption.
-const EncryptionLabel = "skep.encryption"
+const EncryptionLabel = state.EncryptionLabel
 
 // Encrypted reports whether spec requests encryption and has not opted out of the check with
 // EncryptionLabel.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // RuntimeContainer is the runtime of container tasks, and the default for nodes that advertise
@@ -13,17 +14,10 @@ const RuntimeContainer = "container"
 
 // StrategyLabel is the service label that selects the scheduling strategy: "spread" (the default)
 // prefers the node with the fewest tasks, and "binpack" the fullest node.
-const StrategyLabel = "skep.strategy"
-
-const (
-	strategySpread  = "spread"
-	strategyBinpack = "binpack"
-)
+const StrategyLabel = state.StrategyLabel
 
 // Packs reports whether s uses the binpack strategy.
-func Packs(s *api.Service) bool {
-	return s.GetSpec().GetAnnotations().GetLabels()[StrategyLabel] == strategyBinpack
-}
+func Packs(s *api.Service) bool { return state.Packs(s.GetSpec()) }
 
 // maxLevels is the maximum nesting depth of spread preferences. It bounds the scheduler's
 // memory, which grows with levels times nodes.

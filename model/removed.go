@@ -1,7 +1,6 @@
 package model
 
 import (
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/anypb"
@@ -9,21 +8,20 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 )
 
 const (
 	// RemovedNodeKind is the extension name and resource kind of removed-node tombstones. A tombstone
 	// has the node's ID.
-	RemovedNodeKind = internalPrefix + "removed-node"
+	RemovedNodeKind = state.RemovedNodeKind
 	// ForgetRemovedAfter is how long a tombstone is kept after the node's last certificate expires.
 	ForgetRemovedAfter = 7 * 24 * time.Hour
-	// internalPrefix is reserved for Skep's own extensions.
-	internalPrefix = "skep."
 )
 
 // InternalKind reports whether a resource kind is reserved by Skep and therefore read-only for
 // users.
-func InternalKind(kind string) bool { return strings.HasPrefix(kind, internalPrefix) }
+func InternalKind(kind string) bool { return state.Reserved(kind) }
 
 // NewRemovedNode returns the tombstone for a node whose last certificate expires at expiry. With
 // a nil expiry it is kept forever.

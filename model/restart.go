@@ -1,36 +1,27 @@
 package model
 
 import (
-	"strconv"
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // BackoffLabel is the service label that makes the restart delay double after each failure. Its
 // value is the maximum delay, such as "5m". A task that runs longer than that resets the backoff.
-const BackoffLabel = "skep.restart.backoff"
+const BackoffLabel = state.BackoffLabel
 
 // TriesLabel is the task label that counts the consecutive failures preceding the task.
-const TriesLabel = "skep.tries"
-
-// maxRestartDelay returns the value of BackoffLabel, or 0 if backoff is disabled.
-func maxRestartDelay(s *api.Service) time.Duration {
-	maxDelay, err := time.ParseDuration(s.GetSpec().GetAnnotations().GetLabels()[BackoffLabel])
-	if err != nil {
-		return 0
-	}
-	return maxDelay
-}
+const TriesLabel = state.TriesLabel
 
 // TriesAfter returns the consecutive failure count for the replacement of last. It is 0 if
 // backoff is disabled or last ran long enough to reset it.
 func TriesAfter(s *api.Service, last *api.Task) int {
-	maxDelay := maxRestartDelay(s)
+	maxDelay := state.MaxRestartDelay(s.GetSpec())
 	if maxDelay == 0 {
 		return 0
 	}
-	before, _ := strconv.Atoi(last.GetAnnotations().GetLabels()[TriesLabel]) // 0 if there is none
+	before := state.Tries(last)
 	// A task is created before its restart delay, which does not count as run time.
 	if ran := StateChangedAt(last).Sub(last.GetMeta().GetCreatedAt().AsTime()) - delayAfter(s, before); ran > maxDelay {
 		return 0
@@ -48,7 +39,7 @@ func delayAfter(s *api.Service, tries int) time.Duration {
 	if d := s.GetSpec().GetTask().GetRestart().GetDelay(); d != nil {
 		delay = d.AsDuration()
 	}
-	maxDelay := maxRestartDelay(s)
+	maxDelay := state.MaxRestartDelay(s.GetSpec())
 	for ; tries > 1 && delay > 0 && delay < maxDelay; tries-- {
 		delay = min(2*delay, maxDelay)
 	}

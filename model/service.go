@@ -2,11 +2,11 @@ package model
 
 import (
 	"strconv"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // MaxTasksOfService limits replicas, max_concurrent and total_completions so that a typo cannot
@@ -57,16 +57,10 @@ func CheckService(spec *api.ServiceSpec) error {
 
 // checkSkepLabels validates the service labels that Skep interprets.
 func checkSkepLabels(labels map[string]string) error {
-	for _, name := range []string{BackoffLabel, UpdateDeadlineLabel, DisconnectGraceLabel, MoveDeadlineLabel} {
-		text, given := labels[name]
-		if d, err := time.ParseDuration(text); given && (err != nil || d <= 0) {
-			return Errorf(Invalid, "label %s is %.80q: must be a positive duration such as 90s or 5m", name, text)
-		}
+	if err := state.CheckServiceLabels(labels); err != nil {
+		return Errorf(Invalid, "%w", err)
 	}
-	if strategy, given := labels[StrategyLabel]; given && strategy != strategySpread && strategy != strategyBinpack {
-		return Errorf(Invalid, "label %s is %.80q: must be %s or %s", StrategyLabel, strategy, strategySpread, strategyBinpack)
-	}
-	return checkMinAvailable(labels)
+	return nil
 }
 
 // IsGlobal reports whether spec is a global service or a global job.

@@ -4,19 +4,20 @@ import (
 	"cmp"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // StoppedLabel is the task label that records why the orchestrator stopped the task.
-const StoppedLabel = "skep.stopped"
+const StoppedLabel = state.StoppedLabel
 
-// WhyStopped returns the recorded stop reason, if any.
-func WhyStopped(task *api.Task) string { return task.GetAnnotations().GetLabels()[StoppedLabel] }
+// WhyStopped returns the recorded stop reason for display, or "".
+func WhyStopped(task *api.Task) string { return state.StopText(task) }
 
 // EndedByItself reports whether task terminated without being asked to stop.
 func EndedByItself(task *api.Task) bool {
 	switch task.GetStatus().GetState() {
 	case api.TaskState_COMPLETE, api.TaskState_FAILED, api.TaskState_REJECTED:
-		return WhyStopped(task) == ""
+		return !state.HasStopReason(task)
 	}
 	return false
 }

@@ -1,38 +1,39 @@
 package model
 
 import (
-	"strings"
+	"cmp"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // UpdateDeadlineLabel is the service label that limits how long an updated task may take to reach
 // RUNNING, such as "2m". A slower task counts as failed.
-const UpdateDeadlineLabel = "skep.update.deadline"
+const UpdateDeadlineLabel = state.UpdateDeadlineLabel
 
 // DefaultUpdateDeadline applies when UpdateDeadlineLabel is not set.
 const DefaultUpdateDeadline = 10 * time.Minute
 
 // RanLabel is the task label that records when an updated task reached RUNNING, in the format of
 // [RanNote]. The status keeps only the latest transition.
-const RanLabel = "skep.ran"
+const RanLabel = state.RanLabel
 
 // ReplacesLabel is the task label that holds the ID of the assigned task that an update displaced
 // for it. Restarts during the update inherit it.
-const ReplacesLabel = "skep.replaces"
+const ReplacesLabel = state.ReplacesLabel
 
 // OutgoingLabel marks a running task whose start-first replacement exists. The scheduler ignores
 // such a task when it spreads the service.
-const OutgoingLabel = "skep.outgoing"
+const OutgoingLabel = state.OutgoingLabel
 
 // Replaces returns the value of ReplacesLabel, or "".
-func Replaces(t *api.Task) string { return t.GetAnnotations().GetLabels()[ReplacesLabel] }
+func Replaces(t *api.Task) string { return state.Replaces(t) }
 
 // Outgoing reports whether t has OutgoingLabel.
-func Outgoing(t *api.Task) bool { return t.GetAnnotations().GetLabels()[OutgoingLabel] != "" }
+func Outgoing(t *api.Task) bool { return state.Outgoing(t) }
 
 // ExitedDuringUpdate reports whether t has the current spec version and exited on its own after the
 // latest update of s was started or resumed.
@@ -43,8 +44,8 @@ func ExitedDuringUpdate(s *api.Service, t *api.Task) bool {
 
 // Updating reports whether an update or rollback is in progress.
 func Updating(s *api.Service) bool {
-	state := s.GetUpdateStatus().GetState()
-	return state == api.UpdateStatus_UPDATING || RollingBack(s)
+	current := s.GetUpdateStatus().GetState()
+	return current == api.UpdateStatus_UPDATING || RollingBack(s)
 }
 
 // RollingBack reports whether a rollback is in progress.
@@ -54,8 +55,8 @@ func RollingBack(s *api.Service) bool {
 
 // UpdatePaused reports whether an update or rollback is paused.
 func UpdatePaused(s *api.Service) bool {
-	state := s.GetUpdateStatus().GetState()
-	return state == api.UpdateStatus_PAUSED || state == api.UpdateStatus_ROLLBACK_PAUSED
+	current := s.GetUpdateStatus().GetState()
+	return current == api.UpdateStatus_PAUSED || current == api.UpdateStatus_ROLLBACK_PAUSED
 }
 
 // WasRollingBack reports whether a rollback is paused.
@@ -73,10 +74,7 @@ func UpdateRules(s *api.Service) *api.UpdateConfig {
 
 // UpdateDeadline returns the value of UpdateDeadlineLabel or the default. See also [StartDeadline].
 func UpdateDeadline(s *api.Service) time.Duration {
-	if d, err := time.ParseDuration(s.GetSpec().GetAnnotations().GetLabels()[UpdateDeadlineLabel]); err == nil && d > 0 {
-		return d
-	}
-	return DefaultUpdateDeadline
+	return cmp.Or(state.UpdateDeadline(s.GetSpec()), DefaultUpdateDeadline)
 }
 
 // startupAllowance is the default deadline of a task that its node is working on. It is generous
@@ -86,7 +84,7 @@ const startupAllowance = time.Hour
 // StartDeadline returns how long the updated task t may take to reach RUNNING. Unless the service
 // sets a deadline, it grows once the node prepares t, to allow for the pull and the health check.
 func StartDeadline(s *api.Service, t *api.Task) time.Duration {
-	if s.GetSpec().GetAnnotations().GetLabels()[UpdateDeadlineLabel] != "" || t.GetStatus().GetState() < api.TaskState_PREPARING {
+	if state.UpdateDeadline(s.GetSpec()) > 0 || t.GetStatus().GetState() < api.TaskState_PREPARING {
 		return UpdateDeadline(s)
 	}
 	check := t.GetSpec().GetContainer().GetHealthcheck()
@@ -100,8 +98,10 @@ func StartDeadline(s *api.Service, t *api.Task) time.Duration {
 
 // RanNote returns the RanLabel value for a running task: its start time on the manager's clock
 // and on the node's, in RFC 3339 format.
+//
+// Deprecated: Only managers write the label. Read it with [RanAt] and [RanFor].
 func RanNote(t *api.Task) string {
-	return StateChangedAt(t).Format(time.RFC3339Nano) + " " + t.GetStatus().GetTimestamp().AsTime().Format(time.RFC3339Nano)
+	return state.Start{ManagerTime: StateChangedAt(t), NodeTime: t.GetStatus().GetTimestamp().AsTime()}.String()
 }
 
 // RanAt returns when t reached RUNNING, or the zero time if that was not recorded.
@@ -109,23 +109,18 @@ func RanAt(t *api.Task) time.Time {
 	if t.GetStatus().GetState() == api.TaskState_RUNNING {
 		return StateChangedAt(t)
 	}
-	text, _, _ := strings.Cut(t.GetAnnotations().GetLabels()[RanLabel], " ")
-	at, err := time.Parse(time.RFC3339Nano, text)
-	if err != nil {
-		return time.Time{}
-	}
-	return at
+	start, _ := state.StartOf(t)
+	return start.ManagerTime
 }
 
 // RanFor returns how long a terminated task ran, or 0 if its start was not recorded. It uses the
 // node's clock because status reports can be delayed.
 func RanFor(t *api.Task) time.Duration {
-	_, text, _ := strings.Cut(t.GetAnnotations().GetLabels()[RanLabel], " ")
-	from, err := time.Parse(time.RFC3339Nano, text)
-	if err != nil {
+	start, _ := state.StartOf(t)
+	if start.NodeTime.IsZero() {
 		return 0
 	}
-	return t.GetStatus().GetTimestamp().AsTime().Sub(from)
+	return t.GetStatus().GetTimestamp().AsTime().Sub(start.NodeTime)
 }
 
 // Paused returns the status that pauses s's update or rollback, and false if none is in progress.

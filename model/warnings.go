@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // ServiceWarnings describes the settings in a valid spec that will not have the intended effect.
@@ -25,10 +26,10 @@ func ServiceWarnings(spec *api.ServiceSpec) []string {
 
 // labelWarnings reports labels that look like Skep's settings but are misspelled or misplaced.
 func labelWarnings(spec *api.ServiceSpec) []string {
-	known := []string{DisconnectGraceLabel, MoveDeadlineLabel, MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel}
+	known := state.LabelsOn(state.OnService)
 	var warnings []string
 	for _, name := range slices.Sorted(maps.Keys(spec.GetAnnotations().GetLabels())) {
-		if strings.HasPrefix(name, internalPrefix) && !slices.Contains(known, name) {
+		if strings.HasPrefix(name, state.Prefix) && !slices.Contains(known, name) {
 			warnings = append(warnings, fmt.Sprintf("label %.80q has no effect: Skep's service labels are %s", name, strings.Join(known, ", ")))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -72,7 +73,7 @@ func classify(st *status.Status) error {
 	case codes.ResourceExhausted, codes.InvalidArgument, codes.AlreadyExists, codes.OutOfRange,
 		codes.Unimplemented, codes.PermissionDenied, codes.Unauthenticated:
 		// The gRPC client also uses ResourceExhausted, for an oversized response to a successful call.
-		if !strings.HasPrefix(message, "grpc: received message larger") {
+		if !state.ResponseTooLarge(message) {
 			return refusal{model.Errorf(model.Precondition, "%s", message)}
 		}
 	}

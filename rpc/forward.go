@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +16,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -213,7 +213,7 @@ func (s *server) invoke(ctx context.Context, f *forward, m *method, req, resp an
 // safeToRetry reports whether the request had no effect and may succeed soon: the error
 // suggests a short retry delay, or comes from a manager that is not the leader.
 func safeToRetry(err error) bool {
-	if st := status.Convert(err); st.Code() == codes.ResourceExhausted && strings.Contains(st.Message(), notLeaderText) {
+	if st := status.Convert(err); st.Code() == codes.ResourceExhausted && state.NotLeader(st.Message()) {
 		return true
 	}
 	delay, advised := model.RetryAfter(err)

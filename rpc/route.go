@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -49,10 +50,6 @@ type LeaderInfo struct {
 	NodeID, Addr string
 }
 
-// notLeaderText marks the error for a request forwarded to a non-leader. Other managers,
-// including older versions, match on it, so it must not change.
-const notLeaderText = "passed on to a manager that does not lead"
-
 // toLeader waits for a leader and returns the forwarding state, or nil if this manager is
 // the leader.
 func (s *server) toLeader(ctx context.Context, id Identity) (*forward, error) {
@@ -68,7 +65,8 @@ func (s *server) toLeader(ctx context.Context, id Identity) (*forward, error) {
 	// Never forward twice, even for a manager missing from the local store: the request would
 	// lose its original identity. Non-managers do not forward and cannot cause a loop.
 	if md, ok := metadata.FromIncomingContext(ctx); ok && isForwarded(md) && id.byManager {
-		return nil, model.Errorf(model.Exhausted, "the request was %s: the leader is manager %s at %s; try again", notLeaderText, leader.NodeID, leader.Addr)
+		return nil, model.Errorf(model.Exhausted, "the request was %s: the leader is manager %s at %s; try again",
+			state.NotLeaderPhrase, leader.NodeID, leader.Addr)
 	}
 	f.leader = leader
 	_, f.changed = s.cfg.Leadership.Leader()

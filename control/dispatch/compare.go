@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -60,18 +61,7 @@ func sameAssignment(a, b *api.Task) bool {
 // sameAnnotations ignores the labels that only managers use.
 func sameAnnotations(a, b *api.Annotations) bool {
 	return same(a, b) || a.GetName() == b.GetName() && len(a.GetIndices()) == 0 && len(b.GetIndices()) == 0 &&
-		maps.Equal(withoutManagerLabels(a.GetLabels()), withoutManagerLabels(b.GetLabels()))
-}
-
-func withoutManagerLabels(labels map[string]string) map[string]string {
-	labels = maps.Clone(labels)
-	delete(labels, model.RanLabel)
-	delete(labels, model.OutgoingLabel)
-	delete(labels, model.DisconnectedLabel)
-	delete(labels, model.ReconnectedLabel)
-	delete(labels, model.MoveLabel)
-	delete(labels, model.MoveCancelledLabel)
-	return labels
+		maps.Equal(state.WithoutTaskLabels(a.GetLabels()), state.WithoutTaskLabels(b.GetLabels()))
 }
 
 // same is proto.Equal with a fast path for shared pointers.

@@ -92,12 +92,12 @@ func (c *convergence) countNodes(tasks []*api.Task) {
 	skipped := map[string]int{}
 	for n := range c.nodes.All() {
 		tasks := byNode[n.GetId()]
-		switch eligible := ineligibleReason(c.svc, n) == ""; {
-		case eligible && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE,
+		switch suits := eligible(c.svc, n); {
+		case suits && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE,
 			c.job && (slices.ContainsFunc(tasks, completed) || slices.ContainsFunc(tasks, c.serving)):
 			c.Desired++
 			c.countSlot(tasks)
-		case eligible && slices.ContainsFunc(tasks, c.serving):
+		case suits && slices.ContainsFunc(tasks, c.serving):
 			// A paused node keeps its task, and updates skip it.
 			c.Desired, c.Running, c.UpToDate = c.Desired+1, c.Running+1, c.UpToDate+1
 		default:

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -21,7 +22,7 @@ func (p *planner) advanceDisconnected(s *slot) {
 	t := s.oldest()
 	switch s.state {
 	case slotLostWithNode:
-		p.stop(t, "node "+nameOf(p.nodeOf(t))+" was down")
+		p.stop(t, nodeReason(state.StopNodeWasDown, p.nodeOf(t)))
 		if len(s.standbys()) == 0 && p.takesNewTask(s.svc, s.key.slot) {
 			p.create(s.svc, s.key.slot)
 		}
@@ -54,7 +55,7 @@ func (p *planner) reconcileDisconnected(svc *api.Service, k key, tasks []*api.Ta
 }
 
 // markedDisconnected reports whether t was found on a down node that has not been seen to return.
-func markedDisconnected(t *api.Task) bool { return !labelTime(t, model.DisconnectedLabel).IsZero() }
+func markedDisconnected(t *api.Task) bool { return !state.DisconnectedAt(t).IsZero() }
 
 // mayKeep reports whether t was started on a node that is down, and could stay if the node returned.
 // A task with cluster volumes could not, because they are detached from the node.
@@ -82,7 +83,7 @@ func (p *planner) createStandby(svc *api.Service, k key, t *api.Task) {
 // ReplacedAt returns when the grace period of a disconnected task ends. replaced is false if the task
 // is never replaced on another node.
 func ReplacedAt(svc *api.Service, t *api.Task) (at time.Time, replaced bool) {
-	return labelTime(t, model.DisconnectedLabel).Add(model.DisconnectGrace(svc)), !model.IsGlobal(svc.GetSpec()) && replacesEvicted(svc)
+	return state.DisconnectedAt(t).Add(model.DisconnectGrace(svc)), !model.IsGlobal(svc.GetSpec()) && replacesEvicted(svc)
 }
 
 // replacesEvicted reports whether svc replaces a replica that did not exit on its own.
@@ -101,7 +102,7 @@ func lostWithNode(t *api.Task) bool {
 	if !ended(t) {
 		return false
 	}
-	reportsUntil := labelTime(t, model.ReconnectedLabel).Add(reportWindow)
+	reportsUntil := state.ReconnectedAt(t).Add(reportWindow)
 	return markedDisconnected(t) || model.StateChangedAt(t).Before(reportsUntil)
 }
 
@@ -116,22 +117,7 @@ func (p *planner) discard(standby []*api.Task) {
 
 // setDisconnected records that the node of t went down or returned.
 func (p *planner) setDisconnected(t *api.Task, disconnected bool) {
-	set, unset := model.DisconnectedLabel, model.ReconnectedLabel
-	if !disconnected {
-		set, unset = unset, set
-	}
 	t = model.Shallow(t)
-	annotate(t, set, p.env.Now.UTC().Format(time.RFC3339Nano))
-	delete(t.GetAnnotations().GetLabels(), unset)
+	state.SetDisconnected(t, disconnected, p.env.Now)
 	p.out.Update(t)
-}
-
-// labelTime returns the time in a label of t, or the zero time.
-func labelTime(t *api.Task, label string) time.Time {
-	text := t.GetAnnotations().GetLabels()[label]
-	if text == "" {
-		return time.Time{}
-	}
-	at, _ := time.Parse(time.RFC3339Nano, text) // zero if invalid
-	return at
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -100,8 +101,10 @@ func (p *planner) fullSize(svc *api.Service) uint64 {
 // moveStep is the next step of one departure.
 type moveStep struct {
 	action moveAction
-	// reason is why the move waits or is cancelled, or the stop reason of the task.
+	// reason is why the move waits or is cancelled.
 	reason string
+	// stop is the stop reason of the task, for actionStop.
+	stop state.Stop
 	// blocked means that the wait may last until the deadline.
 	blocked bool
 	// retry is when a failed replacement is tried again, or zero.
@@ -125,9 +128,9 @@ func (p *planner) decide(d *disruption, m departure) moveStep {
 	case drain && !draining(m.task):
 		return moveStep{action: actionMark}
 	case drain && m.Deadline.IsZero():
-		return moveStep{action: actionStop, reason: p.moveReason(m.task, m.Move) + "; stopped by force"}
+		return moveStep{action: actionStop, stop: p.moveReason(m.task, m.Move, state.Forced)}
 	case drain && expired:
-		return moveStep{action: actionStop, reason: p.moveReason(m.task, m.Move) + "; stopped at the deadline"}
+		return moveStep{action: actionStop, stop: p.moveReason(m.task, m.Move, state.AtDeadline)}
 	case drain:
 	case m.Target == "":
 		return moveStep{action: actionCancel} // the node is no longer drained
@@ -198,7 +201,7 @@ func (p *planner) stopIfAvailable(d *disruption, m departure, action moveAction)
 	if d.available <= d.minimum {
 		return moveStep{reason: belowMinimum(d.available, d.minimum), blocked: d.starting == 0}
 	}
-	return moveStep{action: action, reason: p.moveReason(m.task, m.Move)}
+	return moveStep{action: action, stop: p.moveReason(m.task, m.Move, state.Orderly)}
 }
 
 func belowMinimum(available, minimum uint64) string {

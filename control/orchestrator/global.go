@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -17,7 +18,7 @@ func (p *planner) scaleGlobal(svc *api.Service, k key) {
 		}
 	}
 	for n := range p.s.Nodes.All() {
-		if has[n.GetId()] != (ineligibleReason(svc, n) == "") {
+		if has[n.GetId()] != eligible(svc, n) {
 			p.out.Again(key{aspect: aspectSlot, id: k.id, slot: slotID{node: n.GetId()}})
 		}
 		delete(has, n.GetId())
@@ -31,7 +32,7 @@ func (p *planner) scaleGlobal(svc *api.Service, k key) {
 func (p *planner) reconcileGlobal(svc *api.Service, k key) {
 	node, exists := p.s.Nodes.Get(k.slot.node)
 	reason := ineligibleReason(svc, node)
-	if reason == "" {
+	if reason.IsZero() {
 		p.reconcile(svc, k)
 		return
 	}
@@ -53,18 +54,20 @@ func (p *planner) reconcileGlobal(svc *api.Service, k key) {
 	}
 }
 
-// ineligibleReason returns why a global service must not run on n, or "" if it should.
-func ineligibleReason(svc *api.Service, n *api.Node) string {
-	name := nameOf(n)
+// eligible reports whether a global service should run on n.
+func eligible(svc *api.Service, n *api.Node) bool { return ineligibleReason(svc, n).IsZero() }
+
+// ineligibleReason returns why a global service must not run on n. It gives no reason if the service should.
+func ineligibleReason(svc *api.Service, n *api.Node) state.Stop {
 	switch {
 	case n == nil:
-		return "its node was removed"
+		return state.Stop{Code: state.StopGlobalNodeRemoved}
 	case lost(n):
-		return "node " + name + " is down"
+		return nodeReason(state.StopNodeDown, n)
 	case drained(n):
-		return drainReason(n)
+		return nodeReason(state.StopNodeDrained, n)
 	case !model.Suits(n, svc.GetSpec().GetTask()):
-		return "node " + name + " no longer meets the service's constraints"
+		return nodeReason(state.StopGlobalConstraints, n)
 	}
-	return ""
+	return state.Stop{}
 }

@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/internal/fit"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -126,7 +127,7 @@ func (p *planner) reconcileJobNode(svc *api.Service, k key, tasks []*api.Task) {
 func (p *planner) stopRedundant(tasks []*api.Task) {
 	for _, t := range tasks {
 		if wanted(t) && !ended(t) {
-			p.stop(t, "another task completed this part of the job")
+			p.stop(t, state.Stop{Code: state.StopJobPartDone})
 		}
 	}
 }

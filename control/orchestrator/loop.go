@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -291,7 +292,7 @@ func (p *planner) node(k key) {
 				p.out.Again(k)
 				return
 			}
-			p.stop(t, "node "+nameOf(n)+" no longer has enough resources")
+			p.stop(t, nodeReason(state.StopResources, n))
 		}
 	}
 	for t := range p.s.TasksOn(k.id) {

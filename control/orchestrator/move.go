@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -41,7 +42,7 @@ func (p *planner) move(svc *api.Service, k key) {
 			p.out.Create(next)
 			d.handovers++
 		case actionStop:
-			p.vacate(d, m, step.reason)
+			p.vacate(d, m, step.stop)
 		}
 	}
 	if !timer.next.IsZero() {
@@ -54,13 +55,13 @@ func (p *planner) move(svc *api.Service, k key) {
 func (p *planner) replacement(svc *api.Service, m departure) *api.Task {
 	next := p.newTask(svc, m.slot)
 	if !model.UpdatePaused(svc) && model.Outdated(svc, m.task, p.nodeOf(m.task)) {
-		annotate(next, model.ReplacesLabel, m.task.GetId())
+		state.SetReplaces(next, m.task.GetId())
 	}
 	return next
 }
 
 // vacate stops the task of m before a replacement is running.
-func (p *planner) vacate(d *disruption, m departure, reason string) {
+func (p *planner) vacate(d *disruption, m departure, reason state.Stop) {
 	if m.next == nil && m.slot.node == "" && shouldReplace(d.svc, m.task, nil) {
 		next := p.replacement(d.svc, m) // before the stop, while the task is the slot's incumbent
 		next.DesiredState = api.TaskState_READY
@@ -102,14 +103,14 @@ func (p *planner) advanceMove(s *slot) {
 	case slotMoveOutdated:
 		p.setDesired(next, api.TaskState_REMOVE)
 	case slotMoveDone:
-		p.stop(old, p.moveReason(old, move))
+		p.stop(old, p.moveReason(old, move, state.Orderly))
 	case slotMoveFailed:
-		p.stop(next, "")
+		p.stop(next, state.Stop{})
 		giveUp("its replacement exited: " + exitText(next))
 	case slotMoveMisplaced:
 		p.setDesired(next, api.TaskState_REMOVE)
 		if p.mustLeave(next) {
-			giveUp(evictionReason(p.s, next, p.nodeOf(next)))
+			giveUp(evictionReason(p.s, next, p.nodeOf(next)).String())
 		} else {
 			giveUp("node " + nameOf(p.nodeOf(next)) + " cannot run its replacement: " + next.GetStatus().GetErr())
 		}
@@ -125,11 +126,11 @@ func (p *planner) advanceMove(s *slot) {
 func stranded(t *api.Task) bool { return t.GetSlot() > 0 && t.GetNodeId() != "" && unplaceable(t) }
 
 // moveReason returns the stop reason of a task that moved.
-func (p *planner) moveReason(t *api.Task, move model.Move) string {
+func (p *planner) moveReason(t *api.Task, move model.Move, manner state.StopManner) state.Stop {
 	if move.Target == "" {
-		return drainReason(p.nodeOf(t))
+		return state.Stop{Code: state.StopNodeDrained, Name: nameOf(p.nodeOf(t)), Manner: manner}
 	}
-	return "rebalanced to node " + p.nodeName(move.Target)
+	return state.Stop{Code: state.StopRebalanced, Name: p.nodeName(move.Target), Manner: manner}
 }
 
 func (p *planner) nodeName(id string) string {

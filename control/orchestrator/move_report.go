@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/loop"
 	"skep/model"
@@ -32,9 +33,11 @@ func (r *MoveReporter) On(t *api.Task) *skep.TaskMove {
 	svc, ok := p.s.Services.Get(t.GetServiceId())
 	node := p.nodeOf(t)
 	move, marked := model.MoveOf(t)
-	cancelled := t.GetAnnotations().GetLabels()[model.MoveCancelledLabel]
+	cancelled := state.MoveCancellation(t)
 	// A drain marks only running tasks. It also concerns those that it stops at once, and those of a down node.
-	evicted := drained(node) && t.GetServiceId() != "" && assigned(t) && (!ended(t) || model.WhyStopped(t) == drainReason(node))
+	stop := state.StopOf(t)
+	stoppedByDrain := stop.Code == state.StopNodeDrained && stop.Manner == state.Orderly
+	evicted := drained(node) && t.GetServiceId() != "" && assigned(t) && (!ended(t) || stoppedByDrain)
 	if !evicted && (!ok || !marked && cancelled == "") {
 		return nil
 	}

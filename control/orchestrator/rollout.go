@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -164,7 +165,7 @@ func (p *planner) takesNewTask(svc *api.Service, at slotID) bool {
 		return true
 	}
 	n, _ := p.s.Nodes.Get(at.node)
-	return p.acceptsTasks(key{slot: at}) && ineligibleReason(svc, n) == ""
+	return p.acceptsTasks(key{slot: at}) && eligible(svc, n)
 }
 
 // deadlineStart returns when a new task's start deadline begins: the latest of its creation, the last
@@ -197,7 +198,7 @@ func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task) {
 			g.reached = when
 		}
 	}
-	if model.WhyStopped(t) != "" || model.Disconnected(t) {
+	if state.HasStopReason(t) || model.Disconnected(t) {
 		return // it was evicted or its node is down, and its replacement has to start again
 	}
 	ran := model.RanAt(t)
@@ -213,7 +214,7 @@ func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task) {
 			g.failed = append(g.failed, t)
 		}
 	case runs(t):
-		if t.GetAnnotations().GetLabels()[model.RanLabel] == "" {
+		if _, recorded := state.StartOf(t); !recorded {
 			g.ran = append(g.ran, t)
 		}
 	case wanted(t):

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -54,8 +54,7 @@ func (g *progress) isSpare(before, t *api.Task) bool {
 	case !assigned(before) || before.GetStatus().GetAppliedAt() == nil: // no agent reported on it
 		return true
 	}
-	reason := model.WhyStopped(before)
-	return !wanted(before) && !strings.HasPrefix(reason, reasonUpdated) && !strings.HasPrefix(reason, reasonRolledBack)
+	return !wanted(before) && !state.StopOf(before).ByUpdate()
 }
 
 // excused returns the slots with an unplaceable task that the update does not wait for.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -34,7 +35,7 @@ func (p *planner) advance(s *slot) {
 		p.out.Again(s.key)
 	case slotHandoverFailed:
 		p.stopExtra(s.ranked[2:])
-		p.stop(s.best(), "") // the update decides whether and when to retry
+		p.stop(s.best(), state.Stop{}) // the update decides whether and when to retry
 	case slotDuplicated:
 		p.stopDuplicates(s)
 		p.out.Again(s.key)
@@ -60,7 +61,7 @@ func (p *planner) advanceTask(s *slot) {
 			p.create(s.svc, s.key.slot)
 		}
 	case slotStranded: // the task that it was to replace is gone, so any node will do
-		p.stop(t, "node "+nameOf(p.nodeOf(t))+" cannot run it")
+		p.stop(t, nodeReason(state.StopCannotRun, p.nodeOf(t)))
 		p.create(s.svc, s.key.slot)
 	case slotWaiting:
 		p.startWhenDue(s, t)
@@ -73,7 +74,7 @@ func (p *planner) evict(t *api.Task) { p.stop(t, evictionReason(p.s, t, p.nodeOf
 // stopExtra stops tasks that are neither side of a handover.
 func (p *planner) stopExtra(tasks []*api.Task) {
 	for _, t := range tasks {
-		p.stop(t, "another task occupies its slot")
+		p.stop(t, state.Stop{Code: state.StopDuplicate})
 	}
 }
 
@@ -84,9 +85,9 @@ func (p *planner) stopDuplicates(s *slot) {
 		case p.mustLeave(t):
 			p.evict(t)
 		case p.outdated(s.svc, t):
-			p.stop(t, reasonUpdated)
+			p.stop(t, state.Stop{Code: state.StopUpdated})
 		default:
-			p.stop(t, "another task occupies its slot")
+			p.stop(t, state.Stop{Code: state.StopDuplicate})
 		}
 	}
 }

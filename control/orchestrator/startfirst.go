@@ -5,6 +5,7 @@ import (
 
 	"skep/api"
 	"skep/internal/fit"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -76,10 +77,7 @@ func (p *planner) holdsStaticAddress(svc *api.Service) bool {
 // setOutgoing sets or clears model.OutgoingLabel on t.
 func (p *planner) setOutgoing(t *api.Task, outgoing bool) {
 	t = model.Shallow(t)
-	annotate(t, model.OutgoingLabel, "true")
-	if !outgoing {
-		delete(t.GetAnnotations().GetLabels(), model.OutgoingLabel)
-	}
+	state.SetOutgoing(t, outgoing)
 	p.out.Update(t)
 }
 

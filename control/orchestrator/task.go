@@ -3,12 +3,11 @@ package orchestrator
 import (
 	"cmp"
 	"slices"
-	"strconv"
-	"strings"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -43,7 +42,7 @@ func drained(n *api.Node) bool {
 // mayStay reports whether t may stay on n, capacity aside. The placement of global services is checked
 // by reconcileGlobal instead.
 func (o *orchestrator) mayStay(s *store.Snapshot, n *api.Node, t *api.Task) bool {
-	return !lost(n) && (!drained(n) || outlastsDrain(t)) && volumeEvictionReason(s, t) == "" &&
+	return !lost(n) && (!drained(n) || outlastsDrain(t)) && volumeEvictionReason(s, t).IsZero() &&
 		(o.view.global[t.GetServiceId()] || placementHolds(s, n, t))
 }
 
@@ -59,39 +58,39 @@ func (p *planner) stopped(t *api.Task) bool {
 	return ended(t) || t.GetStatus().GetState() < api.TaskState_ASSIGNED || lost(p.nodeOf(t))
 }
 
-// evictionReason returns why t cannot stay on node, or "" if t has already exited.
-func evictionReason(s *store.Snapshot, t *api.Task, node *api.Node) string {
+// evictionReason returns why t cannot stay on node. It gives no reason if t has already exited.
+func evictionReason(s *store.Snapshot, t *api.Task, node *api.Node) state.Stop {
 	switch {
 	case ended(t):
-		return ""
+		return state.Stop{}
 	case node == nil:
-		return "node " + t.GetNodeId() + " was removed"
+		return state.Stop{Code: state.StopNodeRemoved, Name: t.GetNodeId()}
 	case lost(node):
-		return "node " + nameOf(node) + " is down"
+		return nodeReason(state.StopNodeDown, node)
 	case drained(node):
-		return drainReason(node)
+		return nodeReason(state.StopNodeDrained, node)
 	}
-	if reason := volumeEvictionReason(s, t); reason != "" {
+	if reason := volumeEvictionReason(s, t); !reason.IsZero() {
 		return reason
 	}
 	if !model.MeetsConstraints(node, t.GetSpec().GetPlacement()) {
-		return "node " + nameOf(node) + " no longer meets the task's constraints"
+		return nodeReason(state.StopConstraints, node)
 	}
-	return "node " + nameOf(node) + " no longer has the required platform or runtime"
+	return nodeReason(state.StopPlatform, node)
 }
 
-func drainReason(n *api.Node) string { return "node " + nameOf(n) + " is drained" }
+// nodeReason returns a stop reason that names n.
+func nodeReason(code state.StopCode, n *api.Node) state.Stop {
+	return state.Stop{Code: code, Name: nameOf(n)}
+}
 
 // nameOf returns the hostname of n, or its ID if it has none.
 func nameOf(n *api.Node) string { return cmp.Or(n.GetDescription().GetHostname(), n.GetId()) }
 
 // stop sets the desired state of t to SHUTDOWN and records the reason, if any.
-func (p *planner) stop(t *api.Task, reason string) {
+func (p *planner) stop(t *api.Task, reason state.Stop) {
 	t = model.Shallow(t)
-	t.DesiredState = api.TaskState_SHUTDOWN
-	if reason != "" {
-		annotate(t, model.StoppedLabel, reason)
-	}
+	state.SetStopped(t, reason)
 	p.out.Update(t)
 }
 
@@ -141,10 +140,10 @@ func (p *planner) newTask(svc *api.Service, at slotID) *api.Task {
 	}
 	if last := lastOccupant(others); last != nil && model.EndedByItself(last) {
 		if id := model.Replaces(last); id != "" && (model.Updating(svc) || model.UpdatePaused(svc)) {
-			annotate(t, model.ReplacesLabel, id)
+			state.SetReplaces(t, id)
 		}
 		if tries := model.TriesAfter(svc, last); tries > 0 {
-			annotate(t, model.TriesLabel, strconv.Itoa(tries))
+			state.SetTries(t, tries)
 		}
 	}
 	if start, known := p.startsAt(svc, others); !known || start.After(p.env.Now) {
@@ -162,7 +161,7 @@ func incumbent(svc *api.Service, tasks []*api.Task) *api.Task {
 			return t
 		}
 		if t.GetId() == model.Replaces(last) && !model.WasRollingBack(svc) && model.ExitedDuringUpdate(svc, last) &&
-			!strings.HasPrefix(model.WhyStopped(t), reasonUpdated) {
+			state.StopOf(t).Code != state.StopUpdated {
 			return t
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -105,32 +105,26 @@ func (p *planner) update(svc *api.Service, k key) {
 	}
 }
 
-// These start the stop reason of a task that an update replaced. They are read back from stored tasks.
-const (
-	reasonUpdated    = "the service was updated"
-	reasonRolledBack = "the service was rolled back"
-)
-
 // replace creates a task of the current spec in a slot. Unless the order is start-first, it also stops
 // the old task.
 func (p *planner) replace(svc *api.Service, at slotID, r *rollout) {
-	reason := reasonUpdated
+	reason := state.Stop{Code: state.StopUpdated}
 	if model.RollingBack(svc) {
-		reason = reasonRolledBack
+		reason.Code = state.StopRolledBack
 	}
 	startFirst := r.config.GetOrder() == api.UpdateConfig_START_FIRST
 	if _, known := p.stopFirst[svc.GetId()]; startFirst && !known {
 		p.stopFirst[svc.GetId()] = p.mustStopFirst(svc)
 	}
 	if startFirst && p.stopFirst[svc.GetId()](at) {
-		startFirst, reason = false, reason+"; stopped first because no node can run an additional task"
+		startFirst, reason.Manner = false, state.StoppedFirst
 	}
 	tasks := p.slotTasks(key{id: svc.GetId(), slot: at})
 	for _, t := range tasks {
 		switch {
 		case !wanted(t):
 		case ended(t):
-			p.stop(t, "")
+			p.stop(t, state.Stop{})
 		case startFirst && runs(t) && !lost(p.nodeOf(t)):
 			p.setOutgoing(t, true)
 		default:
@@ -139,13 +133,10 @@ func (p *planner) replace(svc *api.Service, at slotID, r *rollout) {
 	}
 	next := p.newTask(svc, at)
 	if id := displaced(svc, tasks); id != "" {
-		annotate(next, model.ReplacesLabel, id)
+		state.SetReplaces(next, id)
 	}
 	p.out.Create(next)
 }
-
-// rolledBackPrefix starts the status message of an automatic rollback.
-const rolledBackPrefix = "update rolled back "
 
 // fail pauses or rolls back an update because of task t. A failed rollback always pauses.
 func (p *planner) fail(svc *api.Service, t *api.Task) {
@@ -161,7 +152,7 @@ func (p *planner) fail(svc *api.Service, t *api.Task) {
 	case model.RollingBack(svc):
 		p.setUpdateStatus(svc, api.UpdateStatus_ROLLBACK_PAUSED, "rollback paused "+reason)
 	case rollBack:
-		v := model.RolledBack(svc, p.env.Now, rolledBackPrefix+reason)
+		v := model.RolledBack(svc, p.env.Now, state.AutomaticRollbackMessage(reason))
 		v.PreviousSpec, v.PreviousSpecVersion = nil, nil // a manual rollback must not return to the failed spec
 		p.out.Update(v)
 	default:
@@ -184,12 +175,10 @@ func (p *planner) missingDependency(spec *api.TaskSpec) string {
 	return ""
 }
 
-const outcomeAllFailed = "completed with failures: a new task failed in every slot"
-
 // FailedInEverySlot reports whether an update completed only because its failure action is continue.
 // The service may still look converged between two crashes, or recover later.
 func FailedInEverySlot(status *api.UpdateStatus) bool {
-	return status.GetMessage() == "update "+outcomeAllFailed
+	return status.GetState() == api.UpdateStatus_COMPLETED && state.OutcomeOf(status) == state.FailedInEverySlot
 }
 
 func (p *planner) complete(svc *api.Service, r *rollout) {
@@ -197,29 +186,25 @@ func (p *planner) complete(svc *api.Service, r *rollout) {
 	for _, g := range r.slots {
 		old += boolToInt(g.updated && g.staying())
 	}
-	outcome := "completed"
+	outcome := state.Succeeded
 	if old > 0 {
-		outcome = fmt.Sprintf("completed with failures: %d old task(s) still running", old)
+		outcome = state.OldTasksRemain
 	} else if r.config.GetFailureAction() == api.UpdateConfig_CONTINUE && r.updated > 0 && len(r.failed) == r.updated {
-		outcome = outcomeAllFailed
+		outcome = state.FailedInEverySlot
 	}
+	final := api.UpdateStatus_COMPLETED
 	if model.RollingBack(svc) {
-		message := "rollback " + outcome
-		if reason := svc.GetUpdateStatus().GetMessage(); strings.HasPrefix(reason, rolledBackPrefix) {
-			message += ": " + reason // keep the cause visible
-		}
-		p.setUpdateStatus(svc, api.UpdateStatus_ROLLBACK_COMPLETED, message)
-		return
+		final = api.UpdateStatus_ROLLBACK_COMPLETED
 	}
-	p.setUpdateStatus(svc, api.UpdateStatus_COMPLETED, "update "+outcome)
+	p.setUpdateStatus(svc, final, state.CompletionMessage(svc.GetUpdateStatus(), outcome, old))
 }
 
 // setUpdateStatus writes the update status of a service.
-func (p *planner) setUpdateStatus(svc *api.Service, state api.UpdateStatus_UpdateState, message string) {
+func (p *planner) setUpdateStatus(svc *api.Service, next api.UpdateStatus_UpdateState, message string) {
 	svc = model.Shallow(svc)
 	now := timestamppb.New(p.env.Now)
-	status := &api.UpdateStatus{State: state, Message: message, StartedAt: svc.GetUpdateStatus().GetStartedAt()}
-	switch state {
+	status := &api.UpdateStatus{State: next, Message: message, StartedAt: svc.GetUpdateStatus().GetStartedAt()}
+	switch next {
 	case api.UpdateStatus_UPDATING, api.UpdateStatus_ROLLBACK_STARTED:
 		status.StartedAt = now
 	case api.UpdateStatus_COMPLETED, api.UpdateStatus_ROLLBACK_COMPLETED:
@@ -237,19 +222,11 @@ func (p *planner) recordStartTimes(r *rollout) bool {
 				return false
 			}
 			noted := model.Shallow(t)
-			annotate(noted, model.RanLabel, model.RanNote(t))
+			state.SetStart(noted, state.Start{
+				ManagerTime: model.StateChangedAt(t), NodeTime: t.GetStatus().GetTimestamp().AsTime(),
+			})
 			p.out.Update(noted)
 		}
 	}
 	return true
-}
-
-// annotate sets a label on t, which must be a private copy.
-func annotate(t *api.Task, name, value string) {
-	labels := map[string]string{}
-	maps.Copy(labels, t.GetAnnotations().GetLabels())
-	labels[name] = value
-	t.Annotations = &api.Annotations{
-		Name: t.GetAnnotations().GetName(), Labels: labels, Indices: t.GetAnnotations().GetIndices(),
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -28,20 +29,20 @@ func drainedVolume(v *api.Volume) bool {
 	return v.GetSpec().GetAvailability() == api.VolumeSpec_DRAIN
 }
 
-// volumeEvictionReason returns why a volume forces t to stop, or "". A task that has already mounted a
+// volumeEvictionReason returns why a volume forces t to stop, if one does. A task that has already mounted a
 // force-removed volume keeps running.
-func volumeEvictionReason(s *store.Snapshot, t *api.Task) string {
+func volumeEvictionReason(s *store.Snapshot, t *api.Task) state.Stop {
 	for _, a := range t.GetVolumes() {
 		v, ok := s.Volumes.Get(a.GetId())
 		name := cmp.Or(v.GetSpec().GetAnnotations().GetName(), a.GetSource())
 		switch {
 		case drainedVolume(v):
-			return "volume " + name + " is drained"
+			return state.Stop{Code: state.StopVolumeDrained, Name: name}
 		case !ok && t.GetStatus().GetState() < api.TaskState_READY:
-			return "volume " + name + " was removed"
+			return state.Stop{Code: state.StopVolumeRemoved, Name: name}
 		}
 	}
-	return ""
+	return state.Stop{}
 }
 
 // holdsExclusiveVolume reports whether a task of svc has exclusive use of a volume that its

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -19,7 +20,7 @@ import (
 const (
 	// KeysKind is the kind and ID of the resource whose Timestamp payload records the last
 	// network key rotation. SwarmKit's Cluster message has no field for it.
-	KeysKind = "skep.network-keys"
+	KeysKind = state.NetworkKeysKind
 
 	keyPeriod        = 12 * time.Hour
 	keysPerSubsystem = 3

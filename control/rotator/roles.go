@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -41,9 +41,6 @@ const (
 	// evictionPeriod is how often to look for stray members. A rejected join that could not be
 	// undone leaves one without any store event.
 	evictionPeriod = 30 * time.Second
-	// demotionWaits is the prefix of the status message of a blocked demotion. It is stored,
-	// and managers of other versions match on it.
-	demotionWaits = "demotion waits: "
 	// evictionKey is the loop key that triggers the search for stray members.
 	evictionKey = ""
 )
@@ -149,7 +146,8 @@ func (e demotion) Do(ctx context.Context, s *store.Store) error {
 			lastReason = reason
 			e.roles.Log.Warn("manager demotion is blocked", "node.id", e.nodeID, "error", err)
 		}
-		if err := e.setMessage(ctx, s, demotionWaits+lastReason); err != nil { // repeated because a new session clears it
+		// Repeated because a new session clears the message.
+		if err := e.setMessage(ctx, s, state.DemotionWaitsMessage(lastReason)); err != nil {
 			return err
 		}
 		if !await(ctx, changed) {
@@ -177,7 +175,7 @@ func (e demotion) finish(ctx context.Context, s *store.Store) error {
 func (e demotion) setMessage(ctx context.Context, s *store.Store, message string) error {
 	return s.Update(ctx, func(tx *store.Tx) error {
 		n, ok := tx.Nodes.Get(e.nodeID)
-		if !ok || n.GetStatus().GetMessage() == message || message == "" && !waiting(n.GetStatus()) {
+		if !ok || n.GetStatus().GetMessage() == message || message == "" && !state.DemotionWaits(n.GetStatus()) {
 			return nil
 		}
 		n = model.Shallow(n)
@@ -186,12 +184,10 @@ func (e demotion) setMessage(ctx context.Context, s *store.Store, message string
 	})
 }
 
-func waiting(s *api.NodeStatus) bool { return strings.HasPrefix(s.GetMessage(), demotionWaits) }
-
 // withMessage returns s with the given message. An empty one clears only a demotion
 // message.
 func withMessage(s *api.NodeStatus, message string) *api.NodeStatus {
-	if message == "" && !waiting(s) {
+	if message == "" && !state.DemotionWaits(s) {
 		return s
 	}
 	updated := &api.NodeStatus{}

@@ -14,13 +14,14 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
 
 // versionOfLabel marks the second and later versions of a secret or config. It holds the name of
 // the first, which is the name that Docker uses.
-const versionOfLabel = "skep.stack.version-of"
+const versionOfLabel = state.VersionOfLabel
 
 // file is a secret or a config. A requested one has no ID.
 type file struct {

@@ -14,6 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 )
 
 const (
@@ -141,7 +142,7 @@ func (p *member) failed(err error) {
 // isRemoved reports whether a peer rejected this member as removed.
 func isRemoved(err error) bool {
 	s, ok := status.FromError(err)
-	return ok && s.Code() == codes.NotFound && s.Message() == TextRemoved
+	return ok && s.Code() == codes.NotFound && state.MemberRemoved(s.Message())
 }
 
 var errMoved = errors.New("the manager's address changed")

@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -91,9 +92,7 @@ func checkRemoval(m pair.Machine, members map[string]*api.RaftMember, force bool
 // Each record is a separate object, which keeps the cost of lookups and removals
 // constant.
 func revokeCertificate(tx *store.Tx, n *api.Node) error {
-	if _, ok := tx.Extensions.Named(model.RemovedNodeKind); !ok {
-		extension := &api.Extension{Id: model.RemovedNodeKind, Annotations: &api.Annotations{Name: model.RemovedNodeKind},
-			Description: "Nodes removed from the swarm, kept until their certificates expire."}
+	if extension, needed := state.Registration(state.RemovedNodeKind, tx.Extensions.Named); needed {
 		if err := tx.Create(extension); err != nil {
 			return err
 		}

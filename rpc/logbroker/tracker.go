@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/internal/observe/logstream"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -282,7 +283,7 @@ func (t *tracker) incomplete() string {
 	if rest := len(reasons) - maxReasons; rest > 0 {
 		reasons = append(reasons[:maxReasons:maxReasons], fmt.Sprintf("%d more", rest))
 	}
-	return "warning: incomplete log stream: " + strings.Join(reasons, "; ")
+	return state.IncompleteLogsMessage(strings.Join(reasons, "; "))
 }
 
 // shortName is the name of a task without its ID.

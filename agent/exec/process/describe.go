@@ -12,14 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // Engine labels that describe the node's support for process tasks.
 const (
 	// LabelLimits is "cgroup v1", "cgroup v2", or "none: " and a reason.
-	LabelLimits = "skep.process.limits"
+	LabelLimits = state.ProcessLimitsLabel
 	// LabelSecrets is "memory: " or "disk: ", followed by the directory that holds secrets.
-	LabelSecrets = "skep.process.secrets"
+	LabelSecrets = state.ProcessSecretsLabel
 )
 
 // Describe implements exec.Executor.

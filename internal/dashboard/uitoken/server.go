@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -58,7 +58,7 @@ func (s *Server) CreateToken(ctx context.Context, r *skep.CreateDashboardTokenRe
 // prepare registers the resource kind, deletes expired tokens and enforces maxTokens.
 func prepare(tx *store.Tx, now time.Time) error {
 	valid := 0
-	for _, r := range slices.Collect(tx.ResourcesOf(kind)) {
+	for _, r := range slices.Collect(tx.ResourcesOf(state.DashboardTokenKind)) {
 		if !expired(r, now) {
 			valid++
 		} else if err := tx.Delete(r); err != nil {
@@ -68,17 +68,17 @@ func prepare(tx *store.Tx, now time.Time) error {
 	if valid >= maxTokens {
 		return model.Errorf(model.Exhausted, "the swarm has the maximum of %d dashboard tokens: revoke some with 'swarmctl ui token rm'", maxTokens)
 	}
-	if _, ok := tx.Extensions.Named(kind); ok {
-		return nil
+	if extension, needed := state.Registration(state.DashboardTokenKind, tx.Extensions.Named); needed {
+		return tx.Create(extension)
 	}
-	return tx.Create(&api.Extension{Id: kind, Annotations: &api.Annotations{Name: kind}, Description: "Hashes of dashboard tokens."})
+	return nil
 }
 
 // ListTokens lists the tokens that have not expired, oldest first.
 func (s *Server) ListTokens(context.Context, *skep.ListDashboardTokensRequest) (*skep.ListDashboardTokensResponse, error) {
 	var tokens []*skep.DashboardToken
 	now := s.Now()
-	for r := range s.Store.Read().ResourcesOf(kind) {
+	for r := range s.Store.Read().ResourcesOf(state.DashboardTokenKind) {
 		if !expired(r, now) {
 			tokens = append(tokens, infoOf(r))
 		}
@@ -93,7 +93,7 @@ func (s *Server) ListTokens(context.Context, *skep.ListDashboardTokensRequest) (
 func (s *Server) RevokeToken(ctx context.Context, r *skep.RevokeDashboardTokenRequest) (*skep.RevokeDashboardTokenResponse, error) {
 	if err := s.Store.Update(ctx, func(tx *store.Tx) error {
 		resource, _ := tx.Resources.Get(r.GetId())
-		if resource.GetKind() != kind {
+		if resource.GetKind() != state.DashboardTokenKind {
 			// The length of an ID, so that a whole token given by mistake is not repeated.
 			return model.Errorf(model.NotFound, "no dashboard token has the ID %.25q; 'swarmctl ui token ls' lists them", r.GetId())
 		}

@@ -13,21 +13,12 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/store"
 )
 
 // Prefix starts every token. The token's ID, a dash and a 128-bit secret follow.
 const Prefix = "SKEPUI-1-"
-
-// kind is the extension name and resource kind of tokens.
-const kind = "skep.ui-token"
-
-// Labels of a token's resource. Unlike a payload, they need no message type that an older release lacks.
-const (
-	nameLabel    = "name"
-	hashLabel    = "sha256"
-	expiresLabel = "expires"
-)
 
 // Errors of Verify.
 var (
@@ -44,9 +35,9 @@ func Verify(s *store.Snapshot, token string, now time.Time) error {
 		return ErrMalformed
 	}
 	r, _ := s.Resources.Get(id)
-	stored := r.GetAnnotations().GetLabels()[hashLabel]
+	stored, ok := state.DashboardTokenOf(r)
 	switch {
-	case r.GetKind() != kind || subtle.ConstantTimeCompare([]byte(stored), []byte(hash(token))) != 1:
+	case !ok || subtle.ConstantTimeCompare([]byte(stored.Hash), []byte(hash(token))) != 1:
 		return ErrUnknown
 	case expired(r, now):
 		return ErrExpired
@@ -57,9 +48,7 @@ func Verify(s *store.Snapshot, token string, now time.Time) error {
 // generate returns a new token and the resource that stores it.
 func generate(id, name string, expires time.Time) (string, *api.Resource) {
 	token := Prefix + id + "-" + rand.Text()
-	return token, &api.Resource{Id: id, Kind: kind, Annotations: &api.Annotations{Name: kind + "." + id, Labels: map[string]string{
-		nameLabel: name, hashLabel: hash(token), expiresLabel: expires.UTC().Format(time.RFC3339),
-	}}}
+	return token, state.DashboardToken{Name: name, Hash: hash(token), Expires: expires}.Resource(id)
 }
 
 func hash(token string) string {
@@ -67,16 +56,15 @@ func hash(token string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func expiry(r *api.Resource) time.Time {
-	at, _ := time.Parse(time.RFC3339, r.GetAnnotations().GetLabels()[expiresLabel]) // the zero time has passed
-	return at
+func expired(r *api.Resource, now time.Time) bool {
+	token, _ := state.DashboardTokenOf(r)
+	return !now.Before(token.Expires)
 }
 
-func expired(r *api.Resource, now time.Time) bool { return !now.Before(expiry(r)) }
-
 func infoOf(r *api.Resource) *skep.DashboardToken {
+	token, _ := state.DashboardTokenOf(r)
 	return &skep.DashboardToken{
-		Id: r.GetId(), Name: r.GetAnnotations().GetLabels()[nameLabel],
-		CreatedAt: r.GetMeta().GetCreatedAt(), ExpiresAt: timestamppb.New(expiry(r)),
+		Id: r.GetId(), Name: token.Name,
+		CreatedAt: r.GetMeta().GetCreatedAt(), ExpiresAt: timestamppb.New(token.Expires),
 	}
 }

@@ -1,9 +1,8 @@
 package pairserver
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -27,24 +26,21 @@ func unlinkPartner(s *store.Snapshot, n *api.Node) []store.Object {
 // wrong once engine has the record next.
 func stopStaleTasks(s *store.Snapshot, engine *api.Node, next pair.Record) []store.Object {
 	before, after := pair.RecordOf(engine).Redirect, next.Redirect
-	reason := "swarmd recreated the Docker API socket that the task mounts"
+	reason := state.StopSocketRecreated
 	switch {
 	case before == after:
 		return nil
 	case before.To == "":
-		reason = "its Docker socket mount now leads to a manager"
+		reason = state.StopSocketRedirected
 	case after.To == "":
-		reason = "its Docker socket mount no longer leads to a manager"
+		reason = state.StopSocketRestored
 	}
 	var writes []store.Object
 	for t := range s.TasksOn(engine.GetId()) {
 		active := model.Wanted(t.GetDesiredState()) && model.HoldsResources(t.GetStatus().GetState())
 		if active && (before.Affects(t) || after.Affects(t)) {
-			t = proto.CloneOf(t)
-			proto.Merge(t, &api.Task{
-				DesiredState: api.TaskState_SHUTDOWN,
-				Annotations:  &api.Annotations{Labels: map[string]string{model.StoppedLabel: reason}},
-			})
+			t = model.Shallow(t)
+			state.SetStopped(t, state.Stop{Code: reason})
 			writes = append(writes, t)
 		}
 	}

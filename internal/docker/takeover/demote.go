@@ -23,7 +23,7 @@ const resumeInterval = time.Second
 // demotion that cannot complete expires with the grace period.
 func (s *Server) Demoting() bool {
 	r := recordOf(s.Store.Read())
-	return len(r.demoting) > 0 && s.Now().Before(r.graceUntil)
+	return len(r.Demoting) > 0 && s.Now().Before(r.GraceUntil)
 }
 
 // Run completes an interrupted demotion, until ctx is done. That step cannot wait for the
@@ -46,7 +46,7 @@ func (s *Server) Run(ctx context.Context) {
 		if !s.Leading() || !s.running.TryLock() {
 			continue
 		}
-		if hosts := recordOf(s.Store.Read()).demoting; len(hosts) > 0 {
+		if hosts := demotingHosts(s.Store.Read()); len(hosts) > 0 {
 			if err := c.demote(ctx, hosts); err != nil {
 				s.Log.WarnContext(ctx, "failed to demote the Docker managers; retrying", slog.Any("error", err))
 			}

@@ -126,8 +126,8 @@ func (c command) replaceDockerManagers(ctx context.Context, hosts map[string]hos
 	}
 	if err := c.Store.Update(ctx, func(tx *store.Tx) error {
 		r := recordOf(tx.Snapshot)
-		r.demoting, r.graceUntil = hosts, tx.Now().Add(reconnectGrace)
-		return r.write(tx)
+		r.Demoting, r.GraceUntil = recorded(hosts), tx.Now().Add(reconnectGrace)
+		return writeRecord(tx, r)
 	}); err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func (s *Server) Revert(r *skep.TakeoverRequest, stream grpc.ServerStreamingServ
 		return nil
 	}
 	// There is nothing to restore if Skep has never led.
-	if leader, _ := c.find(member.leads); !leader.docker || recordOf(state).phase != none {
+	if leader, _ := c.find(member.leads); !leader.docker || recordOf(state).Phase != none {
 		if err := c.restoreDockerManagers(ctx); err != nil {
 			return err
 		}

@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -30,7 +29,7 @@ func socketTasks(s *store.Snapshot, engine *api.Node, socket string) []*api.Task
 // staleTasks returns the recorded stale tasks that are still active.
 func staleTasks(s *store.Snapshot) []*api.Task {
 	var tasks []*api.Task
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(recordOf(s).stale))) {
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(recordOf(s).Stale))) {
 		if t, ok := s.Tasks.Get(id); ok && isActive(t) {
 			tasks = append(tasks, t)
 		}
@@ -74,8 +73,8 @@ func (c command) replaceStaleTasks(ctx context.Context) error {
 	}
 	return c.Store.Update(ctx, func(tx *store.Tx) error {
 		r := recordOf(tx.Snapshot)
-		r.stale = nil
-		return r.write(tx)
+		r.Stale = nil
+		return writeRecord(tx, r)
 	})
 }
 
@@ -87,11 +86,8 @@ func (c command) replace(ctx context.Context, old *api.Task) error {
 		if stopped = ok && isActive(t); !stopped {
 			return nil
 		}
-		t = proto.CloneOf(t)
-		proto.Merge(t, &api.Task{
-			DesiredState: api.TaskState_SHUTDOWN,
-			Annotations:  &api.Annotations{Labels: map[string]string{model.StoppedLabel: "its Docker socket mount led to the previous manager"}},
-		})
+		t = model.Shallow(t)
+		state.SetStopped(t, state.Stop{Code: state.StopSocketTakenOver})
 		return tx.Update(t)
 	}); err != nil || !stopped {
 		return err

@@ -3,14 +3,13 @@ package takeover
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/rotator"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -26,86 +25,72 @@ const (
 	reverting = skep.TakeoverStatusResponse_REVERTING
 )
 
-const (
-	// recordID is the ID, name and kind of the resource whose labels hold the record. Docker's
-	// managers replicate resources and never modify them.
-	recordID = "skep.takeover"
-	// reconnectGrace is how long nodes are not marked down after a step. An engine whose
-	// manager stops can take much longer than three heartbeats to reconnect.
-	reconnectGrace = 2 * time.Minute
-)
+// reconnectGrace is how long nodes are not marked down after a step. An engine whose
+// manager stops can take much longer than three heartbeats to reconnect.
+const reconnectGrace = 2 * time.Minute
 
-// record is the replicated progress of a takeover.
-type record struct {
-	phase phase
-	// stale lists the tasks that still mount the previous manager's Docker socket.
-	stale []string
-	// demoting is set while the Docker managers are being demoted. It holds their hosts.
-	demoting map[string]host
-	// graceUntil is when the leader resumes marking nodes down.
-	graceUntil time.Time
+func recordOf(s *store.Snapshot) state.Takeover {
+	resource, _ := s.Resources.Get(state.TakeoverKind)
+	return state.TakeoverOf(resource)
 }
 
-func recordOf(s *store.Snapshot) record {
-	e, _ := s.Resources.Get(recordID)
-	labels := e.GetAnnotations().GetLabels()
-	until, _ := time.Parse(time.RFC3339, labels["grace-until"]) // zero without a record
-	demoting := map[string]host{}
-	for key, swarmd := range labels {
-		if id, ok := strings.CutSuffix(key, ".swarmd"); ok {
-			demoting[id] = host{swarmd: swarmd, redirect: pair.Redirect{From: labels[id+".from"], To: labels[id+".to"], SocketID: labels[id+".socket"]}}
-		}
+func writeRecord(tx *store.Tx, r state.Takeover) error {
+	resource := r.Resource()
+	old, exists := tx.Resources.Get(state.TakeoverKind)
+	if !exists {
+		return tx.Create(resource)
 	}
-	return record{
-		phase: phase(skep.TakeoverStatusResponse_Phase_value[labels["phase"]]),
-		stale: strings.Fields(labels["stale-tasks"]), graceUntil: until, demoting: demoting,
-	}
+	resource.Meta = old.GetMeta()
+	return tx.Update(resource)
 }
 
-func (r record) write(tx *store.Tx) error {
-	old, exists := tx.Resources.Get(recordID)
-	e := &api.Resource{Id: recordID, Kind: recordID, Meta: old.GetMeta(), Annotations: &api.Annotations{Name: recordID, Labels: map[string]string{
-		"phase": r.phase.String(), "stale-tasks": strings.Join(r.stale, " "), "grace-until": r.graceUntil.UTC().Format(time.RFC3339),
-	}}}
-	for id, h := range r.demoting {
-		maps.Copy(e.Annotations.Labels, map[string]string{
-			id + ".swarmd": h.swarmd, id + ".from": h.redirect.From, id + ".to": h.redirect.To, id + ".socket": h.redirect.SocketID,
-		})
+// demotingHosts returns the hosts of the Docker managers that are being demoted, by node ID.
+func demotingHosts(s *store.Snapshot) map[string]host {
+	hosts := map[string]host{}
+	for id, h := range recordOf(s).Demoting {
+		hosts[id] = host{swarmd: h.Swarmd, redirect: pair.Redirect{From: h.From, To: h.To, SocketID: h.SocketID}}
 	}
-	if exists {
-		return tx.Update(e)
+	return hosts
+}
+
+// recorded returns the stored form of hosts.
+func recorded(hosts map[string]host) map[string]state.TakeoverHost {
+	stored := map[string]state.TakeoverHost{}
+	for id, h := range hosts {
+		r := h.redirect
+		stored[id] = state.TakeoverHost{Swarmd: h.swarmd, From: r.From, To: r.To, SocketID: r.SocketID}
 	}
-	return tx.Create(e)
+	return stored
 }
 
 // enter records a phase and additional stale tasks, and starts the grace period.
 func enter(tx *store.Tx, p phase, stale ...*api.Task) error {
 	r := recordOf(tx.Snapshot)
-	r.phase, r.demoting, r.graceUntil = p, nil, tx.Now().Add(reconnectGrace)
+	r.Phase, r.Demoting, r.GraceUntil = p, nil, tx.Now().Add(reconnectGrace)
 	for _, t := range stale {
-		r.stale = append(r.stale, t.GetId())
+		r.Stale = append(r.Stale, t.GetId())
 	}
-	return r.write(tx)
+	return writeRecord(tx, r)
 }
 
 // phaseOf reconciles the recorded phase with the nodes' roles, which an operator can also
 // change by hand.
 func phaseOf(s *store.Snapshot) phase {
 	switch r, mixed := recordOf(s), Mixed(s); {
-	case mixed && (r.phase == finishing || r.phase == reverting):
-		return r.phase
+	case mixed && (r.Phase == finishing || r.Phase == reverting):
+		return r.Phase
 	case mixed:
 		return trial
-	case r.phase == none:
+	case r.Phase == none:
 		return none
-	case len(r.stale) > 0:
+	case len(r.Stale) > 0:
 		return finishing
 	}
 	return finished
 }
 
 // InGracePeriod reports whether nodes may be disconnected because of a recent step.
-func InGracePeriod(s *store.Snapshot, now time.Time) bool { return now.Before(recordOf(s).graceUntil) }
+func InGracePeriod(s *store.Snapshot, now time.Time) bool { return now.Before(recordOf(s).GraceUntil) }
 
 // IsDockerManager reports whether o is a Docker Engine with the manager role.
 func IsDockerManager(o store.Object) bool {
@@ -153,14 +138,16 @@ func PrepareLeader(ctx context.Context, s *store.Store) error {
 		return nil
 	}
 	return s.Update(ctx, func(tx *store.Tx) error {
-		if _, done := tx.Extensions.Get(recordID); done {
+		if _, done := tx.Extensions.Get(state.TakeoverKind); done {
 			return nil
 		}
-		for _, kind := range []string{recordID, rotator.KeysKind} {
-			if err := tx.Create(&api.Extension{Id: kind, Annotations: &api.Annotations{Name: kind}}); err != nil {
-				return err
+		for _, kind := range []string{state.TakeoverKind, state.NetworkKeysKind} {
+			if extension, needed := state.Registration(kind, tx.Extensions.Named); needed {
+				if err := tx.Create(extension); err != nil {
+					return err
+				}
 			}
 		}
-		return record{phase: trial}.write(tx)
+		return writeRecord(tx, state.Takeover{Phase: trial})
 	})
 }

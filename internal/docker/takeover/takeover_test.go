@@ -121,7 +121,7 @@ func TestFinishAndRevertRestoreTheEngine(t *testing.T) {
 		t.Errorf("pair = %v, want a manager with spec %v", view, original.Spec)
 	}
 	if now := time.Now(); !InGracePeriod(s.Read(), now) || InGracePeriod(s.Read(), now.Add(reconnectGrace)) {
-		t.Errorf("the grace period ends at %v", recordOf(s.Read()).graceUntil)
+		t.Errorf("the grace period ends at %v", recordOf(s.Read()).GraceUntil)
 	}
 
 	engine, swarmd = step(reverting, promoteEngines)

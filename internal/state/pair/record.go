@@ -8,21 +8,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // LabelPrefix is reserved for the node labels that store a Record.
-const LabelPrefix = "skep.pair."
-
-const (
-	engineLabel       = LabelPrefix + "engine"
-	problemLabel      = LabelPrefix + "problem"
-	swarmdLabel       = LabelPrefix + "swarmd"
-	managerLabel      = LabelPrefix + "manager"
-	heldLabel         = LabelPrefix + "held"
-	engineSocketLabel = LabelPrefix + "engine-socket"
-	apiSocketLabel    = LabelPrefix + "api-socket"
-	apiSocketIDLabel  = LabelPrefix + "api-socket-id"
-)
+const LabelPrefix = state.PairLabelPrefix
 
 // ChallengePrefix marks a pairing challenge. The dispatcher sends it to an engine as
 // the node ID of an additional manager, because the manager list is the one part of a
@@ -53,30 +43,32 @@ func labels(n *api.Node) map[string]string { return n.GetSpec().GetAnnotations()
 func RecordOf(n *api.Node) Record {
 	l := labels(n)
 	return Record{
-		Engine:   l[engineLabel],
-		Problem:  l[problemLabel],
-		Swarmd:   l[swarmdLabel],
-		Manager:  l[managerLabel] != "",
-		Held:     l[heldLabel] != "",
-		Redirect: Redirect{From: l[engineSocketLabel], To: l[apiSocketLabel], SocketID: l[apiSocketIDLabel]},
+		Engine:  l[state.PairEngineLabel],
+		Problem: l[state.PairProblemLabel],
+		Swarmd:  l[state.PairSwarmdLabel],
+		Manager: l[state.PairManagerLabel] != "",
+		Held:    l[state.PairHeldLabel] != "",
+		Redirect: Redirect{
+			From: l[state.PairEngineSocketLabel], To: l[state.PairAPISocketLabel], SocketID: l[state.PairAPISocketIDLabel],
+		},
 	}
 }
 
 // WithRecord returns a deep copy of n that stores r.
 func WithRecord(n *api.Node, r Record) *api.Node {
 	stored := map[string]string{
-		engineLabel:       r.Engine,
-		problemLabel:      r.Problem,
-		swarmdLabel:       r.Swarmd,
-		engineSocketLabel: r.Redirect.From,
-		apiSocketLabel:    r.Redirect.To,
-		apiSocketIDLabel:  r.Redirect.SocketID,
+		state.PairEngineLabel:       r.Engine,
+		state.PairProblemLabel:      r.Problem,
+		state.PairSwarmdLabel:       r.Swarmd,
+		state.PairEngineSocketLabel: r.Redirect.From,
+		state.PairAPISocketLabel:    r.Redirect.To,
+		state.PairAPISocketIDLabel:  r.Redirect.SocketID,
 	}
 	if r.Manager {
-		stored[managerLabel] = "true"
+		stored[state.PairManagerLabel] = "true"
 	}
 	if r.Held {
-		stored[heldLabel] = "true"
+		stored[state.PairHeldLabel] = "true"
 	}
 	maps.DeleteFunc(stored, func(_, value string) bool { return value == "" })
 	for key, value := range labels(n) {
@@ -107,7 +99,7 @@ func WithSpec(n *api.Node, spec *api.NodeSpec) *api.Node {
 // AsSeenByItself returns n as its own agent should see it, without a held promotion.
 // An engine acts on the desired role, not on the role.
 func AsSeenByItself(n *api.Node) *api.Node {
-	if labels(n)[heldLabel] == "" {
+	if labels(n)[state.PairHeldLabel] == "" {
 		return n
 	}
 	n = proto.CloneOf(n)
@@ -116,17 +108,19 @@ func AsSeenByItself(n *api.Node) *api.Node {
 }
 
 // PartnerID returns the ID of the other half of n's pair, or "".
-func PartnerID(n *api.Node) string { return cmp.Or(labels(n)[engineLabel], labels(n)[swarmdLabel]) }
+func PartnerID(n *api.Node) string {
+	return cmp.Or(labels(n)[state.PairEngineLabel], labels(n)[state.PairSwarmdLabel])
+}
 
 // ID returns the ID by which clients know n.
-func ID(n *api.Node) string { return cmp.Or(labels(n)[engineLabel], n.GetId()) }
+func ID(n *api.Node) string { return cmp.Or(labels(n)[state.PairEngineLabel], n.GetId()) }
 
 // Hidden reports whether n is a paired swarmd, which is not listed separately.
-func Hidden(n *api.Node) bool { return labels(n)[engineLabel] != "" }
+func Hidden(n *api.Node) bool { return labels(n)[state.PairEngineLabel] != "" }
 
 // Role returns n's role for placement. It must not be used for authorization.
 func Role(n *api.Node) api.NodeRole {
-	if labels(n)[managerLabel] != "" {
+	if labels(n)[state.PairManagerLabel] != "" {
 		return api.NodeRole_MANAGER
 	}
 	return n.GetRole()

@@ -1,0 +1,146 @@
+package state
+
+import (
+	"maps"
+	"strconv"
+	"strings"
+	"time"
+
+	"skep/api"
+)
+
+func label(t *api.Task, key string) string { return t.GetAnnotations().GetLabels()[key] }
+
+// setLabel sets a label of t, or deletes it if value is empty. It replaces the annotations, which t
+// shares with the stored task.
+func setLabel(t *api.Task, key, value string) {
+	old := t.GetAnnotations()
+	labels := map[string]string{}
+	maps.Copy(labels, old.GetLabels())
+	labels[key] = value
+	if value == "" {
+		delete(labels, key)
+	}
+	t.Annotations = &api.Annotations{Name: old.GetName(), Labels: labels, Indices: old.GetIndices()}
+}
+
+// parseTime returns the zero time if text is empty or invalid.
+func parseTime(text string) time.Time {
+	if text == "" {
+		return time.Time{} // the usual case, for which Parse would allocate an error
+	}
+	at, _ := time.Parse(time.RFC3339Nano, text)
+	return at
+}
+
+func formatTime(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) }
+
+// WithoutTaskLabels returns a copy of labels without Skep's task labels, which agents do not use.
+func WithoutTaskLabels(labels map[string]string) map[string]string {
+	labels = maps.Clone(labels)
+	for _, key := range LabelsOn(OnTask) {
+		delete(labels, key)
+	}
+	return labels
+}
+
+// Replaces returns the ID of the assigned task that an update displaced for t, or "".
+func Replaces(t *api.Task) string { return label(t, ReplacesLabel) }
+
+// SetReplaces records the ID of the task that an update displaced for t.
+func SetReplaces(t *api.Task, id string) { setLabel(t, ReplacesLabel, id) }
+
+// Outgoing reports whether t is a running task whose start-first replacement exists.
+func Outgoing(t *api.Task) bool { return label(t, OutgoingLabel) != "" }
+
+// SetOutgoing sets or clears the mark that [Outgoing] reads.
+func SetOutgoing(t *api.Task, outgoing bool) {
+	value := ""
+	if outgoing {
+		value = "true"
+	}
+	setLabel(t, OutgoingLabel, value)
+}
+
+// Tries returns the number of consecutive failures that preceded t, as counted for the restart backoff.
+func Tries(t *api.Task) int {
+	n, _ := strconv.Atoi(label(t, TriesLabel)) // 0 if there is none
+	return n
+}
+
+// SetTries records the number that [Tries] reads.
+func SetTries(t *api.Task, n int) { setLabel(t, TriesLabel, strconv.Itoa(n)) }
+
+// Start is when a task reached RUNNING. A task's status keeps only its latest transition.
+type Start struct {
+	ManagerTime time.Time
+	NodeTime    time.Time
+}
+
+// String returns the stored form of s.
+func (s Start) String() string { return formatTime(s.ManagerTime) + " " + formatTime(s.NodeTime) }
+
+// StartOf returns the recorded start of t, and false if there is none. An invalid time is zero.
+func StartOf(t *api.Task) (Start, bool) {
+	text := label(t, RanLabel)
+	manager, node, _ := strings.Cut(text, " ")
+	return Start{ManagerTime: parseTime(manager), NodeTime: parseTime(node)}, text != ""
+}
+
+// SetStart records when t reached RUNNING.
+func SetStart(t *api.Task, s Start) { setLabel(t, RanLabel, s.String()) }
+
+// DisconnectedAt returns when the orchestrator found the node of t down and kept t, or the zero time.
+func DisconnectedAt(t *api.Task) time.Time { return parseTime(label(t, DisconnectedLabel)) }
+
+// ReconnectedAt returns when the node of a kept task returned, or the zero time.
+func ReconnectedAt(t *api.Task) time.Time { return parseTime(label(t, ReconnectedLabel)) }
+
+// MarkedDisconnected reports whether t was kept on a down node that has not returned.
+func MarkedDisconnected(t *api.Task) bool { return label(t, DisconnectedLabel) != "" }
+
+// SetDisconnected records that the node of t went down, or that it returned.
+func SetDisconnected(t *api.Task, disconnected bool, now time.Time) {
+	set, unset := DisconnectedLabel, ReconnectedLabel
+	if !disconnected {
+		set, unset = unset, set
+	}
+	setLabel(t, set, formatTime(now))
+	setLabel(t, unset, "")
+}
+
+// Move is the request that a running task leave its node. A task keeps it after it has been stopped.
+type Move struct {
+	// Deadline is zero for a forced drain.
+	Deadline time.Time
+	// Target is the ID of the node that a rebalance chose. It is empty for a drain.
+	Target string
+}
+
+// Moving reports whether t stores a move.
+func Moving(t *api.Task) bool { return label(t, MoveLabel) != "" }
+
+// MoveOf returns the move stored on t, and false if there is none.
+func MoveOf(t *api.Task) (Move, bool) {
+	if !Moving(t) {
+		return Move{}, false
+	}
+	text, target, _ := strings.Cut(label(t, MoveLabel), " ")
+	deadline, err := time.Parse(time.RFC3339Nano, text)
+	return Move{Deadline: deadline, Target: target}, err == nil
+}
+
+// SetMove stores m on t.
+func SetMove(t *api.Task, m Move) {
+	setLabel(t, MoveCancelledLabel, "")
+	setLabel(t, MoveLabel, strings.TrimSpace(formatTime(m.Deadline)+" "+m.Target))
+}
+
+// MoveCancellation returns why a rebalance left t on its node, for display, or "".
+func MoveCancellation(t *api.Task) string { return label(t, MoveCancelledLabel) }
+
+// SetMoveCancelled removes the move of t. It records the reason unless that is empty.
+func SetMoveCancelled(t *api.Task, reason string) {
+	setLabel(t, MoveLabel, "")
+	setLabel(t, MoveCancelledLabel, reason)
+}
