@@ -141,6 +141,11 @@ test-takeover: build ## Run all takeover cases and faults, mixing in engines 26 
 	for v in 26 28; do tools/get-engine $$v $(BIN)/engine$$v; done
 	cd test/engines && SKEP_ENGINES=$(BIN)/engine26/bin:$(BIN)/engine28/bin SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -v -timeout=90m -run=TestTakeover .
 
+.PHONY: test-hosts
+test-hosts: ## Test the Debian package on two qemu guests (needs root, qemu, debootstrap; slow).
+	$(MAKE) dist ARCHS=amd64
+	test/hosts/run $(STEPS)
+
 .PHONY: bench-engines
 bench-engines: build ## Compare join and container start times with stock Docker.
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestNumbers .
