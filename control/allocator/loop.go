@@ -79,6 +79,9 @@ func (a *allocator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 	case prev == nil || prev.GetSpec() != cur.GetSpec():
 		dirty(key{kind: store.KindTask, id: cur.GetId()})
 	}
+	if needsOnlyName(cur) && !needsOnlyName(prev) {
+		dirty(key{kind: store.KindTask, id: cur.GetId()})
+	}
 	if len(prev.GetNetworks())+len(cur.GetNetworks()) == 0 || attachedNode(prev) == attachedNode(cur) {
 		return
 	}
@@ -132,7 +135,7 @@ func (a *allocator) allKeys(s *store.Snapshot, dirty func(key)) {
 		dirty(key{kind: store.KindNode, id: n.GetId()})
 	}
 	for t := range s.Tasks.All() {
-		if needsAllocation(t) {
+		if needsAllocation(t) || needsOnlyName(t) {
 			dirty(key{kind: store.KindTask, id: t.GetId()})
 		}
 	}
@@ -141,6 +144,11 @@ func (a *allocator) allKeys(s *store.Snapshot, dirty func(key)) {
 // needsAllocation reports whether t is new and still meant to run.
 func needsAllocation(t *api.Task) bool {
 	return t.GetStatus().GetState() < api.TaskState_PENDING && t.GetDesiredState() <= api.TaskState_COMPLETE
+}
+
+// needsOnlyName reports whether t was stopped before it was allocated, and stays in its slot's history.
+func needsOnlyName(t *api.Task) bool {
+	return t.GetDesiredState() == api.TaskState_SHUTDOWN && t.GetServiceId() != "" && t.GetServiceAnnotations() == nil
 }
 
 func (a *allocator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {

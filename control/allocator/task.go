@@ -9,10 +9,16 @@ import (
 
 func (p *planner) planTask(id string) *blocker {
 	t, ok := p.s.Tasks.Get(id)
+	svc, exists := p.s.Services.Get(t.GetServiceId())
+	if exists && needsOnlyName(t) {
+		t = model.Shallow(t)
+		name(t, svc)
+		p.out.Update(t)
+		return nil
+	}
 	if !ok || !needsAllocation(t) {
 		return nil
 	}
-	svc, exists := p.s.Services.Get(t.GetServiceId())
 	if t.GetServiceId() != "" && !exists {
 		return nil // the orchestrator will remove it
 	}
