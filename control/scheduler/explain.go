@@ -54,6 +54,9 @@ var filters = []filter{
 
 // explain returns why none of nodes fits d, most common reason first.
 func (v *view) explain(d *requirements, nodes []*node) string {
+	if fit.LacksEngine(d.runtime, v.nodeObjects) {
+		return fit.NoEngine
+	}
 	fails := make([]int, len(filters))
 	for _, n := range nodes {
 		if n == nil || n.delegates(d) || n.object == nil && len(nodes) > 1 {
@@ -80,6 +83,15 @@ func (v *view) explain(d *requirements, nodes []*node) string {
 		reasons[i] = filters[f].text(fails[f])
 	}
 	return "no suitable node (" + strings.Join(reasons, "; ") + ")"
+}
+
+// nodeObjects yields the nodes that exist.
+func (v *view) nodeObjects(yield func(*api.Node) bool) {
+	for _, n := range v.nodes {
+		if n != nil && n.object != nil && !yield(n.object) {
+			return
+		}
+	}
 }
 
 // explainNew writes the pending reason to the tasks of a waiting class that have none yet.

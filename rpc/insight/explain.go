@@ -14,6 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
+	"skep/internal/fit"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -78,6 +79,9 @@ func explainTask(now time.Time, s *store.Snapshot, t *api.Task, reporter func() 
 		set(skep.TaskExplanation_NETWORK, "", "The task is waiting for the allocator: %s.", cmp.Or(t.GetStatus().GetErr(), "queued"))
 	case state == api.TaskState_PENDING:
 		explainPlacement(t, e, reporter().On(t))
+		if fit.LacksEngine(model.RuntimeOf(t.GetSpec()), s.Nodes.All()) {
+			e.Verdict = "The task needs a Docker Engine, but " + fit.NoEngine + "."
+		}
 	case explainWait(now, s, t, e), explainVolumes(s, t, e, name):
 	default:
 		explainStart(t, e, name)
