@@ -102,8 +102,10 @@ func TestRelaySharesMemberships(t *testing.T) {
 	if r.prune(map[string]bool{"b": true, "c": true}); known(t, r.state()) != "b@back c@back" {
 		t.Errorf("after a is gone: %q", known(t, r.state()))
 	}
-	if r.time() <= 8 {
-		t.Errorf("Lamport time = %d, want later than every event", r.time())
+	var envelope networkdb.Message
+	var state networkdb.PushPull
+	if decode(r.state(), &envelope) != nil || decode(envelope.GetData(), &state) != nil || state.GetLamportTime() <= 8 {
+		t.Errorf("Lamport time = %d, want later than every event", state.GetLamportTime())
 	}
 }
 
@@ -157,6 +159,25 @@ func TestBulkSyncGetsReply(t *testing.T) {
 	}
 	if to, _ := ask(false); to != "" {
 		t.Errorf("replied to a reply from %q, which would loop", to)
+	}
+}
+
+// The request carries the engine's table clock, which is unrelated to the times that a relay sees.
+func TestBulkSyncReplyIsLaterThanRequest(t *testing.T) {
+	t.Parallel()
+	r := newRelay("seed")
+	r.record(&networkdb.NetworkEntry{NodeName: "a", NetworkId: "back", LamportTime: 7})
+	for _, asked := range []uint64{0, 8, 5000} {
+		_, data := r.handle(pack(networkdb.Message_BULK_SYNC,
+			&networkdb.BulkSync{Unsolicited: true, NodeName: "a", LamportTime: asked}))
+		var envelope networkdb.Message
+		var reply networkdb.BulkSync
+		if decode(data, &envelope) != nil || decode(envelope.GetData(), &reply) != nil {
+			t.Fatalf("malformed reply %x", data)
+		}
+		if reply.GetLamportTime() <= asked {
+			t.Errorf("a request at time %d got a reply at time %d", asked, reply.GetLamportTime())
+		}
 	}
 }
 

@@ -97,9 +97,10 @@ func (r *relay) handle(data []byte) (to string, reply []byte) {
 	case networkdb.Message_BULK_SYNC:
 		var sync networkdb.BulkSync
 		if decode(m.GetData(), &sync) == nil && sync.GetUnsolicited() {
-			// The sender blocks for up to 30 seconds until it gets a reply.
+			// The sender blocks for up to 30 seconds until it gets a reply. Since Docker 29.6,
+			// it counts only a reply whose time is later than that of its request.
 			return sync.GetNodeName(), pack(networkdb.Message_BULK_SYNC, &networkdb.BulkSync{
-				LamportTime: r.time(), NodeName: r.name, Networks: sync.GetNetworks()})
+				LamportTime: sync.GetLamportTime() + 1, NodeName: r.name, Networks: sync.GetNetworks()})
 		}
 	default:
 		r.learn(&m)
@@ -124,12 +125,6 @@ func (r *relay) learn(m *networkdb.Message) {
 			}
 		}
 	}
-}
-
-func (r *relay) time() uint64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.clock + 1
 }
 
 // decode discards unknown fields, which would otherwise be stored and relayed.
