@@ -44,7 +44,7 @@ func NewNetwork(s *store.Snapshot, id string, spec *api.NetworkSpec) (*api.Netwo
 	if name := cmp.Or(spec.GetIpam().GetDriver().GetName(), ipam); name != ipam {
 		return nil, model.Errorf(model.Invalid, "network.ipam.driver is %.80q: only the default IPAM driver is supported; omit it", name)
 	}
-	b := builder{id: id, taken: takenBy(s), spread: !model.IsIngress(spec)}
+	b := builder{id: id, name: spec.GetAnnotations().GetName(), taken: takenBy(s), spread: !model.IsIngress(spec)}
 	configs, err := b.subnets(s, spec)
 	if err != nil {
 		return nil, err
@@ -147,6 +147,7 @@ func (t taken) overlapping(p netip.Prefix) (owned, bool) {
 // builder allocates the resources of one new network.
 type builder struct {
 	id    string
+	name  string
 	taken taken
 	// spread starts searches at a hash of the ID. This avoids colliding with leftovers of a recently
 	// removed network on the nodes.
@@ -160,50 +161,97 @@ func (b *builder) from(choices uint64) uint64 {
 	return xxhash.Sum64String(b.id) % choices
 }
 
-// subnets validates the subnets of spec and adds gateways. If spec has no IPv4 subnet, it adds one
-// from the cluster's pools.
+// subnets validates the subnets of spec and adds gateways. A subnet such as 0.0.0.0/20 asks for one of
+// that size from the cluster's pools. If spec has no IPv4 subnet, subnets adds one of the default size.
 func (b *builder) subnets(s *store.Snapshot, spec *api.NetworkSpec) ([]*api.IPAMConfig, error) {
-	var configs []*api.IPAMConfig
-	v4 := false
-	for i, c := range spec.GetIpam().GetConfigs() {
-		prefix, err := netip.ParsePrefix(c.GetSubnet())
-		if err != nil {
-			return nil, model.Errorf(model.Invalid,
-				"network.ipam.configs.%d.subnet %.80q is not a network; write it as 10.1.0.0/16", i, c.GetSubnet())
-		}
-		prefix = prefix.Masked()
-		if other, ok := b.taken.overlapping(prefix); ok {
-			return nil, model.Errorf(model.Invalid,
-				"network.ipam.configs.%d.subnet %v overlaps %v of network %q; choose another",
-				i, prefix, other.prefix, other.by)
-		}
-		if prefix.Addr().BitLen()-prefix.Bits() < 2 {
-			return nil, model.Errorf(model.Invalid,
-				"network.ipam.configs.%d.subnet %v has no room for a gateway and a task; choose a larger one", i, prefix)
-		}
-		b.taken.subnets = append(b.taken.subnets, owned{prefix, spec.GetAnnotations().GetName()})
-		c = model.Shallow(c)
-		c.Subnet, c.Family = prefix.String(), api.IPAMConfig_IPV6
-		if prefix.Addr().Is4() {
-			c.Family, v4 = api.IPAMConfig_IPV4, true
-		}
-		if c.GetGateway() == "" {
-			if c.Gateway = firstOf(prefix, c.GetReserved()); c.Gateway == "" {
-				return nil, model.Errorf(model.Invalid,
-					"network.ipam.configs.%d.reserved leaves no address of %v for the gateway; reserve fewer, or name the gateway", i, prefix)
-			}
-		}
-		configs = append(configs, c)
-	}
-	if v4 {
-		return configs, nil
-	}
+	requested := spec.GetIpam().GetConfigs()
+	configs := make([]*api.IPAMConfig, len(requested))
+	poolSizes := make([]int, len(requested))
 	cluster, _ := s.Clusters.Named(model.ClusterName)
-	prefix, err := b.fromPools(model.AddressPools(cluster))
-	if err != nil {
-		return nil, err
+	pools, defaultSize := model.AddressPools(cluster)
+	hasIPv4 := false
+	for i, c := range requested {
+		prefix, err := parseSubnet(i, c)
+		if err != nil {
+			return nil, err
+		}
+		hasIPv4 = hasIPv4 || prefix.Addr().Is4()
+		if prefix.Addr().IsUnspecified() {
+			poolSizes[i] = cmp.Or(prefix.Bits(), defaultSize)
+		} else if configs[i], err = b.claim(i, c, prefix); err != nil {
+			return nil, err
+		}
 	}
-	return append([]*api.IPAMConfig{{Family: api.IPAMConfig_IPV4, Subnet: prefix.String(), Gateway: firstOf(prefix, nil)}}, configs...), nil
+	if !hasIPv4 {
+		configs, poolSizes = slices.Insert(configs, 0, nil), slices.Insert(poolSizes, 0, defaultSize)
+	}
+	// The pools come last, so that they cannot hand out a subnet that spec names.
+	for i, size := range poolSizes {
+		if size == 0 {
+			continue
+		}
+		prefix, err := b.fromPools(pools, size)
+		if err != nil {
+			return nil, err
+		}
+		b.taken.subnets = append(b.taken.subnets, owned{prefix, b.name})
+		configs[i] = &api.IPAMConfig{Family: api.IPAMConfig_IPV4, Subnet: prefix.String(), Gateway: firstOf(prefix, nil)}
+	}
+	return configs, nil
+}
+
+// parseSubnet returns the masked subnet of the ith config. Its address is unspecified only if the
+// config is a valid request for a subnet from the pools.
+func parseSubnet(i int, c *api.IPAMConfig) (netip.Prefix, error) {
+	invalid := func(why string) (netip.Prefix, error) {
+		return netip.Prefix{}, model.Errorf(model.Invalid, "network.ipam.configs.%d.subnet %.80q %s", i, c.GetSubnet(), why)
+	}
+	prefix, err := netip.ParsePrefix(c.GetSubnet())
+	namesAddresses := c.GetGateway() != "" || c.GetRange() != "" || len(c.GetReserved()) > 0
+	switch {
+	case err != nil:
+		return invalid("is not a network; write it as 10.1.0.0/16")
+	case !prefix.Masked().Addr().IsUnspecified():
+		return prefix.Masked(), nil
+	case prefix.Addr().Is6():
+		return invalid("asks for a subnet from the address pools, which have only IPv4; name one, such as fd00:1::/64")
+	case !prefix.Addr().IsUnspecified():
+		return invalid("includes 0.0.0.0; choose another, or write 0.0.0.0/SIZE for a subnet from the address pools")
+	case namesAddresses:
+		return invalid("asks for any subnet from the address pools, so it cannot have a gateway, a range or " +
+			"reserved addresses; omit those, or name the subnet")
+	case tooSmall(prefix):
+		return invalid("has no room for a gateway and a task; choose a larger one")
+	}
+	return prefix, nil
+}
+
+func tooSmall(p netip.Prefix) bool { return p.Addr().BitLen()-p.Bits() < 2 }
+
+// claim takes the subnet that the ith config names, and returns the config with a gateway.
+func (b *builder) claim(i int, c *api.IPAMConfig, prefix netip.Prefix) (*api.IPAMConfig, error) {
+	if other, ok := b.taken.overlapping(prefix); ok {
+		return nil, model.Errorf(model.Invalid,
+			"network.ipam.configs.%d.subnet %v overlaps %v of network %q; choose another",
+			i, prefix, other.prefix, other.by)
+	}
+	if tooSmall(prefix) {
+		return nil, model.Errorf(model.Invalid,
+			"network.ipam.configs.%d.subnet %v has no room for a gateway and a task; choose a larger one", i, prefix)
+	}
+	b.taken.subnets = append(b.taken.subnets, owned{prefix, b.name})
+	c = model.Shallow(c)
+	c.Subnet, c.Family = prefix.String(), api.IPAMConfig_IPV6
+	if prefix.Addr().Is4() {
+		c.Family = api.IPAMConfig_IPV4
+	}
+	if c.GetGateway() == "" {
+		if c.Gateway = firstOf(prefix, c.GetReserved()); c.Gateway == "" {
+			return nil, model.Errorf(model.Invalid,
+				"network.ipam.configs.%d.reserved leaves no address of %v for the gateway; reserve fewer, or name the gateway", i, prefix)
+		}
+	}
+	return c, nil
 }
 
 // firstOf returns the first unreserved address of a subnet, or "".
@@ -224,20 +272,32 @@ func firstOf(prefix netip.Prefix, reserved map[string]string) string {
 	return a.String()
 }
 
-// fromPools returns a free subnet from the first pool that has one.
+// fromPools returns a free subnet with the given prefix length from the first pool that has one.
 func (b *builder) fromPools(pools []netip.Prefix, size int) (netip.Prefix, error) {
 	all := uint64(0)
 	for _, pool := range pools {
-		subnets := uint64(1) << max(size-pool.Bits(), 0)
+		if size < pool.Bits() {
+			continue
+		}
+		subnets := uint64(1) << (size - pool.Bits())
 		all += subnets
 		start := b.from(min(subnets, spreadSubnets))
-		for i := range subnets {
+		for i := uint64(0); i < subnets; {
 			at := (start + i) % subnets
 			p := netip.PrefixFrom(plus(pool.Masked().Addr(), at<<(pool.Addr().BitLen()-size)), size)
-			if _, ok := b.taken.overlapping(p); !ok {
+			other, ok := b.taken.overlapping(p)
+			if !ok {
 				return p, nil
 			}
+			// Skip all candidates within the other subnet; there can be millions.
+			covered := uint64(1) << max(size-other.prefix.Bits(), 0)
+			i += covered - at%covered
 		}
+	}
+	if all == 0 && len(pools) > 0 {
+		return netip.Prefix{}, model.Errorf(model.Invalid,
+			"a /%d subnet is larger than each of the swarm's address pools %v; ask for a smaller one, or name the subnet",
+			size, pools)
 	}
 	return netip.Prefix{}, model.Errorf(model.Exhausted,
 		"no subnet is left for the network: all %d of size /%d in the swarm's address pools are in use; "+

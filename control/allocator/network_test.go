@@ -91,26 +91,18 @@ func TestEncryptionIsOptIn(t *testing.T) {
 
 func TestNetworkValidation(t *testing.T) {
 	t.Parallel()
-	subnet := func(subnets ...string) func(*api.NetworkSpec) {
-		return func(spec *api.NetworkSpec) {
-			spec.Ipam = &api.IPAMOptions{}
-			for _, s := range subnets {
-				spec.Ipam.Configs = append(spec.Ipam.Configs, &api.IPAMConfig{Subnet: s})
-			}
-		}
-	}
 	for _, test := range []struct {
 		why    string
 		change func(*api.NetworkSpec)
 		want   string // subnets with gateways, or a part of the error
 		kind   model.Kind
 	}{
-		{"explicit subnet", subnet("172.20.0.0/16"), "172.20.0.0/16 172.20.0.1", 0},
-		{"subnet with host bits", subnet("172.20.0.9/16"), "172.20.0.0/16 172.20.0.1", 0},
-		{"IPv6 comes with IPv4", subnet("fd00::/64"), "10.5.0.0/30 10.5.0.1, fd00::/64 fd00::1", 0},
-		{"overlapping subnet", subnet("10.5.0.6/32"), "overlaps 10.5.0.4/30 of network \"first\"", model.Invalid},
-		{"duplicate subnet", subnet("172.20.0.0/16", "172.20.1.0/24"), "overlaps 172.20.0.0/16 of network \"next\"", model.Invalid},
-		{"too small", subnet("172.20.0.0/31"), "no room", model.Invalid},
+		{"explicit subnet", withSubnets("172.20.0.0/16"), "172.20.0.0/16 172.20.0.1", 0},
+		{"subnet with host bits", withSubnets("172.20.0.9/16"), "172.20.0.0/16 172.20.0.1", 0},
+		{"IPv6 comes with IPv4", withSubnets("fd00::/64"), "10.5.0.0/30 10.5.0.1, fd00::/64 fd00::1", 0},
+		{"overlapping subnet", withSubnets("10.5.0.6/32"), "overlaps 10.5.0.4/30 of network \"first\"", model.Invalid},
+		{"duplicate subnet", withSubnets("172.20.0.0/16", "172.20.1.0/24"), "overlaps 172.20.0.0/16 of network \"next\"", model.Invalid},
+		{"too small", withSubnets("172.20.0.0/31"), "no room", model.Invalid},
 		{"nothing left for the gateway", func(spec *api.NetworkSpec) {
 			reserved := map[string]string{"a": "172.20.0.1", "b": "172.20.0.2"}
 			spec.Ipam = &api.IPAMOptions{Configs: []*api.IPAMConfig{{Subnet: "172.20.0.0/30", Reserved: reserved}}}
@@ -142,7 +134,7 @@ func TestNetworkValidation(t *testing.T) {
 		t.Run(test.why, func(t *testing.T) {
 			t.Parallel()
 			s := swarm(t, 30, "10.5.0.0/29") // room for two
-			if _, err := build(s, "first", subnet("10.5.0.4/30")); err != nil {
+			if _, err := build(s, "first", withSubnets("10.5.0.4/30")); err != nil {
 				t.Fatal(err)
 			}
 			n, err := build(s, "next", test.change)
