@@ -94,7 +94,8 @@ func (c *controller) Start(ctx context.Context) error {
 		return c.errNotFound()
 	}
 	if found.State.Status == container.StateCreated {
-		if _, err := c.executor.engine.ContainerStart(ctx, found.ID, client.ContainerStartOptions{}); err != nil {
+		_, err := c.executor.engine.Current(ctx).ContainerStart(ctx, found.ID, client.ContainerStartOptions{})
+		if err != nil {
 			return engineError(ctx, "start the container", err)
 		}
 	}
@@ -172,7 +173,7 @@ func (c *controller) stopWith(ctx context.Context, how func(context.Context) err
 // stop sends the stop signal and kills the container after the grace period.
 func (c *controller) stop(ctx context.Context) error {
 	timeout := graceSeconds(c.currentTask().GetSpec().GetContainer())
-	_, err := c.executor.engine.ContainerStop(ctx, c.container, client.ContainerStopOptions{Timeout: timeout})
+	_, err := c.executor.engine.Current(ctx).ContainerStop(ctx, c.container, client.ContainerStopOptions{Timeout: timeout})
 	if errdefs.IsNotFound(err) {
 		return nil
 	}
@@ -180,7 +181,7 @@ func (c *controller) stop(ctx context.Context) error {
 }
 
 func (c *controller) kill(ctx context.Context) error {
-	_, err := c.executor.engine.ContainerKill(ctx, c.container, client.ContainerKillOptions{Signal: "SIGKILL"})
+	_, err := c.executor.engine.Current(ctx).ContainerKill(ctx, c.container, client.ContainerKillOptions{Signal: "SIGKILL"})
 	if err != nil && !errdefs.IsNotFound(err) && !errdefs.IsConflict(err) { // already removed or exited
 		return engineError(ctx, "kill the container", err)
 	}
@@ -214,7 +215,8 @@ func (c *controller) Remove(ctx context.Context) error {
 		return err
 	}
 	c.executor.markUsed(found.Image)
-	_, err = c.executor.engine.ContainerRemove(ctx, found.ID, client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
+	_, err = c.executor.engine.Current(ctx).ContainerRemove(ctx, found.ID,
+		client.ContainerRemoveOptions{Force: true, RemoveVolumes: true})
 	if errdefs.IsConflict(err) { // removal is already in progress
 		return c.waitFor(ctx, func(now *container.InspectResponse) (bool, error) { return now == nil, nil })
 	}

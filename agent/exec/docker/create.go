@@ -25,7 +25,7 @@ func (c *controller) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	engine := c.executor.engine
+	engine := c.executor.engine.Current(ctx)
 	if err := checkMountSupport(options.HostConfig.Mounts, engine.ClientVersion()); err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (c *controller) nameConflict(ctx context.Context) error {
 	} else if found != nil {
 		return exec.ErrTaskPrepared
 	}
-	_, err := c.executor.engine.ContainerInspect(ctx, c.container, client.ContainerInspectOptions{})
+	_, err := c.executor.engine.Current(ctx).ContainerInspect(ctx, c.container, client.ContainerInspectOptions{})
 	if errdefs.IsNotFound(err) {
 		return exec.Temporary(fmt.Errorf("container %s is being created or removed", c.container))
 	}

@@ -16,11 +16,11 @@ import (
 
 // Describe implements exec.Executor.
 func (e *Executor) Describe(ctx context.Context) (*api.NodeDescription, error) {
-	found, err := e.engine.Info(ctx, client.InfoOptions{})
+	found, err := e.engine.Current(ctx).Info(ctx, client.InfoOptions{})
 	if err != nil {
 		return nil, engineError(ctx, "get engine info", err)
 	}
-	managed, err := e.engine.PluginList(ctx, client.PluginListOptions{})
+	managed, err := e.engine.Current(ctx).PluginList(ctx, client.PluginListOptions{})
 	if err != nil {
 		return nil, engineError(ctx, "list the engine's plugins", err)
 	}

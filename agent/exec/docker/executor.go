@@ -15,6 +15,7 @@ import (
 
 	"skep/agent/exec"
 	"skep/api"
+	"skep/internal/docker/engineclient"
 	"skep/template"
 )
 
@@ -40,7 +41,7 @@ type Config struct {
 // Executor runs tasks as containers. It is safe for concurrent use.
 type Executor struct {
 	config Config
-	engine *client.Client
+	engine *engineclient.Client
 	log    *slog.Logger
 }
 
@@ -58,7 +59,7 @@ func New(config Config) (*Executor, error) {
 	if memory := exec.MemoryDir(); config.FilesDir == "" && memory != "" {
 		config.FilesDir = filepath.Join(memory, "skep-"+config.Node)
 	}
-	engine, err := client.New(options...)
+	engine, err := engineclient.New(options...)
 	if err != nil {
 		return nil, fmt.Errorf("configure the Docker client: %w; check DOCKER_HOST and the other DOCKER_ variables in swarmd's environment", err)
 	}
@@ -131,7 +132,7 @@ func validID(id string) bool {
 
 // containers maps task IDs to the IDs of the containers that have the given label.
 func (e *Executor) containers(ctx context.Context, label, value string) (map[string]string, error) {
-	found, err := e.engine.ContainerList(ctx, client.ContainerListOptions{
+	found, err := e.engine.Current(ctx).ContainerList(ctx, client.ContainerListOptions{
 		All: true, Filters: make(client.Filters).Add("label", label+"="+value),
 	})
 	if err != nil {

@@ -26,7 +26,7 @@ func (e *Executor) markerPath(id string) string {
 
 // imageID returns the ID of a local image, or "" if it is not found.
 func (e *Executor) imageID(ctx context.Context, name string) string {
-	found, err := e.engine.ImageInspect(ctx, name)
+	found, err := e.engine.Current(ctx).ImageInspect(ctx, name)
 	if err != nil {
 		return ""
 	}
@@ -68,7 +68,7 @@ func (e *Executor) pruneImages(ctx context.Context) {
 			continue
 		}
 		id := "sha256:" + r.Name()
-		_, err := e.engine.ImageRemove(ctx, id, client.ImageRemoveOptions{PruneChildren: true})
+		_, err := e.engine.Current(ctx).ImageRemove(ctx, id, client.ImageRemoveOptions{PruneChildren: true})
 		switch {
 		case err == nil, errdefs.IsNotFound(err):
 			err = os.Remove(e.markerPath(id))

@@ -46,7 +46,7 @@ func (c *controller) logs(ctx context.Context, options exec.LogOptions, yield fu
 	if err != nil || found == nil {
 		return err
 	}
-	stream, err := c.executor.engine.ContainerLogs(ctx, found.ID, logOptions(options))
+	stream, err := c.executor.engine.Current(ctx).ContainerLogs(ctx, found.ID, logOptions(options))
 	if err != nil {
 		return engineError(ctx, "read the logs", err)
 	}

@@ -25,7 +25,8 @@ func (e *Executor) pull(ctx context.Context, spec *api.ContainerSpec) error {
 	}
 	e.pruneImages(ctx)
 	operation := "pull image " + image
-	response, err := e.engine.ImagePull(ctx, image, client.ImagePullOptions{RegistryAuth: spec.GetPullOptions().GetRegistryAuth()})
+	response, err := e.engine.Current(ctx).ImagePull(ctx, image,
+		client.ImagePullOptions{RegistryAuth: spec.GetPullOptions().GetRegistryAuth()})
 	if err != nil {
 		return engineError(ctx, operation, err)
 	}

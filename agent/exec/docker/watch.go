@@ -17,7 +17,7 @@ import (
 
 // inspect returns the task's container, or nil if it does not exist.
 func (c *controller) inspect(ctx context.Context) (*container.InspectResponse, error) {
-	found, err := c.executor.engine.ContainerInspect(ctx, c.container, client.ContainerInspectOptions{})
+	found, err := c.executor.engine.Current(ctx).ContainerInspect(ctx, c.container, client.ContainerInspectOptions{})
 	switch {
 	case errdefs.IsNotFound(err):
 		return nil, nil
@@ -47,7 +47,7 @@ func (c *controller) waitFor(ctx context.Context, done func(now *container.Inspe
 		if events.Messages == nil {
 			// The engine subscribes only after sending the response headers. Since and the
 			// following inspection cover that gap.
-			events = c.executor.engine.Events(ctx, client.EventsListOptions{
+			events = c.executor.engine.Current(ctx).Events(ctx, client.EventsListOptions{
 				Since: strconv.FormatInt(begin.Unix(), 10),
 				Filters: make(client.Filters).Add("type", "container").Add("container", c.container).
 					Add("event", "start", "die", "destroy", "health_status"),

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
 
+	"skep/internal/docker/engineclient"
 	"skep/internal/state/pair"
 )
 
@@ -19,7 +20,7 @@ const infoTimeout = 10 * time.Second
 // Engine is a client for a Docker Engine's unix socket.
 type Engine struct {
 	socket string
-	client *client.Client
+	client *engineclient.Client
 }
 
 // New returns a client for the engine at socket. It does not connect yet.
@@ -28,7 +29,7 @@ func New(socket string) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(client.WithHost("unix://" + socket))
+	c, err := engineclient.New(client.WithHost("unix://" + socket))
 	if err != nil {
 		return nil, fmt.Errorf("--engine %s: %w", socket, err)
 	}
@@ -45,7 +46,7 @@ func (e *Engine) Socket() string { return e.socket }
 func (e *Engine) Info(ctx context.Context) (system.Info, error) {
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
-	r, err := e.client.Info(ctx, client.InfoOptions{})
+	r, err := e.client.Current(ctx).Info(ctx, client.InfoOptions{})
 	if err != nil {
 		return system.Info{}, fmt.Errorf("the Docker Engine at %s is unreachable: start dockerd, or correct --engine: %w", e.socket, err)
 	}
@@ -94,7 +95,7 @@ func (e *Engine) Membership(ctx context.Context) (Membership, error) {
 // joinDrained joins the engine as a drained worker, so that it gets no tasks until it
 // has the labels and the role of its pair.
 func (e *Engine) joinDrained(ctx context.Context, manager, token, advertise string) error {
-	_, err := e.client.SwarmJoin(ctx, client.SwarmJoinOptions{
+	_, err := e.client.Current(ctx).SwarmJoin(ctx, client.SwarmJoinOptions{
 		ListenAddr:    "0.0.0.0", // required, although a worker serves no API
 		AdvertiseAddr: advertise,
 		RemoteAddrs:   []string{manager},
@@ -113,6 +114,6 @@ func (e *Engine) Leave(ctx context.Context, nodeID string) error {
 	if err != nil || nodeID == "" || m.NodeID != nodeID {
 		return err
 	}
-	_, err = e.client.SwarmLeave(ctx, client.SwarmLeaveOptions{})
+	_, err = e.client.Current(ctx).SwarmLeave(ctx, client.SwarmLeaveOptions{})
 	return err
 }
