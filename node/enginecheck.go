@@ -13,16 +13,19 @@ import (
 	"skep/client"
 )
 
-// checkEngine rejects an engine that is unreachable or in another swarm. It runs before
-// this node becomes a member, so that a failure leaves nothing to clean up. root is the
-// root CA of the swarm at JoinAddr, or nil for a new swarm.
+// checkEngine rejects an engine that is unreachable, in another swarm or unable to join one.
+// It runs before this node becomes a member, so that a failure leaves nothing to clean up.
+// root is the root CA of the swarm at JoinAddr, or nil for a new swarm.
 func (n *node) checkEngine(ctx context.Context, root *ca.Root) error {
 	if n.engine == nil || n.cfg.Takeover {
 		return nil
 	}
 	m, err := n.engine.Membership(ctx)
-	if err != nil || !m.Joined {
+	if err != nil {
 		return err
+	}
+	if !m.Joined {
+		return n.engine.CheckFirewall(ctx)
 	}
 	if root != nil && m.NodeID != "" {
 		if err := n.lookUpNode(ctx, root, m.NodeID); status.Code(err) != codes.NotFound {

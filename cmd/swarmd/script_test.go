@@ -129,6 +129,7 @@ func scripts(t *testing.T, dir string) testscript.Params {
 			"load":     loads.command,
 			"visit":    visited.command,
 			"newroot":  newRoot,
+			"engine":   func(ts *testscript.TestScript, _ bool, args []string) { startFakeEngine(t, ts, args) },
 			"external": func(ts *testscript.TestScript, neg bool, args []string) { external(t, ts, neg, args) },
 		},
 	}
