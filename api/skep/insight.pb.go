@@ -1356,7 +1356,9 @@ func (x *Problem) GetNext() string {
 }
 
 type AddressesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, the response has only the subnets of this network. Managers before 0.3.0 ignore it.
+	NetworkId     string `protobuf:"bytes,1,opt,name=network_id,json=networkId,proto3" json:"network_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1391,10 +1393,18 @@ func (*AddressesRequest) Descriptor() ([]byte, []int) {
 	return file_api_skep_insight_proto_rawDescGZIP(), []int{13}
 }
 
+func (x *AddressesRequest) GetNetworkId() string {
+	if x != nil {
+		return x.NetworkId
+	}
+	return ""
+}
+
 type AddressesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Pools         []*AddressPool         `protobuf:"bytes,1,rep,name=pools,proto3" json:"pools,omitempty"`
 	Networks      []*NetworkAddresses    `protobuf:"bytes,2,rep,name=networks,proto3" json:"networks,omitempty"` // by name
+	Subnets       []*SubnetAddresses     `protobuf:"bytes,3,rep,name=subnets,proto3" json:"subnets,omitempty"`   // only if the request names a network
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1443,6 +1453,74 @@ func (x *AddressesResponse) GetNetworks() []*NetworkAddresses {
 	return nil
 }
 
+func (x *AddressesResponse) GetSubnets() []*SubnetAddresses {
+	if x != nil {
+		return x.Subnets
+	}
+	return nil
+}
+
+// SubnetAddresses is the address usage of one subnet of a network.
+type SubnetAddresses struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`             // 10.0.1.0/24
+	InUse         uint64                 `protobuf:"varint,2,opt,name=in_use,json=inUse,proto3" json:"in_use,omitempty"` // includes the network, broadcast, gateway and reserved addresses
+	Available     uint64                 `protobuf:"varint,3,opt,name=available,proto3" json:"available,omitempty"`      // free addresses in the dynamic range; saturates in a large IPv6 subnet
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SubnetAddresses) Reset() {
+	*x = SubnetAddresses{}
+	mi := &file_api_skep_insight_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SubnetAddresses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SubnetAddresses) ProtoMessage() {}
+
+func (x *SubnetAddresses) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_insight_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SubnetAddresses.ProtoReflect.Descriptor instead.
+func (*SubnetAddresses) Descriptor() ([]byte, []int) {
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *SubnetAddresses) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *SubnetAddresses) GetInUse() uint64 {
+	if x != nil {
+		return x.InUse
+	}
+	return 0
+}
+
+func (x *SubnetAddresses) GetAvailable() uint64 {
+	if x != nil {
+		return x.Available
+	}
+	return 0
+}
+
 // AddressPool is a range from which network subnets are allocated.
 type AddressPool struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1456,7 +1534,7 @@ type AddressPool struct {
 
 func (x *AddressPool) Reset() {
 	*x = AddressPool{}
-	mi := &file_api_skep_insight_proto_msgTypes[15]
+	mi := &file_api_skep_insight_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1546,7 @@ func (x *AddressPool) String() string {
 func (*AddressPool) ProtoMessage() {}
 
 func (x *AddressPool) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_insight_proto_msgTypes[15]
+	mi := &file_api_skep_insight_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1559,7 @@ func (x *AddressPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressPool.ProtoReflect.Descriptor instead.
 func (*AddressPool) Descriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AddressPool) GetPrefix() string {
@@ -1529,7 +1607,7 @@ type NetworkAddresses struct {
 
 func (x *NetworkAddresses) Reset() {
 	*x = NetworkAddresses{}
-	mi := &file_api_skep_insight_proto_msgTypes[16]
+	mi := &file_api_skep_insight_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1619,7 @@ func (x *NetworkAddresses) String() string {
 func (*NetworkAddresses) ProtoMessage() {}
 
 func (x *NetworkAddresses) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_insight_proto_msgTypes[16]
+	mi := &file_api_skep_insight_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1632,7 @@ func (x *NetworkAddresses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkAddresses.ProtoReflect.Descriptor instead.
 func (*NetworkAddresses) Descriptor() ([]byte, []int) {
-	return file_api_skep_insight_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_insight_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NetworkAddresses) GetNetworkId() string {
@@ -1744,11 +1822,18 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\aUNKNOWN\x10\x00\x12\b\n" +
 	"\x04NOTE\x10\x01\x12\v\n" +
 	"\aWARNING\x10\x02\x12\f\n" +
-	"\bCRITICAL\x10\x03\"\x12\n" +
-	"\x10AddressesRequest\"v\n" +
+	"\bCRITICAL\x10\x03\"1\n" +
+	"\x10AddressesRequest\x12\x1d\n" +
+	"\n" +
+	"network_id\x18\x01 \x01(\tR\tnetworkId\"\xaa\x01\n" +
 	"\x11AddressesResponse\x12*\n" +
 	"\x05pools\x18\x01 \x03(\v2\x14.skep.v1.AddressPoolR\x05pools\x125\n" +
-	"\bnetworks\x18\x02 \x03(\v2\x19.skep.v1.NetworkAddressesR\bnetworks\"t\n" +
+	"\bnetworks\x18\x02 \x03(\v2\x19.skep.v1.NetworkAddressesR\bnetworks\x122\n" +
+	"\asubnets\x18\x03 \x03(\v2\x18.skep.v1.SubnetAddressesR\asubnets\"^\n" +
+	"\x0fSubnetAddresses\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x15\n" +
+	"\x06in_use\x18\x02 \x01(\x04R\x05inUse\x12\x1c\n" +
+	"\tavailable\x18\x03 \x01(\x04R\tavailable\"t\n" +
 	"\vAddressPool\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1f\n" +
 	"\vsubnet_bits\x18\x02 \x01(\rR\n" +
@@ -1788,7 +1873,7 @@ func file_api_skep_insight_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_insight_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_api_skep_insight_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_api_skep_insight_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_api_skep_insight_proto_goTypes = []any{
 	(TaskExplanation_Cause)(0),       // 0: skep.v1.TaskExplanation.Cause
 	(ClusterHealthResponse_State)(0), // 1: skep.v1.ClusterHealthResponse.State
@@ -1809,46 +1894,48 @@ var file_api_skep_insight_proto_goTypes = []any{
 	(*Problem)(nil),                  // 16: skep.v1.Problem
 	(*AddressesRequest)(nil),         // 17: skep.v1.AddressesRequest
 	(*AddressesResponse)(nil),        // 18: skep.v1.AddressesResponse
-	(*AddressPool)(nil),              // 19: skep.v1.AddressPool
-	(*NetworkAddresses)(nil),         // 20: skep.v1.NetworkAddresses
-	(*timestamppb.Timestamp)(nil),    // 21: google.protobuf.Timestamp
-	(*ServiceConvergence)(nil),       // 22: skep.v1.ServiceConvergence
+	(*SubnetAddresses)(nil),          // 19: skep.v1.SubnetAddresses
+	(*AddressPool)(nil),              // 20: skep.v1.AddressPool
+	(*NetworkAddresses)(nil),         // 21: skep.v1.NetworkAddresses
+	(*timestamppb.Timestamp)(nil),    // 22: google.protobuf.Timestamp
+	(*ServiceConvergence)(nil),       // 23: skep.v1.ServiceConvergence
 }
 var file_api_skep_insight_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.TaskExplanation.cause:type_name -> skep.v1.TaskExplanation.Cause
-	21, // 1: skep.v1.TaskExplanation.since:type_name -> google.protobuf.Timestamp
-	21, // 2: skep.v1.TaskExplanation.next_try:type_name -> google.protobuf.Timestamp
+	22, // 1: skep.v1.TaskExplanation.since:type_name -> google.protobuf.Timestamp
+	22, // 2: skep.v1.TaskExplanation.next_try:type_name -> google.protobuf.Timestamp
 	7,  // 3: skep.v1.TaskExplanation.exclusions:type_name -> skep.v1.Exclusion
 	8,  // 4: skep.v1.TaskExplanation.nearest:type_name -> skep.v1.NearMiss
 	9,  // 5: skep.v1.TaskExplanation.attempts:type_name -> skep.v1.Attempt
-	21, // 6: skep.v1.Attempt.ended_at:type_name -> google.protobuf.Timestamp
+	22, // 6: skep.v1.Attempt.ended_at:type_name -> google.protobuf.Timestamp
 	6,  // 7: skep.v1.ServiceExplanation.tasks:type_name -> skep.v1.TaskExplanation
 	8,  // 8: skep.v1.ServiceExplanation.left_out:type_name -> skep.v1.NearMiss
-	22, // 9: skep.v1.ServiceExplanation.convergence:type_name -> skep.v1.ServiceConvergence
+	23, // 9: skep.v1.ServiceExplanation.convergence:type_name -> skep.v1.ServiceConvergence
 	1,  // 10: skep.v1.ClusterHealthResponse.state:type_name -> skep.v1.ClusterHealthResponse.State
 	13, // 11: skep.v1.ClusterHealthResponse.managers:type_name -> skep.v1.ManagerHealth
 	14, // 12: skep.v1.ClusterHealthResponse.root_rotation:type_name -> skep.v1.RootRotationProgress
 	16, // 13: skep.v1.ClusterHealthResponse.problems:type_name -> skep.v1.Problem
 	2,  // 14: skep.v1.ManagerHealth.reachability:type_name -> skep.v1.ManagerHealth.Reachability
-	21, // 15: skep.v1.ManagerHealth.unreachable_since:type_name -> google.protobuf.Timestamp
-	21, // 16: skep.v1.ManagerHealth.certificate_expires_at:type_name -> google.protobuf.Timestamp
+	22, // 15: skep.v1.ManagerHealth.unreachable_since:type_name -> google.protobuf.Timestamp
+	22, // 16: skep.v1.ManagerHealth.certificate_expires_at:type_name -> google.protobuf.Timestamp
 	15, // 17: skep.v1.RootRotationProgress.waiting:type_name -> skep.v1.WaitingNode
 	3,  // 18: skep.v1.Problem.severity:type_name -> skep.v1.Problem.Severity
-	19, // 19: skep.v1.AddressesResponse.pools:type_name -> skep.v1.AddressPool
-	20, // 20: skep.v1.AddressesResponse.networks:type_name -> skep.v1.NetworkAddresses
-	11, // 21: skep.v1.Insight.ClusterHealth:input_type -> skep.v1.ClusterHealthRequest
-	4,  // 22: skep.v1.Insight.ExplainTask:input_type -> skep.v1.ExplainTaskRequest
-	5,  // 23: skep.v1.Insight.ExplainService:input_type -> skep.v1.ExplainServiceRequest
-	17, // 24: skep.v1.Insight.Addresses:input_type -> skep.v1.AddressesRequest
-	12, // 25: skep.v1.Insight.ClusterHealth:output_type -> skep.v1.ClusterHealthResponse
-	6,  // 26: skep.v1.Insight.ExplainTask:output_type -> skep.v1.TaskExplanation
-	10, // 27: skep.v1.Insight.ExplainService:output_type -> skep.v1.ServiceExplanation
-	18, // 28: skep.v1.Insight.Addresses:output_type -> skep.v1.AddressesResponse
-	25, // [25:29] is the sub-list for method output_type
-	21, // [21:25] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	20, // 19: skep.v1.AddressesResponse.pools:type_name -> skep.v1.AddressPool
+	21, // 20: skep.v1.AddressesResponse.networks:type_name -> skep.v1.NetworkAddresses
+	19, // 21: skep.v1.AddressesResponse.subnets:type_name -> skep.v1.SubnetAddresses
+	11, // 22: skep.v1.Insight.ClusterHealth:input_type -> skep.v1.ClusterHealthRequest
+	4,  // 23: skep.v1.Insight.ExplainTask:input_type -> skep.v1.ExplainTaskRequest
+	5,  // 24: skep.v1.Insight.ExplainService:input_type -> skep.v1.ExplainServiceRequest
+	17, // 25: skep.v1.Insight.Addresses:input_type -> skep.v1.AddressesRequest
+	12, // 26: skep.v1.Insight.ClusterHealth:output_type -> skep.v1.ClusterHealthResponse
+	6,  // 27: skep.v1.Insight.ExplainTask:output_type -> skep.v1.TaskExplanation
+	10, // 28: skep.v1.Insight.ExplainService:output_type -> skep.v1.ServiceExplanation
+	18, // 29: skep.v1.Insight.Addresses:output_type -> skep.v1.AddressesResponse
+	26, // [26:30] is the sub-list for method output_type
+	22, // [22:26] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_insight_proto_init() }
@@ -1863,7 +1950,7 @@ func file_api_skep_insight_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_insight_proto_rawDesc), len(file_api_skep_insight_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

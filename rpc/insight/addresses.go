@@ -5,10 +5,15 @@ import (
 
 	"skep/api/skep"
 	"skep/control/allocator"
+	"skep/model"
+	"skep/store"
 )
 
 // Addresses reports subnet and address usage. It scans every task.
-func (s *Server) Addresses(context.Context, *skep.AddressesRequest) (*skep.AddressesResponse, error) {
+func (s *Server) Addresses(_ context.Context, req *skep.AddressesRequest) (*skep.AddressesResponse, error) {
+	if id := req.GetNetworkId(); id != "" {
+		return subnetAddresses(s.cfg.Store.Read(), id)
+	}
 	pools, spaces := allocator.Usage(s.cfg.Store.Read())
 	r := &skep.AddressesResponse{}
 	for _, p := range pools {
@@ -23,6 +28,18 @@ func (s *Server) Addresses(context.Context, *skep.AddressesRequest) (*skep.Addre
 			n.Subnets = append(n.Subnets, c.GetSubnet())
 		}
 		r.Networks = append(r.Networks, n)
+	}
+	return r, nil
+}
+
+func subnetAddresses(s *store.Snapshot, networkID string) (*skep.AddressesResponse, error) {
+	network, ok := s.Networks.Get(networkID)
+	if !ok {
+		return nil, model.Errorf(model.NotFound, "network %.80q not found", networkID)
+	}
+	r := &skep.AddressesResponse{}
+	for _, u := range allocator.SubnetUsage(s, network) {
+		r.Subnets = append(r.Subnets, &skep.SubnetAddresses{Prefix: u.Prefix.String(), InUse: u.InUse, Available: u.Available})
 	}
 	return r, nil
 }

@@ -1,6 +1,7 @@
 package dockerapi
 
 import (
+	"context"
 	"net/http"
 	"strings"
 
@@ -15,7 +16,9 @@ import (
 func (h *Handler) inspectDistribution(w http.ResponseWriter, r *http.Request) error {
 	image, ok := strings.CutSuffix(r.PathValue("path"), "/json")
 	if !ok || h.engine != nil {
-		return h.passThrough(w, r)
+		// The format is the same in all API versions. Dropping the client's lets it pin the images of
+		// its services even if it is too old for the engine.
+		return h.passThrough(w, r.WithContext(context.WithValue(r.Context(), versionKey{}, "")))
 	}
 	name, err := reference.ParseNormalizedNamed(image)
 	if err != nil {

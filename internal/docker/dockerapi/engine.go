@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/common"
+	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client/pkg/versions"
 )
 
@@ -77,13 +79,39 @@ func (e *engine) negotiate(ctx context.Context) (string, error) {
 	return apiVersion(ctx), nil
 }
 
-// open sends a request without a body and returns the body of a successful response.
+// open sends a request without a body and returns the body of a successful response. It uses the
+// API version closest to the client's that the engine accepts.
 func (e *engine) open(ctx context.Context, method, path string, params url.Values) (io.ReadCloser, error) {
 	v, err := e.negotiate(ctx)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := e.send(ctx, method, engineURL("/v"+v+path, params.Encode()))
+	body, err := e.openURL(ctx, method, engineURL("/v"+v+path, params.Encode()))
+	// A ping does not reveal the engine's minimum, and /version is too slow to precede every request.
+	if rejected, ok := errors.AsType[*httpError](err); ok && rejected.code == http.StatusBadRequest {
+		if oldest := e.minVersion(ctx); versions.LessThan(v, oldest) {
+			return e.openURL(ctx, method, engineURL("/v"+oldest+path, params.Encode()))
+		}
+	}
+	return body, err
+}
+
+// minVersion returns the oldest API version that the engine accepts, or "" if it does not say.
+func (e *engine) minVersion(ctx context.Context) string {
+	body, err := e.openURL(ctx, http.MethodGet, engineURL("/version", ""))
+	if err != nil {
+		return ""
+	}
+	defer body.Close()
+	var v system.VersionResponse
+	if json.NewDecoder(body).Decode(&v) != nil {
+		return ""
+	}
+	return v.MinAPIVersion
+}
+
+func (e *engine) openURL(ctx context.Context, method string, target *url.URL) (io.ReadCloser, error) {
+	resp, err := e.send(ctx, method, target)
 	if err != nil {
 		return nil, err
 	}

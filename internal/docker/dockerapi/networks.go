@@ -5,13 +5,16 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/client/pkg/versions"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/docker/convert"
 	"skep/model"
 )
@@ -122,10 +125,41 @@ func (h *Handler) inspectNetwork(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if local != nil { // includes containers and peers
+	status := h.networkStatus(r.Context(), shared)
+	if local == nil {
+		return writeJSON(w, http.StatusOK, network.Inspect{Network: convert.Network(shared), Status: status})
+	}
+	// The engine's copy includes containers and peers, but counts only the addresses on this node.
+	if status == nil {
 		return writeJSON(w, http.StatusOK, local)
 	}
-	return writeJSON(w, http.StatusOK, network.Inspect{Network: convert.Network(shared)})
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(local, &fields); err != nil {
+		return err
+	}
+	if fields["Status"], err = marshal(status); err != nil {
+		return err
+	}
+	return writeJSON(w, http.StatusOK, fields)
+}
+
+// networkStatus returns the address usage of a swarm network, which API 1.52 added. It returns nil
+// for an older client, a network without subnets, and a manager that cannot report it.
+func (h *Handler) networkStatus(ctx context.Context, n *api.Network) *network.Status {
+	if len(n.GetIpam().GetConfigs()) == 0 || versions.LessThan(apiVersion(ctx), "1.52") {
+		return nil
+	}
+	usage, err := skep.NewInsightClient(h.conn).Addresses(ctx, &skep.AddressesRequest{NetworkId: n.GetId()})
+	if err != nil || len(usage.GetSubnets()) == 0 {
+		return nil
+	}
+	subnets := network.SubnetStatuses{}
+	for _, s := range usage.GetSubnets() {
+		if prefix, err := netip.ParsePrefix(s.GetPrefix()); err == nil {
+			subnets[prefix] = network.SubnetStatus{IPsInUse: s.GetInUse(), DynamicIPsAvailable: s.GetAvailable()}
+		}
+	}
+	return &network.Status{IPAM: network.IPAMStatus{Subnets: subnets}}
 }
 
 func (h *Handler) removeNetwork(w http.ResponseWriter, r *http.Request) error {

@@ -76,11 +76,15 @@ func (h *Handler) getVersion(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		out = system.VersionResponse{Version: dockerVersion, Os: runtime.GOOS, Arch: runtime.GOARCH, GoVersion: runtime.Version(), GitCommit: version.Commit()}
 	}
-	out.Platform.Name, out.APIVersion, out.MinAPIVersion = "Skep", announcedVersion(out.APIVersion), minAPIVersion
+	out.Platform.Name, out.APIVersion = "Skep", announcedVersion(out.APIVersion)
+	// Skep's routes accept older versions, but those that it passes to the engine do not.
+	if versions.LessThan(out.MinAPIVersion, minAPIVersion) {
+		out.MinAPIVersion = minAPIVersion
+	}
 	out.Components = append(out.Components, system.ComponentVersion{
 		Name:    "Skep",
 		Version: version.Number,
-		Details: map[string]string{"ApiVersion": maxAPIVersion, "GitCommit": version.Commit()},
+		Details: map[string]string{"ApiVersion": maxAPIVersion, "MinAPIVersion": minAPIVersion, "GitCommit": version.Commit()},
 	})
 	return writeJSON(w, http.StatusOK, out)
 }
