@@ -114,10 +114,10 @@ services:
 `, "--detach")
 		s.ctl("service", "create", "-d", "outsider", "--image", "crash").expect(s.t, ExitOK)
 		s.Wait(4 * time.Second)
-		s.ctl("stack", "ps", "app").expect(s.t, ExitOK, "app_crash.1", "Ready", "previous task: ", "7", "app_web.1")
+		s.ctl("stack", "ps", "app").expect(s.t, ExitOK, "app_crash.1", "Ready", "last attempt failed: ", "7", "app_web.1")
 
 		r := s.ctl("node", "ps", "w1")
-		r.expect(s.t, ExitOK, "app_crash.1", "previous task: ")
+		r.expect(s.t, ExitOK, "app_crash.1", "last attempt failed: ")
 		r.lacks(s.t, "app_web", "Failed")
 		s.ctl("node", "ps", "--all", "w1", "m1").expect(s.t, ExitOK, "Failed", "app_web.1")
 		r = s.ctl("node", "ps")

@@ -52,7 +52,7 @@ func earlierFailures(ctx context.Context, control api.ControlClient, tasks []*ap
 	for _, slot := range groupBy(r.Tasks, describe.TaskName) {
 		for i, t := range slot[1:] {
 			if cause := slot[i].GetStatus().GetErr(); yetToStart(t) && model.EndedByItself(slot[i]) && cause != "" {
-				failures[t.Id] = "previous task: " + cause
+				failures[t.Id] = "last attempt failed: " + cause
 			}
 		}
 	}
