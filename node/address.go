@@ -14,7 +14,7 @@ import (
 const defaultJoinPort = "4242"
 
 // normalizeAddrs trims the configured addresses, adds the default port to JoinAddr and resolves
-// an interface name in Advertise.
+// interface names in Advertise and DataPathAddr.
 func (c *Config) normalizeAddrs() (err error) {
 	// A blank JoinAddr is an error. Trimming it to nothing would initialize a new swarm.
 	if c.JoinAddr != "" {
@@ -25,8 +25,26 @@ func (c *Config) normalizeAddrs() (err error) {
 	for _, addr := range []*string{&c.Listen, &c.Advertise, &c.ListenMetrics, &c.ListenDebug} {
 		*addr = cleantext.Normalize(*addr)
 	}
-	c.Advertise, err = resolveInterface(c.Advertise)
+	if c.Advertise, err = resolveInterface(c.Advertise); err != nil {
+		return fmt.Errorf("--advertise-remote-api: %w", err)
+	}
+	if c.DataPathAddr != "" {
+		c.DataPathAddr, err = parseDataPathAddr(c.DataPathAddr)
+	}
 	return err
+}
+
+func parseDataPathAddr(given string) (string, error) {
+	host, err := resolveInterface(cleantext.Normalize(given))
+	if err != nil {
+		return "", fmt.Errorf("--data-path-addr: %w", err)
+	}
+	ip, err := netip.ParseAddr(host)
+	if err != nil || !ip.IsGlobalUnicast() {
+		return "", fmt.Errorf("--data-path-addr %q: give an interface or an IP address that other machines can reach, "+
+			"without a port", given)
+	}
+	return ip.Unmap().String(), nil
 }
 
 func parseJoinAddr(given string) (string, error) {
@@ -54,7 +72,7 @@ func resolveInterface(given string) (string, error) {
 		host, err = onlyAddress(addrs)
 	}
 	if err != nil {
-		return "", fmt.Errorf("--advertise-remote-api: interface %s: %w", iface.Name, err)
+		return "", fmt.Errorf("interface %s: %w", iface.Name, err)
 	}
 	if port == "" {
 		return host, nil
@@ -79,7 +97,7 @@ func onlyAddress(addrs []net.Addr) (string, error) {
 		usable = v6
 	}
 	if len(usable) != 1 {
-		return "", fmt.Errorf("found %d usable addresses %v instead of one: give the address to advertise", len(usable), usable)
+		return "", fmt.Errorf("found %d usable addresses %v instead of one: give an IP address", len(usable), usable)
 	}
 	return usable[0], nil
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"net"
+	"net/netip"
 	"strings"
 	"testing"
 )
@@ -36,6 +37,25 @@ func TestAdvertiseInterface(t *testing.T) {
 		}
 		if got, err := onlyAddress(addrs); got != want || (err != nil) != (want == "") {
 			t.Errorf("%s: got %q, %v; want %q", ips, got, err, want)
+		}
+	}
+}
+
+func TestCandidatesForGuessedAddress(t *testing.T) {
+	t.Parallel()
+	const ignored = " lo=127.0.0.1 eth0=fe80::1 docker0=172.17.0.1 docker_gwbridge=172.18.0.1 br-0123456789ab=172.19.0.1"
+	for _, c := range []struct{ addrs, chosen, want string }{
+		{"eth0=203.0.113.5 eth0=2001:db8::5", "203.0.113.5", ""},
+		{"eth0=203.0.113.5 br-lan=10.0.0.2", "203.0.113.5", "203.0.113.5 (eth0), 10.0.0.2 (br-lan)"},
+		{"eth1=10.0.0.2", "127.0.0.1", "10.0.0.2 (eth1)"},
+	} {
+		var all []hostAddr
+		for field := range strings.FieldsSeq(c.addrs + ignored) {
+			iface, ip, _ := strings.Cut(field, "=")
+			all = append(all, hostAddr{iface: iface, ip: netip.MustParseAddr(ip)})
+		}
+		if got := strings.Join(describeCandidates(all, netip.MustParseAddr(c.chosen)), ", "); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.addrs, got, c.want)
 		}
 	}
 }

@@ -34,6 +34,9 @@ type Config struct {
 	// Advertise is the address at which other nodes reach a manager. It defaults to the
 	// source address of the default route, or to loopback without one.
 	Advertise string
+	// DataPathAddr is the IP address or interface for the overlay traffic of Engine. It defaults to
+	// the engine's advertised address, and takes effect when the engine joins.
+	DataPathAddr string
 	// JoinAddr and JoinToken select the swarm to join on the first start. Without them, a
 	// new node initializes a swarm. On later starts JoinAddr is an additional manager
 	// address to try, and the token is ignored.
@@ -159,6 +162,8 @@ func (c Config) checkDocker() error {
 		return errors.New("--takeover without --engine: specify the socket of the local Docker manager")
 	case c.Takeover && (c.JoinAddr != "" || c.AutoLock || len(c.AddressPools) > 0):
 		return errors.New("--takeover with --join-addr, --autolock or --default-addr-pool: the swarm and its settings come from the engine; omit these flags")
+	case c.DataPathAddr != "" && c.Engine == "":
+		return errors.New("--data-path-addr without --engine: only a Docker Engine carries overlay traffic; omit the flag")
 	case c.Engine == "":
 	case c.Executor == executorDocker:
 		return errors.New("--engine with --executor docker: the paired engine already runs the containers; omit --executor")

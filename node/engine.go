@@ -100,6 +100,7 @@ func (p *pairer) maintain(ctx context.Context) {
 		link.JoinToken = token.Reveal()
 	}
 	link.Advertise, _ = splitOptionalPort(p.cfg.Advertise)
+	link.DataPathAddr = p.cfg.DataPathAddr
 	if s := p.dockerAPI; s != nil {
 		link.APISocket, link.APISocketID = s.path, s.id
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/netip"
 
@@ -67,12 +66,9 @@ func (n *node) listenRemote(ctx context.Context) (net.Listener, error) {
 }
 
 func (n *node) newManager(ctx context.Context, listening net.Addr, metrics *scopedRegisterer) (*manager.Manager, error) {
-	addr, loopbackOnly, err := advertiseAddr(n.cfg.Advertise, listening)
+	addr, err := advertiseAddr(n.cfg.Advertise, listening, func() netip.Addr { return n.guessAddr(ctx) })
 	if err != nil {
 		return nil, err
-	}
-	if loopbackOnly {
-		n.cfg.Log.WarnContext(ctx, "no default route: advertising a loopback address that other machines cannot reach; set --advertise-remote-api", slog.String("addr", addr))
 	}
 	if err := n.adoptUnlockKey(ctx, addr); err != nil {
 		return nil, err

@@ -321,9 +321,11 @@ func (*UnpairResponse) Descriptor() ([]byte, []int) {
 type ReportEngineRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty if the engine is healthy. At most 1024 bytes.
-	Problem       string `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Problem string `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"`
+	// The problem is that the engine uses another address than the caller is configured with.
+	AddressMismatch bool `protobuf:"varint,10,opt,name=address_mismatch,json=addressMismatch,proto3" json:"address_mismatch,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ReportEngineRequest) Reset() {
@@ -361,6 +363,13 @@ func (x *ReportEngineRequest) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *ReportEngineRequest) GetAddressMismatch() bool {
+	if x != nil {
+		return x.AddressMismatch
+	}
+	return false
 }
 
 type ReportEngineResponse struct {
@@ -419,9 +428,11 @@ const file_api_skep_pairing_proto_rawDesc = "" +
 	"\fPairResponse\x12\x16\n" +
 	"\x06paired\x18\x01 \x01(\bR\x06paired\"\x0f\n" +
 	"\rUnpairRequest\"\x10\n" +
-	"\x0eUnpairResponse\"/\n" +
+	"\x0eUnpairResponse\"Z\n" +
 	"\x13ReportEngineRequest\x12\x18\n" +
-	"\aproblem\x18\x01 \x01(\tR\aproblem\"\x16\n" +
+	"\aproblem\x18\x01 \x01(\tR\aproblem\x12)\n" +
+	"\x10address_mismatch\x18\n" +
+	" \x01(\bR\x0faddressMismatch\"\x16\n" +
 	"\x14ReportEngineResponse2\xa4\x03\n" +
 	"\aPairing\x12m\n" +
 	"\vEngineToken\x12\x1b.skep.v1.EngineTokenRequest\x1a\x1c.skep.v1.EngineTokenResponse\"#ʮ\xee\x98\x02\x1d\n" +

@@ -36,6 +36,7 @@ type options struct {
 	unlockKey, unlockKeyFile            string
 	stopTasks, forceNew, autolock       bool
 	takeover, noRejoin                  bool
+	dataPathAddr                        string
 	addressPools                        []string
 	subnetSize, dataPathPort            uint32
 	listenUI, uiCert, uiKey             string
@@ -101,6 +102,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.dockerAPIGroup, "docker-api-group", "", "`GROUP` (name or ID) that may use the Docker Engine API socket (default: the group of the --engine socket)")
 	f.StringVar(&o.listen, "listen-remote-api", "0.0.0.0:4242", "`ADDRESS` to listen on for other nodes (port 0 picks a free port)")
 	f.StringVar(&o.advertise, "advertise-remote-api", "", "`ADDRESS` or network interface advertised to other nodes (default: the source address of the default route, or loopback)")
+	f.StringVar(&o.dataPathAddr, "data-path-addr", "", "IP `ADDRESS` or network interface for the overlay traffic of --engine (default: the advertised address)")
 	f.StringVar(&o.joinAddr, "join-addr", "", "`ADDRESS` of a manager to join (default port 4242); on an existing member, an additional manager address to try")
 	f.StringVar(&o.joinToken, "join-token", "",
 		"`TOKEN` for the first join; visible in the process list, so prefer $"+joinTokenVariable+" or a file")
@@ -179,6 +181,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Socket:          o.socket,
 		Listen:          o.listen,
 		Advertise:       o.advertise,
+		DataPathAddr:    o.dataPathAddr,
 		JoinAddr:        o.joinAddr,
 		JoinToken:       token,
 		JoinTokenFile:   o.joinTokenFile,

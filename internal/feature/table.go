@@ -123,6 +123,7 @@ func membership() []Feature {
 		Labels: []string{
 			state.PairEngineLabel, state.PairProblemLabel, state.PairSwarmdLabel, state.PairManagerLabel,
 			state.PairHeldLabel, state.PairEngineSocketLabel, state.PairAPISocketLabel, state.PairAPISocketIDLabel,
+			state.PairMismatchLabel,
 		},
 		Capability: PairingCapability,
 		Trial:      RefusedInTrial, Revert: ConvertedOnRevert, Older: HandlerNeedsCapability,

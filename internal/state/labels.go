@@ -37,6 +37,7 @@ const (
 	PairEngineSocketLabel = PairLabelPrefix + "engine-socket"
 	PairAPISocketLabel    = PairLabelPrefix + "api-socket"
 	PairAPISocketIDLabel  = PairLabelPrefix + "api-socket-id"
+	PairMismatchLabel     = PairLabelPrefix + "address-mismatch"
 )
 
 // Labels of other objects.
@@ -95,7 +96,7 @@ func LabelsOn(object Object) []string {
 	case OnNode:
 		return []string{
 			PairEngineLabel, PairProblemLabel, PairSwarmdLabel, PairManagerLabel, PairHeldLabel,
-			PairEngineSocketLabel, PairAPISocketLabel, PairAPISocketIDLabel,
+			PairEngineSocketLabel, PairAPISocketLabel, PairAPISocketIDLabel, PairMismatchLabel,
 		}
 	case OnEngine:
 		return []string{ProcessLimitsLabel, ProcessSecretsLabel}

@@ -37,6 +37,11 @@ func (h *healthCheck) checkEngines() {
 			h.problem(skep.Problem_WARNING, fmt.Sprintf("swarmd on node %s is down", name),
 				"its Docker Engine keeps running containers, but the node cannot become a manager",
 				"start swarmd on "+name)
+		case m.AddressMismatch() && !down(m.Swarmd):
+			h.failure(fmt.Sprintf("swarmd and the Docker Engine of node %s use different addresses", name),
+				problem+"; overlay networks break if the other engines cannot reach that address",
+				fmt.Sprintf("restore the flag, or move the engine: on %s, run 'docker swarm leave' on Docker's own socket, "+
+					"which stops its tasks; swarmd joins it again; then run 'swarmctl node rm %s'", name, m.Engine.GetId()))
 		case problem != "" && !down(m.Swarmd):
 			h.problem(skep.Problem_WARNING, fmt.Sprintf("node %s has a problem with its Docker Engine", name),
 				problem, fmt.Sprintf("fix that on %s; swarmd keeps checking the engine", name))

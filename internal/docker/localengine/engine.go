@@ -62,6 +62,8 @@ type Membership struct {
 
 	active    bool
 	challenge string
+	// addr is the advertised address. Either address is empty if it is unknown.
+	addr, dataPathAddr string
 }
 
 // Membership queries the engine. It fails unless the engine is a worker or in no swarm.
@@ -84,6 +86,7 @@ func (e *Engine) Membership(ctx context.Context) (Membership, error) {
 		NodeID: info.NodeID,
 		active: info.LocalNodeState == swarm.LocalNodeStateActive,
 	}
+	m.addr, m.dataPathAddr = info.NodeAddr, dataPathAddr(all)
 	for _, peer := range info.RemoteManagers {
 		if challenge, ok := strings.CutPrefix(peer.NodeID, pair.ChallengePrefix); ok {
 			m.challenge = challenge
@@ -94,10 +97,11 @@ func (e *Engine) Membership(ctx context.Context) (Membership, error) {
 
 // joinDrained joins the engine as a drained worker, so that it gets no tasks until it
 // has the labels and the role of its pair.
-func (e *Engine) joinDrained(ctx context.Context, manager, token, advertise string) error {
+func (e *Engine) joinDrained(ctx context.Context, manager, token, advertise, dataPath string) error {
 	_, err := e.client.Current(ctx).SwarmJoin(ctx, client.SwarmJoinOptions{
 		ListenAddr:    "0.0.0.0", // required, although a worker serves no API
 		AdvertiseAddr: advertise,
+		DataPathAddr:  dataPath,
 		RemoteAddrs:   []string{manager},
 		JoinToken:     token,
 		Availability:  swarm.NodeAvailabilityDrain,

@@ -46,6 +46,8 @@ type Link struct {
 	JoinToken string
 	// Advertise is the host that the engine advertises. If empty, the engine chooses.
 	Advertise string
+	// DataPathAddr is the IP address for overlay traffic. If empty, it is the advertised one.
+	DataPathAddr string
 	// APISocket and APISocketID describe swarmd's Docker API socket, if it has one.
 	APISocket, APISocketID string
 	// Paused, if set, suspends the checks while it returns true.
@@ -95,7 +97,9 @@ func (l *Link) check(ctx context.Context) bool {
 	}
 	defer conn.Close()
 	leader := skep.NewPairingClient(conn)
-	problem := describe(l.sync(ctx, leader, addr))
+	err = l.sync(ctx, leader, addr)
+	problem := describe(err)
+	_, mismatch := errors.AsType[addressMismatchError](err)
 	switch {
 	case problem == "":
 		l.failingSince = time.Time{}
@@ -108,7 +112,8 @@ func (l *Link) check(ctx context.Context) bool {
 	l.log(ctx, problem)
 	if l.reported == nil || *l.reported != problem {
 		l.reported = nil
-		if _, err := leader.ReportEngine(ctx, &skep.ReportEngineRequest{Problem: problem}); err != nil {
+		report := &skep.ReportEngineRequest{Problem: problem, AddressMismatch: mismatch}
+		if _, err := leader.ReportEngine(ctx, report); err != nil {
 			return false
 		}
 		l.reported = &problem
@@ -147,6 +152,9 @@ func (l *Link) sync(ctx context.Context, leader skep.PairingClient, managerAddr 
 	if err := l.Node.SetJoinedDrained(false); err != nil {
 		return err
 	}
+	if err := l.checkAddresses(ctx, m); err != nil {
+		return err
+	}
 	return l.port.check(m.active)
 }
 
@@ -171,7 +179,7 @@ func (l *Link) join(ctx context.Context, leader skep.PairingClient, managerAddr 
 		return err
 	}
 	l.Log.InfoContext(ctx, "joining the Docker Engine to the swarm", slog.String("engine", l.Engine.socket))
-	return l.Engine.joinDrained(ctx, managerAddr, r.GetToken(), advertise)
+	return l.Engine.joinDrained(ctx, managerAddr, r.GetToken(), advertise, l.DataPathAddr)
 }
 
 // log logs a problem, or its end, once.

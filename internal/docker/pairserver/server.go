@@ -106,7 +106,7 @@ func (s *Server) ReportEngine(ctx context.Context, r *skep.ReportEngineRequest) 
 			return err
 		}
 		record := pair.RecordOf(swarmd)
-		record.Problem = r.GetProblem()
+		record.Problem, record.AddressMismatch = r.GetProblem(), r.GetAddressMismatch()
 		return tx.Update(pair.WithRecord(swarmd, record))
 	})
 }

@@ -27,6 +27,8 @@ type Record struct {
 	// Set on a swarmd.
 	Engine  string // node ID of its engine
 	Problem string // why its engine is unusable; may be set without Engine
+	// AddressMismatch is set if Problem is that the engine uses another address than swarmd.
+	AddressMismatch bool
 
 	// Set on an engine.
 	Swarmd   string   // node ID of its swarmd
@@ -51,6 +53,7 @@ func RecordOf(n *api.Node) Record {
 		Redirect: Redirect{
 			From: l[state.PairEngineSocketLabel], To: l[state.PairAPISocketLabel], SocketID: l[state.PairAPISocketIDLabel],
 		},
+		AddressMismatch: l[state.PairMismatchLabel] != "",
 	}
 }
 
@@ -66,6 +69,9 @@ func WithRecord(n *api.Node, r Record) *api.Node {
 	}
 	if r.Manager {
 		stored[state.PairManagerLabel] = "true"
+	}
+	if r.AddressMismatch {
+		stored[state.PairMismatchLabel] = "true"
 	}
 	if r.Held {
 		stored[state.PairHeldLabel] = "true"

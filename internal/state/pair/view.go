@@ -52,6 +52,9 @@ func EngineID(swarmd *api.Node) string { return RecordOf(swarmd).Engine }
 // Problem returns why the swarmd of m cannot use its engine, or "".
 func (m Machine) Problem() string { return RecordOf(m.Swarmd).Problem }
 
+// AddressMismatch reports whether Problem is that the engine uses another address than its swarmd.
+func (m Machine) AddressMismatch() bool { return RecordOf(m.Swarmd).AddressMismatch }
+
 // Paired reports whether m consists of two nodes.
 func (m Machine) Paired() bool { return m.Engine != m.Swarmd }
 
