@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -51,6 +52,7 @@ func (a *app) printServices(ctx context.Context, services []*api.Service, option
 		{"ERROR", func(s *api.Service) string { return statuses[s.Id].GetReason() }},
 	}, extra: []column[*api.Service]{
 		{"STATE", func(s *api.Service) string { return title(statuses[s.Id].GetState()) }},
+		{"RESTARTS", func(s *api.Service) string { return strconv.FormatUint(statuses[s.Id].GetRestarts(), 10) }},
 		{"IMAGE", func(s *api.Service) string { return workload(s.GetSpec().GetTask()) }},
 		{"PORTS", func(s *api.Service) string { return strings.Join(portTexts(s.GetEndpoint().GetPorts()), ",") }},
 	}})

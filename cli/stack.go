@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/observe/describe"
 	"skep/model"
 )
 
@@ -96,7 +97,7 @@ func summarizeStacks(services []*api.Service, statuses map[string]*skep.ServiceC
 		if status.State == skep.ServiceConvergence_CONVERGED {
 			s.Converged++
 		}
-		if status.State > worst[name] {
+		if s.Services == 1 || describe.Worse(status.State, worst[name]) {
 			worst[name], s.State, s.Reason = status.State, status.State.String(), status.Reason
 		}
 	}

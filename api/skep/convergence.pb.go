@@ -26,6 +26,7 @@ const (
 type ServiceConvergence_State int32
 
 const (
+	// Some tasks are on disconnected nodes, so the managers cannot tell whether they run.
 	ServiceConvergence_UNKNOWN ServiceConvergence_State = 0
 	// Every slot runs the current spec or has completed. For a job, every slot has completed.
 	ServiceConvergence_CONVERGED ServiceConvergence_State = 1
@@ -34,7 +35,8 @@ const (
 	// A task is waiting for something that is unavailable, such as a node or an address.
 	ServiceConvergence_STALLED ServiceConvergence_State = 3
 	// An operator has to act: tasks fail repeatedly, are rejected or are no longer restarted, or
-	// an update is paused or could not replace every task.
+	// an update is paused or could not replace every task. After repeated failures the service
+	// stays FAILED until a task has lasted.
 	ServiceConvergence_FAILED ServiceConvergence_State = 4
 )
 
@@ -179,7 +181,7 @@ type ServiceConvergence struct {
 	State ServiceConvergence_State `protobuf:"varint,1,opt,name=state,proto3,enum=skep.v1.ServiceConvergence_State" json:"state,omitempty"`
 	// Replicas, total completions of a replicated job, or eligible nodes.
 	Desired uint64 `protobuf:"varint,2,opt,name=desired,proto3" json:"desired,omitempty"`
-	// Slots with a running task that is not being stopped and whose node is not down.
+	// Slots with a running task that is not being stopped and whose node is neither down nor disconnected.
 	Running uint64 `protobuf:"varint,3,opt,name=running,proto3" json:"running,omitempty"`
 	// Running slots that need no update.
 	UpToDate uint64 `protobuf:"varint,4,opt,name=up_to_date,json=upToDate,proto3" json:"up_to_date,omitempty"`
@@ -197,7 +199,11 @@ type ServiceConvergence struct {
 	// The latest update, from the same snapshot as the counts.
 	Update *api.UpdateStatus `protobuf:"bytes,10,opt,name=update,proto3" json:"update,omitempty"`
 	// Slots that are not up to date yet, but whose new task is starting or awaits its health check.
-	Starting      uint64 `protobuf:"varint,11,opt,name=starting,proto3" json:"starting,omitempty"`
+	Starting uint64 `protobuf:"varint,11,opt,name=starting,proto3" json:"starting,omitempty"`
+	// Slots whose task was last reported running, by a node that is now disconnected.
+	Unknown uint64 `protobuf:"varint,12,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	// Consecutive exits, summed over the slots whose task has not lasted since. It is 0 for a job.
+	Restarts      uint64 `protobuf:"varint,13,opt,name=restarts,proto3" json:"restarts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -309,6 +315,20 @@ func (x *ServiceConvergence) GetStarting() uint64 {
 	return 0
 }
 
+func (x *ServiceConvergence) GetUnknown() uint64 {
+	if x != nil {
+		return x.Unknown
+	}
+	return 0
+}
+
+func (x *ServiceConvergence) GetRestarts() uint64 {
+	if x != nil {
+		return x.Restarts
+	}
+	return 0
+}
+
 var File_api_skep_convergence_proto protoreflect.FileDescriptor
 
 const file_api_skep_convergence_proto_rawDesc = "" +
@@ -321,7 +341,7 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\bservices\x18\x01 \x03(\v2*.skep.v1.ConvergenceResponse.ServicesEntryR\bservices\x1aX\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xfc\x03\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xb2\x04\n" +
 	"\x12ServiceConvergence\x127\n" +
 	"\x05state\x18\x01 \x01(\x0e2!.skep.v1.ServiceConvergence.StateR\x05state\x12\x18\n" +
 	"\adesired\x18\x02 \x01(\x04R\adesired\x12\x18\n" +
@@ -335,7 +355,9 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\rrunning_since\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\frunningSince\x128\n" +
 	"\x06update\x18\n" +
 	" \x01(\v2 .docker.swarmkit.v1.UpdateStatusR\x06update\x12\x1a\n" +
-	"\bstarting\x18\v \x01(\x04R\bstarting\"M\n" +
+	"\bstarting\x18\v \x01(\x04R\bstarting\x12\x18\n" +
+	"\aunknown\x18\f \x01(\x04R\aunknown\x12\x1a\n" +
+	"\brestarts\x18\r \x01(\x04R\brestarts\"M\n" +
 	"\x05State\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\r\n" +
 	"\tCONVERGED\x10\x01\x12\x0f\n" +

@@ -2,7 +2,6 @@ package orchestrator
 
 import (
 	"cmp"
-	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -12,25 +11,24 @@ import (
 	"skep/model"
 )
 
-const (
-	// crashLoopExits is how many consecutive exits in one slot count as a crash loop.
-	crashLoopExits = 3
-	// stableLifetime is how long a task must last for its exit not to be part of a crash loop.
-	stableLifetime = 10 * time.Minute
-)
-
 // Nodes is a read-only set of nodes, such as the table of a store snapshot.
 type Nodes interface {
 	Get(id string) (*api.Node, bool)
 	All() iter.Seq[*api.Node]
 }
 
-// Convergence computes the status of a service from its tasks. It is the source of every status
-// that users see, and it applies the orchestrator's own rules for outdated tasks, restarts and
-// eligible nodes.
+// Convergence returns [ConvergenceAt] for the current time.
 func Convergence(svc *api.Service, tasks iter.Seq[*api.Task], nodes Nodes) *skep.ServiceConvergence {
+	return ConvergenceAt(time.Now(), svc, tasks, nodes)
+}
+
+// ConvergenceAt computes the status of a service from its tasks. It is the source of every status
+// that users see, and it applies the orchestrator's own rules for outdated tasks, restarts and
+// eligible nodes. The result depends on now only while its Restarts is not 0.
+func ConvergenceAt(now time.Time, svc *api.Service, tasks iter.Seq[*api.Task], nodes Nodes) *skep.ServiceConvergence {
 	c := convergence{
 		ServiceConvergence: &skep.ServiceConvergence{Update: svc.GetUpdateStatus()},
+		now:                now,
 		svc:                svc, nodes: nodes, job: model.Job(svc.GetSpec()), differs: differsFrom(svc.GetSpec()),
 	}
 	var members []*api.Task
@@ -51,11 +49,13 @@ func Convergence(svc *api.Service, tasks iter.Seq[*api.Task], nodes Nodes) *skep
 // convergence accumulates the status of one service, slot by slot.
 type convergence struct {
 	*skep.ServiceConvergence
+	now     time.Time
 	svc     *api.Service
 	nodes   Nodes
 	job     bool
 	differs func(*api.Task) bool
 
+	unproven bool      // a slot runs again after a crash loop, but its task has not lasted yet
 	excess   bool      // an outdated task or a surplus slot has yet to be stopped
 	blocked  *api.Task // the first task that is waiting for something unavailable
 	rejected *api.Task // the first task that its node rejected
@@ -63,6 +63,7 @@ type convergence struct {
 	failed   *api.Task // the first task that makes the service fail
 	failure  string    // why it does
 	leaving  *api.Task // the first running task that a drain or rebalance has yet to move
+	silent   *api.Task // the first running task whose node is disconnected
 	starting bool      // a wanted task is not running yet
 }
 
@@ -97,6 +98,9 @@ func (c *convergence) countNodes(tasks []*api.Task) {
 			c.job && (slices.ContainsFunc(tasks, completed) || slices.ContainsFunc(tasks, c.serving)):
 			c.Desired++
 			c.countSlot(tasks)
+		case suits && slices.ContainsFunc(tasks, c.unconfirmed):
+			c.Desired++
+			c.countSlot(tasks)
 		case suits && slices.ContainsFunc(tasks, c.serving):
 			// A paused node keeps its task, and updates skip it.
 			c.Desired, c.Running, c.UpToDate = c.Desired+1, c.Running+1, c.UpToDate+1
@@ -116,6 +120,11 @@ func (c *convergence) nodeOf(t *api.Task) *api.Node {
 
 func (c *convergence) serving(t *api.Task) bool { return runs(t) && wanted(t) && !lost(c.nodeOf(t)) }
 
+// unconfirmed reports whether t counts as serving only because of a report from before its node went silent.
+func (c *convergence) unconfirmed(t *api.Task) bool {
+	return c.serving(t) && c.nodeOf(t).GetStatus().GetState() == api.NodeStatus_DISCONNECTED
+}
+
 func (c *convergence) outdated(t *api.Task) bool {
 	return !c.job && c.differs(t) && model.Outdated(c.svc, t, c.nodeOf(t))
 }
@@ -126,7 +135,12 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 		return
 	}
 	running, upToDate, starting := false, false, false
+	var silent *api.Task
 	for _, t := range tasks {
+		if c.unconfirmed(t) {
+			silent = t
+			continue
+		}
 		serving, outdated := c.serving(t), wanted(t) && c.outdated(t)
 		running, c.excess = running || serving, c.excess || outdated
 		if model.UpdatePaused(c.svc) && model.EndedByItself(t) && !c.outdated(t) {
@@ -135,6 +149,7 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 		starting = starting || wanted(t) && !outdated && t.GetStatus().GetState() == api.TaskState_STARTING
 		if serving && !outdated {
 			upToDate = true
+			c.noteRestarted(t, tasks)
 			if at := t.GetStatus().GetAppliedAt(); at.AsTime().After(c.RunningSince.AsTime()) {
 				c.RunningSince = at
 			}
@@ -142,6 +157,11 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 	}
 	if running {
 		c.Running++
+	}
+	if silent != nil && !upToDate {
+		c.silent = cmp.Or(c.silent, silent)
+		c.Unknown += uint64(boolToInt(!running))
+		return
 	}
 	leaves := c.noteMove(tasks)
 	if upToDate {
@@ -163,7 +183,11 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 	if c.outdated(last) {
 		return // an update will replace it
 	}
-	exit, exits := c.recentExits(tasks)
+	crashes := crashSeriesOf(c.svc, tasks)
+	exit := crashes.latest
+	if !c.job && wanted(last) {
+		c.Restarts += uint64(crashes.count)
+	}
 	switch {
 	case oldRuns && c.Update.GetCompletedAt() != nil: // the replacement failed or missed its deadline
 		c.fail(last, "the previous version keeps running")
@@ -180,10 +204,8 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 		c.Completed++
 		return
 	case c.job: // the restart policy limits a job's attempts
-	case exits >= crashLoopExits && completed(exit):
-		c.fail(exit, fmt.Sprintf("it exited %d times in a row; for one-off work use 'swarmctl job run'", exits))
-	case exits >= crashLoopExits:
-		c.fail(exit, fmt.Sprintf("it failed %d times in a row", exits))
+	case crashes.isLoop():
+		c.fail(cmp.Or(exit, last), crashes.String())
 	case exit.GetStatus().GetState() == api.TaskState_REJECTED:
 		c.rejected = cmp.Or(c.rejected, exit)
 	}
@@ -195,25 +217,6 @@ func (c *convergence) noteProblem(t *api.Task) {
 	if t != nil && c.taskError(t) != "" && (c.problem == nil || model.ByCreation(t, c.problem) > 0) {
 		c.problem = t
 	}
-}
-
-// recentExits returns the latest task in a slot's current series of exits, and the length of the
-// series. tasks is sorted oldest first.
-func (c *convergence) recentExits(tasks []*api.Task) (latest *api.Task, n int) {
-	last := tasks[len(tasks)-1]
-	if !ended(last) {
-		tasks = tasks[:len(tasks)-1]
-	}
-	for _, t := range slices.Backward(tasks) {
-		if !model.EndedByItself(t) || t.GetSpecVersion().GetIndex() != last.GetSpecVersion().GetIndex() {
-			break
-		}
-		latest, n = cmp.Or(latest, t), n+1
-		if model.StateChangedAt(t).Sub(created(t)) > model.RestartDelay(c.svc, t)+stableLifetime {
-			break
-		}
-	}
-	return latest, n
 }
 
 func (c *convergence) fail(t *api.Task, why string) {
@@ -238,11 +241,14 @@ func (c *convergence) conclude() {
 			c.Reason += " (" + c.describe(c.problem) + ")"
 			c.FailedTaskId = taskWithLogs(c.problem)
 		}
-	case done && !updating:
+	case done && !updating && !c.unproven:
 		c.State = skep.ServiceConvergence_CONVERGED
 	case c.failed != nil && !updating:
 		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.describe(c.failed)+"; "+c.failure
 		c.FailedTaskId = taskWithLogs(c.failed)
+	case c.silent != nil:
+		c.State = skep.ServiceConvergence_UNKNOWN
+		c.Reason = slotName(c.svc, c.silent) + ": node " + nameOf(c.nodeOf(c.silent)) + " is disconnected"
 	case c.blocked != nil:
 		c.State, c.Reason = skep.ServiceConvergence_STALLED, c.describe(c.blocked)
 	case c.problem != nil:

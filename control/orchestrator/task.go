@@ -142,6 +142,9 @@ func (p *planner) newTask(svc *api.Service, at slotID) *api.Task {
 		if id := model.Replaces(last); id != "" && (model.Updating(svc) || model.UpdatePaused(svc)) {
 			state.SetReplaces(t, id)
 		}
+		if !model.Job(svc.GetSpec()) && sameSpecVersion(t, last) {
+			state.SetCrashes(t, crashesUpTo(svc, last))
+		}
 		if tries := model.TriesAfter(svc, last); tries > 0 {
 			state.SetTries(t, tries)
 		}

@@ -46,7 +46,7 @@ func convergenceBadge(state skep.ServiceConvergence_State) badge {
 	switch state {
 	case skep.ServiceConvergence_CONVERGED:
 		return badge{words(state), toneGood}
-	case skep.ServiceConvergence_STALLED:
+	case skep.ServiceConvergence_STALLED, skep.ServiceConvergence_UNKNOWN:
 		return badge{words(state), toneWarning}
 	case skep.ServiceConvergence_FAILED:
 		return badge{words(state), toneBad}

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
+	"skep/internal/observe/describe"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -15,12 +17,18 @@ import (
 
 // summary holds the results that need a scan of all tasks. It is immutable and shared by requests.
 type summary struct {
+	// expires is set if a status can change as time passes, without a new version.
+	expires time.Time
 	version uint64
 	// services are grouped by stack, with the stacks in the worst state first.
 	services []serviceStatus
 	stacks   map[string]*stackStatus
 	// machines are sorted by state, worst first, and then by name.
 	machines []pair.Machine
+}
+
+func (s *summary) validFor(snapshot *store.Snapshot) bool {
+	return s.version == snapshot.Version() && (s.expires.IsZero() || time.Now().Before(s.expires))
 }
 
 type serviceStatus struct {
@@ -39,7 +47,7 @@ type stackStatus struct {
 
 // summarize returns the summary of a snapshot.
 func (s *Server) summarize(snapshot *store.Snapshot) *summary {
-	if cached := s.summary.Load(); cached != nil && cached.version == snapshot.Version() {
+	if cached := s.summary.Load(); cached != nil && cached.validFor(snapshot) {
 		return cached
 	}
 	result, _, _ := s.summarizing.Do(strconv.FormatUint(snapshot.Version(), 10), func() (any, error) {
@@ -58,7 +66,12 @@ func newSummary(snapshot *store.Snapshot) *summary {
 		stack := cmp.Or(s.stacks[status.stack()], &stackStatus{})
 		s.stacks[status.stack()] = stack
 		stack.services++
-		stack.worst = max(stack.worst, status.convergence.State)
+		if stack.services == 1 || describe.Worse(status.convergence.State, stack.worst) {
+			stack.worst = status.convergence.State
+		}
+		if status.convergence.Restarts > 0 {
+			s.expires = time.Now().Add(time.Second)
+		}
 		if status.convergence.State == skep.ServiceConvergence_CONVERGED {
 			stack.converged++
 		}

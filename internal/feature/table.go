@@ -41,6 +41,10 @@ func workloads() []Feature {
 		Labels:   []string{state.TriesLabel},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:   "crash loop detection",
+		Labels: []string{state.CrashesLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:     "update tracking",
 		Settings: []string{state.UpdateDeadlineLabel},
 		Labels:   []string{state.RanLabel, state.ReplacesLabel, state.OutgoingLabel},

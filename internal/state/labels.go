@@ -9,6 +9,7 @@ const (
 	RanLabel           = "skep.ran"
 	ReplacesLabel      = "skep.replaces"
 	OutgoingLabel      = "skep.outgoing"
+	CrashesLabel       = "skep.crashes"
 	TriesLabel         = "skep.tries"
 	DisconnectedLabel  = "skep.disconnected"
 	ReconnectedLabel   = "skep.reconnected"
@@ -86,7 +87,7 @@ func LabelsOn(object Object) []string {
 	switch object {
 	case OnTask:
 		return []string{
-			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel,
+			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel,
 		}
 	case OnService:

@@ -71,6 +71,16 @@ func Tries(t *api.Task) int {
 // SetTries records the number that [Tries] reads.
 func SetTries(t *api.Task, n int) { setLabel(t, TriesLabel, strconv.Itoa(n)) }
 
+// Crashes returns how many tasks in a row exited in the slot of t before it. It is 0 for a task that an
+// older manager created.
+func Crashes(t *api.Task) int {
+	n, _ := strconv.Atoi(label(t, CrashesLabel)) // 0 if there is none
+	return max(n, 0)
+}
+
+// SetCrashes records the number that [Crashes] reads.
+func SetCrashes(t *api.Task, n int) { setLabel(t, CrashesLabel, strconv.Itoa(n)) }
+
 // Start is when a task reached RUNNING. A task's status keeps only its latest transition.
 type Start struct {
 	ManagerTime time.Time

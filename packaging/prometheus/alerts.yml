@@ -1,5 +1,5 @@
 # Alert rules for Skep; docs/monitoring.md describes them. They need Prometheus 2.42 or later, and
-# one scrape job per swarm. SkepTargetDown expects a job named "skep".
+# one scrape job per swarm. SkepTargetDown and SkepManagersDown expect a job named "skep".
 #
 # Only the leader exports the metrics about the whole swarm. Rules on those drop the instance label
 # and set keep_firing_for, so that a leader change does not resolve an alert.
@@ -30,6 +30,24 @@ groups:
         annotations:
           summary: "Nodes down: {{ $value }}."
           description: "Run 'swarmctl node ls'."
+
+      # Disconnected nodes are marked down after a short time, so this rule does not wait.
+      - alert: SkepNodesDisconnected
+        expr: max by (job) (swarm_manager_nodes{state="disconnected"} and on (job, instance) swarm_manager_leader == 1) > 0
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Many nodes went silent together, and the state of their tasks is unknown."
+          description: "Run 'swarmctl cluster health'."
+
+      # Every running manager exports skep_manager_has_leader, with or without a leader.
+      - alert: SkepManagersDown
+        expr: absent(skep_manager_has_leader{job="skep"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No manager is running, or Prometheus cannot reach any."
+          description: "Check 'systemctl status swarmd' on the managers, and unlock them if they are locked."
 
       - alert: SkepNoLeader
         expr: max by (job) (skep_manager_has_leader) == 0
@@ -94,7 +112,8 @@ groups:
       - alert: SkepServiceDown
         expr: >-
           max by (job, service) (skep_service_running_tasks{mode!~".*-job"} == 0
-          and skep_service_desired_tasks > skep_service_completed_tasks)
+          and skep_service_desired_tasks > skep_service_completed_tasks
+          unless skep_service_unknown_tasks > 0)
         for: 2m
         keep_firing_for: 2m
         labels: {severity: critical}

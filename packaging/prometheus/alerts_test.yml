@@ -221,3 +221,49 @@ tests:
             exp_annotations:
               summary: "Network back has used 80% of its addresses."
               description: "Move some services to a network with a larger subnet."
+
+  - name: the last manager stops while a worker is still scraped
+    interval: 1m
+    input_series:
+      - {series: 'skep_manager_has_leader{job="skep", instance="a"}', values: 1 1 stale}
+      - {series: 'skep_manager_has_leader{job="skep", instance="b"}', values: 1x4 stale _x14 1x5}
+      - {series: 'up{job="skep", instance="worker"}', values: 1x25}
+    alert_rule_test:
+      - {alertname: SkepManagersDown, eval_time: 4m}
+      - {alertname: SkepManagersDown, eval_time: 5m}
+      - alertname: SkepManagersDown
+        eval_time: 19m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: skep}
+            exp_annotations:
+              summary: "No manager is running, or Prometheus cannot reach any."
+              description: "Check 'systemctl status swarmd' on the managers, and unlock them if they are locked."
+      - {alertname: SkepManagersDown, eval_time: 21m}
+
+  - name: a mass silence fires at once, and does not claim that services are down
+    interval: 1m
+    input_series:
+      - {series: 'swarm_manager_leader{job="skep", instance="a"}', values: 1x15}
+      - {series: 'swarm_manager_nodes{job="skep", instance="a", state="disconnected"}', values: 0 0 3 3 1 1 0x9}
+      - {series: 'skep_service_desired_tasks{job="skep", service="web", mode="replicated"}', values: 3x15}
+      - {series: 'skep_service_completed_tasks{job="skep", service="web", mode="replicated"}', values: 0x15}
+      - {series: 'skep_service_running_tasks{job="skep", service="web", mode="replicated"}', values: 3 3 0x13}
+      - {series: 'skep_service_unknown_tasks{job="skep", service="web", mode="replicated"}', values: 0 0 3 3 1 1 0x9}
+    alert_rule_test:
+      - {alertname: SkepNodesDisconnected, eval_time: 1m}
+      - alertname: SkepNodesDisconnected
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: skep}
+            exp_annotations:
+              summary: "Many nodes went silent together, and the state of their tasks is unknown."
+              description: "Run 'swarmctl cluster health'."
+      - {alertname: SkepServiceDown, eval_time: 5m}
+      - alertname: SkepServiceDown
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: skep, service: web}
+            exp_annotations:
+              summary: "Service web has no running task."
+              description: "Run 'swarmctl service explain web'."
+      - {alertname: SkepNodesDisconnected, eval_time: 14m}

@@ -13,7 +13,7 @@ func (s *Server) Convergence(_ context.Context, r *skep.ConvergenceRequest) (*sk
 	services := map[string]*skep.ServiceConvergence{}
 	for _, id := range r.GetServiceIds() {
 		if svc, ok := snapshot.Services.Get(id); ok && services[id] == nil {
-			services[id] = orchestrator.Convergence(svc, snapshot.TasksOf(id), &snapshot.Nodes)
+			services[id] = orchestrator.ConvergenceAt(s.cfg.Now(), svc, snapshot.TasksOf(id), &snapshot.Nodes)
 		}
 	}
 	return &skep.ConvergenceResponse{Services: services}, nil

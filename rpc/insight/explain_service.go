@@ -31,7 +31,7 @@ func (s *Server) ExplainService(_ context.Context, r *skep.ExplainServiceRequest
 // ExplainService explains the state of svc in snapshot s at time now.
 func ExplainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.ServiceExplanation {
 	e := &skep.ServiceExplanation{ServiceId: svc.GetId(), Name: svc.GetSpec().GetAnnotations().GetName(), Update: svc.GetUpdateStatus().GetMessage()}
-	e.Convergence = orchestrator.Convergence(svc, s.TasksOf(svc.GetId()), &s.Nodes)
+	e.Convergence = orchestrator.ConvergenceAt(now, svc, s.TasksOf(svc.GetId()), &s.Nodes)
 	e.Verdict = serviceVerdict(svc, e.Convergence)
 	var notRunning []*api.Task
 	for t := range s.TasksOf(svc.GetId()) {
@@ -62,6 +62,9 @@ func serviceVerdict(svc *api.Service, c *skep.ServiceConvergence) string {
 		verdict = fmt.Sprintf("%d/%d tasks completed, %d running", c.Completed, c.Desired, c.Running)
 	} else if c.Completed > 0 {
 		verdict += fmt.Sprintf(", %d completed", c.Completed)
+	}
+	if c.Unknown > 0 {
+		verdict += fmt.Sprintf(", %d unknown", c.Unknown)
 	}
 	if c.GivenUp > 0 {
 		verdict += fmt.Sprintf(", %d given up", c.GivenUp)

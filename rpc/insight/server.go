@@ -22,7 +22,7 @@ type Config struct {
 	Disks func(context.Context) map[uint64]*skep.DiskStatusResponse
 	// Changed returns a channel that is closed when reachability may have changed.
 	Changed func() <-chan struct{}
-	// Now returns the wall-clock time.
+	// Now returns the wall-clock time. Nil means time.Now.
 	Now func() time.Time
 }
 
@@ -64,7 +64,12 @@ type Server struct {
 }
 
 // New returns a server.
-func New(cfg Config) *Server { return &Server{cfg: cfg, unreachableSince: map[uint64]time.Time{}} }
+func New(cfg Config) *Server {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	return &Server{cfg: cfg, unreachableSince: map[uint64]time.Time{}}
+}
 
 // Run records when members become unreachable, until ctx is done. Only the leader runs it.
 func (s *Server) Run(ctx context.Context) error {

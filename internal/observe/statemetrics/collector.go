@@ -2,6 +2,7 @@ package statemetrics
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -30,6 +31,7 @@ type Collector struct {
 
 	descs                                          []*prometheus.Desc
 	desired, running, upToDate, completed          *prometheus.Desc
+	unknown, restarts                              *prometheus.Desc
 	state, updateState                             *prometheus.Desc
 	subnets, usedSubnets, addresses, usedAddresses *prometheus.Desc
 }
@@ -43,9 +45,12 @@ func New(s *store.Store) *Collector {
 		return d
 	}
 	c.desired = desc("skep_service_desired_tasks", "Replicas, eligible nodes or total completions of a service.", "service", "mode")
-	c.running = desc("skep_service_running_tasks", "Slots with a running task on a node that is not down.", "service", "mode")
+	c.running = desc("skep_service_running_tasks", "Slots with a running task on a connected node.", "service", "mode")
 	c.upToDate = desc("skep_service_up_to_date_tasks", "Running slots that need no update.", "service", "mode")
 	c.completed = desc("skep_service_completed_tasks", "Slots whose task exited successfully and will not be restarted.", "service", "mode")
+	c.unknown = desc("skep_service_unknown_tasks", "Slots whose task is on a disconnected node.", "service", "mode")
+	c.restarts = desc("skep_service_restarts", "Consecutive exits in slots whose task has not lasted since.",
+		"service", "mode")
 	c.state = desc("skep_service_state", "1 for the current status of a service, otherwise 0.", "service", "state")
 	c.updateState = desc("skep_service_update_state", "1 for the state of a service's latest update, otherwise 0.", "service", "state")
 	c.subnets = desc("skep_address_pool_subnets", "Subnets that an address pool can provide.", "pool")
@@ -59,11 +64,12 @@ func New(s *store.Store) *Collector {
 func (c *Collector) Run(ctx context.Context) error {
 	defer c.latest.Store(nil)
 	var previous *store.Snapshot
+	restarting := false
 	for {
 		began := time.Now()
-		if s := c.store.Read(); s != previous {
+		if s := c.store.Read(); s != previous || restarting {
 			var g gauges
-			c.measureServices(&g, s)
+			restarting = c.measureServices(&g, s)
 			c.measureAddresses(&g, s)
 			c.latest.Store(&g)
 			previous = s
@@ -76,7 +82,10 @@ func (c *Collector) Run(ctx context.Context) error {
 	}
 }
 
-func (c *Collector) measureServices(g *gauges, s *store.Snapshot) {
+// measureServices reports whether a service is restarting. Its status then changes as time passes.
+func (c *Collector) measureServices(g *gauges, s *store.Snapshot) (restarting bool) {
+	updateStates := maps.Clone(api.UpdateStatus_UpdateState_name)
+	delete(updateStates, int32(api.UpdateStatus_UNKNOWN)) // it means that there was no update
 	for svc := range s.Services.All() {
 		status := orchestrator.Convergence(svc, s.TasksOf(svc.GetId()), &s.Nodes)
 		name, mode := store.NameOf(svc), strings.ReplaceAll(model.ModeName(svc.GetSpec()), " ", "-")
@@ -84,9 +93,13 @@ func (c *Collector) measureServices(g *gauges, s *store.Snapshot) {
 		g.add(c.running, status.GetRunning(), name, mode)
 		g.add(c.upToDate, status.GetUpToDate(), name, mode)
 		g.add(c.completed, status.GetCompleted(), name, mode)
+		g.add(c.unknown, status.GetUnknown(), name, mode)
+		g.add(c.restarts, status.GetRestarts(), name, mode)
 		g.addEnum(c.state, skep.ServiceConvergence_State_name, int32(status.GetState()), name)
-		g.addEnum(c.updateState, api.UpdateStatus_UpdateState_name, int32(status.GetUpdate().GetState()), name)
+		g.addEnum(c.updateState, updateStates, int32(status.GetUpdate().GetState()), name)
+		restarting = restarting || status.GetRestarts() > 0
 	}
+	return restarting
 }
 
 func (c *Collector) measureAddresses(g *gauges, s *store.Snapshot) {
@@ -128,11 +141,10 @@ func (g *gauges) add(d *prometheus.Desc, value uint64, labels ...string) {
 	*g = append(*g, m)
 }
 
-// addEnum adds one gauge for each value of an enum except its zero value, which means unknown.
+// addEnum adds one gauge for each value of an enum.
 func (g *gauges) addEnum(d *prometheus.Desc, names map[int32]string, current int32, service string) {
 	for number, name := range names {
 		switch number {
-		case 0:
 		case current:
 			g.add(d, 1, service, strings.ToLower(name))
 		default:

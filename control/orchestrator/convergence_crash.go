@@ -1,0 +1,112 @@
+package orchestrator
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"skep/api"
+	"skep/internal/state"
+	"skep/model"
+)
+
+const (
+	// crashLoopExits is how many consecutive exits in one slot count as a crash loop.
+	crashLoopExits = 3
+	// stableLifetime is how long a task must last for its exit not to be part of a crash loop.
+	stableLifetime = 10 * time.Minute
+	// minProbation is the shortest time that a task must run to end a crash loop.
+	minProbation = 30 * time.Second
+)
+
+// crashSeries is the current series of exits in a slot.
+type crashSeries struct {
+	count int
+	// latest is the task that exited last. It is nil if there is none, or if the reaper has deleted it.
+	latest *api.Task
+	// longest is the longest lifetime below stableLifetime among the tasks that are still stored.
+	longest time.Duration
+}
+
+// crashSeriesOf returns the series that ends with the last of tasks, or just before it if that task has
+// not exited. tasks is sorted oldest first.
+func crashSeriesOf(svc *api.Service, tasks []*api.Task) crashSeries {
+	last, recorded := tasks[len(tasks)-1], 0
+	switch {
+	case !ended(last):
+		tasks, recorded = tasks[:len(tasks)-1], state.Crashes(last)
+	case model.EndedByItself(last):
+		recorded = crashesUpTo(svc, last)
+	}
+	var s crashSeries
+	for _, t := range slices.Backward(tasks) {
+		if !model.EndedByItself(t) || !sameSpecVersion(t, last) {
+			break
+		}
+		s.latest, s.count = cmp.Or(s.latest, t), s.count+1
+		lived := lifetime(svc, t)
+		if lived > stableLifetime {
+			break
+		}
+		s.longest = max(s.longest, lived)
+	}
+	// The recorded count outlives the history, and the history covers the tasks of an older manager.
+	s.count = max(s.count, recorded)
+	return s
+}
+
+// crashesUpTo returns the length of the series of exits that ends with that of t.
+func crashesUpTo(svc *api.Service, t *api.Task) int {
+	if lifetime(svc, t) > stableLifetime {
+		return 1
+	}
+	return state.Crashes(t) + 1
+}
+
+// lifetime estimates how long an exited task ran. A task is created before its restart delay.
+func lifetime(svc *api.Service, t *api.Task) time.Duration {
+	return model.StateChangedAt(t).Sub(t.GetMeta().GetCreatedAt().AsTime()) - model.RestartDelay(svc, t)
+}
+
+func sameSpecVersion(a, b *api.Task) bool {
+	return a.GetSpecVersion().GetIndex() == b.GetSpecVersion().GetIndex()
+}
+
+func (s crashSeries) isLoop() bool { return s.count >= crashLoopExits }
+
+// probation returns how long the next task must run to show that it does not share the fate of the series.
+func (s crashSeries) probation() time.Duration {
+	return min(max(2*s.longest, minProbation), stableLifetime)
+}
+
+func (s crashSeries) String() string {
+	if completed(s.latest) {
+		return fmt.Sprintf("it exited %d times in a row; for one-off work use 'swarmctl job run'", s.count)
+	}
+	return fmt.Sprintf("it failed %d times in a row", s.count)
+}
+
+// noteRestarted counts the exits that preceded the running task t until t has lasted. Until then, a crash
+// loop is not over: a task that dies seconds after each start is running for much of the time.
+func (c *convergence) noteRestarted(t *api.Task, slot []*api.Task) {
+	age := c.now.Sub(model.StateChangedAt(t))
+	// If the clock was set back, the age is unknown. The next crash gives the slot a new start time.
+	if c.job || age >= stableLifetime || age < -maxClockSkew {
+		return
+	}
+	if len(slot) == 1 && state.Crashes(t) == 0 {
+		return
+	}
+	history := slices.SortedFunc(slices.Values(slot), model.ByCreation)
+	crashes := crashSeriesOf(c.svc, history[:slices.Index(history, t)+1])
+	if age >= crashes.probation() {
+		return
+	}
+	c.Restarts += uint64(crashes.count)
+	if crashes.isLoop() {
+		c.unproven = true
+		c.fail(cmp.Or(crashes.latest, t),
+			fmt.Sprintf("%s, and its new task has yet to last %s", crashes, crashes.probation().Round(time.Second)))
+	}
+}
