@@ -70,7 +70,8 @@ func TestMalformedRequests(t *testing.T) {
 	s := draw(t, "a leader\nb voter\nc voter")
 	badinput.Try(t, &skep.Insight_ServiceDesc, func(t testing.TB) badinput.Server {
 		return badinput.Server{Impl: serve(t, s), State: func() string { return "" }}
-	}, []proto.Message{&skep.ClusterHealthRequest{}, &skep.ExplainTaskRequest{TaskId: "task"}, &skep.ExplainServiceRequest{ServiceId: "web"}},
+	}, []proto.Message{&skep.ClusterHealthRequest{}, &skep.ExplainTaskRequest{TaskId: "task"}, &skep.ExplainServiceRequest{ServiceId: "web"},
+		&skep.AddressesRequest{NetworkId: "network"}},
 		func(err error) bool { return err == nil || model.KindOf(err) == model.NotFound })
 }
 
