@@ -77,6 +77,9 @@ type Config struct {
 	// Takeover makes a new node join the swarm that Engine manages, as an additional
 	// manager. It is ignored on later starts.
 	Takeover bool
+	// IgnoreAuthorizationPlugins allows a takeover from managers with authorization plugins,
+	// which swarmd's sockets bypass.
+	IgnoreAuthorizationPlugins bool
 	// DockerAPI is the path of a unix socket that serves the Docker Engine API, and
 	// DockerAPIGroup the name or ID of its group. Both are optional.
 	DockerAPI, DockerAPIGroup string

@@ -60,7 +60,7 @@ func (n *node) beginTakeover(ctx context.Context) error {
 		return err
 	}
 	defer engine.Close()
-	report, err := engine.Check(ctx, n.engine.Socket())
+	report, err := engine.Check(ctx, n.engine, n.cfg.IgnoreAuthorizationPlugins)
 	if err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ type options struct {
 	engine, dockerAPI, dockerAPIGroup   string
 	unlockKey, unlockKeyFile            string
 	stopTasks, forceNew, autolock       bool
+	ignoreAuthorization                 bool
 	takeover, noRejoin                  bool
 	dataPathAddr                        string
 	addressPools                        []string
@@ -97,6 +98,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVarP(&o.stateDir, "state-dir", "d", defaultStateDir, "`DIR` for the node's persistent state")
 	f.StringVar(&o.socket, "listen-control-api", "/var/run/swarmd.sock", "unix socket `PATH` of the control API")
 	f.StringVar(&o.engine, "engine", "", "socket `PATH` of a local Docker Engine that joins the swarm and runs this node's containers")
+	ignoreAuthorizationFlag(f, &o.ignoreAuthorization)
 	f.BoolVar(&o.takeover, "takeover", false, "join the swarm that --engine manages, to take it over from Docker; ignored on later starts")
 	f.StringVar(&o.dockerAPI, "listen-docker-api", "", "unix socket `PATH` that serves the Docker Engine API; access means root on every node")
 	f.StringVar(&o.dockerAPIGroup, "docker-api-group", "", "`GROUP` (name or ID) that may use the Docker Engine API socket (default: the group of the --engine socket)")
@@ -212,6 +214,8 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		Version:         version.String(),
 		Metrics:         registry,
 		Log:             slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: level})),
+
+		IgnoreAuthorizationPlugins: o.ignoreAuthorization,
 	}, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"skep/internal/docker/localengine"
 	"skep/internal/docker/takeover"
@@ -17,16 +18,18 @@ import (
 
 func takeoverCommand() *cobra.Command {
 	var socket, listen string
+	var ignoreAuthorization bool
 	check := &cobra.Command{
 		Use: "check", Short: "Check whether Skep can take over a Docker swarm", Args: cobra.NoArgs,
 		Long: `Check whether Skep can take over the swarm of the local Docker manager, and list the
-tasks that would restart. Nothing is changed. The exit status is 1 if there is a blocker.`,
+tasks that would restart and this host's other containers that mount the Docker socket.
+Nothing is changed. The exit status is 1 if there is a blocker.`,
 		Example: "  swarmd takeover check --engine /var/run/docker.sock",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if socket == "" {
 				return errors.New("--engine is required: give the path of the Docker manager's socket, such as /var/run/docker.sock")
 			}
-			report, err := checkTakeover(c.Context(), strings.TrimPrefix(socket, "unix://"))
+			report, err := checkTakeover(c.Context(), strings.TrimPrefix(socket, "unix://"), ignoreAuthorization)
 			if err != nil {
 				return err
 			}
@@ -40,6 +43,7 @@ tasks that would restart. Nothing is changed. The exit status is 1 if there is a
 	}
 	check.Flags().StringVar(&socket, "engine", "", "socket `PATH` of the local Docker manager")
 	check.Flags().StringVar(&listen, "listen-remote-api", "0.0.0.0:4242", "`ADDRESS` that swarmd will listen on")
+	ignoreAuthorizationFlag(check.Flags(), &ignoreAuthorization)
 	c := &cobra.Command{
 		Use: "takeover", Short: "Prepare to take over a Docker swarm", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -48,7 +52,12 @@ tasks that would restart. Nothing is changed. The exit status is 1 if there is a
 	return c
 }
 
-func checkTakeover(ctx context.Context, socket string) (report takeover.Report, err error) {
+func ignoreAuthorizationFlag(f *pflag.FlagSet, value *bool) {
+	f.BoolVar(value, "ignore-authorization-plugins", false,
+		"allow a takeover although Skep's sockets bypass the managers' authorization plugins")
+}
+
+func checkTakeover(ctx context.Context, socket string, ignoreAuthorization bool) (report takeover.Report, err error) {
 	local, err := localengine.New(socket)
 	if err != nil {
 		return report, err
@@ -63,7 +72,7 @@ func checkTakeover(ctx context.Context, socket string) (report takeover.Report, 
 		return report, err
 	}
 	defer engine.Close()
-	return engine.Check(ctx, local.Socket())
+	return engine.Check(ctx, local, ignoreAuthorization)
 }
 
 func printTakeoverReport(w io.Writer, r takeover.Report) error {
@@ -76,6 +85,7 @@ func printTakeoverReport(w io.Writer, r takeover.Report) error {
 	if len(r.Restarts) == 0 {
 		fmt.Fprintln(w, "No task will restart.")
 	}
+	list("Note", r.Notes)
 	list("Restart", r.Restarts)
 	list("Warning", r.Warnings)
 	list("Blocker", r.Blockers)

@@ -60,6 +60,7 @@ func evaluate(f facts, raft Raft, cluster *api.Cluster) *skep.ClusterHealthRespo
 	h.checkCertificates()
 	h.checkSharedHosts()
 	h.checkEngines()
+	h.checkAuthorizationPlugins()
 	h.checkSilence()
 	h.checkRefused()
 	h.checkTransitions()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
@@ -53,6 +54,14 @@ func (e *Engine) Info(ctx context.Context) (system.Info, error) {
 	return r.Info, nil
 }
 
+// Containers lists the running containers.
+func (e *Engine) Containers(ctx context.Context) ([]container.Summary, error) {
+	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
+	defer cancel()
+	r, err := e.client.Current(ctx).ContainerList(ctx, client.ContainerListOptions{})
+	return r.Items, err
+}
+
 // Membership is an engine's view of its swarm.
 type Membership struct {
 	// Joined is false if the engine is in no swarm.
@@ -64,6 +73,7 @@ type Membership struct {
 	challenge string
 	// addr is the advertised address. Either address is empty if it is unknown.
 	addr, dataPathAddr string
+	authorization      []string // plugins
 }
 
 // Membership queries the engine. It fails unless the engine is a worker or in no swarm.
@@ -85,6 +95,8 @@ func (e *Engine) Membership(ctx context.Context) (Membership, error) {
 		Joined: info.LocalNodeState != swarm.LocalNodeStateInactive,
 		NodeID: info.NodeID,
 		active: info.LocalNodeState == swarm.LocalNodeStateActive,
+
+		authorization: all.Plugins.Authorization,
 	}
 	m.addr, m.dataPathAddr = info.NodeAddr, dataPathAddr(all)
 	for _, peer := range info.RemoteManagers {

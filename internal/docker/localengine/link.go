@@ -57,6 +57,7 @@ type Link struct {
 	Log  *slog.Logger
 
 	port         gossipPort
+	plugins      pluginWarning
 	failingSince time.Time
 	logged       string
 	reported     *string // nil until the leader has accepted a report
@@ -132,6 +133,7 @@ func (l *Link) sync(ctx context.Context, leader skep.PairingClient, managerAddr 
 	if err != nil {
 		return err
 	}
+	l.plugins.update(ctx, l.Log, m.authorization)
 	if m.NodeID == "" {
 		return errors.New("the Docker Engine is still joining a swarm: check that it can reach the managers")
 	}

@@ -8,7 +8,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/moby/moby/client/pkg/versions"
+
 	"skep/api"
+	"skep/internal/docker/localengine"
+	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )
@@ -22,6 +26,8 @@ type Report struct {
 	Summary string
 	// Blockers prevent a takeover. Restarts are the tasks that it would stop or start.
 	Blockers, Warnings, Restarts []string
+	// Notes say what to change around the swarm.
+	Notes []string
 	// JoinAddr and JoinToken let swarmd join the checked engine as a manager.
 	JoinAddr, JoinToken string
 }
@@ -34,29 +40,56 @@ func (r *Report) warn(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
 }
 
-// Check predicts the effects of a takeover and changes nothing. socket is the path of the
-// engine's Docker API.
-func (e *Engine) Check(ctx context.Context, socket string) (Report, error) {
+// site is what a check knows beyond the swarm's objects.
+type site struct {
+	// engineID, socket and authorization describe the local engine.
+	engineID, socket string
+	authorization    []string
+
+	ignoreAuthorization bool
+}
+
+// Check predicts the effects of a takeover and changes nothing. local is the Docker API of the same
+// engine. With ignoreAuthorization, authorization plugins cause a warning instead of a blocker.
+func (e *Engine) Check(ctx context.Context, local *localengine.Engine, ignoreAuthorization bool) (Report, error) {
 	objects, err := e.objects(ctx)
 	if err != nil {
 		return Report{}, err
 	}
-	return check(objects, e.info.Swarm.NodeID, socket)
+	r, err := check(objects, site{
+		engineID: e.info.Swarm.NodeID, socket: local.Socket(),
+		authorization: e.info.Plugins.Authorization, ignoreAuthorization: ignoreAuthorization,
+	})
+	if err != nil {
+		return Report{}, err
+	}
+	containers, err := local.Containers(ctx)
+	if err != nil { // an authorization plugin may deny the request
+		r.warn("containers that mount the Docker socket were not checked: %v", err)
+	}
+	r.checkContainers(containers, local.Socket())
+	r.Notes = clientNotes()
+	return r, nil
 }
 
-func check(objects *api.StoreSnapshot, engineID, socket string) (Report, error) {
+func check(objects *api.StoreSnapshot, at site) (Report, error) {
 	scratch, err := convert(objects)
 	if err != nil {
 		return Report{}, fmt.Errorf("convert the swarm's state: %w", err)
 	}
 	s := scratch.Read()
-	self, _ := s.Nodes.Get(engineID)
+	self, _ := s.Nodes.Get(at.engineID)
 	r := Report{JoinAddr: self.GetManagerStatus().GetAddr(), Summary: fmt.Sprintf("nodes: %d, services: %d, tasks: %d, networks: %d, secrets: %d, configs: %d",
 		s.Nodes.Len(), s.Services.Len(), s.Tasks.Len(), s.Networks.Len(), s.Secrets.Len(), s.Configs.Len())}
 	r.checkNodes(s)
 	r.checkObjects(s)
 	for _, engine := range dockerManagers(s) {
-		tasks := socketTasks(s, engine, socket)
+		plugins := at.authorization // more recent than the node's description
+		if engine != self {
+			plugins = pair.MachineOf(s.Nodes.Get, engine).AuthorizationPlugins()
+		}
+		r.checkAuthorization(nameOf(engine), plugins, at.ignoreAuthorization)
+		tasks := socketTasks(s, engine, at.socket)
 		for _, t := range tasks {
 			r.Restarts = append(r.Restarts, describeRestart(t))
 		}
@@ -100,18 +133,31 @@ func (r *Report) checkNodes(s *store.Snapshot) {
 	}
 	managers := dockerManagers(s)
 	for _, n := range managers {
-		version := n.GetDescription().GetEngine().GetEngineVersion()
-		first, _, _ := strings.Cut(version, ".")
-		switch major, err := strconv.Atoi(first); {
-		case err != nil || major > newestDocker:
-			r.warn("manager %s runs Docker %s, which is untested", nameOf(n), version)
-		case major < oldestDocker:
-			r.block("manager %s runs Docker %s: upgrade it to 20.10 or later", nameOf(n), version)
-		}
+		r.checkVersion(n)
 	}
 	if len(managers) == 1 {
 		r.warn("with one manager the trial quorum is two of two: the swarm accepts no changes while swarmd or dockerd is stopped; if swarmd is lost, run 'docker swarm init --force-new-cluster', which restarts its containers")
 	}
+}
+
+func (r *Report) checkVersion(manager *api.Node) {
+	name, version := nameOf(manager), manager.GetDescription().GetEngine().GetEngineVersion()
+	first, _, _ := strings.Cut(version, ".")
+	switch major, err := strconv.Atoi(first); {
+	case corruptsSnapshots(version):
+		r.block("manager %s runs Docker %s, which corrupts a large raft snapshot or crashes when a manager joins: "+
+			"upgrade it to 29.5 or later", name, version)
+	case err != nil || major > newestDocker:
+		r.warn("manager %s runs Docker %s, which is untested", name, version)
+	case major < oldestDocker:
+		r.block("manager %s runs Docker %s: upgrade it to 20.10 or later", name, version)
+	}
+}
+
+// corruptsSnapshots reports whether a Docker version damages a raft snapshot over 4 MiB while sending
+// it (moby/swarmkit#3231). A trial makes the leader send one, and any manager may be the leader.
+func corruptsSnapshots(version string) bool {
+	return versions.GreaterThanOrEqualTo(version, "29.1") && versions.LessThan(version, "29.5")
 }
 
 func (r *Report) checkObjects(s *store.Snapshot) {

@@ -1,14 +1,12 @@
 package takeover
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
 )
@@ -20,7 +18,7 @@ func isActive(t *api.Task) bool {
 // socketTasks returns the tasks on engine that mount its socket, at a default path or at
 // the given one.
 func socketTasks(s *store.Snapshot, engine *api.Node, socket string) []*api.Task {
-	mounts := pair.Redirect{To: cmp.Or(socket, "/run/docker.sock")}
+	mounts := socketPaths(socket)
 	return slices.DeleteFunc(slices.SortedFunc(s.TasksOn(engine.GetId()), model.ByCreation), func(t *api.Task) bool {
 		return !isActive(t) || !mounts.Affects(t)
 	})

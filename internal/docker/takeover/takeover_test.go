@@ -50,7 +50,7 @@ func TestCheck(t *testing.T) {
 		{name: "invalid service", old: `name: "web"`, new: `name: "-web"`, warning: "keeps running"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r, err := check(parse(t, c.old, c.new), "e", "")
+			r, err := check(parse(t, c.old, c.new), site{engineID: "e"})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -73,7 +73,7 @@ func TestPausedManagerBlocksSocketRestarts(t *testing.T) {
 		"socket":             {[]string{`"nginx"`, mount}, 0},
 		"paused with socket": {[]string{"ACCEPTED", paused, `"nginx"`, mount}, 1},
 	} {
-		r, err := check(parse(t, c.oldNew...), "e", "")
+		r, err := check(parse(t, c.oldNew...), site{engineID: "e"})
 		if err != nil || len(r.Blockers) != c.want {
 			t.Errorf("%s: the check found %q, %v; want %d blockers", name, r.Blockers, err, c.want)
 		}
@@ -88,7 +88,7 @@ func TestPausedManagerBlocksSocketRestarts(t *testing.T) {
 }
 
 func TestCheckRejectsDuplicateIDs(t *testing.T) {
-	if _, err := check(parse(t, `id: "s"`, `id: "e"`), "e", ""); err == nil || !strings.Contains(err.Error(), "duplicate") {
+	if _, err := check(parse(t, `id: "s"`, `id: "e"`), site{engineID: "e"}); err == nil || !strings.Contains(err.Error(), "duplicate") {
 		t.Errorf("got %v, want an error about the duplicate", err)
 	}
 }

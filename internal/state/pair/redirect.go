@@ -27,8 +27,12 @@ func (r Redirect) Affects(t *api.Task) bool {
 }
 
 func (r Redirect) matches(m *api.Mount) bool {
-	sockets := []string{"/var/run/docker.sock", "/run/docker.sock", r.From, r.To}
-	return m.GetType() == api.Mount_BIND && slices.Contains(sockets, path.Clean(m.GetSource()))
+	return m.GetType() == api.Mount_BIND && r.Covers(m.GetSource())
+}
+
+// Covers reports whether a host path is one of the sockets.
+func (r Redirect) Covers(source string) bool {
+	return slices.Contains([]string{"/var/run/docker.sock", "/run/docker.sock", r.From, r.To}, path.Clean(source))
 }
 
 // Apply returns t as the engine should run it.

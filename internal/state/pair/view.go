@@ -55,6 +55,17 @@ func (m Machine) Problem() string { return RecordOf(m.Swarmd).Problem }
 // AddressMismatch reports whether Problem is that the engine uses another address than its swarmd.
 func (m Machine) AddressMismatch() bool { return RecordOf(m.Swarmd).AddressMismatch }
 
+// AuthorizationPlugins returns the plugins that the engine of m consults for its API requests.
+func (m Machine) AuthorizationPlugins() []string {
+	var names []string
+	for _, p := range m.Engine.GetDescription().GetEngine().GetPlugins() {
+		if p.GetType() == "Authorization" {
+			names = append(names, p.GetName())
+		}
+	}
+	return names
+}
+
 // Paired reports whether m consists of two nodes.
 func (m Machine) Paired() bool { return m.Engine != m.Swarmd }
 
