@@ -91,7 +91,7 @@ func (n *node) newManager(ctx context.Context, listening net.Addr, metrics *scop
 		Dial: n.conn.dialManager, Connect: n.machine.Dial, Managers: n.conn.otherManagers(addr), Opened: n.raftOpened, Refused: n.conn.denied, Settled: !n.joiningRaft,
 		ForceNew: force, Forced: n.recordForced, Unforced: ignoredReason, PluginDir: n.cfg.PluginDir, Gossip: gossipEnabled(n.cfg.Gossip, addr),
 		GossipYields: n.cfg.Gossip == "auto", Paired: n.engine != nil, PluginEngine: n.cfg.pluginEngine(),
-		Takeover: n.inTakeover.Load(), DescribeHost: n.describeHost,
+		Takeover: n.tookPart.Load(), DescribeHost: n.describeHost,
 	}
 	if n.cfg.Metrics != nil {
 		cfg.Metrics = metrics

@@ -64,7 +64,7 @@ type node struct {
 	// starting describes what the node is waiting for until its components run. It is then nil.
 	starting   atomic.Pointer[string]
 	registered atomic.Bool
-	inTakeover atomic.Bool // see takeoverState.Active
+	tookPart   atomic.Bool // in a takeover, ever; Manager.Mixed says whether one is in progress
 
 	// Once components run, only runRole uses these.
 	remote      net.Listener // the remote API listener, if it was opened ahead of the manager

@@ -39,7 +39,7 @@ type takeoverState struct {
 }
 
 func (n *node) applyTakeover(t takeoverState) {
-	n.inTakeover.Store(t.Active)
+	n.tookPart.Store(t.Active)
 	if host, _ := splitOptionalPort(n.cfg.Listen); host == "" || net.ParseIP(host).IsUnspecified() {
 		n.cfg.Advertise = cmp.Or(n.cfg.Advertise, t.Advertise)
 	}
@@ -96,14 +96,17 @@ func (n *node) describeHost(ctx context.Context) (*skep.DescribeHostResponse, er
 	}
 	return r, n.dir.edit(func(s *state) bool {
 		s.Takeover.Active = true
-		return !n.inTakeover.Swap(true)
+		return !n.tookPart.Swap(true)
 	})
 }
 
 // pairingPaused reports whether the engine may be a manager of this swarm.
 func (n *node) pairingPaused() bool {
 	m := n.role.manager.Load()
-	return n.inTakeover.Load() && m != nil && (!m.Founded() || m.Mixed())
+	if !n.tookPart.Load() || m == nil {
+		return false
+	}
+	return m.Mixed() || !m.Initialized() // without the swarm's state, a manager cannot tell
 }
 
 // awaitRevert returns errReverted once Docker has dismissed this node, or nil when ctx is
@@ -112,7 +115,7 @@ func (n *node) awaitRevert(ctx context.Context) error {
 	for n.engine != nil && await(ctx, dismissalInterval, nil, nil) {
 		m := n.role.manager.Load()
 		working := n.registered.Load() && (n.pairing.engineID() != "" || m != nil && m.Waits() == "")
-		if n.inTakeover.Load() && !working && n.dismissed(ctx) {
+		if n.tookPart.Load() && !working && n.dismissed(ctx) {
 			return errReverted
 		}
 	}
