@@ -109,7 +109,7 @@ func (c *convergence) countNodes(tasks []*api.Task) {
 		}
 	}
 	if c.Desired == 0 {
-		c.Reason = noEligibleNode(skipped)
+		c.Reason = c.noEligibleNode(skipped)
 	}
 }
 

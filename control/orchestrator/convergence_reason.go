@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/fit"
 	"skep/model"
 )
 
@@ -57,7 +58,10 @@ func skipReason(spec *api.TaskSpec, n *api.Node) string {
 }
 
 // noEligibleNode summarizes the skipped nodes: "no eligible node: 1 down, 2 drained".
-func noEligibleNode(skipped map[string]int) string {
+func (c *convergence) noEligibleNode(skipped map[string]int) string {
+	if fit.LacksEngine(model.RuntimeOf(c.svc.GetSpec().GetTask()), c.nodes.All()) {
+		return fit.NoEngine
+	}
 	var counts []string
 	for _, reason := range slices.Sorted(maps.Keys(skipped)) {
 		counts = append(counts, fmt.Sprintf("%d %s", skipped[reason], reason))

@@ -70,6 +70,7 @@ func TestConvergence(t *testing.T) {
 		{"no engine", "node a runtime=process log=json; service web log=syslog", "STALLED 0/1",
 			"web.1: no node runs containers: start swarmd with --engine"},
 		{"engine that is down", "node a runtime=process; node b state=down; service web", "STALLED 0/1", "no suitable node"},
+		{"global without an engine", "node a runtime=process; service web mode=global", "CONVERGED 0/0", "with --engine"},
 		{"global on a down node", "node a; service web mode=global; task t1 RUNNING; node a state=down", "CONVERGED 0/0", "no eligible node: 1 down"},
 		{"global on paused nodes", "node a; node b availability=pause; service web mode=global; task t1 RUNNING; node a availability=pause", "CONVERGED 1/1", ""},
 		{"job running", "node a; service web mode=job:2; task t1 COMPLETE; task t2 RUNNING", "PROGRESSING 1/2, 1 completed", ""},
