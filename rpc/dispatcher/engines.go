@@ -38,8 +38,7 @@ func (d *Dispatcher) paceEngine(ctx context.Context, s *session, before *api.Nod
 			return err
 		}
 	}
-	// An engine that merely reconnects, as after a leader change, names its last session.
-	if request.GetSessionId() == "" {
+	if justStarted(request) {
 		s.assignFrom.Store(new(time.Now().Add(gossipDelay)))
 	}
 	return nil

@@ -25,6 +25,9 @@ func (d *Dispatcher) Session(request *api.SessionRequest, stream grpc.ServerStre
 	if err != nil {
 		return err
 	}
+	if err := d.noteEngineRestart(ctx, s.node, request); err != nil {
+		return err
+	}
 	if err := d.paceEngine(ctx, s, before, request); err != nil {
 		return err
 	}
