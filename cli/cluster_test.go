@@ -134,7 +134,7 @@ func TestJoinTokenUsesReachableManager(t *testing.T) {
 		s.ctl("cluster", "join-token", "manager").expect(t, ExitOK, "SWARM_JOIN_TOKEN=SWMTKN-m swarmd --join-addr 10.0.0.1:4242\n")
 		s.locked(func() { s.raft.Leader, s.raft.Members[2].Reachability = 0, api.RaftMemberStatus_UNREACHABLE })
 		s.locked(func() { s.raft.Members[0].Reachability = api.RaftMemberStatus_UNREACHABLE })
-		s.ctl("cluster", "join-token", "worker").expect(t, ExitOK, "--join-addr 10.0.0.2:4242 ")
+		s.ctl("cluster", "join-token", "worker").expect(t, ExitOK, "--join-addr 10.0.0.2:4242\n")
 	})
 }
 
