@@ -82,28 +82,28 @@ func (p *planner) removeSlots(k key, slots []uint64) {
 type slotHealth int
 
 const (
-	slotLive       slotHealth = iota // running, or starting on a node
-	slotRestarting                   // the last task exited, and its replacement is not running yet
-	slotUnplaced                     // without a node that it can stay on
-	slotDead                         // nothing runs or is about to
+	healthRunning    slotHealth = iota // a task is running
+	healthStarting                     // a task is starting on a node
+	healthRestarting                   // the last task exited, and its replacement is not running yet
+	healthUnplaced                     // without a node that it can stay on
+	healthDead                         // nothing runs or is about to
 )
 
 // candidate is a slot that a scale-down may remove.
 type candidate struct {
-	slot    uint64
-	health  slotHealth
-	node    *api.Node
-	running bool
-	rank    int // scratch space for interleave
+	slot   uint64
+	health slotHealth
+	node   *api.Node
+	rank   int // scratch space for interleave
 }
 
-// surplus returns the slots to remove in a scale-down. Unhealthy slots go first. The rest are chosen to
-// leave the most even spread: over each placement preference in turn, then over nodes. Ties remove
-// starting tasks and high slot numbers.
+// surplus returns the slots to remove in a scale-down. Less healthy slots go first. Equally healthy ones
+// are chosen to leave the most even spread: over each placement preference in turn, then over nodes.
+// Ties remove high slot numbers.
 func (p *planner) surplus(svc *api.Service, keep uint64) []uint64 {
 	candidates := p.candidates(svc) // sorted below so that the ones to keep come first
 	slices.SortFunc(candidates, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.health, b.health), compareBool(b.running, a.running), cmp.Compare(a.slot, b.slot))
+		return cmp.Or(cmp.Compare(a.health, b.health), cmp.Compare(a.slot, b.slot))
 	})
 	interleave(candidates, (*api.Node).GetId)
 	for levels := model.Levels(placementOf(svc.GetSpec())); len(levels) > 0; levels = levels[:len(levels)-1] {
@@ -153,16 +153,18 @@ func (p *planner) candidates(svc *api.Service) []candidate {
 	candidates := make([]candidate, 0, len(bySlot))
 	for slot, tasks := range bySlot {
 		slices.SortFunc(tasks, model.ByCreation)
-		c := candidate{slot: slot, health: slotDead}
+		c := candidate{slot: slot, health: healthDead}
 		for i, t := range tasks {
 			switch n := p.nodeOf(t); {
 			case !wanted(t) || ended(t):
 			case n == nil || drained(n) || !p.mayStay(p.s, n, t):
-				c.health = min(c.health, slotUnplaced)
-			case !runs(t) && i > 0 && model.EndedByItself(tasks[i-1]):
-				c.health, c.node = min(c.health, slotRestarting), n
+				c.health = min(c.health, healthUnplaced)
+			case runs(t):
+				c.health, c.node = healthRunning, n
+			case i > 0 && model.EndedByItself(tasks[i-1]):
+				c.health, c.node = min(c.health, healthRestarting), n
 			default: // during a handover, the newer task decides where the slot is
-				c.health, c.node, c.running = slotLive, n, c.running || runs(t)
+				c.health, c.node = min(c.health, healthStarting), n
 			}
 		}
 		candidates = append(candidates, c)
