@@ -16,6 +16,7 @@ type machine interface {
 	reset(s *store.Snapshot)
 	changed(c store.Change)
 	wake(now time.Time)
+	shift(by time.Duration)
 	dirty() int
 	next() (time.Time, bool)
 	plan(env *Env, st *step, limit int) (planned int)
@@ -63,6 +64,8 @@ func (m *keyed[K]) wake(now time.Time) {
 		m.mark(k)
 	}
 }
+
+func (m *keyed[K]) shift(by time.Duration) { m.wakes.shift(by) }
 
 func (m *keyed[K]) dirty() int { return len(m.queue) }
 

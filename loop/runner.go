@@ -214,6 +214,11 @@ func (r *Runner) Step(now time.Time) (next time.Time, busy bool, err error) {
 func (r *Runner) budgetReduced() bool { return r.budget < r.maxBudget }
 
 func (r *Runner) plan(st *step, now time.Time) {
+	if now.Before(r.env.Now) { // a Config.Now without monotonic readings was set back
+		for _, m := range r.machines {
+			m.shift(now.Sub(r.env.Now))
+		}
+	}
 	r.env.Now = now
 	for _, m := range r.machines {
 		m.wake(now)

@@ -32,6 +32,13 @@ func (w *wakes[K]) set(k K, at time.Time) {
 	heap.Push(&w.heap, e)
 }
 
+// shift moves every wake-up.
+func (w *wakes[K]) shift(by time.Duration) {
+	for _, e := range w.heap {
+		e.at = e.at.Add(by)
+	}
+}
+
 // drop cancels the wake-up of k.
 func (w *wakes[K]) drop(k K) {
 	if e, ok := w.byKey[k]; ok {

@@ -14,6 +14,13 @@ const BackoffLabel = state.BackoffLabel
 // TriesLabel is the task label that counts the consecutive failures preceding the task.
 const TriesLabel = state.TriesLabel
 
+const (
+	// minRestartDelay is the shortest delay after a task that did not last, whatever the restart policy.
+	minRestartDelay = time.Second
+	// lastingLifetime is how long a task must exist to be restarted sooner than that.
+	lastingLifetime = 10 * time.Second
+)
+
 // TriesAfter returns the consecutive failure count for the replacement of last. It is 0 if
 // backoff is disabled or last ran long enough to reset it.
 func TriesAfter(s *api.Service, last *api.Task) int {
@@ -23,15 +30,24 @@ func TriesAfter(s *api.Service, last *api.Task) int {
 	}
 	before := state.Tries(last)
 	// A task is created before its restart delay, which does not count as run time.
-	if ran := StateChangedAt(last).Sub(last.GetMeta().GetCreatedAt().AsTime()) - delayAfter(s, before); ran > maxDelay {
+	if ran := lifetime(last) - delayAfter(s, before); ran > maxDelay {
 		return 0
 	}
 	return before + 1
 }
 
-// RestartDelay returns the delay between last terminating and its replacement starting.
+// RestartDelay returns the delay between last terminating and its replacement starting. It is at least
+// one second if last existed for less than ten.
 func RestartDelay(s *api.Service, last *api.Task) time.Duration {
-	return delayAfter(s, TriesAfter(s, last))
+	delay := delayAfter(s, TriesAfter(s, last))
+	if lifetime(last) < lastingLifetime {
+		return max(delay, minRestartDelay)
+	}
+	return delay
+}
+
+func lifetime(t *api.Task) time.Duration {
+	return StateChangedAt(t).Sub(t.GetMeta().GetCreatedAt().AsTime())
 }
 
 func delayAfter(s *api.Service, tries int) time.Duration {
@@ -40,8 +56,8 @@ func delayAfter(s *api.Service, tries int) time.Duration {
 		delay = d.AsDuration()
 	}
 	maxDelay := state.MaxRestartDelay(s.GetSpec())
-	for ; tries > 1 && delay > 0 && delay < maxDelay; tries-- {
-		delay = min(2*delay, maxDelay)
+	for ; tries > 1 && delay < maxDelay; tries-- {
+		delay = min(2*max(delay, minRestartDelay), maxDelay)
 	}
 	return delay
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // Terminal reports whether s is a final state.
@@ -33,11 +34,10 @@ func TaskName(t *api.Task) string {
 	return t.GetServiceAnnotations().GetName() + "." + slot + "." + t.GetId()
 }
 
-// ByCreation orders tasks by when they were created, then by ID.
+// ByCreation orders tasks by when they were created, then by ID. Within a slot, the order holds even if
+// the clock was set back.
 func ByCreation(a, b *api.Task) int {
-	return cmp.Or(
-		a.GetMeta().GetCreatedAt().AsTime().Compare(b.GetMeta().GetCreatedAt().AsTime()),
-		strings.Compare(a.GetId(), b.GetId()))
+	return cmp.Or(state.Order(a).Compare(state.Order(b)), strings.Compare(a.GetId(), b.GetId()))
 }
 
 // StateChangedAt returns when t entered its current state, preferring the manager's clock to the

@@ -38,8 +38,7 @@ func Outgoing(t *api.Task) bool { return state.Outgoing(t) }
 // ExitedDuringUpdate reports whether t has the current spec version and exited on its own after the
 // latest update of s was started or resumed.
 func ExitedDuringUpdate(s *api.Service, t *api.Task) bool {
-	return t.GetSpecVersion().GetIndex() == s.GetSpecVersion().GetIndex() && EndedByItself(t) &&
-		!StateChangedAt(t).Before(s.GetUpdateStatus().GetStartedAt().AsTime())
+	return t.GetSpecVersion().GetIndex() == s.GetSpecVersion().GetIndex() && EndedByItself(t) && exitedSinceStart(s, t)
 }
 
 // Updating reports whether an update or rollback is in progress.

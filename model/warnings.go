@@ -58,7 +58,7 @@ func containerWarnings(c *api.ContainerSpec) []string {
 }
 
 func restartWarnings(p *api.RestartPolicy) []string {
-	window, delay := p.GetWindow().AsDuration(), p.GetDelay().AsDuration()
+	window, delay := p.GetWindow().AsDuration(), max(p.GetDelay().AsDuration(), minRestartDelay)
 	if p.GetCondition() == api.RestartPolicy_NONE || window == 0 || float64(window) > float64(p.GetMaxAttempts())*float64(delay) {
 		return nil
 	}

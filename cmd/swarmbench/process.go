@@ -13,7 +13,8 @@ import (
 	"skep/api/skep"
 )
 
-const restartDelay = 200 * time.Millisecond
+// restartDelay is the shortest delay that applies to a task of any age.
+const restartDelay = time.Second
 
 // process measures how fast a killed process task is replaced.
 func (s *suite) process(ctx context.Context) error {

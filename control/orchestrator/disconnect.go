@@ -71,7 +71,10 @@ func (p *planner) createStandby(svc *api.Service, k key, t *api.Task) {
 	at, replaced := ReplacedAt(svc, t)
 	switch {
 	case !replaced:
-	case p.stillWaiting(at, model.DisconnectGrace(svc)) && model.DisconnectGrace(svc) > 0:
+	case p.inFuture(state.DisconnectedAt(t)): // start the grace period again
+		p.setDisconnected(t, true)
+		p.out.Again(k)
+	case at.After(p.env.Now) && model.DisconnectGrace(svc) > 0:
 		p.out.WakeAt(k, at)
 	default:
 		next := p.newTask(svc, k.slot)
@@ -102,8 +105,9 @@ func lostWithNode(t *api.Task) bool {
 	if !ended(t) {
 		return false
 	}
-	reportsUntil := state.ReconnectedAt(t).Add(reportWindow)
-	return markedDisconnected(t) || model.StateChangedAt(t).Before(reportsUntil)
+	// An exit long before the return is a later one, on a clock that was set back.
+	sinceReturn := model.StateChangedAt(t).Sub(state.ReconnectedAt(t))
+	return markedDisconnected(t) || sinceReturn.Abs() < reportWindow
 }
 
 // discard removes the standby tasks that were never started. They leave no history.

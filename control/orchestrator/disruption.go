@@ -162,8 +162,8 @@ func (p *planner) decideStartFirst(d *disruption, m departure) moveStep {
 		if !model.Outdated(d.svc, last, p.nodeOf(last)) && !mayRestart(d.svc, last, without(m.tasks, last)) {
 			return step
 		}
-		delay := model.RestartDelay(d.svc, last)
-		if step.retry = model.StateChangedAt(last).Add(delay); p.stillWaiting(step.retry, delay) {
+		step.retry = p.past(model.StateChangedAt(last)).Add(model.RestartDelay(d.svc, last))
+		if step.retry.After(p.env.Now) {
 			return step
 		}
 	}

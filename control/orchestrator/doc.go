@@ -52,6 +52,7 @@
 // The orchestrator reads services, tasks, nodes and volumes. It creates tasks, raises their
 // desired_state and annotates them. It writes a service's update_status and, on rollback, its specs.
 //
-// All timestamps come from stored objects, so a new leader resumes where the old one stopped. Slot
-// counts and update progress are cached so that a task event costs one slot, not the whole service.
+// All timestamps come from stored objects, so a new leader resumes where the old one stopped, even
+// if its clock is behind (see clock.go). Slot counts and update progress are cached so that a task
+// event costs one slot, not the whole service.
 package orchestrator

@@ -17,7 +17,7 @@ func Waits(s *store.Snapshot, t *api.Task, now time.Time) (other *api.Task, unti
 	if !ok || t.GetDesiredState() >= api.TaskState_RUNNING {
 		return nil, time.Time{}
 	}
-	p, others := &planner{env: &loop.Env{Now: now}, s: s}, Before(s, t)
+	p, others := &planner{orchestrator: &orchestrator{}, env: &loop.Env{Now: now}, s: s}, Before(s, t)
 	if i := slices.IndexFunc(others, func(o *api.Task) bool { return wanted(o) && model.Moving(o) }); i >= 0 && !p.startsFirst(svc, others[i]) {
 		return others[i], time.Time{}
 	}

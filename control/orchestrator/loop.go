@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"skep/api"
 	"skep/internal/state"
@@ -16,6 +17,7 @@ import (
 // Loop returns the orchestrator loop. It must not be shared between runners.
 func Loop() loop.Any {
 	o := &orchestrator{view: &view{}, rollouts: map[string]*rollout{}, runs: map[string]*jobRun{}}
+	o.noticed = map[int64]time.Time{}
 	return loop.Loop[key]{
 		Name:  "orchestrator",
 		Keys:  o.changedKeys,
@@ -60,6 +62,8 @@ type orchestrator struct {
 	// Cached progress of updates and jobs, by service ID.
 	rollouts map[string]*rollout
 	runs     map[string]*jobRun
+	// noticed holds when stored times were found to lie in the future, by Unix nanoseconds. See past.
+	noticed map[int64]time.Time
 }
 
 func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
@@ -163,6 +167,7 @@ func eligibilityChanged(prev, cur *api.Node) bool {
 func (o *orchestrator) allKeys(s *store.Snapshot, dirty func(key)) {
 	clear(o.rollouts)
 	clear(o.runs)
+	clear(o.noticed)
 	for svc := range s.Services.All() {
 		dirty(key{aspect: aspectSize, id: svc.GetId()})
 		dirty(key{aspect: aspectUpdate, id: svc.GetId()})

@@ -22,6 +22,10 @@ func (p *planner) move(svc *api.Service, k key) {
 			p.out.Again(k)
 			return
 		}
+		if p.rebaseDeadline(m) {
+			p.out.Again(k)
+			return
+		}
 		switch step := p.decide(d, m); step.action {
 		case actionWait:
 			timer.wake(m.Deadline)

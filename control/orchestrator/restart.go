@@ -2,6 +2,7 @@ package orchestrator
 
 import (
 	"skep/api"
+	"skep/internal/taskhistory"
 	"skep/model"
 )
 
@@ -24,7 +25,7 @@ func mayRestart(svc *api.Service, t *api.Task, others []*api.Task) bool {
 			return false
 		}
 	}
-	return policy.GetMaxAttempts() == 0 || !model.EndedByItself(t) || attempts(policy, t, others) < policy.GetMaxAttempts()
+	return policy.GetMaxAttempts() == 0 || !model.EndedByItself(t) || attempts(svc, t, others) < policy.GetMaxAttempts()
 }
 
 // shouldReplace reports whether t gets a replacement when it stops. An evicted job task always does.
@@ -35,20 +36,19 @@ func shouldReplace(svc *api.Service, t *api.Task, others []*api.Task) bool {
 
 // attempts counts the restarts that preceded t: the tasks of the same spec version or job iteration
 // that exited on their own, within the policy's window if it has one.
-func attempts(policy *api.RestartPolicy, t *api.Task, others []*api.Task) uint64 {
-	var n uint64
-	window := policy.GetWindow().AsDuration()
-	since := model.StateChangedAt(t).Add(-window)
+func attempts(svc *api.Service, t *api.Task, others []*api.Task) uint64 {
+	var exits []*api.Task
 	for _, o := range others {
 		same := o.GetSpecVersion().GetIndex() == t.GetSpecVersion().GetIndex()
 		if t.GetJobIteration() != nil {
 			same = o.GetJobIteration().GetIndex() == t.GetJobIteration().GetIndex()
 		}
-		if same && model.EndedByItself(o) && (window == 0 || model.StateChangedAt(o).After(since)) {
-			n++
+		if same && model.EndedByItself(o) {
+			exits = append(exits, o)
 		}
 	}
-	return n
+	taskhistory.Sort(exits)
+	return uint64(len(taskhistory.InWindow(svc, append(exits, t))) - 1)
 }
 
 // succeeded reports whether t exited with status 0 in a service that does not expect it to keep running.

@@ -174,8 +174,8 @@ func (p *planner) deadlineStart(svc *api.Service, starting *api.Task, tasks []*a
 	if starting == nil {
 		return time.Time{}
 	}
-	since := created(starting)
-	if resumed := svc.GetUpdateStatus().GetStartedAt().AsTime(); resumed.After(since) {
+	since := p.past(created(starting))
+	if resumed := p.past(svc.GetUpdateStatus().GetStartedAt().AsTime()); resumed.After(since) {
 		since = resumed
 	}
 	for _, t := range tasks {
@@ -183,8 +183,8 @@ func (p *planner) deadlineStart(svc *api.Service, starting *api.Task, tasks []*a
 		case t == starting || wanted(t):
 		case !p.stopped(t):
 			return time.Time{}
-		case ended(t) && model.StateChangedAt(t).After(since):
-			since = model.StateChangedAt(t)
+		case ended(t) && p.past(model.StateChangedAt(t)).After(since):
+			since = p.past(model.StateChangedAt(t))
 		}
 	}
 	return since
@@ -287,11 +287,11 @@ func (r *rollout) nextSlots(n int) []slotID {
 }
 
 // lastReached returns when the last slot was updated.
-func (r *rollout) lastReached() time.Time {
+func (p *planner) lastReached(r *rollout) time.Time {
 	var last time.Time
 	for _, g := range r.slots {
-		if g.reached.After(last) {
-			last = g.reached
+		if reached := p.past(g.reached); reached.After(last) {
+			last = reached
 		}
 	}
 	return last

@@ -147,11 +147,7 @@ func (p *planner) startsAt(svc *api.Service, others []*api.Task) (start time.Tim
 	if !occupies(last) || !model.EndedByItself(last) || updated {
 		return p.env.Now, true // not a restart
 	}
-	at, delay := model.StateChangedAt(last), model.RestartDelay(svc, last)
-	if at.Sub(p.env.Now) > delay {
-		return p.env.Now, true // the clock was set back
-	}
-	return at.Add(delay), true
+	return p.past(model.StateChangedAt(last)).Add(model.RestartDelay(svc, last)), true
 }
 
 // stopping reports whether t was told to stop but may still be running.

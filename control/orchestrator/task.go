@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/taskhistory"
 	"skep/model"
 	"skep/store"
 )
@@ -149,7 +150,8 @@ func (p *planner) newTask(svc *api.Service, at slotID) *api.Task {
 			state.SetTries(t, tries)
 		}
 	}
-	if start, known := p.startsAt(svc, others); !known || start.After(p.env.Now) {
+	taskhistory.Append(others, t, p.env.Now)
+	if !p.mayStart(svc, others) {
 		t.DesiredState = api.TaskState_READY
 	}
 	return t

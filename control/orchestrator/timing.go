@@ -34,7 +34,7 @@ func (p *planner) timing(svc *api.Service, r *rollout) timing {
 	excused, delay := r.excused(), r.config.GetDelay().AsDuration()
 	for at := range r.active {
 		g := r.slots[at]
-		reached := g.reached
+		reached := p.past(g.reached)
 		if reached.IsZero() && g.starting != nil {
 			if g.since.IsZero() {
 				m.busy++ // a predecessor is stopping; its exit requeues the update
@@ -43,8 +43,9 @@ func (p *planner) timing(svc *api.Service, r *rollout) timing {
 			if excused[at] {
 				continue
 			}
-			since := g.since
-			if changed := model.StateChangedAt(g.starting); r.spare > 0 && assigned(g.starting) && changed.After(since) {
+			since := p.past(g.since)
+			changed := p.past(model.StateChangedAt(g.starting))
+			if r.spare > 0 && assigned(g.starting) && changed.After(since) {
 				since = changed // it may have been excused until now
 			}
 			if reached = since.Add(model.StartDeadline(svc, g.starting)); reached.After(p.env.Now) {
@@ -58,7 +59,7 @@ func (p *planner) timing(svc *api.Service, r *rollout) timing {
 			}
 		}
 		switch end := reached.Add(delay); {
-		case p.stillWaiting(end, delay):
+		case end.After(p.env.Now):
 			m.busy++
 			m.wake(end)
 		case !g.reached.IsZero():
@@ -72,16 +73,6 @@ func (m *timing) wake(at time.Time) {
 	if m.next.IsZero() || at.Before(m.next) {
 		m.next = at
 	}
-}
-
-// maxClockSkew is the tolerated difference between manager clocks.
-const maxClockSkew = time.Minute
-
-// stillWaiting reports whether a wait of length delay that expires at end is still running. An end
-// further away than delay means the clock was set back, and the wait counts as over.
-func (p *planner) stillWaiting(end time.Time, delay time.Duration) bool {
-	left := end.Sub(p.env.Now)
-	return left > 0 && left <= delay+maxClockSkew
 }
 
 // failure returns the newest failed task if the failure action must be taken, otherwise nil.

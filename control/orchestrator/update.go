@@ -93,8 +93,8 @@ func (p *planner) update(svc *api.Service, k key) {
 	}
 	if r.todo == 0 && now.busy == 0 {
 		monitor := r.monitor()
-		end := r.lastReached().Add(monitor)
-		if !p.stillWaiting(end, monitor) {
+		end := p.lastReached(r).Add(monitor)
+		if !end.After(p.env.Now) {
 			p.complete(svc, r)
 			return
 		}

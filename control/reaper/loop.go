@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/taskhistory"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -137,7 +138,7 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 	}
 	firstExit, lastExit := updateExits(svc, kept)
 	needed := map[*api.Task]bool{last: true, firstExit: true, lastExit: true}
-	slices.SortStableFunc(kept, func(a, b *api.Task) int { return model.StateChangedAt(a).Compare(model.StateChangedAt(b)) })
+	taskhistory.Sort(kept)
 	trim := func(limit int64, counts func(*api.Task) bool) {
 		for _, t := range kept {
 			if counts(t) {
@@ -156,7 +157,7 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 		trim(retained, func(*api.Task) bool { return true })
 		return
 	}
-	for _, t := range countedAttempts(restartPolicy(svc), kept) {
+	for _, t := range countedAttempts(svc, kept) {
 		needed[t] = true
 	}
 	trim(min(retained, int64(min(n, 1<<30))+1), model.EndedByItself)
@@ -164,18 +165,12 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 }
 
 // countedAttempts returns the exits that the restart policy can still count: the latest, and up to max
-// attempts within the window before it. tasks is sorted by the time of the last state change.
-func countedAttempts(policy *api.RestartPolicy, tasks []*api.Task) []*api.Task {
-	var exits []*api.Task
-	window := policy.GetWindow().AsDuration()
-	for _, t := range slices.Backward(tasks) {
-		expired := window > 0 && len(exits) > 0 && model.StateChangedAt(exits[0]).Sub(model.StateChangedAt(t)) >= window
-		if expired || uint64(len(exits)) > policy.GetMaxAttempts() {
-			break
-		}
-		if model.EndedByItself(t) {
-			exits = append(exits, t)
-		}
+// attempts within the window before it. tasks is in the order of taskhistory.Sort.
+func countedAttempts(svc *api.Service, tasks []*api.Task) []*api.Task {
+	exits := slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return !model.EndedByItself(t) })
+	exits = taskhistory.InWindow(svc, exits)
+	if limit := restartPolicy(svc).GetMaxAttempts(); uint64(len(exits)) > limit {
+		return exits[uint64(len(exits))-limit-1:]
 	}
 	return exits
 }

@@ -32,6 +32,9 @@ func failed(t *api.Task) bool {
 	return s == api.TaskState_FAILED || s == api.TaskState_REJECTED
 }
 
+// recent reports whether a failure still counts. One far in the future predates a change of the clock.
+func recent(at, now time.Time) bool { return now.Sub(at).Abs() < failureWindow }
+
 // record adds a failed task.
 func (f *failureLog) record(t *api.Task) {
 	if t.GetServiceId() == "" || t.GetNodeId() == "" {
@@ -51,7 +54,7 @@ func (f *failureLog) count(g groupKey, node string, now time.Time) int {
 	}
 	n := 0
 	for _, at := range f.times[failureKey{g.service, g.version, node}] {
-		if now.Sub(at) < failureWindow {
+		if recent(at, now) {
 			n++
 		}
 	}
@@ -60,14 +63,14 @@ func (f *failureLog) count(g groupKey, node string, now time.Time) int {
 
 // prune drops expired failures, at most once a minute.
 func (f *failureLog) prune(now time.Time) {
-	if now.Sub(f.pruned) < time.Minute {
+	if now.Sub(f.pruned).Abs() < time.Minute {
 		return
 	}
 	f.pruned = now
 	for k, times := range f.times {
 		kept := times[:0]
 		for _, at := range times {
-			if now.Sub(at) < failureWindow {
+			if recent(at, now) {
 				kept = append(kept, at)
 			}
 		}

@@ -45,6 +45,10 @@ func workloads() []Feature {
 		Labels: []string{state.CrashesLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:   "task order",
+		Labels: []string{state.OrderLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:     "update tracking",
 		Settings: []string{state.UpdateDeadlineLabel},
 		Labels:   []string{state.RanLabel, state.ReplacesLabel, state.OutgoingLabel},

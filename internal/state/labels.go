@@ -11,6 +11,7 @@ const (
 	OutgoingLabel      = "skep.outgoing"
 	CrashesLabel       = "skep.crashes"
 	TriesLabel         = "skep.tries"
+	OrderLabel         = "skep.order"
 	DisconnectedLabel  = "skep.disconnected"
 	ReconnectedLabel   = "skep.reconnected"
 	MoveLabel          = "skep.move"
@@ -87,7 +88,7 @@ func LabelsOn(object Object) []string {
 	switch object {
 	case OnTask:
 		return []string{
-			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel,
+			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel,
 		}
 	case OnService:

@@ -31,6 +31,7 @@ var layers = map[string]int{
 	"model":                     3,
 
 	"internal/fit":                 4,
+	"internal/taskhistory":         4,
 	"store":                        4,
 	"internal/observe/describe":    4,
 	"internal/observe/logstream":   4,

@@ -246,7 +246,7 @@ func TestFailureRatioCountsSlots(t *testing.T) {
 
 func TestHistoryOutsideRestartWindowIsTrimmed(t *testing.T) {
 	s := newScenario(t, "node a; service web image=bad delay=0s attempts=1440 window=1s")
-	s.check(len(s.started) == 40 && len(s.Tasks()) == 6, "%d records after %d starts", len(s.Tasks()), len(s.started))
+	s.check(len(s.started) == 10 && len(s.Tasks()) == 6, "%d records after %d starts", len(s.Tasks()), len(s.started))
 }
 
 func TestRestartLimitHoldsWithShortHistory(t *testing.T) {
