@@ -75,7 +75,7 @@ func (s *Server) UpdateNode(ctx context.Context, r *api.UpdateNodeRequest) (*api
 			return err
 		}
 		for _, n := range m.Nodes() {
-			if err := tx.Update(pair.WithSpec(n, r.GetSpec())); err != nil {
+			if err := writeAccepted(tx, pair.WithSpec(n, r.GetSpec())); err != nil {
 				return err
 			}
 		}

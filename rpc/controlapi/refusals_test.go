@@ -159,7 +159,7 @@ func TestInvalidRequestIsRejected(t *testing.T) {
 		{"service rename", "UpdateService", `service_id: "web" service_version ` + first + ` spec { ` + good + ` }`, codes.Unimplemented, "renamed"},
 		{"service mode change", "UpdateService", `service_id: "web" service_version ` + first + ` spec { annotations { name: "web" } ` + runs + ` global { } }`, codes.Unimplemented, "mode"},
 		{"deprecated networks change", "UpdateService", `service_id: "web" service_version ` + first + ` spec { annotations { name: "web" } ` + runs + thrice + ` networks { target: "network" } }`, codes.Unimplemented, "task.networks"},
-		{"rollback without previous spec", "UpdateService", `service_id: "job" service_version ` + first + ` rollback: PREVIOUS spec { annotations { name: "job" } ` + runs + ` replicated_job { } }`, codes.FailedPrecondition, "no previous spec"},
+		{"rollback without previous spec", "UpdateService", `service_id: "job" service_version ` + first + ` rollback: PREVIOUS spec { annotations { name: "job" } ` + runs + ` replicated_job { } }`, codes.FailedPrecondition, "does not have a previous spec"},
 
 		{"cluster rename", "UpdateCluster", `cluster_id: "cluster" cluster_version ` + first + ` spec { annotations { name: "prod" } }`, codes.InvalidArgument, "cluster name"},
 		{"certificates of less than an hour", "UpdateCluster", `cluster_id: "cluster" cluster_version ` + first + ` spec { annotations { name: "default" } ca_config { node_cert_expiry { seconds: 3599 } } }`, codes.InvalidArgument, "node_cert_expiry"},

@@ -51,3 +51,21 @@ func TestScalingKeepsRollbackTarget(t *testing.T) {
 		}
 	}
 }
+
+func TestIdenticalUpdateAdvancesVersion(t *testing.T) {
+	t.Parallel()
+	for _, state := range []string{"UPDATING", "PAUSED", "COMPLETED"} {
+		s := newStore(t, rollbackFixture(state))
+		for range 3 {
+			web, _ := s.Read().Services.Get("web")
+			r, err := newServer(s).UpdateService(t.Context(), &api.UpdateServiceRequest{
+				ServiceId: "web", ServiceVersion: web.GetMeta().GetVersion(), Spec: web.GetSpec(),
+			})
+			stored, _ := s.Read().Services.Get("web")
+			before, after := web.GetMeta().GetVersion().GetIndex(), stored.GetMeta().GetVersion().GetIndex()
+			if returned := r.GetService().GetMeta().GetVersion().GetIndex(); err != nil || after <= before || returned != after {
+				t.Errorf("%s: version %d became %d, and %d was returned (%v)", state, before, after, returned, err)
+			}
+		}
+	}
+}

@@ -166,12 +166,28 @@ func update[T store.Object](ctx context.Context, s *Server, id string, version *
 		if written, err = f(tx, old); err != nil {
 			return err
 		}
-		return tx.Update(written)
+		if err := writeAccepted(tx, written); err != nil {
+			return err
+		}
+		written, err = find[T](tx.Snapshot, id)
+		return err
 	})
 	if err != nil {
 		return zero, err
 	}
 	return written, nil
+}
+
+// writeAccepted stores a client's update. As in Docker, the version advances even if nothing else
+// changes, because clients wait for that.
+func writeAccepted(tx *store.Tx, o store.Object) error {
+	if err := tx.Update(o); err != nil {
+		return err
+	}
+	if !tx.Wrote(o) {
+		tx.Rewrite(o)
+	}
+	return nil
 }
 
 // remove deletes an object unless check returns an error.

@@ -60,10 +60,10 @@ func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Servic
 	return model.Updated(old, model.KeepCredentials(old.GetSpec(), spec), unfinished, tx.Now()), nil
 }
 
-// rolledBack returns a copy of old with its current and previous specs swapped.
+// rolledBack returns a copy of old with its previous spec restored.
 func rolledBack(tx *store.Tx, old *api.Service) (*api.Service, error) {
 	if old.GetPreviousSpec() == nil {
-		return nil, model.Errorf(model.Precondition, "service %.80q has no previous spec: it was never updated, or was already rolled back; update it instead", old.GetSpec().GetAnnotations().GetName())
+		return nil, model.Errorf(model.Precondition, "service %.80q does not have a previous spec: it was never updated, or was already rolled back; update it instead", old.GetSpec().GetAnnotations().GetName())
 	}
 	portsChanged := !proto.Equal(old.GetSpec().GetEndpoint(), old.GetPreviousSpec().GetEndpoint())
 	if err := checkAgainstCluster(tx.Snapshot, old.GetId(), old.GetPreviousSpec(), portsChanged); err != nil {

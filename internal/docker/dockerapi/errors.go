@@ -58,6 +58,15 @@ var statusCodes = map[codes.Code]int{
 	codes.Unavailable:        http.StatusServiceUnavailable,
 }
 
+// rejectOversized turns a size limit that a write exceeded into a client error, since repeating the
+// request cannot help. For a read, the same gRPC code means that the server is busy.
+func rejectOversized(r *http.Request, err error) error {
+	if s := status.Convert(err); r.Method == http.MethodPost && s.Code() == codes.ResourceExhausted {
+		return invalid("%s", s.Message())
+	}
+	return err
+}
+
 // classify converts an error from this package, package model or the gRPC server.
 func (h *Handler) classify(ctx context.Context, err error) *httpError {
 	if e, ok := errors.AsType[*httpError](err); ok {

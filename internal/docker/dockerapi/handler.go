@@ -65,7 +65,7 @@ func New(cfg Config) *Handler {
 	for pattern, serve := range h.routes() {
 		h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			if err := serve(w, r); err != nil {
-				reject(w, r, h.classify(r.Context(), err))
+				reject(w, r, h.classify(r.Context(), rejectOversized(r, err)))
 			}
 		})
 	}

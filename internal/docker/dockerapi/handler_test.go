@@ -99,6 +99,8 @@ func TestBadRequestsChangeNothing(t *testing.T) {
 			{`POST /services/create ` + strings.Repeat(" ", 4<<20) + webSpec, 413, "4 MiB"},
 			{`POST /services/create {"TaskTemplate":{"ContainerSpec":{}},"Mode":{"Global":{},"Replicated":{}}}`, 400, "only one"},
 			{`POST /services/create {"TaskTemplate":{"ContainerSpec":{}},"EndpointSpec":{"Ports":[{"Protocol":"icmp"}]}}`, 400, "invalid Protocol"},
+			{`POST /services/create {"TaskTemplate":{"ContainerSpec":{"Image":"a","Env":["A=` + strings.Repeat("x", 300_000) + `"]}},"Name":"big"}`, 400, "the limit is"},
+			{`POST /networks/create {"Name":"big","Driver":"overlay","Labels":{"a":"` + strings.Repeat("x", 2<<20) + `"}}`, 400, ""},
 			{`POST /services/create ` + webSpec, 409, "already exists"},
 			{`POST /services/web/update?version=1 ` + webSpec, 500, "update out of sequence"},
 			{`POST /services/web/update ` + webSpec, 400, "invalid version"},
