@@ -5,32 +5,50 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // UpdateUnfinished reports whether the current spec of s has yet to prove itself, which makes the
 // previous spec the last good one. That is the case while an update is running or paused, before
-// it starts, and if it ended without replacing every task. tasks are the tasks of s.
+// it starts, and if it ended without replacing every task or with a failure in every slot. tasks are
+// the tasks of s.
 func UpdateUnfinished(s *api.Service, tasks iter.Seq[*api.Task], node func(id string) (*api.Node, bool)) bool {
 	if s.GetPreviousSpec() == nil || Job(s.GetSpec()) {
 		return false
 	}
-	switch s.GetUpdateStatus().GetState() {
-	case api.UpdateStatus_UPDATING, api.UpdateStatus_PAUSED:
+	if unproven(s) {
 		return true
+	}
+	switch s.GetUpdateStatus().GetState() {
 	case api.UpdateStatus_ROLLBACK_STARTED, api.UpdateStatus_ROLLBACK_PAUSED, api.UpdateStatus_ROLLBACK_COMPLETED:
 		return false
 	}
 	if sameTemplate(s.GetSpec(), s.GetPreviousSpec()) {
 		return false
 	}
+	deadSlot, reached := false, s.GetUpdateStatus() != nil
 	for t := range tasks {
 		n, _ := node(t.GetNodeId())
 		skipped := Everywhere(s.GetSpec()) && n.GetSpec().GetAvailability() == api.NodeSpec_PAUSE
 		if Wanted(t.GetDesiredState()) && !skipped && Outdated(s, t, n) {
 			return true
 		}
+		deadSlot = deadSlot || (t.GetSlot() > 0 && t.GetDesiredState() == api.TaskState_SHUTDOWN)
+		reached = reached || !Outdated(s, t, n)
+	}
+	return deadSlot && !reached // nothing runs, and the update is about to start
+}
+
+// unproven reports whether the status of s shows an update that has not succeeded.
+func unproven(s *api.Service) bool {
+	switch status := s.GetUpdateStatus(); status.GetState() {
+	case api.UpdateStatus_UPDATING, api.UpdateStatus_PAUSED:
+		return true
+	case api.UpdateStatus_COMPLETED:
+		return state.OutcomeOf(status) != state.Succeeded
 	}
 	return false
 }
@@ -51,6 +69,12 @@ func Updated(s *api.Service, spec *api.ServiceSpec, unfinished bool, now time.Ti
 	if !unfinished && !joinsRollback {
 		v.PreviousSpec, v.PreviousSpecVersion = s.GetSpec(), s.GetSpecVersion()
 		return v
+	}
+	if unproven(s) && !sameTemplate(spec, s.GetPreviousSpec()) {
+		// The spec has to prove itself even if it replaces no task.
+		v.UpdateStatus = &api.UpdateStatus{
+			State: api.UpdateStatus_UPDATING, Message: "update in progress", StartedAt: timestamppb.New(now),
+		}
 	}
 	if !same {
 		return v

@@ -308,6 +308,8 @@ func (p *planner) node(k key) {
 		if r := p.rollouts[service]; r != nil {
 			r.stale[at] = true
 			p.out.Again(key{aspect: aspectUpdate, id: service})
+		} else if svc, _ := p.s.Services.Get(service); FailedInEverySlot(svc.GetUpdateStatus()) {
+			p.out.Again(key{aspect: aspectUpdate, id: service}) // see noticeRecovery
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.view.global)) {

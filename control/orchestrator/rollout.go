@@ -46,11 +46,13 @@ type progress struct {
 	unsettled bool
 
 	// The remaining fields describe the tasks created by this update.
-	updated  bool        // there is at least one
-	spare    bool        // the newest did not displace an assigned task
-	starting *api.Task   // wanted but not running yet
-	since    time.Time   // when the deadline of starting began
-	reached  time.Time   // when the first one started running or exited
+	updated  bool      // there is at least one
+	spare    bool      // the newest did not displace an assigned task
+	starting *api.Task // wanted but not running yet
+	since    time.Time // when the deadline of starting began
+	reached  time.Time // when the first one started running or exited
+	started  bool      // one of them has run, and was not interrupted within the monitor period
+	newest   *api.Task
 	failed   []*api.Task // exited within the monitor period
 	ran      []*api.Task // running, with no start time recorded yet
 }
@@ -138,9 +140,9 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 			current++
 		}
 		waiting = waiting || t.GetDesiredState() < api.TaskState_RUNNING
-		if model.Updating(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex() {
+		if inherited := wanted(t) && carriedOver(svc, t) && !outdated(t); inherited || createdByUpdate(svc, t) {
 			g.spare = g.isSpare(before, t) || replacesDraining(t, tasks)
-			g.observe(svc, r, t)
+			g.observe(svc, r, t, p.nodeOf(t))
 		}
 		before = t
 	}
@@ -154,9 +156,37 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		g.todo = p.takesNewTask(svc, at)
 	case old > 0: // the old task outlived its replacement
 		g.todo = retryHandover(svc, last, tasks) && p.takesNewTask(svc, at)
+	case g.reached.IsZero() && !g.started: // nothing has run, and the restart policy has given up
+		g.todo = earlierAttempt(svc, last) && p.takesNewTask(svc, at)
 	}
 	g.since = p.deadlineStart(svc, g.starting, tasks)
+	if vacant := current+old == 0 && !g.todo; vacant && g.updated && g.reached.IsZero() {
+		// The task was evicted in this step. With no deadline, the update waits for its replacement.
+		if p.takesNewTask(svc, at) && !model.EndedByItself(last) && (at.node != "" || replacesEvicted(svc)) {
+			g.starting = last
+		}
+	}
 	return g
+}
+
+// createdByUpdate reports whether an update is in progress and t has its spec version.
+func createdByUpdate(svc *api.Service, t *api.Task) bool {
+	return model.Updating(svc) && t.GetSpecVersion().GetIndex() == svc.GetSpecVersion().GetIndex()
+}
+
+// carriedOver reports whether t is from an unfinished update that the one in progress superseded. Unless
+// t is outdated, the new update has to watch it, because its spec has never proved itself.
+func carriedOver(svc *api.Service, t *api.Task) bool {
+	return model.Updating(svc) && !model.RollingBack(svc) && svc.GetPreviousSpec() != nil &&
+		t.GetSpecVersion().GetIndex() > svc.GetPreviousSpecVersion().GetIndex()
+}
+
+// earlierAttempt reports whether t, the last task of a slot in which the update has seen none start or
+// fail, is from before the update was resumed or superseded.
+func earlierAttempt(svc *api.Service, t *api.Task) bool {
+	ofUpdate := createdByUpdate(svc, t) || carriedOver(svc, t)
+	stoppedBefore := t.GetMeta().GetVersion().GetIndex() < svc.GetMeta().GetVersion().GetIndex()
+	return ofUpdate && !succeeded(svc, t) && (model.EndedByItself(t) || stoppedBefore)
 }
 
 // takesNewTask reports whether a slot can take a task of the current spec. An update skips the others.
@@ -191,26 +221,34 @@ func (p *planner) deadlineStart(svc *api.Service, starting *api.Task, tasks []*a
 }
 
 // observe accounts for a task created by the update.
-func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task) {
-	g.updated = true
+func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task, node *api.Node) {
+	g.updated, g.newest = true, t
 	reach := func(when time.Time) {
 		if g.reached.IsZero() || when.Before(g.reached) {
 			g.reached = when
 		}
 	}
-	if state.HasStopReason(t) || model.Disconnected(t) {
+	ran := model.RanAt(t)
+	failed := model.EndedByItself(t) && model.RanFor(t) <= r.monitor() && !succeeded(svc, t)
+	if failed && !model.ExitedDuringUpdate(svc, t) {
+		// Resuming forgave the failure, but the slot has yet to show that the spec works.
+		if wanted(t) {
+			g.starting = t // its restart follows the delay
+		}
+		return
+	}
+	if cutOff := model.Disconnected(t) && (lost(node) || ended(t)); cutOff || state.HasStopReason(t) {
+		g.started = g.started || (ended(t) && model.RanFor(t) > r.monitor())
 		return // it was evicted or its node is down, and its replacement has to start again
 	}
-	ran := model.RanAt(t)
+	g.started = g.started || !ran.IsZero() || succeeded(svc, t)
 	if !ran.IsZero() {
 		reach(ran)
 	}
 	switch {
 	case ended(t):
-		end := model.StateChangedAt(t)
-		reach(end)
-		early := model.RanFor(t) <= r.monitor()
-		if early && model.ExitedDuringUpdate(svc, t) && !succeeded(svc, t) {
+		reach(model.StateChangedAt(t))
+		if failed {
 			g.failed = append(g.failed, t)
 		}
 	case runs(t):

@@ -61,6 +61,7 @@ func (p *planner) upToDate(svc *api.Service) bool {
 func (p *planner) update(svc *api.Service, k key) {
 	if !model.Updating(svc) {
 		delete(p.rollouts, k.id)
+		p.noticeRecovery(svc, k)
 		return
 	}
 	if mode := svc.GetSpec().GetReplicated(); mode != nil && p.view.of(k.id).size() > mode.GetReplicas() {
@@ -92,6 +93,9 @@ func (p *planner) update(svc *api.Service, k key) {
 		return
 	}
 	if r.todo == 0 && now.busy == 0 {
+		if p.awaitFirstReport(svc, k, r) {
+			return
+		}
 		monitor := r.monitor()
 		end := p.lastReached(r).Add(monitor)
 		if !end.After(p.env.Now) {
@@ -152,9 +156,7 @@ func (p *planner) fail(svc *api.Service, t *api.Task) {
 	case model.RollingBack(svc):
 		p.setUpdateStatus(svc, api.UpdateStatus_ROLLBACK_PAUSED, "rollback paused "+reason)
 	case rollBack:
-		v := model.RolledBack(svc, p.env.Now, state.AutomaticRollbackMessage(reason))
-		v.PreviousSpec, v.PreviousSpecVersion = nil, nil // a manual rollback must not return to the failed spec
-		p.out.Update(v)
+		p.out.Update(model.RolledBack(svc, p.env.Now, state.AutomaticRollbackMessage(reason)))
 	default:
 		p.setUpdateStatus(svc, api.UpdateStatus_PAUSED, "update paused "+reason)
 	}
@@ -175,8 +177,8 @@ func (p *planner) missingDependency(spec *api.TaskSpec) string {
 	return ""
 }
 
-// FailedInEverySlot reports whether an update completed only because its failure action is continue.
-// The service may still look converged between two crashes, or recover later.
+// FailedInEverySlot reports whether an update completed only because its spec tolerates that every
+// new task failed. The service may still look converged between two crashes.
 func FailedInEverySlot(status *api.UpdateStatus) bool {
 	return status.GetState() == api.UpdateStatus_COMPLETED && state.OutcomeOf(status) == state.FailedInEverySlot
 }
@@ -189,7 +191,7 @@ func (p *planner) complete(svc *api.Service, r *rollout) {
 	outcome := state.Succeeded
 	if old > 0 {
 		outcome = state.OldTasksRemain
-	} else if r.config.GetFailureAction() == api.UpdateConfig_CONTINUE && r.updated > 0 && len(r.failed) == r.updated {
+	} else if r.unproven() != nil {
 		outcome = state.FailedInEverySlot
 	}
 	final := api.UpdateStatus_COMPLETED

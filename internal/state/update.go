@@ -18,7 +18,7 @@ const (
 	Succeeded
 	// OldTasksRemain means that some start-first replacements failed and their old tasks still run.
 	OldTasksRemain
-	// FailedInEverySlot means that the update completed only because its failure action is continue.
+	// FailedInEverySlot means that the update completed only because its spec tolerates any failure.
 	FailedInEverySlot
 )
 

@@ -19,11 +19,13 @@ import (
 
 // scenario runs all loops for a service named web, with prompt agents. The image decides what a task
 // does: "bad" fails, "bad-in-slot-1" fails there only, "slow" is pulled for ever, and "once…" exits 0.
+// "crash" fails after running for 4 s, and "missing" is rejected until it is pushed.
 type scenario struct {
 	*looptest.Cluster
 	t          *testing.T
 	started    []string // images, in order
-	minRunning int      // since the last call of do
+	pushed     bool
+	minRunning int // since the last call of do
 }
 
 func newScenario(t *testing.T, script string) *scenario {
@@ -57,6 +59,10 @@ func (s *scenario) advance(t *api.Task) {
 	case !model.HoldsResources(state), model.NodeLost(node):
 	case !model.Wanted(t.GetDesiredState()):
 		s.Report(s.t, t.GetId(), api.TaskState_SHUTDOWN)
+	case image == "missing" && !s.pushed:
+		s.Report(s.t, t.GetId(), api.TaskState_REJECTED)
+	case image == "crash" && state == api.TaskState_RUNNING && s.Now().Sub(model.StateChangedAt(t)) >= 4*time.Second:
+		s.Report(s.t, t.GetId(), api.TaskState_FAILED)
 	case state == api.TaskState_ASSIGNED && t.GetDesiredState() == api.TaskState_READY:
 		s.Report(s.t, t.GetId(), api.TaskState_READY)
 	case (state == api.TaskState_ASSIGNED || state == api.TaskState_READY) && t.GetDesiredState() == api.TaskState_RUNNING:

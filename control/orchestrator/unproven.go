@@ -1,0 +1,74 @@
+package orchestrator
+
+import (
+	"time"
+
+	"skep/api"
+	"skep/internal/state"
+	"skep/model"
+)
+
+// An update must not report success, and so replace the rollback target, before one of its tasks has
+// run without failing.
+
+// recoveryPeriod is how long a task must run, at least, to redeem an update that failed in every slot.
+const recoveryPeriod = time.Minute
+
+// unproven returns the update's newest task if no slot has run one without failing, and otherwise nil.
+func (r *rollout) unproven() *api.Task {
+	var newest *api.Task
+	for _, g := range r.slots {
+		if g.started && len(g.failed) == 0 {
+			return nil
+		}
+		if g.updated && (newest == nil || model.ByCreation(g.newest, newest) > 0) {
+			newest = g.newest
+		}
+	}
+	return newest
+}
+
+// awaitFirstReport holds back an update whose tasks were all evicted or cut off too early to tell.
+// It fails at the start deadline, unless the spec tolerates that. The result is false if the update may end.
+func (p *planner) awaitFirstReport(svc *api.Service, k key, r *rollout) bool {
+	t := r.unproven()
+	if t == nil || len(r.failed) > 0 {
+		return false
+	}
+	deadline := model.UpdateDeadline(svc)
+	if end := p.deadlineStart(svc, t, nil).Add(deadline); end.After(p.env.Now) {
+		p.out.WakeAt(k, end)
+		return true
+	}
+	if r.config.GetFailureAction() == api.UpdateConfig_CONTINUE || r.config.GetMaxFailureRatio() >= 1 {
+		return false
+	}
+	p.fail(svc, t)
+	return true
+}
+
+// noticeRecovery turns an update that failed in every slot into a successful one once a task has
+// lasted, for example because the missing image was pushed.
+func (p *planner) noticeRecovery(svc *api.Service, k key) {
+	if !FailedInEverySlot(svc.GetUpdateStatus()) {
+		return
+	}
+	period := max(recoveryPeriod, model.UpdateRules(svc).GetMonitor().AsDuration())
+	var next timing
+	for t := range p.s.TasksOf(svc.GetId()) {
+		running := runs(t) && wanted(t) && !lost(p.nodeOf(t))
+		if works := running || succeeded(svc, t); !works || p.outdated(svc, t) {
+			continue
+		}
+		if end := p.past(model.StateChangedAt(t)).Add(period); running && end.After(p.env.Now) {
+			next.wake(end)
+			continue
+		}
+		message := state.CompletionMessage(svc.GetUpdateStatus(), state.Succeeded, 0)
+		p.setUpdateStatus(svc, api.UpdateStatus_COMPLETED, message)
+		return
+	}
+	if !next.next.IsZero() {
+		p.out.WakeAt(k, next.next)
+	}
+}
