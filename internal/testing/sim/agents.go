@@ -3,14 +3,27 @@ package sim
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"skep/api"
 	"skep/control/dispatch"
 	"skep/model"
 )
 
-// badImage is the image whose tasks always fail to start.
-const badImage = "bad"
+// The images whose tasks always fail.
+const (
+	missingImage  = "missing" // rejected, even during the restart delay
+	badImage      = "bad"     // never healthy
+	crashingImage = "crash"   // exits after crashAfter
+)
+
+const crashAfter = 2 * time.Second
+
+func imageOf(spec *api.TaskSpec) string { return spec.GetContainer().GetImage() }
+
+func neverStarts(spec *api.TaskSpec) bool {
+	return imageOf(spec) == missingImage || imageOf(spec) == badImage
+}
 
 // agent simulates a worker. Its view of the assignments can lag behind the store.
 type agent struct {
@@ -63,21 +76,27 @@ func (w *world) setUp(node string, up bool) {
 	case w.exists(node):
 		w.loseVolumes(node)
 		w.exec("node %s state=down", node)
-		a.lose()
+		w.lose(node)
 	}
 }
 
 func (w *world) remove(node string) {
 	if w.exists(node) {
 		w.agent(node).up = false
-		w.agent(node).lose()
+		w.lose(node)
 		w.loseVolumes(node)
 		w.exec("remove node %s", node)
 	}
 }
 
 // lose marks the agent's tasks as lost. The manager may replace them while they still run.
-func (a *agent) lose() {
+func (w *world) lose(node string) {
+	for t := range w.Store.Read().TasksOn(node) {
+		if !ended(t) {
+			w.recordOf(t).cutOff = true
+		}
+	}
+	a := w.agent(node)
 	for id, r := range a.runs {
 		r.lost = true
 		a.runs[id] = r
@@ -127,18 +146,22 @@ func (w *world) act(node string, skipOneIn int) {
 			w.end(node, id, a.exits[id])
 		case desired > api.TaskState_COMPLETE:
 			w.end(node, id, api.TaskState_SHUTDOWN)
-		case running && t.GetSpec().GetContainer().GetImage() == badImage:
+		case imageOf(t.GetSpec()) == missingImage:
+			w.end(node, id, api.TaskState_REJECTED)
+		case running && imageOf(t.GetSpec()) == badImage:
+			w.end(node, id, api.TaskState_FAILED)
+		case runs(t) && imageOf(t.GetSpec()) == crashingImage && w.Now().Sub(w.recordOf(t).ranAt) >= crashAfter:
 			w.end(node, id, api.TaskState_FAILED)
 		case running && state < api.TaskState_RUNNING:
-			w.exec("task %s RUNNING", id)
+			w.report(id, api.TaskState_RUNNING)
 		case running && desired == api.TaskState_COMPLETE:
 			w.end(node, id, api.TaskState_COMPLETE)
 		case running:
 		case state < api.TaskState_READY:
-			w.exec("task %s READY", id)
+			w.report(id, api.TaskState_READY)
 		case desired >= api.TaskState_RUNNING:
 			a.runs[id] = run{service: t.GetServiceId(), slot: slotOf(w.Store.Read(), t)}
-			w.exec("task %s STARTING", id)
+			w.report(id, api.TaskState_STARTING)
 		}
 	}
 }
@@ -147,12 +170,13 @@ func (w *world) act(node string, skipOneIn int) {
 func (w *world) end(node, id string, state api.TaskState) {
 	a := w.agent(node)
 	delete(a.runs, id)
+	if t, _ := w.Store.Read().Tasks.Get(id); neverStarts(t.GetSpec()) && state == api.TaskState_COMPLETE {
+		state = api.TaskState_FAILED
+	}
 	if !a.up {
 		a.exits[id] = state
 		return
 	}
 	delete(a.exits, id)
-	if _, ok := w.Store.Read().Tasks.Get(id); ok {
-		w.exec("task %s %s", id, state)
-	}
+	w.report(id, state)
 }

@@ -52,7 +52,7 @@ func (w *world) checkLive() {
 		a := w.agents[node]
 		for _, id := range sortedKeys(a.runs) {
 			t, exists := s.Tasks.Get(id)
-			if r := a.runs[id]; !r.lost || exists && wanted(t) && !model.NodeLost(nodeOf(s, t)) {
+			if r := a.runs[id]; !r.lost || (exists && wanted(t) && !onLostNode(s, t)) {
 				live[r.service+"."+r.slot] = append(live[r.service+"."+r.slot], id)
 			}
 		}
@@ -151,8 +151,8 @@ func difference(prev, cur *store.Snapshot) string {
 }
 
 func brief(t *api.Task) string {
-	return fmt.Sprintf("%s → %s on %q at %s %v", t.GetStatus().GetState(), t.GetDesiredState(), t.GetNodeId(),
-		looptest.Addresses(t.GetNetworks()), t.GetAnnotations().GetLabels())
+	return fmt.Sprintf("%s → %s on %q at %s (%s)", t.GetStatus().GetState(), t.GetDesiredState(), t.GetNodeId(),
+		looptest.Addresses(t.GetNetworks()), model.WhyStopped(t))
 }
 
 // checkSlots checks the slot count and history of a service.
@@ -200,7 +200,8 @@ func (w *world) checkJob(s *store.Snapshot, svc *api.Service) {
 		if t.GetJobIteration().GetIndex() != svc.GetJobStatus().GetJobIteration().GetIndex() {
 			continue
 		}
-		if begun[t.GetSlot()] = true; wanted(t) && !ended(t) {
+		delayed := t.GetDesiredState() == api.TaskState_READY // even if its node has rejected it
+		if begun[t.GetSlot()] = true; delayed || (wanted(t) && !ended(t)) {
 			live++
 		}
 	}
@@ -237,7 +238,7 @@ func (w *world) checkHealed() {
 		if got != want {
 			w.fail("%s did not converge: %d of %d tasks", svc.GetId(), got, want)
 		}
-		if c := statusOf(s, svc); c.GetState() != skep.ServiceConvergence_CONVERGED {
+		if c := w.statusOf(s, svc); c.GetState() != skep.ServiceConvergence_CONVERGED {
 			w.fail("%s has converged, but its status is {%v}", svc.GetId(), c)
 		}
 	}

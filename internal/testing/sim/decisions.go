@@ -113,6 +113,11 @@ func hasStaticAddress(spec *api.TaskSpec) bool {
 	})
 }
 
+// accepts reports whether n takes new tasks with this spec, capacity aside.
+func accepts(n *api.Node, spec *api.TaskSpec) bool {
+	return !model.NodeLost(n) && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE && model.Suits(n, spec)
+}
+
 // fitsBeside reports whether some node can run a new task of svc while old is still running.
 func fitsBeside(s *store.Snapshot, svc *api.Service, old *api.Task) bool {
 	spec := svc.GetSpec().GetTask()
@@ -129,9 +134,8 @@ func fitsBeside(s *store.Snapshot, svc *api.Service, old *api.Task) bool {
 				replicas++
 			}
 		}
-		eligible := !model.NodeLost(n) && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE && model.Suits(n, spec)
 		hasRoom := freeCPU(s, n) >= spec.GetResources().GetReservations().GetNanoCpus() && (limit == 0 || replicas < limit)
-		if eligible && hasRoom {
+		if accepts(n, spec) && hasRoom {
 			return true
 		}
 	}

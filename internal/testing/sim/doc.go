@@ -1,12 +1,18 @@
 // Package sim is a deterministic simulator for the control loops. It runs them over the real store with
 // simulated agents, in one goroutine and in fake time. A seed determines the events: service changes,
 // node failures, drains, rebalances and relabels, object removals,
-// task crashes, lagging agents and leader changes.
+// retried updates, task crashes and crash loops, lagging agents, mass silence, reboots, clock steps and
+// leader changes.
+//
+// The checks judge by the agents' reports and by the simulator's own record of each task, not by the
+// labels and stop reasons that the loops write.
 //
 // These invariants hold after every event:
 //
 //   - Each loop writes only its own fields, and task states never decrease (looptest.WriteRules).
 //   - A slot runs at most one task, or two during a start-first handover.
+//   - An update or rollback respects its parallelism. It succeeds only if some slot works and no more
+//     fail than the spec tolerates.
 //   - A start-first update stops a task only after its successor runs, unless no node can run both.
 //   - A drain or rebalance follows the update order and keeps the service's minimum running, except by
 //     force or at a drain's deadline. A rebalance stops a task only once its replacement is prepared.
@@ -16,11 +22,12 @@
 // These hold whenever the loops are idle:
 //
 //   - Every service has the right number of slots, each with bounded history.
-//   - An update respects its parallelism.
+//   - A service is reported as converged only if the agents' reports say so.
 //   - The wanted tasks of a node fit its capacity, even after it shrinks.
-//   - Every task on a drained node has a deadline, and no move outlives its own.
+//   - No task stays on a drained node beyond its deadline.
 //   - A job uses its full concurrency and never reruns a completed slot.
 //   - An unfinished update has the last good spec as its rollback target, with its secrets and networks.
+//   - A spec whose tasks never start does not become the rollback target, unless it needed no task.
 //   - A healthy task was stopped only because of the current spec, its node or its volume.
 //   - A replacement did not worsen the spread if it could have taken its predecessor's node.
 //   - A scale-down removed dead slots first and left the best spread.

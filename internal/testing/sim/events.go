@@ -146,13 +146,18 @@ func events() []event {
 		{8, func(w *world, _, service string) {
 			w.createObjects()
 			network := pick(w, "", "", "", "", "", " network=none", " network=none network=small")
-			w.update(service, "image="+pick(w, "1", "2", "3", "4", badImage)+w.someSecrets()+network+w.randomOptions())
+			w.update(service, "image="+pick(w, "1", "2", "3", "4", "5", badImage, missingImage, crashingImage)+w.someSecrets()+network+w.randomOptions())
 		}},
 		{3, func(w *world, _, service string) {
 			w.update(service, "constraint=none"+pick(w, "", " constraint=node.labels.zone==a", " constraint=node.labels.rack!=0"))
 		}},
+		{4, func(w *world, _, service string) { w.update(service, "") }}, // a retry
+		{2, func(w *world, _, _ string) { w.letTimePass() }},
+		{1, func(w *world, _, _ string) { w.silence() }},
+		{1, func(w *world, _, _ string) { w.stepClock() }},
+		{2, func(w *world, node, _ string) { w.reboot(node) }},
 		{4, func(w *world, _, _ string) { w.removeObject() }},
-		{2, func(w *world, _, service string) { w.rollBack(service) }},
+		{3, func(w *world, _, service string) { w.rollBack(service) }},
 		{2, func(w *world, _, service string) { w.exec("pause %s", service) }},
 		{3, func(w *world, _, service string) { w.exec("resume %s", service) }},
 		{1, func(w *world, _, service string) { w.exec("remove service %s", service) }},

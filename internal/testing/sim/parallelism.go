@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"time"
 
 	"skep/api"
 	"skep/model"
@@ -38,19 +39,21 @@ func slotsOf(s *store.Snapshot, svc *api.Service) map[string][]*api.Task {
 	return slots
 }
 
-// checkStep records the tasks that one step of the loops created, and checks the parallelism of the
-// updates that it advanced.
+// checkStep records the tasks that one step of the loops created, and checks the updates that it
+// advanced or completed.
 func (w *world) checkStep(before, after *store.Snapshot) {
 	for svc := range after.Services.All() {
 		if model.Job(svc.GetSpec()) {
 			continue
 		}
+		prev, _ := before.Services.Get(svc.GetId())
+		w.checkCompletion(transition{before, after, prev, svc})
 		var slots map[string][]*api.Task
 		advanced := false
 		overlaps := startsFirst(svc) || svc.GetSpec().GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST
 		for t := range after.TasksOf(svc.GetId()) {
-			if overlaps {
-				w.recordOf(t).mayOverlap = true
+			if record := w.recordOf(t); overlaps {
+				record.mayOverlap = true
 			}
 			if _, existed := before.Tasks.Get(t.GetId()); existed {
 				continue
@@ -79,7 +82,7 @@ func (w *world) recordCreation(s *store.Snapshot, svc *api.Service, t *api.Task,
 		case hasCurrentVersion(svc, o) && ended(o):
 			record.displaced = w.recordOf(o).displaced
 		case hasCurrentVersion(svc, o):
-			*record = taskRecord{mayOverlap: record.mayOverlap}
+			record.displaced, record.replacement = "", false
 			return // o was evicted or is moving
 		case !ended(o) && model.Outdated(svc, o, nodeOf(s, o)) && !evictable(s, svc, o) && !w.recordOf(o).rebalanced:
 			record.displaced, record.replacement = o.GetId(), true
@@ -134,7 +137,7 @@ func occupiesNode(s *store.Snapshot, t *api.Task) bool {
 // awaitsReport reports whether t is a replacement that can still start in time, and has not.
 func (w *world) awaitsReport(s *store.Snapshot, svc *api.Service, t *api.Task) bool {
 	pending := live(t) && !runs(t) && w.recordOf(t).replacement
-	late := w.Now().Sub(t.GetMeta().GetCreatedAt().AsTime()) >= model.UpdateDeadline(svc)
+	late := w.Now().Sub(w.recordOf(t).createdAt) >= model.UpdateDeadline(svc)-time.Millisecond
 	lost := assigned(t) && model.NodeLost(nodeOf(s, t))
 	return pending && !late && !lost
 }

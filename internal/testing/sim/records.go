@@ -20,6 +20,13 @@ type taskRecord struct {
 	moved      bool
 	rebalanced bool
 	forced     bool
+	// cutOff means that its node was down at some time. An exit may then count as an eviction.
+	cutOff    bool
+	createdAt time.Time
+	// ranAt and endedAt are when the agent's reports reached the leader, or zero.
+	ranAt, endedAt time.Time
+	// exited means that it ended while it was wanted.
+	exited bool
 	// The deadline of its drain is in this range. Both are zero unless its node is drained.
 	earliestDeadline, latestDeadline time.Time
 }
@@ -27,7 +34,7 @@ type taskRecord struct {
 func (w *world) recordOf(t *api.Task) *taskRecord {
 	r, ok := w.records[t.GetId()]
 	if !ok {
-		r = &taskRecord{}
+		r = &taskRecord{createdAt: w.Now()}
 		w.records[t.GetId()] = r
 	}
 	return r

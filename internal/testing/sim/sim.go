@@ -44,6 +44,7 @@ func Run(seed uint64, steps int) (script string, err error) {
 		rand:     rand.New(rand.NewPCG(seed, 0)),
 		agents:   map[string]*agent{},
 		records:  map[string]*taskRecord{},
+		untested: map[string]bool{},
 		lastGood: map[string]*api.TaskSpec{},
 		large:    seed%largeEvery == 0,
 	}
@@ -87,6 +88,8 @@ type world struct {
 	records  map[string]*taskRecord // by task ID
 	// lastGood is the task spec that each service had when it was last seen with no update pending.
 	lastGood map[string]*api.TaskSpec
+	// untested holds the services that had a broken spec at a time when they needed no new task.
+	untested map[string]bool
 }
 
 // violation is the panic value that aborts a run.
@@ -105,9 +108,6 @@ var _ looptest.TB = (*world)(nil)
 // exec runs a script line and records it.
 func (w *world) exec(format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
-	if strings.HasPrefix(line, "task ") {
-		w.runLoops() // Draw would do so too, but unchecked
-	}
 	w.record(line)
 	w.Draw(w, line)
 }

@@ -8,8 +8,8 @@ import (
 	"skep/store"
 )
 
-func statusOf(s *store.Snapshot, svc *api.Service) *skep.ServiceConvergence {
-	return orchestrator.Convergence(svc, s.TasksOf(svc.GetId()), &s.Nodes)
+func (w *world) statusOf(s *store.Snapshot, svc *api.Service) *skep.ServiceConvergence {
+	return orchestrator.ConvergenceAt(w.Now(), svc, s.TasksOf(svc.GetId()), &s.Nodes)
 }
 
 // checkStatus checks that the status that users see agrees with the idle loops: a service is
@@ -21,10 +21,12 @@ func (w *world) checkStatus(s *store.Snapshot, svc *api.Service) {
 		busy = busy || wanted(t) && model.Moving(t) || wanted(t) && !steady && !completed(t) || !ended(t) && !steady
 		starting = starting || live(t) && (!runs(t) || model.Moving(t)) && t.GetSlot() > 0
 	}
-	switch c := statusOf(s, svc); {
+	switch c := w.statusOf(s, svc); {
 	case c.GetState() == skep.ServiceConvergence_PROGRESSING && !busy:
 		w.fail("nothing is left to happen to %s, but its status is {%v}", svc.GetId(), c)
 	case c.GetState() == skep.ServiceConvergence_CONVERGED && starting:
 		w.fail("a replica of %s has yet to start or move, but its status is {%v}", svc.GetId(), c)
+	case c.GetState() == skep.ServiceConvergence_CONVERGED && !model.Job(svc.GetSpec()):
+		w.checkConverged(s, svc)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/rpc/controlapi"
 	"skep/store"
@@ -18,12 +19,18 @@ func (w *world) update(service, options string) {
 	s := w.Store.Read()
 	if svc, _ := s.Services.Get(service); !updatePending(s, svc) {
 		w.lastGood[service] = svc.GetSpec().GetTask()
+		w.noteUntested(s, svc)
 	}
 	w.exec("service %s %s", service, options)
+	if !slices.ContainsFunc(slices.Collect(s.TasksOf(service)), occupies) {
+		svc, _ := w.Store.Read().Services.Get(service)
+		w.noteUntested(w.Store.Read(), svc) // there is no task to replace
+	}
 }
 
 // rollBack requests a rollback, which declares the previous spec good.
 func (w *world) rollBack(service string) {
+	w.settle()
 	w.createObjects() // the API rejects a spec with missing objects
 	if svc, _ := w.Store.Read().Services.Get(service); svc.GetPreviousSpec() != nil {
 		w.lastGood[service] = svc.GetPreviousSpec().GetTask()
@@ -33,27 +40,37 @@ func (w *world) rollBack(service string) {
 
 // updatePending reports whether svc has a spec that is not fully rolled out.
 func updatePending(s *store.Snapshot, svc *api.Service) bool {
-	if state := svc.GetUpdateStatus().GetState(); state != api.UpdateStatus_UNKNOWN && state != api.UpdateStatus_COMPLETED {
-		return state < api.UpdateStatus_COMPLETED
+	if isRollback(svc) {
+		return false
 	}
+	if status := svc.GetUpdateStatus(); status != nil && state.OutcomeOf(status) != state.Succeeded {
+		return true // checkCompletion verifies a success
+	}
+	stopped, current := false, svc.GetUpdateStatus() != nil
 	for t := range s.TasksOf(svc.GetId()) {
 		n := nodeOf(s, t)
 		if wanted(t) && model.Outdated(svc, t, n) && (t.GetSlot() > 0 || n.GetSpec().GetAvailability() != api.NodeSpec_PAUSE) {
 			return true
 		}
+		stopped = stopped || (t.GetSlot() > 0 && occupies(t))
+		current = current || !model.Outdated(svc, t, n)
 	}
-	return false
+	return stopped && !current
 }
 
 // checkRollbackTargets checks that updates would roll back, and did roll back, to the last good spec.
 func (w *world) checkRollbackTargets(s *store.Snapshot) {
 	for svc := range s.Services.All() {
+		if model.Job(svc.GetSpec()) {
+			continue // a job has no rolling updates
+		}
+		w.checkTargetCanRun(s, svc)
 		target := svc.GetPreviousSpec()
-		switch svc.GetUpdateStatus().GetState() {
-		case api.UpdateStatus_UNKNOWN, api.UpdateStatus_COMPLETED:
-			continue
-		case api.UpdateStatus_ROLLBACK_STARTED, api.UpdateStatus_ROLLBACK_PAUSED, api.UpdateStatus_ROLLBACK_COMPLETED:
+		switch {
+		case isRollback(svc):
 			target = svc.GetSpec()
+		case svc.GetUpdateStatus() == nil, state.OutcomeOf(svc.GetUpdateStatus()) == state.Succeeded:
+			continue
 		}
 		if good := w.lastGood[svc.GetId()]; !proto.Equal(target.GetTask(), good) {
 			w.fail("the rollback target of %s is {%v}, want {%v}", svc.GetId(), target.GetTask(), good)
