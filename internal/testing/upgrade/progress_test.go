@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -120,7 +121,7 @@ func (c *cluster) awaitTask(service, label string) (found *api.Task) {
 				return nil
 			}
 		}
-		return fmt.Errorf("no running task of %s has the label %s: %w", service, label, err)
+		return cmp.Or(err, fmt.Errorf("no running task of %s has the label %s", service, label))
 	})
 	return found
 }
