@@ -21,7 +21,7 @@ const EncryptionLabel = state.EncryptionLabel
 // EncryptionLabel.
 func Encrypted(spec *api.NetworkSpec) bool {
 	value, ok := spec.GetDriverConfig().GetOptions()[EncryptedOption]
-	return ok && value != "false" && spec.GetAnnotations().GetLabels()[EncryptionLabel] != "unchecked"
+	return ok && value != "false" && !state.EncryptionUnchecked(spec)
 }
 
 // legacyIngressLabel marked the ingress network before NetworkSpec had an ingress field.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -48,7 +49,7 @@ func (x *expansion) environment(env []string) ([]string, error) {
 		}
 		expanded, err := x.expand(value)
 		if err != nil {
-			return nil, fmt.Errorf("environment variable %s: %w", name, err)
+			return nil, fmt.Errorf("%s %s: %w", state.VariablePhrase, name, err)
 		}
 		out[i] = name + "=" + expanded
 	}

@@ -18,8 +18,6 @@ const (
 	stableLifetime = 10 * time.Minute
 	// minProbation is the shortest time that a task must run to end a crash loop.
 	minProbation = 30 * time.Second
-	// maxStartSkew is how far in the future a start time may lie because the clocks of managers differ.
-	maxStartSkew = time.Minute
 )
 
 // crashSeries is the current series of exits in a slot.
@@ -94,7 +92,7 @@ func (s crashSeries) String() string {
 func (c *convergence) noteRestarted(t *api.Task, slot []*api.Task) {
 	age := c.now.Sub(model.StateChangedAt(t))
 	// If the clock was set back, the age is unknown. The next crash gives the slot a new start time.
-	if c.job || age >= stableLifetime || age < -maxStartSkew {
+	if c.job || age >= stableLifetime || age < -maxClockSkew {
 		return
 	}
 	if len(slot) == 1 && state.Crashes(t) == 0 {

@@ -18,7 +18,7 @@ type Feature struct {
 	// RPCs are the skep.v1 methods to which the rules apply. OpenRPCs are always served: they read
 	// the feature's data or switch it off.
 	RPCs, OpenRPCs []string
-	// Settings are the service labels with which users turn the feature on.
+	// Settings are the labels with which users turn the feature on, in any kind of spec.
 	Settings []string
 	// Labels and Kinds are the labels and resource kinds that Skep itself writes.
 	Labels, Kinds []string
@@ -81,7 +81,26 @@ func (f *Feature) usedBy(request proto.Message) bool {
 	if f.Requested != nil && f.Requested(request) {
 		return true
 	}
-	return hasLabel(serviceSpecOf(request).GetAnnotations(), f.Settings)
+	return hasLabel(annotationsOf(request), f.Settings)
+}
+
+// annotationsOf returns the annotations of the spec that a request would store, or nil.
+func annotationsOf(request proto.Message) *api.Annotations {
+	switch r := request.(type) {
+	case interface{ GetSpec() *api.NetworkSpec }:
+		return r.GetSpec().GetAnnotations()
+	case interface{ GetSpec() *api.NodeSpec }:
+		return r.GetSpec().GetAnnotations()
+	case interface{ GetSpec() *api.SecretSpec }:
+		return r.GetSpec().GetAnnotations()
+	case interface{ GetSpec() *api.ConfigSpec }:
+		return r.GetSpec().GetAnnotations()
+	case interface{ GetSpec() *api.VolumeSpec }:
+		return r.GetSpec().GetAnnotations()
+	case interface{ GetSpec() *api.ClusterSpec }:
+		return r.GetSpec().GetAnnotations()
+	}
+	return serviceSpecOf(request).GetAnnotations()
 }
 
 // serviceSpecOf returns the spec that a request would store, or nil.

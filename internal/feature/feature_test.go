@@ -165,7 +165,8 @@ func TestRowWithoutRulesDenies(t *testing.T) {
 	}}
 	older := []Member{{Addr: "a", Connected: true}, {Addr: "b"}}
 	current := []Member{{Connected: true, Capabilities: Capabilities(table)}}
-	for _, request := range []proto.Message{&skep.EventsRequest{}, serviceWith("skep.novelty")} {
+	network := &api.CreateNetworkRequest{Spec: &api.NetworkSpec{Annotations: serviceWith("skep.novelty").Spec.Annotations}}
+	for _, request := range []proto.Message{&skep.EventsRequest{}, serviceWith("skep.novelty"), network} {
 		wantRefusal(t, NewGate(table, swarm{mixed: true}).Screen(request), "novelty is unavailable")
 		wantRefusal(t, NewGate(table, swarm{leading: true, members: older}).Screen(request),
 			"start or remove the manager at b, whose version is unknown; upgrade the manager at a")

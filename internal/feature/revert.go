@@ -34,7 +34,8 @@ func (f *Feature) objects(s *store.Snapshot) []string {
 		found = f.Stored(s)
 	}
 	for _, label := range state.Labels() {
-		if slices.Contains(f.Labels, label.Key) {
+		otherSetting := label.On != state.OnService && slices.Contains(f.Settings, label.Key)
+		if otherSetting || slices.Contains(f.Labels, label.Key) {
 			found = append(found, labelled(s, label)...)
 		}
 	}

@@ -148,10 +148,10 @@ func membership() []Feature {
 		Kinds: []string{state.RemovedNodeKind},
 		Trial: AllowedInTrial, Revert: ConvertedOnRevert, Older: SafeWithOlder,
 	}, {
-		Name:   "overlay encryption",
-		Labels: []string{state.EncryptionLabel},
-		Kinds:  []string{state.NetworkKeysKind},
-		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+		Name:     "overlay encryption",
+		Settings: []string{state.EncryptionLabel},
+		Kinds:    []string{state.NetworkKeysKind},
+		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name:  "replication",
 		RPCs:  []string{skep.Replication_Messages_FullMethodName, skep.Replication_Snapshot_FullMethodName},

@@ -23,7 +23,7 @@ func (r *request) hideInFields(changes []*skep.FieldChange, values redact.Values
 		under := func(parents ...string) bool {
 			return slices.ContainsFunc(parents, func(parent string) bool { return strings.HasPrefix(c.Path+".", parent+".") })
 		}
-		named := under("labels", "deploy.labels", "logging.options")
+		named := under("labels", "deploy.labels", "logging.options", "driver_opts")
 		for _, text := range []*string{c.Old, c.New} {
 			switch {
 			case text == nil, under("environment") && r.options.ShowEnv:

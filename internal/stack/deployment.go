@@ -139,6 +139,7 @@ func (d *deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
 		}
 		change := d.record(store.KindNetwork, name, skep.StackChange_CREATE)
 		change.Fields, change.Warnings = diff(fields{}, newNetworkFields(spec)), model.NetworkWarnings(spec)
+		d.hideInFields(change.Fields, nil)
 		return nil
 	}
 	if !d.owns(old.GetSpec().GetAnnotations()) {

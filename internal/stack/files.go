@@ -19,10 +19,6 @@ import (
 	"skep/store"
 )
 
-// versionOfLabel marks the second and later versions of a secret or config. It holds the name of
-// the first, which is the name that Docker uses.
-const versionOfLabel = state.VersionOfLabel
-
 // file is a secret or a config. A requested one has no ID.
 type file struct {
 	kind               store.Kind
@@ -58,7 +54,7 @@ func (f file) name() string { return f.annotations.GetName() }
 
 // key returns the name that all versions of f share.
 func (f file) key() objectKey {
-	return objectKey{f.kind, cmp.Or(f.annotations.GetLabels()[versionOfLabel], f.name())}
+	return objectKey{f.kind, state.FirstVersion(f.annotations)}
 }
 
 // number returns the version number, starting at 1.
@@ -72,9 +68,8 @@ func (f file) number() int {
 
 // asVersion returns f under the name of one of its versions.
 func (f file) asVersion(name string) file {
-	if first := f.name(); name != first {
-		f.annotations = &api.Annotations{Name: name, Labels: maps.Clone(f.annotations.GetLabels())}
-		f.annotations.Labels[versionOfLabel] = first
+	if name != f.name() {
+		f.annotations = state.LaterVersion(f.annotations, name)
 	}
 	return f
 }
@@ -104,7 +99,7 @@ func versionsIn(s *store.Snapshot) map[objectKey][]file {
 // file makes sure that a version with the requested content exists.
 func (d *deployment) file(ctx context.Context, want file, versions []file) error {
 	if want.key().name != want.name() {
-		return model.Errorf(model.Invalid, "the label %s is reserved; remove it", versionOfLabel)
+		return model.Errorf(model.Invalid, "the label %s is reserved; remove it", state.VersionOfLabel)
 	}
 	var matching []file
 	for _, v := range versions {

@@ -16,6 +16,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/redact"
 	"skep/internal/stack/limit"
+	"skep/internal/state"
 	"skep/model"
 	"skep/rpc/controlapi"
 	"skep/store"
@@ -157,7 +158,7 @@ func TestPlanReportsEveryInvalidObjectOnce(t *testing.T) {
 	user, awaited, reserved := containerService("user", "web", 1), servicePart(containerService("awaited", "web", 1)), secretPart("reserved", "x")
 	user.Task.GetContainer().Secrets = []*api.SecretReference{{SecretName: "empty"}}
 	awaited.GetService().AwaitedToComplete = true
-	reserved.GetSecret().Annotations.Labels[versionOfLabel] = "other"
+	reserved.GetSecret().Annotations.Labels[state.VersionOfLabel] = "other"
 	plan := f.mustPlan(secretPart("empty", ""), reserved, servicePart(user), servicePart(&api.ServiceSpec{Annotations: named("bare")}),
 		awaited, servicePart(containerService("screened", "web", 1)))
 	var names []string

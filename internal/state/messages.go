@@ -30,6 +30,10 @@ const NotLeaderPhrase = "passed on to a manager that does not lead"
 // NotLeader reports whether an error message contains NotLeaderPhrase.
 func NotLeader(message string) bool { return strings.Contains(message, NotLeaderPhrase) }
 
+// VariablePhrase precedes the variable's name in an error that may quote part of its value. Container
+// runtimes use the same words.
+const VariablePhrase = "environment variable"
+
 const logWarning = "warning: "
 
 // IncompleteLogsMessage returns the error message that ends a log stream with gaps.

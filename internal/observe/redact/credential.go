@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"skep/internal/dashboard/uitoken"
+	"skep/internal/state"
 )
 
 const (
@@ -32,7 +33,7 @@ var (
 		`(?:=(` + quotedValue + `|[^\s,"\]]` + wordRest + `)|,? +(` + quotedValue + `|[^\s,"\]-]` + wordRest + `))`)
 	// environmentError matches errors of the template package and of container runtimes, which quote
 	// excerpts of a value that no search for the whole value would find.
-	environmentError = regexp.MustCompile(`(?is)environment variable(?:: (.+)|(?: [^\s:"]+)?:? ((?:expand |").*))`)
+	environmentError = regexp.MustCompile(`(?is)` + state.VariablePhrase + `(?:: (.+)|(?: [^\s:"]+)?:? ((?:expand |").*))`)
 )
 
 var (

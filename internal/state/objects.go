@@ -1,0 +1,27 @@
+package state
+
+import (
+	"cmp"
+	"maps"
+
+	"skep/api"
+)
+
+// EncryptionUnchecked reports whether a network skips the check that the manager's kernel can encrypt it.
+func EncryptionUnchecked(spec *api.NetworkSpec) bool {
+	return spec.GetAnnotations().GetLabels()[EncryptionLabel] == "unchecked"
+}
+
+// FirstVersion returns the name that all versions of a secret or config share. It is the name of the
+// first one, which Docker uses too.
+func FirstVersion(a *api.Annotations) string {
+	return cmp.Or(a.GetLabels()[VersionOfLabel], a.GetName())
+}
+
+// LaterVersion returns the annotations of another version of a secret or config.
+func LaterVersion(first *api.Annotations, name string) *api.Annotations {
+	labels := map[string]string{}
+	maps.Copy(labels, first.GetLabels())
+	labels[VersionOfLabel] = first.GetName()
+	return &api.Annotations{Name: name, Labels: labels}
+}
