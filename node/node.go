@@ -163,6 +163,10 @@ func (n *node) run(ctx context.Context) (err error) {
 		n.applyTakeover(known.Takeover)
 	}
 	initializing := !member && n.cfg.JoinAddr == ""
+	if initializing && n.cfg.JoinToken != "" {
+		return errors.New("$SWARM_JOIN_TOKEN without --join-addr: specify the manager to join, " +
+			"or unset the variable to initialize a swarm")
+	}
 	if initializing || (member && n.isManager() && !n.promotionPending()) {
 		// Listen before initializing a swarm, so that a port conflict leaves no state behind.
 		if n.remote, err = n.machine.ListenRemote(n.cfg.Listen); err != nil {

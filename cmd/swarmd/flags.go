@@ -155,8 +155,6 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		return node.Config{}, fmt.Errorf("--join-token without --join-addr: specify the manager to join")
 	case o.joinAddr == "" && o.joinTokenFile != "":
 		return node.Config{}, fmt.Errorf("--join-token-file without --join-addr: specify the manager to join")
-	case o.joinAddr == "" && token != "":
-		return node.Config{}, fmt.Errorf("$%s without --join-addr: specify the manager to join", joinTokenVariable)
 	case o.joinToken != "" && o.joinTokenFile != "":
 		return node.Config{}, fmt.Errorf("--join-token and --join-token-file: give one of them")
 	case o.joinAddr != "" && o.autolock:

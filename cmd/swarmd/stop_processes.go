@@ -1,6 +1,10 @@
 package main
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -20,9 +24,15 @@ that swarmd was started with, and ignores all but --state-dir.`,
 		Example:            "  swarmd stop-processes --state-dir /var/lib/swarmd",
 		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
 		RunE: func(c *cobra.Command, _ []string) error {
+			if _, err := os.Stat(stateDir); errors.Is(err, fs.ErrNotExist) {
+				fmt.Fprintf(c.ErrOrStderr(), "%s does not exist, so no task is stopped: check --state-dir\n", stateDir)
+			}
 			return process.StopAll(c.Context(), filepath.Join(stateDir, "tasks"))
 		},
 	}
 	c.Flags().StringVarP(&stateDir, "state-dir", "d", defaultStateDir, "`DIR` with the node's persistent state")
+	// Undeclared, "-ldebug" would be read as "-d ebug".
+	c.Flags().StringP("log-level", "l", "", "ignored")
+	c.Flags().Lookup("log-level").Hidden = true
 	return c
 }
