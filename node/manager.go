@@ -217,5 +217,8 @@ func (n *node) checkAddrConflict(addr string) error {
 	if err != nil || had || n.rootKey != nil || len(n.managers.Peers()) == 0 || len(n.conn.otherManagers(addr)()) > 0 {
 		return err
 	}
-	return fmt.Errorf("advertised address %s belongs to the only other known manager: give --advertise-remote-api an address of this machine, and --listen-remote-api a port of its own", addr)
+	return fmt.Errorf("advertised address %s %w: give --advertise-remote-api an address of this machine, "+
+		"and --listen-remote-api a port of its own", addr, errPeerAddress)
 }
+
+var errPeerAddress = errors.New("belongs to the only other known manager")

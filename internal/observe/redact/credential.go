@@ -22,8 +22,9 @@ const (
 
 // In these patterns, the groups are the confidential parts.
 var (
-	swarmKey    = regexp.MustCompile(`((?:SWMTKN-\d-|SWMKEY-\d-|` + uitoken.Prefix + `)[\w+/=-]+)`)
-	urlPassword = regexp.MustCompile(`://[^\s/:@]*:([^\s/]+)@`)
+	swarmKey = regexp.MustCompile(`((?:SWMTKN-\d-|SWMKEY-\d-|` + uitoken.Prefix + `)[\w+/=-]+)`)
+	// urlPassword allows a slash in the password, unless it follows what may be a port.
+	urlPassword = regexp.MustCompile(`://[^\s/:@]*:([^\s/]+|\d*[^\s/\d][^\s@]*)@`)
 	// dsnPassword matches a value such as user:password@tcp(host)/database.
 	dsnPassword = regexp.MustCompile(`^[\w.-]+:([^\s/]+)@`)
 	assignment  = regexp.MustCompile(`(?i:passw(?:or)?d|secret|token|api[-_.]?key)=([^\s,"\]}]+)`)
@@ -38,7 +39,7 @@ var (
 
 var (
 	credentialName = regexp.MustCompile(`(?i)passw|passphrase|secret|token|credential|authorization|auth\.users|` +
-		`(?:api|access|private)[-_.]?key|(?:^|_)(?:pass|pwd|pw|key|keys|salt|auth|cookie)$`)
+		`(?:api|access|private)[-_.]?key|(?:^|_)(?:pass|pwd|pw)(?:_|\d|$)|(?:^|_)(?:keys?|salt|auth|cookie)[_\d]*$`)
 	// optionArgument matches an argument that is one option. Its group is "=VALUE", if there is one.
 	optionArgument = regexp.MustCompile(`(?s)^` + optionName + `(=.*)?$`)
 	// keyOrHash matches a PEM private key, and a password hash such as $2y$10$….

@@ -13,6 +13,7 @@ func TestText(t *testing.T) {
 			"LEVEL=error", "DB_HOST=database.internal", "PORT=5432", "DB_PASSWORD=hunter2",
 			"DB_PASSWORD_FILE=/run/secrets/db", "DATABASE_URL=postgres://app:in-url@database/shop",
 			"DSN=app:in-dsn@tcp(database)/shop", "STRIPE=sk_live_4eC39HqLyjWDarjtT1zd", "ADMIN=$2y$10$abc",
+			"DB_PASS_1=first-one", "API_KEY_2=second-one",
 		},
 		Args: []string{"--password", "next argument", "--api-token=with space", "sh -c 'run --secret in-shell'"},
 	}}})
@@ -21,6 +22,9 @@ func TestText(t *testing.T) {
 		"read /run/secrets/db":                               "read /run/secrets/db",
 		"postgres://app:in-url@database/shop":                "postgres://app:[hidden]@database/shop",
 
+		"first-one, second-one":                        "[hidden], [hidden]",
+		"postgres://u:a/b@db/x":                        "postgres://u:[hidden]@db/x",
+		"http://host:80/a@b":                           "http://host:80/a@b",
 		"tried hunter2, in-url and in-dsn":             "tried [hidden], [hidden] and [hidden]",
 		"sk_live_4eC39HqLyjWDarjtT1zd or $2y$10$abc":   "[hidden] or [hidden]",
 		"tried next argument, with space and in-shell": "tried [hidden], [hidden] and [hidden]",
