@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"golang.org/x/sync/errgroup"
 
@@ -60,7 +61,7 @@ func (d *stateDir) clearLeft() error {
 // instead, systemd would start it again for each client, and no client would learn why.
 func (n *node) stayOut(ctx context.Context, reason string) error {
 	n.starting.Store(&reason)
-	n.cfg.Log.WarnContext(ctx, reason)
+	n.cfg.Log.WarnContext(ctx, "this node stays out of every swarm", slog.String("reason", reason))
 	group, ctx := errgroup.WithContext(ctx)
 	stop, err := n.socket.serve(group, rpc.Config{
 		Credentials: rpc.LocalCredentials(nil),
