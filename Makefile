@@ -61,7 +61,7 @@ test: ## Run the unit and cluster tests (needs only Go).
 	$(GO) test ./...
 
 # The race detector finds nothing in a package whose code and tests start no goroutine and share no state.
-CONCURRENT = $(shell grep -lE '^\s*go |\.Go\(|"sync(/atomic)?"' $$($(GO) list -f '{{.Dir}}/*.go' ./...) | \
+CONCURRENT = $(shell grep -lE '^\s*go |\.Go\b|"sync(/atomic)?"' $$($(GO) list -f '{{.Dir}}/*.go' ./...) | \
 	grep -v '\.pb\.go$$' | xargs dirname | sort -u)
 # These tests run in fake time, so other work on the machine cannot affect them.
 FAKE_TIME := $(addprefix $(CURDIR)/internal/testing/,testcluster sim)
