@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"skep/api"
 	"skep/internal/observe/describe"
@@ -134,6 +135,7 @@ func TestPlanPredictsTheTasksThatDeployReplaces(t *testing.T) {
 				predicted.started += int(change.Started)
 			}
 			s.deploy(text, "--prune", "--stable", "0")
+			c.Wait(time.Second) // a prune returns before the orchestrator has stopped the removed service's tasks
 			if actual := effectsBetween(before, s.tasks("")); actual.String() != predicted.String() {
 				s.t.Fatalf("round %d:\nplan   %s\ndeploy %s\n%s", round, predicted, actual, text)
 			}

@@ -217,8 +217,5 @@ func (n *node) checkAddrConflict(addr string) error {
 	if err != nil || had || n.rootKey != nil || len(n.managers.Peers()) == 0 || len(n.conn.otherManagers(addr)()) > 0 {
 		return err
 	}
-	return fmt.Errorf("advertised address %s %w: give --advertise-remote-api an address of this machine, "+
-		"and --listen-remote-api a port of its own", addr, errPeerAddress)
+	return fmt.Errorf("advertised address %s belongs to the only other known manager: give --advertise-remote-api an address of this machine, and --listen-remote-api a port of its own", addr)
 }
-
-var errPeerAddress = errors.New("belongs to the only other known manager")

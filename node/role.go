@@ -31,8 +31,6 @@ func (n *node) runRole(ctx context.Context) error {
 			if err := n.stall(ctx, "the disk of the state directory, "+n.dir.path+", is full: this node cannot run as a manager or change its role; free some space and it will retry", err, func() error { return nil }); err != nil {
 				return err
 			}
-		case errors.Is(err, errPeerAddress) && !n.role.hasStarted():
-			return err // a wrong flag, which no retry corrects
 		case err != nil && n.promotionPending():
 			const text = "this node was promoted but cannot run its manager; retrying"
 			if err := n.stall(ctx, text, err, func() error { return nil }); err != nil {
