@@ -37,6 +37,8 @@ func routeOf(fullMethod string) Route {
 		skep.Maintenance_ListMoves_FullMethodName,
 		skep.ServiceInsight_Convergence_FullMethodName,
 		skep.Stacks_Plan_FullMethodName,
+		skep.StackHistory_ListRevisions_FullMethodName,
+		skep.StackHistory_DiffRevision_FullMethodName,
 		skep.Insight_Addresses_FullMethodName:
 		return Read
 	case api.Control_UpdateNode_FullMethodName,
@@ -79,6 +81,9 @@ func routeOf(fullMethod string) Route {
 		skep.Rollout_Pause_FullMethodName,
 		skep.Rollout_Resume_FullMethodName,
 		skep.Stacks_Apply_FullMethodName,
+		skep.StackHistory_ReadRevision_FullMethodName, // an older leader would run the jobs of a rollback
+		skep.StackHistory_FinishRevision_FullMethodName,
+		skep.StackHistory_RemoveRevisions_FullMethodName,
 		api.Dispatcher_Session_FullMethodName,
 		api.Dispatcher_Heartbeat_FullMethodName,
 		api.Dispatcher_UpdateTaskStatus_FullMethodName,

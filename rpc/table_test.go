@@ -60,6 +60,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterRolloutServer(r, skep.UnimplementedRolloutServer{})
 	skep.RegisterMaintenanceServer(r, skep.UnimplementedMaintenanceServer{})
 	skep.RegisterStacksServer(r, skep.UnimplementedStacksServer{})
+	skep.RegisterStackHistoryServer(r, skep.UnimplementedStackHistoryServer{})
 	skep.RegisterPairingServer(r, skep.UnimplementedPairingServer{})
 }
 

@@ -86,7 +86,7 @@ func (x StackChange_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackChange_Action.Descriptor instead.
 func (StackChange_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{6, 0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{8, 0}
 }
 
 type StackPart struct {
@@ -234,7 +234,17 @@ type StackOptions struct {
 	// Otherwise Apply returns ABORTED, unless the service already has the requested spec.
 	Revisions map[string]string `protobuf:"bytes,6,rep,name=revisions,proto3" json:"revisions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Apply only: remove unused versions of secrets and configs.
-	Collect       bool `protobuf:"varint,7,opt,name=collect,proto3" json:"collect,omitempty"`
+	Collect bool `protobuf:"varint,7,opt,name=collect,proto3" json:"collect,omitempty"`
+	// Apply does not write a service while tasks of a removed service hold one of its volumes or
+	// ports; the client repeats the request. With prune, a service is removed only when a selected one
+	// needs its volumes or ports. Without handover, prune removes all of them first.
+	Handover bool `protobuf:"varint,20,opt,name=handover,proto3" json:"handover,omitempty"`
+	// Apply only, with prune and handover: remove the remaining services now.
+	PruneRest bool `protobuf:"varint,21,opt,name=prune_rest,json=pruneRest,proto3" json:"prune_rest,omitempty"`
+	// The stack is an earlier revision. No job starts, and one-shot services stay as they are.
+	Rollback bool `protobuf:"varint,22,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	// Apply only: record the stack as a revision before writing anything.
+	Record        *StackRecord `protobuf:"bytes,23,opt,name=record,proto3" json:"record,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -318,6 +328,98 @@ func (x *StackOptions) GetCollect() bool {
 	return false
 }
 
+func (x *StackOptions) GetHandover() bool {
+	if x != nil {
+		return x.Handover
+	}
+	return false
+}
+
+func (x *StackOptions) GetPruneRest() bool {
+	if x != nil {
+		return x.PruneRest
+	}
+	return false
+}
+
+func (x *StackOptions) GetRollback() bool {
+	if x != nil {
+		return x.Rollback
+	}
+	return false
+}
+
+func (x *StackOptions) GetRecord() *StackRecord {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+// StackRecord is what a client says about the revision that it deploys.
+type StackRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Chosen at random, so that a repeated request records one revision. At most 64 bytes.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// At most 500 bytes.
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// The revision that a rollback restores, or 0 if it restores a state that no revision has.
+	Restores      uint64 `protobuf:"varint,3,opt,name=restores,proto3" json:"restores,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StackRecord) Reset() {
+	*x = StackRecord{}
+	mi := &file_api_skep_stack_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StackRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StackRecord) ProtoMessage() {}
+
+func (x *StackRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StackRecord.ProtoReflect.Descriptor instead.
+func (*StackRecord) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *StackRecord) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *StackRecord) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *StackRecord) GetRestores() uint64 {
+	if x != nil {
+		return x.Restores
+	}
+	return 0
+}
+
 type StackService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Refers to networks, secrets and configs by name.
@@ -326,13 +428,15 @@ type StackService struct {
 	Stage uint32 `protobuf:"varint,2,opt,name=stage,proto3" json:"stage,omitempty"`
 	// Other services wait for this one to complete, so Plan lets its tasks exit.
 	AwaitedToComplete bool `protobuf:"varint,3,opt,name=awaited_to_complete,json=awaitedToComplete,proto3" json:"awaited_to_complete,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Kept in the revision, so that a rollback follows the same order.
+	DependsOn     []*StackDependency `protobuf:"bytes,20,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackService) Reset() {
 	*x = StackService{}
-	mi := &file_api_skep_stack_proto_msgTypes[2]
+	mi := &file_api_skep_stack_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -344,7 +448,7 @@ func (x *StackService) String() string {
 func (*StackService) ProtoMessage() {}
 
 func (x *StackService) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[2]
+	mi := &file_api_skep_stack_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -357,7 +461,7 @@ func (x *StackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackService.ProtoReflect.Descriptor instead.
 func (*StackService) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *StackService) GetSpec() *api.ServiceSpec {
@@ -381,6 +485,75 @@ func (x *StackService) GetAwaitedToComplete() bool {
 	return false
 }
 
+func (x *StackService) GetDependsOn() []*StackDependency {
+	if x != nil {
+		return x.DependsOn
+	}
+	return nil
+}
+
+// StackDependency is an entry of depends_on.
+type StackDependency struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// As in a Compose file, such as "service_healthy".
+	Condition     string `protobuf:"bytes,2,opt,name=condition,proto3" json:"condition,omitempty"`
+	Optional      bool   `protobuf:"varint,3,opt,name=optional,proto3" json:"optional,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StackDependency) Reset() {
+	*x = StackDependency{}
+	mi := &file_api_skep_stack_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StackDependency) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StackDependency) ProtoMessage() {}
+
+func (x *StackDependency) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StackDependency.ProtoReflect.Descriptor instead.
+func (*StackDependency) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *StackDependency) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *StackDependency) GetCondition() string {
+	if x != nil {
+		return x.Condition
+	}
+	return ""
+}
+
+func (x *StackDependency) GetOptional() bool {
+	if x != nil {
+		return x.Optional
+	}
+	return false
+}
+
 type StackPlan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Stack string                 `protobuf:"bytes,1,opt,name=stack,proto3" json:"stack,omitempty"`
@@ -391,14 +564,16 @@ type StackPlan struct {
 	// Why the stack cannot be deployed. If there are any, the other fields are empty.
 	Problems []*StackProblem `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`
 	// The simulation reached its limit, so the effects on tasks are incomplete.
-	Truncated     bool `protobuf:"varint,5,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Truncated bool `protobuf:"varint,5,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// These services need the room that pruned ones take: select them only together with prune_rest.
+	NeedRoom      []string `protobuf:"bytes,20,rep,name=need_room,json=needRoom,proto3" json:"need_room,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackPlan) Reset() {
 	*x = StackPlan{}
-	mi := &file_api_skep_stack_proto_msgTypes[3]
+	mi := &file_api_skep_stack_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -410,7 +585,7 @@ func (x *StackPlan) String() string {
 func (*StackPlan) ProtoMessage() {}
 
 func (x *StackPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[3]
+	mi := &file_api_skep_stack_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -423,7 +598,7 @@ func (x *StackPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackPlan.ProtoReflect.Descriptor instead.
 func (*StackPlan) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StackPlan) GetStack() string {
@@ -461,19 +636,31 @@ func (x *StackPlan) GetTruncated() bool {
 	return false
 }
 
+func (x *StackPlan) GetNeedRoom() []string {
+	if x != nil {
+		return x.NeedRoom
+	}
+	return nil
+}
+
 type ApplyStackResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without effects on tasks.
 	Changes []*StackChange `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
 	// The selected services after the write.
-	Services      []*api.Service `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	Services []*api.Service `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	// The selected services that were not written yet, each with the removed service that it waits for.
+	Waiting map[string]string `protobuf:"bytes,20,rep,name=waiting,proto3" json:"waiting,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// With record: the revision whose outcome the client reports, or 0 if there is none. A manager
+	// that keeps no history leaves it out.
+	Recorded      *uint64 `protobuf:"varint,21,opt,name=recorded,proto3,oneof" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyStackResponse) Reset() {
 	*x = ApplyStackResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[4]
+	mi := &file_api_skep_stack_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -485,7 +672,7 @@ func (x *ApplyStackResponse) String() string {
 func (*ApplyStackResponse) ProtoMessage() {}
 
 func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[4]
+	mi := &file_api_skep_stack_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -498,7 +685,7 @@ func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyStackResponse.ProtoReflect.Descriptor instead.
 func (*ApplyStackResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ApplyStackResponse) GetChanges() []*StackChange {
@@ -515,6 +702,20 @@ func (x *ApplyStackResponse) GetServices() []*api.Service {
 	return nil
 }
 
+func (x *ApplyStackResponse) GetWaiting() map[string]string {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
+func (x *ApplyStackResponse) GetRecorded() uint64 {
+	if x != nil && x.Recorded != nil {
+		return *x.Recorded
+	}
+	return 0
+}
+
 // StackProblem is an object that is invalid, or external and missing.
 type StackProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -527,7 +728,7 @@ type StackProblem struct {
 
 func (x *StackProblem) Reset() {
 	*x = StackProblem{}
-	mi := &file_api_skep_stack_proto_msgTypes[5]
+	mi := &file_api_skep_stack_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -539,7 +740,7 @@ func (x *StackProblem) String() string {
 func (*StackProblem) ProtoMessage() {}
 
 func (x *StackProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[5]
+	mi := &file_api_skep_stack_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -552,7 +753,7 @@ func (x *StackProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackProblem.ProtoReflect.Descriptor instead.
 func (*StackProblem) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StackProblem) GetKind() string {
@@ -601,7 +802,7 @@ type StackChange struct {
 
 func (x *StackChange) Reset() {
 	*x = StackChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[6]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -613,7 +814,7 @@ func (x *StackChange) String() string {
 func (*StackChange) ProtoMessage() {}
 
 func (x *StackChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[6]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -626,7 +827,7 @@ func (x *StackChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackChange.ProtoReflect.Descriptor instead.
 func (*StackChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StackChange) GetKind() string {
@@ -722,7 +923,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -734,7 +935,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -747,7 +948,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -790,7 +991,7 @@ type PlannedTask struct {
 
 func (x *PlannedTask) Reset() {
 	*x = PlannedTask{}
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -802,7 +1003,7 @@ func (x *PlannedTask) String() string {
 func (*PlannedTask) ProtoMessage() {}
 
 func (x *PlannedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -815,7 +1016,7 @@ func (x *PlannedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedTask.ProtoReflect.Descriptor instead.
 func (*PlannedTask) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PlannedTask) GetId() string {
@@ -850,7 +1051,7 @@ type UnplacedTasks struct {
 
 func (x *UnplacedTasks) Reset() {
 	*x = UnplacedTasks{}
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -862,7 +1063,7 @@ func (x *UnplacedTasks) String() string {
 func (*UnplacedTasks) ProtoMessage() {}
 
 func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -875,7 +1076,7 @@ func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnplacedTasks.ProtoReflect.Descriptor instead.
 func (*UnplacedTasks) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UnplacedTasks) GetCount() uint32 {
@@ -908,7 +1109,7 @@ type StackSummary struct {
 
 func (x *StackSummary) Reset() {
 	*x = StackSummary{}
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -920,7 +1121,7 @@ func (x *StackSummary) String() string {
 func (*StackSummary) ProtoMessage() {}
 
 func (x *StackSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -933,7 +1134,7 @@ func (x *StackSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackSummary.ProtoReflect.Descriptor instead.
 func (*StackSummary) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StackSummary) GetName() string {
@@ -982,7 +1183,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06secret\x18\x03 \x01(\v2\x1e.docker.swarmkit.v1.SecretSpecH\x00R\x06secret\x128\n" +
 	"\x06config\x18\x04 \x01(\v2\x1e.docker.swarmkit.v1.ConfigSpecH\x00R\x06config\x121\n" +
 	"\aservice\x18\x05 \x01(\v2\x15.skep.v1.StackServiceH\x00R\aserviceB\x06\n" +
-	"\x04part\"\xb2\x02\n" +
+	"\x04part\"\xb7\x03\n" +
 	"\fStackOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05prune\x18\x02 \x01(\bR\x05prune\x12%\n" +
@@ -990,25 +1191,47 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\bshow_env\x18\x04 \x01(\bR\ashowEnv\x12\x1a\n" +
 	"\bservices\x18\x05 \x03(\tR\bservices\x12B\n" +
 	"\trevisions\x18\x06 \x03(\v2$.skep.v1.StackOptions.RevisionsEntryR\trevisions\x12\x18\n" +
-	"\acollect\x18\a \x01(\bR\acollect\x1a<\n" +
+	"\acollect\x18\a \x01(\bR\acollect\x12\x1a\n" +
+	"\bhandover\x18\x14 \x01(\bR\bhandover\x12\x1d\n" +
+	"\n" +
+	"prune_rest\x18\x15 \x01(\bR\tpruneRest\x12\x1a\n" +
+	"\brollback\x18\x16 \x01(\bR\brollback\x12,\n" +
+	"\x06record\x18\x17 \x01(\v2\x14.skep.v1.StackRecordR\x06record\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x89\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"S\n" +
+	"\vStackRecord\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\xc2\x01\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
-	"\x13awaited_to_complete\x18\x03 \x01(\bR\x11awaitedToComplete\"\xcd\x01\n" +
+	"\x13awaited_to_complete\x18\x03 \x01(\bR\x11awaitedToComplete\x127\n" +
+	"\n" +
+	"depends_on\x18\x14 \x03(\v2\x18.skep.v1.StackDependencyR\tdependsOn\"e\n" +
+	"\x0fStackDependency\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
+	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
+	"\boptional\x18\x03 \x01(\bR\boptional\"\xea\x01\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +
 	"\achanges\x18\x03 \x03(\v2\x14.skep.v1.StackChangeR\achanges\x121\n" +
 	"\bproblems\x18\x04 \x03(\v2\x15.skep.v1.StackProblemR\bproblems\x12\x1c\n" +
-	"\ttruncated\x18\x05 \x01(\bR\ttruncatedB\n" +
+	"\ttruncated\x18\x05 \x01(\bR\ttruncated\x12\x1b\n" +
+	"\tneed_room\x18\x14 \x03(\tR\bneedRoomB\n" +
 	"\n" +
-	"\b_changed\"}\n" +
+	"\b_changed\"\xab\x02\n" +
 	"\x12ApplyStackResponse\x12.\n" +
 	"\achanges\x18\x01 \x03(\v2\x14.skep.v1.StackChangeR\achanges\x127\n" +
-	"\bservices\x18\x02 \x03(\v2\x1b.docker.swarmkit.v1.ServiceR\bservices\"P\n" +
+	"\bservices\x18\x02 \x03(\v2\x1b.docker.swarmkit.v1.ServiceR\bservices\x12B\n" +
+	"\awaiting\x18\x14 \x03(\v2(.skep.v1.ApplyStackResponse.WaitingEntryR\awaiting\x12\x1f\n" +
+	"\brecorded\x18\x15 \x01(\x04H\x00R\brecorded\x88\x01\x01\x1a:\n" +
+	"\fWaitingEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\v\n" +
+	"\t_recorded\"P\n" +
 	"\fStackProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1078,53 +1301,59 @@ func file_api_skep_stack_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_api_skep_stack_proto_goTypes = []any{
 	(StackChange_Action)(0),    // 0: skep.v1.StackChange.Action
 	(*StackPart)(nil),          // 1: skep.v1.StackPart
 	(*StackOptions)(nil),       // 2: skep.v1.StackOptions
-	(*StackService)(nil),       // 3: skep.v1.StackService
-	(*StackPlan)(nil),          // 4: skep.v1.StackPlan
-	(*ApplyStackResponse)(nil), // 5: skep.v1.ApplyStackResponse
-	(*StackProblem)(nil),       // 6: skep.v1.StackProblem
-	(*StackChange)(nil),        // 7: skep.v1.StackChange
-	(*FieldChange)(nil),        // 8: skep.v1.FieldChange
-	(*PlannedTask)(nil),        // 9: skep.v1.PlannedTask
-	(*UnplacedTasks)(nil),      // 10: skep.v1.UnplacedTasks
-	(*StackSummary)(nil),       // 11: skep.v1.StackSummary
-	nil,                        // 12: skep.v1.StackOptions.RevisionsEntry
-	(*api.NetworkSpec)(nil),    // 13: docker.swarmkit.v1.NetworkSpec
-	(*api.SecretSpec)(nil),     // 14: docker.swarmkit.v1.SecretSpec
-	(*api.ConfigSpec)(nil),     // 15: docker.swarmkit.v1.ConfigSpec
-	(*api.ServiceSpec)(nil),    // 16: docker.swarmkit.v1.ServiceSpec
-	(*api.Service)(nil),        // 17: docker.swarmkit.v1.Service
+	(*StackRecord)(nil),        // 3: skep.v1.StackRecord
+	(*StackService)(nil),       // 4: skep.v1.StackService
+	(*StackDependency)(nil),    // 5: skep.v1.StackDependency
+	(*StackPlan)(nil),          // 6: skep.v1.StackPlan
+	(*ApplyStackResponse)(nil), // 7: skep.v1.ApplyStackResponse
+	(*StackProblem)(nil),       // 8: skep.v1.StackProblem
+	(*StackChange)(nil),        // 9: skep.v1.StackChange
+	(*FieldChange)(nil),        // 10: skep.v1.FieldChange
+	(*PlannedTask)(nil),        // 11: skep.v1.PlannedTask
+	(*UnplacedTasks)(nil),      // 12: skep.v1.UnplacedTasks
+	(*StackSummary)(nil),       // 13: skep.v1.StackSummary
+	nil,                        // 14: skep.v1.StackOptions.RevisionsEntry
+	nil,                        // 15: skep.v1.ApplyStackResponse.WaitingEntry
+	(*api.NetworkSpec)(nil),    // 16: docker.swarmkit.v1.NetworkSpec
+	(*api.SecretSpec)(nil),     // 17: docker.swarmkit.v1.SecretSpec
+	(*api.ConfigSpec)(nil),     // 18: docker.swarmkit.v1.ConfigSpec
+	(*api.ServiceSpec)(nil),    // 19: docker.swarmkit.v1.ServiceSpec
+	(*api.Service)(nil),        // 20: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
 	2,  // 0: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
-	13, // 1: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
-	14, // 2: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
-	15, // 3: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
-	3,  // 4: skep.v1.StackPart.service:type_name -> skep.v1.StackService
-	12, // 5: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
-	16, // 6: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	7,  // 7: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	6,  // 8: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	7,  // 9: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	17, // 10: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	0,  // 11: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	8,  // 12: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	9,  // 13: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	9,  // 14: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	10, // 15: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	1,  // 16: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	1,  // 17: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	4,  // 18: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	5,  // 19: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	18, // [18:20] is the sub-list for method output_type
-	16, // [16:18] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	16, // 1: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
+	17, // 2: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
+	18, // 3: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
+	4,  // 4: skep.v1.StackPart.service:type_name -> skep.v1.StackService
+	14, // 5: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
+	3,  // 6: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
+	19, // 7: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	5,  // 8: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	9,  // 9: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	8,  // 10: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	9,  // 11: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	20, // 12: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	15, // 13: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	0,  // 14: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	10, // 15: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	11, // 16: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	11, // 17: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	12, // 18: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	1,  // 19: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	1,  // 20: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	6,  // 21: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	7,  // 22: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	21, // [21:23] is the sub-list for method output_type
+	19, // [19:21] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -1139,15 +1368,16 @@ func file_api_skep_stack_proto_init() {
 		(*StackPart_Config)(nil),
 		(*StackPart_Service)(nil),
 	}
-	file_api_skep_stack_proto_msgTypes[3].OneofWrappers = []any{}
-	file_api_skep_stack_proto_msgTypes[7].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[5].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[6].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_proto_rawDesc), len(file_api_skep_stack_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

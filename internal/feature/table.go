@@ -73,6 +73,15 @@ func workloads() []Feature {
 		RPCs:   []string{skep.Stacks_Plan_FullMethodName, skep.Stacks_Apply_FullMethodName},
 		Labels: []string{state.VersionOfLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "stack history",
+		RPCs: []string{
+			skep.StackHistory_ListRevisions_FullMethodName, skep.StackHistory_DiffRevision_FullMethodName,
+			skep.StackHistory_ReadRevision_FullMethodName, skep.StackHistory_FinishRevision_FullMethodName,
+			skep.StackHistory_RemoveRevisions_FullMethodName,
+		},
+		Kinds: []string{state.StackHistoryKind, state.StackContentKind},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}}
 }
 

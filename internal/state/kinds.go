@@ -12,6 +12,8 @@ const (
 	NetworkKeysKind    = "skep.network-keys"
 	DashboardTokenKind = "skep.ui-token"
 	TakeoverKind       = "skep.takeover"
+	StackHistoryKind   = "skep.stack-history"
+	StackContentKind   = "skep.stack-content"
 )
 
 // Kind is a resource kind that Skep defines.
@@ -28,6 +30,8 @@ func Kinds() []Kind {
 		{Name: NetworkKeysKind},
 		{Name: DashboardTokenKind, Description: "Hashes of dashboard tokens."},
 		{Name: TakeoverKind},
+		{Name: StackHistoryKind, Description: "The revisions of a stack."},
+		{Name: StackContentKind, Description: "A piece of the content of a stack's revision."},
 	}
 }
 
