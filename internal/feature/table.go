@@ -71,7 +71,7 @@ func workloads() []Feature {
 	}, {
 		Name: "stacks", Plural: true,
 		RPCs:   []string{skep.Stacks_Plan_FullMethodName, skep.Stacks_Apply_FullMethodName},
-		Labels: []string{state.VersionOfLabel},
+		Labels: []string{state.VersionOfLabel, state.ComposeLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name: "stack history",

@@ -51,6 +51,8 @@ const (
 	EncryptionLabel = "skep.encryption"
 	// VersionOfLabel holds the name in the stack file of a versioned secret or config.
 	VersionOfLabel = "skep.stack.version-of"
+	// ComposeLabel is "true" on the services of a stack that was deployed with --compose.
+	ComposeLabel = "skep.stack.compose"
 )
 
 // Object is a type of object that carries labels.
@@ -93,6 +95,7 @@ func LabelsOn(object Object) []string {
 		}
 	case OnService:
 		return []string{
+			ComposeLabel,
 			DisconnectGraceLabel, MoveDeadlineLabel, MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel,
 		}
 	case OnNode:

@@ -12,6 +12,11 @@ func EncryptionUnchecked(spec *api.NetworkSpec) bool {
 	return spec.GetAnnotations().GetLabels()[EncryptionLabel] == "unchecked"
 }
 
+// FromCompose reports whether a service was deployed with --compose.
+func FromCompose(spec *api.ServiceSpec) bool {
+	return spec.GetAnnotations().GetLabels()[ComposeLabel] == "true"
+}
+
 // FirstVersion returns the name that all versions of a secret or config share. It is the name of the
 // first one, which Docker uses too.
 func FirstVersion(a *api.Annotations) string {
