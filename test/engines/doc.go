@@ -3,7 +3,7 @@
 // Each engine has its own network, UTS and PID namespaces. The whole run is also isolated, so it
 // cleans up however it exits. In scripts, `swarmctl` talks to the manager, `docker-1` and `docker-2`
 // talk to the engines, and containers run `peer`, a small HTTP server and client. Each script creates
-// its own swarm. Scripts run in parallel.
+// its own swarm. Scripts run in parallel. After `load-database`, $DATABASE names an image with Redis.
 //
 // Run them with `make test-engines`. It requires root and Debian's docker.io, docker-registry,
 // iproute2 and iptables. The kernel may lack IPVS, so features that need it are checked through

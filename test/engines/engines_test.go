@@ -95,7 +95,7 @@ func paramsWithEngines(t *testing.T, paths []string, n int) testscript.Params {
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"until": script.Until, "exits": script.Exits, "capture": script.Capture, "signal": script.Signal,
-			"engine": engine,
+			"engine": engine, "load-database": loadDatabase,
 		},
 		Condition: func(name string) (bool, error) {
 			if name != "esp" {

@@ -1,0 +1,87 @@
+package engines
+
+import (
+	"archive/tar"
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+
+	"github.com/rogpeppe/go-internal/testscript"
+)
+
+// databaseImage holds Debian's redis-server and redis-cli, a shell and a few tools. It has no
+// entrypoint. Its default command keeps the database in /data and syncs every write.
+const databaseImage = "localhost:1/redis:1"
+
+// loadDatabase implements "load-database", which gives the script's engines the image $DATABASE.
+func loadDatabase(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 0 {
+		ts.Fatalf("usage: load-database")
+	}
+	ts.Check(importDatabase(ts.Value(pair{}).([]*Engine)))
+	ts.Setenv("DATABASE", databaseImage)
+}
+
+// importDatabase builds databaseImage from this machine's programs and loads it into engines.
+func importDatabase(engines []*Engine) error {
+	layer, err := layerOf("redis-server", "redis-cli", "sh", "cat", "env", "ls", "sleep")
+	if err != nil {
+		return err
+	}
+	const command = `CMD ["redis-server", "--dir", "/data", "--appendonly", "yes", "--appendfsync", "always", ` +
+		`"--protected-mode", "no"]`
+	for _, e := range engines {
+		_, err := e.Docker(bytes.NewReader(layer),
+			"import", "--change", "ENV PATH=/bin", "--change", command, "-", databaseImage)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// layerOf returns an image layer with the programs in /bin, their libraries, /data and /tmp.
+func layerOf(programs ...string) ([]byte, error) {
+	files := map[string]string{} // the path on this machine, by the path in the image
+	for _, program := range programs {
+		path, err := exec.LookPath(program)
+		if err != nil {
+			return nil, fmt.Errorf("the database image needs Debian's redis-server and redis-tools: %w", err)
+		}
+		libraries, err := exec.Command("ldd", path).Output()
+		if err != nil {
+			return nil, fmt.Errorf("list the libraries of %s: %w", path, err)
+		}
+		files["/bin/"+program] = path
+		for word := range strings.FieldsSeq(string(libraries)) {
+			if strings.HasPrefix(word, "/") {
+				files[word] = word
+			}
+		}
+	}
+	var layer bytes.Buffer
+	w := tar.NewWriter(&layer)
+	for _, dir := range []string{"data/", "tmp/"} {
+		if err := w.WriteHeader(&tar.Header{Name: dir, Typeflag: tar.TypeDir, Mode: 0o1777}); err != nil {
+			return nil, err
+		}
+	}
+	for name, path := range files {
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		if err := w.WriteHeader(&tar.Header{Name: name[1:], Mode: 0o755, Size: int64(len(content))}); err != nil {
+			return nil, err
+		}
+		if _, err := w.Write(content); err != nil {
+			return nil, err
+		}
+	}
+	if err := w.Close(); err != nil {
+		return nil, err
+	}
+	return layer.Bytes(), nil
+}
