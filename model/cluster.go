@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // ClusterName is the name of the one cluster object.
@@ -23,6 +24,9 @@ func CheckCluster(spec *api.ClusterSpec) error {
 	}
 	if err := CheckWellFormed("cluster", spec); err != nil {
 		return err
+	}
+	if err := state.CheckLocalDataLabel(spec.GetAnnotations().GetLabels()); err != nil {
+		return Errorf(Invalid, "%w", err)
 	}
 	if e := spec.GetCaConfig().GetNodeCertExpiry(); e != nil && e.AsDuration() < MinCertificateExpiry {
 		return Errorf(Invalid, "cluster.ca_config.node_cert_expiry is %v: must be at least %v to leave time for renewal", e.AsDuration(), MinCertificateExpiry)

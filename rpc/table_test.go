@@ -59,6 +59,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterRecoveryServer(r, skep.UnimplementedRecoveryServer{})
 	skep.RegisterRolloutServer(r, skep.UnimplementedRolloutServer{})
 	skep.RegisterMaintenanceServer(r, skep.UnimplementedMaintenanceServer{})
+	skep.RegisterVolumeClaimsServer(r, skep.UnimplementedVolumeClaimsServer{})
 	skep.RegisterStacksServer(r, skep.UnimplementedStacksServer{})
 	skep.RegisterStackHistoryServer(r, skep.UnimplementedStackHistoryServer{})
 	skep.RegisterPairingServer(r, skep.UnimplementedPairingServer{})

@@ -31,6 +31,8 @@ const (
 	Event_NODE    Event_Type = 2
 	// Events may be missing at this point of the stream. Only time and cause are set.
 	Event_GAP Event_Type = 3
+	// A slot has moved to the node without its local data. The state is "moved".
+	Event_VOLUME Event_Type = 4
 )
 
 // Enum value maps for Event_Type.
@@ -40,12 +42,14 @@ var (
 		1: "TASK",
 		2: "NODE",
 		3: "GAP",
+		4: "VOLUME",
 	}
 	Event_Type_value = map[string]int32{
 		"UNKNOWN": 0,
 		"TASK":    1,
 		"NODE":    2,
 		"GAP":     3,
+		"VOLUME":  4,
 	}
 )
 
@@ -213,7 +217,9 @@ type Event struct {
 	ServiceName string `protobuf:"bytes,9,opt,name=service_name,json=serviceName,proto3" json:"service_name,omitempty"`
 	NodeId      string `protobuf:"bytes,10,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// The node's hostname, if known.
-	NodeName      string `protobuf:"bytes,11,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	NodeName string `protobuf:"bytes,11,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	// The name of a local volume, or the path of a bind mount.
+	Volume        string `protobuf:"bytes,12,opt,name=volume,proto3" json:"volume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -325,6 +331,13 @@ func (x *Event) GetNodeName() string {
 	return ""
 }
 
+func (x *Event) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
 var File_api_skep_events_proto protoreflect.FileDescriptor
 
 const file_api_skep_events_proto_rawDesc = "" +
@@ -336,7 +349,7 @@ const file_api_skep_events_proto_rawDesc = "" +
 	"\tno_follow\x18\x03 \x01(\bR\bnoFollow\"N\n" +
 	"\x0eEventsResponse\x12&\n" +
 	"\x06events\x18\x01 \x03(\v2\x0e.skep.v1.EventR\x06events\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\x88\x03\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xac\x03\n" +
 	"\x05Event\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12'\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x13.skep.v1.Event.TypeR\x04type\x12\x1a\n" +
@@ -350,12 +363,15 @@ const file_api_skep_events_proto_rawDesc = "" +
 	"\fservice_name\x18\t \x01(\tR\vserviceName\x12\x17\n" +
 	"\anode_id\x18\n" +
 	" \x01(\tR\x06nodeId\x12\x1b\n" +
-	"\tnode_name\x18\v \x01(\tR\bnodeName\"0\n" +
+	"\tnode_name\x18\v \x01(\tR\bnodeName\x12\x16\n" +
+	"\x06volume\x18\f \x01(\tR\x06volume\"<\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\b\n" +
 	"\x04TASK\x10\x01\x12\b\n" +
 	"\x04NODE\x10\x02\x12\a\n" +
-	"\x03GAP\x10\x032\\\n" +
+	"\x03GAP\x10\x03\x12\n" +
+	"\n" +
+	"\x06VOLUME\x10\x042\\\n" +
 	"\x06Events\x12R\n" +
 	"\x06Stream\x12\x16.skep.v1.EventsRequest\x1a\x17.skep.v1.EventsResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager0\x01B\x14Z\x12skep/api/skep;skepb\x06proto3"

@@ -54,6 +54,8 @@ const (
 	TaskExplanation_UPDATE_PAUSED TaskExplanation_Cause = 12
 	// Waiting for a volume.
 	TaskExplanation_VOLUME TaskExplanation_Cause = 10
+	// Waiting for the node that holds its local data.
+	TaskExplanation_LOCAL_DATA TaskExplanation_Cause = 14
 )
 
 // Enum value maps for TaskExplanation_Cause.
@@ -73,6 +75,7 @@ var (
 		11: "GIVEN_UP",
 		12: "UPDATE_PAUSED",
 		10: "VOLUME",
+		14: "LOCAL_DATA",
 	}
 	TaskExplanation_Cause_value = map[string]int32{
 		"UNKNOWN":       0,
@@ -89,6 +92,7 @@ var (
 		"GIVEN_UP":      11,
 		"UPDATE_PAUSED": 12,
 		"VOLUME":        10,
+		"LOCAL_DATA":    14,
 	}
 )
 
@@ -1700,7 +1704,7 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\"6\n" +
 	"\x15ExplainServiceRequest\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\x01 \x01(\tR\tserviceId\"\xfd\x04\n" +
+	"service_id\x18\x01 \x01(\tR\tserviceId\"\x8d\x05\n" +
 	"\x0fTaskExplanation\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x124\n" +
@@ -1715,7 +1719,7 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"exclusions\x12+\n" +
 	"\anearest\x18\n" +
 	" \x03(\v2\x11.skep.v1.NearMissR\anearest\x12,\n" +
-	"\battempts\x18\v \x03(\v2\x10.skep.v1.AttemptR\battempts\"\xca\x01\n" +
+	"\battempts\x18\v \x03(\v2\x10.skep.v1.AttemptR\battempts\"\xda\x01\n" +
 	"\x05Cause\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\b\n" +
 	"\x04NONE\x10\x01\x12\v\n" +
@@ -1733,7 +1737,9 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\rUPDATE_PAUSED\x10\f\x12\n" +
 	"\n" +
 	"\x06VOLUME\x10\n" +
-	"\"K\n" +
+	"\x12\x0e\n" +
+	"\n" +
+	"LOCAL_DATA\x10\x0e\"K\n" +
 	"\tExclusion\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x14\n" +
 	"\x05nodes\x18\x02 \x01(\rR\x05nodes\x12\x14\n" +

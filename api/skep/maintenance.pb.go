@@ -280,7 +280,9 @@ type RebalanceResponse struct {
 	// The services that a move would improve but whose tasks stay.
 	Skipped []*SkippedObject `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"`
 	// More moves are needed than one plan holds.
-	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Truncated bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// Names the moves that leave data behind or run two copies of a single replica.
+	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -334,6 +336,13 @@ func (x *RebalanceResponse) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *RebalanceResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // SkippedObject is a service or node that an operation left alone.
@@ -799,11 +808,12 @@ const file_api_skep_maintenance_proto_rawDesc = "" +
 	"serviceIds\x12,\n" +
 	"\x12include_local_data\x18\x03 \x01(\bR\x10includeLocalData\x12'\n" +
 	"\x0finclude_singles\x18\x04 \x01(\bR\x0eincludeSingles\x125\n" +
-	"\bdeadline\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bdeadline\"\x8c\x01\n" +
+	"\bdeadline\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bdeadline\"\xa8\x01\n" +
 	"\x11RebalanceResponse\x12'\n" +
 	"\x05moves\x18\x01 \x03(\v2\x11.skep.v1.TaskMoveR\x05moves\x120\n" +
 	"\askipped\x18\x02 \x03(\v2\x16.skep.v1.SkippedObjectR\askipped\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"K\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"K\n" +
 	"\rSkippedObject\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +

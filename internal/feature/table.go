@@ -36,6 +36,15 @@ func workloads() []Feature {
 		Settings: []string{state.StrategyLabel},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name: "keeping tasks with their local data",
+		RPCs: []string{
+			skep.VolumeClaims_ListClaims_FullMethodName, skep.VolumeClaims_ReleaseClaims_FullMethodName,
+			skep.VolumeClaims_PreviewEviction_FullMethodName,
+		},
+		Settings: []string{state.LocalDataLabel},
+		Kinds:    []string{state.VolumeClaimKind},
+		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:     "restart backoff",
 		Settings: []string{state.BackoffLabel},
 		Labels:   []string{state.TriesLabel},

@@ -12,6 +12,7 @@ const (
 	NetworkKeysKind    = "skep.network-keys"
 	DashboardTokenKind = "skep.ui-token"
 	TakeoverKind       = "skep.takeover"
+	VolumeClaimKind    = "skep.volume-claim"
 	StackHistoryKind   = "skep.stack-history"
 	StackContentKind   = "skep.stack-content"
 )
@@ -28,6 +29,7 @@ func Kinds() []Kind {
 	return []Kind{
 		{Name: RemovedNodeKind, Description: "Nodes removed from the swarm, kept until their certificates expire."},
 		{Name: NetworkKeysKind},
+		{Name: VolumeClaimKind, Description: "The nodes that hold the local data of services."},
 		{Name: DashboardTokenKind, Description: "Hashes of dashboard tokens."},
 		{Name: TakeoverKind},
 		{Name: StackHistoryKind, Description: "The revisions of a stack."},

@@ -28,6 +28,9 @@ const (
 	UpdateDeadlineLabel  = "skep.update.deadline"
 )
 
+// LocalDataLabel holds the [LocalDataPolicy] of a service. On the cluster, it holds the default.
+const LocalDataLabel = "skep.local-data"
+
 // Node labels that store a pairing record. Package pair reads and writes them.
 const (
 	PairLabelPrefix       = "skep.pair."
@@ -95,6 +98,7 @@ func LabelsOn(object Object) []string {
 		}
 	case OnService:
 		return []string{
+			LocalDataLabel,
 			ComposeLabel,
 			DisconnectGraceLabel, MoveDeadlineLabel, MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel,
 		}

@@ -70,6 +70,9 @@ func CheckServiceLabels(labels map[string]string) error {
 			return fmt.Errorf("label %s is %.80q: must be a positive duration such as 90s or 5m", key, text)
 		}
 	}
+	if err := CheckLocalDataLabel(labels); err != nil {
+		return err
+	}
 	if strategy, given := labels[StrategyLabel]; given && strategy != strategySpread && strategy != strategyBinpack {
 		return fmt.Errorf("label %s is %.80q: must be %s or %s", StrategyLabel, strategy, strategySpread, strategyBinpack)
 	}

@@ -1,0 +1,67 @@
+package state
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"skep/api"
+	"skep/api/skep"
+)
+
+// LocalDataPolicy says what happens to a task while the node with its data cannot run it.
+type LocalDataPolicy string
+
+// The values of LocalDataLabel.
+const (
+	// LocalDataHold makes the task wait for the node.
+	LocalDataHold LocalDataPolicy = "hold"
+	// LocalDataMove starts the task on another node, without its data.
+	LocalDataMove LocalDataPolicy = "move"
+)
+
+// LocalDataPolicyOf returns the policy in the annotations of a service or cluster, or "" if there is none.
+func LocalDataPolicyOf(a *api.Annotations) LocalDataPolicy {
+	return LocalDataPolicy(a.GetLabels()[LocalDataLabel])
+}
+
+// CheckLocalDataLabel validates the policy in the labels of a service or cluster.
+func CheckLocalDataLabel(labels map[string]string) error {
+	text, given := labels[LocalDataLabel]
+	if policy := LocalDataPolicy(text); given && policy != LocalDataHold && policy != LocalDataMove {
+		return fmt.Errorf("label %s is %.80q: must be %s or %s", LocalDataLabel, text, LocalDataHold, LocalDataMove)
+	}
+	return nil
+}
+
+// VolumeClaimID returns the ID of the resource that stores c. A slot has one claim per volume, and one
+// more for each node on which it left that volume behind.
+func VolumeClaimID(c *skep.VolumeClaim) string {
+	leftOn := ""
+	if c.GetState() == skep.VolumeClaim_LEFT_BEHIND {
+		leftOn = c.GetNodeId()
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d %q", c.GetSource(), c.GetService(), c.GetSlot(), leftOn))
+	return fmt.Sprintf("%s.%x", VolumeClaimKind, sum[:16])
+}
+
+// VolumeClaimOf returns the claim that r stores, and false if r is nil or holds no claim.
+func VolumeClaimOf(r *api.Resource) (*skep.VolumeClaim, bool) {
+	c := &skep.VolumeClaim{}
+	if r.GetKind() != VolumeClaimKind || r.GetPayload().UnmarshalTo(c) != nil {
+		return nil, false
+	}
+	c.Since = r.GetMeta().GetUpdatedAt()
+	return c, true
+}
+
+// VolumeClaimResource returns the resource that stores c. It fails if c has text that is not UTF-8.
+func VolumeClaimResource(c *skep.VolumeClaim) (*api.Resource, error) {
+	payload, err := anypb.New(c)
+	if err != nil {
+		return nil, fmt.Errorf("encode the claim to volume %q: %w", c.GetVolume(), err)
+	}
+	id := VolumeClaimID(c)
+	return &api.Resource{Id: id, Kind: VolumeClaimKind, Annotations: &api.Annotations{Name: id}, Payload: payload}, nil
+}
