@@ -39,6 +39,9 @@ func routeOf(fullMethod string) Route {
 		skep.VolumeClaims_PreviewEviction_FullMethodName,
 		skep.ServiceInsight_Convergence_FullMethodName,
 		skep.Stacks_Plan_FullMethodName,
+		skep.Tunnel_Exec_FullMethodName,
+		skep.Tunnel_Forward_FullMethodName,
+		skep.Tunnel_Stats_FullMethodName,
 		skep.StackHistory_ListRevisions_FullMethodName,
 		skep.StackHistory_DiffRevision_FullMethodName,
 		skep.Insight_Addresses_FullMethodName:
@@ -98,6 +101,9 @@ func routeOf(fullMethod string) Route {
 		api.Logs_SubscribeLogs_FullMethodName,
 		api.LogBroker_ListenSubscriptions_FullMethodName,
 		api.LogBroker_PublishLogs_FullMethodName,
+		skep.NodeLink_Listen_FullMethodName,
+		skep.NodeLink_Invite_FullMethodName,
+		skep.OneOff_Run_FullMethodName,
 		api.RaftMembership_Join_FullMethodName,
 		api.RaftMembership_Leave_FullMethodName,
 		skep.Insight_ClusterHealth_FullMethodName:
@@ -109,6 +115,7 @@ func routeOf(fullMethod string) Route {
 		api.Raft_StreamRaftMessage_FullMethodName,
 		api.Raft_ResolveAddress_FullMethodName,
 		skep.Disk_Status_FullMethodName,
+		skep.NodeLink_Attach_FullMethodName,
 		skep.Takeover_Status_FullMethodName,
 		skep.Takeover_Finish_FullMethodName,
 		skep.Takeover_Revert_FullMethodName,

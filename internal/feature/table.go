@@ -133,6 +133,23 @@ func operations() []Feature {
 		},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name: "exec, port forwarding and stats", Plural: true,
+		RPCs: []string{
+			skep.Tunnel_Exec_FullMethodName, skep.Tunnel_Forward_FullMethodName, skep.Tunnel_Stats_FullMethodName,
+		},
+		OpenRPCs: []string{
+			skep.NodeLink_Listen_FullMethodName, skep.NodeLink_Invite_FullMethodName,
+			skep.NodeLink_Attach_FullMethodName,
+		},
+		Because: "Docker managers cannot reach into tasks",
+		Trial:   RefusedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
+		Name: "one-off tasks", Plural: true,
+		RPCs:    []string{skep.OneOff_Run_FullMethodName},
+		Labels:  []string{state.OneOffLabel},
+		Because: "Docker managers do not clean up after them",
+		Trial:   RefusedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name: "backups", Plural: true,
 		RPCs:  []string{skep.Backup_CreateBackup_FullMethodName},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -99,7 +99,7 @@ func LabelsOn(object Object) []string {
 	case OnService:
 		return []string{
 			LocalDataLabel,
-			ComposeLabel,
+			ComposeLabel, OneOffLabel,
 			DisconnectGraceLabel, MoveDeadlineLabel, MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel,
 		}
 	case OnNode:
