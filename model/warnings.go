@@ -38,6 +38,11 @@ func labelWarnings(spec *api.ServiceSpec) []string {
 			warnings = append(warnings, fmt.Sprintf("label %s has no effect on a container: set it with --label, or under deploy.labels in a stack file", name))
 		}
 	}
+	hostPort := func(p *api.PortConfig) bool { return p.GetPublishMode() == api.PortConfig_HOST }
+	exempt := Job(spec) || slices.ContainsFunc(spec.GetEndpoint().GetPorts(), hostPort)
+	if delay, _ := state.StopDelay(spec); delay > 0 && exempt {
+		warnings = append(warnings, "label "+state.StopDelayLabel+" has no effect on a job or a service with host ports")
+	}
 	return warnings
 }
 

@@ -19,6 +19,12 @@ func TestSpecsThatDockerAcceptsAreAccepted(t *testing.T) {
 		spec := parse(&api.ServiceSpec{}, `annotations { name: "a" } `+text)
 		return result{model.CheckService(spec), model.ServiceWarnings(spec)}
 	}
+	const hostPort = `global {} endpoint { ports { target_port: 80 publish_mode: HOST } }`
+	stopDelay := func(delay, text string) result {
+		spec := parse(&api.ServiceSpec{}, `task { container { image: "a" } } `+text)
+		spec.Annotations = &api.Annotations{Name: "a", Labels: map[string]string{"skep.stop.delay": delay}}
+		return result{model.CheckService(spec), model.ServiceWarnings(spec)}
+	}
 	spread := func(prefix string, n int) result {
 		var preferences strings.Builder
 		for i := range n {
@@ -47,6 +53,10 @@ func TestSpecsThatDockerAcceptsAreAccepted(t *testing.T) {
 		"65 preferences":          {spread("node.labels.", 65), "after the first 64 are ignored"},
 		"job with rollback":       {service(`global_job {} rollback {} task { container { image: "a" } }`), "rollback config is ignored"},
 		"negative stop grace":     {service(`global {} task { container { image: "a" stop_grace_period { seconds: -1 } } }`), ""},
+		"stop delay":              {stopDelay("30s", `global {}`), ""},
+		"job with stop delay":     {stopDelay("30s", `global_job {}`), "skep.stop.delay has no effect"},
+		"stop delay, host port":   {stopDelay("30s", hostPort), "skep.stop.delay has no effect"},
+		"no delay, host port":     {stopDelay("0", hostPort), ""},
 		"macvlan with subnet":     {network("macvlan"), "subnet is ignored"},
 		"overlay with subnet":     {network("overlay"), ""},
 		"secret driver":           {secret(""), ""},

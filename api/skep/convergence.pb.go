@@ -203,7 +203,9 @@ type ServiceConvergence struct {
 	// Slots whose task was last reported running, by a node that is now disconnected.
 	Unknown uint64 `protobuf:"varint,12,opt,name=unknown,proto3" json:"unknown,omitempty"`
 	// Consecutive exits, summed over the slots whose task has not lasted since. It is 0 for a job.
-	Restarts      uint64 `protobuf:"varint,13,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	Restarts uint64 `protobuf:"varint,13,opt,name=restarts,proto3" json:"restarts,omitempty"`
+	// Tasks that are no longer listed as wanted, but keep running until their stop delay is over.
+	Withdrawn     uint64 `protobuf:"varint,14,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -329,6 +331,13 @@ func (x *ServiceConvergence) GetRestarts() uint64 {
 	return 0
 }
 
+func (x *ServiceConvergence) GetWithdrawn() uint64 {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return 0
+}
+
 var File_api_skep_convergence_proto protoreflect.FileDescriptor
 
 const file_api_skep_convergence_proto_rawDesc = "" +
@@ -341,7 +350,7 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	"\bservices\x18\x01 \x03(\v2*.skep.v1.ConvergenceResponse.ServicesEntryR\bservices\x1aX\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xb2\x04\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.skep.v1.ServiceConvergenceR\x05value:\x028\x01\"\xd0\x04\n" +
 	"\x12ServiceConvergence\x127\n" +
 	"\x05state\x18\x01 \x01(\x0e2!.skep.v1.ServiceConvergence.StateR\x05state\x12\x18\n" +
 	"\adesired\x18\x02 \x01(\x04R\adesired\x12\x18\n" +
@@ -357,7 +366,8 @@ const file_api_skep_convergence_proto_rawDesc = "" +
 	" \x01(\v2 .docker.swarmkit.v1.UpdateStatusR\x06update\x12\x1a\n" +
 	"\bstarting\x18\v \x01(\x04R\bstarting\x12\x18\n" +
 	"\aunknown\x18\f \x01(\x04R\aunknown\x12\x1a\n" +
-	"\brestarts\x18\r \x01(\x04R\brestarts\"M\n" +
+	"\brestarts\x18\r \x01(\x04R\brestarts\x12\x1c\n" +
+	"\twithdrawn\x18\x0e \x01(\x04R\twithdrawn\"M\n" +
 	"\x05State\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\r\n" +
 	"\tCONVERGED\x10\x01\x12\x0f\n" +

@@ -67,6 +67,11 @@ func workloads() []Feature {
 		Labels: []string{state.StoppedLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:     "the stop delay",
+		Settings: []string{state.StopDelayLabel},
+		Labels:   []string{state.WithdrawnLabel},
+		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:     "keeping tasks on a disconnected node",
 		Settings: []string{state.DisconnectGraceLabel},
 		Labels:   []string{state.DisconnectedLabel, state.ReconnectedLabel},

@@ -16,6 +16,7 @@ const (
 	ReconnectedLabel   = "skep.reconnected"
 	MoveLabel          = "skep.move"
 	MoveCancelledLabel = "skep.move.cancelled"
+	WithdrawnLabel     = "skep.withdrawn"
 )
 
 // Service labels. Users write them.
@@ -24,6 +25,7 @@ const (
 	MoveDeadlineLabel    = "skep.disruption.deadline"
 	MinAvailableLabel    = "skep.disruption.min-available"
 	BackoffLabel         = "skep.restart.backoff"
+	StopDelayLabel       = "skep.stop.delay"
 	StrategyLabel        = "skep.strategy"
 	UpdateDeadlineLabel  = "skep.update.deadline"
 )
@@ -94,13 +96,14 @@ func LabelsOn(object Object) []string {
 	case OnTask:
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel,
-			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel,
+			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel,
 		}
 	case OnService:
 		return []string{
 			LocalDataLabel,
 			ComposeLabel, OneOffLabel,
 			DisconnectGraceLabel, MoveDeadlineLabel, MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel,
+			StopDelayLabel,
 		}
 	case OnNode:
 		return []string{

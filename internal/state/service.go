@@ -76,6 +76,9 @@ func CheckServiceLabels(labels map[string]string) error {
 	if strategy, given := labels[StrategyLabel]; given && strategy != strategySpread && strategy != strategyBinpack {
 		return fmt.Errorf("label %s is %.80q: must be %s or %s", StrategyLabel, strategy, strategySpread, strategyBinpack)
 	}
+	if err := checkStopDelay(labels); err != nil {
+		return err
+	}
 	text, given := labels[MinAvailableLabel]
 	if _, _, ok := parseMinAvailable(text); given && !ok {
 		return fmt.Errorf("label %s is %.80q: must be a number of replicas such as 2, or a percentage from 0%% to 100%%",
