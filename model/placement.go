@@ -55,9 +55,12 @@ func (l Level) Value(node *api.Node) string {
 	return node.GetSpec().GetAnnotations().GetLabels()[l.label]
 }
 
-// Suits reports whether node satisfies spec's runtime, platforms and constraints. It does not
-// consider resources or availability.
+// Suits reports whether node satisfies spec's runtime, platforms, constraints and Docker socket.
+// It does not consider resources or availability.
 func Suits(node *api.Node, spec *api.TaskSpec) bool {
+	if lacksReadSocket(node, spec) {
+		return false
+	}
 	p := spec.GetPlacement()
 	return HasRuntime(node, RuntimeOf(spec)) && RunsOn(node.GetDescription().GetPlatform(), p.GetPlatforms()) && MeetsConstraints(node, p)
 }

@@ -43,6 +43,9 @@ func CheckService(spec *api.ServiceSpec) error {
 	if err := checkSkepLabels(spec.GetAnnotations().GetLabels()); err != nil {
 		return err
 	}
+	if err := checkReadSocket(spec); err != nil {
+		return err
+	}
 	if err := checkDisconnectGrace(spec); err != nil {
 		return err
 	}

@@ -14,6 +14,10 @@
 // was receiving. A connection closes when the client's certificate expires, and within 15
 // seconds if the peer stops responding.
 //
+// A control socket client may name a user in the request's metadata. The Guard then applies that
+// user's rights on the manager that runs the handler. A restricted user is forwarded as an anonymous
+// caller with that metadata, so a leader that does not know users refuses the request.
+//
 // # Forwarding
 //
 // Followers forward Leader methods with the original caller's identity. A forwarded

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"skep/ca"
+	"skep/internal/access"
 	"skep/model"
 )
 
@@ -62,6 +63,13 @@ func (s *server) outgoing(ctx context.Context, id Identity) context.Context {
 	}
 	md.Set(metaRedirect, s.cfg.Addr)
 	md.Set(metaAddr, id.Addr)
+	if id.user != nil {
+		md.Set(access.MetadataKey, id.user.Encode())
+	}
+	if id.user.Restricted() {
+		// A leader that does not know users must see an anonymous caller, not this manager.
+		id = Identity{}
+	}
 	if !id.Local {
 		md.Set(metaForwarded, "true")
 		md.Set(metaNode, id.NodeID)

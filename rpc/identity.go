@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/ca"
+	"skep/internal/access"
 	"skep/model"
 )
 
@@ -32,6 +33,8 @@ type Identity struct {
 
 	// untrustedForwarder is the ID of a non-manager that claims to forward the request.
 	untrustedForwarder string
+	// user is the user on whose behalf a control socket client or a manager calls, or nil.
+	user *access.Caller
 	// byManager is true if the direct peer has a manager certificate.
 	byManager bool
 }
@@ -66,13 +69,15 @@ func (s *server) identify(ctx context.Context) (Identity, error) {
 		}
 		id := s.cfg.Local()
 		id.Local = true
-		return id, nil
+		return withUser(ctx, id)
 	case ca.Peer:
 		id := Identity{NodeID: auth.NodeID, Org: auth.Org, Roles: auth.OUs, Addr: p.Addr.String(), NotBefore: auth.NotBefore, NotAfter: auth.NotAfter}
 		id.byManager = id.Is(ca.ManagerOU)
 		md, ok := metadata.FromIncomingContext(ctx)
-		switch {
-		case ok && s.forwardedByManager(id, md):
+		switch forwarded := ok && s.forwardedByManager(id, md); {
+		case forwarded && first(md, access.MetadataKey) != "":
+			return withUser(ctx, id)
+		case forwarded:
 			return forwardedIdentity(md, id), nil
 		case ok && claimsIdentity(md):
 			// Treat the request as anonymous. A manager that was just demoted may still be forwarding,
@@ -82,6 +87,12 @@ func (s *server) identify(ctx context.Context) (Identity, error) {
 		return id, nil
 	}
 	return Identity{Addr: p.Addr.String()}, nil
+}
+
+// withUser adds the user that the request names. id must be allowed to do everything.
+func withUser(ctx context.Context, id Identity) (_ Identity, err error) {
+	id.user, err = access.FromMetadata(ctx)
+	return id, err
 }
 
 // forwardedByManager reports whether the request was forwarded and id is a current manager.

@@ -60,7 +60,7 @@ func (s *server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 			return nil, err
 		}
 	}
-	return next(ctx, req)
+	return s.guardUnary(ctx, req, info, next)
 }
 
 func (s *server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
@@ -119,7 +119,7 @@ func (s *server) routeStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 	id := Caller(ctx)
 	reauthorize := func() error { return s.reauthorize(ss.Context(), id, info.FullMethod) }
 	return s.whileAuthorized(ctx, reauthorize, func() error {
-		return next(srv, &callerStream{ServerStream: ss, ctx: ctx, reauthorize: reauthorize})
+		return s.guardStream(srv, &callerStream{ServerStream: ss, ctx: ctx, reauthorize: reauthorize}, info, next)
 	})
 }
 

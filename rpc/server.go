@@ -61,6 +61,8 @@ type Config struct {
 	// Screen, if set, may refuse a request before it is handled or forwarded. When a stream opens,
 	// it is called with an empty request.
 	Screen func(request proto.Message) error
+	// Guard applies the rights of users. Without it, only admins are served.
+	Guard Guard
 	// Heard, if set, is called with the node ID of each authorized request that the leader
 	// serves, before the request waits in any queue. It must not block.
 	Heard func(nodeID string)

@@ -57,7 +57,7 @@ func (s *Store) Update(ctx context.Context, f func(*Tx) error) error {
 		return err
 	}
 	wasLeader, log, term, stall := s.leading, s.log, s.term, s.currentStall()
-	p, after, err := s.runAndUnlock(f)
+	p, after, err := s.runAndUnlock(s.reviewed(ctx, f))
 	if p != nil {
 		if stall.interrupts(ctx, p) {
 			return model.Errorf(model.Unknown, "outcome unknown: the write is queued and may be applied later: %w", stall.reason)

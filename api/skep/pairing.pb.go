@@ -124,7 +124,10 @@ type PairRequest struct {
 	EngineSocket string `protobuf:"bytes,4,opt,name=engine_socket,json=engineSocket,proto3" json:"engine_socket,omitempty"`
 	ApiSocket    string `protobuf:"bytes,5,opt,name=api_socket,json=apiSocket,proto3" json:"api_socket,omitempty"`
 	// Changes whenever the file api_socket is recreated. At most 1024 bytes.
-	ApiSocketId   string `protobuf:"bytes,6,opt,name=api_socket_id,json=apiSocketId,proto3" json:"api_socket_id,omitempty"`
+	ApiSocketId string `protobuf:"bytes,6,opt,name=api_socket_id,json=apiSocketId,proto3" json:"api_socket_id,omitempty"`
+	// Like api_socket and api_socket_id, for the socket that has the read role.
+	ReadSocket    string `protobuf:"bytes,7,opt,name=read_socket,json=readSocket,proto3" json:"read_socket,omitempty"`
+	ReadSocketId  string `protobuf:"bytes,8,opt,name=read_socket_id,json=readSocketId,proto3" json:"read_socket_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -197,6 +200,20 @@ func (x *PairRequest) GetApiSocket() string {
 func (x *PairRequest) GetApiSocketId() string {
 	if x != nil {
 		return x.ApiSocketId
+	}
+	return ""
+}
+
+func (x *PairRequest) GetReadSocket() string {
+	if x != nil {
+		return x.ReadSocket
+	}
+	return ""
+}
+
+func (x *PairRequest) GetReadSocketId() string {
+	if x != nil {
+		return x.ReadSocketId
 	}
 	return ""
 }
@@ -416,7 +433,7 @@ const file_api_skep_pairing_proto_rawDesc = "" +
 	"\x12EngineTokenRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\"+\n" +
 	"\x13EngineTokenResponse\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token\"\xd8\x01\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\"\x9f\x02\n" +
 	"\vPairRequest\x12$\n" +
 	"\x0eengine_node_id\x18\x01 \x01(\tR\fengineNodeId\x12\x14\n" +
 	"\x05proof\x18\x02 \x01(\tR\x05proof\x12%\n" +
@@ -424,7 +441,10 @@ const file_api_skep_pairing_proto_rawDesc = "" +
 	"\rengine_socket\x18\x04 \x01(\tR\fengineSocket\x12\x1d\n" +
 	"\n" +
 	"api_socket\x18\x05 \x01(\tR\tapiSocket\x12\"\n" +
-	"\rapi_socket_id\x18\x06 \x01(\tR\vapiSocketId\"&\n" +
+	"\rapi_socket_id\x18\x06 \x01(\tR\vapiSocketId\x12\x1f\n" +
+	"\vread_socket\x18\a \x01(\tR\n" +
+	"readSocket\x12$\n" +
+	"\x0eread_socket_id\x18\b \x01(\tR\freadSocketId\"&\n" +
 	"\fPairResponse\x12\x16\n" +
 	"\x06paired\x18\x01 \x01(\bR\x06paired\"\x0f\n" +
 	"\rUnpairRequest\"\x10\n" +

@@ -10,6 +10,8 @@ import (
 
 	"skep/api"
 	"skep/internal/fit"
+	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/model"
 )
 
@@ -49,6 +51,8 @@ func skipReason(spec *api.TaskSpec, n *api.Node) string {
 		return "not matching " + strings.Join(spec.GetPlacement().GetConstraints(), " and ")
 	case lost(n):
 		return "down"
+	case state.UsesReadSocket(spec) && !pair.ServesReadSocket(n):
+		return "without the read-only Docker socket"
 	case !model.Suits(n, spec):
 		return "with an unsupported platform or runtime"
 	case drained(n):

@@ -44,6 +44,8 @@ var filters = []filter{
 		}, platformDetail},
 	{"unsupported runtime on 1 node", "unsupported runtime on %d nodes",
 		func(_ *view, d *requirements, n *node) bool { return model.HasRuntime(n.object, d.runtime) }, runtimeDetail},
+	{"read-only Docker socket not served on 1 node", "read-only Docker socket not served on %d nodes",
+		func(_ *view, d *requirements, n *node) bool { return d.socketOn(n.object) }, socketDetail},
 	{"host-mode port already in use on 1 node", "host-mode port already in use on %d nodes",
 		func(_ *view, d *requirements, n *node) bool { return n.HasPorts(&d.Needs) }, portsDetail},
 	{"max replicas per node limit exceed on 1 node", "max replicas per node limit exceed on %d nodes",

@@ -196,3 +196,7 @@ func portsDetail(_ *view, d *requirements, n *node) string {
 func maxReplicasDetail(_ *view, d *requirements, _ *node) string {
 	return fmt.Sprintf("has reached the per-node replica limit of %d", d.perNode)
 }
+
+func socketDetail(*view, *requirements, *node) string {
+	return "is not a paired manager with --listen-docker-api"
+}

@@ -7,6 +7,8 @@ import (
 
 	"skep/api"
 	"skep/internal/fit"
+	"skep/internal/state"
+	"skep/internal/state/pair"
 	"skep/model"
 )
 
@@ -18,6 +20,7 @@ type requirements struct {
 	platforms   []*api.Platform
 	constraints []model.Constraint
 	unmeetable  bool // the constraints do not parse: no node meets them
+	readSocket  bool // the task needs the Docker socket that has the read role
 
 	// Dependent on the node's other tasks.
 	fit.Needs
@@ -44,6 +47,7 @@ func requirementsOf(t *api.Task) *requirements {
 	var err error
 	n.constraints, err = model.ParseConstraints(spec.GetPlacement().GetConstraints())
 	n.unmeetable = err != nil
+	n.readSocket = state.UsesReadSocket(spec)
 	n.volumes = model.VolumeMounts(spec)
 	return n
 }
@@ -105,6 +109,9 @@ func (n *requirements) poolKey() string {
 	if n.unmeetable {
 		b.WriteString(" unmeetable")
 	}
+	if n.readSocket {
+		b.WriteString(" read socket")
+	}
 	return b.String()
 }
 
@@ -132,8 +139,12 @@ func (n *requirements) classKey(pool string) string {
 
 // eligible reports whether node meets the load-independent requirements.
 func (n *requirements) eligible(node *api.Node) bool {
-	return fit.Available(node) && model.HasRuntime(node, n.runtime) && n.pluginsOn(node) &&
+	return fit.Available(node) && model.HasRuntime(node, n.runtime) && n.pluginsOn(node) && n.socketOn(node) &&
 		n.constraintsMet(node) && model.RunsOn(node.GetDescription().GetPlatform(), n.platforms)
+}
+
+func (n *requirements) socketOn(node *api.Node) bool {
+	return !n.readSocket || pair.ServesReadSocket(node)
 }
 
 // pluginsOn reports whether node has the required plugins. A node with no engine description passes,

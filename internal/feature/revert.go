@@ -82,6 +82,7 @@ func labelled(s *store.Snapshot, label state.Label) []string {
 		for o := range s.Configs.All() {
 			add(o, o.GetSpec().GetAnnotations())
 		}
+	case state.OnContainer: // follows a service label
 	case state.OnEngine: // reported by an agent; an operator cannot remove it
 	}
 	return found

@@ -171,10 +171,17 @@ func membership() []Feature {
 		Labels: []string{
 			state.PairEngineLabel, state.PairProblemLabel, state.PairSwarmdLabel, state.PairManagerLabel,
 			state.PairHeldLabel, state.PairEngineSocketLabel, state.PairAPISocketLabel, state.PairAPISocketIDLabel,
-			state.PairMismatchLabel,
+			state.PairMismatchLabel, state.PairReadSocketLabel, state.PairReadSocketIDLabel,
 		},
 		Capability: PairingCapability,
 		Trial:      RefusedInTrial, Revert: ConvertedOnRevert, Older: HandlerNeedsCapability,
+	}, {
+		Name:       "the read-only Docker socket",
+		Settings:   []string{state.DockerAPILabel},
+		Labels:     []string{state.ReadSocketLabel},
+		Because:    "Docker managers would mount the engine's own socket",
+		Capability: "read-socket",
+		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
 	}, {
 		Name: "swarmd nodes", Plural: true,
 		RPCs: []string{

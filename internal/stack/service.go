@@ -13,6 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/internal/observe/redact"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -64,7 +65,7 @@ func (d *deployment) write(ctx context.Context, old *api.Service, spec *api.Serv
 
 // decide returns the spec to write and the change that it makes. old is nil for a new service.
 func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.ServiceSpec) (*api.ServiceSpec, *skep.StackChange, error) {
-	name, spec := want.Annotations.Name, proto.CloneOf(want)
+	name, spec := want.Annotations.Name, proto.CloneOf(state.WithReadSocket(want))
 	if old != nil && !d.owns(old.GetSpec().GetAnnotations()) {
 		return nil, nil, model.Errorf(model.Exists, "it already exists outside this stack; remove it, or choose another name")
 	}

@@ -22,6 +22,7 @@ const (
 // Service labels. Users write them.
 const (
 	DisconnectGraceLabel = "skep.disconnect.grace"
+	DockerAPILabel       = "skep.docker-api"
 	MoveDeadlineLabel    = "skep.disruption.deadline"
 	MinAvailableLabel    = "skep.disruption.min-available"
 	BackoffLabel         = "skep.restart.backoff"
@@ -44,6 +45,8 @@ const (
 	PairEngineSocketLabel = PairLabelPrefix + "engine-socket"
 	PairAPISocketLabel    = PairLabelPrefix + "api-socket"
 	PairAPISocketIDLabel  = PairLabelPrefix + "api-socket-id"
+	PairReadSocketLabel   = PairLabelPrefix + "read-socket"
+	PairReadSocketIDLabel = PairLabelPrefix + "read-socket-id"
 	PairMismatchLabel     = PairLabelPrefix + "address-mismatch"
 )
 
@@ -52,6 +55,8 @@ const (
 	// ProcessLimitsLabel and ProcessSecretsLabel describe a process executor in its node's description.
 	ProcessLimitsLabel  = "skep.process.limits"
 	ProcessSecretsLabel = "skep.process.secrets"
+	// ReadSocketLabel is the container label that managers derive from DockerAPILabel.
+	ReadSocketLabel = "skep.docker-api.socket"
 	// EncryptionLabel lets a user skip the kernel check for an encrypted network.
 	EncryptionLabel = "skep.encryption"
 	// VersionOfLabel holds the name in the stack file of a versioned secret or config.
@@ -67,6 +72,7 @@ type Object string
 const (
 	OnTask           Object = "task"
 	OnService        Object = "service"
+	OnContainer      Object = "container"
 	OnNode           Object = "node"
 	OnEngine         Object = "engine description"
 	OnNetwork        Object = "network"
@@ -82,7 +88,7 @@ type Label struct {
 // Labels returns every label that Skep interprets.
 func Labels() []Label {
 	var labels []Label
-	for _, on := range []Object{OnTask, OnService, OnNode, OnEngine, OnNetwork, OnSecretOrConfig} {
+	for _, on := range []Object{OnTask, OnService, OnContainer, OnNode, OnEngine, OnNetwork, OnSecretOrConfig} {
 		for _, key := range LabelsOn(on) {
 			labels = append(labels, Label{Key: key, On: on})
 		}
@@ -102,13 +108,18 @@ func LabelsOn(object Object) []string {
 		return []string{
 			LocalDataLabel,
 			ComposeLabel, OneOffLabel,
+			ComposeLabel,
+			DockerAPILabel,
 			DisconnectGraceLabel, MoveDeadlineLabel, MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel,
 			StopDelayLabel,
 		}
+	case OnContainer:
+		return []string{ReadSocketLabel}
 	case OnNode:
 		return []string{
 			PairEngineLabel, PairProblemLabel, PairSwarmdLabel, PairManagerLabel, PairHeldLabel,
 			PairEngineSocketLabel, PairAPISocketLabel, PairAPISocketIDLabel, PairMismatchLabel,
+			PairReadSocketLabel, PairReadSocketIDLabel,
 		}
 	case OnEngine:
 		return []string{ProcessLimitsLabel, ProcessSecretsLabel}

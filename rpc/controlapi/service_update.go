@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -21,7 +22,7 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 	switch r.GetRollback() {
 	case api.UpdateServiceRequest_NONE:
 		next = func(tx *store.Tx, old *api.Service) (*api.Service, error) {
-			return updated(tx, old, r.GetSpec())
+			return updated(tx, old, state.WithReadSocket(r.GetSpec()))
 		}
 	case api.UpdateServiceRequest_PREVIOUS:
 		next = rolledBack

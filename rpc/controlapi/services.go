@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -43,7 +44,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 	if err := s.checkService(r.GetSpec()); err != nil {
 		return nil, err
 	}
-	service := &api.Service{Id: s.newID(), Spec: r.GetSpec(), SpecVersion: &api.Version{}}
+	service := &api.Service{Id: s.newID(), Spec: state.WithReadSocket(r.GetSpec()), SpecVersion: &api.Version{}}
 	err := create(ctx, s, func(tx *store.Tx) (store.Object, error) {
 		if model.Job(r.GetSpec()) {
 			service.JobStatus = &api.JobStatus{JobIteration: &api.Version{}, LastExecution: timestamppb.New(tx.Now())}

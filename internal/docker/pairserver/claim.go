@@ -38,7 +38,10 @@ func newClaim(ctx context.Context, s *store.Snapshot, r *skep.PairRequest) (clai
 	}
 	record := pair.Record{Swarmd: swarmd.GetId(), Manager: calledByManager(ctx, swarmd)}
 	if record.Manager && r.GetApiSocket() != "" {
-		record.Redirect = pair.Redirect{From: r.GetEngineSocket(), To: r.GetApiSocket(), SocketID: r.GetApiSocketId()}
+		record.Redirect = pair.Redirect{
+			From: r.GetEngineSocket(), To: r.GetApiSocket(), SocketID: r.GetApiSocketId(),
+			ReadTo: r.GetReadSocket(), ReadSocketID: r.GetReadSocketId(),
+		}
 	}
 	return claim{swarmd: swarmd, engine: engine, record: record, joinedDrained: r.GetJoinedDrained()}, nil
 }

@@ -75,11 +75,16 @@ func (s *Server) Pair(ctx context.Context, r *skep.PairRequest) (*skep.PairRespo
 }
 
 func checkSockets(r *skep.PairRequest) error {
-	if max(len(r.GetEngineSocket()), len(r.GetApiSocket()), len(r.GetApiSocketId())) > pair.MaxValueLen {
+	longest := max(len(r.GetEngineSocket()), len(r.GetApiSocket()), len(r.GetApiSocketId()),
+		len(r.GetReadSocket()), len(r.GetReadSocketId()))
+	if longest > pair.MaxValueLen {
 		return model.Errorf(model.Invalid, "socket paths and IDs are limited to %d bytes", pair.MaxValueLen)
 	}
 	if r.GetApiSocket() != "" && (!path.IsAbs(r.GetApiSocket()) || !path.IsAbs(r.GetEngineSocket())) {
 		return model.Errorf(model.Invalid, "engine_socket and api_socket must be absolute paths")
+	}
+	if r.GetReadSocket() != "" && !path.IsAbs(r.GetReadSocket()) {
+		return model.Errorf(model.Invalid, "read_socket must be an absolute path")
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func stopStaleTasks(s *store.Snapshot, engine *api.Node, next pair.Record) []sto
 	var writes []store.Object
 	for t := range s.TasksOn(engine.GetId()) {
 		active := model.Wanted(t.GetDesiredState()) && model.HoldsResources(t.GetStatus().GetState())
-		if active && (before.Affects(t) || after.Affects(t)) {
+		if active && before.SocketFor(t) != after.SocketFor(t) {
 			t = model.Shallow(t)
 			state.SetStopped(t, state.Stop{Code: reason})
 			writes = append(writes, t)

@@ -52,6 +52,7 @@ func RecordOf(n *api.Node) Record {
 		Held:    l[state.PairHeldLabel] != "",
 		Redirect: Redirect{
 			From: l[state.PairEngineSocketLabel], To: l[state.PairAPISocketLabel], SocketID: l[state.PairAPISocketIDLabel],
+			ReadTo: l[state.PairReadSocketLabel], ReadSocketID: l[state.PairReadSocketIDLabel],
 		},
 		AddressMismatch: l[state.PairMismatchLabel] != "",
 	}
@@ -66,6 +67,8 @@ func WithRecord(n *api.Node, r Record) *api.Node {
 		state.PairEngineSocketLabel: r.Redirect.From,
 		state.PairAPISocketLabel:    r.Redirect.To,
 		state.PairAPISocketIDLabel:  r.Redirect.SocketID,
+		state.PairReadSocketLabel:   r.Redirect.ReadTo,
+		state.PairReadSocketIDLabel: r.Redirect.ReadSocketID,
 	}
 	if r.Manager {
 		stored[state.PairManagerLabel] = "true"

@@ -46,6 +46,7 @@ var layers = map[string]int{
 	"internal/stack/limit":       4,
 	"internal/stack/compose":     5,
 	"internal/dashboard/uitoken": 5,
+	"internal/access":            5,
 	"internal/feature":           5,
 	"loop":                       5,
 	"plugin":                     5,
