@@ -108,7 +108,6 @@ func LabelsOn(object Object) []string {
 		return []string{
 			LocalDataLabel,
 			ComposeLabel, OneOffLabel,
-			ComposeLabel,
 			DockerAPILabel,
 			DisconnectGraceLabel, MoveDeadlineLabel, MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel,
 			StopDelayLabel,
