@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/model"
 )
 
 func newServiceUpdateCommand(a *app) *cobra.Command {
@@ -62,6 +63,10 @@ Use its -add and -rm forms, such as --env-add, to change single entries.
 		}
 		if !rollback && proto.Equal(d.spec, s.Spec) {
 			d.printWarnings()
+			if model.UpdatePaused(s) {
+				return fmt.Errorf("no changes detected, and the last update is paused; "+
+					"run 'swarmctl service resume %s' to try again, or 'swarmctl service rollback %[1]s'", serviceName(s))
+			}
 			return errors.New("no changes detected")
 		}
 		updated, err := updateService(c.Context(), control, s, d.spec, direction)

@@ -10,7 +10,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/model"
@@ -40,7 +39,6 @@ func newServiceWaitCommand(a *app) *cobra.Command {
 func newServiceWaiter(svc *api.Service, stable time.Duration) *serviceWaiter {
 	w := &serviceWaiter{
 		name: serviceName(svc), kind: "service", goal: "converge", stable: stable,
-		failedEarlier:  orchestrator.FailedInEverySlot(svc.GetUpdateStatus()),
 		expectRollback: model.RollingBack(svc) || svc.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED,
 	}
 	if w.job = model.Job(svc.GetSpec()); w.job {
@@ -95,7 +93,6 @@ type serviceWaiter struct {
 	name, kind, goal string
 	job              bool
 	expectRollback   bool // a rollback began before the wait, so its completion is no failure
-	failedEarlier    bool // an update failed before the wait, so only the present state counts
 	stable           time.Duration
 
 	previous  *skep.ServiceConvergence
@@ -109,8 +106,6 @@ func (w *serviceWaiter) step(now time.Time, c *skep.ServiceConvergence) (step, e
 	case c.Update.GetState() == api.UpdateStatus_ROLLBACK_COMPLETED && !w.expectRollback:
 		return step{}, exitf(ExitFailed, "service %s was rolled back: %s\nSee 'swarmctl service ps --all %[1]s'.",
 			w.name, escape.Line(state.RollbackCause(c.Update)))
-	case c.State == skep.ServiceConvergence_CONVERGED && orchestrator.FailedInEverySlot(c.Update) && !w.failedEarlier:
-		return step{}, exitf(ExitFailed, "service %s failed to converge: %s\nSee 'swarmctl service ps --all %[1]s'.", w.name, c.Update.Message)
 	case c.State == skep.ServiceConvergence_FAILED:
 		see := fmt.Sprintf("'swarmctl %s ps --all %s'", w.kind, w.name)
 		if c.FailedTaskId != "" {

@@ -91,6 +91,16 @@ func Updated(s *api.Service, spec *api.ServiceSpec, unfinished bool, now time.Ti
 	return v
 }
 
+// RolledBackOnRequest is [RolledBack] at any time. unfinished is the result of [UpdateUnfinished], which
+// also covers an update that has not started.
+func RolledBackOnRequest(s *api.Service, unfinished bool, now time.Time, why string) *api.Service {
+	v := RolledBack(s, now, why)
+	if unfinished {
+		v.PreviousSpec, v.PreviousSpecVersion = nil, nil
+	}
+	return v
+}
+
 // sameTemplate reports whether two specs produce identical tasks.
 func sameTemplate(a, b *api.ServiceSpec) bool {
 	return proto.Equal(a.GetTask(), b.GetTask()) && sameEndpoint(a.GetEndpoint(), b.GetEndpoint())

@@ -21,14 +21,19 @@ func (p *planner) planService(k key) *blocker {
 		return nil
 	}
 	if k.tasks {
-		for t := range p.s.TasksOf(k.id) {
-			if needsAllocation(t) { // the new spec may unblock it
-				p.out.Again(key{kind: store.KindTask, id: t.GetId()})
-			}
-		}
+		p.retryTasks(k.id) // the new spec may unblock them
 	}
 	_, blocked := p.allocateService(svc)
 	return blocked
+}
+
+// retryTasks queues the unallocated tasks of a service.
+func (p *planner) retryTasks(service string) {
+	for t := range p.s.TasksOf(service) {
+		if needsAllocation(t) {
+			p.out.Again(key{kind: store.KindTask, id: t.GetId()})
+		}
+	}
 }
 
 // allocateService allocates the endpoint of svc and returns the updated service.
@@ -41,6 +46,11 @@ func (p *planner) allocateService(svc *api.Service) (*api.Service, *blocker) {
 		svc = model.Shallow(svc)
 		svc.Endpoint = endpoint
 		p.out.Update(svc)
+	}
+	if k := (key{kind: store.KindService, id: svc.GetId()}); blocked == nil && len(p.waiting.at[k]) > 0 {
+		// Its tasks wait in the same queue, but may need nothing from it themselves.
+		p.waiting.drop(k)
+		p.retryTasks(svc.GetId())
 	}
 	p.service, p.serviceBlocker = svc, blocked
 	return svc, blocked

@@ -55,7 +55,7 @@ type convergence struct {
 	job     bool
 	differs func(*api.Task) bool
 
-	unproven bool      // a slot runs again after a crash loop, but its task has not lasted yet
+	unproven bool      // a slot runs again after an exit, but its task has not lasted yet
 	excess   bool      // an outdated task or a surplus slot has yet to be stopped
 	blocked  *api.Task // the first task that is waiting for something unavailable
 	rejected *api.Task // the first task that its node rejected
@@ -121,9 +121,7 @@ func (c *convergence) nodeOf(t *api.Task) *api.Node {
 func (c *convergence) serving(t *api.Task) bool { return runs(t) && wanted(t) && !lost(c.nodeOf(t)) }
 
 // unconfirmed reports whether t counts as serving only because of a report from before its node went silent.
-func (c *convergence) unconfirmed(t *api.Task) bool {
-	return c.serving(t) && c.nodeOf(t).GetStatus().GetState() == api.NodeStatus_DISCONNECTED
-}
+func (c *convergence) unconfirmed(t *api.Task) bool { return c.serving(t) && silent(c.nodeOf(t)) }
 
 func (c *convergence) outdated(t *api.Task) bool {
 	return !c.job && c.differs(t) && model.Outdated(c.svc, t, c.nodeOf(t))
@@ -135,16 +133,17 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 		return
 	}
 	running, upToDate, starting := false, false, false
-	var silent *api.Task
+	updateFailed := model.UpdatePaused(c.svc) || FailedInEverySlot(c.Update)
+	var unknown *api.Task
 	for _, t := range tasks {
 		if c.unconfirmed(t) {
-			silent = t
+			unknown = t
 			continue
 		}
 		serving, outdated := c.serving(t), wanted(t) && c.outdated(t)
 		running, c.excess = running || serving, c.excess || outdated
-		if model.UpdatePaused(c.svc) && model.EndedByItself(t) && !c.outdated(t) {
-			c.noteProblem(t) // it explains the pause even if the slot runs again
+		if updateFailed && model.EndedByItself(t) && !c.outdated(t) {
+			c.noteProblem(t) // it explains the failure even if the slot runs again
 		}
 		starting = starting || wanted(t) && !outdated && t.GetStatus().GetState() == api.TaskState_STARTING
 		if serving && !outdated {
@@ -158,8 +157,8 @@ func (c *convergence) countSlot(tasks []*api.Task) {
 	if running {
 		c.Running++
 	}
-	if silent != nil && !upToDate {
-		c.silent = cmp.Or(c.silent, silent)
+	if unknown != nil && !upToDate {
+		c.silent = cmp.Or(c.silent, unknown)
 		c.Unknown += uint64(boolToInt(!running))
 		return
 	}
@@ -241,6 +240,9 @@ func (c *convergence) conclude() {
 			c.Reason += " (" + c.describe(c.problem) + ")"
 			c.FailedTaskId = taskWithLogs(c.problem)
 		}
+	case done && FailedInEverySlot(c.Update) && c.Running > 0 && c.failed == nil:
+		c.State, c.Reason = skep.ServiceConvergence_FAILED, c.Update.GetMessage()+", and none has lasted since"
+		c.FailedTaskId = taskWithLogs(c.problem)
 	case done && !updating && !c.unproven:
 		c.State = skep.ServiceConvergence_CONVERGED
 	case c.failed != nil && !updating:

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/internal/state"
 	"skep/model"
@@ -40,8 +42,14 @@ func crashSeriesOf(svc *api.Service, tasks []*api.Task) crashSeries {
 		recorded = crashesUpTo(svc, last)
 	}
 	var s crashSeries
+	next := last
 	for _, t := range slices.Backward(tasks) {
-		if !model.EndedByItself(t) || !sameSpecVersion(t, last) {
+		inherited := next != t && state.Crashes(next) > 0
+		next = t
+		if !model.EndedByItself(t) && inherited {
+			continue // it was evicted in the middle of the series
+		}
+		if !model.EndedByItself(t) || !sameTaskSpec(t, last) {
 			break
 		}
 		s.latest, s.count = cmp.Or(s.latest, t), s.count+1
@@ -64,14 +72,37 @@ func crashesUpTo(svc *api.Service, t *api.Task) int {
 	return state.Crashes(t) + 1
 }
 
+// crashesInheritedBy returns the length of the series that a new task continues. An eviction interrupts
+// no series, unless the evicted task had lasted. history is the rest of the slot, oldest first.
+func crashesInheritedBy(now time.Time, svc *api.Service, t *api.Task, history []*api.Task) int {
+	last := lastOccupant(history)
+	switch {
+	case last == nil, model.Job(svc.GetSpec()):
+		return 0
+	case !model.EndedByItself(last) && state.Crashes(last) == 0, !sameTaskSpec(t, last):
+		return 0
+	case model.EndedByItself(last):
+		return crashesUpTo(svc, last)
+	}
+	var lived time.Duration
+	if runs(last) {
+		lived = now.Sub(model.StateChangedAt(last))
+	} else if ended(last) {
+		lived = lifetime(svc, last)
+	}
+	if lived >= crashSeriesOf(svc, history[:slices.Index(history, last)+1]).probation() {
+		return 0
+	}
+	return state.Crashes(last)
+}
+
 // lifetime estimates how long an exited task ran. A task is created before its restart delay.
 func lifetime(svc *api.Service, t *api.Task) time.Duration {
 	return model.StateChangedAt(t).Sub(t.GetMeta().GetCreatedAt().AsTime()) - model.RestartDelay(svc, t)
 }
 
-func sameSpecVersion(a, b *api.Task) bool {
-	return a.GetSpecVersion().GetIndex() == b.GetSpecVersion().GetIndex()
-}
+// sameTaskSpec ignores changes to the rest of the service, such as its labels or number of replicas.
+func sameTaskSpec(a, b *api.Task) bool { return proto.Equal(a.GetSpec(), b.GetSpec()) }
 
 func (s crashSeries) isLoop() bool { return s.count >= crashLoopExits }
 
@@ -104,9 +135,13 @@ func (c *convergence) noteRestarted(t *api.Task, slot []*api.Task) {
 		return
 	}
 	c.Restarts += uint64(crashes.count)
-	if crashes.isLoop() {
+	switch {
+	case crashes.isLoop():
 		c.unproven = true
 		c.fail(cmp.Or(crashes.latest, t),
 			fmt.Sprintf("%s, and its new task has yet to last %s", crashes, crashes.probation().Round(time.Second)))
+	case max(age, 0) < min(2*crashes.longest, minProbation): // it may be the start of a loop
+		c.unproven = true
+		c.noteProblem(crashes.latest)
 	}
 }

@@ -82,7 +82,7 @@ func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 	case store.KindNode:
 		prev, _ := c.Old.(*api.Node)
 		cur, _ := c.New.(*api.Node)
-		if becameUnavailable(prev, cur) || eligibilityChanged(prev, cur) {
+		if becameUnavailable(prev, cur) || eligibilityChanged(prev, cur) || silent(prev) && !silent(cur) {
 			dirty(key{aspect: aspectNode, id: c.ID()})
 		}
 	case store.KindVolume:

@@ -237,7 +237,7 @@ func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task, node *api.
 		}
 		return
 	}
-	if cutOff := model.Disconnected(t) && (lost(node) || ended(t)); cutOff || state.HasStopReason(t) {
+	if cutOff(t, node) || state.HasStopReason(t) {
 		g.started = g.started || (ended(t) && model.RanFor(t) > r.monitor())
 		return // it was evicted or its node is down, and its replacement has to start again
 	}
@@ -255,9 +255,17 @@ func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task, node *api.
 		if _, recorded := state.StartOf(t); !recorded {
 			g.ran = append(g.ran, t)
 		}
-	case wanted(t):
+	case wanted(t) && !model.Disconnected(g.starting): // a task whose node is back keeps its slot
 		g.starting = t
 	}
+}
+
+// cutOff reports whether the node of t is down, or was down when t exited.
+func cutOff(t *api.Task, node *api.Node) bool {
+	if ended(t) {
+		return model.Disconnected(t)
+	}
+	return wanted(t) && assigned(t) && node != nil && lost(node)
 }
 
 // put records the progress of a slot. A nil g removes the slot.

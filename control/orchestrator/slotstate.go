@@ -7,7 +7,7 @@ import (
 	"skep/model"
 )
 
-// slotState is what the orchestrator makes of a slot's tasks and their nodes. It is derived anew each
+// slotState is what the orchestrator makes of a slot's tasks and their nodes. It is derived again each
 // time and never stored. docs/ARCHITECTURE.md shows the transitions.
 type slotState uint8
 

@@ -36,6 +36,9 @@ func ended(t *api.Task) bool { return model.Terminal(t.GetStatus().GetState()) }
 // lost reports whether n is down or removed.
 func lost(n *api.Node) bool { return model.NodeLost(n) }
 
+// silent reports whether n has stopped reporting but is not declared down, so its tasks' states are unknown.
+func silent(n *api.Node) bool { return n.GetStatus().GetState() == api.NodeStatus_DISCONNECTED }
+
 func drained(n *api.Node) bool {
 	return n.GetSpec().GetAvailability() == api.NodeSpec_DRAIN
 }
@@ -143,12 +146,12 @@ func (p *planner) newTask(svc *api.Service, at slotID) *api.Task {
 		if id := model.Replaces(last); id != "" && (model.Updating(svc) || model.UpdatePaused(svc)) {
 			state.SetReplaces(t, id)
 		}
-		if !model.Job(svc.GetSpec()) && sameSpecVersion(t, last) {
-			state.SetCrashes(t, crashesUpTo(svc, last))
-		}
 		if tries := model.TriesAfter(svc, last); tries > 0 {
 			state.SetTries(t, tries)
 		}
+	}
+	if crashes := crashesInheritedBy(p.env.Now, svc, t, others); crashes > 0 {
+		state.SetCrashes(t, crashes)
 	}
 	taskhistory.Append(others, t, p.env.Now)
 	if !p.mayStart(svc, others) {

@@ -28,6 +28,17 @@ func (r *rollout) unproven() *api.Task {
 	return newest
 }
 
+// hasSilentTask reports whether a task of the update could have failed unseen, because its node is silent.
+// The update is requeued when the node returns or is declared down.
+func (p *planner) hasSilentTask(r *rollout) bool {
+	for _, g := range r.slots {
+		if t := g.newest; g.updated && wanted(t) && !ended(t) && silent(p.nodeOf(t)) {
+			return true
+		}
+	}
+	return false
+}
+
 // awaitFirstReport holds back an update whose tasks were all evicted or cut off too early to tell.
 // It fails at the start deadline, unless the spec tolerates that. The result is false if the update may end.
 func (p *planner) awaitFirstReport(svc *api.Service, k key, r *rollout) bool {
@@ -56,7 +67,7 @@ func (p *planner) noticeRecovery(svc *api.Service, k key) {
 	period := max(recoveryPeriod, model.UpdateRules(svc).GetMonitor().AsDuration())
 	var next timing
 	for t := range p.s.TasksOf(svc.GetId()) {
-		running := runs(t) && wanted(t) && !lost(p.nodeOf(t))
+		running := runs(t) && wanted(t) && !lost(p.nodeOf(t)) && !silent(p.nodeOf(t))
 		if works := running || succeeded(svc, t); !works || p.outdated(svc, t) {
 			continue
 		}

@@ -80,6 +80,7 @@ func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	if old != nil {
 		change.Fields = d.merge(s, old.GetSpec(), spec)
 		change.Action = actionFor(s, old, change.Fields)
+		change.Warnings = append(change.Warnings, unresolvedFailure(s, old, change.Action)...)
 	} else {
 		change.Fields = diff(fields{}, withoutBoilerplate(serviceFields(s, spec)))
 	}
@@ -153,6 +154,18 @@ func actionFor(s *store.Snapshot, old *api.Service, fields []*skep.FieldChange) 
 		return skep.StackChange_UPDATE
 	}
 	return skep.StackChange_NONE
+}
+
+// unresolvedFailure returns a warning if the deployment leaves a failed service as it is.
+func unresolvedFailure(s *store.Snapshot, old *api.Service, action skep.StackChange_Action) []string {
+	if action != skep.StackChange_NONE {
+		return nil
+	}
+	status := orchestrator.Convergence(old, s.TasksOf(old.Id), s.Nodes)
+	if status.State != skep.ServiceConvergence_FAILED {
+		return nil
+	}
+	return []string{"it is unchanged, but has failed: " + status.Reason}
 }
 
 // revision identifies the part of a service that the files set, in whatever encoding. It leaves out

@@ -145,7 +145,9 @@ func (c *Cluster) controlUpdate(tb TB, action, name string) error {
 		next.UpdateStatus, ok = model.Resumed(svc, c.now)
 	case "rollback":
 		if ok = svc.GetPreviousSpec() != nil; ok {
-			next = model.RolledBack(svc, c.now, "rolled back on request")
+			s := c.Store.Read()
+			unfinished := model.UpdateUnfinished(svc, s.TasksOf(svc.GetId()), s.Nodes.Get)
+			next = model.RolledBackOnRequest(svc, unfinished, c.now, "rolled back on request")
 		}
 	}
 	if ok {

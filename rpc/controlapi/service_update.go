@@ -70,7 +70,8 @@ func rolledBack(tx *store.Tx, old *api.Service) (*api.Service, error) {
 	if err := checkAgainstCluster(tx.Snapshot, old.GetId(), old.GetPreviousSpec(), portsChanged); err != nil {
 		return nil, model.Errorf(model.Precondition, "the previous spec is no longer valid in this cluster: %w", err)
 	}
-	return model.RolledBack(old, tx.Now(), "manually requested rollback"), nil
+	unfinished := model.UpdateUnfinished(old, tx.TasksOf(old.GetId()), tx.Nodes.Get)
+	return model.RolledBackOnRequest(old, unfinished, tx.Now(), "manually requested rollback"), nil
 }
 
 // checkImmutable rejects changes to fields that are fixed at creation.

@@ -19,7 +19,7 @@ func (h *healthCheck) checkAuthorizationPlugins() {
 		name := nodeName(m.Engine)
 		h.problem(skep.Problem_WARNING,
 			fmt.Sprintf("swarmd's sockets on manager %s bypass the authorization plugins of its Docker Engine", name),
-			fmt.Sprintf("swarm requests never reach %s, so whoever can open a socket is root on every node",
+			fmt.Sprintf("swarm requests never reach %s, so any user who can open a socket is root on every node",
 				strings.Join(plugins, ", ")),
 			fmt.Sprintf("let only administrators open them: start swarmd on %s with --docker-api-group root", name))
 	}

@@ -51,7 +51,7 @@ func (r *Report) checkAuthorization(manager string, plugins []string, ignore boo
 	finding := fmt.Sprintf("Skep's sockets bypass the authorization plugins of manager %s (%s)",
 		manager, strings.Join(plugins, ", "))
 	if ignore {
-		r.warn("%s: whoever can open them is root on every node", finding)
+		r.warn("%s: any user who can open them is root on every node", finding)
 		return
 	}
 	r.block("%s: if only administrators can open the sockets, add --ignore-authorization-plugins", finding)

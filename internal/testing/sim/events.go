@@ -219,5 +219,7 @@ func (w *world) heal() {
 		w.wait(10 * time.Second)
 	}
 	w.work(4)
+	w.wait(10 * time.Minute) // the longest time that a task must last after a crash loop
+	w.work(1)
 	w.checkHealed()
 }

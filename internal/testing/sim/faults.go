@@ -19,6 +19,8 @@ func (w *world) silence() {
 		}
 	}
 	w.checkNothingKnownToRun()
+	w.wait(pick(w, time.Second, shortOutage))
+	w.settle()
 	for _, node := range w.nodes() {
 		w.setUp(node, false)
 	}

@@ -56,7 +56,7 @@ func (s *scenario) advance(t *api.Task) {
 	state, image := t.GetStatus().GetState(), t.GetSpec().GetContainer().GetImage()
 	node, _ := s.Store.Read().Nodes.Get(t.GetNodeId())
 	switch {
-	case !model.HoldsResources(state), model.NodeLost(node):
+	case !model.HoldsResources(state), node.GetStatus().GetState() != api.NodeStatus_READY:
 	case !model.Wanted(t.GetDesiredState()):
 		s.Report(s.t, t.GetId(), api.TaskState_SHUTDOWN)
 	case image == "missing" && !s.pushed:
@@ -109,10 +109,14 @@ func (s *scenario) expect(state api.UpdateStatus_UpdateState, running string) {
 
 func (s *scenario) expectStatus(want skep.ServiceConvergence_State) {
 	s.t.Helper()
+	got := s.status()
+	s.check(got.GetState() == want, "got status {%v}, want %s", got, want)
+}
+
+func (s *scenario) status() *skep.ServiceConvergence {
 	snapshot := s.Store.Read()
 	svc, _ := snapshot.Services.Get("web")
-	got := orchestrator.Convergence(svc, snapshot.TasksOf("web"), &snapshot.Nodes)
-	s.check(got.GetState() == want, "got status {%v}, want %s", got, want)
+	return orchestrator.ConvergenceAt(s.Now(), svc, snapshot.TasksOf("web"), &snapshot.Nodes)
 }
 
 func TestRollbackReturnsToLastGoodSpec(t *testing.T) {

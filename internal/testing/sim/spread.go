@@ -67,7 +67,8 @@ func (w *world) checkReplacementSpread(tr transition, t *api.Task) {
 		if o.GetNodeId() == home.GetId() && live(o) {
 			replicas++
 		}
-		if o.GetStatus().GetState() == api.TaskState_FAILED && !model.Outdated(svc, o, nil) {
+		failed := o.GetStatus().GetState() == api.TaskState_FAILED || o.GetStatus().GetState() == api.TaskState_REJECTED
+		if failed && !model.Outdated(svc, o, nil) {
 			return // avoiding nodes with failures takes precedence over spread
 		}
 	}
@@ -79,7 +80,11 @@ func (w *world) checkReplacementSpread(tr transition, t *api.Task) {
 		if live(o) && !assigned(o) && hasCurrentVersion(svc, o) {
 			return // the spread is undecided until every replacement has a node
 		}
-		if earlier, _ := tr.before.Tasks.Get(o.GetId()); live(o) && assigned(o) && !assigned(earlier) && model.Outdated(svc, o, nil) {
+		earlier, _ := tr.before.Tasks.Get(o.GetId())
+		if model.Disconnected(earlier) && !onLostNode(s, o) {
+			return // o returned in the same run, and did not count until then
+		}
+		if live(o) && assigned(o) && !assigned(earlier) && model.Outdated(svc, o, nil) {
 			return // o was placed in the same run by the rules of an older spec
 		}
 	}

@@ -1,6 +1,9 @@
 package sim
 
 import (
+	"slices"
+	"time"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
@@ -22,11 +25,22 @@ func (w *world) checkStatus(s *store.Snapshot, svc *api.Service) {
 		starting = starting || live(t) && (!runs(t) || model.Moving(t)) && t.GetSlot() > 0
 	}
 	switch c := w.statusOf(s, svc); {
-	case c.GetState() == skep.ServiceConvergence_PROGRESSING && !busy:
+	case c.GetState() == skep.ServiceConvergence_PROGRESSING && !busy && !w.justRestarted(s, svc):
 		w.fail("nothing is left to happen to %s, but its status is {%v}", svc.GetId(), c)
 	case c.GetState() == skep.ServiceConvergence_CONVERGED && starting:
 		w.fail("a replica of %s has yet to start or move, but its status is {%v}", svc.GetId(), c)
 	case c.GetState() == skep.ServiceConvergence_CONVERGED && !model.Job(svc.GetSpec()):
 		w.checkConverged(s, svc)
 	}
+}
+
+// justRestarted reports whether a task of svc follows an exit in its slot and has run for under 30 seconds.
+func (w *world) justRestarted(s *store.Snapshot, svc *api.Service) bool {
+	young := func(t *api.Task) bool { return live(t) && w.Now().Sub(w.recordOf(t).ranAt) < 30*time.Second }
+	for _, tasks := range slotsOf(s, svc) {
+		if slices.ContainsFunc(tasks, young) && slices.ContainsFunc(tasks, model.EndedByItself) {
+			return true
+		}
+	}
+	return false
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
@@ -64,6 +66,16 @@ func (w *world) verdictOn(s *store.Snapshot, svc *api.Service, t *api.Task) verd
 
 func occupies(t *api.Task) bool { return t.GetDesiredState() < api.TaskState_REMOVE }
 
+func onSilentNode(s *store.Snapshot, t *api.Task) bool {
+	return nodeOf(s, t).GetStatus().GetState() == api.NodeStatus_DISCONNECTED
+}
+
+// forgiven reports whether t failed before its update was resumed or retried, which starts a new count.
+func (w *world) forgiven(svc *api.Service, t *api.Task) bool {
+	record := w.recordOf(t)
+	return record.exited && !record.endedAt.After(svc.GetUpdateStatus().GetStartedAt().AsTime())
+}
+
 // checkCompletion checks an update or rollback that a step of the loops reported as successful: some
 // slot works, and no more slots fail than the spec tolerates.
 func (w *world) checkCompletion(tr transition) {
@@ -88,6 +100,11 @@ func (w *world) checkCompletion(tr transition) {
 				continue
 			case outdated && live(t) && runs(t) && t.GetSlot() > 0 && !evictable(s, cur, t) && model.Updating(prev):
 				w.fail("the update of %s completed, but task %s has the old spec", cur.GetId(), t.GetId())
+			case hasCurrentVersion(cur, t) && live(t) && assigned(t) && onSilentNode(s, t) && model.Updating(prev):
+				w.fail("the update of %s completed, but the node of task %s is silent", cur.GetId(), t.GetId())
+			case hasCurrentVersion(cur, t) && w.forgiven(prev, t) && w.verdictOn(s, cur, t) == failing &&
+				slices.ContainsFunc(tasks, live):
+				tried = true // the retry decides
 			case hasCurrentVersion(cur, t):
 				tried, counts = true, true
 				best = max(best, w.verdictOn(s, cur, t))
@@ -179,7 +196,7 @@ func (w *world) inCrashLoop(tasks []*api.Task) *api.Task {
 	newest := tasks[exits]
 	for _, t := range tasks[:exits] {
 		record := w.recordOf(t)
-		sameSpec := t.GetSpecVersion().GetIndex() == newest.GetSpecVersion().GetIndex()
+		sameSpec := proto.Equal(t.GetSpec(), newest.GetSpec())
 		// A replacement that exits beside the old task of a handover does not interrupt the slot.
 		restarted := record.exited && occupies(t) && !record.mayOverlap
 		if !sameSpec || !restarted || record.endedAt.Sub(record.createdAt) > quick {

@@ -1,0 +1,110 @@
+package sim_test
+
+import (
+	"testing"
+
+	"skep/api"
+	"skep/api/skep"
+)
+
+// expectNeverConverged checks the status once a second.
+func (s *scenario) expectNeverConverged(seconds int) {
+	s.t.Helper()
+	for second := range seconds {
+		s.do("", 1)
+		s.check(s.status().GetState() != skep.ServiceConvergence_CONVERGED, "converged after %d s", second+1)
+	}
+}
+
+func TestUpdateWaitsForDisconnectedNode(t *testing.T) {
+	for image, want := range map[string]api.UpdateStatus_UpdateState{
+		"crash": api.UpdateStatus_PAUSED, "next": api.UpdateStatus_COMPLETED,
+	} {
+		t.Run(image, func(t *testing.T) {
+			s := newScenario(t, "node a; service web image=good update.monitor=5s")
+			s.do("service web image="+image, 2)
+			s.do("node a state=disconnected", 2)
+			if image == "crash" {
+				s.Report(t, "t2", api.TaskState_FAILED)
+			}
+			s.do("lead", 20)
+			s.check(s.status().GetUpdate().GetState() != api.UpdateStatus_COMPLETED, "completed on a silent node")
+			s.do("node a state=ready", 1)
+			s.expectState(want)
+		})
+	}
+}
+
+func TestServiceIsNotConvergedAfterItsFirstQuickExit(t *testing.T) {
+	s := newScenario(t, "node a; service web image=crash delay=1s")
+	s.expectNeverConverged(40)
+}
+
+func TestServiceConvergesOnceItOutlivesItsOnlyExit(t *testing.T) {
+	s := newScenario(t, "node a; service web image=good delay=1s")
+	s.do("task t1 FAILED", 5)
+	s.expectStatus(skep.ServiceConvergence_PROGRESSING)
+	s.do("", 25)
+	s.expectStatus(skep.ServiceConvergence_CONVERGED)
+}
+
+func TestUpdateThatFailedEverywhereIsNotConverged(t *testing.T) {
+	s := newScenario(t, "node a; service web image=good update.failure=continue")
+	s.do("service web image=missing", 13)
+	s.pushed = true
+	s.expectNeverConverged(50)
+	s.expectStatus(skep.ServiceConvergence_FAILED)
+	s.do("", 60)
+	s.expectStatus(skep.ServiceConvergence_CONVERGED)
+}
+
+func TestCrashLoopOutlastsUnrelatedChanges(t *testing.T) {
+	for _, change := range []string{"service web strategy=binpack", "node a availability=drain", "node a state=down"} {
+		t.Run(change, func(t *testing.T) {
+			s := newScenario(t, "node a; service web image=crash delay=1s")
+			s.do("node b availability=pause", 20)
+			for len(s.running()) == 0 {
+				s.do("", 1)
+			}
+			s.do("node b availability=active;"+change, 0)
+			for range 20 {
+				s.do("", 1)
+				s.expectStatus(skep.ServiceConvergence_FAILED)
+			}
+		})
+	}
+}
+
+func TestRecoveredTaskPassesOnNoCrashes(t *testing.T) {
+	s := newScenario(t, "node a; service web image=missing delay=1s")
+	s.pushed = true
+	s.do("", 60)
+	s.do("node b; node a availability=drain", 3)
+	s.expectStatus(skep.ServiceConvergence_CONVERGED)
+}
+
+func TestUpdateDoesNotCompleteWhenSilentNodesGoDown(t *testing.T) {
+	s := newScenario(t, "node a; node b; service web image=good replicas=2 update.parallelism=0 grace=1h")
+	s.do("service web image=next", 2)
+	s.do("node a state=disconnected; node b state=disconnected", 10)
+	s.do("node a state=down; node b state=down", 10)
+	s.expectState(api.UpdateStatus_UPDATING)
+}
+
+func TestRollbackDropsSpecThatWasNeverTried(t *testing.T) {
+	s := newScenario(t, "node a; service web image=good mode=global")
+	s.do("node a state=down; settle; service web image=bad", 5)
+	s.do("rollback web", 5)
+	s.expectTarget("")
+}
+
+// A task of the previous spec waits for its service's virtual IP, but needs no address itself.
+func TestTaskIsAllocatedOnceItsServiceIs(t *testing.T) {
+	s := newScenario(t, "node a; service web image=good replicas=2 delay=1s; settle; network n subnet=10.0.0.0/29;"+
+		"service first network=n endpoint=dnsrr; settle; service rest network=n endpoint=dnsrr replicas=5")
+	s.do("service web network=n", 2)
+	s.do("pause web; task t2 FAILED", 2)
+	s.expect(api.UpdateStatus_PAUSED, "")
+	s.do("remove service first", 5)
+	s.expect(api.UpdateStatus_PAUSED, "a:good")
+}
