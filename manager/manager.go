@@ -20,6 +20,7 @@ import (
 	"skep/ca"
 	"skep/control/issuer"
 	"skep/gossip"
+	"skep/internal/audit"
 	"skep/internal/docker/takeover"
 	"skep/internal/feature"
 	"skep/internal/observe/loghandler"
@@ -107,6 +108,7 @@ type Manager struct {
 	conns      peerPools
 	builds     builds
 	features   *feature.Gate
+	audit      *audit.Log
 	divergence *divergence
 	metrics    *loop.Metrics
 	// stateMetrics is nil without Config.Metrics.
@@ -169,6 +171,7 @@ func New(cfg Config) (*Manager, error) {
 	m.features = feature.NewGate(feature.Table(), featureSwarm{m})
 	m.builds.set(cfg.Identity.NodeID(), m.localBuild())
 	m.store = store.New(store.Config{Now: cfg.Now, Logger: cfg.Log, Metrics: cfg.Metrics})
+	m.audit = audit.New(m.store, m.Leadership(), cfg.Log)
 	m.divergence = newDivergence(version.BuildID(), group{m}.ID, group{m}.roster, func(index uint64, hash []byte) { m.transport.Announce(index, hash) }, cfg.Log)
 	m.replica = &replica{store: m.store, compare: m.compareState}
 	if cfg.Metrics != nil {

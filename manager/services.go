@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"context"
 	"net"
 	"slices"
 	"strings"
@@ -23,6 +24,7 @@ import (
 	"skep/internal/docker/takeover"
 	"skep/internal/feature"
 	"skep/internal/stack"
+	"skep/internal/users"
 	"skep/loop"
 	"skep/plugin"
 	"skep/plugin/secrets"
@@ -104,6 +106,11 @@ func (m *Manager) Refused(caller rpc.Identity, hostname string) {
 	m.services.insight.Refused(caller.NodeID, hostname, caller.Addr)
 }
 
+// Denied records in the audit log that the user in ctx was refused before reaching the gRPC server.
+func (m *Manager) Denied(ctx context.Context, action string, reason error) {
+	m.audit.Denied(ctx, action, reason)
+}
+
 // Register registers the services offered over TCP.
 func (m *Manager) Register(r grpc.ServiceRegistrar) {
 	m.registerShared(r)
@@ -147,6 +154,8 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 		Supported: func() error { return m.features.Supported(feature.PairingCapability) },
 	})
 	skep.RegisterDashboardTokensServer(r, &uitoken.Server{Store: m.store, NewID: newID, Now: m.cfg.Now})
+	skep.RegisterUsersServer(r, &users.Server{Store: m.store, NewID: newID})
+	skep.RegisterAuditServer(r, m.audit)
 	skep.RegisterTakeoverServer(r, m.takeover)
 	skep.RegisterInsightServer(r, s.insight)
 	skep.RegisterServiceInsightServer(r, s.insight)

@@ -230,7 +230,7 @@ func isTransportError(err error) bool {
 func (m *method) writes() bool {
 	return m.service == api.Control_ServiceDesc.ServiceName || m.service == api.RaftMembership_ServiceDesc.ServiceName ||
 		m.service == api.ResourceAllocator_ServiceDesc.ServiceName || m.service == skep.Rollout_ServiceDesc.ServiceName ||
-		m.service == skep.Maintenance_ServiceDesc.ServiceName
+		m.service == skep.Maintenance_ServiceDesc.ServiceName || m.service == skep.Users_ServiceDesc.ServiceName
 }
 
 // forwardStream relays a stream to the leader until either side closes it. If it returns

@@ -69,7 +69,17 @@ func (s *server) identify(ctx context.Context) (Identity, error) {
 		}
 		id := s.cfg.Local()
 		id.Local = true
-		return withUser(ctx, id)
+		id, err := withUser(ctx, id)
+		id.user = auth.attribute(id.user)
+		return id, err
+	case access.Peer: // the metadata of a user is never believed
+		user, err := auth.Caller()
+		if err != nil {
+			return Identity{}, err
+		}
+		id := s.cfg.Local()
+		id.Local, id.user = true, user
+		return id, nil
 	case ca.Peer:
 		id := Identity{NodeID: auth.NodeID, Org: auth.Org, Roles: auth.OUs, Addr: p.Addr.String(), NotBefore: auth.NotBefore, NotAfter: auth.NotAfter}
 		id.byManager = id.Is(ca.ManagerOU)

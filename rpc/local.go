@@ -8,6 +8,8 @@ import (
 	"net"
 
 	"google.golang.org/grpc/credentials"
+
+	"skep/internal/access"
 )
 
 const (
@@ -19,7 +21,10 @@ const (
 
 // localPeer marks control socket connections. File permissions are their only access
 // control.
-type localPeer struct{ credentials.CommonAuthInfo }
+type localPeer struct {
+	credentials.CommonAuthInfo
+	user *access.Caller // see unixUser
+}
 
 // AuthType is "local".
 func (localPeer) AuthType() string { return "local" }
@@ -42,7 +47,7 @@ func (c *localCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 	if err != nil {
 		return nil, nil, fmt.Errorf("accept a local connection: %w", err)
 	}
-	local := localPeer{credentials.CommonAuthInfo{SecurityLevel: credentials.NoSecurity}}
+	local := localPeer{credentials.CommonAuthInfo{SecurityLevel: credentials.NoSecurity}, unixUser(raw)}
 	if first[0] != tlsHandshake {
 		return conn, local, nil
 	}

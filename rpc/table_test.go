@@ -56,6 +56,8 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterTunnelServer(r, skep.UnimplementedTunnelServer{})
 	skep.RegisterOneOffServer(r, skep.UnimplementedOneOffServer{})
 	skep.RegisterNodeLinkServer(r, skep.UnimplementedNodeLinkServer{})
+	skep.RegisterAuditServer(r, skep.UnimplementedAuditServer{})
+	skep.RegisterUsersServer(r, skep.UnimplementedUsersServer{})
 	skep.RegisterEventsServer(r, skep.UnimplementedEventsServer{})
 	skep.RegisterInsightServer(r, skep.UnimplementedInsightServer{})
 	skep.RegisterServiceInsightServer(r, skep.UnimplementedServiceInsightServer{})

@@ -124,6 +124,22 @@ func operations() []Feature {
 		Because:  "Docker managers do not issue them",
 		Trial:    RefusedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name: "users", Plural: true,
+		RPCs: []string{skep.Users_CreateUser_FullMethodName},
+		OpenRPCs: []string{
+			skep.Users_RenewUser_FullMethodName, skep.Users_UpdateUser_FullMethodName,
+			skep.Users_RemoveUser_FullMethodName, skep.Users_ListUsers_FullMethodName, skep.Users_WhoAmI_FullMethodName,
+		},
+		Kinds:      []string{state.UserKind, state.UserAuthorityKind},
+		Because:    "Docker managers do not check their rights",
+		Capability: "users",
+		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: NeedsCapability,
+	}, {
+		Name:  "the audit log",
+		RPCs:  []string{skep.Audit_ListEntries_FullMethodName, skep.Audit_RecordEntry_FullMethodName},
+		Kinds: []string{state.AuditKind, state.AuditDenialKind},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:     "the health report",
 		RPCs:     []string{skep.Insight_ClusterHealth_FullMethodName},
 		OpenRPCs: []string{skep.Disk_Status_FullMethodName},

@@ -12,6 +12,10 @@ const (
 	NetworkKeysKind    = "skep.network-keys"
 	DashboardTokenKind = "skep.ui-token"
 	TakeoverKind       = "skep.takeover"
+	UserKind           = "skep.user"
+	UserAuthorityKind  = "skep.user-ca"
+	AuditKind          = "skep.audit"
+	AuditDenialKind    = "skep.audit-denial"
 	VolumeClaimKind    = "skep.volume-claim"
 	StackHistoryKind   = "skep.stack-history"
 	StackContentKind   = "skep.stack-content"
@@ -31,6 +35,10 @@ func Kinds() []Kind {
 		{Name: NetworkKeysKind},
 		{Name: VolumeClaimKind, Description: "The nodes that hold the local data of services."},
 		{Name: DashboardTokenKind, Description: "Hashes of dashboard tokens."},
+		{Name: UserKind, Description: "The users of the user port."},
+		{Name: UserAuthorityKind, Description: "The certificate authority of the users."},
+		{Name: AuditKind, Description: "Changes and sessions in the audit log."},
+		{Name: AuditDenialKind, Description: "Denials in the audit log."},
 		{Name: TakeoverKind},
 		{Name: StackHistoryKind, Description: "The revisions of a stack."},
 		{Name: StackContentKind, Description: "A piece of the content of a stack's revision."},

@@ -162,7 +162,7 @@ func (s *Server) rotateTokens(c *api.Cluster, rotation *api.KeyRotation) error {
 // clusterResponse returns c with keys redacted, removed nodes listed and defaults
 // filled in.
 func clusterResponse(head *store.Snapshot, c *api.Cluster) *api.Cluster {
-	shown := model.WithRemovedNodes(model.RedactCluster(c), head.Resources.All())
+	shown := model.WithRemovedNodes(model.RedactCluster(c), head.ResourcesOf(model.RemovedNodeKind))
 	if len(shown.DefaultAddressPool) == 0 {
 		shown.DefaultAddressPool = []string{model.DefaultAddressPool}
 	}

@@ -31,6 +31,7 @@ var layers = map[string]int{
 	"model":                     3,
 
 	"internal/fit":                 4,
+	"internal/remote":              4,
 	"internal/taskhistory":         4,
 	"store":                        4,
 	"internal/observe/describe":    4,
@@ -64,6 +65,7 @@ var layers = map[string]int{
 	"control/reaper":          6,
 	"control/rotator":         6,
 	"control/scheduler":       6,
+	"internal/users":          6,
 	"gossip":                  6,
 	"raft":                    6,
 	"internal/observe/redact": 6,
@@ -73,6 +75,8 @@ var layers = map[string]int{
 
 	"agent":                       7,
 	"cli":                         7,
+	"internal/audit":              7,
+	"internal/userport":           7,
 	"internal/backup":             7,
 	"internal/docker/dockerapi":   7,
 	"internal/docker/localengine": 7,

@@ -1,0 +1,118 @@
+package audit
+
+import (
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/store"
+)
+
+// An entry lists at most maxChanges objects, each with at most maxFields fields.
+const maxChanges, maxFields = 20, 10
+
+// describe returns the objects that a transaction changed, and how many more there are.
+func describe(changes []store.Change) (listed []*skep.AuditChange, omitted uint32) {
+	for _, c := range changes {
+		o, action := c.New, "update"
+		switch {
+		case c.Old == nil:
+			action = "create"
+		case c.New == nil:
+			o, action = c.Old, "remove"
+		}
+		if isBookkeeping(o) {
+			continue
+		}
+		if len(listed) == maxChanges {
+			omitted++
+			continue
+		}
+		change := &skep.AuditChange{Action: action, Id: o.GetId()}
+		change.Kind, change.Name = identify(o)
+		if c.Old != nil && c.New != nil {
+			change.Fields = changedFields(c.Old, c.New)
+		}
+		listed = append(listed, change)
+	}
+	return listed, omitted
+}
+
+// isBookkeeping reports whether Skep writes o only to support another change.
+func isBookkeeping(o store.Object) bool {
+	switch o := o.(type) {
+	case *api.Extension:
+		return state.Reserved(store.NameOf(o))
+	case *api.Resource:
+		return slices.Contains([]string{state.StackContentKind, state.RemovedNodeKind, state.UserAuthorityKind}, o.Kind)
+	}
+	return false
+}
+
+// identify returns the kind and the name by which users know o.
+func identify(o store.Object) (kind, name string) {
+	kind, name = store.KindOf(o).String(), store.NameOf(o)
+	switch o := o.(type) {
+	case *api.Node:
+		name = o.GetDescription().GetHostname()
+	case *api.Task:
+		name = o.GetAnnotations().GetName()
+	case *api.Resource:
+		if state.Reserved(o.Kind) {
+			kind, name = strings.TrimPrefix(o.Kind, state.Prefix), strings.TrimPrefix(name, o.Kind+".")
+		}
+	}
+	return kind, clip(name)
+}
+
+// changedFields returns the paths of the settings that differ between two versions of an object.
+func changedFields(before, after store.Object) []string {
+	switch old := before.(type) {
+	case *api.Service:
+		return diff(nil, "", old.Spec, after.(*api.Service).Spec)
+	case *api.Node:
+		return diff(nil, "", old.Spec, after.(*api.Node).Spec)
+	case *api.Volume:
+		return diff(nil, "", old.Spec, after.(*api.Volume).Spec)
+	case *api.Cluster:
+		next := after.(*api.Cluster)
+		return diff(diff(nil, "", old.Spec, next.Spec), "root_ca.", old.RootCa, next.RootCa)
+	case *api.Resource:
+		user, isUser := state.UserOf(old)
+		if next, _ := state.UserOf(after.(*api.Resource)); isUser {
+			return diff(nil, "", user, next)
+		}
+	}
+	return nil
+}
+
+// diff appends the paths that differ. It does not enter lists, maps or well-known types.
+func diff(paths []string, prefix string, before, after proto.Message) []string {
+	if before == after {
+		return paths
+	}
+	a, b := before.ProtoReflect(), after.ProtoReflect()
+	fields := a.Descriptor().Fields()
+	for i := 0; i < fields.Len() && len(paths) < maxFields; i++ {
+		field := fields.Get(i)
+		switch inA, inB := a.Has(field), b.Has(field); {
+		case !inA && !inB:
+		case inA && inB && isNested(field):
+			x, y := a.Get(field).Message().Interface(), b.Get(field).Message().Interface()
+			paths = diff(paths, prefix+field.TextName()+".", x, y)
+		case inA != inB || !a.Get(field).Equal(b.Get(field)):
+			paths = append(paths, prefix+field.TextName())
+		}
+	}
+	return paths
+}
+
+func isNested(field protoreflect.FieldDescriptor) bool {
+	m := field.Message()
+	return m != nil && field.Cardinality() != protoreflect.Repeated && m.ParentFile().Package() != "google.protobuf"
+}

@@ -1,0 +1,114 @@
+package userport
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/internal/access"
+	"skep/internal/users"
+	"skep/store"
+)
+
+const (
+	// closeDelay lets the response reach users who remove or change themselves.
+	closeDelay = time.Second
+	// refusedDelay is how long a client that is not admitted has to ask for the reason.
+	refusedDelay = 10 * time.Second
+	// expiryRecheck limits the effect of a clock that is set forward.
+	expiryRecheck = time.Hour
+)
+
+// session is a connection with a verified certificate.
+type session struct {
+	*tls.Conn
+	manager *serving
+	cert    *x509.Certificate
+	now     func() time.Time
+	ctx     context.Context // ends with the connection or the manager
+	end     context.CancelFunc
+	refusal error // why every request fails; set before a server gets the session
+}
+
+func newSession(conn *tls.Conn, m *serving, now func() time.Time) *session {
+	s := &session{Conn: conn, manager: m, cert: conn.ConnectionState().PeerCertificates[0], now: now}
+	s.ctx, s.end = context.WithCancel(m.ctx)
+	return s
+}
+
+// sessionAddr carries a session past the wrappers that a gRPC server puts around a connection.
+type sessionAddr struct {
+	net.Addr
+	session *session
+}
+
+func (s *session) RemoteAddr() net.Addr { return sessionAddr{s.Conn.RemoteAddr(), s} }
+
+func (s *session) Close() error {
+	defer s.end()
+	return s.Conn.Close()
+}
+
+// caller returns the user with the current rights.
+func (s *session) caller() (*access.Caller, error) {
+	if s.refusal != nil {
+		return nil, s.refusal
+	}
+	u, err := users.Authenticate(s.manager.Store.Read(), s.cert, s.now())
+	if err != nil {
+		return nil, err
+	}
+	return &access.Caller{UserID: u.GetId(), Name: u.GetName(), Rights: u.GetRights()}, nil
+}
+
+// run passes the session to its server, and returns when the connection must close.
+func (s *session) run() {
+	defer s.end()
+	var admitted *access.Caller
+	if s.refusal = s.manager.catchUp(s.ctx); s.refusal == nil {
+		if admitted, s.refusal = s.caller(); s.refusal != nil {
+			id, name := users.Claimed(s.cert)
+			s.manager.Denied(access.With(s.ctx, &access.Caller{UserID: id, Name: name}), "connect", s.refusal)
+		}
+	}
+	server := s.manager.docker
+	if s.ConnectionState().NegotiatedProtocol == grpcProtocol {
+		server = s.manager.grpc
+	}
+	select {
+	case server.conns <- s:
+	case <-s.ctx.Done():
+		return
+	}
+	delay := refusedDelay
+	if admitted != nil {
+		s.awaitRevocation(admitted)
+		delay = closeDelay
+	}
+	select {
+	case <-time.After(delay):
+	case <-s.ctx.Done():
+	}
+}
+
+// awaitRevocation returns when the user no longer has the admitted rights, or the session has ended.
+func (s *session) awaitRevocation(admitted *access.Caller) {
+	_, changes := s.manager.Store.Subscribe(1, store.ObjectKey(store.KindResource, admitted.UserID))
+	defer changes.Close()
+	for {
+		u, err := users.Authenticate(changes.Resync(), s.cert, s.now())
+		if err != nil || !proto.Equal(u.GetRights(), admitted.Rights) {
+			return
+		}
+		select {
+		case <-changes.Ready():
+		case <-time.After(min(u.GetExpiresAt().AsTime().Sub(s.now()), expiryRecheck)):
+		case <-s.ctx.Done():
+			return
+		}
+	}
+}
