@@ -32,12 +32,12 @@ install: build ## Install swarmd, swarmctl, completions and systemd units under 
 	packaging/stage bin "$(PREFIX)" "$(DESTDIR)$(PREFIX)"
 
 .PHONY: dist
-dist: build ## Write static archives, Debian packages and checksums to dist/.
+dist: build ## Write static archives, Debian packages, swarmctl for macOS and checksums to dist/.
 	GO=$(GO) VERSION=$(VERSION) GO_LDFLAGS='$(GO_LDFLAGS)' packaging/dist $(ARCHS)
 
 .PHONY: dist-host
 dist-host:
-	GO=$(GO) VERSION=$(VERSION) GO_LDFLAGS='$(GO_LDFLAGS)' packaging/dist $$($(GO) env GOHOSTARCH)
+	MACOS_ARCHS= GO=$(GO) VERSION=$(VERSION) GO_LDFLAGS='$(GO_LDFLAGS)' packaging/dist $$($(GO) env GOHOSTARCH)
 
 .PHONY: test-install
 test-install: build dist-host ## Run a service from the package, the archive and `make install` (needs dpkg, systemd-analyze).

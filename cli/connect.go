@@ -1,10 +1,13 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -14,6 +17,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/remote"
 	"skep/internal/sys/version"
 )
 
@@ -24,46 +28,72 @@ const (
 	maxMessage = 1 << 30
 )
 
-// connection is the link to a node's control socket. It is opened on first use.
+// connection is the link to a swarmd, local or remote. It is opened on first use.
 type connection struct {
-	socket  string    // the value of --socket
-	notices io.Writer // is told when a request is retried
+	flags   targetFlags
+	command context.Context // interrupts dial
+	notices io.Writer       // is told when a request is retried or a server is skipped
 
 	// These are set by dial.
-	path  string
-	grpc  grpc.ClientConnInterface
-	close func() error
+	path   string // of the socket, or the URL of a remote server
+	remote bool
+	grpc   grpc.ClientConnInterface
+	close  func() error
 	// servesDocker asks the socket, once, whether it serves the Docker API.
 	servesDocker func() bool
 }
 
-// dial returns the connection to the node's socket, creating it on first use.
-func (c *connection) dial() (grpc.ClientConnInterface, error) {
+// dial returns the connection to the swarm, creating it on first use.
+func (c *connection) dial() (grpc.ClientConnInterface, error) { return c.dialAmong(math.MaxInt) }
+
+// dialNode is dial for commands that act on one node, and so must never reach another.
+func (c *connection) dialNode() (grpc.ClientConnInterface, error) { return c.dialAmong(1) }
+
+// dialAmong connects to one of the target's first n servers.
+func (c *connection) dialAmong(n int) (grpc.ClientConnInterface, error) {
 	if c.grpc != nil {
 		return c.grpc, nil
 	}
-	path, err := findSocket(c.socket, os.Getenv("SWARM_SOCKET"), os.Stat)
+	t, err := c.flags.resolve(os.Getenv, loadContexts)
 	if err != nil {
 		return nil, err
 	}
-	c.path = path
-	conn, err := grpc.NewClient("unix:"+path,
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
-		grpc.WithUserAgent("swarmctl/"+version.String()))
+	t.servers = t.servers[:min(n, len(t.servers))]
+	if len(t.servers) > 1 || !t.servers[0].IsLocal() {
+		err = c.connectFirst(c.command, t)
+		return c.grpc, err
+	}
+	path := t.servers[0].String()
+	conn, err := newClientConn("unix:" + path)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", path, err)
 	}
-	c.grpc = conn
-	c.close = conn.Close
+	c.path, c.grpc, c.close = path, conn, conn.Close
 	c.servesDocker = sync.OnceValue(func() bool { return servesDockerAPI(path) })
 	return c.grpc, nil
+}
+
+func newClientConn(target string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
+	return grpc.NewClient(target, append(options,
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
+		grpc.WithUserAgent("swarmctl/"+version.String()))...)
+}
+
+// isRemote reports whether the server is on another machine. It does not connect.
+func (c *connection) isRemote() bool {
+	if c.grpc != nil {
+		return c.remote
+	}
+	t, _ := c.flags.resolve(os.Getenv, loadContexts)
+	return slices.ContainsFunc(t.servers, func(s remote.Server) bool { return !s.IsLocal() })
 }
 
 // release closes the connection if dial has opened it.
 func (c *connection) release() {
 	if c.close != nil {
-		_ = c.close() // the process is about to exit
+		_ = c.close() // every request has ended
+		c.grpc, c.close = nil, nil
 	}
 }
 
@@ -84,7 +114,7 @@ func (c *connection) rollout() (skep.RolloutClient, error) {
 }
 
 func (c *connection) local() (skep.LocalClient, error) {
-	conn, err := c.dial()
+	conn, err := c.dialNode()
 	if err != nil {
 		return nil, err
 	}

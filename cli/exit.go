@@ -94,6 +94,9 @@ func (c *connection) errorText(err error) string {
 	// Keep the context that wrapping errors added.
 	prefix, _ := strings.CutSuffix(err.Error(), grpcErr.Error())
 	if reason, ok := state.DialFailure(s.Message()); ok && s.Code() == codes.Unavailable {
+		if c.remote {
+			return escape.Lines(fmt.Sprintf("%scannot connect to %s: %s", prefix, c.path, reason))
+		}
 		return fmt.Sprintf("%scannot connect to swarmd at %s: %s\nIs swarmd running? Specify another socket with --socket or SWARM_SOCKET.",
 			prefix, c.path, reason)
 	}

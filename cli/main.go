@@ -40,6 +40,7 @@ func Main(ctx context.Context, args []string, streams Streams) int {
 }
 
 func (a *app) run(ctx context.Context, args []string) int {
+	a.conn.command = ctx
 	root := newRootCommand(a)
 	root.SetArgs(args)
 	root.SetIn(a.In)
@@ -64,10 +65,11 @@ func newRootCommand(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "swarmctl",
 		Short: "Control a swarm",
-		Long: `swarmctl controls a swarm through a node's control socket.
+		Long: `swarmctl controls a swarm through a node's control socket, ssh or a user port.
 
-It uses the first of: --socket, $SWARM_SOCKET, .skep/swarmd.sock in the working
-directory (if you own it), and /var/run/swarmd.sock.
+It uses the first of: --socket, --server, --context, $SWARM_SOCKET, $SWARM_HOST,
+$SWARM_CONTEXT, the current context, .skep/swarmd.sock in the working directory
+(if you own it), and /var/run/swarmd.sock.
 
 ` + exitHelp,
 		Example: `  swarmctl service create web --image nginx --replicas 3
@@ -82,12 +84,18 @@ directory (if you own it), and /var/run/swarmd.sock.
 			if a.format != "table" && a.format != "json" {
 				return fmt.Errorf("unknown output %q: choose table or json", a.format)
 			}
+			if f := a.conn.flags; f.socket != "" && (len(f.servers) > 0 || f.context != "") {
+				a.warn("--socket overrides --server and --context")
+			}
 			return nil
 		},
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	flags := root.PersistentFlags()
-	flags.StringVarP(&a.conn.socket, "socket", "s", "", "Path of the node's control `SOCKET` (env SWARM_SOCKET)")
+	flags.StringVarP(&a.conn.flags.socket, "socket", "s", "", "Path of the node's control `SOCKET` (env SWARM_SOCKET)")
+	flags.StringSliceVarP(&a.conn.flags.servers, "server", "H", nil,
+		"`URL` of a server: ssh://[USER@]HOST[:PORT][/SOCKET] or tcp://HOST:PORT (env SWARM_HOST)")
+	flags.StringVar(&a.conn.flags.context, "context", "", "`NAME` of the context to use (env SWARM_CONTEXT)")
 	flags.StringVarP(&a.format, "output", "o", "table", "Output `FORMAT`: table or json")
 	flags.BoolVarP(&a.noResolve, "no-resolve", "n", false, "Do not map IDs to names")
 	root.AddCommand(newServiceCommand(a), newStackCommand(a), newJobCommand(a), newTaskCommand(a), newNodeCommand(a),
@@ -98,6 +106,7 @@ directory (if you own it), and /var/run/swarmd.sock.
 			Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version.String()) },
 		})
 	root.AddCommand(newUICommand(a))
+	root.AddCommand(newContextCommand(a), newRelayCommand(a), newUserCommand(a), newWhoAmICommand(a), newAuditCommand(a))
 	addUsageHints(root)
 	return root
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/text/escape"
 )
 
@@ -43,7 +44,7 @@ func newTakeoverStatusCommand(a *app) *cobra.Command {
 		Use: "status", Short: "Show the phase, the managers and the next step", Args: arguments(0, 0),
 		Example: "  swarmctl takeover status",
 		RunE: func(c *cobra.Command, _ []string) error {
-			conn, err := a.conn.dial()
+			conn, err := a.conn.dialNode()
 			if err != nil {
 				return err
 			}
@@ -70,17 +71,17 @@ func newTakeoverStatusCommand(a *app) *cobra.Command {
 }
 
 func describeTakeoverManager(m *skep.TakeoverManager) string {
-	kind, state := "Skep", "reachable"
+	kind, reach := "Skep", "reachable"
 	if m.Docker {
 		kind = "Docker"
 	}
 	switch {
 	case !m.Reachable:
-		state = "unreachable"
+		reach = "unreachable"
 	case m.Leader:
-		state = "leader"
+		reach = "leader"
 	}
-	return fmt.Sprintf("%s (%s) at %s, %s", m.Hostname, kind, m.Addr, state)
+	return fmt.Sprintf("%s (%s) at %s, %s", m.Hostname, kind, m.Addr, reach)
 }
 
 // newTakeoverActionCommand completes c: it prints the plan, asks for confirmation and runs call.
@@ -106,7 +107,7 @@ func newTakeoverActionCommand(a *app, call takeoverCall, done string, c *cobra.C
 }
 
 func (a *app) followTakeover(ctx context.Context, call takeoverCall, request *skep.TakeoverRequest) error {
-	conn, err := a.conn.dial()
+	conn, err := a.conn.dialNode()
 	if err != nil {
 		return err
 	}
@@ -134,12 +135,12 @@ func (a *app) followTakeover(ctx context.Context, call takeoverCall, request *sk
 	}
 }
 
-// awaitSwarmdExit waits until swarmd has removed its control socket.
+// awaitSwarmdExit waits until swarmd has exited.
 func (c *connection) awaitSwarmdExit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, swarmdExitTimeout)
 	defer cancel()
 	for {
-		if _, err := os.Stat(c.path); errors.Is(err, os.ErrNotExist) {
+		if c.swarmdExited(ctx) {
 			return nil
 		}
 		select {
@@ -148,4 +149,16 @@ func (c *connection) awaitSwarmdExit(ctx context.Context) error {
 			return errors.New("swarmd did not exit cleanly: see its log and 'docker node ls'")
 		}
 	}
+}
+
+// swarmdExited reports whether swarmd has removed its control socket or, if it is remote, no longer
+// accepts connections.
+func (c *connection) swarmdExited(ctx context.Context) bool {
+	if !c.remote {
+		_, err := os.Stat(c.path)
+		return errors.Is(err, os.ErrNotExist)
+	}
+	_, err := skep.NewLocalClient(c.grpc).Status(ctx, &skep.StatusRequest{})
+	_, unreachable := state.DialFailure(status.Convert(err).Message())
+	return unreachable
 }

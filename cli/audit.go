@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"skep/api/skep"
+)
+
+func newAuditCommand(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use: "audit", Short: "Show who changed what, denials and sessions in tasks", Args: arguments(0, 0),
+		Example: "  swarmctl audit --since 24h\n  swarmctl audit -o json",
+	}
+	since := c.Flags().String("since", "",
+		"Start at `TIME`: a timestamp (2026-01-02T15:04:05Z), a date, Unix time or an age (10m)")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		from, err := sinceFlag(*since, time.Now())
+		if err != nil {
+			return err
+		}
+		conn, err := a.conn.dial()
+		if err != nil {
+			return err
+		}
+		client := skep.NewAuditClient(retryingConn{conn, a.Err})
+		r, err := client.ListEntries(c.Context(), &skep.ListAuditEntriesRequest{Since: from})
+		switch {
+		case isUnimplemented(err):
+			return errors.New("this manager predates the audit log: upgrade swarmd on the managers")
+		case err != nil:
+			return err
+		case a.format == "json":
+			return writeJSONArray(a.Out, r.Entries)
+		}
+		return rows(a.console, r.Entries, []column[*skep.AuditEntry]{
+			{"TIME", func(e *skep.AuditEntry) string { return e.Time.AsTime().Format(time.RFC3339) }},
+			{"USER", func(e *skep.AuditEntry) string { return userText(e.User, e.UserId) }},
+			{"TYPE", func(e *skep.AuditEntry) string { return title(e.Type) }},
+			{"ACTION", (*skep.AuditEntry).GetAction},
+			{"DETAIL", auditDetail},
+		})
+	}
+	return c
+}
+
+func auditDetail(e *skep.AuditEntry) string {
+	var parts []string
+	for _, c := range e.Changes {
+		text := fmt.Sprintf("%s %s %s", c.Action, c.Kind, cmp.Or(c.Name, c.Id))
+		if len(c.Fields) > 0 {
+			text += " (" + strings.Join(c.Fields, ", ") + ")"
+		}
+		parts = append(parts, text)
+	}
+	if e.Detail != "" {
+		parts = append(parts, e.Detail)
+	}
+	switch {
+	case e.Omitted > 0 && e.Type == skep.AuditEntry_DENIAL:
+		parts = append(parts, fmt.Sprintf("%d earlier denials were not recorded", e.Omitted))
+	case e.Omitted > 0:
+		parts = append(parts, fmt.Sprintf("%d more", e.Omitted))
+	}
+	return strings.Join(parts, "; ")
+}

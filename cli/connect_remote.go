@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/status"
+
+	"skep/api/skep"
+	"skep/internal/remote"
+	"skep/internal/text/escape"
+)
+
+const (
+	// probeTimeout is longer than a manager waits for a leader, so that its explanation arrives.
+	probeTimeout = 10 * time.Second
+	// pingInterval finds a dead server, and keeps firewalls from dropping a quiet stream.
+	pingInterval = 30 * time.Second
+)
+
+// connectFirst connects to the first server of t that can serve the swarm. The choice is made before
+// the command's first request and never revised, so no write can reach two managers.
+func (c *connection) connectFirst(ctx context.Context, t target) error {
+	var failures []string
+	for _, server := range t.servers {
+		err := c.connect(ctx, server, t.certPath)
+		if err == nil && len(t.servers) > 1 {
+			err = probe(ctx, c.grpc)
+		}
+		if err == nil {
+			for _, failure := range failures {
+				fmt.Fprintln(c.notices, "Warning: skipped", escape.Line(failure))
+			}
+			return nil
+		}
+		c.release()
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		failures = append(failures, fmt.Sprintf("%s: %s", server, status.Convert(err).Message()))
+	}
+	if len(failures) == 1 {
+		return exitf(ExitUnavailable, "cannot connect to %s", failures[0])
+	}
+	return exitf(ExitUnavailable, "no server is available:\n  %s", strings.Join(failures, "\n  "))
+}
+
+// connect reaches server at once, so that ssh's prompts do not count towards a request's deadline.
+func (c *connection) connect(ctx context.Context, server remote.Server, certPath string) error {
+	first, err := server.Dial(ctx, certPath)
+	if err != nil {
+		return err
+	}
+	var used atomic.Bool
+	conn, err := newClientConn("passthrough:///localhost",
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			if used.Swap(true) { // swarmd has restarted, or was unlocked
+				return server.Dial(ctx, certPath)
+			}
+			return first, nil
+		}),
+		grpc.WithIdleTimeout(0),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: time.Minute}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval}))
+	if err != nil {
+		first.Close()
+		return err
+	}
+	c.path, c.grpc, c.remote = server.String(), conn, !server.IsLocal()
+	c.close = func() error {
+		defer first.Close()
+		return conn.Close()
+	}
+	return nil
+}
+
+// probe returns an error unless the server is a manager that has a leader.
+func probe(ctx context.Context, conn grpc.ClientConnInterface) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	_, err := skep.NewUsersClient(conn).WhoAmI(ctx, &skep.WhoAmIRequest{})
+	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
+		return nil // an older manager, or a refusal that every manager would repeat
+	}
+	return err
+}
+
+func newRelayCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: remote.RelayCommand, Short: "Connect standard input and output to the control socket",
+		Hidden: true, Args: arguments(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			path, err := findSocket(a.conn.flags.socket, os.Getenv("SWARM_SOCKET"), os.Stat)
+			if err != nil {
+				return err
+			}
+			return remote.Relay(c.Context(), path, a.In, a.Out)
+		},
+	}
+}

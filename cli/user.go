@@ -1,0 +1,289 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"skep/api/skep"
+	"skep/ca"
+	"skep/internal/remote"
+	"skep/internal/text/escape"
+	"skep/internal/users"
+)
+
+func newUserCommand(a *app) *cobra.Command {
+	return commandGroup("user", "Manage the users of the user port",
+		newUserCreateCommand(a), newUserListCommand(a), newUserRenewCommand(a), newUserUpdateCommand(a),
+		newUserRemoveCommand(a))
+}
+
+// withUsers calls f with a Users client, and explains the error of an older manager.
+func (c *connection) withUsers(f func(skep.UsersClient) error) error {
+	conn, err := c.dial()
+	if err != nil {
+		return err
+	}
+	if err = f(skep.NewUsersClient(retryingConn{conn, c.notices})); isUnimplemented(err) {
+		return errors.New("this manager or the leader predates users: upgrade swarmd on the managers")
+	}
+	return err
+}
+
+func newUserCreateCommand(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use: "create NAME --role ROLE --out DIR", Short: "Create a user and write its certificate", Args: arguments(1, 1),
+		Long: `Create a user, and write ca.pem, cert.pem and key.pem to a directory.
+
+The user can connect to every manager that runs with --listen-user-api. Point
+SWARM_CERT_PATH or DOCKER_CERT_PATH at the directory. The key is generated here and
+is not sent to the swarm.`,
+		Example: `  swarmctl user create ci --role deploy --stack shop --allow-network proxy --out ./ci
+  swarmctl user create support --role read --ttl 24h --out ./support`,
+	}
+	rights, output := addRightsFlags(c.Flags()), addCertificateFlags(c.Flags())
+	c.RunE = func(c *cobra.Command, args []string) error {
+		granted, err := rights.over(&skep.Rights{})
+		if err != nil {
+			return err
+		}
+		for _, name := range []string{remote.CAFile, remote.CertFile, remote.KeyFile} {
+			path := filepath.Join(output.dir, name)
+			if _, err := os.Lstat(path); err == nil && output.dir != "" {
+				return fmt.Errorf("%s already exists: choose another directory with --out", path)
+			}
+		}
+		return a.certify(output.dir, func(client skep.UsersClient, csr []byte) (*skep.UserCertificate, error) {
+			return client.CreateUser(c.Context(), &skep.CreateUserRequest{
+				Name: args[0], Rights: granted, Ttl: durationpb.New(output.ttl), Csr: csr,
+			})
+		})
+	}
+	return c
+}
+
+func newUserRenewCommand(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use: "renew NAME --out DIR", Short: "Extend a user and write a new certificate", Args: arguments(1, 1),
+		Long: `Extend a user, and write a new key and certificate to a directory.
+
+Earlier certificates work until they expire. To revoke them, remove the user and
+create it again.`,
+		Example: "  swarmctl user renew ci --out ./ci",
+	}
+	output := addCertificateFlags(c.Flags())
+	c.RunE = func(c *cobra.Command, args []string) error {
+		path := filepath.Join(output.dir, remote.CertFile)
+		if text, err := os.ReadFile(path); err == nil && output.dir != "" {
+			old, err := ca.Leaf(text)
+			if err != nil || !strings.EqualFold(old.Subject.CommonName, args[0]) && old.Subject.SerialNumber != args[0] {
+				return fmt.Errorf("%s is not a certificate of user %s: choose another directory with --out", path, args[0])
+			}
+		}
+		return a.certify(output.dir, func(client skep.UsersClient, csr []byte) (*skep.UserCertificate, error) {
+			return client.RenewUser(c.Context(), &skep.RenewUserRequest{
+				Name: args[0], Ttl: durationpb.New(output.ttl), Csr: csr,
+			})
+		})
+	}
+	return c
+}
+
+type certificateFlags struct {
+	dir string
+	ttl time.Duration
+}
+
+func addCertificateFlags(set *pflag.FlagSet) *certificateFlags {
+	f := &certificateFlags{}
+	set.StringVar(&f.dir, "out", "", "`DIR` for ca.pem, cert.pem and key.pem")
+	set.DurationVar(&f.ttl, "ttl", users.DefaultTTL, "Lifetime of the user from now, a `DURATION` from 1m to 43800h")
+	return f
+}
+
+// certify generates a key, has issue sign it, and writes the files to dir.
+func (a *app) certify(dir string, issue func(skep.UsersClient, []byte) (*skep.UserCertificate, error)) error {
+	if dir == "" {
+		return errors.New("--out is missing: name a directory for the certificate")
+	}
+	key, err := ca.NewKey()
+	if err != nil {
+		return err
+	}
+	csr, csrErr := key.Request()
+	keyPEM, keyErr := key.Reveal()
+	if err := errors.Join(csrErr, keyErr); err != nil {
+		return err
+	}
+	if err := checkWritable(dir); err != nil {
+		return fmt.Errorf("--out: %w", err)
+	}
+	var issued *skep.UserCertificate
+	if err := a.conn.withUsers(func(client skep.UsersClient) (err error) {
+		issued, err = issue(client, csr)
+		return err
+	}); err != nil {
+		return err
+	}
+	user := issued.GetUser()
+	if err := errors.Join(
+		replaceFile(filepath.Join(dir, remote.CAFile), issued.GetCaCertificate()),
+		replaceFile(filepath.Join(dir, remote.KeyFile), keyPEM),
+		replaceFile(filepath.Join(dir, remote.CertFile), issued.GetCertificate()),
+	); err != nil {
+		return fmt.Errorf("user %s is stored, but its certificate was not saved: %w\nRun 'swarmctl user renew' for another",
+			user.GetName(), err)
+	}
+	if a.format == "json" {
+		return inspect(a.console, user, nil)
+	}
+	fmt.Fprintln(a.Out, escape.Line(user.GetName()))
+	fmt.Fprintf(a.Err, "Wrote ca.pem, cert.pem and key.pem to %s. The user expires at %s.\n",
+		escape.Line(dir), user.GetExpiresAt().AsTime().Format(time.RFC3339))
+	return nil
+}
+
+// checkWritable creates dir if necessary, and a file in it that it removes again.
+func checkWritable(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(dir, ".swarmctl-*.partial")
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), os.Remove(f.Name()))
+}
+
+func newUserUpdateCommand(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use: "update NAME", Short: "Change the rights of a user", Args: arguments(1, 1),
+		Long: `Change the rights of a user, who keeps the same certificate.
+
+A flag replaces its whole list, and an empty value clears it. A new role starts
+without stacks and grants.`,
+		Example: "  swarmctl user update ci --allow-port 80,443\n  swarmctl user update ci --allow-bind= --allow-exec=false",
+	}
+	rights := addRightsFlags(c.Flags())
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if changedExcept(c) == "" {
+			return usageError(c, errors.New("nothing to change"))
+		}
+		return a.conn.withUsers(func(client skep.UsersClient) error {
+			r, err := client.ListUsers(c.Context(), &skep.ListUsersRequest{})
+			if err != nil {
+				return err
+			}
+			i := slices.IndexFunc(r.Users, func(u *skep.User) bool {
+				return strings.EqualFold(u.Name, args[0]) || u.Id == args[0]
+			})
+			if i < 0 {
+				return exitf(ExitNotFound, "user %q not found; 'swarmctl user ls' lists them", args[0])
+			}
+			request := &skep.UpdateUserRequest{Name: r.Users[i].Id, Previous: r.Users[i].Rights}
+			if request.Rights, err = rights.over(request.Previous); err != nil {
+				return err
+			}
+			user, err := client.UpdateUser(c.Context(), request)
+			if err != nil {
+				return err
+			}
+			return a.printUser(user)
+		})
+	}
+	return c
+}
+
+func newUserListCommand(a *app) *cobra.Command {
+	var options listOptions
+	supported := filters[*skep.User]{
+		"name": {match: func(u *skep.User, v string) bool { return u.Name == v }},
+		"role": {match: func(u *skep.User, v string) bool { return roleOf(u) == v }},
+	}
+	c := &cobra.Command{Use: "ls", Aliases: []string{"list"}, Short: "List users", Args: arguments(0, 0)}
+	addListFlags(c, &options, supported)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return a.conn.withUsers(func(client skep.UsersClient) error {
+			r, err := client.ListUsers(c.Context(), &skep.ListUsersRequest{})
+			if err != nil {
+				return err
+			}
+			return list(a.console, options, r.Users, listing[*skep.User]{filters: supported, columns: []column[*skep.User]{
+				{"NAME", (*skep.User).GetName},
+				{"ROLE", roleOf},
+				{"STACKS", func(u *skep.User) string { return strings.Join(u.Rights.GetStacks(), ",") }},
+				{"GRANTS", func(u *skep.User) string { return strings.Join(grantTexts(u.Rights.GetGrants()), ", ") }},
+				{"EXPIRES", func(u *skep.User) string { return timeLeft(time.Now(), u.ExpiresAt) }},
+			}, extra: []column[*skep.User]{{"ID", (*skep.User).GetId}}})
+		})
+	}
+	return c
+}
+
+func newUserRemoveCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "rm NAME…", Aliases: []string{"remove"}, Args: arguments(1, -1),
+		Short: "Remove one or more users and close their connections", Example: "  swarmctl user rm ci",
+		RunE: func(c *cobra.Command, names []string) error {
+			return a.conn.withUsers(func(client skep.UsersClient) error {
+				var first error // a mistyped name must not leave the other users valid
+				for _, name := range names {
+					switch _, err := client.RemoveUser(c.Context(), &skep.RemoveUserRequest{Name: name}); {
+					case err == nil:
+						fmt.Fprintln(a.Out, name)
+					case first == nil:
+						first = err
+					default:
+						a.printError(err)
+					}
+				}
+				return first
+			})
+		},
+	}
+}
+
+func newWhoAmICommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "whoami", Short: "Show the user and rights that the server sees", Args: arguments(0, 0),
+		Example: "  swarmctl whoami",
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.conn.withUsers(func(client skep.UsersClient) error {
+				user, err := client.WhoAmI(c.Context(), &skep.WhoAmIRequest{})
+				if err != nil {
+					return err
+				}
+				return a.printUser(user)
+			})
+		},
+	}
+}
+
+func (a *app) printUser(u *skep.User) error {
+	return inspect(a.console, u, func(s *summary) {
+		s.line("User", userText(u.Name, u.Id))
+		s.line("Role", roleOf(u))
+		s.lines("Stack", u.Rights.GetStacks())
+		s.lines("Grant", grantTexts(u.Rights.GetGrants()))
+		if u.ExpiresAt != nil {
+			s.linef("Expires", "%s (%s)", u.ExpiresAt.AsTime().Format(time.RFC3339), timeLeft(time.Now(), u.ExpiresAt))
+		}
+		s.line("Server", a.conn.path)
+	})
+}
+
+// userText tells a Unix user, who has no ID, from a stored user of the same name.
+func userText(name, id string) string {
+	if id == "" {
+		return name + " (local)"
+	}
+	return name
+}

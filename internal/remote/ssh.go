@@ -1,0 +1,177 @@
+package remote
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	// RelayCommand is the swarmctl command that ssh runs on the server. It calls Relay.
+	RelayCommand = "dial-stdio"
+	// greeting separates what the login shell prints from the relayed bytes.
+	greeting = "skep-stdio 1\n"
+	// maxNoise limits both the output before the greeting and the error output that is kept.
+	maxNoise = 64 << 10
+	// commandNotFound is the exit status of a shell that cannot find swarmctl.
+	commandNotFound = 127
+)
+
+// Relay copies between a control socket and the standard streams, until the socket closes.
+func Relay(ctx context.Context, socket string, in io.Reader, out io.Writer) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if _, err := io.WriteString(out, greeting); err != nil {
+		return err
+	}
+	go func() { // a read of standard input cannot be interrupted, so this may end with the process
+		_, _ = io.Copy(conn, in)
+		_ = conn.(*net.UnixConn).CloseWrite()
+	}()
+	_, err = io.Copy(out, conn)
+	return err
+}
+
+func sshArguments(u *url.URL) []string {
+	args := []string{"-T", "-o", fmt.Sprintf("ConnectTimeout=%.0f", connectTimeout.Seconds())}
+	if user := u.User.Username(); user != "" {
+		args = append(args, "-l", user)
+	}
+	if u.Port() != "" {
+		args = append(args, "-p", u.Port())
+	}
+	command := "swarmctl " + RelayCommand
+	if strings.Trim(u.Path, "/") != "" { // the server's shell reads the command
+		command += " --socket '" + strings.ReplaceAll(u.Path, "'", `'\''`) + "'"
+	}
+	return append(args, "--", u.Hostname(), command)
+}
+
+// sshConn is a connection through an ssh process, which Close ends.
+type sshConn struct {
+	bufferedConn
+	stop func() error
+}
+
+func (c *sshConn) Close() error {
+	err := c.Conn.Close()
+	_ = c.stop() // reports only the signal
+	return err
+}
+
+func dialSSH(ctx context.Context, u *url.URL) (net.Conn, error) {
+	ssh, err := exec.LookPath("ssh")
+	if err != nil {
+		return nil, errors.New("ssh is not in PATH: install an OpenSSH client")
+	}
+	conn, child, err := socketPair()
+	if err != nil {
+		return nil, err
+	}
+	// Ctrl-C reaches ssh too, which must ignore it so that swarmctl can still talk to the server. A
+	// process group of its own would keep ssh from prompting.
+	running, terminate := context.WithCancel(context.WithoutCancel(ctx))
+	shell := append([]string{"-c", `trap '' INT; exec "$0" "$@"`, ssh}, sshArguments(u)...)
+	cmd := exec.CommandContext(running, "/bin/sh", shell...)
+	var stderr boundedBuffer
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = child, child, &stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = time.Second // a ControlPersist master keeps standard error open
+	err = cmd.Start()
+	child.Close()
+	wait := sync.OnceValue(cmd.Wait)
+	c := &sshConn{bufferedConn{conn, bufio.NewReader(conn)}, func() error { terminate(); return wait() }}
+	if err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	interrupt := context.AfterFunc(ctx, func() { terminate(); conn.Close() })
+	err = skipToGreeting(c.reader)
+	if errors.Is(err, io.EOF) {
+		err = explainExit(wait(), &stderr)
+	}
+	if !interrupt() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		_ = c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func skipToGreeting(r *bufio.Reader) error {
+	for seen := []byte(nil); !bytes.HasSuffix(seen, []byte(greeting)); {
+		if len(seen) > maxNoise {
+			return errors.New("the login shell does not stop printing: check the ssh user's shell and forced command")
+		}
+		b, err := r.ReadByte()
+		if err != nil {
+			return err
+		}
+		seen = append(seen, b)
+	}
+	return nil
+}
+
+// explainExit returns the error for an ssh process that ended before the greeting.
+func explainExit(err error, stderr *boundedBuffer) error {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == commandNotFound {
+		return errors.New("swarmctl is not in the PATH of the ssh user: install Skep 0.3.0 or later there")
+	}
+	if text := strings.TrimSpace(strings.ReplaceAll(string(stderr.data), "\r", "")); text != "" {
+		return errors.New(strings.TrimPrefix(text, "Error: "))
+	}
+	return errors.New("ssh ended without running swarmctl: check the ssh user's shell and forced command")
+}
+
+// socketPair returns a connection, and its other end as a file for a child process.
+func socketPair() (net.Conn, *os.File, error) {
+	syscall.ForkLock.RLock()
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	if err == nil {
+		syscall.CloseOnExec(fds[0])
+		syscall.CloseOnExec(fds[1])
+	}
+	syscall.ForkLock.RUnlock()
+	if err != nil {
+		return nil, nil, os.NewSyscallError("socketpair", err)
+	}
+	own, child := os.NewFile(uintptr(fds[0]), "ssh"), os.NewFile(uintptr(fds[1]), "ssh")
+	defer own.Close()
+	conn, err := net.FileConn(own)
+	if err != nil {
+		return nil, nil, errors.Join(err, child.Close())
+	}
+	return conn, child, nil
+}
+
+// boundedBuffer keeps the first maxNoise bytes.
+type boundedBuffer struct{ data []byte }
+
+func (b *boundedBuffer) Write(p []byte) (int, error) {
+	b.data = append(b.data, p[:min(len(p), maxNoise-len(b.data))]...)
+	return len(p), nil
+}
+
+// bufferedConn reads through a buffer that may already hold bytes.
+type bufferedConn struct {
+	net.Conn
+	reader *bufio.Reader
+}
+
+func (c bufferedConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
