@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/observe/describe"
 	"skep/model"
 )
@@ -79,6 +80,7 @@ the existing job of that name runs again.
 			spec.Mode = &api.ServiceSpec_GlobalJob{GlobalJob: &api.GlobalJob{}}
 		}
 		d := newDraft(spec, a.console, control)
+		d.registries = skep.NewRegistriesClient(a.conn.grpc)
 		if err := flags.apply(c.Context(), d, after); err != nil {
 			return err
 		}

@@ -105,8 +105,8 @@ $SWARM_CONTEXT, the current context, .skep/swarmd.sock in the working directory
 			Use: "version", Short: "Print the version", Args: arguments(0, 0),
 			Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version.String()) },
 		})
-	root.AddCommand(newUICommand(a))
 	root.AddCommand(newContextCommand(a), newRelayCommand(a), newUserCommand(a), newWhoAmICommand(a), newAuditCommand(a))
+	root.AddCommand(newRegistryCommand(a), newUICommand(a))
 	addUsageHints(root)
 	return root
 }

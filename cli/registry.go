@@ -7,16 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/distribution/reference"
 	dockerconfig "github.com/docker/cli/cli/config"
 	"github.com/docker/cli/cli/config/credentials"
 	registrytypes "github.com/moby/moby/api/types/registry"
-	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/docker/registry"
 )
 
 // registry defines the flags that involve the image's registry.
@@ -48,45 +45,15 @@ func (f *specFlags) registry() {
 		case d.container() == nil:
 			return errContainerOnly
 		}
-		platforms, err := pinImage(ctx, d.container(), true)
-		if err == nil && !f.set.Changed("platform") {
-			d.placement().Platforms = platforms
+		lookup := imageLookup{login: d.container().GetPullOptions().GetRegistryAuth(), mayUseLocalLogin: true}
+		if lookup.run(ctx, d.registries, d.container().Image); lookup.err != nil {
+			return lookup.err
 		}
-		return err
+		if d.container().Image = lookup.pinned; !f.set.Changed("platform") {
+			d.placement().Platforms = lookup.platforms
+		}
+		return nil
 	}})
-}
-
-// pinImage adds the current digest to the image of c and returns the image's platforms.
-func pinImage(ctx context.Context, c *api.ContainerSpec, useLogin bool) ([]*api.Platform, error) {
-	name, err := reference.ParseNormalizedNamed(c.Image)
-	var auth registrytypes.AuthConfig
-	if useLogin {
-		name, auth, err = registryLogin(c.Image)
-	}
-	if err != nil {
-		return nil, err
-	}
-	found, err := registry.Inspect(ctx, name, auth)
-	if err != nil {
-		return nil, err
-	}
-	pinned, err := reference.WithDigest(reference.TagNameOnly(name), found.Descriptor.Digest)
-	if err != nil {
-		return nil, err
-	}
-	c.Image = reference.FamiliarString(pinned)
-	var platforms []*api.Platform
-	for _, p := range found.Platforms {
-		platform := &api.Platform{Os: p.OS, Architecture: p.Architecture}
-		if p.Architecture == "arm" {
-			platform.Architecture = "" // nodes report variants such as armv7l, which "arm" would not match
-		}
-		attestation := p.OS == "unknown"
-		if !attestation && !slices.ContainsFunc(platforms, func(have *api.Platform) bool { return proto.Equal(have, platform) }) {
-			platforms = append(platforms, platform)
-		}
-	}
-	return platforms, nil
 }
 
 // registryAuth returns the user's credentials for an image's registry in the encoding of

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/model"
 )
 
@@ -50,6 +51,7 @@ These service labels change how it runs:
 			Task:        &api.TaskSpec{},
 			Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 1}},
 		}, a.console, control)
+		d.registries = skep.NewRegistriesClient(a.conn.grpc)
 		if err := flags.apply(c.Context(), d, after); err != nil {
 			return err
 		}

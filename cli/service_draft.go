@@ -21,6 +21,8 @@ type draft struct {
 	spec     *api.ServiceSpec
 	process  *skep.ProcessSpec // the unpacked payload, or nil if the task is not a process
 	warnings []string          // printed once the manager has accepted the spec
+	// registries is nil if there is no manager to resolve images.
+	registries skep.RegistriesClient
 }
 
 func newDraft(spec *api.ServiceSpec, console *console, control api.ControlClient) *draft {

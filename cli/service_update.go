@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/model"
 )
 
@@ -55,6 +56,7 @@ Use its -add and -rm forms, such as --env-add, to change single entries.
 			}
 		}
 		d := newDraft(proto.CloneOf(s.GetSpec()), a.console, control)
+		d.registries = skep.NewRegistriesClient(a.conn.grpc)
 		if err := flags.apply(c.Context(), d, after); err != nil {
 			return err
 		}

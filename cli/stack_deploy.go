@@ -126,7 +126,7 @@ func (d *stackDeployment) run(ctx context.Context) error {
 	}
 	d.warn(noteLines(groupNotes(notes))...)
 	if !d.flags.detach {
-		d.say("Stack %s has converged", d.request.Name)
+		d.say("Stack %s has converged%s", d.request.Name, d.request.tagCaveat())
 	}
 	return nil
 }

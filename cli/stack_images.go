@@ -3,28 +3,24 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/distribution/reference"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/stack/compose"
 )
 
 // The values of --resolve-image.
 const (
-	resolveAlways  = "always"
-	resolveChanged = "changed"
-	resolveNever   = "never"
+	resolveAlways   = "always"
+	resolveRequired = "required"
+	resolveChanged  = "changed"
+	resolveNever    = "never"
 )
-
-// imageLookup is the result of querying a registry for an image.
-type imageLookup struct {
-	pinned    string
-	platforms []*api.Platform
-	err       error
-}
 
 // prepareImages sets the image, platforms and credentials of each service as docker stack deploy
 // does, so that switching between the two replaces no task. Unlike Docker, it keeps the current
@@ -38,31 +34,55 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest) error {
 	for _, s := range deployed {
 		current[serviceName(s)] = s.Spec
 	}
-	queries := func(spec *api.ServiceSpec) bool {
-		return r.flags.resolveImage == resolveAlways || r.flags.resolveImage == resolveChanged && !sameImageLabel(current[spec.Annotations.Name], spec)
+	if err := r.addLogins(); err != nil {
+		return err
 	}
-	lookups := map[string]*imageLookup{}
+	lookups := map[string]*imageLookup{} // by image
+	byService := map[string]*imageLookup{}
 	for _, s := range r.Services {
-		if c := s.Spec.GetTask().GetContainer(); c != nil {
-			if name, err := reference.ParseNormalizedNamed(c.Image); err == nil { // the manager reports an invalid one
-				if c.Image = reference.FamiliarString(reference.TagNameOnly(name)); queries(s.Spec) {
-					lookups[c.Image] = &imageLookup{}
-				}
-			}
+		c, old := s.Spec.GetTask().GetContainer(), current[s.Spec.Annotations.Name]
+		name, err := reference.ParseNormalizedNamed(c.GetImage())
+		if err != nil { // a process has no image, and the manager reports an invalid one
+			continue
 		}
+		if c.Image = reference.FamiliarString(reference.TagNameOnly(name)); !r.queries(old, s.Spec) {
+			continue
+		}
+		known := deployedDigest(old, c.Image)
+		if lookups[c.Image] == nil {
+			lookups[c.Image] = &imageLookup{login: c.GetPullOptions().GetRegistryAuth(), knownDigest: known}
+		} else if lookups[c.Image].knownDigest != known {
+			lookups[c.Image].knownDigest = ""
+		}
+		byService[s.Spec.Annotations.Name] = lookups[c.Image]
 	}
-	lookUpImages(ctx, lookups, r.flags.sendLogin)
+	lookUpImages(ctx, skep.NewRegistriesClient(a.conn.grpc), lookups)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	r.uncheckedTags = uncheckedTags(lookups)
+	if len(r.uncheckedTags) > 0 && r.flags.resolveImage == resolveRequired {
+		return fmt.Errorf("%s\nNothing was changed, because --resolve-image is required",
+			strings.Join(lookupFailures(lookups), "\n"))
+	}
 	a.warn(lookupWarnings(lookups)...)
+	for _, s := range r.Services {
+		if name := s.Spec.Annotations.Name; s.Spec.GetTask().GetContainer() != nil {
+			setImage(s.Spec, current[name], byService[name])
+		}
+	}
+	return nil
+}
+
+// addLogins gives each service the user's login for its image, if the flags ask for that.
+func (r *stackRequest) addLogins() (err error) {
 	logins := map[string]string{} // by image, because a credential helper is slow
 	for _, s := range r.Services {
-		c, old := s.Spec.GetTask().GetContainer(), current[s.Spec.Annotations.Name]
-		if c == nil {
+		c := s.Spec.GetTask().GetContainer()
+		if c == nil || !r.flags.sendLogin {
 			continue
 		}
-		if _, known := logins[c.Image]; r.flags.sendLogin && !known {
+		if _, known := logins[c.Image]; !known {
 			if logins[c.Image], err = registryAuth(c.Image); err != nil {
 				return fmt.Errorf("%s: %w", s.Source, err)
 			}
@@ -70,13 +90,44 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest) error {
 		if login := logins[c.Image]; login != "" {
 			c.PullOptions = &api.ContainerSpec_PullOptions{RegistryAuth: login}
 		}
-		lookup := lookups[c.Image]
-		if !queries(s.Spec) {
-			lookup = nil
-		}
-		setImage(s.Spec, old, lookup)
 	}
 	return nil
+}
+
+// queries reports whether the image of spec is looked up. old may be nil.
+func (r *stackRequest) queries(old, spec *api.ServiceSpec) bool {
+	if r.flags.resolveImage == resolveChanged {
+		return !sameImageLabel(old, spec)
+	}
+	return r.flags.resolveImage != resolveNever
+}
+
+// deployedDigest returns the digest to which old pins image, or "".
+func deployedDigest(old *api.ServiceSpec, image string) string {
+	oldImage := old.GetTask().GetContainer().GetImage()
+	if name, digest, _ := strings.Cut(oldImage, "@"); name == image || oldImage == image {
+		return digest
+	}
+	return ""
+}
+
+// uncheckedTags returns the images without a digest of their own whose lookup failed.
+func uncheckedTags(lookups map[string]*imageLookup) []string {
+	return slices.DeleteFunc(sortedKeys(lookups), func(image string) bool {
+		return lookups[image].err == nil || strings.Contains(image, "@")
+	})
+}
+
+// tagCaveat qualifies a report of success if the registry was not asked about every tag.
+func (r *stackRequest) tagCaveat() string {
+	switch names := firstFew(r.uncheckedTags, strings.Clone); len(r.uncheckedTags) {
+	case 0:
+		return ""
+	case 1:
+		return ", but the tag of " + names + " was not checked"
+	default:
+		return ", but the tags of " + names + " were not checked"
+	}
 }
 
 func sameImageLabel(old, spec *api.ServiceSpec) bool {
@@ -101,9 +152,8 @@ func setImage(spec, old *api.ServiceSpec, lookup *imageLookup) {
 	}
 }
 
-// lookUpImages fills in the lookups, a few at a time. Like Docker, it uses the user's login only if
-// the nodes get it too.
-func lookUpImages(ctx context.Context, lookups map[string]*imageLookup, useLogin bool) {
+// lookUpImages fills in the lookups, a few at a time.
+func lookUpImages(ctx context.Context, manager skep.RegistriesClient, lookups map[string]*imageLookup) {
 	const concurrency = 8
 	slots := make(chan struct{}, concurrency)
 	var running sync.WaitGroup
@@ -111,9 +161,7 @@ func lookUpImages(ctx context.Context, lookups map[string]*imageLookup, useLogin
 		slots <- struct{}{}
 		running.Go(func() {
 			defer func() { <-slots }()
-			c := &api.ContainerSpec{Image: image}
-			lookup.platforms, lookup.err = pinImage(ctx, c, useLogin)
-			lookup.pinned = c.Image
+			lookup.run(ctx, manager, image)
 		})
 	}
 	running.Wait()

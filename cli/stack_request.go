@@ -29,7 +29,8 @@ func (f *stackFlags) register(c *cobra.Command) {
 	set.StringSliceVarP(&f.files, "compose-file", "c", nil, "Compose `FILE`, or - for standard input; later files override earlier ones")
 	set.BoolVar(&f.prune, "prune", false, "Remove services that are no longer in the files")
 	set.BoolVar(&f.preserveScale, "preserve-scale", false, "Keep the current replica counts")
-	set.StringVar(&f.resolveImage, "resolve-image", resolveAlways, "`WHEN` to query the registry for image digests: always, changed or never")
+	set.StringVar(&f.resolveImage, "resolve-image", resolveAlways,
+		"`WHEN` to query the registry for image digests: always, required (always, or fail), changed or never")
 	set.BoolVar(&f.sendLogin, "with-registry-auth", false, "Send your 'docker login' credentials for the images' registries to the nodes")
 	set.BoolVar(&f.showEnv, "show-env", false, "Show the values of environment variables in the plan")
 }
@@ -40,6 +41,8 @@ type stackRequest struct {
 	flags   stackFlags
 	control api.ControlClient
 	client  skep.StacksClient
+	// uncheckedTags lists the images whose lookup failed.
+	uncheckedTags []string
 }
 
 // planStack reads a stack's files and has a manager validate and plan them.
@@ -48,7 +51,7 @@ func (a *app) planStack(c *cobra.Command, name string, flags stackFlags) (*stack
 	if len(flags.files) == 0 {
 		return nil, nil, usageError(c, errors.New("specify a Compose file with --compose-file"))
 	}
-	if choices := []string{resolveAlways, resolveChanged, resolveNever}; !slices.Contains(choices, flags.resolveImage) {
+	if choices := []string{resolveAlways, resolveRequired, resolveChanged, resolveNever}; !slices.Contains(choices, flags.resolveImage) {
 		return nil, nil, usageError(c, fmt.Errorf("invalid --resolve-image %q: choose %s", flags.resolveImage, oneOf(choices)))
 	}
 	stack, err := compose.Load(ctx, compose.Options{Name: name, Files: flags.files, Stdin: a.In, Env: os.Environ()})

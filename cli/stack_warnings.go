@@ -101,8 +101,18 @@ func noteLines(groups [][]objectNote) []string {
 	return lines
 }
 
-// lookupWarnings returns one line for each reason why images could not be looked up.
+// lookupWarnings returns lookupFailures with their consequence.
 func lookupWarnings(lookups map[string]*imageLookup) []string {
+	lines := lookupFailures(lookups)
+	for i := range lines {
+		lines[i] += "; the tag was not checked: services keep the digest they have, which may be outdated, " +
+			"or each node resolves the image itself"
+	}
+	return lines
+}
+
+// lookupFailures returns one line for each reason why images could not be looked up.
+func lookupFailures(lookups map[string]*imageLookup) []string {
 	failed := slices.DeleteFunc(sortedKeys(lookups), func(image string) bool { return lookups[image].err == nil })
 	var lines []string
 	for _, images := range groupBy(failed, func(image string) string { return rootCause(lookups[image].err).Error() }) {
@@ -110,7 +120,7 @@ func lookupWarnings(lookups map[string]*imageLookup) []string {
 		if len(images) > 1 {
 			line += " (also " + firstFew(images[1:], strings.Clone) + ")"
 		}
-		lines = append(lines, line+"; services keep the digest they have, or each node resolves the image itself")
+		lines = append(lines, line)
 	}
 	return lines
 }

@@ -74,7 +74,8 @@ type Config struct {
 	Unforced string
 	// PluginDir contains the NAME.sock sockets of CSI and secret plugins.
 	PluginDir string
-	// PluginEngine is the address of a Docker Engine whose managed plugins are used too. Optional.
+	// PluginEngine is the address of a Docker Engine whose managed plugins, registry mirrors and
+	// insecure registries are used too. Optional.
 	PluginEngine string
 	// Gossip runs a gossip seed for Docker Engine workers.
 	Gossip bool

@@ -277,7 +277,7 @@ func TestEveryServiceIsRegistered(t *testing.T) {
 			}
 		}
 	}
-	if !remote["skep.v1.Replication"] || !remote["skep.v1.Insight"] || !remote["skep.v1.Recovery"] || !remote["skep.v1.Rollout"] || !remote["skep.v1.ServiceInsight"] || !remote["skep.v1.Disk"] || !remote["skep.v1.Pairing"] || !remote["skep.v1.Takeover"] || !remote["skep.v1.DashboardTokens"] || !remote["skep.v1.Stacks"] || !remote["skep.v1.Events"] || !remote["skep.v1.Maintenance"] || len(remote) != 23 {
-		t.Errorf("%v are offered, want the 11 of the contract, DashboardTokens, Disk, Events, Insight, Maintenance, ServiceInsight, Pairing, Recovery, Replication, Rollout, Stacks and Takeover", slices.Sorted(maps.Keys(remote)))
+	if !remote["skep.v1.Replication"] || !remote["skep.v1.Insight"] || !remote["skep.v1.Recovery"] || !remote["skep.v1.Rollout"] || !remote["skep.v1.ServiceInsight"] || !remote["skep.v1.Disk"] || !remote["skep.v1.Pairing"] || !remote["skep.v1.Takeover"] || !remote["skep.v1.DashboardTokens"] || !remote["skep.v1.Stacks"] || !remote["skep.v1.Events"] || !remote["skep.v1.Maintenance"] || !remote["skep.v1.Registries"] || len(remote) != 24 {
+		t.Errorf("%v are offered, want the 11 of the contract, DashboardTokens, Disk, Events, Insight, Maintenance, ServiceInsight, Pairing, Recovery, Registries, Replication, Rollout, Stacks and Takeover", slices.Sorted(maps.Keys(remote)))
 	}
 }

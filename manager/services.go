@@ -20,6 +20,7 @@ import (
 	"skep/control/scheduler"
 	"skep/gossip"
 	"skep/internal/dashboard/uitoken"
+	"skep/internal/docker/logins"
 	"skep/internal/docker/pairserver"
 	"skep/internal/docker/takeover"
 	"skep/internal/feature"
@@ -53,6 +54,7 @@ type services struct {
 	insight    *insight.Server
 	recovery   *recovery.Server
 	logs       *logbroker.Broker
+	logins     *logins.Server
 }
 
 func (m *Manager) newServices(external *ca.External) services {
@@ -66,7 +68,9 @@ func (m *Manager) newServices(external *ca.External) services {
 		canEncrypt = gossip.CheckEncryption
 	}
 	plugins := secrets.NewWithFinder(m.pluginFinder())
+	registries := logins.New(logins.Config{Store: m.store, Now: m.cfg.Now, Engine: m.cfg.PluginEngine})
 	return services{
+		logins:   registries,
 		rejected: rejected,
 		control: controlapi.New(controlapi.Config{
 			Store:           m.store,
@@ -83,7 +87,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		watch:  watchapi.New(watchapi.Config{Store: m.store, ReadBarrier: m.Leadership().ReadBarrier, Stop: m.stopping}),
 		health: &raftserver.Health{},
 		insight: insight.New(insight.Config{
-			Disks: m.diskStatuses,
+			Disks: m.diskStatuses, Logins: registries,
 			Store: m.store, ClusterID: cluster, Now: m.cfg.Now,
 			Raft: m.raftHealth, Changed: group{m}.Changed,
 		}),
@@ -93,7 +97,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		dispatcher: dispatcher.New(dispatcher.Config{
 			Store: m.store, NodeID: m.cfg.Identity.NodeID(), Peers: m.peers, NewID: newID,
 			DeferDown: func() bool { return takeover.InGracePeriod(m.store.Read(), m.cfg.Now()) },
-			Provide:   plugins.Secret, Log: m.cfg.Log, Metrics: m.cfg.Metrics,
+			Provide:   plugins.Secret, Logins: registries, Log: m.cfg.Log, Metrics: m.cfg.Metrics,
 		}),
 	}
 }
@@ -156,6 +160,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterDashboardTokensServer(r, &uitoken.Server{Store: m.store, NewID: newID, Now: m.cfg.Now})
 	skep.RegisterUsersServer(r, &users.Server{Store: m.store, NewID: newID})
 	skep.RegisterAuditServer(r, m.audit)
+	skep.RegisterRegistriesServer(r, s.logins)
 	skep.RegisterTakeoverServer(r, m.takeover)
 	skep.RegisterInsightServer(r, s.insight)
 	skep.RegisterServiceInsightServer(r, s.insight)

@@ -9,8 +9,8 @@ import (
 // Outdated reports whether an update of service must replace task. node is the task's node, or
 // nil if it has none.
 //
-// Two differences are ignored: pull options once the image has been pulled, and placement if the
-// node satisfies the new constraints or the task is shutting down.
+// Two differences are ignored: registry credentials, unless the node rejected the task and new ones
+// may help, and placement if the node satisfies the new constraints or the task is shutting down.
 func Outdated(service *api.Service, task *api.Task, node *api.Node) bool {
 	if v := task.GetSpecVersion(); v != nil && service.GetSpecVersion() != nil && v.GetIndex() == service.GetSpecVersion().GetIndex() {
 		return false
@@ -28,19 +28,14 @@ func Outdated(service *api.Service, task *api.Task, node *api.Node) bool {
 		have = Shallow(have)
 		have.Placement = want.GetPlacement()
 	}
-	if Wanted(task.GetDesiredState()) && pulled(task.GetStatus().GetState()) {
-		want, have = withoutPull(want), withoutPull(have)
+	if task.GetStatus().GetState() == api.TaskState_REJECTED {
+		return !proto.Equal(want, have)
 	}
-	return !proto.Equal(want, have)
+	return !SameTask(want, have)
 }
 
 func sameEndpoint(a, b *api.EndpointSpec) bool {
 	return proto.Equal(a, b) || proto.Size(a) == 0 && proto.Size(b) == 0
-}
-
-// pulled reports whether a task in state s has its image and still needs it.
-func pulled(s api.TaskState) bool {
-	return s >= api.TaskState_READY && s <= api.TaskState_RUNNING
 }
 
 func withoutPull(spec *api.TaskSpec) *api.TaskSpec {

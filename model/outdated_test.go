@@ -33,7 +33,9 @@ func TestOutdated(t *testing.T) {
 		{"on a node that does not", service(`spec { task { placement { constraints: "node.hostname==b" } } }`), `spec_version { index: 1 } spec { container { image: "web:1" } }`, node, true},
 		{"on no node, with new constraints", service(`spec { task { placement { constraints: "node.hostname==a" } } }`), `spec_version { index: 1 } spec { container { image: "web:1" } }`, nil, true},
 		{"running, with other credentials to pull", service(`spec { task { container { pull_options { registry_auth: "x" } } } }`), `spec_version { index: 1 } status { state: RUNNING } desired_state: RUNNING spec { container { image: "web:1" } }`, node, false},
-		{"not yet pulled, with other credentials to pull", service(`spec { task { container { pull_options { registry_auth: "x" } } } }`), `spec_version { index: 1 } status { state: PREPARING } desired_state: RUNNING spec { container { image: "web:1" } }`, node, true},
+		{"not yet pulled, with other credentials to pull", service(`spec { task { container { pull_options { registry_auth: "x" } } } }`), `spec_version { index: 1 } status { state: PREPARING } desired_state: RUNNING spec { container { image: "web:1" } }`, node, false},
+		{"completed, with other credentials to pull", service(`spec { task { container { pull_options { registry_auth: "x" } } } }`), `spec_version { index: 1 } status { state: COMPLETE } desired_state: SHUTDOWN spec { container { image: "web:1" } }`, node, false},
+		{"rejected, with other credentials to pull", service(`spec { task { container { pull_options { registry_auth: "x" } } } }`), `spec_version { index: 1 } status { state: REJECTED } desired_state: SHUTDOWN spec { container { image: "web:1" } }`, node, true},
 		{"without a spec", service(``), `spec_version { index: 1 }`, node, true},
 	} {
 		if got := model.Outdated(c.service, parse(&api.Task{}, c.task), c.node); got != c.want {

@@ -60,14 +60,23 @@ func unproven(s *api.Service) bool {
 // superseding it. The spec version stays, so that the update's tasks are still monitored, and a
 // new replica count also applies after a rollback. Scaling also joins an unfinished rollback, which
 // would otherwise be reported as a successful update. As in Docker, any change ends a pause.
+//
+// New registry credentials are not a new version: by themselves they keep the rollback target, and
+// that target gets them too.
 func Updated(s *api.Service, spec *api.ServiceSpec, unfinished bool, now time.Time) *api.Service {
 	v := Shallow(s)
 	v.Spec, v.SpecVersion, v.UpdateStatus = spec, s.GetMeta().GetVersion(), nil
 	same := sameTemplate(s.GetSpec(), spec)
 	scaled := same && spec.GetReplicated().GetReplicas() != s.GetSpec().GetReplicated().GetReplicas()
-	joinsRollback := scaled && (RollingBack(s) || WasRollingBack(s))
-	if !unfinished && !joinsRollback {
+	newLogin := !sameCredentials(s.GetSpec(), spec)
+	onlyLogin := newLogin && proto.Equal(redactServiceSpec(s.GetSpec()), redactServiceSpec(spec))
+	joinsRollback := (scaled || onlyLogin) && (RollingBack(s) || WasRollingBack(s))
+	joins := unfinished || joinsRollback
+	if !joins && !onlyLogin {
 		v.PreviousSpec, v.PreviousSpecVersion = s.GetSpec(), s.GetSpecVersion()
+	}
+	v.PreviousSpec = withCredentialsOf(spec, v.PreviousSpec)
+	if !joins {
 		return v
 	}
 	if unproven(s) && !sameTemplate(spec, s.GetPreviousSpec()) {
@@ -80,12 +89,15 @@ func Updated(s *api.Service, spec *api.ServiceSpec, unfinished bool, now time.Ti
 		return v
 	}
 	if scaled && s.GetPreviousSpec() != nil {
-		v.PreviousSpec = Shallow(s.GetPreviousSpec())
+		v.PreviousSpec = Shallow(v.PreviousSpec)
 		v.PreviousSpec.Mode = spec.GetMode()
 	}
-	if resumed, paused := Resumed(s, now); paused {
+	switch resumed, paused := Resumed(s, now); {
+	case paused && newLogin: // the new spec version replaces the tasks that could not pull
+		v.UpdateStatus = resumed
+	case paused:
 		v.SpecVersion, v.UpdateStatus = s.GetSpecVersion(), resumed
-	} else if Updating(s) {
+	case Updating(s):
 		v.SpecVersion, v.UpdateStatus = s.GetSpecVersion(), s.GetUpdateStatus()
 	}
 	return v
@@ -103,5 +115,5 @@ func RolledBackOnRequest(s *api.Service, unfinished bool, now time.Time, why str
 
 // sameTemplate reports whether two specs produce identical tasks.
 func sameTemplate(a, b *api.ServiceSpec) bool {
-	return proto.Equal(a.GetTask(), b.GetTask()) && sameEndpoint(a.GetEndpoint(), b.GetEndpoint())
+	return SameTask(a.GetTask(), b.GetTask()) && sameEndpoint(a.GetEndpoint(), b.GetEndpoint())
 }

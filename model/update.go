@@ -143,10 +143,11 @@ func Resumed(s *api.Service, now time.Time) (*api.UpdateStatus, bool) {
 
 // RolledBack returns s with its spec and previous spec swapped. The restored spec gets a new
 // version, which distinguishes the rollback's tasks from the original ones. The spec of an
-// unfinished update is dropped, so that a second rollback cannot return to it.
+// unfinished update is dropped, so that a second rollback cannot return to it. The registry
+// credentials are not rolled back.
 func RolledBack(s *api.Service, now time.Time, why string) *api.Service {
 	v := Shallow(s)
-	v.Spec, v.PreviousSpec = s.GetPreviousSpec(), s.GetSpec()
+	v.Spec, v.PreviousSpec = withCredentialsOf(s.GetSpec(), s.GetPreviousSpec()), s.GetSpec()
 	v.SpecVersion, v.PreviousSpecVersion = s.GetMeta().GetVersion(), s.GetSpecVersion()
 	if unproven(s) {
 		v.PreviousSpec, v.PreviousSpecVersion = nil, nil

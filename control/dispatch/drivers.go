@@ -10,8 +10,8 @@ import (
 	"skep/store"
 )
 
-// Lacking returns the tasks, by ID, that are waiting for driver-backed secrets. The caller fetches the
-// secrets and calls Provide. The map belongs to the set and is valid until the next call.
+// Lacking returns the tasks, by ID, that are waiting for driver-backed secrets or a login. The caller
+// fetches them and calls Provide. The map belongs to the set and is valid until the next call.
 func (s *Set) Lacking() map[string]*api.Task { return s.lacking }
 
 // Provide supplies all the driver-backed secrets that a task is waiting for. A shared secret has the ID
@@ -49,6 +49,10 @@ func (s *Set) awaitsSecrets(snapshot *store.Snapshot, task *api.Task) bool {
 		}
 	}
 	return false
+}
+
+func (s *Set) awaitsLogin(snapshot *store.Snapshot, task *api.Task) bool {
+	return s.AwaitsLogin != nil && s.AwaitsLogin(snapshot, task)
 }
 
 // secretOf returns the ID under which a task's secret is sent to the worker.

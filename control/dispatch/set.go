@@ -18,6 +18,10 @@ import (
 // stay under 4 MiB. The exception is the COMPLETE message, which must list every started task because
 // the worker stops the tasks it omits.
 type Set struct {
+	// AwaitsLogin, if set, reports whether a task's registry login must be fetched first. Such a task is
+	// withheld like one that awaits secrets; see [Set.Lacking].
+	AwaitsLogin func(*store.Snapshot, *api.Task) bool
+
 	node  string
 	tasks map[string]*assigned
 	deps  map[dependency]*dependencyState
@@ -72,7 +76,7 @@ func (s *Set) Complete(snapshot *store.Snapshot) []*api.AssignmentsMessage {
 // statuses. If the digest matches snapshot, Resume returns one empty INCREMENTAL message that applies to
 // the digest. This is the usual case after a leader change.
 func (s *Set) Resume(snapshot *store.Snapshot, holding string) []*api.AssignmentsMessage {
-	*s = Set{node: s.node, version: s.version + 1, provided: s.provided}
+	*s = Set{AwaitsLogin: s.AwaitsLogin, node: s.node, version: s.version + 1, provided: s.provided}
 	s.load(snapshot)
 	maps.DeleteFunc(s.provided, func(id string, _ *api.Secret) bool { return s.deps[dependency{store.KindSecret, id}] == nil })
 	if holding != "" && s.digest(snapshot) == holding {
@@ -251,13 +255,13 @@ func (s *Set) load(snapshot *store.Snapshot) {
 }
 
 // put stores a task, or removes it if task is nil. A task that the worker does not have yet is withheld
-// while it awaits secrets.
+// while it awaits secrets or a login.
 func (s *Set) put(snapshot *store.Snapshot, id string, task *api.Task) {
 	a := s.tasks[id]
 	state := task.GetStatus().GetState()
 	belongs := task.GetNodeId() == s.node && state >= api.TaskState_ASSIGNED
 	delete(s.lacking, id)
-	if belongs && s.awaitsSecrets(snapshot, task) {
+	if belongs && (s.awaitsSecrets(snapshot, task) || s.awaitsLogin(snapshot, task)) {
 		if s.lacking == nil {
 			s.lacking = make(map[string]*api.Task)
 		}

@@ -3,8 +3,6 @@ package orchestrator
 import (
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"skep/api"
 	"skep/model"
 	"skep/store"
@@ -59,7 +57,7 @@ func withLatestPlacement(svc *api.Service, spec *api.TaskSpec) *api.TaskSpec {
 	}
 	moved := model.Shallow(spec)
 	moved.Placement = good.GetPlacement()
-	if proto.Equal(moved, good) && !proto.Equal(spec, svc.GetSpec().GetTask()) {
+	if model.SameTask(moved, good) && !model.SameTask(spec, svc.GetSpec().GetTask()) {
 		return good
 	}
 	return spec

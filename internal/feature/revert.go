@@ -43,7 +43,11 @@ func (f *Feature) objects(s *store.Snapshot) []string {
 		found = append(found, labelled(s, state.Label{Key: key, On: state.OnService})...)
 	}
 	for o := range s.Resources.All() {
-		if slices.Contains(f.Kinds, o.GetKind()) {
+		switch {
+		case !slices.Contains(f.Kinds, o.GetKind()):
+		case f.Describe != nil:
+			found = append(found, f.Describe(o))
+		default:
 			found = append(found, fmt.Sprintf("resource %s of kind %s", store.NameOf(o), o.GetKind()))
 		}
 	}
@@ -86,6 +90,11 @@ func labelled(s *store.Snapshot, label state.Label) []string {
 	case state.OnEngine: // reported by an agent; an operator cannot remove it
 	}
 	return found
+}
+
+func describeLogin(r *api.Resource) string {
+	stored, _ := state.RegistryLoginOf(r)
+	return fmt.Sprintf("the login for %s with 'swarmctl registry logout %[1]s'", stored.GetLogin().GetScope())
 }
 
 func clusterVolumes(s *store.Snapshot) []string {

@@ -83,6 +83,19 @@ func workloads() []Feature {
 		Labels:   []string{state.MoveLabel, state.MoveCancelledLabel},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name: "registry logins", Plural: true,
+		RPCs:       []string{skep.Registries_Login_FullMethodName},
+		OpenRPCs:   []string{skep.Registries_Logout_FullMethodName, skep.Registries_ListLogins_FullMethodName},
+		Kinds:      []string{state.RegistryLoginKind},
+		Describe:   describeLogin,
+		Because:    "Docker managers would reveal them and not use them",
+		Capability: "registry-logins",
+		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
+	}, {
+		Name: "image lookups", Plural: true,
+		RPCs:  []string{skep.Registries_ResolveImage_FullMethodName},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name: "stacks", Plural: true,
 		RPCs:   []string{skep.Stacks_Plan_FullMethodName, skep.Stacks_Apply_FullMethodName},
 		Labels: []string{state.VersionOfLabel, state.ComposeLabel},

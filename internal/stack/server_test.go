@@ -14,6 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/registry"
 	"skep/internal/observe/redact"
 	"skep/internal/stack/limit"
 	"skep/internal/state"
@@ -199,6 +200,13 @@ func TestNewCredentialsRestartNothing(t *testing.T) {
 	changes := f.mustPlan(stack(`{"username":"a","password":"2"}`)...).Changes
 	if web, job := changes[0], changes[1]; web.Action != skep.StackChange_UPDATE || len(web.Replaced) > 0 || web.Fields[0].GetNew() != redact.Hidden || job.Action != skep.StackChange_NONE {
 		t.Errorf("a new password changes %v", changes)
+	}
+	f.mustApply(stack(`{"username":"a","password":"2"}`)...)
+	for s := range f.Store.Read().Services.All() {
+		login, _ := registry.ParseLogin(s.Spec.Task.GetContainer().PullOptions.RegistryAuth)
+		if login.Password != "2" || s.PreviousSpec != nil || s.JobStatus.GetJobIteration().GetIndex() != 0 {
+			t.Errorf("a new password must be stored without a new version or run: %v", s)
+		}
 	}
 }
 

@@ -53,7 +53,7 @@ func (d *deployment) service(ctx context.Context, want *api.ServiceSpec) (*api.S
 func (d *deployment) write(ctx context.Context, old *api.Service, spec *api.ServiceSpec, action skep.StackChange_Action) (*api.Service, error) {
 	switch action {
 	case skep.StackChange_NONE:
-		return model.RedactService(old), nil
+		return model.RedactService(old), d.renewLogin(ctx, old, spec)
 	case skep.StackChange_CREATE:
 		r, err := d.control.CreateService(ctx, &api.CreateServiceRequest{Spec: spec})
 		return r.GetService(), raced(err)

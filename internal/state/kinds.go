@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 
 	"skep/api"
@@ -19,6 +20,7 @@ const (
 	VolumeClaimKind    = "skep.volume-claim"
 	StackHistoryKind   = "skep.stack-history"
 	StackContentKind   = "skep.stack-content"
+	RegistryLoginKind  = "skep.registry-login"
 )
 
 // Kind is a resource kind that Skep defines.
@@ -26,6 +28,10 @@ type Kind struct {
 	Name string
 	// Description is stored in the kind's extension.
 	Description string
+	// Confidential keeps the payloads of the kind out of every API response; see [Redacted]. Older
+	// managers and Docker would return them, so the kind's feature must need a capability and be refused
+	// in a trial. It must also block a revert if the payload gives access to anything outside Skep.
+	Confidential bool
 }
 
 // Kinds returns every resource kind that Skep defines.
@@ -36,13 +42,24 @@ func Kinds() []Kind {
 		{Name: VolumeClaimKind, Description: "The nodes that hold the local data of services."},
 		{Name: DashboardTokenKind, Description: "Hashes of dashboard tokens."},
 		{Name: UserKind, Description: "The users of the user port."},
-		{Name: UserAuthorityKind, Description: "The certificate authority of the users."},
+		{Name: UserAuthorityKind, Description: "The certificate authority of the users.", Confidential: true},
 		{Name: AuditKind, Description: "Changes and sessions in the audit log."},
 		{Name: AuditDenialKind, Description: "Denials in the audit log."},
 		{Name: TakeoverKind},
 		{Name: StackHistoryKind, Description: "The revisions of a stack."},
 		{Name: StackContentKind, Description: "A piece of the content of a stack's revision."},
+		{Name: RegistryLoginKind, Description: "Logins for image registries.", Confidential: true},
 	}
+}
+
+// Redacted returns r as the API may show it: without its payload if its kind is confidential. A
+// reserved kind that only a later release defines counts as confidential.
+func Redacted(r *api.Resource) *api.Resource {
+	public := func(k Kind) bool { return k.Name == r.GetKind() && !k.Confidential }
+	if !Reserved(r.GetKind()) || slices.ContainsFunc(Kinds(), public) {
+		return r
+	}
+	return &api.Resource{Id: r.Id, Meta: r.Meta, Annotations: r.Annotations, Kind: r.Kind}
 }
 
 // Reserved reports whether a resource kind is reserved for Skep and therefore read-only for users.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -38,7 +39,7 @@ func (s *Server) GetResource(_ context.Context, r *api.GetResourceRequest) (*api
 	if err != nil {
 		return nil, err
 	}
-	return &api.GetResourceResponse{Resource: resource}, nil
+	return &api.GetResourceResponse{Resource: state.Redacted(resource)}, nil
 }
 
 // checkUserKind rejects writes to resources of internal kinds.
@@ -61,6 +62,9 @@ func (s *Server) ListResources(_ context.Context, r *api.ListResourcesRequest) (
 		return (f.GetKind() != "" || !model.InternalKind(o.GetKind())) &&
 			matchAny(f, o.GetId(), o.GetAnnotations().GetName(), o.GetAnnotations().GetLabels())
 	})
+	for i, o := range resources {
+		resources[i] = state.Redacted(o)
+	}
 	return &api.ListResourcesResponse{Resources: resources}, nil
 }
 

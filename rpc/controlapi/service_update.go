@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/docker/logins"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -55,6 +56,9 @@ func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Servic
 	}
 	portsChanged := !proto.Equal(old.GetSpec().GetEndpoint(), spec.GetEndpoint())
 	if err := checkAgainstCluster(tx.Snapshot, old.GetId(), spec, portsChanged); err != nil {
+		return nil, err
+	}
+	if err := logins.Supersede(tx, old.GetId(), old.GetSpec(), spec); err != nil {
 		return nil, err
 	}
 	unfinished := model.UpdateUnfinished(old, tx.TasksOf(old.GetId()), tx.Nodes.Get)

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/docker/logins"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -52,7 +53,7 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 		if err := checkAgainstCluster(tx.Snapshot, service.GetId(), r.GetSpec(), true); err != nil {
 			return nil, err
 		}
-		return service, nil
+		return service, logins.Supersede(tx, service.GetId(), nil, r.GetSpec())
 	})
 	if err != nil {
 		return nil, err

@@ -75,6 +75,9 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 	defer fetcher.close()
 
 	set := dispatch.NewSet(s.node)
+	if d.cfg.Logins != nil {
+		set.AwaitsLogin = d.cfg.Logins.Awaits
+	}
 	var messages []*api.AssignmentsMessage
 	d.cpu.Do(func() { messages = set.Resume(snapshot, holding) })
 	if fetcher.await(ctx, set, snapshot) {
@@ -88,6 +91,7 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 			messages = append(messages, set.Resolve(snapshot)...)
 		}
 		d.redirectSockets(s.node, messages)
+		d.attachLogins(messages)
 		if err := send(set, messages); err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 	"skep/agent/exec"
 	"skep/agent/exec/fake"
 	"skep/api"
+	"skep/internal/docker/logins"
 	"skep/internal/testing/inproc"
 	"skep/model"
 	"skep/rpc"
@@ -30,6 +31,8 @@ type cluster struct {
 	*testing.T
 	store      *store.Store
 	dispatcher *dispatcher.Dispatcher
+	logins     *logins.Server
+	helper     func(context.Context) (password string, err error)
 	stop       func() // ends the term
 	peers      []*api.WeightedPeer
 	others     chan struct{}
@@ -94,8 +97,9 @@ func newCluster(t *testing.T) *cluster {
 	for _, id := range []string{"n1", "n2"} {
 		c.create(&api.Node{Id: id, Spec: &api.NodeSpec{}})
 	}
+	c.logins = logins.New(logins.Config{Store: c.store, Now: time.Now, RunHelper: c.runHelper})
 	c.dispatcher = dispatcher.New(dispatcher.Config{
-		Store: c.store, NodeID: "m",
+		Store: c.store, NodeID: "m", Logins: c.logins,
 		Peers: func() ([]*api.WeightedPeer, <-chan struct{}) {
 			if stall := c.stall.Swap(0); stall > 0 {
 				advance(time.Duration(stall))

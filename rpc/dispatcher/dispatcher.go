@@ -48,6 +48,8 @@ type Config struct {
 	// Provide fetches a secret's value for a task from its driver; see secrets.Plugins. It is
 	// called concurrently, with no lock held. If nil, secret drivers are unsupported.
 	Provide func(ctx context.Context, secret *api.Secret, task *api.Task) (*api.Secret, error)
+	// Logins, if set, adds registry logins to the tasks that are sent to nodes.
+	Logins Logins
 	// Random returns a number in [0, 1) for heartbeat jitter. The default is rand.Float64.
 	Random func() float64
 	// Log is optional.

@@ -15,6 +15,8 @@
 //     gap from the previous message or from the node's digest (model.AssignmentDigest).
 //   - A failing secret driver delays only the tasks that use it, and their status shows the
 //     error. Only a stream's first message waits for drivers, for up to a second.
+//   - A task that may still pull its image is sent with its current registry login. A
+//     credential helper delays only the tasks that use it.
 //   - UpdateTaskStatus returns after the commit. It rejects other nodes' tasks
 //     individually, and ignores unknown tasks and stale statuses.
 //   - When Run returns, every session fails with Aborted within two seconds, and its agent

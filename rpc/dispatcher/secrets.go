@@ -22,8 +22,8 @@ const (
 	minFetchDelay, maxFetchDelay = time.Second, 10 * time.Second
 )
 
-// secretFetcher fetches driver-backed secrets for one node. It uses a goroutine per task,
-// so that a slow driver delays only its own tasks.
+// secretFetcher fetches driver-backed secrets and the logins of credential helpers for one
+// node. It uses a goroutine per task, so that a slow driver delays only its own tasks.
 type secretFetcher struct {
 	dispatcher *Dispatcher
 	// Retries stop when session ends.
@@ -112,6 +112,9 @@ func (f *secretFetcher) fetch(ctx context.Context, id string) {
 		}
 		secrets, err := f.dispatcher.driverSecrets(ctx, snapshot, task)
 		if err == nil {
+			if logins := f.dispatcher.cfg.Logins; logins != nil {
+				logins.Fetch(ctx, snapshot, task)
+			}
 			select {
 			case f.results <- resolvedSecrets{id, secrets}:
 			case <-ctx.Done():

@@ -63,6 +63,7 @@ func evaluate(f facts, raft Raft, cluster *api.Cluster) *skep.ClusterHealthRespo
 	h.checkAuthorizationPlugins()
 	h.checkSilence()
 	h.checkRefused()
+	h.checkLogins()
 	h.checkTransitions()
 	h.checkSize()
 	slices.SortStableFunc(h.response.Problems, func(x, y *skep.Problem) int { return cmp.Compare(y.Severity, x.Severity) })

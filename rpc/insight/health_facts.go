@@ -14,6 +14,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/docker/logins"
 	"skep/internal/state/pair"
 )
 
@@ -32,6 +33,8 @@ type facts struct {
 	root    *x509.Certificate // nil if it cannot be read
 	// rotation is nil unless a root rotation is in progress.
 	rotation *skep.RootRotationProgress
+	// refusedLogins lists the registry logins that do not work.
+	refusedLogins []logins.Refusal
 }
 
 // manager combines a raft member with data from its node object.

@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/logins"
 	"skep/store"
 )
 
@@ -20,6 +21,8 @@ type Config struct {
 	Raft func() Raft
 	// Disks, if set, queries the disks of the members. The result is keyed by raft ID.
 	Disks func(context.Context) map[uint64]*skep.DiskStatusResponse
+	// Logins, if set, checks the registry logins.
+	Logins *logins.Server
 	// Changed returns a channel that is closed when reachability may have changed.
 	Changed func() <-chan struct{}
 	// Now returns the wall-clock time. Nil means time.Now.
@@ -127,5 +130,8 @@ func (s *Server) ClusterHealth(ctx context.Context, _ *skep.ClusterHealthRequest
 	cluster, _ := snapshot.Clusters.Get(s.cfg.ClusterID)
 	f := gather(s.cfg.Now(), raft, cluster, snapshot.Nodes.All())
 	f.refused = s.refusals.recent()
+	if s.cfg.Logins != nil {
+		f.refusedLogins = s.cfg.Logins.Refusals(ctx, snapshot)
+	}
 	return evaluate(f, raft, cluster), nil
 }

@@ -2,6 +2,7 @@ package watchapi
 
 import (
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -151,7 +152,7 @@ func wrap(o store.Object) *api.Object {
 	case *api.Secret:
 		return &api.Object{Object: &api.Object_Secret{Secret: model.RedactSecret(o)}}
 	case *api.Resource:
-		return &api.Object{Object: &api.Object_Resource{Resource: o}}
+		return &api.Object{Object: &api.Object_Resource{Resource: state.Redacted(o)}}
 	case *api.Extension:
 		return &api.Object{Object: &api.Object_Extension{Extension: o}}
 	case *api.Config:

@@ -2,13 +2,14 @@ package registry
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
+	"sync"
 	"time"
 
 	"github.com/distribution/reference"
@@ -16,51 +17,167 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2/content"
 	"oras.land/oras-go/v2/errdef"
+	orasregistry "oras.land/oras-go/v2/registry"
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
+	"skep/api/skep"
 	"skep/model"
 )
 
 const (
-	timeout = 30 * time.Second
+	timeout       = 30 * time.Second
+	loginTimeout  = 10 * time.Second
+	mirrorTimeout = 10 * time.Second
 	// maxDocument limits the size of a manifest or image config.
 	maxDocument = 4 << 20
+	// maxRemembered limits the digests whose platforms a Client keeps.
+	maxRemembered = 1000
 )
 
-// Inspect resolves an image. The error has kind NotFound if the image does not exist, and Denied if
-// the registry requires other credentials.
-func Inspect(ctx context.Context, image reference.Named, creds registry.AuthConfig) (registry.DistributionInspect, error) {
-	repo, err := remote.NewRepository(reference.TagNameOnly(image).String())
+// Client queries registries. The zero value is ready for use.
+type Client struct {
+	// Settings, if set, returns the engine's current settings.
+	Settings func(context.Context) Settings
+
+	mu sync.Mutex
+	// platforms is keyed by digest.
+	platforms map[string][]ocispec.Platform
+}
+
+func (c *Client) settings(ctx context.Context) Settings {
+	if c.Settings == nil {
+		return Settings{}
+	}
+	return c.Settings(ctx)
+}
+
+// Check asks a registry whether it accepts a login. The error has kind Denied if it does not.
+func (c *Client) Check(ctx context.Context, host string, login Login) error {
+	err := c.settings(ctx).endpoint(ctx, host).call(ctx, loginTimeout, login, func(ctx context.Context, r *remote.Registry) error {
+		return r.Ping(ctx)
+	})
 	if err != nil {
-		return registry.DistributionInspect{}, model.Errorf(model.Invalid, "image %s: %w", image, err)
+		return model.Errorf(kindOf(err), "log in to %s: %w", host, err)
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment}
-	defer transport.CloseIdleConnections()
-	repo.Client = &auth.Client{
-		Client: &http.Client{Transport: transport},
-		Cache:  auth.NewCache(),
-		Credential: auth.StaticCredential(repo.Reference.Registry, auth.Credential{
-			Username: creds.Username, Password: creds.Password, RefreshToken: creds.IdentityToken, AccessToken: creds.RegistryToken,
-		}),
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	out, err := inspect(ctx, repo)
-	if errors.Is(err, http.ErrSchemeMismatch) && isLoopback(repo.Reference.Registry) {
-		repo.PlainHTTP = true
-		out, err = inspect(ctx, repo)
-	}
+	return nil
+}
+
+// Resolve is like [Client.Inspect], but returns the API's message.
+func (c *Client) Resolve(
+	ctx context.Context, image reference.Named, login Login, knownDigest string,
+) (*skep.ResolveImageResponse, error) {
+	found, err := c.Inspect(ctx, image, login, knownDigest)
 	if err != nil {
+		return nil, err
+	}
+	d := found.Descriptor
+	response := &skep.ResolveImageResponse{Digest: d.Digest.String(), MediaType: d.MediaType, Size: d.Size}
+	for _, p := range found.Platforms {
+		response.Platforms = append(response.Platforms,
+			&skep.ResolveImageResponse_Platform{Os: p.OS, Architecture: p.Architecture, Variant: p.Variant})
+	}
+	return response, nil
+}
+
+// Inspect looks up an image in its registry's mirrors, which do not get the login, and then in the registry.
+// It may omit the platforms if the image has knownDigest. The error has kind NotFound if the image does not
+// exist, and Denied if the registry requires other credentials.
+func (c *Client) Inspect(
+	ctx context.Context, image reference.Named, login Login, knownDigest string,
+) (out registry.DistributionInspect, err error) {
+	ref, err := orasregistry.ParseReference(reference.TagNameOnly(image).String())
+	if err != nil {
+		return out, model.Errorf(model.Invalid, "image %s: %w", image, err)
+	}
+	lookUp := func(ctx context.Context, r *remote.Registry) error {
+		repo, err := r.Repository(ctx, ref.Repository)
+		if err == nil {
+			out, err = c.lookUp(ctx, repo, ref.Reference, knownDigest)
+		}
+		return err
+	}
+	settings := c.settings(ctx)
+	for _, mirror := range settings.mirrors(ctx, ref.Registry) {
+		if mirror.call(ctx, mirrorTimeout, Login{}, lookUp) == nil {
+			return out, nil
+		}
+	}
+	if err = settings.endpoint(ctx, ref.Registry).call(ctx, timeout, login, lookUp); err != nil {
 		return out, model.Errorf(kindOf(err), "look up image %s: %w", reference.FamiliarString(image), err)
 	}
 	return out, nil
 }
 
-func inspect(ctx context.Context, repo *remote.Repository) (out registry.DistributionInspect, err error) {
+// call runs f with a connection to e.
+func (e endpoint) call(
+	ctx context.Context, limit time.Duration, login Login, f func(context.Context, *remote.Registry) error,
+) error {
+	r, err := remote.NewRegistry(e.host)
+	if err != nil {
+		return err
+	}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{InsecureSkipVerify: e.insecure}}
+	defer transport.CloseIdleConnections()
+	r.PlainHTTP = e.plainHTTP
+	r.Client = &auth.Client{
+		Client: &http.Client{Transport: transport},
+		Cache:  auth.NewCache(),
+		Credential: auth.StaticCredential(e.host, auth.Credential{
+			Username: login.Username, Password: login.Password, RefreshToken: login.IdentityToken, AccessToken: login.RegistryToken,
+		}),
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if err = f(ctx, r); e.insecure && errors.Is(err, http.ErrSchemeMismatch) {
+		r.PlainHTTP = true
+		err = f(ctx, r)
+	}
+	return err
+}
+
+// lookUp resolves a tag or digest with a HEAD request, which Docker Hub does not count as a pull. It
+// downloads the manifest only for platforms that nobody has yet, or if the registry does not support HEAD.
+func (c *Client) lookUp(
+	ctx context.Context, repo orasregistry.Repository, ref, knownDigest string,
+) (out registry.DistributionInspect, err error) {
+	out.Descriptor, err = repo.Resolve(ctx, ref)
+	switch {
+	case err == nil:
+		ref = out.Descriptor.Digest.String()
+		var remembered bool
+		if out.Platforms, remembered = c.remembered(ref); remembered || ref == knownDigest {
+			return out, nil
+		}
+	case kindOf(err) != model.Internal, Unreachable(err), statusOf(err) == http.StatusTooManyRequests:
+		return out, err
+	}
+	if out, err = inspect(ctx, repo, ref); err == nil {
+		c.remember(out)
+	}
+	return out, err
+}
+
+func (c *Client) remembered(digest string) ([]ocispec.Platform, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	platforms, ok := c.platforms[digest]
+	return platforms, ok
+}
+
+func (c *Client) remember(found registry.DistributionInspect) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.platforms == nil || len(c.platforms) >= maxRemembered {
+		c.platforms = map[string][]ocispec.Platform{}
+	}
+	c.platforms[found.Descriptor.Digest.String()] = found.Platforms
+}
+
+func inspect(ctx context.Context, repo orasregistry.Repository, ref string) (out registry.DistributionInspect, err error) {
 	var body io.ReadCloser
-	if out.Descriptor, body, err = repo.FetchReference(ctx, repo.Reference.Reference); err != nil {
+	if out.Descriptor, body, err = repo.FetchReference(ctx, ref); err != nil {
 		return out, err
 	}
 	// An index lists its platforms. A single manifest has its platform in the image config.
@@ -102,17 +219,25 @@ func decode[T any](body io.ReadCloser, d ocispec.Descriptor) (v T, err error) {
 	return v, err
 }
 
-func isLoopback(hostPort string) bool {
-	host := (&url.URL{Host: hostPort}).Hostname()
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
+// Unreachable reports whether err means that a registry sent no response.
+func Unreachable(err error) bool {
+	_, ok := errors.AsType[*url.Error](err)
+	return ok
+}
+
+// statusOf returns the HTTP status with which a registry rejected a request, or 0.
+func statusOf(err error) int {
+	if response, ok := errors.AsType[*errcode.ErrorResponse](err); ok {
+		return response.StatusCode
+	}
+	return 0
 }
 
 func kindOf(err error) model.Kind {
-	resp, ok := errors.AsType[*errcode.ErrorResponse](err)
-	switch {
+	switch status := statusOf(err); {
 	case errors.Is(err, errdef.ErrNotFound):
 		return model.NotFound
-	case errors.Is(err, auth.ErrBasicCredentialNotFound), ok && (resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden):
+	case errors.Is(err, auth.ErrBasicCredentialNotFound), status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return model.Denied
 	}
 	return model.Internal

@@ -34,7 +34,7 @@ func TestInspectPrivateIndex(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return Inspect(t.Context(), image, registry.AuthConfig{Username: "user", Password: password})
+		return new(Client).Inspect(t.Context(), image, Login{Username: "user", Password: password}, "")
 	}
 
 	got, err := lookUp("app", "right")

@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/distribution/reference"
+	"github.com/opencontainers/go-digest"
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/docker/registry"
+)
+
+// imageLookup is a query for the digest and platforms of an image, and its result.
+type imageLookup struct {
+	// login is the encoded login that the nodes get, if any.
+	login string
+	// mayUseLocalLogin allows the user's login as a last resort. It is not sent to the manager.
+	mayUseLocalLogin bool
+	// knownDigest, if set, is a digest whose platforms the caller does not need.
+	knownDigest string
+
+	pinned    string
+	platforms []*api.Platform
+	err       error
+}
+
+// run looks up an image and stores the result in l. manager may be nil.
+func (l *imageLookup) run(ctx context.Context, manager skep.RegistriesClient, image string) {
+	name, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		l.err = fmt.Errorf("image %q: %w", image, err)
+		return
+	}
+	found, err := l.resolve(ctx, manager, name)
+	if l.err = err; err != nil {
+		return
+	}
+	pinned, err := reference.WithDigest(reference.TagNameOnly(name), digest.Digest(found.Digest))
+	if l.err = err; err == nil {
+		l.pinned, l.platforms = reference.FamiliarString(pinned), placementPlatforms(found)
+	}
+}
+
+// resolve asks the manager, which has the stored logins and its engine's mirrors. It asks the registry
+// itself if the manager cannot, because this machine may have another proxy, certificates or login.
+func (l *imageLookup) resolve(
+	ctx context.Context, manager skep.RegistriesClient, name reference.Named,
+) (*skep.ResolveImageResponse, error) {
+	login, given := registry.ParseLogin(l.login)
+	request := &skep.ResolveImageRequest{Image: name.String(), RegistryAuth: l.login, KnownDigest: l.knownDigest}
+	var found *skep.ResolveImageResponse
+	if manager != nil {
+		found, _ = manager.ResolveImage(ctx, request) // an older manager lacks the method
+	}
+	if found != nil && found.Error == "" {
+		return found, nil
+	}
+	hasOtherLogin := false
+	if l.mayUseLocalLogin && !given {
+		_, local, err := registryLogin(name.String())
+		if err != nil {
+			return nil, err
+		}
+		login = registry.LoginOf(local)
+		hasOtherLogin = !login.Empty()
+	}
+	if found != nil && !found.Unreachable && !hasOtherLogin {
+		return nil, managerLookupError(found.Error)
+	}
+	direct, err := new(registry.Client).Resolve(ctx, name, login, l.knownDigest)
+	if err != nil && found.GetUnreachable() && !registry.Unreachable(err) {
+		err = fmt.Errorf("%w; on the manager: %s", err, found.Error)
+	}
+	return direct, err
+}
+
+// managerLookupError returns the manager's message as an error whose root cause is its last part, so
+// that equal causes are grouped.
+func managerLookupError(message string) error {
+	i := strings.LastIndex(message, ": ")
+	if i < 0 {
+		return errors.New(message)
+	}
+	return fmt.Errorf("%s: %w", message[:i], errors.New(message[i+len(": "):]))
+}
+
+// placementPlatforms returns the platforms of an image as placement constraints.
+func placementPlatforms(found *skep.ResolveImageResponse) []*api.Platform {
+	var platforms []*api.Platform
+	for _, p := range found.Platforms {
+		platform := &api.Platform{Os: p.Os, Architecture: p.Architecture}
+		if p.Architecture == "arm" {
+			platform.Architecture = "" // nodes report variants such as armv7l, which "arm" would not match
+		}
+		attestation := p.Os == "unknown"
+		listed := slices.ContainsFunc(platforms, func(have *api.Platform) bool { return proto.Equal(have, platform) })
+		if !attestation && !listed {
+			platforms = append(platforms, platform)
+		}
+	}
+	return platforms
+}

@@ -1,0 +1,140 @@
+package logins
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"skep/api/skep"
+	"skep/internal/docker/registry"
+	"skep/model"
+	"skep/store"
+)
+
+const (
+	// reuseCheck keeps frequent health reports from locking an account.
+	reuseCheck = time.Minute
+	// checkTimeout limits how long a registry can delay a health report.
+	checkTimeout = 5 * time.Second
+	// A caller with less than hurriedBelow left, such as the dashboard, waits only for half of its time.
+	hurriedBelow = 2 * (helperTimeout + checkTimeout)
+	// maxOwnChecks limits how many distinct logins of services one report checks.
+	maxOwnChecks = 100
+)
+
+// Refusal is a login that does not work.
+type Refusal struct {
+	// Scope is that of a stored login, or the registry of Services.
+	Scope string
+	// Services names the services that pull with this login of their own. It is empty for a stored login.
+	Services []string
+	// HelperError is set if a credential helper failed. Otherwise the registry refuses the login.
+	HelperError error
+}
+
+type hostLogin struct {
+	host  string
+	login registry.Login
+}
+
+type check struct {
+	refused bool
+	// cutShort is set if a hurried caller did not wait for the answer.
+	cutShort bool
+	at       time.Time
+}
+
+// Refusals asks the registries about every login that a pull would use, and returns those that do not
+// work. A registry that does not answer refuses nothing.
+func (m *Server) Refusals(ctx context.Context, s *store.Snapshot) []Refusal {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < hurriedBelow {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	stored, own := allStored(s), ownLoginsInUse(s)
+	found := make([]*Refusal, len(stored)+len(own))
+	var running sync.WaitGroup
+	for i, login := range stored {
+		running.Go(func() { found[i] = m.checkStored(ctx, login) })
+	}
+	for i, use := range own {
+		running.Go(func() {
+			if m.refused(ctx, use.hostLogin) {
+				found[len(stored)+i] = &Refusal{Scope: use.host, Services: use.services}
+			}
+		})
+	}
+	running.Wait()
+	var refusals []Refusal
+	for _, r := range found {
+		if r != nil {
+			refusals = append(refusals, *r)
+		}
+	}
+	return refusals
+}
+
+func (m *Server) checkStored(ctx context.Context, stored *skep.StoredRegistryLogin) *Refusal {
+	scope := stored.GetLogin().GetScope()
+	login, err := m.credentials(ctx, stored)
+	if err != nil && ctx.Err() != nil { // the helper was interrupted
+		last := m.helperOf(stored.Login).last()
+		login, err = last.login, last.err
+	}
+	if err == nil && !m.refused(ctx, hostLogin{hostOf(scope), login}) {
+		return nil
+	}
+	return &Refusal{Scope: scope, HelperError: err}
+}
+
+// ownUse is a login and the services that have it as their own.
+type ownUse struct {
+	hostLogin
+	services []string
+}
+
+// ownLoginsInUse returns the logins of services that no stored login overrides, ordered by service.
+func ownLoginsInUse(s *store.Snapshot) []ownUse {
+	services := map[hostLogin][]string{}
+	for service := range s.Services.All() {
+		spec := service.GetSpec().GetTask()
+		if spec.GetContainer().GetPullOptions() == nil {
+			continue
+		}
+		own, stored := choose(s, service.GetId(), spec)
+		if login, given := registry.ParseLogin(own); given && stored == nil {
+			key := hostLogin{hostOf(repositoryOf(spec.GetContainer().GetImage())), login}
+			services[key] = append(services[key], store.NameOf(service))
+		}
+	}
+	var uses []ownUse
+	for key, names := range services {
+		slices.Sort(names)
+		uses = append(uses, ownUse{key, names})
+	}
+	slices.SortFunc(uses, func(a, b ownUse) int { return slices.Compare(a.services, b.services) })
+	return uses[:min(len(uses), maxOwnChecks)]
+}
+
+// refused reports whether a registry refuses a login.
+func (m *Server) refused(ctx context.Context, key hostLogin) bool {
+	m.mu.Lock()
+	last, known := m.checks[key]
+	m.mu.Unlock()
+	deadline, limited := ctx.Deadline()
+	hurried := limited && time.Until(deadline) < checkTimeout
+	if known && time.Since(last.at) < reuseCheck && (hurried || !last.cutShort) {
+		return last.refused
+	}
+	checkCtx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	refused := model.KindOf(m.client.Check(checkCtx, key.host, key.login)) == model.Denied
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.checks, func(_ hostLogin, c check) bool { return time.Since(c.at) >= reuseCheck })
+	m.checks[key] = check{refused: refused, cutShort: ctx.Err() != nil, at: time.Now()}
+	return refused
+}

@@ -1,0 +1,153 @@
+package logins
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/distribution/reference"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/docker/registry"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+const maxScope = 255
+
+// ParseScope validates HOST[:PORT][/PREFIX] and returns it in the form of a normalized image name.
+func ParseScope(text string) (string, error) {
+	scope := strings.TrimSuffix(strings.TrimPrefix(strings.ToLower(text), "https://"), "/")
+	host, _, _ := strings.Cut(scope, "/")
+	if host == "index.docker.io" || host == "registry-1.docker.io" {
+		prefix := strings.TrimPrefix(scope, host)
+		if prefix == "/v1" { // Docker's name for the whole of Docker Hub
+			prefix = ""
+		}
+		host, scope = registry.Hub, registry.Hub+prefix
+	}
+	name, err := reference.ParseNormalizedNamed(scope + "/a/b")
+	if err != nil || reference.Domain(name) != host || len(scope) > maxScope {
+		return "", model.Errorf(model.Invalid,
+			"invalid registry %.80q: use HOST[:PORT][/PREFIX], such as registry.example.com or docker.io/team", text)
+	}
+	return scope, nil
+}
+
+func hostOf(scope string) string {
+	host, _, _ := strings.Cut(scope, "/")
+	return host
+}
+
+// repositoryOf returns an image's name in the form of a scope, or "" if the reference is invalid.
+func repositoryOf(image string) string {
+	name, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		return ""
+	}
+	return strings.ToLower(name.Name())
+}
+
+// ScopeFor returns the scope of the stored login that a pull of image may use, and false if there is none.
+func ScopeFor(s *store.Snapshot, image string) (string, bool) {
+	stored := storedFor(s, image)
+	return stored.GetLogin().GetScope(), stored != nil
+}
+
+// storedFor returns the stored login with the longest scope that covers image, or nil.
+func storedFor(s *store.Snapshot, image string) *skep.StoredRegistryLogin {
+	if _, inUse := s.Extensions.Get(state.RegistryLoginKind); !inUse {
+		return nil
+	}
+	for scope := repositoryOf(image); scope != ""; scope = scope[:max(strings.LastIndex(scope, "/"), 0)] {
+		r, _ := s.Resources.Get(state.RegistryLoginID(scope))
+		if stored, ok := state.RegistryLoginOf(r); ok {
+			return stored
+		}
+	}
+	return nil
+}
+
+// allStored returns the stored logins, ordered by scope.
+func allStored(s *store.Snapshot) []*skep.StoredRegistryLogin {
+	var all []*skep.StoredRegistryLogin
+	for r := range s.ResourcesOf(state.RegistryLoginKind) {
+		if stored, ok := state.RegistryLoginOf(r); ok {
+			all = append(all, stored)
+		}
+	}
+	slices.SortFunc(all, func(a, b *skep.StoredRegistryLogin) int {
+		return strings.Compare(a.GetLogin().GetScope(), b.GetLogin().GetScope())
+	})
+	return all
+}
+
+// put creates or replaces a stored login.
+func put(tx *store.Tx, stored *skep.StoredRegistryLogin) error {
+	r, err := state.RegistryLoginResource(stored)
+	if err != nil {
+		return err
+	}
+	if old, ok := tx.Resources.Get(r.Id); ok {
+		r.Meta = old.Meta
+		return tx.Update(r)
+	}
+	if extension, needed := state.Registration(state.RegistryLoginKind, tx.Extensions.Named); needed {
+		if err := tx.Create(extension); err != nil {
+			return err
+		}
+	}
+	return tx.Create(r)
+}
+
+// Supersede records that a service's own login is newer than the stored logins of its registry, if spec
+// brings a new one. Call it in the transaction that writes spec. old is nil for a new service.
+func Supersede(tx *store.Tx, serviceID string, old, spec *api.ServiceSpec) error {
+	c := spec.GetTask().GetContainer()
+	login, given := registry.ParseLogin(c.GetPullOptions().GetRegistryAuth())
+	if !given {
+		return nil
+	}
+	host := hostOf(repositoryOf(c.GetImage()))
+	if before, _ := registry.ParseLogin(ownLogin(host, old.GetTask())); before == login {
+		return nil
+	}
+	for _, stored := range allStored(tx.Snapshot) {
+		if hostOf(stored.GetLogin().GetScope()) != host || slices.Contains(stored.SupersededFor, serviceID) {
+			continue
+		}
+		existing := slices.DeleteFunc(stored.SupersededFor, func(id string) bool {
+			_, ok := tx.Services.Get(id)
+			return !ok
+		})
+		stored.SupersededFor = append(existing, serviceID)
+		if err := put(tx, stored); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ownLogin returns the encoded login of the first spec that has pull options for host.
+func ownLogin(host string, specs ...*api.TaskSpec) string {
+	for _, spec := range specs {
+		if c := spec.GetContainer(); c.GetPullOptions() != nil && hostOf(repositoryOf(c.GetImage())) == host {
+			return c.GetPullOptions().GetRegistryAuth()
+		}
+	}
+	return ""
+}
+
+// choose returns the service's newest own login for the image of a task spec, which may be empty, and
+// the stored login that takes precedence over it, which may be nil.
+func choose(s *store.Snapshot, serviceID string, spec *api.TaskSpec) (own string, stored *skep.StoredRegistryLogin) {
+	image := spec.GetContainer().GetImage()
+	service, _ := s.Services.Get(serviceID)
+	own = ownLogin(hostOf(repositoryOf(image)), service.GetSpec().GetTask(), service.GetPreviousSpec().GetTask(), spec)
+	stored = storedFor(s, image)
+	if _, given := registry.ParseLogin(own); given && slices.Contains(stored.GetSupersededFor(), serviceID) {
+		return own, nil
+	}
+	return own, stored
+}

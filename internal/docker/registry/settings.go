@@ -1,0 +1,78 @@
+package registry
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/registry"
+	"github.com/moby/moby/client"
+)
+
+const engineTimeout = 2 * time.Second
+
+// Settings are an engine's mirrors and insecure registries.
+type Settings registry.ServiceConfig
+
+// EngineSettings returns a function that reads the settings of the engine at an address. They are empty if
+// the address is empty or the engine does not answer.
+func EngineSettings(address string) func(context.Context) Settings {
+	return func(ctx context.Context) Settings {
+		if address == "" {
+			return Settings{}
+		}
+		engine, err := client.New(client.WithHost(address))
+		if err != nil {
+			return Settings{}
+		}
+		defer engine.Close()
+		ctx, cancel := context.WithTimeout(ctx, engineTimeout)
+		defer cancel()
+		r, err := engine.Info(ctx, client.InfoOptions{})
+		if err != nil || r.Info.RegistryConfig == nil {
+			return Settings{}
+		}
+		return Settings(*r.Info.RegistryConfig)
+	}
+}
+
+// endpoint is a registry or one of its mirrors.
+type endpoint struct {
+	host string
+	// insecure skips the verification of certificates, and allows a fallback to plainHTTP.
+	insecure, plainHTTP bool
+}
+
+func (s Settings) endpoint(ctx context.Context, host string) endpoint {
+	if index := s.IndexConfigs[host]; index != nil {
+		return endpoint{host: host, insecure: !index.Secure}
+	}
+	name := (&url.URL{Host: host}).Hostname()
+	insecure := name == "localhost" || net.ParseIP(name).IsLoopback()
+	if !insecure && len(s.InsecureRegistryCIDRs) > 0 {
+		addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name) // the request reports the error
+		insecure = slices.ContainsFunc(addresses, func(a netip.Addr) bool {
+			return slices.ContainsFunc(s.InsecureRegistryCIDRs, func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
+		})
+	}
+	return endpoint{host: host, insecure: insecure}
+}
+
+// mirrors returns the mirrors of a registry. An engine has them only for Docker Hub.
+func (s Settings) mirrors(ctx context.Context, host string) []endpoint {
+	if host != Hub {
+		return nil
+	}
+	var mirrors []endpoint
+	for _, address := range s.Mirrors {
+		if u, err := url.Parse(address); err == nil && (u.Path == "" || u.Path == "/") {
+			mirror := s.endpoint(ctx, u.Host)
+			mirror.plainHTTP = u.Scheme == "http"
+			mirrors = append(mirrors, mirror)
+		}
+	}
+	return mirrors
+}
