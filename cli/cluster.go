@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/model"
 )
@@ -141,6 +142,7 @@ func summarizeCluster(s *summary, c *api.Cluster, managers []*api.Node, rotation
 		s.line("Manager", strings.Join(slices.DeleteFunc([]string{nodeName(n), n.GetManagerStatus().GetAddr(), managerStatus(n)},
 			func(word string) bool { return word == "" }), " "))
 	}
+	s.line("Local data", string(state.LocalDataPolicyOf(spec.GetAnnotations())))
 	s.line("Default log driver", spec.GetTaskDefaults().GetLogDriver().GetName())
 	s.line("Join token (worker)", c.GetRootCa().GetJoinTokens().GetWorker())
 	s.line("Join token (manager)", c.GetRootCa().GetJoinTokens().GetManager())

@@ -51,7 +51,12 @@ replacement. A move that is blocked is cancelled, and the command exits with 3.`
 		if err != nil {
 			return err
 		}
+		request.Apply = false // the warnings precede the moves
 		r, err := maintenance.Rebalance(c.Context(), request)
+		a.warn(r.GetWarnings()...)
+		if request.Apply = !plan; err == nil && request.Apply {
+			r, err = maintenance.Rebalance(c.Context(), request)
+		}
 		if err != nil {
 			return err
 		}

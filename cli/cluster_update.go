@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/text/flagname"
 )
 
@@ -23,6 +24,7 @@ func newClusterUpdateCommand(a *app) *cobra.Command {
 		Example: `  swarmctl cluster update --heartbeatperiod 2s
   swarmctl cluster update --rotate-join-token worker
   swarmctl cluster update --autolock
+  swarmctl cluster update --local-data hold
   swarmctl cluster update --external-ca protocol=cfssl,url=https://ca.example.com/sign,cacert=root.pem`,
 	}
 	f.register(c)
@@ -79,7 +81,7 @@ func updateCluster(ctx context.Context, control api.ControlClient, c *api.Cluste
 type clusterFlags struct {
 	history                                  int64
 	expiry, heartbeat                        time.Duration
-	logDriver                                string
+	logDriver, localData                     string
 	logOptions                               *map[string]string
 	externalCAs                              []string
 	autolock                                 bool
@@ -95,6 +97,8 @@ func (f *clusterFlags) register(c *cobra.Command) {
 	flags.DurationVar(&f.heartbeat, "heartbeatperiod", 0, "`TIME` between node heartbeats; a node that misses three is down")
 	flags.DurationVar(&f.expiry, "certexpiry", 0, "Validity `TIME` of node certificates (minimum 1h)")
 	flags.StringVar(&f.logDriver, "log-driver", "", "Default logging `DRIVER` for tasks")
+	flags.StringVar(&f.localData, "local-data", "",
+		"`POLICY` for a task whose local volume is on a node that cannot run it: hold (wait) or move (the default)")
 	f.logOptions = pairs(flags, "log-opt", "", "Option `KEY=VALUE` for the default logging driver")
 	flags.BoolVar(&f.autolock, "autolock", false, "Require the unlock key to start a manager (disable with --autolock=false)")
 	flags.StringArrayVar(&f.externalCAs, "external-ca", nil, "External `CA` that signs node certificates: protocol=cfssl,url=URL[,cacert=FILE][,KEY=VALUE]; empty to remove")
@@ -116,7 +120,9 @@ func (f *clusterFlags) register(c *cobra.Command) {
 // apply copies the flags that were set into spec.
 func (f *clusterFlags) apply(c *cobra.Command, spec *api.ClusterSpec) error {
 	raft := func() *api.RaftConfig { return orNew(&spec.Raft) }
+	localData := map[string]string{state.LocalDataLabel: f.localData}
 	for flag, set := range map[string]func(){
+		"local-data":        func() { editLabels(&orNew(&spec.Annotations).Labels, localData, nil) },
 		"taskhistory":       func() { orNew(&spec.Orchestration).TaskHistoryRetentionLimit = f.history },
 		"heartbeatperiod":   func() { orNew(&spec.Dispatcher).HeartbeatPeriod = durationpb.New(f.heartbeat) },
 		"certexpiry":        func() { orNew(&spec.CaConfig).NodeCertExpiry = durationpb.New(f.expiry) },

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
+	"skep/internal/localdata"
 	"skep/internal/text/escape"
 )
 
@@ -62,10 +63,10 @@ may be missing, it has an event of type gap, which filters never hide.`,
 
 func eventFilters() filters[*skep.Event] {
 	return filters[*skep.Event]{
-		"type": byValue(func(e *skep.Event) string { return e.Type.String() }, "node", "task"),
+		"type": byValue(func(e *skep.Event) string { return e.Type.String() }, "node", "task", "volume"),
 		"state": byValue((*skep.Event).GetState,
 			"new", "pending", "assigned", "accepted", "preparing", "ready", "starting", "running", "stopping",
-			"complete", "shutdown", "failed", "rejected", "orphaned", "removed",
+			"complete", "shutdown", "failed", "rejected", "orphaned", "removed", "moved",
 			"joined", "unknown", "down", "disconnected", "active", "pause", "drain", "manager", "worker"),
 		"node":    {match: func(e *skep.Event, v string) bool { return e.NodeId == v || strings.EqualFold(e.NodeName, v) }},
 		"service": {match: func(e *skep.Event, v string) bool { return e.ServiceId == v || strings.EqualFold(e.ServiceName, v) }},
@@ -142,6 +143,8 @@ func (c *console) eventText(e *skep.Event) string {
 	switch {
 	case e.GetType() == skep.Event_GAP:
 		subject, change = "gap", "events may be missing"
+	case e.GetType() == skep.Event_VOLUME:
+		subject, change = localdata.DataName(e.GetVolume())+" of "+e.GetTaskName(), change+" to "+node
 	case e.GetType() == skep.Event_TASK && node == "":
 		subject = "task " + task
 	case e.GetType() == skep.Event_TASK:

@@ -23,6 +23,7 @@ Fields of -o json (empty fields are omitted):
               NETWORK        Waiting for a network or an address
               SECRET         Waiting for a secret driver
               VOLUME         Waiting for a volume to be published to the node
+              LOCAL_DATA     Waiting for the node that holds its local volume
               PREDECESSOR    Waiting for the previous task to stop
               RESTART_DELAY  Waiting for the restart delay
               STARTING       The node is starting the task

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/text/escape"
 )
 
@@ -260,6 +261,11 @@ func newNodeUpdateCommand(a *app) *cobra.Command {
 			if err != nil && c.Flags().Changed("role") {
 				return fmt.Errorf("--role: %w", err)
 			}
+			if availability != "" && newAvailability == api.NodeSpec_DRAIN {
+				if err := a.warnOfEviction(c.Context(), &skep.PreviewEvictionRequest{NodeId: n.Id}); err != nil {
+					return err
+				}
+			}
 			var warnings []string
 			err = editNode(c.Context(), control, n, func(s *api.NodeSpec) {
 				if availability != "" {
@@ -316,6 +322,10 @@ that has left is marked down after three missed heartbeats, 15 seconds by defaul
 				return err
 			}
 			return each(c.Context(), a, nodeFinder(control), args, func(n *api.Node) error {
+				removal := &skep.PreviewEvictionRequest{NodeId: n.Id, Remove: true}
+				if err := a.warnOfEviction(c.Context(), removal); err != nil {
+					return err
+				}
 				_, err := control.RemoveNode(c.Context(), &api.RemoveNodeRequest{NodeId: n.Id, Force: force})
 				if err == nil {
 					fmt.Fprintln(a.Out, n.Id)

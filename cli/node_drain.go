@@ -42,6 +42,10 @@ With --wait, --force or --deadline, the node may be draining already.`,
 		}
 		var nodes []*api.Node
 		failed := each(c.Context(), a, nodeFinder(control), args, func(n *api.Node) (err error) {
+			drain := &skep.PreviewEvictionRequest{NodeId: n.Id, Force: force}
+			if err := a.warnOfEviction(c.Context(), drain); err != nil {
+				return err
+			}
 			switch deadline := flags.requestedDeadline(c); {
 			case force, deadline != nil:
 				_, err = maintenance.Drain(c.Context(), &skep.DrainRequest{NodeId: n.Id, Force: force, Deadline: deadline})

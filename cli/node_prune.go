@@ -28,9 +28,21 @@ its labels, restarts its count. Managers are never removed; demote them first.`,
 			if err != nil {
 				return err
 			}
-			r, err := maintenance.PruneNodes(c.Context(), &skep.PruneNodesRequest{DownFor: durationpb.New(downFor), DryRun: dryRun})
+			request := &skep.PruneNodesRequest{DownFor: durationpb.New(downFor), DryRun: true}
+			r, err := maintenance.PruneNodes(c.Context(), request)
 			if err != nil {
 				return err
+			}
+			for _, n := range r.Nodes {
+				removal := &skep.PreviewEvictionRequest{NodeId: n.Id, Remove: true}
+				if err := a.warnOfEviction(c.Context(), removal); err != nil {
+					return err
+				}
+			}
+			if request.DryRun = dryRun; !dryRun {
+				if r, err = maintenance.PruneNodes(c.Context(), request); err != nil {
+					return err
+				}
 			}
 			if a.format == "json" {
 				return inspect(a.console, r, nil)

@@ -39,6 +39,7 @@ func (r *randomStack) add() {
 	}
 	s.deploy["update_config"] = "{monitor: 100ms}" // polling through the default period takes most of the test's time
 	s.keys["configs"], s.keys["secrets"] = r.pick("", "[one]", "[two]"), r.pick("", "[password]")
+	s.keys["volumes"] = r.pick("", `["one:/data"]`, `["two:/data"]`)
 	r.services[fmt.Sprint("s", s.number)] = s
 }
 
@@ -95,7 +96,8 @@ func (r *randomStack) writeTo(s *stackSwarm) string {
 		}
 		return "{" + strings.Join(pairs, ", ") + "}"
 	}
-	text := "networks: {back: {}}\nconfigs: {one: {file: one}, two: {file: two}}\nsecrets: {password: {file: password}}\nservices:\n"
+	text := "volumes: {one: {}, two: {}}\n" +
+		"networks: {back: {}}\nconfigs: {one: {file: one}, two: {file: two}}\nsecrets: {password: {file: password}}\nservices:\n"
 	for _, name := range slices.Sorted(maps.Keys(r.services)) {
 		service := r.services[name]
 		service.keys["deploy"] = mapping(service.deploy)
@@ -125,6 +127,7 @@ func TestPlanPredictsTheTasksThatDeployReplaces(t *testing.T) {
 			}
 			text, before := r.writeTo(s), s.tasks("")
 			var predicted taskEffects
+			left, announced := s.leftBehind(), map[string]bool{}
 			for _, change := range s.plan("--prune").Changes {
 				for _, task := range change.Replaced {
 					predicted.replaced = append(predicted.replaced, task.Id)
@@ -132,12 +135,20 @@ func TestPlanPredictsTheTasksThatDeployReplaces(t *testing.T) {
 				for _, task := range change.Stopped {
 					predicted.stopped = append(predicted.stopped, task.Id)
 				}
+				announced[change.Name] = slices.ContainsFunc(change.Warnings, func(w string) bool {
+					return strings.Contains(w, "it leaves volume")
+				})
 				predicted.started += int(change.Started)
 			}
 			s.deploy(text, "--prune", "--stable", "0")
 			c.Wait(time.Second) // a prune returns before the orchestrator has stopped the removed service's tasks
 			if actual := effectsBetween(before, s.tasks("")); actual.String() != predicted.String() {
 				s.t.Fatalf("round %d:\nplan   %s\ndeploy %s\n%s", round, predicted, actual, text)
+			}
+			for record, service := range s.leftBehind() {
+				if left[record] == "" && !announced[service] {
+					s.t.Fatalf("round %d: the plan did not announce %s\n%s", round, record, text)
+				}
 			}
 			if plan := s.plan("--prune"); plan.GetChanged() {
 				s.t.Fatalf("round %d: changes remain after the deployment: %v", round, plan)
@@ -148,6 +159,17 @@ func TestPlanPredictsTheTasksThatDeployReplaces(t *testing.T) {
 			s.t.Errorf("the edits replaced only %d tasks", replacements)
 		}
 	})
+}
+
+// leftBehind maps each record of data that was left behind to the name of its service.
+func (s *stackSwarm) leftBehind() map[string]string {
+	services := map[string]string{}
+	for line := range strings.Lines(s.ctl("volume", "claims").out) {
+		if words := strings.Fields(line); words[3] == "left" {
+			services[strings.Join(words[:3], " ")], _, _ = strings.Cut(words[1], ".")
+		}
+	}
+	return services
 }
 
 type taskEffects struct {

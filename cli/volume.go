@@ -13,12 +13,12 @@ import (
 )
 
 func newVolumeCommand(a *app) *cobra.Command {
-	return commandGroup("volume", "Manage cluster volumes",
+	return commandGroup("volume", "Manage cluster volumes and the claims to local volumes",
 		newVolumeCreateCommand(a), newVolumeListCommand(a), newVolumeInspectCommand(a), newVolumeUpdateCommand(a),
 		newVolumeAvailabilityCommand(a, "activate", "Allow new tasks to use one or more volumes", "active", api.VolumeSpec_ACTIVE),
 		newVolumeAvailabilityCommand(a, "pause", "Prevent new tasks from using one or more volumes", "paused", api.VolumeSpec_PAUSE),
 		newVolumeAvailabilityCommand(a, "drain", "Stop the tasks that use one or more volumes", "drained", api.VolumeSpec_DRAIN),
-		newVolumeRemoveCommand(a),
+		newVolumeRemoveCommand(a), newVolumeClaimsCommand(a), newVolumeReleaseCommand(a),
 	)
 }
 

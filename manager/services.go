@@ -141,6 +141,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	api.RegisterControlServer(r, s.control)
 	skep.RegisterRolloutServer(r, s.control.Rollout())
 	skep.RegisterMaintenanceServer(r, s.control.Maintenance())
+	skep.RegisterVolumeClaimsServer(r, s.control.VolumeClaims())
 	skep.RegisterStacksServer(r, &stack.Server{
 		Store: m.store, Now: m.cfg.Now, Screen: m.Screen,
 		Control: func(over *store.Store) api.ControlServer { return s.control.WithStore(over) },

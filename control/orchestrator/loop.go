@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/localdata"
 	"skep/internal/state"
 	"skep/loop"
 	"skep/model"
@@ -22,7 +23,7 @@ func Loop() loop.Any {
 		Name:  "orchestrator",
 		Keys:  o.changedKeys,
 		All:   o.allKeys,
-		Views: []store.View{o.view},
+		Views: []store.View{o.view, &o.claims},
 		Plan:  o.plan,
 	}
 }
@@ -58,7 +59,8 @@ const (
 )
 
 type orchestrator struct {
-	view *view
+	view   *view
+	claims localdata.Index
 	// Cached progress of updates and jobs, by service ID.
 	rollouts map[string]*rollout
 	runs     map[string]*jobRun
@@ -147,7 +149,7 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 			dirty(at) // a start-first handover may be due
 		}
 		dirty(key{aspect: aspectUpdate, id: service})
-	case stranded(cur):
+	case stranded(cur), blocksHandover(prev, cur):
 		dirty(at)
 	}
 }

@@ -65,6 +65,8 @@ func (p *planner) advanceTask(s *slot) {
 		p.create(s.svc, s.key.slot)
 	case slotWaiting:
 		p.startWhenDue(s, t)
+	case slotHandover:
+		p.unblockHandover(s)
 	}
 }
 

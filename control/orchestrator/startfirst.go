@@ -9,10 +9,20 @@ import (
 	"skep/model"
 )
 
-// mustStopFirst returns a predicate that reports whether start-first would deadlock in a slot. That
+// mustStopFirst returns a predicate that reports whether a start-first update has to stop the old task
+// of a slot first.
+func (p *planner) mustStopFirst(svc *api.Service) func(slotID) bool {
+	deadlocks := p.startFirstDeadlocks(svc)
+	inTheWay := func(old *api.Task) bool { return p.keepsSuccessorFromData(svc, old) }
+	return func(at slotID) bool {
+		return deadlocks(at) || slices.ContainsFunc(p.slotTasks(key{id: svc.GetId(), slot: at}), inTheWay)
+	}
+}
+
+// startFirstDeadlocks returns a predicate that reports whether start-first would deadlock in a slot. That
 // happens when the old task holds a static address or an exclusive volume, or when every eligible node
 // is blocked by max replicas, a host port or reservations.
-func (p *planner) mustStopFirst(svc *api.Service) func(slotID) bool {
+func (p *planner) startFirstDeadlocks(svc *api.Service) func(slotID) bool {
 	always, never := func(slotID) bool { return true }, func(slotID) bool { return false }
 	if p.holdsExclusiveVolume(svc) || p.holdsStaticAddress(svc) {
 		return always

@@ -23,6 +23,10 @@
 // An update keeps the spread. The old task of a start-first handover does not count for keys 2 and 3,
 // and a stop-first replacement with reservations or host ports is scheduled after its predecessor exits.
 //
+// A task with local data returns to the node that has it, ahead of all these keys. If that node cannot
+// run it, the task waits or is ranked like any other, as its policy says. steer.go has the rules, and
+// package localdata those of the claims.
+//
 // A preassigned task is checked only against its own node. A task that fits nowhere stays PENDING, and
 // its status gives the number of nodes rejected by each filter. It is retried only when a candidate
 // node joins, changes or frees resources.
@@ -40,6 +44,6 @@
 //
 // The scheduler reads nodes, tasks, volumes and service strategies. It writes a task's node_id,
 // assigned_generic_resources, volumes and status. The same transaction adds the node to the
-// publish_status of those volumes. Recent failures are kept in memory; a new leader recovers the ones
-// still in the task history.
+// publish_status of those volumes, and writes the claims to local volumes. Recent failures are kept in
+// memory; a new leader recovers the ones still in the task history.
 package scheduler

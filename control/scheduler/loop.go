@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/localdata"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -18,7 +19,7 @@ func Loop() loop.Any {
 		Name:  "scheduler",
 		Keys:  s.changedKeys,
 		All:   s.allKeys,
-		Views: []store.View{s.view},
+		Views: []store.View{s.view, &s.claims},
 		Plan:  s.plan,
 	}
 }
@@ -30,21 +31,25 @@ func Loop() loop.Any {
 //   - task: check a preassigned task
 //   - none: start a review of all pending reasons
 //   - explain alone: continue that review
+//   - data: see dataOp
 type key struct {
 	class   string
 	explain bool
 	task    string
+	data    dataKey
 }
 
 type scheduler struct {
 	*view
+	claims     localdata.Index
 	reviewed   time.Time     // start of the last review
 	pause      time.Duration // minimum time until the next review
 	unreviewed []string      // classes left in the current review
 }
 
 // changedKeys marks the keys that the view collected while applying the change.
-func (s *scheduler) changedKeys(_ store.Change, dirty func(key)) {
+func (s *scheduler) changedKeys(c store.Change, dirty func(key)) {
+	s.dataKeys(c, dirty)
 	for _, k := range s.woken {
 		dirty(k)
 	}
@@ -55,7 +60,8 @@ func (s *scheduler) changedKeys(_ store.Change, dirty func(key)) {
 	s.changed = false
 }
 
-func (s *scheduler) allKeys(_ *store.Snapshot, dirty func(key)) {
+func (s *scheduler) allKeys(snap *store.Snapshot, dirty func(key)) {
+	s.unclaimedKeys(snap, dirty)
 	for _, k := range s.woken { // after Build, these cover every pending task
 		dirty(k)
 	}
@@ -65,12 +71,15 @@ func (s *scheduler) allKeys(_ *store.Snapshot, dirty func(key)) {
 func (s *scheduler) plan(env *loop.Env, snap *store.Snapshot, keys []key, out *loop.Plan[key]) {
 	s.begin(env.Now)
 	p := &planner{scheduler: s, env: env, s: snap, out: out}
+	sortDataFirst(keys)
 	for i, k := range keys {
 		if out.Full() || p.examined >= maxExamined {
 			out.Again(keys[i:]...)
 			return
 		}
 		switch {
+		case k.data.op != noDataOp:
+			p.planData(k)
 		case k.task != "":
 			p.confirm(k)
 		case k.class == "" && k.explain:
@@ -125,6 +134,13 @@ func (p *planner) schedule(k key) {
 		}
 		g := c.first()
 		id := g.tasks.first()
+		if p.steer(id) { // another task may have claimed its volume since it was last steered
+			if g.tasks.first() == id {
+				p.out.Again(k) // the write was skipped
+				return
+			}
+			continue
+		}
 		t, ok := p.s.Tasks.Get(id)
 		n := p.pick(c, g)
 		if !ok || n == nil {
@@ -189,6 +205,7 @@ func (p *planner) assign(d *requirements, t *api.Task, n *node) {
 	t.Status = p.assigned
 	p.out.Update(t)
 	p.publish(t)
+	p.claim(t)
 }
 
 // confirm assigns a preassigned task if its node is feasible.
@@ -214,4 +231,5 @@ func (p *planner) confirm(k key) {
 	}
 	p.out.Update(next)
 	p.publish(next)
+	p.claim(next)
 }

@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/internal/fit"
+	"skep/internal/localdata"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -34,6 +35,7 @@ type view struct {
 	lastTask   *api.Task // the task for which last was computed
 
 	waiting int // classes that fit no node
+	parking
 
 	// Collected by Apply and consumed by changedKeys.
 	woken   []key
@@ -55,6 +57,7 @@ func (v *view) Build(s *store.Snapshot) {
 		pools:    map[string]*pool{},
 		anchored: map[string][]*pool{},
 		volumes:  volumes{byID: map[string]*volume{}, bySource: map[string][]*volume{}, waiters: map[string]*waiters{}},
+		parking:  parking{parked: map[string]string{}, byHome: map[string]*queue{}},
 		now:      v.now,
 	}
 	for svc := range s.Services.All() {
@@ -248,6 +251,9 @@ func (v *view) invalidate(n *node, mayFit bool) {
 			b.changed(n)
 		}
 	}
+	if v.byHome[n.id] != nil {
+		v.woken = append(v.woken, homeKey(n.id))
+	}
 	if !mayFit {
 		return
 	}
@@ -287,6 +293,9 @@ func (v *view) enqueue(t *api.Task) {
 		v.addWaiter(model.VolumeMounts(t.GetSpec()), nil, t.GetId())
 		return
 	}
+	if localdata.Possible(t.GetSpec()) {
+		v.woken = append(v.woken, key{data: dataKey{op: steerTask, id: t.GetId()}})
+	}
 	k := groupOf(t)
 	g, ok := v.groups[k]
 	if !ok {
@@ -319,7 +328,7 @@ func (v *view) unqueue(t *api.Task) {
 		return
 	}
 	g, ok := v.groups[groupOf(t)]
-	if !ok {
+	if v.unpark(t.GetId()) || !ok {
 		return
 	}
 	c := g.class

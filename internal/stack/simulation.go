@@ -31,6 +31,7 @@ type simulation struct {
 	changed   []string             // IDs of tasks that an agent may have to act on
 	steps     int
 	truncated bool
+	claims    *claimChanges // computed once the simulation has ended
 }
 
 // followed is a service of the stack.

@@ -16,6 +16,8 @@ import (
 //	node a1 cpu=2 mem=4 zone=a generic=gpu=U1,gpu=U2 runtime=process state=down availability=drain
 //	service web replicas=3 cpu=1 image=web:2 constraint=node.labels.zone==a restart=on-failure delay=5s
 //	service web spread=zone,rack strategy=binpack
+//	service db local=data bind=/srv/db local-data=hold
+//	release data a1
 //	network back subnet=10.0.1.0/24 ingress
 //	secret key
 //	volume data scope=multi sharing=all group=g at=a availability=drain new
@@ -97,6 +99,8 @@ func (c *Cluster) draw(tb TB, words []string) error {
 		c.move(tb, words[1], model.Move{Deadline: c.now.Add(model.DefaultMoveDeadline), Target: words[2]})
 	case words[0] == "force" && len(words) == 2:
 		c.move(tb, words[1], model.Move{})
+	case words[0] == "release" && len(words) == 3:
+		c.release(tb, words[1], words[2])
 	case words[0] == "lead":
 		c.Lead()
 	case words[0] == "settle":
@@ -226,6 +230,10 @@ func setNodeOption(n *api.Node, k, v string) error {
 		}
 		resources.Generic = generic
 		n.Description.Resources = resources
+	case "host":
+		n.Description.Hostname = v
+	case "addr":
+		n.Status = &api.NodeStatus{State: n.GetStatus().GetState(), Addr: v}
 	case "storage":
 		return storage(n, v)
 	case "state":

@@ -2,6 +2,7 @@ package looptest
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -60,7 +62,8 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 			continue
 		}
 		if label := map[string]string{"deadline": model.UpdateDeadlineLabel, "backoff": model.BackoffLabel, "strategy": model.StrategyLabel,
-			"grace": model.DisconnectGraceLabel, "min-available": model.MinAvailableLabel, "move-deadline": model.MoveDeadlineLabel}[k]; label != "" {
+			"local-data": state.LocalDataLabel,
+			"grace":      model.DisconnectGraceLabel, "min-available": model.MinAvailableLabel, "move-deadline": model.MoveDeadlineLabel}[k]; label != "" {
 			labels := map[string]string{label: v}
 			for other, value := range spec.GetAnnotations().GetLabels() {
 				if other != label {
@@ -120,7 +123,14 @@ func setTaskOption(spec *api.TaskSpec, k, v string) error {
 	var err error
 	switch k {
 	case "image":
-		spec.Runtime = &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: v}}
+		local := slices.DeleteFunc(slices.Clone(spec.GetContainer().GetMounts()), func(m *api.Mount) bool {
+			return m.GetType() == api.Mount_CLUSTER || m.GetSource() == ""
+		})
+		spec.Runtime = &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: v, Mounts: local}}
+	case "local":
+		addMount(spec, &api.Mount{Type: api.Mount_VOLUME, Source: v})
+	case "bind":
+		addMount(spec, &api.Mount{Type: api.Mount_BIND, Source: v})
 	case "runtime":
 		spec.Runtime = &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: v}}
 	case "volume":

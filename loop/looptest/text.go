@@ -51,6 +51,7 @@ func (c *Cluster) Text() string {
 		b.WriteByte('\n')
 	}
 	b.WriteString(allocationsText(c.Store.Read()))
+	b.WriteString(claimsText(c.Store.Read()))
 	for svc := range c.Store.Read().Services.All() {
 		if u := svc.GetUpdateStatus(); u != nil {
 			fmt.Fprintf(&b, "%s: %s\n", svc.GetId(), u.GetMessage())

@@ -84,7 +84,7 @@ func (m *maintenance) Rebalance(ctx context.Context, r *skep.RebalanceRequest) (
 		Singles:   r.GetIncludeSingles(),
 		Immovable: func(svc *api.Service) string { return reporter.Immovable(svc, r.GetIncludeLocalData()) },
 	})
-	response := &skep.RebalanceResponse{Truncated: plan.Truncated}
+	response := &skep.RebalanceResponse{Truncated: plan.Truncated, Warnings: rebalanceWarnings(s, reporter, plan.Moves)}
 	for _, skip := range plan.Skipped {
 		response.Skipped = append(response.Skipped, &skep.SkippedObject{
 			Id: skip.Service.GetId(), Name: skip.Service.GetSpec().GetAnnotations().GetName(), Reason: skip.Reason,

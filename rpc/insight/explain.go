@@ -77,6 +77,7 @@ func explainTask(now time.Time, s *store.Snapshot, t *api.Task, reporter func() 
 		explainMove(now, s, t, e)
 	case state == api.TaskState_NEW:
 		set(skep.TaskExplanation_NETWORK, "", "The task is waiting for the allocator: %s.", cmp.Or(t.GetStatus().GetErr(), "queued"))
+	case state == api.TaskState_PENDING && explainLocalData(s, t, e, reporter()):
 	case state == api.TaskState_PENDING:
 		explainPlacement(t, e, reporter().On(t))
 		if fit.LacksEngine(model.RuntimeOf(t.GetSpec()), s.Nodes.All()) {

@@ -64,6 +64,7 @@ func evaluate(f facts, raft Raft, cluster *api.Cluster) *skep.ClusterHealthRespo
 	h.checkSilence()
 	h.checkRefused()
 	h.checkLogins()
+	h.checkLocalData()
 	h.checkTransitions()
 	h.checkSize()
 	slices.SortStableFunc(h.response.Problems, func(x, y *skep.Problem) int { return cmp.Compare(y.Severity, x.Severity) })

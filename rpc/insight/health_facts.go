@@ -26,6 +26,8 @@ type facts struct {
 	now      time.Time
 	managers []*manager
 	machines []pair.Machine
+	// claims lists the nodes that hold local volumes.
+	claims []*skep.VolumeClaim
 	// absent names the promoted nodes that are not yet raft members.
 	absent []string
 	// refused lists the nodes that recently asked for a session without being members.

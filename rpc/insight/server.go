@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/logins"
+	"skep/internal/localdata"
 	"skep/store"
 )
 
@@ -129,6 +130,7 @@ func (s *Server) ClusterHealth(ctx context.Context, _ *skep.ClusterHealthRequest
 	snapshot := s.cfg.Store.Read()
 	cluster, _ := snapshot.Clusters.Get(s.cfg.ClusterID)
 	f := gather(s.cfg.Now(), raft, cluster, snapshot.Nodes.All())
+	f.claims = localdata.List(snapshot)
 	f.refused = s.refusals.recent()
 	if s.cfg.Logins != nil {
 		f.refusedLogins = s.cfg.Logins.Refusals(ctx, snapshot)

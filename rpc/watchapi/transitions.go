@@ -7,6 +7,8 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/localdata"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -17,6 +19,7 @@ const (
 	stateStopping     = "stopping"
 	stateDisconnected = "disconnected"
 	stateRemoved      = "removed"
+	stateMoved        = "moved"
 )
 
 // transitions returns the events of a change, without their time. Hostnames come from head.
@@ -30,6 +33,9 @@ func transitions(head *store.Snapshot, c store.Change) []*skep.Event {
 		prev, _ := c.Old.(*api.Node)
 		cur, _ := c.New.(*api.Node)
 		return nodeTransitions(head, prev, cur)
+	case store.KindResource:
+		cur, _ := c.New.(*api.Resource)
+		return volumeTransitions(head, cur)
 	}
 	return nil
 }
@@ -90,6 +96,20 @@ func nodeTransitions(head *store.Snapshot, prev, cur *api.Node) (events []*skep.
 		add(lower(prev.GetStatus().GetState()), stateRemoved, "")
 	}
 	return events
+}
+
+// volumeTransitions reports a slot that has moved without its data. r may be nil.
+func volumeTransitions(head *store.Snapshot, r *api.Resource) []*skep.Event {
+	c, _ := state.VolumeClaimOf(r)
+	if c.GetState() != skep.VolumeClaim_LEFT_BEHIND {
+		return nil
+	}
+	svc, _ := head.Services.Named(c.Service)
+	return []*skep.Event{{
+		Type: skep.Event_VOLUME, State: stateMoved, Cause: "the old data stays on node " + c.Hostname,
+		Volume: c.Volume, TaskName: localdata.SlotName(c), ServiceId: svc.GetId(), ServiceName: c.Service,
+		NodeId: c.MovedToNodeId, NodeName: c.MovedToHostname,
+	}}
 }
 
 func lower(enum fmt.Stringer) string { return strings.ToLower(enum.String()) }

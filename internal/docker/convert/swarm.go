@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"crypto/x509"
 	"encoding/pem"
+	"maps"
 	"net/netip"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 var caProtocols = enum[api.ExternalCA_CAProtocol, swarm.ExternalCAProtocol]{api.ExternalCA_CFSSL: swarm.ExternalCAProtocolCFSSL}
@@ -67,12 +69,17 @@ func swarmSpec(s *api.ClusterSpec) swarm.Spec {
 }
 
 // ParseSwarmUpdate converts a cluster spec that replaces old. Some clients send partial specs, so
-// an omitted name, number or duration keeps its value.
+// an omitted name, number, duration or local-data policy keeps its value.
 func ParseSwarmUpdate(old *api.ClusterSpec, s swarm.Spec) (*api.ClusterSpec, error) {
 	var p parser
 	raft := old.GetRaft()
+	labels := s.Labels
+	if policy := state.LocalDataPolicyOf(old.GetAnnotations()); policy != "" {
+		labels = map[string]string{state.LocalDataLabel: string(policy)}
+		maps.Copy(labels, s.Labels)
+	}
 	out := &api.ClusterSpec{
-		Annotations:      &api.Annotations{Name: cmp.Or(s.Name, old.GetAnnotations().GetName()), Labels: s.Labels},
+		Annotations:      &api.Annotations{Name: cmp.Or(s.Name, old.GetAnnotations().GetName()), Labels: labels},
 		AcceptancePolicy: old.GetAcceptancePolicy(),
 		Orchestration: &api.OrchestrationConfig{
 			TaskHistoryRetentionLimit: valueOr(s.Orchestration.TaskHistoryRetentionLimit, old.GetOrchestration().GetTaskHistoryRetentionLimit()),

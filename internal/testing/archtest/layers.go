@@ -49,6 +49,7 @@ var layers = map[string]int{
 	"internal/dashboard/uitoken": 5,
 	"internal/access":            5,
 	"internal/docker/logins":     5,
+	"internal/localdata":         5,
 	"internal/feature":           5,
 	"loop":                       5,
 	"plugin":                     5,

@@ -114,6 +114,7 @@ func (w *world) checkSettled() {
 		}
 	}
 	w.checkNeverRun(s)
+	w.checkClaims(s)
 	w.checkDeadlines(s)
 	w.exec("lead")
 	w.settle()

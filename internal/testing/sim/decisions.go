@@ -121,7 +121,7 @@ func accepts(n *api.Node, spec *api.TaskSpec) bool {
 // fitsBeside reports whether some node can run a new task of svc while old is still running.
 func fitsBeside(s *store.Snapshot, svc *api.Service, old *api.Task) bool {
 	spec := svc.GetSpec().GetTask()
-	if hasStaticAddress(spec) || len(model.VolumeMounts(spec)) > 0 {
+	if hasStaticAddress(spec) || len(model.VolumeMounts(spec)) > 0 || crowdsItsData(s, svc, old) {
 		return false
 	}
 	for n := range s.Nodes.All() {

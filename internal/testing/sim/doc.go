@@ -16,6 +16,7 @@
 //   - A start-first update stops a task only after its successor runs, unless no node can run both.
 //   - A drain or rebalance follows the update order and keeps the service's minimum running, except by
 //     force or at a drain's deadline. A rebalance stops a task only once its replacement is prepared.
+//   - A replica leaves its local volume only by a rebalance, or if its policy is move and the node cannot run it.
 //   - No node is overcommitted, and no address, ingress port or exclusive volume has two owners.
 //   - A connected agent has exactly the secrets of its live tasks.
 //
@@ -25,6 +26,7 @@
 //   - A service is reported as converged only if the agents' reports say so.
 //   - The wanted tasks of a node fit its capacity, even after it shrinks.
 //   - No task stays on a drained node beyond its deadline.
+//   - The claims name the nodes on which the replicas have their local volumes.
 //   - A job uses its full concurrency and never reruns a completed slot.
 //   - An unfinished update has the last good spec as its rollback target, with its secrets and networks.
 //   - A spec whose tasks never start does not become the rollback target, unless it needed no task.

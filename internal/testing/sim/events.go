@@ -70,7 +70,7 @@ func (w *world) create() {
 	if w.rand.IntN(4) == 0 && !strings.Contains(mode, "global") {
 		mode += " volume=group:g"
 	}
-	mode += w.someSecrets()
+	mode += w.someSecrets() + w.someLocalData(fmt.Sprint("s", w.services))
 	constraint := pick(w, "", "", "", " constraint=node.labels.zone==a")
 	network := pick(w, "", "", "", "", " network=small", " network=small port=ingress:0", " network=small:10.0.1.9")
 	w.exec("service s%d%s%s%s%s", w.services, mode, constraint, network, w.randomOptions())
@@ -101,6 +101,7 @@ func (w *world) randomOptions() string {
 	some(6, "rollback.order=%s", pick(w, "start-first", "stop-first"))
 	some(6, "deadline=%ds", 10+w.rand.IntN(50))
 	some(6, "backoff=%ds", 5+w.rand.IntN(20))
+	some(8, "local-data=%s", pick(w, "hold", "move"))
 	some(4, "grace=%ds", 5+w.rand.IntN(60))
 	some(3, "min-available=%s", pick(w, "0", "1", "2", "3", "50%"))
 	some(4, "move-deadline=%ds", 5+w.rand.IntN(60))
@@ -164,6 +165,7 @@ func events() []event {
 		{8, func(w *world, node, _ string) { w.crash(node) }},
 		{3, func(w *world, _, _ string) { w.exec("lead") }},
 		{3, func(w *world, _, _ string) { w.drainVolume() }},
+		{2, (*world).releaseClaims},
 	}
 }
 
@@ -208,7 +210,7 @@ func (w *world) heal() {
 	}
 	w.activateVolumes()
 	for _, name := range w.names() {
-		w.update(name, "image=last network=none cpu=0 per-node=0 restart=any attempts=0 delay=1s update.parallelism=0 update.delay=0s update.failure=continue update.monitor=1s")
+		w.update(name, "image=last local-data=move network=none cpu=0 per-node=0 restart=any attempts=0 delay=1s update.parallelism=0 update.delay=0s update.failure=continue update.monitor=1s")
 	}
 	for range 60 {
 		before := w.Store.Read()

@@ -30,15 +30,16 @@ func (w *world) forceDrain(node string) {
 func (w *world) rebalance() {
 	s := w.Store.Read()
 	reporter := orchestrator.NewMoveReporter(s, w.Now())
+	withData := w.rand.IntN(2) == 0
 	plan := scheduler.Rebalance(s, slices.Collect(s.Services.All()), scheduler.RebalanceOptions{
 		Singles:   w.rand.IntN(2) == 0,
-		Immovable: func(svc *api.Service) string { return reporter.Immovable(svc, false) },
+		Immovable: func(svc *api.Service) string { return reporter.Immovable(svc, withData) },
 	})
 	for _, m := range plan.Moves {
 		w.exec("move %s %s", m.Task.GetId(), m.Target)
 		record := w.recordOf(m.Task)
 		record.endDrain()
-		record.moved, record.rebalanced = true, true
+		record.moved, record.rebalanced, record.target = true, true, m.Target
 	}
 }
 

@@ -20,6 +20,8 @@ type taskRecord struct {
 	moved      bool
 	rebalanced bool
 	forced     bool
+	// target is the node that a rebalance last chose for it.
+	target string
 	// cutOff means that its node was down at some time. An exit may then count as an eviction.
 	cutOff    bool
 	createdAt time.Time

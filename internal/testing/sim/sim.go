@@ -44,6 +44,7 @@ func Run(seed uint64, steps int) (script string, err error) {
 		rand:     rand.New(rand.NewPCG(seed, 0)),
 		agents:   map[string]*agent{},
 		records:  map[string]*taskRecord{},
+		homes:    map[dataSlot]string{},
 		untested: map[string]bool{},
 		lastGood: map[string]*api.TaskSpec{},
 		large:    seed%largeEvery == 0,
@@ -88,6 +89,8 @@ type world struct {
 	records  map[string]*taskRecord // by task ID
 	// lastGood is the task spec that each service had when it was last seen with no update pending.
 	lastGood map[string]*api.TaskSpec
+	// homes holds the node on which each slot has its local volume.
+	homes map[dataSlot]string
 	// untested holds the services that had a broken spec at a time when they needed no new task.
 	untested map[string]bool
 }
@@ -147,6 +150,7 @@ func (w *world) stepUntilIdle() {
 		}
 		if after := w.Store.Read(); after != before {
 			w.checkStep(before, after)
+			w.checkLocalData(before, after)
 		}
 		if !busy && (next.IsZero() || next.After(w.Now())) {
 			return

@@ -55,6 +55,9 @@ func (w *world) checkReplacementSpread(tr transition, t *api.Task) {
 	s, svc := tr.after, tr.cur
 	old := w.displacedBy(s, t)
 	home := nodeOf(s, old)
+	if _, local := dataSlotOf(s, t); local {
+		return // its data takes precedence over spread
+	}
 	if t.GetSlot() == 0 || model.Packs(svc) || model.Outdated(svc, t, nil) ||
 		model.NodeLost(home) || home.GetSpec().GetAvailability() != api.NodeSpec_ACTIVE || !model.Suits(home, t.GetSpec()) {
 		return

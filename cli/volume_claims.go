@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skep/api/skep"
+	"skep/internal/localdata"
+)
+
+func (c *connection) claims() (skep.VolumeClaimsClient, error) {
+	conn, err := c.dial()
+	if err != nil {
+		return nil, err
+	}
+	return skep.NewVolumeClaimsClient(retryingConn{conn, c.notices}), nil
+}
+
+func newVolumeClaimsCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "claims", Short: "List the nodes that hold the local data of services", Args: arguments(0, 0),
+		Long: `List which node holds each local volume of each replica.
+
+A claim is "in use" by a task, "idle" until the replica runs again, or marks data
+that was "left behind" when the replica moved to another node.`,
+		Example: "  swarmctl volume claims",
+		RunE: func(c *cobra.Command, _ []string) error {
+			client, err := a.conn.claims()
+			if err != nil {
+				return err
+			}
+			r, err := client.ListClaims(c.Context(), &skep.ListClaimsRequest{})
+			if err != nil {
+				return err
+			}
+			return a.printClaims(r.Claims)
+		},
+	}
+}
+
+func newVolumeReleaseCommand(a *app) *cobra.Command {
+	request := &skep.ReleaseClaimsRequest{}
+	c := &cobra.Command{
+		Use: "release VOLUME", Short: "Forget that a node holds a local volume", Args: arguments(1, 1),
+		Long: `Drop the claims to a volume on one node that no task uses, and list them.
+
+A task that waits for that node then starts on any node, with an empty volume. The
+data is not deleted. For a bind mount, VOLUME is its path.`,
+		Example: "  swarmctl volume release shop_db --node host-1",
+		RunE: func(c *cobra.Command, args []string) error {
+			client, err := a.conn.claims()
+			if err != nil {
+				return err
+			}
+			request.Volume = args[0]
+			r, err := client.ReleaseClaims(c.Context(), request)
+			if err != nil {
+				return err
+			}
+			return a.printClaims(r.Released)
+		},
+	}
+	c.Flags().StringVar(&request.Node, "node", "", "Hostname or ID of the `NODE`, if there are unused claims on several")
+	return c
+}
+
+func (c *console) printClaims(claims []*skep.VolumeClaim) error {
+	if c.format == "json" {
+		return writeJSONArray(c.Out, claims)
+	}
+	return rows(c, claims, []column[*skep.VolumeClaim]{
+		{"VOLUME", (*skep.VolumeClaim).GetVolume},
+		{"TASK", localdata.SlotName},
+		{"NODE", (*skep.VolumeClaim).GetHostname},
+		{"STATE", func(v *skep.VolumeClaim) string {
+			return strings.ToLower(strings.ReplaceAll(v.State.String(), "_", " "))
+		}},
+		{"SINCE", func(v *skep.VolumeClaim) string { return age(time.Now(), v.Since) }},
+	})
+}
+
+// warnOfEviction prints what a drain or a removal is about to do to local data and single replicas.
+func (a *app) warnOfEviction(ctx context.Context, request *skep.PreviewEvictionRequest) error {
+	client, err := a.conn.claims()
+	if err != nil {
+		return err
+	}
+	r, err := client.PreviewEviction(ctx, request)
+	if code := status.Code(err); code == codes.Unimplemented || code == codes.NotFound {
+		return nil // an older manager has no claims, and the command itself reports a missing node
+	}
+	a.warn(r.GetWarnings()...)
+	return err
+}

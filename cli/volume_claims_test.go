@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// dataStack takes the image tag and further keys of the deploy section.
+const dataStack = `
+services:
+  db: {image: "web:%d", volumes: ["data:/data"], deploy: {%s}}
+volumes: {data: {}}
+`
+
+// dbNodes returns the hostnames of the node that was given the wanted task of app_db, and of the other one.
+func (s *stackSwarm) dbNodes() (home, other string) {
+	s.t.Helper()
+	for _, t := range s.tasks("app_db") {
+		if !model.Wanted(t.DesiredState) || t.NodeId == "" {
+			continue
+		}
+		if strings.Contains(s.ctl("node", "inspect", "m1").out, t.NodeId) {
+			return "m1", "w1"
+		}
+		return "w1", "m1"
+	}
+	s.t.Fatal("app_db has no node")
+	return "", ""
+}
+
+func TestMovingAwayFromLocalDataIsNeverSilent(t *testing.T) {
+	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
+		s.deploy(fmt.Sprintf(dataStack, 1, "")).lacks(s.t, "Warning")
+		home, other := s.dbNodes()
+		s.ctl("volume", "claims").expect(s.t, ExitOK, "app_data", "app_db.1", home, "in use")
+		s.ctl("volume", "release", "app_data").expect(s.t, ExitError, "in use by app_db.1")
+		s.ctl("volume", "release", "nothing").expect(s.t, ExitNotFound, "has no claim")
+
+		s.write("stack.yml", fmt.Sprintf(dataStack, 2, "update_config: {order: start-first}"))
+		s.stack("plan").expect(s.t, ExitChanges, "two tasks share volume app_data")
+		s.write("stack.yml", fmt.Sprintf(dataStack, 1, "placement: {constraints: [node.hostname=="+other+"]}"))
+		s.stack("plan").expect(s.t, ExitChanges, "leaves volume app_data behind on "+home, "--local-data hold")
+		s.stack("deploy").expect(s.t, ExitOK, "Warning: service app_db: it leaves volume app_data behind")
+
+		s.ctl("events", "--since", "1h", "--no-follow", "--filter", "type=volume").
+			expect(s.t, ExitOK, "volume app_data of app_db.1: moved to "+other+" (the old data stays on node "+home+")")
+		s.ctl("cluster", "health").expect(s.t, ExitOK, "app_db.1 left volume app_data behind on node "+home,
+			"swarmctl volume release app_data --node "+home)
+		s.ctl("volume", "release", "app_data").expect(s.t, ExitOK, home, "left behind")
+		s.ctl("cluster", "health").lacks(s.t, "app_data")
+
+		s.deploy(fmt.Sprintf(dataStack, 1, "update_config: {order: start-first}"))
+		s.ctl("node", "drain", "--wait", other).expect(s.t, ExitOK, "two copies of its only replica",
+			"service app_db leaves volume app_data behind on "+other, "skep.local-data=hold", "tasks done")
+		s.ctl("stack", "rm", "app").expect(s.t, ExitOK)
+		s.ctl("volume", "release", "app_data").expect(s.t, ExitError, "several nodes", "--node")
+		s.ctl("volume", "release", "app_data", "--node", home, "-o", "json").expect(s.t, ExitOK, `"app_db"`)
+	})
+}
+
+func TestHoldWaitsForTheNodeWithTheData(t *testing.T) {
+	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
+		s.ctl("cluster", "update", "--local-data", "keep").expect(s.t, ExitError, "must be hold or move")
+		s.ctl("service", "create", "bad", "--image", "web", "--label", "skep.local-data=").
+			expect(s.t, ExitError, "must be hold or move")
+		s.ctl("cluster", "update", "--local-data", "hold").expect(s.t, ExitOK)
+		s.ctl("cluster", "inspect").expect(s.t, ExitOK, "Local data", "hold")
+		s.deploy(fmt.Sprintf(dataStack, 1, "placement: {constraints: [node.hostname==w1]}"))
+		s.ctl("stack", "rm", "app").expect(s.t, ExitOK)
+		s.deploy(fmt.Sprintf(dataStack, 1, ""))
+		if home, _ := s.dbNodes(); home != "w1" {
+			s.t.Fatalf("the new service runs on %s", home)
+		}
+
+		s.ctl("node", "drain", "--wait", "w1").expect(s.t, ExitOK, "service app_db stays with volume app_data",
+			"app_db.1 was stopped and is not running elsewhere")
+		s.ctl("service", "explain", "app_db").expect(s.t, ExitOK, "volume app_data is on node w1, which is drained",
+			"swarmctl node activate w1", "swarmctl volume release app_data --node w1")
+		s.ctl("node", "rm", "--force", "w1").
+			expect(s.t, ExitOK, "node w1 holds data of app_db.1 (volume app_data on w1): tasks wait")
+		s.ctl("volume", "release", "app_data", "--node", "w1").expect(s.t, ExitOK)
+		s.ctl("service", "wait", "app_db").expect(s.t, ExitOK)
+		s.ctl("volume", "claims").lacks(s.t, "w1")
+	})
+}
+
+func TestCommandsAnnounceASecondCopyAndAffectedClaims(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t, 1, 2)
+		s.runOn("w1", "db", 1, &api.Mount{Type: api.Mount_VOLUME, Source: "data", Target: "/data"})
+		s.runOn("w1", "web", 1)
+		s.write(func(tx *store.Tx) error {
+			db, _ := tx.Services.Get("db")
+			db = proto.CloneOf(db)
+			db.Spec.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST}
+			claim, err := state.VolumeClaimResource(&skep.VolumeClaim{
+				Volume: "data", Source: "data", Service: "db", Slot: 1, NodeId: "w1", Hostname: "host-w1",
+			})
+			return errors.Join(err, tx.Update(db), tx.Create(claim))
+		})
+		s.ctl("cluster", "rebalance", "--plan", "--include-singles", "--include-local-data").
+			expect(t, ExitOK, "db.1 leaves volume data behind on host-w1", "service db is start-first: two copies")
+
+		s.editNode("w1", func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
+		s.ctl("node", "update", "w1", "--availability", "drain").
+			expect(t, ExitOK, "service db leaves volume data", "service web may still be running on host-w1")
+		time.Sleep(2 * time.Hour)
+		s.ctl("node", "prune", "--down-for", "1h").
+			expect(t, ExitOK, "node host-w1 holds data of db.1 (volume data on host-w1): tasks start without that data")
+	})
+}

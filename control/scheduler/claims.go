@@ -1,0 +1,135 @@
+package scheduler
+
+import (
+	"cmp"
+	"slices"
+
+	"skep/api"
+	"skep/internal/localdata"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// dataKey is a unit of work that concerns local data.
+type dataKey struct {
+	op   dataOp
+	id   string
+	slot uint64
+}
+
+// dataOp selects the work of a dataKey. Higher values are planned first: claims are up to date when
+// tasks are steered by them, and those tasks get the room on their nodes before any others.
+type dataOp uint8
+
+const (
+	noDataOp     dataOp = iota
+	steerAll            // reconsider every parked task
+	steerHome           // reconsider the tasks that are parked at the node id
+	steerTask           // consider the pending task id
+	claimService        // update the claims of the service id
+	claimSlot           // update the claims of one of its slots
+)
+
+func byDataOp(a, b key) int { return cmp.Compare(b.data.op, a.data.op) }
+
+func slotKey(t *api.Task) key { return key{data: dataKey{claimSlot, t.GetServiceId(), t.GetSlot()}} }
+
+// dataKeys marks the claims and the parked tasks that a change affects. The view does so for changes
+// in the load of a node.
+func (s *scheduler) dataKeys(c store.Change, dirty func(key)) {
+	switch c.Kind {
+	case store.KindTask:
+		prev, _ := c.Old.(*api.Task)
+		cur, _ := c.New.(*api.Task)
+		unchanged := holds(prev) == holds(cur) && active(prev) == active(cur) && leaving(prev) == leaving(cur)
+		if t := cmp.Or(cur, prev); localdata.Possible(t.GetSpec()) && !unchanged {
+			dirty(slotKey(t))
+		}
+		return
+	case store.KindService:
+		prev, _ := c.Old.(*api.Service)
+		cur, _ := c.New.(*api.Service)
+		if prev != nil && policyOf(prev) == "" && policyOf(cur) != "" { // its bind mounts count from now on
+			dirty(key{data: dataKey{op: claimService, id: c.ID()}})
+		}
+	}
+	if len(s.parked) > 0 {
+		dirty(key{data: dataKey{op: steerAll}})
+	}
+}
+
+func policyOf(svc *api.Service) state.LocalDataPolicy {
+	return state.LocalDataPolicyOf(svc.GetSpec().GetAnnotations())
+}
+
+// unclaimedKeys marks the slots whose claims are missing or wrong, as after an upgrade or a takeover.
+func (s *scheduler) unclaimedKeys(snap *store.Snapshot, dirty func(key)) {
+	for t := range snap.Tasks.All() {
+		if !holds(t) || !localdata.Possible(t.GetSpec()) {
+			continue
+		}
+		if len(s.claims.Updates(snap, t.GetServiceId(), t.GetSlot()).Put) > 0 {
+			dirty(slotKey(t))
+		}
+	}
+}
+
+func (p *planner) planData(k key) {
+	switch d := k.data; d.op {
+	case claimSlot:
+		p.updateClaims(d.id, d.slot)
+	case claimService:
+		for t := range p.s.TasksOf(d.id) {
+			if holds(t) {
+				p.out.Again(slotKey(t))
+			}
+		}
+	case steerTask:
+		p.steer(d.id)
+	case steerHome:
+		p.steerParked(k)
+	case steerAll:
+		p.wakeParked()
+	}
+}
+
+// claim records the local data of t in the transaction that assigns it.
+func (p *planner) claim(t *api.Task) {
+	if localdata.Possible(t.GetSpec()) {
+		p.updateClaims(t.GetServiceId(), t.GetSlot())
+	}
+}
+
+// updateClaims brings the claims of a slot up to date.
+func (p *planner) updateClaims(serviceID string, slot uint64) {
+	updates := p.claims.Updates(p.s, serviceID, slot)
+	for _, id := range updates.Delete {
+		if r, exists := p.s.Resources.Get(id); exists {
+			p.out.Delete(r)
+		}
+	}
+	for _, c := range updates.Put {
+		r, err := state.VolumeClaimResource(c)
+		if err != nil {
+			continue // a template produced a name that no engine accepts
+		}
+		if extension, needed := state.Registration(state.VolumeClaimKind, p.s.Extensions.Named); needed {
+			p.out.Create(extension)
+		}
+		if old, exists := p.s.Resources.Get(r.GetId()); exists {
+			next := model.Shallow(old)
+			next.Payload = r.GetPayload()
+			p.out.Update(next)
+		} else {
+			p.out.Create(r)
+		}
+	}
+}
+
+// sortDataFirst moves the keys that concern local data to the front.
+func sortDataFirst(keys []key) {
+	if slices.ContainsFunc(keys, func(k key) bool { return k.data.op != noDataOp }) {
+		slices.SortStableFunc(keys, byDataOp)
+	}
+}

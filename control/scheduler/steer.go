@@ -1,0 +1,171 @@
+package scheduler
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/internal/fit"
+	"skep/internal/localdata"
+	"skep/internal/state"
+	"skep/model"
+)
+
+// parking holds the pending tasks that wait for the node with their data. They are in no group, so
+// they hold up no other task. It is scheduling state, not derived from the store.
+type parking struct {
+	parked map[string]string // the node ID by task ID
+	byHome map[string]*queue // task IDs by node ID
+}
+
+func (k *parking) park(taskID, nodeID string) {
+	if k.byHome[nodeID] == nil {
+		k.byHome[nodeID] = &queue{}
+	}
+	k.parked[taskID] = nodeID
+	k.byHome[nodeID].push(taskID)
+}
+
+// unpark reports whether the task was parked.
+func (k *parking) unpark(taskID string) bool {
+	nodeID, was := k.parked[taskID]
+	if was {
+		delete(k.parked, taskID)
+		if k.byHome[nodeID].remove(taskID); k.byHome[nodeID].len() == 0 {
+			delete(k.byHome, nodeID)
+		}
+	}
+	return was
+}
+
+func homeKey(nodeID string) key { return key{data: dataKey{op: steerHome, id: nodeID}} }
+
+func (p *planner) wakeParked() {
+	for _, id := range slices.Sorted(maps.Keys(p.byHome)) {
+		p.out.Again(homeKey(id))
+	}
+}
+
+// steerParked reconsiders the tasks that wait for one node.
+func (p *planner) steerParked(k key) {
+	q := p.byHome[k.data.id]
+	if q == nil {
+		return
+	}
+	for _, id := range q.all(q.len()) {
+		if p.out.Full() {
+			p.out.Again(k)
+			return
+		}
+		p.steer(id)
+	}
+}
+
+// steer assigns a pending task to the node with its data, or parks it there. It returns false if the
+// task is in its group afterwards, to be scheduled like any other.
+func (p *planner) steer(id string) bool {
+	t, ok := p.s.Tasks.Get(id)
+	if !ok || !localdata.Possible(t.GetSpec()) || !pending(t) || t.GetNodeId() != "" {
+		return false
+	}
+	d := requirementsOf(t)
+	switch r := p.routeOf(t, d); {
+	case r.to != nil:
+		p.assign(d, t, r.to)
+		return true
+	case r.waitFor != "":
+		if p.parked[id] != r.waitFor {
+			p.unqueue(t)
+			p.park(id, r.waitFor)
+		}
+		p.writeReason(t, r.reason)
+		return true
+	}
+	if _, was := p.parked[id]; was {
+		p.writeReason(t, "")
+		p.unpark(id)
+		t, _ = p.s.Tasks.Get(id)
+		p.enqueue(t)
+		p.out.Again(key{class: p.groups[groupOf(t)].class.key})
+	}
+	return false
+}
+
+// route is what local data means for a pending task. The zero value lets it run anywhere.
+type route struct {
+	to *node
+	// waitFor is the ID of the node for which the task waits. reason is empty if tasks that are already
+	// stopping are all that it waits for.
+	waitFor, reason string
+}
+
+// routeOf is the rule table. The first rule that matches decides.
+func (p *planner) routeOf(t *api.Task, d *requirements) route {
+	homes := p.claims.Homes(p.s, t)
+	if len(homes) == 0 {
+		return route{}
+	}
+	svc, _ := p.s.Services.Get(t.GetServiceId())
+	home, holding := homes[0], localdata.Holds(p.s, svc)
+	wait := func(format string, args ...any) route {
+		where := fmt.Sprintf("%s is on node %s", localdata.DataName(home.Claim.Volume), home.Claim.Hostname)
+		return route{waitFor: home.NodeID(), reason: where + fmt.Sprintf(format, args...)}
+	}
+	const policy = " (" + state.LocalDataLabel + " is hold)"
+	var (
+		n         = p.byID[home.NodeID()]
+		elsewhere = slices.IndexFunc(homes, func(h localdata.Home) bool { return h.NodeID() != home.NodeID() })
+		eligible  = home.Node != nil && d.eligible(home.Node)
+		room      = localdata.NoRoom
+	)
+	if eligible {
+		room = localdata.RoomFor(p.s, home.Node, t)
+	}
+	switch {
+	case holding && elsewhere >= 0:
+		other := homes[elsewhere].Claim
+		return wait(", but %s is on node %s"+policy, localdata.DataName(other.Volume), other.Hostname)
+	case room == localdata.RoomAfterStops:
+		return route{waitFor: home.NodeID()}
+	case room == localdata.RoomNow && localdata.UsedByRemovedService(p.s, home.Node, t):
+		return route{waitFor: home.NodeID()}
+	case room == localdata.RoomAfterPredecessor:
+		return wait(", which has room once the previous task has stopped")
+	case eligible && p.fits(d, n):
+		return route{to: n}
+	case holding && home.Node == nil:
+		return wait(", which was removed" + policy)
+	case holding:
+		return wait(", which %s"+policy, strings.Join(p.lacks(d, n), " and "))
+	case reconnecting(home.Node, t):
+		return wait(", which has not reconnected yet")
+	}
+	for _, id := range p.claims.Companions(p.s, t, home) {
+		if n := p.byID[id]; n != nil && n.object != nil && d.eligible(n.object) && p.fits(d, n) {
+			return route{to: n}
+		}
+	}
+	return route{}
+}
+
+// reconnecting reports whether n suits t and is neither ready nor down, as after an election.
+func reconnecting(n *api.Node, t *api.Task) bool {
+	undecided := !model.NodeLost(n) && n.GetStatus().GetState() != api.NodeStatus_READY
+	return undecided && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE && model.Suits(n, t.GetSpec())
+}
+
+// lacks describes each check that n fails. The load of an unavailable node means nothing.
+func (v *view) lacks(d *requirements, n *node) []string {
+	if !fit.Available(n.object) {
+		return []string{availabilityDetail(v, d, n)}
+	}
+	var details []string
+	for _, f := range filters {
+		if !f.passes(v, d, n) {
+			details = append(details, f.detail(v, d, n))
+		}
+	}
+	return details
+}

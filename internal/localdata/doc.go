@@ -1,0 +1,16 @@
+// Package localdata tracks which nodes hold the local volumes of services.
+//
+// A claim records that a node holds one volume of one slot. It is keyed by the name of the service, so
+// it outlives the service. The scheduler writes claims ([Index.Updates]) and places tasks by them
+// ([Index.Homes]). Nothing here touches the data itself.
+//
+//   - A slot's claim follows its oldest wanted task. A start-first replacement on another node
+//     therefore takes the claim only once its predecessor is told to stop, and a move that fails
+//     leaves the claim where it was.
+//   - A claim that moves leaves a LEFT_BEHIND record on the old node, until an operator releases it
+//     or the slot returns.
+//   - A service's own claim decides, so no other service or job draws it away from its data. Only a
+//     replica that has completed, such as a migration, moves along with a service that it shares with.
+//   - A job, a single replica without a claim, and a slot with a volume name of its own follow the
+//     other claims to that volume.
+package localdata

@@ -1,0 +1,190 @@
+package localdata
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+)
+
+// Index holds the claims that decide placement, which excludes those left behind. It is a store.View.
+type Index struct {
+	bySource map[string]map[string]*skep.VolumeClaim // and then by resource ID
+}
+
+// NewIndex returns the index of a snapshot.
+func NewIndex(s *store.Snapshot) *Index {
+	x := &Index{}
+	x.Build(s)
+	return x
+}
+
+// Build implements store.View.
+func (x *Index) Build(s *store.Snapshot) {
+	x.bySource = map[string]map[string]*skep.VolumeClaim{}
+	for r := range s.ResourcesOf(state.VolumeClaimKind) {
+		x.Apply(store.Change{Kind: store.KindResource, New: r})
+	}
+}
+
+// Apply implements store.View.
+func (x *Index) Apply(change store.Change) {
+	prev, _ := change.Old.(*api.Resource)
+	cur, _ := change.New.(*api.Resource)
+	c, ok := state.VolumeClaimOf(cmp.Or(cur, prev))
+	if !ok || leftBehind(c) {
+		return
+	}
+	if x.bySource[c.Source] == nil {
+		x.bySource[c.Source] = map[string]*skep.VolumeClaim{}
+	}
+	claims := x.bySource[c.Source]
+	if cur != nil {
+		claims[cur.GetId()] = c
+	} else if delete(claims, prev.GetId()); len(claims) == 0 {
+		delete(x.bySource, c.Source)
+	}
+}
+
+func leftBehind(c *skep.VolumeClaim) bool { return c.GetState() == skep.VolumeClaim_LEFT_BEHIND }
+
+func ofJob(c *skep.VolumeClaim) bool { return c.GetSlot() == 0 }
+
+// keyOf returns the fields that identify the claim of t to m. All tasks of a job share a claim.
+func keyOf(svc *api.Service, t *api.Task, m Mount) *skep.VolumeClaim {
+	key := &skep.VolumeClaim{Source: m.Source, Service: store.NameOf(svc)}
+	if !model.Job(svc.GetSpec()) {
+		key.Slot = t.GetSlot()
+	}
+	return key
+}
+
+// own returns the claim of the slot of t to m, or nil.
+func (x *Index) own(svc *api.Service, t *api.Task, m Mount) *skep.VolumeClaim {
+	return x.bySource[m.Source][state.VolumeClaimID(keyOf(svc, t, m))]
+}
+
+// Home is the place of some of a task's data.
+type Home struct {
+	Claim *skep.VolumeClaim
+	// Node is nil if it was removed.
+	Node *api.Node
+}
+
+// homeOf finds the node of a claim. A machine that joins again gets a new ID but keeps its volumes.
+func homeOf(s *store.Snapshot, c *skep.VolumeClaim) Home {
+	n, _ := s.Nodes.Get(c.NodeId)
+	if !model.NodeLost(n) {
+		return Home{c, n}
+	}
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		sameAddr := c.NodeAddr != "" && m.Engine.GetStatus().GetAddr() == c.NodeAddr
+		sameMachine := NodeName(m.Engine) == c.Hostname && (sameAddr || m.Swarmd.GetId() == c.SwarmdId)
+		if sameMachine && !model.NodeLost(m.Engine) && model.HasRuntime(m.Engine, model.RuntimeContainer) {
+			return Home{c, m.Engine}
+		}
+	}
+	return Home{c, n}
+}
+
+// NodeID returns the ID of the node, even if it was removed.
+func (h Home) NodeID() string { return cmp.Or(h.Node.GetId(), h.Claim.GetNodeId()) }
+
+// Homes returns the places of the data of t. The claims of its own slot come first.
+func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
+	svc, _ := s.Services.Get(t.GetServiceId())
+	var own, followed []Home
+	for _, m := range Mounts(svc, t) {
+		if c := x.own(svc, t, m); c != nil && !ofJob(c) {
+			own = append(own, homeOf(s, c))
+		} else if h, found := x.follow(s, svc, t, m); found {
+			followed = append(followed, h)
+		}
+	}
+	return append(own, followed...)
+}
+
+// follows reports whether the tasks of svc go to where others keep m. The replicas of a service that
+// all mount the same name spread instead, each with a volume of its own.
+func follows(svc *api.Service, m Mount) bool {
+	return Single(svc) || model.Job(svc.GetSpec()) || m.perSlot
+}
+
+// follow chooses among the claims to m for a job, or for a slot that has no claim of its own.
+func (x *Index) follow(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) (h Home, found bool) {
+	if !follows(svc, m) {
+		return Home{}, false
+	}
+	type candidate struct {
+		Home
+		drawbacks []bool // the most serious first
+	}
+	var candidates []candidate
+	for _, c := range x.bySource[m.Source] {
+		home := homeOf(s, c)
+		owner, exists := s.Services.Named(c.Service)
+		excluded := home.Node != nil && !model.MeetsConstraints(home.Node, t.GetSpec().GetPlacement())
+		// Services that constraints keep apart only share a name. A job is there for the service's data.
+		servesOwner := model.Job(svc.GetSpec()) && !ofJob(c)
+		if excluded && exists && owner.GetId() != svc.GetId() && !servesOwner {
+			continue
+		}
+		idle := owner.GetSpec().GetReplicated().GetReplicas() == 0
+		candidates = append(candidates, candidate{home, []bool{ofJob(c), excluded, idle, owner.GetId() != svc.GetId()}})
+	}
+	if len(candidates) == 0 {
+		return Home{}, false
+	}
+	return slices.MinFunc(candidates, func(a, b candidate) int {
+		return cmp.Or(slices.CompareFunc(a.drawbacks, b.drawbacks, compareBool),
+			b.Claim.Since.AsTime().Compare(a.Claim.Since.AsTime()), compareClaims(a.Claim, b.Claim))
+	}).Home, true
+}
+
+// Companions returns the nodes to which other services have moved from the home of t, so that
+// services that share a volume also fail over together.
+func (x *Index) Companions(s *store.Snapshot, t *api.Task, home Home) []string {
+	if svc, _ := s.Services.Get(t.GetServiceId()); !follows(svc, Mount{}) {
+		return nil
+	}
+	var nodes []string
+	for _, c := range x.bySource[home.Claim.Source] {
+		if _, left := s.Resources.Get(state.VolumeClaimID(leftOn(home.Claim, c))); left {
+			nodes = append(nodes, homeOf(s, c).NodeID())
+		}
+		if owner, exists := s.Services.Named(c.Service); exists && c.NodeId == home.Claim.NodeId {
+			for o := range s.TasksInSlot(owner.GetId(), c.Slot) { // a start-first move has not taken the claim yet
+				if occupiesNode(o) && model.Wanted(o.GetDesiredState()) {
+					nodes = append(nodes, o.GetNodeId())
+				}
+			}
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+func occupiesNode(t *api.Task) bool {
+	return t.GetNodeId() != "" && model.HoldsResources(t.GetStatus().GetState())
+}
+
+func compareBool(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}
+
+func compareClaims(a, b *skep.VolumeClaim) int {
+	return cmp.Or(strings.Compare(a.Volume, b.Volume), strings.Compare(a.Service, b.Service),
+		cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.State, b.State), strings.Compare(a.NodeId, b.NodeId))
+}

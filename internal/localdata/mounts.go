@@ -1,0 +1,122 @@
+package localdata
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+	"skep/template"
+)
+
+// Mount is data that a task keeps on its node.
+type Mount struct {
+	// Source is the name of the volume or the path of the bind mount. Its templates are expanded,
+	// except those that describe the node.
+	Source string
+	// perSlot means that every slot has a source of its own.
+	perSlot bool
+}
+
+// Possible reports whether a task with this spec can have local data. It is cheaper than [Mounts].
+func Possible(spec *api.TaskSpec) bool {
+	return slices.ContainsFunc(spec.GetContainer().GetMounts(), func(m *api.Mount) bool {
+		return localVolume(m) || writableBind(m)
+	})
+}
+
+// Mounts returns the local data of a task of svc. It is empty if svc is global or nil.
+func Mounts(svc *api.Service, t *api.Task) []Mount {
+	if svc == nil || model.IsGlobal(svc.GetSpec()) {
+		return nil
+	}
+	labelled := state.LocalDataPolicyOf(svc.GetSpec().GetAnnotations()) != ""
+	var mounts []Mount
+	for _, m := range t.GetSpec().GetContainer().GetMounts() {
+		if counts := localVolume(m) || (labelled && writableBind(m)); !counts {
+			continue
+		}
+		if mount, lasting := expand(m.GetSource(), svc, t); lasting && !slices.Contains(mounts, mount) {
+			mounts = append(mounts, mount)
+		}
+	}
+	return mounts
+}
+
+// localVolume reports whether m is a named volume on the disk of its node.
+func localVolume(m *api.Mount) bool {
+	driver := m.GetVolumeOptions().GetDriverConfig()
+	if m.GetType() != api.Mount_VOLUME || m.GetSource() == "" || cmp.Or(driver.GetName(), "local") != "local" {
+		return false
+	}
+	switch driver.GetOptions()["type"] {
+	case "nfs", "nfs4", "cifs", "smb3", "ceph", "tmpfs":
+		return false
+	}
+	return !strings.Contains(","+driver.GetOptions()["o"], ",addr=")
+}
+
+// writableBind reports whether m is a bind mount that can hold data, unlike a socket or a device.
+func writableBind(m *api.Mount) bool {
+	if m.GetType() != api.Mount_BIND || m.GetReadonly() {
+		return false
+	}
+	source := path.Clean(m.GetSource()) + "/"
+	return !slices.ContainsFunc([]string{"/run/", "/var/run/", "/dev/", "/proc/", "/sys/"}, func(dir string) bool {
+		return strings.HasPrefix(source, dir)
+	})
+}
+
+// expand expands a source for t. lasting is false if the next task of the slot gets another source.
+func expand(source string, svc *api.Service, t *api.Task) (m Mount, lasting bool) {
+	if !strings.Contains(source, "{{") {
+		return Mount{Source: source}, true
+	}
+	anyNode := template.Node{
+		ID: "{{.Node.ID}}", Hostname: "{{.Node.Hostname}}",
+		Platform: template.Platform{Architecture: "{{.Node.Platform.Architecture}}", OS: "{{.Node.Platform.OS}}"},
+	}
+	expanded := func(taskID string, slot uint64) string {
+		text, _ := template.New(&api.Task{ // the node rejects a task whose template fails
+			Id: taskID, Slot: slot, NodeId: anyNode.ID, ServiceId: t.GetServiceId(),
+			ServiceAnnotations: cmp.Or(t.GetServiceAnnotations(), svc.GetSpec().GetAnnotations()),
+		}, anyNode).Expand(source)
+		return text
+	}
+	// The IDs are as long as real ones, because a template may slice them.
+	one, other := strings.Repeat("a", 25), strings.Repeat("b", 25)
+	m.Source = expanded(one, t.GetSlot())
+	m.perSlot = m.Source != expanded(one, t.GetSlot()+1)
+	return m, m.Source != "" && m.Source == expanded(other, t.GetSlot())
+}
+
+// NameOn returns the name that m has on node n.
+func (m Mount) NameOn(n *api.Node) string {
+	name, _ := template.Data{Node: template.NodeOf(n.GetId(), n.GetDescription())}.Expand(m.Source)
+	return cmp.Or(name, m.Source)
+}
+
+// Shared returns the local data that two tasks have in common, judged by the labels of svc.
+func Shared(svc *api.Service, a, b *api.Task) []Mount {
+	others := Mounts(svc, b)
+	return slices.DeleteFunc(Mounts(svc, a), func(m Mount) bool {
+		return !slices.ContainsFunc(others, func(o Mount) bool { return o.Source == m.Source })
+	})
+}
+
+// Holds reports whether the tasks of svc wait for the node with their data. The label of the service
+// takes precedence over that of the cluster.
+func Holds(s *store.Snapshot, svc *api.Service) bool {
+	policy := state.LocalDataPolicyOf(svc.GetSpec().GetAnnotations())
+	for c := range s.Clusters.All() {
+		policy = cmp.Or(policy, state.LocalDataPolicyOf(c.GetSpec().GetAnnotations()))
+	}
+	return policy == state.LocalDataHold
+}
+
+// Single reports whether svc is a replicated service with one replica.
+func Single(svc *api.Service) bool { return svc.GetSpec().GetReplicated().GetReplicas() == 1 }

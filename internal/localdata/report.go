@@ -1,0 +1,108 @@
+package localdata
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// HowToHold tells an operator why a task leaves its data, and how to prevent it.
+const HowToHold = "the local-data policy is move; to wait for the node instead, run " +
+	"'swarmctl cluster update --local-data hold' or set the service label " + state.LocalDataLabel + "=hold"
+
+// List returns all claims by volume, service and slot, with the state IN_USE where it applies.
+func List(s *store.Snapshot) []*skep.VolumeClaim {
+	var claims []*skep.VolumeClaim
+	for r := range s.ResourcesOf(state.VolumeClaimKind) {
+		if c, ok := state.VolumeClaimOf(r); ok {
+			if !leftBehind(c) && inUse(s, c) {
+				c.State = skep.VolumeClaim_IN_USE
+			}
+			claims = append(claims, c)
+		}
+	}
+	slices.SortFunc(claims, compareClaims)
+	return claims
+}
+
+// inUse reports whether a task of the claim's slot is known to have the volume mounted, or is about to.
+func inUse(s *store.Snapshot, c *skep.VolumeClaim) bool {
+	svc, exists := s.Services.Named(c.Service)
+	if n, _ := s.Nodes.Get(c.NodeId); !exists || model.NodeLost(n) {
+		return false
+	}
+	tasks := s.TasksInSlot(svc.GetId(), c.Slot)
+	if ofJob(c) {
+		tasks = s.TasksOf(svc.GetId())
+	}
+	for t := range tasks {
+		here := occupiesNode(t) && t.GetNodeId() == c.NodeId
+		if here && slices.ContainsFunc(Mounts(svc, t), func(m Mount) bool { return m.Source == c.Source }) {
+			return true
+		}
+	}
+	return false
+}
+
+// CanLeave reports whether a task of svc would start on another node if the node with this ID failed.
+func CanLeave(s *store.Snapshot, svc *api.Service, nodeID string) bool {
+	for n := range s.Nodes.All() {
+		if n.GetId() != nodeID && model.Suits(n, svc.GetSpec().GetTask()) {
+			return true
+		}
+	}
+	return false
+}
+
+// NodeName returns the hostname of n, or its ID if it has none.
+func NodeName(n *api.Node) string { return cmp.Or(n.GetDescription().GetHostname(), n.GetId()) }
+
+// DataName returns "volume NAME" or "bind mount PATH".
+func DataName(volume string) string {
+	if strings.HasPrefix(volume, "/") {
+		return "bind mount " + volume
+	}
+	return "volume " + volume
+}
+
+// Names returns the [DataName] of each of mounts on node n, as a list.
+func Names(mounts []Mount, n *api.Node) string {
+	names := make([]string, len(mounts))
+	for i, m := range mounts {
+		names[i] = DataName(m.NameOn(n))
+	}
+	return strings.Join(names, " and ")
+}
+
+// SlotName returns "db.1", or the name of a job.
+func SlotName(c *skep.VolumeClaim) string {
+	if ofJob(c) {
+		return c.Service
+	}
+	return fmt.Sprintf("%s.%d", c.Service, c.Slot)
+}
+
+// Summary lists claims in one line, such as "db.1 (volume data on node-1)". It names the first 20.
+func Summary(claims []*skep.VolumeClaim) string {
+	const limit = 20
+	var names []string
+	for _, c := range claims[:min(len(claims), limit)] {
+		names = append(names, fmt.Sprintf("%s (%s on %s)", SlotName(c), DataName(c.Volume), c.Hostname))
+	}
+	if len(claims) > limit {
+		names = append(names, fmt.Sprintf("and %d more", len(claims)-limit))
+	}
+	return strings.Join(names, ", ")
+}
+
+// ReleaseCommand returns the command that releases c.
+func ReleaseCommand(c *skep.VolumeClaim) string {
+	return fmt.Sprintf("swarmctl volume release %s --node %s", c.Volume, c.Hostname)
+}

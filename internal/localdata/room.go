@@ -1,0 +1,75 @@
+package localdata
+
+import (
+	"slices"
+
+	"skep/api"
+	"skep/internal/fit"
+	"skep/internal/state/pair"
+	"skep/store"
+)
+
+// Room says when a node has the resources, host ports and replica allowance for a task.
+type Room int
+
+// The values of Room.
+const (
+	RoomNow Room = iota
+	// RoomAfterStops means that tasks that are stopping hold the room.
+	RoomAfterStops
+	// RoomAfterPredecessor means that a wanted task of the same slot holds it.
+	RoomAfterPredecessor
+	NoRoom
+)
+
+// RoomFor returns when n has room for t, which has no node yet.
+func RoomFor(s *store.Snapshot, n *api.Node, t *api.Task) Room {
+	needs := fit.NeedsOf(t.GetSpec(), t.GetEndpoint().GetPorts())
+	limit := t.GetSpec().GetPlacement().GetMaxReplicas()
+	if !needs.Competes() && limit == 0 {
+		return RoomNow
+	}
+	for when := RoomNow; when < NoRoom; when++ {
+		room, replicas := fit.Room{Partner: &fit.Room{}}, uint64(0)
+		room.SetCapacity(n)
+		for _, half := range pair.MachineOf(s.Nodes.Get, n).Nodes() {
+			for o := range s.TasksOn(half.GetId()) {
+				switch {
+				case !occupiesNode(o), leaves(o, t) <= when:
+				case half.GetId() != n.GetId():
+					room.Partner.Hold(o)
+				default:
+					room.Hold(o)
+					if o.GetServiceId() == t.GetServiceId() && !stopping(o) {
+						replicas++
+					}
+				}
+			}
+		}
+		if room.HasResources(&needs) && room.HasPorts(&needs) && fit.BelowLimit(replicas, limit) {
+			return when
+		}
+	}
+	return NoRoom
+}
+
+// leaves returns when o frees its room for t.
+func leaves(o, t *api.Task) Room {
+	switch {
+	case stopping(o):
+		return RoomAfterStops
+	case o.GetServiceId() == t.GetServiceId() && o.GetSlot() == t.GetSlot():
+		return RoomAfterPredecessor
+	}
+	return NoRoom
+}
+
+// UsedByRemovedService reports whether a task of a removed service still runs on n with data of t, as
+// when a stack is deployed again right after its removal.
+func UsedByRemovedService(s *store.Snapshot, n *api.Node, t *api.Task) bool {
+	svc, _ := s.Services.Get(t.GetServiceId())
+	return slices.ContainsFunc(slices.Collect(s.TasksOn(n.GetId())), func(o *api.Task) bool {
+		_, exists := s.Services.Get(o.GetServiceId())
+		return !exists && o.GetServiceId() != "" && occupiesNode(o) && len(Shared(svc, t, o)) > 0
+	})
+}

@@ -1,0 +1,86 @@
+package stack
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/localdata"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// claimChanges compares the claims before and after a simulated deployment.
+type claimChanges struct {
+	before, after *localdata.Index
+	leftBehind    map[string][]*skep.VolumeClaim // the new records, by service name
+}
+
+func compareClaims(before, after *store.Snapshot) *claimChanges {
+	changes := &claimChanges{localdata.NewIndex(before), localdata.NewIndex(after), map[string][]*skep.VolumeClaim{}}
+	for _, c := range localdata.List(after) {
+		_, existed := before.Resources.Get(state.VolumeClaimID(c))
+		if c.State == skep.VolumeClaim_LEFT_BEHIND && !existed {
+			changes.leftBehind[c.Service] = append(changes.leftBehind[c.Service], c)
+		}
+	}
+	return changes
+}
+
+// dataWarnings says whether new tasks of svc start without their data or beside their predecessors.
+func (s *simulation) dataWarnings(svc *api.Service) []string {
+	after := s.store.Read()
+	if s.claims == nil {
+		s.claims = compareClaims(s.before, after)
+	}
+	var warnings []string
+	left := s.claims.leftBehind[store.NameOf(svc)]
+	for t := range after.TasksOf(svc.GetId()) {
+		if _, existed := s.before.Tasks.Get(t.Id); existed || t.NodeId == "" {
+			continue
+		}
+		if warning := s.overlap(after, svc, t); warning != "" {
+			warnings = append(warnings, warning)
+		}
+		// A job leaves no record when it runs away from the data of a service.
+		for _, home := range append(s.claims.before.Homes(after, t), s.claims.after.Homes(after, t)...) {
+			if home.NodeID() != t.NodeId {
+				left = append(left, home.Claim)
+			}
+		}
+	}
+	for _, c := range left {
+		warnings = append(warnings, fmt.Sprintf("it leaves %s behind on %s: %s",
+			localdata.DataName(c.Volume), c.Hostname, localdata.HowToHold))
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
+}
+
+// overlap says whether the new task t runs beside its predecessor, if they share data or are the only replica.
+func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Task) string {
+	for old := range s.before.TasksInSlot(svc.GetId(), t.Slot) {
+		if t.Slot == 0 || !live(old) || old.GetStatus().GetState() != api.TaskState_RUNNING {
+			continue
+		}
+		n, _ := s.before.Nodes.Get(old.NodeId)
+		replaced, _ := after.Tasks.Get(old.Id)
+		startsFirst := state.Outgoing(replaced) && state.StopOf(replaced).Manner != state.StoppedFirst
+		switch shared := localdata.Shared(svc, t, old); {
+		case startsFirst && len(shared) > 0 && old.NodeId == t.NodeId:
+			return fmt.Sprintf("the update is start-first: two tasks share %s until the old one has stopped",
+				localdata.Names(shared, n))
+		case !localdata.Single(svc):
+		case model.NodeLost(n):
+			return fmt.Sprintf(
+				"node %s is down: the only replica may still be running there when its replacement starts",
+				cmp.Or(localdata.NodeName(n), old.NodeId))
+		case startsFirst:
+			return "the update is start-first: two copies of the only replica run until the old one has stopped"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,33 @@
+package looptest
+
+import (
+	"fmt"
+	"strings"
+
+	"skep/api/skep"
+	"skep/internal/localdata"
+	"skep/internal/state"
+	"skep/store"
+)
+
+// release deletes the unused claims to a local volume on a node.
+func (c *Cluster) release(tb TB, volume, node string) {
+	tb.Helper()
+	for _, claim := range localdata.List(c.Store.Read()) {
+		if claim.Volume == volume && claim.NodeId == node && claim.State != skep.VolumeClaim_IN_USE {
+			c.Do(tb, func(tx *store.Tx) error { return tx.Remove(store.KindResource, state.VolumeClaimID(claim)) })
+		}
+	}
+}
+
+func claimsText(s *store.Snapshot) string {
+	var b strings.Builder
+	for _, c := range localdata.List(s) {
+		verb := "claims"
+		if c.State == skep.VolumeClaim_LEFT_BEHIND {
+			verb = "left"
+		}
+		fmt.Fprintf(&b, "%s %s %s on %s\n", localdata.SlotName(c), verb, c.Volume, c.NodeId)
+	}
+	return b.String()
+}

@@ -1,0 +1,88 @@
+package controlapi
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"skep/api/skep"
+	"skep/internal/localdata"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// volumeClaims implements skep.VolumeClaimsServer. The scheduler writes the claims.
+type volumeClaims struct {
+	skep.UnimplementedVolumeClaimsServer
+	control *Server
+}
+
+// VolumeClaims returns the server that lists and releases the claims to local data.
+func (s *Server) VolumeClaims() skep.VolumeClaimsServer { return &volumeClaims{control: s} }
+
+// ListClaims returns all claims.
+func (v *volumeClaims) ListClaims(context.Context, *skep.ListClaimsRequest) (*skep.ListClaimsResponse, error) {
+	return &skep.ListClaimsResponse{Claims: localdata.List(v.control.store.Read())}, nil
+}
+
+// ReleaseClaims deletes the unused claims to a volume on one node, in as many transactions as it takes.
+func (v *volumeClaims) ReleaseClaims(
+	ctx context.Context, r *skep.ReleaseClaimsRequest,
+) (*skep.ReleaseClaimsResponse, error) {
+	response := &skep.ReleaseClaimsResponse{}
+	for more := true; more; {
+		var batch []*skep.VolumeClaim
+		err := v.control.store.Update(ctx, func(tx *store.Tx) error {
+			claims, err := releasable(tx.Snapshot, r)
+			if err != nil {
+				return err
+			}
+			batch, more = claims[:min(len(claims), maxTasksPerTx)], len(claims) > maxTasksPerTx
+			for _, c := range batch {
+				if err := tx.Remove(store.KindResource, state.VolumeClaimID(c)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		response.Released = append(response.Released, batch...)
+	}
+	return response, nil
+}
+
+// releasable returns the claims that r selects, or an error if there are none or r is ambiguous.
+func releasable(s *store.Snapshot, r *skep.ReleaseClaimsRequest) ([]*skep.VolumeClaim, error) {
+	var unused, used []*skep.VolumeClaim
+	var nodes []string
+	for _, c := range localdata.List(s) {
+		switch onNode := r.GetNode() == "" || r.GetNode() == c.NodeId || r.GetNode() == c.Hostname; {
+		case c.Volume != r.GetVolume() || !onNode:
+		case c.State == skep.VolumeClaim_IN_USE:
+			used = append(used, c)
+		default:
+			unused, nodes = append(unused, c), append(nodes, c.Hostname+" ("+c.NodeId+")")
+		}
+	}
+	slices.Sort(nodes)
+	switch nodes = slices.Compact(nodes); {
+	case len(nodes) == 1:
+		return unused, nil
+	case len(nodes) > 1:
+		return nil, model.Errorf(model.Invalid,
+			"volume %.200q has unused claims on several nodes: choose one of %s with --node",
+			r.GetVolume(), strings.Join(nodes, ", "))
+	case len(used) > 0:
+		return nil, model.Errorf(model.Precondition, "the claim is in use by %s: stop the task first, for example with "+
+			"'swarmctl node drain --force'", localdata.Summary(used))
+	case r.GetNode() != "":
+		return nil, model.Errorf(model.NotFound,
+			"volume %.200q has no claim on node %.80q; 'swarmctl volume claims' lists them",
+			r.GetVolume(), r.GetNode())
+	}
+	return nil, model.Errorf(model.NotFound,
+		"volume %.200q has no claim; 'swarmctl volume claims' lists them", r.GetVolume())
+}

@@ -1,0 +1,119 @@
+package controlapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/control/orchestrator"
+	"skep/control/scheduler"
+	"skep/internal/localdata"
+	"skep/model"
+	"skep/store"
+)
+
+// PreviewEviction describes what draining or removing a node does to local data and single replicas.
+func (v *volumeClaims) PreviewEviction(
+	_ context.Context, r *skep.PreviewEvictionRequest,
+) (*skep.PreviewEvictionResponse, error) {
+	s := v.control.store.Read()
+	machine, err := findMachine(s, r.GetNodeId())
+	if err != nil {
+		return nil, err
+	}
+	reporter := orchestrator.NewMoveReporter(s, v.control.now())
+	var warnings []string
+	for _, n := range machine.Nodes() {
+		for t := range s.TasksOn(n.GetId()) {
+			if model.Wanted(t.GetDesiredState()) && model.HoldsResources(t.GetStatus().GetState()) {
+				warnings = append(warnings, evictionWarnings(s, reporter, r, t)...)
+			}
+		}
+	}
+	if r.GetRemove() {
+		warnings = append(warnings, removalWarnings(s, machine.Engine)...)
+	}
+	slices.Sort(warnings)
+	return &skep.PreviewEvictionResponse{Warnings: slices.Compact(warnings)}, nil
+}
+
+// evictionWarnings describes the effects on one live task of the node.
+func evictionWarnings(
+	s *store.Snapshot, reporter *orchestrator.MoveReporter, r *skep.PreviewEvictionRequest, t *api.Task,
+) []string {
+	svc, _ := s.Services.Get(t.GetServiceId())
+	n, _ := s.Nodes.Get(t.GetNodeId())
+	service, node, mounts := store.NameOf(svc), localdata.NodeName(n), localdata.Mounts(svc, t)
+	held := len(mounts) > 0 && localdata.Holds(s, svc)
+	restart := svc.GetSpec().GetTask().GetRestart()
+	replaced := restart == nil || restart.GetCondition() != api.RestartPolicy_NONE || model.Job(svc.GetSpec())
+	moves := !held && replaced && localdata.CanLeave(s, svc, n.GetId())
+	var warnings []string
+	switch {
+	case r.GetRemove(): // see removalWarnings
+	case held:
+		warnings = append(warnings, fmt.Sprintf("service %s stays with %s: its tasks on %s stop until the node is "+
+			"active again, because the local-data policy is hold", service, localdata.Names(mounts, n), node))
+	case moves && len(mounts) > 0:
+		warnings = append(warnings, fmt.Sprintf("service %s leaves %s behind on %s: %s",
+			service, localdata.Names(mounts, n), node, localdata.HowToHold))
+	}
+	switch {
+	case !moves || !localdata.Single(svc):
+	case r.GetRemove() || n.GetStatus().GetState() != api.NodeStatus_READY:
+		warnings = append(warnings, fmt.Sprintf("the only replica of service %s may still be running on %s when its "+
+			"replacement starts", service, node))
+	case !r.GetForce() && reporter.StartsFirst(t):
+		warnings = append(warnings, twoCopies(svc))
+	}
+	return warnings
+}
+
+func twoCopies(svc *api.Service) string {
+	return fmt.Sprintf("service %s is start-first: two copies of its only replica run until the old one has stopped",
+		store.NameOf(svc))
+}
+
+// removalWarnings names the claims on a node by what becomes of their slots.
+func removalWarnings(s *store.Snapshot, n *api.Node) []string {
+	byOutcome := map[string][]*skep.VolumeClaim{}
+	for _, c := range localdata.List(s) {
+		if c.NodeId != n.GetId() {
+			continue
+		}
+		svc, _ := s.Services.Named(c.Service)
+		outcome := "tasks start without that data, because " + localdata.HowToHold
+		if c.State == skep.VolumeClaim_LEFT_BEHIND {
+			outcome = "it was left behind earlier; copy what you need, then run 'swarmctl volume release'"
+		} else if localdata.Holds(s, svc) {
+			outcome = "tasks wait until the machine joins again or you run 'swarmctl volume release', " +
+				"because the local-data policy is hold"
+		}
+		byOutcome[outcome] = append(byOutcome[outcome], c)
+	}
+	var warnings []string
+	for outcome, claims := range byOutcome {
+		warnings = append(warnings, fmt.Sprintf("node %s holds data of %s: %s",
+			localdata.NodeName(n), localdata.Summary(claims), outcome))
+	}
+	return warnings
+}
+
+// rebalanceWarnings names the moves that leave data behind or run two copies of a single replica.
+func rebalanceWarnings(s *store.Snapshot, reporter *orchestrator.MoveReporter, moves []scheduler.Move) []string {
+	var warnings []string
+	for _, move := range moves {
+		svc, _ := s.Services.Get(move.Task.GetServiceId())
+		n, _ := s.Nodes.Get(move.Task.GetNodeId())
+		if mounts := localdata.Mounts(svc, move.Task); len(mounts) > 0 {
+			warnings = append(warnings, fmt.Sprintf("%s.%d leaves %s behind on %s",
+				store.NameOf(svc), move.Task.GetSlot(), localdata.Names(mounts, n), localdata.NodeName(n)))
+		}
+		if localdata.Single(svc) && reporter.StartsFirst(move.Task) {
+			warnings = append(warnings, twoCopies(svc))
+		}
+	}
+	return warnings
+}
