@@ -17,7 +17,8 @@ import (
 func newStackCommand(a *app) *cobra.Command {
 	return commandGroup("stack", "Manage stacks from Compose files",
 		newStackPlanCommand(a), newStackDeployCommand(a), newStackListCommand(a), newStackServiceListCommand(a),
-		newStackPsCommand(a), newStackLogsCommand(a), newStackRemoveCommand(a))
+		newStackPsCommand(a), newStackLogsCommand(a), newStackHistoryCommand(a), newStackRollbackCommand(a),
+		newStackRemoveCommand(a))
 }
 
 // stackFilter selects the objects of a stack, or of all stacks if name is empty.

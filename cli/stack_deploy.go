@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,11 +16,14 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/text/escape"
+	"skep/model"
 )
 
 func newStackDeployCommand(a *app) *cobra.Command {
 	var flags stackFlags
 	var waiting waitFlags
+	var message string
+	var atomic bool
 	c := &cobra.Command{
 		Use: "deploy -c FILE STACK", Aliases: []string{"up"}, Short: "Deploy or update a stack", Args: stackArguments(1),
 		Long: `Validate a stack, deploy its services in the order of depends_on, and wait until
@@ -29,7 +34,12 @@ With --detach, the command waits only for the services that others depend on.`,
 	}
 	flags.register(c)
 	waiting.register(c.Flags())
+	c.Flags().StringVarP(&message, "message", "m", "", "Record `TEXT` with the revision")
+	c.Flags().BoolVar(&atomic, "atomic", false, "Roll the whole stack back if a service fails or the timeout expires")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if atomic && waiting.detach {
+			return usageError(c, errors.New("--atomic has to wait for the outcome: remove --detach"))
+		}
 		r, plan, err := a.planStack(c, args[0], flags)
 		if err != nil {
 			return err
@@ -41,7 +51,10 @@ With --detach, the command waits only for the services that others depend on.`,
 				return err
 			}
 		}
-		return d.run(c.Context())
+		if atomic && plan.GetChanged() {
+			return d.runAtomically(c.Context(), message)
+		}
+		return d.run(c.Context(), message)
 	}
 	return c
 }
@@ -55,7 +68,13 @@ type stackDeployment struct {
 	began    time.Time
 	services []*stackService
 	byName   map[string]*stackService
-	pruned   bool
+	// unwatched names the jobs and one-shot services of a rollback that have yet to be applied.
+	unwatched []string
+	// unpruned holds the services that the plan removes and that still exist.
+	unpruned map[string]bool
+	// recorded is set once the deployment has begun. revision is its number, or 0 if it has none.
+	recorded bool
+	revision uint64
 	// failure is the first one that did not stop the deployment. It is returned at the end.
 	failure *serviceFailure
 	// stalledSince is when the last service that could make progress stopped doing so, or zero.
@@ -65,6 +84,9 @@ type stackDeployment struct {
 // stallGrace is how long a deployment that has a failed service waits for stalled ones. A task can be
 // pending for a moment until another has released its resources.
 const stallGrace = 2 * time.Second
+
+// handoverInterval is the time between attempts to write a service whose predecessor is stopping.
+const handoverInterval = 500 * time.Millisecond
 
 // serviceFailure is the error of one service of a stack.
 type serviceFailure struct {
@@ -81,6 +103,11 @@ type stackService struct {
 	revision string
 	// awaitedToComplete is set if another service depends on its completion.
 	awaitedToComplete bool
+	// needsRoom is set if pruning has to come first.
+	needsRoom bool
+	// predecessor is a removed service that still held one of its volumes or ports at lastAttempt.
+	predecessor string
+	lastAttempt time.Time
 
 	// These are set once the service is written.
 	written *api.Service
@@ -97,9 +124,18 @@ func newStackDeployment(a *app, r *stackRequest, plan *skep.StackPlan, flags wai
 	for _, s := range r.Services {
 		service := &stackService{Service: s, name: s.Spec.Annotations.Name}
 		service.awaitedToComplete = awaited[service.name]
+		service.needsRoom = slices.Contains(plan.NeedRoom, service.name)
+		if r.rollback && (service.awaitedToComplete || model.Job(s.Spec)) {
+			d.unwatched = append(d.unwatched, service.name)
+			continue
+		}
 		d.services, d.byName[service.name] = append(d.services, service), service
 	}
+	d.unpruned = map[string]bool{}
 	for _, c := range plan.Changes {
+		if c.Action == skep.StackChange_REMOVE {
+			d.unpruned[c.Name] = true
+		}
 		if s := d.byName[c.Name]; s != nil && c.Kind == "service" {
 			s.changes, s.retried, s.revision = c.Action != skep.StackChange_NONE, c.Action == skep.StackChange_RETRY, c.Revision
 		}
@@ -107,16 +143,67 @@ func newStackDeployment(a *app, r *stackRequest, plan *skep.StackPlan, flags wai
 	return d
 }
 
-func (d *stackDeployment) run(ctx context.Context) error {
-	if err := d.outcome(ctx, d.deployServices(ctx)); err != nil {
-		if pending := d.names(func(s *stackService) bool { return s.written == nil && s.changes }); len(pending) > 0 {
-			return exitf(ExitStatus(err), "%s\nNot deployed yet: %s. Run the command again to resume.", d.conn.errorText(err), strings.Join(pending, ", "))
-		}
+func (d *stackDeployment) run(ctx context.Context, message string) error {
+	return d.finish(ctx, d.deploy(ctx, message))
+}
+
+// deploy records a revision, writes the services, and then prunes and collects.
+func (d *stackDeployment) deploy(ctx context.Context, message string) error {
+	options := d.request.options()
+	options.Record = &skep.StackRecord{Id: rand.Text(), Message: message, Restores: d.request.restores}
+	if err := d.apply(ctx, options); err != nil {
 		return err
 	}
+	d.recorded = true
+	waited := d.deployServices(ctx)
+	failure := d.outcome(ctx, waited)
+	// A service that was failing already is no reason to keep the ones that left the files.
+	failedNow := func(s *stackService) bool { return s.failed && s.changes && !s.retried }
+	if failure != nil && (waited != nil || slices.ContainsFunc(d.services, failedNow)) {
+		return failure
+	}
 	// This also fails if another deployment has changed one of the services meanwhile.
-	if err := d.apply(ctx, nil, true); err != nil {
-		return err
+	options = d.applyOptions(nil)
+	options.PruneRest, options.Collect = true, failure == nil
+	return cmp.Or(failure, d.apply(ctx, options))
+}
+
+// setOutcome records how the revision ended. The deployment's result does not depend on that.
+func (d *stackDeployment) setOutcome(ctx context.Context, outcome skep.StackRevision_Outcome) {
+	if d.revision == 0 {
+		return
+	}
+	history, err := d.conn.stackHistory()
+	if err == nil {
+		request := &skep.FinishStackRevisionRequest{Stack: d.request.Name, Number: d.revision, Outcome: outcome}
+		_, err = history.FinishRevision(ctx, request)
+	}
+	if err != nil {
+		d.warn(fmt.Sprintf("the outcome of revision %d was not recorded: %s", d.revision, d.conn.errorText(err)))
+	}
+}
+
+// finish records and reports the result of deploy.
+func (d *stackDeployment) finish(ctx context.Context, err error) error {
+	if err != nil {
+		if status := ExitStatus(err); status != ExitTimeout && status != ExitInterrupted { // those continue
+			d.setOutcome(ctx, skep.StackRevision_FAILED)
+		}
+		var left string
+		if pending := d.names(func(s *stackService) bool { return s.written == nil && s.changes }); len(pending) > 0 {
+			left = "Not deployed yet: " + strings.Join(pending, ", ") + ". "
+		}
+		if len(d.unpruned) > 0 {
+			left += "Not removed yet: " + strings.Join(sortedKeys(d.unpruned), ", ") + ". "
+		}
+		if left == "" {
+			return err
+		}
+		again := "the command"
+		if d.request.rollback && d.request.restores != 0 {
+			again = fmt.Sprintf("'swarmctl stack rollback --to %d %s'", d.request.restores, d.request.Name)
+		}
+		return exitf(ExitStatus(err), "%s\n%sRun %s again to resume.", d.conn.errorText(err), left, again)
 	}
 	var notes []objectNote
 	for _, s := range d.services {
@@ -126,6 +213,7 @@ func (d *stackDeployment) run(ctx context.Context) error {
 	}
 	d.warn(noteLines(groupNotes(notes))...)
 	if !d.flags.detach {
+		d.setOutcome(ctx, skep.StackRevision_SUCCEEDED)
 		d.say("Stack %s has converged%s", d.request.Name, d.request.tagCaveat())
 	}
 	return nil
@@ -159,7 +247,7 @@ func (d *stackDeployment) outcome(ctx context.Context, err error) error {
 
 func (d *stackDeployment) deployServices(ctx context.Context) error {
 	for {
-		if err := d.apply(ctx, d.ready(), false); err != nil || d.finished() {
+		if err := d.apply(ctx, d.applyOptions(d.ready())); err != nil || d.finished() {
 			return err
 		}
 		o := d.operation(d.flags, d.poll)
@@ -182,7 +270,7 @@ func (d *stackDeployment) operation(flags waitFlags, poll func(context.Context) 
 func (d *stackDeployment) ready() []*stackService {
 	var ready []*stackService
 	for _, s := range d.services {
-		if s.written == nil && d.unmet(s) == nil {
+		if s.written == nil && d.unmet(s) == nil && time.Since(s.lastAttempt) >= handoverInterval {
 			ready = append(ready, s)
 		}
 	}
@@ -192,8 +280,8 @@ func (d *stackDeployment) ready() []*stackService {
 // unmet returns a dependency that s still waits for, or nil.
 func (d *stackDeployment) unmet(s *stackService) *compose.Dependency {
 	for _, dependency := range s.DependsOn {
-		other := d.byName[dependency.Service]
-		if !other.meets(dependency.Condition) && !other.failed {
+		other, watched := d.byName[dependency.Service]
+		if watched && !other.meets(dependency.Condition) && !other.failed {
 			return &dependency
 		}
 	}
@@ -237,29 +325,59 @@ func (d *stackDeployment) names(selected func(*stackService) bool) []string {
 	return names
 }
 
-// apply writes the given services and everything they need. It waits while there is no leader.
-func (d *stackDeployment) apply(ctx context.Context, services []*stackService, collect bool) error {
+// applyOptions returns the options that write the given services.
+func (d *stackDeployment) applyOptions(services []*stackService) *skep.StackOptions {
 	options := d.request.options()
-	options.Prune, options.Collect, options.Revisions = d.request.flags.prune && !d.pruned, collect, map[string]string{}
+	options.Services, options.Revisions = slices.Clone(d.unwatched), map[string]string{}
 	for _, s := range services {
 		options.Services, options.Revisions[s.name] = append(options.Services, s.name), s.revision
+		options.PruneRest = options.PruneRest || s.needsRoom
 	}
 	for _, s := range d.services {
 		if s.written != nil {
 			options.Revisions[s.name] = s.revision
 		}
 	}
-	var response *skep.ApplyStackResponse
-	o := d.operation(d.flags, func(ctx context.Context) (_ step, err error) {
-		response, err = sendStack(ctx, d.request.client.Apply, d.request, options)
+	return options
+}
+
+// call repeats a request while there is no leader.
+func (d *stackDeployment) call(ctx context.Context, request func(context.Context) error) error {
+	o := d.operation(d.flags, func(ctx context.Context) (step, error) {
+		err := request(ctx)
 		return step{reached: true}, err
 	})
 	o.elapsed = 0 // a wait that used up the timeout must not cut a write short
-	if err := d.poller.await(ctx, o); err != nil {
+	return d.poller.await(ctx, o)
+}
+
+// apply writes the selected services and everything they need.
+func (d *stackDeployment) apply(ctx context.Context, options *skep.StackOptions) error {
+	var response *skep.ApplyStackResponse
+	if err := d.call(ctx, func(ctx context.Context) (err error) {
+		response, err = sendStack(ctx, d.request.client.Apply, d.request, options)
+		return err
+	}); err != nil {
 		return err
 	}
-	d.pruned = true
+	if options.Record != nil && response.Recorded == nil {
+		d.warn("no revision was recorded, because the leader is an older manager")
+	} else if response.GetRecorded() != 0 {
+		d.revision = response.GetRecorded()
+		d.say("Deploying revision %d", d.revision)
+	}
+	if options.Record == nil {
+		d.unwatched = slices.DeleteFunc(d.unwatched, func(name string) bool { return response.Waiting[name] == "" })
+	}
+	for name, predecessor := range response.Waiting {
+		if s := d.byName[name]; s != nil {
+			s.predecessor, s.lastAttempt = predecessor, time.Now()
+		}
+	}
 	for _, c := range response.Changes {
+		if c.Action == skep.StackChange_REMOVE {
+			delete(d.unpruned, c.Name)
+		}
 		if s := d.byName[c.Name]; s != nil && c.Kind == "service" {
 			s.revision = c.Revision
 		}
@@ -268,8 +386,9 @@ func (d *stackDeployment) apply(ctx context.Context, services []*stackService, c
 		}
 	}
 	for _, written := range response.Services {
-		s := d.byName[serviceName(written)]
-		s.written, s.waiter = written, newServiceWaiter(written, d.flags.stable)
+		if s := d.byName[serviceName(written)]; s != nil {
+			s.written, s.waiter, s.predecessor = written, newServiceWaiter(written, d.flags.stable), ""
+		}
 	}
 	return nil
 }
@@ -319,7 +438,7 @@ func (d *stackDeployment) poll(ctx context.Context) (step, error) {
 // stalled reports whether no service can make progress until something changes in the swarm.
 func (d *stackDeployment) stalled() bool {
 	progressing := func(s *stackService) bool {
-		return s.written != nil && !s.failed && !s.settled() && !s.stalled()
+		return s.predecessor != "" || (s.written != nil && !s.failed && !s.settled() && !s.stalled())
 	}
 	return len(d.ready()) == 0 && !slices.ContainsFunc(d.services, progressing)
 }
@@ -376,6 +495,9 @@ func (d *stackDeployment) partOf(s *stackService) part {
 	}
 	if unmet := d.unmet(s); unmet != nil {
 		return part{name: s.name, text: fmt.Sprintf("waits for %s (%s)", unmet.Service, unmet.Condition)}
+	}
+	if s.predecessor != "" {
+		return part{name: s.name, text: "waits for " + s.predecessor + " to stop"}
 	}
 	return part{name: s.name, text: "is ready to be deployed"}
 }

@@ -62,14 +62,7 @@ func printPlan(w io.Writer, plan *skep.StackPlan) {
 		if c.Action == skep.StackChange_NONE && len(notes) == 0 {
 			continue
 		}
-		sign, _ := actionWords(c.Action)
-		line("%s %s %s%s", sign, c.Kind, c.Name, changeEffects(c))
-		for _, f := range c.Fields {
-			line("    %s", fieldText(f))
-		}
-		for _, note := range notes {
-			line("    ! %s", note)
-		}
+		printChange(w, c, notes)
 		actions[c.Action]++
 		restarted, started, stopped = restarted+len(c.Replaced), started+int(c.Started), stopped+len(c.Stopped)
 	}
@@ -91,6 +84,17 @@ func printPlan(w io.Writer, plan *skep.StackPlan) {
 	}
 	line("Plan: %d to create, %d to update, %d to remove. Tasks: %d restart, %d start, %d stop.", actions[skep.StackChange_CREATE],
 		actions[skep.StackChange_UPDATE]+actions[skep.StackChange_RESUME], actions[skep.StackChange_REMOVE], restarted, started, stopped)
+}
+
+func printChange(w io.Writer, c *skep.StackChange, notes []string) {
+	sign, _ := actionWords(c.Action)
+	fmt.Fprintln(w, escape.Line(fmt.Sprintf("%s %s %s%s", sign, c.Kind, c.Name, changeEffects(c))))
+	for _, f := range c.Fields {
+		fmt.Fprintln(w, "    "+escape.Line(fieldText(f)))
+	}
+	for _, note := range notes {
+		fmt.Fprintln(w, "    ! "+escape.Line(note))
+	}
 }
 
 // sharedNotes returns the groups of notes that are so large that a plan prints them once, at its end.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/text/escape"
 	"skep/model"
 )
@@ -21,7 +22,7 @@ func newStackRemoveCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "rm STACK…", Aliases: []string{"remove", "down"}, Short: "Remove one or more stacks", Args: stackArguments(-1),
 		Long: `Remove the services of a stack, wait until their tasks are gone, and then remove its
-secrets, configs and networks. Volumes and external objects stay.`,
+secrets, configs, networks and history. Volumes and external objects stay.`,
 	}
 	waiting.registerDetach(c.Flags())
 	waiting.registerTimeout(c.Flags())
@@ -56,7 +57,9 @@ type stackRemoval struct {
 }
 
 func (r *stackRemoval) run(ctx context.Context) error {
-	for _, remove := range []func(context.Context) error{r.removeServices, r.awaitTasks, r.removeSecrets, r.removeConfigs, r.removeNetworks} {
+	for _, remove := range []func(context.Context) error{
+		r.removeServices, r.awaitTasks, r.removeSecrets, r.removeConfigs, r.removeNetworks, r.removeHistory,
+	} {
 		if err := remove(ctx); err != nil {
 			return err
 		}
@@ -156,6 +159,17 @@ func (r *stackRemoval) removeNetworks(ctx context.Context) error {
 		_, err := r.control.RemoveNetwork(ctx, &api.RemoveNetworkRequest{NetworkId: id})
 		return err
 	}))
+}
+
+func (r *stackRemoval) removeHistory(ctx context.Context) error {
+	history, err := r.conn.stackHistory()
+	if err == nil {
+		_, err = history.RemoveRevisions(ctx, &skep.RemoveStackRevisionsRequest{Stack: r.name})
+	}
+	if isUnimplemented(err) || status.Code(err) == codes.NotFound {
+		return nil
+	}
+	return r.removed("history of stack", r.name, err)
 }
 
 func removeAll[T annotated[S], S annotatedSpec](r *stackRemoval, kind string, objects []T, remove func(id string) error) error {

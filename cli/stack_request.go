@@ -43,6 +43,10 @@ type stackRequest struct {
 	client  skep.StacksClient
 	// uncheckedTags lists the images whose lookup failed.
 	uncheckedTags []string
+
+	// rollback is set if the stack comes from the history: from the revision in restores, if that is not 0.
+	rollback bool
+	restores uint64
 }
 
 // planStack reads a stack's files and has a manager validate and plan them.
@@ -67,24 +71,28 @@ func (a *app) planStack(c *cobra.Command, name string, flags stackFlags) (*stack
 	if err := a.prepareImages(ctx, r); err != nil {
 		return nil, nil, err
 	}
-	options := r.options()
-	options.Prune = flags.prune
-	plan, err := sendStack(ctx, r.client.Plan, r, options)
-	if err != nil {
-		return nil, nil, err
+	plan, err := r.plan(ctx)
+	return r, plan, err
+}
+
+// plan has a manager validate and plan the stack.
+func (r *stackRequest) plan(ctx context.Context) (*skep.StackPlan, error) {
+	plan, err := sendStack(ctx, r.client.Plan, r, r.options())
+	if err != nil || len(plan.Problems) == 0 {
+		return plan, err
 	}
-	if len(plan.Problems) > 0 {
-		lines := make([]string, len(plan.Problems))
-		for i, p := range plan.Problems {
-			lines[i] = fmt.Sprintf("%s: %s %s: %s", r.source(p.Kind, p.Name), p.Kind, p.Name, p.Message)
-		}
-		return nil, nil, fmt.Errorf("%s\nNothing was changed", strings.Join(lines, "\n"))
+	lines := make([]string, len(plan.Problems))
+	for i, p := range plan.Problems {
+		lines[i] = fmt.Sprintf("%s: %s %s: %s", r.source(p.Kind, p.Name), p.Kind, p.Name, p.Message)
 	}
-	return r, plan, nil
+	return nil, fmt.Errorf("%s\nNothing was changed", strings.Join(lines, "\n"))
 }
 
 func (r *stackRequest) options() *skep.StackOptions {
-	return &skep.StackOptions{Name: r.Name, PreserveScale: r.flags.preserveScale, ShowEnv: r.flags.showEnv}
+	return &skep.StackOptions{
+		Name: r.Name, PreserveScale: r.flags.preserveScale, ShowEnv: r.flags.showEnv,
+		Prune: r.flags.prune, Handover: true, Rollback: r.rollback,
+	}
 }
 
 // sourcedPart is an object of a stack and the place that declares it.
@@ -112,6 +120,10 @@ func (r *stackRequest) parts() []sourcedPart {
 	for _, s := range r.Services {
 		name := s.Spec.Annotations.Name
 		service := &skep.StackService{Spec: s.Spec, Stage: stages[name], AwaitedToComplete: awaited[name]}
+		for _, d := range s.DependsOn {
+			dependency := &skep.StackDependency{Service: d.Service, Condition: string(d.Condition), Optional: d.Optional}
+			service.DependsOn = append(service.DependsOn, dependency)
+		}
 		add("service", s.Spec, s.Source, &skep.StackPart{Part: &skep.StackPart_Service{Service: service}})
 	}
 	return parts
@@ -119,6 +131,9 @@ func (r *stackRequest) parts() []sourcedPart {
 
 // source returns where the files declare an object.
 func (r *stackRequest) source(kind, name string) compose.Position {
+	if r.rollback {
+		return compose.Position{File: r.rollbackTarget()}
+	}
 	for _, p := range r.parts() {
 		if p.kind == kind && p.name == name {
 			return p.source
@@ -134,16 +149,21 @@ func (r *stackRequest) source(kind, name string) compose.Position {
 
 // stages returns the length of each service's longest chain of dependencies.
 func (r *stackRequest) stages() map[string]uint32 {
-	stages := map[string]uint32{}
-	for changed := true; changed; {
-		changed = false
-		for _, s := range r.Services {
-			for _, d := range s.DependsOn {
-				if name := s.Spec.Annotations.Name; stages[name] <= stages[d.Service] {
-					stages[name], changed = stages[d.Service]+1, true
-				}
-			}
+	stages, dependencies := map[string]uint32{}, map[string][]compose.Dependency{}
+	for _, s := range r.Services {
+		dependencies[s.Spec.Annotations.Name] = s.DependsOn
+	}
+	var visit func(name string) uint32
+	visit = func(name string) uint32 {
+		unvisited := dependencies[name]
+		delete(dependencies, name)
+		for _, d := range unvisited {
+			stages[name] = max(visit(d.Service)+1, stages[name])
 		}
+		return stages[name]
+	}
+	for _, s := range r.Services {
+		visit(s.Spec.Annotations.Name)
 	}
 	return stages
 }

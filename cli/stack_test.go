@@ -43,11 +43,12 @@ services:
 `)
 		r := s.stack("plan", "--prune")
 		r.lacks(s.t, "stays")
-		r.expect(s.t, ExitChanges, "- service app_old: stops 1 task", "+ deploy.resources.reservations.memory: 40GiB",
+		r.expect(s.t, ExitChanges, "+ deploy.resources.reservations.memory: 40GiB",
 			"! 1 task cannot be placed: no suitable node (insufficient resources",
 			"~ service app_web: restarts 2 tasks, starts 1 task\n", "+ deploy.labels.team: a\n",
 			"+ deploy.placement.constraints: [node.role==worker]  (restarts 1 task)\n", "~ deploy.replicas: 2 -> 3\n",
-			"~ environment.TOKEN: [hidden] -> [hidden]  (restarts 2 tasks)\n", "1 to create, 1 to update, 1 to remove")
+			"~ environment.TOKEN: [hidden] -> [hidden]  (restarts 2 tasks)\n", "- service app_old: stops 1 task",
+			"1 to create, 1 to update, 1 to remove")
 		r.lacks(s.t, "first", "second")
 		s.stack("plan", "-o", "json").lacks(s.t, "first", "second", "revision", "REMOVE")
 		s.stack("plan").expect(s.t, ExitChanges, "= service app_old\n    ! it is not in the files and stays; --prune removes it")

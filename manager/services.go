@@ -142,10 +142,12 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterRolloutServer(r, s.control.Rollout())
 	skep.RegisterMaintenanceServer(r, s.control.Maintenance())
 	skep.RegisterVolumeClaimsServer(r, s.control.VolumeClaims())
-	skep.RegisterStacksServer(r, &stack.Server{
+	stacks := &stack.Server{
 		Store: m.store, Now: m.cfg.Now, Screen: m.Screen,
 		Control: func(over *store.Store) api.ControlServer { return s.control.WithStore(over) },
-	})
+	}
+	skep.RegisterStacksServer(r, stacks)
+	skep.RegisterStackHistoryServer(r, stacks.History())
 	api.RegisterWatchServer(r, s.watch)
 	skep.RegisterEventsServer(r, s.watch.Events(m.cfg.Now))
 	s.ca.Register(r)

@@ -25,10 +25,20 @@ type deployment struct {
 	// content, oldest first.
 	matching map[objectKey][]file
 	changes  []*skep.StackChange
+
+	// holders is built on first use. See indexHolders.
+	holders map[string][]holder
+	// removed holds the IDs of the pruned services.
+	removed []string
+	// shared says, by name, what an undeclared service that stays has in common with a new one.
+	shared map[string]string
 }
 
 func (s *Server) newDeployment(r *request, over *store.Store) *deployment {
-	return &deployment{request: r, store: over, control: s.Control(over), screen: s.Screen, matching: map[objectKey][]file{}}
+	return &deployment{
+		request: r, store: over, control: s.Control(over), screen: s.Screen,
+		matching: map[objectKey][]file{}, shared: map[string]string{},
+	}
 }
 
 // objectError is an error that concerns one object.
@@ -65,15 +75,25 @@ func (d *deployment) apply(ctx context.Context) (*skep.ApplyStackResponse, error
 	if err := d.prepare(ctx, func(err error) error { return err }); err != nil {
 		return nil, err
 	}
-	response := &skep.ApplyStackResponse{}
+	response := &skep.ApplyStackResponse{Waiting: map[string]string{}}
 	for _, s := range d.services {
-		if name := s.Spec.Annotations.Name; selected[name] {
-			written, err := d.service(ctx, s.Spec)
-			if err != nil {
-				return nil, errorOf(store.KindService, name, err)
-			}
-			response.Services = append(response.Services, written)
+		name := s.Spec.Annotations.Name
+		if !selected[name] || d.leaves(s) {
+			continue
 		}
+		stopping, err := d.makeWay(ctx, s)
+		if err != nil {
+			return nil, err
+		}
+		if len(stopping) > 0 {
+			response.Waiting[name] = stopping[0].service
+			continue
+		}
+		written, err := d.service(ctx, s.Spec)
+		if err != nil {
+			return nil, errorOf(store.KindService, name, err)
+		}
+		response.Services = append(response.Services, written)
 	}
 	if d.options.Collect {
 		if err := d.collect(ctx); err != nil {
@@ -87,14 +107,10 @@ func (d *deployment) apply(ctx context.Context) (*skep.ApplyStackResponse, error
 // prepare does everything that precedes the services. It passes the outcome for each object to
 // handle, and stops if that returns an error.
 func (d *deployment) prepare(ctx context.Context, handle func(error) error) error {
-	// As in Docker, pruning comes first, so that a renamed service can keep its ports.
-	for _, s := range d.prunable() {
-		name := s.GetSpec().GetAnnotations().GetName()
-		_, err := d.control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: s.Id})
-		if err := handle(errorOf(store.KindService, name, ignoreNotFound(err))); err != nil {
+	if !d.options.Handover || d.options.PruneRest {
+		if err := handle(d.pruneRest(ctx)); err != nil {
 			return err
 		}
-		d.record(store.KindService, name, skep.StackChange_REMOVE)
 	}
 	for _, spec := range d.networks {
 		if err := handle(errorOf(store.KindNetwork, spec.Annotations.Name, d.network(ctx, spec))); err != nil {
@@ -110,23 +126,11 @@ func (d *deployment) prepare(ctx context.Context, handle func(error) error) erro
 	return nil
 }
 
-func (d *deployment) prunable() []*api.Service {
-	if !d.options.Prune {
-		return nil
-	}
-	return d.undeclared()
-}
-
 // undeclared returns the stack's services that the request lacks.
 func (d *deployment) undeclared() []*api.Service {
-	var found []*api.Service
-	for s := range d.store.Read().Services.All() {
-		if a := s.GetSpec().GetAnnotations(); d.owns(a) && !d.declared[objectKey{store.KindService, a.GetName()}] {
-			found = append(found, s)
-		}
-	}
-	slices.SortFunc(found, func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) })
-	return found
+	return slices.DeleteFunc(servicesOf(d.store.Read(), d.options.Name), func(s *api.Service) bool {
+		return d.declared[objectKey{store.KindService, store.NameOf(s)}]
+	})
 }
 
 // network creates a network unless it exists. Networks cannot be updated.

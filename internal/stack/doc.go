@@ -1,6 +1,6 @@
-// Package stack implements the Stacks service, which plans and applies stacks.
+// Package stack implements the Stacks service, which plans and applies stacks, and StackHistory.
 //
-// Both methods run the same deployment through the Control service, so its validation is the only
+// Plan and Apply run the same deployment through the Control service, so its validation is the only
 // one. Apply runs it on the cluster's store. Plan runs it on a fork of that store, together with
 // the orchestrator, allocator and scheduler, and with agents on which every task starts.
 //
@@ -12,6 +12,11 @@
 //   - Changed content of a secret or config creates a version with the next number. Content is
 //     compared here and never hashed into a name, label or response.
 //   - A version is collected only if no current spec, previous spec or wanted task uses it.
+//   - With handover, a service is not written while a removed service's task on a node that is not
+//     down holds a volume or port that it is about to use.
+//   - A revision is recorded before the first write. It is the stack as the plan leaves it, so it
+//     includes preserved replica counts and the services that are not pruned.
 //
-// The service keeps no state. The client orders the services and waits for them.
+// The revisions are the only state. The client orders the services, waits for them and reports the
+// outcome. A rollback is a deployment of a stored revision, so it passes the same checks.
 package stack

@@ -220,13 +220,14 @@ func (d *deployment) collect(ctx context.Context) error {
 }
 
 // usedFiles returns the IDs of the secrets and configs in current specs, previous specs and wanted tasks.
+// The tasks of a service that was just pruned are about to stop.
 func usedFiles(s *store.Snapshot) map[string]bool {
 	specs := map[*api.TaskSpec]bool{}
 	for v := range s.Services.All() {
 		specs[v.GetSpec().GetTask()], specs[v.GetPreviousSpec().GetTask()] = true, true
 	}
 	for t := range s.Tasks.All() {
-		if live(t) {
+		if _, exists := s.Services.Get(t.ServiceId); live(t) && (exists || t.ServiceId == "") {
 			specs[t.GetSpec()] = true
 		}
 	}

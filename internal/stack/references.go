@@ -29,16 +29,19 @@ func (d *deployment) resolve(s *store.Snapshot, task, current *api.TaskSpec) err
 	for _, a := range task.GetNetworks() {
 		a.Target = r.network(a.Target)
 	}
-	r.container(task.GetContainer())
-	if err := r.process(task); err != nil {
+	if err := bindFiles(task, r.file); err != nil {
 		return err
 	}
 	return errors.Join(r.missing...)
 }
 
 func (r *resolver) notFound(kind store.Kind, name string) {
-	r.missing = append(r.missing, errorOf(kind, name,
-		model.Errorf(model.Invalid, "it is declared as external, but was not found; create it with 'swarmctl %s create' first", kind)))
+	reason := "it is declared as external, but was not found"
+	if r.options.Rollback {
+		reason = "it no longer exists, and the revision does not hold it"
+	}
+	err := model.Errorf(model.Invalid, "%s; create it with 'swarmctl %s create' first", reason, kind)
+	r.missing = append(r.missing, errorOf(kind, name, err))
 }
 
 func (r *resolver) network(name string) string {
@@ -68,19 +71,18 @@ func (r *resolver) file(kind store.Kind, name string) (id, version string) {
 	return external.id, name
 }
 
-func (r *resolver) container(c *api.ContainerSpec) {
+// bindFiles replaces each reference to a secret or config with the ID and name that bind returns for it.
+func bindFiles(task *api.TaskSpec, bind func(kind store.Kind, name string) (id, version string)) error {
+	c := task.GetContainer()
 	for _, s := range c.GetSecrets() {
-		s.SecretId, s.SecretName = r.file(store.KindSecret, s.SecretName)
+		s.SecretId, s.SecretName = bind(store.KindSecret, s.SecretName)
 	}
 	for _, s := range c.GetConfigs() {
-		s.ConfigId, s.ConfigName = r.file(store.KindConfig, s.ConfigName)
+		s.ConfigId, s.ConfigName = bind(store.KindConfig, s.ConfigName)
 	}
 	if source, ok := c.GetPrivileges().GetCredentialSpec().GetSource().(*api.Privileges_CredentialSpec_Config); ok {
-		source.Config, _ = r.file(store.KindConfig, source.Config)
+		source.Config, _ = bind(store.KindConfig, source.Config)
 	}
-}
-
-func (r *resolver) process(task *api.TaskSpec) error {
 	p, err := model.Process(task)
 	if p == nil {
 		return err
@@ -89,7 +91,7 @@ func (r *resolver) process(task *api.TaskSpec) error {
 	set := func(kind store.Kind, resource api.ResourceType, files []*skep.FileReference) {
 		for _, f := range files {
 			name := f.Name
-			if f.Id, f.Name = r.file(kind, name); f.Name != name {
+			if f.Id, f.Name = bind(kind, name); f.Name != name {
 				f.Target = cmp.Or(f.Target, name) // the file keeps its path
 			}
 			task.ResourceReferences = append(task.ResourceReferences, &api.ResourceReference{ResourceId: f.Id, ResourceType: resource})

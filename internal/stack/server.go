@@ -45,10 +45,19 @@ func (s *Server) Apply(stream grpc.ClientStreamingServer[skep.StackPart, skep.Ap
 	if err != nil {
 		return err
 	}
+	var recorded *uint64
+	if r.options.Record != nil {
+		number, err := s.record(stream.Context(), r)
+		if err != nil {
+			return err
+		}
+		recorded = &number
+	}
 	response, err := s.newDeployment(r, s.Store).apply(stream.Context())
 	if err != nil {
 		return err
 	}
+	response.Recorded = recorded
 	return stream.SendAndClose(response)
 }
 
@@ -129,6 +138,6 @@ func (r *request) add(part *skep.StackPart) error {
 }
 
 // owns reports whether an object with these annotations belongs to the stack.
-func (r *request) owns(a *api.Annotations) bool {
-	return a.GetLabels()[model.StackLabel] == r.options.Name
-}
+func (r *request) owns(a *api.Annotations) bool { return belongs(a, r.options.Name) }
+
+func belongs(a *api.Annotations, stack string) bool { return a.GetLabels()[model.StackLabel] == stack }

@@ -15,6 +15,7 @@ import (
 	"skep/internal/observe/redact"
 	"skep/internal/state"
 	"skep/model"
+	"skep/rpc/controlapi"
 	"skep/store"
 )
 
@@ -58,6 +59,9 @@ func (d *deployment) write(ctx context.Context, old *api.Service, spec *api.Serv
 		r, err := d.control.CreateService(ctx, &api.CreateServiceRequest{Spec: spec})
 		return r.GetService(), raced(err)
 	default:
+		if d.options.Rollback {
+			ctx = controlapi.WithoutRerun(ctx)
+		}
 		r, err := d.control.UpdateService(ctx, &api.UpdateServiceRequest{ServiceId: old.Id, ServiceVersion: old.GetMeta().GetVersion(), Spec: spec})
 		return r.GetService(), err
 	}
@@ -81,6 +85,9 @@ func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		change.Fields = d.merge(s, old.GetSpec(), spec)
 		change.Action = actionFor(s, old, change.Fields)
 		change.Warnings = append(change.Warnings, unresolvedFailure(s, old, change.Action)...)
+		if d.options.Rollback && model.Job(spec) {
+			withoutRun(change)
+		}
 	} else {
 		change.Fields = diff(fields{}, withoutBoilerplate(serviceFields(s, spec)))
 	}

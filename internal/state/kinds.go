@@ -47,7 +47,7 @@ func Kinds() []Kind {
 		{Name: AuditDenialKind, Description: "Denials in the audit log."},
 		{Name: TakeoverKind},
 		{Name: StackHistoryKind, Description: "The revisions of a stack."},
-		{Name: StackContentKind, Description: "A piece of the content of a stack's revision."},
+		{Name: StackContentKind, Description: "A piece of the content of a stack's revision.", Confidential: true},
 		{Name: RegistryLoginKind, Description: "Logins for image registries.", Confidential: true},
 	}
 }

@@ -30,3 +30,10 @@ func LaterVersion(first *api.Annotations, name string) *api.Annotations {
 	labels[VersionOfLabel] = first.GetName()
 	return &api.Annotations{Name: name, Labels: labels}
 }
+
+// AsFirstVersion returns the annotations of a secret or config as a stack file declares it under name.
+func AsFirstVersion(version *api.Annotations, name string) *api.Annotations {
+	labels := maps.Clone(version.GetLabels())
+	delete(labels, VersionOfLabel)
+	return &api.Annotations{Name: name, Labels: labels}
+}

@@ -35,7 +35,8 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 		if err != nil {
 			return nil, err
 		}
-		if model.Job(v.GetSpec()) && (r.GetRollback() != api.UpdateServiceRequest_NONE || model.RunsAgain(old.GetSpec(), v.GetSpec())) {
+		rerun := r.GetRollback() != api.UpdateServiceRequest_NONE || model.RunsAgain(old.GetSpec(), v.GetSpec())
+		if model.Job(v.GetSpec()) && rerun && ctx.Value(withoutRerunKey{}) == nil {
 			v.JobStatus = &api.JobStatus{
 				JobIteration:  &api.Version{Index: old.GetJobStatus().GetJobIteration().GetIndex() + 1},
 				LastExecution: timestamppb.New(tx.Now()),
@@ -47,6 +48,13 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 		return nil, err
 	}
 	return &api.UpdateServiceResponse{Service: model.RedactService(service)}, nil
+}
+
+type withoutRerunKey struct{}
+
+// WithoutRerun returns a context in which UpdateService changes a job without running it again.
+func WithoutRerun(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutRerunKey{}, true)
 }
 
 // updated returns a copy of old with a new spec.

@@ -46,6 +46,7 @@ var layers = map[string]int{
 	"ca":                         5,
 	"internal/stack/limit":       4,
 	"internal/stack/compose":     5,
+	"internal/stack/revision":    5,
 	"internal/dashboard/uitoken": 5,
 	"internal/access":            5,
 	"internal/docker/logins":     5,

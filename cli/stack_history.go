@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"skep/api/skep"
+)
+
+func newStackHistoryCommand(a *app) *cobra.Command {
+	var number uint64
+	var showEnv bool
+	c := &cobra.Command{
+		Use: "history STACK", Short: "List the revisions of a stack", Args: stackArguments(1),
+		Long: `List the revisions that 'swarmctl stack deploy' and 'rollback' have recorded, and
+show what other clients have changed since the last one.`,
+		Example: "  swarmctl stack history app\n  swarmctl stack history --diff 3 app",
+	}
+	c.Flags().Uint64Var(&number, "diff", 0, "Show what revision `N` changed")
+	c.Flags().BoolVar(&showEnv, "show-env", false, "Show the values of environment variables in changes")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if c.Flags().Changed("diff") && number == 0 {
+			return usageError(c, errors.New("invalid --diff 0: revisions are numbered from 1"))
+		}
+		ctx, name := c.Context(), args[0]
+		history, err := a.conn.stackHistory()
+		if err != nil {
+			return err
+		}
+		if number == 0 {
+			r, err := history.ListRevisions(ctx, &skep.ListStackRevisionsRequest{Stack: name, ShowEnv: showEnv})
+			if err != nil {
+				return explainNoHistory(err)
+			}
+			return a.printHistory(r)
+		}
+		plan, err := history.DiffRevision(ctx, &skep.DiffStackRevisionRequest{Stack: name, Number: number, ShowEnv: showEnv})
+		switch {
+		case err != nil:
+			return explainNoHistory(err)
+		case a.format == "json":
+			return a.printPlanJSON(plan)
+		case !plan.GetChanged():
+			fmt.Fprintf(a.Out, "Revision %d has the same services and configs as the one before it.\n", number)
+		}
+		for _, change := range plan.Changes {
+			printChange(a.Out, change, nil)
+		}
+		return nil
+	}
+	return c
+}
+
+func (c *connection) stackHistory() (skep.StackHistoryClient, error) {
+	conn, err := c.dial()
+	if err != nil {
+		return nil, err
+	}
+	return skep.NewStackHistoryClient(retryingConn{conn, c.notices}), nil
+}
+
+func explainNoHistory(err error) error {
+	if isUnimplemented(err) {
+		return fmt.Errorf("this manager or the leader keeps no stack history; finish the upgrade or takeover: %w", err)
+	}
+	return err
+}
+
+func (c *console) printHistory(r *skep.ListStackRevisionsResponse) error {
+	if c.format == "json" {
+		return inspect(c, r, nil)
+	}
+	err := rows(c, r.Revisions, []column[*skep.StackRevision]{
+		{"REVISION", func(r *skep.StackRevision) string { return strconv.FormatUint(r.Number, 10) }},
+		{"TIME", func(r *skep.StackRevision) string { return r.Time.AsTime().Format(time.RFC3339) }},
+		{"USER", (*skep.StackRevision).GetUser},
+		{"ACTION", revisionAction},
+		{"OUTCOME", func(r *skep.StackRevision) string { return title(r.Outcome) }},
+		{"MESSAGE", (*skep.StackRevision).GetMessage},
+	})
+	if err != nil || len(r.Drift) == 0 {
+		return err
+	}
+	if newest := r.Revisions[len(r.Revisions)-1]; newest.Outcome == skep.StackRevision_SUCCEEDED {
+		fmt.Fprintf(c.Out, "\nDrift: other clients have changed the stack since revision %d:\n", newest.Number)
+	} else {
+		fmt.Fprintf(c.Out, "\nDrift: revision %d has not succeeded, and the stack differs from it:\n", newest.Number)
+	}
+	for _, change := range r.Drift {
+		printChange(c.Out, change, nil)
+	}
+	return nil
+}
+
+func revisionAction(r *skep.StackRevision) string {
+	action := "Deploy"
+	if r.Restores != 0 {
+		action = fmt.Sprintf("Rollback to %d", r.Restores)
+	} else if r.Rollback {
+		action = fmt.Sprintf("Undo of %d", r.Number-1)
+	}
+	if r.Size == 0 {
+		action += " (too large to keep)"
+	}
+	return action
+}

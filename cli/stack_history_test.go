@@ -1,0 +1,244 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"skep/api"
+	"skep/api/skep"
+)
+
+// expectHistory checks the action and outcome of each revision.
+func (s *stackSwarm) expectHistory(want ...string) {
+	s.t.Helper()
+	r, history := s.ctl("stack", "history", "app", "-o", "json"), &skep.ListStackRevisionsResponse{}
+	if err := protojson.Unmarshal([]byte(r.out), history); err != nil {
+		s.t.Fatalf("%v\n%s%s", err, r.out, r.errs)
+	}
+	var got []string
+	for _, r := range history.Revisions {
+		got = append(got, fmt.Sprintf("%d %s: %s", r.Number, revisionAction(r), title(r.Outcome)))
+	}
+	if !slices.Equal(got, want) {
+		s.t.Fatalf("the history is %q, want %q", got, want)
+	}
+}
+
+func (s *stackSwarm) rollback(flags ...string) result {
+	return s.ctl(append([]string{"stack", "rollback", "--yes", "app"}, flags...)...)
+}
+
+// container returns the stored container spec of a service.
+func (s *stackSwarm) container(name string) *api.ContainerSpec {
+	s.t.Helper()
+	r, err := s.Control(s.via).ListServices(s.t.Context(), &api.ListServicesRequest{Filters: &api.ListServicesRequest_Filters{Names: []string{name}}})
+	if err != nil || len(r.Services) != 1 {
+		s.t.Fatalf("service %s: %v, %v", name, r, err)
+	}
+	return r.Services[0].Spec.Task.GetContainer()
+}
+
+func TestStackHistoryListsRevisionsAndDrift(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = "configs: {conf: {file: conf}}\nservices: {web: {image: 'web:%d', configs: [conf], environment: {TOKEN: value%[1]d}}}"
+		s.ctl("stack", "history", "app").expect(s.t, ExitNotFound, "has no revisions")
+		s.write("conf", "one")
+		s.deploy(fmt.Sprintf(file, 1), "-m", "first \x1b[2J\nline").expect(s.t, ExitOK, "Deploying revision 1")
+		s.deploy(fmt.Sprintf(file, 1)).lacks(s.t, "revision")
+		s.write("conf", "two")
+		s.write("stack.yml", fmt.Sprintf(file, 2))
+		s.stack("deploy", "--atomic", "-m", strings.Repeat("x", 501)).expect(s.t, ExitError, "longer than 500 bytes")
+		s.expectNames("config", "app_conf")
+		s.deploy(fmt.Sprintf(file, 2))
+		s.expectHistory("1 Deploy: Succeeded", "2 Deploy: Succeeded")
+		listed := s.ctl("stack", "history", "app")
+		listed.expect(s.t, ExitOK, "REVISION", "first")
+		listed.lacks(s.t, "\x1b", "\nline", "Drift")
+
+		diff := s.ctl("stack", "history", "app", "--diff", "2")
+		diff.expect(s.t, ExitOK, "~ config app_conf: new version app_conf.v2\n~ service app_web\n", "~ image: web:1 -> web:2")
+		diff.lacks(s.t, "value1", "value2")
+		s.ctl("stack", "history", "app", "--diff", "2", "--show-env").expect(s.t, ExitOK, "value1 -> value2")
+		s.ctl("stack", "history", "app", "--diff", "1").expect(s.t, ExitOK, "+ config app_conf", "+ service app_web", "+ image: web:1")
+		s.ctl("stack", "history", "app", "--diff", "3").expect(s.t, ExitNotFound, "it keeps 1 to 2")
+		s.ctl("stack", "history", "app", "--diff", "0").expect(s.t, ExitError, "numbered from 1")
+
+		s.ctl("service", "update", "app_web", "--force").expect(s.t, ExitOK)
+		s.ctl("stack", "history", "app").lacks(s.t, "Drift")
+		s.ctl("service", "update", "app_web", "--replicas", "2").expect(s.t, ExitOK)
+		s.ctl("stack", "history", "app").expect(s.t, ExitOK, "other clients have changed the stack since revision 2", "~ deploy.replicas: 1 -> 2")
+		s.stack("plan").expect(s.t, ExitChanges, "! another client changed deploy.replicas after revision 2")
+		s.rollback("--to", "2").expect(s.t, ExitOK, "~ deploy.replicas: 2 -> 1")
+		s.ctl("stack", "history", "app").lacks(s.t, "Drift")
+
+		s.ctl("stack", "rm", "app").expect(s.t, ExitOK, "Removed history of stack app")
+		s.ctl("stack", "history", "app").expect(s.t, ExitNotFound)
+		s.deploy(fmt.Sprintf(file, 1)).expect(s.t, ExitOK, "Deploying revision 1")
+	})
+}
+
+func TestStackRollbackRestoresTheLastGoodRevision(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("conf", "one")
+		s.write("password", "hunter1")
+		s.deploy(filesStack)
+		s.rollback().expect(s.t, ExitError, "no revision of stack \"app\" before 1 has succeeded")
+		for i, content := range []string{"two", "three"} {
+			s.write("conf", content)
+			s.write("password", fmt.Sprint("hunter", i+2))
+			s.deploy(strings.Replace(filesStack, "  other: {image: web}\n", "", 1))
+		}
+		s.expectNames("config", "app_conf.v2", "app_conf.v3")
+		s.write("stack.yml", strings.Replace(filesStack, "other: {image: web}", "added: {image: missing}", 1))
+		s.stack("deploy").expect(s.t, ExitFailed)
+
+		s.ctl("stack", "rollback", "app").expect(s.t, ExitError, "- service app_added", "restores revision 3", "add --yes")
+		s.expectNames("service", "app_added", "app_other", "app_web")
+		s.rollback().expect(s.t, ExitOK, "Removed service app_added", "data in them and secrets stay as they are")
+		s.expectNames("service", "app_other", "app_web") // revision 3 had not pruned app_other
+
+		s.rollback("--to", "1").expect(s.t, ExitOK, "new version app_conf.v4")
+		s.ctl("config", "inspect", "app_conf.v4", "-o", "json").expect(s.t, ExitOK, "b25l") // "one"
+		if c := s.container("app_web"); c.Configs[0].ConfigName != "app_conf.v4" || c.Secrets[0].SecretName != "app_password.v3" {
+			s.t.Errorf("the service has %v, want the old config and the current secret", c)
+		}
+		s.rollback("--to", "6").expect(s.t, ExitOK, "No changes: the stack matches revision 6")
+		s.expectHistory("1 Deploy: Succeeded", "2 Deploy: Succeeded", "3 Deploy: Succeeded", "4 Deploy: Failed",
+			"5 Rollback to 3: Succeeded", "6 Rollback to 1: Succeeded")
+
+		s.deploy("services: {other: {image: web}}", "--prune")
+		s.ctl("secret", "rm", "app_password.v3").expect(s.t, ExitNotFound) // collected despite the revisions
+		s.rollback().expect(s.t, ExitError, "revision 6: secret app_password.v3: it no longer exists", "Nothing was changed")
+	})
+}
+
+const migratingStack = `
+services:
+  migrate: {image: "%s", deploy: %s}
+  web: {image: "%s", depends_on: {migrate: {condition: service_completed_successfully}}}
+`
+
+func TestStackRollbackRunsNoMigration(t *testing.T) {
+	t.Parallel()
+	for mode, restored := range map[string]string{"replicated": "once:2", "replicated-job": "once:1"} {
+		t.Run(mode, func(t *testing.T) {
+			oneShot := "{mode: " + mode + ", restart_policy: {condition: none}}"
+			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+				expectNoRun := func(rollBack func()) {
+					s.t.Helper()
+					began := time.Now()
+					rollBack()
+					s.Wait(time.Minute)
+					for _, task := range s.tasks("app_migrate") {
+						if task.Spec.GetContainer().Image != "crash:latest" && !task.Meta.CreatedAt.AsTime().Before(began) {
+							s.t.Fatalf("the migration ran again: %v", task)
+						}
+					}
+					if image := s.container("app_web").Image; image != "web:1" {
+						s.t.Fatalf("app_web has image %s", image)
+					}
+				}
+				s.deploy(fmt.Sprintf(migratingStack, "once:1", oneShot, "web:1"))
+				s.deploy(fmt.Sprintf(migratingStack, "once:2", oneShot, "web:2"))
+				expectNoRun(func() { s.rollback().expect(s.t, ExitOK) })
+				if image := s.container("app_migrate").Image; image != restored {
+					s.t.Errorf("app_migrate has image %s, want %s", image, restored)
+				}
+				s.ctl("stack", "history", "app").lacks(s.t, "Drift")
+
+				s.write("stack.yml", fmt.Sprintf(migratingStack, "crash", oneShot, "web:3"))
+				expectNoRun(func() { s.stack("deploy", "--atomic").expect(s.t, ExitFailed, "was rolled back to revision 3") })
+
+				s.deploy("services: {web: {image: web:4}}", "--prune")
+				expectNoRun(func() { s.rollback("--to", "1").expect(s.t, ExitOK, "it is not created again") })
+			})
+		})
+	}
+}
+
+func TestAtomicDeployRollsTheWholeStackBack(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = `
+secrets: {password: {file: password}}
+services:
+  api: {image: "web:%d", secrets: [password]}
+  web: {image: %s, depends_on: {api: {condition: service_healthy}}, deploy: {update_config: {failure_action: %s}}}
+`
+		s.write("password", "one")
+		s.write("stack.yml", fmt.Sprintf(file, 1, "missing", "pause"))
+		s.stack("deploy", "--atomic", "--detach").expect(s.t, ExitError, "remove --detach")
+		s.stack("deploy", "--atomic").expect(s.t, ExitFailed, "No such image", "rolled back to the state before the deploy")
+		s.expectNames("service")
+		s.deploy(fmt.Sprintf(file, 1, "web", "pause"), "--atomic")
+		s.rollback().expect(s.t, ExitError, "no revision")
+
+		s.write("password", "two")
+		for _, action := range []string{"pause", "rollback"} {
+			s.write("stack.yml", fmt.Sprintf(file, 2, "crash", action)+"  added: {image: web}\n")
+			r := s.stack("deploy", "--atomic")
+			r.expect(s.t, ExitFailed, "| line 12", "Stack app was rolled back to revision")
+			r.lacks(s.t, "resume")
+			s.expectNames("service", "app_api", "app_web")
+			if c := s.container("app_api"); c.Image != "web:1" || c.Secrets[0].SecretName != "app_password" {
+				s.t.Fatalf("app_api has %v", c)
+			}
+		}
+
+		s.ctl("service", "update", "app_api", "--image", "web:hotfix").expect(s.t, ExitOK)
+		s.write("stack.yml", fmt.Sprintf(file, 2, "web", "pause")+"  gpu: "+unplaceable)
+		r := s.stack("deploy", "--atomic", "--timeout", "30s")
+		r.expect(s.t, ExitFailed, "timed out", "rolled back to the state before the deploy")
+		r.lacks(s.t, "continues")
+		if image := s.container("app_api").Image; image != "web:hotfix" {
+			s.t.Errorf("app_api has image %s", image)
+		}
+		s.expectHistory("1 Deploy: Failed", "2 Undo of 1: Succeeded", "3 Deploy: Succeeded", "4 Deploy: Failed",
+			"5 Rollback to 3: Succeeded", "6 Deploy: Failed", "7 Rollback to 5: Succeeded", "8 Deploy: Failed", "9 Undo of 8: Succeeded")
+	})
+}
+
+func TestAtomicDeployAfterAFailureReturnsToTheLastGoodRevision(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy("services: {web: {image: web}}")
+		s.write("stack.yml", "services: {web: {image: missing}}")
+		s.stack("deploy").expect(s.t, ExitFailed)
+		s.write("stack.yml", "services: {web: {image: crash}}")
+		s.stack("deploy", "--atomic").expect(s.t, ExitFailed, "was rolled back to revision 1")
+		s.ctl("stack", "ls").expect(s.t, ExitOK, "Converged")
+	})
+}
+
+func TestAtomicDeployReportsAFailedRollback(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", "services: {web: {image: missing}}")
+		s.stack("deploy").expect(s.t, ExitFailed)
+		s.write("stack.yml", "services: {web: {image: crash}}")
+		r := s.stack("deploy", "--atomic")
+		r.expect(s.t, ExitFailed, "The rollback to revision 1 failed too", "No such image")
+		r.lacks(s.t, "was rolled back")
+	})
+}
+
+func TestOutcomeOfADeployThatDidNotWait(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy("services: {web: {image: slow}}", "--detach")
+		s.expectHistory("1 Deploy: Unfinished")
+		s.Wait(time.Minute)
+		s.expectHistory("1 Deploy: Succeeded")
+		s.deploy("services: {web: {image: crash, deploy: {update_config: {failure_action: rollback}}}}", "--detach")
+		s.Wait(2 * time.Minute)
+		s.ctl("stack", "history", "app").expect(s.t, ExitOK, "revision 2 has not succeeded", "~ image: crash:latest -> slow:latest")
+		s.rollback().expect(s.t, ExitOK, "No changes: the stack matches revision 1")
+
+		s.write("stack.yml", "services: {web: {image: flaky, deploy: {restart_policy: {condition: none}}}}")
+		s.stack("deploy").expect(s.t, ExitFailed)
+		s.write("repaired", "")
+		s.stack("deploy").expect(s.t, ExitOK, "Deploying revision 4")
+		s.expectHistory("1 Deploy: Succeeded", "2 Deploy: Failed", "3 Rollback to 1: Succeeded", "4 Deploy: Succeeded")
+	})
+}

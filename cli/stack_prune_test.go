@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"skep/agent/exec/fake"
+	"skep/api"
+)
+
+// slowToStop makes tasks of the image "db" take five seconds to stop.
+func (s *stackSwarm) slowToStop() {
+	for _, name := range s.Names() {
+		s.Machine(name).Script = func(t *api.Task) fake.Script {
+			if t.GetSpec().GetContainer().GetImage() == "db:latest" {
+				return fake.Script{Stopping: 5 * time.Second}
+			}
+			return s.script(t)
+		}
+	}
+}
+
+// deployWatching runs deploy, and reports whether two services had a task on a node at the same time.
+func (s *stackSwarm) deployWatching(one, other string, flags ...string) (_ result, together bool) {
+	done := make(chan result, 1)
+	go func() { done <- s.stack("deploy", flags...) }()
+	for len(done) == 0 {
+		s.Wait(100 * time.Millisecond)
+		running := map[string]bool{}
+		for _, t := range s.tasks("") {
+			if state := t.Status.State; state >= api.TaskState_ASSIGNED && state <= api.TaskState_RUNNING {
+				running[t.ServiceAnnotations.GetName()] = true
+			}
+		}
+		together = together || (running[one] && running[other])
+	}
+	return <-done, together
+}
+
+func TestRenamedServiceStopsFirstOnlyIfItSharesSomething(t *testing.T) {
+	t.Parallel()
+	const last = "it is removed last, and runs beside the new services until then"
+	for keys, note := range map[string]string{
+		"volumes: ['data:/d']":                                 "both use volume app_data",
+		"volumes: ['/srv/db:/d']":                              "both use path /srv/db",
+		"ports: ['80:80']":                                     "both use port 80/tcp",
+		"ports: [{target: 80, published: 80, mode: host}]":     "both use port 80/tcp",
+		"deploy: {resources: {reservations: {memory: 40G}}}":   "it is removed early, to make room for app_new",
+		"volumes: ['data:/d:ro']":                              last,
+		"deploy: {resources: {reservations: {memory: 1000M}}}": last,
+	} {
+		t.Run(keys, func(t *testing.T) {
+			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+				const file = "volumes: {data: {}}\nservices: {%s: {image: db, %s}}"
+				s.slowToStop()
+				s.deploy(fmt.Sprintf(file, "old", keys))
+				s.write("stack.yml", fmt.Sprintf(file, "new", keys))
+				plan := s.stack("plan", "--prune")
+				plan.expect(s.t, ExitChanges, "- service app_old: stops 1 task", note, "Tasks: 0 restart, 1 start, 1 stop")
+				plan.lacks(s.t, "cannot be placed")
+				r, together := s.deployWatching("app_old", "app_new", "--prune")
+				r.expect(s.t, ExitOK, "Removed service app_old", note)
+				if together != (note == last) {
+					s.t.Errorf("the old and the new task ran together: %t", together)
+				}
+				s.expectNames("service", "app_new")
+			})
+		})
+	}
+}
+
+func TestRenamedServiceWaitsAfterAnInterruptedDeploy(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = "volumes: {data: {}}\nservices: {%s: {image: db, volumes: ['data:/d']}}"
+		s.slowToStop()
+		s.deploy(fmt.Sprintf(file, "old"))
+		s.write("stack.yml", fmt.Sprintf(file, "new"))
+		s.stack("plan").expect(s.t, ExitChanges, "it runs beside app_new, and both use volume app_data")
+		s.stack("deploy", "--prune", "--timeout", "1s").
+			expect(s.t, ExitTimeout, "app_new waits for app_old to stop", "Not deployed yet: app_new")
+		r, together := s.deployWatching("app_old", "app_new", "--detach")
+		if r.expect(s.t, ExitOK, "Created service app_new"); together {
+			s.t.Error("the new task started while the old one was stopping")
+		}
+	})
+}
+
+func TestFailedMigrationPrunesNothing(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy("volumes: {data: {}}\nservices: {old: {image: web, volumes: ['data:/d'], ports: ['80:80']}, extra: {image: web}}")
+		s.write("stack.yml", `
+volumes: {data: {}}
+services:
+  migrate: {image: flaky, volumes: ['data:/d'], deploy: {restart_policy: {condition: none}}}
+  new:
+    image: web
+    volumes: ['data:/d']
+    ports: ['80:80']
+    depends_on: {migrate: {condition: service_completed_successfully}}
+`)
+		s.stack("deploy", "--prune").expect(s.t, ExitFailed, "Not deployed yet: app_new. Not removed yet: app_extra, app_old.")
+		s.expectNames("service", "app_extra", "app_migrate", "app_old")
+		s.write("repaired", "")
+		s.stack("deploy", "--prune").expect(s.t, ExitOK, "Removed service app_old\nCreated service app_new\nRemoved service app_extra\n")
+	})
+}
+
+func TestEarlierFailureDoesNotPreventPruning(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", "services: {broken: {image: missing}, old: {image: web}}")
+		s.stack("deploy").expect(s.t, ExitFailed)
+		s.write("stack.yml", "services: {broken: {image: missing}}")
+		s.stack("deploy", "--prune").expect(s.t, ExitFailed, "Removed service app_old")
+	})
+}

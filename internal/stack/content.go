@@ -1,0 +1,190 @@
+package stack
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/store"
+)
+
+// capture returns the content of a stack in a snapshot. A service in instead stands in for the stored
+// one of its name.
+func capture(s *store.Snapshot, stack string, instead map[string]*skep.StackService) (*skep.StackContent, error) {
+	content := &skep.StackContent{SecretNames: map[string]string{}}
+	networks, configs := map[string]*api.NetworkSpec{}, map[string]*api.ConfigSpec{}
+	byName := func(kind store.Kind, name string) (string, string) {
+		if config, isID := s.Configs.Get(name); isID && kind == store.KindConfig { // of a credential spec
+			name = store.NameOf(config)
+		}
+		switch f, _ := fileNamed(s, objectKey{kind, name}); {
+		case !belongs(f.annotations, stack):
+		case kind == store.KindSecret:
+			content.SecretNames[name] = f.key().name
+		default:
+			configs[name] = f.configSpec()
+		}
+		return name, name
+	}
+	for _, v := range servicesOf(s, stack) {
+		service := proto.CloneOf(cmp.Or(instead[store.NameOf(v)], &skep.StackService{Spec: v.Spec}))
+		task := service.Spec.Task
+		task.ForceUpdate = 0
+		if c := task.GetContainer(); c != nil {
+			c.PullOptions = nil
+		}
+		for _, a := range task.Networks {
+			if n, ok := s.Networks.Get(a.Target); ok {
+				if a.Target = store.NameOf(n); belongs(n.GetSpec().GetAnnotations(), stack) {
+					networks[a.Target] = n.Spec
+				}
+			}
+		}
+		if err := bindFiles(task, byName); err != nil {
+			return nil, err
+		}
+		content.Services = append(content.Services, service)
+	}
+	content.Networks, content.Configs = sortedValues(networks), sortedValues(configs)
+	return content, nil
+}
+
+func sortedValues[T any](m map[string]T) []T {
+	var values []T
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		values = append(values, m[key])
+	}
+	return values
+}
+
+// servicesOf returns the services of a stack, sorted by name, without its one-off jobs.
+func servicesOf(s *store.Snapshot, stack string) []*api.Service {
+	var found []*api.Service
+	for v := range s.Services.All() {
+		if belongs(v.GetSpec().GetAnnotations(), stack) && !state.IsOneOff(v.GetSpec()) {
+			found = append(found, v)
+		}
+	}
+	slices.SortFunc(found, func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) })
+	return found
+}
+
+// compare returns the changes that lead from one content to another. before may be nil.
+func (r *request) compare(s *store.Snapshot, before, after *skep.StackContent) []*skep.StackChange {
+	var changes []*skep.StackChange
+	add := func(kind store.Kind, name string, action skep.StackChange_Action) *skep.StackChange {
+		changes = append(changes, &skep.StackChange{Kind: kind.String(), Name: name, Action: action})
+		return changes[len(changes)-1]
+	}
+	versions, names := map[string]file{}, map[string]bool{}
+	for _, c := range before.GetConfigs() {
+		f := configFile(c)
+		versions[f.name()], names[f.key().name] = f, true
+	}
+	for _, c := range after.Configs {
+		if f := configFile(c); !names[f.key().name] {
+			add(f.kind, f.key().name, skep.StackChange_CREATE)
+		} else if old, ok := versions[f.name()]; !ok || !old.sameContent(f) {
+			add(f.kind, f.key().name, skep.StackChange_UPDATE).Version = f.name()
+		}
+	}
+	gone := map[string]*api.ServiceSpec{}
+	for _, service := range before.GetServices() {
+		gone[service.Spec.Annotations.Name] = service.Spec
+	}
+	for _, service := range after.Services {
+		spec, name := service.Spec, service.Spec.Annotations.Name
+		old := gone[name]
+		delete(gone, name)
+		action, changed := skep.StackChange_UPDATE, []*skep.FieldChange(nil)
+		if old == nil {
+			action, changed = skep.StackChange_CREATE, diff(fields{}, withoutBoilerplate(serviceFields(s, spec)))
+		} else if !proto.Equal(old, spec) {
+			changed = diff(serviceFields(s, old), serviceFields(s, spec))
+		}
+		if len(changed) > 0 {
+			r.hideInFields(changed, confidentialValues(s, withFileIDs(s, spec), withFileIDs(s, old)))
+			add(store.KindService, name, action).Fields = changed
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(gone)) {
+		add(store.KindService, name, skep.StackChange_REMOVE)
+	}
+	return changes
+}
+
+// withFileIDs returns a copy of a captured spec that refers to the secrets and configs that still exist.
+func withFileIDs(s *store.Snapshot, spec *api.ServiceSpec) *api.ServiceSpec {
+	spec = proto.CloneOf(spec)
+	_ = bindFiles(spec.GetTask(), func(kind store.Kind, name string) (string, string) { // capture has decoded it
+		f, _ := fileNamed(s, objectKey{kind, name})
+		return f.id, name
+	})
+	return spec
+}
+
+// restoringParts returns the objects of a request that restores content, which it modifies. Each
+// secret keeps the version that the stack uses now, unless exactSecrets is set.
+func restoringParts(s *store.Snapshot, stack string, content *skep.StackContent, exactSecrets bool,
+) ([]*skep.StackPart, error) {
+	var parts []*skep.StackPart
+	for _, n := range content.Networks {
+		parts = append(parts, &skep.StackPart{Part: &skep.StackPart_Network{Network: n}})
+	}
+	// A request has one content per name. Further versions of a config keep the names that they had.
+	configNames, declared := map[string]string{}, map[string]bool{}
+	for _, c := range content.Configs {
+		f := configFile(c)
+		name := f.key().name
+		if declared[name] {
+			name = f.name()
+			if stored, exists := fileNamed(s, objectKey{f.kind, name}); exists && stored.sameContent(f) {
+				continue
+			}
+		}
+		configNames[f.name()], declared[name] = name, true
+		f.annotations = state.AsFirstVersion(f.annotations, name)
+		parts = append(parts, &skep.StackPart{Part: &skep.StackPart_Config{Config: f.configSpec()}})
+	}
+	versions := versionsIn(s)
+	for _, service := range content.Services {
+		current, _ := s.Services.Named(service.Spec.Annotations.Name)
+		err := bindFiles(service.Spec.Task, func(kind store.Kind, name string) (string, string) {
+			if kind == store.KindConfig {
+				name = cmp.Or(configNames[name], name)
+			} else if !exactSecrets {
+				name = cmp.Or(currentVersion(s, current, versions[objectKey{kind, content.SecretNames[name]}]), name)
+			}
+			return name, name
+		})
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, &skep.StackPart{Part: &skep.StackPart_Service{Service: service}})
+	}
+	return parts, nil
+}
+
+// currentVersion returns the name of the version of a secret that service uses, or else of the newest
+// that any service uses, or else of the newest. It is "" if there is none. service may be nil.
+func currentVersion(s *store.Snapshot, service *api.Service, versions []file) string {
+	own := maps.Collect(fileIDs(service.GetSpec().GetTask()))
+	var newest, used string
+	for _, v := range versions {
+		if own[v.id] {
+			return v.name()
+		}
+		newest = v.name()
+		for range s.ServicesUsingSecret(v.id) {
+			used = v.name()
+			break
+		}
+	}
+	return cmp.Or(used, newest)
+}

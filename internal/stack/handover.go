@@ -1,0 +1,156 @@
+package stack
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// holding is a volume, host path or published port of a service.
+type holding struct {
+	name           string // such as "volume shop_data"
+	port, readOnly bool
+}
+
+// holder is a service that has left the stack file, with one of its holdings.
+type holder struct {
+	holding
+	id, service string
+	job         bool
+}
+
+func holdingsOf(task *api.TaskSpec, ports []*api.PortConfig) []holding {
+	var held []holding
+	for _, m := range task.GetContainer().GetMounts() {
+		if m.Type == api.Mount_BIND {
+			held = append(held, holding{name: "path " + m.Source, readOnly: m.Readonly})
+		} else if m.Type == api.Mount_VOLUME && m.Source != "" {
+			held = append(held, holding{name: "volume " + m.Source, readOnly: m.Readonly})
+		}
+	}
+	for _, m := range model.VolumeMounts(task) {
+		held = append(held, holding{name: "cluster volume " + m.Source, readOnly: m.ReadOnly})
+	}
+	for _, p := range ports {
+		if p.PublishedPort != 0 {
+			name := fmt.Sprintf("port %d/%s", p.PublishedPort, strings.ToLower(p.Protocol.String()))
+			held = append(held, holding{name: name, port: true})
+		}
+	}
+	return held
+}
+
+// indexHolders lists the holdings of the undeclared services, and of removed ones whose tasks still run.
+func (d *deployment) indexHolders(s *store.Snapshot) map[string][]holder {
+	index, seen := map[string][]holder{}, map[holder]bool{}
+	add := func(h holder, held []holding) {
+		for _, h.holding = range held {
+			if !seen[h] {
+				index[h.name], seen[h] = append(index[h.name], h), true
+			}
+		}
+	}
+	for _, v := range d.undeclared() {
+		ports := slices.Concat(v.GetSpec().GetEndpoint().GetPorts(), v.GetEndpoint().GetPorts())
+		if model.Updating(v) || model.UpdatePaused(v) { // it keeps these for a rollback
+			ports = append(ports, v.GetPreviousSpec().GetEndpoint().GetPorts()...)
+		}
+		add(holder{id: v.Id, service: store.NameOf(v), job: model.Job(v.Spec)}, holdingsOf(v.GetSpec().GetTask(), ports))
+	}
+	for t := range s.Tasks.All() {
+		a := t.GetServiceAnnotations()
+		if !d.owns(a) || !mayRun(s, t) || state.IsOneOff(&api.ServiceSpec{Annotations: a}) {
+			continue
+		}
+		if _, exists := s.Services.Get(t.ServiceId); !exists || !d.declared[objectKey{store.KindService, a.GetName()}] {
+			h := holder{id: t.ServiceId, service: a.GetName(), job: t.JobIteration != nil}
+			add(h, holdingsOf(t.GetSpec(), t.GetEndpoint().GetPorts()))
+		}
+	}
+	return index
+}
+
+// mayRun reports whether a task has yet to stop on a node that is not down.
+func mayRun(s *store.Snapshot, t *api.Task) bool {
+	node, _ := s.Nodes.Get(t.NodeId)
+	return model.HoldsResources(t.GetStatus().GetState()) && !model.NodeLost(node)
+}
+
+// predecessors returns the holders of what a service is about to use and does not use yet.
+func (d *deployment) predecessors(service *skep.StackService) []holder {
+	s := d.store.Read()
+	current, _ := s.Services.Named(service.Spec.Annotations.Name)
+	has := holdingsOf(current.GetSpec().GetTask(), current.GetSpec().GetEndpoint().GetPorts())
+	oneShot := model.Job(service.Spec) || service.AwaitedToComplete
+	var found []holder
+	for _, want := range holdingsOf(service.Spec.GetTask(), service.Spec.GetEndpoint().GetPorts()) {
+		if slices.Contains(has, want) {
+			continue
+		}
+		if d.holders == nil {
+			d.holders = d.indexHolders(s)
+		}
+		for _, h := range d.holders[want.name] {
+			// A migration runs beside the service whose data it changes, also if that one is renamed.
+			migrates := oneShot && !h.job && !want.port
+			if onlyRead := want.readOnly && h.readOnly; !onlyRead && !migrates {
+				found = append(found, h)
+			}
+		}
+	}
+	return found
+}
+
+// makeWay prunes the predecessors of a service, and returns the removed ones that have yet to stop.
+func (d *deployment) makeWay(ctx context.Context, service *skep.StackService) (stopping []holder, _ error) {
+	if !d.options.Handover {
+		return nil, nil
+	}
+	name := service.Spec.Annotations.Name
+	for _, h := range d.predecessors(service) {
+		if old, exists := d.store.Read().Services.Get(h.id); exists {
+			if !d.options.Prune {
+				d.shared[h.service] = fmt.Sprintf("it runs beside %s, and both use %s", name, h.name)
+				continue
+			}
+			note := fmt.Sprintf("it stops before %s starts, because both use %s", name, h.name)
+			if err := d.remove(ctx, old, note); err != nil {
+				return nil, err
+			}
+		}
+		s := d.store.Read()
+		if slices.ContainsFunc(slices.Collect(s.TasksOf(h.id)), func(t *api.Task) bool { return mayRun(s, t) }) {
+			stopping = append(stopping, h)
+		}
+	}
+	return stopping, nil
+}
+
+// pruneRest removes the services that the request lacks, if it asks for that.
+func (d *deployment) pruneRest(ctx context.Context, notes ...string) error {
+	if !d.options.Prune {
+		return nil
+	}
+	for _, s := range d.undeclared() {
+		if err := d.remove(ctx, s, notes...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *deployment) remove(ctx context.Context, s *api.Service, notes ...string) error {
+	if _, err := d.control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: s.Id}); ignoreNotFound(err) != nil {
+		return errorOf(store.KindService, store.NameOf(s), err)
+	}
+	d.removed = append(d.removed, s.Id)
+	d.record(store.KindService, store.NameOf(s), skep.StackChange_REMOVE).Warnings = slices.Clone(notes)
+	return nil
+}

@@ -1,0 +1,200 @@
+package revision
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"io"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// The limits of one stack's history.
+const (
+	Kept     = 10
+	MaxBytes = 16 << 20
+	// maxContent leaves room for the revision that a rollback needs.
+	maxContent = MaxBytes / 2
+	pieceBytes = 1 << 20
+)
+
+// Stacks returns the sorted names of the stacks that have revisions.
+func Stacks(s *store.Snapshot) []string {
+	var names []string
+	for r := range s.ResourcesOf(state.StackHistoryKind) {
+		names = append(names, state.StackHistoryOf(r).GetStack())
+	}
+	slices.Sort(names)
+	return names
+}
+
+// List returns the revisions of a stack, oldest first. The caller may modify them.
+func List(s *store.Snapshot, stack string) []*skep.StackRevision {
+	r, _ := s.Resources.Get(state.StackHistoryID(stack))
+	return state.StackHistoryOf(r).GetRevisions()
+}
+
+// Newest returns the last revision of a list, or nil.
+func Newest(list []*skep.StackRevision) *skep.StackRevision {
+	if len(list) == 0 {
+		return nil
+	}
+	return list[len(list)-1]
+}
+
+// Content returns the content of a revision, or a Precondition error if it was not kept.
+func Content(s *store.Snapshot, stack string, r *skep.StackRevision) (*skep.StackContent, error) {
+	if r.GetSize() == 0 {
+		return nil, model.Errorf(model.Precondition,
+			"the content of revision %d was not kept: it exceeds %d MiB when compressed; deploy its files instead",
+			r.GetNumber(), maxContent>>20)
+	}
+	var pieces []io.Reader
+	for _, id := range pieceIDs(stack, r) {
+		piece, _ := s.Resources.Get(id)
+		pieces = append(pieces, bytes.NewReader(state.StackPieceOf(piece)))
+	}
+	var data []byte
+	reader, err := gzip.NewReader(io.MultiReader(pieces...))
+	if err == nil {
+		data, err = io.ReadAll(reader)
+	}
+	content := &skep.StackContent{}
+	if cmp.Or(err, proto.Unmarshal(data, content)) != nil {
+		return nil, model.Errorf(model.Precondition,
+			"the content of revision %d is incomplete, because its deployment was interrupted; choose another",
+			r.GetNumber())
+	}
+	return content, nil
+}
+
+func pieceIDs(stack string, r *skep.StackRevision) []string {
+	ids := make([]string, (r.GetSize()+pieceBytes-1)/pieceBytes)
+	for i := range ids {
+		ids[i] = state.StackPieceID(stack, r.GetNumber(), i)
+	}
+	return ids
+}
+
+// Add stores r as a stack's newest revision, sets its number and size, and drops the revisions beyond
+// the limits. It replaces a revision with the same record ID, which an interrupted call has left.
+func Add(ctx context.Context, to *store.Store, stack string, r *skep.StackRevision, content *skep.StackContent) error {
+	data, err := compress(content)
+	if err != nil {
+		return err
+	}
+	if len(data) > maxContent {
+		data = nil
+	}
+	r.Size = uint64(len(data))
+	pieces := slices.Collect(slices.Chunk(data, pieceBytes))
+	err = to.Update(ctx, func(tx *store.Tx) error {
+		list := List(tx.Snapshot, stack)
+		r.Number = Newest(list).GetNumber() + 1
+		var dropped []*skep.StackRevision
+		if last := Newest(list); last != nil && last.RecordId == r.RecordId {
+			r.Number, dropped, list = last.Number, append(dropped, last), list[:len(list)-1]
+		}
+		for list = append(list, r); len(list) > Kept || totalSize(list) > MaxBytes; list = list[1:] {
+			dropped = append(dropped, list[0])
+		}
+		return cmp.Or(removeContent(tx, stack, dropped), writeList(tx, stack, list))
+	})
+	for i, id := range pieceIDs(stack, r) {
+		if err != nil {
+			break
+		}
+		err = to.Update(ctx, func(tx *store.Tx) error {
+			listed := func(other *skep.StackRevision) bool { return other.RecordId == r.RecordId }
+			if !slices.ContainsFunc(List(tx.Snapshot, stack), listed) {
+				return model.Errorf(model.Conflict, "another client removed stack %.80q meanwhile; deploy again", stack)
+			}
+			piece, err := state.NewStackPiece(id, pieces[i])
+			return cmp.Or(err, put(tx, piece))
+		})
+	}
+	return err
+}
+
+func compress(content *skep.StackContent) ([]byte, error) {
+	data, err := proto.Marshal(content)
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
+	_, writeErr := w.Write(data)
+	err = cmp.Or(err, writeErr, w.Close())
+	return compressed.Bytes(), err
+}
+
+func totalSize(list []*skep.StackRevision) (size uint64) {
+	for _, r := range list {
+		size += r.Size
+	}
+	return size
+}
+
+// SetOutcome records the outcome of a revision. It does nothing if that one is no longer kept.
+func SetOutcome(ctx context.Context, in *store.Store, stack string, number uint64, to skep.StackRevision_Outcome,
+) error {
+	return in.Update(ctx, func(tx *store.Tx) error {
+		list := List(tx.Snapshot, stack)
+		for _, r := range list {
+			if r.Number == number && r.Outcome != to {
+				r.Outcome = to
+				return writeList(tx, stack, list)
+			}
+		}
+		return nil
+	})
+}
+
+// Remove deletes all revisions of a stack, or returns a NotFound error if it has none.
+func Remove(ctx context.Context, from *store.Store, stack string) error {
+	return from.Update(ctx, func(tx *store.Tx) error {
+		list := List(tx.Snapshot, stack)
+		if len(list) == 0 {
+			return model.Errorf(model.NotFound, "stack %.80q has no revisions", stack)
+		}
+		return cmp.Or(removeContent(tx, stack, list), tx.Remove(store.KindResource, state.StackHistoryID(stack)))
+	})
+}
+
+func removeContent(tx *store.Tx, stack string, revisions []*skep.StackRevision) error {
+	for _, r := range revisions {
+		for _, id := range pieceIDs(stack, r) {
+			if _, exists := tx.Resources.Get(id); !exists {
+				continue
+			}
+			if err := tx.Remove(store.KindResource, id); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func writeList(tx *store.Tx, stack string, list []*skep.StackRevision) error {
+	r, err := state.NewStackHistory(&skep.StackRevisions{Stack: stack, Revisions: list})
+	return cmp.Or(err, put(tx, r))
+}
+
+// put creates or replaces a resource.
+func put(tx *store.Tx, r *api.Resource) error {
+	if old, exists := tx.Resources.Get(r.Id); exists {
+		r.Meta = old.Meta
+		return tx.Update(r)
+	}
+	if extension, needed := state.Registration(r.Kind, tx.Extensions.Named); needed {
+		if err := tx.Create(extension); err != nil {
+			return err
+		}
+	}
+	return tx.Create(r)
+}
