@@ -1,0 +1,72 @@
+package stack
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/localdata"
+	"skep/internal/state"
+	"skep/store"
+)
+
+func expectWarning(t *testing.T, plan *skep.StackPlan, want string) {
+	t.Helper()
+	var all []string
+	for _, c := range plan.Changes {
+		all = append(all, c.Warnings...)
+	}
+	if got := strings.Join(all, "\n"); !strings.Contains(got, want) || (want == "") != (got == "") {
+		t.Errorf("got the warnings %q, want %q", got, want)
+	}
+}
+
+func TestPlanAnnouncesASecondCopyOfASingleReplica(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 2)
+	f.mustApply(servicePart(containerService("web", "web:1", 1)))
+	next := containerService("web", "web:2", 1)
+	expectWarning(t, f.mustPlan(servicePart(next)), "")
+	next.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST}
+	expectWarning(t, f.mustPlan(servicePart(next)), "two copies of the only replica")
+
+	if err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+		n, _ := tx.Nodes.Get("n0")
+		n = proto.CloneOf(n)
+		n.Status.State = api.NodeStatus_DOWN
+		return tx.Update(n)
+	}); err != nil {
+		t.Fatal(err)
+	}
+	expectWarning(t, f.mustPlan(servicePart(containerService("web", "web:2", 1))), "node n0 is down: the only replica may")
+}
+
+func TestJobAwayFromLocalData(t *testing.T) {
+	t.Parallel()
+	withVolume := func(name, volume string) *api.ServiceSpec {
+		spec := containerService(name, "db", 1)
+		spec.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: volume, Target: "/data"}}
+		return spec
+	}
+	job := func(name, volume string) *api.ServiceSpec {
+		spec := withVolume(name, volume)
+		spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{TotalCompletions: 1, MaxConcurrent: 1}}
+		return spec
+	}
+	f := newFixture(t, 2)
+	db, backup := withVolume("db", "data"), job("backup", "data")
+	f.mustApply(servicePart(db))
+	expectWarning(t, f.mustPlan(servicePart(db), servicePart(backup)), "")
+	backup.Task.Placement = &api.Placement{Constraints: []string{"node.id==n1"}}
+	expectWarning(t, f.mustPlan(servicePart(db), servicePart(backup)), "it leaves volume data behind on n0")
+
+	oneOff := job("once", "scratch")
+	oneOff.Annotations.Labels[state.OneOffLabel] = "true"
+	f.mustApply(servicePart(db), servicePart(backup), servicePart(oneOff))
+	if got := localdata.Summary(localdata.List(f.Store.Read())); got != "db.1 (volume data on n0)" {
+		t.Errorf("the jobs changed the claims: %s", got)
+	}
+}
