@@ -6,7 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/access/guard"
 	"skep/internal/feature"
+	"skep/rpc"
 	"skep/rpc/insight"
 )
 
@@ -41,6 +43,11 @@ func (b *builds) get(nodeID string) (build *skep.Build, connected bool) {
 // Screen refuses a request that uses a feature which some manager of the swarm does not support.
 // Use it as rpc.Config.Screen.
 func (m *Manager) Screen(request proto.Message) error { return m.features.Screen(request) }
+
+// Guard returns what applies the rights of users and audits them. Use it as rpc.Config.Guard.
+func (m *Manager) Guard() rpc.Guard {
+	return m.audit.Guard(&guard.Guard{Store: m.store, Denied: m.Denied})
+}
 
 // featureSwarm implements feature.Swarm.
 type featureSwarm struct{ *Manager }

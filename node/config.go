@@ -86,6 +86,8 @@ type Config struct {
 	// DockerAPIListener is an inherited listener, as from socket activation. If it is not at
 	// DockerAPI, both sockets are served.
 	DockerAPIListener net.Listener
+	// DockerReadListener is the same for the socket at ReadSocketPath.
+	DockerReadListener net.Listener
 	// PluginDir holds the sockets (NAME.sock) of CSI drivers and secret providers.
 	PluginDir string
 	// DefaultTaskUser, as USER[:GROUP], runs the process tasks whose spec names no user.

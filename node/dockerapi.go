@@ -33,19 +33,23 @@ func (n *node) serveDockerAPI(ctx context.Context) (stop func(), err error) {
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() { handler.Run(ctx) })
-	serve := func(l net.Listener) {
-		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			n.cfg.Log.ErrorContext(ctx, "the Docker API server failed; restart swarmd", slog.Any("error", err))
-		}
-	}
+	serve := func(l net.Listener) { n.serveDockerListener(ctx, server, l) }
 	serving.Go(func() { serve(n.dockerAPI) })
 	if extra := n.dockerAPI.extra; extra != nil {
 		serving.Go(func() { serve(extra) })
 	}
+	stopRead := n.serveReadSocket(ctx, handler)
 	return func() {
 		cancel()
+		stopRead()
 		_ = server.Close()
 		serving.Wait()
 		_ = conn.Close()
 	}, nil
+}
+
+func (n *node) serveDockerListener(ctx context.Context, server *http.Server, l net.Listener) {
+	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		n.cfg.Log.ErrorContext(ctx, "the Docker API server failed; restart swarmd", slog.Any("error", err))
+	}
 }

@@ -25,15 +25,16 @@ const (
 
 // pairer keeps a member paired with the Docker Engine on its machine.
 type pairer struct {
-	cfg       *Config
-	dir       *stateDir
-	socket    *controlSocket
-	role      *roleState
-	conn      *connector
-	engine    *localengine.Engine // nil without Config.Engine
-	dockerAPI *dockerSocket       // nil without Config.DockerAPI
-	paused    func() bool
-	wakeup    chan struct{}
+	cfg        *Config
+	dir        *stateDir
+	socket     *controlSocket
+	role       *roleState
+	conn       *connector
+	engine     *localengine.Engine // nil without Config.Engine
+	dockerAPI  *dockerSocket       // nil without Config.DockerAPI
+	readSocket *dockerSocket
+	paused     func() bool
+	wakeup     chan struct{}
 
 	// record is this node's last known pairing record.
 	record atomic.Pointer[pair.Record]
@@ -45,6 +46,7 @@ func (n *node) newPairer(engineID string) *pairer {
 	p := &pairer{
 		cfg: &n.cfg, dir: n.dir, socket: n.socket, role: n.role, conn: n.conn,
 		engine: n.engine, dockerAPI: n.dockerAPI, paused: n.pairingPaused, wakeup: make(chan struct{}, 1),
+		readSocket: n.readSocket,
 	}
 	p.record.Store(&pair.Record{Engine: engineID})
 	return p
@@ -103,6 +105,9 @@ func (p *pairer) maintain(ctx context.Context) {
 	link.DataPathAddr = p.cfg.DataPathAddr
 	if s := p.dockerAPI; s != nil {
 		link.APISocket, link.APISocketID = s.path, s.id
+	}
+	if s := p.readSocket; s != nil {
+		link.ReadSocket, link.ReadSocketID = s.path, s.id
 	}
 	link.Run(ctx)
 }

@@ -126,7 +126,7 @@ func (n *node) serveManager(ctx context.Context, m *manager.Manager, remote net.
 	gate := &rpc.Gate{}
 	cfg := n.socketConfig()
 	cfg.Leadership, cfg.Addr, cfg.Gate = m.Leadership(), *n.role.addr.Load(), gate
-	cfg.Screen = m.Screen
+	cfg.Screen, cfg.Guard = m.Screen, m.Guard()
 	stopLocal, err := n.socket.serve(group, cfg, n.registerLocal, m.RegisterLocal)
 	if err != nil {
 		return errors.Join(err, remote.Close())
@@ -184,6 +184,7 @@ func (n *node) remoteServer(m *manager.Manager, gate *rpc.Gate) (*grpc.Server, e
 		Addr:        *n.role.addr.Load(),
 		Gate:        gate,
 		Screen:      m.Screen,
+		Guard:       m.Guard(),
 		Heard:       m.Heard,
 		Refused:     m.Refused,
 		Now:         n.cfg.Now,

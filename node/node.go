@@ -47,6 +47,7 @@ type node struct {
 	grpcMetrics *rpc.Metrics
 	engine      *localengine.Engine // nil without Config.Engine
 	dockerAPI   *dockerSocket       // nil without Config.DockerAPI
+	readSocket  *dockerSocket       // nil if it is not served
 	// dashboardURL is empty without Config.ListenUI.
 	dashboardURL string
 

@@ -11,8 +11,8 @@ import (
 	"skep/node"
 )
 
-// useActivatedSocket makes the node serve the Docker API on the socket passed by
-// systemd, if there is one.
+// useActivatedSocket makes the node serve the Docker API on the socket passed by systemd, if there is
+// one. The read-only socket may follow it.
 func useActivatedSocket(cfg *node.Config) error {
 	listeners, err := activation.Listeners()
 	if err != nil {
@@ -22,6 +22,10 @@ func useActivatedSocket(cfg *node.Config) error {
 		return nil
 	}
 	l := listeners[0]
+	if len(listeners) == 2 && l != nil && listeners[1] != nil &&
+		listeners[1].Addr().String() == node.ReadSocketPath(l.Addr().String()) {
+		cfg.DockerReadListener, listeners = listeners[1], listeners[:1]
+	}
 	if len(listeners) > 1 || l == nil || l.Addr().Network() != "unix" || !filepath.IsAbs(l.Addr().String()) {
 		return errors.New("socket activation: the Docker API has no authentication and is only served on one unix socket file; give the socket unit a single ListenStream=PATH")
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/distribution/reference"
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
@@ -34,8 +35,14 @@ func CheckRights(r *skep.Rights) error {
 		return model.Errorf(model.Invalid, "the deploy role needs at least one stack: add --stack")
 	case proto.Size(r) > maxRightsSize:
 		return model.Errorf(model.Invalid, "stacks and grants are limited to %d bytes: create several users", maxRightsSize)
-	case slices.Contains(slices.Concat(r.Stacks, r.Grants.GetNetworks(), r.Grants.GetRegistries()), ""):
-		return model.Errorf(model.Invalid, "the name of a stack, network or registry login is empty")
+	case slices.Contains(r.Stacks, "") || slices.Contains(r.Grants.GetNetworks(), ""):
+		return model.Errorf(model.Invalid, "the name of a stack or network is empty")
+	}
+	for _, grant := range r.Grants.GetRegistries() {
+		if image := grant + "/a/b"; repositoryOf(image) != image {
+			return model.Errorf(model.Invalid,
+				"invalid registry grant %.80q: write HOST[:PORT][/PREFIX] in lower case, such as docker.io/team", grant)
+		}
 	}
 	for _, grant := range r.Grants.GetPorts() {
 		if _, ok := parsePorts(grant); !ok {
@@ -80,6 +87,23 @@ func MayPublish(g *skep.Grants, p *api.PortConfig) bool {
 		number := uint64(p.GetPublishedPort())
 		return ok && r.protocol == p.GetProtocol() && r.first <= number && number <= r.last
 	})
+}
+
+// MayPull reports whether g allows the use of stored logins for an image.
+func MayPull(g *skep.Grants, image string) bool {
+	repository := repositoryOf(image) + "/"
+	return slices.ContainsFunc(g.GetRegistries(), func(grant string) bool {
+		return strings.HasPrefix(repository, grant+"/")
+	})
+}
+
+// repositoryOf returns the full name of an image without its tag, or "" if the reference is invalid.
+func repositoryOf(image string) string {
+	name, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		return ""
+	}
+	return strings.ToLower(name.Name())
 }
 
 type portRange struct {

@@ -14,6 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -100,6 +101,11 @@ func versionsIn(s *store.Snapshot) map[objectKey][]file {
 func (d *deployment) file(ctx context.Context, want file, versions []file) error {
 	if want.key().name != want.name() {
 		return model.Errorf(model.Invalid, "the label %s is reserved; remove it", state.VersionOfLabel)
+	}
+	// Comparing the content with that of another stack's secret would confirm a guess.
+	foreign := slices.ContainsFunc(versions, func(v file) bool { return !d.owns(v.annotations) })
+	if foreign && access.From(ctx).Restricted() {
+		return model.Errorf(model.Exists, "it already exists outside this stack; choose another name")
 	}
 	var matching []file
 	for _, v := range versions {

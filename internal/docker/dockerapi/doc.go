@@ -15,5 +15,6 @@
 //   - Responses never contain secret data or registry credentials.
 //   - A client that stops reading events or logs holds a bounded amount of memory.
 //
-// The handler does not authenticate clients. Serve it only on a protected unix socket.
+// The handler does not authenticate clients. It applies the rights of the access.Caller in a request's
+// context, and a request without one may do everything.
 package dockerapi

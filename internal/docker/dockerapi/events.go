@@ -16,6 +16,7 @@ import (
 
 	"github.com/moby/moby/api/types/events"
 
+	"skep/internal/access"
 	"skep/internal/docker/convert"
 )
 
@@ -26,6 +27,7 @@ var actorFilters = []string{"config", "container", "daemon", "image", "network",
 
 // eventQuery is a parsed /events request.
 type eventQuery struct {
+	caller       *access.Caller
 	filters      filters
 	rawFilters   string
 	since, until time.Time // zero if unset
@@ -33,6 +35,7 @@ type eventQuery struct {
 
 func parseEventQuery(r *http.Request) (q eventQuery, err error) {
 	params := r.URL.Query()
+	q.caller = access.From(r.Context())
 	q.rawFilters = params.Get("filters")
 	if q.filters, err = parseFilters(r, append([]string{"event", "label", "scope", "type"}, actorFilters...)...); err != nil {
 		return q, err
@@ -52,11 +55,12 @@ func parseEventQuery(r *http.Request) (q eventQuery, err error) {
 func (q eventQuery) endsBefore(t time.Time) bool { return !q.until.IsZero() && q.until.Before(t) }
 
 // selectFrom returns the swarm events that match. The engine filters its own.
-func (q eventQuery) selectFrom(batch []*events.Message) []event {
+func (q eventQuery) selectFrom(batch []*swarmEvent) []event {
 	var out []event
 	for _, m := range batch {
-		if at := time.Unix(0, m.TimeNano); !at.Before(q.since) && !q.endsBefore(at) && matchEvent(q.filters, m) {
-			out = append(out, event{value: *m})
+		at := time.Unix(0, m.TimeNano)
+		if !at.Before(q.since) && !q.endsBefore(at) && q.caller.Sees(m.subject) && matchEvent(q.filters, &m.Message) {
+			out = append(out, event{value: m.Message})
 		}
 	}
 	return out
@@ -142,7 +146,7 @@ func (h *Handler) streamEvents(w http.ResponseWriter, r *http.Request) error {
 }
 
 // pastEvents merges the swarm's history with the engine's, up to now.
-func (h *Handler) pastEvents(ctx context.Context, q eventQuery, history []*events.Message, now time.Time) ([]event, error) {
+func (h *Handler) pastEvents(ctx context.Context, q eventQuery, history []*swarmEvent, now time.Time) ([]event, error) {
 	if q.since.IsZero() && q.until.IsZero() || q.since.After(now) {
 		return nil, nil
 	}

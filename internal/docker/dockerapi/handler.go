@@ -15,6 +15,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access"
 	"skep/internal/docker/convert"
 	"skep/internal/sys/version"
 )
@@ -33,6 +34,8 @@ type Config struct {
 	Conn grpc.ClientConnInterface
 	// Engine is the path of the local Docker Engine's socket, or empty if there is none.
 	Engine string
+	// Denied, if set, receives the requests that are refused without a gRPC call.
+	Denied func(ctx context.Context, action string, reason error)
 	// Log is the logger. Nil discards logs.
 	Log *slog.Logger
 }
@@ -45,30 +48,30 @@ type Handler struct {
 	local   skep.LocalClient
 	engine  *engine // nil if there is none
 	history *eventHistory
-	mux     *http.ServeMux
+	denied  func(ctx context.Context, action string, reason error)
 	log     *slog.Logger
+
+	mux, restricted *http.ServeMux
 }
 
 // New returns a handler. The caller must also call Run.
 func New(cfg Config) *Handler {
+	conn := access.Conn{ClientConnInterface: cfg.Conn}
 	h := &Handler{
-		conn:    cfg.Conn,
-		control: api.NewControlClient(cfg.Conn),
-		local:   skep.NewLocalClient(cfg.Conn),
+		conn:    conn,
+		control: api.NewControlClient(conn),
+		local:   skep.NewLocalClient(conn),
 		history: newEventHistory(),
-		mux:     http.NewServeMux(),
+		denied:  cfg.Denied,
 		log:     cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
 	}
 	if cfg.Engine != "" {
 		h.engine = newEngine(cfg.Engine, h.log)
 	}
-	for pattern, serve := range h.routes() {
-		h.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			if err := serve(w, r); err != nil {
-				reject(w, r, h.classify(r.Context(), rejectOversized(r, err)))
-			}
-		})
-	}
+	h.mux = h.newMux()
+	withoutEngine := *h
+	withoutEngine.engine = nil
+	h.restricted = withoutEngine.newMux()
 	return h
 }
 
@@ -166,7 +169,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !utf8.ValidString(r.URL.Path):
 		reject(w, r, invalid("the path is not valid UTF-8"))
 	default:
-		http.StripPrefix(prefix, h.mux).ServeHTTP(w, r)
+		http.StripPrefix(prefix, h.muxFor(access.From(r.Context()))).ServeHTTP(w, r)
 	}
 }
 
@@ -179,6 +182,9 @@ func pathVersion(ctx context.Context) string { return ctx.Value(versionKey{}).(s
 func apiVersion(ctx context.Context) string { return cmp.Or(pathVersion(ctx), maxAPIVersion) }
 
 func (h *Handler) passThrough(w http.ResponseWriter, r *http.Request) error {
+	if err := h.admit(r, access.Admins); err != nil {
+		return err
+	}
 	if h.engine == nil {
 		return serveWithoutEngine(w, r)
 	}

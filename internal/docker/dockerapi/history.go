@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/access"
 	"skep/internal/docker/convert"
 	"skep/internal/sys/backoff"
 )
@@ -21,18 +22,24 @@ import (
 // behind.
 const historySize = 1024
 
+// swarmEvent is an event with what decides who sees it.
+type swarmEvent struct {
+	events.Message
+	subject access.Subject
+}
+
 // eventHistory is a ring of recent swarm events. Clients read it at their own positions, so a slow
 // one needs no queue and never blocks the others.
 type eventHistory struct {
 	mu    sync.Mutex
-	ring  [historySize]*events.Message
+	ring  [historySize]*swarmEvent
 	end   uint64        // position of the next event
 	added chan struct{} // closed and replaced when end advances
 }
 
 func newEventHistory() *eventHistory { return &eventHistory{added: make(chan struct{})} }
 
-func (h *eventHistory) add(m events.Message) {
+func (h *eventHistory) add(m swarmEvent) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.ring[h.end%historySize] = &m
@@ -43,7 +50,7 @@ func (h *eventHistory) add(m events.Message) {
 
 // read returns the retained events from a position on, the position after them, and a channel that
 // is closed when there are more.
-func (h *eventHistory) read(from uint64) (batch []*events.Message, end uint64, more <-chan struct{}) {
+func (h *eventHistory) read(from uint64) (batch []*swarmEvent, end uint64, more <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := h.end - min(h.end-from, historySize); i < h.end; i++ {
@@ -92,7 +99,7 @@ func (h *eventHistory) watch(ctx context.Context, conn grpc.ClientConnInterface,
 			return err
 		}
 		for _, e := range m.Events {
-			h.add(convert.Event(e, time.Now()))
+			h.add(swarmEvent{convert.Event(e, time.Now()), subjectOf(e.GetObject())})
 			req.ResumeFrom = m.Version
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access"
 	"skep/internal/docker/convert"
 	"skep/model"
 )
@@ -28,10 +29,14 @@ func (h *Handler) selectNetworks(ctx context.Context, s selector) ([]*api.Networ
 }
 
 func (h *Handler) findNetwork(ctx context.Context, ref string) (*api.Network, error) {
-	return find(ctx, "network", ref, func() (*api.Network, error) {
+	n, err := find(ctx, "network", ref, func() (*api.Network, error) {
 		resp, err := h.control.GetNetwork(ctx, &api.GetNetworkRequest{NetworkId: ref})
 		return resp.GetNetwork(), err
 	}, h.selectNetworks)
+	if isNotFound(err) {
+		return nil, cmp.Or(h.needsNetworkGrant(ctx, ref), err)
+	}
+	return n, err
 }
 
 func (h *Handler) engineNetwork(ctx context.Context, ref string, params url.Values) (verbatim[networkIdentity], error) {
@@ -146,7 +151,8 @@ func (h *Handler) inspectNetwork(w http.ResponseWriter, r *http.Request) error {
 // networkStatus returns the address usage of a swarm network, which API 1.52 added. It returns nil
 // for an older client, a network without subnets, and a manager that cannot report it.
 func (h *Handler) networkStatus(ctx context.Context, n *api.Network) *network.Status {
-	if len(n.GetIpam().GetConfigs()) == 0 || versions.LessThan(apiVersion(ctx), "1.52") {
+	deploys := access.From(ctx).Role() == skep.Rights_DEPLOY // the counts include other stacks
+	if len(n.GetIpam().GetConfigs()) == 0 || versions.LessThan(apiVersion(ctx), "1.52") || deploys {
 		return nil
 	}
 	usage, err := skep.NewInsightClient(h.conn).Addresses(ctx, &skep.AddressesRequest{NetworkId: n.GetId()})

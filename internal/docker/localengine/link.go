@@ -50,6 +50,8 @@ type Link struct {
 	DataPathAddr string
 	// APISocket and APISocketID describe swarmd's Docker API socket, if it has one.
 	APISocket, APISocketID string
+	// ReadSocket and ReadSocketID describe the socket that has the read role, if there is one.
+	ReadSocket, ReadSocketID string
 	// Paused, if set, suspends the checks while it returns true.
 	Paused func() bool
 	// Wake triggers an immediate check.
@@ -144,6 +146,7 @@ func (l *Link) sync(ctx context.Context, leader skep.PairingClient, managerAddr 
 	r, err := leader.Pair(ctx, &skep.PairRequest{
 		EngineNodeId: m.NodeID, Proof: m.challenge, JoinedDrained: drained,
 		EngineSocket: l.Engine.socket, ApiSocket: l.APISocket, ApiSocketId: l.APISocketID,
+		ReadSocket: l.ReadSocket, ReadSocketId: l.ReadSocketID,
 	})
 	if err != nil {
 		return err

@@ -58,7 +58,7 @@ func (r Redirect) matches(m *api.Mount) bool {
 
 // Covers reports whether a host path is one of the sockets.
 func (r Redirect) Covers(source string) bool {
-	return slices.Contains([]string{"/var/run/docker.sock", "/run/docker.sock", r.From, r.To, r.ReadTo}, path.Clean(source))
+	return slices.Contains([]string{"/var/run/docker.sock", "/run/docker.sock", r.From, r.To}, path.Clean(source))
 }
 
 // Apply returns t as the engine should run it.

@@ -80,6 +80,7 @@ var layers = map[string]int{
 	"cli":                         7,
 	"internal/audit":              7,
 	"internal/userport":           7,
+	"internal/access/guard":       7,
 	"internal/backup":             7,
 	"internal/docker/dockerapi":   7,
 	"internal/docker/localengine": 7,

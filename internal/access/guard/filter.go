@@ -1,0 +1,208 @@
+package guard
+
+import (
+	"cmp"
+	"strings"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/observe/redact"
+	"skep/model"
+	"skep/store"
+)
+
+// filter removes from the responses of one call what its caller may not see. It follows the types and
+// field names in a message rather than the method, so it also covers the responses of new methods.
+type filter struct {
+	caller *access.Caller
+	reader bool
+
+	mu       sync.Mutex // a stream may send and receive at once
+	snapshot *store.Snapshot
+	subject  string // the ID of the service that the request is about, or ""
+	// services remembers the services that responses referred to, because logs and events outlive them.
+	services map[string]*knownService
+}
+
+func newFilter(c *access.Caller) *filter {
+	return &filter{caller: c, reader: c.Role() == skep.Rights_READ, services: map[string]*knownService{}}
+}
+
+// scope is what applies within a part of a message.
+type scope struct {
+	// redacted is set outside the objects that the caller may write.
+	redacted bool
+	// values returns the confidential values of the service that the part is about.
+	values func() redact.Values
+}
+
+func (f *filter) noteSubject(s *store.Snapshot, request proto.Message) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch r := request.(type) {
+	case interface{ GetServiceId() string }:
+		f.subject = r.GetServiceId()
+	case interface{ GetTaskId() string }:
+		t, _ := s.Tasks.Get(r.GetTaskId())
+		f.subject = t.GetServiceId()
+	}
+}
+
+// message returns a filtered copy of m, which may share memory with the store.
+func (f *filter) message(s *store.Snapshot, m proto.Message) (proto.Message, error) {
+	if _, bulk := m.(*skep.TunnelOutput); bulk {
+		return m, nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.snapshot = s
+	m = proto.Clone(m)
+	if !f.walk(m.ProtoReflect(), scope{redacted: f.reader, values: f.valuesOf(f.subject)}) {
+		return nil, model.Errorf(model.NotFound, "the object was not found")
+	}
+	return m, nil
+}
+
+// walk filters m in place. It returns false if m is or holds a hidden object; the nearest list or map
+// then drops the entry.
+func (f *filter) walk(m protoreflect.Message, in scope) (keep bool) {
+	if in, keep = f.enter(m.Interface(), in); !keep {
+		return false
+	}
+	m.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case isKey(field), in.redacted && field.FullName() == "docker.swarmkit.v1.ConfigSpec.data":
+			m.Clear(field)
+		case field.IsMap():
+			f.walkMap(field, v.Map(), in)
+		case field.IsList():
+			f.walkList(field, v.List(), in)
+		case field.Kind() == protoreflect.StringKind:
+			m.Set(field, protoreflect.ValueOfString(f.text(field.Name(), v.String(), in)))
+		case field.FullName() == "docker.swarmkit.v1.Task.log_driver": // it may be the cluster's default
+			f.walk(v.Message(), scope{redacted: true, values: in.values})
+		case field.Message() != nil:
+			keep = f.walk(v.Message(), in)
+		}
+		return keep
+	})
+	return keep
+}
+
+// isKey reports whether only admins may see a field.
+func isKey(field protoreflect.FieldDescriptor) bool {
+	switch field.Name() {
+	case "join_tokens", "unlock_keys", "network_bootstrap_keys", "ca_key", "signing_ca_key", "acceptance_policy",
+		"pull_options":
+		return true
+	}
+	return field.FullName() == "docker.swarmkit.v1.SecretSpec.data"
+}
+
+// enter returns the scope within m, and whether the caller may see m.
+func (f *filter) enter(m proto.Message, in scope) (_ scope, visible bool) {
+	switch m := m.(type) {
+	case *api.Service:
+		in.values = f.valuesIn(m.GetSpec().GetAnnotations(), m.GetSpec().GetTask(), m.GetPreviousSpec().GetTask())
+		return in, f.caller.Sees(access.SubjectOf(m))
+	case *api.Task:
+		in.values = f.valuesIn(m.GetServiceAnnotations(), m.GetSpec())
+		return in, f.caller.Sees(subjectOf(f.snapshot, m))
+	case *api.Node, *api.Cluster, *api.Network, *api.Secret, *api.Config, *api.Volume, *api.Resource, *api.Extension:
+		subject := access.SubjectOf(m.(store.Object))
+		in.redacted = !f.caller.Deploys(subject.Stack)
+		return in, f.caller.Sees(subject)
+	case *api.ListServiceStatusesResponse_ServiceStatus:
+		if !f.seesService(m.GetServiceId()) { // as for an unknown service
+			m.DesiredTasks, m.RunningTasks, m.CompletedTasks = 0, 0, 0
+		}
+	case *skep.VolumeClaim:
+		service, _ := f.snapshot.Services.Named(m.GetService())
+		return in, f.caller.Sees(access.SubjectOf(service))
+	case *skep.Event:
+		in.values = f.valuesOf(m.GetServiceId())
+		aboutNodes := m.GetType() == skep.Event_NODE || m.GetType() == skep.Event_GAP
+		return in, aboutNodes || f.seesService(m.GetServiceId())
+	case *api.LogMessage: // the request has selected the tasks
+		f.log(m)
+	case *api.LogContext:
+	case *anypb.Any:
+		f.payload(m, in)
+	case interface{ GetServiceId() string }:
+		in.values = f.valuesOf(m.GetServiceId())
+		return in, f.seesService(m.GetServiceId())
+	}
+	return in, true
+}
+
+func (f *filter) walkList(field protoreflect.FieldDescriptor, list protoreflect.List, in scope) {
+	kept := 0
+	for i := range list.Len() {
+		v := list.Get(i)
+		if field.Kind() == protoreflect.StringKind {
+			v = protoreflect.ValueOfString(f.text(field.Name(), v.String(), in))
+		}
+		if field.Message() == nil || f.walk(v.Message(), in) {
+			list.Set(kept, v)
+			kept++
+		}
+	}
+	list.Truncate(kept)
+}
+
+func (f *filter) walkMap(field protoreflect.FieldDescriptor, entries protoreflect.Map, in scope) {
+	plain := !in.redacted || f.caller.PlainLabels && field.Name() == "labels"
+	entries.Range(func(key protoreflect.MapKey, v protoreflect.Value) bool {
+		switch value := field.MapValue(); {
+		case field.FullName() == "skep.v1.ConvergenceResponse.services": // keyed by service ID
+			f.walk(v.Message(), scope{redacted: in.redacted, values: f.valuesOf(key.String())})
+			if !f.seesService(key.String()) {
+				entries.Clear(key)
+			}
+		case value.Message() != nil:
+			if !f.walk(v.Message(), in) {
+				entries.Clear(key)
+			}
+		case plain || value.Kind() != protoreflect.StringKind:
+		case redact.IsCredential(key.String()):
+			entries.Set(key, protoreflect.ValueOfString(redact.Hidden))
+		default:
+			entries.Set(key, protoreflect.ValueOfString(in.values().Text(v.String())))
+		}
+		return true
+	})
+}
+
+// text filters a string field.
+func (f *filter) text(field protoreflect.Name, text string, in scope) string {
+	switch field {
+	case "env":
+		if name, _, hasValue := strings.Cut(text, "="); hasValue && in.redacted {
+			return name + "=" + redact.Hidden
+		}
+	case "command", "args", "argv", "test", "path", "url", "old", "new":
+		if in.redacted {
+			return in.values().Text(text)
+		}
+	case "message", "err", "error", "cause", "reason", "verdict", "update", "next", "what", "why", "text", "lacks",
+		"warnings":
+		return f.sentence(text, in.values)
+	}
+	return text
+}
+
+// payload filters the spec of a process, and empties a payload of any other type.
+func (f *filter) payload(payload *anypb.Any, in scope) {
+	process := &skep.ProcessSpec{}
+	err := payload.UnmarshalTo(process)
+	f.walk(process.ProtoReflect(), in)
+	if cmp.Or(err, payload.MarshalFrom(process)) != nil {
+		payload.Reset()
+	}
+}

@@ -1,0 +1,88 @@
+package guard
+
+import (
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+)
+
+func TestFilter(t *testing.T) {
+	t.Parallel()
+	const (
+		shop      = `labels{key:"com.docker.stack.namespace" value:"shop"}`
+		basicAuth = `labels{key:"traefik.http.middlewares.a.basicauth.users" value:"a:$apr1$x$y"}`
+		process   = `services{spec{task{generic{payload{[type.googleapis.com/skep.v1.ProcessSpec]`
+	)
+	ci := Deployer(&skep.Grants{Networks: []string{"proxy"}})
+	tests := []struct {
+		name     string
+		caller   *access.Caller
+		message  proto.Message
+		in, want string // want is "=" if the message stays as it is
+	}{
+		{"variables, and credentials elsewhere", Reader(), &api.ListTasksResponse{},
+			`tasks{spec{container{env:["A=1","TOKEN=s3cret"] args:["-t","s3cret"]}} status{err:"bad s3cret"}}`,
+			`tasks{spec{container{env:["A=[hidden]","TOKEN=[hidden]"] args:["-t","[hidden]"]}} status{err:"bad [hidden]"}}`},
+		{"a process", Reader(), &api.ListServicesResponse{}, process + `{env:"A=1"}}}}}}`, process + `{env:"A=[hidden]"}}}}}}`},
+		{"the previous spec", Reader(), &api.Service{},
+			`previous_spec{task{container{env:"A=1"}}}`, `previous_spec{task{container{env:"A=[hidden]"}}}`},
+		{"labels", Reader(), &api.Service{}, `spec{annotations{` + basicAuth + `}}`,
+			`spec{annotations{labels{key:"traefik.http.middlewares.a.basicauth.users" value:"[hidden]"}}}`},
+		{"labels on the socket", access.ReadSocket(), &api.Service{}, `spec{annotations{` + basicAuth + `}}`, "="},
+		{"driver options on the socket", access.ReadSocket(), &api.Driver{},
+			`options{key:"o" value:"user=a,password=b"}`, `options{key:"o" value:"user=a,password=[hidden]"}`},
+		{"config contents", Reader(), &api.Config{}, `spec{data:"x"}`, `spec{}`},
+		{"tokens and keys", ci, &api.Cluster{},
+			`root_ca{ca_cert:"c" ca_key:"k" join_tokens{worker:"w"}} unlock_keys{key:"k"}`, `root_ca{ca_cert:"c"}`},
+		{"resources in a watch", Reader(), &api.WatchMessage{}, `events{object{resource{id:"r"}}}`, ""},
+		{"logs", Reader(), &api.SubscribeLogsMessage{},
+			`messages{context{service_id:"bank"} data:"using hunter22" attrs{key:"A" value:"1"}}`,
+			`messages{context{service_id:"bank"} data:"using [hidden]" attrs{key:"A" value:"[hidden]"}}`},
+		{"reasons", Reader(), &skep.ConvergenceResponse{},
+			`services{key:"bank" value{reason:"hunter22 failed"}}`, `services{key:"bank" value{reason:"[hidden] failed"}}`},
+		{"event causes", Reader(), &skep.EventsResponse{},
+			`events{service_id:"bank" cause:"hunter22"}`, `events{service_id:"bank" cause:"[hidden]"}`},
+
+		{"own objects", ci, &api.Service{}, `spec{annotations{` + shop + basicAuth + `} task{container{env:"TOKEN=1234"}}}`, "="},
+		{"own configs", ci, &api.Config{}, `spec{annotations{` + shop + `} data:"x"}`, "="},
+		{"the cluster's log options", ci, &api.Task{}, `service_id:"web" log_driver{options{key:"splunk-token" value:"t"}}`,
+			`service_id:"web" log_driver{options{key:"splunk-token" value:"[hidden]"}}`},
+		{"tasks", ci, &api.ListTasksResponse{},
+			`tasks{service_id:"bank"} tasks{service_id:"web"} tasks{service_id:"gone" service_annotations{` + shop + `}} tasks{}`,
+			`tasks{service_id:"web"} tasks{service_id:"gone" service_annotations{` + shop + `}}`},
+		{"networks", ci, &api.ListNetworksResponse{},
+			`networks{spec{annotations{name:"proxy"}}} networks{spec{annotations{name:"x"}}}`,
+			`networks{spec{annotations{name:"proxy"}}}`},
+		{"counts", ci, &api.ListServiceStatusesResponse{},
+			`statuses{service_id:"bank" running_tasks:1} statuses{service_id:"web" running_tasks:1}`,
+			`statuses{service_id:"bank"} statuses{service_id:"web" running_tasks:1}`},
+		{"events", ci, &skep.EventsResponse{},
+			`events{type:NODE} events{type:TASK} events{type:TASK service_id:"bank"} events{type:TASK service_id:"web"}`,
+			`events{type:NODE} events{type:TASK service_id:"web"}`},
+		{"claims", ci, &skep.ListClaimsResponse{},
+			`claims{service:"bank_api"} claims{service:"shop_web"}`, `claims{service:"shop_web"}`},
+		{"statistics", ci, &skep.StatsResponse{}, `tasks{service_id:"bank"} tasks{service_id:"web"}`, `tasks{service_id:"web"}`},
+		{"names in a plan", ci, &skep.StackPlan{},
+			`problems{message:"used by \"shop_db_main\", bank_api.1, \"bank_net\" and \"shop_web\""}`,
+			`problems{message:"used by [hidden], [hidden].1, [hidden] and \"shop_web\""}`},
+	}
+	s := swarm(t, &api.Service{Id: "web", Spec: Service(t, "shop", "shop_web", "")}).Read()
+	for _, test := range tests {
+		if test.want == "=" {
+			test.want = test.in
+		}
+		parse := func(text string) proto.Message { return Merged(t, proto.Clone(test.message), text) }
+		in := parse(test.in)
+		got, err := newFilter(test.caller).message(s, in)
+		if err != nil || !proto.Equal(got, parse(test.want)) {
+			t.Errorf("%s: got %v, %v; want %s", test.name, got, err, test.want)
+		}
+		if !proto.Equal(in, parse(test.in)) {
+			t.Errorf("%s: the original was modified", test.name)
+		}
+	}
+}

@@ -1,0 +1,222 @@
+package guard
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/docker/logins"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// maxViolations is the number of fields that one denial names.
+const maxViolations = 5
+
+// specCheck compares a spec with what a caller of the deploy role may store. Its messages put no name
+// in quotes, because the filter would hide it.
+type specCheck struct {
+	caller   *access.Caller
+	grants   *skep.Grants
+	snapshot *store.Snapshot
+	service  *api.ServiceSpec // nil for other specs
+
+	violations []string
+}
+
+// checkSpec returns a Denied error that names the fields of spec which c may not set.
+func checkSpec(c *access.Caller, s *store.Snapshot, spec proto.Message) error {
+	k := specCheck{caller: c, grants: c.Rights.GetGrants(), snapshot: s}
+	k.service, _ = spec.(*api.ServiceSpec)
+	k.message("", spec.ProtoReflect())
+	if len(k.violations) == 0 {
+		return nil
+	}
+	if more := len(k.violations) - maxViolations; more > 0 {
+		k.violations = append(k.violations[:maxViolations], fmt.Sprintf("and %d more", more))
+	}
+	return c.Deny("%s", strings.Join(k.violations, "; "))
+}
+
+func (k *specCheck) violate(path, format string, args ...any) {
+	k.violations = append(k.violations, strings.TrimPrefix(path, ".")+" "+fmt.Sprintf(format, args...))
+}
+
+// refuse records something that no grant allows.
+func (k *specCheck) refuse(path, why string) { k.violate(path, "%s and needs the admin role", why) }
+
+func (k *specCheck) require(path, flag string) { k.violate(path, "needs the grant %.300s", flag) }
+
+// message checks every field that m sets.
+func (k *specCheck) message(path string, m protoreflect.Message) {
+	if len(m.GetUnknown()) > 0 { // an engine may know them
+		k.refuse(cmp.Or(path, "the spec"), "has fields that this manager does not know")
+	}
+	k.values(path, m.Interface())
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
+		field := fields.Get(i)
+		switch path := path + "." + string(field.Name()); {
+		case !m.Has(field):
+		case !allowed(field):
+			k.refuse(path, cmp.Or(whyRefused(field), "is not known to be safe"))
+		case field.Message() == nil || field.IsMap():
+		case field.IsList():
+			list := m.Get(field).List()
+			for j := range list.Len() {
+				k.message(fmt.Sprintf("%s[%d]", path, j), list.Get(j).Message())
+			}
+		default:
+			k.message(path, m.Get(field).Message())
+		}
+	}
+}
+
+// values checks the allowed fields of m that may not have every value.
+func (k *specCheck) values(path string, m proto.Message) {
+	switch m := m.(type) {
+	case *api.ServiceSpec:
+		k.annotations(m.GetAnnotations())
+	case *api.NetworkSpec:
+		k.annotations(m.GetAnnotations())
+		k.driver("driver_config", m.GetDriverConfig(), model.OverlayDriver, model.EncryptedOption, mtuOption)
+		k.driver("ipam.driver", m.GetIpam().GetDriver(), "default")
+	case *api.SecretSpec:
+		k.annotations(m.GetAnnotations())
+		k.driver("templating", m.GetTemplating(), "golang")
+	case *api.ConfigSpec:
+		k.annotations(m.GetAnnotations())
+		k.driver("templating", m.GetTemplating(), "golang")
+	case *api.TaskSpec:
+		if !slices.Contains([]string{"", "json-file", "local", "none"}, m.GetLogDriver().GetName()) {
+			k.refuse(path+".log_driver", "other than json-file, local or none connects from the host")
+		} else if m.GetLogDriver().GetName() == "" && len(m.GetLogDriver().GetOptions()) > 0 {
+			k.refuse(path+".log_driver", "with options but no name could redirect the node's driver")
+		}
+	case *api.ContainerSpec:
+		k.container(path, m)
+	case *api.ContainerSpec_Ulimit:
+		if slices.Contains([]string{"nice", "rtprio", "rttime"}, m.GetName()) {
+			k.refuse(path, "raises the task's priority on the host")
+		}
+	case *api.Mount:
+		k.mount(path, m)
+	case *api.PortConfig:
+		k.port(path, m)
+	case *api.NetworkAttachmentConfig:
+		k.network(path+".target", m.GetTarget())
+	case *api.SecretReference:
+		secret, _ := k.snapshot.Secrets.Get(m.GetSecretId())
+		k.owned(path, secret)
+	case *api.ConfigReference:
+		config, _ := k.snapshot.Configs.Get(m.GetConfigId())
+		k.owned(path, config)
+	}
+}
+
+const mtuOption = "com.docker.network.driver.mtu"
+
+// annotations ties an object to one of the caller's stacks. The prefix keeps the caller from taking
+// names that other stacks will need.
+func (k *specCheck) annotations(a *api.Annotations) {
+	switch stack := a.GetLabels()[model.StackLabel]; {
+	case stack == "":
+		k.violate("annotations.labels", "must set %s to one of the user's stacks", model.StackLabel)
+	case k.caller.Deploys(stack) && !strings.HasPrefix(a.GetName(), stack+"_"):
+		k.violate("annotations.name", "must start with %s_", stack)
+	}
+	k.labels("annotations.labels", a.GetLabels())
+}
+
+func (k *specCheck) labels(path string, labels map[string]string) {
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		reserved := strings.HasPrefix(key, "com.docker.swarm.") || strings.HasPrefix(key, state.Prefix)
+		switch path, value := fmt.Sprintf("%s.%.80s", path, key), labels[key]; {
+		case key == model.StackLabel && value != "" && !k.caller.Deploys(value):
+			k.require(path, "--stack "+value)
+		case key == state.DockerAPILabel && !k.grants.GetDockerApi():
+			k.require(path, "--allow-docker-api")
+		case key == state.VersionOfLabel && !k.caller.MayName(value):
+			k.refuse(path, "names an object of another stack")
+		case reserved && !allowedLabel(key):
+			k.refuse(path, "is reserved")
+		}
+	}
+}
+
+// driver allows the default driver, also by its name, with the given options.
+func (k *specCheck) driver(path string, d *api.Driver, name string, options ...string) {
+	if d.GetName() != "" && d.GetName() != name {
+		k.refuse(path+".name", "other than "+name+" could reach the host")
+	}
+	for _, option := range slices.Sorted(maps.Keys(d.GetOptions())) {
+		if !slices.Contains(options, option) {
+			k.refuse(fmt.Sprintf("%s.options.%.80s", path, option), "could reach the host or other stacks")
+		}
+	}
+}
+
+func (k *specCheck) container(path string, c *api.ContainerSpec) {
+	k.labels(path+".labels", c.GetLabels())
+	if c.GetOomScoreAdj() < 0 {
+		k.refuse(path+".oom_score_adj", "below 0 makes the kernel kill the host's processes first")
+	}
+	if scope := missingLogin(k.caller, k.snapshot, c.GetImage()); scope != "" {
+		k.require(path+".image", "--allow-registry "+scope)
+	}
+}
+
+// missingLogin returns the scope of the stored login that image would use without a grant, or "".
+func missingLogin(c *access.Caller, s *store.Snapshot, image string) string {
+	scope, stored := logins.ScopeFor(s, image)
+	if !stored || access.MayPull(c.Rights.GetGrants(), image) {
+		return ""
+	}
+	return scope
+}
+
+func checkLogin(c *access.Caller, s *store.Snapshot, image string) error {
+	if scope := missingLogin(c, s, image); scope != "" {
+		return c.Deny("image %.300s needs the grant --allow-registry %s", image, scope)
+	}
+	return nil
+}
+
+func (k *specCheck) port(path string, p *api.PortConfig) {
+	switch {
+	case p.GetPublishedPort() == 0:
+		k.violate(path+".published_port", "must be a port that --allow-port grants, not one that the swarm chooses")
+	case !access.MayPublish(k.grants, p):
+		protocol := strings.ToLower(p.GetProtocol().String())
+		k.require(path+".published_port", fmt.Sprintf("--allow-port %d/%s", p.GetPublishedPort(), protocol))
+	}
+}
+
+// network allows a granted network, and one that the caller could have created.
+func (k *specCheck) network(path, target string) {
+	n, ok := k.snapshot.Networks.Get(target)
+	if !ok {
+		n, ok = k.snapshot.Networks.Named(target)
+	}
+	// A network that does not exist yet could later be created for another stack.
+	name := cmp.Or(store.NameOf(n), target)
+	if slices.Contains(k.grants.GetNetworks(), name) || ok && checkSpec(k.caller, k.snapshot, n.GetSpec()) == nil {
+		return
+	}
+	k.require(path, "--allow-network "+name)
+}
+
+func (k *specCheck) owned(path string, o store.Object) {
+	if !k.caller.Deploys(access.SubjectOf(o).Stack) {
+		k.violate(path, "is not in the user's stacks: an admin can share it by setting its label %s", model.StackLabel)
+	}
+}

@@ -1,0 +1,137 @@
+package guard
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skep/api"
+	"skep/internal/access"
+	"skep/internal/observe/logstream"
+	"skep/internal/observe/redact"
+	"skep/model"
+	"skep/store"
+)
+
+// maxKnownServices is the number of services from which a stream forgets the removed ones.
+const maxKnownServices = 1000
+
+// knownService is the last version of a service that a filter has seen.
+type knownService struct {
+	service *api.Service // nil if it never existed
+	values  func() redact.Values
+}
+
+func (f *filter) service(id string) *knownService {
+	service, exists := f.snapshot.Services.Get(id)
+	if known := f.services[id]; known != nil && (!exists || known.service == service) {
+		return known
+	}
+	if len(f.services) >= maxKnownServices+f.snapshot.Services.Len() {
+		clear(f.services)
+	}
+	specs := []*api.TaskSpec{service.GetSpec().GetTask(), service.GetPreviousSpec().GetTask()}
+	for t := range f.snapshot.TasksOf(id) {
+		if service == nil { // it was removed, and its tasks are stopping
+			service = &api.Service{Spec: &api.ServiceSpec{Annotations: t.GetServiceAnnotations()}}
+		}
+		if !slices.Contains(specs, t.GetSpec()) {
+			specs = append(specs, t.GetSpec())
+		}
+	}
+	f.services[id] = &knownService{service, f.valuesIn(service.GetSpec().GetAnnotations(), specs...)}
+	return f.services[id]
+}
+
+func (f *filter) seesService(id string) bool {
+	return f.reader || f.caller.Sees(access.SubjectOf(f.service(id).service))
+}
+
+// valuesOf returns the confidential values of a service and its tasks.
+func (f *filter) valuesOf(serviceID string) func() redact.Values {
+	return func() redact.Values { return f.service(serviceID).values() }
+}
+
+// valuesIn returns the confidential values of a service's task specs, which it finds on first use.
+func (f *filter) valuesIn(service *api.Annotations, specs ...*api.TaskSpec) func() redact.Values {
+	return sync.OnceValue(func() redact.Values {
+		values := redact.Of(f.snapshot, specs...)
+		values.Except(service.GetName(), specs[0].GetContainer().GetImage())
+		return values
+	})
+}
+
+// log hides credentials in a line, as the dashboard does.
+func (f *filter) log(m *api.LogMessage) {
+	if !f.reader || logstream.IsNotice(m) {
+		return
+	}
+	m.Data = []byte(f.service(m.GetContext().GetServiceId()).values().Text(string(m.Data)))
+	for _, attribute := range m.Attrs { // a log option can copy any variable here
+		attribute.Value = redact.Hidden
+	}
+}
+
+// nameOrID matches a name in quotes, an ID, or a name with the prefix of a stack. Its groups are the
+// same without the quotes.
+var nameOrID = regexp.MustCompile(`"([\w.-]+)"|\b([a-z0-9]{25}\b|[\w-]+_[\w-]+)`)
+
+// sentence filters an error or an explanation. A reader must not learn a value from it, and the deploy
+// role not the names in other stacks.
+func (f *filter) sentence(text string, values func() redact.Values) string {
+	if f.reader {
+		return values().Message(text)
+	}
+	return nameOrID.ReplaceAllStringFunc(text, func(word string) string {
+		name, quoted := strings.CutPrefix(strings.TrimSuffix(word, `"`), `"`)
+		if f.namesHidden(name, quoted) {
+			return redact.Hidden
+		}
+		return word
+	})
+}
+
+func (f *filter) namesHidden(name string, quoted bool) bool {
+	s := f.snapshot
+	serviceName, _, _ := strings.Cut(name, ".") // of a task
+	if hidden(f, s.Services, serviceName) && (quoted || !f.caller.MayName(name)) || hidden(f, s.Tasks, name) {
+		return true
+	}
+	// A denial names a network without quotes, so that the user can ask for its grant.
+	return quoted && (hidden(f, s.Networks, name) || hidden(f, s.Volumes, name))
+}
+
+func hidden[T store.Object](f *filter, table store.Table[T], nameOrID string) bool {
+	o, ok := table.Get(nameOrID)
+	if !ok {
+		o, ok = table.Named(nameOrID)
+	}
+	return ok && !f.caller.Sees(subjectOf(f.snapshot, o))
+}
+
+// error filters a handler's error, and keeps its code.
+func (f *filter) error(s *store.Snapshot, err error) error {
+	if err == nil {
+		return nil
+	}
+	st, isStatus := status.FromError(err)
+	// Such an error repeats the caller's input. Hiding that would reveal that the object exists.
+	if model.KindOf(err) == model.NotFound || st.Code() == codes.NotFound {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.snapshot = s
+	switch text := f.sentence(st.Message(), f.valuesOf(f.subject)); {
+	case text == st.Message():
+		return err
+	case isStatus:
+		return status.Error(st.Code(), text)
+	default:
+		return model.Errorf(model.KindOf(err), "%s", text)
+	}
+}
