@@ -14,6 +14,8 @@ type allocationKey struct {
 	network string
 	addr    netip.Addr
 	port    port
+	// shared marks the claim of a task on its service's ingress address. See ingress.go.
+	shared bool
 }
 
 // waitKeys returns the wait queues to wake when k is released.
@@ -29,7 +31,10 @@ func allocationsOf(o store.Object) iter.Seq[allocationKey] {
 	return func(yield func(allocationKey) bool) {
 		switch o := o.(type) {
 		case *api.Task:
-			if o != nil && !model.Terminal(o.GetStatus().GetState()) {
+			if o == nil || model.Terminal(o.GetStatus().GetState()) {
+				return
+			}
+			if ip, ok := ingressIPOf(o); !ok || yield(ip) {
 				attached(o.GetNetworks(), yield)
 			}
 		case *api.Node:
@@ -78,15 +83,13 @@ func portOf(p *api.PortConfig) port { return port{p.GetPublishedPort(), p.GetPro
 type allocations struct {
 	// refs counts references. A service refers to a port in both its spec and its endpoint.
 	refs map[allocationKey]int
-	// used counts the allocated addresses of each network.
-	used map[string]int
 	// nodeTasks counts live tasks by node and network.
 	nodeTasks map[string]map[string]int
 }
 
 // Build implements store.View.
 func (a *allocations) Build(s *store.Snapshot) {
-	*a = allocations{refs: map[allocationKey]int{}, used: map[string]int{}, nodeTasks: map[string]map[string]int{}}
+	*a = allocations{refs: map[allocationKey]int{}, nodeTasks: map[string]map[string]int{}}
 	for t := range s.Tasks.All() {
 		a.count(t, 1)
 	}
@@ -132,15 +135,8 @@ func shared(a, b []*api.NetworkAttachment) bool {
 
 func (a *allocations) count(o store.Object, sign int) {
 	for t := range allocationsOf(o) {
-		before := a.refs[t]
-		if a.refs[t] = before + sign; a.refs[t] == 0 {
+		if a.refs[t] += sign; a.refs[t] == 0 {
 			delete(a.refs, t)
-		}
-		if t.network == "" || before != 0 && a.refs[t] != 0 {
-			continue
-		}
-		if a.used[t.network] += sign; a.used[t.network] == 0 {
-			delete(a.used, t.network)
 		}
 	}
 	task, _ := o.(*api.Task)

@@ -7,7 +7,8 @@
 // subnet or an exhausted pool fails the request.
 //
 // A service gets a virtual IP on each of its networks, unless it uses DNS round robin, and a port from
-// 30000 up for each ingress port without a number. Both are stable while the spec requests them.
+// 30000 up for each ingress port without a number. Both are stable while the spec requests them, except
+// that the virtual IP on the ingress network changes with the list of ingress ports (ingress.go).
 //
 // A task gets its name, its service's annotations and endpoint, a log driver, and an address on each of
 // its networks. The ingress network comes first. Host ports are copied unchanged; the agent picks a

@@ -69,7 +69,7 @@ func (p *planner) endpoint(svc *api.Service) (*api.Endpoint, *blocker) {
 		return nil, blocked
 	}
 	if spec.GetMode() == api.EndpointSpec_VIP {
-		if e.VirtualIps, blocked = p.virtualIPs(svc); blocked != nil {
+		if e.VirtualIps, blocked = p.virtualIPs(svc, e.Ports); blocked != nil {
 			return nil, blocked
 		}
 	}
@@ -125,8 +125,8 @@ func (p *planner) dynamicPort(svc *api.Service, want *api.PortConfig, own map[po
 	return 0, false
 }
 
-// virtualIPs allocates an address for svc on each of its networks.
-func (p *planner) virtualIPs(svc *api.Service) ([]*api.Endpoint_VirtualIP, *blocker) {
+// virtualIPs allocates an address for svc on each of its networks. ports are its allocated ports.
+func (p *planner) virtualIPs(svc *api.Service, ports []*api.PortConfig) ([]*api.Endpoint_VirtualIP, *blocker) {
 	var ips []*api.Endpoint_VirtualIP
 	networks, blocked := p.networks(svc, svc.GetSpec().GetTask())
 	if blocked != nil {
@@ -137,10 +137,16 @@ func (p *planner) virtualIPs(svc *api.Service) ([]*api.Endpoint_VirtualIP, *bloc
 			continue
 		}
 		var existing []string
-		for _, ip := range svc.GetEndpoint().GetVirtualIps() {
-			if ip.GetNetworkId() == n.network.GetId() {
-				existing = []string{ip.GetAddr()}
+		if ip := virtualIP(svc.GetEndpoint(), n.network.GetId()); ip != "" {
+			existing = []string{ip}
+		}
+		portsChanged := ingressPorts(svc.GetEndpoint().GetPorts()) != ingressPorts(ports)
+		if model.IsIngress(n.network.GetSpec()) && portsChanged {
+			ip, blocked := p.changeIngressIP(svc, n.network, ingressPorts(ports))
+			if blocked != nil {
+				return nil, blocked
 			}
+			existing = []string{ip}
 		}
 		addresses, blocked := p.addresses(n.network, svc, existing)
 		if blocked != nil {
@@ -231,7 +237,7 @@ func (p *planner) addresses(n *api.Network, o store.Object, requested []string) 
 		done[a.BitLen()] = true
 		got = append(got, netip.PrefixFrom(a, subnets[i].prefix.Bits()).String())
 	}
-	taken := func(a netip.Addr) bool { return p.held.has(allocationKey{network: n.GetId(), addr: a}) }
+	taken := func(a netip.Addr) bool { return p.held.taken(n.GetId(), a) }
 	for _, family := range []int{32, 128} {
 		hasFamily, size := false, uint64(0)
 		for _, s := range subnets {

@@ -66,9 +66,16 @@ func Usage(s *store.Snapshot) (pools []Pool, spaces []Space) {
 }
 
 func countUse(s *store.Snapshot, at map[string]*Space) {
+	counted := map[allocationKey]bool{}
 	count := func(o store.Object, of func(*Space) *uint64) {
 		for t := range allocationsOf(o) {
-			if space := at[t.network]; space != nil {
+			space, virtual := at[t.network], t.shared
+			if t.shared = false; space == nil || counted[t] {
+				continue
+			}
+			if counted[t] = true; virtual {
+				space.Services++
+			} else {
 				*of(space)++
 			}
 		}

@@ -1,0 +1,73 @@
+package allocator
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"skep/api"
+	"skep/model"
+)
+
+// An engine builds one load balancer for each list of ingress ports among a service's tasks, and adds its
+// virtual IP to the node. If an earlier list still has that address, the engine gives up without opening
+// the ports or adding the task, and the last task of the earlier list then removes the address. So each
+// list has an ingress address of its own, which stays reserved while a task has it.
+
+// ingressPorts identifies a list of ingress ports as engines do: by numbers, protocols and order.
+func ingressPorts(ports []*api.PortConfig) string {
+	var list strings.Builder
+	for _, c := range ports {
+		if isIngressPort(c) {
+			fmt.Fprintf(&list, " %d:%d/%d", c.GetPublishedPort(), c.GetTargetPort(), c.GetProtocol())
+		}
+	}
+	return list.String()
+}
+
+// virtualIP returns the address of e on a network, or "".
+func virtualIP(e *api.Endpoint, network string) string {
+	for _, ip := range e.GetVirtualIps() {
+		if ip.GetNetworkId() == network {
+			return ip.GetAddr()
+		}
+	}
+	return ""
+}
+
+// changeIngressIP returns the ingress address for svc when its list of ports changes to the given one.
+func (p *planner) changeIngressIP(svc *api.Service, ingress *api.Network, list string) (string, *blocker) {
+	// After a rollback, new tasks join the load balancer of those that were never replaced.
+	for t := range p.s.TasksOf(svc.GetId()) {
+		if model.Terminal(t.GetStatus().GetState()) || ingressPorts(t.GetEndpoint().GetPorts()) != list {
+			continue
+		}
+		// An older manager may have left the address to the current list, or given it away.
+		ip := virtualIP(t.GetEndpoint(), ingress.GetId())
+		if addr, ok := addrOf(ip); ok && !p.held.has(allocationKey{network: ingress.GetId(), addr: addr}) {
+			return ip, nil
+		}
+	}
+	// Searching by list avoids the address of the one before last, which engines may not have dropped yet.
+	addresses, blocked := p.addresses(ingress, &api.Service{Id: svc.GetId() + list}, nil)
+	if blocked != nil {
+		return "", blocked
+	}
+	return addresses[0], nil
+}
+
+// ingressIPOf returns the ingress virtual IP that t keeps reserved, and false if it has none.
+func ingressIPOf(t *api.Task) (allocationKey, bool) {
+	if len(t.GetNetworks()) == 0 || !model.IsIngress(t.GetNetworks()[0].GetNetwork().GetSpec()) {
+		return allocationKey{}, false
+	}
+	network := t.GetNetworks()[0].GetNetwork().GetId()
+	addr, ok := addrOf(virtualIP(t.GetEndpoint(), network))
+	return allocationKey{network: network, addr: addr, shared: true}, ok
+}
+
+// taken reports whether an address is allocated, or still in use as a virtual IP.
+func (a *allocations) taken(network string, addr netip.Addr) bool {
+	own, shared := allocationKey{network: network, addr: addr}, allocationKey{network: network, addr: addr, shared: true}
+	return a.has(own) || a.has(shared)
+}
