@@ -22,6 +22,7 @@ const pollInterval = 250 * time.Millisecond
 type waitFlags struct {
 	detach, quiet   bool
 	timeout, stable time.Duration
+	timeoutFlag     *pflag.Flag // nil if the command computes the timeout
 }
 
 func (f *waitFlags) register(set *pflag.FlagSet) {
@@ -36,8 +37,12 @@ func (f *waitFlags) registerDetach(set *pflag.FlagSet) {
 
 func (f *waitFlags) registerTimeout(set *pflag.FlagSet) {
 	set.DurationVar(&f.timeout, "timeout", 10*time.Minute, "Stop waiting after `TIME`; the operation continues")
+	f.timeoutFlag = set.Lookup("timeout")
 	set.BoolVarP(&f.quiet, "quiet", "q", false, "Suppress progress output")
 }
+
+// defaultTimeout reports whether the user left --timeout alone.
+func (f *waitFlags) defaultTimeout() bool { return f.timeoutFlag != nil && !f.timeoutFlag.Changed }
 
 func (f *waitFlags) registerStable(set *pflag.FlagSet) {
 	set.DurationVar(&f.stable, "stable", time.Second, "`TIME` that new tasks without a health check must stay up")
@@ -52,8 +57,9 @@ type operation struct {
 	flags waitFlags
 	// interval, if set, overrides pollInterval.
 	interval time.Duration
-	// elapsed is the part of the timeout that earlier steps of the command have used.
-	elapsed time.Duration
+	// began, if set, is when the timeout began for an earlier step of the command. await advances it by
+	// the time that does not count.
+	began *time.Time
 	// reporter, if set, continues the report of an earlier step of the command.
 	reporter reporter
 	// poll returns the current progress.
@@ -66,6 +72,8 @@ type step struct {
 	done, all int // for the progress bar; zero if there is nothing to count
 	reached   bool
 	parts     []part
+	// delayed means that a task is waiting out its stop delay, which the default timeout does not count.
+	delayed bool
 }
 
 // part is the progress of a piece of an operation, such as one service of a stack.
@@ -111,13 +119,20 @@ func (p poller) reporter(name string, flags waitFlags) reporter {
 // await polls o until it completes, fails or times out. It keeps polling while the manager is
 // unavailable. Cancelling ctx stops the wait, not the operation.
 func (p poller) await(ctx context.Context, o operation) error {
-	waiting, cancel := context.WithTimeout(ctx, o.flags.timeout-o.elapsed)
-	defer cancel()
+	polled := time.Now()
+	began := cmp.Or(o.began, new(polled))
 	reporter := cmp.Or(o.reporter, p.reporter(o.name, o.flags))
 	defer reporter.end()
 	var last step
 	for {
+		waiting, cancel := context.WithDeadline(ctx, began.Add(o.flags.timeout))
 		now, err := o.poll(waiting)
+		expired := waiting.Err() != nil
+		cancel()
+		if now.delayed && o.flags.defaultTimeout() {
+			*began = began.Add(time.Since(polled))
+		}
+		polled = time.Now()
 		switch {
 		case err == nil:
 			last = now
@@ -125,18 +140,21 @@ func (p poller) await(ctx context.Context, o operation) error {
 			if last.reached {
 				return nil
 			}
-		case status.Code(err) == codes.Unavailable && waiting.Err() == nil:
+		case status.Code(err) == codes.Unavailable && !expired:
 			last.text = "waiting for a manager: " + p.conn.errorText(err)
 			reporter.report(last)
 		// The manager may notice the deadline before we do.
-		case waiting.Err() != nil, status.Code(err) == codes.DeadlineExceeded: // reported below
+		case expired, status.Code(err) == codes.DeadlineExceeded: // reported below
 		default:
 			return err
 		}
+		interval, left := cmp.Or(o.interval, pollInterval), time.Until(began.Add(o.flags.timeout))
 		select {
-		case <-time.After(cmp.Or(o.interval, pollInterval)):
-			continue
-		case <-waiting.Done():
+		case <-time.After(min(interval, left)):
+			if interval < left {
+				continue
+			}
+		case <-ctx.Done():
 		}
 		if ctx.Err() != nil {
 			return exitf(ExitInterrupted, "interrupted; the operation continues in the background, see '%s'", o.see)

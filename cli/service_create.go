@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -23,6 +24,7 @@ These service labels change how it runs:
   ` + model.BackoffLabel + `=5m   Double the restart delay after each failure, up to this limit
   ` + model.UpdateDeadlineLabel + `=2m   Count an updated task as failed if it is not running by then
   ` + model.DisconnectGraceLabel + `=5m  Wait this long for a node that is down before replacing its tasks
+  ` + state.StopDelayLabel + `=30s       Keep a task serving this long after proxies are told to drop it
   ` + model.StrategyLabel + `=binpack     Fill one node before using the next
 
 ` + specSyntaxHelp,

@@ -117,6 +117,7 @@ func (w *serviceWaiter) step(now time.Time, c *skep.ServiceConvergence) (step, e
 		w.previous, w.changedAt = c, now
 	}
 	s, converged := w.counts(c), c.State == skep.ServiceConvergence_CONVERGED
+	s.delayed = c.Withdrawn > 0
 	// A program that exits immediately is also reported running for a moment, and the report of its
 	// exit may be delayed. Recently started tasks must therefore stay up while we watch.
 	recent := c.Running > 0 && now.Sub(c.RunningSince.AsTime()) < 10*w.stable

@@ -262,7 +262,7 @@ func (d *stackDeployment) operation(flags waitFlags, poll func(context.Context) 
 	name := d.request.Name
 	return operation{
 		name: name, what: "stack " + name + " to converge", see: "swarmctl stack ps " + name,
-		flags: flags, elapsed: time.Since(d.began), interval: 100 * time.Millisecond, poll: poll,
+		flags: flags, began: &d.began, interval: 100 * time.Millisecond, poll: poll,
 	}
 }
 
@@ -347,7 +347,7 @@ func (d *stackDeployment) call(ctx context.Context, request func(context.Context
 		err := request(ctx)
 		return step{reached: true}, err
 	})
-	o.elapsed = 0 // a wait that used up the timeout must not cut a write short
+	o.began = nil // a wait that used up the timeout must not cut a write short
 	return d.poller.await(ctx, o)
 }
 
@@ -444,7 +444,7 @@ func (d *stackDeployment) stalled() bool {
 }
 
 func (s *stackService) stalled() bool {
-	freesResourcesSoon := s.waiter.job && s.status.GetRunning() > 0
+	freesResourcesSoon := (s.waiter.job && s.status.GetRunning() > 0) || s.step.delayed
 	return s.status.GetState() == skep.ServiceConvergence_STALLED && s.status.Starting == 0 && !freesResourcesSoon
 }
 
@@ -480,6 +480,7 @@ func (d *stackDeployment) fail(s *stackService, cause error) error {
 func (d *stackDeployment) progress() step {
 	p := step{all: len(d.services), reached: d.finished() || len(d.ready()) > 0}
 	for _, s := range d.services {
+		p.delayed = p.delayed || (s.step.delayed && !s.failed)
 		part := d.partOf(s)
 		if p.parts = append(p.parts, part); part.finished {
 			p.done++

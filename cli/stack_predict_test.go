@@ -55,7 +55,7 @@ func (r *randomStack) edit() {
 	case 2:
 		s.keys["labels"] = r.pick("", "{tier: a}", "{tier: b}")
 	case 3:
-		s.deploy["labels"] = r.pick("", "{team: a}", "{team: b}")
+		s.deploy["labels"] = r.pick("", "{team: a}", "{team: b}", "{skep.stop.delay: 1s}", "{skep.stop.delay: 2s}")
 	case 4, 5:
 		if s.deploy["mode"] == "" {
 			s.deploy["replicas"] = fmt.Sprint(r.IntN(6))

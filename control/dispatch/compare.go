@@ -39,9 +39,19 @@ func AffectsAssignments(c store.Change) bool {
 		model.Terminal(before) != model.Terminal(after) || !sameAssignment(prev, cur)
 }
 
+// asSent returns a task as its node sees it. One that waits out a stop delay is still meant to run there.
+func asSent(t *api.Task) *api.Task {
+	if !state.Withdrawn(t) {
+		return t
+	}
+	sent := model.Shallow(t)
+	sent.DesiredState = state.DesiredOnNode(t)
+	return sent
+}
+
 // sameAssignment reports whether two versions of a task are equal apart from status and metadata.
 func sameAssignment(a, b *api.Task) bool {
-	return a == b || a.GetDesiredState() == b.GetDesiredState() &&
+	return a == b || state.DesiredOnNode(a) == state.DesiredOnNode(b) &&
 		a.GetId() == b.GetId() &&
 		a.GetServiceId() == b.GetServiceId() &&
 		a.GetSlot() == b.GetSlot() &&

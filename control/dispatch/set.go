@@ -258,6 +258,7 @@ func (s *Set) load(snapshot *store.Snapshot) {
 // while it awaits secrets or a login.
 func (s *Set) put(snapshot *store.Snapshot, id string, task *api.Task) {
 	a := s.tasks[id]
+	task = asSent(task)
 	state := task.GetStatus().GetState()
 	belongs := task.GetNodeId() == s.node && state >= api.TaskState_ASSIGNED
 	delete(s.lacking, id)

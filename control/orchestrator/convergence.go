@@ -8,6 +8,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -33,6 +34,9 @@ func ConvergenceAt(now time.Time, svc *api.Service, tasks iter.Seq[*api.Task], n
 	}
 	var members []*api.Task
 	for t := range tasks {
+		if state.Withdrawn(t) && !lost(c.nodeOf(t)) {
+			c.Withdrawn, c.withdrawn = c.Withdrawn+1, cmp.Or(c.withdrawn, t)
+		}
 		if occupies(t) && (!c.job || t.GetJobIteration().GetIndex() == iterationOf(svc)) {
 			members = append(members, t)
 		}
@@ -65,6 +69,8 @@ type convergence struct {
 	leaving  *api.Task // the first running task that a drain or rebalance has yet to move
 	silent   *api.Task // the first running task whose node is disconnected
 	starting bool      // a wanted task is not running yet
+
+	withdrawn *api.Task // the first task that waits out its stop delay
 }
 
 func (c *convergence) countReplicas(tasks []*api.Task) {
@@ -230,7 +236,7 @@ func (c *convergence) conclude() {
 	}
 	done := c.Completed >= c.Desired
 	if !c.job {
-		done = !c.excess && c.leaving == nil && c.UpToDate+c.Completed == c.Desired
+		done = !c.excess && c.leaving == nil && c.withdrawn == nil && c.UpToDate+c.Completed == c.Desired
 	}
 	// While an update runs, its own rules decide about success and failure.
 	switch updating := model.Updating(c.svc); {
@@ -257,6 +263,9 @@ func (c *convergence) conclude() {
 		c.State, c.Reason = skep.ServiceConvergence_PROGRESSING, c.describe(c.problem)
 	case c.leaving != nil:
 		c.concludeMove()
+	case c.withdrawn != nil:
+		c.State = skep.ServiceConvergence_PROGRESSING
+		c.Reason = slotName(c.svc, c.withdrawn) + ": " + waitsForProxies(c.svc)
 	default:
 		c.State = skep.ServiceConvergence_PROGRESSING
 	}

@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stopdelay"
 	"skep/model"
 )
 
@@ -29,6 +30,11 @@ func (c *convergence) noteMove(tasks []*api.Task) bool {
 		c.blocked = cmp.Or(c.blocked, last)
 	}
 	return true
+}
+
+// waitsForProxies describes a withdrawn task of svc.
+func waitsForProxies(svc *api.Service) string {
+	return "it keeps serving for " + stopdelay.Of(svc).String() + ", until proxies have dropped it"
 }
 
 // concludeMove sets the status of a service that has a task to move and no other problem.

@@ -24,7 +24,7 @@ func (p *planner) advanceDisconnected(s *slot) {
 	case slotLostWithNode:
 		p.stop(t, nodeReason(state.StopNodeWasDown, p.nodeOf(t)))
 		if len(s.standbys()) == 0 && p.takesNewTask(s.svc, s.key.slot) {
-			p.create(s.svc, s.key.slot)
+			p.out.Create(p.successor(s.svc, s.key.slot, t))
 		}
 	case slotNodeDown:
 		p.setDisconnected(t, true)
@@ -77,7 +77,7 @@ func (p *planner) createStandby(svc *api.Service, k key, t *api.Task) {
 	case at.After(p.env.Now) && model.DisconnectGrace(svc) > 0:
 		p.out.WakeAt(k, at)
 	default:
-		next := p.newTask(svc, k.slot)
+		next := p.successor(svc, k.slot, t)
 		next.DesiredState = api.TaskState_READY
 		p.out.Create(next)
 	}

@@ -47,6 +47,14 @@
 // Every decision is derived from the service's tasks, so while a service has a marked task, each step
 // that changes one of its tasks scans them all.
 //
+// A task that replaces one that moved, or was lost with its node, has the version of that task until the
+// update reaches its slot (successor.go).
+//
+// # Stop delay
+//
+// A running task of a service with a stop delay is withdrawn when it is stopped: its desired state
+// changes at once, but its node learns of that only when the orchestrator releases it (withdraw.go).
+//
 // # State
 //
 // The orchestrator reads services, tasks, nodes and volumes. It creates tasks, raises their

@@ -54,6 +54,7 @@ const (
 	aspectPlacement               // whether tasks still meet the constraints
 	aspectUpdate                  // the progress of the update
 	aspectMove                    // the tasks that a drain or rebalance moves
+	aspectRelease                 // the tasks that wait out a stop delay
 	aspectSlot                    // the tasks of one slot
 	aspectNode                    // the consequences of a node change
 )
@@ -80,12 +81,17 @@ func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 		if o.view.moving[c.ID()] > 0 {
 			dirty(key{aspect: aspectMove, id: c.ID()})
 		}
+		if cur == nil {
+			o.globalMoveKeys(dirty)
+		}
+		o.releaseKeys(c.ID(), dirty)
 		serviceKeys(prev, cur, func(a aspect) { dirty(key{aspect: a, id: c.ID()}) })
 	case store.KindNode:
 		prev, _ := c.Old.(*api.Node)
 		cur, _ := c.New.(*api.Node)
 		if becameUnavailable(prev, cur) || eligibilityChanged(prev, cur) || silent(prev) && !silent(cur) {
 			dirty(key{aspect: aspectNode, id: c.ID()})
+			o.allReleaseKeys(dirty)
 		}
 	case store.KindVolume:
 		prev, _ := c.Old.(*api.Volume)
@@ -123,6 +129,7 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 		return
 	}
 	o.moveKeys(service, prev, cur, dirty) // first, so that moves precede the next step of an update
+	o.releaseKeys(service, dirty)
 	if r := o.rollouts[service]; r != nil {
 		r.stale[o.view.slotOf(t)] = true
 		if prev == nil || unplaceable(prev) != unplaceable(cur) || prev.GetAnnotations() != cur.GetAnnotations() {
@@ -187,6 +194,7 @@ func (o *orchestrator) allKeys(s *store.Snapshot, dirty func(key)) {
 	for _, id := range o.view.movingServices() {
 		dirty(key{aspect: aspectMove, id: id})
 	}
+	o.allReleaseKeys(dirty)
 	alone := o.alone(s)
 	for t := range s.Tasks.All() {
 		if svc, _ := s.Services.Get(t.GetServiceId()); svc != nil && !model.Job(svc.GetSpec()) && (!alone(t) || !o.settled(s, t)) {
@@ -237,6 +245,10 @@ func (o *orchestrator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *l
 			continue
 		}
 		svc, _ := s.Services.Get(k.id)
+		if k.aspect == aspectRelease {
+			p.release(svc, k)
+			continue
+		}
 		switch mode := svc.GetSpec().GetMode().(type) {
 		case nil:
 			if k.aspect == aspectSize {

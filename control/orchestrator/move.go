@@ -33,7 +33,7 @@ func (p *planner) move(svc *api.Service, k key) {
 				timer.wake(step.retry)
 			}
 		case actionMark:
-			p.out.Update(model.WithMove(m.task, model.Move{Deadline: p.env.Now.Add(model.MoveDeadline(svc))}))
+			p.out.Update(model.WithMove(m.task, model.Move{Deadline: p.env.Now.Add(p.drainDeadline(d, m))}))
 		case actionCancel:
 			p.cancelMove(svc, m, step.reason)
 		case actionPrepare:
@@ -54,11 +54,11 @@ func (p *planner) move(svc *api.Service, k key) {
 	}
 }
 
-// replacement returns the task that takes over from m. During an update it has the new spec, and the
-// update treats it as its own.
+// replacement returns the task that takes over from m. If it has a new spec, as during a rollback, the
+// rollback treats it as its own.
 func (p *planner) replacement(svc *api.Service, m departure) *api.Task {
-	next := p.newTask(svc, m.slot)
-	if !model.UpdatePaused(svc) && model.Outdated(svc, m.task, p.nodeOf(m.task)) {
+	next := p.successor(svc, m.slot, m.task)
+	if !model.UpdatePaused(svc) && p.outdated(svc, m.task) && !p.keepsVersion(svc, m.task) {
 		state.SetReplaces(next, m.task.GetId())
 	}
 	return next
@@ -165,10 +165,15 @@ func (o *orchestrator) moveKeys(service string, prev, cur *api.Task, dirty func(
 		dirty(key{aspect: aspectMove, id: service})
 	}
 	if len(o.view.moving) > 0 && prev != nil && !ended(prev) && (cur == nil || ended(cur)) {
-		for _, id := range o.view.movingServices() {
-			if o.view.global[id] { // it waits for the other tasks of its node
-				dirty(key{aspect: aspectMove, id: id})
-			}
+		o.globalMoveKeys(dirty)
+	}
+}
+
+// globalMoveKeys marks the global services that have a task to move, which waits for the other tasks of its node.
+func (o *orchestrator) globalMoveKeys(dirty func(key)) {
+	for _, id := range o.view.movingServices() {
+		if o.view.global[id] {
+			dirty(key{aspect: aspectMove, id: id})
 		}
 	}
 }

@@ -53,6 +53,8 @@ func (r *MoveReporter) On(t *api.Task) *skep.TaskMove {
 		report.State, report.Reason = r.pending(svc, t)
 	case !p.stopped(t) && node.GetStatus().GetState() == api.NodeStatus_DISCONNECTED:
 		report.State, report.Reason = skep.TaskMove_MOVING, "its node is disconnected, so it counts as stopped only once the node is down"
+	case !p.stopped(t) && state.Withdrawn(t):
+		report.State, report.Reason = skep.TaskMove_MOVING, waitsForProxies(svc)
 	case !p.stopped(t):
 		report.State, report.Reason = skep.TaskMove_MOVING, "it is stopping"
 	default:

@@ -294,7 +294,7 @@ func boolToInt(b bool) int {
 	return 0
 }
 
-func mark(set map[slotID]bool, at slotID, member bool) {
+func mark[K comparable](set map[K]bool, at K, member bool) {
 	if member {
 		set[at] = true
 	} else {

@@ -71,6 +71,10 @@ func (p *planner) removeSlots(k key, slots []uint64) {
 			return
 		}
 		for _, t := range slices.Collect(p.s.TasksInSlot(k.id, slot)) {
+			if wanted(t) {
+				t = model.Shallow(t)
+				p.withdraw(t)
+			}
 			if occupies(t) {
 				p.setDesired(t, api.TaskState_REMOVE)
 			}

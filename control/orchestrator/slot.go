@@ -25,7 +25,11 @@ func (p *planner) advance(s *slot) {
 	switch s.state {
 	case slotClosed:
 	case slotVacant:
-		p.create(s.svc, s.key.slot)
+		if last := lastOccupant(s.tasks); state.StopOf(last).Code == state.StopResources {
+			p.refill(s, last)
+		} else {
+			p.create(s.svc, s.key.slot)
+		}
 	case slotFinished:
 		p.noticeOutdated(s, lastOccupant(s.tasks))
 	case slotMoveSourceLost, slotMoveOutdated, slotMoveDone, slotMoveFailed, slotMoveMisplaced, slotMoving:
@@ -58,11 +62,11 @@ func (p *planner) advanceTask(s *slot) {
 	case slotExited, slotEvicted:
 		p.evict(t)
 		if shouldReplace(s.svc, t, s.others(t)) && p.acceptsTasks(s.key) {
-			p.create(s.svc, s.key.slot)
+			p.refill(s, t)
 		}
 	case slotStranded: // the task that it was to replace is gone, so any node will do
 		p.stop(t, nodeReason(state.StopCannotRun, p.nodeOf(t)))
-		p.create(s.svc, s.key.slot)
+		p.refill(s, t)
 	case slotWaiting:
 		p.startWhenDue(s, t)
 	case slotHandover:

@@ -123,7 +123,7 @@ func (p *planner) stateOf(s *slot) slotState {
 		return slotNodeReturned
 	case kept && several && (!p.mayKeep(oldest) || slices.ContainsFunc(s.standbys(), assigned)):
 		return slotReleased
-	case kept && several && !model.UpdatePaused(s.svc) && model.Outdated(s.svc, s.standbys()[0], nil):
+	case kept && several && p.staleStandby(s):
 		return slotStandbyOutdated
 	case kept && several:
 		return slotStandby
@@ -194,7 +194,7 @@ func (p *planner) handoverPending(svc *api.Service, next, before *api.Task) bool
 // tookOver reports whether next has replaced the moving task old. A replacement that has already
 // finished counts only if it also updated the slot.
 func (p *planner) tookOver(svc *api.Service, next, old *api.Task) bool {
-	return p.serving(next) || (succeeded(svc, next) && p.outdated(svc, old))
+	return p.serving(next) || (succeeded(svc, next) && p.outdated(svc, old) && !p.outdated(svc, next))
 }
 
 // serving reports whether t is running on a node where it may stay.

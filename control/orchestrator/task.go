@@ -94,6 +94,9 @@ func nameOf(n *api.Node) string { return cmp.Or(n.GetDescription().GetHostname()
 // stop sets the desired state of t to SHUTDOWN and records the reason, if any.
 func (p *planner) stop(t *api.Task, reason state.Stop) {
 	t = model.Shallow(t)
+	if wanted(t) && planned(reason) {
+		p.withdraw(t)
+	}
 	state.SetStopped(t, reason)
 	p.out.Update(t)
 }
@@ -110,7 +113,10 @@ func (p *planner) create(svc *api.Service, at slotID) { p.out.Create(p.newTask(s
 
 // newTask returns the next task of a slot. It has desired state READY if it must wait for a
 // predecessor or for the restart delay.
-func (p *planner) newTask(svc *api.Service, at slotID) *api.Task {
+func (p *planner) newTask(svc *api.Service, at slotID) *api.Task { return p.newTaskLike(svc, at, nil) }
+
+// newTaskLike is newTask with the version of the task like, unless that is nil.
+func (p *planner) newTaskLike(svc *api.Service, at slotID, like *api.Task) *api.Task {
 	if p.status == nil {
 		p.status = &api.TaskStatus{
 			State:     api.TaskState_NEW,
@@ -135,7 +141,9 @@ func (p *planner) newTask(svc *api.Service, at slotID) *api.Task {
 	if job := svc.GetJobStatus(); job != nil {
 		t.JobIteration = job.GetJobIteration()
 	}
-	if model.UpdatePaused(svc) { // do not spread a spec that may be broken
+	if like != nil {
+		t.Spec, t.SpecVersion = withLatestPlacement(svc, like.GetSpec()), like.GetSpecVersion()
+	} else if model.UpdatePaused(svc) { // do not spread a spec that may be broken
 		if last := incumbent(svc, others); last != nil && p.missingDependency(last.GetSpec()) == "" {
 			t.Spec, t.SpecVersion = withLatestPlacement(svc, last.GetSpec()), last.GetSpecVersion()
 		} else if !model.WasRollingBack(svc) && svc.GetPreviousSpec() != nil {
@@ -143,7 +151,7 @@ func (p *planner) newTask(svc *api.Service, at slotID) *api.Task {
 		}
 	}
 	if last := lastOccupant(others); last != nil && model.EndedByItself(last) {
-		if id := model.Replaces(last); id != "" && (model.Updating(svc) || model.UpdatePaused(svc)) {
+		if id := model.Replaces(last); id != "" && like == nil && (model.Updating(svc) || model.UpdatePaused(svc)) {
 			state.SetReplaces(t, id)
 		}
 		if tries := model.TriesAfter(svc, last); tries > 0 {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/stopdelay"
 	"skep/model"
 )
 
@@ -48,7 +49,7 @@ func (p *planner) timing(svc *api.Service, r *rollout) timing {
 			if r.spare > 0 && assigned(g.starting) && changed.After(since) {
 				since = changed // it may have been excused until now
 			}
-			if reached = since.Add(model.StartDeadline(svc, g.starting)); reached.After(p.env.Now) {
+			if reached = since.Add(stopdelay.StartDeadline(svc, g.starting)); reached.After(p.env.Now) {
 				m.busy++
 				m.wake(reached)
 				continue

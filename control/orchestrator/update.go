@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/stopdelay"
 	"skep/model"
 )
 
@@ -146,7 +147,7 @@ func (p *planner) replace(svc *api.Service, at slotID, r *rollout) {
 func (p *planner) fail(svc *api.Service, t *api.Task) {
 	reason := "due to failure or early termination of task " + t.GetId()
 	if !ended(t) {
-		reason = fmt.Sprintf("because task %s did not start within %s", t.GetId(), model.StartDeadline(svc, t))
+		reason = fmt.Sprintf("because task %s did not start within %s", t.GetId(), stopdelay.StartDeadline(svc, t))
 	}
 	rollBack := !model.RollingBack(svc) && svc.GetSpec().GetUpdate().GetFailureAction() == api.UpdateConfig_ROLLBACK && svc.GetPreviousSpec() != nil
 	if missing := p.missingDependency(svc.GetPreviousSpec().GetTask()); rollBack && missing != "" {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -16,6 +17,8 @@ type view struct {
 	global map[string]bool
 	// moving counts the wanted tasks that are marked to move, by service ID.
 	moving map[string]int
+	// withdrawn holds the IDs of the tasks that wait out a stop delay, by service ID.
+	withdrawn map[string]map[string]bool
 }
 
 // slotTable holds the task counts of one service. It uses blocks because slot numbers are usually
@@ -39,6 +42,7 @@ const blockSize = 64
 // Build implements store.View.
 func (v *view) Build(s *store.Snapshot) {
 	v.services, v.global, v.moving = map[string]*slotTable{}, map[string]bool{}, map[string]int{}
+	v.withdrawn = map[string]map[string]bool{}
 	for svc := range s.Services.All() {
 		v.setMode(svc.GetId(), svc)
 	}
@@ -57,7 +61,8 @@ func (v *view) Apply(c store.Change) {
 	prev, _ := c.Old.(*api.Task)
 	cur, _ := c.New.(*api.Task)
 	if prev != nil && cur != nil && occupies(prev) == occupies(cur) && wanted(prev) == wanted(cur) && model.Moving(prev) == model.Moving(cur) &&
-		prev.GetServiceId() == cur.GetServiceId() && prev.GetSlot() == cur.GetSlot() {
+		prev.GetServiceId() == cur.GetServiceId() && prev.GetSlot() == cur.GetSlot() &&
+		state.Withdrawn(prev) == state.Withdrawn(cur) {
 		return
 	}
 	if prev != nil {
@@ -101,6 +106,19 @@ func (v *view) add(t *api.Task, sign int32) {
 		if v.moving[id] += int(sign); v.moving[id] == 0 {
 			delete(v.moving, id)
 		}
+	}
+	if state.Withdrawn(t) {
+		v.setWithdrawn(t, sign > 0)
+	}
+}
+
+func (v *view) setWithdrawn(t *api.Task, withdrawn bool) {
+	service := t.GetServiceId()
+	if v.withdrawn[service] == nil {
+		v.withdrawn[service] = map[string]bool{}
+	}
+	if mark(v.withdrawn[service], t.GetId(), withdrawn); len(v.withdrawn[service]) == 0 {
+		delete(v.withdrawn, service)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/internal/simulate"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -94,11 +95,17 @@ func (s *simulation) settle(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// updating reports whether a followed service has an update or a stop delay to finish.
 func (s *simulation) updating() bool {
-	services := s.store.Read().Services
+	snapshot := s.store.Read()
 	for id := range s.followed {
-		if v, _ := services.Get(id); model.Updating(v) {
+		if v, _ := snapshot.Services.Get(id); model.Updating(v) {
 			return true
+		}
+		for t := range snapshot.TasksOf(id) {
+			if state.Withdrawn(t) {
+				return true
+			}
 		}
 	}
 	return false
@@ -143,8 +150,9 @@ func (s *simulation) runAgents() error {
 
 // nextState returns the state that an agent reports next for an assigned task.
 func nextState(t *api.Task, completes bool) api.TaskState {
+	withdrawn := state.Withdrawn(t)
 	switch state := t.GetStatus().GetState(); {
-	case model.Terminal(state):
+	case model.Terminal(state), withdrawn:
 		return state
 	case !model.Wanted(t.DesiredState):
 		return api.TaskState_SHUTDOWN

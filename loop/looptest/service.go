@@ -49,6 +49,10 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 			spec.Endpoint = &api.EndpointSpec{Mode: api.EndpointSpec_ResolutionMode(api.EndpointSpec_ResolutionMode_value[strings.ToUpper(v)])}
 			continue
 		}
+		if k == "port" && v == "none" {
+			spec.Endpoint = nil
+			continue
+		}
 		if k == "port" {
 			if err := publish(spec, v); err != nil {
 				return err
@@ -63,7 +67,8 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 		}
 		if label := map[string]string{"deadline": model.UpdateDeadlineLabel, "backoff": model.BackoffLabel, "strategy": model.StrategyLabel,
 			"local-data": state.LocalDataLabel,
-			"grace":      model.DisconnectGraceLabel, "min-available": model.MinAvailableLabel, "move-deadline": model.MoveDeadlineLabel}[k]; label != "" {
+			"stop-delay": state.StopDelayLabel, "traefik": "traefik.enable",
+			"grace": model.DisconnectGraceLabel, "min-available": model.MinAvailableLabel, "move-deadline": model.MoveDeadlineLabel}[k]; label != "" {
 			labels := map[string]string{label: v}
 			for other, value := range spec.GetAnnotations().GetLabels() {
 				if other != label {

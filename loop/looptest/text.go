@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -25,6 +26,9 @@ func (c *Cluster) Text() string {
 		}
 		if why := model.WhyStopped(t); why != "" {
 			fmt.Fprintf(&b, " (%s)", why)
+		}
+		if state.Withdrawn(t) {
+			b.WriteString(" (withdrawn)")
 		}
 		if model.Disconnected(t) {
 			b.WriteString(" (disconnected)")

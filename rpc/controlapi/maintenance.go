@@ -14,6 +14,8 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
+	"skep/internal/state"
+	"skep/internal/stopdelay"
 	"skep/model"
 	"skep/store"
 )
@@ -57,7 +59,7 @@ func (m *maintenance) Drain(ctx context.Context, r *skep.DrainRequest) (*skep.Dr
 			}
 		}
 		if !r.GetForce() {
-			deadline = deadlineAfter(tx.Now(), r.GetDeadline())
+			deadline = deadlineAfter(tx.Now(), r.GetDeadline(), moves)
 		}
 		rest, err = markBatch(tx, moves, deadline)
 		return err
@@ -100,7 +102,7 @@ func (m *maintenance) Rebalance(ctx context.Context, r *skep.RebalanceRequest) (
 	if !r.GetApply() {
 		return response, nil
 	}
-	return response, m.mark(ctx, plan.Moves, deadlineAfter(now, r.GetDeadline()))
+	return response, m.mark(ctx, plan.Moves, deadlineAfter(now, r.GetDeadline(), plan.Moves))
 }
 
 func servicesToRebalance(s *store.Snapshot, ids []string) ([]*api.Service, error) {
@@ -179,8 +181,14 @@ func checkPositive(name string, d *durationpb.Duration) error {
 }
 
 // deadlineAfter returns the deadline of a service's moves. If d is nil, the service decides.
-func deadlineAfter(now time.Time, d *durationpb.Duration) func(*api.Service) time.Time {
-	return func(svc *api.Service) time.Time { return now.Add(cmp.Or(d.AsDuration(), model.MoveDeadline(svc))) }
+func deadlineAfter(now time.Time, d *durationpb.Duration, moves []scheduler.Move) func(*api.Service) time.Time {
+	tasks := map[string]int{}
+	for _, move := range moves {
+		tasks[move.Task.GetServiceId()]++
+	}
+	return func(svc *api.Service) time.Time {
+		return now.Add(cmp.Or(d.AsDuration(), stopdelay.MoveDeadline(svc, stopdelay.Total(svc, tasks[svc.GetId()]))))
+	}
 }
 
 // mark stores moves on their tasks, in as many transactions as it takes.
@@ -200,13 +208,19 @@ func (m *maintenance) mark(ctx context.Context, moves []scheduler.Move, deadline
 }
 
 // markBatch stores as many moves as fit a transaction and returns the rest. It skips tasks that have
-// stopped. A drain overrides a move in progress, but a rebalance does not.
+// stopped, except that a forced drain ends a stop delay. A drain overrides a move in progress, but a
+// rebalance does not.
 func markBatch(tx *store.Tx, moves []scheduler.Move, deadline func(*api.Service) time.Time) ([]scheduler.Move, error) {
 	written, size := 0, 0
 	for i, move := range moves {
 		t, _ := tx.Tasks.Get(move.Task.GetId())
 		svc, ok := tx.Services.Get(t.GetServiceId())
-		if !ok || t.GetDesiredState() != api.TaskState_RUNNING || model.Terminal(t.GetStatus().GetState()) || move.Target != "" && model.Moving(t) {
+		if !ok {
+			continue
+		}
+		active := t.GetDesiredState() == api.TaskState_RUNNING && !model.Terminal(t.GetStatus().GetState())
+		endsDelay := state.Withdrawn(t) && deadline(svc).IsZero()
+		if alreadyMoving := move.Target != "" && model.Moving(t); alreadyMoving || (!active && !endsDelay) {
 			continue
 		}
 		if size += proto.Size(t); written > 0 && (written == maxTasksPerTx || size > maxTaskBytesPerTx) {

@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/control/allocator"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -104,7 +105,8 @@ func checkNetworkUnused(s *store.Snapshot, n *api.Network) error {
 		}
 	}
 	for t := range s.Tasks.All() {
-		if model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState()) && attached(t.GetSpec().GetNetworks(), n) {
+		live := model.Wanted(state.DesiredOnNode(t)) && !model.Terminal(t.GetStatus().GetState())
+		if live && attached(t.GetSpec().GetNetworks(), n) {
 			return model.Errorf(model.Precondition, "network %.80q is in use by task %s; stop the task first", name, t.GetId())
 		}
 	}

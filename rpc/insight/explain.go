@@ -15,6 +15,7 @@ import (
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
 	"skep/internal/fit"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -63,9 +64,13 @@ func explainTask(now time.Time, s *store.Snapshot, t *api.Task, reporter func() 
 	set := func(cause skep.TaskExplanation_Cause, next, verdict string, args ...any) {
 		e.Cause, e.Next, e.Verdict = cause, next, fmt.Sprintf(verdict, args...)
 	}
+	withdrawn := state.Withdrawn(t)
 	switch state := t.GetStatus().GetState(); {
 	case model.Terminal(state):
 		explainEnd(now, s, t, e)
+	case withdrawn && !down:
+		set(skep.TaskExplanation_STOPPED, "",
+			"The task serves until its stop delay is over, and then stops: %s.", model.StopCause(t))
 	case t.GetDesiredState() > api.TaskState_COMPLETE:
 		set(skep.TaskExplanation_STOPPED, "", "The task is being stopped: %s.", model.StopCause(t))
 	case down && model.Disconnected(t):

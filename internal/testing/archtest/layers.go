@@ -32,6 +32,7 @@ var layers = map[string]int{
 
 	"internal/fit":                 4,
 	"internal/remote":              4,
+	"internal/stopdelay":           4,
 	"internal/taskhistory":         4,
 	"store":                        4,
 	"internal/observe/describe":    4,

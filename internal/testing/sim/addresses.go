@@ -33,6 +33,7 @@ func (w *world) checkAddresses() {
 			}
 		}
 	}
+	w.checkIngress(holder)
 }
 
 func takeAddresses(o store.Object, attachments []*api.NetworkAttachment, take func(resource, owner string)) {

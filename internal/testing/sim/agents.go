@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/control/dispatch"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -112,7 +113,7 @@ func (w *world) syncAgent(node string) {
 	clear(a.desired)
 	for t := range w.Store.Read().TasksOn(node) {
 		if t.GetStatus().GetState() >= api.TaskState_ASSIGNED {
-			a.desired[t.GetId()] = t.GetDesiredState()
+			a.desired[t.GetId()] = state.DesiredOnNode(t)
 		}
 	}
 	for id, r := range a.runs {

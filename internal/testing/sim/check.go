@@ -116,6 +116,7 @@ func (w *world) checkSettled() {
 	w.checkNeverRun(s)
 	w.checkClaims(s)
 	w.checkDeadlines(s)
+	w.checkNoneLingers(s)
 	w.exec("lead")
 	w.settle()
 	if found := difference(s, w.Store.Read()); found != "" {

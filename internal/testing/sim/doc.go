@@ -17,6 +17,9 @@
 //   - A drain or rebalance follows the update order and keeps the service's minimum running, except by
 //     force or at a drain's deadline. A rebalance stops a task only once its replacement is prepared.
 //   - A replica leaves its local volume only by a rebalance, or if its policy is move and the node cannot run it.
+//   - A slot that moves gets a new spec only within the update's parallelism.
+//   - A node is told to stop a running task only after its stop delay, unless an exception applies.
+//   - Each list of ingress ports among a service's live tasks has one virtual IP of its own.
 //   - No node is overcommitted, and no address, ingress port or exclusive volume has two owners.
 //   - A connected agent has exactly the secrets of its live tasks.
 //
@@ -25,6 +28,7 @@
 //   - Every service has the right number of slots, each with bounded history.
 //   - A service is reported as converged only if the agents' reports say so.
 //   - The wanted tasks of a node fit its capacity, even after it shrinks.
+//   - No task outlasts its stop delay.
 //   - No task stays on a drained node beyond its deadline.
 //   - The claims name the nodes on which the replicas have their local volumes.
 //   - A job uses its full concurrency and never reruns a completed slot.

@@ -104,6 +104,7 @@ func (w *world) randomOptions() string {
 	some(8, "local-data=%s", pick(w, "hold", "move"))
 	some(4, "grace=%ds", 5+w.rand.IntN(60))
 	some(3, "min-available=%s", pick(w, "0", "1", "2", "3", "50%"))
+	some(5, "traefik=true")
 	some(4, "move-deadline=%ds", 5+w.rand.IntN(60))
 	return b.String()
 }
@@ -153,6 +154,8 @@ func events() []event {
 			w.update(service, "constraint=none"+pick(w, "", " constraint=node.labels.zone==a", " constraint=node.labels.rack!=0"))
 		}},
 		{4, func(w *world, _, service string) { w.update(service, "") }}, // a retry
+		{2, func(w *world, _, service string) { w.setStopDelay(service) }},
+		{2, func(w *world, _, service string) { w.setPorts(service) }},
 		{2, func(w *world, _, _ string) { w.letTimePass() }},
 		{1, func(w *world, _, _ string) { w.silence() }},
 		{1, func(w *world, _, _ string) { w.stepClock() }},

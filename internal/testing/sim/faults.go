@@ -74,7 +74,7 @@ func (w *world) stepClock() {
 	}
 	for _, r := range w.records {
 		// The latest deadline stays: a drain may wait until the clock has caught up.
-		for _, at := range []*time.Time{&r.createdAt, &r.ranAt, &r.endedAt, &r.earliestDeadline} {
+		for _, at := range []*time.Time{&r.createdAt, &r.ranAt, &r.endedAt, &r.unwantedAt, &r.earliestDeadline} {
 			if !at.IsZero() {
 				*at = at.Add(by)
 			}

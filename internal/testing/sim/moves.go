@@ -7,6 +7,7 @@ import (
 	"skep/api"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -19,7 +20,7 @@ func (w *world) forceDrain(node string) {
 	}
 	w.exec("node %s availability=drain", node)
 	for _, t := range slices.SortedFunc(w.Store.Read().TasksOn(node), model.ByCreation) {
-		if live(t) && t.GetDesiredState() == api.TaskState_RUNNING {
+		if !ended(t) && state.DesiredOnNode(t) == api.TaskState_RUNNING {
 			w.exec("force %s", t.GetId())
 			w.recordOf(t).forced = true
 		}
@@ -65,7 +66,8 @@ func (w *world) recordDrains(s *store.Snapshot) {
 			}
 			record.moved = true
 			record.earliestDeadline = w.Now().Add(min(current, restored))
-			record.latestDeadline = w.Now().Add(max(current, restored) + time.Millisecond)
+			latest := max(current, restored)
+			record.latestDeadline = w.Now().Add(latest + stopDelaySlack(s, latest) + time.Millisecond)
 		}
 	}
 }

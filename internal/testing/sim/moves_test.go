@@ -248,3 +248,11 @@ func TestBlockedRebalanceStopsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainedGlobalTaskDoesNotWaitForARemovedService(t *testing.T) {
+	s := newScenario(t, "node a; service web image=1 mode=global; service pinned update.order=start-first")
+	s.do("node a availability=drain", 2)
+	s.expectRunning("a:1")
+	s.do("remove service pinned; settle", 0)
+	s.check(s.stops("node a is drained") == 1, "the global task was not stopped")
+}

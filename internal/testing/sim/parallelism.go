@@ -52,6 +52,7 @@ func (w *world) checkStep(before, after *store.Snapshot) {
 		advanced := false
 		overlaps := startsFirst(svc) || svc.GetSpec().GetUpdate().GetOrder() == api.UpdateConfig_START_FIRST
 		for t := range after.TasksOf(svc.GetId()) {
+			w.checkStopDelay(before, after, t)
 			if record := w.recordOf(t); overlaps {
 				record.mayOverlap = true
 			}
@@ -86,6 +87,8 @@ func (w *world) recordCreation(s *store.Snapshot, svc *api.Service, t *api.Task,
 			return // o was evicted or is moving
 		case !ended(o) && model.Outdated(svc, o, nodeOf(s, o)) && !evictable(s, svc, o) && !w.recordOf(o).rebalanced:
 			record.displaced, record.replacement = o.GetId(), true
+		case !ended(o) && model.Outdated(svc, o, nodeOf(s, o)) && hasCurrentVersion(svc, t) && !isRollback(svc):
+			record.replacement = true // only the update may give the new spec to a slot that moves
 		}
 	}
 }

@@ -27,6 +27,9 @@ type taskRecord struct {
 	createdAt time.Time
 	// ranAt and endedAt are when the agent's reports reached the leader, or zero.
 	ranAt, endedAt time.Time
+	// unwantedAt is when it was running and its desired state was raised. latestUnwantedAt is the same, but
+	// does not follow a clock that is set back.
+	unwantedAt, latestUnwantedAt time.Time
 	// exited means that it ended while it was wanted.
 	exited bool
 	// The deadline of its drain is in this range. Both are zero unless its node is drained.

@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
 	"skep/loop/looptest"
@@ -53,10 +54,11 @@ func (s *scenario) do(script string, seconds int) {
 }
 
 func (s *scenario) advance(t *api.Task) {
+	withdrawn := state.Withdrawn(t)
 	state, image := t.GetStatus().GetState(), t.GetSpec().GetContainer().GetImage()
 	node, _ := s.Store.Read().Nodes.Get(t.GetNodeId())
 	switch {
-	case !model.HoldsResources(state), node.GetStatus().GetState() != api.NodeStatus_READY:
+	case !model.HoldsResources(state), node.GetStatus().GetState() != api.NodeStatus_READY, withdrawn:
 	case !model.Wanted(t.GetDesiredState()):
 		s.Report(s.t, t.GetId(), api.TaskState_SHUTDOWN)
 	case image == "missing" && !s.pushed:
