@@ -136,6 +136,10 @@ test-docker-api-versions: build ## Compare the Docker API with engines 26 and 28
 bench-docker-api: build ## Measure the Docker API beside a stock manager (BENCH_SERVICES=1000; needs root).
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestDockerAPINumbers .
 
+.PHONY: bench-tunnel
+bench-tunnel: build ## Pass 1 GiB through exec and a forward, beside docker exec (BENCH_MIB=1024; needs root).
+	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestTunnelNumbers . | grep -E 'MiB/s|peak memory|^ok|FAIL'
+
 .PHONY: test-takeover
 test-takeover: build ## Run all takeover cases and faults, mixing in engines 26 and 28.
 	for v in 26 28; do tools/get-engine $$v $(BIN)/engine$$v; done

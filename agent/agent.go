@@ -36,6 +36,8 @@ type Config struct {
 	// ends. The first message means that the node is registered. Every message carries the node,
 	// the managers, the network keys and the root CA.
 	Notify func(*api.SessionMessage)
+	// Alongside, if set, runs during each session, on its connection. It must return when ctx is done.
+	Alongside func(ctx context.Context, conn grpc.ClientConnInterface)
 	// Hostname overrides the hostname that the executor reports.
 	Hostname string
 	// TLSInfo, if set, supplies the certificate details for the node description.
@@ -159,6 +161,17 @@ func (a *Agent) awaitTasks(ctx context.Context) {
 	case <-a.resumed:
 	case <-ctx.Done():
 	}
+}
+
+// Controller returns the controller of one of the node's tasks, or nil. The agent remains in charge
+// of the task's life cycle.
+func (a *Agent) Controller(taskID string) exec.Controller {
+	a.worker.mu.Lock()
+	defer a.worker.mu.Unlock()
+	if e := a.worker.tasks[taskID]; e != nil && e.runner != nil {
+		return e.runner.controller
+	}
+	return nil
 }
 
 // Refresh makes the agent recheck the node description now, for example after a certificate

@@ -74,6 +74,9 @@ func (a *Agent) runSession(ctx context.Context, conn grpc.ClientConnInterface, d
 	group.Go(func() error { return s.report(ctx) })
 	group.Go(func() error { return s.reportVolumes(ctx) })
 	group.Go(func() error { return s.serveLogs(ctx) })
+	if alongside := a.cfg.Alongside; alongside != nil {
+		group.Go(func() error { alongside(ctx, conn); return nil })
+	}
 	// If a goroutine above fails, heartbeatLoop returns its error as the cause of ctx.
 	err = s.heartbeatLoop(ctx, description)
 	cancel(err)

@@ -18,6 +18,7 @@ func newServiceCommand(a *app) *cobra.Command {
 		newServiceExplainCommand(a), newServiceLogsCommand(a), newServiceUpdateCommand(a),
 		newServiceRollbackCommand(a), newServicePauseCommand(a), newServiceResumeCommand(a),
 		newServiceRestartCommand(a), newServiceScaleCommand(a), newServiceWaitCommand(a),
+		newServiceExecCommand(a), newServiceRunCommand(a), newServiceForwardCommand(a),
 		newServiceRemoveCommand(a))
 	c.Aliases = []string{"svc"}
 	return c

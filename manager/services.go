@@ -24,7 +24,9 @@ import (
 	"skep/internal/docker/pairserver"
 	"skep/internal/docker/takeover"
 	"skep/internal/feature"
+	"skep/internal/oneoff"
 	"skep/internal/stack"
+	"skep/internal/tunnel/relay"
 	"skep/internal/users"
 	"skep/loop"
 	"skep/plugin"
@@ -55,6 +57,7 @@ type services struct {
 	recovery   *recovery.Server
 	logs       *logbroker.Broker
 	logins     *logins.Server
+	links      *relay.Links
 }
 
 func (m *Manager) newServices(external *ca.External) services {
@@ -93,6 +96,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		}),
 		ca:       caserver.New(caserver.Config{Store: m.store, ClusterID: cluster, NewID: newID}),
 		recovery: recovery.New(recovery.Config{Store: m.store, ClusterID: cluster, Now: m.cfg.Now}),
+		links:    relay.NewLinks(m.cfg.Identity.NodeID(), m.cfg.Addr, m.Leadership()),
 		logs:     logbroker.New(logbroker.Config{Store: m.store, Leading: m.serving.get, NewID: newID}),
 		dispatcher: dispatcher.New(dispatcher.Config{
 			Store: m.store, NodeID: m.cfg.Identity.NodeID(), Peers: m.peers, NewID: newID,
@@ -155,6 +159,9 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	api.RegisterHealthServer(r, s.health)
 	api.RegisterLogsServer(r, s.logs)
 	api.RegisterLogBrokerServer(r, s.logs)
+	skep.RegisterNodeLinkServer(r, s.links)
+	skep.RegisterTunnelServer(r, &relay.Server{Store: m.store, Links: s.links, Audit: m.audit.Session})
+	skep.RegisterOneOffServer(r, &oneoff.Server{Store: m.store, Control: s.control, Screen: m.Screen, NewID: newID})
 	api.RegisterResourceAllocatorServer(r, &resourceapi.Server{Store: m.store, NewID: newID})
 	skep.RegisterPairingServer(r, &pairserver.Server{
 		Store: m.store, ClusterID: m.cfg.Identity.ClusterID(), Challenge: s.dispatcher.Challenge,
@@ -180,6 +187,7 @@ func (m *Manager) loops() []loop.Any {
 		csi.LoopWithFinder(m.pluginFinder()),
 		reaper.Loop(),
 		reaper.RemovedNodes(),
+		oneoff.Loop(),
 		rotator.Roles{Raft: group{m}, Log: m.cfg.Log}.Loop(),
 		rotator.Keys{ClusterID: m.cfg.Identity.ClusterID()}.Loop(),
 		dispatch.Orphans(m.cfg.Identity.NodeID()),

@@ -97,6 +97,8 @@ type Config struct {
 	// seed runs while the swarm has engines, unless one of them is on this machine or the
 	// address is loopback. With Engine it never runs.
 	Gossip string
+	// NoExec refuses commands and forwarded connections into this node's tasks.
+	NoExec bool
 	// StopTasks stops the node's tasks when Run returns. By default they keep running.
 	StopTasks bool
 	// ListenMetrics and ListenDebug are optional HTTP addresses for metrics and pprof.

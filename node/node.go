@@ -20,6 +20,7 @@ import (
 	"skep/client"
 	"skep/internal/docker/localengine"
 	"skep/internal/observe/loghandler"
+	"skep/internal/tunnel/responder"
 	"skep/rpc"
 )
 
@@ -61,6 +62,7 @@ type node struct {
 	certs    *certKeeper
 	pairing  *pairer
 	agent    *agent.Agent
+	tunnels  *responder.Responder
 
 	// starting describes what the node is waiting for until its components run. It is then nil.
 	starting   atomic.Pointer[string]
@@ -248,11 +250,12 @@ func (n *node) newAgent() (close func() error, err error) {
 		return nil, errors.Join(err, closeExecutor())
 	}
 	close = func() error { return errors.Join(closeExecutor(), closeStorage()) }
+	n.tunnels = n.newResponder()
 	n.agent, err = agent.New(agent.Config{
 		NodeID: n.identity.NodeID(), Executor: executor, Storage: storage,
 		Connect: n.conn.connect, Notify: n.notify, Hostname: n.cfg.Hostname, TLSInfo: n.tlsInfo,
 		PluginDir: n.cfg.PluginDir, PluginEngine: n.cfg.executorEngine(), VolumesDir: n.dir.join(volumesDir),
-		Now: n.cfg.Now, Log: n.cfg.Log,
+		Alongside: n.tunnels.Listen, Now: n.cfg.Now, Log: n.cfg.Log,
 	})
 	if err != nil {
 		return nil, errors.Join(err, close())
@@ -314,6 +317,7 @@ func (n *node) serve(ctx context.Context) error {
 		defer close(agentEnded)
 		return ignoreOwnCancel(agentCtx, n.agent.Run(agentCtx))
 	})
+	group.Go(func() error { n.tunnels.Run(agentCtx); return nil })
 	n.maintainIdentity(agentCtx, group.Go)
 	n.pairing.start(agentCtx)
 	defer n.pairing.stop()

@@ -1550,7 +1550,7 @@ type NodeMessage_Output struct {
 }
 
 type NodeMessage_Measured struct {
-	// Nodes set only task_id, the measurements and error.
+	// One entry for each requested task, in order, with only the measurements or an error.
 	Measured *StatsResponse `protobuf:"bytes,4,opt,name=measured,proto3,oneof"`
 }
 

@@ -36,7 +36,7 @@ type options struct {
 	unlockKey, unlockKeyFile            string
 	stopTasks, forceNew, autolock       bool
 	ignoreAuthorization                 bool
-	takeover, noRejoin                  bool
+	takeover, noRejoin, noExec          bool
 	dataPathAddr                        string
 	addressPools                        []string
 	subnetSize, dataPathPort            uint32
@@ -117,6 +117,7 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.StringVar(&o.executor, "executor", "process", "`EXECUTOR` that runs tasks: process, docker or none; with --engine it defaults to none")
 	f.StringVar(&o.pluginDir, "plugin-dir", "/run/docker/plugins", "`DIR` with the sockets (NAME.sock) of CSI drivers and secret providers")
 	f.StringVar(&o.defaultTaskUser, "default-task-user", "", "`USER[:GROUP]` that runs process tasks whose service sets no user (default: the user of swarmd)")
+	f.BoolVar(&o.noExec, "no-exec", false, "refuse 'swarmctl service exec' and 'port-forward' into this node's tasks")
 	f.StringVar(&o.gossip, "gossip", "auto", "`MODE` of the gossip seed on port 7946, which Docker Engines use to discover each other: auto, on or off")
 	f.BoolVar(&o.autolock, "autolock", false, "require an unlock key to restart the managers of a new swarm; see 'swarmctl cluster unlock-key'")
 	f.StringVar(&o.unlockKey, "unlock-key", "", "unlock `KEY` of a locked manager; visible in the process list, so prefer $"+unlockKeyVariable+" or a file")
@@ -197,6 +198,7 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		PluginDir:       o.pluginDir,
 		DefaultTaskUser: o.defaultTaskUser,
 		Gossip:          o.gossip,
+		NoExec:          o.noExec,
 		StopTasks:       o.stopTasks,
 		UnlockKey:       unlock,
 		AutoLock:        o.autolock,

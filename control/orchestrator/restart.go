@@ -2,6 +2,7 @@ package orchestrator
 
 import (
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/taskhistory"
 	"skep/model"
 )
@@ -28,9 +29,10 @@ func mayRestart(svc *api.Service, t *api.Task, others []*api.Task) bool {
 	return policy.GetMaxAttempts() == 0 || !model.EndedByItself(t) || attempts(svc, t, others) < policy.GetMaxAttempts()
 }
 
-// shouldReplace reports whether t gets a replacement when it stops. An evicted job task always does.
+// shouldReplace reports whether t gets a replacement when it stops. An evicted job task does, unless
+// it is a one-off task, which must not run twice.
 func shouldReplace(svc *api.Service, t *api.Task, others []*api.Task) bool {
-	evictedJob := model.Job(svc.GetSpec()) && !model.EndedByItself(t)
+	evictedJob := model.Job(svc.GetSpec()) && !model.EndedByItself(t) && !state.IsOneOff(svc.GetSpec())
 	return evictedJob || mayRestart(svc, t, others)
 }
 

@@ -20,6 +20,7 @@ import (
 	"skep/api"
 	"skep/client"
 	"skep/internal/testing/memnet"
+	"skep/internal/tunnel"
 	"skep/node"
 	"skep/vfs"
 )
@@ -45,6 +46,8 @@ type Machine struct {
 	Stopping time.Duration
 	// Output is what new tasks log after their first line.
 	Output []string
+	// Inside, if set before the machine starts, serves exec, port forwarding and stats for all its tasks.
+	Inside tunnel.Task
 	// MaxFiles is the open file limit at the next start. Zero means that of the test process.
 	MaxFiles int
 	// Script, if set, replaces Stopping and Output. Set it before the machine gets tasks.
@@ -177,7 +180,7 @@ func (m *Machine) start() {
 			return r.process.DialContext(ctx, network, addr)
 		},
 		MaxFiles: m.MaxFiles,
-		Executor: m.Tasks,
+		Executor: m.executor(),
 		Storage:  m.storage,
 	}
 	m.mu.Lock()

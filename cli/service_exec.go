@@ -1,0 +1,185 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+
+	"skep/api/skep"
+	"skep/internal/tunnel"
+)
+
+const (
+	// exitNoStatus is the exit status of exec and run if the command's is unknown. Docker uses it too.
+	exitNoStatus = 125
+	// interruptGrace is how long a command may take to exit after SIGINT or SIGTERM.
+	interruptGrace = 10 * time.Second
+)
+
+func newServiceExecCommand(a *app) *cobra.Command {
+	command := &skep.ExecCommand{}
+	var tty bool
+	c := &cobra.Command{
+		Use:   "exec [flags] SERVICE[.SLOT] -- COMMAND [ARG…]",
+		Short: "Run a command in a running task",
+		Long: `Run a command in a running task, on any node that runs swarmd.
+
+SLOT is a replica's number, a node's hostname or a task ID. The default is the first
+running task. The exit status is the command's, or 125 if that is unknown.`,
+		Example: `  swarmctl service exec -it web -- sh
+  swarmctl service exec db -- pg_dump -Fc shop >shop.dump
+  swarmctl service exec -i db.1 -- psql shop <fix.sql`,
+		Args: func(c *cobra.Command, args []string) error {
+			if before, after := splitAtDash(c, args); len(before) != 1 || len(after) == 0 {
+				return errors.New("expected a service, then -- and a command")
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			command.Argv = args[1:]
+			if tty {
+				command.Terminal, command.Term = a.terminalSize(), os.Getenv("TERM")
+			}
+			if tty && !isTerminal(a.Out) {
+				a.warn("--tty changes line endings and mixes in standard error; omit it to redirect the output")
+			}
+			status, err := a.exec(c.Context(), args[0], command)
+			return a.commandResult(c.Context(), status, err)
+		},
+	}
+	c.Flags().BoolVarP(&command.Stdin, "interactive", "i", false, "Pass standard input to the command")
+	c.Flags().BoolVarP(&tty, "tty", "t", false, "Run the command on a terminal")
+	c.Flags().StringVarP(&command.User, "user", "u", "", "Run as `USER[:GROUP]` instead of the task's user")
+	return c
+}
+
+// commandResult turns the outcome of a remote command into swarmctl's own.
+func (a *app) commandResult(ctx context.Context, status int, err error) error {
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return exitf(ExitInterrupted, "interrupted")
+	case err != nil:
+		return exitf(exitNoStatus, "%s", a.conn.errorText(tooOld(err)))
+	case status < 0 || status > 255: // the shell would see only the low byte, which may be 0
+		return exitf(exitNoStatus, "the command exited with status %d", status)
+	case status != 0:
+		return exitf(status, "")
+	}
+	return nil
+}
+
+// tooOld explains the error of a node that does not serve a request into tasks.
+func tooOld(err error) error {
+	if isUnimplemented(err) {
+		return fmt.Errorf("this command needs a manager with version 0.3 or later: %w", err)
+	}
+	return err
+}
+
+// tunnelTo resolves SERVICE[.SLOT] or a task ID.
+func (c *connection) tunnelTo(ctx context.Context, arg string) (skep.TunnelClient, *skep.TaskSelector, error) {
+	control, err := c.control()
+	if err != nil {
+		return nil, nil, err
+	}
+	conn, err := c.dial()
+	if err != nil {
+		return nil, nil, err
+	}
+	name, instance, _ := strings.Cut(arg, ".")
+	service, err := serviceFinder(control).find(ctx, name)
+	selector := &skep.TaskSelector{ServiceId: service.GetId(), Instance: instance}
+	if ExitStatus(err) == ExitNotFound {
+		if task, notTask := taskFinder(control).get(ctx, arg); notTask == nil {
+			selector, err = &skep.TaskSelector{ServiceId: task.GetServiceId(), Instance: task.GetId()}, nil
+		}
+	}
+	return skep.NewTunnelClient(conn), selector, err
+}
+
+// exec runs a command and returns its exit status.
+func (a *app) exec(interrupted context.Context, target string, command *skep.ExecCommand) (int, error) {
+	client, selector, err := a.conn.tunnelTo(interrupted, target)
+	if err != nil {
+		return 0, err
+	}
+	// SIGHUP is left out: it ends swarmctl, and the node then sends it to the command.
+	signals := make(chan os.Signal, 8)
+	signal.Notify(signals,
+		syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH)
+	defer signal.Stop(signals)
+	// Once the command runs, an interruption is passed to it instead of ending the session.
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(interrupted))
+	defer cancel(nil)
+	detach := context.AfterFunc(interrupted, func() { cancel(nil) })
+	session, err := tunnel.Exec(ctx, client, &skep.ExecRequest{Task: selector, Command: command})
+	if detach(); err != nil {
+		return 0, err
+	}
+	if in, ok := a.In.(*os.File); ok && command.GetStdin() && command.GetTerminal() != nil {
+		if before, err := term.MakeRaw(int(in.Fd())); err == nil {
+			defer func() { _ = term.Restore(int(in.Fd()), before) }()
+		}
+	}
+	// Nothing can interrupt a read or write of the standard streams, so exec waits for neither goroutine.
+	if command.GetStdin() {
+		go func() {
+			if err := session.Feed(a.In); err != nil {
+				cancel(fmt.Errorf("read standard input: %w", err))
+			}
+		}()
+	}
+	var status int
+	finished := make(chan error, 1)
+	go func() {
+		var err error
+		status, err = session.Wait(a.Out, a.Err)
+		finished <- err
+	}()
+	var giveUp <-chan time.Time
+	for interrupt := interrupted.Done(); ; {
+		select {
+		case err := <-finished:
+			if err != nil {
+				return 0, cmp.Or(context.Cause(ctx), fmt.Errorf("the command's exit status is unknown: %w", err))
+			}
+			return status, nil
+		case received := <-signals:
+			a.forwardSignal(session, received.(syscall.Signal))
+		case <-interrupt:
+			interrupt, giveUp = nil, time.After(interruptGrace)
+		case <-giveUp:
+			return 0, interrupted.Err()
+		}
+	}
+}
+
+func (a *app) forwardSignal(session *tunnel.Session, received syscall.Signal) {
+	in := &skep.TunnelInput{Input: &skep.TunnelInput_Signal{Signal: unix.SignalName(received)}}
+	if received == syscall.SIGWINCH {
+		in.Input = &skep.TunnelInput_Resize{Resize: a.terminalSize()}
+	}
+	session.Send(in)
+}
+
+// terminalSize returns the size of the user's terminal, or zeros without one.
+func (c *console) terminalSize() *skep.TerminalSize {
+	out, _ := c.Out.(*os.File)
+	in, _ := c.In.(*os.File)
+	for _, f := range []*os.File{out, in} {
+		if columns, rows, err := term.GetSize(int(f.Fd())); err == nil {
+			return &skep.TerminalSize{Rows: uint32(rows), Columns: uint32(columns)}
+		}
+	}
+	return &skep.TerminalSize{}
+}

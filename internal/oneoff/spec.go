@@ -1,0 +1,132 @@
+package oneoff
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+	"skep/template"
+)
+
+// jobSpec derives the job for a request. unique distinguishes its name.
+func jobSpec(s *store.Snapshot, service *api.Service, r *skep.RunRequest, unique string) (*api.ServiceSpec, error) {
+	for _, variable := range r.GetEnv() {
+		if name, _, ok := strings.Cut(variable, "="); !ok || name == "" {
+			return nil, model.Errorf(model.Invalid, "an environment variable lacks its name or value: use NAME=VALUE")
+		}
+	}
+	from, name := proto.CloneOf(service.GetSpec()), store.NameOf(service)
+	labels := only(from.GetAnnotations().GetLabels(), model.StackLabel, state.LocalDataLabel, state.DockerAPILabel)
+	labels[state.OneOffLabel] = name
+	task := from.GetTask()
+	job := &api.ServiceSpec{
+		Annotations: &api.Annotations{Name: fmt.Sprintf("%.52s-run-%.6s", name, unique), Labels: labels},
+		Task:        task,
+		Networks:    from.GetNetworks(), //nolint:staticcheck // old clients still attach networks here
+		Mode:        &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}},
+	}
+	task.Restart = &api.RestartPolicy{Condition: api.RestartPolicy_NONE}
+	for _, network := range slices.Concat(task.GetNetworks(), job.GetNetworks()) { //nolint:staticcheck // as above
+		network.Aliases, network.Addresses = nil, nil
+	}
+	if task.GetLogDriver().GetName() == "none" { // the caller reads the output as logs
+		task.LogDriver = nil
+	}
+	replica := firstReplica(s, service)
+	if replica.GetNodeId() != "" && slices.ContainsFunc(task.GetContainer().GetMounts(), isLocal) {
+		task.Placement = cmp.Or(task.GetPlacement(), &api.Placement{})
+		node := pair.PublicID(s.Nodes.Get, replica.GetNodeId())
+		task.Placement.Constraints = append(task.Placement.Constraints, "node.id=="+node)
+	}
+	if c := task.GetContainer(); c != nil {
+		return job, adaptContainer(c, r, replica)
+	}
+	return job, adaptProcess(task, r)
+}
+
+// only returns the labels with the given keys. Any other could make a proxy route to the task.
+func only(labels map[string]string, keys ...string) map[string]string {
+	kept := map[string]string{}
+	for _, key := range keys {
+		if value, ok := labels[key]; ok {
+			kept[key] = value
+		}
+	}
+	return kept
+}
+
+func isLocal(m *api.Mount) bool {
+	return m.GetSource() != "" && (m.GetType() == api.Mount_VOLUME || m.GetType() == api.Mount_BIND)
+}
+
+// firstReplica returns the task whose data the job uses: the current one in the lowest slot that has
+// a node. Without one, it stands in for slot 1, and volume claims decide the job's node.
+func firstReplica(s *store.Snapshot, service *api.Service) *api.Task {
+	var current []*api.Task
+	for t := range s.TasksOf(service.GetId()) {
+		if t.GetNodeId() != "" && model.Wanted(t.GetDesiredState()) {
+			current = append(current, t)
+		}
+	}
+	replica := &api.Task{ServiceId: service.GetId(), ServiceAnnotations: service.GetSpec().GetAnnotations(), Slot: 1}
+	if len(current) > 0 {
+		first := slices.MinFunc(current, func(a, b *api.Task) int {
+			return cmp.Or(cmp.Compare(a.GetSlot(), b.GetSlot()), model.ByCreation(a, b))
+		})
+		replica.Id, replica.Slot, replica.NodeId = first.GetId(), first.GetSlot(), first.GetNodeId()
+	}
+	return replica
+}
+
+func adaptContainer(c *api.ContainerSpec, r *skep.RunRequest, replica *api.Task) error {
+	if len(r.GetArgv()) > 0 {
+		c.Args = r.GetArgv()
+	}
+	c.Env = withVariables(c.GetEnv(), r.GetEnv())
+	c.Labels = only(c.GetLabels(), model.StackLabel)
+	c.Healthcheck = &api.HealthConfig{Test: []string{"NONE"}} // also disables the image's
+	c.Hostname = ""                                           // newer engines resolve it like an alias
+	c.Tty, c.OpenStdin = false, false
+	// Templates must name the replica's volumes, not new ones. The node fills in its own fields.
+	data := template.New(replica, template.Node{
+		ID: "{{.Node.ID}}", Hostname: "{{.Node.Hostname}}",
+		Platform: template.Platform{Architecture: "{{.Node.Platform.Architecture}}", OS: "{{.Node.Platform.OS}}"},
+	})
+	expanded, err := data.Container(&api.ContainerSpec{Mounts: c.GetMounts()})
+	if err != nil {
+		return model.Errorf(model.Invalid, "expand the service's templates: %w", err)
+	}
+	c.Mounts = expanded.GetMounts()
+	return nil
+}
+
+func adaptProcess(task *api.TaskSpec, r *skep.RunRequest) error {
+	p, err := model.Process(task)
+	if p == nil {
+		return cmp.Or(err, model.Errorf(model.Precondition, "the service runs neither a container nor a process"))
+	}
+	if argv := r.GetArgv(); len(argv) > 0 {
+		p.Command, p.Args = argv[0], argv[1:]
+	}
+	p.Env, p.Health, p.StopDelay = withVariables(p.GetEnv(), r.GetEnv()), nil, nil
+	return task.GetGeneric().GetPayload().MarshalFrom(p)
+}
+
+// withVariables returns env with the given variables added or replaced.
+func withVariables(env, variables []string) []string {
+	for _, variable := range variables {
+		name, _, _ := strings.Cut(variable, "=")
+		env = slices.DeleteFunc(env, func(have string) bool { return have == name || strings.HasPrefix(have, name+"=") })
+		env = append(env, variable)
+	}
+	return env
+}

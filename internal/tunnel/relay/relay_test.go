@@ -1,0 +1,158 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/model"
+	"skep/rpc"
+	"skep/store"
+)
+
+// testStore holds the service "web" of the stack "shop", and "db" without a stack or tasks. The node
+// "plain" has no swarmd.
+func testStore(t *testing.T) *store.Store {
+	t.Helper()
+	node := func(id string, plugins ...*api.PluginDescription) *api.Node {
+		return &api.Node{
+			Id: id, Status: &api.NodeStatus{State: api.NodeStatus_READY, Addr: "192.0.2.7"},
+			Description: &api.NodeDescription{Hostname: "host-" + id, Engine: &api.EngineDescription{Plugins: plugins}},
+		}
+	}
+	task := func(id string, slot uint64, node string, state, desired api.TaskState) *api.Task {
+		container := &api.TaskStatus_Container{Container: &api.ContainerStatus{ContainerId: strings.Repeat("ab", 32)}}
+		return &api.Task{
+			Id: id, ServiceId: "web", Slot: slot, NodeId: node, DesiredState: desired,
+			Status: &api.TaskStatus{State: state, RuntimeStatus: container},
+		}
+	}
+	service := func(name string, labels map[string]string) *api.Service {
+		return &api.Service{Id: name, Spec: &api.ServiceSpec{Annotations: &api.Annotations{Name: name, Labels: labels}}}
+	}
+	const running = api.TaskState_RUNNING
+	s := store.NewLocal(store.Config{Now: time.Now})
+	err := s.Update(t.Context(), func(tx *store.Tx) (err error) {
+		for _, o := range []store.Object{
+			node("plain"), node("a", &api.PluginDescription{Type: "Runtime", Name: "process"}),
+			service("web", map[string]string{model.StackLabel: "shop"}), service("db", nil),
+			task("unreachable", 1, "plain", running, running),
+			task("leaving", 2, "a", running, api.TaskState_SHUTDOWN),
+			task("starting", 2, "a", api.TaskState_STARTING, running),
+			task("failed", 3, "a", api.TaskState_FAILED, running),
+			task("best", 4, "a", running, running),
+			task("later", 5, "a", running, running),
+		} {
+			err = errors.Join(err, tx.Create(o))
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestChoose(t *testing.T) {
+	t.Parallel()
+	s := testStore(t).Read()
+	for instance, want := range map[string]string{
+		"": "best", "1": "unreachable", "2": "starting", "3": "", "9": "",
+		"host-plain": "unreachable", "a": "best", "leaving": "leaving", "5.later": "later",
+	} {
+		got, err := choose(s, &skep.TaskSelector{ServiceId: "web", Instance: instance})
+		if got.task.GetId() != want || (want == "") != (model.KindOf(err) == model.NotFound) {
+			t.Errorf("instance %q: got task %q and error %v, want %q", instance, got.task.GetId(), err, want)
+		}
+	}
+}
+
+func TestEngineWithoutSwarmdGetsAdvice(t *testing.T) {
+	t.Parallel()
+	target, _ := choose(testStore(t).Read(), &skep.TaskSelector{ServiceId: "web", Instance: "1"})
+	err := new(Server).relay(t.Context(), session{target: target})
+	for _, want := range []string{"swarmd --engine", "ssh -t 192.0.2.7 docker exec -it abababababab sh"} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("%q lacks %q", err, want)
+		}
+	}
+	target.task.Status.GetContainer().ContainerId = "a; echo"
+	if advice := sshAdvice(target); advice != "" {
+		t.Errorf("an invalid container ID led to %q", advice)
+	}
+}
+
+func TestStatsHideOtherStacks(t *testing.T) {
+	t.Parallel()
+	s := testStore(t).Read()
+	ci := &access.Caller{Rights: &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"shop"}}}
+	if got, err := selectServices(s, ci, nil); err != nil || len(got) != 1 || got[0].GetId() != "web" {
+		t.Errorf("got %v, %v", got, err)
+	}
+	if _, err := selectServices(s, ci, []string{"db"}); model.KindOf(err) != model.NotFound {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAudit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var entries int
+		failure := errors.New("the log is full")
+		s := &Server{Audit: func(context.Context, string, string, string) error { entries++; return failure }}
+		target, _ := choose(testStore(t).Read(), &skep.TaskSelector{ServiceId: "web"})
+		if err := s.relay(t.Context(), session{target: target, action: actionForward}); !errors.Is(err, failure) {
+			t.Fatalf("an unrecorded session got %v", err)
+		}
+		failure, entries = nil, 0
+		for i, step := range []struct {
+			wait         time.Duration
+			user, action string
+			want         int
+		}{
+			{0, "ann", actionForward, 1}, {0, "ann", actionForward, 1}, {0, "ci", actionForward, 2},
+			{0, "ann", actionExec, 3}, {0, "ann", actionExec, 4}, {auditInterval, "ann", actionForward, 5},
+		} {
+			time.Sleep(step.wait)
+			s.audit(access.With(t.Context(), access.Admin(step.user)), step.action, "web.4", "")
+			if entries != step.want {
+				t.Fatalf("step %d: %d entries, want %d", i, entries, step.want)
+			}
+		}
+	})
+}
+
+// attachStream is an Attach stream that presents a ticket and then ends.
+type attachStream struct {
+	skep.NodeLink_AttachServer
+	node, ticket string
+}
+
+func (s attachStream) Context() context.Context {
+	return rpc.WithCaller(context.Background(), rpc.Identity{NodeID: s.node})
+}
+
+func (s attachStream) Recv() (*skep.NodeMessage, error) {
+	return &skep.NodeMessage{Message: &skep.NodeMessage_Ticket{Ticket: s.ticket}}, nil
+}
+
+func TestTicketIsForOneNodeAndOneUse(t *testing.T) {
+	t.Parallel()
+	l, done := NewLinks("m", "", nil), make(chan struct{})
+	close(done)
+	l.pending[ticket{"a", "secret"}] = pendingLink{attached: make(chan skep.NodeLink_AttachServer, 1), done: done}
+	for _, try := range []struct {
+		node, ticket string
+		accepted     bool
+	}{{"b", "secret", false}, {"a", "other", false}, {"a", "secret", true}, {"a", "secret", false}} {
+		if err := l.Attach(attachStream{node: try.node, ticket: try.ticket}); (err == nil) != try.accepted {
+			t.Errorf("%+v: got %v", try, err)
+		}
+	}
+}

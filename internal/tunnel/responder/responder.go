@@ -1,0 +1,214 @@
+package responder
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skep/api/skep"
+	"skep/internal/sys/backoff"
+	"skep/internal/tunnel"
+	"skep/model"
+	"skep/rpc"
+)
+
+const (
+	// MaxSessions bounds a node's commands and forwarded connections together.
+	MaxSessions = 100
+	// maxQueries bounds the concurrent requests that have a single reply.
+	maxQueries = 16
+)
+
+// Config configures a Responder. All fields but NoExec are required.
+type Config struct {
+	// Find returns a running task of this node.
+	Find func(ctx context.Context, taskID string) (tunnel.Task, error)
+	// Dial returns a new connection to the manager that sent an invitation.
+	Dial func(*skep.Invitation) (*grpc.ClientConn, error)
+	// NoExec refuses commands and forwarded connections.
+	NoExec bool
+	Log    *slog.Logger
+}
+
+// Responder serves the requests for one node.
+type Responder struct {
+	cfg               Config
+	invitations       chan *skep.Invitation
+	sessions, queries *semaphore.Weighted
+
+	mu    sync.Mutex
+	conns map[string]*sharedConn // by manager address
+}
+
+// sharedConn is a connection that is open while it has users.
+type sharedConn struct {
+	*grpc.ClientConn
+	users int
+}
+
+// New returns a Responder, which needs both Run and Listen.
+func New(cfg Config) *Responder {
+	return &Responder{
+		cfg: cfg, invitations: make(chan *skep.Invitation), conns: map[string]*sharedConn{},
+		sessions: semaphore.NewWeighted(MaxSessions), queries: semaphore.NewWeighted(maxQueries),
+	}
+}
+
+// Listen receives invitations until ctx is done, or the manager turns out not to send any. The
+// requests that they lead to outlive it.
+func (r *Responder) Listen(ctx context.Context, conn grpc.ClientConnInterface) {
+	retry := backoff.Backoff{Initial: time.Second, Max: 30 * time.Second, Jitter: 0.5}
+	for {
+		if status.Code(r.listenOnce(ctx, conn)) == codes.Unimplemented || retry.Wait(ctx) != nil {
+			return
+		}
+	}
+}
+
+func (r *Responder) listenOnce(ctx context.Context, conn grpc.ClientConnInterface) error {
+	stream, err := skep.NewNodeLinkClient(conn).Listen(ctx, &skep.ListenRequest{})
+	if err != nil {
+		return err
+	}
+	for {
+		invitation, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		select {
+		case r.invitations <- invitation:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Run accepts invitations until ctx is done, and then ends all sessions.
+func (r *Responder) Run(ctx context.Context) {
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case invitation := <-r.invitations:
+			requests.Go(func() {
+				if err := r.accept(ctx, invitation); err != nil && ctx.Err() == nil {
+					r.cfg.Log.WarnContext(ctx, "failed to fetch a request from a manager",
+						slog.String("manager.addr", invitation.GetManagerAddr()), slog.Any("error", err))
+				}
+			})
+		}
+	}
+}
+
+// accept fetches one request and answers it.
+func (r *Responder) accept(ctx context.Context, invitation *skep.Invitation) error {
+	conn, release, err := r.connect(invitation)
+	if err != nil {
+		return err
+	}
+	defer release()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := skep.NewNodeLinkClient(conn).Attach(ctx)
+	if err != nil {
+		return err
+	}
+	s := newSession(stream)
+	_ = s.send(&skep.NodeMessage{Message: &skep.NodeMessage_Ticket{Ticket: invitation.GetTicket()}})
+	request, err := stream.Recv() // also reports a failed send
+	if err != nil {
+		return err
+	}
+	var receiver sync.WaitGroup
+	// The manager closes the stream once it has the last message. Leaving earlier could lose output.
+	defer receiver.Wait()
+	receiver.Go(func() { s.receive(); cancel() })
+	if err := r.answer(ctx, s, request); err != nil {
+		failure := &skep.NodeFailure{Code: uint32(rpc.CodeOf(model.KindOf(err))), Message: printable(err)}
+		_ = s.send(&skep.NodeMessage{Message: &skep.NodeMessage_Failure{Failure: failure}})
+	}
+	return nil
+}
+
+func (r *Responder) answer(ctx context.Context, s *session, request *skep.ManagerMessage) error {
+	switch m := request.GetMessage().(type) {
+	case *skep.ManagerMessage_Exec:
+		return r.enter(ctx, m.Exec.GetTaskId(), func(t tunnel.Task) error { return s.exec(ctx, t, m.Exec) })
+	case *skep.ManagerMessage_Dial:
+		return r.enter(ctx, m.Dial.GetTaskId(), func(t tunnel.Task) error { return s.forward(ctx, t, m.Dial) })
+	case *skep.ManagerMessage_Measure:
+		return r.query(s, func() (*skep.NodeMessage, error) { return r.measure(ctx, m.Measure), nil })
+	}
+	return model.Errorf(model.Unimplemented, "its swarmd does not know this request: upgrade it")
+}
+
+// enter runs a session in a task.
+func (r *Responder) enter(ctx context.Context, taskID string, run func(tunnel.Task) error) error {
+	if r.cfg.NoExec {
+		return model.Errorf(model.Precondition, "its swarmd runs with --no-exec: choose a task on another node")
+	}
+	if !r.sessions.TryAcquire(1) {
+		return model.Errorf(model.Exhausted,
+			"it has reached its limit of %d commands and forwarded connections: close some and try again", MaxSessions)
+	}
+	defer r.sessions.Release(1)
+	task, err := r.cfg.Find(ctx, taskID)
+	if err != nil {
+		return err
+	}
+	return run(task)
+}
+
+// query answers a request that has a single reply.
+func (r *Responder) query(s *session, compute func() (*skep.NodeMessage, error)) error {
+	if !r.queries.TryAcquire(1) {
+		return model.Errorf(model.Exhausted, "it is already answering %d requests: try again", maxQueries)
+	}
+	defer r.queries.Release(1)
+	reply, err := compute()
+	if err != nil {
+		return err
+	}
+	return s.send(reply)
+}
+
+// connect returns the connection that all requests of one manager share.
+func (r *Responder) connect(invitation *skep.Invitation) (_ *grpc.ClientConn, release func(), _ error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	addr := invitation.GetManagerAddr()
+	shared := r.conns[addr]
+	if shared == nil {
+		conn, err := r.cfg.Dial(invitation) // connects on first use
+		if err != nil {
+			return nil, nil, err
+		}
+		shared = &sharedConn{ClientConn: conn}
+		r.conns[addr] = shared
+	}
+	shared.users++
+	return shared.ClientConn, func() {
+		r.mu.Lock()
+		shared.users--
+		unused := shared.users == 0
+		if unused {
+			delete(r.conns, addr)
+		}
+		r.mu.Unlock()
+		if unused {
+			_ = shared.Close()
+		}
+	}, nil
+}
+
+// printable returns the text of err as a protobuf string allows it.
+func printable(err error) string { return strings.ToValidUTF8(err.Error(), "\uFFFD") }

@@ -1,0 +1,41 @@
+package node
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+
+	"skep/api/skep"
+	"skep/internal/tunnel"
+	"skep/internal/tunnel/responder"
+	"skep/model"
+)
+
+// newResponder returns the component that answers the managers' requests into this node's tasks.
+func (n *node) newResponder() *responder.Responder {
+	return responder.New(responder.Config{
+		Find: n.findTask, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
+		Dial: func(invitation *skep.Invitation) (*grpc.ClientConn, error) {
+			if invitation.GetManagerId() == n.identity.NodeID() {
+				return n.socket.dial()
+			}
+			return n.conn.dialManager(invitation.GetManagerAddr())
+		},
+	})
+}
+
+// findTask returns a task of the agent, or else of the paired engine.
+func (n *node) findTask(ctx context.Context, id string) (tunnel.Task, error) {
+	controller := n.agent.Controller(id)
+	task, supported := controller.(tunnel.Task)
+	switch {
+	case supported:
+		return task, nil
+	case controller != nil:
+		return nil, model.Errorf(model.Precondition,
+			"its executor cannot reach into tasks: start swarmd with --engine instead of --executor docker")
+	case n.engine != nil:
+		return n.engine.Task(ctx, id)
+	}
+	return nil, model.Errorf(model.NotFound, "the task is not running there")
+}
