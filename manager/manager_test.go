@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"maps"
 	mathrand "math/rand/v2"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"skep/api"
 	"skep/ca"
@@ -277,7 +277,13 @@ func TestEveryServiceIsRegistered(t *testing.T) {
 			}
 		}
 	}
-	if !remote["skep.v1.Replication"] || !remote["skep.v1.Insight"] || !remote["skep.v1.Recovery"] || !remote["skep.v1.Rollout"] || !remote["skep.v1.ServiceInsight"] || !remote["skep.v1.Disk"] || !remote["skep.v1.Pairing"] || !remote["skep.v1.Takeover"] || !remote["skep.v1.DashboardTokens"] || !remote["skep.v1.Stacks"] || !remote["skep.v1.Events"] || !remote["skep.v1.Maintenance"] || !remote["skep.v1.Registries"] || len(remote) != 24 {
-		t.Errorf("%v are offered, want the 11 of the contract, DashboardTokens, Disk, Events, Insight, Maintenance, ServiceInsight, Pairing, Recovery, Registries, Replication, Rollout, Stacks and Takeover", slices.Sorted(maps.Keys(remote)))
-	}
+	protoregistry.GlobalFiles.RangeFilesByPackage("skep.v1", func(file protoreflect.FileDescriptor) bool {
+		for i := range file.Services().Len() {
+			name := string(file.Services().Get(i).FullName())
+			if want := name != "skep.v1.Backup" && name != "skep.v1.Local"; remote[name] != want {
+				t.Errorf("%s is offered to other nodes: %t, want %t", name, remote[name], want)
+			}
+		}
+		return true
+	})
 }

@@ -74,7 +74,8 @@ func TestJobSpec(t *testing.T) {
 	if !proto.Equal(service, before) {
 		t.Error("the service was modified")
 	}
-	if _, err := jobSpec(c.Store.Read(), service, &skep.RunRequest{Env: []string{"A"}}, "x"); model.KindOf(err) != model.Invalid {
+	request = &skep.RunRequest{Env: []string{"A"}}
+	if _, err := jobSpec(c.Store.Read(), service, request, "x"); model.KindOf(err) != model.Invalid {
 		t.Errorf("a variable without a value got %v", err)
 	}
 }

@@ -253,7 +253,7 @@ func TestSessionsPerNodeAreLimited(t *testing.T) {
 			last = s.start([]string{"m1", "m2"}[i%2], "cat")
 		}
 		_, err := s.exec(s.T().Context(), "m1", "cat")
-		if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "task db.1 on node w: it has reached") {
+		if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "node w: it has reached its limit") {
 			t.Errorf("got %v", err)
 		}
 		if r := s.stats("m1"); len(r.GetTasks()) != 1 {
