@@ -70,10 +70,13 @@ func onSilentNode(s *store.Snapshot, t *api.Task) bool {
 	return nodeOf(s, t).GetStatus().GetState() == api.NodeStatus_DISCONNECTED
 }
 
-// forgiven reports whether t failed before its update was resumed or retried, which starts a new count.
-func (w *world) forgiven(svc *api.Service, t *api.Task) bool {
+// forgiven reports whether t failed before its update was resumed or retried, which starts a new count. The
+// slot must have been tried again, unless it is a node that takes no tasks.
+func (w *world) forgiven(s *store.Snapshot, svc *api.Service, t *api.Task, slot []*api.Task) bool {
 	record := w.recordOf(t)
-	return record.exited && !record.endedAt.After(svc.GetUpdateStatus().GetStartedAt().AsTime())
+	earlier := record.exited && !record.endedAt.After(svc.GetUpdateStatus().GetStartedAt().AsTime())
+	skipped := t.GetSlot() == 0 && !accepts(nodeOf(s, t), svc.GetSpec().GetTask())
+	return earlier && w.verdictOn(s, svc, t) == failing && (skipped || slices.ContainsFunc(slot, live))
 }
 
 // checkCompletion checks an update or rollback that a step of the loops reported as successful: some
@@ -102,9 +105,8 @@ func (w *world) checkCompletion(tr transition) {
 				w.fail("the update of %s completed, but task %s has the old spec", cur.GetId(), t.GetId())
 			case hasCurrentVersion(cur, t) && live(t) && assigned(t) && onSilentNode(s, t) && model.Updating(prev):
 				w.fail("the update of %s completed, but the node of task %s is silent", cur.GetId(), t.GetId())
-			case hasCurrentVersion(cur, t) && w.forgiven(prev, t) && w.verdictOn(s, cur, t) == failing &&
-				slices.ContainsFunc(tasks, live):
-				tried = true // the retry decides
+			case hasCurrentVersion(cur, t) && w.forgiven(s, prev, t, tasks):
+				tried = true
 			case hasCurrentVersion(cur, t):
 				tried, counts = true, true
 				best = max(best, w.verdictOn(s, cur, t))
