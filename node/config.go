@@ -106,6 +106,10 @@ type Config struct {
 	// ListenUI is the optional address of the dashboard. UICert and UIKey are the paths of its PEM
 	// certificate and key, which any address other than loopback requires.
 	ListenUI, UICert, UIKey string
+	// ListenUserAPI is the optional "host:port" at which a manager serves users, with mutual TLS.
+	// UserAPINames are further host names and IP addresses for that port's certificate.
+	ListenUserAPI string
+	UserAPINames  []string
 	// Version is the software version that the node reports.
 	Version string
 	// Now is the clock for certificates and stored timestamps. It defaults to time.Now.
@@ -149,6 +153,9 @@ func (c Config) check() error {
 	if err := c.checkDocker(); err != nil {
 		return err
 	}
+	if err := c.checkUserAPI(); err != nil {
+		return err
+	}
 	if err := c.dashboardEndpoint().Check(); err != nil {
 		return err
 	}
@@ -160,7 +167,7 @@ func (c Config) checkDocker() error {
 	case strings.Contains(c.Engine, "://"):
 		return fmt.Errorf("--engine %q: give the path of the local engine's unix socket, such as /var/run/docker.sock", c.Engine)
 	case strings.Contains(c.DockerAPI, ":") || strings.HasPrefix(c.DockerAPI, "@"):
-		return fmt.Errorf("--listen-docker-api %q: the API has no authentication and is only served on a unix socket; give a path without a colon, such as /run/skep/docker.sock", c.DockerAPI)
+		return fmt.Errorf("--listen-docker-api %q: the API has no authentication and is only served on a unix socket; give a path without a colon, such as /run/skep/docker.sock, or use --listen-user-api for TCP", c.DockerAPI)
 	case c.DockerAPI == "" && c.DockerAPIGroup != "":
 		return errors.New("--docker-api-group without --listen-docker-api: specify the socket")
 	case c.DockerAPI != "" && (samePath(c.DockerAPI, c.Engine) || samePath(c.DockerAPI, c.Socket)):

@@ -135,6 +135,11 @@ func (n *node) serveManager(ctx context.Context, m *manager.Manager, remote net.
 	if err != nil {
 		return errors.Join(err, stopLocal(abortTimeout), remote.Close())
 	}
+	stopUsers, err := n.serveUsers(ctx, m, cfg)
+	if err != nil {
+		server.Stop()
+		return errors.Join(err, stopLocal(abortTimeout), remote.Close())
+	}
 	n.role.markStarted()
 	group.Go(func() error {
 		if err := server.Serve(rpc.LimitConnections(remote, n.machine.MaxFiles, m.IsManagerHost, n.cfg.Log)); !errors.Is(err, grpc.ErrServerStopped) {
@@ -163,6 +168,7 @@ func (n *node) serveManager(ctx context.Context, m *manager.Manager, remote net.
 	// agent reports its stopping tasks to the remaining managers.
 	n.role.clearManager()
 	n.leaving.await(ctx)
+	stopUsers()
 	err = stopLocal(abortTimeout)
 	return errors.Join(ignoreCanceled(group.Wait()), err)
 }

@@ -49,6 +49,7 @@ type node struct {
 	engine      *localengine.Engine // nil without Config.Engine
 	dockerAPI   *dockerSocket       // nil without Config.DockerAPI
 	readSocket  *dockerSocket       // nil if it is not served
+	userAPI     *userAPI            // nil without Config.ListenUserAPI
 	// dashboardURL is empty without Config.ListenUI.
 	dashboardURL string
 
@@ -142,6 +143,11 @@ func (n *node) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer stopDashboard()
+	closeUserAPI, err := n.openUserAPI(ctx)
+	if err != nil {
+		return err
+	}
+	defer closeUserAPI()
 	known, err := n.dir.load()
 	if err != nil {
 		return err

@@ -41,6 +41,8 @@ type options struct {
 	addressPools                        []string
 	subnetSize, dataPathPort            uint32
 	listenUI, uiCert, uiKey             string
+	listenUserAPI                       string
+	userAPINames                        []string
 	logLevel                            string
 	listenMetrics, listenDebug          string
 }
@@ -128,6 +130,10 @@ from --unlock-key-file, --unlock-key or $` + unlockKeyVariable + `. Without one 
 	f.BoolVar(&o.forceNew, "force-new-cluster", false, "recover from a lost quorum by making this node the only manager; ignored on later starts")
 	f.BoolVar(&o.stopTasks, "stop-tasks", false, "stop this node's tasks when swarmd stops")
 	f.StringVarP(&o.logLevel, "log-level", "l", "info", "minimum log `LEVEL`: debug, info, warn or error")
+	f.StringVar(&o.listenUserAPI, "listen-user-api", "",
+		"`ADDRESS` at which a manager serves swarmctl and the Docker API with mutual TLS; see 'swarmctl user'")
+	f.StringSliceVar(&o.userAPINames, "user-api-name", nil,
+		"further host `NAME` or IP address for the certificate of --listen-user-api; repeatable")
 	f.StringVar(&o.listenUI, "listen-ui", "", "`ADDRESS` that serves the read-only dashboard on a manager; log in with 'swarmctl ui token'")
 	f.StringVar(&o.uiCert, "ui-cert", "", "`FILE` with the dashboard's PEM certificate chain; required unless --listen-ui is a loopback address")
 	f.StringVar(&o.uiKey, "ui-key", "", "`FILE` with the PEM private key of --ui-cert")
@@ -206,6 +212,8 @@ func (o options) config(log io.Writer) (node.Config, error) {
 		SubnetSize:      o.subnetSize,
 		DataPathPort:    o.dataPathPort,
 		ForceNewCluster: o.forceNew,
+		ListenUserAPI:   o.listenUserAPI,
+		UserAPINames:    o.userAPINames,
 		ListenUI:        o.listenUI,
 		UICert:          o.uiCert,
 		UIKey:           o.uiKey,

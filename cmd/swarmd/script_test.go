@@ -36,6 +36,7 @@ func TestMain(m *testing.M) {
 		"swarmctl": swarmctl,
 		"fetch":    fetch,
 		"hello":    hello,
+		"nodeport": nodeport,
 		"vault":    vault,
 		"csi-dir":  storageDriver,
 	})

@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -26,7 +25,7 @@ func describe(changes []store.Change) (listed []*skep.AuditChange, omitted uint3
 		case c.New == nil:
 			o, action = c.Old, "remove"
 		}
-		if isBookkeeping(o) {
+		if isBookkeeping(o, c.New == nil) {
 			continue
 		}
 		if len(listed) == maxChanges {
@@ -44,12 +43,17 @@ func describe(changes []store.Change) (listed []*skep.AuditChange, omitted uint3
 }
 
 // isBookkeeping reports whether Skep writes o only to support another change.
-func isBookkeeping(o store.Object) bool {
+func isBookkeeping(o store.Object, removed bool) bool {
 	switch o := o.(type) {
 	case *api.Extension:
 		return state.Reserved(store.NameOf(o))
 	case *api.Resource:
-		return slices.Contains([]string{state.StackContentKind, state.RemovedNodeKind, state.UserAuthorityKind}, o.Kind)
+		switch o.Kind {
+		case state.StackContentKind, state.RemovedNodeKind, state.UserAuthorityKind:
+			return true
+		case state.StackHistoryKind:
+			return !removed
+		}
 	}
 	return false
 }
@@ -64,10 +68,24 @@ func identify(o store.Object) (kind, name string) {
 		name = o.GetAnnotations().GetName()
 	case *api.Resource:
 		if state.Reserved(o.Kind) {
-			kind, name = strings.TrimPrefix(o.Kind, state.Prefix), strings.TrimPrefix(name, o.Kind+".")
+			kind, name = strings.TrimPrefix(o.Kind, state.Prefix), resourceName(o)
 		}
 	}
 	return kind, clip(name)
+}
+
+// resourceName names one of Skep's own resources. The stored name is often a hash.
+func resourceName(r *api.Resource) string {
+	if claim, ok := state.VolumeClaimOf(r); ok {
+		return claim.GetVolume() + " of " + claim.GetService()
+	}
+	if login, ok := state.RegistryLoginOf(r); ok {
+		return login.GetLogin().GetScope()
+	}
+	if r.Kind == state.StackHistoryKind {
+		return state.StackHistoryOf(r).GetStack()
+	}
+	return strings.TrimPrefix(store.NameOf(r), r.Kind+".")
 }
 
 // changedFields returns the paths of the settings that differ between two versions of an object.

@@ -40,6 +40,12 @@ func reject(w http.ResponseWriter, r *http.Request, e *httpError) {
 	writeError(w, e)
 }
 
+// Reject answers a request with err instead of serving it.
+func (h *Handler) Reject(w http.ResponseWriter, r *http.Request, err error) {
+	code := cmp.Or(statusCodes[rpc.CodeOf(model.KindOf(err))], http.StatusInternalServerError)
+	reject(w, r, &httpError{code, err.Error()})
+}
+
 func writeError(w http.ResponseWriter, e *httpError) {
 	_ = writeJSON(w, e.code, common.ErrorResponse{Message: e.message}) // a string always encodes
 }
