@@ -212,8 +212,13 @@ func (d *stackDeployment) finish(ctx context.Context, err error) error {
 		}
 	}
 	d.warn(noteLines(groupNotes(notes))...)
-	if !d.flags.detach {
-		d.setOutcome(ctx, skep.StackRevision_SUCCEEDED)
+	if d.flags.detach {
+		return nil
+	}
+	d.setOutcome(ctx, skep.StackRevision_SUCCEEDED)
+	if d.request.rollback {
+		d.say("Stack %s is back at %s", d.request.Name, d.request.rollbackTarget())
+	} else {
 		d.say("Stack %s has converged%s", d.request.Name, d.request.tagCaveat())
 	}
 	return nil

@@ -1,16 +1,21 @@
 package cli
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access"
 )
 
 // expectHistory checks the action and outcome of each revision.
@@ -182,7 +187,7 @@ services:
 			s.write("stack.yml", fmt.Sprintf(file, 2, "crash", action)+"  added: {image: web}\n")
 			r := s.stack("deploy", "--atomic")
 			r.expect(s.t, ExitFailed, "| line 12", "Stack app was rolled back to revision")
-			r.lacks(s.t, "resume")
+			r.lacks(s.t, "resume", "has converged")
 			s.expectNames("service", "app_api", "app_web")
 			if c := s.container("app_api"); c.Image != "web:1" || c.Secrets[0].SecretName != "app_password" {
 				s.t.Fatalf("app_api has %v", c)
@@ -240,5 +245,93 @@ func TestOutcomeOfADeployThatDidNotWait(t *testing.T) {
 		s.write("repaired", "")
 		s.stack("deploy").expect(s.t, ExitOK, "Deploying revision 4")
 		s.expectHistory("1 Deploy: Succeeded", "2 Deploy: Failed", "3 Rollback to 1: Succeeded", "4 Deploy: Succeeded")
+	})
+}
+
+// ctlAs runs swarmctl as a user with restricted rights.
+func (s *stackSwarm) ctlAs(name string, rights *skep.Rights, args ...string) result {
+	ctx := access.With(s.t.Context(), &access.Caller{Name: name, Rights: rights})
+	return ctlOver(ctx, access.Conn{ClientConnInterface: s.Machine(s.via).Socket()}, args...)
+}
+
+func ctlOver(ctx context.Context, conn grpc.ClientConnInterface, args ...string) result {
+	var out, errs bytes.Buffer
+	code := newApp(Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, &connection{grpc: conn}).run(ctx, args)
+	return result{code, out.String(), errs.String()}
+}
+
+// withoutHistory makes a manager behave like one that predates revisions and late pruning.
+type withoutHistory struct{ grpc.ClientConnInterface }
+
+func unknownMethod(method string) string {
+	return strings.Replace(method, ".StackHistory/", ".Unknown/", 1)
+}
+
+func (c withoutHistory) Invoke(ctx context.Context, method string, request, response any, o ...grpc.CallOption) error {
+	return c.ClientConnInterface.Invoke(ctx, unknownMethod(method), request, response, o...)
+}
+
+func (c withoutHistory) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, o ...grpc.CallOption) (grpc.ClientStream, error) {
+	stream, err := c.ClientConnInterface.NewStream(ctx, d, unknownMethod(method), o...)
+	return withoutNewOptions{stream}, err
+}
+
+type withoutNewOptions struct{ grpc.ClientStream }
+
+func (s withoutNewOptions) SendMsg(m any) error {
+	if part, _ := m.(*skep.StackPart); part.GetOptions() != nil {
+		part = proto.CloneOf(part)
+		part.GetOptions().Record, part.GetOptions().Handover = nil, false
+		m = part
+	}
+	return s.ClientStream.SendMsg(m)
+}
+
+func TestStackCommandsWithAnOlderManager(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		ctl := func(command string, args ...string) result {
+			return ctlOver(s.t.Context(), withoutHistory{s.Machine(s.via).Socket()}, append(strings.Fields(command), args...)...)
+		}
+		const deploy = "stack deploy app --prune --resolve-image never -c"
+		s.deploy("services: {old: {image: web}}")
+		s.write("stack.yml", "services: {new: {image: web}}")
+		ctl(deploy, s.dir+"/stack.yml", "--atomic").expect(s.t, ExitError, "keeps no stack history")
+		s.expectNames("service", "app_old")
+		ctl(deploy, s.dir+"/stack.yml").expect(s.t, ExitOK, "Removed service app_old", "Created service app_new", "no revision was recorded")
+		ctl("stack rollback app --yes").expect(s.t, ExitError, "keeps no stack history")
+		ctl("stack rm app").expect(s.t, ExitOK)
+	})
+}
+
+func TestStackHistoryAndRollbackFollowTheRole(t *testing.T) {
+	runStackSwarm(t, 2, 0, func(s *stackSwarm) {
+		ci := &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"app"}}
+		other, reader := &skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"bank"}}, &skep.Rights{Role: skep.Rights_READ}
+		const file = "configs: {conf: {file: conf}}\nservices: {web: {image: web, configs: [conf], environment: {COLOR: %s}, volumes: [%s]}}"
+		s.write("conf", "one")
+		s.deploy(fmt.Sprintf(file, "red", "'/etc:/host'"))
+		for _, color := range []string{"green", "blue"} {
+			s.write("stack.yml", fmt.Sprintf(file, color, ""))
+			s.ctlAs("ci", ci, "stack", "deploy", "app", "--atomic", "--resolve-image", "never", "-c", s.dir+"/stack.yml").expect(s.t, ExitOK)
+		}
+		s.ctlAs("ci", ci, "stack", "rollback", "app", "--yes").expect(s.t, ExitOK, "Stack app is back at revision 2")
+		if env := s.container("app_web").Env; !slices.Equal(env, []string{"COLOR=green"}) {
+			s.t.Errorf("the environment is %q", env)
+		}
+		s.ctlAs("ci", ci, "stack", "rollback", "app", "--yes", "--to", "1").expect(s.t, ExitError, "--allow-bind")
+
+		s.ctlAs("ops", reader, "stack", "history", "app").expect(s.t, ExitOK, " ci ", "Rollback to 2")
+		diff := s.ctlAs("ops", reader, "stack", "history", "app", "--diff", "3")
+		diff.expect(s.t, ExitOK, "environment.COLOR")
+		diff.lacks(s.t, "green", "blue")
+		s.ctlAs("ops", reader, "stack", "history", "app", "--diff", "3", "--show-env").expect(s.t, ExitError)
+		s.ctlAs("ops", reader, "stack", "rollback", "app", "--yes").expect(s.t, ExitError)
+		for _, command := range []string{"history app", "history app --diff 2", "rollback app --yes", "rm app"} {
+			if r := s.ctlAs("other", other, strings.Fields("stack "+command)...); r.status == ExitOK || r.out != "" {
+				s.t.Errorf("the user of another stack ran %q: %v", command, r)
+			}
+		}
+		s.expectHistory("1 Deploy: Succeeded", "2 Deploy: Succeeded", "3 Deploy: Succeeded", "4 Rollback to 2: Succeeded")
+		s.ctlAs("ci", ci, "stack", "rm", "app").expect(s.t, ExitOK, "Removed history of stack app")
 	})
 }

@@ -86,6 +86,14 @@ func (r *randomStack) edit() {
 	}
 }
 
+// rename gives a service another name. It keeps its published port.
+func (r *randomStack) rename() {
+	name := r.pick(slices.Sorted(maps.Keys(r.services))...)
+	r.created++
+	r.services[fmt.Sprint("s", r.created)] = r.services[name]
+	delete(r.services, name)
+}
+
 func (r *randomStack) writeTo(s *stackSwarm) string {
 	mapping := func(keys map[string]string) string {
 		var pairs []string
@@ -110,7 +118,7 @@ func (r *randomStack) writeTo(s *stackSwarm) string {
 	return text
 }
 
-// Four seeds of 50 rounds make 200 deployments, each with one to three edits.
+// Four seeds of 50 rounds make 200 deployments, each with one to three edits and sometimes a rename.
 func TestPlanPredictsTheTasksThatDeployReplaces(t *testing.T) {
 	t.Parallel()
 	testcluster.Seeds(t, 4, func(c *testcluster.Cluster) {
@@ -124,6 +132,9 @@ func TestPlanPredictsTheTasksThatDeployReplaces(t *testing.T) {
 		for round := range 50 {
 			for range 1 + r.IntN(3) {
 				r.edit()
+			}
+			if r.IntN(6) == 0 {
+				r.rename()
 			}
 			text, before := r.writeTo(s), s.tasks("")
 			var predicted taskEffects

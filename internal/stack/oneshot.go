@@ -19,7 +19,10 @@ func (d *deployment) leaves(s *skep.StackService) bool {
 	old, exists := snapshot.Services.Named(name)
 	note := "it is not created again, because that would run it"
 	if exists {
-		if job || !d.owns(old.GetSpec().GetAnnotations()) || runsAgain(snapshot, old) {
+		if sameKindOfJob := job && model.ModeName(old.Spec) == model.ModeName(s.Spec); sameKindOfJob {
+			return false
+		}
+		if !d.owns(old.GetSpec().GetAnnotations()) || runsAgain(snapshot, old) {
 			return false
 		}
 		note = "it runs only once, and stays as it is"
