@@ -118,7 +118,9 @@ func TestStackRollbackRestoresTheLastGoodRevision(t *testing.T) {
 
 		s.deploy("services: {other: {image: web}}", "--prune")
 		s.ctl("secret", "rm", "app_password.v3").expect(s.t, ExitNotFound) // collected despite the revisions
-		s.rollback().expect(s.t, ExitError, "revision 6: secret app_password.v3: it no longer exists", "Nothing was changed")
+		s.rollback().expect(s.t, ExitError, "revision 6: secret app_password: it no longer exists", "Nothing was changed")
+		s.ctl("secret", "create", "app_password", s.dir+"/password").expect(s.t, ExitOK)
+		s.rollback().expect(s.t, ExitOK, "Created service app_web")
 	})
 }
 

@@ -159,7 +159,8 @@ func restoringParts(s *store.Snapshot, stack string, content *skep.StackContent,
 			if kind == store.KindConfig {
 				name = cmp.Or(configNames[name], name)
 			} else if !exactSecrets {
-				name = cmp.Or(currentVersion(s, current, versions[objectKey{kind, content.SecretNames[name]}]), name)
+				first := content.SecretNames[name] // "" for an external secret
+				name = cmp.Or(currentVersion(s, current, versions[objectKey{kind, first}]), first, name)
 			}
 			return name, name
 		})

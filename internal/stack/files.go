@@ -192,6 +192,9 @@ func (d *deployment) collect(ctx context.Context) error {
 	s := d.store.Read()
 	var superseded []file
 	for key, versions := range versionsIn(s) {
+		if d.options.Rollback && key.kind == store.KindSecret {
+			continue // a rollback declares none, and no revision could bring one back
+		}
 		for _, v := range versions {
 			current := slices.ContainsFunc(d.matching[key], func(m file) bool { return m.id == v.id })
 			if d.owns(v.annotations) && !current && (d.declared[key] || v.name() != key.name) {
