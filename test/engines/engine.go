@@ -48,7 +48,8 @@ func (l Lab) Manager() string { return l.address(1) }
 func (l Lab) Open() error {
 	return errors.Join(
 		run("ip", "link", "set", "lo", "up"),
-		run("ip", "link", "add", l.bridge(), "type", "bridge"),
+		// By default a bridge takes the address of one of its ports, and changes it when that host is killed.
+		run("ip", "link", "add", l.bridge(), "address", fmt.Sprintf("02:00:00:00:00:%02x", int(l)), "type", "bridge"),
 		run("ip", "addr", "add", l.Manager()+"/24", "dev", l.bridge()),
 		run("ip", "link", "set", l.bridge(), "up"),
 	)
