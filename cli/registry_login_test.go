@@ -76,6 +76,10 @@ func TestStoredLoginReachesNodesAndNoClient(t *testing.T) {
 		hides(control.ListResources(ctx, &api.ListResourcesRequest{Filters: &api.ListResourcesRequest_Filters{Kind: state.RegistryLoginKind}}))
 		hides(control.ListTasks(ctx, &api.ListTasksRequest{}))
 
+		audited := s.ctl("audit", "-o", "json")
+		audited.expect(s.t, ExitOK, "registry-login")
+		audited.lacks(s.t, password)
+
 		r.Set(fakeregistry.Behavior{Password: "changed"})
 		s.ctl("cluster", "health").expect(s.t, ExitOK, "the registry refuses the stored login for "+r.Host)
 		s.ctl("registry", "logout", r.Host).expect(s.t, ExitOK, r.Host)

@@ -55,7 +55,8 @@ func (a *app) planStack(c *cobra.Command, name string, flags stackFlags) (*stack
 	if len(flags.files) == 0 {
 		return nil, nil, usageError(c, errors.New("specify a Compose file with --compose-file"))
 	}
-	if choices := []string{resolveAlways, resolveRequired, resolveChanged, resolveNever}; !slices.Contains(choices, flags.resolveImage) {
+	choices := []string{resolveAlways, resolveRequired, resolveChanged, resolveNever}
+	if !slices.Contains(choices, flags.resolveImage) {
 		return nil, nil, usageError(c, fmt.Errorf("invalid --resolve-image %q: choose %s", flags.resolveImage, oneOf(choices)))
 	}
 	stack, err := compose.Load(ctx, compose.Options{Name: name, Files: flags.files, Stdin: a.In, Env: os.Environ()})

@@ -9,8 +9,8 @@ import (
 // Outdated reports whether an update of service must replace task. node is the task's node, or
 // nil if it has none.
 //
-// Two differences are ignored: registry credentials, unless the node rejected the task and new ones
-// may help, and placement if the node satisfies the new constraints or the task is shutting down.
+// Two differences are ignored: registry credentials, unless the task was rejected and will not be
+// restarted, and placement if the node satisfies the new constraints or the task is shutting down.
 func Outdated(service *api.Service, task *api.Task, node *api.Node) bool {
 	if v := task.GetSpecVersion(); v != nil && service.GetSpecVersion() != nil && v.GetIndex() == service.GetSpecVersion().GetIndex() {
 		return false
@@ -28,7 +28,7 @@ func Outdated(service *api.Service, task *api.Task, node *api.Node) bool {
 		have = Shallow(have)
 		have.Placement = want.GetPlacement()
 	}
-	if task.GetStatus().GetState() == api.TaskState_REJECTED {
+	if task.GetStatus().GetState() == api.TaskState_REJECTED && !Wanted(task.GetDesiredState()) {
 		return !proto.Equal(want, have)
 	}
 	return !SameTask(want, have)

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"skep/api"
 	"skep/internal/state"
 	"skep/model"
@@ -102,7 +100,7 @@ func lifetime(svc *api.Service, t *api.Task) time.Duration {
 }
 
 // sameTaskSpec ignores changes to the rest of the service, such as its labels or number of replicas.
-func sameTaskSpec(a, b *api.Task) bool { return proto.Equal(a.GetSpec(), b.GetSpec()) }
+func sameTaskSpec(a, b *api.Task) bool { return model.SameTask(a.GetSpec(), b.GetSpec()) }
 
 func (s crashSeries) isLoop() bool { return s.count >= crashLoopExits }
 

@@ -25,7 +25,7 @@ func describe(changes []store.Change) (listed []*skep.AuditChange, omitted uint3
 		case c.New == nil:
 			o, action = c.Old, "remove"
 		}
-		if isBookkeeping(o, c.New == nil) {
+		if isBookkeeping(o, c.New == nil) || keepsLogin(c) {
 			continue
 		}
 		if len(listed) == maxChanges {
@@ -56,6 +56,15 @@ func isBookkeeping(o store.Object, removed bool) bool {
 		}
 	}
 	return false
+}
+
+// keepsLogin reports whether c only notes in a stored registry login that a service has a newer one.
+func keepsLogin(c store.Change) bool {
+	old, _ := c.Old.(*api.Resource)
+	next, _ := c.New.(*api.Resource)
+	before, existed := state.RegistryLoginOf(old)
+	after, exists := state.RegistryLoginOf(next)
+	return existed && exists && proto.Equal(before.Login, after.Login)
 }
 
 // identify returns the kind and the name by which users know o.

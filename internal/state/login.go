@@ -8,7 +8,7 @@ import (
 )
 
 // RegistryLoginID returns the ID and name of the resource that stores the login of a scope.
-func RegistryLoginID(scope string) string { return RegistryLoginKind + "/" + scope }
+func RegistryLoginID(scope string) string { return RegistryLoginKind + "." + scope }
 
 // RegistryLoginOf returns the login that r stores, and false if r is nil, of another kind or unreadable.
 func RegistryLoginOf(r *api.Resource) (*skep.StoredRegistryLogin, bool) {

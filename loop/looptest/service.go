@@ -146,6 +146,10 @@ func setTaskOption(spec *api.TaskSpec, k, v string) error {
 		container := model.Shallow(spec.GetContainer())
 		container.Secrets = append(container.GetSecrets()[:len(container.GetSecrets()):len(container.GetSecrets())], &api.SecretReference{SecretId: v, SecretName: v})
 		spec.Runtime = &api.TaskSpec_Container{Container: container}
+	case "login":
+		container := model.Shallow(spec.GetContainer())
+		container.PullOptions = &api.ContainerSpec_PullOptions{RegistryAuth: v}
+		spec.Runtime = &api.TaskSpec_Container{Container: container}
 	case "log":
 		spec.LogDriver = &api.Driver{Name: v}
 	case "network":

@@ -45,7 +45,8 @@ func (h *Handler) inspectDistribution(w http.ResponseWriter, r *http.Request) er
 }
 
 // resolveWithStoredLogin has the manager resolve an image for a client that sends no login of its own.
-func (h *Handler) resolveWithStoredLogin(r *http.Request, image string) (out registrytypes.DistributionInspect, ok bool) {
+func (h *Handler) resolveWithStoredLogin(r *http.Request, image string) (registrytypes.DistributionInspect, bool) {
+	var out registrytypes.DistributionInspect
 	if _, given := registry.ParseLogin(r.Header.Get(registryAuthHeader)); given {
 		return out, false
 	}
@@ -54,9 +55,12 @@ func (h *Handler) resolveWithStoredLogin(r *http.Request, image string) (out reg
 	if err != nil || found.Error != "" {
 		return out, false
 	}
-	out.Descriptor = ocispec.Descriptor{MediaType: found.MediaType, Digest: digest.Digest(found.Digest), Size: found.Size}
+	out.Descriptor = ocispec.Descriptor{
+		MediaType: found.MediaType, Digest: digest.Digest(found.Digest), Size: found.Size,
+	}
 	for _, p := range found.Platforms {
-		out.Platforms = append(out.Platforms, ocispec.Platform{OS: p.Os, Architecture: p.Architecture, Variant: p.Variant})
+		platform := ocispec.Platform{OS: p.Os, Architecture: p.Architecture, Variant: p.Variant}
+		out.Platforms = append(out.Platforms, platform)
 	}
 	return out, true
 }

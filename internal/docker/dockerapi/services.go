@@ -205,7 +205,7 @@ func checkAuthSource(r *http.Request) (warnings []string, err error) {
 	case from == "" || from == swarm.RegistryAuthFromSpec || r.Header.Get(registryAuthHeader) != "":
 		return nil, nil
 	case from == swarm.RegistryAuthFromPreviousSpec:
-		return []string{"registryAuthFrom=previous-spec is ignored: only a rollback restores the previous registry credentials"}, nil
+		return []string{"registryAuthFrom=previous-spec is ignored: a service keeps its newest registry credentials"}, nil
 	default:
 		return nil, invalid("unsupported registryAuthFrom value %.80q: use spec or previous-spec", from)
 	}

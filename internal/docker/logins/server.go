@@ -90,7 +90,8 @@ func (m *Server) Login(ctx context.Context, r *skep.RegistryLoginRequest) (*skep
 		_, replaces := tx.Resources.Get(state.RegistryLoginID(scope))
 		if !replaces && len(allStored(tx.Snapshot)) >= maxLogins {
 			return model.Errorf(model.Exhausted,
-				"the swarm has the maximum of %d registry logins: remove some with 'swarmctl registry logout'", maxLogins)
+				"the swarm has the maximum of %d registry logins: remove one with 'swarmctl registry logout'",
+				maxLogins)
 		}
 		return put(tx, stored)
 	})
@@ -140,7 +141,9 @@ func (m *Server) Logout(ctx context.Context, r *skep.RegistryLogoutRequest) (*sk
 }
 
 // ListLogins lists the stored logins without their passwords.
-func (m *Server) ListLogins(context.Context, *skep.ListRegistryLoginsRequest) (*skep.ListRegistryLoginsResponse, error) {
+func (m *Server) ListLogins(
+	context.Context, *skep.ListRegistryLoginsRequest,
+) (*skep.ListRegistryLoginsResponse, error) {
 	response := &skep.ListRegistryLoginsResponse{}
 	for _, stored := range allStored(m.cfg.Store.Read()) {
 		response.Logins = append(response.Logins, stored.Login)

@@ -19,7 +19,9 @@ type Login struct {
 
 // LoginOf returns the credentials in one of Docker's configurations.
 func LoginOf(c registry.AuthConfig) Login {
-	return Login{Username: c.Username, Password: c.Password, IdentityToken: c.IdentityToken, RegistryToken: c.RegistryToken}
+	return Login{
+		Username: c.Username, Password: c.Password, IdentityToken: c.IdentityToken, RegistryToken: c.RegistryToken,
+	}
 }
 
 // ParseLogin decodes the value of an X-Registry-Auth header. given is false if the value is invalid or

@@ -55,10 +55,8 @@ func (c *Client) settings(ctx context.Context) Settings {
 
 // Check asks a registry whether it accepts a login. The error has kind Denied if it does not.
 func (c *Client) Check(ctx context.Context, host string, login Login) error {
-	err := c.settings(ctx).endpoint(ctx, host).call(ctx, loginTimeout, login, func(ctx context.Context, r *remote.Registry) error {
-		return r.Ping(ctx)
-	})
-	if err != nil {
+	ping := func(ctx context.Context, r *remote.Registry) error { return r.Ping(ctx) }
+	if err := c.settings(ctx).endpoint(ctx, host).call(ctx, loginTimeout, login, ping); err != nil {
 		return model.Errorf(kindOf(err), "log in to %s: %w", host, err)
 	}
 	return nil
@@ -118,14 +116,17 @@ func (e endpoint) call(
 	if err != nil {
 		return err
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{InsecureSkipVerify: e.insecure}}
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{InsecureSkipVerify: e.insecure},
+	}
 	defer transport.CloseIdleConnections()
 	r.PlainHTTP = e.plainHTTP
 	r.Client = &auth.Client{
 		Client: &http.Client{Transport: transport},
 		Cache:  auth.NewCache(),
 		Credential: auth.StaticCredential(e.host, auth.Credential{
-			Username: login.Username, Password: login.Password, RefreshToken: login.IdentityToken, AccessToken: login.RegistryToken,
+			Username: login.Username, Password: login.Password,
+			RefreshToken: login.IdentityToken, AccessToken: login.RegistryToken,
 		}),
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -175,7 +176,9 @@ func (c *Client) remember(found registry.DistributionInspect) {
 	c.platforms[found.Descriptor.Digest.String()] = found.Platforms
 }
 
-func inspect(ctx context.Context, repo orasregistry.Repository, ref string) (out registry.DistributionInspect, err error) {
+func inspect(
+	ctx context.Context, repo orasregistry.Repository, ref string,
+) (out registry.DistributionInspect, err error) {
 	var body io.ReadCloser
 	if out.Descriptor, body, err = repo.FetchReference(ctx, ref); err != nil {
 		return out, err
@@ -237,7 +240,8 @@ func kindOf(err error) model.Kind {
 	switch status := statusOf(err); {
 	case errors.Is(err, errdef.ErrNotFound):
 		return model.NotFound
-	case errors.Is(err, auth.ErrBasicCredentialNotFound), status == http.StatusUnauthorized, status == http.StatusForbidden:
+	case errors.Is(err, auth.ErrBasicCredentialNotFound),
+		status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return model.Denied
 	}
 	return model.Internal

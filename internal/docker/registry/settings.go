@@ -55,7 +55,8 @@ func (s Settings) endpoint(ctx context.Context, host string) endpoint {
 	if !insecure && len(s.InsecureRegistryCIDRs) > 0 {
 		addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name) // the request reports the error
 		insecure = slices.ContainsFunc(addresses, func(a netip.Addr) bool {
-			return slices.ContainsFunc(s.InsecureRegistryCIDRs, func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
+			covers := func(p netip.Prefix) bool { return p.Contains(a.Unmap()) }
+			return slices.ContainsFunc(s.InsecureRegistryCIDRs, covers)
 		})
 	}
 	return endpoint{host: host, insecure: insecure}
