@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -40,7 +41,8 @@ func (c *connection) withUsers(f func(skep.UsersClient) error) error {
 
 func newUserCreateCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use: "create NAME --role ROLE --out DIR", Short: "Create a user and write its certificate", Args: arguments(1, 1),
+		Use: "create NAME --role ROLE --out DIR", Short: "Create a user and write its certificate",
+		Args: arguments(1, 1),
 		Long: `Create a user, and write ca.pem, cert.pem and key.pem to a directory.
 
 The user can connect to every manager that runs with --listen-user-api. Point
@@ -84,8 +86,8 @@ create it again.`,
 		path := filepath.Join(output.dir, remote.CertFile)
 		if text, err := os.ReadFile(path); err == nil && output.dir != "" {
 			old, err := ca.Leaf(text)
-			if err != nil || !strings.EqualFold(old.Subject.CommonName, args[0]) && old.Subject.SerialNumber != args[0] {
-				return fmt.Errorf("%s is not a certificate of user %s: choose another directory with --out", path, args[0])
+			if err != nil || !issuedTo(old, args[0]) {
+				return fmt.Errorf("%s is not a certificate of user %s: choose another --out", path, args[0])
 			}
 		}
 		return a.certify(output.dir, func(client skep.UsersClient, csr []byte) (*skep.UserCertificate, error) {
@@ -95,6 +97,12 @@ create it again.`,
 		})
 	}
 	return c
+}
+
+// issuedTo reports whether cert belongs to the user with the given name or ID.
+func issuedTo(cert *x509.Certificate, user string) bool {
+	id, name := users.Claimed(cert)
+	return user == id || strings.EqualFold(user, name)
 }
 
 type certificateFlags struct {
@@ -139,7 +147,7 @@ func (a *app) certify(dir string, issue func(skep.UsersClient, []byte) (*skep.Us
 		replaceFile(filepath.Join(dir, remote.KeyFile), keyPEM),
 		replaceFile(filepath.Join(dir, remote.CertFile), issued.GetCertificate()),
 	); err != nil {
-		return fmt.Errorf("user %s is stored, but its certificate was not saved: %w\nRun 'swarmctl user renew' for another",
+		return fmt.Errorf("user %s is stored, but its certificate was not saved: %w; run 'swarmctl user renew'",
 			user.GetName(), err)
 	}
 	if a.format == "json" {
@@ -170,7 +178,7 @@ func newUserUpdateCommand(a *app) *cobra.Command {
 
 A flag replaces its whole list, and an empty value clears it. A new role starts
 without stacks and grants.`,
-		Example: "  swarmctl user update ci --allow-port 80,443\n  swarmctl user update ci --allow-bind= --allow-exec=false",
+		Example: "  swarmctl user update ci --allow-port 80,443\n  swarmctl user update ci --allow-bind=",
 	}
 	rights := addRightsFlags(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -216,13 +224,16 @@ func newUserListCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return list(a.console, options, r.Users, listing[*skep.User]{filters: supported, columns: []column[*skep.User]{
+			columns := []column[*skep.User]{
 				{"NAME", (*skep.User).GetName},
 				{"ROLE", roleOf},
 				{"STACKS", func(u *skep.User) string { return strings.Join(u.Rights.GetStacks(), ",") }},
 				{"GRANTS", func(u *skep.User) string { return strings.Join(grantTexts(u.Rights.GetGrants()), ", ") }},
 				{"EXPIRES", func(u *skep.User) string { return timeLeft(time.Now(), u.ExpiresAt) }},
-			}, extra: []column[*skep.User]{{"ID", (*skep.User).GetId}}})
+			}
+			return list(a.console, options, r.Users, listing[*skep.User]{
+				filters: supported, columns: columns, extra: []column[*skep.User]{{"ID", (*skep.User).GetId}},
+			})
 		})
 	}
 	return c

@@ -27,7 +27,7 @@ func addRightsFlags(set *pflag.FlagSet) *rightsFlags {
 	set.StringSliceVar(&f.stacks, "stack", nil, "`NAME` of a stack that the deploy role manages")
 	set.StringSliceVar(&f.grants.Binds, "allow-bind", nil, "Allow bind mounts of a host `PATH[:ro]`")
 	set.StringSliceVar(&f.grants.Networks, "allow-network", nil, "Allow attaching to the shared network `NAME`")
-	set.StringSliceVar(&f.grants.Ports, "allow-port", nil, "Allow publishing a `PORT`, such as 443, 8000-8010 or 53/udp")
+	set.StringSliceVar(&f.grants.Ports, "allow-port", nil, "Allow publishing a `PORT`: 443, 8000-8010 or 53/udp")
 	set.StringSliceVar(&f.grants.Registries, "allow-registry", nil, "Allow using the stored registry login `NAME`")
 	set.BoolVar(&f.grants.Exec, "allow-exec", false, "Allow commands and port forwards in the stacks' tasks")
 	set.BoolVar(&f.grants.DockerApi, "allow-docker-api", false, "Allow the label skep.docker-api=read")

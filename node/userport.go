@@ -26,7 +26,8 @@ func (c Config) checkUserAPI() error {
 		return errors.New("--user-api-name without --listen-user-api: specify the address to listen on")
 	}
 	if _, _, err := net.SplitHostPort(c.ListenUserAPI); err != nil && c.ListenUserAPI != "" {
-		return fmt.Errorf("--listen-user-api %q is not an address: use HOST:PORT, such as 0.0.0.0:4243", c.ListenUserAPI)
+		return fmt.Errorf("--listen-user-api %q is not an address: use HOST:PORT, such as 0.0.0.0:4243",
+			c.ListenUserAPI)
 	}
 	for _, name := range c.UserAPINames {
 		if net.ParseIP(name) == nil && !hostName.MatchString(name) {

@@ -8,7 +8,8 @@ import (
 func TestParse(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
-		"ssh://m1", "ssh://ci@m1:2222/run/swarmd.sock", "ssh://[::1]", "tcp://m1:4243", "tcp://[::1]:1/", "unix:///run/s",
+		"ssh://m1", "ssh://ci@m1:2222/run/swarmd.sock", "ssh://[::1]", "tcp://m1:4243", "tcp://[::1]:1/",
+		"unix:///run/s",
 	} {
 		if _, err := Parse(text); err != nil {
 			t.Errorf("%s: %v", text, err)

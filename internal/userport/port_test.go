@@ -69,7 +69,9 @@ func (allowAll) Unary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, nex
 func newFixture(t *testing.T) *fixture {
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	f := &fixture{T: t, addr: listener.Addr().String()}
-	f.users = &users.Server{Store: store.NewLocal(store.Config{}), NewID: func() string { return model.NewID(rand.Reader) }}
+	f.users = &users.Server{
+		Store: store.NewLocal(store.Config{}), NewID: func() string { return model.NewID(rand.Reader) },
+	}
 	f.port = New(Config{
 		Listener: listener, Names: []string{"swarm.example.com"}, Log: slog.New(slog.DiscardHandler),
 		Now: func() time.Time { return time.Now().Add(time.Duration(f.advance.Load())) },
@@ -224,7 +226,9 @@ func TestStreamsEndWithTheRights(t *testing.T) {
 	t.Parallel()
 	admin := &skep.Rights{Role: skep.Rights_ADMIN}
 	for afterwards, revoke := range map[string]func(*fixture){
-		"user ci was removed": func(f *fixture) { must(f.users.RemoveUser(f.Context(), &skep.RemoveUserRequest{Name: "ci"})) },
+		"user ci was removed": func(f *fixture) {
+			must(f.users.RemoveUser(f.Context(), &skep.RemoveUserRequest{Name: "ci"}))
+		},
 		"ci": func(f *fixture) {
 			must(f.users.UpdateUser(f.Context(), &skep.UpdateUserRequest{Name: "ci", Rights: admin}))
 		},

@@ -52,8 +52,10 @@ func (p *Port) Serve(ctx context.Context, m Manager) {
 	addr := p.cfg.Listener.Addr()
 	s := &serving{Manager: m, ctx: ctx, grpc: newQueue(addr), docker: newQueue(addr)}
 	docker := &http.Server{
-		Handler:           http.HandlerFunc(s.serveDocker),
-		ConnContext:       func(_ context.Context, c net.Conn) context.Context { return context.WithValue(ctx, sessionKey{}, c) },
+		Handler: http.HandlerFunc(s.serveDocker),
+		ConnContext: func(_ context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, sessionKey{}, c)
+		},
 		ReadHeaderTimeout: idleTimeout, IdleTimeout: idleTimeout,
 		ErrorLog: slog.NewLogLogger(p.cfg.Log.Handler(), slog.LevelWarn),
 	}

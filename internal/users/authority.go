@@ -36,7 +36,7 @@ var ErrNoAuthority = errors.New("this swarm has no users")
 // Authority signs the certificates of users and user ports.
 type Authority struct {
 	cert *x509.Certificate
-	key  any // as package x509 parses and takes it
+	key  crypto.PrivateKey
 }
 
 // AuthorityOf returns the stored authority, or ErrNoAuthority.
@@ -110,7 +110,9 @@ func (a *Authority) ServerConfig(hosts []string, now func() time.Time) *tls.Conf
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12, Time: now, SessionTicketsDisabled: true,
 		ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: clients,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return a.serverCertificate(hosts, now()) },
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return a.serverCertificate(hosts, now())
+		},
 	}
 }
 

@@ -68,7 +68,8 @@ func (s *Server) certify(
 		ttl = lifetime.AsDuration()
 	}
 	if ttl < minTTL || ttl > maxTTL {
-		return nil, model.Errorf(model.Invalid, "a user cannot last %s: choose a lifetime from 1m to 43800h (5 years)", ttl)
+		return nil, model.Errorf(model.Invalid,
+			"a user cannot last %s: choose a lifetime from 1m to 43800h (5 years)", ttl)
 	}
 	public, err := requestKey(csr)
 	if err != nil {

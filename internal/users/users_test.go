@@ -49,7 +49,9 @@ func TestCertificatesFollowTheirUser(t *testing.T) {
 		}
 	}
 	renew := func(ttl time.Duration) *x509.Certificate {
-		return leaf(s.RenewUser(t.Context(), &skep.RenewUserRequest{Name: "ci", Ttl: durationpb.New(ttl), Csr: creation("").Csr}))
+		return leaf(s.RenewUser(t.Context(), &skep.RenewUserRequest{
+			Name: "ci", Ttl: durationpb.New(ttl), Csr: creation("").Csr,
+		}))
 	}
 	other := leaf(s.CreateUser(t.Context(), creation("other")))
 	first := leaf(s.CreateUser(t.Context(), creation("ci")))
@@ -103,7 +105,8 @@ func TestInvalidRequestsStoreNothing(t *testing.T) {
 	} {
 		r := creation("new")
 		change(r)
-		if _, err := s.CreateUser(t.Context(), r); model.KindOf(err) != model.Invalid && model.KindOf(err) != model.Exists {
+		_, err := s.CreateUser(t.Context(), r)
+		if model.KindOf(err) != model.Invalid && model.KindOf(err) != model.Exists {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
