@@ -319,10 +319,14 @@ func (p *planner) node(k key) {
 		if service != "" && !ended(t) {
 			p.out.Again(key{aspect: aspectSlot, id: service, slot: at})
 		}
+		svc, _ := p.s.Services.Get(service)
+		if svc != nil && wanted(t) && lost(n) && p.outdated(svc, t) {
+			p.out.Again(key{aspect: aspectSpec, id: service}) // the slot of a kept task does not ask for it
+		}
 		if r := p.rollouts[service]; r != nil {
 			r.stale[at] = true
 			p.out.Again(key{aspect: aspectUpdate, id: service})
-		} else if svc, _ := p.s.Services.Get(service); FailedInEverySlot(svc.GetUpdateStatus()) {
+		} else if FailedInEverySlot(svc.GetUpdateStatus()) {
 			p.out.Again(key{aspect: aspectUpdate, id: service}) // see noticeRecovery
 		}
 	}

@@ -140,7 +140,10 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 			current++
 		}
 		waiting = waiting || t.GetDesiredState() < api.TaskState_RUNNING
-		if inherited := wanted(t) && carriedOver(svc, t) && !outdated(t); inherited || createdByUpdate(svc, t) {
+		// A superseded update or rollback may have left a task that has yet to take over.
+		takingOver := model.Updating(svc) && g.serving && !runs(t)
+		inherited := wanted(t) && (carriedOver(svc, t) || takingOver) && !outdated(t)
+		if inherited || createdByUpdate(svc, t) {
 			g.spare = g.isSpare(before, t) || replacesDraining(t, tasks)
 			g.observe(svc, r, t, p.nodeOf(t))
 		}

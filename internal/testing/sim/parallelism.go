@@ -82,7 +82,7 @@ func (w *world) recordCreation(s *store.Snapshot, svc *api.Service, t *api.Task,
 		case !wanted(o), !assigned(o):
 		case hasCurrentVersion(svc, o) && ended(o):
 			record.displaced = w.recordOf(o).displaced
-		case hasCurrentVersion(svc, o):
+		case !ended(o) && !model.Outdated(svc, o, nodeOf(s, o)):
 			record.displaced, record.replacement = "", false
 			return // o was evicted or is moving
 		case !ended(o) && model.Outdated(svc, o, nodeOf(s, o)) && !evictable(s, svc, o) && !w.recordOf(o).rebalanced:
