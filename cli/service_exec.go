@@ -146,8 +146,9 @@ func (a *app) exec(interrupted context.Context, target string, command *skep.Exe
 		status, err = session.Wait(a.Out, a.Err)
 		finished <- err
 	}()
-	var giveUp <-chan time.Time
-	for interrupt := interrupted.Done(); ; {
+	// This must not depend on the loop below, which blocks while the connection is stalled.
+	defer context.AfterFunc(interrupted, func() { time.AfterFunc(interruptGrace, func() { cancel(nil) }) })()
+	for {
 		select {
 		case err := <-finished:
 			if err != nil {
@@ -156,10 +157,8 @@ func (a *app) exec(interrupted context.Context, target string, command *skep.Exe
 			return status, nil
 		case received := <-signals:
 			a.forwardSignal(session, received.(syscall.Signal))
-		case <-interrupt:
-			interrupt, giveUp = nil, time.After(interruptGrace)
-		case <-giveUp:
-			return 0, interrupted.Err()
+		case <-ctx.Done():
+			return 0, context.Cause(ctx)
 		}
 	}
 }
