@@ -138,9 +138,11 @@ func (c *connector) denied() string {
 }
 
 // dialManager returns a connection to the manager at addr with this node's certificate.
-func (c *connector) dialManager(addr string) (*grpc.ClientConn, error) {
+func (c *connector) dialManager(addr string) (*grpc.ClientConn, error) { return c.dialWith(addr) }
+
+func (c *connector) dialWith(addr string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	creds := rootWatchingCreds{c.identity.ClientCredentials(ca.ManagerOU), c.unknownRoot}
-	return client.Dial(addr, creds, grpc.WithContextDialer(c.machine.dialTCP))
+	return client.Dial(addr, creds, append(options, grpc.WithContextDialer(c.machine.dialTCP))...)
 }
 
 func (c *connector) joiner() *client.Joiner { return newJoiner(c.cfg, c.machine, c.managers) }

@@ -19,7 +19,8 @@ func (n *node) newResponder() *responder.Responder {
 			if invitation.GetManagerId() == n.identity.NodeID() {
 				return n.socket.dial()
 			}
-			return n.conn.dialManager(invitation.GetManagerAddr())
+			// The usual buffer is for small messages, and would cut each chunk into many writes.
+			return n.conn.dialWith(invitation.GetManagerAddr(), grpc.WithWriteBufferSize(2*tunnel.MaxChunk))
 		},
 	})
 }
