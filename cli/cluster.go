@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/observe/redact"
 	"skep/internal/state"
 	"skep/internal/text/escape"
 	"skep/model"
@@ -191,6 +192,9 @@ func newClusterJoinTokenCommand(a *app) *cobra.Command {
 			token := cluster.GetRootCa().GetJoinTokens().GetWorker()
 			if manager {
 				token = cluster.GetRootCa().GetJoinTokens().GetManager()
+			}
+			if token == redact.Hidden {
+				return model.Errorf(model.Denied, "showing a join token needs the admin role")
 			}
 			if quiet {
 				fmt.Fprintln(a.Out, token)

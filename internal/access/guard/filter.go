@@ -98,8 +98,7 @@ func (f *filter) walk(m protoreflect.Message, in scope) (keep bool) {
 // isKey reports whether only admins may see a field.
 func isKey(field protoreflect.FieldDescriptor) bool {
 	switch field.Name() {
-	case "join_tokens", "unlock_keys", "network_bootstrap_keys", "ca_key", "signing_ca_key", "acceptance_policy",
-		"pull_options":
+	case "unlock_keys", "network_bootstrap_keys", "ca_key", "signing_ca_key", "acceptance_policy", "pull_options":
 		return true
 	}
 	return field.FullName() == "docker.swarmkit.v1.SecretSpec.data"
@@ -118,6 +117,8 @@ func (f *filter) enter(m proto.Message, in scope) (_ scope, visible bool) {
 		subject := access.SubjectOf(m.(store.Object))
 		in.redacted = !f.caller.Deploys(subject.Stack)
 		return in, f.caller.Sees(subject)
+	case *api.JoinTokens: // clients would print an empty token as if it were valid
+		m.Worker, m.Manager = redact.Hidden, redact.Hidden
 	case *api.ListServiceStatusesResponse_ServiceStatus:
 		if !f.seesService(m.GetServiceId()) { // as for an unknown service
 			m.DesiredTasks, m.RunningTasks, m.CompletedTasks = 0, 0, 0

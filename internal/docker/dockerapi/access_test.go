@@ -136,6 +136,6 @@ func TestDeployRoleThroughTheDockerAPI(t *testing.T) {
 		}
 		reader := admin.as(access.ReadSocket())
 		reader.expect("GET /services/shop_app", 200, `"A=[hidden]"`)
-		reader.expect("GET /swarm", 200, `"JoinTokens":{"Worker":"","Manager":""}`)
+		reader.expect("GET /swarm", 200, `"JoinTokens":{"Worker":"[hidden]","Manager":"[hidden]"}`)
 	})
 }
