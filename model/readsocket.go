@@ -14,7 +14,8 @@ import (
 func checkReadSocket(spec *api.ServiceSpec) error {
 	c := spec.GetTask().GetContainer()
 	if _, misplaced := c.GetLabels()[state.DockerAPILabel]; misplaced {
-		return Errorf(Invalid, "%s is a service label, not a container label: set it with --label or under deploy.labels",
+		return Errorf(Invalid,
+			"%s is a service label, not a container label: set it with --label or under deploy.labels",
 			state.DockerAPILabel)
 	}
 	value, labelled := spec.GetAnnotations().GetLabels()[state.DockerAPILabel]
@@ -30,8 +31,9 @@ func checkReadSocket(spec *api.ServiceSpec) error {
 	for _, m := range c.GetMounts() {
 		mayHoldSocket := slices.Contains(socketDirs, path.Clean(m.GetSource())) || strings.Contains(m.GetSource(), "{{")
 		if m.GetType() == api.Mount_BIND && mayHoldSocket {
-			return Errorf(Invalid, "label %s cannot restrict a Docker socket that is reached through the mount of %.80q: "+
-				"mount /var/run/docker.sock itself, without a template", state.DockerAPILabel, m.GetSource())
+			return Errorf(Invalid, "label %s cannot restrict a Docker socket that is reached through "+
+				"the mount of %.80q: mount /var/run/docker.sock itself, without a template",
+				state.DockerAPILabel, m.GetSource())
 		}
 	}
 	return nil

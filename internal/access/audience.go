@@ -34,7 +34,8 @@ func (c *Caller) Admit(audience Audience, action string) error {
 	case Deployers:
 		admitted, needs = deploys, "the deploy or admin role"
 	case Executors:
-		admitted, needs = deploys && c.Rights.GetGrants().GetExec(), "the admin role, or the deploy role with --allow-exec"
+		admitted = deploys && c.Rights.GetGrants().GetExec()
+		needs = "the admin role, or the deploy role with --allow-exec"
 	case Everyone:
 		admitted, needs = reads || deploys, "a role"
 	case Unlisted, Admins:

@@ -34,7 +34,8 @@ func CheckRights(r *skep.Rights) error {
 	case role == skep.Rights_DEPLOY && len(r.Stacks) == 0:
 		return model.Errorf(model.Invalid, "the deploy role needs at least one stack: add --stack")
 	case proto.Size(r) > maxRightsSize:
-		return model.Errorf(model.Invalid, "stacks and grants are limited to %d bytes: create several users", maxRightsSize)
+		return model.Errorf(model.Invalid,
+			"stacks and grants are limited to %d bytes: create several users", maxRightsSize)
 	case slices.Contains(r.Stacks, "") || slices.Contains(r.Grants.GetNetworks(), ""):
 		return model.Errorf(model.Invalid, "the name of a stack or network is empty")
 	}

@@ -106,7 +106,8 @@ func checkExec(c *access.Caller, s *store.Snapshot, serviceID string) error {
 	}
 	for task := range specs {
 		// Published ports are left out, because a task cannot change them.
-		spec := &api.ServiceSpec{Annotations: service.Spec.GetAnnotations(), Task: task, Networks: service.Spec.GetNetworks()}
+		spec := model.Shallow(service.GetSpec())
+		spec.Task, spec.Endpoint = task, nil
 		if err := checkSpec(c, s, spec); err != nil {
 			return err
 		}
