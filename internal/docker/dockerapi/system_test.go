@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
 	"skep/internal/docker/dockerapi"
@@ -18,7 +20,11 @@ import (
 type workerConn struct{ grpc.ClientConnInterface }
 
 func (workerConn) Invoke(_ context.Context, _ string, _, reply any, _ ...grpc.CallOption) error {
-	reply.(*skep.StatusResponse).State = skep.StatusResponse_RUNNING
+	self, ok := reply.(*skep.StatusResponse)
+	if !ok {
+		return status.Error(codes.FailedPrecondition, "this node is a worker")
+	}
+	self.State = skep.StatusResponse_RUNNING
 	return nil
 }
 
