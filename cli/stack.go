@@ -16,6 +16,7 @@ import (
 
 func newStackCommand(a *app) *cobra.Command {
 	return commandGroup("stack", "Manage stacks from Compose files",
+		newStackConfigCommand(a),
 		newStackPlanCommand(a), newStackDeployCommand(a), newStackListCommand(a), newStackServiceListCommand(a),
 		newStackPsCommand(a), newStackLogsCommand(a), newStackHistoryCommand(a), newStackRollbackCommand(a),
 		newStackRemoveCommand(a))

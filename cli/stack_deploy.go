@@ -20,32 +20,39 @@ import (
 )
 
 func newStackDeployCommand(a *app) *cobra.Command {
-	var flags stackFlags
+	flags := stackFlags{deploys: true}
 	var waiting waitFlags
 	var message string
 	var atomic bool
 	c := &cobra.Command{
-		Use: "deploy -c FILE STACK", Aliases: []string{"up"}, Short: "Deploy or update a stack", Args: stackArguments(1),
+		Use: "deploy -c FILE STACK", Aliases: []string{"up"}, Short: "Deploy or update a stack",
 		Long: `Validate a stack, deploy its services in the order of depends_on, and wait until
 they converge. After a failure or an interruption, run the command again to resume.
 
 With --detach, the command waits only for the services that others depend on.`,
-		Example: "  swarmctl stack deploy -c compose.yml app\n  swarmctl stack deploy -c compose.yml -c prod.yml --prune --timeout 5m app",
+		Example: "  swarmctl stack deploy -c compose.yml app\n" +
+			"  swarmctl stack deploy -c compose.yml -c prod.yml --prune --timeout 5m app\n" +
+			"  swarmctl stack deploy --compose",
 	}
 	flags.register(c)
 	waiting.register(c.Flags())
 	c.Flags().StringVarP(&message, "message", "m", "", "Record `TEXT` with the revision")
 	c.Flags().BoolVar(&atomic, "atomic", false, "Roll the whole stack back if a service fails or the timeout expires")
-	c.RunE = func(c *cobra.Command, args []string) error {
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if atomic && waiting.detach {
 			return usageError(c, errors.New("--atomic has to wait for the outcome: remove --detach"))
 		}
-		r, plan, err := a.planStack(c, args[0], flags)
+		r, plan, err := a.planStack(c, args, flags)
 		if err != nil {
 			return err
 		}
+		if err := createFolders(r.Stack); err != nil {
+			return err
+		}
+		r.markExposures(plan)
+		defer func() { err = a.repeatExposures(c.Context(), r, err) }()
 		d := newStackDeployment(a, r, plan, waiting)
-		a.warn(noteLines(groupNotes(notesOf(plan)))...)
+		a.warn(r.deployNotes(plan)...)
 		if a.format == "json" {
 			if err := a.printPlanJSON(plan); err != nil {
 				return err

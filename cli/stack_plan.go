@@ -15,19 +15,22 @@ import (
 func newStackPlanCommand(a *app) *cobra.Command {
 	var flags stackFlags
 	c := &cobra.Command{
-		Use: "plan -c FILE STACK", Short: "Show what deploying a stack would change", Args: stackArguments(1),
+		Use: "plan -c FILE STACK", Short: "Show what deploying a stack would change",
 		Long: `Show what 'swarmctl stack deploy' would change, which tasks it would restart, and
 which tasks could not be placed. Nothing is written.
 
 The exit status is 0 if the swarm matches the files, and 2 if there are changes.`,
-		Example: "  swarmctl stack plan -c compose.yml app\n  swarmctl stack plan -c compose.yml -c prod.yml --prune -o json app",
+		Example: "  swarmctl stack plan -c compose.yml app\n" +
+			"  swarmctl stack plan -c compose.yml -c prod.yml --prune -o json app\n" +
+			"  swarmctl stack plan --compose",
 	}
 	flags.register(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		_, plan, err := a.planStack(c, args[0], flags)
+		r, plan, err := a.planStack(c, args, flags)
 		if err != nil {
 			return err
 		}
+		r.markExposures(plan)
 		if a.format == "json" {
 			err = a.printPlanJSON(plan)
 		} else {

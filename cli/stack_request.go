@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -19,14 +18,15 @@ import (
 
 // stackFlags are the flags that stack plan and stack deploy share.
 type stackFlags struct {
-	files                                    []string
+	loadFlags
+	deploys                                  bool // the command is deploy
 	resolveImage                             string
 	prune, preserveScale, sendLogin, showEnv bool
 }
 
 func (f *stackFlags) register(c *cobra.Command) {
+	f.loadFlags.register(c)
 	set := c.Flags()
-	set.StringSliceVarP(&f.files, "compose-file", "c", nil, "Compose `FILE`, or - for standard input; later files override earlier ones")
 	set.BoolVar(&f.prune, "prune", false, "Remove services that are no longer in the files")
 	set.BoolVar(&f.preserveScale, "preserve-scale", false, "Keep the current replica counts")
 	set.StringVar(&f.resolveImage, "resolve-image", resolveAlways,
@@ -38,6 +38,9 @@ func (f *stackFlags) register(c *cobra.Command) {
 // stackRequest is a stack that is ready to be sent to a manager.
 type stackRequest struct {
 	*compose.Stack
+	// newExposures describes the isolation that deploying it would be the first to give up.
+	newExposures []string
+
 	flags   stackFlags
 	control api.ControlClient
 	client  skep.StacksClient
@@ -50,22 +53,14 @@ type stackRequest struct {
 }
 
 // planStack reads a stack's files and has a manager validate and plan them.
-func (a *app) planStack(c *cobra.Command, name string, flags stackFlags) (*stackRequest, *skep.StackPlan, error) {
+func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*stackRequest, *skep.StackPlan, error) {
 	ctx := c.Context()
-	if len(flags.files) == 0 {
-		return nil, nil, usageError(c, errors.New("specify a Compose file with --compose-file"))
-	}
 	choices := []string{resolveAlways, resolveRequired, resolveChanged, resolveNever}
 	if !slices.Contains(choices, flags.resolveImage) {
 		return nil, nil, usageError(c, fmt.Errorf("invalid --resolve-image %q: choose %s", flags.resolveImage, oneOf(choices)))
 	}
-	stack, err := compose.Load(ctx, compose.Options{Name: name, Files: flags.files, Stdin: a.In, Env: os.Environ()})
+	r, err := a.openStack(c, args, flags)
 	if err != nil {
-		return nil, nil, err
-	}
-	a.warn(fileWarnings(stack.Warnings)...)
-	r := &stackRequest{Stack: stack, flags: flags}
-	if r.control, err = a.conn.control(); err != nil {
 		return nil, nil, err
 	}
 	r.client = skep.NewStacksClient(a.conn.grpc)
@@ -145,7 +140,7 @@ func (r *stackRequest) source(kind, name string) compose.Position {
 			return e.Source
 		}
 	}
-	return compose.Position{File: r.flags.files[0]}
+	return compose.Position{File: r.Services[0].Source.File}
 }
 
 // stages returns the length of each service's longest chain of dependencies.

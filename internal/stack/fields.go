@@ -18,6 +18,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/convert"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -51,6 +52,7 @@ func withoutBoilerplate(f fields) fields {
 	for _, path := range []string{"deploy.name", "deploy.labels." + model.StackLabel, "deploy.labels.com.docker.stack.image", "labels." + model.StackLabel} {
 		delete(f, path)
 	}
+	delete(f, "deploy.labels."+state.ComposeLabel)
 	defaults := fields{"deploy.mode": "replicated", "deploy.endpoint_mode": "vip", "deploy.restart_policy.max_attempts": "0", "isolation": "default"}
 	maps.DeleteFunc(f, func(path, text string) bool { return defaults[path] == text })
 	return f

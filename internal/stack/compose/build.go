@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -21,14 +22,13 @@ import (
 // defaultNetwork is the key of the network of services that name none.
 const defaultNetwork = "default"
 
-// builder turns the merged files into a Stack. It records the first error and continues, so that a
+// builder turns the merged files into a Stack. It records errors and continues, so that a
 // spec can be written as one literal.
 type builder struct {
 	*reader
 	config *types.Config
 	stack  *Stack
-	size   limit.Meter
-	err    error
+	meter  limit.Meter
 
 	usedNetworks []string // keys
 	names        map[objectName]string
@@ -39,29 +39,18 @@ type objectName struct {
 	name string
 }
 
-func (b *builder) at(key string) Position {
-	at, _ := b.find(key)
-	return at
-}
-
-func (b *builder) failf(key, format string, args ...any) {
-	if b.err == nil {
-		b.err = b.at(key).errorf(format, args...)
-	}
-}
-
 // measure counts an object against the limits of a stack.
 func (b *builder) measure(key string, spec proto.Message) {
-	if err := b.size.Add(spec); err != nil {
-		b.failf(key, "%w", err)
+	if err := b.meter.Add(spec); err != nil {
+		b.stop(b.at(key).errorf("%w", err))
 	}
 }
 
-func (b *builder) build() (*Stack, error) {
-	if len(b.config.Services) == 0 {
-		return nil, b.at("services").errorf("the stack has no services")
+func (b *builder) build() *Stack {
+	if len(b.config.Services) == 0 && len(b.problems) == 0 {
+		b.failf("services", "the stack has no services")
 	}
-	b.names, b.err = map[objectName]string{}, b.checkCycles()
+	b.fail(b.checkCycles())
 	slices.SortFunc(b.config.Services, func(x, y types.ServiceConfig) int { return cmp.Compare(x.Name, y.Name) })
 	for _, s := range b.config.Services {
 		b.addService(s)
@@ -76,16 +65,13 @@ func (b *builder) build() (*Stack, error) {
 	for _, name := range sortedKeys(b.config.Configs) {
 		b.addConfig(name, types.FileObjectConfig(b.config.Configs[name]))
 	}
-	if b.err != nil {
-		return nil, b.err
-	}
 	s := b.stack
 	slices.SortFunc(s.Networks, func(x, y Network) int { return cmp.Compare(x.Spec.Annotations.Name, y.Spec.Annotations.Name) })
 	slices.SortFunc(s.Secrets, func(x, y Secret) int { return cmp.Compare(x.Spec.Annotations.Name, y.Spec.Annotations.Name) })
 	slices.SortFunc(s.Configs, func(x, y Config) int { return cmp.Compare(x.Spec.Annotations.Name, y.Spec.Annotations.Name) })
 	slices.SortStableFunc(s.External, func(x, y External) int { return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.Kind, y.Kind)) })
 	s.External = slices.CompactFunc(s.External, func(x, y External) bool { return x.Kind == y.Kind && x.Name == y.Name })
-	return s, nil
+	return s
 }
 
 // scoped returns the name of an object in the swarm: its own name, or else its prefixed key.
@@ -122,7 +108,7 @@ func (b *builder) addNetwork(name string, n types.NetworkConfig) {
 	}
 	key := objectKey(KindNetwork, name)
 	if n.Driver != "" && n.Driver != model.OverlayDriver {
-		b.failf(key+".driver", "a stack can create only overlay networks; remove the driver, or create the network with --scope swarm and declare it as external")
+		b.failf(key+".driver", "a stack can create only overlay networks; %s", driverAdvice(n.Driver))
 	}
 	a := b.annotations(KindNetwork, name, n.Name, n.Labels)
 	request := network.CreateRequest{Name: a.Name, Labels: a.Labels, Driver: model.OverlayDriver, Options: n.DriverOpts, Internal: n.Internal, Attachable: n.Attachable}
@@ -133,6 +119,7 @@ func (b *builder) addNetwork(name string, n types.NetworkConfig) {
 		subnet, err := netip.ParsePrefix(pool.Subnet)
 		if err != nil {
 			b.failf(key+".ipam.config", "%.80q is not a subnet; write it as 10.1.0.0/24", pool.Subnet)
+			continue
 		}
 		request.IPAM.Config = append(request.IPAM.Config, network.IPAMConfig{Subnet: subnet})
 	}
@@ -142,6 +129,13 @@ func (b *builder) addNetwork(name string, n types.NetworkConfig) {
 	}
 	b.measure(key, spec)
 	b.stack.Networks = append(b.stack.Networks, Network{Spec: spec, Source: b.at(key)})
+}
+
+func driverAdvice(driver string) string {
+	if driver == "bridge" {
+		return "remove the driver, or add --compose"
+	}
+	return "create the network with --scope swarm and declare it as external"
 }
 
 func (b *builder) addSecret(name string, o types.FileObjectConfig) {
@@ -178,7 +172,7 @@ func driver(name string, options map[string]string) *swarm.Driver {
 
 // data returns the content of a secret or config, byte for byte.
 func (b *builder) data(key string, o types.FileObjectConfig, maxSize int) []byte {
-	if b.err != nil {
+	if b.stopped {
 		return nil // the stack is refused, possibly for its size
 	}
 	if content, ok := o.Extras[contentKey]; ok {
@@ -187,6 +181,7 @@ func (b *builder) data(key string, o types.FileObjectConfig, maxSize int) []byte
 	if variable, ok := o.Extras[variableKey]; ok {
 		value, set := b.env[text(variable)]
 		if !set {
+			b.reportUnread(b.at(key+".environment"), text(variable))
 			b.failf(key+".environment", "the variable %.80s is not set", variable)
 		}
 		return []byte(value)
@@ -199,6 +194,18 @@ func (b *builder) data(key string, o types.FileObjectConfig, maxSize int) []byte
 }
 
 // undefined reports a reference to an object that no file declares.
-func (b *builder) undefined(key, section, name string) {
-	b.failf(key, "%s %.80q is not defined; add it under the top-level key %s", strings.TrimSuffix(section, "s"), name, section)
+func (b *builder) undefined(key, section, name string, defined iter.Seq[string]) {
+	if b.failed[join(section, name)] { // it is declared, but invalid
+		return
+	}
+	advice := b.suggestName(name, defined, "add it under the top-level key "+section)
+	b.failf(key, "%s %.80q is not defined; %s", strings.TrimSuffix(section, "s"), name, advice)
+}
+
+// suggestName is like suggest, but spends no time on the errors of a file that has very many.
+func (b *builder) suggestName(name string, defined iter.Seq[string], advice string) string {
+	if len(b.problems) > maxShown {
+		return advice
+	}
+	return suggest(name, slices.Sorted(defined), advice)
 }

@@ -19,57 +19,64 @@ import (
 
 // coerce converts a value to the form that Docker's loader decodes into a t. The Compose
 // Specification allows more: other keys, which get a warning, and strings for numbers and booleans.
-// Invalid values are reported here, because the loader's errors name neither file nor key.
-func (d *document) coerce(value any, t reflect.Type, key string) (any, error) {
+// Invalid values are reported here, because the loader's errors name neither file nor key. They
+// become nil.
+func (d *document) coerce(value any, t reflect.Type, key string) any {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	var err error
 	switch value := value.(type) {
 	case nil:
-		return value, nil
+		return nil
 	case []any:
-		for i := 0; i < len(value) && err == nil && t.Kind() == reflect.Slice; i++ {
-			if t == reflect.TypeFor[types.HostsList]() && !strings.ContainsAny(text(value[i]), "=:") {
-				return nil, d.at(join(key, strconv.Itoa(i))).errorf("has no address: write HOST=ADDRESS")
+		for i := 0; i < len(value) && t.Kind() == reflect.Slice; i++ {
+			itemKey := join(key, strconv.Itoa(i))
+			isHost := t == reflect.TypeFor[types.HostsList]() && value[i] != nil
+			if isHost && !strings.ContainsAny(text(value[i]), "=:") {
+				d.warnf(d.at(itemKey),
+					"ignored, as by docker stack deploy: the entry has no address; write HOST=ADDRESS")
+				value[i] = nil
 			}
-			value[i], err = d.coerce(value[i], t.Elem(), join(key, strconv.Itoa(i)))
+			value[i] = d.coerce(value[i], t.Elem(), itemKey)
 		}
-		return value, err
+		return value
 	case mapping:
 		if t == reflect.TypeFor[types.HostsList]() {
-			return hostsList(value), nil
+			return hostsList(value)
 		}
-		return value, d.coerceMapping(value, t, key)
+		d.coerceMapping(value, t, key)
+		return value
 	}
+	var err error
 	if s, ok := value.(string); ok && t.Kind() == reflect.Uint32 && strings.HasSuffix(key, ".mode") {
-		return d.fileMode(s, key)
+		value, err = d.fileMode(s, key)
+	} else {
+		value, err = d.coerceScalar(text(value), t, key)
 	}
-	if value, err = d.coerceScalar(text(value), t, key); err != nil {
-		return nil, d.at(key).errorf("%w", err)
+	if err != nil {
+		d.failf(key, "%w", err)
+		return nil
 	}
 	if b, ok := value.(bool); ok {
 		d.setToFalse[key] = !b
 	}
-	return value, nil
+	return value
 }
 
-func (d *document) coerceMapping(m mapping, t reflect.Type, key string) error {
+func (d *document) coerceMapping(m mapping, t reflect.Type, key string) {
 	for _, name := range sortedKeys(m) {
-		var err error
 		switch elem := elementType(t, name); {
 		case t.Kind() == reflect.Struct && decodedButUnused(t, name):
 			d.ignore(m, key, name)
+		case t == reflect.TypeFor[types.ServicePortConfig]() && name == "host_ip": // expandPorts reports it
 		case elem != nil:
-			m[name], err = d.coerce(m[name], elem, join(key, name))
+			if m[name] = d.coerce(m[name], elem, join(key, name)); d.rejected[join(key, name)] {
+				delete(m, name)
+			}
 		case !strings.HasPrefix(name, "x-"):
 			d.ignore(m, key, name)
 		}
-		if err != nil {
-			return err
-		}
 	}
-	return nil
 }
 
 // elementType returns the type that a key of a mapping is decoded into, or nil if there is none.
@@ -137,7 +144,7 @@ func (d *document) fileMode(s, key string) (int, error) {
 	}
 	mode, err := strconv.ParseUint(digits, base, 31)
 	if err != nil {
-		return 0, d.at(key).errorf("%.40q is not a file mode; write it as 0o440", s)
+		return 0, fmt.Errorf("%.40q is not a file mode; write it as 0o440", s)
 	}
 	return int(mode), nil
 }

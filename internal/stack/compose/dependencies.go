@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +13,9 @@ func (d *document) takeDependencies(service mapping, key string, extras *service
 	switch entries := service["depends_on"].(type) {
 	case []any:
 		for i, name := range entries {
-			extras.dependsOn[text(name)] = Dependency{Condition: Started, Source: d.at(join(key, strconv.Itoa(i)))}
+			if name != nil {
+				extras.dependsOn[text(name)] = Dependency{Condition: Started, Source: d.at(join(key, strconv.Itoa(i)))}
+			}
 		}
 	case mapping:
 		for name, value := range entries {
@@ -33,9 +36,15 @@ func (b *builder) dependencies(name string) []Dependency {
 	all := b.extras[name].dependsOn
 	for _, other := range sortedKeys(all) {
 		dependency := all[other]
+		if b.failed["services."+other] { // it is defined, but invalid
+			continue
+		}
 		if b.deployed(other) {
 			dependency.Service = b.scoped(other, "")
 			out = append(out, dependency)
+		} else if b.options.Compose && !dependency.Optional {
+			b.fail(dependency.Source.errorf("the project has no active service %.80q; %s", other,
+				b.suggestName(other, maps.Keys(b.extras), "define it, or select its profile with --profile")))
 		} else if !dependency.Optional {
 			b.warnf(dependency.Source, "ignored: the stack deploys no service %.80q", other)
 		}
@@ -49,9 +58,17 @@ func (b *builder) deployed(name string) bool {
 	if extras == nil {
 		return false
 	}
-	return len(extras.profiles) == 0 || slices.ContainsFunc(strings.Split(b.env["COMPOSE_PROFILES"], ","), func(active string) bool {
-		return active == "*" || slices.Contains(extras.profiles, strings.TrimSpace(active))
+	return len(extras.profiles) == 0 || slices.ContainsFunc(b.profiles(), func(active string) bool {
+		return active == "*" || slices.Contains(extras.profiles, active)
 	})
+}
+
+// profiles returns the active profiles.
+func (r *reader) profiles() []string {
+	if len(r.options.Profiles) > 0 {
+		return r.options.Profiles
+	}
+	return strings.Fields(strings.ReplaceAll(r.env["COMPOSE_PROFILES"], ",", " "))
 }
 
 // checkCycles reports the first cycle of dependencies, at the entry that closes it.

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"strings"
 	"time"
 
 	"github.com/docker/cli/cli/compose/types"
@@ -21,7 +22,10 @@ func (s serviceBuilder) mode() swarm.ServiceMode {
 	case "global-job":
 		out.GlobalJob = &swarm.GlobalJob{}
 	default:
-		s.failf(s.key+".deploy.mode", "unknown mode %.40q: choose replicated, global, replicated-job or global-job", s.Deploy.Mode)
+		modes := []string{"replicated", "global", "replicated-job", "global-job"}
+		s.failf(s.key+".deploy.mode", "unknown mode %.40q; %s", s.Deploy.Mode,
+			suggest(s.Deploy.Mode, modes, "choose "+strings.Join(modes, " or ")))
+		return swarm.ServiceMode{Replicated: &swarm.ReplicatedService{}}
 	}
 	if replicas != nil {
 		s.failf(s.key+".deploy.replicas", "does not apply in mode %s, which runs one task per node; remove it", s.Deploy.Mode)

@@ -30,23 +30,55 @@ type serviceExtras struct {
 	// ports and healthTests record the input of Docker's merge, to report its surprises.
 	ports       []types.ServicePortConfig
 	healthTests int
+	// network and bound hold the isolation that is lost with network_mode and with each port's address.
+	network *Exposure
+	bound   map[portID]*Exposure
+
+	// These are set only for a project.
+	container  containerExtras
+	local      bool
+	localPaths []LocalPath
+}
+
+func (r *reader) extrasOf(name string) *serviceExtras {
+	if r.extras[name] == nil {
+		r.extras[name] = &serviceExtras{dependsOn: map[string]Dependency{}, bound: map[portID]*Exposure{}}
+	}
+	return r.extras[name]
 }
 
 // dropUnvalidated removes the keys that have no effect and that the schema may reject, although
 // Docker accepts them or their meaning is clear.
 func (d *document) dropUnvalidated() {
-	maps.DeleteFunc(d.root, func(name string, value any) bool {
-		return name == "version" || strings.HasPrefix(name, "x-") && name != extensionKey || value == nil && sectionType(name) != nil
-	})
+	d.dropExtensions()
 	services, _ := d.root["services"].(mapping)
 	for name, value := range services {
 		service, _ := value.(mapping)
-		for _, key := range types.UnsupportedProperties {
+		if _, ok := service["network_mode"]; ok {
+			d.takeNetworkMode(service, name)
+		}
+		limits, _ := service["ulimits"].(mapping)
+		for limit := range limits {
+			if limit != strings.ToLower(limit) {
+				delete(limits, limit)
+				d.warnf(d.at("services."+name+".ulimits."+limit), "ignored: write the name in lowercase")
+			}
+		}
+		for _, key := range append([]string{"container_name"}, types.UnsupportedProperties...) {
 			if _, ok := service[key]; ok && key != "restart" { // Docker lists restart, but applies it
 				d.ignore(service, "services."+name, key)
 			}
 		}
 	}
+}
+
+// dropExtensions removes the version, and the top-level keys that are extensions or empty.
+func (d *document) dropExtensions() {
+	maps.DeleteFunc(d.root, func(name string, value any) bool {
+		extension := strings.HasPrefix(name, "x-") && name != extensionKey
+		empty := value == nil && sectionType(name) != nil
+		return name == "version" || extension || empty
+	})
 }
 
 // sectionType returns the type of the objects under a top-level key, or nil.
@@ -64,15 +96,18 @@ func sectionType(name string) reflect.Type {
 	return nil
 }
 
-// reduce rewrites a valid file into the dialect of Docker's loader.
-func (d *document) reduce() error {
+// reduce rewrites a validated file into the dialect of Docker's loader.
+func (d *document) reduce() {
 	for _, section := range sortedKeys(d.root) {
 		t := sectionType(section)
 		switch {
 		case section == "include":
-			return d.at(section).errorf("not supported in stack files; pass each file with --compose-file")
+			d.failf(section, "not supported in stack files; add --compose, or pass each file with --compose-file")
+			d.stopped = true // whatever the included files define would be reported as missing
+			return
 		case section == extensionKey:
-			return d.at(section).errorf("belongs under a service")
+			d.failf(section, "belongs under a service")
+			continue
 		case t == nil:
 			d.ignore(d.root, "", section)
 			continue
@@ -80,23 +115,35 @@ func (d *document) reduce() error {
 		objects, _ := d.root[section].(mapping)
 		for _, name := range sortedKeys(objects) {
 			object, _ := objects[name].(mapping)
-			if err := d.reduceObject(section, name, object, t); err != nil {
-				return err
+			if section == "services" {
+				d.reduceService(name, object, t)
+			} else if !d.reduceObject(section, name, object, t) {
+				delete(objects, name)
 			}
 		}
 	}
-	return nil
+	dropRemovedItems(d.root)
 }
 
-func (d *document) reduceObject(section, name string, object mapping, t reflect.Type) error {
-	key := join(section, name)
-	if section == "services" {
-		return d.reduceService(name, object, t)
+// dropRemovedItems closes the gaps that invalid and ignored items have left in lists.
+func dropRemovedItems(m mapping) {
+	for key, value := range m {
+		switch value := value.(type) {
+		case mapping:
+			dropRemovedItems(value)
+		case []any:
+			m[key] = slices.DeleteFunc(value, func(item any) bool { return item == nil })
+		}
 	}
+}
+
+// reduceObject reduces a network, volume, secret or config, and reports whether it is valid.
+func (d *document) reduceObject(section, name string, object mapping, t reflect.Type) bool {
+	key := join(section, name)
 	if external, ok := object["external"].(mapping); ok { // the deprecated external.name
 		if externalName, ok := external["name"]; ok {
 			if object["name"] != nil && object["name"] != externalName {
-				return d.at(key + ".external.name").errorf("conflicts with name; keep only name")
+				d.failf(key+".external.name", "conflicts with name; keep only name")
 			}
 			object["name"] = externalName
 		}
@@ -109,55 +156,71 @@ func (d *document) reduceObject(section, name string, object mapping, t reflect.
 			delete(object, from)
 		}
 	}
-	if _, err := d.coerce(object, t, key); err != nil {
-		return err
-	}
-	switch section {
-	case "volumes":
+	d.coerce(object, t, key)
+	switch {
+	case d.failed[key]:
+	case section == "volumes":
 		if _, err := loader.LoadVolumes(mapping{name: object}, ""); err != nil {
-			return d.at(key).errorf("%w", err)
+			d.failf(key, "%w", err)
 		}
-	case "secrets", "configs":
+	case section == "secrets", section == "configs":
 		sources := slices.DeleteFunc([]string{"file", "driver", contentKey, variableKey}, func(k string) bool { return object[k] == nil })
 		if object["external"] != true && len(sources) != 1 {
-			return d.at(key).errorf("needs exactly one source of data, such as file, or external: true")
+			d.failf(key, "needs exactly one source of data, such as file, or external: true")
 		}
 	}
-	return nil
+	return !d.failed[key]
 }
 
-func (d *document) reduceService(name string, service mapping, t reflect.Type) error {
-	key := "services." + name
+func (d *document) reduceService(name string, service mapping, t reflect.Type) {
+	key, extras := "services."+name, d.extrasOf(name)
 	if _, ok := service["extends"]; ok {
-		return d.at(key + ".extends").errorf("not supported in stack files; use a YAML anchor, or an override file")
+		d.failf(key+".extends", "not supported in stack files; add --compose, or use a YAML anchor")
 	}
-	if d.extras[name] == nil {
-		d.extras[name] = &serviceExtras{dependsOn: map[string]Dependency{}}
-	}
-	extras := d.extras[name]
 	d.takeDependencies(service, key, extras)
 	for _, profile := range list(service["profiles"]) {
 		extras.profiles = append(extras.profiles, text(profile))
 	}
 	delete(service, "profiles")
-	if err := d.takeExtension(service, key, extras); err != nil {
-		return err
+	d.takeExtension(service, key, extras)
+	d.reportPassedVariables(service["environment"], key+".environment")
+	d.fail(d.takeEnvFiles(service, key))
+	d.coerce(service, t, key)
+	if d.failed[key+".ulimits"] { // Docker's loader panics on half a limit
+		delete(service, "ulimits")
 	}
-	if err := d.takeEnvFiles(service, key); err != nil {
-		return err
+	if entrypoint := service["entrypoint"]; entrypoint != nil && (entrypoint == "" || len(list(entrypoint)) == 0) {
+		d.warnf(d.at(key+".entrypoint"),
+			"ignored: an empty entrypoint leaves the image's in place; set it to the program to run")
 	}
-	if _, err := d.coerce(service, t, key); err != nil {
-		return err
-	}
-	for i, item := range list(service["volumes"]) {
+	volumes := list(service["volumes"])
+	for i, item := range volumes {
 		if volume, ok := item.(mapping); ok && volume["type"] == "bind" && text(volume["source"]) == "" {
-			return d.at(key + ".volumes." + strconv.Itoa(i)).errorf("a bind mount needs a source")
+			itemKey := key + ".volumes." + strconv.Itoa(i)
+			d.unset[itemKey] = d.unset[itemKey+".source"]
+			d.failf(itemKey, "a bind mount needs a source")
+			volumes[i] = nil
 		}
 	}
 	if check, _ := service["healthcheck"].(mapping); check["test"] != nil {
 		extras.healthTests++
 	}
-	return d.expandPorts(service, key+".ports", extras)
+	d.expandPorts(service, key+".ports", extras)
+}
+
+// reportPassedVariables checks the entries of environment that take their values from swarmctl's.
+func (d *document) reportPassedVariables(environment any, key string) {
+	entries, _ := environment.(mapping)
+	for name, value := range entries {
+		if value == nil {
+			d.reportUnread(d.at(join(key, name)), name)
+		}
+	}
+	for i, entry := range list(environment) {
+		if name, ok := entry.(string); ok {
+			d.reportUnread(d.at(join(key, strconv.Itoa(i))), name)
+		}
+	}
 }
 
 // takeEnvFiles moves the variables of env_file into environment, which takes precedence. Docker's
@@ -166,15 +229,13 @@ func (d *document) takeEnvFiles(service mapping, key string) error {
 	key += ".env_file"
 	files := list(service["env_file"])
 	delete(service, "env_file")
-	if len(files) == 0 {
+	if len(files) == 0 || d.stopped || slices.Contains(files, nil) || d.failed[parentOf(key)+".environment"] {
 		return nil
 	}
 	env := mapping{}
 	for _, file := range files {
 		entries, err := d.readEnvFile(file, key)
-		if err != nil {
-			return err
-		}
+		d.fail(err)
 		for _, entry := range entries {
 			if err := d.charge(key, 1, len(entry)); err != nil {
 				return err

@@ -7,6 +7,12 @@
 // result goes through Docker's API types and internal/docker/convert, like a request of the
 // docker CLI.
 //
+// A project for docker compose takes another way to that dialect. Its files are scanned for limits
+// and line numbers, loaded and merged by compose-go, and translated into one document. The
+// translation keeps the project's isolation or fails.
+//
+// Reading continues after an error, without the invalid value, so that one run finds all errors.
+//
 // The package reads local files only and never contacts a manager. Errors and warnings name the
 // file and key.
 package compose

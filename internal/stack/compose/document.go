@@ -10,40 +10,61 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Limits on one file, after aliases, variables, env files and port ranges are expanded.
+// Limits on all files of a stack together, after aliases, variables, env files and port ranges are expanded.
 const (
 	maxValues       = 100_000
 	maxExpandedSize = 16 << 20
 	maxDepth        = 64
 )
 
+// resetTag removes a key that an earlier file has set.
+const resetTag = "!reset"
+
 // mapping is a YAML mapping, in the form that the schema validator and Docker's loader take.
 type mapping = map[string]any
 
-// document is one Compose file.
+// document is one YAML document of a Compose file.
 type document struct {
 	*reader
 	file string
 	root mapping
+	env  map[string]string // an included file can have variables of its own
+	// translated marks the result of translating a project. Its keys are found in the project's files.
+	translated bool
 	// lines holds the line of each key, such as services.web.ports.0.
 	lines map[string]int
 	// interpolated holds the keys whose values used a variable.
 	interpolated map[string]bool
 	// respelled holds the keys of numbers that format differently from how they are written.
-	respelled    map[string]bool
-	values, size int // counted against the limits
+	respelled map[string]bool
+	// rejected holds the keys whose values have an error.
+	rejected map[string]bool
+}
+
+func (r *reader) newDocument(file string, env map[string]string) *document {
+	return &document{
+		reader: r, file: file, env: env, lines: map[string]int{},
+		interpolated: map[string]bool{}, respelled: map[string]bool{}, rejected: map[string]bool{},
+	}
 }
 
 func (d *document) at(key string) Position {
-	for parent := key; ; {
+	if d.translated {
+		return d.reader.at(key)
+	}
+	for parent := key; parent != ""; parent = parentOf(parent) {
 		if line, ok := d.lines[parent]; ok {
 			return Position{File: d.file, Line: line, Key: key}
 		}
-		i := strings.LastIndexByte(parent, '.')
-		if i < 0 {
-			return Position{File: d.file, Key: key}
-		}
-		parent = parent[:i]
+	}
+	return Position{File: d.file, Key: key}
+}
+
+// failf records the first error of a key.
+func (d *document) failf(key, format string, args ...any) {
+	if !d.rejected[key] {
+		d.rejected[key] = true
+		d.fail(d.at(key).errorf(format, args...))
 	}
 }
 
@@ -54,41 +75,55 @@ func join(parent, name string) string {
 	return parent + "." + name
 }
 
-// charge counts expanded content against the limits.
-func (d *document) charge(key string, values, size int) error {
-	d.values += values
-	d.size += size
-	if d.values > maxValues || d.size > maxExpandedSize {
-		return d.at(key).errorf("the file expands to more than %d values or %d MiB; use fewer aliases or split the stack", maxValues, maxExpandedSize>>20)
+// charge counts expanded content against the limits. Beyond them, it stops the reader.
+func (r *reader) charge(at Position, values, size int) error {
+	r.values += values
+	r.size += size
+	if r.values <= maxValues && r.size <= maxExpandedSize {
+		return nil
 	}
-	return nil
+	err := at.errorf("the files expand to more than %d values or %d MiB; use fewer aliases or split the stack",
+		maxValues, maxExpandedSize>>20)
+	r.stop(err)
+	return err
 }
 
-// parse sets d.root, with aliases and variables expanded.
-func (d *document) parse(text string) error {
-	var first, second yaml.Node
-	decoder := yaml.NewDecoder(strings.NewReader(text))
-	err := decoder.Decode(&first)
-	if errors.Is(err, io.EOF) {
-		return d.at("").errorf("the file is empty")
+func (d *document) charge(key string, values, size int) error {
+	return d.reader.charge(d.at(key), values, size)
+}
+
+// parse returns the documents of a file, with aliases and variables expanded. A stack file has one.
+func (r *reader) parse(file, text string, env map[string]string) ([]*document, error) {
+	if r.fileOrder[file] == 0 {
+		r.fileOrder[file] = len(r.fileOrder) + 1
 	}
-	if err == nil {
-		err = decoder.Decode(&second)
+	var documents []*document
+	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
+		var node yaml.Node
+		d := r.newDocument(file, env)
+		switch err := decoder.Decode(&node); {
+		case errors.Is(err, io.EOF) && len(documents) == 0:
+			return nil, d.at("").errorf("the file is empty")
+		case errors.Is(err, io.EOF):
+			return documents, nil
+		case err != nil:
+			return nil, d.syntaxError(err, text)
+		case len(documents) > 0 && node.Content[0].ShortTag() == "!!null":
+			continue
+		case len(documents) > 0 && !r.options.Compose:
+			r.warnf(Position{File: file, Line: node.Line},
+				"only the first YAML document is read; move the others to files of their own")
+			return documents, nil
+		}
+		root, err := d.value(node.Content[0], "", 0)
+		if err != nil {
+			return nil, err
+		}
+		if d.root, _ = root.(mapping); d.root == nil {
+			return nil, d.at("").errorf("not a Compose file: expected a mapping with the key services")
+		}
+		documents = append(documents, d)
 	}
-	if err != nil && !errors.Is(err, io.EOF) {
-		return d.syntaxError(err, text)
-	}
-	if len(second.Content) > 0 && second.Content[0].ShortTag() != "!!null" {
-		d.warnf(Position{File: d.file, Line: second.Line}, "only the first YAML document is read; move the others to files of their own")
-	}
-	root, err := d.value(first.Content[0], "", 0)
-	if err != nil {
-		return err
-	}
-	if d.root, _ = root.(mapping); d.root == nil {
-		return d.at("").errorf("not a Compose file: expected a mapping with the key services")
-	}
-	return nil
 }
 
 func (d *document) syntaxError(err error, text string) error {
@@ -118,6 +153,13 @@ func (d *document) value(n *yaml.Node, key string, depth int) (any, error) {
 	if err := d.enter(n, key, depth); err != nil {
 		return nil, err
 	}
+	switch custom := n.Tag != "" && !strings.HasPrefix(n.Tag, "!!"); {
+	case custom && d.options.Compose && (n.Tag == "!override" || n.Tag == resetTag):
+		n.Tag = "" // compose-go applies it
+	case custom: // dropping the tag would leave a value with the opposite meaning
+		d.failf(key, "the tag %.40s is not supported; only --compose reads !reset and !override", n.Tag)
+		return nil, nil
+	}
 	switch n.Kind {
 	case yaml.AliasNode:
 		return d.value(n.Alias, key, depth+1)
@@ -140,14 +182,10 @@ func (d *document) value(n *yaml.Node, key string, depth int) (any, error) {
 	}
 }
 
-// enter applies the limits to a node. It also rejects custom tags, which would otherwise be
-// dropped and leave a value with the opposite meaning.
+// enter applies the limits to a node.
 func (d *document) enter(n *yaml.Node, key string, depth int) error {
 	if depth > maxDepth {
 		return Position{File: d.file, Line: n.Line}.errorf("values are nested more than %d levels deep, or an anchor contains itself", maxDepth)
-	}
-	if n.Tag != "" && !strings.HasPrefix(n.Tag, "!!") {
-		return d.at(key).errorf("the tag %.40s is not supported in stack files; remove it, and set the key in only one file", n.Tag)
 	}
 	return d.charge(key, 1, len(key)+len(n.Value))
 }
@@ -158,12 +196,23 @@ func (d *document) scalar(n *yaml.Node, key string) (any, error) {
 	}
 	var out any
 	if err := n.Decode(&out); err != nil {
-		return nil, d.at(key).errorf("the value is not a valid %s", n.ShortTag())
+		d.failf(key, "the value is not a valid %s", n.ShortTag())
+	}
+	if mode, ok := out.(int); ok && strings.HasSuffix(key, ".mode") && looksOctal(n.Value) {
+		d.warnf(d.at(key), "%s is a decimal number and means mode %#o; write 0%[1]s", n.Value, mode)
 	}
 	if tag := n.ShortTag(); (tag == "!!int" || tag == "!!float") && text(out) != n.Value {
 		d.respelled[key] = true
 	}
 	return out, nil
+}
+
+// looksOctal reports whether a decimal number would be a usual file mode if it had a leading zero.
+// Modes that are decimal on purpose, such as 288 and 420, would not.
+func looksOctal(digits string) bool {
+	mode, err := strconv.ParseUint(digits, 8, 12)
+	owner, group, others := mode>>6&7, mode>>3&7, mode&7
+	return err == nil && digits[0] != '0' && owner&4 != 0 && group&^owner == 0 && others&^group == 0
 }
 
 // fill adds the entries of the mapping n that out lacks. Its own keys take precedence over those
@@ -182,13 +231,14 @@ func (d *document) fill(out mapping, n *yaml.Node, key string, depth int) error 
 		}
 		switch _, overridden := out[name.Value]; {
 		case name.Kind != yaml.ScalarNode:
-			return Position{File: d.file, Line: name.Line, Key: key}.errorf("a key is not text; quote a value that starts with {{")
+			d.failf(key, "a key is not text; quote a value that starts with {{")
 		case name.ShortTag() == "!!merge" && value.Kind == yaml.SequenceNode:
 			merged = append(merged, value.Content...)
 		case name.ShortTag() == "!!merge":
 			merged = append(merged, value)
 		case seen[name.Value] > 0:
-			return at.errorf("the key is already set on line %d; remove one of them", seen[name.Value])
+			d.fail(at.errorf("the key is already set on line %d; remove one of them", seen[name.Value]))
+		case value.Tag == resetTag && d.options.Compose:
 		case !overridden:
 			d.lines[at.Key] = name.Line
 			var err error

@@ -9,13 +9,15 @@ import (
 // ignore removes a key that has no effect in a stack, and warns about it.
 func (d *document) ignore(m mapping, parent, name string) {
 	delete(m, name)
-	d.warnf(d.at(join(parent, name)), "ignored: %s", whyIgnored(join(parent, name), name))
+	if key := join(parent, name); !d.failed[key] {
+		d.warnf(d.at(key), "ignored: %s", whyIgnored(key, name))
+	}
 }
 
 // decodedButUnused reports whether Docker's loader has a field for a key that never reaches a spec.
 func decodedButUnused(t reflect.Type, name string) bool {
 	switch name {
-	case "container_name", "expose", "tmpfs":
+	case "expose", "tmpfs":
 		return t == reflect.TypeFor[types.ServiceConfig]()
 	case "ipv4_address", "ipv6_address", "x-cluster-spec":
 		return true
@@ -34,10 +36,6 @@ func whyIgnored(key, name string) string {
 		return "a swarm names its containers; other services reach this one by its service name"
 	case "expose", "links", "external_links":
 		return "services on the same network reach each other by name, on all ports"
-	case "network_mode":
-		return "for the host's network, attach the service to an external network named host"
-	case "host_ip":
-		return "a swarm publishes a port on all addresses of a node"
 	case "tmpfs", "shm_size":
 		return "add an entry with type: tmpfs to volumes"
 	case "cpus", "cpu_count", "cpu_percent", "cpu_period", "cpu_quota", "cpu_shares", "mem_limit", "mem_reservation", "pids_limit":

@@ -62,7 +62,7 @@ func TestLimits(t *testing.T) {
 		}
 		return text
 	}
-	const expansion = "the file expands to more than 100000 values or 16 MiB"
+	const expansion = "the files expand to more than 100000 values or 16 MiB"
 	for name, c := range map[string]struct{ text, want string }{
 		"empty":       {"# nothing\n", "standard input: the file is empty"},
 		"binary":      {"\x00\x01", "not UTF-8 text"},

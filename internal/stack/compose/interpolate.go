@@ -3,6 +3,7 @@ package compose
 import (
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/template"
@@ -15,45 +16,96 @@ const maxVariables = 1000
 // plainVariable matches an escaped dollar sign, or a reference that has no default.
 var plainVariable = regexp.MustCompile(`\$\$|\$([A-Za-z_]\w*)|\$\{([A-Za-z_]\w*)\}`)
 
-// interpolate expands the variables in a value. Where docker stack deploy accepts the value, its
-// result applies. Messages do not quote the value, which may be a password.
-func (d *document) interpolate(text, key string) (string, error) {
+// unsetTest matches a reference, or a bare name in an env file, that tells unset from empty.
+var unsetTest = regexp.MustCompile(`(?m)\$\{(\w+)[-+?]|^(\w+)$`)
+
+// plainVariables returns the names of the references that have no default.
+func plainVariables(text string) []string {
+	var names []string
+	for _, match := range plainVariable.FindAllStringSubmatch(text, -1) {
+		if name := match[1] + match[2]; name != "" {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// quietly wraps the lookup for a text, so that a variable is empty instead of unset where that has the
+// same result. compose-go would log its own warning, without a position.
+func quietly(text string, lookup template.Mapping) template.Mapping {
+	sameIfEmpty := map[string]bool{}
+	for _, name := range plainVariables(text) {
+		sameIfEmpty[name] = true
+	}
+	for _, match := range unsetTest.FindAllStringSubmatch(text, -1) {
+		delete(sameIfEmpty, match[1]+match[2])
+	}
+	return func(name string) (string, bool) {
+		value, ok := lookup(name)
+		return value, ok || sameIfEmpty[name]
+	}
+}
+
+// substitute is template.Substitute without its warnings.
+func substitute(text string, lookup template.Mapping) (string, error) {
+	return template.SubstituteWithOptions(text, quietly(text, lookup), template.WithoutLogging)
+}
+
+// interpolate expands the variables in a value, and returns nil for an invalid one. In a stack file
+// that docker stack deploy accepts, its result applies. Messages do not quote the value, which may
+// be a password.
+func (d *document) interpolate(text, key string) (any, error) {
 	if !strings.Contains(text, "$") {
 		return text, nil
 	}
 	at := d.at(key)
 	if strings.Count(text, "${") > maxVariables {
-		return "", at.errorf("the value uses more than %d variables; move it to a config file", maxVariables)
+		return nil, at.errorf("the value uses more than %d variables; move it to a config file", maxVariables)
 	}
 	var tooLarge error
-	out, err := template.SubstituteWithOptions(text, func(name string) (string, bool) {
+	out, err := substitute(text, func(name string) (string, bool) {
 		value, ok := d.env[name]
 		if tooLarge = d.charge(key, 0, len(value)); tooLarge != nil {
 			return "", true
 		}
+		d.reportUnread(at, name)
 		return value, ok
-	}, template.WithoutLogging)
+	})
 	switch _, missing := errors.AsType[*template.MissingRequiredError](err); {
 	case tooLarge != nil:
-		return "", tooLarge
+		return nil, tooLarge
 	case missing:
-		return "", at.errorf("%w", err)
+		d.failf(key, "%w", err)
+		return nil, nil
 	case err != nil:
-		return "", at.errorf("invalid variable reference: write ${NAME}, or $$ for a dollar sign")
+		d.failf(key, "invalid variable reference: write ${NAME}, or $$ for a dollar sign")
+		return nil, nil
 	}
-	if dockers, err := stacktemplate.Substitute(text, d.lookupEnv); err == nil && dockers != out {
-		d.warnf(at, "expanded as docker stack deploy does, which differs from docker compose; put braces around each variable, do not nest them, and write $$ for a dollar sign")
-		out = dockers
-	}
-	for _, match := range plainVariable.FindAllStringSubmatch(text, -1) {
-		name := match[1] + match[2]
-		if _, set := d.env[name]; name != "" && !set && !d.reportedUnset[name] {
-			d.reportedUnset[name] = true
-			d.warnf(at, "the variable %s is not set and expands to nothing; export it, since .env is not read", name)
+	if !d.options.Compose {
+		if dockers, err := stacktemplate.Substitute(text, d.lookupEnv); err == nil && dockers != out {
+			d.warnf(at, "expanded as docker stack deploy does, which differs from docker compose; "+
+				"put braces around each variable, do not nest them, and write $$ for a dollar sign")
+			out = dockers
 		}
 	}
+	d.reportUnset(text, key)
 	d.interpolated[key] = out != text
 	return out, nil
+}
+
+func (d *document) reportUnset(text, key string) {
+	var unset []string
+	for _, name := range plainVariables(text) {
+		if _, set := d.env[name]; set {
+			continue
+		}
+		if unset = append(unset, name); !d.reportedUnset[name] {
+			d.reportedUnset[name] = true
+			d.warnf(d.at(key), "the variable %s is not set and expands to nothing", name)
+		}
+	}
+	d.unset[key] = unset
 }
 
 func (r *reader) lookupEnv(name string) (string, bool) {

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"bytes"
 	"encoding/json"
 	"maps"
 	"os"
@@ -152,9 +153,11 @@ func TestAnyValueIsHandled(t *testing.T) {
 				}
 			}
 			data, _ := json.Marshal(file)
-			_, err := Load(t.Context(), Options{Name: "app", Files: []string{"-"}, Stdin: strings.NewReader(string(data))})
-			if err != nil && !strings.HasPrefix(err.Error(), "standard input") {
-				t.Errorf("%s: the error has no position: %v", data, err)
+			for _, project := range []bool{false, true} {
+				_, err := Load(t.Context(), Options{Name: "app", Files: []string{"-"}, Stdin: bytes.NewReader(data), Compose: project})
+				if err != nil && !strings.HasPrefix(err.Error(), "standard input") {
+					t.Errorf("%s (project: %t): the error has no position: %v", data, project, err)
+				}
 			}
 		}
 	}

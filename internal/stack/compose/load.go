@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,104 +17,153 @@ import (
 
 // reader holds the state of one call of Load.
 type reader struct {
-	name string
-	dir  string // the directory of the first file, which all relative paths start from
-	env  map[string]string
+	options Options
+	name    string
+	dir     string // the directory of the first file, which all relative paths start from
+	env     map[string]string
+	// unread holds the variables of the file unreadPath, which only --compose reads by itself.
+	unread     map[string]string
+	unreadPath string
 
-	documents     []*document
-	extras        map[string]*serviceExtras // by the service's key
-	warnings      []Warning
-	reportedUnset map[string]bool // variable names
-	setToFalse    map[string]bool // keys, according to the last file that sets each
+	documents    []*document // those that are merged, in that order
+	fileOrder    map[string]int
+	inherited    map[string][]base         // the services that each one extends, by keys such as services.web
+	extras       map[string]*serviceExtras // by the service's key
+	values, size int                       // counted against the limits
+
+	warnings, problems []Warning
+	inconsistent       error               // compose-go's first objection, for lack of a problem with a position
+	stopped            bool                // no more problems are recorded
+	failed             map[string]bool     // the keys of the problems, and their parents
+	unset              map[string][]string // by key, the variables that expanded to nothing
+	reportedUnset      map[string]bool     // variable names
+	setToFalse         map[string]bool     // keys, according to the last file that sets each
 }
 
-// Load reads, validates and merges the files of a stack.
+// Load reads, validates and merges the files of a stack. Faults in the files are returned as an [Error].
 func Load(ctx context.Context, o Options) (*Stack, error) {
-	r, err := newReader(o)
-	if err != nil {
+	r := newReader(o)
+	read := r.readStackFiles
+	if o.Compose {
+		read = r.readProject
+	}
+	var stack *Stack
+	if documents, err := read(ctx); err != nil {
+		r.fail(err)
+	} else if !r.stopped {
+		stack = r.build(documents)
+	}
+	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	details := types.ConfigDetails{WorkingDir: r.dir, Environment: r.env}
-	for _, path := range o.Files {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		d, err := r.read(path, o)
-		if err != nil {
-			return nil, err
-		}
-		r.documents = append(r.documents, d)
-		details.ConfigFiles = append(details.ConfigFiles, types.ConfigFile{Filename: d.file, Config: d.root})
+	if len(r.problems) == 0 && r.inconsistent != nil {
+		r.fail(Position{File: r.documents[0].file}.errorf("%w", r.inconsistent))
 	}
-	config, err := loader.Load(details, func(o *loader.Options) { o.SkipInterpolation, o.SkipValidation = true, true })
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", strings.Join(o.Files, ", "), err)
+	if len(r.problems) > 0 {
+		return nil, &Error{Problems: r.sorted(r.problems), Warnings: r.sorted(r.warnings)}
 	}
-	stack, err := (&builder{reader: r, config: config, stack: &Stack{Name: o.Name}}).build()
-	if err != nil {
-		return nil, err
-	}
-	stack.Warnings = r.sortedWarnings()
+	stack.Warnings = r.sorted(r.warnings)
 	return stack, nil
 }
 
-func newReader(o Options) (*reader, error) {
-	if o.Name == "" {
-		return nil, errors.New("the stack has no name")
-	}
-	if len(o.Files) == 0 {
-		return nil, errors.New("no Compose file: specify one with --compose-file")
-	}
-	first, err := filepath.Abs(o.Files[0])
-	if err != nil {
-		return nil, err
-	}
+func newReader(o Options) *reader {
 	r := &reader{
-		name: o.Name, dir: filepath.Dir(first), env: map[string]string{},
-		extras: map[string]*serviceExtras{}, reportedUnset: map[string]bool{}, setToFalse: map[string]bool{},
+		options: o, name: o.Name, env: map[string]string{}, fileOrder: map[string]int{},
+		inherited: map[string][]base{}, extras: map[string]*serviceExtras{}, failed: map[string]bool{},
+		unset: map[string][]string{}, reportedUnset: map[string]bool{}, setToFalse: map[string]bool{},
 	}
 	for _, entry := range o.Env {
 		if name, value, ok := strings.Cut(entry, "="); ok {
 			r.env[name] = value
 		}
 	}
-	return r, nil
+	return r
 }
 
-// read returns one file in the dialect of Docker's loader.
-func (r *reader) read(path string, o Options) (*document, error) {
-	d := &document{reader: r, file: path, lines: map[string]int{}, interpolated: map[string]bool{}, respelled: map[string]bool{}}
-	var data []byte
-	var err error
-	if path == "-" && o.Stdin != nil {
-		d.file = "standard input"
-		data, err = userfile.ReadLimited(o.Stdin, d.file, userfile.MaxText)
-	} else {
-		data, err = userfile.Read(path, userfile.MaxText)
+// readStackFiles returns the files in the dialect of Docker's loader, without their invalid values.
+func (r *reader) readStackFiles(ctx context.Context) (_ []*document, err error) {
+	files := r.options.Files
+	if r.name == "" {
+		return nil, errors.New("the stack has no name")
 	}
+	if len(files) == 0 {
+		return nil, errors.New("no Compose file: specify one with --compose-file")
+	}
+	if r.dir, err = filepath.Abs(filepath.Dir(files[0])); err != nil {
+		return nil, err
+	}
+	if r.env, err = r.withEnvFiles(r.env, r.options.EnvFiles); err != nil {
+		return nil, err
+	}
+	r.unreadPath = filepath.Join(filepath.Dir(files[0]), ".env")
+	r.unread = unreadDotEnv(r.unreadPath, r.env)
+	for _, path := range files {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		file, text, err := r.readFile(path)
+		if err != nil {
+			return nil, err
+		}
+		parsed, err := r.parse(file, text, r.env)
+		if err != nil {
+			return nil, err
+		}
+		d := parsed[0]
+		r.documents = append(r.documents, d)
+		d.dropUnvalidated()
+		d.validate()
+		d.reduce()
+	}
+	return r.documents, nil
+}
+
+// readFile returns the name and text of a file from the command line.
+func (r *reader) readFile(path string) (file, text string, err error) {
+	if path != "-" || r.options.Stdin == nil {
+		text, err = readText(path)
+		return path, text, err
+	}
+	file = "standard input"
+	data, err := userfile.ReadLimited(r.options.Stdin, file, userfile.MaxText)
 	if err != nil {
-		return nil, err
+		return "", "", err
 	}
-	text, err := userfile.DecodeText(data)
+	if text, err = userfile.DecodeText(data); err != nil {
+		return "", "", Position{File: file}.errorf("%w", err)
+	}
+	return file, text, nil
+}
+
+// build merges documents in the dialect of Docker's loader, and returns their specs.
+func (r *reader) build(documents []*document) *Stack {
+	details := types.ConfigDetails{WorkingDir: r.dir}
+	if !r.options.Compose { // the loader would fill empty variables from the environment
+		details.Environment = r.env
+	}
+	for _, d := range documents {
+		details.ConfigFiles = append(details.ConfigFiles, types.ConfigFile{Filename: d.file, Config: d.root})
+	}
+	config, err := loader.Load(details, func(o *loader.Options) { o.SkipInterpolation, o.SkipValidation = true, true })
 	if err != nil {
-		return nil, d.at("").errorf("%w", err)
+		if len(r.problems) == 0 {
+			r.fail(fmt.Errorf("%s: %w", strings.Join(sortedKeys(r.fileOrder), ", "), err))
+		}
+		return nil
 	}
-	if err := d.parse(text); err != nil {
-		return nil, err
-	}
-	d.dropUnvalidated()
-	if err := d.validate(); err != nil {
-		return nil, err
-	}
-	return d, d.reduce()
+	b := &builder{reader: r, config: config, names: map[objectName]string{}}
+	b.stack = &Stack{Name: r.name, builder: b}
+	return b.build()
 }
 
 // path resolves a path in a file.
-func (r *reader) path(name string) string {
+func (r *reader) path(name string) string { return resolve(r.dir, name) }
+
+func resolve(dir, name string) string {
 	if filepath.IsAbs(name) {
 		return name
 	}
-	return filepath.Join(r.dir, name)
+	return filepath.Join(dir, name)
 }
 
 // find returns the position of a key in the last file that sets it.
@@ -125,26 +173,38 @@ func (r *reader) find(key string) (Position, bool) {
 			return d.at(key), true
 		}
 	}
-	return r.documents[0].at(key), false
+	return Position{}, false
 }
 
-func (r *reader) warnf(at Position, format string, args ...any) {
-	r.warnings = append(r.warnings, Warning{Source: at, Message: fmt.Sprintf(format, args...)})
-}
-
-// sortedWarnings returns the warnings in the order of the files and their lines.
-func (r *reader) sortedWarnings() []Warning {
-	file := func(w Warning) int {
-		return slices.IndexFunc(r.documents, func(d *document) bool { return d.file == w.Source.File })
+// at returns where a key of the merged files is set or inherited, or else where its parent is.
+func (r *reader) at(key string) Position {
+	if at, ok := r.find(key); ok {
+		return at
 	}
-	slices.SortStableFunc(r.warnings, func(a, b Warning) int {
-		return cmp.Or(cmp.Compare(file(a), file(b)), cmp.Compare(a.Source.Line, b.Source.Line), cmp.Compare(a.Source.Key, b.Source.Key))
-	})
-	return slices.Compact(r.warnings)
-}
-
-func (p Position) errorf(format string, args ...any) error {
-	return fmt.Errorf("%s: %w", p, fmt.Errorf(format, args...))
+	for parent := parentOf(key); parent != ""; parent = parentOf(parent) {
+		for _, b := range r.inherited[parent] {
+			if own := b.key + strings.TrimPrefix(key, parent); b.lines[own] > 0 {
+				return Position{File: b.file, Line: b.lines[own], Key: key}
+			}
+		}
+		for _, d := range r.documents {
+			if _, ok := d.lines[parent]; ok {
+				return d.at(key)
+			}
+		}
+	}
+	return r.documents[0].at(key)
 }
 
 func sortedKeys[M ~map[string]V, V any](m M) []string { return slices.Sorted(maps.Keys(m)) }
+
+// rootCause returns the innermost error. Of several joined ones, it follows the first.
+func rootCause(err error) error {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return rootCause(joined.Unwrap()[0])
+	}
+	if inner := errors.Unwrap(err); inner != nil {
+		return rootCause(inner)
+	}
+	return err
+}

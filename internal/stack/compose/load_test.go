@@ -2,6 +2,7 @@ package compose
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,7 +19,8 @@ import (
 
 // TestLoad runs the cases in testdata/*.txt. The input is stack.yml, followed by other files in
 // txtar format, of which those named *.yml are overrides. The arguments are the environment. The
-// command "load" prints the stack, and "check" only its warnings.
+// command "load" prints the stack, and "check" only its warnings, and "config" prints it as YAML. Arguments
+// that start with a lowercase letter are options.
 func TestLoad(t *testing.T) {
 	t.Parallel()
 	files, _ := filepath.Glob("testdata/*.txt")
@@ -40,14 +42,36 @@ func runCase(t *testing.T, d *datadriven.TestData) string {
 		}
 	}
 	for _, arg := range d.CmdArgs {
-		o.Env = append(o.Env, arg.Key+"="+strings.Join(arg.Vals, ","))
+		switch arg.Key {
+		case "compose":
+			o.Compose = true
+		case "ignore-unsupported":
+			o.IgnoreUnsupported = true
+		case "profile":
+			o.Profiles = arg.Vals
+		case "env-file":
+			for _, name := range arg.Vals {
+				o.EnvFiles = append(o.EnvFiles, filepath.Join(dir, name))
+			}
+		default:
+			o.Env = append(o.Env, arg.Key+"="+strings.Join(arg.Vals, ","))
+		}
 	}
 	var out string
 	switch stack, err := Load(t.Context(), o); {
 	case err != nil:
 		out = "error: " + err.Error() + "\n"
+		if invalid, ok := errors.AsType[*Error](err); ok {
+			out += describe(t, &Stack{Warnings: invalid.Warnings})
+		}
 	case d.Cmd == "check":
-		out = describe(t, &Stack{Warnings: stack.Warnings})
+		out = describeNotes(stack)
+	case d.Cmd == "config":
+		data, err := stack.YAML()
+		if err != nil {
+			t.Fatal(err)
+		}
+		out = string(data) + describeNotes(stack)
 	default:
 		out = describe(t, stack)
 	}
@@ -57,7 +81,8 @@ func runCase(t *testing.T, d *datadriven.TestData) string {
 func write(t *testing.T, dir, name, content string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+	err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(content), 0o600), os.Chmod(path, 0o644))
+	if err != nil {
 		t.Fatal(err)
 	}
 	return path
@@ -93,6 +118,22 @@ func describe(t *testing.T, s *Stack) string {
 	}
 	for _, e := range s.External {
 		fmt.Fprintf(&out, "external %s %s (%s)\n", e.Kind, e.Name, e.Source)
+	}
+	return out.String() + describeNotes(s)
+}
+
+func describeNotes(s *Stack) string {
+	var out strings.Builder
+	for _, service := range s.Services {
+		for _, e := range service.Exposures {
+			fmt.Fprintln(&out, e)
+		}
+		if service.Local {
+			fmt.Fprintln(&out, "local:", service.Spec.Annotations.Name)
+		}
+		for _, p := range service.LocalPaths {
+			fmt.Fprintf(&out, "  %s missing=%t\n", p.Path, p.Missing)
+		}
 	}
 	for _, w := range s.Warnings {
 		fmt.Fprintln(&out, "warning:", w)

@@ -20,7 +20,9 @@ func (s serviceBuilder) reportMerge() {
 			s.warnf(s.at(key), "ignored: as in docker stack deploy, false does not override true; set the key in only one file")
 		}
 	}
-	if at, set := s.find(s.key + ".logging.options"); set && len(s.Logging.Options) == 0 && at.File == s.at(s.key+".logging").File && at.File != s.documents[0].file {
+	at, set := s.find(s.key + ".logging.options")
+	lost := set && s.Logging != nil && len(s.Logging.Options) == 0
+	if lost && at.File == s.at(s.key+".logging").File && at.File != s.documents[0].file {
 		s.warnf(at, "ignored: as in docker stack deploy, options are merged only if the earlier file has some; set logging in only one file")
 	}
 	s.reportDroppedPorts()

@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 
@@ -58,7 +59,7 @@ func (s serviceBuilder) mount(v types.ServiceVolumeConfig) mount.Mount {
 func (s serviceBuilder) volume(name string) types.VolumeConfig {
 	declared, ok := s.config.Volumes[name]
 	if !ok {
-		s.undefined(s.key+".volumes", "volumes", name)
+		s.undefined(s.key+".volumes", "volumes", name, maps.Keys(s.config.Volumes))
 	}
 	return declared
 }
@@ -112,7 +113,7 @@ func (s serviceBuilder) configs() ([]*swarm.ConfigReference, *swarm.CredentialSp
 func (s serviceBuilder) secretName(source string) string {
 	declared, ok := s.config.Secrets[source]
 	if !ok {
-		s.undefined(s.key+".secrets", "secrets", source)
+		s.undefined(s.key+".secrets", "secrets", source, maps.Keys(s.config.Secrets))
 	}
 	if declared.External.External {
 		s.addExternal(KindSecret, source, declared.Name)
@@ -123,7 +124,7 @@ func (s serviceBuilder) secretName(source string) string {
 func (s serviceBuilder) configName(source, usedBy string) string {
 	declared, ok := s.config.Configs[source]
 	if !ok {
-		s.undefined(join(s.key, usedBy), "configs", source)
+		s.undefined(join(s.key, usedBy), "configs", source, maps.Keys(s.config.Configs))
 	}
 	if declared.External.External {
 		s.addExternal(KindConfig, source, declared.Name)

@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -12,49 +13,59 @@ import (
 
 // expandPorts gives each target port of a service its own entry, because Docker's loader takes
 // quadratic time for a range.
-func (d *document) expandPorts(service mapping, key string, extras *serviceExtras) error {
+func (d *document) expandPorts(service mapping, key string, extras *serviceExtras) {
 	var entries []any
 	for i, entry := range list(service["ports"]) {
-		expanded := []any{entry}
-		if short, ok := entry.(string); ok {
-			var err error
-			if expanded, err = d.shortPorts(short, join(key, strconv.Itoa(i))); err != nil {
-				return err
-			}
+		entryKey := join(key, strconv.Itoa(i))
+		var expanded []any
+		var address string
+		var err error
+		switch entry := entry.(type) {
+		case string:
+			expanded, address, err = d.shortPorts(entry, entryKey)
+		case mapping:
+			expanded, address = []any{entry}, text(entry["host_ip"])
 		}
-		entries = append(entries, expanded...)
+		var ports []types.ServicePortConfig
+		if err == nil && len(expanded) > 0 {
+			err = loader.Transform(expanded, &ports)
+		}
+		if err != nil {
+			d.failf(entryKey, "%w", err)
+		}
+		if len(ports) == 0 {
+			continue
+		}
+		exposure := d.portExposure(entryKey, address, ports[0])
+		for _, p := range ports {
+			extras.bound[idOf(p)] = exposure
+		}
+		entries, extras.ports = append(entries, expanded...), append(extras.ports, ports...)
 	}
-	if len(entries) == 0 {
-		return nil
+	if service["ports"] != nil {
+		service["ports"] = entries
 	}
-	var ports []types.ServicePortConfig
-	if err := loader.Transform(entries, &ports); err != nil {
-		return d.at(key).errorf("%w", err)
-	}
-	service["ports"], extras.ports = entries, append(extras.ports, ports...)
-	return nil
 }
 
-// shortPorts expands [[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL] in the loader's order, without the address.
-func (d *document) shortPorts(short, key string) ([]any, error) {
+// shortPorts expands [[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL] in the loader's order.
+func (d *document) shortPorts(short, key string) (entries []any, address string, err error) {
+	if d.stopped {
+		return nil, "", nil
+	}
 	ports, err := nat.ParsePortSpec(short)
 	if err != nil {
-		return nil, d.at(key).errorf("%w; write PUBLISHED:TARGET[/PROTOCOL]", err)
-	}
-	if address := ports[0].Binding.HostIP; address != "" && address != "0.0.0.0" && address != "::" {
-		d.warnf(d.at(key), "the address %s is ignored: a swarm publishes a port on all addresses of a node", address)
+		return nil, "", fmt.Errorf("%w; write PUBLISHED:TARGET[/PROTOCOL]", err)
 	}
 	count := len(ports)
 	if first, last, err := nat.ParsePortRangeToInt(ports[0].Binding.HostPort); err == nil {
 		count = max(count, last-first+1) // several published ports can share a target
 	}
 	if err := d.charge(key, count, 0); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	slices.SortFunc(ports, func(a, b nat.PortMapping) int { return cmp.Compare(a.Port, b.Port) })
-	out := make([]any, len(ports))
-	for i, p := range ports {
-		out[i] = p.Binding.HostPort + ":" + string(p.Port)
+	for _, p := range ports {
+		entries = append(entries, p.Binding.HostPort+":"+string(p.Port))
 	}
-	return out, nil
+	return entries, ports[0].Binding.HostIP, nil
 }

@@ -22,43 +22,43 @@ const extensionKey = "x-skep"
 
 // extension holds the settings of a process that Compose has no key for.
 type extension struct {
-	Process    string          `mapstructure:"process"`
-	StopDelay  *types.Duration `mapstructure:"stop_delay"`
-	HealthHTTP string          `mapstructure:"health_http"`
-	HealthTCP  bool            `mapstructure:"health_tcp"`
-	HealthPort uint32          `mapstructure:"health_port"`
+	Process    string          `mapstructure:"process" json:"process"`
+	StopDelay  *types.Duration `mapstructure:"stop_delay" json:"stop_delay,omitempty"`
+	HealthHTTP string          `mapstructure:"health_http" json:"health_http,omitempty"`
+	HealthTCP  bool            `mapstructure:"health_tcp" json:"health_tcp,omitempty"`
+	HealthPort uint32          `mapstructure:"health_port" json:"health_port,omitempty"`
 }
 
 // takeExtension moves x-skep from a service to its extras. Each key overrides that of earlier files.
-func (d *document) takeExtension(service mapping, key string, extras *serviceExtras) error {
+func (d *document) takeExtension(service mapping, key string, extras *serviceExtras) {
 	value, ok := service[extensionKey]
 	if !ok {
-		return nil
+		return
 	}
 	delete(service, extensionKey)
 	key = join(key, extensionKey)
 	settings, ok := value.(mapping)
 	if !ok {
-		return d.at(key).errorf("must be a mapping with the key process")
+		d.failf(key, "must be a mapping with the key process")
+		return
 	}
-	t := reflect.TypeFor[extension]()
+	known := []string{"process", "stop_delay", "health_http", "health_tcp", "health_port"}
 	for _, name := range sortedKeys(settings) {
-		if elementType(t, name) == nil {
-			return d.at(join(key, name)).errorf("unknown key: choose process, stop_delay, health_http, health_tcp or health_port")
+		if !slices.Contains(known, name) {
+			d.failf(join(key, name), "unknown key; %s", suggest(name, known, "choose "+strings.Join(known, " or ")))
+			delete(settings, name)
 		}
 		switch settings[name].(type) {
 		case mapping, []any:
-			return d.at(join(key, name)).errorf("must be a single value; arguments belong in command")
+			d.failf(join(key, name), "must be a single value; arguments belong in command")
+			delete(settings, name)
 		}
 	}
-	if _, err := d.coerce(settings, t, key); err != nil {
-		return err
-	}
+	d.coerce(settings, reflect.TypeFor[extension](), key)
 	extras.process = cmp.Or(extras.process, &extension{})
 	if err := loader.Transform(settings, extras.process); err != nil {
-		return d.at(key).errorf("%w", err)
+		d.failf(key, "%w", err)
 	}
-	return nil
 }
 
 // makeProcess replaces the container in spec with a process that has the same settings.
@@ -71,7 +71,7 @@ func (s serviceBuilder) makeProcess(spec *api.ServiceSpec, x *extension) {
 		Env:        slices.DeleteFunc(c.Env, func(entry string) bool { return !strings.Contains(entry, "=") }),
 		StopSignal: c.StopSignal, StopGrace: c.StopGracePeriod, Health: s.probe(c.Healthcheck, x),
 	}
-	if p.Command == "" {
+	if p.Command == "" && !s.failed[join(s.key, extensionKey)] {
 		s.failf(join(s.key, extensionKey), "has no process; set it to the program to run")
 	}
 	if strings.Contains(p.Command, "/") { // a bare name is looked up in the node's PATH
@@ -136,7 +136,7 @@ func (s serviceBuilder) probe(h *api.HealthConfig, x *extension) *skep.HealthChe
 		out.Probe = &skep.HealthCheck_Command{Command: &skep.CommandProbe{Argv: []string{"/bin/sh", "-c", test[1]}}}
 	case len(test) > 1 && test[0] == "CMD":
 		out.Probe = &skep.HealthCheck_Command{Command: &skep.CommandProbe{Argv: test[1:]}}
-	case h == nil && x.HealthPort == 0:
+	case h == nil && x.HealthPort == 0, s.failed[s.key+".healthcheck"], s.failed[join(s.key, extensionKey)]:
 		return nil
 	default:
 		s.failf(s.key+".healthcheck", "has no probe: set test to a command, or set x-skep.health_http or x-skep.health_tcp")

@@ -1,10 +1,10 @@
 package compose
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -55,36 +55,92 @@ func rejectOtherNames(node any) {
 type violation struct {
 	path    []string
 	message string
-	// weak marks a key that may count as unknown only because its neighbour is invalid.
-	weak bool
+	// unknown marks a key that the validator did not recognize. It also reports the valid
+	// neighbours of an invalid key in this way.
+	unknown bool
 }
 
-// validate reports the most specific violation of the schema.
-func (d *document) validate() error {
+// validate reports the violations of the schema, and removes the values that cause them.
+func (d *document) validate() {
 	compiled, err := specification()
 	if err != nil {
-		return err
+		d.stop(err)
+		return
 	}
-	err = compiled.Validate(d.root)
-	invalid, ok := errors.AsType[*jsonschema.ValidationError](err)
+	invalid, ok := errors.AsType[*jsonschema.ValidationError](compiled.Validate(d.root))
 	if !ok {
-		return err
+		return
 	}
-	rank := func(v violation) int {
-		if v.weak {
-			return 2 * len(v.path)
+	for _, v := range d.violations(invalid) {
+		if last := len(v.path) - 1; v.unknown {
+			known := keysAt(compiled, v.path[:last])
+			if slices.Contains(known, v.path[last]) {
+				continue
+			}
+			v.message = "unknown key; " + suggest(v.path[last], known, "check its spelling and indentation")
 		}
-		return 2*len(v.path) + 1
+		d.failf(strings.Join(v.path, "."), "%s", v.message)
+		remove(d.root, v.path)
 	}
-	best := slices.MinFunc(violations(invalid), func(a, b violation) int {
-		return cmp.Or(cmp.Compare(rank(b), rank(a)), slices.Compare(a.path, b.path))
-	})
-	return d.at(strings.Join(best.path, ".")).errorf("%s", best.message)
 }
 
-const unknownKey = "unknown key; check its spelling and indentation"
+// validateTopLevel reports unknown top-level keys, which compose-go drops from an included file.
+func (d *document) validateTopLevel() {
+	top := *d
+	top.root = mapping{}
+	others := []string{"version", "name", "include", "jobs", "models"}
+	for name := range d.root {
+		if sectionType(name) == nil && !slices.Contains(others, name) {
+			top.root[name] = nil
+		}
+	}
+	top.validate()
+}
 
-func violations(err *jsonschema.ValidationError) []violation {
+// keysAt returns the keys that a schema allows in the mapping at path.
+func keysAt(s *jsonschema.Schema, path []string) []string {
+	if s == nil {
+		return nil
+	}
+	var keys []string
+	for _, part := range slices.Concat([]*jsonschema.Schema{s.Ref}, s.AllOf, s.OneOf, s.AnyOf) {
+		keys = append(keys, keysAt(part, path)...)
+	}
+	if len(path) == 0 {
+		return append(keys, sortedKeys(s.Properties)...)
+	}
+	items, _ := s.Items.(*jsonschema.Schema)
+	children := []*jsonschema.Schema{s.Properties[path[0]], items, s.Items2020}
+	for pattern, child := range s.PatternProperties {
+		if pattern.MatchString(path[0]) {
+			children = append(children, child)
+		}
+	}
+	for _, child := range children {
+		keys = append(keys, keysAt(child, path[1:])...)
+	}
+	return keys
+}
+
+// remove deletes the value at path. In a list it sets the whole item to nil, so that the other items
+// keep their keys.
+func remove(parent any, path []string) {
+	if len(path) == 0 {
+		return
+	}
+	switch parent := parent.(type) {
+	case []any:
+		if i, err := strconv.Atoi(path[0]); err == nil {
+			parent[i] = nil
+		}
+	case mapping:
+		if remove(parent[path[0]], path[1:]); len(path) == 1 {
+			delete(parent, path[0])
+		}
+	}
+}
+
+func (d *document) violations(err *jsonschema.ValidationError) []violation {
 	path := err.InstanceLocation
 	if types := wantedTypes(err, len(path)); len(types) > 0 {
 		names := strings.NewReplacer("object", "a mapping", "array", "a list", "string", "a string", "number", "a number",
@@ -97,7 +153,7 @@ func violations(err *jsonschema.ValidationError) []violation {
 	for _, cause := range err.Causes {
 		_, alternative := err.ErrorKind.(*kind.OneOf)
 		if !alternative || len(wantedTypes(cause, len(path))) == 0 {
-			out = append(out, violations(cause)...)
+			out = append(out, d.violations(cause)...)
 		}
 	}
 	if len(out) > 0 {
@@ -105,14 +161,31 @@ func violations(err *jsonschema.ValidationError) []violation {
 	}
 	switch k := err.ErrorKind.(type) {
 	case *kind.AdditionalProperties:
-		return []violation{{path: append(slices.Clone(path), slices.Min(k.Properties)), message: unknownKey}}
+		for _, name := range k.Properties {
+			out = append(out, violation{path: append(slices.Clone(path), name), unknown: true})
+		}
+		return out
 	case *kind.FalseSchema:
-		return []violation{{path: path, message: unknownKey, weak: true}}
+		return []violation{{path: path, unknown: true}}
+	case *kind.Enum:
+		var choices []string
+		for _, choice := range k.Want {
+			choices = append(choices, text(choice))
+		}
+		advice := suggest(text(k.Got), choices, "choose "+strings.Join(choices, " or "))
+		return []violation{{path: path, message: fmt.Sprintf("unknown value %.40q; %s", text(k.Got), advice)}}
 	case *kind.UniqueItems:
-		return []violation{{path: append(slices.Clone(path), fmt.Sprint(k.Duplicates[1])), message: "repeats an earlier entry; remove it"}}
-	default:
-		return []violation{{path: path, message: k.LocalizedString(message.NewPrinter(language.English))}}
+		if d.options.Compose { // compose-go removes most duplicates
+			return nil
+		}
+		path = append(slices.Clone(path), strconv.Itoa(k.Duplicates[1]))
+		return []violation{{path: path, message: "repeats an earlier entry; remove it"}}
+	case *kind.Required:
+		if d.options.Compose && d != d.documents[0] { // an earlier file may have the key
+			return nil
+		}
 	}
+	return []violation{{path: path, message: err.ErrorKind.LocalizedString(message.NewPrinter(language.English))}}
 }
 
 // stringHint explains how to write a value that may only be a string. Quotes alone would turn a

@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -27,30 +28,42 @@ type serviceBuilder struct {
 func (b *builder) addService(config types.ServiceConfig) {
 	s := serviceBuilder{builder: b, ServiceConfig: config, key: "services." + config.Name}
 	if !b.deployed(s.Name) {
-		b.warnf(b.at(s.key+".profiles"), "the service is not deployed, because COMPOSE_PROFILES names none of its profiles")
+		b.warnf(b.at(s.key+".profiles"),
+			"the service is not deployed, because neither --profile nor COMPOSE_PROFILES selects it")
 		return
 	}
-	s.reportMerge()
+	extras, dependsOn := b.extras[s.Name], b.dependencies(s.Name)
+	if extras.process == nil {
+		s.checkImage()
+	}
+	if !b.options.Compose {
+		s.reportMerge()
+	}
 	spec, err := convert.ParseServiceSpec(s.spec())
 	if err != nil {
 		b.failf(s.key, "%w", err)
 		return
 	}
-	if x := b.extras[s.Name].process; x != nil {
-		s.makeProcess(spec, x)
+	if extras.process != nil {
+		s.makeProcess(spec, extras.process)
 	} else {
-		s.checkImage()
 		spec.Annotations.Labels[ImageLabel] = s.Image
 	}
 	b.measure(s.key, spec)
-	b.stack.Services = append(b.stack.Services, Service{Spec: spec, DependsOn: b.dependencies(s.Name), Source: b.at(s.key)})
+	b.stack.Services = append(b.stack.Services, Service{
+		Spec: spec, DependsOn: dependsOn, Source: b.at(s.key),
+		Exposures: s.exposures(), Local: extras.local, LocalPaths: extras.localPaths,
+	})
 }
 
 func (s serviceBuilder) checkImage() {
-	if s.Image == "" {
-		s.failf(s.key, "has no image; set image, or x-skep.process for a native process")
+	key := s.key + ".image"
+	if s.Image == "" && len(s.unset[key]) == 0 {
+		if !s.failed[s.key] { // otherwise the key may be misspelled or invalid
+			s.failf(s.key, "has no image; set image, or x-skep.process for a native process")
+		}
 	} else if _, err := reference.ParseAnyReference(s.Image); err != nil {
-		s.failf(s.key+".image", "%.200q is not an image: %w", s.Image, err)
+		s.failf(key, "%.200q is not an image: %w", s.Image, err)
 	}
 }
 
@@ -102,6 +115,7 @@ func (s serviceBuilder) container() *swarm.ContainerSpec {
 		u := s.Ulimits[name]
 		c.Ulimits = append(c.Ulimits, &container.Ulimit{Name: name, Soft: int64(cmp.Or(u.Single, u.Soft)), Hard: int64(cmp.Or(u.Single, u.Hard))})
 	}
+	s.extras[s.Name].container.apply(c)
 	return c
 }
 
@@ -113,7 +127,8 @@ func (s serviceBuilder) dns() *swarm.DNSConfig {
 	for _, server := range s.DNS {
 		address, err := netip.ParseAddr(server)
 		if err != nil {
-			s.failf(s.key+".dns", "%.80q is not an IP address", server)
+			s.warnf(s.at(s.key+".dns"), "%.80q is ignored: it is not an IP address", server)
+			continue
 		}
 		out.Nameservers = append(out.Nameservers, address)
 	}
@@ -155,7 +170,7 @@ func (s serviceBuilder) attachments() []swarm.NetworkAttachmentConfig {
 	for _, name := range names {
 		declared, ok := s.config.Networks[name]
 		if !ok && name != defaultNetwork {
-			s.undefined(s.key+".networks", "networks", name)
+			s.undefined(s.key+".networks", "networks", name, maps.Keys(s.config.Networks))
 		}
 		own := valueOr(s.Networks[name], types.ServiceNetworkConfig{})
 		a := swarm.NetworkAttachmentConfig{Target: s.scoped(name, declared.Name), Aliases: own.Aliases, DriverOpts: own.DriverOpts}

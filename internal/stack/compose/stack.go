@@ -12,13 +12,22 @@ const ImageLabel = "com.docker.stack.image"
 
 // Options select the files of a stack.
 type Options struct {
-	// Name is the stack's name, which prefixes the names of its objects.
+	// Name is the stack's name, which prefixes the names of its objects. A project has a default.
 	Name string
 	// Files are the Compose files. Later ones override earlier ones, and "-" stands for Stdin.
+	// A project has a default.
 	Files []string
 	Stdin io.Reader
 	// Env holds the variables that the files can use, in the form of os.Environ.
 	Env []string
+	// EnvFiles hold further variables, in the syntax of .env. Env takes precedence.
+	EnvFiles []string
+	// Profiles, if any, replace those of COMPOSE_PROFILES.
+	Profiles []string
+	// Compose reads the files as a project of docker compose.
+	Compose bool
+	// IgnoreUnsupported warns about the settings of a project that a swarm lacks, instead of failing.
+	IgnoreUnsupported bool
 }
 
 // Stack is what docker stack deploy would send to a manager. Each list is sorted by name.
@@ -31,6 +40,8 @@ type Stack struct {
 	// External lists the objects that services use and the stack does not create.
 	External []External
 	Warnings []Warning
+
+	builder *builder
 }
 
 // Network is a network that the stack creates.
@@ -61,6 +72,20 @@ type Service struct {
 	// DependsOn is sorted by name. It names only services of this stack and forms no cycle.
 	DependsOn []Dependency
 	Source    Position
+	// Exposures is empty for a project, which keeps its isolation or is refused.
+	Exposures []Exposure
+	// Local is set if the service must run on the machine that has the files, because of its
+	// LocalPaths or those of a service with which it shares a volume. Spec has no constraint for that.
+	Local      bool
+	LocalPaths []LocalPath
+}
+
+// LocalPath is the source of a project's relative bind mount.
+type LocalPath struct {
+	Path string // absolute
+	// Missing is set if the caller must create the folder.
+	Missing bool
+	Source  Position
 }
 
 // Dependency is an entry of depends_on.
@@ -126,4 +151,9 @@ type Warning struct {
 	Message string
 }
 
-func (w Warning) String() string { return w.Source.String() + ": " + w.Message }
+func (w Warning) String() string {
+	if w.Source.File == "" {
+		return w.Message
+	}
+	return w.Source.String() + ": " + w.Message
+}

@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"skep/template"
+)
+
+// offline runs swarmctl with a connection that it must not use.
+func offline(t *testing.T, conn *connection, args ...string) result {
+	t.Helper()
+	var out, errs bytes.Buffer
+	code := newApp(Streams{In: strings.NewReader(""), Out: &out, Err: &errs}, conn).run(t.Context(), args)
+	return result{code, out.String(), errs.String()}
+}
+
+func TestComposeProjectDeploysOnce(t *testing.T) {
+	runStackSwarm(t, 1, 2, func(s *stackSwarm) {
+		s.write(".env", "TAG=7\n")
+		s.write("site.conf", "one")
+		s.write("stack.yml", `
+name: app
+services:
+  db: {image: "db:$TAG", volumes: ["data:/data"], ports: ["127.0.0.1:5432:5432"]}
+  migrate: {image: once, depends_on: [db]}
+  web:
+    image: web
+    environment: {FORMAT: "{{.Message}}"}
+    volumes: ["./site.conf:/site.conf:ro", "./uploads:/uploads"]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+volumes: {data: }
+`)
+		run := func(verb string) result {
+			return s.ctl("stack", verb, "--compose", "--resolve-image", "never", "-c", filepath.Join(s.dir, "stack.yml"))
+		}
+		run("plan").expect(t, ExitChanges, "+ image: db:7", "replicated-job", "port-forward app_db 5432:5432")
+		if _, err := os.Stat(filepath.Join(s.dir, "uploads")); err == nil {
+			t.Error("plan created a folder")
+		}
+		run("deploy").expect(t, ExitOK, "Stack app has converged")
+		if info, err := os.Stat(filepath.Join(s.dir, "uploads")); err != nil || !info.IsDir() {
+			t.Errorf("deploy did not create the folder: %v", err)
+		}
+		run("plan").expect(t, ExitOK, "No changes")
+
+		s.write("site.conf", "two")
+		run("deploy").expect(t, ExitOK, ".v2", "Updated service app_web")
+		s.expectTaskCount("app_migrate", 1)
+		s.expectTaskCount("app_web", 2)
+		for _, task := range s.tasks("app_web") {
+			s.ctl("node", "inspect", task.NodeId).expect(t, ExitOK, s.via)
+			c, err := template.New(task, template.Node{}).Container(task.Spec.GetContainer())
+			if err != nil || c.Env[0] != "FORMAT={{.Message}}" {
+				t.Errorf("the container gets %q, %v", c.GetEnv(), err)
+			}
+		}
+
+		remote := &connection{grpc: s.Machine(s.via).Socket(), remote: true}
+		offline(t, remote, "stack", "deploy", "--compose", "-c", filepath.Join(s.dir, "stack.yml")).
+			expect(t, ExitError, "services.web.volumes: "+s.dir+"/uploads is on this machine", "A remote swarm cannot mount")
+	})
+}
+
+func TestDeployInTheOtherModeWarns(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = "services: {web: {image: web, restart: always}}"
+		s.deploy(file).lacks(t, "last deployed")
+		s.deploy(file, "--compose").expect(t, ExitOK, "app_web: last deployed without --compose")
+		s.deploy(file, "--compose").lacks(t, "last deployed")
+		s.stack("plan").expect(t, ExitChanges, "! last deployed with --compose")
+		r := s.ctl("stack", "rollback", "--yes", "app")
+		r.expect(t, ExitOK)
+		r.lacks(t, "last deployed")
+		s.stack("plan").expect(t, ExitOK, "No changes")
+		s.expectTaskCount("app_web", 1)
+	})
+}
+
+func TestLostIsolationIsSaidFirstAndLast(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const mark = "ISOLATION IS LOST: port "
+		expectFirstAndLast := func(r result, port string) {
+			t.Helper()
+			lines, want := strings.Split(strings.TrimSpace(r.errs), "\n"), "Warning: service app_db: "+mark+port
+			if !strings.HasPrefix(lines[0], want) || lines[len(lines)-1] != lines[0] || strings.Count(r.errs, want) != 2 {
+				t.Errorf("want %q first and last in:\n%s", want, r.errs)
+			}
+		}
+		file := `services: {db: {build: ., image: db, ports: ["127.0.0.1:5432:5432"]}}`
+		s.write("stack.yml", file)
+		if r := s.stack("plan"); !strings.Contains(r.out, "5432:5432/tcp ingress\n    ! "+mark+"5432") {
+			t.Errorf("the plan does not mark the service:\n%s", r.out)
+		}
+		expectFirstAndLast(s.deploy(file), "5432")
+		if r := s.deploy(file); strings.Count(r.errs, mark) != 1 {
+			t.Errorf("want one warning about a port that is already open:\n%s", r.errs)
+		}
+		s.write("stack.yml", `services: {db: {image: missing, ports: ["127.0.0.1:6000:5432"]}}`)
+		failed := s.stack("deploy")
+		failed.expect(t, ExitFailed, "Error:")
+		expectFirstAndLast(failed, "6000")
+	})
+}
+
+func TestStackConfigNeedsNoSwarm(t *testing.T) {
+	t.Parallel()
+	s := &stackSwarm{t: t, dir: t.TempDir()}
+	s.write(".env", "DATA=./data\nKEY=hidden\n")
+	s.write("stack.yml", `{services: {db: {image: db, volumes: ["$DATA:/data"], secrets: [key]}}, secrets: {key: {environment: KEY}}}`)
+	config := func(flags ...string) result {
+		args := []string{"stack", "config", "--socket", filepath.Join(s.dir, "none"), "-c", filepath.Join(s.dir, "stack.yml")}
+		return offline(t, &connection{}, append(args, flags...)...)
+	}
+	config().expect(t, ExitError, "Warning: ", "DATA is set only in .env", "empty section between colons", "$DATA, which is not set")
+	r := config("--env-file", filepath.Join(s.dir, ".env"))
+	r.expect(t, ExitOK, "source: "+s.dir+"/data")
+	r.lacks(t, "hidden")
+	config("--compose", "-o", "json", "shop").expect(t, ExitOK, `"name": "shop"`, `"restart": "on-failure"`)
+	config("--ignore-unsupported").expect(t, ExitError, "needs --compose")
+}

@@ -1,0 +1,72 @@
+package cli
+
+import (
+	"context"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/compose"
+)
+
+// exposureLines returns the selected cases of lost isolation, in the form of noteLines.
+func exposureLines(stack *compose.Stack, selected func(service string, e compose.Exposure) bool) []string {
+	var notes []objectNote
+	for _, s := range stack.Services {
+		for _, e := range s.Exposures {
+			if name := s.Spec.Annotations.Name; selected(name, e) {
+				notes = append(notes, objectNote{"service", name, e.String()})
+			}
+		}
+	}
+	return noteLines(groupNotes(notes))
+}
+
+// findNewExposures describes the isolation that a deploy would be the first to give up.
+func (r *stackRequest) findNewExposures(ctx context.Context) ([]string, error) {
+	if !slices.ContainsFunc(r.Services, func(s compose.Service) bool { return len(s.Exposures) > 0 }) {
+		return nil, nil
+	}
+	deployed, err := stackServices(ctx, r.control, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	current := map[string]*api.ServiceSpec{}
+	for _, s := range deployed {
+		current[serviceName(s)] = s.Spec
+	}
+	isNew := func(service string, e compose.Exposure) bool { return e.IsNew(current[service]) }
+	return exposureLines(r.Stack, isNew), nil
+}
+
+// markExposures adds lost isolation to the plan, as the first warnings of each service.
+func (r *stackRequest) markExposures(plan *skep.StackPlan) {
+	marks := map[string][]string{}
+	for _, s := range r.Services {
+		for _, e := range s.Exposures {
+			marks[s.Spec.Annotations.Name] = append(marks[s.Spec.Annotations.Name], e.String())
+		}
+	}
+	for _, c := range plan.GetChanges() {
+		if c.Kind == "service" {
+			c.Warnings = slices.Concat(marks[c.Name], c.Warnings)
+		}
+	}
+}
+
+// deployNotes returns the plan's notes, without those that a deploy has already printed.
+func (r *stackRequest) deployNotes(plan *skep.StackPlan) []string {
+	return slices.DeleteFunc(noteLines(groupNotes(notesOf(plan))), func(line string) bool {
+		return slices.Contains(r.newExposures, line)
+	})
+}
+
+// repeatExposures ends the output of a deploy with the isolation that it gave up, even after its error.
+func (a *app) repeatExposures(ctx context.Context, r *stackRequest, err error) error {
+	if len(r.newExposures) > 0 && err != nil && err.Error() != "" && ctx.Err() == nil {
+		a.printError(err)
+		err = exitf(ExitStatus(err), "")
+	}
+	a.warn(r.newExposures...)
+	return err
+}

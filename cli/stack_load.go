@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"skep/api/skep"
+	"skep/internal/stack/compose"
+)
+
+// loadFlags select the files of a stack and how they are read.
+type loadFlags struct {
+	files, envFiles, profiles  []string
+	compose, ignoreUnsupported bool
+}
+
+// register adds the flags, and the rule that only a project can do without the argument STACK.
+func (f *loadFlags) register(c *cobra.Command) {
+	set := c.Flags()
+	set.StringSliceVarP(&f.files, "compose-file", "c", nil,
+		"Compose `FILE`, or - for standard input; later files override earlier ones")
+	set.BoolVar(&f.compose, "compose", false,
+		"Read a project as 'docker compose' does; FILE and STACK are then optional")
+	set.StringArrayVar(&f.envFiles, "env-file", nil, "Read variables from `FILE`, in the syntax of .env")
+	set.StringSliceVar(&f.profiles, "profile", nil, "Include the services with the profile `NAME`")
+	set.BoolVar(&f.ignoreUnsupported, "ignore-unsupported", false,
+		"With --compose, drop the settings that a swarm lacks instead of failing")
+	c.Args = func(c *cobra.Command, args []string) error {
+		if f.compose && len(args) == 0 {
+			return nil
+		}
+		return stackArguments(1)(c, args)
+	}
+}
+
+// loadStack reads the files of a stack. If they are invalid, it prints their warnings.
+func (a *app) loadStack(c *cobra.Command, args []string, f loadFlags) (*compose.Stack, error) {
+	switch {
+	case f.compose:
+	case len(f.files) == 0:
+		return nil, usageError(c, errors.New("specify a Compose file with --compose-file, or add --compose"))
+	case f.ignoreUnsupported:
+		return nil, usageError(c, errors.New("--ignore-unsupported needs --compose"))
+	}
+	stack, err := compose.Load(c.Context(), compose.Options{
+		Name: cmp.Or(args...), Files: f.files, Stdin: a.In, Env: os.Environ(), EnvFiles: f.envFiles,
+		Profiles: f.profiles, Compose: f.compose, IgnoreUnsupported: f.ignoreUnsupported,
+	})
+	if invalid, ok := errors.AsType[*compose.Error](err); ok {
+		a.warn(fileWarnings(invalid.Warnings)...)
+	}
+	return stack, err
+}
+
+// openStack loads a stack, prints its warnings and prepares it for the swarm.
+func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*stackRequest, error) {
+	stack, err := a.loadStack(c, args, flags.loadFlags)
+	if err != nil {
+		return nil, err
+	}
+	r := &stackRequest{Stack: stack, flags: flags}
+	if r.control, err = a.conn.control(); err == nil && flags.deploys {
+		r.newExposures, err = r.findNewExposures(c.Context())
+	}
+	a.warn(r.newExposures...)
+	a.warn(fileWarnings(stack.Warnings)...)
+	if err != nil {
+		return nil, err
+	}
+	return r, a.pinLocalServices(c.Context(), stack)
+}
+
+// pinLocalServices keeps the services that mount paths of this machine on its node.
+func (a *app) pinLocalServices(ctx context.Context, stack *compose.Stack) error {
+	var local []compose.Service
+	var mounts []string
+	for _, s := range stack.Services {
+		if s.Local {
+			local = append(local, s)
+		}
+		for _, p := range s.LocalPaths {
+			mounts = append(mounts, fmt.Sprintf("%s: %s is on this machine", p.Source, p.Path))
+		}
+	}
+	if len(local) == 0 {
+		return nil
+	}
+	if a.conn.isRemote() {
+		return fmt.Errorf("%s\nA remote swarm cannot mount a relative path. Use a named volume, a small file with :ro "+
+			"or an absolute path on the nodes, or run swarmctl on a manager", strings.Join(mounts, "\n"))
+	}
+	client, err := a.conn.local()
+	if err != nil {
+		return err
+	}
+	node, err := client.Status(ctx, &skep.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	for _, s := range local {
+		placement := orNew(&s.Spec.Task.Placement)
+		placement.Constraints = append(placement.Constraints, "node.id=="+node.NodeId)
+	}
+	return nil
+}
+
+// createFolders creates the missing sources of relative bind mounts, as docker compose does.
+func createFolders(stack *compose.Stack) error {
+	for _, s := range stack.Services {
+		for _, p := range s.LocalPaths {
+			if !p.Missing {
+				continue
+			}
+			if err := os.MkdirAll(p.Path, 0o755); err != nil {
+				return fmt.Errorf("%s: %w; create the folder and deploy again", p.Source, err)
+			}
+		}
+	}
+	return nil
+}
+
+func newStackConfigCommand(a *app) *cobra.Command {
+	var flags loadFlags
+	c := &cobra.Command{
+		Use: "config [--compose] -c FILE [STACK]", Short: "Print the resolved stack",
+		Long: `Print a stack as one Compose file, with variables expanded, files merged, and only
+the keys that take effect. The command needs no swarm.
+
+The output has the values of environment variables, but not the content of secrets.`,
+		Example: "  swarmctl stack config -c compose.yml -c prod.yml\n  swarmctl stack config --compose -o json",
+	}
+	flags.register(c)
+	c.Args = arguments(0, 1)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if !flags.compose {
+			args = append(args, "stack") // the name does not appear in the output
+		}
+		stack, err := a.loadStack(c, args, flags)
+		if err != nil {
+			return err
+		}
+		a.warn(fileWarnings(stack.Warnings)...)
+		a.warn(exposureLines(stack, func(string, compose.Exposure) bool { return true })...)
+		encode := stack.YAML
+		if a.format == "json" {
+			encode = stack.JSON
+		}
+		data, err := encode()
+		if err == nil {
+			_, err = a.Out.Write(data)
+		}
+		return err
+	}
+	return c
+}

@@ -1,0 +1,114 @@
+package compose
+
+import (
+	"maps"
+	"os"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
+
+	"skep/internal/text/userfile"
+)
+
+// readDotEnv adds the variables of a file in Compose's syntax to vars. A value can refer to those
+// of outer, which take precedence, and to those of vars.
+func (r *reader) readDotEnv(path string, outer, vars map[string]string) error {
+	text, err := readText(path)
+	if err != nil {
+		return err
+	}
+	at, missed := Position{File: path}, map[string]bool{}
+	tooLarge := r.charge(at, strings.Count(text, "\n")+strings.Count(text, "$"), len(text))
+	for line := range strings.Lines(text) {
+		if strings.Count(line, "${") > maxVariables {
+			return at.errorf("a value uses more than %d variables", maxVariables)
+		}
+	}
+	if tooLarge != nil {
+		return tooLarge
+	}
+	lookup := quietly(text, func(name string) (string, bool) {
+		value, ok := outer[name]
+		if !ok {
+			value, ok = vars[name]
+		}
+		if tooLarge = r.charge(at, 0, len(value)); tooLarge != nil {
+			return "", true
+		}
+		missed[name] = missed[name] || !ok
+		return value, ok
+	})
+	err = dotenv.ParseWithFormat(strings.NewReader(text), path, vars, dotenv.LookupFn(lookup), dotenv.DotEnv)
+	if tooLarge != nil {
+		return tooLarge
+	}
+	if err != nil {
+		return at.errorf("%.200s; write NAME=VALUE", rootCause(err))
+	}
+	for _, name := range plainVariables(text) {
+		if missed[name] {
+			r.warnf(at, "the variable %.80s is not set and expands to nothing; for a dollar sign, use single quotes",
+				name)
+		}
+	}
+	return nil
+}
+
+// withEnvFiles returns env and the variables of files that env lacks. Later files override earlier ones.
+func (r *reader) withEnvFiles(env map[string]string, files []string) (map[string]string, error) {
+	vars := map[string]string{}
+	for _, path := range files {
+		if err := r.readDotEnv(path, env, vars); err != nil {
+			return nil, err
+		}
+	}
+	maps.Copy(vars, env)
+	return vars, nil
+}
+
+// unreadDotEnv returns the variables that docker compose would take from a .env file. The file is
+// not part of the stack, so its faults are ignored.
+func unreadDotEnv(path string, env map[string]string) map[string]string {
+	vars := map[string]string{}
+	if isRegular(path) {
+		_ = newReader(Options{}).readDotEnv(path, env, vars)
+	}
+	return vars
+}
+
+// reportUnread warns if a variable that is not set is in the unread .env file, and reports whether it is.
+func (r *reader) reportUnread(at Position, name string) bool {
+	_, set := r.env[name]
+	if _, inFile := r.unread[name]; set || !inFile {
+		return false
+	}
+	if !r.reportedUnset[name] {
+		r.reportedUnset[name] = true
+		r.warnf(at, "the variable %s is set only in .env, which is not read; add --env-file %s, or --compose",
+			name, r.unreadPath)
+	}
+	return true
+}
+
+func readText(path string) (string, error) {
+	data, err := userfile.Read(path, userfile.MaxText)
+	if err != nil {
+		return "", err
+	}
+	text, err := userfile.DecodeText(data)
+	if err != nil {
+		return "", Position{File: path}.errorf("%w", err)
+	}
+	return text, nil
+}
+
+func isRegular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+func sameFile(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
+}

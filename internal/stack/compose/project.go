@@ -1,0 +1,211 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/schema"
+	"github.com/compose-spec/compose-go/v2/transform"
+	spec "github.com/compose-spec/compose-go/v2/types"
+	"github.com/compose-spec/compose-go/v2/validation"
+)
+
+// readProject loads the files as docker compose does, and translates them into one document in the
+// dialect of Docker's loader.
+func (r *reader) readProject(ctx context.Context) ([]*document, error) {
+	files, err := r.locateProject()
+	if err != nil {
+		return nil, err
+	}
+	details := spec.ConfigDetails{WorkingDir: r.dir, Environment: r.env}
+	for _, path := range files {
+		file, text, err := r.readFile(path)
+		if err != nil {
+			return nil, err
+		}
+		details.ConfigFiles = append(details.ConfigFiles, spec.ConfigFile{Filename: file, Content: []byte(text)})
+	}
+	s := &scanner{reader: r, extended: map[string][]*document{}}
+	if err := s.scanProject(details.ConfigFiles, filepath.Dir(files[0])); err != nil {
+		return nil, err
+	}
+	if len(r.problems) > 0 {
+		s.diagnose(nil)
+		return nil, nil
+	}
+	project, inconsistent := r.loadProject(ctx, details)
+	if project == nil {
+		s.diagnose(inconsistent)
+		return nil, nil
+	}
+	r.inconsistent = inconsistent
+	d := r.newDocument("", nil)
+	d.translated = true
+	if d.root, err = r.translate(project); err != nil {
+		return nil, err
+	}
+	d.dropUnvalidated()
+	d.reduce()
+	return []*document{d}, nil
+}
+
+// locateProject returns the project's files, and sets its directory and variables.
+func (r *reader) locateProject() (files []string, err error) {
+	files, envFiles := r.options.Files, r.options.EnvFiles
+	if listed := r.env["COMPOSE_ENV_FILES"]; len(envFiles) == 0 && listed != "" {
+		envFiles = strings.Split(listed, ",")
+	}
+	disabled, _ := strconv.ParseBool(r.env["COMPOSE_DISABLE_ENV_FILE"])
+	addDotEnv := func(dir string) (err error) {
+		if len(envFiles) == 0 && !disabled {
+			r.env, err = r.withEnvFiles(r.env, defaultEnvFile(dir))
+		}
+		return err
+	}
+	if r.env, err = r.withEnvFiles(r.env, envFiles); err != nil {
+		return nil, err
+	}
+	if len(files) == 0 {
+		if err := addDotEnv("."); err != nil { // it can set COMPOSE_FILE
+			return nil, err
+		}
+		if files, err = r.defaultFiles(); err != nil {
+			return nil, err
+		}
+	}
+	if r.dir, err = filepath.Abs(filepath.Dir(files[0])); err != nil {
+		return nil, err
+	}
+	return files, addDotEnv(filepath.Dir(files[0]))
+}
+
+// defaultEnvFile returns the .env file of a directory, if it has one.
+func defaultEnvFile(dir string) []string {
+	path := filepath.Join(dir, ".env")
+	if info, err := os.Stat(path); err != nil || info.IsDir() {
+		return nil
+	}
+	return []string{path}
+}
+
+// defaultFiles returns the files of COMPOSE_FILE, or else those of the nearest directory that has any.
+func (r *reader) defaultFiles() ([]string, error) {
+	if listed := r.env["COMPOSE_FILE"]; listed != "" {
+		return strings.Split(listed, cmp.Or(r.env["COMPOSE_PATH_SEPARATOR"], string(os.PathListSeparator))), nil
+	}
+	for dir := "."; ; dir = filepath.Join(dir, "..") {
+		if files := r.firstOf(dir, cli.DefaultFileNames); len(files) > 0 {
+			return append(files, r.firstOf(dir, cli.DefaultOverrideFileNames)...), nil
+		}
+		if abs, err := filepath.Abs(dir); err != nil || abs == filepath.Dir(abs) {
+			return nil, fmt.Errorf("no %s in this directory or its parents; specify a file with --compose-file",
+				strings.Join(cli.DefaultFileNames, " or "))
+		}
+	}
+}
+
+func (r *reader) firstOf(dir string, names []string) []string {
+	var found []string
+	for _, name := range names {
+		if path := filepath.Join(dir, name); isRegular(path) && len(found) == 0 {
+			found = []string{path}
+		} else if isRegular(path) {
+			r.warnf(Position{File: path}, "ignored: %s takes precedence", found[0])
+		}
+	}
+	return found
+}
+
+// loadProject runs compose-go. Paths stay relative to the project's directory. If the project is
+// well-formed but inconsistent, it is returned together with the error.
+func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (project *spec.Project, err error) {
+	defer catch(&err)
+	configure := func(o *loader.Options) {
+		o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels = false, true, true
+		// Validating each file would log a warning about its version key. The result is validated below.
+		o.SkipValidation, o.Interpolate.Substitute, o.Profiles = true, substitute, r.profiles()
+		o.SetProjectName(r.name, true)
+	}
+	model, err := loader.LoadModelWithContext(ctx, details, configure)
+	if err != nil {
+		return nil, err
+	}
+	delete(model, "version")
+	if err := cmp.Or(schema.Validate(model), validation.Validate(model)); err != nil {
+		return nil, err
+	}
+	options := loader.ToOptions(&details, []func(*loader.Options){configure})
+	if project, err = loader.ModelToProject(model, options, details); err != nil {
+		options.SkipConsistencyCheck = true
+		project, _ = loader.ModelToProject(model, options, details)
+	}
+	return project, err
+}
+
+// catch turns a panic into an error. compose-go panics on some values of the wrong type, which it
+// uses before it validates them.
+func catch(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("a value has the wrong type: %v", cause)
+	}
+}
+
+// diagnose finds all faults of a project that compose-go cannot load, because its error has only one,
+// and no line. That error, which may be nil, is reported if there is no other.
+func (s *scanner) diagnose(cause error) {
+	for _, d := range s.scanned {
+		d.dropExtensions()
+		d.validate()
+		for _, section := range []string{"services", "networks", "volumes", "secrets", "configs"} {
+			objects, _ := d.root[section].(mapping)
+			for name, object := range objects {
+				settings, _ := object.(mapping)
+				for setting, value := range settings {
+					d.checkSetting(section, name, setting, value)
+				}
+			}
+		}
+	}
+	if len(s.problems) == 0 {
+		s.fail(Position{File: s.documents[0].file}.errorf("%w", cause))
+	}
+	s.stopped = true
+}
+
+// checkSetting reports a value that compose-go cannot decode.
+func (d *document) checkSetting(section, name, setting string, value any) {
+	check := func(key string, value any) {
+		if err := decodeAlone(mapping{section: mapping{"a": mapping{setting: value}}}); err != nil {
+			d.failf(key, "%.300s", strings.Join(strings.Fields(rootCause(err).Error()), " "))
+		}
+	}
+	key := section + "." + name + "." + setting
+	if !slices.Contains([]string{"ports", "volumes", "extra_hosts"}, setting) {
+		if value != nil && !d.failed[key] {
+			check(key, value)
+		}
+		return
+	}
+	items, _ := value.([]any)
+	for i, item := range items {
+		if item != nil {
+			check(join(key, strconv.Itoa(i)), []any{item})
+		}
+	}
+}
+
+func decodeAlone(file mapping) (err error) {
+	defer catch(&err)
+	if file, err = transform.Canonical(file, false); err != nil {
+		return err
+	}
+	return loader.Transform(file, &spec.Project{})
+}

@@ -1,0 +1,132 @@
+package compose
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/encoding/unicode"
+	"google.golang.org/protobuf/proto"
+
+	"skep/model"
+)
+
+func loadProjectIn(t *testing.T, files map[string]string) (*Stack, error) {
+	t.Helper()
+	dir := t.TempDir()
+	for name, content := range files {
+		write(t, dir, name, content)
+	}
+	return Load(t.Context(), Options{Name: "app", Compose: true, Files: []string{filepath.Join(dir, "compose.yml")}})
+}
+
+func TestProjectLimits(t *testing.T) {
+	t.Parallel()
+	const service, expansion = "services:\n  web:\n    image: web\n", "the files expand to more than"
+	half := "x-a: [" + strings.Repeat("a,", maxValues/2) + "]\n"
+	diamond, doubling, heirs := map[string]string{"20.yml": service}, "A0=aaaaaaaa\n", ""
+	for i := range 20 {
+		diamond[fmt.Sprint(i, ".yml")] = fmt.Sprintf("include: [%d.yml, %[1]d.yml]\n", i+1)
+	}
+	diamond["compose.yml"] = diamond["0.yml"]
+	for i := range 200 {
+		doubling += fmt.Sprintf("A%d=$A%d$A%[2]d\n", i+1, i)
+		heirs += fmt.Sprintf("  s%d: {extends: web}\n", i)
+	}
+	for name, c := range map[string]struct {
+		files map[string]string
+		want  string
+	}{
+		"files together": {map[string]string{"compose.yml": half + "include: [a.yml]", "a.yml": half + service}, expansion},
+		"diamond":        {diamond, "more than 1000 files"},
+		"large include":  {map[string]string{"compose.yml": "include: [a.yml]", "a.yml": strings.Repeat("#", 2<<20)}, "a.yml is too large"},
+		"device":         {map[string]string{"compose.yml": "include: [/dev/zero]"}, "there is no file /dev/zero"},
+		"extends":        {map[string]string{"compose.yml": service + "    command: [" + strings.Repeat("a,", 1000) + "]\n" + heirs}, expansion},
+		"ports":          {map[string]string{"compose.yml": service + "    ports: [1-60000, 1-60000/udp]"}, expansion},
+		".env":           {map[string]string{"compose.yml": service, ".env": doubling}, expansion},
+		"env_file":       {map[string]string{"compose.yml": service + "    env_file: /dev/zero"}, "/dev/zero is too large"},
+	} {
+		if _, err := loadProjectIn(t, c.files); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %.300v, want %q", name, err, c.want)
+		}
+	}
+}
+
+func TestProjectEncodings(t *testing.T) {
+	t.Parallel()
+	utf16 := func(s string) string {
+		s, _ = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(s)
+		return s
+	}
+	for name, encode := range map[string]func(string) string{
+		"CRLF": strings.NewReplacer("\n", "\r\n").Replace, "BOM": func(s string) string { return "\ufeff" + s }, "UTF-16": utf16,
+	} {
+		stack, err := loadProjectIn(t, map[string]string{
+			"compose.yml": encode("include: [a/web.yml]\n"), ".env": encode("TAG=\"1\"\nB=b\n"), "a/a.env": encode("A=$B\n"),
+			"a/web.yml": encode("services:\n  web:\n    image: web:$TAG\n    env_file: a.env\n"),
+		})
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if c := stack.Services[0].Spec.Task.GetContainer(); c.Image != "web:1" || fmt.Sprint(c.Env) != "[A=b]" {
+			t.Errorf("%s: got image %q and variables %q", name, c.Image, c.Env)
+		}
+	}
+}
+
+func TestMountedFiles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	text := "services:\n  web:\n    image: web\n    volumes:\n"
+	for name, mode := range map[string]os.FileMode{"plain": 0o664, "script": 0o775, "private": 0o600, strings.Repeat("é long", 30): 0o644} {
+		if err := os.Chmod(write(t, dir, "project/"+name, "x"), mode); err != nil {
+			t.Fatal(err)
+		}
+		text += fmt.Sprintf("      - ./%s:/%o:ro\n", name, mode)
+	}
+	write(t, dir, "project/large", strings.Repeat("x", model.MaxConfigSize+1))
+	write(t, dir, "outside", "x")
+	file := write(t, dir, "project/compose.yml", text+"      - ./large:/large:ro\n      - ../outside:/outside:ro\n")
+	stack, err := Load(t.Context(), Options{Compose: true, Files: []string{file}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := stack.Services[0].Spec.Task.GetContainer()
+	if len(c.Configs) != 4 || len(stack.Services[0].LocalPaths) != 2 {
+		t.Fatalf("got configs %v and mounts %v, want only the large and the outside file mounted", c.Configs, c.Mounts)
+	}
+	want := map[string]string{"/664": "444 0", "/644": "444 0", "/775": "555 0", "/600": fmt.Sprint("400 ", os.Getuid())}
+	for _, r := range c.Configs {
+		if f := r.GetFile(); fmt.Sprintf("%o %s", f.Mode, f.Uid) != want[f.Name] {
+			t.Errorf("%s has mode %o and owner %s, want %s", f.Name, f.Mode, f.Uid, want[f.Name])
+		}
+	}
+	for _, config := range stack.Configs {
+		if err := model.CheckConfig(config.Spec); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestResolvedStackGivesTheSameSpecs(t *testing.T) {
+	t.Parallel()
+	first, err := Load(t.Context(), Options{Name: "app", Files: []string{"testdata/keys/stack.yml", "testdata/keys/override.yml"}, Env: []string{"HOME=/home/a"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, err := first.YAML()
+	if err != nil {
+		t.Fatal(err)
+	}
+	second, err := Load(t.Context(), Options{Name: "app", Files: []string{write(t, t.TempDir(), "stack.yml", string(data))}})
+	if err != nil || len(second.Services) != len(first.Services) {
+		t.Fatalf("got %v from:\n%s", err, data)
+	}
+	for i, s := range first.Services {
+		if !proto.Equal(s.Spec, second.Services[i].Spec) {
+			t.Errorf("got  %v\nwant %v", second.Services[i].Spec, s.Spec)
+		}
+	}
+}

@@ -1,0 +1,177 @@
+package compose
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/cli/cli/compose/types"
+	"go.yaml.in/yaml/v3"
+)
+
+// YAML returns a loaded stack as one Compose file, with only the keys that take effect. It names the
+// sources of secrets, but not their content.
+func (s *Stack) YAML() ([]byte, error) {
+	root, err := s.builder.resolved()
+	if err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	encoder := yaml.NewEncoder(&out)
+	encoder.SetIndent(2)
+	err = encoder.Encode(escapeDollars(root))
+	return out.Bytes(), err
+}
+
+// JSON is like YAML, but does not escape dollar signs.
+func (s *Stack) JSON() ([]byte, error) {
+	root, err := s.builder.resolved()
+	if err != nil {
+		return nil, err
+	}
+	out, err := json.MarshalIndent(root, "", "  ")
+	return append(out, '\n'), err
+}
+
+// resolvedService is a service with the keys that Docker's type lacks.
+type resolvedService struct {
+	types.ServiceConfig
+	containerExtras
+	DependsOn map[string]resolvedDependency `json:"depends_on,omitempty"`
+	Process   *extension                    `json:"x-skep,omitempty"`
+}
+
+type resolvedDependency struct {
+	Condition Condition `json:"condition"`
+	Required  bool      `json:"required"`
+}
+
+// resolvedFile is a secret or config with the sources that Docker's type lacks.
+type resolvedFile struct {
+	types.FileObjectConfig
+	Content     string `json:"content,omitempty"`
+	Environment string `json:"environment,omitempty"`
+}
+
+func newResolvedFile(o types.FileObjectConfig) resolvedFile {
+	f := resolvedFile{o, text(o.Extras[contentKey]), text(o.Extras[variableKey])}
+	if f.Content != "" || f.Environment != "" {
+		f.File = "" // Docker's loader sets it to the directory
+	}
+	return f
+}
+
+func (b *builder) resolved() (mapping, error) {
+	file := struct {
+		Name     string                         `json:"name,omitempty"`
+		Services map[string]resolvedService     `json:"services"`
+		Networks map[string]types.NetworkConfig `json:"networks,omitempty"`
+		Volumes  map[string]types.VolumeConfig  `json:"volumes,omitempty"`
+		Secrets  map[string]resolvedFile        `json:"secrets,omitempty"`
+		Configs  map[string]resolvedFile        `json:"configs,omitempty"`
+	}{
+		Services: map[string]resolvedService{}, Networks: b.config.Networks, Volumes: b.config.Volumes,
+		Secrets: map[string]resolvedFile{}, Configs: map[string]resolvedFile{},
+	}
+	if b.options.Compose {
+		file.Name = b.name
+	}
+	for _, config := range b.config.Services {
+		if !b.deployed(config.Name) {
+			continue
+		}
+		extras := b.extras[config.Name]
+		s := resolvedService{config, extras.container, map[string]resolvedDependency{}, extras.process}
+		for other, d := range extras.dependsOn {
+			if b.deployed(other) {
+				s.DependsOn[other] = resolvedDependency{d.Condition, !d.Optional}
+			}
+		}
+		file.Services[config.Name] = s
+	}
+	for name, o := range b.config.Secrets {
+		file.Secrets[name] = newResolvedFile(types.FileObjectConfig(o))
+	}
+	for name, o := range b.config.Configs {
+		file.Configs[name] = newResolvedFile(types.FileObjectConfig(o))
+	}
+	data, err := json.Marshal(file)
+	if err != nil {
+		return nil, err
+	}
+	root, err := decodeJSON(data)
+	dropDefaults(root, 0)
+	return root, err
+}
+
+// decodeJSON returns a Compose file in JSON in the form of a parsed YAML file.
+func decodeJSON(data []byte) (mapping, error) {
+	var root mapping
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	err := decoder.Decode(&root)
+	mapScalars(root, func(value any) any {
+		n, ok := value.(json.Number)
+		if !ok {
+			return value
+		}
+		if i, err := n.Int64(); err == nil {
+			return int(i)
+		}
+		f, _ := n.Float64() // valid, since it was a number in Go
+		return f
+	})
+	// Both libraries omit a ulimit of 0, and Docker's loader cannot read the result.
+	services, _ := root["services"].(mapping)
+	for _, value := range services {
+		service, _ := value.(mapping)
+		limits, _ := service["ulimits"].(mapping)
+		for name, value := range limits {
+			if pair, ok := value.(mapping); ok {
+				limits[name] = mapping{"soft": cmp.Or[any](pair["soft"], 0), "hard": cmp.Or[any](pair["hard"], 0)}
+			}
+		}
+	}
+	return root, err
+}
+
+// dropDefaults removes the empty sections and "external: false" that Docker's types always write.
+func dropDefaults(m mapping, depth int) {
+	const objectDepth = 2 // the keys of a service, network or volume
+	maps.DeleteFunc(m, func(key string, value any) bool {
+		child, isMapping := value.(mapping)
+		dropDefaults(child, depth+1)
+		sections := []string{"build", "credential_spec", "deploy", "resources", "placement", "ipam"}
+		empty := isMapping && len(child) == 0 && slices.Contains(sections, key)
+		return depth >= objectDepth && (empty || key == "external" && value == false)
+	})
+}
+
+func escapeDollars(root mapping) any {
+	return mapScalars(root, func(value any) any {
+		if s, ok := value.(string); ok {
+			return strings.ReplaceAll(s, "$", "$$")
+		}
+		return value
+	})
+}
+
+// mapScalars replaces each scalar in a tree with the result of f.
+func mapScalars(tree any, f func(any) any) any {
+	switch tree := tree.(type) {
+	case mapping:
+		for key, value := range tree {
+			tree[key] = mapScalars(value, f)
+		}
+	case []any:
+		for i, value := range tree {
+			tree[i] = mapScalars(value, f)
+		}
+	default:
+		return f(tree)
+	}
+	return tree
+}

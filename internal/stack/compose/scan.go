@@ -1,0 +1,214 @@
+package compose
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/loader"
+	spec "github.com/compose-spec/compose-go/v2/types"
+	"github.com/docker/go-connections/nat"
+	"go.yaml.in/yaml/v3"
+)
+
+// maxFiles limits how often a project includes or extends another file.
+const maxFiles = 1000
+
+// projectNameVariable names a project, and holds its name for the files.
+const projectNameVariable = "COMPOSE_PROJECT_NAME"
+
+// scanner parses every file of a project before compose-go does, which applies no limits and keeps
+// no line numbers.
+type scanner struct {
+	*reader
+	scanned  []*document            // including those that are only extended
+	extended map[string][]*document // by path
+	files    int
+}
+
+// scope is what the files of a project, or of an included one, are read with.
+type scope struct {
+	dir string
+	env map[string]string
+	// parents are the files that include these, outermost first.
+	parents []string
+}
+
+// base is a service that another one extends.
+type base struct {
+	*document
+	key string
+}
+
+// scanProject names the project and scans its files. dir is its directory as the user would write it.
+func (s *scanner) scanProject(files []spec.ConfigFile, dir string) error {
+	s.name = cmp.Or(s.name, s.env[projectNameVariable], s.nameInFiles(files),
+		loader.NormalizeProjectName(filepath.Base(s.dir)))
+	if s.name == "" || s.name != loader.NormalizeProjectName(s.name) {
+		return Position{}.errorf("%.80q is not a project name; name the stack with lowercase letters, digits, - and _",
+			s.name)
+	}
+	s.env[projectNameVariable] = s.name
+	for _, f := range files {
+		if err := s.scanFile(f.Filename, string(f.Content), scope{dir: dir, env: s.env}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nameInFiles returns the last top-level name. The scan reports any errors, once the name is known.
+func (s *scanner) nameInFiles(files []spec.ConfigFile) (name string) {
+	for _, f := range files {
+		var top struct{ Name string }
+		for decoder := yaml.NewDecoder(strings.NewReader(string(f.Content))); decoder.Decode(&top) == nil; {
+			name = cmp.Or(top.Name, name)
+		}
+	}
+	if len(name) > maxVariables {
+		return name
+	}
+	name, _ = substitute(name, s.lookupEnv)
+	return loader.NormalizeProjectName(name)
+}
+
+func (s *scanner) scanFile(file, content string, in scope) error {
+	documents, err := s.parse(file, content, in.env)
+	if err != nil {
+		return err
+	}
+	s.documents, s.scanned = append(s.documents, documents...), append(s.scanned, documents...)
+	in.parents = append(slices.Clip(in.parents), file)
+	for _, d := range documents {
+		d.validateTopLevel()
+		includes, _ := d.root["include"].([]any)
+		for i, entry := range includes {
+			if err := s.include(d.at("include."+strconv.Itoa(i)), entry, in); err != nil {
+				return err
+			}
+		}
+		services, _ := d.root["services"].(mapping)
+		for _, name := range sortedKeys(services) {
+			if err := s.scanService(d, name, in.dir); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *scanner) include(at Position, entry any, in scope) error {
+	long, ok := entry.(mapping)
+	if !ok {
+		long = mapping{"path": entry}
+	}
+	paths := func(key string) (out []string) {
+		for _, path := range list(long[key]) {
+			out = append(out, resolve(in.dir, text(path)))
+		}
+		return out
+	}
+	files, envFiles := paths("path"), paths("env_file")
+	if len(files) == 0 {
+		return nil // the schema's error is reported
+	}
+	inner := scope{dir: append(paths("project_directory"), filepath.Dir(files[0]))[0], parents: in.parents}
+	if len(envFiles) == 0 {
+		envFiles = defaultEnvFile(inner.dir)
+	}
+	var err error
+	if inner.env, err = s.withEnvFiles(in.env, envFiles); err != nil {
+		return at.errorf("%w", err)
+	}
+	for _, file := range files {
+		if i := slices.IndexFunc(in.parents, func(parent string) bool { return sameFile(parent, file) }); i >= 0 {
+			return at.errorf("include cycle: %s -> %s; remove one of these entries",
+				strings.Join(in.parents[i:], " -> "), file)
+		}
+		content, err := s.readOther(at, file)
+		if err != nil {
+			return err
+		}
+		if err := s.scanFile(file, content, inner); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readOther returns the text of a file that the one at the given position refers to.
+func (s *scanner) readOther(at Position, file string) (string, error) {
+	if s.files++; s.files > maxFiles {
+		return "", at.errorf("the project includes or extends more than %d files; split the stack", maxFiles)
+	}
+	if !isRegular(file) {
+		return "", at.errorf("there is no file %.200s; only local files can be included or extended", file)
+	}
+	content, err := readText(file)
+	if err != nil {
+		return "", at.errorf("%w", err)
+	}
+	return content, s.charge(at, 0, len(content))
+}
+
+// scanService follows the chain of extends, and counts what the service inherits and its port ranges
+// against the limits.
+func (s *scanner) scanService(d *document, name, dir string) error {
+	key, env := "services."+name, d.env
+	for seen := map[base]bool{}; ; {
+		current := base{d, "services." + name}
+		services, _ := d.root["services"].(mapping)
+		service, _ := services[name].(mapping)
+		values, size := portCount(service), 0
+		if seen[current] {
+			return d.at(current.key + ".extends").errorf("the services extend each other; remove one extends")
+		} else if len(seen) > 0 {
+			s.inherited[key] = append(s.inherited[key], current)
+			mapScalars(service, func(value any) any { values, size = values+1, size+len(text(value)); return value })
+		}
+		seen[current] = true
+		if err := d.charge(current.key, values, size); err != nil || service["extends"] == nil {
+			return err
+		}
+		long, ok := service["extends"].(mapping)
+		if !ok {
+			long = mapping{"service": service["extends"]}
+		}
+		if name = text(long["service"]); long["file"] == nil {
+			continue
+		}
+		file := resolve(dir, text(long["file"]))
+		documents, err := s.extendedFile(d.at(current.key+".extends"), file, env)
+		if err != nil {
+			return err
+		}
+		d, dir = documents[0], filepath.Dir(file)
+	}
+}
+
+func (s *scanner) extendedFile(at Position, file string, env map[string]string) ([]*document, error) {
+	if s.extended[file] == nil {
+		content, err := s.readOther(at, file)
+		if err != nil {
+			return nil, err
+		}
+		if s.extended[file], err = s.parse(file, content, env); err != nil {
+			return nil, err
+		}
+		s.scanned = append(s.scanned, s.extended[file]...)
+	}
+	return s.extended[file], nil
+}
+
+// portCount returns the number of ports in the ranges of a service, up to just above the limit.
+func portCount(service mapping) (n int) {
+	for _, entry := range list(service["ports"]) {
+		if short, ok := entry.(string); ok && n <= maxValues {
+			ports, _ := nat.ParsePortSpec(short) // compose-go reports an invalid entry
+			n += len(ports)
+		}
+	}
+	return n
+}

@@ -1,0 +1,224 @@
+package compose
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/paths"
+	spec "github.com/compose-spec/compose-go/v2/types"
+
+	"skep/internal/state"
+	"skep/internal/text/userfile"
+)
+
+// translator rewrites a project with the keys of docker stack deploy. It clears each key that it
+// has translated. Any other that a stack lacks is later dropped with a warning.
+type translator struct {
+	*reader
+	project *spec.Project
+	// awaited holds the services whose completion others wait for.
+	awaited map[string]bool
+	// devices holds the absolute path of each volume that binds a relative one.
+	devices map[string]string
+}
+
+// serviceTranslator translates one service.
+type serviceTranslator struct {
+	*translator
+	*spec.ServiceConfig
+	key    string // services.NAME
+	extras *serviceExtras
+}
+
+func (r *reader) translate(project *spec.Project) (mapping, error) {
+	t := &translator{reader: r, project: project, awaited: map[string]bool{}, devices: map[string]string{}}
+	t.checkProject()
+	services := map[string]serviceTranslator{}
+	for name, s := range project.Services {
+		services[name] = serviceTranslator{
+			translator: t, ServiceConfig: &s, key: "services." + name, extras: r.extrasOf(name),
+		}
+		for other, d := range s.DependsOn {
+			t.awaited[other] = t.awaited[other] || Condition(d.Condition) == Completed
+		}
+	}
+	t.translateSources()
+	t.translateNetworks()
+	for _, name := range sortedKeys(services) {
+		services[name].translate()
+	}
+	t.addLinkAliases(services)
+	keepWithLocalServices(services)
+	for name, s := range services {
+		project.Services[name] = *s.ServiceConfig
+	}
+	for name, path := range t.devices {
+		project.Volumes[name].DriverOpts["device"] = path
+	}
+	data, err := project.MarshalJSON()
+	if err != nil {
+		return nil, err
+	}
+	root, err := decodeJSON(data)
+	delete(root, "name")
+	return root, err
+}
+
+// localPath resolves a path in a project.
+func (t *translator) localPath(path string) string { return t.path(paths.ExpandUser(path)) }
+
+// translateSources prepares the secrets and configs. As in Compose, unused ones need no data.
+func (t *translator) translateSources() {
+	for name, s := range t.project.Services {
+		s.Build = nil // its secrets are not used, and each serviceTranslator has its own copy
+		t.project.Services[name] = s
+	}
+	used := t.project.WithoutUnnecessaryResources()
+	prepare := func(o spec.FileObjectConfig) spec.FileObjectConfig {
+		if o.File != "" {
+			o.File = t.localPath(o.File)
+		}
+		if o.Environment != "" && o.Content != "" { // the value may come from the .env of an included file
+			t.env[o.Environment] = o.Content
+		}
+		return o
+	}
+	t.project.Secrets, t.project.Configs = used.Secrets, used.Configs
+	for name, o := range used.Secrets {
+		t.project.Secrets[name] = spec.SecretConfig(prepare(spec.FileObjectConfig(o)))
+	}
+	for name, o := range used.Configs {
+		t.project.Configs[name] = spec.ConfigObjConfig(prepare(spec.FileObjectConfig(o)))
+	}
+}
+
+func (s serviceTranslator) translate() {
+	s.checkSupported()
+	if s.Deploy == nil {
+		s.Deploy = &spec.DeployConfig{}
+	}
+	s.Profiles = nil // compose-go has selected the services
+	s.translateEnvironment()
+	s.translateLabels()
+	s.translateCommand()
+	s.translateRestart()
+	s.translateResources()
+	s.translateAttachments()
+	s.translatePorts()
+	s.translateMounts()
+	s.takeContainerExtras()
+}
+
+func (s serviceTranslator) note(setting, format string, args ...any) {
+	s.warnf(s.at(join(s.key, setting)), format, args...)
+}
+
+// translateEnvironment reads env_file. compose-go would do that without a limit.
+func (s serviceTranslator) translateEnvironment() {
+	own := s.Environment.Resolve(s.lookupEnv)
+	outer, vars := own.ToMapping(), own.ToMapping()
+	if len(s.EnvFiles) > 0 {
+		maps.Copy(outer, s.env)
+	}
+	for _, f := range s.EnvFiles {
+		err := s.readEnvFile(f, outer, vars)
+		if err != nil && (bool(f.Required) || !errors.Is(err, fs.ErrNotExist)) {
+			s.failf(s.key+".env_file", "%w", err)
+		}
+	}
+	s.Environment, s.EnvFiles = vars.ToMappingWithEquals().OverrideBy(own), nil
+	for name, value := range s.Environment {
+		if value != nil { // a swarm would expand a template
+			s.Environment[name] = new(strings.ReplaceAll(*value, "{{", `{{"{{"}}`))
+		}
+	}
+}
+
+func (s serviceTranslator) readEnvFile(f spec.EnvFile, outer, vars spec.Mapping) error {
+	if s.stopped {
+		return nil
+	}
+	if f.Format == "" {
+		return s.readDotEnv(s.localPath(f.Path), outer, vars)
+	}
+	if f.Format != "raw" {
+		return errors.New("unknown format; remove it, or choose raw")
+	}
+	entries, _, err := userfile.ReadEnv(s.localPath(f.Path), s.lookupEnv)
+	for _, entry := range entries {
+		name, value, _ := strings.Cut(entry, "=")
+		vars[name], err = value, s.charge(s.at(s.key+".env_file"), 1, len(entry))
+	}
+	return err
+}
+
+func (s serviceTranslator) translateLabels() {
+	labels := spec.Labels{}
+	for _, file := range s.LabelFiles {
+		if err := s.readEnvFile(spec.EnvFile{Path: file}, nil, spec.Mapping(labels)); err != nil {
+			s.failf(s.key+".label_file", "%w", err)
+		}
+	}
+	maps.Copy(labels, s.Labels)
+	s.Labels, s.LabelFiles = labels, nil
+	// In a swarm, Traefik reads the labels of services instead of containers.
+	forTraefik := func(name string) bool { return strings.HasPrefix(name, "traefik.") }
+	if !slices.ContainsFunc(sortedKeys(s.Deploy.Labels), forTraefik) {
+		for name, value := range labels {
+			if forTraefik(name) {
+				s.Deploy.Labels = s.Deploy.Labels.Add(name, value)
+			}
+		}
+	}
+	s.Deploy.Labels = s.Deploy.Labels.Add(state.ComposeLabel, "true")
+}
+
+func (s serviceTranslator) translateCommand() {
+	// A spec cannot hold an empty entrypoint, but any other replaces the image's.
+	if s.Entrypoint != nil && len(s.Entrypoint) == 0 && len(s.Command) > 0 {
+		s.Entrypoint, s.Command = s.Command, nil
+	}
+	if s.HealthCheck != nil && s.HealthCheck.Disable {
+		s.HealthCheck.Test = nil
+	}
+}
+
+func (s serviceTranslator) translateRestart() {
+	unset := s.Deploy.RestartPolicy == nil && (s.Restart == "" || s.Restart == spec.RestartPolicyNo)
+	if s.awaited[s.Name] && !strings.HasSuffix(s.Deploy.Mode, "-job") {
+		s.Deploy.Mode = cmp.Or(s.Deploy.Mode, "replicated") + "-job"
+		if s.Deploy.UpdateConfig != nil || s.Deploy.RollbackConfig != nil {
+			s.note("deploy", "update_config and rollback_config are ignored: the service is a job")
+			s.Deploy.UpdateConfig, s.Deploy.RollbackConfig = nil, nil
+		}
+	}
+	switch {
+	case unset && strings.HasSuffix(s.Deploy.Mode, "-job"):
+		s.Restart, s.Deploy.RestartPolicy = "", &spec.RestartPolicy{Condition: "none"}
+	case unset:
+		s.Restart = spec.RestartPolicyOnFailure
+		s.note("restart", "becomes on-failure, because a service that is never restarted would not survive a drain")
+	}
+}
+
+// translateResources moves settings into deploy. compose-go has rejected conflicting values.
+func (s serviceTranslator) translateResources() {
+	resources := &s.Deploy.Resources
+	limits := valueOr(resources.Limits, spec.Resource{})
+	limits.NanoCPUs = cmp.Or(limits.NanoCPUs, spec.NanoCPUs(s.CPUS))
+	limits.MemoryBytes = max(0, cmp.Or(limits.MemoryBytes, s.MemLimit))
+	limits.Pids = max(0, cmp.Or(limits.Pids, s.PidsLimit)) // -1 is no limit
+	if limits.NanoCPUs != 0 || limits.MemoryBytes != 0 || limits.Pids != 0 || resources.Limits != nil {
+		resources.Limits = &limits
+	}
+	if s.MemReservation != 0 {
+		resources.Reservations = cmp.Or(resources.Reservations, &spec.Resource{})
+		resources.Reservations.MemoryBytes = s.MemReservation
+	}
+	s.Deploy.Replicas = cmp.Or(s.Scale, s.Deploy.Replicas)
+	s.CPUS, s.MemLimit, s.MemReservation, s.PidsLimit, s.Scale = 0, 0, 0, 0, nil
+}

@@ -1,0 +1,166 @@
+package compose
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+
+	spec "github.com/compose-spec/compose-go/v2/types"
+
+	"skep/internal/state"
+	"skep/model"
+)
+
+func (s serviceTranslator) translateMounts() {
+	var kept []spec.ServiceVolumeConfig
+	for _, v := range s.Volumes {
+		bind := valueOr(v.Bind, spec.ServiceVolumeBind{})
+		// Drop what the short syntax always sets. What remains of bind gets a warning or is applied.
+		hasOptions := bind.SELinux != "" || bind.Propagation != "" || bind.Recursive != ""
+		if v.Bind = nil; v.Type == spec.VolumeTypeBind && hasOptions {
+			v.Bind = new(bind)
+			v.Bind.CreateHostPath = true // the default, which is not written
+		}
+		if o := v.Volume; o != nil && !o.NoCopy && o.Subpath == "" && len(o.Labels) == 0 {
+			v.Volume = nil
+		}
+		switch relative := v.Type == spec.VolumeTypeBind && !filepath.IsAbs(v.Source); {
+		case relative && s.mountAsConfig(v):
+			continue
+		case relative:
+			v.Source = s.useLocalPath(v.Source, bool(bind.CreateHostPath))
+			if !v.ReadOnly {
+				s.hold()
+			}
+		case v.Type == spec.VolumeTypeTmpfs && v.Tmpfs != nil && v.Tmpfs.Mode != 0: // Docker's type has no mode
+			access := map[bool]string{true: "ro", false: "rw"}[v.ReadOnly]
+			s.Tmpfs = append(s.Tmpfs,
+				fmt.Sprintf("%s:%s,size=%d,mode=%o", v.Target, access, v.Tmpfs.Size, v.Tmpfs.Mode))
+			continue
+		case v.Type == spec.VolumeTypeImage:
+			s.dropUnsupported(s.key+".volumes", "a swarm cannot mount an image")
+			continue
+		case v.Type == spec.VolumeTypeVolume && v.Source == "":
+			s.note("volumes", "the anonymous volume at %.200s is empty in every new task; name it to keep its data",
+				v.Target)
+		case v.Type == spec.VolumeTypeVolume:
+			s.useVolume(v.Source)
+		}
+		kept = append(kept, v)
+	}
+	s.Volumes = kept
+	for i, secret := range s.Secrets { // as in a stack file, so that a change of mode replaces no task for it
+		s.Secrets[i].Target = strings.TrimPrefix(secret.Target, "/run/secrets/")
+	}
+}
+
+// hold makes the service wait for the node that has its data, unless the file has a policy.
+func (s serviceTranslator) hold() {
+	if _, set := s.Deploy.Labels[state.LocalDataLabel]; !set {
+		s.Deploy.Labels[state.LocalDataLabel] = string(state.LocalDataHold)
+	}
+}
+
+// isLocal reports whether each node would have its own copy of a volume.
+func isLocal(v spec.VolumeConfig) bool {
+	kind := v.DriverOpts["type"]
+	return (v.Driver == "" || v.Driver == "local") && !strings.HasPrefix(kind, "nfs") && kind != "cifs"
+}
+
+func (s serviceTranslator) useVolume(name string) {
+	v, declared := s.project.Volumes[name]
+	if !declared || !isLocal(v) {
+		return
+	}
+	s.hold()
+	if valueOr(s.Deploy.Replicas, 1) > 1 {
+		s.note("volumes", "replicas on different nodes do not share the local volume %.80s", name)
+	}
+	if device := v.DriverOpts["device"]; strings.Contains(v.DriverOpts["o"], "bind") && !filepath.IsAbs(device) {
+		s.devices[name] = s.useLocalPath(device, false)
+	}
+}
+
+// useLocalPath keeps the service on the machine that has a relative path, and returns it as an absolute one.
+func (s serviceTranslator) useLocalPath(relative string, create bool) string {
+	at, path := s.at(s.key+".volumes"), s.localPath(relative)
+	_, err := os.Stat(path)
+	missing := errors.Is(err, fs.ErrNotExist)
+	if missing && !create {
+		s.fail(at.errorf("%.200s does not exist; create it", path))
+	} else if missing {
+		s.warnf(at, "%.200s does not exist; a deploy creates it as a folder", path)
+	}
+	s.warnf(at, "the service runs only on this machine, because it mounts a relative path")
+	s.extras.local = true
+	s.extras.localPaths = append(s.extras.localPaths, LocalPath{Path: path, Missing: missing, Source: at})
+	return path
+}
+
+// keepWithLocalServices keeps every service that shares a local volume with a local one on the same machine.
+func keepWithLocalServices(services map[string]serviceTranslator) {
+	users := map[string][]serviceTranslator{} // by volume
+	var pending []serviceTranslator
+	for _, s := range services {
+		for _, v := range s.Volumes {
+			if declared, ok := s.project.Volumes[v.Source]; ok && v.Type == spec.VolumeTypeVolume && isLocal(declared) {
+				users[v.Source] = append(users[v.Source], s)
+			}
+		}
+		if s.extras.local {
+			pending = append(pending, s)
+		}
+	}
+	for i := 0; i < len(pending); i++ {
+		for _, v := range pending[i].Volumes {
+			for _, other := range users[v.Source] {
+				if !other.extras.local {
+					other.extras.local, pending = true, append(pending, other)
+					other.note("volumes",
+						"the service runs only on this machine, because it shares a volume with one that does")
+				}
+			}
+			delete(users, v.Source)
+		}
+	}
+}
+
+var notInName = regexp.MustCompile(`[^a-zA-Z0-9_.-]+`)
+
+// mountAsConfig replaces the mount of a small read-only file of the project with a config, if it is one.
+func (s serviceTranslator) mountAsConfig(v spec.ServiceVolumeConfig) bool {
+	path := s.localPath(v.Source)
+	relative, _ := filepath.Rel(s.dir, path)
+	info, err := os.Stat(path)
+	if err != nil || !v.ReadOnly || !filepath.IsLocal(relative) || !info.Mode().IsRegular() {
+		return false
+	}
+	if info.Size() == 0 || info.Size() > model.MaxConfigSize {
+		return false
+	}
+	// The hash of the path tells files of the same name apart. The length leaves room for a version.
+	const maxName = 64 - len("_-12345678.v100")
+	base := strings.TrimLeft(notInName.ReplaceAllString(filepath.Base(path), "-"), "._-")
+	sum := sha256.Sum256([]byte(relative))
+	name := fmt.Sprintf("%.*s-%x", max(0, maxName-len(s.name)), base, sum[:4])
+	s.project.Configs[name] = spec.ConfigObjConfig{File: path}
+
+	reference := spec.ServiceConfigObjConfig{Source: name, Target: v.Target}
+	// The owner and the umask differ between checkouts, so they count only for a private file.
+	perm := info.Mode().Perm()
+	if owner, ok := info.Sys().(*syscall.Stat_t); ok && perm&0o004 == 0 {
+		reference.UID, reference.GID = strconv.Itoa(int(owner.Uid)), strconv.Itoa(int(owner.Gid))
+		reference.Mode = new(spec.FileMode(perm &^ 0o222))
+	} else if perm&0o100 != 0 {
+		reference.Mode = new(spec.FileMode(0o555))
+	}
+	s.Configs = append(s.Configs, reference)
+	return true
+}

@@ -1,0 +1,181 @@
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	spec "github.com/compose-spec/compose-go/v2/types"
+)
+
+// bridgeOption starts the driver options that only bridge networks have.
+const bridgeOption = "com.docker.network.bridge."
+
+// translateNetworks turns the bridge networks that services use into overlays.
+func (t *translator) translateNetworks() {
+	used := t.project.WithoutUnnecessaryResources().Networks
+	for name, n := range t.project.Networks {
+		if n.Driver != "" && n.Driver != "bridge" {
+			continue
+		}
+		n.Driver = ""
+		n.Ipam.Config = slices.DeleteFunc(n.Ipam.Config, func(pool *spec.IPAMPool) bool {
+			return strings.Contains(pool.Subnet, ":") // enable_ipv6 gets a warning
+		})
+		maps.DeleteFunc(n.DriverOpts, func(option, value string) bool {
+			short, ofBridge := strings.CutPrefix(option, bridgeOption)
+			if _, ok := used[name]; ok && ofBridge {
+				t.reportBridgeOption("networks."+name+".driver_opts."+option, short, value)
+			}
+			return ofBridge
+		})
+		t.project.Networks[name] = n
+	}
+}
+
+func (t *translator) reportBridgeOption(key, option, value string) {
+	enabled, _ := parseBool(value)
+	isolates := option == "host_binding_ipv4" && reachOf(value) != everyAddress
+	if option == "enable_icc" || option == "enable_ip_masquerade" {
+		isolates = !enabled && value != "1"
+	}
+	if isolates {
+		t.failf(key, "an overlay network cannot provide this isolation; remove the option, or use internal: true")
+	} else {
+		t.warnf(t.at(key), "ignored: the network becomes an overlay")
+	}
+}
+
+func (s serviceTranslator) translateAttachments() {
+	s.translateNetworkMode()
+	for name, a := range s.Networks {
+		a = cmp.Or(a, &spec.ServiceNetworkConfig{})
+		s.Networks[name] = a
+		for setting, address := range map[string]string{"ipv4_address": a.Ipv4Address, "ipv6_address": a.Ipv6Address} {
+			if address != "" {
+				s.unsupported(s.key+".networks."+name+"."+setting, "a swarm chooses the addresses of its tasks")
+			}
+		}
+		s.addAlias(name, s.ContainerName)
+		if !strings.Contains(s.Hostname, "{{") {
+			s.addAlias(name, s.Hostname)
+		}
+	}
+	s.ContainerName, s.Expose = "", nil // every port is open to the service's networks
+}
+
+// translateNetworkMode replaces network_mode with a network that isolates the service at least as much.
+func (s serviceTranslator) translateNetworkMode() {
+	key, mode := s.key+".network_mode", s.NetworkMode
+	network := spec.NetworkConfig{Name: mode, External: true}
+	isolated := spec.NetworkConfig{Name: s.name + "_" + s.Name + "-isolated", Internal: true}
+	switch {
+	case mode == "":
+		return
+	case mode == "bridge", mode == "default":
+		network = spec.NetworkConfig{Name: s.name + "_default-bridge"}
+	case mode == "none":
+		network = isolated
+		s.warnf(s.at(key), "becomes an internal network with only this service, because every task has a network")
+	case strings.Contains(mode, ":"):
+		network = isolated
+		s.dropImpliedRestart(strings.TrimPrefix(mode, spec.ServicePrefix))
+		if s.unsupported(key, "a swarm cannot share a container's network") {
+			s.warnf(s.at(key),
+				"ignored: the service gets an internal network of its own, so that no traffic bypasses %.80s", mode)
+		}
+	}
+	name := "skep-" + strings.TrimPrefix(network.Name, s.name+"_")
+	if s.project.Networks == nil {
+		s.project.Networks = spec.Networks{}
+	}
+	s.project.Networks[name] = network
+	s.NetworkMode, s.Networks = "", map[string]*spec.ServiceNetworkConfig{name: nil}
+}
+
+// dropImpliedRestart avoids a warning about a setting that compose-go has added to depends_on.
+func (s serviceTranslator) dropImpliedRestart(other string) {
+	if dependency, ok := s.DependsOn[other]; ok {
+		dependency.Restart = false
+		s.DependsOn[other] = dependency
+	}
+}
+
+func (s serviceTranslator) onHost(network string) bool {
+	return s.project.Networks[network].Name == "host"
+}
+
+func (s serviceTranslator) addAlias(network, alias string) {
+	a := s.Networks[network]
+	if alias != "" && alias != s.Name && !s.onHost(network) && !slices.Contains(a.Aliases, alias) {
+		a.Aliases = append(a.Aliases, alias)
+	}
+}
+
+// addLinkAliases gives each linked service its alias, on the networks that it shares with the other.
+func (t *translator) addLinkAliases(services map[string]serviceTranslator) {
+	owners := map[[2]string]string{} // by network and alias
+	for _, name := range sortedKeys(services) {
+		s := services[name]
+		for _, link := range s.Links {
+			target, alias, _ := strings.Cut(link, ":")
+			other, ok := services[target]
+			if !ok {
+				continue // the link is also a dependency, which is reported
+			}
+			s.dropImpliedRestart(target)
+			for network := range s.Networks {
+				if other.Networks[network] == nil || alias == "" {
+					continue
+				}
+				id := [2]string{network, alias}
+				if services[alias].ServiceConfig != nil && services[alias].Networks[network] != nil {
+					owners[id] = alias
+				}
+				if owners[id] = cmp.Or(owners[id], target); owners[id] != target {
+					t.failf(s.key+".links", "%.80q already names %s on a shared network; choose another alias",
+						alias, owners[id])
+				}
+				other.addAlias(network, alias)
+			}
+		}
+		s.Links = nil
+	}
+}
+
+// translatePorts keeps the ports that Compose would open on every address.
+func (s serviceTranslator) translatePorts() {
+	networks := sortedKeys(s.Networks)
+	internal := !slices.ContainsFunc(networks, func(name string) bool { return !s.project.Networks[name].Internal })
+	if len(s.Ports) > 0 && (internal || slices.ContainsFunc(networks, s.onHost)) {
+		s.note("ports",
+			"not published, as in Compose, because the service is on the host's network or only on internal ones")
+		s.Ports = nil
+	}
+	var published []spec.ServicePortConfig
+	var loopback []string
+	seen := map[string]bool{}
+	for _, p := range s.Ports {
+		first, _, isRange := strings.Cut(p.Published, "-")
+		id := fmt.Sprintf("%s:%d/%s", first, p.Target, p.Protocol)
+		switch reach := reachOf(p.HostIP); {
+		case reach == loopbackOnly:
+			loopback = append(loopback, strings.TrimPrefix(fmt.Sprintf("%s:%d", first, p.Target), ":"))
+		case reach == oneAddress:
+			s.dropUnsupported(s.key+".ports", "a swarm cannot publish a port only on "+p.HostIP)
+		case !seen[id]: // IPv4 and IPv6 can each have an entry
+			if seen[id] = true; isRange {
+				s.note("ports", "port %d is published as %s, the first of %s", p.Target, first, p.Published)
+			}
+			published = append(published, spec.ServicePortConfig{
+				Mode: p.Mode, Target: p.Target, Published: first, Protocol: p.Protocol,
+			})
+		}
+	}
+	if s.Ports = published; len(loopback) > 0 {
+		s.note("ports", "loopback ports are not published, because a swarm would open them on all addresses; "+
+			"use 'swarmctl service port-forward %s_%s %s'", s.name, s.Name, loopback[0])
+	}
+}

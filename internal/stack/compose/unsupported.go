@@ -1,0 +1,82 @@
+package compose
+
+import (
+	"slices"
+	"strings"
+
+	spec "github.com/compose-spec/compose-go/v2/types"
+)
+
+// unsupported reports a setting that a service needs and a swarm lacks. It returns whether the user
+// has chosen to do without it.
+func (t *translator) unsupported(key, why string) (ignored bool) {
+	if !t.options.IgnoreUnsupported {
+		t.failf(key, "%s; remove it, or add --ignore-unsupported", why)
+	}
+	return t.options.IgnoreUnsupported
+}
+
+// dropUnsupported is for a setting that the caller drops, so that no later step warns about it.
+func (t *translator) dropUnsupported(key, why string) {
+	if t.unsupported(key, why) {
+		t.warnf(t.at(key), "ignored: %s", why)
+	}
+}
+
+func (t *translator) checkProject() {
+	if len(t.project.Jobs) > 0 {
+		t.dropUnsupported("jobs", "a stack has no triggered jobs")
+	}
+	t.project.Jobs, t.project.Extensions, t.project.Models = nil, nil, nil // a service that uses a model is reported
+	declared := t.project.AllServices().GetProfiles()
+	for _, profile := range t.options.Profiles {
+		if profile != "*" && !slices.Contains(declared, profile) {
+			t.warnf(Position{}, "no service has the profile %.80q; %s",
+				profile, suggest(profile, declared, "it has no effect"))
+		}
+	}
+}
+
+func (s serviceTranslator) checkSupported() {
+	const (
+		devices    = "a swarm cannot give a service devices"
+		namespaces = "a swarm cannot share this namespace"
+		hooks      = "a swarm runs no hooks"
+	)
+	reserved := valueOr(valueOr(s.Deploy, spec.DeployConfig{}).Resources.Reservations, spec.Resource{})
+	for _, c := range []struct {
+		setting string
+		used    bool
+		why     string
+	}{
+		{"privileged", s.Privileged, "a swarm has no privileged services, only cap_add"},
+		{"devices", len(s.Devices) > 0, devices},
+		{"device_cgroup_rules", len(s.DeviceCgroupRules) > 0, devices},
+		{"gpus", len(s.Gpus) > 0, devices},
+		{"deploy.resources.reservations.devices", len(reserved.Devices) > 0, devices},
+		{"pid", s.Pid != "", namespaces},
+		{"ipc", s.Ipc == "host" || strings.Contains(s.Ipc, ":"), namespaces},
+		{"uts", s.Uts != "", namespaces},
+		{"cgroup", s.Cgroup == "host", namespaces},
+		{"userns_mode", s.UserNSMode != "", namespaces},
+		{"runtime", s.Runtime != "" && s.Runtime != "runc", "a swarm uses each engine's default runtime"},
+		{"volumes_from", len(s.VolumesFrom) > 0, "services can share only named volumes"},
+		{"volume_driver", s.VolumeDriver != "", "a swarm takes the driver from the volume's declaration"},
+		{"use_api_socket", s.UseAPISocket, "a service gets the Docker socket only from a bind mount"},
+		{"pre_start", len(s.PreStart) > 0, hooks},
+		{"post_start", len(s.PostStart) > 0, hooks},
+		{"pre_stop", len(s.PreStop) > 0, hooks},
+		{"provider", s.Provider != nil, "a swarm has no providers"},
+		{"models", len(s.Models) > 0, "a swarm runs no models"},
+	} {
+		if c.used {
+			s.unsupported(join(s.key, c.setting), c.why)
+		}
+	}
+	if s.Build != nil && s.Image == "" {
+		s.failf(s.key+".build", "a swarm does not build images; push the image to a registry and set image")
+	}
+	if _, set := s.find(join(s.key, extensionKey)); set {
+		s.failf(join(s.key, extensionKey), "a project has no process services; deploy the file without --compose")
+	}
+}
