@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/localdata"
 	"skep/model"
 )
 
@@ -104,20 +105,21 @@ type candidate struct {
 // surplus returns the slots to remove in a scale-down. Less healthy slots go first. Equally healthy ones
 // are chosen to leave the most even spread: over each placement preference in turn, then over nodes.
 // Ties remove high slot numbers.
+//
+// Local data belongs to a slot, and a service that is created again gets the lowest numbers. So those stay
+// whatever the spread, and under the policy hold whatever their health.
 func (p *planner) surplus(svc *api.Service, keep uint64) []uint64 {
 	candidates := p.candidates(svc) // sorted below so that the ones to keep come first
+	hasData := localdata.Tracked(svc)
+	held := hasData && localdata.Holds(p.s, svc)
 	slices.SortFunc(candidates, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.health, b.health), cmp.Compare(a.slot, b.slot))
+		if held || a.health == b.health {
+			return cmp.Compare(a.slot, b.slot)
+		}
+		return cmp.Compare(a.health, b.health)
 	})
-	interleave(candidates, (*api.Node).GetId)
-	for levels := model.Levels(placementOf(svc.GetSpec())); len(levels) > 0; levels = levels[:len(levels)-1] {
-		interleave(candidates, func(n *api.Node) string {
-			var path []byte
-			for _, level := range levels {
-				path = strconv.AppendQuote(path, level.Value(n))
-			}
-			return string(path)
-		})
+	if !hasData {
+		spread(svc, candidates)
 	}
 	removed := candidates[keep:]
 	slices.Reverse(removed)
@@ -128,6 +130,20 @@ func (p *planner) surplus(svc *api.Service, keep uint64) []uint64 {
 		surplus[i] = c.slot
 	}
 	return surplus
+}
+
+// spread reorders candidates of equal health so that every prefix is spread as evenly as possible.
+func spread(svc *api.Service, candidates []candidate) {
+	interleave(candidates, (*api.Node).GetId)
+	for levels := model.Levels(placementOf(svc.GetSpec())); len(levels) > 0; levels = levels[:len(levels)-1] {
+		interleave(candidates, func(n *api.Node) string {
+			var path []byte
+			for _, level := range levels {
+				path = strconv.AppendQuote(path, level.Value(n))
+			}
+			return string(path)
+		})
+	}
 }
 
 // interleave reorders candidates of equal health round-robin by group, keeping the order within each

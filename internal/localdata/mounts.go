@@ -47,6 +47,11 @@ func Mounts(svc *api.Service, t *api.Task) []Mount {
 	return mounts
 }
 
+// Tracked reports whether the new tasks of svc have local data.
+func Tracked(svc *api.Service) bool {
+	return len(Mounts(svc, &api.Task{ServiceId: svc.GetId(), Slot: 1, Spec: svc.GetSpec().GetTask()})) > 0
+}
+
 // localVolume reports whether m is a named volume on the disk of its node.
 func localVolume(m *api.Mount) bool {
 	driver := m.GetVolumeOptions().GetDriverConfig()

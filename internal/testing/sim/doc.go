@@ -36,7 +36,7 @@
 //   - A spec whose tasks never start does not become the rollback target, unless it needed no task.
 //   - A healthy task was stopped only because of the current spec, its node or its volume.
 //   - A replacement did not worsen the spread if it could have taken its predecessor's node.
-//   - A scale-down removed dead slots first and left the best spread.
+//   - A scale-down removed dead slots first and left the best spread, or the lowest slots with local data.
 //   - A task that will never run is terminal and has no addresses.
 //   - A new leader writes nothing: incremental and full planning agree.
 //

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"skep/api"
+	"skep/internal/localdata"
 	"skep/model"
 	"skep/store"
 )
@@ -103,6 +104,15 @@ func (w *world) checkScaleDown(tr transition, removed []*api.Task) {
 	if uint64(len(slots)) <= svc.GetSpec().GetReplicated().GetReplicas() {
 		w.fail("healthy task %s was removed, but %s had no surplus", removed[0].GetId(), svc.GetId())
 	}
+	hasData := localdata.Tracked(svc)
+	if hasData && localdata.Holds(tr.after, svc) {
+		for slot := range kept {
+			if slot > removed[0].GetSlot() && slots[slot] != nil {
+				w.fail("task %s was removed although its policy is hold and slot %d stays", removed[0].GetId(), slot)
+			}
+		}
+		return
+	}
 	for t := range s.TasksOf(svc.GetId()) {
 		if live(t) && assigned(t) && (evictable(s, svc, t) || tr.prev.GetUpdateStatus() == nil && model.Outdated(svc, t, nodeOf(s, t))) {
 			return // tasks may have been moved in the same run
@@ -115,7 +125,10 @@ func (w *world) checkScaleDown(tr transition, removed []*api.Task) {
 	}
 	for _, t := range removed {
 		for _, other := range kept {
-			if imbalance(s, svc, kept, nodeOf(s, other), nodeOf(s, slots[t.GetSlot()])) > 1 {
+			if hasData && other.GetSlot() > t.GetSlot() {
+				w.fail("task %s was removed with its data, but the higher slot %d stays", t.GetId(), other.GetSlot())
+			}
+			if !hasData && imbalance(s, svc, kept, nodeOf(s, other), nodeOf(s, slots[t.GetSlot()])) > 1 {
 				w.fail("removing task %s did not leave the best spread of %s", t.GetId(), svc.GetId())
 			}
 		}
