@@ -50,7 +50,10 @@ func newVolumeReleaseCommand(a *app) *cobra.Command {
 		Long: `Drop the claims to a volume on one node that no task uses, and list them.
 
 A task that waits for that node then starts on any node, with an empty volume. The
-data is not deleted. For a bind mount, VOLUME is its path.`,
+data is not deleted. For a bind mount, VOLUME is its path.
+
+If data was left behind on the node, the idle claims of existing services stay.
+Run the command again to release those too.`,
 		Example: "  swarmctl volume release shop_db --node host-1",
 		RunE: func(c *cobra.Command, args []string) error {
 			client, err := a.conn.claims()

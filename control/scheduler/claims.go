@@ -27,6 +27,7 @@ const (
 	steerAll            // reconsider every parked task
 	steerHome           // reconsider the tasks that are parked at the node id
 	steerTask           // consider the pending task id
+	seedTask            // claim what the task id had before the swarm recorded claims
 	claimService        // update the claims of the service id
 	claimSlot           // update the claims of one of its slots
 )
@@ -73,12 +74,18 @@ func (s *scheduler) unclaimedKeys(snap *store.Snapshot, dirty func(key)) {
 			dirty(slotKey(t))
 		}
 	}
+	for _, t := range localdata.LastRuns(snap) {
+		dirty(key{data: dataKey{op: seedTask, id: t.GetId()}})
+	}
 }
 
 func (p *planner) planData(k key) {
 	switch d := k.data; d.op {
 	case claimSlot:
-		p.updateClaims(d.id, d.slot)
+		p.writeClaims(p.claims.Updates(p.s, d.id, d.slot))
+	case seedTask:
+		t, _ := p.s.Tasks.Get(d.id)
+		p.writeClaims(p.claims.Seeds(p.s, t))
 	case claimService:
 		for t := range p.s.TasksOf(d.id) {
 			if holds(t) {
@@ -97,13 +104,11 @@ func (p *planner) planData(k key) {
 // claim records the local data of t in the transaction that assigns it.
 func (p *planner) claim(t *api.Task) {
 	if localdata.Possible(t.GetSpec()) {
-		p.updateClaims(t.GetServiceId(), t.GetSlot())
+		p.writeClaims(p.claims.Placed(p.s, t))
 	}
 }
 
-// updateClaims brings the claims of a slot up to date.
-func (p *planner) updateClaims(serviceID string, slot uint64) {
-	updates := p.claims.Updates(p.s, serviceID, slot)
+func (p *planner) writeClaims(updates localdata.Updates) {
 	for _, id := range updates.Delete {
 		if r, exists := p.s.Resources.Get(id); exists {
 			p.out.Delete(r)

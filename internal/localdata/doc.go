@@ -10,7 +10,8 @@
 //   - A claim that moves leaves a LEFT_BEHIND record on the old node, until an operator releases it
 //     or the slot returns.
 //   - A service's own claim decides, so no other service or job draws it away from its data. Only a
-//     replica that has completed, such as a migration, moves along with a service that it shares with.
+//     single replica that has completed, was removed or is scaled to 0 moves along with a service that
+//     it shares with.
 //   - A job, a single replica without a claim, and a slot with a volume name of its own follow the
 //     other claims to that volume.
 package localdata

@@ -38,7 +38,7 @@ func (x *Index) Apply(change store.Change) {
 	prev, _ := change.Old.(*api.Resource)
 	cur, _ := change.New.(*api.Resource)
 	c, ok := state.VolumeClaimOf(cmp.Or(cur, prev))
-	if !ok || leftBehind(c) {
+	if !ok || LeftBehind(c) {
 		return
 	}
 	if x.bySource[c.Source] == nil {
@@ -52,7 +52,8 @@ func (x *Index) Apply(change store.Change) {
 	}
 }
 
-func leftBehind(c *skep.VolumeClaim) bool { return c.GetState() == skep.VolumeClaim_LEFT_BEHIND }
+// LeftBehind reports whether c only records where a slot had its data before it moved.
+func LeftBehind(c *skep.VolumeClaim) bool { return c.GetState() == skep.VolumeClaim_LEFT_BEHIND }
 
 func ofJob(c *skep.VolumeClaim) bool { return c.GetSlot() == 0 }
 

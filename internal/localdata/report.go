@@ -22,7 +22,7 @@ func List(s *store.Snapshot) []*skep.VolumeClaim {
 	var claims []*skep.VolumeClaim
 	for r := range s.ResourcesOf(state.VolumeClaimKind) {
 		if c, ok := state.VolumeClaimOf(r); ok {
-			if !leftBehind(c) && inUse(s, c) {
+			if !LeftBehind(c) && inUse(s, c) {
 				c.State = skep.VolumeClaim_IN_USE
 			}
 			claims = append(claims, c)

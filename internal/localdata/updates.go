@@ -48,6 +48,31 @@ func (x *Index) Updates(s *store.Snapshot, serviceID string, slot uint64) Update
 	return u
 }
 
+// Placed returns the updates for t, which has just been given its node. A job takes no claim from the service
+// that it follows, but leaves a record if it runs without that data. Its next run with the data drops the record.
+func (x *Index) Placed(s *store.Snapshot, t *api.Task) Updates {
+	u := x.Updates(s, t.GetServiceId(), t.GetSlot())
+	svc, _ := s.Services.Get(t.GetServiceId())
+	if !model.Job(svc.GetSpec()) {
+		return u
+	}
+	n, _ := s.Nodes.Get(t.GetNodeId())
+	here := func(c *skep.VolumeClaim) bool { return !ofJob(c) && homeOf(s, c).NodeID() == n.GetId() }
+	for _, m := range Mounts(svc, t) {
+		home, found := x.follow(s, svc, t, m)
+		if !found || x.mayClaim(s, svc, t, m) {
+			continue
+		}
+		record := leftOn(home.Claim, claimOn(s, n, m, keyOf(svc, t, m)))
+		if home.NodeID() == n.GetId() || slices.ContainsFunc(slices.Collect(maps.Values(x.bySource[m.Source])), here) {
+			u.Delete = append(u.Delete, state.VolumeClaimID(record))
+		} else {
+			u.Put = append(u.Put, record)
+		}
+	}
+	return u
+}
+
 func stopping(t *api.Task) bool { return !model.Wanted(t.GetDesiredState()) }
 
 // mayClaim reports whether the node of t decides the claim of its slot to m.
@@ -72,14 +97,7 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 		return
 	}
 	n, _ := s.Nodes.Get(t.GetNodeId())
-	on := func(key *skep.VolumeClaim) *skep.VolumeClaim {
-		return &skep.VolumeClaim{
-			Source: m.Source, Service: key.Service, Slot: key.Slot, Volume: m.NameOn(n),
-			NodeId: n.GetId(), Hostname: NodeName(n), NodeAddr: n.GetStatus().GetAddr(),
-			SwarmdId: pair.MachineOf(s.Nodes.Get, n).Swarmd.GetId(),
-		}
-	}
-	next := on(keyOf(svc, t, m))
+	next := claimOn(s, n, m, keyOf(svc, t, m))
 	u.Put = append(u.Put, next)
 	u.Delete = append(u.Delete, state.VolumeClaimID(leftOn(next, next)))
 
@@ -100,18 +118,36 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 		switch c := x.bySource[m.Source][id]; {
 		case ofJob(c) && c.NodeId == n.GetId(): // a service takes over from the job that filled its volume
 			u.Delete = append(u.Delete, id)
-		case moved && own != nil && c.NodeId == own.NodeId && finished(s, c):
-			u.Put = append(u.Put, on(c))
+		case moved && own != nil && c.NodeId == own.NodeId && x.dormant(s, c):
+			u.Put = append(u.Put, claimOn(s, n, m, c))
 		}
 	}
 }
 
-// finished reports whether c belongs to a single replica that has completed and is not restarted, such as
-// a migration. Its next run is meant for the current data of the services that it shares with.
-func finished(s *store.Snapshot, c *skep.VolumeClaim) bool {
+// claimOn returns the claim of the slot of key to m on node n.
+func claimOn(s *store.Snapshot, n *api.Node, m Mount, key *skep.VolumeClaim) *skep.VolumeClaim {
+	return &skep.VolumeClaim{
+		Source: m.Source, Service: key.Service, Slot: key.Slot, Volume: m.NameOn(n),
+		NodeId: n.GetId(), Hostname: NodeName(n), NodeAddr: n.GetStatus().GetAddr(),
+		SwarmdId: pair.MachineOf(s.Nodes.Get, n).Swarmd.GetId(),
+	}
+}
+
+// dormant reports whether c belongs to a single replica that is not meant to run: it has completed, as
+// a migration does, or its service was removed or scaled to 0. Its next run is meant for the current data
+// of the services that it shares with.
+func (x *Index) dormant(s *store.Snapshot, c *skep.VolumeClaim) bool {
 	svc, _ := s.Services.Named(c.Service)
+	if ofJob(c) || Holds(s, svc) {
+		return false
+	}
+	if svc.GetSpec().GetReplicated().GetReplicas() == 0 {
+		return !slices.ContainsFunc(slices.Collect(maps.Values(x.bySource[c.Source])), func(o *skep.VolumeClaim) bool {
+			return o.Service == c.Service && o.Slot != c.Slot
+		})
+	}
 	tasks := slices.Collect(s.TasksInSlot(svc.GetId(), c.Slot))
-	if !Single(svc) || len(tasks) == 0 || Holds(s, svc) {
+	if !Single(svc) || len(tasks) == 0 {
 		return false
 	}
 	last := slices.MaxFunc(tasks, model.ByCreation)

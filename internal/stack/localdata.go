@@ -45,7 +45,7 @@ func (s *simulation) dataWarnings(svc *api.Service) []string {
 		if warning := s.overlap(after, svc, t); warning != "" {
 			warnings = append(warnings, warning)
 		}
-		// A job leaves no record when it runs away from the data of a service.
+		// A job that runs away from its data again leaves no new record.
 		for _, home := range append(s.claims.before.Homes(after, t), s.claims.after.Homes(after, t)...) {
 			if home.NodeID() != t.NodeId {
 				left = append(left, home.Claim)

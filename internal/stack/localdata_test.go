@@ -66,7 +66,9 @@ func TestJobAwayFromLocalData(t *testing.T) {
 	oneOff := job("once", "scratch")
 	oneOff.Annotations.Labels[state.OneOffLabel] = "true"
 	f.mustApply(servicePart(db), servicePart(backup), servicePart(oneOff))
-	if got := localdata.Summary(localdata.List(f.Store.Read())); got != "db.1 (volume data on n0)" {
-		t.Errorf("the jobs changed the claims: %s", got)
+	claims := localdata.List(f.Store.Read())
+	got := localdata.Summary(claims)
+	if got != "backup (volume data on n0), db.1 (volume data on n0)" || !localdata.LeftBehind(claims[0]) {
+		t.Errorf("want the claim of db and a record that backup ran without its data: %v", claims)
 	}
 }

@@ -20,6 +20,16 @@ func (c *Cluster) release(tb TB, volume, node string) {
 	}
 }
 
+// upgrade removes every trace of volume claims and elects a new leader.
+func (c *Cluster) upgrade(tb TB) {
+	tb.Helper()
+	for r := range c.Store.Read().ResourcesOf(state.VolumeClaimKind) {
+		c.Do(tb, func(tx *store.Tx) error { return tx.Delete(r) })
+	}
+	c.Do(tb, func(tx *store.Tx) error { return tx.Remove(store.KindExtension, state.VolumeClaimKind) })
+	c.Lead()
+}
+
 func claimsText(s *store.Snapshot) string {
 	var b strings.Builder
 	for _, c := range localdata.List(s) {

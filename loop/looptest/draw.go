@@ -32,12 +32,13 @@ import (
 //	move t1 b
 //	force t1
 //	lead
+//	upgrade
 //	wait 5s
 //	settle
 //
 // "move" marks a task for a rebalance to a node, and "force" for a forced drain.
 // "lead" simulates a leader change, "wait" advances the clock without planning, and "settle" runs the
-// loops until they are idle.
+// loops until they are idle. "upgrade" is a change from a leader that recorded no volume claims.
 //
 // A line for an existing node or service changes only the given settings. A "task" line settles first,
 // so that the task exists.
@@ -103,6 +104,8 @@ func (c *Cluster) draw(tb TB, words []string) error {
 		c.release(tb, words[1], words[2])
 	case words[0] == "lead":
 		c.Lead()
+	case words[0] == "upgrade":
+		c.upgrade(tb)
 	case words[0] == "settle":
 		c.Settle(tb)
 	case words[0] == "wait" && len(words) == 2:

@@ -34,7 +34,7 @@ func (v *volumeClaims) ReleaseClaims(
 	for more := true; more; {
 		var batch []*skep.VolumeClaim
 		err := v.control.store.Update(ctx, func(tx *store.Tx) error {
-			claims, err := releasable(tx.Snapshot, r)
+			claims, err := releasable(tx.Snapshot, r, response.Released)
 			if err != nil {
 				return err
 			}
@@ -55,7 +55,10 @@ func (v *volumeClaims) ReleaseClaims(
 }
 
 // releasable returns the claims that r selects, or an error if there are none or r is ambiguous.
-func releasable(s *store.Snapshot, r *skep.ReleaseClaimsRequest) ([]*skep.VolumeClaim, error) {
+// released holds those that earlier transactions of the request have deleted.
+func releasable(
+	s *store.Snapshot, r *skep.ReleaseClaimsRequest, released []*skep.VolumeClaim,
+) ([]*skep.VolumeClaim, error) {
 	var unused, used []*skep.VolumeClaim
 	var nodes []string
 	for _, c := range localdata.List(s) {
@@ -69,6 +72,12 @@ func releasable(s *store.Snapshot, r *skep.ReleaseClaimsRequest) ([]*skep.Volume
 	}
 	slices.Sort(nodes)
 	switch nodes = slices.Compact(nodes); {
+	case len(nodes) == 1 && slices.ContainsFunc(slices.Concat(released, unused), localdata.LeftBehind):
+		// Tidying up after one task's move must not send another, which waits for the node, away from its data.
+		return slices.DeleteFunc(unused, func(c *skep.VolumeClaim) bool {
+			_, exists := s.Services.Named(c.Service)
+			return exists && !localdata.LeftBehind(c)
+		}), nil
 	case len(nodes) == 1:
 		return unused, nil
 	case len(nodes) > 1:

@@ -83,6 +83,12 @@ func (w *world) checkLocalData(before, after *store.Snapshot) {
 			w.fail("task %s left its data on %s, which can run it", t.GetId(), home)
 		}
 	}
+	for at := range w.homes {
+		svc, _ := after.Services.Get(at.service)
+		if at.volume == sharedVolume && svc.GetSpec().GetReplicated().GetReplicas() == 0 {
+			delete(w.homes, at) // so does a service that was removed or has no replicas
+		}
+	}
 	for at, t := range oldest {
 		if !onLostNode(after, t) {
 			w.homes[at] = t.GetNodeId()

@@ -1,0 +1,62 @@
+package localdata
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"skep/api"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// LastRuns returns the last task that was started in each slot with local data, in the order for
+// [Index.Seeds]. It is empty once the swarm has had a claim: from then on, a slot lacks one only if an
+// operator released it.
+func LastRuns(s *store.Snapshot) []*api.Task {
+	if _, seeded := s.Extensions.Get(state.VolumeClaimKind); seeded {
+		return nil
+	}
+	type slot struct {
+		service string
+		number  uint64
+	}
+	last := map[slot]*api.Task{}
+	for t := range s.Tasks.All() {
+		status := t.GetStatus().GetState()
+		started := status >= api.TaskState_STARTING && status != api.TaskState_REJECTED && t.GetNodeId() != ""
+		if !started || !Possible(t.GetSpec()) {
+			continue
+		}
+		if at := (slot{t.GetServiceId(), t.GetSlot()}); last[at] == nil || model.ByCreation(last[at], t) < 0 {
+			last[at] = t
+		}
+	}
+	return slices.SortedFunc(maps.Values(last), func(a, b *api.Task) int {
+		return cmp.Or(compareBool(ranOnce(a), ranOnce(b)), model.ByCreation(b, a))
+	})
+}
+
+// Seeds returns the claims that the slot of t lacks because t has exited or its node is down. A job or a
+// migration gets none if it can follow another claim.
+func (x *Index) Seeds(s *store.Snapshot, t *api.Task) Updates {
+	svc, _ := s.Services.Get(t.GetServiceId())
+	_, nodeExists := s.Nodes.Get(t.GetNodeId())
+	var u Updates
+	for _, m := range Mounts(svc, t) {
+		_, shared := x.follow(s, svc, t, m)
+		follower := shared && ranOnce(t)
+		if nodeExists && !follower && x.own(svc, t, m) == nil && x.mayClaim(s, svc, t, m) {
+			x.claim(s, svc, t, m, &u)
+		}
+	}
+	return u
+}
+
+// ranOnce reports whether t belongs to a job, or has completed and is not restarted.
+func ranOnce(t *api.Task) bool {
+	restart := t.GetSpec().GetRestart()
+	restarts := restart == nil || restart.GetCondition() == api.RestartPolicy_ANY
+	return t.GetJobIteration() != nil || (t.GetStatus().GetState() == api.TaskState_COMPLETE && !restarts)
+}
