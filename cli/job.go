@@ -17,12 +17,14 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/observe/describe"
+	"skep/internal/state"
 	"skep/model"
 )
 
 func newJobCommand(a *app) *cobra.Command {
 	return commandGroup("job", "Manage jobs",
-		newJobRunCommand(a), newJobListCommand(a), newJobPsCommand(a), newJobRemoveCommand(a))
+		newJobRunCommand(a), newJobListCommand(a), newJobPsCommand(a), newJobRemoveCommand(a),
+		newJobHistoryCommand(a), newJobSuspendCommand(a), newJobResumeCommand(a))
 }
 
 func newJobRunCommand(a *app) *cobra.Command {
@@ -39,6 +41,8 @@ no limit). The exit status is 0 if all tasks complete and 3 if one fails permane
 
 A job and its results are kept until it is removed. Without --image or --process,
 the existing job of that name runs again.
+
+With --label skep.schedule="30 2 * * *", the job is created to run on that schedule.
 
 ` + specSyntaxHelp,
 		Example: `  swarmctl job run migrate --image shop:7 -- ./migrate
@@ -124,6 +128,8 @@ func (a *app) runAgain(ctx context.Context, control api.ControlClient, name stri
 		return err
 	case !model.Job(s.GetSpec()):
 		return fmt.Errorf("%s is a long-running service, not a job: restart it with 'swarmctl service restart %[1]s'", name)
+	case state.Scheduled(s.GetSpec()):
+		return a.runScheduled(ctx, s, waiting)
 	}
 	again, err := updateService(ctx, control, s, s.Spec, api.UpdateServiceRequest_NONE)
 	if err != nil {
@@ -153,8 +159,12 @@ func newJobListCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			schedules, err := a.conn.schedulesOf(c.Context(), jobs...)
+			if err != nil {
+				return err
+			}
 			now := time.Now()
-			return list(a.console, options, jobs, listing[*api.Service]{filters: supported, labels: specLabels[*api.Service], columns: []column[*api.Service]{
+			columns := []column[*api.Service]{
 				{"ID", (*api.Service).GetId},
 				{"NAME", serviceName},
 				{"COMPLETED", func(s *api.Service) string {
@@ -163,8 +173,11 @@ func newJobListCommand(a *app) *cobra.Command {
 				{"RUNNING", func(s *api.Service) string { return strconv.FormatUint(statuses[s.Id].GetRunning(), 10) }},
 				{"STARTED", func(s *api.Service) string { return age(now, s.GetJobStatus().GetLastExecution()) }},
 				{"RUNS", func(s *api.Service) string { return options.truncate(workload(s.GetSpec().GetTask())) }},
-				{"ERROR", func(s *api.Service) string { return statuses[s.Id].GetReason() }},
-			}})
+				{"ERROR", func(s *api.Service) string { return cmp.Or(schedules[s.Id].GetReason(), statuses[s.Id].GetReason()) }},
+			}
+			return list(a.console, options, jobs, listing[*api.Service]{
+				filters: supported, labels: specLabels[*api.Service], columns: withScheduleColumns(columns, schedules),
+			})
 		},
 	}
 	addListFlags(c, &options, supported)

@@ -44,6 +44,7 @@ func newServiceWaiter(svc *api.Service, stable time.Duration) *serviceWaiter {
 	if w.job = model.Job(svc.GetSpec()); w.job {
 		w.kind, w.goal = "job", "complete"
 	}
+	w.scheduled = state.Scheduled(svc.GetSpec())
 	if w.job || hasHealthCheck(svc) {
 		w.stable = 0
 	}
@@ -91,7 +92,7 @@ func hasHealthCheck(svc *api.Service) bool {
 // serviceWaiter turns successive statuses of a service into progress and an outcome.
 type serviceWaiter struct {
 	name, kind, goal string
-	job              bool
+	job, scheduled   bool
 	expectRollback   bool // a rollback began before the wait, so its completion is no failure
 	stable           time.Duration
 
@@ -133,6 +134,9 @@ func (w *serviceWaiter) step(now time.Time, c *skep.ServiceConvergence) (step, e
 }
 
 func (w *serviceWaiter) counts(c *skep.ServiceConvergence) step {
+	if w.scheduled {
+		return step{text: "scheduled"}
+	}
 	if w.job {
 		s := step{text: fmt.Sprintf("%d/%d completed", c.Completed, c.Desired), done: int(c.Completed), all: int(c.Desired)}
 		if c.Running > 0 {

@@ -25,6 +25,7 @@ import (
 	"skep/internal/docker/takeover"
 	"skep/internal/feature"
 	"skep/internal/oneoff"
+	"skep/internal/schedule/runner"
 	"skep/internal/stack"
 	"skep/internal/tunnel/relay"
 	"skep/internal/users"
@@ -146,6 +147,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterRolloutServer(r, s.control.Rollout())
 	skep.RegisterMaintenanceServer(r, s.control.Maintenance())
 	skep.RegisterVolumeClaimsServer(r, s.control.VolumeClaims())
+	skep.RegisterSchedulesServer(r, &runner.Server{Store: m.store, Now: m.cfg.Now})
 	stacks := &stack.Server{
 		Store: m.store, Now: m.cfg.Now, Screen: m.Screen,
 		Control: func(over *store.Store) api.ControlServer { return s.control.WithStore(over) },
@@ -182,6 +184,7 @@ func (m *Manager) loops() []loop.Any {
 	return []loop.Any{
 		pairserver.Loop(),
 		orchestrator.Loop(),
+		runner.Loop(),
 		allocator.Loop(),
 		scheduler.Loop(),
 		csi.LoopWithFinder(m.pluginFinder()),

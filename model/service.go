@@ -43,6 +43,9 @@ func CheckService(spec *api.ServiceSpec) error {
 	if err := checkSkepLabels(spec.GetAnnotations().GetLabels()); err != nil {
 		return err
 	}
+	if err := state.CheckSchedule(spec); err != nil {
+		return Errorf(Invalid, "%w", err)
+	}
 	if err := checkReadSocket(spec); err != nil {
 		return err
 	}
@@ -81,8 +84,11 @@ func Job(spec *api.ServiceSpec) bool {
 }
 
 // RunsAgain reports whether updating a job starts a new run. Every update does, except one that
-// changes only max_concurrent, which applies to the current run.
+// changes only max_concurrent, which applies to the current run, or one to a scheduled job.
 func RunsAgain(before, after *api.ServiceSpec) bool {
+	if state.Scheduled(after) {
+		return false
+	}
 	if before.GetReplicatedJob() == nil || after.GetReplicatedJob() == nil {
 		return true
 	}

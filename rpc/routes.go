@@ -42,6 +42,7 @@ func routeOf(fullMethod string) Route {
 		skep.VolumeClaims_PreviewEviction_FullMethodName,
 		skep.Registries_ListLogins_FullMethodName,
 		skep.Registries_ResolveImage_FullMethodName,
+		skep.Schedules_ListSchedules_FullMethodName,
 		skep.ServiceInsight_Convergence_FullMethodName,
 		skep.Stacks_Plan_FullMethodName,
 		skep.Tunnel_Exec_FullMethodName,
@@ -98,6 +99,8 @@ func routeOf(fullMethod string) Route {
 		skep.Registries_Logout_FullMethodName,
 		skep.Rollout_Pause_FullMethodName,
 		skep.Rollout_Resume_FullMethodName,
+		skep.Schedules_RunJob_FullMethodName,
+		skep.Schedules_SuspendJob_FullMethodName,
 		skep.Stacks_Apply_FullMethodName,
 		skep.StackHistory_ReadRevision_FullMethodName, // an older leader would run the jobs of a rollback
 		skep.StackHistory_FinishRevision_FullMethodName,

@@ -65,6 +65,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterRegistriesServer(r, skep.UnimplementedRegistriesServer{})
 	skep.RegisterRolloutServer(r, skep.UnimplementedRolloutServer{})
 	skep.RegisterMaintenanceServer(r, skep.UnimplementedMaintenanceServer{})
+	skep.RegisterSchedulesServer(r, skep.UnimplementedSchedulesServer{})
 	skep.RegisterVolumeClaimsServer(r, skep.UnimplementedVolumeClaimsServer{})
 	skep.RegisterStacksServer(r, skep.UnimplementedStacksServer{})
 	skep.RegisterStackHistoryServer(r, skep.UnimplementedStackHistoryServer{})

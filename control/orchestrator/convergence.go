@@ -47,6 +47,9 @@ func ConvergenceAt(now time.Time, svc *api.Service, tasks iter.Seq[*api.Task], n
 		c.countReplicas(members)
 	}
 	c.conclude()
+	if state.Scheduled(svc.GetSpec()) { // it is deployed as soon as it is stored, whatever its runs do
+		c.State = skep.ServiceConvergence_CONVERGED
+	}
 	return c.ServiceConvergence
 }
 

@@ -23,10 +23,12 @@ func iterationOf(svc *api.Service) uint64 { return svc.GetJobStatus().GetJobIter
 func (p *planner) job(svc *api.Service, k key) {
 	r := p.runs[k.id]
 	switch {
-	case k.aspect == aspectSize:
-		p.beginRun(svc, k)
 	case k.aspect == aspectUpdate && model.RollingBack(svc): // a job is rerun, so there is nothing to roll
 		p.setUpdateStatus(svc, api.UpdateStatus_ROLLBACK_COMPLETED, "rollback completed")
+	case state.Scheduled(svc.GetSpec()) && !p.followSchedule(svc, k):
+		delete(p.runs, k.id)
+	case k.aspect == aspectSize:
+		p.beginRun(svc, k)
 	case k.aspect != aspectSlot:
 	case r == nil || r.iteration != iterationOf(svc):
 		p.out.Again(key{aspect: aspectSize, id: k.id})
@@ -46,7 +48,7 @@ func (p *planner) beginRun(svc *api.Service, k key) {
 		switch {
 		case t.GetJobIteration().GetIndex() == r.iteration:
 			slots[p.view.slotOf(t)] = true
-		case !occupies(t):
+		case !occupies(t), state.OfEarlierRun(svc, t):
 		case p.out.Full():
 			p.out.Again(k)
 			return
@@ -135,8 +137,8 @@ func (p *planner) stopRedundant(tasks []*api.Task) {
 // startFreeSlots starts tasks in the lowest free slots, up to the concurrency limit. Lowering the
 // limit does not stop running tasks.
 func (p *planner) startFreeSlots(svc *api.Service, r *jobRun) {
-	mode := svc.GetSpec().GetReplicatedJob()
-	for ; r.next < mode.GetTotalCompletions() && uint64(len(r.active)) < mode.GetMaxConcurrent(); r.next++ {
+	total, concurrent := p.completions(svc), svc.GetSpec().GetReplicatedJob().GetMaxConcurrent()
+	for ; r.next < total && uint64(len(r.active)) < concurrent; r.next++ {
 		k := key{aspect: aspectSlot, id: svc.GetId(), slot: slotID{number: r.next}}
 		if len(p.iterationTasks(r, k)) > 0 {
 			continue

@@ -93,6 +93,11 @@ func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 			dirty(key{aspect: aspectNode, id: c.ID()})
 			o.allReleaseKeys(dirty)
 		}
+	case store.KindResource:
+		cur, _ := c.New.(*api.Resource)
+		if j := state.JobScheduleOf(cur); j != nil {
+			dirty(key{aspect: aspectSize, id: j.ServiceId})
+		}
 	case store.KindVolume:
 		prev, _ := c.Old.(*api.Volume)
 		cur, _ := c.New.(*api.Volume)

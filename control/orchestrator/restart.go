@@ -14,7 +14,7 @@ func mayRestart(svc *api.Service, t *api.Task, others []*api.Task) bool {
 	if completed && model.Job(svc.GetSpec()) {
 		return false
 	}
-	policy := svc.GetSpec().GetTask().GetRestart()
+	policy := state.RestartPolicy(svc.GetSpec())
 	if policy == nil {
 		return true
 	}

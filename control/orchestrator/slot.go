@@ -179,7 +179,7 @@ func (p *planner) compare(svc *api.Service, a, b *api.Task) int {
 // slotTasks returns the tasks of a slot, oldest first.
 func (p *planner) slotTasks(k key) []*api.Task {
 	if k.slot.node == "" {
-		return slices.SortedFunc(p.s.TasksInSlot(k.id, k.slot.number), model.ByCreation)
+		return p.withoutEarlierRuns(slices.SortedFunc(p.s.TasksInSlot(k.id, k.slot.number), model.ByCreation))
 	}
 	var tasks []*api.Task
 	for t := range p.s.TasksOn(k.slot.node) {

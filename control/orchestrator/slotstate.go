@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -209,5 +210,5 @@ func (p *planner) mustLeave(t *api.Task) bool {
 
 // outdated reports whether an update of svc has to replace t.
 func (p *planner) outdated(svc *api.Service, t *api.Task) bool {
-	return model.Outdated(svc, t, p.nodeOf(t))
+	return !state.Scheduled(svc.GetSpec()) && model.Outdated(svc, t, p.nodeOf(t))
 }

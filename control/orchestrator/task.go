@@ -141,7 +141,11 @@ func (p *planner) newTaskLike(svc *api.Service, at slotID, like *api.Task) *api.
 	if job := svc.GetJobStatus(); job != nil {
 		t.JobIteration = job.GetJobIteration()
 	}
-	if like != nil {
+	if state.Scheduled(svc.GetSpec()) {
+		if first := p.taskOfRun(svc); first != nil {
+			t.Spec, t.SpecVersion = first.GetSpec(), first.GetSpecVersion()
+		}
+	} else if like != nil {
 		t.Spec, t.SpecVersion = withLatestPlacement(svc, like.GetSpec()), like.GetSpecVersion()
 	} else if model.UpdatePaused(svc) { // do not spread a spec that may be broken
 		if last := incumbent(svc, others); last != nil && p.missingDependency(last.GetSpec()) == "" {

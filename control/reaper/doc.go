@@ -11,7 +11,8 @@
 //   - the newest task of the slot and, while that task waits to start, its predecessor;
 //   - the tasks needed to count restart attempts, if the service limits them;
 //   - the first and latest failure of an update in progress;
-//   - the completed tasks of a job, until the job runs again.
+//   - the completed tasks of a job, until the job runs again;
+//   - the earlier runs of a scheduled job, until the orchestrator removes them.
 //
 // [RemovedNodes] is a second loop. It forgets removed nodes a week after their certificates expire.
 package reaper

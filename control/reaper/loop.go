@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/internal/taskhistory"
 	"skep/loop"
 	"skep/model"
@@ -124,7 +125,8 @@ func reapSlot(s *store.Snapshot, k key, out *loop.Plan[key]) {
 	}
 	job := model.Job(svc.GetSpec())
 	kept = slices.DeleteFunc(kept, func(t *api.Task) bool {
-		return removable(t) || job && t.GetStatus().GetState() == api.TaskState_COMPLETE // the only record of job completion
+		completion := job && t.GetStatus().GetState() == api.TaskState_COMPLETE // the only record of it
+		return removable(t) || completion || state.OfEarlierRun(svc, t)
 	})
 	cluster, _ := s.Clusters.Named("default")
 	retained := retention(cluster)
@@ -228,7 +230,7 @@ func finished(t *api.Task) bool {
 	return model.Terminal(state) || state < api.TaskState_ASSIGNED && t.GetDesiredState() > api.TaskState_COMPLETE
 }
 
-func restartPolicy(svc *api.Service) *api.RestartPolicy { return svc.GetSpec().GetTask().GetRestart() }
+func restartPolicy(svc *api.Service) *api.RestartPolicy { return state.RestartPolicy(svc.GetSpec()) }
 
 func retention(cluster *api.Cluster) int64 {
 	orchestration := cluster.GetSpec().GetOrchestration()

@@ -45,6 +45,20 @@ func workloads() []Feature {
 		Kinds:    []string{state.VolumeClaimKind},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name: "scheduled jobs", Plural: true,
+		Settings:   []string{state.ScheduleLabel, state.ScheduleTimezoneLabel, state.ScheduleTimeoutLabel},
+		Because:    "Docker managers would run them at every deployment",
+		Capability: "schedules",
+		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
+	}, {
+		Name: "the runs of scheduled jobs", Plural: true, // these exist only for a job with the label
+		RPCs: []string{
+			skep.Schedules_ListSchedules_FullMethodName, skep.Schedules_RunJob_FullMethodName,
+			skep.Schedules_SuspendJob_FullMethodName,
+		},
+		Kinds: []string{state.JobScheduleKind},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:     "restart backoff",
 		Settings: []string{state.BackoffLabel},
 		Labels:   []string{state.TriesLabel},

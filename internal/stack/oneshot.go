@@ -4,6 +4,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -11,7 +12,7 @@ import (
 // leaves reports whether a rollback leaves a service alone, because writing it would run a migration
 // again. If so, it records that. An existing job is written, since that is possible without a run.
 func (d *deployment) leaves(s *skep.StackService) bool {
-	job := model.Job(s.Spec)
+	job := model.Job(s.Spec) && !state.Scheduled(s.Spec)
 	if !d.options.Rollback || !job && !s.AwaitedToComplete {
 		return false
 	}

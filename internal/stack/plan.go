@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -188,7 +189,7 @@ func (d *planner) deploy(ctx context.Context, s *skep.StackService) error {
 		d.sim.follow(v.Id, s.AwaitedToComplete)
 	}
 	if err == nil && !d.options.Rollback { // a rollback waits for no completion
-		err = checkCompletes(s)
+		err = cmp.Or(checkCompletes(s), d.checkDependencies(s))
 	}
 	return d.problems.add(errorOf(store.KindService, name, err))
 }
@@ -208,6 +209,17 @@ func checkCompletes(s *skep.StackService) error {
 	if s.AwaitedToComplete && !model.Job(s.Spec) && (policy == nil || policy.Condition == api.RestartPolicy_ANY) {
 		return model.Errorf(model.Invalid, "another service waits for it to complete, but it is restarted whenever it exits; "+
 			"set deploy.restart_policy.condition to none or on-failure")
+	}
+	return nil
+}
+
+// checkDependencies rejects waiting for a job that no deployment starts.
+func (d *planner) checkDependencies(s *skep.StackService) error {
+	for _, dependency := range s.DependsOn {
+		if state.Scheduled(d.planned[dependency.Service].GetSpec()) {
+			return model.Errorf(model.Invalid, "it depends on the scheduled job %q, which a deployment does not run; "+
+				"remove that from depends_on", dependency.Service)
+		}
 	}
 	return nil
 }

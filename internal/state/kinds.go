@@ -17,6 +17,7 @@ const (
 	UserAuthorityKind  = "skep.user-ca"
 	AuditKind          = "skep.audit"
 	AuditDenialKind    = "skep.audit-denial"
+	JobScheduleKind    = "skep.schedule"
 	VolumeClaimKind    = "skep.volume-claim"
 	StackHistoryKind   = "skep.stack-history"
 	StackContentKind   = "skep.stack-content"
@@ -40,6 +41,7 @@ func Kinds() []Kind {
 		{Name: RemovedNodeKind, Description: "Nodes removed from the swarm, kept until their certificates expire."},
 		{Name: NetworkKeysKind},
 		{Name: VolumeClaimKind, Description: "The nodes that hold the local data of services."},
+		{Name: JobScheduleKind, Description: "The runs of scheduled jobs."},
 		{Name: DashboardTokenKind, Description: "Hashes of dashboard tokens."},
 		{Name: UserKind, Description: "The users of the user port."},
 		{Name: UserAuthorityKind, Description: "The certificate authority of the users.", Confidential: true},

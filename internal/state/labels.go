@@ -111,6 +111,7 @@ func LabelsOn(object Object) []string {
 			DockerAPILabel,
 			DisconnectGraceLabel, MoveDeadlineLabel, MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel,
 			StopDelayLabel,
+			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel,
 		}
 	case OnContainer:
 		return []string{ReadSocketLabel}

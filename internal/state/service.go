@@ -64,7 +64,8 @@ func parseMinAvailable(text string) (n uint64, percent, ok bool) {
 
 // CheckServiceLabels validates the values of Skep's service labels.
 func CheckServiceLabels(labels map[string]string) error {
-	for _, key := range []string{BackoffLabel, UpdateDeadlineLabel, DisconnectGraceLabel, MoveDeadlineLabel} {
+	durations := []string{BackoffLabel, UpdateDeadlineLabel, DisconnectGraceLabel, MoveDeadlineLabel, ScheduleTimeoutLabel}
+	for _, key := range durations {
 		text, given := labels[key]
 		if d, err := time.ParseDuration(text); given && (err != nil || d <= 0) {
 			return fmt.Errorf("label %s is %.80q: must be a positive duration such as 90s or 5m", key, text)

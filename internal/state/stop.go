@@ -34,6 +34,7 @@ const (
 	StopSocketRedirected
 	StopSocketRestored
 	StopSocketTakenOver
+	StopRunEnded
 	// StopUnrecognized is a reason that another release wrote. Name holds its text. It must be the last code.
 	StopUnrecognized
 )
@@ -63,6 +64,7 @@ func (c StopCode) sentence() string {
 		StopSocketRedirected:  "its Docker socket mount now leads to a manager",
 		StopSocketRestored:    "its Docker socket mount no longer leads to a manager",
 		StopSocketTakenOver:   "its Docker socket mount led to the previous manager",
+		StopRunEnded:          "its run has ended or timed out",
 		StopUnrecognized:      "%s",
 	}[c]
 }

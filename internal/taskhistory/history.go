@@ -39,7 +39,7 @@ func sawClockGoBack(t *api.Task) bool {
 // InWindow returns the exits that lie within the restart window of svc, which ends with the last of them.
 // exits must be in the order of [Sort].
 func InWindow(svc *api.Service, exits []*api.Task) []*api.Task {
-	window := svc.GetSpec().GetTask().GetRestart().GetWindow().AsDuration()
+	window := state.RestartPolicy(svc.GetSpec()).GetWindow().AsDuration()
 	if window == 0 {
 		return exits
 	}

@@ -66,10 +66,11 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 			continue
 		}
 		if label := map[string]string{"deadline": model.UpdateDeadlineLabel, "backoff": model.BackoffLabel, "strategy": model.StrategyLabel,
+			"schedule": state.ScheduleLabel, "timeout": state.ScheduleTimeoutLabel,
 			"local-data": state.LocalDataLabel,
 			"stop-delay": state.StopDelayLabel, "traefik": "traefik.enable",
 			"grace": model.DisconnectGraceLabel, "min-available": model.MinAvailableLabel, "move-deadline": model.MoveDeadlineLabel}[k]; label != "" {
-			labels := map[string]string{label: v}
+			labels := map[string]string{label: strings.ReplaceAll(v, "_", " ")}
 			for other, value := range spec.GetAnnotations().GetLabels() {
 				if other != label {
 					labels[other] = value

@@ -152,6 +152,15 @@ groups:
           summary: "The update of service {{ $labels.service }} is paused."
           description: "Run 'swarmctl service explain {{ $labels.service }}'."
 
+      - alert: SkepScheduledJobFailing
+        expr: max by (job, service) (skep_scheduled_job_failed + skep_scheduled_job_overdue) > 0
+        for: 5m
+        keep_firing_for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled job {{ $labels.service }} has failed or is overdue."
+          description: "Run 'swarmctl job history {{ $labels.service }}'."
+
       - alert: SkepAddressPoolLow
         expr: sum by (job) (skep_address_pool_used_subnets) / sum by (job) (skep_address_pool_subnets) > 0.75
         for: 10m

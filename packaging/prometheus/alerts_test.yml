@@ -240,6 +240,23 @@ tests:
               description: "Check 'systemctl status swarmd' on the managers, and unlock them if they are locked."
       - {alertname: SkepManagersDown, eval_time: 21m}
 
+  - name: a scheduled job fires when it has failed or is overdue
+    interval: 1m
+    input_series:
+      - {series: 'skep_scheduled_job_failed{job="skep", service="backup"}', values: 0 1x8 0x20}
+      - {series: 'skep_scheduled_job_overdue{job="skep", service="backup"}', values: 0x19 1x10}
+    alert_rule_test:
+      - {alertname: SkepScheduledJobFailing, eval_time: 4m}
+      - alertname: SkepScheduledJobFailing
+        eval_time: 7m
+        exp_alerts: &backup
+          - exp_labels: {severity: warning, job: skep, service: backup}
+            exp_annotations:
+              summary: "Scheduled job backup has failed or is overdue."
+              description: "Run 'swarmctl job history backup'."
+      - {alertname: SkepScheduledJobFailing, eval_time: 18m}
+      - {alertname: SkepScheduledJobFailing, eval_time: 27m, exp_alerts: *backup}
+
   - name: a mass silence fires at once, and does not claim that services are down
     interval: 1m
     input_series:

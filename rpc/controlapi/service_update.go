@@ -14,7 +14,7 @@ import (
 )
 
 // UpdateService replaces a service's spec or rolls it back. See model.Updated for the effect
-// on an unfinished update. Updating a job reruns it, unless only its concurrency changed.
+// on an unfinished update. Updating a job reruns it; see model.RunsAgain for the exceptions.
 func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest) (*api.UpdateServiceResponse, error) {
 	if err := s.checkService(r.GetSpec()); err != nil {
 		return nil, err
@@ -35,7 +35,8 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 		if err != nil {
 			return nil, err
 		}
-		rerun := r.GetRollback() != api.UpdateServiceRequest_NONE || model.RunsAgain(old.GetSpec(), v.GetSpec())
+		rollsBack := r.GetRollback() != api.UpdateServiceRequest_NONE && !state.Scheduled(v.GetSpec())
+		rerun := rollsBack || model.RunsAgain(old.GetSpec(), v.GetSpec())
 		if model.Job(v.GetSpec()) && rerun && ctx.Value(withoutRerunKey{}) == nil {
 			v.JobStatus = &api.JobStatus{
 				JobIteration:  &api.Version{Index: old.GetJobStatus().GetJobIteration().GetIndex() + 1},

@@ -40,14 +40,16 @@ func (s *Server) ListServices(_ context.Context, r *api.ListServicesRequest) (*a
 	return &api.ListServicesResponse{Services: services}, nil
 }
 
-// CreateService stores a service. A job starts its first iteration immediately.
+// CreateService stores a service. A job starts its first iteration immediately, unless it is scheduled.
 func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest) (*api.CreateServiceResponse, error) {
 	if err := s.checkService(r.GetSpec()); err != nil {
 		return nil, err
 	}
 	service := &api.Service{Id: s.newID(), Spec: state.WithReadSocket(r.GetSpec()), SpecVersion: &api.Version{}}
 	err := create(ctx, s, func(tx *store.Tx) (store.Object, error) {
-		if model.Job(r.GetSpec()) {
+		if state.Scheduled(r.GetSpec()) {
+			service.JobStatus = &api.JobStatus{JobIteration: &api.Version{}}
+		} else if model.Job(r.GetSpec()) {
 			service.JobStatus = &api.JobStatus{JobIteration: &api.Version{}, LastExecution: timestamppb.New(tx.Now())}
 		}
 		if err := checkAgainstCluster(tx.Snapshot, service.GetId(), r.GetSpec(), true); err != nil {

@@ -14,6 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -57,6 +58,9 @@ func ExplainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.Se
 }
 
 func serviceVerdict(svc *api.Service, c *skep.ServiceConvergence) string {
+	if state.Scheduled(svc.GetSpec()) && svc.GetJobStatus().GetLastExecution() == nil {
+		return "The job waits for its first scheduled run."
+	}
 	verdict := fmt.Sprintf("%d/%d tasks running", c.Running, c.Desired)
 	if model.Job(svc.GetSpec()) {
 		verdict = fmt.Sprintf("%d/%d tasks completed, %d running", c.Completed, c.Desired, c.Running)

@@ -28,6 +28,8 @@ type facts struct {
 	machines []pair.Machine
 	// claims lists the nodes that hold local volumes.
 	claims []*skep.VolumeClaim
+	// schedules lists the scheduled jobs.
+	schedules []*skep.JobSchedule
 	// absent names the promoted nodes that are not yet raft members.
 	absent []string
 	// refused lists the nodes that recently asked for a session without being members.

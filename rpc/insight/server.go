@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/docker/logins"
 	"skep/internal/localdata"
+	"skep/internal/schedule"
 	"skep/store"
 )
 
@@ -131,6 +132,7 @@ func (s *Server) ClusterHealth(ctx context.Context, _ *skep.ClusterHealthRequest
 	cluster, _ := snapshot.Clusters.Get(s.cfg.ClusterID)
 	f := gather(s.cfg.Now(), raft, cluster, snapshot.Nodes.All())
 	f.claims = localdata.List(snapshot)
+	f.schedules = schedule.List(snapshot, f.now)
 	f.refused = s.refusals.recent()
 	if s.cfg.Logins != nil {
 		f.refusedLogins = s.cfg.Logins.Refusals(ctx, snapshot)

@@ -127,6 +127,7 @@ func allowedLabel(key string) bool {
 	switch key {
 	case state.BackoffLabel, state.ComposeLabel, state.DisconnectGraceLabel, state.EncryptionLabel,
 		state.LocalDataLabel, state.MinAvailableLabel, state.MoveDeadlineLabel, state.OneOffLabel,
+		state.ScheduleLabel, state.ScheduleTimeoutLabel, state.ScheduleTimezoneLabel,
 		state.StopDelayLabel, state.StrategyLabel, state.UpdateDeadlineLabel:
 		return true
 	case state.DockerAPILabel, state.ReadSocketLabel, state.VersionOfLabel: // see specCheck.labels

@@ -24,14 +24,14 @@ const (
 		Control/GetService Control/ListServices Control/ListServiceStatuses Control/GetNetwork Control/ListNetworks
 		Control/GetSecret Control/ListSecrets Control/GetConfig Control/ListConfigs Control/GetVolume Control/ListVolumes
 		Insight/ExplainTask Insight/ExplainService ServiceInsight/Convergence Tunnel/Stats VolumeClaims/ListClaims
-		StackHistory/ListRevisions StackHistory/DiffRevision Users/WhoAmI`
+		StackHistory/ListRevisions StackHistory/DiffRevision Schedules/ListSchedules Users/WhoAmI`
 	forRead = `Insight/Addresses Insight/ClusterHealth Maintenance/ListMoves Takeover/Status
 		VolumeClaims/PreviewEviction Registries/ListLogins`
 	forDeploy = `Control/CreateService Control/UpdateService Control/RemoveService Control/RemoveTask
 		Control/CreateNetwork Control/RemoveNetwork Control/CreateSecret Control/UpdateSecret Control/RemoveSecret
 		Control/CreateConfig Control/UpdateConfig Control/RemoveConfig Rollout/Pause Rollout/Resume
 		Stacks/Plan Stacks/Apply StackHistory/ReadRevision StackHistory/FinishRevision StackHistory/RemoveRevisions
-		Registries/ResolveImage`
+		Registries/ResolveImage Schedules/RunJob Schedules/SuspendJob`
 	forExec = `Tunnel/Exec Tunnel/Forward OneOff/Run`
 )
 

@@ -13,6 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/control/allocator"
 	"skep/control/orchestrator"
+	"skep/internal/schedule"
 	"skep/model"
 	"skep/store"
 )
@@ -31,6 +32,7 @@ type Collector struct {
 
 	descs                                          []*prometheus.Desc
 	desired, running, upToDate, completed          *prometheus.Desc
+	jobFailed, jobOverdue                          *prometheus.Desc
 	unknown, restarts                              *prometheus.Desc
 	state, updateState                             *prometheus.Desc
 	subnets, usedSubnets, addresses, usedAddresses *prometheus.Desc
@@ -53,6 +55,8 @@ func New(s *store.Store) *Collector {
 		"service", "mode")
 	c.state = desc("skep_service_state", "1 for the current status of a service, otherwise 0.", "service", "state")
 	c.updateState = desc("skep_service_update_state", "1 for the state of a service's latest update, otherwise 0.", "service", "state")
+	c.jobFailed = desc("skep_scheduled_job_failed", "1 if the last run of a scheduled job failed or timed out.", "service")
+	c.jobOverdue = desc("skep_scheduled_job_overdue", "1 if a run of a scheduled job is due but has not started.", "service")
 	c.subnets = desc("skep_address_pool_subnets", "Subnets that an address pool can provide.", "pool")
 	c.usedSubnets = desc("skep_address_pool_used_subnets", "Subnets of an address pool that are in use.", "pool")
 	c.addresses = desc("skep_network_addresses", "Addresses that a network can provide.", "network")
@@ -64,12 +68,13 @@ func New(s *store.Store) *Collector {
 func (c *Collector) Run(ctx context.Context) error {
 	defer c.latest.Store(nil)
 	var previous *store.Snapshot
-	restarting := false
+	changing := false
 	for {
 		began := time.Now()
-		if s := c.store.Read(); s != previous || restarting {
+		if s := c.store.Read(); s != previous || changing {
 			var g gauges
-			restarting = c.measureServices(&g, s)
+			restarting, running := c.measureServices(&g, s), c.measureSchedules(&g, s)
+			changing = restarting || running
 			c.measureAddresses(&g, s)
 			c.latest.Store(&g)
 			previous = s
@@ -100,6 +105,17 @@ func (c *Collector) measureServices(g *gauges, s *store.Snapshot) (restarting bo
 		restarting = restarting || status.GetRestarts() > 0
 	}
 	return restarting
+}
+
+// measureSchedules reports whether a run is in progress. It can become overdue as time passes.
+func (c *Collector) measureSchedules(g *gauges, s *store.Snapshot) (running bool) {
+	for _, j := range schedule.List(s, time.Now()) {
+		is := map[skep.JobSchedule_Condition]uint64{j.Condition: 1}
+		g.add(c.jobFailed, is[skep.JobSchedule_FAILED], j.Name)
+		g.add(c.jobOverdue, is[skep.JobSchedule_OVERDUE], j.Name)
+		running = running || schedule.LastRun(j).GetResult() == skep.JobRun_RUNNING
+	}
+	return running
 }
 
 func (c *Collector) measureAddresses(g *gauges, s *store.Snapshot) {

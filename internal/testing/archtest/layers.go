@@ -12,6 +12,7 @@ var layers = map[string]int{
 	"api": 0,
 
 	"api/skep":                1,
+	"internal/cron":           1,
 	"internal/text/cleantext": 1,
 	"internal/sys/backoff":    1,
 	"internal/text/escape":    1,
@@ -52,6 +53,7 @@ var layers = map[string]int{
 	"internal/dashboard/uitoken": 5,
 	"internal/access":            5,
 	"internal/docker/logins":     5,
+	"internal/schedule":          5,
 	"internal/localdata":         5,
 	"internal/feature":           5,
 	"loop":                       5,
@@ -87,6 +89,7 @@ var layers = map[string]int{
 	"internal/docker/dockerapi":   7,
 	"internal/docker/localengine": 7,
 	"internal/docker/pairserver":  7,
+	"internal/schedule/runner":    7,
 	"internal/oneoff":             7,
 	"internal/tunnel/relay":       7,
 	"internal/tunnel/responder":   7,

@@ -12,6 +12,7 @@ import (
 	"skep/control/orchestrator"
 	"skep/control/reaper"
 	"skep/control/scheduler"
+	"skep/internal/schedule/runner"
 	"skep/loop/looptest"
 	"skep/store"
 )
@@ -32,9 +33,9 @@ func (f *Failure) Error() string {
 
 func (f *Failure) Unwrap() error { return f.Err }
 
-// NewCluster returns an empty cluster with the orchestrator, allocator, scheduler and reaper.
+// NewCluster returns an empty cluster with the loops that run tasks.
 func NewCluster() *looptest.Cluster {
-	return looptest.New(orchestrator.Loop(), allocator.Loop(), scheduler.Loop(), reaper.Loop())
+	return looptest.New(orchestrator.Loop(), runner.Loop(), allocator.Loop(), scheduler.Loop(), reaper.Loop())
 }
 
 // Run simulates steps events and then heals the cluster. It returns the script and, on error, a *Failure.

@@ -1,0 +1,91 @@
+package cron
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	_ "time/tzdata" // a manager's host may have no zone files
+
+	robfig "github.com/robfig/cron/v3"
+)
+
+const (
+	maxExpression = 400
+	everyHour     = 1<<24 - 1
+)
+
+// Schedule is a parsed expression in a time zone.
+type Schedule struct {
+	// wall matches readings of the zone's clock, which are represented as times in UTC.
+	wall *robfig.SpecSchedule
+	zone *time.Location
+}
+
+// Zone returns the time zone of an IANA name. "" is UTC.
+func Zone(name string) (*time.Location, error) {
+	zone, err := time.LoadLocation(cmp.Or(name, "UTC"))
+	if dependsOnHost := name == "Local" || name == "localtime"; err != nil || dependsOnHost {
+		return nil, errors.New("must be a time zone such as Europe/Berlin or UTC")
+	}
+	return zone, nil
+}
+
+// Parse accepts five fields, or a name such as @daily.
+func Parse(expression string, zone *time.Location) (*Schedule, error) {
+	switch {
+	case len(expression) > maxExpression:
+		return nil, fmt.Errorf("the limit is %d bytes", maxExpression)
+	case strings.Contains(expression, "="):
+		return nil, errors.New("a time zone cannot be part of the expression")
+	}
+	parsed, err := robfig.ParseStandard(strings.TrimSpace(expression))
+	if err != nil {
+		return nil, err
+	}
+	wall, ok := parsed.(*robfig.SpecSchedule)
+	if !ok {
+		return nil, errors.New("@every is not supported")
+	}
+	wall.Location = time.UTC
+	if wall.Minute == 0 || wall.Hour == 0 || wall.Next(time.Unix(0, 0)).IsZero() {
+		return nil, errors.New("no such time exists")
+	}
+	return &Schedule{wall: wall, zone: zone}, nil
+}
+
+// Next returns the first scheduled time after t, or the zero time if there is none in five years.
+func (s *Schedule) Next(t time.Time) time.Time {
+	t = t.UTC()
+	fixedHours := s.wall.Hour&everyHour != everyHour
+	// Each pass searches one period in which the offset is constant.
+	for inPeriod := t; ; {
+		offset := s.offset(inPeriod)
+		start, end := inPeriod.In(s.zone).ZoneBounds()
+		if !end.IsZero() && !end.After(inPeriod) { // ZoneBounds ends a leap year a day early
+			end = end.Add(24 * time.Hour)
+		}
+		from := t.Add(offset)
+		if before := start.UTC().Add(-time.Second); fixedHours && !start.IsZero() {
+			if shown := before.Add(s.offset(before)); shown.After(from) {
+				from = shown // the clock was set back, and has shown these times before
+			}
+		}
+		wall := s.wall.Next(from)
+		switch next := wall.Add(-offset); {
+		case wall.IsZero():
+			return time.Time{}
+		case end.IsZero() || next.Before(end):
+			return next
+		case fixedHours && wall.Before(end.Add(s.offset(end))):
+			return end.UTC() // the clock skips this time
+		}
+		inPeriod, t = end, end.UTC().Add(-time.Second)
+	}
+}
+
+func (s *Schedule) offset(t time.Time) time.Duration {
+	_, seconds := t.In(s.zone).Zone()
+	return time.Duration(seconds) * time.Second
+}

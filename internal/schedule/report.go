@@ -1,0 +1,114 @@
+package schedule
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// maxWait is how long a run may wait for a node before it is overdue.
+const maxWait = 10 * time.Minute
+
+// List returns the [Report] of every scheduled job, by name.
+func List(s *store.Snapshot, now time.Time) []*skep.JobSchedule {
+	var all []*skep.JobSchedule
+	for r := range s.ResourcesOf(state.JobScheduleKind) {
+		svc, _ := s.Services.Get(state.JobScheduleOf(r).GetServiceId())
+		if j := Report(s, svc, now); j != nil {
+			all = append(all, j)
+		}
+	}
+	slices.SortFunc(all, func(a, b *skep.JobSchedule) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// Report returns the schedule, runs and condition of svc, or nil if it is not a scheduled job.
+func Report(s *store.Snapshot, svc *api.Service, now time.Time) *skep.JobSchedule {
+	if !state.Scheduled(svc.GetSpec()) {
+		return nil
+	}
+	r, _ := s.Resources.Get(state.JobScheduleID(svc.Id))
+	j := cmp.Or(state.JobScheduleOf(r), &skep.JobSchedule{ServiceId: svc.Id})
+	j.Name = store.NameOf(svc)
+	var unplaced *api.Task
+	for _, t := range slices.SortedFunc(s.TasksOf(svc.Id), model.ByCreation) {
+		if run := state.RunOf(j, t.GetJobIteration()); run != nil {
+			run.TaskIds = append(run.TaskIds, t.Id)
+		}
+		waits := model.Wanted(t.DesiredState) && t.GetStatus().GetState() < api.TaskState_ASSIGNED
+		if waits && now.Sub(t.GetMeta().GetCreatedAt().AsTime()) > maxWait {
+			unplaced = t
+		}
+	}
+	if r != nil && !j.Suspended {
+		j.Condition, j.Reason = judge(j, unplaced, now)
+	}
+	return j
+}
+
+// judge returns the condition of a job. unplaced is a task that has waited too long for a node, or nil.
+func judge(j *skep.JobSchedule, unplaced *api.Task, now time.Time) (skep.JobSchedule_Condition, string) {
+	var newest, ended *skep.JobRun
+	for _, run := range j.Runs {
+		if newest = cmp.Or(newest, run); run.EndedAt != nil {
+			ended = cmp.Or(ended, run)
+		}
+	}
+	switch last := LastRun(j); {
+	case Failed(ended):
+		return skep.JobSchedule_FAILED, fmt.Sprintf("run %d %s: %s", ended.Number, ResultText(ended), ended.Error)
+	case unplaced != nil:
+		return skep.JobSchedule_OVERDUE,
+			fmt.Sprintf("run %d waits for a node: %s", last.GetNumber(), unplaced.GetStatus().GetErr())
+	case newest.GetResult() == skep.JobRun_SKIPPED && last.GetResult() == skep.JobRun_RUNNING:
+		return skep.JobSchedule_OVERDUE, fmt.Sprintf("run %d is still in progress, so later ones are skipped", last.Number)
+	case newest.GetResult() == skep.JobRun_MISSED:
+		return skep.JobSchedule_OVERDUE, "the swarm had no leader at " + newest.ScheduledAt.AsTime().Format(time.RFC3339)
+	case j.NextAt == nil:
+		return skep.JobSchedule_OVERDUE, "its labels give no time for another run"
+	case ClockWentBack(j, now):
+		return skep.JobSchedule_OVERDUE, fmt.Sprintf("the clock was set back, and no run starts until %s; "+
+			"'swarmctl job resume %s' continues from now", j.NextAt.AsTime().Format(time.RFC3339), j.Name)
+	}
+	return skep.JobSchedule_OK, ""
+}
+
+// ClockWentBack reports whether j has handled times that lie more than an hour ahead.
+func ClockWentBack(j *skep.JobSchedule, now time.Time) bool {
+	return j.GetHandledUntil().AsTime().Sub(now) > time.Hour
+}
+
+// LastRun returns the run that started last, or nil.
+func LastRun(j *skep.JobSchedule) *skep.JobRun {
+	for _, run := range j.GetRuns() {
+		if run.StartedAt != nil {
+			return run
+		}
+	}
+	return nil
+}
+
+// Failed reports whether a run, which may be nil, has ended without success.
+func Failed(run *skep.JobRun) bool {
+	return run.GetResult() == skep.JobRun_FAILED || run.GetResult() == skep.JobRun_TIMED_OUT
+}
+
+// ResultText returns a text such as "timed out" or "skipped 3 times", and "" for nil.
+func ResultText(run *skep.JobRun) string {
+	if run == nil {
+		return ""
+	}
+	text := strings.ToLower(strings.ReplaceAll(run.Result.String(), "_", " "))
+	if run.Times > 1 {
+		text += fmt.Sprintf(" %d times", run.Times)
+	}
+	return text
+}

@@ -1,0 +1,229 @@
+package runner
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/control/orchestrator"
+	"skep/internal/cron"
+	"skep/internal/schedule"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+const (
+	// catchUp is how late a scheduled time may start its run.
+	catchUp = time.Hour
+	// keptRuns limits the runs in a record and, separately, the entries for times without a run.
+	keptRuns = 5
+	// maxMissed limits the times that are counted after an outage.
+	maxMissed = 10_000
+	maxError  = 1000
+)
+
+// job is a scheduled job while a transaction changes it.
+type job struct {
+	*skep.JobSchedule
+	s      *store.Snapshot
+	now    time.Time
+	svc    *api.Service  // replaced when a run starts
+	stored *api.Resource // nil until the first write
+}
+
+// load returns the job of a scheduled service, brought up to date with its spec and its tasks.
+func load(s *store.Snapshot, svc *api.Service, now time.Time) *job {
+	j := &job{s: s, svc: svc, now: now}
+	j.stored, _ = s.Resources.Get(state.JobScheduleID(svc.Id))
+	j.JobSchedule = cmp.Or(state.JobScheduleOf(j.stored), &skep.JobSchedule{ServiceId: svc.Id})
+	expression, timezone := state.ScheduleText(svc.Spec)
+	if j.HandledUntil == nil || expression != j.Expression || timezone != j.Timezone {
+		j.Expression, j.Timezone = expression, timezone
+		j.continueFromNow()
+	}
+	if status := svc.GetJobStatus(); status.GetLastExecution() != nil && j.current() == nil {
+		// The job was started before it had a schedule.
+		spec := cmp.Or(svc.GetPreviousSpec(), svc.Spec)
+		j.Runs = []*skep.JobRun{newRun(status, spec)}
+	}
+	if run := j.current(); run.GetResult() == skep.JobRun_RUNNING {
+		j.follow(run)
+	}
+	return j
+}
+
+func newRun(status *api.JobStatus, spec *api.ServiceSpec) *skep.JobRun {
+	return &skep.JobRun{
+		Result: skep.JobRun_RUNNING, Number: status.GetJobIteration().GetIndex(), StartedAt: status.LastExecution,
+		Completions: spec.GetReplicatedJob().GetTotalCompletions(),
+	}
+}
+
+// current returns the run of the service's iteration, or nil.
+func (j *job) current() *skep.JobRun {
+	return state.RunOf(j.JobSchedule, j.svc.GetJobStatus().GetJobIteration())
+}
+
+// follow ends a run whose tasks are done or whose time is up.
+func (j *job) follow(run *skep.JobRun) {
+	if run.StartedAt.AsTime().Sub(j.now) > time.Minute {
+		run.StartedAt = timestamppb.New(j.now) // the clock was set back, so the timeout starts again
+	}
+	c := orchestrator.ConvergenceAt(j.now, j.svc, j.s.TasksOf(j.svc.Id), &j.s.Nodes)
+	switch deadline := j.deadline(); {
+	case c.Completed >= run.Completions:
+		run.Result = skep.JobRun_SUCCEEDED
+	case c.Completed+c.GivenUp >= run.Completions:
+		run.Result, run.Error = skep.JobRun_FAILED, c.Reason
+	case !deadline.IsZero() && !deadline.After(j.now):
+		run.Result, run.Error = skep.JobRun_TIMED_OUT, fmt.Sprintf("it took more than %s", state.RunTimeout(j.svc.Spec))
+		if c.Reason != "" {
+			run.Error += " (" + c.Reason + ")"
+		}
+	default:
+		return
+	}
+	run.EndedAt = timestamppb.New(j.now)
+	run.Error = strings.ToValidUTF8(run.Error[:min(len(run.Error), maxError)], "")
+}
+
+// deadline returns when the run in progress times out, or the zero time.
+func (j *job) deadline() time.Time {
+	run, timeout := j.current(), state.RunTimeout(j.svc.Spec)
+	if run.GetResult() != skep.JobRun_RUNNING || timeout == 0 {
+		return time.Time{}
+	}
+	return run.StartedAt.AsTime().Add(timeout)
+}
+
+// busy reports whether a run is in progress, or one of its tasks is still stopping on a node that is up.
+func (j *job) busy() bool {
+	for t := range j.s.TasksOf(j.svc.Id) {
+		node, _ := j.s.Nodes.Get(t.NodeId)
+		if !model.Terminal(t.GetStatus().GetState()) && !model.NodeLost(node) {
+			return true
+		}
+	}
+	return j.current().GetResult() == skep.JobRun_RUNNING
+}
+
+// continueFromNow passes over all scheduled times up to now.
+func (j *job) continueFromNow() {
+	if j.HandledUntil == nil || j.now.After(j.HandledUntil.AsTime()) {
+		j.HandledUntil = timestamppb.New(j.now)
+	}
+	j.NextAt = nil
+	// A manager that knew no schedules may have stored an invalid one, which is reported as overdue.
+	if times, err := state.ParseSchedule(j.svc.Spec); err == nil && !j.Suspended {
+		if next := times.Next(j.HandledUntil.AsTime()); !next.IsZero() {
+			j.NextAt = timestamppb.New(next)
+		}
+	}
+}
+
+// runIfDue starts or skips the latest scheduled time that has passed, and records the earlier ones.
+func (j *job) runIfDue() {
+	if j.NextAt == nil || j.NextAt.AsTime().After(j.now) {
+		return
+	}
+	defer j.continueFromNow()
+	times, err := state.ParseSchedule(j.svc.Spec)
+	if err != nil {
+		return
+	}
+	first := j.NextAt.AsTime()
+	latest, missed := passed(times, first, j.now)
+	j.pass(skep.JobRun_MISSED, first, missed)
+	switch {
+	case latest.IsZero():
+	case j.busy():
+		j.pass(skep.JobRun_SKIPPED, latest, 1)
+	default:
+		j.start().ScheduledAt = timestamppb.New(latest)
+	}
+}
+
+// passed returns the latest time from first to now, unless it is too late for a run, and counts the others.
+func passed(times *cron.Schedule, first, now time.Time) (latest time.Time, others uint64) {
+	due := func(t time.Time) bool { return !t.IsZero() && !t.After(now) }
+	for t := times.Next(now.Add(-catchUp - time.Second)); due(t); t = times.Next(t) {
+		if !t.Before(first) {
+			latest = t
+		}
+	}
+	for t := first; due(t) && !t.Equal(latest) && others < maxMissed; t = times.Next(t) {
+		others++
+	}
+	return latest, others
+}
+
+// pass records n scheduled times that start no run.
+func (j *job) pass(why skep.JobRun_Result, first time.Time, n uint64) {
+	switch {
+	case n == 0:
+	case len(j.Runs) > 0 && j.Runs[0].Result == why:
+		j.Runs[0].Times += n
+	default:
+		j.add(&skep.JobRun{Result: why, ScheduledAt: timestamppb.New(first), Times: n})
+	}
+}
+
+// start begins the next iteration of the job.
+func (j *job) start() *skep.JobRun {
+	j.svc = model.Shallow(j.svc)
+	j.svc.JobStatus = &api.JobStatus{
+		JobIteration:  &api.Version{Index: j.svc.GetJobStatus().GetJobIteration().GetIndex() + 1},
+		LastExecution: timestamppb.New(j.now),
+	}
+	run := newRun(j.svc.JobStatus, j.svc.Spec)
+	j.add(run)
+	return run
+}
+
+// add puts an entry first, and drops the oldest ones other than the last failure.
+func (j *job) add(entry *skep.JobRun) {
+	var runs, passes, failures int
+	j.Runs = slices.DeleteFunc(slices.Insert(j.Runs, 0, entry), func(run *skep.JobRun) bool {
+		if run.StartedAt == nil {
+			passes++
+			return passes > keptRuns
+		}
+		runs++
+		if schedule.Failed(run) {
+			failures++
+		}
+		lastFailure := schedule.Failed(run) && failures == 1
+		return runs > keptRuns && !lastFailure
+	})
+}
+
+// changes returns the objects to create and to update.
+func (j *job) changes() (created, updated []store.Object, err error) {
+	if proto.Equal(j.JobSchedule, state.JobScheduleOf(j.stored)) {
+		return nil, nil, nil
+	}
+	record, err := state.JobScheduleResource(j.JobSchedule, j.stored)
+	if err != nil {
+		return nil, nil, err
+	}
+	if extension, needed := state.Registration(state.JobScheduleKind, j.s.Extensions.Named); needed {
+		created = append(created, extension)
+	}
+	if j.stored == nil {
+		created = append(created, record)
+	} else {
+		updated = append(updated, record)
+	}
+	if old, _ := j.s.Services.Get(j.svc.Id); old != j.svc {
+		updated = append(updated, j.svc)
+	}
+	return created, updated, nil
+}

@@ -1,0 +1,84 @@
+package runner
+
+import (
+	"time"
+
+	"skep/api"
+	"skep/internal/state"
+	"skep/loop"
+	"skep/model"
+	"skep/store"
+)
+
+// maxSleep bounds how late a run starts after the clock steps forward, which timers do not notice.
+const maxSleep = time.Minute
+
+// Loop returns the loop that runs the schedules. It must follow the orchestrator, so that it never
+// takes a task that is about to be replaced for the end of a run. Its keys are service IDs.
+func Loop() loop.Any {
+	return loop.Loop[string]{Name: "schedules", Keys: changedKeys, All: allKeys, Plan: plan}
+}
+
+func changedKeys(c store.Change, dirty func(string)) {
+	for _, object := range []store.Object{c.Old, c.New} {
+		switch o := object.(type) {
+		case *api.Service:
+			if state.Scheduled(o.Spec) {
+				dirty(o.Id)
+			}
+		case *api.Task:
+			over := model.Terminal(o.GetStatus().GetState()) || !model.Wanted(o.DesiredState)
+			if o.JobIteration != nil && over {
+				dirty(o.ServiceId)
+			}
+		case *api.Resource:
+			if j := state.JobScheduleOf(o); j != nil {
+				dirty(j.ServiceId)
+			}
+		}
+	}
+}
+
+func allKeys(s *store.Snapshot, dirty func(string)) {
+	for svc := range s.Services.All() {
+		changedKeys(store.Change{New: svc}, dirty)
+	}
+	for r := range s.ResourcesOf(state.JobScheduleKind) {
+		changedKeys(store.Change{New: r}, dirty)
+	}
+}
+
+func plan(env *loop.Env, s *store.Snapshot, keys []string, out *loop.Plan[string]) {
+	for i, id := range keys {
+		if out.Full() {
+			out.Again(keys[i:]...)
+			return
+		}
+		if svc, _ := s.Services.Get(id); state.Scheduled(svc.GetSpec()) {
+			advance(load(s, svc, env.Now), out)
+		} else if record, ok := s.Resources.Get(state.JobScheduleID(id)); ok {
+			out.Delete(record)
+		}
+	}
+}
+
+func advance(j *job, out *loop.Plan[string]) {
+	j.runIfDue()
+	created, updated, _ := j.changes() // the record's text is valid UTF-8, so it can be encoded
+	for _, o := range created {
+		out.Create(o)
+	}
+	for _, o := range updated {
+		out.Update(o)
+	}
+	wake, deadline := j.now.Add(maxSleep), j.deadline()
+	if next := j.NextAt.AsTime(); j.NextAt != nil && next.Before(wake) {
+		wake = next
+	}
+	if !deadline.IsZero() && deadline.Before(wake) {
+		wake = deadline
+	}
+	if j.NextAt != nil || !deadline.IsZero() {
+		out.WakeAt(j.ServiceId, wake)
+	}
+}

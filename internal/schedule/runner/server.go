@@ -1,0 +1,77 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"skep/api/skep"
+	"skep/internal/schedule"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// Server implements skep.SchedulesServer.
+type Server struct {
+	skep.UnimplementedSchedulesServer
+	Store *store.Store
+	Now   func() time.Time
+}
+
+// ListSchedules returns all scheduled jobs.
+func (s *Server) ListSchedules(context.Context, *skep.ListSchedulesRequest) (*skep.ListSchedulesResponse, error) {
+	return &skep.ListSchedulesResponse{Schedules: schedule.List(s.Store.Read(), s.Now())}, nil
+}
+
+// RunJob starts a run outside the schedule.
+func (s *Server) RunJob(ctx context.Context, r *skep.RunJobRequest) (*skep.RunJobResponse, error) {
+	response := &skep.RunJobResponse{}
+	return response, s.edit(ctx, r.GetServiceId(), func(j *job) error {
+		if j.busy() {
+			return model.Errorf(model.Precondition, "job %q is still running: wait for that run to end; "+
+				"see 'swarmctl job history %[1]s'", store.NameOf(j.svc))
+		}
+		response.Number = j.start().Number
+		return nil
+	})
+}
+
+// SuspendJob suspends or resumes a schedule. The times in between start no run.
+func (s *Server) SuspendJob(ctx context.Context, r *skep.SuspendJobRequest) (*skep.SuspendJobResponse, error) {
+	return &skep.SuspendJobResponse{}, s.edit(ctx, r.GetServiceId(), func(j *job) error {
+		if r.GetResume() && schedule.ClockWentBack(j.JobSchedule, j.now) {
+			j.HandledUntil = nil
+		} else if j.Suspended != r.GetResume() {
+			return nil
+		}
+		j.Suspended = !r.GetResume()
+		j.continueFromNow()
+		return nil
+	})
+}
+
+func (s *Server) edit(ctx context.Context, serviceID string, change func(*job) error) error {
+	return s.Store.Update(ctx, func(tx *store.Tx) error {
+		svc, ok := tx.Services.Get(serviceID)
+		if !ok {
+			return model.Errorf(model.NotFound, "service %.80q not found", serviceID)
+		}
+		if !state.Scheduled(svc.Spec) {
+			return model.Errorf(model.Precondition, "%q has no schedule: that takes a replicated job with the label %s",
+				store.NameOf(svc), state.ScheduleLabel)
+		}
+		j := load(tx.Snapshot, svc, tx.Now())
+		if err := change(j); err != nil {
+			return err
+		}
+		created, updated, err := j.changes()
+		for _, o := range created {
+			err = errors.Join(err, tx.Create(o))
+		}
+		for _, o := range updated {
+			err = errors.Join(err, tx.Update(o))
+		}
+		return err
+	})
+}

@@ -1,0 +1,125 @@
+package state
+
+import (
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/cron"
+)
+
+// The service labels of a scheduled job.
+const (
+	ScheduleLabel         = "skep.schedule"
+	ScheduleTimezoneLabel = "skep.schedule.timezone"
+	ScheduleTimeoutLabel  = "skep.schedule.timeout"
+)
+
+// scheduledAttempts limits the restarts in a run of a scheduled job that sets no limit.
+const scheduledAttempts = 3
+
+// Scheduled reports whether spec is a job that runs on a schedule rather than when it is written.
+func Scheduled(spec *api.ServiceSpec) bool {
+	return spec.GetReplicatedJob() != nil && hasKey(spec, ScheduleLabel)
+}
+
+func hasKey(spec *api.ServiceSpec, key string) bool {
+	_, given := spec.GetAnnotations().GetLabels()[key]
+	return given
+}
+
+// ScheduleText returns the expression and the time zone of a scheduled job as they were written.
+func ScheduleText(spec *api.ServiceSpec) (expression, timezone string) {
+	labels := spec.GetAnnotations().GetLabels()
+	return labels[ScheduleLabel], labels[ScheduleTimezoneLabel]
+}
+
+// ParseSchedule returns the schedule of a scheduled job.
+func ParseSchedule(spec *api.ServiceSpec) (*cron.Schedule, error) {
+	expression, timezone := ScheduleText(spec)
+	zone, err := cron.Zone(timezone)
+	if err != nil {
+		return nil, fmt.Errorf("label %s is %.80q: %w", ScheduleTimezoneLabel, timezone, err)
+	}
+	schedule, err := cron.Parse(expression, zone)
+	if err != nil {
+		return nil, fmt.Errorf(`label %s is %.80q: %w; write minute, hour, day, month and weekday, as in "30 2 * * *", `+
+			"or @hourly, @daily, @weekly, @monthly or @yearly", ScheduleLabel, expression, err)
+	}
+	return schedule, nil
+}
+
+// CheckSchedule validates the schedule labels of any service.
+func CheckSchedule(spec *api.ServiceSpec) error {
+	if Scheduled(spec) {
+		_, err := ParseSchedule(spec)
+		return err
+	}
+	if hasKey(spec, ScheduleLabel) {
+		return fmt.Errorf("label %s applies only to a replicated job: set the mode to replicated-job", ScheduleLabel)
+	}
+	for _, key := range []string{ScheduleTimezoneLabel, ScheduleTimeoutLabel} {
+		if hasKey(spec, key) {
+			return fmt.Errorf("label %s needs the label %s: add that, or remove it", key, ScheduleLabel)
+		}
+	}
+	return nil
+}
+
+// RunTimeout returns how long a run of a scheduled job may take, or 0 if there is no limit.
+func RunTimeout(spec *api.ServiceSpec) time.Duration { return duration(spec, ScheduleTimeoutLabel) }
+
+// RestartPolicy returns the restart policy in effect, which may be nil. That of a scheduled job is
+// always finite, because a run that never ends would block all later ones.
+func RestartPolicy(spec *api.ServiceSpec) *api.RestartPolicy {
+	policy := spec.GetTask().GetRestart()
+	switch {
+	case policy.GetMaxAttempts() > 0 || !Scheduled(spec):
+		return policy
+	case policy == nil:
+		return &api.RestartPolicy{Condition: api.RestartPolicy_ON_FAILURE, MaxAttempts: scheduledAttempts}
+	}
+	return &api.RestartPolicy{Condition: policy.Condition, Delay: policy.Delay, MaxAttempts: scheduledAttempts}
+}
+
+// JobScheduleID returns the ID of the resource that stores the schedule of a service.
+func JobScheduleID(serviceID string) string { return JobScheduleKind + "." + serviceID }
+
+// JobScheduleOf returns a copy of the record that r stores, or nil if r is nil or holds none.
+func JobScheduleOf(r *api.Resource) *skep.JobSchedule {
+	j := &skep.JobSchedule{}
+	if r.GetKind() != JobScheduleKind || r.GetPayload().UnmarshalTo(j) != nil {
+		return nil
+	}
+	return j
+}
+
+// JobScheduleResource returns the resource that stores j in place of old, which may be nil.
+func JobScheduleResource(j *skep.JobSchedule, old *api.Resource) (*api.Resource, error) {
+	payload, err := anypb.New(j)
+	if err != nil {
+		return nil, fmt.Errorf("encode the schedule of service %s: %w", j.GetServiceId(), err)
+	}
+	id := JobScheduleID(j.GetServiceId())
+	return &api.Resource{
+		Id: id, Meta: old.GetMeta(), Kind: JobScheduleKind, Annotations: &api.Annotations{Name: id}, Payload: payload,
+	}, nil
+}
+
+// RunOf returns the run of a job iteration, or nil if j keeps none.
+func RunOf(j *skep.JobSchedule, iteration *api.Version) *skep.JobRun {
+	for _, run := range j.GetRuns() {
+		if run.StartedAt != nil && run.Number == iteration.GetIndex() {
+			return run
+		}
+	}
+	return nil
+}
+
+// OfEarlierRun reports whether svc is a scheduled job that has started another run since that of t.
+func OfEarlierRun(svc *api.Service, t *api.Task) bool {
+	return Scheduled(svc.GetSpec()) && t.GetJobIteration().GetIndex() != svc.GetJobStatus().GetJobIteration().GetIndex()
+}
