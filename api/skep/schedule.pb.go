@@ -151,8 +151,8 @@ type JobSchedule struct {
 	NextAt *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=next_at,json=nextAt,proto3" json:"next_at,omitempty"`
 	// Newest first.
 	Runs []*JobRun `protobuf:"bytes,7,rep,name=runs,proto3" json:"runs,omitempty"`
+	Name string    `protobuf:"bytes,8,opt,name=name,proto3" json:"name,omitempty"`
 	// The remaining fields are not part of the stored payload.
-	Name      string                `protobuf:"bytes,8,opt,name=name,proto3" json:"name,omitempty"`
 	Condition JobSchedule_Condition `protobuf:"varint,9,opt,name=condition,proto3,enum=skep.v1.JobSchedule_Condition" json:"condition,omitempty"`
 	// Explains a condition other than OK.
 	Reason        string `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`

@@ -91,6 +91,9 @@ func resourceName(r *api.Resource) string {
 	if login, ok := state.RegistryLoginOf(r); ok {
 		return login.GetLogin().GetScope()
 	}
+	if job := state.JobScheduleOf(r); job != nil {
+		return job.GetName()
+	}
 	if r.Kind == state.StackHistoryKind {
 		return state.StackHistoryOf(r).GetStack()
 	}

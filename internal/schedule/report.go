@@ -36,8 +36,7 @@ func Report(s *store.Snapshot, svc *api.Service, now time.Time) *skep.JobSchedul
 		return nil
 	}
 	r, _ := s.Resources.Get(state.JobScheduleID(svc.Id))
-	j := cmp.Or(state.JobScheduleOf(r), &skep.JobSchedule{ServiceId: svc.Id})
-	j.Name = store.NameOf(svc)
+	j := cmp.Or(state.JobScheduleOf(r), &skep.JobSchedule{ServiceId: svc.Id, Name: store.NameOf(svc)})
 	var unplaced *api.Task
 	for _, t := range slices.SortedFunc(s.TasksOf(svc.Id), model.ByCreation) {
 		if run := state.RunOf(j, t.GetJobIteration()); run != nil {

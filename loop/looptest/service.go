@@ -76,6 +76,9 @@ func (c *Cluster) service(tb TB, name string, words []string) error {
 					labels[other] = value
 				}
 			}
+			if v == "none" {
+				delete(labels, label)
+			}
 			spec.Annotations = &api.Annotations{Name: name, Labels: labels}
 			continue
 		}

@@ -43,16 +43,14 @@ type job struct {
 func load(s *store.Snapshot, svc *api.Service, now time.Time) *job {
 	j := &job{s: s, svc: svc, now: now}
 	j.stored, _ = s.Resources.Get(state.JobScheduleID(svc.Id))
-	j.JobSchedule = cmp.Or(state.JobScheduleOf(j.stored), &skep.JobSchedule{ServiceId: svc.Id})
+	j.JobSchedule = cmp.Or(state.JobScheduleOf(j.stored), &skep.JobSchedule{ServiceId: svc.Id, Name: store.NameOf(svc)})
 	expression, timezone := state.ScheduleText(svc.Spec)
 	if j.HandledUntil == nil || expression != j.Expression || timezone != j.Timezone {
 		j.Expression, j.Timezone = expression, timezone
 		j.continueFromNow()
 	}
-	if status := svc.GetJobStatus(); status.GetLastExecution() != nil && j.current() == nil {
-		// The job was started before it had a schedule.
-		spec := cmp.Or(svc.GetPreviousSpec(), svc.Spec)
-		j.Runs = []*skep.JobRun{newRun(status, spec)}
+	if j.current() == nil && j.startedWithoutSchedule() {
+		j.Runs = []*skep.JobRun{j.newRun(cmp.Or(svc.GetPreviousSpec(), svc.Spec))}
 	}
 	if run := j.current(); run.GetResult() == skep.JobRun_RUNNING {
 		j.follow(run)
@@ -60,9 +58,19 @@ func load(s *store.Snapshot, svc *api.Service, now time.Time) *job {
 	return j
 }
 
-func newRun(status *api.JobStatus, spec *api.ServiceSpec) *skep.JobRun {
+func (j *job) startedWithoutSchedule() bool {
+	for range j.s.TasksOf(j.svc.Id) {
+		return true
+	}
+	return j.svc.GetJobStatus().GetLastExecution() != nil
+}
+
+// newRun returns a run for the service's iteration, which began with spec.
+func (j *job) newRun(spec *api.ServiceSpec) *skep.JobRun {
+	status := j.svc.GetJobStatus()
 	return &skep.JobRun{
-		Result: skep.JobRun_RUNNING, Number: status.GetJobIteration().GetIndex(), StartedAt: status.LastExecution,
+		Result: skep.JobRun_RUNNING, Number: status.GetJobIteration().GetIndex(),
+		StartedAt:   cmp.Or(status.GetLastExecution(), timestamppb.New(j.now)),
 		Completions: spec.GetReplicatedJob().GetTotalCompletions(),
 	}
 }
@@ -183,7 +191,7 @@ func (j *job) start() *skep.JobRun {
 		JobIteration:  &api.Version{Index: j.svc.GetJobStatus().GetJobIteration().GetIndex() + 1},
 		LastExecution: timestamppb.New(j.now),
 	}
-	run := newRun(j.svc.JobStatus, j.svc.Spec)
+	run := j.newRun(j.svc.Spec)
 	j.add(run)
 	return run
 }

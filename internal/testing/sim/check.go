@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/loop/looptest"
 	"skep/model"
 	"skep/store"
@@ -105,6 +106,10 @@ func (w *world) checkSettled() {
 	w.checked = s
 	for svc := range s.Services.All() {
 		w.checkSlots(s, svc)
+		if state.Scheduled(svc.GetSpec()) {
+			w.checkSchedule(s, svc)
+			continue
+		}
 		w.checkJob(s, svc)
 		w.checkStatus(s, svc)
 	}
@@ -161,7 +166,7 @@ func brief(t *api.Task) string {
 func (w *world) checkSlots(s *store.Snapshot, svc *api.Service) {
 	slots, members := slotsOf(s, svc), uint64(0)
 	for _, name := range sortedKeys(slots) {
-		tasks := slots[name]
+		tasks := slices.DeleteFunc(slots[name], func(t *api.Task) bool { return state.OfEarlierRun(svc, t) })
 		live, past, member, job := 0, 0, false, model.Job(svc.GetSpec())
 		for _, t := range tasks {
 			if wanted(t) && (!ended(t) || !job) && !onLostNode(s, t) {

@@ -20,6 +20,7 @@
 //   - A slot that moves gets a new spec only within the update's parallelism.
 //   - A node is told to stop a running task only after its stop delay, unless an exception applies.
 //   - Each list of ingress ports among a service's live tasks has one virtual IP of its own.
+//   - A scheduled job starts at most one run per minute of its schedule, and none beside another.
 //   - No node is overcommitted, and no address, ingress port or exclusive volume has two owners.
 //   - A connected agent has exactly the secrets of its live tasks.
 //
@@ -32,6 +33,7 @@
 //   - No task stays on a drained node beyond its deadline.
 //   - The claims name the nodes on which the replicas have their local volumes.
 //   - A job uses its full concurrency and never reruns a completed slot.
+//   - A scheduled job has handled every time that has passed, and wants tasks only for a run within its timeout.
 //   - An unfinished update has the last good spec as its rollback target, with its secrets and networks.
 //   - A spec whose tasks never start does not become the rollback target, unless it needed no task.
 //   - A healthy task was stopped only because of the current spec, its node or its volume.

@@ -67,6 +67,9 @@ func (w *world) create() {
 	if mode == "" {
 		mode = fmt.Sprintf(" replicas=%d", w.rand.IntN(6))
 	}
+	if strings.Contains(mode, "=job") && w.rand.IntN(2) == 0 {
+		mode += " " + w.someSchedule()
+	}
 	if w.rand.IntN(4) == 0 && !strings.Contains(mode, "global") {
 		mode += " volume=group:g"
 	}
@@ -169,6 +172,7 @@ func events() []event {
 		{3, func(w *world, _, _ string) { w.exec("lead") }},
 		{3, func(w *world, _, _ string) { w.drainVolume() }},
 		{2, (*world).releaseClaims},
+		{2, func(w *world, _, service string) { w.setSchedule(service) }},
 	}
 }
 
@@ -213,7 +217,7 @@ func (w *world) heal() {
 	}
 	w.activateVolumes()
 	for _, name := range w.names() {
-		w.update(name, "image=last local-data=move network=none cpu=0 per-node=0 restart=any attempts=0 delay=1s update.parallelism=0 update.delay=0s update.failure=continue update.monitor=1s")
+		w.update(name, noSchedule+" image=last local-data=move network=none cpu=0 per-node=0 restart=any attempts=0 delay=1s update.parallelism=0 update.delay=0s update.failure=continue update.monitor=1s")
 	}
 	for range 60 {
 		before := w.Store.Read()

@@ -46,6 +46,7 @@ func Run(seed uint64, steps int) (script string, err error) {
 		agents:   map[string]*agent{},
 		records:  map[string]*taskRecord{},
 		homes:    map[dataSlot]string{},
+		lastRuns: map[string]time.Time{},
 		untested: map[string]bool{},
 		lastGood: map[string]*api.TaskSpec{},
 		large:    seed%largeEvery == 0,
@@ -92,6 +93,8 @@ type world struct {
 	lastGood map[string]*api.TaskSpec
 	// homes holds the node on which each slot has its local volume.
 	homes map[dataSlot]string
+	// lastRuns holds the minute in which each scheduled job last started a run.
+	lastRuns map[string]time.Time
 	// untested holds the services that had a broken spec at a time when they needed no new task.
 	untested map[string]bool
 }
@@ -152,6 +155,7 @@ func (w *world) stepUntilIdle() {
 		if after := w.Store.Read(); after != before {
 			w.checkStep(before, after)
 			w.checkLocalData(before, after)
+			w.checkRunStarts(before, after)
 		}
 		if !busy && (next.IsZero() || next.After(w.Now())) {
 			return

@@ -1,0 +1,32 @@
+package stack
+
+import (
+	"strings"
+	"testing"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+)
+
+func TestScheduledJob(t *testing.T) {
+	t.Parallel()
+	job := containerService("backup", "db", 1)
+	job.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{TotalCompletions: 1, MaxConcurrent: 1}}
+	job.Annotations.Labels[state.ScheduleLabel] = "@daily"
+	f := newFixture(t, 1)
+	if c := f.mustPlan(servicePart(job)).Changes[0]; c.Action != skep.StackChange_CREATE || c.Started != 0 {
+		t.Errorf("got the change {%v}, want a creation that starts no task", c)
+	}
+	f.mustApply(servicePart(job))
+	if plan := f.mustPlan(servicePart(job)); plan.GetChanged() {
+		t.Errorf("a second deployment changes the job: %v", plan)
+	}
+
+	web := servicePart(containerService("web", "web", 1))
+	web.GetService().Stage, web.GetService().DependsOn = 1, []*skep.StackDependency{{Service: "backup"}}
+	problems := f.mustPlan(servicePart(job), web).Problems
+	if len(problems) != 1 || !strings.Contains(problems[0].Message, `depends on the scheduled job "backup"`) {
+		t.Errorf("got the problems %v", problems)
+	}
+}

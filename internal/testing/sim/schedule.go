@@ -1,0 +1,75 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/schedule"
+	"skep/internal/state"
+	"skep/store"
+)
+
+const noSchedule = "schedule=none timeout=none"
+
+// someSchedule returns the options of a scheduled job.
+func (w *world) someSchedule() string {
+	timeout := pick(w, "none", fmt.Sprintf("%ds", 5+w.rand.IntN(100)))
+	return fmt.Sprintf("schedule=%s_*_*_*_* timeout=%s", pick(w, "*", "*", "*/2"), timeout)
+}
+
+// setSchedule adds, changes or removes the schedule of a replicated job.
+func (w *world) setSchedule(service string) {
+	if svc, _ := w.Store.Read().Services.Get(service); svc.GetSpec().GetReplicatedJob() != nil {
+		w.update(service, pick(w, noSchedule, w.someSchedule(), w.someSchedule()))
+	}
+}
+
+func iterationOf(svc *api.Service) uint64 { return svc.GetJobStatus().GetJobIteration().GetIndex() }
+
+// checkRunStarts checks that a step started a run only in a minute that had none, and beside no other.
+func (w *world) checkRunStarts(before, after *store.Snapshot) {
+	for svc := range after.Services.All() {
+		if prev, _ := before.Services.Get(svc.GetId()); iterationOf(prev) == iterationOf(svc) {
+			continue
+		}
+		minute := w.Now().Truncate(time.Minute)
+		if last := w.lastRuns[svc.GetId()]; !minute.After(last) {
+			w.fail("%s started a run at %s, after one at %s", svc.GetId(), minute, last)
+		}
+		w.lastRuns[svc.GetId()] = minute
+		for t := range after.TasksOf(svc.GetId()) {
+			if runs(t) && !onLostNode(after, t) {
+				w.fail("%s started a run while task %s is running", svc.GetId(), t.GetId())
+			}
+		}
+	}
+}
+
+// checkSchedule checks that the record of a scheduled job agrees with its tasks when the loops are idle.
+func (w *world) checkSchedule(s *store.Snapshot, svc *api.Service) {
+	j := schedule.Report(s, svc, w.Now())
+	if j.GetNextAt().AsTime().Before(w.Now()) {
+		w.fail("%s has not handled the time %s", svc.GetId(), j.GetNextAt().AsTime())
+	}
+	unfinished := false
+	for t := range s.TasksOf(svc.GetId()) {
+		run := state.RunOf(j, t.GetJobIteration())
+		if occupies(t) && run == nil {
+			w.fail("task %s of %s belongs to no run", t.GetId(), svc.GetId())
+		}
+		if live(t) && run.GetResult() != skep.JobRun_RUNNING {
+			w.fail("task %s of %s is wanted, but its run is %s", t.GetId(), svc.GetId(), run.GetResult())
+		}
+		unfinished = unfinished || !ended(t) || t.GetDesiredState() == api.TaskState_READY
+	}
+	last, timeout := schedule.LastRun(j), state.RunTimeout(svc.GetSpec())
+	switch {
+	case last.GetResult() != skep.JobRun_RUNNING:
+	case !unfinished:
+		w.fail("run %d of %s has no task left, but has not ended", last.GetNumber(), svc.GetId())
+	case timeout > 0 && w.Now().Sub(last.GetStartedAt().AsTime()) > timeout+time.Second:
+		w.fail("run %d of %s has outlasted its timeout", last.GetNumber(), svc.GetId())
+	}
+}
