@@ -51,19 +51,10 @@ func (p *planner) completions(svc *api.Service) uint64 {
 // taskOfRun returns a task with the spec that the current run of a scheduled job began with. It is nil
 // if the run has no task yet, or if that spec can no longer start.
 func (p *planner) taskOfRun(svc *api.Service) *api.Task {
-	removed := func(n *api.NetworkAttachmentConfig) bool {
-		_, exists := p.s.Networks.Get(n.GetTarget())
-		return !exists
-	}
-	var first *api.Task
 	for t := range p.s.TasksOf(svc.GetId()) {
-		if !state.OfEarlierRun(svc, t) {
-			first = t
-			break
+		if !state.OfEarlierRun(svc, t) && p.missingDependency(t.GetSpec()) == "" && !p.missesNetwork(t) {
+			return t
 		}
-	}
-	if p.missingDependency(first.GetSpec()) == "" && !slices.ContainsFunc(first.GetSpec().GetNetworks(), removed) {
-		return first
 	}
 	return nil
 }

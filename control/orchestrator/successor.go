@@ -48,7 +48,7 @@ func (p *planner) refill(s *slot, old *api.Task) {
 // staleStandby reports whether the standby of a kept task has another version than it would get now.
 func (p *planner) staleStandby(s *slot) bool {
 	kept, standby := s.oldest(), s.standbys()[0]
-	if model.UpdatePaused(s.svc) || !model.Outdated(s.svc, standby, nil) {
+	if model.UpdatePaused(s.svc) || !p.outdated(s.svc, standby) {
 		return false
 	}
 	return !p.keepsVersion(s.svc, kept) || kept.GetSpecVersion().GetIndex() != standby.GetSpecVersion().GetIndex()

@@ -22,6 +22,7 @@ require github.com/stretchr/testify v1.12.1 // indirect
 
 require (
 	github.com/opencontainers/go-digest v1.0.0 // indirect
+	github.com/robfig/cron/v3 v3.0.1 // indirect
 	golang.org/x/net v0.60.0 // indirect
 	golang.org/x/text v0.43.0 // indirect
 )

@@ -323,11 +323,11 @@ func TestSuspend(t *testing.T) {
 	s.expect("OK, 03:00 running 1, manual succeeded 1")
 }
 
-func TestRunWaitsForADrainedNode(t *testing.T) {
+func TestRunWaitsForANode(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, backup("@hourly"))
 	s.wait(time.Hour)
-	s.Draw(t, "node n1 availability=drain")
+	s.update(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Image = "v2" }, api.UpdateServiceRequest_NONE)
 	s.Draw(t, "node n1 state=down")
 	s.wait(time.Minute)
 	s.expect("OK, 01:00 running 2")

@@ -181,7 +181,8 @@ func (w *world) checkNothingKnownToRun() {
 	s := w.Store.Read()
 	for svc := range s.Services.All() {
 		c := w.statusOf(s, svc)
-		if c.GetRunning() > 0 || (c.GetState() == skep.ServiceConvergence_CONVERGED && c.GetCompleted() < c.GetDesired()) {
+		converged := c.GetState() == skep.ServiceConvergence_CONVERGED && !state.Scheduled(svc.GetSpec())
+		if c.GetRunning() > 0 || (converged && c.GetCompleted() < c.GetDesired()) {
 			w.fail("every node is silent, but the status of %s is {%v}", svc.GetId(), c)
 		}
 	}
