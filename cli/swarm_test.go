@@ -24,7 +24,6 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
-	"skep/internal/schedule/runner"
 	"skep/internal/testing/inproc"
 	"skep/model"
 	"skep/rpc"
@@ -94,7 +93,6 @@ func newSwarm(t *testing.T, managers, workers int) *swarm {
 	skep.RegisterInsightServer(s.conn, leading{insight.New(insight.Config{Store: s.store, ClusterID: clusterID, Now: time.Now, Raft: s.raftNow, Changed: func() <-chan struct{} { return nil }}), s})
 	skep.RegisterServiceInsightServer(s.conn, insight.New(insight.Config{Store: s.store}))
 	skep.RegisterMaintenanceServer(s.conn, controlapi.New(controlapi.Config{Store: s.store, Members: s.members}).Maintenance())
-	skep.RegisterSchedulesServer(s.conn, &runner.Server{Store: s.store, Now: time.Now})
 	skep.RegisterVolumeClaimsServer(s.conn, controlapi.New(controlapi.Config{Store: s.store}).VolumeClaims())
 	skep.RegisterLocalServer(s.conn, &local{s: s})
 	t.Cleanup(s.conn.Close)
