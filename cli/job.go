@@ -173,7 +173,9 @@ func newJobListCommand(a *app) *cobra.Command {
 				{"RUNNING", func(s *api.Service) string { return strconv.FormatUint(statuses[s.Id].GetRunning(), 10) }},
 				{"STARTED", func(s *api.Service) string { return age(now, s.GetJobStatus().GetLastExecution()) }},
 				{"RUNS", func(s *api.Service) string { return options.truncate(workload(s.GetSpec().GetTask())) }},
-				{"ERROR", func(s *api.Service) string { return cmp.Or(schedules[s.Id].GetReason(), statuses[s.Id].GetReason()) }},
+				{"ERROR", func(s *api.Service) string {
+					return cmp.Or(schedules[s.Id].GetReason(), statuses[s.Id].GetReason())
+				}},
 			}
 			return list(a.console, options, jobs, listing[*api.Service]{
 				filters: supported, labels: specLabels[*api.Service], columns: withScheduleColumns(columns, schedules),

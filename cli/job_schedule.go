@@ -99,7 +99,9 @@ func (a *app) runScheduled(ctx context.Context, svc *api.Service, flags waitFlag
 		}
 		return step{text: text, reached: run.Result == skep.JobRun_SUCCEEDED}, nil
 	}
-	return a.poller.await(ctx, operation{name: name, what: "job " + name + " to complete", see: see, flags: flags, poll: poll})
+	return a.poller.await(ctx, operation{
+		name: name, what: "job " + name + " to complete", see: see, flags: flags, poll: poll,
+	})
 }
 
 func newJobSuspendCommand(a *app) *cobra.Command {

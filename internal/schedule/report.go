@@ -68,7 +68,8 @@ func judge(j *skep.JobSchedule, unplaced *api.Task, now time.Time) (skep.JobSche
 		return skep.JobSchedule_OVERDUE,
 			fmt.Sprintf("run %d waits for a node: %s", last.GetNumber(), unplaced.GetStatus().GetErr())
 	case newest.GetResult() == skep.JobRun_SKIPPED && last.GetResult() == skep.JobRun_RUNNING:
-		return skep.JobSchedule_OVERDUE, fmt.Sprintf("run %d is still in progress, so later ones are skipped", last.Number)
+		return skep.JobSchedule_OVERDUE,
+			fmt.Sprintf("run %d is still in progress, so later ones are skipped", last.Number)
 	case newest.GetResult() == skep.JobRun_MISSED:
 		return skep.JobSchedule_OVERDUE, "the swarm had no leader at " + newest.ScheduledAt.AsTime().Format(time.RFC3339)
 	case j.NextAt == nil:

@@ -18,6 +18,11 @@ func TestScheduledJob(t *testing.T) {
 	if c := f.mustPlan(servicePart(job)).Changes[0]; c.Action != skep.StackChange_CREATE || c.Started != 0 {
 		t.Errorf("got the change {%v}, want a creation that starts no task", c)
 	}
+	rollback := f.request([]*skep.StackPart{servicePart(job)})
+	rollback.options.Rollback = true
+	if plan, err := f.plan(t.Context(), rollback); err != nil || plan.Changes[0].Action != skep.StackChange_CREATE {
+		t.Errorf("a rollback does not create the job: %v, %v", plan, err)
+	}
 	f.mustApply(servicePart(job))
 	if plan := f.mustPlan(servicePart(job)); plan.GetChanged() {
 		t.Errorf("a second deployment changes the job: %v", plan)

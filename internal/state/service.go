@@ -64,7 +64,9 @@ func parseMinAvailable(text string) (n uint64, percent, ok bool) {
 
 // CheckServiceLabels validates the values of Skep's service labels.
 func CheckServiceLabels(labels map[string]string) error {
-	durations := []string{BackoffLabel, UpdateDeadlineLabel, DisconnectGraceLabel, MoveDeadlineLabel, ScheduleTimeoutLabel}
+	durations := []string{
+		BackoffLabel, UpdateDeadlineLabel, DisconnectGraceLabel, MoveDeadlineLabel, ScheduleTimeoutLabel,
+	}
 	for _, key := range durations {
 		text, given := labels[key]
 		if d, err := time.ParseDuration(text); given && (err != nil || d <= 0) {

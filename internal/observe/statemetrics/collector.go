@@ -55,8 +55,10 @@ func New(s *store.Store) *Collector {
 		"service", "mode")
 	c.state = desc("skep_service_state", "1 for the current status of a service, otherwise 0.", "service", "state")
 	c.updateState = desc("skep_service_update_state", "1 for the state of a service's latest update, otherwise 0.", "service", "state")
-	c.jobFailed = desc("skep_scheduled_job_failed", "1 if the last run of a scheduled job failed or timed out.", "service")
-	c.jobOverdue = desc("skep_scheduled_job_overdue", "1 if a run of a scheduled job is due but has not started.", "service")
+	c.jobFailed = desc("skep_scheduled_job_failed",
+		"1 if the last run of a scheduled job failed or timed out.", "service")
+	c.jobOverdue = desc("skep_scheduled_job_overdue",
+		"1 if a run of a scheduled job is due but has not started.", "service")
 	c.subnets = desc("skep_address_pool_subnets", "Subnets that an address pool can provide.", "pool")
 	c.usedSubnets = desc("skep_address_pool_used_subnets", "Subnets of an address pool that are in use.", "pool")
 	c.addresses = desc("skep_network_addresses", "Addresses that a network can provide.", "network")
