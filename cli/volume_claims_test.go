@@ -121,6 +121,22 @@ volumes: {data: {}}
 	})
 }
 
+func TestServiceCommandsReportASecondCopyAndLeftData(t *testing.T) {
+	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
+		s.deploy(fmt.Sprintf(dataStack, 1, "rollback_config: {order: start-first}"))
+		home, other := s.dbNodes()
+		s.ctl("service", "restart", "app_db").lacks(s.t, "Warning")
+		const twoCopies = "two copies of its only replica may run and share their local data"
+		s.ctl("service", "rollback", "app_db").expect(s.t, ExitOK, twoCopies)
+		s.ctl("service", "update", "app_db", "--update-order", "start-first").lacks(s.t, "Warning")
+		s.ctl("service", "restart", "app_db").expect(s.t, ExitOK, twoCopies)
+		s.ctl("service", "update", "app_db", "--constraint-add", "node.hostname=="+other).
+			expect(s.t, ExitOK, "left their data behind: app_db.1 (volume app_data on "+home+")", "--local-data hold")
+		s.ctl("service", "update", "app_db", "--force").expect(s.t, ExitOK, twoCopies)
+		s.ctl("service", "restart", "app_db").lacks(s.t, "behind")
+	})
+}
+
 func TestCommandsAnnounceASecondCopyAndAffectedClaims(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
