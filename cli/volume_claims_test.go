@@ -99,8 +99,8 @@ func TestHoldWaitsForTheNodeWithTheData(t *testing.T) {
 func TestReleasingOldDataKeepsTheClaimOfAWaitingService(t *testing.T) {
 	const stack = `
 services:
-  db: {image: web, volumes: ["data:/data"], deploy: {labels: {skep.local-data: hold}}}
-  backup: {image: web, volumes: ["data:/data"], deploy: {mode: replicated-job}}
+  db: {image: "web:1", volumes: ["data:/data"], deploy: {labels: {skep.local-data: hold}}}
+  backup: {image: "once:1", volumes: ["data:/data"], deploy: {mode: replicated-job}}
 volumes: {data: {}}
 `
 	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
@@ -109,10 +109,10 @@ volumes: {data: {}}
 		s.ctl("node", "drain", "--wait", home).expect(s.t, ExitOK)
 		s.write("stack.yml", stack)
 		s.stack("deploy", "--detach").expect(s.t, ExitOK, "app_backup: it leaves volume app_data behind on "+home)
-		time.Sleep(time.Second)
+		s.ctl("service", "wait", "app_backup").expect(s.t, ExitOK)
 		s.ctl("events", "--since", "1h", "--no-follow", "--filter", "type=volume").
 			expect(s.t, ExitOK, "volume app_data of app_backup: moved to "+other)
-		s.write("stack.yml", strings.ReplaceAll(stack, "image: web", "image: web:2"))
+		s.write("stack.yml", strings.ReplaceAll(stack, "once:1", "once:2"))
 		s.stack("plan").expect(s.t, ExitChanges, "it leaves volume app_data behind on "+home)
 
 		s.ctl("volume", "release", "app_data", "--node", home).expect(s.t, ExitOK, "app_backup")
