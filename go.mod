@@ -55,7 +55,7 @@ require (
 
 require (
 	github.com/docker/docker-credential-helpers v0.9.13 // indirect
-	github.com/sirupsen/logrus v1.10.1 // indirect
+	github.com/sirupsen/logrus v1.10.1
 	oras.land/oras-go/v2 v2.7.0
 )
 

@@ -122,3 +122,56 @@ func TestStackConfigNeedsNoSwarm(t *testing.T) {
 	config("--compose", "-o", "json", "shop").expect(t, ExitOK, `"name": "shop"`, `"restart": "on-failure"`)
 	config("--ignore-unsupported").expect(t, ExitError, "needs --compose")
 }
+
+func TestRollbackAcrossModes(t *testing.T) {
+	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
+		s.write("site.conf", "one")
+		const file = `
+services:
+  db: {image: db, ports: ["127.0.0.1:5432:5432"], volumes: ["data:/data", "./site.conf:/site.conf:ro"]}
+  offline: {image: web, network_mode: none}
+  migrate: {image: once, deploy: {restart_policy: {condition: none}}}
+  web: {image: web, depends_on: {migrate: {condition: service_completed_successfully}}}
+volumes: {data: }
+`
+		s.deploy(file)
+		s.stack("deploy", "--compose").expect(t, ExitError, "app_migrate", "mode", "Nothing was changed")
+		s.ctl("service", "rm", "app_migrate").expect(t, ExitOK)
+		s.deploy(file, "--compose")
+		project := s.stackState("app")
+
+		s.ctl("stack", "rollback", "--yes", "app").
+			expect(t, ExitOK, "from before --compose, in which a loopback port is open", "it runs only once")
+		s.ctl("service", "inspect", "app_db").expect(t, ExitOK, "5432")
+		s.write("site.conf", "two")
+		r := s.ctl("stack", "rollback", "--yes", "app")
+		r.expect(t, ExitOK, "back at revision 2")
+		r.lacks(t, "--compose")
+		if got := s.stackState("app"); got != project {
+			t.Errorf("got:\n%s\nwant:\n%s", got, project)
+		}
+		s.expectTaskCount("app_migrate", 1)
+	})
+}
+
+func TestProjectIsRefusedIfItsNetworkCannotBecomeInternal(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = "services: {db: {image: db}}\n"
+		s.deploy(file, "--compose")
+		s.write("stack.yml", file+"networks: {default: {internal: true}}")
+		s.stack("deploy", "--compose").expect(t, ExitError, "stack.yml:2", "it exists without internal: true")
+		s.stack("plan").expect(t, ExitChanges, "the change to internal is ignored")
+	})
+}
+
+func TestProjectIsRefusedIfAnEngineIgnoresItsSecurityOptions(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.EngineVersion = "20.10.24"
+		s.Workers(1)
+		const file = "services: {web: {image: web, security_opt: [no-new-privileges]}}"
+		s.write("stack.yml", file)
+		s.stack("deploy", "--compose").expect(t, ExitError, "security_opt: has no effect on w1", "--ignore-unsupported")
+		s.expectNames("service")
+		s.deploy(file, "--compose", "--ignore-unsupported").expect(t, ExitOK, "security_opt: has no effect on w1")
+	})
+}

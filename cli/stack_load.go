@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 )
@@ -70,10 +71,19 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	}
 	a.warn(r.newExposures...)
 	a.warn(fileWarnings(stack.Warnings)...)
+	if err != nil || !flags.compose {
+		return r, err
+	}
+	if err := a.pinLocalServices(c.Context(), stack); err != nil {
+		return nil, err
+	}
+	nodes, err := r.control.ListNodes(c.Context(), &api.ListNodesRequest{})
 	if err != nil {
 		return nil, err
 	}
-	return r, a.pinLocalServices(c.Context(), stack)
+	warnings, err := stack.CheckEngines(nodes.Nodes)
+	a.warn(fileWarnings(warnings)...)
+	return r, err
 }
 
 // pinLocalServices keeps the services that mount paths of this machine on its node.
@@ -139,7 +149,7 @@ The output has the values of environment variables, but not the content of secre
 	c.Args = arguments(0, 1)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if !flags.compose {
-			args = append(args, "stack") // the name does not appear in the output
+			args = append(args, "STACK") // the name appears only in warnings
 		}
 		stack, err := a.loadStack(c, args, flags)
 		if err != nil {

@@ -152,6 +152,10 @@ func (d *deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
 	if err := model.CheckNetwork(spec); err != nil {
 		return err
 	}
+	if spec.Internal && !old.GetSpec().GetInternal() && d.keepsIsolation() {
+		return model.Errorf(model.Precondition, "it exists without internal: true, and a network cannot be updated; "+
+			"give it another name, or remove the stack first")
+	}
 	change := d.record(store.KindNetwork, name, skep.StackChange_NONE)
 	var paths []string
 	for _, f := range diff(networkFields(old.GetSpec()), networkFields(spec)) {

@@ -1,46 +1,30 @@
 package stack
 
 import (
-	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/state"
-	"skep/store"
 )
 
-// composeWarnings returns the warnings that concern --compose. old is nil for a new service.
-func (r *request) composeWarnings(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) []string {
-	var warnings []string
+// modeWarnings returns a warning if a service changes between the modes with and without --compose. old is nil
+// for a new service.
+func (r *request) modeWarnings(old *api.Service, spec *api.ServiceSpec) []string {
 	switch was, is := state.FromCompose(old.GetSpec()), state.FromCompose(spec); {
-	case old == nil, was == is, r.options.Rollback:
+	case old == nil, was == is, is && r.options.Rollback:
+		return nil
+	case r.options.Rollback:
+		return []string{"it returns to a spec from before --compose, in which a loopback port is open on all " +
+			"addresses and network_mode has no effect"}
 	case was:
-		warnings = append(warnings, "last deployed with --compose; without it, the files mean something else")
-	default:
-		warnings = append(warnings, "last deployed without --compose; with it, the files mean something else")
+		return []string{"last deployed with --compose; without it, the files mean something else"}
 	}
-	p := spec.GetTask().GetContainer().GetPrivileges()
-	if p.GetNoNewPrivileges() || p.GetSeccomp() != nil || p.GetApparmor() != nil {
-		if hosts := enginesWithoutSecurityOptions(s); len(hosts) > 0 {
-			warnings = append(warnings, fmt.Sprintf("security_opt has no effect on %.200s: Docker before version 25 "+
-				"ignores no-new-privileges, seccomp and apparmor in a swarm; upgrade it", strings.Join(hosts, ", ")))
-		}
-	}
-	return warnings
+	return []string{"last deployed without --compose; with it, the files mean something else"}
 }
 
-// enginesWithoutSecurityOptions returns the hostnames of the Docker Engines before version 25.
-func enginesWithoutSecurityOptions(s *store.Snapshot) []string {
-	const oldestSwarm, firstWithOptions = 17, 25 // a process executor reports Skep's version
-	var hosts []string
-	for n := range s.Nodes.All() {
-		major, _, _ := strings.Cut(n.GetDescription().GetEngine().GetEngineVersion(), ".")
-		if version, _ := strconv.Atoi(major); version >= oldestSwarm && version < firstWithOptions {
-			hosts = append(hosts, n.GetDescription().GetHostname())
-		}
-	}
-	slices.Sort(hosts)
-	return slices.Compact(hosts)
+// keepsIsolation reports whether the request must be refused if it cannot isolate a network.
+func (r *request) keepsIsolation() bool {
+	fromCompose := func(s *skep.StackService) bool { return state.FromCompose(s.Spec) }
+	return !r.options.Rollback && slices.ContainsFunc(r.services, fromCompose)
 }

@@ -91,7 +91,7 @@ func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	} else {
 		change.Fields = diff(fields{}, withoutBoilerplate(serviceFields(s, spec)))
 	}
-	change.Warnings = append(change.Warnings, d.composeWarnings(s, old, spec)...)
+	change.Warnings = append(change.Warnings, d.modeWarnings(old, spec)...)
 	d.hideInFields(change.Fields, confidentialValues(s, spec, old.GetSpec()))
 	if expected, ok := d.options.Revisions[name]; ok && expected != d.revision(old) && (old == nil || len(change.Fields) > 0) {
 		return nil, nil, errModified()

@@ -71,7 +71,8 @@ func (r *reader) profiles() []string {
 	return strings.Fields(strings.ReplaceAll(r.env["COMPOSE_PROFILES"], ",", " "))
 }
 
-// checkCycles reports the first cycle of dependencies, at the entry that closes it.
+// checkCycles reports the first cycle of dependencies, at the entry that closes it. In a stack file, it
+// drops such an entry instead if docker stack deploy would accept it.
 func (b *builder) checkCycles() error {
 	done := map[string]bool{}
 	var visit func(path []string) error
@@ -82,8 +83,15 @@ func (b *builder) checkCycles() error {
 		}
 		dependsOn := b.extras[name].dependsOn
 		for _, other := range sortedKeys(dependsOn) {
-			if i := slices.Index(path, other); i >= 0 {
-				return dependsOn[other].Source.errorf("dependency cycle: %s -> %s; remove one of these dependencies", strings.Join(path[i:], " -> "), other)
+			dependency, i := dependsOn[other], slices.Index(path, other)
+			if i >= 0 && !b.options.Compose && dependency.Condition == Started {
+				b.warnf(dependency.Source, "ignored: it closes a dependency cycle")
+				delete(dependsOn, other)
+				continue
+			}
+			if i >= 0 {
+				return dependency.Source.errorf("dependency cycle: %s -> %s; remove one of these dependencies",
+					strings.Join(path[i:], " -> "), other)
 			}
 			if err := visit(append(path, other)); err != nil {
 				return err

@@ -27,7 +27,7 @@ func (r *reader) readDotEnv(path string, outer, vars map[string]string) error {
 	if tooLarge != nil {
 		return tooLarge
 	}
-	lookup := quietly(text, func(name string) (string, bool) {
+	lookup := func(name string) (string, bool) {
 		value, ok := outer[name]
 		if !ok {
 			value, ok = vars[name]
@@ -37,7 +37,7 @@ func (r *reader) readDotEnv(path string, outer, vars map[string]string) error {
 		}
 		missed[name] = missed[name] || !ok
 		return value, ok
-	})
+	}
 	err = dotenv.ParseWithFormat(strings.NewReader(text), path, vars, dotenv.LookupFn(lookup), dotenv.DotEnv)
 	if tooLarge != nil {
 		return tooLarge

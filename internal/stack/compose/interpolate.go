@@ -16,9 +16,6 @@ const maxVariables = 1000
 // plainVariable matches an escaped dollar sign, or a reference that has no default.
 var plainVariable = regexp.MustCompile(`\$\$|\$([A-Za-z_]\w*)|\$\{([A-Za-z_]\w*)\}`)
 
-// unsetTest matches a reference, or a bare name in an env file, that tells unset from empty.
-var unsetTest = regexp.MustCompile(`(?m)\$\{(\w+)[-+?]|^(\w+)$`)
-
 // plainVariables returns the names of the references that have no default.
 func plainVariables(text string) []string {
 	var names []string
@@ -29,27 +26,6 @@ func plainVariables(text string) []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// quietly wraps the lookup for a text, so that a variable is empty instead of unset where that has the
-// same result. compose-go would log its own warning, without a position.
-func quietly(text string, lookup template.Mapping) template.Mapping {
-	sameIfEmpty := map[string]bool{}
-	for _, name := range plainVariables(text) {
-		sameIfEmpty[name] = true
-	}
-	for _, match := range unsetTest.FindAllStringSubmatch(text, -1) {
-		delete(sameIfEmpty, match[1]+match[2])
-	}
-	return func(name string) (string, bool) {
-		value, ok := lookup(name)
-		return value, ok || sameIfEmpty[name]
-	}
-}
-
-// substitute is template.Substitute without its warnings.
-func substitute(text string, lookup template.Mapping) (string, error) {
-	return template.SubstituteWithOptions(text, quietly(text, lookup), template.WithoutLogging)
 }
 
 // interpolate expands the variables in a value, and returns nil for an invalid one. In a stack file
@@ -64,7 +40,7 @@ func (d *document) interpolate(text, key string) (any, error) {
 		return nil, at.errorf("the value uses more than %d variables; move it to a config file", maxVariables)
 	}
 	var tooLarge error
-	out, err := substitute(text, func(name string) (string, bool) {
+	out, err := template.Substitute(text, func(name string) (string, bool) {
 		value, ok := d.env[name]
 		if tooLarge = d.charge(key, 0, len(value)); tooLarge != nil {
 			return "", true

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/docker/cli/cli/compose/loader"
 	"github.com/docker/cli/cli/compose/types"
+	"github.com/sirupsen/logrus"
 
 	"skep/internal/text/userfile"
 )
@@ -42,6 +44,8 @@ type reader struct {
 
 // Load reads, validates and merges the files of a stack. Faults in the files are returned as an [Error].
 func Load(ctx context.Context, o Options) (*Stack, error) {
+	// Both loaders log warnings without a position, which either repeat ours or concern accepted syntax.
+	logrus.SetOutput(io.Discard)
 	r := newReader(o)
 	read := r.readStackFiles
 	if o.Compose {

@@ -37,16 +37,18 @@ func (r *reader) readProject(ctx context.Context) ([]*document, error) {
 	if err := s.scanProject(details.ConfigFiles, filepath.Dir(files[0])); err != nil {
 		return nil, err
 	}
-	if len(r.problems) > 0 {
-		s.diagnose(nil)
-		return nil, nil
+	var project *spec.Project
+	var malformed error
+	if len(r.problems) == 0 {
+		project, malformed = r.loadProject(ctx, details)
 	}
-	project, inconsistent := r.loadProject(ctx, details)
+	if project == nil || malformed != nil {
+		s.diagnose(malformed)
+	}
 	if project == nil {
-		s.diagnose(inconsistent)
+		r.stopped = true
 		return nil, nil
 	}
-	r.inconsistent = inconsistent
 	d := r.newDocument("", nil)
 	d.translated = true
 	if d.root, err = r.translate(project); err != nil {
@@ -124,14 +126,13 @@ func (r *reader) firstOf(dir string, names []string) []string {
 	return found
 }
 
-// loadProject runs compose-go. Paths stay relative to the project's directory. If the project is
-// well-formed but inconsistent, it is returned together with the error.
-func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (project *spec.Project, err error) {
-	defer catch(&err)
+// loadProject runs compose-go. Paths stay relative to the project's directory. If the project violates
+// the schema, its valid part may be returned together with the error, so that its other faults are found.
+func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (_ *spec.Project, malformed error) {
+	defer catch(&malformed)
 	configure := func(o *loader.Options) {
 		o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels = false, true, true
-		// Validating each file would log a warning about its version key. The result is validated below.
-		o.SkipValidation, o.Interpolate.Substitute, o.Profiles = true, substitute, r.profiles()
+		o.SkipValidation, o.Profiles = true, r.profiles() // the result is validated below
 		o.SetProjectName(r.name, true)
 	}
 	model, err := loader.LoadModelWithContext(ctx, details, configure)
@@ -139,15 +140,21 @@ func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (p
 		return nil, err
 	}
 	delete(model, "version")
-	if err := cmp.Or(schema.Validate(model), validation.Validate(model)); err != nil {
+	if malformed = schema.Validate(model); malformed != nil {
+		merged := newReader(Options{}).newDocument("", nil) // diagnose reports the violations in each file
+		merged.root = model
+		merged.validate()
+		dropRemovedItems(model)
+	} else if err := validation.Validate(model); err != nil {
 		return nil, err
 	}
 	options := loader.ToOptions(&details, []func(*loader.Options){configure})
-	if project, err = loader.ModelToProject(model, options, details); err != nil {
+	project, err := loader.ModelToProject(model, options, details)
+	if r.inconsistent = err; err != nil {
 		options.SkipConsistencyCheck = true
-		project, _ = loader.ModelToProject(model, options, details)
+		project, err = loader.ModelToProject(model, options, details)
 	}
-	return project, err
+	return project, cmp.Or(malformed, err)
 }
 
 // catch turns a panic into an error. compose-go panics on some values of the wrong type, which it
@@ -158,7 +165,7 @@ func catch(err *error) {
 	}
 }
 
-// diagnose finds all faults of a project that compose-go cannot load, because its error has only one,
+// diagnose finds all faults of a project that compose-go rejects, because its error has only one,
 // and no line. That error, which may be nil, is reported if there is no other.
 func (s *scanner) diagnose(cause error) {
 	for _, d := range s.scanned {
@@ -177,7 +184,6 @@ func (s *scanner) diagnose(cause error) {
 	if len(s.problems) == 0 {
 		s.fail(Position{File: s.documents[0].file}.errorf("%w", cause))
 	}
-	s.stopped = true
 }
 
 // checkSetting reports a value that compose-go cannot decode.

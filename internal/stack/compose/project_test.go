@@ -1,15 +1,18 @@
 package compose
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/sirupsen/logrus"
 	"golang.org/x/text/encoding/unicode"
 	"google.golang.org/protobuf/proto"
 
+	"skep/api"
 	"skep/model"
 )
 
@@ -128,5 +131,48 @@ func TestResolvedStackGivesTheSameSpecs(t *testing.T) {
 		if !proto.Equal(s.Spec, second.Services[i].Spec) {
 			t.Errorf("got  %v\nwant %v", second.Services[i].Spec, s.Spec)
 		}
+	}
+}
+
+func TestSecurityOptionsNeedEnginesThatApplyThem(t *testing.T) {
+	t.Parallel()
+	var nodes []*api.Node
+	for host, version := range map[string]string{"old": "20.10.24+dfsg1", "new": "25.0.0", "process": "0.3.0"} {
+		description := &api.NodeDescription{Hostname: host, Engine: &api.EngineDescription{EngineVersion: version}}
+		nodes = append(nodes, &api.Node{Description: description})
+	}
+	file := write(t, t.TempDir(), "compose.yml", `services:
+  plain: {image: web}
+  placed: {image: web, security_opt: [no-new-privileges], deploy: {placement: {constraints: [node.hostname==new]}}}
+  web:
+    image: web
+    security_opt: [no-new-privileges]
+`)
+	for _, ignore := range []bool{false, true} {
+		stack, err := Load(t.Context(), Options{Name: "app", Compose: true, IgnoreUnsupported: ignore, Files: []string{file}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		found, err := stack.CheckEngines(nodes)
+		if refusal, ok := errors.AsType[*Error](err); ok {
+			found = refusal.Problems
+		}
+		const want = "compose.yml:6: services.web.security_opt: has no effect on old, because"
+		if (err == nil) != ignore || len(found) != 1 || !strings.Contains(found[0].String(), want) {
+			t.Errorf("with IgnoreUnsupported %t, got %q and %v", ignore, found, err)
+		}
+	}
+}
+
+// The test is not parallel, because the logger is global.
+func TestLibrariesLogNothing(t *testing.T) {
+	var logged strings.Builder
+	logrus.SetOutput(&logged)
+	_, err := loadProjectIn(t, map[string]string{"compose.yml": `
+services: {web: {image: web$UNSET, init: "yes", networks: [proxy]}}
+networks: {proxy: {external: {name: proxy}}}
+`})
+	if err != nil || logged.Len() > 0 {
+		t.Errorf("got %v and the log %q", err, &logged)
 	}
 }

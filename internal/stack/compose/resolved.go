@@ -39,7 +39,13 @@ func (s *Stack) JSON() ([]byte, error) {
 // resolvedService is a service with the keys that Docker's type lacks.
 type resolvedService struct {
 	types.ServiceConfig
-	containerExtras
+	// These hide the fields of Docker's type that have the same keys, because they are less deeply nested.
+	Groups          []string `json:"group_add,omitempty"`
+	DNSOptions      []string `json:"dns_opt,omitempty"`
+	OOMScore        int64    `json:"oom_score_adj,omitempty"`
+	SecurityOptions []string `json:"security_opt,omitempty"`
+	TmpfsMounts     []string `json:"tmpfs,omitempty"`
+
 	DependsOn map[string]resolvedDependency `json:"depends_on,omitempty"`
 	Process   *extension                    `json:"x-skep,omitempty"`
 }
@@ -84,7 +90,12 @@ func (b *builder) resolved() (mapping, error) {
 			continue
 		}
 		extras := b.extras[config.Name]
-		s := resolvedService{config, extras.container, map[string]resolvedDependency{}, extras.process}
+		x := extras.container
+		s := resolvedService{
+			ServiceConfig: config, Groups: x.groups, DNSOptions: x.dnsOptions, OOMScore: x.oomScore,
+			SecurityOptions: x.securityOptions, TmpfsMounts: x.tmpfs,
+			DependsOn: map[string]resolvedDependency{}, Process: extras.process,
+		}
 		for other, d := range extras.dependsOn {
 			if b.deployed(other) {
 				s.DependsOn[other] = resolvedDependency{d.Condition, !d.Optional}

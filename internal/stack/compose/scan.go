@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/template"
 	spec "github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/go-connections/nat"
 	"go.yaml.in/yaml/v3"
@@ -70,7 +71,7 @@ func (s *scanner) nameInFiles(files []spec.ConfigFile) (name string) {
 	if len(name) > maxVariables {
 		return name
 	}
-	name, _ = substitute(name, s.lookupEnv)
+	name, _ = template.Substitute(name, s.lookupEnv)
 	return loader.NormalizeProjectName(name)
 }
 

@@ -15,13 +15,11 @@ import (
 )
 
 // containerExtras holds the settings of a project's service that a swarm has and Docker's loader
-// lacks. The exported fields are in Compose's form.
+// lacks.
 type containerExtras struct {
-	Groups          []string `json:"group_add,omitempty"`
-	DNSOptions      []string `json:"dns_opt,omitempty"`
-	OOMScore        int64    `json:"oom_score_adj,omitempty"`
-	SecurityOptions []string `json:"security_opt,omitempty"`
-	TmpfsMounts     []string `json:"tmpfs,omitempty"`
+	// These are in Compose's form.
+	groups, dnsOptions, securityOptions, tmpfs []string
+	oomScore                                   int64
 
 	privileges swarm.Privileges
 	mounts     []mount.Mount
@@ -29,20 +27,20 @@ type containerExtras struct {
 
 func (x containerExtras) apply(c *swarm.ContainerSpec) {
 	x.privileges.CredentialSpec = c.Privileges.CredentialSpec
-	c.Groups, c.OomScoreAdj, c.Privileges, c.Mounts = x.Groups, x.OOMScore, &x.privileges, append(c.Mounts, x.mounts...)
-	if len(x.DNSOptions) > 0 {
+	c.Groups, c.OomScoreAdj, c.Privileges, c.Mounts = x.groups, x.oomScore, &x.privileges, append(c.Mounts, x.mounts...)
+	if len(x.dnsOptions) > 0 {
 		c.DNSConfig = cmp.Or(c.DNSConfig, &swarm.DNSConfig{})
-		c.DNSConfig.Options = x.DNSOptions
+		c.DNSConfig.Options = x.dnsOptions
 	}
 }
 
 func (s serviceTranslator) takeContainerExtras() {
 	x := &s.extras.container
-	x.Groups, x.DNSOptions, x.OOMScore, x.TmpfsMounts = s.GroupAdd, s.DNSOpts, s.OomScoreAdj, s.Tmpfs
+	x.groups, x.dnsOptions, x.oomScore, x.tmpfs = s.GroupAdd, s.DNSOpts, s.OomScoreAdj, s.Tmpfs
 	if s.ShmSize > 0 {
-		x.TmpfsMounts = append(x.TmpfsMounts, fmt.Sprintf("/dev/shm:size=%d", s.ShmSize))
+		x.tmpfs = append(x.tmpfs, fmt.Sprintf("/dev/shm:size=%d", s.ShmSize))
 	}
-	for _, entry := range x.TmpfsMounts {
+	for _, entry := range x.tmpfs {
 		x.mounts = append(x.mounts, s.tmpfsMount(entry))
 	}
 	for _, option := range s.SecurityOpt {
@@ -50,7 +48,7 @@ func (s serviceTranslator) takeContainerExtras() {
 		case err != nil:
 			s.failf(s.key+".security_opt", "%.200s: %w", option, err)
 		case known:
-			x.SecurityOptions = append(x.SecurityOptions, option)
+			x.securityOptions = append(x.securityOptions, option)
 		default:
 			s.dropUnsupported(s.key+".security_opt", fmt.Sprintf("a swarm has no security option %.80q", option))
 		}

@@ -1,10 +1,15 @@
 package compose
 
 import (
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	spec "github.com/compose-spec/compose-go/v2/types"
+
+	"skep/api"
+	"skep/model"
 )
 
 // unsupported reports a setting that a service needs and a swarm lacks. It returns whether the user
@@ -79,4 +84,44 @@ func (s serviceTranslator) checkSupported() {
 	if _, set := s.find(join(s.key, extensionKey)); set {
 		s.failf(join(s.key, extensionKey), "a project has no process services; deploy the file without --compose")
 	}
+}
+
+// CheckEngines returns an [Error] if a service could run on an engine that ignores its security options,
+// or warnings with IgnoreUnsupported.
+func (s *Stack) CheckEngines(nodes []*api.Node) ([]Warning, error) {
+	var found []Warning
+	for _, service := range s.Services {
+		task := service.Spec.GetTask()
+		p := task.GetContainer().GetPrivileges()
+		if !p.GetNoNewPrivileges() && p.GetSeccomp() == nil && p.GetApparmor() == nil {
+			continue
+		}
+		var hosts []string
+		for _, n := range nodes {
+			if ignoresSecurityOptions(n) && model.MeetsConstraints(n, task.GetPlacement()) {
+				hosts = append(hosts, n.GetDescription().GetHostname())
+			}
+		}
+		if slices.Sort(hosts); len(hosts) > 0 {
+			found = append(found, Warning{
+				Source: s.builder.at(service.Source.Key + ".security_opt"),
+				Message: fmt.Sprintf("has no effect on %.200s, because Docker before version 25 ignores "+
+					"no-new-privileges, seccomp and apparmor in a swarm", strings.Join(hosts, ", ")),
+			})
+		}
+	}
+	if found = s.builder.sorted(found); len(found) == 0 || s.builder.options.IgnoreUnsupported {
+		return found, nil
+	}
+	for i := range found {
+		found[i].Message += "; upgrade Docker, constrain the service to other nodes, or add --ignore-unsupported"
+	}
+	return nil, &Error{Problems: found}
+}
+
+func ignoresSecurityOptions(n *api.Node) bool {
+	const oldestSwarm, firstWithOptions = 17, 25 // a process executor reports Skep's version
+	major, _, _ := strings.Cut(n.GetDescription().GetEngine().GetEngineVersion(), ".")
+	version, _ := strconv.Atoi(major)
+	return version >= oldestSwarm && version < firstWithOptions
 }

@@ -18,6 +18,9 @@ var forbidden = map[string]string{
 	"github.com/docker/swarmkit":  "only the test/interop module may import SwarmKit",
 }
 
+// silencesLogrus is the one package that may import logrus, to discard what its libraries log.
+const silencesLogrus = "internal/stack/compose"
+
 // Imports checks that nothing, tests included, imports a forbidden module.
 func Imports(t *Tree) []Violation {
 	var out []Violation
@@ -25,6 +28,9 @@ func Imports(t *Tree) []Violation {
 		for _, f := range p.Files {
 			for _, spec := range f.Syntax.Imports {
 				imported := importPath(spec)
+				if imported == "github.com/sirupsen/logrus" && p.Dir == silencesLogrus {
+					continue
+				}
 				for prefix, instead := range forbidden {
 					if imported == prefix || strings.HasPrefix(imported, prefix+"/") {
 						out = append(out, Violation{t.at(spec), fmt.Sprintf("imports %s", imported),

@@ -39,6 +39,8 @@ type Cluster struct {
 	Rand *rand.Rand
 	// Plugins are reported by the machines created from now on, in addition to their runtimes.
 	Plugins []*api.PluginDescription
+	// EngineVersion is reported by the machines started from now on.
+	EngineVersion string
 
 	t         *testing.T
 	seed      uint64
