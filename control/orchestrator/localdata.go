@@ -46,6 +46,21 @@ func (p *planner) unblockHandover(s *slot) {
 	p.stop(old, reason)
 }
 
+// changesRoom reports whether a task takes room on its node, gives it up, or is about to.
+func changesRoom(prev, cur *api.Task) bool {
+	held, holds := assigned(prev) && !ended(prev), assigned(cur) && !ended(cur)
+	return held != holds || held && wanted(prev) != wanted(cur)
+}
+
+// requeueHandovers queues the slots whose old task may now be the only obstacle on the node with its data.
+func (p *planner) requeueHandovers(node string) {
+	for t := range p.s.TasksOn(node) {
+		if wanted(t) && model.Outgoing(t) {
+			p.out.Again(key{aspect: aspectSlot, id: t.GetServiceId(), slot: p.view.slotOf(t)})
+		}
+	}
+}
+
 // blocksHandover reports whether cur is a start-first replacement with a new reason to be pending.
 func blocksHandover(prev, cur *api.Task) bool {
 	changed := prev.GetStatus().GetErr() != cur.GetStatus().GetErr()

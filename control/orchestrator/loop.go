@@ -31,7 +31,7 @@ func Loop() loop.Any {
 // key is a unit of reconciliation.
 type key struct {
 	aspect aspect
-	id     string // node ID for aspectNode, otherwise service ID
+	id     string // node ID for aspectNode and aspectRoom, otherwise service ID
 	slot   slotID // aspectSlot only
 }
 
@@ -57,6 +57,7 @@ const (
 	aspectRelease                 // the tasks that wait out a stop delay
 	aspectSlot                    // the tasks of one slot
 	aspectNode                    // the consequences of a node change
+	aspectRoom                    // the handovers that wait for room on a node
 )
 
 type orchestrator struct {
@@ -75,6 +76,9 @@ func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 		prev, _ := c.Old.(*api.Task)
 		cur, _ := c.New.(*api.Task)
 		o.taskKeys(prev, cur, dirty)
+		if len(o.rollouts) > 0 && changesRoom(prev, cur) {
+			dirty(key{aspect: aspectRoom, id: cmp.Or(cur, prev).GetNodeId()})
+		}
 	case store.KindService:
 		prev, _ := c.Old.(*api.Service)
 		cur, _ := c.New.(*api.Service)
@@ -247,6 +251,10 @@ func (o *orchestrator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *l
 		}
 		if k.aspect == aspectNode {
 			p.node(k)
+			continue
+		}
+		if k.aspect == aspectRoom {
+			p.requeueHandovers(k.id)
 			continue
 		}
 		svc, _ := s.Services.Get(k.id)

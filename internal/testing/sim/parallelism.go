@@ -102,10 +102,18 @@ func (w *world) checkParallelism(before, after *store.Snapshot, svc *api.Service
 	if rules := rulesOf(svc); rules != nil {
 		limit = int(rules.GetParallelism())
 	}
+	// The update takes over the tasks of an unfinished one that it superseded, if they suit its spec.
+	inheritedSpare := func(t *api.Task) bool {
+		inherited := !isRollback(svc) && t.GetSpecVersion().GetIndex() > svc.GetPreviousSpecVersion().GetIndex()
+		return inherited && live(t) && !model.Outdated(svc, t, nodeOf(after, t)) && w.recordOf(t).displaced == ""
+	}
 	waiting, unplaced, spare := 0, 0, 0
 	for _, tasks := range slotsOf(after, svc) {
 		own := slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return !hasCurrentVersion(svc, t) })
 		if len(own) == 0 {
+			if slices.ContainsFunc(tasks, inheritedSpare) {
+				spare++
+			}
 			continue
 		}
 		t := slices.MaxFunc(own, model.ByCreation)

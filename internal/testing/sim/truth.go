@@ -118,6 +118,9 @@ func (w *world) checkCompletion(tr transition) {
 			count[best]++
 		}
 	}
+	if slots == 0 && neverStarts(cur.GetSpec().GetTask()) {
+		w.untested[cur.GetId()] = true // there was no task to replace
+	}
 	rules := rulesOf(cur)
 	tolerated := float32(count[failing]) <= rules.GetMaxFailureRatio()*float32(slots) ||
 		rules.GetFailureAction() == api.UpdateConfig_CONTINUE || !model.Updating(prev)
