@@ -21,8 +21,8 @@ import (
 func newClusterHealthCommand(a *app) *cobra.Command {
 	var strict bool
 	c := &cobra.Command{
-		Use: "health", Short: "Check the health and fault tolerance of the managers", Args: arguments(0, 0),
-		Long: `Check the health and fault tolerance of the managers.
+		Use: "health", Short: "Check the managers, nodes and services for problems", Args: arguments(0, 0),
+		Long: `Check the fault tolerance of the managers, and list the problems of the swarm.
 
 The exit status is 3 if a swarm of three or more managers cannot tolerate another
 failure, if a manager's disk is full, or if a fault on the nodes keeps services from

@@ -51,6 +51,7 @@ func TestHelpNamesFlagValues(t *testing.T) {
 	for _, command := range [][]string{
 		{}, {"service", "create"}, {"service", "update"}, {"service", "scale"}, {"service", "wait"}, {"task", "logs"}, {"node", "update"},
 		{"cluster", "backup"}, {"cluster", "update"}, {"cluster", "join-token"}, {"cluster", "health"}, {"cluster", "rotate-ca"}, {"cluster", "unlock"}, {"cluster", "unlock-key"},
+		{"notify", "add"},
 		{"cluster", "leave"}, {"node", "promote"}, {"node", "demote"}, {"cluster", "ls"}, {"cluster", "inspect"},
 		{"node", "ls"}, {"node", "inspect"}, {"node", "activate"}, {"node", "pause"}, {"node", "drain"}, {"node", "rm"}, {"secret", "create"}, {"config", "create"},
 		{"volume", "create"}, {"volume", "ls"}, {"volume", "inspect"}, {"volume", "update"}, {"volume", "drain"}, {"volume", "rm"},

@@ -166,6 +166,7 @@ func (m *Manager) leaderComponents() []component {
 	components := []component{
 		{"dispatcher", m.services.dispatcher.Run},
 		{"insight", m.services.insight.Run},
+		{"notifications", m.services.notify.Run},
 		{"disk monitor", m.monitorDisks},
 		{"loops", m.runLoops},
 	}

@@ -54,8 +54,8 @@ type Config struct {
 	// Dial connects to another manager with this node's certificate. It may be nil for a single
 	// manager.
 	Dial func(addr string) (*grpc.ClientConn, error)
-	// Connect opens raw connections to external CAs and probes unreachable peers. If nil, CAs are
-	// dialed over TCP and peers are not probed.
+	// Connect opens raw connections to external CAs and receivers of notifications, and probes
+	// unreachable peers. If nil, the former are dialed over TCP and peers are not probed.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Managers returns the known manager addresses. They are used to join and to find members whose
 	// recorded address is stale.

@@ -24,6 +24,7 @@ import (
 	"skep/internal/docker/pairserver"
 	"skep/internal/docker/takeover"
 	"skep/internal/feature"
+	"skep/internal/notify"
 	"skep/internal/oneoff"
 	"skep/internal/schedule/runner"
 	"skep/internal/stack"
@@ -58,6 +59,7 @@ type services struct {
 	recovery   *recovery.Server
 	logs       *logbroker.Broker
 	logins     *logins.Server
+	notify     *notify.Server
 	links      *relay.Links
 }
 
@@ -73,7 +75,12 @@ func (m *Manager) newServices(external *ca.External) services {
 	}
 	plugins := secrets.NewWithFinder(m.pluginFinder())
 	registries := logins.New(logins.Config{Store: m.store, Now: m.cfg.Now, Engine: m.cfg.PluginEngine})
+	notifications := notify.New(notify.Config{
+		Store: m.store, Dial: m.cfg.Connect, Now: m.cfg.Now, Log: m.cfg.Log,
+		Health: func(ctx context.Context) *skep.ClusterHealthResponse { return m.services.insight.PeriodicHealth(ctx) },
+	})
 	return services{
+		notify:   notifications,
 		logins:   registries,
 		rejected: rejected,
 		control: controlapi.New(controlapi.Config{
@@ -91,7 +98,7 @@ func (m *Manager) newServices(external *ca.External) services {
 		watch:  watchapi.New(watchapi.Config{Store: m.store, ReadBarrier: m.Leadership().ReadBarrier, Stop: m.stopping}),
 		health: &raftserver.Health{},
 		insight: insight.New(insight.Config{
-			Disks: m.diskStatuses, Logins: registries,
+			Disks: m.diskStatuses, Logins: registries, Receivers: notifications.Receivers,
 			Store: m.store, ClusterID: cluster, Now: m.cfg.Now,
 			Raft: m.raftHealth, Changed: group{m}.Changed,
 		}),
@@ -172,6 +179,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterDashboardTokensServer(r, &uitoken.Server{Store: m.store, NewID: newID, Now: m.cfg.Now})
 	skep.RegisterUsersServer(r, &users.Server{Store: m.store, NewID: newID})
 	skep.RegisterAuditServer(r, m.audit)
+	skep.RegisterNotificationsServer(r, s.notify)
 	skep.RegisterRegistriesServer(r, s.logins)
 	skep.RegisterTakeoverServer(r, m.takeover)
 	skep.RegisterInsightServer(r, s.insight)

@@ -62,6 +62,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterInsightServer(r, skep.UnimplementedInsightServer{})
 	skep.RegisterServiceInsightServer(r, skep.UnimplementedServiceInsightServer{})
 	skep.RegisterRecoveryServer(r, skep.UnimplementedRecoveryServer{})
+	skep.RegisterNotificationsServer(r, skep.UnimplementedNotificationsServer{})
 	skep.RegisterRegistriesServer(r, skep.UnimplementedRegistriesServer{})
 	skep.RegisterRolloutServer(r, skep.UnimplementedRolloutServer{})
 	skep.RegisterMaintenanceServer(r, skep.UnimplementedMaintenanceServer{})

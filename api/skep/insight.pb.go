@@ -1296,7 +1296,16 @@ type Problem struct {
 	What     string                 `protobuf:"bytes,2,opt,name=what,proto3" json:"what,omitempty"`
 	Why      string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
 	// What to do next.
-	Next          string `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`
+	Next string `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`
+	// KIND or KIND/OBJECT. Unlike the text, it stays the same while the problem lasts.
+	Id string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
+	// The service, node or stack that has the problem, if any.
+	ServiceId string `protobuf:"bytes,6,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	NodeId    string `protobuf:"bytes,7,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Stack     string `protobuf:"bytes,9,opt,name=stack,proto3" json:"stack,omitempty"`
+	// If the problem only follows from a node's absence: node-down/NODE-ID, which is the ID of another
+	// problem, or node-drained/NODE-ID.
+	CausedBy      string `protobuf:"bytes,8,opt,name=caused_by,json=causedBy,proto3" json:"caused_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1355,6 +1364,41 @@ func (x *Problem) GetWhy() string {
 func (x *Problem) GetNext() string {
 	if x != nil {
 		return x.Next
+	}
+	return ""
+}
+
+func (x *Problem) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Problem) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *Problem) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *Problem) GetStack() string {
+	if x != nil {
+		return x.Stack
+	}
+	return ""
+}
+
+func (x *Problem) GetCausedBy() string {
+	if x != nil {
+		return x.CausedBy
 	}
 	return ""
 }
@@ -1818,12 +1862,18 @@ const file_api_skep_insight_proto_rawDesc = "" +
 	"\vWaitingNode\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xb8\x01\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xb3\x02\n" +
 	"\aProblem\x125\n" +
 	"\bseverity\x18\x01 \x01(\x0e2\x19.skep.v1.Problem.SeverityR\bseverity\x12\x12\n" +
 	"\x04what\x18\x02 \x01(\tR\x04what\x12\x10\n" +
 	"\x03why\x18\x03 \x01(\tR\x03why\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\tR\x04next\"<\n" +
+	"\x04next\x18\x04 \x01(\tR\x04next\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\tR\x02id\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x06 \x01(\tR\tserviceId\x12\x17\n" +
+	"\anode_id\x18\a \x01(\tR\x06nodeId\x12\x14\n" +
+	"\x05stack\x18\t \x01(\tR\x05stack\x12\x1b\n" +
+	"\tcaused_by\x18\b \x01(\tR\bcausedBy\"<\n" +
 	"\bSeverity\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\b\n" +
 	"\x04NOTE\x10\x01\x12\v\n" +

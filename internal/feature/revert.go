@@ -92,6 +92,11 @@ func labelled(s *store.Snapshot, label state.Label) []string {
 	return found
 }
 
+func describeReceiver(r *api.Resource) string {
+	stored, _ := state.ReceiverOf(r)
+	return fmt.Sprintf("the receiver %s with 'swarmctl notify rm %[1]s'", stored.GetReceiver().GetName())
+}
+
 func describeLogin(r *api.Resource) string {
 	stored, _ := state.RegistryLoginOf(r)
 	return fmt.Sprintf("the login for %s with 'swarmctl registry logout %[1]s'", stored.GetLogin().GetScope())

@@ -106,6 +106,17 @@ func workloads() []Feature {
 		Capability: "registry-logins",
 		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
 	}, {
+		Name: "notifications", Plural: true,
+		RPCs: []string{skep.Notifications_AddReceiver_FullMethodName, skep.Notifications_TestReceiver_FullMethodName},
+		OpenRPCs: []string{
+			skep.Notifications_RemoveReceiver_FullMethodName, skep.Notifications_ListReceivers_FullMethodName,
+		},
+		Kinds:      []string{state.ReceiverKind},
+		Describe:   describeReceiver,
+		Because:    "Docker managers would reveal their URLs and send nothing",
+		Capability: "notifications",
+		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
+	}, {
 		Name: "image lookups", Plural: true,
 		RPCs:  []string{skep.Registries_ResolveImage_FullMethodName},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -22,6 +22,7 @@ const (
 	StackHistoryKind   = "skep.stack-history"
 	StackContentKind   = "skep.stack-content"
 	RegistryLoginKind  = "skep.registry-login"
+	ReceiverKind       = "skep.receiver"
 )
 
 // Kind is a resource kind that Skep defines.
@@ -47,6 +48,7 @@ func Kinds() []Kind {
 		{Name: UserAuthorityKind, Description: "The certificate authority of the users.", Confidential: true},
 		{Name: AuditKind, Description: "Changes and sessions in the audit log."},
 		{Name: AuditDenialKind, Description: "Denials in the audit log."},
+		{Name: ReceiverKind, Description: "The receivers of notifications.", Confidential: true},
 		{Name: TakeoverKind},
 		{Name: StackHistoryKind, Description: "The revisions of a stack."},
 		{Name: StackContentKind, Description: "A piece of the content of a stack's revision.", Confidential: true},

@@ -72,3 +72,11 @@ func AutomaticRollbackMessage(cause string) string { return rolledBack + cause }
 func RollbackCause(status *api.UpdateStatus) string {
 	return strings.TrimPrefix(status.GetMessage(), rollbackCompleted+": ")
 }
+
+// RolledBackByItself reports whether status is that of a rollback, running or completed, that a failed update
+// started.
+func RolledBackByItself(status *api.UpdateStatus) bool {
+	s := status.GetState()
+	isRollback := s == api.UpdateStatus_ROLLBACK_STARTED || s == api.UpdateStatus_ROLLBACK_COMPLETED
+	return isRollback && strings.Contains(status.GetMessage(), rolledBack)
+}

@@ -34,20 +34,12 @@ func ExplainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.Se
 	e := &skep.ServiceExplanation{ServiceId: svc.GetId(), Name: svc.GetSpec().GetAnnotations().GetName(), Update: svc.GetUpdateStatus().GetMessage()}
 	e.Convergence = orchestrator.ConvergenceAt(now, svc, s.TasksOf(svc.GetId()), &s.Nodes)
 	e.Verdict = serviceVerdict(svc, e.Convergence)
-	var notRunning []*api.Task
-	for t := range s.TasksOf(svc.GetId()) {
-		state := t.GetStatus().GetState()
-		fine := state == api.TaskState_RUNNING && !model.Disconnected(t) && !model.Moving(t) || state == api.TaskState_COMPLETE && model.Job(svc.GetSpec())
-		if model.Wanted(t.GetDesiredState()) && !fine || orchestrator.GivenUp(s, t) {
-			notRunning = append(notRunning, t)
-		}
-	}
-	slices.SortFunc(notRunning, func(a, b *api.Task) int { return cmp.Or(cmp.Compare(a.GetSlot(), b.GetSlot()), model.ByCreation(a, b)) })
+	tasks := notRunning(s, svc)
 	reporter := sync.OnceValue(func() *scheduler.Reporter { return scheduler.NewReporter(s) })
-	for _, t := range notRunning[:min(len(notRunning), maxExplained)] {
+	for _, t := range tasks[:min(len(tasks), maxExplained)] {
 		e.Tasks = append(e.Tasks, explainTask(now, s, t, reporter))
 	}
-	e.More = uint32(len(notRunning) - len(e.Tasks))
+	e.More = uint32(len(tasks) - len(e.Tasks))
 	if model.UpdatePaused(svc) {
 		e.Next = pausedUpdateAdvice(svc)
 	}
@@ -74,6 +66,20 @@ func serviceVerdict(svc *api.Service, c *skep.ServiceConvergence) string {
 		verdict += fmt.Sprintf(", %d given up", c.GivenUp)
 	}
 	return verdict + "."
+}
+
+// notRunning returns the tasks of svc that need an explanation, ordered by slot.
+func notRunning(s *store.Snapshot, svc *api.Service) []*api.Task {
+	var tasks []*api.Task
+	for t := range s.TasksOf(svc.GetId()) {
+		state := t.GetStatus().GetState()
+		fine := state == api.TaskState_RUNNING && !model.Disconnected(t) && !model.Moving(t) || state == api.TaskState_COMPLETE && model.Job(svc.GetSpec())
+		if model.Wanted(t.GetDesiredState()) && !fine || orchestrator.GivenUp(s, t) {
+			tasks = append(tasks, t)
+		}
+	}
+	slices.SortFunc(tasks, func(a, b *api.Task) int { return cmp.Or(cmp.Compare(a.GetSlot(), b.GetSlot()), model.ByCreation(a, b)) })
+	return tasks
 }
 
 // pausedUpdateAdvice returns the suggested action for a paused update.

@@ -60,6 +60,9 @@ func evaluate(f facts, raft Raft, cluster *api.Cluster) *skep.ClusterHealthRespo
 	h.checkCertificates()
 	h.checkSharedHosts()
 	h.checkEngines()
+	h.checkNodes()
+	h.checkServices()
+	h.checkReceivers()
 	h.checkAuthorizationPlugins()
 	h.checkSilence()
 	h.checkRefused()
@@ -83,14 +86,17 @@ type healthCheck struct {
 	failures []string
 }
 
-func (h *healthCheck) problem(severity skep.Problem_Severity, what, why, next string) {
-	h.response.Problems = append(h.response.Problems, &skep.Problem{Severity: severity, What: what, Why: why, Next: next})
+func (h *healthCheck) problem(about subject, severity skep.Problem_Severity, what, why, next string) {
+	h.response.Problems = append(h.response.Problems, &skep.Problem{
+		Id: about.id, ServiceId: about.serviceID, NodeId: about.nodeID, Stack: about.stack, CausedBy: about.causedBy,
+		Severity: severity, What: what, Why: why, Next: next,
+	})
 }
 
 // failure reports a problem that keeps services from working. Unlike other problems, it makes
 // 'swarmctl cluster health' fail without --strict.
-func (h *healthCheck) failure(what, why, next string) {
-	h.problem(skep.Problem_CRITICAL, what, why, next)
+func (h *healthCheck) failure(about subject, what, why, next string) {
+	h.problem(about, skep.Problem_CRITICAL, what, why, next)
 	h.failures = append(h.failures, what)
 }
 
@@ -99,7 +105,7 @@ func (h *healthCheck) anyDiskFull() bool { return slices.ContainsFunc(h.managers
 // checkQuorum reports a lost quorum, unless the remedy is to free disk space.
 func (h *healthCheck) checkQuorum() {
 	if r := h.response; h.present < r.Quorum && !h.anyDiskFull() {
-		h.problem(skep.Problem_CRITICAL,
+		h.problem(ofSwarm("quorum-lost"), skep.Problem_CRITICAL,
 			"the managers have lost quorum",
 			fmt.Sprintf("%s reachable and %d are needed; the swarm cannot be changed, but tasks keep running", ofVoters(h.present, r.Voters), r.Quorum),
 			"start the missing managers; if they are permanently lost, restart a remaining one with 'swarmd --force-new-cluster'")
@@ -115,7 +121,8 @@ func (h *healthCheck) checkReachability() {
 	for _, m := range h.managers {
 		switch behind := m.Behind; {
 		case m.diskFull():
-			h.problem(skep.Problem_CRITICAL, fmt.Sprintf("the disk of manager %s is full", m.name()), m.DiskError,
+			h.problem(ofNode("disk-full", m.NodeId),
+				skep.Problem_CRITICAL, fmt.Sprintf("the disk of manager %s is full", m.name()), m.DiskError,
 				fmt.Sprintf("free some space on %s; it recovers without a restart", m.name()))
 		case m.Reachability == skep.ManagerHealth_UNREACHABLE:
 			what := fmt.Sprintf("manager %s is unreachable", m.name())
@@ -126,26 +133,27 @@ func (h *healthCheck) checkReachability() {
 			if m.Learner {
 				s = skep.Problem_WARNING // learners do not count towards the quorum
 			}
-			h.problem(s, what,
+			h.problem(ofNode(nodeDown, m.NodeId), s, what,
 				fmt.Sprintf("the leader gets no response from %s: swarmd is not running there, or the network is partitioned", m.Addr),
 				fmt.Sprintf("restart swarmd on %[1]s; if it is permanently lost, run 'swarmctl node demote %[1]s', then 'swarmctl node rm --force %[1]s'", m.name()))
 		case m.Learner && m.reachable():
-			h.problem(skep.Problem_NOTE,
+			h.problem(ofNode("manager-joining", m.NodeId), skep.Problem_NOTE,
 				fmt.Sprintf("manager %s does not vote yet", m.name()),
 				"it is catching up with the raft log"+entriesLeft(behind),
 				"wait; it becomes a voter once it has caught up")
 		case !m.reachable():
-			h.problem(skep.Problem_NOTE, fmt.Sprintf("it is not known whether manager %s is reachable", m.name()),
+			h.problem(ofNode("reachability-unknown", m.NodeId),
+				skep.Problem_NOTE, fmt.Sprintf("it is not known whether manager %s is reachable", m.name()),
 				"the leader was just elected", "try again in a moment")
 		case behind > maxLag:
-			h.problem(skep.Problem_WARNING,
+			h.problem(ofNode("manager-behind", m.NodeId), skep.Problem_WARNING,
 				fmt.Sprintf("manager %s is %d entries behind", m.name(), behind),
 				"its disk or network cannot keep up; if another manager fails, writes may have to wait for it",
 				fmt.Sprintf("check the disk and network of %s", m.name()))
 		}
 	}
 	for _, name := range h.absent {
-		h.problem(skep.Problem_NOTE,
+		h.problem(ofName("promotion-incomplete", name), skep.Problem_NOTE,
 			fmt.Sprintf("the promotion of node %s is not complete", name),
 			"it has not received its manager certificate or has not joined the raft group",
 			fmt.Sprintf("if this persists, check 'swarmctl node inspect %s' and that node's swarmd log", name))
@@ -171,12 +179,12 @@ func (h *healthCheck) checkCertificates() {
 		validity := m.certificate.NotAfter.Sub(m.certificate.NotBefore)
 		switch left := m.certificate.NotAfter.Sub(h.now); {
 		case left <= 0:
-			h.problem(skep.Problem_CRITICAL,
+			h.problem(ofNode("certificate-expired", m.NodeId), skep.Problem_CRITICAL,
 				fmt.Sprintf("the certificate of manager %s has expired", m.name()),
 				"it was not renewed in time, and the other managers now reject it",
 				fmt.Sprintf("check the clock of %[1]s and restart swarmd there to request a new certificate", m.name()))
 		case float64(left) < lateRenewal*float64(validity):
-			h.problem(skep.Problem_WARNING,
+			h.problem(ofNode("certificate-expiring", m.NodeId), skep.Problem_WARNING,
 				fmt.Sprintf("the certificate of manager %s expires in %s", m.name(), durationText(left)),
 				"renewal is overdue, and the other managers will reject an expired certificate",
 				fmt.Sprintf("check the swarmd log on %s for renewal errors", m.name()))
@@ -187,10 +195,12 @@ func (h *healthCheck) checkCertificates() {
 	}
 	switch left := h.root.NotAfter.Sub(h.now); {
 	case left <= 0:
-		h.problem(skep.Problem_CRITICAL, "the root certificate of the swarm has expired",
+		h.problem(ofSwarm("root-expired"),
+			skep.Problem_CRITICAL, "the root certificate of the swarm has expired",
 			"nodes can no longer authenticate each other", "check the clocks of the managers")
 	case left < lateRoot && h.rotation == nil:
-		h.problem(skep.Problem_WARNING, "the root certificate of the swarm expires in "+durationText(left),
+		h.problem(ofSwarm("root-expiring"),
+			skep.Problem_WARNING, "the root certificate of the swarm expires in "+durationText(left),
 			"after that, nodes cannot authenticate each other", "rotate it with 'swarmctl cluster rotate-ca'")
 	}
 }
@@ -219,7 +229,8 @@ func (h *healthCheck) checkSharedHosts() {
 		if len(colocated) > int(h.response.CanLose) {
 			severity, why = skep.Problem_WARNING, fmt.Sprintf("they would fail together, and the swarm can lose %d", h.response.CanLose)
 		}
-		h.problem(severity, fmt.Sprintf("managers %s share the host %s", joinNames(colocated), host), why,
+		h.problem(ofName("shared-host", host),
+			severity, fmt.Sprintf("managers %s share the host %s", joinNames(colocated), host), why,
 			"run each manager on a separate machine")
 	}
 }
@@ -242,7 +253,8 @@ func (h *healthCheck) checkTransitions() {
 		for i, v := range known {
 			known[i] = v + " on " + joinNames(versions[v])
 		}
-		h.problem(skep.Problem_NOTE, "the managers run different versions", strings.Join(known, ", "),
+		h.problem(ofSwarm("mixed-versions"),
+			skep.Problem_NOTE, "the managers run different versions", strings.Join(known, ", "),
 			"finish the upgrade, one manager at a time")
 	}
 	if h.rotation == nil {
@@ -253,7 +265,7 @@ func (h *healthCheck) checkTransitions() {
 			continue
 		}
 		name := cmp.Or(n.Hostname, n.NodeId)
-		h.problem(skep.Problem_WARNING,
+		h.problem(ofNode("rotation-blocked", n.NodeId).because(h.node(n.NodeId)), skep.Problem_WARNING,
 			fmt.Sprintf("the root CA rotation is blocked by node %s", name), n.Reason,
 			fmt.Sprintf("repair %[1]s, or remove it with 'swarmctl node rm --force %[1]s'", name))
 	}
@@ -266,16 +278,20 @@ func (h *healthCheck) checkSize() {
 	case slices.ContainsFunc(h.managers, func(m *manager) bool { return m.Learner && m.reachable() }):
 		// The number of voters is about to change.
 	case voters == 1:
-		h.problem(skep.Problem_NOTE, "there is one manager",
+		h.problem(ofSwarm("one-manager"),
+			skep.Problem_NOTE, "there is one manager",
 			"if it fails, the swarm cannot be changed, but tasks keep running", addManagers)
 	case voters == 2:
-		h.problem(skep.Problem_WARNING, "two managers are worse than one",
+		h.problem(ofSwarm("two-managers"),
+			skep.Problem_WARNING, "two managers are worse than one",
 			"the swarm loses quorum if either one fails", addManagers)
 	case voters%2 == 0:
-		h.problem(skep.Problem_NOTE, fmt.Sprintf("%d managers tolerate no more failures than %d", voters, voters-1),
+		h.problem(ofSwarm("even-managers"),
+			skep.Problem_NOTE, fmt.Sprintf("%d managers tolerate no more failures than %d", voters, voters-1),
 			"an even number only increases the quorum", "promote one more node, or demote one")
 	case voters > manyVoters:
-		h.problem(skep.Problem_NOTE, fmt.Sprintf("there are %d managers", voters),
+		h.problem(ofSwarm("many-managers"),
+			skep.Problem_NOTE, fmt.Sprintf("there are %d managers", voters),
 			fmt.Sprintf("each write waits for %d of them; more than seven slow the swarm down", h.response.Quorum), "demote some managers")
 	}
 }

@@ -17,7 +17,7 @@ func (h *healthCheck) checkAuthorizationPlugins() {
 			continue
 		}
 		name := nodeName(m.Engine)
-		h.problem(skep.Problem_WARNING,
+		h.problem(ofNode("authorization-bypassed", m.Engine.GetId()), skep.Problem_WARNING,
 			fmt.Sprintf("swarmd's sockets on manager %s bypass the authorization plugins of its Docker Engine", name),
 			fmt.Sprintf("swarm requests never reach %s, so any user who can open a socket is root on every node",
 				strings.Join(plugins, ", ")),

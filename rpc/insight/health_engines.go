@@ -29,24 +29,28 @@ func machinesOf(nodes iter.Seq[*api.Node]) []pair.Machine {
 
 // checkEngines reports problems between a swarmd and the Docker Engine on its machine.
 func (h *healthCheck) checkEngines() {
-	down := func(n *api.Node) bool { return n.GetStatus().GetState() == api.NodeStatus_DOWN }
 	for _, m := range h.machines {
-		name := nodeName(m.Engine)
+		id, name := m.Engine.GetId(), nodeName(m.Engine)
 		switch problem := m.Problem(); {
-		case down(m.Swarmd) && !down(m.Engine) && m.Swarmd.GetRole() == api.NodeRole_WORKER:
-			h.problem(skep.Problem_WARNING, fmt.Sprintf("swarmd on node %s is down", name),
+		case isDown(m.Swarmd) && !isDown(m.Engine) && m.Swarmd.GetRole() == api.NodeRole_WORKER:
+			h.problem(ofNode("swarmd-down", id).because(m.Engine),
+				skep.Problem_WARNING, fmt.Sprintf("swarmd on node %s is down", name),
 				"its Docker Engine keeps running containers, but the node cannot become a manager",
 				"start swarmd on "+name)
-		case m.AddressMismatch() && !down(m.Swarmd):
-			h.failure(fmt.Sprintf("swarmd and the Docker Engine of node %s use different addresses", name),
+		case m.AddressMismatch() && !isDown(m.Swarmd):
+			h.failure(ofNode("address-mismatch", id),
+				fmt.Sprintf("swarmd and the Docker Engine of node %s use different addresses", name),
 				problem+"; overlay networks break if the other engines cannot reach that address",
 				fmt.Sprintf("restore the flag, or move the engine: on %s, run 'docker swarm leave' on Docker's own socket, "+
 					"which stops its tasks; swarmd joins it again; then run 'swarmctl node rm %s'", name, m.Engine.GetId()))
-		case problem != "" && !down(m.Swarmd):
-			h.problem(skep.Problem_WARNING, fmt.Sprintf("node %s has a problem with its Docker Engine", name),
+		case problem != "" && !isDown(m.Swarmd):
+			h.problem(ofNode("engine-problem", id).because(m.Engine),
+				skep.Problem_WARNING, fmt.Sprintf("node %s has a problem with its Docker Engine", name),
 				problem, fmt.Sprintf("fix that on %s; swarmd keeps checking the engine", name))
-		case down(m.Engine) && !down(m.Swarmd):
-			h.problem(skep.Problem_WARNING, fmt.Sprintf("the Docker Engine of node %s is down", name),
+		case isDown(m.Engine) && isDrained(m.Engine): // planned; checkNodes notes it
+		case isDown(m.Engine) && !isDown(m.Swarmd):
+			h.problem(ofNode(nodeDown, id),
+				skep.Problem_WARNING, fmt.Sprintf("the Docker Engine of node %s is down", name),
 				"it sends no heartbeats, so the node runs no containers",
 				"check dockerd and its log on "+name)
 		case !m.Paired() && model.BuildsOverlays(m.Engine):
@@ -58,7 +62,7 @@ func (h *healthCheck) checkEngines() {
 func (h *healthCheck) checkUnpairedEngine(engine *api.Node) {
 	for _, m := range h.managers {
 		if host, _, err := net.SplitHostPort(m.Addr); err == nil && host == engine.GetStatus().GetAddr() {
-			h.problem(skep.Problem_WARNING,
+			h.problem(ofNode("unpaired-engine", m.NodeId), skep.Problem_WARNING,
 				fmt.Sprintf("manager %s shares its machine with an unpaired Docker Engine", m.name()),
 				fmt.Sprintf("the machine counts as two nodes, the engine does not match node.role==manager, and with --gossip on both need port %d", gossip.Port),
 				fmt.Sprintf("restart swarmd there with --engine; if that engine has left the swarm, run 'swarmctl node rm %s'", engine.GetId()))

@@ -16,6 +16,7 @@ import (
 	"skep/ca"
 	"skep/internal/docker/logins"
 	"skep/internal/state/pair"
+	"skep/store"
 )
 
 // maxWaiting limits the pending nodes listed for a root rotation.
@@ -39,6 +40,9 @@ type facts struct {
 	rotation *skep.RootRotationProgress
 	// refusedLogins lists the registry logins that do not work.
 	refusedLogins []logins.Refusal
+	receivers     []*skep.Receiver
+	// snapshot is nil if only the nodes are known.
+	snapshot *store.Snapshot
 }
 
 // manager combines a raft member with data from its node object.

@@ -13,17 +13,19 @@ func (h *healthCheck) checkLogins() {
 		login := fmt.Sprintf("'swarmctl registry login %s'", r.Scope)
 		switch names := r.Services; {
 		case r.HelperError != nil:
-			h.problem(skep.Problem_WARNING, "the credential helper for "+r.Scope+" fails",
+			h.problem(ofName("login-helper-failing", r.Scope),
+				skep.Problem_WARNING, "the credential helper for "+r.Scope+" fails",
 				fmt.Sprintf("%v; %s", r.HelperError, consequence),
 				"make the helper work on every manager, or replace it with "+login)
 		case len(names) == 0:
-			h.problem(skep.Problem_WARNING, "the registry refuses the stored login for "+r.Scope,
+			h.problem(ofName("login-refused", r.Scope),
+				skep.Problem_WARNING, "the registry refuses the stored login for "+r.Scope,
 				"it has expired or was revoked; "+consequence, "store a new one with "+login)
 		default:
 			if more := len(names) - maxNamed; more > 0 {
 				names = append(names[:maxNamed], fmt.Sprintf("%d more", more))
 			}
-			h.problem(skep.Problem_WARNING,
+			h.problem(ofName("deployed-login-refused", r.Scope), skep.Problem_WARNING,
 				fmt.Sprintf("%s refuses the login that was deployed with %s", r.Scope, joinNames(names)),
 				"it has expired or was revoked; "+consequence,
 				"store a lasting one with "+login+", and deploy without --with-registry-auth from then on")

@@ -12,9 +12,11 @@ func (h *healthCheck) checkSchedules() {
 		next := fmt.Sprintf("see 'swarmctl job history %[1]s', and start a run with 'swarmctl job run %[1]s'", j.Name)
 		switch j.Condition {
 		case skep.JobSchedule_FAILED:
-			h.problem(skep.Problem_WARNING, fmt.Sprintf("the last run of job %s failed", j.Name), j.Reason, next)
+			h.problem(ofService("run-failed", j.ServiceId), skep.Problem_WARNING,
+				fmt.Sprintf("the last run of job %s failed", j.Name), j.Reason, next)
 		case skep.JobSchedule_OVERDUE:
-			h.problem(skep.Problem_WARNING, fmt.Sprintf("job %s is overdue", j.Name), j.Reason, next)
+			h.problem(ofService("run-overdue", j.ServiceId), skep.Problem_WARNING,
+				fmt.Sprintf("job %s is overdue", j.Name), j.Reason, next)
 		case skep.JobSchedule_OK:
 		}
 	}

@@ -25,7 +25,7 @@ func (h *healthCheck) checkSilence() {
 	if silent > maxNamed {
 		names = append(names[:maxNamed], fmt.Sprintf("%d more", silent-maxNamed))
 	}
-	h.failure(
+	h.failure(ofSwarm("mass-silence"),
 		fmt.Sprintf("many nodes went silent together; %d of %d still disconnected: %s", silent, len(h.machines), joinNames(names)),
 		fmt.Sprintf("the network or the managers may be at fault, so replacement is slowed: they are marked down %d at a time, every %v",
 			dispatch.ReleaseBatch(len(h.machines)), dispatch.ReleaseInterval),

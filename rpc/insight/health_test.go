@@ -181,7 +181,12 @@ func TestEvaluateHealth(t *testing.T) {
 			}
 			fmt.Fprintln(&b)
 		}
+		ids := map[string]bool{"": true}
 		for _, p := range r.Problems {
+			if ids[p.Id] {
+				t.Errorf("problem %q needs an ID of its own, got %q", p.What, p.Id)
+			}
+			ids[p.Id] = true
 			fmt.Fprintf(&b, "%s: %s\n  why: %s\n  do: %s\n", strings.ToLower(p.Severity.String()), p.What, p.Why, p.Next)
 		}
 		return b.String()

@@ -25,6 +25,8 @@ type Config struct {
 	Disks func(context.Context) map[uint64]*skep.DiskStatusResponse
 	// Logins, if set, checks the registry logins.
 	Logins *logins.Server
+	// Receivers, if set, lists the receivers of notifications.
+	Receivers func() []*skep.Receiver
 	// Changed returns a channel that is closed when reachability may have changed.
 	Changed func() <-chan struct{}
 	// Now returns the wall-clock time. Nil means time.Now.
@@ -119,8 +121,19 @@ func (s *Server) view() Raft {
 	return raft
 }
 
-// ClusterHealth reports the current health of the managers.
+// ClusterHealth reports the current health of the swarm.
 func (s *Server) ClusterHealth(ctx context.Context, _ *skep.ClusterHealthRequest) (*skep.ClusterHealthResponse, error) {
+	return s.health(ctx, s.cfg.Logins.Refusals), nil
+}
+
+// PeriodicHealth is like ClusterHealth, for a caller that asks all the time. It reuses older answers of registries.
+func (s *Server) PeriodicHealth(ctx context.Context) *skep.ClusterHealthResponse {
+	return s.health(ctx, s.cfg.Logins.PeriodicRefusals)
+}
+
+func (s *Server) health(
+	ctx context.Context, refusedLogins func(context.Context, *store.Snapshot) []logins.Refusal,
+) *skep.ClusterHealthResponse {
 	raft := s.view()
 	if s.cfg.Disks != nil {
 		disks := s.cfg.Disks(ctx)
@@ -135,7 +148,13 @@ func (s *Server) ClusterHealth(ctx context.Context, _ *skep.ClusterHealthRequest
 	f.schedules = schedule.List(snapshot, f.now)
 	f.refused = s.refusals.recent()
 	if s.cfg.Logins != nil {
-		f.refusedLogins = s.cfg.Logins.Refusals(ctx, snapshot)
+		f.refusedLogins = refusedLogins(ctx, snapshot)
 	}
-	return evaluate(f, raft, cluster), nil
+	if s.cfg.Receivers != nil {
+		f.receivers = s.cfg.Receivers()
+	}
+	f.snapshot = snapshot
+	report := evaluate(f, raft, cluster)
+	hideConfidential(snapshot, report.Problems)
+	return report
 }

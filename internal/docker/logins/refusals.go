@@ -16,6 +16,8 @@ import (
 const (
 	// reuseCheck keeps frequent health reports from locking an account.
 	reuseCheck = time.Minute
+	// reusePeriodicCheck replaces reuseCheck for the reports that the leader makes by itself, day and night.
+	reusePeriodicCheck = 30 * time.Minute
 	// checkTimeout limits how long a registry can delay a health report.
 	checkTimeout = 5 * time.Second
 	// A caller with less than hurriedBelow left, such as the dashboard, waits only for half of its time.
@@ -47,8 +49,17 @@ type check struct {
 }
 
 // Refusals asks the registries about every login that a pull would use, and returns those that do not
-// work. A registry that does not answer refuses nothing.
+// work. If a registry does not answer, its previous answer stands.
 func (m *Server) Refusals(ctx context.Context, s *store.Snapshot) []Refusal {
+	return m.refusals(ctx, s, reuseCheck)
+}
+
+// PeriodicRefusals is like Refusals, but asks about each login much less often.
+func (m *Server) PeriodicRefusals(ctx context.Context, s *store.Snapshot) []Refusal {
+	return m.refusals(ctx, s, reusePeriodicCheck)
+}
+
+func (m *Server) refusals(ctx context.Context, s *store.Snapshot, reuse time.Duration) []Refusal {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < hurriedBelow {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
@@ -58,11 +69,11 @@ func (m *Server) Refusals(ctx context.Context, s *store.Snapshot) []Refusal {
 	found := make([]*Refusal, len(stored)+len(own))
 	var running sync.WaitGroup
 	for i, login := range stored {
-		running.Go(func() { found[i] = m.checkStored(ctx, login) })
+		running.Go(func() { found[i] = m.checkStored(ctx, login, reuse) })
 	}
 	for i, use := range own {
 		running.Go(func() {
-			if m.refused(ctx, use.hostLogin) {
+			if m.refused(ctx, use.hostLogin, reuse) {
 				found[len(stored)+i] = &Refusal{Scope: use.host, Services: use.services}
 			}
 		})
@@ -77,14 +88,14 @@ func (m *Server) Refusals(ctx context.Context, s *store.Snapshot) []Refusal {
 	return refusals
 }
 
-func (m *Server) checkStored(ctx context.Context, stored *skep.StoredRegistryLogin) *Refusal {
+func (m *Server) checkStored(ctx context.Context, stored *skep.StoredRegistryLogin, reuse time.Duration) *Refusal {
 	scope := stored.GetLogin().GetScope()
 	login, err := m.credentials(ctx, stored)
 	if err != nil && ctx.Err() != nil { // the helper was interrupted
 		last := m.helperOf(stored.Login).last()
 		login, err = last.login, last.err
 	}
-	if err == nil && !m.refused(ctx, hostLogin{hostOf(scope), login}) {
+	if err == nil && !m.refused(ctx, hostLogin{hostOf(scope), login}, reuse) {
 		return nil
 	}
 	return &Refusal{Scope: scope, HelperError: err}
@@ -120,21 +131,22 @@ func ownLoginsInUse(s *store.Snapshot) []ownUse {
 }
 
 // refused reports whether a registry refuses a login.
-func (m *Server) refused(ctx context.Context, key hostLogin) bool {
+func (m *Server) refused(ctx context.Context, key hostLogin, reuse time.Duration) bool {
 	m.mu.Lock()
 	last, known := m.checks[key]
 	m.mu.Unlock()
 	deadline, limited := ctx.Deadline()
 	hurried := limited && time.Until(deadline) < checkTimeout
-	if known && time.Since(last.at) < reuseCheck && (hurried || !last.cutShort) {
+	if known && time.Since(last.at) < reuse && (hurried || !last.cutShort) {
 		return last.refused
 	}
 	checkCtx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	refused := model.KindOf(m.client.Check(checkCtx, key.host, key.login)) == model.Denied
+	err := m.client.Check(checkCtx, key.host, key.login)
+	refused := model.KindOf(err) == model.Denied || (err != nil && last.refused)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.DeleteFunc(m.checks, func(_ hostLogin, c check) bool { return time.Since(c.at) >= reuseCheck })
+	maps.DeleteFunc(m.checks, func(_ hostLogin, c check) bool { return time.Since(c.at) >= 2*reusePeriodicCheck })
 	m.checks[key] = check{refused: refused, cutShort: ctx.Err() != nil, at: time.Now()}
 	return refused
 }

@@ -50,6 +50,21 @@ func Of(s *store.Snapshot, specs ...*api.TaskSpec) Values {
 	return v
 }
 
+// OfService returns the confidential values that the errors of a service's tasks could contain.
+func OfService(s *store.Snapshot, serviceID string) Values {
+	svc, _ := s.Services.Get(serviceID)
+	spec := svc.GetSpec().GetTask()
+	specs := map[*api.TaskSpec]bool{spec: true, svc.GetPreviousSpec().GetTask(): true}
+	for t := range s.TasksOf(serviceID) {
+		specs[t.GetSpec()] = true // equal specs share one pointer
+	}
+	values := Of(s, slices.Collect(maps.Keys(specs))...)
+	process, _ := model.Process(spec)
+	image, _, _ := strings.Cut(spec.GetContainer().GetImage(), "@")
+	values.Except(svc.GetSpec().GetAnnotations().GetName(), cmp.Or(image, process.GetCommand(), model.RuntimeOf(spec)))
+	return values
+}
+
 // add adds a value, also in its quoted form.
 func (v Values) add(value string) {
 	for _, part := range valueSeparator.Split(value, -1) {

@@ -54,6 +54,7 @@ var layers = map[string]int{
 	"internal/access":            5,
 	"internal/docker/logins":     5,
 	"internal/schedule":          5,
+	"internal/notify":            5,
 	"internal/localdata":         5,
 	"internal/feature":           5,
 	"loop":                       5,

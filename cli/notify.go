@@ -1,0 +1,157 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"skep/api/skep"
+	"skep/internal/notify"
+	"skep/internal/text/escape"
+)
+
+func newNotifyCommand(a *app) *cobra.Command {
+	return commandGroup("notify", "Manage the receivers of notifications about problems",
+		newNotifyAddCommand(a), newNotifyListCommand(a), newNotifyRemoveCommand(a), newNotifyTestCommand(a))
+}
+
+// withNotifications calls f with a Notifications client, and explains the error of an older manager.
+func (c *connection) withNotifications(f func(skep.NotificationsClient) error) error {
+	conn, err := c.dial()
+	if err != nil {
+		return err
+	}
+	if err = f(skep.NewNotificationsClient(retryingConn{conn, c.notices})); isUnimplemented(err) {
+		return exitf(ExitError, "this manager or the leader predates notifications: upgrade swarmd on the managers")
+	}
+	return err
+}
+
+func newNotifyAddCommand(a *app) *cobra.Command {
+	var urlFile, format string
+	var heartbeat time.Duration
+	c := &cobra.Command{
+		Use: "add NAME", Short: "Send problems or a heartbeat to a URL", Args: arguments(1, 1),
+		Long: `Send problems or a heartbeat to a URL.
+
+The receiver gets one message when a warning of 'swarmctl cluster health' has lasted, and
+one when it ends. Adding a name again replaces its URL and format. No command shows the URL.`,
+		Example: "  swarmctl notify add shop --url-file webhook.txt --format slack\n" +
+			"  swarmctl notify add alive --url-file ping.txt --heartbeat 5m",
+		RunE: func(c *cobra.Command, args []string) error {
+			number, known := skep.Receiver_Format_value[strings.ToUpper(format)]
+			request := &skep.AddReceiverRequest{Name: args[0], Format: skep.Receiver_Format(number)}
+			if c.Flags().Changed("heartbeat") {
+				request.Heartbeat = durationpb.New(heartbeat)
+			}
+			switch {
+			case urlFile == "":
+				return usageError(c, errors.New("specify the file that contains the URL with --url-file"))
+			case !known:
+				return usageError(c, fmt.Errorf("invalid format %.20q: use json, slack or ntfy", format))
+			case request.Heartbeat != nil && c.Flags().Changed("format"):
+				return usageError(c, errors.New("a heartbeat has no format: omit --format, or add two receivers"))
+			}
+			url, err := a.readInput(urlFile, notify.MaxURL+len("\r\n"))
+			if err != nil {
+				return err
+			}
+			request.Url = strings.ToValidUTF8(strings.TrimSpace(strings.TrimPrefix(string(url), "\ufeff")), " ")
+			return a.conn.withNotifications(func(notifications skep.NotificationsClient) error {
+				r, err := notifications.AddReceiver(c.Context(), request)
+				if err != nil {
+					return err
+				}
+				if a.format == "json" {
+					return inspect(a.console, r, nil)
+				}
+				verb := "Added"
+				if r.Replaced {
+					verb = "Replaced"
+				}
+				fmt.Fprintf(a.Out, "%s %s; try it with 'swarmctl notify test %[2]s'\n", verb, escape.Line(args[0]))
+				return nil
+			})
+		},
+	}
+	c.Flags().StringVar(&urlFile, "url-file", "", "`FILE` that contains the URL, or - for standard input")
+	c.Flags().StringVar(&format, "format", "json", "`FORMAT` of the messages: json, slack or ntfy")
+	c.Flags().DurationVar(&heartbeat, "heartbeat", 0, "Instead of messages, request the URL at this `INTERVAL`")
+	return c
+}
+
+// listedReceiver is a receiver as a row of a list, where its name is its ID.
+type listedReceiver struct{ *skep.Receiver }
+
+func (r listedReceiver) GetId() string { return r.Name }
+
+func (r listedReceiver) sends() string {
+	if r.Heartbeat != nil {
+		return "heartbeat every " + r.Heartbeat.AsDuration().String()
+	}
+	return strings.ToLower(r.Format.String())
+}
+
+func newNotifyListCommand(a *app) *cobra.Command {
+	type row = listedReceiver
+	var options listOptions
+	supported := filters[row]{"name": {match: func(r row, v string) bool { return strings.HasPrefix(r.Name, v) }}}
+	c := &cobra.Command{
+		Use: "ls", Aliases: []string{"list"}, Short: "List receivers", Args: arguments(0, 0),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.conn.withNotifications(func(notifications skep.NotificationsClient) error {
+				response, err := notifications.ListReceivers(c.Context(), &skep.ListReceiversRequest{})
+				if err != nil {
+					return err
+				}
+				var rows []row
+				for _, r := range response.Receivers {
+					rows = append(rows, row{r})
+				}
+				return list(a.console, options, rows, listing[row]{filters: supported, columns: []column[row]{
+					{"NAME", row.GetName},
+					{"FORMAT", row.sends},
+					{"WAITING", func(r row) string { return fmt.Sprint(r.Waiting) }},
+					{"ERROR", func(r row) string { return cmp.Or(r.Error, "none") }},
+				}})
+			})
+		},
+	}
+	addListFlags(c, &options, supported)
+	return c
+}
+
+func newNotifyRemoveCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "rm NAME", Aliases: []string{"remove"}, Short: "Remove a receiver", Args: arguments(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.conn.withNotifications(func(notifications skep.NotificationsClient) error {
+				_, err := notifications.RemoveReceiver(c.Context(), &skep.RemoveReceiverRequest{Name: args[0]})
+				if err == nil {
+					fmt.Fprintln(a.Out, escape.Line(args[0]))
+				}
+				return err
+			})
+		},
+	}
+}
+
+func newNotifyTestCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "test NAME", Short: "Have the leader send a test message or a heartbeat", Args: arguments(1, 1),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.conn.withNotifications(func(notifications skep.NotificationsClient) error {
+				_, err := notifications.TestReceiver(c.Context(), &skep.TestReceiverRequest{Name: args[0]})
+				if err == nil {
+					fmt.Fprintln(a.Out, "Delivered to", escape.Line(args[0]))
+				}
+				return err
+			})
+		},
+	}
+}

@@ -1,0 +1,10 @@
+// Package notify sends the problems of the health report to webhooks, and serves skep.v1.Notifications.
+//
+//   - A receiver gets one message when a warning has lasted, and one when it has been gone for as long.
+//     Problems are compared by ID only. One that another problem causes is part of that one's message.
+//   - Each receiver's open problems and undelivered messages are stored, so a new leader continues them.
+//     A message is repeated, with the same ID, only if the leader could not learn or store its delivery.
+//   - The leader works from memory and stores afterwards, so it still reports a disk that is full.
+//   - Memory and stored data are bounded. Without a receiver, there is no timer and no write.
+//   - No response, error or log line contains any part of a URL.
+package notify
