@@ -46,6 +46,7 @@ func (d *document) interpolate(text, key string) (any, error) {
 			return "", true
 		}
 		d.reportUnread(at, name)
+		d.mountsPWD = d.mountsPWD || name == "PWD" && value != "" && strings.Contains(key, "volumes.")
 		return value, ok
 	})
 	switch _, missing := errors.AsType[*template.MissingRequiredError](err); {

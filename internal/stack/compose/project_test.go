@@ -176,3 +176,20 @@ networks: {proxy: {external: {name: proxy}}}
 		t.Errorf("got %v and the log %q", err, &logged)
 	}
 }
+
+func TestPathsWithPWDAreRelative(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write(t, dir, "site.conf", "x")
+	for prefix, want := range map[string]int{"${PWD}": 1, dir: 0} {
+		file := write(t, dir, "compose.yml", fmt.Sprintf(
+			`services: {web: {image: web, volumes: ["%s/site.conf:/a:ro", "%[1]s/data:/b", "%s2:/c"]}}`, prefix, dir))
+		stack, err := Load(t.Context(), Options{Name: "app", Compose: true, Files: []string{file}, Env: []string{"PWD=" + dir}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if paths := stack.Services[0].LocalPaths; len(stack.Configs) != want || len(paths) != want {
+			t.Errorf("%s: got %d configs and the local paths %v, want %d of each", prefix, len(stack.Configs), paths, want)
+		}
+	}
+}

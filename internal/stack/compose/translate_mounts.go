@@ -31,7 +31,7 @@ func (s serviceTranslator) translateMounts() {
 		if o := v.Volume; o != nil && !o.NoCopy && o.Subpath == "" && len(o.Labels) == 0 {
 			v.Volume = nil
 		}
-		switch relative := v.Type == spec.VolumeTypeBind && !filepath.IsAbs(v.Source); {
+		switch relative := v.Type == spec.VolumeTypeBind && s.isRelative(v.Source); {
 		case relative && s.mountAsConfig(v):
 			continue
 		case relative:
@@ -61,6 +61,11 @@ func (s serviceTranslator) translateMounts() {
 	}
 }
 
+// isRelative reports whether a mounted path depends on where swarmctl runs. Many projects write $PWD for that.
+func (s serviceTranslator) isRelative(path string) bool {
+	return !filepath.IsAbs(path) || s.mountsPWD && strings.HasPrefix(path+"/", s.env["PWD"]+"/")
+}
+
 // hold makes the service wait for the node that has its data, unless the file has a policy.
 func (s serviceTranslator) hold() {
 	if _, set := s.Deploy.Labels[state.LocalDataLabel]; !set {
@@ -83,7 +88,7 @@ func (s serviceTranslator) useVolume(name string) {
 	if valueOr(s.Deploy.Replicas, 1) > 1 {
 		s.note("volumes", "replicas on different nodes do not share the local volume %.80s", name)
 	}
-	if device := v.DriverOpts["device"]; strings.Contains(v.DriverOpts["o"], "bind") && !filepath.IsAbs(device) {
+	if device := v.DriverOpts["device"]; strings.Contains(v.DriverOpts["o"], "bind") && s.isRelative(device) {
 		s.devices[name] = s.useLocalPath(device, false)
 	}
 }

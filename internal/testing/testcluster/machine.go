@@ -100,12 +100,13 @@ func (c *Cluster) newMachine(name string) *Machine {
 
 func (m *Machine) newExecutor() *fake.Executor {
 	runtimes := []*api.PluginDescription{{Type: "Runtime", Name: "process"}, {Type: "Runtime", Name: "container"}}
+	engine := &api.EngineDescription{EngineVersion: m.c.EngineVersion, Plugins: append(runtimes, m.c.Plugins...)}
 	return fake.New(fake.Config{
 		Description: &api.NodeDescription{
 			Hostname:  m.Name,
 			Platform:  &api.Platform{Architecture: "x86_64", Os: "linux"},
 			Resources: &api.Resources{NanoCpus: 64e9, MemoryBytes: 64 << 30},
-			Engine:    &api.EngineDescription{EngineVersion: m.c.EngineVersion, Plugins: append(runtimes, m.c.Plugins...)},
+			Engine:    engine,
 		},
 		Script: func(t *api.Task) fake.Script {
 			m.mu.Lock()
