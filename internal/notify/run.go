@@ -125,7 +125,8 @@ func (s *Server) flush(ctx context.Context, r *receiver, now time.Time) {
 func (s *Server) deliver(ctx context.Context, r *receiver, message *skep.Notification, now time.Time) bool {
 	name, err := r.stored.Receiver.Name, s.send(ctx, r.stored, message)
 	if err != nil && ctx.Err() == nil {
-		s.cfg.Log.WarnContext(ctx, "cannot deliver a notification", slog.String("receiver", name), slog.Any("error", err))
+		s.cfg.Log.WarnContext(ctx, "cannot deliver a notification",
+			slog.String("receiver", name), slog.Any("error", err))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -71,7 +71,7 @@ func (s *Server) AddReceiver(ctx context.Context, r *skep.AddReceiverRequest) (*
 		switch response.Replaced = err == nil; {
 		case response.Replaced && (old.Receiver.GetHeartbeat() == nil) != (r.Heartbeat == nil):
 			return model.Errorf(model.Precondition,
-				"receiver %s cannot change between messages and heartbeats: choose another name, or remove it first", r.Name)
+				"receiver %s cannot change between messages and heartbeats: remove it, or use another name", r.Name)
 		case response.Replaced:
 			stored.Id, stored.Progress = old.Id, old.Progress
 		case len(all(tx.Snapshot)) >= maxReceivers:
