@@ -51,7 +51,7 @@ func Kinds() []Kind {
 		{Name: ReceiverKind, Description: "The receivers of notifications.", Confidential: true},
 		{Name: TakeoverKind},
 		{Name: StackHistoryKind, Description: "The revisions of a stack."},
-		{Name: StackContentKind, Description: "A piece of the content of a stack's revision.", Confidential: true},
+		{Name: StackContentKind, Description: "A piece of the content of a stack's revision."},
 		{Name: RegistryLoginKind, Description: "Logins for image registries.", Confidential: true},
 	}
 }
