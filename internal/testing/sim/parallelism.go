@@ -88,9 +88,22 @@ func (w *world) recordCreation(s *store.Snapshot, svc *api.Service, t *api.Task,
 		case !ended(o) && model.Outdated(svc, o, nodeOf(s, o)) && !evictable(s, svc, o) && !w.recordOf(o).rebalanced:
 			record.displaced, record.replacement = o.GetId(), true
 		case !ended(o) && model.Outdated(svc, o, nodeOf(s, o)) && hasCurrentVersion(svc, t) && !isRollback(svc):
-			record.replacement = true // only the update may give the new spec to a slot that moves
+			// Only the update may give the new spec to a slot that moves, unless the old one cannot run again.
+			record.replacement = record.replacement || !lacksDependency(s, o)
 		}
 	}
+}
+
+// lacksDependency reports whether a secret or network of t was removed.
+func lacksDependency(s *store.Snapshot, t *api.Task) bool {
+	lacksSecret := slices.ContainsFunc(t.GetSpec().GetContainer().GetSecrets(), func(r *api.SecretReference) bool {
+		_, exists := s.Secrets.Get(r.GetSecretId())
+		return !exists
+	})
+	return lacksSecret || slices.ContainsFunc(t.GetNetworks(), func(a *api.NetworkAttachment) bool {
+		_, exists := s.Networks.Get(a.GetNetwork().GetId())
+		return !exists
+	})
 }
 
 // checkParallelism checks how many slots wait for the first report on a replacement.
@@ -107,6 +120,7 @@ func (w *world) checkParallelism(before, after *store.Snapshot, svc *api.Service
 		inherited := !isRollback(svc) && t.GetSpecVersion().GetIndex() > svc.GetPreviousSpecVersion().GetIndex()
 		return inherited && live(t) && !model.Outdated(svc, t, nodeOf(after, t)) && w.recordOf(t).displaced == ""
 	}
+	draining := func(t *api.Task) bool { return live(t) && runs(t) && drained(nodeOf(before, t)) }
 	waiting, unplaced, spare := 0, 0, 0
 	for _, tasks := range slotsOf(after, svc) {
 		own := slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool { return !hasCurrentVersion(svc, t) })
@@ -117,7 +131,8 @@ func (w *world) checkParallelism(before, after *store.Snapshot, svc *api.Service
 			continue
 		}
 		t := slices.MaxFunc(own, model.ByCreation)
-		if w.recordOf(t).displaced == "" || drained(nodeOf(before, w.displacedBy(before, t))) {
+		if w.recordOf(t).displaced == "" || drained(nodeOf(before, w.displacedBy(before, t))) ||
+			slices.ContainsFunc(tasks, draining) {
 			spare++
 		}
 		if len(own) > 1 || !w.awaitsReport(before, svc, t) {
