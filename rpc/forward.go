@@ -226,11 +226,17 @@ func isTransportError(err error) bool {
 	return status.Code(err) == codes.Unavailable && !advised
 }
 
-// writes reports whether m is a write that is unsafe to repeat blindly.
+// writes reports whether m may be a write that is unsafe to repeat blindly. Clients repeat a request
+// that failed as Unavailable, so every service counts as one until it is listed here.
 func (m *method) writes() bool {
-	return m.service == api.Control_ServiceDesc.ServiceName || m.service == api.RaftMembership_ServiceDesc.ServiceName ||
-		m.service == api.ResourceAllocator_ServiceDesc.ServiceName || m.service == skep.Rollout_ServiceDesc.ServiceName ||
-		m.service == skep.Maintenance_ServiceDesc.ServiceName || m.service == skep.Users_ServiceDesc.ServiceName
+	switch m.service {
+	case api.CA_ServiceDesc.ServiceName, api.NodeCA_ServiceDesc.ServiceName, api.Dispatcher_ServiceDesc.ServiceName,
+		skep.Insight_ServiceDesc.ServiceName, skep.NodeLink_ServiceDesc.ServiceName,
+		skep.Pairing_ServiceDesc.ServiceName, skep.Recovery_ServiceDesc.ServiceName,
+		skep.StackHistory_ServiceDesc.ServiceName:
+		return false
+	}
+	return true
 }
 
 // forwardStream relays a stream to the leader until either side closes it. If it returns

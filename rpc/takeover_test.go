@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/client"
 	"skep/model"
 )
@@ -26,6 +27,7 @@ import (
 type follower struct {
 	*leaderView
 	fakeHandlers
+	conn   *grpc.ClientConn
 	client client.Clients
 }
 
@@ -42,7 +44,7 @@ func serveInMemory(t *testing.T, leadership Leadership, a *fakeHandlers) func(co
 	var callers atomic.Int32 // each node gets one queue entry
 	serve(t, l, Config{
 		Credentials: LocalCredentials(nil), Local: func() Identity { return Identity{NodeID: fmt.Sprint("n", callers.Add(1))} }, Leadership: leadership,
-	}, a.register)
+	}, a.register, func(r grpc.ServiceRegistrar) { skep.RegisterOneOffServer(r, silentOneOff{}) })
 	return func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }
 }
 
@@ -63,7 +65,8 @@ func newFollower(t *testing.T, reach func(context.Context, string) (net.Conn, er
 	f := &follower{leaderView: &leaderView{conns: map[string]grpc.ClientConnInterface{}}}
 	f.elect(oldLeader)
 	f.conns[oldLeader.Addr] = dialWith(t, reach)
-	f.client = client.New(dialWith(t, serveInMemory(t, f.leaderView, &f.fakeHandlers)))
+	f.conn = dialWith(t, serveInMemory(t, f.leaderView, &f.fakeHandlers))
+	f.client = client.New(f.conn)
 	f.remove = func(context.Context) error { return nil }
 	f.sessions = func(s grpc.ServerStreamingServer[api.SessionMessage]) error {
 		if f.asked.Load() != "asked" {
@@ -225,6 +228,28 @@ func TestWriteToDeadLeaderHasUnknownOutcome(t *testing.T) {
 			})
 		})
 	}
+}
+
+// swarmctl would repeat the request otherwise, and a migration would run twice.
+func TestOneOffTaskOnDeadLeaderHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		view := &leaderView{}
+		view.elect(itself)
+		f := newFollower(t, serveInMemory(t, view, &fakeHandlers{}))
+		time.AfterFunc(time.Second, func() { f.elect(newLeader) })
+		if _, err := skep.NewOneOffClient(f.conn).Run(t.Context(), &skep.RunRequest{}); !outcomeUnknown(err) {
+			t.Errorf("got %v, want an unknown outcome", err)
+		}
+	})
+}
+
+// silentOneOff never answers.
+type silentOneOff struct{ skep.UnimplementedOneOffServer }
+
+func (silentOneOff) Run(ctx context.Context, _ *skep.RunRequest) (*skep.RunResponse, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
 }
 
 // mutedConn discards writes once muted is set, like a connection to a frozen host.
