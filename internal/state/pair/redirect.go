@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"path"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -58,7 +59,15 @@ func (r Redirect) matches(m *api.Mount) bool {
 
 // Covers reports whether a host path is one of the sockets.
 func (r Redirect) Covers(source string) bool {
-	return slices.Contains([]string{"/var/run/docker.sock", "/run/docker.sock", r.From, r.To}, path.Clean(source))
+	return slices.Contains([]string{"/run/docker.sock", inRun(r.From), inRun(r.To)}, inRun(path.Clean(source)))
+}
+
+// inRun resolves the link from /var/run to /run.
+func inRun(file string) string {
+	if strings.HasPrefix(file, "/var/run/") {
+		return strings.TrimPrefix(file, "/var")
+	}
+	return file
 }
 
 // Apply returns t as the engine should run it.

@@ -32,16 +32,17 @@ func TestLabelledTaskGetsOnlyTheReadSocket(t *testing.T) {
 		}
 	}
 	derived := map[string]string{state.ReadSocketLabel: "read"}
-	both := pair.Redirect{To: "/skep.sock", ReadTo: "/read.sock"}
+	both := pair.Redirect{To: "/run/skep.sock", ReadTo: "/read.sock"}
 	const none = "/dev/null/this-node-serves-no-read-socket"
 	for name, test := range map[string]struct {
 		redirect pair.Redirect
 		task     *api.Task
 		want     string
 	}{
-		"no label":               {both, task("/run/docker.sock", nil, nil), "/skep.sock"},
+		"no label":               {both, task("/run/docker.sock", nil, nil), "/run/skep.sock"},
 		"label":                  {both, task("/run/docker.sock", derived, nil), "/read.sock"},
-		"label and Skep's path":  {both, task("/skep.sock", derived, nil), "/read.sock"},
+		"label and Skep's path":  {both, task("/run/skep.sock", derived, nil), "/read.sock"},
+		"label and a link to it": {both, task("/var/run/skep.sock", derived, nil), "/read.sock"},
 		"only the service label": {both, task("/run/docker.sock", nil, map[string]string{state.DockerAPILabel: ""}), "/read.sock"},
 		"the read socket itself": {both, task("/read.sock", nil, nil), "/read.sock"},
 		"an older swarmd":        {pair.Redirect{To: "/skep.sock"}, task("/run/docker.sock", derived, nil), none},
