@@ -39,8 +39,13 @@ func CheckRights(r *skep.Rights) error {
 	case slices.Contains(r.Stacks, "") || slices.Contains(r.Grants.GetNetworks(), ""):
 		return model.Errorf(model.Invalid, "the name of a stack or network is empty")
 	}
+	for _, stack := range r.Stacks {
+		if model.CheckObjectName("service", stack+"_a") != nil {
+			return model.Errorf(model.Invalid, "invalid stack name %.80q: name each stack, without wildcards", stack)
+		}
+	}
 	for _, grant := range r.Grants.GetRegistries() {
-		if image := grant + "/a/b"; repositoryOf(image) != image {
+		if image := grant + "/a/b"; RepositoryOf(image) != image {
 			return model.Errorf(model.Invalid,
 				"invalid registry grant %.80q: write HOST[:PORT][/PREFIX] in lower case, such as docker.io/team", grant)
 		}
@@ -92,14 +97,14 @@ func MayPublish(g *skep.Grants, p *api.PortConfig) bool {
 
 // MayPull reports whether g allows the use of stored logins for an image.
 func MayPull(g *skep.Grants, image string) bool {
-	repository := repositoryOf(image) + "/"
+	repository := RepositoryOf(image) + "/"
 	return slices.ContainsFunc(g.GetRegistries(), func(grant string) bool {
 		return strings.HasPrefix(repository, grant+"/")
 	})
 }
 
-// repositoryOf returns the full name of an image without its tag, or "" if the reference is invalid.
-func repositoryOf(image string) string {
+// RepositoryOf returns the full name of an image without its tag, or "" if the reference is invalid.
+func RepositoryOf(image string) string {
 	name, err := reference.ParseNormalizedNamed(image)
 	if err != nil {
 		return ""

@@ -26,6 +26,7 @@ func TestCheckRights(t *testing.T) {
 		{&skep.Rights{Role: skep.Rights_READ, Stacks: []string{"shop"}}, "takes no stacks"},
 		{&skep.Rights{Role: skep.Rights_READ, Grants: &skep.Grants{Exec: true}}, "takes no stacks or grants"},
 		{&skep.Rights{Role: skep.Rights_DEPLOY}, "at least one stack"},
+		{&skep.Rights{Role: skep.Rights_DEPLOY, Stacks: []string{"shop-*"}}, "invalid stack name"},
 		{deploy(&skep.Grants{Networks: []string{""}}), "is empty"},
 		{deploy(&skep.Grants{Networks: []string{strings.Repeat("n", 5000)}}), "limited to"},
 		{deploy(&skep.Grants{Registries: []string{"docker.io/team", "localhost:5000"}}), ""},

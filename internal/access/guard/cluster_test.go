@@ -17,6 +17,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/access/guard"
+	"skep/internal/docker/registry"
 	"skep/internal/testing/testcluster"
 )
 
@@ -234,13 +235,32 @@ func TestWatchIsFiltered(t *testing.T) {
 		for _, name := range []string{"bank_web", "shop_web"} {
 			admin.must(admin.RemoveService(admin.ctx, &api.RemoveServiceRequest{ServiceId: admin.service(name).Id}))
 		}
-		var m *api.WatchMessage
-		for len(m.GetEvents()) == 0 {
-			m, err = watch.Recv()
-			ci.must(m, err)
+		if m, err := watch.Recv(); !strings.Contains(fmt.Sprint(m), "shop_web") {
+			c.T().Errorf("the first message is %v, %v; want the removal of shop_web", m, err)
 		}
-		if got := m.Events[0].GetObject().GetService().GetSpec().GetAnnotations().GetName(); got != "shop_web" {
-			c.T().Errorf("the first event is about %s", got)
+	})
+}
+
+func TestLoginOfAnotherUserPullsOnlyItsRepository(t *testing.T) {
+	withStacks(t, func(c *testcluster.Cluster, admin, ci user) {
+		stack := func(image, user string) []*skep.StackPart {
+			if user == "" {
+				return stackOf(c.T(), "shop", fmt.Sprintf(`task{container{image:%q}}`, image))
+			}
+			auth := registry.Login{Username: user, Password: "password"}.Encode("localhost:1")
+			const spec = `task{container{image:%q pull_options{registry_auth:%q}}}`
+			return stackOf(c.T(), "shop", fmt.Sprintf(spec, image, auth))
 		}
+		denied := ci.want(codes.PermissionDenied, "--allow-registry localhost:1/bank")
+		admin.must(admin.apply(stack("localhost:1/shop:1", "admin")))
+		ci.must(ci.apply(stack("localhost:1/shop:2", "")))
+		denied(ci.apply(stack("localhost:1/bank", "")))
+		web := ci.service("shop_web")
+		denied(ci.update(web, guard.Merged(c.T(), proto.CloneOf(web.Spec), `task{container{image:"localhost:1/bank"}}`)))
+
+		granted := connect(c, guard.Deployer(&skep.Grants{Registries: []string{"localhost:1/blog"}}))
+		granted.must(granted.apply(stack("localhost:1/blog", "")))
+		ci.must(ci.apply(stack("localhost:1/bank", "ci")))
+		ci.must(ci.apply(stack("localhost:1/shop", "ci")))
 	})
 }

@@ -1,12 +1,14 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"skep/api"
 	"skep/internal/access"
 	"skep/store"
 )
@@ -56,6 +58,7 @@ type call struct {
 	caller *access.Caller
 	method string
 	filter *filter
+	logins sentLogins
 	// dryRunDenial is the first write that was refused on a fork of the store.
 	dryRunDenial atomic.Pointer[error]
 }
@@ -72,12 +75,13 @@ func (g *Guard) begin(ctx context.Context, method string) (*call, error) {
 func (c *call) receive(request proto.Message) error {
 	s := c.Store.Read()
 	c.filter.noteSubject(s, request)
+	c.logins.note(request)
 	return checkRequest(c.caller, s, request)
 }
 
 func (c *call) review(target *store.Store, tx *store.Tx, changes []store.Change) error {
 	for _, change := range changes {
-		if err := checkChange(c.caller, tx.Snapshot, change); err != nil {
+		if err := cmp.Or(checkChange(c.caller, tx.Snapshot, change), c.logins.check(c.caller, change)); err != nil {
 			if target != c.Store {
 				c.dryRunDenial.CompareAndSwap(nil, &err)
 			}
@@ -114,6 +118,10 @@ func (s *stream) SendMsg(m any) error {
 	filtered, err := s.call.filter.message(s.call.Store.Read(), m.(proto.Message))
 	if err != nil {
 		return err
+	}
+	// An emptied message would tell that a hidden object matches the selectors of a watch.
+	if all, ok := m.(*api.WatchMessage); ok && len(all.Events) > 0 && len(filtered.(*api.WatchMessage).Events) == 0 {
+		return nil
 	}
 	return s.ServerStream.SendMsg(filtered)
 }

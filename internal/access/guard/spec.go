@@ -13,7 +13,6 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
-	"skep/internal/docker/logins"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -173,22 +172,6 @@ func (k *specCheck) container(path string, c *api.ContainerSpec) {
 	if scope := missingLogin(k.caller, k.snapshot, c.GetImage()); scope != "" {
 		k.require(path+".image", "--allow-registry "+scope)
 	}
-}
-
-// missingLogin returns the scope of the stored login that image would use without a grant, or "".
-func missingLogin(c *access.Caller, s *store.Snapshot, image string) string {
-	scope, stored := logins.ScopeFor(s, image)
-	if !stored || access.MayPull(c.Rights.GetGrants(), image) {
-		return ""
-	}
-	return scope
-}
-
-func checkLogin(c *access.Caller, s *store.Snapshot, image string) error {
-	if scope := missingLogin(c, s, image); scope != "" {
-		return c.Deny("image %.300s needs the grant --allow-registry %s", image, scope)
-	}
-	return nil
 }
 
 func (k *specCheck) port(path string, p *api.PortConfig) {

@@ -151,3 +151,10 @@ func choose(s *store.Snapshot, serviceID string, spec *api.TaskSpec) (own string
 	}
 	return own, stored
 }
+
+// OwnLogin returns the login that a service has kept for the registry of its image, if any.
+func OwnLogin(service *api.Service) (login registry.Login, given bool) {
+	spec := service.GetSpec().GetTask()
+	host := hostOf(repositoryOf(spec.GetContainer().GetImage()))
+	return registry.ParseLogin(ownLogin(host, spec, service.GetPreviousSpec().GetTask()))
+}

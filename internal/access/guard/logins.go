@@ -1,0 +1,64 @@
+package guard
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/docker/logins"
+	"skep/internal/docker/registry"
+	"skep/store"
+)
+
+// missingLogin returns the scope of the stored login that image would use without a grant, or "".
+func missingLogin(c *access.Caller, s *store.Snapshot, image string) string {
+	scope, stored := logins.ScopeFor(s, image)
+	if !stored || access.MayPull(c.Rights.GetGrants(), image) {
+		return ""
+	}
+	return scope
+}
+
+func checkLogin(c *access.Caller, s *store.Snapshot, image string) error {
+	if scope := missingLogin(c, s, image); scope != "" {
+		return c.Deny("image %.300s needs the grant --allow-registry %s", image, scope)
+	}
+	return nil
+}
+
+// sentLogins holds the registry logins in a request. Handlers write only after they have received it all.
+type sentLogins []registry.Login
+
+func (sent *sentLogins) note(request proto.Message) {
+	var spec *api.ServiceSpec
+	switch r := request.(type) {
+	case *api.UpdateServiceRequest:
+		spec = r.GetSpec()
+	case *skep.StackPart:
+		spec = r.GetService().GetSpec()
+	}
+	if options := spec.GetTask().GetContainer().GetPullOptions(); options != nil {
+		login, _ := registry.ParseLogin(options.GetRegistryAuth())
+		*sent = append(*sent, login)
+	}
+}
+
+// check refuses to pull another repository with the login that a service has kept, which may be an admin's.
+func (sent *sentLogins) check(c *access.Caller, change store.Change) error {
+	old, _ := change.Old.(*api.Service)
+	next, _ := change.New.(*api.Service)
+	login, given := logins.OwnLogin(next)
+	if old == nil || !given || slices.Contains(*sent, login) {
+		return nil
+	}
+	image := next.GetSpec().GetTask().GetContainer().GetImage()
+	repository, before := access.RepositoryOf(image), old.GetSpec().GetTask().GetContainer().GetImage()
+	if repository == access.RepositoryOf(before) || access.MayPull(c.Rights.GetGrants(), image) {
+		return nil
+	}
+	return c.Deny("task.container.image would use the service's registry login for another repository, and needs "+
+		"your own login (--with-registry-auth) or the grant --allow-registry %.300s", repository)
+}
