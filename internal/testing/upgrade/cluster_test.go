@@ -60,14 +60,18 @@ func must[T any](v T, err error) func(*testing.T) T {
 	}
 }
 
-// newCluster starts three autolocked managers and a worker, all of the released version.
-func newCluster(t *testing.T, release string) *cluster {
+func emptyCluster(t *testing.T, release string) *cluster {
 	bin := os.Getenv("SKEP_BIN")
 	if bin == "" {
 		t.Fatal("SKEP_BIN is not set: run make test-upgrade")
 	}
 	released := filepath.Join(bin, "release-"+release)
-	c := &cluster{t: t, released: released, current: bin, cli: released, dir: t.TempDir()}
+	return &cluster{t: t, released: released, current: bin, cli: released, dir: t.TempDir()}
+}
+
+// newCluster starts three autolocked managers and a worker, all of the released version.
+func newCluster(t *testing.T, release string) *cluster {
+	c := emptyCluster(t, release)
 	first := c.newNode("m1")
 	c.managers = []*node{first}
 	c.start(first, c.released, "--autolock")
