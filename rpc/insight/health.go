@@ -63,6 +63,7 @@ func evaluate(f facts, raft Raft, cluster *api.Cluster) *skep.ClusterHealthRespo
 	h.checkNodes()
 	h.checkServices()
 	h.checkReceivers()
+	h.checkUsers()
 	h.checkAuthorizationPlugins()
 	h.checkSilence()
 	h.checkRefused()
