@@ -31,7 +31,8 @@ func TestExpiryOfLastingUsersIsReported(t *testing.T) {
 	for age, want := range map[time.Duration]string{
 		6 * day: "", 350 * day: "", 351 * day: "user ci expires in 14 days", 365 * day: "user ci has expired",
 	} {
-		h := healthCheck{facts: facts{now: created.Add(age), snapshot: s.Read()}, response: &skep.ClusterHealthResponse{}}
+		f := facts{now: created.Add(age), snapshot: s.Read()}
+		h := healthCheck{facts: f, response: &skep.ClusterHealthResponse{}}
 		h.checkUsers()
 		var got []string
 		for _, p := range h.response.Problems {
