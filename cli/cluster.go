@@ -144,6 +144,9 @@ func summarizeCluster(s *summary, c *api.Cluster, managers []*api.Node, rotation
 			func(word string) bool { return word == "" }), " "))
 	}
 	s.line("Local data", string(state.LocalDataPolicyOf(spec.GetAnnotations())))
+	if state.PrunesImages(spec) {
+		s.line("Image prune", "automatic")
+	}
 	s.line("Default log driver", spec.GetTaskDefaults().GetLogDriver().GetName())
 	s.line("Join token (worker)", c.GetRootCa().GetJoinTokens().GetWorker())
 	s.line("Join token (manager)", c.GetRootCa().GetJoinTokens().GetManager())

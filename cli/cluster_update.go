@@ -5,6 +5,7 @@ import (
 	"encoding/csv"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -25,6 +26,7 @@ func newClusterUpdateCommand(a *app) *cobra.Command {
   swarmctl cluster update --rotate-join-token worker
   swarmctl cluster update --autolock
   swarmctl cluster update --local-data hold
+  swarmctl cluster update --image-prune
   swarmctl cluster update --external-ca protocol=cfssl,url=https://ca.example.com/sign,cacert=root.pem`,
 	}
 	f.register(c)
@@ -84,7 +86,7 @@ type clusterFlags struct {
 	logDriver, localData                     string
 	logOptions                               *map[string]string
 	externalCAs                              []string
-	autolock                                 bool
+	autolock, imagePrune                     bool
 	snapshotInterval, keepSnapshots, entries uint64
 	heartbeatTick, electionTick              uint32
 	rotate                                   []string
@@ -99,6 +101,8 @@ func (f *clusterFlags) register(c *cobra.Command) {
 	flags.StringVar(&f.logDriver, "log-driver", "", "Default logging `DRIVER` for tasks")
 	flags.StringVar(&f.localData, "local-data", "",
 		"`POLICY` for a task whose local volume is on a node that cannot run it: hold (wait) or move (the default)")
+	flags.BoolVar(&f.imagePrune, "image-prune", false,
+		"Prune images daily and when a disk passes 80% (disable with --image-prune=false)")
 	f.logOptions = pairs(flags, "log-opt", "", "Option `KEY=VALUE` for the default logging driver")
 	flags.BoolVar(&f.autolock, "autolock", false, "Require the unlock key to start a manager (disable with --autolock=false)")
 	flags.StringArrayVar(&f.externalCAs, "external-ca", nil, "External `CA` that signs node certificates: protocol=cfssl,url=URL[,cacert=FILE][,KEY=VALUE]; empty to remove")
@@ -121,8 +125,10 @@ func (f *clusterFlags) register(c *cobra.Command) {
 func (f *clusterFlags) apply(c *cobra.Command, spec *api.ClusterSpec) error {
 	raft := func() *api.RaftConfig { return orNew(&spec.Raft) }
 	localData := map[string]string{state.LocalDataLabel: f.localData}
+	imagePrune := map[string]string{state.ImagePruneLabel: strconv.FormatBool(f.imagePrune)}
 	for flag, set := range map[string]func(){
 		"local-data":        func() { editLabels(&orNew(&spec.Annotations).Labels, localData, nil) },
+		"image-prune":       func() { editLabels(&orNew(&spec.Annotations).Labels, imagePrune, nil) },
 		"taskhistory":       func() { orNew(&spec.Orchestration).TaskHistoryRetentionLimit = f.history },
 		"heartbeatperiod":   func() { orNew(&spec.Dispatcher).HeartbeatPeriod = durationpb.New(f.heartbeat) },
 		"certexpiry":        func() { orNew(&spec.CaConfig).NodeCertExpiry = durationpb.New(f.expiry) },

@@ -106,7 +106,7 @@ $SWARM_CONTEXT, the current context, .skep/swarmd.sock in the working directory
 			Run: func(*cobra.Command, []string) { fmt.Fprintln(a.Out, "swarmctl skep", version.String()) },
 		})
 	root.AddCommand(newContextCommand(a), newRelayCommand(a), newUserCommand(a), newWhoAmICommand(a), newAuditCommand(a))
-	root.AddCommand(newNotifyCommand(a), newRegistryCommand(a), newUICommand(a))
+	root.AddCommand(newNotifyCommand(a), newRegistryCommand(a), newImageCommand(a), newUICommand(a))
 	addUsageHints(root)
 	return root
 }

@@ -168,6 +168,7 @@ func (m *Manager) leaderComponents() []component {
 		{"insight", m.services.insight.Run},
 		{"notifications", m.services.notify.Run},
 		{"disk monitor", m.monitorDisks},
+		{"image pruning", m.services.disks.Run},
 		{"loops", m.runLoops},
 	}
 	if m.stateMetrics != nil {

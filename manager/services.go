@@ -23,6 +23,7 @@ import (
 	"skep/internal/docker/logins"
 	"skep/internal/docker/pairserver"
 	"skep/internal/docker/takeover"
+	"skep/internal/enginedisk"
 	"skep/internal/feature"
 	"skep/internal/notify"
 	"skep/internal/oneoff"
@@ -61,6 +62,7 @@ type services struct {
 	logins     *logins.Server
 	notify     *notify.Server
 	links      *relay.Links
+	disks      *enginedisk.Server
 }
 
 func (m *Manager) newServices(external *ca.External) services {
@@ -79,6 +81,10 @@ func (m *Manager) newServices(external *ca.External) services {
 		Store: m.store, Dial: m.cfg.Connect, Now: m.cfg.Now, Log: m.cfg.Log,
 		Health: func(ctx context.Context) *skep.ClusterHealthResponse { return m.services.insight.PeriodicHealth(ctx) },
 	})
+	links := relay.NewLinks(m.cfg.Identity.NodeID(), m.cfg.Addr, m.Leadership())
+	disks := &enginedisk.Server{
+		Store: m.store, ClusterID: cluster, Ask: links.Ask, Audit: m.audit.Session, Log: m.cfg.Log,
+	}
 	return services{
 		notify:   notifications,
 		logins:   registries,
@@ -98,13 +104,14 @@ func (m *Manager) newServices(external *ca.External) services {
 		watch:  watchapi.New(watchapi.Config{Store: m.store, ReadBarrier: m.Leadership().ReadBarrier, Stop: m.stopping}),
 		health: &raftserver.Health{},
 		insight: insight.New(insight.Config{
-			Disks: m.diskStatuses, Logins: registries, Receivers: notifications.Receivers,
+			Disks: m.diskStatuses, EngineDisks: disks, Logins: registries, Receivers: notifications.Receivers,
 			Store: m.store, ClusterID: cluster, Now: m.cfg.Now,
 			Raft: m.raftHealth, Changed: group{m}.Changed,
 		}),
 		ca:       caserver.New(caserver.Config{Store: m.store, ClusterID: cluster, NewID: newID}),
 		recovery: recovery.New(recovery.Config{Store: m.store, ClusterID: cluster, Now: m.cfg.Now}),
-		links:    relay.NewLinks(m.cfg.Identity.NodeID(), m.cfg.Addr, m.Leadership()),
+		links:    links,
+		disks:    disks,
 		logs:     logbroker.New(logbroker.Config{Store: m.store, Leading: m.serving.get, NewID: newID}),
 		dispatcher: dispatcher.New(dispatcher.Config{
 			Store: m.store, NodeID: m.cfg.Identity.NodeID(), Peers: m.peers, NewID: newID,
@@ -169,6 +176,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	api.RegisterLogsServer(r, s.logs)
 	api.RegisterLogBrokerServer(r, s.logs)
 	skep.RegisterNodeLinkServer(r, s.links)
+	skep.RegisterEngineDisksServer(r, s.disks)
 	skep.RegisterTunnelServer(r, &relay.Server{Store: m.store, Links: s.links, Audit: m.audit.Session})
 	skep.RegisterOneOffServer(r, &oneoff.Server{Store: m.store, Control: s.control, Screen: m.Screen, NewID: newID})
 	api.RegisterResourceAllocatorServer(r, &resourceapi.Server{Store: m.store, NewID: newID})

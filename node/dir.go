@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 
+	"skep/internal/docker/localengine"
 	"skep/vfs"
 )
 
@@ -39,6 +40,8 @@ type state struct {
 	EngineID string `json:"engine_id,omitempty"`
 	// EngineJoinedDrained is set from when swarmd joins the engine until the two are paired.
 	EngineJoinedDrained bool `json:"engine_joined_drained,omitempty"`
+	// TaskImages lists the engine's images that a prune may remove.
+	TaskImages localengine.TaskImages `json:"task_images,omitempty"`
 	// Takeover is zero unless the swarm was taken over from Docker.
 	Takeover takeoverState `json:"takeover,omitzero"`
 }

@@ -31,6 +31,7 @@ type pairer struct {
 	role       *roleState
 	conn       *connector
 	engine     *localengine.Engine // nil without Config.Engine
+	disk       *localengine.Disk   // likewise
 	dockerAPI  *dockerSocket       // nil without Config.DockerAPI
 	readSocket *dockerSocket
 	paused     func() bool
@@ -46,7 +47,7 @@ func (n *node) newPairer(engineID string) *pairer {
 	p := &pairer{
 		cfg: &n.cfg, dir: n.dir, socket: n.socket, role: n.role, conn: n.conn,
 		engine: n.engine, dockerAPI: n.dockerAPI, paused: n.pairingPaused, wakeup: make(chan struct{}, 1),
-		readSocket: n.readSocket,
+		readSocket: n.readSocket, disk: n.disk,
 	}
 	p.record.Store(&pair.Record{Engine: engineID})
 	return p
@@ -56,6 +57,9 @@ func (p *pairer) start(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() { p.maintain(ctx) })
+	if p.disk != nil {
+		running.Go(func() { p.disk.Run(ctx) })
+	}
 	p.stop = func() { cancel(); running.Wait() }
 }
 
@@ -160,5 +164,15 @@ func (p linkedNode) SetJoinedDrained(drained bool) error {
 		changed := s.EngineJoinedDrained != drained
 		s.EngineJoinedDrained = drained
 		return changed
+	})
+}
+
+// editTaskImages implements localengine.Disk.EditImages.
+func (d *stateDir) editTaskImages(edit func(localengine.TaskImages) bool) error {
+	return d.edit(func(s *state) bool {
+		if s.TaskImages == nil {
+			s.TaskImages = localengine.TaskImages{}
+		}
+		return edit(s.TaskImages)
 	})
 }

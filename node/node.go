@@ -64,6 +64,7 @@ type node struct {
 	pairing  *pairer
 	agent    *agent.Agent
 	tunnels  *responder.Responder
+	disk     *localengine.Disk // nil without Config.Engine
 
 	// starting describes what the node is waiting for until its components run. It is then nil.
 	starting   atomic.Pointer[string]
@@ -105,6 +106,9 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	if n.dir, err = openStateDir(n.machine, cfg.StateDir); err != nil {
 		return err
+	}
+	if n.engine != nil {
+		n.disk = &localengine.Disk{Engine: n.engine, EditImages: n.dir.editTaskImages, Log: cfg.Log}
 	}
 	if cfg.Govern != nil {
 		var governing sync.WaitGroup

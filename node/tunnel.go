@@ -13,8 +13,12 @@ import (
 
 // newResponder returns the component that answers the managers' requests into this node's tasks.
 func (n *node) newResponder() *responder.Responder {
+	var disk responder.Disk
+	if n.disk != nil {
+		disk = n.disk
+	}
 	return responder.New(responder.Config{
-		Find: n.findTask, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
+		Find: n.findTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
 		Dial: func(invitation *skep.Invitation) (*grpc.ClientConn, error) {
 			if invitation.GetManagerId() == n.identity.NodeID() {
 				return n.socket.dial()

@@ -48,6 +48,7 @@ func routeOf(fullMethod string) Route {
 		skep.Tunnel_Exec_FullMethodName,
 		skep.Tunnel_Forward_FullMethodName,
 		skep.Tunnel_Stats_FullMethodName,
+		skep.EngineDisks_ListDisks_FullMethodName,
 		skep.StackHistory_ListRevisions_FullMethodName,
 		skep.StackHistory_DiffRevision_FullMethodName,
 		skep.Insight_Addresses_FullMethodName:
@@ -123,6 +124,7 @@ func routeOf(fullMethod string) Route {
 		skep.NodeLink_Listen_FullMethodName,
 		skep.NodeLink_Invite_FullMethodName,
 		skep.OneOff_Run_FullMethodName,
+		skep.EngineDisks_PruneImages_FullMethodName,
 		api.RaftMembership_Join_FullMethodName,
 		api.RaftMembership_Leave_FullMethodName,
 		skep.Insight_ClusterHealth_FullMethodName:

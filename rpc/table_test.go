@@ -55,6 +55,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterDashboardTokensServer(r, skep.UnimplementedDashboardTokensServer{})
 	skep.RegisterTunnelServer(r, skep.UnimplementedTunnelServer{})
 	skep.RegisterOneOffServer(r, skep.UnimplementedOneOffServer{})
+	skep.RegisterEngineDisksServer(r, skep.UnimplementedEngineDisksServer{})
 	skep.RegisterNodeLinkServer(r, skep.UnimplementedNodeLinkServer{})
 	skep.RegisterAuditServer(r, skep.UnimplementedAuditServer{})
 	skep.RegisterUsersServer(r, skep.UnimplementedUsersServer{})

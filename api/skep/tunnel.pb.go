@@ -1192,6 +1192,8 @@ type ManagerMessage struct {
 	//	*ManagerMessage_Exec
 	//	*ManagerMessage_Dial
 	//	*ManagerMessage_Measure
+	//	*ManagerMessage_MeasureDisk
+	//	*ManagerMessage_PruneImages
 	Message       isManagerMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1270,6 +1272,24 @@ func (x *ManagerMessage) GetMeasure() *NodeMeasure {
 	return nil
 }
 
+func (x *ManagerMessage) GetMeasureDisk() *NodeMeasureDisk {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_MeasureDisk); ok {
+			return x.MeasureDisk
+		}
+	}
+	return nil
+}
+
+func (x *ManagerMessage) GetPruneImages() *NodePruneImages {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_PruneImages); ok {
+			return x.PruneImages
+		}
+	}
+	return nil
+}
+
 type isManagerMessage_Message interface {
 	isManagerMessage_Message()
 }
@@ -1290,6 +1310,14 @@ type ManagerMessage_Measure struct {
 	Measure *NodeMeasure `protobuf:"bytes,4,opt,name=measure,proto3,oneof"`
 }
 
+type ManagerMessage_MeasureDisk struct {
+	MeasureDisk *NodeMeasureDisk `protobuf:"bytes,5,opt,name=measure_disk,json=measureDisk,proto3,oneof"`
+}
+
+type ManagerMessage_PruneImages struct {
+	PruneImages *NodePruneImages `protobuf:"bytes,6,opt,name=prune_images,json=pruneImages,proto3,oneof"`
+}
+
 func (*ManagerMessage_Input) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Exec) isManagerMessage_Message() {}
@@ -1297,6 +1325,10 @@ func (*ManagerMessage_Exec) isManagerMessage_Message() {}
 func (*ManagerMessage_Dial) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Measure) isManagerMessage_Message() {}
+
+func (*ManagerMessage_MeasureDisk) isManagerMessage_Message() {}
+
+func (*ManagerMessage_PruneImages) isManagerMessage_Message() {}
 
 type NodeExec struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1455,6 +1487,8 @@ type NodeMessage struct {
 	//	*NodeMessage_Failure
 	//	*NodeMessage_Output
 	//	*NodeMessage_Measured
+	//	*NodeMessage_Disk
+	//	*NodeMessage_Pruned
 	Message       isNodeMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1533,6 +1567,24 @@ func (x *NodeMessage) GetMeasured() *StatsResponse {
 	return nil
 }
 
+func (x *NodeMessage) GetDisk() *EngineDisk {
+	if x != nil {
+		if x, ok := x.Message.(*NodeMessage_Disk); ok {
+			return x.Disk
+		}
+	}
+	return nil
+}
+
+func (x *NodeMessage) GetPruned() *NodePrune {
+	if x != nil {
+		if x, ok := x.Message.(*NodeMessage_Pruned); ok {
+			return x.Pruned
+		}
+	}
+	return nil
+}
+
 type isNodeMessage_Message interface {
 	isNodeMessage_Message()
 }
@@ -1554,6 +1606,14 @@ type NodeMessage_Measured struct {
 	Measured *StatsResponse `protobuf:"bytes,4,opt,name=measured,proto3,oneof"`
 }
 
+type NodeMessage_Disk struct {
+	Disk *EngineDisk `protobuf:"bytes,5,opt,name=disk,proto3,oneof"`
+}
+
+type NodeMessage_Pruned struct {
+	Pruned *NodePrune `protobuf:"bytes,6,opt,name=pruned,proto3,oneof"`
+}
+
 func (*NodeMessage_Ticket) isNodeMessage_Message() {}
 
 func (*NodeMessage_Failure) isNodeMessage_Message() {}
@@ -1561,6 +1621,10 @@ func (*NodeMessage_Failure) isNodeMessage_Message() {}
 func (*NodeMessage_Output) isNodeMessage_Message() {}
 
 func (*NodeMessage_Measured) isNodeMessage_Message() {}
+
+func (*NodeMessage_Disk) isNodeMessage_Message() {}
+
+func (*NodeMessage_Pruned) isNodeMessage_Message() {}
 
 type NodeFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1619,7 +1683,7 @@ var File_api_skep_tunnel_proto protoreflect.FileDescriptor
 
 const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\"I\n" +
+	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/engine_disk.proto\"I\n" +
 	"\fTaskSelector\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1a\n" +
@@ -1702,12 +1766,14 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\xcd\x01\n" +
+	"\x0eInviteResponse\"\xcb\x02\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
 	"\x04dial\x18\x03 \x01(\v2\x11.skep.v1.NodeDialH\x00R\x04dial\x120\n" +
-	"\ameasure\x18\x04 \x01(\v2\x14.skep.v1.NodeMeasureH\x00R\ameasureB\t\n" +
+	"\ameasure\x18\x04 \x01(\v2\x14.skep.v1.NodeMeasureH\x00R\ameasure\x12=\n" +
+	"\fmeasure_disk\x18\x05 \x01(\v2\x18.skep.v1.NodeMeasureDiskH\x00R\vmeasureDisk\x12=\n" +
+	"\fprune_images\x18\x06 \x01(\v2\x18.skep.v1.NodePruneImagesH\x00R\vpruneImagesB\t\n" +
 	"\amessage\"S\n" +
 	"\bNodeExec\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
@@ -1716,12 +1782,14 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"(\n" +
 	"\vNodeMeasure\x12\x19\n" +
-	"\btask_ids\x18\x01 \x03(\tR\ataskIds\"\xcb\x01\n" +
+	"\btask_ids\x18\x01 \x03(\tR\ataskIds\"\xa4\x02\n" +
 	"\vNodeMessage\x12\x18\n" +
 	"\x06ticket\x18\x01 \x01(\tH\x00R\x06ticket\x120\n" +
 	"\afailure\x18\x02 \x01(\v2\x14.skep.v1.NodeFailureH\x00R\afailure\x12/\n" +
 	"\x06output\x18\x03 \x01(\v2\x15.skep.v1.TunnelOutputH\x00R\x06output\x124\n" +
-	"\bmeasured\x18\x04 \x01(\v2\x16.skep.v1.StatsResponseH\x00R\bmeasuredB\t\n" +
+	"\bmeasured\x18\x04 \x01(\v2\x16.skep.v1.StatsResponseH\x00R\bmeasured\x12)\n" +
+	"\x04disk\x18\x05 \x01(\v2\x13.skep.v1.EngineDiskH\x00R\x04disk\x12,\n" +
+	"\x06pruned\x18\x06 \x01(\v2\x12.skep.v1.NodePruneH\x00R\x06prunedB\t\n" +
 	"\amessage\";\n" +
 	"\vNodeFailure\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
@@ -1760,29 +1828,33 @@ func file_api_skep_tunnel_proto_rawDescGZIP() []byte {
 
 var file_api_skep_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_api_skep_tunnel_proto_goTypes = []any{
-	(*TaskSelector)(nil),   // 0: skep.v1.TaskSelector
-	(*ExecRequest)(nil),    // 1: skep.v1.ExecRequest
-	(*ExecCommand)(nil),    // 2: skep.v1.ExecCommand
-	(*TerminalSize)(nil),   // 3: skep.v1.TerminalSize
-	(*ForwardRequest)(nil), // 4: skep.v1.ForwardRequest
-	(*TunnelInput)(nil),    // 5: skep.v1.TunnelInput
-	(*TunnelOutput)(nil),   // 6: skep.v1.TunnelOutput
-	(*StatsRequest)(nil),   // 7: skep.v1.StatsRequest
-	(*StatsResponse)(nil),  // 8: skep.v1.StatsResponse
-	(*TaskStats)(nil),      // 9: skep.v1.TaskStats
-	(*SilentNode)(nil),     // 10: skep.v1.SilentNode
-	(*RunRequest)(nil),     // 11: skep.v1.RunRequest
-	(*RunResponse)(nil),    // 12: skep.v1.RunResponse
-	(*ListenRequest)(nil),  // 13: skep.v1.ListenRequest
-	(*Invitation)(nil),     // 14: skep.v1.Invitation
-	(*InviteRequest)(nil),  // 15: skep.v1.InviteRequest
-	(*InviteResponse)(nil), // 16: skep.v1.InviteResponse
-	(*ManagerMessage)(nil), // 17: skep.v1.ManagerMessage
-	(*NodeExec)(nil),       // 18: skep.v1.NodeExec
-	(*NodeDial)(nil),       // 19: skep.v1.NodeDial
-	(*NodeMeasure)(nil),    // 20: skep.v1.NodeMeasure
-	(*NodeMessage)(nil),    // 21: skep.v1.NodeMessage
-	(*NodeFailure)(nil),    // 22: skep.v1.NodeFailure
+	(*TaskSelector)(nil),    // 0: skep.v1.TaskSelector
+	(*ExecRequest)(nil),     // 1: skep.v1.ExecRequest
+	(*ExecCommand)(nil),     // 2: skep.v1.ExecCommand
+	(*TerminalSize)(nil),    // 3: skep.v1.TerminalSize
+	(*ForwardRequest)(nil),  // 4: skep.v1.ForwardRequest
+	(*TunnelInput)(nil),     // 5: skep.v1.TunnelInput
+	(*TunnelOutput)(nil),    // 6: skep.v1.TunnelOutput
+	(*StatsRequest)(nil),    // 7: skep.v1.StatsRequest
+	(*StatsResponse)(nil),   // 8: skep.v1.StatsResponse
+	(*TaskStats)(nil),       // 9: skep.v1.TaskStats
+	(*SilentNode)(nil),      // 10: skep.v1.SilentNode
+	(*RunRequest)(nil),      // 11: skep.v1.RunRequest
+	(*RunResponse)(nil),     // 12: skep.v1.RunResponse
+	(*ListenRequest)(nil),   // 13: skep.v1.ListenRequest
+	(*Invitation)(nil),      // 14: skep.v1.Invitation
+	(*InviteRequest)(nil),   // 15: skep.v1.InviteRequest
+	(*InviteResponse)(nil),  // 16: skep.v1.InviteResponse
+	(*ManagerMessage)(nil),  // 17: skep.v1.ManagerMessage
+	(*NodeExec)(nil),        // 18: skep.v1.NodeExec
+	(*NodeDial)(nil),        // 19: skep.v1.NodeDial
+	(*NodeMeasure)(nil),     // 20: skep.v1.NodeMeasure
+	(*NodeMessage)(nil),     // 21: skep.v1.NodeMessage
+	(*NodeFailure)(nil),     // 22: skep.v1.NodeFailure
+	(*NodeMeasureDisk)(nil), // 23: skep.v1.NodeMeasureDisk
+	(*NodePruneImages)(nil), // 24: skep.v1.NodePruneImages
+	(*EngineDisk)(nil),      // 25: skep.v1.EngineDisk
+	(*NodePrune)(nil),       // 26: skep.v1.NodePrune
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -1799,29 +1871,33 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	18, // 11: skep.v1.ManagerMessage.exec:type_name -> skep.v1.NodeExec
 	19, // 12: skep.v1.ManagerMessage.dial:type_name -> skep.v1.NodeDial
 	20, // 13: skep.v1.ManagerMessage.measure:type_name -> skep.v1.NodeMeasure
-	2,  // 14: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	22, // 15: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	6,  // 16: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	8,  // 17: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	1,  // 18: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	4,  // 19: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	7,  // 20: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	11, // 21: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	13, // 22: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	15, // 23: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	21, // 24: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	6,  // 25: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	6,  // 26: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	8,  // 27: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	12, // 28: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	14, // 29: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	16, // 30: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	17, // 31: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	25, // [25:32] is the sub-list for method output_type
-	18, // [18:25] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	23, // 14: skep.v1.ManagerMessage.measure_disk:type_name -> skep.v1.NodeMeasureDisk
+	24, // 15: skep.v1.ManagerMessage.prune_images:type_name -> skep.v1.NodePruneImages
+	2,  // 16: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	22, // 17: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	6,  // 18: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	8,  // 19: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	25, // 20: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	26, // 21: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	1,  // 22: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	4,  // 23: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	7,  // 24: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	11, // 25: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	13, // 26: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	15, // 27: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	21, // 28: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	6,  // 29: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	6,  // 30: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	8,  // 31: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	12, // 32: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	14, // 33: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	16, // 34: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	17, // 35: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	29, // [29:36] is the sub-list for method output_type
+	22, // [22:29] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -1829,6 +1905,7 @@ func file_api_skep_tunnel_proto_init() {
 	if File_api_skep_tunnel_proto != nil {
 		return
 	}
+	file_api_skep_engine_disk_proto_init()
 	file_api_skep_tunnel_proto_msgTypes[5].OneofWrappers = []any{
 		(*TunnelInput_Data)(nil),
 		(*TunnelInput_End)(nil),
@@ -1848,12 +1925,16 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_Exec)(nil),
 		(*ManagerMessage_Dial)(nil),
 		(*ManagerMessage_Measure)(nil),
+		(*ManagerMessage_MeasureDisk)(nil),
+		(*ManagerMessage_PruneImages)(nil),
 	}
 	file_api_skep_tunnel_proto_msgTypes[21].OneofWrappers = []any{
 		(*NodeMessage_Ticket)(nil),
 		(*NodeMessage_Failure)(nil),
 		(*NodeMessage_Output)(nil),
 		(*NodeMessage_Measured)(nil),
+		(*NodeMessage_Disk)(nil),
+		(*NodeMessage_Pruned)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

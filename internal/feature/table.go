@@ -209,6 +209,11 @@ func operations() []Feature {
 		Because: "Docker managers do not clean up after them",
 		Trial:   RefusedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:     "image pruning",
+		RPCs:     []string{skep.EngineDisks_ListDisks_FullMethodName, skep.EngineDisks_PruneImages_FullMethodName},
+		Settings: []string{state.ImagePruneLabel},
+		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name: "backups", Plural: true,
 		RPCs:  []string{skep.Backup_CreateBackup_FullMethodName},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -76,6 +76,7 @@ const (
 	OnNode           Object = "node"
 	OnEngine         Object = "engine description"
 	OnNetwork        Object = "network"
+	OnCluster        Object = "cluster"
 	OnSecretOrConfig Object = "secret or config"
 )
 
@@ -88,7 +89,9 @@ type Label struct {
 // Labels returns every label that Skep interprets.
 func Labels() []Label {
 	var labels []Label
-	for _, on := range []Object{OnTask, OnService, OnContainer, OnNode, OnEngine, OnNetwork, OnSecretOrConfig} {
+	for _, on := range []Object{
+		OnTask, OnService, OnContainer, OnNode, OnEngine, OnNetwork, OnSecretOrConfig, OnCluster,
+	} {
 		for _, key := range LabelsOn(on) {
 			labels = append(labels, Label{Key: key, On: on})
 		}
@@ -125,6 +128,8 @@ func LabelsOn(object Object) []string {
 		return []string{ProcessLimitsLabel, ProcessSecretsLabel}
 	case OnNetwork:
 		return []string{EncryptionLabel}
+	case OnCluster:
+		return []string{ImagePruneLabel}
 	case OnSecretOrConfig:
 		return []string{VersionOfLabel}
 	}

@@ -64,6 +64,7 @@ func evaluate(f facts, raft Raft, cluster *api.Cluster) *skep.ClusterHealthRespo
 	h.checkServices()
 	h.checkReceivers()
 	h.checkUsers()
+	h.checkEngineDisks()
 	h.checkAuthorizationPlugins()
 	h.checkSilence()
 	h.checkRefused()

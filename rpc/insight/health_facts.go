@@ -31,6 +31,8 @@ type facts struct {
 	claims []*skep.VolumeClaim
 	// schedules lists the scheduled jobs.
 	schedules []*skep.JobSchedule
+	// engineDisks describes the disks of the paired engines.
+	engineDisks []*skep.EngineDisk
 	// absent names the promoted nodes that are not yet raft members.
 	absent []string
 	// refused lists the nodes that recently asked for a session without being members.

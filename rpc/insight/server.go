@@ -23,6 +23,8 @@ type Config struct {
 	Raft func() Raft
 	// Disks, if set, queries the disks of the members. The result is keyed by raft ID.
 	Disks func(context.Context) map[uint64]*skep.DiskStatusResponse
+	// EngineDisks, if set, measures the disks of the paired engines.
+	EngineDisks skep.EngineDisksServer
 	// Logins, if set, checks the registry logins.
 	Logins *logins.Server
 	// Receivers, if set, lists the receivers of notifications.
@@ -146,6 +148,10 @@ func (s *Server) health(
 	f := gather(s.cfg.Now(), raft, cluster, snapshot.Nodes.All())
 	f.claims = localdata.List(snapshot)
 	f.schedules = schedule.List(snapshot, f.now)
+	if s.cfg.EngineDisks != nil {
+		all, _ := s.cfg.EngineDisks.ListDisks(ctx, &skep.ListDisksRequest{}) // fails only for a named node
+		f.engineDisks = all.GetDisks()
+	}
 	f.refused = s.refusals.recent()
 	if s.cfg.Logins != nil {
 		f.refusedLogins = refusedLogins(ctx, snapshot)

@@ -46,6 +46,7 @@ func audienceOf(method string) access.Audience {
 		return access.Everyone
 	case skep.Insight_Addresses_FullMethodName,
 		skep.Insight_ClusterHealth_FullMethodName,
+		skep.EngineDisks_ListDisks_FullMethodName,
 		skep.Maintenance_ListMoves_FullMethodName,
 		skep.Registries_ListLogins_FullMethodName,
 		skep.Takeover_Status_FullMethodName,
@@ -98,6 +99,7 @@ func audienceOf(method string) access.Audience {
 		skep.DashboardTokens_CreateToken_FullMethodName,
 		skep.DashboardTokens_ListTokens_FullMethodName,
 		skep.DashboardTokens_RevokeToken_FullMethodName,
+		skep.EngineDisks_PruneImages_FullMethodName,
 		skep.Local_Leave_FullMethodName,
 		skep.Local_Unlock_FullMethodName,
 		skep.Maintenance_Drain_FullMethodName,

@@ -25,7 +25,7 @@ const (
 		Control/GetSecret Control/ListSecrets Control/GetConfig Control/ListConfigs Control/GetVolume Control/ListVolumes
 		Insight/ExplainTask Insight/ExplainService ServiceInsight/Convergence Tunnel/Stats VolumeClaims/ListClaims
 		StackHistory/ListRevisions StackHistory/DiffRevision Schedules/ListSchedules Users/WhoAmI`
-	forRead = `Insight/Addresses Insight/ClusterHealth Maintenance/ListMoves Takeover/Status
+	forRead = `Insight/Addresses Insight/ClusterHealth Maintenance/ListMoves Takeover/Status EngineDisks/ListDisks
 		VolumeClaims/PreviewEviction Registries/ListLogins`
 	forDeploy = `Control/CreateService Control/UpdateService Control/RemoveService Control/RemoveTask
 		Control/CreateNetwork Control/RemoveNetwork Control/CreateSecret Control/UpdateSecret Control/RemoveSecret

@@ -69,14 +69,17 @@ func swarmSpec(s *api.ClusterSpec) swarm.Spec {
 }
 
 // ParseSwarmUpdate converts a cluster spec that replaces old. Some clients send partial specs, so
-// an omitted name, number, duration or local-data policy keeps its value.
+// an omitted name, number, duration or setting of Skep keeps its value.
 func ParseSwarmUpdate(old *api.ClusterSpec, s swarm.Spec) (*api.ClusterSpec, error) {
 	var p parser
 	raft := old.GetRaft()
 	labels := s.Labels
-	if policy := state.LocalDataPolicyOf(old.GetAnnotations()); policy != "" {
-		labels = map[string]string{state.LocalDataLabel: string(policy)}
-		maps.Copy(labels, s.Labels)
+	for _, key := range []string{state.LocalDataLabel, state.ImagePruneLabel} {
+		if value := old.GetAnnotations().GetLabels()[key]; value != "" {
+			merged := map[string]string{key: value}
+			maps.Copy(merged, labels)
+			labels = merged
+		}
 	}
 	out := &api.ClusterSpec{
 		Annotations:      &api.Annotations{Name: cmp.Or(s.Name, old.GetAnnotations().GetName()), Labels: labels},

@@ -22,3 +22,12 @@ func TestPartialSwarmUpdateKeepsTheLocalDataPolicy(t *testing.T) {
 		}
 	}
 }
+
+func TestPartialSwarmUpdateKeepsImagePruning(t *testing.T) {
+	t.Parallel()
+	labels := map[string]string{state.LocalDataLabel: "hold", state.ImagePruneLabel: "true"}
+	spec, err := ParseSwarmUpdate(&api.ClusterSpec{Annotations: &api.Annotations{Labels: labels}}, swarm.Spec{})
+	if err != nil || !state.PrunesImages(spec) || state.LocalDataPolicyOf(spec.Annotations) != state.LocalDataHold {
+		t.Errorf("got %v, %v; want both settings", spec.GetAnnotations(), err)
+	}
+}

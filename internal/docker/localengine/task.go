@@ -45,8 +45,7 @@ func (e *Engine) Task(ctx context.Context, taskID string) (tunnel.Task, error) {
 		return nil, fmt.Errorf("ask its Docker Engine for the task's container: %w", err)
 	}
 	for _, c := range found.Items {
-		// A container inherits the label from an image that was committed from a task, but not the name.
-		if slices.ContainsFunc(c.Names, func(name string) bool { return strings.HasSuffix(name, "."+taskID) }) {
+		if c.Labels[taskIDLabel] == taskID && isTask(c.Labels, c.Names...) {
 			return &taskContainer{docker: docker, id: c.ID}, nil
 		}
 	}

@@ -74,6 +74,7 @@ var layers = map[string]int{
 	"control/rotator":         6,
 	"control/scheduler":       6,
 	"internal/users":          6,
+	"internal/enginedisk":     6,
 	"gossip":                  6,
 	"raft":                    6,
 	"internal/observe/redact": 6,

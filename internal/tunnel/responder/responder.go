@@ -26,12 +26,14 @@ const (
 	maxQueries = 16
 )
 
-// Config configures a Responder. All fields but NoExec are required.
+// Config configures a Responder. All fields but Disk and NoExec are required.
 type Config struct {
 	// Find returns a running task of this node.
 	Find func(ctx context.Context, taskID string) (tunnel.Task, error)
 	// Dial returns a new connection to the manager that sent an invitation.
 	Dial func(*skep.Invitation) (*grpc.ClientConn, error)
+	// Disk is nil without a paired engine.
+	Disk Disk
 	// NoExec refuses commands and forwarded connections.
 	NoExec bool
 	Log    *slog.Logger
@@ -147,6 +149,8 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.enter(ctx, m.Dial.GetTaskId(), func(t tunnel.Task) error { return s.forward(ctx, t, m.Dial) })
 	case *skep.ManagerMessage_Measure:
 		return r.query(s, func() (*skep.NodeMessage, error) { return r.measure(ctx, m.Measure), nil })
+	case *skep.ManagerMessage_MeasureDisk, *skep.ManagerMessage_PruneImages:
+		return r.query(s, func() (*skep.NodeMessage, error) { return r.answerForDisk(ctx, request) })
 	}
 	return model.Errorf(model.Unimplemented, "its swarmd does not know this request: upgrade it")
 }

@@ -1,0 +1,128 @@
+package localengine
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	cerrdefs "github.com/containerd/errdefs"
+	"github.com/distribution/reference"
+	"github.com/moby/moby/api/types/image"
+	"github.com/moby/moby/client"
+
+	"skep/api/skep"
+	"skep/model"
+)
+
+// minImageAge counts from an image's first task on this node. Its build date says nothing about its use.
+const minImageAge = 24 * time.Hour
+
+// Prune removes the images that tasks used and that neither the request nor a container needs.
+func (d *Disk) Prune(ctx context.Context, request *skep.NodePruneImages) (*skep.NodePrune, error) {
+	if !d.pruning.CompareAndSwap(false, true) {
+		return nil, model.Errorf(model.Precondition, "another prune is running there: try again when it has ended")
+	}
+	defer d.pruning.Store(false)
+	stock, err := d.takeStock(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list its images and containers: %w", err)
+	}
+	result := &skep.NodePrune{}
+	for _, unused := range stock.removable(request.GetNeeded(), time.Now()) {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		pruned := &skep.PrunedImage{Id: unused.ID, Name: namesOf(unused)[0], SizeBytes: uint64(max(unused.Size, 0))}
+		result.Images = append(result.Images, pruned)
+		if request.GetDryRun() {
+			continue
+		}
+		if err := d.remove(ctx, unused); err != nil {
+			pruned.Error = describe(err)
+			d.Log.WarnContext(ctx, "failed to remove an image",
+				slog.String("image", pruned.Name), slog.Any("error", err))
+		} else {
+			d.Log.InfoContext(ctx, "removed an unused image", slog.String("image", pruned.Name))
+		}
+	}
+	slices.SortFunc(result.Images, func(a, b *skep.PrunedImage) int { return strings.Compare(a.Name, b.Name) })
+	return result, nil
+}
+
+// remove deletes an image name by name. It never forces, so the engine refuses to delete an image
+// that a container has begun to use.
+func (d *Disk) remove(ctx context.Context, i image.Summary) error {
+	for _, name := range append(namesOf(i), i.ID) {
+		_, err := d.Engine.client.Current(ctx).ImageRemove(ctx, name, client.ImageRemoveOptions{})
+		if err != nil && !cerrdefs.IsNotFound(err) { // a repository's digests go with its last tag
+			return err
+		}
+	}
+	return nil
+}
+
+// removable returns the images that a prune removes. Each has at least one name.
+func (s stock) removable(needed []string, now time.Time) []image.Summary {
+	keep := map[string]bool{}
+	for _, name := range needed {
+		keep[identity(name)] = true
+	}
+	for _, c := range s.containers {
+		keep[c.ImageID] = true
+	}
+	for _, i := range s.images {
+		keep[i.ParentID] = true
+	}
+	return slices.DeleteFunc(slices.Clone(s.images), func(i image.Summary) bool {
+		firstUse, usedByTask := s.used[i.ID]
+		isNeeded := keep[i.ID] ||
+			slices.ContainsFunc(namesOf(i), func(name string) bool { return keep[identity(name)] }) ||
+			slices.ContainsFunc(needed, func(shortID string) bool { return abbreviates(shortID, i.ID) })
+		return !usedByTask || now.Sub(firstUse) < minImageAge || isNeeded || !fromRegistry(i)
+	})
+}
+
+// namesOf returns the tags of an image, and then its references by digest.
+func namesOf(i image.Summary) []string {
+	return slices.DeleteFunc(slices.Concat(i.RepoTags, i.RepoDigests), func(name string) bool {
+		return strings.HasPrefix(name, "<none>") // before API 1.43
+	})
+}
+
+// identity returns what selects the image of a reference: its digest, or else its full name and tag.
+func identity(name string) string {
+	parsed, _ := reference.ParseAnyReference(name)
+	switch r := parsed.(type) {
+	case reference.Digested:
+		return r.Digest().String()
+	case reference.Named:
+		return reference.TagNameOnly(r).String()
+	}
+	return name
+}
+
+func abbreviates(short, id string) bool {
+	return strings.HasPrefix(id, "sha256:"+strings.TrimPrefix(short, "sha256:"))
+}
+
+// fromRegistry reports whether an image has a registry's digest in each repository that names it. A
+// name without one was given on this machine, and could not be pulled again.
+func fromRegistry(i image.Summary) bool {
+	pulled := map[string]bool{}
+	for _, name := range namesOf(i) {
+		parsed, err := reference.ParseNormalizedNamed(name)
+		if err != nil {
+			return false
+		}
+		_, pulled[parsed.Name()] = parsed.(reference.Digested) // digests come after tags
+	}
+	for _, hasDigest := range pulled {
+		if !hasDigest {
+			return false
+		}
+	}
+	return len(pulled) > 0
+}

@@ -1,0 +1,136 @@
+package localengine
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/events"
+	"github.com/moby/moby/api/types/image"
+	"github.com/moby/moby/client"
+
+	"skep/internal/sys/backoff"
+)
+
+// isTask reports whether a container with these labels and names belongs to a task. A container
+// inherits the label from an image that was committed from a task, but not the name.
+func isTask(labels map[string]string, names ...string) bool {
+	id := labels[taskIDLabel]
+	return id != "" && slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, "."+id) })
+}
+
+// Run records the images of tasks until ctx is done. Neither the engine nor the managers remember
+// them once a task is deleted.
+func (d *Disk) Run(ctx context.Context) {
+	retry := backoff.Backoff{Initial: time.Second, Max: time.Minute}
+	for {
+		err := d.followEvents(ctx)
+		d.Log.DebugContext(ctx, "stopped following the engine's events", slog.Any("error", err))
+		if retry.Wait(ctx) != nil {
+			return
+		}
+	}
+}
+
+func (d *Disk) followEvents(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	docker := d.Engine.client.Current(ctx)
+	filters := client.Filters{}.Add("type", "container", "image").Add("event", "create", "delete")
+	stream := docker.Events(ctx, client.EventsListOptions{Filters: filters})
+	stock, err := d.takeStock(ctx)
+	for err == nil {
+		select {
+		case err = <-stream.Err:
+			return err
+		case event := <-stream.Messages:
+			d.recordEvent(ctx, event, stock.containerdStore)
+		}
+	}
+	return err
+}
+
+func (d *Disk) recordEvent(ctx context.Context, event events.Message, containerdStore bool) {
+	id, attributes := event.Actor.ID, event.Actor.Attributes
+	switch {
+	case event.Type == events.ImageEventType && event.Action == events.ActionDelete:
+		d.edit(ctx, func(used TaskImages) { delete(used, id) })
+	case event.Type == events.ContainerEventType && isTask(attributes, attributes["name"]):
+		r, err := d.Engine.client.Current(ctx).ContainerInspect(ctx, id, client.ContainerInspectOptions{})
+		if err == nil && mayBePulled(attributes["image"], containerdStore) {
+			d.edit(ctx, func(used TaskImages) { used.add(r.Container.Image, time.Now()) })
+		}
+	}
+}
+
+// mayBePulled reports whether a task's image can be told from a local one. The containerd image store
+// lists a digest even for a local build, so there only a digest in the task's spec proves a registry.
+func mayBePulled(reference string, containerdStore bool) bool {
+	return !containerdStore || strings.Contains(reference, "@")
+}
+
+func (t TaskImages) add(id string, at time.Time) {
+	if _, known := t[id]; !known {
+		t[id] = at.UTC().Truncate(time.Second)
+	}
+}
+
+// edit changes the record and returns it. A failure is only logged: a prune must work on a full disk,
+// and an image that is missing from the record is merely kept.
+func (d *Disk) edit(ctx context.Context, change func(TaskImages)) (after TaskImages) {
+	err := d.EditImages(func(used TaskImages) bool {
+		before := maps.Clone(used)
+		change(used)
+		after = maps.Clone(used)
+		return !maps.Equal(before, after)
+	})
+	if err != nil {
+		d.Log.WarnContext(ctx, "failed to record the images of tasks", slog.Any("error", err))
+	}
+	return after
+}
+
+// stock is what an engine holds.
+type stock struct {
+	images          []image.Summary
+	containers      []container.Summary
+	used            TaskImages
+	containerdStore bool
+}
+
+// takeStock lists the engine's images and containers, and brings the record up to date with them.
+func (d *Disk) takeStock(ctx context.Context) (stock, error) {
+	began := time.Now().Truncate(time.Second)
+	info, err := d.Engine.Info(ctx)
+	if err != nil {
+		return stock{}, err
+	}
+	docker := d.Engine.client.Current(ctx)
+	images, err := docker.ImageList(ctx, client.ImageListOptions{All: true})
+	if err != nil {
+		return stock{}, err
+	}
+	containers, err := docker.ContainerList(ctx, client.ContainerListOptions{All: true})
+	if err != nil {
+		return stock{}, err
+	}
+	s := stock{
+		images: images.Items, containers: containers.Items,
+		containerdStore: slices.Contains(info.DriverStatus, [2]string{"driver-type", "io.containerd.snapshotter.v1"}),
+	}
+	s.used = d.edit(ctx, func(used TaskImages) {
+		maps.DeleteFunc(used, func(id string, at time.Time) bool {
+			return at.Before(began) && !slices.ContainsFunc(s.images, func(i image.Summary) bool { return i.ID == id })
+		})
+		for _, c := range s.containers {
+			if isTask(c.Labels, c.Names...) && mayBePulled(c.Image, s.containerdStore) {
+				used.add(c.ImageID, time.Unix(c.Created, 0))
+			}
+		}
+	})
+	return s, nil
+}

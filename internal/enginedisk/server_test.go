@@ -1,0 +1,188 @@
+package enginedisk
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/revision"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+)
+
+// swarm has the paired node "a" and the unpaired engine "b".
+type swarm struct {
+	*Server
+	t                         *testing.T
+	percent, measures, prunes atomic.Uint32
+	silent                    atomic.Bool
+}
+
+func newSwarm(t *testing.T) *swarm {
+	t.Helper()
+	s := &swarm{t: t}
+	s.Server = &Server{
+		Store: store.NewLocal(store.Config{Freeze: true}), ClusterID: "c", Ask: s.answer, Log: slog.New(slog.DiscardHandler),
+		Audit: func(context.Context, string, string, string) error { return errors.New("the disk is full") },
+	}
+	s.create(pair.WithRecord(&api.Node{Id: "a"}, pair.Record{Swarmd: "d"}), &api.Node{Id: "b"},
+		pair.WithRecord(&api.Node{Id: "d"}, pair.Record{Engine: "a"}), &api.Cluster{Id: "c"})
+	return s
+}
+
+func (s *swarm) update(change func(*store.Tx) error) {
+	s.t.Helper()
+	if err := s.Store.Update(s.t.Context(), change); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *swarm) create(objects ...store.Object) {
+	s.t.Helper()
+	for _, o := range objects {
+		s.update(func(tx *store.Tx) error { return tx.Create(o) })
+	}
+}
+
+func (s *swarm) setAutomatic(value string) {
+	s.t.Helper()
+	s.update(func(tx *store.Tx) error {
+		old, _ := tx.Clusters.Get("c")
+		spec := &api.ClusterSpec{Annotations: &api.Annotations{Labels: map[string]string{state.ImagePruneLabel: value}}}
+		return tx.Update(&api.Cluster{Id: "c", Meta: old.Meta, Spec: spec})
+	})
+}
+
+func (s *swarm) answer(ctx context.Context, _ pair.Machine, r *skep.ManagerMessage) (*skep.NodeMessage, error) {
+	if s.silent.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	if r.GetPruneImages() != nil {
+		s.prunes.Add(1)
+		pruned := &skep.NodePrune{Images: []*skep.PrunedImage{{Name: "web:1"}}}
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Pruned{Pruned: pruned}}, nil
+	}
+	s.measures.Add(1)
+	return &skep.NodeMessage{Message: &skep.NodeMessage_Disk{Disk: &skep.EngineDisk{UsedPercent: s.percent.Load()}}}, nil
+}
+
+func TestNeededImages(t *testing.T) {
+	t.Parallel()
+	task := func(image string) *api.TaskSpec {
+		return &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: image}}}
+	}
+	spec := func(image string) *api.ServiceSpec { return &api.ServiceSpec{Task: task(image)} }
+	job := spec("job")
+	job.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{}}
+	s := newSwarm(t)
+	s.create(&api.Service{Id: "web", Spec: spec("current"), PreviousSpec: spec("previous")},
+		&api.Service{Id: "job", Spec: job},
+		&api.Task{Id: "1", Spec: task("outdated"), DesiredState: api.TaskState_RUNNING},
+		&api.Task{Id: "2", Spec: task("stopped"), DesiredState: api.TaskState_SHUTDOWN})
+	for _, image := range slices.Concat([]string{"dropped"}, strings.Split("0123456789", "")) {
+		content := &skep.StackContent{Services: []*skep.StackService{{Spec: spec(image)}}}
+		if err := revision.Add(t.Context(), s.Store, "shop", &skep.StackRevision{RecordId: image}, content); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const want = "0 1 2 3 4 5 6 7 8 9 current job outdated previous"
+	if got := strings.Join(neededImages(s.Store.Read()), " "); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestPruneReportsEveryNode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t)
+		for id, want := range map[string]model.Kind{"b": model.Precondition, "x": model.NotFound} {
+			if _, err := s.PruneImages(t.Context(), &skep.PruneImagesRequest{NodeId: id}); model.KindOf(err) != want {
+				t.Errorf("node %s: got %v, want %v", id, err, want)
+			}
+		}
+		r, err := s.PruneImages(t.Context(), &skep.PruneImagesRequest{})
+		if err != nil || len(r.Nodes) != 1 || len(r.Nodes[0].Images) != 1 || !slices.Equal(r.Unpaired, []string{"b"}) {
+			t.Errorf("got %v, %v; want an image from a, and b as unpaired", r, err)
+		}
+		s.silent.Store(true)
+		r, err = s.PruneImages(t.Context(), &skep.PruneImagesRequest{NodeId: "a"})
+		if err != nil || !strings.Contains(r.Nodes[0].Error, "no reply") {
+			t.Errorf("got %v, %v; want an error for the node", r, err)
+		}
+	})
+}
+
+func TestMeasurementIsReusedAndOutlivesAFailure(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t)
+		expect := func(percent uint32, failed bool) {
+			t.Helper()
+			r, err := s.ListDisks(t.Context(), &skep.ListDisksRequest{})
+			if err != nil || len(r.Disks) != 1 || r.Disks[0].UsedPercent != percent || (r.Disks[0].Error != "") != failed {
+				t.Fatalf("got %v, %v; want %d%% and failed = %t", r, err, percent, failed)
+			}
+		}
+		s.percent.Store(95)
+		expect(95, false)
+		s.percent.Store(50)
+		s.silent.Store(true)
+		expect(95, false)
+		time.Sleep(measureInterval)
+		expect(95, true)
+		s.silent.Store(false)
+		time.Sleep(retryInterval)
+		expect(50, false)
+	})
+}
+
+func TestAutomaticPruning(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer cancel()
+		running.Go(func() { _ = s.Run(ctx) })
+		expect := func(when string, d time.Duration, want uint32) {
+			t.Helper()
+			time.Sleep(d)
+			synctest.Wait()
+			if got := s.prunes.Swap(0); got != want {
+				t.Fatalf("%s: got %d prunes in %v, want %d", when, got, d, want)
+			}
+		}
+		s.percent.Store(80)
+		expect("by default", 72*time.Hour, 0)
+		if s.measures.Load() > 0 {
+			t.Error("the leader measured a disk with the setting off")
+		}
+		s.setAutomatic("true")
+		expect("when turned on", 0, 1)
+		expect("at 80%", 49*time.Hour, 2)
+		s.percent.Store(81)
+		expect("on passing 80%", time.Minute, 1)
+		expect("above 80%", 150*time.Minute, 2)
+		s.percent.Store(70)
+		s.silent.Store(true)
+		expect("while the node is silent", 2*time.Hour, 0)
+		s.silent.Store(false)
+		expect("after a failure", 2*time.Hour, 1)
+		s.setAutomatic("false")
+		s.percent.Store(99)
+		expect("when turned off", 72*time.Hour, 0)
+	})
+}

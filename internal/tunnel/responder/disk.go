@@ -1,0 +1,26 @@
+package responder
+
+import (
+	"context"
+
+	"skep/api/skep"
+	"skep/model"
+)
+
+// Disk is the disk of a paired engine.
+type Disk interface {
+	Measure(context.Context) (*skep.EngineDisk, error)
+	Prune(context.Context, *skep.NodePruneImages) (*skep.NodePrune, error)
+}
+
+func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMessage) (*skep.NodeMessage, error) {
+	if r.cfg.Disk == nil {
+		return nil, model.Errorf(model.Precondition, "its swarmd runs without --engine")
+	}
+	if prune := request.GetPruneImages(); prune != nil {
+		pruned, err := r.cfg.Disk.Prune(ctx, prune)
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Pruned{Pruned: pruned}}, err
+	}
+	disk, err := r.cfg.Disk.Measure(ctx)
+	return &skep.NodeMessage{Message: &skep.NodeMessage_Disk{Disk: disk}}, err
+}

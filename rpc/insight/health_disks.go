@@ -1,0 +1,36 @@
+package insight
+
+import (
+	"fmt"
+
+	"skep/api/skep"
+	"skep/internal/enginedisk"
+)
+
+// checkEngineDisks reports each paired engine that is low on space, and once for all of them that
+// logs grow without limit.
+func (h *healthCheck) checkEngineDisks() {
+	var unrotated []string
+	for _, d := range h.engineDisks {
+		name := d.GetHostname()
+		if d.GetLow() {
+			h.problem(ofNode("disk-low", d.GetNodeId()), skep.Problem_WARNING,
+				fmt.Sprintf("node %s is low on disk space", name),
+				fmt.Sprintf("%s is %s; on a full disk, pulls and writes fail", d.GetPath(), enginedisk.Text(d)),
+				fmt.Sprintf("run 'swarmctl image prune --node %s'; 'docker system df' there shows the rest", name))
+		}
+		if d.GetUnrotatedLogs() {
+			unrotated = append(unrotated, name)
+		}
+	}
+	if len(unrotated) == 0 {
+		return
+	}
+	if more := len(unrotated) - maxNamed; more > 0 {
+		unrotated = append(unrotated[:maxNamed], fmt.Sprintf("%d more", more))
+	}
+	h.problem(ofSwarm("logs-not-rotated"), skep.Problem_NOTE, "container logs are not rotated on "+joinNames(unrotated),
+		"the json-file log driver has no size limit by default, so logs can fill the disk",
+		"run 'swarmctl cluster update --log-driver json-file --log-opt max-size=10m --log-opt max-file=3'; "+
+			"it applies to new tasks of services that set no log driver")
+}
