@@ -35,6 +35,9 @@ func (x *Index) Build(s *store.Snapshot) {
 
 // Apply implements store.View.
 func (x *Index) Apply(change store.Change) {
+	if change.Kind != store.KindResource {
+		return
+	}
 	prev, _ := change.Old.(*api.Resource)
 	cur, _ := change.New.(*api.Resource)
 	c, ok := state.VolumeClaimOf(cmp.Or(cur, prev))

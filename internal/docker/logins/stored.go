@@ -110,7 +110,7 @@ func Supersede(tx *store.Tx, serviceID string, old, spec *api.ServiceSpec) error
 		return nil
 	}
 	host := hostOf(repositoryOf(c.GetImage()))
-	if before, _ := registry.ParseLogin(ownLogin(host, old.GetTask())); before == login {
+	if before, _ := registry.ParseLogin(ownLogin(c.GetImage(), old.GetTask())); before == login {
 		return nil
 	}
 	for _, stored := range allStored(tx.Snapshot) {
@@ -129,14 +129,19 @@ func Supersede(tx *store.Tx, serviceID string, old, spec *api.ServiceSpec) error
 	return nil
 }
 
-// ownLogin returns the encoded login of the first spec that has pull options for host.
-func ownLogin(host string, specs ...*api.TaskSpec) string {
+// ownLogin returns the encoded login of the first spec that has pull options for the registry of image.
+func ownLogin(image string, specs ...*api.TaskSpec) string {
 	for _, spec := range specs {
-		if c := spec.GetContainer(); c.GetPullOptions() != nil && hostOf(repositoryOf(c.GetImage())) == host {
+		if c := spec.GetContainer(); c.GetPullOptions() != nil && sameRegistry(c.GetImage(), image) {
 			return c.GetPullOptions().GetRegistryAuth()
 		}
 	}
 	return ""
+}
+
+// sameRegistry runs for every task that is sent to a node, so it avoids parsing equal images.
+func sameRegistry(a, b string) bool {
+	return a == b || hostOf(repositoryOf(a)) == hostOf(repositoryOf(b))
 }
 
 // choose returns the service's newest own login for the image of a task spec, which may be empty, and
@@ -144,10 +149,12 @@ func ownLogin(host string, specs ...*api.TaskSpec) string {
 func choose(s *store.Snapshot, serviceID string, spec *api.TaskSpec) (own string, stored *skep.StoredRegistryLogin) {
 	image := spec.GetContainer().GetImage()
 	service, _ := s.Services.Get(serviceID)
-	own = ownLogin(hostOf(repositoryOf(image)), service.GetSpec().GetTask(), service.GetPreviousSpec().GetTask(), spec)
+	own = ownLogin(image, service.GetSpec().GetTask(), service.GetPreviousSpec().GetTask(), spec)
 	stored = storedFor(s, image)
-	if _, given := registry.ParseLogin(own); given && slices.Contains(stored.GetSupersededFor(), serviceID) {
-		return own, nil
+	if slices.Contains(stored.GetSupersededFor(), serviceID) {
+		if _, given := registry.ParseLogin(own); given {
+			return own, nil
+		}
 	}
 	return own, stored
 }
