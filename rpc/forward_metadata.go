@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/grpc/metadata"
 
@@ -32,6 +33,14 @@ func forwardedIdentity(md metadata.MD, direct Identity) Identity {
 		NodeID: first(md, metaNode), Org: first(md, metaOrg), Roles: md.Get(metaRole),
 		Addr: first(md, metaAddr), Forwarder: direct.NodeID, byManager: direct.byManager,
 	}
+}
+
+// mentionsForwarding reports whether isForwarded or claimsIdentity holds for a request. Unlike
+// them, it needs no copy of the metadata.
+func mentionsForwarding(ctx context.Context) bool {
+	return slices.ContainsFunc([]string{metaRedirect, metaForwarded, metaNode, metaOrg, metaRole}, func(key string) bool {
+		return len(metadata.ValueFromIncomingContext(ctx, key)) > 0
+	})
 }
 
 // isForwarded reports whether md claims that the request was forwarded.

@@ -19,7 +19,7 @@ type Guard interface {
 func (s *server) guardUnary(
 	ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler,
 ) (any, error) {
-	user := Caller(ctx).user
+	user := callerOf(ctx).user
 	switch {
 	case user == nil:
 		return next(ctx, req)
@@ -32,7 +32,7 @@ func (s *server) guardUnary(
 }
 
 func (s *server) guardStream(srv any, ss *callerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	user := Caller(ss.ctx).user
+	user := callerOf(ss.ctx).user
 	if user == nil || s.methods[info.FullMethod] == nil { // the latter is handled by s.unknown
 		return next(srv, ss)
 	}

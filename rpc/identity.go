@@ -47,13 +47,18 @@ type callerKey struct{}
 
 // WithCaller returns a context that carries id, for in-process calls and tests.
 func WithCaller(ctx context.Context, id Identity) context.Context {
-	return context.WithValue(ctx, callerKey{}, id)
+	return context.WithValue(ctx, callerKey{}, &id)
 }
 
 // Caller returns the identity carried by ctx, or the zero Identity.
-func Caller(ctx context.Context) Identity {
-	id, _ := ctx.Value(callerKey{}).(Identity)
-	return id
+func Caller(ctx context.Context) Identity { return *callerOf(ctx) }
+
+// callerOf is Caller without the copy. The result must not be modified.
+func callerOf(ctx context.Context) *Identity {
+	if id, ok := ctx.Value(callerKey{}).(*Identity); ok {
+		return id
+	}
+	return &Identity{}
 }
 
 // identify reads the caller from the connection.
@@ -83,13 +88,16 @@ func (s *server) identify(ctx context.Context) (Identity, error) {
 	case ca.Peer:
 		id := Identity{NodeID: auth.NodeID, Org: auth.Org, Roles: auth.OUs, Addr: p.Addr.String(), NotBefore: auth.NotBefore, NotAfter: auth.NotAfter}
 		id.byManager = id.Is(ca.ManagerOU)
-		md, ok := metadata.FromIncomingContext(ctx)
-		switch forwarded := ok && s.forwardedByManager(id, md); {
+		if !mentionsForwarding(ctx) {
+			return id, nil
+		}
+		md, _ := metadata.FromIncomingContext(ctx)
+		switch forwarded := s.forwardedByManager(id, md); {
 		case forwarded && first(md, access.MetadataKey) != "":
 			return withUser(ctx, id)
 		case forwarded:
 			return forwardedIdentity(md, id), nil
-		case ok && claimsIdentity(md):
+		case claimsIdentity(md):
 			// Treat the request as anonymous. A manager that was just demoted may still be forwarding,
 			// and its clients must not inherit its identity.
 			return Identity{Addr: id.Addr, untrustedForwarder: id.NodeID, byManager: id.byManager}, nil

@@ -21,9 +21,17 @@ func (s *server) serveUnary(ctx context.Context, req any, info *grpc.UnaryServer
 	return s.observeUnary(ctx, req, info, next)
 }
 
-func (s *server) recoverStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) (err error) {
+// serveStream is serveUnary for streams.
+//
+// Every node keeps several streams open, and their stacks are a large part of its cost. The runtime
+// halves a stack only if three quarters are unused. So the functions that stay on the stack below the
+// handler leave large values, such as an Identity, to functions that return before it starts.
+func (s *server) serveStream(
+	srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler,
+) (err error) {
 	defer s.recover(info.FullMethod, &err)
-	return next(srv, ss)
+	observed := s.observeStream(ss, info)
+	return observed.call.end(ss.Context(), s.admitStream(srv, observed, info, next))
 }
 
 func (s *server) recover(fullMethod string, err *error) {
@@ -68,15 +76,23 @@ func (s *server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 	if m == nil || m.route == Local || s.cfg.Gate == nil || abort == nil {
 		return s.routeStream(srv, ss, info, next)
 	}
-	id, err := s.identify(ss.Context())
+	stream, err := s.enterGate(ss.Context(), m, abort)
 	if err != nil {
 		return err
 	}
+	return s.cfg.Gate.removeStream(stream, s.routeStream(srv, ss, info, next))
+}
+
+func (s *server) enterGate(ctx context.Context, m *method, abort context.CancelCauseFunc) (*gatedStream, error) {
+	id, err := s.identify(ctx)
+	if err != nil {
+		return nil, err
+	}
 	stream, err := s.cfg.Gate.addStream(id.NodeID, abort)
 	if err != nil {
-		return m.shutdownError(ss.Context(), err)
+		return nil, m.shutdownError(ctx, err)
 	}
-	return s.cfg.Gate.removeStream(stream, s.routeStream(srv, ss, info, next))
+	return stream, nil
 }
 
 // routeStream identifies, authorizes and routes, then calls the handler.
@@ -94,7 +110,7 @@ func (s *server) routeStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 		}
 	}
 	if info.FullMethod == api.Dispatcher_Session_FullMethodName {
-		e, err := s.queue.acquire(Caller(ctx).NodeID, ss)
+		e, err := s.queue.acquire(callerOf(ctx).NodeID, ss)
 		if err != nil {
 			return err
 		}
@@ -116,7 +132,7 @@ func (s *server) routeStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 		}
 		ss = s.replay(fwd, ss)
 	}
-	id := Caller(ctx)
+	id := callerOf(ctx)
 	reauthorize := func() error { return s.reauthorize(ss.Context(), id, info.FullMethod) }
 	return s.whileAuthorized(ctx, reauthorize, func() error {
 		return s.guardStream(srv, &callerStream{ServerStream: ss, ctx: ctx, reauthorize: reauthorize}, info, next)
@@ -124,7 +140,7 @@ func (s *server) routeStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 }
 
 // reauthorize checks that the caller that opened a stream may still use it.
-func (s *server) reauthorize(ctx context.Context, began Identity, fullMethod string) error {
+func (s *server) reauthorize(ctx context.Context, began *Identity, fullMethod string) error {
 	m := s.methods[fullMethod]
 	if m == nil {
 		return nil

@@ -131,7 +131,8 @@ func (s *server) observeUnary(ctx context.Context, req any, info *grpc.UnaryServ
 	return resp, c.end(ctx, err)
 }
 
-func (s *server) observeStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+// observeStream begins a call, which the caller must end.
+func (s *server) observeStream(ss grpc.ServerStream, info *grpc.StreamServerInfo) *observedStream {
 	kind := "bidi_stream"
 	switch {
 	case !info.IsClientStream:
@@ -139,14 +140,13 @@ func (s *server) observeStream(srv any, ss grpc.ServerStream, info *grpc.StreamS
 	case !info.IsServerStream:
 		kind = "client_stream"
 	}
-	c := s.begin(kind, info.FullMethod)
-	return c.end(ss.Context(), next(srv, &observedStream{ServerStream: ss, call: &c}))
+	return &observedStream{ServerStream: ss, call: s.begin(kind, info.FullMethod)}
 }
 
 // observedStream counts messages.
 type observedStream struct {
 	grpc.ServerStream
-	call *call
+	call call
 }
 
 func (s *observedStream) SendMsg(m any) error {

@@ -133,7 +133,7 @@ func (s *server) tap(ctx context.Context, info *tap.Info) (context.Context, erro
 // whileAuthorized calls run, and cancels the stream if reauthorize fails after a permission
 // change.
 func (s *server) whileAuthorized(ctx context.Context, reauthorize func() error, run func() error) error {
-	abort, id := abortFunc(ctx), Caller(ctx)
+	abort, id := abortFunc(ctx), callerOf(ctx)
 	if abort == nil || id.Local || id.NodeID == "" {
 		return run()
 	}

@@ -138,7 +138,7 @@ func NewServer(cfg Config, register ...func(grpc.ServiceRegistrar)) (*grpc.Serve
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: clientPings, PermitWithoutStream: true}),
 		grpc.UnknownServiceHandler(s.unknown),
 		grpc.UnaryInterceptor(s.serveUnary),
-		grpc.ChainStreamInterceptor(s.recoverStream, s.observeStream, s.admitStream),
+		grpc.StreamInterceptor(s.serveStream),
 	)
 	for _, r := range register {
 		r(g)

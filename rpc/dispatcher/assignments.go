@@ -54,18 +54,9 @@ func hasTaskChanges(message *api.AssignmentsMessage) bool {
 // assign calls send with assignment updates until the session ends, the stream is replaced
 // or ctx is done. holding is the digest of the node's current assignments.
 func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*dispatch.Set, []*api.AssignmentsMessage) error) error {
-	caller, err := callerOf(ctx)
+	s, replaced, err := d.openAssignments(ctx, id)
 	if err != nil {
 		return err
-	}
-	s, replaced, err := d.sessions.openAssignments(caller.NodeID, id, time.Now())
-	if err != nil {
-		return err
-	}
-	if from := s.assignFrom.Load(); from != nil {
-		if err := s.sleep(ctx, time.Until(*from)); err != nil {
-			return err
-		}
 	}
 	snapshot, tasks := d.store.SubscribeWhere(dispatch.AffectsAssignments, maxPendingChanges, store.NodeTasks(s.node), store.NodeVolumes(s.node))
 	defer tasks.Close()
@@ -116,6 +107,22 @@ func (d *Dispatcher) assign(ctx context.Context, id, holding string, send func(*
 			messages = fetcher.take(set, d.store.Read(), result)
 		}
 	}
+}
+
+// openAssignments replaces the assignment stream of the caller's session, and returns when it may start.
+func (d *Dispatcher) openAssignments(ctx context.Context, id string) (*session, <-chan struct{}, error) {
+	caller, err := callerOf(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	s, replaced, err := d.sessions.openAssignments(caller.NodeID, id, time.Now())
+	if err != nil {
+		return nil, nil, err
+	}
+	if from := s.assignFrom.Load(); from != nil {
+		err = s.sleep(ctx, time.Until(*from))
+	}
+	return s, replaced, err
 }
 
 // dependencyWatcher subscribes to just the secrets and configs that one node uses.

@@ -20,15 +20,8 @@ import (
 // the managers, the network keys or the root CA change.
 func (d *Dispatcher) Session(request *api.SessionRequest, stream grpc.ServerStreamingServer[api.SessionMessage]) error {
 	ctx := stream.Context()
-	before, _ := d.store.Read().Nodes.Get(rpc.Caller(ctx).NodeID)
-	s, replaced, err := d.register(ctx, request)
+	s, replaced, err := d.admit(ctx, request)
 	if err != nil {
-		return err
-	}
-	if err := d.noteEngineRestart(ctx, s.node, request); err != nil {
-		return err
-	}
-	if err := d.paceEngine(ctx, s, before, request); err != nil {
 		return err
 	}
 	var sentChallenge *string
@@ -65,6 +58,19 @@ func (d *Dispatcher) Session(request *api.SessionRequest, stream grpc.ServerStre
 		case <-sentInfo.changed:
 		}
 	}
+}
+
+// admit registers the caller and returns when its first message may be sent.
+func (d *Dispatcher) admit(ctx context.Context, request *api.SessionRequest) (*session, <-chan struct{}, error) {
+	before, _ := d.store.Read().Nodes.Get(rpc.Caller(ctx).NodeID)
+	s, replaced, err := d.register(ctx, request)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := d.noteEngineRestart(ctx, s.node, request); err != nil {
+		return nil, nil, err
+	}
+	return s, replaced, d.paceEngine(ctx, s, before, request)
 }
 
 // register creates or resumes the caller's session and marks the node READY.
