@@ -9,21 +9,12 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-const (
-	// gcPercent is twice Go's default. A manager's live heap is usually small,
-	// so the default would collect very often under load.
-	gcPercent = 200
-	// memoryLimitPercent is the share of the cgroup's limit given to the Go
-	// runtime. The rest is for the executable, socket buffers and page cache.
-	memoryLimitPercent = 80
-)
+// memoryLimitPercent is the share of the cgroup's limit given to the Go
+// runtime. The rest is for the executable, socket buffers and page cache.
+const memoryLimitPercent = 80
 
-// configureGC sets the GC percentage and derives a soft memory limit from
-// cgroupLimit. GOGC and GOMEMLIMIT each override their setting.
+// configureGC derives a soft memory limit from cgroupLimit, unless GOMEMLIMIT is set.
 func configureGC(log *slog.Logger, cgroupLimit func() (uint64, error)) {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(gcPercent)
-	}
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
