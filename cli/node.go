@@ -14,6 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/observe/describe"
 	"skep/internal/text/escape"
 )
 
@@ -166,7 +167,7 @@ func summarizeNode(s *summary, n *api.Node) {
 		s.linef("CPUs", "%g", float64(r.NanoCpus)/1e9)
 		s.line("Memory", bytesText(r.MemoryBytes))
 		for _, g := range r.Generic {
-			s.line("Generic resource", genericText(g))
+			s.line("Generic resource", describe.GenericResource(g))
 		}
 	}
 	s.line("Engine version", d.GetEngine().GetEngineVersion())
@@ -174,13 +175,6 @@ func summarizeNode(s *summary, n *api.Node) {
 		s.line("Plugin", p.Type+"/"+p.Name)
 	}
 	s.labels("Engine label", d.GetEngine().GetLabels())
-}
-
-func genericText(g *api.GenericResource) string {
-	if d := g.GetDiscreteResourceSpec(); d != nil {
-		return fmt.Sprintf("%s=%d", d.Kind, d.Value)
-	}
-	return g.GetNamedResourceSpec().GetKind() + "=" + g.GetNamedResourceSpec().GetValue()
 }
 
 // editNode changes the spec of a node.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"skep/internal/observe/describe"
 	"skep/model"
 )
 
@@ -91,7 +92,7 @@ func TestResolveImage(t *testing.T) {
 		d, err := draftOf(t, strings.Fields("--image "+flags)...)
 		got := []string{d.container().Image}
 		for _, p := range d.placement().Platforms {
-			got = append(got, platformText(p))
+			got = append(got, describe.Platform(p))
 		}
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%s: got %s, %v; want %s", flags, got, err, want)

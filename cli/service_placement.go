@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"skep/api"
+	"skep/internal/observe/describe"
 )
 
 func (f *specFlags) placement() {
@@ -26,7 +27,9 @@ func (f *specFlags) placement() {
 		})})
 	f.list(listFlag{name: "platform", usage: "an allowed node platform `OS[/ARCHITECTURE]`", key: "PLATFORM",
 		open: onSpec(func(d *draft) listEditor {
-			return sliceEditor[*api.Platform]{items: &d.placement().Platforms, parse: single(parsePlatform), key: platformText}
+			return sliceEditor[*api.Platform]{
+				items: &d.placement().Platforms, parse: single(parsePlatform), key: describe.Platform,
+			}
 		})})
 	f.number("replicas-max-per-node", 0, "Run at most `N` tasks per node (0 for no limit)", func(d *draft, v uint64) error {
 		d.placement().MaxReplicas = v
@@ -88,8 +91,6 @@ func parseSpread(v string) (*api.PlacementPreference, error) {
 	}
 	return &api.PlacementPreference{Preference: &api.PlacementPreference_Spread{Spread: &api.SpreadOver{SpreadDescriptor: label}}}, nil
 }
-
-func platformText(p *api.Platform) string { return strings.TrimSuffix(p.Os+"/"+p.Architecture, "/") }
 
 // parsePlatform parses OS[/ARCHITECTURE].
 func parsePlatform(v string) (*api.Platform, error) {

@@ -9,7 +9,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/model"
 )
 
 func openClusterVolumes(_ context.Context, d *draft) (listEditor, error) {
@@ -48,18 +47,4 @@ func parseClusterVolume(v string) (*skep.VolumeMount, error) {
 		m.Source = "group:" + name
 	}
 	return m, nil
-}
-
-// summarizeVolumes prints the cluster volumes of a task.
-func summarizeVolumes(s *summary, task *api.TaskSpec) {
-	for _, m := range model.VolumeMounts(task) {
-		text := m.Source
-		if m.Target != m.Source {
-			text += " as " + m.Target
-		}
-		if m.ReadOnly {
-			text += ", read-only"
-		}
-		s.line("Volume", text)
-	}
 }

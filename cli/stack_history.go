@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
+	"skep/internal/observe/describe"
 )
 
 func newStackHistoryCommand(a *app) *cobra.Command {
@@ -78,7 +79,7 @@ func (c *console) printHistory(r *skep.ListStackRevisionsResponse) error {
 		{"REVISION", func(r *skep.StackRevision) string { return strconv.FormatUint(r.Number, 10) }},
 		{"TIME", func(r *skep.StackRevision) string { return r.Time.AsTime().Format(time.RFC3339) }},
 		{"USER", (*skep.StackRevision).GetUser},
-		{"ACTION", revisionAction},
+		{"ACTION", describe.RevisionAction},
 		{"OUTCOME", func(r *skep.StackRevision) string { return title(r.Outcome) }},
 		{"MESSAGE", (*skep.StackRevision).GetMessage},
 	})
@@ -94,17 +95,4 @@ func (c *console) printHistory(r *skep.ListStackRevisionsResponse) error {
 		printChange(c.Out, change, nil)
 	}
 	return nil
-}
-
-func revisionAction(r *skep.StackRevision) string {
-	action := "Deploy"
-	if r.Restores != 0 {
-		action = fmt.Sprintf("Rollback to %d", r.Restores)
-	} else if r.Rollback {
-		action = fmt.Sprintf("Undo of %d", r.Number-1)
-	}
-	if r.Size == 0 {
-		action += " (too large to keep)"
-	}
-	return action
 }

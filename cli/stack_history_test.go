@@ -16,6 +16,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/observe/describe"
 )
 
 // expectHistory checks the action and outcome of each revision.
@@ -27,7 +28,7 @@ func (s *stackSwarm) expectHistory(want ...string) {
 	}
 	var got []string
 	for _, r := range history.Revisions {
-		got = append(got, fmt.Sprintf("%d %s: %s", r.Number, revisionAction(r), title(r.Outcome)))
+		got = append(got, fmt.Sprintf("%d %s: %s", r.Number, describe.RevisionAction(r), title(r.Outcome)))
 	}
 	if !slices.Equal(got, want) {
 		s.t.Fatalf("the history is %q, want %q", got, want)

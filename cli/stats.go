@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"skep/api/skep"
+	"skep/internal/observe/describe"
 	"skep/internal/text/escape"
 )
 
@@ -103,8 +104,8 @@ func (c *console) printStats(r *skep.StatsResponse) error {
 	err := rows(c, r.GetTasks(), []column[*skep.TaskStats]{
 		{"NAME", (*skep.TaskStats).GetName},
 		{"NODE", node},
-		{"CPU", measured(func(t *skep.TaskStats) string { return fmt.Sprintf("%.1f%%", t.GetCpuPercent()) })},
-		{"MEMORY", measured(memoryText)},
+		{"CPU", measured(describe.CPU)},
+		{"MEMORY", measured(describe.Memory)},
 		{"PIDS", measured(func(t *skep.TaskStats) string { return strconv.FormatUint(t.GetPids(), 10) })},
 		{"ERROR", (*skep.TaskStats).GetError},
 	})
@@ -112,12 +113,4 @@ func (c *console) printStats(r *skep.StatsResponse) error {
 		c.warn(fmt.Sprintf("node %s did not answer: %s", n.GetHostname(), n.GetReason()))
 	}
 	return err
-}
-
-func memoryText(t *skep.TaskStats) string {
-	text := bytesText(int64(t.GetMemoryBytes()))
-	if limit := t.GetMemoryLimitBytes(); limit > 0 {
-		text += " / " + bytesText(int64(limit))
-	}
-	return text
 }

@@ -7,7 +7,6 @@ import (
 
 	"skep/api"
 	"skep/internal/observe/describe"
-	"skep/model"
 )
 
 // nameTasks gives tasks that lack it the name of their service. Managers before 0.3.0 stored it
@@ -30,12 +29,11 @@ func nameTasks(ctx context.Context, control api.ControlClient, tasks []*api.Task
 	return err
 }
 
-// earlierFailures returns, by task ID, why the predecessor failed of each task that has yet to start.
-// Without it, a slot in a crash loop looks healthy: its current task only waits for the restart delay.
+// earlierFailures reads the history of the tasks that have yet to start, for [describe.EarlierFailures].
 func earlierFailures(ctx context.Context, control api.ControlClient, tasks []*api.Task) (map[string]string, error) {
 	services := map[string]bool{}
 	for _, t := range tasks {
-		if t.ServiceId != "" && yetToStart(t) {
+		if t.ServiceId != "" && describe.YetToStart(t) {
 			services[t.ServiceId] = true
 		}
 	}
@@ -47,18 +45,5 @@ func earlierFailures(ctx context.Context, control api.ControlClient, tasks []*ap
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(r.Tasks, model.ByCreation)
-	failures := map[string]string{}
-	for _, slot := range groupBy(r.Tasks, describe.TaskName) {
-		for i, t := range slot[1:] {
-			if cause := slot[i].GetStatus().GetErr(); yetToStart(t) && model.EndedByItself(slot[i]) && cause != "" {
-				failures[t.Id] = "last attempt failed: " + cause
-			}
-		}
-	}
-	return failures, nil
-}
-
-func yetToStart(t *api.Task) bool {
-	return model.Wanted(t.DesiredState) && t.GetStatus().GetState() < api.TaskState_RUNNING
+	return describe.EarlierFailures(slices.Values(r.Tasks)), nil
 }
