@@ -5,8 +5,9 @@
 // changes. The token is not a cookie, because browsers send cookies to every port of a host,
 // including the ports that tasks publish.
 //
-// Pages are rendered from the manager's own replica, so they work without a leader. Only the health
-// report and logs come from the leader.
+// Pages are rendered from the manager's own replica, so they work without a leader. The health
+// report, logs, a stack's drift and measurements need one. Nodes are measured only while a page that
+// shows the figures is open.
 //
 // # Guarantees
 //

@@ -17,6 +17,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/dashboard/uitoken"
 	"skep/internal/testing/inproc"
+	"skep/model"
 	"skep/rpc"
 	"skep/rpc/insight"
 	"skep/store"
@@ -27,6 +28,8 @@ type fixture struct {
 	rpc.Leadership
 	skep.UnimplementedLocalServer
 	api.UnimplementedLogsServer
+	skep.UnimplementedTunnelServer
+	skep.UnimplementedEngineDisksServer
 	t       testing.TB
 	store   *store.Store
 	server  *Server
@@ -34,6 +37,10 @@ type fixture struct {
 	tokens  *uitoken.Server
 	token   string
 	logs    chan *api.LogMessage
+
+	// stats and disk are the answers of the nodes. Without stats, the nodes are silent.
+	stats atomic.Pointer[skep.StatsResponse]
+	disk  atomic.Pointer[skep.EngineDisk]
 
 	leaderless, worker atomic.Bool
 	clockOffset        atomic.Int64
@@ -49,6 +56,8 @@ func newFixture(t testing.TB) *fixture {
 	t.Cleanup(conn.Close)
 	skep.RegisterLocalServer(conn, f)
 	api.RegisterLogsServer(conn, f)
+	skep.RegisterTunnelServer(conn, f)
+	skep.RegisterEngineDisksServer(conn, f)
 	skep.RegisterInsightServer(conn, insight.New(insight.Config{Store: f.store, ClusterID: "cluster", Now: now, Raft: func() insight.Raft {
 		return insight.Raft{Leader: 1, Members: []insight.Member{{RaftID: 1, NodeID: "m1", Reachability: api.RaftMemberStatus_REACHABLE}}}
 	}}))
@@ -98,6 +107,47 @@ func (f *fixture) SubscribeLogs(_ *api.SubscribeLogsRequest, stream grpc.ServerS
 			}
 		case <-stream.Context().Done():
 			return nil
+		}
+	}
+}
+
+func (f *fixture) Stats(ctx context.Context, _ *skep.StatsRequest) (*skep.StatsResponse, error) {
+	if response := f.stats.Load(); response != nil {
+		return response, nil
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func (f *fixture) ListDisks(_ context.Context, r *skep.ListDisksRequest) (*skep.ListDisksResponse, error) {
+	if disk := f.disk.Load(); disk.GetNodeId() == r.NodeId {
+		return &skep.ListDisksResponse{Disks: []*skep.EngineDisk{disk}}, nil
+	}
+	return nil, model.Errorf(model.NotFound, "node %s not found", r.NodeId)
+}
+
+// await follows the page at path until it contains each wanted text, and returns it.
+func (f *fixture) await(path string, wanted ...string) string {
+	f.t.Helper()
+	next := f.stream(path)
+	for e, open := next(); open; e, open = next() {
+		if strings.Contains(e.HTML, wanted[0]) {
+			f.inOrder(e.HTML, wanted...)
+			return e.HTML
+		}
+	}
+	f.t.Fatalf("%s ended without %q", path, wanted[0])
+	return ""
+}
+
+// inOrder checks that page contains the wanted texts, one after the other.
+func (f *fixture) inOrder(page string, wanted ...string) {
+	f.t.Helper()
+	rest := page
+	for _, want := range wanted {
+		var found bool
+		if _, rest, found = strings.Cut(rest, want); !found {
+			f.t.Fatalf("%q is missing or out of order:\n%s", want, page)
 		}
 	}
 }

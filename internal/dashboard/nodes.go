@@ -16,6 +16,15 @@ import (
 
 func nodePath(id string) string { return "/nodes/" + id }
 
+// nodeLink returns the name and page of a node's machine, or only the ID of a node that was removed.
+func nodeLink(s *store.Snapshot, id string) link {
+	n, ok := s.Nodes.Get(id)
+	if !ok {
+		return link{Text: id}
+	}
+	return link{nodeName(n), nodePath(pair.ID(n))}
+}
+
 type nodeBox struct {
 	Name        link
 	State       badge
@@ -127,6 +136,10 @@ type nodeDetail struct {
 	ID, Availability, Platform, Engine, Message string
 	Labels                                      labelList
 	Tasks                                       taskTable
+	// Disk is nil unless the node is paired.
+	Disk       *diskMeter
+	Claims     []claimRow
+	MoreClaims int
 }
 
 func (s *Server) nodePage(r request) page {
@@ -155,5 +168,9 @@ func (s *Server) nodePage(r request) page {
 	if p := n.GetDescription().GetPlatform(); p != nil {
 		d.Platform = clip(p.GetOs()+"/"+model.Architecture(p.GetArchitecture()), maxNameLen)
 	}
+	if m.Paired() {
+		d.Disk = s.disk(r, n.GetId())
+	}
+	d.Claims, d.MoreClaims = claimRows(r.snapshot, n.GetId())
 	return page{"node", d}
 }

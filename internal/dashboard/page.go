@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -27,6 +28,7 @@ type request struct {
 	manager  Manager
 	snapshot *store.Snapshot
 	now      time.Time
+	polls    *polls
 }
 
 func (r request) hasLeader() bool {
@@ -47,13 +49,18 @@ func notFound(kind string) page { return page{"not-found", kind} }
 // servePage responds with a page, or with a stream of its versions if the client accepts events.
 // Rendering periodically covers every source of change: the store, raft, the leader and the clock.
 func (s *Server) servePage(w http.ResponseWriter, r *http.Request, build pageBuilder) {
+	ctx, cancel := context.WithCancel(r.Context())
+	r = r.WithContext(ctx)
+	var polls polls
+	defer polls.running.Wait()
+	defer cancel()
 	for previous := ""; ; {
 		m, err := s.authorize(r)
 		if err != nil {
 			return // the browser reconnects and receives the error
 		}
 		start := time.Now()
-		html, err := s.render(request{r, m, m.Store().Read(), s.cfg.Now()}, build)
+		html, err := s.render(request{r, m, m.Store().Read(), s.cfg.Now(), &polls}, build)
 		if err != nil {
 			s.cfg.Log.ErrorContext(r.Context(), "failed to render a dashboard page", slog.Any("error", err))
 			http.Error(w, "failed to render the page; see the swarmd log", http.StatusInternalServerError)

@@ -26,13 +26,15 @@ func TestProblemsComeFirst(t *testing.T) {
 	for slot := range 3 {
 		f.create(newTask(big, slot+1, "", api.TaskState_PENDING, "no suitable node"))
 	}
-	rest := f.page("/")
-	for _, want := range []string{"node host-w1 is down", "service big", "no suitable node", "there is one manager", "zzz", "0 of 1 converged", "aaa", "1 of 1 converged"} {
-		var found bool
-		if _, rest, found = strings.Cut(rest, want); !found {
-			t.Fatalf("%q is missing or out of order:\n%s", want, f.page("/"))
+	overview := f.page("/")
+	f.inOrder(overview, `good">quorum`, `"/nodes/w1">node host-w1 is down`, `"/services/big">service big`,
+		"no suitable node", "there is one manager", "zzz", "0 of 1 converged", "aaa", "1 of 1 converged")
+	for _, text := range []string{"host-w1 is down", "service big", "no suitable node"} {
+		if n := strings.Count(overview, text); n != 1 {
+			t.Errorf("the overview has %q %d times:\n%s", text, n, overview)
 		}
 	}
+	f.page("/services", "no suitable node")
 	if page := f.page("/services/big", "insufficient resources", "2 more not running"); strings.Count(page, "None of the 2 nodes") != 1 {
 		t.Errorf("want one explanation for three equal tasks:\n%s", page)
 	}
@@ -43,9 +45,10 @@ func TestProblemsComeFirst(t *testing.T) {
 func TestOverviewWithoutALeader(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.create(newService("web", 0))
+	web := newService("web", 1)
+	f.create(web, newTask(web, 1, "", api.TaskState_PENDING, "no suitable node"))
 	f.leaderless.Store(true)
-	f.page("/", "no quorum", "cannot reach m2, m3", "--force-new-cluster", "/services/web")
+	f.page("/", "no quorum", "cannot reach m2, m3", "--force-new-cluster", "/services/web", "no suitable node")
 	f.page("/services/web", `role="alert">This manager has no leader`)
 }
 
@@ -112,9 +115,13 @@ func TestUserTextStaysText(t *testing.T) {
 	web, n := newService("web", 1), newNode("w1")
 	web.Spec.Annotations.Labels = map[string]string{model.StackLabel: markup, markup: markup}
 	web.Spec.Task.GetContainer().Image = markup
+	web.Spec.Task.GetContainer().Mounts = []*api.Mount{{Source: markup, Target: markup}}
 	n.Description.Hostname, n.Status.Message, n.Spec.Annotations = markup, markup, web.Spec.Annotations
 	f.create(web, n, newTask(web, 1, "w1", api.TaskState_REJECTED, markup))
-	for _, path := range []string{"/", "/services", "/services/web", "/nodes", "/nodes/w1", "/tasks/web-1", "/search?q=<script>"} {
+	for _, path := range []string{
+		"/", "/services", "/services/web", "/nodes", "/nodes/w1", "/tasks/web-1", "/search?q=<script>",
+		stackLink(markup).Path,
+	} {
 		if page := f.page(path, `&lt;script&gt;x&lt;/script&gt;\u202e`); strings.Contains(page, "<script") || strings.Contains(page, "\u202e") {
 			t.Errorf("%s:\n%s", path, page)
 		}
@@ -153,6 +160,9 @@ func largeSwarm(t testing.TB, nodes int, text string) *fixture {
 		}
 		if svc.Spec.Annotations = (&api.Annotations{Name: serviceName(svc), Labels: map[string]string{model.StackLabel: fmt.Sprint(i/10, text)}}); i == 0 {
 			svc.Spec.Annotations.Labels = labels
+			for key := range labels {
+				svc.Spec.Networks = append(svc.Spec.Networks, &api.NetworkAttachmentConfig{Target: key})
+			}
 		}
 	}
 	f.create(objects...)

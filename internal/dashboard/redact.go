@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 
-	"skep/api"
 	"skep/internal/observe/redact"
 	"skep/store"
 )
@@ -15,17 +14,14 @@ import (
 // like a credential.
 type redactor struct{ values func() redact.Values }
 
-// redactorOf returns a redactor that also hides the confidential values of a service,
-// its previous spec and its tasks. It reads them on first use.
-func redactorOf(s *store.Snapshot, serviceID string) redactor {
+// redactorOf returns a redactor that also hides the confidential values of services,
+// their previous specs and their tasks. It reads them on first use.
+func redactorOf(s *store.Snapshot, serviceIDs ...string) redactor {
 	return redactor{sync.OnceValue(func() redact.Values {
-		svc, _ := s.Services.Get(serviceID)
-		specs := map[*api.TaskSpec]bool{svc.GetSpec().GetTask(): true, svc.GetPreviousSpec().GetTask(): true}
-		for t := range s.TasksOf(serviceID) {
-			specs[t.GetSpec()] = true // equal specs share one pointer
+		values := redact.Values{}
+		for _, id := range serviceIDs {
+			maps.Copy(values, redact.OfService(s, id))
 		}
-		values := redact.Of(s, slices.Collect(maps.Keys(specs))...)
-		values.Except(serviceName(svc), workload(svc.GetSpec().GetTask()))
 		return values
 	})}
 }

@@ -23,6 +23,9 @@ func TestConfidentialValuesAppearNowhere(t *testing.T) {
 	container := web.Spec.Task.GetContainer()
 	container.Args, container.Command = []string{"leak-argument"}, []string{"leak-command"}
 	container.Secrets = []*api.SecretReference{{SecretId: "secret", SecretName: "secret"}}
+	container.Mounts = []*api.Mount{{Target: "/leak-current", VolumeOptions: &api.Mount_VolumeOptions{
+		DriverConfig: &api.Driver{Options: map[string]string{"o": "leak-option"}},
+	}}}
 	container.PullOptions = &api.ContainerSpec_PullOptions{RegistryAuth: "leak-registry"}
 	web.PreviousSpec = newService("web", 3, "A_TOKEN=leak-previous").Spec
 	echo := `leak-current leak-previous leak-older "quoted\"leak" leak-line-2 leak-2-leak leak-secret leak-registry ` +

@@ -44,7 +44,7 @@ type Manager interface {
 type Config struct {
 	// Manager returns the node's manager, or nil while it runs none.
 	Manager func() Manager
-	// Conn is the node's control socket, which forwards health and log requests to the leader.
+	// Conn is the node's control socket, for what the leader or other nodes must answer.
 	Conn grpc.ClientConnInterface
 	Now  func() time.Time
 	Log  *slog.Logger
@@ -98,6 +98,7 @@ func (s *Server) handler(servesHost func(string) bool) http.Handler {
 		"/{$}":           s.overviewPage,
 		"/services":      s.servicesPage,
 		"/services/{id}": s.servicePage,
+		"/stacks/{name}": s.stackPage,
 		"/nodes":         s.nodesPage,
 		"/nodes/{id}":    s.nodePage,
 		"/tasks/{id}":    s.taskPage,

@@ -7,6 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/observe/describe"
+	"skep/internal/schedule"
 	"skep/model"
 	"skep/rpc/insight"
 )
@@ -24,15 +25,20 @@ type serviceRow struct {
 	Workload, Replicas, Reason string
 	// Done of Desired slots run the current spec or have completed.
 	Done, Desired uint64
+	Schedule      *jobSchedule
 }
 
-func newServiceRow(s serviceStatus, redactor redactor) serviceRow {
+func newServiceRow(r request, s serviceStatus, redactor redactor) serviceRow {
 	c := s.convergence
-	return serviceRow{
+	row := serviceRow{
 		Name: link{serviceName(s.service), servicePath(s.service.GetId())}, State: convergenceBadge(c.State),
 		Workload: workload(s.service.GetSpec().GetTask()), Replicas: describe.Replicas(c), Reason: redactor.message(c.Reason),
 		Done: doneSlots(s), Desired: c.Desired,
 	}
+	if j := schedule.Report(r.snapshot, s.service, r.now); j != nil {
+		row.State, row.Reason, row.Schedule = scheduleBadge(j), redactor.message(j.Reason), newJobSchedule(j, redactor)
+	}
+	return row
 }
 
 func doneSlots(s serviceStatus) uint64 {
@@ -56,22 +62,25 @@ func convergenceBadge(state skep.ServiceConvergence_State) badge {
 
 // stackGroup is a stack with some of its services. Services outside any stack have an empty Name.
 type stackGroup struct {
-	Name             string
+	Name             link
 	State            badge
 	Converged, Total int
 	Services         []serviceRow
 }
 
 // stackGroups groups services, which are in the order of summary.services.
-func stackGroups(summary *summary, services []serviceStatus, redactors redactors) []stackGroup {
+func stackGroups(r request, summary *summary, services []serviceStatus, redactors redactors) []stackGroup {
 	var groups []stackGroup
 	for i, s := range services {
 		if i == 0 || s.stack() != services[i-1].stack() {
 			stack := summary.stacks[s.stack()]
-			groups = append(groups, stackGroup{Name: clip(s.stack(), maxNameLen), State: convergenceBadge(stack.worst), Converged: stack.converged, Total: stack.services})
+			groups = append(groups, stackGroup{
+				Name: stackLink(s.stack()), State: convergenceBadge(stack.worst),
+				Converged: stack.converged, Total: stack.services,
+			})
 		}
 		group := &groups[len(groups)-1]
-		group.Services = append(group.Services, newServiceRow(s, redactors.of(s.service.GetId())))
+		group.Services = append(group.Services, newServiceRow(r, s, redactors.of(s.service.GetId())))
 	}
 	return groups
 }
@@ -84,20 +93,24 @@ type serviceList struct {
 func (s *Server) servicesPage(r request) page {
 	summary := s.summarize(r.snapshot)
 	services, pager := paginate(r, summary.services, rowsPerPage)
-	return page{"services", serviceList{stackGroups(summary, services, newRedactors(r.snapshot)), pager}}
+	return page{"services", serviceList{stackGroups(r, summary, services, newRedactors(r.snapshot)), pager}}
 }
 
 type serviceDetail struct {
 	serviceRow
-	ID, Stack, Mode, Verdict, Next string
-	Job                            bool
-	Update                         *updateStatus
-	Ports                          []string
-	Labels                         labelList
-	Explanations                   []explanation
-	MoreExplanations               int
-	LeftOut                        []nearMiss
-	Tasks                          taskTable
+	ID, Mode, Verdict, Next string
+	Stack                   link
+	Restarts                uint64
+	Usage                   usage
+	Settings                []setting
+	Job                     bool
+	Update                  *updateStatus
+	Ports                   []string
+	Labels                  labelList
+	Explanations            []explanation
+	MoreExplanations        int
+	LeftOut                 []nearMiss
+	Tasks                   taskTable
 }
 
 type updateStatus struct{ State, Message, Started string }
@@ -113,8 +126,9 @@ func (s *Server) servicePage(r request) page {
 	e, redactor := insight.ExplainService(r.now, r.snapshot, svc), redactors.of(svc.GetId())
 	status := serviceStatus{svc, e.Convergence}
 	d := serviceDetail{
-		serviceRow: newServiceRow(status, redactor),
-		ID:         svc.GetId(), Stack: clip(status.stack(), maxNameLen), Mode: model.ModeName(svc.GetSpec()), Job: model.Job(svc.GetSpec()),
+		serviceRow: newServiceRow(r, status, redactor),
+		ID:         svc.GetId(), Stack: stackLink(status.stack()), Mode: model.ModeName(svc.GetSpec()),
+		Job: model.Job(svc.GetSpec()), Restarts: e.Convergence.Restarts, Settings: settings(r.snapshot, svc, redactor),
 		Verdict: e.Verdict, Next: redactor.message(e.Next), Ports: portTexts(svc.GetEndpoint().GetPorts()),
 		Labels: redactor.labels(svc.GetSpec().GetAnnotations().GetLabels()), LeftOut: nearMisses(e.LeftOut, redactor),
 	}
@@ -130,7 +144,8 @@ func (s *Server) servicePage(r request) page {
 	d.MoreExplanations = len(e.Tasks) + int(e.More) - len(distinct)
 	tasks := slices.Collect(r.snapshot.TasksOf(svc.GetId()))
 	slices.SortFunc(tasks, bySlot)
-	d.Tasks = newTaskTable(r, tasks, redactors)
+	d.Tasks, d.Usage = newTaskTable(r, tasks, redactors), s.measure(r, svc.GetId(), tasks, redactor)
+	d.Tasks.addUsage(d.Usage)
 	return page{"service", d}
 }
 

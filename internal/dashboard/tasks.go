@@ -2,56 +2,83 @@ package dashboard
 
 import (
 	"cmp"
+	"maps"
 	"strings"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/internal/observe/describe"
-	"skep/internal/state/pair"
 	"skep/model"
 	"skep/rpc/insight"
 	"skep/store"
 )
 
-const maxNearMisses = 5
+const (
+	maxNearMisses = 5
+	// digestLen is how much of a digest is shown, in hexadecimal digits.
+	digestLen = 7
+)
+
+func taskPath(id string) string { return "/tasks/" + id }
 
 type taskRow struct {
-	Name, Node             link
-	State                  badge
-	Since, Workload, Cause string
+	Name, Node                 link
+	State                      badge
+	ID, Since, Workload, Cause string
+	// Digest tells apart the images that one tag has named.
+	Digest string
 	// Past is set for a task that has stopped.
-	Past bool
+	Past        bool
+	CPU, Memory string
 }
 
 type taskTable struct {
 	Rows  []taskRow
 	Pager pager
+	// Measured is set if a row has CPU and Memory.
+	Measured bool
 }
 
 func newTaskTable(r request, tasks []*api.Task, redactors redactors) taskTable {
 	tasks, pager := paginate(r, tasks, rowsPerPage)
 	table, moves := taskTable{Pager: pager}, orchestrator.NewMoveReporter(r.snapshot, r.now)
+	failures := earlierFailures(r.snapshot, tasks)
 	for _, t := range tasks {
-		table.Rows = append(table.Rows, newTaskRow(r.snapshot, t, moves, redactors.of(t.GetServiceId())))
+		row := newTaskRow(r.snapshot, t, moves, failures[t.GetId()], redactors.of(t.GetServiceId()))
+		table.Rows = append(table.Rows, row)
 	}
 	return table
 }
 
-func newTaskRow(s *store.Snapshot, t *api.Task, moves *orchestrator.MoveReporter, redactor redactor) taskRow {
+// earlierFailures returns [describe.EarlierFailures] for the slots of tasks.
+func earlierFailures(s *store.Snapshot, tasks []*api.Task) map[string]string {
+	history := map[*api.Task]bool{}
+	for _, t := range tasks {
+		if describe.YetToStart(t) && !history[t] {
+			for other := range s.TasksInSlot(t.GetServiceId(), t.GetSlot()) {
+				history[other] = true
+			}
+		}
+	}
+	return describe.EarlierFailures(maps.Keys(history))
+}
+
+func newTaskRow(
+	s *store.Snapshot, t *api.Task, moves *orchestrator.MoveReporter, earlierFailure string, redactor redactor,
+) taskRow {
 	cause := model.TaskCause(t)
 	if cause == "" && model.Moving(t) {
 		cause = moves.On(t).GetReason()
 	}
 	n, _ := s.Nodes.Get(t.GetNodeId())
-	row := taskRow{
-		Name: taskLink(s, t), State: taskBadge(t, n), Since: timestamp(model.StateChangedAt(t)), Workload: workload(t.GetSpec()),
-		Node: link{Text: t.GetNodeId()}, Cause: redactor.message(cause), Past: model.Terminal(t.GetStatus().GetState()),
+	_, digest, _ := strings.Cut(t.GetSpec().GetContainer().GetImage(), "@sha256:")
+	return taskRow{
+		ID: t.GetId(), Name: taskLink(s, t), Node: nodeLink(s, t.GetNodeId()), State: taskBadge(t, n),
+		Since: timestamp(model.StateChangedAt(t)), Past: model.Terminal(t.GetStatus().GetState()),
+		Workload: workload(t.GetSpec()), Digest: digest[:min(len(digest), digestLen)],
+		Cause: redactor.message(cmp.Or(cause, earlierFailure)),
 	}
-	if n != nil {
-		row.Node = link{nodeName(n), nodePath(pair.ID(n))}
-	}
-	return row
 }
 
 // taskLink names a task, with its node's name in place of the ID if it is global.
@@ -60,7 +87,7 @@ func taskLink(s *store.Snapshot, t *api.Task) link {
 	if n, ok := s.Nodes.Get(t.GetNodeId()); ok {
 		name = strings.Replace(name, n.GetId(), nodeName(n), 1)
 	}
-	return link{clip(name, maxNameLen), "/tasks/" + t.GetId()}
+	return link{clip(name, maxNameLen), taskPath(t.GetId())}
 }
 
 // taskBadge returns the state of a task on node n, which is nil if it has none.
@@ -117,7 +144,7 @@ func nearMisses(misses []*skep.NearMiss, redactor redactor) []nearMiss {
 
 type taskDetail struct {
 	taskRow
-	ID          string
+	Usage       usage
 	Service     link
 	Ports       []string
 	Explanation explanation
@@ -129,9 +156,10 @@ func (s *Server) taskPage(r request) page {
 		return notFound("task")
 	}
 	redactor := redactorOf(r.snapshot, t.GetServiceId())
+	tasks, moves := []*api.Task{t}, orchestrator.NewMoveReporter(r.snapshot, r.now)
 	return page{"task", taskDetail{
-		taskRow: newTaskRow(r.snapshot, t, orchestrator.NewMoveReporter(r.snapshot, r.now), redactor),
-		ID:      t.GetId(), Service: serviceLink(t),
+		taskRow: newTaskRow(r.snapshot, t, moves, earlierFailures(r.snapshot, tasks)[t.GetId()], redactor),
+		Usage:   s.measure(r, t.GetServiceId(), tasks, redactor), Service: serviceLink(t),
 		Ports:       portTexts(t.GetStatus().GetPortStatus().GetPorts()),
 		Explanation: newExplanation(r, insight.ExplainTask(r.now, r.snapshot, t), redactor),
 	}}

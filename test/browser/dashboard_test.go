@@ -36,7 +36,10 @@ func TestDashboard(t *testing.T) {
 	})
 	s.leader, s.other, s.watched = managers[first], managers[(first+1)%3], managers[(first+2)%3]
 	s.token = s.other.ctl("ui", "token")
-	for _, step := range []func(){s.logIn, s.deploy, s.markupStaysText, s.update, s.explain, s.drain, s.leaderChange, s.loseQuorum, s.revoke} {
+	for _, step := range []func(){
+		s.logIn, s.deploy, s.markupStaysText, s.specAndUsage, s.filterLogs, s.update, s.explain,
+		s.crashLoop, s.revisions, s.jobRuns, s.drain, s.leaderChange, s.loseQuorum, s.revoke,
+	} {
 		step()
 	}
 }
@@ -66,7 +69,9 @@ func (s *scenario) deploy() {
 	s.create("db", "shop", "1", "--reserve-cpu", "0.3", "--reserve-memory", "256M")
 	s.see("#stack-shop > header", "2 of 2 converged")
 	s.create("index", "reports", "2", "--constraint", "node.labels.disk==ssd")
-	s.see("#problems", "stalled service reports_index")
+	s.see(`#problems a[href^="/services/"]`, "^service reports_index is down$")
+	s.see("#service-reports_index", "stalled")
+	s.check(`document.querySelector("main").innerText.split("no suitable node").length === 2`)
 	s.inspect("overview")
 }
 
@@ -89,7 +94,7 @@ func (s *scenario) update() {
 	s.leader.ctl("service", "update", "shop_web", "--detach", "--update-parallelism", "1", "--update-delay", "1h", "--", "-c", program, "2")
 	s.see("#rollout", "4/4 tasks running. 1 of 4 up to date")
 	s.see(".title", "progressing")
-	s.see("#tasks .past", "shutdown .* updat")
+	s.see("#tasks .past", `^shop_web\.\d \w{7} shutdown `+dateTime+" .* updat")
 	s.see("#log-lines", "starting version 2")
 	s.inspect("service")
 	s.leader.ctl("service", "update", "shop_web", "--detach", "--update-delay", "0s")
@@ -125,7 +130,7 @@ func (s *scenario) drain() {
 func (s *scenario) leaderChange() {
 	s.leader.stop(syscall.SIGKILL)
 	s.see("#quorum", "("+s.other.name+"|"+s.watched.name+") leader")
-	s.see("#problems", "manager "+s.leader.name+" is unreachable")
+	s.see(`#problems a[href^="/nodes/"]`, "manager "+s.leader.name+" is unreachable")
 	s.inspect("degraded")
 }
 

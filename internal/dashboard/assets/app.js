@@ -1,4 +1,4 @@
-import { patch, showAges } from "./dom.js";
+import { patch, showTimes } from "./dom.js";
 import { followLogs } from "./logs.js";
 import { follow } from "./stream.js";
 
@@ -50,7 +50,7 @@ function connect() {
 function show(html) {
   const parsed = document.createElement("template");
   parsed.innerHTML = html;
-  showAges(parsed.content);
+  showTimes(parsed.content);
   patch(page, parsed.content);
   document.title = `${page.querySelector("h1").textContent} · Skep`;
 }
@@ -106,5 +106,5 @@ element("search").value = new URLSearchParams(location.search).get("q") ?? "";
 for (const link of document.querySelectorAll(".bar nav a")) {
   if (link.pathname === `/${location.pathname.split("/")[1]}`) link.ariaCurrent = "page";
 }
-setInterval(() => showAges(page), 5000);
+setInterval(() => showTimes(page), 5000);
 if (!logInFromLink()) connect();

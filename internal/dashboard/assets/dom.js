@@ -39,12 +39,21 @@ function update(old, node) {
 const relative = new Intl.RelativeTimeFormat("en");
 const units = [["day", 86400], ["hour", 3600], ["minute", 60]];
 
-// showAges replaces the text of the time elements under root with their age.
-export function showAges(root) {
+// localTime formats a date in the browser's time zone: "2026-12-26 00:59:55".
+export function localTime(date) {
+  return new Date(date - date.getTimezoneOffset() * 60000).toISOString().slice(0, 19).replace("T", " ");
+}
+
+function age(date) {
+  const seconds = (Date.now() - date) / 1000;
+  const [unit, size] = units.find(([, size]) => seconds >= size) ?? [];
+  return unit ? relative.format(-Math.floor(seconds / size), unit) : "just now";
+}
+
+// showTimes replaces the text of the time elements under root with their age, or their local time.
+export function showTimes(root) {
   for (const time of root.querySelectorAll("time")) {
-    const seconds = (Date.now() - Date.parse(time.dateTime)) / 1000;
-    const [unit, size] = units.find(([, size]) => seconds >= size) ?? [];
-    const text = unit ? relative.format(-Math.floor(seconds / size), unit) : "just now";
+    const text = (time.matches(".exact") ? localTime : age)(new Date(time.dateTime));
     if (time.textContent !== text) time.textContent = text;
   }
 }

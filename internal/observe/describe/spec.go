@@ -138,6 +138,9 @@ func restartText(r *api.RestartPolicy) string {
 		return ""
 	}
 	text := strings.TrimPrefix(strings.ToLower(r.Condition.String()), "on_")
+	if r.Condition == api.RestartPolicy_NONE {
+		return text
+	}
 	if r.Delay != nil {
 		text += ", after " + r.Delay.AsDuration().String()
 	}

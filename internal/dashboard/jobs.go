@@ -1,0 +1,81 @@
+package dashboard
+
+import (
+	"cmp"
+	"time"
+
+	"skep/api/skep"
+	"skep/internal/schedule"
+)
+
+type jobSchedule struct {
+	// Next is empty if no run is scheduled.
+	Expression, Timezone, Next string
+	Runs                       []runRow
+}
+
+type runRow struct {
+	// Number is 0 for scheduled times that started no run.
+	Number            uint64
+	Result            badge
+	Time, Took, Error string
+	OnRequest         bool
+	// Task is the run's last task.
+	Task link
+}
+
+// newJobSchedule returns nil for the nil report of a service without a schedule.
+func newJobSchedule(j *skep.JobSchedule, redactor redactor) *jobSchedule {
+	if j == nil {
+		return nil
+	}
+	out := &jobSchedule{Expression: clip(j.Expression, maxLabelLen), Timezone: cmp.Or(j.Timezone, "UTC")}
+	if j.NextAt != nil {
+		out.Next = timestamp(j.NextAt.AsTime())
+	}
+	for _, run := range j.Runs {
+		row := runRow{
+			Result: runBadge(run), Time: timestamp(cmp.Or(run.StartedAt, run.ScheduledAt).AsTime()),
+			Error: redactor.message(run.Error), OnRequest: run.ScheduledAt == nil,
+		}
+		if run.StartedAt != nil {
+			row.Number = run.Number
+		}
+		if run.EndedAt != nil {
+			row.Took = max(run.EndedAt.AsTime().Sub(run.StartedAt.AsTime()), 0).Round(time.Second).String()
+		}
+		if n := len(run.TaskIds); n > 0 {
+			row.Task = link{"Logs", taskPath(run.TaskIds[n-1])}
+		}
+		out.Runs = append(out.Runs, row)
+	}
+	return out
+}
+
+func runBadge(run *skep.JobRun) badge {
+	switch text := schedule.ResultText(run); {
+	case schedule.Failed(run):
+		return badge{text, toneBad}
+	case run.Result == skep.JobRun_SUCCEEDED:
+		return badge{text, toneGood}
+	case run.Result == skep.JobRun_RUNNING:
+		return badge{text, toneBusy}
+	default:
+		return badge{text, toneWarning}
+	}
+}
+
+// scheduleBadge replaces the convergence of a scheduled job, which is always "converged".
+func scheduleBadge(j *skep.JobSchedule) badge {
+	switch {
+	case j.Suspended:
+		return badge{"suspended", toneIdle}
+	case j.Condition == skep.JobSchedule_FAILED:
+		return badge{words(j.Condition), toneBad}
+	case j.Condition == skep.JobSchedule_OVERDUE:
+		return badge{words(j.Condition), toneWarning}
+	case schedule.LastRun(j).GetResult() == skep.JobRun_RUNNING:
+		return badge{"running", toneBusy}
+	}
+	return badge{"scheduled", toneGood}
+}

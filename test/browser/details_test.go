@@ -1,0 +1,87 @@
+package browser
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+
+	"github.com/chromedp/chromedp"
+)
+
+const dateTime = `\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`
+
+// specAndUsage and filterLogs continue on the page of shop_web, whose tasks run on all three nodes.
+func (s *scenario) specAndUsage() {
+	s.see("#spec", "Reserved memory 64MiB Restart any, after 5s Updates 1 at once")
+	s.see("#restarts", "^Restarts 0$")
+	s.see("#cpu, #memory", `^CPU [\d.]+% Memory [1-9][\d.]*[KM]iB$`)
+	s.see("#tasks .figure", `^([\d.]+% [\d.]+[KM]iB ?){4}$`)
+}
+
+func (s *scenario) filterLogs() {
+	s.do(chromedp.Click(chromedp.CSS("#log-filter")), chromedp.KeyEvent("STARTING web.2"))
+	s.see("#log-lines div", "^"+dateTime+` ?shop_web\.2 ?starting version 1 with password \[hidden\]$`)
+	s.see("#log-matches", "^1 of the last 8 lines match")
+	s.do(chromedp.KeyEvent(" hunter2"))
+	s.see("#log-matches", "^0 of the last 8 lines match")
+	s.open(s.watched, "/services/shop_web")
+	s.see("#log-lines", "starting version 1")
+}
+
+func (s *scenario) crashLoop() {
+	s.leader.ctl("service", "create", "broken", "--detach", "--process", "/bin/sh", "--restart-delay", "1h",
+		"--", "-c", "exit 7")
+	s.open(s.watched, "/services/broken")
+	s.see("#tasks tbody tr:not(.past)", `last attempt failed: .*\(7\)`)
+	s.see("#restarts", "^Restarts 1$")
+	s.inspect("crash")
+	s.leader.ctl("service", "rm", "broken")
+}
+
+func (s *scenario) revisions() {
+	file := filepath.Join(s.t.TempDir(), "stack.yml")
+	for i, message := range []string{"First release", markup} {
+		stack := "services:\n  api:\n    x-skep: {process: /bin/sleep}\n    command: ['60" + strconv.Itoa(i) + "']\n" +
+			"    deploy: {update_config: {monitor: 1ms}}\n"
+		if err := os.WriteFile(file, []byte(stack), 0o600); err != nil {
+			s.t.Fatal(err)
+		}
+		s.leader.ctl("stack", "deploy", "-c", file, "-m", message, "blog")
+	}
+	s.open(s.watched, "/")
+	s.see("#stack-blog", "blog_api")
+	s.do(chromedp.Click(chromedp.CSS("#stack-blog h3 a")))
+	s.see("#revision-2", "^Revision 2 succeeded "+dateTime+` \S+ Deploy `+regexp.QuoteMeta(markup)+"$")
+	s.leader.ctl("stack", "rollback", "--yes", "blog")
+	s.see("#revisions tbody", "^Revision 3 succeeded .* Rollback to 1 .* First release$")
+	s.leader.ctl("service", "scale", "blog_api=2")
+	s.see("#drift", "service blog_api differs: deploy.replicas$")
+	s.inspect("stack")
+	s.leader.ctl("service", "rm", "blog_api")
+}
+
+// jobRuns runs a job that fails once its marker file exists. Its schedule is the next leap day.
+func (s *scenario) jobRuns() {
+	const script = `test -e "$0" && { echo no space left; exit 1; }; touch "$0"`
+	s.leader.ctl("job", "run", "backup", "--process", "/bin/sh", "--label", "skep.schedule=30 2 29 2 *",
+		"--restart-condition", "none", "--", "-c", script, filepath.Join(s.t.TempDir(), "marker"))
+	s.open(s.watched, "/services/backup")
+	s.see("#rollout", "Next run at "+dateTime+` 30 2 29 2 \* in UTC`)
+	s.see("#runs", "has not run yet")
+	s.leader.ctl("job", "run", "backup")
+	s.leader.ctl("job", "run", "backup", "--detach")
+	s.see("#runs tbody", "^Run 2 on request failed "+dateTime+".* Run 1 on request succeeded")
+	s.inspect("job")
+
+	s.open(s.watched, "/")
+	s.see("#service-backup", "next "+dateTime+" failed$")
+	s.see("#problems", "the last run of job backup failed")
+	s.inspect("failed-run")
+	s.do(chromedp.Click(chromedp.CSS("#problems a")))
+	s.see("#spec", "Restart none$")
+	s.do(chromedp.Click(chromedp.CSS("#runs a")))
+	s.see("h1", `^backup\.`)
+	s.see("#log-lines", "no space left")
+	s.leader.ctl("job", "rm", "backup")
+}
