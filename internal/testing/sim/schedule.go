@@ -22,7 +22,11 @@ func (w *world) someSchedule() string {
 // setSchedule adds, changes or removes the schedule of a replicated job.
 func (w *world) setSchedule(service string) {
 	if svc, _ := w.Store.Read().Services.Get(service); svc.GetSpec().GetReplicatedJob() != nil {
-		w.update(service, pick(w, noSchedule, w.someSchedule(), w.someSchedule()))
+		options := pick(w, noSchedule, w.someSchedule(), w.someSchedule())
+		if options == noSchedule {
+			delete(w.lastRuns, service) // the job loses its history
+		}
+		w.update(service, options)
 	}
 }
 
