@@ -34,9 +34,10 @@ func (w *world) checkStatus(s *store.Snapshot, svc *api.Service) {
 	}
 }
 
-// justRestarted reports whether a task of svc follows an exit in its slot and has run for under 30 seconds.
+// justRestarted reports whether a task of svc follows an exit in its slot and has run for under 30 seconds
+// by the managers' clock, which may have been set back.
 func (w *world) justRestarted(s *store.Snapshot, svc *api.Service) bool {
-	young := func(t *api.Task) bool { return live(t) && w.Now().Sub(w.recordOf(t).ranAt) < 30*time.Second }
+	young := func(t *api.Task) bool { return live(t) && w.Now().Sub(model.StateChangedAt(t)) < 30*time.Second }
 	for _, tasks := range slotsOf(s, svc) {
 		if slices.ContainsFunc(tasks, young) && slices.ContainsFunc(tasks, model.EndedByItself) {
 			return true
