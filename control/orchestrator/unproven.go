@@ -39,6 +39,21 @@ func (p *planner) hasSilentTask(r *rollout) bool {
 	return false
 }
 
+// hasVacantNode reports whether an update of a global service has no task yet, but a node is about to get
+// one. Its creation requeues the update.
+func (p *planner) hasVacantNode(svc *api.Service, r *rollout) bool {
+	if r.updated > 0 || !model.IsGlobal(svc.GetSpec()) {
+		return false
+	}
+	for n := range p.s.Nodes.All() {
+		k := key{aspect: aspectSlot, id: svc.GetId(), slot: slotID{node: n.GetId()}}
+		if p.takesNewTask(svc, k.slot) && p.classify(svc, k, p.slotTasks(k)).state == slotVacant {
+			return true
+		}
+	}
+	return false
+}
+
 // awaitFirstReport holds back an update whose tasks were all evicted or cut off too early to tell.
 // It fails at the start deadline, unless the spec tolerates that. The result is false if the update may end.
 func (p *planner) awaitFirstReport(svc *api.Service, k key, r *rollout) bool {

@@ -94,7 +94,7 @@ func (p *planner) update(svc *api.Service, k key) {
 		return
 	}
 	if r.todo == 0 && now.busy == 0 {
-		if p.hasSilentTask(r) || p.awaitFirstReport(svc, k, r) {
+		if p.hasSilentTask(r) || p.hasVacantNode(svc, r) || p.awaitFirstReport(svc, k, r) {
 			return
 		}
 		monitor := r.monitor()

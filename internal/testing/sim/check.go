@@ -172,7 +172,7 @@ func (w *world) checkSlots(s *store.Snapshot, svc *api.Service) {
 			if wanted(t) && (!ended(t) || !job) && !onLostNode(s, t) {
 				live++
 			}
-			if ended(t) && (!job || !completed(t)) {
+			if ended(t) && (!job || !completed(t)) && !state.OfEarlierRun(svc, t) {
 				past++
 			}
 			member = member || t.GetDesiredState() < api.TaskState_REMOVE
@@ -190,7 +190,7 @@ func (w *world) checkSlots(s *store.Snapshot, svc *api.Service) {
 		}) {
 			w.fail("%s.%s has completed but has a wanted task", svc.GetId(), name)
 		}
-		if past > historyLimit+1 && svc.GetSpec().GetTask().GetRestart().GetMaxAttempts() == 0 {
+		if past > historyLimit+1 && state.RestartPolicy(svc.GetSpec()).GetMaxAttempts() == 0 {
 			w.fail("%d finished tasks are kept in %s.%s", past, svc.GetId(), name)
 		}
 	}

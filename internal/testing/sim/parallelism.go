@@ -89,9 +89,16 @@ func (w *world) recordCreation(s *store.Snapshot, svc *api.Service, t *api.Task,
 			record.displaced, record.replacement = o.GetId(), true
 		case !ended(o) && model.Outdated(svc, o, nodeOf(s, o)) && hasCurrentVersion(svc, t) && !isRollback(svc):
 			// Only the update may give the new spec to a slot that moves, unless the old one cannot run again.
-			record.replacement = record.replacement || !lacksDependency(s, o)
+			record.replacement = record.replacement || !lacksDependency(s, o) && differsBeyondPlacement(svc, o)
 		}
 	}
+}
+
+// differsBeyondPlacement reports whether t would be outdated on any node.
+func differsBeyondPlacement(svc *api.Service, t *api.Task) bool {
+	stopped := model.Shallow(t)
+	stopped.DesiredState = api.TaskState_SHUTDOWN
+	return model.Outdated(svc, stopped, nil)
 }
 
 // lacksDependency reports whether a secret or network of t was removed.

@@ -22,11 +22,7 @@ func (w *world) someSchedule() string {
 // setSchedule adds, changes or removes the schedule of a replicated job.
 func (w *world) setSchedule(service string) {
 	if svc, _ := w.Store.Read().Services.Get(service); svc.GetSpec().GetReplicatedJob() != nil {
-		options := pick(w, noSchedule, w.someSchedule(), w.someSchedule())
-		if options == noSchedule {
-			delete(w.lastRuns, service) // the job loses its history
-		}
-		w.update(service, options)
+		w.update(service, pick(w, noSchedule, w.someSchedule(), w.someSchedule()))
 	}
 }
 
@@ -35,6 +31,9 @@ func iterationOf(svc *api.Service) uint64 { return svc.GetJobStatus().GetJobIter
 // checkRunStarts checks that a step started a run only in a minute that had none, and beside no other.
 func (w *world) checkRunStarts(before, after *store.Snapshot) {
 	for svc := range after.Services.All() {
+		if !state.Scheduled(svc.GetSpec()) {
+			delete(w.lastRuns, svc.GetId()) // a job loses its history with its schedule
+		}
 		if prev, _ := before.Services.Get(svc.GetId()); iterationOf(prev) == iterationOf(svc) {
 			continue
 		}

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"skep/api"
 	"skep/internal/localdata"
 	"skep/model"
@@ -71,10 +73,13 @@ func (w *world) checkReplacementSpread(tr transition, t *api.Task) {
 		if o.GetNodeId() == home.GetId() && live(o) {
 			replicas++
 		}
-		failed := o.GetStatus().GetState() == api.TaskState_FAILED || o.GetStatus().GetState() == api.TaskState_REJECTED
-		if failed && !model.Outdated(svc, o, nil) {
-			return // avoiding nodes with failures takes precedence over spread
-		}
+	}
+	failed := func(o *api.Task) bool {
+		state := o.GetStatus().GetState()
+		return (state == api.TaskState_FAILED || state == api.TaskState_REJECTED) && !model.Outdated(svc, o, nil)
+	}
+	if slices.ContainsFunc(slices.Collect(tr.before.TasksOf(svc.GetId())), failed) {
+		return // avoiding nodes with failures takes precedence over spread
 	}
 	if limit := t.GetSpec().GetPlacement().GetMaxReplicas(); free < cpuOf(t) || limit > 0 && replicas >= limit {
 		return

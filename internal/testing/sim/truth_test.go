@@ -108,3 +108,12 @@ func TestTaskIsAllocatedOnceItsServiceIs(t *testing.T) {
 	s.do("remove service first", 5)
 	s.expect(api.UpdateStatus_PAUSED, "a:good")
 }
+
+func TestGlobalUpdateWatchesNodeThatBecomesEligible(t *testing.T) {
+	s := newScenario(t, "node a zone=a; node b zone=b; service web image=good mode=global constraint=node.labels.zone==a")
+	s.do("service web image=slow", 2)
+	s.do("pause web; node a availability=drain", 2)
+	s.do("service web image=bad constraint=none", 20)
+	s.expectState(api.UpdateStatus_PAUSED)
+	s.expectTarget("good")
+}
