@@ -34,3 +34,37 @@ func (l *loop) tickRaft() {
 		_ = l.raw.Step(&raftpb.Message{Type: raftpb.MsgBeat.Enum(), From: new(etcdraft.LocalAppendThread)})
 	}
 }
+
+// idleAlone reports whether ticks have no effect: the only member is the leader, and no
+// request waits. Ticks measure the silence of other members, so they can stop until the
+// next event. A membership change is such an event, and so a new member never meets a
+// leader whose clock stands still.
+func (l *loop) idleAlone() bool {
+	waiting := len(l.queue) + len(l.changes.waiting) + len(l.transfers.waiting) +
+		len(l.reads.waiting) + len(l.reads.inFlight)
+	return l.isLeader() && len(l.members.Load().members) == 1 && waiting == 0
+}
+
+// ticker is a time.Ticker that can pause.
+type ticker struct {
+	*time.Ticker
+	period time.Duration
+	paused bool
+}
+
+func newTicker(period time.Duration) *ticker {
+	return &ticker{Ticker: time.NewTicker(period), period: period}
+}
+
+func (t *ticker) pause() {
+	t.paused = true
+	t.Stop()
+}
+
+// resume leaves a running ticker alone, so that frequent events cannot delay its ticks.
+func (t *ticker) resume() {
+	if t.paused {
+		t.paused = false
+		t.Reset(t.period)
+	}
+}

@@ -67,3 +67,43 @@ func TestFailoverScalesWithElectionTimeout(t *testing.T) {
 		}
 	})
 }
+
+// The leader's clock stops while it is alone, both before the group grows and after it has shrunk.
+func TestGroupGrowsFromIdleSoleMember(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 1, 1, productionTiming)
+		was := g.leader().node.Status()
+		allVote := func(s raft.Status) bool { return len(s.Members) == len(g.running) && len(s.Learners) == 0 }
+		<-time.After(time.Hour) // fake time
+		g.join(2)
+		g.settle("the second member votes", allVote)
+		if err := g.leader().node.RemoveMember(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+		_ = g.running[2].stop() // it may have seen its removal
+		delete(g.running, 2)
+		<-time.After(time.Hour)
+		g.join(3)
+		g.join(4)
+		g.settle("three members vote", allVote)
+
+		before := g.net.sent(raftpb.MsgHeartbeat)
+		<-time.After(8 * time.Second)
+		if got := g.net.sent(raftpb.MsgHeartbeat) - before; got < 198 {
+			t.Errorf("%d heartbeats to two followers in 100 ticks", got)
+		}
+		if is := g.leader().node.Status(); is.ID != was.ID || is.Term != was.Term {
+			t.Errorf("%x leads in term %d, want %x in term %d", is.ID, is.Term, was.ID, was.Term)
+		}
+
+		g.net.partition([]uint64{was.ID}, []uint64{3, 4})
+		<-time.After(2 * time.Second)
+		if leader := g.running[3].node.Status().Leader; leader != 3 && leader != 4 {
+			t.Errorf("the majority follows %x", leader)
+		}
+		if leader := g.running[was.ID].node.Status().Leader; leader != 0 {
+			t.Errorf("the isolated member still takes %x for the leader", leader)
+		}
+	})
+}

@@ -34,7 +34,8 @@
 // The loop steps the RawNode and never blocks on disk or network. The appender writes
 // all queued entries with one sync, so batches grow with load and an idle node adds no
 // delay. The applier makes every state machine call except Gather, which the loop
-// makes. Snapshots are written on a separate goroutine.
+// makes. Snapshots are written on a separate goroutine. The loop of an idle group of one
+// does not tick.
 //
 // # Storage
 //

@@ -345,3 +345,22 @@ func TestCanceledReadsAreDropped(t *testing.T) {
 		}
 	}
 }
+
+func TestIdleSoleMemberDoesNotTick(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n, l := startRecorded(t)
+		time.Sleep(time.Hour)
+		l.propose(n, "write")
+		time.Sleep(time.Hour)
+		wantEvents(t, l, "apply write")
+		ticks := make(chan int)
+		n.events.put(event{do: func(l *loop) error {
+			ticks <- l.ticks
+			return nil
+		}})
+		if got := <-ticks; got > 2 {
+			t.Errorf("%d ticks in two hours, want one after the election and one after the write", got)
+		}
+	})
+}

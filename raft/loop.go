@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"time"
 
 	etcdraft "go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -74,8 +73,8 @@ func (n *Node) runLoop(ctx context.Context) error {
 		return fmt.Errorf("generate read epoch: %w", err)
 	}
 	n.cfg.Transport.SetMembers(n.members.Load().members)
-	ticker := time.NewTicker(n.cfg.Tick)
-	defer ticker.Stop()
+	ticker := newTicker(n.cfg.Tick)
+	defer ticker.pause()
 	defer l.stop()
 	for {
 		if err := l.checkFence(); err != nil {
@@ -92,12 +91,14 @@ func (n *Node) runLoop(ctx context.Context) error {
 		}
 		select {
 		case <-n.events.ready:
+			ticker.resume()
 			for _, e := range n.events.take() {
 				if err := l.step(e); err != nil {
 					return err
 				}
 			}
 		case <-l.wakeups():
+			ticker.resume()
 			l.Wake() // put the signal back for gather
 		case <-ticker.C:
 			if l.fence.open || l.isLeader() {
@@ -105,6 +106,9 @@ func (n *Node) runLoop(ctx context.Context) error {
 			}
 			l.tickReads()
 			l.tickGroup()
+			if l.idleAlone() {
+				ticker.pause()
+			}
 		case <-ctx.Done():
 			return nil
 		}
