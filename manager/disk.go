@@ -80,18 +80,39 @@ func (m *Manager) diskStatuses(ctx context.Context) map[uint64]*skep.DiskStatusR
 	return disks
 }
 
+// monitoredLog is the store's log. It tells monitorDisks of new writes.
+type monitoredLog struct {
+	*raft.Node
+	writes chan<- struct{}
+}
+
+func (l monitoredLog) Wake() {
+	l.Node.Wake()
+	select {
+	case l.writes <- struct{}{}:
+	default:
+	}
+}
+
 // monitorDisks fails the writes that full disks keep from committing. Managers with a full disk
 // still respond to heartbeats, so the leader never steps down and the writes would wait forever.
+// It sleeps while no write is in flight.
 func (m *Manager) monitorDisks(ctx context.Context) error {
-	ticker := time.NewTicker(stallCheckInterval)
-	defer ticker.Stop()
 	node := m.raft.Load()
 	var previous raft.Status
 	for {
+		if m.store.Proposed().Version() == m.store.Read().Version() {
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-m.writes:
+				previous = node.Status()
+			}
+		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-ticker.C:
+		case <-time.After(stallCheckInterval):
 		}
 		status, reason := node.Status(), node.Full()
 		if reason == nil && status.Commit == previous.Commit && status.Commit < previous.LastIndex {

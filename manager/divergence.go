@@ -141,12 +141,10 @@ func (d *divergence) record(from, index uint64, hash []byte) {
 // Run hashes and compares states until ctx is done or this manager has diverged.
 func (d *divergence) Run(ctx context.Context) error {
 	var digest store.Digest
-	ticker := time.NewTicker(tieBreakTimeout / 2)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-d.wake:
-		case <-ticker.C:
+		case <-d.recheck():
 		case <-ctx.Done():
 			return nil
 		}
@@ -172,6 +170,17 @@ func (d *divergence) Run(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// recheck returns the timer for verdicts that depend on time or on the leader, or nil if there is
+// nothing to compare.
+func (d *divergence) recheck() <-chan time.Time {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.comparisons) == 0 {
+		return nil
+	}
+	return time.After(tieBreakTimeout / 2)
 }
 
 func (d *divergence) next() (c checkpoint, ok bool) {

@@ -114,6 +114,8 @@ type Manager struct {
 	metrics    *loop.Metrics
 	// stateMetrics is nil without Config.Metrics.
 	stateMetrics *statemetrics.Collector
+	// writes wakes monitorDisks.
+	writes chan struct{}
 	// nodes is a recent copy of the store's nodes that can be read without the store's lock.
 	nodes atomic.Pointer[store.Table[*api.Node]]
 	// serving is true while this manager is the leader and accepts leader requests.
@@ -171,6 +173,7 @@ func New(cfg Config) (*Manager, error) {
 	m.cfg.Log = cfg.Log
 	m.features = feature.NewGate(feature.Table(), featureSwarm{m})
 	m.builds.set(cfg.Identity.NodeID(), m.localBuild())
+	m.writes = make(chan struct{}, 1)
 	m.store = store.New(store.Config{Now: cfg.Now, Logger: cfg.Log, Metrics: cfg.Metrics})
 	m.audit = audit.New(m.store, m.Leadership(), cfg.Log)
 	m.divergence = newDivergence(version.BuildID(), group{m}.ID, group{m}.roster, func(index uint64, hash []byte) { m.transport.Announce(index, hash) }, cfg.Log)
@@ -225,7 +228,7 @@ func (m *Manager) open(join *raft.JoinInfo) error {
 		return err
 	}
 	m.transport.Bind(node.ID(), host{node})
-	m.store.SetLog(node)
+	m.store.SetLog(monitoredLog{node, m.writes})
 	m.raft.Store(node)
 	m.joinStatus.set("")
 	return nil

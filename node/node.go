@@ -69,7 +69,8 @@ type node struct {
 	// starting describes what the node is waiting for until its components run. It is then nil.
 	starting   atomic.Pointer[string]
 	registered atomic.Bool
-	tookPart   atomic.Bool // in a takeover, ever; Manager.Mixed says whether one is in progress
+	tookPart   atomic.Bool   // in a takeover, ever; Manager.Mixed says whether one is in progress
+	takingPart chan struct{} // closed once tookPart is set
 
 	// Once components run, only runRole uses these.
 	remote      net.Listener // the remote API listener, if it was opened ahead of the manager
@@ -94,6 +95,7 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	n := &node{cfg: cfg, machine: cfg.Machine.withDefaults(cfg.Log), role: newRoleState(), leaving: newLeaveState()}
+	n.takingPart = make(chan struct{})
 	if cfg.Metrics != nil {
 		n.grpcMetrics = rpc.NewMetrics(cfg.Metrics)
 	}

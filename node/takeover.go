@@ -39,13 +39,24 @@ type takeoverState struct {
 }
 
 func (n *node) applyTakeover(t takeoverState) {
-	n.tookPart.Store(t.Active)
+	if t.Active {
+		n.takePart()
+	}
 	if host, _ := splitOptionalPort(n.cfg.Listen); host == "" || net.ParseIP(host).IsUnspecified() {
 		n.cfg.Advertise = cmp.Or(n.cfg.Advertise, t.Advertise)
 	}
 	if n.cfg.Executor == executorNone { // otherwise placement constraints depend on the name
 		n.cfg.Hostname = cmp.Or(n.cfg.Hostname, t.Hostname)
 	}
+}
+
+// takePart records that this node takes part in a takeover, and reports whether that is new.
+func (n *node) takePart() bool {
+	first := !n.tookPart.Swap(true)
+	if first {
+		close(n.takingPart)
+	}
+	return first
 }
 
 // beginTakeover checks and backs up the engine's swarm, and configures this node to join
@@ -96,7 +107,7 @@ func (n *node) describeHost(ctx context.Context) (*skep.DescribeHostResponse, er
 	}
 	return r, n.dir.edit(func(s *state) bool {
 		s.Takeover.Active = true
-		return !n.tookPart.Swap(true)
+		return n.takePart()
 	})
 }
 
@@ -112,10 +123,13 @@ func (n *node) pairingPaused() bool {
 // awaitRevert returns errReverted once Docker has dismissed this node, or nil when ctx is
 // canceled.
 func (n *node) awaitRevert(ctx context.Context) error {
-	for n.engine != nil && await(ctx, dismissalInterval, nil, nil) {
+	if n.engine == nil || !await(ctx, 0, n.takingPart, nil) {
+		return nil
+	}
+	for await(ctx, dismissalInterval, nil, nil) {
 		m := n.role.manager.Load()
 		working := n.registered.Load() && (n.pairing.engineID() != "" || m != nil && m.Waits() == "")
-		if n.tookPart.Load() && !working && n.dismissed(ctx) {
+		if !working && n.dismissed(ctx) {
 			return errReverted
 		}
 	}
