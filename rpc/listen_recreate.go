@@ -11,9 +11,9 @@ import (
 )
 
 // socketCheckInterval is how often an idle listener checks that its socket file exists.
-const socketCheckInterval = time.Second
+const socketCheckInterval = 5 * time.Second
 
-// KeepLocal is like ListenLocal, but recreates the socket within a second if it is deleted,
+// KeepLocal is like ListenLocal, but recreates the socket within five seconds if it is deleted,
 // for example by a temporary file cleaner. Open connections are unaffected. Any other file
 // that appears at path is left alone.
 func KeepLocal(path string, log *slog.Logger) (net.Listener, error) {

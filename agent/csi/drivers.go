@@ -18,7 +18,7 @@ const firstProbeWait = 500 * time.Millisecond
 
 const (
 	// scanInterval is how often the list of plugins is checked for changes.
-	scanInterval = 2 * time.Second
+	scanInterval = 5 * time.Second
 	// reprobeInterval is how often drivers that have never responded are retried. A socket may
 	// exist before its driver is ready, or be left over from a crash.
 	reprobeInterval = 10 * time.Second
