@@ -136,6 +136,10 @@ test-docker-api-versions: build ## Compare the Docker API with engines 26 and 28
 bench-docker-api: build ## Measure the Docker API beside a stock manager (BENCH_SERVICES=1000; needs root).
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestDockerAPINumbers .
 
+.PHONY: bench-small
+bench-small: build ## Compare swarms of one and three managers and 20 containers with stock ones (needs root).
+	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -timeout=20m -run=TestSmallNumbers .
+
 .PHONY: bench-tunnel
 bench-tunnel: build ## Pass 1 GiB through exec and a forward, beside docker exec (BENCH_MIB=1024; needs root).
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestTunnelNumbers . | grep -E 'MiB/s|peak memory|^ok|FAIL'

@@ -113,7 +113,4 @@ func dockerdPID(e *Engine) int {
 	return int(must(syscall.GetsockoptUcred(int(file.Fd()), syscall.SOL_SOCKET, syscall.SO_PEERCRED)).Pid)
 }
 
-func peakMiB(pid int) int {
-	_, rest, _ := strings.Cut(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)))), "VmHWM:")
-	return must(strconv.Atoi(strings.Fields(rest)[0])) >> 10
-}
+func peakMiB(pid int) int64 { return numberAfter(fmt.Sprintf("/proc/%d/status", pid), "VmHWM:") >> 10 }
