@@ -34,7 +34,7 @@ func TestFullDiskHealthAndWrites(t *testing.T) {
 				t := c.T()
 				c.Managers(test.managers)
 				leader := c.AwaitLeader()
-				<-time.After(time.Minute) // fake time; the disk monitor of an idle leader sleeps
+				c.Wait(time.Minute) // the disk monitor of an idle leader sleeps
 				full := append(c.Others(leader), leader)[:test.full]
 				for _, name := range full {
 					c.Machine(name).Disk.SetCapacity(1)
