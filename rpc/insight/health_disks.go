@@ -12,12 +12,16 @@ import (
 func (h *healthCheck) checkEngineDisks() {
 	var unrotated []string
 	for _, d := range h.engineDisks {
-		name := d.GetHostname()
-		if d.GetLow() {
-			h.problem(ofNode("disk-low", d.GetNodeId()), skep.Problem_WARNING,
+		name, about := d.GetHostname(), ofNode("disk-low", d.GetNodeId())
+		switch {
+		case d.GetLow():
+			h.problem(about, skep.Problem_WARNING,
 				fmt.Sprintf("node %s is low on disk space", name),
 				fmt.Sprintf("%s is %s; on a full disk, pulls and writes fail", d.GetPath(), enginedisk.Text(d)),
 				fmt.Sprintf("run 'swarmctl image prune --node %s'; 'docker system df' there shows the rest", name))
+		case d.GetError() != "": // under the same ID, so that a leader without figures reports no recovery
+			h.problem(about, skep.Problem_NOTE, fmt.Sprintf("the disk of node %s is not measured", name),
+				d.GetError(), "until its swarmd can measure it, check the free space there with 'df'")
 		}
 		if d.GetUnrotatedLogs() {
 			unrotated = append(unrotated, name)
