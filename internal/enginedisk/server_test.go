@@ -186,3 +186,29 @@ func TestAutomaticPruning(t *testing.T) {
 		expect("when turned off", 72*time.Hour, 0)
 	})
 }
+
+func TestNewLeaderRepeatsAnInterruptedPrune(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t)
+		s.setAutomatic("true")
+		lead := func(term time.Duration) (prunes uint32) {
+			ctx, cancel := context.WithTimeout(t.Context(), term)
+			defer cancel()
+			leader, began := &Server{Store: s.Store, ClusterID: s.ClusterID, Ask: s.Ask, Log: s.Log}, time.Now()
+			if err := leader.Run(ctx); err != nil || time.Since(began) != term {
+				t.Fatalf("a term of %v ended after %v with %v", term, time.Since(began), err)
+			}
+			return s.prunes.Swap(0)
+		}
+		s.silent.Store(true)
+		lead(pruneTimeout / 2)
+		s.silent.Store(false)
+		if got := lead(time.Second); got != 1 {
+			t.Errorf("the new leader began with %d prunes, want 1", got)
+		}
+		if got := lead(25 * time.Hour); got != 2 {
+			t.Errorf("the next leader pruned %d times in 25 hours, want 2", got)
+		}
+	})
+}
