@@ -9,6 +9,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 )
 
 func newServiceRollbackCommand(a *app) *cobra.Command {
@@ -22,6 +23,10 @@ func newServiceRollbackCommand(a *app) *cobra.Command {
 func newServiceRestartCommand(a *app) *cobra.Command {
 	return newRolloutCommand(a, "restart", "Restart one or more services with a rolling update", "  swarmctl service restart web worker",
 		func(ctx context.Context, control api.ControlClient, s *api.Service) (*api.Service, error) {
+			if state.Scheduled(s.Spec) {
+				return nil, fmt.Errorf("%s is a scheduled job, which a restart would neither stop nor run: "+
+					"start a run with 'swarmctl job run %[1]s'", serviceName(s))
+			}
 			spec := proto.CloneOf(s.Spec)
 			if spec.Task == nil {
 				spec.Task = &api.TaskSpec{}

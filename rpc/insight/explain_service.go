@@ -14,6 +14,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
+	"skep/internal/schedule"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -42,6 +43,13 @@ func ExplainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.Se
 	e.More = uint32(len(tasks) - len(e.Tasks))
 	if model.UpdatePaused(svc) {
 		e.Next = pausedUpdateAdvice(svc)
+	}
+	if j := schedule.Report(s, svc, now); j.GetCondition() != skep.JobSchedule_OK {
+		e.Verdict += " The job is overdue."
+		if j.Condition == skep.JobSchedule_FAILED {
+			e.Verdict = "The last run failed."
+		}
+		e.Next = scheduleAdvice(j)
 	}
 	if model.IsGlobal(svc.GetSpec()) {
 		e.LeftOut = leftOut(s, svc, reporter())

@@ -4,20 +4,30 @@ import (
 	"fmt"
 
 	"skep/api/skep"
+	"skep/internal/schedule"
+	"skep/internal/state"
 )
 
 // checkSchedules reports the scheduled jobs that have failed or are overdue.
 func (h *healthCheck) checkSchedules() {
 	for _, j := range h.schedules {
-		next := fmt.Sprintf("see 'swarmctl job history %[1]s', and start a run with 'swarmctl job run %[1]s'", j.Name)
 		switch j.Condition {
 		case skep.JobSchedule_FAILED:
 			h.problem(ofService("run-failed", j.ServiceId), skep.Problem_WARNING,
-				fmt.Sprintf("the last run of job %s failed", j.Name), j.Reason, next)
+				fmt.Sprintf("the last run of job %s failed", j.Name), j.Reason, scheduleAdvice(j))
 		case skep.JobSchedule_OVERDUE:
 			h.problem(ofService("run-overdue", j.ServiceId), skep.Problem_WARNING,
-				fmt.Sprintf("job %s is overdue", j.Name), j.Reason, next)
+				fmt.Sprintf("job %s is overdue", j.Name), j.Reason, scheduleAdvice(j))
 		case skep.JobSchedule_OK:
 		}
 	}
+}
+
+// scheduleAdvice returns the suggested action for a job that has failed or is overdue.
+func scheduleAdvice(j *skep.JobSchedule) string {
+	if schedule.LastRun(j).GetResult() == skep.JobRun_RUNNING { // 'job run' would be refused
+		return fmt.Sprintf("see 'swarmctl job history %[1]s'; a timeout ends a run that is stuck: "+
+			"'swarmctl service update %[1]s --label-add %[2]s=DURATION'", j.Name, state.ScheduleTimeoutLabel)
+	}
+	return fmt.Sprintf("see 'swarmctl job history %[1]s', and start a run with 'swarmctl job run %[1]s'", j.Name)
 }
