@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 	_ "time/tzdata" // a manager's host may have no zone files
@@ -14,6 +15,7 @@ import (
 const (
 	maxExpression = 400
 	everyHour     = 1<<24 - 1
+	weekdayField  = 4
 )
 
 // Schedule is a parsed expression in a time zone.
@@ -40,7 +42,15 @@ func Parse(expression string, zone *time.Location) (*Schedule, error) {
 	case strings.Contains(expression, "="):
 		return nil, errors.New("a time zone cannot be part of the expression")
 	}
-	parsed, err := robfig.ParseStandard(strings.TrimSpace(expression))
+	fields := strings.Fields(expression)
+	if len(fields) > weekdayField {
+		weekdays := strings.Split(fields[weekdayField], ",")
+		for i, item := range weekdays {
+			weekdays[i] = sundayAsZero(item)
+		}
+		fields[weekdayField] = strings.Join(weekdays, ",")
+	}
+	parsed, err := robfig.ParseStandard(strings.Join(fields, " "))
 	if err != nil {
 		return nil, err
 	}
@@ -53,6 +63,29 @@ func Parse(expression string, zone *time.Location) (*Schedule, error) {
 		return nil, errors.New("no such time exists")
 	}
 	return &Schedule{wall: wall, zone: zone}, nil
+}
+
+// sundayAsZero rewrites the weekday 7, or a range that ends with it, as a list. Crontabs accept 7 for
+// Sunday, but the parser does not.
+func sundayAsZero(item string) string {
+	if item == "7" {
+		return "0"
+	}
+	span, stepText, hasStep := strings.Cut(item, "/")
+	if !hasStep {
+		stepText = "1"
+	}
+	firstText, endsWithSeven := strings.CutSuffix(span, "-7")
+	first, firstErr := strconv.ParseUint(firstText, 10, 8)
+	step, stepErr := strconv.ParseUint(stepText, 10, 8)
+	if !endsWithSeven || firstErr != nil || stepErr != nil || first > 7 || step == 0 {
+		return item
+	}
+	var days []string
+	for day := first; day <= 7; day += step {
+		days = append(days, strconv.FormatUint(day%7, 10))
+	}
+	return strings.Join(days, ",")
 }
 
 // Next returns the first scheduled time after t, or the zero time if there is none in five years.

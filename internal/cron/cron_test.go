@@ -73,10 +73,29 @@ func TestDailyTimeRunsOncePerDay(t *testing.T) {
 	}
 }
 
+func TestSevenIsSunday(t *testing.T) {
+	t.Parallel()
+	for weekdays, want := range map[string]string{
+		"7": "Sun", "sat,7": "Sat Sun", "5-7": "Fri Sat Sun", "1-7/3": "Mon Thu Sun", "2-7/2": "Tue Thu Sat",
+		"0-7": "Mon Tue Wed Thu Fri Sat Sun", "*/7": "Sun",
+	} {
+		s, _ := parse(t, "0 7 * * "+weekdays, "")
+		monday := time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
+		var got []string
+		for at := s.Next(monday); at.Before(monday.AddDate(0, 0, 7)); at = s.Next(at) {
+			got = append(got, at.Format("Mon"))
+		}
+		if got := strings.Join(got, " "); got != want {
+			t.Errorf("%s: got %s, want %s", weekdays, got, want)
+		}
+	}
+}
+
 func TestBadInputIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, expression := range []string{
 		"", "* * * *", "* * * * * *", "60 * * * *", "*/0 * * * *", ", * * * *", "0 0 30 2 *", "@every 1s", "@reboot",
+		"* * * * 8", "* * * * 8-7", "* * * * 1-7/0", "* * * * 1-7/",
 		"TZ=UTC", "CRON_TZ=UTC * * * * *", strings.Repeat("1,", 300) + "1 * * * *",
 	} {
 		if _, err := cron.Parse(expression, time.UTC); err == nil {
