@@ -59,7 +59,7 @@ func (f *specFlags) registry() {
 // registryAuth returns the user's credentials for an image's registry in the encoding of
 // X-Registry-Auth, or "" if the user is not logged in.
 func registryAuth(image string) (string, error) {
-	_, auth, err := registryLogin(image)
+	auth, err := registryLogin(image)
 	if err != nil || auth.Username+auth.Password+auth.IdentityToken+auth.RegistryToken == "" {
 		return "", err
 	}
@@ -68,20 +68,21 @@ func registryAuth(image string) (string, error) {
 }
 
 // registryLogin parses an image name and looks up its registry in the docker CLI's configuration.
-func registryLogin(image string) (name reference.Named, auth registrytypes.AuthConfig, err error) {
-	if name, err = reference.ParseNormalizedNamed(image); err != nil {
-		return nil, auth, fmt.Errorf("image %q: %w", image, err)
+func registryLogin(image string) (auth registrytypes.AuthConfig, err error) {
+	name, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		return auth, fmt.Errorf("image %q: %w", image, err)
 	}
 	file, err := dockerconfig.Load(os.Getenv(dockerconfig.EnvOverrideConfigDir))
 	if err != nil {
-		return nil, auth, err
+		return auth, err
 	}
 	if !file.ContainsAuth() {
 		file.CredentialsStore = credentials.DetectDefaultStore(file.CredentialsStore)
 	}
 	stored, err := file.GetAuthConfig(reference.Domain(name))
 	if err != nil {
-		return nil, auth, fmt.Errorf("read the login for %s: %w", reference.Domain(name), err)
+		return auth, fmt.Errorf("read the login for %s: %w", reference.Domain(name), err)
 	}
-	return name, registrytypes.AuthConfig(stored), nil
+	return registrytypes.AuthConfig(stored), nil
 }

@@ -63,7 +63,7 @@ func (l *imageLookup) resolve(
 	}
 	hasOtherLogin := false
 	if l.mayUseLocalLogin && !given {
-		_, local, err := registryLogin(name.String())
+		local, err := registryLogin(name.String())
 		if err != nil {
 			return nil, err
 		}

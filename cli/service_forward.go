@@ -73,7 +73,7 @@ func (a *app) forward(
 	for {
 		conn, err := listener.Accept()
 		if ctx.Err() != nil && err != nil {
-			return nil //nolint:nilerr // interrupting is how this command ends
+			return nil // interrupting is how this command ends
 		} else if err != nil {
 			return err
 		}

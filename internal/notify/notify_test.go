@@ -222,8 +222,9 @@ func TestBrokenReceiversAreBoundedAndRetried(t *testing.T) {
 			f.t.Errorf("got %q, want %q", status, want)
 		}
 		attempts := f.take("/fail")
-		for i, seconds := range []time.Duration{15, 30, 60, 120, 240, 300, 300} {
-			if delay := attempts[i+1].at.Sub(attempts[i].at).Round(time.Second); delay != seconds*time.Second {
+		for i, seconds := range []int{15, 30, 60, 120, 240, 300, 300} {
+			delay := attempts[i+1].at.Sub(attempts[i].at).Round(time.Second)
+			if delay != time.Duration(seconds)*time.Second {
 				f.t.Errorf("retry %d came after %v, want %ds", i+1, delay, seconds)
 			}
 			if attempts[i+1].body != attempts[0].body {

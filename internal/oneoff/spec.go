@@ -31,11 +31,11 @@ func jobSpec(s *store.Snapshot, service *api.Service, r *skep.RunRequest, unique
 	job := &api.ServiceSpec{
 		Annotations: &api.Annotations{Name: fmt.Sprintf("%.52s-run-%.6s", name, unique), Labels: labels},
 		Task:        task,
-		Networks:    from.GetNetworks(), //nolint:staticcheck // old clients still attach networks here
+		Networks:    from.GetNetworks(), // old clients still attach networks here
 		Mode:        &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}},
 	}
 	task.Restart = &api.RestartPolicy{Condition: api.RestartPolicy_NONE}
-	for _, network := range slices.Concat(task.GetNetworks(), job.GetNetworks()) { //nolint:staticcheck // as above
+	for _, network := range slices.Concat(task.GetNetworks(), job.GetNetworks()) {
 		network.Aliases, network.Addresses = nil, nil
 	}
 	if task.GetLogDriver().GetName() == "none" { // the caller reads the output as logs

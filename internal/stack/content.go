@@ -131,8 +131,7 @@ func withFileIDs(s *store.Snapshot, spec *api.ServiceSpec) *api.ServiceSpec {
 
 // restoringParts returns the objects of a request that restores content, which it modifies. Each
 // secret keeps the version that the stack uses now, unless exactSecrets is set.
-func restoringParts(s *store.Snapshot, stack string, content *skep.StackContent, exactSecrets bool,
-) ([]*skep.StackPart, error) {
+func restoringParts(s *store.Snapshot, content *skep.StackContent, exactSecrets bool) ([]*skep.StackPart, error) {
 	var parts []*skep.StackPart
 	for _, n := range content.Networks {
 		parts = append(parts, &skep.StackPart{Part: &skep.StackPart_Network{Network: n}})

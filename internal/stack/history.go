@@ -280,7 +280,7 @@ func (s historyServer) ReadRevision(r *skep.ReadStackRevisionRequest, stream grp
 	if err != nil {
 		return err
 	}
-	parts, err := restoringParts(h.snapshot, h.stack, content, present)
+	parts, err := restoringParts(h.snapshot, content, present)
 	options := &skep.StackOptions{Name: h.stack, Rollback: true, Record: &skep.StackRecord{Restores: target.GetNumber()}}
 	for _, part := range slices.Insert(parts, 0, &skep.StackPart{Part: &skep.StackPart_Options{Options: options}}) {
 		if err == nil {

@@ -56,7 +56,7 @@ func (f fixture) content(number int) *skep.StackContent {
 // mustRestore applies a revision, and returns the services.
 func (f fixture) mustRestore(number int) []*api.Service {
 	f.tb.Helper()
-	parts, err := restoringParts(f.Store.Read(), "app", f.content(number), false)
+	parts, err := restoringParts(f.Store.Read(), f.content(number), false)
 	if err != nil {
 		f.tb.Fatal(err)
 	}

@@ -56,7 +56,8 @@ func (h *healthCheck) checkService(svc *api.Service, reporter func() *scheduler.
 	noneRuns := !isJob && c.Running+c.Unknown == 0 && c.Completed < c.Desired
 	isLate := func(t *api.Task) bool { return h.now.Sub(t.GetMeta().GetCreatedAt().AsTime()) > slowStart }
 
-	severity, what := skep.Problem_WARNING, ""
+	severity := skep.Problem_WARNING
+	var what string
 	switch {
 	case isJob && failed:
 		what = "job %s has failed"

@@ -28,7 +28,7 @@ func EngineSettings(address string) func(context.Context) Settings {
 		if err != nil {
 			return Settings{}
 		}
-		defer engine.Close()
+		defer func() { _ = engine.Close() }()
 		ctx, cancel := context.WithTimeout(ctx, engineTimeout)
 		defer cancel()
 		r, err := engine.Info(ctx, client.InfoOptions{})

@@ -77,7 +77,7 @@ func compareRun(t *testing.T, program string, words []string) {
 	}
 	got, want := factsOf(stack), reference.facts(t)
 	if len(want) < 30 {
-		t.Fatalf("docker-compose reports only %q", want)
+		t.Fatalf("docker-compose reports only %v", want)
 	}
 	for _, fact := range sortedKeys(got) {
 		if !want[fact] {

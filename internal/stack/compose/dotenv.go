@@ -76,18 +76,17 @@ func unreadDotEnv(path string, env map[string]string) map[string]string {
 	return vars
 }
 
-// reportUnread warns if a variable that is not set is in the unread .env file, and reports whether it is.
-func (r *reader) reportUnread(at Position, name string) bool {
+// reportUnread warns if a variable that is not set is in the unread .env file.
+func (r *reader) reportUnread(at Position, name string) {
 	_, set := r.env[name]
 	if _, inFile := r.unread[name]; set || !inFile {
-		return false
+		return
 	}
 	if !r.reportedUnset[name] {
 		r.reportedUnset[name] = true
 		r.warnf(at, "the variable %s is set only in .env, which is not read; add --env-file %s, or --compose",
 			name, r.unreadPath)
 	}
-	return true
 }
 
 func readText(path string) (string, error) {

@@ -57,7 +57,7 @@ func (d *document) interpolate(text, key string) (any, error) {
 		return nil, nil
 	case err != nil:
 		d.failf(key, "invalid variable reference: write ${NAME}, or $$ for a dollar sign")
-		return nil, nil
+		return nil, nil //nolint:nilerr // failf has recorded the fault; err would quote the value
 	}
 	if !d.options.Compose {
 		if dockers, err := stacktemplate.Substitute(text, d.lookupEnv); err == nil && dockers != out {
