@@ -162,6 +162,5 @@ func choose(s *store.Snapshot, serviceID string, spec *api.TaskSpec) (own string
 // OwnLogin returns the login that a service has kept for the registry of its image, if any.
 func OwnLogin(service *api.Service) (login registry.Login, given bool) {
 	spec := service.GetSpec().GetTask()
-	host := hostOf(repositoryOf(spec.GetContainer().GetImage()))
-	return registry.ParseLogin(ownLogin(host, spec, service.GetPreviousSpec().GetTask()))
+	return registry.ParseLogin(ownLogin(spec.GetContainer().GetImage(), spec, service.GetPreviousSpec().GetTask()))
 }
