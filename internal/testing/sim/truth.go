@@ -86,11 +86,15 @@ func (w *world) checkCompletion(tr transition) {
 	if prev.GetUpdateStatus() == cur.GetUpdateStatus() || state.OutcomeOf(cur.GetUpdateStatus()) != state.Succeeded {
 		return
 	}
-	slots, count, tried := 0, map[verdict]int{}, false
+	slots, count, tried, proved := 0, map[verdict]int{}, false, false
 	remaining := slotsOf(tr.after, cur)
 	for name, tasks := range slotsOf(s, cur) {
 		if !slices.ContainsFunc(remaining[name], occupies) {
-			continue // the same step scaled it away
+			// The same step removed the slot. Its task may still have shown that the spec works.
+			proved = proved || slices.ContainsFunc(tasks, func(t *api.Task) bool {
+				return occupies(t) && hasCurrentVersion(cur, t) && w.verdictOn(s, cur, t) == working
+			})
+			continue
 		}
 		best, counts := untried, false
 		for _, t := range tasks {
@@ -124,7 +128,7 @@ func (w *world) checkCompletion(tr transition) {
 	rules := rulesOf(cur)
 	tolerated := float32(count[failing]) <= rules.GetMaxFailureRatio()*float32(slots) ||
 		rules.GetFailureAction() == api.UpdateConfig_CONTINUE || !model.Updating(prev)
-	if (tried && count[working] == 0) || !tolerated {
+	if (tried && count[working] == 0 && !proved) || !tolerated {
 		w.fail("the update of %s completed, but %d of %d slots work and %d fail",
 			cur.GetId(), count[working], slots, count[failing])
 	}
