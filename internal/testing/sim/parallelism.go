@@ -78,6 +78,7 @@ func (w *world) recordCreation(s *store.Snapshot, svc *api.Service, t *api.Task,
 	}
 	record := w.recordOf(t)
 	for _, o := range earlier {
+		record.followsDrain = record.followsDrain || live(o) && runs(o) && drained(nodeOf(s, o))
 		switch {
 		case !wanted(o), !assigned(o):
 		case hasCurrentVersion(svc, o) && ended(o):
@@ -139,7 +140,7 @@ func (w *world) checkParallelism(before, after *store.Snapshot, svc *api.Service
 		}
 		t := slices.MaxFunc(own, model.ByCreation)
 		if w.recordOf(t).displaced == "" || drained(nodeOf(before, w.displacedBy(before, t))) ||
-			slices.ContainsFunc(tasks, draining) {
+			w.recordOf(t).followsDrain || slices.ContainsFunc(tasks, draining) {
 			spare++
 		}
 		if len(own) > 1 || !w.awaitsReport(before, svc, t) {

@@ -14,6 +14,8 @@ type taskRecord struct {
 	displaced string
 	// replacement means that the update itself created the task, rather than a restart.
 	replacement bool
+	// followsDrain means that its slot had to leave a drained node anyway when it was created.
+	followsDrain bool
 	// mayOverlap means that its service had start-first order at some time while it was live.
 	mayOverlap bool
 	// moved means that it was rebalanced, or its node drained, at some time.
