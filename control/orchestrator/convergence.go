@@ -188,7 +188,7 @@ func (c *convergence) diagnose(tasks []*api.Task, oldRuns bool) {
 	if i := slices.IndexFunc(earlier, model.Disconnected); i >= 0 && !wanted(last) {
 		last, earlier = earlier[i], earlier[:i] // the later tasks were abandoned replacements
 	}
-	if c.outdated(last) {
+	if keptPastUpdate := model.Disconnected(last) && !model.Updating(c.svc); c.outdated(last) && !keptPastUpdate {
 		return // an update will replace it
 	}
 	crashes := crashSeriesOf(c.svc, tasks)

@@ -117,3 +117,10 @@ func TestGlobalUpdateWatchesNodeThatBecomesEligible(t *testing.T) {
 	s.expectState(api.UpdateStatus_PAUSED)
 	s.expectTarget("good")
 }
+
+func TestOldTaskOnDownNodeStallsService(t *testing.T) {
+	s := newScenario(t, "node a; service web image=good grace=1h update.order=start-first update.failure=continue")
+	s.do("service web image=missing restart=none", 20)
+	s.do("node a state=down", 2)
+	s.expectStatus(skep.ServiceConvergence_STALLED)
+}
