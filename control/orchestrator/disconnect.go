@@ -80,6 +80,9 @@ func (p *planner) createStandby(svc *api.Service, k key, t *api.Task) {
 		next := p.successor(svc, k.slot, t)
 		next.DesiredState = api.TaskState_READY
 		p.out.Create(next)
+		if p.outdated(svc, next) {
+			p.out.Again(key{aspect: aspectSpec, id: k.id})
+		}
 	}
 }
 

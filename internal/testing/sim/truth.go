@@ -25,7 +25,8 @@ func (w *world) report(id string, reported api.TaskState) {
 		record.ranAt = w.Now()
 	case model.Terminal(reported):
 		record.endedAt = w.Now()
-		record.exited = wanted(t) && !record.cutOff
+		leavesAnyway := t.GetSlot() == 0 && drained(nodeOf(w.Store.Read(), t)) // it counts as evicted
+		record.exited = wanted(t) && !record.cutOff && !leavesAnyway
 	}
 	line := "task " + id + " " + reported.String()
 	w.record(line)
