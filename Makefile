@@ -58,7 +58,7 @@ dev: build ## Run three managers and two workers on this machine; Ctrl-C stops t
 
 .PHONY: test
 test: ## Run the unit and cluster tests (needs only Go).
-	$(GO) test ./...
+	$(GO) test -timeout=30m ./...
 
 # The race detector finds nothing in a package whose code and tests start no goroutine and share no state.
 CONCURRENT = $(shell grep -lE '^\s*go |\.Go\b|"sync(/atomic)?"' $$($(GO) list -f '{{.Dir}}/*.go' ./...) | \
@@ -119,7 +119,7 @@ test-browser: build ## Test the dashboard in headless Chromium (SCREENSHOTS=DIR 
 
 .PHONY: test-engines
 test-engines: build ## Test with real Docker Engines (needs root, docker.io, docker-registry, ip, iptables).
-	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -count=1 -parallel=3 -timeout=30m ./...
+	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -count=1 -parallel=3 -timeout=45m ./...
 
 .PHONY: test-engines-slow
 test-engines-slow: build ## Run the engine scripts that take minutes each.

@@ -156,8 +156,10 @@ func (e *Engine) connect() error {
 	if err := awaitOwnNetwork(e.host.Process.Pid); err != nil {
 		return err
 	}
+	// With a new address after each restart, the host would be unreachable until ARP entries expire.
+	mac := fmt.Sprintf("02:00:00:00:%02x:%02x", e.number, int(e.lab))
 	for _, step := range []error{
-		run("ip", "link", "add", wire, "type", "veth", "peer", "name", "eth0", "netns", pid),
+		run("ip", "link", "add", wire, "type", "veth", "peer", "name", "eth0", "address", mac, "netns", pid),
 		run("ip", "link", "set", wire, "master", e.lab.bridge(), "up"),
 		inside("ip", "link", "set", "lo", "up"),
 		inside("ip", "addr", "add", e.Addr+"/24", "dev", "eth0"),
