@@ -34,7 +34,9 @@ func (m *swarmd) try(t *testing.T, refusals []refusal) {
 	}
 	m.createSecret(t, "the-first-change", "x")
 	for _, event := range must(changes.Recv())(t).Events {
-		if event.Object.GetSecret() == nil {
+		// The first change also registers the kind of the audit log.
+		extension := event.Object.GetExtension()
+		if event.Object.GetSecret() == nil && (extension == nil || extension.ID != "skep.audit") {
 			t.Errorf("a rejected request produced event %v", event)
 		}
 	}
