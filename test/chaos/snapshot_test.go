@@ -124,7 +124,13 @@ func TestInterruptedSnapshotResumes(t *testing.T) {
 	report("%d MB at 10 Mbit, interrupted %d times: votes after %v; it got %.1f MB; the leader wrote %d objects meanwhile, the slowest in %v",
 		size/1_000_000, interruptions, ms(took), float64(got)/1e6, written, ms(slowest))
 	report("the leader's memory: %d MB before, %d MB at most; its log: %.1f MB", before/1_000_000, peak/1_000_000, float64(log)/1e6)
-	if maximum := int64(size) * 3 / 2; got > maximum {
+	// Besides the large configs, the snapshot holds the small objects and a full audit log.
+	snapshot, err := bytesBelow(joiner.state, "snapshots")
+	if err != nil {
+		t.Fatal(err)
+	}
+	report("the snapshot: %.1f MB", float64(snapshot)/1e6)
+	if maximum := snapshot + int64(size)/2; got > maximum {
 		t.Errorf("received %d bytes, want at most %d: the transfer restarted", got, maximum)
 	}
 	// Allow two copies of the state for garbage from ongoing writes, but not a copy per attempt.
