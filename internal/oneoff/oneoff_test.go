@@ -80,7 +80,7 @@ func TestJobSpec(t *testing.T) {
 	}
 }
 
-// abandoned returns a cluster with the nodes a and b, and a job that nobody follows.
+// abandoned returns a cluster with the nodes a and b, and a job that no client follows.
 func abandoned(t *testing.T, constraint string) *looptest.Cluster {
 	t.Helper()
 	c := looptest.New(orchestrator.Loop(), allocator.Loop(), scheduler.Loop(), Loop())

@@ -5,5 +5,5 @@
 // other rights, the port closes the user's connections and so ends their streams.
 //
 // A connection is served only once the manager has caught up with the leader, so a manager that is cut
-// off admits nobody. Handshakes are limited in number, per host and in time.
+// off admits no user. Handshakes are limited in number, per host and in time.
 package userport

@@ -97,7 +97,7 @@ func allowed(field protoreflect.FieldDescriptor) bool {
 	return slices.Contains(strings.Fields(allowedFields(field.Parent().Name())), string(field.Name()))
 }
 
-// whyRefused says why no grant allows a field, or returns "" if nobody has decided on it.
+// whyRefused says why no grant allows a field, or returns "" if the field has no rule.
 func whyRefused(field protoreflect.FieldDescriptor) string {
 	switch string(field.Parent().Name() + "." + field.Name()) {
 	case "TaskSpec.generic", "TaskSpec.attachment", "TaskSpec.resource_references":

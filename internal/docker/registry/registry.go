@@ -139,7 +139,7 @@ func (e endpoint) call(
 }
 
 // lookUp resolves a tag or digest with a HEAD request, which Docker Hub does not count as a pull. It
-// downloads the manifest only for platforms that nobody has yet, or if the registry does not support HEAD.
+// downloads the manifest only for platforms that are not known yet, or if the registry does not support HEAD.
 func (c *Client) lookUp(
 	ctx context.Context, repo orasregistry.Repository, ref, knownDigest string,
 ) (out registry.DistributionInspect, err error) {

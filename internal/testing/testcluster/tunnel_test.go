@@ -228,7 +228,7 @@ func TestUnreadOutputIsBoundedAndDelaysNoOtherSession(t *testing.T) {
 		s.start("m1", "zeros")
 		s.Wait(time.Minute)
 		if printed := s.inside.printed.Load(); printed < 1<<20 || printed > 3<<20 {
-			t.Errorf("the command printed %d bytes that nobody read", printed)
+			t.Errorf("the command printed %d bytes that no client read", printed)
 		}
 		s.wantEcho(s.start("m1", "cat"), strings.Repeat("more than every window", 1<<18))
 	})

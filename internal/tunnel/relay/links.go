@@ -34,7 +34,7 @@ type Links struct {
 	mu sync.Mutex
 	// listeners holds the newest Listen stream of each node. Only the leader has any.
 	listeners map[string]chan *skep.Invitation
-	// listening is closed when a listener is added or removed. It is nil if nobody waits for that.
+	// listening is closed when a listener is added or removed. It is nil if no caller waits for that.
 	listening chan struct{}
 	pending   map[ticket]pendingLink
 }
