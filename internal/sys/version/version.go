@@ -3,7 +3,7 @@ package version
 import "runtime/debug"
 
 // Number is the release number. The Makefile reads it from this line.
-const Number = "0.2.0"
+const Number = "0.3.0"
 
 // commit is set by the Makefile with -ldflags -X.
 var commit = ""
@@ -23,5 +23,5 @@ func Commit() string {
 	return "unknown"
 }
 
-// String returns the release number and the commit, as in "0.2.0+1a2b3c4".
+// String returns the release number and the commit, as in "0.3.0+1a2b3c4".
 func String() string { return Number + "+" + Commit() }
