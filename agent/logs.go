@@ -28,6 +28,9 @@ const (
 	logReadAhead = 64
 	// logBatchBytes is the target size of a published message. The last line may exceed it.
 	logBatchBytes = 64 << 10
+	// logKeepAlive is how often a reader without output sends an empty message. Finding the tail of a
+	// large log can take longer than the manager waits for a silent node.
+	logKeepAlive = 2 * time.Second
 )
 
 // serveLogs runs a publisher for each log subscription. It returns nil if the manager has no log
@@ -93,11 +96,11 @@ func (s *session) publish(ctx context.Context, subscription *api.SubscriptionMes
 		message.SubscriptionId = subscription.GetId()
 		return stream.Send(message)
 	}
-	for line := range lines {
-		if err = send(&api.PublishLogsMessage{Messages: batchLines(line, lines)}); err != nil {
-			break
-		}
+	var keepAlive <-chan time.Time
+	if !subscription.GetOptions().GetFollow() { // a followed log may be silent for ever
+		keepAlive = time.Tick(logKeepAlive)
 	}
+	err = sendLines(lines, keepAlive, send)
 	switch {
 	case err == nil && read != nil:
 		return read // omitting Close signals that the logs are incomplete
@@ -109,6 +112,24 @@ func (s *session) publish(ctx context.Context, subscription *api.SubscriptionMes
 	}
 	_, err = stream.CloseAndRecv() // returns the real error if Send returned io.EOF
 	return err
+}
+
+// sendLines sends lines until the channel is closed, and an empty message on every keepAlive tick.
+func sendLines(lines <-chan *api.LogMessage, keepAlive <-chan time.Time, send func(*api.PublishLogsMessage) error) error {
+	for {
+		message := &api.PublishLogsMessage{}
+		select {
+		case line, ok := <-lines:
+			if !ok {
+				return nil
+			}
+			message.Messages = batchLines(line, lines)
+		case <-keepAlive:
+		}
+		if err := send(message); err != nil {
+			return err
+		}
+	}
 }
 
 // batchLines returns line and the lines already queued after it, up to logBatchBytes.

@@ -1,7 +1,9 @@
 package logbroker_test
 
 import (
+	"context"
 	"fmt"
+	"iter"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,6 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"skep/agent/exec"
+	"skep/agent/exec/fake"
 	"skep/api"
 )
 
@@ -104,6 +108,34 @@ func TestSilentNodeTimesOut(t *testing.T) {
 		}
 		if took := time.Since(began); took > 12*time.Second {
 			c.Errorf("it took %v", took)
+		}
+	})
+}
+
+// slowLogs is an executor whose tasks need a minute to find the first line of their logs.
+type slowLogs struct{ exec.Executor }
+
+func (e slowLogs) Controller(task *api.Task, deps exec.Dependencies) (exec.Controller, error) {
+	controller, err := e.Executor.Controller(task, deps)
+	return slowLogController{controller}, err
+}
+
+type slowLogController struct{ exec.Controller }
+
+func (slowLogController) Logs(context.Context, exec.LogOptions) iter.Seq2[exec.LogMessage, error] {
+	return func(yield func(exec.LogMessage, error) bool) {
+		advance(time.Minute)
+		yield(exec.LogMessage{Time: time.Now(), Data: []byte("last\n")}, nil)
+	}
+}
+
+func TestNodeThatSearchesALargeLogDoesNotTimeOut(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		defer c.runAgent("n1", slowLogs{fake.New(fake.Config{})})()
+		c.task("a", "n1")
+		advance(time.Second)
+		if got, err := c.read(web, &api.LogSubscriptionOptions{Tail: -2}).all(); got != "last@n1" || err != nil {
+			c.Errorf("got %q, %v; want the last line", got, err)
 		}
 	})
 }

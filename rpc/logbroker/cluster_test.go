@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/agent"
+	"skep/agent/exec"
 	"skep/agent/exec/fake"
 	"skep/api"
 	"skep/internal/testing/inproc"
@@ -130,6 +131,12 @@ func (c *cluster) machine(id string, lines int) (e *fake.Executor, stop func()) 
 		}
 		return fake.Script{Output: out}
 	}})
+	return e, c.runAgent(id, e)
+}
+
+// runAgent runs the agent of a node until stop.
+func (c *cluster) runAgent(id string, e exec.Executor) (stop func()) {
+	c.Helper()
 	a, err := agent.New(agent.Config{NodeID: id, Executor: e,
 		Connect: func(context.Context) (grpc.ClientConnInterface, agent.Done, error) {
 			conn := c.conn(id)
@@ -146,7 +153,7 @@ func (c *cluster) machine(id string, lines int) (e *fake.Executor, stop func()) 
 		}
 	})
 	synctest.Wait()
-	return e, func() { cancel(); running.Wait() }
+	return func() { cancel(); running.Wait() }
 }
 
 // reader is a log subscriber.
