@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -66,7 +67,8 @@ func measureDeploy(ctx context.Context, control api.ControlClient, f *fleet, rep
 		return d, err
 	}
 	if err := d.check(ctx, control, f, replicas); err != nil {
-		return d, fmt.Errorf("check failed: %w", err)
+		// A node that was marked down explains most misplaced tasks.
+		return d, fmt.Errorf("check failed: %w", errors.Join(err, f.checkStayedReady(ctx, control)))
 	}
 	return d, nil
 }
