@@ -16,7 +16,7 @@ func deployCommand() *cobra.Command {
 	var agents, replicas int
 	c := &cobra.Command{
 		Use: "deploy", Short: "Measure deploying one service on simulated agents", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
+		RunE: func(c *cobra.Command, _ []string) (err error) {
 			p, err := dialSocket(socket, 1)
 			if err != nil {
 				return err
@@ -27,7 +27,7 @@ func deployCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer f.close()
+			defer func() { err = errors.Join(err, f.leave(c.Context(), control)) }()
 			d, err := measureDeploy(c.Context(), control, f, replicas)
 			if err != nil {
 				return err

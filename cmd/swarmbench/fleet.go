@@ -98,6 +98,24 @@ func (f *fleet) close() {
 	f.ended.Wait()
 }
 
+// leave stops the agents and removes their nodes. A manager that outlives the fleet would otherwise
+// assign the next run's tasks to them until their heartbeats expire.
+func (f *fleet) leave(ctx context.Context, control api.ControlClient) error {
+	f.close()
+	group, ctx := errgroup.WithContext(context.WithoutCancel(ctx))
+	group.SetLimit(joiners)
+	for id := range f.nodes {
+		group.Go(func() error {
+			_, err := control.RemoveNode(ctx, &api.RemoveNodeRequest{NodeId: id, Force: true})
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return fmt.Errorf("remove the simulated nodes: %w", err)
+	}
+	return nil
+}
+
 // timeoutFor returns how long to wait for the manager to handle n agents or tasks.
 func timeoutFor(n int) time.Duration { return 2*time.Minute + time.Duration(n)*50*time.Millisecond }
 

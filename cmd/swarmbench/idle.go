@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -94,7 +95,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-func measureIdle(ctx context.Context, control api.ControlClient, addr string, pid, agents int, d time.Duration) (load, error) {
+func measureIdle(ctx context.Context, control api.ControlClient, addr string, pid, agents int, d time.Duration) (_ load, err error) {
 	before, err := usageOf(pid)
 	if err != nil {
 		return load{}, err
@@ -103,7 +104,7 @@ func measureIdle(ctx context.Context, control api.ControlClient, addr string, pi
 	if err != nil {
 		return load{}, err
 	}
-	defer f.close()
+	defer func() { err = errors.Join(err, f.leave(ctx, control)) }()
 	l, err := watchLoad(ctx, pid, agents, before.rss, d)
 	if err != nil {
 		return l, err
