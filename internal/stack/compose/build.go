@@ -42,7 +42,7 @@ type objectName struct {
 // measure counts an object against the limits of a stack.
 func (b *builder) measure(key string, spec proto.Message) {
 	if err := b.meter.Add(spec); err != nil {
-		b.stop(b.at(key).errorf("%w", err))
+		_ = b.stop(b.at(key).errorf("%w", err))
 	}
 }
 

@@ -103,8 +103,8 @@ func (d *document) reduce() {
 		switch {
 		case section == "include":
 			d.failf(section, "not supported in stack files; add --compose, or pass each file with --compose-file")
-			d.stopped = true // whatever the included files define would be reported as missing
-			return
+			d.incomplete = true
+			continue
 		case section == extensionKey:
 			d.failf(section, "belongs under a service")
 			continue

@@ -82,10 +82,8 @@ func (r *reader) charge(at Position, values, size int) error {
 	if r.values <= maxValues && r.size <= maxExpandedSize {
 		return nil
 	}
-	err := at.errorf("the files expand to more than %d values or %d MiB; use fewer aliases or split the stack",
-		maxValues, maxExpandedSize>>20)
-	r.stop(err)
-	return err
+	return r.stop(at.errorf("the files expand to more than %d values or %d MiB; use fewer aliases or split the stack",
+		maxValues, maxExpandedSize>>20))
 }
 
 func (d *document) charge(key string, values, size int) error {
@@ -258,7 +256,8 @@ func (d *document) merge(out mapping, sources []*yaml.Node, key string, depth in
 			n = n.Alias
 		}
 		if n.Kind != yaml.MappingNode {
-			return Position{File: d.file, Line: line, Key: key}.errorf("<< can merge only mappings")
+			d.fail(Position{File: d.file, Line: line, Key: key}.errorf("<< can merge only mappings"))
+			continue
 		}
 		if err := d.enter(n, key, depth); err != nil {
 			return err

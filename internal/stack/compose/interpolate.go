@@ -37,7 +37,8 @@ func (d *document) interpolate(text, key string) (any, error) {
 	}
 	at := d.at(key)
 	if strings.Count(text, "${") > maxVariables {
-		return nil, at.errorf("the value uses more than %d variables; move it to a config file", maxVariables)
+		d.failf(key, "the value uses more than %d variables; move it to a config file", maxVariables)
+		return nil, nil
 	}
 	var tooLarge error
 	out, err := template.Substitute(text, func(name string) (string, bool) {

@@ -37,6 +37,7 @@ type reader struct {
 	warnings, problems []Warning
 	inconsistent       error               // compose-go's first objection, for lack of a problem with a position
 	stopped            bool                // no more problems are recorded
+	incomplete         bool                // a file was not read, so what it defines would seem to be missing
 	failed             map[string]bool     // the keys of the problems, and their parents
 	unset              map[string][]string // by key, the variables that expanded to nothing
 	reportedUnset      map[string]bool     // variable names
@@ -55,7 +56,7 @@ func Load(ctx context.Context, o Options) (*Stack, error) {
 	var stack *Stack
 	if documents, err := read(ctx); err != nil {
 		r.fail(err)
-	} else if !r.stopped {
+	} else if !r.stopped && !r.incomplete {
 		stack = r.build(documents)
 	}
 	if err := ctx.Err(); err != nil {
@@ -106,21 +107,29 @@ func (r *reader) readStackFiles(ctx context.Context) (_ []*document, err error) 
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		file, text, err := r.readFile(path)
-		if err != nil {
-			return nil, err
-		}
-		parsed, err := r.parse(file, text, r.env)
-		if err != nil {
-			return nil, err
-		}
-		d := parsed[0]
-		r.documents = append(r.documents, d)
-		d.dropUnvalidated()
-		d.validate()
-		d.reduce()
+		r.failFile(r.readStackFile(path))
 	}
 	return r.documents, nil
+}
+
+func (r *reader) readStackFile(path string) error {
+	if r.stopped {
+		return nil
+	}
+	file, text, err := r.readFile(path)
+	if err != nil {
+		return err
+	}
+	parsed, err := r.parse(file, text, r.env)
+	if err != nil {
+		return err
+	}
+	d := parsed[0]
+	r.documents = append(r.documents, d)
+	d.dropUnvalidated()
+	d.validate()
+	d.reduce()
+	return nil
 }
 
 // readFile returns the name and text of a file from the command line.

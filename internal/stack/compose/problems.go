@@ -60,10 +60,21 @@ func (r *reader) fail(err error) {
 	r.problems = append(r.problems, problem)
 }
 
-// stop records an error after which other errors would be misleading or too expensive to find.
-func (r *reader) stop(err error) {
+// failFile records an error, if there is one, that keeps a whole file from being read. The other files
+// are still checked, but not merged.
+func (r *reader) failFile(err error) {
+	if err != nil {
+		r.fail(err)
+		r.incomplete = true
+	}
+}
+
+// stop records an error after which other errors would be misleading or too expensive to find, and
+// returns it.
+func (r *reader) stop(err error) error {
 	r.fail(err)
 	r.stopped = true
+	return err
 }
 
 func (r *reader) failf(key, format string, args ...any) { r.fail(r.at(key).errorf(format, args...)) }

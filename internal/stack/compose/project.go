@@ -29,7 +29,8 @@ func (r *reader) readProject(ctx context.Context) ([]*document, error) {
 	for _, path := range files {
 		file, text, err := r.readFile(path)
 		if err != nil {
-			return nil, err
+			r.failFile(err)
+			continue
 		}
 		details.ConfigFiles = append(details.ConfigFiles, spec.ConfigFile{Filename: file, Content: []byte(text)})
 	}
@@ -46,7 +47,7 @@ func (r *reader) readProject(ctx context.Context) ([]*document, error) {
 		s.diagnose(malformed)
 	}
 	if project == nil {
-		r.stopped = true
+		r.incomplete = true
 		return nil, nil
 	}
 	d := r.newDocument("", nil)
@@ -168,6 +169,9 @@ func catch(err *error) {
 // diagnose finds all faults of a project that compose-go rejects, because its error has only one,
 // and no line. That error, which may be nil, is reported if there is no other.
 func (s *scanner) diagnose(cause error) {
+	if s.stopped {
+		return
+	}
 	for _, d := range s.scanned {
 		d.dropExtensions()
 		d.validate()

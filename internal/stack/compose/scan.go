@@ -53,9 +53,7 @@ func (s *scanner) scanProject(files []spec.ConfigFile, dir string) error {
 	}
 	s.env[projectNameVariable] = s.name
 	for _, f := range files {
-		if err := s.scanFile(f.Filename, string(f.Content), scope{dir: dir, env: s.env}); err != nil {
-			return err
-		}
+		s.scanFile(f.Filename, string(f.Content), scope{dir: dir, env: s.env})
 	}
 	return nil
 }
@@ -75,29 +73,25 @@ func (s *scanner) nameInFiles(files []spec.ConfigFile) (name string) {
 	return loader.NormalizeProjectName(name)
 }
 
-func (s *scanner) scanFile(file, content string, in scope) error {
-	documents, err := s.parse(file, content, in.env)
-	if err != nil {
-		return err
+func (s *scanner) scanFile(file, content string, in scope) {
+	if s.stopped {
+		return
 	}
+	documents, err := s.parse(file, content, in.env)
+	s.failFile(err)
 	s.documents, s.scanned = append(s.documents, documents...), append(s.scanned, documents...)
 	in.parents = append(slices.Clip(in.parents), file)
 	for _, d := range documents {
 		d.validateTopLevel()
 		includes, _ := d.root["include"].([]any)
 		for i, entry := range includes {
-			if err := s.include(d.at("include."+strconv.Itoa(i)), entry, in); err != nil {
-				return err
-			}
+			s.failFile(s.include(d.at("include."+strconv.Itoa(i)), entry, in))
 		}
 		services, _ := d.root["services"].(mapping)
 		for _, name := range sortedKeys(services) {
-			if err := s.scanService(d, name, in.dir); err != nil {
-				return err
-			}
+			s.failFile(s.scanService(d, name, in.dir))
 		}
 	}
-	return nil
 }
 
 func (s *scanner) include(at Position, entry any, in scope) error {
@@ -112,8 +106,8 @@ func (s *scanner) include(at Position, entry any, in scope) error {
 		return out
 	}
 	files, envFiles := paths("path"), paths("env_file")
-	if len(files) == 0 {
-		return nil // the schema's error is reported
+	if len(files) == 0 || s.stopped { // the schema requires a path
+		return nil
 	}
 	inner := scope{dir: append(paths("project_directory"), filepath.Dir(files[0]))[0], parents: in.parents}
 	if len(envFiles) == 0 {
@@ -132,9 +126,7 @@ func (s *scanner) include(at Position, entry any, in scope) error {
 		if err != nil {
 			return err
 		}
-		if err := s.scanFile(file, content, inner); err != nil {
-			return err
-		}
+		s.scanFile(file, content, inner)
 	}
 	return nil
 }
@@ -142,7 +134,7 @@ func (s *scanner) include(at Position, entry any, in scope) error {
 // readOther returns the text of a file that the one at the given position refers to.
 func (s *scanner) readOther(at Position, file string) (string, error) {
 	if s.files++; s.files > maxFiles {
-		return "", at.errorf("the project includes or extends more than %d files; split the stack", maxFiles)
+		return "", s.stop(at.errorf("the project includes or extends more than %d files; split the stack", maxFiles))
 	}
 	if !isRegular(file) {
 		return "", at.errorf("there is no file %.200s; only local files can be included or extended", file)
@@ -155,17 +147,20 @@ func (s *scanner) readOther(at Position, file string) (string, error) {
 }
 
 // scanService follows the chain of extends, and counts what the service inherits and its port ranges
-// against the limits.
+// against the limits. It removes an extends that fails, so that the error is reported once.
 func (s *scanner) scanService(d *document, name, dir string) error {
 	key, env := "services."+name, d.env
-	for seen := map[base]bool{}; ; {
+	seen := map[base]bool{}
+	for !s.stopped {
 		current := base{d, "services." + name}
 		services, _ := d.root["services"].(mapping)
 		service, _ := services[name].(mapping)
 		values, size := portCount(service), 0
 		if seen[current] {
+			delete(service, "extends")
 			return d.at(current.key + ".extends").errorf("the services extend each other; remove one extends")
-		} else if len(seen) > 0 {
+		}
+		if len(seen) > 0 {
 			s.inherited[key] = append(s.inherited[key], current)
 			mapScalars(service, func(value any) any { values, size = values+1, size+len(text(value)); return value })
 		}
@@ -183,10 +178,12 @@ func (s *scanner) scanService(d *document, name, dir string) error {
 		file := resolve(dir, text(long["file"]))
 		documents, err := s.extendedFile(d.at(current.key+".extends"), file, env)
 		if err != nil {
+			delete(service, "extends")
 			return err
 		}
 		d, dir = documents[0], filepath.Dir(file)
 	}
+	return nil
 }
 
 func (s *scanner) extendedFile(at Position, file string, env map[string]string) ([]*document, error) {

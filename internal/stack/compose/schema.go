@@ -64,7 +64,7 @@ type violation struct {
 func (d *document) validate() {
 	compiled, err := specification()
 	if err != nil {
-		d.stop(err)
+		_ = d.stop(err)
 		return
 	}
 	invalid, ok := errors.AsType[*jsonschema.ValidationError](compiled.Validate(d.root))
@@ -156,7 +156,7 @@ func (d *document) violations(err *jsonschema.ValidationError) []violation {
 			out = append(out, d.violations(cause)...)
 		}
 	}
-	if len(out) > 0 {
+	if len(err.Causes) > 0 {
 		return out
 	}
 	switch k := err.ErrorKind.(type) {
@@ -181,7 +181,7 @@ func (d *document) violations(err *jsonschema.ValidationError) []violation {
 		path = append(slices.Clone(path), strconv.Itoa(k.Duplicates[1]))
 		return []violation{{path: path, message: "repeats an earlier entry; remove it"}}
 	case *kind.Required:
-		if d.options.Compose && d != d.documents[0] { // an earlier file may have the key
+		if d.options.Compose && (d.incomplete || d != d.documents[0]) { // an earlier file may have the key
 			return nil
 		}
 	}
