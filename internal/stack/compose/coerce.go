@@ -30,14 +30,14 @@ func (d *document) coerce(value any, t reflect.Type, key string) any {
 		return nil
 	case []any:
 		for i := 0; i < len(value) && t.Kind() == reflect.Slice; i++ {
-			itemKey := join(key, strconv.Itoa(i))
+			entryKey := itemKey(key, i)
 			isHost := t == reflect.TypeFor[types.HostsList]() && value[i] != nil
 			if isHost && !strings.ContainsAny(text(value[i]), "=:") {
-				d.warnf(d.at(itemKey),
+				d.warnf(d.at(entryKey),
 					"ignored, as by docker stack deploy: the entry has no address; write HOST=ADDRESS")
 				value[i] = nil
 			}
-			value[i] = d.coerce(value[i], t.Elem(), itemKey)
+			value[i] = d.coerce(value[i], t.Elem(), entryKey)
 		}
 		return value
 	case mapping:
@@ -225,12 +225,4 @@ func hostsList(hosts mapping) []any {
 	}
 	slices.SortFunc(out, func(a, b any) int { return cmp.Compare(text(a), text(b)) })
 	return out
-}
-
-// text formats a scalar as Docker's loader does.
-func text(value any) string {
-	if value == nil {
-		return ""
-	}
-	return fmt.Sprint(value)
 }

@@ -3,7 +3,6 @@ package compose
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -14,7 +13,7 @@ func (d *document) takeDependencies(service mapping, key string, extras *service
 	case []any:
 		for i, name := range entries {
 			if name != nil {
-				extras.dependsOn[text(name)] = Dependency{Condition: Started, Source: d.at(join(key, strconv.Itoa(i)))}
+				extras.dependsOn[text(name)] = Dependency{Condition: Started, Source: d.at(itemKey(key, i))}
 			}
 		}
 	case mapping:

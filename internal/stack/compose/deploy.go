@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"strings"
 	"time"
 
 	"github.com/docker/cli/cli/compose/types"
@@ -23,8 +22,7 @@ func (s serviceBuilder) mode() swarm.ServiceMode {
 		out.GlobalJob = &swarm.GlobalJob{}
 	default:
 		modes := []string{"replicated", "global", "replicated-job", "global-job"}
-		s.failf(s.key+".deploy.mode", "unknown mode %.40q; %s", s.Deploy.Mode,
-			suggest(s.Deploy.Mode, modes, "choose "+strings.Join(modes, " or ")))
+		s.failf(s.key+".deploy.mode", "unknown mode %.40q; %s", s.Deploy.Mode, suggestChoice(s.Deploy.Mode, modes))
 		return swarm.ServiceMode{Replicated: &swarm.ReplicatedService{}}
 	}
 	if replicas != nil {
@@ -80,9 +78,11 @@ func (s serviceBuilder) restartPolicy() *swarm.RestartPolicy {
 			Delay: types.ConvertDurationPtr(p.Delay), Window: types.ConvertDurationPtr(p.Window),
 		}
 	}
-	switch p, err := opts.ParseRestartPolicy(s.Restart); {
+	p, err := opts.ParseRestartPolicy(s.Restart)
+	known := p.IsNone() || p.IsAlways() || p.IsUnlessStopped() || p.IsOnFailure()
+	switch {
 	case s.Restart == "":
-	case err != nil || p.MaximumRetryCount < 0 || !p.IsNone() && !p.IsAlways() && !p.IsUnlessStopped() && !p.IsOnFailure():
+	case err != nil || p.MaximumRetryCount < 0 || !known:
 		s.failf(key, "unknown policy %.40q: choose no, always, unless-stopped or on-failure[:ATTEMPTS]", s.Restart)
 	case p.IsNone():
 		s.warnf(s.at(key), "ignored, as by docker stack deploy: to prevent restarts, set deploy.restart_policy.condition to none")

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/docker/cli/cli/compose/loader"
@@ -51,13 +50,12 @@ func (r *reader) extrasOf(name string) *serviceExtras {
 // Docker accepts them or their meaning is clear.
 func (d *document) dropUnvalidated() {
 	d.dropExtensions()
-	services, _ := d.root["services"].(mapping)
-	for name, value := range services {
+	for name, value := range child(d.root, "services") {
 		service, _ := value.(mapping)
 		if _, ok := service["network_mode"]; ok {
 			d.takeNetworkMode(service, name)
 		}
-		limits, _ := service["ulimits"].(mapping)
+		limits := child(service, "ulimits")
 		for limit := range limits {
 			if limit != strings.ToLower(limit) {
 				delete(limits, limit)
@@ -112,10 +110,9 @@ func (d *document) reduce() {
 			d.ignore(d.root, "", section)
 			continue
 		}
-		objects, _ := d.root[section].(mapping)
+		objects := child(d.root, section)
 		for _, name := range sortedKeys(objects) {
-			object, _ := objects[name].(mapping)
-			if section == "services" {
+			if object := child(objects, name); section == "services" {
 				d.reduceService(name, object, t)
 			} else if !d.reduceObject(section, name, object, t) {
 				delete(objects, name)
@@ -183,7 +180,7 @@ func (d *document) reduceService(name string, service mapping, t reflect.Type) {
 	}
 	delete(service, "profiles")
 	d.takeExtension(service, key, extras)
-	d.reportPassedVariables(service["environment"], key+".environment")
+	d.reportPassedVariables(service, key+".environment")
 	d.fail(d.takeEnvFiles(service, key))
 	d.coerce(service, t, key)
 	if d.failed[key+".ulimits"] { // Docker's loader panics on half a limit
@@ -196,29 +193,28 @@ func (d *document) reduceService(name string, service mapping, t reflect.Type) {
 	volumes := list(service["volumes"])
 	for i, item := range volumes {
 		if volume, ok := item.(mapping); ok && volume["type"] == "bind" && text(volume["source"]) == "" {
-			itemKey := key + ".volumes." + strconv.Itoa(i)
-			d.unset[itemKey] = d.unset[itemKey+".source"]
-			d.failf(itemKey, "a bind mount needs a source")
+			entryKey := itemKey(key+".volumes", i)
+			d.unset[entryKey] = d.unset[entryKey+".source"]
+			d.failf(entryKey, "a bind mount needs a source")
 			volumes[i] = nil
 		}
 	}
-	if check, _ := service["healthcheck"].(mapping); check["test"] != nil {
+	if child(service, "healthcheck")["test"] != nil {
 		extras.healthTests++
 	}
 	d.expandPorts(service, key+".ports", extras)
 }
 
 // reportPassedVariables checks the entries of environment that take their values from swarmctl's.
-func (d *document) reportPassedVariables(environment any, key string) {
-	entries, _ := environment.(mapping)
-	for name, value := range entries {
+func (d *document) reportPassedVariables(service mapping, key string) {
+	for name, value := range child(service, "environment") {
 		if value == nil {
 			d.reportUnread(d.at(join(key, name)), name)
 		}
 	}
-	for i, entry := range list(environment) {
+	for i, entry := range list(service["environment"]) {
 		if name, ok := entry.(string); ok {
-			d.reportUnread(d.at(join(key, strconv.Itoa(i))), name)
+			d.reportUnread(d.at(itemKey(key, i)), name)
 		}
 	}
 }
@@ -277,16 +273,4 @@ func (d *document) readEnvFile(file any, key string) ([]string, error) {
 		d.warnf(d.at(key), "%s", warning)
 	}
 	return entries, nil
-}
-
-// list returns the items of a value that is a list, a single item or absent.
-func list(value any) []any {
-	switch value := value.(type) {
-	case nil:
-		return nil
-	case []any:
-		return value
-	default:
-		return []any{value}
-	}
 }

@@ -20,9 +20,6 @@ const (
 // resetTag removes a key that an earlier file has set.
 const resetTag = "!reset"
 
-// mapping is a YAML mapping, in the form that the schema validator and Docker's loader take.
-type mapping = map[string]any
-
 // document is one YAML document of a Compose file.
 type document struct {
 	*reader
@@ -66,13 +63,6 @@ func (d *document) failf(key, format string, args ...any) {
 		d.rejected[key] = true
 		d.fail(d.at(key).errorf(format, args...))
 	}
-}
-
-func join(parent, name string) string {
-	if parent == "" {
-		return name
-	}
-	return parent + "." + name
 }
 
 // charge counts expanded content against the limits. Beyond them, it stops the reader.
@@ -167,10 +157,10 @@ func (d *document) value(n *yaml.Node, key string, depth int) (any, error) {
 	case yaml.SequenceNode:
 		out := make([]any, len(n.Content))
 		for i, item := range n.Content {
-			itemKey := join(key, strconv.Itoa(i))
-			d.lines[itemKey] = item.Line
+			entryKey := itemKey(key, i)
+			d.lines[entryKey] = item.Line
 			var err error
-			if out[i], err = d.value(item, itemKey, depth+1); err != nil {
+			if out[i], err = d.value(item, entryKey, depth+1); err != nil {
 				return nil, err
 			}
 		}

@@ -79,10 +79,7 @@ func unreadDotEnv(path string, env map[string]string) map[string]string {
 // reportUnread warns if a variable that is not set is in the unread .env file.
 func (r *reader) reportUnread(at Position, name string) {
 	_, set := r.env[name]
-	if _, inFile := r.unread[name]; set || !inFile {
-		return
-	}
-	if !r.reportedUnset[name] {
+	if _, inFile := r.unread[name]; inFile && !set && !r.reportedUnset[name] {
 		r.reportedUnset[name] = true
 		r.warnf(at, "the variable %s is set only in .env, which is not read; add --env-file %s, or --compose",
 			name, r.unreadPath)
@@ -94,9 +91,13 @@ func readText(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return decodeText(path, data)
+}
+
+func decodeText(file string, data []byte) (string, error) {
 	text, err := userfile.DecodeText(data)
 	if err != nil {
-		return "", Position{File: path}.errorf("%w", err)
+		return "", Position{File: file}.errorf("%w", err)
 	}
 	return text, nil
 }

@@ -47,7 +47,9 @@ func (d *document) interpolate(text, key string) (any, error) {
 			return "", true
 		}
 		d.reportUnread(at, name)
-		d.mountsPWD = d.mountsPWD || name == "PWD" && value != "" && strings.Contains(key, "volumes.")
+		if name == "PWD" && value != "" && strings.Contains(key, "volumes.") {
+			d.mountsPWD = true
+		}
 		return value, ok
 	})
 	switch _, missing := errors.AsType[*template.MissingRequiredError](err); {
@@ -78,7 +80,8 @@ func (d *document) reportUnset(text, key string) {
 		if _, set := d.env[name]; set {
 			continue
 		}
-		if unset = append(unset, name); !d.reportedUnset[name] {
+		unset = append(unset, name)
+		if !d.reportedUnset[name] {
 			d.reportedUnset[name] = true
 			d.warnf(d.at(key), "the variable %s is not set and expands to nothing", name)
 		}

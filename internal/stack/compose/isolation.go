@@ -102,13 +102,12 @@ func (d *document) takeNetworkMode(service mapping, name string) {
 
 // exposures returns the isolation that the merged service loses.
 func (s serviceBuilder) exposures() []Exposure {
-	extras := s.extras[s.Name]
 	var found []*Exposure
-	if extras.network != nil {
-		found = append(found, extras.network)
+	if s.extras.network != nil {
+		found = append(found, s.extras.network)
 	}
 	for _, p := range s.Ports {
-		if e := extras.bound[idOf(p)]; e != nil {
+		if e := s.extras.bound[idOf(p)]; e != nil {
 			if e.ports = append(e.ports, idOf(p)); len(e.ports) == 1 {
 				found = append(found, e)
 			}

@@ -140,13 +140,10 @@ func (r *reader) readFile(path string) (file, text string, err error) {
 	}
 	file = "standard input"
 	data, err := userfile.ReadLimited(r.options.Stdin, file, userfile.MaxText)
-	if err != nil {
-		return "", "", err
+	if err == nil {
+		text, err = decodeText(file, data)
 	}
-	if text, err = userfile.DecodeText(data); err != nil {
-		return "", "", Position{File: file}.errorf("%w", err)
-	}
-	return file, text, nil
+	return file, text, err
 }
 
 // build merges documents in the dialect of Docker's loader, and returns their specs.

@@ -1,15 +1,12 @@
 package compose
 
 import (
-	"cmp"
-
 	"github.com/docker/cli/cli/compose/types"
-	"github.com/moby/moby/api/types/network"
 )
 
 // reportMerge warns where Docker's rules for override files lose or garble a setting.
 func (s serviceBuilder) reportMerge() {
-	if s.extras[s.Name].healthTests > 1 {
+	if s.extras.healthTests > 1 {
 		s.warnf(s.at(s.key+".healthcheck.test"), "appended to the test of an earlier file, as docker stack deploy does; set it in only one file")
 	}
 	for name, merged := range map[string]bool{
@@ -29,22 +26,17 @@ func (s serviceBuilder) reportMerge() {
 }
 
 func (s serviceBuilder) reportDroppedPorts() {
-	type identity struct {
-		published, target uint32
-		protocol          string
-	}
-	identify := func(p types.ServicePortConfig) identity {
-		id := identity{published: p.Published, protocol: cmp.Or(p.Protocol, string(network.TCP))}
-		if p.Published == 0 {
-			id.target = p.Target
+	identify := func(p types.ServicePortConfig) portID {
+		if p.Published != 0 {
+			p.Target = 0
 		}
-		return id
+		return idOf(p)
 	}
-	kept := map[identity]bool{}
+	kept := map[portID]bool{}
 	for _, p := range s.Ports {
 		kept[identify(p)] = true
 	}
-	for _, p := range s.extras[s.Name].ports {
+	for _, p := range s.extras.ports {
 		if id := identify(p); !kept[id] {
 			s.warnf(s.at(s.key+".ports"), "%d:%d/%s is dropped: like docker stack deploy, merging files keeps one entry per published port; define the service in only one file",
 				p.Published, p.Target, id.protocol)

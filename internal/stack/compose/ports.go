@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/docker/cli/cli/compose/loader"
 	"github.com/docker/cli/cli/compose/types"
@@ -16,7 +15,7 @@ import (
 func (d *document) expandPorts(service mapping, key string, extras *serviceExtras) {
 	var entries []any
 	for i, entry := range list(service["ports"]) {
-		entryKey := join(key, strconv.Itoa(i))
+		entryKey := itemKey(key, i)
 		var expanded []any
 		var address string
 		var err error

@@ -93,8 +93,6 @@ func (r *reader) sorted(list []Warning) []Warning {
 	return slices.Compact(list)
 }
 
-func parentOf(key string) string { return key[:max(0, strings.LastIndexByte(key, '.'))] }
-
 // suggest returns "did you mean NAME?" for the nearest name, or else the given advice.
 func suggest(typed string, names []string, advice string) string {
 	const maxLength = 100
@@ -108,4 +106,9 @@ func suggest(typed string, names []string, advice string) string {
 		}
 	}
 	return advice
+}
+
+// suggestChoice is like suggest, and lists all choices if none is near.
+func suggestChoice(typed string, choices []string) string {
+	return suggest(typed, choices, "choose "+strings.Join(choices, " or "))
 }

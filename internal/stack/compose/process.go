@@ -45,7 +45,7 @@ func (d *document) takeExtension(service mapping, key string, extras *serviceExt
 	known := []string{"process", "stop_delay", "health_http", "health_tcp", "health_port"}
 	for _, name := range sortedKeys(settings) {
 		if !slices.Contains(known, name) {
-			d.failf(join(key, name), "unknown key; %s", suggest(name, known, "choose "+strings.Join(known, " or ")))
+			d.failf(join(key, name), "unknown key; %s", suggestChoice(name, known))
 			delete(settings, name)
 		}
 		switch settings[name].(type) {

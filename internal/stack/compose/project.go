@@ -118,9 +118,11 @@ func (r *reader) defaultFiles() ([]string, error) {
 func (r *reader) firstOf(dir string, names []string) []string {
 	var found []string
 	for _, name := range names {
-		if path := filepath.Join(dir, name); isRegular(path) && len(found) == 0 {
+		switch path := filepath.Join(dir, name); {
+		case !isRegular(path):
+		case len(found) == 0:
 			found = []string{path}
-		} else if isRegular(path) {
+		default:
 			r.warnf(Position{File: path}, "ignored: %s takes precedence", found[0])
 		}
 	}
@@ -151,7 +153,8 @@ func (r *reader) loadProject(ctx context.Context, details spec.ConfigDetails) (_
 	}
 	options := loader.ToOptions(&details, []func(*loader.Options){configure})
 	project, err := loader.ModelToProject(model, options, details)
-	if r.inconsistent = err; err != nil {
+	if err != nil {
+		r.inconsistent = err
 		options.SkipConsistencyCheck = true
 		project, err = loader.ModelToProject(model, options, details)
 	}
@@ -176,8 +179,7 @@ func (s *scanner) diagnose(cause error) {
 		d.dropExtensions()
 		d.validate()
 		for _, section := range []string{"services", "networks", "volumes", "secrets", "configs"} {
-			objects, _ := d.root[section].(mapping)
-			for name, object := range objects {
+			for name, object := range child(d.root, section) {
 				settings, _ := object.(mapping)
 				for setting, value := range settings {
 					d.checkSetting(section, name, setting, value)
@@ -207,7 +209,7 @@ func (d *document) checkSetting(section, name, setting string, value any) {
 	items, _ := value.([]any)
 	for i, item := range items {
 		if item != nil {
-			check(join(key, strconv.Itoa(i)), []any{item})
+			check(itemKey(key, i), []any{item})
 		}
 	}
 }

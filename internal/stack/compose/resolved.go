@@ -136,10 +136,9 @@ func decodeJSON(data []byte) (mapping, error) {
 		return f
 	})
 	// Both libraries omit a ulimit of 0, and Docker's loader cannot read the result.
-	services, _ := root["services"].(mapping)
-	for _, value := range services {
+	for _, value := range child(root, "services") {
 		service, _ := value.(mapping)
-		limits, _ := service["ulimits"].(mapping)
+		limits := child(service, "ulimits")
 		for name, value := range limits {
 			if pair, ok := value.(mapping); ok {
 				limits[name] = mapping{"soft": cmp.Or[any](pair["soft"], 0), "hard": cmp.Or[any](pair["hard"], 0)}
@@ -153,10 +152,10 @@ func decodeJSON(data []byte) (mapping, error) {
 func dropDefaults(m mapping, depth int) {
 	const objectDepth = 2 // the keys of a service, network or volume
 	maps.DeleteFunc(m, func(key string, value any) bool {
-		child, isMapping := value.(mapping)
-		dropDefaults(child, depth+1)
+		inner, isMapping := value.(mapping)
+		dropDefaults(inner, depth+1)
 		sections := []string{"build", "credential_spec", "deploy", "resources", "placement", "ipam"}
-		empty := isMapping && len(child) == 0 && slices.Contains(sections, key)
+		empty := isMapping && len(inner) == 0 && slices.Contains(sections, key)
 		return depth >= objectDepth && (empty || key == "external" && value == false)
 	})
 }
@@ -168,21 +167,4 @@ func escapeDollars(root mapping) any {
 		}
 		return value
 	})
-}
-
-// mapScalars replaces each scalar in a tree with the result of f.
-func mapScalars(tree any, f func(any) any) any {
-	switch tree := tree.(type) {
-	case mapping:
-		for key, value := range tree {
-			tree[key] = mapScalars(value, f)
-		}
-	case []any:
-		for i, value := range tree {
-			tree[i] = mapScalars(value, f)
-		}
-	default:
-		return f(tree)
-	}
-	return tree
 }

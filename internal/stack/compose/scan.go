@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/loader"
@@ -85,10 +84,9 @@ func (s *scanner) scanFile(file, content string, in scope) {
 		d.validateTopLevel()
 		includes, _ := d.root["include"].([]any)
 		for i, entry := range includes {
-			s.failFile(s.include(d.at("include."+strconv.Itoa(i)), entry, in))
+			s.failFile(s.include(d.at(itemKey("include", i)), entry, in))
 		}
-		services, _ := d.root["services"].(mapping)
-		for _, name := range sortedKeys(services) {
+		for _, name := range sortedKeys(child(d.root, "services")) {
 			s.failFile(s.scanService(d, name, in.dir))
 		}
 	}
@@ -109,7 +107,7 @@ func (s *scanner) include(at Position, entry any, in scope) error {
 	if len(files) == 0 || s.stopped { // the schema requires a path
 		return nil
 	}
-	inner := scope{dir: append(paths("project_directory"), filepath.Dir(files[0]))[0], parents: in.parents}
+	inner := scope{dir: cmp.Or(cmp.Or(paths("project_directory")...), filepath.Dir(files[0])), parents: in.parents}
 	if len(envFiles) == 0 {
 		envFiles = defaultEnvFile(inner.dir)
 	}
@@ -153,8 +151,7 @@ func (s *scanner) scanService(d *document, name, dir string) error {
 	seen := map[base]bool{}
 	for !s.stopped {
 		current := base{d, "services." + name}
-		services, _ := d.root["services"].(mapping)
-		service, _ := services[name].(mapping)
+		service := child(child(d.root, "services"), name)
 		values, size := portCount(service), 0
 		if seen[current] {
 			delete(service, "extends")

@@ -45,8 +45,8 @@ func rejectOtherNames(node any) {
 		if patterns, ok := node["patternProperties"].(mapping); ok && patterns["^x-"] == nil {
 			node["additionalProperties"] = false
 		}
-		for _, child := range node {
-			rejectOtherNames(child)
+		for _, value := range node {
+			rejectOtherNames(value)
 		}
 	}
 }
@@ -111,13 +111,13 @@ func keysAt(s *jsonschema.Schema, path []string) []string {
 	}
 	items, _ := s.Items.(*jsonschema.Schema)
 	children := []*jsonschema.Schema{s.Properties[path[0]], items, s.Items2020}
-	for pattern, child := range s.PatternProperties {
+	for pattern, inner := range s.PatternProperties {
 		if pattern.MatchString(path[0]) {
-			children = append(children, child)
+			children = append(children, inner)
 		}
 	}
-	for _, child := range children {
-		keys = append(keys, keysAt(child, path[1:])...)
+	for _, inner := range children {
+		keys = append(keys, keysAt(inner, path[1:])...)
 	}
 	return keys
 }
@@ -134,8 +134,10 @@ func remove(parent any, path []string) {
 			parent[i] = nil
 		}
 	case mapping:
-		if remove(parent[path[0]], path[1:]); len(path) == 1 {
+		if len(path) == 1 {
 			delete(parent, path[0])
+		} else {
+			remove(parent[path[0]], path[1:])
 		}
 	}
 }
@@ -172,7 +174,7 @@ func (d *document) violations(err *jsonschema.ValidationError) []violation {
 		for _, choice := range k.Want {
 			choices = append(choices, text(choice))
 		}
-		advice := suggest(text(k.Got), choices, "choose "+strings.Join(choices, " or "))
+		advice := suggestChoice(text(k.Got), choices)
 		return []violation{{path: path, message: fmt.Sprintf("unknown value %.40q; %s", text(k.Got), advice)}}
 	case *kind.UniqueItems:
 		if d.options.Compose { // compose-go removes most duplicates

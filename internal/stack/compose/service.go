@@ -22,18 +22,19 @@ import (
 type serviceBuilder struct {
 	*builder
 	types.ServiceConfig
-	key string // services.NAME
+	key    string // services.NAME
+	extras *serviceExtras
 }
 
 func (b *builder) addService(config types.ServiceConfig) {
-	s := serviceBuilder{builder: b, ServiceConfig: config, key: "services." + config.Name}
+	s := serviceBuilder{builder: b, ServiceConfig: config, key: "services." + config.Name, extras: b.extras[config.Name]}
 	if !b.deployed(s.Name) {
 		b.warnf(b.at(s.key+".profiles"),
 			"the service is not deployed, because neither --profile nor COMPOSE_PROFILES selects it")
 		return
 	}
-	extras, dependsOn := b.extras[s.Name], b.dependencies(s.Name)
-	if extras.process == nil {
+	dependsOn := b.dependencies(s.Name)
+	if s.extras.process == nil {
 		s.checkImage()
 	}
 	if !b.options.Compose {
@@ -44,15 +45,15 @@ func (b *builder) addService(config types.ServiceConfig) {
 		b.failf(s.key, "%w", err)
 		return
 	}
-	if extras.process != nil {
-		s.makeProcess(spec, extras.process)
+	if s.extras.process != nil {
+		s.makeProcess(spec, s.extras.process)
 	} else {
 		spec.Annotations.Labels[ImageLabel] = s.Image
 	}
 	b.measure(s.key, spec)
 	b.stack.Services = append(b.stack.Services, Service{
 		Spec: spec, DependsOn: dependsOn, Source: b.at(s.key),
-		Exposures: s.exposures(), Local: extras.local, LocalPaths: extras.localPaths,
+		Exposures: s.exposures(), Local: s.extras.local, LocalPaths: s.extras.localPaths,
 	})
 }
 
@@ -115,7 +116,7 @@ func (s serviceBuilder) container() *swarm.ContainerSpec {
 		u := s.Ulimits[name]
 		c.Ulimits = append(c.Ulimits, &container.Ulimit{Name: name, Soft: int64(cmp.Or(u.Single, u.Soft)), Hard: int64(cmp.Or(u.Single, u.Hard))})
 	}
-	s.extras[s.Name].container.apply(c)
+	s.extras.container.apply(c)
 	return c
 }
 
@@ -158,7 +159,7 @@ func (s serviceBuilder) healthcheck() *container.HealthConfig {
 
 // attachments returns the service's networks, each with the service's key as an alias.
 func (s serviceBuilder) attachments() []swarm.NetworkAttachmentConfig {
-	if s.extras[s.Name].process != nil {
+	if s.extras.process != nil {
 		return nil
 	}
 	names := sortedKeys(s.Networks)
@@ -190,7 +191,7 @@ func (s serviceBuilder) endpoint() *swarm.EndpointSpec {
 			PublishedPort: p.Published, TargetPort: p.Target, Protocol: network.IPProtocol(p.Protocol), PublishMode: swarm.PortConfigPublishMode(p.Mode),
 		})
 	}
-	if s.extras[s.Name].process == nil { // a process gets the first port in the file as its PORT
+	if s.extras.process == nil { // a process gets the first port in the file as its PORT
 		// Not a stable sort: this one orders ties as the docker CLI does up to version 28.
 		slices.SortFunc(out.Ports, func(x, y swarm.PortConfig) int { return cmp.Compare(x.PublishedPort, y.PublishedPort) })
 	}

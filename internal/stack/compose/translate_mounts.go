@@ -14,6 +14,8 @@ import (
 
 	spec "github.com/compose-spec/compose-go/v2/types"
 
+	"skep/api"
+	"skep/internal/localdata"
 	"skep/internal/state"
 	"skep/model"
 )
@@ -24,7 +26,8 @@ func (s serviceTranslator) translateMounts() {
 		bind := valueOr(v.Bind, spec.ServiceVolumeBind{})
 		// Drop what the short syntax always sets. What remains of bind gets a warning or is applied.
 		hasOptions := bind.SELinux != "" || bind.Propagation != "" || bind.Recursive != ""
-		if v.Bind = nil; v.Type == spec.VolumeTypeBind && hasOptions {
+		v.Bind = nil
+		if v.Type == spec.VolumeTypeBind && hasOptions {
 			v.Bind = new(bind)
 			v.Bind.CreateHostPath = true // the default, which is not written
 		}
@@ -73,10 +76,12 @@ func (s serviceTranslator) hold() {
 	}
 }
 
-// isLocal reports whether each node would have its own copy of a volume.
+// isLocal reports whether each node would have its own copy of a volume, on its disk or in memory.
 func isLocal(v spec.VolumeConfig) bool {
-	kind := v.DriverOpts["type"]
-	return (v.Driver == "" || v.Driver == "local") && !strings.HasPrefix(kind, "nfs") && kind != "cifs"
+	options := &api.Mount_VolumeOptions{DriverConfig: &api.Driver{Name: v.Driver, Options: v.DriverOpts}}
+	c := &api.ContainerSpec{Mounts: []*api.Mount{{Type: api.Mount_VOLUME, Source: "named", VolumeOptions: options}}}
+	onDisk := localdata.Possible(&api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}})
+	return onDisk || v.DriverOpts["type"] == "tmpfs"
 }
 
 func (s serviceTranslator) useVolume(name string) {

@@ -166,7 +166,8 @@ func (s serviceTranslator) translatePorts() {
 		case reach == oneAddress:
 			s.dropUnsupported(s.key+".ports", "a swarm cannot publish a port only on "+p.HostIP)
 		case !seen[id]: // IPv4 and IPv6 can each have an entry
-			if seen[id] = true; isRange {
+			seen[id] = true
+			if isRange {
 				s.note("ports", "port %d is published as %s, the first of %s", p.Target, first, p.Published)
 			}
 			published = append(published, spec.ServicePortConfig{
@@ -174,7 +175,8 @@ func (s serviceTranslator) translatePorts() {
 			})
 		}
 	}
-	if s.Ports = published; len(loopback) > 0 {
+	s.Ports = published
+	if len(loopback) > 0 {
 		s.note("ports", "loopback ports are not published, because a swarm would open them on all addresses; "+
 			"use 'swarmctl service port-forward %s_%s %s'", s.name, s.Name, loopback[0])
 	}

@@ -102,7 +102,8 @@ func (s *Stack) CheckEngines(nodes []*api.Node) ([]Warning, error) {
 				hosts = append(hosts, n.GetDescription().GetHostname())
 			}
 		}
-		if slices.Sort(hosts); len(hosts) > 0 {
+		slices.Sort(hosts)
+		if len(hosts) > 0 {
 			found = append(found, Warning{
 				Source: s.builder.at(service.Source.Key + ".security_opt"),
 				Message: fmt.Sprintf("has no effect on %.200s, because Docker before version 25 ignores "+

@@ -48,7 +48,6 @@ var layers = map[string]int{
 	"agent/exec":                 5,
 	"ca":                         5,
 	"internal/stack/limit":       4,
-	"internal/stack/compose":     5,
 	"internal/stack/revision":    5,
 	"internal/dashboard/uitoken": 5,
 	"internal/access":            5,
@@ -60,6 +59,7 @@ var layers = map[string]int{
 	"loop":                       5,
 	"plugin":                     5,
 
+	"internal/stack/compose":  6,
 	"agent/csi":               6,
 	"agent/exec/docker":       6,
 	"agent/exec/fake":         6,
