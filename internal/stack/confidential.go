@@ -18,7 +18,7 @@ func confidentialValues(s *store.Snapshot, spec, old *api.ServiceSpec) redact.Va
 	return values
 }
 
-func (r *request) hideInFields(changes []*skep.FieldChange, values redact.Values) {
+func hideInFields(changes []*skep.FieldChange, values redact.Values, showEnv bool) {
 	for _, c := range changes {
 		under := func(parents ...string) bool {
 			return slices.ContainsFunc(parents, func(parent string) bool { return strings.HasPrefix(c.Path+".", parent+".") })
@@ -26,7 +26,7 @@ func (r *request) hideInFields(changes []*skep.FieldChange, values redact.Values
 		named := under("labels", "deploy.labels", "logging.options", "driver_opts")
 		for _, text := range []*string{c.Old, c.New} {
 			switch {
-			case text == nil, under("environment") && r.options.ShowEnv:
+			case text == nil, under("environment") && showEnv:
 			case under("environment"), named && redact.IsCredential(c.Path):
 				*text = redact.Hidden
 			case named, under("command", "entrypoint", "healthcheck.test", "volumes", "x-skep.health"):

@@ -41,7 +41,8 @@ func capture(s *store.Snapshot, stack string, instead map[string]*skep.StackServ
 		}
 		for _, a := range task.Networks {
 			if n, ok := s.Networks.Get(a.Target); ok {
-				if a.Target = store.NameOf(n); belongs(n.GetSpec().GetAnnotations(), stack) {
+				a.Target = store.NameOf(n)
+				if belongs(n.GetSpec().GetAnnotations(), stack) {
 					networks[a.Target] = n.Spec
 				}
 			}
@@ -76,7 +77,7 @@ func servicesOf(s *store.Snapshot, stack string) []*api.Service {
 }
 
 // compare returns the changes that lead from one content to another. before may be nil.
-func (r *request) compare(s *store.Snapshot, before, after *skep.StackContent) []*skep.StackChange {
+func compare(s *store.Snapshot, before, after *skep.StackContent, showEnv bool) []*skep.StackChange {
 	var changes []*skep.StackChange
 	add := func(kind store.Kind, name string, action skep.StackChange_Action) *skep.StackChange {
 		changes = append(changes, &skep.StackChange{Kind: kind.String(), Name: name, Action: action})
@@ -109,7 +110,7 @@ func (r *request) compare(s *store.Snapshot, before, after *skep.StackContent) [
 			changed = diff(serviceFields(s, old), serviceFields(s, spec))
 		}
 		if len(changed) > 0 {
-			r.hideInFields(changed, confidentialValues(s, withFileIDs(s, spec), withFileIDs(s, old)))
+			hideInFields(changed, confidentialValues(s, withFileIDs(s, spec), withFileIDs(s, old)), showEnv)
 			add(store.KindService, name, action).Fields = changed
 		}
 	}

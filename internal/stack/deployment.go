@@ -78,7 +78,7 @@ func (d *deployment) apply(ctx context.Context) (*skep.ApplyStackResponse, error
 	response := &skep.ApplyStackResponse{Waiting: map[string]string{}}
 	for _, s := range d.services {
 		name := s.Spec.Annotations.Name
-		if !selected[name] || d.leaves(s) {
+		if !selected[name] || d.skipsOneShot(s) {
 			continue
 		}
 		stopping, err := d.makeWay(ctx, s)
@@ -143,7 +143,7 @@ func (d *deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
 		}
 		change := d.record(store.KindNetwork, name, skep.StackChange_CREATE)
 		change.Fields, change.Warnings = diff(fields{}, newNetworkFields(spec)), model.NetworkWarnings(spec)
-		d.hideInFields(change.Fields, nil)
+		hideInFields(change.Fields, nil, d.options.ShowEnv)
 		return nil
 	}
 	if !d.owns(old.GetSpec().GetAnnotations()) {

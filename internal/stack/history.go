@@ -6,13 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/access"
 	"skep/internal/stack/revision"
 	"skep/model"
@@ -36,11 +34,6 @@ type history struct {
 	drift []*skep.StackChange
 }
 
-// Revisions returns the revisions of a stack, oldest first, as 'swarmctl stack history' lists them.
-func Revisions(s *store.Snapshot, stack string) []*skep.StackRevision {
-	return readHistory(s, stack, false).revisions
-}
-
 func readHistory(s *store.Snapshot, stack string, showEnv bool) history {
 	h := history{snapshot: s, stack: stack, revisions: revision.List(s, stack)}
 	newest := revision.Newest(h.revisions)
@@ -55,16 +48,12 @@ func readHistory(s *store.Snapshot, stack string, showEnv bool) history {
 		}
 	}
 	if h.present, err = capture(s, stack, ordered); err == nil {
-		h.drift = comparison(showEnv).compare(s, recorded, h.present)
+		h.drift = compare(s, recorded, h.present, showEnv)
 	}
 	if newest.Outcome == skep.StackRevision_UNFINISHED {
 		newest.Outcome = h.observedOutcome(recorded)
 	}
 	return h
-}
-
-func comparison(showEnv bool) *request {
-	return &request{options: &skep.StackOptions{ShowEnv: showEnv}}
 }
 
 // observedOutcome judges the newest revision by its services, for a client that did not wait.
@@ -82,7 +71,7 @@ func (h history) observedOutcome(recorded *skep.StackContent) skep.StackRevision
 			outcome = skep.StackRevision_UNFINISHED
 			continue
 		}
-		status := orchestrator.Convergence(v, h.snapshot.TasksOf(v.Id), h.snapshot.Nodes)
+		status := convergence(h.snapshot, v)
 		failed := status.State == skep.ServiceConvergence_FAILED ||
 			status.Update.GetState() == api.UpdateStatus_ROLLBACK_COMPLETED
 		if failed && !v.GetMeta().GetUpdatedAt().AsTime().Before(began) {
@@ -160,6 +149,33 @@ func (h history) lastGood() *skep.StackRevision {
 	return nil
 }
 
+// target returns the revision that a request selects. If it selects the present state, the revision
+// is the one that equals it, or nil.
+func (h history) target(r *skep.ReadStackRevisionRequest) (_ *skep.StackRevision, present bool, _ error) {
+	newest, good := revision.Newest(h.revisions), h.lastGood()
+	switch {
+	case h.stack == "":
+		return nil, false, model.Errorf(model.Invalid, "the name of the stack is empty")
+	case r.GetUndoNext() && good != nil && newest.Outcome != skep.StackRevision_SUCCEEDED:
+		return good, false, nil
+	case r.GetUndoNext() && h.present != nil && len(h.drift) == 0:
+		return newest, true, nil
+	case r.GetUndoNext():
+		return nil, true, nil
+	case r.GetNumber() != 0 || newest == nil:
+		i, err := h.find(r.GetNumber())
+		if err != nil {
+			return nil, false, err
+		}
+		return h.revisions[i], false, nil
+	case good == nil:
+		return nil, false, model.Errorf(model.Precondition,
+			"no revision of stack %.80q before %d has succeeded; choose one from 'swarmctl stack history' with --to",
+			h.stack, newest.Number)
+	}
+	return good, false, nil
+}
+
 // record stores the stack that r will leave as a revision, if r changes anything. It returns the number
 // of the revision whose outcome the client reports, or 0.
 func (s *Server) record(ctx context.Context, r *request) (uint64, error) {
@@ -216,119 +232,4 @@ func (s *Server) record(ctx context.Context, r *request) (uint64, error) {
 func makesRevision(c *skep.StackChange) bool {
 	onlyLogin := len(c.Fields) == 1 && c.Fields[0].Path == credentialsPath
 	return isChange(c) && !onlyLogin
-}
-
-// History returns the StackHistory service.
-func (s *Server) History() skep.StackHistoryServer { return historyServer{store: s.Store} }
-
-type historyServer struct {
-	skep.UnimplementedStackHistoryServer
-	store *store.Store
-}
-
-// ListRevisions returns the revisions of a stack and its drift.
-func (s historyServer) ListRevisions(_ context.Context, r *skep.ListStackRevisionsRequest,
-) (*skep.ListStackRevisionsResponse, error) {
-	h := readHistory(s.store.Read(), r.GetStack(), r.GetShowEnv())
-	if len(h.revisions) == 0 {
-		return nil, h.errNone()
-	}
-	return &skep.ListStackRevisionsResponse{Revisions: h.revisions, Drift: h.drift}, nil
-}
-
-// DiffRevision compares a revision with the one before it.
-func (s historyServer) DiffRevision(_ context.Context, r *skep.DiffStackRevisionRequest) (*skep.StackPlan, error) {
-	h := history{snapshot: s.store.Read(), stack: r.GetStack()}
-	h.revisions = revision.List(h.snapshot, h.stack)
-	i, err := h.find(r.GetNumber())
-	if err != nil {
-		return nil, err
-	}
-	var before *skep.StackContent
-	if i > 0 {
-		before, err = revision.Content(h.snapshot, h.stack, h.revisions[i-1])
-	} else if r.GetNumber() > 1 {
-		err = model.Errorf(model.Precondition,
-			"revision %d is the oldest that is kept, so there is none to compare it with; "+
-				"'swarmctl stack rollback --to %[1]d' compares it with the stack before it asks", r.GetNumber())
-	}
-	if err != nil {
-		return nil, err
-	}
-	after, err := revision.Content(h.snapshot, h.stack, h.revisions[i])
-	if err != nil {
-		return nil, err
-	}
-	changes := comparison(r.GetShowEnv()).compare(h.snapshot, before, after)
-	return &skep.StackPlan{Stack: h.stack, Changes: changes, Changed: new(len(changes) > 0)}, nil
-}
-
-// ReadRevision sends the request that restores a revision.
-func (s historyServer) ReadRevision(r *skep.ReadStackRevisionRequest, stream grpc.ServerStreamingServer[skep.StackPart],
-) error {
-	h := readHistory(s.store.Read(), r.GetStack(), false)
-	target, present, err := h.target(r)
-	if err != nil {
-		return err
-	}
-	content := h.present
-	if !present {
-		content, err = revision.Content(h.snapshot, h.stack, target)
-	} else if content == nil {
-		content, err = capture(h.snapshot, h.stack, nil)
-	}
-	if err != nil {
-		return err
-	}
-	parts, err := restoringParts(h.snapshot, content, present)
-	options := &skep.StackOptions{Name: h.stack, Rollback: true, Record: &skep.StackRecord{Restores: target.GetNumber()}}
-	for _, part := range slices.Insert(parts, 0, &skep.StackPart{Part: &skep.StackPart_Options{Options: options}}) {
-		if err == nil {
-			err = stream.Send(part)
-		}
-	}
-	return err
-}
-
-// target returns the revision that a request selects. If it selects the present state, the revision
-// is the one that equals it, or nil.
-func (h history) target(r *skep.ReadStackRevisionRequest) (_ *skep.StackRevision, present bool, _ error) {
-	newest, good := revision.Newest(h.revisions), h.lastGood()
-	switch {
-	case h.stack == "":
-		return nil, false, model.Errorf(model.Invalid, "the name of the stack is empty")
-	case r.GetUndoNext() && good != nil && newest.Outcome != skep.StackRevision_SUCCEEDED:
-		return good, false, nil
-	case r.GetUndoNext() && h.present != nil && len(h.drift) == 0:
-		return newest, true, nil
-	case r.GetUndoNext():
-		return nil, true, nil
-	case r.GetNumber() != 0 || newest == nil:
-		i, err := h.find(r.GetNumber())
-		if err != nil {
-			return nil, false, err
-		}
-		return h.revisions[i], false, nil
-	case good == nil:
-		return nil, false, model.Errorf(model.Precondition,
-			"no revision of stack %.80q before %d has succeeded; choose one from 'swarmctl stack history' with --to",
-			h.stack, newest.Number)
-	}
-	return good, false, nil
-}
-
-// FinishRevision records the outcome of a deployment.
-func (s historyServer) FinishRevision(ctx context.Context, r *skep.FinishStackRevisionRequest,
-) (*skep.FinishStackRevisionResponse, error) {
-	if o := r.GetOutcome(); o != skep.StackRevision_SUCCEEDED && o != skep.StackRevision_FAILED {
-		return nil, model.Errorf(model.Invalid, "invalid outcome %d: send SUCCEEDED or FAILED", o)
-	}
-	err := revision.SetOutcome(ctx, s.store, r.GetStack(), r.GetNumber(), r.GetOutcome())
-	return &skep.FinishStackRevisionResponse{}, err
-}
-
-// RemoveRevisions deletes the history of a stack.
-func (s historyServer) RemoveRevisions(ctx context.Context, r *skep.RemoveStackRevisionsRequest,
-) (*skep.RemoveStackRevisionsResponse, error) {
-	return &skep.RemoveStackRevisionsResponse{}, revision.Remove(ctx, s.store, r.GetStack())
 }

@@ -85,7 +85,7 @@ func TestRevisionHasTheUserAndDigestButNoSecretOrLogin(t *testing.T) {
 	if bytes.Contains(data, []byte("hunter2")) || bytes.Contains(data, []byte("token")) || !bytes.Contains(data, []byte(image)) {
 		t.Errorf("the revision holds %v", f.content(1))
 	}
-	if list := Revisions(f.Store.Read(), "app"); len(list) != 1 || list[0].User != "ci" || list[0].Outcome != skep.StackRevision_SUCCEEDED {
+	if list := readHistory(f.Store.Read(), "app", false).revisions; len(list) != 1 || list[0].User != "ci" || list[0].Outcome != skep.StackRevision_SUCCEEDED {
 		t.Errorf("got %v", list)
 	}
 }

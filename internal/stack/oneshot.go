@@ -3,15 +3,14 @@ package stack
 import (
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
 
-// leaves reports whether a rollback leaves a service alone, because writing it would run a migration
+// skipsOneShot reports whether a rollback leaves a service alone, because writing it would run a migration
 // again. If so, it records that. An existing job is written, since that is possible without a run.
-func (d *deployment) leaves(s *skep.StackService) bool {
+func (d *deployment) skipsOneShot(s *skep.StackService) bool {
 	job := model.Job(s.Spec) && !state.Scheduled(s.Spec)
 	if !d.options.Rollback || !job && !s.AwaitedToComplete {
 		return false
@@ -34,7 +33,7 @@ func (d *deployment) leaves(s *skep.StackService) bool {
 
 // runsAgain reports whether a one-shot service would go on running the spec that it has.
 func runsAgain(s *store.Snapshot, v *api.Service) bool {
-	status := orchestrator.Convergence(v, s.TasksOf(v.Id), s.Nodes)
+	status := convergence(s, v)
 	policy := v.GetSpec().GetTask().GetRestart()
 	restarts := policy == nil || policy.Condition != api.RestartPolicy_NONE
 	return restarts && status.Completed < status.Desired

@@ -12,6 +12,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
+	"skep/internal/docker/registry"
 	"skep/internal/observe/redact"
 	"skep/internal/state"
 	"skep/model"
@@ -92,7 +93,7 @@ func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		change.Fields = diff(fields{}, withoutBoilerplate(serviceFields(s, spec)))
 	}
 	change.Warnings = append(change.Warnings, d.modeWarnings(old, spec)...)
-	d.hideInFields(change.Fields, confidentialValues(s, spec, old.GetSpec()))
+	hideInFields(change.Fields, confidentialValues(s, spec, old.GetSpec()), d.options.ShowEnv)
 	if expected, ok := d.options.Revisions[name]; ok && expected != d.revision(old) && (old == nil || len(change.Fields) > 0) {
 		return nil, nil, errModified()
 	}
@@ -143,7 +144,11 @@ func sameLogin(a, b *api.ContainerSpec_PullOptions) bool {
 	if errX != nil || errY != nil {
 		return a.GetRegistryAuth() == b.GetRegistryAuth()
 	}
-	return x.Username == y.Username && x.Password == y.Password && x.IdentityToken == y.IdentityToken && x.RegistryToken == y.RegistryToken
+	return registry.LoginOf(*x) == registry.LoginOf(*y)
+}
+
+func convergence(s *store.Snapshot, v *api.Service) *skep.ServiceConvergence {
+	return orchestrator.Convergence(v, s.TasksOf(v.Id), s.Nodes)
 }
 
 // actionFor decides what happens to an existing service.
@@ -151,7 +156,7 @@ func actionFor(s *store.Snapshot, old *api.Service, fields []*skep.FieldChange) 
 	if slices.ContainsFunc(fields, func(f *skep.FieldChange) bool { return f.Path != credentialsPath }) {
 		return skep.StackChange_UPDATE
 	}
-	switch status := orchestrator.Convergence(old, s.TasksOf(old.Id), s.Nodes); {
+	switch status := convergence(s, old); {
 	case status.Completed > 0 && status.Completed == status.Desired:
 		return skep.StackChange_NONE // a fresh login must not repeat a migration
 	case status.State == skep.ServiceConvergence_FAILED && status.Running == 0:
@@ -169,7 +174,7 @@ func unresolvedFailure(s *store.Snapshot, old *api.Service, action skep.StackCha
 	if action != skep.StackChange_NONE {
 		return nil
 	}
-	status := orchestrator.Convergence(old, s.TasksOf(old.Id), s.Nodes)
+	status := convergence(s, old)
 	if status.State != skep.ServiceConvergence_FAILED {
 		return nil
 	}

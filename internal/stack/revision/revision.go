@@ -20,9 +20,9 @@ import (
 // The limits of one stack's history.
 const (
 	Kept     = 10
-	MaxBytes = 16 << 20
+	maxBytes = 16 << 20
 	// maxContent leaves room for the revision that a rollback needs.
-	maxContent = MaxBytes / 2
+	maxContent = maxBytes / 2
 	pieceBytes = 1 << 20
 )
 
@@ -103,7 +103,7 @@ func Add(ctx context.Context, to *store.Store, stack string, r *skep.StackRevisi
 		if last := Newest(list); last != nil && last.RecordId == r.RecordId {
 			r.Number, dropped, list = last.Number, append(dropped, last), list[:len(list)-1]
 		}
-		for list = append(list, r); len(list) > Kept || totalSize(list) > MaxBytes; list = list[1:] {
+		for list = append(list, r); len(list) > Kept || totalSize(list) > maxBytes; list = list[1:] {
 			dropped = append(dropped, list[0])
 		}
 		return cmp.Or(removeContent(tx, stack, dropped), writeList(tx, stack, list))

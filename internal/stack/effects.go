@@ -1,0 +1,110 @@
+package stack
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+)
+
+// describe adds the effects on a service's tasks to its change. old is nil for a new service, and
+// written for a removed one.
+func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
+	service, after := cmp.Or(written, old), s.store.Read()
+	if written != nil {
+		c.Unplaced = s.unplacedTasks(service.Id)
+	}
+	if c.Action == skep.StackChange_NONE {
+		return
+	}
+	filled := map[string]bool{} // slots with a new task
+	for t := range after.TasksOf(service.Id) {
+		if _, existed := s.before.Tasks.Get(t.Id); !existed && written != nil {
+			filled[slotName(service, t)] = true
+		}
+	}
+	started := maps.Clone(filled)
+	var replaced []*api.Task
+	for _, t := range slices.SortedFunc(s.before.TasksOf(service.Id), bySlot) {
+		now, _ := after.Tasks.Get(t.Id)
+		if !live(t) || model.Wanted(now.GetDesiredState()) || model.EndedByItself(now) {
+			continue
+		}
+		task := &skep.PlannedTask{Id: t.Id, Name: slotName(service, t), NodeId: t.NodeId}
+		if delete(started, task.Name); filled[task.Name] {
+			c.Replaced, replaced = append(c.Replaced, task), append(replaced, t)
+		} else {
+			c.Stopped = append(c.Stopped, task)
+		}
+	}
+	c.Started = uint32(len(started))
+	c.Warnings = append(c.Warnings, s.dataWarnings(service)...)
+	for _, f := range c.Fields {
+		f.Restarts = s.restartsFor(sectionOf(f.Path), old, written, replaced)
+	}
+	if now, _ := after.Services.Get(service.Id); written != nil && !s.truncated {
+		if model.UpdatePaused(now) {
+			c.Warnings = append(c.Warnings, "the update would pause, because a new task would not start in time")
+		} else if now.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED {
+			c.Warnings = append(c.Warnings, "the update would be rolled back, because a new task would not start in time")
+		}
+	}
+}
+
+// restartsFor counts the replaced tasks that the change to one section would replace by itself.
+func (s *simulation) restartsFor(changed section, old, written *api.Service, replaced []*api.Task) (n uint32) {
+	if changed == sectionTask || model.Job(written.GetSpec()) {
+		return uint32(len(replaced))
+	}
+	for _, t := range replaced {
+		spec := &api.ServiceSpec{Task: model.Shallow(t.GetSpec()), Endpoint: t.GetEndpoint().GetSpec()}
+		switch changed {
+		case sectionPlacement:
+			spec.Task.Placement = written.GetSpec().GetTask().GetPlacement()
+		case sectionEndpoint:
+			spec.Endpoint = written.GetSpec().GetEndpoint()
+		default:
+			return 0
+		}
+		if node, _ := s.before.Nodes.Get(t.NodeId); model.Outdated(&api.Service{Id: old.Id, Spec: spec}, t, node) {
+			n++
+		}
+	}
+	return n
+}
+
+// unplacedTasks groups the slots of a service that never got a node by reason.
+func (s *simulation) unplacedTasks(serviceID string) []*skep.UnplacedTasks {
+	counts := map[string]uint32{}
+	for _, reason := range s.followed[serviceID].unplaced {
+		counts[reason]++
+	}
+	var groups []*skep.UnplacedTasks
+	for _, reason := range slices.Sorted(maps.Keys(counts)) {
+		groups = append(groups, &skep.UnplacedTasks{Count: counts[reason], Reason: reason})
+	}
+	return groups
+}
+
+// live reports whether a task is running or is meant to start.
+func live(t *api.Task) bool {
+	return model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState())
+}
+
+func bySlot(a, b *api.Task) int {
+	return cmp.Or(cmp.Compare(a.Slot, b.Slot), strings.Compare(a.NodeId, b.NodeId), model.ByCreation(a, b))
+}
+
+// slotName returns "web.2", or "web.NODE" for a global service.
+func slotName(service *api.Service, t *api.Task) string {
+	name := service.GetSpec().GetAnnotations().GetName()
+	if model.IsGlobal(service.GetSpec()) {
+		return name + "." + t.NodeId
+	}
+	return fmt.Sprintf("%s.%d", name, t.Slot)
+}
