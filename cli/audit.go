@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -24,29 +23,28 @@ func newAuditCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		conn, err := a.conn.dial()
-		if err != nil {
-			return err
-		}
-		client := skep.NewAuditClient(retryingConn{conn, a.Err})
-		r, err := client.ListEntries(c.Context(), &skep.ListAuditEntriesRequest{Since: from})
-		switch {
-		case isUnimplemented(err):
-			return errors.New("this manager predates the audit log: upgrade swarmd on the managers")
-		case err != nil:
-			return err
-		case a.format == "json":
-			return writeJSONArray(a.Out, r.Entries)
-		}
-		return rows(a.console, r.Entries, []column[*skep.AuditEntry]{
-			{"TIME", func(e *skep.AuditEntry) string { return e.Time.AsTime().Format(time.RFC3339) }},
-			{"USER", func(e *skep.AuditEntry) string { return userText(e.User, e.UserId) }},
-			{"TYPE", func(e *skep.AuditEntry) string { return title(e.Type) }},
-			{"ACTION", (*skep.AuditEntry).GetAction},
-			{"DETAIL", auditDetail},
+		return withClient(a.conn, skep.NewAuditClient, "the audit log", func(client skep.AuditClient) error {
+			r, err := client.ListEntries(c.Context(), &skep.ListAuditEntriesRequest{Since: from})
+			if err != nil {
+				return err
+			}
+			return a.printAudit(r.Entries)
 		})
 	}
 	return c
+}
+
+func (c *console) printAudit(entries []*skep.AuditEntry) error {
+	if c.format == "json" {
+		return writeJSONArray(c.Out, entries)
+	}
+	return rows(c, entries, []column[*skep.AuditEntry]{
+		{"TIME", func(e *skep.AuditEntry) string { return e.Time.AsTime().Format(time.RFC3339) }},
+		{"USER", func(e *skep.AuditEntry) string { return userText(e.User, e.UserId) }},
+		{"TYPE", func(e *skep.AuditEntry) string { return title(e.Type) }},
+		{"ACTION", (*skep.AuditEntry).GetAction},
+		{"DETAIL", auditDetail},
+	})
 }
 
 func auditDetail(e *skep.AuditEntry) string {

@@ -110,7 +110,8 @@ func newContextUseCommand(a *app) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			err := editContexts(func(f *contextFile) error {
 				stored, err := f.find(args[0])
-				if f.Current = stored.Name; args[0] == defaultContext {
+				f.Current = stored.Name
+				if args[0] == defaultContext {
 					return nil
 				}
 				return err

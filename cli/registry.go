@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,9 +9,11 @@ import (
 	"github.com/distribution/reference"
 	dockerconfig "github.com/docker/cli/cli/config"
 	"github.com/docker/cli/cli/config/credentials"
+	"github.com/moby/moby/api/pkg/authconfig"
 	registrytypes "github.com/moby/moby/api/types/registry"
 
 	"skep/api"
+	"skep/internal/docker/registry"
 )
 
 // registry defines the flags that involve the image's registry.
@@ -60,11 +60,10 @@ func (f *specFlags) registry() {
 // X-Registry-Auth, or "" if the user is not logged in.
 func registryAuth(image string) (string, error) {
 	auth, err := registryLogin(image)
-	if err != nil || auth.Username+auth.Password+auth.IdentityToken+auth.RegistryToken == "" {
+	if err != nil || registry.LoginOf(auth).Empty() {
 		return "", err
 	}
-	encoded, err := json.Marshal(auth)
-	return base64.URLEncoding.EncodeToString(encoded), err
+	return authconfig.Encode(auth)
 }
 
 // registryLogin parses an image name and looks up its registry in the docker CLI's configuration.

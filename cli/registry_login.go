@@ -18,16 +18,8 @@ func newRegistryCommand(a *app) *cobra.Command {
 		newRegistryLoginCommand(a), newRegistryListCommand(a), newRegistryLogoutCommand(a))
 }
 
-// withRegistries calls f with a Registries client, and explains the error of an older manager.
 func (c *connection) withRegistries(f func(skep.RegistriesClient) error) error {
-	conn, err := c.dial()
-	if err != nil {
-		return err
-	}
-	if err = f(skep.NewRegistriesClient(retryingConn{conn, c.notices})); isUnimplemented(err) {
-		return exitf(ExitError, "this manager or the leader predates registry logins: upgrade swarmd on the managers")
-	}
-	return err
+	return withClient(c, skep.NewRegistriesClient, "registry logins", f)
 }
 
 func newRegistryLoginCommand(a *app) *cobra.Command {

@@ -16,6 +16,9 @@ import (
 	"skep/internal/docker/registry"
 )
 
+// onTheManager separates the error of a direct lookup from that of the manager's.
+const onTheManager = "; on the manager: "
+
 // imageLookup is a query for the digest and platforms of an image, and its result.
 type imageLookup struct {
 	// login is the encoded login that the nodes get, if any.
@@ -38,7 +41,8 @@ func (l *imageLookup) run(ctx context.Context, manager skep.RegistriesClient, im
 		return
 	}
 	found, err := l.resolve(ctx, manager, name)
-	if l.err = err; err != nil {
+	if err != nil {
+		l.err = err
 		return
 	}
 	pinned, err := reference.WithDigest(reference.TagNameOnly(name), digest.Digest(found.Digest))
@@ -71,23 +75,20 @@ func (l *imageLookup) resolve(
 		hasOtherLogin = !login.Empty()
 	}
 	if found != nil && !found.Unreachable && !hasOtherLogin {
-		return nil, managerLookupError(found.Error)
+		return nil, errors.New(found.Error)
 	}
 	direct, err := new(registry.Client).Resolve(ctx, name, login, l.knownDigest)
 	if err != nil && found.GetUnreachable() && !registry.Unreachable(err) {
-		err = fmt.Errorf("%w; on the manager: %s", err, found.Error)
+		err = fmt.Errorf("%w%s%s", err, onTheManager, found.Error)
 	}
 	return direct, err
 }
 
-// managerLookupError returns the manager's message as an error whose root cause is its last part, so
-// that equal causes are grouped.
-func managerLookupError(message string) error {
-	i := strings.LastIndex(message, ": ")
-	if i < 0 {
-		return errors.New(message)
-	}
-	return fmt.Errorf("%s: %w", message[:i], errors.New(message[i+len(": "):]))
+// cause returns the last part of the lookup's error, which does not name the image.
+func (l *imageLookup) cause() string {
+	message, _, _ := strings.Cut(l.err.Error(), onTheManager)
+	parts := strings.Split(message, ": ")
+	return parts[len(parts)-1]
 }
 
 // placementPlatforms returns the platforms of an image as placement constraints.

@@ -92,10 +92,6 @@ func (c *connection) tunnelTo(ctx context.Context, arg string) (skep.TunnelClien
 	if err != nil {
 		return nil, nil, err
 	}
-	conn, err := c.dial()
-	if err != nil {
-		return nil, nil, err
-	}
 	name, instance, _ := strings.Cut(arg, ".")
 	service, err := serviceFinder(control).find(ctx, name)
 	selector := &skep.TaskSelector{ServiceId: service.GetId(), Instance: instance}
@@ -104,7 +100,7 @@ func (c *connection) tunnelTo(ctx context.Context, arg string) (skep.TunnelClien
 			selector, err = &skep.TaskSelector{ServiceId: task.GetServiceId(), Instance: task.GetId()}, nil
 		}
 	}
-	return skep.NewTunnelClient(conn), selector, err
+	return skep.NewTunnelClient(c.grpc), selector, err
 }
 
 // exec runs a command and returns its exit status.
@@ -123,7 +119,8 @@ func (a *app) exec(interrupted context.Context, target string, command *skep.Exe
 	defer cancel(nil)
 	detach := context.AfterFunc(interrupted, func() { cancel(nil) })
 	session, err := tunnel.Exec(ctx, client, &skep.ExecRequest{Task: selector, Command: command})
-	if detach(); err != nil {
+	detach()
+	if err != nil {
 		return 0, err
 	}
 	if in, ok := a.In.(*os.File); ok && command.GetStdin() && command.GetTerminal() != nil {

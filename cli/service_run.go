@@ -76,21 +76,17 @@ func (a *app) runOneOff(ctx context.Context, name string, request *skep.RunReque
 	if err != nil {
 		return 0, err
 	}
-	conn, err := a.conn.dial()
-	if err != nil {
-		return 0, err
-	}
 	service, err := serviceFinder(control).find(ctx, name)
 	if err != nil {
 		return 0, err
 	}
 	request.ServiceId = service.GetId()
 	// After an interruption, the response is still needed to remove the job.
-	job, err := skep.NewOneOffClient(retryingConn{conn, a.Err}).Run(context.WithoutCancel(ctx), request)
+	job, err := skep.NewOneOffClient(retryingConn{a.conn.grpc, a.Err}).Run(context.WithoutCancel(ctx), request)
 	if err != nil {
 		return 0, err
 	}
-	o := &oneOff{console: a.console, control: control, logs: api.NewLogsClient(conn), job: job}
+	o := &oneOff{console: a.console, control: control, logs: api.NewLogsClient(a.conn.grpc), job: job}
 	o.cursor = logstream.NewCursor(&api.LogSubscriptionOptions{}, time.Now())
 	task, err := o.follow(ctx)
 	if err != nil && ctx.Err() == nil {

@@ -79,11 +79,11 @@ func (d *stackDeployment) fail(s *stackService, cause error) error {
 	// The first line has the cause; the rest is advice.
 	s.step.text, _, _ = strings.Cut(strings.TrimPrefix(cause.Error(), s.waiter.kind+" "+s.name+" "), "\n")
 	// A service that was failing already must not keep the others from being deployed, which may repair it.
-	causedByFiles := s.changes && !s.retried
-	if required || causedByFiles && !optional && !d.flags.detach {
+	if required || s.changedByFiles() && !optional && !d.flags.detach {
 		return failure
 	}
-	if s.failed = true; d.failure == nil && !d.flags.detach {
+	s.failed = true
+	if d.failure == nil && !d.flags.detach {
 		d.failure = failure
 	}
 	return nil
@@ -94,7 +94,8 @@ func (d *stackDeployment) progress() step {
 	for _, s := range d.services {
 		p.delayed = p.delayed || (s.step.delayed && !s.failed)
 		part := d.partOf(s)
-		if p.parts = append(p.parts, part); part.finished {
+		p.parts = append(p.parts, part)
+		if part.finished {
 			p.done++
 		}
 	}

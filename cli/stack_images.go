@@ -26,13 +26,9 @@ const (
 // does, so that switching between the two replaces no task. Unlike Docker, it keeps the current
 // digest if the registry is unreachable.
 func (a *app) prepareImages(ctx context.Context, r *stackRequest) error {
-	deployed, err := stackServices(ctx, r.control, r.Name)
+	current, err := r.deployedSpecs(ctx)
 	if err != nil {
 		return err
-	}
-	current := map[string]*api.ServiceSpec{}
-	for _, s := range deployed {
-		current[serviceName(s)] = s.Spec
 	}
 	if err := r.addLogins(); err != nil {
 		return err
@@ -45,7 +41,8 @@ func (a *app) prepareImages(ctx context.Context, r *stackRequest) error {
 		if err != nil { // a process has no image, and the manager reports an invalid one
 			continue
 		}
-		if c.Image = reference.FamiliarString(reference.TagNameOnly(name)); !r.queries(old, s.Spec) {
+		c.Image = reference.FamiliarString(reference.TagNameOnly(name))
+		if !r.queries(old, s.Spec) {
 			continue
 		}
 		known := deployedDigest(old, c.Image)
@@ -84,7 +81,7 @@ func (r *stackRequest) addLogins() (err error) {
 		}
 		if _, known := logins[c.Image]; !known {
 			if logins[c.Image], err = registryAuth(c.Image); err != nil {
-				return fmt.Errorf("%s: %w", s.Source, err)
+				return fmt.Errorf("%s: %w", r.source("service", s.Spec.Annotations.Name), err)
 			}
 		}
 		if login := logins[c.Image]; login != "" {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 )
@@ -27,13 +26,9 @@ func (r *stackRequest) findNewExposures(ctx context.Context) ([]string, error) {
 	if !slices.ContainsFunc(r.Services, func(s compose.Service) bool { return len(s.Exposures) > 0 }) {
 		return nil, nil
 	}
-	deployed, err := stackServices(ctx, r.control, r.Name)
+	current, err := r.deployedSpecs(ctx)
 	if err != nil {
 		return nil, err
-	}
-	current := map[string]*api.ServiceSpec{}
-	for _, s := range deployed {
-		current[serviceName(s)] = s.Spec
 	}
 	isNew := func(service string, e compose.Exposure) bool { return e.IsNew(current[service]) }
 	return exposureLines(r.Stack, isNew), nil

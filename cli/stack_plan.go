@@ -168,9 +168,4 @@ func fieldText(f *skep.FieldChange) string {
 	return text
 }
 
-func taskCount(n int) string {
-	if n == 1 {
-		return "1 task"
-	}
-	return fmt.Sprintf("%d tasks", n)
-}
+func taskCount(n int) string { return plural(n, "task", "tasks") }

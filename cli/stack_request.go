@@ -84,6 +84,16 @@ func (r *stackRequest) plan(ctx context.Context) (*skep.StackPlan, error) {
 	return nil, fmt.Errorf("%s\nNothing was changed", strings.Join(lines, "\n"))
 }
 
+// deployedSpecs returns the specs that the stack's services have now, by name.
+func (r *stackRequest) deployedSpecs(ctx context.Context) (map[string]*api.ServiceSpec, error) {
+	services, err := stackServices(ctx, r.control, r.Name)
+	specs := map[string]*api.ServiceSpec{}
+	for _, s := range services {
+		specs[serviceName(s)] = s.Spec
+	}
+	return specs, err
+}
+
 func (r *stackRequest) options() *skep.StackOptions {
 	return &skep.StackOptions{
 		Name: r.Name, PreserveScale: r.flags.preserveScale, ShowEnv: r.flags.showEnv,

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/term"
 	"google.golang.org/protobuf/proto"
 
-	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 )
@@ -108,32 +107,23 @@ func (a *app) readRevision(ctx context.Context, which *skep.ReadStackRevisionReq
 		case *skep.StackPart_Config:
 			r.Configs = append(r.Configs, compose.Config{Spec: p.Config})
 		case *skep.StackPart_Service:
-			err = r.addRestored(p.Service)
+			r.Services = append(r.Services, restoredService(p.Service))
 		}
 	}
 	if !errors.Is(err, io.EOF) {
 		return nil, explainNoHistory(err)
 	}
-	return r, nil
+	return r, r.addLogins()
 }
 
-func (r *stackRequest) addRestored(s *skep.StackService) error {
+func restoredService(s *skep.StackService) compose.Service {
 	service := compose.Service{Spec: s.Spec}
 	for _, d := range s.DependsOn {
 		service.DependsOn = append(service.DependsOn, compose.Dependency{
 			Service: d.Service, Condition: compose.Condition(d.Condition), Optional: d.Optional,
 		})
 	}
-	r.Services = append(r.Services, service)
-	c := s.Spec.GetTask().GetContainer()
-	if c == nil || !r.flags.sendLogin {
-		return nil
-	}
-	login, err := registryAuth(c.Image)
-	if login != "" {
-		c.PullOptions = &api.ContainerSpec_PullOptions{RegistryAuth: login}
-	}
-	return err
+	return service
 }
 
 func (r *stackRequest) rollbackTarget() string {

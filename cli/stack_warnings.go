@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -115,7 +114,7 @@ func lookupWarnings(lookups map[string]*imageLookup) []string {
 func lookupFailures(lookups map[string]*imageLookup) []string {
 	failed := slices.DeleteFunc(sortedKeys(lookups), func(image string) bool { return lookups[image].err == nil })
 	var lines []string
-	for _, images := range groupBy(failed, func(image string) string { return rootCause(lookups[image].err).Error() }) {
+	for _, images := range groupBy(failed, func(image string) string { return lookups[image].cause() }) {
 		line := lookups[images[0]].err.Error()
 		if len(images) > 1 {
 			line += " (also " + firstFew(images[1:], strings.Clone) + ")"
@@ -123,11 +122,4 @@ func lookupFailures(lookups map[string]*imageLookup) []string {
 		lines = append(lines, line)
 	}
 	return lines
-}
-
-func rootCause(err error) error {
-	for errors.Unwrap(err) != nil {
-		err = errors.Unwrap(err)
-	}
-	return err
 }

@@ -44,10 +44,6 @@ func (a *app) stats(ctx context.Context, services []string, once bool) error {
 	if err != nil {
 		return err
 	}
-	conn, err := a.conn.dial()
-	if err != nil {
-		return err
-	}
 	request := &skep.StatsRequest{}
 	for _, name := range services {
 		service, err := serviceFinder(control).find(ctx, name)
@@ -57,7 +53,7 @@ func (a *app) stats(ctx context.Context, services []string, once bool) error {
 		request.ServiceIds = append(request.ServiceIds, service.GetId())
 	}
 	for {
-		r, err := skep.NewTunnelClient(retryingConn{conn, a.Err}).Stats(ctx, request)
+		r, err := skep.NewTunnelClient(retryingConn{a.conn.grpc, a.Err}).Stats(ctx, request)
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -11,14 +10,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api/skep"
 	"skep/ca"
 	"skep/internal/remote"
-	"skep/internal/text/escape"
-	"skep/internal/users"
 )
 
 func newUserCommand(a *app) *cobra.Command {
@@ -27,16 +23,8 @@ func newUserCommand(a *app) *cobra.Command {
 		newUserRemoveCommand(a))
 }
 
-// withUsers calls f with a Users client, and explains the error of an older manager.
 func (c *connection) withUsers(f func(skep.UsersClient) error) error {
-	conn, err := c.dial()
-	if err != nil {
-		return err
-	}
-	if err = f(skep.NewUsersClient(retryingConn{conn, c.notices})); isUnimplemented(err) {
-		return errors.New("this manager or the leader predates users: upgrade swarmd on the managers")
-	}
-	return err
+	return withClient(c, skep.NewUsersClient, "users", f)
 }
 
 func newUserCreateCommand(a *app) *cobra.Command {
@@ -97,78 +85,6 @@ create it again.`,
 		})
 	}
 	return c
-}
-
-// issuedTo reports whether cert belongs to the user with the given name or ID.
-func issuedTo(cert *x509.Certificate, user string) bool {
-	id, name := users.Claimed(cert)
-	return user == id || strings.EqualFold(user, name)
-}
-
-type certificateFlags struct {
-	dir string
-	ttl time.Duration
-}
-
-func addCertificateFlags(set *pflag.FlagSet) *certificateFlags {
-	f := &certificateFlags{}
-	set.StringVar(&f.dir, "out", "", "`DIR` for ca.pem, cert.pem and key.pem")
-	set.DurationVar(&f.ttl, "ttl", users.DefaultTTL, "Lifetime of the user from now, a `DURATION` from 1m to 43800h")
-	return f
-}
-
-// certify generates a key, has issue sign it, and writes the files to dir.
-func (a *app) certify(dir string, issue func(skep.UsersClient, []byte) (*skep.UserCertificate, error)) error {
-	if dir == "" {
-		return errors.New("--out is missing: name a directory for the certificate")
-	}
-	key, err := ca.NewKey()
-	if err != nil {
-		return err
-	}
-	csr, csrErr := key.Request()
-	keyPEM, keyErr := key.Reveal()
-	if err := errors.Join(csrErr, keyErr); err != nil {
-		return err
-	}
-	if err := checkWritable(dir); err != nil {
-		return fmt.Errorf("--out: %w", err)
-	}
-	var issued *skep.UserCertificate
-	if err := a.conn.withUsers(func(client skep.UsersClient) (err error) {
-		issued, err = issue(client, csr)
-		return err
-	}); err != nil {
-		return err
-	}
-	user := issued.GetUser()
-	if err := errors.Join(
-		replaceFile(filepath.Join(dir, remote.CAFile), issued.GetCaCertificate()),
-		replaceFile(filepath.Join(dir, remote.KeyFile), keyPEM),
-		replaceFile(filepath.Join(dir, remote.CertFile), issued.GetCertificate()),
-	); err != nil {
-		return fmt.Errorf("user %s is stored, but its certificate was not saved: %w; run 'swarmctl user renew'",
-			user.GetName(), err)
-	}
-	if a.format == "json" {
-		return inspect(a.console, user, nil)
-	}
-	fmt.Fprintln(a.Out, escape.Line(user.GetName()))
-	fmt.Fprintf(a.Err, "Wrote ca.pem, cert.pem and key.pem to %s. The user expires at %s.\n",
-		escape.Line(dir), user.GetExpiresAt().AsTime().Format(time.RFC3339))
-	return nil
-}
-
-// checkWritable creates dir if necessary, and a file in it that it removes again.
-func checkWritable(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	f, err := os.CreateTemp(dir, ".swarmctl-*.partial")
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
 
 func newUserUpdateCommand(a *app) *cobra.Command {

@@ -54,7 +54,8 @@ func (f *rightsFlags) over(old *skep.Rights) (*skep.Rights, error) {
 	setIfChanged(f.set, "allow-registry", &g.Registries, f.grants.Registries)
 	setIfChanged(f.set, "allow-exec", &g.Exec, f.grants.Exec)
 	setIfChanged(f.set, "allow-docker-api", &g.DockerApi, f.grants.DockerApi)
-	if r.Grants = nil; proto.Size(g) > 0 {
+	r.Grants = nil
+	if proto.Size(g) > 0 {
 		r.Grants = g
 	}
 	return r, nil
