@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +19,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/access"
 	"skep/internal/observe/describe"
+	"skep/internal/testing/testcluster"
 )
 
 // expectHistory checks the action and outcome of each revision.
@@ -336,5 +339,23 @@ func TestStackHistoryAndRollbackFollowTheRole(t *testing.T) {
 		}
 		s.expectHistory("1 Deploy: Succeeded", "2 Deploy: Succeeded", "3 Deploy: Succeeded", "4 Rollback to 2: Succeeded")
 		s.ctlAs("ci", ci, "stack", "rm", "app").expect(s.t, ExitOK, "Removed history of stack app")
+	})
+}
+
+// The test is not parallel, because it sets the environment.
+func TestRollbackSendsTheLocalLogin(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("DOCKER_CONFIG", dir)
+	t.Setenv("DOCKER_AUTH_CONFIG", "")
+	config := `{"auths": {"localhost:1": {"username": "me", "password": "secret"}}}`
+	if err := os.WriteFile(filepath.Join(dir, "config.json"), []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	testcluster.Run(t, 1, func(c *testcluster.Cluster) {
+		s := newStackSwarm(c, 1, 0)
+		s.deploy("services: {web: {image: 'localhost:1/web:1'}}")
+		s.deploy("services: {web: {image: 'localhost:1/web:2'}}")
+		s.rollback().expect(s.t, ExitOK)
+		s.rollback("--to", "1", "--with-registry-auth").expect(s.t, ExitOK, "registry credentials")
 	})
 }
