@@ -3,7 +3,6 @@ package model
 import (
 	"time"
 
-	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
@@ -26,24 +25,18 @@ func InternalKind(kind string) bool { return state.Reserved(kind) }
 // NewRemovedNode returns the tombstone for a node whose last certificate expires at expiry. With
 // a nil expiry it is kept forever.
 func NewRemovedNode(nodeID string, expiry *timestamppb.Timestamp) (*api.Resource, error) {
-	payload, err := anypb.New(&skep.RemovedNode{CertificateExpiry: expiry})
+	r, err := state.RemovedNodeResource(nodeID, &skep.RemovedNode{CertificateExpiry: expiry})
 	if err != nil {
 		return nil, Errorf(Internal, "record removal of node %s: %w", nodeID, err)
 	}
-	return &api.Resource{Id: nodeID, Annotations: &api.Annotations{Name: nodeID}, Kind: RemovedNodeKind, Payload: payload}, nil
+	return r, nil
 }
 
 // RemovedNodeExpiry returns the certificate expiry in a tombstone, or nil if it is unknown.
 // removed is false if r is not a tombstone.
 func RemovedNodeExpiry(r *api.Resource) (expiry *timestamppb.Timestamp, removed bool) {
-	if r.GetKind() != RemovedNodeKind {
-		return nil, false
-	}
-	var node skep.RemovedNode
-	if err := r.GetPayload().UnmarshalTo(&node); err != nil {
-		return nil, true
-	}
-	return node.GetCertificateExpiry(), true
+	node, removed := state.RemovedNodeOf(r)
+	return node.GetCertificateExpiry(), removed
 }
 
 // WithRemovedNodes returns c with the tombstones in resources added to BlacklistedCertificates,

@@ -7,9 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/types/known/anypb"
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"skep/api"
 	"skep/internal/state"
 	"skep/loop"
@@ -79,7 +76,7 @@ func (k Keys) plan(env *loop.Env, s *store.Snapshot, ids []string, out *loop.Pla
 			continue
 		}
 		record, known := s.Resources.Get(KeysKind)
-		changed, readable := changedAt(record)
+		changed, readable := state.KeyRotationOf(record)
 		complete := complete(cluster)
 		if complete && readable && !env.Now.Before(changed.Add(k.Period)) || !complete {
 			next := model.Shallow(cluster)
@@ -106,26 +103,18 @@ func complete(c *api.Cluster) bool {
 	return !slices.ContainsFunc(keySubsystems(), func(subsystem string) bool { return count[subsystem] < keysPerSubsystem })
 }
 
-func changedAt(record *api.Resource) (time.Time, bool) {
-	var at timestamppb.Timestamp
-	if record.GetPayload() == nil || record.GetPayload().UnmarshalTo(&at) != nil || at.CheckValid() != nil {
-		return time.Time{}, false
-	}
-	return at.AsTime(), true
-}
-
 // recordRotation stores the current time in the KeysKind resource.
 func recordRotation(env *loop.Env, record *api.Resource, known bool, out *loop.Plan[string]) {
-	payload, err := anypb.New(timestamppb.New(env.Now))
+	next, err := state.KeyRotationResource(env.Now)
 	if err != nil {
 		return // cannot happen for a Timestamp
 	}
 	if !known {
-		out.Create(&api.Resource{Id: KeysKind, Kind: KeysKind, Annotations: &api.Annotations{Name: KeysKind}, Payload: payload})
+		out.Create(next)
 		return
 	}
 	record = model.Shallow(record)
-	record.Payload = payload
+	record.Payload = next.Payload
 	out.Update(record)
 }
 

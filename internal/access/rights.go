@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/distribution/reference"
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -45,7 +45,7 @@ func CheckRights(r *skep.Rights) error {
 		}
 	}
 	for _, grant := range r.Grants.GetRegistries() {
-		if image := grant + "/a/b"; RepositoryOf(image) != image {
+		if image := grant + "/a/b"; state.RepositoryOf(image) != image {
 			return model.Errorf(model.Invalid,
 				"invalid registry grant %.80q: write HOST[:PORT][/PREFIX] in lower case, such as docker.io/team", grant)
 		}
@@ -97,19 +97,10 @@ func MayPublish(g *skep.Grants, p *api.PortConfig) bool {
 
 // MayPull reports whether g allows the use of stored logins for an image.
 func MayPull(g *skep.Grants, image string) bool {
-	repository := RepositoryOf(image) + "/"
+	repository := state.RepositoryOf(image) + "/"
 	return slices.ContainsFunc(g.GetRegistries(), func(grant string) bool {
 		return strings.HasPrefix(repository, grant+"/")
 	})
-}
-
-// RepositoryOf returns the full name of an image without its tag, or "" if the reference is invalid.
-func RepositoryOf(image string) string {
-	name, err := reference.ParseNormalizedNamed(image)
-	if err != nil {
-		return ""
-	}
-	return strings.ToLower(name.Name())
 }
 
 type portRange struct {

@@ -4,8 +4,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"google.golang.org/protobuf/types/known/anypb"
-
 	"skep/api"
 	"skep/api/skep"
 )
@@ -28,11 +26,7 @@ func LocalDataPolicyOf(a *api.Annotations) LocalDataPolicy {
 
 // CheckLocalDataLabel validates the policy in the labels of a service or cluster.
 func CheckLocalDataLabel(labels map[string]string) error {
-	text, given := labels[LocalDataLabel]
-	if policy := LocalDataPolicy(text); given && policy != LocalDataHold && policy != LocalDataMove {
-		return fmt.Errorf("label %s is %.80q: must be %s or %s", LocalDataLabel, text, LocalDataHold, LocalDataMove)
-	}
-	return nil
+	return checkChoice(labels, LocalDataLabel, string(LocalDataHold), string(LocalDataMove))
 }
 
 // VolumeClaimID returns the ID of the resource that stores c. A slot has one claim per volume, and one
@@ -48,20 +42,15 @@ func VolumeClaimID(c *skep.VolumeClaim) string {
 
 // VolumeClaimOf returns the claim that r stores, and false if r is nil or holds no claim.
 func VolumeClaimOf(r *api.Resource) (*skep.VolumeClaim, bool) {
-	c := &skep.VolumeClaim{}
-	if r.GetKind() != VolumeClaimKind || r.GetPayload().UnmarshalTo(c) != nil {
-		return nil, false
+	c, ok := payloadOf[*skep.VolumeClaim](r, VolumeClaimKind)
+	if ok {
+		c.Since = r.GetMeta().GetUpdatedAt()
 	}
-	c.Since = r.GetMeta().GetUpdatedAt()
-	return c, true
+	return c, ok
 }
 
 // VolumeClaimResource returns the resource that stores c. It fails if c has text that is not UTF-8.
 func VolumeClaimResource(c *skep.VolumeClaim) (*api.Resource, error) {
-	payload, err := anypb.New(c)
-	if err != nil {
-		return nil, fmt.Errorf("encode the claim to volume %q: %w", c.GetVolume(), err)
-	}
 	id := VolumeClaimID(c)
-	return &api.Resource{Id: id, Kind: VolumeClaimKind, Annotations: &api.Annotations{Name: id}, Payload: payload}, nil
+	return resourceWith(VolumeClaimKind, id, id, c)
 }

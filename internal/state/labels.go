@@ -21,14 +21,17 @@ const (
 
 // Service labels. Users write them.
 const (
-	DisconnectGraceLabel = "skep.disconnect.grace"
-	DockerAPILabel       = "skep.docker-api"
-	MoveDeadlineLabel    = "skep.disruption.deadline"
-	MinAvailableLabel    = "skep.disruption.min-available"
-	BackoffLabel         = "skep.restart.backoff"
-	StopDelayLabel       = "skep.stop.delay"
-	StrategyLabel        = "skep.strategy"
-	UpdateDeadlineLabel  = "skep.update.deadline"
+	DisconnectGraceLabel  = "skep.disconnect.grace"
+	DockerAPILabel        = "skep.docker-api"
+	MoveDeadlineLabel     = "skep.disruption.deadline"
+	MinAvailableLabel     = "skep.disruption.min-available"
+	BackoffLabel          = "skep.restart.backoff"
+	ScheduleLabel         = "skep.schedule"
+	ScheduleTimezoneLabel = "skep.schedule.timezone"
+	ScheduleTimeoutLabel  = "skep.schedule.timeout"
+	StopDelayLabel        = "skep.stop.delay"
+	StrategyLabel         = "skep.strategy"
+	UpdateDeadlineLabel   = "skep.update.deadline"
 )
 
 // LocalDataLabel holds the [LocalDataPolicy] of a service. On the cluster, it holds the default.
@@ -63,6 +66,10 @@ const (
 	VersionOfLabel = "skep.stack.version-of"
 	// ComposeLabel is "true" on the services of a stack that was deployed with --compose.
 	ComposeLabel = "skep.stack.compose"
+	// OneOffLabel marks a job that "service run" created. It holds the name of the service that was copied.
+	OneOffLabel = "skep.one-off"
+	// ImagePruneLabel is "true" on a cluster whose leader prunes images by itself.
+	ImagePruneLabel = "skep.image-prune"
 )
 
 // Object is a type of object that carries labels.
@@ -109,11 +116,8 @@ func LabelsOn(object Object) []string {
 		}
 	case OnService:
 		return []string{
-			LocalDataLabel,
-			ComposeLabel, OneOffLabel,
-			DockerAPILabel,
-			DisconnectGraceLabel, MoveDeadlineLabel, MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel,
-			StopDelayLabel,
+			LocalDataLabel, ComposeLabel, OneOffLabel, DockerAPILabel, DisconnectGraceLabel, MoveDeadlineLabel,
+			MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel, StopDelayLabel,
 			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel,
 		}
 	case OnContainer:

@@ -1,7 +1,9 @@
 package state
 
 import (
-	"google.golang.org/protobuf/types/known/anypb"
+	"strings"
+
+	"github.com/distribution/reference"
 
 	"skep/api"
 	"skep/api/skep"
@@ -12,22 +14,21 @@ func RegistryLoginID(scope string) string { return RegistryLoginKind + "." + sco
 
 // RegistryLoginOf returns the login that r stores, and false if r is nil, of another kind or unreadable.
 func RegistryLoginOf(r *api.Resource) (*skep.StoredRegistryLogin, bool) {
-	if r.GetKind() != RegistryLoginKind {
-		return nil, false
-	}
-	stored := &skep.StoredRegistryLogin{}
-	if r.GetPayload().UnmarshalTo(stored) != nil {
-		return nil, false
-	}
-	return stored, true
+	return payloadOf[*skep.StoredRegistryLogin](r, RegistryLoginKind)
 }
 
 // RegistryLoginResource returns the resource that stores a login.
 func RegistryLoginResource(stored *skep.StoredRegistryLogin) (*api.Resource, error) {
-	payload, err := anypb.New(stored)
-	if err != nil {
-		return nil, err
-	}
 	id := RegistryLoginID(stored.GetLogin().GetScope())
-	return &api.Resource{Id: id, Kind: RegistryLoginKind, Annotations: &api.Annotations{Name: id}, Payload: payload}, nil
+	return resourceWith(RegistryLoginKind, id, id, stored)
+}
+
+// RepositoryOf returns the full name of an image without its tag, or "" if the reference is invalid. The
+// scopes of logins and the registry grants of users are stored as prefixes of such names.
+func RepositoryOf(image string) string {
+	name, err := reference.ParseNormalizedNamed(image)
+	if err != nil {
+		return ""
+	}
+	return strings.ToLower(name.Name())
 }

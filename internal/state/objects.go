@@ -12,10 +12,18 @@ func EncryptionUnchecked(spec *api.NetworkSpec) bool {
 	return spec.GetAnnotations().GetLabels()[EncryptionLabel] == "unchecked"
 }
 
-// FromCompose reports whether a service was deployed with --compose.
-func FromCompose(spec *api.ServiceSpec) bool {
-	return spec.GetAnnotations().GetLabels()[ComposeLabel] == "true"
+// PrunesImages reports whether automatic image pruning is on.
+func PrunesImages(spec *api.ClusterSpec) bool {
+	return spec.GetAnnotations().GetLabels()[ImagePruneLabel] == "true"
 }
+
+// CheckImagePruneLabel validates the setting in the labels of a cluster.
+func CheckImagePruneLabel(labels map[string]string) error {
+	return checkChoice(labels, ImagePruneLabel, "true", "false")
+}
+
+// NodeName returns the hostname of n, or its ID if it has none. Stop reasons and claims store this name.
+func NodeName(n *api.Node) string { return cmp.Or(n.GetDescription().GetHostname(), n.GetId()) }
 
 // FirstVersion returns the name that all versions of a secret or config share. It is the name of the
 // first one, which Docker uses too.

@@ -21,7 +21,7 @@ func UsesReadSocket(spec *api.TaskSpec) bool {
 // must be part of the task spec: a task takes its service's labels only when it is allocated, and
 // they may then belong to a later spec with other mounts.
 func WithReadSocket(spec *api.ServiceSpec) *api.ServiceSpec {
-	_, wanted := spec.GetAnnotations().GetLabels()[DockerAPILabel]
+	wanted := hasLabel(spec, DockerAPILabel)
 	if wanted == UsesReadSocket(spec.GetTask()) || spec.GetTask().GetContainer() == nil {
 		return spec
 	}

@@ -16,6 +16,5 @@ func ReceiverResource(stored *skep.StoredReceiver) (*api.Resource, error) {
 
 // ReceiverOf returns a copy of the receiver in r, and false if r is nil, of another kind or unreadable.
 func ReceiverOf(r *api.Resource) (*skep.StoredReceiver, bool) {
-	stored := &skep.StoredReceiver{}
-	return stored, r.GetKind() == ReceiverKind && r.GetPayload().UnmarshalTo(stored) == nil
+	return payloadOf[*skep.StoredReceiver](r, ReceiverKind)
 }

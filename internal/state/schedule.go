@@ -4,18 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/types/known/anypb"
-
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/cron"
-)
-
-// The service labels of a scheduled job.
-const (
-	ScheduleLabel         = "skep.schedule"
-	ScheduleTimezoneLabel = "skep.schedule.timezone"
-	ScheduleTimeoutLabel  = "skep.schedule.timeout"
 )
 
 // scheduledAttempts limits the restarts in a run of a scheduled job that sets no limit.
@@ -23,18 +14,12 @@ const scheduledAttempts = 3
 
 // Scheduled reports whether spec is a job that runs on a schedule rather than when it is written.
 func Scheduled(spec *api.ServiceSpec) bool {
-	return spec.GetReplicatedJob() != nil && hasKey(spec, ScheduleLabel)
-}
-
-func hasKey(spec *api.ServiceSpec, key string) bool {
-	_, given := spec.GetAnnotations().GetLabels()[key]
-	return given
+	return spec.GetReplicatedJob() != nil && hasLabel(spec, ScheduleLabel)
 }
 
 // ScheduleText returns the expression and the time zone of a scheduled job as they were written.
 func ScheduleText(spec *api.ServiceSpec) (expression, timezone string) {
-	labels := spec.GetAnnotations().GetLabels()
-	return labels[ScheduleLabel], labels[ScheduleTimezoneLabel]
+	return serviceLabel(spec, ScheduleLabel), serviceLabel(spec, ScheduleTimezoneLabel)
 }
 
 // ParseSchedule returns the schedule of a scheduled job.
@@ -58,11 +43,11 @@ func CheckSchedule(spec *api.ServiceSpec) error {
 		_, err := ParseSchedule(spec)
 		return err
 	}
-	if hasKey(spec, ScheduleLabel) {
+	if hasLabel(spec, ScheduleLabel) {
 		return fmt.Errorf("label %s applies only to a replicated job: set the mode to replicated-job", ScheduleLabel)
 	}
 	for _, key := range []string{ScheduleTimezoneLabel, ScheduleTimeoutLabel} {
-		if hasKey(spec, key) {
+		if hasLabel(spec, key) {
 			return fmt.Errorf("label %s needs the label %s: add that, or remove it", key, ScheduleLabel)
 		}
 	}
@@ -90,23 +75,18 @@ func JobScheduleID(serviceID string) string { return JobScheduleKind + "." + ser
 
 // JobScheduleOf returns a copy of the record that r stores, or nil if r is nil or holds none.
 func JobScheduleOf(r *api.Resource) *skep.JobSchedule {
-	j := &skep.JobSchedule{}
-	if r.GetKind() != JobScheduleKind || r.GetPayload().UnmarshalTo(j) != nil {
-		return nil
-	}
+	j, _ := payloadOf[*skep.JobSchedule](r, JobScheduleKind)
 	return j
 }
 
 // JobScheduleResource returns the resource that stores j in place of old, which may be nil.
 func JobScheduleResource(j *skep.JobSchedule, old *api.Resource) (*api.Resource, error) {
-	payload, err := anypb.New(j)
-	if err != nil {
-		return nil, fmt.Errorf("encode the schedule of service %s: %w", j.GetServiceId(), err)
-	}
 	id := JobScheduleID(j.GetServiceId())
-	return &api.Resource{
-		Id: id, Meta: old.GetMeta(), Kind: JobScheduleKind, Annotations: &api.Annotations{Name: id}, Payload: payload,
-	}, nil
+	r, err := resourceWith(JobScheduleKind, id, id, j)
+	if err == nil {
+		r.Meta = old.GetMeta()
+	}
+	return r, err
 }
 
 // RunOf returns the run of a job iteration, or nil if j keeps none.

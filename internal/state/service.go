@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -15,9 +16,18 @@ const (
 	strategyBinpack = "binpack"
 )
 
+func serviceLabel(spec *api.ServiceSpec, key string) string {
+	return spec.GetAnnotations().GetLabels()[key]
+}
+
+func hasLabel(spec *api.ServiceSpec, key string) bool {
+	_, given := spec.GetAnnotations().GetLabels()[key]
+	return given
+}
+
 // duration returns the value of a service label, or 0 if it is absent or not a positive duration.
 func duration(spec *api.ServiceSpec, key string) time.Duration {
-	text := spec.GetAnnotations().GetLabels()[key]
+	text := serviceLabel(spec, key)
 	if text == "" {
 		return 0
 	}
@@ -40,13 +50,19 @@ func UpdateDeadline(spec *api.ServiceSpec) time.Duration { return duration(spec,
 func MaxRestartDelay(spec *api.ServiceSpec) time.Duration { return duration(spec, BackoffLabel) }
 
 // Packs reports whether the service uses the binpack strategy.
-func Packs(spec *api.ServiceSpec) bool {
-	return spec.GetAnnotations().GetLabels()[StrategyLabel] == strategyBinpack
+func Packs(spec *api.ServiceSpec) bool { return serviceLabel(spec, StrategyLabel) == strategyBinpack }
+
+// FromCompose reports whether a service was deployed with --compose.
+func FromCompose(spec *api.ServiceSpec) bool { return serviceLabel(spec, ComposeLabel) == "true" }
+
+// IsOneOff reports whether a service is a job that "service run" created.
+func IsOneOff(spec *api.ServiceSpec) bool {
+	return spec.GetReplicatedJob() != nil && hasLabel(spec, OneOffLabel)
 }
 
 // MinAvailable returns how many replicas a move must leave running. A percentage is rounded up.
 func MinAvailable(spec *api.ServiceSpec, replicas uint64) uint64 {
-	n, percent, _ := parseMinAvailable(spec.GetAnnotations().GetLabels()[MinAvailableLabel])
+	n, percent, _ := parseMinAvailable(serviceLabel(spec, MinAvailableLabel))
 	if percent {
 		return (replicas*n + 99) / 100
 	}
@@ -73,19 +89,25 @@ func CheckServiceLabels(labels map[string]string) error {
 			return fmt.Errorf("label %s is %.80q: must be a positive duration such as 90s or 5m", key, text)
 		}
 	}
-	if err := CheckLocalDataLabel(labels); err != nil {
-		return err
-	}
-	if strategy, given := labels[StrategyLabel]; given && strategy != strategySpread && strategy != strategyBinpack {
-		return fmt.Errorf("label %s is %.80q: must be %s or %s", StrategyLabel, strategy, strategySpread, strategyBinpack)
-	}
-	if err := checkStopDelay(labels); err != nil {
-		return err
-	}
+	return cmp.Or(
+		CheckLocalDataLabel(labels), checkChoice(labels, StrategyLabel, strategySpread, strategyBinpack),
+		checkStopDelay(labels), checkMinAvailable(labels),
+	)
+}
+
+func checkMinAvailable(labels map[string]string) error {
 	text, given := labels[MinAvailableLabel]
 	if _, _, ok := parseMinAvailable(text); given && !ok {
 		return fmt.Errorf("label %s is %.80q: must be a number of replicas such as 2, or a percentage from 0%% to 100%%",
 			MinAvailableLabel, text)
+	}
+	return nil
+}
+
+// checkChoice validates a label that has two possible values.
+func checkChoice(labels map[string]string, key, one, other string) error {
+	if text, given := labels[key]; given && text != one && text != other {
+		return fmt.Errorf("label %s is %.80q: must be %s or %s", key, text, one, other)
 	}
 	return nil
 }

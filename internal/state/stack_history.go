@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"skep/api"
@@ -18,18 +17,14 @@ func StackHistoryID(stack string) string {
 
 // StackHistoryOf returns the revisions that r stores, or nil if r is nil, invalid or of another kind.
 func StackHistoryOf(r *api.Resource) *skep.StackRevisions {
-	history := &skep.StackRevisions{}
-	if r.GetKind() != StackHistoryKind || r.GetPayload().UnmarshalTo(history) != nil {
-		return nil
-	}
+	history, _ := payloadOf[*skep.StackRevisions](r, StackHistoryKind)
 	return history
 }
 
 // NewStackHistory returns the resource that stores a stack's revisions.
 func NewStackHistory(history *skep.StackRevisions) (*api.Resource, error) {
 	id := StackHistoryID(history.GetStack())
-	payload, err := anypb.New(history)
-	return &api.Resource{Id: id, Kind: StackHistoryKind, Annotations: &api.Annotations{Name: id}, Payload: payload}, err
+	return resourceWith(StackHistoryKind, id, id, history)
 }
 
 // StackPieceID returns the ID of one piece of a revision's content. The pieces are numbered from 0,
@@ -40,15 +35,11 @@ func StackPieceID(stack string, revision uint64, piece int) string {
 
 // StackPieceOf returns the bytes that r stores, or nil if r is nil, invalid or of another kind.
 func StackPieceOf(r *api.Resource) []byte {
-	piece := &wrapperspb.BytesValue{}
-	if r.GetKind() != StackContentKind || r.GetPayload().UnmarshalTo(piece) != nil {
-		return nil
-	}
+	piece, _ := payloadOf[*wrapperspb.BytesValue](r, StackContentKind)
 	return piece.GetValue()
 }
 
 // NewStackPiece returns the resource that stores a piece of a revision's content.
 func NewStackPiece(id string, data []byte) (*api.Resource, error) {
-	payload, err := anypb.New(wrapperspb.Bytes(data))
-	return &api.Resource{Id: id, Kind: StackContentKind, Annotations: &api.Annotations{Name: id}, Payload: payload}, err
+	return resourceWith(StackContentKind, id, id, wrapperspb.Bytes(data))
 }

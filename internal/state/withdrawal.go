@@ -12,7 +12,7 @@ const maxStopDelay = 24 * time.Hour
 
 // StopDelay returns the value of StopDelayLabel, and false if the service has no valid one.
 func StopDelay(spec *api.ServiceSpec) (time.Duration, bool) {
-	return parseStopDelay(spec.GetAnnotations().GetLabels()[StopDelayLabel])
+	return parseStopDelay(serviceLabel(spec, StopDelayLabel))
 }
 
 func parseStopDelay(text string) (time.Duration, bool) {

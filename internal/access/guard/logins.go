@@ -10,6 +10,7 @@ import (
 	"skep/internal/access"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/registry"
+	"skep/internal/state"
 	"skep/store"
 )
 
@@ -55,8 +56,8 @@ func (sent *sentLogins) check(c *access.Caller, change store.Change) error {
 		return nil
 	}
 	image := next.GetSpec().GetTask().GetContainer().GetImage()
-	repository, before := access.RepositoryOf(image), old.GetSpec().GetTask().GetContainer().GetImage()
-	if repository == access.RepositoryOf(before) || access.MayPull(c.Rights.GetGrants(), image) {
+	repository, before := state.RepositoryOf(image), old.GetSpec().GetTask().GetContainer().GetImage()
+	if repository == state.RepositoryOf(before) || access.MayPull(c.Rights.GetGrants(), image) {
 		return nil
 	}
 	return c.Deny("task.container.image would use the service's registry login for another repository, and needs "+

@@ -117,7 +117,7 @@ func ownLoginsInUse(s *store.Snapshot) []ownUse {
 		}
 		own, stored := choose(s, service.GetId(), spec)
 		if login, given := registry.ParseLogin(own); given && stored == nil {
-			key := hostLogin{hostOf(repositoryOf(spec.GetContainer().GetImage())), login}
+			key := hostLogin{registryOf(spec.GetContainer().GetImage()), login}
 			services[key] = append(services[key], store.NameOf(service))
 		}
 	}

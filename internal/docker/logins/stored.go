@@ -40,14 +40,8 @@ func hostOf(scope string) string {
 	return host
 }
 
-// repositoryOf returns an image's name in the form of a scope, or "" if the reference is invalid.
-func repositoryOf(image string) string {
-	name, err := reference.ParseNormalizedNamed(image)
-	if err != nil {
-		return ""
-	}
-	return strings.ToLower(name.Name())
-}
+// registryOf returns the host of an image's registry, or "" if the reference is invalid.
+func registryOf(image string) string { return hostOf(state.RepositoryOf(image)) }
 
 // ScopeFor returns the scope of the stored login that a pull of image may use, and false if there is none.
 func ScopeFor(s *store.Snapshot, image string) (string, bool) {
@@ -60,7 +54,7 @@ func storedFor(s *store.Snapshot, image string) *skep.StoredRegistryLogin {
 	if _, inUse := s.Extensions.Get(state.RegistryLoginKind); !inUse {
 		return nil
 	}
-	for scope := repositoryOf(image); scope != ""; scope = scope[:max(strings.LastIndex(scope, "/"), 0)] {
+	for scope := state.RepositoryOf(image); scope != ""; scope = scope[:max(strings.LastIndex(scope, "/"), 0)] {
 		r, _ := s.Resources.Get(state.RegistryLoginID(scope))
 		if stored, ok := state.RegistryLoginOf(r); ok {
 			return stored
@@ -109,7 +103,7 @@ func Supersede(tx *store.Tx, serviceID string, old, spec *api.ServiceSpec) error
 	if !given {
 		return nil
 	}
-	host := hostOf(repositoryOf(c.GetImage()))
+	host := registryOf(c.GetImage())
 	if before, _ := registry.ParseLogin(ownLogin(c.GetImage(), old.GetTask())); before == login {
 		return nil
 	}
@@ -141,7 +135,7 @@ func ownLogin(image string, specs ...*api.TaskSpec) string {
 
 // sameRegistry runs for every task that is sent to a node, so it avoids parsing equal images.
 func sameRegistry(a, b string) bool {
-	return a == b || hostOf(repositoryOf(a)) == hostOf(repositoryOf(b))
+	return a == b || registryOf(a) == registryOf(b)
 }
 
 // choose returns the service's newest own login for the image of a task spec, which may be empty, and

@@ -1,7 +1,6 @@
 package takeover
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -117,7 +116,7 @@ func nodesWhere(s *store.Snapshot, match func(*api.Node) bool) []*api.Node {
 	return nodes
 }
 
-func nameOf(n *api.Node) string { return cmp.Or(n.GetDescription().GetHostname(), n.GetId()) }
+func nameOf(n *api.Node) string { return state.NodeName(n) }
 
 func namesOf(nodes []*api.Node) string {
 	var names []string

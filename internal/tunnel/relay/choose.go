@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -18,9 +19,7 @@ type placed struct {
 	machine pair.Machine
 }
 
-func (p placed) hostname() string {
-	return cmp.Or(p.machine.Engine.GetDescription().GetHostname(), p.machine.Engine.GetId())
-}
+func (p placed) hostname() string { return state.NodeName(p.machine.Engine) }
 
 // is reports whether p is the instance that a TaskSelector names.
 func (p placed) is(instance string) bool {
@@ -46,9 +45,9 @@ func (p placed) rank() int {
 func started(s *store.Snapshot, serviceID string) []placed {
 	var found []placed
 	for t := range s.TasksOf(serviceID) {
-		state := t.GetStatus().GetState()
+		status := t.GetStatus().GetState()
 		node, exists := s.Nodes.Get(t.GetNodeId())
-		if exists && (state == api.TaskState_STARTING || state == api.TaskState_RUNNING) {
+		if exists && (status == api.TaskState_STARTING || status == api.TaskState_RUNNING) {
 			found = append(found, placed{task: t, machine: pair.MachineOf(s.Nodes.Get, node)})
 		}
 	}
