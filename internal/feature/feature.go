@@ -26,7 +26,8 @@ type Feature struct {
 	Requested func(request proto.Message) bool
 	// Stored, if set, describes the objects that use the feature other than by label or kind.
 	Stored func(*store.Snapshot) []string
-	// Describe, if set, names a resource of one of Kinds for an operator who must remove it.
+	// Describe, if set, names a resource of one of Kinds for an operator who must remove it. It returns
+	// "" for a resource that is deleted together with the others.
 	Describe func(*api.Resource) string
 
 	Trial TrialRule

@@ -161,7 +161,7 @@ func TestRowWithoutRulesDenies(t *testing.T) {
 	t.Parallel()
 	table := []Feature{{
 		Name: "novelty", Capability: "novelty", RPCs: []string{skep.Events_Stream_FullMethodName},
-		Settings: []string{"skep.novelty"}, Kinds: []string{"skep.novel"},
+		Settings: []string{"skep.novelty", state.ImagePruneLabel}, Kinds: []string{"skep.novel"},
 	}}
 	older := []Member{{Addr: "a", Connected: true}, {Addr: "b"}}
 	current := []Member{{Connected: true, Capabilities: Capabilities(table)}}
@@ -175,13 +175,19 @@ func TestRowWithoutRulesDenies(t *testing.T) {
 	}
 
 	s, err := store.Import(&api.StoreSnapshot{
-		Services:  []*api.Service{{Id: "s", Spec: serviceWith("skep.novelty").Spec}},
+		Services: []*api.Service{{Id: "s", Spec: serviceWith("skep.novelty").Spec}},
+		Clusters: []*api.Cluster{{Id: "c", Spec: &api.ClusterSpec{
+			Annotations: &api.Annotations{Name: "default", Labels: map[string]string{state.ImagePruneLabel: "true"}},
+		}}},
 		Resources: []*api.Resource{{Id: "r", Kind: "skep.novel", Annotations: &api.Annotations{Name: "one"}}},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"remove label skep.novelty of service web", "remove resource one of kind skep.novel"}
+	want := []string{
+		"remove label skep.image-prune of cluster default", "remove label skep.novelty of service web",
+		"remove resource one of kind skep.novel",
+	}
 	if got := RevertBlockers(table, s); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -192,16 +198,20 @@ func TestRevertBlockers(t *testing.T) {
 	process := serviceWith(state.BackoffLabel).Spec
 	process.Task = &api.TaskSpec{Runtime: &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: model.ProcessKind}}}
 	swarmd := &api.EngineDescription{Plugins: []*api.PluginDescription{{Type: "Runtime", Name: "process"}}}
+	user, _ := state.UserResource(&skep.User{Id: "u", Name: "ci"})
+	authority, _ := state.UserAuthorityResource(&skep.UserAuthority{})
 	s, err := store.Import(&api.StoreSnapshot{
-		Services: []*api.Service{{Id: "s", Spec: process}},
-		Volumes:  []*api.Volume{{Id: "v", Spec: &api.VolumeSpec{Annotations: &api.Annotations{Name: "data"}}}},
-		Nodes:    []*api.Node{{Id: "engine"}, {Id: "bare", Description: &api.NodeDescription{Engine: swarmd}}},
+		Resources: []*api.Resource{user, authority},
+		Services:  []*api.Service{{Id: "s", Spec: process}},
+		Volumes:   []*api.Volume{{Id: "v", Spec: &api.VolumeSpec{Annotations: &api.Annotations{Name: "data"}}}},
+		Nodes:     []*api.Node{{Id: "engine"}, {Id: "bare", Description: &api.NodeDescription{Engine: swarmd}}},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := []string{
 		"remove cluster volume data", "remove node bare, which has no Docker Engine", "remove process service web",
+		"remove the user ci with 'swarmctl user rm ci'",
 	}
 	if got := RevertBlockers(Table(), s); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -42,13 +42,13 @@ func (f *Feature) objects(s *store.Snapshot) []string {
 	for _, key := range f.Settings {
 		found = append(found, labelled(s, state.Label{Key: key, On: state.OnService})...)
 	}
-	for o := range s.Resources.All() {
-		switch {
-		case !slices.Contains(f.Kinds, o.GetKind()):
-		case f.Describe != nil:
-			found = append(found, f.Describe(o))
-		default:
-			found = append(found, fmt.Sprintf("resource %s of kind %s", store.NameOf(o), o.GetKind()))
+	for _, kind := range f.Kinds {
+		for r := range s.ResourcesOf(kind) {
+			if f.Describe == nil {
+				found = append(found, fmt.Sprintf("resource %s of kind %s", store.NameOf(r), kind))
+			} else if description := f.Describe(r); description != "" {
+				found = append(found, description)
+			}
 		}
 	}
 	return found
@@ -86,6 +86,10 @@ func labelled(s *store.Snapshot, label state.Label) []string {
 		for o := range s.Configs.All() {
 			add(o, o.GetSpec().GetAnnotations())
 		}
+	case state.OnCluster:
+		for o := range s.Clusters.All() {
+			add(o, o.GetSpec().GetAnnotations())
+		}
 	case state.OnContainer: // follows a service label
 	case state.OnEngine: // reported by an agent; an operator cannot remove it
 	}
@@ -100,6 +104,14 @@ func describeReceiver(r *api.Resource) string {
 func describeLogin(r *api.Resource) string {
 	stored, _ := state.RegistryLoginOf(r)
 	return fmt.Sprintf("the login for %s with 'swarmctl registry logout %[1]s'", stored.GetLogin().GetScope())
+}
+
+func describeUser(r *api.Resource) string {
+	if r.GetKind() == state.UserAuthorityKind {
+		return "" // it is deleted with the last user
+	}
+	user, _ := state.UserOf(r)
+	return fmt.Sprintf("the user %s with 'swarmctl user rm %[1]s'", user.GetName())
 }
 
 func clusterVolumes(s *store.Snapshot) []string {
@@ -128,8 +140,7 @@ func nodesWithoutEngine(s *store.Snapshot) []string {
 	var found []string
 	for n := range s.Nodes.All() {
 		if model.RunsSwarmd(n) && !pair.MachineOf(s.Nodes.Get, n).Paired() {
-			name := cmp.Or(n.GetDescription().GetHostname(), n.GetId())
-			found = append(found, fmt.Sprintf("node %s, which has no Docker Engine", name))
+			found = append(found, fmt.Sprintf("node %s, which has no Docker Engine", state.NodeName(n)))
 		}
 	}
 	return found

@@ -169,9 +169,10 @@ func operations() []Feature {
 			skep.Users_RemoveUser_FullMethodName, skep.Users_ListUsers_FullMethodName, skep.Users_WhoAmI_FullMethodName,
 		},
 		Kinds:      []string{state.UserKind, state.UserAuthorityKind},
+		Describe:   describeUser,
 		Because:    "Docker managers do not check their rights",
 		Capability: "users",
-		Trial:      RefusedInTrial, Revert: IgnoredByDocker, Older: NeedsCapability,
+		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
 	}, {
 		Name:  "the audit log",
 		RPCs:  []string{skep.Audit_ListEntries_FullMethodName, skep.Audit_RecordEntry_FullMethodName},

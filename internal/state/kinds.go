@@ -31,8 +31,8 @@ type Kind struct {
 	// Description is stored in the kind's extension.
 	Description string
 	// Confidential keeps the payloads of the kind out of every API response; see [Redacted]. Older
-	// managers and Docker would return them, so the kind's feature must need a capability and be refused
-	// in a trial. It must also block a revert if the payload gives access to anything outside Skep.
+	// managers and Docker would return them, so the kind's feature must need a capability, be refused in a
+	// trial and block a revert.
 	Confidential bool
 }
 
