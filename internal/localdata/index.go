@@ -16,6 +16,8 @@ import (
 // Index holds the claims that decide placement, which excludes those left behind. It is a store.View.
 type Index struct {
 	bySource map[string]map[string]*skep.VolumeClaim // and then by resource ID
+	// nodesByName holds sorted node IDs, among which homeOf looks for a machine that has joined again.
+	nodesByName map[string][]string
 }
 
 // NewIndex returns the index of a snapshot.
@@ -27,19 +29,46 @@ func NewIndex(s *store.Snapshot) *Index {
 
 // Build implements store.View.
 func (x *Index) Build(s *store.Snapshot) {
-	x.bySource = map[string]map[string]*skep.VolumeClaim{}
+	x.bySource, x.nodesByName = map[string]map[string]*skep.VolumeClaim{}, map[string][]string{}
 	for r := range s.ResourcesOf(state.VolumeClaimKind) {
-		x.Apply(store.Change{Kind: store.KindResource, New: r})
+		x.applyClaim(nil, r)
+	}
+	for n := range s.Nodes.All() {
+		x.applyNode(nil, n)
 	}
 }
 
 // Apply implements store.View.
 func (x *Index) Apply(change store.Change) {
-	if change.Kind != store.KindResource {
+	switch change.Kind {
+	case store.KindResource:
+		prev, _ := change.Old.(*api.Resource)
+		cur, _ := change.New.(*api.Resource)
+		x.applyClaim(prev, cur)
+	case store.KindNode:
+		prev, _ := change.Old.(*api.Node)
+		cur, _ := change.New.(*api.Node)
+		x.applyNode(prev, cur)
+	}
+}
+
+func (x *Index) applyNode(prev, cur *api.Node) {
+	before, after := state.NodeName(prev), state.NodeName(cur)
+	if before == after {
 		return
 	}
-	prev, _ := change.Old.(*api.Resource)
-	cur, _ := change.New.(*api.Resource)
+	if i, listed := slices.BinarySearch(x.nodesByName[before], prev.GetId()); listed {
+		if x.nodesByName[before] = slices.Delete(x.nodesByName[before], i, i+1); len(x.nodesByName[before]) == 0 {
+			delete(x.nodesByName, before)
+		}
+	}
+	if cur != nil {
+		i, _ := slices.BinarySearch(x.nodesByName[after], cur.GetId())
+		x.nodesByName[after] = slices.Insert(x.nodesByName[after], i, cur.GetId())
+	}
+}
+
+func (x *Index) applyClaim(prev, cur *api.Resource) {
 	c, ok := state.VolumeClaimOf(cmp.Or(cur, prev))
 	if !ok || LeftBehind(c) {
 		return
@@ -82,16 +111,20 @@ type Home struct {
 }
 
 // homeOf finds the node of a claim. A machine that joins again gets a new ID but keeps its volumes.
-func homeOf(s *store.Snapshot, c *skep.VolumeClaim) Home {
+func (x *Index) homeOf(s *store.Snapshot, c *skep.VolumeClaim) Home {
 	n, _ := s.Nodes.Get(c.NodeId)
 	if !model.NodeLost(n) {
 		return Home{c, n}
 	}
-	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
-		sameAddr := c.NodeAddr != "" && m.Engine.GetStatus().GetAddr() == c.NodeAddr
-		sameMachine := NodeName(m.Engine) == c.Hostname && (sameAddr || m.Swarmd.GetId() == c.SwarmdId)
-		if sameMachine && !model.NodeLost(m.Engine) && model.HasRuntime(m.Engine, model.RuntimeContainer) {
-			return Home{c, m.Engine}
+	for _, id := range x.nodesByName[c.Hostname] {
+		namesake, _ := s.Nodes.Get(id)
+		if model.NodeLost(namesake) || !model.HasRuntime(namesake, model.RuntimeContainer) {
+			continue
+		}
+		m := pair.MachineOf(s.Nodes.Get, namesake)
+		sameAddr := c.NodeAddr != "" && namesake.GetStatus().GetAddr() == c.NodeAddr
+		if m.Engine == namesake && (sameAddr || m.Swarmd.GetId() == c.SwarmdId) {
+			return Home{c, namesake}
 		}
 	}
 	return Home{c, n}
@@ -106,7 +139,7 @@ func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
 	var own, followed []Home
 	for _, m := range Mounts(svc, t) {
 		if c := x.own(svc, t, m); c != nil && !ofJob(c) {
-			own = append(own, homeOf(s, c))
+			own = append(own, x.homeOf(s, c))
 		} else if h, found := x.follow(s, svc, t, m); found {
 			followed = append(followed, h)
 		}
@@ -131,7 +164,7 @@ func (x *Index) follow(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount
 	}
 	var candidates []candidate
 	for _, c := range x.bySource[m.Source] {
-		home := homeOf(s, c)
+		home := x.homeOf(s, c)
 		owner, exists := s.Services.Named(c.Service)
 		excluded := home.Node != nil && !model.MeetsConstraints(home.Node, t.GetSpec().GetPlacement())
 		// Services that constraints keep apart only share a name. A job is there for the service's data.
@@ -160,7 +193,7 @@ func (x *Index) Companions(s *store.Snapshot, t *api.Task, home Home) []string {
 	var nodes []string
 	for _, c := range x.bySource[home.Claim.Source] {
 		if _, left := s.Resources.Get(state.VolumeClaimID(leftOn(home.Claim, c))); left {
-			nodes = append(nodes, homeOf(s, c).NodeID())
+			nodes = append(nodes, x.homeOf(s, c).NodeID())
 		}
 		if owner, exists := s.Services.Named(c.Service); exists && c.NodeId == home.Claim.NodeId {
 			for o := range s.TasksInSlot(owner.GetId(), c.Slot) { // a start-first move has not taken the claim yet

@@ -15,6 +15,7 @@ import (
 	"skep/loop/looptest"
 	"skep/rpc/insight"
 	"skep/store"
+	"skep/store/storetest"
 )
 
 // The placement rules are tested as text, in control/scheduler/testdata/localdata.txt.
@@ -56,6 +57,11 @@ func TestMounts(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+func TestIndexIsAView(t *testing.T) {
+	t.Parallel()
+	storetest.CheckView(t, func() store.View { return &localdata.Index{} })
 }
 
 // An older leader or a Docker manager writes no claims, and may move tasks without updating them.

@@ -1,7 +1,6 @@
 package localdata
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -60,9 +59,6 @@ func CanLeave(s *store.Snapshot, svc *api.Service, nodeID string) bool {
 	}
 	return false
 }
-
-// NodeName returns the hostname of n, or its ID if it has none.
-func NodeName(n *api.Node) string { return cmp.Or(n.GetDescription().GetHostname(), n.GetId()) }
 
 // DataName returns "volume NAME" or "bind mount PATH".
 func DataName(volume string) string {

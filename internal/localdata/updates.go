@@ -57,7 +57,7 @@ func (x *Index) Placed(s *store.Snapshot, t *api.Task) Updates {
 		return u
 	}
 	n, _ := s.Nodes.Get(t.GetNodeId())
-	here := func(c *skep.VolumeClaim) bool { return !ofJob(c) && homeOf(s, c).NodeID() == n.GetId() }
+	here := func(c *skep.VolumeClaim) bool { return !ofJob(c) && x.homeOf(s, c).NodeID() == n.GetId() }
 	for _, m := range Mounts(svc, t) {
 		home, found := x.follow(s, svc, t, m)
 		if !found || x.mayClaim(s, svc, t, m) {
@@ -103,7 +103,7 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 
 	from, had := Home{}, own != nil
 	if had {
-		from = homeOf(s, own)
+		from = x.homeOf(s, own)
 	} else if justPlaced := t.GetStatus().GetState() == api.TaskState_ASSIGNED; justPlaced {
 		from, had = x.follow(s, svc, t, m)
 	}
@@ -128,7 +128,7 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 func claimOn(s *store.Snapshot, n *api.Node, m Mount, key *skep.VolumeClaim) *skep.VolumeClaim {
 	return &skep.VolumeClaim{
 		Source: m.Source, Service: key.Service, Slot: key.Slot, Volume: m.NameOn(n),
-		NodeId: n.GetId(), Hostname: NodeName(n), NodeAddr: n.GetStatus().GetAddr(),
+		NodeId: n.GetId(), Hostname: state.NodeName(n), NodeAddr: n.GetStatus().GetAddr(),
 		SwarmdId: pair.MachineOf(s.Nodes.Get, n).Swarmd.GetId(),
 	}
 }

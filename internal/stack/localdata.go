@@ -77,7 +77,7 @@ func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Tas
 		case model.NodeLost(n):
 			return fmt.Sprintf(
 				"node %s is down: the only replica may still be running there when its replacement starts",
-				cmp.Or(localdata.NodeName(n), old.NodeId))
+				cmp.Or(state.NodeName(n), old.NodeId))
 		case startsFirst:
 			return "the update is start-first: two copies of the only replica run until the old one has stopped"
 		}

@@ -10,6 +10,7 @@ import (
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
 	"skep/internal/localdata"
+	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
@@ -45,7 +46,7 @@ func evictionWarnings(
 ) []string {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	n, _ := s.Nodes.Get(t.GetNodeId())
-	service, node, mounts := store.NameOf(svc), localdata.NodeName(n), localdata.Mounts(svc, t)
+	service, node, mounts := store.NameOf(svc), state.NodeName(n), localdata.Mounts(svc, t)
 	held := len(mounts) > 0 && localdata.Holds(s, svc)
 	restart := svc.GetSpec().GetTask().GetRestart()
 	replaced := restart == nil || restart.GetCondition() != api.RestartPolicy_NONE || model.Job(svc.GetSpec())
@@ -96,7 +97,7 @@ func removalWarnings(s *store.Snapshot, n *api.Node) []string {
 	var warnings []string
 	for outcome, claims := range byOutcome {
 		warnings = append(warnings, fmt.Sprintf("node %s holds data of %s: %s",
-			localdata.NodeName(n), localdata.Summary(claims), outcome))
+			state.NodeName(n), localdata.Summary(claims), outcome))
 	}
 	return warnings
 }
@@ -109,7 +110,7 @@ func rebalanceWarnings(s *store.Snapshot, reporter *orchestrator.MoveReporter, m
 		n, _ := s.Nodes.Get(move.Task.GetNodeId())
 		if mounts := localdata.Mounts(svc, move.Task); len(mounts) > 0 {
 			warnings = append(warnings, fmt.Sprintf("%s.%d leaves %s behind on %s",
-				store.NameOf(svc), move.Task.GetSlot(), localdata.Names(mounts, n), localdata.NodeName(n)))
+				store.NameOf(svc), move.Task.GetSlot(), localdata.Names(mounts, n), state.NodeName(n)))
 		}
 		if localdata.Single(svc) && reporter.StartsFirst(move.Task) {
 			warnings = append(warnings, twoCopies(svc))
