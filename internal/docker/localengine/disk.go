@@ -60,7 +60,7 @@ func (d *Disk) hasUnrotatedLogs(ctx context.Context) bool {
 	defer cancel()
 	running, _ := d.Engine.Containers(ctx)
 	for _, c := range running {
-		if !isTask(c.Labels, c.Names...) {
+		if !IsTask(c.Labels, c.Names...) {
 			continue
 		}
 		r, err := d.Engine.client.Current(ctx).ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})

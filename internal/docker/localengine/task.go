@@ -45,7 +45,7 @@ func (e *Engine) Task(ctx context.Context, taskID string) (tunnel.Task, error) {
 		return nil, fmt.Errorf("ask its Docker Engine for the task's container: %w", err)
 	}
 	for _, c := range found.Items {
-		if c.Labels[taskIDLabel] == taskID && isTask(c.Labels, c.Names...) {
+		if c.Labels[taskIDLabel] == taskID && IsTask(c.Labels, c.Names...) {
 			return &taskContainer{docker: docker, id: c.ID}, nil
 		}
 	}

@@ -16,9 +16,9 @@ import (
 	"skep/internal/sys/backoff"
 )
 
-// isTask reports whether a container with these labels and names belongs to a task. A container
+// IsTask reports whether a container with these labels and names belongs to a task. A container
 // inherits the label from an image that was committed from a task, but not the name.
-func isTask(labels map[string]string, names ...string) bool {
+func IsTask(labels map[string]string, names ...string) bool {
 	id := labels[taskIDLabel]
 	return id != "" && slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, "."+id) })
 }
@@ -59,7 +59,7 @@ func (d *Disk) recordEvent(ctx context.Context, event events.Message, containerd
 	switch {
 	case event.Type == events.ImageEventType && event.Action == events.ActionDelete:
 		d.edit(ctx, func(used TaskImages) { delete(used, id) })
-	case event.Type == events.ContainerEventType && isTask(attributes, attributes["name"]):
+	case event.Type == events.ContainerEventType && IsTask(attributes, attributes["name"]):
 		r, err := d.Engine.client.Current(ctx).ContainerInspect(ctx, id, client.ContainerInspectOptions{})
 		if err == nil && mayBePulled(attributes["image"], containerdStore) {
 			d.edit(ctx, func(used TaskImages) { used.add(r.Container.Image, time.Now()) })
@@ -127,7 +127,7 @@ func (d *Disk) takeStock(ctx context.Context) (stock, error) {
 			return at.Before(began) && !slices.ContainsFunc(s.images, func(i image.Summary) bool { return i.ID == id })
 		})
 		for _, c := range s.containers {
-			if isTask(c.Labels, c.Names...) && mayBePulled(c.Image, s.containerdStore) {
+			if IsTask(c.Labels, c.Names...) && mayBePulled(c.Image, s.containerdStore) {
 				used.add(c.ImageID, time.Unix(c.Created, 0))
 			}
 		}

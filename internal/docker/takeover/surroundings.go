@@ -8,15 +8,12 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 
+	"skep/internal/docker/localengine"
 	"skep/internal/state/pair"
 )
 
-const (
-	// skepSocket is where the package and the manual put Skep's Docker API.
-	skepSocket = "/run/skep/docker.sock"
-	// taskLabel marks the containers of tasks.
-	taskLabel = "com.docker.swarm.task.id"
-)
+// skepSocket is where the package and the manual put Skep's Docker API.
+const skepSocket = "/run/skep/docker.sock"
 
 // socketPaths returns a redirect that covers the engine's socket, at a default path or at socket.
 func socketPaths(socket string) pair.Redirect {
@@ -27,7 +24,7 @@ func socketPaths(socket string) pair.Redirect {
 // redirects only the mounts of tasks.
 func (r *Report) checkContainers(containers []container.Summary, socket string) {
 	for _, c := range containers {
-		if c.Labels[taskLabel] != "" {
+		if localengine.IsTask(c.Labels, c.Names...) {
 			continue
 		}
 		name := c.ID

@@ -59,11 +59,12 @@ func TestPlainContainersWithTheSocket(t *testing.T) {
 		return container.Summary{Names: []string{"/" + name}, Labels: labels,
 			Mounts: []container.MountPoint{{Type: mount.TypeBind, Source: source, Destination: "/s"}}}
 	}
+	ofTask := map[string]string{"com.docker.swarm.task.id": "t"}
 	var r Report
 	r.checkContainers([]container.Summary{
 		with("traefik", "/var/run/docker.sock", nil),
-		with("custom", "/srv/engine.sock", nil),
-		with("task", "/run/docker.sock", map[string]string{taskLabel: "t"}),
+		with("custom", "/srv/engine.sock", ofTask), // inherited from an image that was committed from a task
+		with("web.1.t", "/run/docker.sock", ofTask),
 		with("moved", skepSocket, nil),
 		with("data", "/srv", nil),
 	}, "/srv/engine.sock")
