@@ -30,33 +30,40 @@ func (n *node) serveDockerAPI(ctx context.Context) (stop func(), err error) {
 	handler := n.newDockerHandler(conn)
 	// Requests are served during shutdown. Canceling this context ends hijacked connections.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	server := &http.Server{
-		Handler:           handler,
-		BaseContext:       func(net.Listener) context.Context { return ctx },
-		ConnContext:       withUnixUser,
+	var running sync.WaitGroup
+	running.Go(func() { handler.Run(ctx) })
+	stopFull := n.serveDockerSocket(ctx, n.dockerAPI, &http.Server{
+		Handler: handler, ConnContext: withUnixUser,
 		ReadHeaderTimeout: 5 * time.Minute, // like dockerd: clients may connect long before they send
-		ErrorLog:          slog.NewLogLogger(n.cfg.Log.Handler(), slog.LevelWarn),
-	}
-	var serving sync.WaitGroup
-	serving.Go(func() { handler.Run(ctx) })
-	serve := func(l net.Listener) { n.serveDockerListener(ctx, server, l) }
-	serving.Go(func() { serve(n.dockerAPI) })
-	if extra := n.dockerAPI.extra; extra != nil {
-		serving.Go(func() { serve(extra) })
-	}
+	})
 	stopRead := n.serveReadSocket(ctx, handler)
 	return func() {
 		cancel()
 		stopRead()
-		_ = server.Close()
-		serving.Wait()
+		stopFull()
+		running.Wait()
 		_ = conn.Close()
 	}, nil
 }
 
-func (n *node) serveDockerListener(ctx context.Context, server *http.Server, l net.Listener) {
-	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		n.cfg.Log.ErrorContext(ctx, "the Docker API server failed; restart swarmd", slog.Any("error", err))
+// serveDockerSocket runs server on the listeners of socket until stop is called. Requests inherit ctx.
+func (n *node) serveDockerSocket(ctx context.Context, socket *dockerSocket, server *http.Server) (stop func()) {
+	server.BaseContext = func(net.Listener) context.Context { return ctx }
+	server.ErrorLog = slog.NewLogLogger(n.cfg.Log.Handler(), slog.LevelWarn)
+	var serving sync.WaitGroup
+	for _, l := range []net.Listener{socket, socket.extra} {
+		if l == nil {
+			continue
+		}
+		serving.Go(func() {
+			if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+				n.cfg.Log.ErrorContext(ctx, "the Docker API server failed; restart swarmd", slog.Any("error", err))
+			}
+		})
+	}
+	return func() {
+		_ = server.Close()
+		serving.Wait()
 	}
 }
 

@@ -3,10 +3,8 @@ package node
 import (
 	"context"
 	"log/slog"
-	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"skep/internal/access"
@@ -29,21 +27,6 @@ func (n *node) serveReadSocket(ctx context.Context, handler http.Handler) (stop 
 		return func() {}
 	}
 	n.readSocket = socket
-	ctx = access.With(ctx, access.ReadSocket())
-	server := &http.Server{
-		Handler:           handler,
-		BaseContext:       func(net.Listener) context.Context { return ctx },
-		ReadHeaderTimeout: time.Minute,
-		ErrorLog:          slog.NewLogLogger(n.cfg.Log.Handler(), slog.LevelWarn),
-	}
-	var serving sync.WaitGroup
-	for _, l := range []net.Listener{socket, socket.extra} {
-		if l != nil {
-			serving.Go(func() { n.serveDockerListener(ctx, server, l) })
-		}
-	}
-	return func() {
-		_ = server.Close()
-		serving.Wait()
-	}
+	server := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
+	return n.serveDockerSocket(access.With(ctx, access.ReadSocket()), socket, server)
 }
