@@ -96,11 +96,7 @@ func (k *specCheck) values(path string, m proto.Message) {
 		k.annotations(m.GetAnnotations())
 		k.driver("templating", m.GetTemplating(), "golang")
 	case *api.TaskSpec:
-		if !slices.Contains([]string{"", "json-file", "local", "none"}, m.GetLogDriver().GetName()) {
-			k.refuse(path+".log_driver", "other than json-file, local or none connects from the host")
-		} else if m.GetLogDriver().GetName() == "" && len(m.GetLogDriver().GetOptions()) > 0 {
-			k.refuse(path+".log_driver", "with options but no name could redirect the node's driver")
-		}
+		k.logDriver(path+".log_driver", m.GetLogDriver())
 	case *api.ContainerSpec:
 		k.container(path, m)
 	case *api.ContainerSpec_Ulimit:
@@ -164,6 +160,18 @@ func (k *specCheck) driver(path string, d *api.Driver, name string, options ...s
 	}
 }
 
+func (k *specCheck) logDriver(path string, d *api.Driver) {
+	switch d.GetName() {
+	case "json-file", "local", "none":
+	case "":
+		if len(d.GetOptions()) > 0 {
+			k.refuse(path, "with options but no name could redirect the node's driver")
+		}
+	default:
+		k.refuse(path, "other than json-file, local or none connects from the host")
+	}
+}
+
 func (k *specCheck) container(path string, c *api.ContainerSpec) {
 	k.labels(path+".labels", c.GetLabels())
 	if c.GetOomScoreAdj() < 0 {
@@ -192,10 +200,12 @@ func (k *specCheck) network(path, target string) {
 	}
 	// A network that does not exist yet could later be created for another stack.
 	name := cmp.Or(store.NameOf(n), target)
-	if slices.Contains(k.grants.GetNetworks(), name) || ok && checkSpec(k.caller, k.snapshot, n.GetSpec()) == nil {
+	if slices.Contains(k.grants.GetNetworks(), name) {
 		return
 	}
-	k.require(path, "--allow-network "+name)
+	if !ok || checkSpec(k.caller, k.snapshot, n.GetSpec()) != nil {
+		k.require(path, "--allow-network "+name)
+	}
 }
 
 func (k *specCheck) owned(path string, o store.Object) {

@@ -98,7 +98,8 @@ func (f *filter) sentence(text string, values func() redact.Values) string {
 func (f *filter) namesHidden(name string, quoted bool) bool {
 	s := f.snapshot
 	serviceName, _, _ := strings.Cut(name, ".") // of a task
-	if hidden(f, s.Services, serviceName) && (quoted || !f.caller.MayName(name)) || hidden(f, s.Tasks, name) {
+	mayBeOwn := !quoted && f.caller.MayName(name)
+	if (hidden(f, s.Services, serviceName) && !mayBeOwn) || hidden(f, s.Tasks, name) {
 		return true
 	}
 	// A denial names a network without quotes, so that the user can ask for its grant.

@@ -5,22 +5,15 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"net/netip"
 	"sync"
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/access"
 	"skep/internal/observe/describe"
 	"skep/model"
 	"skep/store"
-)
-
-const (
-	actionExec, actionForward = "exec", "port-forward"
-	auditInterval             = 10 * time.Minute
 )
 
 // Server implements the Tunnel service.
@@ -35,9 +28,6 @@ type Server struct {
 	// forwarded holds when each recent forward was audited.
 	forwarded map[forward]time.Time
 }
-
-// forward identifies the connections that share an audit entry.
-type forward struct{ userID, user, target, detail string }
 
 // Exec implements skep.TunnelServer.
 func (s *Server) Exec(stream skep.Tunnel_ExecServer) error {
@@ -116,38 +106,6 @@ func (s *Server) relay(ctx context.Context, c session) error {
 		err = fmt.Errorf("%w%s", err, sshAdvice(c.target))
 	}
 	return fmt.Errorf("task %s on node %s: %w", name, host, err)
-}
-
-// audit records a session. A user's connections to one port are recorded once per auditInterval, so
-// that a busy forward does not push other entries out of the log.
-func (s *Server) audit(ctx context.Context, action, target, detail string) error {
-	if s.Audit == nil {
-		return nil
-	}
-	if action != actionForward {
-		return s.Audit(ctx, action, target, detail)
-	}
-	key := forward{target: target, detail: detail}
-	if caller := access.From(ctx); caller != nil {
-		key.userID, key.user = caller.UserID, caller.Name
-	}
-	s.mu.Lock()
-	maps.DeleteFunc(s.forwarded, func(_ forward, at time.Time) bool { return time.Since(at) >= auditInterval })
-	_, recorded := s.forwarded[key]
-	s.mu.Unlock()
-	if recorded {
-		return nil
-	}
-	if err := s.Audit(ctx, action, target, detail); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.forwarded == nil {
-		s.forwarded = map[forward]time.Time{}
-	}
-	s.forwarded[key] = time.Now()
-	return nil
 }
 
 // copy passes messages in both directions until the node has sent an exit status.
