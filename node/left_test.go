@@ -24,14 +24,14 @@ func activate(t *testing.T, cfg *node.Config) string {
 	return cfg.DockerAPI
 }
 
-// listServices returns the status and body of the response to a Docker client.
-func listServices(t *testing.T, socket string) (int, string) {
+// dockerGet returns the status and body of the response to a Docker client.
+func dockerGet(t *testing.T, socket, path string) (int, string) {
 	t.Helper()
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
 	}}
 	defer transport.CloseIdleConnections()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/services", nil)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestDockerClientLearnsWhyNodeIsOut(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
 			ended := make(chan error, 1)
 			go func() { ended <- node.Run(ctx, cfg) }()
-			if code, body := listServices(t, socket); code == http.StatusOK || !strings.Contains(body, want) {
+			if code, body := dockerGet(t, socket, "/services"); code == http.StatusOK || !strings.Contains(body, want) {
 				t.Errorf("got %d %s, want an error with %q", code, body, want)
 			}
 			stop()
@@ -84,8 +84,20 @@ func TestDockerAPIAtAnotherPathThanTheActivatedSocket(t *testing.T) {
 	cfg.DockerAPI = filepath.Join(t.TempDir(), "own")
 	start(t, cfg)
 	for _, socket := range []string{activated, cfg.DockerAPI} {
-		if code, body := listServices(t, socket); code != http.StatusOK {
+		if code, body := dockerGet(t, socket, "/services"); code != http.StatusOK {
 			t.Errorf("%s: got %d %s, want 200", socket, code, body)
+		}
+	}
+}
+
+func TestReadSocketHasTheReadRole(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(t)
+	cfg.DockerAPI = filepath.Join(t.TempDir(), "d")
+	start(t, cfg)
+	for path, want := range map[string]int{"/services": http.StatusOK, "/swarm/unlockkey": http.StatusForbidden} {
+		if code, body := dockerGet(t, node.ReadSocketPath(cfg.DockerAPI), path); code != want {
+			t.Errorf("%s: got %d %s, want %d", path, code, body, want)
 		}
 	}
 }
