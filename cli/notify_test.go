@@ -131,6 +131,48 @@ func TestLostNodeGivesOneMessageAndDrainNone(t *testing.T) {
 	})
 }
 
+func TestWorkThatWaitsForAnAbsentNodeGivesNoMessage(t *testing.T) {
+	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
+		in := newInbox(s)
+		const stack = `
+services:
+  db: {image: web, volumes: ["data:/data"], deploy: {labels: {skep.local-data: hold}, %s}}
+  dump:
+    image: flaky
+    volumes: ["data:/data"]
+    deploy: {mode: replicated-job, labels: {skep.schedule: "*/2 * * * *", skep.local-data: hold}}
+  report:
+    image: flaky
+    deploy:
+      mode: replicated-job
+      placement: {constraints: [node.hostname==w1]}
+      labels: {skep.schedule: "* * * * *", skep.schedule.timeout: 30s}
+volumes: {data: {}}
+`
+		s.write("repaired", "")
+		s.deploy(fmt.Sprintf(stack, "placement: {constraints: [node.hostname==w1]}"))
+		s.deploy(fmt.Sprintf(stack, ""))
+		stillListed := func() {
+			s.ctl("cluster", "health").
+				expect(s.t, ExitOK, "Warning: job app_dump is overdue", "Warning: the last run of job app_report failed")
+		}
+
+		s.ctl("node", "drain", "--wait", "--force", "w1").expect(s.t, ExitOK)
+		s.ctl("service", "create", "new", "--image", "web", "--constraint", "node.hostname==w1", "--detach").expect(s.t, ExitOK)
+		in.expect(15 * time.Minute)
+		stillListed()
+		s.ctl("service", "create", "nowhere", "--image", "web", "--constraint", "node.hostname==w2", "--detach").expect(s.t, ExitOK)
+		in.expect(2*time.Minute, "Warning: service nowhere is down")
+		s.ctl("service", "rm", "nowhere").expect(s.t, ExitOK)
+		s.ctl("node", "activate", "w1").expect(s.t, ExitOK)
+		in.expect(4*time.Minute, "Resolved: service nowhere is down")
+
+		s.Kill("w1")
+		in.expect(15*time.Minute, "Warning: node w1 is down")
+		stillListed()
+	})
+}
+
 func TestLostManagerReportsQuorumAtRisk(t *testing.T) {
 	runStackSwarm(t, 3, 0, func(s *stackSwarm) {
 		in := newInbox(s)

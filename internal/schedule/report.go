@@ -38,6 +38,7 @@ func Report(s *store.Snapshot, svc *api.Service, now time.Time) *skep.JobSchedul
 	r, _ := s.Resources.Get(state.JobScheduleID(svc.Id))
 	j := cmp.Or(state.JobScheduleOf(r), &skep.JobSchedule{ServiceId: svc.Id, Name: store.NameOf(svc)})
 	var unplaced *api.Task
+	startedLate := false
 	for _, t := range slices.SortedFunc(s.TasksOf(svc.Id), model.ByCreation) {
 		if run := state.RunOf(j, t.GetJobIteration()); run != nil {
 			run.TaskIds = append(run.TaskIds, t.Id)
@@ -46,28 +47,37 @@ func Report(s *store.Snapshot, svc *api.Service, now time.Time) *skep.JobSchedul
 		if waits && now.Sub(t.GetMeta().GetCreatedAt().AsTime()) > maxWait {
 			unplaced = t
 		}
+		startedLate = startedLate || waitedAt(t, j.HandledUntil.AsTime())
 	}
 	if r != nil && !j.Suspended {
-		j.Condition, j.Reason = judge(j, unplaced, now)
+		j.Condition, j.Reason = judge(j, unplaced, startedLate, now)
 	}
 	return j
 }
 
+// waitedAt reports whether t is in progress on a node, but had yet to start at the given time.
+func waitedAt(t *api.Task, at time.Time) bool {
+	status := t.GetStatus().GetState()
+	inProgress := model.Wanted(t.DesiredState) && status >= api.TaskState_ASSIGNED && !model.Terminal(status)
+	return inProgress && t.GetMeta().GetCreatedAt().AsTime().Before(at) && model.StateChangedAt(t).After(at)
+}
+
 // judge returns the condition of a job. unplaced is a task that has waited too long for a node, or nil.
-func judge(j *skep.JobSchedule, unplaced *api.Task, now time.Time) (skep.JobSchedule_Condition, string) {
-	var newest, ended *skep.JobRun
-	for _, run := range j.Runs {
-		if newest = cmp.Or(newest, run); run.EndedAt != nil {
-			ended = cmp.Or(ended, run)
-		}
+// startedLate is set if the run got going only after the latest scheduled time, which it thus makes up for.
+func judge(
+	j *skep.JobSchedule, unplaced *api.Task, startedLate bool, now time.Time,
+) (skep.JobSchedule_Condition, string) {
+	var newest *skep.JobRun
+	if len(j.Runs) > 0 {
+		newest = j.Runs[0]
 	}
 	switch last := LastRun(j); {
-	case Failed(ended):
-		return skep.JobSchedule_FAILED, fmt.Sprintf("run %d %s: %s", ended.Number, ResultText(ended), ended.Error)
+	case Failed(LastEnded(j)):
+		return skep.JobSchedule_FAILED, failureText(LastEnded(j))
 	case unplaced != nil:
 		return skep.JobSchedule_OVERDUE,
 			fmt.Sprintf("run %d waits for a node: %s", last.GetNumber(), unplaced.GetStatus().GetErr())
-	case newest.GetResult() == skep.JobRun_SKIPPED && last.GetResult() == skep.JobRun_RUNNING:
+	case newest.GetResult() == skep.JobRun_SKIPPED && last.GetResult() == skep.JobRun_RUNNING && !startedLate:
 		return skep.JobSchedule_OVERDUE,
 			fmt.Sprintf("run %d is still in progress, so later ones are skipped", last.Number)
 	case newest.GetResult() == skep.JobRun_MISSED:
@@ -94,6 +104,20 @@ func LastRun(j *skep.JobSchedule) *skep.JobRun {
 		}
 	}
 	return nil
+}
+
+// LastEnded returns the run that ended last, or nil.
+func LastEnded(j *skep.JobSchedule) *skep.JobRun {
+	for _, run := range j.GetRuns() {
+		if run.EndedAt != nil {
+			return run
+		}
+	}
+	return nil
+}
+
+func failureText(run *skep.JobRun) string {
+	return fmt.Sprintf("run %d %s: %s", run.Number, ResultText(run), run.Error)
 }
 
 // Failed reports whether a run, which may be nil, has ended without success.

@@ -178,15 +178,20 @@ func (h *healthCheck) checkCertificates() {
 		if m.certificate == nil {
 			continue
 		}
+		expired, expiring := ofNode("certificate-expired", m.NodeId), ofNode("certificate-expiring", m.NodeId)
+		if m.Reachability == skep.ManagerHealth_UNREACHABLE { // it cannot renew
+			expired.causedBy = ofNode(nodeDown, m.NodeId).id
+			expiring.causedBy = expired.causedBy
+		}
 		validity := m.certificate.NotAfter.Sub(m.certificate.NotBefore)
 		switch left := m.certificate.NotAfter.Sub(h.now); {
 		case left <= 0:
-			h.problem(ofNode("certificate-expired", m.NodeId), skep.Problem_CRITICAL,
+			h.problem(expired, skep.Problem_CRITICAL,
 				fmt.Sprintf("the certificate of manager %s has expired", m.name()),
 				"it was not renewed in time, and the other managers now reject it",
 				fmt.Sprintf("check the clock of %[1]s and restart swarmd there to request a new certificate", m.name()))
 		case float64(left) < lateRenewal*float64(validity):
-			h.problem(ofNode("certificate-expiring", m.NodeId), skep.Problem_WARNING,
+			h.problem(expiring, skep.Problem_WARNING,
 				fmt.Sprintf("the certificate of manager %s expires in %s", m.name(), durationText(left)),
 				"renewal is overdue, and the other managers will reject an expired certificate",
 				fmt.Sprintf("check the swarmd log on %s for renewal errors", m.name()))

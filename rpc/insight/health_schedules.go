@@ -11,15 +11,16 @@ import (
 // checkSchedules reports the scheduled jobs that have failed or are overdue.
 func (h *healthCheck) checkSchedules() {
 	for _, j := range h.schedules {
+		kind, what := "run-overdue", "job %s is overdue"
 		switch j.Condition {
-		case skep.JobSchedule_FAILED:
-			h.problem(ofService("run-failed", j.ServiceId), skep.Problem_WARNING,
-				fmt.Sprintf("the last run of job %s failed", j.Name), j.Reason, scheduleAdvice(j))
-		case skep.JobSchedule_OVERDUE:
-			h.problem(ofService("run-overdue", j.ServiceId), skep.Problem_WARNING,
-				fmt.Sprintf("job %s is overdue", j.Name), j.Reason, scheduleAdvice(j))
 		case skep.JobSchedule_OK:
+			continue
+		case skep.JobSchedule_FAILED:
+			kind, what = "run-failed", "the last run of job %s failed"
+		case skep.JobSchedule_OVERDUE:
 		}
+		about := ofService(kind, j.ServiceId).because(absentNode(h.snapshot, unfinishedTasks(h.snapshot, j)))
+		h.problem(about, skep.Problem_WARNING, fmt.Sprintf(what, j.Name), j.Reason, scheduleAdvice(j))
 	}
 }
 

@@ -93,26 +93,6 @@ func (h *healthCheck) checkService(svc *api.Service, reporter func() *scheduler.
 		fmt.Sprintf(what, name), why, cmp.Or(next, fmt.Sprintf("see 'swarmctl service explain %s'", name)))
 }
 
-// absentNode returns a node that is down or drained, if each of tasks is on such a node or waits to replace
-// a task there. Otherwise it returns nil.
-func absentNode(s *store.Snapshot, tasks []*api.Task) (absent *api.Node) {
-	for _, t := range tasks {
-		if t.GetNodeId() == "" {
-			if earlier := orchestrator.Before(s, t); len(earlier) > 0 {
-				t = earlier[len(earlier)-1]
-			}
-		}
-		n, _ := s.Nodes.Get(t.GetNodeId())
-		if !isDown(n) && !isDrained(n) {
-			return nil
-		}
-		if !isDown(absent) {
-			absent = n
-		}
-	}
-	return absent
-}
-
 // checkStacks reports the stacks whose latest deployment failed and was rolled back, and returns their names.
 func (h *healthCheck) checkStacks() (rolledBack []string) {
 	for _, name := range revision.Stacks(h.snapshot) {

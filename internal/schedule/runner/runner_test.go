@@ -333,6 +333,14 @@ func TestRunWaitsForANode(t *testing.T) {
 	s.expect("OK, 01:00 running 2")
 	s.wait(11 * time.Minute)
 	s.expect("OVERDUE, 01:00 running 2")
+	s.wait(time.Hour)
+	s.expect("OVERDUE, 02:00 skipped 0, 01:00 running 2")
+	s.wait(time.Minute)
+	s.Draw(t, "node n1 state=ready")
+	s.Settle(t)
+	s.expect("OK, 02:00 skipped 0, 01:00 running 2") // it makes up for the skipped time
+	s.wait(time.Hour)
+	s.expect("OVERDUE, 02:00 skipped 2 times 0, 01:00 running 2")
 }
 
 func TestAddingAndRemovingTheSchedule(t *testing.T) {
