@@ -15,7 +15,11 @@ import (
 // They are accepted because Docker accepts them. Clients show the warnings on create and update.
 func ServiceWarnings(spec *api.ServiceSpec) []string {
 	warnings := placementWarnings(spec.GetTask().GetPlacement())
-	warnings = append(warnings, restartWarnings(taskWithDefaults(spec.GetTask()).GetRestart())...)
+	if restart := taskWithDefaults(spec.GetTask()).GetRestart(); !state.Scheduled(spec) {
+		warnings = append(warnings, restartWarnings(restart)...)
+	} else if restart.GetWindow().AsDuration() > 0 {
+		warnings = append(warnings, "the restart window is ignored: a scheduled job counts the attempts of a whole run")
+	}
 	warnings = append(warnings, containerWarnings(spec.GetTask().GetContainer())...)
 	warnings = append(warnings, labelWarnings(spec)...)
 	if Job(spec) && spec.GetRollback() != nil {

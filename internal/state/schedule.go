@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -57,17 +58,17 @@ func CheckSchedule(spec *api.ServiceSpec) error {
 // RunTimeout returns how long a run of a scheduled job may take, or 0 if there is no limit.
 func RunTimeout(spec *api.ServiceSpec) time.Duration { return duration(spec, ScheduleTimeoutLabel) }
 
-// RestartPolicy returns the restart policy in effect, which may be nil. That of a scheduled job is
-// always finite, because a run that never ends would block all later ones.
+// RestartPolicy returns the restart policy in effect, which may be nil. That of a scheduled job has a
+// limit and no window, because a run that never ends would block all later ones.
 func RestartPolicy(spec *api.ServiceSpec) *api.RestartPolicy {
 	policy := spec.GetTask().GetRestart()
-	switch {
-	case policy.GetMaxAttempts() > 0 || !Scheduled(spec):
+	if !Scheduled(spec) {
 		return policy
-	case policy == nil:
-		return &api.RestartPolicy{Condition: api.RestartPolicy_ON_FAILURE, MaxAttempts: scheduledAttempts}
 	}
-	return &api.RestartPolicy{Condition: policy.Condition, Delay: policy.Delay, MaxAttempts: scheduledAttempts}
+	policy = cmp.Or(policy, &api.RestartPolicy{Condition: api.RestartPolicy_ON_FAILURE})
+	return &api.RestartPolicy{
+		Condition: policy.Condition, Delay: policy.Delay, MaxAttempts: cmp.Or(policy.MaxAttempts, scheduledAttempts),
+	}
 }
 
 // JobScheduleID returns the ID of the resource that stores the schedule of a service.

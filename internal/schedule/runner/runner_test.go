@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
 	"skep/api/skep"
@@ -303,6 +304,46 @@ func TestHistoryKeepsFiveRunsAndTheLastFailure(t *testing.T) {
 	s.expect("OK, 09:00 succeeded 1, 08:00 succeeded 1, 07:00 succeeded 1, 06:00 succeeded 1, 05:00 succeeded 1, 02:00 failed 4")
 	if len(s.Tasks()) != 9 {
 		t.Errorf("want 9 tasks:\n%s", s.Text())
+	}
+}
+
+func TestRestartWindowDoesNotRenewTheAttemptsOfARun(t *testing.T) {
+	t.Parallel()
+	for name, interrupt := range map[string]func(*swarm){
+		"nothing":       func(*swarm) {},
+		"leader change": func(s *swarm) { s.Lead() },
+		"update": func(s *swarm) {
+			s.update(func(spec *api.ServiceSpec) { spec.Task.ForceUpdate++ }, api.UpdateServiceRequest_NONE)
+		},
+		"drain": func(s *swarm) {
+			evicted := s.live()[0]
+			s.Draw(s.t, "node n1 availability=drain")
+			s.wait(time.Minute)
+			s.Report(s.t, evicted.Id, api.TaskState_SHUTDOWN)
+			s.Draw(s.t, "node n1 availability=active")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			spec := backup("@hourly")
+			spec.Task.Restart = &api.RestartPolicy{
+				Condition: api.RestartPolicy_ON_FAILURE, MaxAttempts: 2, Window: durationpb.New(time.Second),
+			}
+			if got := model.ServiceWarnings(spec); len(got) != 1 || !strings.Contains(got[0], "window is ignored") {
+				t.Errorf("got the warnings %q", got)
+			}
+			s := newSwarm(t, spec)
+			s.wait(time.Hour)
+			for range 3 { // the first attempt and two restarts
+				interrupt(s)
+				s.wait(time.Minute)
+				s.end(api.TaskState_FAILED)
+				s.wait(time.Minute)
+			}
+			if run := schedule.LastRun(s.report()); run.Result != skep.JobRun_FAILED || len(s.live()) > 0 {
+				t.Errorf("the run is %s:\n%s", run.Result, s.Text())
+			}
+		})
 	}
 }
 
