@@ -1,13 +1,16 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/control/orchestrator"
 	"skep/internal/schedule"
 	"skep/internal/state"
+	"skep/model"
 	"skep/store"
 )
 
@@ -16,7 +19,8 @@ const noSchedule = "schedule=none timeout=none"
 // someSchedule returns the options of a scheduled job.
 func (w *world) someSchedule() string {
 	timeout := pick(w, "none", fmt.Sprintf("%ds", 5+w.rand.IntN(100)))
-	return fmt.Sprintf("schedule=%s_*_*_*_* timeout=%s", pick(w, "*", "*", "*/2"), timeout)
+	restart := pick(w, "", "", " attempts=1 window=1s")
+	return fmt.Sprintf("schedule=%s_*_*_*_* timeout=%s%s", pick(w, "*", "*", "*/2"), timeout, restart)
 }
 
 // setSchedule adds, changes or removes the schedule of a replicated job.
@@ -48,6 +52,41 @@ func (w *world) checkRunStarts(before, after *store.Snapshot) {
 			}
 		}
 	}
+}
+
+// runSlot is a slot in one run of a scheduled job, under one version of its restart policy.
+type runSlot struct {
+	service             string
+	run, slot, revision uint64
+}
+
+// checkRunAttempts checks that a step restarted no failed task beyond the limit of its run.
+func (w *world) checkRunAttempts(before, after *store.Snapshot) {
+	for svc := range after.Services.All() {
+		if !state.Scheduled(svc.GetSpec()) {
+			continue
+		}
+		for t := range after.TasksOf(svc.GetId()) {
+			if _, existed := before.Tasks.Get(t.GetId()); existed || !followsFailure(after, t) {
+				continue
+			}
+			at := runSlot{svc.GetId(), iterationOf(svc), t.GetSlot(), svc.GetSpecVersion().GetIndex()}
+			limit := cmp.Or(svc.GetSpec().GetTask().GetRestart().GetMaxAttempts(), 3)
+			if w.attempts[at]++; w.attempts[at] > limit {
+				w.fail("task %s is restart %d in run %d of %s", t.GetId(), w.attempts[at], at.run, at.service)
+			}
+		}
+	}
+}
+
+// followsFailure reports whether the task before t failed for a reason other than the loss of its node.
+func followsFailure(s *store.Snapshot, t *api.Task) bool {
+	earlier := orchestrator.Before(s, t)
+	if len(earlier) == 0 {
+		return false
+	}
+	last := earlier[len(earlier)-1]
+	return model.EndedByItself(last) && state.DisconnectedAt(last).IsZero() && state.ReconnectedAt(last).IsZero()
 }
 
 // checkSchedule checks that the record of a scheduled job agrees with its tasks when the loops are idle.

@@ -46,7 +46,7 @@ func Run(seed uint64, steps int) (script string, err error) {
 		agents:   map[string]*agent{},
 		records:  map[string]*taskRecord{},
 		homes:    map[dataSlot]string{},
-		lastRuns: map[string]time.Time{},
+		lastRuns: map[string]time.Time{}, attempts: map[runSlot]uint64{},
 		untested: map[string]bool{},
 		lastGood: map[string]*api.TaskSpec{},
 		large:    seed%largeEvery == 0,
@@ -95,6 +95,8 @@ type world struct {
 	homes map[dataSlot]string
 	// lastRuns holds the minute in which each scheduled job last started a run.
 	lastRuns map[string]time.Time
+	// attempts counts the restarts after a failure in the runs of scheduled jobs.
+	attempts map[runSlot]uint64
 	// untested holds the services that had a broken spec at a time when they needed no new task.
 	untested map[string]bool
 }
@@ -156,6 +158,7 @@ func (w *world) stepUntilIdle() {
 			w.checkStep(before, after)
 			w.checkLocalData(before, after)
 			w.checkRunStarts(before, after)
+			w.checkRunAttempts(before, after)
 		}
 		if !busy && (next.IsZero() || next.After(w.Now())) {
 			return
