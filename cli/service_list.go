@@ -39,7 +39,7 @@ func (a *app) printServices(ctx context.Context, services []*api.Service, option
 	var statuses map[string]*skep.ServiceConvergence
 	if !options.quiet && a.format == "table" {
 		var err error
-		if statuses, err = a.conn.convergence(ctx, services...); err != nil {
+		if statuses, err = a.conn.listedStatuses(ctx, services...); err != nil {
 			return err
 		}
 	}

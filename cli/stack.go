@@ -64,7 +64,7 @@ func newStackListCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			statuses, err := a.conn.convergence(c.Context(), services...)
+			statuses, err := a.conn.listedStatuses(c.Context(), services...)
 			if err != nil {
 				return err
 			}

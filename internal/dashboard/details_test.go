@@ -157,7 +157,7 @@ func TestScheduledJob(t *testing.T) {
 	f.inOrder(page, `badge bad">failed`, "Next run at", "03:59:00Z", "@daily", "Europe/Paris",
 		"No run", "skipped 3 times", "03:20:00Z", "Run 2", "failed", "15m0s", "/tasks/dump-0", "[hidden]",
 		"Run 1", "on request", "succeeded", "failure, after 5s, at most 3 times")
-	overview := f.page("/", `"/services/dump">the last run of job dump failed`, "next <time")
+	overview := f.page("/", `"/services/dump">the last run of job dump failed`, "0 of 1 converged", `badge bad">failed`, "next <time")
 	if strings.Count(overview, "run 2 failed") != 1 || strings.Contains(page+overview, "confidential") {
 		t.Errorf("want the failure once, and redacted:\n%s\n%s", overview, page)
 	}

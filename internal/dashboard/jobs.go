@@ -24,11 +24,7 @@ type runRow struct {
 	Task link
 }
 
-// newJobSchedule returns nil for the nil report of a service without a schedule.
 func newJobSchedule(j *skep.JobSchedule, redactor redactor) *jobSchedule {
-	if j == nil {
-		return nil
-	}
 	out := &jobSchedule{Expression: clip(j.Expression, maxLabelLen), Timezone: cmp.Or(j.Timezone, "UTC")}
 	if j.NextAt != nil {
 		out.Next = timestamp(j.NextAt.AsTime())
@@ -65,7 +61,7 @@ func runBadge(run *skep.JobRun) badge {
 	}
 }
 
-// scheduleBadge replaces the convergence of a scheduled job, which is always "converged".
+// scheduleBadge describes a scheduled job in the terms of its schedule.
 func scheduleBadge(j *skep.JobSchedule) badge {
 	switch {
 	case j.Suspended:

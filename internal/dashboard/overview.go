@@ -41,7 +41,7 @@ func (s *Server) overviewPage(r request) page {
 	machines, moreNodes := head(summary.machines, overviewNodes)
 	o := overview{
 		Health: healthBadge(health), Verdict: health.Verdict,
-		Stacks: stackGroups(r, summary, services, redactors), MoreServices: moreServices,
+		Stacks: stackGroups(summary, services, redactors), MoreServices: moreServices,
 		Nodes: nodeBoxes(r, machines), MoreNodes: moreNodes,
 	}
 	for _, m := range health.Managers {

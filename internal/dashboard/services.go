@@ -28,15 +28,15 @@ type serviceRow struct {
 	Schedule      *jobSchedule
 }
 
-func newServiceRow(r request, s serviceStatus, redactor redactor) serviceRow {
+func newServiceRow(s serviceStatus, redactor redactor) serviceRow {
 	c := s.convergence
 	row := serviceRow{
 		Name: link{serviceName(s.service), servicePath(s.service.GetId())}, State: convergenceBadge(c.State),
 		Workload: workload(s.service.GetSpec().GetTask()), Replicas: describe.Replicas(c), Reason: redactor.message(c.Reason),
 		Done: doneSlots(s), Desired: c.Desired,
 	}
-	if j := schedule.Report(r.snapshot, s.service, r.now); j != nil {
-		row.State, row.Reason, row.Schedule = scheduleBadge(j), redactor.message(j.Reason), newJobSchedule(j, redactor)
+	if s.schedule != nil {
+		row.State, row.Schedule = scheduleBadge(s.schedule), newJobSchedule(s.schedule, redactor)
 	}
 	return row
 }
@@ -69,7 +69,7 @@ type stackGroup struct {
 }
 
 // stackGroups groups services, which are in the order of summary.services.
-func stackGroups(r request, summary *summary, services []serviceStatus, redactors redactors) []stackGroup {
+func stackGroups(summary *summary, services []serviceStatus, redactors redactors) []stackGroup {
 	var groups []stackGroup
 	for i, s := range services {
 		if i == 0 || s.stack() != services[i-1].stack() {
@@ -80,7 +80,7 @@ func stackGroups(r request, summary *summary, services []serviceStatus, redactor
 			})
 		}
 		group := &groups[len(groups)-1]
-		group.Services = append(group.Services, newServiceRow(r, s, redactors.of(s.service.GetId())))
+		group.Services = append(group.Services, newServiceRow(s, redactors.of(s.service.GetId())))
 	}
 	return groups
 }
@@ -93,7 +93,7 @@ type serviceList struct {
 func (s *Server) servicesPage(r request) page {
 	summary := s.summarize(r.snapshot)
 	services, pager := paginate(r, summary.services, rowsPerPage)
-	return page{"services", serviceList{stackGroups(r, summary, services, newRedactors(r.snapshot)), pager}}
+	return page{"services", serviceList{stackGroups(summary, services, newRedactors(r.snapshot)), pager}}
 }
 
 type serviceDetail struct {
@@ -124,9 +124,9 @@ func (s *Server) servicePage(r request) page {
 	}
 	redactors := newRedactors(r.snapshot)
 	e, redactor := insight.ExplainService(r.now, r.snapshot, svc), redactors.of(svc.GetId())
-	status := serviceStatus{svc, e.Convergence}
+	status := serviceStatus{svc, e.Convergence, schedule.Report(r.snapshot, svc, r.now)}
 	d := serviceDetail{
-		serviceRow: newServiceRow(r, status, redactor),
+		serviceRow: newServiceRow(status, redactor),
 		ID:         svc.GetId(), Stack: stackLink(status.stack()), Mode: model.ModeName(svc.GetSpec()),
 		Job: model.Job(svc.GetSpec()), Restarts: e.Convergence.Restarts, Settings: settings(r.snapshot, svc, redactor),
 		Verdict: e.Verdict, Next: redactor.message(e.Next), Ports: portTexts(svc.GetEndpoint().GetPorts()),

@@ -52,7 +52,7 @@ func (s *Server) stackPage(r request) page {
 	}
 	d := stackDetail{Name: clip(name, maxNameLen)}
 	services, d.Pager = paginate(r, services, rowsPerPage)
-	d.Stacks = stackGroups(r, summary, services, newRedactors(r.snapshot))
+	d.Stacks = stackGroups(summary, services, newRedactors(r.snapshot))
 	for _, v := range slices.Backward(history.Revisions) {
 		d.Revisions = append(d.Revisions, revisionRow{
 			Number: v.Number, Outcome: outcomeBadge(v.Outcome), Time: timestamp(v.Time.AsTime()),

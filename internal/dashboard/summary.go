@@ -10,6 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/control/orchestrator"
 	"skep/internal/observe/describe"
+	"skep/internal/schedule"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/store"
@@ -34,6 +35,8 @@ func (s *summary) validFor(snapshot *store.Snapshot) bool {
 type serviceStatus struct {
 	service     *api.Service
 	convergence *skep.ServiceConvergence
+	// schedule is nil unless the service is a scheduled job.
+	schedule *skep.JobSchedule
 }
 
 func (s serviceStatus) stack() string {
@@ -51,17 +54,21 @@ func (s *Server) summarize(snapshot *store.Snapshot) *summary {
 		return cached
 	}
 	result, _, _ := s.summarizing.Do(strconv.FormatUint(snapshot.Version(), 10), func() (any, error) {
-		fresh := newSummary(snapshot)
+		fresh := newSummary(snapshot, s.cfg.Now())
 		s.summary.Store(fresh)
 		return fresh, nil
 	})
 	return result.(*summary)
 }
 
-func newSummary(snapshot *store.Snapshot) *summary {
+func newSummary(snapshot *store.Snapshot, now time.Time) *summary {
 	s := &summary{version: snapshot.Version(), stacks: map[string]*stackStatus{}}
 	for svc := range snapshot.Services.All() {
-		status := serviceStatus{svc, orchestrator.Convergence(svc, snapshot.TasksOf(svc.GetId()), &snapshot.Nodes)}
+		status := serviceStatus{
+			service: svc, schedule: schedule.Report(snapshot, svc, now),
+			convergence: orchestrator.Convergence(svc, snapshot.TasksOf(svc.GetId()), &snapshot.Nodes),
+		}
+		schedule.ShowRuns(status.convergence, status.schedule)
 		s.services = append(s.services, status)
 		stack := cmp.Or(s.stacks[status.stack()], &stackStatus{})
 		s.stacks[status.stack()] = stack
@@ -69,7 +76,7 @@ func newSummary(snapshot *store.Snapshot) *summary {
 		if stack.services == 1 || describe.Worse(status.convergence.State, stack.worst) {
 			stack.worst = status.convergence.State
 		}
-		if status.convergence.Restarts > 0 {
+		if status.convergence.Restarts > 0 || schedule.LastRun(status.schedule).GetResult() == skep.JobRun_RUNNING {
 			s.expires = time.Now().Add(time.Second)
 		}
 		if status.convergence.State == skep.ServiceConvergence_CONVERGED {

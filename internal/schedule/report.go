@@ -91,6 +91,17 @@ func judge(
 	return skep.JobSchedule_OK, ""
 }
 
+// ShowRuns corrects the status of a service for display. A scheduled job always counts as converged, so that
+// its runs never hold up a deployment. j is nil for other services.
+func ShowRuns(c *skep.ServiceConvergence, j *skep.JobSchedule) {
+	switch ended := LastEnded(j); {
+	case Failed(ended): // even if the job is suspended
+		c.State, c.Reason = skep.ServiceConvergence_FAILED, failureText(ended)
+	case j.GetCondition() == skep.JobSchedule_OVERDUE:
+		c.State, c.Reason = skep.ServiceConvergence_STALLED, j.Reason
+	}
+}
+
 // ClockWentBack reports whether j has handled times that lie more than an hour ahead.
 func ClockWentBack(j *skep.JobSchedule, now time.Time) bool {
 	return j.GetHandledUntil().AsTime().Sub(now) > time.Hour

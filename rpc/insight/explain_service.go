@@ -44,12 +44,16 @@ func ExplainService(now time.Time, s *store.Snapshot, svc *api.Service) *skep.Se
 	if model.UpdatePaused(svc) {
 		e.Next = pausedUpdateAdvice(svc)
 	}
-	if j := schedule.Report(s, svc, now); j.GetCondition() != skep.JobSchedule_OK {
-		e.Verdict += " The job is overdue."
-		if j.Condition == skep.JobSchedule_FAILED {
-			e.Verdict = "The last run failed."
-		}
-		e.Next = scheduleAdvice(j)
+	j := schedule.Report(s, svc, now)
+	schedule.ShowRuns(e.Convergence, j)
+	switch {
+	case schedule.Failed(schedule.LastEnded(j)):
+		e.Verdict, e.Next = "The last run failed.", scheduleAdvice(j)
+	case j.GetCondition() == skep.JobSchedule_OVERDUE:
+		e.Verdict, e.Next = e.Verdict+" The job is overdue.", scheduleAdvice(j)
+	}
+	if j.GetSuspended() {
+		e.Verdict += " The job is suspended."
 	}
 	if model.IsGlobal(svc.GetSpec()) {
 		e.LeftOut = leftOut(s, svc, reporter())
