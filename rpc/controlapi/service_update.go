@@ -23,6 +23,9 @@ func (s *Server) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 	switch r.GetRollback() {
 	case api.UpdateServiceRequest_NONE:
 		next = func(tx *store.Tx, old *api.Service) (*api.Service, error) {
+			if err := checkOldJobRun(ctx, old, r.GetSpec()); err != nil {
+				return nil, err
+			}
 			return updated(tx, old, state.WithReadSocket(r.GetSpec()))
 		}
 	case api.UpdateServiceRequest_PREVIOUS:
