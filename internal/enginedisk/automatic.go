@@ -1,6 +1,7 @@
 package enginedisk
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -42,11 +43,13 @@ func (a attempt) due(full bool) bool {
 func (s *Server) Run(ctx context.Context) error {
 	_, changes := s.Store.Subscribe(1, store.ObjectKey(store.KindCluster, s.ClusterID))
 	defer changes.Close()
-	var attempts map[string]attempt
+	var running sync.WaitGroup
+	defer running.Wait()
+	var nodes map[string]*pruner
 	for {
 		var next <-chan time.Time
 		if cluster, _ := s.Store.Read().Clusters.Get(s.ClusterID); state.PrunesImages(cluster.GetSpec()) {
-			attempts = s.pruneDue(ctx, attempts)
+			nodes = s.startDue(ctx, nodes, &running)
 			next = time.After(measureInterval)
 		}
 		select {
@@ -61,22 +64,29 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 }
 
-// pruneDue prunes the nodes that are due, and returns the latest attempts by node ID.
-func (s *Server) pruneDue(ctx context.Context, before map[string]attempt) map[string]attempt {
-	snapshot, after := s.Store.Read(), map[string]attempt{}
-	var mu sync.Mutex
-	var nodes sync.WaitGroup
+// pruner is the state of one node's automatic pruning.
+type pruner struct {
+	busy sync.Mutex // held during a prune; guards last
+	last attempt
+}
+
+// startDue starts the prunes that are due without waiting for them, so that a node that hangs delays no
+// other. It returns the state of the paired nodes by ID.
+func (s *Server) startDue(ctx context.Context, before map[string]*pruner, running *sync.WaitGroup) map[string]*pruner {
+	snapshot, after := s.Store.Read(), map[string]*pruner{}
 	for m := range pair.Machines(snapshot.Nodes.Get, snapshot.Nodes.All()) {
-		if m.Paired() {
-			nodes.Go(func() {
-				latest := s.pruneIfDue(ctx, m, before[m.Engine.GetId()])
-				mu.Lock()
-				defer mu.Unlock()
-				after[m.Engine.GetId()] = latest
+		if !m.Paired() {
+			continue
+		}
+		p := cmp.Or(before[m.Engine.GetId()], &pruner{})
+		after[m.Engine.GetId()] = p
+		if p.busy.TryLock() {
+			running.Go(func() {
+				defer p.busy.Unlock()
+				p.last = s.pruneIfDue(ctx, m, p.last)
 			})
 		}
 	}
-	nodes.Wait()
 	return after
 }
 

@@ -187,6 +187,32 @@ func TestAutomaticPruning(t *testing.T) {
 	})
 }
 
+func TestHangingNodeDelaysNoOther(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwarm(t)
+		s.create(pair.WithRecord(&api.Node{Id: "hangs"}, pair.Record{Swarmd: "e"}),
+			pair.WithRecord(&api.Node{Id: "e"}, pair.Record{Engine: "hangs"}))
+		var hanging atomic.Uint32
+		s.Ask = func(ctx context.Context, m pair.Machine, r *skep.ManagerMessage) (*skep.NodeMessage, error) {
+			if m.Engine.Id != "hangs" || r.GetPruneImages() == nil {
+				return s.answer(ctx, m, r)
+			}
+			hanging.Add(1)
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		s.setAutomatic("true")
+		time.AfterFunc(time.Second, func() { s.percent.Store(90) })
+		ctx, cancel := context.WithTimeout(t.Context(), pruneTimeout/2)
+		defer cancel()
+		if err := s.Run(ctx); err != nil || s.prunes.Load() != 2 || hanging.Load() != 1 {
+			t.Errorf("got %v, %d prunes of the node that filled up and %d of the other; want 2 and 1",
+				err, s.prunes.Load(), hanging.Load())
+		}
+	})
+}
+
 func TestNewLeaderRepeatsAnInterruptedPrune(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
