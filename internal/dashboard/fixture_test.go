@@ -42,8 +42,8 @@ type fixture struct {
 	stats atomic.Pointer[skep.StatsResponse]
 	disk  atomic.Pointer[skep.EngineDisk]
 
-	leaderless, worker atomic.Bool
-	clockOffset        atomic.Int64
+	leaderless, worker         atomic.Bool
+	clockOffset, healthReports atomic.Int64
 	// catchUp, if set, runs at each read barrier.
 	catchUp func()
 }
@@ -59,6 +59,7 @@ func newFixture(t testing.TB) *fixture {
 	skep.RegisterTunnelServer(conn, f)
 	skep.RegisterEngineDisksServer(conn, f)
 	skep.RegisterInsightServer(conn, insight.New(insight.Config{Store: f.store, ClusterID: "cluster", Now: now, Raft: func() insight.Raft {
+		f.healthReports.Add(1)
 		return insight.Raft{Leader: 1, Members: []insight.Member{{RaftID: 1, NodeID: "m1", Reachability: api.RaftMemberStatus_REACHABLE}}}
 	}}))
 	f.server = New(Config{Conn: conn, Now: now, Log: slog.New(slog.DiscardHandler), Manager: func() Manager {

@@ -16,7 +16,9 @@ import (
 const (
 	// leaderTimeout keeps a silent leader from delaying the page.
 	leaderTimeout = 3 * time.Second
-	overviewNodes = 12
+	// healthLifetime is how long an open page reuses a health report while the store is unchanged.
+	healthLifetime = 5 * time.Second
+	overviewNodes  = 12
 )
 
 type overview struct {
@@ -56,15 +58,26 @@ func (s *Server) overviewPage(r request) page {
 	return page{"overview", o}
 }
 
+// keptHealth is the latest report that the leader gave to one open page.
+type keptHealth struct {
+	report  *skep.ClusterHealthResponse
+	version uint64
+	expires time.Time
+}
+
 // health returns the leader's report or, like swarmctl, this node's own if there is no leader.
 func (s *Server) health(r request) *skep.ClusterHealthResponse {
 	reason := cmp.Or(r.manager.Leadership().Absence(), "a majority of managers is unreachable, or an election is in progress")
-	if r.hasLeader() {
+	if kept := &r.polls.health; r.hasLeader() {
+		if kept.version == r.snapshot.Version() && time.Now().Before(kept.expires) {
+			return kept.report
+		}
 		ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 		defer cancel()
 		health, err := skep.NewInsightClient(s.cfg.Conn).ClusterHealth(ctx, &skep.ClusterHealthRequest{})
 		switch {
 		case err == nil:
+			*kept = keptHealth{health, r.snapshot.Version(), time.Now().Add(healthLifetime)}
 			return health
 		case status.Code(err) == codes.DeadlineExceeded:
 			verdict := "The leader has not answered within " + leaderTimeout.String() + "."

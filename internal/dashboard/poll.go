@@ -25,6 +25,7 @@ type polls struct {
 	running sync.WaitGroup
 	usage   poll[*skep.StatsResponse]
 	disks   poll[*skep.ListDisksResponse]
+	health  keptHealth
 }
 
 type poll[T any] struct {

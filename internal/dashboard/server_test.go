@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"skep/api"
@@ -99,6 +100,28 @@ func (f *fixture) stream(path string) (next func() (event, bool)) {
 		}
 		return e, false
 	}
+}
+
+func TestOpenOverviewReusesItsHealthReport(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, open := newFixture(t), &polls{}
+		expect := func(when string, want int64) {
+			t.Helper()
+			get := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
+			f.server.health(request{get, fixtureManager{f}, f.store.Read(), time.Now(), open})
+			if got := f.healthReports.Swap(0); got != want {
+				t.Errorf("%s: the leader made %d reports, want %d", when, got, want)
+			}
+		}
+		expect("at first", 1)
+		time.Sleep(refreshInterval)
+		expect("without a change", 0)
+		f.create(newNode("w1"))
+		expect("after a change", 1)
+		time.Sleep(healthLifetime)
+		expect("later", 1)
+	})
 }
 
 func TestStreamSendsOnlyChanges(t *testing.T) {
