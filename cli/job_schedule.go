@@ -201,12 +201,7 @@ func (c *console) printRuns(j *skep.JobSchedule) error {
 		}},
 		{"SCHEDULED", func(r *skep.JobRun) string { return cmp.Or(timeInZone(r.ScheduledAt, j), "on request") }},
 		{"STARTED", func(r *skep.JobRun) string { return age(time.Now(), r.StartedAt) }},
-		{"TOOK", func(r *skep.JobRun) string {
-			if r.EndedAt == nil {
-				return ""
-			}
-			return max(r.EndedAt.AsTime().Sub(r.StartedAt.AsTime()), 0).Round(time.Second).String()
-		}},
+		{"TOOK", schedule.TookText},
 		{"RESULT", schedule.ResultText},
 		{"TASK", func(r *skep.JobRun) string {
 			if len(r.TaskIds) == 0 {

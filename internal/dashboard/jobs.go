@@ -2,7 +2,6 @@ package dashboard
 
 import (
 	"cmp"
-	"time"
 
 	"skep/api/skep"
 	"skep/internal/schedule"
@@ -32,13 +31,10 @@ func newJobSchedule(j *skep.JobSchedule, redactor redactor) *jobSchedule {
 	for _, run := range j.Runs {
 		row := runRow{
 			Result: runBadge(run), Time: timestamp(cmp.Or(run.StartedAt, run.ScheduledAt).AsTime()),
-			Error: redactor.message(run.Error), OnRequest: run.ScheduledAt == nil,
+			Took: schedule.TookText(run), Error: redactor.message(run.Error), OnRequest: run.ScheduledAt == nil,
 		}
 		if run.StartedAt != nil {
 			row.Number = run.Number
-		}
-		if run.EndedAt != nil {
-			row.Took = max(run.EndedAt.AsTime().Sub(run.StartedAt.AsTime()), 0).Round(time.Second).String()
 		}
 		if n := len(run.TaskIds); n > 0 {
 			row.Task = link{"Logs", taskPath(run.TaskIds[n-1])}

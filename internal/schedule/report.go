@@ -136,6 +136,14 @@ func Failed(run *skep.JobRun) bool {
 	return run.GetResult() == skep.JobRun_FAILED || run.GetResult() == skep.JobRun_TIMED_OUT
 }
 
+// TookText returns how long a run took, or "" if it has not ended.
+func TookText(run *skep.JobRun) string {
+	if run.EndedAt == nil {
+		return ""
+	}
+	return max(run.EndedAt.AsTime().Sub(run.StartedAt.AsTime()), 0).Round(time.Second).String()
+}
+
 // ResultText returns a text such as "timed out" or "skipped 3 times", and "" for nil.
 func ResultText(run *skep.JobRun) string {
 	if run == nil {

@@ -360,6 +360,15 @@ func joinNames(names []string) string {
 	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }
 
+// someNames is like joinNames, but lists at most five and counts the others.
+func someNames(names []string) string {
+	const limit = 5
+	if len(names) > limit {
+		names = append(names[:limit:limit], fmt.Sprintf("%d more", len(names)-limit))
+	}
+	return joinNames(names)
+}
+
 // durationText formats d in its largest unit, rounded down.
 func durationText(d time.Duration) string {
 	for _, unit := range []struct {

@@ -30,10 +30,7 @@ func (h *healthCheck) checkEngineDisks() {
 	if len(unrotated) == 0 {
 		return
 	}
-	if more := len(unrotated) - maxNamed; more > 0 {
-		unrotated = append(unrotated[:maxNamed], fmt.Sprintf("%d more", more))
-	}
-	h.problem(ofSwarm("logs-not-rotated"), skep.Problem_NOTE, "container logs are not rotated on "+joinNames(unrotated),
+	h.problem(ofSwarm("logs-not-rotated"), skep.Problem_NOTE, "container logs are not rotated on "+someNames(unrotated),
 		"the json-file log driver has no size limit by default, so logs can fill the disk",
 		"run 'swarmctl cluster update --log-driver json-file --log-opt max-size=10m --log-opt max-file=3'; "+
 			"it applies to new tasks of services that set no log driver")

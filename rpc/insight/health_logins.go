@@ -22,11 +22,8 @@ func (h *healthCheck) checkLogins() {
 				skep.Problem_WARNING, "the registry refuses the stored login for "+r.Scope,
 				"it has expired or was revoked; "+consequence, "store a new one with "+login)
 		default:
-			if more := len(names) - maxNamed; more > 0 {
-				names = append(names[:maxNamed], fmt.Sprintf("%d more", more))
-			}
 			h.problem(ofName("deployed-login-refused", r.Scope), skep.Problem_WARNING,
-				fmt.Sprintf("%s refuses the login that was deployed with %s", r.Scope, joinNames(names)),
+				fmt.Sprintf("%s refuses the login that was deployed with %s", r.Scope, someNames(names)),
 				"it has expired or was revoked; "+consequence,
 				"store a lasting one with "+login+", and deploy without --with-registry-auth from then on")
 		}

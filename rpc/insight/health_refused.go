@@ -73,11 +73,8 @@ func (h *healthCheck) checkRefused() {
 	if len(names) == 0 {
 		return
 	}
-	if more := len(names) - maxNamed; more > 0 {
-		names = append(names[:maxNamed], fmt.Sprintf("%d more", more))
-	}
 	h.problem(ofSwarm("nodes-refused"),
-		skep.Problem_WARNING, "the managers refuse nodes that are not members: "+joinNames(names),
+		skep.Problem_WARNING, "the managers refuse nodes that are not members: "+someNames(names),
 		"such a node was removed, or joined after the backup that the swarm was restored from; "+
 			"it may still run tasks, which are not counted and may be second copies",
 		"on each, run 'swarmctl cluster leave' to stop its tasks ('docker swarm leave' if it has no swarmd), "+
