@@ -204,7 +204,7 @@ func TestHangingNodeDelaysNoOther(t *testing.T) {
 		}
 		s.setAutomatic("true")
 		time.AfterFunc(time.Second, func() { s.percent.Store(90) })
-		ctx, cancel := context.WithTimeout(t.Context(), pruneTimeout/2)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*measureInterval/2)
 		defer cancel()
 		if err := s.Run(ctx); err != nil || s.prunes.Load() != 2 || hanging.Load() != 1 {
 			t.Errorf("got %v, %d prunes of the node that filled up and %d of the other; want 2 and 1",

@@ -55,11 +55,12 @@ func Report(s *store.Snapshot, svc *api.Service, now time.Time) *skep.JobSchedul
 	return j
 }
 
-// waitedAt reports whether t is in progress on a node, but had yet to start at the given time.
+// waitedAt reports whether t is in progress on a node, but at the given time had yet to start or was cut off.
 func waitedAt(t *api.Task, at time.Time) bool {
 	status := t.GetStatus().GetState()
 	inProgress := model.Wanted(t.DesiredState) && status >= api.TaskState_ASSIGNED && !model.Terminal(status)
-	return inProgress && t.GetMeta().GetCreatedAt().AsTime().Before(at) && model.StateChangedAt(t).After(at)
+	wentOnLater := model.StateChangedAt(t).After(at) || state.ReconnectedAt(t).After(at)
+	return inProgress && t.GetMeta().GetCreatedAt().AsTime().Before(at) && wentOnLater
 }
 
 // judge returns the condition of a job. unplaced is a task that has waited too long for a node, or nil.

@@ -379,9 +379,9 @@ func TestRunWaitsForANode(t *testing.T) {
 	s.wait(time.Minute)
 	s.Draw(t, "node n1 state=ready")
 	s.Settle(t)
-	s.expect("OK, 02:00 skipped 0, 01:00 running 2") // it makes up for the skipped time
+	s.expect("OK, 02:00 skipped 0, 01:00 running 1") // it makes up for the skipped time
 	s.wait(time.Hour)
-	s.expect("OVERDUE, 02:00 skipped 2 times 0, 01:00 running 2")
+	s.expect("OVERDUE, 02:00 skipped 2 times 0, 01:00 running 1")
 }
 
 func TestAddingAndRemovingTheSchedule(t *testing.T) {
