@@ -19,7 +19,8 @@ import (
 // must succeed.
 func checkOldJobRun(ctx context.Context, old *api.Service, spec *api.ServiceSpec) error {
 	method, _ := grpc.Method(ctx)
-	bySwarmctl := method == api.Control_UpdateService_FullMethodName && strings.HasPrefix(access.UserAgent(ctx), "swarmctl/")
+	bySwarmctl := method == api.Control_UpdateService_FullMethodName &&
+		strings.HasPrefix(access.UserAgent(ctx), "swarmctl/")
 	if state.Scheduled(spec) && bySwarmctl && proto.Equal(model.RedactService(old).GetSpec(), spec) {
 		return model.Errorf(model.Precondition, "job %q has a schedule, so this swarmctl cannot start a run: "+
 			"use 'swarmctl job run' of version 0.3.0 or later", store.NameOf(old))

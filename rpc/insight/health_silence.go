@@ -19,7 +19,8 @@ func (h *healthCheck) checkSilence() {
 		return
 	}
 	h.failure(ofSwarm("mass-silence"),
-		fmt.Sprintf("many nodes went silent together; %d of %d still disconnected: %s", len(names), len(h.machines), someNames(names)),
+		fmt.Sprintf("many nodes went silent together; %d of %d still disconnected: %s",
+			len(names), len(h.machines), someNames(names)),
 		fmt.Sprintf("the network or the managers may be at fault, so replacement is slowed: they are marked down %d at a time, every %v",
 			dispatch.ReleaseBatch(len(h.machines)), dispatch.ReleaseInterval),
 		"check the network and the managers' load; to replace a lost node's tasks now, run 'swarmctl node rm --force NODE'")
