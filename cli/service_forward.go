@@ -36,6 +36,10 @@ Each connection goes to a task that runs at that moment, so the forward survives
 			if err != nil {
 				return err
 			}
+			check := &skep.ForwardRequest{Task: selector, Port: uint32(port), Check: true}
+			if _, err := tunnel.Forward(c.Context(), client, check); err != nil {
+				return tooOld(err)
+			}
 			listener, err := new(net.ListenConfig).Listen(c.Context(), "tcp", fmt.Sprintf("127.0.0.1:%d", local))
 			if err != nil {
 				return fmt.Errorf("%w: choose another local port, or 0:%d for a free one", err, port)

@@ -273,10 +273,12 @@ func (x *TerminalSize) GetColumns() uint32 {
 
 // The first ForwardRequest has task and port. Later ones have only input.
 type ForwardRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Task          *TaskSelector          `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
-	Port          uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
-	Input         *TunnelInput           `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Task  *TaskSelector          `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	Port  uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
+	Input *TunnelInput           `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
+	// Only check that the caller may connect and that a task runs. The stream ends after the first output.
+	Check         bool `protobuf:"varint,4,opt,name=check,proto3" json:"check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,6 +332,13 @@ func (x *ForwardRequest) GetInput() *TunnelInput {
 		return x.Input
 	}
 	return nil
+}
+
+func (x *ForwardRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
+	}
+	return false
 }
 
 type TunnelInput struct {
@@ -1700,11 +1709,12 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x04term\x18\x05 \x01(\tR\x04term\"<\n" +
 	"\fTerminalSize\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\rR\x04rows\x12\x18\n" +
-	"\acolumns\x18\x02 \x01(\rR\acolumns\"{\n" +
+	"\acolumns\x18\x02 \x01(\rR\acolumns\"\x91\x01\n" +
 	"\x0eForwardRequest\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.skep.v1.TaskSelectorR\x04task\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12*\n" +
-	"\x05input\x18\x03 \x01(\v2\x14.skep.v1.TunnelInputR\x05input\"\x8b\x01\n" +
+	"\x05input\x18\x03 \x01(\v2\x14.skep.v1.TunnelInputR\x05input\x12\x14\n" +
+	"\x05check\x18\x04 \x01(\bR\x05check\"\x8b\x01\n" +
 	"\vTunnelInput\x12\x14\n" +
 	"\x04data\x18\x01 \x01(\fH\x00R\x04data\x12\x12\n" +
 	"\x03end\x18\x02 \x01(\bH\x00R\x03end\x12/\n" +

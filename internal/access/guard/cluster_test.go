@@ -19,6 +19,7 @@ import (
 	"skep/internal/access/guard"
 	"skep/internal/docker/registry"
 	"skep/internal/testing/testcluster"
+	"skep/internal/tunnel"
 )
 
 // user calls a follower, so that its writes are forwarded.
@@ -143,6 +144,14 @@ func TestEveryWritePathChecksTheResultingSpec(t *testing.T) {
 		moved.Annotations = guard.In("bank", "shop_web")
 		ci.want(codes.PermissionDenied, "--stack bank")(ci.update(web, moved))
 		ci.want(codes.PermissionDenied, "--stack bank")(ci.apply(stackOf(t, "bank", "")))
+	})
+}
+
+func TestCheckOfAForwardNeedsTheGrant(t *testing.T) {
+	withStacks(t, func(_ *testcluster.Cluster, _, ci user) {
+		check := &skep.ForwardRequest{Task: &skep.TaskSelector{ServiceId: ci.service("shop_web").Id}, Port: 80, Check: true}
+		_, err := tunnel.Forward(ci.ctx, skep.NewTunnelClient(ci.conn), check)
+		ci.want(codes.PermissionDenied, "this request needs the admin role, or the deploy role with --allow-exec")(nil, err)
 	})
 }
 

@@ -65,7 +65,7 @@ type call struct {
 
 func (g *Guard) begin(ctx context.Context, method string) (*call, error) {
 	c := &call{Guard: g, caller: access.From(ctx), method: method}
-	if err := c.caller.Admit(audienceOf(method), method); err != nil {
+	if err := c.caller.Admit(audienceOf(method), "this request"); err != nil {
 		return nil, err
 	}
 	c.ctx, c.filter = store.WithReview(ctx, c.review), newFilter(c.caller)

@@ -70,6 +70,9 @@ func (s *Server) Forward(stream skep.Tunnel_ForwardServer) error {
 	if err != nil {
 		return err
 	}
+	if first.GetCheck() && reachable(target.machine) == nil { // otherwise relay says why not
+		return stream.Send(&skep.TunnelOutput{Output: &skep.TunnelOutput_Started{Started: target.task.GetId()}})
+	}
 	request := &skep.NodeDial{TaskId: target.task.GetId(), Port: first.GetPort()}
 	return s.relay(stream.Context(), session{
 		target: target, action: actionForward, detail: fmt.Sprintf("port %d", first.GetPort()),
