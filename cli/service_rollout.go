@@ -15,8 +15,7 @@ import (
 func newServiceRollbackCommand(a *app) *cobra.Command {
 	return newRolloutCommand(a, "rollback", "Revert one or more services to their previous spec", "  swarmctl service rollback web",
 		func(ctx context.Context, control api.ControlClient, s *api.Service) (*api.Service, error) {
-			a.warnOfSecondCopy(s, s.PreviousSpec, s.PreviousSpec.GetRollback())
-			return updateService(ctx, control, s, s.Spec, api.UpdateServiceRequest_PREVIOUS)
+			return a.replaceSpec(ctx, control, s, s.Spec, api.UpdateServiceRequest_PREVIOUS)
 		})
 }
 
@@ -32,8 +31,7 @@ func newServiceRestartCommand(a *app) *cobra.Command {
 				spec.Task = &api.TaskSpec{}
 			}
 			spec.Task.ForceUpdate++
-			a.warnOfSecondCopy(s, spec, spec.Update)
-			return updateService(ctx, control, s, spec, api.UpdateServiceRequest_NONE)
+			return a.replaceSpec(ctx, control, s, spec, api.UpdateServiceRequest_NONE)
 		})
 }
 

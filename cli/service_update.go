@@ -71,12 +71,7 @@ Use its -add and -rm forms, such as --env-add, to change single entries.
 			}
 			return errors.New("no changes detected")
 		}
-		if rollback {
-			a.warnOfSecondCopy(s, s.PreviousSpec, s.PreviousSpec.GetRollback())
-		} else {
-			a.warnOfSecondCopy(s, d.spec, d.spec.Update)
-		}
-		updated, err := updateService(c.Context(), control, s, d.spec, direction)
+		updated, err := a.replaceSpec(c.Context(), control, s, d.spec, direction)
 		if err != nil {
 			return err
 		}

@@ -77,9 +77,6 @@ func (a *app) wait(ctx context.Context, svc *api.Service, flags waitFlags) error
 	if latest.GetState() == skep.ServiceConvergence_CONVERGED && latest.Reason != "" {
 		a.warn(fmt.Sprintf("%s %s: %s", w.kind, w.name, latest.Reason))
 	}
-	if err == nil || ExitStatus(err) == ExitFailed {
-		a.warnOfLeftData(ctx, svc)
-	}
 	if ExitStatus(err) == ExitFailed {
 		return a.explainFailure(ctx, svc, latest, err)
 	}

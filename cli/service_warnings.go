@@ -2,49 +2,31 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/localdata"
-	"skep/model"
 )
 
-// warnOfSecondCopy says, before next is written, that the only replica of s may run twice.
-func (a *app) warnOfSecondCopy(s *api.Service, next *api.ServiceSpec, rules *api.UpdateConfig) {
-	single := localdata.Single(s) && localdata.Single(&api.Service{Spec: next})
-	replaced := !model.SameTask(s.GetSpec().GetTask(), next.GetTask()) ||
-		!proto.Equal(s.GetSpec().GetEndpoint(), next.GetEndpoint())
-	if !single || !replaced || rules.GetOrder() != api.UpdateConfig_START_FIRST {
-		return
-	}
-	warning := fmt.Sprintf("service %s is start-first: two copies of its only replica may run", serviceName(s))
-	if localdata.Tracked(s) {
-		warning += " and share their local data"
-	}
-	a.warn(warning + " until the old one has stopped")
-}
-
-// warnOfLeftData names the data that the tasks of svc have left behind since svc was written.
-func (a *app) warnOfLeftData(ctx context.Context, svc *api.Service) {
-	if !localdata.Tracked(svc) {
-		return
-	}
-	client, err := a.conn.claims()
-	if err != nil {
-		return
-	}
-	r, _ := client.ListClaims(ctx, &skep.ListClaimsRequest{}) // an older manager has none, and a role may not list them
-	written := svc.GetMeta().GetUpdatedAt().AsTime()
-	var left []*skep.VolumeClaim
-	for _, c := range r.GetClaims() {
-		if localdata.LeftBehind(c) && c.Service == serviceName(svc) && !c.Since.AsTime().Before(written) {
-			left = append(left, c)
+// replaceSpec updates or rolls back s. It first warns if that leaves local data behind, or runs the
+// only replica twice.
+func (a *app) replaceSpec(
+	ctx context.Context, control api.ControlClient, s *api.Service, spec *api.ServiceSpec,
+	rollback api.UpdateServiceRequest_Rollback,
+) (*api.Service, error) {
+	if localdata.Tracked(s) || localdata.Single(s) {
+		request := &api.UpdateServiceRequest{ServiceId: s.Id, Spec: spec, Rollback: rollback}
+		// An older manager has no preview, and the update itself reports any other error.
+		preview, err := skep.NewStacksClient(a.conn.grpc).PreviewUpdate(ctx, request)
+		if status.Code(err) == codes.PermissionDenied {
+			return nil, err // asking again would add a second denial to the audit log
+		}
+		for _, warning := range preview.GetWarnings() {
+			a.warn("service " + serviceName(s) + ": " + warning)
 		}
 	}
-	if len(left) > 0 {
-		a.warn(fmt.Sprintf("these tasks left their data behind: %s: %s", localdata.Summary(left), localdata.HowToHold))
-	}
+	return updateService(ctx, control, s, spec, rollback)
 }

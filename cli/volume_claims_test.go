@@ -121,17 +121,18 @@ volumes: {data: {}}
 	})
 }
 
-func TestServiceCommandsReportASecondCopyAndLeftData(t *testing.T) {
+func TestServiceCommandsAnnounceASecondCopyAndLeftData(t *testing.T) {
 	runStackSwarm(t, 1, 1, func(s *stackSwarm) {
 		s.deploy(fmt.Sprintf(dataStack, 1, "rollback_config: {order: start-first}"))
 		home, other := s.dbNodes()
 		s.ctl("service", "restart", "app_db").lacks(s.t, "Warning")
-		const twoCopies = "two copies of its only replica may run and share their local data"
+		const twoCopies = "service app_db: the update is start-first: two tasks share volume app_data"
 		s.ctl("service", "rollback", "app_db").expect(s.t, ExitOK, twoCopies)
 		s.ctl("service", "update", "app_db", "--update-order", "start-first").lacks(s.t, "Warning")
 		s.ctl("service", "restart", "app_db").expect(s.t, ExitOK, twoCopies)
-		s.ctl("service", "update", "app_db", "--constraint-add", "node.hostname=="+other).
-			expect(s.t, ExitOK, "left their data behind: app_db.1 (volume app_data on "+home+")", "--local-data hold")
+		s.ctl("service", "update", "app_db", "--detach", "--constraint-add", "node.hostname=="+other).
+			expect(s.t, ExitOK, "service app_db: it leaves volume app_data behind on "+home, "--local-data hold")
+		s.ctl("service", "wait", "app_db").expect(s.t, ExitOK)
 		s.ctl("service", "update", "app_db", "--force").expect(s.t, ExitOK, twoCopies)
 		s.ctl("service", "restart", "app_db").lacks(s.t, "behind")
 	})

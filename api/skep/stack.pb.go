@@ -86,7 +86,52 @@ func (x StackChange_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackChange_Action.Descriptor instead.
 func (StackChange_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{8, 0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{9, 0}
+}
+
+type PreviewUpdateResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in a StackChange.
+	Warnings      []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewUpdateResponse) Reset() {
+	*x = PreviewUpdateResponse{}
+	mi := &file_api_skep_stack_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewUpdateResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewUpdateResponse) ProtoMessage() {}
+
+func (x *PreviewUpdateResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewUpdateResponse.ProtoReflect.Descriptor instead.
+func (*PreviewUpdateResponse) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PreviewUpdateResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type StackPart struct {
@@ -105,7 +150,7 @@ type StackPart struct {
 
 func (x *StackPart) Reset() {
 	*x = StackPart{}
-	mi := &file_api_skep_stack_proto_msgTypes[0]
+	mi := &file_api_skep_stack_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -117,7 +162,7 @@ func (x *StackPart) String() string {
 func (*StackPart) ProtoMessage() {}
 
 func (x *StackPart) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[0]
+	mi := &file_api_skep_stack_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -130,7 +175,7 @@ func (x *StackPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackPart.ProtoReflect.Descriptor instead.
 func (*StackPart) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *StackPart) GetPart() isStackPart_Part {
@@ -251,7 +296,7 @@ type StackOptions struct {
 
 func (x *StackOptions) Reset() {
 	*x = StackOptions{}
-	mi := &file_api_skep_stack_proto_msgTypes[1]
+	mi := &file_api_skep_stack_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -263,7 +308,7 @@ func (x *StackOptions) String() string {
 func (*StackOptions) ProtoMessage() {}
 
 func (x *StackOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[1]
+	mi := &file_api_skep_stack_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -276,7 +321,7 @@ func (x *StackOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackOptions.ProtoReflect.Descriptor instead.
 func (*StackOptions) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *StackOptions) GetName() string {
@@ -371,7 +416,7 @@ type StackRecord struct {
 
 func (x *StackRecord) Reset() {
 	*x = StackRecord{}
-	mi := &file_api_skep_stack_proto_msgTypes[2]
+	mi := &file_api_skep_stack_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -383,7 +428,7 @@ func (x *StackRecord) String() string {
 func (*StackRecord) ProtoMessage() {}
 
 func (x *StackRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[2]
+	mi := &file_api_skep_stack_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -396,7 +441,7 @@ func (x *StackRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackRecord.ProtoReflect.Descriptor instead.
 func (*StackRecord) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *StackRecord) GetId() string {
@@ -436,7 +481,7 @@ type StackService struct {
 
 func (x *StackService) Reset() {
 	*x = StackService{}
-	mi := &file_api_skep_stack_proto_msgTypes[3]
+	mi := &file_api_skep_stack_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -448,7 +493,7 @@ func (x *StackService) String() string {
 func (*StackService) ProtoMessage() {}
 
 func (x *StackService) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[3]
+	mi := &file_api_skep_stack_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -461,7 +506,7 @@ func (x *StackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackService.ProtoReflect.Descriptor instead.
 func (*StackService) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StackService) GetSpec() *api.ServiceSpec {
@@ -505,7 +550,7 @@ type StackDependency struct {
 
 func (x *StackDependency) Reset() {
 	*x = StackDependency{}
-	mi := &file_api_skep_stack_proto_msgTypes[4]
+	mi := &file_api_skep_stack_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -517,7 +562,7 @@ func (x *StackDependency) String() string {
 func (*StackDependency) ProtoMessage() {}
 
 func (x *StackDependency) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[4]
+	mi := &file_api_skep_stack_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -530,7 +575,7 @@ func (x *StackDependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackDependency.ProtoReflect.Descriptor instead.
 func (*StackDependency) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StackDependency) GetService() string {
@@ -573,7 +618,7 @@ type StackPlan struct {
 
 func (x *StackPlan) Reset() {
 	*x = StackPlan{}
-	mi := &file_api_skep_stack_proto_msgTypes[5]
+	mi := &file_api_skep_stack_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -585,7 +630,7 @@ func (x *StackPlan) String() string {
 func (*StackPlan) ProtoMessage() {}
 
 func (x *StackPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[5]
+	mi := &file_api_skep_stack_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -598,7 +643,7 @@ func (x *StackPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackPlan.ProtoReflect.Descriptor instead.
 func (*StackPlan) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StackPlan) GetStack() string {
@@ -660,7 +705,7 @@ type ApplyStackResponse struct {
 
 func (x *ApplyStackResponse) Reset() {
 	*x = ApplyStackResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[6]
+	mi := &file_api_skep_stack_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +717,7 @@ func (x *ApplyStackResponse) String() string {
 func (*ApplyStackResponse) ProtoMessage() {}
 
 func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[6]
+	mi := &file_api_skep_stack_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +730,7 @@ func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyStackResponse.ProtoReflect.Descriptor instead.
 func (*ApplyStackResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ApplyStackResponse) GetChanges() []*StackChange {
@@ -728,7 +773,7 @@ type StackProblem struct {
 
 func (x *StackProblem) Reset() {
 	*x = StackProblem{}
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +785,7 @@ func (x *StackProblem) String() string {
 func (*StackProblem) ProtoMessage() {}
 
 func (x *StackProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +798,7 @@ func (x *StackProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackProblem.ProtoReflect.Descriptor instead.
 func (*StackProblem) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StackProblem) GetKind() string {
@@ -802,7 +847,7 @@ type StackChange struct {
 
 func (x *StackChange) Reset() {
 	*x = StackChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -814,7 +859,7 @@ func (x *StackChange) String() string {
 func (*StackChange) ProtoMessage() {}
 
 func (x *StackChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -827,7 +872,7 @@ func (x *StackChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackChange.ProtoReflect.Descriptor instead.
 func (*StackChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StackChange) GetKind() string {
@@ -923,7 +968,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -935,7 +980,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -948,7 +993,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -991,7 +1036,7 @@ type PlannedTask struct {
 
 func (x *PlannedTask) Reset() {
 	*x = PlannedTask{}
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1003,7 +1048,7 @@ func (x *PlannedTask) String() string {
 func (*PlannedTask) ProtoMessage() {}
 
 func (x *PlannedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1016,7 +1061,7 @@ func (x *PlannedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedTask.ProtoReflect.Descriptor instead.
 func (*PlannedTask) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PlannedTask) GetId() string {
@@ -1051,7 +1096,7 @@ type UnplacedTasks struct {
 
 func (x *UnplacedTasks) Reset() {
 	*x = UnplacedTasks{}
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1108,7 @@ func (x *UnplacedTasks) String() string {
 func (*UnplacedTasks) ProtoMessage() {}
 
 func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1121,7 @@ func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnplacedTasks.ProtoReflect.Descriptor instead.
 func (*UnplacedTasks) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UnplacedTasks) GetCount() uint32 {
@@ -1109,7 +1154,7 @@ type StackSummary struct {
 
 func (x *StackSummary) Reset() {
 	*x = StackSummary{}
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1166,7 @@ func (x *StackSummary) String() string {
 func (*StackSummary) ProtoMessage() {}
 
 func (x *StackSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1179,7 @@ func (x *StackSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackSummary.ProtoReflect.Descriptor instead.
 func (*StackSummary) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StackSummary) GetName() string {
@@ -1176,7 +1221,9 @@ var File_api_skep_stack_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
-	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x0fapi/specs.proto\"\xaa\x02\n" +
+	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x0fapi/specs.proto\"3\n" +
+	"\x15PreviewUpdateResponse\x12\x1a\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xaa\x02\n" +
 	"\tStackPart\x121\n" +
 	"\aoptions\x18\x01 \x01(\v2\x15.skep.v1.StackOptionsH\x00R\aoptions\x12;\n" +
 	"\anetwork\x18\x02 \x01(\v2\x1f.docker.swarmkit.v1.NetworkSpecH\x00R\anetwork\x128\n" +
@@ -1281,12 +1328,14 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\bservices\x18\x02 \x01(\rR\bservices\x12\x1c\n" +
 	"\tconverged\x18\x03 \x01(\rR\tconverged\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason2\xa4\x01\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason2\x96\x02\n" +
 	"\x06Stacks\x12G\n" +
 	"\x04Plan\x12\x12.skep.v1.StackPart\x1a\x12.skep.v1.StackPlan\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager(\x01\x12Q\n" +
 	"\x05Apply\x12\x12.skep.v1.StackPart\x1a\x1b.skep.v1.ApplyStackResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
-	"\rswarm-manager(\x01B\x14Z\x12skep/api/skep;skepb\x06proto3"
+	"\rswarm-manager(\x01\x12p\n" +
+	"\rPreviewUpdate\x12(.docker.swarmkit.v1.UpdateServiceRequest\x1a\x1e.skep.v1.PreviewUpdateResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
+	"\rswarm-managerB\x14Z\x12skep/api/skep;skepb\x06proto3"
 
 var (
 	file_api_skep_stack_proto_rawDescOnce sync.Once
@@ -1301,56 +1350,60 @@ func file_api_skep_stack_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_api_skep_stack_proto_goTypes = []any{
-	(StackChange_Action)(0),    // 0: skep.v1.StackChange.Action
-	(*StackPart)(nil),          // 1: skep.v1.StackPart
-	(*StackOptions)(nil),       // 2: skep.v1.StackOptions
-	(*StackRecord)(nil),        // 3: skep.v1.StackRecord
-	(*StackService)(nil),       // 4: skep.v1.StackService
-	(*StackDependency)(nil),    // 5: skep.v1.StackDependency
-	(*StackPlan)(nil),          // 6: skep.v1.StackPlan
-	(*ApplyStackResponse)(nil), // 7: skep.v1.ApplyStackResponse
-	(*StackProblem)(nil),       // 8: skep.v1.StackProblem
-	(*StackChange)(nil),        // 9: skep.v1.StackChange
-	(*FieldChange)(nil),        // 10: skep.v1.FieldChange
-	(*PlannedTask)(nil),        // 11: skep.v1.PlannedTask
-	(*UnplacedTasks)(nil),      // 12: skep.v1.UnplacedTasks
-	(*StackSummary)(nil),       // 13: skep.v1.StackSummary
-	nil,                        // 14: skep.v1.StackOptions.RevisionsEntry
-	nil,                        // 15: skep.v1.ApplyStackResponse.WaitingEntry
-	(*api.NetworkSpec)(nil),    // 16: docker.swarmkit.v1.NetworkSpec
-	(*api.SecretSpec)(nil),     // 17: docker.swarmkit.v1.SecretSpec
-	(*api.ConfigSpec)(nil),     // 18: docker.swarmkit.v1.ConfigSpec
-	(*api.ServiceSpec)(nil),    // 19: docker.swarmkit.v1.ServiceSpec
-	(*api.Service)(nil),        // 20: docker.swarmkit.v1.Service
+	(StackChange_Action)(0),          // 0: skep.v1.StackChange.Action
+	(*PreviewUpdateResponse)(nil),    // 1: skep.v1.PreviewUpdateResponse
+	(*StackPart)(nil),                // 2: skep.v1.StackPart
+	(*StackOptions)(nil),             // 3: skep.v1.StackOptions
+	(*StackRecord)(nil),              // 4: skep.v1.StackRecord
+	(*StackService)(nil),             // 5: skep.v1.StackService
+	(*StackDependency)(nil),          // 6: skep.v1.StackDependency
+	(*StackPlan)(nil),                // 7: skep.v1.StackPlan
+	(*ApplyStackResponse)(nil),       // 8: skep.v1.ApplyStackResponse
+	(*StackProblem)(nil),             // 9: skep.v1.StackProblem
+	(*StackChange)(nil),              // 10: skep.v1.StackChange
+	(*FieldChange)(nil),              // 11: skep.v1.FieldChange
+	(*PlannedTask)(nil),              // 12: skep.v1.PlannedTask
+	(*UnplacedTasks)(nil),            // 13: skep.v1.UnplacedTasks
+	(*StackSummary)(nil),             // 14: skep.v1.StackSummary
+	nil,                              // 15: skep.v1.StackOptions.RevisionsEntry
+	nil,                              // 16: skep.v1.ApplyStackResponse.WaitingEntry
+	(*api.NetworkSpec)(nil),          // 17: docker.swarmkit.v1.NetworkSpec
+	(*api.SecretSpec)(nil),           // 18: docker.swarmkit.v1.SecretSpec
+	(*api.ConfigSpec)(nil),           // 19: docker.swarmkit.v1.ConfigSpec
+	(*api.ServiceSpec)(nil),          // 20: docker.swarmkit.v1.ServiceSpec
+	(*api.Service)(nil),              // 21: docker.swarmkit.v1.Service
+	(*api.UpdateServiceRequest)(nil), // 22: docker.swarmkit.v1.UpdateServiceRequest
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
-	2,  // 0: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
-	16, // 1: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
-	17, // 2: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
-	18, // 3: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
-	4,  // 4: skep.v1.StackPart.service:type_name -> skep.v1.StackService
-	14, // 5: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
-	3,  // 6: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
-	19, // 7: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	5,  // 8: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	9,  // 9: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	8,  // 10: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	9,  // 11: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	20, // 12: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	15, // 13: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	3,  // 0: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
+	17, // 1: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
+	18, // 2: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
+	19, // 3: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
+	5,  // 4: skep.v1.StackPart.service:type_name -> skep.v1.StackService
+	15, // 5: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
+	4,  // 6: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
+	20, // 7: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	6,  // 8: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	10, // 9: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	9,  // 10: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	10, // 11: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	21, // 12: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	16, // 13: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
 	0,  // 14: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	10, // 15: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	11, // 16: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	11, // 17: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	12, // 18: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	1,  // 19: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	1,  // 20: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	6,  // 21: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	7,  // 22: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	21, // [21:23] is the sub-list for method output_type
-	19, // [19:21] is the sub-list for method input_type
+	11, // 15: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	12, // 16: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	12, // 17: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	13, // 18: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	2,  // 19: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	2,  // 20: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	22, // 21: skep.v1.Stacks.PreviewUpdate:input_type -> docker.swarmkit.v1.UpdateServiceRequest
+	7,  // 22: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	8,  // 23: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	1,  // 24: skep.v1.Stacks.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	22, // [22:25] is the sub-list for method output_type
+	19, // [19:22] is the sub-list for method input_type
 	19, // [19:19] is the sub-list for extension type_name
 	19, // [19:19] is the sub-list for extension extendee
 	0,  // [0:19] is the sub-list for field type_name
@@ -1361,23 +1414,23 @@ func file_api_skep_stack_proto_init() {
 	if File_api_skep_stack_proto != nil {
 		return
 	}
-	file_api_skep_stack_proto_msgTypes[0].OneofWrappers = []any{
+	file_api_skep_stack_proto_msgTypes[1].OneofWrappers = []any{
 		(*StackPart_Options)(nil),
 		(*StackPart_Network)(nil),
 		(*StackPart_Secret)(nil),
 		(*StackPart_Config)(nil),
 		(*StackPart_Service)(nil),
 	}
-	file_api_skep_stack_proto_msgTypes[5].OneofWrappers = []any{}
 	file_api_skep_stack_proto_msgTypes[6].OneofWrappers = []any{}
-	file_api_skep_stack_proto_msgTypes[9].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[7].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_proto_rawDesc), len(file_api_skep_stack_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

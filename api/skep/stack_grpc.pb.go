@@ -11,6 +11,7 @@ import (
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
+	api "skep/api"
 )
 
 // This is a compile-time assertion to ensure that this generated file
@@ -19,8 +20,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Stacks_Plan_FullMethodName  = "/skep.v1.Stacks/Plan"
-	Stacks_Apply_FullMethodName = "/skep.v1.Stacks/Apply"
+	Stacks_Plan_FullMethodName          = "/skep.v1.Stacks/Plan"
+	Stacks_Apply_FullMethodName         = "/skep.v1.Stacks/Apply"
+	Stacks_PreviewUpdate_FullMethodName = "/skep.v1.Stacks/PreviewUpdate"
 )
 
 // StacksClient is the client API for Stacks service.
@@ -35,6 +37,9 @@ type StacksClient interface {
 	// Apply writes the stack's networks, secrets and configs, and the selected services. It writes
 	// only what differs, so it is safe to repeat. It stops at the first error: call Plan first.
 	Apply(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[StackPart, ApplyStackResponse], error)
+	// PreviewUpdate makes the update of one service on a private copy, whatever its version, and
+	// reports what that means for local data and for a single replica.
+	PreviewUpdate(ctx context.Context, in *api.UpdateServiceRequest, opts ...grpc.CallOption) (*PreviewUpdateResponse, error)
 }
 
 type stacksClient struct {
@@ -71,6 +76,16 @@ func (c *stacksClient) Apply(ctx context.Context, opts ...grpc.CallOption) (grpc
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Stacks_ApplyClient = grpc.ClientStreamingClient[StackPart, ApplyStackResponse]
 
+func (c *stacksClient) PreviewUpdate(ctx context.Context, in *api.UpdateServiceRequest, opts ...grpc.CallOption) (*PreviewUpdateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreviewUpdateResponse)
+	err := c.cc.Invoke(ctx, Stacks_PreviewUpdate_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // StacksServer is the server API for Stacks service.
 // All implementations must embed UnimplementedStacksServer
 // for forward compatibility.
@@ -83,6 +98,9 @@ type StacksServer interface {
 	// Apply writes the stack's networks, secrets and configs, and the selected services. It writes
 	// only what differs, so it is safe to repeat. It stops at the first error: call Plan first.
 	Apply(grpc.ClientStreamingServer[StackPart, ApplyStackResponse]) error
+	// PreviewUpdate makes the update of one service on a private copy, whatever its version, and
+	// reports what that means for local data and for a single replica.
+	PreviewUpdate(context.Context, *api.UpdateServiceRequest) (*PreviewUpdateResponse, error)
 	mustEmbedUnimplementedStacksServer()
 }
 
@@ -98,6 +116,9 @@ func (UnimplementedStacksServer) Plan(grpc.ClientStreamingServer[StackPart, Stac
 }
 func (UnimplementedStacksServer) Apply(grpc.ClientStreamingServer[StackPart, ApplyStackResponse]) error {
 	return status.Error(codes.Unimplemented, "method Apply not implemented")
+}
+func (UnimplementedStacksServer) PreviewUpdate(context.Context, *api.UpdateServiceRequest) (*PreviewUpdateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PreviewUpdate not implemented")
 }
 func (UnimplementedStacksServer) mustEmbedUnimplementedStacksServer() {}
 func (UnimplementedStacksServer) testEmbeddedByValue()                {}
@@ -134,13 +155,36 @@ func _Stacks_Apply_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Stacks_ApplyServer = grpc.ClientStreamingServer[StackPart, ApplyStackResponse]
 
+func _Stacks_PreviewUpdate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(api.UpdateServiceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StacksServer).PreviewUpdate(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Stacks_PreviewUpdate_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StacksServer).PreviewUpdate(ctx, req.(*api.UpdateServiceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Stacks_ServiceDesc is the grpc.ServiceDesc for Stacks service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Stacks_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "skep.v1.Stacks",
 	HandlerType: (*StacksServer)(nil),
-	Methods:     []grpc.MethodDesc{},
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "PreviewUpdate",
+			Handler:    _Stacks_PreviewUpdate_Handler,
+		},
+	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Plan",

@@ -122,7 +122,9 @@ func workloads() []Feature {
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name: "stacks", Plural: true,
-		RPCs:   []string{skep.Stacks_Plan_FullMethodName, skep.Stacks_Apply_FullMethodName},
+		RPCs: []string{
+			skep.Stacks_Plan_FullMethodName, skep.Stacks_Apply_FullMethodName, skep.Stacks_PreviewUpdate_FullMethodName,
+		},
 		Labels: []string{state.VersionOfLabel, state.ComposeLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {

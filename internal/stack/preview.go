@@ -1,0 +1,27 @@
+package stack
+
+import (
+	"context"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/model"
+)
+
+// PreviewUpdate reports what updating one service would do to its local data and its only replica.
+func (s *Server) PreviewUpdate(ctx context.Context, r *api.UpdateServiceRequest) (*skep.PreviewUpdateResponse, error) {
+	sim := newSimulation(s.Store.Read(), s.Now())
+	defer sim.close()
+	current, _ := sim.before.Services.Get(r.GetServiceId())
+	r = model.Shallow(r)
+	r.ServiceVersion = current.GetMeta().GetVersion()
+	updated, err := s.Control(sim.store).UpdateService(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	sim.follow(r.GetServiceId(), false)
+	if err := sim.settle(ctx); err != nil {
+		return nil, err
+	}
+	return &skep.PreviewUpdateResponse{Warnings: sim.dataWarnings(updated.GetService())}, nil
+}
