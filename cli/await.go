@@ -80,6 +80,8 @@ type step struct {
 type part struct {
 	name, text string
 	finished   bool
+	// brief marks a state that ends at once, and so gets no line in a pipe.
+	brief bool
 }
 
 // unfinished returns an indented line for each unfinished part. If that would exceed maxLines, the

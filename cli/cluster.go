@@ -203,11 +203,14 @@ func newClusterJoinTokenCommand(a *app) *cobra.Command {
 				fmt.Fprintln(a.Out, token)
 				return nil
 			}
-			addr, err := managerAddress(c.Context(), control)
+			nodes, err := control.ListNodes(c.Context(), &api.ListNodesRequest{})
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(a.Out, "SWARM_JOIN_TOKEN=%s swarmd --join-addr %s\n", token, escape.Line(addr))
+			flags := escape.Line(joinFlags(nodes.Nodes))
+			fmt.Fprintf(a.Out, "SWARM_JOIN_TOKEN=%s swarmd %s\n", token, flags)
+			fmt.Fprintf(a.Err, "Under systemd, set SWARM_JOIN_TOKEN and SWARMD_OPTS=%q in /etc/default/swarmd instead, "+
+				"and run 'systemctl enable --now swarmd'.\n", flags)
 			return nil
 		},
 	}
@@ -216,14 +219,14 @@ func newClusterJoinTokenCommand(a *app) *cobra.Command {
 	return c
 }
 
-// managerAddress returns a join address. It prefers the leader, then a reachable manager.
-func managerAddress(ctx context.Context, control api.ControlClient) (string, error) {
-	r, err := control.ListNodes(ctx, &api.ListNodesRequest{})
-	if err != nil {
-		return "", err
-	}
-	var leader, reachable, other string
-	for _, n := range r.Nodes {
+// joinFlags returns the swarmd flags for a new node. The address is that of the leader, or else of a
+// reachable manager. If the swarm has Docker Engines, the node gets one too.
+func joinFlags(nodes []*api.Node) string {
+	var engine, leader, reachable, other string
+	for _, n := range nodes {
+		if n.GetDescription() != nil && !model.RunsSwarmd(n) {
+			engine = "--engine /var/run/docker.sock "
+		}
 		switch m := n.ManagerStatus; {
 		case m.GetLeader():
 			leader = m.Addr
@@ -233,7 +236,7 @@ func managerAddress(ctx context.Context, control api.ControlClient) (string, err
 			other = m.Addr
 		}
 	}
-	return cmp.Or(leader, reachable, other, "MANAGER:4242"), nil
+	return engine + "--join-addr " + cmp.Or(leader, reachable, other, "MANAGER:4242")
 }
 
 // raftTicks describes the ticks in effect, and the configured ones if they were clamped.

@@ -163,7 +163,8 @@ func findSocket(flag, env string, stat func(string) (fs.FileInfo, error)) (strin
 			return candidate.path, nil
 		}
 	}
-	return "", exitf(ExitUnavailable, "no node found: tried %s\nStart swarmd, or specify its socket with --socket or SWARM_SOCKET.",
+	return "", exitf(ExitUnavailable, "found no swarmd on this machine: tried %s\n"+
+		"Start it, name its socket with --socket or SWARM_SOCKET, or reach a manager with -H ssh://USER@HOST.",
 		strings.Join(tried, ", "))
 }
 

@@ -102,7 +102,9 @@ Fields of -o json (empty fields are omitted):
 					s.line("State", strings.TrimSuffix(title(c.State)+": "+c.Reason, ": "))
 				}
 				s.line("Verdict", e.Verdict)
-				s.line("Update", e.Update)
+				if !strings.Contains(e.GetConvergence().GetReason(), e.Update) {
+					s.line("Update", e.Update)
+				}
 				s.line("Next", e.Next)
 				for _, t := range e.Tasks {
 					fmt.Fprintln(s.w)

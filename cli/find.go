@@ -22,6 +22,8 @@ type finder[T object] struct {
 	name func(T) string
 	get  func(ctx context.Context, id string) (T, error)
 	list func(ctx context.Context, q query) ([]T, error)
+	// stacked is set if users know the objects by their names in a stack file.
+	stacked bool
 	// short, if set, resolves a kind-specific short name such as "web.3".
 	short func(ctx context.Context, name string) (found T, ok bool, err error)
 }
@@ -57,7 +59,26 @@ func (f finder[T]) find(ctx context.Context, arg string) (T, error) {
 			return none, f.ambiguous(arg, matches)
 		}
 	}
+	if names := f.inStacks(ctx, arg); len(names) > 0 {
+		return none, exitf(ExitNotFound, "%s %q not found: did you mean %s?", f.kind, arg, strings.Join(names, " or "))
+	}
 	return none, exitf(ExitNotFound, "%s %q not found; 'swarmctl %s ls' lists them", f.kind, arg, f.kind)
+}
+
+// inStacks returns the first few names that stacks have given to objects with the key name in their files.
+func (f finder[T]) inStacks(ctx context.Context, name string) []string {
+	if !f.stacked {
+		return nil
+	}
+	all, _ := f.list(ctx, query{}) // only for the advice
+	var names []string
+	for _, o := range all {
+		if strings.HasSuffix(f.name(o), "_"+name) {
+			names = append(names, f.name(o))
+		}
+	}
+	slices.Sort(names)
+	return names[:min(len(names), 3)]
 }
 
 func (f finder[T]) ambiguous(arg string, matches []T) error {

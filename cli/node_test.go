@@ -144,7 +144,7 @@ func TestDemoteLocalNode(t *testing.T) {
 		s.after(time.Second, func() {
 			s.locked(func() {
 				s.node.Manager, s.node.Leader = false, false
-				s.err = status.Error(codes.FailedPrecondition, "this node is a worker and cannot answer GetNode: ask a manager")
+				s.err = status.Error(codes.FailedPrecondition, "this node is a worker: run the command on a manager")
 			})
 		})
 		s.ctl("node", "demote", "m1").expect(t, ExitOK, "host-m1: transferring leadership\n", "host-m1: is a worker\n")

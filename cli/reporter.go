@@ -126,7 +126,7 @@ func (r *lineReporter) printChanges() {
 	for _, p := range r.latest.parts {
 		before, mentioned := r.printed[p.name]
 		neverUnfinished := p.finished && !mentioned
-		if p.text != before && !neverUnfinished {
+		if p.text != before && !neverUnfinished && !p.brief {
 			r.printed[p.name] = p.text
 			r.printLine(p.name + " " + p.text)
 		}

@@ -26,7 +26,7 @@ func newServiceCommand(a *app) *cobra.Command {
 
 func serviceFinder(control api.ControlClient) finder[*api.Service] {
 	return finder[*api.Service]{
-		kind: "service",
+		kind: "service", stacked: true,
 		name: serviceName,
 		get: func(ctx context.Context, id string) (*api.Service, error) {
 			r, err := control.GetService(ctx, &api.GetServiceRequest{ServiceId: id})

@@ -60,8 +60,9 @@ volumes: {data: }
 		}
 
 		remote := &connection{grpc: s.Machine(s.via).Socket(), remote: true}
-		offline(t, remote, "stack", "deploy", "--compose", "-c", filepath.Join(s.dir, "stack.yml")).
-			expect(t, ExitError, "services.web.volumes: "+s.dir+"/uploads is on this machine", "A remote swarm cannot mount")
+		refused := offline(t, remote, "stack", "deploy", "--compose", "-c", filepath.Join(s.dir, "stack.yml"))
+		refused.expect(t, ExitError, "services.web.volumes: "+s.dir+"/uploads is on this machine", "A remote swarm cannot mount")
+		refused.lacks(t, "Warning")
 	})
 }
 

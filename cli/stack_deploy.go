@@ -60,7 +60,7 @@ With --detach, the command waits only for the services that others depend on.`,
 		if atomic && plan.GetChanged() {
 			return d.runAtomically(c.Context(), message)
 		}
-		return d.run(c.Context(), message)
+		return d.suggestRollback(c.Context(), d.run(c.Context(), message))
 	}
 	return c
 }

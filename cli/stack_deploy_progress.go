@@ -113,5 +113,5 @@ func (d *stackDeployment) partOf(s *stackService) part {
 	if s.predecessor != "" {
 		return part{name: s.name, text: "waits for " + s.predecessor + " to stop"}
 	}
-	return part{name: s.name, text: "is ready to be deployed"}
+	return part{name: s.name, text: "is ready to be deployed", brief: true}
 }

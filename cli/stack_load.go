@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,7 +34,7 @@ func (f *loadFlags) register(c *cobra.Command) {
 	set.BoolVar(&f.ignoreUnsupported, "ignore-unsupported", false,
 		"With --compose, drop the settings that a swarm lacks instead of failing")
 	c.Args = func(c *cobra.Command, args []string) error {
-		if f.compose && len(args) == 0 {
+		if len(args) == 0 && (f.compose || len(f.files) == 0) { // loadStack asks for one of them
 			return nil
 		}
 		return stackArguments(1)(c, args)
@@ -45,7 +46,7 @@ func (a *app) loadStack(c *cobra.Command, args []string, f loadFlags) (*compose.
 	switch {
 	case f.compose:
 	case len(f.files) == 0:
-		return nil, usageError(c, errors.New("specify a Compose file with --compose-file, or add --compose"))
+		return nil, usageError(c, errors.New("specify a file and a name with -c FILE STACK, or add --compose for a Compose project"))
 	case f.ignoreUnsupported:
 		return nil, usageError(c, errors.New("--ignore-unsupported needs --compose"))
 	}
@@ -69,6 +70,11 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if r.control, err = a.conn.control(); err == nil && flags.deploys {
 		r.newExposures, err = r.findNewExposures(c.Context())
 	}
+	if err == nil && a.conn.isRemote() {
+		if err := refuseLocalPaths(stack); err != nil {
+			return nil, err // the warnings would say that these services run on this machine
+		}
+	}
 	a.warn(r.newExposures...)
 	a.warn(fileWarnings(stack.Warnings)...)
 	if err != nil || !flags.compose {
@@ -86,24 +92,26 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	return r, err
 }
 
-// pinLocalServices keeps the services that mount paths of this machine on its node.
-func (a *app) pinLocalServices(ctx context.Context, stack *compose.Stack) error {
-	var local []compose.Service
+// refuseLocalPaths returns the error for a remote swarm if the stack mounts paths of this machine.
+func refuseLocalPaths(stack *compose.Stack) error {
 	var mounts []string
 	for _, s := range stack.Services {
-		if s.Local {
-			local = append(local, s)
-		}
 		for _, p := range s.LocalPaths {
 			mounts = append(mounts, fmt.Sprintf("%s: %s is on this machine", p.Source, p.Path))
 		}
 	}
-	if len(local) == 0 {
+	if len(mounts) == 0 {
 		return nil
 	}
-	if a.conn.isRemote() {
-		return fmt.Errorf("%s\nA remote swarm cannot mount a relative path. Use a named volume, a small file with :ro "+
-			"or an absolute path on the nodes, or run swarmctl on a manager", strings.Join(mounts, "\n"))
+	return fmt.Errorf("%s\nA remote swarm cannot mount a relative path. Use a named volume, a small file with :ro "+
+		"or an absolute path on the nodes, or run swarmctl on a manager", strings.Join(mounts, "\n"))
+}
+
+// pinLocalServices keeps the services that mount paths of this machine on its node.
+func (a *app) pinLocalServices(ctx context.Context, stack *compose.Stack) error {
+	local := slices.DeleteFunc(slices.Clone(stack.Services), func(s compose.Service) bool { return !s.Local })
+	if len(local) == 0 {
+		return nil
 	}
 	client, err := a.conn.local()
 	if err != nil {

@@ -41,6 +41,26 @@ func TestStackDeployReportsAFailureRatherThanATimeout(t *testing.T) {
 	})
 }
 
+func TestFailedStackDeployNamesTheWayBack(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		for _, image := range []string{"missing", "crash"} {
+			s.write("stack.yml", "services: {web: {image: "+image+"}}")
+			failed := s.stack("deploy")
+			failed.expect(s.t, ExitFailed)
+			failed.lacks(s.t, "stack rollback", "is ready")
+		}
+		s.write("stack.yml", "services: {web: {image: web}}")
+		s.stack("deploy").expect(s.t, ExitOK)
+		s.write("stack.yml", "services: {web: {image: crash}}")
+		s.stack("plan").lacks(s.t, "com.docker.stack.image")
+		s.stack("deploy").expect(s.t, ExitFailed, "run 'swarmctl stack rollback app'")
+		if out := s.ctl("service", "explain", "app_web").out; strings.Count(out, "update paused") != 1 {
+			s.t.Errorf("the paused update is not named once:\n%s", out)
+		}
+		s.ctl("service", "ps", "web").expect(s.t, ExitNotFound, `service "web" not found: did you mean app_web?`)
+	})
+}
+
 func TestServiceCommandsPrintTheLogsOfTheFailedTask(t *testing.T) {
 	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
 		s.ctl("service", "create", "web", "--image", "web").expect(s.t, ExitOK)

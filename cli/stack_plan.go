@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"skep/api/skep"
+	"skep/internal/stack/compose"
 	"skep/internal/text/escape"
 )
 
@@ -92,7 +93,11 @@ func printPlan(w io.Writer, plan *skep.StackPlan) {
 func printChange(w io.Writer, c *skep.StackChange, notes []string) {
 	sign, _ := actionWords(c.Action)
 	fmt.Fprintln(w, escape.Line(fmt.Sprintf("%s %s %s%s", sign, c.Kind, c.Name, changeEffects(c))))
+	newImage := slices.ContainsFunc(c.Fields, func(f *skep.FieldChange) bool { return f.Path == "image" })
 	for _, f := range c.Fields {
+		if newImage && f.Path == "deploy.labels."+compose.ImageLabel {
+			continue // it repeats the image
+		}
 		fmt.Fprintln(w, "    "+escape.Line(fieldText(f)))
 	}
 	for _, note := range notes {

@@ -167,6 +167,22 @@ func (d *stackDeployment) runAtomically(ctx context.Context, message string) err
 		cause, name, undo.rollbackTarget())
 }
 
+// suggestRollback adds the way back to the error of a failed deployment, if there is one.
+func (d *stackDeployment) suggestRollback(ctx context.Context, failure error) error {
+	history, err := d.conn.stackHistory()
+	if ExitStatus(failure) != ExitFailed || err != nil {
+		return failure
+	}
+	r, _ := history.ListRevisions(ctx, &skep.ListStackRevisionsRequest{Stack: d.request.Name}) // only for the advice
+	if !slices.ContainsFunc(r.GetRevisions(), func(v *skep.StackRevision) bool {
+		return v.Number < d.revision && v.Outcome == skep.StackRevision_SUCCEEDED
+	}) {
+		return failure
+	}
+	return exitf(ExitFailed, "%s\nTo go back to the last revision that succeeded, run 'swarmctl stack rollback %s'.",
+		d.conn.errorText(failure), d.request.Name)
+}
+
 // assumeOrderOf gives a state that no deployment has recorded the dependencies of the files.
 func (r *stackRequest) assumeOrderOf(files *stackRequest) {
 	if r.restores != 0 || slices.ContainsFunc(r.Services, func(s compose.Service) bool { return len(s.DependsOn) > 0 }) {

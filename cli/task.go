@@ -171,7 +171,7 @@ func portTexts(ports []*api.PortConfig) []string {
 	for _, p := range ports {
 		out = append(out, fmt.Sprintf("%d/%s", cmp.Or(p.PublishedPort, p.TargetPort), strings.ToLower(p.Protocol.String())))
 	}
-	return out
+	return slices.Compact(out) // an engine reports a port for IPv4 and again for IPv6
 }
 
 func newTaskInspectCommand(a *app) *cobra.Command {

@@ -63,3 +63,11 @@ func TestTaskStoredWithoutANameIsListedUnderItsService(t *testing.T) {
 	s.deploy("", &api.TaskStatus{State: api.TaskState_NEW})
 	s.ctl("service", "ps", "web").expect(t, ExitOK, " web.1 ")
 }
+
+func TestPortOfBothAddressFamiliesIsListedOnce(t *testing.T) {
+	t.Parallel()
+	got := portTexts([]*api.PortConfig{{PublishedPort: 80}, {PublishedPort: 80}, {PublishedPort: 443}})
+	if strings.Join(got, ",") != "80/tcp,443/tcp" {
+		t.Errorf("got %q", got)
+	}
+}

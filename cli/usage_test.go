@@ -16,6 +16,7 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"service", "destroy"}, []string{`unknown command "destroy" for "swarmctl service"`, "See 'swarmctl service --help'"}},
 		{[]string{"service", "inspect"}, []string{"an argument is missing", "Usage: swarmctl service inspect SERVICE", "See 'swarmctl service inspect --help'"}},
 		{[]string{"service", "inspect", "a", "b"}, []string{`unexpected argument "b"`, "Usage: swarmctl service inspect SERVICE"}},
+		{[]string{"stack", "deploy"}, []string{"-c FILE STACK, or add --compose for a Compose project"}},
 		{[]string{"node", "ls", "extra"}, []string{`unexpected argument "extra"`, "See 'swarmctl node ls --help'"}},
 		{[]string{"task", "ls", "--nope"}, []string{"unknown flag: --nope", "See 'swarmctl task ls --help'"}},
 		{[]string{"service", "update", "web", "--replicas", "-1"}, []string{`Error: --replicas: "-1" is not a non-negative integer`, "Usage: swarmctl service update SERVICE"}},

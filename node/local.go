@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"google.golang.org/grpc"
 
@@ -113,7 +112,7 @@ func (n *node) notManager(fullMethod string) error {
 	if why := n.role.stalled.Load(); why != nil {
 		return model.Errorf(model.Unavailable, "%s", *why)
 	}
-	text := fmt.Sprintf("this node is a worker and cannot answer %s: ask a manager (%s)", fullMethod[strings.LastIndexByte(fullMethod, '/')+1:], n.managers)
+	text := fmt.Sprintf("this node is a worker: run the command on a manager (%s)", n.managers)
 	if why := n.conn.sessionErr.Load(); why != nil {
 		text += "; it has no session with them: " + why.Message()
 	}

@@ -168,5 +168,5 @@ func portTexts(ports []*api.PortConfig) []string {
 	if len(ports) > maxPorts {
 		texts = append(texts, "…")
 	}
-	return texts
+	return slices.Compact(texts) // an engine reports a port for IPv4 and again for IPv6
 }

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 )
 
@@ -91,6 +92,9 @@ func explainHandshake(err error) error {
 			}
 		}
 		return errors.New("the port does not speak TLS: use the address of swarmd's --listen-user-api")
+	}
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return fmt.Errorf("%w; is swarmd running there with --listen-user-api?", syscall.ECONNREFUSED)
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
 		return fmt.Errorf("%w; use the address of --listen-user-api, or add the name with --user-api-name", err)
