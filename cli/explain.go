@@ -96,7 +96,7 @@ Fields of -o json (empty fields are omitted):
 			if err != nil {
 				return err
 			}
-			return inspect(a.console, e, func(s *summary) {
+			err = inspect(a.console, e, func(s *summary) {
 				s.line("Service", e.Name)
 				if c := e.Convergence; c != nil {
 					s.line("State", strings.TrimSuffix(title(c.State)+": "+c.Reason, ": "))
@@ -117,6 +117,10 @@ Fields of -o json (empty fields are omitted):
 					s.line("Not on "+cmp.Or(n.Hostname, n.NodeId), "it "+strings.Join(n.Lacks, ", "))
 				}
 			})
+			if err == nil && a.format != "json" {
+				a.printLogsOfFailure(c.Context(), control, e.GetConvergence().GetFailedTaskId())
+			}
+			return err
 		},
 	}
 }

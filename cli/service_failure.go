@@ -54,6 +54,19 @@ func (a *app) explainFailure(ctx context.Context, svc *api.Service, status *skep
 	return exitf(ExitStatus(failure), "%s", text)
 }
 
+// printLogsOfFailure prints the last log lines of a failed task, if there is one and it has run.
+func (a *app) printLogsOfFailure(ctx context.Context, control api.ControlClient, taskID string) {
+	if taskID == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, failureBudget)
+	defer cancel()
+	t, err := taskFinder(control).get(ctx, taskID)
+	if err == nil && t.GetStatus().GetState() != api.TaskState_REJECTED {
+		fmt.Fprintf(a.Out, "\n%s\n", escape.Lines(a.lastLogLines(ctx, control, t)))
+	}
+}
+
 func (a *app) lastLogLines(ctx context.Context, control api.ControlClient, t *api.Task) string {
 	var output bytes.Buffer
 	captured := app{console: &console{Streams: Streams{Out: &output, Err: &output}}, conn: a.conn}

@@ -54,8 +54,10 @@ func TestFailedStackDeployNamesTheWayBack(t *testing.T) {
 		s.write("stack.yml", "services: {web: {image: crash}}")
 		s.stack("plan").lacks(s.t, "com.docker.stack.image")
 		s.stack("deploy").expect(s.t, ExitFailed, "run 'swarmctl stack rollback app'")
-		if out := s.ctl("service", "explain", "app_web").out; strings.Count(out, "update paused") != 1 {
-			s.t.Errorf("the paused update is not named once:\n%s", out)
+		explained := s.ctl("service", "explain", "app_web")
+		explained.expect(s.t, ExitOK, "Last log lines of app_web.1", "| line 12")
+		if strings.Count(explained.out, "update paused") != 1 {
+			s.t.Errorf("the paused update is not named once:\n%s", explained.out)
 		}
 		s.ctl("service", "ps", "web").expect(s.t, ExitNotFound, `service "web" not found: did you mean app_web?`)
 	})
