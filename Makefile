@@ -36,11 +36,11 @@ dist: build ## Write static archives, Debian packages, swarmctl for macOS and ch
 	GO=$(GO) VERSION=$(VERSION) GO_LDFLAGS='$(GO_LDFLAGS)' packaging/dist $(ARCHS)
 
 .PHONY: dist-host
-dist-host:
+dist-host: build
 	MACOS_ARCHS= GO=$(GO) VERSION=$(VERSION) GO_LDFLAGS='$(GO_LDFLAGS)' packaging/dist $$($(GO) env GOHOSTARCH)
 
 .PHONY: test-install
-test-install: build dist-host ## Run a service from the package, the archive and `make install` (needs dpkg, systemd-analyze).
+test-install: dist-host ## Run a service from the package, the archive and `make install` (needs dpkg, systemd-analyze).
 	packaging/test
 
 .PHONY: test-alerts
