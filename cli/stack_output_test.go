@@ -78,7 +78,9 @@ func TestProgressOnATerminalHasALinePerUnfinishedPart(t *testing.T) {
 	}
 	r.report(step{text: "0/9", parts: slices.Repeat([]part{{name: "db", text: "0/1"}}, 9)})
 	expect("\r\x1b[Japp 0/9\n  db 0/1\n  db 0/1\n  and 7 more")
-	later := step{text: "1/2", parts: []part{{"db", "1/1", true}, {"web", "waits for something long", false}}}
+	later := step{text: "1/2", parts: []part{
+		{name: "db", text: "1/1", finished: true}, {name: "web", text: "waits for something long"},
+	}}
 	r.report(later)
 	expect("\x1b[3A\r\x1b[Japp 1/2\n  web waits for som")
 	r.report(later)

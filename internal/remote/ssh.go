@@ -133,6 +133,9 @@ func explainExit(err error, stderr *boundedBuffer) error {
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == commandNotFound {
 		return errors.New("swarmctl is not in the PATH of the ssh user: install Skep 0.3.0 or later there")
 	}
+	if strings.Contains(string(stderr.data), `unknown command "dial-stdio"`) {
+		return errors.New("its swarmctl is too old: install Skep 0.3.0 or later there")
+	}
 	if text := strings.TrimSpace(strings.ReplaceAll(string(stderr.data), "\r", "")); text != "" {
 		return errors.New(strings.TrimPrefix(text, "Error: "))
 	}
