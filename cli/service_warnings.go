@@ -18,7 +18,7 @@ func (a *app) replaceSpec(
 	rollback api.UpdateServiceRequest_Rollback,
 ) (*api.Service, error) {
 	if localdata.Tracked(s) || localdata.Single(s) {
-		request := &api.UpdateServiceRequest{ServiceId: s.Id, Spec: spec, Rollback: rollback}
+		request := &skep.PreviewUpdateRequest{ServiceId: s.Id, Spec: spec, Rollback: rollback}
 		// An older manager has no preview, and the update itself reports any other error.
 		preview, err := skep.NewStacksClient(a.conn.grpc).PreviewUpdate(ctx, request)
 		if status.Code(err) == codes.PermissionDenied {

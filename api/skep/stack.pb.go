@@ -86,7 +86,68 @@ func (x StackChange_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackChange_Action.Descriptor instead.
 func (StackChange_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{9, 0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{10, 0}
+}
+
+// PreviewUpdateRequest is an UpdateServiceRequest without a version.
+type PreviewUpdateRequest struct {
+	state         protoimpl.MessageState            `protogen:"open.v1"`
+	ServiceId     string                            `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Spec          *api.ServiceSpec                  `protobuf:"bytes,2,opt,name=spec,proto3" json:"spec,omitempty"`
+	Rollback      api.UpdateServiceRequest_Rollback `protobuf:"varint,3,opt,name=rollback,proto3,enum=docker.swarmkit.v1.UpdateServiceRequest_Rollback" json:"rollback,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewUpdateRequest) Reset() {
+	*x = PreviewUpdateRequest{}
+	mi := &file_api_skep_stack_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewUpdateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewUpdateRequest) ProtoMessage() {}
+
+func (x *PreviewUpdateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewUpdateRequest.ProtoReflect.Descriptor instead.
+func (*PreviewUpdateRequest) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PreviewUpdateRequest) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *PreviewUpdateRequest) GetSpec() *api.ServiceSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *PreviewUpdateRequest) GetRollback() api.UpdateServiceRequest_Rollback {
+	if x != nil {
+		return x.Rollback
+	}
+	return api.UpdateServiceRequest_Rollback(0)
 }
 
 type PreviewUpdateResponse struct {
@@ -99,7 +160,7 @@ type PreviewUpdateResponse struct {
 
 func (x *PreviewUpdateResponse) Reset() {
 	*x = PreviewUpdateResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[0]
+	mi := &file_api_skep_stack_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -111,7 +172,7 @@ func (x *PreviewUpdateResponse) String() string {
 func (*PreviewUpdateResponse) ProtoMessage() {}
 
 func (x *PreviewUpdateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[0]
+	mi := &file_api_skep_stack_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -124,7 +185,7 @@ func (x *PreviewUpdateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewUpdateResponse.ProtoReflect.Descriptor instead.
 func (*PreviewUpdateResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *PreviewUpdateResponse) GetWarnings() []string {
@@ -150,7 +211,7 @@ type StackPart struct {
 
 func (x *StackPart) Reset() {
 	*x = StackPart{}
-	mi := &file_api_skep_stack_proto_msgTypes[1]
+	mi := &file_api_skep_stack_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -162,7 +223,7 @@ func (x *StackPart) String() string {
 func (*StackPart) ProtoMessage() {}
 
 func (x *StackPart) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[1]
+	mi := &file_api_skep_stack_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -175,7 +236,7 @@ func (x *StackPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackPart.ProtoReflect.Descriptor instead.
 func (*StackPart) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *StackPart) GetPart() isStackPart_Part {
@@ -296,7 +357,7 @@ type StackOptions struct {
 
 func (x *StackOptions) Reset() {
 	*x = StackOptions{}
-	mi := &file_api_skep_stack_proto_msgTypes[2]
+	mi := &file_api_skep_stack_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -308,7 +369,7 @@ func (x *StackOptions) String() string {
 func (*StackOptions) ProtoMessage() {}
 
 func (x *StackOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[2]
+	mi := &file_api_skep_stack_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -321,7 +382,7 @@ func (x *StackOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackOptions.ProtoReflect.Descriptor instead.
 func (*StackOptions) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *StackOptions) GetName() string {
@@ -416,7 +477,7 @@ type StackRecord struct {
 
 func (x *StackRecord) Reset() {
 	*x = StackRecord{}
-	mi := &file_api_skep_stack_proto_msgTypes[3]
+	mi := &file_api_skep_stack_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -428,7 +489,7 @@ func (x *StackRecord) String() string {
 func (*StackRecord) ProtoMessage() {}
 
 func (x *StackRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[3]
+	mi := &file_api_skep_stack_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -441,7 +502,7 @@ func (x *StackRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackRecord.ProtoReflect.Descriptor instead.
 func (*StackRecord) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StackRecord) GetId() string {
@@ -481,7 +542,7 @@ type StackService struct {
 
 func (x *StackService) Reset() {
 	*x = StackService{}
-	mi := &file_api_skep_stack_proto_msgTypes[4]
+	mi := &file_api_skep_stack_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -493,7 +554,7 @@ func (x *StackService) String() string {
 func (*StackService) ProtoMessage() {}
 
 func (x *StackService) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[4]
+	mi := &file_api_skep_stack_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -506,7 +567,7 @@ func (x *StackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackService.ProtoReflect.Descriptor instead.
 func (*StackService) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StackService) GetSpec() *api.ServiceSpec {
@@ -550,7 +611,7 @@ type StackDependency struct {
 
 func (x *StackDependency) Reset() {
 	*x = StackDependency{}
-	mi := &file_api_skep_stack_proto_msgTypes[5]
+	mi := &file_api_skep_stack_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -562,7 +623,7 @@ func (x *StackDependency) String() string {
 func (*StackDependency) ProtoMessage() {}
 
 func (x *StackDependency) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[5]
+	mi := &file_api_skep_stack_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -575,7 +636,7 @@ func (x *StackDependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackDependency.ProtoReflect.Descriptor instead.
 func (*StackDependency) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StackDependency) GetService() string {
@@ -618,7 +679,7 @@ type StackPlan struct {
 
 func (x *StackPlan) Reset() {
 	*x = StackPlan{}
-	mi := &file_api_skep_stack_proto_msgTypes[6]
+	mi := &file_api_skep_stack_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +691,7 @@ func (x *StackPlan) String() string {
 func (*StackPlan) ProtoMessage() {}
 
 func (x *StackPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[6]
+	mi := &file_api_skep_stack_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +704,7 @@ func (x *StackPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackPlan.ProtoReflect.Descriptor instead.
 func (*StackPlan) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StackPlan) GetStack() string {
@@ -705,7 +766,7 @@ type ApplyStackResponse struct {
 
 func (x *ApplyStackResponse) Reset() {
 	*x = ApplyStackResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +778,7 @@ func (x *ApplyStackResponse) String() string {
 func (*ApplyStackResponse) ProtoMessage() {}
 
 func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +791,7 @@ func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyStackResponse.ProtoReflect.Descriptor instead.
 func (*ApplyStackResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ApplyStackResponse) GetChanges() []*StackChange {
@@ -773,7 +834,7 @@ type StackProblem struct {
 
 func (x *StackProblem) Reset() {
 	*x = StackProblem{}
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -785,7 +846,7 @@ func (x *StackProblem) String() string {
 func (*StackProblem) ProtoMessage() {}
 
 func (x *StackProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -798,7 +859,7 @@ func (x *StackProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackProblem.ProtoReflect.Descriptor instead.
 func (*StackProblem) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StackProblem) GetKind() string {
@@ -847,7 +908,7 @@ type StackChange struct {
 
 func (x *StackChange) Reset() {
 	*x = StackChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -859,7 +920,7 @@ func (x *StackChange) String() string {
 func (*StackChange) ProtoMessage() {}
 
 func (x *StackChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -872,7 +933,7 @@ func (x *StackChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackChange.ProtoReflect.Descriptor instead.
 func (*StackChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StackChange) GetKind() string {
@@ -968,7 +1029,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -980,7 +1041,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -993,7 +1054,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -1036,7 +1097,7 @@ type PlannedTask struct {
 
 func (x *PlannedTask) Reset() {
 	*x = PlannedTask{}
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1109,7 @@ func (x *PlannedTask) String() string {
 func (*PlannedTask) ProtoMessage() {}
 
 func (x *PlannedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1122,7 @@ func (x *PlannedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedTask.ProtoReflect.Descriptor instead.
 func (*PlannedTask) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PlannedTask) GetId() string {
@@ -1096,7 +1157,7 @@ type UnplacedTasks struct {
 
 func (x *UnplacedTasks) Reset() {
 	*x = UnplacedTasks{}
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1108,7 +1169,7 @@ func (x *UnplacedTasks) String() string {
 func (*UnplacedTasks) ProtoMessage() {}
 
 func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1121,7 +1182,7 @@ func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnplacedTasks.ProtoReflect.Descriptor instead.
 func (*UnplacedTasks) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UnplacedTasks) GetCount() uint32 {
@@ -1154,7 +1215,7 @@ type StackSummary struct {
 
 func (x *StackSummary) Reset() {
 	*x = StackSummary{}
-	mi := &file_api_skep_stack_proto_msgTypes[13]
+	mi := &file_api_skep_stack_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1227,7 @@ func (x *StackSummary) String() string {
 func (*StackSummary) ProtoMessage() {}
 
 func (x *StackSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[13]
+	mi := &file_api_skep_stack_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1240,7 @@ func (x *StackSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackSummary.ProtoReflect.Descriptor instead.
 func (*StackSummary) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StackSummary) GetName() string {
@@ -1221,7 +1282,12 @@ var File_api_skep_stack_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
-	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x0fapi/specs.proto\"3\n" +
+	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x0fapi/specs.proto\"\xb9\x01\n" +
+	"\x14PreviewUpdateRequest\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x01 \x01(\tR\tserviceId\x123\n" +
+	"\x04spec\x18\x02 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12M\n" +
+	"\brollback\x18\x03 \x01(\x0e21.docker.swarmkit.v1.UpdateServiceRequest.RollbackR\brollback\"3\n" +
 	"\x15PreviewUpdateResponse\x12\x1a\n" +
 	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xaa\x02\n" +
 	"\tStackPart\x121\n" +
@@ -1328,13 +1394,13 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\bservices\x18\x02 \x01(\rR\bservices\x12\x1c\n" +
 	"\tconverged\x18\x03 \x01(\rR\tconverged\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason2\x96\x02\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason2\x8b\x02\n" +
 	"\x06Stacks\x12G\n" +
 	"\x04Plan\x12\x12.skep.v1.StackPart\x1a\x12.skep.v1.StackPlan\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager(\x01\x12Q\n" +
 	"\x05Apply\x12\x12.skep.v1.StackPart\x1a\x1b.skep.v1.ApplyStackResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
-	"\rswarm-manager(\x01\x12p\n" +
-	"\rPreviewUpdate\x12(.docker.swarmkit.v1.UpdateServiceRequest\x1a\x1e.skep.v1.PreviewUpdateResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
+	"\rswarm-manager(\x01\x12e\n" +
+	"\rPreviewUpdate\x12\x1d.skep.v1.PreviewUpdateRequest\x1a\x1e.skep.v1.PreviewUpdateResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-managerB\x14Z\x12skep/api/skep;skepb\x06proto3"
 
 var (
@@ -1350,63 +1416,66 @@ func file_api_skep_stack_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_api_skep_stack_proto_goTypes = []any{
-	(StackChange_Action)(0),          // 0: skep.v1.StackChange.Action
-	(*PreviewUpdateResponse)(nil),    // 1: skep.v1.PreviewUpdateResponse
-	(*StackPart)(nil),                // 2: skep.v1.StackPart
-	(*StackOptions)(nil),             // 3: skep.v1.StackOptions
-	(*StackRecord)(nil),              // 4: skep.v1.StackRecord
-	(*StackService)(nil),             // 5: skep.v1.StackService
-	(*StackDependency)(nil),          // 6: skep.v1.StackDependency
-	(*StackPlan)(nil),                // 7: skep.v1.StackPlan
-	(*ApplyStackResponse)(nil),       // 8: skep.v1.ApplyStackResponse
-	(*StackProblem)(nil),             // 9: skep.v1.StackProblem
-	(*StackChange)(nil),              // 10: skep.v1.StackChange
-	(*FieldChange)(nil),              // 11: skep.v1.FieldChange
-	(*PlannedTask)(nil),              // 12: skep.v1.PlannedTask
-	(*UnplacedTasks)(nil),            // 13: skep.v1.UnplacedTasks
-	(*StackSummary)(nil),             // 14: skep.v1.StackSummary
-	nil,                              // 15: skep.v1.StackOptions.RevisionsEntry
-	nil,                              // 16: skep.v1.ApplyStackResponse.WaitingEntry
-	(*api.NetworkSpec)(nil),          // 17: docker.swarmkit.v1.NetworkSpec
-	(*api.SecretSpec)(nil),           // 18: docker.swarmkit.v1.SecretSpec
-	(*api.ConfigSpec)(nil),           // 19: docker.swarmkit.v1.ConfigSpec
-	(*api.ServiceSpec)(nil),          // 20: docker.swarmkit.v1.ServiceSpec
-	(*api.Service)(nil),              // 21: docker.swarmkit.v1.Service
-	(*api.UpdateServiceRequest)(nil), // 22: docker.swarmkit.v1.UpdateServiceRequest
+	(StackChange_Action)(0),                // 0: skep.v1.StackChange.Action
+	(*PreviewUpdateRequest)(nil),           // 1: skep.v1.PreviewUpdateRequest
+	(*PreviewUpdateResponse)(nil),          // 2: skep.v1.PreviewUpdateResponse
+	(*StackPart)(nil),                      // 3: skep.v1.StackPart
+	(*StackOptions)(nil),                   // 4: skep.v1.StackOptions
+	(*StackRecord)(nil),                    // 5: skep.v1.StackRecord
+	(*StackService)(nil),                   // 6: skep.v1.StackService
+	(*StackDependency)(nil),                // 7: skep.v1.StackDependency
+	(*StackPlan)(nil),                      // 8: skep.v1.StackPlan
+	(*ApplyStackResponse)(nil),             // 9: skep.v1.ApplyStackResponse
+	(*StackProblem)(nil),                   // 10: skep.v1.StackProblem
+	(*StackChange)(nil),                    // 11: skep.v1.StackChange
+	(*FieldChange)(nil),                    // 12: skep.v1.FieldChange
+	(*PlannedTask)(nil),                    // 13: skep.v1.PlannedTask
+	(*UnplacedTasks)(nil),                  // 14: skep.v1.UnplacedTasks
+	(*StackSummary)(nil),                   // 15: skep.v1.StackSummary
+	nil,                                    // 16: skep.v1.StackOptions.RevisionsEntry
+	nil,                                    // 17: skep.v1.ApplyStackResponse.WaitingEntry
+	(*api.ServiceSpec)(nil),                // 18: docker.swarmkit.v1.ServiceSpec
+	(api.UpdateServiceRequest_Rollback)(0), // 19: docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	(*api.NetworkSpec)(nil),                // 20: docker.swarmkit.v1.NetworkSpec
+	(*api.SecretSpec)(nil),                 // 21: docker.swarmkit.v1.SecretSpec
+	(*api.ConfigSpec)(nil),                 // 22: docker.swarmkit.v1.ConfigSpec
+	(*api.Service)(nil),                    // 23: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
-	3,  // 0: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
-	17, // 1: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
-	18, // 2: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
-	19, // 3: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
-	5,  // 4: skep.v1.StackPart.service:type_name -> skep.v1.StackService
-	15, // 5: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
-	4,  // 6: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
-	20, // 7: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	6,  // 8: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	10, // 9: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	9,  // 10: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	10, // 11: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	21, // 12: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	16, // 13: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	0,  // 14: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	11, // 15: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	12, // 16: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	12, // 17: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	13, // 18: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	2,  // 19: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	2,  // 20: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	22, // 21: skep.v1.Stacks.PreviewUpdate:input_type -> docker.swarmkit.v1.UpdateServiceRequest
-	7,  // 22: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	8,  // 23: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	1,  // 24: skep.v1.Stacks.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	22, // [22:25] is the sub-list for method output_type
-	19, // [19:22] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	18, // 0: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	19, // 1: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	4,  // 2: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
+	20, // 3: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
+	21, // 4: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
+	22, // 5: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
+	6,  // 6: skep.v1.StackPart.service:type_name -> skep.v1.StackService
+	16, // 7: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
+	5,  // 8: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
+	18, // 9: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	7,  // 10: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	11, // 11: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	10, // 12: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	11, // 13: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	23, // 14: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	17, // 15: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	0,  // 16: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	12, // 17: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	13, // 18: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	13, // 19: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	14, // 20: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	3,  // 21: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	3,  // 22: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	1,  // 23: skep.v1.Stacks.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	8,  // 24: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	9,  // 25: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	2,  // 26: skep.v1.Stacks.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	24, // [24:27] is the sub-list for method output_type
+	21, // [21:24] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -1414,23 +1483,23 @@ func file_api_skep_stack_proto_init() {
 	if File_api_skep_stack_proto != nil {
 		return
 	}
-	file_api_skep_stack_proto_msgTypes[1].OneofWrappers = []any{
+	file_api_skep_stack_proto_msgTypes[2].OneofWrappers = []any{
 		(*StackPart_Options)(nil),
 		(*StackPart_Network)(nil),
 		(*StackPart_Secret)(nil),
 		(*StackPart_Config)(nil),
 		(*StackPart_Service)(nil),
 	}
-	file_api_skep_stack_proto_msgTypes[6].OneofWrappers = []any{}
 	file_api_skep_stack_proto_msgTypes[7].OneofWrappers = []any{}
-	file_api_skep_stack_proto_msgTypes[10].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[8].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_proto_rawDesc), len(file_api_skep_stack_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

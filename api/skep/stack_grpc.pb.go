@@ -11,7 +11,6 @@ import (
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
-	api "skep/api"
 )
 
 // This is a compile-time assertion to ensure that this generated file
@@ -37,9 +36,9 @@ type StacksClient interface {
 	// Apply writes the stack's networks, secrets and configs, and the selected services. It writes
 	// only what differs, so it is safe to repeat. It stops at the first error: call Plan first.
 	Apply(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[StackPart, ApplyStackResponse], error)
-	// PreviewUpdate makes the update of one service on a private copy, whatever its version, and
+	// PreviewUpdate makes the update of one service on a private copy of the cluster state, and
 	// reports what that means for local data and for a single replica.
-	PreviewUpdate(ctx context.Context, in *api.UpdateServiceRequest, opts ...grpc.CallOption) (*PreviewUpdateResponse, error)
+	PreviewUpdate(ctx context.Context, in *PreviewUpdateRequest, opts ...grpc.CallOption) (*PreviewUpdateResponse, error)
 }
 
 type stacksClient struct {
@@ -76,7 +75,7 @@ func (c *stacksClient) Apply(ctx context.Context, opts ...grpc.CallOption) (grpc
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Stacks_ApplyClient = grpc.ClientStreamingClient[StackPart, ApplyStackResponse]
 
-func (c *stacksClient) PreviewUpdate(ctx context.Context, in *api.UpdateServiceRequest, opts ...grpc.CallOption) (*PreviewUpdateResponse, error) {
+func (c *stacksClient) PreviewUpdate(ctx context.Context, in *PreviewUpdateRequest, opts ...grpc.CallOption) (*PreviewUpdateResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PreviewUpdateResponse)
 	err := c.cc.Invoke(ctx, Stacks_PreviewUpdate_FullMethodName, in, out, cOpts...)
@@ -98,9 +97,9 @@ type StacksServer interface {
 	// Apply writes the stack's networks, secrets and configs, and the selected services. It writes
 	// only what differs, so it is safe to repeat. It stops at the first error: call Plan first.
 	Apply(grpc.ClientStreamingServer[StackPart, ApplyStackResponse]) error
-	// PreviewUpdate makes the update of one service on a private copy, whatever its version, and
+	// PreviewUpdate makes the update of one service on a private copy of the cluster state, and
 	// reports what that means for local data and for a single replica.
-	PreviewUpdate(context.Context, *api.UpdateServiceRequest) (*PreviewUpdateResponse, error)
+	PreviewUpdate(context.Context, *PreviewUpdateRequest) (*PreviewUpdateResponse, error)
 	mustEmbedUnimplementedStacksServer()
 }
 
@@ -117,7 +116,7 @@ func (UnimplementedStacksServer) Plan(grpc.ClientStreamingServer[StackPart, Stac
 func (UnimplementedStacksServer) Apply(grpc.ClientStreamingServer[StackPart, ApplyStackResponse]) error {
 	return status.Error(codes.Unimplemented, "method Apply not implemented")
 }
-func (UnimplementedStacksServer) PreviewUpdate(context.Context, *api.UpdateServiceRequest) (*PreviewUpdateResponse, error) {
+func (UnimplementedStacksServer) PreviewUpdate(context.Context, *PreviewUpdateRequest) (*PreviewUpdateResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PreviewUpdate not implemented")
 }
 func (UnimplementedStacksServer) mustEmbedUnimplementedStacksServer() {}
@@ -156,7 +155,7 @@ func _Stacks_Apply_Handler(srv interface{}, stream grpc.ServerStream) error {
 type Stacks_ApplyServer = grpc.ClientStreamingServer[StackPart, ApplyStackResponse]
 
 func _Stacks_PreviewUpdate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(api.UpdateServiceRequest)
+	in := new(PreviewUpdateRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
@@ -168,7 +167,7 @@ func _Stacks_PreviewUpdate_Handler(srv interface{}, ctx context.Context, dec fun
 		FullMethod: Stacks_PreviewUpdate_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(StacksServer).PreviewUpdate(ctx, req.(*api.UpdateServiceRequest))
+		return srv.(StacksServer).PreviewUpdate(ctx, req.(*PreviewUpdateRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }

@@ -5,17 +5,17 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/model"
 )
 
 // PreviewUpdate reports what updating one service would do to its local data and its only replica.
-func (s *Server) PreviewUpdate(ctx context.Context, r *api.UpdateServiceRequest) (*skep.PreviewUpdateResponse, error) {
+func (s *Server) PreviewUpdate(ctx context.Context, r *skep.PreviewUpdateRequest) (*skep.PreviewUpdateResponse, error) {
 	sim := newSimulation(s.Store.Read(), s.Now())
 	defer sim.close()
 	current, _ := sim.before.Services.Get(r.GetServiceId())
-	r = model.Shallow(r)
-	r.ServiceVersion = current.GetMeta().GetVersion()
-	updated, err := s.Control(sim.store).UpdateService(ctx, r)
+	updated, err := s.Control(sim.store).UpdateService(ctx, &api.UpdateServiceRequest{
+		ServiceId: r.GetServiceId(), ServiceVersion: current.GetMeta().GetVersion(),
+		Spec: r.GetSpec(), Rollback: r.GetRollback(),
+	})
 	if err != nil {
 		return nil, err
 	}

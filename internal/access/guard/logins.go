@@ -38,6 +38,8 @@ func (sent *sentLogins) note(request proto.Message) {
 	switch r := request.(type) {
 	case *api.UpdateServiceRequest:
 		spec = r.GetSpec()
+	case *skep.PreviewUpdateRequest:
+		spec = r.GetSpec()
 	case *skep.StackPart:
 		spec = r.GetService().GetSpec()
 	}
