@@ -178,9 +178,9 @@ bench-scale: build ## Plot the manager's CPU time and memory by swarm size, for 
 	$(BIN)/swarmbench scale --swarmd $(BIN)/swarmd --svg docs/scale.svg $(BENCH_FLAGS)
 
 .PHONY: bench-compare
-bench-compare: build ## Run swarmbench against Skep and Docker Engine 26, interleaved (needs root, docker.io).
-	tools/get-engine 26 $(BIN)/engine26
-	PATH=$(BIN)/engine26/bin:$$PATH unshare --net sh -c 'ip link set lo up && exec $(BIN)/swarmbench compare $(BENCH_FLAGS)'
+bench-compare: build ## Run swarmbench against Skep and Docker Engine 28, interleaved (needs root, docker.io).
+	tools/get-engine 28 $(BIN)/engine28
+	PATH=$(BIN)/engine28/bin:$$PATH unshare --net sh -c 'ip link set lo up && exec $(BIN)/swarmbench compare $(BENCH_FLAGS)'
 
 .PHONY: vet
 vet: ## Run go vet on every module.
