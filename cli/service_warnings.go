@@ -20,7 +20,7 @@ func (a *app) replaceSpec(
 	if localdata.Tracked(s) || localdata.Single(s) {
 		request := &skep.PreviewUpdateRequest{ServiceId: s.Id, Spec: spec, Rollback: rollback}
 		// An older manager has no preview, and the update itself reports any other error.
-		preview, err := skep.NewStacksClient(a.conn.grpc).PreviewUpdate(ctx, request)
+		preview, err := skep.NewPreviewsClient(a.conn.grpc).PreviewUpdate(ctx, request)
 		if status.Code(err) == codes.PermissionDenied {
 			return nil, err // asking again would add a second denial to the audit log
 		}

@@ -167,6 +167,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 		Control: func(over *store.Store) api.ControlServer { return s.control.WithStore(over) },
 	}
 	skep.RegisterStacksServer(r, stacks)
+	skep.RegisterPreviewsServer(r, stacks)
 	skep.RegisterStackHistoryServer(r, stacks.History())
 	api.RegisterWatchServer(r, s.watch)
 	skep.RegisterEventsServer(r, s.watch.Events(m.cfg.Now))

@@ -45,7 +45,7 @@ func routeOf(fullMethod string) Route {
 		skep.Schedules_ListSchedules_FullMethodName,
 		skep.ServiceInsight_Convergence_FullMethodName,
 		skep.Stacks_Plan_FullMethodName,
-		skep.Stacks_PreviewUpdate_FullMethodName,
+		skep.Previews_PreviewUpdate_FullMethodName,
 		skep.Tunnel_Exec_FullMethodName,
 		skep.Tunnel_Forward_FullMethodName,
 		skep.Tunnel_Stats_FullMethodName,

@@ -70,6 +70,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterSchedulesServer(r, skep.UnimplementedSchedulesServer{})
 	skep.RegisterVolumeClaimsServer(r, skep.UnimplementedVolumeClaimsServer{})
 	skep.RegisterStacksServer(r, skep.UnimplementedStacksServer{})
+	skep.RegisterPreviewsServer(r, skep.UnimplementedPreviewsServer{})
 	skep.RegisterStackHistoryServer(r, skep.UnimplementedStackHistoryServer{})
 	skep.RegisterPairingServer(r, skep.UnimplementedPairingServer{})
 }

@@ -1394,12 +1394,13 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\bservices\x18\x02 \x01(\rR\bservices\x12\x1c\n" +
 	"\tconverged\x18\x03 \x01(\rR\tconverged\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason2\x8b\x02\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason2\xa4\x01\n" +
 	"\x06Stacks\x12G\n" +
 	"\x04Plan\x12\x12.skep.v1.StackPart\x1a\x12.skep.v1.StackPlan\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager(\x01\x12Q\n" +
 	"\x05Apply\x12\x12.skep.v1.StackPart\x1a\x1b.skep.v1.ApplyStackResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
-	"\rswarm-manager(\x01\x12e\n" +
+	"\rswarm-manager(\x012q\n" +
+	"\bPreviews\x12e\n" +
 	"\rPreviewUpdate\x12\x1d.skep.v1.PreviewUpdateRequest\x1a\x1e.skep.v1.PreviewUpdateResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-managerB\x14Z\x12skep/api/skep;skepb\x06proto3"
 
@@ -1467,10 +1468,10 @@ var file_api_skep_stack_proto_depIdxs = []int32{
 	14, // 20: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
 	3,  // 21: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
 	3,  // 22: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	1,  // 23: skep.v1.Stacks.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	1,  // 23: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
 	8,  // 24: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
 	9,  // 25: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	2,  // 26: skep.v1.Stacks.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	2,  // 26: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
 	24, // [24:27] is the sub-list for method output_type
 	21, // [21:24] is the sub-list for method input_type
 	21, // [21:21] is the sub-list for extension type_name
@@ -1501,7 +1502,7 @@ func file_api_skep_stack_proto_init() {
 			NumEnums:      1,
 			NumMessages:   17,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_api_skep_stack_proto_goTypes,
 		DependencyIndexes: file_api_skep_stack_proto_depIdxs,

@@ -19,9 +19,8 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Stacks_Plan_FullMethodName          = "/skep.v1.Stacks/Plan"
-	Stacks_Apply_FullMethodName         = "/skep.v1.Stacks/Apply"
-	Stacks_PreviewUpdate_FullMethodName = "/skep.v1.Stacks/PreviewUpdate"
+	Stacks_Plan_FullMethodName  = "/skep.v1.Stacks/Plan"
+	Stacks_Apply_FullMethodName = "/skep.v1.Stacks/Apply"
 )
 
 // StacksClient is the client API for Stacks service.
@@ -36,9 +35,6 @@ type StacksClient interface {
 	// Apply writes the stack's networks, secrets and configs, and the selected services. It writes
 	// only what differs, so it is safe to repeat. It stops at the first error: call Plan first.
 	Apply(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[StackPart, ApplyStackResponse], error)
-	// PreviewUpdate makes the update of one service on a private copy of the cluster state, and
-	// reports what that means for local data and for a single replica.
-	PreviewUpdate(ctx context.Context, in *PreviewUpdateRequest, opts ...grpc.CallOption) (*PreviewUpdateResponse, error)
 }
 
 type stacksClient struct {
@@ -75,16 +71,6 @@ func (c *stacksClient) Apply(ctx context.Context, opts ...grpc.CallOption) (grpc
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Stacks_ApplyClient = grpc.ClientStreamingClient[StackPart, ApplyStackResponse]
 
-func (c *stacksClient) PreviewUpdate(ctx context.Context, in *PreviewUpdateRequest, opts ...grpc.CallOption) (*PreviewUpdateResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(PreviewUpdateResponse)
-	err := c.cc.Invoke(ctx, Stacks_PreviewUpdate_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // StacksServer is the server API for Stacks service.
 // All implementations must embed UnimplementedStacksServer
 // for forward compatibility.
@@ -97,9 +83,6 @@ type StacksServer interface {
 	// Apply writes the stack's networks, secrets and configs, and the selected services. It writes
 	// only what differs, so it is safe to repeat. It stops at the first error: call Plan first.
 	Apply(grpc.ClientStreamingServer[StackPart, ApplyStackResponse]) error
-	// PreviewUpdate makes the update of one service on a private copy of the cluster state, and
-	// reports what that means for local data and for a single replica.
-	PreviewUpdate(context.Context, *PreviewUpdateRequest) (*PreviewUpdateResponse, error)
 	mustEmbedUnimplementedStacksServer()
 }
 
@@ -115,9 +98,6 @@ func (UnimplementedStacksServer) Plan(grpc.ClientStreamingServer[StackPart, Stac
 }
 func (UnimplementedStacksServer) Apply(grpc.ClientStreamingServer[StackPart, ApplyStackResponse]) error {
 	return status.Error(codes.Unimplemented, "method Apply not implemented")
-}
-func (UnimplementedStacksServer) PreviewUpdate(context.Context, *PreviewUpdateRequest) (*PreviewUpdateResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method PreviewUpdate not implemented")
 }
 func (UnimplementedStacksServer) mustEmbedUnimplementedStacksServer() {}
 func (UnimplementedStacksServer) testEmbeddedByValue()                {}
@@ -154,36 +134,13 @@ func _Stacks_Apply_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Stacks_ApplyServer = grpc.ClientStreamingServer[StackPart, ApplyStackResponse]
 
-func _Stacks_PreviewUpdate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(PreviewUpdateRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(StacksServer).PreviewUpdate(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Stacks_PreviewUpdate_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(StacksServer).PreviewUpdate(ctx, req.(*PreviewUpdateRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // Stacks_ServiceDesc is the grpc.ServiceDesc for Stacks service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Stacks_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "skep.v1.Stacks",
 	HandlerType: (*StacksServer)(nil),
-	Methods: []grpc.MethodDesc{
-		{
-			MethodName: "PreviewUpdate",
-			Handler:    _Stacks_PreviewUpdate_Handler,
-		},
-	},
+	Methods:     []grpc.MethodDesc{},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Plan",
@@ -196,5 +153,115 @@ var Stacks_ServiceDesc = grpc.ServiceDesc{
 			ClientStreams: true,
 		},
 	},
+	Metadata: "api/skep/stack.proto",
+}
+
+const (
+	Previews_PreviewUpdate_FullMethodName = "/skep.v1.Previews/PreviewUpdate"
+)
+
+// PreviewsClient is the client API for Previews service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Previews tries a single write before it is made.
+type PreviewsClient interface {
+	// PreviewUpdate makes the update of one service on a private copy of the cluster state, and
+	// reports what that means for local data and for a single replica.
+	PreviewUpdate(ctx context.Context, in *PreviewUpdateRequest, opts ...grpc.CallOption) (*PreviewUpdateResponse, error)
+}
+
+type previewsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewPreviewsClient(cc grpc.ClientConnInterface) PreviewsClient {
+	return &previewsClient{cc}
+}
+
+func (c *previewsClient) PreviewUpdate(ctx context.Context, in *PreviewUpdateRequest, opts ...grpc.CallOption) (*PreviewUpdateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreviewUpdateResponse)
+	err := c.cc.Invoke(ctx, Previews_PreviewUpdate_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// PreviewsServer is the server API for Previews service.
+// All implementations must embed UnimplementedPreviewsServer
+// for forward compatibility.
+//
+// Previews tries a single write before it is made.
+type PreviewsServer interface {
+	// PreviewUpdate makes the update of one service on a private copy of the cluster state, and
+	// reports what that means for local data and for a single replica.
+	PreviewUpdate(context.Context, *PreviewUpdateRequest) (*PreviewUpdateResponse, error)
+	mustEmbedUnimplementedPreviewsServer()
+}
+
+// UnimplementedPreviewsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedPreviewsServer struct{}
+
+func (UnimplementedPreviewsServer) PreviewUpdate(context.Context, *PreviewUpdateRequest) (*PreviewUpdateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PreviewUpdate not implemented")
+}
+func (UnimplementedPreviewsServer) mustEmbedUnimplementedPreviewsServer() {}
+func (UnimplementedPreviewsServer) testEmbeddedByValue()                  {}
+
+// UnsafePreviewsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to PreviewsServer will
+// result in compilation errors.
+type UnsafePreviewsServer interface {
+	mustEmbedUnimplementedPreviewsServer()
+}
+
+func RegisterPreviewsServer(s grpc.ServiceRegistrar, srv PreviewsServer) {
+	// If the following call panics, it indicates UnimplementedPreviewsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Previews_ServiceDesc, srv)
+}
+
+func _Previews_PreviewUpdate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PreviewUpdateRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PreviewsServer).PreviewUpdate(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Previews_PreviewUpdate_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PreviewsServer).PreviewUpdate(ctx, req.(*PreviewUpdateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Previews_ServiceDesc is the grpc.ServiceDesc for Previews service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Previews_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "skep.v1.Previews",
+	HandlerType: (*PreviewsServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "PreviewUpdate",
+			Handler:    _Previews_PreviewUpdate_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
 	Metadata: "api/skep/stack.proto",
 }

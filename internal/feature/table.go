@@ -123,7 +123,7 @@ func workloads() []Feature {
 	}, {
 		Name: "stacks", Plural: true,
 		RPCs: []string{
-			skep.Stacks_Plan_FullMethodName, skep.Stacks_Apply_FullMethodName, skep.Stacks_PreviewUpdate_FullMethodName,
+			skep.Stacks_Plan_FullMethodName, skep.Stacks_Apply_FullMethodName, skep.Previews_PreviewUpdate_FullMethodName,
 		},
 		Labels: []string{state.VersionOfLabel, state.ComposeLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -1,4 +1,4 @@
-// Package stack implements the Stacks service, which plans and applies stacks, and StackHistory.
+// Package stack implements the Stacks service, which plans and applies stacks, StackHistory and Previews.
 //
 // Plan and Apply run the same deployment through the Control service, so its validation is the only
 // one. Apply runs it on the cluster's store. Plan runs it on a fork of that store, together with

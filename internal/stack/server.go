@@ -18,6 +18,7 @@ import (
 // Server serves Stacks. Store, Control and Now are required.
 type Server struct {
 	skep.UnimplementedStacksServer
+	skep.UnimplementedPreviewsServer
 	Store *store.Store
 	// Control returns the Control service over Store or a fork of it.
 	Control func(*store.Store) api.ControlServer

@@ -73,7 +73,7 @@ func audienceOf(method string) access.Audience {
 		skep.StackHistory_ReadRevision_FullMethodName,
 		skep.StackHistory_RemoveRevisions_FullMethodName,
 		skep.Stacks_Apply_FullMethodName,
-		skep.Stacks_PreviewUpdate_FullMethodName,
+		skep.Previews_PreviewUpdate_FullMethodName,
 		skep.Stacks_Plan_FullMethodName: // a plan would tell a reader whether it guessed a secret
 		return access.Deployers
 	case skep.OneOff_Run_FullMethodName,

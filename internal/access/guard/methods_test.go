@@ -30,7 +30,7 @@ const (
 	forDeploy = `Control/CreateService Control/UpdateService Control/RemoveService Control/RemoveTask
 		Control/CreateNetwork Control/RemoveNetwork Control/CreateSecret Control/UpdateSecret Control/RemoveSecret
 		Control/CreateConfig Control/UpdateConfig Control/RemoveConfig Rollout/Pause Rollout/Resume
-		Stacks/Plan Stacks/Apply Stacks/PreviewUpdate
+		Stacks/Plan Stacks/Apply Previews/PreviewUpdate
 		StackHistory/ReadRevision StackHistory/FinishRevision StackHistory/RemoveRevisions
 		Registries/ResolveImage Schedules/RunJob Schedules/SuspendJob`
 	forExec = `Tunnel/Exec Tunnel/Forward OneOff/Run`
