@@ -259,7 +259,7 @@ func (c *convergence) conclude() {
 		c.FailedTaskId = taskWithLogs(c.failed)
 	case c.silent != nil:
 		c.State = skep.ServiceConvergence_UNKNOWN
-		c.Reason = slotName(c.svc, c.silent) + ": node " + nameOf(c.nodeOf(c.silent)) + " is disconnected"
+		c.Reason = slotName(c.svc, c.silent) + ": node " + state.NodeName(c.nodeOf(c.silent)) + " is disconnected"
 	case c.blocked != nil:
 		c.State, c.Reason = skep.ServiceConvergence_STALLED, c.describe(c.blocked)
 	case c.problem != nil:

@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/stopdelay"
 	"skep/model"
 )
@@ -40,7 +41,7 @@ func waitsForProxies(svc *api.Service) string {
 // concludeMove sets the status of a service that has a task to move and no other problem.
 func (c *convergence) concludeMove() {
 	t, minimum := c.leaving, model.MinAvailable(c.svc, c.Desired)
-	c.State, c.Reason = skep.ServiceConvergence_PROGRESSING, slotName(c.svc, t)+": moving off node "+nameOf(c.nodeOf(t))
+	c.State, c.Reason = skep.ServiceConvergence_PROGRESSING, slotName(c.svc, t)+": moving off node "+state.NodeName(c.nodeOf(t))
 	// Whether a volume forces stop-first is unknown here. If it does not, a replacement is starting.
 	stopsFirst := !prefersStartFirst(c.svc, t) || hasStaticAddress(t) || len(t.GetVolumes()) > 0
 	if stopsFirst && !c.starting && c.Running <= minimum {

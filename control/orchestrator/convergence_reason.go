@@ -18,7 +18,7 @@ import (
 // taskError returns why t is not running, or "" if nothing is known to be wrong.
 func (c *convergence) taskError(t *api.Task) string {
 	if n := c.nodeOf(t); t.GetNodeId() != "" && !ended(t) && lost(n) {
-		return "node " + cmp.Or(nameOf(n), t.GetNodeId()) + " is down"
+		return "node " + cmp.Or(state.NodeName(n), t.GetNodeId()) + " is down"
 	}
 	return model.TaskCause(t)
 }

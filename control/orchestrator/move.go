@@ -116,7 +116,7 @@ func (p *planner) advanceMove(s *slot) {
 		if p.mustLeave(next) {
 			giveUp(evictionReason(p.s, next, p.nodeOf(next)).String())
 		} else {
-			giveUp("node " + nameOf(p.nodeOf(next)) + " cannot run its replacement: " + next.GetStatus().GetErr())
+			giveUp("node " + state.NodeName(p.nodeOf(next)) + " cannot run its replacement: " + next.GetStatus().GetErr())
 		}
 	case slotMoving:
 		overlaps := p.startsFirst(s.svc, old) || model.Replaces(next) != ""
@@ -132,14 +132,14 @@ func stranded(t *api.Task) bool { return t.GetSlot() > 0 && t.GetNodeId() != "" 
 // moveReason returns the stop reason of a task that moved.
 func (p *planner) moveReason(t *api.Task, move model.Move, manner state.StopManner) state.Stop {
 	if move.Target == "" {
-		return state.Stop{Code: state.StopNodeDrained, Name: nameOf(p.nodeOf(t)), Manner: manner}
+		return state.Stop{Code: state.StopNodeDrained, Name: state.NodeName(p.nodeOf(t)), Manner: manner}
 	}
 	return state.Stop{Code: state.StopRebalanced, Name: p.nodeName(move.Target), Manner: manner}
 }
 
 func (p *planner) nodeName(id string) string {
 	n, _ := p.s.Nodes.Get(id)
-	return cmp.Or(nameOf(n), id)
+	return cmp.Or(state.NodeName(n), id)
 }
 
 // outlastsDrain reports whether t keeps running on a drained node until it is moved. Tasks of jobs and

@@ -1,7 +1,6 @@
 package orchestrator
 
 import (
-	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -85,11 +84,8 @@ func evictionReason(s *store.Snapshot, t *api.Task, node *api.Node) state.Stop {
 
 // nodeReason returns a stop reason that names n.
 func nodeReason(code state.StopCode, n *api.Node) state.Stop {
-	return state.Stop{Code: code, Name: nameOf(n)}
+	return state.Stop{Code: code, Name: state.NodeName(n)}
 }
-
-// nameOf returns the hostname of n, or its ID if it has none.
-func nameOf(n *api.Node) string { return cmp.Or(n.GetDescription().GetHostname(), n.GetId()) }
 
 // stop sets the desired state of t to SHUTDOWN and records the reason, if any.
 func (p *planner) stop(t *api.Task, reason state.Stop) {

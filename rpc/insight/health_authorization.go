@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 )
 
 // checkAuthorizationPlugins warns of managers whose engine restricts API access: swarmd's sockets
@@ -16,7 +17,7 @@ func (h *healthCheck) checkAuthorizationPlugins() {
 		if len(plugins) == 0 || m.Swarmd.GetRole() != api.NodeRole_MANAGER {
 			continue
 		}
-		name := nodeName(m.Engine)
+		name := state.NodeName(m.Engine)
 		h.problem(ofNode("authorization-bypassed", m.Engine.GetId()), skep.Problem_WARNING,
 			fmt.Sprintf("swarmd's sockets on manager %s bypass the authorization plugins of its Docker Engine", name),
 			fmt.Sprintf("swarm requests never reach %s, so any user who can open a socket is root on every node",

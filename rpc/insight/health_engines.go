@@ -10,6 +10,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/gossip"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/model"
 )
@@ -23,14 +24,16 @@ func machinesOf(nodes iter.Seq[*api.Node]) []pair.Machine {
 	}
 	lookup := func(id string) (*api.Node, bool) { return byID[id], byID[id] != nil }
 	machines := slices.Collect(pair.Machines(lookup, slices.Values(all)))
-	slices.SortStableFunc(machines, func(a, b pair.Machine) int { return strings.Compare(nodeName(a.Engine), nodeName(b.Engine)) })
+	slices.SortStableFunc(machines, func(a, b pair.Machine) int {
+		return strings.Compare(state.NodeName(a.Engine), state.NodeName(b.Engine))
+	})
 	return machines
 }
 
 // checkEngines reports problems between a swarmd and the Docker Engine on its machine.
 func (h *healthCheck) checkEngines() {
 	for _, m := range h.machines {
-		id, name := m.Engine.GetId(), nodeName(m.Engine)
+		id, name := m.Engine.GetId(), state.NodeName(m.Engine)
 		switch problem := m.Problem(); {
 		case isDown(m.Swarmd) && !isDown(m.Engine) && m.Swarmd.GetRole() == api.NodeRole_WORKER:
 			h.problem(ofNode("swarmd-down", id).because(m.Engine),

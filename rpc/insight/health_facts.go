@@ -15,6 +15,7 @@ import (
 	"skep/api/skep"
 	"skep/ca"
 	"skep/internal/docker/logins"
+	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/store"
 )
@@ -86,7 +87,7 @@ func gather(now time.Time, raft Raft, cluster *api.Cluster, nodes iter.Seq[*api.
 				m.CertificateExpiresAt = timestamppb.New(m.certificate.NotAfter)
 			}
 		case n.GetSpec().GetDesiredRole() == api.NodeRole_MANAGER:
-			f.absent = append(f.absent, nodeName(machine.Engine))
+			f.absent = append(f.absent, state.NodeName(machine.Engine))
 		}
 	}
 	slices.SortFunc(f.managers, func(x, y *manager) int {
@@ -149,5 +150,3 @@ func countRotation(progress *skep.RootRotationProgress, target *x509.Certificate
 	}
 	progress.Waiting = append(progress.Waiting, waiting)
 }
-
-func nodeName(n *api.Node) string { return cmp.Or(n.GetDescription().GetHostname(), n.GetId()) }

@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 )
 
 func isDown(n *api.Node) bool { return n.GetStatus().GetState() == api.NodeStatus_DOWN }
@@ -34,7 +35,7 @@ func (h *healthCheck) checkNodes() {
 		if !isDown(m.Engine) || reported[about.id] {
 			continue
 		}
-		name := nodeName(m.Engine)
+		name := state.NodeName(m.Engine)
 		next := fmt.Sprintf("start it again; if it is permanently lost, run 'swarmctl node rm %s'", name)
 		if isDrained(m.Engine) {
 			h.problem(about, skep.Problem_NOTE, fmt.Sprintf("node %s is down", name), "it is drained", next)

@@ -5,6 +5,7 @@ import (
 
 	"skep/api"
 	"skep/control/dispatch"
+	"skep/internal/state"
 )
 
 // checkSilence reports the nodes that the dispatcher has not marked down because of a mass silence.
@@ -12,7 +13,7 @@ func (h *healthCheck) checkSilence() {
 	var names []string
 	for _, m := range h.machines {
 		if m.Engine.GetStatus().GetState() == api.NodeStatus_DISCONNECTED {
-			names = append(names, nodeName(m.Engine))
+			names = append(names, state.NodeName(m.Engine))
 		}
 	}
 	if len(names) == 0 {
