@@ -32,6 +32,9 @@ type Config struct {
 	// Connect dials a manager. The agent may run several consecutive sessions on the connection,
 	// and calls done once when it has finished with it. Required.
 	Connect func(ctx context.Context) (conn grpc.ClientConnInterface, done Done, err error)
+	// ManagerCount, if set, returns how many managers Connect tries in turn. The agent shortens its
+	// backoff so that each of them is tried as often as a single one would be.
+	ManagerCount func() int
 	// Notify, if set, is called serially with each session message, and with nil when a session
 	// ends. The first message means that the node is registered. Every message carries the node,
 	// the managers, the network keys and the root CA.
@@ -62,6 +65,9 @@ const (
 	rpcTimeout = 5 * time.Second
 	// describeInterval is how often the agent checks the node description for changes.
 	describeInterval = 20 * time.Second
+	// maxRoundDelay limits the sum of the delays in one round of attempts, one for each manager. A
+	// new leader waits 30 s for a node, which leaves time for four managers that time out.
+	maxRoundDelay = 8 * time.Second
 )
 
 // Agent runs the tasks that the managers assign to this node. Create one with New.
@@ -205,7 +211,7 @@ func connReusable(err error) bool {
 // runSessions runs consecutive sessions until ctx is done.
 func (a *Agent) runSessions(ctx context.Context, description *api.NodeDescription) {
 	// Full jitter spreads out the agents that lost the same manager.
-	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: 8 * time.Second, Jitter: 1, Rand: a.cfg.Random}
+	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: maxRoundDelay, Jitter: 1, Rand: a.cfg.Random}
 	var delay time.Duration
 	var l *managerConn
 	release := func(registered bool, err error) {
@@ -247,6 +253,9 @@ func (a *Agent) runSessions(ctx context.Context, description *api.NodeDescriptio
 		}
 		if registered && time.Since(began) > delay { // keep backing off if sessions fail immediately
 			retry.Reset()
+		}
+		if a.cfg.ManagerCount != nil {
+			retry.Max = maxRoundDelay / time.Duration(max(a.cfg.ManagerCount(), 1))
 		}
 		delay = retry.Next()
 		a.cfg.Log.Warn("manager session ended", "node.id", a.cfg.NodeID, "registered", registered, "retry", delay, "error", err)

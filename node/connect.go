@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -31,8 +32,9 @@ type connector struct {
 
 	// localFailed is set if the last session with the local manager failed to register.
 	localFailed atomic.Bool
-	// lastFailed is the manager that last failed to respond. Only the agent's goroutine uses it.
-	lastFailed string
+	// failed lists the managers that failed since the last registration, in the order of their
+	// latest failure. Only the agent's goroutine uses it.
+	failed []string
 	// sessionErr is why the last remote registration failed. A successful session clears it.
 	sessionErr atomic.Pointer[status.Status]
 }
@@ -78,35 +80,40 @@ func (c *connector) connectRemote(context.Context) (grpc.ClientConnInterface, ag
 	return conn, func(registered bool, err error) {
 		if registered {
 			c.managers.Succeeded(addr)
+			c.failed = nil
 		} else {
 			c.managers.Failed(addr)
 			c.recordSessionError(err)
 		}
-		c.lastFailed = ""
 		if !registered || unreachable(err) {
-			c.lastFailed = addr
+			c.failed = append(slices.DeleteFunc(c.failed, func(a string) bool { return a == addr }), addr)
 		}
 		_ = conn.Close()
 	}, nil
 }
 
-// avoided returns the managers to try only as a last resort: the one that failed last,
-// and the local one, which has no leader to forward to until it has joined the group.
+// avoided returns the managers not to try next: those that failed, and the local one, which
+// has no leader to forward to until it has joined the group. Once every remote manager has
+// failed, they are tried in turn. A random choice could miss the only live one for so long that
+// the node is marked down.
 func (c *connector) avoided() []string {
-	var own []string
-	others := 0
+	var own, others []string
 	for _, p := range c.managers.Peers() {
 		if addr := c.role.addr.Load(); p.GetPeer().GetNodeId() == c.identity.NodeID() || addr != nil && p.GetPeer().GetAddr() == *addr {
 			own = append(own, p.GetPeer().GetAddr())
 		} else {
-			others++
+			others = append(others, p.GetPeer().GetAddr())
 		}
 	}
-	if others < 2 {
-		return own // retrying the only remote manager is better than trying the local one
+	failed := slices.DeleteFunc(slices.Clone(c.failed), func(a string) bool { return !slices.Contains(others, a) })
+	if len(failed) > 0 && len(failed) == len(others) {
+		failed = failed[1:]
 	}
-	return append(own, c.lastFailed)
+	return append(own, failed...)
 }
+
+// managerCount returns the number of known managers.
+func (c *connector) managerCount() int { return len(c.managers.Peers()) }
 
 // unreachable reports whether err is a transport failure rather than a manager's
 // response.

@@ -85,7 +85,7 @@ func TestLastFailedManagerIsTriedLast(t *testing.T) {
 			n := connectorTo(t, a, b)
 			again := 0
 			for range 100 {
-				n.lastFailed, n.managers = "", client.NewManagers(a, b)
+				n.failed, n.managers = nil, client.NewManagers(a, b)
 				first := pick(t, n, test.registered, test.ended)
 				if pick(t, n, true, nil) == first {
 					again++
@@ -104,19 +104,34 @@ func TestLastFailedManagerIsTriedLast(t *testing.T) {
 	}
 }
 
+func TestFailedManagersAreTriedInTurn(t *testing.T) {
+	t.Parallel()
+	known := []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4", "127.0.0.1:5"}
+	n := connectorTo(t, known...)
+	n.failed = []string{"127.0.0.1:6"} // no longer a manager
+	var picked []string
+	for range 4 * len(known) {
+		picked = append(picked, pick(t, n, false, errors.New("refused")))
+	}
+	for i := range len(picked) - len(known) + 1 {
+		if round := slices.Sorted(slices.Values(picked[i : i+len(known)])); !slices.Equal(round, known) {
+			t.Fatalf("picked %q, want every manager in any %d consecutive attempts", picked, len(known))
+		}
+	}
+}
+
 // A manager that was removed or has not joined yet is still in its own list. Connecting to
 // itself would block, because it has no leader.
 func TestLocalManagerIsLastResort(t *testing.T) {
 	t.Parallel()
 	const own, a, b = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"
 	for name, test := range map[string]struct {
-		known, picked []string
-		lastFailed    string
+		known, picked, failed []string
 	}{
-		"two others":                   {[]string{own, a, b}, []string{a, b}, ""},
-		"two others, one just failed":  {[]string{own, a, b}, []string{a}, b},
-		"one other, which just failed": {[]string{own, a}, []string{a}, a},
-		"no other":                     {[]string{own}, []string{own}, ""},
+		"two others":                   {[]string{own, a, b}, []string{a, b}, nil},
+		"two others, one just failed":  {[]string{own, a, b}, []string{a}, []string{b}},
+		"one other, which just failed": {[]string{own, a}, []string{a}, []string{a}},
+		"no other":                     {[]string{own}, []string{own}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -124,7 +139,7 @@ func TestLocalManagerIsLastResort(t *testing.T) {
 			n.role.addr.Store(new(own))
 			picked := map[string]bool{}
 			for range 100 {
-				n.lastFailed, n.managers = test.lastFailed, client.NewManagers(test.known...)
+				n.failed, n.managers = test.failed, client.NewManagers(test.known...)
 				picked[pick(t, n, true, nil)] = true
 			}
 			if got := slices.Sorted(maps.Keys(picked)); !slices.Equal(got, test.picked) {

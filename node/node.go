@@ -265,7 +265,7 @@ func (n *node) newAgent() (close func() error, err error) {
 	n.tunnels = n.newResponder()
 	n.agent, err = agent.New(agent.Config{
 		NodeID: n.identity.NodeID(), Executor: executor, Storage: storage,
-		Connect: n.conn.connect, Notify: n.notify, Hostname: n.cfg.Hostname, TLSInfo: n.tlsInfo,
+		Connect: n.conn.connect, ManagerCount: n.conn.managerCount, Notify: n.notify, Hostname: n.cfg.Hostname, TLSInfo: n.tlsInfo,
 		PluginDir: n.cfg.PluginDir, PluginEngine: n.cfg.executorEngine(), VolumesDir: n.dir.join(volumesDir),
 		Alongside: n.tunnels.Listen, Now: n.cfg.Now, Log: n.cfg.Log,
 	})

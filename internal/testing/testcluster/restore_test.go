@@ -102,6 +102,34 @@ func TestRestoreFromFollowerBackup(t *testing.T) {
 	})
 }
 
+// The workers have backed off as far as they do, and still list the four managers that are lost.
+func TestWorkersFindTheOnlyRestoredManager(t *testing.T) {
+	t.Parallel()
+	lost := []string{"m1", "m2", "m3", "m4"}
+	for _, fault := range []string{"refusing", "silent"} {
+		t.Run(fault, func(t *testing.T) {
+			t.Parallel()
+			testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
+				c.Managers(5)
+				c.Workers(6)
+				kept := c.KeepsTasks(c.Deploy("web", 6))
+				b := takeBackup(c, "m5")
+				for _, name := range append(lost, "m5") {
+					c.Kill(name)
+				}
+				if fault == "silent" {
+					c.Partition(lost, c.Others(lost...))
+				}
+				c.Wait(3 * time.Minute)
+				restartFrom(c, "m5", b, 0)
+				c.Wait(time.Minute)
+				kept()
+				c.NoChecks() // the lost managers never return
+			})
+		})
+	}
+}
+
 // All certificates in the backup have expired. The worker has renewed its own since.
 func TestRestoreWithExpiredCertificate(t *testing.T) {
 	t.Parallel()
