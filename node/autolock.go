@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -168,12 +167,12 @@ func (n *node) adoptUnlockKey(ctx context.Context, own string) error {
 	if found, err := n.dir.has(raftDir); err != nil || found {
 		return err
 	}
-	for range fetchKeyAttempts {
+	for attempt := range fetchKeyAttempts {
 		others := n.conn.otherManagers(own)()
 		if len(others) == 0 {
 			break
 		}
-		version, key, err := n.fetchUnlockKey(ctx, others[rand.IntN(len(others))]) //nolint:gosec // load balancing needs no secure randomness
+		version, key, err := n.fetchUnlockKey(ctx, others[attempt%len(others)])
 		if err == nil {
 			return n.files.SetKEK(version, key.Bytes())
 		}
