@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"context"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"skep/api/skep"
+)
+
+type failingPreviews struct {
+	skep.UnimplementedPreviewsServer
+}
+
+func (failingPreviews) PreviewUpdate(context.Context, *skep.PreviewUpdateRequest) (*skep.PreviewUpdateResponse, error) {
+	return nil, status.Error(codes.Internal, "the simulation did not settle")
+}
+
+func TestUpdateSaysThatItsPreviewFailed(t *testing.T) {
+	bubble(t, 1, 0, func(t *testing.T, s *swarm) {
+		s.must("service create db --detach --image db:1 --no-resolve-image")
+		s.must("service update db --detach --env-add MANAGER=older").lacks(t, "Warning")
+
+		skep.RegisterPreviewsServer(s.conn, failingPreviews{})
+		s.must("service update db --detach --env-add MANAGER=failing").
+			expect(t, ExitOK, "Warning: service db: could not check", "the simulation did not settle")
+		s.ctl("service", "inspect", "db").expect(t, ExitOK, "MANAGER=failing")
+	})
+}
