@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"net"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -73,7 +74,8 @@ func DialSocket(path string, options ...grpc.DialOption) (*grpc.ClientConn, erro
 // Dial returns a connection to the manager at addr ("host:port"), normally with
 // ca.Identity.ClientCredentials. It connects on first use. The caller must close it.
 func Dial(addr string, secure credentials.TransportCredentials, options ...grpc.DialOption) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+addr, append(common(), append([]grpc.DialOption{
+	target := "passthrough:///" + strings.ReplaceAll(addr, "%", "%25") // a URL, in which an IPv6 zone needs escaping
+	return grpc.NewClient(target, append(common(), append([]grpc.DialOption{
 		grpc.WithTransportCredentials(secure),
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
