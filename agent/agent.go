@@ -66,7 +66,8 @@ const (
 	// describeInterval is how often the agent checks the node description for changes.
 	describeInterval = 20 * time.Second
 	// maxRoundDelay limits the sum of the delays in one round of attempts, one for each manager. A
-	// new leader waits 30 s for a node, which leaves time for four managers that time out.
+	// new leader waits 30 s for a node, which leaves time for four dials that time out. A manager
+	// that accepts the connection and then hangs takes longer, because it may only be overloaded.
 	maxRoundDelay = 8 * time.Second
 )
 

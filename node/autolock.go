@@ -18,7 +18,7 @@ import (
 const (
 	// lockRetry is the delay before a failed autolock step is retried.
 	lockRetry = 5 * time.Second
-	// The timeout and number of attempts for fetching the unlock key from another manager.
+	// The timeout and least number of attempts for fetching the unlock key from another manager.
 	fetchKeyTimeout, fetchKeyAttempts = time.Second, 5
 )
 
@@ -167,11 +167,11 @@ func (n *node) adoptUnlockKey(ctx context.Context, own string) error {
 	if found, err := n.dir.has(raftDir); err != nil || found {
 		return err
 	}
-	for attempt := range fetchKeyAttempts {
-		others := n.conn.otherManagers(own)()
-		if len(others) == 0 {
-			break
-		}
+	others := n.conn.otherManagers(own)()
+	if len(others) == 0 {
+		return nil
+	}
+	for attempt := range max(fetchKeyAttempts, len(others)) {
 		version, key, err := n.fetchUnlockKey(ctx, others[attempt%len(others)])
 		if err == nil {
 			return n.files.SetKEK(version, key.Bytes())

@@ -75,6 +75,7 @@ func (c *connector) connectRemote(context.Context) (grpc.ClientConnInterface, ag
 	}
 	conn, err := c.dialManager(addr)
 	if err != nil {
+		c.tryLast(addr)
 		return nil, nil, err
 	}
 	return conn, func(registered bool, err error) {
@@ -86,10 +87,15 @@ func (c *connector) connectRemote(context.Context) (grpc.ClientConnInterface, ag
 			c.recordSessionError(err)
 		}
 		if !registered || unreachable(err) {
-			c.failed = append(slices.DeleteFunc(c.failed, func(a string) bool { return a == addr }), addr)
+			c.tryLast(addr)
 		}
 		_ = conn.Close()
 	}, nil
+}
+
+// tryLast moves addr to the end of the failed managers.
+func (c *connector) tryLast(addr string) {
+	c.failed = append(slices.DeleteFunc(c.failed, func(a string) bool { return a == addr }), addr)
 }
 
 // avoided returns the managers not to try next: those that failed, and the local one, which

@@ -120,6 +120,21 @@ func TestFailedManagersAreTriedInTurn(t *testing.T) {
 	}
 }
 
+func TestMalformedAddressDoesNotHideOtherManagers(t *testing.T) {
+	t.Parallel()
+	const valid = "127.0.0.1:1"
+	n := connectorTo(t, valid, "127.0.0.1:\x00")
+	n.failed = []string{valid}
+	for range 3 {
+		if _, _, err := n.connectRemote(t.Context()); err == nil {
+			t.Fatal("the malformed address was skipped or accepted")
+		}
+		if got := pick(t, n, false, errors.New("refused")); got != valid {
+			t.Fatalf("picked %q, want %q", got, valid)
+		}
+	}
+}
+
 // A manager that was removed or has not joined yet is still in its own list. Connecting to
 // itself would block, because it has no leader.
 func TestLocalManagerIsLastResort(t *testing.T) {

@@ -63,6 +63,7 @@ func startFleet(ctx context.Context, control api.ControlClient, n int, addrs ...
 		managers, previous := client.NewManagers(addrs...), ""
 		a, err := agent.New(agent.Config{
 			NodeID: id.NodeID(), Executor: fake.New(fake.Config{Script: count}), Hostname: fmt.Sprintf("bench-%d", i), Notify: f.notify,
+			ManagerCount: func() int { return len(addrs) },
 			Connect: func(context.Context) (grpc.ClientConnInterface, agent.Done, error) {
 				addr, _ := managers.Pick(rand.Float64(), previous) // addrs is not empty
 				conn, err := client.Dial(addr, id.ClientCredentials(ca.ManagerOU))
