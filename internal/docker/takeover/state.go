@@ -47,7 +47,11 @@ func writeRecord(tx *store.Tx, r state.Takeover) error {
 func demotingHosts(s *store.Snapshot) map[string]host {
 	hosts := map[string]host{}
 	for id, h := range recordOf(s).Demoting {
-		hosts[id] = host{swarmd: h.Swarmd, redirect: pair.Redirect{From: h.From, To: h.To, SocketID: h.SocketID}}
+		var docker *api.RaftMember
+		if h.RaftID != 0 {
+			docker = &api.RaftMember{NodeId: id, RaftId: h.RaftID, Addr: h.RaftAddr}
+		}
+		hosts[id] = host{swarmd: h.Swarmd, redirect: pair.Redirect{From: h.From, To: h.To, SocketID: h.SocketID}, docker: docker}
 	}
 	return hosts
 }
@@ -57,7 +61,10 @@ func recorded(hosts map[string]host) map[string]state.TakeoverHost {
 	stored := map[string]state.TakeoverHost{}
 	for id, h := range hosts {
 		r := h.redirect
-		stored[id] = state.TakeoverHost{Swarmd: h.swarmd, From: r.From, To: r.To, SocketID: r.SocketID}
+		stored[id] = state.TakeoverHost{
+			Swarmd: h.swarmd, From: r.From, To: r.To, SocketID: r.SocketID,
+			RaftID: h.docker.GetRaftId(), RaftAddr: h.docker.GetAddr(),
+		}
 	}
 	return stored
 }
