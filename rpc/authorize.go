@@ -80,12 +80,20 @@ func (s *server) authorize(id Identity, m *method) (Identity, error) {
 	case id.Is(ca.ManagerOU), id.Is(ca.WorkerOU):
 		effectiveRole = ca.WorkerOU
 	}
-	if !slices.Contains(m.roles, effectiveRole) {
+	demoted := effectiveRole == ca.WorkerOU && id.Is(ca.ManagerOU)
+	if !slices.Contains(m.roles, effectiveRole) && (!demoted || !m.reportsRemoval()) {
 		return id, model.Errorf(model.Denied, "%s requires role %s: node %s has a certificate for %s and is %s in this swarm",
 			m.full, strings.Join(m.roles, ", "), id.NodeID, strings.Join(id.Roles, ", "), ca.OU(stored))
 	}
 	id.Roles = []string{effectiveRole}
 	return id, nil
+}
+
+// reportsRemoval reports whether m tells a Docker manager that it was removed from raft. One that
+// missed its removal keeps running until it gets that answer, so a demoted manager may call m, as
+// a worker. The handler accepts no message from a worker.
+func (m *method) reportsRemoval() bool {
+	return m.full == api.Raft_ProcessRaftMessage_FullMethodName || m.full == api.Raft_StreamRaftMessage_FullMethodName
 }
 
 // neededForConsensus reports whether managers need m to elect a leader and replicate.

@@ -53,7 +53,10 @@ func TestAuthorizationByRole(t *testing.T) {
 		{"docker.swarmkit.v1.Watch", managers},
 		{"docker.swarmkit.v1.Logs", managers},
 		{"docker.swarmkit.v1.Health", managers},
-		{"docker.swarmkit.v1.Raft", managers},
+		{"Raft/ResolveAddress", managers},
+		{"Raft/ProcessRaftMessage", []string{"manager", "socket", "demoted"}},
+		{"Raft/StreamRaftMessage", []string{"manager", "socket", "demoted"}},
+		{"skep.v1.Replication", managers},
 		{"docker.swarmkit.v1.RaftMembership", managers},
 		{"CA/GetRootCACertificate", everybody},
 		{"CA/GetUnlockKey", managers},
@@ -93,9 +96,14 @@ func TestDemotedManagerIsAuthorizedAsWorker(t *testing.T) {
 	s := newSwarm(t)
 	s.node(t, "n", api.NodeRole_WORKER)
 	srv := &server{cfg: Config{Authorizer: NewMembers(s.store, org), Now: time.Now}}
-	id, err := srv.authorize(Identity{NodeID: "n", Org: org, Roles: []string{ca.ManagerOU}}, &method{roles: []string{ca.WorkerOU, ca.ManagerOU}})
-	if err != nil || id.Is(ca.ManagerOU) || !id.Is(ca.WorkerOU) {
-		t.Errorf("%+v, %v", id, err)
+	for _, m := range []*method{
+		{full: api.Dispatcher_Session_FullMethodName, roles: []string{ca.WorkerOU, ca.ManagerOU}},
+		{full: api.Raft_StreamRaftMessage_FullMethodName, roles: []string{ca.ManagerOU}},
+	} {
+		id, err := srv.authorize(Identity{NodeID: "n", Org: org, Roles: []string{ca.ManagerOU}}, m)
+		if err != nil || id.Is(ca.ManagerOU) || !id.Is(ca.WorkerOU) {
+			t.Errorf("%s: %+v, %v", m.full, id, err)
+		}
 	}
 }
 

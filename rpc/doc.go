@@ -6,8 +6,9 @@
 // Every method needs a tls_authorization option and an entry in the route table; otherwise
 // NewServer fails. A remote caller is identified by its verified certificate. A control
 // socket caller acts as the local node. Roles are checked against both the certificate and
-// the store, for every request and every message sent on a stream. The one exception lets a
-// lagging manager accept raft traffic from a newly promoted one.
+// the store, for every request and every message sent on a stream. There are two exceptions:
+// a lagging manager accepts raft traffic from a newly promoted one, and a demoted manager
+// reaches the raft handlers, which only tell it that it was removed.
 //
 // Removing or demoting a caller, or its forwarding manager, immediately cancels the streams
 // it may no longer use. They fail with PermissionDenied, or with Canceled if the handler

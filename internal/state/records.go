@@ -1,7 +1,6 @@
 package state
 
 import (
-	"strconv"
 	"strings"
 	"time"
 
@@ -56,9 +55,6 @@ type TakeoverHost struct {
 	Swarmd   string
 	From, To string
 	SocketID string
-	// RaftID and RaftAddr identify the Docker manager once it has left raft. 0.2.0 did not record them.
-	RaftID   uint64
-	RaftAddr string
 }
 
 // TakeoverOf returns the takeover that r stores. A nil r gives phase NONE.
@@ -72,10 +68,8 @@ func TakeoverOf(r *api.Resource) Takeover {
 	}
 	for key, swarmd := range labels {
 		if id, ok := strings.CutSuffix(key, ".swarmd"); ok {
-			raftID, _ := strconv.ParseUint(labels[id+".raft-id"], 16, 64) // 0 if absent
 			t.Demoting[id] = TakeoverHost{
 				Swarmd: swarmd, From: labels[id+".from"], To: labels[id+".to"], SocketID: labels[id+".socket"],
-				RaftID: raftID, RaftAddr: labels[id+".raft-addr"],
 			}
 		}
 	}
@@ -92,9 +86,6 @@ func (t Takeover) Resource() *api.Resource {
 	for id, h := range t.Demoting {
 		labels[id+".swarmd"], labels[id+".socket"] = h.Swarmd, h.SocketID
 		labels[id+".from"], labels[id+".to"] = h.From, h.To
-		if h.RaftID != 0 {
-			labels[id+".raft-id"], labels[id+".raft-addr"] = strconv.FormatUint(h.RaftID, 16), h.RaftAddr
-		}
 	}
 	return &api.Resource{Id: TakeoverKind, Kind: TakeoverKind, Annotations: &api.Annotations{Name: TakeoverKind, Labels: labels}}
 }

@@ -6,8 +6,8 @@
 //
 //   - A message is accepted only on a direct connection whose certificate matches the sender's
 //     raft ID. Every batch and chunk is checked, so removing a member cuts off its open streams.
-//   - A removed member gets NotFound with transport.TextRemoved, and a caller using another
-//     member's ID gets PermissionDenied.
+//   - A removed member gets NotFound with transport.TextRemoved, even after its demotion. Any
+//     other worker, and a caller using another member's ID, gets PermissionDenied.
 //   - Misaddressed messages, votes from unknown members, proposals and raft-internal messages are
 //     counted and dropped without an error.
 //   - A peer's durability records (skep.Had) are delivered before its messages, and the peer
@@ -15,8 +15,7 @@
 //   - A message is acknowledged once raft has queued it.
 //   - A snapshot reaches raft only if its chunk and overall checksums match.
 //
-// Package manager does not set Raft's Healthy, Restore and MaxSnapshot fields, which exist for
-// clusters with Docker managers. Snapshots from such managers are therefore rejected.
+// Raft's Healthy, Restore and MaxSnapshot fields exist for clusters with Docker managers.
 //
 // All methods are safe for concurrent use.
 package raftserver

@@ -22,6 +22,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/ca"
 	"skep/internal/testing/badinput"
 	"skep/model"
 	"skep/raft/transport"
@@ -86,6 +87,10 @@ func from(node string) context.Context {
 	return rpc.WithCaller(context.Background(), rpc.Identity{NodeID: node})
 }
 
+func fromDemoted(node string) context.Context {
+	return rpc.WithCaller(context.Background(), rpc.Identity{NodeID: node, Roles: []string{ca.WorkerOU}})
+}
+
 func msg(t raftpb.MessageType, from, to uint64) *raftpb.Message {
 	return &raftpb.Message{Type: t.Enum(), From: &from, To: &to, Term: new(uint64(1)), Index: new(uint64(5))}
 }
@@ -113,6 +118,9 @@ func TestSenderIsAuthenticated(t *testing.T) {
 		"a candidate that is new here": {from("n9"), msg(raftpb.MsgVote, 9, 1), false, codes.OK, unknown},
 		"removed member":               {from("n4"), msg(raftpb.MsgApp, 4, 1), false, codes.NotFound, removed},
 		"a removed member's ID":        {from("n2"), msg(raftpb.MsgApp, 4, 1), false, codes.NotFound, removed},
+		"removed and demoted":          {fromDemoted("n4"), msg(raftpb.MsgVote, 4, 1), false, codes.NotFound, removed},
+		"demoted, with its own ID":     {fromDemoted("n2"), msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, mismatch},
+		"demoted, posing as a leader":  {fromDemoted("n4"), msg(raftpb.MsgApp, 9, 1), false, codes.PermissionDenied, mismatch},
 		"without a certificate":        {from(""), msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, forwarded},
 		"over the socket":              {socket, msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, forwarded},
 		"forwarded":                    {proxied, msg(raftpb.MsgApp, 2, 1), false, codes.PermissionDenied, forwarded},

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"skep/api"
+	"skep/ca"
 	"skep/model"
 	"skep/raft/transport"
 	"skep/rpc"
@@ -73,6 +74,10 @@ func (s *Raft) sender(ctx context.Context, from uint64) (sender, error) {
 	if s.Removed != nil && slices.Contains(s.Removed(), from) {
 		s.Metrics.rejected(removed)
 		return sender{}, model.Errorf(model.NotFound, transport.TextRemoved)
+	}
+	if caller.Is(ca.WorkerOU) { // a demoted manager, which is authorized only to get the answer above
+		s.Metrics.rejected(mismatch)
+		return sender{}, model.Errorf(model.Denied, "node %s is a worker: only managers may send raft messages", caller.NodeID)
 	}
 	other, hasLeader := uint64(0), false
 	for _, m := range s.Members() {

@@ -123,6 +123,63 @@ func TestTakeoverDockerLeaderLost(t *testing.T) {
 	lost.run(viaSkep+" config ls", "during-outage")
 }
 
+// finishWithout runs finish, and cuts the first manager's host off between the checks and its
+// removal from raft. It calls restore once that host's engine is a worker in the store.
+func (s *takeoverSwarm) finishWithout(restore func(lost *shellHost)) {
+	s.t.Helper()
+	const reject = " -j REJECT --reject-with tcp-reset"
+	lost, worker := s.first, s.last
+	// Finish waits after its checks until the worker can reach Skep.
+	worker.run("iptables -A OUTPUT -p tcp --dport 4242" + reject)
+	s.startTrial()
+	finish := s.managers[1].command(s.t.Context(), "swarmctl takeover finish --yes 2>&1")
+	lines := bufio.NewScanner(must(finish.StdoutPipe()))
+	if err := finish.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+	for lines.Scan() {
+		s.t.Log(time.Now().Format(time.TimeOnly), lines.Text())
+		switch {
+		case strings.HasPrefix(lines.Text(), "Checking that every node"):
+			lost.run("iptables -I INPUT -p tcp -m multiport --ports 2377,4242" + reject)
+			lost.run("iptables -I OUTPUT -p tcp --dport 4242" + reject)
+			worker.run("iptables -F OUTPUT")
+		case strings.HasPrefix(lines.Text(), "Waiting for the engines"):
+			restore(lost)
+		}
+	}
+	if err := finish.Wait(); err != nil {
+		s.t.Fatal(err)
+	}
+	lost.until("docker info -f '{{.Swarm.ControlAvailable}}'", "^false$")
+	s.awaitManagers()
+	s.awaitServices(viaSkep)
+}
+
+// A Docker manager misses its removal during a partition. It stops when that ends, and keeps its containers.
+func TestTakeoverRemovalMissedInPartition(t *testing.T) {
+	s := newTakeoverSwarm(t, 3, 1, mixedVersions()...)
+	s.finishWithout(func(lost *shellHost) {
+		lost.until("grep 'sent MsgVote request' " + lost.log())
+		lost.run("iptables -D INPUT 1; iptables -D OUTPUT 1")
+	})
+	if got := s.first.run(listContainers); got != s.containers[s.first] {
+		t.Errorf("the containers of the host that was cut off:\n%s\nwant:\n%s", got, s.containers[s.first])
+	}
+}
+
+// A Docker manager misses its removal, and starts again from its raft log after a power loss.
+func TestTakeoverRemovalMissedInReboot(t *testing.T) {
+	s := newTakeoverSwarm(t, 3, 1, mixedVersions()...)
+	s.finishWithout(func(lost *shellHost) {
+		if err := errors.Join(lost.Kill(), lost.Start(), lost.Await()); err != nil {
+			t.Fatal(err)
+		}
+		lost.boot()
+		lost.startSwarmd()
+	})
+}
+
 // A manager that was added under Skep becomes a Docker manager, and the swarm is taken over again.
 func TestTakeoverTwice(t *testing.T) {
 	s := newTakeoverSwarm(t, 1, 1, mixedVersions()...)

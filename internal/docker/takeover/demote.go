@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -58,15 +57,7 @@ func (s *Server) Run(ctx context.Context) {
 
 // demote removes the Docker managers from raft, and then pairs them with their hosts.
 func (c command) demote(ctx context.Context, hosts map[string]host) error {
-	members := c.members()
-	// An interrupted demotion may have removed a manager without making it stop. It must be told
-	// now, because its messages are denied unread once it is a worker.
-	for _, m := range formerMembers(c.Store.Read(), hosts, members) {
-		if err := c.stop(ctx, m); err != nil {
-			return err
-		}
-	}
-	for _, m := range members {
+	for _, m := range c.members() {
 		if _, planned := hosts[m.GetNodeId()]; planned {
 			c.report("Demoting the Docker manager on %s", m.name)
 			if err := c.remove(ctx, m); err != nil {
@@ -78,36 +69,12 @@ func (c command) demote(ctx context.Context, hosts map[string]host) error {
 	return c.Store.Update(ctx, func(tx *store.Tx) error { return pairEngines(tx, hosts, c.Raft().Status().Members) })
 }
 
-// dockerMember returns an engine's raft member, or the one that an interrupted demotion recorded.
-func (s *Server) dockerMember(engineID string) *api.RaftMember {
-	if m, ok := s.find(hasNodeID(engineID)); ok {
-		return m.RaftMember
-	}
-	return demotingHosts(s.Store.Read())[engineID].docker
-}
-
-// formerMembers returns the Docker managers of hosts that are no longer among members.
-func formerMembers(s *store.Snapshot, hosts map[string]host, members []member) []member {
-	var former []member
-	for _, engine := range dockerManagers(s) {
-		if docker := hosts[engine.GetId()].docker; docker != nil && !slices.ContainsFunc(members, hasNodeID(engine.GetId())) {
-			former = append(former, member{RaftMember: docker, name: nameOf(engine), docker: true})
-		}
-	}
-	return former
-}
-
-// remove takes a Docker manager out of raft and makes it stop.
+// remove takes a Docker manager out of raft and makes it stop. It learns of its removal
+// only when one of its messages is rejected, so heartbeats prompt it to send one.
 func (c command) remove(ctx context.Context, m member) error {
 	if err := poll(ctx, callTimeout, func(ctx context.Context) error { return c.Raft().RemoveMember(ctx, m.GetRaftId()) }); err != nil {
 		return err
 	}
-	return c.stop(ctx, m)
-}
-
-// stop makes a removed Docker manager stop. It learns of its removal only when one of its
-// messages is rejected, so heartbeats prompt it to send one.
-func (c command) stop(ctx context.Context, m member) error {
 	self := c.Raft().Status()
 	heartbeat := &api.ProcessRaftMessageRequest{Message: &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &self.ID, To: &m.RaftId, Term: &self.Term}}
 	return poll(ctx, callTimeout, func(ctx context.Context) error {

@@ -185,8 +185,6 @@ type host struct {
 	swarmd   string // node ID
 	redirect pair.Redirect
 	joinAddr string // not recorded
-	// docker is the Docker manager's raft member, even after its removal. It is nil if unknown.
-	docker *api.RaftMember
 }
 
 // hosts contacts every member. It returns the Skep managers by their engine's node ID,
@@ -203,10 +201,7 @@ func (s *Server) hosts(ctx context.Context) (hosts map[string]host, blockers []s
 		err := s.call(ctx, m, func(ctx context.Context, conn *grpc.ClientConn) error {
 			r, err := skep.NewTakeoverClient(conn).Describe(ctx, &skep.DescribeHostRequest{})
 			if id := r.GetEngineNodeId(); id != "" {
-				hosts[id] = host{
-					swarmd: m.GetNodeId(), joinAddr: r.GetEngineJoinAddr(), docker: s.dockerMember(id),
-					redirect: pair.Redirect{From: r.GetEngineSocket(), To: r.GetApiSocket(), SocketID: r.GetApiSocketId()},
-				}
+				hosts[id] = host{m.GetNodeId(), pair.Redirect{From: r.GetEngineSocket(), To: r.GetApiSocket(), SocketID: r.GetApiSocketId()}, r.GetEngineJoinAddr()}
 			}
 			return err
 		})

@@ -47,11 +47,7 @@ func writeRecord(tx *store.Tx, r state.Takeover) error {
 func demotingHosts(s *store.Snapshot) map[string]host {
 	hosts := map[string]host{}
 	for id, h := range recordOf(s).Demoting {
-		var docker *api.RaftMember
-		if h.RaftID != 0 {
-			docker = &api.RaftMember{NodeId: id, RaftId: h.RaftID, Addr: h.RaftAddr}
-		}
-		hosts[id] = host{swarmd: h.Swarmd, redirect: pair.Redirect{From: h.From, To: h.To, SocketID: h.SocketID}, docker: docker}
+		hosts[id] = host{swarmd: h.Swarmd, redirect: pair.Redirect{From: h.From, To: h.To, SocketID: h.SocketID}}
 	}
 	return hosts
 }
@@ -61,10 +57,7 @@ func recorded(hosts map[string]host) map[string]state.TakeoverHost {
 	stored := map[string]state.TakeoverHost{}
 	for id, h := range hosts {
 		r := h.redirect
-		stored[id] = state.TakeoverHost{
-			Swarmd: h.swarmd, From: r.From, To: r.To, SocketID: r.SocketID,
-			RaftID: h.docker.GetRaftId(), RaftAddr: h.docker.GetAddr(),
-		}
+		stored[id] = state.TakeoverHost{Swarmd: h.swarmd, From: r.From, To: r.To, SocketID: r.SocketID}
 	}
 	return stored
 }

@@ -93,37 +93,6 @@ func TestCheckRejectsDuplicateIDs(t *testing.T) {
 	}
 }
 
-func TestResumedDemotionFindsTheManagerThatLeftRaft(t *testing.T) {
-	docker := &api.RaftMember{NodeId: "e", RaftId: 0xfedcba9876543210, Addr: "10.0.0.1:2377"}
-	for name, test := range map[string]struct {
-		recorded *api.RaftMember
-		members  []member
-		found    bool
-	}{
-		"removed":           {recorded: docker, found: true},
-		"still a member":    {recorded: docker, members: []member{{RaftMember: docker}}},
-		"recorded by 0.2.0": {},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s, err := convert(parse(t))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := s.Update(t.Context(), func(tx *store.Tx) error {
-				r := recordOf(tx.Snapshot)
-				r.Demoting = recorded(map[string]host{"e": {swarmd: "s", docker: test.recorded}})
-				return writeRecord(tx, r)
-			}); err != nil {
-				t.Fatal(err)
-			}
-			former := formerMembers(s.Read(), demotingHosts(s.Read()), test.members)
-			if found := len(former) > 0; found != test.found || found && !proto.Equal(former[0].RaftMember, docker) {
-				t.Errorf("former members = %v, want found = %v", former, test.found)
-			}
-		})
-	}
-}
-
 func TestFinishAndRevertRestoreTheEngine(t *testing.T) {
 	s, err := convert(parse(t))
 	if err != nil {
