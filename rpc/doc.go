@@ -8,7 +8,7 @@
 // socket caller acts as the local node. Roles are checked against both the certificate and
 // the store, for every request and every message sent on a stream. There are two exceptions:
 // a lagging manager accepts raft traffic from a newly promoted one, and a demoted manager
-// reaches the raft handlers, which only tell it that it was removed.
+// reaches the raft handlers, which accept nothing from it but report its removal.
 //
 // Removing or demoting a caller, or its forwarding manager, immediately cancels the streams
 // it may no longer use. They fail with PermissionDenied, or with Canceled if the handler

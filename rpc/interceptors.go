@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/ca"
 	"skep/model"
 )
 
@@ -152,8 +153,14 @@ func (s *server) reauthorize(ctx context.Context, began *Identity, fullMethod st
 	if id.Forwarder != began.Forwarder {
 		return model.Errorf(model.Denied, "node %s, which forwards requests for node %s, is no longer a manager: connect to another manager", began.Forwarder, began.NodeID)
 	}
-	_, err = s.authorize(id, m)
-	return err
+	if id, err = s.authorize(id, m); err != nil {
+		return err
+	}
+	if m.reportsRemoval() && began.Is(ca.ManagerOU) && !id.Is(ca.ManagerOU) {
+		// The handler still sees the role that the stream began with.
+		return model.Errorf(model.Denied, "node %s is no longer a manager", id.NodeID)
+	}
+	return nil
 }
 
 // forward is the state of a request being forwarded to the leader.

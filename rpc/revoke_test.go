@@ -63,10 +63,20 @@ func newBubble(t *testing.T) *bubble {
 		}
 		serve(t, l, Config{
 			Credentials: id.ServerCredentials(), Authorizer: NewMembers(b.store, org), Leadership: b.views[i], Addr: addrs[i],
-		}, b.served[i].register, b.watch.register)
+		}, b.served[i].register, b.watch.register, idleRaft{}.register)
 		b.views[i].conns[addrs[0]] = b.dial(t, name, addrs[0], id)
 	}
 	return b
+}
+
+// idleRaft holds raft streams open.
+type idleRaft struct{ api.UnimplementedRaftServer }
+
+func (r idleRaft) register(s grpc.ServiceRegistrar) { api.RegisterRaftServer(s, r) }
+
+func (idleRaft) StreamRaftMessage(s grpc.ClientStreamingServer[api.StreamRaftMessageRequest, api.StreamRaftMessageResponse]) error {
+	<-s.Context().Done()
+	return s.Context().Err()
 }
 
 // dial connects a host to an address.
@@ -83,17 +93,21 @@ func (b *bubble) dial(t *testing.T, host, addr string, id *ca.Identity) *grpc.Cl
 }
 
 // idle lists the idle streams and how to open each.
-var idle = map[string]func(context.Context, client.Clients) (recv func() error, err error){
-	"session": func(ctx context.Context, c client.Clients) (func() error, error) {
-		s, err := c.Dispatcher.Session(ctx, &api.SessionRequest{})
+var idle = map[string]func(context.Context, *grpc.ClientConn) (recv func() error, err error){
+	"session": func(ctx context.Context, c *grpc.ClientConn) (func() error, error) {
+		s, err := api.NewDispatcherClient(c).Session(ctx, &api.SessionRequest{})
 		return func() error { _, err := s.Recv(); return err }, err
 	},
-	"publish": func(ctx context.Context, c client.Clients) (func() error, error) {
-		s, err := c.LogBroker.PublishLogs(ctx)
+	"publish": func(ctx context.Context, c *grpc.ClientConn) (func() error, error) {
+		s, err := api.NewLogBrokerClient(c).PublishLogs(ctx)
 		return func() error { return s.RecvMsg(new(api.PublishLogsResponse)) }, err
 	},
-	"watch": func(ctx context.Context, c client.Clients) (func() error, error) {
-		s, err := c.Watch.Watch(ctx, &api.WatchRequest{})
+	"raft": func(ctx context.Context, c *grpc.ClientConn) (func() error, error) {
+		s, err := api.NewRaftClient(c).StreamRaftMessage(ctx)
+		return func() error { return s.RecvMsg(new(api.StreamRaftMessageResponse)) }, err
+	},
+	"watch": func(ctx context.Context, c *grpc.ClientConn) (func() error, error) {
+		s, err := api.NewWatchClient(c).Watch(ctx, &api.WatchRequest{})
 		return func() error { _, err := s.Recv(); return err }, err
 	},
 }
@@ -107,7 +121,7 @@ type pendingStream struct {
 
 func (b *bubble) begin(t *testing.T, what, host, addr string, id *ca.Identity) *pendingStream {
 	t.Helper()
-	recv, err := idle[what](t.Context(), client.New(b.dial(t, host, addr, id)))
+	recv, err := idle[what](t.Context(), b.dial(t, host, addr, id))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,6 +191,7 @@ func TestRevocationCancelsIdleStreams(t *testing.T) {
 		{"another worker is removed", "session", "worker", removal("other"), false, false},
 		{"a manager that watches is removed", "watch", "third", removal("third"), true, true},
 		{"a manager that watches is demoted", "watch", "third", demotion("third"), true, true},
+		{"a manager with a raft stream is demoted", "raft", "third", demotion("third"), true, true},
 		{"a demoted manager is a worker", "session", "third", demotion("third"), false, false},
 		{"the forwarder is removed", "session", "worker", removal("m2"), false, true},
 		{"the forwarder is demoted", "publish", "worker", demotion("m2"), false, true},

@@ -20,7 +20,7 @@ const (
 	forwarded   = "forwarded"   // not received directly from the sender
 	removed     = "removed"     // the sender was removed
 	unknown     = "unknown"     // the sender is unknown and the message is not a leader's
-	mismatch    = "mismatch"    // the raft ID does not match the certificate
+	mismatch    = "mismatch"    // the raft ID does not match the certificate, or the sender is a worker
 	misdirected = "misdirected" // addressed to another member
 	unexpected  = "unexpected"  // not a peer-to-peer message type
 	unreachable = "unreachable" // the candidate failed its health check
