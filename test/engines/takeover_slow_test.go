@@ -123,12 +123,12 @@ func TestTakeoverDockerLeaderLost(t *testing.T) {
 	lost.run(viaSkep+" config ls", "during-outage")
 }
 
-// finishWithout runs finish, and cuts the first manager's host off between the checks and its
-// removal from raft. It calls restore once that host's engine is a worker in the store.
-func (s *takeoverSwarm) finishWithout(restore func(lost *shellHost)) {
+// finishWithout runs finish, and cuts a manager's host off between the checks and the removals
+// from raft. It calls restore once that host's engine is a worker in the store.
+func (s *takeoverSwarm) finishWithout(lost *shellHost, restore func()) {
 	s.t.Helper()
 	const reject = " -j REJECT --reject-with tcp-reset"
-	lost, worker := s.first, s.last
+	worker := s.last
 	// Finish waits after its checks until the worker can reach Skep.
 	worker.run("iptables -A OUTPUT -p tcp --dport 4242" + reject)
 	s.startTrial()
@@ -145,7 +145,7 @@ func (s *takeoverSwarm) finishWithout(restore func(lost *shellHost)) {
 			lost.run("iptables -I OUTPUT -p tcp --dport 4242" + reject)
 			worker.run("iptables -F OUTPUT")
 		case strings.HasPrefix(lines.Text(), "Waiting for the engines"):
-			restore(lost)
+			restore()
 		}
 	}
 	if err := finish.Wait(); err != nil {
@@ -159,19 +159,21 @@ func (s *takeoverSwarm) finishWithout(restore func(lost *shellHost)) {
 // A Docker manager misses its removal during a partition. It stops when that ends, and keeps its containers.
 func TestTakeoverRemovalMissedInPartition(t *testing.T) {
 	s := newTakeoverSwarm(t, 3, 1, mixedVersions()...)
-	s.finishWithout(func(lost *shellHost) {
+	lost := s.first
+	s.finishWithout(lost, func() {
 		lost.until("grep 'sent MsgVote request' " + lost.log())
 		lost.run("iptables -D INPUT 1; iptables -D OUTPUT 1")
 	})
-	if got := s.first.run(listContainers); got != s.containers[s.first] {
-		t.Errorf("the containers of the host that was cut off:\n%s\nwant:\n%s", got, s.containers[s.first])
+	if got := lost.run(listContainers); got != s.containers[lost] {
+		t.Errorf("the containers of the host that was cut off:\n%s\nwant:\n%s", got, s.containers[lost])
 	}
 }
 
 // A Docker manager misses its removal, and starts again from its raft log after a power loss.
 func TestTakeoverRemovalMissedInReboot(t *testing.T) {
 	s := newTakeoverSwarm(t, 3, 1, mixedVersions()...)
-	s.finishWithout(func(lost *shellHost) {
+	lost := s.managers[2] // last by name, but the quorum is lost unless it is removed early
+	s.finishWithout(lost, func() {
 		if err := errors.Join(lost.Kill(), lost.Start(), lost.Await()); err != nil {
 			t.Fatal(err)
 		}

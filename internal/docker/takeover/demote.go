@@ -16,8 +16,12 @@ import (
 	"skep/store"
 )
 
-// resumeInterval is how often Run looks for an interrupted demotion.
-const resumeInterval = time.Second
+const (
+	// resumeInterval is how often Run looks for an interrupted demotion.
+	resumeInterval = time.Second
+	// removalProbeTimeout is short, because engines that have already left raft cannot wait long.
+	removalProbeTimeout = 2 * time.Second
+)
 
 // Demoting reports whether the Docker managers are being removed and must not rejoin. A
 // demotion that cannot complete expires with the grace period.
@@ -57,16 +61,33 @@ func (s *Server) Run(ctx context.Context) {
 
 // demote removes the Docker managers from raft, and then pairs them with their hosts.
 func (c command) demote(ctx context.Context, hosts map[string]host) error {
-	for _, m := range c.members() {
-		if _, planned := hosts[m.GetNodeId()]; planned {
-			c.report("Demoting the Docker manager on %s", m.name)
-			if err := c.remove(ctx, m); err != nil {
-				return err
-			}
+	for _, m := range c.removalOrder(ctx, hosts) {
+		c.report("Demoting the Docker manager on %s", m.name)
+		if err := c.remove(ctx, m); err != nil {
+			return err
 		}
 	}
 	c.report("Switching to native raft")
 	return c.Store.Update(ctx, func(tx *store.Tx) error { return pairEngines(tx, hosts, c.Raft().Status().Members) })
+}
+
+// removalOrder returns the Docker managers of hosts that are still in raft. Unreachable ones come
+// first, because the quorum may need the others until then.
+func (c command) removalOrder(ctx context.Context, hosts map[string]host) []member {
+	var unreachable, reachable []member
+	for _, m := range c.members() {
+		if _, planned := hosts[m.GetNodeId()]; !planned {
+			continue
+		}
+		probeCtx, cancel := context.WithTimeout(ctx, removalProbeTimeout)
+		if c.probe(probeCtx, m) {
+			reachable = append(reachable, m)
+		} else {
+			unreachable = append(unreachable, m)
+		}
+		cancel()
+	}
+	return append(unreachable, reachable...)
 }
 
 // remove takes a Docker manager out of raft and makes it stop. It learns of its removal
