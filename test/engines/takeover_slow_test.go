@@ -53,6 +53,15 @@ func (s *takeoverSwarm) crash(h *shellHost) {
 	s.awaitManagers()
 }
 
+// acceptReboot updates what verify expects: h's containers are replaced, and the client's requests to them failed.
+func (s *takeoverSwarm) acceptReboot(h *shellHost) {
+	s.t.Helper()
+	h.until("docker ps", "shop_web", "shop_proxy")
+	s.awaitServices(viaSkep)
+	s.objects, s.containers[h] = s.describe(h, viaSkep), h.run(listContainers)
+	delete(s.containers, s.last)
+}
+
 // The only swarmd of an autolocked swarm is killed in every phase.
 func TestTakeoverKillsOneMachine(t *testing.T) {
 	versions := mixedVersions()
@@ -114,11 +123,8 @@ func TestTakeoverDockerLeaderLost(t *testing.T) {
 	lost.boot()
 	lost.startSwarmd()
 	s.awaitManagers()
-	// The lost host's containers are replaced, and the client's requests to them failed.
-	lost.until("docker ps", "shop_web", "shop_proxy", "shop_admin")
-	s.awaitServices(viaSkep)
-	s.objects, s.containers[lost] = s.describe(lost, viaSkep), lost.run(listContainers)
-	delete(s.containers, s.last)
+	lost.until("docker ps", "shop_admin")
+	s.acceptReboot(lost)
 	s.finish(other)
 	lost.run(viaSkep+" config ls", "during-outage")
 }
@@ -164,9 +170,8 @@ func TestTakeoverRemovalMissedInPartition(t *testing.T) {
 		lost.until("grep 'sent MsgVote request' " + lost.log())
 		lost.run("iptables -D INPUT 1; iptables -D OUTPUT 1")
 	})
-	if got := lost.run(listContainers); got != s.containers[lost] {
-		t.Errorf("the containers of the host that was cut off:\n%s\nwant:\n%s", got, s.containers[lost])
-	}
+	s.verifySocketMounts(viaSkep, "/run/skep/docker.sock")
+	s.revert(lost)
 }
 
 // A Docker manager misses its removal, and starts again from its raft log after a power loss.
@@ -180,6 +185,9 @@ func TestTakeoverRemovalMissedInReboot(t *testing.T) {
 		lost.boot()
 		lost.startSwarmd()
 	})
+	s.acceptReboot(lost)
+	s.verifySocketMounts(viaSkep, "/run/skep/docker.sock")
+	s.revert(lost)
 }
 
 // A manager that was added under Skep becomes a Docker manager, and the swarm is taken over again.
