@@ -20,7 +20,7 @@ func loadDatabase(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 0 {
 		ts.Fatalf("usage: load-database")
 	}
-	ts.Check(importDatabase(ts.Value(pair{}).([]*Engine)))
+	ts.Check(importDatabase(ts.Value(scriptEngines{}).([]*Engine)))
 	ts.Setenv("DATABASE", databaseImage)
 }
 

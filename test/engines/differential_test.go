@@ -35,6 +35,7 @@ const differentialDir = "testdata/differential"
 // A step prefixed with "26+ " is skipped on older engines. differences.txt lists the accepted
 // differences.
 func TestDifferential(t *testing.T) {
+	t.Parallel()
 	stockSwarm, skepSwarm := startSwarms(t, 2)
 	stock, skep := newShell(t, stockSwarm), newShell(t, skepSwarm)
 	major, _, _ := strings.Cut(must(stock.docker("version", "--format", "{{.Server.Version}}")), ".")
@@ -67,6 +68,7 @@ func TestDifferential(t *testing.T) {
 }
 
 func TestDifferentialCoversEverySubcommand(t *testing.T) {
+	t.Parallel()
 	steps := slices.Collect(allSteps())
 	for _, group := range []string{"service", "stack", "node", "secret", "config", "network", "swarm"} {
 		help := must(exec.Command("docker", "--host", "unix://"+filepath.Join(t.TempDir(), "none"), group, "--help").Output())

@@ -37,6 +37,9 @@ func Check() error {
 // Lab identifies an isolated network that connects a set of engines to the test process.
 type Lab int
 
+// maxLabs is the number of networks that the address scheme allows.
+const maxLabs = 256 - 77
+
 func (l Lab) bridge() string { return "skepbr" + strconv.Itoa(int(l)) }
 
 func (l Lab) address(host int) string { return fmt.Sprintf("10.%d.0.%d", 77+int(l), host) }
@@ -207,22 +210,6 @@ func (e *Engine) Docker(in io.Reader, args ...string) (string, error) {
 		return "", fmt.Errorf("docker %s on %s: %w: %s", strings.Join(args, " "), e.Name, err, bytes.TrimSpace(out))
 	}
 	return string(out), nil
-}
-
-// Leave makes the engine leave its swarm, if any, and restarts it. Without the restart, the engine
-// keeps cleaning up for seconds and has no overlay networks in the next swarm. If notifying its peers
-// takes more than a second, it never closes its gossip listener.
-func (e *Engine) Leave() error {
-	if _, err := e.Docker(nil, "swarm", "leave", "--force"); err != nil && !strings.Contains(err.Error(), "not part of a swarm") {
-		return err
-	}
-	if err := e.Kill(); err != nil {
-		return err
-	}
-	if err := e.Start(); err != nil {
-		return err
-	}
-	return e.Await()
 }
 
 // Kill kills the engine and its containers, as a power loss would.

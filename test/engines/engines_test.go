@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -27,6 +28,10 @@ const image = "localhost:1/peer:1"
 const apart = "SKEP_ENGINES_APART"
 
 func TestMain(m *testing.M) {
+	if err := selectEngine(os.Getenv("SKEP_ENGINE")); err != nil {
+		fmt.Fprintln(os.Stderr, "SKEP_ENGINE:", err)
+		os.Exit(1)
+	}
 	if err := Check(); err != nil {
 		fmt.Fprintln(os.Stderr, "make test-engines:", err)
 		os.Exit(1)
@@ -35,6 +40,17 @@ func TestMain(m *testing.M) {
 		os.Exit(runApart())
 	}
 	m.Run()
+}
+
+// selectEngine makes the programs in dir, if one is given, replace the installed ones.
+func selectEngine(dir string) error {
+	if dir == "" {
+		return nil
+	}
+	if _, err := os.Stat(filepath.Join(dir, "dockerd")); err != nil || !filepath.IsAbs(dir) {
+		return fmt.Errorf("%s must be the absolute path of a directory that holds dockerd", dir)
+	}
+	return os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 }
 
 // runApart re-executes the tests in a temporary network namespace. It also restores SIGINT, which a
@@ -68,8 +84,9 @@ func binaries(t *testing.T) string {
 	return bin
 }
 
-// TestScripts runs the scripts in parallel, starting them in name order.
+// TestScripts runs the scripts that need two hosts.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, params(t, must(filepath.Glob("testdata/script/*.txtar"))))
 }
 
@@ -79,18 +96,15 @@ func params(t *testing.T, paths []string) testscript.Params {
 }
 
 func paramsWithEngines(t *testing.T, paths []string, n int) testscript.Params {
-	bin, own := binaries(t), pairs{t: t, size: n}
+	bin := binaries(t)
 	return testscript.Params{
 		Files: paths, RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
-			engines, err := own.take()
+			engines, err := start(env.T().(testing.TB), n)
 			if err != nil {
 				return err
 			}
-			env.Values[pair{}] = engines
-			script := env.T().(testing.TB)
-			// Not env.Defer: after a failure the script's manager would still run.
-			script.Cleanup(func() { own.give(script, engines) })
+			env.Values[scriptEngines{}] = engines
 			return setup(env, bin, engines)
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
@@ -98,64 +112,34 @@ func paramsWithEngines(t *testing.T, paths []string, n int) testscript.Params {
 			"engine": engine, "load-database": loadDatabase,
 		},
 		Condition: func(name string) (bool, error) {
-			if name != "esp" {
-				return false, fmt.Errorf("unknown condition %s", name)
+			switch name {
+			case "esp":
+				return gossip.CheckEncryption() == nil, nil
+			case "docker29":
+				return engineMajor() >= 29, nil
 			}
-			return gossip.CheckEncryption() == nil, nil
+			return false, fmt.Errorf("unknown condition %s", name)
 		},
 	}
 }
 
-// pair is the testscript value key for a script's engines.
-type pair struct{}
-
-// pairs is a pool of engine groups, each on its own network.
-type pairs struct {
-	t    *testing.T
-	size int // engines per script
-
-	mu     sync.Mutex
-	opened Lab
-	free   [][]*Engine
+// engineMajor returns the major version of the engine under test.
+func engineMajor() (major int) {
+	must(fmt.Sscanf(string(must(exec.Command("dockerd", "--version").Output())), "Docker version %d.", &major))
+	return major
 }
 
-// take returns an idle group, starting one if necessary.
-func (p *pairs) take() ([]*Engine, error) {
-	p.mu.Lock()
-	if n := len(p.free) - 1; n >= 0 {
-		defer p.mu.Unlock()
-		engines := p.free[n]
-		p.free = p.free[:n]
-		return engines, nil
-	}
-	lab := p.opened
-	p.opened++
-	p.mu.Unlock()
-	return start(p.t, lab, p.size)
-}
+// scriptEngines is the testscript value key for a script's engines.
+type scriptEngines struct{}
 
-// give makes a script's engines leave their swarm and returns them to the pool. A failed script's
-// engines are not reused.
-func (p *pairs) give(script testing.TB, engines []*Engine) {
-	if script.Failed() {
-		script.Logf("the logs of its engines are in %s", filepath.Dir(engines[0].dir))
-		return
-	}
-	for _, e := range engines {
-		if err := e.Leave(); err != nil {
-			script.Error(err)
-			return
-		}
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.free = append(p.free, engines)
-}
+// labsOpened numbers the networks of all tests, so that the tests can run in parallel.
+var labsOpened atomic.Int64
 
 // start starts n engines on a new network and loads the image. Test cleanup stops them.
 // bins selects the Docker versions of the first engines.
-func start(t *testing.T, lab Lab, n int, bins ...string) ([]*Engine, error) {
+func start(t testing.TB, n int, bins ...string) ([]*Engine, error) {
 	bins = append(bins, make([]string, n)...)
+	lab := Lab((labsOpened.Add(1) - 1) % maxLabs)
 	if err := lab.Open(); err != nil {
 		return nil, err
 	}
@@ -174,6 +158,7 @@ func start(t *testing.T, lab Lab, n int, bins ...string) ([]*Engine, error) {
 			t.Error(err)
 		}
 		if t.Failed() {
+			t.Logf("the logs of the engines are in %s", dir)
 			return
 		}
 		if err := os.RemoveAll(dir); err != nil {
@@ -189,7 +174,14 @@ func start(t *testing.T, lab Lab, n int, bins ...string) ([]*Engine, error) {
 			return nil, err
 		}
 	}
-	layer, err := build(filepath.Join(dir, "peer"))
+	program, err := peerProgram()
+	if err != nil {
+		return nil, err
+	}
+	if err := os.WriteFile(filepath.Join(dir, "peer"), program, 0o755); err != nil {
+		return nil, err
+	}
+	layer, err := peerLayer(program)
 	if err != nil {
 		return nil, err
 	}
@@ -204,17 +196,24 @@ func start(t *testing.T, lab Lab, n int, bins ...string) ([]*Engine, error) {
 	return engines, nil
 }
 
-// build compiles peer and returns an image layer that contains it.
-func build(path string) ([]byte, error) {
-	c := exec.Command("go", "build", "-o", path, "./peer")
+// peerProgram compiles peer, once for all tests.
+var peerProgram = sync.OnceValues(func() ([]byte, error) {
+	dir, err := os.MkdirTemp("", "skep-peer")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	path := filepath.Join(dir, "peer")
+	c := exec.Command("go", "build", "-ldflags=-s", "-o", path, "./peer")
 	c.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := c.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build peer: %w\n%s", err, out)
 	}
-	program, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
+	return os.ReadFile(path)
+})
+
+// peerLayer returns an image layer that contains the program.
+func peerLayer(program []byte) ([]byte, error) {
 	var layer bytes.Buffer
 	w := tar.NewWriter(&layer)
 	for _, name := range []string{"peer", "bin/sh"} { // a copy: an import may lose links
@@ -269,7 +268,7 @@ func engine(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	n, err := strconv.Atoi(args[1])
 	ts.Check(err)
-	e := ts.Value(pair{}).([]*Engine)[n-1]
+	e := ts.Value(scriptEngines{}).([]*Engine)[n-1]
 	switch args[0] {
 	case "kill":
 		ts.Check(e.Kill())

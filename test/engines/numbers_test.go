@@ -22,7 +22,7 @@ func TestNumbers(t *testing.T) {
 		t.Skip("make bench-engines measures this on a machine that does nothing else")
 	}
 	bin := binaries(t)
-	engines, err := start(t, 0, 2)
+	engines, err := start(t, 2)
 	if err != nil {
 		t.Fatal(err)
 	}

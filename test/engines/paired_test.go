@@ -9,5 +9,6 @@ import (
 
 // TestPaired runs the scripts in which swarmd shares a host with an engine. Each gets three hosts.
 func TestPaired(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, paramsWithEngines(t, must(filepath.Glob("testdata/paired/*.txtar")), 3))
 }

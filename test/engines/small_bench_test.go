@@ -46,10 +46,10 @@ func TestSmallNumbers(t *testing.T) {
 
 	var all []comparison
 	for size := range strings.FieldsSeq(setting("BENCH_MANAGERS", "1 3")) {
-		managers, lab := must(strconv.Atoi(size)), Lab(2*len(all))
+		managers := must(strconv.Atoi(size))
 		c := comparison{
-			stock: &smallSwarm{dockerSwarm: &dockerSwarm{t: t, hosts: must(start(t, lab, managers))}, services: services},
-			skep:  &smallSwarm{dockerSwarm: &dockerSwarm{t: t, hosts: must(start(t, lab+1, managers))}, services: services},
+			stock: &smallSwarm{dockerSwarm: &dockerSwarm{t: t, hosts: must(start(t, managers))}, services: services},
+			skep:  &smallSwarm{dockerSwarm: &dockerSwarm{t: t, hosts: must(start(t, managers))}, services: services},
 		}
 		c.stock.formStock()
 		c.skep.formSkep()

@@ -20,7 +20,8 @@ const keyFiles = "../../internal/stack/compose/testdata/keys"
 // TestStackFiles deploys the same files with each docker CLI in PATH and with swarmctl, in both
 // orders. The second command must change nothing.
 func TestStackFiles(t *testing.T) {
-	s := &dockerSwarm{t: t, hosts: must(start(t, 0, 1))}
+	t.Parallel()
+	s := &dockerSwarm{t: t, hosts: must(start(t, 1))}
 	s.socket = filepath.Join(s.hosts[0].dir, "api.sock")
 	// The manager accepts a secret with a driver only if it finds the provider.
 	plugins := filepath.Join(s.hosts[0].dir, "plugins")

@@ -12,7 +12,8 @@ import (
 // TestTakeoverCheckSurroundings checks a manager with an authorization plugin and a plain container
 // that mounts its socket, and then pairs that engine.
 func TestTakeoverCheckSurroundings(t *testing.T) {
-	h := &shellHost{Engine: must(start(t, 0, 1))[0], t: t}
+	t.Parallel()
+	h := &shellHost{Engine: must(start(t, 1))[0], t: t}
 	h.boot()
 	socket := filepath.Join(h.dir, "authz.sock")
 	plugin := &httptest.Server{Listener: must(net.Listen("unix", socket)), Config: &http.Server{

@@ -14,6 +14,7 @@ func mixedVersions() []string {
 }
 
 func TestTakeoverThreeManagers(t *testing.T) {
+	t.Parallel()
 	s := newTakeoverSwarm(t, 3, 1, mixedVersions()...)
 	s.first.run("for i in $(seq 11); do head -c 450000 /dev/urandom | docker config create big$i -; done")
 	// Docker keeps 500 entries before a snapshot.

@@ -64,6 +64,7 @@ func (s *takeoverSwarm) acceptReboot(h *shellHost) {
 
 // The only swarmd of an autolocked swarm is killed in every phase.
 func TestTakeoverKillsOneMachine(t *testing.T) {
+	t.Parallel()
 	versions := mixedVersions()
 	s := newTakeoverSwarm(t, 1, 0, versions[len(versions)-1])
 	h := s.first
@@ -86,6 +87,7 @@ func TestTakeoverKillsOneMachine(t *testing.T) {
 
 // The leader, which is the swarmd that runs the command, and a follower are killed in every phase.
 func TestTakeoverKillsThreeManagers(t *testing.T) {
+	t.Parallel()
 	s := newTakeoverSwarm(t, 3, 0, mixedVersions()...)
 	a, b, c := s.managers[0], s.managers[1], s.managers[2]
 	s.startTrial()
@@ -107,6 +109,7 @@ func TestTakeoverKillsThreeManagers(t *testing.T) {
 
 // The Docker leader's host loses power during the trial.
 func TestTakeoverDockerLeaderLost(t *testing.T) {
+	t.Parallel()
 	s := newTakeoverSwarm(t, 3, 0, mixedVersions()...)
 	lost, other := s.first, s.managers[1]
 	s.startTrial()
@@ -164,6 +167,7 @@ func (s *takeoverSwarm) finishWithout(lost *shellHost, restore func()) {
 
 // A Docker manager misses its removal during a partition. It stops when that ends, and keeps its containers.
 func TestTakeoverRemovalMissedInPartition(t *testing.T) {
+	t.Parallel()
 	s := newTakeoverSwarm(t, 3, 1, mixedVersions()...)
 	lost := s.first
 	s.finishWithout(lost, func() {
@@ -176,6 +180,7 @@ func TestTakeoverRemovalMissedInPartition(t *testing.T) {
 
 // A Docker manager misses its removal, and starts again from its raft log after a power loss.
 func TestTakeoverRemovalMissedInReboot(t *testing.T) {
+	t.Parallel()
 	s := newTakeoverSwarm(t, 3, 1, mixedVersions()...)
 	lost := s.managers[2] // last by name, but the quorum is lost unless it is removed early
 	s.finishWithout(lost, func() {
@@ -192,6 +197,7 @@ func TestTakeoverRemovalMissedInReboot(t *testing.T) {
 
 // A manager that was added under Skep becomes a Docker manager, and the swarm is taken over again.
 func TestTakeoverTwice(t *testing.T) {
+	t.Parallel()
 	s := newTakeoverSwarm(t, 1, 1, mixedVersions()...)
 	s.startTrial()
 	s.finish(s.first)
@@ -209,6 +215,7 @@ func TestTakeoverTwice(t *testing.T) {
 
 // A worker cannot reach Skep's port. The trial survives, and can be reverted.
 func TestTakeoverFirewall(t *testing.T) {
+	t.Parallel()
 	s := newTakeoverSwarm(t, 1, 1)
 	s.last.fails(documented("Check")[0], "not a swarm manager")
 	s.last.run("iptables -A OUTPUT -p tcp --dport 4242 -j DROP")
@@ -223,6 +230,7 @@ func TestTakeoverFirewall(t *testing.T) {
 
 // A trial is reverted. In a second one the only swarmd is lost, and Docker recovers as documented.
 func TestTakeoverWayOut(t *testing.T) {
+	t.Parallel()
 	s := newTakeoverSwarm(t, 1, 0)
 	h := s.first
 	s.startTrial()
@@ -244,6 +252,7 @@ func TestTakeoverWayOut(t *testing.T) {
 
 // A worker is down during finish. It learned Skep's address in the trial, so it returns.
 func TestTakeoverWorkerDown(t *testing.T) {
+	t.Parallel()
 	s := newTakeoverSwarm(t, 1, 1)
 	manager, worker := s.first, s.last
 	s.startTrial()
@@ -262,6 +271,7 @@ func TestTakeoverWorkerDown(t *testing.T) {
 
 // A backup from the trial is restored as docs/operations.md describes.
 func TestTakeoverTrialBackup(t *testing.T) {
+	t.Parallel()
 	s := newTakeoverSwarm(t, 1, 1)
 	manager, worker := s.first, s.last
 	s.startTrial()

@@ -13,6 +13,7 @@ const viaDocker, viaSkep = "docker", "docker -H unix:///run/skep/docker.sock"
 
 // TestTakeoverOneMachine follows docs/migrating.md there and back.
 func TestTakeoverOneMachine(t *testing.T) {
+	t.Parallel()
 	s := newTakeoverSwarm(t, 1, 0)
 	s.first.run(documented("Check")[0], "two of two")
 	s.first.fails(documented("Check")[0]+" --listen-remote-api 0.0.0.0:2377", "Blocker: .*address already in use")
@@ -32,7 +33,7 @@ type takeoverSwarm struct {
 const listContainers = "docker ps --format '{{.Names}} {{.ID}}' | grep -v shop_proxy | sort"
 
 func newTakeoverSwarm(t *testing.T, managers, workers int, bins ...string) *takeoverSwarm {
-	engines, err := start(t, 0, managers+workers, bins...)
+	engines, err := start(t, managers+workers, bins...)
 	if err != nil {
 		t.Fatal(err)
 	}
