@@ -124,8 +124,9 @@ func (h *Handler) streamEvents(w http.ResponseWriter, r *http.Request) error {
 		deadline = time.After(time.Until(q.until))
 	}
 
-	w.Header().Set("Content-Type", jsonType)
-	for sendEvents(w, pending) {
+	format := eventMediaType(r)
+	w.Header().Set("Content-Type", format)
+	for sendEvents(w, format, pending) {
 		select {
 		case e := <-local:
 			pending = []event{e}
@@ -185,16 +186,4 @@ func readEvents(body io.ReadCloser, handle func(event)) error {
 			handle(e)
 		}
 	}
-}
-
-// sendEvents reports whether the client is still connected. It flushes each event, because some
-// clients expect one per HTTP chunk.
-func sendEvents(w http.ResponseWriter, batch []event) bool {
-	flush := http.NewResponseController(w).Flush
-	for _, e := range batch {
-		if json.NewEncoder(w).Encode(e) != nil || flush() != nil {
-			return false
-		}
-	}
-	return flush() == nil
 }

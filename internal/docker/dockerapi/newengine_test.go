@@ -147,3 +147,24 @@ func checkStatus(t *testing.T, n network.Inspect, want network.SubnetStatuses) {
 		t.Errorf("network %s has the status %+v, want %+v", n.Name, n.Status, want)
 	}
 }
+
+func TestEventsFollowAccept(t *testing.T) {
+	docker := pairedWorker(t, "1.52", `{"Type":"container","scope":"local"}`)
+	for _, c := range []struct{ version, accept, want, start string }{
+		{"1.51", "", "application/json", "{"},
+		{"1.52", "", "application/jsonl", "{"},
+		{"1.52", "*/*", "application/jsonl", "{"},
+		{"1.51", "application/x-ndjson", "application/x-ndjson", "{"},
+		{"1.52", "application/json-seq", "application/json-seq", "\x1e{"},
+		{"1.52", "application/json-seq, application/jsonl", "application/jsonl", "{"},
+		{"1.52", "application/jsonl;q=0.5, application/json-seq;q=0.9", "application/json-seq", "\x1e{"},
+		{"1.52", "application/json-seq;q=0", "application/jsonl", "{"},
+	} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v"+c.version+"/events?until=1", nil)
+		r.Header.Set("Accept", c.accept)
+		docker.handler.ServeHTTP(w, r)
+		if got := w.Header().Get("Content-Type"); got != c.want || !strings.HasPrefix(w.Body.String(), c.start) {
+			t.Errorf("%v: got %s, %q", c, got, w.Body)
+		}
+	}
+}
