@@ -18,7 +18,7 @@ import (
 )
 
 // The range of Docker major versions whose managers are known to work.
-const oldestDocker, newestDocker = 20, 28
+const oldestDocker, newestDocker = 20, 29
 
 // Report is the result of a check.
 type Report struct {

@@ -40,7 +40,8 @@ func TestCheck(t *testing.T) {
 	for _, c := range []struct{ name, old, new, blocker, restart, warning string }{
 		{name: "healthy", warning: "two of two"},
 		{name: "old Docker", old: "20.10.24", new: "19.03.15", blocker: "upgrade it"},
-		{name: "new Docker", old: "20.10.24", new: "29.0.0", warning: "untested"},
+		{name: "new Docker", old: "20.10.24", new: "30.0.0", warning: "untested"},
+		{name: "Docker 29", old: "20.10.24", new: "29.7.2"},
 		{name: "unreachable", old: "REACHABLE", new: "UNREACHABLE", blocker: "one is unreachable"},
 		{name: "FIPS", old: `id: "c"`, new: `id: "c" fips: true`, blocker: "FIPS"},
 		{name: "CA rotation", old: `id: "c"`, new: `id: "c" root_ca { root_rotation {} }`, blocker: "rotation"},
