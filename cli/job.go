@@ -92,7 +92,7 @@ With --label skep.schedule="30 2 * * *", the job is created to run on that sched
 		if err != nil {
 			return err
 		}
-		d.printWarnings()
+		d.printWarnings(c.Context())
 		fmt.Fprintln(a.Out, r.Service.Id)
 		return a.wait(c.Context(), r.Service, waiting)
 	}

@@ -64,7 +64,7 @@ These service labels change how it runs:
 		if err != nil {
 			return err
 		}
-		d.printWarnings()
+		d.printWarnings(c.Context())
 		fmt.Fprintln(a.Out, r.Service.Id)
 		return a.wait(c.Context(), r.Service, waiting)
 	}

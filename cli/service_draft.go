@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/support"
 	"skep/model"
 )
 
@@ -49,9 +51,10 @@ func (d *draft) warnf(format string, args ...any) {
 }
 
 // printWarnings prints the warnings about the flags and the resulting spec.
-func (d *draft) printWarnings() {
+func (d *draft) printWarnings(ctx context.Context) {
 	d.console.warn(d.warnings...)
 	d.console.warn(model.ServiceWarnings(d.spec)...)
+	d.console.warn(support.SwapWarnings(ctx, d.control, d.spec.GetTask())...)
 }
 
 // pack stores the process in the spec, with references that make the manager deliver its

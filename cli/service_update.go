@@ -64,7 +64,7 @@ Use its -add and -rm forms, such as --env-add, to change single entries.
 			d.spec.Task.ForceUpdate++
 		}
 		if !rollback && proto.Equal(d.spec, s.Spec) {
-			d.printWarnings()
+			d.printWarnings(c.Context())
 			if model.UpdatePaused(s) {
 				return fmt.Errorf("no changes detected, and the last update is paused; "+
 					"run 'swarmctl service resume %s' to try again, or 'swarmctl service rollback %[1]s'", serviceName(s))
@@ -75,7 +75,7 @@ Use its -add and -rm forms, such as --env-add, to change single entries.
 		if err != nil {
 			return err
 		}
-		d.printWarnings()
+		d.printWarnings(c.Context())
 		fmt.Fprintln(a.Out, updated.Id)
 		return a.wait(c.Context(), updated, waiting)
 	}

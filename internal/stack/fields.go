@@ -132,6 +132,9 @@ func serviceFields(s *store.Snapshot, spec *api.ServiceSpec) fields {
 		}
 	}
 	if len(spec.GetEndpoint().GetPorts()) > 0 {
+		if spec.GetTask().GetContainer() != nil { // a process gets the first port as its PORT
+			slices.SortStableFunc(docker.EndpointSpec.Ports, swarm.PortConfig.Compare)
+		}
 		f["ports"] = portsText(docker.EndpointSpec.Ports)
 		docker.EndpointSpec.Ports = nil
 	}
@@ -149,7 +152,6 @@ func serviceFields(s *store.Snapshot, spec *api.ServiceSpec) fields {
 	return f
 }
 
-// portsText keeps the order of the ports, because a process gets the first as its PORT.
 func portsText(ports []swarm.PortConfig) string {
 	texts := make([]string, len(ports))
 	for i, p := range ports {

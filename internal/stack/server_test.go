@@ -223,6 +223,37 @@ func TestEquivalentEncodingKeepsTasks(t *testing.T) {
 	}
 }
 
+func TestPortOrderReplacesNoTask(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 1)
+	udp := &api.PortConfig{PublishedPort: 53, TargetPort: 53, Protocol: api.PortConfig_UDP, PublishMode: api.PortConfig_HOST}
+	tcp := &api.PortConfig{PublishedPort: 53, TargetPort: 53, PublishMode: api.PortConfig_HOST}
+	dns := func(name string, ports ...*api.PortConfig) *api.ServiceSpec {
+		spec := containerService(name, "dns", 0)
+		spec.Endpoint = &api.EndpointSpec{Ports: ports}
+		return spec
+	}
+	expectOrder := func(name string, want ...*api.PortConfig) {
+		t.Helper()
+		stored, _ := f.Store.Read().Services.Named(name)
+		if got := stored.GetSpec().GetEndpoint(); !proto.Equal(got, &api.EndpointSpec{Ports: want}) {
+			t.Errorf("%s has the ports %v, want %v", name, got, want)
+		}
+	}
+	// An older client stored this order.
+	if _, err := f.Control(f.Store).CreateService(t.Context(), &api.CreateServiceRequest{Spec: dns("app_old", udp, tcp)}); err != nil {
+		t.Fatal(err)
+	}
+	reordered := dns("app_old", tcp, udp)
+	if change := f.mustPlan(servicePart(reordered)).Changes[0]; change.Action != skep.StackChange_NONE {
+		t.Errorf("got %v, want no change", change)
+	}
+	reordered.Annotations.Labels["tier"] = "dns"
+	f.mustApply(servicePart(reordered), servicePart(dns("app_new", udp, tcp)))
+	expectOrder("app_old", udp, tcp)
+	expectOrder("app_new", tcp, udp)
+}
+
 func TestVersionsOfAProcessSecretWithALongName(t *testing.T) {
 	t.Parallel()
 	f, name := newFixture(t, 0), strings.Repeat("n", 64)

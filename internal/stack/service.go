@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -81,6 +82,7 @@ func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	if err := model.CheckService(spec); err != nil {
 		return nil, nil, err
 	}
+	sortPorts(spec)
 	change := &skep.StackChange{Kind: store.KindService.String(), Name: name, Action: skep.StackChange_CREATE, Warnings: model.ServiceWarnings(spec)}
 	if old != nil {
 		change.Fields = d.merge(s, old.GetSpec(), spec)
@@ -106,6 +108,19 @@ func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		}
 	}
 	return spec, change, nil
+}
+
+// sortPorts orders a container's ports as the docker CLI 29 does. An update that changes no port keeps
+// the stored order.
+func sortPorts(spec *api.ServiceSpec) {
+	if spec.GetTask().GetContainer() == nil {
+		return
+	}
+	slices.SortStableFunc(spec.GetEndpoint().GetPorts(), func(a, b *api.PortConfig) int {
+		return cmp.Or(
+			cmp.Compare(a.PublishedPort, b.PublishedPort), cmp.Compare(a.TargetPort, b.TargetPort),
+			cmp.Compare(a.Protocol.String(), b.Protocol.String()), cmp.Compare(a.PublishMode.String(), b.PublishMode.String()))
+	})
 }
 
 // merge copies into spec what a deployment keeps of old, and returns the fields that still differ.

@@ -28,6 +28,18 @@ func checkNetworks(s *store.Snapshot, spec *api.ServiceSpec) error {
 	return nil
 }
 
+// checkSwap rejects a swap limit without a memory limit, as Docker 29 does. Earlier releases stored that
+// combination, so it is accepted if old, the current spec, has it too.
+func checkSwap(old, spec *api.ServiceSpec) error {
+	ineffective := func(r *api.ResourceRequirements) bool {
+		return r.GetSwapBytes() != nil && r.GetLimits().GetMemoryBytes() == 0
+	}
+	if ineffective(spec.GetTask().GetResources()) && !ineffective(old.GetTask().GetResources()) {
+		return model.Errorf(model.Invalid, "memory swap is set, but no memory-limit was set: a swap limit has no effect without one; add --limit-memory")
+	}
+	return nil
+}
+
 // checkIngress rejects ingress-mode ports if there is no ingress network.
 func checkIngress(s *store.Snapshot, e *api.EndpointSpec) error {
 	i := slices.IndexFunc(e.GetPorts(), func(p *api.PortConfig) bool { return p.GetPublishMode() == api.PortConfig_INGRESS })

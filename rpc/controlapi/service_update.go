@@ -2,6 +2,8 @@ package controlapi
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -66,6 +68,10 @@ func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Servic
 	if err := checkImmutable(old.GetSpec(), spec); err != nil {
 		return nil, err
 	}
+	if err := checkSwap(old.GetSpec(), spec); err != nil {
+		return nil, err
+	}
+	spec = keepPortOrder(old.GetSpec(), spec)
 	portsChanged := !proto.Equal(old.GetSpec().GetEndpoint(), spec.GetEndpoint())
 	if err := checkAgainstCluster(tx.Snapshot, old.GetId(), spec, portsChanged); err != nil {
 		return nil, err
@@ -75,6 +81,29 @@ func updated(tx *store.Tx, old *api.Service, spec *api.ServiceSpec) (*api.Servic
 	}
 	unfinished := model.UpdateUnfinished(old, tx.TasksOf(old.GetId()), tx.Nodes.Get)
 	return model.Updated(old, model.KeepCredentials(old.GetSpec(), spec), unfinished, tx.Now()), nil
+}
+
+// keepPortOrder returns spec with the ports of old, if a container's ports differ only in their order.
+// Clients sort them differently, and another order would replace every task. The order matters only to
+// a process, which gets the first port as its PORT.
+func keepPortOrder(old, spec *api.ServiceSpec) *api.ServiceSpec {
+	have, want := old.GetEndpoint().GetPorts(), spec.GetEndpoint().GetPorts()
+	if spec.GetTask().GetContainer() == nil || len(want) == 0 || !slices.Equal(portSet(have), portSet(want)) {
+		return spec
+	}
+	spec = model.Shallow(spec)
+	spec.Endpoint = &api.EndpointSpec{Mode: spec.Endpoint.Mode, Ports: have}
+	return spec
+}
+
+// portSet describes ports regardless of their order.
+func portSet(ports []*api.PortConfig) []string {
+	set := make([]string, len(ports))
+	for i, p := range ports {
+		set[i] = fmt.Sprint(p.GetPublishedPort(), p.GetTargetPort(), p.GetProtocol(), p.GetPublishMode(), " ", p.GetName())
+	}
+	slices.Sort(set)
+	return set
 }
 
 // rolledBack returns a copy of old with its previous spec restored.

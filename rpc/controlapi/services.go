@@ -45,6 +45,9 @@ func (s *Server) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 	if err := s.checkService(r.GetSpec()); err != nil {
 		return nil, err
 	}
+	if err := checkSwap(nil, r.GetSpec()); err != nil {
+		return nil, err
+	}
 	service := &api.Service{Id: s.newID(), Spec: state.WithReadSocket(r.GetSpec()), SpecVersion: &api.Version{}}
 	err := create(ctx, s, func(tx *store.Tx) (store.Object, error) {
 		if state.Scheduled(r.GetSpec()) {

@@ -13,6 +13,7 @@ import (
 
 	"skep/api"
 	"skep/internal/docker/convert"
+	"skep/internal/docker/support"
 	"skep/model"
 )
 
@@ -104,7 +105,7 @@ func (h *Handler) createService(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusCreated, swarm.ServiceCreateResponse{ID: resp.GetService().GetId(), Warnings: model.ServiceWarnings(spec)})
+	return writeJSON(w, http.StatusCreated, swarm.ServiceCreateResponse{ID: resp.GetService().GetId(), Warnings: h.serviceWarnings(r.Context(), spec)})
 }
 
 func (h *Handler) updateService(w http.ResponseWriter, r *http.Request) error {
@@ -141,8 +142,12 @@ func (h *Handler) updateService(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	warnings = append(warnings, model.ServiceWarnings(resp.GetService().GetSpec())...)
+	warnings = append(warnings, h.serviceWarnings(ctx, resp.GetService().GetSpec())...)
 	return writeJSON(w, http.StatusOK, swarm.ServiceUpdateResponse{Warnings: warnings})
+}
+
+func (h *Handler) serviceWarnings(ctx context.Context, spec *api.ServiceSpec) []string {
+	return append(model.ServiceWarnings(spec), support.SwapWarnings(ctx, h.control, spec.GetTask())...)
 }
 
 func (h *Handler) removeService(_ http.ResponseWriter, r *http.Request) error {

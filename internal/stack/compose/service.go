@@ -192,7 +192,8 @@ func (s serviceBuilder) endpoint() *swarm.EndpointSpec {
 		})
 	}
 	if s.extras.process == nil { // a process gets the first port in the file as its PORT
-		// Not a stable sort: this one orders ties as the docker CLI does up to version 28.
+		// The leader decides the stored order. A 0.3.0 leader takes this one, which orders ties as the
+		// docker CLI does up to version 28, and would replace the tasks if it changed.
 		slices.SortFunc(out.Ports, func(x, y swarm.PortConfig) int { return cmp.Compare(x.PublishedPort, y.PublishedPort) })
 	}
 	return out

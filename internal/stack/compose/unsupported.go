@@ -3,13 +3,12 @@ package compose
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	spec "github.com/compose-spec/compose-go/v2/types"
 
 	"skep/api"
-	"skep/model"
+	"skep/internal/docker/support"
 )
 
 // unsupported reports a setting that a service needs and a swarm lacks. It returns whether the user
@@ -96,14 +95,7 @@ func (s *Stack) CheckEngines(nodes []*api.Node) ([]Warning, error) {
 		if !p.GetNoNewPrivileges() && p.GetSeccomp() == nil && p.GetApparmor() == nil {
 			continue
 		}
-		var hosts []string
-		for _, n := range nodes {
-			if ignoresSecurityOptions(n) && model.MeetsConstraints(n, task.GetPlacement()) {
-				hosts = append(hosts, n.GetDescription().GetHostname())
-			}
-		}
-		slices.Sort(hosts)
-		if len(hosts) > 0 {
+		if hosts := support.Lacking(support.SecurityOptions, nodes, task); len(hosts) > 0 {
 			found = append(found, Warning{
 				Source: s.builder.at(service.Source.Key + ".security_opt"),
 				Message: fmt.Sprintf("has no effect on %.200s, because Docker before version 25 ignores "+
@@ -118,11 +110,4 @@ func (s *Stack) CheckEngines(nodes []*api.Node) ([]Warning, error) {
 		found[i].Message += "; upgrade Docker, constrain the service to other nodes, or add --ignore-unsupported"
 	}
 	return nil, &Error{Problems: found}
-}
-
-func ignoresSecurityOptions(n *api.Node) bool {
-	const oldestSwarm, firstWithOptions = 17, 25 // a process executor reports Skep's version
-	major, _, _ := strings.Cut(n.GetDescription().GetEngine().GetEngineVersion(), ".")
-	version, _ := strconv.Atoi(major)
-	return version >= oldestSwarm && version < firstWithOptions
 }

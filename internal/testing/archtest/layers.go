@@ -44,6 +44,7 @@ var layers = map[string]int{
 	"internal/docker/registry":     4,
 	"internal/docker/engineclient": 4,
 	"internal/docker/convert":      4,
+	"internal/docker/support":      4,
 
 	"agent/exec":                 5,
 	"ca":                         5,
