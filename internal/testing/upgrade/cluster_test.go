@@ -27,8 +27,19 @@ import (
 // timeout bounds each wait. It only matters when the test fails.
 const timeout = 2 * time.Minute
 
-// The released commits. "make test-upgrade" builds each into $SKEP_BIN/release-COMMIT.
-const firstRelease, lastRelease = "4cbf4b0", "e845c70"
+// The released commits. "make test-upgrade" builds each into $SKEP_CACHE/release-COMMIT.
+const release1, release2, release3 = "4cbf4b0", "e845c70", "810a147"
+
+// fromEach runs a test as one subtest per release. The Makefile selects releases by these names.
+func fromEach(t *testing.T, test func(t *testing.T, release string), releases ...string) {
+	t.Parallel()
+	for _, release := range releases {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			test(t, release)
+		})
+	}
+}
 
 // cluster is a swarm of swarmd processes on loopback.
 type cluster struct {
@@ -61,11 +72,11 @@ func must[T any](v T, err error) func(*testing.T) T {
 }
 
 func emptyCluster(t *testing.T, release string) *cluster {
-	bin := os.Getenv("SKEP_BIN")
-	if bin == "" {
-		t.Fatal("SKEP_BIN is not set: run make test-upgrade")
+	bin, cache := os.Getenv("SKEP_BIN"), os.Getenv("SKEP_CACHE")
+	if bin == "" || cache == "" {
+		t.Fatal("SKEP_BIN or SKEP_CACHE is not set: run make test-upgrade")
 	}
-	released := filepath.Join(bin, "release-"+release)
+	released := filepath.Join(cache, "release-"+release)
 	return &cluster{t: t, released: released, current: bin, cli: released, dir: t.TempDir()}
 }
 
@@ -165,9 +176,14 @@ func (c *cluster) stop(n *node) {
 // swarmctl runs the CLI against the first manager.
 func (c *cluster) swarmctl(args ...string) string {
 	c.t.Helper()
+	return c.swarmctlWithInput("", args...)
+}
+
+func (c *cluster) swarmctlWithInput(input string, args ...string) string {
+	c.t.Helper()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(c.context(), filepath.Join(c.cli, "swarmctl"), append([]string{"-s", c.managers[0].socket}, args...)...)
-	cmd.Stderr = &stderr
+	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		tasks, _ := exec.CommandContext(c.context(), cmd.Path, "-s", c.managers[0].socket, "task", "ls", "--all").CombinedOutput()

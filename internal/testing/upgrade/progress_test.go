@@ -32,8 +32,11 @@ configs:
 
 // The data that e845c70 introduced must keep its meaning through an upgrade, and after going back.
 func TestUpgradeDuringMaintenance(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, lastRelease)
+	fromEach(t, upgradeDuringMaintenance, release2, release3)
+}
+
+func upgradeDuringMaintenance(t *testing.T, release string) {
+	c := newCluster(t, release)
 	m1, lost := c.managers[0], c.join("w2", "worker")
 	extension := must(m1.Control.CreateExtension(c.context(), &api.CreateExtensionRequest{
 		Annotations: &api.Annotations{Name: "widget"},

@@ -27,17 +27,10 @@ const (
 	tasks = 6
 )
 
-func TestRollingUpgrade(t *testing.T) {
-	t.Parallel()
-	for _, release := range []string{firstRelease, lastRelease} {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			upgradeUnderWrites(t, newCluster(t, release))
-		})
-	}
-}
+func TestRollingUpgrade(t *testing.T) { fromEach(t, upgradeUnderWrites, release1, release2, release3) }
 
-func upgradeUnderWrites(t *testing.T, c *cluster) {
+func upgradeUnderWrites(t *testing.T, release string) {
+	c := newCluster(t, release)
 	extension := c.populate()
 	c.awaitStarts(tasks)
 	m1, m2, m3 := c.managers[0], c.managers[1], c.managers[2]

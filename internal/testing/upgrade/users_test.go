@@ -14,9 +14,10 @@ import (
 	"skep/internal/remote"
 )
 
-func TestDowngradedManagerRefusesUsers(t *testing.T) {
-	t.Parallel()
-	c := emptyCluster(t, lastRelease)
+func TestDowngradedManagerRefusesUsers(t *testing.T) { fromEach(t, downgradeWithUsers, release2) }
+
+func downgradeWithUsers(t *testing.T, release string) {
+	c := emptyCluster(t, release)
 	m := c.newNode("m1")
 	c.cli, c.managers = c.current, []*node{m}
 	c.start(m, c.current, "--autolock")
