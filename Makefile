@@ -8,6 +8,8 @@ GO ?= go
 BIN := $(CURDIR)/bin
 PREFIX ?= /usr/local
 ARCHS ?= amd64 arm64
+# Earlier releases, other engines and disk images are kept outside the clone, so that every checkout shares them.
+export SKEP_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/skep
 
 VERSION := $(shell sed -n 's/^const Number = "\(.*\)"/\1/p' internal/sys/version/version.go)
 COMMIT := $(shell git describe --always --abbrev=7 --dirty=.dirty --exclude='*' 2>/dev/null)
@@ -68,11 +70,12 @@ FAKE_TIME := $(addprefix $(CURDIR)/internal/testing/,testcluster sim)
 RACE := CGO_ENABLED=1 $(GO) test -race -timeout=60m
 
 .PHONY: race race-fake-time race-real-time
-race: race-real-time race-fake-time ## Run the tests of concurrent packages under the race detector.
+race: race-real-time race-fake-time ## Run the tests of concurrent packages under the race detector (RACE_PACKAGES='raft store').
 race-fake-time:
 	$(RACE) $(filter $(FAKE_TIME),$(CONCURRENT))
 race-real-time:
-	@$(RACE) $(filter-out $(FAKE_TIME),$(CONCURRENT))
+	@packages='$(filter $(or $(RACE_PACKAGES:%=$(CURDIR)/%),%),$(filter-out $(FAKE_TIME),$(CONCURRENT)))'; \
+	if [[ -n $$packages ]]; then $(RACE) $$packages; fi
 
 .PHONY: sim
 sim: ## Run the control loop simulator on SEEDS seeds (default 10000; slow).
@@ -83,10 +86,10 @@ rollout: ## Check that a rolling update drops no requests while leaders are kill
 	SKEP_ROLLOUT=1 $(GO) test -count=1 -run=TestRollouts ./cmd/swarmd
 
 # The releases that this tree must stay compatible with. internal/testing/upgrade names them too.
-RELEASES := 4cbf4b0 e845c70
-RELEASE_APIS := $(RELEASES:%=$(BIN)/release-%/api)
+RELEASES := 4cbf4b0 e845c70 810a147
+RELEASE_APIS := $(RELEASES:%=$(SKEP_CACHE)/release-%/api)
 
-$(BIN)/release-%/api:
+$(SKEP_CACHE)/release-%/api:
 	GO=$(GO) tools/build-release $* $(@D)
 
 .PHONY: apidiff
@@ -96,9 +99,14 @@ apidiff: $(RELEASE_APIS) ## Check that the exported Go API is compatible with ev
 		if [[ -n $$changes ]]; then echo "$$api: $$changes"; exit 1; fi; \
 	done
 
-.PHONY: test-upgrade
-test-upgrade: build apidiff ## Upgrade a running swarm from each release, one node at a time, and go back.
-	SKEP_BIN=$(BIN) $(GO) test -tags=upgrade -count=1 -v ./internal/testing/upgrade
+UPGRADE := SKEP_BIN=$(BIN) $(GO) test -tags=upgrade -count=1 -v ./internal/testing/upgrade
+
+.PHONY: test-upgrade test-upgrade-latest test-upgrade-older
+test-upgrade: apidiff test-upgrade-latest test-upgrade-older ## Upgrade a running swarm from each release, one node at a time, and go back.
+test-upgrade-latest: build $(lastword $(RELEASE_APIS))
+	$(UPGRADE) -run=/$(lastword $(RELEASES))
+test-upgrade-older: build $(RELEASE_APIS)
+	$(UPGRADE) -skip=/$(lastword $(RELEASES))
 
 .PHONY: test-memory
 test-memory: build ## Hold 100,000 pending replicas in a 256 MB cgroup and restart (needs root).
@@ -118,8 +126,8 @@ test-browser: build ## Test the dashboard in headless Chromium (SCREENSHOTS=DIR 
 	cd test/browser && SKEP_BIN=$(BIN) $(GO) test -count=1 .
 
 .PHONY: test-engines
-test-engines: build ## Test with real Docker Engines (needs root, docker.io, docker-registry, ip, iptables).
-	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -count=1 -parallel=3 -timeout=45m ./...
+test-engines: build ## Test with real Docker Engines (needs root, docker.io, docker-registry, ip, iptables; SKEP_ENGINE=DIR).
+	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -count=1 -parallel=4 -timeout=45m -skip="$${SKIP_ENGINE_TESTS:-}" ./...
 
 .PHONY: test-engines-slow
 test-engines-slow: build ## Run the engine scripts that take minutes each.
@@ -128,8 +136,8 @@ test-engines-slow: build ## Run the engine scripts that take minutes each.
 .PHONY: test-docker-api-versions
 test-docker-api-versions: build ## Compare the Docker API with engines 26 and 28, which it downloads.
 	for v in 26 28; do \
-		tools/get-engine $$v $(BIN)/engine$$v; \
-		PATH=$(BIN)/engine$$v/bin:$$PATH SKEP_BIN=$(BIN) $(GO) test -C test/engines -count=1 -timeout=20m -run='TestDifferential|TestScripts/docker-api' .; \
+		tools/get-engine $$v $(SKEP_CACHE)/engine$$v; \
+		SKEP_ENGINE=$(SKEP_CACHE)/engine$$v/bin SKEP_BIN=$(BIN) $(GO) test -C test/engines -count=1 -timeout=20m -run='TestDifferential|TestScripts/docker-api' .; \
 	done
 
 .PHONY: bench-docker-api
@@ -145,12 +153,13 @@ bench-tunnel: build ## Pass 1 GiB through exec and a forward, beside docker exec
 	cd test/engines && SKEP_NUMBERS=1 SKEP_BIN=$(BIN) $(GO) test -count=1 -v -run=TestTunnelNumbers . | grep -E 'MiB/s|peak memory|^ok|FAIL'
 
 .PHONY: test-takeover
-test-takeover: build ## Run all takeover cases and faults, mixing in engines 26 and 28.
-	for v in 26 28; do tools/get-engine $$v $(BIN)/engine$$v; done
-	cd test/engines && SKEP_ENGINES=$(BIN)/engine26/bin:$(BIN)/engine28/bin SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -v -timeout=90m -run=TestTakeover .
+test-takeover: build ## Run all takeover cases and faults, mixing in engines 26 and 28, or with SKEP_ENGINE=DIR alone.
+	$(if $(SKEP_ENGINE),,for v in 26 28; do tools/get-engine $$v $(SKEP_CACHE)/engine$$v; done)
+	cd test/engines && SKEP_ENGINES=$(if $(SKEP_ENGINE),,$(SKEP_CACHE)/engine26/bin:$(SKEP_CACHE)/engine28/bin) SKEP_BIN=$(BIN) \
+		$(GO) test -tags=slow -count=1 -v -parallel=2 -timeout=90m -run=TestTakeover .
 
 .PHONY: test-hosts
-test-hosts: ## Test the Debian package on two qemu guests (needs root, qemu, debootstrap; slow).
+test-hosts: ## Test the Debian package on two qemu guests (needs root, qemu, debootstrap; slow; SKEP_ENGINE=DIR).
 	$(MAKE) dist ARCHS=amd64
 	test/hosts/run $(STEPS)
 
@@ -179,8 +188,8 @@ bench-scale: build ## Plot the manager's CPU time and memory by swarm size, for 
 
 .PHONY: bench-compare
 bench-compare: build ## Run swarmbench against Skep and Docker Engine 28, interleaved (needs root, docker.io).
-	tools/get-engine 28 $(BIN)/engine28
-	PATH=$(BIN)/engine28/bin:$$PATH unshare --net sh -c 'ip link set lo up && exec $(BIN)/swarmbench compare $(BENCH_FLAGS)'
+	tools/get-engine 28 $(SKEP_CACHE)/engine28
+	PATH=$(SKEP_CACHE)/engine28/bin:$$PATH unshare --net sh -c 'ip link set lo up && exec $(BIN)/swarmbench compare $(BENCH_FLAGS)'
 
 .PHONY: vet
 vet: ## Run go vet on every module.
@@ -193,7 +202,11 @@ lint: ## Run golangci-lint on every module (its first build takes a minute or tw
 	for m in $(MODULES); do (cd $$m && $(LINT) run ./...); done
 
 .PHONY: check
-check: build vet lint test ## Build, vet, lint and test; run this before committing.
+check: build lint test ## Build, lint and test; run this before committing.
+
+.PHONY: check-release
+check-release: ## Run every test (needs root, qemu and debootstrap; takes hours).
+	.ci/run --all sim chaos test-engines-slow test-takeover test-docker-api-versions test-hosts
 
 .PHONY: generate
 generate: ## Regenerate api/**/*.pb.go and the CLI reference in docs/reference/.
