@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,10 +11,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/access"
 	"skep/internal/remote"
 )
 
@@ -52,9 +56,11 @@ is not sent to the swarm.`,
 			}
 		}
 		return a.certify(output.dir, func(client skep.UsersClient, csr []byte) (*skep.UserCertificate, error) {
-			return client.CreateUser(c.Context(), &skep.CreateUserRequest{
+			issued, err := client.CreateUser(c.Context(), &skep.CreateUserRequest{
 				Name: args[0], Rights: granted, Ttl: durationpb.New(output.ttl), Csr: csr,
 			})
+			a.warn(cautions(nil, issued.GetUser().GetRights())...)
+			return issued, err
 		})
 	}
 	return c
@@ -92,38 +98,56 @@ func newUserUpdateCommand(a *app) *cobra.Command {
 		Use: "update NAME", Short: "Change the rights of a user", Args: arguments(1, 1),
 		Long: `Change the rights of a user, who keeps the same certificate.
 
-A flag replaces its whole list, and an empty value clears it. A new role starts
-without stacks and grants.`,
-		Example: "  swarmctl user update ci --allow-port 80,443\n  swarmctl user update ci --allow-bind=",
+The flags that end in -add and -rm change single entries. The others replace their
+whole list, and an empty value clears it. A new role starts without stacks and
+grants.`,
+		Example: `  swarmctl user update ci --allow-port-add 443 --allow-network-rm proxy
+  swarmctl user update ci --allow-port 80,443
+  swarmctl user update ci --allow-bind=`,
 	}
 	rights := addRightsFlags(c.Flags())
+	rights.addEditFlags()
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if changedExcept(c) == "" {
 			return usageError(c, errors.New("nothing to change"))
 		}
 		return a.conn.withUsers(func(client skep.UsersClient) error {
-			r, err := client.ListUsers(c.Context(), &skep.ListUsersRequest{})
+			before, user, err := updateRights(c.Context(), client, args[0], rights)
 			if err != nil {
 				return err
 			}
-			i := slices.IndexFunc(r.Users, func(u *skep.User) bool {
-				return strings.EqualFold(u.Name, args[0]) || u.Id == args[0]
-			})
-			if i < 0 {
-				return exitf(ExitNotFound, "user %q not found; 'swarmctl user ls' lists them", args[0])
-			}
-			request := &skep.UpdateUserRequest{Name: r.Users[i].Id, Previous: r.Users[i].Rights}
-			if request.Rights, err = rights.over(request.Previous); err != nil {
-				return err
-			}
-			user, err := client.UpdateUser(c.Context(), request)
-			if err != nil {
-				return err
-			}
+			a.warn(slices.Concat(cautions(before, user.Rights), rights.withdrawals(before, user.Rights))...)
 			return a.printUser(user)
 		})
 	}
 	return c
+}
+
+// maxUserUpdates is how often an update is tried while other admins change the same user.
+const maxUserUpdates = 20
+
+// updateRights applies flags to the current rights of a user, and returns the rights that it replaced.
+func updateRights(
+	ctx context.Context, client skep.UsersClient, name string, flags *rightsFlags,
+) (before *skep.Rights, _ *skep.User, _ error) {
+	for attempt := 1; ; attempt++ {
+		r, err := client.ListUsers(ctx, &skep.ListUsersRequest{})
+		if err != nil {
+			return nil, nil, err
+		}
+		i := slices.IndexFunc(r.Users, func(u *skep.User) bool { return strings.EqualFold(u.Name, name) || u.Id == name })
+		if i < 0 {
+			return nil, nil, exitf(ExitNotFound, "user %q not found; 'swarmctl user ls' lists them", name)
+		}
+		request := &skep.UpdateUserRequest{Name: r.Users[i].Id, Previous: r.Users[i].Rights}
+		if request.Rights, err = flags.over(request.Previous); err != nil {
+			return nil, nil, err
+		}
+		user, err := client.UpdateUser(ctx, request)
+		if status.Code(err) != codes.Aborted || attempt == maxUserUpdates {
+			return request.Previous, user, err
+		}
+	}
 }
 
 func newUserListCommand(a *app) *cobra.Command {
@@ -144,7 +168,7 @@ func newUserListCommand(a *app) *cobra.Command {
 				{"NAME", (*skep.User).GetName},
 				{"ROLE", roleOf},
 				{"STACKS", func(u *skep.User) string { return strings.Join(u.Rights.GetStacks(), ",") }},
-				{"GRANTS", func(u *skep.User) string { return strings.Join(grantTexts(u.Rights.GetGrants()), ", ") }},
+				{"GRANTS", func(u *skep.User) string { return strings.Join(access.GrantTexts(u.Rights.GetGrants()), ", ") }},
 				{"EXPIRES", func(u *skep.User) string { return timeLeft(time.Now(), u.ExpiresAt) }},
 			}
 			return list(a.console, options, r.Users, listing[*skep.User]{
@@ -199,7 +223,7 @@ func (a *app) printUser(u *skep.User) error {
 		s.line("User", userText(u.Name, u.Id))
 		s.line("Role", roleOf(u))
 		s.lines("Stack", u.Rights.GetStacks())
-		s.lines("Grant", grantTexts(u.Rights.GetGrants()))
+		s.lines("Grant", access.GrantTexts(u.Rights.GetGrants()))
 		if u.ExpiresAt != nil {
 			s.linef("Expires", "%s (%s)", u.ExpiresAt.AsTime().Format(time.RFC3339), timeLeft(time.Now(), u.ExpiresAt))
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -15,23 +16,47 @@ import (
 
 // rightsFlags are the flags that describe a user's rights.
 type rightsFlags struct {
-	set    *pflag.FlagSet
-	role   string
-	stacks []string
-	grants skep.Grants
+	set             *pflag.FlagSet
+	role            string
+	lists           []*grantListFlags
+	exec, dockerAPI bool
+}
+
+// grantListFlags are the flags of one list.
+type grantListFlags struct {
+	kind                 access.GrantKind
+	placeholder          string
+	replace, add, remove []string
 }
 
 func addRightsFlags(set *pflag.FlagSet) *rightsFlags {
 	f := &rightsFlags{set: set}
 	set.StringVar(&f.role, "role", "", "`ROLE` of the user: admin, read or deploy")
-	set.StringSliceVar(&f.stacks, "stack", nil, "`NAME` of a stack that the deploy role manages")
-	set.StringSliceVar(&f.grants.Binds, "allow-bind", nil, "Allow bind mounts of a host `PATH[:ro]`")
-	set.StringSliceVar(&f.grants.Networks, "allow-network", nil, "Allow attaching to the shared network `NAME`")
-	set.StringSliceVar(&f.grants.Ports, "allow-port", nil, "Allow publishing a `PORT`: 443, 8000-8010 or 53/udp")
-	set.StringSliceVar(&f.grants.Registries, "allow-registry", nil, "Allow using the stored registry login `NAME`")
-	set.BoolVar(&f.grants.Exec, "allow-exec", false, "Allow commands and port forwards in the stacks' tasks")
-	set.BoolVar(&f.grants.DockerApi, "allow-docker-api", false, "Allow the label skep.docker-api=read")
+	list := func(kind access.GrantKind, usage string) {
+		l := &grantListFlags{kind: kind}
+		set.StringSliceVar(&l.replace, kind.Flag(), nil, usage)
+		l.placeholder, _ = pflag.UnquoteUsage(set.Lookup(kind.Flag()))
+		f.lists = append(f.lists, l)
+	}
+	list(access.StackGrant, "`NAME` of a stack that the deploy role manages")
+	list(access.BindGrant, "Allow bind mounts of a host `PATH[:ro]`")
+	list(access.VolumeGrant, "Allow mounting the volume `NAME`, whoever created it")
+	list(access.NetworkGrant, "Allow attaching to the shared network `NAME`")
+	list(access.PortGrant, "Allow publishing a `PORT`: 443, 8000-8010 or 53/udp")
+	list(access.RegistryGrant, "Allow using the stored registry login `NAME`")
+	list(access.CapabilityGrant, "Allow adding a Linux `CAPABILITY`, such as NET_ADMIN")
+	set.BoolVar(&f.exec, access.ExecGrant.Flag(), false, "Allow commands and port forwards in the stacks' tasks")
+	set.BoolVar(&f.dockerAPI, access.DockerAPIGrant.Flag(), false, "Allow the label skep.docker-api=read")
 	return f
+}
+
+// addEditFlags adds the flags that change single entries of the lists.
+func (f *rightsFlags) addEditFlags() {
+	for _, l := range f.lists {
+		flag := l.kind.Flag()
+		f.set.StringSliceVar(&l.add, flag+"-add", nil, fmt.Sprintf("Add a `%s` to --%s", l.placeholder, flag))
+		f.set.StringSliceVar(&l.remove, flag+"-rm", nil, fmt.Sprintf("Remove a `%s` from --%s", l.placeholder, flag))
+	}
 }
 
 // over returns a copy of old with the flags that were given.
@@ -46,19 +71,81 @@ func (f *rightsFlags) over(old *skep.Rights) (*skep.Rights, error) {
 	case old.GetRole() == skep.Rights_UNKNOWN:
 		return nil, errors.New("--role is missing: choose admin, read or deploy")
 	}
-	g := cmp.Or(r.Grants, &skep.Grants{})
-	setIfChanged(f.set, "stack", &r.Stacks, f.stacks)
-	setIfChanged(f.set, "allow-bind", &g.Binds, f.grants.Binds)
-	setIfChanged(f.set, "allow-network", &g.Networks, f.grants.Networks)
-	setIfChanged(f.set, "allow-port", &g.Ports, f.grants.Ports)
-	setIfChanged(f.set, "allow-registry", &g.Registries, f.grants.Registries)
-	setIfChanged(f.set, "allow-exec", &g.Exec, f.grants.Exec)
-	setIfChanged(f.set, "allow-docker-api", &g.DockerApi, f.grants.DockerApi)
-	r.Grants = nil
-	if proto.Size(g) > 0 {
-		r.Grants = g
+	r.Grants = cmp.Or(r.Grants, &skep.Grants{})
+	for _, l := range f.lists {
+		list := l.kind.List(r)
+		setIfChanged(f.set, l.kind.Flag(), list, slices.Clone(l.replace))
+		if err := l.edit(list); err != nil {
+			return nil, err
+		}
+	}
+	setIfChanged(f.set, access.ExecGrant.Flag(), &r.Grants.Exec, f.exec)
+	setIfChanged(f.set, access.DockerAPIGrant.Flag(), &r.Grants.DockerApi, f.dockerAPI)
+	if proto.Size(r.Grants) == 0 {
+		r.Grants = nil
 	}
 	return r, nil
+}
+
+// edit removes and then adds entries. A removal that matches nothing fails, because the user may
+// still hold the right through a wider entry.
+func (l *grantListFlags) edit(list *[]string) error {
+	for _, value := range l.remove {
+		if !slices.ContainsFunc(*list, l.sameAs(value)) {
+			return fmt.Errorf("--%s-rm %s matches no entry, so nothing was changed; the user has: %s",
+				l.kind.Flag(), value, cmp.Or(strings.Join(*list, ", "), "none"))
+		}
+		*list = slices.DeleteFunc(*list, l.sameAs(value))
+	}
+	for _, value := range l.add {
+		if !slices.ContainsFunc(*list, l.sameAs(value)) {
+			*list = append(*list, value)
+		}
+	}
+	return nil
+}
+
+func (l *grantListFlags) sameAs(value string) func(string) bool {
+	return func(entry string) bool {
+		return access.Grant{Kind: l.kind, Value: value}.Same(access.Grant{Kind: l.kind, Value: entry})
+	}
+}
+
+// withdrawals returns a warning for the grants that an update took away without naming them.
+func (f *rightsFlags) withdrawals(before, after *skep.Rights) []string {
+	lost := access.Lost(before, after)
+	if before.GetRole() != after.GetRole() && len(lost) > 0 {
+		return []string{"the new role withdrew " + joinGrants(lost)}
+	}
+	var warnings []string
+	for _, l := range f.lists {
+		flag := l.kind.Flag()
+		own := slices.DeleteFunc(slices.Clone(lost), func(g access.Grant) bool { return g.Kind != l.kind })
+		if f.set.Changed(flag) && len(own) > 0 {
+			warnings = append(warnings, fmt.Sprintf(
+				"--%s replaces the whole list and withdrew %s; use --%[1]s-add to keep existing entries", flag, joinGrants(own)))
+		}
+	}
+	return warnings
+}
+
+// cautions returns a warning for each new grant that gives control of the nodes.
+func cautions(before, after *skep.Rights) []string {
+	var warnings []string
+	for _, g := range access.Lost(after, before) {
+		if caution := g.Caution(); caution != "" {
+			warnings = append(warnings, fmt.Sprintf("the grant %s %s", g, caution))
+		}
+	}
+	return warnings
+}
+
+func joinGrants(grants []access.Grant) string {
+	var texts []string
+	for _, g := range grants {
+		texts = append(texts, g.String())
+	}
+	return strings.Join(texts, ", ")
 }
 
 func setIfChanged[T any](set *pflag.FlagSet, name string, target *T, value T) {
@@ -68,24 +155,3 @@ func setIfChanged[T any](set *pflag.FlagSet, name string, target *T, value T) {
 }
 
 func roleOf(u *skep.User) string { return access.RoleName(u.GetRights().GetRole()) }
-
-// grantTexts names each grant as its flag does.
-func grantTexts(g *skep.Grants) []string {
-	var texts []string
-	add := func(name string, values []string) {
-		for _, value := range values {
-			texts = append(texts, name+" "+value)
-		}
-	}
-	add("bind", g.GetBinds())
-	add("network", g.GetNetworks())
-	add("port", g.GetPorts())
-	add("registry", g.GetRegistries())
-	if g.GetExec() {
-		texts = append(texts, "exec")
-	}
-	if g.GetDockerApi() {
-		texts = append(texts, "docker-api")
-	}
-	return texts
-}

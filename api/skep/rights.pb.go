@@ -155,7 +155,12 @@ type Grants struct {
 	// Run commands in the stacks' tasks, and forward ports to them.
 	Exec bool `protobuf:"varint,5,opt,name=exec,proto3" json:"exec,omitempty"`
 	// Mount the Docker socket in a service with the label skep.docker-api=read.
-	DockerApi     bool `protobuf:"varint,6,opt,name=docker_api,json=dockerApi,proto3" json:"docker_api,omitempty"`
+	DockerApi bool `protobuf:"varint,6,opt,name=docker_api,json=dockerApi,proto3" json:"docker_api,omitempty"`
+	// Names of volumes that are outside the stacks, or that have a driver or driver options. A name
+	// may contain {{.Task.Slot}}. Releases before 0.4 keep this field and the next, and ignore them.
+	Volumes []string `protobuf:"bytes,7,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// Linux capabilities that a container may add, such as "NET_ADMIN", or "ALL".
+	Capabilities  []string `protobuf:"bytes,8,rep,name=capabilities,proto3" json:"capabilities,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -232,6 +237,77 @@ func (x *Grants) GetDockerApi() bool {
 	return false
 }
 
+func (x *Grants) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *Grants) GetCapabilities() []string {
+	if x != nil {
+		return x.Capabilities
+	}
+	return nil
+}
+
+// VolumeDefinition records that a service gave a named volume a driver or driver options. The volume
+// keeps them on its engine after the service is gone. It is the payload of a resource of kind
+// skep.volume-definition.
+type VolumeDefinition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name with its templates expanded. "#" stands for any slot, and "?" for a character of an ID.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The SHA-256 of the driver and its options, in hex. Empty if the options have templates.
+	Digest        string `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeDefinition) Reset() {
+	*x = VolumeDefinition{}
+	mi := &file_api_skep_rights_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeDefinition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeDefinition) ProtoMessage() {}
+
+func (x *VolumeDefinition) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_rights_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeDefinition.ProtoReflect.Descriptor instead.
+func (*VolumeDefinition) Descriptor() ([]byte, []int) {
+	return file_api_skep_rights_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *VolumeDefinition) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *VolumeDefinition) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
 // CallerMetadata names the user of a request that is sent to the control socket or forwarded to the
 // leader. It is the value of the gRPC metadata key skep-caller-bin.
 type CallerMetadata struct {
@@ -247,7 +323,7 @@ type CallerMetadata struct {
 
 func (x *CallerMetadata) Reset() {
 	*x = CallerMetadata{}
-	mi := &file_api_skep_rights_proto_msgTypes[2]
+	mi := &file_api_skep_rights_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -259,7 +335,7 @@ func (x *CallerMetadata) String() string {
 func (*CallerMetadata) ProtoMessage() {}
 
 func (x *CallerMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_rights_proto_msgTypes[2]
+	mi := &file_api_skep_rights_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -272,7 +348,7 @@ func (x *CallerMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerMetadata.ProtoReflect.Descriptor instead.
 func (*CallerMetadata) Descriptor() ([]byte, []int) {
-	return file_api_skep_rights_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_rights_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CallerMetadata) GetUserId() string {
@@ -317,7 +393,7 @@ const file_api_skep_rights_proto_rawDesc = "" +
 	"\x05ADMIN\x10\x01\x12\b\n" +
 	"\x04READ\x10\x02\x12\n" +
 	"\n" +
-	"\x06DEPLOY\x10\x03\"\xa3\x01\n" +
+	"\x06DEPLOY\x10\x03\"\xe1\x01\n" +
 	"\x06Grants\x12\x14\n" +
 	"\x05binds\x18\x01 \x03(\tR\x05binds\x12\x1a\n" +
 	"\bnetworks\x18\x02 \x03(\tR\bnetworks\x12\x14\n" +
@@ -327,7 +403,12 @@ const file_api_skep_rights_proto_rawDesc = "" +
 	"registries\x12\x12\n" +
 	"\x04exec\x18\x05 \x01(\bR\x04exec\x12\x1d\n" +
 	"\n" +
-	"docker_api\x18\x06 \x01(\bR\tdockerApi\"\x89\x01\n" +
+	"docker_api\x18\x06 \x01(\bR\tdockerApi\x12\x18\n" +
+	"\avolumes\x18\a \x03(\tR\avolumes\x12\"\n" +
+	"\fcapabilities\x18\b \x03(\tR\fcapabilities\">\n" +
+	"\x10VolumeDefinition\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\"\x89\x01\n" +
 	"\x0eCallerMetadata\x12\x17\n" +
 	"\auser_id\x18\x01 \x01(\tR\x06userId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
@@ -347,12 +428,13 @@ func file_api_skep_rights_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_rights_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_rights_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_api_skep_rights_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_api_skep_rights_proto_goTypes = []any{
-	(Rights_Role)(0),       // 0: skep.v1.Rights.Role
-	(*Rights)(nil),         // 1: skep.v1.Rights
-	(*Grants)(nil),         // 2: skep.v1.Grants
-	(*CallerMetadata)(nil), // 3: skep.v1.CallerMetadata
+	(Rights_Role)(0),         // 0: skep.v1.Rights.Role
+	(*Rights)(nil),           // 1: skep.v1.Rights
+	(*Grants)(nil),           // 2: skep.v1.Grants
+	(*VolumeDefinition)(nil), // 3: skep.v1.VolumeDefinition
+	(*CallerMetadata)(nil),   // 4: skep.v1.CallerMetadata
 }
 var file_api_skep_rights_proto_depIdxs = []int32{
 	0, // 0: skep.v1.Rights.role:type_name -> skep.v1.Rights.Role
@@ -376,7 +458,7 @@ func file_api_skep_rights_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_rights_proto_rawDesc), len(file_api_skep_rights_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

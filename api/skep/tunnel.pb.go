@@ -1203,6 +1203,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_Measure
 	//	*ManagerMessage_MeasureDisk
 	//	*ManagerMessage_PruneImages
+	//	*ManagerMessage_ListVolumes
 	Message       isManagerMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1299,6 +1300,15 @@ func (x *ManagerMessage) GetPruneImages() *NodePruneImages {
 	return nil
 }
 
+func (x *ManagerMessage) GetListVolumes() *NodeListVolumes {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_ListVolumes); ok {
+			return x.ListVolumes
+		}
+	}
+	return nil
+}
+
 type isManagerMessage_Message interface {
 	isManagerMessage_Message()
 }
@@ -1327,6 +1337,10 @@ type ManagerMessage_PruneImages struct {
 	PruneImages *NodePruneImages `protobuf:"bytes,6,opt,name=prune_images,json=pruneImages,proto3,oneof"`
 }
 
+type ManagerMessage_ListVolumes struct {
+	ListVolumes *NodeListVolumes `protobuf:"bytes,10,opt,name=list_volumes,json=listVolumes,proto3,oneof"`
+}
+
 func (*ManagerMessage_Input) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Exec) isManagerMessage_Message() {}
@@ -1338,6 +1352,8 @@ func (*ManagerMessage_Measure) isManagerMessage_Message() {}
 func (*ManagerMessage_MeasureDisk) isManagerMessage_Message() {}
 
 func (*ManagerMessage_PruneImages) isManagerMessage_Message() {}
+
+func (*ManagerMessage_ListVolumes) isManagerMessage_Message() {}
 
 type NodeExec struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1498,6 +1514,7 @@ type NodeMessage struct {
 	//	*NodeMessage_Measured
 	//	*NodeMessage_Disk
 	//	*NodeMessage_Pruned
+	//	*NodeMessage_Volumes
 	Message       isNodeMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1594,6 +1611,15 @@ func (x *NodeMessage) GetPruned() *NodePrune {
 	return nil
 }
 
+func (x *NodeMessage) GetVolumes() *NodeVolumes {
+	if x != nil {
+		if x, ok := x.Message.(*NodeMessage_Volumes); ok {
+			return x.Volumes
+		}
+	}
+	return nil
+}
+
 type isNodeMessage_Message interface {
 	isNodeMessage_Message()
 }
@@ -1623,6 +1649,10 @@ type NodeMessage_Pruned struct {
 	Pruned *NodePrune `protobuf:"bytes,6,opt,name=pruned,proto3,oneof"`
 }
 
+type NodeMessage_Volumes struct {
+	Volumes *NodeVolumes `protobuf:"bytes,10,opt,name=volumes,proto3,oneof"`
+}
+
 func (*NodeMessage_Ticket) isNodeMessage_Message() {}
 
 func (*NodeMessage_Failure) isNodeMessage_Message() {}
@@ -1635,6 +1665,91 @@ func (*NodeMessage_Disk) isNodeMessage_Message() {}
 
 func (*NodeMessage_Pruned) isNodeMessage_Message() {}
 
+func (*NodeMessage_Volumes) isNodeMessage_Message() {}
+
+// NodeListVolumes asks a swarmd for NodeVolumes.
+type NodeListVolumes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeListVolumes) Reset() {
+	*x = NodeListVolumes{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeListVolumes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeListVolumes) ProtoMessage() {}
+
+func (x *NodeListVolumes) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeListVolumes.ProtoReflect.Descriptor instead.
+func (*NodeListVolumes) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{22}
+}
+
+// NodeVolumes describes the volumes of a paired engine.
+type NodeVolumes struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The names of those that have driver options, or a driver other than "local".
+	Defined       []string `protobuf:"bytes,1,rep,name=defined,proto3" json:"defined,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeVolumes) Reset() {
+	*x = NodeVolumes{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeVolumes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeVolumes) ProtoMessage() {}
+
+func (x *NodeVolumes) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeVolumes.ProtoReflect.Descriptor instead.
+func (*NodeVolumes) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *NodeVolumes) GetDefined() []string {
+	if x != nil {
+		return x.Defined
+	}
+	return nil
+}
+
 type NodeFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A gRPC status code.
@@ -1646,7 +1761,7 @@ type NodeFailure struct {
 
 func (x *NodeFailure) Reset() {
 	*x = NodeFailure{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[22]
+	mi := &file_api_skep_tunnel_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1658,7 +1773,7 @@ func (x *NodeFailure) String() string {
 func (*NodeFailure) ProtoMessage() {}
 
 func (x *NodeFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[22]
+	mi := &file_api_skep_tunnel_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1671,7 +1786,7 @@ func (x *NodeFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFailure.ProtoReflect.Descriptor instead.
 func (*NodeFailure) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NodeFailure) GetCode() uint32 {
@@ -1776,14 +1891,16 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\xcb\x02\n" +
+	"\x0eInviteResponse\"\x8a\x03\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
 	"\x04dial\x18\x03 \x01(\v2\x11.skep.v1.NodeDialH\x00R\x04dial\x120\n" +
 	"\ameasure\x18\x04 \x01(\v2\x14.skep.v1.NodeMeasureH\x00R\ameasure\x12=\n" +
 	"\fmeasure_disk\x18\x05 \x01(\v2\x18.skep.v1.NodeMeasureDiskH\x00R\vmeasureDisk\x12=\n" +
-	"\fprune_images\x18\x06 \x01(\v2\x18.skep.v1.NodePruneImagesH\x00R\vpruneImagesB\t\n" +
+	"\fprune_images\x18\x06 \x01(\v2\x18.skep.v1.NodePruneImagesH\x00R\vpruneImages\x12=\n" +
+	"\flist_volumes\x18\n" +
+	" \x01(\v2\x18.skep.v1.NodeListVolumesH\x00R\vlistVolumesB\t\n" +
 	"\amessage\"S\n" +
 	"\bNodeExec\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
@@ -1792,15 +1909,20 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"(\n" +
 	"\vNodeMeasure\x12\x19\n" +
-	"\btask_ids\x18\x01 \x03(\tR\ataskIds\"\xa4\x02\n" +
+	"\btask_ids\x18\x01 \x03(\tR\ataskIds\"\xd6\x02\n" +
 	"\vNodeMessage\x12\x18\n" +
 	"\x06ticket\x18\x01 \x01(\tH\x00R\x06ticket\x120\n" +
 	"\afailure\x18\x02 \x01(\v2\x14.skep.v1.NodeFailureH\x00R\afailure\x12/\n" +
 	"\x06output\x18\x03 \x01(\v2\x15.skep.v1.TunnelOutputH\x00R\x06output\x124\n" +
 	"\bmeasured\x18\x04 \x01(\v2\x16.skep.v1.StatsResponseH\x00R\bmeasured\x12)\n" +
 	"\x04disk\x18\x05 \x01(\v2\x13.skep.v1.EngineDiskH\x00R\x04disk\x12,\n" +
-	"\x06pruned\x18\x06 \x01(\v2\x12.skep.v1.NodePruneH\x00R\x06prunedB\t\n" +
-	"\amessage\";\n" +
+	"\x06pruned\x18\x06 \x01(\v2\x12.skep.v1.NodePruneH\x00R\x06pruned\x120\n" +
+	"\avolumes\x18\n" +
+	" \x01(\v2\x14.skep.v1.NodeVolumesH\x00R\avolumesB\t\n" +
+	"\amessage\"\x11\n" +
+	"\x0fNodeListVolumes\"'\n" +
+	"\vNodeVolumes\x12\x18\n" +
+	"\adefined\x18\x01 \x03(\tR\adefined\";\n" +
 	"\vNodeFailure\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage2\xfd\x01\n" +
@@ -1836,7 +1958,7 @@ func file_api_skep_tunnel_proto_rawDescGZIP() []byte {
 	return file_api_skep_tunnel_proto_rawDescData
 }
 
-var file_api_skep_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_api_skep_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_api_skep_tunnel_proto_goTypes = []any{
 	(*TaskSelector)(nil),    // 0: skep.v1.TaskSelector
 	(*ExecRequest)(nil),     // 1: skep.v1.ExecRequest
@@ -1860,11 +1982,13 @@ var file_api_skep_tunnel_proto_goTypes = []any{
 	(*NodeDial)(nil),        // 19: skep.v1.NodeDial
 	(*NodeMeasure)(nil),     // 20: skep.v1.NodeMeasure
 	(*NodeMessage)(nil),     // 21: skep.v1.NodeMessage
-	(*NodeFailure)(nil),     // 22: skep.v1.NodeFailure
-	(*NodeMeasureDisk)(nil), // 23: skep.v1.NodeMeasureDisk
-	(*NodePruneImages)(nil), // 24: skep.v1.NodePruneImages
-	(*EngineDisk)(nil),      // 25: skep.v1.EngineDisk
-	(*NodePrune)(nil),       // 26: skep.v1.NodePrune
+	(*NodeListVolumes)(nil), // 22: skep.v1.NodeListVolumes
+	(*NodeVolumes)(nil),     // 23: skep.v1.NodeVolumes
+	(*NodeFailure)(nil),     // 24: skep.v1.NodeFailure
+	(*NodeMeasureDisk)(nil), // 25: skep.v1.NodeMeasureDisk
+	(*NodePruneImages)(nil), // 26: skep.v1.NodePruneImages
+	(*EngineDisk)(nil),      // 27: skep.v1.EngineDisk
+	(*NodePrune)(nil),       // 28: skep.v1.NodePrune
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -1881,33 +2005,35 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	18, // 11: skep.v1.ManagerMessage.exec:type_name -> skep.v1.NodeExec
 	19, // 12: skep.v1.ManagerMessage.dial:type_name -> skep.v1.NodeDial
 	20, // 13: skep.v1.ManagerMessage.measure:type_name -> skep.v1.NodeMeasure
-	23, // 14: skep.v1.ManagerMessage.measure_disk:type_name -> skep.v1.NodeMeasureDisk
-	24, // 15: skep.v1.ManagerMessage.prune_images:type_name -> skep.v1.NodePruneImages
-	2,  // 16: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	22, // 17: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	6,  // 18: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	8,  // 19: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	25, // 20: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	26, // 21: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	1,  // 22: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	4,  // 23: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	7,  // 24: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	11, // 25: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	13, // 26: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	15, // 27: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	21, // 28: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	6,  // 29: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	6,  // 30: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	8,  // 31: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	12, // 32: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	14, // 33: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	16, // 34: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	17, // 35: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	29, // [29:36] is the sub-list for method output_type
-	22, // [22:29] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	25, // 14: skep.v1.ManagerMessage.measure_disk:type_name -> skep.v1.NodeMeasureDisk
+	26, // 15: skep.v1.ManagerMessage.prune_images:type_name -> skep.v1.NodePruneImages
+	22, // 16: skep.v1.ManagerMessage.list_volumes:type_name -> skep.v1.NodeListVolumes
+	2,  // 17: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	24, // 18: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	6,  // 19: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	8,  // 20: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	27, // 21: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	28, // 22: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	23, // 23: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	1,  // 24: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	4,  // 25: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	7,  // 26: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	11, // 27: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	13, // 28: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	15, // 29: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	21, // 30: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	6,  // 31: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	6,  // 32: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	8,  // 33: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	12, // 34: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	14, // 35: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	16, // 36: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	17, // 37: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	31, // [31:38] is the sub-list for method output_type
+	24, // [24:31] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -1937,6 +2063,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_Measure)(nil),
 		(*ManagerMessage_MeasureDisk)(nil),
 		(*ManagerMessage_PruneImages)(nil),
+		(*ManagerMessage_ListVolumes)(nil),
 	}
 	file_api_skep_tunnel_proto_msgTypes[21].OneofWrappers = []any{
 		(*NodeMessage_Ticket)(nil),
@@ -1945,6 +2072,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*NodeMessage_Measured)(nil),
 		(*NodeMessage_Disk)(nil),
 		(*NodeMessage_Pruned)(nil),
+		(*NodeMessage_Volumes)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1952,7 +2080,7 @@ func file_api_skep_tunnel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_tunnel_proto_rawDesc), len(file_api_skep_tunnel_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

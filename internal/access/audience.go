@@ -1,6 +1,8 @@
 package access
 
 import (
+	"fmt"
+
 	"skep/api/skep"
 	"skep/model"
 )
@@ -34,8 +36,10 @@ func (c *Caller) Admit(audience Audience, action string) error {
 	case Deployers:
 		admitted, needs = deploys, "the deploy or admin role"
 	case Executors:
-		admitted = deploys && c.Rights.GetGrants().GetExec()
-		needs = "the admin role, or the deploy role with --allow-exec"
+		if deploys && !c.Rights.GetGrants().GetExec() {
+			return c.Require(fmt.Sprintf("%.200s", action), Grant{Kind: ExecGrant})
+		}
+		admitted, needs = deploys, "the admin role, or the deploy role with --allow-exec"
 	case Everyone:
 		admitted, needs = reads || deploys, "a role"
 	case Unlisted, Admins:

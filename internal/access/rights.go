@@ -3,9 +3,11 @@ package access
 import (
 	"cmp"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
@@ -20,6 +22,12 @@ const maxRightsSize = 4 << 10
 
 // readOnlySuffix marks a bind grant that allows only read-only mounts.
 const readOnlySuffix = ":ro"
+
+// SlotTemplate is the only template that a volume grant may contain.
+const SlotTemplate = "{{.Task.Slot}}"
+
+// volumeName matches the names that an engine accepts for a volume.
+var volumeName = regexp.MustCompile(`^[a-zA-Z0-9][\w.-]+$`)
 
 // RoleName returns "admin", "read" or "deploy".
 func RoleName(role skep.Rights_Role) string { return strings.ToLower(role.String()) }
@@ -44,6 +52,11 @@ func CheckRights(r *skep.Rights) error {
 			return model.Errorf(model.Invalid, "invalid stack name %.80q: name each stack, without wildcards", stack)
 		}
 	}
+	for _, grant := range GrantsOf(r) {
+		if strings.ContainsFunc(grant.Value, unicode.IsControl) {
+			return model.Errorf(model.Invalid, "invalid %s grant %.80q: it has a control character", grant.Kind, grant.Value)
+		}
+	}
 	for _, grant := range r.Grants.GetRegistries() {
 		if image := grant + "/a/b"; state.RepositoryOf(image) != image {
 			return model.Errorf(model.Invalid,
@@ -53,6 +66,17 @@ func CheckRights(r *skep.Rights) error {
 	for _, grant := range r.Grants.GetPorts() {
 		if _, ok := parsePorts(grant); !ok {
 			return model.Errorf(model.Invalid, "invalid port grant %.80q: write 443, 8000-8010 or 53/udp", grant)
+		}
+	}
+	for _, grant := range r.Grants.GetVolumes() {
+		if !volumeName.MatchString(strings.ReplaceAll(grant, SlotTemplate, "1")) {
+			return model.Errorf(model.Invalid,
+				"invalid volume grant %.80q: write the volume's name, such as uploads or db-%s", grant, SlotTemplate)
+		}
+	}
+	for _, grant := range r.Grants.GetCapabilities() {
+		if !capabilityIn(grant, defaultCapabilities, rootCapabilities, otherCapabilities) {
+			return model.Errorf(model.Invalid, "unknown capability %.80q: write a name such as NET_ADMIN", grant)
 		}
 	}
 	return checkBinds(r.Grants.GetBinds())

@@ -114,7 +114,7 @@ func withStacks(t *testing.T, f func(c *testcluster.Cluster, admin, ci user)) {
 func TestEveryWritePathChecksTheResultingSpec(t *testing.T) {
 	withStacks(t, func(c *testcluster.Cluster, admin, ci user) {
 		t := c.T()
-		const bind, grant = `task{container{mounts{source:"/" target:"/host"}}}`, "--allow-bind /"
+		const bind, grant = `task{container{mounts{source:"/" target:"/host"}}}`, "--allow-bind-add /"
 		denied := ci.want(codes.PermissionDenied, grant)
 		denied(ci.CreateService(ci.ctx, &api.CreateServiceRequest{Spec: guard.Service(t, "shop", "shop_x", "global{}"+bind)}))
 		denied(ci.apply(stackOf(t, "shop", bind)))
@@ -142,8 +142,8 @@ func TestEveryWritePathChecksTheResultingSpec(t *testing.T) {
 
 		moved := proto.CloneOf(clean)
 		moved.Annotations = guard.In("bank", "shop_web")
-		ci.want(codes.PermissionDenied, "--stack bank")(ci.update(web, moved))
-		ci.want(codes.PermissionDenied, "--stack bank")(ci.apply(stackOf(t, "bank", "")))
+		ci.want(codes.PermissionDenied, "--stack-add bank")(ci.update(web, moved))
+		ci.want(codes.PermissionDenied, "--stack-add bank")(ci.apply(stackOf(t, "bank", "")))
 	})
 }
 
@@ -151,7 +151,7 @@ func TestCheckOfAForwardNeedsTheGrant(t *testing.T) {
 	withStacks(t, func(_ *testcluster.Cluster, _, ci user) {
 		check := &skep.ForwardRequest{Task: &skep.TaskSelector{ServiceId: ci.service("shop_web").Id}, Port: 80, Check: true}
 		_, err := tunnel.Forward(ci.ctx, skep.NewTunnelClient(ci.conn), check)
-		ci.want(codes.PermissionDenied, "this request needs the admin role, or the deploy role with --allow-exec")(nil, err)
+		ci.want(codes.PermissionDenied, "swarmctl user update ci --allow-exec")(nil, err)
 	})
 }
 
@@ -260,7 +260,7 @@ func TestLoginOfAnotherUserPullsOnlyItsRepository(t *testing.T) {
 			const spec = `task{container{image:%q pull_options{registry_auth:%q}}}`
 			return stackOf(c.T(), "shop", fmt.Sprintf(spec, image, auth))
 		}
-		denied := ci.want(codes.PermissionDenied, "--allow-registry localhost:1/bank")
+		denied := ci.want(codes.PermissionDenied, "--allow-registry-add localhost:1/bank")
 		admin.must(admin.apply(stack("localhost:1/shop:1", "admin")))
 		ci.must(ci.apply(stack("localhost:1/shop:2", "")))
 		denied(ci.apply(stack("localhost:1/bank", "")))

@@ -50,7 +50,7 @@ func allowedFields(message protoreflect.Name) string {
 	case "ContainerSpec":
 		return "image labels command args hostname env dir user groups privileges init tty open_stdin read_only " +
 			"stop_signal mounts stop_grace_period pull_options secrets configs hosts dns_config healthcheck " +
-			"isolation pidsLimit capability_drop ulimits oom_score_adj"
+			"isolation pidsLimit capability_add capability_drop ulimits oom_score_adj"
 	case "Privileges": // with only default values in the last four
 		return "no_new_privileges credential_spec selinux_context seccomp apparmor"
 	case "Mount":
@@ -102,7 +102,7 @@ func whyRefused(field protoreflect.FieldDescriptor) string {
 	switch string(field.Parent().Name() + "." + field.Name()) {
 	case "TaskSpec.generic", "TaskSpec.attachment", "TaskSpec.resource_references":
 		return "is not for containers, and only those are isolated"
-	case "ContainerSpec.sysctls", "ContainerSpec.capability_add", "SeccompOpts.mode", "SeccompOpts.profile",
+	case "ContainerSpec.sysctls", "SeccompOpts.mode", "SeccompOpts.profile",
 		"AppArmorOpts.mode", "SELinuxContext.disable", "SELinuxContext.user", "SELinuxContext.role",
 		"SELinuxContext.type", "SELinuxContext.level", "NetworkAttachmentConfig.driver_attachment_opts":
 		return "weakens the container's isolation"

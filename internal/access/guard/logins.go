@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -25,7 +26,7 @@ func missingLogin(c *access.Caller, s *store.Snapshot, image string) string {
 
 func checkLogin(c *access.Caller, s *store.Snapshot, image string) error {
 	if scope := missingLogin(c, s, image); scope != "" {
-		return c.Deny("image %.300s needs the grant --allow-registry %s", image, scope)
+		return c.Require(fmt.Sprintf("image %.300s", image), access.Grant{Kind: access.RegistryGrant, Value: scope})
 	}
 	return nil
 }
@@ -62,6 +63,6 @@ func (sent *sentLogins) check(c *access.Caller, change store.Change) error {
 	if repository == state.RepositoryOf(before) || access.MayPull(c.Rights.GetGrants(), image) {
 		return nil
 	}
-	return c.Deny("task.container.image would use the service's registry login for another repository, and needs "+
-		"your own login (--with-registry-auth) or the grant --allow-registry %.300s", repository)
+	return c.Require("task.container.image would use the service's registry login for another repository: without "+
+		"your own login (--with-registry-auth), it", access.Grant{Kind: access.RegistryGrant, Value: repository})
 }

@@ -27,40 +27,50 @@ func (k *specCheck) mount(path string, m *api.Mount) {
 func (k *specCheck) bind(path string, m *api.Mount) {
 	socket := m.GetSource() == "/var/run/docker.sock" || m.GetSource() == "/run/docker.sock"
 	restricted := socket && state.UsesReadSocket(k.service.GetTask())
+	source := m.GetSource()
+	if len(source) > 1 {
+		source = strings.TrimSuffix(source, "/")
+	}
 	switch {
 	case access.MayBind(k.grants, m.GetSource(), m.GetReadonly()), restricted && k.grants.GetDockerApi():
 	case restricted:
-		k.require(path, "--allow-docker-api")
+		k.require(path, access.DockerAPIGrant, "")
 	case socket:
-		k.violate(path, "needs the service label %s=%s and the grant --allow-docker-api",
-			state.DockerAPILabel, state.DockerAPIRead)
+		k.violate(path, "needs the service label %s=%s", state.DockerAPILabel, state.DockerAPIRead)
+		if !k.grants.GetDockerApi() {
+			k.require(path, access.DockerAPIGrant, "")
+		}
 	case m.GetReadonly():
-		k.require(path, "--allow-bind "+m.GetSource()+":ro")
+		k.require(path, access.BindGrant, source+":ro")
 	default:
-		k.require(path, "--allow-bind "+m.GetSource())
+		k.require(path, access.BindGrant, source)
 	}
 }
 
-// volume allows the local volumes of the caller's stacks. Only its name tells whose a volume is.
+// volume allows a granted volume, and those of the caller's stacks. Only its name tells whose a volume is.
 func (k *specCheck) volume(path string, m *api.Mount) {
 	switch name := volumeName(k.service, m); {
 	case name == "": // anonymous
 	case strings.Contains(name, "{{"):
 		k.refuse(path, "with a template other than {{.Service.Name}} and {{.Task.Slot}} could name any volume")
-	case !k.caller.MayName(name):
-		k.violate(path, "must start with the name of one of the user's stacks and _")
-	case k.mayBelongToOthers(name):
-		k.refuse(path, "may name a volume of another stack")
+	case slices.Contains(k.grants.GetVolumes(), grantName(k.service, m)):
+	case !k.caller.MayName(name), k.mayBelongToOthers(name):
+		k.require(path+" may name a volume outside the user's stacks, and", access.VolumeGrant, grantName(k.service, m))
 	}
+}
+
+// grantName returns the name by which a grant refers to the volume of a mount.
+func grantName(spec *api.ServiceSpec, m *api.Mount) string {
+	if !strings.Contains(m.GetSource(), "{{") {
+		return m.GetSource()
+	}
+	source := strings.ReplaceAll(m.GetSource(), " ", "")
+	return strings.ReplaceAll(source, "{{.Service.Name}}", spec.GetAnnotations().GetName())
 }
 
 // volumeName returns the name of a volume as the service's first task sees it.
 func volumeName(spec *api.ServiceSpec, m *api.Mount) string {
-	if !strings.Contains(m.GetSource(), "{{") {
-		return m.GetSource()
-	}
-	replacer := strings.NewReplacer("{{.Service.Name}}", spec.GetAnnotations().GetName(), "{{.Task.Slot}}", "1")
-	return replacer.Replace(strings.ReplaceAll(m.GetSource(), " ", ""))
+	return strings.ReplaceAll(grantName(spec, m), access.SlotTemplate, "1")
 }
 
 // mayBelongToOthers resolves the ambiguity of names: shop_db_data fits the stacks shop and shop_db.

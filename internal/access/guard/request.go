@@ -58,7 +58,7 @@ func checkStack(c *access.Caller, stack string) error {
 	if c.Deploys(stack) {
 		return nil
 	}
-	return c.Deny("this stack needs the grant --stack %.80s", stack)
+	return c.Require("this stack", access.Grant{Kind: access.StackGrant, Value: stack})
 }
 
 // checkSeen returns the same error for an object that is hidden as for one that does not exist.

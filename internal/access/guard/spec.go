@@ -18,8 +18,8 @@ import (
 	"skep/store"
 )
 
-// maxViolations is the number of fields that one denial names.
-const maxViolations = 5
+// One denial names up to maxViolations fields, and its command adds up to maxAdvised grants.
+const maxViolations, maxAdvised = 5, 20
 
 // specCheck compares a spec with what a caller of the deploy role may store. Its messages put no name
 // in quotes, because the filter would hide it.
@@ -30,6 +30,7 @@ type specCheck struct {
 	service  *api.ServiceSpec // nil for other specs
 
 	violations []string
+	missing    []access.Grant
 }
 
 // checkSpec returns a Denied error that names the fields of spec which c may not set.
@@ -43,7 +44,7 @@ func checkSpec(c *access.Caller, s *store.Snapshot, spec proto.Message) error {
 	if more := len(k.violations) - maxViolations; more > 0 {
 		k.violations = append(k.violations[:maxViolations], fmt.Sprintf("and %d more", more))
 	}
-	return c.Deny("%s", strings.Join(k.violations, "; "))
+	return c.DenyWithout(strings.Join(k.violations, "; "), k.missing...)
 }
 
 func (k *specCheck) violate(path, format string, args ...any) {
@@ -53,7 +54,18 @@ func (k *specCheck) violate(path, format string, args ...any) {
 // refuse records something that no grant allows.
 func (k *specCheck) refuse(path, why string) { k.violate(path, "%s and needs the admin role", why) }
 
-func (k *specCheck) require(path, flag string) { k.violate(path, "needs the grant %.300s", flag) }
+// require records something that a grant allows, unless no admin could give it.
+func (k *specCheck) require(path string, kind access.GrantKind, value string) {
+	grant := access.Grant{Kind: kind, Value: value}
+	if err := grant.CheckAddedTo(k.caller.Rights); err != nil {
+		k.violate(path, "needs a grant that cannot be given (%v)", err)
+		return
+	}
+	k.violate(path, "needs the grant %.300s", grant)
+	if len(k.missing) < maxAdvised {
+		k.missing = append(k.missing, grant)
+	}
+}
 
 // message checks every field that m sets.
 func (k *specCheck) message(path string, m protoreflect.Message) {
@@ -137,9 +149,9 @@ func (k *specCheck) labels(path string, labels map[string]string) {
 		reserved := strings.HasPrefix(key, "com.docker.swarm.") || strings.HasPrefix(key, state.Prefix)
 		switch path, value := fmt.Sprintf("%s.%.80s", path, key), labels[key]; {
 		case key == model.StackLabel && value != "" && !k.caller.Deploys(value):
-			k.require(path, "--stack "+value)
+			k.require(path, access.StackGrant, value)
 		case key == state.DockerAPILabel && !k.grants.GetDockerApi():
-			k.require(path, "--allow-docker-api")
+			k.require(path, access.DockerAPIGrant, "")
 		case key == state.VersionOfLabel && !k.caller.MayName(value):
 			k.refuse(path, "names an object of another stack")
 		case reserved && !allowedLabel(key):
@@ -177,8 +189,13 @@ func (k *specCheck) container(path string, c *api.ContainerSpec) {
 	if c.GetOomScoreAdj() < 0 {
 		k.refuse(path+".oom_score_adj", "below 0 makes the kernel kill the host's processes first")
 	}
+	for i, name := range c.GetCapabilityAdd() {
+		if !access.MayAddCapability(k.grants, name) {
+			k.require(fmt.Sprintf("%s.capability_add[%d]", path, i), access.CapabilityGrant, access.CapabilityName(name))
+		}
+	}
 	if scope := missingLogin(k.caller, k.snapshot, c.GetImage()); scope != "" {
-		k.require(path+".image", "--allow-registry "+scope)
+		k.require(path+".image", access.RegistryGrant, scope)
 	}
 }
 
@@ -188,7 +205,7 @@ func (k *specCheck) port(path string, p *api.PortConfig) {
 		k.violate(path+".published_port", "must be a port that --allow-port grants, not one that the swarm chooses")
 	case !access.MayPublish(k.grants, p):
 		protocol := strings.ToLower(p.GetProtocol().String())
-		k.require(path+".published_port", fmt.Sprintf("--allow-port %d/%s", p.GetPublishedPort(), protocol))
+		k.require(path+".published_port", access.PortGrant, fmt.Sprintf("%d/%s", p.GetPublishedPort(), protocol))
 	}
 }
 
@@ -204,7 +221,7 @@ func (k *specCheck) network(path, target string) {
 		return
 	}
 	if !ok || checkSpec(k.caller, k.snapshot, n.GetSpec()) != nil {
-		k.require(path, "--allow-network "+name)
+		k.require(path, access.NetworkGrant, name)
 	}
 }
 

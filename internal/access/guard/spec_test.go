@@ -183,39 +183,46 @@ func TestValuesAndGrants(t *testing.T) {
 		denial string       // part of the error; empty if the spec needs no grant
 		grants *skep.Grants // what allows it; nil if nothing does
 	}{
-		{mount(`source:"/srv"`), "mounts[0].source needs the grant --allow-bind /srv", &skep.Grants{Binds: []string{"/srv"}}},
-		{mount(`source:"/etc" readonly:true`), "--allow-bind /etc:ro", &skep.Grants{Binds: []string{"/etc:ro"}}},
-		{mount(`source:"/granted/link"`), "--allow-bind /granted/link", nil},
+		{mount(`source:"/srv"`), "mounts[0].source needs the grant bind /srv", &skep.Grants{Binds: []string{"/srv"}}},
+		{mount(`source:"/etc" readonly:true`), "--allow-bind-add /etc:ro", &skep.Grants{Binds: []string{"/etc:ro"}}},
+		{mount(`source:"/granted/link"`), "cannot be given (bind grant", nil},
 		{mount(`type:TMPFS`), "", nil},
 		{mount(`type:VOLUME`), "", nil},
 		{mount(`type:VOLUME source:"shop_user_data" volume_options{driver_config{name:"local"}}`), "", nil},
 		{mount(`type:VOLUME source:"{{ .Service.Name }}-{{.Task.Slot}}"`), "", nil},
 		{mount(`type:VOLUME source:"shop_{{.Service.Labels.x}}"`), "could name any volume", nil},
-		{mount(`type:VOLUME source:"bank_data"`), "must start with", nil},
-		{mount(`type:VOLUME source:"shop_db_data"`), "volume of another stack", nil},
-		{mount(`type:VOLUME source:"shop_borrowed"`), "volume of another stack", nil},
+		{mount(`type:VOLUME source:"bank_data"`), "--allow-volume-add bank_data", &skep.Grants{Volumes: []string{"bank_data"}}},
+		{mount(`type:VOLUME source:"db-{{ .Task.Slot }}"`), "--allow-volume-add 'db-{{.Task.Slot}}'",
+			&skep.Grants{Volumes: []string{"db-{{.Task.Slot}}"}}},
+		{mount(`source:"/srv/shop/"`), "--allow-bind-add /srv/shop", &skep.Grants{Binds: []string{"/srv/shop"}}},
+		{mount(`source:"/srv/../etc"`), "cannot be given", nil},
+		{`task{container{capability_drop:"ALL" capability_add:["CAP_CHOWN", "net_bind_service"]}}`, "", nil},
+		{`task{container{capability_add:"CAP_NET_ADMIN"}}`, "--allow-cap-add NET_ADMIN", &skep.Grants{Capabilities: []string{"net_admin"}}},
+		{`task{container{capability_add:"all"}}`, "--allow-cap-add ALL", &skep.Grants{Capabilities: []string{"ALL"}}},
+		{mount(`type:VOLUME source:"shop_db_data"`), "outside the user's stacks", nil},
+		{mount(`type:VOLUME source:"shop_borrowed"`), "outside the user's stacks", nil},
 		{mount(`type:VOLUME volume_options{driver_config{options{key:"device" value:"/"}}}`), "options.device", nil},
 		{mount(`type:CLUSTER source:"shop_data"`), "mounts[0].type", nil},
 		{mount(`type:NPIPE`), "mounts[0].type", nil},
 		{socket, "needs the service label skep.docker-api=read", nil},
 		{socket + readLabel, "--allow-docker-api",
 			&skep.Grants{DockerApi: true}},
-		{mount(`source:"/run/skep/docker.sock"`) + readLabel, "--allow-bind /run/skep/docker.sock", nil},
-		{`endpoint{ports{published_port:53 protocol:UDP}}`, "--allow-port 53/udp", &skep.Grants{Ports: []string{"53/udp"}}},
+		{mount(`source:"/run/skep/docker.sock"`) + readLabel, "--allow-bind-add /run/skep/docker.sock", nil},
+		{`endpoint{ports{published_port:53 protocol:UDP}}`, "--allow-port-add 53/udp", &skep.Grants{Ports: []string{"53/udp"}}},
 		{`endpoint{ports{target_port:80}}`, "not one that the swarm chooses", nil},
 		{`task{networks{target:"shop_own"}}`, "", nil},
-		{`task{networks{target:"net"}}`, "--allow-network bank_net", &skep.Grants{Networks: []string{"bank_net"}}},
-		{`task{networks{target:"lan"}}`, "--allow-network shop_lan", &skep.Grants{Networks: []string{"shop_lan"}}},
-		{`networks{target:"host"}`, "networks[0].target needs the grant --allow-network host", nil},
-		{`task{networks{target:"shop_later"}}`, "--allow-network shop_later", nil},
+		{`task{networks{target:"net"}}`, "--allow-network-add bank_net", &skep.Grants{Networks: []string{"bank_net"}}},
+		{`task{networks{target:"lan"}}`, "--allow-network-add shop_lan", &skep.Grants{Networks: []string{"shop_lan"}}},
+		{`networks{target:"host"}`, "networks[0].target needs the grant network host", nil},
+		{`task{networks{target:"shop_later"}}`, "--allow-network-add shop_later", nil},
 		{`task{container{secrets{secret_id:"foreign"}}}`, "secrets[0] is not in the user's stacks", nil},
 		{`task{container{configs{config_id:"foreign"}}}`, "configs[0] is not in the user's stacks", nil},
 		{`task{log_driver{name:"json-file" options{key:"max-size" value:"1m"}}}`, "", nil},
 		{`task{log_driver{name:"syslog"}}`, "task.log_driver", nil},
 		{`task{container{oom_score_adj:-1}}`, "oom_score_adj", nil},
 		{`task{container{ulimits{name:"rtprio"}}}`, "ulimits[0]", nil},
-		{`task{container{labels{key:"com.docker.stack.namespace" value:"bank"}}}`, "--stack bank", nil},
-		{label(model.StackLabel, "bank"), "--stack bank", nil},
+		{`task{container{labels{key:"com.docker.stack.namespace" value:"bank"}}}`, "--stack-add bank", nil},
+		{label(model.StackLabel, "bank"), "--stack-add bank", nil},
 		{label(model.StackLabel, ""), "must set com.docker.stack.namespace", nil},
 		{label("skep.future", "on"), "labels.skep.future is reserved", nil},
 		{label(model.PredefinedLabel, "true"), "is reserved", nil},
@@ -224,6 +231,7 @@ func TestValuesAndGrants(t *testing.T) {
 	}
 	s := swarm(t).Read()
 	other := &skep.Grants{Binds: []string{"/granted"}, Ports: []string{"1-52/udp"}, Exec: true}
+	other.Volumes, other.Capabilities = []string{"bank", "db-1"}, []string{"SYS_NICE"}
 	for _, test := range tests {
 		spec := state.WithReadSocket(Service(t, "shop", "shop_web", test.spec))
 		err := checkSpec(Deployer(other), s, spec)
@@ -258,7 +266,7 @@ func TestStoredLoginNeedsAGrant(t *testing.T) {
 	}
 	kind := &api.Extension{Id: state.RegistryLoginKind, Annotations: &api.Annotations{Name: state.RegistryLoginKind}}
 	s, caller := swarm(t, kind, login).Read(), Deployer(&skep.Grants{Registries: []string{"localhost:2/shop"}})
-	const grant = "needs the grant --allow-registry localhost:2"
+	const grant = "needs the grant registry localhost:2"
 	for image, want := range map[string]string{
 		"localhost:1/app": "", "localhost:2/shop:1": "", "localhost:2/shop/app": "",
 		"localhost:2/shopping": grant, "localhost:2/bank/app": grant,
@@ -283,7 +291,7 @@ func TestExecNeedsTasksThatTheCallerCouldDeploy(t *testing.T) {
 	).Read()
 	caller := Deployer(&skep.Grants{Exec: true})
 	for id, want := range map[string]string{
-		"plain": "", "root": "--allow-bind /", "updating": "--allow-bind /", "bank": "not found", "missing": "not found",
+		"plain": "", "root": "--allow-bind-add /", "updating": "--allow-bind-add /", "bank": "not found", "missing": "not found",
 	} {
 		selector := &skep.TaskSelector{ServiceId: id}
 		for _, request := range []proto.Message{&skep.ExecRequest{Task: selector}, &skep.ForwardRequest{Task: selector}} {
@@ -311,7 +319,7 @@ func TestRequestsNameOnlyTheCallersObjects(t *testing.T) {
 		{Deployer(nil), &api.UpdateSecretRequest{SecretId: "foreign"}, "not found"},
 		{Deployer(nil), &api.GetConfigRequest{ConfigId: "foreign"}, "not found"},
 		{Deployer(nil), &api.GetConfigRequest{ConfigId: "own"}, ""},
-		{Deployer(nil), &skep.ReadStackRevisionRequest{Stack: "shop_db"}, "--stack shop_db"},
+		{Deployer(nil), &skep.ReadStackRevisionRequest{Stack: "shop_db"}, "--stack-add shop_db"},
 		{Deployer(nil), &skep.ListStackRevisionsRequest{Stack: "shop", ShowEnv: true}, ""},
 		{Reader(), &skep.ListStackRevisionsRequest{Stack: "shop", ShowEnv: true}, "showing environment values"},
 		{Reader(), &skep.DiffStackRevisionRequest{Stack: "shop", ShowEnv: true}, "showing environment values"},

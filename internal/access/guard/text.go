@@ -86,13 +86,15 @@ func (f *filter) sentence(text string, values func() redact.Values) string {
 	if f.reader {
 		return values().Message(text)
 	}
-	return nameOrID.ReplaceAllStringFunc(text, func(word string) string {
+	// The advised command repeats the caller's input, and must work when pasted.
+	reason, _, _ := strings.Cut(text, access.GrantAdvice)
+	return nameOrID.ReplaceAllStringFunc(reason, func(word string) string {
 		name, quoted := strings.CutPrefix(strings.TrimSuffix(word, `"`), `"`)
 		if f.namesHidden(name, quoted) {
 			return redact.Hidden
 		}
 		return word
-	})
+	}) + text[len(reason):]
 }
 
 func (f *filter) namesHidden(name string, quoted bool) bool {

@@ -92,7 +92,8 @@ func (h *Handler) needsNetworkGrant(ctx context.Context, ref string) error {
 		slices.Contains(c.Rights.GetGrants().GetNetworks(), ref) {
 		return nil
 	}
-	return h.report(ctx, "GET /networks/{id}", c.Deny("this network needs the grant --allow-network %.80s", ref))
+	denial := c.Require("this network", access.Grant{Kind: access.NetworkGrant, Value: ref})
+	return h.report(ctx, "GET /networks/{id}", denial)
 }
 
 // subjectOf describes an object of one of the kinds that have events.
