@@ -84,8 +84,10 @@ func (c command) describeRevert(state *store.Snapshot) {
 	if down := nodesWhere(state, isDown); len(down) > 0 && !Mixed(state) {
 		c.report("These nodes are down, so they will not learn Docker's addresses and must join again: %s", namesOf(down))
 	}
-	if warning := claimsWarning(state); warning != "" {
-		c.report("Warning: %s", warning)
+	for _, warning := range []string{dualStackWarning(state), claimsWarning(state)} {
+		if warning != "" {
+			c.report("Warning: %s", warning)
+		}
 	}
 	c.report("Docker will manage the swarm on %s, and swarmd will exit there", namesOf(append(dockerManagers(state), pairedManagers(state)...)))
 	for _, t := range append(staleTasks(state), redirectedTasks(state)...) {

@@ -1,0 +1,20 @@
+package takeover
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestRevertNamesDualStackNetworks(t *testing.T) {
+	const plain = `networks { id: "n4" spec { annotations { name: "plain" } } ipam { configs { subnet: "10.5.0.0/24" } } } `
+	const dual = `networks { id: "n6" spec { annotations { name: "dual" } } ipam { configs { subnet: "10.6.0.0/24" } configs { subnet: "fd00::/64" } } } `
+	for networks, want := range map[string]string{plain: "", plain + dual: "the services of dual to"} {
+		s, err := convert(parse(t, "clusters", networks+"clusters"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := dualStackWarning(s.Read()); (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
