@@ -32,17 +32,18 @@ const differentialDir = "testdata/differential"
 //	pair-worker               adds swarmd to Skep's second host
 //	restart-manager           kills and restarts the manager
 //
-// A step prefixed with "26+ " is skipped on older engines. differences.txt lists the accepted
-// differences.
+// A step prefixed with "26+ " is skipped on older engines, and one with "28- " on newer ones.
+// differences.txt lists the accepted differences.
 func TestDifferential(t *testing.T) {
 	t.Parallel()
 	stockSwarm, skepSwarm := startSwarms(t, 2)
 	stock, skep := newShell(t, stockSwarm), newShell(t, skepSwarm)
-	major, _, _ := strings.Cut(must(stock.docker("version", "--format", "{{.Server.Version}}")), ".")
-	accepted := readDifferences(major)
+	major := engineMajor()
+	accepted := readDifferences(strconv.Itoa(major))
 	for step := range allSteps() {
 		step, modern := strings.CutPrefix(step, "26+ ")
-		if modern && must(strconv.Atoi(major)) < 26 {
+		step, legacy := strings.CutPrefix(step, "28- ")
+		if modern && major < 26 || legacy && major > 28 {
 			continue
 		}
 		var want, got result
@@ -82,7 +83,7 @@ func TestDifferentialCoversEverySubcommand(t *testing.T) {
 				continue
 			}
 			for _, verb := range []string{"ok", "fail"} {
-				if !slices.ContainsFunc(steps, regexp.MustCompile("^"+verb+" .* "+command+"( |$)").MatchString) {
+				if !slices.ContainsFunc(steps, regexp.MustCompile("^(28- )?"+verb+" .* "+command+"( |$)").MatchString) {
 					t.Errorf("no %q step for docker %s", verb, command)
 				}
 			}

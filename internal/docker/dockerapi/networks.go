@@ -132,7 +132,11 @@ func (h *Handler) inspectNetwork(w http.ResponseWriter, r *http.Request) error {
 	}
 	status := h.networkStatus(r.Context(), shared)
 	if local == nil {
-		return writeJSON(w, http.StatusOK, network.Inspect{Network: convert.Network(shared), Status: status})
+		unused := network.Inspect{Network: convert.Network(shared), Status: status}
+		if versions.GreaterThanOrEqualTo(pathVersion(r.Context()), "1.52") {
+			unused.Containers = map[string]network.EndpointResource{}
+		}
+		return writeJSON(w, http.StatusOK, unused)
 	}
 	// The engine's copy includes containers and peers, but counts only the addresses on this node.
 	if status == nil {
