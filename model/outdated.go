@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/state"
 )
 
 // Outdated reports whether an update of service must replace task. node is the task's node, or
@@ -11,7 +12,11 @@ import (
 //
 // Two differences are ignored: registry credentials, unless the task was rejected and will not be
 // restarted, and placement if the node satisfies the new constraints or the task is shutting down.
+// A task that cannot keep one of its ingress ports open is outdated whatever its spec.
 func Outdated(service *api.Service, task *api.Task, node *api.Node) bool {
+	if state.MissesPorts(task) {
+		return true
+	}
 	if v := task.GetSpecVersion(); v != nil && service.GetSpecVersion() != nil && v.GetIndex() == service.GetSpecVersion().GetIndex() {
 		return false
 	}

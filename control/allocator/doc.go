@@ -12,7 +12,8 @@
 //
 // A task gets its name, its service's annotations and endpoint, a log driver, and an address on each of
 // its networks. The ingress network comes first. Host ports are copied unchanged; the agent picks a
-// number for port 0. A task that is stopped before it is allocated still gets the name and annotations.
+// number for port 0. The endpoint also lists the earlier targets of its ingress ports (package ingress).
+// A task that is stopped before it is allocated still gets the name and annotations.
 //
 // A node gets a load balancer address on each network of its tasks, and on the ingress network if its
 // engine supports overlay networks.

@@ -3,6 +3,7 @@ package allocator
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"skep/api"
@@ -54,6 +55,33 @@ func (p *planner) changeIngressIP(svc *api.Service, ingress *api.Network, list s
 		return "", blocked
 	}
 	return addresses[0], nil
+}
+
+// taskEndpoint returns the endpoint for a new task of svc, which may be nil. It is that of svc, unless the
+// task has to list further entries to keep a port open (see package ingress). Such a list has an address of
+// its own, so that it never shares one with tasks that an older manager gives the service's list.
+func (p *planner) taskEndpoint(svc *api.Service) (*api.Endpoint, *blocker) {
+	plain := svc.GetEndpoint()
+	if plain == p.plain {
+		return p.given, nil
+	}
+	ports, extended := p.entries.Extend(plain.GetPorts())
+	if !extended {
+		return plain, nil
+	}
+	e, network := model.Shallow(plain), ingressOf(p.s)
+	e.Ports, e.VirtualIps = ports, slices.Clone(plain.GetVirtualIps())
+	for i, own := range e.VirtualIps {
+		if own.GetNetworkId() != network.GetId() {
+			continue
+		}
+		ip, blocked := p.changeIngressIP(svc, network, ingressPorts(ports))
+		if blocked != nil {
+			return nil, blocked
+		}
+		e.VirtualIps[i] = &api.Endpoint_VirtualIP{NetworkId: network.GetId(), Addr: ip}
+	}
+	return e, nil
 }
 
 // ingressIPOf returns the ingress virtual IP that t keeps reserved, and false if it has none.

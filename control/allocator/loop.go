@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/docker/ingress"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -17,13 +18,14 @@ func Loop() loop.Any {
 		Name:  "allocator",
 		Keys:  a.changedKeys,
 		All:   a.allKeys,
-		Views: []store.View{a.held},
+		Views: []store.View{a.held, &a.entries},
 		Plan:  a.plan,
 	}
 }
 
 type allocator struct {
-	held *allocations
+	held    *allocations
+	entries ingress.Held
 	// waiting holds the objects whose allocation failed. A new leader rebuilds it by retrying them all.
 	waiting waiting
 }
@@ -172,6 +174,8 @@ type planner struct {
 	// The last result of allocateService.
 	service        *api.Service
 	serviceBlocker *blocker
+	// The endpoint that the last allocated task was given, and that of its service.
+	given, plain *api.Endpoint
 }
 
 func (p *planner) planKey(k key) {

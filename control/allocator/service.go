@@ -214,7 +214,8 @@ func hasSubnets(n *api.Network) bool { return len(n.GetIpam().GetConfigs()) > 0 
 
 // addresses allocates addresses for o on n, in CIDR notation. It grants the requested ones unless
 // another object holds them, then adds one for each remaining address family of n, IPv4 first.
-func (p *planner) addresses(n *api.Network, o store.Object, requested []string) ([]string, *blocker) {
+// It does not choose an address in avoid.
+func (p *planner) addresses(n *api.Network, o store.Object, requested []string, avoid ...string) ([]string, *blocker) {
 	var got []string
 	name := n.GetSpec().GetAnnotations().GetName()
 	subnets := subnetsOf(n)
@@ -237,7 +238,10 @@ func (p *planner) addresses(n *api.Network, o store.Object, requested []string) 
 		done[a.BitLen()] = true
 		got = append(got, netip.PrefixFrom(a, subnets[i].prefix.Bits()).String())
 	}
-	taken := func(a netip.Addr) bool { return p.held.taken(n.GetId(), a) }
+	taken := func(a netip.Addr) bool {
+		return p.held.taken(n.GetId(), a) ||
+			slices.ContainsFunc(avoid, func(text string) bool { other, _ := addrOf(text); return other == a })
+	}
 	for _, family := range []int{32, 128} {
 		hasFamily, size := false, uint64(0)
 		for _, s := range subnets {

@@ -30,7 +30,12 @@ func (p *planner) planTask(id string) *blocker {
 		}
 		svc = ready
 	}
-	attachments, blocked := p.attachments(t, svc)
+	endpoint, blocked := p.taskEndpoint(svc)
+	if blocked != nil {
+		p.reportBlocked(t, svc, blocked)
+		return blocked
+	}
+	attachments, blocked := p.attachments(t, svc, endpoint)
 	if blocked != nil {
 		p.reportBlocked(t, svc, blocked)
 		return blocked
@@ -39,7 +44,8 @@ func (p *planner) planTask(id string) *blocker {
 	t.Networks = attachments
 	if exists {
 		name(t, svc)
-		t.Endpoint = svc.GetEndpoint()
+		t.Endpoint = endpoint
+		p.given, p.plain = endpoint, svc.GetEndpoint()
 	}
 	t.LogDriver = p.logDriver(t)
 	if p.pending == nil {
@@ -54,8 +60,8 @@ func (p *planner) planTask(id string) *blocker {
 	return nil
 }
 
-// attachments allocates the network attachments of t.
-func (p *planner) attachments(t *api.Task, svc *api.Service) ([]*api.NetworkAttachment, *blocker) {
+// attachments allocates the network attachments of t, which gets the given endpoint.
+func (p *planner) attachments(t *api.Task, svc *api.Service, endpoint *api.Endpoint) ([]*api.NetworkAttachment, *blocker) {
 	networks, blocked := p.networks(svc, t.GetSpec())
 	if blocked != nil {
 		return nil, blocked
@@ -64,7 +70,8 @@ func (p *planner) attachments(t *api.Task, svc *api.Service) ([]*api.NetworkAtta
 	for _, n := range networks {
 		at := &api.NetworkAttachment{Network: n.network, Aliases: n.config.GetAliases(), DriverAttachmentOpts: n.config.GetDriverAttachmentOpts()}
 		if hasSubnets(n.network) {
-			if at.Addresses, blocked = p.addresses(n.network, t, n.config.GetAddresses()); blocked != nil {
+			reserved := virtualIP(endpoint, n.network.GetId()) // no stored object may have it yet
+			if at.Addresses, blocked = p.addresses(n.network, t, n.config.GetAddresses(), reserved); blocked != nil {
 				return nil, blocked
 			}
 		}

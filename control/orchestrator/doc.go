@@ -36,6 +36,8 @@
 // own spec version, which identifies the tasks it created. Their start time is recorded in
 // model.RanLabel, because a task status keeps only the time of the last transition.
 //
+// A task is also outdated once a newer one has started with another target for its ingress port (ports.go).
+//
 // # Moves
 //
 // A drain and a rebalance both mark running tasks with a model.Move. The orchestrator marks the tasks

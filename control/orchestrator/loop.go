@@ -31,7 +31,7 @@ func Loop() loop.Any {
 // key is a unit of reconciliation.
 type key struct {
 	aspect aspect
-	id     string // node ID for aspectNode and aspectRoom, otherwise service ID
+	id     string // node ID for aspectNode and aspectRoom, empty for aspectPorts, otherwise service ID
 	slot   slotID // aspectSlot only
 }
 
@@ -58,6 +58,7 @@ const (
 	aspectSlot                    // the tasks of one slot
 	aspectNode                    // the consequences of a node change
 	aspectRoom                    // the handovers that wait for room on a node
+	aspectPorts                   // the tasks, of any service, that cannot keep an ingress port open
 )
 
 type orchestrator struct {
@@ -137,7 +138,10 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 	if service == "" {
 		return
 	}
-	o.moveKeys(service, prev, cur, dirty) // first, so that moves precede the next step of an update
+	if announcesPorts(cur) && !announcesPorts(prev) {
+		dirty(key{aspect: aspectPorts}) // before the update, which must not complete without those tasks
+	}
+	o.moveKeys(service, prev, cur, dirty) // early, so that moves precede the next step of an update
 	o.releaseKeys(service, dirty)
 	if r := o.rollouts[service]; r != nil {
 		r.stale[o.view.slotOf(t)] = true
@@ -186,6 +190,12 @@ func (o *orchestrator) allKeys(s *store.Snapshot, dirty func(key)) {
 	clear(o.rollouts)
 	clear(o.runs)
 	clear(o.noticed)
+	for t := range s.Tasks.All() {
+		if announcesPorts(t) {
+			dirty(key{aspect: aspectPorts})
+			break
+		}
+	}
 	for svc := range s.Services.All() {
 		dirty(key{aspect: aspectSize, id: svc.GetId()})
 		dirty(key{aspect: aspectUpdate, id: svc.GetId()})
@@ -255,6 +265,10 @@ func (o *orchestrator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *l
 		}
 		if k.aspect == aspectRoom {
 			p.requeueHandovers(k.id)
+			continue
+		}
+		if k.aspect == aspectPorts {
+			p.markMissedPorts(k)
 			continue
 		}
 		svc, _ := s.Services.Get(k.id)

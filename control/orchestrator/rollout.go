@@ -41,6 +41,8 @@ type progress struct {
 	todo    bool // the slot still has to be updated
 	serving bool // an outdated task is running
 	leaving bool // that task is being drained, so the update need not wait for it
+	// missesPorts means that this task cannot keep one of its ingress ports open.
+	missesPorts bool
 	// unsettled means that the slot has no wanted task, several, or one waiting to start. A spec change can
 	// affect such a slot without making it outdated.
 	unsettled bool
@@ -95,12 +97,14 @@ func (p *planner) newRollout(svc *api.Service) *rollout {
 	return r
 }
 
-// differsFrom returns a predicate that reports whether a task's spec differs from want, a precondition
+// differsFrom returns a predicate that reports whether a task differs from want, a precondition
 // for being outdated. Tasks share spec pointers, so each distinct spec is compared once.
 func differsFrom(want *api.ServiceSpec) func(*api.Task) bool {
 	sameTask := memoize(func(have *api.TaskSpec) bool { return proto.Equal(have, want.GetTask()) })
 	sameEndpoint := memoize(func(have *api.EndpointSpec) bool { return proto.Equal(have, want.GetEndpoint()) })
-	return func(t *api.Task) bool { return !sameTask(t.GetSpec()) || !sameEndpoint(t.GetEndpoint().GetSpec()) }
+	return func(t *api.Task) bool {
+		return !sameTask(t.GetSpec()) || !sameEndpoint(t.GetEndpoint().GetSpec()) || state.MissesPorts(t)
+	}
 }
 
 // memoize caches the result of f by pointer.
@@ -136,6 +140,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 			old++
 			g.serving = g.serving || (runs(t) && !model.Disconnected(t))
 			g.leaving = g.leaving || draining(t)
+			g.missesPorts = g.missesPorts || state.MissesPorts(t)
 		default:
 			current++
 		}
@@ -275,7 +280,7 @@ func cutOff(t *api.Task, node *api.Node) bool {
 func (r *rollout) put(at slotID, g *progress) {
 	prev := cmp.Or(r.slots[at], &progress{})
 	cur := cmp.Or(g, &progress{})
-	if cur.todo && (!prev.todo || prev.staying() != cur.staying() || len(prev.failed) != len(cur.failed)) {
+	if cur.todo && (!prev.todo || prev.compare(cur) != 0) {
 		r.order = nil
 	}
 	r.todo += boolToInt(cur.todo) - boolToInt(prev.todo)
@@ -305,8 +310,15 @@ func mark[K comparable](set map[K]bool, at K, member bool) {
 	}
 }
 
-// nextSlots returns up to n slots to update. Slots with no task that stays go first, because updating
-// them costs no capacity. Retries go after first attempts.
+// compare orders two slots for an update. Slots with no task that stays go first, because updating them
+// costs no capacity. Retries go after first attempts. The tasks that keep a port open go after those that
+// cannot, so that a rollback leaves no gap.
+func (g *progress) compare(o *progress) int {
+	return cmp.Or(compareBool(g.staying(), o.staying()), cmp.Compare(len(g.failed), len(o.failed)),
+		compareBool(o.missesPorts, g.missesPorts))
+}
+
+// nextSlots returns up to n slots to update.
 func (r *rollout) nextSlots(n int) []slotID {
 	if r.order == nil {
 		for at, g := range r.slots {
@@ -314,10 +326,7 @@ func (r *rollout) nextSlots(n int) []slotID {
 				r.order = append(r.order, at)
 			}
 		}
-		slices.SortFunc(r.order, func(a, b slotID) int {
-			x, y := r.slots[a], r.slots[b]
-			return cmp.Or(compareBool(x.staying(), y.staying()), cmp.Compare(len(x.failed), len(y.failed)), a.compare(b))
-		})
+		slices.SortFunc(r.order, func(a, b slotID) int { return cmp.Or(r.slots[a].compare(r.slots[b]), a.compare(b)) })
 	}
 	over := func(at slotID) bool { return r.slots[at] == nil || !r.slots[at].todo }
 	for len(r.order) > 0 && over(r.order[0]) {

@@ -77,6 +77,10 @@ func workloads() []Feature {
 		Labels:   []string{state.RanLabel, state.ReplacesLabel, state.OutgoingLabel},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:   "keeping a port open while its target changes",
+		Labels: []string{state.MissedPortsLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name: "stop reasons", Plural: true,
 		Labels: []string{state.StoppedLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

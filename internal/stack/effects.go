@@ -44,6 +44,7 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
 	}
 	c.Started = uint32(len(started))
 	c.Warnings = append(c.Warnings, s.dataWarnings(service)...)
+	c.Warnings = append(c.Warnings, s.portWarnings(old, written, replaced)...)
 	for _, f := range c.Fields {
 		f.Restarts = s.restartsFor(sectionOf(f.Path), old, written, replaced)
 	}

@@ -17,6 +17,7 @@ const (
 	MoveLabel          = "skep.move"
 	MoveCancelledLabel = "skep.move.cancelled"
 	WithdrawnLabel     = "skep.withdrawn"
+	MissedPortsLabel   = "skep.ports.missed"
 )
 
 // Service labels. Users write them.
@@ -112,7 +113,7 @@ func LabelsOn(object Object) []string {
 	case OnTask:
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel,
-			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel,
+			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
 		}
 	case OnService:
 		return []string{

@@ -1,6 +1,7 @@
 package looptest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -106,12 +107,20 @@ func publish(spec *api.ServiceSpec, v string) error {
 	if ingress {
 		mode = api.PortConfig_INGRESS
 	}
+	v, name, _ := strings.Cut(v, "@")
+	v, targetText, _ := strings.Cut(v, ":")
+	target, err := strconv.ParseUint(cmp.Or(targetText, "80"), 10, 16)
+	if err != nil {
+		return err
+	}
 	number, err := strconv.ParseUint(v, 10, 16)
 	if err != nil {
 		return err
 	}
 	endpoint := &api.EndpointSpec{Ports: append([]*api.PortConfig(nil), spec.GetEndpoint().GetPorts()...)}
-	endpoint.Ports = append(endpoint.Ports, &api.PortConfig{TargetPort: 80, PublishedPort: uint32(number), PublishMode: mode})
+	endpoint.Ports = append(endpoint.Ports, &api.PortConfig{
+		Name: name, TargetPort: uint32(target), PublishedPort: uint32(number), PublishMode: mode,
+	})
 	spec.Endpoint = endpoint
 	return nil
 }

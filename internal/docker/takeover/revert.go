@@ -14,6 +14,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/docker/ingress"
 	"skep/internal/feature"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -89,10 +90,26 @@ func (c command) describeRevert(state *store.Snapshot) {
 			c.report("Warning: %s", warning)
 		}
 	}
+	if names := retargetedServices(state); len(names) > 0 {
+		c.report("Warning: Skep changed the target of an ingress port of %s, which Docker cannot keep open when it replaces "+
+			"the tasks: after the revert, scale each to 0 and back", strings.Join(names, ", "))
+	}
 	c.report("Docker will manage the swarm on %s, and swarmd will exit there", namesOf(append(dockerManagers(state), pairedManagers(state)...)))
 	for _, t := range append(staleTasks(state), redirectedTasks(state)...) {
 		c.report("%s", describeRestart(t))
 	}
+}
+
+// retargetedServices names the services whose tasks list earlier targets of their ports, sorted.
+func retargetedServices(s *store.Snapshot) []string {
+	var names []string
+	for t := range s.Tasks.All() {
+		if isActive(t) && ingress.Extended(t) {
+			names = append(names, t.GetServiceAnnotations().GetName())
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // describeJoinAddrs warns of engines that would try to rejoin through a former manager.

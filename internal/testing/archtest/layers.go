@@ -52,6 +52,7 @@ var layers = map[string]int{
 	"internal/stack/revision":    5,
 	"internal/dashboard/uitoken": 5,
 	"internal/access":            5,
+	"internal/docker/ingress":    5,
 	"internal/docker/logins":     5,
 	"internal/schedule":          5,
 	"internal/notify":            5,

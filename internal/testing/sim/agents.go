@@ -120,6 +120,7 @@ func (w *world) syncAgent(node string) {
 		switch desired, ok := a.desired[id]; {
 		case !ok:
 			delete(a.runs, id) // an agent stops tasks that are no longer assigned
+			w.mesh.Remove(id)
 		case model.Wanted(desired):
 			r.lost = false // the manager kept it
 			a.runs[id] = r
@@ -171,6 +172,7 @@ func (w *world) act(node string, skipOneIn int) {
 func (w *world) end(node, id string, state api.TaskState) {
 	a := w.agent(node)
 	delete(a.runs, id)
+	w.mesh.Remove(id)
 	if t, _ := w.Store.Read().Tasks.Get(id); neverStarts(t.GetSpec()) && state == api.TaskState_COMPLETE {
 		state = api.TaskState_FAILED
 	}

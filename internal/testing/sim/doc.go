@@ -28,6 +28,7 @@
 //
 //   - Every service has the right number of slots, each with bounded history.
 //   - A service is reported as converged only if the agents' reports say so.
+//   - The ingress ports of a converged service are open on Docker 29, and lead to their targets.
 //   - The wanted tasks of a node fit its capacity, even after it shrinks.
 //   - No task outlasts its stop delay.
 //   - No task stays on a drained node beyond its deadline.

@@ -158,7 +158,7 @@ func events() []event {
 		}},
 		{4, func(w *world, _, service string) { w.update(service, "") }}, // a retry
 		{2, func(w *world, _, service string) { w.setStopDelay(service) }},
-		{2, func(w *world, _, service string) { w.setPorts(service) }},
+		{4, func(w *world, _, service string) { w.setPorts(service) }},
 		{2, func(w *world, _, _ string) { w.letTimePass() }},
 		{1, func(w *world, _, _ string) { w.silence() }},
 		{1, func(w *world, _, _ string) { w.stepClock() }},

@@ -27,12 +27,14 @@ type scenario struct {
 	started    []string // images, in order
 	pushed     bool
 	minRunning int // since the last call of do
+	mesh       *sim.Mesh
+	wasClosed  bool // port 8080, since the last call of do
 }
 
 func newScenario(t *testing.T, script string) *scenario {
 	t.Helper()
 	t.Parallel()
-	s := &scenario{Cluster: sim.NewCluster(), t: t}
+	s := &scenario{Cluster: sim.NewCluster(), t: t, mesh: sim.NewMesh()}
 	s.do(script, 10)
 	return s
 }
@@ -41,11 +43,12 @@ func newScenario(t *testing.T, script string) *scenario {
 func (s *scenario) do(script string, seconds int) {
 	s.t.Helper()
 	s.Draw(s.t, strings.ReplaceAll(script, ";", "\n"))
-	s.minRunning = len(s.running())
+	s.minRunning, s.wasClosed = len(s.running()), false
 	for range 4 * seconds {
 		s.Settle(s.t)
 		for _, t := range s.Tasks() {
 			s.advance(t)
+			s.route(t)
 		}
 		s.Settle(s.t)
 		s.minRunning = min(s.minRunning, len(s.running()))

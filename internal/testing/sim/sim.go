@@ -49,6 +49,7 @@ func Run(seed uint64, steps int) (script string, err error) {
 		lastRuns: map[string]time.Time{}, attempts: map[runSlot]uint64{},
 		untested: map[string]bool{},
 		lastGood: map[string]*api.TaskSpec{},
+		mesh:     NewMesh(),
 		large:    seed%largeEvery == 0,
 	}
 	step := 0
@@ -87,6 +88,7 @@ type world struct {
 	agents   map[string]*agent
 	services int // number created so far
 	large    bool
+	mesh     *Mesh
 	checked  *store.Snapshot        // by checkSettled, at the current time
 	records  map[string]*taskRecord // by task ID
 	// lastGood is the task spec that each service had when it was last seen with no update pending.

@@ -31,6 +31,7 @@ func (w *world) checkStatus(s *store.Snapshot, svc *api.Service) {
 		w.fail("a replica of %s has yet to start or move, but its status is {%v}", svc.GetId(), c)
 	case c.GetState() == skep.ServiceConvergence_CONVERGED && !model.Job(svc.GetSpec()):
 		w.checkConverged(s, svc)
+		w.checkPortsOpen(s, svc)
 	}
 }
 

@@ -28,11 +28,29 @@ func (w *world) setStopDelay(service string) {
 	w.update(service, pick(w, "traefik=true", "traefik=true", "stop-delay=5s", "stop-delay=30s", "stop-delay=0"))
 }
 
-// setPorts gives a service between none and two ingress ports.
+// setPorts gives a service between none and two ingress ports. Port 8080 changes its target and its name,
+// and moves between services.
 func (w *world) setPorts(service string) {
-	if !w.large { // a second set of tasks on every node is slow to simulate
-		w.update(service, "port=none"+pick(w, "", " port=ingress:0", " port=ingress:0 port=ingress:0"))
+	if w.large { // a second set of tasks on every node is slow to simulate
+		return
 	}
+	ports := pick(w, "", " port=ingress:0", " port=ingress:0 port=ingress:0")
+	if w.rand.IntN(4) > 0 && w.mayPublish(service, 8080) {
+		ports = pick(w, "", "", " port=ingress:0") + " port=ingress:8080:" + pick(w, "80", "81", "82", "80@http")
+	}
+	w.update(service, "port=none"+ports)
+}
+
+// mayPublish reports whether no other service has a port, or could get it back by a rollback.
+func (w *world) mayPublish(service string, number uint32) bool {
+	for svc := range w.Store.Read().Services.All() {
+		ports := slices.Concat(svc.GetEndpoint().GetPorts(), svc.GetSpec().GetEndpoint().GetPorts(),
+			svc.GetPreviousSpec().GetEndpoint().GetPorts())
+		if svc.GetId() != service && slices.ContainsFunc(ports, func(p *api.PortConfig) bool { return p.GetPublishedPort() == number }) {
+			return false
+		}
+	}
+	return true
 }
 
 // stopDelaySlack returns the most by which stop delays can extend a drain's deadline.

@@ -23,6 +23,7 @@ func (w *world) report(id string, reported api.TaskState) {
 	switch record := w.recordOf(t); {
 	case reported == api.TaskState_RUNNING:
 		record.ranAt = w.Now()
+		w.mesh.Add(t)
 	case model.Terminal(reported):
 		record.endedAt = w.Now()
 		leavesAnyway := t.GetSlot() == 0 && drained(nodeOf(w.Store.Read(), t)) // it counts as evicted
