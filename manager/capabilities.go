@@ -46,7 +46,7 @@ func (m *Manager) Screen(request proto.Message) error { return m.features.Screen
 
 // Guard returns what applies the rights of users and audits them. Use it as rpc.Config.Guard.
 func (m *Manager) Guard() rpc.Guard {
-	return m.audit.Guard(&guard.Guard{Store: m.store, Denied: m.Denied})
+	return m.audit.Guard(&guard.Guard{Store: m.store, Ask: m.services.links.Ask, Denied: m.Denied})
 }
 
 // featureSwarm implements feature.Swarm.

@@ -19,6 +19,7 @@ import (
 	"skep/control/rotator"
 	"skep/control/scheduler"
 	"skep/gossip"
+	"skep/internal/access/volumes"
 	"skep/internal/dashboard/uitoken"
 	"skep/internal/docker/logins"
 	"skep/internal/docker/pairserver"
@@ -204,6 +205,7 @@ func (m *Manager) loops() []loop.Any {
 		runner.Loop(),
 		allocator.Loop(),
 		scheduler.Loop(),
+		volumes.Loop(),
 		csi.LoopWithFinder(m.pluginFinder()),
 		reaper.Loop(),
 		reaper.RemovedNodes(),

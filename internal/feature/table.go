@@ -180,6 +180,10 @@ func operations() []Feature {
 		Capability: "users",
 		Trial:      RefusedInTrial, Revert: BlocksRevert, Older: NeedsCapability,
 	}, {
+		Name:  "remembering volume definitions",
+		Kinds: []string{state.VolumeDefinitionKind},
+		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name:  "the audit log",
 		RPCs:  []string{skep.Audit_ListEntries_FullMethodName, skep.Audit_RecordEntry_FullMethodName},
 		Kinds: []string{state.AuditKind, state.AuditDenialKind},

@@ -23,6 +23,8 @@ const (
 	StackContentKind   = "skep.stack-content"
 	RegistryLoginKind  = "skep.registry-login"
 	ReceiverKind       = "skep.receiver"
+
+	VolumeDefinitionKind = "skep.volume-definition"
 )
 
 // Kind is a resource kind that Skep defines.
@@ -42,6 +44,7 @@ func Kinds() []Kind {
 		{Name: RemovedNodeKind, Description: "Nodes removed from the swarm, kept until their certificates expire."},
 		{Name: NetworkKeysKind},
 		{Name: VolumeClaimKind, Description: "The nodes that hold the local data of services."},
+		{Name: VolumeDefinitionKind, Description: "The volumes that services gave a driver or driver options."},
 		{Name: JobScheduleKind, Description: "The runs of scheduled jobs."},
 		{Name: DashboardTokenKind, Description: "Hashes of dashboard tokens."},
 		{Name: UserKind, Description: "The users of the user port."},

@@ -2,6 +2,11 @@ package guard_test
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"strings"
 	"testing"
@@ -144,6 +149,85 @@ func TestEveryWritePathChecksTheResultingSpec(t *testing.T) {
 		moved.Annotations = guard.In("bank", "shop_web")
 		ci.want(codes.PermissionDenied, "--stack-add bank")(ci.update(web, moved))
 		ci.want(codes.PermissionDenied, "--stack-add bank")(ci.apply(stackOf(t, "bank", "")))
+	})
+}
+
+// volumeMount returns a mount in text format. With a device, it defines the volume as that host folder.
+func volumeMount(source, device string) string {
+	if device != "" {
+		device = fmt.Sprintf(`volume_options{driver_config{options[{key:"o" value:"bind"}, {key:"device" value:%q}]}}`, device)
+	}
+	return fmt.Sprintf(`task{container{mounts{type:VOLUME source:%q target:"/data" %s}}}`, source, device)
+}
+
+func (u user) create(stack, name, text string) (*api.CreateServiceResponse, error) {
+	spec := guard.Service(u.t, stack, name, "replicated{replicas:1}"+text)
+	return u.CreateService(u.ctx, &api.CreateServiceRequest{Spec: spec})
+}
+
+func TestDefinedVolumeNeedsAGrant(t *testing.T) {
+	withStacks(t, func(c *testcluster.Cluster, admin, _ user) {
+		t, ci := c.T(), connect(c, guard.Deployer(&skep.Grants{Exec: true}))
+		denied := ci.want(codes.PermissionDenied, "--allow-volume-add shop_host")
+		byName := volumeMount("shop_host", "")
+		admin.must(admin.create("shop", "shop_backup", volumeMount("shop_host", "/srv")))
+		admin.must(admin.create("shop", "shop_slots", volumeMount("shop_part-{{.Task.Slot}}", "/srv")))
+		denied(ci.create("shop", "shop_x", byName))
+		for _, name := range []string{"shop_backup", "shop_slots"} {
+			admin.must(admin.RemoveService(admin.ctx, &api.RemoveServiceRequest{ServiceId: admin.service(name).Id}))
+		}
+		c.Wait(time.Minute)
+		denied(ci.create("shop", "shop_x", byName))
+		denied(ci.create("shop", "shop_host", volumeMount("{{.Service.Name}}", "")))
+		denied(ci.apply(stackOf(t, "shop", byName)))
+		denied(ci.apply(stackOf(t, "shop", volumeMount("shop_host", "/srv"))))
+		ci.want(codes.PermissionDenied, "shop_part-7")(ci.create("shop", "shop_x", volumeMount("shop_part-7", "")))
+		ci.must(ci.create("shop", "shop_other", volumeMount("shop_part-old", "")))
+
+		// An admin's mount by name is not the user's to enter or to bring back.
+		admin.must(admin.create("shop", "shop_x", byName))
+		c.Wait(time.Second)
+		x := ci.service("shop_x")
+		denied(skep.NewOneOffClient(ci.conn).Run(ci.ctx, &skep.RunRequest{ServiceId: x.Id}))
+		exec := &skep.ExecRequest{Task: &skep.TaskSelector{ServiceId: x.Id}, Command: &skep.ExecCommand{Argv: []string{"ls"}}}
+		_, err := tunnel.Exec(ci.ctx, skep.NewTunnelClient(ci.conn), exec)
+		denied(nil, err)
+		clean := guard.Service(t, "shop", "shop_x", "replicated{replicas:1}")
+		ci.must(ci.update(x, clean))
+		c.Wait(time.Second)
+		x = ci.service("shop_x")
+		denied(ci.UpdateService(ci.ctx, &api.UpdateServiceRequest{
+			ServiceId: x.Id, ServiceVersion: x.Meta.Version, Spec: clean, Rollback: api.UpdateServiceRequest_PREVIOUS,
+		}))
+
+		ci = connect(c, guard.Deployer(&skep.Grants{Volumes: []string{"shop_host"}}))
+		ci.must(ci.apply(stackOf(t, "shop", byName)))
+		ci.must(ci.apply(stackOf(t, "shop", volumeMount("shop_host", "/srv"))))
+		ci.want(codes.PermissionDenied, "an admin must first deploy")(ci.apply(stackOf(t, "shop", volumeMount("shop_host", "/"))))
+	})
+}
+
+func TestVolumeOfADeployUserCannotBeDefinedLater(t *testing.T) {
+	withStacks(t, func(c *testcluster.Cluster, admin, ci user) {
+		t, users := c.T(), skep.NewUsersClient(admin.conn)
+		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		admin.must(nil, err)
+		csr, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
+		admin.must(nil, err)
+		csr = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: csr})
+		admin.must(users.CreateUser(admin.ctx, &skep.CreateUserRequest{Name: "ci", Rights: guard.Deployer(nil).Rights, Csr: csr}))
+		ci.must(ci.create("shop", "shop_x", volumeMount("shop_host", "")))
+
+		const advice = "swarmctl user update ci --allow-volume-add shop_host"
+		refused, defined := admin.want(codes.FailedPrecondition, advice), volumeMount("shop_host", "/srv")
+		refused(admin.create("tools", "tools_backup", defined))
+		refused(admin.apply(stackOf(t, "tools", defined)))
+		if plan, err := admin.plan(stackOf(t, "tools", defined)); !strings.Contains(fmt.Sprint(plan.GetProblems()), advice) {
+			t.Errorf("the plan does not report the refusal: %v, %v", plan, err)
+		}
+		granted := guard.Deployer(&skep.Grants{Volumes: []string{"shop_host"}}).Rights
+		admin.must(users.UpdateUser(admin.ctx, &skep.UpdateUserRequest{Name: "ci", Rights: granted}))
+		admin.must(admin.create("tools", "tools_backup", defined))
 	})
 }
 

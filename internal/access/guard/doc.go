@@ -1,4 +1,5 @@
-// Package guard applies the rights of the read and deploy roles to gRPC requests. Admins bypass it.
+// Package guard applies the rights of the read and deploy roles to gRPC requests. Admins bypass it,
+// except that they cannot define a volume which a deploy user would then reach without a grant (volumes.go).
 //
 // A request passes four steps, on the manager that runs its handler:
 //

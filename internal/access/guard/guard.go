@@ -9,13 +9,17 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/access/volumes"
 	"skep/store"
 )
 
 // Guard implements rpc.Guard.
 type Guard struct {
 	Store *store.Store
+	// Ask reaches the paired nodes. It is required if there are any.
+	Ask volumes.Ask
 	// Denied, if set, receives the first denial of a dry run, which does not fail its request.
 	Denied func(ctx context.Context, method string, reason error)
 }
@@ -23,6 +27,9 @@ type Guard struct {
 // Unary implements rpc.Guard.
 func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	if !access.From(ctx).Restricted() {
+		if _, hasSpec := req.(interface{ GetSpec() *api.ServiceSpec }); hasSpec {
+			ctx = store.WithReview(ctx, reviewDefinitions)
+		}
 		return next(ctx, req)
 	}
 	c, err := g.begin(ctx, info.FullMethod)
@@ -42,6 +49,9 @@ func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 // Stream implements rpc.Guard.
 func (g *Guard) Stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	if !access.From(ss.Context()).Restricted() {
+		if info.FullMethod == skep.Stacks_Plan_FullMethodName || info.FullMethod == skep.Stacks_Apply_FullMethodName {
+			ss = adminStream{ss, store.WithReview(ss.Context(), reviewDefinitions)}
+		}
 		return next(srv, ss)
 	}
 	c, err := g.begin(ss.Context(), info.FullMethod)
@@ -51,6 +61,14 @@ func (g *Guard) Stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInf
 	return c.end(next(srv, &stream{ServerStream: ss, call: c}))
 }
 
+// adminStream replaces only the context of a stream.
+type adminStream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+func (s adminStream) Context() context.Context { return s.ctx }
+
 // call is one request of a restricted caller.
 type call struct {
 	*Guard
@@ -59,6 +77,10 @@ type call struct {
 	method string
 	filter *filter
 	logins sentLogins
+	// onEngines holds the defined volumes of the paired engines, if askedEngines is set. They are fetched
+	// with the request, because a review cannot wait for nodes.
+	onEngines    volumes.Definitions
+	askedEngines bool
 	// dryRunDenial is the first write that was refused on a fork of the store.
 	dryRunDenial atomic.Pointer[error]
 }
@@ -76,12 +98,21 @@ func (c *call) receive(request proto.Message) error {
 	s := c.Store.Read()
 	c.filter.noteSubject(s, request)
 	c.logins.note(request)
-	return checkRequest(c.caller, s, request)
+	readsOnly := audienceOf(c.method) == access.Everyone
+	if !readsOnly && !c.askedEngines && needsEngineVolumes(c.caller, s, request) {
+		found, err := volumes.OnEngines(c.ctx, s, c.Ask)
+		if err != nil {
+			return err
+		}
+		c.onEngines, c.askedEngines = found, true
+	}
+	return checkRequest(c.caller, s, request, c.onEngines...)
 }
 
 func (c *call) review(target *store.Store, tx *store.Tx, changes []store.Change) error {
 	for _, change := range changes {
-		if err := cmp.Or(checkChange(c.caller, tx.Snapshot, change), c.logins.check(c.caller, change)); err != nil {
+		err := cmp.Or(checkChange(c.caller, tx.Snapshot, change, c.onEngines...), c.logins.check(c.caller, change))
+		if err != nil {
 			if target != c.Store {
 				c.dryRunDenial.CompareAndSwap(nil, &err)
 			}

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"cmp"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -14,7 +15,7 @@ import (
 
 // checkRequest refuses a request that names what is not the caller's. It runs before the handler,
 // whose own errors could describe such an object.
-func checkRequest(c *access.Caller, s *store.Snapshot, request proto.Message) error {
+func checkRequest(c *access.Caller, s *store.Snapshot, request proto.Message, onEngines ...*skep.VolumeDefinition) error {
 	if c.Role() == skep.Rights_READ {
 		if r, ok := request.(interface{ GetShowEnv() bool }); ok && r.GetShowEnv() {
 			return c.Admit(access.Deployers, "showing environment values")
@@ -32,7 +33,7 @@ func checkRequest(c *access.Caller, s *store.Snapshot, request proto.Message) er
 		return checkLogin(c, s, r.GetImage())
 	case interface{ GetTask() *skep.TaskSelector }:
 		if r.GetTask() != nil {
-			return checkExec(c, s, r.GetTask().GetServiceId())
+			return checkExec(c, s, r.GetTask().GetServiceId(), onEngines...)
 		}
 	case interface{ GetStack() string }:
 		return checkStack(c, r.GetStack())
@@ -93,24 +94,31 @@ func checkLogs(c *access.Caller, s *store.Snapshot, selector *api.LogSelector) e
 
 // checkExec refuses to enter a service if the caller could not have deployed one of its tasks. A
 // command in a task can use everything that the task has.
-func checkExec(c *access.Caller, s *store.Snapshot, serviceID string) error {
+func checkExec(c *access.Caller, s *store.Snapshot, serviceID string, onEngines ...*skep.VolumeDefinition) error {
 	if err := checkSeen[*api.Service](c, s, serviceID); err != nil {
 		return err
 	}
 	service, _ := s.Services.Get(serviceID)
-	specs := map[*api.TaskSpec]bool{service.GetSpec().GetTask(): true}
-	for t := range s.TasksOf(serviceID) {
-		if !model.Terminal(t.GetStatus().GetState()) {
-			specs[t.GetSpec()] = true
-		}
-	}
-	for task := range specs {
-		// Published ports are left out, because a task cannot change them.
-		spec := model.Shallow(service.GetSpec())
-		spec.Task, spec.Endpoint = task, nil
-		if err := checkSpec(c, s, spec); err != nil {
+	for _, spec := range runningSpecs(s, service) {
+		spec.Endpoint = nil // a task cannot change the published ports
+		if err := checkSpec(c, s, spec, onEngines...); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// runningSpecs returns shallow copies of a service's spec: as it is, and with each older task spec that
+// may still run.
+func runningSpecs(s *store.Snapshot, service *api.Service) []*api.ServiceSpec {
+	specs := []*api.ServiceSpec{model.Shallow(service.GetSpec())}
+	for t := range s.TasksOf(service.GetId()) {
+		listed := slices.ContainsFunc(specs, func(spec *api.ServiceSpec) bool { return spec.GetTask() == t.GetSpec() })
+		if !listed && !model.Terminal(t.GetStatus().GetState()) {
+			spec := model.Shallow(service.GetSpec())
+			spec.Task = t.GetSpec()
+			specs = append(specs, spec)
+		}
+	}
+	return specs
 }

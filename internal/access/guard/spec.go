@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -13,6 +14,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/access/volumes"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -28,14 +30,18 @@ type specCheck struct {
 	grants   *skep.Grants
 	snapshot *store.Snapshot
 	service  *api.ServiceSpec // nil for other specs
+	// definitions returns the volumes that have a driver or driver options.
+	definitions func() volumes.Definitions
 
 	violations []string
 	missing    []access.Grant
 }
 
-// checkSpec returns a Denied error that names the fields of spec which c may not set.
-func checkSpec(c *access.Caller, s *store.Snapshot, spec proto.Message) error {
+// checkSpec returns a Denied error that names the fields of spec which c may not set. onEngines adds
+// to the volume definitions in s.
+func checkSpec(c *access.Caller, s *store.Snapshot, spec proto.Message, onEngines ...*skep.VolumeDefinition) error {
 	k := specCheck{caller: c, grants: c.Rights.GetGrants(), snapshot: s}
+	k.definitions = sync.OnceValue(func() volumes.Definitions { return append(volumes.Known(s), onEngines...) })
 	k.service, _ = spec.(*api.ServiceSpec)
 	k.message("", spec.ProtoReflect())
 	if len(k.violations) == 0 {

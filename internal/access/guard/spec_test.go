@@ -258,6 +258,18 @@ func TestValuesAndGrants(t *testing.T) {
 	}
 }
 
+func TestOwnerKeepsAVolumeThatIsGrantedToOthers(t *testing.T) {
+	t.Parallel()
+	rights := &skep.Rights{Stacks: []string{"bank"}, Grants: &skep.Grants{Volumes: []string{"shop_borrowed"}}}
+	borrower, err := state.UserResource(&skep.User{Id: "u", Name: "bank", Rights: rights})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := swarm(t, &api.Extension{Id: state.UserKind, Annotations: &api.Annotations{Name: state.UserKind}}, borrower).Read()
+	spec := Service(t, "shop", "shop_web", `task{container{mounts{type:VOLUME source:"shop_borrowed"}}}`)
+	wantError(t, "the owner's mount", checkSpec(Deployer(nil), s, spec), "")
+}
+
 func TestStoredLoginNeedsAGrant(t *testing.T) {
 	t.Parallel()
 	login, err := state.RegistryLoginResource(&skep.StoredRegistryLogin{Login: &skep.RegistryLogin{Scope: "localhost:2"}})

@@ -10,7 +10,7 @@ import (
 )
 
 // checkChange decides whether c may make a change. s already holds it.
-func checkChange(c *access.Caller, s *store.Snapshot, change store.Change) error {
+func checkChange(c *access.Caller, s *store.Snapshot, change store.Change, onEngines ...*skep.VolumeDefinition) error {
 	if c.Role() != skep.Rights_DEPLOY {
 		return c.Admit(access.Deployers, "changing a "+change.Kind.String())
 	}
@@ -39,7 +39,7 @@ func checkChange(c *access.Caller, s *store.Snapshot, change store.Change) error
 	default:
 		return c.Admit(access.Admins, "writing a "+change.Kind.String())
 	}
-	return checkSpec(c, s, spec)
+	return checkSpec(c, s, spec, onEngines...)
 }
 
 // startsNothingNew reports whether a write only pauses or resumes what an earlier one began.

@@ -75,6 +75,7 @@ var layers = map[string]int{
 	"control/reaper":          6,
 	"control/rotator":         6,
 	"control/scheduler":       6,
+	"internal/access/volumes": 6,
 	"internal/users":          6,
 	"internal/enginedisk":     6,
 	"gossip":                  6,

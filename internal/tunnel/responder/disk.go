@@ -11,6 +11,7 @@ import (
 type Disk interface {
 	Measure(context.Context) (*skep.EngineDisk, error)
 	Prune(context.Context, *skep.NodePruneImages) (*skep.NodePrune, error)
+	Volumes(context.Context) (*skep.NodeVolumes, error)
 }
 
 func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMessage) (*skep.NodeMessage, error) {
@@ -20,6 +21,10 @@ func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMess
 	if prune := request.GetPruneImages(); prune != nil {
 		pruned, err := r.cfg.Disk.Prune(ctx, prune)
 		return &skep.NodeMessage{Message: &skep.NodeMessage_Pruned{Pruned: pruned}}, err
+	}
+	if request.GetListVolumes() != nil {
+		volumes, err := r.cfg.Disk.Volumes(ctx)
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Volumes{Volumes: volumes}}, err
 	}
 	disk, err := r.cfg.Disk.Measure(ctx)
 	return &skep.NodeMessage{Message: &skep.NodeMessage_Disk{Disk: disk}}, err

@@ -149,7 +149,7 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.enter(ctx, m.Dial.GetTaskId(), func(t tunnel.Task) error { return s.forward(ctx, t, m.Dial) })
 	case *skep.ManagerMessage_Measure:
 		return r.query(s, func() (*skep.NodeMessage, error) { return r.measure(ctx, m.Measure), nil })
-	case *skep.ManagerMessage_MeasureDisk, *skep.ManagerMessage_PruneImages:
+	case *skep.ManagerMessage_MeasureDisk, *skep.ManagerMessage_PruneImages, *skep.ManagerMessage_ListVolumes:
 		return r.query(s, func() (*skep.NodeMessage, error) { return r.answerForDisk(ctx, request) })
 	}
 	return model.Errorf(model.Unimplemented, "its swarmd does not know this request: upgrade it")

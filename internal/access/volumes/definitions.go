@@ -1,0 +1,98 @@
+package volumes
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/store"
+)
+
+const localDriver = "local"
+
+// Defined reports whether a volume with this driver and these options can be more than a directory
+// that the engine has created.
+func Defined(driver string, options map[string]string) bool {
+	return cmp.Or(driver, localDriver) != localDriver || len(options) > 0
+}
+
+// Defines reports whether m gives a named volume a driver or driver options.
+func Defines(m *api.Mount) bool {
+	driver := m.GetVolumeOptions().GetDriverConfig()
+	return Named(m) && Defined(driver.GetName(), driver.GetOptions())
+}
+
+// digest identifies the driver and options of m. It is empty if the same text could mean another
+// device in another service.
+func digest(m *api.Mount) string {
+	driver := m.GetVolumeOptions().GetDriverConfig()
+	text := fmt.Appendf(nil, "%q", cmp.Or(driver.GetName(), localDriver))
+	for _, key := range slices.Sorted(maps.Keys(driver.GetOptions())) {
+		value := driver.GetOptions()[key]
+		if strings.Contains(value, "{{") {
+			return ""
+		}
+		text = fmt.Appendf(text, " %q %q", key, value)
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(text))
+}
+
+// Definitions is a list of defined volumes.
+type Definitions []*skep.VolumeDefinition
+
+// In returns the definitions in the specs of services. A spec may be nil.
+func In(s *store.Snapshot, specs ...*api.ServiceSpec) Definitions {
+	var found Definitions
+	for _, spec := range specs {
+		for _, m := range spec.GetTask().GetContainer().GetMounts() {
+			if !Defines(m) {
+				continue
+			}
+			for _, name := range Names(s, spec, m) {
+				found = append(found, &skep.VolumeDefinition{Name: name, Digest: digest(m)})
+			}
+		}
+	}
+	return found
+}
+
+// Recorded returns the definitions that [Loop] has stored.
+func Recorded(s *store.Snapshot) Definitions {
+	var found Definitions
+	for r := range s.ResourcesOf(state.VolumeDefinitionKind) {
+		if d, ok := state.VolumeDefinitionOf(r); ok {
+			found = append(found, d)
+		}
+	}
+	return found
+}
+
+// Known returns the recorded definitions, and those of all services, which may not be recorded yet.
+func Known(s *store.Snapshot) Definitions {
+	found := Recorded(s)
+	for service := range s.Services.All() {
+		found = append(found, In(s, service.GetSpec(), service.GetPreviousSpec())...)
+	}
+	return found
+}
+
+// Cover reports whether one of the names may be that of a defined volume.
+func (all Definitions) Cover(names []string) bool {
+	return slices.ContainsFunc(all, func(d *skep.VolumeDefinition) bool {
+		return AnyOverlap(names, d.GetName())
+	})
+}
+
+// Repeated reports whether m, whose volume has the given names, defines it exactly as the list does.
+func (all Definitions) Repeated(m *api.Mount, names []string) bool {
+	sum := digest(m)
+	return sum != "" && slices.ContainsFunc(all, func(d *skep.VolumeDefinition) bool {
+		return d.GetDigest() == sum && AnyOverlap(names, d.GetName())
+	})
+}

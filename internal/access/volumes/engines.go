@@ -1,0 +1,54 @@
+package volumes
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+)
+
+// askTimeout leaves the nodes time to connect to a new leader.
+const askTimeout = 10 * time.Second
+
+// Ask sends a request to the swarmd of a machine and returns its reply.
+type Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+
+// OnEngines returns the defined volumes of the paired engines. It skips a node that is down or too old
+// to tell. It fails if another node does not answer, unless that one is drained.
+func OnEngines(ctx context.Context, s *store.Snapshot, ask Ask) (Definitions, error) {
+	machines := slices.DeleteFunc(slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All())), func(m pair.Machine) bool {
+		return !m.Paired() || model.NodeLost(m.Engine) || model.NodeLost(m.Swarmd)
+	})
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	found, errs := make([]Definitions, len(machines)), make([]error, len(machines))
+	var calls sync.WaitGroup
+	for i, m := range machines {
+		calls.Go(func() { found[i], errs[i] = onEngine(ctx, m, ask) })
+	}
+	calls.Wait()
+	return slices.Concat(found...), cmp.Or(errs...)
+}
+
+func onEngine(ctx context.Context, m pair.Machine, ask Ask) (Definitions, error) {
+	request := &skep.ManagerMessage_ListVolumes{ListVolumes: &skep.NodeListVolumes{}}
+	reply, err := ask(ctx, m, &skep.ManagerMessage{Message: request})
+	drained := m.Engine.GetSpec().GetAvailability() == api.NodeSpec_DRAIN
+	if err != nil && !drained && model.KindOf(err) != model.Unimplemented {
+		return nil, model.Errorf(model.Precondition, "the volumes cannot be checked, because node %s did not list its own "+
+			"(%v): try again, or have an admin drain the node", state.NodeName(m.Engine), err)
+	}
+	var found Definitions
+	for _, name := range reply.GetVolumes().GetDefined() {
+		found = append(found, &skep.VolumeDefinition{Name: name})
+	}
+	return found, nil
+}

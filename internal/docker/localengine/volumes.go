@@ -1,0 +1,27 @@
+package localengine
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/moby/moby/client"
+
+	"skep/api/skep"
+	"skep/internal/access/volumes"
+)
+
+// Volumes names the engine's volumes that have a driver or options. The options stay on the node,
+// because they can hold passwords.
+func (d *Disk) Volumes(ctx context.Context) (*skep.NodeVolumes, error) {
+	r, err := d.Engine.client.Current(ctx).VolumeList(ctx, client.VolumeListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("its engine failed to list them: %w", err)
+	}
+	list := &skep.NodeVolumes{}
+	for _, v := range r.Items {
+		if volumes.Defined(v.Driver, v.Options) {
+			list.Defined = append(list.Defined, v.Name)
+		}
+	}
+	return list, nil
+}
