@@ -17,7 +17,7 @@ type Caller struct {
 	UserID string
 	Name   string
 	Rights *skep.Rights
-	// PlainLabels exempts labels from the redaction of the read role.
+	// PlainLabels exempts the labels of proxies from the redaction of the read role.
 	PlainLabels bool
 }
 
@@ -26,8 +26,8 @@ func Admin(name string) *Caller {
 	return &Caller{Name: name, Rights: &skep.Rights{Role: skep.Rights_ADMIN}}
 }
 
-// ReadSocket returns the caller behind the Docker socket that has the read role. It gets plain
-// labels, because those of a proxy hold its password hashes.
+// ReadSocket returns the caller behind the Docker socket that has the read role. It gets the labels
+// of proxies unredacted, because they hold password hashes.
 func ReadSocket() *Caller {
 	return &Caller{Name: "read socket", Rights: &skep.Rights{Role: skep.Rights_READ}, PlainLabels: true}
 }

@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -17,10 +16,14 @@ type redactor struct{ values func() redact.Values }
 // redactorOf returns a redactor that also hides the confidential values of services,
 // their previous specs and their tasks. It reads them on first use.
 func redactorOf(s *store.Snapshot, serviceIDs ...string) redactor {
+	return redactorFrom(redact.NewFinder(s), serviceIDs...)
+}
+
+func redactorFrom(finder *redact.Finder, serviceIDs ...string) redactor {
 	return redactor{sync.OnceValue(func() redact.Values {
 		values := redact.Values{}
 		for _, id := range serviceIDs {
-			maps.Copy(values, redact.OfService(s, id))
+			values.Merge(finder.Service(id))
 		}
 		return values
 	})}
@@ -57,25 +60,25 @@ func (r redactor) labels(labels map[string]string) labelList {
 	slices.SortFunc(all, func(a, b label) int { return strings.Compare(a.Key, b.Key) })
 	shown, more := head(all, maxLabels)
 	for i, l := range shown {
-		if redact.IsCredential(l.Key) {
-			l.Value = redact.Hidden
-		}
-		shown[i] = label{clip(r.redact(l.Key), maxNameLen), clip(r.redact(l.Value), maxLabelLen)}
+		value := r.valuesIn(l.Value).Named(l.Key, l.Value)
+		shown[i] = label{clip(r.redact(l.Key), maxNameLen), clip(value, maxLabelLen)}
 	}
 	return labelList{shown, more}
 }
 
 // redactors caches the redactors of one snapshot by service ID.
 type redactors struct {
-	snapshot  *store.Snapshot
+	finder    *redact.Finder
 	byService map[string]redactor
 }
 
-func newRedactors(s *store.Snapshot) redactors { return redactors{s, map[string]redactor{}} }
+func newRedactors(s *store.Snapshot) redactors {
+	return redactors{redact.NewFinder(s), map[string]redactor{}}
+}
 
 func (r redactors) of(serviceID string) redactor {
 	if _, ok := r.byService[serviceID]; !ok {
-		r.byService[serviceID] = redactorOf(r.snapshot, serviceID)
+		r.byService[serviceID] = redactorFrom(r.finder, serviceID)
 	}
 	return r.byService[serviceID]
 }

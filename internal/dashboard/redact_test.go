@@ -11,6 +11,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/observe/redact"
+	"skep/internal/testing/plant"
 	"skep/model"
 	"skep/template"
 )
@@ -65,6 +66,29 @@ func TestConfidentialValuesAppearNowhere(t *testing.T) {
 		}
 	}
 	f.page("/search?q=leak-current", "Nothing matches")
+}
+
+func TestNoFieldOfASpecShowsAPlantedValue(t *testing.T) {
+	t.Parallel()
+	f, base := newFixture(t), newService("web", 1, "DB_ROOT_PASSWORD=horse-staple")
+	number := 0
+	for path, spec := range plant.Each(base.Spec, "xhorse-staple") {
+		switch path.String() {
+		case "annotations.name", "task.container.image", "task.generic.kind", "task.generic.payload.command":
+			continue // they say what runs
+		}
+		if generic := spec.GetTask().GetGeneric(); generic != nil {
+			generic.Kind = model.ProcessKind
+		}
+		number++
+		name := fmt.Sprint("web", number)
+		spec.Annotations.Name = name
+		service := &api.Service{Id: name, Spec: spec, PreviousSpec: base.Spec}
+		f.create(service, newTask(service, 1, "m1", api.TaskState_RUNNING, ""))
+		if strings.Contains(f.page("/services/"+name)+f.page("/tasks/"+name+"-1"), "horse-staple") {
+			t.Errorf("a page shows the value in %s", path)
+		}
+	}
 }
 
 func TestRedactionKeepsTextReadable(t *testing.T) {

@@ -1,38 +1,56 @@
 package stack
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access"
 	"skep/internal/observe/redact"
 	"skep/store"
 )
 
 // confidentialValues returns what a plan must hide of a service's new and old spec. Plans end up in
 // CI logs, and stack files often put one password into a variable, a command and a health check.
-func confidentialValues(s *store.Snapshot, spec, old *api.ServiceSpec) redact.Values {
-	values := redact.Of(s, spec.GetTask(), old.GetTask())
-	values.Except(spec.GetAnnotations().GetName(), spec.GetTask().GetContainer().GetImage())
-	return values
+func (d *deployment) confidentialValues(s *store.Snapshot, spec, old *api.ServiceSpec) redact.Values {
+	if d.stackValues == nil {
+		d.stackValues = redact.OfStack(s, specsOf(d.services)...)
+		d.stackValues.Merge(redact.NewFinder(s).Stack(d.options.Name))
+	}
+	return redact.Of(s, d.stackValues, spec, old)
 }
+
+func specsOf(services []*skep.StackService) []*api.ServiceSpec {
+	var specs []*api.ServiceSpec
+	for _, service := range services {
+		specs = append(specs, service.Spec)
+	}
+	return specs
+}
+
+var composeKey = regexp.MustCompile(`^(?:deploy\.)?[^.]*`)
 
 func hideInFields(changes []*skep.FieldChange, values redact.Values, showEnv bool) {
 	for _, c := range changes {
 		under := func(parents ...string) bool {
 			return slices.ContainsFunc(parents, func(parent string) bool { return strings.HasPrefix(c.Path+".", parent+".") })
 		}
-		named := under("labels", "deploy.labels", "logging.options", "driver_opts")
 		for _, text := range []*string{c.Old, c.New} {
 			switch {
 			case text == nil, under("environment") && showEnv:
-			case under("environment"), named && redact.IsCredential(c.Path):
+			case under("environment"):
 				*text = redact.Hidden
-			case named, under("command", "entrypoint", "healthcheck.test", "volumes", "x-skep.health"):
+			case under("labels", "deploy.labels", "logging.options", "driver_opts"):
+				*text = values.Named(c.Path, *text)
+			default:
 				*text = values.Text(*text)
 			}
 		}
+		// The start of a path is a Compose key. The rest can be the user's text, such as a mount's target.
+		key := composeKey.FindString(c.Path)
+		c.Path = key + values.Text(c.Path[len(key):])
 	}
 }
 
@@ -40,14 +58,11 @@ func (r *request) hideInProblems(snapshot *store.Snapshot, problems []*skep.Stac
 	if r.options.ShowEnv {
 		return
 	}
-	var specs []*api.TaskSpec
-	for _, s := range r.services {
-		specs = append(specs, s.Spec.GetTask())
-	}
-	values := redact.Of(snapshot, specs...)
+	values := redact.OfStack(snapshot, specsOf(r.services)...)
 	for _, p := range problems {
-		if message := values.Message(p.Message); message != p.Message {
-			p.Message = message + "; add --show-env to see the whole error"
+		reason, _, _ := strings.Cut(p.Message, access.GrantAdvice) // the command must work when pasted
+		if hidden := values.Message(reason); hidden != reason {
+			p.Message = hidden + "; add --show-env to see the whole error" + p.Message[len(reason):]
 		}
 	}
 }

@@ -5,11 +5,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/observe/redact"
 	"skep/internal/state"
 	"skep/store"
 )
@@ -95,6 +97,13 @@ func compare(s *store.Snapshot, before, after *skep.StackContent, showEnv bool) 
 			add(f.kind, f.key().name, skep.StackChange_UPDATE).Version = f.name()
 		}
 	}
+	stackValues := sync.OnceValue(func() redact.Values {
+		values := redact.Values{}
+		for _, service := range slices.Concat(before.GetServices(), after.Services) {
+			values.Merge(redact.Of(s, nil, withFileIDs(s, service.Spec)))
+		}
+		return values
+	})
 	gone := map[string]*api.ServiceSpec{}
 	for _, service := range before.GetServices() {
 		gone[service.Spec.Annotations.Name] = service.Spec
@@ -110,7 +119,7 @@ func compare(s *store.Snapshot, before, after *skep.StackContent, showEnv bool) 
 			changed = diff(serviceFields(s, old), serviceFields(s, spec))
 		}
 		if len(changed) > 0 {
-			hideInFields(changed, confidentialValues(s, withFileIDs(s, spec), withFileIDs(s, old)), showEnv)
+			hideInFields(changed, redact.Of(s, stackValues(), withFileIDs(s, spec), withFileIDs(s, old)), showEnv)
 			add(store.KindService, name, action).Fields = changed
 		}
 	}

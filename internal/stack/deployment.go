@@ -10,6 +10,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/observe/redact"
 	"skep/model"
 	"skep/store"
 )
@@ -32,6 +33,8 @@ type deployment struct {
 	removed []string
 	// shared says, by name, what an undeclared service that stays has in common with a new one.
 	shared map[string]string
+	// stackValues is built on first use. See confidentialValues.
+	stackValues redact.Values
 }
 
 func (s *Server) newDeployment(r *request, over *store.Store) *deployment {

@@ -95,7 +95,7 @@ func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		change.Fields = diff(fields{}, withoutBoilerplate(serviceFields(s, spec)))
 	}
 	change.Warnings = append(change.Warnings, d.modeWarnings(old, spec)...)
-	hideInFields(change.Fields, confidentialValues(s, spec, old.GetSpec()), d.options.ShowEnv)
+	hideInFields(change.Fields, d.confidentialValues(s, spec, old.GetSpec()), d.options.ShowEnv)
 	if expected, ok := d.options.Revisions[name]; ok && expected != d.revision(old) && (old == nil || len(change.Fields) > 0) {
 		return nil, nil, errModified()
 	}

@@ -40,9 +40,10 @@ func (s subject) because(n *api.Node) subject {
 // hideConfidential redacts the task errors in the problems of services. The report also goes to the
 // dashboard and to third parties.
 func hideConfidential(s *store.Snapshot, problems []*skep.Problem) {
+	finder := redact.NewFinder(s)
 	for _, p := range problems {
 		if p.ServiceId != "" {
-			values := redact.OfService(s, p.ServiceId)
+			values := finder.Service(p.ServiceId)
 			p.Why, p.Next = values.Message(p.Why), values.Message(p.Next)
 		}
 	}

@@ -2,6 +2,8 @@ package guard
 
 import (
 	"cmp"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -25,7 +27,9 @@ type filter struct {
 
 	mu       sync.Mutex // a stream may send and receive at once
 	snapshot *store.Snapshot
-	subject  string // the ID of the service that the request is about, or ""
+	finder   *redact.Finder // reads snapshot
+	subject  string         // the ID of the service that the request is about, or ""
+	stack    string         // the name of the stack that it is about, or ""
 	// services remembers the services that responses referred to, because logs and events outlive them.
 	services map[string]*knownService
 }
@@ -51,6 +55,14 @@ func (f *filter) noteSubject(s *store.Snapshot, request proto.Message) {
 	case interface{ GetTaskId() string }:
 		t, _ := s.Tasks.Get(r.GetTaskId())
 		f.subject = t.GetServiceId()
+	case interface{ GetStack() string }:
+		f.stack = r.GetStack()
+	}
+}
+
+func (f *filter) use(s *store.Snapshot) {
+	if f.snapshot != s {
+		f.snapshot, f.finder = s, redact.NewFinder(s)
 	}
 }
 
@@ -61,9 +73,9 @@ func (f *filter) message(s *store.Snapshot, m proto.Message) (proto.Message, err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.snapshot = s
+	f.use(s)
 	m = proto.Clone(m)
-	if !f.walk(m.ProtoReflect(), scope{redacted: f.reader, values: f.valuesOf(f.subject)}) {
+	if !f.walk(m.ProtoReflect(), scope{redacted: f.reader, values: f.subjectValues}) {
 		return nil, model.Errorf(model.NotFound, "the object was not found")
 	}
 	return m, nil
@@ -84,7 +96,7 @@ func (f *filter) walk(m protoreflect.Message, in scope) (keep bool) {
 		case field.IsList():
 			f.walkList(field, v.List(), in)
 		case field.Kind() == protoreflect.StringKind:
-			m.Set(field, protoreflect.ValueOfString(f.text(field.Name(), v.String(), in)))
+			m.Set(field, protoreflect.ValueOfString(f.text(field, v.String(), in)))
 		case field.FullName() == "docker.swarmkit.v1.Task.log_driver": // it may be the cluster's default
 			f.walk(v.Message(), scope{redacted: true, values: in.values})
 		case field.Message() != nil:
@@ -108,14 +120,15 @@ func isKey(field protoreflect.FieldDescriptor) bool {
 func (f *filter) enter(m proto.Message, in scope) (_ scope, visible bool) {
 	switch m := m.(type) {
 	case *api.Service:
-		in.values = f.valuesIn(m.GetSpec().GetAnnotations(), m.GetSpec().GetTask(), m.GetPreviousSpec().GetTask())
+		in.values = f.valuesWith(m.GetId(), m.GetSpec(), m.GetPreviousSpec())
 		return in, f.caller.Sees(access.SubjectOf(m))
 	case *api.Task:
-		in.values = f.valuesIn(m.GetServiceAnnotations(), m.GetSpec())
+		in.values = f.valuesWith(m.GetServiceId(), redact.SpecOf(m))
 		return in, f.caller.Sees(subjectOf(f.snapshot, m))
 	case *api.Node, *api.Cluster, *api.Network, *api.Secret, *api.Config, *api.Volume, *api.Resource, *api.Extension:
 		subject := access.SubjectOf(m.(store.Object))
 		in.redacted = !f.caller.Deploys(subject.Stack)
+		in.values = sync.OnceValue(func() redact.Values { return f.credentialsOf(subject.Stack) })
 		return in, f.caller.Sees(subject)
 	case *api.JoinTokens: // clients would print an empty token as if it were valid
 		m.Worker, m.Manager = redact.Hidden, redact.Hidden
@@ -143,11 +156,15 @@ func (f *filter) enter(m proto.Message, in scope) (_ scope, visible bool) {
 }
 
 func (f *filter) walkList(field protoreflect.FieldDescriptor, list protoreflect.List, in scope) {
+	if in.redacted && isCommand(field) {
+		hideArguments(list, in.values())
+		return
+	}
 	kept := 0
 	for i := range list.Len() {
 		v := list.Get(i)
 		if field.Kind() == protoreflect.StringKind {
-			v = protoreflect.ValueOfString(f.text(field.Name(), v.String(), in))
+			v = protoreflect.ValueOfString(f.text(field, v.String(), in))
 		}
 		if field.Message() == nil || f.walk(v.Message(), in) {
 			list.Set(kept, v)
@@ -157,45 +174,85 @@ func (f *filter) walkList(field protoreflect.FieldDescriptor, list protoreflect.
 	list.Truncate(kept)
 }
 
+func isCommand(field protoreflect.FieldDescriptor) bool {
+	return slices.Contains([]protoreflect.Name{"command", "args", "argv", "test"}, field.Name())
+}
+
+func hideArguments(list protoreflect.List, values redact.Values) {
+	args := make([]string, list.Len())
+	for i := range args {
+		args[i] = list.Get(i).String()
+	}
+	for i, arg := range values.Arguments(args) {
+		list.Set(i, protoreflect.ValueOfString(arg))
+	}
+}
+
 func (f *filter) walkMap(field protoreflect.FieldDescriptor, entries protoreflect.Map, in scope) {
-	plain := !in.redacted || f.caller.PlainLabels && field.Name() == "labels"
+	if field.MapValue().Kind() == protoreflect.StringKind && in.redacted {
+		hideEntries(entries, in.values(), f.caller.PlainLabels && field.Name() == "labels")
+		return
+	}
 	entries.Range(func(key protoreflect.MapKey, v protoreflect.Value) bool {
-		switch value := field.MapValue(); {
+		switch {
 		case field.FullName() == "skep.v1.ConvergenceResponse.services": // keyed by service ID
 			f.walk(v.Message(), scope{redacted: in.redacted, values: f.valuesOf(key.String())})
 			if !f.seesService(key.String()) {
 				entries.Clear(key)
 			}
-		case value.Message() != nil:
-			if !f.walk(v.Message(), in) {
-				entries.Clear(key)
-			}
-		case plain || value.Kind() != protoreflect.StringKind:
-		case redact.IsCredential(key.String()):
-			entries.Set(key, protoreflect.ValueOfString(redact.Hidden))
-		default:
-			entries.Set(key, protoreflect.ValueOfString(in.values().Text(v.String())))
+		case field.MapValue().Message() != nil && !f.walk(v.Message(), in):
+			entries.Clear(key)
 		}
 		return true
 	})
 }
 
+// proxyLabel matches the labels that configure Traefik and Caddy. They hold password hashes.
+var proxyLabel = regexp.MustCompile(`(?i)^(?:traefik|caddy)(?:[._]|$)`)
+
+// hideEntries redacts labels or options. forProxy keeps a proxy's own labels whole, and hides only
+// credentials in the others, by which it may select services.
+func hideEntries(entries protoreflect.Map, values redact.Values, forProxy bool) {
+	if forProxy {
+		values = values.Credentials()
+	}
+	hidden := map[string]string{}
+	entries.Range(func(key protoreflect.MapKey, v protoreflect.Value) bool {
+		if !forProxy || !proxyLabel.MatchString(key.String()) {
+			hidden[values.Text(key.String())] = values.Named(key.String(), v.String())
+			entries.Clear(key)
+		}
+		return true
+	})
+	for key, value := range hidden {
+		entries.Set(protoreflect.ValueOfString(key).MapKey(), protoreflect.ValueOfString(value))
+	}
+}
+
 // text filters a string field.
-func (f *filter) text(field protoreflect.Name, text string, in scope) string {
-	switch field {
-	case "env":
-		if name, _, hasValue := strings.Cut(text, "="); hasValue && in.redacted {
-			return name + "=" + redact.Hidden
-		}
-	case "command", "args", "argv", "test", "path", "url", "old", "new":
-		if in.redacted {
-			return in.values().Text(text)
-		}
+func (f *filter) text(field protoreflect.FieldDescriptor, text string, in scope) string {
+	switch field.Name() {
 	case "message", "err", "error", "cause", "reason", "verdict", "update", "next", "what", "why", "text", "lacks",
 		"warnings":
 		return f.sentence(text, in.values)
 	}
-	return text
+	if !in.redacted || identifies(field) {
+		return text
+	}
+	if name, _, hasValue := strings.Cut(text, "="); hasValue && field.Name() == "env" {
+		return in.values().Text(name) + "=" + redact.Hidden
+	}
+	return in.values().Text(text)
+}
+
+// identifies reports whether clients find an object or reach a task by a field. Every other text is redacted.
+func identifies(field protoreflect.FieldDescriptor) bool {
+	switch field.Parent().Name() + "." + field.Name() {
+	case "Annotations.name", "NetworkAttachmentConfig.target", "GenericRuntimeSpec.kind":
+		return true
+	}
+	name := string(field.Name())
+	return slices.Contains([]string{"id", "ids", "addr", "addresses"}, name[strings.LastIndex(name, "_")+1:])
 }
 
 // payload filters the spec of a process, and empties a payload of any other type.

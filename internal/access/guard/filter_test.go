@@ -13,7 +13,10 @@ import (
 func TestFilter(t *testing.T) {
 	t.Parallel()
 	const (
-		shop      = `labels{key:"com.docker.stack.namespace" value:"shop"}`
+		shop   = `labels{key:"com.docker.stack.namespace" value:"shop"}`
+		bank   = `labels{key:"com.docker.stack.namespace" value:"bank"}`
+		routed = `service_annotations{labels{key:"tenant" value:"customer-a"} labels{key:"traefik.docker.network" value:"proxy-net"}}
+			networks{addresses:"10.0.0.5/24" network{spec{annotations{name:"proxy-net"}}}}`
 		basicAuth = `labels{key:"traefik.http.middlewares.a.basicauth.users" value:"a:$apr1$x$y"}`
 		process   = `services{spec{task{generic{payload{[type.googleapis.com/skep.v1.ProcessSpec]`
 	)
@@ -27,6 +30,19 @@ func TestFilter(t *testing.T) {
 		{"variables, and credentials elsewhere", Reader(), &api.ListTasksResponse{},
 			`tasks{spec{container{env:["A=1","TOKEN=s3cret"] args:["-t","s3cret"]}} status{err:"bad s3cret"}}`,
 			`tasks{spec{container{env:["A=[hidden]","TOKEN=[hidden]"] args:["-t","[hidden]"]}} status{err:"bad [hidden]"}}`},
+		{"a variable that precedes its use", access.ReadSocket(), &api.Service{},
+			`spec{task{container{env:"DB_ROOT_PASSWORD=horse-staple" healthcheck{test:["CMD","ping-db","-phorse-staple"]}}}}`,
+			`spec{task{container{env:"DB_ROOT_PASSWORD=[hidden]" healthcheck{test:["CMD","ping-db","-p[hidden]"]}}}}`},
+		{"a password of another service in the stack", Reader(), &api.Service{},
+			`spec{annotations{` + bank + `} task{container{args:"-xhunter22"}}}`,
+			`spec{annotations{` + bank + `} task{container{args:"-x[hidden]"}}}`},
+		{"credentials without a variable", access.ReadSocket(), &api.ContainerSpec{},
+			`args:["-u","ann:abc","-H","Authorization: Bearer abc"] mounts{volume_options{driver_config{options{key:"o" value:"pass=abc"}}}}`,
+			`args:["-u","ann:[hidden]","-H","Authorization: Bearer [hidden]"]
+			mounts{volume_options{driver_config{options{key:"o" value:"pass=[hidden]"}}}}`},
+		{"what a proxy routes by", access.ReadSocket(), &api.Task{},
+			routed + `spec{networks{target:"proxy-net"} container{env:["A=customer-a","B_KEY=proxy-net","C_KEY=10.0.0.5"]}}`,
+			routed + `spec{networks{target:"proxy-net"} container{env:["A=[hidden]","B_KEY=[hidden]","C_KEY=[hidden]"]}}`},
 		{"a process", Reader(), &api.ListServicesResponse{}, process + `{env:"A=1"}}}}}}`, process + `{env:"A=[hidden]"}}}}}}`},
 		{"the previous spec", Reader(), &api.Service{},
 			`previous_spec{task{container{env:"A=1"}}}`, `previous_spec{task{container{env:"A=[hidden]"}}}`},

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/internal/access"
@@ -23,6 +24,7 @@ const maxKnownServices = 1000
 // knownService is the last version of a service that a filter has seen.
 type knownService struct {
 	service *api.Service // nil if it never existed
+	specs   []*api.ServiceSpec
 	values  func() redact.Values
 }
 
@@ -34,16 +36,11 @@ func (f *filter) service(id string) *knownService {
 	if len(f.services) >= maxKnownServices+f.snapshot.Services.Len() {
 		clear(f.services)
 	}
-	specs := []*api.TaskSpec{service.GetSpec().GetTask(), service.GetPreviousSpec().GetTask()}
-	for t := range f.snapshot.TasksOf(id) {
-		if service == nil { // it was removed, and its tasks are stopping
-			service = &api.Service{Spec: &api.ServiceSpec{Annotations: t.GetServiceAnnotations()}}
-		}
-		if !slices.Contains(specs, t.GetSpec()) {
-			specs = append(specs, t.GetSpec())
-		}
+	specs := redact.SpecsOf(f.snapshot, id)
+	if !exists && len(specs) > 0 { // it was removed, and its tasks are stopping
+		service = &api.Service{Spec: specs[0]}
 	}
-	f.services[id] = &knownService{service, f.valuesIn(service.GetSpec().GetAnnotations(), specs...)}
+	f.services[id] = &knownService{service, specs, sync.OnceValue(func() redact.Values { return f.finder.Specs(specs...) })}
 	return f.services[id]
 }
 
@@ -56,13 +53,40 @@ func (f *filter) valuesOf(serviceID string) func() redact.Values {
 	return func() redact.Values { return f.service(serviceID).values() }
 }
 
-// valuesIn returns the confidential values of a service's task specs, which it finds on first use.
-func (f *filter) valuesIn(service *api.Annotations, specs ...*api.TaskSpec) func() redact.Values {
-	return sync.OnceValue(func() redact.Values {
-		values := redact.Of(f.snapshot, specs...)
-		values.Except(service.GetName(), specs[0].GetContainer().GetImage())
-		return values
+// valuesWith is like valuesOf, for a message with specs that the store may no longer have. It reads
+// those at once, because the filter goes on to overwrite them.
+func (f *filter) valuesWith(serviceID string, specs ...*api.ServiceSpec) func() redact.Values {
+	if !f.reader { // the deploy role sees only its own specs
+		return f.valuesOf(serviceID)
+	}
+	known := f.service(serviceID)
+	unknown := slices.DeleteFunc(specs, func(spec *api.ServiceSpec) bool {
+		return spec == nil || slices.ContainsFunc(known.specs, func(stored *api.ServiceSpec) bool {
+			return proto.Equal(stored.GetTask(), spec.GetTask())
+		})
 	})
+	if len(unknown) == 0 {
+		return known.values
+	}
+	values := f.finder.Specs(slices.Concat(unknown, known.specs)...)
+	return func() redact.Values { return values }
+}
+
+// subjectValues returns the confidential values of what the request is about.
+func (f *filter) subjectValues() redact.Values {
+	if f.reader && f.stack != "" {
+		return f.finder.Stack(f.stack)
+	}
+	return f.service(f.subject).values()
+}
+
+// credentialsOf returns the credentials of a stack for a reader. The deploy role gets none, because
+// what is hidden from it would tell of another stack's values.
+func (f *filter) credentialsOf(stack string) redact.Values {
+	if !f.reader {
+		return nil
+	}
+	return f.finder.Stack(stack).Credentials()
 }
 
 // log hides credentials in a line, as the dashboard does.
@@ -128,8 +152,8 @@ func (f *filter) error(s *store.Snapshot, err error) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.snapshot = s
-	switch text := f.sentence(st.Message(), f.valuesOf(f.subject)); {
+	f.use(s)
+	switch text := f.sentence(st.Message(), f.subjectValues); {
 	case text == st.Message():
 		return err
 	case isStatus:

@@ -18,6 +18,13 @@ const (
 	quotedValue = `\\"(?:[^\\]|\\[^"])*\\"|"(?:[^"\\]|\\.)*"|'[^']*'`
 	// wordRest matches up to the end of a word, or of an element in a plan's list.
 	wordRest = `(?:[^\s,"\]]|[,\]]+[^\s,"\]])*`
+	// optionValue matches the value of an option that is not another option.
+	optionValue = `(` + quotedValue + `|[^\s,"\]-]` + wordRest + `)`
+	// wordStart matches what precedes an argument, and sameCommand the arguments before it.
+	wordStart, sameCommand = `(?:^|[\s"'\[])`, `,? (?:[^|;&\n]*? )??`
+	// keyName matches the end of a key that takes a credential.
+	keyName = `(?i:passw(?:or)?d2?|passphrase|secret|token|(?:api|access|secret|private)[-_.]?key|` +
+		`(?:\b|_)(?:pass2?|pwd|pw))`
 )
 
 // In these patterns, the groups are the confidential parts.
@@ -27,11 +34,23 @@ var (
 	urlPassword = regexp.MustCompile(`://[^\s/:@]*:([^\s/]+|\d*[^\s/\d][^\s@]*)@`)
 	// dsnPassword matches a value such as user:password@tcp(host)/database.
 	dsnPassword = regexp.MustCompile(`^[\w.-]+:([^\s/]+)@`)
-	assignment  = regexp.MustCompile(`(?i:passw(?:or)?d|secret|token|api[-_.]?key)=([^\s,"\]}]+)`)
-	// option matches "--password=X", "--password X" and the list elements "--password, X". Another
-	// option is not a value.
-	option = regexp.MustCompile(`(?:^|[\s"'\[])` + optionName +
-		`(?:=(` + quotedValue + `|[^\s,"\]]` + wordRest + `)|,? +(` + quotedValue + `|[^\s,"\]-]` + wordRest + `))`)
+	// assignment matches password=X, also among mount options, which double a comma in a value.
+	assignment = regexp.MustCompile(keyName + `=(` + quotedValue + `|(?:[^\s,"\]}]|,,)+)`)
+	// member matches "password": "X" in JSON.
+	member = regexp.MustCompile(keyName + `\\?": *(` + quotedValue + `)`)
+	// header matches the credential in an HTTP header. Errors use the word "authorization:" too.
+	header = regexp.MustCompile(`(?:(?i:authorization\\?"?[:=] *\\?"?(?:bearer|basic|token) +)|\bBearer +|Authorization: *|` +
+		`(?i:\b(?:x-[\w-]*(?:key|token|secret|auth)|private-token|api-?key): *))([^\s,"'\\\]]+)`)
+	// option matches "--password=X", "--password X" and the list elements "--password, X".
+	option = regexp.MustCompile(wordStart + optionName +
+		`(?:=(` + quotedValue + `|[^\s,"\]]` + wordRest + `)|,? +` + optionValue + `)`)
+	// userOption matches "-u name:X" and "--user=name:X", but neither a numeric ID nor a URL.
+	userOption = regexp.MustCompile(wordStart + `(?:-[fiksLSv]*[uU](?:,? +)?|--(?:proxy-)?(?:user|auth)(?:=|,? +))` +
+		`(?:'[^':]*:([^']+)'|\\?"[^":]*:((?:[^"\\]|\\[^"])+)\\?"|(?:[^\s\d:"'-][^\s:"']*)?:([^\s,"\]/]` + wordRest + `))`)
+	// shortOption matches the one-letter password options of common clients.
+	shortOption = regexp.MustCompile(`\b(?:(?:mysql|mariadb)[\w-]*` + sameCommand + `"?-p|` +
+		`(?:redis|valkey|keydb)-cli` + sameCommand + `-a,? +|(?:mongo\w*|sshpass)` + sameCommand + `-p,? +|` +
+		`(?:sqlcmd|mosquitto_[ps]ub)` + sameCommand + `-P,? +)` + optionValue)
 	// environmentError matches errors of the template package and of container runtimes, which quote
 	// excerpts of a value that no search for the whole value would find.
 	environmentError = regexp.MustCompile(`(?is)` + state.VariablePhrase + `(?:: (.+)|(?: [^\s:"]+)?:? ((?:expand |").*))`)
@@ -40,6 +59,12 @@ var (
 var (
 	credentialName = regexp.MustCompile(`(?i)passw|passphrase|secret|token|credential|authorization|auth\.users|` +
 		`(?:api|access|private)[-_.]?key|(?:^|_)(?:pass|pwd|pw)(?:_|\d|$)|(?:^|_)(?:keys?|salt|auth|cookie)[_\d]*$`)
+	// settingName matches the names of variables that say where or how a program runs.
+	settingName = regexp.MustCompile(`(?i)(?:host|addr|address|server|domain|port|url|uri|dsn|endpoint|user|name|db|` +
+		`database|env|environment|mode|level|region|zone|tz|lang|locale|version)s?[_\d]*$`)
+	// settingValue matches a path, a number or a numeric address.
+	settingValue  = regexp.MustCompile(`^(?:/\S*|[\d.:]+)$`)
+	shellVariable = regexp.MustCompile(`^\$(?:[A-Z_]+|\{\w+\}|\(cat)$`)
 	// optionArgument matches an argument that is one option. Its group is "=VALUE", if there is one.
 	optionArgument = regexp.MustCompile(`(?s)^` + optionName + `(=.*)?$`)
 	// keyOrHash matches a PEM private key, and a password hash such as $2y$10$….
@@ -61,13 +86,59 @@ func holdsCredential(name, value string) bool {
 		slices.ContainsFunc(longWord.FindAllString(value, -1), looksGenerated)
 }
 
+func isSetting(name, value string) bool {
+	return settingName.MatchString(name) || settingValue.MatchString(value)
+}
+
 func looksGenerated(word string) bool {
 	return strings.ContainsFunc(word, unicode.IsLetter) && strings.ContainsFunc(word, unicode.IsDigit)
 }
 
 // findCredentials returns the parts of text that their surroundings mark as credentials.
 func findCredentials(text string) []span {
-	return findGroups(text, swarmKey, urlPassword, assignment, option)
+	if !strings.ContainsAny(text, "=: ") { // most fields hold one word
+		return findGroups(text, swarmKey)
+	}
+	return findGroups(text, swarmKey, urlPassword, assignment, member, header, option, userOption, shortOption)
+}
+
+// findInArguments returns the credentials in each argument of a command.
+func findInArguments(args []string) [][]span {
+	parts := make([][]span, len(args))
+	inLine, start := findCredentials(strings.Join(args, " ")), 0
+	for i, arg := range args {
+		for _, s := range inLine {
+			if start <= s.start && s.start < start+len(arg) {
+				parts[i] = append(parts[i], span{s.start - start, min(s.end-start, len(arg))})
+			}
+		}
+		start += len(arg + " ")
+		// A value that has an argument to itself may contain spaces and quotes.
+		if from := valueStart(args, i); from >= 0 && from < len(arg) {
+			parts[i] = []span{{from, len(arg)}}
+		}
+	}
+	return parts
+}
+
+// valueStart returns where the credential of an option begins in args[i], or -1.
+func valueStart(args []string, i int) int {
+	if match := optionArgument.FindStringSubmatchIndex(args[i]); match != nil && match[2] >= 0 {
+		return match[2] + len("=")
+	}
+	if i == 0 || strings.HasPrefix(args[i], "--") {
+		return -1
+	}
+	if match := optionArgument.FindStringSubmatch(args[i-1]); match != nil && match[1] == "" {
+		return 0
+	}
+	line := args[i-1] + " " + args[i]
+	for _, s := range findGroups(line, userOption) {
+		if from := s.start - len(args[i-1]+" "); from > 0 && !strings.Contains(args[i][:from], " ") {
+			return from
+		}
+	}
+	return -1
 }
 
 // findGroups returns the parts of text that the groups of the patterns match.

@@ -1,7 +1,8 @@
-// Package redact decides which values are confidential and hides them in free text. The dashboard
-// and stack plans both use it, so they hide the same things.
+// Package redact decides which values are confidential and hides them in text. The read role, the
+// dashboard, the health report and stack plans all use it, so they hide the same things.
 //
-// Confidential are secrets, registry logins, the swarm's tokens and keys, passwords in URLs, and
-// values whose name or form suggests a credential. Other values stay readable, because a host name
-// or a port is often what explains an error.
+// Credentials are secrets, registry logins, the swarm's tokens and keys, and values whose name, form or
+// place in a command suggests one. They are hidden throughout their stack. The other values of a service's
+// variables are hidden in that service, except settings such as a host name or a port, which are often
+// what explains an error.
 package redact

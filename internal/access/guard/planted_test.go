@@ -1,0 +1,102 @@
+package guard
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/testing/plant"
+)
+
+// identifiers are the text fields that a reader gets as they are.
+const identifiers = `id service_id node_id task_id task_ids network_id secret_id config_id volume_id container_id resource_id
+	cluster_id record_id swarmd_id failed_task_id leader_node_id target_node_id moved_to_node_id addr node_addr addresses
+	Annotations.name NetworkAttachmentConfig.target GenericRuntimeSpec.kind ContainerSpec.image`
+
+func isIdentifier(field protoreflect.FieldDescriptor) bool {
+	return slices.ContainsFunc(strings.Fields(identifiers), func(name string) bool {
+		return strings.HasSuffix(string(field.FullName()), "."+name)
+	})
+}
+
+// readerResponses returns an empty response of each method that the read role may call.
+func readerResponses(t *testing.T) []proto.Message {
+	t.Helper()
+	var responses []proto.Message
+	for file := range protoregistry.GlobalFiles.RangeFiles {
+		for i := range file.Services().Len() {
+			service := file.Services().Get(i)
+			for j := range service.Methods().Len() {
+				method := service.Methods().Get(j)
+				if Reader().Admit(audienceOf(fmt.Sprintf("/%s/%s", service.FullName(), method.Name())), "") != nil {
+					continue
+				}
+				response, err := protoregistry.GlobalTypes.FindMessageByName(method.Output().FullName())
+				if err != nil {
+					t.Fatal(err)
+				}
+				responses = append(responses, response.New().Interface())
+			}
+		}
+	}
+	return responses
+}
+
+// tieToService makes the messages on a path refer to a service, and reports whether the path ends in one that does.
+func tieToService(m protoreflect.Message, path plant.Path, id string) (tied bool) {
+	for i, field := range path {
+		reference := m.Descriptor().Fields().ByName("service_id")
+		switch m.Interface().(type) {
+		case *api.Service:
+			reference = m.Descriptor().Fields().ByName("id")
+		case *api.Network:
+			tied = false
+		case *skep.ConvergenceResponse: // plant.MapKey is the ID
+			tied = field.IsMap()
+		}
+		if reference != nil && reference != field {
+			m.Set(reference, protoreflect.ValueOfString(id))
+			tied = true
+		}
+		if i == len(path)-1 || m.Descriptor().FullName() != field.Parent().FullName() { // the latter is an Any
+			break
+		}
+		m = plant.Child(m, field)
+	}
+	return tied
+}
+
+func TestNoTextFieldShowsAReaderAPlantedValue(t *testing.T) {
+	t.Parallel()
+	const password, token = "horse-staple", "battery-token"
+	spec := Service(t, "shop", "shop_web", `task{container{env:"DB_ROOT_PASSWORD=`+password+`"}}`)
+	s, fields := swarm(t, &api.Service{Id: plant.MapKey, Spec: spec}).Read(), 0
+	for _, response := range readerResponses(t) {
+		for path, planted := range plant.Each(response, "-x"+password+" Bearer "+token) {
+			tied := tieToService(planted.ProtoReflect(), path, plant.MapKey)
+			for _, caller := range []*access.Caller{Reader(), access.ReadSocket()} {
+				got, err := newFilter(caller).message(s, planted)
+				encoded, encodeErr := proto.Marshal(got)
+				if err != nil || encodeErr != nil {
+					t.Fatalf("%s: %v, %v", path, err, encodeErr)
+				}
+				shown := strings.Contains(string(encoded), token) || tied && strings.Contains(string(encoded), password)
+				if shown && !isIdentifier(path.Last()) {
+					t.Errorf("%s shows %s a value in %s", proto.MessageName(response), caller.Name, path)
+				}
+			}
+			fields++
+		}
+	}
+	if fields < 1000 {
+		t.Errorf("only %d fields were tried", fields)
+	}
+}
