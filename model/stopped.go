@@ -13,11 +13,12 @@ const StoppedLabel = state.StoppedLabel
 // WhyStopped returns the recorded stop reason for display, or "".
 func WhyStopped(task *api.Task) string { return state.StopText(task) }
 
-// EndedByItself reports whether task terminated without being asked to stop.
+// EndedByItself reports whether task terminated without being asked to stop. A task whose start its node
+// cancelled did not.
 func EndedByItself(task *api.Task) bool {
 	switch task.GetStatus().GetState() {
 	case api.TaskState_COMPLETE, api.TaskState_FAILED, api.TaskState_REJECTED:
-		return !state.HasStopReason(task)
+		return !state.HasStopReason(task) && !state.Cancelled(task)
 	}
 	return false
 }
@@ -27,6 +28,9 @@ func EndedByItself(task *api.Task) bool {
 func TaskCause(task *api.Task) string {
 	if Disconnected(task) {
 		return DisconnectedText
+	}
+	if state.Cancelled(task) {
+		return state.Stop{Code: state.StopCancelled}.String()
 	}
 	return cmp.Or(task.GetStatus().GetErr(), WhyStopped(task))
 }

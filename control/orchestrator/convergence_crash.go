@@ -30,11 +30,11 @@ type crashSeries struct {
 }
 
 // crashSeriesOf returns the series that ends with the last of tasks, or just before it if that task has
-// not exited. tasks is sorted oldest first.
+// not exited or was cancelled. tasks is sorted oldest first.
 func crashSeriesOf(svc *api.Service, tasks []*api.Task) crashSeries {
 	last, recorded := tasks[len(tasks)-1], 0
 	switch {
-	case !ended(last):
+	case !ended(last), state.Cancelled(last):
 		tasks, recorded = tasks[:len(tasks)-1], state.Crashes(last)
 	case model.EndedByItself(last):
 		recorded = crashesUpTo(svc, last)

@@ -11,6 +11,7 @@
 //   - A task that exits is replaced according to the restart policy. The replacement has desired state
 //     READY, so that it is scheduled and prepared, until the restart delay has passed and its
 //     predecessors have stopped.
+//   - A task whose start its node cancelled (state.Cancelled) is replaced at once, and is no failure.
 //   - A task on a down or removed node is replaced without delay if the restart policy allows
 //     restarts. A job task is always replaced in that case.
 //   - A task on a down node stays wanted until its replacement has a node, so a node that returns keeps

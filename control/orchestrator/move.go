@@ -110,7 +110,9 @@ func (p *planner) advanceMove(s *slot) {
 		p.stop(old, p.moveReason(old, move, state.Orderly))
 	case slotMoveFailed:
 		p.stop(next, state.Stop{})
-		giveUp("its replacement exited: " + exitText(next))
+		if !state.Cancelled(next) {
+			giveUp("its replacement exited: " + exitText(next))
+		}
 	case slotMoveMisplaced:
 		p.setDesired(next, api.TaskState_REMOVE)
 		if p.mustLeave(next) {

@@ -30,10 +30,10 @@ func mayRestart(svc *api.Service, t *api.Task, others []*api.Task) bool {
 }
 
 // shouldReplace reports whether t gets a replacement when it stops. An evicted job task does, unless
-// it is a one-off task, which must not run twice.
+// it is a one-off task, which must not run twice. A cancelled task always does.
 func shouldReplace(svc *api.Service, t *api.Task, others []*api.Task) bool {
 	evictedJob := model.Job(svc.GetSpec()) && !model.EndedByItself(t) && !state.IsOneOff(svc.GetSpec())
-	return evictedJob || mayRestart(svc, t, others)
+	return evictedJob || state.Cancelled(t) || mayRestart(svc, t, others)
 }
 
 // attempts counts the restarts that preceded t: the tasks of the same spec version or job iteration

@@ -238,8 +238,8 @@ func (g *progress) observe(svc *api.Service, r *rollout, t *api.Task, node *api.
 	}
 	ran := model.RanAt(t)
 	failed := model.EndedByItself(t) && model.RanFor(t) <= r.monitor() && !succeeded(svc, t)
-	if failed && !model.ExitedDuringUpdate(svc, t) {
-		// Resuming forgave the failure, but the slot has yet to show that the spec works.
+	if forgiven := failed && !model.ExitedDuringUpdate(svc, t); forgiven || state.Cancelled(t) {
+		// Resuming forgave the failure, or it was none, but the slot has yet to show that the spec works.
 		if wanted(t) {
 			g.starting = t // its restart follows the delay
 		}

@@ -93,6 +93,9 @@ func (p *planner) stop(t *api.Task, reason state.Stop) {
 	if wanted(t) && planned(reason) {
 		p.withdraw(t)
 	}
+	if reason.IsZero() && state.Cancelled(t) {
+		reason.Code = state.StopCancelled
+	}
 	state.SetStopped(t, reason)
 	p.out.Update(t)
 }
@@ -101,6 +104,9 @@ func (p *planner) stop(t *api.Task, reason state.Stop) {
 func (p *planner) setDesired(t *api.Task, s api.TaskState) {
 	t = model.Shallow(t)
 	t.DesiredState = s
+	if state.IsRetry(t) {
+		state.SetRetry(t, false) // this update can cancel it again
+	}
 	p.out.Update(t)
 }
 
@@ -150,11 +156,16 @@ func (p *planner) newTaskLike(svc *api.Service, at slotID, like *api.Task) *api.
 			t.Spec, t.SpecVersion = svc.GetPreviousSpec().GetTask(), svc.GetPreviousSpecVersion()
 		}
 	}
-	if last := lastOccupant(others); last != nil && model.EndedByItself(last) {
+	if last := lastOccupant(others); model.EndedByItself(last) || state.Cancelled(last) {
 		if id := model.Replaces(last); id != "" && like == nil && (model.Updating(svc) || model.UpdatePaused(svc)) {
 			state.SetReplaces(t, id)
 		}
-		if tries := model.TriesAfter(svc, last); tries > 0 {
+		tries := model.TriesAfter(svc, last)
+		if state.Cancelled(last) {
+			tries = state.Tries(last)
+			state.SetRetry(t, true)
+		}
+		if tries > 0 {
 			state.SetTries(t, tries)
 		}
 	}

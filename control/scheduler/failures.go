@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/state"
 	"skep/model"
 )
 
@@ -29,7 +30,7 @@ type failureKey struct {
 
 func failed(t *api.Task) bool {
 	s := t.GetStatus().GetState()
-	return s == api.TaskState_FAILED || s == api.TaskState_REJECTED
+	return (s == api.TaskState_FAILED || s == api.TaskState_REJECTED) && !state.Cancelled(t)
 }
 
 // recent reports whether a failure still counts. One far in the future predates a change of the clock.

@@ -81,6 +81,10 @@ func workloads() []Feature {
 		Labels: []string{state.MissedPortsLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
+		Name:   "trying a cancelled task again",
+		Labels: []string{state.RetryLabel},
+		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
+	}, {
 		Name: "stop reasons", Plural: true,
 		Labels: []string{state.StoppedLabel},
 		Trial:  AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,

@@ -17,6 +17,7 @@ const (
 	MoveLabel          = "skep.move"
 	MoveCancelledLabel = "skep.move.cancelled"
 	WithdrawnLabel     = "skep.withdrawn"
+	RetryLabel         = "skep.retry"
 	MissedPortsLabel   = "skep.ports.missed"
 )
 
@@ -114,6 +115,7 @@ func LabelsOn(object Object) []string {
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
+			RetryLabel,
 		}
 	case OnService:
 		return []string{

@@ -35,6 +35,7 @@ const (
 	StopSocketRestored
 	StopSocketTakenOver
 	StopRunEnded
+	StopCancelled
 	// StopUnrecognized is a reason that another release wrote. Name holds its text. It must be the last code.
 	StopUnrecognized
 )
@@ -65,6 +66,7 @@ func (c StopCode) sentence() string {
 		StopSocketRestored:    "its Docker socket mount no longer leads to a manager",
 		StopSocketTakenOver:   "its Docker socket mount led to the previous manager",
 		StopRunEnded:          "its run has ended or timed out",
+		StopCancelled:         "its node cancelled its start, so it is tried again",
 		StopUnrecognized:      "%s",
 	}[c]
 }

@@ -96,13 +96,18 @@ func (c *Cluster) Do(tb TB, f func(tx *store.Tx) error) {
 // Report sets the observed state of a task, as its agent would.
 func (c *Cluster) Report(tb TB, id string, state api.TaskState) {
 	tb.Helper()
+	c.report(tb, id, state, "")
+}
+
+func (c *Cluster) report(tb TB, id string, state api.TaskState, cause string) {
+	tb.Helper()
 	c.Do(tb, func(tx *store.Tx) error {
 		t, ok := tx.Tasks.Get(id)
 		if !ok {
 			return fmt.Errorf("unknown task %s", id)
 		}
 		t = model.Shallow(t)
-		t.Status = &api.TaskStatus{State: state, Timestamp: timestamppb.New(c.now), AppliedAt: timestamppb.New(c.now)}
+		t.Status = &api.TaskStatus{State: state, Err: cause, Timestamp: timestamppb.New(c.now), AppliedAt: timestamppb.New(c.now)}
 		return tx.Update(t)
 	})
 }

@@ -24,6 +24,7 @@ import (
 //	volume data scope=multi sharing=all group=g at=a availability=drain new
 //	remove service web
 //	task t1 FAILED
+//	task t1 CANCELLED
 //	task t1 a1 RUNNING
 //	remove task t1
 //	retain 2
@@ -37,6 +38,7 @@ import (
 //	wait 5s
 //	settle
 //
+// CANCELLED is the rejection that Docker 29 reports if a task is updated while it is being prepared.
 // "move" marks a task for a rebalance to a node, and "force" for a forced drain.
 // "lead" simulates a leader change, "wait" advances the clock without planning, and "settle" runs the
 // loops until they are idle. "upgrade" is a change from a leader that recorded no volume claims.
@@ -78,6 +80,8 @@ func (c *Cluster) draw(tb TB, words []string) error {
 		kind := map[string]store.Kind{"service": store.KindService, "node": store.KindNode, "task": store.KindTask,
 			"network": store.KindNetwork, "volume": store.KindVolume, "secret": store.KindSecret}[words[1]]
 		c.Do(tb, func(tx *store.Tx) error { return tx.Remove(kind, words[2]) })
+	case words[0] == "task" && len(words) == 3 && words[2] == "CANCELLED":
+		c.report(tb, words[1], api.TaskState_REJECTED, "Canceled: context canceled")
 	case words[0] == "task" && len(words) == 3:
 		state, ok := api.TaskState_value[words[2]]
 		if !ok {

@@ -110,7 +110,8 @@ func (w *world) syncAgent(node string) {
 	if !a.up {
 		return
 	}
-	clear(a.desired)
+	told := a.desired
+	a.desired = map[string]api.TaskState{}
 	for t := range w.Store.Read().TasksOn(node) {
 		if t.GetStatus().GetState() >= api.TaskState_ASSIGNED {
 			a.desired[t.GetId()] = state.DesiredOnNode(t)
@@ -128,6 +129,7 @@ func (w *world) syncAgent(node string) {
 	}
 	w.syncSecrets(node)
 	w.checkSecrets(node)
+	w.maybeCancel(node, told)
 }
 
 // act advances each task of an agent by one state. It skips about one in skipOneIn, or none if 0.

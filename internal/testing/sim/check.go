@@ -106,6 +106,7 @@ func (w *world) checkSettled() {
 	w.checked = s
 	for svc := range s.Services.All() {
 		w.checkSlots(s, svc)
+		w.checkCancellations(s, svc)
 		if state.Scheduled(svc.GetSpec()) {
 			w.checkSchedule(s, svc)
 			continue

@@ -1,8 +1,8 @@
 // Package sim is a deterministic simulator for the control loops. It runs them over the real store with
 // simulated agents, in one goroutine and in fake time. A seed determines the events: service changes,
 // node failures, drains, rebalances and relabels, object removals,
-// retried updates, task crashes and crash loops, lagging agents, mass silence, reboots, clock steps and
-// leader changes.
+// retried updates, task crashes and crash loops, lagging agents, cancelled starts, mass silence, reboots,
+// clock steps and leader changes.
 //
 // The checks judge by the agents' reports and by the simulator's own record of each task, not by the
 // labels and stop reasons that the loops write.
@@ -29,6 +29,7 @@
 //   - Every service has the right number of slots, each with bounded history.
 //   - A service is reported as converged only if the agents' reports say so.
 //   - The ingress ports of a converged service are open on Docker 29, and lead to their targets.
+//   - A task that was cancelled by being told to start is replaced, and fails no update.
 //   - The wanted tasks of a node fit its capacity, even after it shrinks.
 //   - No task outlasts its stop delay.
 //   - No task stays on a drained node beyond its deadline.

@@ -34,6 +34,8 @@ type taskRecord struct {
 	unwantedAt, latestUnwantedAt time.Time
 	// exited means that it ended while it was wanted.
 	exited bool
+	// cancelled means that it was rejected because it was told to start.
+	cancelled bool
 	// The deadline of its drain is in this range. Both are zero unless its node is drained.
 	earliestDeadline, latestDeadline time.Time
 }

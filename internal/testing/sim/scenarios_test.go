@@ -20,7 +20,8 @@ import (
 
 // scenario runs all loops for a service named web, with prompt agents. The image decides what a task
 // does: "bad" fails, "bad-in-slot-1" fails there only, "slow" is pulled for ever, and "once…" exits 0.
-// "crash" fails after running for 4 s, and "missing" is rejected until it is pushed.
+// "crash" fails after running for 4 s, and "missing" is rejected until it is pushed. "cancelling" is
+// always rejected, with an error that mentions a cancellation.
 type scenario struct {
 	*looptest.Cluster
 	t          *testing.T
@@ -66,6 +67,8 @@ func (s *scenario) advance(t *api.Task) {
 		s.Report(s.t, t.GetId(), api.TaskState_SHUTDOWN)
 	case image == "missing" && !s.pushed:
 		s.Report(s.t, t.GetId(), api.TaskState_REJECTED)
+	case image == "cancelling":
+		s.Draw(s.t, "task "+t.GetId()+" CANCELLED")
 	case image == "crash" && state == api.TaskState_RUNNING && s.Now().Sub(model.StateChangedAt(t)) >= 4*time.Second:
 		s.Report(s.t, t.GetId(), api.TaskState_FAILED)
 	case state == api.TaskState_ASSIGNED && t.GetDesiredState() == api.TaskState_READY:

@@ -50,7 +50,7 @@ func (w *world) verdictOn(s *store.Snapshot, svc *api.Service, t *api.Task) verd
 		monitor = m.AsDuration()
 	}
 	record := w.recordOf(t)
-	ran, interrupted := !record.ranAt.IsZero(), record.cutOff || !wanted(t)
+	ran, interrupted := !record.ranAt.IsZero(), record.cutOff || record.cancelled || !wanted(t)
 	switch {
 	case completed(t) && !restartsAlways(svc):
 		return working
