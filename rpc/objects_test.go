@@ -138,7 +138,10 @@ func (o *authCluster) fill(rootCA *api.RootCA) {
 		BlacklistedCertificates: map[string]*api.BlacklistedCertificate{"removed": {}},
 	}}
 	for _, id := range []string{"attachable", "closed"} {
-		objects = append(objects, &api.Network{Id: id, Spec: &api.NetworkSpec{Annotations: &api.Annotations{Name: id}, Attachable: id == "attachable"}})
+		objects = append(objects, &api.Network{
+			Id: id, DriverState: &api.Driver{Name: "macvlan"},
+			Spec: &api.NetworkSpec{Annotations: &api.Annotations{Name: id}, Attachable: id == "attachable"},
+		})
 	}
 	for _, id := range []string{"m1", "m2", "m3", "worker", "other", "demoted"} {
 		o.known[id] = true

@@ -18,6 +18,8 @@
 // A node gets a load balancer address on each network of its tasks, and on the ingress network if its
 // engine supports overlay networks.
 //
+// A network that Docker left unallocated is given to no task or node (package enginesafe).
+//
 // A failed allocation is reported in the status of the waiting tasks and retried when the resource is
 // released.
 //

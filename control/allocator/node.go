@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/docker/enginesafe"
 	"skep/model"
 )
 
@@ -54,7 +55,7 @@ func (p *planner) nodeNetworks(n *api.Node) []*api.Network {
 			networks = append(networks, network)
 		}
 	}
-	return networks
+	return slices.DeleteFunc(networks, func(n *api.Network) bool { return enginesafe.NetworkProblem(n) != "" })
 }
 
 // sameAttachments reports whether a and b have equal networks and addresses.

@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/docker/enginesafe"
 	"skep/model"
 )
 
@@ -68,6 +69,9 @@ func (p *planner) attachments(t *api.Task, svc *api.Service, endpoint *api.Endpo
 	}
 	var attachments []*api.NetworkAttachment
 	for _, n := range networks {
+		if problem := enginesafe.NetworkProblem(n.network); problem != "" {
+			return nil, blockedOn(networkQueue(n.network.GetId()), "%s", problem)
+		}
 		at := &api.NetworkAttachment{Network: n.network, Aliases: n.config.GetAliases(), DriverAttachmentOpts: n.config.GetDriverAttachmentOpts()}
 		if hasSubnets(n.network) {
 			reserved := virtualIP(endpoint, n.network.GetId()) // no stored object may have it yet

@@ -6,6 +6,7 @@
 // store changes into messages, with these guarantees:
 //
 //   - A status change alone is not sent, because it came from the node.
+//   - A task that would crash a Docker Engine is not sent (package enginesafe).
 //   - A withdrawn task is sent with desired state RUNNING until the orchestrator releases it.
 //   - A secret or config arrives no later than a new task that needs it, and is removed after the last
 //     such task exits or is deleted.

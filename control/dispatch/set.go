@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
+	"skep/internal/docker/enginesafe"
 	"skep/model"
 	"skep/store"
 )
@@ -260,7 +261,7 @@ func (s *Set) put(snapshot *store.Snapshot, id string, task *api.Task) {
 	a := s.tasks[id]
 	task = asSent(task)
 	state := task.GetStatus().GetState()
-	belongs := task.GetNodeId() == s.node && state >= api.TaskState_ASSIGNED
+	belongs := task.GetNodeId() == s.node && state >= api.TaskState_ASSIGNED && enginesafe.TaskProblem(task) == ""
 	delete(s.lacking, id)
 	if belongs && (s.awaitsSecrets(snapshot, task) || s.awaitsLogin(snapshot, task)) {
 		if s.lacking == nil {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/docker/enginesafe"
 	"skep/internal/state"
 	"skep/internal/stopdelay"
 	"skep/model"
@@ -77,6 +78,10 @@ func (p *planner) update(svc *api.Service, k key) {
 	now := p.timing(svc, r)
 	if t := r.failure(now); t != nil {
 		p.fail(svc, t)
+		return
+	}
+	if problem := p.networkProblem(svc.GetSpec()); problem != "" && r.todo > 0 {
+		p.pause(svc, "because "+problem) // no task may be stopped for one that cannot start
 		return
 	}
 	n := r.todo
@@ -153,14 +158,34 @@ func (p *planner) fail(svc *api.Service, t *api.Task) {
 	if missing := p.missingDependency(svc.GetPreviousSpec().GetTask()); rollBack && missing != "" {
 		rollBack, reason = false, reason+"; cannot roll back: "+missing+" was removed"
 	}
-	switch {
-	case model.RollingBack(svc):
-		p.setUpdateStatus(svc, api.UpdateStatus_ROLLBACK_PAUSED, "rollback paused "+reason)
-	case rollBack:
+	if rollBack {
 		p.out.Update(model.RolledBack(svc, p.env.Now, state.AutomaticRollbackMessage(reason)))
-	default:
-		p.setUpdateStatus(svc, api.UpdateStatus_PAUSED, "update paused "+reason)
+		return
 	}
+	p.pause(svc, reason)
+}
+
+// pause pauses an update or rollback. reason continues the sentence "update paused".
+func (p *planner) pause(svc *api.Service, reason string) {
+	if model.RollingBack(svc) {
+		p.setUpdateStatus(svc, api.UpdateStatus_ROLLBACK_PAUSED, "rollback paused "+reason)
+		return
+	}
+	p.setUpdateStatus(svc, api.UpdateStatus_PAUSED, "update paused "+reason)
+}
+
+// networkProblem returns why no engine can use one of the networks of spec, or "".
+func (p *planner) networkProblem(spec *api.ServiceSpec) string {
+	for _, config := range spec.GetTask().GetNetworks() {
+		n, ok := p.s.Networks.Get(config.GetTarget())
+		if !ok {
+			n, ok = p.s.Networks.Named(config.GetTarget())
+		}
+		if ok && enginesafe.NetworkProblem(n) != "" {
+			return enginesafe.NetworkProblem(n)
+		}
+	}
+	return ""
 }
 
 // missingDependency names a removed secret or config that spec refers to, or returns "".

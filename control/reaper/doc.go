@@ -3,7 +3,8 @@
 // A task with desired state REMOVE is deleted once it is terminal, or at once if it was never assigned.
 // A task without a service is deleted when it is orphaned, and a network attachment when it is terminal.
 // Deleting the record makes the agent clean up the task. A task that is stopped before it is assigned is
-// moved to state SHUTDOWN, which releases its addresses.
+// moved to state SHUTDOWN, which releases its addresses. So is one that an older manager allocated although
+// it would crash an engine (package enginesafe).
 //
 // Each slot is trimmed to the cluster's history limit (default 5, unlimited if negative), deleting the
 // tasks that finished first. The orchestrator derives its state from history, so these are kept:

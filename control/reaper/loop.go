@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/docker/enginesafe"
 	"skep/internal/state"
 	"skep/internal/taskhistory"
 	"skep/loop"
@@ -73,10 +74,10 @@ func (h *history) changedKeys(c store.Change, dirty func(key)) {
 	}
 }
 
-// allKeys marks the slots that have finished tasks.
+// allKeys marks the slots that have finished tasks, or tasks that an older manager left unsafe.
 func allKeys(s *store.Snapshot, dirty func(key)) {
 	for t := range s.Tasks.All() {
-		if finished(t) || removable(t) {
+		if finished(t) || removable(t) || withheld(t) {
 			dirty(keyOf(t))
 		}
 	}
@@ -97,10 +98,13 @@ func plan(env *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
 			}
 		case k.service != "":
 			shutDownUnassigned(env.Now, slotTasks(s, k), out)
+			shutDownWithheld(env.Now, slotTasks(s, k), out)
 			reapSlot(s, k, out)
 		case k.task != "":
 			t, ok := s.Tasks.Get(k.task)
-			if state := t.GetStatus().GetState(); ok && (removable(t) || state >= api.TaskState_ORPHANED || t.GetSpec().GetAttachment() != nil && model.Terminal(state)) {
+			state := t.GetStatus().GetState()
+			detached := t.GetSpec().GetAttachment() != nil && model.Terminal(state)
+			if ok && (removable(t) || state >= api.TaskState_ORPHANED || detached || withheld(t)) {
 				out.Delete(t)
 			}
 		default:
@@ -195,6 +199,27 @@ func shutDownUnassigned(now time.Time, tasks []*api.Task, out *loop.Plan[key]) {
 		if t.GetDesiredState() == api.TaskState_SHUTDOWN && t.GetStatus().GetState() < api.TaskState_ASSIGNED {
 			t = model.Shallow(t)
 			t.Status = &api.TaskStatus{State: api.TaskState_SHUTDOWN, Timestamp: timestamppb.New(now), Message: "shut down before it was scheduled"}
+			t.Networks = nil
+			out.Update(t)
+		}
+	}
+}
+
+// withheld reports whether t was allocated although the dispatcher must not send it.
+func withheld(t *api.Task) bool {
+	return t.GetStatus().GetState() >= api.TaskState_PENDING && enginesafe.TaskProblem(t) != ""
+}
+
+// shutDownWithheld makes withheld tasks terminal, because no agent will report on them. Their replacements
+// wait for the allocator, which says why.
+func shutDownWithheld(now time.Time, tasks []*api.Task, out *loop.Plan[key]) {
+	for _, t := range tasks {
+		if withheld(t) {
+			t = model.Shallow(t)
+			t.Status = &api.TaskStatus{
+				State: api.TaskState_SHUTDOWN, Timestamp: timestamppb.New(now),
+				Message: "withheld from its node", Err: enginesafe.TaskProblem(t),
+			}
 			t.Networks = nil
 			out.Update(t)
 		}

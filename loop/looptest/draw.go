@@ -20,6 +20,7 @@ import (
 //	service api port=9000 port=ingress:8080 port=ingress:8443:443@https
 //	release data a1
 //	network back subnet=10.0.1.0/24 ingress
+//	network void unallocated
 //	secret key
 //	volume data scope=multi sharing=all group=g at=a availability=drain new
 //	remove service web

@@ -9,7 +9,7 @@ import (
 	"skep/store"
 )
 
-// network creates an overlay network with its subnets already allocated.
+// network creates an overlay network with its subnets already allocated, unless it is "unallocated".
 func (c *Cluster) network(tb TB, name string, words []string) error {
 	tb.Helper()
 	n := &api.Network{
@@ -24,6 +24,8 @@ func (c *Cluster) network(tb TB, name string, words []string) error {
 			n.Ipam.Configs = append(n.Ipam.Configs, &api.IPAMConfig{Subnet: v})
 		case "gateway":
 			n.Ipam.Configs[len(n.Ipam.Configs)-1].Gateway = v
+		case "unallocated":
+			n.DriverState, n.Ipam = nil, nil
 		case "ingress":
 			n.Spec.Ingress = true
 		default:

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"skep/api"
+	"skep/internal/docker/enginesafe"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/rpc"
@@ -37,7 +38,7 @@ func (d *Dispatcher) Session(request *api.SessionRequest, stream grpc.ServerStre
 		if now := d.info.Load(); now != sentInfo || challenge != sentChallenge || !model.SameNodeForAgent(node, sentNode) {
 			err := stream.Send(&api.SessionMessage{
 				SessionId:            s.id,
-				Node:                 pair.AsSeenByItself(node),
+				Node:                 enginesafe.Node(pair.AsSeenByItself(node)),
 				Managers:             withChallenge(now.managers, challenge),
 				NetworkBootstrapKeys: now.keys,
 				RootCA:               now.root,

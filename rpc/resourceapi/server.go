@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/docker/enginesafe"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
@@ -51,6 +52,9 @@ func (s *Server) AttachNetwork(ctx context.Context, r *api.AttachNetworkRequest)
 			return model.Errorf(model.Denied,
 				"network %.80q is not attachable: standalone containers need a network created with --attachable",
 				n.GetSpec().GetAnnotations().GetName())
+		}
+		if problem := enginesafe.NetworkProblem(n); problem != "" {
+			return model.Errorf(model.Precondition, "%s", problem)
 		}
 		config := model.Shallow(r.GetConfig())
 		config.Target = n.GetId()

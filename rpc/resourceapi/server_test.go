@@ -22,7 +22,7 @@ func serve(tb testing.TB) (*resourceapi.Server, *store.Store) {
 	s := store.NewLocal(store.Config{Freeze: true})
 	if _, err := s.Propose(func(tx *store.Tx) error {
 		for _, name := range []string{"open", "closed"} {
-			if err := tx.Create(&api.Network{Id: name + "-id", Spec: &api.NetworkSpec{
+			if err := tx.Create(&api.Network{Id: name + "-id", DriverState: &api.Driver{Name: "macvlan"}, Spec: &api.NetworkSpec{
 				Annotations: &api.Annotations{Name: name}, Attachable: name == "open"}}); err != nil {
 				return err
 			}
@@ -106,4 +106,18 @@ func TestBadRequestsChangeNothing(t *testing.T) {
 		server, s := serve(tb)
 		return badinput.Server{Impl: server, State: func() string { return fmt.Sprint(s.Read().Version()) }}
 	}, good, func(err error) bool { return err == nil || model.KindOf(err) != model.Internal })
+}
+
+func TestAttachToAnUnallocatedNetwork(t *testing.T) {
+	t.Parallel()
+	server, s := serve(t)
+	if err := s.Update(t.Context(), func(tx *store.Tx) error {
+		return tx.Create(&api.Network{Id: "void", Spec: &api.NetworkSpec{Attachable: true}})
+	}); err != nil {
+		t.Fatal(err)
+	}
+	_, err := server.AttachNetwork(on(t, "a"), &api.AttachNetworkRequest{Config: &api.NetworkAttachmentConfig{Target: "void"}})
+	if model.KindOf(err) != model.Precondition || s.Read().Tasks.Len() > 0 {
+		t.Errorf("got %v and %d tasks, want a refusal", err, s.Read().Tasks.Len())
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/moby/client/pkg/versions"
 
 	"skep/api"
+	"skep/internal/docker/enginesafe"
 	"skep/internal/docker/localengine"
 	"skep/internal/state/pair"
 	"skep/model"
@@ -186,6 +187,9 @@ func (r *Report) checkObjects(s *store.Snapshot) {
 		}
 	}
 	for n := range s.Networks.All() {
+		if problem := enginesafe.NetworkProblem(n); problem != "" {
+			r.warn("%s", problem)
+		}
 		if err := model.CheckNetwork(n.GetSpec()); err != nil && n.GetSpec().GetAnnotations().GetLabels()[model.PredefinedLabel] == "" {
 			r.warn("network %s is kept, but Skep would refuse to create it: %v", store.NameOf(n), err)
 		}

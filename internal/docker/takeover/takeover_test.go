@@ -46,6 +46,8 @@ func TestCheck(t *testing.T) {
 		{name: "FIPS", old: `id: "c"`, new: `id: "c" fips: true`, blocker: "FIPS"},
 		{name: "CA rotation", old: `id: "c"`, new: `id: "c" root_ca { root_rotation {} }`, blocker: "rotation"},
 		{name: "volume", old: "clusters", new: `volumes { id: "v" } clusters`, blocker: "cluster volume"},
+		{name: "unallocated network", old: "clusters", new: `networks { id: "n" spec { annotations { name: "back" } } } clusters`,
+			warning: "network back is unusable"},
 		{name: "surplus task", old: "replicas: 1", new: "replicas: 0", restart: "web.1.t will stop"},
 		{name: "socket", old: `"nginx"`, new: `"nginx" mounts { source: "/run/docker.sock" target: "/s" }`, restart: "will restart once"},
 		{name: "invalid service", old: `name: "web"`, new: `name: "-web"`, warning: "keeps running"},

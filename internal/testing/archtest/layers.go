@@ -31,6 +31,7 @@ var layers = map[string]int{
 	"internal/text/userfile":    3,
 	"model":                     3,
 
+	"internal/docker/enginesafe":   4,
 	"internal/fit":                 4,
 	"internal/remote":              4,
 	"internal/stopdelay":           4,

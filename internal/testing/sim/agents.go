@@ -129,6 +129,7 @@ func (w *world) syncAgent(node string) {
 	}
 	w.syncSecrets(node)
 	w.checkSecrets(node)
+	w.checkEngineSurvives(node)
 	w.maybeCancel(node, told)
 }
 

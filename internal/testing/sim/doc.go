@@ -22,6 +22,7 @@
 //   - Each list of ingress ports among a service's live tasks has one virtual IP of its own.
 //   - A scheduled job starts at most one run per minute of its schedule, and none beside another.
 //   - No node is overcommitted, and no address, ingress port or exclusive volume has two owners.
+//   - No task or node attachment on a network that Docker left unallocated reaches a node.
 //   - A connected agent has exactly the secrets of its live tasks.
 //
 // These hold whenever the loops are idle:

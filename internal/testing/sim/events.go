@@ -22,6 +22,7 @@ func (w *world) begin() {
 		ingress, nodes = "10.1.0.0/16", nodes+largeCluster // every node needs an ingress address
 	}
 	w.exec("network in subnet=%s ingress", ingress)
+	w.exec("network %s unallocated", unallocatedNetwork)
 	for i := range nodes {
 		name := fmt.Sprintf("n%02d", i)
 		a := w.agent(name)
@@ -76,6 +77,9 @@ func (w *world) create() {
 	mode += w.someSecrets() + w.someLocalData(fmt.Sprint("s", w.services))
 	constraint := pick(w, "", "", "", " constraint=node.labels.zone==a")
 	network := pick(w, "", "", "", "", " network=small", " network=small port=ingress:0", " network=small:10.0.1.9")
+	if w.rand.IntN(20) == 0 {
+		network = " network=" + unallocatedNetwork
+	}
 	w.exec("service s%d%s%s%s%s", w.services, mode, constraint, network, w.randomOptions())
 }
 
@@ -151,6 +155,9 @@ func events() []event {
 		{8, func(w *world, _, service string) {
 			w.createObjects()
 			network := pick(w, "", "", "", "", "", " network=none", " network=none network=small")
+			if w.rand.IntN(30) == 0 {
+				network = " network=" + unallocatedNetwork
+			}
 			w.update(service, "image="+pick(w, "1", "2", "3", "4", "5", badImage, missingImage, crashingImage)+w.someSecrets()+network+w.randomOptions())
 		}},
 		{3, func(w *world, _, service string) {
