@@ -85,7 +85,7 @@ func (c command) describeRevert(state *store.Snapshot) {
 	if down := nodesWhere(state, isDown); len(down) > 0 && !Mixed(state) {
 		c.report("These nodes are down, so they will not learn Docker's addresses and must join again: %s", namesOf(down))
 	}
-	for _, warning := range []string{dualStackWarning(state), claimsWarning(state)} {
+	for _, warning := range []string{dualStackWarning(state), retargetedPortsWarning(state), claimsWarning(state)} {
 		if warning != "" {
 			c.report("Warning: %s", warning)
 		}

@@ -18,3 +18,19 @@ func TestRevertNamesDualStackNetworks(t *testing.T) {
 		}
 	}
 }
+
+func TestRevertNamesRetargetedPorts(t *testing.T) {
+	task := func(ports string) string {
+		return `tasks { id: "t2" service_annotations { name: "api" } status { state: RUNNING } endpoint { ` + ports + ` } } `
+	}
+	const current, earlier = `ports { published_port: 8080 target_port: 81 } `, `ports { published_port: 8080 target_port: 80 }`
+	for tasks, want := range map[string]string{task(current): "", task(current + earlier): "scale api to 0"} {
+		s, err := convert(parse(t, "clusters", tasks+"clusters"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := retargetedPortsWarning(s.Read()); (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"skep/api"
+	"skep/internal/docker/ingress"
+	"skep/model"
 	"skep/store"
 )
 
@@ -24,4 +26,21 @@ func dualStackWarning(s *store.Snapshot) string {
 	slices.Sort(names)
 	return "Docker 28 and 29 start no new task on a network with an IPv6 subnet, even to replace one that failed: " +
 		"first move the services of " + strings.Join(names, ", ") + " to networks without one"
+}
+
+// retargetedPortsWarning names the services whose tasks list earlier targets of a port, or returns "". A
+// Docker manager drops those entries from new tasks, and Docker 29 then closes the port (package ingress).
+func retargetedPortsWarning(s *store.Snapshot) string {
+	var names []string
+	for t := range s.Tasks.All() {
+		if !model.Terminal(t.GetStatus().GetState()) && ingress.Extended(t) {
+			names = append(names, t.GetServiceAnnotations().GetName())
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	slices.Sort(names)
+	return "the target of a published port was changed, so the next update under Docker closes that port on Docker 29: " +
+		"after the revert, scale " + strings.Join(slices.Compact(names), ", ") + " to 0 and back"
 }
