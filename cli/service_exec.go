@@ -48,10 +48,7 @@ running task. The exit status is the command's, or 125 if that is unknown.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			command.Argv = args[1:]
 			if tty {
-				command.Terminal, command.Term = a.terminalSize(), os.Getenv("TERM")
-			}
-			if tty && !isTerminal(a.Out) {
-				a.warn("--tty changes line endings and mixes in standard error; omit it to redirect the output")
+				command.Terminal, command.Term = a.requestTerminal(), os.Getenv("TERM")
 			}
 			status, err := a.exec(c.Context(), args[0], command)
 			return a.commandResult(c.Context(), status, err)
@@ -123,41 +120,64 @@ func (a *app) exec(interrupted context.Context, target string, command *skep.Exe
 	if err != nil {
 		return 0, err
 	}
-	if in, ok := a.In.(*os.File); ok && command.GetStdin() && command.GetTerminal() != nil {
-		if before, err := term.MakeRaw(int(in.Fd())); err == nil {
-			defer func() { _ = term.Restore(int(in.Fd()), before) }()
-		}
-	}
-	// Nothing can interrupt a read or write of the standard streams, so exec waits for neither goroutine.
-	if command.GetStdin() {
-		go func() {
-			if err := session.Feed(a.In); err != nil {
-				cancel(fmt.Errorf("read standard input: %w", err))
-			}
-		}()
-	}
-	var status int
-	finished := make(chan error, 1)
-	go func() {
-		var err error
-		status, err = session.Wait(a.Out, a.Err)
-		finished <- err
-	}()
+	finished, restore := a.connectStreams(session, command.GetStdin(), command.GetTerminal() != nil, cancel)
+	defer restore()
 	// This must not depend on the loop below, which blocks while the connection is stalled.
 	defer context.AfterFunc(interrupted, func() { time.AfterFunc(interruptGrace, func() { cancel(nil) }) })()
 	for {
 		select {
-		case err := <-finished:
-			if err != nil {
-				return 0, cmp.Or(context.Cause(ctx), fmt.Errorf("the command's exit status is unknown: %w", err))
+		case end := <-finished:
+			if end.err != nil {
+				return 0, cmp.Or(context.Cause(ctx), fmt.Errorf("the command's exit status is unknown: %w", end.err))
 			}
-			return status, nil
+			return end.status, nil
 		case received := <-signals:
 			a.forwardSignal(session, received.(syscall.Signal))
 		case <-ctx.Done():
 			return 0, context.Cause(ctx)
 		}
 	}
+}
+
+// commandEnd is the exit status of a remote command, or the reason why it is unknown.
+type commandEnd struct {
+	status int
+	err    error
+}
+
+// connectStreams connects the standard streams to a session, and calls fail if the input cannot be read.
+// The caller must call restore, which takes the terminal out of raw mode.
+func (c *console) connectStreams(
+	session *tunnel.Session, stdin, tty bool, fail func(error),
+) (_ <-chan commandEnd, restore func()) {
+	restore = func() {}
+	if in, ok := c.In.(*os.File); ok && stdin && tty {
+		if before, err := term.MakeRaw(int(in.Fd())); err == nil {
+			restore = func() { _ = term.Restore(int(in.Fd()), before) }
+		}
+	}
+	// Nothing can interrupt a read or write of the standard streams, so no one waits for these goroutines.
+	if stdin {
+		go func() {
+			if err := session.Feed(c.In); err != nil {
+				fail(fmt.Errorf("read standard input: %w", err))
+			}
+		}()
+	}
+	finished := make(chan commandEnd, 1)
+	go func() {
+		status, err := session.Wait(c.Out, c.Err)
+		finished <- commandEnd{status: status, err: err}
+	}()
+	return finished, restore
+}
+
+// requestTerminal returns the terminal for --tty.
+func (c *console) requestTerminal() *skep.TerminalSize {
+	if !isTerminal(c.Out) {
+		c.warn("--tty changes line endings and mixes in standard error; omit it to redirect the output")
+	}
+	return c.terminalSize()
 }
 
 func (a *app) forwardSignal(session *tunnel.Session, received syscall.Signal) {

@@ -5,20 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
-	"sync"
+	"strings"
 	"time"
 
 	"github.com/docker/cli/opts"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/logstream"
 	"skep/internal/text/escape"
+	"skep/internal/tunnel"
 	"skep/model"
 )
 
@@ -29,7 +29,11 @@ const (
 )
 
 func newServiceRunCommand(a *app) *cobra.Command {
-	var env []string
+	var (
+		env []string
+		tty bool
+	)
+	streams := &skep.TaskStreams{}
 	c := &cobra.Command{
 		Use:   "run [flags] SERVICE [-- ARG…]",
 		Short: "Run a one-off task from a service's spec",
@@ -37,8 +41,12 @@ func newServiceRunCommand(a *app) *cobra.Command {
 print its output and remove it. The task gets none of the service's traffic.
 
 The arguments replace a container's command but not its entrypoint, or a process's
-whole command line. The exit status is the task's, or 125 if that is unknown.`,
-		Example: "  swarmctl service run web -- ./manage.py migrate\n  swarmctl service run -e DRY_RUN=1 web -- ./cleanup",
+whole command line. The exit status is the task's, or 125 if that is unknown or output
+was lost. Exact output, -i and -t need swarmd on the task's node.`,
+		Example: `  swarmctl service run web -- ./manage.py migrate
+  swarmctl service run db -- pg_dump -h db -Fc shop >shop.dump
+  swarmctl service run -i db -- psql -h db shop <fix.sql
+  swarmctl service run -it -e DEBUG=1 web -- sh`,
 		Args: func(c *cobra.Command, args []string) error {
 			if before, _ := splitAtDash(c, args); len(before) != 1 {
 				return errors.New("expected a service, then -- and a command")
@@ -50,28 +58,37 @@ whole command line. The exit status is the task's, or 125 if that is unknown.`,
 			if err != nil {
 				return usageError(c, err)
 			}
-			status, err := a.runOneOff(c.Context(), args[0], &skep.RunRequest{Argv: args[1:], Env: variables})
+			if tty {
+				streams.Terminal = a.requestTerminal()
+				variables = slices.Insert(variables, 0, "TERM="+cmp.Or(os.Getenv("TERM"), "xterm"))
+			}
+			status, err := a.runOneOff(c.Context(), args[0], &skep.CreateHeldJobRequest{Argv: args[1:], Env: variables, Streams: streams})
 			return a.commandResult(c.Context(), status, err)
 		},
 	}
 	c.Flags().StringArrayVarP(&env, "env", "e", nil, "Set a variable: `NAME=VALUE`, or NAME to pass your own")
+	c.Flags().BoolVarP(&streams.Stdin, "interactive", "i", false, "Pass standard input to the task")
+	c.Flags().BoolVarP(&tty, "tty", "t", false, "Run the task on a terminal")
 	return c
 }
 
 // oneOff follows the job of "service run".
 type oneOff struct {
-	*console
+	*app
 	control api.ControlClient
 	logs    api.LogsClient
 	job     *skep.RunResponse
-
-	cursor *logstream.Cursor
-	// last is the time of the last line printed.
-	last *timestamppb.Timestamp
+	// attached is set once the task of a held job may start. Another job must not be tried then.
+	attached bool
+	// runsOn is set if the task may have started and does not need swarmctl.
+	runsOn bool
 }
 
-// runOneOff runs a task and returns its exit status.
-func (a *app) runOneOff(ctx context.Context, name string, request *skep.RunRequest) (int, error) {
+// errMayStillRun leaves the job for the leader to remove.
+var errMayStillRun = errors.New("cannot follow the task, which may still run")
+
+// runOneOff runs a task and returns its exit status. It reads the task's log only if it cannot attach.
+func (a *app) runOneOff(ctx context.Context, name string, request *skep.CreateHeldJobRequest) (int, error) {
 	control, err := a.conn.control()
 	if err != nil {
 		return 0, err
@@ -81,52 +98,74 @@ func (a *app) runOneOff(ctx context.Context, name string, request *skep.RunReque
 		return 0, err
 	}
 	request.ServiceId = service.GetId()
-	// After an interruption, the response is still needed to remove the job.
-	job, err := skep.NewOneOffClient(retryingConn{a.conn.grpc, a.Err}).Run(context.WithoutCancel(ctx), request)
-	if err != nil {
+	o := &oneOff{app: a, control: control, logs: api.NewLogsClient(a.conn.grpc)}
+	// After an interruption, a response is still needed to remove the job.
+	conn, uninterrupted := retryingConn{a.conn.grpc, a.Err}, context.WithoutCancel(ctx)
+	code := 0
+	if o.job, err = skep.NewHeldJobsClient(conn).CreateHeldJob(uninterrupted, request); err == nil {
+		code, err = o.attach(ctx, request.GetStreams())
+		o.remove(ctx, err)
+	}
+	if !isUnimplemented(err) || o.attached || ctx.Err() != nil {
+		return code, err
+	}
+	reason := status.Convert(err).Message()
+	if strings.Contains(reason, "skep.v1.") { // the name of an unknown method
+		reason = "a manager is too old: upgrade all managers"
+	}
+	if tunnel.Interactive(request.GetStreams()) {
+		return 0, fmt.Errorf("nothing was run, because -i and -t need swarmd to attach to the task: %s", reason)
+	}
+	plain := &skep.RunRequest{ServiceId: service.GetId(), Argv: request.GetArgv(), Env: request.GetEnv()}
+	if o.job, err = skep.NewOneOffClient(conn).Run(uninterrupted, plain); err != nil {
 		return 0, err
 	}
-	o := &oneOff{console: a.console, control: control, logs: api.NewLogsClient(a.conn.grpc), job: job}
-	o.cursor = logstream.NewCursor(&api.LogSubscriptionOptions{}, time.Now())
-	task, err := o.follow(ctx)
-	if err != nil && ctx.Err() == nil {
-		return 0, fmt.Errorf("cannot follow the task, which may still run; see 'swarmctl job ps %s': %w", job.GetName(), err)
+	if !isTerminal(a.Out) {
+		a.warn("the output is read from the task's log, which can lose lines and alter binary data: " + reason)
 	}
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
-		defer cancel()
-		_, err := control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: job.GetServiceId()})
-		if err != nil && status.Code(err) != codes.NotFound {
-			a.warn(fmt.Sprintf("job %s was not removed: %s", job.GetName(), a.conn.errorText(err)))
-		}
-	}()
-	if err != nil {
-		return 0, err
-	}
-	return o.result(ctx, task)
+	o.runsOn = true
+	code, err = o.followLog(ctx)
+	o.remove(ctx, err)
+	return code, err
 }
 
-// follow prints the task's output as it comes, and returns the task once it has ended.
-func (o *oneOff) follow(ctx context.Context) (*api.Task, error) {
-	var reader sync.WaitGroup
-	defer reader.Wait()
-	ctx, cancel := context.WithCancel(ctx)
+// remove removes the job, which stops its task, unless result says that the task is to run on.
+func (o *oneOff) remove(ctx context.Context, result error) {
+	if errors.Is(result, errMayStillRun) && ctx.Err() == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 	defer cancel()
-	reading, reported, lastAnswer := false, "", time.Now()
+	_, err := o.control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: o.job.GetServiceId()})
+	if err != nil && status.Code(err) != codes.NotFound {
+		o.warn(fmt.Sprintf("job %s was not removed: %s", o.job.GetName(), o.conn.errorText(err)))
+	}
+}
+
+// unfollowed returns the error for a task whose state has become unknown.
+func (o *oneOff) unfollowed(cause error) error {
+	if !o.runsOn {
+		return fmt.Errorf("cannot follow the task: %w", cause)
+	}
+	return fmt.Errorf("%w; see 'swarmctl job ps %s': %w", errMayStillRun, o.job.GetName(), cause)
+}
+
+// await returns the task once it has ended or satisfies done.
+func (o *oneOff) await(ctx context.Context, done func(*api.Task) bool) (*api.Task, error) {
+	reported, lastAnswer := "", time.Now()
 	for {
 		task, err := o.task(ctx)
 		state := task.GetStatus().GetState()
 		switch reason := task.GetStatus().GetErr(); {
 		case status.Code(err) == codes.Unavailable && time.Since(lastAnswer) < outageBudget:
 		case err != nil:
-			return nil, err
+			return nil, o.unfollowed(err)
 		case model.Terminal(state) || !model.Wanted(task.GetDesiredState()):
 			return task, nil
 		case model.Disconnected(task):
-			return nil, errors.New("its node is down")
-		case state == api.TaskState_RUNNING && !reading:
-			reading = true
-			reader.Go(func() { _ = o.print(ctx, task, true) }) // result prints whatever this misses
+			return nil, o.unfollowed(errors.New("its node is down"))
+		case done(task):
+			return task, nil
 		case state == api.TaskState_PENDING && reason != reported:
 			reported = reason
 			fmt.Fprintln(o.Err, "Waiting for a node:", escape.Line(reason))
@@ -156,39 +195,15 @@ func (o *oneOff) task(ctx context.Context) (*api.Task, error) {
 	return nil, err
 }
 
-// print prints the output that has not been printed yet.
-func (o *oneOff) print(ctx context.Context, task *api.Task, follow bool) error {
-	options := &api.LogSubscriptionOptions{Follow: follow}
-	if o.last != nil {
-		o.cursor.Resume()
-		options.Since = timestamppb.New(o.last.AsTime().Add(-time.Second)) // the cursor drops the overlap
+// taskExitStatus returns the exit status of a task that has ended, or an error if it did not exit by itself.
+func taskExitStatus(task *api.Task) (int, error) {
+	state, code := task.GetStatus().GetState(), int(task.GetStatus().GetContainer().GetExitCode())
+	if state == api.TaskState_COMPLETE || (state == api.TaskState_FAILED && code > 0) {
+		return code, nil
 	}
-	request := &api.SubscribeLogsRequest{Selector: &api.LogSelector{TaskIds: []string{task.GetId()}}, Options: options}
-	return logstream.Read(ctx, o.logs, request, func(batch []*api.LogMessage) error {
-		for _, m := range o.cursor.Filter(batch) {
-			out := o.Out
-			if m.GetStream() == api.LogStream_LOG_STREAM_STDERR {
-				out = o.Err
-			}
-			if _, err := out.Write(m.GetData()); err != nil {
-				return err
-			}
-			o.last = m.GetTimestamp()
-		}
-		return nil
-	})
+	return 0, notCompleted(task)
 }
 
-// result prints the rest of a task's output and returns its exit status. Engines never end a followed
-// log, so only a second request shows that the output is complete.
-func (o *oneOff) result(ctx context.Context, task *api.Task) (int, error) {
-	state, code := task.GetStatus().GetState(), int(task.GetStatus().GetContainer().GetExitCode())
-	exited := state == api.TaskState_COMPLETE || (state == api.TaskState_FAILED && code > 0)
-	if !exited {
-		return 0, fmt.Errorf("the task did not complete: %s", cmp.Or(model.TaskCause(task), "it was stopped"))
-	}
-	if err := o.print(ctx, task, false); err != nil {
-		return 0, fmt.Errorf("the task exited with status %d, but its output may be incomplete: %w", code, err)
-	}
-	return code, nil
+func notCompleted(task *api.Task) error {
+	return fmt.Errorf("the task did not complete: %s", cmp.Or(model.TaskCause(task), "it was stopped"))
 }

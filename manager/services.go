@@ -179,8 +179,12 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	api.RegisterLogBrokerServer(r, s.logs)
 	skep.RegisterNodeLinkServer(r, s.links)
 	skep.RegisterEngineDisksServer(r, s.disks)
-	skep.RegisterTunnelServer(r, &relay.Server{Store: m.store, Links: s.links, Audit: m.audit.Session})
-	skep.RegisterOneOffServer(r, &oneoff.Server{Store: m.store, Control: s.control, Screen: m.Screen, NewID: newID})
+	tunnels := &relay.Server{Store: m.store, Links: s.links, Audit: m.audit.Session}
+	skep.RegisterTunnelServer(r, tunnels)
+	skep.RegisterJobStreamsServer(r, relay.JobStreams{Server: tunnels})
+	oneOffs := &oneoff.Server{Store: m.store, Control: s.control, Screen: m.Screen, NewID: newID}
+	skep.RegisterOneOffServer(r, oneOffs)
+	skep.RegisterHeldJobsServer(r, oneoff.HeldJobs{Server: oneOffs})
 	api.RegisterResourceAllocatorServer(r, &resourceapi.Server{Store: m.store, NewID: newID})
 	skep.RegisterPairingServer(r, &pairserver.Server{
 		Store: m.store, ClusterID: m.cfg.Identity.ClusterID(), Challenge: s.dispatcher.Challenge,

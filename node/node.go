@@ -329,7 +329,7 @@ func (n *node) serve(ctx context.Context) error {
 		defer close(agentEnded)
 		return ignoreOwnCancel(agentCtx, n.agent.Run(agentCtx))
 	})
-	group.Go(func() error { n.tunnels.Run(agentCtx); return nil })
+	group.Go(func() error { n.runResponder(agentCtx); return nil })
 	n.maintainIdentity(agentCtx, group.Go)
 	n.pairing.start(agentCtx)
 	defer n.pairing.stop()

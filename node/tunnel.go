@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 
 	"google.golang.org/grpc"
 
@@ -18,7 +19,7 @@ func (n *node) newResponder() *responder.Responder {
 		disk = n.disk
 	}
 	return responder.New(responder.Config{
-		Find: n.findTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
+		Find: n.findTask, FindHeld: n.findHeldTask, Disk: disk, NoExec: n.cfg.NoExec, Log: n.cfg.Log,
 		Dial: func(invitation *skep.Invitation) (*grpc.ClientConn, error) {
 			if invitation.GetManagerId() == n.identity.NodeID() {
 				return n.socket.dial()
@@ -27,6 +28,31 @@ func (n *node) newResponder() *responder.Responder {
 			return n.conn.dialWith(invitation.GetManagerAddr(), grpc.WithWriteBufferSize(2*tunnel.MaxChunk))
 		},
 	})
+}
+
+// runResponder serves the managers' requests until ctx is done.
+func (n *node) runResponder(ctx context.Context) {
+	if n.engine != nil {
+		if err := n.engine.RemoveAbandoned(ctx); err != nil && ctx.Err() == nil {
+			n.cfg.Log.WarnContext(ctx, "failed to stop the one-off tasks that lost their input", slog.Any("error", err))
+		}
+	}
+	n.tunnels.Run(ctx)
+}
+
+// findHeldTask is like findTask for a one-off task that has not started.
+func (n *node) findHeldTask(ctx context.Context, id string) (tunnel.HeldTask, error) {
+	controller := n.agent.Controller(id)
+	task, supported := controller.(tunnel.HeldTask)
+	switch {
+	case supported:
+		return task, nil
+	case controller != nil:
+		return nil, model.Errorf(model.Unimplemented, "its executor cannot attach to tasks")
+	case n.engine != nil:
+		return n.engine.HeldTask(ctx, id)
+	}
+	return nil, model.Errorf(model.NotFound, "the task is not prepared there")
 }
 
 // findTask returns a task of the agent, or else of the paired engine.

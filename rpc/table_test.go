@@ -55,6 +55,8 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterDashboardTokensServer(r, skep.UnimplementedDashboardTokensServer{})
 	skep.RegisterTunnelServer(r, skep.UnimplementedTunnelServer{})
 	skep.RegisterOneOffServer(r, skep.UnimplementedOneOffServer{})
+	skep.RegisterHeldJobsServer(r, skep.UnimplementedHeldJobsServer{})
+	skep.RegisterJobStreamsServer(r, skep.UnimplementedJobStreamsServer{})
 	skep.RegisterEngineDisksServer(r, skep.UnimplementedEngineDisksServer{})
 	skep.RegisterNodeLinkServer(r, skep.UnimplementedNodeLinkServer{})
 	skep.RegisterAuditServer(r, skep.UnimplementedAuditServer{})

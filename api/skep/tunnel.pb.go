@@ -218,6 +218,59 @@ func (x *ExecCommand) GetTerm() string {
 	return ""
 }
 
+// TaskStreams says what a one-off task has besides its output. The fields are those of ExecCommand.
+type TaskStreams struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stdin         bool                   `protobuf:"varint,1,opt,name=stdin,proto3" json:"stdin,omitempty"`
+	Terminal      *TerminalSize          `protobuf:"bytes,2,opt,name=terminal,proto3" json:"terminal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskStreams) Reset() {
+	*x = TaskStreams{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskStreams) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskStreams) ProtoMessage() {}
+
+func (x *TaskStreams) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskStreams.ProtoReflect.Descriptor instead.
+func (*TaskStreams) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *TaskStreams) GetStdin() bool {
+	if x != nil {
+		return x.Stdin
+	}
+	return false
+}
+
+func (x *TaskStreams) GetTerminal() *TerminalSize {
+	if x != nil {
+		return x.Terminal
+	}
+	return nil
+}
+
 // TerminalSize is in characters. Zero means unknown.
 type TerminalSize struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -229,7 +282,7 @@ type TerminalSize struct {
 
 func (x *TerminalSize) Reset() {
 	*x = TerminalSize{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[3]
+	mi := &file_api_skep_tunnel_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -241,7 +294,7 @@ func (x *TerminalSize) String() string {
 func (*TerminalSize) ProtoMessage() {}
 
 func (x *TerminalSize) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[3]
+	mi := &file_api_skep_tunnel_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -254,7 +307,7 @@ func (x *TerminalSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminalSize.ProtoReflect.Descriptor instead.
 func (*TerminalSize) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TerminalSize) GetRows() uint32 {
@@ -285,7 +338,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[4]
+	mi := &file_api_skep_tunnel_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -297,7 +350,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[4]
+	mi := &file_api_skep_tunnel_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -310,7 +363,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ForwardRequest) GetTask() *TaskSelector {
@@ -356,7 +409,7 @@ type TunnelInput struct {
 
 func (x *TunnelInput) Reset() {
 	*x = TunnelInput{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[5]
+	mi := &file_api_skep_tunnel_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +421,7 @@ func (x *TunnelInput) String() string {
 func (*TunnelInput) ProtoMessage() {}
 
 func (x *TunnelInput) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[5]
+	mi := &file_api_skep_tunnel_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +434,7 @@ func (x *TunnelInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelInput.ProtoReflect.Descriptor instead.
 func (*TunnelInput) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TunnelInput) GetInput() isTunnelInput_Input {
@@ -476,7 +529,7 @@ type TunnelOutput struct {
 
 func (x *TunnelOutput) Reset() {
 	*x = TunnelOutput{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[6]
+	mi := &file_api_skep_tunnel_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -488,7 +541,7 @@ func (x *TunnelOutput) String() string {
 func (*TunnelOutput) ProtoMessage() {}
 
 func (x *TunnelOutput) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[6]
+	mi := &file_api_skep_tunnel_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -501,7 +554,7 @@ func (x *TunnelOutput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TunnelOutput.ProtoReflect.Descriptor instead.
 func (*TunnelOutput) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TunnelOutput) GetOutput() isTunnelOutput_Output {
@@ -619,7 +672,7 @@ type StatsRequest struct {
 
 func (x *StatsRequest) Reset() {
 	*x = StatsRequest{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[7]
+	mi := &file_api_skep_tunnel_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -631,7 +684,7 @@ func (x *StatsRequest) String() string {
 func (*StatsRequest) ProtoMessage() {}
 
 func (x *StatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[7]
+	mi := &file_api_skep_tunnel_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -644,7 +697,7 @@ func (x *StatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsRequest.ProtoReflect.Descriptor instead.
 func (*StatsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StatsRequest) GetServiceIds() []string {
@@ -666,7 +719,7 @@ type StatsResponse struct {
 
 func (x *StatsResponse) Reset() {
 	*x = StatsResponse{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[8]
+	mi := &file_api_skep_tunnel_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -678,7 +731,7 @@ func (x *StatsResponse) String() string {
 func (*StatsResponse) ProtoMessage() {}
 
 func (x *StatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[8]
+	mi := &file_api_skep_tunnel_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -691,7 +744,7 @@ func (x *StatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsResponse.ProtoReflect.Descriptor instead.
 func (*StatsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StatsResponse) GetTasks() []*TaskStats {
@@ -732,7 +785,7 @@ type TaskStats struct {
 
 func (x *TaskStats) Reset() {
 	*x = TaskStats{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[9]
+	mi := &file_api_skep_tunnel_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -744,7 +797,7 @@ func (x *TaskStats) String() string {
 func (*TaskStats) ProtoMessage() {}
 
 func (x *TaskStats) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[9]
+	mi := &file_api_skep_tunnel_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -757,7 +810,7 @@ func (x *TaskStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStats.ProtoReflect.Descriptor instead.
 func (*TaskStats) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TaskStats) GetTaskId() string {
@@ -841,7 +894,7 @@ type SilentNode struct {
 
 func (x *SilentNode) Reset() {
 	*x = SilentNode{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[10]
+	mi := &file_api_skep_tunnel_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -853,7 +906,7 @@ func (x *SilentNode) String() string {
 func (*SilentNode) ProtoMessage() {}
 
 func (x *SilentNode) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[10]
+	mi := &file_api_skep_tunnel_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -866,7 +919,7 @@ func (x *SilentNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SilentNode.ProtoReflect.Descriptor instead.
 func (*SilentNode) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SilentNode) GetNodeId() string {
@@ -903,7 +956,7 @@ type RunRequest struct {
 
 func (x *RunRequest) Reset() {
 	*x = RunRequest{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[11]
+	mi := &file_api_skep_tunnel_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -915,7 +968,7 @@ func (x *RunRequest) String() string {
 func (*RunRequest) ProtoMessage() {}
 
 func (x *RunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[11]
+	mi := &file_api_skep_tunnel_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -928,7 +981,7 @@ func (x *RunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunRequest.ProtoReflect.Descriptor instead.
 func (*RunRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RunRequest) GetServiceId() string {
@@ -963,7 +1016,7 @@ type RunResponse struct {
 
 func (x *RunResponse) Reset() {
 	*x = RunResponse{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[12]
+	mi := &file_api_skep_tunnel_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -975,7 +1028,7 @@ func (x *RunResponse) String() string {
 func (*RunResponse) ProtoMessage() {}
 
 func (x *RunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[12]
+	mi := &file_api_skep_tunnel_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -988,7 +1041,7 @@ func (x *RunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResponse.ProtoReflect.Descriptor instead.
 func (*RunResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RunResponse) GetServiceId() string {
@@ -1013,7 +1066,7 @@ type ListenRequest struct {
 
 func (x *ListenRequest) Reset() {
 	*x = ListenRequest{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[13]
+	mi := &file_api_skep_tunnel_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1025,7 +1078,7 @@ func (x *ListenRequest) String() string {
 func (*ListenRequest) ProtoMessage() {}
 
 func (x *ListenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[13]
+	mi := &file_api_skep_tunnel_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1038,7 +1091,7 @@ func (x *ListenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenRequest.ProtoReflect.Descriptor instead.
 func (*ListenRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{14}
 }
 
 // Invitation asks a node to call Attach on a manager.
@@ -1053,7 +1106,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[14]
+	mi := &file_api_skep_tunnel_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1065,7 +1118,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[14]
+	mi := &file_api_skep_tunnel_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1078,7 +1131,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Invitation) GetTicket() string {
@@ -1113,7 +1166,7 @@ type InviteRequest struct {
 
 func (x *InviteRequest) Reset() {
 	*x = InviteRequest{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[15]
+	mi := &file_api_skep_tunnel_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1178,7 @@ func (x *InviteRequest) String() string {
 func (*InviteRequest) ProtoMessage() {}
 
 func (x *InviteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[15]
+	mi := &file_api_skep_tunnel_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1191,7 @@ func (x *InviteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteRequest.ProtoReflect.Descriptor instead.
 func (*InviteRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *InviteRequest) GetNodeId() string {
@@ -1163,7 +1216,7 @@ type InviteResponse struct {
 
 func (x *InviteResponse) Reset() {
 	*x = InviteResponse{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[16]
+	mi := &file_api_skep_tunnel_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1228,7 @@ func (x *InviteResponse) String() string {
 func (*InviteResponse) ProtoMessage() {}
 
 func (x *InviteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[16]
+	mi := &file_api_skep_tunnel_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1241,7 @@ func (x *InviteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteResponse.ProtoReflect.Descriptor instead.
 func (*InviteResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{17}
 }
 
 // ManagerMessage is a request, or input for the session that a request began. A node refuses a
@@ -1200,6 +1253,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_Input
 	//	*ManagerMessage_Exec
 	//	*ManagerMessage_Dial
+	//	*ManagerMessage_Attach
 	//	*ManagerMessage_Measure
 	//	*ManagerMessage_MeasureDisk
 	//	*ManagerMessage_PruneImages
@@ -1211,7 +1265,7 @@ type ManagerMessage struct {
 
 func (x *ManagerMessage) Reset() {
 	*x = ManagerMessage{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[17]
+	mi := &file_api_skep_tunnel_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1223,7 +1277,7 @@ func (x *ManagerMessage) String() string {
 func (*ManagerMessage) ProtoMessage() {}
 
 func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[17]
+	mi := &file_api_skep_tunnel_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1236,7 +1290,7 @@ func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerMessage.ProtoReflect.Descriptor instead.
 func (*ManagerMessage) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ManagerMessage) GetMessage() isManagerMessage_Message {
@@ -1268,6 +1322,15 @@ func (x *ManagerMessage) GetDial() *NodeDial {
 	if x != nil {
 		if x, ok := x.Message.(*ManagerMessage_Dial); ok {
 			return x.Dial
+		}
+	}
+	return nil
+}
+
+func (x *ManagerMessage) GetAttach() *NodeAttach {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_Attach); ok {
+			return x.Attach
 		}
 	}
 	return nil
@@ -1325,6 +1388,10 @@ type ManagerMessage_Dial struct {
 	Dial *NodeDial `protobuf:"bytes,3,opt,name=dial,proto3,oneof"`
 }
 
+type ManagerMessage_Attach struct {
+	Attach *NodeAttach `protobuf:"bytes,12,opt,name=attach,proto3,oneof"`
+}
+
 type ManagerMessage_Measure struct {
 	Measure *NodeMeasure `protobuf:"bytes,4,opt,name=measure,proto3,oneof"`
 }
@@ -1347,6 +1414,8 @@ func (*ManagerMessage_Exec) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Dial) isManagerMessage_Message() {}
 
+func (*ManagerMessage_Attach) isManagerMessage_Message() {}
+
 func (*ManagerMessage_Measure) isManagerMessage_Message() {}
 
 func (*ManagerMessage_MeasureDisk) isManagerMessage_Message() {}
@@ -1365,7 +1434,7 @@ type NodeExec struct {
 
 func (x *NodeExec) Reset() {
 	*x = NodeExec{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[18]
+	mi := &file_api_skep_tunnel_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1377,7 +1446,7 @@ func (x *NodeExec) String() string {
 func (*NodeExec) ProtoMessage() {}
 
 func (x *NodeExec) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[18]
+	mi := &file_api_skep_tunnel_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1390,7 +1459,7 @@ func (x *NodeExec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeExec.ProtoReflect.Descriptor instead.
 func (*NodeExec) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NodeExec) GetTaskId() string {
@@ -1407,6 +1476,58 @@ func (x *NodeExec) GetCommand() *ExecCommand {
 	return nil
 }
 
+type NodeAttach struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	Streams       *TaskStreams           `protobuf:"bytes,2,opt,name=streams,proto3" json:"streams,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeAttach) Reset() {
+	*x = NodeAttach{}
+	mi := &file_api_skep_tunnel_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeAttach) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeAttach) ProtoMessage() {}
+
+func (x *NodeAttach) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_tunnel_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeAttach.ProtoReflect.Descriptor instead.
+func (*NodeAttach) Descriptor() ([]byte, []int) {
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *NodeAttach) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *NodeAttach) GetStreams() *TaskStreams {
+	if x != nil {
+		return x.Streams
+	}
+	return nil
+}
+
 type NodeDial struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
@@ -1417,7 +1538,7 @@ type NodeDial struct {
 
 func (x *NodeDial) Reset() {
 	*x = NodeDial{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[19]
+	mi := &file_api_skep_tunnel_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1429,7 +1550,7 @@ func (x *NodeDial) String() string {
 func (*NodeDial) ProtoMessage() {}
 
 func (x *NodeDial) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[19]
+	mi := &file_api_skep_tunnel_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1442,7 +1563,7 @@ func (x *NodeDial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDial.ProtoReflect.Descriptor instead.
 func (*NodeDial) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{19}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *NodeDial) GetTaskId() string {
@@ -1468,7 +1589,7 @@ type NodeMeasure struct {
 
 func (x *NodeMeasure) Reset() {
 	*x = NodeMeasure{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[20]
+	mi := &file_api_skep_tunnel_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1480,7 +1601,7 @@ func (x *NodeMeasure) String() string {
 func (*NodeMeasure) ProtoMessage() {}
 
 func (x *NodeMeasure) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[20]
+	mi := &file_api_skep_tunnel_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1493,7 +1614,7 @@ func (x *NodeMeasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMeasure.ProtoReflect.Descriptor instead.
 func (*NodeMeasure) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{20}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NodeMeasure) GetTaskIds() []string {
@@ -1522,7 +1643,7 @@ type NodeMessage struct {
 
 func (x *NodeMessage) Reset() {
 	*x = NodeMessage{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[21]
+	mi := &file_api_skep_tunnel_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1655,7 @@ func (x *NodeMessage) String() string {
 func (*NodeMessage) ProtoMessage() {}
 
 func (x *NodeMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[21]
+	mi := &file_api_skep_tunnel_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1668,7 @@ func (x *NodeMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMessage.ProtoReflect.Descriptor instead.
 func (*NodeMessage) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{21}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NodeMessage) GetMessage() isNodeMessage_Message {
@@ -1676,7 +1797,7 @@ type NodeListVolumes struct {
 
 func (x *NodeListVolumes) Reset() {
 	*x = NodeListVolumes{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[22]
+	mi := &file_api_skep_tunnel_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1688,7 +1809,7 @@ func (x *NodeListVolumes) String() string {
 func (*NodeListVolumes) ProtoMessage() {}
 
 func (x *NodeListVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[22]
+	mi := &file_api_skep_tunnel_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1701,7 +1822,7 @@ func (x *NodeListVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeListVolumes.ProtoReflect.Descriptor instead.
 func (*NodeListVolumes) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{22}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{24}
 }
 
 // NodeVolumes describes the volumes of a paired engine.
@@ -1715,7 +1836,7 @@ type NodeVolumes struct {
 
 func (x *NodeVolumes) Reset() {
 	*x = NodeVolumes{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[23]
+	mi := &file_api_skep_tunnel_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +1848,7 @@ func (x *NodeVolumes) String() string {
 func (*NodeVolumes) ProtoMessage() {}
 
 func (x *NodeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[23]
+	mi := &file_api_skep_tunnel_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +1861,7 @@ func (x *NodeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVolumes.ProtoReflect.Descriptor instead.
 func (*NodeVolumes) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{23}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeVolumes) GetDefined() []string {
@@ -1761,7 +1882,7 @@ type NodeFailure struct {
 
 func (x *NodeFailure) Reset() {
 	*x = NodeFailure{}
-	mi := &file_api_skep_tunnel_proto_msgTypes[24]
+	mi := &file_api_skep_tunnel_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1773,7 +1894,7 @@ func (x *NodeFailure) String() string {
 func (*NodeFailure) ProtoMessage() {}
 
 func (x *NodeFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_tunnel_proto_msgTypes[24]
+	mi := &file_api_skep_tunnel_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1786,7 +1907,7 @@ func (x *NodeFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFailure.ProtoReflect.Descriptor instead.
 func (*NodeFailure) Descriptor() ([]byte, []int) {
-	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{24}
+	return file_api_skep_tunnel_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NodeFailure) GetCode() uint32 {
@@ -1821,7 +1942,10 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x14\n" +
 	"\x05stdin\x18\x03 \x01(\bR\x05stdin\x121\n" +
 	"\bterminal\x18\x04 \x01(\v2\x15.skep.v1.TerminalSizeR\bterminal\x12\x12\n" +
-	"\x04term\x18\x05 \x01(\tR\x04term\"<\n" +
+	"\x04term\x18\x05 \x01(\tR\x04term\"V\n" +
+	"\vTaskStreams\x12\x14\n" +
+	"\x05stdin\x18\x01 \x01(\bR\x05stdin\x121\n" +
+	"\bterminal\x18\x02 \x01(\v2\x15.skep.v1.TerminalSizeR\bterminal\"<\n" +
 	"\fTerminalSize\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\rR\x04rows\x12\x18\n" +
 	"\acolumns\x18\x02 \x01(\rR\acolumns\"\x91\x01\n" +
@@ -1891,11 +2015,12 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\x8a\x03\n" +
+	"\x0eInviteResponse\"\xb9\x03\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
-	"\x04dial\x18\x03 \x01(\v2\x11.skep.v1.NodeDialH\x00R\x04dial\x120\n" +
+	"\x04dial\x18\x03 \x01(\v2\x11.skep.v1.NodeDialH\x00R\x04dial\x12-\n" +
+	"\x06attach\x18\f \x01(\v2\x13.skep.v1.NodeAttachH\x00R\x06attach\x120\n" +
 	"\ameasure\x18\x04 \x01(\v2\x14.skep.v1.NodeMeasureH\x00R\ameasure\x12=\n" +
 	"\fmeasure_disk\x18\x05 \x01(\v2\x18.skep.v1.NodeMeasureDiskH\x00R\vmeasureDisk\x12=\n" +
 	"\fprune_images\x18\x06 \x01(\v2\x18.skep.v1.NodePruneImagesH\x00R\vpruneImages\x12=\n" +
@@ -1904,7 +2029,11 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\amessage\"S\n" +
 	"\bNodeExec\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
-	"\acommand\x18\x02 \x01(\v2\x14.skep.v1.ExecCommandR\acommand\"7\n" +
+	"\acommand\x18\x02 \x01(\v2\x14.skep.v1.ExecCommandR\acommand\"U\n" +
+	"\n" +
+	"NodeAttach\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +
+	"\astreams\x18\x02 \x01(\v2\x14.skep.v1.TaskStreamsR\astreams\"7\n" +
 	"\bNodeDial\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"(\n" +
@@ -1958,82 +2087,87 @@ func file_api_skep_tunnel_proto_rawDescGZIP() []byte {
 	return file_api_skep_tunnel_proto_rawDescData
 }
 
-var file_api_skep_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_api_skep_tunnel_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_api_skep_tunnel_proto_goTypes = []any{
 	(*TaskSelector)(nil),    // 0: skep.v1.TaskSelector
 	(*ExecRequest)(nil),     // 1: skep.v1.ExecRequest
 	(*ExecCommand)(nil),     // 2: skep.v1.ExecCommand
-	(*TerminalSize)(nil),    // 3: skep.v1.TerminalSize
-	(*ForwardRequest)(nil),  // 4: skep.v1.ForwardRequest
-	(*TunnelInput)(nil),     // 5: skep.v1.TunnelInput
-	(*TunnelOutput)(nil),    // 6: skep.v1.TunnelOutput
-	(*StatsRequest)(nil),    // 7: skep.v1.StatsRequest
-	(*StatsResponse)(nil),   // 8: skep.v1.StatsResponse
-	(*TaskStats)(nil),       // 9: skep.v1.TaskStats
-	(*SilentNode)(nil),      // 10: skep.v1.SilentNode
-	(*RunRequest)(nil),      // 11: skep.v1.RunRequest
-	(*RunResponse)(nil),     // 12: skep.v1.RunResponse
-	(*ListenRequest)(nil),   // 13: skep.v1.ListenRequest
-	(*Invitation)(nil),      // 14: skep.v1.Invitation
-	(*InviteRequest)(nil),   // 15: skep.v1.InviteRequest
-	(*InviteResponse)(nil),  // 16: skep.v1.InviteResponse
-	(*ManagerMessage)(nil),  // 17: skep.v1.ManagerMessage
-	(*NodeExec)(nil),        // 18: skep.v1.NodeExec
-	(*NodeDial)(nil),        // 19: skep.v1.NodeDial
-	(*NodeMeasure)(nil),     // 20: skep.v1.NodeMeasure
-	(*NodeMessage)(nil),     // 21: skep.v1.NodeMessage
-	(*NodeListVolumes)(nil), // 22: skep.v1.NodeListVolumes
-	(*NodeVolumes)(nil),     // 23: skep.v1.NodeVolumes
-	(*NodeFailure)(nil),     // 24: skep.v1.NodeFailure
-	(*NodeMeasureDisk)(nil), // 25: skep.v1.NodeMeasureDisk
-	(*NodePruneImages)(nil), // 26: skep.v1.NodePruneImages
-	(*EngineDisk)(nil),      // 27: skep.v1.EngineDisk
-	(*NodePrune)(nil),       // 28: skep.v1.NodePrune
+	(*TaskStreams)(nil),     // 3: skep.v1.TaskStreams
+	(*TerminalSize)(nil),    // 4: skep.v1.TerminalSize
+	(*ForwardRequest)(nil),  // 5: skep.v1.ForwardRequest
+	(*TunnelInput)(nil),     // 6: skep.v1.TunnelInput
+	(*TunnelOutput)(nil),    // 7: skep.v1.TunnelOutput
+	(*StatsRequest)(nil),    // 8: skep.v1.StatsRequest
+	(*StatsResponse)(nil),   // 9: skep.v1.StatsResponse
+	(*TaskStats)(nil),       // 10: skep.v1.TaskStats
+	(*SilentNode)(nil),      // 11: skep.v1.SilentNode
+	(*RunRequest)(nil),      // 12: skep.v1.RunRequest
+	(*RunResponse)(nil),     // 13: skep.v1.RunResponse
+	(*ListenRequest)(nil),   // 14: skep.v1.ListenRequest
+	(*Invitation)(nil),      // 15: skep.v1.Invitation
+	(*InviteRequest)(nil),   // 16: skep.v1.InviteRequest
+	(*InviteResponse)(nil),  // 17: skep.v1.InviteResponse
+	(*ManagerMessage)(nil),  // 18: skep.v1.ManagerMessage
+	(*NodeExec)(nil),        // 19: skep.v1.NodeExec
+	(*NodeAttach)(nil),      // 20: skep.v1.NodeAttach
+	(*NodeDial)(nil),        // 21: skep.v1.NodeDial
+	(*NodeMeasure)(nil),     // 22: skep.v1.NodeMeasure
+	(*NodeMessage)(nil),     // 23: skep.v1.NodeMessage
+	(*NodeListVolumes)(nil), // 24: skep.v1.NodeListVolumes
+	(*NodeVolumes)(nil),     // 25: skep.v1.NodeVolumes
+	(*NodeFailure)(nil),     // 26: skep.v1.NodeFailure
+	(*NodeMeasureDisk)(nil), // 27: skep.v1.NodeMeasureDisk
+	(*NodePruneImages)(nil), // 28: skep.v1.NodePruneImages
+	(*EngineDisk)(nil),      // 29: skep.v1.EngineDisk
+	(*NodePrune)(nil),       // 30: skep.v1.NodePrune
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
 	2,  // 1: skep.v1.ExecRequest.command:type_name -> skep.v1.ExecCommand
-	5,  // 2: skep.v1.ExecRequest.input:type_name -> skep.v1.TunnelInput
-	3,  // 3: skep.v1.ExecCommand.terminal:type_name -> skep.v1.TerminalSize
-	0,  // 4: skep.v1.ForwardRequest.task:type_name -> skep.v1.TaskSelector
-	5,  // 5: skep.v1.ForwardRequest.input:type_name -> skep.v1.TunnelInput
-	3,  // 6: skep.v1.TunnelInput.resize:type_name -> skep.v1.TerminalSize
-	9,  // 7: skep.v1.StatsResponse.tasks:type_name -> skep.v1.TaskStats
-	10, // 8: skep.v1.StatsResponse.silent_nodes:type_name -> skep.v1.SilentNode
-	14, // 9: skep.v1.InviteRequest.invitation:type_name -> skep.v1.Invitation
-	5,  // 10: skep.v1.ManagerMessage.input:type_name -> skep.v1.TunnelInput
-	18, // 11: skep.v1.ManagerMessage.exec:type_name -> skep.v1.NodeExec
-	19, // 12: skep.v1.ManagerMessage.dial:type_name -> skep.v1.NodeDial
-	20, // 13: skep.v1.ManagerMessage.measure:type_name -> skep.v1.NodeMeasure
-	25, // 14: skep.v1.ManagerMessage.measure_disk:type_name -> skep.v1.NodeMeasureDisk
-	26, // 15: skep.v1.ManagerMessage.prune_images:type_name -> skep.v1.NodePruneImages
-	22, // 16: skep.v1.ManagerMessage.list_volumes:type_name -> skep.v1.NodeListVolumes
-	2,  // 17: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	24, // 18: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	6,  // 19: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	8,  // 20: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	27, // 21: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	28, // 22: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	23, // 23: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	1,  // 24: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	4,  // 25: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	7,  // 26: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	11, // 27: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	13, // 28: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	15, // 29: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	21, // 30: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	6,  // 31: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	6,  // 32: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	8,  // 33: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	12, // 34: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	14, // 35: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	16, // 36: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	17, // 37: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	31, // [31:38] is the sub-list for method output_type
-	24, // [24:31] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	6,  // 2: skep.v1.ExecRequest.input:type_name -> skep.v1.TunnelInput
+	4,  // 3: skep.v1.ExecCommand.terminal:type_name -> skep.v1.TerminalSize
+	4,  // 4: skep.v1.TaskStreams.terminal:type_name -> skep.v1.TerminalSize
+	0,  // 5: skep.v1.ForwardRequest.task:type_name -> skep.v1.TaskSelector
+	6,  // 6: skep.v1.ForwardRequest.input:type_name -> skep.v1.TunnelInput
+	4,  // 7: skep.v1.TunnelInput.resize:type_name -> skep.v1.TerminalSize
+	10, // 8: skep.v1.StatsResponse.tasks:type_name -> skep.v1.TaskStats
+	11, // 9: skep.v1.StatsResponse.silent_nodes:type_name -> skep.v1.SilentNode
+	15, // 10: skep.v1.InviteRequest.invitation:type_name -> skep.v1.Invitation
+	6,  // 11: skep.v1.ManagerMessage.input:type_name -> skep.v1.TunnelInput
+	19, // 12: skep.v1.ManagerMessage.exec:type_name -> skep.v1.NodeExec
+	21, // 13: skep.v1.ManagerMessage.dial:type_name -> skep.v1.NodeDial
+	20, // 14: skep.v1.ManagerMessage.attach:type_name -> skep.v1.NodeAttach
+	22, // 15: skep.v1.ManagerMessage.measure:type_name -> skep.v1.NodeMeasure
+	27, // 16: skep.v1.ManagerMessage.measure_disk:type_name -> skep.v1.NodeMeasureDisk
+	28, // 17: skep.v1.ManagerMessage.prune_images:type_name -> skep.v1.NodePruneImages
+	24, // 18: skep.v1.ManagerMessage.list_volumes:type_name -> skep.v1.NodeListVolumes
+	2,  // 19: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 20: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	26, // 21: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	7,  // 22: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	9,  // 23: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	29, // 24: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	30, // 25: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	25, // 26: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	1,  // 27: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 28: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 29: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	12, // 30: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	14, // 31: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	16, // 32: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	23, // 33: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 34: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 35: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 36: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	13, // 37: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	15, // 38: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	17, // 39: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	18, // 40: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	34, // [34:41] is the sub-list for method output_type
+	27, // [27:34] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -2042,13 +2176,13 @@ func file_api_skep_tunnel_proto_init() {
 		return
 	}
 	file_api_skep_engine_disk_proto_init()
-	file_api_skep_tunnel_proto_msgTypes[5].OneofWrappers = []any{
+	file_api_skep_tunnel_proto_msgTypes[6].OneofWrappers = []any{
 		(*TunnelInput_Data)(nil),
 		(*TunnelInput_End)(nil),
 		(*TunnelInput_Resize)(nil),
 		(*TunnelInput_Signal)(nil),
 	}
-	file_api_skep_tunnel_proto_msgTypes[6].OneofWrappers = []any{
+	file_api_skep_tunnel_proto_msgTypes[7].OneofWrappers = []any{
 		(*TunnelOutput_Started)(nil),
 		(*TunnelOutput_Stdout)(nil),
 		(*TunnelOutput_Stderr)(nil),
@@ -2056,16 +2190,17 @@ func file_api_skep_tunnel_proto_init() {
 		(*TunnelOutput_End)(nil),
 		(*TunnelOutput_Exit)(nil),
 	}
-	file_api_skep_tunnel_proto_msgTypes[17].OneofWrappers = []any{
+	file_api_skep_tunnel_proto_msgTypes[18].OneofWrappers = []any{
 		(*ManagerMessage_Input)(nil),
 		(*ManagerMessage_Exec)(nil),
 		(*ManagerMessage_Dial)(nil),
+		(*ManagerMessage_Attach)(nil),
 		(*ManagerMessage_Measure)(nil),
 		(*ManagerMessage_MeasureDisk)(nil),
 		(*ManagerMessage_PruneImages)(nil),
 		(*ManagerMessage_ListVolumes)(nil),
 	}
-	file_api_skep_tunnel_proto_msgTypes[21].OneofWrappers = []any{
+	file_api_skep_tunnel_proto_msgTypes[23].OneofWrappers = []any{
 		(*NodeMessage_Ticket)(nil),
 		(*NodeMessage_Failure)(nil),
 		(*NodeMessage_Output)(nil),
@@ -2080,7 +2215,7 @@ func file_api_skep_tunnel_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_tunnel_proto_rawDesc), len(file_api_skep_tunnel_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

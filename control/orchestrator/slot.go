@@ -101,7 +101,12 @@ func (p *planner) stopDuplicates(s *slot) {
 // mayStart reports whether the next task of a slot may start now, given the slot's other tasks.
 func (p *planner) mayStart(svc *api.Service, others []*api.Task) bool {
 	start, known := p.startsAt(svc, others)
-	return known && !start.After(p.env.Now)
+	return known && !start.After(p.env.Now) && !awaitsCaller(svc)
+}
+
+// awaitsCaller reports whether svc is a one-off job whose caller has yet to attach to its task.
+func awaitsCaller(svc *api.Service) bool {
+	return state.IsOneOff(svc.GetSpec()) && state.Held(svc.GetSpec().GetAnnotations())
 }
 
 // startWhenDue starts the waiting task t, or requeues its slot for when it may start.
@@ -116,7 +121,7 @@ func (p *planner) startWhenDue(s *slot, t *api.Task) {
 // wakeWhenDue requeues a slot when the restart delay of t ends. A predecessor that is still stopping
 // requeues the slot by itself.
 func (p *planner) wakeWhenDue(s *slot, t *api.Task) {
-	if start, known := p.startsAt(s.svc, s.others(t)); known {
+	if start, known := p.startsAt(s.svc, s.others(t)); known && !awaitsCaller(s.svc) {
 		p.out.WakeAt(s.key, start)
 	}
 }

@@ -219,8 +219,11 @@ func operations() []Feature {
 		Trial:   RefusedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name: "one-off tasks", Plural: true,
-		RPCs:    []string{skep.OneOff_Run_FullMethodName},
-		Labels:  []string{state.OneOffLabel},
+		RPCs: []string{
+			skep.OneOff_Run_FullMethodName, skep.HeldJobs_CreateHeldJob_FullMethodName,
+			skep.HeldJobs_StartHeldJob_FullMethodName, skep.JobStreams_Attach_FullMethodName,
+		},
+		Labels:  []string{state.OneOffLabel, state.HeldLabel}, // a caller notices if an older leader starts a held task
 		Because: "Docker managers do not clean up after them",
 		Trial:   RefusedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {

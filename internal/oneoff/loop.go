@@ -11,8 +11,12 @@ import (
 	"skep/store"
 )
 
-// keepFor is how long an abandoned job stays, so that its result can still be read.
-const keepFor = time.Hour
+const (
+	// keepFor is how long an abandoned job stays, so that its result can still be read.
+	keepFor = time.Hour
+	// holdFor is how long a prepared task waits to be started. It keeps its reservations meanwhile.
+	holdFor = 5 * time.Minute
+)
 
 // Loop returns the loop that removes the jobs that their callers left behind. A key is a job's ID.
 func Loop() loop.Any {
@@ -51,8 +55,7 @@ func plan(env *loop.Env, s *store.Snapshot, ids []string, out *loop.Plan[string]
 		if !state.IsOneOff(job.GetSpec()) {
 			continue
 		}
-		since, idle := idleSince(s, job)
-		switch due := since.Add(keepFor); {
+		switch due, idle := expiry(s, job); {
 		case !idle:
 		case due.After(env.Now):
 			out.WakeAt(id, due)
@@ -62,18 +65,21 @@ func plan(env *loop.Env, s *store.Snapshot, ids []string, out *loop.Plan[string]
 	}
 }
 
-// idleSince returns when a job's task ended, or began to wait for a node. idle is false while a node
-// works on it.
-func idleSince(s *store.Snapshot, job *api.Service) (since time.Time, idle bool) {
-	since = job.GetMeta().GetCreatedAt().AsTime()
+// expiry returns when a job is to be removed: some time after its task ended, or began to wait for a
+// node or for its caller. idle is false while a node works on it.
+func expiry(s *store.Snapshot, job *api.Service) (due time.Time, idle bool) {
+	since := job.GetMeta().GetCreatedAt().AsTime()
 	for t := range s.TasksOf(job.GetId()) {
-		switch reached := t.GetStatus().GetState(); {
+		switch reached, updated := t.GetStatus().GetState(), t.GetMeta().GetUpdatedAt().AsTime(); {
 		case reached < api.TaskState_ASSIGNED:
+		case reached == api.TaskState_READY && t.GetDesiredState() == api.TaskState_READY &&
+			state.Held(job.GetSpec().GetAnnotations()):
+			return updated.Add(holdFor), true
 		case !model.Terminal(reached) && model.Wanted(t.GetDesiredState()):
-			return since, false
-		case t.GetMeta().GetUpdatedAt().AsTime().After(since):
-			since = t.GetMeta().GetUpdatedAt().AsTime()
+			return time.Time{}, false
+		case updated.After(since):
+			since = updated
 		}
 	}
-	return since, true
+	return since.Add(keepFor), true
 }

@@ -57,6 +57,8 @@ func TestJobSpec(t *testing.T) {
 				secrets { secret_id: "x" } pull_options { registry_auth: "login" }
 			}
 			networks { target: "net" } restart { condition: NONE }
+			log_driver { name: "local" options [
+				{key: "max-size" value: "100m"}, {key: "max-file" value: "2"}, {key: "compress" value: "false"}] }
 			placement { constraints: ["node.role==worker", "node.id==b"] }
 		}`)
 	c := looptest.New()
@@ -81,7 +83,7 @@ func TestJobSpec(t *testing.T) {
 }
 
 // abandoned returns a cluster with the nodes a and b, and a job that no client follows.
-func abandoned(t *testing.T, constraint string) *looptest.Cluster {
+func abandoned(t *testing.T, constraint string, adapt ...func(*api.ServiceSpec)) *looptest.Cluster {
 	t.Helper()
 	c := looptest.New(orchestrator.Loop(), allocator.Loop(), scheduler.Loop(), Loop())
 	c.Draw(t, "node a\nnode b")
@@ -90,6 +92,9 @@ func abandoned(t *testing.T, constraint string) *looptest.Cluster {
 	spec, err := jobSpec(c.Store.Read(), web, &skep.RunRequest{}, "x")
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, f := range adapt {
+		f(spec)
 	}
 	c.Do(t, func(tx *store.Tx) error {
 		return tx.Create(&api.Service{

@@ -23,6 +23,13 @@ type Server struct {
 
 // Run implements skep.OneOffServer.
 func (s *Server) Run(ctx context.Context, r *skep.RunRequest) (*skep.RunResponse, error) {
+	return s.create(ctx, r, func(*store.Snapshot, *api.ServiceSpec) error { return nil })
+}
+
+// create creates the job for a request, with the changes that adapt makes.
+func (s *Server) create(
+	ctx context.Context, r *skep.RunRequest, adapt func(*store.Snapshot, *api.ServiceSpec) error,
+) (*skep.RunResponse, error) {
 	snapshot := s.Store.Read()
 	service, ok := snapshot.Services.Get(r.GetServiceId())
 	if !ok {
@@ -30,6 +37,9 @@ func (s *Server) Run(ctx context.Context, r *skep.RunRequest) (*skep.RunResponse
 	}
 	spec, err := jobSpec(snapshot, service, r, s.NewID())
 	if err != nil {
+		return nil, err
+	}
+	if err := adapt(snapshot, spec); err != nil {
 		return nil, err
 	}
 	create := &api.CreateServiceRequest{Spec: spec}

@@ -38,16 +38,16 @@ func jobSpec(s *store.Snapshot, service *api.Service, r *skep.RunRequest, unique
 	for _, network := range slices.Concat(task.GetNetworks(), job.GetNetworks()) {
 		network.Aliases, network.Addresses = nil, nil
 	}
-	if task.GetLogDriver().GetName() == "none" { // the caller reads the output as logs
-		task.LogDriver = nil
-	}
 	replica := firstReplica(s, service)
-	if replica.GetNodeId() != "" && slices.ContainsFunc(task.GetContainer().GetMounts(), isLocal) {
-		task.Placement = cmp.Or(task.GetPlacement(), &api.Placement{})
-		node := pair.PublicID(s.Nodes.Get, replica.GetNodeId())
-		task.Placement.Constraints = append(task.Placement.Constraints, "node.id=="+node)
+	if replica.GetNodeId() != "" && hasLocalData(task) {
+		constrain(task, "node.id=="+pair.PublicID(s.Nodes.Get, replica.GetNodeId()))
 	}
 	if c := task.GetContainer(); c != nil {
+		// A caller that cannot attach reads the output from the log. This driver keeps binary data, and
+		// with known limits the caller can tell whether the log has lost its beginning.
+		task.LogDriver = &api.Driver{
+			Name: "local", Options: map[string]string{"max-size": "100m", "max-file": "2", "compress": "false"},
+		}
 		return job, adaptContainer(c, r, replica)
 	}
 	return job, adaptProcess(task, r)
@@ -64,8 +64,15 @@ func only(labels map[string]string, keys ...string) map[string]string {
 	return kept
 }
 
-func isLocal(m *api.Mount) bool {
-	return m.GetSource() != "" && (m.GetType() == api.Mount_VOLUME || m.GetType() == api.Mount_BIND)
+func hasLocalData(task *api.TaskSpec) bool {
+	return slices.ContainsFunc(task.GetContainer().GetMounts(), func(m *api.Mount) bool {
+		return m.GetSource() != "" && (m.GetType() == api.Mount_VOLUME || m.GetType() == api.Mount_BIND)
+	})
+}
+
+func constrain(task *api.TaskSpec, constraint string) {
+	task.Placement = cmp.Or(task.GetPlacement(), &api.Placement{})
+	task.Placement.Constraints = append(task.Placement.Constraints, constraint)
 }
 
 // firstReplica returns the task whose data the job uses: the current one in the lowest slot that has

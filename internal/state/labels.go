@@ -70,6 +70,9 @@ const (
 	ComposeLabel = "skep.stack.compose"
 	// OneOffLabel marks a job that "service run" created. It holds the name of the service that was copied.
 	OneOffLabel = "skep.one-off"
+	// HeldLabel is "true" on a one-off job until its caller is attached to its task. The task and its
+	// container keep the label.
+	HeldLabel = "skep.one-off.held"
 	// ImagePruneLabel is "true" on a cluster whose leader prunes images by itself.
 	ImagePruneLabel = "skep.image-prune"
 )
@@ -121,10 +124,10 @@ func LabelsOn(object Object) []string {
 		return []string{
 			LocalDataLabel, ComposeLabel, OneOffLabel, DockerAPILabel, DisconnectGraceLabel, MoveDeadlineLabel,
 			MinAvailableLabel, BackoffLabel, StrategyLabel, UpdateDeadlineLabel, StopDelayLabel,
-			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel,
+			ScheduleLabel, ScheduleTimezoneLabel, ScheduleTimeoutLabel, HeldLabel,
 		}
 	case OnContainer:
-		return []string{ReadSocketLabel}
+		return []string{ReadSocketLabel, HeldLabel}
 	case OnNode:
 		return []string{
 			PairEngineLabel, PairProblemLabel, PairSwarmdLabel, PairManagerLabel, PairHeldLabel,

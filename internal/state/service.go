@@ -60,6 +60,9 @@ func IsOneOff(spec *api.ServiceSpec) bool {
 	return spec.GetReplicatedJob() != nil && hasLabel(spec, OneOffLabel)
 }
 
+// Held reports whether the annotations of a one-off job have HeldLabel.
+func Held(a *api.Annotations) bool { return a.GetLabels()[HeldLabel] == "true" }
+
 // MinAvailable returns how many replicas a move must leave running. A percentage is rounded up.
 func MinAvailable(spec *api.ServiceSpec, replicas uint64) uint64 {
 	n, percent, _ := parseMinAvailable(serviceLabel(spec, MinAvailableLabel))

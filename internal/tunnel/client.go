@@ -42,6 +42,15 @@ func Exec(ctx context.Context, client skep.TunnelClient, first *skep.ExecRequest
 	return begin(stream, first, func(in *skep.TunnelInput) *skep.ExecRequest { return &skep.ExecRequest{Input: in} })
 }
 
+// Attach connects to the task of a held job.
+func Attach(ctx context.Context, client skep.JobStreamsClient, first *skep.AttachRequest) (*Session, error) {
+	stream, err := client.Attach(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return begin(stream, first, func(in *skep.TunnelInput) *skep.AttachRequest { return &skep.AttachRequest{Input: in} })
+}
+
 // Forward opens a connection.
 func Forward(ctx context.Context, client skep.TunnelClient, first *skep.ForwardRequest) (*Session, error) {
 	stream, err := client.Forward(ctx)

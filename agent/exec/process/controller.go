@@ -8,6 +8,7 @@ import (
 	"iter"
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"skep/agent/exec"
 	"skep/api"
@@ -21,6 +22,8 @@ type controller struct {
 	dir      directory
 	deps     exec.Dependencies
 	life     exec.Lifetime
+	// attachment is the session of a one-off task, until the start takes it.
+	attachment atomic.Pointer[attachment]
 
 	mu   sync.Mutex
 	task *api.Task
@@ -89,7 +92,7 @@ func (c *controller) Start(ctx context.Context) error {
 		return err
 	}
 	if i == nil {
-		if i, err = c.launch(); err != nil {
+		if i, err = c.launchAttached(); err != nil {
 			return err
 		}
 	}

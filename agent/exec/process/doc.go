@@ -8,7 +8,7 @@
 // session and survives the agent. It
 //
 //   - starts the process as the leader of a new session and process group,
-//   - writes its output to rotated log files,
+//   - writes its output to rotated log files, and to the session of a one-off task,
 //   - stops it on request: stop delay, stop signal, grace period, then SIGKILL,
 //   - is the subreaper of its descendants and kills them when the process exits,
 //   - records the exit code and time.

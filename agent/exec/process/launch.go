@@ -73,13 +73,13 @@ func (c *controller) makeWorkDir(held *allocation, owner taskUser) error {
 }
 
 // launch starts the task. On failure it releases everything that it allocated.
-func (c *controller) launch() (*instance, error) {
+func (c *controller) launch(streams shimStreams, session []*os.File) (*instance, error) {
 	task, _ := c.current()
 	held, err := c.makeDirs()
 	if err != nil {
 		return nil, err
 	}
-	r, err := c.start(task, &held)
+	r, err := c.start(task, &held, streams, session)
 	if err != nil {
 		return nil, errors.Join(err, held.release(), c.dir.write(allocationFile, allocation{DefaultUser: held.DefaultUser, Work: held.Work}))
 	}
@@ -103,7 +103,7 @@ func (c *controller) launch() (*instance, error) {
 
 // start allocates the task's resources and spawns its shim. Resources are recorded before they are
 // created, so that a restarted agent can release them.
-func (c *controller) start(task *api.Task, held *allocation) (startReport, error) {
+func (c *controller) start(task *api.Task, held *allocation, streams shimStreams, session []*os.File) (startReport, error) {
 	_, spec := c.current()
 	e := c.executor
 	var err error
@@ -161,7 +161,8 @@ func (c *controller) start(task *api.Task, held *allocation) (startReport, error
 	if err != nil {
 		return startReport{}, err
 	}
-	return spawn(config, taken)
+	config.Streams = streams
+	return spawn(config, taken, session)
 }
 
 // health returns the task's health check, or nil if it has none.

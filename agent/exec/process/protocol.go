@@ -25,7 +25,12 @@ type shimConfig struct {
 	// Reserved is the number of port reservation sockets that follow reportFD.
 	Reserved int
 	Logs     logLimits
+	Streams  shimStreams
 }
+
+// shimStreams describes the descriptors of an attached session, which follow the port reservations: a
+// terminal, or else the session's standard output and error and the frames of its input.
+type shimStreams struct{ Attached, Terminal, Input bool }
 
 // logLimits bounds the disk usage of a task's logs.
 type logLimits struct {

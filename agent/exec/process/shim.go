@@ -9,11 +9,14 @@ import (
 	"os/signal"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"skep/internal/oneoff/inputshim"
 )
 
 // shimName is the shim's argv[0] and its name in ps.
@@ -28,17 +31,20 @@ const (
 // reportFD is the descriptor on which a shim writes its startReport.
 const reportFD = 3
 
-// IsShim reports whether this process was started as a task's shim. Every binary that creates an
-// Executor must check it at the top of main:
+// IsShim reports whether this process was started as the shim of a task, or of a one-off container's
+// input. Every binary that creates an Executor or runs a node must check it at the top of main:
 //
 //	if process.IsShim() {
 //		os.Exit(process.ShimMain())
 //	}
-func IsShim() bool { return len(os.Args) == 2 && os.Args[0] == shimName }
+func IsShim() bool { return len(os.Args) == 2 && os.Args[0] == shimName || inputshim.IsShim() }
 
 // ShimMain runs the shim until all of the task's processes have exited. It returns the shim's
 // own exit status.
 func ShimMain() int {
+	if inputshim.IsShim() {
+		return inputshim.Main()
+	}
 	// PR_SET_PDEATHSIG fires when the forking thread exits, so that thread must stay alive.
 	runtime.LockOSThread()
 	if err := runShim(); err != nil {
@@ -98,6 +104,7 @@ type shim struct {
 	logs   *logWriter
 	copy   sync.WaitGroup
 	pipe   []*os.File
+	input  *os.File // stays open until the input is complete
 
 	lock     *os.File
 	pid      int
@@ -182,27 +189,26 @@ func (sh *shim) prepare(run *runRecord) error {
 	return err
 }
 
-// start starts the process, in its cgroups, with its output in pipes.
+// start starts the process, in its cgroups.
 func (sh *shim) start() error {
-	null, err := os.OpenFile(os.DevNull, os.O_RDONLY, 0)
+	fds, err := sh.openStreams()
+	var files []uintptr
+	for _, fd := range fds {
+		defer func() { _ = unix.Close(fd) }()
+		files = append(files, uintptr(fd))
+	}
 	if err != nil {
 		return err
 	}
-	files := []uintptr{null.Fd()}
-	defer func() { _ = null.Close() }()
-	for _, stream := range []string{stdout, stderr} {
-		read, write, err := pipe()
-		if err != nil {
-			return fmt.Errorf("make a pipe: %w", err)
-		}
-		defer func() { _ = unix.Close(write) }()
-		files = append(files, uintptr(write))
-		sh.pipe = append(sh.pipe, read)
-		sh.copy.Go(func() { sh.logs.copy(stream, read) })
-		// Opening /dev/stdout or /dev/stderr checks the pipe's owner.
-		if user := sh.config.User; user != nil {
-			if err := unix.Fchown(write, int(user.UID), int(user.GID)); err != nil {
-				return fmt.Errorf("give the task's user access to %s: %w", stream, err)
+	if sh.config.Streams.Terminal {
+		files = slices.Repeat(files, 3)
+	}
+	// Opening /dev/stdout and the like checks the owner.
+	for n, fd := range files {
+		isNull := n == 0 && !sh.config.Streams.Input
+		if user := sh.config.User; user != nil && !isNull {
+			if err := unix.Fchown(int(fd), int(user.UID), int(user.GID)); err != nil {
+				return fmt.Errorf("give the task's user access to its standard streams: %w", err)
 			}
 		}
 	}
@@ -216,6 +222,7 @@ func (sh *shim) start() error {
 		Files: files,
 		Sys: &syscall.SysProcAttr{
 			Setsid:     true,
+			Setctty:    sh.config.Streams.Terminal,
 			Credential: sh.config.User.credential(),
 			Pdeathsig:  syscall.SIGKILL,
 		},

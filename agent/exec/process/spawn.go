@@ -15,8 +15,8 @@ import (
 // spawnTimeout limits the wait for a shim's startReport.
 const spawnTimeout = 30 * time.Second
 
-// spawn starts a shim, passes it the port reservations and returns its report.
-func spawn(config shimConfig, taken []reservation) (startReport, error) {
+// spawn starts a shim, passes it the port reservations and a session's descriptors, and returns its report.
+func spawn(config shimConfig, taken []reservation, session []*os.File) (startReport, error) {
 	stdin, err := newPipe()
 	if err != nil {
 		return startReport{}, err
@@ -44,7 +44,7 @@ func spawn(config shimConfig, taken []reservation) (startReport, error) {
 		Dir: "/",
 		// Minimize the shim's memory use.
 		Env:   []string{"GOMAXPROCS=1", "GOGC=25"},
-		Files: files,
+		Files: append(files, session...),
 		Sys:   &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {

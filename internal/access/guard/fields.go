@@ -126,7 +126,7 @@ func whyRefused(field protoreflect.FieldDescriptor) string {
 func allowedLabel(key string) bool {
 	switch key {
 	case state.BackoffLabel, state.ComposeLabel, state.DisconnectGraceLabel, state.EncryptionLabel,
-		state.LocalDataLabel, state.MinAvailableLabel, state.MoveDeadlineLabel, state.OneOffLabel,
+		state.LocalDataLabel, state.MinAvailableLabel, state.MoveDeadlineLabel, state.OneOffLabel, state.HeldLabel,
 		state.ScheduleLabel, state.ScheduleTimeoutLabel, state.ScheduleTimezoneLabel,
 		state.StopDelayLabel, state.StrategyLabel, state.UpdateDeadlineLabel:
 		return true

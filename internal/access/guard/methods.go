@@ -77,6 +77,9 @@ func audienceOf(method string) access.Audience {
 		skep.Stacks_Plan_FullMethodName: // a plan would tell a reader whether it guessed a secret
 		return access.Deployers
 	case skep.OneOff_Run_FullMethodName,
+		skep.HeldJobs_CreateHeldJob_FullMethodName,
+		skep.HeldJobs_StartHeldJob_FullMethodName,
+		skep.JobStreams_Attach_FullMethodName,
 		skep.Tunnel_Exec_FullMethodName,
 		skep.Tunnel_Forward_FullMethodName:
 		return access.Executors

@@ -33,7 +33,7 @@ const (
 		Stacks/Plan Stacks/Apply Previews/PreviewUpdate
 		StackHistory/ReadRevision StackHistory/FinishRevision StackHistory/RemoveRevisions
 		Registries/ResolveImage Schedules/RunJob Schedules/SuspendJob`
-	forExec = `Tunnel/Exec Tunnel/Forward OneOff/Run`
+	forExec = `Tunnel/Exec Tunnel/Forward OneOff/Run HeldJobs/CreateHeldJob HeldJobs/StartHeldJob JobStreams/Attach`
 )
 
 // Deployer returns a caller who deploys the stack shop.

@@ -28,7 +28,7 @@ const (
 	dialTimeout = 5 * time.Second
 )
 
-// taskContainer is the running container of a task.
+// taskContainer is the container of a task.
 type taskContainer struct {
 	docker *client.Client
 	id     string
@@ -36,11 +36,20 @@ type taskContainer struct {
 
 // Task returns the running container of a task. Other containers cannot be reached.
 func (e *Engine) Task(ctx context.Context, taskID string) (tunnel.Task, error) {
+	c, err := e.findContainer(ctx, taskID, client.ContainerListOptions{Filters: client.Filters{}})
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// findContainer returns the container of a task if it is among those listed.
+func (e *Engine) findContainer(ctx context.Context, taskID string, list client.ContainerListOptions) (*taskContainer, error) {
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
 	docker := e.client.Current(ctx)
-	filters := client.Filters{}.Add("label", taskIDLabel+"="+taskID)
-	found, err := docker.ContainerList(ctx, client.ContainerListOptions{Filters: filters})
+	list.Filters = list.Filters.Add("label", taskIDLabel+"="+taskID)
+	found, err := docker.ContainerList(ctx, list)
 	if err != nil {
 		return nil, fmt.Errorf("ask its Docker Engine for the task's container: %w", err)
 	}

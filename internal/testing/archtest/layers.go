@@ -20,6 +20,7 @@ var layers = map[string]int{
 	"internal/sys/version":    1,
 
 	"internal/observe/loghandler": 1,
+	"internal/oneoff/inputshim":   1,
 
 	"api/networkdb":  2,
 	"internal/state": 2,

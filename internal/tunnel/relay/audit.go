@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	actionExec, actionForward = "exec", "port-forward"
-	auditInterval             = 10 * time.Minute
+	actionExec, actionForward, actionAttach = "exec", "port-forward", "attach"
+	auditInterval                           = 10 * time.Minute
 )
 
 // forward identifies the connections that share an audit entry.

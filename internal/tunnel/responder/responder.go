@@ -30,11 +30,13 @@ const (
 type Config struct {
 	// Find returns a running task of this node.
 	Find func(ctx context.Context, taskID string) (tunnel.Task, error)
+	// FindHeld returns a one-off task of this node that waits for its session.
+	FindHeld func(ctx context.Context, taskID string) (tunnel.HeldTask, error)
 	// Dial returns a new connection to the manager that sent an invitation.
 	Dial func(*skep.Invitation) (*grpc.ClientConn, error)
 	// Disk is nil without a paired engine.
 	Disk Disk
-	// NoExec refuses commands and forwarded connections.
+	// NoExec refuses commands, forwarded connections and input for one-off tasks.
 	NoExec bool
 	Log    *slog.Logger
 }
@@ -147,6 +149,8 @@ func (r *Responder) answer(ctx context.Context, s *session, request *skep.Manage
 		return r.enter(ctx, m.Exec.GetTaskId(), func(t tunnel.Task) error { return s.exec(ctx, t, m.Exec) })
 	case *skep.ManagerMessage_Dial:
 		return r.enter(ctx, m.Dial.GetTaskId(), func(t tunnel.Task) error { return s.forward(ctx, t, m.Dial) })
+	case *skep.ManagerMessage_Attach:
+		return r.attach(ctx, s, m.Attach)
 	case *skep.ManagerMessage_Measure:
 		return r.query(s, func() (*skep.NodeMessage, error) { return r.measure(ctx, m.Measure), nil })
 	case *skep.ManagerMessage_MeasureDisk, *skep.ManagerMessage_PruneImages, *skep.ManagerMessage_ListVolumes:
@@ -170,6 +174,23 @@ func (r *Responder) enter(ctx context.Context, taskID string, run func(tunnel.Ta
 		return err
 	}
 	return run(task)
+}
+
+// attach runs the session of a one-off task.
+func (r *Responder) attach(ctx context.Context, s *session, request *skep.NodeAttach) error {
+	if r.cfg.NoExec && tunnel.Interactive(request.GetStreams()) {
+		return model.Errorf(model.Precondition, "its swarmd runs with --no-exec: omit -i and -t")
+	}
+	if !r.sessions.TryAcquire(1) {
+		return model.Errorf(model.Exhausted,
+			"it has reached its limit of %d commands and forwarded connections: close some and try again", MaxSessions)
+	}
+	defer r.sessions.Release(1)
+	task, err := r.cfg.FindHeld(ctx, request.GetTaskId())
+	if err != nil {
+		return err
+	}
+	return s.attach(ctx, task, request)
 }
 
 // query answers a request that has a single reply.

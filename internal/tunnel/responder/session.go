@@ -126,11 +126,32 @@ func (s *session) exec(ctx context.Context, task tunnel.Task, request *skep.Node
 	if err != nil {
 		return err
 	}
+	return s.interact(ctx, process, request.GetTaskId(), request.GetCommand().GetTerminal() != nil)
+}
+
+// attach carries the streams of a one-off task. Unless that is interactive, the session cannot affect it.
+func (s *session) attach(ctx context.Context, task tunnel.HeldTask, request *skep.NodeAttach) error {
+	process, err := task.Attach(ctx, request.GetStreams())
+	if err != nil {
+		return err
+	}
+	if tunnel.Interactive(request.GetStreams()) {
+		return s.interact(ctx, process, request.GetTaskId(), request.GetStreams().GetTerminal() != nil)
+	}
+	detach := sync.OnceFunc(process.Close)
+	defer detach()
+	defer context.AfterFunc(ctx, detach)()
+	s.started(request.GetTaskId())
+	return s.sendOutput(process)
+}
+
+// interact connects a process to the session until it exits or ctx is done.
+func (s *session) interact(ctx context.Context, process tunnel.Process, taskID string, terminal bool) error {
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s.started(request.GetTaskId())
+	s.started(taskID)
 	helpers.Go(func() {
 		s.control(ctx, process)
 		hangUp(process)
@@ -138,12 +159,17 @@ func (s *session) exec(ctx context.Context, task tunnel.Task, request *skep.Node
 	helpers.Go(func() {
 		switch {
 		case s.feed(ctx, process) != nil: // the command has stopped reading, or the session is lost
-		case request.GetCommand().GetTerminal() != nil:
+		case terminal:
 			_, _ = process.Write([]byte{endOfFile})
 		default:
 			_ = process.CloseWrite()
 		}
 	})
+	return s.sendOutput(process)
+}
+
+// sendOutput sends all output of a process, and then its exit status.
+func (s *session) sendOutput(process tunnel.Process) error {
 	status, err := process.Wait(outputWriter{session: s}, outputWriter{session: s, stderr: true})
 	if err != nil {
 		return err
