@@ -58,8 +58,11 @@ func (c *console) printPrune(r *skep.PruneImagesResponse, dryRun bool) (err erro
 		node string
 	}
 	var images []row
-	var failures []string
+	var warnings, failures []string
 	for _, n := range r.GetNodes() {
+		for _, warning := range n.GetWarnings() {
+			warnings = append(warnings, fmt.Sprintf("node %s: %s", n.GetHostname(), warning))
+		}
 		if n.GetError() != "" {
 			failures = append(failures, fmt.Sprintf("node %s was not pruned: %s", n.GetHostname(), n.GetError()))
 		}
@@ -90,7 +93,7 @@ func (c *console) printPrune(r *skep.PruneImagesResponse, dryRun bool) (err erro
 	for _, name := range r.GetUnpaired() {
 		c.warn("skipped node " + name + ": its Docker Engine is not paired with a swarmd")
 	}
-	c.warn(failures...)
+	c.warn(append(warnings, failures...)...)
 	if err == nil && len(failures) > 0 {
 		return exitf(ExitError, "")
 	}

@@ -129,7 +129,10 @@ type EngineDisk struct {
 	// Whether a running task has a log file without a size limit.
 	UnrotatedLogs bool `protobuf:"varint,8,opt,name=unrotated_logs,json=unrotatedLogs,proto3" json:"unrotated_logs,omitempty"`
 	// Why the latest measurement failed. The other fields are then from the last one that succeeded.
-	Error         string `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
+	// The other file systems that hold the engine's images, as the containerd image store may have. Each has only a path,
+	// the figures and low, or else an error.
+	ImageDisks    []*EngineDisk `protobuf:"bytes,10,rep,name=image_disks,json=imageDisks,proto3" json:"image_disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -225,6 +228,13 @@ func (x *EngineDisk) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *EngineDisk) GetImageDisks() []*EngineDisk {
+	if x != nil {
+		return x.ImageDisks
+	}
+	return nil
 }
 
 type PruneImagesRequest struct {
@@ -342,7 +352,9 @@ type NodePrune struct {
 	Hostname string                 `protobuf:"bytes,2,opt,name=hostname,proto3" json:"hostname,omitempty"`
 	Images   []*PrunedImage         `protobuf:"bytes,3,rep,name=images,proto3" json:"images,omitempty"`
 	// Why the node was not pruned. If the connection was lost, it may have removed some images.
-	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// What the caller should know about a prune that did not fail. Each continues "node NAME: ".
+	Warnings      []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -403,6 +415,13 @@ func (x *NodePrune) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *NodePrune) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type PrunedImage struct {
@@ -575,7 +594,7 @@ const file_api_skep_engine_disk_proto_rawDesc = "" +
 	"\x10ListDisksRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\">\n" +
 	"\x11ListDisksResponse\x12)\n" +
-	"\x05disks\x18\x01 \x03(\v2\x13.skep.v1.EngineDiskR\x05disks\"\x8f\x02\n" +
+	"\x05disks\x18\x01 \x03(\v2\x13.skep.v1.EngineDiskR\x05disks\"\xc5\x02\n" +
 	"\n" +
 	"EngineDisk\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
@@ -587,18 +606,22 @@ const file_api_skep_engine_disk_proto_rawDesc = "" +
 	"\fused_percent\x18\x06 \x01(\rR\vusedPercent\x12\x10\n" +
 	"\x03low\x18\a \x01(\bR\x03low\x12%\n" +
 	"\x0eunrotated_logs\x18\b \x01(\bR\runrotatedLogs\x12\x14\n" +
-	"\x05error\x18\t \x01(\tR\x05error\"F\n" +
+	"\x05error\x18\t \x01(\tR\x05error\x124\n" +
+	"\vimage_disks\x18\n" +
+	" \x03(\v2\x13.skep.v1.EngineDiskR\n" +
+	"imageDisks\"F\n" +
 	"\x12PruneImagesRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"[\n" +
 	"\x13PruneImagesResponse\x12(\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x12.skep.v1.NodePruneR\x05nodes\x12\x1a\n" +
-	"\bunpaired\x18\x02 \x03(\tR\bunpaired\"\x84\x01\n" +
+	"\bunpaired\x18\x02 \x03(\tR\bunpaired\"\xa0\x01\n" +
 	"\tNodePrune\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12,\n" +
 	"\x06images\x18\x03 \x03(\v2\x14.skep.v1.PrunedImageR\x06images\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"f\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12\x1a\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"f\n" +
 	"\vPrunedImage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
@@ -641,17 +664,18 @@ var file_api_skep_engine_disk_proto_goTypes = []any{
 }
 var file_api_skep_engine_disk_proto_depIdxs = []int32{
 	2, // 0: skep.v1.ListDisksResponse.disks:type_name -> skep.v1.EngineDisk
-	5, // 1: skep.v1.PruneImagesResponse.nodes:type_name -> skep.v1.NodePrune
-	6, // 2: skep.v1.NodePrune.images:type_name -> skep.v1.PrunedImage
-	0, // 3: skep.v1.EngineDisks.ListDisks:input_type -> skep.v1.ListDisksRequest
-	3, // 4: skep.v1.EngineDisks.PruneImages:input_type -> skep.v1.PruneImagesRequest
-	1, // 5: skep.v1.EngineDisks.ListDisks:output_type -> skep.v1.ListDisksResponse
-	4, // 6: skep.v1.EngineDisks.PruneImages:output_type -> skep.v1.PruneImagesResponse
-	5, // [5:7] is the sub-list for method output_type
-	3, // [3:5] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	2, // 1: skep.v1.EngineDisk.image_disks:type_name -> skep.v1.EngineDisk
+	5, // 2: skep.v1.PruneImagesResponse.nodes:type_name -> skep.v1.NodePrune
+	6, // 3: skep.v1.NodePrune.images:type_name -> skep.v1.PrunedImage
+	0, // 4: skep.v1.EngineDisks.ListDisks:input_type -> skep.v1.ListDisksRequest
+	3, // 5: skep.v1.EngineDisks.PruneImages:input_type -> skep.v1.PruneImagesRequest
+	1, // 6: skep.v1.EngineDisks.ListDisks:output_type -> skep.v1.ListDisksResponse
+	4, // 7: skep.v1.EngineDisks.PruneImages:output_type -> skep.v1.PruneImagesResponse
+	6, // [6:8] is the sub-list for method output_type
+	4, // [4:6] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_engine_disk_proto_init() }

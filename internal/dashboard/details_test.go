@@ -184,9 +184,10 @@ func TestNodePageShowsDiskAndClaims(t *testing.T) {
 	}
 	f.disk.Store(&skep.EngineDisk{
 		NodeId: "engine", Path: "/var/lib/docker", UsedPercent: 91, Low: true, Error: "no reply",
+		ImageDisks: []*skep.EngineDisk{{Path: "/images", UsedPercent: 40}},
 	})
 	page := f.await("/nodes/swarmd", "/var/lib/docker", "91% full", "last known: no reply", `class="bad" value="91"`,
-		">data<", "idle", `"/services/db">db.1`, ">old<", "left behind",
+		"Image disk <code>/images", "40% full", ">data<", "idle", `"/services/db">db.1`, ">old<", "left behind",
 		`<td>gone.1, moved to <a href="/nodes/m1">host-m1`)
 	if strings.Contains(page, "elsewhere") {
 		t.Errorf("the page has a claim on another node:\n%s", page)

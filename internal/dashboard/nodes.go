@@ -136,8 +136,8 @@ type nodeDetail struct {
 	ID, Availability, Platform, Engine, Message string
 	Labels                                      labelList
 	Tasks                                       taskTable
-	// Disk is nil unless the node is paired.
-	Disk       *diskMeter
+	// Disks is empty unless the node is paired.
+	Disks      []diskMeter
 	Claims     []claimRow
 	MoreClaims int
 }
@@ -169,7 +169,7 @@ func (s *Server) nodePage(r request) page {
 		d.Platform = clip(p.GetOs()+"/"+model.Architecture(p.GetArchitecture()), maxNameLen)
 	}
 	if m.Paired() {
-		d.Disk = s.disk(r, n.GetId())
+		d.Disks = s.disks(r, n.GetId())
 	}
 	d.Claims, d.MoreClaims = claimRows(r.snapshot, n.GetId())
 	return page{"node", d}

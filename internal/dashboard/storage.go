@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -10,25 +11,33 @@ import (
 	"skep/store"
 )
 
-// diskMeter is the disk of a node's engine. Text is empty if its usage is not known.
+// diskMeter is a disk of a node's engine. Text is empty if its usage is not known.
 type diskMeter struct {
-	Path, Text, Note string
-	Percent          uint32
-	Low              bool
+	Label, Path, Text, Note string
+	Percent                 uint32
+	Low                     bool
 }
 
-// disk returns the disk of a paired node.
-func (s *Server) disk(r request, nodeID string) *diskMeter {
+// disks returns the disks of a paired node. There is at least one.
+func (s *Server) disks(r request, nodeID string) []diskMeter {
 	a := r.polls.disks.latest(r, func(ctx context.Context) (*skep.ListDisksResponse, error) {
 		return skep.NewEngineDisksClient(s.cfg.Conn).ListDisks(ctx, &skep.ListDisksRequest{NodeId: nodeID})
 	})
-	meter := &diskMeter{Note: a.absence}
+	meters := []diskMeter{{Label: "Engine disk", Note: a.absence}}
 	for _, d := range a.response.GetDisks() {
-		meter.Note = redactor{}.message(d.Error)
-		if d.Path != "" {
-			meter.Path, meter.Text = clip(d.Path, maxLabelLen), enginedisk.Text(d)
-			meter.Percent, meter.Low = d.UsedPercent, d.Low
+		meters = []diskMeter{meterOf("Engine disk", d, d.Error)}
+		for _, images := range d.ImageDisks {
+			meters = append(meters, meterOf("Image disk", images, cmp.Or(images.Error, d.Error)))
 		}
+	}
+	return meters
+}
+
+func meterOf(label string, d *skep.EngineDisk, failure string) diskMeter {
+	meter := diskMeter{Label: label, Note: redactor{}.message(failure)}
+	if d.Path != "" {
+		meter.Path, meter.Text = clip(d.Path, maxLabelLen), enginedisk.Text(d)
+		meter.Percent, meter.Low = d.UsedPercent, d.Low
 	}
 	return meter
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,11 +25,11 @@ const (
 type attempt struct {
 	at     time.Time
 	failed bool
-	// full is whether the disk has been above prunePercent ever since.
+	// full is whether a disk has been above prunePercent ever since.
 	full bool
 }
 
-// due reports whether the next prune should start, given whether the disk is above prunePercent.
+// due reports whether the next prune should start, given whether a disk is above prunePercent.
 func (a attempt) due(full bool) bool {
 	switch {
 	case full && !a.full:
@@ -91,7 +92,9 @@ func (s *Server) startDue(ctx context.Context, before map[string]*pruner, runnin
 }
 
 func (s *Server) pruneIfDue(ctx context.Context, m pair.Machine, last attempt) attempt {
-	full := s.measure(ctx, m).GetUsedPercent() > prunePercent
+	full := slices.ContainsFunc(All(s.measure(ctx, m)), func(d *skep.EngineDisk) bool {
+		return d.GetUsedPercent() > prunePercent
+	})
 	if !last.due(full) {
 		last.full = full
 		return last

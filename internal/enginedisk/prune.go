@@ -12,11 +12,12 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/revision"
 	"skep/internal/state/pair"
+	"skep/internal/sys/backoff"
 	"skep/model"
 	"skep/store"
 )
 
-const pruneTimeout = 10 * time.Minute
+const pruneTimeout, recoveryWait = 10 * time.Minute, 5 * time.Second
 
 // PruneImages implements skep.EngineDisksServer.
 func (s *Server) PruneImages(ctx context.Context, r *skep.PruneImagesRequest) (*skep.PruneImagesResponse, error) {
@@ -42,22 +43,46 @@ func (s *Server) PruneImages(ctx context.Context, r *skep.PruneImagesRequest) (*
 	request := &skep.NodePruneImages{Needed: neededImages(snapshot), DryRun: r.GetDryRun()}
 	response.Nodes = onPaired(machines, func(m pair.Machine) *skep.NodePrune {
 		result := s.prune(ctx, m, request)
-		// The entry comes last and may fail, because a manager with a full disk must be able to prune.
-		if n := removed(result); n > 0 && !r.GetDryRun() {
-			if err := s.Audit(ctx, "image prune", hostname(m), fmt.Sprintf("images removed: %d", n)); err != nil {
-				s.Log.WarnContext(ctx, "failed to record an image prune", slog.Any("error", err))
-			}
+		if removed(result) > 0 && !r.GetDryRun() {
+			s.record(ctx, result)
 		}
 		return result
 	})
 	return response, nil
 }
 
+// record writes the audit entry of a prune. It comes last and may fail, because a manager with a full
+// disk must be able to prune.
+func (s *Server) record(ctx context.Context, result *skep.NodePrune) {
+	s.awaitWritable(ctx)
+	detail := fmt.Sprintf("images removed: %d", removed(result))
+	if err := s.Audit(ctx, "image prune", result.GetHostname(), detail); err != nil {
+		s.Log.WarnContext(ctx, "failed to record an image prune",
+			slog.String("node.id", result.GetNodeId()), slog.Any("error", err))
+		result.Warnings = append(result.Warnings, "its images were removed, but "+err.Error())
+	}
+}
+
+// awaitWritable gives the raft log time to notice the space that a prune has freed.
+func (s *Server) awaitWritable(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, recoveryWait)
+	defer cancel()
+	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: time.Second}
+	for model.KindOf(s.Store.Update(ctx, func(*store.Tx) error { return nil })) == model.Unavailable {
+		if retry.Wait(ctx) != nil {
+			return
+		}
+	}
+}
+
 func (s *Server) prune(ctx context.Context, m pair.Machine, request *skep.NodePruneImages) *skep.NodePrune {
 	defer s.expire(m.Engine.GetId())
 	message := &skep.ManagerMessage{Message: &skep.ManagerMessage_PruneImages{PruneImages: request}}
 	reply, err := s.ask(ctx, m, message, pruneTimeout)
-	result := &skep.NodePrune{NodeId: m.Engine.GetId(), Hostname: hostname(m), Images: reply.GetPruned().GetImages()}
+	result := &skep.NodePrune{
+		NodeId: m.Engine.GetId(), Hostname: hostname(m),
+		Images: reply.GetPruned().GetImages(), Warnings: reply.GetPruned().GetWarnings(),
+	}
 	if err != nil {
 		result.Error = err.Error()
 	}

@@ -53,6 +53,11 @@ func Text(d *skep.EngineDisk) string {
 	return fmt.Sprintf("%d%% full, %s free", d.GetUsedPercent(), units.BytesSize(float64(d.GetAvailableBytes())))
 }
 
+// All returns the disk of an engine's data directory, and then those of its images.
+func All(d *skep.EngineDisk) []*skep.EngineDisk {
+	return append([]*skep.EngineDisk{d}, d.GetImageDisks()...)
+}
+
 // ListDisks implements skep.EngineDisksServer.
 func (s *Server) ListDisks(ctx context.Context, r *skep.ListDisksRequest) (*skep.ListDisksResponse, error) {
 	snapshot := s.Store.Read()

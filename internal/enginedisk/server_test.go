@@ -26,6 +26,7 @@ type swarm struct {
 	*Server
 	t                         *testing.T
 	percent, measures, prunes atomic.Uint32
+	imagePercent              atomic.Uint32
 	silent                    atomic.Bool
 }
 
@@ -75,7 +76,8 @@ func (s *swarm) answer(ctx context.Context, _ pair.Machine, r *skep.ManagerMessa
 		return &skep.NodeMessage{Message: &skep.NodeMessage_Pruned{Pruned: pruned}}, nil
 	}
 	s.measures.Add(1)
-	return &skep.NodeMessage{Message: &skep.NodeMessage_Disk{Disk: &skep.EngineDisk{UsedPercent: s.percent.Load()}}}, nil
+	disk := &skep.EngineDisk{UsedPercent: s.percent.Load(), ImageDisks: []*skep.EngineDisk{{UsedPercent: s.imagePercent.Load()}}}
+	return &skep.NodeMessage{Message: &skep.NodeMessage_Disk{Disk: disk}}, nil
 }
 
 func TestNeededImages(t *testing.T) {
@@ -115,6 +117,9 @@ func TestPruneReportsEveryNode(t *testing.T) {
 		r, err := s.PruneImages(t.Context(), &skep.PruneImagesRequest{})
 		if err != nil || len(r.Nodes) != 1 || len(r.Nodes[0].Images) != 1 || !slices.Equal(r.Unpaired, []string{"b"}) {
 			t.Errorf("got %v, %v; want an image from a, and b as unpaired", r, err)
+		}
+		if got := strings.Join(r.Nodes[0].Warnings, ""); !strings.Contains(got, "the disk is full") {
+			t.Errorf("got the warnings %q, want why there is no audit entry", got)
 		}
 		s.silent.Store(true)
 		r, err = s.PruneImages(t.Context(), &skep.PruneImagesRequest{NodeId: "a"})
@@ -181,6 +186,8 @@ func TestAutomaticPruning(t *testing.T) {
 		expect("while the node is silent", 2*time.Hour, 0)
 		s.silent.Store(false)
 		expect("after a failure", 2*time.Hour, 1)
+		s.imagePercent.Store(81)
+		expect("when the image disk passes 80%", time.Minute, 1)
 		s.setAutomatic("false")
 		s.percent.Store(99)
 		expect("when turned off", 72*time.Hour, 0)

@@ -1,7 +1,9 @@
 package insight
 
 import (
+	"cmp"
 	"fmt"
+	"strings"
 
 	"skep/api/skep"
 	"skep/internal/enginedisk"
@@ -13,15 +15,23 @@ func (h *healthCheck) checkEngineDisks() {
 	var unrotated []string
 	for _, d := range h.engineDisks {
 		name, about := d.GetHostname(), ofNode("disk-low", d.GetNodeId())
+		var low []string
+		failure := ""
+		for _, disk := range enginedisk.All(d) {
+			if disk.GetLow() {
+				low = append(low, disk.GetPath()+" is "+enginedisk.Text(disk))
+			}
+			failure = cmp.Or(failure, disk.GetError())
+		}
 		switch {
-		case d.GetLow():
+		case len(low) > 0:
 			h.problem(about, skep.Problem_WARNING,
 				fmt.Sprintf("node %s is low on disk space", name),
-				fmt.Sprintf("%s is %s; on a full disk, pulls and writes fail", d.GetPath(), enginedisk.Text(d)),
+				strings.Join(low, "; ")+"; on a full disk, pulls and writes fail",
 				fmt.Sprintf("run 'swarmctl image prune --node %s'; 'docker system df' there shows the rest", name))
-		case d.GetError() != "": // under the same ID, so that a leader without figures reports no recovery
+		case failure != "": // under the same ID, so that a leader without figures reports no recovery
 			h.problem(about, skep.Problem_NOTE, fmt.Sprintf("the disk of node %s is not measured", name),
-				d.GetError(), "until its swarmd can measure it, check the free space there with 'df'")
+				failure, "until its swarmd can measure it, check the free space there with 'df'")
 		}
 		if d.GetUnrotatedLogs() {
 			unrotated = append(unrotated, name)

@@ -44,6 +44,22 @@ func TestLowDiskWarnsPerNodeAndUnrotatedLogsAreNotedOnce(t *testing.T) {
 	}
 }
 
+func TestImageDiskCountsAsItsNodesDisk(t *testing.T) {
+	t.Parallel()
+	for want, images := range map[string]*skep.EngineDisk{
+		"WARNING /images is 95% full": {Path: "/images", UsedPercent: 95, Low: true},
+		"NOTE no containerd":          {Error: "no containerd"},
+	} {
+		h := healthCheck{response: &skep.ClusterHealthResponse{}}
+		h.engineDisks = []*skep.EngineDisk{{NodeId: "1", Path: "/data", ImageDisks: []*skep.EngineDisk{images}}}
+		h.checkEngineDisks()
+		p := h.response.Problems
+		if len(p) != 1 || p[0].Id != "disk-low/1" || !strings.HasPrefix(p[0].Severity.String()+" "+p[0].Why, want) {
+			t.Errorf("got %v, want %s", p, want)
+		}
+	}
+}
+
 // leadWithDisk runs a new leader for five minutes. Its paired node reports disk, or fails to if that is nil.
 func leadWithDisk(t *testing.T, cfg notify.Config, disk *skep.EngineDisk) {
 	t.Helper()

@@ -1,12 +1,15 @@
 package localengine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/moby/moby/api/types/system"
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
@@ -27,30 +30,70 @@ type Disk struct {
 	EditImages func(edit func(TaskImages) bool) error
 	Log        *slog.Logger
 
-	low, pruning atomic.Bool
+	pruning atomic.Bool
+	low     sync.Map // the paths whose disk is low
+	// imageDirs is containerd's last answer. A low disk must not seem to recover while containerd is slow.
+	imageDirs atomic.Pointer[[]string]
 }
 
-// Measure describes the file system of the engine's data directory.
+// Measure describes the file systems of the engine's data directory and of its images.
 func (d *Disk) Measure(ctx context.Context) (*skep.EngineDisk, error) {
 	info, err := d.Engine.Info(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var stat unix.Statfs_t
-	if err := unix.Statfs(info.DockerRootDir, &stat); err != nil {
-		return nil, fmt.Errorf("swarmd cannot measure the engine's directory %s: %w", info.DockerRootDir, err)
+	disk, device, err := d.measureDir(info.DockerRootDir)
+	if err != nil {
+		return nil, err
 	}
-	disk := d.assess((stat.Blocks-stat.Bfree)*uint64(stat.Bsize), stat.Bavail*uint64(stat.Bsize))
-	disk.Path, disk.UnrotatedLogs = info.DockerRootDir, d.hasUnrotatedLogs(ctx)
+	if usesContainerdStore(info) {
+		disk.ImageDisks = d.measureImageDisks(ctx, info, device)
+	}
+	disk.UnrotatedLogs = d.hasUnrotatedLogs(ctx)
 	return disk, nil
 }
 
-func (d *Disk) assess(used, available uint64) *skep.EngineDisk {
+// measureImageDisks describes each file system of the containerd image store other than dataDevice.
+func (d *Disk) measureImageDisks(ctx context.Context, info system.Info, dataDevice uint64) []*skep.EngineDisk {
+	if dirs, err := imageDirs(ctx, info); err == nil {
+		d.imageDirs.Store(&dirs)
+	} else if d.imageDirs.Load() == nil {
+		return []*skep.EngineDisk{{Error: describe(fmt.Errorf("swarmd cannot find the engine's images: %w", err))}}
+	}
+	var disks []*skep.EngineDisk
+	measured := map[uint64]bool{dataDevice: true}
+	for _, dir := range *d.imageDirs.Load() {
+		switch disk, device, err := d.measureDir(dir); {
+		case err != nil:
+			disks = append(disks, &skep.EngineDisk{Error: describe(err)})
+		case !measured[device]:
+			disks, measured[device] = append(disks, disk), true
+		}
+	}
+	return disks
+}
+
+func (d *Disk) measureDir(dir string) (_ *skep.EngineDisk, device uint64, _ error) {
+	var file unix.Stat_t
+	var stat unix.Statfs_t
+	if err := cmp.Or(unix.Stat(dir, &file), unix.Statfs(dir, &stat)); err != nil {
+		return nil, 0, fmt.Errorf("swarmd cannot measure the engine's directory %s: %w", dir, err)
+	}
+	disk := d.assess(dir, (stat.Blocks-stat.Bfree)*uint64(stat.Bsize), stat.Bavail*uint64(stat.Bsize))
+	return disk, uint64(file.Dev), nil //nolint:unconvert // it has 32 bits on some platforms
+}
+
+func (d *Disk) assess(dir string, used, available uint64) *skep.EngineDisk {
 	total := max(used+available, 1)
 	percent := uint32((100*used + total - 1) / total)
-	low := percent >= lowPercent || (d.low.Load() && percent >= recoveredPercent)
-	d.low.Store(low)
-	return &skep.EngineDisk{UsedBytes: used, AvailableBytes: available, UsedPercent: percent, Low: low}
+	_, wasLow := d.low.Load(dir)
+	low := percent >= lowPercent || (wasLow && percent >= recoveredPercent)
+	if low {
+		d.low.Store(dir, struct{}{})
+	} else {
+		d.low.Delete(dir)
+	}
+	return &skep.EngineDisk{Path: dir, UsedBytes: used, AvailableBytes: available, UsedPercent: percent, Low: low}
 }
 
 // hasUnrotatedLogs looks at the running tasks, because an engine does not report its default log

@@ -31,11 +31,17 @@ func (d *Disk) Prune(ctx context.Context, request *skep.NodePruneImages) (*skep.
 		return nil, fmt.Errorf("list its images and containers: %w", err)
 	}
 	result := &skep.NodePrune{}
+	if stock.containerdStore && !d.Engine.reportsIdentity(ctx) {
+		result.Warnings = append(result.Warnings, unknownOriginWarning)
+	}
+	for id := range stock.used { // an earlier release also recorded local builds
+		stock.lookUpSources(ctx, d.Engine, id)
+	}
 	for _, unused := range stock.removable(request.GetNeeded(), time.Now()) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		pruned := &skep.PrunedImage{Id: unused.ID, Name: namesOf(unused)[0], SizeBytes: uint64(max(unused.Size, 0))}
+		pruned := &skep.PrunedImage{Id: unused.ID, Name: stock.nameOf(unused), SizeBytes: uint64(max(unused.Size, 0))}
 		result.Images = append(result.Images, pruned)
 		if request.GetDryRun() {
 			continue
@@ -64,7 +70,7 @@ func (d *Disk) remove(ctx context.Context, i image.Summary) error {
 	return nil
 }
 
-// removable returns the images that a prune removes. Each has at least one name.
+// removable returns the images that a prune removes.
 func (s stock) removable(needed []string, now time.Time) []image.Summary {
 	keep := map[string]bool{}
 	for _, name := range needed {
@@ -81,8 +87,16 @@ func (s stock) removable(needed []string, now time.Time) []image.Summary {
 		isNeeded := keep[i.ID] ||
 			slices.ContainsFunc(namesOf(i), func(name string) bool { return keep[identity(name)] }) ||
 			slices.ContainsFunc(needed, func(shortID string) bool { return abbreviates(shortID, i.ID) })
-		return !usedByTask || now.Sub(firstUse) < minImageAge || isNeeded || !fromRegistry(i)
+		return !usedByTask || now.Sub(firstUse) < minImageAge || isNeeded || !s.fromRegistry(i)
 	})
+}
+
+// nameOf returns the name under which a removable image is reported.
+func (s stock) nameOf(i image.Summary) string {
+	if names := namesOf(i); len(names) > 0 {
+		return names[0]
+	}
+	return s.pullSources[i.ID][0] + "@" + i.ID
 }
 
 // namesOf returns the tags of an image, and then its references by digest.
@@ -106,23 +120,4 @@ func identity(name string) string {
 
 func abbreviates(short, id string) bool {
 	return strings.HasPrefix(id, "sha256:"+strings.TrimPrefix(short, "sha256:"))
-}
-
-// fromRegistry reports whether an image has a registry's digest in each repository that names it. A
-// name without one was given on this machine, and could not be pulled again.
-func fromRegistry(i image.Summary) bool {
-	pulled := map[string]bool{}
-	for _, name := range namesOf(i) {
-		parsed, err := reference.ParseNormalizedNamed(name)
-		if err != nil {
-			return false
-		}
-		_, pulled[parsed.Name()] = parsed.(reference.Digested) // digests come after tags
-	}
-	for _, hasDigest := range pulled {
-		if !hasDigest {
-			return false
-		}
-	}
-	return len(pulled) > 0
 }

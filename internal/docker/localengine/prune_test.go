@@ -63,7 +63,7 @@ func TestOnlyOldUnneededImagesOfTasksAreRemovable(t *testing.T) {
 }
 
 // stockedEngine returns a Disk on a full file system, and a function that lists the engine's DELETE
-// requests. The engine refuses to remove the image "busy".
+// requests. The engine refuses to remove the image "busy", and is too old to name sources if s has none.
 func stockedEngine(t *testing.T, s stock) (*Disk, func() []string) {
 	t.Helper()
 	var mu sync.Mutex
@@ -72,16 +72,26 @@ func stockedEngine(t *testing.T, s stock) (*Disk, func() []string) {
 	if s.containerdStore {
 		info.DriverStatus = [][2]string{{"driver-type", "io.containerd.snapshotter.v1"}}
 	}
-	fake := fakeengine.Start(t, "1.44", "1.52", func(w http.ResponseWriter, r *http.Request) {
+	version := "1.52"
+	if s.pullSources != nil {
+		version = identityVersion
+	}
+	fake := fakeengine.Start(t, "1.44", version, func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
-		switch path := strings.TrimPrefix(r.URL.Path, "/v1.52"); {
+		switch path := strings.TrimPrefix(r.URL.Path, "/v"+version); {
 		case path == "/info":
 			_ = json.NewEncoder(w).Encode(info)
 		case path == "/images/json":
 			_ = json.NewEncoder(w).Encode(s.images)
 		case path == "/containers/json":
 			_ = json.NewEncoder(w).Encode(s.containers)
+		case r.Method == http.MethodGet && strings.HasPrefix(path, "/images/"):
+			var inspect image.InspectResponse
+			for _, repository := range s.pullSources[strings.Split(path, "/")[2]] {
+				inspect.Identity = &image.Identity{Pull: []image.PullIdentity{{Repository: repository}}}
+			}
+			_ = json.NewEncoder(w).Encode(inspect)
 		case r.Method != http.MethodDelete || r.URL.Query().Has("force"):
 			t.Errorf("unexpected request %s %s", r.Method, r.URL)
 		case strings.Contains(path, "busy"):
@@ -128,15 +138,53 @@ func TestPruneGoesOnAfterARefusalAndOnAFullDisk(t *testing.T) {
 	}
 }
 
+func TestContainerdStoreLosesOnlyImagesThatARegistryHas(t *testing.T) {
+	t.Parallel()
+	id := digestOf("a")
+	for name, c := range map[string]struct {
+		tags, sources, want string
+		tooOld              bool
+	}{
+		"pulled by tag":             {tags: "web:1", sources: "docker.io/library/web", want: "web:1"},
+		"the registry has a port":   {tags: "r.example:5000/web:1", sources: "r.example/web", want: "r.example:5000/web:1"},
+		"and a host without a dot":  {tags: "r:5000/web:1", sources: "docker.io/r/web", want: "r:5000/web:1"},
+		"its tag has moved on":      {sources: "r.example/web", want: "r.example/web@" + id},
+		"built here":                {tags: "web:1"},
+		"built here, and replaced":  {},
+		"also has a local tag":      {tags: "web:1 mine:1", sources: "docker.io/library/web"},
+		"the engine does not tell":  {tags: "web:1", tooOld: true},
+		"tagged for another source": {tags: "other.example/web:1", sources: "r.example/web"},
+	} {
+		i := image.Summary{ID: id, RepoTags: strings.Fields(c.tags)}
+		for _, tag := range i.RepoTags { // this store lists a digest for every tag
+			i.RepoDigests = append(i.RepoDigests, strings.TrimSuffix(tag, ":1")+"@"+id)
+		}
+		s := stock{containerdStore: true, images: []image.Summary{i}, used: TaskImages{id: {}}}
+		if !c.tooOld {
+			s.pullSources = map[string][]string{id: strings.Fields(c.sources)}
+		}
+		disk, _ := stockedEngine(t, s)
+		r, err := disk.Prune(t.Context(), &skep.NodePruneImages{DryRun: true})
+		got := ""
+		for _, pruned := range r.GetImages() {
+			got += pruned.Name
+		}
+		if err != nil || got != c.want || (len(r.Warnings) > 0) != c.tooOld {
+			t.Errorf("%s: got %v, %v; want %q", name, r, err, c.want)
+		}
+	}
+}
+
 func TestRecordFollowsTheEngine(t *testing.T) {
 	t.Parallel()
 	task := func(id, name, reference string) container.Summary {
 		labels := map[string]string{taskIDLabel: "t1"}
 		return container.Summary{ImageID: id, Image: reference, Names: []string{name}, Labels: labels, Created: 100}
 	}
-	for containerdStore, want := range map[bool][]string{false: {"known", "pinned", "tagged"}, true: {"known", "pinned"}} {
+	for containerdStore, want := range map[bool][]string{false: {"known", "pinned", "tagged"}, true: {"known", "tagged"}} {
 		disk, _ := stockedEngine(t, stock{
 			containerdStore: containerdStore,
+			pullSources:     map[string][]string{"tagged": {"docker.io/library/web"}, "manual": {"docker.io/library/web"}},
 			images:          []image.Summary{{ID: "known"}, {ID: "pinned"}, {ID: "tagged"}, {ID: "manual"}},
 			containers: []container.Summary{
 				task("known", "/web.1.t1", "web@"+digestOf("c")), task("pinned", "/web.1.t1", "web@"+digestOf("d")),
@@ -159,7 +207,7 @@ func TestLowDiskRecoversWellBelowItsThreshold(t *testing.T) {
 		percent uint32
 		low     bool
 	}{{0, 0, false}, {890, 89, false}, {891, 90, true}, {1000, 100, true}, {850, 85, true}, {840, 84, false}, {880, 88, false}} {
-		if got := d.assess(step.used, 1000-step.used); got.UsedPercent != step.percent || got.Low != step.low {
+		if got := d.assess("/data", step.used, 1000-step.used); got.UsedPercent != step.percent || got.Low != step.low {
 			t.Errorf("got %v, want %+v", got, step)
 		}
 	}

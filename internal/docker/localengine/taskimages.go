@@ -61,16 +61,10 @@ func (d *Disk) recordEvent(ctx context.Context, event events.Message, containerd
 		d.edit(ctx, func(used TaskImages) { delete(used, id) })
 	case event.Type == events.ContainerEventType && IsTask(attributes, attributes["name"]):
 		r, err := d.Engine.client.Current(ctx).ContainerInspect(ctx, id, client.ContainerInspectOptions{})
-		if err == nil && mayBePulled(attributes["image"], containerdStore) {
+		if err == nil && (!containerdStore || len(d.Engine.pullSources(ctx, r.Container.Image)) > 0) {
 			d.edit(ctx, func(used TaskImages) { used.add(r.Container.Image, time.Now()) })
 		}
 	}
-}
-
-// mayBePulled reports whether a task's image can be told from a local one. The containerd image store
-// lists a digest even for a local build, so there only a digest in the task's spec proves a registry.
-func mayBePulled(reference string, containerdStore bool) bool {
-	return !containerdStore || strings.Contains(reference, "@")
 }
 
 func (t TaskImages) add(id string, at time.Time) {
@@ -100,6 +94,15 @@ type stock struct {
 	containers      []container.Summary
 	used            TaskImages
 	containerdStore bool
+	// pullSources holds the results of lookUpSources by image ID.
+	pullSources map[string][]string
+}
+
+// lookUpSources asks the containerd image store, once, where an image came from.
+func (s stock) lookUpSources(ctx context.Context, engine *Engine, id string) {
+	if _, known := s.pullSources[id]; s.containerdStore && !known {
+		s.pullSources[id] = engine.pullSources(ctx, id)
+	}
 }
 
 // takeStock lists the engine's images and containers, and brings the record up to date with them.
@@ -120,16 +123,25 @@ func (d *Disk) takeStock(ctx context.Context) (stock, error) {
 	}
 	s := stock{
 		images: images.Items, containers: containers.Items,
-		containerdStore: slices.Contains(info.DriverStatus, [2]string{"driver-type", "io.containerd.snapshotter.v1"}),
+		containerdStore: usesContainerdStore(info), pullSources: map[string][]string{},
+	}
+	// Local builds stay out of the record, because release 0.3.0 would remove them after a downgrade.
+	var tasks []container.Summary
+	for _, c := range s.containers {
+		if !IsTask(c.Labels, c.Names...) {
+			continue
+		}
+		s.lookUpSources(ctx, d.Engine, c.ImageID)
+		if !s.containerdStore || len(s.pullSources[c.ImageID]) > 0 {
+			tasks = append(tasks, c)
+		}
 	}
 	s.used = d.edit(ctx, func(used TaskImages) {
 		maps.DeleteFunc(used, func(id string, at time.Time) bool {
 			return at.Before(began) && !slices.ContainsFunc(s.images, func(i image.Summary) bool { return i.ID == id })
 		})
-		for _, c := range s.containers {
-			if IsTask(c.Labels, c.Names...) && mayBePulled(c.Image, s.containerdStore) {
-				used.add(c.ImageID, time.Unix(c.Created, 0))
-			}
+		for _, c := range tasks {
+			used.add(c.ImageID, time.Unix(c.Created, 0))
 		}
 	})
 	return s, nil
