@@ -31,6 +31,7 @@ type Config struct {
 	Store *store.Store
 	Now   func() time.Time
 	// Engine is the address of the Docker Engine whose mirrors and insecure registries apply, if any.
+	// It also repeats the requests to a registry that fail.
 	Engine string
 	// RunHelper replaces the docker-credential programs in tests.
 	RunHelper func(ctx context.Context, name, host string) (registry.Login, error)
@@ -54,7 +55,7 @@ func New(cfg Config) *Server {
 		cfg.RunHelper = runHelper
 	}
 	return &Server{
-		cfg: cfg, client: &registry.Client{Settings: registry.EngineSettings(cfg.Engine)},
+		cfg: cfg, client: &registry.Client{Settings: registry.EngineSettings(cfg.Engine), Engine: cfg.Engine},
 		helpers: map[string]*helper{}, checks: map[hostLogin]check{},
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"sync"
@@ -30,6 +31,9 @@ const (
 	timeout       = 30 * time.Second
 	loginTimeout  = 10 * time.Second
 	mirrorTimeout = 10 * time.Second
+	// connectTimeout applies if the engine can be asked instead. Where only the engine knows the proxy, a
+	// firewall often drops direct connections without an answer.
+	connectTimeout = 3 * time.Second
 	// maxDocument limits the size of a manifest or image config.
 	maxDocument = 4 << 20
 	// maxRemembered limits the digests whose platforms a Client keeps.
@@ -40,6 +44,8 @@ const (
 type Client struct {
 	// Settings, if set, returns the engine's current settings.
 	Settings func(context.Context) Settings
+	// Engine, if set, is the address of a Docker Engine that repeats each request that fails.
+	Engine string
 
 	mu sync.Mutex
 	// platforms is keyed by digest.
@@ -56,10 +62,20 @@ func (c *Client) settings(ctx context.Context) Settings {
 // Check asks a registry whether it accepts a login. The error has kind Denied if it does not.
 func (c *Client) Check(ctx context.Context, host string, login Login) error {
 	ping := func(ctx context.Context, r *remote.Registry) error { return r.Ping(ctx) }
-	if err := c.settings(ctx).endpoint(ctx, host).call(ctx, loginTimeout, login, ping); err != nil {
-		return model.Errorf(kindOf(err), "log in to %s: %w", host, err)
+	err := c.call(ctx, c.settings(ctx).endpoint(ctx, host), loginTimeout, login, ping)
+	if err == nil {
+		return nil
 	}
-	return nil
+	kind := kindOf(err)
+	// An engine cannot try a registry token. A refused login is not repeated, which could lock its account.
+	if c.Engine != "" && login.RegistryToken == "" && kind != model.Denied {
+		ofEngine := c.checkOnEngine(ctx, host, login)
+		if ofEngine == nil {
+			return nil
+		}
+		kind, err = moreTelling(err, ofEngine)
+	}
+	return model.Errorf(kind, "log in to %s: %w", host, err)
 }
 
 // Resolve is like [Client.Inspect], but returns the API's message.
@@ -79,9 +95,9 @@ func (c *Client) Resolve(
 	return response, nil
 }
 
-// Inspect looks up an image in its registry's mirrors, which do not get the login, and then in the registry.
-// It may omit the platforms if the image has knownDigest. The error has kind NotFound if the image does not
-// exist, and Denied if the registry requires other credentials.
+// Inspect looks up an image in its registry's mirrors, which do not get the login, then in the registry,
+// and last through the engine. It may omit the platforms if the image has knownDigest. The error has kind
+// NotFound if the image does not exist, and Denied if the registry requires other credentials.
 func (c *Client) Inspect(
 	ctx context.Context, image reference.Named, login Login, knownDigest string,
 ) (out registry.DistributionInspect, err error) {
@@ -98,19 +114,27 @@ func (c *Client) Inspect(
 	}
 	settings := c.settings(ctx)
 	for _, mirror := range settings.mirrors(ctx, ref.Registry) {
-		if mirror.call(ctx, mirrorTimeout, Login{}, lookUp) == nil {
+		if c.call(ctx, mirror, mirrorTimeout, Login{}, lookUp) == nil {
 			return out, nil
 		}
 	}
-	if err = settings.endpoint(ctx, ref.Registry).call(ctx, timeout, login, lookUp); err != nil {
-		return out, model.Errorf(kindOf(err), "look up image %s: %w", reference.FamiliarString(image), err)
+	if err = c.call(ctx, settings.endpoint(ctx, ref.Registry), timeout, login, lookUp); err == nil {
+		return out, nil
 	}
-	return out, nil
+	kind := kindOf(err)
+	if c.Engine != "" {
+		found, ofEngine := c.inspectOnEngine(ctx, image, login)
+		if ofEngine == nil {
+			return found, nil
+		}
+		kind, err = moreTelling(err, ofEngine)
+	}
+	return out, model.Errorf(kind, "look up image %s: %w", reference.FamiliarString(image), err)
 }
 
 // call runs f with a connection to e.
-func (e endpoint) call(
-	ctx context.Context, limit time.Duration, login Login, f func(context.Context, *remote.Registry) error,
+func (c *Client) call(
+	ctx context.Context, e endpoint, limit time.Duration, login Login, f func(context.Context, *remote.Registry) error,
 ) error {
 	r, err := remote.NewRegistry(e.host)
 	if err != nil {
@@ -118,6 +142,9 @@ func (e endpoint) call(
 	}
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{InsecureSkipVerify: e.insecure},
+	}
+	if c.Engine != "" {
+		transport.DialContext = (&net.Dialer{Timeout: connectTimeout}).DialContext
 	}
 	defer transport.CloseIdleConnections()
 	r.PlainHTTP = e.plainHTTP
