@@ -7,7 +7,9 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"google.golang.org/grpc"
@@ -39,7 +41,8 @@ type Config struct {
 	// ends. The first message means that the node is registered. Every message carries the node,
 	// the managers, the network keys and the root CA.
 	Notify func(*api.SessionMessage)
-	// Alongside, if set, runs during each session, on its connection. It must return when ctx is done.
+	// Alongside, if set, runs during each session, on its connection, and also while a full disk on
+	// either side keeps sessions from lasting. It must return when ctx is done.
 	Alongside func(ctx context.Context, conn grpc.ClientConnInterface)
 	// Hostname overrides the hostname that the executor reports.
 	Hostname string
@@ -199,6 +202,32 @@ type Done func(registered bool, err error)
 type managerConn struct {
 	conn grpc.ClientConnInterface
 	done Done
+	// endAlongside is set while Config.Alongside runs. It waits for its end.
+	endAlongside func()
+}
+
+func (l *managerConn) startAlongside(ctx context.Context, alongside func(context.Context, grpc.ClientConnInterface)) {
+	if alongside == nil || l.endAlongside != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { alongside(ctx, l.conn) })
+	l.endAlongside = func() { cancel(); running.Wait() }
+}
+
+func (l *managerConn) stopAlongside() {
+	if l.endAlongside != nil {
+		l.endAlongside()
+		l.endAlongside = nil
+	}
+}
+
+// diskFull reports whether this node or the leader has run out of space. Only the text of the
+// leader's error reaches the node.
+func diskFull(err error) bool {
+	text := fmt.Sprint(err)
+	return strings.Contains(text, syscall.ENOSPC.Error()) || strings.Contains(text, syscall.EDQUOT.Error())
 }
 
 // connReusable reports whether the manager itself ended the session and can accept a new one on
@@ -215,13 +244,15 @@ func (a *Agent) runSessions(ctx context.Context, description *api.NodeDescriptio
 	retry := backoff.Backoff{Initial: 100 * time.Millisecond, Max: maxRoundDelay, Jitter: 1, Rand: a.cfg.Random}
 	var delay time.Duration
 	var l *managerConn
+	var wasFull bool // a full disk ended the previous session
 	release := func(registered bool, err error) {
 		if l != nil {
+			l.stopAlongside()
 			l.done(registered, err)
 			l = nil
 		}
 	}
-	defer func() { release(true, context.Cause(ctx)) }() // a connection is only kept after registering
+	defer func() { release(true, context.Cause(ctx)) }() // a connection is only kept if its manager answers
 	for ctx.Err() == nil {
 		began, registered := time.Now(), false
 		err := errors.New("node description is unavailable")
@@ -232,10 +263,18 @@ func (a *Agent) runSessions(ctx context.Context, description *api.NodeDescriptio
 			l, err = a.connect(ctx)
 		}
 		if description != nil && l != nil {
-			registered, err = a.runSession(ctx, l.conn, description)
-			if !registered || !connReusable(err) {
+			registered, err = a.runSession(ctx, l, description)
+			switch {
+			case diskFull(err) && (registered || wasFull):
+				// The request that frees space arrives through Alongside. The first refusal still
+				// releases the connection, because Done is how the node learns the reason.
+				l.startAlongside(ctx, a.cfg.Alongside)
+			case registered && connReusable(err):
+				l.stopAlongside()
+			default:
 				release(registered, err)
 			}
+			wasFull = diskFull(err)
 		}
 		a.cfg.Notify(nil)
 		if ctx.Err() != nil {
@@ -255,12 +294,17 @@ func (a *Agent) runSessions(ctx context.Context, description *api.NodeDescriptio
 		if registered && time.Since(began) > delay { // keep backing off if sessions fail immediately
 			retry.Reset()
 		}
+		managers := 1
 		if a.cfg.ManagerCount != nil {
-			retry.Max = maxRoundDelay / time.Duration(max(a.cfg.ManagerCount(), 1))
+			managers = max(a.cfg.ManagerCount(), 1)
 		}
+		retry.Max = maxRoundDelay / time.Duration(managers)
 		delay = retry.Next()
 		a.cfg.Log.Warn("manager session ended", "node.id", a.cfg.NodeID, "registered", registered, "retry", delay, "error", err)
 		pause(ctx, delay)
+		if !registered && managers > 1 { // a manager with a full disk may be cut off from the leader
+			release(registered, err)
+		}
 	}
 }
 
@@ -269,7 +313,7 @@ func (a *Agent) connect(ctx context.Context) (*managerConn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to a manager: %w", err)
 	}
-	return &managerConn{conn, done}, nil
+	return &managerConn{conn: conn, done: done}, nil
 }
 
 func pause(ctx context.Context, d time.Duration) {

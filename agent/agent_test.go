@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -571,6 +573,43 @@ func (b *fullStorage) Write(changed []agent.Record, deleted []string) error {
 		return errors.New("no space left on device")
 	}
 	return b.Memory.Write(changed, deleted)
+}
+
+func TestAlongsideOutlastsSessionsOnlyOnAFullDisk(t *testing.T) {
+	for name, c := range map[string]struct {
+		refusal error
+		want    int32
+	}{
+		"the node's disk is full":   {nil, 1},
+		"the leader's disk is full": {status.Error(codes.Unavailable, "write: no space left on device"), 1},
+		"there is no leader":        {status.Error(codes.Unavailable, "no leader"), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				var started, running atomic.Int32
+				m := &manager{refusal: c.refusal, assignments: func(_ int, send func(*api.AssignmentsMessage)) error {
+					send(complete("1", assign("a")))
+					return nil
+				}}
+				m.alongside = func(ctx context.Context, _ grpc.ClientConnInterface) {
+					started.Add(1)
+					running.Add(1)
+					<-ctx.Done()
+					running.Add(-1)
+				}
+				storage := &fullStorage{full: true}
+				w := run(t, m, machine(), storage)
+				defer w.stop()
+				advance(time.Minute)
+				if m.sessions() < 2 || started.Load() != c.want || running.Load() != c.want {
+					t.Errorf("started %d times in %d sessions, and %d run; want %d", started.Load(), m.sessions(), running.Load(), c.want)
+				}
+				storage.mu.Lock()
+				defer storage.mu.Unlock()
+				storage.full = false
+			})
+		})
+	}
 }
 
 func TestTaskIsStoredBeforeStart(t *testing.T) {

@@ -29,6 +29,10 @@ type manager struct {
 	tasks       func(send func(*api.TasksMessage)) error
 	// silent withholds the first session message.
 	silent bool
+	// refusal, if set, fails every registration.
+	refusal error
+	// alongside is the agent's Config.Alongside.
+	alongside func(context.Context, grpc.ClientConnInterface)
 	// period is the heartbeat period, 5 seconds if zero, and lag the latency of a heartbeat.
 	period time.Duration
 	lag    func() time.Duration
@@ -53,6 +57,9 @@ func (m *manager) Session(request *api.SessionRequest, stream grpc.ServerStreami
 	id := fmt.Sprint("session", len(m.requests))
 	silent := m.silent
 	m.mu.Unlock()
+	if m.refusal != nil {
+		return m.refusal
+	}
 	if !silent {
 		if err := stream.Send(&api.SessionMessage{SessionId: id, Node: &api.Node{Id: "n"}}); err != nil {
 			return err
@@ -156,7 +163,7 @@ func run(t *testing.T, m *manager, executor exec.Executor, storage agent.Storage
 	w := &worker{executor: executor, storage: storage}
 	var err error
 	w.Agent, err = agent.New(agent.Config{
-		NodeID: "n", Executor: executor, Storage: storage,
+		NodeID: "n", Executor: executor, Storage: storage, Alongside: m.alongside,
 		Connect: func(context.Context) (grpc.ClientConnInterface, agent.Done, error) {
 			m.mu.Lock()
 			defer m.mu.Unlock()

@@ -44,12 +44,12 @@ type session struct {
 }
 
 // runSession registers the node and returns the error that ended the session.
-func (a *Agent) runSession(ctx context.Context, conn grpc.ClientConnInterface, description *api.NodeDescription) (registered bool, err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
+func (a *Agent) runSession(parent context.Context, l *managerConn, description *api.NodeDescription) (registered bool, err error) {
+	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
 	group, ctx := errgroup.WithContext(ctx)
 
-	s := &session{agent: a, client: api.NewDispatcherClient(conn), broker: api.NewLogBrokerClient(conn)}
+	s := &session{agent: a, client: api.NewDispatcherClient(l.conn), broker: api.NewLogBrokerClient(l.conn)}
 	began := time.Now()
 	timeout := time.AfterFunc(a.timeout, func() { cancel(errRegistrationTimeout) })
 	defer timeout.Stop()
@@ -74,9 +74,7 @@ func (a *Agent) runSession(ctx context.Context, conn grpc.ClientConnInterface, d
 	group.Go(func() error { return s.report(ctx) })
 	group.Go(func() error { return s.reportVolumes(ctx) })
 	group.Go(func() error { return s.serveLogs(ctx) })
-	if alongside := a.cfg.Alongside; alongside != nil {
-		group.Go(func() error { alongside(ctx, conn); return nil })
-	}
+	l.startAlongside(parent, a.cfg.Alongside)
 	// If a goroutine above fails, heartbeatLoop returns its error as the cause of ctx.
 	err = s.heartbeatLoop(ctx, description)
 	cancel(err)

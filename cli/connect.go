@@ -24,6 +24,8 @@ import (
 const (
 	localSocket  = ".skep/swarmd.sock"
 	systemSocket = "/var/run/swarmd.sock"
+	// systemStateDir is swarmd's default --state-dir.
+	systemStateDir = "/var/lib/swarmd"
 	// A list of 100,000 tasks exceeds gRPC's default limit of 4 MiB.
 	maxMessage = 1 << 30
 )
@@ -163,9 +165,29 @@ func findSocket(flag, env string, stat func(string) (fs.FileInfo, error)) (strin
 			return candidate.path, nil
 		}
 	}
-	return "", exitf(ExitUnavailable, "found no swarmd on this machine: tried %s\n"+
-		"Start it, name its socket with --socket or SWARM_SOCKET, or reach a manager with -H ssh://USER@HOST.",
-		strings.Join(tried, ", "))
+	_, err := stat(systemStateDir)
+	return "", exitf(ExitUnavailable, "found no swarmd on this machine: tried %s\n%s",
+		strings.Join(tried, ", "), adviceWithoutSwarmd(err == nil, diskIsFull(systemStateDir)))
+}
+
+// adviceWithoutSwarmd says what to do about a missing socket, given whether systemStateDir exists and
+// whether its disk is full.
+func adviceWithoutSwarmd(hasState, full bool) string {
+	const others = "name its socket with --socket or SWARM_SOCKET, or reach a manager with -H ssh://USER@HOST."
+	switch {
+	case hasState && full:
+		return "The disk of " + systemStateDir + " is full: free some space, then check 'systemctl status swarmd'."
+	case hasState:
+		return "swarmd has run here, and is stopped or keeps exiting: 'systemctl status swarmd' shows which, and why.\n" +
+			"If it runs, " + others
+	}
+	return "Start it, " + others
+}
+
+func diskIsFull(dir string) bool {
+	const minFreeBytes = 1 << 20
+	var stat syscall.Statfs_t
+	return syscall.Statfs(dir, &stat) == nil && stat.Blocks > 0 && stat.Bavail*uint64(stat.Bsize) < minFreeBytes
 }
 
 func ownedByCaller(info fs.FileInfo) bool {

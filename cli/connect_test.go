@@ -60,6 +60,19 @@ func TestFindSocket(t *testing.T) {
 	}
 }
 
+func TestAdviceIsToStartSwarmdOnlyWhereItNeverRan(t *testing.T) {
+	t.Parallel()
+	for want, got := range map[string]string{
+		"Start it":      adviceWithoutSwarmd(false, false),
+		"keeps exiting": adviceWithoutSwarmd(true, false),
+		"is full":       adviceWithoutSwarmd(true, true),
+	} {
+		if !strings.Contains(got, want) || want != "Start it" && strings.Contains(got, "Start it") {
+			t.Errorf("got %q, want only %q", got, want)
+		}
+	}
+}
+
 func TestExitStatus(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -25,8 +25,8 @@ func (n *node) runRole(ctx context.Context) error {
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return err
-		case err != nil && diskFull(err) && n.role.hasStarted():
-			// A running node keeps supervising its tasks. At startup the error is fatal instead,
+		case err != nil && diskFull(err) && (n.role.hasStarted() || !n.firstStart()):
+			// A member keeps supervising its tasks. On the first start the error is fatal instead,
 			// so that the operator sees it.
 			if err := n.stall(ctx, "the disk of the state directory, "+n.dir.path+", is full: this node cannot run as a manager or change its role; free some space and it will retry", err, func() error { return nil }); err != nil {
 				return err
@@ -46,12 +46,15 @@ func (n *node) runRole(ctx context.Context) error {
 	return nil
 }
 
+// firstStart reports whether this manager is still initializing or joining its swarm.
+func (n *node) firstStart() bool { return n.rootKey != nil || n.joiningRaft }
+
 // promotionPending reports whether the node has a manager's certificate but is not a raft member
 // yet. If its manager fails, exiting would only leave its tasks unsupervised. The result is false
 // while an operator waits for the outcome of a start: a new swarm, a join or --force-new-cluster.
 func (n *node) promotionPending() bool {
 	forcing := n.cfg.ForceNewCluster && !n.hadRole
-	if !n.isManager() || n.rootKey != nil || n.joiningRaft || forcing {
+	if !n.isManager() || n.firstStart() || forcing {
 		return false
 	}
 	s, err := n.dir.load()

@@ -41,7 +41,8 @@
 //
 // The directories "log" (package wal) and "snapshots" (package snap) hold files
 // encrypted by package seal. At least two snapshots and the log since the older one are
-// kept, so a damaged newest snapshot loses nothing.
+// kept, so a damaged newest snapshot loses nothing. The directory "reserve" holds the
+// space that a member needs to start and to win an election on a full disk.
 //
 // A member that needs compacted entries receives the leader's snapshot into a temporary
 // file ([Node.ReceiveSnapshot]). Once the file is durable and raft accepts it, the file

@@ -51,6 +51,7 @@ func (n *Node) logDir() string { return path.Join(n.cfg.Dir, "log") }
 func (n *Node) open() error {
 	logs := wal.Config{
 		FS: n.cfg.FS, Dir: n.logDir(), Keys: n.rotation.keys, SegmentBytes: n.cfg.SegmentBytes,
+		ReserveDir: path.Join(n.cfg.Dir, "reserve"),
 	}
 	n.snapshots = snap.Dir{FS: n.cfg.FS, Path: path.Join(n.cfg.Dir, "snapshots"), Keys: logs.Keys}
 	for _, dir := range []string{logs.Dir, n.snapshots.Path} {

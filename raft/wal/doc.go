@@ -36,4 +36,6 @@
 //     ring can be used for reading.
 //   - Open always starts a new segment with a new derived key, so two copies of one
 //     backup never reuse a nonce.
+//   - On a full disk that segment is small, and may take a file from [Config.ReserveDir].
+//     It is as durable as any other.
 package wal

@@ -29,6 +29,9 @@ type Config struct {
 	// was received from another member. If the log does not contain that entry, Open
 	// completes the interrupted [Log.Restart].
 	Restart *uint64
+	// ReserveDir, if set, holds 512 KiB of files that let Open succeed on a full disk. It
+	// must be on the file system of Dir.
+	ReserveDir string
 }
 
 func (c Config) withDefaults() Config {
@@ -57,6 +60,8 @@ type Log struct {
 	last    position  // of the last entry written
 	written HardState // the hard state on disk
 	err     error     // the first write or sync failure
+
+	reserveFilled bool
 
 	// Appended since the last Flush.
 	state   HardState
@@ -88,6 +93,7 @@ func Create(cfg Config, id uint64, owner string, state HardState, entries []*raf
 	if err := l.startSegment(1, 0, entries); err != nil {
 		return nil, fmt.Errorf("create the raft log in %s: %w", cfg.Dir, err)
 	}
+	l.fillReserve()
 	return l, nil
 }
 
@@ -130,8 +136,12 @@ func (l *Log) flush() (int, error) {
 	if l.state != l.written {
 		content = appendHardState(nil, l.state)
 	}
+	zeroed := l.out.zeroed
 	if err := l.out.preallocate(batchSize(content, l.entries)); err != nil {
 		return 0, fmt.Errorf("preallocate raft log %s: %w", l.out.name, err)
+	}
+	if l.out.zeroed > zeroed { // the disk has space
+		l.fillReserve()
 	}
 	l.buf = l.out.frames(l.buf[:0], l.batch+1, content, l.entries)
 	if err := l.out.write(l.buf); err != nil {
@@ -162,11 +172,16 @@ func (l *Log) flushed(entries []*raftpb.Entry) {
 // The origin uses the flushed hard state, not the buffered one. Otherwise a crash could
 // leave a commit index beyond the last entry.
 func (l *Log) startSegment(number uint64, prevEnd int64, entries []*raftpb.Entry) error {
+	return l.startSegmentIn(l.cfg, l.cfg.FS.Create, number, prevEnd, entries)
+}
+
+// startSegmentIn is startSegment with the file that create returns.
+func (l *Log) startSegmentIn(cfg Config, create createFunc, number uint64, prevEnd int64, entries []*raftpb.Entry) error {
 	content := appendOrigin(nil, origin{
 		segment: number, prevEnd: uint64(prevEnd), prevBatch: l.batch,
 		before: l.last, state: l.written, id: l.id, owner: l.owner,
 	})
-	out, err := newWriter(l.cfg, number, l.batch+1, content, entries)
+	out, err := newWriter(cfg, create, number, l.batch+1, content, entries)
 	if err != nil {
 		return err
 	}

@@ -56,9 +56,14 @@ func Open(cfg Config, after uint64) (*Log, *Recovered, error) {
 	if scan.behind { // complete the interrupted Restart
 		l.last = position{r.LastIndex, r.LastTerm}
 	}
-	if err := l.startSegment(scan.segments[len(scan.segments)-1].number+1, scan.end, nil); err != nil {
+	next := scan.segments[len(scan.segments)-1].number + 1
+	if err = l.startSegment(next, scan.end, nil); errors.Is(err, ErrFull) && cfg.ReserveDir != "" {
+		err = l.startOnFullDisk(next, scan.end)
+	}
+	if err != nil {
 		return nil, nil, fmt.Errorf("create a raft log segment in %s: %w", cfg.Dir, err)
 	}
+	l.fillReserve()
 	return l, r, nil
 }
 

@@ -54,16 +54,21 @@ type writer struct {
 	content []byte // reused frame buffer
 }
 
+// createFunc returns an open file with the given name, whose content does not matter.
+type createFunc func(name string) (vfs.File, error)
+
 // newWriter creates a segment with its first batch. The file gets its final name only
 // after that batch is durable.
-func newWriter(cfg Config, number, batch uint64, content []byte, entries []*raftpb.Entry) (*writer, error) {
+func newWriter(
+	cfg Config, create createFunc, number, batch uint64, content []byte, entries []*raftpb.Entry,
+) (*writer, error) {
 	name := segmentPath(cfg.Dir, number)
 	key := cfg.Keys.Current()
 	header, box, err := seal.New(kind(), key)
 	if err != nil {
 		return nil, err
 	}
-	file, err := cfg.FS.Create(name + tmpSuffix)
+	file, err := create(name + tmpSuffix)
 	if err != nil {
 		return nil, wrapFull(err, cfg.AheadBytes)
 	}

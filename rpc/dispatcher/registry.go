@@ -258,6 +258,17 @@ func (r *sessions) end(s *session, cause error) {
 	}
 }
 
+// abandon ends a session whose registration could not be stored. The attempt does not count towards the
+// rate limit, whose error would hide the cause, such as a full disk, and delay the node's recovery.
+func (r *sessions) abandon(s *session, cause error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if m := r.members[s.node]; m != nil && m.session == s {
+		m.attempts = max(m.attempts-1, 0)
+		m.end(cause)
+	}
+}
+
 func (m *member) end(cause error) {
 	if m.session != nil {
 		m.session.cause = cause

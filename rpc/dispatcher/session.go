@@ -100,7 +100,7 @@ func (d *Dispatcher) register(ctx context.Context, request *api.SessionRequest) 
 		return nil
 	})
 	if err != nil {
-		d.sessions.end(s, err)
+		d.sessions.abandon(s, err)
 		return nil, nil, err
 	}
 	return s, replaced, nil

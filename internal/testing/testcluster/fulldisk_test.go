@@ -93,6 +93,77 @@ func TestRoleChangeOnFullDisk(t *testing.T) {
 	}
 }
 
+// Fault 10 in docs/faults.md: every manager restarts on a disk without any free space.
+func TestRestartOnFullDisk(t *testing.T) {
+	t.Parallel()
+	for _, names := range [][]string{{"m1"}, {"m1", "m2", "m3"}} {
+		t.Run(fmt.Sprint(len(names)), func(t *testing.T) {
+			t.Parallel()
+			testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
+				c.Managers(len(names))
+				c.AwaitLeader()
+				c.Workers(1)
+				for round, stop := range []func(*testcluster.Machine){(*testcluster.Machine).Kill, (*testcluster.Machine).CutPower} {
+					stored := fmt.Sprint("stored", round)
+					c.Await("a write succeeds", time.Minute, func() error { return createConfig(c, stored, 1) })
+					c.Wait(time.Minute)
+					for _, name := range names {
+						stop(c.Machine(name))
+					}
+					for _, name := range names {
+						c.Machine(name).Disk.SetCapacity(1)
+						c.Machine(name).Restart()
+					}
+					c.AwaitLeader()
+					err := createConfig(c, fmt.Sprint("large", round), 100<<10)
+					if err == nil || !strings.Contains(err.Error(), "disk is full") {
+						c.T().Fatalf("a large write gave %v, want an error that names the disk", err)
+					}
+					c.Machine("w1").Kill()
+					c.Machine("w1").Restart()
+					c.Wait(time.Minute)
+					awaitStartingMessage(c, "w1", "disk is full")
+					r, err := c.Control("m1").ListConfigs(c.T().Context(), &api.ListConfigsRequest{})
+					if err != nil || !strings.Contains(r.String(), stored) {
+						c.T().Fatalf("a read gave %v, %v", r, err)
+					}
+					for _, name := range names {
+						c.Machine(name).Disk.SetCapacity(0)
+					}
+				}
+				c.Await("a write succeeds", time.Minute, func() error { return createConfig(c, "last", 1) })
+				c.AwaitReady("w1")
+			})
+		})
+	}
+}
+
+// Fault 10 in docs/faults.md: the reserve is missing, as after an upgrade on a full disk.
+func TestRestartOnFullDiskWithoutReserve(t *testing.T) {
+	t.Parallel()
+	testcluster.Seeds(t, 1, func(c *testcluster.Cluster) {
+		c.Managers(1)
+		m := c.Machine(c.AwaitLeader())
+		c.Wait(time.Minute)
+		m.Kill()
+		if err := m.Disk.RemoveAll(testcluster.StateDir + "/raft/reserve"); err != nil {
+			c.T().Fatal(err)
+		}
+		m.Disk.SetCapacity(1)
+		m.Restart()
+		c.Wait(time.Minute)
+		awaitStartingMessage(c, "m1", "the disk of the state directory")
+		m.Disk.SetCapacity(0)
+		c.Await("a write succeeds", time.Minute, func() error { return createConfig(c, "c", 1) })
+	})
+}
+
+func createConfig(c *testcluster.Cluster, name string, size int) error {
+	spec := &api.ConfigSpec{Annotations: &api.Annotations{Name: name}, Data: make([]byte, size)}
+	_, err := c.Control("m1").CreateConfig(c.T().Context(), &api.CreateConfigRequest{Spec: spec})
+	return err
+}
+
 // awaitStartingMessage waits until a node reports STARTING with a message containing why.
 func awaitStartingMessage(c *testcluster.Cluster, name, why string) {
 	c.T().Helper()
