@@ -1258,7 +1258,10 @@ type ManagerMessage struct {
 	//	*ManagerMessage_MeasureDisk
 	//	*ManagerMessage_PruneImages
 	//	*ManagerMessage_ListVolumes
-	Message       isManagerMessage_Message `protobuf_oneof:"message"`
+	Message isManagerMessage_Message `protobuf_oneof:"message"`
+	// Identifies the user whose share of the node's limits a request counts against. If empty, only the
+	// limits themselves apply.
+	Account       string `protobuf:"bytes,15,opt,name=account,proto3" json:"account,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1370,6 +1373,13 @@ func (x *ManagerMessage) GetListVolumes() *NodeListVolumes {
 		}
 	}
 	return nil
+}
+
+func (x *ManagerMessage) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
 }
 
 type isManagerMessage_Message interface {
@@ -2015,7 +2025,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\xb9\x03\n" +
+	"\x0eInviteResponse\"\xd3\x03\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
@@ -2025,7 +2035,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\fmeasure_disk\x18\x05 \x01(\v2\x18.skep.v1.NodeMeasureDiskH\x00R\vmeasureDisk\x12=\n" +
 	"\fprune_images\x18\x06 \x01(\v2\x18.skep.v1.NodePruneImagesH\x00R\vpruneImages\x12=\n" +
 	"\flist_volumes\x18\n" +
-	" \x01(\v2\x18.skep.v1.NodeListVolumesH\x00R\vlistVolumesB\t\n" +
+	" \x01(\v2\x18.skep.v1.NodeListVolumesH\x00R\vlistVolumes\x12\x18\n" +
+	"\aaccount\x18\x0f \x01(\tR\aaccountB\t\n" +
 	"\amessage\"S\n" +
 	"\bNodeExec\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12.\n" +

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api"
+	"skep/internal/access"
 	"skep/internal/observe/logstream"
 	"skep/internal/text/escape"
 	"skep/model"
@@ -142,7 +143,8 @@ func (s *Server) serveLogs(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	batches, ended := make(chan []*api.LogMessage), make(chan error, 1)
 	reader.Go(func() {
-		ended <- logstream.Read(ctx, api.NewLogsClient(s.cfg.Conn), source.request, func(batch []*api.LogMessage) error {
+		logs := api.NewLogsClient(access.Conn{ClientConnInterface: s.cfg.Conn})
+		ended <- logstream.Read(access.With(ctx, access.Dashboard()), logs, source.request, func(batch []*api.LogMessage) error {
 			select {
 			case batches <- batch:
 				return nil

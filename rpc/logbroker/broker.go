@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"skep/api"
+	"skep/internal/access"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
@@ -45,6 +46,8 @@ func New(cfg Config) *Broker {
 // subscription connects publishers to one subscriber.
 type subscription struct {
 	id string
+	// account identifies the subscriber; see access.Caller.Account.
+	account string
 	// batches is unbuffered, so that a slow subscriber blocks its publishers.
 	batches  chan batch
 	finished chan struct{} // closed when the subscriber disconnects
@@ -82,8 +85,8 @@ type listener struct {
 }
 
 // open registers a subscription. The caller must close it.
-func (b *Broker) open() *subscription {
-	s := &subscription{id: b.cfg.NewID(), batches: make(chan batch), finished: make(chan struct{})}
+func (b *Broker) open(account string) *subscription {
+	s := &subscription{id: b.cfg.NewID(), account: account, batches: make(chan batch), finished: make(chan struct{})}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.subscriptions[s.id] = s
@@ -100,17 +103,28 @@ func (b *Broker) close(s *subscription, nodes map[string]*nodeProgress) {
 	}
 }
 
-// addFeed asks a node to publish for a subscription. It returns false at maxFeedsPerNode.
-func (b *Broker) addFeed(node string, f *feed) bool {
+// addFeed asks a node to publish for a subscription. It fails at maxFeedsPerNode, or at the subscriber's
+// share of it. name is the node as errors name it.
+func (b *Broker) addFeed(node, name string, f *feed) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	mailbox := b.mailbox(node)
-	if len(mailbox.feeds) >= maxFeedsPerNode {
-		return false
+	own := 0
+	for _, other := range mailbox.feeds {
+		if other.account == f.account {
+			own++
+		}
+	}
+	const reached = "node %s has reached the limit of %d concurrent log readers%s: close some and try again"
+	switch share := access.Share(maxFeedsPerNode); {
+	case f.account != "" && own >= share:
+		return model.Errorf(model.Exhausted, reached, name, share, " for one user")
+	case len(mailbox.feeds) >= maxFeedsPerNode:
+		return model.Errorf(model.Exhausted, reached, name, maxFeedsPerNode, "")
 	}
 	mailbox.feeds[f.id] = f
 	mailbox.notify()
-	return true
+	return nil
 }
 
 // restartFailed asks a node to publish again if its stream for s has failed.

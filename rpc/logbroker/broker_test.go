@@ -17,6 +17,7 @@ import (
 	"skep/agent/exec"
 	"skep/agent/exec/fake"
 	"skep/api"
+	"skep/internal/access"
 )
 
 var web = &api.LogSelector{ServiceIds: []string{"web"}}
@@ -467,6 +468,38 @@ func TestFailedPublisherResumesWithoutLossOrDuplicates(t *testing.T) {
 				c.Fatalf("got %v, %v; want only line %s", got, err, text)
 			}
 			_, _ = stream.CloseAndRecv() // a failure, since Close was not sent
+		}
+	})
+}
+
+func TestOneUserLeavesLogReadersForOthers(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		_, stop := c.machine("n1", 1)
+		defer stop()
+		c.task("a", "n1")
+		ctx, cancel := context.WithCancel(c.Context())
+		defer cancel()
+		// follow opens readers until one is refused.
+		follow := func(caller *access.Caller) (n int, err error) {
+			conn := c.conn("m")
+			conn.Admit = func(ctx context.Context) context.Context { return access.With(ctx, caller) }
+			context.AfterFunc(ctx, func() { conn.Close() })
+			request := &api.SubscribeLogsRequest{Selector: web, Options: &api.LogSubscriptionOptions{Follow: true}}
+			for ; ; n++ {
+				stream, err := api.NewLogsClient(conn).SubscribeLogs(ctx, request)
+				if err == nil {
+					_, err = stream.Recv()
+				}
+				if err != nil {
+					return n, err
+				}
+			}
+		}
+		if n, err := follow(access.ReadSocket()); n != 100 || !strings.Contains(err.Error(), "for one user") {
+			c.Errorf("one user got %d readers, and then %v", n, err)
+		}
+		if n, err := follow(access.Admin("root")); n != 100 || !strings.Contains(err.Error(), "limit of 200") {
+			c.Errorf("an admin got %d readers, and then %v", n, err)
 		}
 	})
 }

@@ -10,7 +10,7 @@ func TestReplacedListenerGetsNothing(t *testing.T) {
 	t.Parallel()
 	b := New(Config{})
 	first := b.addListener("n1")
-	b.addFeed("n1", &feed{subscription: &subscription{id: "s"}})
+	b.addFeed("n1", "n1", &feed{subscription: &subscription{id: "s"}})
 	second := b.addListener("n1")
 	if got := b.pending("n1", first, map[string]bool{}); got != nil {
 		t.Errorf("the replaced listener consumed %v", got)

@@ -11,6 +11,7 @@ import (
 
 	"skep/api"
 	"skep/control/dispatch"
+	"skep/internal/access"
 	"skep/internal/observe/logstream"
 	"skep/model"
 	"skep/store"
@@ -40,7 +41,8 @@ func (b *Broker) SubscribeLogs(request *api.SubscribeLogsRequest, stream grpc.Se
 	}
 	snapshot, changes := b.watch(selector, options.GetFollow())
 	defer changes.Close()
-	r := &subscriber{Broker: b, subscription: b.open(), stream: stream, selector: selector, options: options}
+	account := access.From(stream.Context()).Account()
+	r := &subscriber{Broker: b, subscription: b.open(account), stream: stream, selector: selector, options: options}
 	var err error
 	if r.tracker, err = newTracker(time.Now(), snapshot, selector, options.GetFollow()); err != nil {
 		b.close(r.subscription, nil)
@@ -159,8 +161,10 @@ func (s *subscriber) syncFeeds(options *api.LogSubscriptionOptions) error {
 		if !s.options.GetFollow() {
 			selector = &api.LogSelector{TaskIds: progress.tasks}
 		}
-		if !s.addFeed(node, &feed{subscription: s.subscription, selector: selector, options: options, cursor: logstream.NewCursor(options, time.Now())}) {
-			return model.Errorf(model.Exhausted, "node %s has reached the limit of %d concurrent log readers: close some and try again", progress.name, maxFeedsPerNode)
+		cursor := logstream.NewCursor(options, time.Now())
+		f := &feed{subscription: s.subscription, selector: selector, options: options, cursor: cursor}
+		if err := s.addFeed(node, progress.name, f); err != nil {
+			return err
 		}
 	}
 	s.tracker.changed = nil

@@ -13,6 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/access"
 	"skep/internal/state/pair"
 	"skep/model"
 	"skep/rpc"
@@ -175,7 +176,7 @@ func (l *Links) open(
 	}
 	select {
 	case stream := <-attached:
-		return stream, stream.Send(request)
+		return stream, stream.Send(&skep.ManagerMessage{Message: request.Message, Account: access.From(ctx).Account()})
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-time.After(attachTimeout):

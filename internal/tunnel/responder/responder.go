@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -45,7 +44,7 @@ type Config struct {
 type Responder struct {
 	cfg               Config
 	invitations       chan *skep.Invitation
-	sessions, queries *semaphore.Weighted
+	sessions, queries slots
 
 	mu    sync.Mutex
 	conns map[string]*sharedConn // by manager address
@@ -61,7 +60,8 @@ type sharedConn struct {
 func New(cfg Config) *Responder {
 	return &Responder{
 		cfg: cfg, invitations: make(chan *skep.Invitation), conns: map[string]*sharedConn{},
-		sessions: semaphore.NewWeighted(MaxSessions), queries: semaphore.NewWeighted(maxQueries),
+		sessions: slots{limit: MaxSessions, what: "commands and forwarded connections"},
+		queries:  slots{limit: maxQueries, what: "concurrent requests"},
 	}
 }
 
@@ -144,31 +144,31 @@ func (r *Responder) accept(ctx context.Context, invitation *skep.Invitation) err
 }
 
 func (r *Responder) answer(ctx context.Context, s *session, request *skep.ManagerMessage) error {
+	account := request.GetAccount()
 	switch m := request.GetMessage().(type) {
 	case *skep.ManagerMessage_Exec:
-		return r.enter(ctx, m.Exec.GetTaskId(), func(t tunnel.Task) error { return s.exec(ctx, t, m.Exec) })
+		return r.enter(ctx, account, m.Exec.GetTaskId(), func(t tunnel.Task) error { return s.exec(ctx, t, m.Exec) })
 	case *skep.ManagerMessage_Dial:
-		return r.enter(ctx, m.Dial.GetTaskId(), func(t tunnel.Task) error { return s.forward(ctx, t, m.Dial) })
+		return r.enter(ctx, account, m.Dial.GetTaskId(), func(t tunnel.Task) error { return s.forward(ctx, t, m.Dial) })
 	case *skep.ManagerMessage_Attach:
-		return r.attach(ctx, s, m.Attach)
+		return r.attach(ctx, s, account, m.Attach)
 	case *skep.ManagerMessage_Measure:
-		return r.query(s, func() (*skep.NodeMessage, error) { return r.measure(ctx, m.Measure), nil })
+		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.measure(ctx, m.Measure), nil })
 	case *skep.ManagerMessage_MeasureDisk, *skep.ManagerMessage_PruneImages, *skep.ManagerMessage_ListVolumes:
-		return r.query(s, func() (*skep.NodeMessage, error) { return r.answerForDisk(ctx, request) })
+		return r.query(s, account, func() (*skep.NodeMessage, error) { return r.answerForDisk(ctx, request) })
 	}
 	return model.Errorf(model.Unimplemented, "its swarmd does not know this request: upgrade it")
 }
 
 // enter runs a session in a task.
-func (r *Responder) enter(ctx context.Context, taskID string, run func(tunnel.Task) error) error {
+func (r *Responder) enter(ctx context.Context, account, taskID string, run func(tunnel.Task) error) error {
 	if r.cfg.NoExec {
 		return model.Errorf(model.Precondition, "its swarmd runs with --no-exec: choose a task on another node")
 	}
-	if !r.sessions.TryAcquire(1) {
-		return model.Errorf(model.Exhausted,
-			"it has reached its limit of %d commands and forwarded connections: close some and try again", MaxSessions)
+	if err := r.sessions.acquire(account); err != nil {
+		return err
 	}
-	defer r.sessions.Release(1)
+	defer r.sessions.release(account)
 	task, err := r.cfg.Find(ctx, taskID)
 	if err != nil {
 		return err
@@ -177,15 +177,14 @@ func (r *Responder) enter(ctx context.Context, taskID string, run func(tunnel.Ta
 }
 
 // attach runs the session of a one-off task.
-func (r *Responder) attach(ctx context.Context, s *session, request *skep.NodeAttach) error {
+func (r *Responder) attach(ctx context.Context, s *session, account string, request *skep.NodeAttach) error {
 	if r.cfg.NoExec && tunnel.Interactive(request.GetStreams()) {
 		return model.Errorf(model.Precondition, "its swarmd runs with --no-exec: omit -i and -t")
 	}
-	if !r.sessions.TryAcquire(1) {
-		return model.Errorf(model.Exhausted,
-			"it has reached its limit of %d commands and forwarded connections: close some and try again", MaxSessions)
+	if err := r.sessions.acquire(account); err != nil {
+		return err
 	}
-	defer r.sessions.Release(1)
+	defer r.sessions.release(account)
 	task, err := r.cfg.FindHeld(ctx, request.GetTaskId())
 	if err != nil {
 		return err
@@ -194,11 +193,11 @@ func (r *Responder) attach(ctx context.Context, s *session, request *skep.NodeAt
 }
 
 // query answers a request that has a single reply.
-func (r *Responder) query(s *session, compute func() (*skep.NodeMessage, error)) error {
-	if !r.queries.TryAcquire(1) {
-		return model.Errorf(model.Exhausted, "it is already answering %d requests: try again", maxQueries)
+func (r *Responder) query(s *session, account string, compute func() (*skep.NodeMessage, error)) error {
+	if err := r.queries.acquire(account); err != nil {
+		return err
 	}
-	defer r.queries.Release(1)
+	defer r.queries.release(account)
 	reply, err := compute()
 	if err != nil {
 		return err
