@@ -3,6 +3,8 @@ package manager
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -11,6 +13,7 @@ import (
 	"skep/ca"
 	"skep/control/allocator"
 	"skep/control/rotator"
+	"skep/internal/users"
 	"skep/model"
 	"skep/store"
 )
@@ -87,6 +90,16 @@ func (m *Manager) demoteLost(ctx context.Context) error {
 		members = append(members, member.GetNodeId())
 	}
 	return m.store.Update(ctx, func(tx *store.Tx) error { return rotator.DemoteExcept(tx, members...) })
+}
+
+// warnOfRevivedUsers names the users after --force-new-cluster, which loses the writes that only the other
+// managers had.
+func (m *Manager) warnOfRevivedUsers(ctx context.Context) {
+	if admitted := users.Admitted(m.store.Read(), m.cfg.Now()); len(admitted) > 0 {
+		m.cfg.Log.WarnContext(ctx, "these users have access after --force-new-cluster; "+
+			"repeat any 'swarmctl user rm' or 'swarmctl user update' that this manager has missed",
+			slog.String("users", strings.Join(admitted, ", ")))
+	}
 }
 
 func newCluster(id *ca.Identity, founding *Founding) (*api.Cluster, error) {

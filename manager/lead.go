@@ -132,6 +132,7 @@ func (m *Manager) serve(ctx context.Context) error {
 			return fmt.Errorf("record completion of --force-new-cluster: %w", err)
 		}
 		m.forcing = false
+		m.warnOfRevivedUsers(ctx)
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	for _, p := range m.components() {

@@ -9,11 +9,13 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"skep/ca"
 	"skep/internal/backup"
 	"skep/internal/state/pair"
+	"skep/internal/users"
 	"skep/raft"
 	"skep/vfs"
 )
@@ -32,6 +34,8 @@ type Restored struct {
 	Expired bool
 	// ExternalCA is set if the swarm does not hold its root CA key.
 	ExternalCA bool
+	// Users describes the users who can connect to the restored swarm, one per line.
+	Users string
 }
 
 // Restore creates the state directory of a swarm's only manager from a backup and its secret key.
@@ -78,6 +82,7 @@ func Restore(ctx context.Context, cfg Config, file io.Reader, key string) (*Rest
 		Paired:     pair.EngineID(b.Node) != "",
 		Expired:    now.After(b.Certificate.NotAfter),
 		ExternalCA: len(b.Cluster.GetRootCa().GetCaKey()) == 0,
+		Users:      strings.Join(users.Admitted(b.State, now), "\n"),
 	}, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -101,6 +102,15 @@ func printRestored(out, notes io.Writer, r *node.Restored) {
 	case r.ExternalCA:
 		fmt.Fprintln(notes, "The swarm uses an external CA, which must be reachable to add nodes and renew certificates.")
 	}
+	if r.Users != "" {
+		fmt.Fprintln(notes, "Warning: these users have access again, with the rights that they had then:")
+		for user := range strings.SplitSeq(r.Users, "\n") {
+			fmt.Fprintln(notes, " ", escape.Line(user))
+		}
+		fmt.Fprintln(notes, "Repeat every 'swarmctl user rm', 'user update' and 'user renew' since the backup. "+
+			"To keep the users out until then, start swarmd without --listen-user-api.")
+	}
+	fmt.Fprintln(notes, "The join tokens and dashboard tokens of that time are valid again: repeat any later rotation or revocation.")
 	if !r.UnlockKey.IsZero() {
 		fmt.Fprintln(notes, "Autolock is on. The manager needs the unlock key from the time of the backup:")
 		fmt.Fprintln(out, r.UnlockKey.Reveal())
