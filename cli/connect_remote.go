@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -57,28 +56,22 @@ func (c *connection) connectFirst(ctx context.Context, t target) error {
 
 // connect reaches server at once, so that ssh's prompts do not count towards a request's deadline.
 func (c *connection) connect(ctx context.Context, server remote.Server, certPath string) error {
-	first, err := server.Dial(ctx, certPath)
+	dialer, err := server.Connect(ctx, certPath, c.notices)
 	if err != nil {
 		return err
 	}
-	var used atomic.Bool
 	conn, err := newClientConn("passthrough:///localhost",
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			if used.Swap(true) { // swarmd has restarted, or was unlocked
-				return server.Dial(ctx, certPath)
-			}
-			return first, nil
-		}),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dialer.Next(ctx) }),
 		grpc.WithIdleTimeout(0),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: time.Minute}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval}))
 	if err != nil {
-		first.Close()
+		dialer.Close()
 		return err
 	}
 	c.path, c.grpc, c.remote = server.String(), conn, !server.IsLocal()
 	c.close = func() error {
-		defer first.Close()
+		defer dialer.Close()
 		return conn.Close()
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"strconv"
@@ -69,11 +70,11 @@ func (s Server) String() string {
 }
 
 // Dial returns a connection that carries plain HTTP/2. certPath is the directory of the user's
-// certificate, which only a user port needs. The connection outlives ctx.
-func (s Server) Dial(ctx context.Context, certPath string) (net.Conn, error) {
+// certificate, which only a user port needs. notices gets the messages of ssh. The connection outlives ctx.
+func (s Server) Dial(ctx context.Context, certPath string, notices io.Writer) (net.Conn, error) {
 	switch s.url.Scheme {
 	case "ssh":
-		return dialSSH(ctx, s.url)
+		return dialSSH(ctx, s.url, notices)
 	case "tcp":
 		return dialTLS(ctx, s.url, certPath)
 	}

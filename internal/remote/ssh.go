@@ -5,12 +5,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/url"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -24,8 +24,6 @@ const (
 	greeting = "skep-stdio 1\n"
 	// maxNoise limits both the output before the greeting and the error output that is kept.
 	maxNoise = 64 << 10
-	// commandNotFound is the exit status of a shell that cannot find swarmctl.
-	commandNotFound = 127
 )
 
 // Relay copies between a control socket and the standard streams, until the socket closes.
@@ -47,19 +45,24 @@ func Relay(ctx context.Context, socket string, in io.Reader, out io.Writer) erro
 	return err
 }
 
-func sshArguments(u *url.URL) []string {
-	args := []string{"-T", "-o", fmt.Sprintf("ConnectTimeout=%.0f", connectTimeout.Seconds())}
+// sshDestination returns the arguments that name the host of u.
+func sshDestination(u *url.URL) (args []string) {
 	if user := u.User.Username(); user != "" {
 		args = append(args, "-l", user)
 	}
 	if u.Port() != "" {
 		args = append(args, "-p", u.Port())
 	}
+	return append(args, "--", u.Hostname())
+}
+
+func sshArguments(ctx context.Context, ssh string, u *url.URL) []string {
 	command := "swarmctl " + RelayCommand
 	if strings.Trim(u.Path, "/") != "" { // the server's shell reads the command
 		command += " --socket '" + strings.ReplaceAll(u.Path, "'", `'\''`) + "'"
 	}
-	return append(args, "--", u.Hostname(), command)
+	destination := sshDestination(u)
+	return slices.Concat([]string{"-T"}, timeoutOption(ctx, ssh, destination), destination, []string{command})
 }
 
 // sshConn is a connection through an ssh process, which Close ends.
@@ -74,7 +77,7 @@ func (c *sshConn) Close() error {
 	return err
 }
 
-func dialSSH(ctx context.Context, u *url.URL) (net.Conn, error) {
+func dialSSH(ctx context.Context, u *url.URL, notices io.Writer) (net.Conn, error) {
 	ssh, err := exec.LookPath("ssh")
 	if err != nil {
 		return nil, errors.New("ssh is not in PATH: install an OpenSSH client")
@@ -86,11 +89,14 @@ func dialSSH(ctx context.Context, u *url.URL) (net.Conn, error) {
 	// Ctrl-C reaches ssh too, which must ignore it so that swarmctl can still talk to the server. A
 	// process group of its own would keep ssh from prompting.
 	running, terminate := context.WithCancel(context.WithoutCancel(ctx))
-	shell := append([]string{"-c", `trap '' INT; exec "$0" "$@"`, ssh}, sshArguments(u)...)
+	shell := append([]string{"-c", `trap '' INT; exec "$0" "$@"`, ssh}, sshArguments(ctx, ssh, u)...)
 	cmd := exec.CommandContext(running, "/bin/sh", shell...)
-	var stderr boundedBuffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = child, child, &stderr
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	stderr := &messages{out: notices}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = child, child, stderr
+	cmd.Cancel = func() error {
+		stderr.mute()
+		return cmd.Process.Signal(syscall.SIGTERM)
+	}
 	cmd.WaitDelay = time.Second // a ControlPersist master keeps standard error open
 	err = cmd.Start()
 	child.Close()
@@ -102,7 +108,7 @@ func dialSSH(ctx context.Context, u *url.URL) (net.Conn, error) {
 	interrupt := context.AfterFunc(ctx, func() { terminate(); conn.Close() })
 	err = skipToGreeting(c.reader)
 	if errors.Is(err, io.EOF) {
-		err = explainExit(wait(), &stderr)
+		err = stderr.explainExit(wait())
 	}
 	if !interrupt() {
 		err = ctx.Err()
@@ -128,20 +134,6 @@ func skipToGreeting(r *bufio.Reader) error {
 	return nil
 }
 
-// explainExit returns the error for an ssh process that ended before the greeting.
-func explainExit(err error, stderr *boundedBuffer) error {
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == commandNotFound {
-		return errors.New("swarmctl is not in the PATH of the ssh user: install Skep 0.3.0 or later there")
-	}
-	if strings.Contains(string(stderr.data), `unknown command "dial-stdio"`) {
-		return errors.New("its swarmctl is too old: install Skep 0.3.0 or later there")
-	}
-	if text := strings.TrimSpace(strings.ReplaceAll(string(stderr.data), "\r", "")); text != "" {
-		return errors.New(strings.TrimPrefix(text, "Error: "))
-	}
-	return errors.New("ssh ended without running swarmctl: check the ssh user's shell and forced command")
-}
-
 // socketPair returns a connection, and its other end as a file for a child process.
 func socketPair() (net.Conn, *os.File, error) {
 	syscall.ForkLock.RLock()
@@ -161,14 +153,6 @@ func socketPair() (net.Conn, *os.File, error) {
 		return nil, nil, errors.Join(err, child.Close())
 	}
 	return conn, child, nil
-}
-
-// boundedBuffer keeps the first maxNoise bytes.
-type boundedBuffer struct{ data []byte }
-
-func (b *boundedBuffer) Write(p []byte) (int, error) {
-	b.data = append(b.data, p[:min(len(p), maxNoise-len(b.data))]...)
-	return len(p), nil
 }
 
 // bufferedConn reads through a buffer that may already hold bytes.

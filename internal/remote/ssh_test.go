@@ -3,11 +3,39 @@ package remote
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
-func TestOlderSwarmctlIsNamed(t *testing.T) {
-	stderr := &boundedBuffer{data: []byte(`Error: unknown command "dial-stdio" for "swarmctl"`)}
-	if err := explainExit(nil, stderr); !strings.Contains(err.Error(), "install Skep 0.3.0") {
-		t.Errorf("got %v", err)
+func TestFailureNamesItsCause(t *testing.T) {
+	t.Parallel()
+	for output, want := range map[string]string{
+		`Error: unknown command "dial-stdio" for "swarmctl"`:                 "its swarmctl is too old",
+		"Welcome\nError: found no swarmd\nStart it.\n":                       "found no swarmd\nStart it.",
+		strings.Repeat("banner\n", maxNoise) + "Permission denied.\r\n":      "Permission denied.",
+		"ssh: Connection refused\r\nConnection closed by UNKNOWN port 65535": "ssh: Connection refused",
+		"": "ssh ended without running swarmctl",
+	} {
+		var shown strings.Builder
+		m := &messages{out: &shown}
+		m.Write([]byte(output))
+		if err := m.explainExit(nil); !strings.HasPrefix(err.Error(), want) || shown.String() != output {
+			t.Errorf("%.80q: got %.80q after showing %.80q", output, err, &shown)
+		}
+	}
+}
+
+func TestTimeoutFollowsTheConfiguration(t *testing.T) {
+	t.Parallel()
+	for config, want := range map[string]struct{ unattended, withPrompts time.Duration }{
+		"connecttimeout none\nproxyusefdpass no":     {connectTimeout, connectTimeout},
+		"connecttimeout 60":                          {0, 0},
+		"connecttimeout 5\nproxyjump jump":           {0, 0},
+		"connecttimeout none\nproxyjump jump":        {proxyTimeout, 0},
+		"connecttimeout none\nproxycommand nc %h %p": {proxyTimeout, 0},
+	} {
+		unattended, withPrompts := timeoutFor(config, false), timeoutFor(config, true)
+		if unattended != want.unattended || withPrompts != want.withPrompts {
+			t.Errorf("%q: got %v and, with prompts, %v; want %v", config, unattended, withPrompts, want)
+		}
 	}
 }

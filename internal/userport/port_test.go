@@ -52,6 +52,8 @@ type fixture struct {
 	running sync.WaitGroup
 }
 
+func (f *fixture) Leader() (rpc.LeaderInfo, <-chan struct{}) { return rpc.LeaderInfo{Self: true}, nil }
+
 func (f *fixture) ReadBarrier(context.Context) error {
 	if f.cutOff.Load() {
 		return errors.New("no quorum")
@@ -126,7 +128,7 @@ func (f *fixture) create(name string) string {
 // dial connects as swarmctl does, and checks that the error contains want, or that there is none.
 func (f *fixture) dial(dir, want string) {
 	f.Helper()
-	conn, err := must(remote.Parse("tcp://"+f.addr)).Dial(f.Context(), dir)
+	conn, err := must(remote.Parse("tcp://"+f.addr)).Dial(f.Context(), dir, io.Discard)
 	if err == nil {
 		conn.Close()
 	}
