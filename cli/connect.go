@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
@@ -34,13 +35,15 @@ const (
 type connection struct {
 	flags   targetFlags
 	command context.Context // interrupts dial
-	notices io.Writer       // is told when a request is retried or a server is skipped
+	notices io.Writer       // gets warnings about the connection, and the messages of ssh
 
 	// These are set by dial.
 	path   string // of the socket, or the URL of a remote server
 	remote bool
 	grpc   grpc.ClientConnInterface
 	close  func() error
+	// expiry is when the certificate for a user port stops working. It is nil for other servers.
+	expiry *timestamppb.Timestamp
 	// servesDocker asks the socket, once, whether it serves the Docker API.
 	servesDocker func() bool
 }

@@ -33,8 +33,16 @@ func (c *connection) connectFirst(ctx context.Context, t target) error {
 	var failures []string
 	for _, server := range t.servers {
 		err := c.connect(ctx, server, t.certPath)
-		if err == nil && len(t.servers) > 1 {
-			err = probe(ctx, c.grpc)
+		var user *skep.User
+		switch {
+		case err != nil:
+		case len(t.servers) > 1:
+			user, err = probe(ctx, c.grpc)
+		case server.NeedsCertificate():
+			user, _ = probe(ctx, c.grpc) // the command's own request reports a failure
+		}
+		if err == nil && server.NeedsCertificate() {
+			err = c.noteExpiry(t.certPath, user)
 		}
 		if err == nil {
 			for _, failure := range failures {
@@ -77,15 +85,16 @@ func (c *connection) connect(ctx context.Context, server remote.Server, certPath
 	return nil
 }
 
-// probe returns an error unless the server is a manager that has a leader.
-func probe(ctx context.Context, conn grpc.ClientConnInterface) error {
+// probe returns an error unless the server is a manager that has a leader. It returns the caller if the
+// server describes one.
+func probe(ctx context.Context, conn grpc.ClientConnInterface) (*skep.User, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	_, err := skep.NewUsersClient(conn).WhoAmI(ctx, &skep.WhoAmIRequest{})
+	user, err := skep.NewUsersClient(conn).WhoAmI(ctx, &skep.WhoAmIRequest{})
 	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
-		return nil // an older manager, or a refusal that every manager would repeat
+		return nil, nil // an older manager, or a refusal that every manager would repeat
 	}
-	return err
+	return user, err
 }
 
 func newRelayCommand(a *app) *cobra.Command {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -212,6 +213,7 @@ func newWhoAmICommand(a *app) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				user.ExpiresAt = cmp.Or(a.conn.expiry, user.ExpiresAt) // a 0.3.0 manager ignores the certificate
 				return a.printUser(user)
 			})
 		},

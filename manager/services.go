@@ -192,6 +192,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	})
 	skep.RegisterDashboardTokensServer(r, &uitoken.Server{Store: m.store, NewID: newID, Now: m.cfg.Now})
 	skep.RegisterUsersServer(r, &users.Server{Store: m.store, NewID: newID})
+	skep.RegisterUserCertificatesServer(r, &users.Uses{Store: m.store})
 	skep.RegisterAuditServer(r, m.audit)
 	skep.RegisterNotificationsServer(r, s.notify)
 	skep.RegisterRegistriesServer(r, s.logins)

@@ -85,6 +85,7 @@ func routeOf(fullMethod string) Route {
 		skep.DashboardTokens_CreateToken_FullMethodName,
 		skep.DashboardTokens_RevokeToken_FullMethodName,
 		skep.Audit_RecordEntry_FullMethodName,
+		skep.UserCertificates_RecordUse_FullMethodName,
 		skep.Users_CreateUser_FullMethodName,
 		skep.Users_RenewUser_FullMethodName,
 		skep.Users_UpdateUser_FullMethodName,

@@ -61,6 +61,7 @@ func offered(r grpc.ServiceRegistrar) {
 	skep.RegisterNodeLinkServer(r, skep.UnimplementedNodeLinkServer{})
 	skep.RegisterAuditServer(r, skep.UnimplementedAuditServer{})
 	skep.RegisterUsersServer(r, skep.UnimplementedUsersServer{})
+	skep.RegisterUserCertificatesServer(r, skep.UnimplementedUserCertificatesServer{})
 	skep.RegisterEventsServer(r, skep.UnimplementedEventsServer{})
 	skep.RegisterInsightServer(r, skep.UnimplementedInsightServer{})
 	skep.RegisterServiceInsightServer(r, skep.UnimplementedServiceInsightServer{})

@@ -26,12 +26,14 @@ const (
 
 // User is also the payload of a resource of kind skep.user.
 type User struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Rights        *Rights                `protobuf:"bytes,3,opt,name=rights,proto3" json:"rights,omitempty"`
-	CreatedAt     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Rights    *Rights                `protobuf:"bytes,3,opt,name=rights,proto3" json:"rights,omitempty"`
+	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	// Up to ten certificates that the user has presented, the most recently used first.
+	Certificates  []*CertificateUse `protobuf:"bytes,6,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -101,6 +103,67 @@ func (x *User) GetExpiresAt() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *User) GetCertificates() []*CertificateUse {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
+type CertificateUse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The end of the certificate, which also identifies it.
+	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	// A use within an hour after this time may not be recorded.
+	UsedAt        *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=used_at,json=usedAt,proto3" json:"used_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CertificateUse) Reset() {
+	*x = CertificateUse{}
+	mi := &file_api_skep_users_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CertificateUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CertificateUse) ProtoMessage() {}
+
+func (x *CertificateUse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_users_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CertificateUse.ProtoReflect.Descriptor instead.
+func (*CertificateUse) Descriptor() ([]byte, []int) {
+	return file_api_skep_users_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *CertificateUse) GetExpiresAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return nil
+}
+
+func (x *CertificateUse) GetUsedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UsedAt
+	}
+	return nil
+}
+
 // UserAuthority signs the certificates of users and user ports. It is unrelated to the root CA of the
 // nodes. It is the payload of the resource of kind skep.user-ca.
 type UserAuthority struct {
@@ -115,7 +178,7 @@ type UserAuthority struct {
 
 func (x *UserAuthority) Reset() {
 	*x = UserAuthority{}
-	mi := &file_api_skep_users_proto_msgTypes[1]
+	mi := &file_api_skep_users_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -127,7 +190,7 @@ func (x *UserAuthority) String() string {
 func (*UserAuthority) ProtoMessage() {}
 
 func (x *UserAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_users_proto_msgTypes[1]
+	mi := &file_api_skep_users_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -140,7 +203,7 @@ func (x *UserAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserAuthority.ProtoReflect.Descriptor instead.
 func (*UserAuthority) Descriptor() ([]byte, []int) {
-	return file_api_skep_users_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_users_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *UserAuthority) GetCertificate() []byte {
@@ -172,7 +235,7 @@ type CreateUserRequest struct {
 
 func (x *CreateUserRequest) Reset() {
 	*x = CreateUserRequest{}
-	mi := &file_api_skep_users_proto_msgTypes[2]
+	mi := &file_api_skep_users_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -184,7 +247,7 @@ func (x *CreateUserRequest) String() string {
 func (*CreateUserRequest) ProtoMessage() {}
 
 func (x *CreateUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_users_proto_msgTypes[2]
+	mi := &file_api_skep_users_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -197,7 +260,7 @@ func (x *CreateUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUserRequest.ProtoReflect.Descriptor instead.
 func (*CreateUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_users_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_users_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CreateUserRequest) GetName() string {
@@ -240,7 +303,7 @@ type RenewUserRequest struct {
 
 func (x *RenewUserRequest) Reset() {
 	*x = RenewUserRequest{}
-	mi := &file_api_skep_users_proto_msgTypes[3]
+	mi := &file_api_skep_users_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -252,7 +315,7 @@ func (x *RenewUserRequest) String() string {
 func (*RenewUserRequest) ProtoMessage() {}
 
 func (x *RenewUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_users_proto_msgTypes[3]
+	mi := &file_api_skep_users_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -265,7 +328,7 @@ func (x *RenewUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewUserRequest.ProtoReflect.Descriptor instead.
 func (*RenewUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_users_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_users_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RenewUserRequest) GetName() string {
@@ -302,7 +365,7 @@ type UserCertificate struct {
 
 func (x *UserCertificate) Reset() {
 	*x = UserCertificate{}
-	mi := &file_api_skep_users_proto_msgTypes[4]
+	mi := &file_api_skep_users_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -314,7 +377,7 @@ func (x *UserCertificate) String() string {
 func (*UserCertificate) ProtoMessage() {}
 
 func (x *UserCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_users_proto_msgTypes[4]
+	mi := &file_api_skep_users_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -327,7 +390,7 @@ func (x *UserCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificate.ProtoReflect.Descriptor instead.
 func (*UserCertificate) Descriptor() ([]byte, []int) {
-	return file_api_skep_users_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_users_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *UserCertificate) GetUser() *User {
@@ -363,7 +426,7 @@ type UpdateUserRequest struct {
 
 func (x *UpdateUserRequest) Reset() {
 	*x = UpdateUserRequest{}
-	mi := &file_api_skep_users_proto_msgTypes[5]
+	mi := &file_api_skep_users_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -375,7 +438,7 @@ func (x *UpdateUserRequest) String() string {
 func (*UpdateUserRequest) ProtoMessage() {}
 
 func (x *UpdateUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_users_proto_msgTypes[5]
+	mi := &file_api_skep_users_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -388,7 +451,7 @@ func (x *UpdateUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateUserRequest.ProtoReflect.Descriptor instead.
 func (*UpdateUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_users_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_users_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UpdateUserRequest) GetName() string {
@@ -421,7 +484,7 @@ type RemoveUserRequest struct {
 
 func (x *RemoveUserRequest) Reset() {
 	*x = RemoveUserRequest{}
-	mi := &file_api_skep_users_proto_msgTypes[6]
+	mi := &file_api_skep_users_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -433,7 +496,7 @@ func (x *RemoveUserRequest) String() string {
 func (*RemoveUserRequest) ProtoMessage() {}
 
 func (x *RemoveUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_users_proto_msgTypes[6]
+	mi := &file_api_skep_users_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -446,7 +509,7 @@ func (x *RemoveUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveUserRequest.ProtoReflect.Descriptor instead.
 func (*RemoveUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_users_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_users_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RemoveUserRequest) GetName() string {
@@ -464,7 +527,7 @@ type RemoveUserResponse struct {
 
 func (x *RemoveUserResponse) Reset() {
 	*x = RemoveUserResponse{}
-	mi := &file_api_skep_users_proto_msgTypes[7]
+	mi := &file_api_skep_users_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -476,7 +539,7 @@ func (x *RemoveUserResponse) String() string {
 func (*RemoveUserResponse) ProtoMessage() {}
 
 func (x *RemoveUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_users_proto_msgTypes[7]
+	mi := &file_api_skep_users_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -489,7 +552,7 @@ func (x *RemoveUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveUserResponse.ProtoReflect.Descriptor instead.
 func (*RemoveUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_users_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_users_proto_rawDescGZIP(), []int{8}
 }
 
 type ListUsersRequest struct {
@@ -500,7 +563,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_api_skep_users_proto_msgTypes[8]
+	mi := &file_api_skep_users_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -512,7 +575,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_users_proto_msgTypes[8]
+	mi := &file_api_skep_users_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -525,7 +588,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_users_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_users_proto_rawDescGZIP(), []int{9}
 }
 
 type ListUsersResponse struct {
@@ -537,7 +600,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_api_skep_users_proto_msgTypes[9]
+	mi := &file_api_skep_users_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -549,7 +612,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_users_proto_msgTypes[9]
+	mi := &file_api_skep_users_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -562,7 +625,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_users_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_users_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListUsersResponse) GetUsers() []*User {
@@ -580,7 +643,7 @@ type WhoAmIRequest struct {
 
 func (x *WhoAmIRequest) Reset() {
 	*x = WhoAmIRequest{}
-	mi := &file_api_skep_users_proto_msgTypes[10]
+	mi := &file_api_skep_users_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +655,7 @@ func (x *WhoAmIRequest) String() string {
 func (*WhoAmIRequest) ProtoMessage() {}
 
 func (x *WhoAmIRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_users_proto_msgTypes[10]
+	mi := &file_api_skep_users_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,14 +668,103 @@ func (x *WhoAmIRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoAmIRequest.ProtoReflect.Descriptor instead.
 func (*WhoAmIRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_users_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_users_proto_rawDescGZIP(), []int{11}
+}
+
+type RecordCertificateUseRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	UserId string                 `protobuf:"bytes,1,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	// The end of the certificate.
+	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordCertificateUseRequest) Reset() {
+	*x = RecordCertificateUseRequest{}
+	mi := &file_api_skep_users_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordCertificateUseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordCertificateUseRequest) ProtoMessage() {}
+
+func (x *RecordCertificateUseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_users_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordCertificateUseRequest.ProtoReflect.Descriptor instead.
+func (*RecordCertificateUseRequest) Descriptor() ([]byte, []int) {
+	return file_api_skep_users_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RecordCertificateUseRequest) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *RecordCertificateUseRequest) GetExpiresAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return nil
+}
+
+type RecordCertificateUseResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordCertificateUseResponse) Reset() {
+	*x = RecordCertificateUseResponse{}
+	mi := &file_api_skep_users_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordCertificateUseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordCertificateUseResponse) ProtoMessage() {}
+
+func (x *RecordCertificateUseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_users_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordCertificateUseResponse.ProtoReflect.Descriptor instead.
+func (*RecordCertificateUseResponse) Descriptor() ([]byte, []int) {
+	return file_api_skep_users_proto_rawDescGZIP(), []int{13}
 }
 
 var File_api_skep_users_proto protoreflect.FileDescriptor
 
 const file_api_skep_users_proto_rawDesc = "" +
 	"\n" +
-	"\x14api/skep/users.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/rights.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc9\x01\n" +
+	"\x14api/skep/users.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x15api/skep/rights.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x86\x02\n" +
 	"\x04User\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
@@ -620,7 +772,12 @@ const file_api_skep_users_proto_rawDesc = "" +
 	"\n" +
 	"created_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x129\n" +
 	"\n" +
-	"expires_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\"C\n" +
+	"expires_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12;\n" +
+	"\fcertificates\x18\x06 \x03(\v2\x17.skep.v1.CertificateUseR\fcertificates\"\x80\x01\n" +
+	"\x0eCertificateUse\x129\n" +
+	"\n" +
+	"expires_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x123\n" +
+	"\aused_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06usedAt\"C\n" +
 	"\rUserAuthority\x12 \n" +
 	"\vcertificate\x18\x01 \x01(\fR\vcertificate\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\"\x8f\x01\n" +
@@ -647,7 +804,12 @@ const file_api_skep_users_proto_rawDesc = "" +
 	"\x10ListUsersRequest\"8\n" +
 	"\x11ListUsersResponse\x12#\n" +
 	"\x05users\x18\x01 \x03(\v2\r.skep.v1.UserR\x05users\"\x0f\n" +
-	"\rWhoAmIRequest2\x8c\x04\n" +
+	"\rWhoAmIRequest\"q\n" +
+	"\x1bRecordCertificateUseRequest\x12\x17\n" +
+	"\auser_id\x18\x01 \x01(\tR\x06userId\x129\n" +
+	"\n" +
+	"expires_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\"\x1e\n" +
+	"\x1cRecordCertificateUseResponse2\x8c\x04\n" +
 	"\x05Users\x12Y\n" +
 	"\n" +
 	"CreateUser\x12\x1a.skep.v1.CreateUserRequest\x1a\x18.skep.v1.UserCertificate\"\x15ʮ\xee\x98\x02\x0f\n" +
@@ -663,6 +825,9 @@ const file_api_skep_users_proto_rawDesc = "" +
 	"\tListUsers\x12\x19.skep.v1.ListUsersRequest\x1a\x1a.skep.v1.ListUsersResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager\x12F\n" +
 	"\x06WhoAmI\x12\x16.skep.v1.WhoAmIRequest\x1a\r.skep.v1.User\"\x15ʮ\xee\x98\x02\x0f\n" +
+	"\rswarm-manager2\x83\x01\n" +
+	"\x10UserCertificates\x12o\n" +
+	"\tRecordUse\x12$.skep.v1.RecordCertificateUseRequest\x1a%.skep.v1.RecordCertificateUseResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-managerB\x14Z\x12skep/api/skep;skepb\x06proto3"
 
 var (
@@ -677,51 +842,60 @@ func file_api_skep_users_proto_rawDescGZIP() []byte {
 	return file_api_skep_users_proto_rawDescData
 }
 
-var file_api_skep_users_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_api_skep_users_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_api_skep_users_proto_goTypes = []any{
-	(*User)(nil),                  // 0: skep.v1.User
-	(*UserAuthority)(nil),         // 1: skep.v1.UserAuthority
-	(*CreateUserRequest)(nil),     // 2: skep.v1.CreateUserRequest
-	(*RenewUserRequest)(nil),      // 3: skep.v1.RenewUserRequest
-	(*UserCertificate)(nil),       // 4: skep.v1.UserCertificate
-	(*UpdateUserRequest)(nil),     // 5: skep.v1.UpdateUserRequest
-	(*RemoveUserRequest)(nil),     // 6: skep.v1.RemoveUserRequest
-	(*RemoveUserResponse)(nil),    // 7: skep.v1.RemoveUserResponse
-	(*ListUsersRequest)(nil),      // 8: skep.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),     // 9: skep.v1.ListUsersResponse
-	(*WhoAmIRequest)(nil),         // 10: skep.v1.WhoAmIRequest
-	(*Rights)(nil),                // 11: skep.v1.Rights
-	(*timestamppb.Timestamp)(nil), // 12: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 13: google.protobuf.Duration
+	(*User)(nil),                         // 0: skep.v1.User
+	(*CertificateUse)(nil),               // 1: skep.v1.CertificateUse
+	(*UserAuthority)(nil),                // 2: skep.v1.UserAuthority
+	(*CreateUserRequest)(nil),            // 3: skep.v1.CreateUserRequest
+	(*RenewUserRequest)(nil),             // 4: skep.v1.RenewUserRequest
+	(*UserCertificate)(nil),              // 5: skep.v1.UserCertificate
+	(*UpdateUserRequest)(nil),            // 6: skep.v1.UpdateUserRequest
+	(*RemoveUserRequest)(nil),            // 7: skep.v1.RemoveUserRequest
+	(*RemoveUserResponse)(nil),           // 8: skep.v1.RemoveUserResponse
+	(*ListUsersRequest)(nil),             // 9: skep.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),            // 10: skep.v1.ListUsersResponse
+	(*WhoAmIRequest)(nil),                // 11: skep.v1.WhoAmIRequest
+	(*RecordCertificateUseRequest)(nil),  // 12: skep.v1.RecordCertificateUseRequest
+	(*RecordCertificateUseResponse)(nil), // 13: skep.v1.RecordCertificateUseResponse
+	(*Rights)(nil),                       // 14: skep.v1.Rights
+	(*timestamppb.Timestamp)(nil),        // 15: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),          // 16: google.protobuf.Duration
 }
 var file_api_skep_users_proto_depIdxs = []int32{
-	11, // 0: skep.v1.User.rights:type_name -> skep.v1.Rights
-	12, // 1: skep.v1.User.created_at:type_name -> google.protobuf.Timestamp
-	12, // 2: skep.v1.User.expires_at:type_name -> google.protobuf.Timestamp
-	11, // 3: skep.v1.CreateUserRequest.rights:type_name -> skep.v1.Rights
-	13, // 4: skep.v1.CreateUserRequest.ttl:type_name -> google.protobuf.Duration
-	13, // 5: skep.v1.RenewUserRequest.ttl:type_name -> google.protobuf.Duration
-	0,  // 6: skep.v1.UserCertificate.user:type_name -> skep.v1.User
-	11, // 7: skep.v1.UpdateUserRequest.rights:type_name -> skep.v1.Rights
-	11, // 8: skep.v1.UpdateUserRequest.previous:type_name -> skep.v1.Rights
-	0,  // 9: skep.v1.ListUsersResponse.users:type_name -> skep.v1.User
-	2,  // 10: skep.v1.Users.CreateUser:input_type -> skep.v1.CreateUserRequest
-	3,  // 11: skep.v1.Users.RenewUser:input_type -> skep.v1.RenewUserRequest
-	5,  // 12: skep.v1.Users.UpdateUser:input_type -> skep.v1.UpdateUserRequest
-	6,  // 13: skep.v1.Users.RemoveUser:input_type -> skep.v1.RemoveUserRequest
-	8,  // 14: skep.v1.Users.ListUsers:input_type -> skep.v1.ListUsersRequest
-	10, // 15: skep.v1.Users.WhoAmI:input_type -> skep.v1.WhoAmIRequest
-	4,  // 16: skep.v1.Users.CreateUser:output_type -> skep.v1.UserCertificate
-	4,  // 17: skep.v1.Users.RenewUser:output_type -> skep.v1.UserCertificate
-	0,  // 18: skep.v1.Users.UpdateUser:output_type -> skep.v1.User
-	7,  // 19: skep.v1.Users.RemoveUser:output_type -> skep.v1.RemoveUserResponse
-	9,  // 20: skep.v1.Users.ListUsers:output_type -> skep.v1.ListUsersResponse
-	0,  // 21: skep.v1.Users.WhoAmI:output_type -> skep.v1.User
-	16, // [16:22] is the sub-list for method output_type
-	10, // [10:16] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	14, // 0: skep.v1.User.rights:type_name -> skep.v1.Rights
+	15, // 1: skep.v1.User.created_at:type_name -> google.protobuf.Timestamp
+	15, // 2: skep.v1.User.expires_at:type_name -> google.protobuf.Timestamp
+	1,  // 3: skep.v1.User.certificates:type_name -> skep.v1.CertificateUse
+	15, // 4: skep.v1.CertificateUse.expires_at:type_name -> google.protobuf.Timestamp
+	15, // 5: skep.v1.CertificateUse.used_at:type_name -> google.protobuf.Timestamp
+	14, // 6: skep.v1.CreateUserRequest.rights:type_name -> skep.v1.Rights
+	16, // 7: skep.v1.CreateUserRequest.ttl:type_name -> google.protobuf.Duration
+	16, // 8: skep.v1.RenewUserRequest.ttl:type_name -> google.protobuf.Duration
+	0,  // 9: skep.v1.UserCertificate.user:type_name -> skep.v1.User
+	14, // 10: skep.v1.UpdateUserRequest.rights:type_name -> skep.v1.Rights
+	14, // 11: skep.v1.UpdateUserRequest.previous:type_name -> skep.v1.Rights
+	0,  // 12: skep.v1.ListUsersResponse.users:type_name -> skep.v1.User
+	15, // 13: skep.v1.RecordCertificateUseRequest.expires_at:type_name -> google.protobuf.Timestamp
+	3,  // 14: skep.v1.Users.CreateUser:input_type -> skep.v1.CreateUserRequest
+	4,  // 15: skep.v1.Users.RenewUser:input_type -> skep.v1.RenewUserRequest
+	6,  // 16: skep.v1.Users.UpdateUser:input_type -> skep.v1.UpdateUserRequest
+	7,  // 17: skep.v1.Users.RemoveUser:input_type -> skep.v1.RemoveUserRequest
+	9,  // 18: skep.v1.Users.ListUsers:input_type -> skep.v1.ListUsersRequest
+	11, // 19: skep.v1.Users.WhoAmI:input_type -> skep.v1.WhoAmIRequest
+	12, // 20: skep.v1.UserCertificates.RecordUse:input_type -> skep.v1.RecordCertificateUseRequest
+	5,  // 21: skep.v1.Users.CreateUser:output_type -> skep.v1.UserCertificate
+	5,  // 22: skep.v1.Users.RenewUser:output_type -> skep.v1.UserCertificate
+	0,  // 23: skep.v1.Users.UpdateUser:output_type -> skep.v1.User
+	8,  // 24: skep.v1.Users.RemoveUser:output_type -> skep.v1.RemoveUserResponse
+	10, // 25: skep.v1.Users.ListUsers:output_type -> skep.v1.ListUsersResponse
+	0,  // 26: skep.v1.Users.WhoAmI:output_type -> skep.v1.User
+	13, // 27: skep.v1.UserCertificates.RecordUse:output_type -> skep.v1.RecordCertificateUseResponse
+	21, // [21:28] is the sub-list for method output_type
+	14, // [14:21] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_users_proto_init() }
@@ -736,9 +910,9 @@ func file_api_skep_users_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_users_proto_rawDesc), len(file_api_skep_users_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   14,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_api_skep_users_proto_goTypes,
 		DependencyIndexes: file_api_skep_users_proto_depIdxs,

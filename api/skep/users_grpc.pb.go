@@ -44,7 +44,8 @@ type UsersClient interface {
 	RemoveUser(ctx context.Context, in *RemoveUserRequest, opts ...grpc.CallOption) (*RemoveUserResponse, error)
 	// ListUsers lists the users by name, including expired ones.
 	ListUsers(ctx context.Context, in *ListUsersRequest, opts ...grpc.CallOption) (*ListUsersResponse, error)
-	// WhoAmI describes the caller. A local caller has no ID and does not expire.
+	// WhoAmI describes the caller. The expiry is no later than that of the caller's certificate. A local
+	// caller has no ID and does not expire.
 	WhoAmI(ctx context.Context, in *WhoAmIRequest, opts ...grpc.CallOption) (*User, error)
 }
 
@@ -133,7 +134,8 @@ type UsersServer interface {
 	RemoveUser(context.Context, *RemoveUserRequest) (*RemoveUserResponse, error)
 	// ListUsers lists the users by name, including expired ones.
 	ListUsers(context.Context, *ListUsersRequest) (*ListUsersResponse, error)
-	// WhoAmI describes the caller. A local caller has no ID and does not expire.
+	// WhoAmI describes the caller. The expiry is no later than that of the caller's certificate. A local
+	// caller has no ID and does not expire.
 	WhoAmI(context.Context, *WhoAmIRequest) (*User, error)
 	mustEmbedUnimplementedUsersServer()
 }
@@ -322,6 +324,114 @@ var Users_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "WhoAmI",
 			Handler:    _Users_WhoAmI_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "api/skep/users.proto",
+}
+
+const (
+	UserCertificates_RecordUse_FullMethodName = "/skep.v1.UserCertificates/RecordUse"
+)
+
+// UserCertificatesClient is the client API for UserCertificates service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// UserCertificates tracks which certificates users present. Users cannot call it.
+type UserCertificatesClient interface {
+	// RecordUse notes that a user is connected to the calling manager.
+	RecordUse(ctx context.Context, in *RecordCertificateUseRequest, opts ...grpc.CallOption) (*RecordCertificateUseResponse, error)
+}
+
+type userCertificatesClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewUserCertificatesClient(cc grpc.ClientConnInterface) UserCertificatesClient {
+	return &userCertificatesClient{cc}
+}
+
+func (c *userCertificatesClient) RecordUse(ctx context.Context, in *RecordCertificateUseRequest, opts ...grpc.CallOption) (*RecordCertificateUseResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RecordCertificateUseResponse)
+	err := c.cc.Invoke(ctx, UserCertificates_RecordUse_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// UserCertificatesServer is the server API for UserCertificates service.
+// All implementations must embed UnimplementedUserCertificatesServer
+// for forward compatibility.
+//
+// UserCertificates tracks which certificates users present. Users cannot call it.
+type UserCertificatesServer interface {
+	// RecordUse notes that a user is connected to the calling manager.
+	RecordUse(context.Context, *RecordCertificateUseRequest) (*RecordCertificateUseResponse, error)
+	mustEmbedUnimplementedUserCertificatesServer()
+}
+
+// UnimplementedUserCertificatesServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedUserCertificatesServer struct{}
+
+func (UnimplementedUserCertificatesServer) RecordUse(context.Context, *RecordCertificateUseRequest) (*RecordCertificateUseResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RecordUse not implemented")
+}
+func (UnimplementedUserCertificatesServer) mustEmbedUnimplementedUserCertificatesServer() {}
+func (UnimplementedUserCertificatesServer) testEmbeddedByValue()                          {}
+
+// UnsafeUserCertificatesServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to UserCertificatesServer will
+// result in compilation errors.
+type UnsafeUserCertificatesServer interface {
+	mustEmbedUnimplementedUserCertificatesServer()
+}
+
+func RegisterUserCertificatesServer(s grpc.ServiceRegistrar, srv UserCertificatesServer) {
+	// If the following call panics, it indicates UnimplementedUserCertificatesServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&UserCertificates_ServiceDesc, srv)
+}
+
+func _UserCertificates_RecordUse_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RecordCertificateUseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(UserCertificatesServer).RecordUse(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: UserCertificates_RecordUse_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(UserCertificatesServer).RecordUse(ctx, req.(*RecordCertificateUseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// UserCertificates_ServiceDesc is the grpc.ServiceDesc for UserCertificates service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var UserCertificates_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "skep.v1.UserCertificates",
+	HandlerType: (*UserCertificatesServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "RecordUse",
+			Handler:    _UserCertificates_RecordUse_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

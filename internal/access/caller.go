@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -19,6 +20,8 @@ type Caller struct {
 	Rights *skep.Rights
 	// PlainLabels exempts the labels of proxies from the redaction of the read role.
 	PlainLabels bool
+	// Expires is when the certificate of a stored user stops working. Only the user's own manager knows it.
+	Expires time.Time
 }
 
 // Admin returns a local caller who may do everything.

@@ -177,6 +177,7 @@ func operations() []Feature {
 		OpenRPCs: []string{
 			skep.Users_RenewUser_FullMethodName, skep.Users_UpdateUser_FullMethodName,
 			skep.Users_RemoveUser_FullMethodName, skep.Users_ListUsers_FullMethodName, skep.Users_WhoAmI_FullMethodName,
+			skep.UserCertificates_RecordUse_FullMethodName,
 		},
 		Kinds:      []string{state.UserKind, state.UserAuthorityKind},
 		Describe:   describeUser,

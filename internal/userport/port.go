@@ -79,6 +79,8 @@ func (p *Port) Run(ctx context.Context) {
 				return
 			}
 			s.run()
+			raw.Close()
+			s.recording.Wait()
 		})
 	}
 }

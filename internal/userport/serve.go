@@ -45,12 +45,13 @@ type serving struct {
 	Manager
 	ctx          context.Context
 	grpc, docker *queue
+	log          *slog.Logger
 }
 
 // Serve serves m until ctx is canceled.
 func (p *Port) Serve(ctx context.Context, m Manager) {
 	addr := p.cfg.Listener.Addr()
-	s := &serving{Manager: m, ctx: ctx, grpc: newQueue(addr), docker: newQueue(addr)}
+	s := &serving{Manager: m, ctx: ctx, grpc: newQueue(addr), docker: newQueue(addr), log: p.cfg.Log}
 	docker := &http.Server{
 		Handler: http.HandlerFunc(s.serveDocker),
 		ConnContext: func(_ context.Context, c net.Conn) context.Context {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -21,6 +22,9 @@ const (
 	refusedDelay = 10 * time.Second
 	// expiryRecheck limits the effect of a clock that is set forward.
 	expiryRecheck = time.Hour
+	// recordPause is the least time between two reports of one session's certificate, so that long sessions
+	// with different certificates do not keep displacing each other.
+	recordPause = 30 * time.Minute
 )
 
 // session is a connection with a verified certificate.
@@ -32,6 +36,8 @@ type session struct {
 	ctx     context.Context // ends with the connection or the manager
 	end     context.CancelFunc
 	refusal error // why every request fails; set before a server gets the session
+	// recording waits for recordUse, which must not delay a revocation.
+	recording sync.WaitGroup
 }
 
 func newSession(conn *tls.Conn, m *serving, now func() time.Time) *session {
@@ -62,7 +68,9 @@ func (s *session) caller() (*access.Caller, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &access.Caller{UserID: u.GetId(), Name: u.GetName(), Rights: u.GetRights()}, nil
+	return &access.Caller{
+		UserID: u.GetId(), Name: u.GetName(), Rights: u.GetRights(), Expires: u.GetExpiresAt().AsTime(),
+	}, nil
 }
 
 // run passes the session to its server, and returns when the connection must close.
@@ -96,13 +104,19 @@ func (s *session) run() {
 }
 
 // awaitRevocation returns when the user no longer has the admitted rights, or the session has ended.
+// Until then it keeps the record of the certificate's use current.
 func (s *session) awaitRevocation(admitted *access.Caller) {
 	_, changes := s.manager.Store.Subscribe(1, store.ObjectKey(store.KindResource, admitted.UserID))
 	defer changes.Close()
+	var nextRecord time.Time
 	for {
 		u, err := users.Authenticate(changes.Resync(), s.cert, s.now())
 		if err != nil || !proto.Equal(u.GetRights(), admitted.Rights) {
 			return
+		}
+		if users.UseIsNew(u, s.cert.NotAfter, s.now()) && !s.now().Before(nextRecord) {
+			nextRecord = s.now().Add(recordPause)
+			s.recording.Go(func() { s.recordUse(u) })
 		}
 		select {
 		case <-changes.Ready():

@@ -6,4 +6,7 @@
 //
 // A certificate holds only the user's ID and name. Rights and expiry are read from the store for each
 // request, and a new user of the same name gets a new ID. Private keys never reach a manager.
+//
+// A user's record also lists the certificates that the user has presented, so that any leader can warn of
+// one that was not replaced after a renewal.
 package users

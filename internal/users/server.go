@@ -148,11 +148,14 @@ func (s *Server) ListUsers(context.Context, *skep.ListUsersRequest) (*skep.ListU
 	return &skep.ListUsersResponse{Users: all}, nil
 }
 
-// WhoAmI describes the caller.
+// WhoAmI describes the caller, who expires with the certificate that was presented.
 func (s *Server) WhoAmI(ctx context.Context, _ *skep.WhoAmIRequest) (*skep.User, error) {
 	caller := cmp.Or(access.From(ctx), access.Admin("node"))
 	r, _ := s.Store.Read().Resources.Get(caller.UserID)
 	if u, ok := state.UserOf(r); ok {
+		if !caller.Expires.IsZero() {
+			u.ExpiresAt = timestamppb.New(caller.Expires)
+		}
 		return u, nil
 	}
 	return &skep.User{Name: caller.Name, Rights: caller.Rights}, nil

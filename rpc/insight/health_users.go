@@ -5,16 +5,13 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/users"
 )
 
-const (
-	// userNotice is how long before a user's expiry the report warns.
-	userNotice = 14 * 24 * time.Hour
-	// temporaryUser is the longest lifetime of a user that is meant to expire.
-	temporaryUser = 2 * userNotice
-)
+// temporaryUser is the longest lifetime of a user that is meant to expire.
+const temporaryUser = 2 * users.ExpiryNotice
 
-// checkUsers reports the users that expire soon or have expired, which would stop a CI job.
+// checkUsers reports the users and certificates that expire soon or have expired, which would stop a CI job.
 func (h *healthCheck) checkUsers() {
 	if h.snapshot == nil {
 		return
@@ -22,16 +19,33 @@ func (h *healthCheck) checkUsers() {
 	for r := range h.snapshot.ResourcesOf(state.UserKind) {
 		u, _ := state.UserOf(r)
 		name, expiry := u.GetName(), u.GetExpiresAt().AsTime()
-		left := expiry.Sub(h.now)
-		if left > userNotice || expiry.Sub(u.GetCreatedAt().AsTime()) <= temporaryUser {
+		if expiry.Sub(h.now) > users.ExpiryNotice || expiry.Sub(u.GetCreatedAt().AsTime()) <= temporaryUser {
+			h.checkOldCertificate(u)
 			continue
 		}
-		what := "user " + name + " has expired"
-		if left > 0 {
-			what = "user " + name + " expires in " + durationText(left)
-		}
-		h.problem(ofName("user-expiring", name), skep.Problem_WARNING, what,
+		h.problem(ofName("user-expiring", name), skep.Problem_WARNING, "user "+name+" "+h.expiryText(expiry),
 			"the user port refuses the certificates of an expired user",
 			"run 'swarmctl user renew "+name+" --out DIR' and replace its files, or 'swarmctl user rm "+name+"'")
 	}
+}
+
+// checkOldCertificate reports a certificate that a renewal has superseded, if u still presents it.
+func (h *healthCheck) checkOldCertificate(u *skep.User) {
+	use := users.FirstToEnd(u, h.now)
+	name, expiry := u.GetName(), use.GetExpiresAt().AsTime()
+	if use == nil || expiry.Sub(h.now) > users.ExpiryNotice || !expiry.Before(u.GetExpiresAt().AsTime()) {
+		return
+	}
+	h.problem(ofName("user-certificate-expiring", name), skep.Problem_WARNING,
+		"a certificate that user "+name+" still uses "+h.expiryText(expiry),
+		"the user was renewed, but presented the old certificate "+durationText(h.now.Sub(use.GetUsedAt().AsTime()))+" ago",
+		"replace it everywhere with the files from 'swarmctl user renew "+name+" --out DIR'; "+
+			"this warning ends when they have been used, and the old one has not for a day")
+}
+
+func (h *healthCheck) expiryText(expiry time.Time) string {
+	if left := expiry.Sub(h.now); left > 0 {
+		return "expires in " + durationText(left)
+	}
+	return "has expired"
 }

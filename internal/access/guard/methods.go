@@ -154,6 +154,7 @@ func audienceOf(method string) access.Audience {
 		skep.Recovery_Renew_FullMethodName,
 		skep.Replication_Messages_FullMethodName,
 		skep.Replication_Snapshot_FullMethodName,
+		skep.UserCertificates_RecordUse_FullMethodName,
 		skep.Takeover_Describe_FullMethodName,
 		skep.Takeover_Yield_FullMethodName:
 		return access.Admins
