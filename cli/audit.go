@@ -13,7 +13,7 @@ import (
 
 func newAuditCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use: "audit", Short: "Show who changed what, denials and sessions in tasks", Args: arguments(0, 0),
+		Use: "audit", Short: "Show who changed what, denials, sessions and access to credentials", Args: arguments(0, 0),
 		Example: "  swarmctl audit --since 24h\n  swarmctl audit -o json",
 	}
 	since := c.Flags().String("since", "",
@@ -62,6 +62,8 @@ func auditDetail(e *skep.AuditEntry) string {
 	switch {
 	case e.Omitted > 0 && e.Type == skep.AuditEntry_DENIAL:
 		parts = append(parts, fmt.Sprintf("%d earlier denials were not recorded", e.Omitted))
+	case e.Omitted > 0 && e.Type == skep.AuditEntry_ACCESS:
+		parts = append(parts, fmt.Sprintf("%d identical requests before it were not recorded", e.Omitted))
 	case e.Omitted > 0:
 		parts = append(parts, fmt.Sprintf("%d more", e.Omitted))
 	}

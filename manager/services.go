@@ -135,6 +135,11 @@ func (m *Manager) Denied(ctx context.Context, action string, reason error) {
 	m.audit.Denied(ctx, action, reason)
 }
 
+// Accessed records in the audit log that the user in ctx has sent a request to this node's engine.
+func (m *Manager) Accessed(ctx context.Context, action, detail string) {
+	m.audit.Accessed(ctx, action, detail)
+}
+
 // Register registers the services offered over TCP.
 func (m *Manager) Register(r grpc.ServiceRegistrar) {
 	m.registerShared(r)

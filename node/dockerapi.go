@@ -76,6 +76,11 @@ func (n *node) newDockerHandler(conn grpc.ClientConnInterface) *dockerapi.Handle
 				m.Denied(ctx, action, reason)
 			}
 		},
+		Accessed: func(ctx context.Context, action, detail string) {
+			if m := n.role.manager.Load(); m != nil { // otherwise the user port is closed
+				m.Accessed(ctx, action, detail)
+			}
+		},
 	})
 }
 

@@ -30,6 +30,8 @@ const (
 	AuditEntry_CHANGE  AuditEntry_Type = 1
 	AuditEntry_DENIAL  AuditEntry_Type = 2
 	AuditEntry_SESSION AuditEntry_Type = 3
+	// A request that hands out a credential, or acts on something other than the swarm's objects.
+	AuditEntry_ACCESS AuditEntry_Type = 4
 )
 
 // Enum value maps for AuditEntry_Type.
@@ -39,12 +41,14 @@ var (
 		1: "CHANGE",
 		2: "DENIAL",
 		3: "SESSION",
+		4: "ACCESS",
 	}
 	AuditEntry_Type_value = map[string]int32{
 		"UNKNOWN": 0,
 		"CHANGE":  1,
 		"DENIAL":  2,
 		"SESSION": 3,
+		"ACCESS":  4,
 	}
 )
 
@@ -75,10 +79,11 @@ func (AuditEntry_Type) EnumDescriptor() ([]byte, []int) {
 	return file_api_skep_audit_proto_rawDescGZIP(), []int{0, 0}
 }
 
-// AuditEntry is also the payload of the resources of kinds skep.audit and skep.audit-denial.
+// AuditEntry is also the payload of the resources of kinds skep.audit, skep.audit-denial and
+// skep.audit-access.
 type AuditEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By the leader's clock.
+	// By the leader's clock or, if the entry could not be stored at once, by that of the user's manager.
 	Time *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
 	Type AuditEntry_Type        `protobuf:"varint,2,opt,name=type,proto3,enum=skep.v1.AuditEntry_Type" json:"type,omitempty"`
 	// The name of a stored user, or of a local caller's Unix user.
@@ -89,10 +94,11 @@ type AuditEntry struct {
 	Action string `protobuf:"bytes,5,opt,name=action,proto3" json:"action,omitempty"`
 	// CHANGE: the objects that one transaction changed.
 	Changes []*AuditChange `protobuf:"bytes,6,rep,name=changes,proto3" json:"changes,omitempty"`
-	// DENIAL: the reason. SESSION: the task, and the program or port.
+	// DENIAL: the reason. SESSION: the task, and the program or port. CHANGE: the rights of a user, or
+	// the program of a one-off task. ACCESS: what was handed out, or asked of an engine.
 	Detail string `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"`
 	// CHANGE: how many more objects changed. DENIAL: how many of the user's denials on the same manager
-	// were left out before this one.
+	// were left out before this one. ACCESS: how many identical requests were.
 	Omitted       uint32 `protobuf:"varint,8,opt,name=omitted,proto3" json:"omitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -435,7 +441,7 @@ var File_api_skep_audit_proto protoreflect.FileDescriptor
 
 const file_api_skep_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x14api/skep/audit.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcb\x02\n" +
+	"\x14api/skep/audit.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd7\x02\n" +
 	"\n" +
 	"AuditEntry\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12,\n" +
@@ -445,14 +451,16 @@ const file_api_skep_audit_proto_rawDesc = "" +
 	"\x06action\x18\x05 \x01(\tR\x06action\x12.\n" +
 	"\achanges\x18\x06 \x03(\v2\x14.skep.v1.AuditChangeR\achanges\x12\x16\n" +
 	"\x06detail\x18\a \x01(\tR\x06detail\x12\x18\n" +
-	"\aomitted\x18\b \x01(\rR\aomitted\"8\n" +
+	"\aomitted\x18\b \x01(\rR\aomitted\"D\n" +
 	"\x04Type\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\n" +
 	"\n" +
 	"\x06CHANGE\x10\x01\x12\n" +
 	"\n" +
 	"\x06DENIAL\x10\x02\x12\v\n" +
-	"\aSESSION\x10\x03\"u\n" +
+	"\aSESSION\x10\x03\x12\n" +
+	"\n" +
+	"\x06ACCESS\x10\x04\"u\n" +
 	"\vAuditChange\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +

@@ -27,11 +27,11 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Audit is the record of what users changed, were denied, and ran in tasks.
+// Audit is the record of what users changed, were denied, ran in tasks, and otherwise had access to.
 type AuditClient interface {
 	// ListEntries returns the log, oldest first.
 	ListEntries(ctx context.Context, in *ListAuditEntriesRequest, opts ...grpc.CallOption) (*ListAuditEntriesResponse, error)
-	// RecordEntry stores a denial or a session that another manager handled. Users cannot call it.
+	// RecordEntry stores a denial, a session or an access that another manager handled. Users cannot call it.
 	RecordEntry(ctx context.Context, in *RecordAuditEntryRequest, opts ...grpc.CallOption) (*RecordAuditEntryResponse, error)
 }
 
@@ -67,11 +67,11 @@ func (c *auditClient) RecordEntry(ctx context.Context, in *RecordAuditEntryReque
 // All implementations must embed UnimplementedAuditServer
 // for forward compatibility.
 //
-// Audit is the record of what users changed, were denied, and ran in tasks.
+// Audit is the record of what users changed, were denied, ran in tasks, and otherwise had access to.
 type AuditServer interface {
 	// ListEntries returns the log, oldest first.
 	ListEntries(context.Context, *ListAuditEntriesRequest) (*ListAuditEntriesResponse, error)
-	// RecordEntry stores a denial or a session that another manager handled. Users cannot call it.
+	// RecordEntry stores a denial, a session or an access that another manager handled. Users cannot call it.
 	RecordEntry(context.Context, *RecordAuditEntryRequest) (*RecordAuditEntryResponse, error)
 	mustEmbedUnimplementedAuditServer()
 }

@@ -101,7 +101,7 @@ func TestOwnResourcesHaveReadableNames(t *testing.T) {
 	login, _ := state.RegistryLoginResource(&skep.StoredRegistryLogin{Login: &skep.RegistryLogin{Scope: "localhost:1"}})
 	claim, _ := state.VolumeClaimResource(&skep.VolumeClaim{Volume: "data", Source: "data", Service: "db"})
 	history, _ := state.NewStackHistory(&skep.StackRevisions{Stack: "shop"})
-	listed, _ := describe([]store.Change{{New: login}, {Old: claim}, {New: history}, {Old: history}})
+	listed, _ := changedObjects([]store.Change{{New: login}, {Old: claim}, {New: history}, {Old: history}})
 	var got []string
 	for _, c := range listed {
 		got = append(got, c.Action+" "+c.Kind+" "+c.Name)

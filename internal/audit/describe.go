@@ -1,6 +1,8 @@
 package audit
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -8,15 +10,19 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/observe/describe"
+	"skep/internal/oneoff/inputshim"
 	"skep/internal/state"
+	"skep/internal/users"
+	"skep/model"
 	"skep/store"
 )
 
 // An entry lists at most maxChanges objects, each with at most maxFields fields.
 const maxChanges, maxFields = 20, 10
 
-// describe returns the objects that a transaction changed, and how many more there are.
-func describe(changes []store.Change) (listed []*skep.AuditChange, omitted uint32) {
+// changedObjects returns the objects that a transaction changed, and how many more there are.
+func changedObjects(changes []store.Change) (listed []*skep.AuditChange, omitted uint32) {
 	for _, c := range changes {
 		o, action := c.New, "update"
 		switch {
@@ -40,6 +46,38 @@ func describe(changes []store.Change) (listed []*skep.AuditChange, omitted uint3
 		listed = append(listed, change)
 	}
 	return listed, omitted
+}
+
+// details returns the values that an entry shows: the rights of a user, which are limited in size, or the
+// program of a one-off task.
+func details(changes []store.Change) string {
+	for _, c := range changes {
+		switch o := c.New.(type) {
+		case *api.Resource:
+			if user, ok := state.UserOf(o); ok {
+				return users.Describe(user)
+			}
+		case *api.Service:
+			if c.Old != nil || !state.IsOneOff(o.GetSpec()) {
+				continue
+			}
+			if program := programOf(o.GetSpec().GetTask()); program != "" {
+				return fmt.Sprintf("program %q", program)
+			}
+		}
+	}
+	return ""
+}
+
+func programOf(task *api.TaskSpec) string {
+	if process, _ := model.Process(task); process != nil {
+		return describe.Program([]string{process.GetCommand()})
+	}
+	command := task.GetContainer().GetCommand()
+	if own, wrapped := inputshim.Unwrap(command); wrapped {
+		command = own
+	}
+	return describe.Program(slices.Concat(command, task.GetContainer().GetArgs()))
 }
 
 // isBookkeeping reports whether Skep writes o only to support another change.

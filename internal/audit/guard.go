@@ -7,14 +7,16 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
+	"skep/internal/access"
 	"skep/model"
 	"skep/rpc"
 	"skep/store"
 )
 
-// Guard returns a guard that records the changes that inner allows, and its denials.
+// Guard returns a guard that records the changes and accesses that inner allows, and its denials.
 func (l *Log) Guard(inner rpc.Guard) rpc.Guard { return guard{log: l, inner: inner} }
 
 type guard struct {
@@ -23,23 +25,65 @@ type guard struct {
 }
 
 func (g guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	response, err := g.inner.Unary(g.log.recording(ctx, info.FullMethod), req, info, next)
-	g.log.noteDenial(ctx, info.FullMethod, err)
+	method := info.FullMethod
+	g.log.noteRequest(ctx, method, req)
+	response, err := g.inner.Unary(g.log.recording(ctx, method), req, info, func(ctx context.Context, req any) (any, error) {
+		g.log.noteCall(ctx, method)
+		return next(ctx, req)
+	})
+	if credential := credentialIn(access.From(ctx), response); credential != "" && err == nil {
+		g.log.Accessed(ctx, method, "received "+credential)
+	}
+	g.log.noteDenial(ctx, method, err)
 	return response, err
 }
 
 func (g guard) Stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	err := g.inner.Stream(srv, recordedStream{ss, g.log.recording(ss.Context(), info.FullMethod)}, info, next)
-	g.log.noteDenial(ss.Context(), info.FullMethod, err)
+	ctx, method := ss.Context(), info.FullMethod
+	recorded := &recordedStream{ServerStream: ss, log: g.log, method: method, ctx: g.log.recording(ctx, method)}
+	err := g.inner.Stream(srv, recorded, info, func(srv any, ss grpc.ServerStream) error {
+		g.log.noteCall(ctx, method)
+		return next(srv, ss)
+	})
+	g.log.noteDenial(ctx, method, err)
 	return err
 }
 
 type recordedStream struct {
 	grpc.ServerStream
-	ctx context.Context
+	log      *Log
+	method   string
+	ctx      context.Context
+	received bool
 }
 
-func (s recordedStream) Context() context.Context { return s.ctx }
+func (s *recordedStream) Context() context.Context { return s.ctx }
+
+// RecvMsg notes the first message, which names the target of the stream.
+func (s *recordedStream) RecvMsg(m any) error {
+	err := s.ServerStream.RecvMsg(m)
+	if err == nil && !s.received {
+		s.received = true
+		s.log.noteRequest(s.ctx, s.method, m)
+	}
+	return err
+}
+
+// noteRequest records an attempt of the deploy role on what is not its own.
+func (l *Log) noteRequest(ctx context.Context, method string, request any) {
+	if caller := access.From(ctx); caller.Role() == skep.Rights_DEPLOY {
+		if target := hiddenTarget(caller, l.store.Read(), request.(proto.Message)); target != "" {
+			l.attempted(ctx, method, target)
+		}
+	}
+}
+
+// noteCall records a call whose handler is about to run, unless it is routine.
+func (l *Log) noteCall(ctx context.Context, method string) {
+	if !isRoutine(method) {
+		l.Accessed(ctx, method, "")
+	}
+}
 
 // recording returns a context under which each transaction also stores its entry.
 func (l *Log) recording(ctx context.Context, method string) context.Context {
@@ -48,9 +92,10 @@ func (l *Log) recording(ctx context.Context, method string) context.Context {
 			return nil
 		}
 		e := newEntry(ctx, skep.AuditEntry_CHANGE, method)
-		if e.Changes, e.Omitted = describe(changes); len(e.Changes) == 0 {
+		if e.Changes, e.Omitted = changedObjects(changes); len(e.Changes) == 0 {
 			return nil
 		}
+		e.Detail = details(changes)
 		return l.entries.add(tx, e)
 	})
 }

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
@@ -20,8 +23,8 @@ import (
 )
 
 const (
-	// maxEntries bounds the changes and sessions, and maxDenials the denials.
-	maxEntries, maxDenials = 10_000, 1_000
+	// maxEntries bounds the changes and sessions, maxAccesses the accesses, and maxDenials the denials.
+	maxEntries, maxAccesses, maxDenials = 10_000, 5_000, 1_000
 	// maxText limits each text of an entry, in bytes.
 	maxText = 512
 )
@@ -29,19 +32,26 @@ const (
 // Log is the audit log as one manager sees it. It implements skep.v1.Audit.
 type Log struct {
 	skep.UnimplementedAuditServer
-	store            *store.Store
-	leadership       rpc.Leadership
-	log              *slog.Logger
-	entries, denials ring
-	throttle         throttle
+	store                      *store.Store
+	leadership                 rpc.Leadership
+	log                        *slog.Logger
+	entries, accesses, denials ring
+	backlog                    backlog
+	// The denials of a user, the identical accesses of a user, and the attempts of a user on one object.
+	denialRate, accessRate, attemptRate throttle
 }
 
-// New returns the log in s.
+// New returns the log in s. The caller must also call Run.
 func New(s *store.Store, leadership rpc.Leadership, log *slog.Logger) *Log {
 	return &Log{
 		store: s, leadership: leadership, log: log,
-		entries: ring{kind: state.AuditKind, size: maxEntries},
-		denials: ring{kind: state.AuditDenialKind, size: maxDenials},
+		entries:     ring{kind: state.AuditKind, size: maxEntries},
+		denials:     ring{kind: state.AuditDenialKind, size: maxDenials},
+		accesses:    ring{kind: state.AuditAccessKind, size: maxAccesses},
+		backlog:     backlog{added: make(chan struct{}, 1)},
+		denialRate:  throttle{burst: denialBurst, interval: denialInterval},
+		accessRate:  throttle{burst: accessBurst, interval: accessInterval},
+		attemptRate: throttle{burst: 1, interval: denialInterval}, // one lookup takes several requests
 	}
 }
 
@@ -50,7 +60,7 @@ func New(s *store.Store, leadership rpc.Leadership, log *slog.Logger) *Log {
 func (l *Log) Session(ctx context.Context, action, target, detail string) error {
 	e := newEntry(ctx, skep.AuditEntry_SESSION, action)
 	e.Detail = clip(strings.TrimSuffix(target+": "+detail, ": "))
-	if err := l.submit(e); err != nil {
+	if err := l.submit(context.Background(), e); err != nil {
 		return model.Errorf(model.Unavailable, "the session cannot be recorded in the audit log: %w", err)
 	}
 	return nil
@@ -60,15 +70,42 @@ func (l *Log) Session(ctx context.Context, action, target, detail string) error 
 func (l *Log) Denied(ctx context.Context, action string, reason error) {
 	e := newEntry(ctx, skep.AuditEntry_DENIAL, action)
 	var admitted bool
-	if e.Omitted, admitted = l.throttle.admit(e.UserId+"/"+e.User, time.Now()); !admitted {
+	if e.Omitted, admitted = l.denialRate.admit(userOf(e), time.Now()); !admitted {
 		return
 	}
 	e.Detail = clip(reason.Error())
-	if err := l.submit(e); err != nil {
+	if err := l.submit(context.Background(), e); err != nil {
 		l.log.WarnContext(ctx, "failed to record a denial in the audit log", slog.String("user", e.User),
 			slog.String("action", e.Action), slog.Any("error", err))
 	}
 }
+
+// Accessed records that the caller in ctx gets a credential, or acts on something other than the swarm's
+// objects. The request goes on even if the log cannot be written.
+func (l *Log) Accessed(ctx context.Context, action, detail string) {
+	e := newEntry(ctx, skep.AuditEntry_ACCESS, action)
+	e.Detail = clip(detail)
+	var admitted bool
+	if e.Omitted, admitted = l.accessRate.admit(userOf(e)+e.Action+" "+e.Detail, time.Now()); admitted {
+		l.record(ctx, e)
+	}
+}
+
+// attempted records that the caller in ctx asked for a target that is hidden from it. It does not wait for
+// the write, because the delay would tell the caller that the target exists.
+func (l *Log) attempted(ctx context.Context, action, target string) {
+	e := newEntry(ctx, skep.AuditEntry_DENIAL, action)
+	e.Detail = clip(target + " is outside the user's stacks, and was reported as not found")
+	_, admitted := l.attemptRate.admit(userOf(e)+e.Detail, time.Now())
+	if admitted {
+		e.Omitted, admitted = l.denialRate.admit(userOf(e), time.Now())
+	}
+	if admitted {
+		l.backlog.add(e)
+	}
+}
+
+func userOf(e *skep.AuditEntry) string { return e.UserId + "/" + e.User + "/" }
 
 func newEntry(ctx context.Context, t skep.AuditEntry_Type, action string) *skep.AuditEntry {
 	e := &skep.AuditEntry{Type: t, User: "node", Action: clip(shortMethod(action))}
@@ -93,10 +130,10 @@ func clip(text string) string {
 	return strings.ToValidUTF8(text, "\uFFFD")
 }
 
-// submit has the leader store e. It does not use the request's context, so that the caller's rights do
+// submit has the leader store e. ctx must not be that of a request, so that the caller's rights do
 // not apply to the write and the caller cannot cancel it.
-func (l *Log) submit(e *skep.AuditEntry) error {
-	ctx, cancel := context.WithTimeout(context.Background(), rpc.LeaderWait)
+func (l *Log) submit(ctx context.Context, e *skep.AuditEntry) error {
+	ctx, cancel := context.WithTimeout(ctx, rpc.LeaderWait)
 	defer cancel()
 	request := &skep.RecordAuditEntryRequest{Entry: e}
 	leader, _ := l.leadership.Leader()
@@ -105,13 +142,20 @@ func (l *Log) submit(e *skep.AuditEntry) error {
 		return err
 	}
 	conn, err := l.leadership.Connect(leader)
-	if err == nil {
-		_, err = skep.NewAuditClient(conn).RecordEntry(ctx, request)
+	if err != nil {
+		return err
+	}
+	client := skep.NewAuditClient(conn)
+	_, err = client.RecordEntry(ctx, request)
+	if status.Code(err) == codes.InvalidArgument && e.Type == skep.AuditEntry_ACCESS { // the leader runs 0.3.0
+		request.Entry = proto.CloneOf(e)
+		request.Entry.Type, request.Entry.Omitted = skep.AuditEntry_SESSION, 0
+		_, err = client.RecordEntry(ctx, request)
 	}
 	return err
 }
 
-// RecordEntry stores a denial or a session.
+// RecordEntry stores a denial, a session or an access.
 func (l *Log) RecordEntry(
 	ctx context.Context, r *skep.RecordAuditEntryRequest,
 ) (*skep.RecordAuditEntryResponse, error) {
@@ -122,9 +166,11 @@ func (l *Log) RecordEntry(
 	switch r.GetEntry().GetType() {
 	case skep.AuditEntry_DENIAL:
 		target = &l.denials
+	case skep.AuditEntry_ACCESS:
+		target = &l.accesses
 	case skep.AuditEntry_SESSION:
 	default:
-		return nil, model.Errorf(model.Invalid, "the entry must be a denial or a session")
+		return nil, model.Errorf(model.Invalid, "the entry must be a denial, a session or an access")
 	}
 	err := l.store.Update(ctx, func(tx *store.Tx) error { return target.add(tx, r.GetEntry()) })
 	if err != nil {
@@ -136,7 +182,10 @@ func (l *Log) RecordEntry(
 // ListEntries returns the log, oldest first.
 func (l *Log) ListEntries(_ context.Context, r *skep.ListAuditEntriesRequest) (*skep.ListAuditEntriesResponse, error) {
 	s := l.store.Read()
-	stored := slices.AppendSeq(slices.Collect(s.ResourcesOf(state.AuditKind)), s.ResourcesOf(state.AuditDenialKind))
+	var stored []*api.Resource
+	for _, kind := range []string{l.entries.kind, l.accesses.kind, l.denials.kind} {
+		stored = slices.AppendSeq(stored, s.ResourcesOf(kind))
+	}
 	// Versions give the true order even if the leaders' clocks differ.
 	slices.SortFunc(stored, func(a, b *api.Resource) int {
 		return cmp.Compare(a.GetMeta().GetVersion().GetIndex(), b.GetMeta().GetVersion().GetIndex())
@@ -172,7 +221,9 @@ func (r *ring) add(tx *store.Tx, e *skep.AuditEntry) error {
 		}
 	}
 	r.last++
-	e.Time = timestamppb.New(tx.Now())
+	if e.Time == nil {
+		e.Time = timestamppb.New(tx.Now())
+	}
 	resource, err := state.AuditResource(r.kind, r.last, e)
 	if err != nil {
 		return err

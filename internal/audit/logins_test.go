@@ -18,7 +18,7 @@ func TestOnlyAReplacedLoginIsDescribed(t *testing.T) {
 		}
 		return r
 	}
-	listed, _ := describe([]store.Change{{Old: stored("a"), New: stored("a", "web")}, {Old: stored("a"), New: stored("b")}})
+	listed, _ := changedObjects([]store.Change{{Old: stored("a"), New: stored("a", "web")}, {Old: stored("a"), New: stored("b")}})
 	if len(listed) != 1 || listed[0].Kind != "registry-login" || listed[0].Name != "a.example" {
 		t.Errorf("got %v", listed)
 	}

@@ -191,7 +191,7 @@ func operations() []Feature {
 	}, {
 		Name:  "the audit log",
 		RPCs:  []string{skep.Audit_ListEntries_FullMethodName, skep.Audit_RecordEntry_FullMethodName},
-		Kinds: []string{state.AuditKind, state.AuditDenialKind},
+		Kinds: []string{state.AuditKind, state.AuditDenialKind, state.AuditAccessKind},
 		Trial: AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name:     "the health report",

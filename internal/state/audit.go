@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 )
 
-// AuditID returns the resource ID of an audit entry. Each of the two kinds is numbered without gaps.
+// AuditID returns the resource ID of an audit entry. Each kind is numbered without gaps.
 func AuditID(kind string, number int64) string { return kind + "." + strconv.FormatInt(number, 10) }
 
 // AuditNumber returns the number of the audit entry that r stores.

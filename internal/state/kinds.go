@@ -17,6 +17,7 @@ const (
 	UserAuthorityKind  = "skep.user-ca"
 	AuditKind          = "skep.audit"
 	AuditDenialKind    = "skep.audit-denial"
+	AuditAccessKind    = "skep.audit-access"
 	JobScheduleKind    = "skep.schedule"
 	VolumeClaimKind    = "skep.volume-claim"
 	StackHistoryKind   = "skep.stack-history"
@@ -51,6 +52,7 @@ func Kinds() []Kind {
 		{Name: UserAuthorityKind, Description: "The certificate authority of the users.", Confidential: true},
 		{Name: AuditKind, Description: "Changes and sessions in the audit log."},
 		{Name: AuditDenialKind, Description: "Denials in the audit log."},
+		{Name: AuditAccessKind, Description: "Accesses in the audit log."},
 		{Name: ReceiverKind, Description: "The receivers of notifications.", Confidential: true},
 		{Name: TakeoverKind},
 		{Name: StackHistoryKind, Description: "The revisions of a stack."},

@@ -25,6 +25,7 @@ type engine struct {
 	socket    string
 	transport *http.Transport
 	log       *slog.Logger
+	accessed  func(ctx context.Context, action, detail string) // see Config.Accessed
 }
 
 func newEngine(socket string, log *slog.Logger) *engine {
@@ -83,6 +84,9 @@ func (e *engine) negotiate(ctx context.Context) (string, error) {
 // API version closest to the client's that the engine accepts.
 func (e *engine) open(ctx context.Context, method, path string, params url.Values) (io.ReadCloser, error) {
 	v, err := e.negotiate(ctx)
+	if err == nil && method != http.MethodGet { // Skep's own reads are all routine
+		err = e.record((&http.Request{Method: method, URL: engineURL(path, params.Encode())}).WithContext(ctx))
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -36,6 +36,8 @@ type Config struct {
 	Engine string
 	// Denied, if set, receives the requests that are refused without a gRPC call.
 	Denied func(ctx context.Context, action string, reason error)
+	// Accessed, if set, receives the requests of users before they go to the engine, apart from routine reads.
+	Accessed func(ctx context.Context, action, detail string)
 	// Log is the logger. Nil discards logs.
 	Log *slog.Logger
 }
@@ -67,6 +69,7 @@ func New(cfg Config) *Handler {
 	}
 	if cfg.Engine != "" {
 		h.engine = newEngine(cfg.Engine, h.log)
+		h.engine.accessed = cfg.Accessed
 	}
 	h.mux = h.newMux()
 	withoutEngine := *h

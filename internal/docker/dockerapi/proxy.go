@@ -30,6 +30,9 @@ func (e *engine) forward(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := e.record(r); err != nil {
+		return err
+	}
 	target := engineURL("/v"+v+r.URL.Path, query)
 	if r.Header.Get("Upgrade") != "" || hijackedPaths.MatchString(r.URL.Path) {
 		return e.tunnel(w, r, target)

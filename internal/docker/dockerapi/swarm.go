@@ -13,6 +13,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/ca"
+	"skep/internal/access"
 	"skep/internal/docker/convert"
 )
 
@@ -25,6 +26,19 @@ func (h *Handler) cluster(ctx context.Context) (*api.Cluster, error) {
 		return nil, errorf(http.StatusServiceUnavailable, "the swarm is still being initialized; try again")
 	}
 	return resp.Clusters[0], nil
+}
+
+// clusterWithoutTokens is for routes that do not show the join tokens. For an admin it calls as the node, so
+// that the audit log does not say that the admin has received them.
+func (h *Handler) clusterWithoutTokens(ctx context.Context) (*api.Cluster, error) {
+	if !access.From(ctx).Restricted() {
+		ctx = access.With(ctx, nil)
+	}
+	c, err := h.cluster(ctx)
+	if root := c.GetRootCa(); root != nil {
+		root.JoinTokens = nil
+	}
+	return c, err
 }
 
 func (h *Handler) inspectSwarm(w http.ResponseWriter, r *http.Request) error {
@@ -50,7 +64,7 @@ func (h *Handler) updateSwarm(_ http.ResponseWriter, r *http.Request) error {
 			return invalid("invalid value for %s: use true or false", name)
 		}
 	}
-	old, err := h.cluster(r.Context())
+	old, err := h.clusterWithoutTokens(r.Context())
 	if err != nil {
 		return err
 	}

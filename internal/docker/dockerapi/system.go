@@ -151,7 +151,7 @@ func (h *Handler) localInfo(ctx context.Context) swarm.Info {
 
 // addClusterInfo completes info on a manager and returns the description of this node.
 func (h *Handler) addClusterInfo(ctx context.Context, info *swarm.Info) (self swarm.NodeDescription, err error) {
-	c, err := h.cluster(ctx)
+	c, err := h.clusterWithoutTokens(ctx)
 	if err != nil {
 		return self, err
 	}

@@ -45,7 +45,7 @@ func (s *Server) Exec(stream skep.Tunnel_ExecServer) error {
 	}
 	request := &skep.NodeExec{TaskId: target.task.GetId(), Command: command}
 	// Arguments often hold passwords, so only the program is recorded.
-	detail := fmt.Sprintf("program %.100q", command.GetArgv()[0])
+	detail := fmt.Sprintf("program %q", describe.Program(command.GetArgv()))
 	if user := command.GetUser(); user != "" {
 		detail += fmt.Sprintf(" as user %.40q", user)
 	}
