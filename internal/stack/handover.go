@@ -66,7 +66,7 @@ func (d *deployment) indexHolders(s *store.Snapshot) map[string][]holder {
 	}
 	for t := range s.Tasks.All() {
 		a := t.GetServiceAnnotations()
-		if !d.owns(a) || !mayRun(s, t) || state.IsOneOff(&api.ServiceSpec{Annotations: a}) {
+		if _, oneOff := a.GetLabels()[state.OneOffLabel]; oneOff || !d.owns(a) || !mayRun(s, t) {
 			continue
 		}
 		if _, exists := s.Services.Get(t.ServiceId); !exists || !d.declared[objectKey{store.KindService, a.GetName()}] {

@@ -159,7 +159,15 @@ func TestOneOffJobIsNeitherPrunedNorRecorded(t *testing.T) {
 	web.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: "data", Target: "/data"}}
 	oneOff.Task, oneOff.Annotations.Labels[state.OneOffLabel] = web.Task, "web"
 	oneOff.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}}
-	f.mustApply(servicePart(oneOff))
+	job := f.mustApply(servicePart(oneOff)).Services[0]
+	err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+		running := proto.CloneOf(slices.Collect(tx.TasksOf(job.Id))[0])
+		running.Status.State = api.TaskState_RUNNING
+		return tx.Update(running)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	r := f.request([]*skep.StackPart{servicePart(web)})
 	r.options.Prune, r.options.Handover = true, true
 	if plan, err := f.plan(t.Context(), r); err != nil || len(plan.Changes) != 1 {
