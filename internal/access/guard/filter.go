@@ -218,8 +218,11 @@ func hideEntries(entries protoreflect.Map, values redact.Values, forProxy bool) 
 	}
 	hidden := map[string]string{}
 	entries.Range(func(key protoreflect.MapKey, v protoreflect.Value) bool {
-		if !forProxy || !proxyLabel.MatchString(key.String()) {
-			hidden[values.Text(key.String())] = values.Named(key.String(), v.String())
+		if name := key.String(); !forProxy || !proxyLabel.MatchString(name) {
+			if !strings.HasPrefix(name, "com.docker.") { // clients need these, even if a password is "docker"
+				name = values.Text(name)
+			}
+			hidden[name] = values.Named(key.String(), v.String())
 			entries.Clear(key)
 		}
 		return true

@@ -43,6 +43,18 @@ func TestFilter(t *testing.T) {
 		{"what a proxy routes by", access.ReadSocket(), &api.Task{},
 			routed + `spec{networks{target:"proxy-net"} container{env:["A=customer-a","B_KEY=proxy-net","C_KEY=10.0.0.5"]}}`,
 			routed + `spec{networks{target:"proxy-net"} container{env:["A=[hidden]","B_KEY=[hidden]","C_KEY=[hidden]"]}}`},
+		{"a password that is part of Docker's label", Reader(), &api.Service{},
+			`spec{annotations{` + shop + `} task{container{env:"PASSWORD=docker" args:"-xdocker"}}}`,
+			`spec{annotations{` + shop + `} task{container{env:"PASSWORD=[hidden]" args:"-x[hidden]"}}}`},
+		{"a mount's password with punctuation", Reader(), &api.Task{},
+			`spec{container{mounts{volume_options{driver_config{options{key:"o" value:"pass=ab}c d,,e,vers=3"}}}}}}
+			status{err:"data: pass=ab}c d,,e,vers=3: no such device"}`,
+			`spec{container{mounts{volume_options{driver_config{options{key:"o" value:"pass=[hidden],vers=3"}}}}}}
+			status{err:"data: pass=[hidden],vers=3: no such device"}`},
+		{"names with other separators", Reader(), &api.Driver{},
+			`options{key:"sftp-pass" value:"a"} options{key:"widget.key" value:"a"} options{key:"by-passenger" value:"a"}`,
+			`options{key:"sftp-pass" value:"[hidden]"} options{key:"widget.key" value:"[hidden]"}
+			options{key:"by-passenger" value:"a"}`},
 		{"a process", Reader(), &api.ListServicesResponse{}, process + `{env:"A=1"}}}}}}`, process + `{env:"A=[hidden]"}}}}}}`},
 		{"the previous spec", Reader(), &api.Service{},
 			`previous_spec{task{container{env:"A=1"}}}`, `previous_spec{task{container{env:"A=[hidden]"}}}`},

@@ -36,6 +36,8 @@ var (
 	dsnPassword = regexp.MustCompile(`^[\w.-]+:([^\s/]+)@`)
 	// assignment matches password=X, also among mount options, which double a comma in a value.
 	assignment = regexp.MustCompile(keyName + `=(` + quotedValue + `|(?:[^\s,"\]}]|,,)+)`)
+	// mountOption matches the same in a list of mount options, where only a comma ends a value.
+	mountOption = regexp.MustCompile(keyName + `=((?:[^,]|,,)+)`)
 	// member matches "password": "X" in JSON.
 	member = regexp.MustCompile(keyName + `\\?": *(` + quotedValue + `)`)
 	// header matches the credential in an HTTP header. Errors use the word "authorization:" too.
@@ -58,7 +60,8 @@ var (
 
 var (
 	credentialName = regexp.MustCompile(`(?i)passw|passphrase|secret|token|credential|authorization|auth\.users|` +
-		`(?:api|access|private)[-_.]?key|(?:^|_)(?:pass|pwd|pw)(?:_|\d|$)|(?:^|_)(?:keys?|salt|auth|cookie)[_\d]*$`)
+		`(?:api|access|private)[-_.]?key|(?:^|[-_.])(?:pass|pwd|pw)(?:_|\d|$)|` +
+		`(?:(?:^|[-_.])keys?|(?:^|_)(?:salt|auth|cookie))[_\d]*$`)
 	// settingName matches the names of variables that say where or how a program runs.
 	settingName = regexp.MustCompile(`(?i)(?:host|addr|address|server|domain|port|url|uri|dsn|endpoint|user|name|db|` +
 		`database|env|environment|mode|level|region|zone|tz|lang|locale|version)s?[_\d]*$`)

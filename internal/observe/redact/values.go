@@ -100,7 +100,9 @@ func (v Values) addTask(s *store.Snapshot, spec *api.TaskSpec) {
 	container := spec.GetContainer()
 	v.addOptions(spec.GetLogDriver().GetOptions())
 	for _, m := range container.GetMounts() {
-		v.addOptions(m.GetVolumeOptions().GetDriverConfig().GetOptions())
+		options := m.GetVolumeOptions().GetDriverConfig().GetOptions()
+		v.addOptions(options)
+		v.addParts(options["o"], findGroups(options["o"], mountOption))
 	}
 	v.addCredential(container.GetPullOptions().GetRegistryAuth())
 	v.addVariables(container.GetEnv())
