@@ -194,6 +194,8 @@ func TestValuesAndGrants(t *testing.T) {
 		{mount(`type:VOLUME source:"bank_data"`), "--allow-volume-add bank_data", &skep.Grants{Volumes: []string{"bank_data"}}},
 		{mount(`type:VOLUME source:"db-{{ .Task.Slot }}"`), "--allow-volume-add 'db-{{.Task.Slot}}'",
 			&skep.Grants{Volumes: []string{"db-{{.Task.Slot}}"}}},
+		{mount(`type:VOLUME source:"db-12"`), "--allow-volume-add db-12", // as in the job of "service run"
+			&skep.Grants{Volumes: []string{"db-{{.Task.Slot}}"}}},
 		{mount(`source:"/srv/shop/"`), "--allow-bind-add /srv/shop", &skep.Grants{Binds: []string{"/srv/shop"}}},
 		{mount(`source:"/srv/../etc"`), "cannot be given", nil},
 		{`task{container{capability_drop:"ALL" capability_add:["CAP_CHOWN", "net_bind_service"]}}`, "", nil},

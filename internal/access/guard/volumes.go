@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -65,8 +66,14 @@ func (k *specCheck) mayBelongToOthers(names []string) bool {
 	return false
 }
 
+// hasVolume reports whether r grants a volume. A grant for all slots covers the volume of one, which is
+// what a one-off job mounts.
 func hasVolume(r *skep.Rights, name string) bool {
-	return slices.Contains(r.GetGrants().GetVolumes(), name)
+	return slices.ContainsFunc(r.GetGrants().GetVolumes(), func(grant string) bool {
+		anySlot := strings.ReplaceAll(regexp.QuoteMeta(grant), regexp.QuoteMeta(access.SlotTemplate), `[1-9]\d*`)
+		matches, _ := regexp.MatchString("^"+anySlot+"$", name) // the pattern is valid
+		return matches || grant == name
+	})
 }
 
 func deployersOf(s *store.Snapshot, stack string) []*skep.User {
