@@ -43,7 +43,7 @@ func TestJobSpec(t *testing.T) {
 				secrets { secret_id: "x" } pull_options { registry_auth: "login" }
 			}
 			networks { target: "net" aliases: "web" } log_driver { name: "none" }
-			placement { constraints: "node.role==worker" }
+			placement { constraints: "node.role==worker" } resources { swap_bytes { value: 1 } }
 		}`)}
 	want := parseSpec(t, `
 		annotations { name: "shop_web-run-abcdef" labels [
@@ -59,7 +59,7 @@ func TestJobSpec(t *testing.T) {
 			networks { target: "net" } restart { condition: NONE }
 			log_driver { name: "local" options [
 				{key: "max-size" value: "100m"}, {key: "max-file" value: "2"}, {key: "compress" value: "false"}] }
-			placement { constraints: ["node.role==worker", "node.id==b"] }
+			placement { constraints: ["node.role==worker", "node.id==b"] } resources {}
 		}`)
 	c := looptest.New()
 	c.Do(t, func(tx *store.Tx) error {

@@ -35,6 +35,9 @@ func jobSpec(s *store.Snapshot, service *api.Service, r *skep.RunRequest, unique
 		Mode:        &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}},
 	}
 	task.Restart = &api.RestartPolicy{Condition: api.RestartPolicy_NONE}
+	if limits := task.GetResources(); limits != nil && limits.GetLimits().GetMemoryBytes() == 0 {
+		limits.SwapBytes = nil // a stored service may have this, to no effect, but a new one may not
+	}
 	for _, network := range slices.Concat(task.GetNetworks(), job.GetNetworks()) {
 		network.Aliases, network.Addresses = nil, nil
 	}
