@@ -90,3 +90,13 @@ func TestEngineChecksALoginThatGotNoVerdict(t *testing.T) {
 		t.Errorf("a login that the engine refuses gives %v", err)
 	}
 }
+
+func TestRefusedLoginIsNotSentAgain(t *testing.T) {
+	t.Parallel()
+	client, requests := answeringEngine(t, http.StatusOK, "{}")
+	host := fakeregistry.New(t, fakeregistry.Behavior{Password: "other"}).Host
+	_, err := client.Resolve(t.Context(), named(t, host+"/app"), Login{Username: "u", Password: "p"}, "")
+	if model.KindOf(err) != model.Denied || requests.Load() > 0 {
+		t.Errorf("got %v after %d requests to the engine", err, requests.Load())
+	}
+}

@@ -122,7 +122,9 @@ func (c *Client) Inspect(
 		return out, nil
 	}
 	kind := kindOf(err)
-	if c.Engine != "" {
+	// Sending a refused login again could lock the account.
+	refused := login != Login{} && statusOf(err) == http.StatusUnauthorized
+	if c.Engine != "" && !refused {
 		found, ofEngine := c.inspectOnEngine(ctx, image, login)
 		if ofEngine == nil {
 			return found, nil
