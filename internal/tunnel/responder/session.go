@@ -157,8 +157,11 @@ func (s *session) interact(ctx context.Context, process tunnel.Process, taskID s
 		hangUp(process)
 	})
 	helpers.Go(func() {
+		input := &lineTracker{Writer: process}
 		switch {
-		case s.feed(ctx, process) != nil: // the command has stopped reading, or the session is lost
+		case s.feed(ctx, input) != nil: // the command has stopped reading, or the session is lost
+		case terminal && input.midLine: // the first Ctrl-D only hands the line over
+			_, _ = process.Write([]byte{endOfFile, endOfFile})
 		case terminal:
 			_, _ = process.Write([]byte{endOfFile})
 		default:
@@ -166,6 +169,19 @@ func (s *session) interact(ctx context.Context, process tunnel.Process, taskID s
 		}
 	})
 	return s.sendOutput(process)
+}
+
+// lineTracker notes whether the data written to it ends within a line.
+type lineTracker struct {
+	io.Writer
+	midLine bool
+}
+
+func (t *lineTracker) Write(p []byte) (int, error) {
+	if len(p) > 0 {
+		t.midLine = p[len(p)-1] != '\n'
+	}
+	return t.Writer.Write(p)
 }
 
 // sendOutput sends all output of a process, and then its exit status.
