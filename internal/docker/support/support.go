@@ -26,9 +26,7 @@ func Lacking(version int, nodes []*api.Node, task *api.TaskSpec) []string {
 	for _, n := range nodes {
 		first, _, _ := strings.Cut(n.GetDescription().GetEngine().GetEngineVersion(), ".")
 		major, _ := strconv.Atoi(first)
-		// swarmd's own agent applies the settings through the engine's container API.
-		tooOld := major >= oldestSwarm && major < version && !model.RunsSwarmd(n)
-		if tooOld && model.MeetsConstraints(n, task.GetPlacement()) {
+		if major >= oldestSwarm && major < version && model.MeetsConstraints(n, task.GetPlacement()) {
 			hosts = append(hosts, n.GetDescription().GetHostname())
 		}
 	}
@@ -47,7 +45,8 @@ func SwapWarnings(ctx context.Context, control api.ControlClient, task *api.Task
 	if err != nil {
 		return []string{"could not check whether every node applies the swap settings: " + status.Convert(err).Message()}
 	}
-	hosts := Lacking(Swap, list.GetNodes(), task)
+	// swarmd's own agent applies them through the engine's container API.
+	hosts := Lacking(Swap, slices.DeleteFunc(slices.Clone(list.GetNodes()), model.RunsSwarmd), task)
 	if len(hosts) == 0 {
 		return nil
 	}
