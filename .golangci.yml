@@ -69,6 +69,8 @@ linters:
       disable:
         - fieldalignment # fields are ordered for readability
         - shadow # err in an inner scope is idiomatic
+    misspell:
+      ignore-rules: [mosquitto] # the MQTT broker
     nolintlint:
       require-explanation: true
       require-specific: true

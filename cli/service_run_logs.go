@@ -72,7 +72,7 @@ type printed struct {
 	written, replayed checksum
 }
 
-func (p *printed) print(data []byte) error {
+func (p *printed) show(data []byte) error {
 	n, err := p.to.Write(data)
 	p.written.add(data[:n])
 	return err
@@ -88,7 +88,7 @@ func (p *printed) replay(data []byte) error {
 		return errLogChanged
 	}
 	p.replayed.add(data[known:])
-	return p.print(data[known:])
+	return p.show(data[known:])
 }
 
 // read passes each message of the log to use. A notice of missing lines is an error.
@@ -114,7 +114,7 @@ func (l *taskLog) read(ctx context.Context, task *api.Task, follow bool, use fun
 
 // follow prints output as it comes.
 func (l *taskLog) follow(ctx context.Context, task *api.Task) error {
-	return l.read(ctx, task, true, (*printed).print)
+	return l.read(ctx, task, true, (*printed).show)
 }
 
 // finish prints the rest of the output of a task that has ended. Engines neither end a followed log nor
