@@ -19,7 +19,7 @@ var volatile = []struct {
 	{regexp.MustCompile(`("(?:Index|PID)": ?)[1-9]\d*`), `${1}1`},
 	{regexp.MustCompile(`\b([0-9a-f]{64}|[0-9a-z]{25})\b`), "ID"},
 	{regexp.MustCompile(`20\d\d-\d\d-\d\d[T ][\d:.]+(Z| \+0000 (?i:UTC))?`), "TIME"},
-	{regexp.MustCompile(`\b10\.7[78]\.0\.`), "HOST."},
+	{regexp.MustCompile(`\b10\.78\.\d+\.`), "HOST."},
 	{regexp.MustCompile(`\b10\.0\.\d+\.\d+`), "POOL"},
 	{regexp.MustCompile(`\b10\.55\.0\.[1-9]\d*/`), "10.55.0.N/"},
 	{regexp.MustCompile(`(vxlanid_list": ?)"\d+"`), `$1"VNI"`},

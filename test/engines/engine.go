@@ -37,12 +37,12 @@ func Check() error {
 // Lab identifies an isolated network that connects a set of engines to the test process.
 type Lab int
 
-// maxLabs is the number of networks that the address scheme allows.
-const maxLabs = 256 - 77
+// maxLabs is the number of networks in 10.78.0.0/16, which no test may use for a subnet of its own.
+const maxLabs = 256
 
 func (l Lab) bridge() string { return "skepbr" + strconv.Itoa(int(l)) }
 
-func (l Lab) address(host int) string { return fmt.Sprintf("10.%d.0.%d", 77+int(l), host) }
+func (l Lab) address(host int) string { return fmt.Sprintf("10.78.%d.%d", int(l), host) }
 
 // Manager returns the test process's address on the network.
 func (l Lab) Manager() string { return l.address(1) }
