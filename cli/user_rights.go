@@ -40,7 +40,7 @@ func addRightsFlags(set *pflag.FlagSet) *rightsFlags {
 	}
 	list(access.StackGrant, "`NAME` of a stack that the deploy role manages")
 	list(access.BindGrant, "Allow bind mounts of a host `PATH[:ro]`")
-	list(access.VolumeGrant, "Allow mounting the volume `NAME`, whoever created it")
+	list(access.VolumeGrant, "Allow mounting the volume `NAME`, also if an admin created it")
 	list(access.NetworkGrant, "Allow attaching to the shared network `NAME`")
 	list(access.PortGrant, "Allow publishing a `PORT`: 443, 8000-8010 or 53/udp")
 	list(access.RegistryGrant, "Allow using the stored registry login `NAME`")

@@ -315,7 +315,7 @@ type CallerMetadata struct {
 	UserId string                 `protobuf:"bytes,1,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
 	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Rights *Rights                `protobuf:"bytes,3,opt,name=rights,proto3" json:"rights,omitempty"`
-	// The read role gets labels unredacted.
+	// The read role gets the labels of proxies unredacted.
 	PlainLabels   bool `protobuf:"varint,4,opt,name=plain_labels,json=plainLabels,proto3" json:"plain_labels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
