@@ -306,7 +306,9 @@ func startMachine(t testing.TB, cfg raft.Config, m *machine) *running {
 	ctx, end := context.WithCancel(context.WithoutCancel(t.Context()))
 	r.end = end
 	go func() { r.err <- node.Run(ctx) }()
-	t.Cleanup(func() { _ = r.stop() })
+	// The cleanup must not refer to the node: a crash test starts thousands, each with a disk of its own.
+	exit := &running{end: end, err: r.err}
+	t.Cleanup(func() { _ = exit.stop() })
 	return r
 }
 

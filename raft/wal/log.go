@@ -29,7 +29,7 @@ type Config struct {
 	// was received from another member. If the log does not contain that entry, Open
 	// completes the interrupted [Log.Restart].
 	Restart *uint64
-	// ReserveDir, if set, holds 512 KiB of files that let Open succeed on a full disk. It
+	// ReserveDir, if set, holds up to 512 KiB of files that let Open succeed on a full disk. It
 	// must be on the file system of Dir.
 	ReserveDir string
 }

@@ -18,11 +18,16 @@ const (
 	spares = 16
 )
 
+// spareSize returns the size of a file of the reserve, which need not exceed that of an ordinary new segment.
+func (l *Log) spareSize() int64 {
+	return min(int64(vfs.WholeBlocks(int(l.cfg.AheadBytes))), spareBytes)
+}
+
 // startOnFullDisk starts a small segment in the space that is left, or else in a file of the reserve.
 // That file is renamed and overwritten rather than deleted, so no other program can take its blocks.
 func (l *Log) startOnFullDisk(number uint64, prevEnd int64) error {
 	cfg := l.cfg
-	cfg.AheadBytes = min(cfg.AheadBytes, spareBytes)
+	cfg.AheadBytes = l.spareSize()
 	err := l.startSegmentIn(cfg, cfg.FS.Create, number, prevEnd, nil)
 	if errors.Is(err, ErrFull) {
 		if names, _ := cfg.FS.List(cfg.ReserveDir); len(names) > 0 {
@@ -68,7 +73,7 @@ func (l *Log) fillReserve() {
 // isWholeSpare is false for a file that a crash has cut short. The reserve is not synced, to save time.
 func (l *Log) isWholeSpare(name string) bool {
 	info, err := l.cfg.FS.Stat(path.Join(l.cfg.ReserveDir, name))
-	return err == nil && info.Size() == spareBytes
+	return err == nil && info.Size() == l.spareSize()
 }
 
 func (l *Log) createSpare(name string) error {
@@ -77,7 +82,7 @@ func (l *Log) createSpare(name string) error {
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(make([]byte, spareBytes))
+	_, err = file.Write(make([]byte, l.spareSize()))
 	if err := errors.Join(err, file.Close()); err != nil {
 		return errors.Join(err, l.cfg.FS.Remove(name))
 	}
