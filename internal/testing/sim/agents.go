@@ -86,6 +86,9 @@ func (w *world) remove(node string) {
 		w.agent(node).up = false
 		w.lose(node)
 		w.loseVolumes(node)
+		for _, id := range slices.Sorted(maps.Keys(w.agent(node).runs)) {
+			w.mesh.Remove(id) // the other engines drop the entries of a node that has left their gossip
+		}
 		w.exec("remove node %s", node)
 	}
 }
