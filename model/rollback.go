@@ -65,7 +65,7 @@ func unproven(s *api.Service) bool {
 // that target gets them too.
 func Updated(s *api.Service, spec *api.ServiceSpec, unfinished bool, now time.Time) *api.Service {
 	v := Shallow(s)
-	v.Spec, v.SpecVersion, v.UpdateStatus = spec, s.GetMeta().GetVersion(), nil
+	v.Spec, v.SpecVersion, v.UpdateStatus = spec, nextSpecVersion(s), nil
 	same := sameTemplate(s.GetSpec(), spec)
 	scaled := same && spec.GetReplicated().GetReplicas() != s.GetSpec().GetReplicated().GetReplicas()
 	newLogin := !sameCredentials(s.GetSpec(), spec)
@@ -111,6 +111,15 @@ func RolledBackOnRequest(s *api.Service, unfinished bool, now time.Time, why str
 		v.PreviousSpec, v.PreviousSpecVersion = nil, nil
 	}
 	return v
+}
+
+// nextSpecVersion returns the version for a new spec of s. As in SwarmKit, that is the version of s, unless the
+// current spec has it already. It does if it was the second write to s in its transaction.
+func nextSpecVersion(s *api.Service) *api.Version {
+	if current := s.GetSpecVersion().GetIndex(); current > 0 && current >= s.GetMeta().GetVersion().GetIndex() {
+		return &api.Version{Index: current + 1}
+	}
+	return s.GetMeta().GetVersion()
 }
 
 // sameTemplate reports whether two specs produce identical tasks.

@@ -148,7 +148,7 @@ func Resumed(s *api.Service, now time.Time) (*api.UpdateStatus, bool) {
 func RolledBack(s *api.Service, now time.Time, why string) *api.Service {
 	v := Shallow(s)
 	v.Spec, v.PreviousSpec = withCredentialsOf(s.GetSpec(), s.GetPreviousSpec()), s.GetSpec()
-	v.SpecVersion, v.PreviousSpecVersion = s.GetMeta().GetVersion(), s.GetSpecVersion()
+	v.SpecVersion, v.PreviousSpecVersion = nextSpecVersion(s), s.GetSpecVersion()
 	if unproven(s) {
 		v.PreviousSpec, v.PreviousSpecVersion = nil, nil
 	}

@@ -29,3 +29,19 @@ func TestStartDeadline(t *testing.T) {
 		}
 	}
 }
+
+// A rollback in the transaction that started the update leaves the spec and the service with one version.
+func TestEverySpecGetsANewVersion(t *testing.T) {
+	t.Parallel()
+	svc := parse(&api.Service{}, `meta { version { index: 9 } } spec_version { index: 9 } previous_spec_version { index: 4 }
+		spec { task { container { image: "good" } } } previous_spec { task { container { image: "old" } } }`)
+	task := &api.Task{Spec: svc.Spec.Task, SpecVersion: svc.SpecVersion, DesiredState: api.TaskState_RUNNING}
+	for name, next := range map[string]*api.Service{
+		"update":   model.Updated(svc, parse(&api.ServiceSpec{}, `task { container { image: "new" } }`), false, time.Time{}),
+		"rollback": model.RolledBack(svc, time.Time{}, ""),
+	} {
+		if !model.Outdated(next, task, nil) {
+			t.Errorf("after the %s to version %d, the task of version 9 counts as current", name, next.SpecVersion.Index)
+		}
+	}
+}

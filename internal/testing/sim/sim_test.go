@@ -47,10 +47,15 @@ func TestSeeds(t *testing.T) {
 	all.Wait()
 }
 
-func TestFailedUpdateWhoseLastAttemptLostItsNodeIsRetried(t *testing.T) {
+func TestSeedsThatFoundFaults(t *testing.T) {
 	t.Parallel()
-	if _, err := sim.Run(1101, 500); err != nil {
-		t.Fatal(err)
+	for name, seed := range map[string]uint64{
+		"a failed update whose last attempt lost its node is retried": 1101,
+		"an update after an immediate rollback gets a new version":    6202,
+	} {
+		if _, err := sim.Run(seed, 500); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
 

@@ -110,7 +110,8 @@ func (w *world) checkCompletion(tr transition) {
 			case !occupies(t):
 				continue
 			case outdated && live(t) && runs(t) && t.GetSlot() > 0 && !evictable(s, cur, t) && model.Updating(prev):
-				w.fail("the update of %s completed, but task %s has the old spec", cur.GetId(), t.GetId())
+				w.fail("the update of %s completed, but task %s has the old spec {%v}, not {%v}",
+					cur.GetId(), t.GetId(), t.GetSpec(), w.specOf(cur).GetTask())
 			case hasCurrentVersion(cur, t) && live(t) && assigned(t) && onSilentNode(s, t) && model.Updating(prev):
 				w.fail("the update of %s completed, but the node of task %s is silent", cur.GetId(), t.GetId())
 			case hasCurrentVersion(cur, t) && w.forgiven(s, prev, t, tasks):
