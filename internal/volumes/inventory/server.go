@@ -145,7 +145,7 @@ func Confirm(tx *store.Tx, reports *localdata.Index, r *skep.ConfirmClaimsReques
 		}
 		next.Seen = h.Claim.Seen // without a report, the volume may not have been created yet
 		if reports.HomeOf(tx.Snapshot, h.Claim).Check == skep.VolumeClaim_VERIFIED {
-			next.DataId = h.Claim.DataId // it is the same volume, so its backups continue
+			next.VolumeId, next.DataId = h.Claim.VolumeId, h.Claim.DataId // it is the same volume, so its backups continue
 		}
 		if err := collection.VolumeClaims().Put(tx, next); err != nil {
 			return nil, err

@@ -71,7 +71,7 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 	for _, s := range p.snapshots {
 		listed := slices.ContainsFunc(all, func(series []*skep.BackupSnapshot) bool { return series[0].DataId == s.DataId })
 		isKnown := slices.Contains(known, s.DataId)
-		if s.Name != name || !good(s) || listed || !isKnown && (p.taken(s.DataId) || p.ofOtherSlot(s.DataId, item)) {
+		if s.Name != name || !good(s) || listed || !isKnown && p.belongsElsewhere(s.DataId, item) {
 			continue
 		}
 		series := p.series(name, s.DataId)
@@ -116,6 +116,13 @@ func (p *planner) mixesReplicas(item *coverage.Item) bool {
 		}
 	}
 	return false
+}
+
+// belongsElsewhere reports whether some data is no candidate for an item, which may be nil. What the item's claims name
+// stays one even if it has been restored in another place too.
+func (p *planner) belongsElsewhere(dataID string, item *coverage.Item) bool {
+	claimed := item != nil && slices.ContainsFunc(item.Claims, func(c *skep.VolumeClaim) bool { return localdata.DataID(c) == dataID })
+	return !claimed && (p.taken(dataID) || p.ofOtherSlot(dataID, item))
 }
 
 // taken reports whether an item has some data, or gets it by the plan so far.

@@ -19,6 +19,18 @@ func TestSeedsWithBackups(t *testing.T) {
 	}
 }
 
+func TestSeedsThatFoundFaults(t *testing.T) {
+	t.Parallel()
+	for name, seed := range map[string]uint64{
+		"a confirmed volume keeps its identity":                       2033,
+		"a replica does not get another's data when its own is taken": 2087,
+	} {
+		if err := RunWithBackups(seed, 150); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 // restoreScene runs a test in which db has its data on a, and has written to it since the only backup.
 func restoreScene(t *testing.T, name, options string, run func(scene)) {
 	moveScene(t, name, options, func(s scene) {
