@@ -47,6 +47,8 @@ type progress struct {
 	// unsettled means that the slot has no wanted task, several, or one waiting to start. A spec change can
 	// affect such a slot without making it outdated.
 	unsettled bool
+	// kept is an outdated task that is kept in case its node returns.
+	kept *api.Task
 
 	// The remaining fields describe the tasks created by this update.
 	updated  bool      // there is at least one
@@ -135,6 +137,9 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		case !wanted(t):
 		case outdated(t):
 			old++
+			if model.Disconnected(t) {
+				g.kept = t
+			}
 			g.serving = g.serving || (t == slot.running && !model.Disconnected(t))
 			g.leaving = g.leaving || (t == slot.running && slot.leaves == leavesForDrain)
 			g.missesPorts = g.missesPorts || state.MissesPorts(t)

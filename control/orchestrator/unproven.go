@@ -39,6 +39,17 @@ func (u *updater) hasSilentTask() bool {
 	return false
 }
 
+// hasReturningTask reports whether an outdated task is about to take its slot back, because its node has
+// returned. The change of that task requeues the update.
+func (u *updater) hasReturningTask() bool {
+	for _, g := range u.r.slots {
+		if g.kept != nil && !lost(u.nodeOf(g.kept)) {
+			return true
+		}
+	}
+	return false
+}
+
 // hasVacantNode reports whether an update of a global service has no task yet, but a node is about to get
 // one. Its creation requeues the update.
 func (u *updater) hasVacantNode() bool {

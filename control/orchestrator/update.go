@@ -115,7 +115,7 @@ func (u *updater) step(k key) {
 		return
 	}
 	if u.r.todo == 0 && now.busy == 0 {
-		if u.hasSilentTask() || u.hasVacantNode() || u.awaitFirstReport(k) {
+		if u.hasSilentTask() || u.hasReturningTask() || u.hasVacantNode() || u.awaitFirstReport(k) {
 			return
 		}
 		monitor := u.r.monitor()
