@@ -14,11 +14,14 @@ import (
 // update or a drain from its parallelism or delay, so these checks need not know the orchestrator's exceptions.
 const calmEvery = 5
 
+// calmDeadline is the start and move deadline of calm services.
+const calmDeadline = 9999 * time.Hour
+
 func isCalm(seed uint64) bool { return seed%calmEvery == calmEvery-1 }
 
 func (w *world) createCalm() {
 	mode := pick(w, "mode=global", "replicas=3", "replicas=4", "replicas=6", "replicas=8")
-	w.exec("service s%d %s deadline=9999h move-deadline=9999h%s", w.services, mode, w.calmOptions())
+	w.exec("service s%d %s deadline=%s move-deadline=%s%s", w.services, mode, calmDeadline, calmDeadline, w.calmOptions())
 }
 
 // calmOptions returns random options that set no limit on where a task can run.

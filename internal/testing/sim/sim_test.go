@@ -50,8 +50,10 @@ func TestSeeds(t *testing.T) {
 func TestSeedsThatFoundFaults(t *testing.T) {
 	t.Parallel()
 	for name, seed := range map[string]uint64{
-		"a failed update whose last attempt lost its node is retried": 1101,
-		"an update after an immediate rollback gets a new version":    6202,
+		"a failed update whose last attempt lost its node is retried":  1101,
+		"an update after an immediate rollback gets a new version":     6202,
+		"an update waits for an old task whose node has just returned": 8802,
+		"an update whose only task was evicted ends at its deadline":   3069,
 	} {
 		if _, err := sim.Run(seed, 500); err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -127,16 +127,30 @@ func (w *world) checkUpdatesEnd() {
 	if w.large {
 		return // updating hundreds of nodes one by one takes long and shows nothing new
 	}
+	stuck := w.awaitUpdates()
+	if w.calm && len(stuck) > 0 && !slices.ContainsFunc(stuck, w.hasLiveNewTask) {
+		w.wait(calmDeadline) // an update whose tasks were all evicted too early ends at its start deadline
+		stuck = w.awaitUpdates()
+	}
+	if len(stuck) > 0 {
+		w.fail("the update of %s does not end", stuck[0].GetId())
+	}
+}
+
+// awaitUpdates gives the updates time to end, and returns the services whose update has not.
+func (w *world) awaitUpdates() []*api.Service {
 	for rounds := 20 + 10*w.Store.Read().Tasks.Len(); ; rounds-- {
 		w.work(4)
 		services := slices.Collect(w.Store.Read().Services.All())
-		i := slices.IndexFunc(services, model.Updating)
-		if i < 0 {
-			return
-		}
-		if rounds == 0 {
-			w.fail("the update of %s does not end", services[i].GetId())
+		updating := slices.DeleteFunc(services, func(svc *api.Service) bool { return !model.Updating(svc) })
+		if len(updating) == 0 || rounds == 0 {
+			return updating
 		}
 		w.wait(5 * time.Minute)
 	}
+}
+
+func (w *world) hasLiveNewTask(svc *api.Service) bool {
+	tasks := slices.Collect(w.Store.Read().TasksOf(svc.GetId()))
+	return slices.ContainsFunc(tasks, func(t *api.Task) bool { return live(t) && hasCurrentVersion(svc, t) })
 }
