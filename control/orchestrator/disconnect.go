@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"slices"
 	"time"
 
 	"skep/api"
@@ -39,6 +40,9 @@ func (p *planner) advanceDisconnected(s *slot) {
 		return // its assignment requeues the slot
 	case slotKept:
 		p.createStandby(s.svc, s.key, t)
+		if p.outdated(s.svc, t) {
+			p.out.Again(key{aspect: aspectSpec, id: s.key.id}) // its replacement may have been lost with the node
+		}
 		return
 	}
 	p.out.Again(s.key)
@@ -56,6 +60,20 @@ func (p *planner) reconcileDisconnected(svc *api.Service, k key, tasks []*api.Ta
 		p.advanceDisconnected(s)
 	}
 	return s.state.disconnected()
+}
+
+// requeueDownNodes queues the nodes that are down, and so the slots of their tasks.
+func (p *planner) requeueDownNodes() {
+	var down []string
+	for n := range p.s.Nodes.All() {
+		if lost(n) {
+			down = append(down, n.GetId())
+		}
+	}
+	slices.Sort(down)
+	for _, id := range down {
+		p.out.Again(key{aspect: aspectNode, id: id})
+	}
 }
 
 // markedDisconnected reports whether t was found on a down node that has not been seen to return.

@@ -32,7 +32,7 @@ func Loop() loop.Any {
 // key is a unit of reconciliation.
 type key struct {
 	aspect aspect
-	id     string // node ID for aspectNode and aspectRoom, empty for aspectPorts and aspectBlocked, otherwise service ID
+	id     string // node ID for aspectNode and aspectRoom, empty for aspectPorts, aspectBlocked and aspectKept, otherwise service ID
 	slot   slotID // aspectSlot only
 }
 
@@ -61,6 +61,7 @@ const (
 	aspectRoom                    // the handovers that wait for room on a node
 	aspectBlocked                 // the staged tasks, of any service, that an old task may be blocking
 	aspectPorts                   // the tasks, of any service, that cannot keep an ingress port open
+	aspectKept                    // the tasks, of any service, that are kept on a node that is down
 )
 
 type orchestrator struct {
@@ -108,11 +109,19 @@ func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 		if j := state.JobScheduleOf(cur); j != nil {
 			dirty(key{aspect: aspectSize, id: j.ServiceId})
 		}
+		if _, ok := state.VolumeClaimOf(cur); ok { // see dataProblem
+			for _, id := range slices.Sorted(maps.Keys(o.rollouts)) {
+				dirty(key{aspect: aspectUpdate, id: id})
+			}
+		}
 	case store.KindSecret, store.KindConfig, store.KindNetwork:
 		if c.Old == nil || c.New == nil { // specOfRun depends on whether it exists
 			for _, id := range slices.Sorted(maps.Keys(o.runs)) {
 				dirty(key{aspect: aspectSize, id: id})
 			}
+		}
+		if c.New == nil { // see keepsVersion
+			dirty(key{aspect: aspectKept})
 		}
 	case store.KindVolume:
 		prev, _ := c.Old.(*api.Volume)
@@ -282,6 +291,10 @@ func (o *orchestrator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *l
 		}
 		if k.aspect == aspectBlocked {
 			p.requeueBlocked()
+			continue
+		}
+		if k.aspect == aspectKept {
+			p.requeueDownNodes()
 			continue
 		}
 		if k.aspect == aspectPorts {

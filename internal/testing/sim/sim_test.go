@@ -54,6 +54,9 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"an update after an immediate rollback gets a new version":     6202,
 		"an update waits for an old task whose node has just returned": 8802,
 		"an update whose only task was evicted ends at its deadline":   3069,
+		"a standby is replaced when its secret is removed":             2807,
+		"an update starts when a node takes a replacement down":        5377,
+		"an update pauses when a claim is taken on an excluded node":   7048,
 	} {
 		if _, err := sim.Run(seed, 500); err != nil {
 			t.Errorf("%s: %v", name, err)
