@@ -122,6 +122,9 @@ func (r *run) Apply(ctx context.Context, options *skep.StackOptions) (*skep.Appl
 	d := l.server.newDeployment(r.request.with(r.withoutServices(options, pulling)), l.server.Store)
 	// The stack was screened when it was submitted. The gate may refuse it while a manager is down.
 	d.screen, d.deployID = nil, r.record.Id
+	if r.record.Undoes != "" {
+		r.acceptRollbacks(d)
+	}
 	response, err := d.apply(ctx)
 	for _, name := range pulling {
 		response.Waiting[name] = deploy.Pulling

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/deploy"
@@ -24,12 +26,7 @@ func (l *Leader) undo(ctx context.Context, r *run) error {
 	case r.record.UndoId != "":
 		r.Undone()
 	default:
-		current := map[string]*api.Service{}
-		for _, v := range servicesOf(s, r.record.Stack) {
-			current[store.NameOf(v)] = v
-		}
-		allowed := func(spec *api.ServiceSpec) bool { return r.checkRights(s, spec) == nil }
-		u := deploy.PlanUndo(r.files(), pointsToUndo(s, r.record), current, allowed)
+		u := r.planUndo(s, pointsToUndo(s, r.record))
 		if u.Empty() {
 			r.Undone(u.Warnings...)
 			break
@@ -40,6 +37,35 @@ func (l *Leader) undo(ctx context.Context, r *run) error {
 		r.Undoing(id)
 	}
 	return r.Run.Save(ctx, r)
+}
+
+func (r *run) planUndo(s *store.Snapshot, points []*skep.ReturnPoint) deploy.Undo {
+	current := map[string]*api.Service{}
+	for _, v := range servicesOf(s, r.record.Stack) {
+		current[store.NameOf(v)] = v
+	}
+	allowed := func(spec *api.ServiceSpec) bool { return r.checkRights(s, spec) == nil }
+	return deploy.PlanUndo(r.files(), points, current, allowed)
+}
+
+// acceptRollbacks lets the undo r write a selected service that has rolled back since r was planned, if a new plan
+// would give it the same spec. The rollback may have stopped at what a superseded deploy wrote.
+func (r *run) acceptRollbacks(d *deployment) {
+	s := d.store.Read()
+	for _, planned := range d.services {
+		name := planned.Spec.Annotations.Name
+		v, exists := s.Services.Named(name)
+		if !exists || !rolledBack(v) || !slices.Contains(d.options.Services, name) {
+			continue
+		}
+		point, kept := collection.ReturnPoints().Get(s, state.ReturnPointID(r.record.Stack, name))
+		if !kept || d.revision(v) == d.revision(&api.Service{Spec: planned.Spec}) {
+			continue
+		}
+		if again := r.planUndo(s, []*skep.ReturnPoint{point}).Services; len(again) == 1 && proto.Equal(again[0].Spec, planned.Spec) {
+			d.options.Revisions[name] = d.revision(v)
+		}
+	}
 }
 
 func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Undo) error {

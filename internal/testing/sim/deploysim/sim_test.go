@@ -26,6 +26,8 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 	for name, seed := range map[string]uint64{
 		"an undo with nothing to change leaves the revision failed":          782,
 		"the rollback of a superseded update is not another client's change": 1932,
+		"an undo returns a scaled service that has just rolled back":         3275,
+		"an undo returns a service that rolls back while it waits":           7271,
 	} {
 		if err := deploysim.Run(seed); err != nil {
 			t.Errorf("%s (seed %d): %v", name, seed, err)
