@@ -196,6 +196,12 @@ func (r *Run) refused(options *skep.StackOptions, err error) {
 		return
 	}
 	if r.record.Phase == skep.StackDeploy_PRUNING && !r.record.Options.GetDetach() {
+		if outcome == skep.StackDeploy_CONFLICT && !r.undoes() { // it outweighs the failure of an unchanged service
+			if failure, _, _ := strings.Cut(r.record.Cause, "\n"); failure != "" {
+				r.record.Warnings = append(r.record.Warnings, failure)
+			}
+			r.record.Outcome = skep.StackDeploy_PENDING
+		}
 		r.setOutcome(outcome, err.Error(), "")
 		r.conclude()
 		return

@@ -28,6 +28,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"the rollback of a superseded update is not another client's change": 1932,
 		"an undo returns a scaled service that has just rolled back":         3275,
 		"an undo returns a service that rolls back while it waits":           7271,
+		"a conflict outweighs the failure of an unchanged service":           8646,
 	} {
 		if err := deploysim.Run(seed); err != nil {
 			t.Errorf("%s (seed %d): %v", name, seed, err)
