@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -138,8 +139,11 @@ func RunEveryDeath(seed uint64) error {
 				s.Fatalf("the outcome is %s, and %s without the death", got, outcome)
 			}
 			// How far a plain deploy gets before a failure depends on the time that each service takes.
-			if s.request.atomic && maps.Equal(s.working, s.before) || outcome == skep.StackDeploy_SUCCEEDED {
+			switch {
+			case outcome == skep.StackDeploy_SUCCEEDED:
 				s.expect(specs, s.names, "a run without the death")
+			case s.request.atomic && maps.Equal(s.working, s.before):
+				s.expect(specs, s.withoutRepaired(specs), "a run without the death")
 			}
 		})
 		if err != nil {
@@ -147,6 +151,21 @@ func RunEveryDeath(seed uint64) error {
 		}
 	}
 	return nil
+}
+
+// mayStayRepaired reports whether a service has never worked, and may refuse to go back by its own failure action.
+func (s *scenario) mayStayRepaired(name string) bool {
+	return s.before[name] != service{} && !works(s.working[name].image) && s.updates[name].FailureAction == api.UpdateConfig_ROLLBACK
+}
+
+// withoutRepaired returns the names of the services, except those that have stayed repaired in only one of this run
+// and another. That depends on whether the repair was running when the undo began.
+func (s *scenario) withoutRepaired(other files) []string {
+	present := s.present(s.Store.Read())
+	return slices.DeleteFunc(slices.Clone(s.names), func(name string) bool {
+		old, repair, both := s.before[name], s.request.files[name], [2]service{present[name], other[name]}
+		return s.mayStayRepaired(name) && works(repair.image) && (both == [2]service{old, repair} || both == [2]service{repair, old})
+	})
 }
 
 func (s *scenario) expect(want files, names []string, after string) {
@@ -183,9 +202,7 @@ func (s *scenario) checkAtomic(r request, except string) {
 		}
 		// A rollback does not create a job, which would run it. The last working spec may have been scaled since.
 		jobStaysRemoved := name == jobName && now == service{}
-		// A service that has never worked may refuse to go back, by its own failure action.
-		staysRepaired := old != service{} && !works(s.working[name].image) && s.updates[name].FailureAction == api.UpdateConfig_ROLLBACK
-		if now != old && !jobStaysRemoved && !staysRepaired && (works(old.image) || now.image != s.working[name].image) {
+		if now != old && !jobStaysRemoved && !s.mayStayRepaired(name) && (works(old.image) || now.image != s.working[name].image) {
 			notOld = name
 		}
 	}

@@ -34,6 +34,9 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 			t.Errorf("%s (seed %d): %v", name, seed, err)
 		}
 	}
+	if err := deploysim.RunEveryDeath(9805); err != nil {
+		t.Errorf("a service that has never worked may stay repaired (seed 9805): %v", err)
+	}
 }
 
 func TestDeathBeforeEveryTransaction(t *testing.T) {
