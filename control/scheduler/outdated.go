@@ -43,5 +43,5 @@ func (p *planner) dataObstacle(t *api.Task) string {
 			return localdata.Outdated(h)
 		}
 	}
-	return localdata.AwaitedChange(p.s, t)
+	return p.claims.AwaitedChange(p.s, t)
 }

@@ -137,7 +137,7 @@ type route struct {
 
 // routeOf is the rule table. The first rule that matches decides.
 func (p *planner) routeOf(t *api.Task, d *requirements) route {
-	if reason := localdata.AwaitedChange(p.s, t); reason != "" {
+	if reason := p.claims.AwaitedChange(p.s, t); reason != "" {
 		return route{waitFor: forMove, reason: reason}
 	}
 	homes := p.claims.Homes(p.s, t)

@@ -123,6 +123,6 @@ func (x *Index) Marked(c *skep.VolumeClaim) bool {
 }
 
 // AwaitedChange returns why t must not start while its data is being moved or restored, or "".
-func AwaitedChange(s *store.Snapshot, t *api.Task) string {
-	return cmp.Or(AwaitedMove(s, t), AwaitedRestore(s, t))
+func (x *Index) AwaitedChange(s *store.Snapshot, t *api.Task) string {
+	return cmp.Or(AwaitedMove(s, t), awaitedRestore(s, t, func(*store.Snapshot) *Index { return x }))
 }
