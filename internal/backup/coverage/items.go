@@ -105,7 +105,7 @@ func separate(items []*Item, claims []*skep.VolumeClaim) {
 	taken := map[string]bool{}
 	for _, i := range items {
 		for _, c := range claims {
-			if c.DataId == i.Id && i.Replaces(c) {
+			if c.DataId == i.Id && (i.Replaces(c) || i.originalOf(c)) {
 				i.Id = localdata.HashedDataID(i.Id, fmt.Sprint(c.Generation))
 			}
 		}
@@ -114,6 +114,13 @@ func separate(items []*Item, claims []*skep.VolumeClaim) {
 		}
 		taken[i.Id] = true
 	}
+}
+
+// originalOf reports whether the item is the volume in which the data of the record c was first, before a move or a restore
+// took it elsewhere. The record may be that of any slot or job.
+func (i *Item) originalOf(c *skep.VolumeClaim) bool {
+	broughtBack := slices.ContainsFunc(i.Claims, func(o *skep.VolumeClaim) bool { return o.DataId != "" })
+	return localdata.LeftBehind(c) && !c.Copied && !c.Restored && c.DataId == i.VolumeId && c.VolumeId != i.VolumeId && !broughtBack
 }
 
 func rank(c *skep.VolumeClaim) int {

@@ -12,6 +12,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/backup/coverage"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
 	"skep/internal/state/collection"
@@ -154,7 +155,12 @@ func (p *step) moveClaims(m *skep.VolumeMove, v *survey) {
 			p.out.Delete(r)
 		}
 	}
+	items := coverage.Items(p.s)
 	for _, c := range updates.Put {
+		// An earlier copy of some data is saved under another identity than its claims name, and must keep that.
+		if i := slices.IndexFunc(items, func(i *coverage.Item) bool { return i.Has(c) }); i >= 0 && !localdata.LeftBehind(c) {
+			c.DataId = items[i].Id
+		}
 		_ = collection.VolumeClaims().Plan(p.s, p.out, c) // its text comes from stored objects
 	}
 	m.Moved = true

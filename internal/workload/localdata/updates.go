@@ -139,6 +139,9 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 	}
 	next := x.newClaim(s, n, m, keyOf(svc, t, m), now)
 	next.ServiceId = svc.GetId()
+	if from.Node == n && from.Check == skep.VolumeClaim_VERIFIED && ofJob(from.Claim) && from.Claim.DataId != "" {
+		next.VolumeId, next.DataId = from.Claim.VolumeId, from.Claim.DataId // the job's claim ends, and its backups continue
+	}
 	u.Put = append(u.Put, next)
 	u.Delete = append(u.Delete, state.VolumeClaimID(leftOn(next, next)))
 	x.takeOver(s, svc, m, n, u)
