@@ -26,16 +26,29 @@ func (p *planner) series(name, dataID string) []*skep.BackupSnapshot {
 	})
 }
 
-// earlier reports whether the data of a was backed up before that of b. The retention may have removed the first snapshots.
-func (p *planner) earlier(a, b []*skep.BackupSnapshot) bool {
-	since := func(first *skep.BackupSnapshot) time.Time {
-		result, exists := p.s.Resources.Get(state.DataBackupID(first.DataId))
-		if created := result.GetMeta().GetCreatedAt().AsTime(); exists && created.Before(first.Time.AsTime()) {
-			return created
-		}
-		return first.Time.AsTime()
+// since returns when the data of a series was first backed up. The retention may have removed the first snapshots.
+func (p *planner) since(series []*skep.BackupSnapshot) time.Time {
+	first := series[0]
+	result, exists := p.s.Resources.Get(state.DataBackupID(first.DataId))
+	if created := result.GetMeta().GetCreatedAt().AsTime(); exists && created.Before(first.Time.AsTime()) {
+		return created
 	}
-	return since(a[0]).Before(since(b[0]))
+	return first.Time.AsTime()
+}
+
+// earlier reports whether the data of a was backed up before that of b.
+func (p *planner) earlier(a, b []*skep.BackupSnapshot) bool { return p.since(a).Before(p.since(b)) }
+
+// savedOnlySinceFailover reports whether the series of an item began after a slot came to it from other data that has
+// backups. The order of the backups then does not show which data came first.
+func (p *planner) savedOnlySinceFailover(item *coverage.Item, series []*skep.BackupSnapshot) bool {
+	return slices.ContainsFunc(p.claims, func(left *skep.VolumeClaim) bool {
+		id := localdata.DataID(left)
+		if !item.Replaces(left) || p.taken(id) || len(p.series(item.Name, id)) == 0 {
+			return false
+		}
+		return left.Since != nil && left.Since.AsTime().Before(p.since(series))
+	})
 }
 
 // byID returns the snapshot of a name whose ID has a prefix.
@@ -87,6 +100,7 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 		return nil, fmt.Errorf("the repository has no good backup of %s", coverage.Title(name))
 	case len(all) == 1:
 		return all[0], nil
+	case first != nil && first[0].DataId == item.Id && p.savedOnlySinceFailover(item, first):
 	case first != nil && !p.mixesReplicas(item) && (len(known) == 1 && item.Lost() || !slices.ContainsFunc(others, precedes)):
 		return first, nil
 	}
@@ -102,8 +116,20 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 		coverage.Title(name), strings.Join(choices, "; "))
 }
 
-// mixesReplicas reports whether a replica has left its own data for an item that another replica uses too.
+// mixesReplicas reports whether a replica has left its own data for an item that another replica uses too, or whether
+// the claims of two replicas name different data that has backups.
 func (p *planner) mixesReplicas(item *coverage.Item) bool {
+	saved := slices.DeleteFunc(slices.Clone(item.Claims), func(c *skep.VolumeClaim) bool {
+		return len(p.series(item.Name, localdata.DataID(c))) == 0
+	})
+	for _, c := range saved {
+		differs := func(o *skep.VolumeClaim) bool {
+			return o.Service == c.Service && localdata.DataID(o) != localdata.DataID(c)
+		}
+		if slices.ContainsFunc(saved, differs) {
+			return true
+		}
+	}
 	left := slices.DeleteFunc(slices.Clone(p.claims), func(c *skep.VolumeClaim) bool { return !item.Replaces(c) })
 	for _, record := range left {
 		for _, c := range item.Claims {
