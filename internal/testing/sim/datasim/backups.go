@@ -22,6 +22,8 @@ type repository struct {
 	latest map[string]version
 	// origins holds the first write in the first backup of each slot, or unjudged.
 	origins map[slot]int
+	// discarded holds the slots whose volume was deleted after their service, and has not been restored since.
+	discarded map[slot]bool
 	// moving holds the identity that each volume had before its claims moved.
 	moving map[copyKey]string
 }
@@ -39,6 +41,7 @@ const unjudged = -1
 func newRepository() repository {
 	return repository{
 		contents: map[string]map[int]bool{}, latest: map[string]version{}, origins: map[slot]int{}, moving: map[copyKey]string{},
+		discarded: map[slot]bool{},
 	}
 }
 
@@ -89,6 +92,7 @@ func (rs *restorer) save(i *coverage.Item, v *volume) {
 		Method: skep.BackupMethod_BACKUP_METHOD_PAUSED,
 	}
 	rs.snapshots = append(rs.snapshots, snapshot)
+	fmt.Fprintf(&w.log, "  %s: %s on %s as %.6s\n", snapshot.Id, i.Name, v.machine.id, i.Id)
 	rs.contents[snapshot.Id], rs.latest[i.Id] = maps.Clone(v.writes), version{maps.Clone(v.writes), v, claim.ServiceId}
 	items := coverage.Items(w.Store.Read())
 	// A slot may be meant for data that was saved before it had a claim, such as a job's.
@@ -96,9 +100,14 @@ func (rs *restorer) save(i *coverage.Item, v *volume) {
 		return s.Name == i.Name && !slices.ContainsFunc(items, func(o *coverage.Item) bool { return o.Id == s.DataId })
 	})
 	for _, at := range slotsOf(i) {
+		// It may also have started without the data of a job that still has it.
+		left := slices.ContainsFunc(localdata.List(w.Store.Read()), func(c *skep.VolumeClaim) bool {
+			ofJob := func(o *coverage.Item) bool { return o.Id == localdata.DataID(c) && len(slotsOf(o)) == 0 }
+			return i.Replaces(c) && at == slot{c.Service, c.Slot, c.Volume} && slices.ContainsFunc(items, ofJob)
+		})
 		switch {
 		case rs.origins[at] != 0:
-		case earlier || len(v.writes) == 0:
+		case earlier || left || len(v.writes) == 0:
 			rs.origins[at] = unjudged
 		default:
 			rs.origins[at] = slices.Min(slices.Collect(maps.Keys(v.writes)))
@@ -114,6 +123,15 @@ func (rs *restorer) checkDefault(at slot, snapshot *skep.BackupSnapshot) {
 	writes := rs.contents[snapshot.GetId()]
 	if origin := rs.origins[at]; origin > 0 && !writes[origin] {
 		rs.w.Fatalf("the default for %v is snapshot %v, which lacks its first write %d", at, snapshot, origin)
+	}
+}
+
+// observeDiscards notes the slots whose data the operator has deleted on purpose.
+func (rs *restorer) observeDiscards(s *store.Snapshot) {
+	for _, c := range localdata.List(s) {
+		if c.Check == skep.VolumeClaim_DISCARDED {
+			rs.discarded[slot{c.Service, c.Slot, c.Volume}] = true
+		}
 	}
 }
 

@@ -174,6 +174,7 @@ func (rs *restorer) observe() {
 	s := rs.w.Store.Read()
 	if len(rs.snapshots) > 0 {
 		rs.observeMoves(s)
+		rs.observeDiscards(s)
 	}
 	for _, r := range collection.VolumeRestores().All(s) {
 		a := rs.attempts[r.Id]
@@ -201,16 +202,21 @@ func (rs *restorer) commit(r *skep.VolumeRestore, a *attempt) {
 		}
 		delete(rs.latest, d.Id) // the operator has replaced that data
 		latest := version{writes: maps.Clone(s.writes), in: s.in}
+		claimed := false
 		for _, c := range localdata.List(w.Store.Read()) { // some have come to the data since the plan, or had no item
 			at := slot{c.Service, c.Slot, c.Volume}
 			if c.Volume != d.Name || c.NodeId != r.To.NodeId || localdata.LeftBehind(c) {
 				continue
 			}
+			claimed = true
 			if latest.serviceID = c.ServiceId; c.Slot != 0 && !slices.Contains(a.slots, at) {
 				a.slots, rs.origins[at] = append(a.slots, at), unjudged
 			}
 		}
-		rs.latest[d.Snapshot.GetDataId()] = latest
+		// Only a claim takes the identity to another volume. Without one, it stays with the volume that had it.
+		if id := d.Snapshot.GetDataId(); claimed || rs.latest[id].in == s.in {
+			rs.latest[id] = latest
+		}
 		for _, at := range a.slots {
 			if at.volume != d.Name || r.Failure != "" {
 				continue
@@ -221,6 +227,7 @@ func (rs *restorer) commit(r *skep.VolumeRestore, a *attempt) {
 			svc, _ := w.Store.Read().Services.Named(at.service)
 			w.data[at] = &datum{write: s.marker, in: s.in, serviceID: cmp.Or(svc.GetId(), "removed"), engine: r.To.NodeId}
 			delete(rs.awaited, at)
+			delete(rs.discarded, at)
 		}
 	}
 }
@@ -260,8 +267,12 @@ func (rs *restorer) started(t *api.Task, c *container) {
 	s := rs.w.Store.Read()
 	svc, _ := s.Services.Get(t.ServiceId)
 	for _, v := range c.volumes {
-		if at := (slot{store.NameOf(svc), t.Slot, v.name}); rs.awaited[at] && len(v.writes) == 0 {
+		at := slot{store.NameOf(svc), t.Slot, v.name}
+		if rs.awaited[at] && len(v.writes) == 0 {
 			rs.w.Fatalf("task %s starts on an empty volume, although the restored swarm has backups of %v", t.Id, at)
+		}
+		if rs.discarded[at] {
+			rs.origins[at] = unjudged
 		}
 		for _, r := range collection.VolumeRestores().All(s) {
 			held := !r.Beside && r.Phase >= skep.VolumeRestore_EXCHANGING && r.Phase < skep.VolumeRestore_STARTING

@@ -22,8 +22,18 @@ func TestSeedsWithBackups(t *testing.T) {
 func TestSeedsThatFoundFaults(t *testing.T) {
 	t.Parallel()
 	for name, seed := range map[string]uint64{
-		"a confirmed volume keeps its identity":                       2033,
-		"a replica does not get another's data when its own is taken": 2087,
+		"a confirmed volume keeps its identity":                        2033,
+		"a replica does not get another's data when its own is taken":  2087,
+		"a restored swarm waits for a report after its backups resume": 5228,
+		"the original volume does not take a job's restored identity":  4319,
+		"the original volume does not take another replica's identity": 5487,
+		"a move keeps the identity of an earlier copy":                 4100,
+		"a service keeps the identity of a job's restored volume":      4519,
+		"replicas with different data on one node have no default":     5077,
+		"the order of backups after a failover gives no default":       8366,
+		"a restore without a claim leaves the identity in place":       6591,
+		"a slot starts anew after its volume was discarded":            2914,
+		"a slot that has left a job's data gets it back":               6626,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
 			t.Errorf("%s: %v", name, err)
