@@ -32,7 +32,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"replicas with different data on one node have no default":     5077,
 		"the order of backups after a failover gives no default":       8366,
 		"a restore without a claim leaves the identity in place":       6591,
-		"a slot starts anew after its volume was discarded":            2914,
+		"a slot gets new data after its volume was discarded":          2914,
 		"a slot that has left a job's data gets it back":               6626,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
