@@ -20,6 +20,9 @@ var (
 	show  = flag.String("show", "", "with -seed: print the script and the changes to tasks matching `REGEXP`")
 )
 
+// maxFailures ends a run early. A long run should show every rare fault, but a common one must not fill the log.
+const maxFailures = 5
+
 func TestSeeds(t *testing.T) {
 	t.Parallel()
 	if *seed != 0 {
@@ -34,11 +37,13 @@ func TestSeeds(t *testing.T) {
 	}
 	var next atomic.Uint64
 	next.Store(*first - 1)
+	var failures atomic.Int32
 	var all sync.WaitGroup
 	for range 2 {
 		all.Go(func() {
-			for n := next.Add(1); n < *first+*seeds && !t.Failed(); n = next.Add(1) {
+			for n := next.Add(1); n < *first+*seeds && failures.Load() < maxFailures; n = next.Add(1) {
 				if _, err := sim.Run(n, *steps); err != nil {
+					failures.Add(1)
 					t.Error(err)
 				}
 			}
