@@ -46,7 +46,9 @@ func (p *planner) canRunAgain(s *slot, t *api.Task) bool {
 // refusedAttempt returns the rejected task because of which the update leaves last, the newest task of a slot,
 // with its earlier version. It returns nil if there is none.
 func refusedAttempt(svc *api.Service, last *api.Task, tasks []*api.Task) *api.Task {
-	if !onTrial(svc) || !wanted(last) || hasSpecVersion(svc, last) {
+	// A task that its node has no room for is stopped in one step, and gets its successor in the next.
+	continues := wanted(last) || state.StopOf(last).Code == state.StopResources && shouldReplace(svc, last, without(tasks, last))
+	if !onTrial(svc) || !continues || hasSpecVersion(svc, last) {
 		return nil
 	}
 	for _, t := range slices.Backward(tasks) {

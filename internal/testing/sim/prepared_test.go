@@ -231,6 +231,17 @@ func TestSlotKeepsItsVersionIfTheNewOneIsRejected(t *testing.T) {
 	}
 }
 
+func TestEvictedFallbackKeepsItsVersion(t *testing.T) {
+	s := newScenario(t, "node a cpu=2; service web image=1 cpu=2 delay=0s update.failure=continue update.monitor=1h")
+	s.do("task t1 FAILED; settle; service web image=missing", 30)
+	s.do("node b cpu=2; node a cpu=1; settle", 0)
+	for task := range s.Store.Read().Tasks.All() {
+		s.check(!model.Wanted(task.GetDesiredState()) || task.GetSpec().GetContainer().GetImage() == "1", "the slot got the rejected version again")
+	}
+	s.do("", 30)
+	s.check(strings.Join(s.running(), " ") == "b:1", "got %v", s.running())
+}
+
 func TestSlotThatRanTheNewVersionDoesNotFallBack(t *testing.T) {
 	s := newScenario(t, "node a; service web image=1 update.failure=continue update.monitor=1h")
 	s.pushed = true
