@@ -53,6 +53,9 @@ func (p *planner) unstage(s *slot) {
 	default:
 		p.stop(next, state.Stop{Code: state.StopDuplicate})
 	}
+	if len(s.live) == 2 {
+		p.setOutgoing(s.oldest(), false) // at once, or the scheduler would count no task for the slot
+	}
 }
 
 // prepared reports whether the staged task t can start as soon as it is told to.
