@@ -52,6 +52,18 @@ func imbalance(s *store.Snapshot, svc *api.Service, slots map[uint64]*api.Task, 
 	return diff
 }
 
+// spareCPU returns the nano-CPUs of n that the scheduler has to consider free. Unlike freeCPU, it counts every task
+// that was told to stop in full, because such a task holds its reservation until it has ended.
+func spareCPU(s *store.Snapshot, n *api.Node) int64 {
+	spare := n.GetDescription().GetResources().GetNanoCpus() - reservedBy(s, n, wanted)
+	for t := range s.TasksOn(n.GetId()) {
+		if !wanted(t) && model.HoldsResources(t.GetStatus().GetState()) {
+			spare -= cpuOf(t)
+		}
+	}
+	return spare
+}
+
 // checkReplacementSpread checks that the newly assigned task t would not have been better placed on the
 // node of the task it replaces.
 func (w *world) checkReplacementSpread(tr transition, t *api.Task) {
@@ -65,7 +77,7 @@ func (w *world) checkReplacementSpread(tr transition, t *api.Task) {
 		model.NodeLost(home) || home.GetSpec().GetAvailability() != api.NodeSpec_ACTIVE || !model.Suits(home, t.GetSpec()) {
 		return
 	}
-	free, replicas := freeCPU(s, home), uint64(0)
+	free, replicas := spareCPU(s, home), uint64(0)
 	// t waits for old anyway, unless it was told to start while the node of old was down.
 	if !wanted(old) && !ended(old) && (t.GetDesiredState() == api.TaskState_READY || !w.recordOf(old).cutOff) {
 		free += cpuOf(old)
