@@ -160,7 +160,7 @@ func (p *planner) progress(svc *api.Service, r *rollout, at slotID, tasks []*api
 		}
 		before = t
 	}
-	if g.starting != nil && (g.serving || state.StagedFor(g.starting) != "" || followsOutdated) {
+	if g.starting != nil && (g.serving || state.IsReattempt(g.starting) || followsOutdated) {
 		g.reached = time.Time{} // a retry of the handover is in flight
 	}
 	g.unsettled = waiting || current+old != 1

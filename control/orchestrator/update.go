@@ -153,6 +153,9 @@ func (u *updater) replace(at slotID) {
 		}
 	}
 	next := u.newTask(u.svc, at)
+	if u.r.slots[at].updated {
+		state.SetReattempt(next)
+	}
 	if stages {
 		u.stage(slot.running, next)
 		return

@@ -132,7 +132,7 @@ func workloads() []Feature {
 	}, {
 		Name:     "update tracking",
 		Settings: []string{state.UpdateDeadlineLabel},
-		Labels:   []string{state.RanLabel, state.ReplacesLabel, state.OutgoingLabel, state.StagedForLabel},
+		Labels:   []string{state.RanLabel, state.ReplacesLabel, state.OutgoingLabel, state.StagedForLabel, state.ReattemptLabel},
 		Trial:    AllowedInTrial, Revert: IgnoredByDocker, Older: SafeWithOlder,
 	}, {
 		Name:   "keeping a port open while its target changes",

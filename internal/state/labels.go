@@ -19,6 +19,7 @@ const (
 	MoveCancelledLabel = "skep.move.cancelled"
 	WithdrawnLabel     = "skep.withdrawn"
 	RetryLabel         = "skep.retry"
+	ReattemptLabel     = "skep.reattempt"
 	MissedPortsLabel   = "skep.ports.missed"
 )
 
@@ -139,7 +140,7 @@ func LabelsOn(object Object) []string {
 		return []string{
 			StoppedLabel, RanLabel, ReplacesLabel, OutgoingLabel, TriesLabel, CrashesLabel, OrderLabel,
 			DisconnectedLabel, ReconnectedLabel, MoveLabel, MoveCancelledLabel, WithdrawnLabel, MissedPortsLabel,
-			RetryLabel, StagedForLabel,
+			RetryLabel, StagedForLabel, ReattemptLabel,
 		}
 	case OnService:
 		return []string{

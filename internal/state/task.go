@@ -51,6 +51,12 @@ func Replaces(t *api.Task) string { return cmp.Or(label(t, ReplacesLabel), Stage
 // SetReplaces records the ID of the task that an update displaced for t.
 func SetReplaces(t *api.Task, id string) { setLabel(t, ReplacesLabel, id) }
 
+// IsReattempt reports whether an update created t to try a slot again. A restart does not inherit the mark.
+func IsReattempt(t *api.Task) bool { return label(t, ReattemptLabel) != "" }
+
+// SetReattempt sets the mark that [IsReattempt] reads.
+func SetReattempt(t *api.Task) { setLabel(t, ReattemptLabel, "true") }
+
 // Outgoing reports whether t is a running task whose replacement exists.
 func Outgoing(t *api.Task) bool { return label(t, OutgoingLabel) != "" }
 
