@@ -155,6 +155,15 @@ func draining(t *api.Task) bool {
 	return ok && move.Target == ""
 }
 
+// withoutEndedDrain returns t without the mark of a drain that is over. A forced drain also marks tasks that are
+// still starting, and move cancels only the marks of running ones.
+func (p *planner) withoutEndedDrain(t *api.Task) *api.Task {
+	if draining(t) && !drained(p.nodeOf(t)) {
+		return model.WithoutMove(t, "")
+	}
+	return t
+}
+
 // noticeDrain queues the moves of a service if its task t is on a drained node and is not moving yet.
 func (p *planner) noticeDrain(t *api.Task) {
 	if drained(p.nodeOf(t)) && !draining(t) && p.serving(t) {

@@ -145,11 +145,11 @@ func (u *updater) replace(at slotID) {
 		switch {
 		case stages && t == slot.running:
 		case ended(t):
-			u.stop(t, state.Stop{})
+			u.stop(u.withoutEndedDrain(t), state.Stop{})
 		case overlaps && runs(t) && !lost(u.nodeOf(t)):
 			u.setOutgoing(t, true)
 		default:
-			u.stop(t, reason)
+			u.stop(u.withoutEndedDrain(t), reason)
 		}
 	}
 	next := u.newTask(u.svc, at)

@@ -266,3 +266,11 @@ func TestNewLeaderDoesNotRetryAFailedUpdateDuringAMove(t *testing.T) {
 	s.do("settle", 60)
 	s.expect(api.UpdateStatus_COMPLETED, "b:1")
 }
+
+func TestCancelledDrainDoesNotExcuseAnUpdateThatFitsNowhere(t *testing.T) {
+	s := newScenario(t, "node a cpu=2; service web image=slow replicas=2 cpu=1")
+	s.do("node a availability=drain; force t1; force t2; node a availability=active", 2)
+	s.do("service web image=2 cpu=3", 10)
+	second, _ := s.Store.Read().Tasks.Get("t2")
+	s.check(second.GetDesiredState() == api.TaskState_RUNNING, "the update went on to the second slot")
+}
