@@ -52,12 +52,13 @@ func (p *planner) refill(s *slot, old *api.Task) {
 	p.noticeOutdated(s, next)
 }
 
-// evictedForResources returns the task that a vacant slot lost because its node shrank, or nil. An abandoned
-// attempt to replace that task may be newer.
+// evictedForResources returns the task that a vacant slot lost because its node shrank, or nil. Abandoned
+// attempts to replace that task may be newer, and so may standbys, which never had a node.
 func evictedForResources(s *slot) *api.Task {
-	last := lastOccupant(s.tasks)
-	candidates := []*api.Task{incumbent(s.svc, s.tasks), last}
-	for _, t := range s.tasks { // the attempt may belong to an update that was superseded
+	placed := slices.DeleteFunc(slices.Clone(s.tasks), func(t *api.Task) bool { return t.GetNodeId() == "" })
+	last := lastOccupant(placed)
+	candidates := []*api.Task{incumbent(s.svc, placed), last}
+	for _, t := range placed { // the attempt may belong to an update that was superseded
 		if t.GetId() == model.Replaces(last) && model.RanAt(last).IsZero() {
 			candidates = append(candidates, t)
 		}

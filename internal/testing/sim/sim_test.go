@@ -66,6 +66,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"an update pauses when a claim is taken on an excluded node":   7048,
 		"a second attempt counts after the old task has exited":        6594,
 		"a cancelled drain does not excuse an unplaceable replacement": 4708,
+		"an evicted slot with an abandoned standby keeps its version":  8403,
 	} {
 		if _, err := sim.Run(seed, 500); err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -164,6 +164,16 @@ func TestSlotsThatAnUpdateHasNotReachedKeepTheirVersion(t *testing.T) {
 	}
 }
 
+func TestShrinkingNodeKeepsTheVersionOfSlotsWithAnAbandonedStandby(t *testing.T) {
+	s := newScenario(t, "node a cpu=9; service web image=1 replicas=3 cpu=1 update.delay=5m")
+	s.do("node a state=down", 2)
+	s.do("service web image=2", 2) // the update stops the standbys, and stages tasks that get no node
+	s.do("node a state=ready", 10)
+	s.expect(api.UpdateStatus_UPDATING, "a:1 a:1 a:2")
+	s.do("node b cpu=9; node a cpu=0", 10)
+	s.expect(api.UpdateStatus_UPDATING, "b:1 b:1 b:2")
+}
+
 func TestUpdateReachesSlotsThatMoved(t *testing.T) {
 	s := newScenario(t, "node a; service web image=1 replicas=3 update.delay=20s")
 	s.do("node b; service web image=2", 2)
