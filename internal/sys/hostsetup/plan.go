@@ -143,6 +143,9 @@ func installRestic(o Options) Step {
 	return step
 }
 
+// unlockKeyFile holds the unlock key of a restored swarm with autolock, in memory, until its manager has started.
+const unlockKeyFile = "/run/skep-restore.key"
+
 // restore shows all that swarmd prints, which includes the unlock key of a swarm with autolock. The state gets
 // its place last, so that an interrupted restore is repeated. The lock waits for a run whose client was killed.
 // A host that has left a swarm still has a state directory, which is moved aside.
@@ -152,7 +155,9 @@ cat >"$file"
 state=` + stateDir + `
 exec 9>/run/skep-restore.lock; flock 9
 rm -rf "$state.restoring"
-swarmd restore "$file" --state-dir "$state.restoring" >&2
+(umask 077; : >` + unlockKeyFile + `)
+swarmd restore "$file" --state-dir "$state.restoring" >` + unlockKeyFile + `
+cat ` + unlockKeyFile + ` >&2
 if test -e "$state"; then mv -T --backup=numbered "$state" "$state.old"; fi
 mv -T "$state.restoring" "$state"`}
 }
@@ -186,9 +191,12 @@ test -s "$file.new"
 	return step
 }
 
+// awaitEngine also unlocks a restored manager. That fails while swarmd does not listen yet, and once it is unlocked.
 func awaitEngine() Step {
-	return Step{Title: "Wait for the Docker Engine to join", Script: `for _ in $(seq 150); do
-  if test "$(` + docker + ` info --format '{{.Swarm.LocalNodeState}}')" = active; then exit; fi
+	return Step{Title: "Wait for the Docker Engine to join", Script: `key=` + unlockKeyFile + `
+for _ in $(seq 150); do
+  if test -s "$key"; then swarmctl --context default cluster unlock --detach <"$key" >/dev/null 2>&1 || true; fi
+  if test "$(` + docker + ` info --format '{{.Swarm.LocalNodeState}}')" = active; then rm -f "$key"; exit; fi
   test "$(systemctl show --value -p NRestarts swarmd)" -lt 3 || systemctl is-active --quiet swarmd || break
   sleep 2
 done
