@@ -1530,7 +1530,9 @@ type NodeBackupReply struct {
 	// For SAVE: the id, error, method, size and pause of each piece of data.
 	Saved []*DataBackup `protobuf:"bytes,3,rep,name=saved,proto3" json:"saved,omitempty"`
 	// For CLEAN: the volumes and paths that hold the data that was replaced.
-	Replaced      []string `protobuf:"bytes,4,rep,name=replaced,proto3" json:"replaced,omitempty"`
+	Replaced []string `protobuf:"bytes,4,rep,name=replaced,proto3" json:"replaced,omitempty"`
+	// For EXCHANGE: the ID in the VolumeRecord of each volume, by name. An older swarmd sends none.
+	VolumeIds     map[string]string `protobuf:"bytes,5,rep,name=volume_ids,json=volumeIds,proto3" json:"volume_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1589,6 +1591,13 @@ func (x *NodeBackupReply) GetSaved() []*DataBackup {
 func (x *NodeBackupReply) GetReplaced() []string {
 	if x != nil {
 		return x.Replaced
+	}
+	return nil
+}
+
+func (x *NodeBackupReply) GetVolumeIds() map[string]string {
+	if x != nil {
+		return x.VolumeIds
 	}
 	return nil
 }
@@ -1728,12 +1737,17 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x04SAVE\x10\x02\x12\t\n" +
 	"\x05FETCH\x10\x03\x12\f\n" +
 	"\bEXCHANGE\x10\x04\x12\t\n" +
-	"\x05CLEAN\x10\x05\"\x9a\x01\n" +
+	"\x05CLEAN\x10\x05\"\xa0\x02\n" +
 	"\x0fNodeBackupReply\x12#\n" +
 	"\rrepository_id\x18\x01 \x01(\tR\frepositoryId\x12\x1b\n" +
 	"\tsame_disk\x18\x02 \x03(\tR\bsameDisk\x12)\n" +
 	"\x05saved\x18\x03 \x03(\v2\x13.skep.v1.DataBackupR\x05saved\x12\x1a\n" +
-	"\breplaced\x18\x04 \x03(\tR\breplaced*\xe9\x01\n" +
+	"\breplaced\x18\x04 \x03(\tR\breplaced\x12F\n" +
+	"\n" +
+	"volume_ids\x18\x05 \x03(\v2'.skep.v1.NodeBackupReply.VolumeIdsEntryR\tvolumeIds\x1a<\n" +
+	"\x0eVolumeIdsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*\xe9\x01\n" +
 	"\fBackupMethod\x12\x1d\n" +
 	"\x19BACKUP_METHOD_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14BACKUP_METHOD_PAUSED\x10\x01\x12\x1b\n" +
@@ -1768,7 +1782,7 @@ func file_api_skep_data_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_data_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_api_skep_data_backup_proto_goTypes = []any{
 	(BackupMethod)(0),                 // 0: skep.v1.BackupMethod
 	(ControlBackupsRequest_Action)(0), // 1: skep.v1.ControlBackupsRequest.Action
@@ -1794,20 +1808,21 @@ var file_api_skep_data_backup_proto_goTypes = []any{
 	(*NodeBackupReply)(nil),           // 21: skep.v1.NodeBackupReply
 	nil,                               // 22: skep.v1.BackupRepository.EnvEntry
 	nil,                               // 23: skep.v1.NodeData.LabelsEntry
-	(*JobSchedule)(nil),               // 24: skep.v1.JobSchedule
-	(*timestamppb.Timestamp)(nil),     // 25: google.protobuf.Timestamp
+	nil,                               // 24: skep.v1.NodeBackupReply.VolumeIdsEntry
+	(*JobSchedule)(nil),               // 25: skep.v1.JobSchedule
+	(*timestamppb.Timestamp)(nil),     // 26: google.protobuf.Timestamp
 }
 var file_api_skep_data_backup_proto_depIdxs = []int32{
 	22, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
 	3,  // 1: skep.v1.BackupKeys.repository:type_name -> skep.v1.BackupRepository
 	5,  // 2: skep.v1.BackupPlan.keep:type_name -> skep.v1.BackupRetention
-	24, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
-	25, // 4: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
-	25, // 5: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
-	25, // 6: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
-	25, // 7: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
+	25, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
+	26, // 4: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
+	26, // 5: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
+	26, // 6: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
+	26, // 7: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
 	0,  // 8: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
-	25, // 9: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
+	26, // 9: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
 	0,  // 10: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
 	4,  // 11: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
 	5,  // 12: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
@@ -1823,21 +1838,22 @@ var file_api_skep_data_backup_proto_depIdxs = []int32{
 	3,  // 22: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
 	19, // 23: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
 	7,  // 24: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
-	9,  // 25: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
-	11, // 26: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
-	13, // 27: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
-	15, // 28: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
-	17, // 29: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
-	10, // 30: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
-	12, // 31: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
-	14, // 32: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
-	16, // 33: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
-	18, // 34: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
-	30, // [30:35] is the sub-list for method output_type
-	25, // [25:30] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	24, // 25: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
+	9,  // 26: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
+	11, // 27: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
+	13, // 28: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
+	15, // 29: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
+	17, // 30: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
+	10, // 31: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
+	12, // 32: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
+	14, // 33: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
+	16, // 34: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
+	18, // 35: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
+	31, // [31:36] is the sub-list for method output_type
+	26, // [26:31] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_data_backup_proto_init() }
@@ -1852,7 +1868,7 @@ func file_api_skep_data_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_data_backup_proto_rawDesc), len(file_api_skep_data_backup_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -191,6 +191,8 @@ type VolumeMove struct {
 	DrainId string `protobuf:"bytes,13,opt,name=drain_id,json=drainId,proto3" json:"drain_id,omitempty"`
 	// The move was given up in SWITCHING, so the destination may have copies that no claim names.
 	AbandonedCopies bool `protobuf:"varint,17,opt,name=abandoned_copies,json=abandonedCopies,proto3" json:"abandoned_copies,omitempty"`
+	// The volume_ids of the destination's reply to INSTALL.
+	VolumeIds map[string]string `protobuf:"bytes,18,rep,name=volume_ids,json=volumeIds,proto3" json:"volume_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The remaining fields are not stored. The bytes that the current pass has examined:
 	DoneBytes uint64 `protobuf:"varint,14,opt,name=done_bytes,json=doneBytes,proto3" json:"done_bytes,omitempty"`
 	// How long the current pass has run, in seconds.
@@ -327,6 +329,13 @@ func (x *VolumeMove) GetAbandonedCopies() bool {
 		return x.AbandonedCopies
 	}
 	return false
+}
+
+func (x *VolumeMove) GetVolumeIds() map[string]string {
+	if x != nil {
+		return x.VolumeIds
+	}
+	return nil
 }
 
 func (x *VolumeMove) GetDoneBytes() uint64 {
@@ -1118,7 +1127,9 @@ type NodeMoveReply struct {
 	Remapping    string   `protobuf:"bytes,3,opt,name=remapping,proto3" json:"remapping,omitempty"`
 	MissingPaths []string `protobuf:"bytes,4,rep,name=missing_paths,json=missingPaths,proto3" json:"missing_paths,omitempty"`
 	// For SEND: the bytes that differed.
-	SentBytes     uint64 `protobuf:"varint,5,opt,name=sent_bytes,json=sentBytes,proto3" json:"sent_bytes,omitempty"`
+	SentBytes uint64 `protobuf:"varint,5,opt,name=sent_bytes,json=sentBytes,proto3" json:"sent_bytes,omitempty"`
+	// For INSTALL: the ID in the VolumeRecord of each volume, by name. An older swarmd sends none.
+	VolumeIds     map[string]string `protobuf:"bytes,6,rep,name=volume_ids,json=volumeIds,proto3" json:"volume_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1186,6 +1197,13 @@ func (x *NodeMoveReply) GetSentBytes() uint64 {
 		return x.SentBytes
 	}
 	return 0
+}
+
+func (x *NodeMoveReply) GetVolumeIds() map[string]string {
+	if x != nil {
+		return x.VolumeIds
+	}
+	return nil
 }
 
 type InspectedVolume struct {
@@ -1262,7 +1280,7 @@ var File_api_skep_volume_move_proto protoreflect.FileDescriptor
 
 const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\n" +
-	"\x1aapi/skep/volume_move.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd7\x05\n" +
+	"\x1aapi/skep/volume_move.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd8\x06\n" +
 	"\n" +
 	"VolumeMove\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
@@ -1282,11 +1300,16 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\afailure\x18\v \x01(\tR\afailure\x12\x16\n" +
 	"\x06staged\x18\f \x01(\bR\x06staged\x12\x19\n" +
 	"\bdrain_id\x18\r \x01(\tR\adrainId\x12)\n" +
-	"\x10abandoned_copies\x18\x11 \x01(\bR\x0fabandonedCopies\x12\x1d\n" +
+	"\x10abandoned_copies\x18\x11 \x01(\bR\x0fabandonedCopies\x12A\n" +
+	"\n" +
+	"volume_ids\x18\x12 \x03(\v2\".skep.v1.VolumeMove.VolumeIdsEntryR\tvolumeIds\x12\x1d\n" +
 	"\n" +
 	"done_bytes\x18\x0e \x01(\x04R\tdoneBytes\x12!\n" +
 	"\fpass_seconds\x18\x0f \x01(\x01R\vpassSeconds\x12\x18\n" +
-	"\awaiting\x18\x10 \x01(\tR\awaiting\"i\n" +
+	"\awaiting\x18\x10 \x01(\tR\awaiting\x1a<\n" +
+	"\x0eVolumeIdsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n" +
 	"\x05Phase\x12\v\n" +
 	"\aCOPYING\x10\x00\x12\f\n" +
 	"\bSTOPPING\x10\x01\x12\r\n" +
@@ -1354,14 +1377,19 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\aDISCARD\x10\b\"N\n" +
 	"\tMoveImage\x12\x1c\n" +
 	"\treference\x18\x01 \x01(\tR\treference\x12#\n" +
-	"\rregistry_auth\x18\x02 \x01(\tR\fregistryAuth\"\xce\x01\n" +
+	"\rregistry_auth\x18\x02 \x01(\tR\fregistryAuth\"\xd2\x02\n" +
 	"\rNodeMoveReply\x122\n" +
 	"\avolumes\x18\x01 \x03(\v2\x18.skep.v1.InspectedVolumeR\avolumes\x12'\n" +
 	"\x0favailable_bytes\x18\x02 \x01(\x04R\x0eavailableBytes\x12\x1c\n" +
 	"\tremapping\x18\x03 \x01(\tR\tremapping\x12#\n" +
 	"\rmissing_paths\x18\x04 \x03(\tR\fmissingPaths\x12\x1d\n" +
 	"\n" +
-	"sent_bytes\x18\x05 \x01(\x04R\tsentBytes\"\x8d\x01\n" +
+	"sent_bytes\x18\x05 \x01(\x04R\tsentBytes\x12D\n" +
+	"\n" +
+	"volume_ids\x18\x06 \x03(\v2%.skep.v1.NodeMoveReply.VolumeIdsEntryR\tvolumeIds\x1a<\n" +
+	"\x0eVolumeIdsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8d\x01\n" +
 	"\x0fInspectedVolume\x12,\n" +
 	"\x06volume\x18\x01 \x01(\v2\x14.skep.v1.MovedVolumeR\x06volume\x12\x18\n" +
 	"\adefined\x18\x02 \x01(\bR\adefined\x12\x14\n" +
@@ -1392,7 +1420,7 @@ func file_api_skep_volume_move_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_volume_move_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_skep_volume_move_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_api_skep_volume_move_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_api_skep_volume_move_proto_goTypes = []any{
 	(VolumeMove_Phase)(0),             // 0: skep.v1.VolumeMove.Phase
 	(NodeMoveRequest_Action)(0),       // 1: skep.v1.NodeMoveRequest.Action
@@ -1413,43 +1441,47 @@ var file_api_skep_volume_move_proto_goTypes = []any{
 	(*MoveImage)(nil),                 // 16: skep.v1.MoveImage
 	(*NodeMoveReply)(nil),             // 17: skep.v1.NodeMoveReply
 	(*InspectedVolume)(nil),           // 18: skep.v1.InspectedVolume
-	nil,                               // 19: skep.v1.MovedVolume.LabelsEntry
-	(*timestamppb.Timestamp)(nil),     // 20: google.protobuf.Timestamp
+	nil,                               // 19: skep.v1.VolumeMove.VolumeIdsEntry
+	nil,                               // 20: skep.v1.MovedVolume.LabelsEntry
+	nil,                               // 21: skep.v1.NodeMoveReply.VolumeIdsEntry
+	(*timestamppb.Timestamp)(nil),     // 22: google.protobuf.Timestamp
 }
 var file_api_skep_volume_move_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.VolumeMove.from:type_name -> skep.v1.MoveEndpoint
 	3,  // 1: skep.v1.VolumeMove.to:type_name -> skep.v1.MoveEndpoint
 	4,  // 2: skep.v1.VolumeMove.volumes:type_name -> skep.v1.MovedVolume
 	0,  // 3: skep.v1.VolumeMove.phase:type_name -> skep.v1.VolumeMove.Phase
-	20, // 4: skep.v1.VolumeMove.started_at:type_name -> google.protobuf.Timestamp
-	20, // 5: skep.v1.VolumeMove.phase_since:type_name -> google.protobuf.Timestamp
-	19, // 6: skep.v1.MovedVolume.labels:type_name -> skep.v1.MovedVolume.LabelsEntry
-	2,  // 7: skep.v1.PlanVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
-	5,  // 8: skep.v1.StartVolumeMovesRequest.plan:type_name -> skep.v1.PlanVolumeMovesRequest
-	2,  // 9: skep.v1.StartVolumeMovesRequest.confirmed:type_name -> skep.v1.VolumeMove
-	2,  // 10: skep.v1.StartVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
-	2,  // 11: skep.v1.ListVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
-	2,  // 12: skep.v1.CancelVolumeMoveResponse.move:type_name -> skep.v1.VolumeMove
-	1,  // 13: skep.v1.NodeMoveRequest.action:type_name -> skep.v1.NodeMoveRequest.Action
-	4,  // 14: skep.v1.NodeMoveRequest.volumes:type_name -> skep.v1.MovedVolume
-	16, // 15: skep.v1.NodeMoveRequest.images:type_name -> skep.v1.MoveImage
-	18, // 16: skep.v1.NodeMoveReply.volumes:type_name -> skep.v1.InspectedVolume
-	4,  // 17: skep.v1.InspectedVolume.volume:type_name -> skep.v1.MovedVolume
-	5,  // 18: skep.v1.VolumeMoves.PlanVolumeMoves:input_type -> skep.v1.PlanVolumeMovesRequest
-	7,  // 19: skep.v1.VolumeMoves.StartVolumeMoves:input_type -> skep.v1.StartVolumeMovesRequest
-	9,  // 20: skep.v1.VolumeMoves.ListVolumeMoves:input_type -> skep.v1.ListVolumeMovesRequest
-	11, // 21: skep.v1.VolumeMoves.CancelVolumeMove:input_type -> skep.v1.CancelVolumeMoveRequest
-	13, // 22: skep.v1.VolumeMoves.DiscardVolumeCopy:input_type -> skep.v1.DiscardVolumeCopyRequest
-	6,  // 23: skep.v1.VolumeMoves.PlanVolumeMoves:output_type -> skep.v1.PlanVolumeMovesResponse
-	8,  // 24: skep.v1.VolumeMoves.StartVolumeMoves:output_type -> skep.v1.StartVolumeMovesResponse
-	10, // 25: skep.v1.VolumeMoves.ListVolumeMoves:output_type -> skep.v1.ListVolumeMovesResponse
-	12, // 26: skep.v1.VolumeMoves.CancelVolumeMove:output_type -> skep.v1.CancelVolumeMoveResponse
-	14, // 27: skep.v1.VolumeMoves.DiscardVolumeCopy:output_type -> skep.v1.DiscardVolumeCopyResponse
-	23, // [23:28] is the sub-list for method output_type
-	18, // [18:23] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	22, // 4: skep.v1.VolumeMove.started_at:type_name -> google.protobuf.Timestamp
+	22, // 5: skep.v1.VolumeMove.phase_since:type_name -> google.protobuf.Timestamp
+	19, // 6: skep.v1.VolumeMove.volume_ids:type_name -> skep.v1.VolumeMove.VolumeIdsEntry
+	20, // 7: skep.v1.MovedVolume.labels:type_name -> skep.v1.MovedVolume.LabelsEntry
+	2,  // 8: skep.v1.PlanVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
+	5,  // 9: skep.v1.StartVolumeMovesRequest.plan:type_name -> skep.v1.PlanVolumeMovesRequest
+	2,  // 10: skep.v1.StartVolumeMovesRequest.confirmed:type_name -> skep.v1.VolumeMove
+	2,  // 11: skep.v1.StartVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
+	2,  // 12: skep.v1.ListVolumeMovesResponse.moves:type_name -> skep.v1.VolumeMove
+	2,  // 13: skep.v1.CancelVolumeMoveResponse.move:type_name -> skep.v1.VolumeMove
+	1,  // 14: skep.v1.NodeMoveRequest.action:type_name -> skep.v1.NodeMoveRequest.Action
+	4,  // 15: skep.v1.NodeMoveRequest.volumes:type_name -> skep.v1.MovedVolume
+	16, // 16: skep.v1.NodeMoveRequest.images:type_name -> skep.v1.MoveImage
+	18, // 17: skep.v1.NodeMoveReply.volumes:type_name -> skep.v1.InspectedVolume
+	21, // 18: skep.v1.NodeMoveReply.volume_ids:type_name -> skep.v1.NodeMoveReply.VolumeIdsEntry
+	4,  // 19: skep.v1.InspectedVolume.volume:type_name -> skep.v1.MovedVolume
+	5,  // 20: skep.v1.VolumeMoves.PlanVolumeMoves:input_type -> skep.v1.PlanVolumeMovesRequest
+	7,  // 21: skep.v1.VolumeMoves.StartVolumeMoves:input_type -> skep.v1.StartVolumeMovesRequest
+	9,  // 22: skep.v1.VolumeMoves.ListVolumeMoves:input_type -> skep.v1.ListVolumeMovesRequest
+	11, // 23: skep.v1.VolumeMoves.CancelVolumeMove:input_type -> skep.v1.CancelVolumeMoveRequest
+	13, // 24: skep.v1.VolumeMoves.DiscardVolumeCopy:input_type -> skep.v1.DiscardVolumeCopyRequest
+	6,  // 25: skep.v1.VolumeMoves.PlanVolumeMoves:output_type -> skep.v1.PlanVolumeMovesResponse
+	8,  // 26: skep.v1.VolumeMoves.StartVolumeMoves:output_type -> skep.v1.StartVolumeMovesResponse
+	10, // 27: skep.v1.VolumeMoves.ListVolumeMoves:output_type -> skep.v1.ListVolumeMovesResponse
+	12, // 28: skep.v1.VolumeMoves.CancelVolumeMove:output_type -> skep.v1.CancelVolumeMoveResponse
+	14, // 29: skep.v1.VolumeMoves.DiscardVolumeCopy:output_type -> skep.v1.DiscardVolumeCopyResponse
+	25, // [25:30] is the sub-list for method output_type
+	20, // [20:25] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_volume_move_proto_init() }
@@ -1463,7 +1495,7 @@ func file_api_skep_volume_move_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_volume_move_proto_rawDesc), len(file_api_skep_volume_move_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

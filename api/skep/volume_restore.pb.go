@@ -117,7 +117,9 @@ type VolumeRestore struct {
 	// The data gets a new name, and replaces nothing.
 	Beside bool `protobuf:"varint,14,opt,name=beside,proto3" json:"beside,omitempty"`
 	// What the restore waits for, if that is more than its phase says. It is not stored.
-	Waiting       string `protobuf:"bytes,15,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	Waiting string `protobuf:"bytes,15,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// The volume_ids of the destination's reply to EXCHANGE.
+	VolumeIds     map[string]string `protobuf:"bytes,16,rep,name=volume_ids,json=volumeIds,proto3" json:"volume_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -255,6 +257,13 @@ func (x *VolumeRestore) GetWaiting() string {
 		return x.Waiting
 	}
 	return ""
+}
+
+func (x *VolumeRestore) GetVolumeIds() map[string]string {
+	if x != nil {
+		return x.VolumeIds
+	}
+	return nil
 }
 
 type PlanVolumeRestoresRequest struct {
@@ -662,7 +671,7 @@ var File_api_skep_volume_restore_proto protoreflect.FileDescriptor
 
 const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x86\x05\n" +
+	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8a\x06\n" +
 	"\rVolumeRestore\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x04from\x18\x02 \x01(\v2\x15.skep.v1.MoveEndpointR\x04from\x12%\n" +
@@ -682,7 +691,12 @@ const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\x06staged\x18\f \x01(\bR\x06staged\x12\x1a\n" +
 	"\breplaced\x18\r \x03(\tR\breplaced\x12\x16\n" +
 	"\x06beside\x18\x0e \x01(\bR\x06beside\x12\x18\n" +
-	"\awaiting\x18\x0f \x01(\tR\awaiting\"i\n" +
+	"\awaiting\x18\x0f \x01(\tR\awaiting\x12D\n" +
+	"\n" +
+	"volume_ids\x18\x10 \x03(\v2%.skep.v1.VolumeRestore.VolumeIdsEntryR\tvolumeIds\x1a<\n" +
+	"\x0eVolumeIdsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n" +
 	"\x05Phase\x12\f\n" +
 	"\bFETCHING\x10\x00\x12\f\n" +
 	"\bSTOPPING\x10\x01\x12\x0e\n" +
@@ -737,7 +751,7 @@ func file_api_skep_volume_restore_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_volume_restore_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_volume_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_api_skep_volume_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_api_skep_volume_restore_proto_goTypes = []any{
 	(VolumeRestore_Phase)(0),            // 0: skep.v1.VolumeRestore.Phase
 	(*VolumeRestore)(nil),               // 1: skep.v1.VolumeRestore
@@ -749,35 +763,37 @@ var file_api_skep_volume_restore_proto_goTypes = []any{
 	(*ListVolumeRestoresResponse)(nil),  // 7: skep.v1.ListVolumeRestoresResponse
 	(*CancelVolumeRestoreRequest)(nil),  // 8: skep.v1.CancelVolumeRestoreRequest
 	(*CancelVolumeRestoreResponse)(nil), // 9: skep.v1.CancelVolumeRestoreResponse
-	(*MoveEndpoint)(nil),                // 10: skep.v1.MoveEndpoint
-	(*NodeData)(nil),                    // 11: skep.v1.NodeData
-	(*timestamppb.Timestamp)(nil),       // 12: google.protobuf.Timestamp
+	nil,                                 // 10: skep.v1.VolumeRestore.VolumeIdsEntry
+	(*MoveEndpoint)(nil),                // 11: skep.v1.MoveEndpoint
+	(*NodeData)(nil),                    // 12: skep.v1.NodeData
+	(*timestamppb.Timestamp)(nil),       // 13: google.protobuf.Timestamp
 }
 var file_api_skep_volume_restore_proto_depIdxs = []int32{
-	10, // 0: skep.v1.VolumeRestore.from:type_name -> skep.v1.MoveEndpoint
-	10, // 1: skep.v1.VolumeRestore.to:type_name -> skep.v1.MoveEndpoint
-	11, // 2: skep.v1.VolumeRestore.data:type_name -> skep.v1.NodeData
+	11, // 0: skep.v1.VolumeRestore.from:type_name -> skep.v1.MoveEndpoint
+	11, // 1: skep.v1.VolumeRestore.to:type_name -> skep.v1.MoveEndpoint
+	12, // 2: skep.v1.VolumeRestore.data:type_name -> skep.v1.NodeData
 	0,  // 3: skep.v1.VolumeRestore.phase:type_name -> skep.v1.VolumeRestore.Phase
-	12, // 4: skep.v1.VolumeRestore.started_at:type_name -> google.protobuf.Timestamp
-	12, // 5: skep.v1.VolumeRestore.phase_since:type_name -> google.protobuf.Timestamp
-	1,  // 6: skep.v1.PlanVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
-	2,  // 7: skep.v1.StartVolumeRestoresRequest.plan:type_name -> skep.v1.PlanVolumeRestoresRequest
-	1,  // 8: skep.v1.StartVolumeRestoresRequest.confirmed:type_name -> skep.v1.VolumeRestore
-	1,  // 9: skep.v1.StartVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
-	1,  // 10: skep.v1.ListVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
-	2,  // 11: skep.v1.VolumeRestores.PlanVolumeRestores:input_type -> skep.v1.PlanVolumeRestoresRequest
-	4,  // 12: skep.v1.VolumeRestores.StartVolumeRestores:input_type -> skep.v1.StartVolumeRestoresRequest
-	6,  // 13: skep.v1.VolumeRestores.ListVolumeRestores:input_type -> skep.v1.ListVolumeRestoresRequest
-	8,  // 14: skep.v1.VolumeRestores.CancelVolumeRestore:input_type -> skep.v1.CancelVolumeRestoreRequest
-	3,  // 15: skep.v1.VolumeRestores.PlanVolumeRestores:output_type -> skep.v1.PlanVolumeRestoresResponse
-	5,  // 16: skep.v1.VolumeRestores.StartVolumeRestores:output_type -> skep.v1.StartVolumeRestoresResponse
-	7,  // 17: skep.v1.VolumeRestores.ListVolumeRestores:output_type -> skep.v1.ListVolumeRestoresResponse
-	9,  // 18: skep.v1.VolumeRestores.CancelVolumeRestore:output_type -> skep.v1.CancelVolumeRestoreResponse
-	15, // [15:19] is the sub-list for method output_type
-	11, // [11:15] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	13, // 4: skep.v1.VolumeRestore.started_at:type_name -> google.protobuf.Timestamp
+	13, // 5: skep.v1.VolumeRestore.phase_since:type_name -> google.protobuf.Timestamp
+	10, // 6: skep.v1.VolumeRestore.volume_ids:type_name -> skep.v1.VolumeRestore.VolumeIdsEntry
+	1,  // 7: skep.v1.PlanVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
+	2,  // 8: skep.v1.StartVolumeRestoresRequest.plan:type_name -> skep.v1.PlanVolumeRestoresRequest
+	1,  // 9: skep.v1.StartVolumeRestoresRequest.confirmed:type_name -> skep.v1.VolumeRestore
+	1,  // 10: skep.v1.StartVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
+	1,  // 11: skep.v1.ListVolumeRestoresResponse.restores:type_name -> skep.v1.VolumeRestore
+	2,  // 12: skep.v1.VolumeRestores.PlanVolumeRestores:input_type -> skep.v1.PlanVolumeRestoresRequest
+	4,  // 13: skep.v1.VolumeRestores.StartVolumeRestores:input_type -> skep.v1.StartVolumeRestoresRequest
+	6,  // 14: skep.v1.VolumeRestores.ListVolumeRestores:input_type -> skep.v1.ListVolumeRestoresRequest
+	8,  // 15: skep.v1.VolumeRestores.CancelVolumeRestore:input_type -> skep.v1.CancelVolumeRestoreRequest
+	3,  // 16: skep.v1.VolumeRestores.PlanVolumeRestores:output_type -> skep.v1.PlanVolumeRestoresResponse
+	5,  // 17: skep.v1.VolumeRestores.StartVolumeRestores:output_type -> skep.v1.StartVolumeRestoresResponse
+	7,  // 18: skep.v1.VolumeRestores.ListVolumeRestores:output_type -> skep.v1.ListVolumeRestoresResponse
+	9,  // 19: skep.v1.VolumeRestores.CancelVolumeRestore:output_type -> skep.v1.CancelVolumeRestoreResponse
+	16, // [16:20] is the sub-list for method output_type
+	12, // [12:16] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_volume_restore_proto_init() }
@@ -793,7 +809,7 @@ func file_api_skep_volume_restore_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_volume_restore_proto_rawDesc), len(file_api_skep_volume_restore_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -13,7 +13,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
+	"skep/internal/volumes/inventory"
 	"skep/model"
+	"skep/vfs"
 )
 
 // spareBytes stays free on the disk after a restore.
@@ -139,7 +141,7 @@ func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep
 		}
 	}
 	if failure == nil {
-		return &skep.NodeBackupReply{}, nil
+		return &skep.NodeBackupReply{VolumeIds: w.volumeIDs(ctx, r.Data)}, nil
 	}
 	for i, s := range stages {
 		if s.holds(targets[i]) {
@@ -149,6 +151,22 @@ func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep
 		}
 	}
 	return nil, failure
+}
+
+// volumeIDs returns the IDs of the volumes among data, by name. It omits those that the engine fails to find, because
+// the exchange has succeeded nevertheless.
+func (w *Worker) volumeIDs(ctx context.Context, data []*skep.NodeData) map[string]string {
+	ids := map[string]string{}
+	for _, d := range data {
+		if d.Path != "" {
+			continue
+		}
+		// The record is beside the mountpoint, even if that is a link.
+		if found, err := w.Engine.Docker(ctx).VolumeInspect(ctx, d.Name, client.VolumeInspectOptions{}); err == nil {
+			ids[d.Name] = inventory.EnsureID(vfs.OS(), found.Volume.Mountpoint)
+		}
+	}
+	return ids
 }
 
 // clean removes the stages, and returns where the replaced data is.

@@ -56,7 +56,11 @@ func (e *Engine) Move(
 			return mirror.Receive(ctx, stage, r.LastPass, in, out)
 		}
 	case skep.NodeMoveRequest_INSTALL:
-		each = func(v *skep.MovedVolume) error { return e.install(ctx, r.MoveId, v) }
+		reply.VolumeIds = map[string]string{}
+		each = func(v *skep.MovedVolume) (err error) {
+			reply.VolumeIds[v.Name], err = e.install(ctx, r.MoveId, v)
+			return err
+		}
 	case skep.NodeMoveRequest_DISCARD:
 		each = func(v *skep.MovedVolume) error { return e.discard(ctx, v) }
 	default:
@@ -227,29 +231,33 @@ func stageIn(mountpoint string, v *skep.MovedVolume) (mirror.Stage, error) {
 }
 
 // install puts the verified copy in the place of a volume that is new, empty or the expected outdated copy.
-func (e *Engine) install(ctx context.Context, moveID string, planned *skep.MovedVolume) error {
+// It returns the ID of the volume.
+func (e *Engine) install(ctx context.Context, moveID string, planned *skep.MovedVolume) (string, error) {
 	stage, err := e.stageOf(ctx, moveID, planned)
 	if err != nil {
-		return err
+		return "", err
 	}
 	create := client.VolumeCreateOptions{Name: planned.Name, Labels: planned.Labels}
 	if _, err := e.client.Current(ctx).VolumeCreate(ctx, create); err != nil { // it leaves an existing volume alone
-		return engineFull(err)
+		return "", engineFull(err)
 	}
 	v, err := e.findVolume(ctx, planned.Name)
 	switch {
 	case err != nil:
-		return err
+		return "", err
 	case v == nil:
-		return errors.New("it was deleted")
+		return "", errors.New("it was deleted")
 	case v.runningContainer() != "":
-		return model.Errorf(model.Precondition, "container %s uses a volume of that name", v.runningContainer())
+		return "", model.Errorf(model.Precondition, "container %s uses a volume of that name", v.runningContainer())
 	}
 	outdated := planned.ReplacesId != "" && v.Volume.Id == planned.ReplacesId
 	if v.Defined || !v.Empty && !outdated && !stage.Installed(v.dir) {
-		return model.Errorf(model.Precondition, "a volume of that name has other data")
+		return "", model.Errorf(model.Precondition, "a volume of that name has other data")
 	}
-	return stage.Install(v.dir)
+	if err := stage.Install(v.dir); err != nil {
+		return "", err
+	}
+	return inventory.EnsureID(vfs.OS(), v.dir), nil
 }
 
 // cleanMove removes the staging volume, and the requested volumes if they are the copies that it has installed.

@@ -52,6 +52,24 @@ func TestTake(t *testing.T) {
 	}
 }
 
+func TestEnsureID(t *testing.T) {
+	t.Parallel()
+	const mountpoint = "/volumes/data/_data"
+	disk := vfs.NewMem()
+	if id := EnsureID(disk, mountpoint); id != "" {
+		t.Errorf("a volume that swarmd cannot see has the ID %q", id)
+	}
+	if err := disk.MkdirAll(mountpoint, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	id := EnsureID(disk, mountpoint)
+	volumes := []Volume{{Reported: &skep.ReportedVolume{Name: "data"}, Mountpoint: mountpoint}}
+	reported := Take(disk, volumes, []*skep.VolumeStamp{{Volume: "data"}}).Volumes[0].GetRecord().GetId()
+	if again := EnsureID(disk, mountpoint); id == "" || reported != id || again != id {
+		t.Errorf("got the ID %q, then %q in a report, then %q", id, reported, again)
+	}
+}
+
 func TestALargeReportKeepsTheClaimedVolumes(t *testing.T) {
 	t.Parallel()
 	var volumes []Volume

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
@@ -23,6 +24,9 @@ const (
 	// maxReportBytes bounds what one node adds to the replicated state.
 	maxReportBytes = 256 << 10
 )
+
+// recordMu serializes the updates of records, so that a volume gets only one ID.
+var recordMu sync.Mutex
 
 // Volume is a named volume as its engine describes it.
 type Volume struct {
@@ -85,6 +89,8 @@ func AddBridges(report *skep.VolumeReport, names []string) {
 
 // updateRecord applies stamps to the record of a volume, and returns what is on the disk afterwards.
 func updateRecord(disk vfs.FS, mountpoint string, stamps []*skep.VolumeStamp) (*skep.VolumeRecord, error) {
+	recordMu.Lock()
+	defer recordMu.Unlock()
 	stored, err := readRecord(disk, mountpoint)
 	if err != nil {
 		return nil, err
@@ -108,6 +114,13 @@ func updateRecord(disk vfs.FS, mountpoint string, stamps []*skep.VolumeStamp) (*
 func ID(disk vfs.FS, mountpoint string) (string, error) {
 	record, err := readRecord(disk, mountpoint)
 	return record.GetId(), err
+}
+
+// EnsureID returns the ID of the volume at mountpoint, and creates its record if it has none. The result is empty if
+// the record cannot be read or written.
+func EnsureID(disk vfs.FS, mountpoint string) string {
+	record, _ := updateRecord(disk, mountpoint, []*skep.VolumeStamp{{}})
+	return record.GetId()
 }
 
 func recordPath(mountpoint string) string { return filepath.Join(filepath.Dir(mountpoint), recordName) }

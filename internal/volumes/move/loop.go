@@ -149,7 +149,7 @@ func (p *step) stop(m *skep.VolumeMove) {
 
 func (p *step) moveClaims(m *skep.VolumeMove, v *survey) {
 	to, _ := p.s.Nodes.Get(m.To.NodeId)
-	updates := localdata.Copied(p.s, v.groupOf(m.From.NodeId, volumeNames(m)...).claims, to, p.Now)
+	updates := localdata.Copied(p.s, v.groupOf(m.From.NodeId, volumeNames(m)...).claims, to, m.VolumeIds, p.Now)
 	for _, id := range updates.Delete {
 		if r, exists := p.s.Resources.Get(id); exists {
 			p.out.Delete(r)

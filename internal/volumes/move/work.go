@@ -108,10 +108,11 @@ func (w work) Do(ctx context.Context, st *store.Store) error {
 		w.forget()
 		return nil //nolint:nilerr // the loop asks again when the node is back
 	}
+	var reply *skep.NodeMoveReply
 	var failure error
 	lost := w.lostAtSource(ctx, st.Read(), m)
 	if lost == "" {
-		failure = w.whileDue(ctx, st, m)
+		reply, failure = w.whileDue(ctx, st, m)
 	}
 	if failure != nil {
 		attempts := w.note(func(p *progress) { p.attempts, p.waiting = p.attempts+1, failure.Error() }).attempts
@@ -134,30 +135,29 @@ func (w work) Do(ctx context.Context, st *store.Store) error {
 		case failure != nil:
 			end(m, failure.Error(), tx.Now())
 		default:
-			m.PhaseDone = true
+			m.PhaseDone, m.VolumeIds = true, reply.GetVolumeIds()
 		}
 		return collection.VolumeMoves().Put(tx, m)
 	})
 }
 
-// whileDue does the work, and interrupts it if the move is given up.
-func (w work) whileDue(ctx context.Context, st *store.Store, m *skep.VolumeMove) error {
+// whileDue does the work, and interrupts it if the move is given up. The phases that copy have no reply.
+func (w work) whileDue(ctx context.Context, st *store.Store, m *skep.VolumeMove) (*skep.NodeMoveReply, error) {
 	ctx, stop := operation.While(ctx, st, func(s *store.Snapshot) bool { return w.due(s) != nil })
 	defer stop()
 	s := st.Read()
 	switch w.phase {
 	case skep.VolumeMove_COPYING:
-		return w.copyLive(ctx, s, m)
+		return nil, w.copyLive(ctx, s, m)
 	case skep.VolumeMove_VERIFYING:
 		_, err := w.pass(ctx, s, m, true)
-		return err
+		return nil, err
 	}
 	request := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_INSTALL, MoveId: m.Id, Volumes: m.Volumes}
 	if ended(m) {
 		request.Action, request.Volumes = skep.NodeMoveRequest_CLEAN, abandoned(s, m)
 	}
-	_, err := ask(ctx, s, w.Nodes, m.To, request)
-	return err
+	return ask(ctx, s, w.Nodes, m.To, request)
 }
 
 // lostAtSource returns a volume of a failed move that its source says it no longer has, or "". The copies of such a

@@ -238,7 +238,7 @@ func (p *step) moveClaims(r *skep.VolumeRestore, to *api.Node) {
 		if r.From != nil && len(claims) == 0 && itemOf(items, r, d) == nil {
 			r.Failure = unclaimed(r, d)
 		}
-		updates := localdata.Replaced(p.s, claims, d, to, p.Now)
+		updates := localdata.Replaced(p.s, claims, d, to, r.VolumeIds[d.Name], p.Now)
 		for _, id := range updates.Delete {
 			if record, exists := p.s.Resources.Get(id); exists {
 				p.out.Delete(record)

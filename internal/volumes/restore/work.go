@@ -71,6 +71,8 @@ func (w work) Do(ctx context.Context, st *store.Store) error {
 			r.Staged, r.Replaced = false, reply.GetReplaced()
 		case failure != nil:
 			end(r, failure.Error(), tx.Now())
+		case r.Phase == skep.VolumeRestore_EXCHANGING:
+			r.PhaseDone, r.VolumeIds = true, reply.GetVolumeIds()
 		default:
 			r.PhaseDone = true
 		}

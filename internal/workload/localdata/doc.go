@@ -17,7 +17,7 @@
 //
 // A paired engine reports its volumes ([Request]), each with a record of its ID and of the slots that have used
 // it. Only a report contradicts a claim ([Home.Check]), and only a report that was requested after a claim
-// was made gives it an ID.
+// was made gives it an ID. A move or a restore writes its claims with the ID of the volume that received the data.
 //
 //   - A slot that comes to another copy of its data gets a higher generation, and the nodes mark both copies. The
 //     marks outlast a restore, after which they rebuild the claims.

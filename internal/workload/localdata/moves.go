@@ -72,8 +72,8 @@ func heldByMove(s *store.Snapshot, t *api.Task, h Home) bool {
 }
 
 // Copied returns the writes that move claims to n, which has a copy of their data. Each leaves a record of its
-// outdated copy.
-func Copied(s *store.Snapshot, claims []*skep.VolumeClaim, n *api.Node, now time.Time) Updates {
+// outdated copy. volumeIDs holds the IDs of the copies by name. Without one, a claim gets its ID from the next report.
+func Copied(s *store.Snapshot, claims []*skep.VolumeClaim, n *api.Node, volumeIDs map[string]string, now time.Time) Updates {
 	var u Updates
 	for _, c := range collection.VolumeClaims().All(s) {
 		replaced := slices.ContainsFunc(claims, func(o *skep.VolumeClaim) bool { return o.Volume == c.Volume })
@@ -83,7 +83,7 @@ func Copied(s *store.Snapshot, claims []*skep.VolumeClaim, n *api.Node, now time
 	}
 	for _, c := range claims {
 		next := MovedTo(s, c, n, now)
-		next.DataId = sharedDataID(claims, c)
+		next.DataId, next.VolumeId = sharedDataID(claims, c), volumeIDs[c.Volume]
 		outdated := leftOn(c, next)
 		outdated.Copied = true
 		u.Put = append(u.Put, next, outdated)

@@ -126,8 +126,9 @@ func heldForRestore(s *store.Snapshot, t *api.Task, h Home) bool {
 	return hasBackups && (h.Claim.Doubt == skep.VolumeClaim_RESTORED || restoreOf(s, t) != nil)
 }
 
-// Replaced returns the writes that move claims to n, where d has just been restored.
-func Replaced(s *store.Snapshot, claims []*skep.VolumeClaim, d *skep.NodeData, n *api.Node, now time.Time) Updates {
+// Replaced returns the writes that move claims to n, where d has just been restored. volumeID is the ID of the
+// volume that has received it. If it is empty, the claims get their ID from the next report.
+func Replaced(s *store.Snapshot, claims []*skep.VolumeClaim, d *skep.NodeData, n *api.Node, volumeID string, now time.Time) Updates {
 	var u Updates
 	x, dataID := NewIndex(s), d.Snapshot.GetDataId()
 	for _, c := range collection.VolumeClaims().All(s) {
@@ -143,7 +144,7 @@ func Replaced(s *store.Snapshot, claims []*skep.VolumeClaim, d *skep.NodeData, n
 	}
 	for _, c := range claims {
 		next := MovedTo(s, c, n, now)
-		next.DataId, next.Seen = dataID, d.Path == ""
+		next.DataId, next.VolumeId, next.Seen = dataID, volumeID, d.Path == ""
 		u.Put = append(u.Put, next)
 		if h := x.HomeOf(s, c); h.Node != nil && h.Node != n && !Contradicted(h.Check) {
 			left := leftOn(c, next)

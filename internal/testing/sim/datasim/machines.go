@@ -31,6 +31,8 @@ type machine struct {
 	lastAskFailed bool
 	// full makes the copies of a move fail.
 	full bool
+	// omitsIDs makes its swarmd reply to a move or a restore as an older release does.
+	omitsIDs bool
 }
 
 // volume is one copy of some data.
@@ -57,6 +59,16 @@ type answer struct {
 }
 
 func mountpoint(volume string) string { return path.Join("/volumes", volume, "_data") }
+
+// withID adds the ID of a volume that has received a copy to the IDs of a reply.
+func (m *machine) withID(ids map[string]string, volume string) map[string]string {
+	if m.omitsIDs {
+		return nil
+	}
+	all := map[string]string{volume: inventory.EnsureID(m.disk, mountpoint(volume))}
+	maps.Copy(all, ids)
+	return all
+}
 
 func (m *machine) swarmdID() string { return m.id + "d" }
 

@@ -188,6 +188,7 @@ func (mv *mover) Ask(_ context.Context, to pair.Machine, message *skep.ManagerMe
 				mv.checkExpendable(v, "replaces")
 				v.writes, v.outdatedFor, c.installed = maps.Clone(c.writes), nil, v
 			}
+			reply.VolumeIds = m.withID(reply.VolumeIds, name)
 		case skep.NodeMoveRequest_CLEAN, skep.NodeMoveRequest_DISCARD:
 			if installed || v != nil && r.Action == skep.NodeMoveRequest_DISCARD && idOf(m, name) == requested.Id {
 				if mv.w.deleteVolume(m, name); v.machine == nil {

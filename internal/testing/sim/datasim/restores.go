@@ -135,6 +135,9 @@ func (rs *restorer) ask(_ context.Context, to pair.Machine, message *skep.Manage
 		case r.Action == skep.NodeBackupRequest_CLEAN && s != nil && s.replaced:
 			reply.Replaced = append(reply.Replaced, d.Name+"-replaced")
 		}
+		if r.Action == skep.NodeBackupRequest_EXCHANGE && a.stages[d.Name].in == m.volumes[d.Name] {
+			reply.VolumeIds = m.withID(reply.VolumeIds, d.Name)
+		}
 	}
 	return &skep.NodeMessage{Message: &skep.NodeMessage_Backup{Backup: reply}}, w.mover.outcome()
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"skep/api/skep"
 	"skep/internal/state/collection"
@@ -34,6 +35,8 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"a restore without a claim leaves the identity in place":       6591,
 		"a slot gets new data after its volume was discarded":          2914,
 		"a slot that has left a job's data gets it back":               6626,
+		"a volume that replaces a restored one is other data":          2158,
+		"a volume that replaces a moved one is other data":             6664,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -291,4 +294,27 @@ func TestRestores(t *testing.T) {
 			s.t.Errorf("got %v", collection.VolumeRestores().All(s.Store.Read()))
 		}
 	})
+}
+
+func TestClaimHasTheIDOfTheVolumeThatReceivedTheData(t *testing.T) {
+	t.Parallel()
+	for name, bring := range map[string]func(scene){
+		"move":    func(s scene) { s.must(s.moveTo(s.b)); s.advanceTo(skep.VolumeMove_CONFIRMING) },
+		"restore": func(s scene) { s.restoreTo(s.b); s.advanceRestoreTo(skep.VolumeRestore_PINNING) },
+	} {
+		restoreScene(t, name+", then the volume is created again", "local-data=hold", func(s scene) {
+			bring(s)
+			s.deleteVolume(s.b, "data")
+			s.volumeOn(s.b, "data")
+			s.quiesce()
+			s.Wait(time.Hour)
+			s.expectWait("db", "volume data on node b was created again")
+		})
+		restoreScene(t, name+" to an older node", "local-data=hold", func(s scene) {
+			s.b.omitsIDs = true
+			bring(s)
+			s.expectOn("db", s.b)
+			s.expectClaims("db.1 b VERIFIED", "db.1 a left")
+		})
+	}
 }
