@@ -136,7 +136,8 @@ func (x *Index) check(s *store.Snapshot, h Home) skep.VolumeClaim_Check {
 	return skep.VolumeClaim_VERIFIED
 }
 
-// twin returns another machine whose volume has the same mark as that of h, as after cloning a disk.
+// twin returns another machine whose volume has the same mark as that of h, as after cloning a disk, or if the
+// copies have diverged: see [Index.diverges].
 func (x *Index) twin(s *store.Snapshot, h Home) *api.Node {
 	for _, n := range x.reportingNodes(s) {
 		mark := markOf(x.Volume(n.GetId(), h.volume()), h.Claim)

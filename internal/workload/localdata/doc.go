@@ -20,6 +20,7 @@
 // was made gives it an ID. A move or a restore writes its claims with the ID of the volume that received the data.
 //
 //   - A slot that comes to another copy of its data gets a higher generation, and the nodes mark both copies. The
-//     marks outlast a restore, after which they rebuild the claims.
+//     marks outlast a restore, after which they rebuild the claims. If a task of the restored swarm still runs on
+//     an earlier copy, both copies may have new writes, so its claim is ambiguous.
 //   - A task that starts against a contradiction leaves a LEFT_BEHIND record that says so.
 package localdata

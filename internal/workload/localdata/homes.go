@@ -53,13 +53,12 @@ func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
 		return h.Claim.Service == store.NameOf(svc) && h.Claim.Slot == t.GetSlot() && !ofJob(h.Claim)
 	}
 	holds, settled := Holds(s, svc), slices.ContainsFunc(homes, own)
-	choseMove := state.LocalDataPolicyOf(svc.GetSpec().GetAnnotations()) == state.LocalDataMove
 	for i, h := range homes {
 		owner, _ := s.Services.Named(h.Claim.Service)
 		followsHeld := !settled && !ofJob(h.Claim) && Holds(s, owner)
 		// The default policy accepts an empty volume when a node fails, but no guess among several copies.
 		undecided := h.Check == skep.VolumeClaim_OUTDATED || h.Check == skep.VolumeClaim_AMBIGUOUS
-		homes[i].Held = holds || !choseMove && (followsHeld || undecided) || heldByMove(s, t, h) || heldForRestore(s, t, h)
+		homes[i].Held = holds || !choseMove(svc) && (followsHeld || undecided) || heldByMove(s, t, h) || heldForRestore(s, t, h)
 	}
 	slices.SortStableFunc(homes, func(a, b Home) int {
 		return cmp.Or(compareBool(!own(a), !own(b)), compareBool(ofJob(a.Claim), ofJob(b.Claim)),
@@ -74,6 +73,11 @@ func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
 		homes = append(homes, h)
 	}
 	return homes
+}
+
+// choseMove reports whether svc has the policy move by its own label, and not by default.
+func choseMove(svc *api.Service) bool {
+	return state.LocalDataPolicyOf(svc.GetSpec().GetAnnotations()) == state.LocalDataMove
 }
 
 // claimed returns the claim that places m for t: that of its own slot, or else one that it follows.

@@ -126,7 +126,8 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 	if own != nil {
 		from = x.HomeOf(s, own)
 	}
-	sameData := own != nil && from.Node == n && (!Contradicted(from.Check) || !x.startsOrRuns(s, t, m))
+	undecided := from.Check == skep.VolumeClaim_AMBIGUOUS && !justPlaced(t) // a task that keeps running chooses no copy
+	sameData := own != nil && from.Node == n && (!Contradicted(from.Check) || undecided || !x.startsOrRuns(s, t, m))
 	if sameData {
 		x.keep(s, t, from, now, u)
 		if from.rejoined() {
@@ -139,13 +140,17 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 	}
 	next := x.newClaim(s, n, m, keyOf(svc, t, m), now)
 	next.ServiceId = svc.GetId()
+	diverged := from.Node != n && x.diverges(own, t) && !choseMove(svc)
+	if diverged { // with the same generation on two nodes, the claim is ambiguous until an operator decides
+		next.Generation, next.Recovered, next.Doubt = generation(own), true, own.Doubt
+	}
 	if from.Node == n && from.Check == skep.VolumeClaim_VERIFIED && ofJob(from.Claim) && from.Claim.DataId != "" {
 		next.VolumeId, next.DataId = from.Claim.VolumeId, from.Claim.DataId // the job's claim ends, and its backups continue
 	}
 	u.Put = append(u.Put, next)
 	u.Delete = append(u.Delete, state.VolumeClaimID(leftOn(next, next)))
 	x.takeOver(s, svc, m, n, u)
-	if from.Claim == nil || from.Check == skep.VolumeClaim_DISCARDED || from.Node == n && !Contradicted(from.Check) {
+	if diverged || from.Claim == nil || from.Check == skep.VolumeClaim_DISCARDED || from.Node == n && !Contradicted(from.Check) {
 		return
 	}
 	u.Put = append(u.Put, leftAt(from, next))
@@ -157,6 +162,12 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 			u.Put = append(u.Put, x.newClaim(s, n, m, c, now))
 		}
 	}
+}
+
+// diverges reports whether t, which is on another node than the claim own of its slot, has kept running while the slot
+// used a later copy. That happens if its node was cut off, and a restore of the swarm has brought the task back.
+func (x *Index) diverges(own *skep.VolumeClaim, t *api.Task) bool {
+	return own.GetRecovered() && !unstarted(t) && markOf(x.Volume(own.NodeId, own.Volume), own) != nil
 }
 
 // keep adds the write that a claim needs if t uses it again, with the same data.

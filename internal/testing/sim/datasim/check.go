@@ -32,6 +32,8 @@ type datum struct {
 	reported bool
 	// forgotten is set if the swarm was restored from a backup that is older than the slot's coming to this copy.
 	forgotten bool
+	// diverged is set if a restore has brought back a task of the slot that still runs on another copy.
+	diverged bool
 }
 
 // placement is what the swarm could know when it assigned a task.
@@ -230,13 +232,24 @@ func (w *world) write(at slot, v *volume, t *api.Task) {
 	d.write, d.serviceID = w.writes, t.ServiceId
 }
 
+// runsOnOtherCopy reports whether a task of a slot in s has a running container with another copy than that of d.
+func (w *world) runsOnOtherCopy(s *store.Snapshot, at slot, d *datum) bool {
+	svc, _ := s.Services.Named(at.service)
+	for t := range s.TasksInSlot(svc.GetId(), at.number) {
+		if m := w.machineOf(t.NodeId); m != nil && m != d.in.machine && m.containers[t.Id] != nil && m.containers[t.Id].running {
+			return true
+		}
+	}
+	return false
+}
+
 // checkNoWrongHold checks that no replica waits although its data is at hand. The world must be quiet.
 func (w *world) checkNoWrongHold() {
 	s := w.Store.Read()
 	for _, at := range w.slots() {
 		d, m := w.data[at], w.data[at].in.machine
 		svc, exists := s.Services.Named(at.service)
-		if !exists || m == nil || !w.couldKnow(d, m) {
+		if !exists || m == nil || !w.couldKnow(d, m) || d.diverged {
 			continue
 		}
 		n, _ := s.Nodes.Get(m.id)

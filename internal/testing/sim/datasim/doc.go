@@ -8,7 +8,8 @@
 //   - A task never starts without the latest write of its slot, nor a job without that of the service whose volume
 //     it shares, if that slot's policy is hold.
 //   - If the policy is move, such a start is reported.
-//   - A replica whose data is on a machine that can run it and that reports does not wait.
+//   - A replica whose data is on a machine that can run it and that reports does not wait, unless a restore has
+//     brought back a task that kept running on another copy.
 //   - A move hands over the claims only with every write, never replaces or deletes a current copy, and ends.
 //   - Once the operator has released the claims that the reports contradict, every replica runs.
 //

@@ -37,6 +37,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"a slot that has left a job's data gets it back":               6626,
 		"a volume that replaces a restored one is other data":          2158,
 		"a volume that replaces a moved one is other data":             6664,
+		"a surviving task does not outrank a later copy":               3741,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
 			t.Errorf("%s: %v", name, err)

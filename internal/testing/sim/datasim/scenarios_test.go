@@ -385,3 +385,45 @@ func TestScenarios(t *testing.T) {
 		})
 	}
 }
+
+func TestTaskThatSurvivesOnAnEarlierCopy(t *testing.T) {
+	t.Parallel()
+	// db fails over to b while its container keeps running on a, and a restore brings that task back.
+	survive := func(s scene) {
+		s.takeBackup()
+		s.a.up = false
+		s.updateStatuses()
+		s.expectOn("db", s.b)
+		s.a.up = true
+		s.restore(s.backups[0])
+	}
+	moveScene(t, "the label move keeps its copy", "local-data=move", func(s scene) {
+		survive(s)
+		s.expectClaims("db.1 a VERIFIED", "db.1 b left")
+	})
+	diverge := func(s scene) {
+		s.t.Helper()
+		survivor := s.task("db")
+		survive(s)
+		s.expectClaims("db.1 a AMBIGUOUS")
+		if t := s.task("db"); t.Id != survivor.Id || !model.Wanted(t.DesiredState) {
+			s.t.Fatalf("want the task to keep running:\n%s", s.Text())
+		}
+		s.deploy("db", "image=2")
+		s.expectWait("db", "volume data is on node a and on node b, and either may be the current copy")
+	}
+	moveScene(t, "confirm keeps its copy", "", func(s scene) {
+		diverge(s)
+		s.must(s.confirm("data", s.a))
+		s.expectOn("db", s.a)
+	})
+	moveScene(t, "release returns to the later copy", "", func(s scene) {
+		diverge(s)
+		s.deploy("db", "replicas=0")
+		s.quiesce()
+		s.releaseOn(s.a)
+		s.deploy("db", "replicas=1")
+		s.expectOn("db", s.b)
+		s.expectClaims("db.1 b VERIFIED")
+	})
+}

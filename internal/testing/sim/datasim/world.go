@@ -177,8 +177,8 @@ func (w *world) restore(b backup) {
 	for _, m := range w.machines {
 		m.answer, m.lastAskFailed = nil, false
 	}
-	for _, d := range w.data {
-		d.forgotten = !b.known[d]
+	for at, d := range w.data {
+		d.forgotten, d.diverged = !b.known[d], d.diverged || w.runsOnOtherCopy(state, at, d)
 	}
 	w.forgetOutdated("data", "twin") // their nodes may not have marked them yet
 	maps.Copy(w.placements, b.placements)
