@@ -15,7 +15,7 @@ import (
 )
 
 // explainDisconnected explains a task that is kept although its node is down.
-func explainDisconnected(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExplanation, node string) {
+func explainDisconnected(now time.Time, s *store.Snapshot, x *localdata.Index, t *api.Task, e *skep.TaskExplanation, node string) {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	e.Cause, e.Next = skep.TaskExplanation_NODE_DOWN, "restart or reconnect "+node
 	e.Verdict = fmt.Sprintf("Node %s is down, so the task's state is unknown. ", node)
@@ -30,7 +30,7 @@ func explainDisconnected(now time.Time, s *store.Snapshot, t *api.Task, e *skep.
 		e.Verdict += "The task is kept until another node can run its replacement."
 	}
 	if localdata.Possible(t.GetSpec()) {
-		if homes := localdata.NewIndex(s).Homes(s, t); len(homes) > 0 && homes[0].Held {
+		if homes := x.Homes(s, t); len(homes) > 0 && homes[0].Held {
 			e.Next = WithRestore(s, homes[0].Claim, now, e.Next)
 		}
 	}

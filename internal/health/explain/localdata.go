@@ -18,13 +18,15 @@ import (
 
 // explainLocalData explains a pending task that waits for the node with its data. It returns false for
 // other tasks.
-func explainLocalData(now time.Time, s *store.Snapshot, t *api.Task, e *skep.TaskExplanation, reporter *scheduler.Reporter) bool {
+func explainLocalData(
+	now time.Time, s *store.Snapshot, x *localdata.Index, t *api.Task, e *skep.TaskExplanation, reporter *scheduler.Reporter,
+) bool {
 	if reason := localdata.AwaitedMove(s, t); reason != "" {
 		e.Cause, e.Verdict = skep.TaskExplanation_LOCAL_DATA, fmt.Sprintf("The task is waiting for its data: %s.", reason)
 		e.Next = "wait; 'swarmctl volume moves' shows the progress"
 		return true
 	}
-	if reason := localdata.AwaitedRestore(s, t); reason != "" {
+	if reason := x.AwaitedRestore(s, t); reason != "" {
 		e.Cause, e.Verdict = skep.TaskExplanation_LOCAL_DATA, fmt.Sprintf("The task is waiting for its data: %s.", reason)
 		e.Next = "wait; 'swarmctl volume restores' shows the progress"
 		return true
@@ -32,7 +34,6 @@ func explainLocalData(now time.Time, s *store.Snapshot, t *api.Task, e *skep.Tas
 	if !localdata.Possible(t.GetSpec()) {
 		return false
 	}
-	x := localdata.NewIndex(s)
 	for _, h := range x.OutdatedFor(s, t) {
 		if reason := localdata.Outdated(h); reason == t.GetStatus().GetErr() {
 			e.Cause, e.Verdict = skep.TaskExplanation_LOCAL_DATA, fmt.Sprintf("The task does not start, because %s.", reason)

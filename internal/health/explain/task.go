@@ -17,6 +17,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/workload/fit"
+	"skep/internal/workload/localdata"
 	"skep/model"
 	"skep/store"
 )
@@ -33,11 +34,17 @@ type Explainer struct {
 	snapshot *store.Snapshot
 	// reporter is called only for pending tasks, because building one scans the whole cluster.
 	reporter func() *scheduler.Reporter
+	// claims builds the index when the first task needs it.
+	claims func() *localdata.Index
 }
 
 // New returns an Explainer for snapshot s at time now.
 func New(now time.Time, s *store.Snapshot) *Explainer {
-	return &Explainer{now: now, snapshot: s, reporter: sync.OnceValue(func() *scheduler.Reporter { return scheduler.NewReporter(s) })}
+	return &Explainer{
+		now: now, snapshot: s,
+		reporter: sync.OnceValue(func() *scheduler.Reporter { return scheduler.NewReporter(s) }),
+		claims:   sync.OnceValue(func() *localdata.Index { return localdata.NewIndex(s) }),
+	}
 }
 
 func nearest(misses []scheduler.Miss, limit int) []*skep.NearMiss {
@@ -73,7 +80,7 @@ func (x *Explainer) Task(t *api.Task) *skep.TaskExplanation {
 	case t.GetDesiredState() > api.TaskState_COMPLETE:
 		set(skep.TaskExplanation_STOPPED, "", "The task is being stopped: %s.", model.StopCause(t))
 	case down && model.Disconnected(t):
-		explainDisconnected(now, s, t, e, name)
+		explainDisconnected(now, s, x.claims(), t, e, name)
 	case down:
 		set(skep.TaskExplanation_NODE_DOWN, "restart "+name+", or wait for its tasks to be rescheduled", "Node %s is down, so the task's state is unknown.", name)
 	case state == api.TaskState_RUNNING:
@@ -81,7 +88,7 @@ func (x *Explainer) Task(t *api.Task) *skep.TaskExplanation {
 		explainMove(now, s, t, e)
 	case state == api.TaskState_NEW:
 		set(skep.TaskExplanation_NETWORK, "", "The task is waiting for the allocator: %s.", cmp.Or(t.GetStatus().GetErr(), "queued"))
-	case state == api.TaskState_PENDING && explainLocalData(now, s, t, e, reporter()):
+	case state == api.TaskState_PENDING && explainLocalData(now, s, x.claims(), t, e, reporter()):
 	case state == api.TaskState_PENDING:
 		explainPlacement(s, t, e, reporter().On(t))
 		if fit.LacksEngine(model.RuntimeOf(t.GetSpec()), s.Nodes.All()) {

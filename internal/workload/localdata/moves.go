@@ -124,5 +124,5 @@ func (x *Index) Marked(c *skep.VolumeClaim) bool {
 
 // AwaitedChange returns why t must not start while its data is being moved or restored, or "".
 func (x *Index) AwaitedChange(s *store.Snapshot, t *api.Task) string {
-	return cmp.Or(AwaitedMove(s, t), awaitedRestore(s, t, func(*store.Snapshot) *Index { return x }))
+	return cmp.Or(AwaitedMove(s, t), x.AwaitedRestore(s, t))
 }

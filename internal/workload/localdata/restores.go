@@ -75,25 +75,22 @@ func restoreOf(s *store.Snapshot, t *api.Task) *skep.VolumeRestore {
 }
 
 // AwaitedRestore returns why t must not start while its data is being restored or has yet to be, or "".
-func AwaitedRestore(s *store.Snapshot, t *api.Task) string { return awaitedRestore(s, t, NewIndex) }
-
-// awaitedRestore calls index only if it needs the claims.
-func awaitedRestore(s *store.Snapshot, t *api.Task, index func(*store.Snapshot) *Index) string {
+func (x *Index) AwaitedRestore(s *store.Snapshot, t *api.Task) string {
 	r := restoreOf(s, t)
 	if r == nil || r.Phase == skep.VolumeRestore_STARTING {
-		return awaitedProof(s, t, index)
+		return x.awaitedProof(s, t)
 	}
 	return DataName(RestoredData(s, r, t)) + " is being restored on node " + r.To.Hostname
 }
 
 // awaitedProof returns why t must not start in a restored swarm with backups, or "". A new machine often gets the name
 // and the address of the lost one, and its engine is ready before its swarmd can report that it has no data.
-func awaitedProof(s *store.Snapshot, t *api.Task, index func(*store.Snapshot) *Index) string {
+func (x *Index) awaitedProof(s *store.Snapshot, t *api.Task) string {
 	plan, _ := collection.BackupPlans().Get(s, state.BackupPlanKind)
 	if plan == nil || !Possible(t.GetSpec()) {
 		return ""
 	}
-	for _, h := range index(s).Homes(s, t) {
+	for _, h := range x.Homes(s, t) {
 		// No report ever ends the doubt about a folder or an unpaired engine, so they wait only until the backups resume.
 		waits := plan.GetSchedule().GetSuspended() || h.Claim.Seen && !isBind(h.Claim.Source)
 		if waits && h.Claim.Doubt == skep.VolumeClaim_RESTORED && h.rejoined() && h.Check == skep.VolumeClaim_UNVERIFIED {
