@@ -207,6 +207,9 @@ func (x *Index) Witnesses(s *store.Snapshot, t *api.Task) []string {
 		case isBind(m.Source):
 		case claimed && h.Claim.Doubt != skep.VolumeClaim_RESTORED && !Contradicted(h.Check):
 			nodes = append(nodes, h.Node)
+			if !model.Job(svc.GetSpec()) && x.own(svc, t, m) == nil {
+				nodes = append(nodes, x.Unheard(s)...) // their marks may rebuild a claim that a restore has dropped
+			}
 		default:
 			for _, machine := range Paired(s) {
 				nodes = append(nodes, machine.Engine)

@@ -38,6 +38,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"a volume that replaces a restored one is other data":          2158,
 		"a volume that replaces a moved one is other data":             6664,
 		"a surviving task does not outrank a later copy":               3741,
+		"a slot asks new nodes before it follows a job":                1879,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -262,6 +262,21 @@ var scenarios = map[string]func(scene){
 		s.expectOn("db", s.b)
 		s.expectClaims("db.1 b VERIFIED")
 	},
+	"a slot without a claim asks the nodes that have not reported before it follows a job": func(s scene) {
+		s.set(s.b, "drain")
+		s.deploy("backup", "mode=job:1 local=data")
+		s.expectOn("backup", s.a)
+		s.join(s.b)
+		s.deploy("db", "local=data local-data=hold")
+		s.settle()
+		s.ask(s.a)
+		s.deliver(s.a)
+		s.settle()
+		if strings.Contains(s.Text(), "db.1 claims") {
+			s.t.Fatalf("want db to wait for the report of b:\n%s", s.Text())
+		}
+		s.expectOn("db", s.a)
+	},
 	"a restore cannot choose between cloned disks": func(s scene) {
 		s.takeBackup()
 		s.startDB("hold")
