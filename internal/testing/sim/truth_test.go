@@ -160,3 +160,10 @@ func TestUpdateDoesNotCompleteWhenItsInheritedTaskIsEvicted(t *testing.T) {
 	s.do("node a cpu=0", 20)
 	s.expectState(api.UpdateStatus_UPDATING)
 }
+
+func TestDrainDoesNotHideTheFailureOfAGlobalTask(t *testing.T) {
+	s := newScenario(t, "node a; node b; service web mode=global image=1 update.parallelism=2 update.monitor=1h")
+	s.do("service web image=2", 10)
+	s.do("task t4 FAILED; node b availability=drain; settle", 1)
+	s.expect(api.UpdateStatus_PAUSED, "a:2")
+}
