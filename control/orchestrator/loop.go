@@ -36,6 +36,11 @@ type key struct {
 	slot   slotID // aspectSlot only
 }
 
+// precedesSlots reports whether k applies a change of a service, which must happen before its slots act on the new
+// spec. Otherwise a restart could give a slot that spec with no update to watch it, or a scale-down could choose
+// a slot that was healthy when it was requested.
+func (k key) precedesSlots() bool { return k.aspect == aspectSize || k.aspect == aspectSpec }
+
 // slotID identifies a slot within a service: by number or, for a global service, by node.
 type slotID struct {
 	number uint64
@@ -276,6 +281,7 @@ func (o *orchestrator) settled(s *store.Snapshot, t *api.Task) bool {
 
 func (o *orchestrator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *loop.Plan[key]) {
 	p := &planner{orchestrator: o, env: env, s: s, out: out, deadlocks: map[string]func(slotID) bool{}}
+	slices.SortStableFunc(keys, func(a, b key) int { return compareBool(b.precedesSlots(), a.precedesSlots()) })
 	for i, k := range keys {
 		if out.Full() {
 			out.Again(keys[i:]...)

@@ -369,7 +369,7 @@ func TestAbandonedHandoverFails(t *testing.T) {
 
 // Node a had no running task to displace. That does not excuse b, whose task the update is to replace.
 func TestGlobalUpdateWaitsForNodeItCannotPlace(t *testing.T) {
-	s := newScenario(t, "node a cpu=4; node b cpu=1; node c cpu=4; service web mode=global image=1 cpu=1 restart=none")
+	s := newScenario(t, "service web mode=global image=1 cpu=1 restart=none; settle; node a cpu=4; node b cpu=1; node c cpu=4")
 	s.do("task t1 FAILED", 1)
 	s.do("service web image=2 cpu=2", 20)
 	s.expect(api.UpdateStatus_UPDATING, "a:2 b:1 c:1")

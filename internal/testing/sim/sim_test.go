@@ -59,6 +59,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"an update after an immediate rollback gets a new version":     6202,
 		"an update waits for an old task whose node has just returned": 8802,
 		"an evicted fallback task keeps its version":                   2711,
+		"a scale-down comes before the next step of an update":         5952,
 		"a task counts for the spread when its replacement is stopped": 8715,
 		"an update whose only task was evicted ends at its deadline":   3069,
 		"a standby is replaced when its secret is removed":             2807,

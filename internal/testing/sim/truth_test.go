@@ -167,3 +167,13 @@ func TestDrainDoesNotHideTheFailureOfAGlobalTask(t *testing.T) {
 	s.do("task t4 FAILED; node b availability=drain; settle", 1)
 	s.expect(api.UpdateStatus_PAUSED, "a:2")
 }
+
+func TestUpdateIsWatchedIfTheOnlyTaskFailsAtTheSameTime(t *testing.T) {
+	for _, mode := range []string{"replicas=1", "mode=global"} {
+		t.Run(mode, func(t *testing.T) {
+			s := newScenario(t, "node a; service web image=1 update.failure=rollback "+mode)
+			s.do("task t1 FAILED; service web image=bad; settle", 60)
+			s.expect(api.UpdateStatus_ROLLBACK_COMPLETED, "a:1")
+		})
+	}
+}
