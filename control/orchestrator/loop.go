@@ -186,6 +186,9 @@ func (o *orchestrator) taskKeys(prev, cur *api.Task, dirty func(key)) {
 		if occupies(prev) && (removed || !occupies(cur)) {
 			dirty(key{aspect: aspectSize, id: service})
 		}
+		if removed && rejected(prev) {
+			dirty(key{aspect: aspectSpec, id: service}) // see refusedAttempt
+		}
 		dirty(key{aspect: aspectUpdate, id: service})
 	case cur.GetDesiredState() < api.TaskState_RUNNING && assigned(cur) && !assigned(prev):
 		dirty(at) // a standby has found a node
