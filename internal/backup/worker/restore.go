@@ -13,9 +13,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/restic"
-	"skep/internal/volumes/inventory"
 	"skep/model"
-	"skep/vfs"
 )
 
 // spareBytes stays free on the disk after a restore.
@@ -163,7 +161,7 @@ func (w *Worker) volumeIDs(ctx context.Context, data []*skep.NodeData) map[strin
 		}
 		// The record is beside the mountpoint, even if that is a link.
 		if found, err := w.Engine.Docker(ctx).VolumeInspect(ctx, d.Name, client.VolumeInspectOptions{}); err == nil {
-			ids[d.Name] = inventory.EnsureID(vfs.OS(), found.Volume.Mountpoint)
+			ids[d.Name] = w.Engine.EnsureVolumeID(found.Volume.Mountpoint)
 		}
 	}
 	return ids

@@ -33,6 +33,8 @@ type Engine interface {
 	// Docker returns a client for one operation.
 	Docker(context.Context) *client.Client
 	Task(ctx context.Context, taskID string) (tunnel.Task, error)
+	// EnsureVolumeID returns the ID of the volume at mountpoint, and gives it one if it has none.
+	EnsureVolumeID(mountpoint string) string
 }
 
 // Config configures a Worker.

@@ -37,9 +37,8 @@ type Disk struct {
 	loadChecked sync.Once
 	checked     []string // see checkedImages
 
-	stamping sync.Mutex // an earlier leader's request may still be writing
-	pruning  atomic.Bool
-	low      sync.Map // the paths whose disk is low
+	pruning atomic.Bool
+	low     sync.Map // the paths whose disk is low
 	// imageDirs is containerd's last answer. A low disk must not seem to recover while containerd is slow.
 	imageDirs atomic.Pointer[[]string]
 }

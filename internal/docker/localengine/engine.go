@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -22,6 +23,8 @@ const infoTimeout = 10 * time.Second
 type Engine struct {
 	socket string
 	client *engineclient.Client
+	// stamping guards the records of the volumes. A move, a restore and an earlier leader's request may write them at once.
+	stamping sync.Mutex
 }
 
 // New returns a client for the engine at socket. It does not connect yet.

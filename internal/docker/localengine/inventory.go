@@ -66,12 +66,19 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 		}
 	}
 	bridges := bridgeNetworks(ctx, engine)
-	d.stamping.Lock()
-	defer d.stamping.Unlock()
+	d.Engine.stamping.Lock()
+	defer d.Engine.stamping.Unlock()
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
 	inventory.AddComposeFolders(report, d.composeFolders(ctx, ofCompose.Items))
 	inventory.AddBridges(report, bridges)
 	return report, nil
+}
+
+// EnsureVolumeID returns the ID of the volume at mountpoint; see [inventory.EnsureID].
+func (e *Engine) EnsureVolumeID(mountpoint string) string {
+	e.stamping.Lock()
+	defer e.stamping.Unlock()
+	return inventory.EnsureID(vfs.OS(), mountpoint)
 }
 
 // bridgeNetworks names the bridge networks that users have created. They only explain an error, so a failure to

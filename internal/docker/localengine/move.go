@@ -257,7 +257,7 @@ func (e *Engine) install(ctx context.Context, moveID string, planned *skep.Moved
 	if err := stage.Install(v.dir); err != nil {
 		return "", err
 	}
-	return inventory.EnsureID(vfs.OS(), v.dir), nil
+	return e.EnsureVolumeID(v.dir), nil
 }
 
 // cleanMove removes the staging volume, and the requested volumes if they are the copies that it has installed.

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,9 +24,6 @@ const (
 	maxReportBytes = 256 << 10
 )
 
-// recordMu serializes the updates of records, so that a volume gets only one ID.
-var recordMu sync.Mutex
-
 // Volume is a named volume as its engine describes it.
 type Volume struct {
 	// Reported lacks the record.
@@ -36,7 +32,7 @@ type Volume struct {
 }
 
 // Take writes the stamps, and returns the report of the volumes. A record that cannot be written stays as it is.
-// Calls with stamps must not overlap.
+// Calls with stamps must not overlap with each other or with [EnsureID].
 func Take(disk vfs.FS, volumes []Volume, stamps []*skep.VolumeStamp) *skep.VolumeReport {
 	byVolume := map[string][]*skep.VolumeStamp{}
 	for _, stamp := range stamps {
@@ -89,8 +85,6 @@ func AddBridges(report *skep.VolumeReport, names []string) {
 
 // updateRecord applies stamps to the record of a volume, and returns what is on the disk afterwards.
 func updateRecord(disk vfs.FS, mountpoint string, stamps []*skep.VolumeStamp) (*skep.VolumeRecord, error) {
-	recordMu.Lock()
-	defer recordMu.Unlock()
 	stored, err := readRecord(disk, mountpoint)
 	if err != nil {
 		return nil, err
@@ -117,7 +111,7 @@ func ID(disk vfs.FS, mountpoint string) (string, error) {
 }
 
 // EnsureID returns the ID of the volume at mountpoint, and creates its record if it has none. The result is empty if
-// the record cannot be read or written.
+// the record cannot be read or written. Calls must not overlap, or a volume may get two IDs.
 func EnsureID(disk vfs.FS, mountpoint string) string {
 	record, _ := updateRecord(disk, mountpoint, []*skep.VolumeStamp{{}})
 	return record.GetId()
