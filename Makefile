@@ -41,6 +41,11 @@ dist: build ## Write static archives, Debian packages, swarmctl for macOS and ch
 dist-host: build
 	MACOS_ARCHS= GO=$(GO) VERSION=$(VERSION) GO_LDFLAGS='$(GO_LDFLAGS)' packaging/dist $$($(GO) env GOHOSTARCH)
 
+.PHONY: cross
+cross: ## Check that the programs of `make dist` compile for arm64 and macOS.
+	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) build -trimpath ./cmd/swarmd ./cmd/swarmctl
+	CGO_ENABLED=0 GOOS=darwin GOARCH=amd64 $(GO) build -trimpath -o /dev/null ./cmd/swarmctl
+
 .PHONY: test-install
 test-install: dist-host ## Run a service from the package, the archive and `make install` (needs dpkg, systemd-analyze).
 	packaging/test

@@ -12,10 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// StagingPrefix and the ID of a move name the volume beside whose data its stages are. That puts them on
-// the file system of the other volumes, and lets 'docker volume rm' remove them.
-const StagingPrefix = "skep-move-"
-
 // The contents of a stage.
 const (
 	treeName   = "tree"

@@ -12,7 +12,6 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
-	"skep/internal/volumes/mirror"
 	"skep/internal/volumes/operation"
 	"skep/internal/workload/localdata"
 	"skep/model"
@@ -130,7 +129,7 @@ func (w work) Do(ctx context.Context, st *store.Store) error {
 		case ended(m):
 			if m.Staged, m.AbandonedCopies = false, false; lost != "" {
 				m.Failure += fmt.Sprintf("; node %s no longer has volume %s, so whatever was copied is kept on node %s, "+
-					"under that name or in volume %s", m.From.Hostname, lost, m.To.Hostname, mirror.StagingPrefix+m.Id)
+					"under that name or in volume %s", m.From.Hostname, lost, m.To.Hostname, localdata.StagingPrefix+m.Id)
 			}
 		case failure != nil:
 			end(m, failure.Error(), tx.Now())

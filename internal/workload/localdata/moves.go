@@ -13,6 +13,10 @@ import (
 	"skep/store"
 )
 
+// StagingPrefix and the ID of a move name the volume beside whose data its stages are. That puts them on
+// the file system of the other volumes, and lets 'docker volume rm' remove them.
+const StagingPrefix = "skep-move-"
+
 // MountsVolume reports whether t mounts a local volume of that name. svc may be global or nil.
 func MountsVolume(t *api.Task, svc *api.Service, name string) bool {
 	return slices.ContainsFunc(t.GetSpec().GetContainer().GetMounts(), func(m *api.Mount) bool {
