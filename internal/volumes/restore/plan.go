@@ -104,6 +104,20 @@ func undecided(s *store.Snapshot) string {
 	return ""
 }
 
+// unheard is like undecided for a node with backed-up data that is not down, but has not reported its volumes either.
+// Its status proves nothing: that may date from before its failure, or from the backup that the swarm was restored from.
+func unheard(current *store.Snapshot, snapshots []*skep.BackupSnapshot) string {
+	index := localdata.NewIndex(current)
+	for _, i := range coverage.Items(current) {
+		saved := slices.ContainsFunc(snapshots, func(s *skep.BackupSnapshot) bool { return s.DataId == i.Id })
+		if saved && i.NodeID != "" && !i.Lost() && !index.Reports(i.Node) {
+			return fmt.Sprintf("node %s is not down yet and does not report its volumes; if it is up, start its swarmd, "+
+				"or restore other data by name", state.NodeName(i.Node))
+		}
+	}
+	return ""
+}
+
 func (p *planner) refuse(err error) {
 	if err != nil {
 		p.plan.Obstacles = append(p.plan.Obstacles, err.Error())

@@ -51,6 +51,11 @@ func (s *Server) PlanVolumeRestores(ctx context.Context, r *skep.PlanVolumeResto
 	if err != nil {
 		return nil, err
 	}
+	if r.GetName() == "" {
+		if waiting := unheard(current, snapshots); waiting != "" {
+			return &skep.PlanVolumeRestoresResponse{Waiting: waiting}, nil
+		}
+	}
 	plan := Plan(current, snapshots, r)
 	if len(plan.Restores) > maxRestores {
 		plan.Restores = plan.Restores[:maxRestores]
