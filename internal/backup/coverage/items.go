@@ -28,13 +28,17 @@ type Item struct {
 	Services []string
 	// Missing says what the node reports instead of the data.
 	Missing string
+	// Ambiguous means that Missing is about a second copy, which may be the current one. Neither copy is lost.
+	Ambiguous bool
 	// Obstacle says why the data cannot be saved, and what to do.
 	Obstacle string
 	Policy
 }
 
 // Lost reports whether the swarm cannot get at the data.
-func (i *Item) Lost() bool { return i.NodeID != "" && (model.NodeLost(i.Node) || i.Missing != "") }
+func (i *Item) Lost() bool {
+	return i.NodeID != "" && (model.NodeLost(i.Node) || i.Missing != "" && !i.Ambiguous)
+}
 
 // Has reports whether c is among the claims of the item.
 func (i *Item) Has(c *skep.VolumeClaim) bool {
@@ -180,6 +184,7 @@ func (c *collector) addVolume(svc *api.Service, home localdata.Home) {
 		}
 	}
 	i.Labels, i.Missing = options.GetLabels(), c.index.Contradiction(c.s, home)
+	i.Ambiguous = home.Check == skep.VolumeClaim_AMBIGUOUS
 	switch driver := options.GetDriverConfig().GetOptions(); {
 	case strings.Contains(driver["o"], "bind") && path.IsAbs(driver["device"]):
 		i.Path = path.Clean(driver["device"])

@@ -52,7 +52,9 @@ func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolum
 		return p.plan
 	}
 	for _, group := range coverage.Groups(p.items) {
-		if slices.ContainsFunc(group, (*coverage.Item).Lost) {
+		if err := p.ambiguous(group); err != nil {
+			p.refuse(err)
+		} else if slices.ContainsFunc(group, (*coverage.Item).Lost) {
 			p.refuse(p.planGroup(group, nil, nil))
 		}
 	}
@@ -60,6 +62,18 @@ func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolum
 		p.refuse(p.failedOver(i))
 	}
 	return p.plan
+}
+
+// ambiguous returns an error if a volume of the group has two copies. Either may be later than its backups, so only a
+// request by name replaces one.
+func (p *planner) ambiguous(group []*coverage.Item) error {
+	for _, i := range group {
+		if i.Ambiguous {
+			return fmt.Errorf("%s, so it is not restored: %s; to use its backup, run 'swarmctl volume restore %s'",
+				i.Missing, localdata.WaysOut(p.s, i.Claims[0], skep.VolumeClaim_AMBIGUOUS), escape.Argument(i.Name))
+		}
+	}
+	return nil
 }
 
 // failedOver returns an error if the services of an item run on it because they have lost their data. Only a request

@@ -70,7 +70,7 @@ func (rs *restorer) saveAll() {
 			w.Fatalf("two volumes %s have the identity %s, so a run saves only one", i.Name, i.Id)
 		}
 		saved[i.Id] = true
-		present := m != nil && w.reports(m) && !i.Lost() && i.VolumeId != "" && i.VolumeId == idOf(m, i.Name)
+		present := m != nil && w.reports(m) && i.Missing == "" && i.VolumeId != "" && i.VolumeId == idOf(m, i.Name)
 		if present && localdata.Restoring(s, i.Name).GetPhase() == skep.VolumeRestore_FETCHING {
 			rs.save(i, m.volumes[i.Name])
 		}
