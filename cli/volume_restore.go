@@ -73,7 +73,8 @@ func (a *app) restoreData(ctx context.Context, client skep.VolumeRestoresClient,
 	case len(plan.Restores) == 0 && obstacles != "":
 		return errors.New("nothing was restored:\n  " + obstacles)
 	case len(plan.Restores) == 0:
-		fmt.Fprintln(a.Out, "No data is lost, so nothing was restored.")
+		fmt.Fprintln(a.Out, "No data is known to be lost, so nothing was restored.")
+		a.warn(plan.Warnings...)
 		return nil
 	}
 	a.printRestorePlan(plan)

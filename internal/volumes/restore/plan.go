@@ -12,15 +12,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/state/pair"
 	"skep/internal/text/escape"
 	"skep/internal/workload/localdata"
-	"skep/model"
 	"skep/store"
 )
 
@@ -49,46 +45,27 @@ func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolum
 	}
 	if r.GetName() != "" {
 		p.refuse(p.planNamed())
-		return p.plan
-	}
-	for _, group := range coverage.Groups(p.items) {
-		if err := p.ambiguous(group); err != nil {
-			p.refuse(err)
-		} else if slices.ContainsFunc(group, (*coverage.Item).Lost) {
-			p.refuse(p.planGroup(group, nil, nil))
-		}
-	}
-	for _, i := range p.items {
-		p.refuse(p.failedOver(i))
+	} else {
+		p.planAll()
 	}
 	return p.plan
 }
 
-// ambiguous returns an error if a volume of the group has two copies. Either may be later than its backups, so only a
-// request by name replaces one.
-func (p *planner) ambiguous(group []*coverage.Item) error {
-	for _, i := range group {
-		if i.Ambiguous {
-			return fmt.Errorf("%s, so it is not restored: %s; to use its backup, run 'swarmctl volume restore %s'",
-				i.Missing, localdata.WaysOut(p.s, i.Claims[0], skep.VolumeClaim_AMBIGUOUS), escape.Argument(i.Name))
-		}
-	}
-	return nil
-}
+// unusable reports whether a task cannot start with an item as it is.
+func unusable(i *coverage.Item) bool { return i.Lost() || i.Ambiguous }
 
-// failedOver returns an error if the services of an item run on it because they have lost their data. Only a request
-// by name replaces data that is in use.
-func (p *planner) failedOver(i *coverage.Item) error {
-	series, _ := p.defaultSeries(i.Name, i)
-	for _, c := range p.claims {
-		if i.Lost() || !i.Replaces(c) || len(p.series(i.Name, localdata.DataID(c))) == 0 || series != nil && series[0].DataId == i.Id {
+// ambiguous returns an error if a volume of the group other than named, which may be nil, has two copies. Either may be
+// later than its backups, so it is not replaced, and its services could not start again without a decision.
+func (p *planner) ambiguous(group []*coverage.Item, named *coverage.Item) error {
+	for _, i := range group {
+		if !i.Ambiguous || i == named {
 			continue
 		}
-		if c.Lost || model.NodeLost(localdata.NewIndex(p.s).HomeOf(p.s, c).Node) {
-			return fmt.Errorf("%s has started on node %s without %s of node %s: to replace what it has now, run "+
-				"'swarmctl volume restore %s'; to keep that, run '%s'", localdata.SlotName(c), i.Hostname, coverage.Title(i.Name),
-				c.Hostname, escape.Argument(i.Name), localdata.ReleaseCommand(p.s, c))
+		ways := localdata.WaysOut(p.s, i.Claims[0], skep.VolumeClaim_AMBIGUOUS)
+		if named == nil {
+			ways += fmt.Sprintf("; to use its backup, run 'swarmctl volume restore %s'", escape.Argument(i.Name))
 		}
+		return fmt.Errorf("%s, so decide that first: %s", i.Missing, ways)
 	}
 	return nil
 }
@@ -101,35 +78,6 @@ func groupOf(items []*coverage.Item, item *coverage.Item) []*coverage.Item {
 		}
 	}
 	return nil
-}
-
-// undecided returns what the swarm must find out before it can tell which data is lost and where that can go, or "".
-func undecided(s *store.Snapshot) string {
-	ready := false
-	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
-		if !model.NodeLost(m.Engine) && m.Engine.GetStatus().GetState() != api.NodeStatus_READY {
-			return fmt.Sprintf("node %s is neither ready nor down yet", state.NodeName(m.Engine))
-		}
-		ready = ready || m.Paired() && !model.NodeLost(m.Engine) && m.Engine.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE
-	}
-	if !ready {
-		return "no Docker Engine has joined yet; swarmd needs --engine /var/run/docker.sock"
-	}
-	return ""
-}
-
-// unheard is like undecided for a node with backed-up data that is not down, but has not reported its volumes either.
-// Its status proves nothing: that may date from before its failure, or from the backup that the swarm was restored from.
-func unheard(current *store.Snapshot, snapshots []*skep.BackupSnapshot) string {
-	index := localdata.NewIndex(current)
-	for _, i := range coverage.Items(current) {
-		saved := slices.ContainsFunc(snapshots, func(s *skep.BackupSnapshot) bool { return s.DataId == i.Id })
-		if saved && i.NodeID != "" && !i.Lost() && !index.Reports(i.Node) {
-			return fmt.Sprintf("node %s is not down yet and does not report its volumes; if it is up, start its swarmd, "+
-				"or restore other data by name", state.NodeName(i.Node))
-		}
-	}
-	return ""
 }
 
 func (p *planner) refuse(err error) {
@@ -201,7 +149,7 @@ func (p *planner) itemNamed(name string, snapshot *skep.BackupSnapshot) (*covera
 		func(*coverage.Item) bool { return true },
 		func(i *coverage.Item) bool { return i.Id == snapshot.GetDataId() },
 		func(i *coverage.Item) bool { return p.replaces(i, snapshot.GetDataId()) },
-		(*coverage.Item).Lost,
+		unusable,
 		func(i *coverage.Item) bool { return i.Node != nil && i.Node.GetId() == p.request.To },
 	} {
 		found := slices.DeleteFunc(slices.Clone(p.items), func(i *coverage.Item) bool { return i.Name != name || i.NodeID == "" || !selects(i) })
@@ -252,6 +200,9 @@ func (p *planner) planBeside(group []*coverage.Item, snapshot *skep.BackupSnapsh
 // planGroup restores one item of a group from a snapshot, if they are given, and all others that its services would
 // otherwise lack on the destination.
 func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapshot *skep.BackupSnapshot) error {
+	if err := p.ambiguous(group, named); err != nil {
+		return err
+	}
 	to, err := p.destination(group, false)
 	if err != nil {
 		return fmt.Errorf("%s: %w", coverage.Title(cmp.Or(named, group[0]).Name), err)

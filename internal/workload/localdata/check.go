@@ -136,6 +136,22 @@ func (x *Index) check(s *store.Snapshot, h Home) skep.VolumeClaim_Check {
 	return skep.VolumeClaim_VERIFIED
 }
 
+// Gone reports whether the data of the LEFT_BEHIND record c is lost with its node, or is no longer on it.
+func (x *Index) Gone(s *store.Snapshot, c *skep.VolumeClaim) bool {
+	h := x.HomeOf(s, c)
+	if c.Lost || model.NodeLost(h.Node) {
+		return true
+	}
+	report := x.Inventory(h.NodeID()).GetReport()
+	if report == nil || c.VolumeId == "" {
+		return false
+	}
+	if v := x.Volume(h.NodeID(), h.volume()); v != nil {
+		return !v.Unreadable && v.GetRecord().GetId() != c.VolumeId
+	}
+	return !report.Incomplete
+}
+
 // twin returns another machine whose volume has the same mark as that of h, as after cloning a disk, or if the
 // copies have diverged: see [Index.diverges].
 func (x *Index) twin(s *store.Snapshot, h Home) *api.Node {

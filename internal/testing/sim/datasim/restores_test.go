@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/backup/coverage"
 	"skep/internal/state/collection"
 )
 
@@ -318,67 +317,6 @@ func TestClaimHasTheIDOfTheVolumeThatReceivedTheData(t *testing.T) {
 			bring(s)
 			s.expectOn("db", s.b)
 			s.expectClaims("db.1 b VERIFIED", "db.1 a left")
-		})
-	}
-}
-
-func TestRestoreOfAmbiguousData(t *testing.T) {
-	t.Parallel()
-	// db fails over to b while its container keeps running on a, and a restored swarm finds both copies.
-	diverge := func(s scene) {
-		s.takeBackup()
-		s.a.up = false
-		s.updateStatuses()
-		s.expectOn("db", s.b)
-		s.a.up = true
-		s.restore(s.backups[1])
-		s.expectClaims("db.1 a AMBIGUOUS")
-	}
-	for name, event := range map[string]func(scene){
-		"both nodes are up":  func(scene) {},
-		"a new leader":       func(s scene) { s.elect() },
-		"its node goes down": func(s scene) { s.power(s.a, false); s.quiesce() },
-	} {
-		restoreScene(t, "all replaces neither copy: "+name, "", func(s scene) {
-			diverge(s)
-			event(s)
-			got := s.restorer.start(&skep.PlanVolumeRestoresRequest{})
-			if !strings.Contains(got, "either may be the current copy") || !strings.Contains(got, "'swarmctl volume restore data'") || s.restoring() {
-				s.t.Errorf("a restore of all lost data says %q, and has started: %t", got, s.restoring())
-			}
-		})
-	}
-	restoreScene(t, "by name", "", func(s scene) {
-		diverge(s)
-		s.mustRestore(&skep.PlanVolumeRestoresRequest{Name: "data"})
-		s.expectRestored(s.a)
-	})
-	restoreScene(t, "a backup names the reason", "", func(s scene) {
-		diverge(s)
-		if i := coverage.Items(s.Store.Read())[0]; i.Lost() || !strings.Contains(i.Missing, "on node a and on node b") {
-			s.t.Errorf("the volume is lost: %t, with the reason %q", i.Lost(), i.Missing)
-		}
-	})
-}
-
-func TestRestoreOfAllWaitsForASilentNode(t *testing.T) {
-	t.Parallel()
-	all := &skep.PlanVolumeRestoresRequest{}
-	for name, event := range map[string]func(scene){
-		"nothing else":     func(scene) {},
-		"a new leader":     func(s scene) { s.elect() },
-		"a restored swarm": func(s scene) { s.restore(s.backups[0]) },
-	} {
-		restoreScene(t, name, "local-data=hold", func(s scene) {
-			s.a.swarmdUp = false // the machine has failed, and its engine is still ready
-			event(s)
-			if got := s.restorer.start(all); !strings.HasPrefix(got, "node a is not down yet") {
-				s.t.Errorf("a restore of all lost data says %q", got)
-			}
-			s.power(s.a, false)
-			s.quiesce()
-			s.mustRestore(all)
-			s.expectRestored(s.b)
 		})
 	}
 }

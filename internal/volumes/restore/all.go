@@ -1,0 +1,90 @@
+package restore
+
+import (
+	"fmt"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/text/escape"
+	"skep/internal/workload/localdata"
+	"skep/model"
+	"skep/store"
+)
+
+// planAll restores all lost data.
+func (p *planner) planAll() {
+	for _, group := range coverage.Groups(p.items) {
+		if slices.ContainsFunc(group, unusable) {
+			p.refuse(p.planGroup(group, nil, nil))
+		}
+	}
+	for _, i := range p.items {
+		p.refuse(p.failedOver(i))
+	}
+}
+
+// failedOver returns an error if the services of an item run on it because they have lost their data. Only a request
+// by name replaces data that is in use. A restored swarm may have no record of the failover, and can only warn.
+func (p *planner) failedOver(i *coverage.Item) error {
+	if unusable(i) || len(i.Claims) == 0 { // only a claim keeps the identity of data that has come from elsewhere
+		return nil
+	}
+	series, _ := p.defaultSeries(i.Name, i)
+	if series != nil && series[0].DataId == i.Id {
+		return nil
+	}
+	for _, c := range p.claims {
+		if i.Replaces(c) && len(p.series(i.Name, localdata.DataID(c))) > 0 && localdata.NewIndex(p.s).Gone(p.s, c) {
+			return fmt.Errorf("%s has started on node %s without %s of node %s: to replace what it has now, run "+
+				"'swarmctl volume restore %s'; to keep that, run '%s'", localdata.SlotName(c), i.Hostname, coverage.Title(i.Name),
+				c.Hostname, escape.Argument(i.Name), localdata.ReleaseCommand(p.s, c))
+		}
+	}
+	if series != nil && len(p.series(i.Name, i.Id)) == 0 {
+		p.warn("%s on node %s is not known to be the data of snapshot %s; if it has started empty, run 'swarmctl volume restore %s'",
+			coverage.Title(i.Name), i.Hostname, describeSnapshot(last(series)), escape.Argument(i.Name))
+	}
+	return nil
+}
+
+// undecided returns what the swarm must find out before it can tell which data is lost and where that can go, or "".
+func undecided(s *store.Snapshot) string {
+	ready := false
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		if !model.NodeLost(m.Engine) && m.Engine.GetStatus().GetState() != api.NodeStatus_READY {
+			return fmt.Sprintf("node %s is neither ready nor down yet", state.NodeName(m.Engine))
+		}
+		ready = ready || m.Paired() && !model.NodeLost(m.Engine) && m.Engine.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE
+	}
+	if !ready {
+		return "no Docker Engine has joined yet; swarmd needs --engine /var/run/docker.sock"
+	}
+	return ""
+}
+
+// unheard is like undecided for a node that is not down, but has not reported its volumes either. Its status proves
+// nothing: that may date from before its failure, or from the backup that the swarm was restored from. It matters if
+// it has backed-up data, or if the swarm was restored, since it may then have a later copy of data that seems lost.
+func unheard(current *store.Snapshot, snapshots []*skep.BackupSnapshot) string {
+	index := localdata.NewIndex(current)
+	doubted := func(c *skep.VolumeClaim) bool { return c.Doubt == skep.VolumeClaim_RESTORED }
+	var nodes []*api.Node
+	for _, i := range coverage.Items(current) {
+		if slices.ContainsFunc(snapshots, func(s *skep.BackupSnapshot) bool { return s.DataId == i.Id }) {
+			if nodes = append(nodes, i.Node); i.Lost() && slices.ContainsFunc(i.Claims, doubted) {
+				nodes = append(nodes, index.Unheard(current)...)
+			}
+		}
+	}
+	for _, n := range nodes {
+		if !model.NodeLost(n) && !index.Reports(n) {
+			return fmt.Sprintf("node %s is not down yet and does not report its volumes; if it is up, start its swarmd, "+
+				"or restore other data by name", state.NodeName(n))
+		}
+	}
+	return ""
+}
