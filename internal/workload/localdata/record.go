@@ -282,7 +282,7 @@ func withReleases(pending, added []*skep.VolumeStamp) []*skep.VolumeStamp {
 }
 
 // Restored returns the state in a backup as a swarm must start with it: its reports are void, and its claims may
-// be outdated.
+// be outdated. The claims to discarded volumes are dropped.
 func Restored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
 	fork := store.NewFork(s, store.Config{Now: func() time.Time { return now }})
 	var writes []func(*store.Tx) error
@@ -290,7 +290,15 @@ func Restored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
 		i.Report, i.Error = nil, ""
 		writes = append(writes, func(tx *store.Tx) error { return collection.Inventories().Put(tx, i) })
 	}
-	for _, c := range NewIndex(s).all() {
+	x := NewIndex(s)
+	for _, c := range x.all() {
+		if x.HomeOf(s, c).Check == skep.VolumeClaim_DISCARDED { // without its node's report, it would count as lost data
+			writes = append(writes, func(tx *store.Tx) error {
+				_, err := collection.VolumeClaims().Remove(tx, state.VolumeClaimID(c))
+				return err
+			})
+			continue
+		}
 		c = edited(c)
 		c.Doubt = skep.VolumeClaim_RESTORED
 		writes = append(writes, func(tx *store.Tx) error { return collection.VolumeClaims().Put(tx, c) })

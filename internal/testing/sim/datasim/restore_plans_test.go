@@ -146,3 +146,27 @@ func TestRestoreOfAllAfterAFailover(t *testing.T) {
 		}
 	})
 }
+
+func TestRestoredSwarmDoesNotMissADiscardedVolume(t *testing.T) {
+	t.Parallel()
+	for name, event := range map[string]func(scene){
+		"its machine is back":   func(s scene) { s.restore(s.backups[1]) },
+		"all machines are lost": func(s scene) { s.loseAllMachines(s.backups[1], true) },
+	} {
+		restoreScene(t, name, "local-data=hold", func(s scene) {
+			s.removeService("db")
+			s.quiesce()
+			s.deleteVolume(s.a, "data")
+			s.quiesce()
+			s.takeBackup()
+			event(s)
+			s.quiesce()
+			if s.mustRestore(&restoreRequest{}); s.restoring() {
+				s.t.Errorf("got the restore %v", s.lastRestore())
+			}
+			s.set(s.b, "pause")
+			s.deploy("db", "local=data local-data=hold")
+			s.expectOn("db", s.a)
+		})
+	}
+}

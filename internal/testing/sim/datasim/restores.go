@@ -345,7 +345,7 @@ func (w *world) loseAllMachines(b backup, renamed bool) {
 		w.join(m)
 	}
 	for _, c := range localdata.List(b.state) {
-		if coverage.Plan(b.state) != nil && !localdata.LeftBehind(c) && c.Seen && c.Slot != 0 {
+		if coverage.Plan(b.state) != nil && !localdata.LeftBehind(c) && c.Check != skep.VolumeClaim_DISCARDED && c.Seen && c.Slot != 0 {
 			w.restorer.awaited[slot{c.Service, c.Slot, c.Volume}] = true
 		}
 	}
