@@ -73,8 +73,10 @@ func TestRepeatedLeaderFailure(t *testing.T) {
 			}
 		}
 	}
-	if !testing.Short() { // outlast the connection and session timeouts
-		if _, err := round(ctx, s, l, fault{"long stop", (*Node).Stop, 30 * time.Second, resume}, 0, 1); err != nil {
+	// This outlasts the connection and session timeouts. It ends well before the 30 seconds that a new leader gives
+	// a node to register, after which it rightly replaces the node's tasks.
+	if !testing.Short() {
+		if _, err := round(ctx, s, l, fault{"long stop", (*Node).Stop, 24 * time.Second, resume}, 0, 1); err != nil {
 			t.Fatal(err)
 		}
 		if err := checkTasks(ctx, s, tasks); err != nil {
