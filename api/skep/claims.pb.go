@@ -239,7 +239,9 @@ type VolumeClaim struct {
 	// The identity that the data has in backups, if a move or a restore has brought it from another copy.
 	DataId string `protobuf:"bytes,22,opt,name=data_id,json=dataId,proto3" json:"data_id,omitempty"`
 	// For LEFT_BEHIND: a backup of this data was restored on the slot's new node.
-	Restored      bool `protobuf:"varint,23,opt,name=restored,proto3" json:"restored,omitempty"`
+	Restored bool `protobuf:"varint,23,opt,name=restored,proto3" json:"restored,omitempty"`
+	// The check was DISCARDED at a report of the node. That outlasts the report, the node and a restore of the swarm.
+	Discarded     bool `protobuf:"varint,24,opt,name=discarded,proto3" json:"discarded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +433,13 @@ func (x *VolumeClaim) GetDataId() string {
 func (x *VolumeClaim) GetRestored() bool {
 	if x != nil {
 		return x.Restored
+	}
+	return false
+}
+
+func (x *VolumeClaim) GetDiscarded() bool {
+	if x != nil {
+		return x.Discarded
 	}
 	return false
 }
@@ -723,7 +732,7 @@ var File_api_skep_claims_proto protoreflect.FileDescriptor
 
 const file_api_skep_claims_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/claims.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb3\a\n" +
+	"\x15api/skep/claims.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd1\a\n" +
 	"\vVolumeClaim\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x18\n" +
@@ -751,7 +760,8 @@ const file_api_skep_claims_proto_rawDesc = "" +
 	"\x05check\x18\x14 \x01(\x0e2\x1a.skep.v1.VolumeClaim.CheckR\x05check\x12\x16\n" +
 	"\x06copied\x18\x15 \x01(\bR\x06copied\x12\x17\n" +
 	"\adata_id\x18\x16 \x01(\tR\x06dataId\x12\x1a\n" +
-	"\brestored\x18\x17 \x01(\bR\brestored\".\n" +
+	"\brestored\x18\x17 \x01(\bR\brestored\x12\x1c\n" +
+	"\tdiscarded\x18\x18 \x01(\bR\tdiscarded\".\n" +
 	"\x05State\x12\b\n" +
 	"\x04IDLE\x10\x00\x12\n" +
 	"\n" +

@@ -110,17 +110,20 @@ func (h Home) rejoined() bool { return h.NodeID() != h.Claim.NodeId }
 // even if the node has stopped reporting.
 func (x *Index) check(s *store.Snapshot, h Home) skep.VolumeClaim_Check {
 	c, report := h.Claim, x.Inventory(h.NodeID()).GetReport()
+	svc, _ := s.Services.Named(c.Service)
+	serviceRemoved := svc == nil || svc.GetId() != c.ServiceId
 	if report == nil || h.Node == nil || isBind(c.Source) {
+		if serviceRemoved && c.Discarded {
+			return skep.VolumeClaim_DISCARDED
+		}
 		return skep.VolumeClaim_UNVERIFIED
 	}
 	v := x.Volume(h.NodeID(), h.volume())
 	// Until its first task has been prepared, a claim has no volume.
 	missing := v == nil && !report.Incomplete && (c.Seen || h.rejoined())
 	replaced := v != nil && !v.Unreadable && c.VolumeId != "" && v.GetRecord().GetId() != c.VolumeId
-	svc, _ := s.Services.Named(c.Service)
-	serviceRemoved := svc == nil || svc.GetId() != c.ServiceId
 	switch mark := markOf(v, c); {
-	case (missing || replaced) && serviceRemoved && !h.rejoined() && c.Doubt == skep.VolumeClaim_NONE:
+	case (missing || replaced) && serviceRemoved && (c.Discarded || h.Doubt() == skep.VolumeClaim_NONE):
 		return skep.VolumeClaim_DISCARDED
 	case missing:
 		return skep.VolumeClaim_MISSING

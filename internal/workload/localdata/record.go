@@ -97,6 +97,7 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 		func(x *Index) []*skep.VolumeClaim { return x.recover(tx.Snapshot, n, before) },
 		func(x *Index) []*skep.VolumeClaim { return x.adopt(tx.Snapshot, n, r.claims) },
 		func(x *Index) []*skep.VolumeClaim { return x.confirmed(tx.Snapshot) },
+		func(x *Index) []*skep.VolumeClaim { return x.newlyDiscarded(tx.Snapshot) },
 	} {
 		claims := phase(NewIndex(tx.Snapshot))
 		for _, c := range claims[:min(len(claims), maxWrites)] {
@@ -139,7 +140,7 @@ func (x *Index) adopt(s *store.Snapshot, n *api.Node, asked []*skep.VolumeClaim)
 			continue
 		}
 		next := edited(c)
-		next.Seen, next.VolumeId = true, v.GetRecord().GetId()
+		next.Seen, next.VolumeId, next.Discarded = true, v.GetRecord().GetId(), false
 		if svc, exists := s.Services.Named(c.Service); exists && svc.GetId() == then.ServiceId {
 			next.ServiceId = then.ServiceId
 		}
@@ -206,6 +207,20 @@ func (x *Index) confirmed(s *store.Snapshot) []*skep.VolumeClaim {
 			(allHeard || c.Doubt != skep.VolumeClaim_RESTORED) {
 			next := rejoinedAs(s, h.Node, c)
 			next.Doubt = skep.VolumeClaim_NONE
+			put = append(put, next)
+		}
+	}
+	return put
+}
+
+// newlyDiscarded returns the claims of which only a report shows that their volumes were deleted on purpose. Without
+// that report, their data would count as lost.
+func (x *Index) newlyDiscarded(s *store.Snapshot) []*skep.VolumeClaim {
+	var put []*skep.VolumeClaim
+	for _, c := range x.all() {
+		if !c.Discarded && x.HomeOf(s, c).Check == skep.VolumeClaim_DISCARDED {
+			next := edited(c)
+			next.Discarded = true
 			put = append(put, next)
 		}
 	}
@@ -282,7 +297,7 @@ func withReleases(pending, added []*skep.VolumeStamp) []*skep.VolumeStamp {
 }
 
 // Restored returns the state in a backup as a swarm must start with it: its reports are void, and its claims may
-// be outdated. The claims to discarded volumes are dropped.
+// be outdated.
 func Restored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
 	fork := store.NewFork(s, store.Config{Now: func() time.Time { return now }})
 	var writes []func(*store.Tx) error
@@ -290,15 +305,7 @@ func Restored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
 		i.Report, i.Error = nil, ""
 		writes = append(writes, func(tx *store.Tx) error { return collection.Inventories().Put(tx, i) })
 	}
-	x := NewIndex(s)
-	for _, c := range x.all() {
-		if x.HomeOf(s, c).Check == skep.VolumeClaim_DISCARDED { // without its node's report, it would count as lost data
-			writes = append(writes, func(tx *store.Tx) error {
-				_, err := collection.VolumeClaims().Remove(tx, state.VolumeClaimID(c))
-				return err
-			})
-			continue
-		}
+	for _, c := range NewIndex(s).all() {
 		c = edited(c)
 		c.Doubt = skep.VolumeClaim_RESTORED
 		writes = append(writes, func(tx *store.Tx) error { return collection.VolumeClaims().Put(tx, c) })
