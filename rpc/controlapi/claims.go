@@ -79,8 +79,12 @@ func releasable(
 			"volume %.200q has unused claims on several nodes: choose one of %s with --node",
 			r.GetVolume(), strings.Join(nodes, ", "))
 	case len(used) > 0:
-		return nil, model.Errorf(model.Precondition, "the claim is in use by %s: stop the task first, for example with "+
-			"'swarmctl node drain --force'", localdata.Summary(used))
+		stop := "service scale " + used[0].Service + "=0"
+		if used[0].Slot == 0 {
+			stop = "job rm " + used[0].Service
+		}
+		return nil, model.Errorf(model.Precondition, "the claim is in use by %s: stop the task first, for example with 'swarmctl %s'",
+			localdata.Summary(used), stop)
 	case r.GetNode() != "":
 		return nil, model.Errorf(model.NotFound,
 			"volume %.200q has no claim on node %.80q; 'swarmctl volume claims' lists them",
