@@ -199,7 +199,7 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterMaintenanceServer(r, s.control.Maintenance())
 	skep.RegisterVolumeClaimsServer(r, s.control.VolumeClaims())
 	skep.RegisterLocalVolumesServer(r, s.inventory)
-	skep.RegisterVolumeMovesServer(r, &move.Server{Store: m.store, Mover: s.mover, Current: s.inventory.Current, NewID: newID})
+	skep.RegisterVolumeMovesServer(r, &move.Server{Store: m.store, Mover: s.mover, Current: s.inventory.Current, NewID: newID, Now: m.cfg.Now})
 	skep.RegisterDataBackupsServer(r, s.backups)
 	skep.RegisterVolumeRestoresServer(r, &restore.Server{
 		Store: m.store, Restorer: s.restorer, Current: s.inventory.Current, Snapshots: s.backups.Snapshots, NewID: newID, Now: m.cfg.Now,

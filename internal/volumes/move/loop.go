@@ -169,7 +169,7 @@ func (p *step) moveClaims(m *skep.VolumeMove, v *survey) {
 
 // arrive runs the phases after the claims have moved.
 func (p *step) arrive(m *skep.VolumeMove, v *survey) {
-	waiting, failed := arrival(v, m)
+	waiting, failed := arrival(v, m, &p.Deadlines)
 	switch _, unusable := operation.MachineOf(p.s, m.To); {
 	case waiting != "" && unusable != nil:
 		end(m, unusable.Error(), p.Now)
@@ -183,7 +183,7 @@ func (p *step) arrive(m *skep.VolumeMove, v *survey) {
 }
 
 // arrival says what a move whose claims have moved waits for, and whether that has failed. It is empty for nothing.
-func arrival(v *survey, m *skep.VolumeMove) (waiting string, failed bool) {
+func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) (waiting string, failed bool) {
 	g := v.groupOf(m.To.NodeId, volumeNames(m)...)
 	if m.Phase == skep.VolumeMove_CONFIRMING {
 		x := localdata.NewIndex(v.s)
@@ -203,6 +203,8 @@ func arrival(v *survey, m *skep.VolumeMove) (waiting string, failed bool) {
 			}
 			if wanted(t) && taskState < api.TaskState_RUNNING {
 				waiting = cmp.Or(waiting, name+" is not running")
+			} else if wanted(t) && recent && taskState == api.TaskState_RUNNING && !d.Lasted(model.StateChangedAt(t)) {
+				waiting = cmp.Or(waiting, name+" has only just started")
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"skep/internal/observe/describe"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/volumes/operation"
 	"skep/internal/workload/localdata"
 	"skep/model"
 	"skep/store"
@@ -27,6 +28,7 @@ type Server struct {
 	// Current returns the state of the swarm with the reports that the nodes give now.
 	Current func(context.Context) (*store.Snapshot, error)
 	NewID   func() string
+	Now     func() time.Time
 }
 
 // PlanVolumeMoves implements skep.VolumeMovesServer.
@@ -97,7 +99,7 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 		switch {
 		case ended(m):
 		case m.Moved:
-			m.Waiting, _ = arrival(newSurvey(snapshot), m)
+			m.Waiting, _ = arrival(newSurvey(snapshot), m, &operation.Deadlines{Now: s.Now()})
 		case m.Phase == skep.VolumeMove_COPYING && m.PhaseDone:
 			if t := runningJob(snapshot, m); t != nil {
 				m.Waiting = "task " + describe.TaskName(t) + " of a job has not finished"

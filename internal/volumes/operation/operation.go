@@ -68,3 +68,10 @@ func (d *Deadlines) Expired(since time.Time, limit time.Duration) bool {
 	}
 	return !end.After(d.Now)
 }
+
+// probation is how long a task must run on its moved or restored data. One that cannot use the data is reported as
+// running too, until it exits.
+const probation = 5 * time.Second
+
+// Lasted reports whether a task that began to run at since has done so for long enough to count as started.
+func (d *Deadlines) Lasted(since time.Time) bool { return d.Expired(since, probation) }

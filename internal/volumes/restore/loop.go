@@ -259,7 +259,7 @@ func (p *step) arrive(r *skep.VolumeRestore) {
 	readsOld := func(t *api.Task) bool {
 		return !localdata.Possible(t.GetSpec()) && t.GetMeta().GetCreatedAt().AsTime().Before(r.PhaseSince.AsTime())
 	}
-	waiting, failing := arrival(p.s, r, p.Now)
+	waiting, failing := arrival(p.s, r, &p.Deadlines)
 	if confirming && p.stop(r, readsOld) {
 		waiting = cmp.Or(waiting, "a task that reads the replaced data has not stopped")
 	}
@@ -274,11 +274,11 @@ func (p *step) arrive(r *skep.VolumeRestore) {
 }
 
 // arrival says what a restore in its last phases waits for, or "", and whether that seems to have failed.
-func arrival(s *store.Snapshot, r *skep.VolumeRestore, now time.Time) (waiting string, failing bool) {
+func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *operation.Deadlines) (waiting string, failing bool) {
 	if r.Phase == skep.VolumeRestore_CONFIRMING {
 		x := localdata.NewIndex(s)
 		for _, c := range localdata.List(s) {
-			restored := slices.ContainsFunc(r.Data, func(d *skep.NodeData) bool { return d.Name == c.Volume && d.Path == "" })
+			restored := slices.ContainsFunc(r.Data, func(data *skep.NodeData) bool { return data.Name == c.Volume && data.Path == "" })
 			if restored && c.NodeId == r.To.NodeId && !localdata.LeftBehind(c) && !x.Marked(c) {
 				return fmt.Sprintf("node %s has not confirmed volume %s", r.To.Hostname, c.Volume), false
 			}
@@ -290,9 +290,12 @@ func arrival(s *store.Snapshot, r *skep.VolumeRestore, now time.Time) (waiting s
 		if !exists || model.Job(svc.Spec) {
 			continue
 		}
-		c := orchestrator.ConvergenceAt(now, svc, s.TasksOf(svc.Id), &s.Nodes)
+		c := orchestrator.ConvergenceAt(d.Now, svc, s.TasksOf(svc.Id), &s.Nodes)
 		switch text := fmt.Sprintf("service %s has %d of %d tasks running", name, c.Running, c.Desired); {
 		case c.Running+c.Completed >= c.Desired && c.Restarts == 0:
+			if !d.Lasted(c.RunningSince.AsTime()) {
+				waiting = cmp.Or(waiting, "service "+name+" has only just started")
+			}
 		case c.Restarts > 0 || c.State == skep.ServiceConvergence_FAILED || c.State == skep.ServiceConvergence_STALLED:
 			return text + ": " + cmp.Or(c.Reason, "they keep exiting"), true
 		default:

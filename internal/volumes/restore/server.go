@@ -113,7 +113,7 @@ func (s *Server) ListVolumeRestores(context.Context, *skep.ListVolumeRestoresReq
 		case failed:
 			r.Waiting, _ = failure.(string)
 		case r.Phase == skep.VolumeRestore_CONFIRMING, r.Phase == skep.VolumeRestore_STARTING:
-			r.Waiting, _ = arrival(snapshot, r, s.Now())
+			r.Waiting, _ = arrival(snapshot, r, &operation.Deadlines{Now: s.Now()})
 		}
 	}
 	return &skep.ListVolumeRestoresResponse{Restores: restores}, nil

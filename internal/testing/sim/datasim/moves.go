@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -45,6 +46,7 @@ func newMover(w *world) *mover {
 	mv.server = &move.Server{
 		Mover: &move.Mover{Nodes: mv, Login: func(context.Context, *store.Snapshot, *api.Task) string { return "" }},
 		NewID: func() string { ids++; return fmt.Sprint("m", ids) },
+		Now:   func() time.Time { return w.Now() },
 		Current: func(context.Context) (*store.Snapshot, error) {
 			for _, m := range w.machines {
 				w.deliver(m)
