@@ -2,12 +2,14 @@ package restore
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
+	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
 	"skep/internal/workload/localdata"
@@ -25,6 +27,28 @@ func (p *planner) planAll() {
 	for _, i := range p.items {
 		p.refuse(p.failedOver(i))
 	}
+	for _, c := range p.claims {
+		p.refuse(p.orphaned(c))
+	}
+	for _, r := range collection.VolumeRestores().All(p.s) {
+		if !ended(r) && !r.Beside { // its data no longer counts as lost, but it may yet fail
+			p.refuse(busy(p.s, r))
+		}
+	}
+}
+
+// orphaned returns an error if c is the claim of a removed service to a lost volume that has backups. No item stands
+// for such a volume, and only the operator knows whether it is still wanted.
+func (p *planner) orphaned(c *skep.VolumeClaim) error {
+	_, exists := p.s.Services.Named(c.Service)
+	id := localdata.DataID(c)
+	if exists || localdata.LeftBehind(c) || path.IsAbs(c.Volume) || p.taken(id) || len(p.series(c.Volume, id)) == 0 ||
+		c.Check == skep.VolumeClaim_DISCARDED || c.Check == skep.VolumeClaim_AMBIGUOUS ||
+		slices.ContainsFunc(p.items, func(i *coverage.Item) bool { return i.Has(c) }) {
+		return nil
+	}
+	return fmt.Errorf("volume %s of the removed service %s is lost from node %s: to bring it back, run 'swarmctl volume restore %s'; "+
+		"to give it up, run '%s'", c.Volume, c.Service, c.Hostname, escape.Argument(c.Volume), localdata.ReleaseCommand(p.s, c))
 }
 
 // failedOver returns an error if the services of an item run on it because they have lost their data. Only a request

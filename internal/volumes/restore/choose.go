@@ -101,6 +101,8 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 	case len(all) == 1:
 		return all[0], nil
 	case first != nil && first[0].DataId == item.Id && p.savedOnlySinceFailover(item, first):
+	case first != nil && first[0].DataId != item.Id && p.request.Snapshot == "" && unusable(item) && len(p.series(name, item.Id)) > 0:
+		// The slot has lost its data twice, and may have filled the second volume for months.
 	case first != nil && !p.mixesReplicas(item) && (len(known) == 1 && item.Lost() || !slices.ContainsFunc(others, precedes)):
 		return first, nil
 	}
@@ -114,6 +116,16 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 	}
 	return nil, fmt.Errorf("the repository has backups of different data as %s: choose one with --snapshot; the latest are %s",
 		coverage.Title(name), strings.Join(choices, "; "))
+}
+
+// companionSeries returns the snapshots of an item among which one goes with another snapshot, which may be nil. If that
+// is of the data that the group has now, so are they.
+func (p *planner) companionSeries(group []*coverage.Item, i *coverage.Item, with *skep.BackupSnapshot) ([]*skep.BackupSnapshot, error) {
+	present := slices.ContainsFunc(group, func(o *coverage.Item) bool { return o.Id == with.GetDataId() })
+	if own := p.series(i.Name, i.Id); p.request.Snapshot != "" && present && len(own) > 0 {
+		return own, nil
+	}
+	return p.defaultSeries(i.Name, i)
 }
 
 // mixesReplicas reports whether a replica has left its own data for an item that another replica uses too, or whether

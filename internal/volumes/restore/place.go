@@ -52,9 +52,33 @@ func unsuited(s *store.Snapshot, services []string, from string, n *api.Node) *a
 	return nil
 }
 
-// destination returns the node for a group, which is empty for data that no service has. beside means that the
-// services stay where they are.
-func (p *planner) destination(group []*coverage.Item, beside bool) (*api.Node, error) {
+// restOf returns other data than the group, on a node that is up, that the replicas with some claims mount too, or nil.
+// Without a group, the claims may be those of a removed service, which is taken to mount all that it has claimed.
+func (p *planner) restOf(claims []*skep.VolumeClaim, group []*coverage.Item) *coverage.Item {
+	mounted := func(c *skep.VolumeClaim) bool {
+		svc, exists := p.s.Services.Named(c.Service)
+		if !exists {
+			return group == nil
+		}
+		replica := &api.Task{ServiceId: svc.Id, Slot: c.Slot, Spec: svc.Spec.GetTask()}
+		return c.Slot != 0 && slices.ContainsFunc(localdata.Mounts(svc, replica), func(m localdata.Mount) bool { return m.Source == c.Source })
+	}
+	sameReplica := func(c *skep.VolumeClaim) bool {
+		return slices.ContainsFunc(claims, func(o *skep.VolumeClaim) bool {
+			return o.Service == c.Service && o.Slot == c.Slot && mounted(o) && mounted(c)
+		})
+	}
+	for _, i := range p.items {
+		if !i.Lost() && !slices.Contains(group, i) && slices.ContainsFunc(i.Claims, sameReplica) {
+			return i
+		}
+	}
+	return nil
+}
+
+// destination returns the node for a group, which is empty for data that no service has. rest is the result of
+// [planner.restOf]. beside means that the services stay where they are.
+func (p *planner) destination(group []*coverage.Item, rest *coverage.Item, beside bool) (*api.Node, error) {
 	var home *api.Node
 	var from string
 	if len(group) > 0 {
@@ -73,6 +97,7 @@ func (p *planner) destination(group []*coverage.Item, beside bool) (*api.Node, e
 	slices.SortFunc(candidates, func(a, b *api.Node) int {
 		return cmp.Or(p.load(a)-p.load(b), strings.Compare(state.NodeName(a), state.NodeName(b)), strings.Compare(a.Id, b.Id))
 	})
+	present := func(i *coverage.Item) bool { return !i.Lost() }
 	var chosen *api.Node
 	switch suited := slices.IndexFunc(candidates, suits); {
 	case p.request.To != "":
@@ -92,6 +117,8 @@ func (p *planner) destination(group []*coverage.Item, beside bool) (*api.Node, e
 		if err := p.collision(group, chosen); err != nil {
 			return nil, err
 		}
+	case rest != nil && slices.Contains(candidates, rest.Node) && !slices.ContainsFunc(group, present):
+		chosen = rest.Node
 	case p.usable(home):
 		chosen = home
 	case !model.NodeLost(home):
@@ -101,6 +128,10 @@ func (p *planner) destination(group []*coverage.Item, beside bool) (*api.Node, e
 		return nil, errors.New("no node can take it: join a Docker Engine with swarmd that has no other data of that name")
 	default:
 		chosen = candidates[max(suited, 0)]
+	}
+	if rest != nil && chosen != rest.Node && len(group) > 0 {
+		return nil, fmt.Errorf("its services could not start on node %s, because they also need %s of node %s: "+
+			"restore it there with --to, or first move or release that data", state.NodeName(chosen), coverage.Title(rest.Name), rest.Hostname)
 	}
 	switch availability := chosen.GetSpec().GetAvailability(); {
 	case beside || len(services) == 0:
@@ -155,6 +186,14 @@ func servicesOf(group []*coverage.Item) []string {
 	}
 	slices.Sort(services)
 	return slices.Compact(services)
+}
+
+func claimsOf(group []*coverage.Item) []*skep.VolumeClaim {
+	var claims []*skep.VolumeClaim
+	for _, i := range group {
+		claims = append(claims, i.Claims...)
+	}
+	return claims
 }
 
 func namesOf(r *skep.VolumeRestore) []string {

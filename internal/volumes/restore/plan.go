@@ -81,7 +81,7 @@ func groupOf(items []*coverage.Item, item *coverage.Item) []*coverage.Item {
 }
 
 func (p *planner) refuse(err error) {
-	if err != nil {
+	if err != nil && !slices.Contains(p.plan.Obstacles, err.Error()) {
 		p.plan.Obstacles = append(p.plan.Obstacles, err.Error())
 	}
 }
@@ -123,7 +123,10 @@ func (p *planner) planNamed() (err error) {
 	case item != nil:
 		return p.planGroup(group, item, snapshot)
 	}
-	to, err := p.destination(nil, false)
+	claims := slices.DeleteFunc(slices.Clone(p.claims), func(c *skep.VolumeClaim) bool {
+		return localdata.LeftBehind(c) || c.Volume != name || localdata.DataID(c) != snapshot.DataId
+	})
+	to, err := p.destination(nil, p.restOf(claims, nil), false)
 	if err != nil {
 		return err
 	}
@@ -169,7 +172,11 @@ func (p *planner) warnAbout(chosen *skep.BackupSnapshot, item *coverage.Item) {
 		p.warn("snapshot %.*s was made while the data changed, so it may be inconsistent", shortID, chosen.Id)
 	}
 	if item != nil && chosen.DataId != item.Id && p.request.As == "" {
-		p.warn("snapshot %.*s is of other data than %s has on node %s now", shortID, chosen.Id, coverage.Title(item.Name), item.Hostname)
+		var own string
+		if series := p.series(item.Name, item.Id); len(series) > 0 {
+			own = ", whose latest snapshot is " + describeSnapshot(last(series))
+		}
+		p.warn("snapshot %.*s is of other data than %s has on node %s now%s", shortID, chosen.Id, coverage.Title(item.Name), item.Hostname, own)
 	}
 	for _, s := range slices.Backward(p.snapshots) {
 		if p.request.Snapshot == "" && s.DataId == chosen.DataId && s.Time.AsTime().After(chosen.Time.AsTime()) {
@@ -184,7 +191,7 @@ func (p *planner) planBeside(group []*coverage.Item, snapshot *skep.BackupSnapsh
 	if !volumeName.MatchString(name) && (!path.IsAbs(name) || path.Clean(name) != name || name == "/") {
 		return fmt.Errorf("--as is %.200q: must be the name of a volume, or the absolute path of a folder", name)
 	}
-	to, err := p.destination(group, true)
+	to, err := p.destination(group, nil, true)
 	if err != nil {
 		return err
 	}
@@ -203,7 +210,7 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 	if err := p.ambiguous(group, named); err != nil {
 		return err
 	}
-	to, err := p.destination(group, false)
+	to, err := p.destination(group, p.restOf(claimsOf(group), group), false)
 	if err != nil {
 		return fmt.Errorf("%s: %w", coverage.Title(cmp.Or(named, group[0]).Name), err)
 	}
@@ -264,7 +271,7 @@ func (p *planner) companion(group []*coverage.Item, i *coverage.Item, with *skep
 		p.warn("%s starts empty, because %s", coverage.Title(i.Name), i.Exempt())
 		return nil, nil //nolint:nilnil // it has no snapshot by design
 	}
-	series, err := p.defaultSeries(i.Name, i)
+	series, err := p.companionSeries(group, i, with)
 	if err != nil {
 		return nil, err
 	}

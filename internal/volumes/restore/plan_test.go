@@ -47,6 +47,16 @@ func TestPlan(t *testing.T) {
 	t.Parallel()
 	loseA := func(s swarm) { s.Lose("a") }
 	failOver := func(s swarm) { s.Lose("a"); s.FailOver("a", "b") }
+	loseTwice := func(s swarm) { failOver(s); s.Lose("b") }
+	// split is the state after a restore of only a part of a group.
+	split := func(s swarm) {
+		s.EditClaims(func(c *skep.VolumeClaim) {
+			if c.Volume == "log" {
+				c.NodeId, c.Hostname = "b", "b"
+			}
+		})
+	}
+	splitAndLose := func(s swarm) { split(s); loseA(s) }
 	availability := func(id string, a api.NodeSpec_Availability) func(swarm) {
 		return func(s swarm) { s.EditNode(id, func(n *api.Node) { n.Spec.Availability = a }) }
 	}
@@ -72,10 +82,18 @@ func TestPlan(t *testing.T) {
 		"earlier and lost data":    {arrange: loseA, snapshots: "data@old data@a", request: all, want: "b: data=s1"},
 		"before the deploy":        {snapshots: "new@old", request: &request{Name: "new"}, want: "b: new=s0", says: "no service has"},
 
-		"after a failover":         {arrange: failOver, snapshots: "data@a data@b", request: data, want: "b: data=s0", says: "of other data"},
-		"all after a failover":     {arrange: failOver, snapshots: "data@a data@b", request: all, says: "db.1 has started on node b without"},
-		"after two failovers":      {arrange: func(s swarm) { failOver(s); s.FailOver("b", "c") }, snapshots: "data@a data@b data@c", request: data, want: "c: data=s0", says: "of other data"},
-		"after a return":           {arrange: func(s swarm) { s.FailOver("a", "b"); s.FailOver("b", "a") }, snapshots: "data@a data@b data@a", request: data, want: "a: data=s2"},
+		"after a failover":                {arrange: failOver, snapshots: "data@a data@b", request: data, want: "b: data=s0", says: "of other data"},
+		"all after a failover":            {arrange: failOver, snapshots: "data@a data@b", request: all, says: "db.1 has started on node b without"},
+		"after two failovers":             {arrange: func(s swarm) { failOver(s); s.FailOver("b", "c") }, snapshots: "data@a data@b data@c", request: data, want: "c: data=s0", says: "of other data"},
+		"after a return":                  {arrange: func(s swarm) { s.FailOver("a", "b"); s.FailOver("b", "a") }, snapshots: "data@a data@b data@a", request: data, want: "a: data=s2"},
+		"a failover names the other data": {arrange: failOver, snapshots: "data@a data@b", request: data, want: "b: data=s0", says: "whose latest snapshot is s1"},
+		"lost twice":                      {arrange: loseTwice, snapshots: "data@a data@b", request: data, says: "choose one with --snapshot"},
+		"all, lost twice":                 {arrange: loseTwice, snapshots: "data@a data@b", request: all, says: "choose one with --snapshot"},
+		"lost twice, saved once":          {arrange: loseTwice, snapshots: "data@a", request: all, want: "c: data=s0", says: "of other data"},
+		"a group's first data": {services: "db a data log", arrange: loseTwice, snapshots: "data@a log@a data@b log@b",
+			request: &request{Name: "data", Snapshot: "s0"}, want: "c: data=s0 log=s1", says: "of other data"},
+		"a group's second data": {services: "db a data log", arrange: loseTwice, snapshots: "data@a log@a data@b log@b",
+			request: &request{Name: "data", Snapshot: "s2"}, want: "c: data=s2 log=s3"},
 		"data before the record's": {arrange: failOver, snapshots: "data@old data@a data@b", request: data, says: "choose one with --snapshot"},
 
 		"nothing is lost":       {snapshots: "data@a", request: all},
@@ -94,6 +112,9 @@ func TestPlan(t *testing.T) {
 		"a group comes along":   {services: "db a data log", snapshots: "data@a log@a - data@a log@a", request: &request{Name: "data", Snapshot: "s0", To: "b"}, want: "b: data=s0 log=s1"},
 		"a group cannot":        {services: "db a data log", snapshots: "data@a", request: &request{Name: "data", To: "b"}, says: "log must come along"},
 		"a part of a group":     {services: "db a data log", arrange: loseA, snapshots: "data@a", request: all, want: "b: data=s0", says: "log of node a is not restored"},
+		"the rest of a group":   {services: "db a data log", arrange: splitAndLose, snapshots: "data@a", request: all, want: "b: data=s0"},
+		"away from the rest":    {services: "db a data log", arrange: splitAndLose, snapshots: "data@a", request: &request{Name: "data", To: "c"}, says: "also need volume log of node b"},
+		"in place, apart":       {services: "db a data log", arrange: split, snapshots: "data@a", request: data, says: "also need volume log of node b"},
 		"a group from two runs": {services: "db a data log", arrange: loseA, snapshots: "data@a log@a - data@a", request: all, want: "b: data=s2 log=s1", says: "may not match"},
 		"a part that is off":    {services: "db a data; cache a tmp data skep.backup=off", arrange: loseA, snapshots: "data@a", request: all, want: "b: data=s0 tmp=", says: "tmp starts empty"},
 		"all with an output":    {arrange: loseA, snapshots: "data@a:OUTPUT", request: all, want: "b: data_output=s0", says: "for you to load"},

@@ -170,3 +170,77 @@ func TestRestoredSwarmDoesNotMissADiscardedVolume(t *testing.T) {
 		})
 	}
 }
+
+func TestDiscardedVolumeWithAnEarlierCopyIsNotMissed(t *testing.T) {
+	t.Parallel()
+	for name, event := range map[string]func(scene){
+		"the swarm is restored": func(s scene) { s.takeBackup(); s.restore(s.backups[len(s.backups)-1]) },
+		"its node is removed":   func(s scene) { s.b.name = "c"; s.rebuild(s.b); s.removeLostNodes() },
+		"its node is rebuilt":   func(s scene) { s.rebuild(s.b) },
+	} {
+		restoreScene(t, name, "local-data=hold", func(s scene) {
+			s.must(s.moveTo(s.b))
+			s.expectOn("db", s.b)
+			s.removeService("db")
+			s.quiesce()
+			s.deleteVolume(s.b, "data")
+			s.quiesce()
+			event(s)
+			s.quiesce()
+			s.mustRestore(&restoreRequest{})
+			s.deploy("db", "local=data local-data=hold")
+			s.quiesce()
+			if s.mustRestore(&restoreRequest{}); s.restoring() {
+				s.t.Errorf("got the restore %v", s.lastRestore())
+			}
+		})
+	}
+}
+
+func TestRestoreOfAllNamesTheVolumeOfARemovedService(t *testing.T) {
+	t.Parallel()
+	for name, event := range map[string]func(scene){
+		"its node is removed":   func(s scene) { s.a.name = "c"; s.rebuild(s.a); s.removeLostNodes() },
+		"its node is rebuilt":   func(s scene) { s.rebuild(s.a) },
+		"all machines are lost": func(s scene) { s.takeBackup(); s.loseAllMachines(s.backups[len(s.backups)-1], false) },
+	} {
+		lose := func(s scene) {
+			s.removeService("db")
+			s.quiesce()
+			event(s)
+			s.quiesce()
+			s.expectRefusal(&restoreRequest{}, "volume data of the removed service db is lost", "'swarmctl volume restore data'")
+		}
+		restoreScene(t, "restored: "+name, "local-data=hold", func(s scene) {
+			lose(s)
+			s.restoreTo(s.b)
+			s.awaitRestores()
+			s.mustRestore(&restoreRequest{})
+			s.deploy("db", "local=data local-data=hold")
+			s.expectRestored(s.b)
+		})
+		restoreScene(t, "released: "+name, "local-data=hold", func(s scene) {
+			lose(s)
+			s.release(func(*skep.VolumeClaim) bool { return true })
+			s.mustRestore(&restoreRequest{})
+		})
+	}
+}
+
+func TestRestoreOfAllNamesARunningRestore(t *testing.T) {
+	t.Parallel()
+	for _, phase := range []skep.VolumeRestore_Phase{skep.VolumeRestore_FETCHING, skep.VolumeRestore_STARTING} {
+		restoreScene(t, phase.String(), "local-data=hold", func(s scene) {
+			s.power(s.a, false)
+			s.quiesce()
+			s.mustRestore(&restoreRequest{})
+			s.advanceRestoreTo(phase)
+			s.elect()
+			if got := s.restorer.start(&restoreRequest{}); strings.Count(got, "volume data is being restored already") != 1 {
+				s.t.Errorf("got %q", got)
+			}
+			s.expectRestored(s.b)
+			s.mustRestore(&restoreRequest{})
+		})
+	}
+}
