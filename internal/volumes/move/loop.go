@@ -169,21 +169,21 @@ func (p *step) moveClaims(m *skep.VolumeMove, v *survey) {
 
 // arrive runs the phases after the claims have moved.
 func (p *step) arrive(m *skep.VolumeMove, v *survey) {
-	waiting, failed := arrival(v, m, &p.Deadlines)
+	waiting, failing := arrival(v, m, &p.Deadlines)
 	switch _, unusable := operation.MachineOf(p.s, m.To); {
 	case waiting != "" && unusable != nil:
 		end(m, unusable.Error(), p.Now)
 	case waiting == "" && m.Phase == skep.VolumeMove_CONFIRMING:
 		enter(m, skep.VolumeMove_STARTING, p.Now)
-	case waiting == "", failed:
+	case waiting == "", failing && p.Expired(m.PhaseSince.AsTime(), operation.FailTimeout):
 		end(m, waiting, p.Now)
 	case p.Expired(m.PhaseSince.AsTime(), startTimeout):
 		end(m, fmt.Sprintf("%s after %v", waiting, startTimeout), p.Now)
 	}
 }
 
-// arrival says what a move whose claims have moved waits for, and whether that has failed. It is empty for nothing.
-func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) (waiting string, failed bool) {
+// arrival says what a move whose claims have moved waits for, or "", and whether that seems to have failed.
+func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) (waiting string, failing bool) {
 	g := v.groupOf(m.To.NodeId, volumeNames(m)...)
 	if m.Phase == skep.VolumeMove_CONFIRMING {
 		x := localdata.NewIndex(v.s)
@@ -194,21 +194,41 @@ func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) (waiting str
 		}
 		return "", false
 	}
-	for _, replica := range g.replicas(v.s) {
-		for _, t := range slices.SortedFunc(v.s.TasksInSlot(replica.ServiceId, replica.Slot), model.ByCreation) {
-			name, taskState := describe.TaskName(t), t.GetStatus().GetState()
-			recent := t.GetNodeId() == m.To.NodeId && model.StateChangedAt(t).After(m.PhaseSince.AsTime())
-			if recent && model.EndedByItself(t) && taskState != api.TaskState_COMPLETE {
-				return fmt.Sprintf("%s failed on node %s: %s", name, m.To.Hostname, model.TaskCause(t)), true
-			}
-			if wanted(t) && taskState < api.TaskState_RUNNING {
-				waiting = cmp.Or(waiting, name+" is not running")
-			} else if wanted(t) && recent && taskState == api.TaskState_RUNNING && !d.Lasted(model.StateChangedAt(t)) {
-				waiting = cmp.Or(waiting, name+" has only just started")
-			}
+	for _, c := range g.claims {
+		svc, exists := v.s.Services.Named(c.Service)
+		if !exists || c.Slot == 0 {
+			continue
 		}
+		text, failed := startOf(slices.SortedFunc(v.s.TasksInSlot(svc.Id, c.Slot), model.ByCreation), m, d)
+		if failed {
+			return text, true
+		}
+		waiting = cmp.Or(waiting, text)
 	}
 	return waiting, false
+}
+
+// startOf is [arrival] for the tasks of one replica, oldest first.
+func startOf(tasks []*api.Task, m *skep.VolumeMove, d *operation.Deadlines) (waiting string, failing bool) {
+	var failure string
+	for _, t := range tasks {
+		name, taskState := describe.TaskName(t), t.GetStatus().GetState()
+		recent := t.GetNodeId() == m.To.NodeId && model.StateChangedAt(t).After(m.PhaseSince.AsTime())
+		switch exited := recent && model.EndedByItself(t); {
+		case exited && taskState == api.TaskState_COMPLETE: // as a periodic script does
+			return "", false
+		case exited:
+			failure = fmt.Sprintf("%s failed on node %s: %s", name, m.To.Hostname, model.TaskCause(t))
+		case !wanted(t):
+		case taskState < api.TaskState_RUNNING:
+			waiting = name + " is not running"
+		case recent && d.Lasted(model.StateChangedAt(t)):
+			failure = ""
+		case recent:
+			waiting = name + " has only just started"
+		}
+	}
+	return cmp.Or(failure, waiting), failure != ""
 }
 
 // tidy does what is left of a move that has ended.

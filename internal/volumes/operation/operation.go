@@ -69,6 +69,9 @@ func (d *Deadlines) Expired(since time.Time, limit time.Duration) bool {
 	return !end.After(d.Now)
 }
 
+// FailTimeout is how long the tasks may fail on their moved or restored data, as while a service that they need starts.
+const FailTimeout = time.Minute
+
 // probation is how long a task must run on its moved or restored data. One that cannot use the data is reported as
 // running too, until it exits.
 const probation = 5 * time.Second

@@ -24,9 +24,8 @@ import (
 )
 
 const (
-	// After the exchange, each phase waits for startTimeout at most, and for failTimeout if a service cannot start.
-	// The latter lets a service fail until the one that it needs is up.
-	startTimeout, failTimeout = 10 * time.Minute, time.Minute
+	// startTimeout limits each phase after the exchange.
+	startTimeout = 10 * time.Minute
 	// retention is how long a restore is listed after it has ended.
 	retention = 24 * time.Hour
 	// inDoubt continues the failure of a restore whose destination has not said which data is in place.
@@ -266,7 +265,7 @@ func (p *step) arrive(r *skep.VolumeRestore) {
 	switch {
 	case waiting == "" && confirming:
 		enter(r, skep.VolumeRestore_STARTING, p.Now)
-	case waiting == "", failing && p.Expired(r.PhaseSince.AsTime(), failTimeout), p.Expired(r.PhaseSince.AsTime(), startTimeout):
+	case waiting == "", failing && p.Expired(r.PhaseSince.AsTime(), operation.FailTimeout), p.Expired(r.PhaseSince.AsTime(), startTimeout):
 		end(r, waiting, p.Now)
 	case failing: // the status of a service that has crashed changes with time
 		p.Expired(p.Now, time.Second)
@@ -287,7 +286,7 @@ func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *operation.Deadlines) (
 	}
 	for _, name := range r.Services {
 		svc, exists := s.Services.Named(name)
-		if !exists || model.Job(svc.Spec) {
+		if !exists || model.Job(svc.Spec) || onlyCompleted(s, svc, r.PhaseSince.AsTime()) {
 			continue
 		}
 		c := orchestrator.ConvergenceAt(d.Now, svc, s.TasksOf(svc.Id), &s.Nodes)
@@ -303,6 +302,18 @@ func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *operation.Deadlines) (
 		}
 	}
 	return waiting, false
+}
+
+// onlyCompleted reports whether tasks of svc have exited since some time, and all with success, as periodic scripts do.
+func onlyCompleted(s *store.Snapshot, svc *api.Service, since time.Time) (completed bool) {
+	for t := range s.TasksOf(svc.Id) {
+		if model.EndedByItself(t) && model.StateChangedAt(t).After(since) {
+			if completed = t.GetStatus().GetState() == api.TaskState_COMPLETE; !completed {
+				break
+			}
+		}
+	}
+	return completed
 }
 
 // tidy does what is left of a restore that has ended.

@@ -5,42 +5,60 @@ import (
 	"testing"
 	"time"
 
+	"skep/api"
 	"skep/api/skep"
 )
 
-// crashOn lets every container of m exit a second after its start, until ended holds.
-func (s scene) crashOn(m *machine, ended func() bool) {
+// exitOn has the first tasks that run on m end a second after their start, until ended holds.
+func (s scene) exitOn(m *machine, tasks int, state api.TaskState, ended func() bool) {
 	s.t.Helper()
 	for seconds := 0; !ended(); seconds++ {
-		if seconds > 300 {
+		if seconds > 120 {
 			s.t.Fatal("the operation does not end")
+		}
+		s.Wait(time.Second)
+		for t := range s.Store.Read().TasksOn(m.id) {
+			if t.Status.State == api.TaskState_RUNNING && tasks > 0 {
+				tasks--
+				delete(m.containers, t.Id)
+				s.Report(s.world, t.Id, state)
+			}
 		}
 		for range 8 {
 			s.work()
 		}
-		s.Wait(time.Second)
-		for _, c := range m.containers {
-			c.running = false
-		}
 	}
 }
 
-func TestTaskThatExitsSoonAfterItsStartIsAFailure(t *testing.T) {
+func TestTasksThatExitSoonAfterTheirStart(t *testing.T) {
 	t.Parallel()
-	moveScene(t, "move", "local-data=hold", func(s scene) {
-		s.must(s.moveTo(s.b))
-		s.advanceTo(skep.VolumeMove_STARTING)
-		s.crashOn(s.b, func() bool { return s.lastMove().Phase == skep.VolumeMove_ENDED })
-		if m := s.lastMove(); !m.Moved || !strings.Contains(m.Failure, "db.1 failed on node b") {
-			s.t.Errorf("got the move %v", m)
+	for name, c := range map[string]struct {
+		options string
+		exits   int
+		state   api.TaskState
+		fails   bool
+	}{
+		"all fail":              {exits: 1000, state: api.TaskState_FAILED, fails: true},
+		"one fails for good":    {options: "restart=none", exits: 1, state: api.TaskState_FAILED, fails: true},
+		"only the first fails":  {exits: 1, state: api.TaskState_FAILED},
+		"a script that is done": {options: "delay=1h", exits: 1, state: api.TaskState_COMPLETE},
+	} {
+		check := func(s scene, failure string) {
+			if strings.Contains(failure, "db") != c.fails || !c.fails && failure != "" {
+				s.t.Errorf("got the failure %q", failure)
+			}
 		}
-	})
-	restoreScene(t, "restore", "local-data=hold", func(s scene) {
-		s.restoreTo(s.b)
-		s.advanceRestoreTo(skep.VolumeRestore_STARTING)
-		s.crashOn(s.b, func() bool { return s.lastRestore().Phase == skep.VolumeRestore_ENDED })
-		if r := s.lastRestore(); !r.Restored || !strings.Contains(r.Failure, "service db") {
-			s.t.Errorf("got the restore %v", r)
-		}
-	})
+		moveScene(t, "move: "+name, "local-data=hold "+c.options, func(s scene) {
+			s.must(s.moveTo(s.b))
+			s.advanceTo(skep.VolumeMove_STARTING)
+			s.exitOn(s.b, c.exits, c.state, func() bool { return s.lastMove().Phase == skep.VolumeMove_ENDED })
+			check(s, s.lastMove().Failure)
+		})
+		restoreScene(t, "restore: "+name, "local-data=hold "+c.options, func(s scene) {
+			s.restoreTo(s.b)
+			s.advanceRestoreTo(skep.VolumeRestore_STARTING)
+			s.exitOn(s.b, c.exits, c.state, func() bool { return s.lastRestore().Phase == skep.VolumeRestore_ENDED })
+			check(s, s.lastRestore().Failure)
+		})
+	}
 }
