@@ -47,8 +47,12 @@ func (p *planner) orphaned(c *skep.VolumeClaim) error {
 		slices.ContainsFunc(p.items, func(i *coverage.Item) bool { return i.Has(c) }) {
 		return nil
 	}
+	arguments := escape.Argument(c.Volume)
+	if slices.ContainsFunc(p.items, func(i *coverage.Item) bool { return i.Name == c.Volume }) { // which it would replace
+		arguments += fmt.Sprintf(" --snapshot %.*s --as NAME", shortID, last(p.series(c.Volume, id)).Id)
+	}
 	return fmt.Errorf("volume %s of the removed service %s is lost from node %s: to bring it back, run 'swarmctl volume restore %s'; "+
-		"to give it up, run '%s'", c.Volume, c.Service, c.Hostname, escape.Argument(c.Volume), localdata.ReleaseCommand(p.s, c))
+		"to give up its claim, run '%s'", c.Volume, c.Service, c.Hostname, arguments, localdata.ReleaseCommand(p.s, c))
 }
 
 // failedOver returns an error if the services of an item run on it because they have lost their data. Only a request

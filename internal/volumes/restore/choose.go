@@ -118,16 +118,6 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 		coverage.Title(name), strings.Join(choices, "; "))
 }
 
-// companionSeries returns the snapshots of an item among which one goes with another snapshot, which may be nil. If that
-// is of the data that the group has now, so are they.
-func (p *planner) companionSeries(group []*coverage.Item, i *coverage.Item, with *skep.BackupSnapshot) ([]*skep.BackupSnapshot, error) {
-	present := slices.ContainsFunc(group, func(o *coverage.Item) bool { return o.Id == with.GetDataId() })
-	if own := p.series(i.Name, i.Id); p.request.Snapshot != "" && present && len(own) > 0 {
-		return own, nil
-	}
-	return p.defaultSeries(i.Name, i)
-}
-
 // mixesReplicas reports whether a replica has left its own data for an item that another replica uses too, or whether
 // the claims of two replicas name different data that has backups.
 func (p *planner) mixesReplicas(item *coverage.Item) bool {

@@ -271,11 +271,14 @@ func (p *planner) companion(group []*coverage.Item, i *coverage.Item, with *skep
 		p.warn("%s starts empty, because %s", coverage.Title(i.Name), i.Exempt())
 		return nil, nil //nolint:nilnil // it has no snapshot by design
 	}
-	series, err := p.companionSeries(group, i, with)
+	series, err := p.defaultSeries(i.Name, i)
 	if err != nil {
 		return nil, err
 	}
 	snapshot := last(series)
+	if p.request.Snapshot != "" { // which may be of the data that the group has got after a failover
+		series = append(series, p.series(i.Name, i.Id)...)
+	}
 	if with != nil {
 		snapshot = nearest(series, with.Time.AsTime())
 	}

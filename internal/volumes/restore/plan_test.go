@@ -48,6 +48,14 @@ func TestPlan(t *testing.T) {
 	loseA := func(s swarm) { s.Lose("a") }
 	failOver := func(s swarm) { s.Lose("a"); s.FailOver("a", "b") }
 	loseTwice := func(s swarm) { failOver(s); s.Lose("b") }
+	restoreData := func(s swarm) {
+		failOver(s)
+		s.EditClaims(func(c *skep.VolumeClaim) {
+			if c.Volume == "data" {
+				c.DataId, c.Restored = "data@a", c.NodeId == "a"
+			}
+		})
+	}
 	// split is the state after a restore of only a part of a group.
 	split := func(s swarm) {
 		s.EditClaims(func(c *skep.VolumeClaim) {
@@ -90,10 +98,12 @@ func TestPlan(t *testing.T) {
 		"lost twice":                      {arrange: loseTwice, snapshots: "data@a data@b", request: data, says: "choose one with --snapshot"},
 		"all, lost twice":                 {arrange: loseTwice, snapshots: "data@a data@b", request: all, says: "choose one with --snapshot"},
 		"lost twice, saved once":          {arrange: loseTwice, snapshots: "data@a", request: all, want: "c: data=s0", says: "of other data"},
-		"a group's first data": {services: "db a data log", arrange: loseTwice, snapshots: "data@a log@a data@b log@b",
+		"a group's first data": {services: "db a data log", arrange: loseTwice, snapshots: "data@a log@a - data@b log@b",
 			request: &request{Name: "data", Snapshot: "s0"}, want: "c: data=s0 log=s1", says: "of other data"},
-		"a group's second data": {services: "db a data log", arrange: loseTwice, snapshots: "data@a log@a data@b log@b",
+		"a group's second data": {services: "db a data log", arrange: loseTwice, snapshots: "data@a log@a - data@b log@b",
 			request: &request{Name: "data", Snapshot: "s2"}, want: "c: data=s2 log=s3"},
+		"a group of which a part was restored": {services: "db a data log", arrange: restoreData, snapshots: "data@a log@a - data@b log@b",
+			request: &request{Name: "data", Snapshot: "s0", To: "c"}, want: "c: data=s0 log=s1", says: "of other data"},
 		"data before the record's": {arrange: failOver, snapshots: "data@old data@a data@b", request: data, says: "choose one with --snapshot"},
 
 		"nothing is lost":       {snapshots: "data@a", request: all},
