@@ -93,7 +93,7 @@ func (c *collector) relevant(change store.Change) bool {
 	case *api.Resource:
 		return o.GetKind() == state.InventoryKind || o.GetKind() == state.VolumeClaimKind
 	}
-	return change.Old == nil
+	return change.Old == nil || change.New == nil
 }
 
 // startDue starts the requests that are due without waiting for them, so that a node that hangs delays no other.

@@ -24,8 +24,8 @@ func (x *Index) OutdatedFor(s *store.Snapshot, t *api.Task) []Home {
 			continue
 		}
 		for _, c := range x.outdatedCopies(s, m) {
-			// A slot that has given up its later copy may return to its own.
-			own := !global && c.Service == store.NameOf(svc) && c.Slot == t.GetSlot()
+			// A slot that has released its later copy may return to its own. One that has discarded it starts empty.
+			own := !global && c.Service == store.NameOf(svc) && c.Slot == t.GetSlot() && x.own(svc, t, m) == nil
 			if h := x.HomeOf(s, c); !own && h.Node != nil && !x.ClaimedOn(s, m.Source, h.Node) {
 				copies = append(copies, h)
 			}

@@ -176,7 +176,7 @@ func (x *Index) recover(s *store.Snapshot, n *api.Node, before *Index) []*skep.V
 			switch {
 			case m.Generation > generation(c) && inDoubt:
 				put = append(put, marked)
-				if h.Node != n && x.leavesUnmarked(s, h) {
+				if h.Node != n && h.Check != skep.VolumeClaim_DISCARDED && x.leavesUnmarked(s, h) {
 					put = append(put, leftOn(c, marked))
 				}
 			case m.Generation != generation(c) && h.Node != n && m.LeftFor == "" && news && !x.leftOnNode(s, m.Source, n):
@@ -305,9 +305,11 @@ func Restored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
 		i.Report, i.Error = nil, ""
 		writes = append(writes, func(tx *store.Tx) error { return collection.Inventories().Put(tx, i) })
 	}
-	for _, c := range NewIndex(s).all() {
+	x := NewIndex(s)
+	for _, c := range x.all() {
+		discarded := x.HomeOf(s, c).Check == skep.VolumeClaim_DISCARDED
 		c = edited(c)
-		c.Doubt = skep.VolumeClaim_RESTORED
+		c.Doubt, c.Discarded = skep.VolumeClaim_RESTORED, discarded
 		writes = append(writes, func(tx *store.Tx) error { return collection.VolumeClaims().Put(tx, c) })
 	}
 	for t := range s.Tasks.All() {

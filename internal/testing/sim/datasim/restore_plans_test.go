@@ -174,6 +174,7 @@ func TestRestoredSwarmDoesNotMissADiscardedVolume(t *testing.T) {
 func TestDiscardedVolumeWithAnEarlierCopyIsNotMissed(t *testing.T) {
 	t.Parallel()
 	for name, event := range map[string]func(scene){
+		"nothing else":          func(scene) {},
 		"the swarm is restored": func(s scene) { s.takeBackup(); s.restore(s.backups[len(s.backups)-1]) },
 		"its node is removed":   func(s scene) { s.b.name = "c"; s.rebuild(s.b); s.removeLostNodes() },
 		"its node is rebuilt":   func(s scene) { s.rebuild(s.b) },
@@ -189,12 +190,49 @@ func TestDiscardedVolumeWithAnEarlierCopyIsNotMissed(t *testing.T) {
 			s.quiesce()
 			s.mustRestore(&restoreRequest{})
 			s.deploy("db", "local=data local-data=hold")
-			s.quiesce()
+			s.expectOn("db", s.b) // and not on the outdated copy
 			if s.mustRestore(&restoreRequest{}); s.restoring() {
 				s.t.Errorf("got the restore %v", s.lastRestore())
 			}
 		})
 	}
+}
+
+func TestDiscardedVolumeInARestoredSwarm(t *testing.T) {
+	t.Parallel()
+	restoreScene(t, "it is not left behind by a later deploy", "local-data=hold", func(s scene) {
+		s.removeService("db")
+		s.quiesce()
+		s.deleteVolume(s.a, "data")
+		s.quiesce()
+		s.a.name = "c"
+		s.rebuild(s.a)
+		s.removeLostNodes()
+		s.quiesce()
+		s.set(s.a, "pause")
+		s.takeBackup()
+		before := s.backups[len(s.backups)-1]
+		s.deploy("db", "local=data local-data=hold")
+		s.expectOn("db", s.b)
+		s.restorer.saveAll()
+		s.restore(before)
+		s.quiesce()
+		s.deploy("db", "local=data local-data=hold")
+		s.expectOn("db", s.b)
+		s.mustRestore(&restoreRequest{})
+	})
+	restoreScene(t, "no report has followed the removal of its service", "local-data=hold", func(s scene) {
+		s.deploy("db", "replicas=0")
+		s.quiesce()
+		s.deleteVolume(s.a, "data")
+		s.quiesce()
+		s.removeService("db")
+		s.settle()
+		s.takeBackup()
+		s.restore(s.backups[len(s.backups)-1])
+		s.quiesce()
+		s.mustRestore(&restoreRequest{})
+	})
 }
 
 func TestRestoreOfAllNamesTheVolumeOfARemovedService(t *testing.T) {
@@ -225,6 +263,15 @@ func TestRestoreOfAllNamesTheVolumeOfARemovedService(t *testing.T) {
 			s.mustRestore(&restoreRequest{})
 		})
 	}
+	restoreScene(t, "the advice spares the volume of another replica", "local-data=hold", func(s scene) {
+		s.deploy("db", "replicas=2")
+		s.quiesce()
+		s.removeService("db")
+		s.quiesce()
+		s.rebuild(s.a)
+		s.quiesce()
+		s.expectRefusal(&restoreRequest{}, "is lost from node a", "--as NAME'")
+	})
 }
 
 func TestRestoreOfAllNamesARunningRestore(t *testing.T) {
