@@ -286,11 +286,12 @@ func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *operation.Deadlines) (
 	}
 	for _, name := range r.Services {
 		svc, exists := s.Services.Named(name)
-		if !exists || model.Job(svc.Spec) || onlyCompleted(s, svc, r.PhaseSince.AsTime()) {
+		if !exists || model.Job(svc.Spec) {
 			continue
 		}
 		c := orchestrator.ConvergenceAt(d.Now, svc, s.TasksOf(svc.Id), &s.Nodes)
 		switch text := fmt.Sprintf("service %s has %d of %d tasks running", name, c.Running, c.Desired); {
+		case completedSince(s, svc, r.PhaseSince.AsTime()) >= c.Desired:
 		case c.Running+c.Completed >= c.Desired && c.Restarts == 0:
 			if !d.Lasted(c.RunningSince.AsTime()) {
 				waiting = cmp.Or(waiting, "service "+name+" has only just started")
@@ -304,16 +305,22 @@ func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *operation.Deadlines) (
 	return waiting, false
 }
 
-// onlyCompleted reports whether tasks of svc have exited since some time, and all with success, as periodic scripts do.
-func onlyCompleted(s *store.Snapshot, svc *api.Service, since time.Time) (completed bool) {
+// completedSince counts the replicas of svc whose tasks have exited with success since some time, as periodic scripts
+// do. It is 0 if any task has failed since then.
+func completedSince(s *store.Snapshot, svc *api.Service, since time.Time) uint64 {
+	replicas := map[string]bool{}
 	for t := range s.TasksOf(svc.Id) {
-		if model.EndedByItself(t) && model.StateChangedAt(t).After(since) {
-			if completed = t.GetStatus().GetState() == api.TaskState_COMPLETE; !completed {
-				break
-			}
+		switch {
+		case !model.EndedByItself(t) || !model.StateChangedAt(t).After(since):
+		case t.GetStatus().GetState() != api.TaskState_COMPLETE:
+			return 0
+		case model.IsGlobal(svc.Spec):
+			replicas[t.GetNodeId()] = true
+		default:
+			replicas[fmt.Sprint(t.GetSlot())] = true
 		}
 	}
-	return completed
+	return uint64(len(replicas))
 }
 
 // tidy does what is left of a restore that has ended.

@@ -62,3 +62,19 @@ func TestTasksThatExitSoonAfterTheirStart(t *testing.T) {
 		})
 	}
 }
+
+func TestCompletedReplicaDoesNotVouchForARestoredOne(t *testing.T) {
+	t.Parallel()
+	restoreScene(t, "the restored one fails", "local-data=hold delay=1h", func(s scene) {
+		s.deploy("db", "replicas=2")
+		s.quiesce()
+		s.restoreTo(s.a)
+		s.advanceRestoreTo(skep.VolumeRestore_STARTING)
+		began := s.Now()
+		s.exitOn(s.b, 1, api.TaskState_COMPLETE, func() bool { return s.Now().After(began) })
+		s.exitOn(s.a, 1, api.TaskState_FAILED, func() bool { return s.lastRestore().Phase == skep.VolumeRestore_ENDED })
+		if r := s.lastRestore(); !strings.Contains(r.Failure, "service db") {
+			s.t.Errorf("got the failure %q", r.Failure)
+		}
+	})
+}
