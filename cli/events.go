@@ -17,7 +17,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/text/escape"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 )
 
 const (
@@ -144,7 +144,7 @@ func (c *console) eventText(e *skep.Event) string {
 	case e.GetType() == skep.Event_GAP:
 		subject, change = "gap", "events may be missing"
 	case e.GetType() == skep.Event_VOLUME:
-		subject, change = localdata.DataName(e.GetVolume())+" of "+e.GetTaskName(), change+" to "+node
+		subject, change = claims.DataName(e.GetVolume())+" of "+e.GetTaskName(), change+" to "+node
 	case e.GetType() == skep.Event_TASK && node == "":
 		subject = "task " + task
 	case e.GetType() == skep.Event_TASK:

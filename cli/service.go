@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 )
 
 func newServiceCommand(a *app) *cobra.Command {
@@ -106,7 +106,7 @@ func (a *app) scaleService(ctx context.Context, control api.ControlClient, g sca
 	}
 	spec := proto.CloneOf(s.Spec)
 	spec.GetReplicated().Replicas = g.replicas
-	if g.replicas > s.Spec.GetReplicated().GetReplicas() && localdata.Tracked(s) {
+	if g.replicas > s.Spec.GetReplicated().GetReplicas() && claims.Tracked(s) {
 		return a.replaceSpec(ctx, control, s, spec, api.UpdateServiceRequest_NONE)
 	}
 	return updateService(ctx, control, s, spec, api.UpdateServiceRequest_NONE)

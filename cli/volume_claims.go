@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"skep/api/skep"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 )
 
 func (c *connection) claims() (skep.VolumeClaimsClient, error) {
@@ -73,13 +73,13 @@ Run the command again to release those too.`,
 	return c
 }
 
-func (c *console) printClaims(claims []*skep.VolumeClaim) error {
+func (c *console) printClaims(listed []*skep.VolumeClaim) error {
 	if c.format == "json" {
-		return writeJSONArray(c.Out, claims)
+		return writeJSONArray(c.Out, listed)
 	}
-	return rows(c, claims, []column[*skep.VolumeClaim]{
+	return rows(c, listed, []column[*skep.VolumeClaim]{
 		{"VOLUME", (*skep.VolumeClaim).GetVolume},
-		{"TASK", localdata.SlotName},
+		{"TASK", claims.SlotName},
 		{"NODE", (*skep.VolumeClaim).GetHostname},
 		{"STATE", func(v *skep.VolumeClaim) string {
 			if v.Copied {
@@ -92,9 +92,9 @@ func (c *console) printClaims(claims []*skep.VolumeClaim) error {
 			switch {
 			case v.Lost:
 				return "lost"
-			case localdata.LeftBehind(v):
+			case claims.LeftBehind(v):
 				return ""
-			case v.Doubt != skep.VolumeClaim_NONE && !localdata.Contradicted(v.Check):
+			case v.Doubt != skep.VolumeClaim_NONE && !claims.Contradicted(v.Check):
 				return "unconfirmed"
 			}
 			return strings.ToLower(v.Check.String())

@@ -18,9 +18,9 @@ import (
 	"skep/internal/backup/runs"
 	"skep/internal/stack"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/move"
 	"skep/internal/volumes/restore"
-	"skep/internal/workload/localdata"
 	"skep/raft"
 	"skep/store"
 	"skep/vfs"
@@ -104,7 +104,7 @@ func asRestored(ctx context.Context, s *store.Snapshot, now time.Time) (*store.S
 			return nil, fmt.Errorf("end the operations that were in progress: %w", err)
 		}
 	}
-	s, err := localdata.Restored(fork.Read(), now)
+	s, err := claims.Restored(fork.Read(), now)
 	if err != nil {
 		return nil, fmt.Errorf("mark the volume claims as restored: %w", err)
 	}

@@ -9,8 +9,8 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
-	"skep/internal/workload/localdata"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -71,7 +71,7 @@ const (
 
 type orchestrator struct {
 	view   *view
-	claims localdata.Index
+	claims claims.Index
 	// Cached progress of updates and jobs, by service ID.
 	rollouts map[string]*rollout
 	runs     map[string]*jobRun

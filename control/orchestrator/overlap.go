@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"skep/api"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
-	"skep/internal/workload/localdata"
 	"skep/model"
 )
 
@@ -79,22 +79,22 @@ func (p *planner) startFirstDeadlocks(svc *api.Service) func(slotID) bool {
 func (p *planner) keepsSuccessorFromData(svc *api.Service, old *api.Task) bool {
 	spec, n := svc.GetSpec().GetTask(), p.nodeOf(old)
 	numbered := old.GetSlot() > 0
-	if !numbered || !localdata.Possible(spec) || !keepsRoom(old) || !fit.Available(n) || !model.Suits(n, spec) {
+	if !numbered || !claims.Possible(spec) || !keepsRoom(old) || !fit.Available(n) || !model.Suits(n, spec) {
 		return false
 	}
 	next := &api.Task{
 		ServiceId: svc.GetId(), Slot: old.GetSlot(), Spec: spec,
 		Endpoint: &api.Endpoint{Ports: svc.GetSpec().GetEndpoint().GetPorts()},
 	}
-	if localdata.RoomFor(p.s, n, next) != localdata.RoomAfterPredecessor {
+	if claims.RoomFor(p.s, n, next) != claims.RoomAfterPredecessor {
 		return false
 	}
 	homes := p.claims.Homes(p.s, next)
-	elsewhere := func(h localdata.Home) bool { return h.NodeID() != n.GetId() }
+	elsewhere := func(h claims.Home) bool { return h.NodeID() != n.GetId() }
 	if len(homes) == 0 || elsewhere(homes[0]) {
 		return false
 	}
-	waits := func(h localdata.Home) bool { return h.Held && (elsewhere(h) || localdata.Contradicted(h.Check)) }
+	waits := func(h claims.Home) bool { return h.Held && (elsewhere(h) || claims.Contradicted(h.Check)) }
 	return !slices.ContainsFunc(homes, waits)
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 )
 
@@ -110,8 +110,8 @@ type candidate struct {
 // whatever the spread, and under the policy hold whatever their health.
 func (p *planner) surplus(svc *api.Service, keep uint64) []uint64 {
 	candidates := p.candidates(svc) // sorted below so that the ones to keep come first
-	hasData := localdata.Tracked(svc)
-	held := hasData && localdata.Holds(p.s, svc)
+	hasData := claims.Tracked(svc)
+	held := hasData && claims.Holds(p.s, svc)
 	slices.SortFunc(candidates, func(a, b candidate) int {
 		if held || a.health == b.health {
 			return cmp.Compare(a.slot, b.slot)

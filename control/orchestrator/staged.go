@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
-	"skep/internal/workload/localdata"
 	"skep/model"
 )
 
@@ -179,8 +179,8 @@ func (p *planner) couldRun(n *api.Node, t *api.Task, gone ...*api.Task) bool {
 		return false
 	}
 	svc, _ := p.s.Services.Get(t.GetServiceId())
-	elsewhere := func(h localdata.Home) bool { return h.NodeID() != n.GetId() }
-	if localdata.Holds(p.s, svc) && slices.ContainsFunc(p.claims.Homes(p.s, t), elsewhere) {
+	elsewhere := func(h claims.Home) bool { return h.NodeID() != n.GetId() }
+	if claims.Holds(p.s, svc) && slices.ContainsFunc(p.claims.Homes(p.s, t), elsewhere) {
 		return false
 	}
 	return fit.Admits(n, t, slices.DeleteFunc(p.holders(n), func(o *api.Task) bool { return slices.Contains(gone, o) }))
@@ -189,7 +189,7 @@ func (p *planner) couldRun(n *api.Node, t *api.Task, gone ...*api.Task) bool {
 // dataProblem returns why the update would leave a working slot waiting for its data for ever, or "".
 func (u *updater) dataProblem() string {
 	spec := u.svc.GetSpec().GetTask()
-	if len(spec.GetPlacement().GetConstraints()) == 0 || !localdata.Possible(spec) || !localdata.Holds(u.s, u.svc) {
+	if len(spec.GetPlacement().GetConstraints()) == 0 || !claims.Possible(spec) || !claims.Holds(u.s, u.svc) {
 		return ""
 	}
 	for _, at := range u.r.nextSlots(u.r.todo) {
@@ -199,8 +199,8 @@ func (u *updater) dataProblem() string {
 			}
 			return fmt.Sprintf("%s is on node %s, which the constraints exclude (%s is hold). To move the data, %s, and deploy again. "+
 				"To start without the data, set the label %[3]s=move",
-				localdata.DataName(home.Claim.GetVolume()), home.Claim.GetHostname(), state.LocalDataLabel,
-				localdata.HowToMove(u.s, home.Claim))
+				claims.DataName(home.Claim.GetVolume()), home.Claim.GetHostname(), state.LocalDataLabel,
+				claims.HowToMove(u.s, home.Claim))
 		}
 	}
 	return ""

@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -48,10 +48,10 @@ func (s *scheduler) dataKeys(c store.Change, dirty func(key)) {
 		prev, _ := c.Old.(*api.Task)
 		cur, _ := c.New.(*api.Task)
 		unchanged := holds(prev) == holds(cur) && active(prev) == active(cur) && leaving(prev) == leaving(cur)
-		if t := cmp.Or(cur, prev); localdata.Possible(t.GetSpec()) && !unchanged {
+		if t := cmp.Or(cur, prev); claims.Possible(t.GetSpec()) && !unchanged {
 			dirty(slotKey(t))
 		}
-		if prepared(cur) && !prepared(prev) && localdata.Possible(cur.GetSpec()) {
+		if prepared(cur) && !prepared(prev) && claims.Possible(cur.GetSpec()) {
 			dirty(key{data: dataKey{op: sightTask, id: cur.GetId()}})
 		}
 		return
@@ -91,14 +91,14 @@ func policyOf(svc *api.Service) state.LocalDataPolicy {
 // unclaimedKeys marks the slots whose claims are missing or wrong, as after an upgrade or a takeover.
 func (s *scheduler) unclaimedKeys(snap *store.Snapshot, dirty func(key)) {
 	for t := range snap.Tasks.All() {
-		if !holds(t) || !localdata.Possible(t.GetSpec()) {
+		if !holds(t) || !claims.Possible(t.GetSpec()) {
 			continue
 		}
 		if len(s.claims.Updates(snap, t.GetServiceId(), t.GetSlot(), s.now).Put) > 0 {
 			dirty(slotKey(t))
 		}
 	}
-	for _, t := range localdata.LastRuns(snap) {
+	for _, t := range claims.LastRuns(snap) {
 		dirty(key{data: dataKey{op: seedTask, id: t.GetId()}})
 	}
 }
@@ -120,7 +120,7 @@ func (p *planner) planData(k key) {
 		p.writeClaims(p.claims.Seeds(p.s, t, p.env.Now))
 	case claimNode:
 		for t := range p.s.TasksOn(d.id) {
-			if holds(t) && localdata.Possible(t.GetSpec()) {
+			if holds(t) && claims.Possible(t.GetSpec()) {
 				p.out.Again(slotKey(t))
 			}
 		}
@@ -141,12 +141,12 @@ func (p *planner) planData(k key) {
 
 // claim records the local data of t in the transaction that assigns it.
 func (p *planner) claim(t *api.Task) {
-	if localdata.Possible(t.GetSpec()) {
+	if claims.Possible(t.GetSpec()) {
 		p.writeClaims(p.claims.Placed(p.s, t, p.env.Now))
 	}
 }
 
-func (p *planner) writeClaims(updates localdata.Updates) {
+func (p *planner) writeClaims(updates claims.Updates) {
 	for _, id := range updates.Delete {
 		if r, exists := p.s.Resources.Get(id); exists {
 			p.out.Delete(r)

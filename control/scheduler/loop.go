@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -41,7 +41,7 @@ type key struct {
 
 type scheduler struct {
 	*view
-	claims     localdata.Index
+	claims     claims.Index
 	reviewed   time.Time     // start of the last review
 	pause      time.Duration // minimum time until the next review
 	unreviewed []string      // classes left in the current review

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 )
 
 // avoidOutdated changes r if it could lead t to an outdated copy of another slot's data. The task then goes to the
@@ -14,13 +14,13 @@ func (p *planner) avoidOutdated(t *api.Task, d *requirements, r route) route {
 	possible := func(n *node) bool {
 		return n != nil && n.object != nil && (r.to == nil || r.to == n) && d.eligible(n.object) && p.hasRoom(t, d, n)
 	}
-	i := slices.IndexFunc(copies, func(h localdata.Home) bool { return possible(p.byID[h.NodeID()]) })
+	i := slices.IndexFunc(copies, func(h claims.Home) bool { return possible(p.byID[h.NodeID()]) })
 	if i < 0 {
 		return r
 	}
 	var best *node
 	for _, n := range p.nodes {
-		taken := func(h localdata.Home) bool {
+		taken := func(h claims.Home) bool {
 			return h.NodeID() == n.id || p.claims.ClaimedOn(p.s, h.Claim.Source, n.object)
 		}
 		if possible(n) && !slices.ContainsFunc(copies, taken) && (best == nil || n.active < best.active) {
@@ -28,19 +28,19 @@ func (p *planner) avoidOutdated(t *api.Task, d *requirements, r route) route {
 		}
 	}
 	if best == nil {
-		return route{waitFor: copies[i].NodeID(), reason: localdata.Outdated(copies[i])}
+		return route{waitFor: copies[i].NodeID(), reason: claims.Outdated(copies[i])}
 	}
 	return route{to: best}
 }
 
 // dataObstacle returns why the preassigned task t must not start on its node, or "".
 func (p *planner) dataObstacle(t *api.Task) string {
-	if !localdata.Possible(t.GetSpec()) {
+	if !claims.Possible(t.GetSpec()) {
 		return ""
 	}
 	for _, h := range p.claims.OutdatedFor(p.s, t) {
 		if h.NodeID() == t.GetNodeId() {
-			return localdata.Outdated(h)
+			return claims.Outdated(h)
 		}
 	}
 	return p.claims.AwaitedChange(p.s, t)

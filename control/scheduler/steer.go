@@ -8,8 +8,8 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
-	"skep/internal/workload/localdata"
 	"skep/model"
 )
 
@@ -75,7 +75,7 @@ func (p *planner) steerParked(k key) {
 }
 
 // steered reports whether the node of t depends on more than its class: on its data or its predecessor.
-func steered(t *api.Task) bool { return localdata.Possible(t.GetSpec()) || needsPredecessorsRoom(t) }
+func steered(t *api.Task) bool { return claims.Possible(t.GetSpec()) || needsPredecessorsRoom(t) }
 
 // steer assigns a pending task to the node with its data, or parks it there. It also places a staged task.
 // It returns false if the task is in its group afterwards, to be scheduled like any other.
@@ -145,34 +145,34 @@ func (p *planner) routeOf(t *api.Task, d *requirements) route {
 		return route{}
 	}
 	for _, h := range homes {
-		if h.Held && localdata.Contradicted(h.Check) {
+		if h.Held && claims.Contradicted(h.Check) {
 			return route{waitFor: h.NodeID(), reason: p.claims.Contradiction(p.s, h)}
 		}
 	}
 	home, holding := homes[0], homes[0].Held
 	wait := func(format string, args ...any) route {
-		where := fmt.Sprintf("%s is on node %s", localdata.DataName(home.Claim.Volume), home.Claim.Hostname)
+		where := fmt.Sprintf("%s is on node %s", claims.DataName(home.Claim.Volume), home.Claim.Hostname)
 		return route{waitFor: home.NodeID(), reason: where + fmt.Sprintf(format, args...)}
 	}
 	const policy = " (" + state.LocalDataLabel + " is hold)"
 	var (
 		n         = p.byID[home.NodeID()]
-		elsewhere = slices.IndexFunc(homes, func(h localdata.Home) bool { return h.Held && h.NodeID() != home.NodeID() })
+		elsewhere = slices.IndexFunc(homes, func(h claims.Home) bool { return h.Held && h.NodeID() != home.NodeID() })
 		eligible  = home.Node != nil && d.eligible(home.Node)
-		room      = localdata.NoRoom
+		room      = claims.NoRoom
 	)
 	if eligible {
-		room = localdata.RoomFor(p.s, home.Node, t)
+		room = claims.RoomFor(p.s, home.Node, t)
 	}
 	switch {
 	case elsewhere >= 0:
 		other := homes[elsewhere].Claim
-		return wait(", but %s is on node %s"+policy, localdata.DataName(other.Volume), other.Hostname)
-	case room == localdata.RoomAfterStops:
+		return wait(", but %s is on node %s"+policy, claims.DataName(other.Volume), other.Hostname)
+	case room == claims.RoomAfterStops:
 		return route{waitFor: home.NodeID()}
-	case room == localdata.RoomNow && localdata.UsedByRemovedService(p.s, home.Node, t):
+	case room == claims.RoomNow && claims.UsedByRemovedService(p.s, home.Node, t):
 		return route{waitFor: home.NodeID()}
-	case room == localdata.RoomAfterPredecessor && !p.hasRoom(t, d, n):
+	case room == claims.RoomAfterPredecessor && !p.hasRoom(t, d, n):
 		return wait(", which has room once the previous task has stopped")
 	case eligible && p.hasRoom(t, d, n):
 		return route{to: n}

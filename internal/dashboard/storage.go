@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/docker/enginedisk"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
@@ -56,12 +56,12 @@ type claimRow struct {
 // claimRows returns the first volume claims on a node, and the number of others.
 func claimRows(s *store.Snapshot, nodeID string) (rows []claimRow, more int) {
 	elsewhere := func(c *skep.VolumeClaim) bool { return c.NodeId != nodeID }
-	claims, more := head(slices.DeleteFunc(localdata.List(s), elsewhere), rowsPerPage)
+	listed, more := head(slices.DeleteFunc(claims.List(s), elsewhere), rowsPerPage)
 	backups := coverage.Status(s, time.Now())
-	for _, c := range claims {
+	for _, c := range listed {
 		row := claimRow{
 			Volume: clip(c.Volume, maxLabelLen), Since: timestamp(c.Since.AsTime()),
-			Slot: link{Text: localdata.SlotName(c)}, State: badge{words(c.State), toneIdle},
+			Slot: link{Text: claims.SlotName(c)}, State: badge{words(c.State), toneIdle},
 		}
 		if svc, ok := s.Services.Named(c.Service); ok {
 			row.Slot.Path = servicePath(svc.GetId())
@@ -76,10 +76,10 @@ func claimRows(s *store.Snapshot, nodeID string) (rows []claimRow, more int) {
 		if c.Copied {
 			row.State = badge{"outdated copy", toneIdle}
 		}
-		if localdata.Contradicted(c.Check) {
+		if claims.Contradicted(c.Check) {
 			row.State = badge{words(c.Check), toneWarning}
 		}
-		if !localdata.LeftBehind(c) {
+		if !claims.LeftBehind(c) {
 			row.BackedUp, row.Backup = backupOf(backups, c)
 		}
 		rows = append(rows, row)
@@ -90,7 +90,7 @@ func claimRows(s *store.Snapshot, nodeID string) (rows []claimRow, more int) {
 // backupOf returns the time of the last good backup of a claim's data, and what is wrong with its backups.
 func backupOf(backups []*skep.DataBackup, c *skep.VolumeClaim) (at string, _ badge) {
 	i := slices.IndexFunc(backups, func(b *skep.DataBackup) bool {
-		return b.NodeId == c.NodeId && (b.Name == c.Volume || localdata.Within(c.Volume, b.Name))
+		return b.NodeId == c.NodeId && (b.Name == c.Volume || claims.Within(c.Volume, b.Name))
 	})
 	if i < 0 {
 		return "", badge{"none", toneIdle}

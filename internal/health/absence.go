@@ -9,7 +9,7 @@ import (
 	"skep/control/orchestrator"
 	"skep/internal/jobs/schedule"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -44,8 +44,8 @@ func neededNodes(s *store.Snapshot, t *api.Task) []*api.Node {
 			return []*api.Node{n}
 		}
 	}
-	if localdata.Possible(t.GetSpec()) {
-		if homes := localdata.NewIndex(s).Homes(s, t); len(homes) > 0 && homes[0].Held {
+	if claims.Possible(t.GetSpec()) {
+		if homes := claims.NewIndex(s).Homes(s, t); len(homes) > 0 && homes[0].Held {
 			return []*api.Node{homes[0].Node}
 		}
 	}

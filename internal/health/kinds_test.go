@@ -15,7 +15,7 @@ import (
 	"skep/internal/health/problem"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
@@ -319,7 +319,7 @@ var courses = map[problem.Kind]course{
 	problem.DataUnconfirmed: {
 		start: step{func(w *world) {
 			w.startDatabase()
-			c := localdata.List(w.Store.Read())[0]
+			c := claims.List(w.Store.Read())[0]
 			c.Doubt, c.State = skep.VolumeClaim_RESTORED, skep.VolumeClaim_IDLE
 			w.Do(w.t, func(tx *store.Tx) error { return collection.VolumeClaims().Put(tx, c) })
 		}, "it is not confirmed that volume data on node a has the current data of db.1", "restored", "swarmctl volume confirm data"},

@@ -11,7 +11,7 @@ import (
 	"skep/internal/health/problem"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -25,26 +25,26 @@ func (h *check) checkLocalData() {
 	if s == nil {
 		return
 	}
-	x := localdata.NewIndex(s)
-	claims := localdata.List(s)
+	x := claims.NewIndex(s)
+	listed := claims.List(s)
 	var outdated, left, missing, unconfirmed, written []finding
-	for _, c := range claims {
+	for _, c := range listed {
 		home := x.HomeOf(s, c)
 		_, inService := s.Services.Named(c.Service)
 		switch {
 		case c.Copied:
-			if localdata.OutdatedCopy(claims, c.Volume, c.NodeId) == c {
-				outdated = append(outdated, outdatedCopy(claims, c))
+			if claims.OutdatedCopy(listed, c.Volume, c.NodeId) == c {
+				outdated = append(outdated, outdatedCopy(listed, c))
 			}
 		case c.Restored && model.NodeLost(home.Node): // it matters only if that node returns
-		case localdata.LeftBehind(c):
+		case claims.LeftBehind(c):
 			left = append(left, h.leftBehind(s, c))
 		case c.Check == skep.VolumeClaim_DISCARDED || !inService: // the plan of its next deploy says so
-		case localdata.Contradicted(c.Check):
+		case claims.Contradicted(c.Check):
 			missing = append(missing, finding{
 				kind: problem.DataMissing, about: ofClaim(c, home.Node),
-				what: fmt.Sprintf("task %s does not have its data in volume %s", localdata.SlotName(c), c.Volume),
-				why:  x.Contradiction(s, home), next: explain.WithRestore(s, c, h.Now, localdata.WaysOut(s, c, c.Check)),
+				what: fmt.Sprintf("task %s does not have its data in volume %s", claims.SlotName(c), c.Volume),
+				why:  x.Contradiction(s, home), next: explain.WithRestore(s, c, h.Now, claims.WaysOut(s, c, c.Check)),
 			})
 		case c.Doubt != skep.VolumeClaim_NONE:
 			unconfirmed = append(unconfirmed, unconfirmedClaim(s, x, home))
@@ -75,7 +75,7 @@ func (h *check) reportSome(findings []finding, more, why string) {
 }
 
 func ofClaim(c *skep.VolumeClaim, n *api.Node) subject {
-	about := ofName(fmt.Sprintf("%s/%s/%s", c.NodeId, localdata.SlotName(c), c.Volume))
+	about := ofName(fmt.Sprintf("%s/%s/%s", c.NodeId, claims.SlotName(c), c.Volume))
 	about.nodeID = c.NodeId
 	if n != nil {
 		about.nodeID = n.GetId()
@@ -86,23 +86,23 @@ func ofClaim(c *skep.VolumeClaim, n *api.Node) subject {
 func (h *check) leftBehind(s *store.Snapshot, c *skep.VolumeClaim) finding {
 	f := finding{
 		kind: problem.DataLeftBehind, about: ofClaim(c, nil).because(h.node(c.NodeId)),
-		what: fmt.Sprintf("task %s left %s behind on node %s", localdata.SlotName(c), localdata.DataName(c.Volume), c.Hostname),
+		what: fmt.Sprintf("task %s left %s behind on node %s", claims.SlotName(c), claims.DataName(c.Volume), c.Hostname),
 		why:  fmt.Sprintf("it moved to node %s without that data", c.MovedToHostname),
-		next: fmt.Sprintf("copy what you need from %s, then run '%s'", c.Hostname, localdata.ReleaseCommand(s, c)),
+		next: fmt.Sprintf("copy what you need from %s, then run '%s'", c.Hostname, claims.ReleaseCommand(s, c)),
 	}
 	if c.Restored {
 		f.why = fmt.Sprintf("a backup of it was restored on node %s, and this copy may be newer", c.MovedToHostname)
 	}
 	if c.Lost {
 		f.about = ofClaim(c, nil)
-		f.what = fmt.Sprintf("task %s started without its data in volume %s", localdata.SlotName(c), c.Volume)
+		f.what = fmt.Sprintf("task %s started without its data in volume %s", claims.SlotName(c), c.Volume)
 		f.why = fmt.Sprintf("node %s no longer had the current copy", c.Hostname)
-		f.next = fmt.Sprintf("restore the data if you need it, then run '%s'", localdata.ReleaseCommand(s, c))
+		f.next = fmt.Sprintf("restore the data if you need it, then run '%s'", claims.ReleaseCommand(s, c))
 	}
 	return f
 }
 
-func outdatedCopy(claims []*skep.VolumeClaim, c *skep.VolumeClaim) finding {
+func outdatedCopy(listed []*skep.VolumeClaim, c *skep.VolumeClaim) finding {
 	about := ofName(c.NodeId + "/" + c.Volume)
 	about.nodeID = c.NodeId
 	f := finding{
@@ -111,14 +111,14 @@ func outdatedCopy(claims []*skep.VolumeClaim, c *skep.VolumeClaim) finding {
 		why:  "the volume was moved to node " + c.MovedToHostname,
 		next: fmt.Sprintf("to free the space, run 'swarmctl volume discard %s --node %s'", c.Volume, c.Hostname),
 	}
-	if !localdata.Superseded(claims, c) {
+	if !claims.Superseded(listed, c) {
 		f.why += ", but no node confirms that it has that data"
 		f.next = "keep this copy, which may be the last, until 'swarmctl volume claims' shows the moved data as verified"
 	}
 	return f
 }
 
-func unconfirmedClaim(s *store.Snapshot, x *localdata.Index, home localdata.Home) finding {
+func unconfirmedClaim(s *store.Snapshot, x *claims.Index, home claims.Home) finding {
 	c := home.Claim
 	why, silent := "the machine has joined again, and may have been rebuilt", []string{c.Hostname}
 	if c.Doubt == skep.VolumeClaim_RESTORED {
@@ -130,19 +130,19 @@ func unconfirmedClaim(s *store.Snapshot, x *localdata.Index, home localdata.Home
 			silent = append(silent, state.NodeName(n))
 		}
 	}
-	next := fmt.Sprintf("check the data on %s, then run '%s'", c.Hostname, localdata.ConfirmCommand(s, c))
+	next := fmt.Sprintf("check the data on %s, then run '%s'", c.Hostname, claims.ConfirmCommand(s, c))
 	if len(silent) > 0 && pair.MachineOf(s.Nodes.Get, home.Node).Paired() && !strings.HasPrefix(c.Volume, "/") {
 		next = fmt.Sprintf("wait for swarmd to report from %s; or %s", strings.Join(silent, " and "), next)
 	}
 	return finding{
 		kind: problem.DataUnconfirmed, about: ofClaim(c, home.Node).because(home.Node),
 		what: fmt.Sprintf("it is not confirmed that %s on node %s has the current data of %s",
-			localdata.DataName(c.Volume), c.Hostname, localdata.SlotName(c)),
+			claims.DataName(c.Volume), c.Hostname, claims.SlotName(c)),
 		why: why, next: next,
 	}
 }
 
-func outsideWriters(s *store.Snapshot, x *localdata.Index, svc *api.Service) []finding {
+func outsideWriters(s *store.Snapshot, x *claims.Index, svc *api.Service) []finding {
 	var findings []finding
 	for _, w := range x.OutsideWriters(s, svc) {
 		if onlyReads(svc, w.Volume) {

@@ -23,7 +23,7 @@ import (
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/testing/sim"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
 	"skep/store"
 )
@@ -120,7 +120,7 @@ func (w *world) saved(failure string) {
 func (w *world) volumes(volumes ...*skep.ReportedVolume) {
 	w.Do(w.t, func(tx *store.Tx) error {
 		n, _ := tx.Nodes.Get("a")
-		return localdata.NewIndex(tx.Snapshot).Request(tx.Snapshot, n).Record(tx, &skep.VolumeReport{Volumes: volumes})
+		return claims.NewIndex(tx.Snapshot).Request(tx.Snapshot, n).Record(tx, &skep.VolumeReport{Volumes: volumes})
 	})
 }
 

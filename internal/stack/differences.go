@@ -8,7 +8,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 )
 
@@ -64,7 +64,7 @@ func restartWarnings(c *skep.StackChange, old, svc *api.Service) []string {
 	tag, digest, _ := strings.Cut(after.GetImage(), "@")
 	written := svc.GetSpec().GetAnnotations().GetLabels()[compose.ImageLabel]
 	moved := tag == oldTag && oldDigest != "" && digest != "" && digest != oldDigest && !strings.Contains(written, "@")
-	if moved && localdata.Tracked(svc) && !model.Job(svc.GetSpec()) {
+	if moved && claims.Tracked(svc) && !model.Job(svc.GetSpec()) {
 		warnings = append(warnings, "the tag "+tag+" now names another image, which will run on the existing data; if that "+
 			"may be a new major version, name a version in the tag, or set pull_policy: missing")
 	}

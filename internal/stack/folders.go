@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -22,25 +22,25 @@ func (s *simulation) abandonedFolders(svc *api.Service) []volumeNote {
 		return nil
 	}
 	stack, name := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel], store.NameOf(svc)
-	claims := slices.DeleteFunc(localdata.List(s.before), func(c *skep.VolumeClaim) bool {
-		return c.Service != name || localdata.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED
+	claimed := slices.DeleteFunc(claims.List(s.before), func(c *skep.VolumeClaim) bool {
+		return c.Service != name || claims.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED
 	})
 	mounts := mountsOf(svc.GetSpec().GetTask())
 	old, _ := s.before.Services.Named(name)
 	notes := s.abandonedInnerFolders(svc)
 	for _, m := range mounts {
-		isBind := m.Type == api.Mount_BIND && !m.Readonly && !localdata.SystemPath(m.Source)
+		isBind := m.Type == api.Mount_BIND && !m.Readonly && !claims.SystemPath(m.Source)
 		known := mountsSource(mountsOf(old.GetSpec().GetTask()), m.Source) ||
-			slices.ContainsFunc(claims, func(c *skep.VolumeClaim) bool { return c.Volume == m.Source })
+			slices.ContainsFunc(claimed, func(c *skep.VolumeClaim) bool { return c.Volume == m.Source })
 		if known || !isBind && !compose.IsFolderVolume(stack, m.Source) {
 			continue
 		}
-		for _, c := range claims {
+		for _, c := range claimed {
 			ofFolder := compose.IsFolderVolume(stack, c.Volume) || !isBind && path.IsAbs(c.Volume)
 			if ofFolder && !mountsSource(mounts, c.Volume) {
 				notes = append(notes, volumeNote{fmt.Sprintf("it would start with %s and abandon its data in %s on %s; "+
 					"mount the folder that it had, or give that data up: remove the service and run '%s'",
-					localdata.DataName(m.Source), localdata.DataName(c.Volume), c.Hostname, localdata.ReleaseCommand(s.before, c)), true})
+					claims.DataName(m.Source), claims.DataName(c.Volume), c.Hostname, claims.ReleaseCommand(s.before, c)), true})
 			}
 		}
 	}
@@ -52,17 +52,17 @@ func (s *simulation) abandonedFolders(svc *api.Service) []volumeNote {
 func (s *simulation) abandonedInnerFolders(svc *api.Service) []volumeNote {
 	stack, mounts := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel], mountsOf(svc.GetSpec().GetTask())
 	var notes []volumeNote
-	for _, c := range localdata.List(s.before) {
+	for _, c := range claims.List(s.before) {
 		outer := slices.IndexFunc(mounts, func(m *api.Mount) bool { return compose.IsInnerFolder(stack, c.Volume, m.Source) })
-		if outer < 0 || mountsSource(mounts, c.Volume) || localdata.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED {
+		if outer < 0 || mountsSource(mounts, c.Volume) || claims.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED {
 			continue
 		}
 		uses := func(other *api.Service) bool { return mountsSource(mountsOf(other.GetSpec().GetTask()), c.Volume) }
 		if c.Service == store.NameOf(svc) || !slices.ContainsFunc(servicesOf(s.store.Read(), stack), uses) {
 			notes = append(notes, volumeNote{fmt.Sprintf("it would mount %s and abandon the inner folder in %s on %s; "+
 				"keep the mount of that folder, or give that data up: remove the service and run '%s'",
-				localdata.DataName(mounts[outer].Source), localdata.DataName(c.Volume), c.Hostname,
-				localdata.ReleaseCommand(s.before, c)), true})
+				claims.DataName(mounts[outer].Source), claims.DataName(c.Volume), c.Hostname,
+				claims.ReleaseCommand(s.before, c)), true})
 		}
 	}
 	return notes

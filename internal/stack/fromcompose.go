@@ -11,7 +11,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -58,7 +58,7 @@ func (s *simulation) hasVolume(name string) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(localdata.List(s.before), func(c *skep.VolumeClaim) bool {
+	return slices.ContainsFunc(claims.List(s.before), func(c *skep.VolumeClaim) bool {
 		return c.Volume == name && c.Check != skep.VolumeClaim_DISCARDED
 	})
 }

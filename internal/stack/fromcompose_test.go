@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
@@ -23,7 +23,7 @@ func TestPlanWithTheFoldersOfAComposeProject(t *testing.T) {
 			Project: project, Service: "db", ProjectPath: "/srv/app", Path: "/srv/app/data", Target: "/data", Writer: writer,
 		}
 		if err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
-			return localdata.Request{NodeID: "n0"}.Record(tx, &skep.VolumeReport{Volumes: volumes, ComposeFolders: []*skep.ComposeFolder{folder}})
+			return claims.Request{NodeID: "n0"}.Record(tx, &skep.VolumeReport{Volumes: volumes, ComposeFolders: []*skep.ComposeFolder{folder}})
 		}); err != nil {
 			t.Fatal(err)
 		}

@@ -8,20 +8,20 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
 
 // claimChanges compares the claims before and after a simulated deployment.
 type claimChanges struct {
-	before, after *localdata.Index
+	before, after *claims.Index
 	leftBehind    map[string][]*skep.VolumeClaim // the new records, by service name
 }
 
 func compareClaims(before, after *store.Snapshot) *claimChanges {
-	changes := &claimChanges{localdata.NewIndex(before), localdata.NewIndex(after), map[string][]*skep.VolumeClaim{}}
-	for _, c := range localdata.List(after) {
+	changes := &claimChanges{claims.NewIndex(before), claims.NewIndex(after), map[string][]*skep.VolumeClaim{}}
+	for _, c := range claims.List(after) {
 		_, existed := before.Resources.Get(state.VolumeClaimID(c))
 		if c.State == skep.VolumeClaim_LEFT_BEHIND && !existed && !c.Lost {
 			changes.leftBehind[c.Service] = append(changes.leftBehind[c.Service], c)
@@ -49,9 +49,9 @@ func (s *simulation) dataWarnings(svc *api.Service) []string {
 		// A job that runs away from its data again leaves no new record.
 		for _, home := range append(s.claims.before.Homes(after, t), s.claims.after.Homes(after, t)...) {
 			switch {
-			case localdata.Contradicted(home.Check):
+			case claims.Contradicted(home.Check):
 				warnings = append(warnings, fmt.Sprintf("it starts without its data, because %s: %s",
-					s.claims.before.Contradiction(s.before, home), localdata.HowToHold))
+					s.claims.before.Contradiction(s.before, home), claims.HowToHold))
 			case home.NodeID() != t.NodeId && !home.Found:
 				left = append(left, home.Claim)
 			}
@@ -59,7 +59,7 @@ func (s *simulation) dataWarnings(svc *api.Service) []string {
 	}
 	for _, c := range left {
 		warnings = append(warnings, fmt.Sprintf("it leaves %s behind on %s: %s",
-			localdata.DataName(c.Volume), c.Hostname, localdata.HowToHold))
+			claims.DataName(c.Volume), c.Hostname, claims.HowToHold))
 	}
 	slices.Sort(warnings)
 	return slices.Compact(warnings)
@@ -74,11 +74,11 @@ func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Tas
 		n, _ := s.before.Nodes.Get(old.NodeId)
 		replaced, _ := after.Tasks.Get(old.Id)
 		startsFirst := overlapped(replaced)
-		switch shared := localdata.Shared(svc, t, old); {
+		switch shared := claims.Shared(svc, t, old); {
 		case startsFirst && len(shared) > 0 && old.NodeId == t.NodeId:
 			return fmt.Sprintf("the update is start-first: two tasks share %s until the old one has stopped",
-				localdata.Names(shared, n))
-		case !localdata.Single(svc):
+				claims.Names(shared, n))
+		case !claims.Single(svc):
 		case model.NodeLost(n):
 			return fmt.Sprintf(
 				"node %s is down: the only replica may still be running there when its replacement starts",

@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
@@ -66,9 +66,9 @@ func TestJobAwayFromLocalData(t *testing.T) {
 	oneOff := job("once", "scratch")
 	oneOff.Annotations.Labels[state.OneOffLabel] = "true"
 	f.mustApply(servicePart(db), servicePart(backup), servicePart(oneOff))
-	claims := localdata.List(f.Store.Read())
-	got := localdata.Summary(claims)
-	if got != "backup (volume data on n0), db.1 (volume data on n0)" || !localdata.LeftBehind(claims[0]) {
-		t.Errorf("want the claim of db and a record that backup ran without its data: %v", claims)
+	claimed := claims.List(f.Store.Read())
+	got := claims.Summary(claimed)
+	if got != "backup (volume data on n0), db.1 (volume data on n0)" || !claims.LeftBehind(claimed[0]) {
+		t.Errorf("want the claim of db and a record that backup ran without its data: %v", claimed)
 	}
 }

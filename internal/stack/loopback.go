@@ -15,7 +15,7 @@ import (
 	"skep/internal/stack/compose"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -141,12 +141,12 @@ func isActive(n *api.Node) bool {
 // dataNodes returns the nodes that have claimed the volumes of a spec, or else those that report one.
 func dataNodes(s *store.Snapshot, spec *api.ServiceSpec) []string {
 	mounts, index := slices.DeleteFunc(slices.Clone(mountsOf(spec.Task)), func(m *api.Mount) bool {
-		return m.Type != api.Mount_BIND && !localdata.IsLocalVolume(m)
-	}), localdata.NewIndex(s)
+		return m.Type != api.Mount_BIND && !claims.IsLocalVolume(m)
+	}), claims.NewIndex(s)
 	var own, shared, reported []string
-	for _, c := range localdata.List(s) {
+	for _, c := range claims.List(s) {
 		switch {
-		case localdata.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED || !mountsSource(mounts, c.Volume):
+		case claims.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED || !mountsSource(mounts, c.Volume):
 		case c.Service == spec.Annotations.Name:
 			own = append(own, index.HomeOf(s, c).NodeID())
 		default:

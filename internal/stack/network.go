@@ -8,7 +8,7 @@ import (
 	"skep/internal/health/netfault"
 	"skep/internal/state"
 	"skep/internal/text/escape"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -35,7 +35,7 @@ func (r *request) lacksNetwork(s *store.Snapshot) bool {
 // onlyABridge returns an error if a node reports a bridge network with a name that the swarm lacks.
 func onlyABridge(s *store.Snapshot, name string) error {
 	var nodes []string
-	reports := localdata.NewIndex(s)
+	reports := claims.NewIndex(s)
 	for n := range s.Nodes.All() {
 		if slices.Contains(reports.Inventory(n.GetId()).GetReport().GetBridgeNetworks(), name) {
 			nodes = append(nodes, state.NodeName(n))

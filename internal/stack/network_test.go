@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/control/allocator"
 	"skep/internal/state/collection"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
@@ -57,7 +57,7 @@ func TestExternalNetworkThatIsABridge(t *testing.T) {
 	expectRefusal(t, f.mustPlan(servicePart(web)), "but was not found")
 	f.WithReports = func(ctx context.Context) (*store.Snapshot, error) {
 		err := f.Store.Update(ctx, func(tx *store.Tx) error {
-			return localdata.Request{NodeID: "n0"}.Record(tx, &skep.VolumeReport{BridgeNetworks: []string{"proxy"}})
+			return claims.Request{NodeID: "n0"}.Record(tx, &skep.VolumeReport{BridgeNetworks: []string{"proxy"}})
 		})
 		return f.Store.Read(), err
 	}

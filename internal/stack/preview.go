@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/netfault"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 )
 
 // PreviewUpdate reports what updating one service would do to its local data and its only replica, and which
@@ -19,7 +19,7 @@ func (s *Server) PreviewUpdate(ctx context.Context, r *skep.PreviewUpdateRequest
 	current, exists := snapshot.Services.Get(r.GetServiceId())
 	// Clients ask before every update, and 'docker stack deploy' updates services that have not changed.
 	unchanged := r.GetRollback() == api.UpdateServiceRequest_NONE && proto.Equal(r.GetSpec(), current.GetSpec())
-	atRisk := localdata.Tracked(current) || localdata.Possible(r.GetSpec().GetTask()) || localdata.Single(current) ||
+	atRisk := claims.Tracked(current) || claims.Possible(r.GetSpec().GetTask()) || claims.Single(current) ||
 		slices.ContainsFunc(netfault.Stored(snapshot).GetLinks(), netfault.Broken)
 	if exists && (unchanged || !atRisk) {
 		return &skep.PreviewUpdateResponse{}, nil

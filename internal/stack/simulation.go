@@ -9,7 +9,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/simulate"
 	"skep/model"
 	"skep/store"
@@ -33,8 +33,8 @@ type simulation struct {
 	changed   []string             // IDs of tasks that an agent may have to act on
 	steps     int
 	truncated bool
-	claims    *claimChanges    // computed once the simulation has ended
-	reports   *localdata.Index // of before, computed when it is needed
+	claims    *claimChanges // computed once the simulation has ended
+	reports   *claims.Index // of before, computed when it is needed
 }
 
 // followed is a service of the stack.

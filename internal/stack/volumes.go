@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -84,7 +84,7 @@ func (d *planner) checkVolumes() error {
 // volumeNotes returns the findings that apply whether or not the deployment changes svc.
 func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
 	if s.reports == nil {
-		s.reports = localdata.NewIndex(s.before)
+		s.reports = claims.NewIndex(s.before)
 	}
 	notes := append(s.abandonedFolders(svc), s.composeFolderNotes(svc)...)
 	for _, m := range mountsOf(svc.GetSpec().GetTask()) {
@@ -119,9 +119,9 @@ func (s *simulation) missingExternal(svc *api.Service, name string) []volumeNote
 			silent = append(silent, state.NodeName(n))
 		}
 	}
-	claimed := func(c *skep.VolumeClaim) bool { return c.Volume == name && !localdata.Contradicted(c.Check) }
+	claimed := func(c *skep.VolumeClaim) bool { return c.Volume == name && !claims.Contradicted(c.Check) }
 	switch remedy := "correct its name, or run 'docker volume create " + name + "' on a node"; {
-	case !heard || len(silent) > 0 && slices.ContainsFunc(localdata.List(s.before), claimed):
+	case !heard || len(silent) > 0 && slices.ContainsFunc(claims.List(s.before), claimed):
 		return nil
 	case len(silent) > 0:
 		slices.Sort(silent)
@@ -156,16 +156,16 @@ func (s *simulation) emptyStarts(after *store.Snapshot, svc *api.Service, t *api
 		}
 		warnings = append(warnings, x.Contradiction(s.before, h)+": "+outcome)
 	}
-	for _, m := range localdata.Mounts(svc, t) {
+	for _, m := range claims.Mounts(svc, t) {
 		name := m.NameOn(n)
 		if sibling := x.Sibling(s.before, svc, t, m); sibling.Claim != nil {
-			first, replica := localdata.SlotName(sibling.Claim), slotName(svc, t)
+			first, replica := claims.SlotName(sibling.Claim), slotName(svc, t)
 			if sibling.NodeID() == n.GetId() {
 				warnings = append(warnings, fmt.Sprintf("the new replica %s shares %s with %s on %s",
-					replica, localdata.DataName(name), first, state.NodeName(n)))
+					replica, claims.DataName(name), first, state.NodeName(n)))
 			} else {
 				warnings = append(warnings, fmt.Sprintf("the new replica %s starts on %s without the data of %s: "+
-					"each node has its own %s", replica, state.NodeName(n), first, localdata.DataName(name)))
+					"each node has its own %s", replica, state.NodeName(n), first, claims.DataName(name)))
 			}
 			continue
 		}

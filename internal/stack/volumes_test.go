@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -32,7 +32,7 @@ func (f fixture) report(id string, volumes ...*skep.ReportedVolume) {
 			}
 			n, _ = tx.Nodes.Get(id)
 		}
-		return localdata.NewIndex(tx.Snapshot).Request(tx.Snapshot, n).Record(tx, &skep.VolumeReport{Volumes: volumes})
+		return claims.NewIndex(tx.Snapshot).Request(tx.Snapshot, n).Record(tx, &skep.VolumeReport{Volumes: volumes})
 	}); err != nil {
 		f.tb.Fatal(err)
 	}

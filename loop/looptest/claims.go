@@ -6,16 +6,16 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
 // release deletes the unused claims to a local volume on a node.
 func (c *Cluster) release(tb TB, volume, node string) {
 	tb.Helper()
-	for _, claim := range localdata.List(c.Store.Read()) {
+	for _, claim := range claims.List(c.Store.Read()) {
 		if claim.Volume == volume && claim.NodeId == node && claim.State != skep.VolumeClaim_IN_USE {
-			c.Do(tb, func(tx *store.Tx) error { return localdata.Release(tx, []*skep.VolumeClaim{claim}) })
+			c.Do(tb, func(tx *store.Tx) error { return claims.Release(tx, []*skep.VolumeClaim{claim}) })
 		}
 	}
 }
@@ -32,12 +32,12 @@ func (c *Cluster) upgrade(tb TB) {
 
 func claimsText(s *store.Snapshot) string {
 	var b strings.Builder
-	for _, c := range localdata.List(s) {
+	for _, c := range claims.List(s) {
 		verb := "claims"
 		if c.State == skep.VolumeClaim_LEFT_BEHIND {
 			verb = "left"
 		}
-		fmt.Fprintf(&b, "%s %s %s on %s\n", localdata.SlotName(c), verb, c.Volume, c.NodeId)
+		fmt.Fprintf(&b, "%s %s %s on %s\n", claims.SlotName(c), verb, c.Volume, c.NodeId)
 	}
 	return b.String()
 }

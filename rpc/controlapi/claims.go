@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -22,7 +22,7 @@ func (s *Server) VolumeClaims() skep.VolumeClaimsServer { return &volumeClaims{c
 
 // ListClaims returns all claims.
 func (v *volumeClaims) ListClaims(context.Context, *skep.ListClaimsRequest) (*skep.ListClaimsResponse, error) {
-	return &skep.ListClaimsResponse{Claims: localdata.List(v.control.store.Read())}, nil
+	return &skep.ListClaimsResponse{Claims: claims.List(v.control.store.Read())}, nil
 }
 
 // ReleaseClaims deletes the unused claims to a volume on one node, in as many transactions as it takes.
@@ -33,12 +33,12 @@ func (v *volumeClaims) ReleaseClaims(
 	for more := true; more; {
 		var batch []*skep.VolumeClaim
 		err := v.control.store.Update(ctx, func(tx *store.Tx) error {
-			claims, err := releasable(tx.Snapshot, r, response.Released)
+			claimed, err := releasable(tx.Snapshot, r, response.Released)
 			if err != nil {
 				return err
 			}
-			batch, more = claims[:min(len(claims), maxTasksPerTx)], len(claims) > maxTasksPerTx
-			return localdata.Release(tx, batch)
+			batch, more = claimed[:min(len(claimed), maxTasksPerTx)], len(claimed) > maxTasksPerTx
+			return claims.Release(tx, batch)
 		})
 		if err != nil {
 			return nil, err
@@ -55,7 +55,7 @@ func releasable(
 ) ([]*skep.VolumeClaim, error) {
 	var unused, used []*skep.VolumeClaim
 	var nodes []string
-	for _, c := range append(localdata.List(s), localdata.NewIndex(s).Awaited(s)...) {
+	for _, c := range append(claims.List(s), claims.NewIndex(s).Awaited(s)...) {
 		switch onNode := r.GetNode() == "" || r.GetNode() == c.NodeId || r.GetNode() == c.Hostname; {
 		case c.Volume != r.GetVolume() || !onNode:
 		case c.State == skep.VolumeClaim_IN_USE:
@@ -66,11 +66,11 @@ func releasable(
 	}
 	slices.Sort(nodes)
 	switch nodes = slices.Compact(nodes); {
-	case len(nodes) == 1 && slices.ContainsFunc(slices.Concat(released, unused), localdata.LeftBehind):
+	case len(nodes) == 1 && slices.ContainsFunc(slices.Concat(released, unused), claims.LeftBehind):
 		// Tidying up after one task's move must not send another, which waits for the node, away from its data.
 		return slices.DeleteFunc(unused, func(c *skep.VolumeClaim) bool {
 			_, exists := s.Services.Named(c.Service)
-			return exists && !localdata.LeftBehind(c)
+			return exists && !claims.LeftBehind(c)
 		}), nil
 	case len(nodes) == 1:
 		return unused, nil
@@ -84,7 +84,7 @@ func releasable(
 			stop = "job rm " + used[0].Service
 		}
 		return nil, model.Errorf(model.Precondition, "the claim is in use by %s: stop the task first, for example with 'swarmctl %s'",
-			localdata.Summary(used), stop)
+			claims.Summary(used), stop)
 	case r.GetNode() != "":
 		return nil, model.Errorf(model.NotFound,
 			"volume %.200q has no claim on node %.80q; 'swarmctl volume claims' lists them",

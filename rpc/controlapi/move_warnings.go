@@ -10,7 +10,7 @@ import (
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -46,23 +46,23 @@ func evictionWarnings(
 ) []string {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	n, _ := s.Nodes.Get(t.GetNodeId())
-	service, node, mounts := store.NameOf(svc), state.NodeName(n), localdata.Mounts(svc, t)
-	held := len(mounts) > 0 && localdata.Holds(s, svc)
+	service, node, mounts := store.NameOf(svc), state.NodeName(n), claims.Mounts(svc, t)
+	held := len(mounts) > 0 && claims.Holds(s, svc)
 	restart := svc.GetSpec().GetTask().GetRestart()
 	replaced := restart == nil || restart.GetCondition() != api.RestartPolicy_NONE || model.Job(svc.GetSpec())
-	moves := !held && replaced && localdata.CanLeave(s, svc, n.GetId())
+	moves := !held && replaced && claims.CanLeave(s, svc, n.GetId())
 	var warnings []string
 	switch {
 	case r.GetRemove(): // see removalWarnings
 	case held:
 		warnings = append(warnings, fmt.Sprintf("service %s stays with %s: its tasks on %s stop until the node is "+
-			"active again, because the local-data policy is hold", service, localdata.Names(mounts, n), node))
+			"active again, because the local-data policy is hold", service, claims.Names(mounts, n), node))
 	case moves && len(mounts) > 0:
 		warnings = append(warnings, fmt.Sprintf("service %s leaves %s behind on %s: %s",
-			service, localdata.Names(mounts, n), node, localdata.HowToHold))
+			service, claims.Names(mounts, n), node, claims.HowToHold))
 	}
 	switch {
-	case !moves || !localdata.Single(svc):
+	case !moves || !claims.Single(svc):
 	case r.GetRemove() || n.GetStatus().GetState() != api.NodeStatus_READY:
 		warnings = append(warnings, fmt.Sprintf("the only replica of service %s may still be running on %s when its "+
 			"replacement starts", service, node))
@@ -80,24 +80,24 @@ func twoCopies(svc *api.Service) string {
 // removalWarnings names the claims on a node by what becomes of their slots.
 func removalWarnings(s *store.Snapshot, n *api.Node) []string {
 	byOutcome := map[string][]*skep.VolumeClaim{}
-	for _, c := range localdata.List(s) {
+	for _, c := range claims.List(s) {
 		if c.NodeId != n.GetId() || c.Copied {
 			continue
 		}
 		svc, _ := s.Services.Named(c.Service)
-		outcome := "tasks start without that data, because " + localdata.HowToHold
+		outcome := "tasks start without that data, because " + claims.HowToHold
 		if c.State == skep.VolumeClaim_LEFT_BEHIND {
 			outcome = "it was left behind earlier; copy what you need, then run 'swarmctl volume release'"
-		} else if localdata.Holds(s, svc) {
+		} else if claims.Holds(s, svc) {
 			outcome = "tasks wait until the machine joins again or you run 'swarmctl volume release', " +
 				"because the local-data policy is hold"
 		}
 		byOutcome[outcome] = append(byOutcome[outcome], c)
 	}
 	var warnings []string
-	for outcome, claims := range byOutcome {
+	for outcome, claimed := range byOutcome {
 		warnings = append(warnings, fmt.Sprintf("node %s holds data of %s: %s",
-			state.NodeName(n), localdata.Summary(claims), outcome))
+			state.NodeName(n), claims.Summary(claimed), outcome))
 	}
 	return warnings
 }
@@ -108,11 +108,11 @@ func rebalanceWarnings(s *store.Snapshot, reporter *orchestrator.MoveReporter, m
 	for _, move := range moves {
 		svc, _ := s.Services.Get(move.Task.GetServiceId())
 		n, _ := s.Nodes.Get(move.Task.GetNodeId())
-		if mounts := localdata.Mounts(svc, move.Task); len(mounts) > 0 {
+		if mounts := claims.Mounts(svc, move.Task); len(mounts) > 0 {
 			warnings = append(warnings, fmt.Sprintf("%s.%d leaves %s behind on %s",
-				store.NameOf(svc), move.Task.GetSlot(), localdata.Names(mounts, n), state.NodeName(n)))
+				store.NameOf(svc), move.Task.GetSlot(), claims.Names(mounts, n), state.NodeName(n)))
 		}
-		if localdata.Single(svc) && reporter.StartsFirst(move.Task) {
+		if claims.Single(svc) && reporter.StartsFirst(move.Task) {
 			warnings = append(warnings, twoCopies(svc))
 		}
 	}

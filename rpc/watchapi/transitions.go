@@ -8,7 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -113,7 +113,7 @@ func volumeTransitions(head *store.Snapshot, r *api.Resource) []*skep.Event {
 	}
 	return []*skep.Event{{
 		Type: skep.Event_VOLUME, State: stateMoved, Cause: cause,
-		Volume: c.Volume, TaskName: localdata.SlotName(c), ServiceId: svc.GetId(), ServiceName: c.Service,
+		Volume: c.Volume, TaskName: claims.SlotName(c), ServiceId: svc.GetId(), ServiceName: c.Service,
 		NodeId: c.MovedToNodeId, NodeName: c.MovedToHostname,
 	}}
 }

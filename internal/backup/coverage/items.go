@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -48,7 +48,7 @@ func (i *Item) Has(c *skep.VolumeClaim) bool {
 // Replaces reports whether c records data that a slot of the item has left behind, and that no move or restore has
 // brought along.
 func (i *Item) Replaces(c *skep.VolumeClaim) bool {
-	return localdata.LeftBehind(c) && !c.Copied && !c.Restored && c.Volume == i.Name &&
+	return claims.LeftBehind(c) && !c.Copied && !c.Restored && c.Volume == i.Name &&
 		slices.ContainsFunc(i.Claims, func(o *skep.VolumeClaim) bool { return o.Service == c.Service && o.Slot == c.Slot })
 }
 
@@ -66,7 +66,7 @@ func Title(name string) string {
 // collector gathers the items of a snapshot.
 type collector struct {
 	s     *store.Snapshot
-	index *localdata.Index
+	index *claims.Index
 	items []*Item
 	// byPlace holds the items by the ID of their node and their name.
 	byPlace map[[2]string]*Item
@@ -74,14 +74,14 @@ type collector struct {
 
 // Items returns the local data of all services, by name and hostname.
 func Items(s *store.Snapshot) []*Item {
-	c := &collector{s: s, index: localdata.NewIndex(s), byPlace: map[[2]string]*Item{}}
-	claims := localdata.List(s)
+	c := &collector{s: s, index: claims.NewIndex(s), byPlace: map[[2]string]*Item{}}
+	all := claims.List(s)
 	// Of the claims to one volume, the first decides. One that has the data comes before one that has lost it.
-	slices.SortStableFunc(claims, func(a, b *skep.VolumeClaim) int { return rank(a) - rank(b) })
-	for _, claim := range claims {
+	slices.SortStableFunc(all, func(a, b *skep.VolumeClaim) int { return rank(a) - rank(b) })
+	for _, claim := range all {
 		c.addClaim(claim)
 	}
-	separate(c.items, claims)
+	separate(c.items, all)
 	for _, svc := range slices.SortedFunc(s.Services.All(), func(a, b *api.Service) int { return strings.Compare(a.Id, b.Id) }) {
 		if !state.IsOneOff(svc.GetSpec()) {
 			c.addUnclaimed(svc)
@@ -105,16 +105,16 @@ func Items(s *store.Snapshot) []*Item {
 
 // separate gives an identity of its own to an item that only has an earlier copy of some data, or a clone of another
 // item. Otherwise its snapshots would push those of the real data out, and become the default restore.
-func separate(items []*Item, claims []*skep.VolumeClaim) {
+func separate(items []*Item, all []*skep.VolumeClaim) {
 	taken := map[string]bool{}
 	for _, i := range items {
-		for _, c := range claims {
+		for _, c := range all {
 			if c.DataId == i.Id && (i.Replaces(c) || i.originalOf(c)) {
-				i.Id = localdata.HashedDataID(i.Id, fmt.Sprint(c.Generation))
+				i.Id = claims.HashedDataID(i.Id, fmt.Sprint(c.Generation))
 			}
 		}
 		if taken[i.Id] {
-			i.Id = localdata.HashedDataID(i.Id, i.NodeID, i.Name)
+			i.Id = claims.HashedDataID(i.Id, i.NodeID, i.Name)
 		}
 		taken[i.Id] = true
 	}
@@ -124,12 +124,12 @@ func separate(items []*Item, claims []*skep.VolumeClaim) {
 // took it elsewhere. The record may be that of any slot or job.
 func (i *Item) originalOf(c *skep.VolumeClaim) bool {
 	broughtBack := slices.ContainsFunc(i.Claims, func(o *skep.VolumeClaim) bool { return o.DataId != "" })
-	return localdata.LeftBehind(c) && !c.Copied && !c.Restored && c.DataId == i.VolumeId && c.VolumeId != i.VolumeId && !broughtBack
+	return claims.LeftBehind(c) && !c.Copied && !c.Restored && c.DataId == i.VolumeId && c.VolumeId != i.VolumeId && !broughtBack
 }
 
 func rank(c *skep.VolumeClaim) int {
 	switch {
-	case localdata.Contradicted(c.Check):
+	case claims.Contradicted(c.Check):
 		return 2
 	case c.DataId == "":
 		return 1
@@ -142,7 +142,7 @@ func (c *collector) item(claim *skep.VolumeClaim, n *api.Node) (_ *Item, isNew b
 	place := [2]string{cmp.Or(n.GetId(), claim.NodeId), claim.Volume}
 	i, exists := c.byPlace[place]
 	if !exists {
-		data := &skep.NodeData{Id: localdata.DataID(claim), Name: claim.Volume, VolumeId: claim.VolumeId}
+		data := &skep.NodeData{Id: claims.DataID(claim), Name: claim.Volume, VolumeId: claim.VolumeId}
 		i = &Item{NodeData: data, NodeID: claim.NodeId, Hostname: claim.Hostname, Node: n}
 		c.byPlace[place], c.items = i, append(c.items, i)
 	}
@@ -153,9 +153,9 @@ func (c *collector) item(claim *skep.VolumeClaim, n *api.Node) (_ *Item, isNew b
 func (c *collector) addClaim(claim *skep.VolumeClaim) {
 	svc, exists := c.s.Services.Named(claim.Service)
 	home := c.index.HomeOf(c.s, claim)
-	gone := home.Node == nil || localdata.Contradicted(claim.Check)
+	gone := home.Node == nil || claims.Contradicted(claim.Check)
 	switch {
-	case localdata.LeftBehind(claim), claim.Check == skep.VolumeClaim_DISCARDED, !exists && gone:
+	case claims.LeftBehind(claim), claim.Check == skep.VolumeClaim_DISCARDED, !exists && gone:
 	case path.IsAbs(claim.Volume):
 		if exists {
 			c.addFolder(svc, claim, true)
@@ -166,11 +166,11 @@ func (c *collector) addClaim(claim *skep.VolumeClaim) {
 }
 
 // addVolume adds a claimed volume. svc may be nil.
-func (c *collector) addVolume(svc *api.Service, home localdata.Home) {
+func (c *collector) addVolume(svc *api.Service, home claims.Home) {
 	claim := home.Claim
 	reported := c.index.Volume(home.NodeID(), claim.Volume)
 	absent := !claim.Seen && reported == nil && c.index.Reports(home.Node)
-	if absent && claim.State != skep.VolumeClaim_IN_USE && !localdata.Contradicted(claim.Check) {
+	if absent && claim.State != skep.VolumeClaim_IN_USE && !claims.Contradicted(claim.Check) {
 		return // no task has created it yet
 	}
 	i, isNew := c.item(claim, home.Node)
@@ -233,7 +233,7 @@ func (c *collector) addUnclaimed(svc *api.Service) {
 				n, _ := c.s.Nodes.Get(id)
 				c.addFolder(svc, &skep.VolumeClaim{Volume: source, Service: name, NodeId: id, Hostname: cmp.Or(state.NodeName(n), id)}, false)
 			}
-		case !localdata.IsLocalVolume(m):
+		case !claims.IsLocalVolume(m):
 		case model.IsGlobal(svc.GetSpec()):
 			if !m.GetReadonly() {
 				i, _ := c.item(&skep.VolumeClaim{Volume: source, Service: name}, nil)

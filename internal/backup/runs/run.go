@@ -18,7 +18,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -149,7 +149,7 @@ var errChangingPlace = errors.New("it is being moved or restored: see 'swarmctl 
 
 // changingPlace reports whether a move or a restore has stopped the users of an item.
 func changingPlace(s *store.Snapshot, i *coverage.Item) bool {
-	if slices.ContainsFunc(localdata.Restores(s, i.Name), func(r *skep.VolumeRestore) bool {
+	if slices.ContainsFunc(claims.Restores(s, i.Name), func(r *skep.VolumeRestore) bool {
 		return r.Phase != skep.VolumeRestore_FETCHING && r.Phase < skep.VolumeRestore_STARTING
 	}) {
 		return true
@@ -255,7 +255,7 @@ func (r *runner) requestFor(s *store.Snapshot, items []*coverage.Item) (*skep.No
 			return request, nil
 		}
 	}
-	return nil, model.Errorf(model.Unavailable, "task %s is not running, so its backup command cannot", localdata.SlotName(first.Replica))
+	return nil, model.Errorf(model.Unavailable, "task %s is not running, so its backup command cannot", claims.SlotName(first.Replica))
 }
 
 // finish saves the swarm's state, which then holds the results so far, removes old snapshots and ends the run.
@@ -317,8 +317,8 @@ func (r *runner) judge(s *store.Snapshot) (good, failures []string) {
 			missing = slices.DeleteFunc(missing, func(name string) bool { return name == i.Name })
 		}
 	}
-	for _, c := range localdata.List(s) { // a failover during the run does not undo a failure
-		if id := localdata.DataID(c); localdata.LeftBehind(c) && coverage.Result(s, id).Error != "" {
+	for _, c := range claims.List(s) { // a failover during the run does not undo a failure
+		if id := claims.DataID(c); claims.LeftBehind(c) && coverage.Result(s, id).Error != "" {
 			tried(id, c.Volume)
 		}
 	}
@@ -384,7 +384,7 @@ func forgetUnused(tx *store.Tx) error {
 		known[i.Id] = true
 	}
 	for _, c := range collection.VolumeClaims().All(tx.Snapshot) {
-		known[localdata.DataID(c)] = true
+		known[claims.DataID(c)] = true
 	}
 	unused := slices.DeleteFunc(collection.DataBackups().All(tx.Snapshot), func(b *skep.DataBackup) bool { return known[b.Id] })
 	for _, b := range unused[:min(len(unused), maxWrites)] {

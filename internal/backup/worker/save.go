@@ -17,8 +17,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/restic"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/inventory"
-	"skep/internal/workload/localdata"
 	"skep/vfs"
 )
 
@@ -99,8 +99,8 @@ func (w *Worker) checkLinks(ctx context.Context, p *piece) error {
 // linkedOut returns a writable bind mount below folder whose target is not below resolved, the folder's own target.
 func linkedOut(mounts []container.MountPoint, folder, resolved string) (source, target string) {
 	for _, m := range mounts {
-		if m.RW && m.Type == mount.TypeBind && localdata.Within(m.Source, folder) {
-			if target, err := filepath.EvalSymlinks(m.Source); err == nil && !localdata.Within(target, resolved) {
+		if m.RW && m.Type == mount.TypeBind && claims.Within(m.Source, folder) {
+			if target, err := filepath.EvalSymlinks(m.Source); err == nil && !claims.Within(target, resolved) {
 				return m.Source, target
 			}
 		}

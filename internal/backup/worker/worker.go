@@ -20,7 +20,7 @@ import (
 	"skep/internal/access/volumes"
 	"skep/internal/backup/restic"
 	"skep/internal/tunnel"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 )
 
@@ -149,7 +149,7 @@ func (w *Worker) writers(ctx context.Context, data ...*skep.NodeData) ([]contain
 	}
 	writes := func(m container.MountPoint) bool {
 		return m.RW && slices.ContainsFunc(data, func(d *skep.NodeData) bool {
-			return m.Type == mount.TypeVolume && m.Name == d.Name || m.Type == mount.TypeBind && localdata.Within(m.Source, d.Path)
+			return m.Type == mount.TypeVolume && m.Name == d.Name || m.Type == mount.TypeBind && claims.Within(m.Source, d.Path)
 		})
 	}
 	return slices.DeleteFunc(list.Items, func(c container.Summary) bool { return !slices.ContainsFunc(c.Mounts, writes) }), nil

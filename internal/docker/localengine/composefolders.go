@@ -19,7 +19,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 )
 
 const (
@@ -89,7 +89,7 @@ func mountedFolders(containers []container.Summary) map[ComposeFolder]string {
 		}
 		around := cmp.Or(strings.TrimSuffix(filepath.Dir(dir), "/"), dir) + "/"
 		for _, m := range c.Mounts {
-			if m.Type != mount.TypeBind || !strings.HasPrefix(m.Source+"/", around) || localdata.SystemPath(m.Source) {
+			if m.Type != mount.TypeBind || !strings.HasPrefix(m.Source+"/", around) || claims.SystemPath(m.Source) {
 				continue
 			}
 			f := ComposeFolder{

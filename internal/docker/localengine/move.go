@@ -19,9 +19,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/access/volumes"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/inventory"
 	"skep/internal/volumes/mirror"
-	"skep/internal/workload/localdata"
 	"skep/model"
 	"skep/vfs"
 )
@@ -206,7 +206,7 @@ func (e *Engine) sourceDir(ctx context.Context, planned *skep.MovedVolume, last 
 
 // stageOf returns the stage of a volume, and creates the staging volume of its move.
 func (e *Engine) stageOf(ctx context.Context, moveID string, v *skep.MovedVolume) (mirror.Stage, error) {
-	staging, err := e.client.Current(ctx).VolumeCreate(ctx, client.VolumeCreateOptions{Name: localdata.StagingPrefix + moveID})
+	staging, err := e.client.Current(ctx).VolumeCreate(ctx, client.VolumeCreateOptions{Name: claims.StagingPrefix + moveID})
 	if err != nil {
 		return mirror.Stage{}, engineFull(err)
 	}
@@ -263,7 +263,7 @@ func (e *Engine) install(ctx context.Context, moveID string, planned *skep.Moved
 
 // cleanMove removes the staging volume, and the requested volumes if they are the copies that it has installed.
 func (e *Engine) cleanMove(ctx context.Context, r *skep.NodeMoveRequest) error {
-	staging, err := e.client.Current(ctx).VolumeInspect(ctx, localdata.StagingPrefix+r.MoveId, client.VolumeInspectOptions{})
+	staging, err := e.client.Current(ctx).VolumeInspect(ctx, claims.StagingPrefix+r.MoveId, client.VolumeInspectOptions{})
 	if errdefs.IsNotFound(err) {
 		return nil
 	} else if err != nil {

@@ -4,29 +4,29 @@ import (
 	"slices"
 
 	"skep/api/skep"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
 // checkLocalData names the services that a failover would part from their data. s is the state after
 // an election, in which the scheduler has recorded the claims.
 func (r *Report) checkLocalData(s *store.Snapshot) {
-	exposed := slices.DeleteFunc(localdata.List(s), func(c *skep.VolumeClaim) bool {
+	exposed := slices.DeleteFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
 		svc, _ := s.Services.Named(c.Service)
-		return c.State != skep.VolumeClaim_IN_USE || localdata.Holds(s, svc) || !localdata.CanLeave(s, svc, c.NodeId)
+		return c.State != skep.VolumeClaim_IN_USE || claims.Holds(s, svc) || !claims.CanLeave(s, svc, c.NodeId)
 	})
 	if len(exposed) > 0 {
 		r.warn("these tasks would leave their data behind if their node fails or is drained: %s: %s",
-			localdata.Summary(exposed), localdata.HowToHold)
+			claims.Summary(exposed), claims.HowToHold)
 	}
 }
 
 // claimsWarning names the claims that lose their effect in a revert, or returns "".
 func claimsWarning(s *store.Snapshot) string {
-	claims := localdata.List(s)
-	if len(claims) == 0 {
+	claimed := claims.List(s)
+	if len(claimed) == 0 {
 		return ""
 	}
 	return "Docker ignores volume claims, so only a constraint keeps these tasks with their data: " +
-		localdata.Summary(claims)
+		claims.Summary(claimed)
 }

@@ -9,13 +9,13 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/control/orchestrator"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
 
 // explainDisconnected explains a task that is kept although its node is down.
-func explainDisconnected(now time.Time, s *store.Snapshot, x *localdata.Index, t *api.Task, e *skep.TaskExplanation, node string) {
+func explainDisconnected(now time.Time, s *store.Snapshot, x *claims.Index, t *api.Task, e *skep.TaskExplanation, node string) {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	e.Cause, e.Next = skep.TaskExplanation_NODE_DOWN, "restart or reconnect "+node
 	e.Verdict = fmt.Sprintf("Node %s is down, so the task's state is unknown. ", node)
@@ -29,7 +29,7 @@ func explainDisconnected(now time.Time, s *store.Snapshot, x *localdata.Index, t
 	default:
 		e.Verdict += "The task is kept until another node can run its replacement."
 	}
-	if localdata.Possible(t.GetSpec()) {
+	if claims.Possible(t.GetSpec()) {
 		if homes := x.Homes(s, t); len(homes) > 0 && homes[0].Held {
 			e.Next = WithRestore(s, homes[0].Claim, now, e.Next)
 		}

@@ -11,7 +11,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -19,9 +19,9 @@ import (
 // explainLocalData explains a pending task that waits for the node with its data. It returns false for
 // other tasks.
 func explainLocalData(
-	now time.Time, s *store.Snapshot, x *localdata.Index, t *api.Task, e *skep.TaskExplanation, reporter *scheduler.Reporter,
+	now time.Time, s *store.Snapshot, x *claims.Index, t *api.Task, e *skep.TaskExplanation, reporter *scheduler.Reporter,
 ) bool {
-	if reason := localdata.AwaitedMove(s, t); reason != "" {
+	if reason := claims.AwaitedMove(s, t); reason != "" {
 		e.Cause, e.Verdict = skep.TaskExplanation_LOCAL_DATA, fmt.Sprintf("The task is waiting for its data: %s.", reason)
 		e.Next = "wait; 'swarmctl volume moves' shows the progress"
 		return true
@@ -31,13 +31,13 @@ func explainLocalData(
 		e.Next = "wait; 'swarmctl volume restores' shows the progress"
 		return true
 	}
-	if !localdata.Possible(t.GetSpec()) {
+	if !claims.Possible(t.GetSpec()) {
 		return false
 	}
 	for _, h := range x.OutdatedFor(s, t) {
-		if reason := localdata.Outdated(h); reason == t.GetStatus().GetErr() {
+		if reason := claims.Outdated(h); reason == t.GetStatus().GetErr() {
 			e.Cause, e.Verdict = skep.TaskExplanation_LOCAL_DATA, fmt.Sprintf("The task does not start, because %s.", reason)
-			e.Next = "to delete that copy and start with an empty volume, " + localdata.HowToRemove(s, h)
+			e.Next = "to delete that copy and start with an empty volume, " + claims.HowToRemove(s, h)
 			return true
 		}
 	}
@@ -55,21 +55,21 @@ func explainLocalData(
 	}
 	home := homes[0]
 	_, forgotten := x.ForgottenUser(s, home.Node, t)
-	contradicted := slices.IndexFunc(homes, func(h localdata.Home) bool { return h.Held && localdata.Contradicted(h.Check) })
+	contradicted := slices.IndexFunc(homes, func(h claims.Home) bool { return h.Held && claims.Contradicted(h.Check) })
 	switch {
 	case reason == "":
 		e.Cause = skep.TaskExplanation_PREDECESSOR
 		e.Verdict = fmt.Sprintf("The task is waiting for an earlier task to stop on node %s, which has its %s.",
-			home.Claim.Hostname, localdata.DataName(home.Claim.Volume))
+			home.Claim.Hostname, claims.DataName(home.Claim.Volume))
 		return true
 	case contradicted >= 0:
 		h := homes[contradicted]
-		e.Next = WithRestore(s, h.Claim, now, localdata.WaysOut(s, h.Claim, h.Check))
+		e.Next = WithRestore(s, h.Claim, now, claims.WaysOut(s, h.Claim, h.Check))
 	case forgotten != "":
 		e.Next = "wait for the engine to stop that container, or stop it on " + home.Claim.Hostname
 	case home.Held:
 		e.Next = fmt.Sprintf("%s; to start without the data, run '%s' or set the label %s=move",
-			remedy(s, homes), localdata.ReleaseCommand(s, home.Claim), state.LocalDataLabel)
+			remedy(s, homes), claims.ReleaseCommand(s, home.Claim), state.LocalDataLabel)
 		if model.NodeLost(home.Node) {
 			e.Next = WithRestore(s, home.Claim, now, e.Next)
 		}
@@ -89,7 +89,7 @@ func WithRestore(s *store.Snapshot, c *skep.VolumeClaim, now time.Time, advice s
 }
 
 // awaitedReport returns the name of a node whose report t needs and which has yet to answer, or "".
-func awaitedReport(s *store.Snapshot, x *localdata.Index, t *api.Task) string {
+func awaitedReport(s *store.Snapshot, x *claims.Index, t *api.Task) string {
 	for _, id := range x.Witnesses(s, t) {
 		if i := x.Inventory(id); i.GetAnswered() < i.GetRequested() {
 			n, _ := s.Nodes.Get(id)
@@ -100,10 +100,10 @@ func awaitedReport(s *store.Snapshot, x *localdata.Index, t *api.Task) string {
 }
 
 // remedy says how a task can get to its data.
-func remedy(s *store.Snapshot, homes []localdata.Home) string {
+func remedy(s *store.Snapshot, homes []claims.Home) string {
 	n, name := homes[0].Node, homes[0].Claim.Hostname
 	switch {
-	case slices.ContainsFunc(homes, func(h localdata.Home) bool { return h.Held && h.NodeID() != homes[0].NodeID() }):
+	case slices.ContainsFunc(homes, func(h claims.Home) bool { return h.Held && h.NodeID() != homes[0].NodeID() }):
 		return "mount only the volumes of one node"
 	case n == nil:
 		return "join " + name + " to the swarm again"

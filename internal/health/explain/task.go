@@ -16,8 +16,8 @@ import (
 	"skep/control/scheduler"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
-	"skep/internal/workload/localdata"
 	"skep/model"
 	"skep/store"
 )
@@ -35,7 +35,7 @@ type Explainer struct {
 	// reporter is called only for pending tasks, because building one scans the whole cluster.
 	reporter func() *scheduler.Reporter
 	// claims builds the index when the first task needs it.
-	claims func() *localdata.Index
+	claims func() *claims.Index
 }
 
 // New returns an Explainer for snapshot s at time now.
@@ -43,7 +43,7 @@ func New(now time.Time, s *store.Snapshot) *Explainer {
 	return &Explainer{
 		now: now, snapshot: s,
 		reporter: sync.OnceValue(func() *scheduler.Reporter { return scheduler.NewReporter(s) }),
-		claims:   sync.OnceValue(func() *localdata.Index { return localdata.NewIndex(s) }),
+		claims:   sync.OnceValue(func() *claims.Index { return claims.NewIndex(s) }),
 	}
 }
 

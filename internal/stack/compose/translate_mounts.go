@@ -17,7 +17,7 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 )
 
@@ -102,7 +102,7 @@ func (s serviceTranslator) backUp(folders []string) {
 func isLocal(v spec.VolumeConfig) bool {
 	options := &api.Mount_VolumeOptions{DriverConfig: &api.Driver{Name: v.Driver, Options: v.DriverOpts}}
 	c := &api.ContainerSpec{Mounts: []*api.Mount{{Type: api.Mount_VOLUME, Source: "named", VolumeOptions: options}}}
-	onDisk := localdata.Possible(&api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}})
+	onDisk := claims.Possible(&api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}})
 	return onDisk || v.DriverOpts["type"] == "tmpfs"
 }
 

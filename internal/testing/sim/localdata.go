@@ -6,7 +6,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -137,7 +137,7 @@ func crowdsItsData(s *store.Snapshot, svc *api.Service, old *api.Task) bool {
 // checkClaims checks that the claims agree with the simulator's record.
 func (w *world) checkClaims(s *store.Snapshot) {
 	claimed := map[dataSlot]string{}
-	for _, c := range localdata.List(s) {
+	for _, c := range claims.List(s) {
 		if c.GetState() != skep.VolumeClaim_LEFT_BEHIND {
 			claimed[dataSlot{c.GetService(), c.GetSlot(), c.GetVolume()}] = c.GetNodeId()
 		}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"skep/api"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -122,8 +122,8 @@ func (w *world) checkScaleDown(tr transition, removed []*api.Task) {
 	if uint64(len(slots)) <= svc.GetSpec().GetReplicated().GetReplicas() {
 		w.fail("healthy task %s was removed, but %s had no surplus", removed[0].GetId(), svc.GetId())
 	}
-	hasData := localdata.Tracked(svc)
-	if hasData && localdata.Holds(tr.after, svc) {
+	hasData := claims.Tracked(svc)
+	if hasData && claims.Holds(tr.after, svc) {
 		for slot := range kept {
 			if slot > removed[0].GetSlot() && slots[slot] != nil {
 				w.fail("task %s was removed although its policy is hold and slot %d stays", removed[0].GetId(), slot)

@@ -16,7 +16,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -100,13 +100,13 @@ func (c *collector) relevant(change store.Change) bool {
 // It returns when the next one is due, or zero.
 func (c *collector) startDue(ctx context.Context) (next time.Time) {
 	s := c.Store.Read()
-	machines, before := localdata.Paired(s), c.pollers
+	machines, before := claims.Paired(s), c.pollers
 	c.anyPaired.Store(len(machines) > 0)
 	c.forgetUnpaired(ctx, s, machines)
 	if c.pollers = map[string]*poller{}; len(machines) == 0 {
 		return time.Time{}
 	}
-	x := localdata.NewIndex(s)
+	x := claims.NewIndex(s)
 	for _, m := range machines {
 		id := m.Engine.GetId()
 		p := before[id]
@@ -140,7 +140,7 @@ func awaited(i *skep.NodeInventory) bool { return i.GetAnswered() < i.GetRequest
 
 // poll asks one machine and stores the outcome, unless another attempt is worth the wait.
 func (s *Server) poll(
-	ctx context.Context, p *poller, m pair.Machine, request localdata.Request, stored *skep.NodeInventory, changes uint64,
+	ctx context.Context, p *poller, m pair.Machine, request claims.Request, stored *skep.NodeInventory, changes uint64,
 ) {
 	began, timeout, limit := time.Now(), askTimeout, patience
 	if m.Swarmd.GetStatus().GetState() == api.NodeStatus_UNKNOWN {

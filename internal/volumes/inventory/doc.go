@@ -1,4 +1,4 @@
-// Package inventory finds out which local volumes the paired engines have. Package localdata has the rules that
+// Package inventory finds out which local volumes the paired engines have. Package claims has the rules that
 // compare the reports with the claims.
 //
 // On a node, [Take] writes the leader's stamps to a record beside each claimed volume's data, and lists the

@@ -11,7 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -37,7 +37,7 @@ type volumeKey struct{ name, nodeID string }
 
 // list merges the reported volumes with the claims.
 func list(s *store.Snapshot) *skep.ListLocalVolumesResponse {
-	x, response, volumes := localdata.NewIndex(s), &skep.ListLocalVolumesResponse{}, map[volumeKey]*skep.LocalVolume{}
+	x, response, volumes := claims.NewIndex(s), &skep.ListLocalVolumesResponse{}, map[volumeKey]*skep.LocalVolume{}
 	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
 		n := m.Engine
 		if gap := gapOf(x, m); gap != "" {
@@ -49,7 +49,7 @@ func list(s *store.Snapshot) *skep.ListLocalVolumesResponse {
 			}
 		}
 	}
-	for _, c := range localdata.List(s) {
+	for _, c := range claims.List(s) {
 		if c.Lost || c.Check == skep.VolumeClaim_DISCARDED || strings.HasPrefix(c.Volume, "/") {
 			continue
 		}
@@ -60,13 +60,13 @@ func list(s *store.Snapshot) *skep.ListLocalVolumesResponse {
 		if c.Copied {
 			claimed = outdated
 		}
-		if localdata.Contradicted(c.Check) {
+		if claims.Contradicted(c.Check) {
 			claimed, v.Verified = strings.ToLower(c.Check.String()), x.Reports(h.Node)
 		}
 		if precedence(claimed) > precedence(v.State) {
 			v.State = claimed
 		}
-		v.Users, volumes[key] = append(v.Users, localdata.SlotName(c)), v
+		v.Users, volumes[key] = append(v.Users, claims.SlotName(c)), v
 	}
 	for key, v := range volumes {
 		left := func(m *skep.VolumeMark) bool { return m.LeftFor != "" }
@@ -84,7 +84,7 @@ func list(s *store.Snapshot) *skep.ListLocalVolumesResponse {
 }
 
 // gapOf says why the list may be wrong about the volumes of a machine, or "".
-func gapOf(x *localdata.Index, m pair.Machine) string {
+func gapOf(x *claims.Index, m pair.Machine) string {
 	switch i := x.Inventory(m.Engine.GetId()); {
 	case !m.Paired() && model.RunsSwarmd(m.Engine):
 		return "" // it has no engine

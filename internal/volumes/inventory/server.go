@@ -13,7 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -60,14 +60,14 @@ func (s *Server) current(ctx context.Context, sizes bool) (*store.Snapshot, erro
 	}
 	// The claims must not be newer than the reports, or a volume that was just created would seem to be missing.
 	before := s.Store.Read()
-	machines := slices.DeleteFunc(localdata.Paired(before), func(m pair.Machine) bool { return model.NodeLost(m.Engine) })
+	machines := slices.DeleteFunc(claims.Paired(before), func(m pair.Machine) bool { return model.NodeLost(m.Engine) })
 	writes := make([]func(*store.Tx) error, len(machines))
 	var calls sync.WaitGroup
 	for i, m := range machines {
 		calls.Go(func() {
 			report, err := s.ask(ctx, m, &skep.NodeTakeInventory{Sizes: sizes}, timeout)
 			writes[i] = func(tx *store.Tx) error {
-				request := localdata.Request{NodeID: m.Engine.GetId()}
+				request := claims.Request{NodeID: m.Engine.GetId()}
 				if err != nil {
 					return request.RecordFailure(tx, err.Error())
 				}
@@ -104,21 +104,21 @@ func (s *Server) ConfirmClaims(ctx context.Context, r *skep.ConfirmClaimsRequest
 	}
 	response := &skep.ConfirmClaimsResponse{}
 	err = s.Store.Update(ctx, func(tx *store.Tx) (err error) {
-		response.Confirmed, err = Confirm(tx, localdata.NewIndex(current), r)
+		response.Confirmed, err = Confirm(tx, claims.NewIndex(current), r)
 		return err
 	})
 	return response, err
 }
 
 // Confirm makes the volume that r names the current copy for its claims, unless reports shows that it is missing.
-func Confirm(tx *store.Tx, reports *localdata.Index, r *skep.ConfirmClaimsRequest) ([]*skep.VolumeClaim, error) {
-	x := localdata.NewIndex(tx.Snapshot)
-	var homes []localdata.Home
+func Confirm(tx *store.Tx, reports *claims.Index, r *skep.ConfirmClaimsRequest) ([]*skep.VolumeClaim, error) {
+	x := claims.NewIndex(tx.Snapshot)
+	var homes []claims.Home
 	var nodes []string
-	for _, c := range localdata.List(tx.Snapshot) {
+	for _, c := range claims.List(tx.Snapshot) {
 		h := x.HomeOf(tx.Snapshot, c)
 		onNode := slices.Contains([]string{"", c.NodeId, h.NodeID(), c.Hostname}, r.GetNode())
-		if c.Volume == r.GetVolume() && onNode && !localdata.LeftBehind(c) {
+		if c.Volume == r.GetVolume() && onNode && !claims.LeftBehind(c) {
 			homes, nodes = append(homes, h), append(nodes, c.Hostname+" ("+h.NodeID()+")")
 		}
 	}
@@ -135,13 +135,13 @@ func Confirm(tx *store.Tx, reports *localdata.Index, r *skep.ConfirmClaimsReques
 	for _, h := range homes {
 		if h.Node == nil {
 			return nil, model.Errorf(model.Precondition, "node %s was removed: join it again, or run '%s'",
-				h.Claim.Hostname, localdata.ReleaseCommand(tx.Snapshot, h.Claim))
+				h.Claim.Hostname, claims.ReleaseCommand(tx.Snapshot, h.Claim))
 		}
-		next := localdata.MovedTo(tx.Snapshot, h.Claim, h.Node, tx.Now())
-		if localdata.Contradicted(reports.HomeOf(tx.Snapshot, next).Check) {
+		next := claims.MovedTo(tx.Snapshot, h.Claim, h.Node, tx.Now())
+		if claims.Contradicted(reports.HomeOf(tx.Snapshot, next).Check) {
 			return nil, model.Errorf(model.Precondition,
 				"node %s has no volume %s: restore it first, or start without the data with '%s'",
-				next.Hostname, next.Volume, localdata.ReleaseCommand(tx.Snapshot, h.Claim))
+				next.Hostname, next.Volume, claims.ReleaseCommand(tx.Snapshot, h.Claim))
 		}
 		next.Seen = h.Claim.Seen // without a report, the volume may not have been created yet
 		if reports.HomeOf(tx.Snapshot, h.Claim).Check == skep.VolumeClaim_VERIFIED {

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/vfs"
 )
 
@@ -91,7 +91,7 @@ func updateRecord(disk vfs.FS, mountpoint string, stamps []*skep.VolumeStamp) (*
 	}
 	next := stored
 	for _, stamp := range stamps {
-		next, _ = localdata.Stamped(next, stamp)
+		next, _ = claims.Stamped(next, stamp)
 	}
 	if next == nil || proto.Equal(next, stored) {
 		return stored, nil

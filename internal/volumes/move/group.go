@@ -7,7 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -21,17 +21,17 @@ type group struct {
 	services []string
 }
 
-// claimsOn returns the claims that place tasks on a node. all comes from localdata.List.
+// claimsOn returns the claims that place tasks on a node. all comes from claims.List.
 func claimsOn(all []*skep.VolumeClaim, nodeID string) []*skep.VolumeClaim {
 	return slices.DeleteFunc(slices.Clone(all), func(c *skep.VolumeClaim) bool {
-		return c.NodeId != nodeID || localdata.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED
+		return c.NodeId != nodeID || claims.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED
 	})
 }
 
 // groupOf returns the group of some volumes. Two volumes belong together if a replica or a job uses both.
 func groupOf(s *store.Snapshot, all []*skep.VolumeClaim, nodeID string, volumes ...string) group {
-	claims := claimsOn(all, nodeID)
-	users := usersOf(s, claims, nodeID)
+	claimed := claimsOn(all, nodeID)
+	users := usersOf(s, claimed, nodeID)
 	inGroup, services := map[string]bool{}, map[string]bool{}
 	for _, v := range volumes {
 		inGroup[v] = true
@@ -47,9 +47,9 @@ func groupOf(s *store.Snapshot, all []*skep.VolumeClaim, nodeID string, volumes 
 			}
 		}
 	}
-	claims = slices.DeleteFunc(claims, func(c *skep.VolumeClaim) bool { return !inGroup[c.Volume] })
-	g := group{claims: claims, services: slices.Sorted(maps.Keys(services))}
-	for _, c := range claims {
+	claimed = slices.DeleteFunc(claimed, func(c *skep.VolumeClaim) bool { return !inGroup[c.Volume] })
+	g := group{claims: claimed, services: slices.Sorted(maps.Keys(services))}
+	for _, c := range claimed {
 		g.volumes = append(g.volumes, c.Volume)
 	}
 	g.volumes = slices.Compact(g.volumes)
@@ -63,9 +63,9 @@ type user struct {
 }
 
 // usersOf returns the volumes of each user of the claims on a node.
-func usersOf(s *store.Snapshot, claims []*skep.VolumeClaim, nodeID string) map[user][]string {
+func usersOf(s *store.Snapshot, claimed []*skep.VolumeClaim, nodeID string) map[user][]string {
 	users := map[user][]string{}
-	for _, c := range claims {
+	for _, c := range claimed {
 		users[user{c.Service, c.Slot}] = append(users[user{c.Service, c.Slot}], c.Volume)
 	}
 	n, _ := s.Nodes.Get(nodeID)
@@ -76,8 +76,8 @@ func usersOf(s *store.Snapshot, claims []*skep.VolumeClaim, nodeID string) map[u
 			continue
 		}
 		job := user{service: store.NameOf(svc)}
-		for _, c := range claims {
-			if localdata.MountsVolume(&api.Task{ServiceId: svc.GetId(), Slot: 1, Spec: spec}, svc, c.Volume) {
+		for _, c := range claimed {
+			if claims.MountsVolume(&api.Task{ServiceId: svc.GetId(), Slot: 1, Spec: spec}, svc, c.Volume) {
 				users[job] = append(users[job], c.Volume)
 			}
 		}
@@ -124,7 +124,7 @@ func nextTask(svc *api.Service, slot uint64) *api.Task {
 // tasksOn returns the tasks on a node that mount a volume of m, and whose containers may exist.
 func tasksOn(s *store.Snapshot, m *skep.VolumeMove, nodeID string) []*api.Task {
 	return slices.DeleteFunc(slices.SortedFunc(s.TasksOn(nodeID), model.ByCreation), func(t *api.Task) bool {
-		return !holdsRoom(t) || localdata.MovedVolume(s, m, t) == ""
+		return !holdsRoom(t) || claims.MovedVolume(s, m, t) == ""
 	})
 }
 

@@ -17,8 +17,8 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
-	"skep/internal/workload/localdata"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -141,7 +141,7 @@ func (p *step) stop(m *skep.VolumeMove) {
 		}
 		if wanted(t) {
 			t = model.Shallow(t)
-			state.SetStopped(t, state.Stop{Code: state.StopVolumeMoved, Name: localdata.MovedVolume(p.s, m, t)})
+			state.SetStopped(t, state.Stop{Code: state.StopVolumeMoved, Name: claims.MovedVolume(p.s, m, t)})
 			p.out.Update(t)
 		}
 	}
@@ -149,7 +149,7 @@ func (p *step) stop(m *skep.VolumeMove) {
 
 func (p *step) moveClaims(m *skep.VolumeMove, v *survey) {
 	to, _ := p.s.Nodes.Get(m.To.NodeId)
-	updates := localdata.Copied(p.s, v.groupOf(m.From.NodeId, volumeNames(m)...).claims, to, m.VolumeIds, p.Now)
+	updates := claims.Copied(p.s, v.groupOf(m.From.NodeId, volumeNames(m)...).claims, to, m.VolumeIds, p.Now)
 	for _, id := range updates.Delete {
 		if r, exists := p.s.Resources.Get(id); exists {
 			p.out.Delete(r)
@@ -158,7 +158,7 @@ func (p *step) moveClaims(m *skep.VolumeMove, v *survey) {
 	items := coverage.Items(p.s)
 	for _, c := range updates.Put {
 		// An earlier copy of some data is saved under another identity than its claims name, and must keep that.
-		if i := slices.IndexFunc(items, func(i *coverage.Item) bool { return i.Has(c) }); i >= 0 && !localdata.LeftBehind(c) {
+		if i := slices.IndexFunc(items, func(i *coverage.Item) bool { return i.Has(c) }); i >= 0 && !claims.LeftBehind(c) {
 			c.DataId = items[i].Id
 		}
 		_ = collection.VolumeClaims().Plan(p.s, p.out, c) // its text comes from stored objects
@@ -186,7 +186,7 @@ func (p *step) arrive(m *skep.VolumeMove, v *survey) {
 func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) (waiting string, failing bool) {
 	g := v.groupOf(m.To.NodeId, volumeNames(m)...)
 	if m.Phase == skep.VolumeMove_CONFIRMING {
-		x := localdata.NewIndex(v.s)
+		x := claims.NewIndex(v.s)
 		for _, c := range g.claims {
 			if !x.Marked(c) {
 				return fmt.Sprintf("node %s has not confirmed volume %s", m.To.Hostname, c.Volume), false
@@ -279,9 +279,9 @@ func (p *step) drain(m *skep.VolumeMove) {
 	if m.DrainId = ""; !succeeded || !exists {
 		return
 	}
-	for _, c := range claimsOn(localdata.List(p.s), n.GetId()) {
+	for _, c := range claimsOn(claims.List(p.s), n.GetId()) {
 		if mustFollow(p.s, c) {
-			m.Failure = fmt.Sprintf("node %s was not drained, because it now has %s", m.From.Hostname, localdata.DataName(c.Volume))
+			m.Failure = fmt.Sprintf("node %s was not drained, because it now has %s", m.From.Hostname, claims.DataName(c.Volume))
 			return
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/internal/workload/fit"
-	"skep/internal/workload/localdata"
 	"skep/model"
 	"skep/store"
 )
@@ -27,7 +27,7 @@ type survey struct {
 
 func newSurvey(s *store.Snapshot) *survey {
 	moves := slices.DeleteFunc(collection.VolumeMoves().All(s), ended)
-	return &survey{s: s, claims: localdata.List(s), moves: moves}
+	return &survey{s: s, claims: claims.List(s), moves: moves}
 }
 
 func ended(m *skep.VolumeMove) bool { return m.Phase == skep.VolumeMove_ENDED }
@@ -51,13 +51,13 @@ func (v *survey) atSource(g group, from *skep.MoveEndpoint) []string {
 		case strings.HasPrefix(c.Volume, "/"):
 			obstacles = append(obstacles, fmt.Sprintf("%s keeps data in bind mount %s, which cannot be moved: "+
 				"put that data into a named volume or mount it read-only, then run '%s'",
-				localdata.SlotName(c), c.Volume, localdata.ReleaseCommand(v.s, c)))
+				claims.SlotName(c), c.Volume, claims.ReleaseCommand(v.s, c)))
 		case c.Source != c.Volume:
 			obstacles = append(obstacles, fmt.Sprintf("volume %s of %s has another name on every node: "+
-				"copy it by hand, or give it a name without .Node", c.Volume, localdata.SlotName(c)))
-		case localdata.Contradicted(c.Check):
+				"copy it by hand, or give it a name without .Node", c.Volume, claims.SlotName(c)))
+		case claims.Contradicted(c.Check):
 			obstacles = append(obstacles, fmt.Sprintf("volume %s on node %s is %s: %s",
-				c.Volume, c.Hostname, strings.ToLower(c.Check.String()), localdata.WaysOut(v.s, c, c.Check)))
+				c.Volume, c.Hostname, strings.ToLower(c.Check.String()), claims.WaysOut(v.s, c, c.Check)))
 		}
 	}
 	for svc := range v.s.Services.All() {
@@ -65,7 +65,7 @@ func (v *survey) atSource(g group, from *skep.MoveEndpoint) []string {
 			continue
 		}
 		for _, volume := range g.volumes {
-			if localdata.MountsVolume(nextTask(svc, 0), svc, volume) {
+			if claims.MountsVolume(nextTask(svc, 0), svc, volume) {
 				obstacles = append(obstacles, fmt.Sprintf("global service %s mounts volume %s on every node: "+
 					"remove that mount or the service for the move", store.NameOf(svc), volume))
 			}
@@ -89,12 +89,12 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 		gone := c.Lost || c.Check == skep.VolumeClaim_DISCARDED
 		switch {
 		case c.NodeId != n.GetId() || !slices.Contains(g.volumes, c.Volume) || c.Copied || gone:
-		case localdata.LeftBehind(c):
+		case claims.LeftBehind(c):
 			obstacles = append(obstacles, fmt.Sprintf("%s left other data in volume %s on node %s: copy what you need, "+
-				"remove that volume there, and run '%s'", localdata.SlotName(c), c.Volume, host, localdata.ReleaseCommand(v.s, c)))
+				"remove that volume there, and run '%s'", claims.SlotName(c), c.Volume, host, claims.ReleaseCommand(v.s, c)))
 		default:
 			obstacles = append(obstacles, fmt.Sprintf("%s has its own volume %s on node %s: choose another node",
-				localdata.SlotName(c), c.Volume, host))
+				claims.SlotName(c), c.Volume, host))
 		}
 	}
 	for _, svc := range g.existing(v.s) {

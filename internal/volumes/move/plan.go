@@ -15,7 +15,7 @@ import (
 	"skep/control/scheduler"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -47,7 +47,7 @@ func makePlan(
 		obstacles := p.place(ctx, g, from, destinations)
 		dispensable := !slices.ContainsFunc(g.claims, func(c *skep.VolumeClaim) bool { return mustFollow(s, c) })
 		if r.GetVolume() == "" && dispensable && len(obstacles) > 0 {
-			p.warn("%s stays, as the label %s=move allows: %s", localdata.Summary(g.claims), state.LocalDataLabel, obstacles[0])
+			p.warn("%s stays, as the label %s=move allows: %s", claims.Summary(g.claims), state.LocalDataLabel, obstacles[0])
 			continue
 		}
 		for _, obstacle := range obstacles {
@@ -87,7 +87,7 @@ func (p *planner) source(r *skep.PlanVolumeMovesRequest) (from *skep.MoveEndpoin
 	var found *skep.MoveEndpoint
 	for _, c := range p.claims {
 		switch {
-		case c.Volume != r.Volume || localdata.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED:
+		case c.Volume != r.Volume || claims.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED:
 		case from != nil && c.NodeId != from.NodeId:
 		case found != nil && found.NodeId != c.NodeId:
 			return nil, model.Errorf(model.Invalid, "nodes %s and %s each have their own volume %s: choose one with --from",
@@ -113,7 +113,7 @@ func (p *planner) destinations(r *skep.PlanVolumeMovesRequest, from *skep.MoveEn
 		return []*skep.MoveEndpoint{to}, err
 	}
 	var all []*skep.MoveEndpoint
-	for _, m := range localdata.Paired(p.s) {
+	for _, m := range claims.Paired(p.s) {
 		if m.Engine.GetId() != from.NodeId {
 			all = append(all, &skep.MoveEndpoint{NodeId: m.Engine.GetId(), Hostname: state.NodeName(m.Engine)})
 		}
@@ -177,7 +177,7 @@ func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, d
 
 // replaceable returns the ID of the outdated copy that a move may replace on a node, or "".
 func (p *planner) replaceable(volume string, to *skep.MoveEndpoint) string {
-	if c := localdata.OutdatedCopy(p.claims, volume, to.NodeId); c != nil && localdata.Superseded(p.claims, c) {
+	if c := claims.OutdatedCopy(p.claims, volume, to.NodeId); c != nil && claims.Superseded(p.claims, c) {
 		return c.VolumeId
 	}
 	return ""
@@ -187,7 +187,7 @@ func (p *planner) replaceable(volume string, to *skep.MoveEndpoint) string {
 func (v *survey) busy(volumes []string) []string {
 	var obstacles []string
 	for _, name := range volumes {
-		if localdata.Restoring(v.s, name) != nil {
+		if claims.Restoring(v.s, name) != nil {
 			obstacles = append(obstacles, fmt.Sprintf("volume %s is being restored: see 'swarmctl volume restores'", name))
 		}
 	}
@@ -222,13 +222,13 @@ func (p *planner) measure(ctx context.Context, g group, from *skep.MoveEndpoint)
 			case c.Volume != name:
 			case v == nil:
 				obstacles = append(obstacles, fmt.Sprintf("node %s has no volume %s: run '%s'",
-					from.Hostname, name, localdata.ReleaseCommand(p.s, c)))
+					from.Hostname, name, claims.ReleaseCommand(p.s, c)))
 			case v.Defined:
 				obstacles = append(obstacles, fmt.Sprintf("volume %s has driver options, so its data is elsewhere: "+
 					"provide that data on the other node by hand", name))
 			case c.Doubt != skep.VolumeClaim_NONE:
 				obstacles = append(obstacles, fmt.Sprintf("volume %s on node %s may not be the current copy: if it is, run '%s'",
-					name, from.Hostname, localdata.ConfirmCommand(p.s, c)))
+					name, from.Hostname, claims.ConfirmCommand(p.s, c)))
 			case c.VolumeId == "" || c.VolumeId != v.Volume.Id:
 				obstacles = append(obstacles, fmt.Sprintf("node %s has not confirmed volume %s yet: "+
 					"try again, or see 'swarmctl volume ls'", from.Hostname, name))
@@ -277,7 +277,7 @@ func (p *planner) bindMounts(g group) []*api.Mount {
 	var binds []*api.Mount
 	for _, svc := range g.existing(p.s) {
 		for _, m := range svc.GetSpec().GetTask().GetContainer().GetMounts() {
-			if m.GetType() == api.Mount_BIND && !localdata.SystemPath(m.Source) && !strings.Contains(m.Source, "{{") {
+			if m.GetType() == api.Mount_BIND && !claims.SystemPath(m.Source) && !strings.Contains(m.Source, "{{") {
 				binds = append(binds, m)
 			}
 		}
@@ -339,9 +339,9 @@ func Size(m *skep.VolumeMove) (bytes uint64) {
 
 // warnOfUnclaimed names the data that a drain does not move, because no claim covers it.
 func (p *planner) warnOfUnclaimed(from *skep.MoveEndpoint) {
-	for _, v := range localdata.NewIndex(p.s).Inventory(from.NodeId).GetReport().GetVolumes() {
+	for _, v := range claims.NewIndex(p.s).Inventory(from.NodeId).GetReport().GetVolumes() {
 		if !slices.ContainsFunc(p.claims, func(c *skep.VolumeClaim) bool {
-			return c.NodeId == from.NodeId && c.Volume == v.Name && (c.Copied || !localdata.LeftBehind(c))
+			return c.NodeId == from.NodeId && c.Volume == v.Name && (c.Copied || !claims.LeftBehind(c))
 		}) {
 			p.warn("volume %s stays on node %s, because no replica or job has its data there: copy it by hand if you need it",
 				v.Name, from.Hostname)
@@ -350,7 +350,7 @@ func (p *planner) warnOfUnclaimed(from *skep.MoveEndpoint) {
 	var running group
 	for t := range p.s.TasksOn(from.NodeId) {
 		svc, _ := p.s.Services.Get(t.GetServiceId())
-		if holdsRoom(t) && !model.IsGlobal(svc.GetSpec()) && len(localdata.Mounts(svc, t)) == 0 {
+		if holdsRoom(t) && !model.IsGlobal(svc.GetSpec()) && len(claims.Mounts(svc, t)) == 0 {
 			running.services = append(running.services, store.NameOf(svc))
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"skep/internal/observe/describe"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
-	"skep/internal/workload/localdata"
 	"skep/model"
 	"skep/store"
 )
@@ -153,7 +153,7 @@ func (s *Server) DiscardVolumeCopy(ctx context.Context, r *skep.DiscardVolumeCop
 		return nil, err
 	}
 	v := newSurvey(current)
-	outdated := localdata.OutdatedCopy(v.claims, r.GetVolume(), at.NodeId)
+	outdated := claims.OutdatedCopy(v.claims, r.GetVolume(), at.NodeId)
 	if outdated == nil {
 		return nil, model.Errorf(model.Precondition, "node %s has no copy of volume %.200q that a move has made outdated; "+
 			"'swarmctl volume ls' lists the volumes", at.Hostname, r.GetVolume())
@@ -161,7 +161,7 @@ func (s *Server) DiscardVolumeCopy(ctx context.Context, r *skep.DiscardVolumeCop
 	if busy := v.busy([]string{outdated.Volume}); len(busy) > 0 {
 		return nil, model.Errorf(model.Precondition, "nothing was deleted: %s", busy[0])
 	}
-	if !localdata.Superseded(v.claims, outdated) {
+	if !claims.Superseded(v.claims, outdated) {
 		return nil, model.Errorf(model.Precondition, "nothing was deleted: no node confirms that it has the data that was moved from %s, "+
 			"so this copy may be the last; to delete it anyway, run 'docker volume rm %s' there", at.Hostname, outdated.Volume)
 	}

@@ -12,8 +12,8 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
-	"skep/internal/workload/localdata"
 	"skep/model"
 	"skep/store"
 )
@@ -129,7 +129,7 @@ func (w work) Do(ctx context.Context, st *store.Store) error {
 		case ended(m):
 			if m.Staged, m.AbandonedCopies = false, false; lost != "" {
 				m.Failure += fmt.Sprintf("; node %s no longer has volume %s, so whatever was copied is kept on node %s, "+
-					"under that name or in volume %s", m.From.Hostname, lost, m.To.Hostname, localdata.StagingPrefix+m.Id)
+					"under that name or in volume %s", m.From.Hostname, lost, m.To.Hostname, claims.StagingPrefix+m.Id)
 			}
 		case failure != nil:
 			end(m, failure.Error(), tx.Now())
@@ -187,9 +187,9 @@ func abandoned(s *store.Snapshot, m *skep.VolumeMove) []*skep.MovedVolume {
 	if !m.AbandonedCopies {
 		return nil
 	}
-	claims := localdata.List(s)
+	claimed := claims.List(s)
 	return slices.DeleteFunc(slices.Clone(m.Volumes), func(v *skep.MovedVolume) bool {
-		return slices.ContainsFunc(claims, func(c *skep.VolumeClaim) bool {
+		return slices.ContainsFunc(claimed, func(c *skep.VolumeClaim) bool {
 			return c.NodeId == m.To.NodeId && c.Volume == v.Name && !c.Copied
 		})
 	})

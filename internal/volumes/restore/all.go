@@ -12,7 +12,7 @@ import (
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -41,8 +41,8 @@ func (p *planner) planAll() {
 // for such a volume, and only the operator knows whether it is still wanted.
 func (p *planner) orphaned(c *skep.VolumeClaim) error {
 	_, exists := p.s.Services.Named(c.Service)
-	id := localdata.DataID(c)
-	if exists || localdata.LeftBehind(c) || path.IsAbs(c.Volume) || p.taken(id) || len(p.series(c.Volume, id)) == 0 ||
+	id := claims.DataID(c)
+	if exists || claims.LeftBehind(c) || path.IsAbs(c.Volume) || p.taken(id) || len(p.series(c.Volume, id)) == 0 ||
 		c.Check == skep.VolumeClaim_DISCARDED || c.Check == skep.VolumeClaim_AMBIGUOUS ||
 		slices.ContainsFunc(p.items, func(i *coverage.Item) bool { return i.Has(c) }) {
 		return nil
@@ -52,7 +52,7 @@ func (p *planner) orphaned(c *skep.VolumeClaim) error {
 		arguments += fmt.Sprintf(" --snapshot %.*s --as NAME", shortID, last(p.series(c.Volume, id)).Id)
 	}
 	return fmt.Errorf("volume %s of the removed service %s is lost from node %s: to bring it back, run 'swarmctl volume restore %s'; "+
-		"to give up its claim, run '%s'", c.Volume, c.Service, c.Hostname, arguments, localdata.ReleaseCommand(p.s, c))
+		"to give up its claim, run '%s'", c.Volume, c.Service, c.Hostname, arguments, claims.ReleaseCommand(p.s, c))
 }
 
 // failedOver returns an error if the services of an item run on it because they have lost their data. Only a request
@@ -66,10 +66,10 @@ func (p *planner) failedOver(i *coverage.Item) error {
 		return nil
 	}
 	for _, c := range p.claims {
-		if i.Replaces(c) && len(p.series(i.Name, localdata.DataID(c))) > 0 && localdata.NewIndex(p.s).Gone(p.s, c) {
+		if i.Replaces(c) && len(p.series(i.Name, claims.DataID(c))) > 0 && claims.NewIndex(p.s).Gone(p.s, c) {
 			return fmt.Errorf("%s has started on node %s without %s of node %s: to replace what it has now, run "+
-				"'swarmctl volume restore %s'; to keep that, run '%s'", localdata.SlotName(c), i.Hostname, coverage.Title(i.Name),
-				c.Hostname, escape.Argument(i.Name), localdata.ReleaseCommand(p.s, c))
+				"'swarmctl volume restore %s'; to keep that, run '%s'", claims.SlotName(c), i.Hostname, coverage.Title(i.Name),
+				c.Hostname, escape.Argument(i.Name), claims.ReleaseCommand(p.s, c))
 		}
 	}
 	if series != nil && len(p.series(i.Name, i.Id)) == 0 {
@@ -98,7 +98,7 @@ func undecided(s *store.Snapshot) string {
 // nothing: that may date from before its failure, or from the backup that the swarm was restored from. It matters if
 // it has backed-up data, or if the swarm was restored, since it may then have a later copy of data that seems lost.
 func unheard(current *store.Snapshot, snapshots []*skep.BackupSnapshot) string {
-	index := localdata.NewIndex(current)
+	index := claims.NewIndex(current)
 	doubted := func(c *skep.VolumeClaim) bool { return c.Doubt == skep.VolumeClaim_RESTORED }
 	var nodes []*api.Node
 	for _, i := range coverage.Items(current) {

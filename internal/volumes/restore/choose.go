@@ -9,7 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 )
 
 // shortID is how many characters of a snapshot's ID users see.
@@ -43,7 +43,7 @@ func (p *planner) earlier(a, b []*skep.BackupSnapshot) bool { return p.since(a).
 // backups. The order of the backups then does not show which data came first.
 func (p *planner) savedOnlySinceFailover(item *coverage.Item, series []*skep.BackupSnapshot) bool {
 	return slices.ContainsFunc(p.claims, func(left *skep.VolumeClaim) bool {
-		id := localdata.DataID(left)
+		id := claims.DataID(left)
 		if !item.Replaces(left) || p.taken(id) || len(p.series(item.Name, id)) == 0 {
 			return false
 		}
@@ -75,8 +75,8 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 		known = append(known, item.Id)
 	}
 	for _, c := range p.claims {
-		if item != nil && item.Replaces(c) && !p.taken(localdata.DataID(c)) {
-			known = append(known, localdata.DataID(c))
+		if item != nil && item.Replaces(c) && !p.taken(claims.DataID(c)) {
+			known = append(known, claims.DataID(c))
 		}
 	}
 	var first []*skep.BackupSnapshot
@@ -122,11 +122,11 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 // the claims of two replicas name different data that has backups.
 func (p *planner) mixesReplicas(item *coverage.Item) bool {
 	saved := slices.DeleteFunc(slices.Clone(item.Claims), func(c *skep.VolumeClaim) bool {
-		return len(p.series(item.Name, localdata.DataID(c))) == 0
+		return len(p.series(item.Name, claims.DataID(c))) == 0
 	})
 	for _, c := range saved {
 		differs := func(o *skep.VolumeClaim) bool {
-			return o.Service == c.Service && localdata.DataID(o) != localdata.DataID(c)
+			return o.Service == c.Service && claims.DataID(o) != claims.DataID(c)
 		}
 		if slices.ContainsFunc(saved, differs) {
 			return true
@@ -136,9 +136,9 @@ func (p *planner) mixesReplicas(item *coverage.Item) bool {
 	for _, record := range left {
 		for _, c := range item.Claims {
 			leftTheSame := slices.ContainsFunc(left, func(o *skep.VolumeClaim) bool {
-				return o.Service == c.Service && o.Slot == c.Slot && localdata.DataID(o) == localdata.DataID(record)
+				return o.Service == c.Service && o.Slot == c.Slot && claims.DataID(o) == claims.DataID(record)
 			})
-			if c.Service == record.Service && !leftTheSame && len(p.series(item.Name, localdata.DataID(record))) > 0 {
+			if c.Service == record.Service && !leftTheSame && len(p.series(item.Name, claims.DataID(record))) > 0 {
 				return true
 			}
 		}
@@ -149,7 +149,7 @@ func (p *planner) mixesReplicas(item *coverage.Item) bool {
 // belongsElsewhere reports whether some data is no candidate for an item, which may be nil. What the item's claims name
 // stays one even if it has been restored in another place too.
 func (p *planner) belongsElsewhere(dataID string, item *coverage.Item) bool {
-	claimed := item != nil && slices.ContainsFunc(item.Claims, func(c *skep.VolumeClaim) bool { return localdata.DataID(c) == dataID })
+	claimed := item != nil && slices.ContainsFunc(item.Claims, func(c *skep.VolumeClaim) bool { return claims.DataID(c) == dataID })
 	return !claimed && (p.taken(dataID) || p.ofOtherSlot(dataID, item))
 }
 
@@ -168,7 +168,7 @@ func (p *planner) ofOtherSlot(dataID string, item *coverage.Item) bool {
 
 // replaces reports whether a slot of an item has left some data behind.
 func (p *planner) replaces(i *coverage.Item, dataID string) bool {
-	return slices.ContainsFunc(p.claims, func(c *skep.VolumeClaim) bool { return i.Replaces(c) && localdata.DataID(c) == dataID })
+	return slices.ContainsFunc(p.claims, func(c *skep.VolumeClaim) bool { return i.Replaces(c) && claims.DataID(c) == dataID })
 }
 
 // nearest returns the snapshot that was made closest to a time, which is the one from the same pause.

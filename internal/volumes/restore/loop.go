@@ -16,8 +16,8 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
-	"skep/internal/workload/localdata"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -121,7 +121,7 @@ func (p *step) advance(r *skep.VolumeRestore) {
 	}
 }
 
-func writes(t *api.Task) bool { return localdata.Possible(t.GetSpec()) }
+func writes(t *api.Task) bool { return claims.Possible(t.GetSpec()) }
 
 // itemOf returns the item that d replaces, or nil.
 func itemOf(items []*coverage.Item, r *skep.VolumeRestore, d *skep.NodeData) *coverage.Item {
@@ -195,7 +195,7 @@ func (p *step) stop(r *skep.VolumeRestore, selected func(*api.Task) bool) (waits
 	for _, id := range nodesOf(p.s, r) {
 		n, _ := p.s.Nodes.Get(id)
 		for _, t := range slices.SortedFunc(p.s.TasksOn(id), model.ByCreation) {
-			name := localdata.RestoredData(p.s, r, t)
+			name := claims.RestoredData(p.s, r, t)
 			if name == "" || !model.HoldsResources(t.GetStatus().GetState()) || !selected(t) {
 				continue
 			}
@@ -216,28 +216,28 @@ func (p *step) stop(r *skep.VolumeRestore, selected func(*api.Task) bool) (waits
 
 // claimsTo returns the claims that get the data of d. They include those that no item has, such as the claim of a
 // removed service whose volume is gone, which would otherwise lead its next deploy away from the restored data.
-func claimsTo(s *store.Snapshot, items []*coverage.Item, r *skep.VolumeRestore, d *skep.NodeData) (claims []*skep.VolumeClaim) {
+func claimsTo(s *store.Snapshot, items []*coverage.Item, r *skep.VolumeRestore, d *skep.NodeData) (claimed []*skep.VolumeClaim) {
 	if i := itemOf(items, r, d); i != nil {
-		claims = slices.Clone(i.Claims)
+		claimed = slices.Clone(i.Claims)
 	}
-	x := localdata.NewIndex(s)
-	for _, c := range localdata.List(s) {
-		concerned := c.Volume == d.Name && (x.HomeOf(s, c).NodeID() == r.To.NodeId || localdata.DataID(c) == d.Snapshot.GetDataId())
-		if concerned && !localdata.LeftBehind(c) && !slices.ContainsFunc(items, func(i *coverage.Item) bool { return i.Has(c) }) {
-			claims = append(claims, c)
+	x := claims.NewIndex(s)
+	for _, c := range claims.List(s) {
+		concerned := c.Volume == d.Name && (x.HomeOf(s, c).NodeID() == r.To.NodeId || claims.DataID(c) == d.Snapshot.GetDataId())
+		if concerned && !claims.LeftBehind(c) && !slices.ContainsFunc(items, func(i *coverage.Item) bool { return i.Has(c) }) {
+			claimed = append(claimed, c)
 		}
 	}
-	return claims
+	return claimed
 }
 
 func (p *step) moveClaims(r *skep.VolumeRestore, to *api.Node) {
 	items := coverage.Items(p.s)
 	for _, d := range r.Data {
-		claims := claimsTo(p.s, items, r, d)
-		if r.From != nil && len(claims) == 0 && itemOf(items, r, d) == nil {
+		claimed := claimsTo(p.s, items, r, d)
+		if r.From != nil && len(claimed) == 0 && itemOf(items, r, d) == nil {
 			r.Failure = unclaimed(r, d)
 		}
-		updates := localdata.Replaced(p.s, claims, d, to, r.VolumeIds[d.Name], p.Now)
+		updates := claims.Replaced(p.s, claimed, d, to, r.VolumeIds[d.Name], p.Now)
 		for _, id := range updates.Delete {
 			if record, exists := p.s.Resources.Get(id); exists {
 				p.out.Delete(record)
@@ -256,7 +256,7 @@ func (p *step) arrive(r *skep.VolumeRestore) {
 	confirming := r.Phase == skep.VolumeRestore_CONFIRMING
 	// The scheduler does not hold back a task that only reads a folder, so it may still see the replaced one.
 	readsOld := func(t *api.Task) bool {
-		return !localdata.Possible(t.GetSpec()) && t.GetMeta().GetCreatedAt().AsTime().Before(r.PhaseSince.AsTime())
+		return !claims.Possible(t.GetSpec()) && t.GetMeta().GetCreatedAt().AsTime().Before(r.PhaseSince.AsTime())
 	}
 	waiting, failing := arrival(p.s, r, &p.Deadlines)
 	if confirming && p.stop(r, readsOld) {
@@ -275,10 +275,10 @@ func (p *step) arrive(r *skep.VolumeRestore) {
 // arrival says what a restore in its last phases waits for, or "", and whether that seems to have failed.
 func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *operation.Deadlines) (waiting string, failing bool) {
 	if r.Phase == skep.VolumeRestore_CONFIRMING {
-		x := localdata.NewIndex(s)
-		for _, c := range localdata.List(s) {
+		x := claims.NewIndex(s)
+		for _, c := range claims.List(s) {
 			restored := slices.ContainsFunc(r.Data, func(data *skep.NodeData) bool { return data.Name == c.Volume && data.Path == "" })
-			if restored && c.NodeId == r.To.NodeId && !localdata.LeftBehind(c) && !x.Marked(c) {
+			if restored && c.NodeId == r.To.NodeId && !claims.LeftBehind(c) && !x.Marked(c) {
 				return fmt.Sprintf("node %s has not confirmed volume %s", r.To.Hostname, c.Volume), false
 			}
 		}

@@ -14,8 +14,8 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
-	"skep/internal/workload/localdata"
 	"skep/model"
 	"skep/store"
 )
@@ -54,17 +54,17 @@ func unsuited(s *store.Snapshot, services []string, from string, n *api.Node) *a
 
 // restOf returns other data than the group, on a node that is up, that the replicas with some claims mount too, or nil.
 // Without a group, the claims may be those of a removed service, which is taken to mount all that it has claimed.
-func (p *planner) restOf(claims []*skep.VolumeClaim, group []*coverage.Item) *coverage.Item {
+func (p *planner) restOf(claimed []*skep.VolumeClaim, group []*coverage.Item) *coverage.Item {
 	mounted := func(c *skep.VolumeClaim) bool {
 		svc, exists := p.s.Services.Named(c.Service)
 		if !exists {
 			return group == nil
 		}
 		replica := &api.Task{ServiceId: svc.Id, Slot: c.Slot, Spec: svc.Spec.GetTask()}
-		return c.Slot != 0 && slices.ContainsFunc(localdata.Mounts(svc, replica), func(m localdata.Mount) bool { return m.Source == c.Source })
+		return c.Slot != 0 && slices.ContainsFunc(claims.Mounts(svc, replica), func(m claims.Mount) bool { return m.Source == c.Source })
 	}
 	sameReplica := func(c *skep.VolumeClaim) bool {
-		return slices.ContainsFunc(claims, func(o *skep.VolumeClaim) bool {
+		return slices.ContainsFunc(claimed, func(o *skep.VolumeClaim) bool {
 			return o.Service == c.Service && o.Slot == c.Slot && mounted(o) && mounted(c)
 		})
 	}
@@ -89,7 +89,7 @@ func (p *planner) destination(group []*coverage.Item, rest *coverage.Item, besid
 		return beside || n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE && unsuited(p.s, services, from, n) == nil
 	}
 	var candidates []*api.Node
-	for _, m := range localdata.Paired(p.s) {
+	for _, m := range claims.Paired(p.s) {
 		if p.usable(m.Engine) && (beside || p.collision(group, m.Engine) == nil) {
 			candidates = append(candidates, m.Engine)
 		}
@@ -189,11 +189,11 @@ func servicesOf(group []*coverage.Item) []string {
 }
 
 func claimsOf(group []*coverage.Item) []*skep.VolumeClaim {
-	var claims []*skep.VolumeClaim
+	var claimed []*skep.VolumeClaim
 	for _, i := range group {
-		claims = append(claims, i.Claims...)
+		claimed = append(claimed, i.Claims...)
 	}
-	return claims
+	return claimed
 }
 
 func namesOf(r *skep.VolumeRestore) []string {

@@ -16,7 +16,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/state/collection"
 	"skep/internal/text/escape"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
@@ -41,7 +41,7 @@ type planner struct {
 // Plan answers a request, given the swarm with its current reports and the whole snapshots, oldest first.
 func Plan(s *store.Snapshot, snapshots []*skep.BackupSnapshot, r *skep.PlanVolumeRestoresRequest) *skep.PlanVolumeRestoresResponse {
 	p := &planner{
-		s: s, request: r, items: coverage.Items(s), claims: localdata.List(s), snapshots: snapshots, plan: &skep.PlanVolumeRestoresResponse{},
+		s: s, request: r, items: coverage.Items(s), claims: claims.List(s), snapshots: snapshots, plan: &skep.PlanVolumeRestoresResponse{},
 	}
 	if r.GetName() != "" {
 		p.refuse(p.planNamed())
@@ -61,7 +61,7 @@ func (p *planner) ambiguous(group []*coverage.Item, named *coverage.Item) error 
 		if !i.Ambiguous || i == named {
 			continue
 		}
-		ways := localdata.WaysOut(p.s, i.Claims[0], skep.VolumeClaim_AMBIGUOUS)
+		ways := claims.WaysOut(p.s, i.Claims[0], skep.VolumeClaim_AMBIGUOUS)
 		if named == nil {
 			ways += fmt.Sprintf("; to use its backup, run 'swarmctl volume restore %s'", escape.Argument(i.Name))
 		}
@@ -123,10 +123,10 @@ func (p *planner) planNamed() (err error) {
 	case item != nil:
 		return p.planGroup(group, item, snapshot)
 	}
-	claims := slices.DeleteFunc(slices.Clone(p.claims), func(c *skep.VolumeClaim) bool {
-		return localdata.LeftBehind(c) || c.Volume != name || localdata.DataID(c) != snapshot.DataId
+	claimed := slices.DeleteFunc(slices.Clone(p.claims), func(c *skep.VolumeClaim) bool {
+		return claims.LeftBehind(c) || c.Volume != name || claims.DataID(c) != snapshot.DataId
 	})
-	to, err := p.destination(nil, p.restOf(claims, nil), false)
+	to, err := p.destination(nil, p.restOf(claimed, nil), false)
 	if err != nil {
 		return err
 	}
@@ -196,9 +196,9 @@ func (p *planner) planBeside(group []*coverage.Item, snapshot *skep.BackupSnapsh
 		return err
 	}
 	used := slices.ContainsFunc(p.items, func(i *coverage.Item) bool {
-		return i.Name == name || localdata.Within(name, i.Path) || i.Path != "" && localdata.Within(i.Path, name)
+		return i.Name == name || claims.Within(name, i.Path) || i.Path != "" && claims.Within(i.Path, name)
 	})
-	if used || localdata.NewIndex(p.s).Volume(to.GetId(), name) != nil {
+	if used || claims.NewIndex(p.s).Volume(to.GetId(), name) != nil {
 		return fmt.Errorf("%s exists already, or holds the data of a service: choose another name with --as", coverage.Title(name))
 	}
 	return p.add(&skep.VolumeRestore{To: endpointOf(to), Beside: true, Data: []*skep.NodeData{dataAt(name, snapshot)}})
@@ -216,7 +216,7 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 	}
 	r := &skep.VolumeRestore{From: &skep.MoveEndpoint{NodeId: group[0].NodeID, Hostname: group[0].Hostname}, To: endpointOf(to)}
 	var restored []*coverage.Item
-	claims := 0
+	claimed := 0
 	for _, i := range group {
 		d := proto.CloneOf(i.NodeData)
 		switch d.Snapshot = snapshot; {
@@ -234,15 +234,15 @@ func (p *planner) planGroup(group []*coverage.Item, named *coverage.Item, snapsh
 				continue
 			}
 		}
-		r.Data, restored, claims = append(r.Data, d), append(restored, i), claims+len(i.Claims)
+		r.Data, restored, claimed = append(r.Data, d), append(restored, i), claimed+len(i.Claims)
 	}
 	if r.Services = servicesOf(restored); len(restored) == 0 {
 		return nil
 	}
 	slices.SortFunc(r.Data, func(a, b *skep.NodeData) int { return strings.Compare(a.Name, b.Name) })
-	if claims > maxClaims {
+	if claimed > maxClaims {
 		return fmt.Errorf("%s belongs to a group with %d claims, and at most %d can be restored together: use --as",
-			coverage.Title(r.Data[0].Name), claims, maxClaims)
+			coverage.Title(r.Data[0].Name), claimed, maxClaims)
 	}
 	p.warnIfApart(r)
 	return p.add(r)
@@ -297,7 +297,7 @@ func (p *planner) companion(group []*coverage.Item, i *coverage.Item, with *skep
 func (p *planner) leave(i *coverage.Item, others bool, why error) {
 	text := fmt.Sprintf("%s of node %s is not restored: %v", coverage.Title(i.Name), i.Hostname, why)
 	if len(i.Claims) > 0 {
-		text += fmt.Sprintf("; to start without the data, run '%s'", localdata.ReleaseCommand(p.s, i.Claims[0]))
+		text += fmt.Sprintf("; to start without the data, run '%s'", claims.ReleaseCommand(p.s, i.Claims[0]))
 	}
 	if others {
 		p.warn("%s", text)
@@ -317,7 +317,7 @@ func (p *planner) add(r *skep.VolumeRestore) error {
 // busy returns an error if some of the data of r is being moved or restored.
 func busy(s *store.Snapshot, r *skep.VolumeRestore) error {
 	for _, name := range namesOf(r) {
-		if localdata.Restoring(s, name) != nil {
+		if claims.Restoring(s, name) != nil {
 			return fmt.Errorf("%s is being restored already: see 'swarmctl volume restores'", coverage.Title(name))
 		}
 		for _, m := range collection.VolumeMoves().All(s) {

@@ -12,8 +12,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/restore"
-	"skep/internal/workload/localdata"
 )
 
 type (
@@ -33,7 +33,7 @@ func snapshotsOf(text string) (snapshots []*skep.BackupSnapshot) {
 		id, method, _ := strings.Cut(word, ":")
 		name, node, _ := strings.Cut(id, "@")
 		if strings.HasPrefix(name, "/") {
-			id = localdata.DataID(&skep.VolumeClaim{NodeId: node, Volume: name})
+			id = claims.DataID(&skep.VolumeClaim{NodeId: node, Volume: name})
 		}
 		snapshots = append(snapshots, &skep.BackupSnapshot{
 			Id: fmt.Sprint("s", len(snapshots)), Time: timestamppb.New(at), DataId: id, Name: name, Hostname: node,

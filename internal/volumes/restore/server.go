@@ -11,8 +11,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state/collection"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
-	"skep/internal/workload/localdata"
 	"skep/model"
 	"skep/store"
 )
@@ -122,7 +122,7 @@ func (s *Server) ListVolumeRestores(context.Context, *skep.ListVolumeRestoresReq
 // CancelVolumeRestore implements skep.VolumeRestoresServer.
 func (s *Server) CancelVolumeRestore(ctx context.Context, request *skep.CancelVolumeRestoreRequest) (*skep.CancelVolumeRestoreResponse, error) {
 	return &skep.CancelVolumeRestoreResponse{}, s.Store.Update(ctx, func(tx *store.Tx) error {
-		restores := localdata.Restores(tx.Snapshot, request.GetName())
+		restores := claims.Restores(tx.Snapshot, request.GetName())
 		if len(restores) == 0 {
 			return model.Errorf(model.NotFound, "%.200q is not being restored; 'swarmctl volume restores' lists the restores", request.GetName())
 		}

@@ -7,8 +7,8 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/backuptest"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/restore"
-	"skep/internal/workload/localdata"
 	"skep/store"
 )
 
@@ -16,11 +16,11 @@ func TestAllWaitsForANodeThatIsNeitherDownNorHeard(t *testing.T) {
 	t.Parallel()
 	answer := func(s swarm) {
 		report := &skep.VolumeReport{Volumes: []*skep.ReportedVolume{{Name: "data", Record: &skep.VolumeRecord{Id: "data@b"}}}}
-		s.Do(func(tx *store.Tx) error { return localdata.Request{NodeID: "b"}.Record(tx, report) })
+		s.Do(func(tx *store.Tx) error { return claims.Request{NodeID: "b"}.Record(tx, report) })
 	}
 	fallSilent := func(s swarm) {
 		answer(s)
-		s.Do(func(tx *store.Tx) error { return localdata.Request{NodeID: "b"}.RecordFailure(tx, "no reply") })
+		s.Do(func(tx *store.Tx) error { return claims.Request{NodeID: "b"}.RecordFailure(tx, "no reply") })
 	}
 	for name, c := range map[string]struct {
 		arrange           func(swarm)

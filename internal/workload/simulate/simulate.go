@@ -8,7 +8,7 @@ import (
 	"skep/control/allocator"
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/loop"
 	"skep/store"
 )
@@ -27,7 +27,7 @@ type Leader struct {
 func New(from *store.Snapshot, now time.Time) *Leader {
 	l := &Leader{now: now}
 	l.Store = store.NewFork(from, store.Config{Now: l.tick, HistoryEntries: 1})
-	localdata.AssumeAnswers(l.Store)
+	claims.AssumeAnswers(l.Store)
 	l.runner = loop.NewRunner(loop.Config{
 		Store: l.Store,
 		// These loops decide what runs where. The others clean up or act outside the store.

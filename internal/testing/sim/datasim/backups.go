@@ -10,7 +10,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state/collection"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/store"
 )
 
@@ -71,7 +71,7 @@ func (rs *restorer) saveAll() {
 		}
 		saved[i.Id] = true
 		present := m != nil && w.reports(m) && i.Missing == "" && i.VolumeId != "" && i.VolumeId == idOf(m, i.Name)
-		if present && localdata.Restoring(s, i.Name).GetPhase() == skep.VolumeRestore_FETCHING {
+		if present && claims.Restoring(s, i.Name).GetPhase() == skep.VolumeRestore_FETCHING {
 			rs.save(i, m.volumes[i.Name])
 		}
 	}
@@ -101,8 +101,8 @@ func (rs *restorer) save(i *coverage.Item, v *volume) {
 	})
 	for _, at := range slotsOf(i) {
 		// It may also have started without the data of a job that still has it.
-		left := slices.ContainsFunc(localdata.List(w.Store.Read()), func(c *skep.VolumeClaim) bool {
-			ofJob := func(o *coverage.Item) bool { return o.Id == localdata.DataID(c) && len(slotsOf(o)) == 0 }
+		left := slices.ContainsFunc(claims.List(w.Store.Read()), func(c *skep.VolumeClaim) bool {
+			ofJob := func(o *coverage.Item) bool { return o.Id == claims.DataID(c) && len(slotsOf(o)) == 0 }
 			return i.Replaces(c) && at == slot{c.Service, c.Slot, c.Volume} && slices.ContainsFunc(items, ofJob)
 		})
 		switch {
@@ -128,7 +128,7 @@ func (rs *restorer) checkDefault(at slot, snapshot *skep.BackupSnapshot) {
 
 // observeDiscards notes the slots whose data the operator has deleted on purpose.
 func (rs *restorer) observeDiscards(s *store.Snapshot) {
-	for _, c := range localdata.List(s) {
+	for _, c := range claims.List(s) {
 		if c.Check == skep.VolumeClaim_DISCARDED {
 			rs.discarded[slot{c.Service, c.Slot, c.Volume}] = true
 		}

@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -54,9 +54,9 @@ func (w *world) slots() []slot {
 // dataOn returns the data on m that a claim names.
 func (w *world) dataOn(m *machine) []*datum {
 	var data []*datum
-	for _, c := range localdata.List(w.Store.Read()) {
+	for _, c := range claims.List(w.Store.Read()) {
 		d := w.data[slot{c.Service, c.Slot, c.Volume}]
-		if d != nil && d.in.machine == m && c.Hostname == m.name && !localdata.LeftBehind(c) && !localdata.Contradicted(c.Check) {
+		if d != nil && d.in.machine == m && c.Hostname == m.name && !claims.LeftBehind(c) && !claims.Contradicted(c.Check) {
 			data = append(data, d)
 		}
 	}
@@ -120,8 +120,8 @@ func (w *world) checkNotOutdated(s *store.Snapshot, t *api.Task, at slot, v *vol
 	if v == nil || len(v.outdatedFor) == 0 || t.JobIteration != nil || t.Status.State < api.TaskState_ASSIGNED {
 		return
 	}
-	leftData := func(c *skep.VolumeClaim) bool { return localdata.LeftBehind(c) && c.Volume == at.volume && !c.Copied }
-	if !slices.Contains(v.outdatedFor, at) && w.data[at] == nil && !slices.ContainsFunc(localdata.List(s), leftData) {
+	leftData := func(c *skep.VolumeClaim) bool { return claims.LeftBehind(c) && c.Volume == at.volume && !c.Copied }
+	if !slices.Contains(v.outdatedFor, at) && w.data[at] == nil && !slices.ContainsFunc(claims.List(s), leftData) {
 		w.Fatalf("task %s goes to %s, whose volume is an outdated copy of %v", t.Id, t.NodeId, v.outdatedFor)
 	}
 	v.outdatedFor = nil
@@ -129,8 +129,8 @@ func (w *world) checkNotOutdated(s *store.Snapshot, t *api.Task, at slot, v *vol
 
 // checkReported checks that there is a record of a task that goes without the data of a slot, if one is required.
 func (w *world) checkReported(s *store.Snapshot, t *api.Task, at slot, required bool) {
-	reported := func(r *skep.VolumeClaim) bool { return localdata.LeftBehind(r) && r.Volume == at.volume }
-	if required && !slices.ContainsFunc(localdata.List(s), reported) {
+	reported := func(r *skep.VolumeClaim) bool { return claims.LeftBehind(r) && r.Volume == at.volume }
+	if required && !slices.ContainsFunc(claims.List(s), reported) {
 		w.Fatalf("task %s goes to %s without the data of %v, and no record says so", t.Id, t.NodeId, at)
 	}
 }
@@ -154,7 +154,7 @@ func policyOf(svc *api.Service) state.LocalDataPolicy {
 // noteDeletion excuses the tasks for which a volume on m is deleted between its report and their preparation.
 func (w *world) noteDeletion(m *machine) {
 	s := w.Store.Read()
-	x := localdata.NewIndex(s)
+	x := claims.NewIndex(s)
 	asking := slices.ContainsFunc(w.machines, func(o *machine) bool {
 		return w.connected(o) && x.Inventory(o.id).GetAnswered() < x.Inventory(o.id).GetRequested()
 	})
@@ -171,7 +171,7 @@ func (w *world) noteDeletion(m *machine) {
 // may have been that of a task that has yet to start.
 func (w *world) forget(c *skep.VolumeClaim) {
 	w.forgetOutdated(c.Volume)
-	if !localdata.LeftBehind(c) {
+	if !claims.LeftBehind(c) {
 		delete(w.data, slot{c.Service, c.Slot, c.Volume})
 		return
 	}

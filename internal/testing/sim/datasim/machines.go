@@ -10,8 +10,8 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/inventory"
-	"skep/internal/workload/localdata"
 	"skep/model"
 	"skep/store"
 	"skep/vfs"
@@ -52,7 +52,7 @@ type container struct {
 
 // answer is a report on its way to the leader. report is nil if the swarmd did not answer.
 type answer struct {
-	request localdata.Request
+	request claims.Request
 	report  *skep.VolumeReport
 	// shows holds the data that was in the volumes.
 	shows []*datum
@@ -218,7 +218,7 @@ func (w *world) ask(m *machine) {
 	}
 	s := w.Store.Read()
 	n, _ := s.Nodes.Get(m.id)
-	m.answer = &answer{request: localdata.NewIndex(s).Request(s, n)}
+	m.answer = &answer{request: claims.NewIndex(s).Request(s, n)}
 	if !m.swarmdUp {
 		return
 	}

@@ -9,7 +9,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state/collection"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 )
 
 // moveScene runs a test in which db has its data on a, and b is free.
@@ -68,7 +68,7 @@ func (s scene) expectOneCopy(on *machine, write int) {
 		s.t.Errorf("db has lost its data:\n%s", s.Text())
 	}
 	for _, m := range s.machines {
-		if m != on && m.volumes["data"] != nil && localdata.OutdatedCopy(localdata.List(s.Store.Read()), "data", m.id) == nil {
+		if m != on && m.volumes["data"] != nil && claims.OutdatedCopy(claims.List(s.Store.Read()), "data", m.id) == nil {
 			s.t.Errorf("%s has a second copy:\n%s", m.id, s.Text())
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"skep/internal/backup/runs"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/restore"
-	"skep/internal/workload/localdata"
 	"skep/model"
 	"skep/store"
 )
@@ -206,9 +206,9 @@ func (rs *restorer) commit(r *skep.VolumeRestore, a *attempt) {
 		delete(rs.latest, d.Id) // the operator has replaced that data
 		latest := version{writes: maps.Clone(s.writes), in: s.in}
 		claimed := false
-		for _, c := range localdata.List(w.Store.Read()) { // some have come to the data since the plan, or had no item
+		for _, c := range claims.List(w.Store.Read()) { // some have come to the data since the plan, or had no item
 			at := slot{c.Service, c.Slot, c.Volume}
-			if c.Volume != d.Name || c.NodeId != r.To.NodeId || localdata.LeftBehind(c) {
+			if c.Volume != d.Name || c.NodeId != r.To.NodeId || claims.LeftBehind(c) {
 				continue
 			}
 			claimed = true
@@ -304,7 +304,7 @@ func (rs *restorer) loseTrack(volume string) {
 func (rs *restorer) decided(c *skep.VolumeClaim) {
 	at := slot{c.Service, c.Slot, c.Volume}
 	maps.DeleteFunc(rs.moving, func(key copyKey, _ string) bool { return key.volume == c.Volume })
-	if rs.loseTrack(c.Volume); !localdata.LeftBehind(c) {
+	if rs.loseTrack(c.Volume); !claims.LeftBehind(c) {
 		delete(rs.awaited, at)
 		for _, a := range rs.attempts {
 			a.slots = slices.DeleteFunc(a.slots, func(o slot) bool { return o == at })
@@ -344,8 +344,8 @@ func (w *world) loseAllMachines(b backup, renamed bool) {
 	for _, m := range w.machines {
 		w.join(m)
 	}
-	for _, c := range localdata.List(b.state) {
-		if coverage.Plan(b.state) != nil && !localdata.LeftBehind(c) && c.Check != skep.VolumeClaim_DISCARDED && c.Seen && c.Slot != 0 {
+	for _, c := range claims.List(b.state) {
+		if coverage.Plan(b.state) != nil && !claims.LeftBehind(c) && c.Check != skep.VolumeClaim_DISCARDED && c.Seen && c.Slot != 0 {
 			w.restorer.awaited[slot{c.Service, c.Slot, c.Volume}] = true
 		}
 	}

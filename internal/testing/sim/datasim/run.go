@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"skep/api/skep"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 )
 
 // Run simulates steps events, and then heals the swarm. An error has the events that led to the violation.
@@ -47,8 +47,8 @@ func run(seed uint64, steps int, events []event, heal func(*world)) (err error) 
 // summary returns the claims, and the volumes of each machine with the latest write to them.
 func (w *world) summary() string {
 	var parts []string
-	for _, c := range localdata.List(w.Store.Read()) {
-		parts = append(parts, fmt.Sprint(localdata.SlotName(c), " ", c.Volume, "@", c.NodeId, " ", c.State, " ", c.Check, " ", c.Doubt))
+	for _, c := range claims.List(w.Store.Read()) {
+		parts = append(parts, fmt.Sprint(claims.SlotName(c), " ", c.Volume, "@", c.NodeId, " ", c.State, " ", c.Check, " ", c.Doubt))
 	}
 	for _, m := range w.machines {
 		text := fmt.Sprintf("%s connected=%t swarmd=%t", m.id, w.connected(m), m.swarmdUp)
@@ -190,7 +190,7 @@ func (w *world) heal() {
 	w.updateStatuses()
 	w.quiesce()
 	w.checkNoWrongHold()
-	w.release(func(c *skep.VolumeClaim) bool { return localdata.Contradicted(c.Check) })
+	w.release(func(c *skep.VolumeClaim) bool { return claims.Contradicted(c.Check) })
 	w.quiesce()
 	w.removeOutdatedCopies()
 	w.checkAllRun()
@@ -201,8 +201,8 @@ func (w *world) heal() {
 func (w *world) removeOutdatedCopies() {
 	s := w.Store.Read()
 	for t := range s.Tasks.All() {
-		for _, h := range localdata.NewIndex(s).OutdatedFor(s, t) {
-			if m := w.machineOf(h.NodeID()); t.Status.Err == localdata.Outdated(h) {
+		for _, h := range claims.NewIndex(s).OutdatedFor(s, t) {
+			if m := w.machineOf(h.NodeID()); t.Status.Err == claims.Outdated(h) {
 				maps.DeleteFunc(m.containers, func(_ string, c *container) bool {
 					return !c.running && slices.Contains(c.volumes, m.volumes[h.Claim.Volume])
 				})

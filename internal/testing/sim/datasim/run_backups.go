@@ -6,7 +6,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/state/collection"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 )
 
 // RunWithBackups is [Run] for a swarm that backs up and restores its volumes.
@@ -87,7 +87,7 @@ func (w *world) healRestores() {
 	w.awaitRestores()
 	s := w.Store.Read()
 	w.release(func(c *skep.VolumeClaim) bool {
-		return !localdata.LeftBehind(c) && localdata.NewIndex(s).HomeOf(s, c).Node == nil
+		return !claims.LeftBehind(c) && claims.NewIndex(s).HomeOf(s, c).Node == nil
 	})
 	w.heal()
 }

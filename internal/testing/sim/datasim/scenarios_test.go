@@ -11,7 +11,7 @@ import (
 	"skep/internal/health/explain"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 	"skep/vfs"
@@ -50,17 +50,17 @@ func (s scene) expectClaims(want ...string) {
 	s.t.Helper()
 	s.quiesce()
 	var got []string
-	for _, c := range localdata.List(s.Store.Read()) {
+	for _, c := range claims.List(s.Store.Read()) {
 		text := c.Check.String()
 		switch {
 		case c.Lost:
 			text = "lost"
-		case localdata.LeftBehind(c):
+		case claims.LeftBehind(c):
 			text = "left"
 		case c.Doubt != skep.VolumeClaim_NONE:
 			text += " " + c.Doubt.String()
 		}
-		got = append(got, fmt.Sprint(localdata.SlotName(c), " ", c.Hostname, " ", text))
+		got = append(got, fmt.Sprint(claims.SlotName(c), " ", c.Hostname, " ", text))
 	}
 	if !slices.Equal(got, want) {
 		s.t.Fatalf("got the claims %q, want %q", got, want)
@@ -245,7 +245,7 @@ var scenarios = map[string]func(scene){
 		s.settle()
 		s.runEngine(s.b)
 		s.settle()
-		if claims := localdata.List(s.Store.Read()); claims[0].Hostname != "b" || len(claims) != 2 {
+		if claimed := claims.List(s.Store.Read()); claimed[0].Hostname != "b" || len(claimed) != 2 {
 			s.t.Fatalf("want a claim on b and a record on a:\n%s", s.Text())
 		}
 		s.expectOn("db", s.b)

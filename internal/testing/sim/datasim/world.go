@@ -16,9 +16,9 @@ import (
 	"skep/control/reaper"
 	"skep/control/scheduler"
 	"skep/internal/jobs/runner"
+	"skep/internal/volumes/claims"
 	"skep/internal/volumes/inventory"
 	"skep/internal/volumes/move"
-	"skep/internal/workload/localdata"
 	"skep/loop/looptest"
 	"skep/store"
 )
@@ -163,7 +163,7 @@ func (w *world) takeBackup() {
 
 // restore replaces the swarm's state. A machine that has joined since the backup is no member afterwards.
 func (w *world) restore(b backup) {
-	state, err := localdata.Restored(b.state, w.Now())
+	state, err := claims.Restored(b.state, w.Now())
 	w.must(err)
 	var file bytes.Buffer
 	_, err = state.WriteTo(&file)
@@ -193,9 +193,9 @@ func (w *world) restore(b backup) {
 // release releases the unused claims and the records that match.
 func (w *world) release(matches func(*skep.VolumeClaim) bool) {
 	s := w.Store.Read()
-	for _, c := range append(localdata.List(s), localdata.NewIndex(s).Awaited(s)...) {
+	for _, c := range append(claims.List(s), claims.NewIndex(s).Awaited(s)...) {
 		if c.State != skep.VolumeClaim_IN_USE && matches(c) {
-			w.Do(w, func(tx *store.Tx) error { return localdata.Release(tx, []*skep.VolumeClaim{c}) })
+			w.Do(w, func(tx *store.Tx) error { return claims.Release(tx, []*skep.VolumeClaim{c}) })
 			w.forget(c)
 			w.restorer.decided(c)
 		}
@@ -209,7 +209,7 @@ func (w *world) confirm(volume string, m *machine) error {
 	w.deliver(m)
 	_, err := w.Store.Propose(func(tx *store.Tx) error {
 		request := &skep.ConfirmClaimsRequest{Volume: volume, Node: m.name}
-		confirmed, err := inventory.Confirm(tx, localdata.NewIndex(tx.Snapshot), request)
+		confirmed, err := inventory.Confirm(tx, claims.NewIndex(tx.Snapshot), request)
 		for _, c := range confirmed {
 			w.forget(c)
 			w.restorer.decided(c)

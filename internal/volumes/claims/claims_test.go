@@ -1,4 +1,4 @@
-package localdata_test
+package claims_test
 
 import (
 	"slices"
@@ -11,7 +11,7 @@ import (
 	"skep/control/orchestrator"
 	"skep/control/scheduler"
 	"skep/internal/state"
-	"skep/internal/workload/localdata"
+	"skep/internal/volumes/claims"
 	"skep/loop/looptest"
 	"skep/rpc/insight"
 	"skep/store"
@@ -50,7 +50,7 @@ func TestMounts(t *testing.T) {
 		container := &api.ContainerSpec{Mounts: []*api.Mount{c.mount}}
 		task := &api.Task{Slot: 2, Spec: &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: container}}}
 		var got string
-		for _, m := range localdata.Mounts(svc, task) {
+		for _, m := range claims.Mounts(svc, task) {
 			got += m.Source
 		}
 		if got != c.want {
@@ -61,7 +61,7 @@ func TestMounts(t *testing.T) {
 
 func TestIndexIsAView(t *testing.T) {
 	t.Parallel()
-	storetest.CheckView(t, func() store.View { return &localdata.Index{} })
+	storetest.CheckView(t, func() store.View { return &claims.Index{} })
 }
 
 // An older leader or a Docker manager writes no claims, and may move tasks without updating them.

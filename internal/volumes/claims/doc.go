@@ -1,4 +1,4 @@
-// Package localdata tracks which nodes hold the local volumes of services.
+// Package claims tracks which nodes hold the local volumes of services.
 //
 // A claim records that a node holds one volume of one slot. It is keyed by the name of the service, so
 // it outlives the service. The scheduler writes claims ([Index.Updates]) and places tasks by them
@@ -23,4 +23,4 @@
 //     marks outlast a restore, after which they rebuild the claims. If a task of the restored swarm still runs on
 //     an earlier copy, both copies may have new writes, so its claim is ambiguous.
 //   - A task that starts against a contradiction leaves a LEFT_BEHIND record that says so.
-package localdata
+package claims

@@ -1,4 +1,4 @@
-package localdata
+package claims
 
 import (
 	"cmp"
