@@ -22,6 +22,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type TaskContainer_State int32
+
+const (
+	TaskContainer_EXITED TaskContainer_State = 0
+	// It may be shutting down.
+	TaskContainer_RUNNING TaskContainer_State = 1
+	TaskContainer_PAUSED  TaskContainer_State = 2
+)
+
+// Enum value maps for TaskContainer_State.
+var (
+	TaskContainer_State_name = map[int32]string{
+		0: "EXITED",
+		1: "RUNNING",
+		2: "PAUSED",
+	}
+	TaskContainer_State_value = map[string]int32{
+		"EXITED":  0,
+		"RUNNING": 1,
+		"PAUSED":  2,
+	}
+)
+
+func (x TaskContainer_State) Enum() *TaskContainer_State {
+	p := new(TaskContainer_State)
+	*p = x
+	return p
+}
+
+func (x TaskContainer_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (TaskContainer_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_api_skep_inventory_proto_enumTypes[0].Descriptor()
+}
+
+func (TaskContainer_State) Type() protoreflect.EnumType {
+	return &file_api_skep_inventory_proto_enumTypes[0]
+}
+
+func (x TaskContainer_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use TaskContainer_State.Descriptor instead.
+func (TaskContainer_State) EnumDescriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10, 0}
+}
+
 type ListLocalVolumesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Have the engines measure the volumes, which reads all of their directories.
@@ -584,7 +634,7 @@ func (x *NodeTakeInventory) GetEngineNodeId() string {
 	return ""
 }
 
-// VolumeReport lists the named volumes of a paired engine.
+// VolumeReport lists the named volumes of a paired engine, and the containers of its tasks.
 type VolumeReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by name.
@@ -595,8 +645,13 @@ type VolumeReport struct {
 	BridgeNetworks []string `protobuf:"bytes,3,rep,name=bridge_networks,json=bridgeNetworks,proto3" json:"bridge_networks,omitempty"`
 	// At most 200, sorted by project, path and service.
 	ComposeFolders []*ComposeFolder `protobuf:"bytes,4,rep,name=compose_folders,json=composeFolders,proto3" json:"compose_folders,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The containers of tasks that run with a writable mount, are paused, or were killed for memory. Sorted by task ID.
+	// The others are left out, so that their tasks come and go without changing the report.
+	Containers []*TaskContainer `protobuf:"bytes,5,rep,name=containers,proto3" json:"containers,omitempty"`
+	// No such container is missing. It is false if the report had no room for some, and in reports of release 0.4.0.
+	ContainersComplete bool `protobuf:"varint,6,opt,name=containers_complete,json=containersComplete,proto3" json:"containers_complete,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *VolumeReport) Reset() {
@@ -657,6 +712,164 @@ func (x *VolumeReport) GetComposeFolders() []*ComposeFolder {
 	return nil
 }
 
+func (x *VolumeReport) GetContainers() []*TaskContainer {
+	if x != nil {
+		return x.Containers
+	}
+	return nil
+}
+
+func (x *VolumeReport) GetContainersComplete() bool {
+	if x != nil {
+		return x.ContainersComplete
+	}
+	return false
+}
+
+// TaskContainer is the container of a task as its engine describes it. The swarm may no longer have the task.
+type TaskContainer struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	TaskId string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	// Such as "db.1.TASK_ID".
+	Name  string              `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	State TaskContainer_State `protobuf:"varint,3,opt,name=state,proto3,enum=skep.v1.TaskContainer_State" json:"state,omitempty"`
+	// The kernel has killed one of its processes for lack of memory. If that was not the main one, it may still run.
+	OomKilled bool `protobuf:"varint,4,opt,name=oom_killed,json=oomKilled,proto3" json:"oom_killed,omitempty"`
+	// Sorted by target, and empty once it has exited. Bind mounts of system paths, such as sockets, are left out.
+	Mounts        []*WritableMount `protobuf:"bytes,5,rep,name=mounts,proto3" json:"mounts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskContainer) Reset() {
+	*x = TaskContainer{}
+	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskContainer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskContainer) ProtoMessage() {}
+
+func (x *TaskContainer) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskContainer.ProtoReflect.Descriptor instead.
+func (*TaskContainer) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *TaskContainer) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *TaskContainer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *TaskContainer) GetState() TaskContainer_State {
+	if x != nil {
+		return x.State
+	}
+	return TaskContainer_EXITED
+}
+
+func (x *TaskContainer) GetOomKilled() bool {
+	if x != nil {
+		return x.OomKilled
+	}
+	return false
+}
+
+func (x *TaskContainer) GetMounts() []*WritableMount {
+	if x != nil {
+		return x.Mounts
+	}
+	return nil
+}
+
+// WritableMount is a volume or a path of the node to which a container can write.
+type WritableMount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the volume, or the absolute path of a bind mount.
+	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// The path in the container.
+	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	// The engine has created the volume for this container, as for a VOLUME of its image.
+	Anonymous     bool `protobuf:"varint,3,opt,name=anonymous,proto3" json:"anonymous,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WritableMount) Reset() {
+	*x = WritableMount{}
+	mi := &file_api_skep_inventory_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WritableMount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WritableMount) ProtoMessage() {}
+
+func (x *WritableMount) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WritableMount.ProtoReflect.Descriptor instead.
+func (*WritableMount) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *WritableMount) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *WritableMount) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *WritableMount) GetAnonymous() bool {
+	if x != nil {
+		return x.Anonymous
+	}
+	return false
+}
+
 // ComposeFolder is a folder with files that a container of Docker Compose mounts, or once mounted.
 type ComposeFolder struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -675,7 +888,7 @@ type ComposeFolder struct {
 
 func (x *ComposeFolder) Reset() {
 	*x = ComposeFolder{}
-	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	mi := &file_api_skep_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -687,7 +900,7 @@ func (x *ComposeFolder) String() string {
 func (*ComposeFolder) ProtoMessage() {}
 
 func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	mi := &file_api_skep_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -700,7 +913,7 @@ func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeFolder.ProtoReflect.Descriptor instead.
 func (*ComposeFolder) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ComposeFolder) GetProject() string {
@@ -765,7 +978,7 @@ type ReportedVolume struct {
 
 func (x *ReportedVolume) Reset() {
 	*x = ReportedVolume{}
-	mi := &file_api_skep_inventory_proto_msgTypes[11]
+	mi := &file_api_skep_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +990,7 @@ func (x *ReportedVolume) String() string {
 func (*ReportedVolume) ProtoMessage() {}
 
 func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[11]
+	mi := &file_api_skep_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +1003,7 @@ func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportedVolume.ProtoReflect.Descriptor instead.
 func (*ReportedVolume) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReportedVolume) GetName() string {
@@ -855,7 +1068,7 @@ type OutsideContainer struct {
 
 func (x *OutsideContainer) Reset() {
 	*x = OutsideContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	mi := &file_api_skep_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -867,7 +1080,7 @@ func (x *OutsideContainer) String() string {
 func (*OutsideContainer) ProtoMessage() {}
 
 func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	mi := &file_api_skep_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -880,7 +1093,7 @@ func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutsideContainer.ProtoReflect.Descriptor instead.
 func (*OutsideContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OutsideContainer) GetName() string {
@@ -925,7 +1138,7 @@ type NodeInventory struct {
 
 func (x *NodeInventory) Reset() {
 	*x = NodeInventory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[13]
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1150,7 @@ func (x *NodeInventory) String() string {
 func (*NodeInventory) ProtoMessage() {}
 
 func (x *NodeInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[13]
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1163,7 @@ func (x *NodeInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInventory.ProtoReflect.Descriptor instead.
 func (*NodeInventory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *NodeInventory) GetNodeId() string {
@@ -1040,14 +1253,35 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x11NodeTakeInventory\x12,\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x14.skep.v1.VolumeStampR\x06stamps\x12\x14\n" +
 	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12$\n" +
-	"\x0eengine_node_id\x18\x03 \x01(\tR\fengineNodeId\"\xcb\x01\n" +
+	"\x0eengine_node_id\x18\x03 \x01(\tR\fengineNodeId\"\xb4\x02\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x02 \x01(\bR\n" +
 	"incomplete\x12'\n" +
 	"\x0fbridge_networks\x18\x03 \x03(\tR\x0ebridgeNetworks\x12?\n" +
-	"\x0fcompose_folders\x18\x04 \x03(\v2\x16.skep.v1.ComposeFolderR\x0ecomposeFolders\"\xaa\x01\n" +
+	"\x0fcompose_folders\x18\x04 \x03(\v2\x16.skep.v1.ComposeFolderR\x0ecomposeFolders\x126\n" +
+	"\n" +
+	"containers\x18\x05 \x03(\v2\x16.skep.v1.TaskContainerR\n" +
+	"containers\x12/\n" +
+	"\x13containers_complete\x18\x06 \x01(\bR\x12containersComplete\"\xed\x01\n" +
+	"\rTaskContainer\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x122\n" +
+	"\x05state\x18\x03 \x01(\x0e2\x1c.skep.v1.TaskContainer.StateR\x05state\x12\x1d\n" +
+	"\n" +
+	"oom_killed\x18\x04 \x01(\bR\toomKilled\x12.\n" +
+	"\x06mounts\x18\x05 \x03(\v2\x16.skep.v1.WritableMountR\x06mounts\",\n" +
+	"\x05State\x12\n" +
+	"\n" +
+	"\x06EXITED\x10\x00\x12\v\n" +
+	"\aRUNNING\x10\x01\x12\n" +
+	"\n" +
+	"\x06PAUSED\x10\x02\"]\n" +
+	"\rWritableMount\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1c\n" +
+	"\tanonymous\x18\x03 \x01(\bR\tanonymous\"\xaa\x01\n" +
 	"\rComposeFolder\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12!\n" +
@@ -1096,45 +1330,52 @@ func file_api_skep_inventory_proto_rawDescGZIP() []byte {
 	return file_api_skep_inventory_proto_rawDescData
 }
 
-var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_api_skep_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_api_skep_inventory_proto_goTypes = []any{
-	(*ListLocalVolumesRequest)(nil),  // 0: skep.v1.ListLocalVolumesRequest
-	(*ListLocalVolumesResponse)(nil), // 1: skep.v1.ListLocalVolumesResponse
-	(*LocalVolume)(nil),              // 2: skep.v1.LocalVolume
-	(*ConfirmClaimsRequest)(nil),     // 3: skep.v1.ConfirmClaimsRequest
-	(*ConfirmClaimsResponse)(nil),    // 4: skep.v1.ConfirmClaimsResponse
-	(*VolumeRecord)(nil),             // 5: skep.v1.VolumeRecord
-	(*VolumeMark)(nil),               // 6: skep.v1.VolumeMark
-	(*VolumeStamp)(nil),              // 7: skep.v1.VolumeStamp
-	(*NodeTakeInventory)(nil),        // 8: skep.v1.NodeTakeInventory
-	(*VolumeReport)(nil),             // 9: skep.v1.VolumeReport
-	(*ComposeFolder)(nil),            // 10: skep.v1.ComposeFolder
-	(*ReportedVolume)(nil),           // 11: skep.v1.ReportedVolume
-	(*OutsideContainer)(nil),         // 12: skep.v1.OutsideContainer
-	(*NodeInventory)(nil),            // 13: skep.v1.NodeInventory
-	(*VolumeClaim)(nil),              // 14: skep.v1.VolumeClaim
+	(TaskContainer_State)(0),         // 0: skep.v1.TaskContainer.State
+	(*ListLocalVolumesRequest)(nil),  // 1: skep.v1.ListLocalVolumesRequest
+	(*ListLocalVolumesResponse)(nil), // 2: skep.v1.ListLocalVolumesResponse
+	(*LocalVolume)(nil),              // 3: skep.v1.LocalVolume
+	(*ConfirmClaimsRequest)(nil),     // 4: skep.v1.ConfirmClaimsRequest
+	(*ConfirmClaimsResponse)(nil),    // 5: skep.v1.ConfirmClaimsResponse
+	(*VolumeRecord)(nil),             // 6: skep.v1.VolumeRecord
+	(*VolumeMark)(nil),               // 7: skep.v1.VolumeMark
+	(*VolumeStamp)(nil),              // 8: skep.v1.VolumeStamp
+	(*NodeTakeInventory)(nil),        // 9: skep.v1.NodeTakeInventory
+	(*VolumeReport)(nil),             // 10: skep.v1.VolumeReport
+	(*TaskContainer)(nil),            // 11: skep.v1.TaskContainer
+	(*WritableMount)(nil),            // 12: skep.v1.WritableMount
+	(*ComposeFolder)(nil),            // 13: skep.v1.ComposeFolder
+	(*ReportedVolume)(nil),           // 14: skep.v1.ReportedVolume
+	(*OutsideContainer)(nil),         // 15: skep.v1.OutsideContainer
+	(*NodeInventory)(nil),            // 16: skep.v1.NodeInventory
+	(*VolumeClaim)(nil),              // 17: skep.v1.VolumeClaim
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
-	2,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
-	14, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
-	6,  // 2: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
-	6,  // 3: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
-	7,  // 4: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
-	11, // 5: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
-	10, // 6: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
-	5,  // 7: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	12, // 8: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	9,  // 9: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	7,  // 10: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	0,  // 11: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	3,  // 12: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	1,  // 13: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	4,  // 14: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	13, // [13:15] is the sub-list for method output_type
-	11, // [11:13] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
+	17, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
+	7,  // 2: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
+	7,  // 3: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
+	8,  // 4: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
+	14, // 5: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
+	13, // 6: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
+	11, // 7: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
+	0,  // 8: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	12, // 9: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	6,  // 10: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	15, // 11: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	10, // 12: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	8,  // 13: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	1,  // 14: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 15: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 16: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 17: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	16, // [16:18] is the sub-list for method output_type
+	14, // [14:16] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }
@@ -1144,19 +1385,20 @@ func file_api_skep_inventory_proto_init() {
 	}
 	file_api_skep_claims_proto_init()
 	file_api_skep_inventory_proto_msgTypes[2].OneofWrappers = []any{}
-	file_api_skep_inventory_proto_msgTypes[11].OneofWrappers = []any{}
+	file_api_skep_inventory_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_inventory_proto_rawDesc), len(file_api_skep_inventory_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   14,
+			NumEnums:      1,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_api_skep_inventory_proto_goTypes,
 		DependencyIndexes: file_api_skep_inventory_proto_depIdxs,
+		EnumInfos:         file_api_skep_inventory_proto_enumTypes,
 		MessageInfos:      file_api_skep_inventory_proto_msgTypes,
 	}.Build()
 	File_api_skep_inventory_proto = out.File
