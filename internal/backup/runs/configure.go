@@ -20,6 +20,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -81,7 +82,7 @@ func (l *Leader) planFor(s *store.Snapshot, r *skep.ConfigureBackupsRequest) (_ 
 		switch {
 		case running(plan) != nil:
 			return nil, false, model.Errorf(model.Precondition, "a backup is running: wait for it, or run 'swarmctl backup stop'")
-		case restoring(s):
+		case operation.Restoring(s):
 			return nil, false, errRestoring
 		}
 		plan = &skep.BackupPlan{

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -118,7 +117,7 @@ func (l *Leader) step(ctx context.Context) (next time.Time, _ error) {
 		})
 	}
 	switch check := plan.CheckDue.AsTime(); {
-	case restoring(s):
+	case operation.Restoring(s):
 	case !check.After(now):
 		return now, l.check(ctx)
 	case at == nil || check.Before(at.AsTime()):
@@ -162,12 +161,6 @@ func end(plan *skep.BackupPlan, failure string, now time.Time) {
 	if len(plan.RunNames) == 0 { // a time that passed during a run of only some names still gets its run
 		timetable(plan).Take(now, true)
 	}
-}
-
-func restoring(s *store.Snapshot) bool {
-	return slices.ContainsFunc(collection.VolumeRestores().All(s), func(r *skep.VolumeRestore) bool {
-		return r.Phase != skep.VolumeRestore_ENDED
-	})
 }
 
 var errNoRepository = model.Errorf(model.Precondition, "the swarm has no backup repository: choose one with 'swarmctl backup init'")
@@ -230,7 +223,7 @@ func (l *Leader) check(ctx context.Context) error {
 	}
 	wanted := func(s *store.Snapshot) bool {
 		current, _ := Keys(s)
-		return proto.Equal(current, keys) && !restoring(s)
+		return proto.Equal(current, keys) && !operation.Restoring(s)
 	}
 	failure := l.while(ctx, wanted, func(ctx context.Context) error {
 		repository := l.Open(keys.Repository)

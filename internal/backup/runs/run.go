@@ -19,6 +19,7 @@ import (
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -147,19 +148,6 @@ func (r *runner) saveNext(ctx context.Context, left [][]*coverage.Item) error {
 
 var errChangingPlace = errors.New("it is being moved or restored: see 'swarmctl volume moves' and 'swarmctl volume restores'")
 
-// changingPlace reports whether a move or a restore has stopped the users of an item.
-func changingPlace(s *store.Snapshot, i *coverage.Item) bool {
-	if slices.ContainsFunc(claims.Restores(s, i.Name), func(r *skep.VolumeRestore) bool {
-		return r.Phase != skep.VolumeRestore_FETCHING && r.Phase < skep.VolumeRestore_STARTING
-	}) {
-		return true
-	}
-	return slices.ContainsFunc(collection.VolumeMoves().All(s), func(m *skep.VolumeMove) bool {
-		stopped := m.Phase != skep.VolumeMove_COPYING && m.Phase < skep.VolumeMove_STARTING
-		return stopped && slices.ContainsFunc(m.Volumes, func(v *skep.MovedVolume) bool { return v.Name == i.Name })
-	})
-}
-
 // record stores the result of an attempt that began at a time.
 func (r *runner) record(tx *store.Tx, result *skep.DataBackup, began time.Time) error {
 	if !r.current(tx.Snapshot) {
@@ -182,7 +170,7 @@ func (r *runner) save(ctx context.Context, items []*coverage.Item) ([]*skep.Data
 	}
 	// A snapshot that goes on during an exchange would give other data the identity of this one.
 	steady := func(s *store.Snapshot) bool {
-		return !slices.ContainsFunc(items, func(i *coverage.Item) bool { return changingPlace(s, i) })
+		return !slices.ContainsFunc(items, func(i *coverage.Item) bool { return operation.Stopped(s, i.Name) })
 	}
 	request, err := r.requestFor(s, items)
 	switch {
@@ -270,7 +258,7 @@ func (r *runner) finish(ctx context.Context) error {
 	s := r.Store.Read()
 	good, failures := r.judge(s)
 	mayForget := func(s *store.Snapshot) bool { // a damaged repository needs every snapshot that it has
-		return r.current(s) && !restoring(s) && coverage.Plan(s).GetCheckError() == ""
+		return r.current(s) && !operation.Restoring(s) && coverage.Plan(s).GetCheckError() == ""
 	}
 	retention := errInterrupted
 	if mayForget(s) {

@@ -10,6 +10,7 @@ import (
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
 	"skep/internal/state/collection"
+	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -107,7 +108,7 @@ func checkNames(s *store.Snapshot, names []string) error {
 
 // disable deletes all that the swarm knows about the repository.
 func disable(tx *store.Tx) error {
-	if restoring(tx.Snapshot) {
+	if operation.Restoring(tx.Snapshot) {
 		return errRestoring
 	}
 	return removeAll(tx, state.BackupKeysKind, state.BackupPlanKind, state.DataBackupKind)

@@ -108,14 +108,6 @@ func Restores(s *store.Snapshot, name string) []*skep.VolumeRestore {
 	})
 }
 
-// Restoring returns a running restore of a volume or folder, or nil.
-func Restoring(s *store.Snapshot, name string) *skep.VolumeRestore {
-	if restores := Restores(s, name); len(restores) > 0 {
-		return restores[0]
-	}
-	return nil
-}
-
 // heldForRestore reports whether t waits for h whatever its policy, because a backup of the data is being restored
 // or is expected to be. The latter holds in a restored swarm with backups, until the nodes have confirmed the claim.
 func heldForRestore(s *store.Snapshot, t *api.Task, h Home) bool {

@@ -96,31 +96,6 @@ func (g group) existing(s *store.Snapshot) []*api.Service {
 	return services
 }
 
-// replicas returns a task without a node for each replica of g that is meant to run, with the current spec.
-func (g group) replicas(s *store.Snapshot) []*api.Task {
-	var tasks []*api.Task
-	seen := map[user]bool{}
-	for _, c := range g.claims {
-		svc, _ := s.Services.Named(c.Service)
-		if c.Slot == 0 || svc == nil || seen[user{c.Service, c.Slot}] {
-			continue
-		}
-		seen[user{c.Service, c.Slot}] = true
-		if slices.ContainsFunc(slices.Collect(s.TasksInSlot(svc.GetId(), c.Slot)), wanted) {
-			tasks = append(tasks, nextTask(svc, c.Slot))
-		}
-	}
-	return tasks
-}
-
-// nextTask stands for the task that a slot would get now.
-func nextTask(svc *api.Service, slot uint64) *api.Task {
-	return &api.Task{
-		ServiceId: svc.GetId(), Slot: slot, Spec: svc.GetSpec().GetTask(), DesiredState: api.TaskState_RUNNING,
-		Endpoint: &api.Endpoint{Ports: svc.GetSpec().GetEndpoint().GetPorts()},
-	}
-}
-
 // tasksOn returns the tasks on a node that mount a volume of m, and whose containers may exist.
 func tasksOn(s *store.Snapshot, m *skep.VolumeMove, nodeID string) []*api.Task {
 	return slices.DeleteFunc(slices.SortedFunc(s.TasksOn(nodeID), model.ByCreation), func(t *api.Task) bool {
@@ -131,11 +106,3 @@ func tasksOn(s *store.Snapshot, m *skep.VolumeMove, nodeID string) []*api.Task {
 func wanted(t *api.Task) bool { return model.Wanted(t.GetDesiredState()) }
 
 func holdsRoom(t *api.Task) bool { return model.HoldsResources(t.GetStatus().GetState()) }
-
-func volumeNames(m *skep.VolumeMove) []string {
-	var names []string
-	for _, v := range m.GetVolumes() {
-		names = append(names, v.Name)
-	}
-	return names
-}

@@ -24,57 +24,29 @@ import (
 	"skep/store"
 )
 
-const (
-	// startTimeout limits each phase after the claims have moved. The policy of the services applies again afterwards.
-	startTimeout = 10 * time.Minute
-	// retention is how long a move is listed after it has ended.
-	retention = 24 * time.Hour
-)
-
-// key is the only key of the loop: moves are few, and they compete for the same room.
-type key struct{}
-
 // Loop returns the loop that runs the moves. It must come before the scheduler.
 func (mv *Mover) Loop() loop.Any {
-	active := false
-	return loop.Loop[key]{
-		Name: "volume moves",
-		Keys: func(c store.Change, dirty func(key)) {
-			r, _ := c.New.(*api.Resource)
-			if nodeRemoved := c.Kind == store.KindNode && c.New == nil; active || nodeRemoved || r.GetKind() == state.VolumeMoveKind {
-				dirty(key{})
-			}
-		},
-		All: func(_ *store.Snapshot, dirty func(key)) { dirty(key{}) },
-		Plan: func(env *loop.Env, s *store.Snapshot, _ []key, out *loop.Plan[key]) {
-			p := &step{mover: mv, s: s, Deadlines: operation.Deadlines{Now: env.Now}, out: out}
-			moves := collection.VolumeMoves().All(s)
-			active = slices.ContainsFunc(moves, func(m *skep.VolumeMove) bool { return !ended(m) || m.Staged })
-			for _, m := range moves {
-				next := proto.CloneOf(m)
-				if p.advance(next); !proto.Equal(m, next) {
-					p.put(next)
-					out.Again(key{})
-					return
-				}
-			}
-			if p.forgetRemovedCopies(); !p.Next.IsZero() {
-				out.WakeAt(key{}, p.Next)
-			}
-		},
+	driver := &operation.Driver[*skep.VolumeMove]{
+		Name:         "volume move",
+		Records:      collection.VolumeMoves(),
+		ResourceKind: state.VolumeMoveKind,
+		ResourceID:   state.VolumeMoveID,
+		Tracker:      &mv.tracker,
+		Phase:        func(m *skep.VolumeMove) string { return m.Phase.String() },
+		Ended:        ended,
+		End:          end,
+		Unstage:      func(m *skep.VolumeMove) { m.Staged = false },
+		Advance:      func(p *operation.Step[*skep.VolumeMove], m *skep.VolumeMove) { step{p}.advance(m) },
+		Idle:         func(p *operation.Step[*skep.VolumeMove]) { step{p}.forgetRemovedCopies() },
+		Perform:      mv.perform,
+		Retries:      retries,
 	}
+	return driver.Loop()
 }
 
 // step is one call of the loop.
 type step struct {
-	operation.Deadlines
-	mover *Mover
-	s     *store.Snapshot
-	out   *loop.Plan[key]
-}
-
-func (p *step) put(m *skep.VolumeMove) {
-	_ = collection.VolumeMoves().Plan(p.s, p.out, m) // it was decoded, so it can be encoded
+	*operation.Step[*skep.VolumeMove]
 }
 
 func enter(m *skep.VolumeMove, phase skep.VolumeMove_Phase, now time.Time) {
@@ -88,12 +60,12 @@ func end(m *skep.VolumeMove, failure string, now time.Time) {
 }
 
 // advance changes m if its phase is over, and otherwise does what the phase requires.
-func (p *step) advance(m *skep.VolumeMove) {
+func (p step) advance(m *skep.VolumeMove) {
 	if ended(m) {
 		p.tidy(m)
 		return
 	}
-	v := newSurvey(p.s)
+	v := newSurvey(p.Snapshot)
 	if !m.Moved {
 		if reason := v.against(m); reason != "" {
 			end(m, reason, p.Now)
@@ -106,10 +78,10 @@ func (p *step) advance(m *skep.VolumeMove) {
 	case m.Phase == skep.VolumeMove_STOPPING:
 		p.stop(m)
 	case !m.PhaseDone:
-		p.out.Effect(work{p.mover, m.Id, m.Phase})
+		p.Work(m)
 	case m.Phase == skep.VolumeMove_COPYING:
-		if runningJob(p.s, m) == nil {
-			m.Services = v.groupOf(m.From.NodeId, volumeNames(m)...).services
+		if runningJob(p.Snapshot, m) == nil {
+			m.Services = v.groupOf(m.From.NodeId, operation.MovedNames(m)...).services
 			enter(m, skep.VolumeMove_STOPPING, p.Now)
 		}
 	case m.Phase == skep.VolumeMove_VERIFYING:
@@ -129,70 +101,58 @@ func runningJob(s *store.Snapshot, m *skep.VolumeMove) *api.Task {
 	return nil
 }
 
-func (p *step) stop(m *skep.VolumeMove) {
-	tasks := tasksOn(p.s, m, m.From.NodeId)
+func (p step) stop(m *skep.VolumeMove) {
+	tasks := tasksOn(p.Snapshot, m, m.From.NodeId)
 	if len(tasks) == 0 {
 		enter(m, skep.VolumeMove_VERIFYING, p.Now)
 	}
 	for _, t := range tasks {
-		if p.out.Full() {
-			p.out.Again(key{})
+		if !p.Stop(t, state.Stop{Code: state.StopVolumeMoved, Name: claims.MovedVolume(p.Snapshot, m, t)}) {
 			return
-		}
-		if wanted(t) {
-			t = model.Shallow(t)
-			state.SetStopped(t, state.Stop{Code: state.StopVolumeMoved, Name: claims.MovedVolume(p.s, m, t)})
-			p.out.Update(t)
 		}
 	}
 }
 
-func (p *step) moveClaims(m *skep.VolumeMove, v *survey) {
-	to, _ := p.s.Nodes.Get(m.To.NodeId)
-	updates := claims.Copied(p.s, v.groupOf(m.From.NodeId, volumeNames(m)...).claims, to, m.VolumeIds, p.Now)
+func (p step) moveClaims(m *skep.VolumeMove, v *survey) {
+	to, _ := p.Snapshot.Nodes.Get(m.To.NodeId)
+	updates := claims.Copied(p.Snapshot, v.groupOf(m.From.NodeId, operation.MovedNames(m)...).claims, to, m.VolumeIds, p.Now)
 	for _, id := range updates.Delete {
-		if r, exists := p.s.Resources.Get(id); exists {
-			p.out.Delete(r)
+		if r, exists := p.Snapshot.Resources.Get(id); exists {
+			p.Out.Delete(r)
 		}
 	}
-	items := coverage.Items(p.s)
+	items := coverage.Items(p.Snapshot)
 	for _, c := range updates.Put {
 		// An earlier copy of some data is saved under another identity than its claims name, and must keep that.
 		if i := slices.IndexFunc(items, func(i *coverage.Item) bool { return i.Has(c) }); i >= 0 && !claims.LeftBehind(c) {
 			c.DataId = items[i].Id
 		}
-		_ = collection.VolumeClaims().Plan(p.s, p.out, c) // its text comes from stored objects
+		_ = collection.VolumeClaims().Plan(p.Snapshot, p.Out, c) // its text comes from stored objects
 	}
 	m.Moved = true
 	enter(m, skep.VolumeMove_CONFIRMING, p.Now)
 }
 
 // arrive runs the phases after the claims have moved.
-func (p *step) arrive(m *skep.VolumeMove, v *survey) {
+func (p step) arrive(m *skep.VolumeMove, v *survey) {
 	waiting, failing := arrival(v, m, &p.Deadlines)
-	switch _, unusable := operation.MachineOf(p.s, m.To); {
+	switch _, unusable := operation.MachineOf(p.Snapshot, m.To); {
 	case waiting != "" && unusable != nil:
 		end(m, unusable.Error(), p.Now)
 	case waiting == "" && m.Phase == skep.VolumeMove_CONFIRMING:
 		enter(m, skep.VolumeMove_STARTING, p.Now)
 	case waiting == "", failing && p.Expired(m.PhaseSince.AsTime(), operation.FailTimeout):
 		end(m, waiting, p.Now)
-	case p.Expired(m.PhaseSince.AsTime(), startTimeout):
-		end(m, fmt.Sprintf("%s after %v", waiting, startTimeout), p.Now)
+	case p.Expired(m.PhaseSince.AsTime(), operation.StartTimeout):
+		end(m, fmt.Sprintf("%s after %v", waiting, operation.StartTimeout), p.Now)
 	}
 }
 
 // arrival says what a move whose claims have moved waits for, or "", and whether that seems to have failed.
 func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) (waiting string, failing bool) {
-	g := v.groupOf(m.To.NodeId, volumeNames(m)...)
+	g := v.groupOf(m.To.NodeId, operation.MovedNames(m)...)
 	if m.Phase == skep.VolumeMove_CONFIRMING {
-		x := claims.NewIndex(v.s)
-		for _, c := range g.claims {
-			if !x.Marked(c) {
-				return fmt.Sprintf("node %s has not confirmed volume %s", m.To.Hostname, c.Volume), false
-			}
-		}
-		return "", false
+		return operation.Unconfirmed(v.s, m.To, g.claims), false
 	}
 	for _, c := range g.claims {
 		svc, exists := v.s.Services.Named(c.Service)
@@ -232,64 +192,57 @@ func startOf(tasks []*api.Task, m *skep.VolumeMove, d *operation.Deadlines) (wai
 }
 
 // tidy does what is left of a move that has ended.
-func (p *step) tidy(m *skep.VolumeMove) {
+func (p step) tidy(m *skep.VolumeMove) {
 	if m.DrainId != "" {
 		p.drain(m)
 	}
-	_, exists := p.s.Nodes.Get(m.To.NodeId)
-	switch _, unusable := operation.MachineOf(p.s, m.To); {
-	case m.Staged && !exists:
-		m.Staged = false
-	case m.Staged && unusable == nil:
-		p.out.Effect(work{p.mover, m.Id, m.Phase})
-	case !m.Staged && m.DrainId == "" && p.Expired(m.PhaseSince.AsTime(), retention):
-		r, _ := p.s.Resources.Get(state.VolumeMoveID(m.Id))
-		p.out.Delete(r)
+	awaitsDrain := m.DrainId != "" && !m.Staged
+	if !awaitsDrain {
+		p.Tidy(m)
 	}
 }
 
 // forgetRemovedCopies deletes the records of the outdated copies on nodes that have left the swarm.
-func (p *step) forgetRemovedCopies() {
-	for _, c := range collection.VolumeClaims().All(p.s) {
-		if _, exists := p.s.Nodes.Get(c.NodeId); exists || !c.Copied {
+func (p step) forgetRemovedCopies() {
+	for _, c := range collection.VolumeClaims().All(p.Snapshot) {
+		if _, exists := p.Snapshot.Nodes.Get(c.NodeId); exists || !c.Copied {
 			continue
 		}
-		if p.out.Full() {
-			p.out.Again(key{})
+		if p.Full() {
 			return
 		}
-		r, _ := p.s.Resources.Get(state.VolumeClaimID(c))
-		p.out.Delete(r)
+		r, _ := p.Snapshot.Resources.Get(state.VolumeClaimID(c))
+		p.Out.Delete(r)
 	}
 }
 
 // drain drains the source once the other moves of the same drain have ended too, if all data has left.
-func (p *step) drain(m *skep.VolumeMove) {
-	moves := slices.DeleteFunc(collection.VolumeMoves().All(p.s), func(o *skep.VolumeMove) bool { return o.DrainId != m.DrainId })
+func (p step) drain(m *skep.VolumeMove) {
+	moves := slices.DeleteFunc(collection.VolumeMoves().All(p.Snapshot), func(o *skep.VolumeMove) bool { return o.DrainId != m.DrainId })
 	if slices.ContainsFunc(moves, func(o *skep.VolumeMove) bool { return !ended(o) }) {
 		return
 	}
 	succeeded := !slices.ContainsFunc(moves, func(o *skep.VolumeMove) bool { return o.Failure != "" })
 	for _, o := range moves {
 		if o.DrainId = ""; o.Id != m.Id {
-			p.put(o)
+			p.Put(o)
 		}
 	}
-	n, exists := p.s.Nodes.Get(m.From.NodeId)
+	n, exists := p.Snapshot.Nodes.Get(m.From.NodeId)
 	if m.DrainId = ""; !succeeded || !exists {
 		return
 	}
-	for _, c := range claimsOn(claims.List(p.s), n.GetId()) {
-		if mustFollow(p.s, c) {
+	for _, c := range claimsOn(claims.List(p.Snapshot), n.GetId()) {
+		if mustFollow(p.Snapshot, c) {
 			m.Failure = fmt.Sprintf("node %s was not drained, because it now has %s", m.From.Hostname, claims.DataName(c.Volume))
 			return
 		}
 	}
-	for _, half := range pair.MachineOf(p.s.Nodes.Get, n).Nodes() {
+	for _, half := range pair.MachineOf(p.Snapshot.Nodes.Get, n).Nodes() {
 		half = proto.CloneOf(half)
 		half.Spec = cmp.Or(half.Spec, &api.NodeSpec{})
 		half.Spec.Availability = api.NodeSpec_DRAIN
-		p.out.Update(half)
+		p.Out.Update(half)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
-	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
 )
@@ -65,7 +64,7 @@ func (v *survey) atSource(g group, from *skep.MoveEndpoint) []string {
 			continue
 		}
 		for _, volume := range g.volumes {
-			if claims.MountsVolume(nextTask(svc, 0), svc, volume) {
+			if claims.MountsVolume(operation.NextTask(svc, 0), svc, volume) {
 				obstacles = append(obstacles, fmt.Sprintf("global service %s mounts volume %s on every node: "+
 					"remove that mount or the service for the move", store.NameOf(svc), volume))
 			}
@@ -130,48 +129,23 @@ func suitsEarlierVersions(s *store.Snapshot, n *api.Node, svc *api.Service) bool
 
 // withoutRoom returns a service of g that does not fit beside the destination's tasks and those of other moves.
 func (v *survey) withoutRoom(g group, m *skep.VolumeMove, machine pair.Machine) *api.Service {
-	var holders []*api.Task
-	for _, n := range machine.Nodes() {
-		holders = slices.AppendSeq(holders, v.s.TasksOn(n.GetId()))
-	}
-	holders = slices.DeleteFunc(holders, func(t *api.Task) bool { return !holdsRoom(t) || !wanted(t) })
-	here := func(t *api.Task) func(*api.Task) bool {
-		return func(o *api.Task) bool { return o.ServiceId == t.ServiceId && o.Slot == t.Slot }
-	}
+	var arriving []*api.Task
 	for _, other := range v.moves {
-		if other.To.NodeId != m.To.NodeId || slices.Equal(volumeNames(other), g.volumes) {
+		if other.To.NodeId != m.To.NodeId || slices.Equal(operation.MovedNames(other), g.volumes) {
 			continue
 		}
 		at := other.From
 		if other.Moved {
 			at = other.To
 		}
-		for _, t := range v.groupOf(at.NodeId, volumeNames(other)...).replicas(v.s) {
-			if t.NodeId = m.To.NodeId; !slices.ContainsFunc(holders, here(t)) {
-				holders = append(holders, t)
-			}
-		}
+		arriving = append(arriving, operation.Replicas(v.s, v.groupOf(at.NodeId, operation.MovedNames(other)...).claims)...)
 	}
-	for _, t := range g.replicas(v.s) {
-		room, needs, siblings := fit.Total(machine.Engine, holders), fit.NeedsOf(t.Spec, t.Endpoint.Ports), uint64(0)
-		for _, o := range holders {
-			if o.ServiceId == t.ServiceId {
-				siblings++
-			}
-		}
-		if !room.HasResources(&needs) || !room.HasPorts(&needs) || !fit.BelowLimit(siblings, t.Spec.GetPlacement().GetMaxReplicas()) {
-			svc, _ := v.s.Services.Get(t.ServiceId)
-			return svc
-		}
-		t.NodeId = m.To.NodeId
-		holders = append(holders, t)
-	}
-	return nil
+	return operation.WithoutRoom(v.s, machine, arriving, operation.Replicas(v.s, g.claims))
 }
 
 // against returns why a move whose claims are still on the source must be given up, or "".
 func (v *survey) against(m *skep.VolumeMove) string {
-	g := v.groupOf(m.From.NodeId, volumeNames(m)...)
+	g := v.groupOf(m.From.NodeId, operation.MovedNames(m)...)
 	if obstacles := slices.Concat(v.atSource(g, m.From), v.atDestination(g, m)); len(obstacles) > 0 {
 		return obstacles[0]
 	}
@@ -184,7 +158,7 @@ func (v *survey) against(m *skep.VolumeMove) string {
 		return fmt.Sprintf("a task on node %s uses its own volume of the same name", m.To.Hostname)
 	}
 	for _, volume := range g.volumes {
-		if !slices.Contains(volumeNames(m), volume) {
+		if !slices.Contains(operation.MovedNames(m), volume) {
 			return fmt.Sprintf("its services now also use volume %s", volume)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -138,7 +139,10 @@ func (p *planner) groups(r *skep.PlanVolumeMovesRequest, from *skep.MoveEndpoint
 
 // place adds the move of g to the first destination that can take it, or returns the obstacles.
 func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, destinations []*skep.MoveEndpoint) []string {
-	obstacles := append(p.atSource(g, from), p.busy(g.volumes)...)
+	obstacles := p.atSource(g, from)
+	if busy := operation.Busy(p.s, g.volumes...); busy != nil {
+		obstacles = append(obstacles, busy.Error())
+	}
 	if len(destinations) == 0 {
 		obstacles = append(obstacles, "no other node is a Docker Engine with swarmd: join one first")
 	}
@@ -181,25 +185,6 @@ func (p *planner) replaceable(volume string, to *skep.MoveEndpoint) string {
 		return c.VolumeId
 	}
 	return ""
-}
-
-// busy names the volumes that another move holds. It holds a name on every node.
-func (v *survey) busy(volumes []string) []string {
-	var obstacles []string
-	for _, name := range volumes {
-		if claims.Restoring(v.s, name) != nil {
-			obstacles = append(obstacles, fmt.Sprintf("volume %s is being restored: see 'swarmctl volume restores'", name))
-		}
-	}
-	for _, m := range v.moves {
-		for _, name := range volumeNames(m) {
-			if slices.Contains(volumes, name) {
-				obstacles = append(obstacles, fmt.Sprintf("volume %s is being moved to node %s: "+
-					"wait for that, or run 'swarmctl volume cancel-move %[1]s'", name, m.To.Hostname))
-			}
-		}
-	}
-	return obstacles
 }
 
 // measure returns the volumes of g, in its order, as the source describes them.
@@ -261,7 +246,7 @@ func usedOutside(v *skep.InspectedVolume, at *skep.MoveEndpoint) []string {
 func (p *planner) unschedulable(g group, to *skep.MoveEndpoint) []string {
 	var obstacles []string
 	reporter := scheduler.NewReporter(p.s)
-	for _, t := range g.replicas(p.s) {
+	for _, t := range operation.Replicas(p.s, g.claims) {
 		t.NodeId = to.NodeId
 		svc, _ := p.s.Services.Get(t.ServiceId)
 		for _, miss := range reporter.On(t).Misses {

@@ -65,8 +65,10 @@ func (s *Server) StartVolumeMoves(ctx context.Context, r *skep.StartVolumeMovesR
 	}
 	err = s.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, m := range plan.Moves {
-			v := newSurvey(tx.Snapshot)
-			if reason := cmp.Or(append(v.busy(volumeNames(m)), v.against(m))...); reason != "" {
+			if busy := operation.Busy(tx.Snapshot, operation.MovedNames(m)...); busy != nil {
+				return model.Errorf(model.Precondition, "nothing was moved: %w", busy)
+			}
+			if reason := newSurvey(tx.Snapshot).against(m); reason != "" {
 				return model.Errorf(model.Precondition, "nothing was moved: %s", reason)
 			}
 			enter(m, skep.VolumeMove_COPYING, tx.Now())
@@ -93,7 +95,7 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 	snapshot := s.Store.Read()
 	moves := collection.VolumeMoves().All(snapshot)
 	slices.SortFunc(moves, func(a, b *skep.VolumeMove) int {
-		return cmp.Or(a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()), slices.Compare(volumeNames(a), volumeNames(b)))
+		return cmp.Or(a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()), slices.Compare(operation.MovedNames(a), operation.MovedNames(b)))
 	})
 	for _, m := range moves {
 		switch {
@@ -112,12 +114,10 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 }
 
 func (mv *Mover) addProgress(m *skep.VolumeMove) {
-	mv.mu.Lock()
-	defer mv.mu.Unlock()
-	if p := mv.running[m.Id]; p.phase == m.Phase {
-		if m.DoneBytes, m.Waiting = p.doneBytes, p.waiting; !p.passBegan.IsZero() {
-			m.PassSeconds = time.Since(p.passBegan).Seconds()
-		}
+	p := mv.tracker.Get(m.Id, m.Phase.String())
+	m.DoneBytes, m.Waiting = p.DoneBytes, p.Waiting
+	if !p.PassBegan.IsZero() {
+		m.PassSeconds = time.Since(p.PassBegan).Seconds()
 	}
 }
 
@@ -126,7 +126,7 @@ func (s *Server) CancelVolumeMove(ctx context.Context, r *skep.CancelVolumeMoveR
 	response := &skep.CancelVolumeMoveResponse{}
 	err := s.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, m := range collection.VolumeMoves().All(tx.Snapshot) {
-			if ended(m) || !slices.Contains(volumeNames(m), r.GetVolume()) {
+			if ended(m) || !slices.Contains(operation.MovedNames(m), r.GetVolume()) {
 				continue
 			}
 			if m.Moved {
@@ -158,8 +158,8 @@ func (s *Server) DiscardVolumeCopy(ctx context.Context, r *skep.DiscardVolumeCop
 		return nil, model.Errorf(model.Precondition, "node %s has no copy of volume %.200q that a move has made outdated; "+
 			"'swarmctl volume ls' lists the volumes", at.Hostname, r.GetVolume())
 	}
-	if busy := v.busy([]string{outdated.Volume}); len(busy) > 0 {
-		return nil, model.Errorf(model.Precondition, "nothing was deleted: %s", busy[0])
+	if busy := operation.Busy(current, outdated.Volume); busy != nil {
+		return nil, model.Errorf(model.Precondition, "nothing was deleted: %w", busy)
 	}
 	if !claims.Superseded(v.claims, outdated) {
 		return nil, model.Errorf(model.Precondition, "nothing was deleted: no node confirms that it has the data that was moved from %s, "+
@@ -187,5 +187,5 @@ func Summary(m *skep.VolumeMove) string {
 	if len(m.GetVolumes()) == 1 {
 		return "volume " + m.Volumes[0].Name
 	}
-	return "volumes " + strings.Join(volumeNames(m), ", ")
+	return "volumes " + strings.Join(operation.MovedNames(m), ", ")
 }

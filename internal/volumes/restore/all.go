@@ -13,6 +13,7 @@ import (
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
 )
@@ -32,7 +33,7 @@ func (p *planner) planAll() {
 	}
 	for _, r := range collection.VolumeRestores().All(p.s) {
 		if !ended(r) && !r.Beside { // its data no longer counts as lost, but it may yet fail
-			p.refuse(busy(p.s, r))
+			p.refuse(operation.Busy(p.s, operation.RestoredNames(r)...))
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
@@ -23,54 +22,31 @@ import (
 	"skep/store"
 )
 
-const (
-	// startTimeout limits each phase after the exchange.
-	startTimeout = 10 * time.Minute
-	// retention is how long a restore is listed after it has ended.
-	retention = 24 * time.Hour
-	// inDoubt continues the failure of a restore whose destination has not said which data is in place.
-	inDoubt = ", and the data there may have been exchanged: check it, or restore it again"
-)
-
-// key is the only key of the loop, because restores are few.
-type key struct{}
+// inDoubt continues the failure of a restore whose destination has not said which data is in place.
+const inDoubt = ", and the data there may have been exchanged: check it, or restore it again"
 
 // Loop returns the loop that runs the restores. It must come before the scheduler.
 func (rs *Restorer) Loop() loop.Any {
-	active := false
-	return loop.Loop[key]{
-		Name: "volume restores",
-		Keys: func(c store.Change, dirty func(key)) {
-			if r, _ := c.New.(*api.Resource); active || r.GetKind() == state.VolumeRestoreKind {
-				dirty(key{})
-			}
-		},
-		All: func(_ *store.Snapshot, dirty func(key)) { dirty(key{}) },
-		Plan: func(env *loop.Env, s *store.Snapshot, _ []key, out *loop.Plan[key]) {
-			p := &step{restorer: rs, s: s, Deadlines: operation.Deadlines{Now: env.Now}, out: out}
-			restores := collection.VolumeRestores().All(s)
-			active = slices.ContainsFunc(restores, func(r *skep.VolumeRestore) bool { return !ended(r) || r.Staged })
-			for _, r := range restores {
-				next := proto.CloneOf(r)
-				if p.advance(next); !proto.Equal(r, next) {
-					_ = collection.VolumeRestores().Plan(s, out, next) // it was decoded, so it can be encoded
-					out.Again(key{})
-					return
-				}
-			}
-			if !p.Next.IsZero() {
-				out.WakeAt(key{}, p.Next)
-			}
-		},
+	driver := &operation.Driver[*skep.VolumeRestore]{
+		Name:         "volume restore",
+		Records:      collection.VolumeRestores(),
+		ResourceKind: state.VolumeRestoreKind,
+		ResourceID:   state.VolumeRestoreID,
+		Tracker:      &rs.tracker,
+		Phase:        func(r *skep.VolumeRestore) string { return r.Phase.String() },
+		Ended:        ended,
+		End:          end,
+		Unstage:      func(r *skep.VolumeRestore) { r.Staged = false },
+		Advance:      func(p *operation.Step[*skep.VolumeRestore], r *skep.VolumeRestore) { step{p}.advance(r) },
+		Perform:      rs.perform,
+		Retries:      retries,
 	}
+	return driver.Loop()
 }
 
 // step is one call of the loop.
 type step struct {
-	operation.Deadlines
-	restorer *Restorer
-	s        *store.Snapshot
-	out      *loop.Plan[key]
+	*operation.Step[*skep.VolumeRestore]
 }
 
 func ended(r *skep.VolumeRestore) bool { return r.Phase == skep.VolumeRestore_ENDED }
@@ -86,20 +62,20 @@ func end(r *skep.VolumeRestore, failure string, now time.Time) {
 }
 
 // advance changes r if its phase is over, and otherwise does what the phase requires.
-func (p *step) advance(r *skep.VolumeRestore) {
-	_, unusable := operation.MachineOf(p.s, r.To)
-	to, exists := p.s.Nodes.Get(r.To.NodeId)
+func (p step) advance(r *skep.VolumeRestore) {
+	_, unusable := operation.MachineOf(p.Snapshot, r.To)
+	to, exists := p.Snapshot.Nodes.Get(r.To.NodeId)
 	switch {
 	case ended(r):
-		p.tidy(r, exists, unusable == nil)
+		p.Tidy(r)
 	case !exists && r.Phase == skep.VolumeRestore_EXCHANGING:
 		end(r, unusable.Error()+inDoubt, p.Now)
-	case r.Phase == skep.VolumeRestore_PINNING && !r.PhaseDone && p.Expired(r.PhaseSince.AsTime(), startTimeout):
+	case r.Phase == skep.VolumeRestore_PINNING && !r.PhaseDone && p.Expired(r.PhaseSince.AsTime(), operation.StartTimeout):
 		end(r, "its services could not be pinned to node "+r.To.Hostname+": deploy them again for that node", p.Now)
 	case !exists, unusable != nil && r.Phase != skep.VolumeRestore_EXCHANGING && r.Phase != skep.VolumeRestore_PINNING:
 		end(r, unusable.Error(), p.Now)
-	case r.Phase < skep.VolumeRestore_EXCHANGING && displaced(p.s, r) != "":
-		end(r, displaced(p.s, r), p.Now)
+	case r.Phase < skep.VolumeRestore_EXCHANGING && displaced(p.Snapshot, r) != "":
+		end(r, displaced(p.Snapshot, r), p.Now)
 	case r.Phase == skep.VolumeRestore_STOPPING:
 		if !p.stop(r, writes) {
 			enter(r, skep.VolumeRestore_EXCHANGING, p.Now)
@@ -108,7 +84,7 @@ func (p *step) advance(r *skep.VolumeRestore) {
 		p.arrive(r)
 	case !r.PhaseDone && unusable != nil && r.Phase == skep.VolumeRestore_EXCHANGING:
 	case !r.PhaseDone:
-		p.out.Effect(work{p.restorer, r.Id, r.Phase})
+		p.Work(r)
 	case r.Phase == skep.VolumeRestore_EXCHANGING && r.Beside:
 		r.Restored = true
 		end(r, "", p.Now)
@@ -150,7 +126,7 @@ func displaced(s *store.Snapshot, r *skep.VolumeRestore) string {
 		case i == nil || i.Node.GetId() == r.To.NodeId:
 		default: // its services could not run with their data on two nodes
 			for _, o := range groupOf(items, i) {
-				if !o.Lost() && !slices.Contains(namesOf(r), o.Name) {
+				if !o.Lost() && !slices.Contains(operation.RestoredNames(r), o.Name) {
 					return fmt.Sprintf("its services now also use %s on node %s: run the restore again", coverage.Title(o.Name), o.Hostname)
 				}
 			}
@@ -188,27 +164,21 @@ func nodesOf(s *store.Snapshot, r *skep.VolumeRestore) []string {
 
 // stop stops the selected tasks that mount the data where it is or will be. It reports whether any has yet to end on a
 // node that is up.
-func (p *step) stop(r *skep.VolumeRestore, selected func(*api.Task) bool) (waits bool) {
+func (p step) stop(r *skep.VolumeRestore, selected func(*api.Task) bool) (waits bool) {
 	if r.Beside {
 		return false
 	}
-	for _, id := range nodesOf(p.s, r) {
-		n, _ := p.s.Nodes.Get(id)
-		for _, t := range slices.SortedFunc(p.s.TasksOn(id), model.ByCreation) {
-			name := claims.RestoredData(p.s, r, t)
+	for _, id := range nodesOf(p.Snapshot, r) {
+		n, _ := p.Snapshot.Nodes.Get(id)
+		for _, t := range slices.SortedFunc(p.Snapshot.TasksOn(id), model.ByCreation) {
+			name := claims.RestoredData(p.Snapshot, r, t)
 			if name == "" || !model.HoldsResources(t.GetStatus().GetState()) || !selected(t) {
 				continue
 			}
-			switch waits = waits || !model.NodeLost(n); {
-			case !model.Wanted(t.GetDesiredState()):
-			case p.out.Full():
-				p.out.Again(key{})
+			if !p.Stop(t, state.Stop{Code: state.StopDataRestored, Name: coverage.Title(name)}) {
 				return true
-			default:
-				t = model.Shallow(t)
-				state.SetStopped(t, state.Stop{Code: state.StopDataRestored, Name: coverage.Title(name)})
-				p.out.Update(t)
 			}
+			waits = waits || !model.NodeLost(n)
 		}
 	}
 	return waits
@@ -230,21 +200,21 @@ func claimsTo(s *store.Snapshot, items []*coverage.Item, r *skep.VolumeRestore, 
 	return claimed
 }
 
-func (p *step) moveClaims(r *skep.VolumeRestore, to *api.Node) {
-	items := coverage.Items(p.s)
+func (p step) moveClaims(r *skep.VolumeRestore, to *api.Node) {
+	items := coverage.Items(p.Snapshot)
 	for _, d := range r.Data {
-		claimed := claimsTo(p.s, items, r, d)
+		claimed := claimsTo(p.Snapshot, items, r, d)
 		if r.From != nil && len(claimed) == 0 && itemOf(items, r, d) == nil {
 			r.Failure = unclaimed(r, d)
 		}
-		updates := claims.Replaced(p.s, claimed, d, to, r.VolumeIds[d.Name], p.Now)
+		updates := claims.Replaced(p.Snapshot, claimed, d, to, r.VolumeIds[d.Name], p.Now)
 		for _, id := range updates.Delete {
-			if record, exists := p.s.Resources.Get(id); exists {
-				p.out.Delete(record)
+			if record, exists := p.Snapshot.Resources.Get(id); exists {
+				p.Out.Delete(record)
 			}
 		}
 		for _, c := range updates.Put {
-			_ = collection.VolumeClaims().Plan(p.s, p.out, c) // its text comes from stored objects
+			_ = collection.VolumeClaims().Plan(p.Snapshot, p.Out, c) // its text comes from stored objects
 		}
 	}
 	r.Restored = true
@@ -252,20 +222,20 @@ func (p *step) moveClaims(r *skep.VolumeRestore, to *api.Node) {
 }
 
 // arrive runs the last phases.
-func (p *step) arrive(r *skep.VolumeRestore) {
+func (p step) arrive(r *skep.VolumeRestore) {
 	confirming := r.Phase == skep.VolumeRestore_CONFIRMING
 	// The scheduler does not hold back a task that only reads a folder, so it may still see the replaced one.
 	readsOld := func(t *api.Task) bool {
 		return !claims.Possible(t.GetSpec()) && t.GetMeta().GetCreatedAt().AsTime().Before(r.PhaseSince.AsTime())
 	}
-	waiting, failing := arrival(p.s, r, &p.Deadlines)
+	waiting, failing := arrival(p.Snapshot, r, &p.Deadlines)
 	if confirming && p.stop(r, readsOld) {
 		waiting = cmp.Or(waiting, "a task that reads the replaced data has not stopped")
 	}
 	switch {
 	case waiting == "" && confirming:
 		enter(r, skep.VolumeRestore_STARTING, p.Now)
-	case waiting == "", failing && p.Expired(r.PhaseSince.AsTime(), operation.FailTimeout), p.Expired(r.PhaseSince.AsTime(), startTimeout):
+	case waiting == "", failing && p.Expired(r.PhaseSince.AsTime(), operation.FailTimeout), p.Expired(r.PhaseSince.AsTime(), operation.StartTimeout):
 		end(r, waiting, p.Now)
 	case failing: // the status of a service that has crashed changes with time
 		p.Expired(p.Now, time.Second)
@@ -275,14 +245,11 @@ func (p *step) arrive(r *skep.VolumeRestore) {
 // arrival says what a restore in its last phases waits for, or "", and whether that seems to have failed.
 func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *operation.Deadlines) (waiting string, failing bool) {
 	if r.Phase == skep.VolumeRestore_CONFIRMING {
-		x := claims.NewIndex(s)
-		for _, c := range claims.List(s) {
-			restored := slices.ContainsFunc(r.Data, func(data *skep.NodeData) bool { return data.Name == c.Volume && data.Path == "" })
-			if restored && c.NodeId == r.To.NodeId && !claims.LeftBehind(c) && !x.Marked(c) {
-				return fmt.Sprintf("node %s has not confirmed volume %s", r.To.Hostname, c.Volume), false
-			}
-		}
-		return "", false
+		restored := slices.DeleteFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
+			isVolume := slices.ContainsFunc(r.Data, func(data *skep.NodeData) bool { return data.Name == c.Volume && data.Path == "" })
+			return !isVolume || c.NodeId != r.To.NodeId || claims.LeftBehind(c)
+		})
+		return operation.Unconfirmed(s, r.To, restored), false
 	}
 	for _, name := range r.Services {
 		svc, exists := s.Services.Named(name)
@@ -321,19 +288,6 @@ func completedSince(s *store.Snapshot, svc *api.Service, since time.Time) uint64
 		}
 	}
 	return uint64(len(replicas))
-}
-
-// tidy does what is left of a restore that has ended.
-func (p *step) tidy(r *skep.VolumeRestore, exists, usable bool) {
-	switch {
-	case r.Staged && !exists:
-		r.Staged = false
-	case r.Staged && usable:
-		p.out.Effect(work{p.restorer, r.Id, r.Phase})
-	case !r.Staged && p.Expired(r.PhaseSince.AsTime(), retention):
-		record, _ := p.s.Resources.Get(state.VolumeRestoreID(r.Id))
-		p.out.Delete(record)
-	}
 }
 
 // Close ends every stored restore, for a swarm whose state may be much older than what its nodes have.

@@ -155,7 +155,7 @@ func (p *planner) collision(group []*coverage.Item, n *api.Node) error {
 			return o.Name == i.Name && o.Node == n && o.Exempt() == "" && !slices.Contains(group, o)
 		})
 		gets := slices.ContainsFunc(p.plan.Restores, func(r *skep.VolumeRestore) bool {
-			return r.To.NodeId == n.GetId() && slices.Contains(namesOf(r), i.Name)
+			return r.To.NodeId == n.GetId() && slices.Contains(operation.RestoredNames(r), i.Name)
 		})
 		if has || gets {
 			return fmt.Errorf("node %s has its own %s: choose another node", state.NodeName(n), coverage.Title(i.Name))
@@ -194,12 +194,4 @@ func claimsOf(group []*coverage.Item) []*skep.VolumeClaim {
 		claimed = append(claimed, i.Claims...)
 	}
 	return claimed
-}
-
-func namesOf(r *skep.VolumeRestore) []string {
-	var names []string
-	for _, d := range r.GetData() {
-		names = append(names, d.Name)
-	}
-	return names
 }

@@ -14,9 +14,9 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
-	"skep/internal/state/collection"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/operation"
 	"skep/store"
 )
 
@@ -307,24 +307,9 @@ func (p *planner) leave(i *coverage.Item, others bool, why error) {
 }
 
 func (p *planner) add(r *skep.VolumeRestore) error {
-	if err := busy(p.s, r); err != nil {
+	if err := operation.Busy(p.s, operation.RestoredNames(r)...); err != nil {
 		return err
 	}
 	p.plan.Restores = append(p.plan.Restores, r)
-	return nil
-}
-
-// busy returns an error if some of the data of r is being moved or restored.
-func busy(s *store.Snapshot, r *skep.VolumeRestore) error {
-	for _, name := range namesOf(r) {
-		if claims.Restoring(s, name) != nil {
-			return fmt.Errorf("%s is being restored already: see 'swarmctl volume restores'", coverage.Title(name))
-		}
-		for _, m := range collection.VolumeMoves().All(s) {
-			if m.Phase != skep.VolumeMove_ENDED && slices.ContainsFunc(m.Volumes, func(v *skep.MovedVolume) bool { return v.Name == name }) {
-				return fmt.Errorf("volume %s is being moved: wait for that, or run 'swarmctl volume cancel-move %[1]s'", name)
-			}
-		}
-	}
 	return nil
 }

@@ -83,7 +83,7 @@ func (s *Server) StartVolumeRestores(ctx context.Context, r *skep.StartVolumeRes
 // Start stores the restores of a plan, which have been given IDs.
 func Start(tx *store.Tx, restores []*skep.VolumeRestore) error {
 	for _, r := range restores {
-		if err := busy(tx.Snapshot, r); err != nil {
+		if err := operation.Busy(tx.Snapshot, operation.RestoredNames(r)...); err != nil {
 			return model.Errorf(model.Precondition, "nothing was restored: %w", err)
 		}
 	}
@@ -102,16 +102,16 @@ func (s *Server) ListVolumeRestores(context.Context, *skep.ListVolumeRestoresReq
 	snapshot := s.Store.Read()
 	restores := collection.VolumeRestores().All(snapshot)
 	slices.SortFunc(restores, func(a, b *skep.VolumeRestore) int {
-		return cmp.Or(a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()), slices.Compare(namesOf(a), namesOf(b)))
+		return cmp.Or(a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()), slices.Compare(operation.RestoredNames(a), operation.RestoredNames(b)))
 	})
 	for _, r := range restores {
-		failure, failed := s.Restorer.failures.Load(r.Id)
+		failure := s.Restorer.tracker.Get(r.Id, r.Phase.String()).Waiting
 		switch _, unusable := operation.MachineOf(snapshot, r.To); {
 		case !r.Staged:
 		case unusable != nil:
 			r.Waiting = unusable.Error()
-		case failed:
-			r.Waiting, _ = failure.(string)
+		case failure != "":
+			r.Waiting = failure
 		case r.Phase == skep.VolumeRestore_CONFIRMING, r.Phase == skep.VolumeRestore_STARTING:
 			r.Waiting, _ = arrival(snapshot, r, &operation.Deadlines{Now: s.Now()})
 		}

@@ -71,7 +71,8 @@ func (rs *restorer) saveAll() {
 		}
 		saved[i.Id] = true
 		present := m != nil && w.reports(m) && i.Missing == "" && i.VolumeId != "" && i.VolumeId == idOf(m, i.Name)
-		if present && claims.Restoring(s, i.Name).GetPhase() == skep.VolumeRestore_FETCHING {
+		restores := claims.Restores(s, i.Name)
+		if present && (len(restores) == 0 || restores[0].Phase == skep.VolumeRestore_FETCHING) {
 			rs.save(i, m.volumes[i.Name])
 		}
 	}

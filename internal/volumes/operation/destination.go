@@ -1,0 +1,86 @@
+package operation
+
+import (
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state/pair"
+	"skep/internal/workload/fit"
+	"skep/model"
+	"skep/store"
+)
+
+// NextTask stands for the task that a slot would get now.
+func NextTask(svc *api.Service, slot uint64) *api.Task {
+	return &api.Task{
+		ServiceId: svc.GetId(), Slot: slot, Spec: svc.GetSpec().GetTask(), DesiredState: api.TaskState_RUNNING,
+		Endpoint: &api.Endpoint{Ports: svc.GetSpec().GetEndpoint().GetPorts()},
+	}
+}
+
+// Replicas returns the [NextTask] of each replica that has one of some claims and is meant to run.
+func Replicas(s *store.Snapshot, claimed []*skep.VolumeClaim) []*api.Task {
+	var tasks []*api.Task
+	for _, c := range claimed {
+		svc, exists := s.Services.Named(c.Service)
+		if !exists || c.Slot == 0 {
+			continue
+		}
+		next := NextTask(svc, c.Slot)
+		meantToRun := slices.ContainsFunc(slices.Collect(s.TasksInSlot(svc.Id, c.Slot)), wanted)
+		if meantToRun && !hasSlotOf(tasks, next) {
+			tasks = append(tasks, next)
+		}
+	}
+	return tasks
+}
+
+// WithoutRoom returns the service of the first of some replicas that does not fit on a machine, or nil. They compete
+// with the machine's tasks, and with the arriving replicas of other operations. Both lists come from [Replicas].
+func WithoutRoom(s *store.Snapshot, machine pair.Machine, arriving, replicas []*api.Task) *api.Service {
+	var holders []*api.Task
+	for _, n := range machine.Nodes() {
+		for t := range s.TasksOn(n.GetId()) {
+			if wanted(t) && model.HoldsResources(t.GetStatus().GetState()) {
+				holders = append(holders, t)
+			}
+		}
+	}
+	for _, t := range arriving {
+		if !hasSlotOf(holders, t) {
+			holders = append(holders, placedOn(machine.Engine, t))
+		}
+	}
+	for _, t := range replicas {
+		if !fits(machine.Engine, holders, t) {
+			svc, _ := s.Services.Get(t.ServiceId)
+			return svc
+		}
+		holders = append(holders, placedOn(machine.Engine, t))
+	}
+	return nil
+}
+
+func fits(n *api.Node, holders []*api.Task, t *api.Task) bool {
+	var siblings uint64
+	for _, o := range holders {
+		if o.ServiceId == t.ServiceId {
+			siblings++
+		}
+	}
+	room, needs := fit.Total(n, holders), fit.NeedsOf(t.Spec, t.Endpoint.Ports)
+	return room.HasResources(&needs) && room.HasPorts(&needs) && fit.BelowLimit(siblings, t.Spec.GetPlacement().GetMaxReplicas())
+}
+
+func placedOn(n *api.Node, t *api.Task) *api.Task {
+	t = model.Shallow(t)
+	t.NodeId = n.GetId()
+	return t
+}
+
+func hasSlotOf(tasks []*api.Task, t *api.Task) bool {
+	return slices.ContainsFunc(tasks, func(o *api.Task) bool { return o.ServiceId == t.ServiceId && o.Slot == t.Slot })
+}
+
+func wanted(t *api.Task) bool { return model.Wanted(t.GetDesiredState()) }
