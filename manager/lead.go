@@ -183,7 +183,7 @@ func (m *Manager) leaderComponents() []component {
 		{"disk monitor", m.monitorDisks},
 		{"image pruning", m.services.disks.Run},
 		{"network checks", m.services.network.Run},
-		{"deploys", m.services.deploys.Run},
+		{"deploys", m.services.stacks.Leader.Run},
 		{"volume inventory", m.services.inventory.Run},
 		{"backups", m.services.backups.Run},
 		{"image collection", m.services.images.Collect},

@@ -73,7 +73,6 @@ type services struct {
 	disks      *enginedisk.Server
 	network    *netcheck.Server
 	stacks     *stack.Server
-	deploys    *stack.Leader
 	inventory  *inventory.Server
 	mover      *move.Mover
 	backups    *runs.Leader
@@ -105,13 +104,11 @@ func (m *Manager) newServices(external *ca.External) services {
 		Store: m.store, Converse: links.Converse, Problems: health.NetworkProblems, Log: m.cfg.Log,
 	})
 	reports := &inventory.Server{Store: m.store, Ask: links.Ask, Log: m.cfg.Log}
-	stacks, deploys := m.newStacks(reports)
 	images := m.newImages()
 	return services{
 		images:   images,
 		network:  network,
-		stacks:   stacks,
-		deploys:  deploys,
+		stacks:   m.newStacks(reports),
 		notify:   notifications,
 		logins:   registries,
 		rejected: rejected,
@@ -208,9 +205,9 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterSchedulesServer(r, schedules)
 	skep.RegisterJobRunsServer(r, schedules)
 	skep.RegisterStacksServer(r, s.stacks)
-	skep.RegisterPreviewsServer(r, s.stacks)
+	skep.RegisterPreviewsServer(r, s.stacks.Planner)
 	skep.RegisterStackHistoryServer(r, s.stacks.History())
-	skep.RegisterDeploysServer(r, s.deploys)
+	skep.RegisterDeploysServer(r, s.stacks.Leader)
 	api.RegisterWatchServer(r, s.watch)
 	skep.RegisterEventsServer(r, s.watch.Events(m.cfg.Now))
 	s.ca.Register(r)

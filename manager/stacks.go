@@ -15,13 +15,13 @@ import (
 	"skep/store"
 )
 
-// newStacks returns the Stacks service, and the leader component that runs its deploys.
-func (m *Manager) newStacks(reports *inventory.Server) (*stack.Server, *stack.Leader) {
-	server := &stack.Server{
+// newStacks returns the Stacks service, with the leader component that runs its deploys.
+func (m *Manager) newStacks(reports *inventory.Server) *stack.Server {
+	planner := &stack.Planner{
 		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current,
 		Control: func(over *store.Store) api.ControlServer { return m.services.control.WithStore(over) },
 	}
-	return server, stack.NewLeader(server, stack.LeaderConfig{
+	deploys := stack.NewLeader(planner, stack.LeaderConfig{
 		Supported: m.supportsDeploys,
 		Audit: func(ctx context.Context) context.Context {
 			return m.audit.Recording(ctx, skep.Stacks_Apply_FullMethodName)
@@ -31,6 +31,7 @@ func (m *Manager) newStacks(reports *inventory.Server) (*stack.Server, *stack.Le
 		Tasks:        m.taskReader,
 		Log:          m.cfg.Log,
 	})
+	return &stack.Server{Planner: planner, Leader: deploys}
 }
 
 func (m *Manager) taskReader(ctx context.Context) converge.Reader {

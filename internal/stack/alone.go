@@ -38,13 +38,13 @@ func CheckAlone(ctx context.Context, name string, parts []*skep.StackPart) ([]*s
 	control := controlapi.New(controlapi.Config{
 		Store: empty, NewID: newID, CheckTemplates: template.Check, CheckDriver: func(context.Context, string) error { return nil },
 	})
-	for _, o := range r.standIns() {
+	for _, o := range standIns(r) {
 		if err := empty.Update(ctx, func(tx *store.Tx) error { return tx.Create(o) }); err != nil && model.KindOf(err) != model.Exists {
 			return nil, err
 		}
 	}
-	s := &Server{Now: time.Now, Control: func(over *store.Store) api.ControlServer { return control.WithStore(over) }}
-	d := s.newPlanner(r, empty.Read(), nil)
+	s := &Planner{Now: time.Now, Control: func(over *store.Store) api.ControlServer { return control.WithStore(over) }}
+	d := s.newDryDeployment(r, empty.Read(), nil)
 	defer d.sim.close()
 	err := d.prepare(ctx, d.problems.add)
 	for _, service := range r.services {
@@ -59,7 +59,7 @@ func CheckAlone(ctx context.Context, name string, parts []*skep.StackPart) ([]*s
 func newID() string { return model.NewID(rand.Reader) }
 
 // standIns returns an ingress network, and an object for each reference to one that the stack does not declare.
-func (r *request) standIns() []store.Object {
+func standIns(r *request) []store.Object {
 	network := func(name string) *api.Network {
 		return &api.Network{Id: newID(), Spec: &api.NetworkSpec{Annotations: &api.Annotations{Name: name}}}
 	}
@@ -68,13 +68,13 @@ func (r *request) standIns() []store.Object {
 	objects := []store.Object{ingress}
 	for _, spec := range r.specs() {
 		for _, a := range spec.GetTask().GetNetworks() {
-			if !r.declared[objectKey{store.KindNetwork, a.Target}] {
+			if !r.declares(store.KindNetwork, a.Target) {
 				objects = append(objects, network(a.Target))
 			}
 		}
 		_ = bindFiles(proto.CloneOf(spec.GetTask()), func(kind store.Kind, name string) (id, version string) { // the deploy reports an error
 			switch annotations := (&api.Annotations{Name: name}); {
-			case r.declared[objectKey{kind, name}]:
+			case r.declares(kind, name):
 			case kind == store.KindSecret:
 				objects = append(objects, &api.Secret{Id: newID(), Spec: &api.SecretSpec{Annotations: annotations}})
 			default:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -66,18 +65,6 @@ func sortedValues[T any](m map[string]T) []T {
 	return values
 }
 
-// servicesOf returns the services of a stack, sorted by name, without its one-off jobs.
-func servicesOf(s *store.Snapshot, stack string) []*api.Service {
-	var found []*api.Service
-	for v := range s.Services.All() {
-		if belongs(v.GetSpec().GetAnnotations(), stack) && !state.IsOneOff(v.GetSpec()) {
-			found = append(found, v)
-		}
-	}
-	slices.SortFunc(found, func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) })
-	return found
-}
-
 // compare returns the changes that lead from one content to another. before may be nil.
 func compare(s *store.Snapshot, before, after *skep.StackContent, showEnv bool) []*skep.StackChange {
 	var changes []*skep.StackChange
@@ -114,9 +101,9 @@ func compare(s *store.Snapshot, before, after *skep.StackContent, showEnv bool) 
 		delete(gone, name)
 		action, changed := skep.StackChange_UPDATE, []*skep.FieldChange(nil)
 		if old == nil {
-			action, changed = skep.StackChange_CREATE, diff(fields{}, withoutBoilerplate(serviceFields(s, spec)))
+			action, changed = skep.StackChange_CREATE, diffNewService(s, spec)
 		} else if !proto.Equal(old, spec) {
-			changed = diff(serviceFields(s, old), serviceFields(s, spec))
+			changed = diffServices(s, old, spec)
 		}
 		if len(changed) > 0 {
 			hideInFields(changed, redact.Of(s, stackValues(), withFileIDs(s, spec), withFileIDs(s, old)), showEnv)

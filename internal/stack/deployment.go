@@ -22,12 +22,14 @@ type deployment struct {
 	*request
 	store   *store.Store
 	control api.ControlServer
-	screen  func(proto.Message) error
+	// screen, if set, may refuse a service as it would refuse a request to create it.
+	screen func(proto.Message) error
 
 	// matching holds the versions of each declared secret and config that have the requested
 	// content, oldest first.
 	matching map[objectKey][]file
-	changes  []*skep.StackChange
+	// changes holds what the deployment has done so far.
+	changes []*skep.StackChange
 	// modified holds the names of the services that are left to another client.
 	modified map[string]bool
 	// deployID names the stored deploy that the writes belong to, if there is one.
@@ -43,27 +45,12 @@ type deployment struct {
 	stackValues redact.Values
 }
 
-func (s *Server) newDeployment(r *request, over *store.Store) *deployment {
+// newDeployment returns a deployment that writes through control, which must be the Control service of over.
+func newDeployment(r *request, over *store.Store, control api.ControlServer) *deployment {
 	return &deployment{
-		request: r, store: over, control: s.Control(over), screen: s.Screen,
+		request: r, store: over, control: control,
 		matching: map[objectKey][]file{}, shared: map[string]string{}, modified: map[string]bool{},
 	}
-}
-
-// objectError is an error that concerns one object.
-type objectError struct {
-	objectKey
-	err error
-}
-
-func (e *objectError) Error() string { return fmt.Sprintf("%s %.80s: %v", e.kind, e.name, e.err) }
-func (e *objectError) Unwrap() error { return e.err }
-
-func errorOf(kind store.Kind, name string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return &objectError{objectKey{kind, name}, err}
 }
 
 // record adds a change to the result and returns it.
@@ -105,7 +92,7 @@ func (d *deployment) applySelected(ctx context.Context, response *skep.ApplyStac
 			return err
 		}
 		if len(stopping) > 0 {
-			response.Waiting[name] = stopping[0].service
+			response.Waiting[name] = stopping[0].Name
 			continue
 		}
 		switch written, err := d.service(ctx, s.Spec); {
@@ -151,7 +138,7 @@ func (d *deployment) prepare(ctx context.Context, handle func(error) error) erro
 // undeclared returns the stack's services that the request lacks.
 func (d *deployment) undeclared() []*api.Service {
 	return slices.DeleteFunc(servicesOf(d.store.Read(), d.options.Name), func(s *api.Service) bool {
-		return d.declared[objectKey{store.KindService, store.NameOf(s)}]
+		return d.declares(store.KindService, store.NameOf(s))
 	})
 }
 
@@ -164,7 +151,7 @@ func (d *deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
 			return raced(err)
 		}
 		change := d.record(store.KindNetwork, name, skep.StackChange_CREATE)
-		change.Fields, change.Warnings = diff(fields{}, newNetworkFields(spec)), model.NetworkWarnings(spec)
+		change.Fields, change.Warnings = diffNewNetwork(spec), model.NetworkWarnings(spec)
 		hideInFields(change.Fields, nil, d.options.ShowEnv)
 		return nil
 	}
@@ -179,7 +166,7 @@ func (d *deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
 			"give it another name, or remove the stack first")
 	}
 	change := d.record(store.KindNetwork, name, skep.StackChange_NONE)
-	for _, f := range diff(networkFields(old.GetSpec()), networkFields(spec)) {
+	for _, f := range diffNetworks(old.GetSpec(), spec) {
 		change.Unchangeable = append(change.Unchangeable, f.Path)
 	}
 	if len(change.Unchangeable) > 0 {
@@ -193,13 +180,6 @@ func (d *deployment) network(ctx context.Context, spec *api.NetworkSpec) error {
 func raced(err error) error {
 	if model.KindOf(err) == model.Exists {
 		return model.Errorf(model.Conflict, "%w", err)
-	}
-	return err
-}
-
-func ignoreNotFound(err error) error {
-	if model.KindOf(err) == model.NotFound {
-		return nil
 	}
 	return err
 }

@@ -6,12 +6,26 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 	"skep/model"
+	"skep/store"
 )
+
+// simulation describes what has happened in a dry run.
+type simulation struct {
+	*dryRun
+	claims  *claimChanges // computed once the simulation has ended
+	reports *claims.Index // of before, computed when it is needed
+}
+
+func newSimulation(from *store.Snapshot, now time.Time) *simulation {
+	return &simulation{dryRun: newDryRun(from, now)}
+}
 
 // describe adds the effects on a service's tasks to its change. old is nil for a new service, and
 // written for a removed one.
@@ -110,7 +124,7 @@ func (s *simulation) restartsFor(changed section, old, written *api.Service, rep
 // unplacedTasks groups the slots of a service that never got a node by reason.
 func (s *simulation) unplacedTasks(serviceID string) []*skep.UnplacedTasks {
 	counts := map[string]uint32{}
-	for _, reason := range s.followed[serviceID].unplaced {
+	for _, reason := range s.unplacedOf(serviceID) {
 		counts[reason]++
 	}
 	var groups []*skep.UnplacedTasks
@@ -118,11 +132,6 @@ func (s *simulation) unplacedTasks(serviceID string) []*skep.UnplacedTasks {
 		groups = append(groups, &skep.UnplacedTasks{Count: counts[reason], Reason: reason})
 	}
 	return groups
-}
-
-// live reports whether a task is running or is meant to start.
-func live(t *api.Task) bool {
-	return model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState())
 }
 
 func bySlot(a, b *api.Task) int {

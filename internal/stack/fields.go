@@ -18,6 +18,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/docker/convert"
+	"skep/internal/stack/deploy"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -26,26 +27,6 @@ import (
 // fields is a spec as text, by Compose key. It omits zero values, so equivalent encodings are equal.
 // It is built by reflection, so that a field added to a spec cannot escape the comparison.
 type fields map[string]string
-
-// diff returns the differences in the order of their keys.
-func diff(before, after fields) []*skep.FieldChange {
-	all := maps.Clone(before)
-	maps.Copy(all, after)
-	var changes []*skep.FieldChange
-	for _, path := range slices.Sorted(maps.Keys(all)) {
-		change := &skep.FieldChange{Path: path}
-		if text, ok := before[path]; ok {
-			change.Old = &text
-		}
-		if text, ok := after[path]; ok {
-			change.New = &text
-		}
-		if change.Old == nil || change.New == nil || *change.Old != *change.New {
-			changes = append(changes, change)
-		}
-	}
-	return changes
-}
 
 // withoutBoilerplate drops the fields of a new object that say nothing about it.
 func withoutBoilerplate(f fields) fields {
@@ -62,6 +43,7 @@ func withoutBoilerplate(f fields) fields {
 // section is the part of a service spec that a field is in, which decides its effect on tasks.
 type section int
 
+// The sections. Only a change in sectionTask always replaces tasks.
 const (
 	sectionService section = iota
 	sectionPlacement
@@ -69,6 +51,7 @@ const (
 	sectionTask
 )
 
+// sectionOf returns the section of the field with a path.
 func sectionOf(path string) section {
 	top, rest, _ := strings.Cut(path, ".")
 	if top == "deploy" {
@@ -76,7 +59,7 @@ func sectionOf(path string) section {
 		top += "." + second
 	}
 	switch top {
-	case "deploy.labels", "deploy.mode", "deploy.replicas", "deploy.max_concurrent", "deploy.update_config", "deploy.rollback_config", credentialsPath:
+	case "deploy.labels", "deploy.mode", "deploy.replicas", "deploy.max_concurrent", "deploy.update_config", "deploy.rollback_config", deploy.CredentialsPath:
 		return sectionService
 	case "deploy.placement":
 		return sectionPlacement

@@ -3,14 +3,10 @@ package stack
 import (
 	"cmp"
 	"context"
-	"crypto/subtle"
-	"iter"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
-
-	"google.golang.org/protobuf/proto"
 
 	"skep/api"
 	"skep/api/skep"
@@ -19,83 +15,6 @@ import (
 	"skep/model"
 	"skep/store"
 )
-
-// file is a secret or a config. A requested one has no ID.
-type file struct {
-	kind               store.Kind
-	id                 string
-	meta               *api.Meta
-	annotations        *api.Annotations
-	data               []byte
-	templating, driver *api.Driver
-}
-
-func secretFile(s *api.SecretSpec) file {
-	return file{kind: store.KindSecret, annotations: s.GetAnnotations(), data: s.GetData(), templating: s.GetTemplating(), driver: s.GetDriver()}
-}
-
-func configFile(c *api.ConfigSpec) file {
-	return file{kind: store.KindConfig, annotations: c.GetAnnotations(), data: c.GetData(), templating: c.GetTemplating()}
-}
-
-func (f file) stored(o store.Object) file {
-	f.id, f.meta = o.GetId(), o.GetMeta()
-	return f
-}
-
-func (f file) secretSpec() *api.SecretSpec {
-	return &api.SecretSpec{Annotations: f.annotations, Data: f.data, Templating: f.templating, Driver: f.driver}
-}
-
-func (f file) configSpec() *api.ConfigSpec {
-	return &api.ConfigSpec{Annotations: f.annotations, Data: f.data, Templating: f.templating}
-}
-
-func (f file) name() string { return f.annotations.GetName() }
-
-// key returns the name that all versions of f share.
-func (f file) key() objectKey {
-	return objectKey{f.kind, state.FirstVersion(f.annotations)}
-}
-
-// number returns the version number, starting at 1.
-func (f file) number() int {
-	if f.name() == f.key().name {
-		return 1
-	}
-	n, _ := strconv.ParseUint(f.name()[strings.LastIndex(f.name(), "v")+1:], 10, 30) // 0 if labelled by hand
-	return int(n)
-}
-
-// asVersion returns f under the name of one of its versions.
-func (f file) asVersion(name string) file {
-	if name != f.name() {
-		f.annotations = state.LaterVersion(f.annotations, name)
-	}
-	return f
-}
-
-func (f file) sameContent(other file) bool {
-	return subtle.ConstantTimeCompare(f.data, other.data) == 1 && proto.Equal(f.templating, other.templating) && proto.Equal(f.driver, other.driver)
-}
-
-// versionsIn groups the secrets and configs of a snapshot by key, oldest version first.
-func versionsIn(s *store.Snapshot) map[objectKey][]file {
-	versions := map[objectKey][]file{}
-	add := func(f file) { versions[f.key()] = append(versions[f.key()], f) }
-	for o := range s.Secrets.All() {
-		if !o.GetInternal() {
-			add(secretFile(o.GetSpec()).stored(o))
-		}
-	}
-	for o := range s.Configs.All() {
-		add(configFile(o.GetSpec()).stored(o))
-	}
-	for _, files := range versions {
-		slices.SortFunc(files, func(a, b file) int { return cmp.Compare(a.number(), b.number()) })
-	}
-	return versions
-}
 
 // file makes sure that a version with the requested content exists.
 func (d *deployment) file(ctx context.Context, want file, versions []file) error {
@@ -119,7 +38,7 @@ func (d *deployment) file(ctx context.Context, want file, versions []file) error
 	d.matching[want.key()] = matching
 	newest := matching[len(matching)-1]
 	want = want.asVersion(newest.name())
-	fields := diff(labelFields(newest.annotations), labelFields(want.annotations))
+	fields := diffLabels(newest.annotations, want.annotations)
 	if len(fields) == 0 {
 		d.record(want.kind, want.key().name, skep.StackChange_NONE)
 		return nil
@@ -171,19 +90,10 @@ func (d *deployment) freeName(key objectKey, number int) string {
 	for ; ; number++ {
 		suffix := ".v" + strconv.Itoa(number)
 		name := key.name[:min(len(key.name), maxName-len(suffix))] + suffix
-		if _, taken := fileNamed(d.store.Read(), objectKey{key.kind, name}); !taken && !d.declared[objectKey{key.kind, name}] {
+		if _, taken := fileNamed(d.store.Read(), objectKey{key.kind, name}); !taken && !d.declares(key.kind, name) {
 			return name
 		}
 	}
-}
-
-func fileNamed(s *store.Snapshot, key objectKey) (file, bool) {
-	if key.kind == store.KindSecret {
-		o, ok := s.Secrets.Named(key.name)
-		return secretFile(o.GetSpec()).stored(o), ok
-	}
-	o, ok := s.Configs.Named(key.name)
-	return configFile(o.GetSpec()).stored(o), ok
 }
 
 // collect removes the stack's superseded versions that nothing uses. As in Docker, a secret or
@@ -251,15 +161,4 @@ func usedFiles(s *store.Snapshot) map[string]bool {
 		maps.Insert(used, fileIDs(spec))
 	}
 	return used
-}
-
-// fileIDs yields the IDs of the secrets and configs of a task, as the entries of a set.
-func fileIDs(spec *api.TaskSpec) iter.Seq2[string, bool] {
-	return func(yield func(string, bool) bool) {
-		for _, r := range slices.AppendSeq(slices.Collect(model.SecretsOf(spec)), model.ConfigsOf(spec)) {
-			if !yield(r.ID, true) {
-				return
-			}
-		}
-	}
 }

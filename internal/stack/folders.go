@@ -67,7 +67,3 @@ func (s *simulation) abandonedInnerFolders(svc *api.Service) []volumeNote {
 	}
 	return notes
 }
-
-func mountsSource(mounts []*api.Mount, source string) bool {
-	return slices.ContainsFunc(mounts, func(m *api.Mount) bool { return m.Source == source })
-}

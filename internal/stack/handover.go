@@ -79,7 +79,7 @@ func (d *deployment) indexHolders(s *store.Snapshot) map[string][]holder {
 		if _, oneOff := a.GetLabels()[state.OneOffLabel]; oneOff || !d.owns(a) || !mayRun(s, t) {
 			continue
 		}
-		if _, exists := s.Services.Get(t.ServiceId); !exists || !d.declared[objectKey{store.KindService, a.GetName()}] {
+		if _, exists := s.Services.Get(t.ServiceId); !exists || !d.declares(store.KindService, a.GetName()) {
 			h := holder{id: t.ServiceId, service: a.GetName(), job: t.JobIteration != nil}
 			add(h, holdingsOf(t.GetSpec(), t.GetEndpoint().GetPorts()))
 		}
@@ -130,6 +130,19 @@ func (d *deployment) displacedBy(service *skep.StackService) []*api.Service {
 	return displaced
 }
 
+// displacedNodes returns the IDs of the nodes on which a running task has to stop before one of a service can start.
+// A service that needs room displaces every service that the request prunes.
+func (d *deployment) displacedNodes(service *skep.StackService, needsRoom bool) map[string]bool {
+	if scaledToZero(service.Spec) {
+		return nil
+	}
+	displaced := d.displacedBy(service)
+	if needsRoom {
+		displaced = slices.DeleteFunc(d.undeclared(), func(v *api.Service) bool { return !d.prunes(v) })
+	}
+	return nodesRunning(d.store.Read(), displaced)
+}
+
 // checkSuccessor rejects giving up a running service for one that no node can run. A rollback may be an undo,
 // which has to write every service.
 func (d *deployment) checkSuccessor(service *skep.StackService) error {
@@ -169,8 +182,11 @@ func nodesRunning(s *store.Snapshot, services []*api.Service) map[string]bool {
 	return nodes
 }
 
+// predecessor is a removed service whose tasks have yet to stop.
+type predecessor struct{ ID, Name string }
+
 // makeWay prunes the predecessors of a service, and returns the removed ones that have yet to stop.
-func (d *deployment) makeWay(ctx context.Context, service *skep.StackService) (stopping []holder, _ error) {
+func (d *deployment) makeWay(ctx context.Context, service *skep.StackService) (stopping []predecessor, _ error) {
 	if !d.options.Handover {
 		return nil, nil
 	}
@@ -191,7 +207,7 @@ func (d *deployment) makeWay(ctx context.Context, service *skep.StackService) (s
 		}
 		s := d.store.Read()
 		if slices.ContainsFunc(slices.Collect(s.TasksOf(h.id)), func(t *api.Task) bool { return mayRun(s, t) }) {
-			stopping = append(stopping, h)
+			stopping = append(stopping, predecessor{ID: h.id, Name: h.service})
 		}
 	}
 	return stopping, nil

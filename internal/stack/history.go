@@ -7,6 +7,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/stack/deploy"
 	"skep/internal/stack/revision"
 	"skep/model"
 	"skep/store"
@@ -72,7 +73,8 @@ func (h history) observedOutcome(recorded *skep.StackContent) skep.StackRevision
 }
 
 // noteDrift warns where a plan changes a service that another client has changed.
-func (h history) noteDrift(plan *skep.StackPlan) {
+func noteDrift(s *store.Snapshot, plan *skep.StackPlan) {
+	h := readHistory(s, plan.Stack, false)
 	newest := revision.Newest(h.revisions)
 	if newest.GetOutcome() != skep.StackRevision_SUCCEEDED {
 		return
@@ -160,4 +162,11 @@ func (h history) target(number uint64) (*skep.StackRevision, error) {
 			h.stack, newest.Number)
 	}
 	return good, nil
+}
+
+// isRunning reports whether the leader has yet to decide the outcome of a revision.
+func isRunning(s *store.Snapshot, stack string, number uint64) bool {
+	return number != 0 && slices.ContainsFunc(deploysOf(s, stack), func(d *skep.StackDeploy) bool {
+		return d.Revision == number && !deploy.Decided(d)
+	})
 }

@@ -3,8 +3,8 @@ package stack
 import (
 	"context"
 	"slices"
+	"time"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api/skep"
@@ -21,6 +21,7 @@ const (
 	maxMessage  = 500
 )
 
+// checkRecord rejects a record that a revision cannot hold.
 func checkRecord(record *skep.StackRecord) error {
 	if record.GetId() == "" || len(record.Id) > maxRecordID {
 		return model.Errorf(model.Invalid, "the record needs an ID of at most %d bytes", maxRecordID)
@@ -31,35 +32,23 @@ func checkRecord(record *skep.StackRecord) error {
 	return nil
 }
 
-// record stores the stack that r will leave as a revision, for a client that runs the deploy itself.
-func (s *Server) record(ctx context.Context, r *request) (uint64, error) {
-	if err := checkRecord(r.options.Record); err != nil {
-		return 0, err
-	}
-	whole := r.with(proto.CloneOf(r.options))
-	whole.options.Revisions = nil // Apply checks them
-	p, err := s.predictValid(ctx, whole)
-	if err != nil {
-		return 0, err
-	}
-	return s.addRevision(ctx, r.options, p, false)
+// plannedRevision is a stack as a deploy is going to leave it.
+type plannedRevision struct {
+	Options *skep.StackOptions
+	Changes []*skep.StackChange
+	// After is the predicted state. Services holds the declared services with their specs as written, by name.
+	After    *store.Snapshot
+	Services map[string]*skep.StackService
+	// Always asks for a revision even if nothing changes.
+	Always bool
 }
 
-// predictValid is predict with the first problem of the stack as an error.
-func (s *Server) predictValid(ctx context.Context, r *request) (*prediction, error) {
-	p, err := s.predict(ctx, r)
-	if err == nil && len(p.plan.Problems) > 0 {
-		first := p.plan.Problems[0]
-		return nil, model.Errorf(model.Invalid, "%s %.80s: %s", first.Kind, first.Name, first.Message)
-	}
-	return p, err
-}
-
-// addRevision stores a predicted stack as a revision if it changes anything, or if always is set. It returns the
-// number of the revision that gets the deploy's outcome, or 0.
-func (s *Server) addRevision(ctx context.Context, options *skep.StackOptions, p *prediction, always bool) (uint64, error) {
+// addPlanned stores a revision if it changes anything. It returns the number of the revision that gets the deploy's
+// outcome, or 0.
+func addPlanned(ctx context.Context, in *store.Store, next plannedRevision, now time.Time) (uint64, error) {
+	options, always := next.Options, next.Always
 	name, record := options.Name, options.Record
-	h := readHistory(s.Store.Read(), name, false)
+	h := readHistory(in.Read(), name, false)
 	newest := revision.Newest(h.revisions)
 	if newest.GetRecordId() == record.Id {
 		if _, err := revision.Content(h.snapshot, name, newest); err == nil || newest.Size == 0 {
@@ -68,16 +57,16 @@ func (s *Server) addRevision(ctx context.Context, options *skep.StackOptions, p 
 		always = true
 	}
 	switch {
-	case always, slices.ContainsFunc(p.plan.Changes, deploy.Changes):
+	case always, slices.ContainsFunc(next.Changes, deploy.Changes):
 	case options.Rollback && len(h.drift) > 0: // the services have rolled back by themselves
 	case newest.GetOutcome() == skep.StackRevision_SUCCEEDED, len(h.drift) > 0, isRunning(h.snapshot, name, newest.GetNumber()):
 		return 0, nil
 	default:
 		return newest.GetNumber(), nil // the deployment is another attempt at it
 	}
-	content, err := capture(p.after, name, p.services)
+	content, err := capture(next.After, name, next.Services)
 	if err == nil && newest != nil { // an observed outcome cannot be seen any more after this deployment
-		err = s.Store.Update(ctx, func(tx *store.Tx) error {
+		err = in.Update(ctx, func(tx *store.Tx) error {
 			if newest.Outcome == skep.StackRevision_UNFINISHED {
 				return nil
 			}
@@ -88,12 +77,12 @@ func (s *Server) addRevision(ctx context.Context, options *skep.StackOptions, p 
 		return 0, err
 	}
 	added := &skep.StackRevision{
-		Time: timestamppb.New(s.Now()), Message: record.Message, RecordId: record.Id,
+		Time: timestamppb.New(now), Message: record.Message, RecordId: record.Id,
 		Rollback: options.Rollback, Restores: record.Restores,
 	}
 	if caller := access.From(ctx); caller != nil {
 		added.User = caller.Name
 	}
-	err = revision.Add(ctx, s.Store, name, added, content)
+	err = revision.Add(ctx, in, name, added, content)
 	return added.Number, err
 }

@@ -14,18 +14,19 @@ import (
 	"skep/store"
 )
 
-// History returns the StackHistory service.
-func (s *Server) History() skep.StackHistoryServer { return historyServer{server: s} }
-
+// historyServer serves StackHistory. All fields are required.
 type historyServer struct {
 	skep.UnimplementedStackHistoryServer
-	server *Server
+	Store *store.Store
+	Now   func() time.Time
+	// ForgetDeploys removes the stored deploys of a stack.
+	ForgetDeploys func(ctx context.Context, stack string) error
 }
 
 // ListRevisions returns the revisions of a stack and its drift.
-func (s historyServer) ListRevisions(_ context.Context, r *skep.ListStackRevisionsRequest,
+func (s *historyServer) ListRevisions(_ context.Context, r *skep.ListStackRevisionsRequest,
 ) (*skep.ListStackRevisionsResponse, error) {
-	h := readHistory(s.server.Store.Read(), r.GetStack(), r.GetShowEnv())
+	h := readHistory(s.Store.Read(), r.GetStack(), r.GetShowEnv())
 	if len(h.revisions) == 0 {
 		return nil, h.errNone()
 	}
@@ -33,8 +34,8 @@ func (s historyServer) ListRevisions(_ context.Context, r *skep.ListStackRevisio
 }
 
 // DiffRevision compares a revision with the one before it.
-func (s historyServer) DiffRevision(_ context.Context, r *skep.DiffStackRevisionRequest) (*skep.StackPlan, error) {
-	h := history{snapshot: s.server.Store.Read(), stack: r.GetStack()}
+func (s *historyServer) DiffRevision(_ context.Context, r *skep.DiffStackRevisionRequest) (*skep.StackPlan, error) {
+	h := history{snapshot: s.Store.Read(), stack: r.GetStack()}
 	h.revisions = revision.List(h.snapshot, h.stack)
 	i, err := h.find(r.GetNumber())
 	if err != nil {
@@ -60,13 +61,13 @@ func (s historyServer) DiffRevision(_ context.Context, r *skep.DiffStackRevision
 }
 
 // ReadRevision sends the request that restores a revision.
-func (s historyServer) ReadRevision(r *skep.ReadStackRevisionRequest, stream grpc.ServerStreamingServer[skep.StackPart],
+func (s *historyServer) ReadRevision(r *skep.ReadStackRevisionRequest, stream grpc.ServerStreamingServer[skep.StackPart],
 ) error {
 	if r.GetStack() == "" {
 		return model.Errorf(model.Invalid, "the name of the stack is empty")
 	}
-	h := readHistory(s.server.Store.Read(), r.GetStack(), false)
-	content, number, err := h.selected(r, s.server.Now())
+	h := readHistory(s.Store.Read(), r.GetStack(), false)
+	content, number, err := h.selected(r, s.Now())
 	if err != nil {
 		return err
 	}
@@ -95,12 +96,12 @@ func (h history) selected(r *skep.ReadStackRevisionRequest, now time.Time) (*ske
 }
 
 // FinishRevision records the outcome of a deployment, unless the leader runs that.
-func (s historyServer) FinishRevision(ctx context.Context, r *skep.FinishStackRevisionRequest,
+func (s *historyServer) FinishRevision(ctx context.Context, r *skep.FinishStackRevisionRequest,
 ) (*skep.FinishStackRevisionResponse, error) {
 	if o := r.GetOutcome(); o != skep.StackRevision_SUCCEEDED && o != skep.StackRevision_FAILED {
 		return nil, model.Errorf(model.Invalid, "invalid outcome %d: send SUCCEEDED or FAILED", o)
 	}
-	err := s.server.Store.Update(ctx, func(tx *store.Tx) error {
+	err := s.Store.Update(ctx, func(tx *store.Tx) error {
 		if isRunning(tx.Snapshot, r.GetStack(), r.GetNumber()) {
 			return nil
 		}
@@ -110,12 +111,10 @@ func (s historyServer) FinishRevision(ctx context.Context, r *skep.FinishStackRe
 }
 
 // RemoveRevisions deletes the history of a stack, with the records of its deploys.
-func (s historyServer) RemoveRevisions(ctx context.Context, r *skep.RemoveStackRevisionsRequest,
+func (s *historyServer) RemoveRevisions(ctx context.Context, r *skep.RemoveStackRevisionsRequest,
 ) (*skep.RemoveStackRevisionsResponse, error) {
-	if leader := s.server.leader; leader != nil {
-		if err := leader.forget(ctx, r.GetStack()); err != nil {
-			return nil, err
-		}
+	if err := s.ForgetDeploys(ctx, r.GetStack()); err != nil {
+		return nil, err
 	}
-	return &skep.RemoveStackRevisionsResponse{}, revision.Remove(ctx, s.server.Store, r.GetStack())
+	return &skep.RemoveStackRevisionsResponse{}, revision.Remove(ctx, s.Store, r.GetStack())
 }

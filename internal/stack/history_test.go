@@ -2,65 +2,51 @@ package stack
 
 import (
 	"bytes"
-	"crypto/rand"
 	"fmt"
-	"runtime"
 	"slices"
 	"testing"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/access"
 	"skep/internal/stack/revision"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
 )
 
-func configPart(name, data string) *skep.StackPart {
-	return &skep.StackPart{Part: &skep.StackPart_Config{Config: &api.ConfigSpec{Annotations: named(name), Data: []byte(data)}}}
-}
-
-// mustRecord records a revision as the user "ci", and returns its number.
-func (f fixture) mustRecord(id string, parts ...*skep.StackPart) uint64 {
-	f.tb.Helper()
-	r := f.request(parts)
-	r.options.Record = &skep.StackRecord{Id: id}
-	number, err := f.record(access.With(f.tb.Context(), access.Admin("ci")), r)
-	if err != nil {
-		f.tb.Fatal(err)
-	}
-	return number
-}
-
-func (f fixture) mustDeploy(parts ...*skep.StackPart) uint64 {
-	f.tb.Helper()
-	number := f.mustRecord(rand.Text(), parts...)
-	f.mustApply(parts...)
-	return number
-}
-
-func (f fixture) content(number int) *skep.StackContent {
-	f.tb.Helper()
+func contentOf(t *testing.T, f fixture, number int) *skep.StackContent {
+	t.Helper()
 	s := f.Store.Read()
 	content, err := revision.Content(s, "app", revision.List(s, "app")[number-1])
 	if err != nil {
-		f.tb.Fatal(err)
+		t.Fatal(err)
 	}
 	return content
 }
 
 // mustRestore applies a revision, and returns the services.
-func (f fixture) mustRestore(number int) []*api.Service {
-	f.tb.Helper()
-	parts, err := restoringParts(f.Store.Read(), f.content(number), false)
-	if err != nil {
-		f.tb.Fatal(err)
+func mustRestore(t *testing.T, f fixture, number int) []*api.Service {
+	t.Helper()
+	server, sent := &historyServer{Store: f.Store, Now: f.Now}, &sentParts{}
+	if err := server.ReadRevision(&skep.ReadStackRevisionRequest{Stack: "app", Number: uint64(number)}, sent); err != nil {
+		t.Fatal(err)
 	}
-	return f.mustApply(parts...).Services
+	return f.mustApply(sent.parts[1:]...).Services // the first part holds the options
+}
+
+// sentParts collects what ReadRevision sends.
+type sentParts struct {
+	grpc.ServerStream
+	parts []*skep.StackPart
+}
+
+func (s *sentParts) Send(part *skep.StackPart) error {
+	s.parts = append(s.parts, part)
+	return nil
 }
 
 func TestRevisionHasTheUserAndDigestButNoSecretOrLogin(t *testing.T) {
@@ -81,11 +67,16 @@ func TestRevisionHasTheUserAndDigestButNoSecretOrLogin(t *testing.T) {
 	if number := f.mustDeploy(stack("token2")...); number != 0 {
 		t.Errorf("a new login recorded revision %d", number)
 	}
-	data, _ := proto.Marshal(f.content(1))
+	data, _ := proto.Marshal(contentOf(t, f, 1))
 	if bytes.Contains(data, []byte("hunter2")) || bytes.Contains(data, []byte("token")) || !bytes.Contains(data, []byte(image)) {
-		t.Errorf("the revision holds %v", f.content(1))
+		t.Errorf("the revision holds %v", contentOf(t, f, 1))
 	}
-	if list := readHistory(f.Store.Read(), "app", false).revisions; len(list) != 1 || list[0].User != "ci" || list[0].Outcome != skep.StackRevision_SUCCEEDED {
+	server := &historyServer{Store: f.Store}
+	response, err := server.ListRevisions(t.Context(), &skep.ListStackRevisionsRequest{Stack: "app"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if list := response.Revisions; len(list) != 1 || list[0].User != "ci" || list[0].Outcome != skep.StackRevision_SUCCEEDED {
 		t.Errorf("got %v", list)
 	}
 }
@@ -104,7 +95,7 @@ func TestRollbackOfAProcessKeepsItsSecretAndRestoresItsConfig(t *testing.T) {
 	for _, content := range []string{"1", "2", "3"} {
 		f.mustDeploy(secretPart("key", content), configPart("conf", content), servicePart(spec))
 	}
-	p, _ := model.Process(f.mustRestore(1)[0].Spec.Task)
+	p, _ := model.Process(mustRestore(t, f, 1)[0].Spec.Task)
 	secret, config := p.Secrets[0], p.Configs[0]
 	stored, _ := f.Store.Read().Configs.Get(config.Id)
 	if secret.Name != "key.v3" || model.FileTarget(secret) != "key" || string(stored.Spec.Data) != "1" || model.FileTarget(config) != "conf" {
@@ -130,25 +121,13 @@ func TestRollbackRestoresTwoVersionsOfOneConfig(t *testing.T) {
 			f.mustDeploy(configPart("conf", content), user("a"), user("b"))
 		}
 		var got []string
-		for _, v := range f.mustRestore(2) {
+		for _, v := range mustRestore(t, f, 2) {
 			config, _ := f.Store.Read().Configs.Get(v.Spec.Task.GetContainer().Configs[0].ConfigId)
 			got = append(got, string(config.Spec.Data))
 		}
 		if !slices.Equal(got, []string{"1", "2"}) {
 			t.Errorf("after %v the services have %v", later, got)
 		}
-	}
-}
-
-func TestClientWithoutHandoverPrunesFirst(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 1)
-	f.mustApply(servicePart(containerService("old", "web", 1)))
-	r := f.request([]*skep.StackPart{servicePart(containerService("new", "web", 1))})
-	r.options.Prune = true
-	response, err := f.newDeployment(r, f.Store).apply(t.Context())
-	if err != nil || response.Changes[0].Action != skep.StackChange_REMOVE || len(response.Services) != 1 {
-		t.Errorf("got %v, %v", response, err)
 	}
 }
 
@@ -173,56 +152,7 @@ func TestOneOffJobIsNeitherPrunedNorRecorded(t *testing.T) {
 	if plan, err := f.plan(t.Context(), r); err != nil || len(plan.Changes) != 1 {
 		t.Errorf("got %v, %v", plan, err)
 	}
-	if f.mustDeploy(servicePart(web)); len(f.content(1).Services) != 1 {
-		t.Errorf("the revision holds %v", f.content(1))
-	}
-}
-
-// The test does not run in parallel, because it reads the allocation counters of the process.
-func TestPlanIsLinearWithTenRevisions(t *testing.T) {
-	cost := func(services int) (objects, bytes float64) {
-		f := newFixture(t, 5)
-		stack := func(prefix, image string) (parts []*skep.StackPart) {
-			for i := range services {
-				name := fmt.Sprint("s", i)
-				if i%5 == 0 {
-					name = prefix + name
-				}
-				spec := containerService(name, image, 1)
-				c := spec.Task.GetContainer()
-				c.Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: fmt.Sprint("v", i), Target: "/data"}}
-				c.Configs = []*api.ConfigReference{
-					{ConfigName: fmt.Sprint("c", i), Target: &api.ConfigReference_File{File: &api.FileTarget{Name: "conf"}}},
-				}
-				parts = append(parts, configPart(fmt.Sprint("c", i), image), servicePart(spec))
-			}
-			return parts
-		}
-		f.mustDeploy(stack("old", "web:1")...)
-		for range revision.Kept - 1 {
-			r := &skep.StackRevision{RecordId: rand.Text(), Outcome: skep.StackRevision_SUCCEEDED}
-			if err := revision.Add(t.Context(), f.Store, "app", r, f.content(1)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		r := f.request(stack("renamed", "web:2"))
-		r.options.Prune, r.options.Handover = true, true
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		plan, err := f.plan(t.Context(), r)
-		runtime.ReadMemStats(&after)
-		changed := slices.DeleteFunc(plan.GetChanges(), func(c *skep.StackChange) bool {
-			return c.Kind != store.KindService.String() || len(c.Replaced)+len(c.Stopped) != 1
-		})
-		if err != nil || len(changed) != services {
-			t.Fatalf("the plan ends the tasks of %d of %d services: %v", len(changed), services, err)
-		}
-		return float64(after.Mallocs-before.Mallocs) / float64(services), float64(after.TotalAlloc-before.TotalAlloc) / float64(services)
-	}
-	fewObjects, fewBytes := cost(100)
-	objects, bytes := cost(500)
-	t.Logf("per service: %.0f allocations and %.0f bytes at 100, %.0f and %.0f at 500", fewObjects, fewBytes, objects, bytes)
-	if objects > 1.3*fewObjects || bytes > 1.3*fewBytes {
-		t.Error("the cost per service grows with the stack")
+	if f.mustDeploy(servicePart(web)); len(contentOf(t, f, 1).Services) != 1 {
+		t.Errorf("the revision holds %v", contentOf(t, f, 1))
 	}
 }

@@ -40,7 +40,7 @@ func isReleased(s *store.Snapshot, stack string, v *api.Service) bool {
 				return false
 			}
 			replacesTasks := func(f *skep.FieldChange) bool { return sectionOf(f.Path) == sectionTask && f.Path != "force_update" }
-			return !slices.ContainsFunc(diff(serviceFields(s, released.Spec), serviceFields(s, v.Spec)), replacesTasks)
+			return !slices.ContainsFunc(diffServices(s, released.Spec, v.Spec), replacesTasks)
 		})
 	}
 	return false
@@ -58,6 +58,13 @@ func (h history) workingContent(now time.Time) (*skep.StackContent, error) {
 		working[name] = &skep.StackService{Spec: observe(h.snapshot, h.stack, v, now).WorkingSpec(), DependsOn: order[name]}
 	}
 	return capture(h.snapshot, h.stack, working)
+}
+
+// restoredByUndo returns the number of the revision that the undo of d restores, or 0. The undo leads from before
+// to after, and gives the services the specs in intended.
+func restoredByUndo(d *skep.StackDeploy, before, after *store.Snapshot, intended map[string]*skep.StackService) uint64 {
+	content, _ := capture(after, d.Stack, intended) // without it, the undo names no revision
+	return readHistory(before, d.Stack, false).revisionWith(content, d.Revision)
 }
 
 // revisionWith returns the number of the newest revision below a number that has some content, or 0. It prefers
@@ -82,15 +89,15 @@ func (h history) revisionWith(content *skep.StackContent, below uint64) uint64 {
 
 // correctLaterRevisions gives the services of a deploy, as it leaves them, to the revisions that were recorded
 // beside it. A rollback to one of those would otherwise restore the middle of the deploy.
-func (s *Server) correctLaterRevisions(ctx context.Context, d *skep.StackDeploy) error {
-	later := slices.DeleteFunc(revision.List(s.Store.Read(), d.Stack), func(r *skep.StackRevision) bool {
+func correctLaterRevisions(ctx context.Context, in *store.Store, d *skep.StackDeploy, now time.Time) error {
+	later := slices.DeleteFunc(revision.List(in.Read(), d.Stack), func(r *skep.StackRevision) bool {
 		return d.Revision == 0 || r.Number <= d.Revision || r.RecordId == d.UndoId
 	})
 	if len(later) == 0 {
 		return nil
 	}
-	h := readHistory(s.Store.Read(), d.Stack, false)
-	left, err := h.workingContent(s.Now())
+	h := readHistory(in.Read(), d.Stack, false)
+	left, err := h.workingContent(now)
 	if err != nil {
 		return err
 	}
@@ -107,7 +114,7 @@ func (s *Server) correctLaterRevisions(ctx context.Context, d *skep.StackDeploy)
 		if err != nil {
 			continue // nothing can return to it
 		}
-		if err := revision.Replace(ctx, s.Store, d.Stack, r.Number, merged(content, left, deploy.Touched(d))); err != nil {
+		if err := revision.Replace(ctx, in, d.Stack, r.Number, merged(content, left, deploy.Touched(d))); err != nil {
 			return err
 		}
 	}

@@ -35,9 +35,9 @@ type LeaderConfig struct {
 // Leader runs the stored deploys, and serves Deploys.
 type Leader struct {
 	skep.UnimplementedDeploysServer
-	server *Server
-	cfg    LeaderConfig
-	wake   chan struct{}
+	planner *Planner
+	cfg     LeaderConfig
+	wake    chan struct{}
 
 	// turn is held while a step or a request reads and writes deploys. It guards the next two fields.
 	turn chan struct{}
@@ -56,13 +56,12 @@ type report struct {
 	of *api.Resource
 }
 
-// NewLeader makes s hand deploys to the result.
-func NewLeader(s *Server, cfg LeaderConfig) *Leader {
-	s.leader = &Leader{
-		server: s, cfg: cfg, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+// NewLeader returns a leader that predicts with planner, and writes to its store.
+func NewLeader(planner *Planner, cfg LeaderConfig) *Leader {
+	return &Leader{
+		planner: planner, cfg: cfg, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 		runs: map[string]*run{}, reports: map[string]report{},
 	}
-	return s.leader
 }
 
 // Run runs the deploys until ctx is done. It is called once for each term.
@@ -90,7 +89,7 @@ func (l *Leader) Run(ctx context.Context) error {
 // Begin starts a term. The time without a leader must not count against a deploy, so each gets its timeout again.
 func (l *Leader) Begin(ctx context.Context) error {
 	return l.inTurn(ctx, func() error {
-		l.since = l.server.Now()
+		l.since = l.planner.Now()
 		clear(l.runs)
 		return nil
 	})
@@ -100,7 +99,7 @@ func (l *Leader) Begin(ctx context.Context) error {
 func (l *Leader) Step(ctx context.Context) (busy bool, _ error) {
 	err := l.inTurn(ctx, func() error {
 		var errs []error
-		for stored := range l.server.Store.Read().ResourcesOf(state.DeployKind) {
+		for stored := range l.planner.Store.Read().ResourcesOf(state.DeployKind) {
 			r, err := l.load(stored.Id)
 			if r != nil && r.Run != nil {
 				err, busy = l.advance(ctx, r), true
@@ -116,10 +115,10 @@ func (l *Leader) Step(ctx context.Context) (busy bool, _ error) {
 }
 
 func (l *Leader) advance(ctx context.Context, r *run) error {
-	if cause := withdrawal(l.server.Store.Read(), r.record); cause != "" {
+	if cause := withdrawal(l.planner.Store.Read(), r.record); cause != "" {
 		r.Cancel(cause)
 	}
-	err := r.Advance(ctx, r, l.server.Now)
+	err := r.Advance(ctx, r, l.planner.Now)
 	if err == nil && r.record.Phase == skep.StackDeploy_UNDOING {
 		err = l.undo(ctx, r)
 	}

@@ -36,18 +36,18 @@ func (r *run) pullAhead(ctx context.Context, options *skep.StackOptions) (pullin
 	if r.record.Undoes != "" {
 		return nil, nil // an undo writes every service, whatever happens
 	}
-	d := r.leader.server.newDeployment(r.request.with(options), r.leader.server.Store)
+	d := r.leader.planner.deploymentOf(r.request.with(options), r.leader.planner.Store)
 	var needRoom []string
 	for i, s := range r.request.services {
 		name := s.Spec.Annotations.Name
 		if !slices.Contains(options.Services, name) || d.skipsOneShot(s) {
 			continue
 		}
-		displaced := d.displacedBy(s)
-		if r.record.Services[i].NeedsRoom {
-			displaced, needRoom = slices.DeleteFunc(d.undeclared(), func(v *api.Service) bool { return !d.prunes(v) }), append(needRoom, name)
+		needsRoom := r.record.Services[i].NeedsRoom
+		if needsRoom {
+			needRoom = append(needRoom, name)
 		}
-		pulled, err := r.pull(ctx, d, s.Spec, nodesRunning(d.store.Read(), displaced))
+		pulled, err := r.pull(ctx, s.Spec, d.displacedNodes(s, needsRoom))
 		if err != nil {
 			return nil, err
 		}
@@ -63,18 +63,18 @@ func (r *run) pullAhead(ctx context.Context, options *skep.StackOptions) (pullin
 
 // pull reports whether the nodes that can run spec have its image. inUse holds the nodes on which the service
 // displaces a running task. Another node may lack the image, because an image can be built on a node.
-func (r *run) pull(ctx context.Context, d *deployment, spec *api.ServiceSpec, inUse map[string]bool) (bool, error) {
-	if len(inUse) == 0 || spec.GetTask().GetContainer() == nil || scaledToZero(spec) {
+func (r *run) pull(ctx context.Context, spec *api.ServiceSpec, inUse map[string]bool) (bool, error) {
+	if len(inUse) == 0 || spec.GetTask().GetContainer() == nil {
 		return true, nil
 	}
-	s, name := d.store.Read(), spec.Annotations.Name
+	s, name := r.leader.planner.Store.Read(), spec.Annotations.Name
 	nodes := nodesFor(s, spec)
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool { return inUse[n.Id] })
 	nodes = append(slices.DeleteFunc(nodes, func(n *api.Node) bool { return !inUse[n.Id] }), others...)
 	nodes = nodes[:min(len(nodes), maxPullNodes)]
 	prepared, rejected := 0, 0
 	for _, n := range nodes {
-		t, err := r.pullTask(ctx, d, spec, n)
+		t, err := r.pullTask(ctx, spec, n)
 		switch reached := t.GetStatus().GetState(); {
 		case err != nil:
 			return false, errorOf(store.KindService, name, err)
@@ -90,12 +90,12 @@ func (r *run) pull(ctx context.Context, d *deployment, spec *api.ServiceSpec, in
 }
 
 // pullTask returns the task that pulls the image of spec on n, or nil if there is none yet.
-func (r *run) pullTask(ctx context.Context, d *deployment, spec *api.ServiceSpec, n *api.Node) (*api.Task, error) {
-	s := d.store.Read()
+func (r *run) pullTask(ctx context.Context, spec *api.ServiceSpec, n *api.Node) (*api.Task, error) {
+	s, control := r.leader.planner.Store.Read(), r.leader.planner.Control(r.leader.planner.Store)
 	name := pullPrefix(r.record, spec.Annotations.Name) + shortHash(n.Id)
 	job, exists := s.Services.Named(name)
 	if !exists {
-		_, err := d.control.CreateService(ctx, &api.CreateServiceRequest{Spec: pullSpec(s, name, spec, n)})
+		_, err := control.CreateService(ctx, &api.CreateServiceRequest{Spec: pullSpec(s, name, spec, n)})
 		return nil, err
 	}
 	for t := range s.TasksOf(job.Id) {
@@ -103,7 +103,7 @@ func (r *run) pullTask(ctx context.Context, d *deployment, spec *api.ServiceSpec
 			return t, nil
 		}
 		// A one-off task is not replaced after an eviction, so the next attempt creates the job again.
-		_, err := d.control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: job.Id})
+		_, err := control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: job.Id})
 		return nil, ignoreNotFound(err)
 	}
 	return nil, nil
@@ -155,7 +155,7 @@ func (r *run) withoutServices(options *skep.StackOptions, names []string) *skep.
 // removePulls removes the pull jobs for which no deploy waits any more. current, which may be nil, is a record that
 // is about to be stored.
 func (l *Leader) removePulls(ctx context.Context, current *skep.StackDeploy) error {
-	s := l.server.Store.Read()
+	s := l.planner.Store.Read()
 	var jobs []*api.Service
 	for v := range s.Services.All() {
 		if state.IsOneOff(v.Spec) && slices.Equal(v.Spec.GetTask().GetContainer().GetCommand(), []string{pullCommand}) {
@@ -177,7 +177,7 @@ func (l *Leader) removePulls(ctx context.Context, current *skep.StackDeploy) err
 		}
 	}
 	for _, job := range jobs {
-		_, err := l.server.Control(l.server.Store).RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: job.Id})
+		_, err := l.planner.Control(l.planner.Store).RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: job.Id})
 		if ignoreNotFound(err) != nil {
 			return err
 		}

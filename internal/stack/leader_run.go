@@ -42,7 +42,7 @@ func (r *run) files() deploy.Files {
 
 // load returns the deploy with a resource ID, or nil. It reads it again unless the store is as the run left it.
 func (l *Leader) load(id string) (*run, error) {
-	s := l.server.Store.Read()
+	s := l.planner.Store.Read()
 	stored, _ := s.Resources.Get(id)
 	if cached := l.runs[id]; cached != nil && cached.stored == stored {
 		return cached, nil
@@ -67,7 +67,7 @@ func (l *Leader) load(id string) (*run, error) {
 func (r *run) resume(s *store.Snapshot) {
 	l := r.leader
 	r.Run = deploy.Resume(r.record, r.files())
-	r.Note(l.server.Now(), r.unrecordedWrites(s))
+	r.Note(l.planner.Now(), r.unrecordedWrites(s))
 	// A leader that does not run deploys may have come between, and served newer ones.
 	if r.record.Deadline.AsTime().Before(l.since) && overtaken(s, r.record) {
 		r.Close(skep.StackDeploy_SUPERSEDED, "a newer deploy has changed the stack")
@@ -77,7 +77,7 @@ func (r *run) resume(s *store.Snapshot) {
 
 // unrecordedWrites returns the writes that have a return point, and are not in the record.
 func (r *run) unrecordedWrites(s *store.Snapshot) *skep.ApplyStackResponse {
-	writes, d := &skep.ApplyStackResponse{}, r.leader.server.newDeployment(r.request, r.leader.server.Store)
+	writes, d := &skep.ApplyStackResponse{}, r.leader.planner.deploymentOf(r.request, r.leader.planner.Store)
 	for _, p := range pointsOf(s, r.record) {
 		change := &skep.StackChange{Kind: store.KindService.String(), Name: p.Service, Action: skep.StackChange_REMOVE}
 		_, unpruned := r.record.Unpruned[p.Service]
@@ -97,10 +97,10 @@ func (r *run) unrecordedWrites(s *store.Snapshot) *skep.ApplyStackResponse {
 
 // Statuses implements deploy.Swarm.
 func (r *run) Statuses(_ context.Context, ids []string) (map[string]*skep.ServiceConvergence, error) {
-	s, statuses := r.leader.server.Store.Read(), map[string]*skep.ServiceConvergence{}
+	s, statuses := r.leader.planner.Store.Read(), map[string]*skep.ServiceConvergence{}
 	for _, id := range ids {
 		if v, exists := s.Services.Get(id); exists {
-			statuses[id] = status.Convergence(r.leader.server.Now(), s, v)
+			statuses[id] = status.Convergence(r.leader.planner.Now(), s, v)
 		}
 	}
 	return statuses, nil
@@ -119,7 +119,7 @@ func (r *run) Apply(ctx context.Context, options *skep.StackOptions) (*skep.Appl
 	} else {
 		ctx = store.WithReview(ctx, r.reviewReplacedFiles)
 	}
-	d := l.server.newDeployment(r.request.with(r.withoutServices(options, pulling)), l.server.Store)
+	d := l.planner.deploymentOf(r.request.with(r.withoutServices(options, pulling)), l.planner.Store)
 	// The stack was screened when it was submitted. The gate may refuse it while a manager is down.
 	d.screen, d.deployID = nil, r.record.Id
 	if r.record.Undoes != "" {
@@ -199,16 +199,16 @@ func (r *run) Save(ctx context.Context, record *skep.StackDeploy) error {
 	}
 	err := r.leader.removePulls(ctx, record)
 	if err == nil && record.Phase == skep.StackDeploy_ENDED && record.Outcome != skep.StackDeploy_SUPERSEDED && record.Undoes == "" {
-		err = r.leader.server.correctLaterRevisions(ctx, record)
+		err = correctLaterRevisions(ctx, r.leader.planner.Store, record, r.leader.planner.Now())
 	}
 	if err == nil {
-		err = r.leader.server.Store.Update(ctx, func(tx *store.Tx) error { return putDeploy(tx, record) })
+		err = r.leader.planner.Store.Update(ctx, func(tx *store.Tx) error { return putDeploy(tx, record) })
 	}
 	if err != nil {
 		delete(r.leader.runs, r.stored.Id)
 		return err
 	}
-	r.stored, _ = r.leader.server.Store.Read().Resources.Get(r.stored.Id)
+	r.stored, _ = r.leader.planner.Store.Read().Resources.Get(r.stored.Id)
 	return nil
 }
 
@@ -221,7 +221,7 @@ func (r *run) failureDetails(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, logsBudget)
 	defer cancel()
 	s := r.record.Services[i]
-	tasks := slices.Collect(r.leader.server.Store.Read().TasksOf(s.Id))
+	tasks := slices.Collect(r.leader.planner.Store.Read().TasksOf(s.Id))
 	return converge.Details(r.record.Cause, converge.FailedTask(tasks, s.FailedTaskId, s.WrittenAt.AsTime()), r.leader.cfg.Tasks(ctx))
 }
 

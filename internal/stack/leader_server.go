@@ -15,7 +15,7 @@ import (
 
 // ListDeploys returns the deploys of a stack. It leaves out ended ones that a client's own deploy has outdated.
 func (l *Leader) ListDeploys(_ context.Context, r *skep.ListDeploysRequest) (*skep.ListDeploysResponse, error) {
-	s := l.server.Store.Read()
+	s := l.planner.Store.Read()
 	var deploys []*skep.StackDeploy
 	if r.GetId() == "" {
 		deploys = slices.DeleteFunc(deploysOf(s, r.GetStack()), func(d *skep.StackDeploy) bool {
@@ -43,7 +43,7 @@ func (l *Leader) CancelDeploy(ctx context.Context, r *skep.CancelDeployRequest) 
 		user = caller.Name
 	}
 	return &skep.CancelDeployResponse{}, l.request(ctx, func() error {
-		if _, stored := l.server.Store.Read().Resources.Get(state.DeployID(r.GetStack(), r.GetId())); !stored && !r.GetRemoving() {
+		if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(r.GetStack(), r.GetId())); !stored && !r.GetRemoving() {
 			return model.Errorf(model.NotFound, "stack %.80q has no deploy %.80q", r.GetStack(), r.GetId())
 		}
 		running, err := l.running(r.GetStack())

@@ -26,20 +26,6 @@ const (
 	sweepBatch = 100
 )
 
-// deploysOf returns the stored deploys of a stack, oldest first.
-func deploysOf(s *store.Snapshot, stack string) []*skep.StackDeploy {
-	found := slices.DeleteFunc(collection.Deploys().All(s), func(d *skep.StackDeploy) bool { return d.Stack != stack })
-	slices.SortStableFunc(found, func(a, b *skep.StackDeploy) int { return a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()) })
-	return found
-}
-
-// isRunning reports whether the leader has yet to decide the outcome of a revision.
-func isRunning(s *store.Snapshot, stack string, number uint64) bool {
-	return number != 0 && slices.ContainsFunc(deploysOf(s, stack), func(d *skep.StackDeploy) bool {
-		return d.Revision == number && !deploy.Decided(d)
-	})
-}
-
 // overtaken reports whether a client has run a deploy of the stack itself since d began.
 func overtaken(s *store.Snapshot, d *skep.StackDeploy) bool {
 	newest := revision.Newest(revision.List(s, d.Stack))
@@ -107,8 +93,8 @@ func (l *Leader) sweep(ctx context.Context) error {
 	if err := l.removePulls(ctx, nil); err != nil {
 		return err
 	}
-	for batch := range slices.Chunk(unneeded(l.server.Store.Read()), sweepBatch) {
-		err := l.server.Store.Update(ctx, func(tx *store.Tx) error {
+	for batch := range slices.Chunk(unneeded(l.planner.Store.Read()), sweepBatch) {
+		err := l.planner.Store.Update(ctx, func(tx *store.Tx) error {
 			for _, id := range batch {
 				if err := ignoreNotFound(tx.Remove(store.KindResource, id)); err != nil {
 					return err
@@ -120,7 +106,7 @@ func (l *Leader) sweep(ctx context.Context) error {
 			return err
 		}
 	}
-	s := l.server.Store.Read()
+	s := l.planner.Store.Read()
 	for id, r := range l.runs {
 		if _, exists := s.Resources.Get(id); !exists {
 			delete(l.runs, id)
@@ -170,7 +156,7 @@ func unneeded(s *store.Snapshot) (ids []string) {
 // forget removes the deploys of a stack. Those that are running end without an undo.
 func (l *Leader) forget(ctx context.Context, stack string) error {
 	return l.request(ctx, func() error {
-		return l.server.Store.Update(ctx, func(tx *store.Tx) error {
+		return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
 			for _, d := range deploysOf(tx.Snapshot, stack) {
 				if err := tx.Remove(store.KindResource, state.DeployID(stack, d.Id)); err != nil {
 					return err

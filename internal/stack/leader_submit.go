@@ -21,11 +21,11 @@ const maxServices = 1500
 
 // declines returns why the client has to run a deploy itself, or "".
 func (l *Leader) declines(r *request) string {
-	s := l.server.Store.Read()
+	s := l.planner.Store.Read()
 	if _, stored := s.Resources.Get(state.DeployID(r.options.Name, r.options.Record.GetId())); stored {
 		return ""
 	}
-	if len(r.services)+len(l.server.newDeployment(r, l.server.Store).undeclared()) > maxServices {
+	if len(r.services)+len(l.planner.deploymentOf(r, l.planner.Store).undeclared()) > maxServices {
 		return fmt.Sprintf("the stack has more than %d services", maxServices)
 	}
 	_, before := s.Extensions.Named(state.DeployKind)
@@ -53,13 +53,13 @@ func (l *Leader) submit(ctx context.Context, r *request) (response *skep.ApplySt
 
 func (l *Leader) submitInTurn(ctx context.Context, r *request) (*skep.ApplyStackResponse, error) {
 	name, record := r.options.Name, r.options.Record
-	if _, stored := l.server.Store.Read().Resources.Get(state.DeployID(name, record.Id)); stored {
+	if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(name, record.Id)); stored {
 		return &skep.ApplyStackResponse{DeployId: record.Id}, nil
 	}
 	whole := r.with(&skep.StackOptions{
 		Name: name, Prune: r.options.Prune, PreserveScale: r.options.PreserveScale, Rollback: r.options.Rollback, Handover: true,
 	})
-	p, err := l.server.predictValid(ctx, whole) // this applies the caller's rights
+	p, err := l.planner.predictValid(ctx, whole) // this applies the caller's rights
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (l *Leader) submitInTurn(ctx context.Context, r *request) (*skep.ApplyStack
 	}
 	if i := slices.IndexFunc(running, func(other *run) bool { return other.deploys(whole) && deploy.Covers(other.record, p.plan) }); i >= 0 {
 		same := running[i]
-		same.Attach(r.options.Deploy, l.server.Now())
+		same.Attach(r.options.Deploy, l.planner.Now())
 		return &skep.ApplyStackResponse{DeployId: same.record.Id}, same.Run.Save(ctx, same)
 	}
 	older := slices.DeleteFunc(running, func(other *run) bool { return !other.overlaps(whole) })
@@ -81,7 +81,7 @@ func (l *Leader) submitInTurn(ctx context.Context, r *request) (*skep.ApplyStack
 			return nil, errorOf(store.KindService, c.Name, errModified)
 		}
 	}
-	d := deploy.NewRecord(record.Id, deploy.Files{Options: whole.options, Services: whole.services}, r.options.Deploy, p.plan, l.server.Now())
+	d := deploy.NewRecord(record.Id, deploy.Files{Options: whole.options, Services: whole.services}, r.options.Deploy, p.plan, l.planner.Now())
 	if c := access.From(ctx); c != nil {
 		d.Caller = &skep.CallerMetadata{UserId: c.UserID, Name: c.Name, Rights: c.Rights}
 	}
@@ -90,10 +90,10 @@ func (l *Leader) submitInTurn(ctx context.Context, r *request) (*skep.ApplyStack
 
 // start stores a deploy with its files and its revision. It takes the place of the older ones.
 func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *request, record *skep.StackRecord, p *prediction, older []*run) error {
-	err := writeFiles(ctx, l.server.Store, d, r)
+	err := writeFiles(ctx, l.planner.Store, d, r)
 	if err == nil && p.after != nil {
 		options := &skep.StackOptions{Name: d.Stack, Rollback: d.Rollback, Record: record}
-		d.Revision, err = l.server.addRevision(ctx, options, p, len(older) > 0)
+		d.Revision, err = l.planner.addRevision(ctx, options, p, len(older) > 0)
 	}
 	if err != nil {
 		return err
@@ -101,14 +101,14 @@ func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *request, rec
 	d.Restores = record.Restores
 	inherited := map[string]bool{}
 	for _, other := range older {
-		for _, point := range pointsToUndo(l.server.Store.Read(), other.record) {
+		for _, point := range pointsToUndo(l.planner.Store.Read(), other.record) {
 			inherited[point.Service] = true
 		}
 		other.Close(skep.StackDeploy_SUPERSEDED, supersededBy(d))
 		delete(l.runs, other.stored.Id)
 	}
 	deploy.Resume(d, deploy.Files{Options: r.options, Services: r.services}).Inherit(slices.Sorted(maps.Keys(inherited)))
-	return l.server.Store.Update(ctx, func(tx *store.Tx) error {
+	return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, other := range older {
 			if err := putDeploy(tx, other.record); err != nil {
 				return err
@@ -129,7 +129,7 @@ func supersededBy(d *skep.StackDeploy) string {
 // running returns the deploys of a stack that have not ended, oldest first.
 func (l *Leader) running(stack string) ([]*run, error) {
 	var found []*run
-	for _, d := range deploysOf(l.server.Store.Read(), stack) {
+	for _, d := range deploysOf(l.planner.Store.Read(), stack) {
 		r, err := l.load(state.DeployID(stack, d.Id))
 		if err != nil {
 			return nil, err
@@ -150,7 +150,7 @@ func (r *run) deploys(other *request) bool {
 // overlaps reports whether a request has a say in a service that r writes, even if it would leave that as it is.
 func (r *run) overlaps(other *request) bool {
 	for name := range deploy.Touched(r.record) {
-		if other.options.Prune || other.declared[objectKey{store.KindService, name}] {
+		if other.options.Prune || other.declares(store.KindService, name) {
 			return true
 		}
 	}
@@ -167,7 +167,7 @@ func (l *Leader) awaitUndos(ctx context.Context, older []*run) (waitsFor string,
 		waitsFor = fmt.Sprintf("the deploy of revision %d to end", r.record.Revision)
 		undo, err := l.load(state.DeployID(r.record.Stack, r.record.UndoId))
 		if undo != nil && undo.active() {
-			undo.Hurry("a newer deploy has taken over before its services converged", l.server.Now())
+			undo.Hurry("a newer deploy has taken over before its services converged", l.planner.Now())
 			err = undo.Run.Save(ctx, undo)
 		}
 		if err != nil {

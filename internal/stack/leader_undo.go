@@ -18,7 +18,7 @@ import (
 // undo starts the deploy that undoes r, and ends r after it.
 func (l *Leader) undo(ctx context.Context, r *run) error {
 	id := r.record.Id + " undo"
-	s := l.server.Store.Read()
+	s := l.planner.Store.Read()
 	switch undo, started := collection.Deploys().Get(s, state.DeployID(r.record.Stack, id)); {
 	case started && r.record.UndoId == "":
 		r.Undoing(id)
@@ -51,7 +51,7 @@ func (r *run) planUndo(s *store.Snapshot, points []*skep.ReturnPoint) deploy.Und
 // acceptRollbacks lets the undo r write a selected service that has rolled back since r was planned, if a new plan
 // would give it the same spec. The rollback may have stopped at what a superseded deploy wrote.
 func (r *run) acceptRollbacks(d *deployment) {
-	s := d.store.Read()
+	s := r.leader.planner.Store.Read()
 	for _, planned := range d.services {
 		name := planned.Spec.Annotations.Name
 		v, exists := s.Services.Named(name)
@@ -74,7 +74,7 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 	if err != nil {
 		return err
 	}
-	d := deploy.NewRecord(id, deploy.Files{Options: r.options, Services: r.services}, runOptions, p.plan, l.server.Now())
+	d := deploy.NewRecord(id, deploy.Files{Options: r.options, Services: r.services}, runOptions, p.plan, l.planner.Now())
 	d.Undoes, d.Caller, d.Warnings = of.record.Id, of.record.Caller, u.Warnings
 	record := &skep.StackRecord{Id: id}
 	if refusal != "" {
@@ -84,8 +84,7 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 		for _, service := range r.services {
 			intended[service.Spec.Annotations.Name] = service
 		}
-		content, _ := capture(p.after, d.Stack, intended) // without it, the undo names no revision
-		record.Restores = readHistory(p.before, d.Stack, false).revisionWith(content, of.record.Revision)
+		record.Restores = restoredByUndo(of.record, p.before, p.after, intended)
 	}
 	return l.start(ctx, d, r, record, p, nil)
 }
@@ -94,13 +93,13 @@ func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Und
 // the others do. refusal describes the first of those.
 func (l *Leader) predictUndo(ctx context.Context, options *skep.StackOptions, u deploy.Undo,
 ) (_ *request, _ *prediction, refusal string, _ error) {
-	s := l.server.Store.Read()
+	s := l.planner.Store.Read()
 	options.PruneListed, options.Revisions = true, map[string]string{}
 	for _, name := range u.Remove {
 		v, _ := s.Services.Named(name)
-		options.Revisions[name] = l.server.newDeployment(newRequest(options), l.server.Store).revision(v)
+		options.Revisions[name] = l.planner.deploymentOf(newRequest(options), l.planner.Store).revision(v)
 	}
-	unscreened := *l.server
+	unscreened := *l.planner
 	unscreened.Screen = nil
 	predict := func(services []*skep.StackService) (*request, *prediction, error) {
 		var parts []*skep.StackPart

@@ -1,28 +1,15 @@
 package stack
 
 import (
-	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
 	"skep/api"
-	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
 	"skep/store"
 )
-
-func expectWarning(t *testing.T, plan *skep.StackPlan, want string) {
-	t.Helper()
-	var all []string
-	for _, c := range plan.Changes {
-		all = append(all, c.Warnings...)
-	}
-	if got := strings.Join(all, "\n"); !strings.Contains(got, want) || (want == "") != (got == "") {
-		t.Errorf("got the warnings %q, want %q", got, want)
-	}
-}
 
 func TestPlanAnnouncesASecondCopyOfASingleReplica(t *testing.T) {
 	t.Parallel()

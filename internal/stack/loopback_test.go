@@ -2,7 +2,6 @@ package stack
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"skep/api"
@@ -11,21 +10,7 @@ import (
 	"skep/internal/health/status"
 	"skep/internal/state"
 	"skep/internal/state/pair"
-	"skep/store"
 )
-
-// editRecord changes the pairing record of a node.
-func (f fixture) editRecord(id string, edit func(*pair.Record)) {
-	f.tb.Helper()
-	if err := f.Store.Update(f.tb.Context(), func(tx *store.Tx) error {
-		n, _ := tx.Nodes.Get(id)
-		record := pair.RecordOf(n)
-		edit(&record)
-		return tx.Update(pair.WithRecord(n, record))
-	}); err != nil {
-		f.tb.Fatal(err)
-	}
-}
 
 func newLoopbackFixture(t *testing.T) fixture {
 	f := newFixture(t, 1)
@@ -115,7 +100,10 @@ func TestRenamedServiceTakesOverItsLoopbackPort(t *testing.T) {
 	f := newLoopbackFixture(t)
 	f.mustApply(withLoopbackPort("web"))
 	r := f.request([]*skep.StackPart{withLoopbackPort("site")})
-	if got := f.newDeployment(r, f.Store).predecessors(r.services[0]); len(got) == 0 || !strings.Contains(got[0].name, "127.0.0.1:8080") {
-		t.Errorf("got the predecessors %v, want web with its port", got)
+	r.options.Prune, r.options.Handover = true, true
+	plan, err := f.plan(t.Context(), r)
+	if err != nil {
+		t.Fatal(err)
 	}
+	expectWarning(t, plan, "it stops before site starts, because both use port 127.0.0.1:8080")
 }

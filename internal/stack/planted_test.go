@@ -35,7 +35,7 @@ func TestNoFieldOfAPlanOrRevisionShowsAPlantedValue(t *testing.T) {
 			generic.Kind = model.ProcessKind
 		}
 		d := &deployment{request: &request{options: &skep.StackOptions{}, services: content(planted).Services}}
-		planned := diff(serviceFields(s, web), serviceFields(s, planted))
+		planned := diffServices(s, web, planted)
 		hideInFields(planned, d.confidentialValues(s, planted, web), false)
 		text := fmt.Sprint(planned, compare(s, content(web), content(planted), false))
 		if strings.Contains(text, password) {

@@ -14,7 +14,7 @@ import (
 
 // PreviewUpdate reports what updating one service would do to its local data and its only replica, and which
 // broken links its tasks would depend on.
-func (s *Server) PreviewUpdate(ctx context.Context, r *skep.PreviewUpdateRequest) (*skep.PreviewUpdateResponse, error) {
+func (s *Planner) PreviewUpdate(ctx context.Context, r *skep.PreviewUpdateRequest) (*skep.PreviewUpdateResponse, error) {
 	snapshot := s.Store.Read()
 	current, exists := snapshot.Services.Get(r.GetServiceId())
 	// Clients ask before every update, and 'docker stack deploy' updates services that have not changed.

@@ -1,16 +1,15 @@
 package stack
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/types/known/anypb"
-
 	"skep/api"
-	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
@@ -75,36 +74,20 @@ func (r *resolver) file(kind store.Kind, name string) (id, version string) {
 	return external.id, name
 }
 
-// bindFiles replaces each reference to a secret or config with the ID and name that bind returns for it.
-func bindFiles(task *api.TaskSpec, bind func(kind store.Kind, name string) (id, version string)) error {
-	c := task.GetContainer()
-	for _, s := range c.GetSecrets() {
-		s.SecretId, s.SecretName = bind(store.KindSecret, s.SecretName)
-	}
-	for _, s := range c.GetConfigs() {
-		s.ConfigId, s.ConfigName = bind(store.KindConfig, s.ConfigName)
-	}
-	if source, ok := c.GetPrivileges().GetCredentialSpec().GetSource().(*api.Privileges_CredentialSpec_Config); ok {
-		source.Config, _ = bind(store.KindConfig, source.Config)
-	}
-	p, err := model.Process(task)
-	if p == nil {
-		return err
-	}
-	task.ResourceReferences = nil
-	set := func(kind store.Kind, resource api.ResourceType, files []*skep.FileReference) {
-		for _, f := range files {
-			name := f.Name
-			if f.Id, f.Name = bind(kind, name); f.Name != name {
-				f.Target = cmp.Or(f.Target, name) // the file keeps its path
-			}
-			task.ResourceReferences = append(task.ResourceReferences, &api.ResourceReference{ResourceId: f.Id, ResourceType: resource})
+// onlyABridge returns an error if a node reports a bridge network with a name that the swarm lacks.
+func onlyABridge(s *store.Snapshot, name string) error {
+	var nodes []string
+	reports := claims.NewIndex(s)
+	for n := range s.Nodes.All() {
+		if slices.Contains(reports.Inventory(n.GetId()).GetReport().GetBridgeNetworks(), name) {
+			nodes = append(nodes, state.NodeName(n))
 		}
 	}
-	set(store.KindSecret, api.ResourceType_SECRET, p.Secrets)
-	set(store.KindConfig, api.ResourceType_CONFIG, p.Configs)
-	// The order of swarmctl service update, which would otherwise replace the tasks.
-	slices.SortFunc(task.ResourceReferences, func(a, b *api.ResourceReference) int { return strings.Compare(a.ResourceId, b.ResourceId) })
-	task.GetGeneric().Payload, err = anypb.New(p)
-	return err
+	if len(nodes) == 0 {
+		return nil
+	}
+	slices.Sort(nodes)
+	return model.Errorf(model.Invalid, "it is a bridge network on %s, and a service needs an overlay; to replace it, "+
+		"disconnect its containers there with 'docker network disconnect %s CONTAINER', run 'docker network rm %[2]s' and "+
+		"'swarmctl network create --attachable %[2]s', and connect them again", strings.Join(nodes, " and "), escape.Argument(name))
 }

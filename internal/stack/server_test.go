@@ -1,13 +1,11 @@
 package stack
 
 import (
-	"crypto/rand"
 	"encoding/base64"
 	"fmt"
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -17,104 +15,8 @@ import (
 	"skep/internal/docker/registry"
 	"skep/internal/observe/redact"
 	"skep/internal/stack/limit"
-	"skep/internal/state"
 	"skep/model"
-	"skep/rpc/controlapi"
-	"skep/store"
-	"skep/template"
 )
-
-// fixture is a server over a store with ready nodes. cli tests the service on whole swarms.
-type fixture struct {
-	*Server
-	tb testing.TB
-}
-
-func newFixture(tb testing.TB, nodes int) fixture {
-	tb.Helper()
-	s := store.NewLocal(store.Config{Freeze: true})
-	control := controlapi.New(controlapi.Config{Store: s, CheckTemplates: template.Check, NewID: func() string { return model.NewID(rand.Reader) }})
-	for i := range nodes {
-		n := &api.Node{Id: fmt.Sprint("n", i), Spec: &api.NodeSpec{Membership: api.NodeSpec_ACCEPTED}, Status: &api.NodeStatus{State: api.NodeStatus_READY}, Description: &api.NodeDescription{}}
-		if err := s.Update(tb.Context(), func(tx *store.Tx) error { return tx.Create(n) }); err != nil {
-			tb.Fatal(err)
-		}
-	}
-	return fixture{&Server{Store: s, Now: time.Now, Control: func(over *store.Store) api.ControlServer { return control.WithStore(over) }}, tb}
-}
-
-func named(name string) *api.Annotations {
-	return &api.Annotations{Name: name, Labels: map[string]string{model.StackLabel: "app"}}
-}
-
-func containerService(name, image string, replicas uint64) *api.ServiceSpec {
-	return &api.ServiceSpec{
-		Annotations: named(name),
-		Task:        &api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: image}}},
-		Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: replicas}},
-	}
-}
-
-func servicePart(spec *api.ServiceSpec) *skep.StackPart {
-	return &skep.StackPart{Part: &skep.StackPart_Service{Service: &skep.StackService{Spec: spec}}}
-}
-
-func secretPart(name, data string) *skep.StackPart {
-	return &skep.StackPart{Part: &skep.StackPart_Secret{Secret: &api.SecretSpec{Annotations: named(name), Data: []byte(data)}}}
-}
-
-// receiveParts receives the stack "app" with all its services selected.
-func receiveParts(parts ...*skep.StackPart) (*request, error) {
-	options := &skep.StackOptions{Name: "app", Collect: true}
-	for _, p := range parts {
-		options.Services = append(options.Services, p.GetService().GetSpec().GetAnnotations().GetName())
-	}
-	parts = append([]*skep.StackPart{{Part: &skep.StackPart_Options{Options: options}}}, parts...)
-	return receive(func() (*skep.StackPart, error) {
-		if len(parts) == 0 {
-			return nil, io.EOF
-		}
-		defer func() { parts = parts[1:] }()
-		return proto.CloneOf(parts[0]), nil
-	})
-}
-
-func (f fixture) request(parts []*skep.StackPart) *request {
-	f.tb.Helper()
-	r, err := receiveParts(parts...)
-	if err != nil {
-		f.tb.Fatal(err)
-	}
-	return r
-}
-
-func (f fixture) mustPlan(parts ...*skep.StackPart) *skep.StackPlan {
-	f.tb.Helper()
-	plan, err := f.plan(f.tb.Context(), f.request(parts))
-	if err != nil {
-		f.tb.Fatal(err)
-	}
-	return plan
-}
-
-// mustApply also runs the new tasks, or completes them if they belong to a job.
-func (f fixture) mustApply(parts ...*skep.StackPart) *skep.ApplyStackResponse {
-	f.tb.Helper()
-	sim := newSimulation(f.Store.Read(), time.Now())
-	defer sim.close()
-	response, err := f.newDeployment(f.request(parts), sim.store).apply(f.tb.Context())
-	for _, s := range response.GetServices() {
-		sim.follow(s.Id, false)
-	}
-	if err == nil {
-		err = sim.settle(f.tb.Context())
-	}
-	if err != nil {
-		f.tb.Fatal(err)
-	}
-	f.Store = sim.store
-	return response
-}
 
 func TestMalformedStacksAreRejected(t *testing.T) {
 	t.Parallel()
@@ -144,38 +46,6 @@ func TestMalformedStacksAreRejected(t *testing.T) {
 	}
 	if _, err := receive(func() (*skep.StackPart, error) { return nil, io.EOF }); model.KindOf(err) != model.Invalid {
 		t.Errorf("an empty stream: %v", err)
-	}
-}
-
-func TestPlanReportsEveryInvalidObjectOnce(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 1)
-	f.Screen = func(request proto.Message) error {
-		if request.(*api.CreateServiceRequest).Spec.Annotations.Name == "screened" {
-			return model.Errorf(model.Precondition, "not during a takeover")
-		}
-		return nil
-	}
-	user, awaited, reserved := containerService("user", "web", 1), servicePart(containerService("awaited", "web", 1)), secretPart("reserved", "x")
-	user.Task.GetContainer().Secrets = []*api.SecretReference{{SecretName: "empty"}}
-	awaited.GetService().AwaitedToComplete = true
-	reserved.GetSecret().Annotations.Labels[state.VersionOfLabel] = "other"
-	plan := f.mustPlan(secretPart("empty", ""), reserved, servicePart(user), servicePart(&api.ServiceSpec{Annotations: named("bare")}),
-		awaited, servicePart(containerService("screened", "web", 1)))
-	var names []string
-	for _, p := range plan.Problems {
-		names = append(names, p.Name)
-	}
-	if got := strings.Join(names, " "); got != "empty reserved bare awaited screened" || len(plan.Changes) > 0 {
-		t.Errorf("got %v", plan)
-	}
-}
-
-func TestPlanStopsSimulatingAtItsLimit(t *testing.T) {
-	t.Parallel()
-	plan := newFixture(t, 1).mustPlan(servicePart(containerService("web", "web", 1_000_000)))
-	if !plan.Truncated || plan.Changes[0].Started > 2*maxNewTasks {
-		t.Errorf("truncated: %t after %d tasks", plan.Truncated, plan.Changes[0].Started)
 	}
 }
 
@@ -274,19 +144,14 @@ func TestVersionsOfAProcessSecretWithALongName(t *testing.T) {
 	}
 }
 
-// BenchmarkPlan plans a new image for 100 services of 3 replicas on 5 nodes.
-func BenchmarkPlan(b *testing.B) {
-	f := newFixture(b, 5)
-	stack := func(image string) (parts []*skep.StackPart) {
-		for i := range 100 {
-			parts = append(parts, servicePart(containerService(fmt.Sprint("s", i), image, 3)))
-		}
-		return parts
-	}
-	f.mustApply(stack("web:1")...)
-	for b.Loop() {
-		if plan := f.mustPlan(stack("web:2")...); len(plan.Changes[99].Replaced) != 3 {
-			b.Fatal(plan.Changes[99])
-		}
+func TestClientWithoutHandoverPrunesFirst(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 1)
+	f.mustApply(servicePart(containerService("old", "web", 1)))
+	r := f.request([]*skep.StackPart{servicePart(containerService("new", "web", 1))})
+	r.options.Prune = true
+	response, err := f.deploymentOf(r, f.Store).apply(t.Context())
+	if err != nil || response.Changes[0].Action != skep.StackChange_REMOVE || len(response.Services) != 1 {
+		t.Errorf("got %v, %v", response, err)
 	}
 }

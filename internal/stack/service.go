@@ -12,7 +12,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/docker/registry"
 	"skep/internal/jobs/completion"
 	"skep/internal/observe/redact"
@@ -25,6 +24,7 @@ import (
 
 const credentialsPath = deploy.CredentialsPath
 
+// errModified says that another client has changed a service since it was planned.
 var errModified = model.Errorf(model.Conflict, deploy.ModifiedText)
 
 // service creates or updates a service and returns it, redacted.
@@ -106,7 +106,7 @@ func (d *deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 			change.Warnings = append(change.Warnings, "the job does not run again, because its last successful run had this spec")
 		}
 	} else {
-		change.Fields = diff(fields{}, withoutBoilerplate(serviceFields(s, spec)))
+		change.Fields = diffNewService(s, spec)
 	}
 	change.Warnings = append(change.Warnings, d.modeWarnings(old, spec)...)
 	hideInFields(change.Fields, d.confidentialValues(s, spec, old.GetSpec()), d.options.ShowEnv)
@@ -146,7 +146,7 @@ func (d *deployment) merge(s *store.Snapshot, old, spec *api.ServiceSpec) []*ske
 	if d.options.PreserveScale && old.GetReplicated() != nil && spec.GetReplicated() != nil {
 		spec.Mode = old.Mode
 	}
-	fields := diff(serviceFields(s, old), serviceFields(s, spec))
+	fields := diffServices(s, old, spec)
 	differs := func(of section) bool {
 		return slices.ContainsFunc(fields, func(f *skep.FieldChange) bool { return sectionOf(f.Path) == of })
 	}
@@ -177,10 +177,6 @@ func sameLogin(a, b *api.ContainerSpec_PullOptions) bool {
 		return a.GetRegistryAuth() == b.GetRegistryAuth()
 	}
 	return registry.LoginOf(*x) == registry.LoginOf(*y)
-}
-
-func convergence(s *store.Snapshot, v *api.Service) *skep.ServiceConvergence {
-	return orchestrator.Convergence(v, s.TasksOf(v.Id), s.Nodes)
 }
 
 // actionFor decides what happens to an existing service.
@@ -258,8 +254,4 @@ func (d *deployment) checkRevisions(selected map[string]bool) error {
 // in progress when they were planned has been rolled back since.
 func (d *deployment) outlivesRollback(v *api.Service) bool {
 	return rolledBack(v) && v.PreviousSpec == nil && !slices.Contains(d.options.Yielding, store.NameOf(v))
-}
-
-func rolledBack(v *api.Service) bool {
-	return model.RollingBack(v) || model.WasRollingBack(v) || v.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED
 }

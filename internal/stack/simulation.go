@@ -9,7 +9,6 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/volumes/claims"
 	"skep/internal/workload/simulate"
 	"skep/model"
 	"skep/store"
@@ -21,20 +20,21 @@ const (
 	maxSteps    = 200_000
 )
 
-// simulation runs the control loops on a fork of the store, in simulated time. It stands in for
+// dryRun runs the control loops on a fork of the store, in simulated time. It stands in for
 // the agents of the services that it follows: every task that reaches a node starts.
-type simulation struct {
+type dryRun struct {
+	// before is the state at the start, and store its fork.
 	before *store.Snapshot
 	store  *store.Store
 	leader *simulate.Leader
-	close  func()
+	// close releases the fork.
+	close func()
 
-	followed  map[string]*followed // by service ID
-	changed   []string             // IDs of tasks that an agent may have to act on
-	steps     int
+	followed map[string]*followed // by service ID
+	changed  []string             // IDs of tasks that an agent may have to act on
+	steps    int
+	// truncated is set once the run has reached a limit.
 	truncated bool
-	claims    *claimChanges // computed once the simulation has ended
-	reports   *claims.Index // of before, computed when it is needed
 }
 
 // followed is a service of the stack.
@@ -45,19 +45,20 @@ type followed struct {
 	unplaced map[string]string
 }
 
-func newSimulation(from *store.Snapshot, now time.Time) *simulation {
+// newDryRun forks a state. The caller must close the result.
+func newDryRun(from *store.Snapshot, now time.Time) *dryRun {
 	leader := simulate.New(from, now)
-	s := &simulation{before: from, leader: leader, store: leader.Store, followed: map[string]*followed{}}
+	s := &dryRun{before: from, leader: leader, store: leader.Store, followed: map[string]*followed{}}
 	stop := s.store.Observe(s)
 	s.close = func() { stop(); leader.Close() }
 	return s
 }
 
 // Reset implements store.Observer.
-func (*simulation) Reset(*store.Snapshot) {}
+func (*dryRun) Reset(*store.Snapshot) {}
 
 // Changed implements store.Observer.
-func (s *simulation) Changed(changes []store.Change) {
+func (s *dryRun) Changed(changes []store.Change) {
 	for _, c := range changes {
 		if t, ok := c.New.(*api.Task); ok && s.followed[t.ServiceId] != nil {
 			s.changed = append(s.changed, t.Id)
@@ -65,15 +66,21 @@ func (s *simulation) Changed(changes []store.Change) {
 	}
 }
 
-func (s *simulation) follow(serviceID string, completes bool) {
+// follow makes the tasks of a service start and stop. With completes, they also exit successfully.
+func (s *dryRun) follow(serviceID string, completes bool) {
 	s.followed[serviceID] = &followed{completes: completes, unplaced: map[string]string{}}
 	for t := range s.store.Read().TasksOf(serviceID) {
 		s.changed = append(s.changed, t.Id)
 	}
 }
 
+// unplacedOf returns why tasks of a followed service had no node, by task ID.
+func (s *dryRun) unplacedOf(serviceID string) map[string]string {
+	return s.followed[serviceID].unplaced
+}
+
 // settle runs until the followed services have finished their updates and nothing else happens.
-func (s *simulation) settle(ctx context.Context) error {
+func (s *dryRun) settle(ctx context.Context) error {
 	for ; ctx.Err() == nil; s.steps++ {
 		if s.truncated = s.leader.Created() > maxNewTasks || s.steps > maxSteps; s.truncated {
 			return nil
@@ -98,7 +105,7 @@ func (s *simulation) settle(ctx context.Context) error {
 }
 
 // updating reports whether a followed service has an update or a stop delay to finish.
-func (s *simulation) updating() bool {
+func (s *dryRun) updating() bool {
 	snapshot := s.store.Read()
 	for id := range s.followed {
 		if v, _ := snapshot.Services.Get(id); model.Updating(v) {
@@ -114,7 +121,7 @@ func (s *simulation) updating() bool {
 }
 
 // runAgents advances each changed task by one state, and notes the tasks without a node.
-func (s *simulation) runAgents() error {
+func (s *dryRun) runAgents() error {
 	ids := s.changed
 	s.changed = nil
 	for _, id := range ids {

@@ -39,7 +39,7 @@ func needsStartPeriod(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec
 func replacesTasks(s *store.Snapshot, old, spec *api.ServiceSpec) bool {
 	spec = proto.CloneOf(spec)
 	spec.Task.ForceUpdate = old.GetTask().GetForceUpdate()
-	return slices.ContainsFunc(diff(serviceFields(s, old), serviceFields(s, spec)), func(f *skep.FieldChange) bool {
+	return slices.ContainsFunc(diffServices(s, old, spec), func(f *skep.FieldChange) bool {
 		return sectionOf(f.Path) == sectionTask
 	})
 }

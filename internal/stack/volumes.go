@@ -19,7 +19,7 @@ import (
 
 // stateFor returns the state from which a simulation of specs starts. It asks the nodes only if a spec has a volume,
 // or a folder of its project.
-func (s *Server) stateFor(ctx context.Context, specs ...*api.ServiceSpec) (*store.Snapshot, error) {
+func (s *Planner) stateFor(ctx context.Context, specs ...*api.ServiceSpec) (*store.Snapshot, error) {
 	hasData := func(spec *api.ServiceSpec) bool {
 		hasFolder := state.FromCompose(spec) && spec.GetAnnotations().GetLabels()[state.BackupPathsLabel] != ""
 		return hasFolder || slices.ContainsFunc(mountsOf(spec.GetTask()), isNamedVolume)
@@ -29,16 +29,6 @@ func (s *Server) stateFor(ctx context.Context, specs ...*api.ServiceSpec) (*stor
 	}
 	return s.WithReports(ctx)
 }
-
-func (r *request) specs() []*api.ServiceSpec {
-	specs := make([]*api.ServiceSpec, len(r.services))
-	for i, s := range r.services {
-		specs[i] = s.GetSpec()
-	}
-	return specs
-}
-
-func mountsOf(spec *api.TaskSpec) []*api.Mount { return spec.GetContainer().GetMounts() }
 
 func isNamedVolume(m *api.Mount) bool { return m.GetType() == api.Mount_VOLUME && m.GetSource() != "" }
 
@@ -59,7 +49,7 @@ type volumeNote struct {
 
 // checkVolumes adds the problems that the volumes of the written services have. A rollback must not be blocked,
 // so it only gets the warnings.
-func (d *planner) checkVolumes() error {
+func (d *dryDeployment) checkVolumes() error {
 	if d.options.Rollback {
 		return nil
 	}

@@ -1,7 +1,6 @@
 package stack
 
 import (
-	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -9,34 +8,9 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
-	"skep/internal/state/pair"
-	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
 )
-
-// report pairs a node unless it is paired, and records that it has these volumes.
-func (f fixture) report(id string, volumes ...*skep.ReportedVolume) {
-	f.tb.Helper()
-	if err := f.Store.Update(f.tb.Context(), func(tx *store.Tx) error {
-		n, _ := tx.Nodes.Get(id)
-		if pair.RecordOf(n).Swarmd == "" {
-			n = pair.WithRecord(n, pair.Record{Swarmd: id + "d"})
-			n.Description.Hostname = id
-			swarmd := &api.Node{Id: id + "d", Spec: &api.NodeSpec{Availability: api.NodeSpec_DRAIN}}
-			if err := tx.Create(pair.WithRecord(swarmd, pair.Record{Engine: id})); err != nil {
-				return err
-			}
-			if err := tx.Update(n); err != nil {
-				return err
-			}
-			n, _ = tx.Nodes.Get(id)
-		}
-		return claims.NewIndex(tx.Snapshot).Request(tx.Snapshot, n).Record(tx, &skep.VolumeReport{Volumes: volumes})
-	}); err != nil {
-		f.tb.Fatal(err)
-	}
-}
 
 func database(replicas uint64, options *api.Mount_VolumeOptions) *api.ServiceSpec {
 	spec := containerService("db", "db", replicas)
@@ -46,13 +20,6 @@ func database(replicas uint64, options *api.Mount_VolumeOptions) *api.ServiceSpe
 
 func ownVolume() *api.Mount_VolumeOptions {
 	return &api.Mount_VolumeOptions{Labels: map[string]string{model.StackLabel: "app"}}
-}
-
-func expectRefusal(t *testing.T, plan *skep.StackPlan, want string) {
-	t.Helper()
-	if len(plan.Problems) != 1 || !strings.Contains(plan.Problems[0].Message, want) {
-		t.Errorf("got the plan %v, want the problem %q", plan, want)
-	}
 }
 
 func TestPlanWithAWriterOutsideTheSwarm(t *testing.T) {

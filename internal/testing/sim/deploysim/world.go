@@ -88,8 +88,8 @@ func newWorld(s shape) *world {
 func (w *world) elect() {
 	w.dead = false
 	w.Lead()
-	w.server = &stack.Server{Store: w.Store, Now: w.Now, Control: func(over *store.Store) api.ControlServer { return w.control.WithStore(over) }}
-	w.leader = stack.NewLeader(w.server, stack.LeaderConfig{
+	planner := &stack.Planner{Store: w.Store, Now: w.Now, Control: func(over *store.Store) api.ControlServer { return w.control.WithStore(over) }}
+	w.leader = stack.NewLeader(planner, stack.LeaderConfig{
 		Supported:    func(bool) error { return nil },
 		Audit:        func(ctx context.Context) context.Context { return ctx },
 		Restrict:     func(ctx context.Context, _ []*skep.StackPart) context.Context { return ctx },
@@ -99,6 +99,7 @@ func (w *world) elect() {
 		},
 		Log: slog.New(slog.DiscardHandler),
 	})
+	w.server = &stack.Server{Planner: planner, Leader: w.leader}
 	w.must(w.leader.Begin(context.Background()))
 }
 
