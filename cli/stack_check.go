@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"skep/api/skep"
-	"skep/internal/stack"
+	"skep/internal/stack/plan"
 )
 
 // checkAlone returns the faults for which a plan would refuse the stack in any swarm.
@@ -16,7 +16,7 @@ func (r *stackRequest) checkAlone(ctx context.Context) error {
 	for _, p := range r.parts() {
 		parts = append(parts, p.part)
 	}
-	problems, err := stack.CheckAlone(ctx, r.Name, parts)
+	problems, err := plan.CheckAlone(ctx, r.Name, parts)
 	if err != nil || len(problems) == 0 {
 		return err
 	}

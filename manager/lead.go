@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"skep/internal/docker/takeover"
-	"skep/internal/stack"
+	"skep/internal/stack/leader"
 	"skep/internal/sys/backoff"
 	"skep/internal/volumes/move"
 	"skep/internal/volumes/restore"
@@ -131,7 +131,7 @@ func (m *Manager) serve(ctx context.Context) error {
 		if err := m.demoteLost(ctx); err != nil {
 			return fmt.Errorf("force a new cluster: %w", err)
 		}
-		if err := stack.CloseDeploys(ctx, m.store); err != nil { // the state directory may be an old copy
+		if err := leader.CloseDeploys(ctx, m.store); err != nil { // the state directory may be an old copy
 			return fmt.Errorf("close the deploys: %w", err)
 		}
 		if err := move.Close(ctx, m.store); err != nil {

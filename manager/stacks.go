@@ -10,6 +10,8 @@ import (
 	"skep/internal/feature"
 	"skep/internal/observe/logstream"
 	"skep/internal/stack"
+	"skep/internal/stack/leader"
+	"skep/internal/stack/plan"
 	"skep/internal/volumes/inventory"
 	"skep/internal/workload/converge"
 	"skep/store"
@@ -17,11 +19,11 @@ import (
 
 // newStacks returns the Stacks service, with the leader component that runs its deploys.
 func (m *Manager) newStacks(reports *inventory.Server) *stack.Server {
-	planner := &stack.Planner{
+	planner := &plan.Planner{
 		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current,
 		Control: func(over *store.Store) api.ControlServer { return m.services.control.WithStore(over) },
 	}
-	deploys := stack.NewLeader(planner, stack.LeaderConfig{
+	deploys := leader.New(planner, leader.Config{
 		Supported: m.supportsDeploys,
 		Audit: func(ctx context.Context) context.Context {
 			return m.audit.Recording(ctx, skep.Stacks_Apply_FullMethodName)

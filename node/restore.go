@@ -16,7 +16,7 @@ import (
 	"skep/internal/access/users"
 	"skep/internal/backup"
 	"skep/internal/backup/runs"
-	"skep/internal/stack"
+	"skep/internal/stack/leader"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/move"
@@ -99,7 +99,7 @@ func Restore(ctx context.Context, cfg Config, file io.Reader, key string) (*Rest
 // long ago, and the original swarm may still be running.
 func asRestored(ctx context.Context, s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
 	fork := store.NewFork(s, store.Config{Now: func() time.Time { return now }})
-	for _, end := range []func(context.Context, *store.Store) error{stack.CloseDeploys, move.Close, restore.Close, runs.Suspend} {
+	for _, end := range []func(context.Context, *store.Store) error{leader.CloseDeploys, move.Close, restore.Close, runs.Suspend} {
 		if err := end(ctx, fork); err != nil {
 			return nil, fmt.Errorf("end the operations that were in progress: %w", err)
 		}

@@ -6,27 +6,31 @@ import (
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/history"
+	"skep/internal/stack/leader"
+	"skep/internal/stack/plan"
 )
 
 // Server serves Stacks. Both fields are required.
 type Server struct {
 	skep.UnimplementedStacksServer
-	Planner *Planner
-	Leader  *Leader
+	Planner *plan.Planner
+	Leader  *leader.Leader
 }
 
 // History returns the StackHistory service.
 func (s *Server) History() skep.StackHistoryServer {
-	return &historyServer{Store: s.Planner.Store, Now: s.Planner.Now, ForgetDeploys: s.Leader.forget}
+	return &history.Server{Store: s.Planner.Store, Now: s.Planner.Now, ForgetDeploys: s.Leader.Forget}
 }
 
 // Plan reports what deploying a stack would do.
 func (s *Server) Plan(stream grpc.ClientStreamingServer[skep.StackPart, skep.StackPlan]) error {
-	r, err := receive(stream.Recv)
+	r, err := apply.Receive(stream.Recv)
 	if err != nil {
 		return err
 	}
-	result, err := s.Planner.plan(stream.Context(), r)
+	result, err := s.Planner.Plan(stream.Context(), r)
 	if err != nil {
 		return err
 	}
@@ -35,7 +39,7 @@ func (s *Server) Plan(stream grpc.ClientStreamingServer[skep.StackPart, skep.Sta
 
 // Apply writes part of a stack.
 func (s *Server) Apply(stream grpc.ClientStreamingServer[skep.StackPart, skep.ApplyStackResponse]) error {
-	r, err := receive(stream.Recv)
+	r, err := apply.Receive(stream.Recv)
 	if err != nil {
 		return err
 	}
@@ -46,22 +50,22 @@ func (s *Server) Apply(stream grpc.ClientStreamingServer[skep.StackPart, skep.Ap
 	return stream.SendAndClose(response)
 }
 
-func (s *Server) apply(ctx context.Context, r *request) (*skep.ApplyStackResponse, error) {
+func (s *Server) apply(ctx context.Context, r *apply.Request) (*skep.ApplyStackResponse, error) {
 	var reason string
-	if r.options.Deploy != nil {
-		if reason = s.Leader.declines(r); reason == "" {
-			return s.Leader.submit(ctx, r)
+	if r.Options.Deploy != nil {
+		if reason = s.Leader.Declines(r); reason == "" {
+			return s.Leader.Submit(ctx, r)
 		}
 	}
 	var recorded *uint64
-	if r.options.Record != nil {
-		number, err := s.Planner.record(ctx, r)
+	if r.Options.Record != nil {
+		number, err := s.Planner.Record(ctx, r)
 		if err != nil {
 			return nil, err
 		}
 		recorded = &number
 	}
-	response, err := s.Planner.deploymentOf(r, s.Planner.Store).apply(ctx)
+	response, err := s.Planner.NewDeployment(r, s.Planner.Store).Apply(ctx)
 	response.Recorded, response.Reason = recorded, reason
 	return response, err
 }

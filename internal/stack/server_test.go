@@ -1,157 +1,30 @@
 package stack
 
 import (
-	"encoding/base64"
-	"fmt"
-	"io"
-	"strings"
+	"errors"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/anypb"
-
-	"skep/api"
 	"skep/api/skep"
-	"skep/internal/docker/registry"
-	"skep/internal/observe/redact"
-	"skep/internal/stack/limit"
-	"skep/model"
+	"skep/internal/stack/leader"
+	"skep/internal/stack/object"
+	"skep/internal/stack/stacktest"
 )
 
-func TestMalformedStacksAreRejected(t *testing.T) {
+func TestApplyRecordsTheDeployOfAClientWhenTheLeaderDeclines(t *testing.T) {
 	t.Parallel()
-	foreign := containerService("web", "web", 1)
-	foreign.Annotations.Labels = nil
-	var many, large []*skep.StackPart
-	for i := range limit.MaxObjects + 1 {
-		many = append(many, secretPart(fmt.Sprint("s", i), "x"))
-	}
-	for i := range 17 {
-		large = append(large, secretPart(fmt.Sprint("s", i), strings.Repeat("x", 4<<20)))
-	}
-	for _, test := range []struct {
-		want  string
-		parts []*skep.StackPart
-	}{
-		{"unexpected part", []*skep.StackPart{{}}},
-		{"does not belong", []*skep.StackPart{servicePart(nil)}},
-		{"does not belong", []*skep.StackPart{servicePart(foreign)}},
-		{"declared twice", []*skep.StackPart{secretPart("a", "1"), secretPart("a", "2")}},
-		{"too large", many},
-		{"too large", large},
-	} {
-		if _, err := receiveParts(test.parts...); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("got %v, want %q", err, test.want)
-		}
-	}
-	if _, err := receive(func() (*skep.StackPart, error) { return nil, io.EOF }); model.KindOf(err) != model.Invalid {
-		t.Errorf("an empty stream: %v", err)
-	}
-}
+	const reason = "a manager is too old"
+	f := stacktest.New(t, 1)
+	server := &Server{Planner: f.Planner, Leader: leader.New(f.Planner, leader.Config{
+		Supported: func(bool) error { return errors.New(reason) },
+	})}
+	r := f.Request([]*skep.StackPart{stacktest.ServicePart(stacktest.ContainerService("web", "web", 1))})
+	r.Options.Deploy, r.Options.Record = &skep.DeployOptions{}, &skep.StackRecord{Id: "first"}
 
-func TestNewCredentialsRestartNothing(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 1)
-	stack := func(login string) []*skep.StackPart {
-		web, job := containerService("web", "web", 2), containerService("job", "job", 0)
-		job.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}}
-		if login != "" {
-			options := &api.ContainerSpec_PullOptions{RegistryAuth: base64.URLEncoding.EncodeToString([]byte(login))}
-			web.Task.GetContainer().PullOptions, job.Task.GetContainer().PullOptions = options, options
-		}
-		return []*skep.StackPart{servicePart(web), servicePart(job)}
+	response, err := server.apply(t.Context(), r)
+	if err != nil || response.Reason != reason || response.GetRecorded() != 1 || len(response.Services) != 1 {
+		t.Errorf("got %v, %v; want the reason, revision 1 and the written service", response, err)
 	}
-	f.mustApply(stack(`{"username":"a","password":"1"}`)...)
-	for _, same := range []string{"", `{"password":"1","username":"a","serveraddress":"hub"}`} {
-		if plan := f.mustPlan(stack(same)...); plan.GetChanged() {
-			t.Errorf("the login %q changes %v", same, plan)
-		}
-	}
-	changes := f.mustPlan(stack(`{"username":"a","password":"2"}`)...).Changes
-	if web, job := changes[0], changes[1]; web.Action != skep.StackChange_UPDATE || len(web.Replaced) > 0 || web.Fields[0].GetNew() != redact.Hidden || job.Action != skep.StackChange_NONE {
-		t.Errorf("a new password changes %v", changes)
-	}
-	f.mustApply(stack(`{"username":"a","password":"2"}`)...)
-	for s := range f.Store.Read().Services.All() {
-		login, _ := registry.ParseLogin(s.Spec.Task.GetContainer().PullOptions.RegistryAuth)
-		if login.Password != "2" || s.PreviousSpec != nil || s.JobStatus.GetJobIteration().GetIndex() != 0 {
-			t.Errorf("a new password must be stored without a new version or run: %v", s)
-		}
-	}
-}
-
-func TestEquivalentEncodingKeepsTasks(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 1)
-	stored, sent := containerService("web", "web", 2), containerService("web", "web", 3)
-	stored.Task.GetContainer().Env, sent.Task.GetContainer().Env = []string{"B=2", "A=1"}, []string{"A=1", "B=2"}
-	stored.Task.Resources, stored.Task.GetContainer().DnsConfig = &api.ResourceRequirements{}, &api.ContainerSpec_DNSConfig{}
-	sent.Task.Placement = &api.Placement{MaxReplicas: 5}
-	f.mustApply(servicePart(stored))
-	if c := f.mustPlan(servicePart(sent)).Changes[0]; len(c.Fields) != 2 || len(c.Replaced) > 0 || c.Started != 1 {
-		t.Errorf("got %v, want only one more task", c)
-	}
-}
-
-func TestPortOrderReplacesNoTask(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 1)
-	udp := &api.PortConfig{PublishedPort: 53, TargetPort: 53, Protocol: api.PortConfig_UDP, PublishMode: api.PortConfig_HOST}
-	tcp := &api.PortConfig{PublishedPort: 53, TargetPort: 53, PublishMode: api.PortConfig_HOST}
-	dns := func(name string, ports ...*api.PortConfig) *api.ServiceSpec {
-		spec := containerService(name, "dns", 0)
-		spec.Endpoint = &api.EndpointSpec{Ports: ports}
-		return spec
-	}
-	expectOrder := func(name string, want ...*api.PortConfig) {
-		t.Helper()
-		stored, _ := f.Store.Read().Services.Named(name)
-		if got := stored.GetSpec().GetEndpoint(); !proto.Equal(got, &api.EndpointSpec{Ports: want}) {
-			t.Errorf("%s has the ports %v, want %v", name, got, want)
-		}
-	}
-	// An older client stored this order.
-	if _, err := f.Control(f.Store).CreateService(t.Context(), &api.CreateServiceRequest{Spec: dns("app_old", udp, tcp)}); err != nil {
-		t.Fatal(err)
-	}
-	reordered := dns("app_old", tcp, udp)
-	if change := f.mustPlan(servicePart(reordered)).Changes[0]; change.Action != skep.StackChange_NONE {
-		t.Errorf("got %v, want no change", change)
-	}
-	reordered.Annotations.Labels["tier"] = "dns"
-	f.mustApply(servicePart(reordered), servicePart(dns("app_new", udp, tcp)))
-	expectOrder("app_old", udp, tcp)
-	expectOrder("app_new", tcp, udp)
-}
-
-func TestVersionsOfAProcessSecretWithALongName(t *testing.T) {
-	t.Parallel()
-	f, name := newFixture(t, 0), strings.Repeat("n", 64)
-	payload, err := anypb.New(&skep.ProcessSpec{Command: "run", Secrets: []*skep.FileReference{{Name: name}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	spec := containerService("web", "", 0)
-	spec.Task.Runtime = &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: model.ProcessKind, Payload: payload}}
-	taken := secretPart(name[:61]+".v2", "unrelated")
-	f.mustApply(secretPart(name, "1"), taken, servicePart(spec))
-	p, err := model.Process(f.mustApply(secretPart(name, "2"), taken, servicePart(spec)).Services[0].Spec.Task)
-	if err != nil || p.Secrets[0].Name != name[:61]+".v3" || model.FileTarget(p.Secrets[0]) != name {
-		t.Errorf("got %v, %v; want the next free name under the old path", p, err)
-	}
-	if plan := f.mustPlan(secretPart(name, "2"), taken, servicePart(spec)); plan.GetChanged() {
-		t.Errorf("changes remain: %v", plan)
-	}
-}
-
-func TestClientWithoutHandoverPrunesFirst(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 1)
-	f.mustApply(servicePart(containerService("old", "web", 1)))
-	r := f.request([]*skep.StackPart{servicePart(containerService("new", "web", 1))})
-	r.options.Prune = true
-	response, err := f.deploymentOf(r, f.Store).apply(t.Context())
-	if err != nil || response.Changes[0].Action != skep.StackChange_REMOVE || len(response.Services) != 1 {
-		t.Errorf("got %v, %v", response, err)
+	if stored := object.DeploysOf(f.Store.Read(), "app"); len(stored) > 0 {
+		t.Errorf("the leader has stored %v", stored)
 	}
 }

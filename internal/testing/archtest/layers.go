@@ -147,14 +147,23 @@ var layers = map[string]int{
 	"rpc/watchapi":                8,
 	"internal/dashboard":          9,
 	"internal/docker/takeover":    9,
-	"internal/stack":              9,
-	"cli":                         10,
-	"manager":                     10,
-	"node":                        11,
-	"cmd/swarmbench":              12,
-	"cmd/swarmctl":                12,
-	"cmd/swarmd":                  12,
-	"examples":                    12,
+
+	"internal/stack/object":   8,
+	"internal/stack/specdiff": 8,
+	"internal/stack/apply":    9,
+	"internal/stack/dryrun":   9,
+	"internal/stack/history":  9,
+	"internal/stack/plan":     10,
+	"internal/stack/leader":   11,
+	"internal/stack":          12,
+
+	"cli":            13,
+	"manager":        13,
+	"node":           14,
+	"cmd/swarmbench": 15,
+	"cmd/swarmctl":   15,
+	"cmd/swarmd":     15,
+	"examples":       15,
 }
 
 // layerOf returns dir or its nearest ancestor in layers, and that directory's layer.

@@ -13,7 +13,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/stack"
+	"skep/internal/stack/leader"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 )
@@ -263,7 +263,7 @@ func (s *scenario) fix(id string) {
 
 func (s *scenario) restore() {
 	s.note("restore")
-	s.must(stack.CloseDeploys(context.Background(), s.Store))
+	s.must(leader.CloseDeploys(context.Background(), s.Store))
 	s.elect()
 	s.dies = func() bool { return false }
 	written := s.Store.Read().Services

@@ -14,6 +14,8 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack"
+	"skep/internal/stack/leader"
+	"skep/internal/stack/plan"
 	"skep/internal/state"
 	"skep/internal/testing/sim"
 	"skep/internal/workload/converge"
@@ -38,7 +40,7 @@ type world struct {
 	shape
 	control *controlapi.Server
 	server  *stack.Server
-	leader  *stack.Leader
+	leader  *leader.Leader
 	log     strings.Builder
 	began   time.Time
 
@@ -88,8 +90,8 @@ func newWorld(s shape) *world {
 func (w *world) elect() {
 	w.dead = false
 	w.Lead()
-	planner := &stack.Planner{Store: w.Store, Now: w.Now, Control: func(over *store.Store) api.ControlServer { return w.control.WithStore(over) }}
-	w.leader = stack.NewLeader(planner, stack.LeaderConfig{
+	planner := &plan.Planner{Store: w.Store, Now: w.Now, Control: func(over *store.Store) api.ControlServer { return w.control.WithStore(over) }}
+	w.leader = leader.New(planner, leader.Config{
 		Supported:    func(bool) error { return nil },
 		Audit:        func(ctx context.Context) context.Context { return ctx },
 		Restrict:     func(ctx context.Context, _ []*skep.StackPart) context.Context { return ctx },

@@ -1,0 +1,169 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/stack/compose"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+const nodePin = "node.id=="
+
+// withLoopback returns want with the loopback ports that a node serves for it, and the notes about them. old is nil
+// for a new service.
+func (d *Deployment) withLoopback(ctx context.Context, s *store.Snapshot, old *api.Service, want *api.ServiceSpec,
+) (*api.ServiceSpec, []string, error) {
+	if !state.FromCompose(want) || d.Options.Rollback || want.GetTask().GetContainer() == nil {
+		return want, nil, nil
+	}
+	spec := proto.CloneOf(want)
+	if _, set := spec.Annotations.Labels[state.LoopbackLabel]; !set && optedIn(old, spec) {
+		spec.Annotations.Labels[state.LoopbackLabel] = "true"
+	}
+	i := slices.IndexFunc(d.Services, func(o *skep.StackService) bool { return o.Spec.Annotations.Name == spec.Annotations.Name })
+	if i < 0 || d.Services[i].LoopbackPorts == "" {
+		return spec, d.keepBesideLoopback(ctx, s, old, spec), nil
+	}
+	ports, err := state.ParseLoopbackPorts(d.Services[i].LoopbackPorts)
+	if err != nil {
+		return nil, nil, model.Errorf(model.Invalid, "%w", err)
+	}
+	n, obstacle := loopbackNode(ctx, s, d.Services[i], nil)
+	if n == nil {
+		return spec, []string{compose.UnservedLoopback(spec.Annotations.Name, ports[0]) + obstacle}, nil
+	}
+	c := spec.Task.GetContainer()
+	if c.Labels == nil {
+		c.Labels = map[string]string{}
+	}
+	c.Labels[state.LoopbackPortsLabel] = state.FormatLoopbackPorts(ports)
+	where := "each paired node"
+	if !model.IsGlobal(spec) {
+		pin(spec, n)
+		where = state.NodeName(n) + ", where the service stays"
+	}
+	return spec, []string{fmt.Sprintf("swarmd serves its loopback ports on %s; they are closed while swarmd is down", where)}, nil
+}
+
+// optedIn reports whether the loopback ports of a service are to be served. Version 0.3.0 left them closed, so a
+// service that it created needs the label, which every later one gets.
+func optedIn(old *api.Service, spec *api.ServiceSpec) bool {
+	value := cmp.Or(spec.Annotations.Labels[state.LoopbackLabel], old.GetSpec().GetAnnotations().GetLabels()[state.LoopbackLabel])
+	return value == "true" || value == "" && !state.FromCompose(old.GetSpec())
+}
+
+func pin(spec *api.ServiceSpec, n *api.Node) {
+	placement := cmp.Or(spec.Task.Placement, &api.Placement{})
+	if spec.Task.Placement = placement; !slices.Contains(placement.Constraints, nodePin+n.GetId()) {
+		placement.Constraints = append(placement.Constraints, nodePin+n.GetId())
+	}
+}
+
+// keepBesideLoopback pins a service on the host's network, such as a proxy, to the node with the project's loopback ports.
+func (d *Deployment) keepBesideLoopback(ctx context.Context, s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) []string {
+	onHost := slices.ContainsFunc(spec.Task.Networks, func(a *api.NetworkAttachmentConfig) bool { return a.Target == "host" })
+	if !onHost || model.IsGlobal(spec) || !optedIn(old, spec) {
+		return nil
+	}
+	for _, other := range d.Services {
+		if other.LoopbackPorts == "" || model.IsGlobal(other.Spec) {
+			continue
+		}
+		n, _ := loopbackNode(ctx, s, other, nil)
+		if n == nil {
+			continue
+		}
+		if own, _ := loopbackNode(ctx, s, &skep.StackService{Spec: spec}, n); own.GetId() != n.GetId() {
+			return []string{fmt.Sprintf("it cannot reach the loopback ports of %s unless it runs on %s",
+				other.Spec.Annotations.Name, state.NodeName(n))}
+		}
+		pin(spec, n)
+		break
+	}
+	return nil
+}
+
+// loopbackNode returns the node that serves the loopback ports of a service, or else nil and the end of a sentence
+// that says why. It never takes a service away from its data. preferred may be nil.
+func loopbackNode(ctx context.Context, s *store.Snapshot, service *skep.StackService, preferred *api.Node) (*api.Node, string) {
+	spec := service.Spec
+	old, _ := s.Services.Named(spec.Annotations.Name)
+	if !optedIn(old, spec) {
+		return nil, ", or set " + state.LoopbackLabel + "=true under deploy.labels to have swarmd serve them"
+	}
+	ports, _ := state.ParseLoopbackPorts(service.LoopbackPorts) // withLoopback reports the error
+	served, _ := state.LoopbackPorts(old.GetSpec().GetTask())
+	for _, p := range ports { // the guard refuses a port that is open already, which is better than closing it
+		if c := access.From(ctx); c.Restricted() && !access.MayPublish(c.Rights.GetGrants(), p.Published()) && len(served) == 0 {
+			return nil, fmt.Sprintf(", or ask an admin for the grant of port %d", p.Listen.Port())
+		}
+	}
+	homes, pinned := dataNodes(s, spec), old.GetSpec().GetTask().GetPlacement().GetConstraints()
+	var candidates []*api.Node
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		n := m.Engine
+		serves := m.ServesLoopback() || len(served) > 0 && slices.Contains(pinned, nodePin+n.GetId())
+		if serves && model.MeetsConstraints(n, spec.Task.Placement) && (len(homes) == 0 || slices.Contains(homes, n.GetId())) {
+			candidates = append(candidates, n)
+		}
+	}
+	if len(candidates) == 0 {
+		return nil, ""
+	}
+	rank := func(n *api.Node) int {
+		return slices.Index([]bool{
+			n.GetId() == preferred.GetId(), slices.Contains(pinned, nodePin+n.GetId()),
+			isActive(n) && pair.Role(n) == api.NodeRole_MANAGER, isActive(n), true,
+		}, true)
+	}
+	return slices.MinFunc(candidates, func(a, b *api.Node) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(state.NodeName(a), state.NodeName(b)), strings.Compare(a.Id, b.Id))
+	}), ""
+}
+
+func isActive(n *api.Node) bool {
+	return !model.NodeLost(n) && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE
+}
+
+// dataNodes returns the nodes that have claimed the volumes of a spec, or else those that report one.
+func dataNodes(s *store.Snapshot, spec *api.ServiceSpec) []string {
+	mounts, index := slices.DeleteFunc(slices.Clone(object.MountsOf(spec.Task)), func(m *api.Mount) bool {
+		return m.Type != api.Mount_BIND && !claims.IsLocalVolume(m)
+	}), claims.NewIndex(s)
+	var own, shared, reported []string
+	for _, c := range claims.List(s) {
+		switch {
+		case claims.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED || !object.MountsSource(mounts, c.Volume):
+		case c.Service == spec.Annotations.Name:
+			own = append(own, index.HomeOf(s, c).NodeID())
+		default:
+			shared = append(shared, index.HomeOf(s, c).NodeID())
+		}
+	}
+	for n := range s.Nodes.All() {
+		has := func(m *api.Mount) bool { return index.Volume(n.GetId(), m.Source) != nil }
+		if slices.ContainsFunc(mounts, has) && model.MeetsConstraints(n, spec.Task.Placement) {
+			reported = append(reported, n.GetId())
+		}
+	}
+	if len(own) > 0 {
+		return own
+	} else if len(shared) > 0 {
+		return shared
+	}
+	return reported
+}

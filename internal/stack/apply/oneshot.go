@@ -1,0 +1,50 @@
+package apply
+
+import (
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// SkipsOneShot reports whether a rollback leaves a service alone, because writing it would run a migration
+// again. If so, it records that. An existing job is written, since that is possible without a run.
+func (d *Deployment) SkipsOneShot(s *skep.StackService) bool {
+	job := model.Job(s.Spec) && !state.Scheduled(s.Spec)
+	if !d.Options.Rollback || !job && !s.AwaitedToComplete {
+		return false
+	}
+	snapshot, name := d.store.Read(), s.Spec.Annotations.Name
+	old, exists := snapshot.Services.Named(name)
+	note := "it is not created again, because that would run it"
+	if exists {
+		if sameKindOfJob := job && model.ModeName(old.Spec) == model.ModeName(s.Spec); sameKindOfJob {
+			return false
+		}
+		if !d.owns(old.GetSpec().GetAnnotations()) || runsAgain(snapshot, old) {
+			return false
+		}
+		note = "it runs only once, and stays as it is"
+	}
+	d.Record(store.KindService, name, skep.StackChange_NONE).Warnings = []string{note}
+	return true
+}
+
+// runsAgain reports whether a one-shot service would go on running the spec that it has.
+func runsAgain(s *store.Snapshot, v *api.Service) bool {
+	status := object.Convergence(s, v)
+	policy := v.GetSpec().GetTask().GetRestart()
+	restarts := policy == nil || policy.Condition != api.RestartPolicy_NONE
+	return restarts && status.Completed < status.Desired
+}
+
+// withoutRun changes what a rollback does to an existing job.
+func withoutRun(change *skep.StackChange) {
+	if change.Action == skep.StackChange_UPDATE {
+		change.Warnings = append(change.Warnings, "the job gets its earlier spec, and no new run starts")
+	} else {
+		change.Action = skep.StackChange_NONE
+	}
+}

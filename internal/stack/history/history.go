@@ -1,0 +1,173 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/object"
+	"skep/internal/stack/revision"
+	"skep/model"
+	"skep/store"
+)
+
+// history is the revisions of a stack in one snapshot.
+type history struct {
+	snapshot  *store.Snapshot
+	stack     string
+	revisions []*skep.StackRevision
+	// present is the stack in the snapshot. It and drift are nil without the newest revision's content.
+	present *skep.StackContent
+	// drift leads from the newest revision to present.
+	drift []*skep.StackChange
+}
+
+func readHistory(s *store.Snapshot, stack string, showEnv bool) history {
+	h := history{snapshot: s, stack: stack, revisions: revision.List(s, stack)}
+	newest := revision.Newest(h.revisions)
+	recorded, err := revision.Content(s, stack, newest)
+	if err != nil {
+		return h // there is nothing to compare with
+	}
+	ordered := map[string]*skep.StackService{}
+	for _, service := range recorded.Services {
+		if v, exists := s.Services.Named(service.Spec.Annotations.Name); exists {
+			ordered[store.NameOf(v)] = &skep.StackService{Spec: v.Spec, DependsOn: service.DependsOn}
+		}
+	}
+	if h.present, err = capture(s, stack, ordered); err == nil {
+		h.drift = compare(s, recorded, h.present, showEnv)
+	}
+	if newest.Outcome == skep.StackRevision_UNFINISHED && !isRunning(s, stack, newest.Number) {
+		newest.Outcome = h.observedOutcome(recorded)
+	}
+	return h
+}
+
+// observedOutcome judges the newest revision by its services, once nothing waits for them. Drift may be what
+// its client never wrote.
+func (h history) observedOutcome(recorded *skep.StackContent) skep.StackRevision_Outcome {
+	outcome, began := skep.StackRevision_SUCCEEDED, revision.Newest(h.revisions).Time.AsTime()
+	if len(h.drift) > 0 {
+		outcome = skep.StackRevision_UNFINISHED
+	}
+	for _, service := range recorded.Services {
+		v, exists := h.snapshot.Services.Named(service.Spec.Annotations.Name)
+		if !exists {
+			outcome = skep.StackRevision_UNFINISHED
+			continue
+		}
+		status := object.Convergence(h.snapshot, v)
+		failed := status.State == skep.ServiceConvergence_FAILED ||
+			status.Update.GetState() == api.UpdateStatus_ROLLBACK_COMPLETED
+		if failed && !v.GetMeta().GetUpdatedAt().AsTime().Before(began) {
+			return skep.StackRevision_FAILED
+		}
+		if status.State != skep.ServiceConvergence_CONVERGED {
+			outcome = skep.StackRevision_UNFINISHED
+		}
+	}
+	return outcome
+}
+
+// NoteDrift warns where a plan changes a service that another client has changed.
+func NoteDrift(s *store.Snapshot, plan *skep.StackPlan) {
+	h := readHistory(s, plan.Stack, false)
+	newest := revision.Newest(h.revisions)
+	if newest.GetOutcome() != skep.StackRevision_SUCCEEDED {
+		return
+	}
+	drift := map[string]*skep.StackChange{}
+	for _, c := range h.drift {
+		drift[c.Kind+" "+c.Name] = c
+	}
+	for _, c := range plan.Changes {
+		d := drift[c.Kind+" "+c.Name]
+		var paths []string
+		for _, f := range d.GetFields() {
+			if slices.ContainsFunc(c.Fields, func(planned *skep.FieldChange) bool { return planned.Path == f.Path }) {
+				paths = append(paths, f.Path)
+			}
+		}
+		what := "changed " + strings.Join(paths, ", ")
+		switch {
+		case d.GetAction() == skep.StackChange_UPDATE && len(paths) > 0:
+		case d.GetAction() == skep.StackChange_CREATE && c.Action == skep.StackChange_REMOVE:
+			what = "created it"
+		case d.GetAction() == skep.StackChange_REMOVE && c.Action == skep.StackChange_CREATE:
+			what = "removed it"
+		default:
+			continue
+		}
+		c.Warnings = append(c.Warnings, fmt.Sprintf("another client %s after revision %d", what, newest.Number))
+	}
+}
+
+// find returns the index of a revision.
+func (h history) find(number uint64) (int, error) {
+	if len(h.revisions) == 0 {
+		return 0, h.errNone()
+	}
+	i := slices.IndexFunc(h.revisions, func(r *skep.StackRevision) bool { return r.Number == number })
+	if i < 0 {
+		return 0, model.Errorf(model.NotFound, "stack %.80q has no revision %d: it keeps %s", h.stack, number, h.kept())
+	}
+	return i, nil
+}
+
+// kept lists the numbers of the revisions. Only the last good one can be apart from the others.
+func (h history) kept() string {
+	first, last := h.revisions[0].Number, revision.Newest(h.revisions).Number
+	if len(h.revisions) > 1 && h.revisions[1].Number > first+1 {
+		return fmt.Sprintf("%d, and %d to %d", first, h.revisions[1].Number, last)
+	}
+	return fmt.Sprintf("%d to %d", first, last)
+}
+
+func (h history) errNone() error {
+	return model.Errorf(model.NotFound,
+		"stack %.80q has no revisions: only 'swarmctl stack deploy' records them", h.stack)
+}
+
+// lastGood returns the last revision that succeeded before the newest, or nil. It skips one without
+// services, which the undoing of a first deployment leaves.
+func (h history) lastGood() *skep.StackRevision {
+	for i := len(h.revisions) - 2; i >= 0; i-- {
+		if h.revisions[i].Outcome != skep.StackRevision_SUCCEEDED {
+			continue
+		}
+		content, err := revision.Content(h.snapshot, h.stack, h.revisions[i])
+		if err != nil || len(content.Services) > 0 {
+			return h.revisions[i]
+		}
+	}
+	return nil
+}
+
+// target returns the revision with a number or, for 0, the last good one.
+func (h history) target(number uint64) (*skep.StackRevision, error) {
+	newest, good := revision.Newest(h.revisions), h.lastGood()
+	switch {
+	case number != 0 || newest == nil:
+		i, err := h.find(number)
+		if err != nil {
+			return nil, err
+		}
+		return h.revisions[i], nil
+	case good == nil:
+		return nil, model.Errorf(model.Precondition,
+			"no revision of stack %.80q before %d has succeeded; choose one from 'swarmctl stack history' with --to",
+			h.stack, newest.Number)
+	}
+	return good, nil
+}
+
+// isRunning reports whether the leader has yet to decide the outcome of a revision.
+func isRunning(s *store.Snapshot, stack string, number uint64) bool {
+	return number != 0 && slices.ContainsFunc(object.DeploysOf(s, stack), func(d *skep.StackDeploy) bool {
+		return d.Revision == number && !deploy.Decided(d)
+	})
+}

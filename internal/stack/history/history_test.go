@@ -1,0 +1,170 @@
+package history_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/history"
+	"skep/internal/stack/revision"
+	"skep/internal/stack/stacktest"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+func contentOf(t *testing.T, f stacktest.Fixture, number int) *skep.StackContent {
+	t.Helper()
+	s := f.Store.Read()
+	content, err := revision.Content(s, "app", revision.List(s, "app")[number-1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return content
+}
+
+// mustRestore applies a revision, and returns the services.
+func mustRestore(t *testing.T, f stacktest.Fixture, number int) []*api.Service {
+	t.Helper()
+	server, sent := &history.Server{Store: f.Store, Now: f.Now}, &sentParts{}
+	if err := server.ReadRevision(&skep.ReadStackRevisionRequest{Stack: "app", Number: uint64(number)}, sent); err != nil {
+		t.Fatal(err)
+	}
+	return f.MustApply(sent.parts[1:]...).Services // the first part holds the options
+}
+
+// sentParts collects what ReadRevision sends.
+type sentParts struct {
+	grpc.ServerStream
+	parts []*skep.StackPart
+}
+
+func (s *sentParts) Send(part *skep.StackPart) error {
+	s.parts = append(s.parts, part)
+	return nil
+}
+
+func TestRevisionHasTheUserAndDigestButNoSecretOrLogin(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	image := "web:1@sha256:" + fmt.Sprintf("%064d", 7)
+	stack := func(login string) []*skep.StackPart {
+		web := stacktest.ContainerService("web", image, 1)
+		c := web.Task.GetContainer()
+		c.PullOptions = &api.ContainerSpec_PullOptions{RegistryAuth: login}
+		c.Secrets = []*api.SecretReference{{SecretName: "key", Target: &api.SecretReference_File{File: &api.FileTarget{Name: "key"}}}}
+		return []*skep.StackPart{stacktest.SecretPart("key", "hunter2"), stacktest.ServicePart(web)}
+	}
+	if first, again := f.MustRecord("a", stack("token1")...), f.MustRecord("a", stack("token1")...); first != 1 || again != 1 {
+		t.Errorf("a repeated request recorded %d and %d", first, again)
+	}
+	f.MustApply(stack("token1")...)
+	if number := f.MustDeploy(stack("token2")...); number != 0 {
+		t.Errorf("a new login recorded revision %d", number)
+	}
+	data, _ := proto.Marshal(contentOf(t, f, 1))
+	if bytes.Contains(data, []byte("hunter2")) || bytes.Contains(data, []byte("token")) || !bytes.Contains(data, []byte(image)) {
+		t.Errorf("the revision holds %v", contentOf(t, f, 1))
+	}
+	server := &history.Server{Store: f.Store}
+	response, err := server.ListRevisions(t.Context(), &skep.ListStackRevisionsRequest{Stack: "app"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if list := response.Revisions; len(list) != 1 || list[0].User != "ci" || list[0].Outcome != skep.StackRevision_SUCCEEDED {
+		t.Errorf("got %v", list)
+	}
+}
+
+func TestRollbackOfAProcessKeepsItsSecretAndRestoresItsConfig(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 0)
+	payload, err := anypb.New(&skep.ProcessSpec{
+		Command: "run", Secrets: []*skep.FileReference{{Name: "key"}}, Configs: []*skep.FileReference{{Name: "conf"}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	spec := stacktest.ContainerService("web", "", 0)
+	spec.Task.Runtime = &api.TaskSpec_Generic{Generic: &api.GenericRuntimeSpec{Kind: model.ProcessKind, Payload: payload}}
+	for _, content := range []string{"1", "2", "3"} {
+		f.MustDeploy(stacktest.SecretPart("key", content), stacktest.ConfigPart("conf", content), stacktest.ServicePart(spec))
+	}
+	p, _ := model.Process(mustRestore(t, f, 1)[0].Spec.Task)
+	secret, config := p.Secrets[0], p.Configs[0]
+	stored, _ := f.Store.Read().Configs.Get(config.Id)
+	if secret.Name != "key.v3" || model.FileTarget(secret) != "key" || string(stored.Spec.Data) != "1" || model.FileTarget(config) != "conf" {
+		t.Errorf("got %v with config %v", p, stored)
+	}
+}
+
+// A service that left the files without being pruned keeps an older version of a config.
+func TestRollbackRestoresTwoVersionsOfOneConfig(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 0)
+	user := func(name string) *skep.StackPart {
+		spec := stacktest.ContainerService(name, "web", 0)
+		spec.Task.GetContainer().Configs = []*api.ConfigReference{
+			{ConfigName: "conf", Target: &api.ConfigReference_File{File: &api.FileTarget{Name: "conf"}}},
+		}
+		return stacktest.ServicePart(spec)
+	}
+	f.MustDeploy(stacktest.ConfigPart("conf", "1"), user("a"), user("b"))
+	f.MustDeploy(stacktest.ConfigPart("conf", "2"), user("b"))
+	for _, later := range [][]string{{"3"}, {"4", "5"}} { // the second time, both versions have been collected
+		for _, content := range later {
+			f.MustDeploy(stacktest.ConfigPart("conf", content), user("a"), user("b"))
+		}
+		var got []string
+		for _, v := range mustRestore(t, f, 2) {
+			config, _ := f.Store.Read().Configs.Get(v.Spec.Task.GetContainer().Configs[0].ConfigId)
+			got = append(got, string(config.Spec.Data))
+		}
+		if !slices.Equal(got, []string{"1", "2"}) {
+			t.Errorf("after %v the services have %v", later, got)
+		}
+	}
+}
+
+func TestOneOffJobIsNeitherPrunedNorRecorded(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	web, oneOff := stacktest.ContainerService("web", "web", 1), stacktest.ContainerService("run", "web", 1)
+	web.Task.GetContainer().Mounts = []*api.Mount{{Type: api.Mount_VOLUME, Source: "data", Target: "/data"}}
+	oneOff.Task, oneOff.Annotations.Labels[state.OneOffLabel] = web.Task, "web"
+	oneOff.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}}
+	job := f.MustApply(stacktest.ServicePart(oneOff)).Services[0]
+	err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+		running := proto.CloneOf(slices.Collect(tx.TasksOf(job.Id))[0])
+		running.Status.State = api.TaskState_RUNNING
+		return tx.Update(running)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := f.Request([]*skep.StackPart{stacktest.ServicePart(web)})
+	r.Options.Prune, r.Options.Handover = true, true
+	if plan, err := f.Plan(t.Context(), r); err != nil || len(plan.Changes) != 1 {
+		t.Errorf("got %v, %v", plan, err)
+	}
+	if f.MustDeploy(stacktest.ServicePart(web)); len(contentOf(t, f, 1).Services) != 1 {
+		t.Errorf("the revision holds %v", contentOf(t, f, 1))
+	}
+}
+
+func TestNoFieldOfARevisionShowsAPlantedValue(t *testing.T) {
+	t.Parallel()
+	stacktest.ExpectPlantedValueHidden(t, func(s *store.Snapshot, db, before, after *api.ServiceSpec) string {
+		content := func(spec *api.ServiceSpec) *skep.StackContent {
+			return &skep.StackContent{Services: []*skep.StackService{{Spec: db}, {Spec: spec}}}
+		}
+		return fmt.Sprint(history.Compare(s, content(before), content(after)))
+	})
+}

@@ -1,0 +1,88 @@
+package history
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/revision"
+	"skep/model"
+	"skep/store"
+)
+
+// The limits of a StackRecord, in bytes.
+const (
+	maxRecordID = 64
+	maxMessage  = 500
+)
+
+// CheckRecord rejects a record that a revision cannot hold.
+func CheckRecord(record *skep.StackRecord) error {
+	if record.GetId() == "" || len(record.Id) > maxRecordID {
+		return model.Errorf(model.Invalid, "the record needs an ID of at most %d bytes", maxRecordID)
+	}
+	if len(record.Message) > maxMessage {
+		return model.Errorf(model.Invalid, "the message is longer than %d bytes; shorten it", maxMessage)
+	}
+	return nil
+}
+
+// Planned is a stack as a deploy is going to leave it.
+type Planned struct {
+	Options *skep.StackOptions
+	Changes []*skep.StackChange
+	// After is the predicted state. Services holds the declared services with their specs as written, by name.
+	After    *store.Snapshot
+	Services map[string]*skep.StackService
+	// Always asks for a revision even if nothing changes.
+	Always bool
+}
+
+// Add stores a revision if it changes anything. It returns the number of the revision that gets the deploy's
+// outcome, or 0.
+func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uint64, error) {
+	options, always := next.Options, next.Always
+	name, record := options.Name, options.Record
+	h := readHistory(in.Read(), name, false)
+	newest := revision.Newest(h.revisions)
+	if newest.GetRecordId() == record.Id {
+		if _, err := revision.Content(h.snapshot, name, newest); err == nil || newest.Size == 0 {
+			return newest.Number, nil
+		}
+		always = true
+	}
+	switch {
+	case always, slices.ContainsFunc(next.Changes, deploy.Changes):
+	case options.Rollback && len(h.drift) > 0: // the services have rolled back by themselves
+	case newest.GetOutcome() == skep.StackRevision_SUCCEEDED, len(h.drift) > 0, isRunning(h.snapshot, name, newest.GetNumber()):
+		return 0, nil
+	default:
+		return newest.GetNumber(), nil // the deployment is another attempt at it
+	}
+	content, err := capture(next.After, name, next.Services)
+	if err == nil && newest != nil { // an observed outcome cannot be seen any more after this deployment
+		err = in.Update(ctx, func(tx *store.Tx) error {
+			if newest.Outcome == skep.StackRevision_UNFINISHED {
+				return nil
+			}
+			return revision.SetOutcome(tx, name, newest.Number, newest.Outcome)
+		})
+	}
+	if err != nil {
+		return 0, err
+	}
+	added := &skep.StackRevision{
+		Time: timestamppb.New(now), Message: record.Message, RecordId: record.Id,
+		Rollback: options.Rollback, Restores: record.Restores,
+	}
+	if caller := access.From(ctx); caller != nil {
+		added.User = caller.Name
+	}
+	err = revision.Add(ctx, in, name, added, content)
+	return added.Number, err
+}

@@ -1,0 +1,9 @@
+// Package leader runs the stored deploys of stacks on the raft leader, and serves Deploys.
+//
+// The [Leader] runs a deploy with package deploy, from three kinds of resources: the record, the files, and a
+// return point for each service that it has written. A return point is stored in the transaction of that write,
+// so a new leader knows every write, even one that the record lacks. An undo is a deploy with a record of its own.
+// Running deploys of one stack never write the same service.
+//
+// Steps and requests take turns. Package deploysim tests the leader, and kills it before each transaction.
+package leader

@@ -1,0 +1,181 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/plan"
+	"skep/internal/state"
+	"skep/internal/workload/converge"
+	"skep/model"
+	"skep/store"
+)
+
+// Config is what the leader needs to run deploys. All fields are required.
+type Config struct {
+	// Supported returns why the managers cannot store deploys yet. before is set if they have done so earlier.
+	Supported func(before bool) error
+	// Audit returns a context whose writes are recorded for the caller that it carries.
+	Audit func(context.Context) context.Context
+	// Restrict returns a context whose writes are reviewed as if its caller had just sent parts.
+	Restrict func(ctx context.Context, parts []*skep.StackPart) context.Context
+	// CheckService returns why the caller in ctx may not give a service a spec.
+	CheckService func(context.Context, *store.Snapshot, *api.ServiceSpec) error
+	// Tasks returns a reader for the output of a failed task, which stops when ctx is done.
+	Tasks func(context.Context) converge.Reader
+	Log   *slog.Logger
+}
+
+// Leader runs the stored deploys, and serves Deploys.
+type Leader struct {
+	skep.UnimplementedDeploysServer
+	planner *plan.Planner
+	cfg     Config
+	wake    chan struct{}
+
+	// turn is held while a step or a request reads and writes deploys. It guards the next two fields.
+	turn chan struct{}
+	// runs caches the deploys by resource ID. The store has their state; see load.
+	runs map[string]*run
+	// since is when this manager began to lead.
+	since time.Time
+
+	mu      sync.Mutex
+	reports map[string]report // by resource ID
+}
+
+// report is the progress of a running deploy, and the resource that it belongs to.
+type report struct {
+	*skep.StackDeploy
+	of *api.Resource
+}
+
+// New returns a leader that predicts with planner, and writes to its store.
+func New(planner *plan.Planner, cfg Config) *Leader {
+	return &Leader{
+		planner: planner, cfg: cfg, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		runs: map[string]*run{}, reports: map[string]report{},
+	}
+}
+
+// Run runs the deploys until ctx is done. It is called once for each term.
+func (l *Leader) Run(ctx context.Context) error {
+	_ = l.Begin(ctx) // it fails only if ctx is done
+	for ctx.Err() == nil {
+		busy, err := l.Step(ctx)
+		var next <-chan time.Time
+		switch {
+		case err != nil && ctx.Err() == nil:
+			l.cfg.Log.WarnContext(ctx, "cannot continue a deploy; retrying", slog.Any("error", err))
+			next = time.After(time.Second)
+		case busy:
+			next = time.After(deploy.Interval)
+		}
+		select {
+		case <-next:
+		case <-l.wake:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// Begin starts a term. The time without a leader must not count against a deploy, so each gets its timeout again.
+func (l *Leader) Begin(ctx context.Context) error {
+	return l.inTurn(ctx, func() error {
+		l.since = l.planner.Now()
+		clear(l.runs)
+		return nil
+	})
+}
+
+// Step advances every deploy, and reports whether any is still running.
+func (l *Leader) Step(ctx context.Context) (busy bool, _ error) {
+	err := l.inTurn(ctx, func() error {
+		var errs []error
+		for stored := range l.planner.Store.Read().ResourcesOf(state.DeployKind) {
+			r, err := l.load(stored.Id)
+			if r != nil && r.Run != nil {
+				err, busy = l.advance(ctx, r), true
+			}
+			errs = append(errs, err)
+		}
+		if !busy || l.hasEnded() {
+			errs = append(errs, l.sweep(ctx))
+		}
+		return errors.Join(errs...)
+	})
+	return busy, err
+}
+
+func (l *Leader) advance(ctx context.Context, r *run) error {
+	if cause := withdrawal(l.planner.Store.Read(), r.record); cause != "" {
+		r.Cancel(cause)
+	}
+	err := r.Advance(ctx, r, l.planner.Now)
+	if err == nil && r.record.Phase == skep.StackDeploy_UNDOING {
+		err = l.undo(ctx, r)
+	}
+	if err != nil {
+		delete(l.runs, r.stored.Id) // the store knows which writes have taken effect
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.reports[r.stored.Id] = (report{r.Report(), r.stored}); !r.active() {
+		delete(l.reports, r.stored.Id)
+	}
+	return nil
+}
+
+// withdrawal says which of the rights that a deploy was started with are gone, or returns "".
+func withdrawal(s *store.Snapshot, d *skep.StackDeploy) string {
+	caller := d.Caller
+	if caller.GetUserId() == "" {
+		return ""
+	}
+	r, _ := s.Resources.Get(caller.UserId)
+	user, exists := state.UserOf(r)
+	switch role := user.GetRights().GetRole(); {
+	case !exists:
+		return "user " + caller.Name + " was removed"
+	case role == skep.Rights_ADMIN:
+		return ""
+	case role != caller.Rights.GetRole():
+		return "user " + caller.Name + " now has the " + access.RoleName(role) + " role"
+	}
+	for _, lost := range access.Lost(caller.Rights, user.Rights) {
+		if unrelated := lost.Kind == access.ExecGrant || lost.Kind == access.StackGrant && lost.Value != d.Stack; !unrelated {
+			return "user " + caller.Name + " has lost the grant of " + lost.String()
+		}
+	}
+	return ""
+}
+
+func (l *Leader) inTurn(ctx context.Context, f func() error) error {
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+		return f()
+	case <-ctx.Done():
+		return model.Errorf(model.Unavailable, "wait for the other deploys: %w", ctx.Err())
+	}
+}
+
+// request is inTurn for a request that may give the leader work.
+func (l *Leader) request(ctx context.Context, f func() error) error {
+	defer func() {
+		select {
+		case l.wake <- struct{}{}:
+		default:
+		}
+	}()
+	return l.inTurn(ctx, f)
+}

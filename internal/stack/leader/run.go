@@ -1,0 +1,249 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/health/status"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/history"
+	"skep/internal/stack/object"
+	"skep/internal/stack/revision"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/internal/workload/converge"
+	"skep/model"
+	"skep/store"
+)
+
+// logsBudget is how long an undo waits for the output of the failed task, whose node may be down.
+const logsBudget = 3 * time.Second
+
+// run is a stored deploy. It implements [deploy.Swarm].
+type run struct {
+	*deploy.Run
+	leader *Leader
+	record *skep.StackDeploy
+	// stored is the resource as it was last read or written.
+	stored *api.Resource
+	// request and Run are nil once the end of the deploy is stored and swept.
+	request *apply.Request
+}
+
+func (r *run) active() bool { return r.record.Phase != skep.StackDeploy_ENDED }
+
+func (r *run) files() deploy.Files {
+	return deploy.Files{Options: r.request.Options, Services: r.request.Services}
+}
+
+// load returns the deploy with a resource ID, or nil. It reads it again unless the store is as the run left it.
+func (l *Leader) load(id string) (*run, error) {
+	s := l.planner.Store.Read()
+	stored, _ := s.Resources.Get(id)
+	if cached := l.runs[id]; cached != nil && cached.stored == stored {
+		return cached, nil
+	}
+	delete(l.runs, id)
+	record, ok := state.DeployOf(stored)
+	if !ok {
+		return nil, nil
+	}
+	r := &run{leader: l, record: record, stored: stored}
+	if r.active() {
+		var err error
+		if r.request, err = readFiles(s, record); err != nil {
+			return nil, err
+		}
+		r.resume(s)
+	}
+	l.runs[id] = r
+	return r, nil
+}
+
+func (r *run) resume(s *store.Snapshot) {
+	l := r.leader
+	r.Run = deploy.Resume(r.record, r.files())
+	r.Note(l.planner.Now(), r.unrecordedWrites(s))
+	// A leader that does not run deploys may have come between, and served newer ones.
+	if r.record.Deadline.AsTime().Before(l.since) && overtaken(s, r.record) {
+		r.Close(skep.StackDeploy_SUPERSEDED, "a newer deploy has changed the stack")
+	}
+	r.Extend(l.since)
+}
+
+// unrecordedWrites returns the writes that have a return point, and are not in the record.
+func (r *run) unrecordedWrites(s *store.Snapshot) *skep.ApplyStackResponse {
+	writes, d := &skep.ApplyStackResponse{}, r.leader.planner.NewDeployment(r.request, r.leader.planner.Store)
+	for _, p := range pointsOf(s, r.record) {
+		change := &skep.StackChange{Kind: store.KindService.String(), Name: p.Service, Action: skep.StackChange_REMOVE}
+		_, unpruned := r.record.Unpruned[p.Service]
+		i := slices.IndexFunc(r.record.Services, func(s *skep.DeployedService) bool { return s.Name == p.Service && !s.Written })
+		switch current, exists := s.Services.Named(p.Service); {
+		case p.DeployId != r.record.Id:
+		case p.Written == nil && unpruned:
+			writes.Changes = append(writes.Changes, change)
+		case p.Written != nil && i >= 0 && exists:
+			written := &api.Service{Id: current.Id, Meta: current.Meta, Spec: p.Written}
+			change.Action, change.Revision = r.record.Services[i].Action, d.Revision(written)
+			writes.Changes, writes.Services = append(writes.Changes, change), append(writes.Services, written)
+		}
+	}
+	return writes
+}
+
+// Statuses implements deploy.Swarm.
+func (r *run) Statuses(_ context.Context, ids []string) (map[string]*skep.ServiceConvergence, error) {
+	s, statuses := r.leader.planner.Store.Read(), map[string]*skep.ServiceConvergence{}
+	for _, id := range ids {
+		if v, exists := s.Services.Get(id); exists {
+			statuses[id] = status.Convergence(r.leader.planner.Now(), s, v)
+		}
+	}
+	return statuses, nil
+}
+
+// Apply implements deploy.Swarm. The caller's rights do not limit an undo that returns to what was there.
+func (r *run) Apply(ctx context.Context, options *skep.StackOptions) (*skep.ApplyStackResponse, error) {
+	l := r.leader
+	pulling, err := r.pullAhead(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	ctx = l.cfg.Audit(r.asCaller(ctx))
+	if r.record.Undoes == "" {
+		ctx = l.cfg.Restrict(store.WithReview(ctx, r.keepReturnPoints), r.request.Parts)
+	} else {
+		ctx = store.WithReview(ctx, r.reviewReplacedFiles)
+	}
+	d := l.planner.NewDeployment(r.request.With(r.withoutServices(options, pulling)), l.planner.Store)
+	// The stack was screened when it was submitted. The gate may refuse it while a manager is down.
+	d.Screen, d.DeployID = nil, r.record.Id
+	if r.record.Undoes != "" {
+		r.acceptRollbacks(d)
+	}
+	response, err := d.Apply(ctx)
+	for _, name := range pulling {
+		response.Waiting[name] = deploy.Pulling
+	}
+	return response, err
+}
+
+func (r *run) asCaller(ctx context.Context) context.Context {
+	c := r.record.Caller
+	if c == nil {
+		return ctx
+	}
+	return access.With(ctx, &access.Caller{UserID: c.UserId, Name: c.Name, Rights: c.Rights})
+}
+
+// checkRights returns why the caller could not have written a spec.
+func (r *run) checkRights(s *store.Snapshot, spec *api.ServiceSpec) error {
+	return r.leader.cfg.CheckService(r.asCaller(context.Background()), s, spec)
+}
+
+// reviewReplacedFiles applies the caller's rights to a service whose secret or config was created again under its
+// name. The caller could otherwise choose what a service with more privileges reads.
+func (r *run) reviewReplacedFiles(_ *store.Store, tx *store.Tx, changes []store.Change) error {
+	for _, c := range changes {
+		next, _ := c.New.(*api.Service)
+		replaced := next != nil && slices.ContainsFunc(r.request.Services, func(s *skep.StackService) bool {
+			return s.Spec.Annotations.Name == store.NameOf(next) &&
+				!maps.Equal(maps.Collect(object.FileIDs(s.Spec.Task)), maps.Collect(object.FileIDs(next.Spec.Task)))
+		})
+		if !replaced {
+			continue
+		}
+		if err := r.checkRights(tx.Snapshot, next.Spec); err != nil {
+			return model.Errorf(model.Denied, "it cannot return, because one of its secrets or configs was replaced: %w", err)
+		}
+	}
+	return nil
+}
+
+// keepReturnPoints adds to a transaction what undoes its changes to services.
+func (r *run) keepReturnPoints(_ *store.Store, tx *store.Tx, changes []store.Change) error {
+	for _, c := range changes {
+		if c.Kind != store.KindService {
+			continue
+		}
+		old, _ := c.Old.(*api.Service)
+		next, _ := c.New.(*api.Service)
+		name := store.NameOf(cmp.Or(next, old))
+		earlier, _ := collection.ReturnPoints().Get(tx.Snapshot, state.ReturnPointID(r.record.Stack, name))
+		switch {
+		case earlier == nil || owns(r.record, earlier):
+		case !deploy.Touched(r.record)[name]:
+			continue // a retry or a login must not replace the point of another deploy
+		default:
+			earlier = nil
+		}
+		before := history.Observe(tx.Snapshot, r.record.Stack, old, tx.Now())
+		before.PreviousForbidden = old.GetPreviousSpec() != nil && r.checkRights(tx.Snapshot, old.PreviousSpec) != nil
+		p := deploy.ReturnPoint(earlier, before, next.GetSpec())
+		p.Stack, p.Service, p.DeployId = r.record.Stack, name, r.record.Id
+		if err := collection.ReturnPoints().Put(tx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Save implements deploy.Swarm.
+func (r *run) Save(ctx context.Context, record *skep.StackDeploy) error {
+	if record.Phase == skep.StackDeploy_UNDOING && record.UndoId == "" && record.Text == "" {
+		record.Text = r.failureDetails(ctx)
+	}
+	err := r.leader.removePulls(ctx, record)
+	if err == nil && record.Phase == skep.StackDeploy_ENDED && record.Outcome != skep.StackDeploy_SUPERSEDED && record.Undoes == "" {
+		err = history.CorrectLaterRevisions(ctx, r.leader.planner.Store, record, r.leader.planner.Now())
+	}
+	if err == nil {
+		err = r.leader.planner.Store.Update(ctx, func(tx *store.Tx) error { return putDeploy(tx, record) })
+	}
+	if err != nil {
+		delete(r.leader.runs, r.stored.Id)
+		return err
+	}
+	r.stored, _ = r.leader.planner.Store.Read().Resources.Get(r.stored.Id)
+	return nil
+}
+
+// failureDetails returns the error and the output of the failed task, which an undo may remove.
+func (r *run) failureDetails(ctx context.Context) string {
+	i := slices.IndexFunc(r.record.Services, func(s *skep.DeployedService) bool { return s.Name == r.record.FailedService })
+	if i < 0 || r.record.Services[i].Id == "" || r.record.Outcome != skep.StackDeploy_FAILED {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, logsBudget)
+	defer cancel()
+	s := r.record.Services[i]
+	tasks := slices.Collect(r.leader.planner.Store.Read().TasksOf(s.Id))
+	return converge.Details(r.record.Cause, converge.FailedTask(tasks, s.FailedTaskId, s.WrittenAt.AsTime()), r.leader.cfg.Tasks(ctx))
+}
+
+// putDeploy stores a record and, once its outcome is final, that of its revision.
+func putDeploy(tx *store.Tx, d *skep.StackDeploy) error {
+	before, _ := collection.Deploys().Get(tx.Snapshot, state.DeployID(d.Stack, d.Id))
+	// An undo that has nothing to change gets the revision of the deploy that it undoes, which has failed all the same.
+	undone := func(r *skep.StackRevision) bool {
+		return d.Undoes != "" && r.RecordId == d.Undoes && r.Number == d.Revision
+	}
+	justDecided := deploy.Decided(d) && (before == nil || !deploy.Decided(before))
+	hasOutcome := justDecided && deploy.RevisionOutcome(d) != skep.StackRevision_UNFINISHED
+	if hasOutcome && !slices.ContainsFunc(revision.List(tx.Snapshot, d.Stack), undone) {
+		if err := revision.SetOutcome(tx, d.Stack, d.Revision, deploy.RevisionOutcome(d)); err != nil {
+			return err
+		}
+	}
+	if err := collection.Deploys().Put(tx, d); err != nil {
+		return model.Errorf(model.KindOf(err), "store the deploy of stack %.80q: %w", d.Stack, err)
+	}
+	return nil
+}

@@ -1,0 +1,63 @@
+package leader
+
+import (
+	"context"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/model"
+)
+
+// ListDeploys returns the deploys of a stack. It leaves out ended ones that a client's own deploy has outdated.
+func (l *Leader) ListDeploys(_ context.Context, r *skep.ListDeploysRequest) (*skep.ListDeploysResponse, error) {
+	s := l.planner.Store.Read()
+	var deploys []*skep.StackDeploy
+	if r.GetId() == "" {
+		deploys = slices.DeleteFunc(object.DeploysOf(s, r.GetStack()), func(d *skep.StackDeploy) bool {
+			return d.Phase == skep.StackDeploy_ENDED && overtaken(s, d)
+		})
+	} else if d, ok := collection.Deploys().Get(s, state.DeployID(r.GetStack(), r.GetId())); ok {
+		deploys = append(deploys, d)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, d := range deploys {
+		id := state.DeployID(d.Stack, d.Id)
+		if stored, _ := s.Resources.Get(id); l.reports[id].of == stored {
+			deploys[i] = proto.CloneOf(l.reports[id].StackDeploy)
+		}
+		deploys[i].Caller = &skep.CallerMetadata{Name: d.Caller.GetName()} // its rights may name other stacks
+	}
+	return &skep.ListDeploysResponse{Deploys: deploys}, nil
+}
+
+// CancelDeploy stops a deploy, or all deploys of a stack that is about to be removed.
+func (l *Leader) CancelDeploy(ctx context.Context, r *skep.CancelDeployRequest) (*skep.CancelDeployResponse, error) {
+	user := "another client"
+	if caller := access.From(ctx); caller != nil && caller.Name != "" {
+		user = caller.Name
+	}
+	return &skep.CancelDeployResponse{}, l.request(ctx, func() error {
+		if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(r.GetStack(), r.GetId())); !stored && !r.GetRemoving() {
+			return model.Errorf(model.NotFound, "stack %.80q has no deploy %.80q", r.GetStack(), r.GetId())
+		}
+		running, err := l.running(r.GetStack())
+		for _, d := range running {
+			if r.GetRemoving() {
+				d.Close(skep.StackDeploy_CANCELLED, user+" has removed the stack")
+			} else if d.record.Id == r.GetId() {
+				d.Cancel(user + " has cancelled it")
+			}
+			if err := d.Run.Save(ctx, d); err != nil {
+				return err
+			}
+		}
+		return err
+	})
+}

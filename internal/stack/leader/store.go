@@ -1,0 +1,191 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/object"
+	"skep/internal/stack/revision"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/store"
+)
+
+const (
+	pieceBytes = 1 << 20
+	// keptDeploys is how many ended deploys of a stack keep their outcome, for clients that ask late.
+	keptDeploys = 10
+	// sweepBatch limits the removals of one transaction.
+	sweepBatch = 100
+)
+
+// overtaken reports whether a client has run a deploy of the stack itself since d began.
+func overtaken(s *store.Snapshot, d *skep.StackDeploy) bool {
+	newest := revision.Newest(revision.List(s, d.Stack))
+	_, byLeader := s.Resources.Get(state.DeployID(d.Stack, newest.GetRecordId()))
+	return newest != nil && !byLeader && newest.Time.AsTime().After(d.StartedAt.AsTime())
+}
+
+// owns reports whether a return point belongs to a deploy.
+func owns(d *skep.StackDeploy, p *skep.ReturnPoint) bool {
+	return p.Stack == d.Stack && (p.DeployId == d.Id || slices.Contains(d.Inherited, p.Service))
+}
+
+func pointsOf(s *store.Snapshot, d *skep.StackDeploy) []*skep.ReturnPoint {
+	return slices.DeleteFunc(collection.ReturnPoints().All(s), func(p *skep.ReturnPoint) bool { return !owns(d, p) })
+}
+
+// pointsToUndo leaves out the services that the deploy has only retried or given a login.
+func pointsToUndo(s *store.Snapshot, d *skep.StackDeploy) []*skep.ReturnPoint {
+	touched := deploy.Touched(d)
+	return slices.DeleteFunc(pointsOf(s, d), func(p *skep.ReturnPoint) bool { return !touched[p.Service] })
+}
+
+// writeFiles stores the stack of a deploy, and sets the number of its pieces.
+func writeFiles(ctx context.Context, to *store.Store, d *skep.StackDeploy, r *apply.Request) error {
+	options := &skep.StackPart{Part: &skep.StackPart_Options{Options: r.Options}}
+	data, err := proto.Marshal(&skep.DeployFiles{Parts: slices.Concat([]*skep.StackPart{options}, r.Parts)})
+	if err != nil {
+		return err
+	}
+	d.Pieces = 0
+	for piece := range slices.Chunk(data, pieceBytes) {
+		stored, err := state.DeployPieceResource(state.DeployPieceID(d, d.Pieces), piece)
+		if err == nil {
+			err = to.Update(ctx, func(tx *store.Tx) error { return collection.Put(tx, stored) })
+		}
+		if err != nil {
+			return err
+		}
+		d.Pieces++
+	}
+	return nil
+}
+
+func readFiles(s *store.Snapshot, d *skep.StackDeploy) (*apply.Request, error) {
+	var data []byte
+	for i := range d.Pieces {
+		stored, _ := s.Resources.Get(state.DeployPieceID(d, i))
+		piece, _ := state.DeployPieceOf(stored)
+		data = append(data, piece...)
+	}
+	files := &skep.DeployFiles{}
+	if err := proto.Unmarshal(data, files); err != nil || len(files.Parts) == 0 {
+		return nil, fmt.Errorf("the stored files of a deploy of stack %.80q are damaged", d.Stack)
+	}
+	return apply.RequestOf(files.Parts[0].GetOptions(), files.Parts[1:])
+}
+
+// hasEnded reports whether a deploy has ended since the last sweep.
+func (l *Leader) hasEnded() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(l.runs)), func(r *run) bool { return !r.active() && r.request != nil })
+}
+
+// sweep removes the files, return points and pull jobs that no running deploy needs, and the oldest ended deploys.
+func (l *Leader) sweep(ctx context.Context) error {
+	if err := l.removePulls(ctx, nil); err != nil {
+		return err
+	}
+	for batch := range slices.Chunk(unneeded(l.planner.Store.Read()), sweepBatch) {
+		err := l.planner.Store.Update(ctx, func(tx *store.Tx) error {
+			for _, id := range batch {
+				if err := object.IgnoreNotFound(tx.Remove(store.KindResource, id)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	s := l.planner.Store.Read()
+	for id, r := range l.runs {
+		if _, exists := s.Resources.Get(id); !exists {
+			delete(l.runs, id)
+		} else if !r.active() {
+			r.Run, r.request = nil, nil
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.reports, func(id string, _ report) bool { return l.runs[id] == nil || !l.runs[id].active() })
+	return nil
+}
+
+func unneeded(s *store.Snapshot) (ids []string) {
+	stored := slices.SortedFunc(s.ResourcesOf(state.DeployKind), func(a, b *api.Resource) int { // the last to end first
+		return cmp.Compare(b.GetMeta().GetVersion().GetIndex(), a.GetMeta().GetVersion().GetIndex())
+	})
+	var running []*skep.StackDeploy
+	ended, pieces := map[string]int{}, map[string]bool{}
+	for _, r := range stored {
+		switch d, ok := state.DeployOf(r); {
+		case !ok:
+		case d.Phase != skep.StackDeploy_ENDED:
+			running = append(running, d)
+			for i := range d.Pieces {
+				pieces[state.DeployPieceID(d, i)] = true
+			}
+		default:
+			if ended[d.Stack]++; ended[d.Stack] > keptDeploys {
+				ids = append(ids, r.Id)
+			}
+		}
+	}
+	for r := range s.ResourcesOf(state.DeployFilesKind) {
+		if !pieces[r.Id] {
+			ids = append(ids, r.Id)
+		}
+	}
+	for r := range s.ResourcesOf(state.DeployReturnKind) {
+		if p, ok := state.ReturnPointOf(r); ok && !slices.ContainsFunc(running, func(d *skep.StackDeploy) bool { return owns(d, p) }) {
+			ids = append(ids, r.Id)
+		}
+	}
+	return ids
+}
+
+// Forget removes the deploys of a stack. Those that are running end without an undo.
+func (l *Leader) Forget(ctx context.Context, stack string) error {
+	return l.request(ctx, func() error {
+		return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
+			for _, d := range object.DeploysOf(tx.Snapshot, stack) {
+				if err := tx.Remove(store.KindResource, state.DeployID(stack, d.Id)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// CloseDeploys ends every stored deploy without another write to its stack. The state of a restored swarm may be
+// much older than what its nodes run.
+func CloseDeploys(ctx context.Context, in *store.Store) error {
+	for _, d := range collection.Deploys().All(in.Read()) {
+		if d.Phase == skep.StackDeploy_ENDED {
+			continue
+		}
+		const restored = "the swarm was restored, so the deploy was neither continued nor undone"
+		if deploy.Decided(d) {
+			d.Warnings = append(d.Warnings, restored)
+		} else {
+			d.Outcome, d.Cause, d.FailedService = skep.StackDeploy_CANCELLED, restored, ""
+		}
+		d.Phase = skep.StackDeploy_ENDED
+		if err := in.Update(ctx, func(tx *store.Tx) error { return putDeploy(tx, d) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,182 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api/skep"
+	"skep/internal/access"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/history"
+	"skep/internal/stack/object"
+	"skep/internal/stack/plan"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// maxServices is the most services that a stored deploy writes or removes, so that its record fits in a raft entry.
+const maxServices = 1500
+
+// Declines returns why the client has to run a deploy itself, or "".
+func (l *Leader) Declines(r *apply.Request) string {
+	s := l.planner.Store.Read()
+	if _, stored := s.Resources.Get(state.DeployID(r.Options.Name, r.Options.Record.GetId())); stored {
+		return ""
+	}
+	if len(r.Services)+len(l.planner.NewDeployment(r, l.planner.Store).Undeclared()) > maxServices {
+		return fmt.Sprintf("the stack has more than %d services", maxServices)
+	}
+	_, before := s.Extensions.Named(state.DeployKind)
+	if err := l.cfg.Supported(before); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// Submit stores a deploy, or finds the one that already does the same.
+func (l *Leader) Submit(ctx context.Context, r *apply.Request) (response *skep.ApplyStackResponse, _ error) {
+	options := r.Options.Deploy
+	if err := history.CheckRecord(r.Options.Record); err != nil {
+		return nil, err
+	}
+	if options.Timeout.AsDuration() < 0 || options.Atomic && options.Detach || len(r.Options.Services) > 0 {
+		return nil, model.Errorf(model.Invalid, "a deploy needs a timeout of 0 or more, no selected services, and not both atomic and detach")
+	}
+	err := l.request(ctx, func() (err error) {
+		response, err = l.submitInTurn(ctx, r)
+		return err
+	})
+	return response, err
+}
+
+func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request) (*skep.ApplyStackResponse, error) {
+	name, record := r.Options.Name, r.Options.Record
+	if _, stored := l.planner.Store.Read().Resources.Get(state.DeployID(name, record.Id)); stored {
+		return &skep.ApplyStackResponse{DeployId: record.Id}, nil
+	}
+	whole := r.With(&skep.StackOptions{
+		Name: name, Prune: r.Options.Prune, PreserveScale: r.Options.PreserveScale, Rollback: r.Options.Rollback, Handover: true,
+	})
+	p, err := l.planner.PredictValid(ctx, whole) // this applies the caller's rights
+	if err != nil {
+		return nil, err
+	}
+	running, err := l.running(name)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(running, func(other *run) bool { return other.deploys(whole) && deploy.Covers(other.record, p.Plan) }); i >= 0 {
+		same := running[i]
+		same.Attach(r.Options.Deploy, l.planner.Now())
+		return &skep.ApplyStackResponse{DeployId: same.record.Id}, same.Run.Save(ctx, same)
+	}
+	older := slices.DeleteFunc(running, func(other *run) bool { return !other.overlaps(whole) })
+	if waitsFor, err := l.awaitUndos(ctx, older); waitsFor != "" || err != nil {
+		return &skep.ApplyStackResponse{WaitsFor: waitsFor}, err
+	}
+	for _, c := range p.Plan.Changes {
+		if expected, ok := r.Options.Revisions[c.Name]; ok && c.Kind == store.KindService.String() && expected != c.Revision && len(older) == 0 {
+			return nil, object.ErrorOf(store.KindService, c.Name, apply.ErrModified)
+		}
+	}
+	d := deploy.NewRecord(record.Id, deploy.Files{Options: whole.Options, Services: whole.Services}, r.Options.Deploy, p.Plan, l.planner.Now())
+	if c := access.From(ctx); c != nil {
+		d.Caller = &skep.CallerMetadata{UserId: c.UserID, Name: c.Name, Rights: c.Rights}
+	}
+	return &skep.ApplyStackResponse{DeployId: d.Id}, l.start(ctx, d, whole, record, p, older)
+}
+
+// start stores a deploy with its files and its revision. It takes the place of the older ones.
+func (l *Leader) start(ctx context.Context, d *skep.StackDeploy, r *apply.Request, record *skep.StackRecord, p *plan.Prediction, older []*run) error {
+	err := writeFiles(ctx, l.planner.Store, d, r)
+	if err == nil && p.After != nil {
+		options := &skep.StackOptions{Name: d.Stack, Rollback: d.Rollback, Record: record}
+		d.Revision, err = l.planner.AddRevision(ctx, options, p, len(older) > 0)
+	}
+	if err != nil {
+		return err
+	}
+	d.Restores = record.Restores
+	inherited := map[string]bool{}
+	for _, other := range older {
+		for _, point := range pointsToUndo(l.planner.Store.Read(), other.record) {
+			inherited[point.Service] = true
+		}
+		other.Close(skep.StackDeploy_SUPERSEDED, supersededBy(d))
+		delete(l.runs, other.stored.Id)
+	}
+	deploy.Resume(d, deploy.Files{Options: r.Options, Services: r.Services}).Inherit(slices.Sorted(maps.Keys(inherited)))
+	return l.planner.Store.Update(ctx, func(tx *store.Tx) error {
+		for _, other := range older {
+			if err := putDeploy(tx, other.record); err != nil {
+				return err
+			}
+		}
+		return putDeploy(tx, d)
+	})
+}
+
+func supersededBy(d *skep.StackDeploy) string {
+	text := fmt.Sprintf("the deploy of revision %d has taken over", d.Revision)
+	if user := d.Caller.GetName(); user != "" {
+		text = fmt.Sprintf("the deploy of revision %d by %s has taken over", d.Revision, user)
+	}
+	return text
+}
+
+// running returns the deploys of a stack that have not ended, oldest first.
+func (l *Leader) running(stack string) ([]*run, error) {
+	var found []*run
+	for _, d := range object.DeploysOf(l.planner.Store.Read(), stack) {
+		r, err := l.load(state.DeployID(stack, d.Id))
+		if err != nil {
+			return nil, err
+		}
+		if r != nil && r.active() {
+			found = append(found, r)
+		}
+	}
+	return found, nil
+}
+
+// deploys reports whether r writes the same stack as a request, and has met no failure that it could retry.
+func (r *run) deploys(other *apply.Request) bool {
+	return r.record.Outcome == skep.StackDeploy_PENDING && r.record.Undoes == "" && proto.Equal(r.request.Options, other.Options) &&
+		slices.EqualFunc(r.request.Parts, other.Parts, func(a, b *skep.StackPart) bool { return proto.Equal(a, b) })
+}
+
+// overlaps reports whether a request has a say in a service that r writes, even if it would leave that as it is.
+func (r *run) overlaps(other *apply.Request) bool {
+	for name := range deploy.Touched(r.record) {
+		if other.Options.Prune || other.Declares(store.KindService, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitUndos returns what has to end before a newer deploy can replace the older ones, or "". It hurries their
+// undos, which must write everything but need not wait for the result.
+func (l *Leader) awaitUndos(ctx context.Context, older []*run) (waitsFor string, _ error) {
+	for _, r := range older {
+		if r.record.Phase == skep.StackDeploy_WRITING && r.record.Undoes == "" {
+			continue
+		}
+		waitsFor = fmt.Sprintf("the deploy of revision %d to end", r.record.Revision)
+		undo, err := l.load(state.DeployID(r.record.Stack, r.record.UndoId))
+		if undo != nil && undo.active() {
+			undo.Hurry("a newer deploy has taken over before its services converged", l.planner.Now())
+			err = undo.Run.Save(ctx, undo)
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	return waitsFor, nil
+}

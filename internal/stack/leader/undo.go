@@ -1,0 +1,139 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/deploy"
+	"skep/internal/stack/history"
+	"skep/internal/stack/object"
+	"skep/internal/stack/plan"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/store"
+)
+
+// undo starts the deploy that undoes r, and ends r after it.
+func (l *Leader) undo(ctx context.Context, r *run) error {
+	id := r.record.Id + " undo"
+	s := l.planner.Store.Read()
+	switch undo, started := collection.Deploys().Get(s, state.DeployID(r.record.Stack, id)); {
+	case started && r.record.UndoId == "":
+		r.Undoing(id)
+	case started && undo.Phase != skep.StackDeploy_ENDED:
+	case r.record.UndoId != "":
+		r.Undone()
+	default:
+		u := r.planUndo(s, pointsToUndo(s, r.record))
+		if u.Empty() {
+			r.Undone(u.Warnings...)
+			break
+		}
+		if err := l.startUndo(r.asCaller(ctx), r, id, u); err != nil {
+			return err
+		}
+		r.Undoing(id)
+	}
+	return r.Run.Save(ctx, r)
+}
+
+func (r *run) planUndo(s *store.Snapshot, points []*skep.ReturnPoint) deploy.Undo {
+	current := map[string]*api.Service{}
+	for _, v := range object.ServicesOf(s, r.record.Stack) {
+		current[store.NameOf(v)] = v
+	}
+	allowed := func(spec *api.ServiceSpec) bool { return r.checkRights(s, spec) == nil }
+	return deploy.PlanUndo(r.files(), points, current, allowed)
+}
+
+// acceptRollbacks lets the undo r write a selected service that has rolled back since r was planned, if a new plan
+// would give it the same spec. The rollback may have stopped at what a superseded deploy wrote.
+func (r *run) acceptRollbacks(d *apply.Deployment) {
+	s := r.leader.planner.Store.Read()
+	for _, planned := range d.Services {
+		name := planned.Spec.Annotations.Name
+		v, exists := s.Services.Named(name)
+		if !exists || !object.RolledBack(v) || !slices.Contains(d.Options.Services, name) {
+			continue
+		}
+		point, kept := collection.ReturnPoints().Get(s, state.ReturnPointID(r.record.Stack, name))
+		if !kept || d.Revision(v) == d.Revision(&api.Service{Spec: planned.Spec}) {
+			continue
+		}
+		if again := r.planUndo(s, []*skep.ReturnPoint{point}).Services; len(again) == 1 && proto.Equal(again[0].Spec, planned.Spec) {
+			d.Options.Revisions[name] = d.Revision(v)
+		}
+	}
+}
+
+func (l *Leader) startUndo(ctx context.Context, of *run, id string, u deploy.Undo) error {
+	options, runOptions := deploy.UndoOptions(of.record, of.files(), u)
+	r, p, refusal, err := l.predictUndo(ctx, options, u)
+	if err != nil {
+		return err
+	}
+	d := deploy.NewRecord(id, deploy.Files{Options: r.Options, Services: r.Services}, runOptions, p.Plan, l.planner.Now())
+	d.Undoes, d.Caller, d.Warnings = of.record.Id, of.record.Caller, u.Warnings
+	record := &skep.StackRecord{Id: id}
+	if refusal != "" {
+		d.Outcome, d.Cause = skep.StackDeploy_REFUSED, refusal
+	} else {
+		intended := map[string]*skep.StackService{}
+		for _, service := range r.Services {
+			intended[service.Spec.Annotations.Name] = service
+		}
+		record.Restores = history.RestoredByUndo(of.record, p.Before, p.After, intended)
+	}
+	return l.start(ctx, d, r, record, p, nil)
+}
+
+// predictUndo leaves out the services that cannot return, for example because their secret was removed, so that
+// the others do. refusal describes the first of those.
+func (l *Leader) predictUndo(ctx context.Context, options *skep.StackOptions, u deploy.Undo,
+) (_ *apply.Request, _ *plan.Prediction, refusal string, _ error) {
+	s := l.planner.Store.Read()
+	options.PruneListed, options.Revisions = true, map[string]string{}
+	for _, name := range u.Remove {
+		v, _ := s.Services.Named(name)
+		options.Revisions[name] = l.planner.NewDeployment(apply.NewRequest(options), l.planner.Store).Revision(v)
+	}
+	unscreened := *l.planner
+	unscreened.Screen = nil
+	predict := func(services []*skep.StackService) (*apply.Request, *plan.Prediction, error) {
+		var parts []*skep.StackPart
+		for _, service := range services {
+			parts = append(parts, &skep.StackPart{Part: &skep.StackPart_Service{Service: service}})
+		}
+		r, err := apply.RequestOf(options, parts)
+		if err != nil {
+			return nil, nil, err
+		}
+		p, err := unscreened.Predict(ctx, r)
+		return r, p, err
+	}
+	r, p, err := predict(u.Services)
+	if err != nil || len(p.Plan.Problems) == 0 {
+		return r, p, "", err
+	}
+	var possible []*skep.StackService
+	for _, service := range u.Services {
+		_, with, err := predict(append(slices.Clone(possible), service))
+		switch {
+		case err != nil:
+			return nil, nil, "", err
+		case len(with.Plan.Problems) == 0:
+			possible = append(possible, service)
+		case refusal == "":
+			first := with.Plan.Problems[0]
+			refusal = fmt.Sprintf("service %s cannot return: %s %s: %s", service.Spec.Annotations.Name, first.Kind, first.Name, first.Message)
+		}
+	}
+	r, p, err = predict(possible)
+	return r, p, refusal, err
+}

@@ -1,0 +1,48 @@
+package object
+
+import (
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/control/orchestrator"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+	"skep/model"
+	"skep/store"
+)
+
+// ServicesOf returns the services of a stack, sorted by name, without its one-off jobs.
+func ServicesOf(s *store.Snapshot, stack string) []*api.Service {
+	var found []*api.Service
+	for v := range s.Services.All() {
+		if Belongs(v.GetSpec().GetAnnotations(), stack) && !state.IsOneOff(v.GetSpec()) {
+			found = append(found, v)
+		}
+	}
+	slices.SortFunc(found, func(a, b *api.Service) int { return strings.Compare(store.NameOf(a), store.NameOf(b)) })
+	return found
+}
+
+// DeploysOf returns the stored deploys of a stack, oldest first.
+func DeploysOf(s *store.Snapshot, stack string) []*skep.StackDeploy {
+	found := slices.DeleteFunc(collection.Deploys().All(s), func(d *skep.StackDeploy) bool { return d.Stack != stack })
+	slices.SortStableFunc(found, func(a, b *skep.StackDeploy) int { return a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()) })
+	return found
+}
+
+// Live reports whether a task is running or is meant to start.
+func Live(t *api.Task) bool {
+	return model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState())
+}
+
+// Convergence returns how far the tasks of v are from its spec.
+func Convergence(s *store.Snapshot, v *api.Service) *skep.ServiceConvergence {
+	return orchestrator.Convergence(v, s.TasksOf(v.Id), s.Nodes)
+}
+
+// RolledBack reports whether the last update of v is being or has been rolled back.
+func RolledBack(v *api.Service) bool {
+	return model.RollingBack(v) || model.WasRollingBack(v) || v.GetUpdateStatus().GetState() == api.UpdateStatus_ROLLBACK_COMPLETED
+}

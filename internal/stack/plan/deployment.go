@@ -1,0 +1,194 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// dryDeployment is a deployment to the store of a simulation.
+type dryDeployment struct {
+	*apply.Deployment
+	sim      *simulation
+	problems problems
+	// needRoom is sorted. See skep.StackPlan.
+	needRoom []string
+	written  map[string]*api.Service
+	planned  map[string]*skep.StackService
+}
+
+// newDryDeployment starts a simulation, which the caller must close.
+func (s *Planner) newDryDeployment(r *apply.Request, before *store.Snapshot, needRoom []string) *dryDeployment {
+	sim := newSimulation(before, s.Now())
+	return &dryDeployment{
+		Deployment: s.NewDeployment(r, sim.Store), sim: sim, problems: problems{seen: map[object.Key]bool{}},
+		needRoom: needRoom, written: map[string]*api.Service{}, planned: map[string]*skep.StackService{},
+	}
+}
+
+func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.Snapshot, needRoom []string,
+) (*Prediction, error) {
+	d := s.newDryDeployment(r, before, needRoom)
+	sim := d.sim
+	defer sim.Close()
+	if err := d.Prepare(ctx, d.problems.add); err != nil {
+		return nil, err
+	}
+	stages := map[uint32][]*skep.StackService{}
+	for _, service := range r.Services {
+		stages[service.Stage] = append(stages[service.Stage], service)
+	}
+	for _, number := range slices.Sorted(maps.Keys(stages)) {
+		if err := d.stage(ctx, stages[number]); err != nil {
+			return nil, err
+		}
+	}
+	p := &Prediction{Plan: &skep.StackPlan{Stack: r.Options.Name}, Before: before, services: d.planned}
+	p.prunesLast = r.Options.Prune && len(d.Undeclared()) > 0
+	for _, name := range slices.Sorted(maps.Keys(d.written)) {
+		if n := len(sim.Unplaced(d.written[name].Id)); n > 0 {
+			p.unplaced, p.crowded = p.unplaced+n, append(p.crowded, name)
+		}
+	}
+	if err := cmp.Or(d.checkVolumes(), d.problems.add(d.PruneRest(ctx, d.overlapNotes()...))); err != nil {
+		return nil, err
+	}
+	if len(d.problems.list) > 0 {
+		hideInProblems(r, sim.Store.Read(), d.problems.list)
+		p.Plan.Problems = d.problems.list
+		return p, nil
+	}
+	p.After = sim.Store.Read()
+	if err := cmp.Or(d.settle(ctx), d.Collect(ctx)); err != nil {
+		return nil, err
+	}
+	for _, c := range d.Changes {
+		if c.Kind == store.KindService.String() {
+			old, _ := before.Services.Named(c.Name)
+			c.Revision = d.Revision(old)
+			if old != nil || d.written[c.Name] != nil { // a rollback creates no job
+				sim.describe(c, old, d.written[c.Name])
+			}
+		}
+	}
+	for _, left := range d.Undeclared() { // none is left after pruning
+		c := d.Record(store.KindService, store.NameOf(left), skep.StackChange_NONE)
+		c.Warnings = []string{"it is not in the files and stays; --prune removes it"}
+		if note, ok := d.Shared[c.Name]; ok {
+			c.Warnings = append(c.Warnings, note)
+		}
+	}
+	differs := func(c *skep.StackChange) bool { return isChange(c) || len(c.Unchangeable) > 0 }
+	p.Plan.Changed = new(slices.ContainsFunc(d.Changes, differs))
+	p.Plan.Changes, p.Plan.Truncated = d.Changes, sim.Truncated
+	return p, nil
+}
+
+func isChange(c *skep.StackChange) bool {
+	return c.Action != skep.StackChange_NONE && c.Action != skep.StackChange_RETRY &&
+		c.Action != skep.StackChange_COLLECT
+}
+
+// overlapNotes returns the note for services that are pruned last, one of which may have been renamed.
+func (d *dryDeployment) overlapNotes() []string {
+	creates := func(c *skep.StackChange) bool {
+		return c.Kind == store.KindService.String() && c.Action == skep.StackChange_CREATE
+	}
+	if !slices.ContainsFunc(d.Changes, creates) {
+		return nil
+	}
+	return []string{"it is removed last, and runs beside the new services until then"}
+}
+
+// stage deploys services that do not depend on each other.
+func (d *dryDeployment) stage(ctx context.Context, services []*skep.StackService) error {
+	for _, s := range services {
+		name := s.Spec.Annotations.Name
+		if _, found := slices.BinarySearch(d.needRoom, name); found {
+			if err := d.problems.add(d.PruneRest(ctx, "it is removed early, to make room for "+name)); err != nil {
+				return err
+			}
+			d.needRoom = nil
+		}
+	}
+	var waiting []*skep.StackService
+	for _, s := range services {
+		if d.SkipsOneShot(s) {
+			if v, exists := d.sim.Store.Read().Services.Named(s.Spec.Annotations.Name); exists {
+				d.planned[store.NameOf(v)] = &skep.StackService{Spec: v.Spec, DependsOn: s.DependsOn}
+			}
+			continue
+		}
+		stopping, err := d.MakeWay(ctx, s)
+		for _, h := range stopping {
+			d.sim.Follow(h.ID, false)
+		}
+		if len(stopping) > 0 {
+			waiting = append(waiting, s)
+		} else if err := cmp.Or(d.problems.add(err), d.deploy(ctx, s)); err != nil {
+			return err
+		}
+	}
+	if err := d.settle(ctx); err != nil || len(waiting) == 0 {
+		return err
+	}
+	for _, s := range waiting {
+		if err := d.deploy(ctx, s); err != nil {
+			return err
+		}
+	}
+	return d.settle(ctx)
+}
+
+func (d *dryDeployment) deploy(ctx context.Context, s *skep.StackService) error {
+	name := s.Spec.Annotations.Name
+	v, err := d.Service(ctx, s.Spec)
+	if v != nil {
+		d.written[name] = v
+		d.planned[name] = &skep.StackService{Spec: v.Spec, DependsOn: s.DependsOn}
+		d.sim.Follow(v.Id, s.AwaitedToComplete)
+	}
+	if err == nil && !d.Options.Rollback { // a rollback waits for no completion
+		err = cmp.Or(checkCompletes(s), d.checkDependencies(s))
+	}
+	return d.problems.add(object.ErrorOf(store.KindService, name, err))
+}
+
+// settle also lets the tasks of the pruned services stop.
+func (d *dryDeployment) settle(ctx context.Context) error {
+	for _, id := range d.Removed {
+		d.sim.Follow(id, false)
+	}
+	d.Removed = nil
+	return d.sim.Settle(ctx)
+}
+
+// checkCompletes rejects waiting for the completion of a service whose tasks are always restarted.
+func checkCompletes(s *skep.StackService) error {
+	policy := s.Spec.GetTask().GetRestart()
+	if s.AwaitedToComplete && !model.Job(s.Spec) && (policy == nil || policy.Condition == api.RestartPolicy_ANY) {
+		return model.Errorf(model.Invalid, "another service waits for it to complete, but it is restarted whenever it exits; "+
+			"set deploy.restart_policy.condition to none or on-failure")
+	}
+	return nil
+}
+
+// checkDependencies rejects waiting for a job that no deployment starts.
+func (d *dryDeployment) checkDependencies(s *skep.StackService) error {
+	for _, dependency := range s.DependsOn {
+		if state.Scheduled(d.planned[dependency.Service].GetSpec()) {
+			return model.Errorf(model.Invalid, "it depends on the scheduled job %q, which a deployment does not run; "+
+				"remove that from depends_on", dependency.Service)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package plan
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/compose"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// This file protects the folders in which a project has kept its data under Docker Compose.
+
+// composeFolderNotes compares the mounts that are new to svc with the folders that the nodes report.
+func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
+	if !state.FromCompose(svc.GetSpec()) {
+		return nil
+	}
+	old, _ := s.Before.Services.Named(store.NameOf(svc))
+	stack := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
+	var notes []volumeNote
+	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+		if object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), m.Source) {
+			continue
+		}
+		startsEmpty := compose.IsFolderVolume(stack, m.Source) && !s.hasVolume(m.Source)
+		for n := range s.Before.Nodes.All() {
+			writesThere := !m.Readonly && model.MeetsConstraints(n, svc.GetSpec().GetTask().GetPlacement())
+			for _, f := range s.reports.Inventory(n.GetId()).GetReport().GetComposeFolders() {
+				relative, _ := filepath.Rel(f.ProjectPath, f.Path) // both are absolute
+				sameMount := store.NameOf(svc) == stack+"_"+f.Service && m.Target == f.Target
+				switch samePath := compose.OverlapsFolder(stack, m.Source, relative); {
+				case startsEmpty && f.Project == stack && (sameMount || samePath):
+					notes = append(notes, volumeNote{startsWithout(m, f, n) + "; " + howToKeep(f, n), true})
+				case startsEmpty && sameMount && samePath: // the two machines may name the project's folder differently
+					notes = append(notes, volumeNote{text: startsWithout(m, f, n) + "; if that is this project, give the stack its name"})
+				case writesThere && f.Project == stack && f.Path == m.Source && f.Writer != "":
+					where := fmt.Sprintf("container %s writes to %s on %s", f.Writer, f.Path, state.NodeName(n))
+					notes = append(notes, volumeNote{secondWriter(where, stack), s.reports.Reports(n)})
+				}
+			}
+		}
+	}
+	return slices.Compact(notes)
+}
+
+// hasVolume reports whether a node has the volume, or a service has claimed it.
+func (s *simulation) hasVolume(name string) bool {
+	for n := range s.Before.Nodes.All() {
+		if s.reports.Volume(n.GetId(), name) != nil {
+			return true
+		}
+	}
+	return slices.ContainsFunc(claims.List(s.Before), func(c *skep.VolumeClaim) bool {
+		return c.Volume == name && c.Check != skep.VolumeClaim_DISCARDED
+	})
+}
+
+func startsWithout(m *api.Mount, f *skep.ComposeFolder, n *api.Node) string {
+	return fmt.Sprintf("it would start with the new volume %s, without the data that the Compose project %.200s has in %.200s on %s",
+		m.Source, f.Project, f.Path, state.NodeName(n))
+}
+
+func howToKeep(f *skep.ComposeFolder, n *api.Node) string {
+	keep := "to keep the data, run 'swarmctl stack deploy --compose " + f.Project + "' there once, after which any machine can deploy"
+	if pair.Role(n) != api.NodeRole_MANAGER {
+		keep = "to keep the data, mount that absolute path and add the constraint node.hostname==" + n.GetDescription().GetHostname()
+	}
+	gone := ""
+	if model.NodeLost(n) {
+		gone = "; the node is down, and if it is gone for good, remove it from the swarm"
+	}
+	return fmt.Sprintf("on that node, run 'cd %s && docker compose -p %s down'; then, %s; to start without it, rename that folder instead%s",
+		escape.Argument(f.ProjectPath), f.Project, keep, gone)
+}
+
+// secondWriter continues a sentence that says where a container of a stack's Compose project writes.
+func secondWriter(where, stack string) string {
+	return where + " for the Compose project " + stack + ", and a second writer can destroy the data; " +
+		"run 'docker compose -p " + stack + " down' there first, without --volumes"
+}

@@ -1,0 +1,65 @@
+package plan_test
+
+import (
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/stacktest"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
+	"skep/store"
+)
+
+func TestPlanWithTheFoldersOfAComposeProject(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.Report("n0")
+	report := func(project, writer string, volumes ...*skep.ReportedVolume) {
+		t.Helper()
+		folder := &skep.ComposeFolder{
+			Project: project, Service: "db", ProjectPath: "/srv/app", Path: "/srv/app/data", Target: "/data", Writer: writer,
+		}
+		if err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+			return claims.Request{NodeID: "n0"}.Record(tx, &skep.VolumeReport{Volumes: volumes, ComposeFolders: []*skep.ComposeFolder{folder}})
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	plan := func(name string, kind api.Mount_Type, source, target string) *skep.StackPlan {
+		spec := stacktest.ContainerService(name, "db", 1)
+		spec.Annotations.Labels[state.ComposeLabel] = "true"
+		spec.Task.GetContainer().Mounts = []*api.Mount{{Type: kind, Source: source, Target: target}}
+		return f.MustPlan(stacktest.ServicePart(spec))
+	}
+	const lost = "without the data that the Compose project app has in /srv/app/data on n0"
+	report("app", "")
+	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_VOLUME, "app_folder.data", "/data"), "add the constraint node.hostname==n0")
+	f.EditRecord("n0", func(r *pair.Record) { r.Manager = true })
+	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_VOLUME, "app_files.data", "/data"), "'swarmctl stack deploy --compose app' there once")
+	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_VOLUME, "app_folder.renamed", "/data"), lost)
+	stacktest.ExpectRefusal(t, plan("app_renamed", api.Mount_VOLUME, "app_folder.data.inner", "/db"), lost)
+	stacktest.ExpectWarning(t, plan("app_db", api.Mount_VOLUME, "app_folder.logs", "/logs"), "")
+	stacktest.ExpectWarning(t, plan("app_db", api.Mount_BIND, "/srv/app/data", "/data"), "")
+
+	report("app", "app-db-1")
+	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_BIND, "/srv/app/data", "/data"), "container app-db-1 writes to /srv/app/data on n0")
+	report("site", "site-db-1")
+	stacktest.ExpectWarning(t, plan("app_db", api.Mount_VOLUME, "app_folder.data", "/data"), "if that is this project, give the stack its name")
+	report("app", "", &skep.ReportedVolume{Name: "app_folder.data"})
+	stacktest.ExpectWarning(t, plan("app_db", api.Mount_VOLUME, "app_folder.data", "/data"), "")
+
+	report("app", "")
+	if err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+		n, _ := tx.Nodes.Get("n0")
+		n = proto.CloneOf(n)
+		n.Status.State = api.NodeStatus_DOWN
+		return tx.Update(n)
+	}); err != nil {
+		t.Fatal(err)
+	}
+	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_VOLUME, "app_folder.data", "/data"), "if it is gone for good, remove it")
+}

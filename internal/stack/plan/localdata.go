@@ -1,0 +1,92 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// claimChanges compares the claims before and after a simulated deployment.
+type claimChanges struct {
+	before, after *claims.Index
+	leftBehind    map[string][]*skep.VolumeClaim // the new records, by service name
+}
+
+func compareClaims(before, after *store.Snapshot) *claimChanges {
+	changes := &claimChanges{claims.NewIndex(before), claims.NewIndex(after), map[string][]*skep.VolumeClaim{}}
+	for _, c := range claims.List(after) {
+		_, existed := before.Resources.Get(state.VolumeClaimID(c))
+		if c.State == skep.VolumeClaim_LEFT_BEHIND && !existed && !c.Lost {
+			changes.leftBehind[c.Service] = append(changes.leftBehind[c.Service], c)
+		}
+	}
+	return changes
+}
+
+// dataWarnings says whether new tasks of svc start without their data or beside their predecessors.
+func (s *simulation) dataWarnings(svc *api.Service) []string {
+	after := s.Store.Read()
+	if s.claims == nil {
+		s.claims = compareClaims(s.Before, after)
+	}
+	var warnings []string
+	left := s.claims.leftBehind[store.NameOf(svc)]
+	for t := range after.TasksOf(svc.GetId()) {
+		if _, existed := s.Before.Tasks.Get(t.Id); existed || t.NodeId == "" {
+			continue
+		}
+		if warning := s.overlap(after, svc, t); warning != "" {
+			warnings = append(warnings, warning)
+		}
+		warnings = append(warnings, s.emptyStarts(after, svc, t)...)
+		// A job that runs away from its data again leaves no new record.
+		for _, home := range append(s.claims.before.Homes(after, t), s.claims.after.Homes(after, t)...) {
+			switch {
+			case claims.Contradicted(home.Check):
+				warnings = append(warnings, fmt.Sprintf("it starts without its data, because %s: %s",
+					s.claims.before.Contradiction(s.Before, home), claims.HowToHold))
+			case home.NodeID() != t.NodeId && !home.Found:
+				left = append(left, home.Claim)
+			}
+		}
+	}
+	for _, c := range left {
+		warnings = append(warnings, fmt.Sprintf("it leaves %s behind on %s: %s",
+			claims.DataName(c.Volume), c.Hostname, claims.HowToHold))
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
+}
+
+// overlap says whether the new task t runs beside its predecessor, if they share data or are the only replica.
+func (s *simulation) overlap(after *store.Snapshot, svc *api.Service, t *api.Task) string {
+	for old := range s.Before.TasksInSlot(svc.GetId(), t.Slot) {
+		if t.Slot == 0 || !object.Live(old) || old.GetStatus().GetState() != api.TaskState_RUNNING {
+			continue
+		}
+		n, _ := s.Before.Nodes.Get(old.NodeId)
+		replaced, _ := after.Tasks.Get(old.Id)
+		startsFirst := overlapped(replaced)
+		switch shared := claims.Shared(svc, t, old); {
+		case startsFirst && len(shared) > 0 && old.NodeId == t.NodeId:
+			return fmt.Sprintf("the update is start-first: two tasks share %s until the old one has stopped",
+				claims.Names(shared, n))
+		case !claims.Single(svc):
+		case model.NodeLost(n):
+			return fmt.Sprintf(
+				"node %s is down: the only replica may still be running there when its replacement starts",
+				cmp.Or(state.NodeName(n), old.NodeId))
+		case startsFirst:
+			return "the update is start-first: two copies of the only replica run until the old one has stopped"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,97 @@
+package plan
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/history"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// Planner predicts deployments, and serves Previews. Store, Control and Now are required.
+type Planner struct {
+	skep.UnimplementedPreviewsServer
+	Store *store.Store
+	// Control returns the Control service over Store or a fork of it.
+	Control func(*store.Store) api.ControlServer
+	Now     func() time.Time
+	// WithReports, if set, returns the state of Store with the volumes that the nodes have now.
+	WithReports func(context.Context) (*store.Snapshot, error)
+	// Screen, if set, may refuse a service as it would refuse a request to create it.
+	Screen func(request proto.Message) error
+}
+
+// NewDeployment returns a deployment of r to Store or a fork of it.
+func (s *Planner) NewDeployment(r *apply.Request, over *store.Store) *apply.Deployment {
+	d := apply.NewDeployment(r, over, s.Control(over))
+	d.Screen = s.Screen
+	return d
+}
+
+// Plan reports what deploying a stack would do.
+func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, error) {
+	p, err := s.Predict(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	p.Plan.LoopbackDecided = slices.ContainsFunc(r.Services, func(s *skep.StackService) bool { return s.LoopbackPorts != "" })
+	for _, c := range p.Plan.Changes {
+		if service := p.services[c.Name]; service != nil && c.Kind == store.KindService.String() {
+			c.Warnings = append(c.Warnings, state.ScheduleWarnings(service.Spec, s.Now())...)
+		}
+	}
+	history.NoteDrift(p.Before, p.Plan)
+	return p.Plan, nil
+}
+
+// Prediction is the result of deploying a stack to a fork of the store.
+type Prediction struct {
+	Plan          *skep.StackPlan
+	Before, After *store.Snapshot
+	// services holds the declared services with their specs as written, by name.
+	services map[string]*skep.StackService
+	// prunesLast is set if services are removed after all others have been deployed.
+	prunesLast bool
+	// unplaced counts the tasks without a node before that happens, and crowded names their services.
+	unplaced int
+	crowded  []string
+}
+
+// Predict prunes as late as possible, but early enough for tasks that need the room.
+func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, error) {
+	before, err := s.stateFor(ctx, r.Specs()...)
+	if err == nil && s.WithReports != nil && lacksNetwork(r, before) { // a node may have it as a bridge
+		before, err = s.WithReports(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	late, err := s.simulate(ctx, r, before, nil)
+	if err != nil || late.unplaced == 0 || !late.prunesLast {
+		return late, err
+	}
+	early, err := s.simulate(ctx, r, before, late.crowded)
+	if err != nil || early.unplaced >= late.unplaced {
+		return late, err
+	}
+	early.Plan.NeedRoom = late.crowded
+	return early, nil
+}
+
+// PredictValid is Predict with the first problem of the stack as an error.
+func (s *Planner) PredictValid(ctx context.Context, r *apply.Request) (*Prediction, error) {
+	p, err := s.Predict(ctx, r)
+	if err == nil && len(p.Plan.Problems) > 0 {
+		first := p.Plan.Problems[0]
+		return nil, model.Errorf(model.Invalid, "%s %.80s: %s", first.Kind, first.Name, first.Message)
+	}
+	return p, err
+}

@@ -1,0 +1,62 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/internal/docker/ingress"
+	"skep/internal/state"
+	"skep/model"
+)
+
+// portWarnings says which ingress ports are closed for a time because they get a new target, in the same
+// service or in another. replaced holds the tasks that the update of svc replaces.
+func (s *simulation) portWarnings(old, svc *api.Service, replaced []*api.Task) []string {
+	var warnings []string
+	had := ingress.Entries(old.GetEndpoint().GetPorts())
+	for _, e := range ingress.Entries(svc.GetSpec().GetEndpoint().GetPorts()) {
+		samePort := func(o state.PortEntry) bool { return ingress.PortOf(o) == ingress.PortOf(e) }
+		port := fmt.Sprintf("port %d/%s", e.Published, strings.ToLower(e.Protocol.String()))
+		switch i := slices.IndexFunc(had, samePort); {
+		case e.Published == 0:
+		case i < 0:
+			if from := s.formerOwner(svc, samePort); from != "" {
+				warnings = append(warnings,
+					fmt.Sprintf("%s moves here from %s: it is closed if the old tasks stop before a new one runs", port, from))
+			}
+		case had[i].Target != e.Target && s.stopsAllFirst(svc, replaced):
+			warnings = append(warnings, port+" gets a new target and is closed until the first new task runs, "+
+				"because the update stops every old task first")
+		}
+	}
+	return warnings
+}
+
+// formerOwner names another service with a running task that has a matching ingress entry, or returns "".
+func (s *simulation) formerOwner(svc *api.Service, matches func(state.PortEntry) bool) string {
+	for t := range s.Before.Tasks.All() {
+		running := t.GetStatus().GetState() == api.TaskState_RUNNING
+		if running && t.ServiceId != svc.Id && slices.ContainsFunc(ingress.Entries(t.GetEndpoint().GetPorts()), matches) {
+			return t.GetServiceAnnotations().GetName()
+		}
+	}
+	return ""
+}
+
+// stopsAllFirst reports whether the update of svc stops all its running tasks before it starts one.
+func (s *simulation) stopsAllFirst(svc *api.Service, replaced []*api.Task) bool {
+	var running uint64
+	for _, t := range replaced {
+		after, _ := s.Store.Read().Tasks.Get(t.Id)
+		if overlapped(after) {
+			return false
+		}
+		if t.GetStatus().GetState() == api.TaskState_RUNNING {
+			running++
+		}
+	}
+	limit := model.UpdateRules(svc).GetParallelism()
+	return running > 0 && (limit == 0 || limit >= running)
+}

@@ -1,0 +1,174 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// This file compares a simulated deployment with the volumes that the nodes report.
+
+// stateFor returns the state from which a simulation of specs starts. It asks the nodes only if a spec has a volume,
+// or a folder of its project.
+func (s *Planner) stateFor(ctx context.Context, specs ...*api.ServiceSpec) (*store.Snapshot, error) {
+	hasData := func(spec *api.ServiceSpec) bool {
+		hasFolder := state.FromCompose(spec) && spec.GetAnnotations().GetLabels()[state.BackupPathsLabel] != ""
+		return hasFolder || slices.ContainsFunc(object.MountsOf(spec.GetTask()), isNamedVolume)
+	}
+	if s.WithReports == nil || !slices.ContainsFunc(specs, hasData) {
+		return s.Store.Read(), nil
+	}
+	return s.WithReports(ctx)
+}
+
+func isNamedVolume(m *api.Mount) bool { return m.GetType() == api.Mount_VOLUME && m.GetSource() != "" }
+
+// isExternal reports whether a service of a stack mounts a volume that the stack does not declare as its own.
+func isExternal(svc *api.Service, m *api.Mount) bool {
+	_, inStack := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
+	_, declared := m.GetVolumeOptions().GetLabels()[model.StackLabel]
+	options := m.GetVolumeOptions()
+	return inStack && isNamedVolume(m) && options != nil && !declared && options.GetDriverConfig() == nil &&
+		!strings.Contains(m.GetSource(), "{{")
+}
+
+// volumeNote is a finding about a volume. It is a warning unless it refuses the deployment.
+type volumeNote struct {
+	text    string
+	refuses bool
+}
+
+// checkVolumes adds the problems that the volumes of the written services have. A rollback must not be blocked,
+// so it only gets the warnings.
+func (d *dryDeployment) checkVolumes() error {
+	if d.Options.Rollback {
+		return nil
+	}
+	for _, s := range d.Services {
+		name := s.Spec.Annotations.Name
+		if d.written[name] == nil {
+			continue
+		}
+		for _, note := range d.sim.volumeNotes(d.written[name]) {
+			if !note.refuses {
+				continue
+			}
+			refusal := model.Errorf(model.Precondition, "%s", note.text)
+			if err := d.problems.add(object.ErrorOf(store.KindService, name, refusal)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// volumeNotes returns the findings that apply whether or not the deployment changes svc.
+func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
+	if s.reports == nil {
+		s.reports = claims.NewIndex(s.Before)
+	}
+	notes := append(s.abandonedFolders(svc), s.composeFolderNotes(svc)...)
+	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+		if isExternal(svc, m) {
+			notes = append(notes, s.missingExternal(svc, m.Source)...)
+		}
+	}
+	after, stack := s.Store.Read(), svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]
+	for _, w := range s.reports.OutsideWriters(after, svc) {
+		where := fmt.Sprintf("container %s writes to volume %s on %s", w.Container.Name, w.Volume, state.NodeName(w.Node))
+		if stack != "" && w.Container.ComposeProject == stack {
+			notes = append(notes, volumeNote{secondWriter(where, stack), s.reports.Reports(w.Node)})
+		} else {
+			notes = append(notes, volumeNote{text: where + ", outside the swarm; stop it unless the two can share the data"})
+		}
+	}
+	return notes
+}
+
+// missingExternal returns a note if no node has an external volume. Only the reports of all engines prove that.
+func (s *simulation) missingExternal(svc *api.Service, name string) []volumeNote {
+	var silent []string
+	heard := false
+	for m := range pair.Machines(s.Before.Nodes.Get, s.Before.Nodes.All()) {
+		switch n := m.Engine; {
+		case s.reports.Successor(s.Before, n) != n || !m.Paired() && model.RunsSwarmd(n):
+		case s.reports.Volume(n.GetId(), name) != nil:
+			return nil
+		case s.reports.Reports(n) && !s.reports.Inventory(n.GetId()).GetReport().GetIncomplete():
+			heard = true
+		case model.MeetsConstraints(n, svc.GetSpec().GetTask().GetPlacement()):
+			silent = append(silent, state.NodeName(n))
+		}
+	}
+	claimed := func(c *skep.VolumeClaim) bool { return c.Volume == name && !claims.Contradicted(c.Check) }
+	switch remedy := "correct its name, or run 'docker volume create " + name + "' on a node"; {
+	case !heard || len(silent) > 0 && slices.ContainsFunc(claims.List(s.Before), claimed):
+		return nil
+	case len(silent) > 0:
+		slices.Sort(silent)
+		return []volumeNote{{text: fmt.Sprintf("the external volume %s is on no node that reports its volumes; "+
+			"if it is on %s, constrain the service to that node", name, strings.Join(silent, " or "))}}
+	case state.FromCompose(svc.GetSpec()):
+		return []volumeNote{{fmt.Sprintf("the external volume %s exists on no node; %s", name, remedy), true}}
+	default:
+		return []volumeNote{{text: fmt.Sprintf("the external volume %s exists on no node, "+
+			"and a task that starts creates it empty; %s", name, remedy)}}
+	}
+}
+
+// volumeWarnings returns the texts of volumeNotes.
+func (s *simulation) volumeWarnings(svc *api.Service) []string {
+	var warnings []string
+	for _, note := range s.volumeNotes(svc) {
+		warnings = append(warnings, note.text)
+	}
+	return warnings
+}
+
+// emptyStarts says which volumes of the new task t are not what its service has used so far.
+func (s *simulation) emptyStarts(after *store.Snapshot, svc *api.Service, t *api.Task) []string {
+	x := s.claims.before
+	n, _ := after.Nodes.Get(t.NodeId)
+	var warnings []string
+	for _, h := range x.Discarded(s.Before, svc, t) {
+		outcome := "it starts with an empty one"
+		if x.Volume(n.GetId(), h.Claim.Volume) != nil {
+			outcome = "it starts with the new volume of that name on " + state.NodeName(n)
+		}
+		warnings = append(warnings, x.Contradiction(s.Before, h)+": "+outcome)
+	}
+	for _, m := range claims.Mounts(svc, t) {
+		name := m.NameOn(n)
+		if sibling := x.Sibling(s.Before, svc, t, m); sibling.Claim != nil {
+			first, replica := claims.SlotName(sibling.Claim), slotName(svc, t)
+			if sibling.NodeID() == n.GetId() {
+				warnings = append(warnings, fmt.Sprintf("the new replica %s shares %s with %s on %s",
+					replica, claims.DataName(name), first, state.NodeName(n)))
+			} else {
+				warnings = append(warnings, fmt.Sprintf("the new replica %s starts on %s without the data of %s: "+
+					"each node has its own %s", replica, state.NodeName(n), first, claims.DataName(name)))
+			}
+			continue
+		}
+		var others []string
+		for _, o := range x.Unclaimed(s.Before, m) {
+			others = append(others, state.NodeName(o))
+		}
+		others = slices.DeleteFunc(others, func(o string) bool { return o == state.NodeName(n) })
+		if slices.Sort(others); len(others) > 0 && !x.Claims(s.Before, svc, t, m) {
+			warnings = append(warnings, fmt.Sprintf("%s uses volume %s on %s, not the one of that name on %s",
+				slotName(svc, t), name, state.NodeName(n), strings.Join(others, " or ")))
+		}
+	}
+	return warnings
+}
