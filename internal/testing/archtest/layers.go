@@ -7,7 +7,7 @@ import (
 )
 
 // layers assigns each directory a layer. A package may import only lower layers. An unlisted directory
-// belongs to its nearest listed ancestor. Keep the table in docs/ARCHITECTURE.md in sync.
+// belongs to its nearest listed ancestor.
 var layers = map[string]int{
 	"api": 0,
 
@@ -193,7 +193,7 @@ func Layers(t *Tree) []Violation {
 		folder, layer, ok := layerOf(p.Dir)
 		if !ok {
 			out = append(out, Violation{p.Dir, "the package has no layer",
-				"give it a layer in internal/testing/archtest/layers.go and a line in docs/ARCHITECTURE.md"})
+				"give it a layer in internal/testing/archtest/layers.go"})
 			continue
 		}
 		for _, f := range p.Files {
