@@ -134,6 +134,15 @@ func (e *Engine) Start() error {
 // hostPIDFile names a process in the host's network and UTS namespaces.
 func (e *Engine) hostPIDFile() string { return filepath.Join(e.dir, "host.pid") }
 
+// Command returns a command that runs with the network and hostname of the engine's host.
+func (e *Engine) Command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	enter := []string{"--target", strconv.Itoa(e.host.Process.Pid), "--net", "--uts", program}
+	return exec.CommandContext(ctx, "nsenter", append(enter, args...)...)
+}
+
+// Volumes returns the directory in which the engine keeps its volumes.
+func (e *Engine) Volumes() string { return filepath.Join(e.dir, "data", "volumes") }
+
 // Restart restarts dockerd cleanly while its host stays up.
 func (e *Engine) Restart() error {
 	before, err := os.ReadFile(e.dir + "/pid")

@@ -24,48 +24,7 @@ import (
 // image is the test image. Its registry does not exist, so pulls fail fast and the local copy is used.
 const image = "localhost:1/peer:1"
 
-// apart is the environment variable that marks the re-executed test process.
-const apart = "SKEP_ENGINES_APART"
-
-func TestMain(m *testing.M) {
-	if err := selectEngine(os.Getenv("SKEP_ENGINE")); err != nil {
-		fmt.Fprintln(os.Stderr, "SKEP_ENGINE:", err)
-		os.Exit(1)
-	}
-	if err := Check(); err != nil {
-		fmt.Fprintln(os.Stderr, "make test-engines:", err)
-		os.Exit(1)
-	}
-	if os.Getenv(apart) == "" {
-		os.Exit(runApart())
-	}
-	m.Run()
-}
-
-// selectEngine makes the programs in dir, if one is given, replace the installed ones.
-func selectEngine(dir string) error {
-	if dir == "" {
-		return nil
-	}
-	if _, err := os.Stat(filepath.Join(dir, "dockerd")); err != nil || !filepath.IsAbs(dir) {
-		return fmt.Errorf("%s must be the absolute path of a directory that holds dockerd", dir)
-	}
-	return os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
-}
-
-// runApart re-executes the tests in a temporary network namespace. It also restores SIGINT, which a
-// shell ignores in background jobs, and with which scripts stop their programs.
-func runApart() int {
-	c := exec.Command("env", append([]string{"--default-signal=INT", "unshare", "--net", "--", must(os.Executable())}, os.Args[1:]...)...)
-	c.Env = append(os.Environ(), apart+"=1")
-	c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
-	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	if err := c.Run(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return 0
-}
+func TestMain(m *testing.M) { os.Exit(Isolate(m.Run)) }
 
 func must[T any](v T, err error) T {
 	if err != nil {

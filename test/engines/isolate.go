@@ -1,0 +1,57 @@
+package engines
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+)
+
+// apart is the environment variable that marks the re-executed test process.
+const apart = "SKEP_ENGINES_APART"
+
+// Isolate runs tests in a temporary network namespace, with the engine of SKEP_ENGINE, and returns their exit status.
+func Isolate(tests func() int) int {
+	if err := selectEngine(os.Getenv("SKEP_ENGINE")); err != nil {
+		fmt.Fprintln(os.Stderr, "SKEP_ENGINE:", err)
+		return 1
+	}
+	if err := Check(); err != nil {
+		fmt.Fprintln(os.Stderr, "engine tests:", err)
+		return 1
+	}
+	if os.Getenv(apart) != "" {
+		return tests()
+	}
+	if err := runApart(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return 0
+}
+
+// selectEngine makes the programs in dir, if one is given, replace the installed ones.
+func selectEngine(dir string) error {
+	if dir == "" {
+		return nil
+	}
+	if _, err := os.Stat(filepath.Join(dir, "dockerd")); err != nil || !filepath.IsAbs(dir) {
+		return fmt.Errorf("%s must be the absolute path of a directory that holds dockerd", dir)
+	}
+	return os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+}
+
+// runApart re-executes the tests in a temporary network namespace. It also restores SIGINT, which a
+// shell ignores in background jobs, and with which scripts stop their programs.
+func runApart() error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	c := exec.Command("env", append([]string{"--default-signal=INT", "unshare", "--net", "--", self}, os.Args[1:]...)...)
+	c.Env = append(os.Environ(), apart+"=1")
+	c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
+	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	return c.Run()
+}
