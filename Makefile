@@ -138,6 +138,10 @@ test-engines: build ## Test with real Docker Engines (needs root, docker.io, doc
 test-engines-slow: build ## Run the engine scripts that take minutes each.
 	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -parallel=1 -timeout=120m -run='TestSlow|TestMoveFaults' .
 
+.PHONY: test-life
+test-life: build ## Mix operations and faults on three paired managers (needs root, restic; LIFE_SEED=1, LIFE_ROUNDS=100).
+	cd test/engines && SKEP_BIN=$${SKEP_BIN:-$(BIN)} $(GO) test -tags=slow -count=1 -v -timeout=0 -run=TestLife ./life
+
 .PHONY: test-docker-api-versions
 test-docker-api-versions: build ## Compare the Docker API with engines 26 and 28, which it downloads.
 	for v in 26 28; do \
