@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -81,23 +80,13 @@ func (c *console) printClaims(listed []*skep.VolumeClaim) error {
 		{"VOLUME", (*skep.VolumeClaim).GetVolume},
 		{"TASK", claims.SlotName},
 		{"NODE", (*skep.VolumeClaim).GetHostname},
-		{"STATE", func(v *skep.VolumeClaim) string {
-			if v.Copied {
-				return "outdated copy"
-			}
-			return strings.ToLower(strings.ReplaceAll(v.State.String(), "_", " "))
-		}},
+		{"STATE", claims.Use},
 		{"SINCE", func(v *skep.VolumeClaim) string { return age(time.Now(), v.Since) }},
 		{"CHECK", func(v *skep.VolumeClaim) string {
-			switch {
-			case v.Lost:
-				return "lost"
-			case claims.LeftBehind(v):
-				return ""
-			case v.Doubt != skep.VolumeClaim_NONE && !claims.Contradicted(v.Check):
-				return "unconfirmed"
+			if st := claims.StateOf(v); st == claims.Lost || !st.Left() {
+				return st.String()
 			}
-			return strings.ToLower(v.Check.String())
+			return ""
 		}},
 	})
 }

@@ -104,7 +104,7 @@ func asRestored(ctx context.Context, s *store.Snapshot, now time.Time) (*store.S
 			return nil, fmt.Errorf("end the operations that were in progress: %w", err)
 		}
 	}
-	s, err := claims.Restored(fork.Read(), now)
+	s, err := claims.SwarmRestored(fork.Read(), now)
 	if err != nil {
 		return nil, fmt.Errorf("mark the volume claims as restored: %w", err)
 	}

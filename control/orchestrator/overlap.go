@@ -94,7 +94,7 @@ func (p *planner) keepsSuccessorFromData(svc *api.Service, old *api.Task) bool {
 	if len(homes) == 0 || elsewhere(homes[0]) {
 		return false
 	}
-	waits := func(h claims.Home) bool { return h.Held && (elsewhere(h) || claims.Contradicted(h.Check)) }
+	waits := func(h claims.Home) bool { return h.Held && (elsewhere(h) || h.State.Contradicted()) }
 	return !slices.ContainsFunc(homes, waits)
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"skep/api"
 	"skep/internal/state"
-	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
@@ -94,7 +93,7 @@ func (s *scheduler) unclaimedKeys(snap *store.Snapshot, dirty func(key)) {
 		if !holds(t) || !claims.Possible(t.GetSpec()) {
 			continue
 		}
-		if len(s.claims.Updates(snap, t.GetServiceId(), t.GetSlot(), s.now).Put) > 0 {
+		if len(s.claims.SlotChanged(snap, t.GetServiceId(), t.GetSlot(), s.now).Claims()) > 0 {
 			dirty(slotKey(t))
 		}
 	}
@@ -106,7 +105,7 @@ func (s *scheduler) unclaimedKeys(snap *store.Snapshot, dirty func(key)) {
 func (p *planner) planData(k key) {
 	switch d := k.data; d.op {
 	case claimSlot:
-		p.writeClaims(p.claims.Updates(p.s, d.id, d.slot, p.env.Now))
+		p.claims.SlotChanged(p.s, d.id, d.slot, p.env.Now).Plan(p.s, p.out)
 	case claimTask:
 		if t, exists := p.s.Tasks.Get(d.id); exists {
 			p.planData(slotKey(t))
@@ -117,7 +116,7 @@ func (p *planner) planData(k key) {
 		}
 	case seedTask:
 		t, _ := p.s.Tasks.Get(d.id)
-		p.writeClaims(p.claims.Seeds(p.s, t, p.env.Now))
+		p.claims.Seeds(p.s, t, p.env.Now).Plan(p.s, p.out)
 	case claimNode:
 		for t := range p.s.TasksOn(d.id) {
 			if holds(t) && claims.Possible(t.GetSpec()) {
@@ -142,18 +141,7 @@ func (p *planner) planData(k key) {
 // claim records the local data of t in the transaction that assigns it.
 func (p *planner) claim(t *api.Task) {
 	if claims.Possible(t.GetSpec()) {
-		p.writeClaims(p.claims.Placed(p.s, t, p.env.Now))
-	}
-}
-
-func (p *planner) writeClaims(updates claims.Updates) {
-	for _, id := range updates.Delete {
-		if r, exists := p.s.Resources.Get(id); exists {
-			p.out.Delete(r)
-		}
-	}
-	for _, c := range updates.Put {
-		_ = collection.VolumeClaims().Plan(p.s, p.out, c) // it fails if a template produced a name that no engine accepts
+		p.claims.Placed(p.s, t, p.env.Now).Plan(p.s, p.out)
 	}
 }
 

@@ -14,13 +14,13 @@ func (p *planner) avoidOutdated(t *api.Task, d *requirements, r route) route {
 	possible := func(n *node) bool {
 		return n != nil && n.object != nil && (r.to == nil || r.to == n) && d.eligible(n.object) && p.hasRoom(t, d, n)
 	}
-	i := slices.IndexFunc(copies, func(h claims.Home) bool { return possible(p.byID[h.NodeID()]) })
+	i := slices.IndexFunc(copies, func(h claims.Copy) bool { return possible(p.byID[h.NodeID()]) })
 	if i < 0 {
 		return r
 	}
 	var best *node
 	for _, n := range p.nodes {
-		taken := func(h claims.Home) bool {
+		taken := func(h claims.Copy) bool {
 			return h.NodeID() == n.id || p.claims.ClaimedOn(p.s, h.Claim.Source, n.object)
 		}
 		if possible(n) && !slices.ContainsFunc(copies, taken) && (best == nil || n.active < best.active) {
@@ -28,7 +28,7 @@ func (p *planner) avoidOutdated(t *api.Task, d *requirements, r route) route {
 		}
 	}
 	if best == nil {
-		return route{waitFor: copies[i].NodeID(), reason: claims.Outdated(copies[i])}
+		return route{waitFor: copies[i].NodeID(), reason: claims.WhyAvoided(copies[i])}
 	}
 	return route{to: best}
 }
@@ -40,7 +40,7 @@ func (p *planner) dataObstacle(t *api.Task) string {
 	}
 	for _, h := range p.claims.OutdatedFor(p.s, t) {
 		if h.NodeID() == t.GetNodeId() {
-			return claims.Outdated(h)
+			return claims.WhyAvoided(h)
 		}
 	}
 	return p.claims.AwaitedChange(p.s, t)

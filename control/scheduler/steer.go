@@ -145,8 +145,8 @@ func (p *planner) routeOf(t *api.Task, d *requirements) route {
 		return route{}
 	}
 	for _, h := range homes {
-		if h.Held && claims.Contradicted(h.Check) {
-			return route{waitFor: h.NodeID(), reason: p.claims.Contradiction(p.s, h)}
+		if h.Held && h.State.Contradicted() {
+			return route{waitFor: h.NodeID(), reason: p.claims.Reason(p.s, h.Copy)}
 		}
 	}
 	home, holding := homes[0], homes[0].Held
@@ -184,7 +184,7 @@ func (p *planner) routeOf(t *api.Task, d *requirements) route {
 	case reconnecting(home.Node, t):
 		return wait(", which has not reconnected yet")
 	}
-	for _, id := range p.claims.Companions(p.s, t, home) {
+	for _, id := range p.claims.Companions(p.s, t, home.Copy) {
 		if n := p.byID[id]; n != nil && n.object != nil && d.eligible(n.object) && p.hasRoom(t, d, n) {
 			return route{to: n}
 		}

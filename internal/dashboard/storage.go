@@ -61,30 +61,31 @@ func claimRows(s *store.Snapshot, nodeID string) (rows []claimRow, more int) {
 	for _, c := range listed {
 		row := claimRow{
 			Volume: clip(c.Volume, maxLabelLen), Since: timestamp(c.Since.AsTime()),
-			Slot: link{Text: claims.SlotName(c)}, State: badge{words(c.State), toneIdle},
+			Slot: link{Text: claims.SlotName(c)}, State: claimBadge(c),
 		}
 		if svc, ok := s.Services.Named(c.Service); ok {
 			row.Slot.Path = servicePath(svc.GetId())
 		}
-		switch c.State {
-		case skep.VolumeClaim_IN_USE:
-			row.State.Tone = toneGood
-		case skep.VolumeClaim_LEFT_BEHIND:
-			row.State.Tone = toneWarning
+		if claims.StateOf(c).Left() {
 			row.MovedTo = link{clip(c.MovedToHostname, maxNameLen), nodeLink(s, c.MovedToNodeId).Path}
-		}
-		if c.Copied {
-			row.State = badge{"outdated copy", toneIdle}
-		}
-		if claims.Contradicted(c.Check) {
-			row.State = badge{words(c.Check), toneWarning}
-		}
-		if !claims.LeftBehind(c) {
+		} else {
 			row.BackedUp, row.Backup = backupOf(backups, c)
 		}
 		rows = append(rows, row)
 	}
 	return rows, more
+}
+
+func claimBadge(c *skep.VolumeClaim) badge {
+	switch st := claims.StateOf(c); {
+	case st.Contradicted():
+		return badge{st.String(), toneWarning}
+	case st.Left() && st != claims.SupersededByMove:
+		return badge{claims.Use(c), toneWarning}
+	case claims.InUse(c):
+		return badge{claims.Use(c), toneGood}
+	}
+	return badge{claims.Use(c), toneIdle}
 }
 
 // backupOf returns the time of the last good backup of a claim's data, and what is wrong with its backups.

@@ -3,14 +3,12 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/health/explain"
 	"skep/internal/health/problem"
 	"skep/internal/state"
-	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/model"
 	"skep/store"
@@ -27,37 +25,60 @@ func (h *check) checkLocalData() {
 	}
 	x := claims.NewIndex(s)
 	listed := claims.List(s)
-	var outdated, left, missing, unconfirmed, written []finding
-	for _, c := range listed {
-		home := x.HomeOf(s, c)
-		_, inService := s.Services.Named(c.Service)
-		switch {
-		case c.Copied:
-			if claims.OutdatedCopy(listed, c.Volume, c.NodeId) == c {
-				outdated = append(outdated, outdatedCopy(listed, c))
-			}
-		case c.Restored && model.NodeLost(home.Node): // it matters only if that node returns
-		case claims.LeftBehind(c):
-			left = append(left, h.leftBehind(s, c))
-		case c.Check == skep.VolumeClaim_DISCARDED || !inService: // the plan of its next deploy says so
-		case claims.Contradicted(c.Check):
-			missing = append(missing, finding{
-				kind: problem.DataMissing, about: ofClaim(c, home.Node),
-				what: fmt.Sprintf("task %s does not have its data in volume %s", claims.SlotName(c), c.Volume),
-				why:  x.Contradiction(s, home), next: explain.WithRestore(s, c, h.Now, claims.WaysOut(s, c, c.Check)),
-			})
-		case c.Doubt != skep.VolumeClaim_NONE:
-			unconfirmed = append(unconfirmed, unconfirmedClaim(s, x, home))
+	found := map[problem.Kind][]finding{}
+	for _, claim := range listed {
+		c := x.CopyOf(s, claim)
+		if c.State == claims.SupersededByMove && claims.OutdatedCopy(listed, claim.Volume, claim.NodeId) != claim {
+			continue // another record stands for that volume, or it is in use again
+		}
+		if f, wrong := h.aboutCopy(x, c); wrong {
+			found[f.kind] = append(found[f.kind], f)
 		}
 	}
+	var written []finding
 	for svc := range s.Services.All() {
 		written = append(written, outsideWriters(s, x, svc)...)
 	}
-	h.reportSome(left, "more volumes were left behind", "their tasks moved to other nodes")
-	h.reportSome(outdated, "more nodes have outdated copies of volumes", "the volumes were moved")
-	h.reportSome(missing, "more replicas do not have their data", "the nodes report other volumes than the claims name")
-	h.reportSome(unconfirmed, "more claims are unconfirmed", "the swarm was restored, or their nodes joined again")
+	h.reportSome(found[problem.DataLeftBehind], "more volumes were left behind", "their tasks moved to other nodes")
+	h.reportSome(found[problem.OutdatedCopy], "more nodes have outdated copies of volumes", "the volumes were moved")
+	h.reportSome(found[problem.DataMissing], "more replicas do not have their data", "the nodes report other volumes than the claims name")
+	h.reportSome(found[problem.DataUnconfirmed], "more claims are unconfirmed", "the swarm was restored, or their nodes joined again")
 	h.reportSome(written, "more containers outside the swarm write to its volumes", "two writers can destroy the data")
+}
+
+// aboutCopy returns the problem of a copy, if it has one.
+func (h *check) aboutCopy(x *claims.Index, c claims.Copy) (_ finding, wrong bool) {
+	s, claim := h.Snapshot, c.Claim
+	if _, serviceExists := s.Services.Named(claim.Service); !serviceExists && !c.State.Left() {
+		return finding{}, false // the plan of its next deploy says so
+	}
+	if c.State == claims.SupersededByRestore && model.NodeLost(c.Node) {
+		return finding{}, false // it matters only if that node returns
+	}
+	f := finding{why: x.Reason(s, c), next: x.Advice(s, c)}
+	slot, data := claims.SlotName(claim), claims.DataName(claim.Volume)
+	switch c.State {
+	case claims.SupersededByMove:
+		f.kind, f.about = problem.OutdatedCopy, ofName(claim.NodeId+"/"+claim.Volume)
+		f.about.nodeID = claim.NodeId
+		f.what = fmt.Sprintf("node %s has an outdated copy of %s", claim.Hostname, data)
+	case claims.LeftBehind, claims.SupersededByRestore:
+		f.kind, f.about = problem.DataLeftBehind, ofClaim(claim, nil).because(h.node(claim.NodeId))
+		f.what = fmt.Sprintf("task %s left %s behind on node %s", slot, data, claim.Hostname)
+	case claims.Lost:
+		f.kind, f.about = problem.DataLeftBehind, ofClaim(claim, nil)
+		f.what = fmt.Sprintf("task %s started without its data in %s", slot, data)
+	case claims.Missing, claims.Replaced, claims.Outdated, claims.Ambiguous:
+		f.kind, f.about = problem.DataMissing, ofClaim(claim, c.Node)
+		f.what = fmt.Sprintf("task %s does not have its data in %s", slot, data)
+		f.next = explain.WithRestore(s, claim, h.Now, f.next)
+	case claims.Unconfirmed:
+		f.kind, f.about = problem.DataUnconfirmed, ofClaim(claim, c.Node).because(c.Node)
+		f.what = fmt.Sprintf("it is not confirmed that %s on node %s has the current data of %s", data, claim.Hostname, slot)
+	default:
+		return finding{}, false
+	}
+	return f, true
 }
 
 // reportSome reports the first findings of one kind, and one more that counts all of them.
@@ -81,65 +102,6 @@ func ofClaim(c *skep.VolumeClaim, n *api.Node) subject {
 		about.nodeID = n.GetId()
 	}
 	return about
-}
-
-func (h *check) leftBehind(s *store.Snapshot, c *skep.VolumeClaim) finding {
-	f := finding{
-		kind: problem.DataLeftBehind, about: ofClaim(c, nil).because(h.node(c.NodeId)),
-		what: fmt.Sprintf("task %s left %s behind on node %s", claims.SlotName(c), claims.DataName(c.Volume), c.Hostname),
-		why:  fmt.Sprintf("it moved to node %s without that data", c.MovedToHostname),
-		next: fmt.Sprintf("copy what you need from %s, then run '%s'", c.Hostname, claims.ReleaseCommand(s, c)),
-	}
-	if c.Restored {
-		f.why = fmt.Sprintf("a backup of it was restored on node %s, and this copy may be newer", c.MovedToHostname)
-	}
-	if c.Lost {
-		f.about = ofClaim(c, nil)
-		f.what = fmt.Sprintf("task %s started without its data in volume %s", claims.SlotName(c), c.Volume)
-		f.why = fmt.Sprintf("node %s no longer had the current copy", c.Hostname)
-		f.next = fmt.Sprintf("restore the data if you need it, then run '%s'", claims.ReleaseCommand(s, c))
-	}
-	return f
-}
-
-func outdatedCopy(listed []*skep.VolumeClaim, c *skep.VolumeClaim) finding {
-	about := ofName(c.NodeId + "/" + c.Volume)
-	about.nodeID = c.NodeId
-	f := finding{
-		kind: problem.OutdatedCopy, about: about,
-		what: fmt.Sprintf("node %s has an outdated copy of volume %s", c.Hostname, c.Volume),
-		why:  "the volume was moved to node " + c.MovedToHostname,
-		next: fmt.Sprintf("to free the space, run 'swarmctl volume discard %s --node %s'", c.Volume, c.Hostname),
-	}
-	if !claims.Superseded(listed, c) {
-		f.why += ", but no node confirms that it has that data"
-		f.next = "keep this copy, which may be the last, until 'swarmctl volume claims' shows the moved data as verified"
-	}
-	return f
-}
-
-func unconfirmedClaim(s *store.Snapshot, x *claims.Index, home claims.Home) finding {
-	c := home.Claim
-	why, silent := "the machine has joined again, and may have been rebuilt", []string{c.Hostname}
-	if c.Doubt == skep.VolumeClaim_RESTORED {
-		why = "the swarm was restored, and the data may have moved since the backup"
-	}
-	if c.Check == skep.VolumeClaim_VERIFIED {
-		silent = nil
-		for _, n := range x.Unheard(s) {
-			silent = append(silent, state.NodeName(n))
-		}
-	}
-	next := fmt.Sprintf("check the data on %s, then run '%s'", c.Hostname, claims.ConfirmCommand(s, c))
-	if len(silent) > 0 && pair.MachineOf(s.Nodes.Get, home.Node).Paired() && !strings.HasPrefix(c.Volume, "/") {
-		next = fmt.Sprintf("wait for swarmd to report from %s; or %s", strings.Join(silent, " and "), next)
-	}
-	return finding{
-		kind: problem.DataUnconfirmed, about: ofClaim(c, home.Node).because(home.Node),
-		what: fmt.Sprintf("it is not confirmed that %s on node %s has the current data of %s",
-			claims.DataName(c.Volume), c.Hostname, claims.SlotName(c)),
-		why: why, next: next,
-	}
 }
 
 func outsideWriters(s *store.Snapshot, x *claims.Index, svc *api.Service) []finding {

@@ -15,7 +15,8 @@ func (c *Cluster) release(tb TB, volume, node string) {
 	tb.Helper()
 	for _, claim := range claims.List(c.Store.Read()) {
 		if claim.Volume == volume && claim.NodeId == node && claim.State != skep.VolumeClaim_IN_USE {
-			c.Do(tb, func(tx *store.Tx) error { return claims.Release(tx, []*skep.VolumeClaim{claim}) })
+			s := c.Store.Read()
+			c.Do(tb, claims.NewIndex(s).Released(s, []*skep.VolumeClaim{claim}).Apply)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (v *volumeClaims) ReleaseClaims(
 				return err
 			}
 			batch, more = claimed[:min(len(claimed), maxTasksPerTx)], len(claimed) > maxTasksPerTx
-			return claims.Release(tx, batch)
+			return claims.NewIndex(tx.Snapshot).Released(tx.Snapshot, batch).Apply(tx)
 		})
 		if err != nil {
 			return nil, err
@@ -58,19 +58,20 @@ func releasable(
 	for _, c := range append(claims.List(s), claims.NewIndex(s).Awaited(s)...) {
 		switch onNode := r.GetNode() == "" || r.GetNode() == c.NodeId || r.GetNode() == c.Hostname; {
 		case c.Volume != r.GetVolume() || !onNode:
-		case c.State == skep.VolumeClaim_IN_USE:
+		case claims.InUse(c):
 			used = append(used, c)
 		default:
 			unused, nodes = append(unused, c), append(nodes, c.Hostname+" ("+c.NodeId+")")
 		}
 	}
+	isRecord := func(c *skep.VolumeClaim) bool { return claims.StateOf(c).Left() }
 	slices.Sort(nodes)
 	switch nodes = slices.Compact(nodes); {
-	case len(nodes) == 1 && slices.ContainsFunc(slices.Concat(released, unused), claims.LeftBehind):
+	case len(nodes) == 1 && slices.ContainsFunc(slices.Concat(released, unused), isRecord):
 		// Tidying up after one task's move must not send another, which waits for the node, away from its data.
 		return slices.DeleteFunc(unused, func(c *skep.VolumeClaim) bool {
 			_, exists := s.Services.Named(c.Service)
-			return exists && !claims.LeftBehind(c)
+			return exists && !isRecord(c)
 		}), nil
 	case len(nodes) == 1:
 		return unused, nil

@@ -81,12 +81,12 @@ func twoCopies(svc *api.Service) string {
 func removalWarnings(s *store.Snapshot, n *api.Node) []string {
 	byOutcome := map[string][]*skep.VolumeClaim{}
 	for _, c := range claims.List(s) {
-		if c.NodeId != n.GetId() || c.Copied {
+		if c.NodeId != n.GetId() || claims.StateOf(c) == claims.SupersededByMove {
 			continue
 		}
 		svc, _ := s.Services.Named(c.Service)
 		outcome := "tasks start without that data, because " + claims.HowToHold
-		if c.State == skep.VolumeClaim_LEFT_BEHIND {
+		if claims.StateOf(c).Left() {
 			outcome = "it was left behind earlier; copy what you need, then run 'swarmctl volume release'"
 		} else if claims.Holds(s, svc) {
 			outcome = "tasks wait until the machine joins again or you run 'swarmctl volume release', " +

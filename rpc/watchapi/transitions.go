@@ -101,16 +101,18 @@ func nodeTransitions(head *store.Snapshot, prev, cur *api.Node) (events []*skep.
 // volumeTransitions reports a slot that has moved, with or without its data. r may be nil.
 func volumeTransitions(head *store.Snapshot, r *api.Resource) []*skep.Event {
 	c, _ := state.VolumeClaimOf(r)
-	if c.GetState() != skep.VolumeClaim_LEFT_BEHIND {
+	var cause string
+	switch claims.StateOf(c) {
+	case claims.LeftBehind, claims.SupersededByRestore:
+		cause = "the old data stays on node " + c.Hostname
+	case claims.SupersededByMove:
+		cause = "its data was moved with it from node " + c.Hostname
+	case claims.Lost:
+		cause = "it starts without its data, which node " + c.Hostname + " no longer has"
+	default:
 		return nil
 	}
 	svc, _ := head.Services.Named(c.Service)
-	cause := "the old data stays on node " + c.Hostname
-	if c.Copied {
-		cause = "its data was moved with it from node " + c.Hostname
-	} else if c.Lost {
-		cause = "it starts without its data, which node " + c.Hostname + " no longer has"
-	}
 	return []*skep.Event{{
 		Type: skep.Event_VOLUME, State: stateMoved, Cause: cause,
 		Volume: c.Volume, TaskName: claims.SlotName(c), ServiceId: svc.GetId(), ServiceName: c.Service,

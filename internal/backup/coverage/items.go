@@ -42,13 +42,13 @@ func (i *Item) Lost() bool {
 
 // Has reports whether c is among the claims of the item.
 func (i *Item) Has(c *skep.VolumeClaim) bool {
-	return slices.ContainsFunc(i.Claims, func(o *skep.VolumeClaim) bool { return state.VolumeClaimID(o) == state.VolumeClaimID(c) })
+	return slices.ContainsFunc(i.Claims, func(o *skep.VolumeClaim) bool { return claims.Same(o, c) })
 }
 
 // Replaces reports whether c records data that a slot of the item has left behind, and that no move or restore has
 // brought along.
 func (i *Item) Replaces(c *skep.VolumeClaim) bool {
-	return claims.LeftBehind(c) && !c.Copied && !c.Restored && c.Volume == i.Name &&
+	return claims.StateOf(c).Abandoned() && c.Volume == i.Name &&
 		slices.ContainsFunc(i.Claims, func(o *skep.VolumeClaim) bool { return o.Service == c.Service && o.Slot == c.Slot })
 }
 
@@ -75,13 +75,9 @@ type collector struct {
 // Items returns the local data of all services, by name and hostname.
 func Items(s *store.Snapshot) []*Item {
 	c := &collector{s: s, index: claims.NewIndex(s), byPlace: map[[2]string]*Item{}}
-	all := claims.List(s)
-	// Of the claims to one volume, the first decides. One that has the data comes before one that has lost it.
-	slices.SortStableFunc(all, func(a, b *skep.VolumeClaim) int { return rank(a) - rank(b) })
-	for _, claim := range all {
-		c.addClaim(claim)
+	for _, data := range c.index.Data(s) {
+		c.addData(data)
 	}
-	separate(c.items, all)
 	for _, svc := range slices.SortedFunc(s.Services.All(), func(a, b *api.Service) int { return strings.Compare(a.Id, b.Id) }) {
 		if !state.IsOneOff(svc.GetSpec()) {
 			c.addUnclaimed(svc)
@@ -103,46 +99,12 @@ func Items(s *store.Snapshot) []*Item {
 	return c.items
 }
 
-// separate gives an identity of its own to an item that only has an earlier copy of some data, or a clone of another
-// item. Otherwise its snapshots would push those of the real data out, and become the default restore.
-func separate(items []*Item, all []*skep.VolumeClaim) {
-	taken := map[string]bool{}
-	for _, i := range items {
-		for _, c := range all {
-			if c.DataId == i.Id && (i.Replaces(c) || i.originalOf(c)) {
-				i.Id = claims.HashedDataID(i.Id, fmt.Sprint(c.Generation))
-			}
-		}
-		if taken[i.Id] {
-			i.Id = claims.HashedDataID(i.Id, i.NodeID, i.Name)
-		}
-		taken[i.Id] = true
-	}
-}
-
-// originalOf reports whether the item is the volume in which the data of the record c was first, before a move or a restore
-// took it elsewhere. The record may be that of any slot or job.
-func (i *Item) originalOf(c *skep.VolumeClaim) bool {
-	broughtBack := slices.ContainsFunc(i.Claims, func(o *skep.VolumeClaim) bool { return o.DataId != "" })
-	return claims.LeftBehind(c) && !c.Copied && !c.Restored && c.DataId == i.VolumeId && c.VolumeId != i.VolumeId && !broughtBack
-}
-
-func rank(c *skep.VolumeClaim) int {
-	switch {
-	case claims.Contradicted(c.Check):
-		return 2
-	case c.DataId == "":
-		return 1
-	}
-	return 0
-}
-
-// item returns the item for the place of a claim, which need not be stored.
-func (c *collector) item(claim *skep.VolumeClaim, n *api.Node) (_ *Item, isNew bool) {
+// item returns the item for the place of a claim, which need not be stored. A new one gets the identity id.
+func (c *collector) item(id string, claim *skep.VolumeClaim, n *api.Node) (_ *Item, isNew bool) {
 	place := [2]string{cmp.Or(n.GetId(), claim.NodeId), claim.Volume}
 	i, exists := c.byPlace[place]
 	if !exists {
-		data := &skep.NodeData{Id: claims.DataID(claim), Name: claim.Volume, VolumeId: claim.VolumeId}
+		data := &skep.NodeData{Id: id, Name: claim.Volume, VolumeId: claim.VolumeId}
 		i = &Item{NodeData: data, NodeID: claim.NodeId, Hostname: claim.Hostname, Node: n}
 		c.byPlace[place], c.items = i, append(c.items, i)
 	}
@@ -150,30 +112,21 @@ func (c *collector) item(claim *skep.VolumeClaim, n *api.Node) (_ *Item, isNew b
 	return i, !exists
 }
 
-func (c *collector) addClaim(claim *skep.VolumeClaim) {
-	svc, exists := c.s.Services.Named(claim.Service)
-	home := c.index.HomeOf(c.s, claim)
-	gone := home.Node == nil || claims.Contradicted(claim.Check)
-	switch {
-	case claims.LeftBehind(claim), claim.Check == skep.VolumeClaim_DISCARDED, !exists && gone:
-	case path.IsAbs(claim.Volume):
-		if exists {
-			c.addFolder(svc, claim, true)
+func (c *collector) addData(data *claims.Data) {
+	for _, claimed := range data.Copies {
+		svc, _ := c.s.Services.Named(claimed.Claim.Service)
+		if !path.IsAbs(claimed.Claim.Volume) {
+			c.addVolume(data.ID, svc, claimed)
+		} else if i := c.addFolder(data.ID, svc, claimed.Claim); i != nil {
+			i.Claims = append(i.Claims, claimed.Claim)
 		}
-	default:
-		c.addVolume(svc, home)
 	}
 }
 
 // addVolume adds a claimed volume. svc may be nil.
-func (c *collector) addVolume(svc *api.Service, home claims.Home) {
-	claim := home.Claim
-	reported := c.index.Volume(home.NodeID(), claim.Volume)
-	absent := !claim.Seen && reported == nil && c.index.Reports(home.Node)
-	if absent && claim.State != skep.VolumeClaim_IN_USE && !claims.Contradicted(claim.Check) {
-		return // no task has created it yet
-	}
-	i, isNew := c.item(claim, home.Node)
+func (c *collector) addVolume(id string, svc *api.Service, claimed claims.Copy) {
+	claim := claimed.Claim
+	i, isNew := c.item(id, claim, claimed.Node)
 	if i.Claims = append(i.Claims, claim); !isNew {
 		return
 	}
@@ -183,38 +136,40 @@ func (c *collector) addVolume(svc *api.Service, home claims.Home) {
 			options = m.GetVolumeOptions()
 		}
 	}
-	i.Labels, i.Missing = options.GetLabels(), c.index.Contradiction(c.s, home)
-	i.Ambiguous = home.Check == skep.VolumeClaim_AMBIGUOUS
+	i.Labels = options.GetLabels()
+	if claimed.State.Contradicted() {
+		i.Missing = c.index.Reason(c.s, claimed)
+		i.Ambiguous = claimed.State == claims.Ambiguous
+	}
 	switch driver := options.GetDriverConfig().GetOptions(); {
 	case strings.Contains(driver["o"], "bind") && path.IsAbs(driver["device"]):
 		i.Path = path.Clean(driver["device"])
-	case len(driver) > 0 || reported.GetDefined():
+	case len(driver) > 0 || c.index.Volume(claimed.NodeID(), claim.Volume).GetDefined():
 		i.Obstacle = "it has driver options, so its data is elsewhere: back that up by other means, and " + howToExempt
 	}
 }
 
 const howToExempt = "set the service label " + state.BackupLabel + "=" + state.BackupOff
 
-// addFolder adds the source of a bind mount, unless the service lists others.
-func (c *collector) addFolder(svc *api.Service, claim *skep.VolumeClaim, stored bool) {
+// addFolder adds the source of a bind mount. It returns nil if the service lists others.
+func (c *collector) addFolder(id string, svc *api.Service, claim *skep.VolumeClaim) *Item {
 	listed, hasList := state.BackupPaths(labelsOf(svc))
 	if hasList && !slices.Contains(listed, path.Clean(claim.Volume)) {
-		return
+		return nil
 	}
 	n, _ := c.s.Nodes.Get(claim.NodeId) // nothing tells whether a machine that has joined again still has the folder
 	place := &skep.VolumeClaim{
-		Volume: path.Clean(claim.Volume), Service: claim.Service, NodeId: claim.NodeId, Hostname: claim.Hostname, DataId: claim.DataId,
+		Volume: path.Clean(claim.Volume), Service: claim.Service, NodeId: claim.NodeId, Hostname: claim.Hostname,
 	}
-	i, isNew := c.item(place, n)
-	if i.Path = i.Name; stored {
-		i.Claims = append(i.Claims, claim)
-	}
+	i, isNew := c.item(id, place, n)
+	i.Path = i.Name
 	if hasList {
 		i.Obstacle = ""
 	} else if isNew {
 		i.Obstacle = fmt.Sprintf("service %s does not say which of its bind mounts to save: if it is a Compose project's folder, "+
 			"deploy the stack again; otherwise list the paths, or none, in the service label %s", claim.Service, state.BackupPathsLabel)
 	}
+	return i
 }
 
 // addUnclaimed adds what svc mounts without a claim of its own.
@@ -231,12 +186,14 @@ func (c *collector) addUnclaimed(svc *api.Service) {
 		case m.GetType() == api.Mount_BIND && slices.Contains(listed, path.Clean(source)):
 			for _, id := range c.nodesOf(svc) {
 				n, _ := c.s.Nodes.Get(id)
-				c.addFolder(svc, &skep.VolumeClaim{Volume: source, Service: name, NodeId: id, Hostname: cmp.Or(state.NodeName(n), id)}, false)
+				folder := &skep.VolumeClaim{Volume: source, Service: name, NodeId: id, Hostname: cmp.Or(state.NodeName(n), id)}
+				c.addFolder(claims.DataID(folder), svc, folder)
 			}
 		case !claims.IsLocalVolume(m):
 		case model.IsGlobal(svc.GetSpec()):
 			if !m.GetReadonly() {
-				i, _ := c.item(&skep.VolumeClaim{Volume: source, Service: name}, nil)
+				everywhere := &skep.VolumeClaim{Volume: source, Service: name}
+				i, _ := c.item(claims.DataID(everywhere), everywhere, nil)
 				i.Obstacle = fmt.Sprintf("global service %s has one on every node: make the service replicated, or %s", name, howToExempt)
 			}
 		case model.Job(svc.GetSpec()): // it follows the claims of others

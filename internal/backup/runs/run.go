@@ -306,7 +306,7 @@ func (r *runner) judge(s *store.Snapshot) (good, failures []string) {
 		}
 	}
 	for _, c := range claims.List(s) { // a failover during the run does not undo a failure
-		if id := claims.DataID(c); claims.LeftBehind(c) && coverage.Result(s, id).Error != "" {
+		if id := claims.DataID(c); claims.StateOf(c).Left() && coverage.Result(s, id).Error != "" {
 			tried(id, c.Volume)
 		}
 	}
@@ -371,7 +371,7 @@ func forgetUnused(tx *store.Tx) error {
 	for _, i := range coverage.Items(tx.Snapshot) {
 		known[i.Id] = true
 	}
-	for _, c := range collection.VolumeClaims().All(tx.Snapshot) {
+	for _, c := range claims.List(tx.Snapshot) {
 		known[claims.DataID(c)] = true
 	}
 	unused := slices.DeleteFunc(collection.DataBackups().All(tx.Snapshot), func(b *skep.DataBackup) bool { return known[b.Id] })

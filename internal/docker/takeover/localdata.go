@@ -13,7 +13,7 @@ import (
 func (r *Report) checkLocalData(s *store.Snapshot) {
 	exposed := slices.DeleteFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
 		svc, _ := s.Services.Named(c.Service)
-		return c.State != skep.VolumeClaim_IN_USE || claims.Holds(s, svc) || !claims.CanLeave(s, svc, c.NodeId)
+		return !claims.InUse(c) || claims.Holds(s, svc) || !claims.CanLeave(s, svc, c.NodeId)
 	})
 	if len(exposed) > 0 {
 		r.warn("these tasks would leave their data behind if their node fails or is drained: %s: %s",

@@ -35,7 +35,7 @@ func explainLocalData(
 		return false
 	}
 	for _, h := range x.OutdatedFor(s, t) {
-		if reason := claims.Outdated(h); reason == t.GetStatus().GetErr() {
+		if reason := claims.WhyAvoided(h); reason == t.GetStatus().GetErr() {
 			e.Cause, e.Verdict = skep.TaskExplanation_LOCAL_DATA, fmt.Sprintf("The task does not start, because %s.", reason)
 			e.Next = "to delete that copy and start with an empty volume, " + claims.HowToRemove(s, h)
 			return true
@@ -55,7 +55,7 @@ func explainLocalData(
 	}
 	home := homes[0]
 	_, forgotten := x.ForgottenUser(s, home.Node, t)
-	contradicted := slices.IndexFunc(homes, func(h claims.Home) bool { return h.Held && claims.Contradicted(h.Check) })
+	contradicted := slices.IndexFunc(homes, func(h claims.Home) bool { return h.Held && h.State.Contradicted() })
 	switch {
 	case reason == "":
 		e.Cause = skep.TaskExplanation_PREDECESSOR
@@ -64,7 +64,7 @@ func explainLocalData(
 		return true
 	case contradicted >= 0:
 		h := homes[contradicted]
-		e.Next = WithRestore(s, h.Claim, now, claims.WaysOut(s, h.Claim, h.Check))
+		e.Next = WithRestore(s, h.Claim, now, x.Advice(s, h.Copy))
 	case forgotten != "":
 		e.Next = "wait for the engine to stop that container, or stop it on " + home.Claim.Hostname
 	case home.Held:

@@ -147,11 +147,11 @@ func dataNodes(s *store.Snapshot, spec *api.ServiceSpec) []string {
 	var own, shared, reported []string
 	for _, c := range claims.List(s) {
 		switch {
-		case claims.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED || !object.MountsSource(mounts, c.Volume):
+		case !claims.StateOf(c).Places() || !object.MountsSource(mounts, c.Volume):
 		case c.Service == spec.Annotations.Name:
-			own = append(own, index.HomeOf(s, c).NodeID())
+			own = append(own, index.CopyOf(s, c).NodeID())
 		default:
-			shared = append(shared, index.HomeOf(s, c).NodeID())
+			shared = append(shared, index.CopyOf(s, c).NodeID())
 		}
 	}
 	for n := range s.Nodes.All() {

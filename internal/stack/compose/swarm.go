@@ -8,6 +8,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
+	"skep/internal/volumes/claims"
 )
 
 // nodePin, followed by a node's ID, is the constraint that keeps a service with its bind mounts.
@@ -29,7 +30,7 @@ type Swarm struct {
 func (w Swarm) hasVolume(name string) bool {
 	return w.mountsVolume(name) || slices.Contains(w.Volumes, name) ||
 		slices.ContainsFunc(w.Claims, func(c *skep.VolumeClaim) bool {
-			return c.Volume == name && c.Check != skep.VolumeClaim_DISCARDED
+			return c.Volume == name && claims.StateOf(c) != claims.Discarded
 		})
 }
 
@@ -67,7 +68,7 @@ func (w Swarm) boundPaths(services []string) []nodePath {
 		}
 	}
 	for _, c := range w.Claims {
-		if path.IsAbs(c.Volume) && c.State != skep.VolumeClaim_LEFT_BEHIND && slices.Contains(services, c.Service) {
+		if path.IsAbs(c.Volume) && !claims.StateOf(c).Left() && slices.Contains(services, c.Service) {
 			found = append(found, nodePath{c.NodeId, c.Volume})
 		}
 	}

@@ -24,7 +24,7 @@ func (s *simulation) abandonedFolders(svc *api.Service) []volumeNote {
 	}
 	stack, name := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel], store.NameOf(svc)
 	claimed := slices.DeleteFunc(claims.List(s.Before), func(c *skep.VolumeClaim) bool {
-		return c.Service != name || claims.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED
+		return c.Service != name || !claims.StateOf(c).Places()
 	})
 	mounts := object.MountsOf(svc.GetSpec().GetTask())
 	old, _ := s.Before.Services.Named(name)
@@ -55,7 +55,7 @@ func (s *simulation) abandonedInnerFolders(svc *api.Service) []volumeNote {
 	var notes []volumeNote
 	for _, c := range claims.List(s.Before) {
 		outer := slices.IndexFunc(mounts, func(m *api.Mount) bool { return compose.IsInnerFolder(stack, c.Volume, m.Source) })
-		if outer < 0 || object.MountsSource(mounts, c.Volume) || claims.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED {
+		if outer < 0 || object.MountsSource(mounts, c.Volume) || !claims.StateOf(c).Places() {
 			continue
 		}
 		uses := func(other *api.Service) bool {

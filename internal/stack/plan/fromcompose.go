@@ -60,7 +60,7 @@ func (s *simulation) hasVolume(name string) bool {
 		}
 	}
 	return slices.ContainsFunc(claims.List(s.Before), func(c *skep.VolumeClaim) bool {
-		return c.Volume == name && c.Check != skep.VolumeClaim_DISCARDED
+		return c.Volume == name && claims.StateOf(c) != claims.Discarded
 	})
 }
 

@@ -23,8 +23,7 @@ type claimChanges struct {
 func compareClaims(before, after *store.Snapshot) *claimChanges {
 	changes := &claimChanges{claims.NewIndex(before), claims.NewIndex(after), map[string][]*skep.VolumeClaim{}}
 	for _, c := range claims.List(after) {
-		_, existed := before.Resources.Get(state.VolumeClaimID(c))
-		if c.State == skep.VolumeClaim_LEFT_BEHIND && !existed && !c.Lost {
+		if claims.StateOf(c) == claims.LeftBehind && !claims.Stored(before, c) {
 			changes.leftBehind[c.Service] = append(changes.leftBehind[c.Service], c)
 		}
 	}
@@ -50,9 +49,9 @@ func (s *simulation) dataWarnings(svc *api.Service) []string {
 		// A job that runs away from its data again leaves no new record.
 		for _, home := range append(s.claims.before.Homes(after, t), s.claims.after.Homes(after, t)...) {
 			switch {
-			case claims.Contradicted(home.Check):
+			case home.State.Contradicted():
 				warnings = append(warnings, fmt.Sprintf("it starts without its data, because %s: %s",
-					s.claims.before.Contradiction(s.Before, home), claims.HowToHold))
+					s.claims.before.Reason(s.Before, home.Copy), claims.HowToHold))
 			case home.NodeID() != t.NodeId && !home.Found:
 				left = append(left, home.Claim)
 			}

@@ -56,7 +56,7 @@ func TestJobAwayFromLocalData(t *testing.T) {
 	f.MustApply(stacktest.ServicePart(db), stacktest.ServicePart(backup), stacktest.ServicePart(oneOff))
 	claimed := claims.List(f.Store.Read())
 	got := claims.Summary(claimed)
-	if got != "backup (volume data on n0), db.1 (volume data on n0)" || !claims.LeftBehind(claimed[0]) {
+	if got != "backup (volume data on n0), db.1 (volume data on n0)" || !claims.StateOf(claimed[0]).Left() {
 		t.Errorf("want the claim of db and a record that backup ran without its data: %v", claimed)
 	}
 }

@@ -110,7 +110,7 @@ func (s *simulation) missingExternal(svc *api.Service, name string) []volumeNote
 			silent = append(silent, state.NodeName(n))
 		}
 	}
-	claimed := func(c *skep.VolumeClaim) bool { return c.Volume == name && !claims.Contradicted(c.Check) }
+	claimed := func(c *skep.VolumeClaim) bool { return c.Volume == name && !claims.StateOf(c).Contradicted() }
 	switch remedy := "correct its name, or run 'docker volume create " + name + "' on a node"; {
 	case !heard || len(silent) > 0 && slices.ContainsFunc(claims.List(s.Before), claimed):
 		return nil
@@ -140,12 +140,12 @@ func (s *simulation) emptyStarts(after *store.Snapshot, svc *api.Service, t *api
 	x := s.claims.before
 	n, _ := after.Nodes.Get(t.NodeId)
 	var warnings []string
-	for _, h := range x.Discarded(s.Before, svc, t) {
+	for _, h := range x.DiscardedFor(s.Before, svc, t) {
 		outcome := "it starts with an empty one"
 		if x.Volume(n.GetId(), h.Claim.Volume) != nil {
 			outcome = "it starts with the new volume of that name on " + state.NodeName(n)
 		}
-		warnings = append(warnings, x.Contradiction(s.Before, h)+": "+outcome)
+		warnings = append(warnings, x.Reason(s.Before, h)+": "+outcome)
 	}
 	for _, m := range claims.Mounts(svc, t) {
 		name := m.NameOn(n)

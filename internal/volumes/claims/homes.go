@@ -13,27 +13,11 @@ import (
 
 // Home is the place of some of a task's data.
 type Home struct {
-	// Claim is not stored if Found is set.
-	Claim *skep.VolumeClaim
-	// Node is nil if it was removed.
-	Node  *api.Node
-	Check skep.VolumeClaim_Check
-	// Found means that the node has reported the volume, and no slot has claimed it.
+	Copy
+	// Found means that the node has reported the volume, and no slot has claimed it. The claim is then made up.
 	Found bool
-	// Held means that the task does not start without this data. Only [Index.Homes] sets it.
+	// Held means that the task does not start without this data.
 	Held bool
-}
-
-// NodeID returns the ID of the node, even if it was removed.
-func (h Home) NodeID() string { return cmp.Or(h.Node.GetId(), h.Claim.GetNodeId()) }
-
-// HomeOf returns the node of a claim, and what that node reports about it.
-func (x *Index) HomeOf(s *store.Snapshot, c *skep.VolumeClaim) Home {
-	h := Home{Claim: c, Node: x.nodeOf(s, c)}
-	if !LeftBehind(c) {
-		h.Check = x.check(s, h)
-	}
-	return h
 }
 
 // Homes returns the places of the data of t. The first one decides: the claims of its own slot come before those
@@ -44,7 +28,7 @@ func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
 	var unclaimed []Mount
 	for _, m := range Mounts(svc, t) {
 		if h, claimed := x.claimed(s, svc, t, m); claimed {
-			homes = append(homes, h)
+			homes = append(homes, Home{Copy: h})
 		} else {
 			unclaimed = append(unclaimed, m)
 		}
@@ -56,9 +40,9 @@ func (x *Index) Homes(s *store.Snapshot, t *api.Task) []Home {
 	for i, h := range homes {
 		owner, _ := s.Services.Named(h.Claim.Service)
 		followsHeld := !settled && !ofJob(h.Claim) && Holds(s, owner)
-		// The default policy accepts an empty volume when a node fails, but no guess among several copies.
-		undecided := h.Check == skep.VolumeClaim_OUTDATED || h.Check == skep.VolumeClaim_AMBIGUOUS
-		homes[i].Held = holds || !choseMove(svc) && (followsHeld || undecided) || heldByMove(s, t, h) || heldForRestore(s, t, h)
+		undecided := h.State.rule().start == waitsUnlessMove
+		heldByDefault := !choseMove(svc) && (followsHeld || undecided)
+		homes[i].Held = holds || heldByDefault || heldByMove(s, t, h) || heldForRestore(s, t, h)
 	}
 	slices.SortStableFunc(homes, func(a, b Home) int {
 		return cmp.Or(compareBool(!own(a), !own(b)), compareBool(ofJob(a.Claim), ofJob(b.Claim)),
@@ -81,21 +65,21 @@ func choseMove(svc *api.Service) bool {
 }
 
 // claimed returns the claim that places m for t: that of its own slot, or else one that it follows.
-func (x *Index) claimed(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) (Home, bool) {
+func (x *Index) claimed(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) (Copy, bool) {
 	if c := x.own(svc, t, m); c != nil && !ofJob(c) {
-		if h := x.HomeOf(s, c); h.Check != skep.VolumeClaim_DISCARDED {
+		if h := x.CopyOf(s, c); h.State != Discarded {
 			return h, true
 		}
 	}
 	return x.follow(s, svc, t, m)
 }
 
-// Discarded returns the claims that would place t if their volumes had not been deleted on purpose.
-func (x *Index) Discarded(s *store.Snapshot, svc *api.Service, t *api.Task) []Home {
-	var homes []Home
+// DiscardedFor returns the claims that would place t if their volumes had not been deleted on purpose.
+func (x *Index) DiscardedFor(s *store.Snapshot, svc *api.Service, t *api.Task) []Copy {
+	var homes []Copy
 	for _, m := range Mounts(svc, t) {
 		if c := x.own(svc, t, m); c != nil {
-			if h := x.HomeOf(s, c); h.Check == skep.VolumeClaim_DISCARDED {
+			if h := x.CopyOf(s, c); h.State == Discarded {
 				homes = append(homes, h)
 			}
 		}
@@ -124,7 +108,7 @@ func (x *Index) find(s *store.Snapshot, svc *api.Service, t *api.Task, mounts []
 			return cmp.Or(compareBool(a.GetId() != beside, b.GetId() != beside), cmp.Compare(count[b], count[a]),
 				compareBool(!canStart(s, a, t), !canStart(s, b, t)))
 		})
-		homes = append(homes, Home{Claim: claimOn(s, n, m, keyOf(svc, t, m)), Node: n, Found: true})
+		homes = append(homes, Home{Copy: Copy{Claim: claimOn(s, n, m, keyOf(svc, t, m)), Node: n}, Found: true})
 	}
 	return homes
 }

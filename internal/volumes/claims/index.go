@@ -2,6 +2,7 @@ package claims
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -81,7 +82,7 @@ func (x *Index) applyClaim(prev, cur *api.Resource) {
 		return
 	}
 	bySource := x.bySource
-	if LeftBehind(c) {
+	if isRecord(c) {
 		bySource = x.leftBySource
 	}
 	if bySource[c.Source] == nil {
@@ -95,8 +96,20 @@ func (x *Index) applyClaim(prev, cur *api.Resource) {
 	}
 }
 
-// LeftBehind reports whether c only records where a slot had its data before it moved.
-func LeftBehind(c *skep.VolumeClaim) bool { return c.GetState() == skep.VolumeClaim_LEFT_BEHIND }
+// all returns the claims that decide placement, in a fixed order.
+func (x *Index) all() []*skep.VolumeClaim { return sorted(x.bySource) }
+
+// records returns the records of the copies that slots have left, in a fixed order.
+func (x *Index) records() []*skep.VolumeClaim { return sorted(x.leftBySource) }
+
+func sorted(bySource map[string]map[string]*skep.VolumeClaim) []*skep.VolumeClaim {
+	var all []*skep.VolumeClaim
+	for _, byID := range bySource {
+		all = slices.AppendSeq(all, maps.Values(byID))
+	}
+	slices.SortFunc(all, compareClaims)
+	return all
+}
 
 func ofJob(c *skep.VolumeClaim) bool { return c.GetSlot() == 0 }
 
@@ -146,48 +159,48 @@ func follows(svc *api.Service, m Mount) bool {
 }
 
 // follow chooses among the claims to m for a job, or for a slot that has no claim of its own.
-func (x *Index) follow(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) (h Home, found bool) {
+func (x *Index) follow(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) (_ Copy, found bool) {
 	if !follows(svc, m) {
-		return Home{}, false
+		return Copy{}, false
 	}
 	type candidate struct {
-		Home
+		Copy
 		drawbacks []bool // the most serious first
 	}
 	var candidates []candidate
 	for _, c := range x.bySource[m.Source] {
-		home := x.HomeOf(s, c)
+		home := x.CopyOf(s, c)
 		owner, exists := s.Services.Named(c.Service)
 		excluded := home.Node != nil && !model.MeetsConstraints(home.Node, t.GetSpec().GetPlacement())
 		// Services that constraints keep apart only share a name. A job is there for the service's data.
 		servesOwner := model.Job(svc.GetSpec()) && !ofJob(c)
 		apart := excluded && exists && owner.GetId() != svc.GetId() && !servesOwner
-		if apart || home.Check == skep.VolumeClaim_DISCARDED {
+		if apart || home.State == Discarded {
 			continue
 		}
 		idle := owner.GetSpec().GetReplicated().GetReplicas() == 0
-		drawbacks := []bool{ofJob(c), excluded, idle, Contradicted(home.Check), owner.GetId() != svc.GetId()}
+		drawbacks := []bool{ofJob(c), excluded, idle, home.State.Contradicted(), owner.GetId() != svc.GetId()}
 		candidates = append(candidates, candidate{home, drawbacks})
 	}
 	if len(candidates) == 0 {
-		return Home{}, false
+		return Copy{}, false
 	}
 	return slices.MinFunc(candidates, func(a, b candidate) int {
 		return cmp.Or(slices.CompareFunc(a.drawbacks, b.drawbacks, compareBool),
 			cmp.Compare(generation(b.Claim), generation(a.Claim)), compareClaims(a.Claim, b.Claim))
-	}).Home, true
+	}).Copy, true
 }
 
 // Companions returns the nodes to which other services have moved from the home of t, so that
 // services that share a volume also fail over together.
-func (x *Index) Companions(s *store.Snapshot, t *api.Task, home Home) []string {
+func (x *Index) Companions(s *store.Snapshot, t *api.Task, home Copy) []string {
 	if svc, _ := s.Services.Get(t.GetServiceId()); !follows(svc, Mount{}) {
 		return nil
 	}
 	var nodes []string
 	for _, c := range x.bySource[home.Claim.Source] {
 		if _, left := s.Resources.Get(state.VolumeClaimID(leftOn(home.Claim, c))); left {
-			nodes = append(nodes, x.HomeOf(s, c).NodeID())
+			nodes = append(nodes, x.CopyOf(s, c).NodeID())
 		}
 		if owner, exists := s.Services.Named(c.Service); exists && c.NodeId == home.Claim.NodeId {
 			for o := range s.TasksInSlot(owner.GetId(), c.Slot) { // a start-first move has not taken the claim yet

@@ -35,7 +35,7 @@ func (x *Index) nextGeneration(c *skep.VolumeClaim, now time.Time) uint64 {
 func edited(c *skep.VolumeClaim) *skep.VolumeClaim {
 	next := proto.CloneOf(c)
 	next.Generation, next.Since, next.Check = generation(c), nil, skep.VolumeClaim_UNVERIFIED
-	if !LeftBehind(c) {
+	if !isRecord(c) {
 		next.State = skep.VolumeClaim_IDLE
 	}
 	return next
@@ -53,6 +53,9 @@ func keyFor(m *skep.VolumeMark) *skep.VolumeClaim {
 func sameSlot(a, b *skep.VolumeMark) bool {
 	return a.Source == b.Source && a.Service == b.Service && a.Slot == b.Slot
 }
+
+// isCurrent reports whether a mark, which may be nil, says that its slot still uses the volume.
+func isCurrent(m *skep.VolumeMark) bool { return !m.GetReleased() && m.GetLeftFor() == "" }
 
 // markOf returns the mark that the slot of c has on v, or nil.
 func markOf(v *skep.ReportedVolume, c *skep.VolumeClaim) *skep.VolumeMark {

@@ -3,7 +3,6 @@ package claims
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -73,57 +72,6 @@ func heldByMove(s *store.Snapshot, t *api.Task, h Home) bool {
 		}
 	}
 	return state.StoppedForData(last) && !model.NodeLost(h.Node)
-}
-
-// Copied returns the writes that move claims to n, which has a copy of their data. Each leaves a record of its
-// outdated copy. volumeIDs holds the IDs of the copies by name. Without one, a claim gets its ID from the next report.
-func Copied(s *store.Snapshot, claims []*skep.VolumeClaim, n *api.Node, volumeIDs map[string]string, now time.Time) Updates {
-	var u Updates
-	for _, c := range collection.VolumeClaims().All(s) {
-		replaced := slices.ContainsFunc(claims, func(o *skep.VolumeClaim) bool { return o.Volume == c.Volume })
-		if replaced && c.Copied && c.NodeId == n.GetId() {
-			u.Delete = append(u.Delete, state.VolumeClaimID(c))
-		}
-	}
-	for _, c := range claims {
-		next := MovedTo(s, c, n, now)
-		next.DataId, next.VolumeId = sharedDataID(claims, c), volumeIDs[c.Volume]
-		outdated := leftOn(c, next)
-		outdated.Copied = true
-		u.Put = append(u.Put, next, outdated)
-	}
-	return u
-}
-
-// OutdatedCopy returns a record that a move has copied a volume away from a node, or nil. It is also nil if anything
-// has claimed that volume since.
-func OutdatedCopy(claims []*skep.VolumeClaim, volume, nodeID string) *skep.VolumeClaim {
-	var found *skep.VolumeClaim
-	for _, c := range claims {
-		switch {
-		case c.Volume != volume || c.NodeId != nodeID:
-		case !c.Copied:
-			return nil
-		case found == nil:
-			found = c
-		}
-	}
-	return found
-}
-
-// Superseded reports whether a node confirms that it has the data that was moved from an outdated copy. If not, that
-// copy may be the last, as when its slot has started empty since. claims comes from [List].
-func Superseded(claims []*skep.VolumeClaim, outdated *skep.VolumeClaim) bool {
-	return slices.ContainsFunc(claims, func(c *skep.VolumeClaim) bool {
-		confirmed := c.Check == skep.VolumeClaim_VERIFIED && c.Doubt == skep.VolumeClaim_NONE
-		return confirmed && c.Source == outdated.Source && DataID(c) == DataID(outdated)
-	})
-}
-
-// Marked reports whether the node of c has reported its volume with the record that a restored swarm would need.
-func (x *Index) Marked(c *skep.VolumeClaim) bool {
-	v := x.Volume(c.NodeId, c.Volume)
-	return c.VolumeId != "" && c.VolumeId == v.GetRecord().GetId() && (ofJob(c) || markOf(v, c).GetGeneration() == generation(c))
 }
 
 // AwaitedChange returns why t must not start while its data is being moved or restored, or "".

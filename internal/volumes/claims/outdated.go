@@ -14,75 +14,108 @@ import (
 
 // OutdatedFor returns the outdated copies that t would mount on their nodes, because no claim places it. They are
 // what moves and restores have left of the data of other slots. t may be global.
-func (x *Index) OutdatedFor(s *store.Snapshot, t *api.Task) []Home {
+func (x *Index) OutdatedFor(s *store.Snapshot, t *api.Task) []Copy {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	global := model.IsGlobal(svc.GetSpec())
-	var copies []Home
+	var copies []Copy
 	for _, mount := range t.GetSpec().GetContainer().GetMounts() {
 		m, lasting := expand(mount.GetSource(), svc, t)
 		if !IsLocalVolume(mount) || !lasting || !global && x.Claims(s, svc, t, m) {
 			continue
 		}
-		for _, c := range x.outdatedCopies(s, m) {
+		for _, c := range x.supersededCopies(s, m) {
 			// A slot that has released its later copy may return to its own. One that has discarded it starts empty.
-			own := !global && c.Service == store.NameOf(svc) && c.Slot == t.GetSlot() && x.own(svc, t, m) == nil
-			if h := x.HomeOf(s, c); !own && h.Node != nil && !x.ClaimedOn(s, m.Source, h.Node) {
-				copies = append(copies, h)
+			sameSlot := !global && c.Claim.Service == store.NameOf(svc) && c.Claim.Slot == t.GetSlot()
+			mayReturn := sameSlot && x.own(svc, t, m) == nil
+			if !mayReturn && c.Node != nil && !x.ClaimedOn(s, m.Source, c.Node) {
+				copies = append(copies, c)
 			}
 		}
 	}
 	return copies
 }
 
-// outdatedCopies returns the records of the copies of m that a later one has replaced, unless a report shows that
-// they are gone. A restored swarm may have only the marks on such a volume, for which the record is made up.
-func (x *Index) outdatedCopies(s *store.Snapshot, m Mount) []*skep.VolumeClaim {
-	var records []*skep.VolumeClaim
+// supersededCopies returns the copies of m that a later one has replaced, unless a report shows that they are gone.
+func (x *Index) supersededCopies(s *store.Snapshot, m Mount) []Copy {
+	var copies []Copy
 	for _, id := range slices.Sorted(maps.Keys(x.leftBySource[m.Source])) {
-		if c := x.leftBySource[m.Source][id]; (c.Copied || c.Restored) && !x.gone(x.HomeOf(s, c)) {
-			records = append(records, c)
+		if c := x.CopyOf(s, x.leftBySource[m.Source][id]); c.State.Superseded() && !x.Gone(c) {
+			copies = append(copies, c)
 		}
 	}
-	current := func(mark *skep.VolumeMark) bool { return mark.LeftFor == "" || mark.Released }
 	for _, n := range x.reportingNodes(s) {
-		marks := x.Volume(n.GetId(), m.NameOn(n)).GetRecord().GetMarks()
-		if len(marks) > 0 && !slices.ContainsFunc(marks, current) && x.Successor(s, n) == n && !x.leftOnNode(s, m.Source, n) {
-			c := claimOn(s, n, m, keyFor(marks[0]))
-			c.State = skep.VolumeClaim_LEFT_BEHIND
-			records = append(records, c)
+		if c, found := x.MarkedCopy(s, n, m); found {
+			copies = append(copies, c)
 		}
 	}
-	return records
+	return copies
 }
 
-// gone reports whether the node of a record has reported that it no longer has that volume.
-func (x *Index) gone(h Home) bool {
-	report, v := x.Inventory(h.NodeID()).GetReport(), x.Volume(h.NodeID(), h.volume())
-	if v == nil {
-		return report != nil && !report.Incomplete
+// MarkedCopy returns the copy of m on n if its marks say that every slot has left it, and the swarm has no record of
+// that, as after its restore. The copy's record is made up.
+func (x *Index) MarkedCopy(s *store.Snapshot, n *api.Node, m Mount) (_ Copy, found bool) {
+	marks := x.Volume(n.GetId(), m.NameOn(n)).GetRecord().GetMarks()
+	usable := func(mark *skep.VolumeMark) bool { return mark.LeftFor == "" || mark.Released }
+	if len(marks) == 0 || slices.ContainsFunc(marks, usable) {
+		return Copy{}, false
 	}
-	return !v.Unreadable && h.Claim.VolumeId != "" && v.GetRecord().GetId() != h.Claim.VolumeId
+	if x.Successor(s, n) != n || x.leftOnNode(s, m.Source, n) {
+		return Copy{}, false
+	}
+	record := claimOn(s, n, m, keyFor(marks[0]))
+	record.State = skep.VolumeClaim_LEFT_BEHIND
+	return Copy{Claim: record, Node: n, State: evidence{record: true, onlyMarked: true}.state()}, true
 }
 
 // ClaimedOn reports whether a slot or a job has a claim to the volume of a source on n.
 func (x *Index) ClaimedOn(s *store.Snapshot, source string, n *api.Node) bool {
-	for _, c := range x.bySource[source] {
-		if h := x.HomeOf(s, c); h.Node == n && h.Check != skep.VolumeClaim_DISCARDED {
+	for _, claim := range x.bySource[source] {
+		if c := x.CopyOf(s, claim); c.Node == n && c.State.Places() {
 			return true
 		}
 	}
 	return false
 }
 
-// Outdated says why a task does not start on the node of h, which comes from [Index.OutdatedFor].
-func Outdated(h Home) string {
-	return fmt.Sprintf("volume %s on node %s is an outdated copy of the data of %s", h.Claim.Volume, h.Claim.Hostname, SlotName(h.Claim))
+// OutdatedCopy returns a record that a move has copied a volume away from a node, or nil. It is also nil if anything
+// has claimed that volume since. listed comes from [List].
+func OutdatedCopy(listed []*skep.VolumeClaim, volume, nodeID string) *skep.VolumeClaim {
+	var found *skep.VolumeClaim
+	for _, c := range listed {
+		switch {
+		case c.Volume != volume || c.NodeId != nodeID:
+		case StateOf(c) != SupersededByMove:
+			return nil
+		case found == nil:
+			found = c
+		}
+	}
+	return found
 }
 
-// HowToRemove tells an operator how to delete the outdated copy of h.
-func HowToRemove(s *store.Snapshot, h Home) string {
-	if h.Claim.Copied {
-		return "run '" + command(s, "discard", h.Claim) + "'"
+// SafeToDelete reports whether every write in c is known to be elsewhere: a node confirms that it has the data that
+// was moved from there. If not, c may be the last copy, as when its slot has started empty since.
+func (x *Index) SafeToDelete(s *store.Snapshot, c Copy) bool {
+	if c.State.rule().deletion != safeOnceArrived {
+		return false
 	}
-	return fmt.Sprintf("run 'docker volume rm %s' on %s", escape.Argument(h.Claim.Volume), h.Claim.Hostname)
+	for _, successor := range x.bySource[c.Claim.Source] {
+		if DataID(successor) == DataID(c.Claim) && x.CopyOf(s, successor).State == Current {
+			return true
+		}
+	}
+	return false
+}
+
+// WhyAvoided says why a task does not start on the node of c, which comes from [Index.OutdatedFor].
+func WhyAvoided(c Copy) string {
+	return fmt.Sprintf("volume %s on node %s is an outdated copy of the data of %s", c.Claim.Volume, c.Claim.Hostname, SlotName(c.Claim))
+}
+
+// HowToRemove tells an operator how to delete an outdated copy.
+func HowToRemove(s *store.Snapshot, c Copy) string {
+	if c.State == SupersededByMove {
+		return "run '" + command(s, "discard", c.Claim) + "'"
+	}
+	return fmt.Sprintf("run 'docker volume rm %s' on %s", escape.Argument(c.Claim.Volume), c.Claim.Hostname)
 }

@@ -1,13 +1,10 @@
 package claims
 
 import (
-	"crypto/sha256"
-	"encoding/base32"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -15,35 +12,6 @@ import (
 	"skep/internal/state/collection"
 	"skep/store"
 )
-
-// DataID returns the identity that the data of a claim has in backups. It stays the same when the data is moved or
-// restored, and changes when the slot starts with other data.
-func DataID(c *skep.VolumeClaim) string {
-	switch {
-	case c.DataId != "":
-		return c.DataId
-	case c.VolumeId != "":
-		return c.VolumeId
-	}
-	return HashedDataID(c.NodeId, path.Clean(c.Volume)) // a folder has no record
-}
-
-// sharedDataID returns the identity of the volume of c, among some claims on its node. A slot that has come to a volume
-// after its move or restore does not have that in its own claim.
-func sharedDataID(claims []*skep.VolumeClaim, c *skep.VolumeClaim) string {
-	for _, o := range claims {
-		if o.Volume == c.Volume && o.DataId != "" {
-			return o.DataId
-		}
-	}
-	return DataID(c)
-}
-
-// HashedDataID returns an identity for data that is known only by some facts about it.
-func HashedDataID(facts ...string) string {
-	sum := sha256.Sum256([]byte(strings.Join(facts, " ")))
-	return base32.StdEncoding.EncodeToString(sum[:15])
-}
 
 // Within reports whether file is dir or lies below it. It is false if dir is empty.
 func Within(file, dir string) bool {
@@ -93,7 +61,8 @@ func (x *Index) awaitedProof(s *store.Snapshot, t *api.Task) string {
 	for _, h := range x.Homes(s, t) {
 		// No report ever ends the doubt about a folder or an unpaired engine, so they wait only until the backups resume.
 		waits := plan.GetSchedule().GetSuspended() || h.Claim.Seen && !isBind(h.Claim.Source)
-		if waits && h.Claim.Doubt == skep.VolumeClaim_RESTORED && h.rejoined() && h.Check == skep.VolumeClaim_UNVERIFIED {
+		unproven := h.State == Unconfirmed && !h.verified
+		if waits && unproven && FromBackup(h.Claim) && h.rejoined() {
 			return fmt.Sprintf("node %s has joined the restored swarm as a new node, and has not confirmed that it has %s",
 				h.Claim.Hostname, DataName(h.Claim.Volume))
 		}
@@ -112,34 +81,5 @@ func Restores(s *store.Snapshot, name string) []*skep.VolumeRestore {
 // or is expected to be. The latter holds in a restored swarm with backups, until the nodes have confirmed the claim.
 func heldForRestore(s *store.Snapshot, t *api.Task, h Home) bool {
 	_, hasBackups := s.Resources.Get(state.BackupPlanKind)
-	return hasBackups && (h.Claim.Doubt == skep.VolumeClaim_RESTORED || restoreOf(s, t) != nil)
-}
-
-// Replaced returns the writes that move claims to n, where d has just been restored. volumeID is the ID of the
-// volume that has received it. If it is empty, the claims get their ID from the next report.
-func Replaced(s *store.Snapshot, claims []*skep.VolumeClaim, d *skep.NodeData, n *api.Node, volumeID string, now time.Time) Updates {
-	var u Updates
-	x, dataID := NewIndex(s), d.Snapshot.GetDataId()
-	for _, c := range collection.VolumeClaims().All(s) {
-		switch {
-		case !LeftBehind(c) || c.Volume != d.Name:
-		case x.nodeOf(s, c) == n, c.Lost && DataID(c) == dataID: // the record is about data that has been replaced
-			u.Delete = append(u.Delete, state.VolumeClaimID(c))
-		case DataID(c) == dataID && !c.Copied:
-			c = edited(c)
-			c.Restored = true
-			u.Put = append(u.Put, c)
-		}
-	}
-	for _, c := range claims {
-		next := MovedTo(s, c, n, now)
-		next.DataId, next.VolumeId, next.Seen = dataID, volumeID, d.Path == ""
-		u.Put = append(u.Put, next)
-		if h := x.HomeOf(s, c); h.Node != nil && h.Node != n && !Contradicted(h.Check) {
-			left := leftOn(c, next)
-			left.Restored = true
-			u.Put = append(u.Put, left)
-		}
-	}
-	return u
+	return hasBackups && (FromBackup(h.Claim) || restoreOf(s, t) != nil)
 }

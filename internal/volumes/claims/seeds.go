@@ -41,10 +41,10 @@ func LastRuns(s *store.Snapshot) []*api.Task {
 
 // Seeds returns the claims that the slot of t lacks because t has exited or its node is down. A job or a
 // migration gets none if it can follow another claim.
-func (x *Index) Seeds(s *store.Snapshot, t *api.Task, now time.Time) Updates {
+func (x *Index) Seeds(s *store.Snapshot, t *api.Task, now time.Time) Writes {
 	svc, _ := s.Services.Get(t.GetServiceId())
 	_, nodeExists := s.Nodes.Get(t.GetNodeId())
-	var u Updates
+	var u Writes
 	for _, m := range Mounts(svc, t) {
 		_, shared := x.follow(s, svc, t, m)
 		follower := shared && ranOnce(t)

@@ -80,20 +80,20 @@ func (x *Index) Claims(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount
 
 // Sibling returns the claim of another replica to m if the slot of t has none, preferably one on the node of t.
 // The result is zero otherwise.
-func (x *Index) Sibling(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) Home {
+func (x *Index) Sibling(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) Copy {
 	if model.Job(svc.GetSpec()) || x.Claims(s, svc, t, m) {
-		return Home{}
+		return Copy{}
 	}
-	var homes []Home
+	var homes []Copy
 	for _, c := range x.bySource[m.Source] {
-		if h := x.HomeOf(s, c); c.Service == store.NameOf(svc) && !ofJob(c) && h.Check != skep.VolumeClaim_DISCARDED {
+		if h := x.CopyOf(s, c); c.Service == store.NameOf(svc) && !ofJob(c) && h.State != Discarded {
 			homes = append(homes, h)
 		}
 	}
 	if len(homes) == 0 {
-		return Home{}
+		return Copy{}
 	}
-	return slices.MinFunc(homes, func(a, b Home) int {
+	return slices.MinFunc(homes, func(a, b Copy) int {
 		return cmp.Or(compareBool(a.NodeID() != t.GetNodeId(), b.NodeID() != t.GetNodeId()), compareClaims(a.Claim, b.Claim))
 	})
 }

@@ -3,7 +3,7 @@ package inventory
 import (
 	"cmp"
 	"fmt"
-	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -16,67 +16,91 @@ import (
 	"skep/store"
 )
 
-// The states of a volume besides the contradictions.
+// The states of a volume that is what it should be. Package claims names the others.
 const (
-	unclaimed  = "unclaimed"
-	outdated   = "outdated"
-	leftBehind = "left behind"
-	idle       = "idle"
-	inUse      = "in use"
+	unclaimed = "unclaimed"
+	idle      = "idle"
+	inUse     = "in use"
 )
 
-// precedence returns the rank of a state among those that one volume can have. A contradiction comes first.
-func precedence(state string) int {
-	if i := slices.Index([]string{unclaimed, outdated, leftBehind, idle, inUse}, state); i >= 0 {
-		return i
+// Of the states that its claims and its users give a volume, the one with the highest rank is listed.
+const (
+	rankUnclaimed = iota
+	rankSuperseded
+	rankLeftBehind
+	rankIdle
+	rankInUse
+	rankContradicted
+)
+
+// stateOf returns the state that one claim or record gives a volume.
+func stateOf(c claims.Copy) (word string, rank int) {
+	switch {
+	case c.State.Contradicted():
+		return c.State.String(), rankContradicted
+	case c.State == claims.SupersededByMove:
+		return c.State.String(), rankSuperseded
+	case c.State.Left():
+		return c.State.String(), rankLeftBehind
+	case claims.InUse(c.Claim):
+		return inUse, rankInUse
 	}
-	return 4
+	return idle, rankIdle
+}
+
+// entry is a volume with the rank of its state.
+type entry struct {
+	*skep.LocalVolume
+	rank int
 }
 
 type volumeKey struct{ name, nodeID string }
 
 // list merges the reported volumes with the claims.
 func list(s *store.Snapshot) *skep.ListLocalVolumesResponse {
-	x, response, volumes := claims.NewIndex(s), &skep.ListLocalVolumesResponse{}, map[volumeKey]*skep.LocalVolume{}
+	x, response, volumes := claims.NewIndex(s), &skep.ListLocalVolumesResponse{}, map[volumeKey]*entry{}
 	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
 		n := m.Engine
 		if gap := gapOf(x, m); gap != "" {
 			response.Warnings = append(response.Warnings, fmt.Sprintf("node %s: %s", state.NodeName(n), gap))
 		}
-		for _, v := range x.Inventory(n.GetId()).GetReport().GetVolumes() {
-			if x.Successor(s, n) == n {
-				volumes[volumeKey{v.Name, n.GetId()}] = reported(s, n, v, x.Reports(n))
-			}
-		}
-	}
-	for _, c := range claims.List(s) {
-		if c.Lost || c.Check == skep.VolumeClaim_DISCARDED || strings.HasPrefix(c.Volume, "/") {
+		if x.Successor(s, n) != n {
 			continue
 		}
-		h := x.HomeOf(s, c)
-		key := volumeKey{c.Volume, h.NodeID()}
-		v := cmp.Or(volumes[key], &skep.LocalVolume{Name: c.Volume, NodeId: key.nodeID, Hostname: c.Hostname, State: unclaimed})
-		claimed := strings.ReplaceAll(strings.ToLower(c.State.String()), "_", " ")
-		if c.Copied {
-			claimed = outdated
+		for _, v := range x.Inventory(n.GetId()).GetReport().GetVolumes() {
+			e := &entry{LocalVolume: reported(s, n, v, x.Reports(n))}
+			if e.State == inUse {
+				e.rank = rankInUse
+			} else if c, left := x.MarkedCopy(s, n, claims.Mount{Source: v.Name}); left {
+				e.State = c.State.String()
+			}
+			volumes[volumeKey{v.Name, n.GetId()}] = e
 		}
-		if claims.Contradicted(c.Check) {
-			claimed, v.Verified = strings.ToLower(c.Check.String()), x.Reports(h.Node)
-		}
-		if precedence(claimed) > precedence(v.State) {
-			v.State = claimed
-		}
-		v.Users, volumes[key] = append(v.Users, claims.SlotName(c)), v
 	}
-	for key, v := range volumes {
-		left := func(m *skep.VolumeMark) bool { return m.LeftFor != "" }
-		if v.State == unclaimed && slices.ContainsFunc(x.Volume(key.nodeID, key.name).GetRecord().GetMarks(), left) {
-			v.State = outdated
+	for _, claim := range claims.List(s) {
+		c := x.CopyOf(s, claim)
+		if c.State == claims.Lost || c.State == claims.Discarded || path.IsAbs(claim.Volume) {
+			continue
 		}
-		slices.Sort(v.Users)
-		v.Users = slices.Compact(v.Users)
+		key := volumeKey{claim.Volume, c.NodeID()}
+		if volumes[key] == nil {
+			volumes[key] = &entry{LocalVolume: &skep.LocalVolume{Name: claim.Volume, NodeId: key.nodeID, Hostname: claim.Hostname}}
+		}
+		e := volumes[key]
+		e.Users = append(e.Users, claims.SlotName(claim))
+		if word, rank := stateOf(c); rank > e.rank {
+			e.State, e.rank = word, rank
+		}
+		if c.State.Contradicted() {
+			e.Verified = x.Reports(c.Node)
+		}
 	}
-	response.Volumes = slices.SortedFunc(maps.Values(volumes), func(a, b *skep.LocalVolume) int {
+	for _, e := range volumes {
+		slices.Sort(e.Users)
+		e.Users = slices.Compact(e.Users)
+		response.Volumes = append(response.Volumes, e.LocalVolume)
+	}
+	slices.SortFunc(response.Volumes, func(a, b *skep.LocalVolume) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Hostname, b.Hostname), strings.Compare(a.NodeId, b.NodeId))
 	})
 	slices.Sort(response.Warnings)

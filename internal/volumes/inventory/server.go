@@ -4,14 +4,12 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"skep/api/skep"
-	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/model"
@@ -103,54 +101,13 @@ func (s *Server) ConfirmClaims(ctx context.Context, r *skep.ConfirmClaimsRequest
 		return nil, err
 	}
 	response := &skep.ConfirmClaimsResponse{}
-	err = s.Store.Update(ctx, func(tx *store.Tx) (err error) {
-		response.Confirmed, err = Confirm(tx, claims.NewIndex(current), r)
-		return err
+	err = s.Store.Update(ctx, func(tx *store.Tx) error {
+		writes, err := claims.NewIndex(tx.Snapshot).Confirmed(tx.Snapshot, claims.NewIndex(current), r, tx.Now())
+		if err != nil {
+			return err
+		}
+		response.Confirmed = writes.Claims()
+		return writes.Apply(tx)
 	})
 	return response, err
-}
-
-// Confirm makes the volume that r names the current copy for its claims, unless reports shows that it is missing.
-func Confirm(tx *store.Tx, reports *claims.Index, r *skep.ConfirmClaimsRequest) ([]*skep.VolumeClaim, error) {
-	x := claims.NewIndex(tx.Snapshot)
-	var homes []claims.Home
-	var nodes []string
-	for _, c := range claims.List(tx.Snapshot) {
-		h := x.HomeOf(tx.Snapshot, c)
-		onNode := slices.Contains([]string{"", c.NodeId, h.NodeID(), c.Hostname}, r.GetNode())
-		if c.Volume == r.GetVolume() && onNode && !claims.LeftBehind(c) {
-			homes, nodes = append(homes, h), append(nodes, c.Hostname+" ("+h.NodeID()+")")
-		}
-	}
-	slices.Sort(nodes)
-	switch nodes = slices.Compact(nodes); {
-	case len(nodes) == 0:
-		return nil, model.Errorf(model.NotFound,
-			"volume %.200q has no such claim; 'swarmctl volume claims' lists them", r.GetVolume())
-	case len(nodes) > 1:
-		return nil, model.Errorf(model.Invalid, "volume %.200q has claims on several nodes: choose one of %s with --node",
-			r.GetVolume(), strings.Join(nodes, ", "))
-	}
-	var confirmed []*skep.VolumeClaim
-	for _, h := range homes {
-		if h.Node == nil {
-			return nil, model.Errorf(model.Precondition, "node %s was removed: join it again, or run '%s'",
-				h.Claim.Hostname, claims.ReleaseCommand(tx.Snapshot, h.Claim))
-		}
-		next := claims.MovedTo(tx.Snapshot, h.Claim, h.Node, tx.Now())
-		if claims.Contradicted(reports.HomeOf(tx.Snapshot, next).Check) {
-			return nil, model.Errorf(model.Precondition,
-				"node %s has no volume %s: restore it first, or start without the data with '%s'",
-				next.Hostname, next.Volume, claims.ReleaseCommand(tx.Snapshot, h.Claim))
-		}
-		next.Seen = h.Claim.Seen // without a report, the volume may not have been created yet
-		if reports.HomeOf(tx.Snapshot, h.Claim).Check == skep.VolumeClaim_VERIFIED {
-			next.VolumeId, next.DataId = h.Claim.VolumeId, h.Claim.DataId // it is the same volume, so its backups continue
-		}
-		if err := collection.VolumeClaims().Put(tx, next); err != nil {
-			return nil, err
-		}
-		confirmed = append(confirmed, next)
-	}
-	return confirmed, nil
 }

@@ -24,7 +24,7 @@ type group struct {
 // claimsOn returns the claims that place tasks on a node. all comes from claims.List.
 func claimsOn(all []*skep.VolumeClaim, nodeID string) []*skep.VolumeClaim {
 	return slices.DeleteFunc(slices.Clone(all), func(c *skep.VolumeClaim) bool {
-		return c.NodeId != nodeID || claims.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED
+		return c.NodeId != nodeID || !claims.StateOf(c).Places()
 	})
 }
 

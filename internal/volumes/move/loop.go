@@ -12,7 +12,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/backup/coverage"
 	"skep/internal/observe/describe"
 	"skep/internal/state"
 	"skep/internal/state/collection"
@@ -115,20 +114,8 @@ func (p step) stop(m *skep.VolumeMove) {
 
 func (p step) moveClaims(m *skep.VolumeMove, v *survey) {
 	to, _ := p.Snapshot.Nodes.Get(m.To.NodeId)
-	updates := claims.Copied(p.Snapshot, v.groupOf(m.From.NodeId, operation.MovedNames(m)...).claims, to, m.VolumeIds, p.Now)
-	for _, id := range updates.Delete {
-		if r, exists := p.Snapshot.Resources.Get(id); exists {
-			p.Out.Delete(r)
-		}
-	}
-	items := coverage.Items(p.Snapshot)
-	for _, c := range updates.Put {
-		// An earlier copy of some data is saved under another identity than its claims name, and must keep that.
-		if i := slices.IndexFunc(items, func(i *coverage.Item) bool { return i.Has(c) }); i >= 0 && !claims.LeftBehind(c) {
-			c.DataId = items[i].Id
-		}
-		_ = collection.VolumeClaims().Plan(p.Snapshot, p.Out, c) // its text comes from stored objects
-	}
+	moved := v.groupOf(m.From.NodeId, operation.MovedNames(m)...).claims
+	claims.NewIndex(p.Snapshot).Moved(p.Snapshot, moved, to, m.VolumeIds, p.Now).Plan(p.Snapshot, p.Out)
 	m.Moved = true
 	enter(m, skep.VolumeMove_CONFIRMING, p.Now)
 }
@@ -204,15 +191,11 @@ func (p step) tidy(m *skep.VolumeMove) {
 
 // forgetRemovedCopies deletes the records of the outdated copies on nodes that have left the swarm.
 func (p step) forgetRemovedCopies() {
-	for _, c := range collection.VolumeClaims().All(p.Snapshot) {
-		if _, exists := p.Snapshot.Nodes.Get(c.NodeId); exists || !c.Copied {
-			continue
-		}
+	for _, write := range claims.NodesRemoved(p.Snapshot) {
 		if p.Full() {
 			return
 		}
-		r, _ := p.Snapshot.Resources.Get(state.VolumeClaimID(c))
-		p.Out.Delete(r)
+		write.Plan(p.Snapshot, p.Out)
 	}
 }
 

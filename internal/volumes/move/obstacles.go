@@ -54,9 +54,10 @@ func (v *survey) atSource(g group, from *skep.MoveEndpoint) []string {
 		case c.Source != c.Volume:
 			obstacles = append(obstacles, fmt.Sprintf("volume %s of %s has another name on every node: "+
 				"copy it by hand, or give it a name without .Node", c.Volume, claims.SlotName(c)))
-		case claims.Contradicted(c.Check):
+		case claims.StateOf(c).Contradicted():
+			x := claims.NewIndex(v.s)
 			obstacles = append(obstacles, fmt.Sprintf("volume %s on node %s is %s: %s",
-				c.Volume, c.Hostname, strings.ToLower(c.Check.String()), claims.WaysOut(v.s, c, c.Check)))
+				c.Volume, c.Hostname, claims.StateOf(c), x.Advice(v.s, x.CopyOf(v.s, c))))
 		}
 	}
 	for svc := range v.s.Services.All() {
@@ -85,10 +86,11 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 	}
 	var obstacles []string
 	for _, c := range v.claims {
-		gone := c.Lost || c.Check == skep.VolumeClaim_DISCARDED
+		st := claims.StateOf(c)
+		gone := st == claims.Lost || st == claims.Discarded
 		switch {
-		case c.NodeId != n.GetId() || !slices.Contains(g.volumes, c.Volume) || c.Copied || gone:
-		case claims.LeftBehind(c):
+		case c.NodeId != n.GetId() || !slices.Contains(g.volumes, c.Volume) || st == claims.SupersededByMove || gone:
+		case st.Left():
 			obstacles = append(obstacles, fmt.Sprintf("%s left other data in volume %s on node %s: copy what you need, "+
 				"remove that volume there, and run '%s'", claims.SlotName(c), c.Volume, host, claims.ReleaseCommand(v.s, c)))
 		default:

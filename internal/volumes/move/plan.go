@@ -88,7 +88,7 @@ func (p *planner) source(r *skep.PlanVolumeMovesRequest) (from *skep.MoveEndpoin
 	var found *skep.MoveEndpoint
 	for _, c := range p.claims {
 		switch {
-		case c.Volume != r.Volume || claims.LeftBehind(c) || c.Check == skep.VolumeClaim_DISCARDED:
+		case c.Volume != r.Volume || !claims.StateOf(c).Places():
 		case from != nil && c.NodeId != from.NodeId:
 		case found != nil && found.NodeId != c.NodeId:
 			return nil, model.Errorf(model.Invalid, "nodes %s and %s each have their own volume %s: choose one with --from",
@@ -181,7 +181,8 @@ func (p *planner) place(ctx context.Context, g group, from *skep.MoveEndpoint, d
 
 // replaceable returns the ID of the outdated copy that a move may replace on a node, or "".
 func (p *planner) replaceable(volume string, to *skep.MoveEndpoint) string {
-	if c := claims.OutdatedCopy(p.claims, volume, to.NodeId); c != nil && claims.Superseded(p.claims, c) {
+	x := claims.NewIndex(p.s)
+	if c := claims.OutdatedCopy(p.claims, volume, to.NodeId); c != nil && x.SafeToDelete(p.s, x.CopyOf(p.s, c)) {
 		return c.VolumeId
 	}
 	return ""
@@ -211,7 +212,7 @@ func (p *planner) measure(ctx context.Context, g group, from *skep.MoveEndpoint)
 			case v.Defined:
 				obstacles = append(obstacles, fmt.Sprintf("volume %s has driver options, so its data is elsewhere: "+
 					"provide that data on the other node by hand", name))
-			case c.Doubt != skep.VolumeClaim_NONE:
+			case claims.StateOf(c) == claims.Unconfirmed:
 				obstacles = append(obstacles, fmt.Sprintf("volume %s on node %s may not be the current copy: if it is, run '%s'",
 					name, from.Hostname, claims.ConfirmCommand(p.s, c)))
 			case c.VolumeId == "" || c.VolumeId != v.Volume.Id:
@@ -326,7 +327,7 @@ func Size(m *skep.VolumeMove) (bytes uint64) {
 func (p *planner) warnOfUnclaimed(from *skep.MoveEndpoint) {
 	for _, v := range claims.NewIndex(p.s).Inventory(from.NodeId).GetReport().GetVolumes() {
 		if !slices.ContainsFunc(p.claims, func(c *skep.VolumeClaim) bool {
-			return c.NodeId == from.NodeId && c.Volume == v.Name && (c.Copied || !claims.LeftBehind(c))
+			return c.NodeId == from.NodeId && c.Volume == v.Name && (claims.StateOf(c) == claims.SupersededByMove || !claims.StateOf(c).Left())
 		}) {
 			p.warn("volume %s stays on node %s, because no replica or job has its data there: copy it by hand if you need it",
 				v.Name, from.Hostname)

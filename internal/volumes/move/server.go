@@ -9,7 +9,6 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/observe/describe"
-	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
@@ -161,7 +160,7 @@ func (s *Server) DiscardVolumeCopy(ctx context.Context, r *skep.DiscardVolumeCop
 	if busy := operation.Busy(current, outdated.Volume); busy != nil {
 		return nil, model.Errorf(model.Precondition, "nothing was deleted: %w", busy)
 	}
-	if !claims.Superseded(v.claims, outdated) {
+	if x := claims.NewIndex(current); !x.SafeToDelete(current, x.CopyOf(current, outdated)) {
 		return nil, model.Errorf(model.Precondition, "nothing was deleted: no node confirms that it has the data that was moved from %s, "+
 			"so this copy may be the last; to delete it anyway, run 'docker volume rm %s' there", at.Hostname, outdated.Volume)
 	}
@@ -171,14 +170,7 @@ func (s *Server) DiscardVolumeCopy(ctx context.Context, r *skep.DiscardVolumeCop
 		return nil, err
 	}
 	return &skep.DiscardVolumeCopyResponse{}, s.Store.Update(ctx, func(tx *store.Tx) error {
-		for _, c := range collection.VolumeClaims().All(tx.Snapshot) {
-			if c.Copied && c.NodeId == at.NodeId && c.Volume == outdated.Volume {
-				if _, err := collection.VolumeClaims().Remove(tx, state.VolumeClaimID(c)); err != nil {
-					return err
-				}
-			}
-		}
-		return nil
+		return claims.NewIndex(tx.Snapshot).Discarded(outdated.Volume, at.NodeId).Apply(tx)
 	})
 }
 

@@ -121,7 +121,7 @@ func abandoned(s *store.Snapshot, m *skep.VolumeMove) []*skep.MovedVolume {
 	claimed := claims.List(s)
 	return slices.DeleteFunc(slices.Clone(m.Volumes), func(v *skep.MovedVolume) bool {
 		return slices.ContainsFunc(claimed, func(c *skep.VolumeClaim) bool {
-			return c.NodeId == m.To.NodeId && c.Volume == v.Name && !c.Copied
+			return c.NodeId == m.To.NodeId && c.Volume == v.Name && claims.StateOf(c) != claims.SupersededByMove
 		})
 	})
 }

@@ -43,8 +43,8 @@ func (p *planner) planAll() {
 func (p *planner) orphaned(c *skep.VolumeClaim) error {
 	_, exists := p.s.Services.Named(c.Service)
 	id := claims.DataID(c)
-	if exists || claims.LeftBehind(c) || path.IsAbs(c.Volume) || p.taken(id) || len(p.series(c.Volume, id)) == 0 ||
-		c.Check == skep.VolumeClaim_DISCARDED || c.Check == skep.VolumeClaim_AMBIGUOUS ||
+	if exists || claims.StateOf(c).Left() || path.IsAbs(c.Volume) || p.taken(id) || len(p.series(c.Volume, id)) == 0 ||
+		claims.StateOf(c) == claims.Discarded || claims.StateOf(c) == claims.Ambiguous ||
 		slices.ContainsFunc(p.items, func(i *coverage.Item) bool { return i.Has(c) }) {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (p *planner) failedOver(i *coverage.Item) error {
 		return nil
 	}
 	for _, c := range p.claims {
-		if i.Replaces(c) && len(p.series(i.Name, claims.DataID(c))) > 0 && claims.NewIndex(p.s).Gone(p.s, c) {
+		if i.Replaces(c) && len(p.series(i.Name, claims.DataID(c))) > 0 && claims.NewIndex(p.s).OutOfReach(p.s, c) {
 			return fmt.Errorf("%s has started on node %s without %s of node %s: to replace what it has now, run "+
 				"'swarmctl volume restore %s'; to keep that, run '%s'", claims.SlotName(c), i.Hostname, coverage.Title(i.Name),
 				c.Hostname, escape.Argument(i.Name), claims.ReleaseCommand(p.s, c))
@@ -100,11 +100,10 @@ func undecided(s *store.Snapshot) string {
 // it has backed-up data, or if the swarm was restored, since it may then have a later copy of data that seems lost.
 func unheard(current *store.Snapshot, snapshots []*skep.BackupSnapshot) string {
 	index := claims.NewIndex(current)
-	doubted := func(c *skep.VolumeClaim) bool { return c.Doubt == skep.VolumeClaim_RESTORED }
 	var nodes []*api.Node
 	for _, i := range coverage.Items(current) {
 		if slices.ContainsFunc(snapshots, func(s *skep.BackupSnapshot) bool { return s.DataId == i.Id }) {
-			if nodes = append(nodes, i.Node); i.Lost() && slices.ContainsFunc(i.Claims, doubted) {
+			if nodes = append(nodes, i.Node); i.Lost() && slices.ContainsFunc(i.Claims, claims.FromBackup) {
 				nodes = append(nodes, index.Unheard(current)...)
 			}
 		}

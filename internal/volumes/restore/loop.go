@@ -192,8 +192,8 @@ func claimsTo(s *store.Snapshot, items []*coverage.Item, r *skep.VolumeRestore, 
 	}
 	x := claims.NewIndex(s)
 	for _, c := range claims.List(s) {
-		concerned := c.Volume == d.Name && (x.HomeOf(s, c).NodeID() == r.To.NodeId || claims.DataID(c) == d.Snapshot.GetDataId())
-		if concerned && !claims.LeftBehind(c) && !slices.ContainsFunc(items, func(i *coverage.Item) bool { return i.Has(c) }) {
+		concerned := c.Volume == d.Name && (x.CopyOf(s, c).NodeID() == r.To.NodeId || claims.DataID(c) == d.Snapshot.GetDataId())
+		if concerned && !claims.StateOf(c).Left() && !slices.ContainsFunc(items, func(i *coverage.Item) bool { return i.Has(c) }) {
 			claimed = append(claimed, c)
 		}
 	}
@@ -207,15 +207,7 @@ func (p step) moveClaims(r *skep.VolumeRestore, to *api.Node) {
 		if r.From != nil && len(claimed) == 0 && itemOf(items, r, d) == nil {
 			r.Failure = unclaimed(r, d)
 		}
-		updates := claims.Replaced(p.Snapshot, claimed, d, to, r.VolumeIds[d.Name], p.Now)
-		for _, id := range updates.Delete {
-			if record, exists := p.Snapshot.Resources.Get(id); exists {
-				p.Out.Delete(record)
-			}
-		}
-		for _, c := range updates.Put {
-			_ = collection.VolumeClaims().Plan(p.Snapshot, p.Out, c) // its text comes from stored objects
-		}
+		claims.NewIndex(p.Snapshot).Restored(p.Snapshot, claimed, d, to, r.VolumeIds[d.Name], p.Now).Plan(p.Snapshot, p.Out)
 	}
 	r.Restored = true
 	enter(r, skep.VolumeRestore_PINNING, p.Now)
@@ -247,7 +239,7 @@ func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *operation.Deadlines) (
 	if r.Phase == skep.VolumeRestore_CONFIRMING {
 		restored := slices.DeleteFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
 			isVolume := slices.ContainsFunc(r.Data, func(data *skep.NodeData) bool { return data.Name == c.Volume && data.Path == "" })
-			return !isVolume || c.NodeId != r.To.NodeId || claims.LeftBehind(c)
+			return !isVolume || c.NodeId != r.To.NodeId || claims.StateOf(c).Left()
 		})
 		return operation.Unconfirmed(s, r.To, restored), false
 	}

@@ -61,7 +61,8 @@ func (p *planner) ambiguous(group []*coverage.Item, named *coverage.Item) error 
 		if !i.Ambiguous || i == named {
 			continue
 		}
-		ways := claims.WaysOut(p.s, i.Claims[0], skep.VolumeClaim_AMBIGUOUS)
+		x := claims.NewIndex(p.s)
+		ways := x.Advice(p.s, x.CopyOf(p.s, i.Claims[0]))
 		if named == nil {
 			ways += fmt.Sprintf("; to use its backup, run 'swarmctl volume restore %s'", escape.Argument(i.Name))
 		}
@@ -124,7 +125,7 @@ func (p *planner) planNamed() (err error) {
 		return p.planGroup(group, item, snapshot)
 	}
 	claimed := slices.DeleteFunc(slices.Clone(p.claims), func(c *skep.VolumeClaim) bool {
-		return claims.LeftBehind(c) || c.Volume != name || claims.DataID(c) != snapshot.DataId
+		return claims.StateOf(c).Left() || c.Volume != name || claims.DataID(c) != snapshot.DataId
 	})
 	to, err := p.destination(nil, p.restOf(claimed, nil), false)
 	if err != nil {

@@ -56,7 +56,7 @@ func (w *world) dataOn(m *machine) []*datum {
 	var data []*datum
 	for _, c := range claims.List(w.Store.Read()) {
 		d := w.data[slot{c.Service, c.Slot, c.Volume}]
-		if d != nil && d.in.machine == m && c.Hostname == m.name && !claims.LeftBehind(c) && !claims.Contradicted(c.Check) {
+		if d != nil && d.in.machine == m && c.Hostname == m.name && !claims.StateOf(c).Left() && !claims.StateOf(c).Contradicted() {
 			data = append(data, d)
 		}
 	}
@@ -120,7 +120,7 @@ func (w *world) checkNotOutdated(s *store.Snapshot, t *api.Task, at slot, v *vol
 	if v == nil || len(v.outdatedFor) == 0 || t.JobIteration != nil || t.Status.State < api.TaskState_ASSIGNED {
 		return
 	}
-	leftData := func(c *skep.VolumeClaim) bool { return claims.LeftBehind(c) && c.Volume == at.volume && !c.Copied }
+	leftData := func(c *skep.VolumeClaim) bool { return claims.StateOf(c).Left() && c.Volume == at.volume && !c.Copied }
 	if !slices.Contains(v.outdatedFor, at) && w.data[at] == nil && !slices.ContainsFunc(claims.List(s), leftData) {
 		w.Fatalf("task %s goes to %s, whose volume is an outdated copy of %v", t.Id, t.NodeId, v.outdatedFor)
 	}
@@ -129,7 +129,7 @@ func (w *world) checkNotOutdated(s *store.Snapshot, t *api.Task, at slot, v *vol
 
 // checkReported checks that there is a record of a task that goes without the data of a slot, if one is required.
 func (w *world) checkReported(s *store.Snapshot, t *api.Task, at slot, required bool) {
-	reported := func(r *skep.VolumeClaim) bool { return claims.LeftBehind(r) && r.Volume == at.volume }
+	reported := func(r *skep.VolumeClaim) bool { return claims.StateOf(r).Left() && r.Volume == at.volume }
 	if required && !slices.ContainsFunc(claims.List(s), reported) {
 		w.Fatalf("task %s goes to %s without the data of %v, and no record says so", t.Id, t.NodeId, at)
 	}
@@ -171,7 +171,7 @@ func (w *world) noteDeletion(m *machine) {
 // may have been that of a task that has yet to start.
 func (w *world) forget(c *skep.VolumeClaim) {
 	w.forgetOutdated(c.Volume)
-	if !claims.LeftBehind(c) {
+	if !claims.StateOf(c).Left() {
 		delete(w.data, slot{c.Service, c.Slot, c.Volume})
 		return
 	}

@@ -208,7 +208,7 @@ func (rs *restorer) commit(r *skep.VolumeRestore, a *attempt) {
 		claimed := false
 		for _, c := range claims.List(w.Store.Read()) { // some have come to the data since the plan, or had no item
 			at := slot{c.Service, c.Slot, c.Volume}
-			if c.Volume != d.Name || c.NodeId != r.To.NodeId || claims.LeftBehind(c) {
+			if c.Volume != d.Name || c.NodeId != r.To.NodeId || claims.StateOf(c).Left() {
 				continue
 			}
 			claimed = true
@@ -304,7 +304,7 @@ func (rs *restorer) loseTrack(volume string) {
 func (rs *restorer) decided(c *skep.VolumeClaim) {
 	at := slot{c.Service, c.Slot, c.Volume}
 	maps.DeleteFunc(rs.moving, func(key copyKey, _ string) bool { return key.volume == c.Volume })
-	if rs.loseTrack(c.Volume); !claims.LeftBehind(c) {
+	if rs.loseTrack(c.Volume); !claims.StateOf(c).Left() {
 		delete(rs.awaited, at)
 		for _, a := range rs.attempts {
 			a.slots = slices.DeleteFunc(a.slots, func(o slot) bool { return o == at })
@@ -345,7 +345,7 @@ func (w *world) loseAllMachines(b backup, renamed bool) {
 		w.join(m)
 	}
 	for _, c := range claims.List(b.state) {
-		if coverage.Plan(b.state) != nil && !claims.LeftBehind(c) && c.Check != skep.VolumeClaim_DISCARDED && c.Seen && c.Slot != 0 {
+		if coverage.Plan(b.state) != nil && !claims.StateOf(c).Left() && c.Check != skep.VolumeClaim_DISCARDED && c.Seen && c.Slot != 0 {
 			w.restorer.awaited[slot{c.Service, c.Slot, c.Volume}] = true
 		}
 	}

@@ -190,7 +190,7 @@ func (w *world) heal() {
 	w.updateStatuses()
 	w.quiesce()
 	w.checkNoWrongHold()
-	w.release(func(c *skep.VolumeClaim) bool { return claims.Contradicted(c.Check) })
+	w.release(func(c *skep.VolumeClaim) bool { return claims.StateOf(c).Contradicted() })
 	w.quiesce()
 	w.removeOutdatedCopies()
 	w.checkAllRun()
@@ -202,7 +202,7 @@ func (w *world) removeOutdatedCopies() {
 	s := w.Store.Read()
 	for t := range s.Tasks.All() {
 		for _, h := range claims.NewIndex(s).OutdatedFor(s, t) {
-			if m := w.machineOf(h.NodeID()); t.Status.Err == claims.Outdated(h) {
+			if m := w.machineOf(h.NodeID()); t.Status.Err == claims.WhyAvoided(h) {
 				maps.DeleteFunc(m.containers, func(_ string, c *container) bool {
 					return !c.running && slices.Contains(c.volumes, m.volumes[h.Claim.Volume])
 				})

@@ -87,7 +87,7 @@ func (w *world) healRestores() {
 	w.awaitRestores()
 	s := w.Store.Read()
 	w.release(func(c *skep.VolumeClaim) bool {
-		return !claims.LeftBehind(c) && claims.NewIndex(s).HomeOf(s, c).Node == nil
+		return !claims.StateOf(c).Left() && claims.NewIndex(s).CopyOf(s, c).Node == nil
 	})
 	w.heal()
 }

@@ -55,7 +55,7 @@ func (s scene) expectClaims(want ...string) {
 		switch {
 		case c.Lost:
 			text = "lost"
-		case claims.LeftBehind(c):
+		case claims.StateOf(c).Left():
 			text = "left"
 		case c.Doubt != skep.VolumeClaim_NONE:
 			text += " " + c.Doubt.String()

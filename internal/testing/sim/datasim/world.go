@@ -17,7 +17,6 @@ import (
 	"skep/control/scheduler"
 	"skep/internal/jobs/runner"
 	"skep/internal/volumes/claims"
-	"skep/internal/volumes/inventory"
 	"skep/internal/volumes/move"
 	"skep/loop/looptest"
 	"skep/store"
@@ -163,7 +162,7 @@ func (w *world) takeBackup() {
 
 // restore replaces the swarm's state. A machine that has joined since the backup is no member afterwards.
 func (w *world) restore(b backup) {
-	state, err := claims.Restored(b.state, w.Now())
+	state, err := claims.SwarmRestored(b.state, w.Now())
 	w.must(err)
 	var file bytes.Buffer
 	_, err = state.WriteTo(&file)
@@ -195,7 +194,8 @@ func (w *world) release(matches func(*skep.VolumeClaim) bool) {
 	s := w.Store.Read()
 	for _, c := range append(claims.List(s), claims.NewIndex(s).Awaited(s)...) {
 		if c.State != skep.VolumeClaim_IN_USE && matches(c) {
-			w.Do(w, func(tx *store.Tx) error { return claims.Release(tx, []*skep.VolumeClaim{c}) })
+			now := w.Store.Read()
+			w.Do(w, claims.NewIndex(now).Released(now, []*skep.VolumeClaim{c}).Apply)
 			w.forget(c)
 			w.restorer.decided(c)
 		}
@@ -209,12 +209,16 @@ func (w *world) confirm(volume string, m *machine) error {
 	w.deliver(m)
 	_, err := w.Store.Propose(func(tx *store.Tx) error {
 		request := &skep.ConfirmClaimsRequest{Volume: volume, Node: m.name}
-		confirmed, err := inventory.Confirm(tx, claims.NewIndex(tx.Snapshot), request)
-		for _, c := range confirmed {
+		x := claims.NewIndex(tx.Snapshot)
+		writes, err := x.Confirmed(tx.Snapshot, x, request, tx.Now())
+		if err != nil {
+			return err
+		}
+		for _, c := range writes.Claims() {
 			w.forget(c)
 			w.restorer.decided(c)
 		}
-		return err
+		return writes.Apply(tx)
 	})
 	return err
 }

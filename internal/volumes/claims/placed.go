@@ -14,19 +14,11 @@ import (
 	"skep/store"
 )
 
-// Updates are the writes that bring claims up to date.
-type Updates struct {
-	// Put holds the claims to create or replace.
-	Put []*skep.VolumeClaim
-	// Delete holds the IDs of resources, which may not exist.
-	Delete []string
-}
-
-// Updates compares the claims of a slot with its tasks.
-func (x *Index) Updates(s *store.Snapshot, serviceID string, slot uint64, now time.Time) Updates {
+// SlotChanged brings the claims of a slot into line with its tasks.
+func (x *Index) SlotChanged(s *store.Snapshot, serviceID string, slot uint64, now time.Time) Writes {
 	svc, _ := s.Services.Get(serviceID)
 	if svc == nil || model.IsGlobal(svc.GetSpec()) {
-		return Updates{}
+		return Writes{}
 	}
 	tasks := slices.DeleteFunc(slices.Collect(s.TasksInSlot(serviceID, slot)), func(t *api.Task) bool {
 		return !occupiesNode(t)
@@ -34,12 +26,12 @@ func (x *Index) Updates(s *store.Snapshot, serviceID string, slot uint64, now ti
 	slices.SortFunc(tasks, func(a, b *api.Task) int {
 		return cmp.Or(compareBool(stopping(a), stopping(b)), model.ByCreation(a, b))
 	})
-	var u Updates
+	var u Writes
 	decided := map[string]bool{}
 	for _, t := range tasks {
 		n, _ := s.Nodes.Get(t.GetNodeId())
 		for _, m := range Mounts(svc, t) {
-			written := slices.ContainsFunc(u.Put, func(c *skep.VolumeClaim) bool { return c.Source == m.Source })
+			written := slices.ContainsFunc(u.put, func(c *skep.VolumeClaim) bool { return c.Source == m.Source })
 			decides := !decided[m.Source] || !written && x.replacesData(s, svc, t, m)
 			// A task on a lost node claims nothing, so that an operator can release its claim.
 			if decides && !model.NodeLost(n) && x.mayClaim(s, svc, t, m) {
@@ -58,21 +50,21 @@ func (x *Index) replacesData(s *store.Snapshot, svc *api.Service, t *api.Task, m
 	if own == nil || !justPlaced(t) {
 		return false
 	}
-	h := x.HomeOf(s, own)
-	return h.NodeID() == t.GetNodeId() && Contradicted(h.Check)
+	h := x.CopyOf(s, own)
+	return h.NodeID() == t.GetNodeId() && h.State.Contradicted()
 }
 
-// Placed returns the updates for t, which has just been given its node. A job takes no claim from the service
+// Placed returns the writes for t, which has just been given its node. A job takes no claim from the service
 // that it follows, but leaves a record if it runs without that data. Its next run with the data drops the record.
-func (x *Index) Placed(s *store.Snapshot, t *api.Task, now time.Time) Updates {
-	u := x.Updates(s, t.GetServiceId(), t.GetSlot(), now)
+func (x *Index) Placed(s *store.Snapshot, t *api.Task, now time.Time) Writes {
+	u := x.SlotChanged(s, t.GetServiceId(), t.GetSlot(), now)
 	svc, _ := s.Services.Get(t.GetServiceId())
 	if !model.Job(svc.GetSpec()) {
 		return u
 	}
 	n, _ := s.Nodes.Get(t.GetNodeId())
-	hasData := func(h Home) bool { return h.Node == n && !Contradicted(h.Check) }
-	here := func(c *skep.VolumeClaim) bool { return !ofJob(c) && hasData(x.HomeOf(s, c)) }
+	hasData := func(h Copy) bool { return h.Node == n && !h.State.Contradicted() }
+	here := func(c *skep.VolumeClaim) bool { return !ofJob(c) && hasData(x.CopyOf(s, c)) }
 	for _, m := range Mounts(svc, t) {
 		home, found := x.follow(s, svc, t, m)
 		if !found || x.mayClaim(s, svc, t, m) {
@@ -80,9 +72,9 @@ func (x *Index) Placed(s *store.Snapshot, t *api.Task, now time.Time) Updates {
 		}
 		record := leftAt(home, claimOn(s, n, m, keyOf(svc, t, m)))
 		if hasData(home) || slices.ContainsFunc(slices.Collect(maps.Values(x.bySource[m.Source])), here) {
-			u.Delete = append(u.Delete, state.VolumeClaimID(record))
+			u.remove = append(u.remove, record)
 		} else {
-			u.Put = append(u.Put, record)
+			u.put = append(u.put, record)
 		}
 	}
 	return u
@@ -108,7 +100,7 @@ func (x *Index) mayClaim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mou
 
 func justPlaced(t *api.Task) bool { return t.GetStatus().GetState() == api.TaskState_ASSIGNED }
 
-// unstarted reports whether the node of t has yet to start it. [Restored] stops such tasks, so a wanted one is not
+// unstarted reports whether the node of t has yet to start it. [SwarmRestored] stops such tasks, so a wanted one is not
 // from a backup.
 func unstarted(t *api.Task) bool { return t.GetStatus().GetState() <= api.TaskState_READY }
 
@@ -119,47 +111,66 @@ func (x *Index) startsOrRuns(s *store.Snapshot, t *api.Task, m Mount) bool {
 }
 
 // claim adds the writes that put the claim to m on the node of t.
-func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount, now time.Time, u *Updates) {
+func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount, now time.Time, u *Writes) {
 	n, _ := s.Nodes.Get(t.GetNodeId())
 	own := x.own(svc, t, m)
-	var from Home
+	var from Copy
 	if own != nil {
-		from = x.HomeOf(s, own)
+		from = x.CopyOf(s, own)
 	}
-	undecided := from.Check == skep.VolumeClaim_AMBIGUOUS && !justPlaced(t) // a task that keeps running chooses no copy
-	sameData := own != nil && from.Node == n && (!Contradicted(from.Check) || undecided || !x.startsOrRuns(s, t, m))
-	if sameData {
+	if own != nil && x.staysOn(s, t, m, from) {
 		x.keep(s, t, from, now, u)
 		if from.rejoined() {
 			x.takeOver(s, svc, m, n, u)
 		}
 		return
 	}
-	if (own == nil || from.Check == skep.VolumeClaim_DISCARDED) && justPlaced(t) {
+	if unclaimed := own == nil || from.State == Discarded; unclaimed && justPlaced(t) {
 		from = x.expected(s, svc, t, m)
 	}
+
 	next := x.newClaim(s, n, m, keyOf(svc, t, m), now)
 	next.ServiceId = svc.GetId()
 	diverged := from.Node != n && x.diverges(own, t) && !choseMove(svc)
 	if diverged { // with the same generation on two nodes, the claim is ambiguous until an operator decides
-		next.Generation, next.Recovered, next.Doubt = generation(own), true, own.Doubt
+		next.Generation = generation(own)
+		next.Recovered, next.Doubt = true, own.Doubt
 	}
-	if from.Node == n && from.Check == skep.VolumeClaim_VERIFIED && ofJob(from.Claim) && from.Claim.DataId != "" {
-		next.VolumeId, next.DataId = from.Claim.VolumeId, from.Claim.DataId // the job's claim ends, and its backups continue
+	succeedsJob := from.Node == n && from.verified && ofJob(from.Claim)
+	if succeedsJob && from.Claim.DataId != "" {
+		keepIdentity(next, from.Claim)
 	}
-	u.Put = append(u.Put, next)
-	u.Delete = append(u.Delete, state.VolumeClaimID(leftOn(next, next)))
+	u.put = append(u.put, next)
+	u.remove = append(u.remove, leftOn(next, next))
 	x.takeOver(s, svc, m, n, u)
-	if diverged || from.Claim == nil || from.Check == skep.VolumeClaim_DISCARDED || from.Node == n && !Contradicted(from.Check) {
+
+	hadData := from.Claim != nil && from.State != Discarded
+	hasThatData := from.Node == n && !from.State.Contradicted()
+	if diverged || !hadData || hasThatData {
 		return
 	}
-	u.Put = append(u.Put, leftAt(from, next))
-	if from.Claim != own || ofJob(next) || !follows(svc, m) {
-		return
+	u.put = append(u.put, leftAt(from, next))
+	if from.Claim == own && !ofJob(next) && follows(svc, m) {
+		x.bringDormant(s, own, n, m, now, u)
 	}
+}
+
+// staysOn reports whether t uses the copy c that its slot claims.
+func (x *Index) staysOn(s *store.Snapshot, t *api.Task, m Mount, c Copy) bool {
+	if n, _ := s.Nodes.Get(t.GetNodeId()); c.Node != n {
+		return false
+	}
+	if c.State == Ambiguous && !justPlaced(t) {
+		return true // a task that keeps running chooses no copy
+	}
+	return !c.State.Contradicted() || !x.startsOrRuns(s, t, m)
+}
+
+// bringDormant moves the dormant claims that share the volume of own to n, where its slot has gone.
+func (x *Index) bringDormant(s *store.Snapshot, own *skep.VolumeClaim, n *api.Node, m Mount, now time.Time, u *Writes) {
 	for _, id := range slices.Sorted(maps.Keys(x.bySource[m.Source])) {
 		if c := x.bySource[m.Source][id]; c != own && c.NodeId == own.NodeId && x.dormant(s, c) {
-			u.Put = append(u.Put, x.newClaim(s, n, m, c, now))
+			u.put = append(u.put, x.newClaim(s, n, m, c, now))
 		}
 	}
 }
@@ -171,42 +182,43 @@ func (x *Index) diverges(own *skep.VolumeClaim, t *api.Task) bool {
 }
 
 // keep adds the write that a claim needs if t uses it again, with the same data.
-func (x *Index) keep(s *store.Snapshot, t *api.Task, h Home, now time.Time, u *Updates) {
+func (x *Index) keep(s *store.Snapshot, t *api.Task, h Copy, now time.Time, u *Writes) {
 	c := h.Claim
 	// A copy on which a task starts after a restore is the current one, whatever a silent node reports later.
-	renews := c.Doubt == skep.VolumeClaim_RESTORED && justPlaced(t) &&
-		generation(c) < uint64(t.GetStatus().GetTimestamp().AsTime().UnixNano())
+	placedAt := uint64(t.GetStatus().GetTimestamp().AsTime().UnixNano())
+	renews := FromBackup(c) && justPlaced(t) && generation(c) < placedAt
 	sameService := c.ServiceId == t.GetServiceId() || c.ServiceId == "" && !c.Seen
-	if Contradicted(h.Check) || sameService && !renews && !h.rejoined() && !c.Recovered {
+	upToDate := sameService && !renews && !h.rejoined() && !c.Recovered
+	if upToDate || h.State.Contradicted() {
 		return
 	}
 	next := rejoinedAs(s, h.Node, c)
-	next.ServiceId, next.Recovered, next.Doubt = t.GetServiceId(), false, h.Doubt()
+	next.ServiceId, next.Recovered, next.Doubt = t.GetServiceId(), false, h.doubt()
 	if renews {
 		next.Generation = x.nextGeneration(c, now)
 	}
-	u.Put = append(u.Put, next)
+	u.put = append(u.put, next)
 }
 
 // expected returns where a slot without a claim has its data for m. The result is zero if there is none.
-func (x *Index) expected(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) Home {
+func (x *Index) expected(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) Copy {
 	if h, found := x.follow(s, svc, t, m); found {
 		return h
 	}
 	if homes := x.find(s, svc, t, []Mount{m}, t.GetNodeId()); len(homes) > 0 {
-		return homes[0]
+		return homes[0].Copy
 	}
-	return Home{}
+	return Copy{}
 }
 
 // takeOver deletes the claims of the jobs that filled the volume of a service on n.
-func (x *Index) takeOver(s *store.Snapshot, svc *api.Service, m Mount, n *api.Node, u *Updates) {
+func (x *Index) takeOver(s *store.Snapshot, svc *api.Service, m Mount, n *api.Node, u *Writes) {
 	if model.Job(svc.GetSpec()) || !follows(svc, m) {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(x.bySource[m.Source])) {
 		if c := x.bySource[m.Source][id]; ofJob(c) && x.nodeOf(s, c) == n {
-			u.Delete = append(u.Delete, id)
+			u.remove = append(u.remove, c)
 		}
 	}
 }
@@ -260,8 +272,8 @@ func leftOn(from, to *skep.VolumeClaim) *skep.VolumeClaim {
 }
 
 // leftAt returns the record that the slot of the claim to started without the data of h.
-func leftAt(h Home, to *skep.VolumeClaim) *skep.VolumeClaim {
+func leftAt(h Copy, to *skep.VolumeClaim) *skep.VolumeClaim {
 	record := leftOn(h.Claim, to)
-	record.Lost = Contradicted(h.Check)
+	record.Lost = h.State.Contradicted()
 	return record
 }

@@ -2,10 +2,8 @@ package claims
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -41,7 +39,7 @@ func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 		if isBind(c.Source) || x.nodeOf(s, c) != n {
 			continue
 		}
-		stamp := &skep.VolumeStamp{Volume: Home{Claim: c, Node: n}.volume(), VolumeId: c.VolumeId}
+		stamp := &skep.VolumeStamp{Volume: Copy{Claim: c, Node: n}.volume(), VolumeId: c.VolumeId}
 		if !ofJob(c) { // its claim ends when a service takes over, and must not come back
 			stamp.Mark = markFor(c)
 		}
@@ -60,16 +58,6 @@ func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 		}
 	}
 	return r
-}
-
-// all returns the claims that decide placement, in a fixed order.
-func (x *Index) all() []*skep.VolumeClaim {
-	var claims []*skep.VolumeClaim
-	for _, byID := range x.bySource {
-		claims = slices.AppendSeq(claims, maps.Values(byID))
-	}
-	slices.SortFunc(claims, compareClaims)
-	return claims
 }
 
 // RecordFailure stores why the node did not answer. The tasks that waited go on with its previous report.
@@ -96,13 +84,11 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 	for _, phase := range []func(*Index) []*skep.VolumeClaim{
 		func(x *Index) []*skep.VolumeClaim { return x.recover(tx.Snapshot, n, before) },
 		func(x *Index) []*skep.VolumeClaim { return x.adopt(tx.Snapshot, n, r.claims) },
-		func(x *Index) []*skep.VolumeClaim { return x.confirmed(tx.Snapshot) },
+		func(x *Index) []*skep.VolumeClaim { return x.settled(tx.Snapshot) },
 		func(x *Index) []*skep.VolumeClaim { return x.newlyDiscarded(tx.Snapshot) },
 	} {
-		claims := phase(NewIndex(tx.Snapshot))
-		for _, c := range claims[:min(len(claims), maxWrites)] {
-			err = cmp.Or(err, collection.VolumeClaims().Put(tx, c))
-		}
+		put := phase(NewIndex(tx.Snapshot))
+		err = cmp.Or(err, Writes{put: put[:min(len(put), maxWrites)]}.Apply(tx))
 	}
 	return err
 }
@@ -135,8 +121,8 @@ func (x *Index) adopt(s *store.Snapshot, n *api.Node, asked []*skep.VolumeClaim)
 		if c == nil || generation(c) != generation(then) || x.nodeOf(s, c) != n {
 			continue
 		}
-		v := x.Volume(n.GetId(), Home{Claim: c, Node: n}.volume())
-		if v == nil || v.Defined || c.VolumeId != "" && c.VolumeId != v.GetRecord().GetId() {
+		v := x.Volume(n.GetId(), Copy{Claim: c, Node: n}.volume())
+		if v == nil || v.Defined || createdAgain(v, c) {
 			continue
 		}
 		next := edited(c)
@@ -151,60 +137,78 @@ func (x *Index) adopt(s *store.Snapshot, n *api.Node, asked []*skep.VolumeClaim)
 	return adopted
 }
 
-// recover returns the claims and records that the marks on n call for: they outlast a restore of the swarm. A node
-// can take a claim from another one only if that claim is in doubt.
+// recover returns the claims and records that the marks on n call for: they outlast a restore of the swarm.
 func (x *Index) recover(s *store.Snapshot, n *api.Node, before *Index) []*skep.VolumeClaim {
 	var put []*skep.VolumeClaim
 	for _, reported := range x.Inventory(n.GetId()).GetReport().GetVolumes() {
 		v := x.Volume(n.GetId(), reported.Name)
 		for _, m := range v.GetRecord().GetMarks() {
-			marked := claimOn(s, n, Mount{Source: m.Source}, keyFor(m))
-			if m.Released || m.Slot == 0 || marked.Volume != v.Name {
-				continue
-			}
-			svc, _ := s.Services.Named(m.Service)
-			marked.Seen, marked.VolumeId, marked.Generation = true, v.Record.Id, m.Generation
-			marked.ServiceId, marked.Recovered, marked.Doubt = svc.GetId(), true, skep.VolumeClaim_RESTORED
-			c := x.current(marked)
-			if c == nil {
-				put = append(put, marked)
-				continue
-			}
-			h := x.HomeOf(s, c)
-			inDoubt := c.Doubt == skep.VolumeClaim_RESTORED || c.Recovered || h.Check == skep.VolumeClaim_OUTDATED
-			news := markOf(before.Volume(n.GetId(), v.Name), c).GetGeneration() != m.Generation
-			switch {
-			case m.Generation > generation(c) && inDoubt:
-				put = append(put, marked)
-				if h.Node != n && h.Check != skep.VolumeClaim_DISCARDED && x.leavesUnmarked(s, h) {
-					put = append(put, leftOn(c, marked))
-				}
-			case m.Generation != generation(c) && h.Node != n && m.LeftFor == "" && news && !x.leftOnNode(s, m.Source, n):
-				put = append(put, leftOn(marked, c))
+			ofReplica := m.Slot != 0 && Mount{Source: m.Source}.NameOn(n) == v.Name
+			if ofReplica && !m.Released {
+				put = append(put, x.recoverMark(s, n, v, m, before)...)
 			}
 		}
 	}
 	return put
 }
 
+// recoverMark compares one mark with the claim of its slot. A node can take a claim from another one only if that
+// claim is in doubt.
+func (x *Index) recoverMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *skep.VolumeMark, before *Index) []*skep.VolumeClaim {
+	marked := claimFromMark(s, n, v, m)
+	claim := x.current(marked)
+	if claim == nil {
+		return []*skep.VolumeClaim{marked}
+	}
+	c := x.CopyOf(s, claim)
+	elsewhere := c.Node != n
+
+	inDoubt := FromBackup(claim) || claim.Recovered || c.State == Outdated
+	if laterCopy := m.Generation > generation(claim); laterCopy && inDoubt {
+		if elsewhere && c.State != Discarded && x.leavesUnmarked(s, c) {
+			return []*skep.VolumeClaim{marked, leftOn(claim, marked)}
+		}
+		return []*skep.VolumeClaim{marked}
+	}
+
+	// The slot stays where it is, and n turns out to have another copy that was once current.
+	otherCopy := elsewhere && m.Generation != generation(claim) && m.LeftFor == ""
+	firstSeen := markOf(before.Volume(n.GetId(), v.Name), claim).GetGeneration() != m.Generation
+	if otherCopy && firstSeen && !x.leftOnNode(s, m.Source, n) {
+		return []*skep.VolumeClaim{leftOn(marked, claim)}
+	}
+	return nil
+}
+
+// claimFromMark rebuilds the claim for which m was written.
+func claimFromMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *skep.VolumeMark) *skep.VolumeClaim {
+	svc, _ := s.Services.Named(m.Service)
+	c := claimOn(s, n, Mount{Source: m.Source}, keyFor(m))
+	c.ServiceId = svc.GetId()
+	c.Seen, c.VolumeId = true, v.Record.Id
+	c.Generation = m.Generation
+	c.Recovered, c.Doubt = true, skep.VolumeClaim_RESTORED
+	return c
+}
+
 // leavesUnmarked reports whether the data of h, which its slot has left, needs a record now. If its node reports
 // later, it gets one then, unless it is marked as outdated or gone.
-func (x *Index) leavesUnmarked(s *store.Snapshot, h Home) bool {
+func (x *Index) leavesUnmarked(s *store.Snapshot, h Copy) bool {
 	if h.Node == nil || !pair.MachineOf(s.Nodes.Get, h.Node).Paired() {
 		return true
 	}
-	gone := h.Check == skep.VolumeClaim_REPLACED || h.Check == skep.VolumeClaim_OUTDATED
+	gone := h.State == Replaced || h.State == Outdated
 	return !gone && x.Volume(h.NodeID(), h.volume()) != nil
 }
 
-// confirmed returns the claims whose doubt the reports have ended. After a restore, any node may have a later copy.
-func (x *Index) confirmed(s *store.Snapshot) []*skep.VolumeClaim {
+// settled returns the claims whose doubt the reports have ended. After a restore, any node may have a later copy.
+func (x *Index) settled(s *store.Snapshot) []*skep.VolumeClaim {
 	var put []*skep.VolumeClaim
 	allHeard := len(x.Unheard(s)) == 0
 	for _, c := range x.all() {
-		h := x.HomeOf(s, c)
-		if h.Doubt() != skep.VolumeClaim_NONE && h.Check == skep.VolumeClaim_VERIFIED &&
-			(allHeard || c.Doubt != skep.VolumeClaim_RESTORED) {
+		h := x.CopyOf(s, c)
+		noLaterCopy := allHeard || !FromBackup(c)
+		if h.State == Unconfirmed && h.verified && noLaterCopy {
 			next := rejoinedAs(s, h.Node, c)
 			next.Doubt = skep.VolumeClaim_NONE
 			put = append(put, next)
@@ -218,21 +222,13 @@ func (x *Index) confirmed(s *store.Snapshot) []*skep.VolumeClaim {
 func (x *Index) newlyDiscarded(s *store.Snapshot) []*skep.VolumeClaim {
 	var put []*skep.VolumeClaim
 	for _, c := range x.all() {
-		if !c.Discarded && x.HomeOf(s, c).Check == skep.VolumeClaim_DISCARDED {
+		if !c.Discarded && x.CopyOf(s, c).State == Discarded {
 			next := edited(c)
 			next.Discarded = true
 			put = append(put, next)
 		}
 	}
 	return put
-}
-
-// Doubt returns why the claim of h needs confirmation.
-func (h Home) Doubt() skep.VolumeClaim_Doubt {
-	if h.Claim.Doubt == skep.VolumeClaim_NONE && h.rejoined() {
-		return skep.VolumeClaim_REJOINED
-	}
-	return h.Claim.Doubt
 }
 
 // rejoinedAs returns c with the same data on n, which is its machine.
@@ -244,89 +240,6 @@ func rejoinedAs(s *store.Snapshot, n *api.Node, c *skep.VolumeClaim) *skep.Volum
 		next.DataId = c.DataId
 	}
 	return next
-}
-
-// MovedTo returns c as a claim to the volume that n has now, whose contents become the current copy.
-func MovedTo(s *store.Snapshot, c *skep.VolumeClaim, n *api.Node, now time.Time) *skep.VolumeClaim {
-	next := claimOn(s, n, Mount{Source: c.Source}, c)
-	svc, _ := s.Services.Named(c.Service)
-	next.Seen, next.ServiceId, next.Generation = true, svc.GetId(), NewIndex(s).nextGeneration(next, now)
-	return next
-}
-
-// Release deletes claims and records, and has the nodes note that, so that no report brings them back. A claim
-// that is not stored releases the volume that was found for it.
-func Release(tx *store.Tx, claims []*skep.VolumeClaim) error {
-	x := NewIndex(tx.Snapshot)
-	stamps := map[string][]*skep.VolumeStamp{}
-	for _, c := range claims {
-		if _, err := collection.VolumeClaims().Remove(tx, state.VolumeClaimID(c)); err != nil {
-			return err
-		}
-		if c.Lost || isBind(c.Source) {
-			continue
-		}
-		h, mark := x.HomeOf(tx.Snapshot, c), markFor(c)
-		if mark.Released = true; LeftBehind(c) {
-			mark.Generation, mark.LeftFor = c.Generation, c.MovedToHostname
-		}
-		if h.Node != nil && pair.MachineOf(tx.Nodes.Get, h.Node).Paired() {
-			stamps[h.NodeID()] = append(stamps[h.NodeID()], &skep.VolumeStamp{Volume: h.volume(), VolumeId: c.VolumeId, Mark: mark})
-		}
-		for id, i := range x.inventories { // or an earlier copy would take the place of the claim
-			v := i.volumes[c.Volume]
-			if m := proto.CloneOf(markOf(v, c)); m != nil && !m.Released && !LeftBehind(c) && m.Generation < mark.Generation {
-				m.Released = true
-				stamps[id] = append(stamps[id], &skep.VolumeStamp{Volume: v.Name, VolumeId: v.Record.Id, Mark: m})
-			}
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(stamps)) {
-		if err := editInventory(tx, id, func(i *skep.NodeInventory) { i.Releases = withReleases(i.Releases, stamps[id]) }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// withReleases keeps the latest releases, because a node that cannot write its records never takes any.
-func withReleases(pending, added []*skep.VolumeStamp) []*skep.VolumeStamp {
-	const limit = 1000
-	all := slices.Concat(pending, added)
-	return all[max(0, len(all)-limit):]
-}
-
-// Restored returns the state in a backup as a swarm must start with it: its reports are void, and its claims may
-// be outdated.
-func Restored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
-	fork := store.NewFork(s, store.Config{Now: func() time.Time { return now }})
-	var writes []func(*store.Tx) error
-	for _, i := range collection.Inventories().All(s) {
-		i.Report, i.Error = nil, ""
-		writes = append(writes, func(tx *store.Tx) error { return collection.Inventories().Put(tx, i) })
-	}
-	x := NewIndex(s)
-	for _, c := range x.all() {
-		discarded := x.HomeOf(s, c).Check == skep.VolumeClaim_DISCARDED
-		c = edited(c)
-		c.Doubt, c.Discarded = skep.VolumeClaim_RESTORED, discarded
-		writes = append(writes, func(tx *store.Tx) error { return collection.VolumeClaims().Put(tx, c) })
-	}
-	for t := range s.Tasks.All() {
-		// An engine would prepare or start such a task, with whatever volume it has by now.
-		due := occupiesNode(t) && unstarted(t) && !stopping(t)
-		if svc, _ := s.Services.Get(t.GetServiceId()); due && len(Mounts(svc, t)) > 0 {
-			t = proto.CloneOf(t)
-			t.DesiredState = api.TaskState_SHUTDOWN
-			writes = append(writes, func(tx *store.Tx) error { return tx.Update(t) })
-		}
-	}
-	for _, write := range writes {
-		if _, err := fork.Propose(write); err != nil {
-			return nil, err
-		}
-	}
-	return fork.Read(), nil
 }
 
 // AssumeAnswers lets the tasks in a fork of the store, which can ask no node, go by the reports that it has.

@@ -9,31 +9,47 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/state/pair"
-	"skep/internal/text/escape"
 	"skep/model"
 	"skep/store"
 )
 
-// HowToHold tells an operator why a task leaves its data, and how to prevent it.
-const HowToHold = "the local-data policy is move; to wait for the node instead, run " +
-	"'swarmctl cluster update --local-data hold' or set the service label " + state.LocalDataLabel + "=hold"
+// List returns all claims and records by volume, service and slot, with the fields that are derived and not stored.
+// [StateOf] and [InUse] read them.
+func List(s *store.Snapshot) []*skep.VolumeClaim { return NewIndex(s).list(s) }
 
-// List returns all claims by volume, service and slot, with the state IN_USE where it applies, and with
-// their checks and doubts.
-func List(s *store.Snapshot) []*skep.VolumeClaim {
-	claims, x := collection.VolumeClaims().All(s), NewIndex(s)
-	for _, c := range claims {
-		if LeftBehind(c) {
+func (x *Index) list(s *store.Snapshot) []*skep.VolumeClaim {
+	listed := collection.VolumeClaims().All(s)
+	for _, claim := range listed {
+		if isRecord(claim) {
 			continue
 		}
-		h := x.HomeOf(s, c)
-		if c.Check, c.Doubt = h.Check, h.Doubt(); inUse(s, c) {
-			c.State = skep.VolumeClaim_IN_USE
+		c := x.CopyOf(s, claim)
+		claim.Check, claim.Doubt = c.check(), c.doubt()
+		if inUse(s, claim) {
+			claim.State = skep.VolumeClaim_IN_USE
 		}
 	}
-	slices.SortFunc(claims, compareClaims)
-	return claims
+	slices.SortFunc(listed, compareClaims)
+	return listed
+}
+
+// Use returns the word for what a claim that comes from [List] is used for, whatever the reports say.
+func Use(listed *skep.VolumeClaim) string {
+	switch st := StateOf(listed); {
+	case st == SupersededByMove:
+		return "outdated copy"
+	case st.Left():
+		return LeftBehind.String()
+	case InUse(listed):
+		return "in use"
+	}
+	return "idle"
+}
+
+// Stored reports whether s has a version of the claim or record c.
+func Stored(s *store.Snapshot, c *skep.VolumeClaim) bool {
+	_, exists := s.Resources.Get(state.VolumeClaimID(c))
+	return exists
 }
 
 // inUse reports whether a task of the claim's slot is known to have the volume mounted, or is about to.
@@ -101,28 +117,4 @@ func Summary(claims []*skep.VolumeClaim) string {
 		names = append(names, fmt.Sprintf("and %d more", len(claims)-limit))
 	}
 	return strings.Join(names, ", ")
-}
-
-// ReleaseCommand returns the command that releases c.
-func ReleaseCommand(s *store.Snapshot, c *skep.VolumeClaim) string { return command(s, "release", c) }
-
-// ConfirmCommand returns the command that confirms c.
-func ConfirmCommand(s *store.Snapshot, c *skep.VolumeClaim) string { return command(s, "confirm", c) }
-
-// HowToMove returns the steps that take the data of c to another node.
-func HowToMove(s *store.Snapshot, c *skep.VolumeClaim) string {
-	if strings.HasPrefix(c.Volume, "/") {
-		return fmt.Sprintf("scale %s to 0, copy the data, run '%s'", c.Service, ReleaseCommand(s, c))
-	}
-	return fmt.Sprintf("deploy with constraints that allow both nodes, run 'swarmctl volume move %s --from %s --to NODE'",
-		escape.Argument(c.Volume), nodeRef(s, c))
-}
-
-func command(s *store.Snapshot, verb string, c *skep.VolumeClaim) string {
-	return fmt.Sprintf("swarmctl volume %s %s --node %s", verb, escape.Argument(c.Volume), nodeRef(s, c))
-}
-
-func nodeRef(s *store.Snapshot, c *skep.VolumeClaim) string {
-	claimed := &api.Node{Id: c.NodeId, Description: &api.NodeDescription{Hostname: c.Hostname}} // it may have been removed
-	return pair.Ref(s.Nodes.All(), claimed)
 }

@@ -1,0 +1,172 @@
+package claims
+
+import (
+	"cmp"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/model"
+	"skep/store"
+)
+
+// Copy is one node's copy of the data of a slot.
+type Copy struct {
+	// Claim is the claim to the copy, or the record that its slot has left it.
+	Claim *skep.VolumeClaim
+	// Node is nil if it was removed.
+	Node  *api.Node
+	State State
+	// verified means that the node's current report agrees with the claim, which may still be [Unconfirmed].
+	verified bool
+}
+
+// CopyOf reads a claim or a record together with the reports.
+func (x *Index) CopyOf(s *store.Snapshot, claim *skep.VolumeClaim) Copy {
+	c := Copy{Claim: claim, Node: x.nodeOf(s, claim)}
+	e := storedEvidence(claim)
+	if !e.record {
+		e = x.observe(s, c)
+	}
+	c.State = e.state()
+	c.verified = e.reported && !c.State.Contradicted()
+	return c
+}
+
+// StateOf returns the state of a claim that comes from [List], on a manager or a client.
+func StateOf(listed *skep.VolumeClaim) State {
+	e := storedEvidence(listed)
+	e.deletedOnPurpose = listed.GetCheck() == skep.VolumeClaim_DISCARDED
+	e.missing = listed.GetCheck() == skep.VolumeClaim_MISSING
+	e.replaced = listed.GetCheck() == skep.VolumeClaim_REPLACED
+	e.leftForLater = listed.GetCheck() == skep.VolumeClaim_OUTDATED
+	e.twin = listed.GetCheck() == skep.VolumeClaim_AMBIGUOUS
+	e.reported = listed.GetCheck() == skep.VolumeClaim_VERIFIED
+	return e.state()
+}
+
+func storedEvidence(c *skep.VolumeClaim) evidence {
+	return evidence{
+		record: isRecord(c), lost: c.GetLost(), moved: c.GetCopied(), restored: c.GetRestored(),
+		doubted: c.GetDoubt() != skep.VolumeClaim_NONE,
+	}
+}
+
+// observe compares a claim with the latest report of its node. A contradiction lasts until a later report ends it,
+// even if the node has stopped reporting.
+func (x *Index) observe(s *store.Snapshot, c Copy) evidence {
+	claim := c.Claim
+	e := evidence{doubted: c.doubt() != skep.VolumeClaim_NONE}
+	svc, _ := s.Services.Named(claim.Service)
+	serviceRemoved := svc == nil || svc.GetId() != claim.ServiceId
+	report := x.Inventory(c.NodeID()).GetReport()
+	if report == nil || c.Node == nil || isBind(claim.Source) {
+		e.deletedOnPurpose = serviceRemoved && claim.Discarded
+		return e
+	}
+
+	v := x.Volume(c.NodeID(), c.volume())
+	switch {
+	case v == nil:
+		expected := claim.Seen || c.rejoined() // until its first task has been prepared, a claim has no volume
+		e.missing = expected && !report.Incomplete
+	case !v.Unreadable:
+		e.replaced = createdAgain(v, claim)
+		e.reported = x.Reports(c.Node) && (claim.Seen || v.Defined)
+	}
+	if serviceRemoved && (e.missing || e.replaced) {
+		e.deletedOnPurpose = claim.Discarded || !e.doubted
+	}
+	mark := markOf(v, claim)
+	e.leftForLater = mark.GetLeftFor() != "" && mark.Generation >= generation(claim)
+	e.twin = claim.Recovered && x.twin(s, c) != nil
+	return e
+}
+
+// createdAgain reports whether the readable volume v is another one than c names.
+func createdAgain(v *skep.ReportedVolume, c *skep.VolumeClaim) bool {
+	return c.VolumeId != "" && v.GetRecord().GetId() != c.VolumeId
+}
+
+// twin returns another machine whose volume has the same mark as that of c, as after cloning a disk, or if the
+// copies have diverged: see [Index.diverges].
+func (x *Index) twin(s *store.Snapshot, c Copy) *api.Node {
+	for _, n := range x.reportingNodes(s) {
+		mark := markOf(x.Volume(n.GetId(), c.volume()), c.Claim)
+		if isCurrent(mark) && mark.GetGeneration() == generation(c.Claim) && x.Successor(s, n) != c.Node {
+			return n
+		}
+	}
+	return nil
+}
+
+// Gone reports whether the node of c has reported that it no longer has that volume.
+func (x *Index) Gone(c Copy) bool {
+	report := x.Inventory(c.NodeID()).GetReport()
+	if report == nil || isBind(c.Claim.Source) {
+		return false
+	}
+	if v := x.Volume(c.NodeID(), c.volume()); v != nil {
+		return !v.Unreadable && createdAgain(v, c.Claim)
+	}
+	return !report.Incomplete
+}
+
+// OutOfReach reports whether the data that a record is about was lost with its node, or is no longer on it.
+func (x *Index) OutOfReach(s *store.Snapshot, record *skep.VolumeClaim) bool {
+	c := x.CopyOf(s, record)
+	return c.State == Lost || model.NodeLost(c.Node) || x.Gone(c)
+}
+
+// Marked reports whether the node of c has reported its volume with the record that a restored swarm would need.
+func (x *Index) Marked(c *skep.VolumeClaim) bool {
+	v := x.Volume(c.NodeId, c.Volume)
+	if c.VolumeId == "" || c.VolumeId != v.GetRecord().GetId() {
+		return false
+	}
+	return ofJob(c) || markOf(v, c).GetGeneration() == generation(c)
+}
+
+// NodeID returns the ID of the node, even if it was removed.
+func (c Copy) NodeID() string { return cmp.Or(c.Node.GetId(), c.Claim.GetNodeId()) }
+
+// volume returns the name that the data has on its node.
+func (c Copy) volume() string {
+	if c.Node == nil {
+		return c.Claim.Volume
+	}
+	return Mount{Source: c.Claim.Source}.NameOn(c.Node)
+}
+
+func (c Copy) rejoined() bool { return c.NodeID() != c.Claim.NodeId }
+
+// doubt returns why the claim needs confirmation.
+func (c Copy) doubt() skep.VolumeClaim_Doubt {
+	if c.Claim.Doubt == skep.VolumeClaim_NONE && c.rejoined() {
+		return skep.VolumeClaim_REJOINED
+	}
+	return c.Claim.Doubt
+}
+
+// check returns how the API shows the state of a claim.
+func (c Copy) check() skep.VolumeClaim_Check {
+	if c.verified {
+		return skep.VolumeClaim_VERIFIED
+	}
+	return c.State.rule().check
+}
+
+// FromBackup reports whether c comes from the backup of a restored swarm, so that any node may have a later copy.
+func FromBackup(c *skep.VolumeClaim) bool { return c.GetDoubt() == skep.VolumeClaim_RESTORED }
+
+// InUse reports whether a task uses a claim that comes from [List].
+func InUse(listed *skep.VolumeClaim) bool { return listed.GetState() == skep.VolumeClaim_IN_USE }
+
+// Same reports whether a and b are versions of one claim or record.
+func Same(a, b *skep.VolumeClaim) bool { return state.VolumeClaimID(a) == state.VolumeClaimID(b) }
+
+// isRecord reports whether c only records where a slot had its data before it moved.
+func isRecord(c *skep.VolumeClaim) bool { return c.GetState() == skep.VolumeClaim_LEFT_BEHIND }
+
+func isBind(volume string) bool { return strings.HasPrefix(volume, "/") }

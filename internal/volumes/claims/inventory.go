@@ -1,0 +1,138 @@
+package claims
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+)
+
+// inventory is a stored inventory with an index of its volumes, which show the pending releases as written.
+type inventory struct {
+	*skep.NodeInventory
+	volumes map[string]*skep.ReportedVolume
+}
+
+func (x *Index) applyInventory(prev, cur *api.Resource) {
+	stored, ok := state.InventoryOf(cmp.Or(cur, prev))
+	if !ok {
+		return
+	}
+	if cur == nil {
+		delete(x.inventories, stored.NodeId)
+		return
+	}
+	volumes := map[string]*skep.ReportedVolume{}
+	for _, v := range stored.GetReport().GetVolumes() {
+		volumes[v.Name] = v
+	}
+	for _, stamp := range stored.Releases {
+		if v := proto.CloneOf(volumes[stamp.Volume]); v != nil {
+			v.Record, _ = Stamped(v.Record, stamp)
+			volumes[v.Name] = v
+		}
+	}
+	x.inventories[stored.NodeId] = inventory{stored, volumes}
+}
+
+// Inventory returns what is stored about the volumes of a node, or nil. The caller must not modify it.
+func (x *Index) Inventory(nodeID string) *skep.NodeInventory {
+	return x.inventories[nodeID].NodeInventory
+}
+
+// Volume returns a volume in the latest report of a node, or nil. The caller must not modify it.
+func (x *Index) Volume(nodeID, name string) *skep.ReportedVolume {
+	return x.inventories[nodeID].volumes[name]
+}
+
+// Reports reports whether n answered the latest request for its volumes, and is not down.
+func (x *Index) Reports(n *api.Node) bool {
+	i := x.Inventory(n.GetId())
+	return i.GetReport() != nil && i.Error == "" && !model.NodeLost(n)
+}
+
+// reportingNodes returns the nodes that have an inventory, sorted by ID.
+func (x *Index) reportingNodes(s *store.Snapshot) []*api.Node {
+	var nodes []*api.Node
+	for _, id := range slices.Sorted(maps.Keys(x.inventories)) {
+		if n, exists := s.Nodes.Get(id); exists {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// Paired returns the machines that can report their volumes.
+func Paired(s *store.Snapshot) []pair.Machine {
+	all := slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All()))
+	return slices.DeleteFunc(all, func(m pair.Machine) bool { return !m.Paired() })
+}
+
+// Unheard returns the paired engines that have not reported since the swarm was restored, or ever.
+func (x *Index) Unheard(s *store.Snapshot) []*api.Node {
+	var nodes []*api.Node
+	for _, m := range Paired(s) {
+		if x.Inventory(m.Engine.GetId()).GetReport() == nil {
+			nodes = append(nodes, m.Engine)
+		}
+	}
+	return nodes
+}
+
+// Successor returns the node as which the machine of n has joined again, or else n.
+func (x *Index) Successor(s *store.Snapshot, n *api.Node) *api.Node {
+	return x.nodeOf(s, claimOn(s, n, Mount{}, &skep.VolumeClaim{}))
+}
+
+// runsWith reports whether the node of t has reported that t runs with the volume of m.
+func (x *Index) runsWith(n *api.Node, t *api.Task, m Mount) bool {
+	return slices.Contains(x.Volume(n.GetId(), m.NameOn(n)).GetTaskIds(), t.GetId())
+}
+
+// Witnesses returns the engines whose reports decide where t starts: those with its data, or all of them if some
+// of its data may be anywhere.
+func (x *Index) Witnesses(s *store.Snapshot, t *api.Task) []string {
+	svc, _ := s.Services.Get(t.GetServiceId())
+	var nodes []*api.Node
+	for _, m := range Mounts(svc, t) {
+		h, claimed := x.claimed(s, svc, t, m)
+		switch {
+		case isBind(m.Source):
+		case claimed && !FromBackup(h.Claim) && !h.State.Contradicted():
+			nodes = append(nodes, h.Node)
+			if !model.Job(svc.GetSpec()) && x.own(svc, t, m) == nil {
+				nodes = append(nodes, x.Unheard(s)...) // their marks may rebuild a claim that a restore has dropped
+			}
+		default:
+			for _, machine := range Paired(s) {
+				nodes = append(nodes, machine.Engine)
+			}
+		}
+	}
+	var ids []string
+	for _, n := range nodes {
+		if !model.NodeLost(n) && pair.MachineOf(s.Nodes.Get, n).Paired() {
+			ids = append(ids, n.GetId())
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// Unseen reports whether the node of t, which is paired, has yet to report a volume that t has claimed there.
+func (x *Index) Unseen(s *store.Snapshot, t *api.Task) bool {
+	svc, _ := s.Services.Get(t.GetServiceId())
+	n, exists := s.Nodes.Get(t.GetNodeId())
+	return exists && pair.MachineOf(s.Nodes.Get, n).Paired() && slices.ContainsFunc(Mounts(svc, t), func(m Mount) bool {
+		c := x.own(svc, t, m)
+		return c.GetNodeId() == n.GetId() && !c.Seen && !isBind(m.Source)
+	})
+}

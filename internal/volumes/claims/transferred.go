@@ -1,0 +1,98 @@
+package claims
+
+import (
+	"slices"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state/collection"
+	"skep/store"
+)
+
+// This file has the events in which a move or a restore brings data to a node.
+
+// Moved moves claims to n, which has a copy of their data. Each leaves a record of its outdated copy. volumeIDs holds
+// the IDs of the copies by name. Without one, a claim gets its ID from the next report.
+func (x *Index) Moved(s *store.Snapshot, moved []*skep.VolumeClaim, n *api.Node, volumeIDs map[string]string, now time.Time) Writes {
+	var w Writes
+	for _, record := range x.records() {
+		overwritten := slices.ContainsFunc(moved, func(c *skep.VolumeClaim) bool { return c.Volume == record.Volume })
+		if overwritten && record.Copied && record.NodeId == n.GetId() {
+			w.remove = append(w.remove, record)
+		}
+	}
+	data := x.Data(s)
+	for _, c := range moved {
+		next := x.movedTo(s, c, n, now)
+		next.VolumeId = volumeIDs[c.Volume]
+		next.DataId = identityAmong(data, c)
+		outdated := leftOn(c, next)
+		outdated.Copied = true
+		w.put = append(w.put, next, outdated)
+	}
+	return w
+}
+
+// Restored moves claims to n, where d has just been restored. volumeID is the ID of the volume that has received it.
+// If it is empty, the claims get their ID from the next report.
+func (x *Index) Restored(
+	s *store.Snapshot, restored []*skep.VolumeClaim, d *skep.NodeData, n *api.Node, volumeID string, now time.Time,
+) Writes {
+	var w Writes
+	dataID := d.Snapshot.GetDataId()
+	for _, record := range x.records() {
+		if record.Volume != d.Name {
+			continue
+		}
+		c := x.CopyOf(s, record)
+		sameData := DataID(record) == dataID
+		switch {
+		case c.Node == n: // the restore has replaced that copy
+			w.remove = append(w.remove, record)
+		case sameData && c.State == Lost:
+			w.remove = append(w.remove, record)
+		case sameData && c.State != SupersededByMove:
+			superseded := edited(record)
+			superseded.Restored = true
+			w.put = append(w.put, superseded)
+		}
+	}
+	for _, claim := range restored {
+		next := x.movedTo(s, claim, n, now)
+		next.DataId, next.VolumeId = dataID, volumeID
+		next.Seen = d.Path == "" // no report shows a folder
+		w.put = append(w.put, next)
+
+		before := x.CopyOf(s, claim)
+		copyRemains := before.Node != nil && before.Node != n && !before.State.Contradicted()
+		if copyRemains {
+			superseded := leftOn(claim, next)
+			superseded.Restored = true
+			w.put = append(w.put, superseded)
+		}
+	}
+	return w
+}
+
+// NodesRemoved deletes the records of the copies that moves have left on nodes that are no longer in the swarm. It
+// returns one write for each, so that a loop can spread them over several transactions.
+func NodesRemoved(s *store.Snapshot) []Writes {
+	var writes []Writes
+	for _, c := range collection.VolumeClaims().All(s) {
+		if _, exists := s.Nodes.Get(c.NodeId); !exists && c.Copied {
+			writes = append(writes, Writes{remove: []*skep.VolumeClaim{c}})
+		}
+	}
+	return writes
+}
+
+// movedTo returns c as a claim to the volume that n has now, whose contents become the current copy.
+func (x *Index) movedTo(s *store.Snapshot, c *skep.VolumeClaim, n *api.Node, now time.Time) *skep.VolumeClaim {
+	svc, _ := s.Services.Named(c.Service)
+	next := claimOn(s, n, Mount{Source: c.Source}, c)
+	next.Seen = true
+	next.ServiceId = svc.GetId()
+	next.Generation = x.nextGeneration(next, now)
+	return next
+}
