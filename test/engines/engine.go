@@ -236,7 +236,7 @@ func (e *Engine) Kill() error {
 	}
 	_ = e.host.Wait()                      // it was killed
 	_ = run("ip", "link", "del", e.wire()) // the kernel would remove it only after a delay
-	return nil
+	return e.thaw()
 }
 
 func (e *Engine) wire() string { return fmt.Sprintf("skepw%d-%d", e.lab, e.number) }

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -23,6 +24,9 @@ import (
 
 // image is the test image. Its registry does not exist, so pulls fail fast and the local copy is used.
 const image = "localhost:1/peer:1"
+
+// scriptLimit is how long a script may take, unless it begins with the command "deadline".
+const scriptLimit = 15 * time.Minute
 
 func TestMain(m *testing.M) { os.Exit(Isolate(m.Run)) }
 
@@ -64,11 +68,12 @@ func paramsWithEngines(t *testing.T, paths []string, n int) testscript.Params {
 				return err
 			}
 			env.Values[scriptEngines{}] = engines
+			script.Limit(env, scriptLimit)
 			return setup(env, bin, engines)
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"until": script.Until, "exits": script.Exits, "capture": script.Capture, "signal": script.Signal,
-			"engine": engine, "load-database": loadDatabase, "load-postgres": loadPostgres,
+			"deadline": script.Deadline, "engine": engine, "load-database": loadDatabase, "load-postgres": loadPostgres,
 		},
 		Condition: func(name string) (bool, error) {
 			switch name {

@@ -32,6 +32,9 @@ func Poll(ts *testscript.TestScript, limit time.Duration, check func() string) {
 		if missing == "" {
 			return
 		}
+		if expired(ts) {
+			ts.Fatalf("at the deadline of the script: %s", missing)
+		}
 		if time.Now().After(deadline) {
 			ts.Fatalf("after %s: %s", limit, missing)
 		}
