@@ -38,6 +38,17 @@ type fixture struct {
 	// steps lists what was asked, as in "save data log". Each takes a minute, and then fails if it is in faults.
 	steps  []string
 	faults map[string]error
+	// retention is the one that the last run has applied.
+	retention *skep.BackupRetention
+}
+
+func newFixture(t *testing.T, services string) *fixture {
+	f := &fixture{Swarm: backuptest.New(t, services), t: t, faults: map[string]error{}}
+	f.leader = &runs.Leader{
+		Store: f.Store, Ask: f.ask, Open: func(*skep.BackupRepository) runs.Repository { return f },
+		WriteState: func(io.Writer, string) error { return nil }, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+	}
+	return f
 }
 
 // scenario runs a test in fake time, with a leader that has no repository yet.
@@ -45,11 +56,7 @@ func scenario(t *testing.T, name, services string, run func(*fixture)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
-			f := &fixture{Swarm: backuptest.New(t, services), t: t, faults: map[string]error{}}
-			f.leader = &runs.Leader{
-				Store: f.Store, Ask: f.ask, Open: func(*skep.BackupRepository) runs.Repository { return f },
-				WriteState: func(io.Writer, string) error { return nil }, Now: time.Now, Log: slog.New(slog.DiscardHandler),
-			}
+			f := newFixture(t, services)
 			f.lead()
 			defer func() { f.resign() }()
 			run(f)
@@ -203,7 +210,10 @@ func (f *fixture) Commit(context.Context, skep.BackupMethod, ...string) error {
 
 func (f *fixture) Snapshots(context.Context) ([]*skep.BackupSnapshot, error) { return nil, nil }
 
-func (f *fixture) Forget(ctx context.Context, ids []string, _ *skep.BackupRetention) error {
+func (f *fixture) Forget(ctx context.Context, ids []string, keep *skep.BackupRetention) error {
+	f.mu.Lock()
+	f.retention = keep
+	f.mu.Unlock()
 	return f.step(ctx, append([]string{"forget"}, ids...)...)
 }
 
