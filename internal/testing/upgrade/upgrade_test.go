@@ -27,7 +27,9 @@ const (
 	tasks = 6
 )
 
-func TestRollingUpgrade(t *testing.T) { fromEach(t, upgradeUnderWrites, release1, release2, release3) }
+func TestRollingUpgrade(t *testing.T) {
+	fromEach(t, upgradeUnderWrites, release1, release2, release3, release4)
+}
 
 func upgradeUnderWrites(t *testing.T, release string) {
 	c := newCluster(t, release)
