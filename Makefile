@@ -83,8 +83,12 @@ race-real-time:
 	if [[ -n $$packages ]]; then $(RACE) $$packages; fi
 
 .PHONY: sim
-sim: ## Run the control loop simulator on SEEDS seeds (default 10000; slow).
-	$(GO) test -count=1 -timeout=0 ./internal/testing/sim/... -seeds $${SEEDS:-10000}
+sim: ## Run the simulators on SEEDS seeds (default 10000; slow), beginning with FIRST (default 1).
+	$(GO) test -count=1 -timeout=0 ./internal/testing/sim/... -first $${FIRST:-1} -seeds $${SEEDS:-10000}
+
+.PHONY: sim-new
+sim-new: ## Run the simulators on seeds that were never run before, for SIM_SECONDS (default 1500).
+	GO=$(GO) tools/new-seeds $${SIM_SECONDS:-1500}
 
 .PHONY: rollout
 rollout: ## Check that a rolling update drops no requests while leaders are killed.
@@ -134,9 +138,19 @@ test-browser: build ## Test the dashboard in headless Chromium (SCREENSHOTS=DIR 
 test-engines: build ## Test with real Docker Engines (needs root, docker.io, docker-registry, ip, iptables; SKEP_ENGINE=DIR).
 	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -count=1 -parallel=4 -timeout=45m -skip="$${SKIP_ENGINE_TESTS:-}" ./...
 
-.PHONY: test-engines-slow
-test-engines-slow: build ## Run the engine scripts that take minutes each.
-	cd test/engines && SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -parallel=1 -timeout=120m -run='TestSlow|TestMoveFaults' .
+SLOW = cd test/engines && SKEP_BIN=$(BIN) $(GO) test -tags=slow -count=1 -timeout=120m
+
+.PHONY: test-engines-slow test-engines-network test-engines-moves test-engines-backups test-engines-long
+test-engines-slow: build ## Run the engine scripts that take minutes each, beside the half-hour network test.
+	$(MAKE) -o build -j2 -k test-engines-network test-engines-moves test-engines-backups test-engines-long
+test-engines-network: build
+	$(SLOW) -parallel=2 -run='^TestSlowNetwork$$' .
+test-engines-moves: build
+	$(SLOW) -parallel=1 -run='^TestMoveFaults' .
+test-engines-backups: build
+	$(SLOW) -parallel=1 -run='^TestSlowBackups$$' .
+test-engines-long: build
+	$(SLOW) -parallel=1 -run='^TestSlow' -skip='^TestSlow(Network|Backups)$$' .
 
 .PHONY: test-life
 test-life: build ## Mix operations and faults on three paired managers (needs root, restic; LIFE_SEED=1, LIFE_ROUNDS=100).
@@ -186,7 +200,7 @@ test-takeover: build ## Run all takeover cases and faults, mixing in engines 26 
 .PHONY: test-hosts
 test-hosts: ## Test the Debian package on qemu guests (needs root, qemu, debootstrap, pebble; slow; SKEP_ENGINE=DIR).
 	$(MAKE) dist ARCHS=amd64
-	test/hosts/run $(STEPS)
+	PATH=$$PATH:$(SKEP_CACHE)/traefik/bin test/hosts/run $(STEPS)
 
 .PHONY: bench-engines
 bench-engines: build ## Compare join and container start times with stock Docker.
@@ -231,8 +245,8 @@ lint: ## Run golangci-lint on every module (its first build takes a minute or tw
 check: build lint test ## Build, lint and test; run this before committing.
 
 .PHONY: check-release
-check-release: ## Run every test (needs root, qemu, debootstrap and pebble; takes hours).
-	.ci/run --all sim chaos test-engines-slow test-takeover test-docker-api-versions test-hosts
+check-release: ## Run every test but test-hosts, and resume after a failure (needs root; SKEP_ENGINE=DIR).
+	.ci/release
 
 .PHONY: generate
 generate: ## Regenerate api/**/*.pb.go and the CLI reference in docs/reference/.

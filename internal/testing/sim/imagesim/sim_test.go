@@ -25,7 +25,10 @@ import (
 	"skep/store"
 )
 
-var seeds = flag.Uint64("seeds", 40, "run `N` seeds; repeat one with -run TestSeeds/SEED$")
+var (
+	seeds = flag.Uint64("seeds", 40, "run `N` seeds")
+	first = flag.Uint64("first", 0, "begin with this `SEED`")
+)
 
 const (
 	steps     = 200
@@ -44,7 +47,7 @@ type world struct {
 
 func TestSeeds(t *testing.T) {
 	t.Parallel()
-	for seed := range *seeds {
+	for seed := *first; seed < *first+*seeds; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
 			w := &world{
