@@ -37,6 +37,8 @@ type Disk struct {
 	loadChecked sync.Once
 	checked     []string // see checkedImages
 
+	oomKilled sync.Map // the IDs of the task containers in which the kernel has killed a process for memory
+
 	pruning atomic.Bool
 	low     sync.Map // the paths whose disk is low
 	// imageDirs is containerd's last answer. A low disk must not seem to recover while containerd is slow.

@@ -24,8 +24,8 @@ const composeProjectLabel = "com.docker.compose.project"
 
 var anonymousName = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
-// TakeInventory writes the requested stamps, and reports the engine's named volumes and their users, and the
-// folders of its Compose projects.
+// TakeInventory writes the requested stamps, and reports the engine's named volumes and their users, the
+// containers of its tasks, and the folders of its Compose projects.
 func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventory) (*skep.VolumeReport, error) {
 	info, err := d.Engine.Info(ctx)
 	if err != nil {
@@ -50,7 +50,8 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	}
 	running, errRunning := d.Engine.Containers(ctx)
 	ofCompose, err := engine.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", composePathLabel)})
-	if err := cmp.Or(errRunning, err); err != nil {
+	tasks, errTasks := d.taskContainers(ctx, running)
+	if err := cmp.Or(errRunning, err, errTasks); err != nil {
 		return nil, fmt.Errorf("its engine failed to list the containers: %w", err)
 	}
 	addUsers(byName, running)
@@ -71,6 +72,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
 	inventory.AddComposeFolders(report, d.composeFolders(ctx, ofCompose.Items))
 	inventory.AddBridges(report, bridges)
+	inventory.AddContainers(report, tasks)
 	return report, nil
 }
 

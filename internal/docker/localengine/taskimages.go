@@ -24,7 +24,7 @@ func IsTask(labels map[string]string, names ...string) bool {
 }
 
 // Run records the images of tasks until ctx is done. Neither the engine nor the managers remember
-// them once a task is deleted.
+// them once a task is deleted. It also notes the containers that run out of memory.
 func (d *Disk) Run(ctx context.Context) {
 	retry := backoff.Backoff{Initial: time.Second, Max: time.Minute}
 	for {
@@ -40,9 +40,12 @@ func (d *Disk) followEvents(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	docker := d.Engine.client.Current(ctx)
-	filters := client.Filters{}.Add("type", "container", "image").Add("event", "create", "delete")
+	filters := client.Filters{}.Add("type", "container", "image").Add("event", "create", "delete", "oom")
 	stream := docker.Events(ctx, client.EventsListOptions{Filters: filters})
 	stock, err := d.takeStock(ctx)
+	if err == nil {
+		err = d.findOOMKills(ctx, stock.containers)
+	}
 	for err == nil {
 		select {
 		case err = <-stream.Err:
@@ -59,7 +62,10 @@ func (d *Disk) recordEvent(ctx context.Context, event events.Message, containerd
 	switch {
 	case event.Type == events.ImageEventType && event.Action == events.ActionDelete:
 		d.edit(ctx, func(used TaskImages) { delete(used, id) })
-	case event.Type == events.ContainerEventType && IsTask(attributes, attributes["name"]):
+	case event.Type != events.ContainerEventType || !IsTask(attributes, attributes["name"]):
+	case event.Action == events.ActionOOM:
+		d.oomKilled.Store(id, true)
+	default:
 		r, err := d.Engine.client.Current(ctx).ContainerInspect(ctx, id, client.ContainerInspectOptions{})
 		if err == nil && (!containerdStore || len(d.Engine.pullSources(ctx, r.Container.Image)) > 0) {
 			d.edit(ctx, func(used TaskImages) { used.add(r.Container.Image, time.Now()) })

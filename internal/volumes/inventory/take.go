@@ -83,6 +83,20 @@ func AddBridges(report *skep.VolumeReport, names []string) {
 	}
 }
 
+// AddContainers adds the containers of tasks to a report, as far as it has room. It must come last.
+func AddContainers(report *skep.VolumeReport, containers []*skep.TaskContainer) {
+	const framing = 8
+	slices.SortFunc(containers, func(a, b *skep.TaskContainer) int { return strings.Compare(a.TaskId, b.TaskId) })
+	room := maxReportBytes - proto.Size(report) - framing
+	for _, c := range containers {
+		if size := proto.Size(c) + framing; size <= room {
+			report.Containers = append(report.Containers, c)
+			room -= size
+		}
+	}
+	report.ContainersComplete = room >= 0 && len(report.Containers) == len(containers)
+}
+
 // updateRecord applies stamps to the record of a volume, and returns what is on the disk afterwards.
 func updateRecord(disk vfs.FS, mountpoint string, stamps []*skep.VolumeStamp) (*skep.VolumeRecord, error) {
 	stored, err := readRecord(disk, mountpoint)
