@@ -6,6 +6,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
 	"skep/loop"
 	"skep/model"
 	"skep/store"
@@ -17,12 +19,20 @@ const OrphanAfter = 24 * time.Hour
 // Orphans returns the loop, keyed by node ID, that marks the tasks of a node ORPHANED after it has been
 // DOWN for OrphanAfter. This releases their resources.
 //
+// A task is left as it is while its node has the claim to data that it writes to. Its successor will start on that
+// data, and an engine cannot report the end of an orphaned task.
+//
 // Downtime is measured from the last write to the node object. A leader change does not reset it, but
 // an update to the node does.
 func Orphans(self string) loop.Loop[string] {
 	return loop.Loop[string]{
 		Name: "orphans",
 		Keys: func(c store.Change, dirty func(string)) {
+			if prev, ok := c.Old.(*api.Resource); ok {
+				if claim, ok := state.VolumeClaimOf(prev); ok {
+					dirty(claim.NodeId)
+				}
+			}
 			if c.Kind != store.KindNode {
 				return
 			}
@@ -61,8 +71,9 @@ func orphan(env *loop.Env, s *store.Snapshot, id, self string, out *loop.Plan[st
 		return
 	}
 	var lost []*api.Task
+	index := claims.NewIndex(s)
 	for task := range s.TasksOn(id) {
-		if model.HoldsResources(task.GetStatus().GetState()) {
+		if model.HoldsResources(task.GetStatus().GetState()) && !index.WritesClaimed(s, node, task) {
 			lost = append(lost, task)
 		}
 	}

@@ -28,7 +28,8 @@
 // decides whether an old and a new task run side by side.
 //
 // Except during a start-first update or move, a slot never has two live tasks. A replacement waits for its
-// predecessor to stop unless the predecessor's node is down or removed.
+// predecessor to stop unless the predecessor's node is down or removed. If that node returns, a replacement with
+// local data there waits again (writers.go).
 //
 // # Updates
 //

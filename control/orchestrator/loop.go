@@ -32,7 +32,7 @@ func Loop() loop.Any {
 // key is a unit of reconciliation.
 type key struct {
 	aspect aspect
-	id     string // node ID for aspectNode and aspectRoom, empty for aspectPorts, aspectBlocked and aspectKept, otherwise service ID
+	id     string // node ID for aspectNode, aspectRoom and aspectWriters; empty for aspectPorts, aspectBlocked and aspectKept; else service ID
 	slot   slotID // aspectSlot only
 }
 
@@ -64,6 +64,7 @@ const (
 	aspectSlot                    // the tasks of one slot
 	aspectNode                    // the consequences of a node change
 	aspectRoom                    // the handovers that wait for room on a node
+	aspectWriters                 // the tasks on a node that wait for an earlier container to let go of their data
 	aspectBlocked                 // the staged tasks, of any service, that an old task may be blocking
 	aspectPorts                   // the tasks, of any service, that cannot keep an ingress port open
 	aspectKept                    // the tasks, of any service, that are kept on a node that is down
@@ -83,6 +84,7 @@ func (o *orchestrator) changedKeys(c store.Change, dirty func(key)) {
 	if len(o.view.blocked) > 0 {
 		dirty(key{aspect: aspectBlocked})
 	}
+	writerKeys(c, dirty)
 	switch c.Kind {
 	case store.KindTask:
 		prev, _ := c.Old.(*api.Task)
@@ -296,6 +298,10 @@ func (o *orchestrator) plan(env *loop.Env, s *store.Snapshot, keys []key, out *l
 		}
 		if k.aspect == aspectRoom {
 			p.requeueHandovers(k.id)
+			continue
+		}
+		if k.aspect == aspectWriters {
+			p.requeueWaitingForWriters(k.id)
 			continue
 		}
 		if k.aspect == aspectBlocked {

@@ -120,6 +120,9 @@ func awaitsCaller(svc *api.Service) bool {
 
 // startWhenDue starts the waiting task t, or requeues its slot for when it may start.
 func (p *planner) startWhenDue(s *slot, t *api.Task) {
+	if p.claims.EarlierWriter(p.s, p.nodeOf(t), t) != nil {
+		return // see writerKeys
+	}
 	if p.mayStart(s.svc, predecessors(t, s.others(t))) {
 		p.setDesired(t, goal(s.svc))
 		return

@@ -28,6 +28,7 @@ const (
 	steerHome           // reconsider the tasks that are parked at the node id
 	steerTask           // consider the pending task id
 	sightTask           // ask for the report that shows the volumes that the task id has created
+	stopOnNode          // ask for the report that shows that a container on the node id has stopped
 	claimTask           // update the claims of the slot of the task id
 	seedTask            // claim what the task id had before the swarm recorded claims
 	claimNode           // update the claims of the tasks on the node id
@@ -52,6 +53,9 @@ func (s *scheduler) dataKeys(c store.Change, dirty func(key)) {
 		}
 		if prepared(cur) && !prepared(prev) && claims.Possible(cur.GetSpec()) {
 			dirty(key{data: dataKey{op: sightTask, id: cur.GetId()}})
+		}
+		if holds(prev) && !holds(cur) && claims.Possible(prev.GetSpec()) {
+			dirty(key{data: dataKey{op: stopOnNode, id: prev.GetNodeId()}})
 		}
 		return
 	case store.KindNode:
@@ -114,6 +118,8 @@ func (p *planner) planData(k key) {
 		if t, exists := p.s.Tasks.Get(d.id); exists && p.claims.Unseen(p.s, t) {
 			p.requestReport(t.GetNodeId())
 		}
+	case stopOnNode:
+		p.confirmStop(d.id)
 	case seedTask:
 		t, _ := p.s.Tasks.Get(d.id)
 		p.claims.Seeds(p.s, t, p.env.Now).Plan(p.s, p.out)

@@ -27,7 +27,7 @@
 // A task with local data returns to the node that has it, ahead of all these keys. If that node cannot
 // run it, the task waits or is ranked like any other, as its policy says. steer.go has the rules, and
 // package claims those of the claims. Before such a task starts, the paired nodes that matter report their
-// volumes again; see reports.go.
+// volumes again (reports.go), and the earlier containers on its data must have stopped (writers.go).
 //
 // A preassigned task is checked only against its own node. A task that fits nowhere stays PENDING, and
 // its status gives the number of nodes rejected by each filter. It is retried only when a candidate

@@ -43,5 +43,8 @@ func (p *planner) dataObstacle(t *api.Task) string {
 			return claims.WhyAvoided(h)
 		}
 	}
+	if writer := p.earlierWriter(t, route{to: p.node(t.GetNodeId())}); writer != nil {
+		return writer.String()
+	}
 	return p.claims.AwaitedChange(p.s, t)
 }

@@ -93,15 +93,19 @@ func (p *planner) steer(id string) bool {
 	if r.waitFor == "" {
 		r = p.avoidOutdated(t, d, r)
 	}
-	if r.waitFor != "" {
+	writer := p.earlierWriter(t, r)
+	if writer != nil && writer.Stopping {
+		r = route{waitFor: writer.Node.GetId()}
+	}
+	switch {
+	case r.waitFor != "":
 		delete(p.inquiries, id) // the reports will be old by the time it can start
-	} else if p.inquire(t, d, r.to) {
+	case p.inquire(t, d, r.to):
 		r = route{waitFor: forReports, reason: t.GetStatus().GetErr()}
-	} else if r.to != nil {
-		if volume, user := p.claims.ForgottenUser(p.s, r.to.object, t); user != "" {
-			r = route{waitFor: r.to.id, reason: fmt.Sprintf("volume %s on node %s is still used by the container of "+
-				"task %s, which the swarm no longer has", volume, state.NodeName(r.to.object), user)}
-		}
+	case writer != nil:
+		r = route{waitFor: writer.Node.GetId(), reason: writer.String()}
+	case r.to != nil:
+		r = p.awaitUnknownWriter(t, r)
 	}
 	p.out.Again(p.woken...) // for the room that it had reserved
 	p.woken = p.woken[:0]
@@ -169,8 +173,6 @@ func (p *planner) routeOf(t *api.Task, d *requirements) route {
 		other := homes[elsewhere].Claim
 		return wait(", but %s is on node %s"+policy, claims.DataName(other.Volume), other.Hostname)
 	case room == claims.RoomAfterStops:
-		return route{waitFor: home.NodeID()}
-	case room == claims.RoomNow && claims.UsedByRemovedService(p.s, home.Node, t):
 		return route{waitFor: home.NodeID()}
 	case room == claims.RoomAfterPredecessor && !p.hasRoom(t, d, n):
 		return wait(", which has room once the previous task has stopped")

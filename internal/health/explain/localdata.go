@@ -54,7 +54,6 @@ func explainLocalData(
 		return false
 	}
 	home := homes[0]
-	_, forgotten := x.ForgottenUser(s, home.Node, t)
 	contradicted := slices.IndexFunc(homes, func(h claims.Home) bool { return h.Held && h.State.Contradicted() })
 	switch {
 	case reason == "":
@@ -65,8 +64,6 @@ func explainLocalData(
 	case contradicted >= 0:
 		h := homes[contradicted]
 		e.Next = WithRestore(s, h.Claim, now, x.Advice(s, h.Copy))
-	case forgotten != "":
-		e.Next = "wait for the engine to stop that container, or stop it on " + home.Claim.Hostname
 	case home.Held:
 		e.Next = fmt.Sprintf("%s; to start without the data, run '%s' or set the label %s=move",
 			remedy(s, homes), claims.ReleaseCommand(s, home.Claim), state.LocalDataLabel)

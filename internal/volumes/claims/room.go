@@ -58,13 +58,3 @@ func leaves(o, t *api.Task) Room {
 	}
 	return NoRoom
 }
-
-// UsedByRemovedService reports whether a task of a removed service still runs on n with data of t, as
-// when a stack is deployed again right after its removal.
-func UsedByRemovedService(s *store.Snapshot, n *api.Node, t *api.Task) bool {
-	svc, _ := s.Services.Get(t.GetServiceId())
-	return slices.ContainsFunc(slices.Collect(s.TasksOn(n.GetId())), func(o *api.Task) bool {
-		_, exists := s.Services.Get(o.GetServiceId())
-		return !exists && o.GetServiceId() != "" && occupiesNode(o) && len(Shared(svc, t, o)) > 0
-	})
-}

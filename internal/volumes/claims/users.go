@@ -55,23 +55,6 @@ func compareWriters(a, b Writer) int {
 		strings.Compare(a.Container.Name, b.Container.Name))
 }
 
-// ForgottenUser returns a volume of t that n reports as used by a task that the swarm does not have, and that task's
-// ID. After a restore, the engine is still stopping the tasks that were started since the backup.
-func (x *Index) ForgottenUser(s *store.Snapshot, n *api.Node, t *api.Task) (volume, taskID string) {
-	if !x.Reports(n) {
-		return "", ""
-	}
-	svc, _ := s.Services.Get(t.GetServiceId())
-	for _, m := range Mounts(svc, t) {
-		for _, id := range x.Volume(n.GetId(), m.NameOn(n)).GetTaskIds() {
-			if _, known := s.Tasks.Get(id); !known {
-				return m.NameOn(n), id
-			}
-		}
-	}
-	return "", ""
-}
-
 // Claims reports whether a claim places m for t.
 func (x *Index) Claims(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) bool {
 	_, claimed := x.claimed(s, svc, t, m)

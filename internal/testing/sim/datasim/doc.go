@@ -11,10 +11,14 @@
 //   - A replica whose data is on a machine that can run it and that reports does not wait, unless a restore has
 //     brought back a task that kept running on another copy.
 //   - A move hands over the claims only with every write, never replaces or deletes a current copy, and ends.
+//   - A task never starts while another container of its slot runs with one of its volumes, unless nothing shows that
+//     container: see [world.leftNoTrace].
 //   - Once the operator has released the claims that the reports contradict, every replica runs.
 //
 // The first two do not apply if the operator released or confirmed the claim, or deleted the volume of a removed
 // service. Nor do they apply where the swarm could not know: see [world.couldKnow].
+//
+// [RunWithPartitions] adds machines that are cut off while their containers run, and containers that are slow to stop.
 //
 // [RunWithBackups] adds a repository, restores of volumes and the loss of all machines, with these checks:
 //

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -33,6 +35,10 @@ type machine struct {
 	full bool
 	// omitsIDs makes its swarmd reply to a move or a restore as an older release does.
 	omitsIDs bool
+	// cut is set during a partition between the machine and the managers.
+	cut bool
+	// stopsSlowly makes its containers run for their whole stop grace period.
+	stopsSlowly bool
 }
 
 // volume is one copy of some data.
@@ -48,6 +54,12 @@ type volume struct {
 type container struct {
 	volumes []*volume
 	running bool
+	// slot is its name without the ID of its task, such as "db.1.".
+	slot string
+	// killAt is the end of its grace period if it is being stopped slowly.
+	killAt time.Time
+	// unreported is set once a request for a report has failed while the swarm lacked its task.
+	unreported bool
 }
 
 // answer is a report on its way to the leader. report is nil if the swarmd did not answer.
@@ -72,10 +84,10 @@ func (m *machine) withID(ids map[string]string, volume string) map[string]string
 
 func (m *machine) swarmdID() string { return m.id + "d" }
 
-// connected reports whether the engine of m is a member and runs.
+// connected reports whether the engine of m is a member, runs and reaches the managers.
 func (w *world) connected(m *machine) bool {
 	_, member := w.Store.Read().Nodes.Get(m.id)
-	return member && m.up
+	return member && m.up && !m.cut
 }
 
 func (w *world) reports(m *machine) bool { return w.connected(m) && m.swarmdUp }
@@ -84,7 +96,7 @@ func (w *world) reports(m *machine) bool { return w.connected(m) && m.swarmdUp }
 func (w *world) join(m *machine) {
 	m.joins++
 	m.id, m.up, m.swarmdUp, m.answer = fmt.Sprint(m.name, m.joins), true, true, nil
-	m.containers = map[string]*container{}
+	m.containers, m.cut = map[string]*container{}, false
 	w.draw("node %s host=%s addr=%s", m.id, m.name, m.name)
 	w.draw("node %s host=%s runtime=process", m.swarmdID(), m.name)
 	w.Do(w, func(tx *store.Tx) error {
@@ -102,7 +114,9 @@ func (w *world) join(m *machine) {
 func (w *world) updateStatuses() {
 	ready := map[string]bool{}
 	for _, m := range w.machines {
-		ready[m.id], ready[m.swarmdID()] = m.up, m.up && m.swarmdUp
+		ready[m.id] = m.up && !m.cut
+		ready[m.swarmdID()] = ready[m.id] && m.swarmdUp
+		w.stopSlowly(m) // a session begins with the assignments
 	}
 	for n := range w.Store.Read().Nodes.All() {
 		status := &api.NodeStatus{State: api.NodeStatus_DOWN, Addr: state.NodeName(n)}
@@ -167,10 +181,11 @@ func (w *world) runEngine(m *machine) {
 	if !w.connected(m) {
 		return
 	}
+	w.stopSlowly(m)
 	s := w.Store.Read()
-	maps.DeleteFunc(m.containers, func(id string, _ *container) bool {
+	maps.DeleteFunc(m.containers, func(id string, c *container) bool {
 		t, _ := s.Tasks.Get(id)
-		return t.GetNodeId() != m.id
+		return t.GetNodeId() != m.id && !c.stopping()
 	})
 	for _, t := range slices.SortedFunc(s.TasksOn(m.id), model.ByCreation) {
 		if next := w.advance(m, t); next > t.Status.State {
@@ -183,14 +198,14 @@ func (w *world) runEngine(m *machine) {
 func (w *world) advance(m *machine, t *api.Task) api.TaskState {
 	c, desired := m.containers[t.Id], state.DesiredOnNode(t)
 	switch observed := t.Status.State; {
-	case observed < api.TaskState_ASSIGNED:
+	case observed < api.TaskState_ASSIGNED, c.stopping():
 	case model.Terminal(observed):
 		delete(m.containers, t.Id)
 	case desired > api.TaskState_COMPLETE:
 		delete(m.containers, t.Id)
 		return api.TaskState_SHUTDOWN
 	case observed < api.TaskState_READY:
-		c = &container{}
+		c = &container{slot: strings.TrimSuffix(model.TaskName(t), t.Id)}
 		for _, mount := range t.Spec.GetContainer().GetMounts() {
 			c.volumes = append(c.volumes, w.volumeOn(m, mount.Source))
 		}
@@ -204,6 +219,7 @@ func (w *world) advance(m *machine, t *api.Task) api.TaskState {
 		return api.TaskState_COMPLETE
 	case observed == api.TaskState_READY && desired >= api.TaskState_RUNNING:
 		c.running = true
+		w.checkOneWriter(m, t, c)
 		w.restorer.started(t, c)
 		w.started(t, c)
 		return api.TaskState_RUNNING
@@ -222,6 +238,7 @@ func (w *world) ask(m *machine) {
 	if !m.swarmdUp {
 		return
 	}
+	w.stopSlowly(m)
 	var volumes []inventory.Volume
 	for _, name := range slices.Sorted(maps.Keys(m.volumes)) {
 		reported := &skep.ReportedVolume{Name: name}
@@ -233,6 +250,7 @@ func (w *world) ask(m *machine) {
 		volumes = append(volumes, inventory.Volume{Reported: reported, Mountpoint: mountpoint(name)})
 	}
 	m.answer.report, m.answer.shows = inventory.Take(m.disk, volumes, m.answer.request.Stamps), w.dataOn(m)
+	inventory.AddContainers(m.answer.report, m.reportedContainers())
 }
 
 // deliver records the answer that is on its way.
@@ -243,6 +261,7 @@ func (w *world) deliver(m *machine) {
 	}
 	w.Do(w, func(tx *store.Tx) error {
 		if a.report == nil {
+			w.noteUnreported(m)
 			return a.request.RecordFailure(tx, "its swarmd is down")
 		}
 		return a.request.Record(tx, a.report)

@@ -12,6 +12,7 @@ import (
 
 	"skep/api/skep"
 	"skep/control/allocator"
+	"skep/control/dispatch"
 	"skep/control/orchestrator"
 	"skep/control/reaper"
 	"skep/control/scheduler"
@@ -78,7 +79,7 @@ func newWorld(seed uint64, machines int) *world {
 	w.mover, w.restorer = newMover(w), newRestorer(w)
 	w.Cluster = looptest.New(
 		orchestrator.Loop(), runner.Loop(), allocator.Loop(), w.mover.server.Mover.Loop(), w.restorer.server.Restorer.Loop(),
-		scheduler.Loop(), reaper.Loop())
+		scheduler.Loop(), reaper.Loop(), dispatch.Orphans("m1"))
 	w.mover.server.Store, w.restorer.server.Store = w.Store, w.Store
 	for i := range machines {
 		m := &machine{name: string(rune('a' + i))}
@@ -186,6 +187,7 @@ func (w *world) restore(b backup) {
 			delete(w.placements, id)
 		}
 	}
+	w.awaitSessions()
 	w.updateStatuses()
 }
 

@@ -1,0 +1,38 @@
+package scheduler
+
+import (
+	"skep/api"
+	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
+	"skep/model"
+)
+
+// earlierWriter returns the container that keeps t from taking the route r, or nil. A task with desired state READY
+// may be prepared meanwhile, because the orchestrator applies the same rule before it starts one.
+func (p *planner) earlierWriter(t *api.Task, r route) *claims.TaskWriter {
+	if r.waitFor != "" || t.GetDesiredState() < api.TaskState_RUNNING || !claims.Possible(t.GetSpec()) {
+		return nil
+	}
+	if r.to != nil {
+		return p.claims.EarlierWriter(p.s, r.to.object, t)
+	}
+	return p.claims.EarlierWriterAnywhere(p.s, t)
+}
+
+// awaitUnknownWriter changes r while a container may still be stopping of which a restored swarm can learn nothing.
+func (p *planner) awaitUnknownWriter(t *api.Task, r route) route {
+	home, until := p.claims.UnknownWriter(p.s, t)
+	if home.NodeID() != r.to.id || !until.After(p.env.Now) {
+		return r
+	}
+	p.out.WakeAt(key{data: dataKey{op: steerTask, id: t.GetId()}}, until)
+	return route{waitFor: r.to.id}
+}
+
+// confirmStop asks for the report that shows whether the container of a task that has ended on a node is gone.
+func (p *planner) confirmStop(nodeID string) {
+	n, _ := p.s.Nodes.Get(nodeID)
+	if !model.NodeLost(n) && pair.MachineOf(p.s.Nodes.Get, n).Paired() {
+		p.requestReport(nodeID)
+	}
+}
