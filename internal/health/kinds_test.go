@@ -332,6 +332,13 @@ var courses = map[problem.Kind]course{
 		}, "container old writes to volume data of service db on node a", "two writers", "'docker stop old'"},
 		end: func(w *world) { w.volumes(&skep.ReportedVolume{Name: "data"}) },
 	},
+	problem.TwoWriters: {
+		start: step{func(w *world) {
+			w.startDatabase()
+			w.writers("db.1.old", "db.1.t1", "db.2.other")
+		}, "two containers of one replica of service db write to volume data on node a", "task old still runs", "'docker stop db.1.old'"},
+		end: func(w *world) { w.writers("db.1.t1", "db.2.other") },
+	},
 
 	problem.LoginHelperFailing: {
 		start: step{refused(logins.Refusal{Scope: "ghcr.io", HelperError: errors.New("not installed")}),

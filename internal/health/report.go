@@ -31,6 +31,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkLogins()
 	h.checkImages()
 	h.checkLocalData()
+	h.checkWriters()
 	h.checkBackups()
 	h.checkSchedules()
 	h.checkVersions()

@@ -124,6 +124,18 @@ func (w *world) volumes(volumes ...*skep.ReportedVolume) {
 	})
 }
 
+// writers records a report of node a in which the named containers write to the volume data.
+func (w *world) writers(names ...string) {
+	report := &skep.VolumeReport{Volumes: []*skep.ReportedVolume{{Name: "data"}}, ContainersComplete: true}
+	for _, name := range names {
+		report.Containers = append(report.Containers, &skep.TaskContainer{
+			TaskId: name[strings.LastIndex(name, ".")+1:], Name: name,
+			State: skep.TaskContainer_RUNNING, Mounts: []*skep.WritableMount{{Source: "data"}},
+		})
+	}
+	w.Do(w.t, func(tx *store.Tx) error { return claims.Request{NodeID: "a"}.Record(tx, report) })
+}
+
 func (w *world) certificate(id string, left time.Duration) {
 	w.editNode(id, func(n *api.Node) { n.Certificate = &api.Certificate{Certificate: certificate(w.t, left)} })
 }

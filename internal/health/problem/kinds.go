@@ -55,6 +55,7 @@ const (
 	DataMissing
 	DataUnconfirmed
 	OutsideWriter
+	TwoWriters
 
 	NoBackups
 	BackupsSuspended
@@ -256,6 +257,7 @@ var declarations = [kindCount]declaration{
 		name: "outside-writer", severity: warning,
 		remedy: "list them with 'swarmctl volume ls'",
 	},
+	TwoWriters: {name: "two-writers", severity: critical, remedy: "list them with 'swarmctl volume ls'"},
 
 	NoBackups: {
 		name: "no-backups", severity: note,
