@@ -171,6 +171,8 @@ const (
 	NodeBackupRequest_EXCHANGE NodeBackupRequest_Action = 4
 	// Remove the staging area, but not the data that was replaced.
 	NodeBackupRequest_CLEAN NodeBackupRequest_Action = 5
+	// Take the exchange back if it has happened, and then CLEAN. It is refused while a container writes to the data.
+	NodeBackupRequest_UNDO NodeBackupRequest_Action = 6
 )
 
 // Enum value maps for NodeBackupRequest_Action.
@@ -182,6 +184,7 @@ var (
 		3: "FETCH",
 		4: "EXCHANGE",
 		5: "CLEAN",
+		6: "UNDO",
 	}
 	NodeBackupRequest_Action_value = map[string]int32{
 		"UNSPECIFIED": 0,
@@ -190,6 +193,7 @@ var (
 		"FETCH":       3,
 		"EXCHANGE":    4,
 		"CLEAN":       5,
+		"UNDO":        6,
 	}
 )
 
@@ -1429,7 +1433,7 @@ type NodeBackupRequest struct {
 	// For SAVE: a command whose output is saved instead, and the task in which it runs.
 	Command []string `protobuf:"bytes,6,rep,name=command,proto3" json:"command,omitempty"`
 	TaskId  string   `protobuf:"bytes,7,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	// For FETCH, EXCHANGE and CLEAN.
+	// For FETCH, EXCHANGE, CLEAN and UNDO.
 	RestoreId     string `protobuf:"bytes,8,opt,name=restore_id,json=restoreId,proto3" json:"restore_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1718,7 +1722,7 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x06labels\x18\x06 \x03(\v2\x1d.skep.v1.NodeData.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x97\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x03\n" +
 	"\x11NodeBackupRequest\x129\n" +
 	"\x06action\x18\x01 \x01(\x0e2!.skep.v1.NodeBackupRequest.ActionR\x06action\x129\n" +
 	"\n" +
@@ -1730,14 +1734,15 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\acommand\x18\x06 \x03(\tR\acommand\x12\x17\n" +
 	"\atask_id\x18\a \x01(\tR\x06taskId\x12\x1d\n" +
 	"\n" +
-	"restore_id\x18\b \x01(\tR\trestoreId\"R\n" +
+	"restore_id\x18\b \x01(\tR\trestoreId\"\\\n" +
 	"\x06Action\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05PROBE\x10\x01\x12\b\n" +
 	"\x04SAVE\x10\x02\x12\t\n" +
 	"\x05FETCH\x10\x03\x12\f\n" +
 	"\bEXCHANGE\x10\x04\x12\t\n" +
-	"\x05CLEAN\x10\x05\"\xa0\x02\n" +
+	"\x05CLEAN\x10\x05\x12\b\n" +
+	"\x04UNDO\x10\x06\"\xa0\x02\n" +
 	"\x0fNodeBackupReply\x12#\n" +
 	"\rrepository_id\x18\x01 \x01(\tR\frepositoryId\x12\x1b\n" +
 	"\tsame_disk\x18\x02 \x03(\tR\bsameDisk\x12)\n" +

@@ -119,7 +119,12 @@ type VolumeRestore struct {
 	// What the restore waits for, if that is more than its phase says. It is not stored.
 	Waiting string `protobuf:"bytes,15,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	// The volume_ids of the destination's reply to EXCHANGE.
-	VolumeIds     map[string]string `protobuf:"bytes,16,rep,name=volume_ids,json=volumeIds,proto3" json:"volume_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	VolumeIds map[string]string `protobuf:"bytes,16,rep,name=volume_ids,json=volumeIds,proto3" json:"volume_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The restore was given up in EXCHANGING on another node than the one with the data, and that node has yet to take
+	// its exchange back.
+	AbandonedCopies bool `protobuf:"varint,17,opt,name=abandoned_copies,json=abandonedCopies,proto3" json:"abandoned_copies,omitempty"`
+	// What the operator must know about the result, such as a task that could not be stopped. It is not stored.
+	Warnings      []string `protobuf:"bytes,18,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -262,6 +267,20 @@ func (x *VolumeRestore) GetWaiting() string {
 func (x *VolumeRestore) GetVolumeIds() map[string]string {
 	if x != nil {
 		return x.VolumeIds
+	}
+	return nil
+}
+
+func (x *VolumeRestore) GetAbandonedCopies() bool {
+	if x != nil {
+		return x.AbandonedCopies
+	}
+	return false
+}
+
+func (x *VolumeRestore) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -589,7 +608,9 @@ func (x *ListVolumeRestoresResponse) GetRestores() []*VolumeRestore {
 type CancelVolumeRestoreRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Any volume or folder of the restore.
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The caller shows the warnings of the response. Without this, only a restore that has changed no data in use is cancelled.
+	ShowsWarnings bool `protobuf:"varint,2,opt,name=shows_warnings,json=showsWarnings,proto3" json:"shows_warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -631,8 +652,17 @@ func (x *CancelVolumeRestoreRequest) GetName() string {
 	return ""
 }
 
+func (x *CancelVolumeRestoreRequest) GetShowsWarnings() bool {
+	if x != nil {
+		return x.ShowsWarnings
+	}
+	return false
+}
+
 type CancelVolumeRestoreResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each names a node that has not said whether it has exchanged the data. Without any, the data is unchanged.
+	Warnings      []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -667,11 +697,18 @@ func (*CancelVolumeRestoreResponse) Descriptor() ([]byte, []int) {
 	return file_api_skep_volume_restore_proto_rawDescGZIP(), []int{8}
 }
 
+func (x *CancelVolumeRestoreResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 var File_api_skep_volume_restore_proto protoreflect.FileDescriptor
 
 const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8a\x06\n" +
+	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd1\x06\n" +
 	"\rVolumeRestore\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x04from\x18\x02 \x01(\v2\x15.skep.v1.MoveEndpointR\x04from\x12%\n" +
@@ -693,7 +730,9 @@ const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\x06beside\x18\x0e \x01(\bR\x06beside\x12\x18\n" +
 	"\awaiting\x18\x0f \x01(\tR\awaiting\x12D\n" +
 	"\n" +
-	"volume_ids\x18\x10 \x03(\v2%.skep.v1.VolumeRestore.VolumeIdsEntryR\tvolumeIds\x1a<\n" +
+	"volume_ids\x18\x10 \x03(\v2%.skep.v1.VolumeRestore.VolumeIdsEntryR\tvolumeIds\x12)\n" +
+	"\x10abandoned_copies\x18\x11 \x01(\bR\x0fabandonedCopies\x12\x1a\n" +
+	"\bwarnings\x18\x12 \x03(\tR\bwarnings\x1a<\n" +
 	"\x0eVolumeIdsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n" +
@@ -724,10 +763,12 @@ const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\brestores\x18\x01 \x03(\v2\x16.skep.v1.VolumeRestoreR\brestores\"\x1b\n" +
 	"\x19ListVolumeRestoresRequest\"P\n" +
 	"\x1aListVolumeRestoresResponse\x122\n" +
-	"\brestores\x18\x01 \x03(\v2\x16.skep.v1.VolumeRestoreR\brestores\"0\n" +
+	"\brestores\x18\x01 \x03(\v2\x16.skep.v1.VolumeRestoreR\brestores\"W\n" +
 	"\x1aCancelVolumeRestoreRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x1d\n" +
-	"\x1bCancelVolumeRestoreResponse2\xee\x03\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
+	"\x0eshows_warnings\x18\x02 \x01(\bR\rshowsWarnings\"9\n" +
+	"\x1bCancelVolumeRestoreResponse\x12\x1a\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings2\xee\x03\n" +
 	"\x0eVolumeRestores\x12t\n" +
 	"\x12PlanVolumeRestores\x12\".skep.v1.PlanVolumeRestoresRequest\x1a#.skep.v1.PlanVolumeRestoresResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager\x12w\n" +

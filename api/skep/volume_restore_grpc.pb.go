@@ -37,7 +37,7 @@ type VolumeRestoresClient interface {
 	StartVolumeRestores(ctx context.Context, in *StartVolumeRestoresRequest, opts ...grpc.CallOption) (*StartVolumeRestoresResponse, error)
 	// ListVolumeRestores returns the running restores and those that ended within a day, oldest first.
 	ListVolumeRestores(ctx context.Context, in *ListVolumeRestoresRequest, opts ...grpc.CallOption) (*ListVolumeRestoresResponse, error)
-	// CancelVolumeRestore ends a restore that has not begun to exchange the data.
+	// CancelVolumeRestore ends a restore whose claims have not moved.
 	CancelVolumeRestore(ctx context.Context, in *CancelVolumeRestoreRequest, opts ...grpc.CallOption) (*CancelVolumeRestoreResponse, error)
 }
 
@@ -101,7 +101,7 @@ type VolumeRestoresServer interface {
 	StartVolumeRestores(context.Context, *StartVolumeRestoresRequest) (*StartVolumeRestoresResponse, error)
 	// ListVolumeRestores returns the running restores and those that ended within a day, oldest first.
 	ListVolumeRestores(context.Context, *ListVolumeRestoresRequest) (*ListVolumeRestoresResponse, error)
-	// CancelVolumeRestore ends a restore that has not begun to exchange the data.
+	// CancelVolumeRestore ends a restore whose claims have not moved.
 	CancelVolumeRestore(context.Context, *CancelVolumeRestoreRequest) (*CancelVolumeRestoreResponse, error)
 	mustEmbedUnimplementedVolumeRestoresServer()
 }
