@@ -119,7 +119,7 @@ func (p poller) reporter(name string, flags waitFlags) reporter {
 }
 
 // await polls o until it completes, fails or times out. It keeps polling while the manager is
-// unavailable. Cancelling ctx stops the wait, not the operation.
+// unavailable or has lost its leader. Cancelling ctx stops the wait, not the operation.
 func (p poller) await(ctx context.Context, o operation) error {
 	polled := time.Now()
 	began := cmp.Or(o.began, new(polled))
@@ -142,7 +142,7 @@ func (p poller) await(ctx context.Context, o operation) error {
 			if last.reached {
 				return nil
 			}
-		case status.Code(err) == codes.Unavailable && !expired:
+		case (status.Code(err) == codes.Unavailable || outcomeUnknown(err)) && !expired:
 			last.text = "waiting for a manager: " + p.conn.errorText(err)
 			reporter.report(last)
 		// The manager may notice the deadline before we do.

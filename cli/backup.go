@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,9 +17,6 @@ import (
 	"skep/internal/state"
 	"skep/internal/text/escape"
 )
-
-// unlimitedWait is for an operation whose time depends on the amount of data.
-const unlimitedWait = 100 * 365 * 24 * time.Hour
 
 func newBackupCommand(a *app) *cobra.Command {
 	return commandGroup("backup", "Back up the data of services and the swarm",
@@ -63,19 +59,32 @@ func newBackupControlCommand(a *app, verb, short string, action skep.ControlBack
 
 // awaitPlan polls the plan of the backups until judge has seen enough.
 func (a *app) awaitPlan(ctx context.Context, client skep.DataBackupsClient, judge func(context.Context, *skep.BackupPlan) (step, error)) error {
-	return a.poller.await(ctx, operation{
-		name: "backup", see: "swarmctl backup history", flags: waitFlags{timeout: unlimitedWait},
-		poll: func(ctx context.Context) (step, error) {
-			r, err := client.GetBackupPlan(ctx, &skep.GetBackupPlanRequest{})
-			if err != nil {
-				return step{}, err
-			}
-			if r.Plan == nil || r.Plan.Schedule.Suspended {
-				return step{}, exitf(ExitFailed, "backups were disabled or suspended meanwhile")
-			}
-			return judge(ctx, r.Plan)
-		},
+	return a.poller.follow(ctx, "backup", "swarmctl backup history", func(ctx context.Context) (step, error) {
+		r, err := client.GetBackupPlan(ctx, &skep.GetBackupPlanRequest{})
+		if err != nil {
+			return step{}, err
+		}
+		if r.Plan == nil || r.Plan.Schedule.Suspended {
+			return step{}, exitf(ExitFailed, "backups were disabled or suspended meanwhile")
+		}
+		return judge(ctx, r.Plan)
 	})
+}
+
+// requestBackupWork asks for a run or a check. Doing either twice does no harm, so a request whose outcome is unknown
+// is repeated.
+func (a *app) requestBackupWork(
+	ctx context.Context, client skep.DataBackupsClient, request *skep.ControlBackupsRequest,
+) (*skep.ControlBackupsResponse, error) {
+	response, err := client.ControlBackups(ctx, request)
+	if !mayHaveBeenApplied(err) {
+		return response, err
+	}
+	err = a.poller.follow(ctx, "backup", "swarmctl backup history", func(ctx context.Context) (_ step, err error) {
+		response, err = client.ControlBackups(ctx, request)
+		return step{reached: true}, err
+	})
+	return response, err
 }
 
 func newBackupRunCommand(a *app) *cobra.Command {
@@ -98,7 +107,7 @@ status is 0 only if everything was saved whole.`,
 }
 
 func (a *app) runBackup(ctx context.Context, client skep.DataBackupsClient, request *skep.ControlBackupsRequest) error {
-	started, err := client.ControlBackups(ctx, request)
+	started, err := a.requestBackupWork(ctx, client, request)
 	if err != nil {
 		return err
 	}
@@ -159,7 +168,7 @@ func newBackupCheckCommand(a *app) *cobra.Command {
 		Example: "  swarmctl backup check",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.withBackups(func(client skep.DataBackupsClient) error {
-				asked, err := client.ControlBackups(c.Context(), &skep.ControlBackupsRequest{Action: skep.ControlBackupsRequest_CHECK})
+				asked, err := a.requestBackupWork(c.Context(), client, &skep.ControlBackupsRequest{Action: skep.ControlBackupsRequest_CHECK})
 				if err != nil {
 					return err
 				}

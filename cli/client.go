@@ -1,17 +1,39 @@
 package cli
 
-import "google.golang.org/grpc"
+import (
+	"context"
+
+	"google.golang.org/grpc"
+)
 
 // withClient calls f with the client of a service that older managers lack, and explains their error.
 // feature names the service in that explanation.
 func withClient[T any](c *connection, newClient func(grpc.ClientConnInterface) T, feature string, f func(T) error) error {
-	conn, err := c.dial()
-	if err != nil {
+	if _, err := c.dial(); err != nil {
 		return err
 	}
-	err = f(newClient(retryingConn{conn, c.notices}))
+	err := f(newClient(retryingConn{currentConn{c}, c.notices}))
 	if isUnimplemented(err) {
 		return exitf(ExitError, "this manager or the leader predates %s: upgrade swarmd on the managers", feature)
 	}
 	return err
+}
+
+// currentConn sends each call to the server that the connection has at that time, which withFailover may change.
+type currentConn struct{ *connection }
+
+func (c currentConn) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
+	conn, err := c.dial()
+	if err != nil {
+		return err
+	}
+	return conn.Invoke(ctx, method, request, response, options...)
+}
+
+func (c currentConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	conn, err := c.dial()
+	if err != nil {
+		return nil, err
+	}
+	return conn.NewStream(ctx, desc, method, options...)
 }

@@ -85,6 +85,21 @@ func (c *connection) withFailover(ctx context.Context, request func() error) err
 	return status.Error(codes.Unavailable, status.Convert(err).Message())
 }
 
+// promptly makes a request that a manager answers at once. If it does not, it counts as unavailable, because the
+// connection to a frozen manager stays open.
+func (c *connection) promptly(ctx context.Context, request func(context.Context) error) error {
+	if _, err := c.dial(); err != nil { // the time that it takes to skip a silent server is not the next one's
+		return err
+	}
+	attempt, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	err := request(attempt)
+	if status.Code(err) == codes.DeadlineExceeded && ctx.Err() == nil {
+		return status.Errorf(codes.Unavailable, "no answer within %s", probeTimeout)
+	}
+	return err
+}
+
 // outcomeUnknown reports whether a manager cannot tell if a write has taken effect.
 func outcomeUnknown(err error) bool {
 	s, fromServer := status.FromError(err)

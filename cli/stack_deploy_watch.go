@@ -93,16 +93,11 @@ func (w *deployWatch) get(ctx context.Context, id string) (*skep.StackDeploy, er
 	if w.local != nil {
 		return w.local.advance(ctx, id)
 	}
-	if _, err := w.conn.dial(); err != nil { // the time that it takes to skip a silent server is not the next one's
-		return nil, err
-	}
-	// The connection to a frozen manager stays open.
-	attempt, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	found, err := w.list(attempt, id)
-	if status.Code(err) == codes.DeadlineExceeded && ctx.Err() == nil {
-		return nil, status.Errorf(codes.Unavailable, "no answer within %s", probeTimeout)
-	}
+	var found []*skep.StackDeploy
+	err := w.conn.promptly(ctx, func(ctx context.Context) (err error) {
+		found, err = w.list(ctx, id)
+		return err
+	})
 	if err == nil && len(found) == 0 {
 		err = exitf(ExitNotFound, "the deploy is gone: stack %s was removed, or the swarm was restored", w.stack)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -99,7 +98,11 @@ func (a *app) moveData(ctx context.Context, flags *dataMoveFlags) (moved bool, _
 		if err := a.confirmData("Move?", "moved", flags.yes); err != nil {
 			return err
 		}
-		started, err := client.StartVolumeMoves(ctx, &skep.StartVolumeMovesRequest{Plan: &flags.request, Confirmed: plan.Moves})
+		moves := volumeMoves(client)
+		started, err := moves.startOnce(ctx, a.poller, plan.Moves, func() ([]*skep.VolumeMove, error) {
+			r, err := client.StartVolumeMoves(ctx, &skep.StartVolumeMovesRequest{Plan: &flags.request, Confirmed: plan.Moves})
+			return r.GetMoves(), err
+		})
 		if err != nil {
 			return err
 		}
@@ -107,7 +110,10 @@ func (a *app) moveData(ctx context.Context, flags *dataMoveFlags) (moved bool, _
 			fmt.Fprintln(a.Out, "The leader runs the move; see 'swarmctl volume moves'.")
 			return nil
 		}
-		return a.awaitVolumeMoves(ctx, client, started.Moves)
+		if err := moves.await(ctx, a.poller, started, volumeMoveProgress); err != nil {
+			return err
+		}
+		return a.printMoved(started)
 	})
 	return moved, err
 }
@@ -144,31 +150,18 @@ func (a *app) confirmData(question, participle string, yes bool) error {
 	return err
 }
 
-// awaitVolumeMoves waits without a limit, and fails unless all moves succeed.
-func (a *app) awaitVolumeMoves(ctx context.Context, client skep.VolumeMovesClient, moves []*skep.VolumeMove) error {
-	const pollTimeout = 10 * time.Second
-	err := a.poller.await(ctx, operation{
-		name: "move", see: "swarmctl volume moves", flags: waitFlags{timeout: unlimitedWait},
-		poll: func(ctx context.Context) (step, error) {
-			ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-			defer cancel()
+func volumeMoves(client skep.VolumeMovesClient) dataOperations[*skep.VolumeMove] {
+	return dataOperations[*skep.VolumeMove]{
+		name: "move", describe: move.Summary,
+		list: func(ctx context.Context) ([]*skep.VolumeMove, error) {
 			r, err := client.ListVolumeMoves(ctx, &skep.ListVolumeMovesRequest{})
-			if err != nil {
-				return step{}, err
-			}
-			for i, m := range moves {
-				at := slices.IndexFunc(r.Moves, func(o *skep.VolumeMove) bool { return o.Id == m.Id })
-				if at < 0 {
-					return step{}, errors.New("the swarm no longer knows the move: see 'swarmctl volume ls'")
-				}
-				moves[i] = r.Moves[at]
-			}
-			return volumeMoveProgress(moves), nil
+			return r.GetMoves(), err
 		},
-	})
-	if err != nil {
-		return err
 	}
+}
+
+// printMoved reports the moves that have succeeded, and fails unless all have.
+func (a *app) printMoved(moves []*skep.VolumeMove) error {
 	var failures []error
 	for _, m := range moves {
 		what := move.Summary(m)

@@ -81,14 +81,18 @@ func (a *app) restoreData(ctx context.Context, client skep.VolumeRestoresClient,
 	if err := a.confirmData("Restore?", "restored", yes || request.As != ""); err != nil {
 		return err
 	}
-	started, err := client.StartVolumeRestores(ctx, &skep.StartVolumeRestoresRequest{Plan: request, Confirmed: plan.Restores})
+	restores := volumeRestores(client)
+	started, err := restores.startOnce(ctx, a.poller, plan.Restores, func() ([]*skep.VolumeRestore, error) {
+		r, err := client.StartVolumeRestores(ctx, &skep.StartVolumeRestoresRequest{Plan: request, Confirmed: plan.Restores})
+		return r.GetRestores(), err
+	})
 	if err != nil {
 		return err
 	}
-	if err := a.awaitRestores(ctx, client, started.Restores); err != nil {
+	if err := restores.await(ctx, a.poller, started, restoreProgress); err != nil {
 		return err
 	}
-	failures := append(a.printRestored(started.Restores), plan.Obstacles...)
+	failures := append(a.printRestored(started), plan.Obstacles...)
 	if len(failures) > 0 {
 		return exitf(ExitFailed, "%s", escape.Lines(strings.Join(failures, "\n")))
 	}
@@ -133,34 +137,32 @@ func (a *app) printRestorePlan(plan *skep.PlanVolumeRestoresResponse) {
 	a.warn(slices.Concat(plan.Warnings, plan.Obstacles)...)
 }
 
-// awaitRestores waits without a limit until the restores have ended, and updates them.
-func (a *app) awaitRestores(ctx context.Context, client skep.VolumeRestoresClient, restores []*skep.VolumeRestore) error {
-	return a.poller.await(ctx, operation{
-		name: "restore", see: "swarmctl volume restores", flags: waitFlags{timeout: unlimitedWait},
-		poll: func(ctx context.Context) (s step, _ error) {
-			list, err := client.ListVolumeRestores(ctx, &skep.ListVolumeRestoresRequest{})
-			if err != nil {
-				return s, err
-			}
-			for i, r := range restores {
-				at := slices.IndexFunc(list.Restores, func(o *skep.VolumeRestore) bool { return o.Id == r.Id })
-				if at < 0 {
-					return s, errors.New("the swarm no longer knows the restore: see 'swarmctl volume ls'")
-				}
-				r = list.Restores[at]
-				finished := r.Phase == skep.VolumeRestore_ENDED && (!r.Staged || r.Waiting != "")
-				if restores[i] = r; finished {
-					s.done++
-				}
-				s.parts = append(s.parts, part{name: restoredNames(r) + ":", text: restoreState(r), finished: finished})
-			}
-			s.all, s.reached, s.text = len(restores), s.done == len(restores), fmt.Sprintf("%d of %d have ended", s.done, len(restores))
-			if len(restores) == 1 {
-				return step{text: restoreState(restores[0]), reached: s.reached}, nil
-			}
-			return s, nil
+func volumeRestores(client skep.VolumeRestoresClient) dataOperations[*skep.VolumeRestore] {
+	return dataOperations[*skep.VolumeRestore]{
+		name: "restore", describe: restoredNames,
+		list: func(ctx context.Context) ([]*skep.VolumeRestore, error) {
+			r, err := client.ListVolumeRestores(ctx, &skep.ListVolumeRestoresRequest{})
+			return r.GetRestores(), err
 		},
-	})
+	}
+}
+
+func restoreProgress(restores []*skep.VolumeRestore) step {
+	s := step{all: len(restores)}
+	for _, r := range restores {
+		cleaning := r.Staged && r.Waiting == "" // the cleanup tells where the replaced data is
+		finished := r.Phase == skep.VolumeRestore_ENDED && !cleaning
+		if finished {
+			s.done++
+		}
+		s.parts = append(s.parts, part{name: restoredNames(r) + ":", text: restoreState(r), finished: finished})
+	}
+	s.reached = s.done == s.all
+	if len(restores) == 1 {
+		return step{text: restoreState(restores[0]), reached: s.reached}
+	}
+	s.text = fmt.Sprintf("%d of %d have ended", s.done, s.all)
+	return s
 }
 
 // printRestored reports what has succeeded, and returns the failures.
@@ -177,6 +179,7 @@ func (a *app) printRestored(restores []*skep.VolumeRestore) (failures []string) 
 		for _, line := range lines {
 			fmt.Fprintln(a.Out, escape.Line(line))
 		}
+		a.warn(r.Warnings...)
 		if r.Failure != "" {
 			failures = append(failures, restoredNames(r)+": "+restoreState(r))
 		}
@@ -223,6 +226,9 @@ func newVolumeRestoresCommand(a *app) *cobra.Command {
 				if a.format == "json" {
 					return writeJSONArray(a.Out, r.Restores)
 				}
+				for _, restore := range r.Restores {
+					a.warn(restore.Warnings...)
+				}
 				return rows(a.console, r.Restores, []column[*skep.VolumeRestore]{
 					{"DATA", restoredNames},
 					{"NODE", func(r *skep.VolumeRestore) string { return r.To.Hostname }},
@@ -237,15 +243,27 @@ func newVolumeRestoresCommand(a *app) *cobra.Command {
 
 func newVolumeCancelRestoreCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "cancel-restore VOLUME", Short: "Cancel a restore that has not exchanged the data yet", Args: arguments(1, 1),
+		Use: "cancel-restore VOLUME", Short: "Cancel the restore of a local volume or a folder", Args: arguments(1, 1),
+		Long: `Cancel a restore that has not finished exchanging the data. Services that were stopped
+for it start again with the data that they had.
+
+If the data is restored in place and its node stops answering during the exchange, it
+is unknown which data that node has. The command then says so.`,
 		Example: "  swarmctl volume cancel-restore shop_data",
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.withVolumeRestores(func(client skep.VolumeRestoresClient) error {
-				_, err := client.CancelVolumeRestore(c.Context(), &skep.CancelVolumeRestoreRequest{Name: dataName(args[0])})
-				if err == nil {
-					fmt.Fprintln(a.Out, "Cancelled. The data is unchanged.")
+				request := &skep.CancelVolumeRestoreRequest{Name: dataName(args[0]), ShowsWarnings: true}
+				r, err := client.CancelVolumeRestore(c.Context(), request)
+				if err != nil {
+					return err
 				}
-				return err
+				if len(r.Warnings) > 0 {
+					a.warn(r.Warnings...)
+					fmt.Fprintln(a.Out, "Cancelled.")
+					return nil
+				}
+				fmt.Fprintln(a.Out, "Cancelled. The data is unchanged.")
+				return nil
 			})
 		},
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -227,8 +228,13 @@ func isTransportError(err error) bool {
 }
 
 // writes reports whether m may be a write that is unsafe to repeat blindly. Clients repeat a request
-// that failed as Unavailable, so every service counts as one until it is listed here.
+// that failed as Unavailable, so every method counts as one unless its name or its service is listed here.
 func (m *method) writes() bool {
+	for _, verb := range []string{"Get", "List", "Plan"} {
+		if strings.HasPrefix(m.name, verb) {
+			return false
+		}
+	}
 	switch m.service {
 	case api.CA_ServiceDesc.ServiceName, api.NodeCA_ServiceDesc.ServiceName, api.Dispatcher_ServiceDesc.ServiceName,
 		skep.Insight_ServiceDesc.ServiceName, skep.NodeLink_ServiceDesc.ServiceName,

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -358,6 +359,22 @@ func TestWriteWithLostResponseIsNotRetried(t *testing.T) {
 				t.Errorf("error %v after %d calls", err, m.served[0].calls.Load())
 			}
 		})
+	}
+}
+
+func TestPollsOfTheLeaderAreNoWrites(t *testing.T) {
+	t.Parallel()
+	reads := []string{"PlanVolumeMoves", "ListVolumeMoves", "PlanVolumeRestores", "ListVolumeRestores", "GetBackupPlan", "ListBackups", "ListSnapshots"}
+	for _, service := range []grpc.ServiceDesc{skep.VolumeMoves_ServiceDesc, skep.VolumeRestores_ServiceDesc, skep.DataBackups_ServiceDesc} {
+		methods, err := methodsOf(service.ServiceName)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range methods {
+			if m.writes() == slices.Contains(reads, m.name) {
+				t.Errorf("%s counts as a write: %t", m.full, m.writes())
+			}
+		}
 	}
 }
 
