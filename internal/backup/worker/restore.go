@@ -110,13 +110,19 @@ func lasting(ctx context.Context, d *skep.NodeData, err error) error {
 	return model.Errorf(model.Precondition, "%s: %s", d.Name, err.Error())
 }
 
+var errNoStage = errors.New("its staging area was deleted")
+
 // exchange puts all of the data in place. After an error of the kind Precondition, none of it is.
 func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
 	stages, targets := make([]stage, len(r.Data)), make([]string, len(r.Data))
 	var failure error
 	for i, d := range r.Data {
 		var stageErr, targetErr error
-		stages[i], stageErr = w.stageOf(ctx, r.RestoreId, d, true)
+		stages[i], stageErr = w.stageOf(ctx, r.RestoreId, d, false)
+		if errors.Is(stageErr, errAbsent) { // a request that arrives after the cleanup must create no volume
+			failure = lasting(ctx, d, errNoStage)
+			continue
+		}
 		targets[i], targetErr = w.targetOf(ctx, d)
 		writers, err := w.writers(ctx, d)
 		switch err = errors.Join(stageErr, targetErr, err); {
@@ -126,7 +132,7 @@ func (w *Worker) exchange(ctx context.Context, r *skep.NodeBackupRequest) (*skep
 			failure = lasting(ctx, d, err)
 		case stages[i].holds(targets[i]):
 		case !stages[i].holds(stages[i].tree()):
-			failure = lasting(ctx, d, errors.New("its staging area was deleted"))
+			failure = lasting(ctx, d, errNoStage)
 		case len(writers) > 0:
 			failure = lasting(ctx, d, fmt.Errorf("container %s writes to it: run 'docker stop %[1]s' there", nameOf(writers[0])))
 		}
@@ -165,6 +171,42 @@ func (w *Worker) volumeIDs(ctx context.Context, data []*skep.NodeData) map[strin
 		}
 	}
 	return ids
+}
+
+// undo takes back what has been exchanged, and removes the stages.
+func (w *Worker) undo(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
+	for _, d := range r.Data {
+		if err := w.takeBack(ctx, r.RestoreId, d); err != nil {
+			return nil, err
+		}
+	}
+	return w.clean(ctx, r)
+}
+
+func (w *Worker) takeBack(ctx context.Context, restoreID string, d *skep.NodeData) error {
+	s, stageErr := w.stageOf(ctx, restoreID, d, false)
+	target, targetErr := w.locate(ctx, d)
+	if errors.Is(stageErr, errAbsent) || errors.Is(targetErr, errAbsent) {
+		return nil
+	}
+	if err := errors.Join(stageErr, targetErr); err != nil || !s.holds(target) {
+		return err
+	}
+	writers, err := w.writers(ctx, d)
+	if err != nil {
+		return err
+	}
+	if len(writers) > 0 {
+		return lasting(ctx, d, fmt.Errorf("container %s writes to it", nameOf(writers[0])))
+	}
+	if err := s.swap(target); err != nil {
+		return lasting(ctx, d, err)
+	}
+	if d.Path == "" && !hasData(target) {
+		// The exchange has created the volume. If a container has it by now, it stays, and is empty.
+		_, _ = w.Engine.Docker(ctx).VolumeRemove(ctx, d.Name, client.VolumeRemoveOptions{})
+	}
+	return nil
 }
 
 // clean removes the stages, and returns where the replaced data is.

@@ -50,10 +50,14 @@ type Config struct {
 type Worker struct {
 	Config
 	fetches *semaphore.Weighted
+	// stages lets one request at a time exchange or remove stages. One that the leader has given up may arrive late.
+	stages *semaphore.Weighted
 }
 
 // New returns a Worker.
-func New(cfg Config) *Worker { return &Worker{cfg, semaphore.NewWeighted(maxFetches)} }
+func New(cfg Config) *Worker {
+	return &Worker{Config: cfg, fetches: semaphore.NewWeighted(maxFetches), stages: semaphore.NewWeighted(1)}
+}
 
 // Do answers a request. An error that a retry cannot help has the kind Precondition.
 func (w *Worker) Do(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeBackupReply, error) {
@@ -75,11 +79,24 @@ func (w *Worker) Do(ctx context.Context, r *skep.NodeBackupRequest) (*skep.NodeB
 	case skep.NodeBackupRequest_FETCH:
 		return &skep.NodeBackupReply{}, w.fetch(ctx, repository, r)
 	case skep.NodeBackupRequest_EXCHANGE:
-		return w.exchange(ctx, r)
+		return w.alone(ctx, r, w.exchange)
 	case skep.NodeBackupRequest_CLEAN:
-		return w.clean(ctx, r)
+		return w.alone(ctx, r, w.clean)
+	case skep.NodeBackupRequest_UNDO:
+		return w.alone(ctx, r, w.undo)
 	}
 	return nil, model.Errorf(model.Unimplemented, "its swarmd does not know this step of a backup: upgrade it")
+}
+
+// alone answers a request while no other one changes a stage.
+func (w *Worker) alone(
+	ctx context.Context, r *skep.NodeBackupRequest, answer func(context.Context, *skep.NodeBackupRequest) (*skep.NodeBackupReply, error),
+) (*skep.NodeBackupReply, error) {
+	if err := w.stages.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer w.stages.Release(1)
+	return answer(ctx, r)
 }
 
 func (w *Worker) probe(ctx context.Context, repository restic.Repository, data []*skep.NodeData) (*skep.NodeBackupReply, error) {

@@ -2,9 +2,8 @@
 //
 //	COPYING → STOPPING → VERIFYING → SWITCHING ─claims move→ CONFIRMING → STARTING → ENDED
 //
-// A move is a stored record. [Mover.Loop] decides its phases from the store alone, and has the nodes do the work
-// of each, which can be repeated. A new leader therefore continues where the last one stopped. Package mirror
-// makes the copy, and the manager passes its bytes between the two nodes.
+// Package operation drives the phases. Package mirror makes the copy, and the manager passes its bytes between the
+// two nodes.
 //
 // # Guarantees
 //

@@ -49,8 +49,7 @@ func (mv *Mover) note(m *skep.VolumeMove, change func(*operation.Progress)) {
 }
 
 func retries(m *skep.VolumeMove, failure error, attempts int) bool {
-	lasting := slices.Contains([]model.Kind{model.Precondition, model.Unimplemented}, model.KindOf(failure))
-	return ended(m) || !lasting && attempts < maxAttempts
+	return ended(m) || !operation.Lasting(failure) && attempts < maxAttempts
 }
 
 // perform has the nodes do their part of the phase of m.

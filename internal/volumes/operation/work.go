@@ -2,9 +2,11 @@ package operation
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
+	"skep/model"
 	"skep/store"
 )
 
@@ -77,6 +79,11 @@ func (w work[R]) record(tx *store.Tx, done func(R), failure error) error {
 		d.End(r, failure.Error(), tx.Now())
 	}
 	return d.Records.Put(tx, r)
+}
+
+// Lasting reports whether a node would fail in the same way if it were asked again.
+func Lasting(failure error) bool {
+	return slices.Contains([]model.Kind{model.Precondition, model.Unimplemented, model.Invalid}, model.KindOf(failure))
 }
 
 // While returns a context that ends once wanted is false for the state of the swarm. The caller must call stop.

@@ -2,14 +2,15 @@
 //
 //	FETCHING → STOPPING → EXCHANGING ─claims move→ PINNING → CONFIRMING → STARTING → ENDED
 //
-// A restore is a stored record. [Restorer.Loop] decides its phases from the store alone, and has the destination do
-// the work of each, which can be repeated. A new leader therefore continues where the last one stopped.
+// Package operation drives the phases.
 //
 // # Guarantees
 //
 //   - Only a request starts a restore.
-//   - Until EXCHANGING, a restore that fails or is cancelled has changed no data.
-//   - From STOPPING until STARTING, the scheduler starts no task that writes to the data. In EXCHANGING that lasts
-//     until the destination has answered or is removed, because only it knows which data is in place.
+//   - From STOPPING until STARTING, the scheduler starts no task that writes to the data.
+//   - Until the claims move, a restore to another node than the one with the data can be given up, and has changed no
+//     data in use. The destination takes its exchange back when it can be reached, or the failure says that it has not.
+//   - A restore in place waits in EXCHANGING for its node, because only that knows which data is in place. If it is
+//     cancelled or the node is removed, its failure says that the data may have been exchanged.
 //   - The data that is replaced stays on the node under another name.
 package restore

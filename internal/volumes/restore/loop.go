@@ -2,7 +2,6 @@ package restore
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -22,9 +21,6 @@ import (
 	"skep/store"
 )
 
-// inDoubt continues the failure of a restore whose destination has not said which data is in place.
-const inDoubt = ", and the data there may have been exchanged: check it, or restore it again"
-
 // Loop returns the loop that runs the restores. It must come before the scheduler.
 func (rs *Restorer) Loop() loop.Any {
 	driver := &operation.Driver[*skep.VolumeRestore]{
@@ -36,7 +32,7 @@ func (rs *Restorer) Loop() loop.Any {
 		Phase:        func(r *skep.VolumeRestore) string { return r.Phase.String() },
 		Ended:        ended,
 		End:          end,
-		Unstage:      func(r *skep.VolumeRestore) { r.Staged = false },
+		Unstage:      unstage,
 		Advance:      func(p *operation.Step[*skep.VolumeRestore], r *skep.VolumeRestore) { step{p}.advance(r) },
 		Perform:      rs.perform,
 		Retries:      retries,
@@ -55,46 +51,61 @@ func enter(r *skep.VolumeRestore, phase skep.VolumeRestore_Phase, now time.Time)
 	r.Phase, r.PhaseSince, r.PhaseDone = phase, timestamppb.New(now), false
 }
 
-// end ends a restore, and with that its hold on the tasks. failure is empty if this phase has succeeded.
-func end(r *skep.VolumeRestore, failure string, now time.Time) {
-	r.Failure = fmt.Sprintf("%.1000s", cmp.Or(failure, r.Failure))
-	enter(r, skep.VolumeRestore_ENDED, now)
-}
-
 // advance changes r if its phase is over, and otherwise does what the phase requires.
 func (p step) advance(r *skep.VolumeRestore) {
-	_, unusable := operation.MachineOf(p.Snapshot, r.To)
-	to, exists := p.Snapshot.Nodes.Get(r.To.NodeId)
-	switch {
-	case ended(r):
+	if ended(r) {
 		p.Tidy(r)
-	case !exists && r.Phase == skep.VolumeRestore_EXCHANGING:
-		end(r, unusable.Error()+inDoubt, p.Now)
-	case r.Phase == skep.VolumeRestore_PINNING && !r.PhaseDone && p.Expired(r.PhaseSince.AsTime(), operation.StartTimeout):
-		end(r, "its services could not be pinned to node "+r.To.Hostname+": deploy them again for that node", p.Now)
-	case !exists, unusable != nil && r.Phase != skep.VolumeRestore_EXCHANGING && r.Phase != skep.VolumeRestore_PINNING:
-		end(r, unusable.Error(), p.Now)
-	case r.Phase < skep.VolumeRestore_EXCHANGING && displaced(p.Snapshot, r) != "":
-		end(r, displaced(p.Snapshot, r), p.Now)
+		return
+	}
+	if reason := p.against(r); reason != "" {
+		end(r, reason, p.Now)
+		return
+	}
+	switch {
 	case r.Phase == skep.VolumeRestore_STOPPING:
 		if !p.stop(r, writes) {
 			enter(r, skep.VolumeRestore_EXCHANGING, p.Now)
 		}
 	case r.Phase >= skep.VolumeRestore_CONFIRMING:
 		p.arrive(r)
-	case !r.PhaseDone && unusable != nil && r.Phase == skep.VolumeRestore_EXCHANGING:
 	case !r.PhaseDone:
 		p.Work(r)
-	case r.Phase == skep.VolumeRestore_EXCHANGING && r.Beside:
+	case r.Phase != skep.VolumeRestore_EXCHANGING:
+		enter(r, r.Phase+1, p.Now)
+	case r.Beside:
 		r.Restored = true
 		end(r, "", p.Now)
-	case r.Phase == skep.VolumeRestore_EXCHANGING:
+	default:
 		if !p.stop(r, writes) { // a node may have returned with a task that would take its claim back
+			to, _ := p.Snapshot.Nodes.Get(r.To.NodeId)
 			p.moveClaims(r, to)
 		}
-	default:
-		enter(r, r.Phase+1, p.Now)
 	}
+}
+
+// against returns why r must be given up, or "".
+func (p step) against(r *skep.VolumeRestore) string {
+	_, unusable := operation.MachineOf(p.Snapshot, r.To)
+	_, exists := p.Snapshot.Nodes.Get(r.To.NodeId)
+	exchanging, since := r.Phase == skep.VolumeRestore_EXCHANGING, r.PhaseSince.AsTime()
+	switch {
+	case exchanging && inPlace(r) && !exists:
+		return unusable.Error() + inDoubt
+	case exchanging && inPlace(r): // only the node knows which data is in place, and the services have no other
+		return ""
+	case r.Phase == skep.VolumeRestore_PINNING && exists: // this needs no node
+		if !r.PhaseDone && p.Expired(since, operation.StartTimeout) {
+			return "its services could not be pinned to node " + r.To.Hostname + ": deploy them again for that node"
+		}
+		return ""
+	case unusable != nil:
+		return unusable.Error()
+	case exchanging && !r.PhaseDone && p.Expired(since, exchangeTimeout):
+		return fmt.Sprintf("node %s has not exchanged the data within %v", r.To.Hostname, exchangeTimeout)
+	case r.Phase < skep.VolumeRestore_EXCHANGING:
+		return displaced(p.Snapshot, r)
+	}
+	return ""
 }
 
 func writes(t *api.Task) bool { return claims.Possible(t.GetSpec()) }
@@ -280,25 +291,4 @@ func completedSince(s *store.Snapshot, svc *api.Service, since time.Time) uint64
 		}
 	}
 	return uint64(len(replicas))
-}
-
-// Close ends every stored restore, for a swarm whose state may be much older than what its nodes have.
-func Close(ctx context.Context, st *store.Store) error {
-	for _, r := range collection.VolumeRestores().All(st.Read()) {
-		if ended(r) {
-			continue
-		}
-		err := st.Update(ctx, func(tx *store.Tx) error {
-			failure := "the swarm was restored"
-			if !r.Restored {
-				failure += " while this ran on node " + r.To.Hostname + inDoubt
-			}
-			end(r, failure, tx.Now())
-			return collection.VolumeRestores().Put(tx, r)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

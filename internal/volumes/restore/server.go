@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state/collection"
+	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/model"
@@ -105,37 +107,49 @@ func (s *Server) ListVolumeRestores(context.Context, *skep.ListVolumeRestoresReq
 		return cmp.Or(a.StartedAt.AsTime().Compare(b.StartedAt.AsTime()), slices.Compare(operation.RestoredNames(a), operation.RestoredNames(b)))
 	})
 	for _, r := range restores {
-		failure := s.Restorer.tracker.Get(r.Id, r.Phase.String()).Waiting
-		switch _, unusable := operation.MachineOf(snapshot, r.To); {
-		case !r.Staged:
-		case unusable != nil:
-			r.Waiting = unusable.Error()
-		case failure != "":
-			r.Waiting = failure
-		case r.Phase == skep.VolumeRestore_CONFIRMING, r.Phase == skep.VolumeRestore_STARTING:
-			r.Waiting, _ = arrival(snapshot, r, &operation.Deadlines{Now: s.Now()})
-		}
+		r.Waiting, r.Warnings = s.waiting(snapshot, r), unstopped(snapshot, r)
 	}
 	return &skep.ListVolumeRestoresResponse{Restores: restores}, nil
 }
 
+// waiting says what r waits for, if that is more than its phase says.
+func (s *Server) waiting(snapshot *store.Snapshot, r *skep.VolumeRestore) string {
+	_, unusable := operation.MachineOf(snapshot, r.To)
+	switch {
+	case !r.Staged:
+		return ""
+	case unusable != nil && r.Phase == skep.VolumeRestore_EXCHANGING:
+		return fmt.Sprintf("%v; to give up, run 'swarmctl volume cancel-restore %s'", unusable, escape.Argument(r.Data[0].Name))
+	case unusable != nil:
+		return unusable.Error()
+	case r.Phase == skep.VolumeRestore_CONFIRMING, r.Phase == skep.VolumeRestore_STARTING:
+		waiting, _ := arrival(snapshot, r, &operation.Deadlines{Now: s.Now()})
+		return waiting
+	}
+	return s.Restorer.tracker.Get(r.Id, r.Phase.String()).Waiting
+}
+
 // CancelVolumeRestore implements skep.VolumeRestoresServer.
 func (s *Server) CancelVolumeRestore(ctx context.Context, request *skep.CancelVolumeRestoreRequest) (*skep.CancelVolumeRestoreResponse, error) {
-	return &skep.CancelVolumeRestoreResponse{}, s.Store.Update(ctx, func(tx *store.Tx) error {
+	response := &skep.CancelVolumeRestoreResponse{}
+	err := s.Store.Update(ctx, func(tx *store.Tx) error {
 		restores := claims.Restores(tx.Snapshot, request.GetName())
 		if len(restores) == 0 {
 			return model.Errorf(model.NotFound, "%.200q is not being restored; 'swarmctl volume restores' lists the restores", request.GetName())
 		}
 		for _, r := range restores {
-			if r.Phase >= skep.VolumeRestore_EXCHANGING {
-				return model.Errorf(model.Precondition, "node %s may have exchanged the data already: wait for the restore to end, "+
-					"or remove that node if it is lost", r.To.Hostname)
+			warning, err := cancel(tx.Snapshot, r, request.GetShowsWarnings(), tx.Now())
+			if err != nil {
+				return err
 			}
-			end(r, "it was cancelled", tx.Now())
+			if warning != "" {
+				response.Warnings = append(response.Warnings, warning)
+			}
 			if err := collection.VolumeRestores().Put(tx, r); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+	return response, err
 }

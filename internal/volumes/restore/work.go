@@ -3,14 +3,12 @@ package restore
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/volumes/operation"
-	"skep/model"
 	"skep/store"
 )
 
@@ -24,9 +22,7 @@ type Restorer struct {
 }
 
 // retries repeats a failure that may pass until the loop gives the restore up.
-func retries(_ *skep.VolumeRestore, failure error, _ int) bool {
-	return !slices.Contains([]model.Kind{model.Precondition, model.Unimplemented, model.Invalid}, model.KindOf(failure))
-}
+func retries(_ *skep.VolumeRestore, failure error, _ int) bool { return !operation.Lasting(failure) }
 
 // perform does the work of the phase of r.
 func (rs *Restorer) perform(ctx context.Context, s *store.Snapshot, r *skep.VolumeRestore) (func(*skep.VolumeRestore), error) {
@@ -44,9 +40,20 @@ func (rs *Restorer) perform(ctx context.Context, s *store.Snapshot, r *skep.Volu
 	case skep.VolumeRestore_PINNING:
 		return phaseDone, rs.pin(ctx, s, r)
 	default:
-		reply, err := rs.ask(ctx, s, r, skep.NodeBackupRequest_CLEAN)
-		return func(r *skep.VolumeRestore) { r.Replaced = reply.GetReplaced() }, err
+		return rs.clean(ctx, s, r)
 	}
+}
+
+// clean removes what a restore that has ended has left on its destination.
+func (rs *Restorer) clean(ctx context.Context, s *store.Snapshot, r *skep.VolumeRestore) (func(*skep.VolumeRestore), error) {
+	if undoable(s, r) {
+		_, err := rs.ask(ctx, s, r, skep.NodeBackupRequest_UNDO)
+		if refused := err != nil && operation.Lasting(err); !refused { // an older swarmd refuses too
+			return func(r *skep.VolumeRestore) { r.AbandonedCopies = false }, err
+		}
+	}
+	reply, err := rs.ask(ctx, s, r, skep.NodeBackupRequest_CLEAN)
+	return func(r *skep.VolumeRestore) { r.Replaced = reply.GetReplaced() }, err
 }
 
 // ask has the destination of r act on all of its data.

@@ -33,6 +33,8 @@ type machine struct {
 	lastAskFailed bool
 	// full makes the copies of a move fail.
 	full bool
+	// hangs makes every request of a move or a restore time out, while the node stays up.
+	hangs bool
 	// omitsIDs makes its swarmd reply to a move or a restore as an older release does.
 	omitsIDs bool
 	// cut is set during a partition between the machine and the managers.

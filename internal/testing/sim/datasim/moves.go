@@ -121,7 +121,7 @@ func (v *volume) inUse() bool {
 }
 
 func (mv *mover) reach(to pair.Machine) (*machine, error) {
-	if m := mv.w.machineOf(to.Engine.GetId()); m != nil && mv.w.reports(m) {
+	if m := mv.w.machineOf(to.Engine.GetId()); m != nil && mv.w.reports(m) && !m.hangs {
 		return m, nil
 	}
 	return nil, model.Errorf(model.Unavailable, "its swarmd is not connected")

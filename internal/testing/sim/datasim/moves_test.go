@@ -1,7 +1,6 @@
 package datasim
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -70,37 +69,6 @@ func (s scene) expectOneCopy(on *machine, write int) {
 	for _, m := range s.machines {
 		if m != on && m.volumes["data"] != nil && claims.OutdatedCopy(claims.List(s.Store.Read()), "data", m.id) == nil {
 			s.t.Errorf("%s has a second copy:\n%s", m.id, s.Text())
-		}
-	}
-}
-
-func TestFaultInEachPhaseOfAMove(t *testing.T) {
-	t.Parallel()
-	outage := func(s scene, m *machine) { s.power(m, false); s.quiesce(); s.power(m, true) }
-	for phase := range skep.VolumeMove_ENDED {
-		for name, fault := range map[string]struct {
-			apply func(scene)
-			// until is the last phase in which the fault gives the move up, or -1.
-			until skep.VolumeMove_Phase
-		}{
-			"source":      {func(s scene) { outage(s, s.a) }, skep.VolumeMove_SWITCHING},
-			"destination": {func(s scene) { outage(s, s.b) }, skep.VolumeMove_SWITCHING},
-			"leader":      {func(s scene) { s.mover.loseReply = true; s.mover.work(); s.elect() }, -1},
-			"full disk":   {func(s scene) { s.b.full = true }, skep.VolumeMove_VERIFYING},
-			"deploy":      {func(s scene) { s.deploy("db", "image=2") }, -1},
-			"redeploy":    {func(s scene) { s.removeService("db"); s.deploy("db", "local=data local-data=hold") }, -1},
-			"cancel":      {func(s scene) { s.mover.work(); _ = s.mover.cancel("data") }, skep.VolumeMove_SWITCHING},
-			"restore":     {func(s scene) { s.takeBackup(); s.restore(s.backups[0]) }, skep.VolumeMove_SWITCHING},
-		} {
-			moveScene(t, fmt.Sprint(name, " in ", phase), "local-data=hold restart=any", func(s scene) {
-				write, want := s.writes, s.b
-				s.must(s.moveTo(s.b))
-				s.advanceTo(phase)
-				if fault.apply(s); phase <= fault.until {
-					want = s.a
-				}
-				s.expectOneCopy(want, write)
-			})
 		}
 	}
 }

@@ -48,6 +48,8 @@ type stage struct {
 	// in is the volume that has received it, and replaced is set if that had data.
 	in       *volume
 	replaced bool
+	// former is what that volume had.
+	former map[int]bool
 }
 
 func newRestorer(w *world) *restorer {
@@ -98,7 +100,7 @@ func (rs *restorer) start(request *skep.PlanVolumeRestoresRequest) (obstacles st
 }
 
 func (rs *restorer) cancel(volume string) error {
-	_, err := rs.server.CancelVolumeRestore(context.Background(), &skep.CancelVolumeRestoreRequest{Name: volume})
+	_, err := rs.server.CancelVolumeRestore(context.Background(), &skep.CancelVolumeRestoreRequest{Name: volume, ShowsWarnings: true})
 	return err
 }
 
@@ -123,8 +125,15 @@ func (rs *restorer) ask(_ context.Context, to pair.Machine, message *skep.Manage
 	if r.Action == skep.NodeBackupRequest_EXCHANGE && rs.inUse(a, m) {
 		return nil, model.Errorf(model.Precondition, "a container writes to it")
 	}
+	if r.Action == skep.NodeBackupRequest_UNDO && m.omitsIDs {
+		return nil, model.Errorf(model.Unimplemented, "its swarmd does not know this step")
+	}
 	for _, d := range r.Data {
 		switch s := a.stages[d.Name]; {
+		case r.Action == skep.NodeBackupRequest_UNDO && s.in != nil && s.in.machine == m:
+			if err := rs.undo(s); err != nil {
+				return nil, err
+			}
 		case r.Action == skep.NodeBackupRequest_FETCH && s == nil:
 			w.writes++
 			s = &stage{writes: map[int]bool{w.writes: true}, marker: w.writes}
@@ -169,7 +178,27 @@ func (rs *restorer) exchange(a *attempt, s *stage, v *volume) {
 			delete(w.data, at)
 		}
 	}
+	s.former = v.writes
 	s.in, s.replaced, v.writes = v, len(v.writes) > 0, maps.Clone(s.writes)
+}
+
+// undo takes an exchange back, which must lose no write.
+func (rs *restorer) undo(s *stage) error {
+	v := s.in
+	if v.inUse() {
+		return model.Errorf(model.Precondition, "a container writes to it")
+	}
+	if !maps.Equal(v.writes, s.writes) && v.writes[s.marker] {
+		rs.w.Fatalf("a restore takes back volume %s, which has had writes since the exchange", v.name)
+	}
+	if !v.writes[s.marker] { // something else has replaced the data since
+		return nil
+	}
+	v.writes, s.in, s.replaced = s.former, nil, false
+	if len(v.writes) == 0 {
+		rs.w.deleteVolume(v.machine, v.name)
+	}
+	return nil
 }
 
 // observe checks the restores whose records have changed.
@@ -184,7 +213,7 @@ func (rs *restorer) observe() {
 		if r.Restored && !a.committed {
 			rs.commit(r, a)
 		}
-		if r.Phase == skep.VolumeRestore_ENDED && !a.judged {
+		if r.Phase == skep.VolumeRestore_ENDED && !r.AbandonedCopies && !a.judged {
 			rs.judge(s, r, a)
 		}
 	}

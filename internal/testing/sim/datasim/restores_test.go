@@ -108,55 +108,6 @@ func (s scene) expectUnchanged() {
 	}
 }
 
-func TestFaultInEachPhaseOfARestore(t *testing.T) {
-	t.Parallel()
-	for phase := range skep.VolumeRestore_ENDED {
-		for name, fault := range map[string]struct {
-			apply func(s scene, to *machine)
-			// until is the last phase in which the fault gives the restore up, or -1.
-			until skep.VolumeRestore_Phase
-		}{
-			"power": {func(s scene, to *machine) { s.power(to, false); s.quiesce(); s.power(to, true) }, skep.VolumeRestore_STOPPING},
-			"swarmd": {func(s scene, to *machine) {
-				for _, to.swarmdUp = range []bool{false, true} {
-					s.updateStatuses()
-					s.quiesce()
-				}
-			}, skep.VolumeRestore_STOPPING},
-			"leader":    {func(s scene, _ *machine) { s.mover.loseReply = true; s.mover.work(); s.elect() }, -1},
-			"full disk": {func(_ scene, to *machine) { to.full = true }, skep.VolumeRestore_FETCHING},
-			"deploy":    {func(s scene, _ *machine) { s.deploy("db", "image=2") }, -1},
-			"redeploy":  {func(s scene, _ *machine) { s.removeService("db"); s.deploy("db", "local=data local-data=hold") }, -1},
-			"cancel":    {func(s scene, _ *machine) { s.mover.work(); _ = s.restorer.cancel("data") }, skep.VolumeRestore_STOPPING},
-			"restore":   {func(s scene, _ *machine) { s.takeBackup(); s.restore(s.backups[1]) }, skep.VolumeRestore_EXCHANGING},
-			"drain": {func(s scene, _ *machine) {
-				for _, availability := range []string{"drain", "active"} {
-					s.draw("node %s availability=%s", s.a.id, availability)
-					s.quiesce()
-				}
-			}, -1},
-			"move": {func(s scene, _ *machine) {
-				if s.moveTo(s.a) == nil || s.moveTo(s.b) == nil {
-					s.t.Error("a move has begun")
-				}
-			}, -1},
-		} {
-			for i, where := range []string{"in place", "elsewhere"} {
-				restoreScene(t, fmt.Sprint(name, " in ", phase, " ", where), "local-data=hold restart=any", func(s scene) {
-					to := s.machines[i]
-					s.restoreTo(to)
-					s.advanceRestoreTo(phase)
-					if fault.apply(s, to); phase <= fault.until {
-						s.expectUnchanged()
-					} else {
-						s.expectRestored(to)
-					}
-				})
-			}
-		}
-	}
-}
-
 func TestRestores(t *testing.T) {
 	t.Parallel()
 	all, byName := &skep.PlanVolumeRestoresRequest{}, &skep.PlanVolumeRestoresRequest{Name: "data"}

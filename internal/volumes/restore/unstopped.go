@@ -1,0 +1,40 @@
+package restore
+
+import (
+	"fmt"
+	"slices"
+
+	"skep/api/skep"
+	"skep/internal/backup/coverage"
+	"skep/internal/observe/describe"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+)
+
+// unstopped returns a warning for each task that a restore has told to stop, and whose node is down. Such a node may
+// only be cut off from the managers, so that the task still takes writes on the former copy.
+func unstopped(s *store.Snapshot, r *skep.VolumeRestore) []string {
+	if !r.Restored || r.Beside {
+		return nil
+	}
+	var warnings []string
+	for _, id := range nodesOf(s, r) {
+		n, exists := s.Nodes.Get(id)
+		if !exists || !model.NodeLost(n) || id == r.To.NodeId {
+			continue
+		}
+		for _, t := range slices.SortedFunc(s.TasksOn(id), model.ByCreation) {
+			name := claims.RestoredData(s, r, t)
+			mayRun := model.HoldsResources(t.GetStatus().GetState()) && !model.Wanted(t.GetDesiredState())
+			if name == "" || !mayRun || !writes(t) {
+				continue
+			}
+			warnings = append(warnings, fmt.Sprintf("node %s is down, so the old task %s may still run and write to its copy of %s: "+
+				"if that machine is on, run 'docker stop %s' there",
+				state.NodeName(n), describe.TaskName(t), coverage.Title(name), model.TaskName(t)))
+		}
+	}
+	return warnings
+}
