@@ -108,11 +108,7 @@ func serviceTitle(svc *api.Service, c *skep.ServiceConvergence) (title string, m
 // checkStacks reports the stacks whose latest deployment failed and was rolled back, and returns their names.
 func (h *check) checkStacks() (rolledBack []string) {
 	for _, name := range revision.Stacks(h.Snapshot) {
-		revisions := revision.List(h.Snapshot, name)
-		if !revision.Newest(revisions).GetRollback() {
-			continue
-		}
-		if undone := revision.Newest(revisions[:len(revisions)-1]); undone.GetOutcome() == skep.StackRevision_FAILED {
+		if undone := revision.Undone(revision.List(h.Snapshot, name)); undone != nil {
 			rolledBack = append(rolledBack, name)
 			h.report(finding{
 				kind: problem.DeployRolledBack, about: ofStack(name),

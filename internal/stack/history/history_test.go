@@ -83,6 +83,40 @@ func TestRevisionHasTheUserAndDigestButNoSecretOrLogin(t *testing.T) {
 	}
 }
 
+func TestDeployOfRevertedFilesFollowsARollback(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	web := func(image string) []*skep.StackPart {
+		return []*skep.StackPart{stacktest.ServicePart(stacktest.ContainerService("web", image, 1))}
+	}
+	f.MustDeploy(web("web:1")...)
+	failed := f.MustDeploy(web("web:2")...)
+	err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+		return revision.SetOutcome(tx, "app", failed, skep.StackRevision_FAILED)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	rollback := f.Request(web("web:1"))
+	rollback.Options.Rollback = true
+	rollback.Options.Record = &skep.StackRecord{Id: "undo", Restores: 1}
+	if _, err := f.Record(t.Context(), rollback); err != nil {
+		t.Fatal(err)
+	}
+	f.MustApply(web("web:1")...)
+	if undone := revision.Undone(revision.List(f.Store.Read(), "app")); undone.GetNumber() != failed {
+		t.Fatalf("the rollback has undone %v", undone)
+	}
+
+	f.MustDeploy(web("web:1")...)
+	if undone := revision.Undone(revision.List(f.Store.Read(), "app")); undone != nil {
+		t.Errorf("after a deploy, health would still warn of %v", undone)
+	}
+	if number := f.MustDeploy(web("web:1")...); number != 0 {
+		t.Errorf("a second deploy of the same files recorded revision %d", number)
+	}
+}
+
 func TestRollbackOfAProcessKeepsItsSecretAndRestoresItsConfig(t *testing.T) {
 	t.Parallel()
 	f := stacktest.New(t, 0)

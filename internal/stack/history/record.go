@@ -56,8 +56,10 @@ func Add(ctx context.Context, in *store.Store, next Planned, now time.Time) (uin
 		}
 		always = true
 	}
+	// Health warns of a rollback until a deploy follows it, and files that were reverted change nothing.
+	acceptsRollback := !options.Rollback && revision.Undone(h.revisions) != nil && newest.Outcome == skep.StackRevision_SUCCEEDED
 	switch {
-	case always, slices.ContainsFunc(next.Changes, deploy.Changes):
+	case always, acceptsRollback, slices.ContainsFunc(next.Changes, deploy.Changes):
 	case options.Rollback && len(h.drift) > 0: // the services have rolled back by themselves
 	case newest.GetOutcome() == skep.StackRevision_SUCCEEDED, len(h.drift) > 0, isRunning(h.snapshot, name, newest.GetNumber()):
 		return 0, nil

@@ -50,6 +50,18 @@ func Newest(list []*skep.StackRevision) *skep.StackRevision {
 	return list[len(list)-1]
 }
 
+// Undone returns the failed revision that the newest one of a list has rolled back, or nil.
+func Undone(list []*skep.StackRevision) *skep.StackRevision {
+	if !Newest(list).GetRollback() {
+		return nil
+	}
+	previous := Newest(list[:len(list)-1])
+	if previous.GetOutcome() != skep.StackRevision_FAILED {
+		return nil
+	}
+	return previous
+}
+
 // Content returns the content of a revision, or a Precondition error if it was not kept.
 func Content(s *store.Snapshot, stack string, r *skep.StackRevision) (*skep.StackContent, error) {
 	if r.GetSize() == 0 {
