@@ -47,13 +47,15 @@ func (db *database) newVersion() string {
 // release is what a deploy asks for.
 type release struct {
 	version string
-	broken  bool
+	// broken means that the container cannot start. A busy engine could report a crash after the deploy has succeeded.
+	broken bool
 }
 
 const stackFile = `services:
   db:
     image: %s
-    environment: {CLIENT: %q, NODE: "{{.Node.Hostname}}", VERSION: %q, SHUTDOWN: %q, BROKEN: %q}
+    entrypoint: [%s]
+    environment: {CLIENT: %q, NODE: "{{.Node.Hostname}}", VERSION: %q, SHUTDOWN: %q}
     ports: %s
     volumes: ["data:/data"]
     stop_grace_period: 30s
@@ -66,12 +68,12 @@ volumes:
 
 // deployArguments writes a stack file to dir, and returns the arguments that deploy it. The revision's message is the version.
 func (db *database) deployArguments(dir string, r release) ([]string, error) {
-	broken := ""
+	program := "/rowdb"
 	if r.broken {
-		broken = "yes"
+		program = "/missing"
 	}
 	path := filepath.Join(dir, db.stack+"-"+r.version+".yml")
-	content := fmt.Sprintf(stackFile, image, db.client.address(), r.version, db.shutdown, broken, db.ports)
+	content := fmt.Sprintf(stackFile, image, program, db.client.address(), r.version, db.shutdown, db.ports)
 	args := []string{"stack", "deploy", db.stack, "--compose-file", path, "--message", r.version, "--resolve-image", "never"}
 	return args, os.WriteFile(path, []byte(content), 0o600)
 }
@@ -103,6 +105,6 @@ func buildLayer(ctx context.Context, dir string) ([]byte, error) {
 }
 
 func importImage(n *node, layer []byte) error {
-	_, err := n.Docker(bytes.NewReader(layer), "import", "--change", `ENTRYPOINT ["/rowdb"]`, "-", image)
+	_, err := n.Docker(bytes.NewReader(layer), "import", "-", image)
 	return err
 }

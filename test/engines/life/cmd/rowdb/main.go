@@ -2,7 +2,7 @@
 // its container, and acknowledges a row once it is synced. It takes no lock, so a second writer shows in the file.
 //
 // It connects to its client, at $CLIENT, and therefore needs no port. It announces $NODE and $VERSION there. After
-// SIGTERM it goes on writing for $SHUTDOWN. If $BROKEN is set, it fails at once.
+// SIGTERM it goes on writing for $SHUTDOWN.
 package main
 
 import (
@@ -24,9 +24,6 @@ func main() {
 }
 
 func run() error {
-	if os.Getenv("BROKEN") != "" {
-		return errors.New("this version is broken")
-	}
 	shutdown, err := time.ParseDuration(os.Getenv("SHUTDOWN"))
 	if err != nil {
 		return err
