@@ -86,14 +86,15 @@ type localVolume struct {
 	containers []container.Summary
 }
 
-func finished(c container.Summary) bool {
-	return c.State == container.StateExited || c.State == container.StateDead
+// hasMounts reports whether a container has started and not finished.
+func hasMounts(c container.Summary) bool {
+	return c.State != container.StateCreated && c.State != container.StateExited && c.State != container.StateDead
 }
 
 // runningContainer returns the name of a container that has the volume mounted now, or "".
 func (v *localVolume) runningContainer() string {
 	for _, c := range v.containers {
-		if !finished(c) && c.State != container.StateCreated {
+		if hasMounts(c) {
 			return nameOf(c)
 		}
 	}
@@ -118,7 +119,7 @@ func (e *Engine) findVolume(ctx context.Context, name string) (*localVolume, err
 		Defined: volumes.Defined(found.Volume.Driver, found.Volume.Options),
 	}}
 	for _, c := range users.Items {
-		if !finished(c) && c.State != container.StateCreated && !IsTask(c.Labels, c.Names...) {
+		if hasMounts(c) && !IsTask(c.Labels, c.Names...) {
 			v.Outsiders = append(v.Outsiders, nameOf(c))
 		}
 	}
@@ -298,10 +299,11 @@ func (e *Engine) discard(ctx context.Context, outdated *skep.MovedVolume) error 
 	return e.removeVolume(ctx, v)
 }
 
-// removeVolume also removes the containers of finished tasks, which the engine counts as users of the volume.
+// removeVolume also removes the containers of tasks that have finished or were stopped before they started, which the
+// engine counts as users of the volume.
 func (e *Engine) removeVolume(ctx context.Context, v *localVolume) error {
 	for _, c := range v.containers {
-		if !finished(c) || !IsTask(c.Labels, c.Names...) {
+		if hasMounts(c) || !IsTask(c.Labels, c.Names...) {
 			return model.Errorf(model.Precondition, "container %s uses it, so it was not deleted", nameOf(c))
 		}
 	}
