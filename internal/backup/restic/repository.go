@@ -34,6 +34,13 @@ func (r Repository) Probe(ctx context.Context) (id string, _ error) {
 	return config.ID, nil
 }
 
+// RemoveStaleLocks removes the locks of this machine whose process is gone, and all that have expired.
+func (r Repository) RemoveStaleLocks(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	return r.run(ctx, call{args: []string{"unlock"}})
+}
+
 // Create creates the repository. It fails if there is one.
 func (r Repository) Create(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)

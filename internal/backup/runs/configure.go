@@ -126,6 +126,11 @@ func (l *Leader) openOrCreate(ctx context.Context, r *skep.BackupRepository, res
 	return repository.Probe(ctx)
 }
 
+func isManager(m pair.Machine) bool { return m.Swarmd.GetRole() == api.NodeRole_MANAGER }
+
+// usesRepository reports whether a machine can have data to save, or can lead.
+func usesRepository(m pair.Machine) bool { return m.Paired() || isManager(m) }
+
 // tryFromNodes adds a failure for each node that needs the repository and cannot use it, and warnings for the rest.
 func (l *Leader) tryFromNodes(ctx context.Context, r *skep.BackupRepository, id string, response *skep.ConfigureBackupsResponse) {
 	s := l.Store.Read()
@@ -139,9 +144,8 @@ func (l *Leader) tryFromNodes(ctx context.Context, r *skep.BackupRepository, id 
 			data[i.Node.GetId()] = append(data[i.Node.GetId()], i.NodeData)
 		}
 	}
-	isManager := func(m pair.Machine) bool { return m.Swarmd.GetRole() == api.NodeRole_MANAGER }
 	machines := slices.DeleteFunc(slices.Collect(pair.Machines(s.Nodes.Get, s.Nodes.All())), func(m pair.Machine) bool {
-		return !m.Paired() && !isManager(m)
+		return !usesRepository(m)
 	})
 	slices.SortFunc(machines, func(a, b pair.Machine) int {
 		return strings.Compare(state.NodeName(a.Engine), state.NodeName(b.Engine))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +34,8 @@ type fixture struct {
 	leader *runs.Leader
 	// resign stops the leader.
 	resign func()
+	// probes counts the probes by nodes, which take no time.
+	probes atomic.Int32
 
 	mu sync.Mutex
 	// steps lists what was asked, as in "save data log". Each takes a minute, and then fails if it is in faults.
@@ -180,6 +183,7 @@ func (f *fixture) ask(ctx context.Context, m pair.Machine, message *skep.Manager
 	r, reply := message.GetBackup(), &skep.NodeBackupReply{RepositoryId: "repository"}
 	answer := &skep.NodeMessage{Message: &skep.NodeMessage_Backup{Backup: reply}}
 	if r.Action == skep.NodeBackupRequest_PROBE {
+		f.probes.Add(1)
 		if f.fault("mount "+m.Engine.Id) != nil {
 			reply.RepositoryId = "another"
 		}

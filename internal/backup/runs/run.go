@@ -72,6 +72,7 @@ func (r *runner) keys(s *store.Snapshot) (*skep.BackupKeys, error) {
 
 func (r *runner) run(ctx context.Context) error {
 	r.deadlines = map[wait]time.Time{}
+	r.releaseLocks(ctx)
 	for r.current(r.Store.Read()) {
 		left := r.left(r.Store.Read())
 		if len(left) == 0 {

@@ -69,6 +69,25 @@ func TestSchedule(t *testing.T) {
 	})
 }
 
+func TestNodesRemoveTheirLocksAfterARunHasMetOne(t *testing.T) {
+	t.Parallel()
+	locked := errors.New("another restic has locked the repository: it is held by PID 7 on b")
+	for _, step := range []string{"state", "forget data@a swarm"} {
+		configured(t, step, one, func(f *fixture) {
+			nodes := f.probes.Swap(0)
+			f.fail(step, locked)
+			f.run(10 * time.Minute)
+			f.fail(step, nil)
+			for run, want := range []int32{nodes, 0} {
+				f.run(10 * time.Minute)
+				if got := f.probes.Swap(0); got != want || nodes == 0 {
+					f.t.Errorf("run %d after the lock asked %d of %d nodes, want %d", run+1, got, nodes, want)
+				}
+			}
+		})
+	}
+}
+
 func TestRuns(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")

@@ -104,6 +104,7 @@ func (w *Worker) probe(ctx context.Context, repository restic.Repository, data [
 	if err != nil {
 		return nil, model.Errorf(model.Precondition, "%w", err)
 	}
+	_ = repository.RemoveStaleLocks(ctx) // otherwise they expire
 	reply := &skep.NodeBackupReply{RepositoryId: id}
 	if w.Engine != nil && restic.IsFolder(repository.BackupRepository) {
 		reply.SameDisk = w.onDiskOf(ctx, repository.Location, data)
