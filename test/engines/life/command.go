@@ -40,6 +40,9 @@ func (c *command) String() string { return fmt.Sprintf("'%s' exited with %d", c.
 
 func (c *command) succeeded() bool { return c.status == 0 }
 
+// achieved also accepts that 'node activate' finds nothing to do, as after a drain that has failed.
+func (c *command) achieved() bool { return c.succeeded() || c.says("is already active") }
+
 // says reports whether the output matches a regular expression.
 func (c *command) says(pattern string) bool { return regexp.MustCompile(pattern).MatchString(c.output) }
 
@@ -124,7 +127,7 @@ func (s *swarm) requireOf(ctx context.Context, in invocation) error {
 	if err != nil {
 		return err
 	}
-	if !c.succeeded() {
+	if !c.achieved() {
 		return fmt.Errorf("%s, without any fault:\n%s", c, c.output)
 	}
 	return nil

@@ -45,7 +45,7 @@ func (s *step) attempt(ctx context.Context, signals <-chan syscall.Signal, args 
 // insist runs a command that the swarm needs in order to recover. If it fails, the user runs it again after the repair.
 func (s *step) insist(ctx context.Context, args ...string) error {
 	c, err := s.attempt(ctx, nil, args)
-	if err != nil || c.succeeded() {
+	if err != nil || c.achieved() {
 		return err
 	}
 	select {
