@@ -29,10 +29,28 @@ func (p *planner) awaitUnknownWriter(t *api.Task, r route) route {
 	return route{waitFor: r.to.id}
 }
 
-// confirmStop asks for the report that shows whether the container of a task that has ended on a node is gone.
+// confirmStop asks for the report that shows whether the container of a task that has ended on a node is gone. It does
+// so only for the tasks that have asked already: a later one asks for itself.
 func (p *planner) confirmStop(nodeID string) {
 	n, _ := p.s.Nodes.Get(nodeID)
-	if !model.NodeLost(n) && pair.MachineOf(p.s.Nodes.Get, n).Paired() {
+	if model.NodeLost(n) || !pair.MachineOf(p.s.Nodes.Get, n).Paired() {
+		return
+	}
+	anyParked := p.byHome[nodeID] != nil || p.byHome[forReports] != nil
+	if anyParked || p.holdsBackDataTask(nodeID) {
 		p.requestReport(nodeID)
 	}
+}
+
+// holdsBackDataTask reports whether a node has a task with local data that has yet to be told to start.
+func (p *planner) holdsBackDataTask(nodeID string) bool {
+	for t := range p.s.TasksOn(nodeID) {
+		if t.GetDesiredState() >= api.TaskState_RUNNING {
+			continue
+		}
+		if svc, _ := p.s.Services.Get(t.GetServiceId()); len(claims.Mounts(svc, t)) > 0 {
+			return true
+		}
+	}
+	return false
 }

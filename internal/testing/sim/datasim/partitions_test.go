@@ -97,6 +97,16 @@ func TestOneWriter(t *testing.T) {
 		s.Report(s, "t1", api.TaskState_FAILED)
 		s.expectEarlierWriter(stopFirstTask)
 	})
+	moveScene(t, "a crash loop without tracked data asks for no report", "", func(s scene) {
+		s.deploy("web", "bind=/srv/web constraint=node.hostname==a")
+		crashing := s.task("web")
+		before := claims.NewIndex(s.Store.Read()).Inventory(s.a.id).Requested
+		s.a.containers[crashing.Id].running = false
+		s.quiesce()
+		if after := claims.NewIndex(s.Store.Read()).Inventory(s.a.id).Requested; after != before {
+			s.t.Fatalf("got %d requests:\n%s", after-before, s.Text())
+		}
+	})
 	moveScene(t, "a report from before the stop delays nothing", "local-data=hold", func(s scene) {
 		s.deploy("db", "image=2")
 		s.work()
