@@ -111,6 +111,9 @@ func (x *Index) Witnesses(s *store.Snapshot, t *api.Task) []string {
 			if !model.Job(svc.GetSpec()) && x.own(svc, t, m) == nil {
 				nodes = append(nodes, x.Unheard(s)...) // their marks may rebuild a claim that a restore has dropped
 			}
+			if !canStart(s, h.Node, t) {
+				nodes = append(nodes, x.Unheard(s)...) // t may go to one that still stops a task that a restore has dropped
+			}
 		default:
 			for _, machine := range Paired(s) {
 				nodes = append(nodes, machine.Engine)

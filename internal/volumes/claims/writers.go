@@ -97,8 +97,7 @@ func (x *Index) UnknownWriter(s *store.Snapshot, t *api.Task) (_ Home, until tim
 		grace = period.AsDuration()
 	}
 	for _, h := range x.Homes(s, t) {
-		restored := h.Claim.Doubt == skep.VolumeClaim_RESTORED
-		if restored && !model.NodeLost(h.Node) && !x.Reports(h.Node) {
+		if FromBackup(h.Claim) && !model.NodeLost(h.Node) && !x.Reports(h.Node) {
 			return h, h.Node.GetMeta().GetUpdatedAt().AsTime().Add(grace + stopMargin)
 		}
 	}

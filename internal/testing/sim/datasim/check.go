@@ -32,7 +32,7 @@ type datum struct {
 	reported bool
 	// forgotten is set if the swarm was restored from a backup that is older than the slot's coming to this copy.
 	forgotten bool
-	// diverged is set if a restore has brought back a task of the slot that still runs on another copy.
+	// diverged is set if a restore has brought back a task of the slot that still runs on another copy. See also hasUnheardRival.
 	diverged bool
 }
 
@@ -230,6 +230,7 @@ func (w *world) write(at slot, v *volume, t *api.Task) {
 		w.data[at] = d
 	}
 	d.write, d.serviceID = w.writes, t.ServiceId
+	d.diverged = d.diverged || w.hasUnheardRival(v)
 }
 
 // runsOnOtherCopy reports whether a task of a slot in s has a running container with another copy than that of d.

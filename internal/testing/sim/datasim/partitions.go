@@ -119,7 +119,19 @@ func (w *world) noteUnreported(m *machine) {
 func (w *world) leftNoTrace(m *machine, c *container) bool {
 	inDoubt := func(claim *skep.VolumeClaim) bool {
 		ofSlot := claims.SlotName(claim)+"." == c.slot && claim.Hostname == m.name && claim.State != skep.VolumeClaim_LEFT_BEHIND
-		return ofSlot && claim.Doubt == skep.VolumeClaim_RESTORED
+		return ofSlot && claims.FromBackup(claim)
 	}
 	return c.unreported && !slices.ContainsFunc(claims.List(w.Store.Read()), inDoubt)
+}
+
+// hasUnheardRival reports whether v, whose own machine sends no reports, has a namesake on a machine that has been cut off
+// since a restore. If that one turns out to be the later copy, either may have new writes, and the operator must choose.
+func (w *world) hasUnheardRival(v *volume) bool {
+	if w.reports(v.machine) {
+		return false
+	}
+	x := claims.NewIndex(w.Store.Read())
+	return slices.ContainsFunc(w.machines, func(m *machine) bool {
+		return m.cut && m.volumes[v.name] != nil && x.Inventory(m.id).GetReport() == nil
+	})
 }
