@@ -32,7 +32,7 @@ func Loop() loop.Any {
 // key is a unit of reconciliation.
 type key struct {
 	aspect aspect
-	id     string // node ID for aspectNode, aspectRoom and aspectWriters; empty for aspectPorts, aspectBlocked and aspectKept; else service ID
+	id     string // node ID for aspectNode, aspectRoom and aspectWriters, empty for the aspects of any service, otherwise service ID
 	slot   slotID // aspectSlot only
 }
 
