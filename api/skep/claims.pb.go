@@ -241,7 +241,9 @@ type VolumeClaim struct {
 	// For LEFT_BEHIND: a backup of this data was restored on the slot's new node.
 	Restored bool `protobuf:"varint,23,opt,name=restored,proto3" json:"restored,omitempty"`
 	// The check was DISCARDED at a report of the node. That outlasts the report, the node and a restore of the swarm.
-	Discarded     bool `protobuf:"varint,24,opt,name=discarded,proto3" json:"discarded,omitempty"`
+	Discarded bool `protobuf:"varint,24,opt,name=discarded,proto3" json:"discarded,omitempty"`
+	// Set from a restore of the swarm until a backup run has compared the claim with the repository.
+	LastKnown     *DataSighting `protobuf:"bytes,25,opt,name=last_known,json=lastKnown,proto3" json:"last_known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -444,6 +446,66 @@ func (x *VolumeClaim) GetDiscarded() bool {
 	return false
 }
 
+func (x *VolumeClaim) GetLastKnown() *DataSighting {
+	if x != nil {
+		return x.LastKnown
+	}
+	return nil
+}
+
+// DataSighting is a node that had the current copy of some data, and the generation of that copy.
+type DataSighting struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Hostname      string                 `protobuf:"bytes,1,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DataSighting) Reset() {
+	*x = DataSighting{}
+	mi := &file_api_skep_claims_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DataSighting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DataSighting) ProtoMessage() {}
+
+func (x *DataSighting) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_claims_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DataSighting.ProtoReflect.Descriptor instead.
+func (*DataSighting) Descriptor() ([]byte, []int) {
+	return file_api_skep_claims_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *DataSighting) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
+}
+
+func (x *DataSighting) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
 type ListClaimsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -452,7 +514,7 @@ type ListClaimsRequest struct {
 
 func (x *ListClaimsRequest) Reset() {
 	*x = ListClaimsRequest{}
-	mi := &file_api_skep_claims_proto_msgTypes[1]
+	mi := &file_api_skep_claims_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -464,7 +526,7 @@ func (x *ListClaimsRequest) String() string {
 func (*ListClaimsRequest) ProtoMessage() {}
 
 func (x *ListClaimsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_claims_proto_msgTypes[1]
+	mi := &file_api_skep_claims_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -477,7 +539,7 @@ func (x *ListClaimsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClaimsRequest.ProtoReflect.Descriptor instead.
 func (*ListClaimsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_claims_proto_rawDescGZIP(), []int{1}
+	return file_api_skep_claims_proto_rawDescGZIP(), []int{2}
 }
 
 type ListClaimsResponse struct {
@@ -489,7 +551,7 @@ type ListClaimsResponse struct {
 
 func (x *ListClaimsResponse) Reset() {
 	*x = ListClaimsResponse{}
-	mi := &file_api_skep_claims_proto_msgTypes[2]
+	mi := &file_api_skep_claims_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -501,7 +563,7 @@ func (x *ListClaimsResponse) String() string {
 func (*ListClaimsResponse) ProtoMessage() {}
 
 func (x *ListClaimsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_claims_proto_msgTypes[2]
+	mi := &file_api_skep_claims_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -514,7 +576,7 @@ func (x *ListClaimsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClaimsResponse.ProtoReflect.Descriptor instead.
 func (*ListClaimsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_claims_proto_rawDescGZIP(), []int{2}
+	return file_api_skep_claims_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListClaimsResponse) GetClaims() []*VolumeClaim {
@@ -535,7 +597,7 @@ type ReleaseClaimsRequest struct {
 
 func (x *ReleaseClaimsRequest) Reset() {
 	*x = ReleaseClaimsRequest{}
-	mi := &file_api_skep_claims_proto_msgTypes[3]
+	mi := &file_api_skep_claims_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -547,7 +609,7 @@ func (x *ReleaseClaimsRequest) String() string {
 func (*ReleaseClaimsRequest) ProtoMessage() {}
 
 func (x *ReleaseClaimsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_claims_proto_msgTypes[3]
+	mi := &file_api_skep_claims_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -560,7 +622,7 @@ func (x *ReleaseClaimsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseClaimsRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseClaimsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_claims_proto_rawDescGZIP(), []int{3}
+	return file_api_skep_claims_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReleaseClaimsRequest) GetVolume() string {
@@ -586,7 +648,7 @@ type ReleaseClaimsResponse struct {
 
 func (x *ReleaseClaimsResponse) Reset() {
 	*x = ReleaseClaimsResponse{}
-	mi := &file_api_skep_claims_proto_msgTypes[4]
+	mi := &file_api_skep_claims_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -598,7 +660,7 @@ func (x *ReleaseClaimsResponse) String() string {
 func (*ReleaseClaimsResponse) ProtoMessage() {}
 
 func (x *ReleaseClaimsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_claims_proto_msgTypes[4]
+	mi := &file_api_skep_claims_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -611,7 +673,7 @@ func (x *ReleaseClaimsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseClaimsResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseClaimsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_claims_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_claims_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReleaseClaimsResponse) GetReleased() []*VolumeClaim {
@@ -634,7 +696,7 @@ type PreviewEvictionRequest struct {
 
 func (x *PreviewEvictionRequest) Reset() {
 	*x = PreviewEvictionRequest{}
-	mi := &file_api_skep_claims_proto_msgTypes[5]
+	mi := &file_api_skep_claims_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +708,7 @@ func (x *PreviewEvictionRequest) String() string {
 func (*PreviewEvictionRequest) ProtoMessage() {}
 
 func (x *PreviewEvictionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_claims_proto_msgTypes[5]
+	mi := &file_api_skep_claims_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +721,7 @@ func (x *PreviewEvictionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewEvictionRequest.ProtoReflect.Descriptor instead.
 func (*PreviewEvictionRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_claims_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_claims_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PreviewEvictionRequest) GetNodeId() string {
@@ -693,7 +755,7 @@ type PreviewEvictionResponse struct {
 
 func (x *PreviewEvictionResponse) Reset() {
 	*x = PreviewEvictionResponse{}
-	mi := &file_api_skep_claims_proto_msgTypes[6]
+	mi := &file_api_skep_claims_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -705,7 +767,7 @@ func (x *PreviewEvictionResponse) String() string {
 func (*PreviewEvictionResponse) ProtoMessage() {}
 
 func (x *PreviewEvictionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_claims_proto_msgTypes[6]
+	mi := &file_api_skep_claims_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -718,7 +780,7 @@ func (x *PreviewEvictionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewEvictionResponse.ProtoReflect.Descriptor instead.
 func (*PreviewEvictionResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_claims_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_claims_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PreviewEvictionResponse) GetWarnings() []string {
@@ -732,7 +794,7 @@ var File_api_skep_claims_proto protoreflect.FileDescriptor
 
 const file_api_skep_claims_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/claims.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd1\a\n" +
+	"\x15api/skep/claims.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x87\b\n" +
 	"\vVolumeClaim\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x18\n" +
@@ -761,7 +823,9 @@ const file_api_skep_claims_proto_rawDesc = "" +
 	"\x06copied\x18\x15 \x01(\bR\x06copied\x12\x17\n" +
 	"\adata_id\x18\x16 \x01(\tR\x06dataId\x12\x1a\n" +
 	"\brestored\x18\x17 \x01(\bR\brestored\x12\x1c\n" +
-	"\tdiscarded\x18\x18 \x01(\bR\tdiscarded\".\n" +
+	"\tdiscarded\x18\x18 \x01(\bR\tdiscarded\x124\n" +
+	"\n" +
+	"last_known\x18\x19 \x01(\v2\x15.skep.v1.DataSightingR\tlastKnown\".\n" +
 	"\x05State\x12\b\n" +
 	"\x04IDLE\x10\x00\x12\n" +
 	"\n" +
@@ -779,7 +843,12 @@ const file_api_skep_claims_proto_rawDesc = "" +
 	"\x05Doubt\x12\b\n" +
 	"\x04NONE\x10\x00\x12\f\n" +
 	"\bRESTORED\x10\x01\x12\f\n" +
-	"\bREJOINED\x10\x02\"\x13\n" +
+	"\bREJOINED\x10\x02\"J\n" +
+	"\fDataSighting\x12\x1a\n" +
+	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x02 \x01(\x04R\n" +
+	"generation\"\x13\n" +
 	"\x11ListClaimsRequest\"B\n" +
 	"\x12ListClaimsResponse\x12,\n" +
 	"\x06claims\x18\x01 \x03(\v2\x14.skep.v1.VolumeClaimR\x06claims\"B\n" +
@@ -816,38 +885,40 @@ func file_api_skep_claims_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_claims_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_claims_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_api_skep_claims_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_api_skep_claims_proto_goTypes = []any{
 	(VolumeClaim_State)(0),          // 0: skep.v1.VolumeClaim.State
 	(VolumeClaim_Check)(0),          // 1: skep.v1.VolumeClaim.Check
 	(VolumeClaim_Doubt)(0),          // 2: skep.v1.VolumeClaim.Doubt
 	(*VolumeClaim)(nil),             // 3: skep.v1.VolumeClaim
-	(*ListClaimsRequest)(nil),       // 4: skep.v1.ListClaimsRequest
-	(*ListClaimsResponse)(nil),      // 5: skep.v1.ListClaimsResponse
-	(*ReleaseClaimsRequest)(nil),    // 6: skep.v1.ReleaseClaimsRequest
-	(*ReleaseClaimsResponse)(nil),   // 7: skep.v1.ReleaseClaimsResponse
-	(*PreviewEvictionRequest)(nil),  // 8: skep.v1.PreviewEvictionRequest
-	(*PreviewEvictionResponse)(nil), // 9: skep.v1.PreviewEvictionResponse
-	(*timestamppb.Timestamp)(nil),   // 10: google.protobuf.Timestamp
+	(*DataSighting)(nil),            // 4: skep.v1.DataSighting
+	(*ListClaimsRequest)(nil),       // 5: skep.v1.ListClaimsRequest
+	(*ListClaimsResponse)(nil),      // 6: skep.v1.ListClaimsResponse
+	(*ReleaseClaimsRequest)(nil),    // 7: skep.v1.ReleaseClaimsRequest
+	(*ReleaseClaimsResponse)(nil),   // 8: skep.v1.ReleaseClaimsResponse
+	(*PreviewEvictionRequest)(nil),  // 9: skep.v1.PreviewEvictionRequest
+	(*PreviewEvictionResponse)(nil), // 10: skep.v1.PreviewEvictionResponse
+	(*timestamppb.Timestamp)(nil),   // 11: google.protobuf.Timestamp
 }
 var file_api_skep_claims_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.VolumeClaim.state:type_name -> skep.v1.VolumeClaim.State
-	10, // 1: skep.v1.VolumeClaim.since:type_name -> google.protobuf.Timestamp
+	11, // 1: skep.v1.VolumeClaim.since:type_name -> google.protobuf.Timestamp
 	2,  // 2: skep.v1.VolumeClaim.doubt:type_name -> skep.v1.VolumeClaim.Doubt
 	1,  // 3: skep.v1.VolumeClaim.check:type_name -> skep.v1.VolumeClaim.Check
-	3,  // 4: skep.v1.ListClaimsResponse.claims:type_name -> skep.v1.VolumeClaim
-	3,  // 5: skep.v1.ReleaseClaimsResponse.released:type_name -> skep.v1.VolumeClaim
-	4,  // 6: skep.v1.VolumeClaims.ListClaims:input_type -> skep.v1.ListClaimsRequest
-	6,  // 7: skep.v1.VolumeClaims.ReleaseClaims:input_type -> skep.v1.ReleaseClaimsRequest
-	8,  // 8: skep.v1.VolumeClaims.PreviewEviction:input_type -> skep.v1.PreviewEvictionRequest
-	5,  // 9: skep.v1.VolumeClaims.ListClaims:output_type -> skep.v1.ListClaimsResponse
-	7,  // 10: skep.v1.VolumeClaims.ReleaseClaims:output_type -> skep.v1.ReleaseClaimsResponse
-	9,  // 11: skep.v1.VolumeClaims.PreviewEviction:output_type -> skep.v1.PreviewEvictionResponse
-	9,  // [9:12] is the sub-list for method output_type
-	6,  // [6:9] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	4,  // 4: skep.v1.VolumeClaim.last_known:type_name -> skep.v1.DataSighting
+	3,  // 5: skep.v1.ListClaimsResponse.claims:type_name -> skep.v1.VolumeClaim
+	3,  // 6: skep.v1.ReleaseClaimsResponse.released:type_name -> skep.v1.VolumeClaim
+	5,  // 7: skep.v1.VolumeClaims.ListClaims:input_type -> skep.v1.ListClaimsRequest
+	7,  // 8: skep.v1.VolumeClaims.ReleaseClaims:input_type -> skep.v1.ReleaseClaimsRequest
+	9,  // 9: skep.v1.VolumeClaims.PreviewEviction:input_type -> skep.v1.PreviewEvictionRequest
+	6,  // 10: skep.v1.VolumeClaims.ListClaims:output_type -> skep.v1.ListClaimsResponse
+	8,  // 11: skep.v1.VolumeClaims.ReleaseClaims:output_type -> skep.v1.ReleaseClaimsResponse
+	10, // 12: skep.v1.VolumeClaims.PreviewEviction:output_type -> skep.v1.PreviewEvictionResponse
+	10, // [10:13] is the sub-list for method output_type
+	7,  // [7:10] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_claims_proto_init() }
@@ -861,7 +932,7 @@ func file_api_skep_claims_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_claims_proto_rawDesc), len(file_api_skep_claims_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

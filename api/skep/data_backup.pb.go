@@ -154,7 +154,7 @@ func (x ControlBackupsRequest_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ControlBackupsRequest_Action.Descriptor instead.
 func (ControlBackupsRequest_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{8, 0}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{9, 0}
 }
 
 type NodeBackupRequest_Action int32
@@ -221,7 +221,7 @@ func (x NodeBackupRequest_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeBackupRequest_Action.Descriptor instead.
 func (NodeBackupRequest_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{17, 0}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{18, 0}
 }
 
 // BackupRepository is all that restic needs to open a repository.
@@ -479,8 +479,10 @@ type BackupPlan struct {
 	CheckError string `protobuf:"bytes,8,opt,name=check_error,json=checkError,proto3" json:"check_error,omitempty"`
 	// Why the latest attempt to remove old snapshots failed.
 	RetentionError string `protobuf:"bytes,9,opt,name=retention_error,json=retentionError,proto3" json:"retention_error,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// One entry for each restore of the swarm.
+	Forgotten     []*ForgottenPeriod `protobuf:"bytes,10,rep,name=forgotten,proto3" json:"forgotten,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupPlan) Reset() {
@@ -576,6 +578,67 @@ func (x *BackupPlan) GetRetentionError() string {
 	return ""
 }
 
+func (x *BackupPlan) GetForgotten() []*ForgottenPeriod {
+	if x != nil {
+		return x.Forgotten
+	}
+	return nil
+}
+
+// ForgottenPeriod is a time of which a restored swarm has no record.
+type ForgottenPeriod struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The latest backup of data that the restored state knows. Unset if there is none.
+	From          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgottenPeriod) Reset() {
+	*x = ForgottenPeriod{}
+	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgottenPeriod) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgottenPeriod) ProtoMessage() {}
+
+func (x *ForgottenPeriod) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgottenPeriod.ProtoReflect.Descriptor instead.
+func (*ForgottenPeriod) Descriptor() ([]byte, []int) {
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ForgottenPeriod) GetFrom() *timestamppb.Timestamp {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *ForgottenPeriod) GetTo() *timestamppb.Timestamp {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
 // DataBackup is the status of a volume, of a folder, or of the swarm's state. It is also the payload of a resource of
 // kind skep.data-backup.
 type DataBackup struct {
@@ -607,7 +670,7 @@ type DataBackup struct {
 
 func (x *DataBackup) Reset() {
 	*x = DataBackup{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	mi := &file_api_skep_data_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +682,7 @@ func (x *DataBackup) String() string {
 func (*DataBackup) ProtoMessage() {}
 
 func (x *DataBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[4]
+	mi := &file_api_skep_data_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +695,7 @@ func (x *DataBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataBackup.ProtoReflect.Descriptor instead.
 func (*DataBackup) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{4}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DataBackup) GetId() string {
@@ -749,7 +812,7 @@ type BackupSnapshot struct {
 
 func (x *BackupSnapshot) Reset() {
 	*x = BackupSnapshot{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[5]
+	mi := &file_api_skep_data_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +824,7 @@ func (x *BackupSnapshot) String() string {
 func (*BackupSnapshot) ProtoMessage() {}
 
 func (x *BackupSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[5]
+	mi := &file_api_skep_data_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +837,7 @@ func (x *BackupSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSnapshot.ProtoReflect.Descriptor instead.
 func (*BackupSnapshot) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{5}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BackupSnapshot) GetId() string {
@@ -832,7 +895,7 @@ type ConfigureBackupsRequest struct {
 
 func (x *ConfigureBackupsRequest) Reset() {
 	*x = ConfigureBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[6]
+	mi := &file_api_skep_data_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +907,7 @@ func (x *ConfigureBackupsRequest) String() string {
 func (*ConfigureBackupsRequest) ProtoMessage() {}
 
 func (x *ConfigureBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[6]
+	mi := &file_api_skep_data_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +920,7 @@ func (x *ConfigureBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ConfigureBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{6}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ConfigureBackupsRequest) GetKeys() *BackupKeys {
@@ -904,7 +967,7 @@ type ConfigureBackupsResponse struct {
 
 func (x *ConfigureBackupsResponse) Reset() {
 	*x = ConfigureBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[7]
+	mi := &file_api_skep_data_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -916,7 +979,7 @@ func (x *ConfigureBackupsResponse) String() string {
 func (*ConfigureBackupsResponse) ProtoMessage() {}
 
 func (x *ConfigureBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[7]
+	mi := &file_api_skep_data_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -929,7 +992,7 @@ func (x *ConfigureBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigureBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ConfigureBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ConfigureBackupsResponse) GetPlan() *BackupPlan {
@@ -978,7 +1041,7 @@ type ControlBackupsRequest struct {
 
 func (x *ControlBackupsRequest) Reset() {
 	*x = ControlBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[8]
+	mi := &file_api_skep_data_backup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -990,7 +1053,7 @@ func (x *ControlBackupsRequest) String() string {
 func (*ControlBackupsRequest) ProtoMessage() {}
 
 func (x *ControlBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[8]
+	mi := &file_api_skep_data_backup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1003,7 +1066,7 @@ func (x *ControlBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ControlBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ControlBackupsRequest) GetAction() ControlBackupsRequest_Action {
@@ -1031,7 +1094,7 @@ type ControlBackupsResponse struct {
 
 func (x *ControlBackupsResponse) Reset() {
 	*x = ControlBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[9]
+	mi := &file_api_skep_data_backup_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1043,7 +1106,7 @@ func (x *ControlBackupsResponse) String() string {
 func (*ControlBackupsResponse) ProtoMessage() {}
 
 func (x *ControlBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[9]
+	mi := &file_api_skep_data_backup_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1056,7 +1119,7 @@ func (x *ControlBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ControlBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ControlBackupsResponse) GetPlan() *BackupPlan {
@@ -1081,7 +1144,7 @@ type GetBackupPlanRequest struct {
 
 func (x *GetBackupPlanRequest) Reset() {
 	*x = GetBackupPlanRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[10]
+	mi := &file_api_skep_data_backup_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1093,7 +1156,7 @@ func (x *GetBackupPlanRequest) String() string {
 func (*GetBackupPlanRequest) ProtoMessage() {}
 
 func (x *GetBackupPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[10]
+	mi := &file_api_skep_data_backup_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1106,7 +1169,7 @@ func (x *GetBackupPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupPlanRequest.ProtoReflect.Descriptor instead.
 func (*GetBackupPlanRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{11}
 }
 
 type GetBackupPlanResponse struct {
@@ -1119,7 +1182,7 @@ type GetBackupPlanResponse struct {
 
 func (x *GetBackupPlanResponse) Reset() {
 	*x = GetBackupPlanResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[11]
+	mi := &file_api_skep_data_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1131,7 +1194,7 @@ func (x *GetBackupPlanResponse) String() string {
 func (*GetBackupPlanResponse) ProtoMessage() {}
 
 func (x *GetBackupPlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[11]
+	mi := &file_api_skep_data_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1144,7 +1207,7 @@ func (x *GetBackupPlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBackupPlanResponse.ProtoReflect.Descriptor instead.
 func (*GetBackupPlanResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetBackupPlanResponse) GetPlan() *BackupPlan {
@@ -1162,7 +1225,7 @@ type ListBackupsRequest struct {
 
 func (x *ListBackupsRequest) Reset() {
 	*x = ListBackupsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[12]
+	mi := &file_api_skep_data_backup_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1174,7 +1237,7 @@ func (x *ListBackupsRequest) String() string {
 func (*ListBackupsRequest) ProtoMessage() {}
 
 func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[12]
+	mi := &file_api_skep_data_backup_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1187,7 +1250,7 @@ func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{13}
 }
 
 type ListBackupsResponse struct {
@@ -1201,7 +1264,7 @@ type ListBackupsResponse struct {
 
 func (x *ListBackupsResponse) Reset() {
 	*x = ListBackupsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[13]
+	mi := &file_api_skep_data_backup_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1276,7 @@ func (x *ListBackupsResponse) String() string {
 func (*ListBackupsResponse) ProtoMessage() {}
 
 func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[13]
+	mi := &file_api_skep_data_backup_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1289,7 @@ func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListBackupsResponse) GetBackups() []*DataBackup {
@@ -1252,7 +1315,7 @@ type ListSnapshotsRequest struct {
 
 func (x *ListSnapshotsRequest) Reset() {
 	*x = ListSnapshotsRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[14]
+	mi := &file_api_skep_data_backup_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1264,7 +1327,7 @@ func (x *ListSnapshotsRequest) String() string {
 func (*ListSnapshotsRequest) ProtoMessage() {}
 
 func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[14]
+	mi := &file_api_skep_data_backup_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1277,7 +1340,7 @@ func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsRequest.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListSnapshotsRequest) GetName() string {
@@ -1296,7 +1359,7 @@ type ListSnapshotsResponse struct {
 
 func (x *ListSnapshotsResponse) Reset() {
 	*x = ListSnapshotsResponse{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[15]
+	mi := &file_api_skep_data_backup_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1371,7 @@ func (x *ListSnapshotsResponse) String() string {
 func (*ListSnapshotsResponse) ProtoMessage() {}
 
 func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[15]
+	mi := &file_api_skep_data_backup_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1384,7 @@ func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListSnapshotsResponse) GetSnapshots() []*BackupSnapshot {
@@ -1350,7 +1413,7 @@ type NodeData struct {
 
 func (x *NodeData) Reset() {
 	*x = NodeData{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[16]
+	mi := &file_api_skep_data_backup_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1362,7 +1425,7 @@ func (x *NodeData) String() string {
 func (*NodeData) ProtoMessage() {}
 
 func (x *NodeData) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[16]
+	mi := &file_api_skep_data_backup_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1375,7 +1438,7 @@ func (x *NodeData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeData.ProtoReflect.Descriptor instead.
 func (*NodeData) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{16}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NodeData) GetId() string {
@@ -1441,7 +1504,7 @@ type NodeBackupRequest struct {
 
 func (x *NodeBackupRequest) Reset() {
 	*x = NodeBackupRequest{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[17]
+	mi := &file_api_skep_data_backup_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1516,7 @@ func (x *NodeBackupRequest) String() string {
 func (*NodeBackupRequest) ProtoMessage() {}
 
 func (x *NodeBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[17]
+	mi := &file_api_skep_data_backup_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1529,7 @@ func (x *NodeBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBackupRequest.ProtoReflect.Descriptor instead.
 func (*NodeBackupRequest) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{17}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NodeBackupRequest) GetAction() NodeBackupRequest_Action {
@@ -1543,7 +1606,7 @@ type NodeBackupReply struct {
 
 func (x *NodeBackupReply) Reset() {
 	*x = NodeBackupReply{}
-	mi := &file_api_skep_data_backup_proto_msgTypes[18]
+	mi := &file_api_skep_data_backup_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1555,7 +1618,7 @@ func (x *NodeBackupReply) String() string {
 func (*NodeBackupReply) ProtoMessage() {}
 
 func (x *NodeBackupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_data_backup_proto_msgTypes[18]
+	mi := &file_api_skep_data_backup_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1568,7 +1631,7 @@ func (x *NodeBackupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBackupReply.ProtoReflect.Descriptor instead.
 func (*NodeBackupReply) Descriptor() ([]byte, []int) {
-	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{18}
+	return file_api_skep_data_backup_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NodeBackupReply) GetRepositoryId() string {
@@ -1636,7 +1699,7 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"\x06weekly\x18\x04 \x01(\rR\x06weekly\x12\x18\n" +
 	"\amonthly\x18\x05 \x01(\rR\amonthly\x12\x16\n" +
 	"\x06yearly\x18\x06 \x01(\rR\x06yearly\x12!\n" +
-	"\fwithin_hours\x18\a \x01(\rR\vwithinHours\"\x95\x03\n" +
+	"\fwithin_hours\x18\a \x01(\rR\vwithinHours\"\xcd\x03\n" +
 	"\n" +
 	"BackupPlan\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12,\n" +
@@ -1649,7 +1712,12 @@ const file_api_skep_data_backup_proto_rawDesc = "" +
 	"checked_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\tcheckedAt\x12\x1f\n" +
 	"\vcheck_error\x18\b \x01(\tR\n" +
 	"checkError\x12'\n" +
-	"\x0fretention_error\x18\t \x01(\tR\x0eretentionError\"\xa3\x03\n" +
+	"\x0fretention_error\x18\t \x01(\tR\x0eretentionError\x126\n" +
+	"\tforgotten\x18\n" +
+	" \x03(\v2\x18.skep.v1.ForgottenPeriodR\tforgotten\"m\n" +
+	"\x0fForgottenPeriod\x12.\n" +
+	"\x04from\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
+	"\x02to\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\"\xa3\x03\n" +
 	"\n" +
 	"DataBackup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
@@ -1787,7 +1855,7 @@ func file_api_skep_data_backup_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_data_backup_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_api_skep_data_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_api_skep_data_backup_proto_goTypes = []any{
 	(BackupMethod)(0),                 // 0: skep.v1.BackupMethod
 	(ControlBackupsRequest_Action)(0), // 1: skep.v1.ControlBackupsRequest.Action
@@ -1796,69 +1864,73 @@ var file_api_skep_data_backup_proto_goTypes = []any{
 	(*BackupKeys)(nil),                // 4: skep.v1.BackupKeys
 	(*BackupRetention)(nil),           // 5: skep.v1.BackupRetention
 	(*BackupPlan)(nil),                // 6: skep.v1.BackupPlan
-	(*DataBackup)(nil),                // 7: skep.v1.DataBackup
-	(*BackupSnapshot)(nil),            // 8: skep.v1.BackupSnapshot
-	(*ConfigureBackupsRequest)(nil),   // 9: skep.v1.ConfigureBackupsRequest
-	(*ConfigureBackupsResponse)(nil),  // 10: skep.v1.ConfigureBackupsResponse
-	(*ControlBackupsRequest)(nil),     // 11: skep.v1.ControlBackupsRequest
-	(*ControlBackupsResponse)(nil),    // 12: skep.v1.ControlBackupsResponse
-	(*GetBackupPlanRequest)(nil),      // 13: skep.v1.GetBackupPlanRequest
-	(*GetBackupPlanResponse)(nil),     // 14: skep.v1.GetBackupPlanResponse
-	(*ListBackupsRequest)(nil),        // 15: skep.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),       // 16: skep.v1.ListBackupsResponse
-	(*ListSnapshotsRequest)(nil),      // 17: skep.v1.ListSnapshotsRequest
-	(*ListSnapshotsResponse)(nil),     // 18: skep.v1.ListSnapshotsResponse
-	(*NodeData)(nil),                  // 19: skep.v1.NodeData
-	(*NodeBackupRequest)(nil),         // 20: skep.v1.NodeBackupRequest
-	(*NodeBackupReply)(nil),           // 21: skep.v1.NodeBackupReply
-	nil,                               // 22: skep.v1.BackupRepository.EnvEntry
-	nil,                               // 23: skep.v1.NodeData.LabelsEntry
-	nil,                               // 24: skep.v1.NodeBackupReply.VolumeIdsEntry
-	(*JobSchedule)(nil),               // 25: skep.v1.JobSchedule
-	(*timestamppb.Timestamp)(nil),     // 26: google.protobuf.Timestamp
+	(*ForgottenPeriod)(nil),           // 7: skep.v1.ForgottenPeriod
+	(*DataBackup)(nil),                // 8: skep.v1.DataBackup
+	(*BackupSnapshot)(nil),            // 9: skep.v1.BackupSnapshot
+	(*ConfigureBackupsRequest)(nil),   // 10: skep.v1.ConfigureBackupsRequest
+	(*ConfigureBackupsResponse)(nil),  // 11: skep.v1.ConfigureBackupsResponse
+	(*ControlBackupsRequest)(nil),     // 12: skep.v1.ControlBackupsRequest
+	(*ControlBackupsResponse)(nil),    // 13: skep.v1.ControlBackupsResponse
+	(*GetBackupPlanRequest)(nil),      // 14: skep.v1.GetBackupPlanRequest
+	(*GetBackupPlanResponse)(nil),     // 15: skep.v1.GetBackupPlanResponse
+	(*ListBackupsRequest)(nil),        // 16: skep.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),       // 17: skep.v1.ListBackupsResponse
+	(*ListSnapshotsRequest)(nil),      // 18: skep.v1.ListSnapshotsRequest
+	(*ListSnapshotsResponse)(nil),     // 19: skep.v1.ListSnapshotsResponse
+	(*NodeData)(nil),                  // 20: skep.v1.NodeData
+	(*NodeBackupRequest)(nil),         // 21: skep.v1.NodeBackupRequest
+	(*NodeBackupReply)(nil),           // 22: skep.v1.NodeBackupReply
+	nil,                               // 23: skep.v1.BackupRepository.EnvEntry
+	nil,                               // 24: skep.v1.NodeData.LabelsEntry
+	nil,                               // 25: skep.v1.NodeBackupReply.VolumeIdsEntry
+	(*JobSchedule)(nil),               // 26: skep.v1.JobSchedule
+	(*timestamppb.Timestamp)(nil),     // 27: google.protobuf.Timestamp
 }
 var file_api_skep_data_backup_proto_depIdxs = []int32{
-	22, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
+	23, // 0: skep.v1.BackupRepository.env:type_name -> skep.v1.BackupRepository.EnvEntry
 	3,  // 1: skep.v1.BackupKeys.repository:type_name -> skep.v1.BackupRepository
 	5,  // 2: skep.v1.BackupPlan.keep:type_name -> skep.v1.BackupRetention
-	25, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
-	26, // 4: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
-	26, // 5: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
-	26, // 6: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
-	26, // 7: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
-	0,  // 8: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
-	26, // 9: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
-	0,  // 10: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
-	4,  // 11: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
-	5,  // 12: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
-	6,  // 13: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	1,  // 14: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
-	6,  // 15: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
-	6,  // 16: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
-	7,  // 17: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
-	8,  // 18: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
-	8,  // 19: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
-	23, // 20: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
-	2,  // 21: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
-	3,  // 22: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
-	19, // 23: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
-	7,  // 24: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
-	24, // 25: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
-	9,  // 26: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
-	11, // 27: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
-	13, // 28: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
-	15, // 29: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
-	17, // 30: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
-	10, // 31: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
-	12, // 32: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
-	14, // 33: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
-	16, // 34: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
-	18, // 35: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
-	31, // [31:36] is the sub-list for method output_type
-	26, // [26:31] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	26, // 3: skep.v1.BackupPlan.schedule:type_name -> skep.v1.JobSchedule
+	27, // 4: skep.v1.BackupPlan.since:type_name -> google.protobuf.Timestamp
+	27, // 5: skep.v1.BackupPlan.check_due:type_name -> google.protobuf.Timestamp
+	27, // 6: skep.v1.BackupPlan.checked_at:type_name -> google.protobuf.Timestamp
+	7,  // 7: skep.v1.BackupPlan.forgotten:type_name -> skep.v1.ForgottenPeriod
+	27, // 8: skep.v1.ForgottenPeriod.from:type_name -> google.protobuf.Timestamp
+	27, // 9: skep.v1.ForgottenPeriod.to:type_name -> google.protobuf.Timestamp
+	27, // 10: skep.v1.DataBackup.saved_at:type_name -> google.protobuf.Timestamp
+	0,  // 11: skep.v1.DataBackup.method:type_name -> skep.v1.BackupMethod
+	27, // 12: skep.v1.BackupSnapshot.time:type_name -> google.protobuf.Timestamp
+	0,  // 13: skep.v1.BackupSnapshot.method:type_name -> skep.v1.BackupMethod
+	4,  // 14: skep.v1.ConfigureBackupsRequest.keys:type_name -> skep.v1.BackupKeys
+	5,  // 15: skep.v1.ConfigureBackupsRequest.keep:type_name -> skep.v1.BackupRetention
+	6,  // 16: skep.v1.ConfigureBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	1,  // 17: skep.v1.ControlBackupsRequest.action:type_name -> skep.v1.ControlBackupsRequest.Action
+	6,  // 18: skep.v1.ControlBackupsResponse.plan:type_name -> skep.v1.BackupPlan
+	6,  // 19: skep.v1.GetBackupPlanResponse.plan:type_name -> skep.v1.BackupPlan
+	8,  // 20: skep.v1.ListBackupsResponse.backups:type_name -> skep.v1.DataBackup
+	9,  // 21: skep.v1.ListSnapshotsResponse.snapshots:type_name -> skep.v1.BackupSnapshot
+	9,  // 22: skep.v1.NodeData.snapshot:type_name -> skep.v1.BackupSnapshot
+	24, // 23: skep.v1.NodeData.labels:type_name -> skep.v1.NodeData.LabelsEntry
+	2,  // 24: skep.v1.NodeBackupRequest.action:type_name -> skep.v1.NodeBackupRequest.Action
+	3,  // 25: skep.v1.NodeBackupRequest.repository:type_name -> skep.v1.BackupRepository
+	20, // 26: skep.v1.NodeBackupRequest.data:type_name -> skep.v1.NodeData
+	8,  // 27: skep.v1.NodeBackupReply.saved:type_name -> skep.v1.DataBackup
+	25, // 28: skep.v1.NodeBackupReply.volume_ids:type_name -> skep.v1.NodeBackupReply.VolumeIdsEntry
+	10, // 29: skep.v1.DataBackups.ConfigureBackups:input_type -> skep.v1.ConfigureBackupsRequest
+	12, // 30: skep.v1.DataBackups.ControlBackups:input_type -> skep.v1.ControlBackupsRequest
+	14, // 31: skep.v1.DataBackups.GetBackupPlan:input_type -> skep.v1.GetBackupPlanRequest
+	16, // 32: skep.v1.DataBackups.ListBackups:input_type -> skep.v1.ListBackupsRequest
+	18, // 33: skep.v1.DataBackups.ListSnapshots:input_type -> skep.v1.ListSnapshotsRequest
+	11, // 34: skep.v1.DataBackups.ConfigureBackups:output_type -> skep.v1.ConfigureBackupsResponse
+	13, // 35: skep.v1.DataBackups.ControlBackups:output_type -> skep.v1.ControlBackupsResponse
+	15, // 36: skep.v1.DataBackups.GetBackupPlan:output_type -> skep.v1.GetBackupPlanResponse
+	17, // 37: skep.v1.DataBackups.ListBackups:output_type -> skep.v1.ListBackupsResponse
+	19, // 38: skep.v1.DataBackups.ListSnapshots:output_type -> skep.v1.ListSnapshotsResponse
+	34, // [34:39] is the sub-list for method output_type
+	29, // [29:34] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_data_backup_proto_init() }
@@ -1873,7 +1945,7 @@ func file_api_skep_data_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_data_backup_proto_rawDesc), len(file_api_skep_data_backup_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

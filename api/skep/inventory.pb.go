@@ -179,12 +179,14 @@ type LocalVolume struct {
 	Hostname string                 `protobuf:"bytes,3,opt,name=hostname,proto3" json:"hostname,omitempty"`
 	// Slots such as "db.1", jobs, global services, and containers outside the swarm.
 	Users []string `protobuf:"bytes,4,rep,name=users,proto3" json:"users,omitempty"`
-	// "in use", "idle", "unclaimed", "left behind", "missing", "replaced", "outdated" or "ambiguous".
+	// "in use", "idle", "unclaimed", "left behind", "superseded", "missing", "replaced", "outdated" or "ambiguous".
 	State string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
 	// Whether the state rests on a current report of the node.
 	Verified bool `protobuf:"varint,6,opt,name=verified,proto3" json:"verified,omitempty"`
 	// Absent unless it was requested and the engine could measure it.
-	SizeBytes     *uint64 `protobuf:"varint,7,opt,name=size_bytes,json=sizeBytes,proto3,oneof" json:"size_bytes,omitempty"`
+	SizeBytes *uint64 `protobuf:"varint,7,opt,name=size_bytes,json=sizeBytes,proto3,oneof" json:"size_bytes,omitempty"`
+	// What DiscardVolumeCopy may lose. Empty if that is nothing, or if the volume cannot be discarded.
+	DiscardLoss   string `protobuf:"bytes,8,opt,name=discard_loss,json=discardLoss,proto3" json:"discard_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -266,6 +268,13 @@ func (x *LocalVolume) GetSizeBytes() uint64 {
 		return *x.SizeBytes
 	}
 	return 0
+}
+
+func (x *LocalVolume) GetDiscardLoss() string {
+	if x != nil {
+		return x.DiscardLoss
+	}
+	return ""
 }
 
 type ConfirmClaimsRequest struct {
@@ -432,7 +441,12 @@ type VolumeMark struct {
 	// The hostname of the node to which the slot has moved since. This copy is then outdated.
 	LeftFor string `protobuf:"bytes,5,opt,name=left_for,json=leftFor,proto3" json:"left_for,omitempty"`
 	// An operator has released the claim.
-	Released      bool `protobuf:"varint,6,opt,name=released,proto3" json:"released,omitempty"`
+	Released bool `protobuf:"varint,6,opt,name=released,proto3" json:"released,omitempty"`
+	// The ID of the cluster that has written the mark. Release 0.4.0 leaves this and the next fields empty.
+	SwarmId string `protobuf:"bytes,7,opt,name=swarm_id,json=swarmId,proto3" json:"swarm_id,omitempty"`
+	// Those of the VolumeClaim.
+	DataId        string        `protobuf:"bytes,8,opt,name=data_id,json=dataId,proto3" json:"data_id,omitempty"`
+	LastKnown     *DataSighting `protobuf:"bytes,9,opt,name=last_known,json=lastKnown,proto3" json:"last_known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -509,8 +523,29 @@ func (x *VolumeMark) GetReleased() bool {
 	return false
 }
 
+func (x *VolumeMark) GetSwarmId() string {
+	if x != nil {
+		return x.SwarmId
+	}
+	return ""
+}
+
+func (x *VolumeMark) GetDataId() string {
+	if x != nil {
+		return x.DataId
+	}
+	return ""
+}
+
+func (x *VolumeMark) GetLastKnown() *DataSighting {
+	if x != nil {
+		return x.LastKnown
+	}
+	return nil
+}
+
 // VolumeStamp tells a swarmd to give a volume a record, and to put a mark into it. The swarmd ignores it if the
-// volume is missing, has another ID, or has a mark of that slot with a higher generation.
+// volume is missing, has another ID, or has a mark of that slot and swarm with a higher generation.
 type VolumeStamp struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Volume string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -970,10 +1005,12 @@ type ReportedVolume struct {
 	// The tasks whose containers run with it.
 	TaskIds []string `protobuf:"bytes,5,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
 	// The other containers that do.
-	Outsiders     []*OutsideContainer `protobuf:"bytes,6,rep,name=outsiders,proto3" json:"outsiders,omitempty"`
-	SizeBytes     *uint64             `protobuf:"varint,7,opt,name=size_bytes,json=sizeBytes,proto3,oneof" json:"size_bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Outsiders []*OutsideContainer `protobuf:"bytes,6,rep,name=outsiders,proto3" json:"outsiders,omitempty"`
+	SizeBytes *uint64             `protobuf:"varint,7,opt,name=size_bytes,json=sizeBytes,proto3,oneof" json:"size_bytes,omitempty"`
+	// The leader stores no marks of other swarms. It sets this if they say that the volume is an outdated copy.
+	LeftByOtherSwarm bool `protobuf:"varint,8,opt,name=left_by_other_swarm,json=leftByOtherSwarm,proto3" json:"left_by_other_swarm,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ReportedVolume) Reset() {
@@ -1053,6 +1090,13 @@ func (x *ReportedVolume) GetSizeBytes() uint64 {
 		return *x.SizeBytes
 	}
 	return 0
+}
+
+func (x *ReportedVolume) GetLeftByOtherSwarm() bool {
+	if x != nil {
+		return x.LeftByOtherSwarm
+	}
+	return false
 }
 
 // OutsideContainer is a running container that is no task.
@@ -1217,7 +1261,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x05sizes\x18\x01 \x01(\bR\x05sizes\"f\n" +
 	"\x18ListLocalVolumesResponse\x12.\n" +
 	"\avolumes\x18\x01 \x03(\v2\x14.skep.v1.LocalVolumeR\avolumes\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xd1\x01\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xf4\x01\n" +
 	"\vLocalVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1a\n" +
@@ -1226,7 +1270,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x05state\x18\x05 \x01(\tR\x05state\x12\x1a\n" +
 	"\bverified\x18\x06 \x01(\bR\bverified\x12\"\n" +
 	"\n" +
-	"size_bytes\x18\a \x01(\x04H\x00R\tsizeBytes\x88\x01\x01B\r\n" +
+	"size_bytes\x18\a \x01(\x04H\x00R\tsizeBytes\x88\x01\x01\x12!\n" +
+	"\fdiscard_loss\x18\b \x01(\tR\vdiscardLossB\r\n" +
 	"\v_size_bytes\"B\n" +
 	"\x14ConfirmClaimsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -1235,7 +1280,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\tconfirmed\x18\x01 \x03(\v2\x14.skep.v1.VolumeClaimR\tconfirmed\"I\n" +
 	"\fVolumeRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
-	"\x05marks\x18\x02 \x03(\v2\x13.skep.v1.VolumeMarkR\x05marks\"\xa9\x01\n" +
+	"\x05marks\x18\x02 \x03(\v2\x13.skep.v1.VolumeMarkR\x05marks\"\x93\x02\n" +
 	"\n" +
 	"VolumeMark\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x18\n" +
@@ -1245,7 +1290,11 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"generation\x18\x04 \x01(\x04R\n" +
 	"generation\x12\x19\n" +
 	"\bleft_for\x18\x05 \x01(\tR\aleftFor\x12\x1a\n" +
-	"\breleased\x18\x06 \x01(\bR\breleased\"k\n" +
+	"\breleased\x18\x06 \x01(\bR\breleased\x12\x19\n" +
+	"\bswarm_id\x18\a \x01(\tR\aswarmId\x12\x17\n" +
+	"\adata_id\x18\b \x01(\tR\x06dataId\x124\n" +
+	"\n" +
+	"last_known\x18\t \x01(\v2\x15.skep.v1.DataSightingR\tlastKnown\"k\n" +
 	"\vVolumeStamp\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
 	"\tvolume_id\x18\x02 \x01(\tR\bvolumeId\x12'\n" +
@@ -1288,7 +1337,7 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\fproject_path\x18\x03 \x01(\tR\vprojectPath\x12\x12\n" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x12\x16\n" +
 	"\x06target\x18\x05 \x01(\tR\x06target\x12\x16\n" +
-	"\x06writer\x18\x06 \x01(\tR\x06writer\"\x94\x02\n" +
+	"\x06writer\x18\x06 \x01(\tR\x06writer\"\xc3\x02\n" +
 	"\x0eReportedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\x06record\x18\x02 \x01(\v2\x15.skep.v1.VolumeRecordR\x06record\x12\x1e\n" +
@@ -1299,7 +1348,8 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\btask_ids\x18\x05 \x03(\tR\ataskIds\x127\n" +
 	"\toutsiders\x18\x06 \x03(\v2\x19.skep.v1.OutsideContainerR\toutsiders\x12\"\n" +
 	"\n" +
-	"size_bytes\x18\a \x01(\x04H\x00R\tsizeBytes\x88\x01\x01B\r\n" +
+	"size_bytes\x18\a \x01(\x04H\x00R\tsizeBytes\x88\x01\x01\x12-\n" +
+	"\x13left_by_other_swarm\x18\b \x01(\bR\x10leftByOtherSwarmB\r\n" +
 	"\v_size_bytes\"g\n" +
 	"\x10OutsideContainer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
@@ -1351,31 +1401,33 @@ var file_api_skep_inventory_proto_goTypes = []any{
 	(*OutsideContainer)(nil),         // 15: skep.v1.OutsideContainer
 	(*NodeInventory)(nil),            // 16: skep.v1.NodeInventory
 	(*VolumeClaim)(nil),              // 17: skep.v1.VolumeClaim
+	(*DataSighting)(nil),             // 18: skep.v1.DataSighting
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
 	17, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
 	7,  // 2: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
-	7,  // 3: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
-	8,  // 4: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
-	14, // 5: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
-	13, // 6: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
-	11, // 7: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
-	0,  // 8: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	12, // 9: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	6,  // 10: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	15, // 11: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	10, // 12: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	8,  // 13: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	1,  // 14: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 15: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 16: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 17: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	16, // [16:18] is the sub-list for method output_type
-	14, // [14:16] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	18, // 3: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
+	7,  // 4: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
+	8,  // 5: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
+	14, // 6: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
+	13, // 7: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
+	11, // 8: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
+	0,  // 9: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	12, // 10: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	6,  // 11: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	15, // 12: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	10, // 13: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	8,  // 14: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	1,  // 15: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 16: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 17: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 18: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	17, // [17:19] is the sub-list for method output_type
+	15, // [15:17] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }

@@ -890,9 +890,11 @@ func (x *CancelVolumeMoveResponse) GetMove() *VolumeMove {
 }
 
 type DiscardVolumeCopyRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
-	NodeId        string                 `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Volume string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	NodeId string                 `protobuf:"bytes,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The discard_loss of the LocalVolume, once the user has seen it. A copy with another loss is not deleted.
+	AcceptedLoss  string `protobuf:"bytes,3,opt,name=accepted_loss,json=acceptedLoss,proto3" json:"accepted_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -937,6 +939,13 @@ func (x *DiscardVolumeCopyRequest) GetVolume() string {
 func (x *DiscardVolumeCopyRequest) GetNodeId() string {
 	if x != nil {
 		return x.NodeId
+	}
+	return ""
+}
+
+func (x *DiscardVolumeCopyRequest) GetAcceptedLoss() string {
+	if x != nil {
+		return x.AcceptedLoss
 	}
 	return ""
 }
@@ -1353,10 +1362,11 @@ const file_api_skep_volume_move_proto_rawDesc = "" +
 	"\x17CancelVolumeMoveRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\"C\n" +
 	"\x18CancelVolumeMoveResponse\x12'\n" +
-	"\x04move\x18\x01 \x01(\v2\x13.skep.v1.VolumeMoveR\x04move\"K\n" +
+	"\x04move\x18\x01 \x01(\v2\x13.skep.v1.VolumeMoveR\x04move\"p\n" +
 	"\x18DiscardVolumeCopyRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x17\n" +
-	"\anode_id\x18\x02 \x01(\tR\x06nodeId\"\x1b\n" +
+	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12#\n" +
+	"\raccepted_loss\x18\x03 \x01(\tR\facceptedLoss\"\x1b\n" +
 	"\x19DiscardVolumeCopyResponse\"\xed\x02\n" +
 	"\x0fNodeMoveRequest\x127\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1f.skep.v1.NodeMoveRequest.ActionR\x06action\x12\x17\n" +

@@ -40,7 +40,7 @@ type VolumeMovesClient interface {
 	ListVolumeMoves(ctx context.Context, in *ListVolumeMovesRequest, opts ...grpc.CallOption) (*ListVolumeMovesResponse, error)
 	// CancelVolumeMove returns the services of a move to its source, unless the claims have moved.
 	CancelVolumeMove(ctx context.Context, in *CancelVolumeMoveRequest, opts ...grpc.CallOption) (*CancelVolumeMoveResponse, error)
-	// DiscardVolumeCopy deletes an outdated copy of a volume.
+	// DiscardVolumeCopy deletes a copy of a volume that its slots have left.
 	DiscardVolumeCopy(ctx context.Context, in *DiscardVolumeCopyRequest, opts ...grpc.CallOption) (*DiscardVolumeCopyResponse, error)
 }
 
@@ -116,7 +116,7 @@ type VolumeMovesServer interface {
 	ListVolumeMoves(context.Context, *ListVolumeMovesRequest) (*ListVolumeMovesResponse, error)
 	// CancelVolumeMove returns the services of a move to its source, unless the claims have moved.
 	CancelVolumeMove(context.Context, *CancelVolumeMoveRequest) (*CancelVolumeMoveResponse, error)
-	// DiscardVolumeCopy deletes an outdated copy of a volume.
+	// DiscardVolumeCopy deletes a copy of a volume that its slots have left.
 	DiscardVolumeCopy(context.Context, *DiscardVolumeCopyRequest) (*DiscardVolumeCopyResponse, error)
 	mustEmbedUnimplementedVolumeMovesServer()
 }
