@@ -81,3 +81,17 @@ func TestPlanAnnouncesAnEmptyStart(t *testing.T) {
 	}
 	stacktest.ExpectWarning(t, f.MustPlan(stacktest.ServicePart(updated)), "volume data was deleted from node n0: it starts with an empty one")
 }
+
+func TestPlanOfRenamedReplicas(t *testing.T) {
+	t.Parallel()
+	f, db := stacktest.New(t, 2), database(2, ownVolume())
+	db.Task.Placement = &api.Placement{Constraints: []string{"node.id==n0"}}
+	f.MustApply(stacktest.ServicePart(db))
+	renamed := func(replicas uint64) *api.ServiceSpec {
+		spec := database(replicas, ownVolume())
+		spec.Annotations.Name = "renamed"
+		return spec
+	}
+	stacktest.ExpectWarning(t, f.MustPlan(stacktest.ServicePart(db), stacktest.ServicePart(renamed(2))), "")
+	stacktest.ExpectWarning(t, f.MustPlan(stacktest.ServicePart(db), stacktest.ServicePart(renamed(3))), "the new replica renamed.3 starts on n1 without the data of db.1")
+}

@@ -152,23 +152,23 @@ func (x *Index) nodeOf(s *store.Snapshot, c *skep.VolumeClaim) *api.Node {
 	return n
 }
 
-// follows reports whether the tasks of svc go to where others keep m. The replicas of a service that
-// all mount the same name spread instead, each with a volume of its own.
+// follows reports whether the tasks of svc go to where any others keep m. The replicas of a service that all mount
+// the same name each have a volume of their own, and follow only the same slot of another service, as after a rename.
 func follows(svc *api.Service, m Mount) bool {
 	return Single(svc) || model.Job(svc.GetSpec()) || m.perSlot
 }
 
 // follow chooses among the claims to m for a job, or for a slot that has no claim of its own.
 func (x *Index) follow(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) (_ Copy, found bool) {
-	if !follows(svc, m) {
-		return Copy{}, false
-	}
 	type candidate struct {
 		Copy
 		drawbacks []bool // the most serious first
 	}
 	var candidates []candidate
 	for _, c := range x.bySource[m.Source] {
+		if !follows(svc, m) && (ofJob(c) || c.Slot != t.GetSlot()) {
+			continue
+		}
 		home := x.CopyOf(s, c)
 		owner, exists := s.Services.Named(c.Service)
 		excluded := home.Node != nil && !model.MeetsConstraints(home.Node, t.GetSpec().GetPlacement())

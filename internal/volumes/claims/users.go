@@ -61,15 +61,16 @@ func (x *Index) Claims(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount
 	return claimed
 }
 
-// Sibling returns the claim of another replica to m if the slot of t has none, preferably one on the node of t.
-// The result is zero otherwise.
+// Sibling returns the claim of another replica to m if the slot of t has none to follow, preferably one on the node
+// of t. That may be a replica of a service that svc replaces. The result is zero otherwise.
 func (x *Index) Sibling(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) Copy {
 	if model.Job(svc.GetSpec()) || x.Claims(s, svc, t, m) {
 		return Copy{}
 	}
 	var homes []Copy
 	for _, c := range x.bySource[m.Source] {
-		if h := x.CopyOf(s, c); c.Service == store.NameOf(svc) && !ofJob(c) && h.State != Discarded {
+		related := c.Service == store.NameOf(svc) || !follows(svc, m)
+		if h := x.CopyOf(s, c); related && !ofJob(c) && h.State.Places() {
 			homes = append(homes, h)
 		}
 	}
