@@ -266,34 +266,3 @@ stopped for it start again on the old node.`,
 		},
 	}
 }
-
-func newVolumeDiscardCommand(a *app) *cobra.Command {
-	request := &skep.DiscardVolumeCopyRequest{}
-	c := &cobra.Command{
-		Use: "discard VOLUME --node NODE", Short: "Delete the outdated copy that a move has left on a node", Args: arguments(1, 1),
-		Long: `Delete the outdated copy of a volume that a move has left on a node, and the containers
-of the finished tasks that used it.
-
-It deletes no other volume, and is refused unless the node with the current copy
-confirms that it has it.`,
-		Example: "  swarmctl volume discard shop_data --node host-1",
-		RunE: func(c *cobra.Command, args []string) error {
-			node := request.NodeId
-			if request.Volume = args[0]; node == "" {
-				return usageError(c, errors.New("name the node with the outdated copy with --node"))
-			}
-			if err := a.nodeIDs(c.Context(), &request.NodeId); err != nil {
-				return err
-			}
-			return a.withVolumeMoves(func(client skep.VolumeMovesClient) error {
-				_, err := client.DiscardVolumeCopy(c.Context(), request)
-				if err == nil {
-					fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Deleted the outdated copy of volume %s on node %s.", args[0], node)))
-				}
-				return err
-			})
-		},
-	}
-	c.Flags().StringVar(&request.NodeId, "node", "", "The `NODE` with the outdated copy")
-	return c
-}

@@ -55,6 +55,9 @@ func (h *check) aboutCopy(x *claims.Index, c claims.Copy) (_ finding, wrong bool
 	if c.State == claims.SupersededByRestore && model.NodeLost(c.Node) {
 		return finding{}, false // it matters only if that node returns
 	}
+	if c.State.Superseded() && x.Gone(c) {
+		return finding{}, false
+	}
 	f := finding{why: x.Reason(s, c), next: x.Advice(s, c)}
 	slot, data := claims.SlotName(claim), claims.DataName(claim.Volume)
 	switch c.State {

@@ -103,7 +103,9 @@ func volumeTransitions(head *store.Snapshot, r *api.Resource) []*skep.Event {
 	c, _ := state.VolumeClaimOf(r)
 	var cause string
 	switch claims.StateOf(c) {
-	case claims.LeftBehind, claims.SupersededByRestore:
+	case claims.SupersededByRestore:
+		cause = "a backup of its data was restored, and the superseded copy stays on node " + c.Hostname
+	case claims.LeftBehind:
 		cause = "the old data stays on node " + c.Hostname
 	case claims.SupersededByMove:
 		cause = "its data was moved with it from node " + c.Hostname

@@ -86,7 +86,7 @@ func (l *Leader) planFor(s *store.Snapshot, r *skep.ConfigureBackupsRequest) (_ 
 			return nil, false, errRestoring
 		}
 		plan = &skep.BackupPlan{
-			Location: location, Keep: plan.Keep, Schedule: plan.Schedule,
+			Location: location, Keep: plan.Keep, Schedule: plan.Schedule, Forgotten: plan.Forgotten,
 			Since: timestamppb.New(now), CheckDue: timestamppb.New(now.Add(checkInterval)),
 		}
 	}

@@ -118,7 +118,13 @@ func (r *runner) left(s *store.Snapshot) [][]*coverage.Item {
 func (r *runner) saveNext(ctx context.Context, left [][]*coverage.Item) error {
 	for _, items := range left {
 		began := r.Now()
-		results, err := r.save(ctx, items)
+		var results []*skep.DataBackup
+		var err error
+		if !slices.ContainsFunc(items, uncompared) {
+			results, err = r.save(ctx, items)
+		} else if err = r.compare(ctx); err == nil {
+			return nil // the identities of the items may have changed
+		}
 		switch {
 		case ctx.Err() != nil || !r.current(r.Store.Read()):
 			return ctx.Err()
@@ -145,6 +151,19 @@ func (r *runner) saveNext(ctx context.Context, left [][]*coverage.Item) error {
 		})
 	}
 	return sleep(ctx)
+}
+
+func uncompared(i *coverage.Item) bool { return slices.ContainsFunc(i.Claims, claims.Uncompared) }
+
+// compare tells the volumes of a restored swarm from the later copies that the repository has.
+func (r *runner) compare(ctx context.Context) error {
+	snapshots, err := r.Snapshots(ctx)
+	if err != nil {
+		return err
+	}
+	return r.Store.Update(ctx, func(tx *store.Tx) error {
+		return claims.NewIndex(tx.Snapshot).Compared(tx.Snapshot, snapshots).Apply(tx)
+	})
 }
 
 var errChangingPlace = errors.New("it is being moved or restored: see 'swarmctl volume moves' and 'swarmctl volume restores'")

@@ -293,8 +293,8 @@ func (e *Engine) discard(ctx context.Context, outdated *skep.MovedVolume) error 
 	if err != nil || v == nil {
 		return err
 	}
-	if v.Volume.Id == "" || v.Volume.Id != outdated.Id {
-		return model.Errorf(model.Precondition, "it was created again since the move, so it was not deleted")
+	if v.Defined || v.Volume.Id != outdated.Id {
+		return model.Errorf(model.Precondition, "it was created again or has driver options, so it was not deleted")
 	}
 	return e.removeVolume(ctx, v)
 }

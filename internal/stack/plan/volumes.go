@@ -160,6 +160,10 @@ func (s *simulation) emptyStarts(after *store.Snapshot, svc *api.Service, t *api
 			}
 			continue
 		}
+		if x.Volume(n.GetId(), name).GetLeftByOtherSwarm() && !x.Claims(s.Before, svc, t, m) {
+			warnings = append(warnings, fmt.Sprintf("%s uses volume %s on %s, which is an outdated copy from another swarm: "+
+				"join the node with the later copy first, or remove this one", slotName(svc, t), name, state.NodeName(n)))
+		}
 		var others []string
 		for _, o := range x.Unclaimed(s.Before, m) {
 			others = append(others, state.NodeName(o))

@@ -38,11 +38,13 @@ func (x *Index) Advice(s *store.Snapshot, c Copy) string {
 		return fmt.Sprintf("restore the data if you need it, then run '%s'", release)
 	case copyAndRelease:
 		return fmt.Sprintf("copy what you need from %s, then run '%s'", host, release)
+	case copyAndDiscard:
+		return fmt.Sprintf("copy what you need from %s, then %s", host, HowToRemove(s, c))
 	case discard:
 		if !x.SafeToDelete(s, c) {
 			return "keep this copy, which may be the last, until 'swarmctl volume claims' shows the moved data as verified"
 		}
-		return fmt.Sprintf("to free the space, run '%s'", command(s, "discard", c.Claim))
+		return "to free the space, " + HowToRemove(s, c)
 	}
 	return ""
 }
@@ -79,7 +81,9 @@ func (x *Index) Reason(s *store.Snapshot, c Copy) string {
 		}
 		return "the volume was moved to node " + claim.MovedToHostname
 	case SupersededByRestore:
-		return fmt.Sprintf("a backup of it was restored on node %s, and this copy may be newer", claim.MovedToHostname)
+		return fmt.Sprintf("a backup was restored on node %s, and this copy may have later writes", claim.MovedToHostname)
+	case MarkedAsLeft:
+		return fmt.Sprintf("%s has gone on to node %s, with or without that data", SlotName(claim), claim.MovedToHostname)
 	}
 	return ""
 }

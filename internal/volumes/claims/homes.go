@@ -119,9 +119,14 @@ func (x *Index) copiesFor(s *store.Snapshot, svc *api.Service, t *api.Task, m Mo
 	if !m.perSlot && (parallel(svc) || !model.Job(svc.GetSpec()) && !Single(svc) && t.GetSlot() != 1) {
 		return nil
 	}
-	return slices.DeleteFunc(x.Unclaimed(s, m), func(n *api.Node) bool {
+	nodes := slices.DeleteFunc(x.Unclaimed(s, m), func(n *api.Node) bool {
 		return !model.MeetsConstraints(n, t.GetSpec().GetPlacement())
 	})
+	outdated := func(n *api.Node) bool { return x.Volume(n.GetId(), m.NameOn(n)).GetLeftByOtherSwarm() }
+	if current := slices.DeleteFunc(slices.Clone(nodes), outdated); len(current) > 0 {
+		return current
+	}
+	return nodes
 }
 
 // Unclaimed returns the nodes with a volume for m that no slot has claimed, left behind or released.

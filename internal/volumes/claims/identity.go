@@ -120,6 +120,27 @@ func (d *Data) precedes(record *skep.VolumeClaim) bool {
 	return original && !broughtBack
 }
 
+// pinnedIdentities returns the claims that must store their identity before some records are deleted, because only
+// those records set them apart from other data.
+func (x *Index) pinnedIdentities(s *store.Snapshot, deleted []*skep.VolumeClaim) []*skep.VolumeClaim {
+	var pinned []*skep.VolumeClaim
+	for _, d := range x.Data(s) {
+		named := DataID(d.Copies[0].Claim)
+		separates := func(c *skep.VolumeClaim) bool { return isRecord(c) && c.DataId == named }
+		if d.ID == named || !slices.ContainsFunc(deleted, separates) {
+			continue
+		}
+		for _, c := range d.Copies {
+			if !slices.ContainsFunc(deleted, func(o *skep.VolumeClaim) bool { return Same(o, c.Claim) }) {
+				next := edited(x.current(c.Claim))
+				next.DataId = d.ID
+				pinned = append(pinned, next)
+			}
+		}
+	}
+	return pinned
+}
+
 // identityAmong returns the identity of the data that c claims.
 func identityAmong(all []*Data, c *skep.VolumeClaim) string {
 	for _, d := range all {
@@ -131,7 +152,9 @@ func identityAmong(all []*Data, c *skep.VolumeClaim) string {
 }
 
 // keepIdentity makes next a claim to the same volume as c, so that its backups continue.
-func keepIdentity(next, c *skep.VolumeClaim) { next.VolumeId, next.DataId = c.VolumeId, c.DataId }
+func keepIdentity(next, c *skep.VolumeClaim) {
+	next.VolumeId, next.DataId, next.LastKnown = c.VolumeId, c.DataId, c.LastKnown
+}
 
 // DataID returns the identity that a claim or a record names. [Index.Data] may save the volume under another one.
 func DataID(c *skep.VolumeClaim) string {

@@ -38,6 +38,8 @@ func Use(listed *skep.VolumeClaim) string {
 	switch st := StateOf(listed); {
 	case st == SupersededByMove:
 		return "outdated copy"
+	case st.Superseded():
+		return st.String()
 	case st.Left():
 		return LeftBehind.String()
 	case InUse(listed):

@@ -42,7 +42,9 @@ func edited(c *skep.VolumeClaim) *skep.VolumeClaim {
 }
 
 func markFor(c *skep.VolumeClaim) *skep.VolumeMark {
-	return &skep.VolumeMark{Source: c.Source, Service: c.Service, Slot: c.Slot, Generation: generation(c)}
+	return &skep.VolumeMark{
+		Source: c.Source, Service: c.Service, Slot: c.Slot, Generation: generation(c), DataId: c.DataId, LastKnown: c.LastKnown,
+	}
 }
 
 // keyFor returns the fields that identify the claim for which m was written.
@@ -52,6 +54,10 @@ func keyFor(m *skep.VolumeMark) *skep.VolumeClaim {
 
 func sameSlot(a, b *skep.VolumeMark) bool {
 	return a.Source == b.Source && a.Service == b.Service && a.Slot == b.Slot
+}
+
+func ofDifferentSwarms(a, b *skep.VolumeMark) bool {
+	return a.SwarmId != "" && b.SwarmId != "" && a.SwarmId != b.SwarmId
 }
 
 // isCurrent reports whether a mark, which may be nil, says that its slot still uses the volume.
@@ -82,11 +88,12 @@ func Stamped(record *skep.VolumeRecord, stamp *skep.VolumeStamp) (_ *skep.Volume
 	switch i := slices.IndexFunc(next.Marks, func(m *skep.VolumeMark) bool { return sameSlot(m, mark) }); {
 	case i < 0:
 		next.Marks = append(next.Marks, mark)
-	case next.Marks[i].Generation < mark.Generation:
+	case next.Marks[i].Generation < mark.Generation, ofDifferentSwarms(next.Marks[i], mark):
 		next.Marks[i] = mark
 	case next.Marks[i].Generation == mark.Generation:
 		old := next.Marks[i]
 		mark.LeftFor, mark.Released = cmp.Or(mark.LeftFor, old.LeftFor), mark.Released || old.Released
+		mark.SwarmId, mark.DataId = cmp.Or(mark.SwarmId, old.SwarmId), cmp.Or(mark.DataId, old.DataId)
 		next.Marks[i] = mark
 	}
 	slices.SortStableFunc(next.Marks, func(a, b *skep.VolumeMark) int { return cmp.Compare(b.Generation, a.Generation) })

@@ -70,7 +70,7 @@ func (x *Index) toConfirm(s *store.Snapshot, r *skep.ConfirmClaimsRequest) ([]Co
 // Released deletes claims and records, and has the nodes note that, so that no report brings them back. A claim
 // that is not stored releases the volume that was found for it.
 func (x *Index) Released(s *store.Snapshot, released []*skep.VolumeClaim) Writes {
-	w := Writes{remove: released, releases: map[string][]*skep.VolumeStamp{}}
+	w := Writes{put: x.pinnedIdentities(s, released), remove: released, releases: map[string][]*skep.VolumeStamp{}}
 	stamp := func(nodeID, volume, volumeID string, mark *skep.VolumeMark) {
 		mark.Released = true
 		w.releases[nodeID] = append(w.releases[nodeID], &skep.VolumeStamp{Volume: volume, VolumeId: volumeID, Mark: mark})
@@ -100,13 +100,7 @@ func (x *Index) Released(s *store.Snapshot, released []*skep.VolumeClaim) Writes
 	return w
 }
 
-// Discarded deletes the records of the copy of a volume that has just been deleted from a node.
-func (x *Index) Discarded(volume, nodeID string) Writes {
-	var w Writes
-	for _, record := range x.records() {
-		if record.Copied && record.NodeId == nodeID && record.Volume == volume {
-			w.remove = append(w.remove, record)
-		}
-	}
-	return w
+// Discarded deletes the records of a copy that has just been deleted. They come from [Index.DeletableRecords].
+func (x *Index) Discarded(s *store.Snapshot, records []*skep.VolumeClaim) Writes {
+	return Writes{put: x.pinnedIdentities(s, records), remove: records}
 }

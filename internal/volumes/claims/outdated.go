@@ -7,7 +7,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/text/escape"
 	"skep/model"
 	"skep/store"
 )
@@ -62,9 +61,14 @@ func (x *Index) MarkedCopy(s *store.Snapshot, n *api.Node, m Mount) (_ Copy, fou
 	if x.Successor(s, n) != n || x.leftOnNode(s, m.Source, n) {
 		return Copy{}, false
 	}
-	record := claimOn(s, n, m, keyFor(marks[0]))
-	record.State = skep.VolumeClaim_LEFT_BEHIND
-	return Copy{Claim: record, Node: n, State: evidence{record: true, onlyMarked: true}.state()}, true
+	return unrecordedCopy(s, n, m, marks[0], evidence{record: true, onlyMarked: true}), true
+}
+
+// unrecordedCopy makes up the record of the copy of m on n that has a mark.
+func unrecordedCopy(s *store.Snapshot, n *api.Node, m Mount, mark *skep.VolumeMark, e evidence) Copy {
+	record := claimOn(s, n, m, keyFor(mark))
+	record.State, record.MovedToHostname = skep.VolumeClaim_LEFT_BEHIND, mark.LeftFor
+	return Copy{Claim: record, Node: n, State: e.state()}
 }
 
 // ClaimedOn reports whether a slot or a job has a claim to the volume of a source on n.
@@ -93,29 +97,7 @@ func OutdatedCopy(listed []*skep.VolumeClaim, volume, nodeID string) *skep.Volum
 	return found
 }
 
-// SafeToDelete reports whether every write in c is known to be elsewhere: a node confirms that it has the data that
-// was moved from there. If not, c may be the last copy, as when its slot has started empty since.
-func (x *Index) SafeToDelete(s *store.Snapshot, c Copy) bool {
-	if c.State.rule().deletion != safeOnceArrived {
-		return false
-	}
-	for _, successor := range x.bySource[c.Claim.Source] {
-		if DataID(successor) == DataID(c.Claim) && x.CopyOf(s, successor).State == Current {
-			return true
-		}
-	}
-	return false
-}
-
 // WhyAvoided says why a task does not start on the node of c, which comes from [Index.OutdatedFor].
 func WhyAvoided(c Copy) string {
 	return fmt.Sprintf("volume %s on node %s is an outdated copy of the data of %s", c.Claim.Volume, c.Claim.Hostname, SlotName(c.Claim))
-}
-
-// HowToRemove tells an operator how to delete an outdated copy.
-func HowToRemove(s *store.Snapshot, c Copy) string {
-	if c.State == SupersededByMove {
-		return "run '" + command(s, "discard", c.Claim) + "'"
-	}
-	return fmt.Sprintf("run 'docker volume rm %s' on %s", escape.Argument(c.Claim.Volume), c.Claim.Hostname)
 }

@@ -137,7 +137,7 @@ func (x *Index) claim(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount,
 		next.Recovered, next.Doubt = true, own.Doubt
 	}
 	succeedsJob := from.Node == n && from.verified && ofJob(from.Claim)
-	if succeedsJob && from.Claim.DataId != "" {
+	if succeedsJob && (from.Claim.DataId != "" || Uncompared(from.Claim)) {
 		keepIdentity(next, from.Claim)
 	}
 	u.put = append(u.put, next)

@@ -57,6 +57,7 @@ func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 			}
 		}
 	}
+	r.Stamps = swarmOf(s).signed(r.Stamps)
 	return r
 }
 
@@ -74,6 +75,7 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 		return nil
 	}
 	before := NewIndex(tx.Snapshot)
+	report = swarmOf(tx.Snapshot).own(report)
 	err := editInventory(tx, r.NodeID, func(i *skep.NodeInventory) {
 		i.Report, i.Error, i.Answered = report, "", max(i.Answered, min(r.requested, i.Requested))
 		i.Releases = slices.DeleteFunc(i.Releases, func(pending *skep.VolumeStamp) bool {
@@ -127,6 +129,9 @@ func (x *Index) adopt(s *store.Snapshot, n *api.Node, asked []*skep.VolumeClaim)
 		}
 		next := edited(c)
 		next.Seen, next.VolumeId, next.Discarded = true, v.GetRecord().GetId(), false
+		if c.VolumeId == "" && c.DataId == "" && next.VolumeId != "" && swarmWasRestored(s) {
+			next.LastKnown = &skep.DataSighting{Hostname: c.Hostname} // the volume may have a past that the swarm has forgotten
+		}
 		if svc, exists := s.Services.Named(c.Service); exists && svc.GetId() == then.ServiceId {
 			next.ServiceId = then.ServiceId
 		}
@@ -186,8 +191,9 @@ func claimFromMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolume, m *sk
 	c := claimOn(s, n, Mount{Source: m.Source}, keyFor(m))
 	c.ServiceId = svc.GetId()
 	c.Seen, c.VolumeId = true, v.Record.Id
-	c.Generation = m.Generation
+	c.Generation, c.DataId = m.Generation, m.DataId
 	c.Recovered, c.Doubt = true, skep.VolumeClaim_RESTORED
+	c.LastKnown = cmp.Or(m.LastKnown, lastKnown(c))
 	return c
 }
 
@@ -237,7 +243,7 @@ func rejoinedAs(s *store.Snapshot, n *api.Node, c *skep.VolumeClaim) *skep.Volum
 	next.Seen, next.VolumeId, next.Generation = c.Seen, c.VolumeId, generation(c)
 	next.ServiceId, next.Doubt, next.Recovered = c.ServiceId, c.Doubt, c.Recovered
 	if c.Seen || next.NodeId == c.NodeId { // nothing tells whether a machine that has joined again still has a folder
-		next.DataId = c.DataId
+		next.DataId, next.LastKnown = c.DataId, c.LastKnown
 	}
 	return next
 }

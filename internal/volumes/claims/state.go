@@ -1,6 +1,10 @@
 package claims
 
-import "skep/api/skep"
+import (
+	"slices"
+
+	"skep/api/skep"
+)
 
 // State is what one copy of some data is. It is derived from the claims and the reports, and never stored.
 type State int
@@ -102,6 +106,7 @@ const (
 	awaitOrConfirm
 	restoreAndRelease
 	copyAndRelease
+	copyAndDiscard
 	discard
 )
 
@@ -119,7 +124,7 @@ type rule struct {
 }
 
 // rules decides the state of a copy: the first row that matches.
-var rules = [...]rule{
+var rules = []rule{
 	{
 		state: Lost, name: "lost", matches: func(e evidence) bool { return e.record && e.lost },
 		start: noClaim, advice: restoreAndRelease,
@@ -129,12 +134,12 @@ var rules = [...]rule{
 		start: avoided, deletion: safeOnceArrived, advice: discard,
 	},
 	{
-		state: SupersededByRestore, name: "left behind", matches: func(e evidence) bool { return e.record && e.restored },
-		start: avoided, deletion: losesWrites, advice: copyAndRelease,
+		state: SupersededByRestore, name: "superseded", matches: func(e evidence) bool { return e.record && e.restored },
+		start: avoided, deletion: losesWrites, advice: copyAndDiscard,
 	},
 	{
 		state: MarkedAsLeft, name: "outdated", matches: func(e evidence) bool { return e.record && e.onlyMarked },
-		start: avoided, deletion: losesWrites, advice: copyAndRelease,
+		start: avoided, deletion: losesWrites, advice: copyAndDiscard,
 	},
 	{
 		state: LeftBehind, name: "left behind", matches: func(e evidence) bool { return e.record },
@@ -183,13 +188,8 @@ func (e evidence) state() State {
 	return Unverified
 }
 
-func (s State) rule() *rule {
-	for i := range rules {
-		if rules[i].state == s {
-			return &rules[i]
-		}
-	}
-	panic("claims: a state has no rule")
+func (s State) rule() rule {
+	return rules[slices.IndexFunc(rules, func(r rule) bool { return r.state == s })]
 }
 
 // String returns the word that listings show.

@@ -23,6 +23,7 @@ func SwarmRestored(s *store.Snapshot, now time.Time) (*store.Snapshot, error) {
 	for _, c := range x.all() {
 		doubted := edited(c)
 		doubted.Doubt = skep.VolumeClaim_RESTORED
+		doubted.LastKnown = lastKnown(c)
 		doubted.Discarded = x.CopyOf(s, c).State == Discarded
 		writes = append(writes, Writes{put: []*skep.VolumeClaim{doubted}}.Apply)
 	}

@@ -26,7 +26,7 @@ func (x *Index) Moved(s *store.Snapshot, moved []*skep.VolumeClaim, n *api.Node,
 	for _, c := range moved {
 		next := x.movedTo(s, c, n, now)
 		next.VolumeId = volumeIDs[c.Volume]
-		next.DataId = identityAmong(data, c)
+		next.DataId, next.LastKnown = identityAmong(data, c), c.LastKnown
 		outdated := leftOn(c, next)
 		outdated.Copied = true
 		w.put = append(w.put, next, outdated)

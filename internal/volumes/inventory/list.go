@@ -79,7 +79,8 @@ func list(s *store.Snapshot) *skep.ListLocalVolumesResponse {
 	}
 	for _, claim := range claims.List(s) {
 		c := x.CopyOf(s, claim)
-		if c.State == claims.Lost || c.State == claims.Discarded || path.IsAbs(claim.Volume) {
+		deleted := c.State == claims.Lost || c.State == claims.Discarded || c.State.Superseded() && x.Gone(c)
+		if deleted || path.IsAbs(claim.Volume) {
 			continue
 		}
 		key := volumeKey{claim.Volume, c.NodeID()}
@@ -95,7 +96,11 @@ func list(s *store.Snapshot) *skep.ListLocalVolumesResponse {
 			e.Verified = x.Reports(c.Node)
 		}
 	}
-	for _, e := range volumes {
+	for key, e := range volumes {
+		n, _ := s.Nodes.Get(key.nodeID)
+		if leftover, err := x.Leftover(s, n, key.name); err == nil {
+			e.DiscardLoss = x.Loss(s, leftover)
+		}
 		slices.Sort(e.Users)
 		e.Users = slices.Compact(e.Users)
 		response.Volumes = append(response.Volumes, e.LocalVolume)

@@ -91,8 +91,8 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 		switch {
 		case c.NodeId != n.GetId() || !slices.Contains(g.volumes, c.Volume) || st == claims.SupersededByMove || gone:
 		case st.Left():
-			obstacles = append(obstacles, fmt.Sprintf("%s left other data in volume %s on node %s: copy what you need, "+
-				"remove that volume there, and run '%s'", claims.SlotName(c), c.Volume, host, claims.ReleaseCommand(v.s, c)))
+			obstacles = append(obstacles, fmt.Sprintf("%s left other data in volume %s on node %s: copy what you need, then %s",
+				claims.SlotName(c), c.Volume, host, claims.HowToRemove(v.s, claims.NewIndex(v.s).CopyOf(v.s, c))))
 		default:
 			obstacles = append(obstacles, fmt.Sprintf("%s has its own volume %s on node %s: choose another node",
 				claims.SlotName(c), c.Volume, host))

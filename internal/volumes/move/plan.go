@@ -290,8 +290,8 @@ func (p *planner) inspectDestination(ctx context.Context, g group, m *skep.Volum
 			volume.ReplacesId = ""
 		}
 		if v != nil && (v.Defined || !v.Empty && volume.ReplacesId == "") {
-			obstacles = append(obstacles, fmt.Sprintf("node %s has other data in a volume %s: "+
-				"copy what you need, then run 'docker volume rm %[2]s' there", host, volume.Name))
+			obstacles = append(obstacles, fmt.Sprintf("node %s has other data in a volume %s: copy what you need, then %s",
+				host, volume.Name, p.howToRemove(volume.Name, m.To)))
 		}
 		obstacles = append(obstacles, usedOutside(v, m.To)...)
 	}
@@ -313,6 +313,15 @@ func (p *planner) inspectDestination(ctx context.Context, g group, m *skep.Volum
 			host, units.BytesSize(float64(reply.GetAvailableBytes())), units.BytesSize(float64(needed))))
 	}
 	return obstacles
+}
+
+// howToRemove says how to delete a volume that is in the way.
+func (p *planner) howToRemove(volume string, at *skep.MoveEndpoint) string {
+	n, _ := p.s.Nodes.Get(at.NodeId)
+	if leftover, err := claims.NewIndex(p.s).Leftover(p.s, n, volume); err == nil {
+		return claims.HowToRemove(p.s, leftover)
+	}
+	return fmt.Sprintf("run 'docker volume rm %s' there", volume)
 }
 
 // Size returns the bytes that the volumes of m had when it was planned.

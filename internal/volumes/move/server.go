@@ -10,7 +10,6 @@ import (
 	"skep/api/skep"
 	"skep/internal/observe/describe"
 	"skep/internal/state/collection"
-	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/model"
 	"skep/store"
@@ -139,39 +138,6 @@ func (s *Server) CancelVolumeMove(ctx context.Context, r *skep.CancelVolumeMoveR
 		return model.Errorf(model.NotFound, "volume %.200q is not being moved; 'swarmctl volume moves' lists the moves", r.GetVolume())
 	})
 	return response, err
-}
-
-// DiscardVolumeCopy implements skep.VolumeMovesServer.
-func (s *Server) DiscardVolumeCopy(ctx context.Context, r *skep.DiscardVolumeCopyRequest) (*skep.DiscardVolumeCopyResponse, error) {
-	current, err := s.Current(ctx)
-	if err != nil {
-		return nil, err
-	}
-	at, err := endpointOf(current, r.GetNodeId())
-	if err != nil {
-		return nil, err
-	}
-	v := newSurvey(current)
-	outdated := claims.OutdatedCopy(v.claims, r.GetVolume(), at.NodeId)
-	if outdated == nil {
-		return nil, model.Errorf(model.Precondition, "node %s has no copy of volume %.200q that a move has made outdated; "+
-			"'swarmctl volume ls' lists the volumes", at.Hostname, r.GetVolume())
-	}
-	if busy := operation.Busy(current, outdated.Volume); busy != nil {
-		return nil, model.Errorf(model.Precondition, "nothing was deleted: %w", busy)
-	}
-	if x := claims.NewIndex(current); !x.SafeToDelete(current, x.CopyOf(current, outdated)) {
-		return nil, model.Errorf(model.Precondition, "nothing was deleted: no node confirms that it has the data that was moved from %s, "+
-			"so this copy may be the last; to delete it anyway, run 'docker volume rm %s' there", at.Hostname, outdated.Volume)
-	}
-	volume := &skep.MovedVolume{Name: outdated.Volume, Id: outdated.VolumeId}
-	request := &skep.NodeMoveRequest{Action: skep.NodeMoveRequest_DISCARD, Volumes: []*skep.MovedVolume{volume}}
-	if _, err := ask(ctx, current, s.Mover.Nodes, at, request); err != nil {
-		return nil, err
-	}
-	return &skep.DiscardVolumeCopyResponse{}, s.Store.Update(ctx, func(tx *store.Tx) error {
-		return claims.NewIndex(tx.Snapshot).Discarded(outdated.Volume, at.NodeId).Apply(tx)
-	})
 }
 
 // Summary returns "volume a" or "volumes a, b".

@@ -39,6 +39,14 @@ func (p *planner) since(series []*skep.BackupSnapshot) time.Time {
 // earlier reports whether the data of a was backed up before that of b.
 func (p *planner) earlier(a, b []*skep.BackupSnapshot) bool { return p.since(a).Before(p.since(b)) }
 
+// forgottenBetween reports whether a restore of the swarm has erased the record of how the data of later came to
+// follow that of earlier.
+func (p *planner) forgottenBetween(earlier, later []*skep.BackupSnapshot) bool {
+	return slices.ContainsFunc(coverage.Plan(p.s).GetForgotten(), func(period *skep.ForgottenPeriod) bool {
+		return p.since(earlier).Before(period.To.AsTime()) && p.since(later).After(period.From.AsTime())
+	})
+}
+
 // savedOnlySinceFailover reports whether the series of an item began after a slot came to it from other data that has
 // backups. The order of the backups then does not show which data came first.
 func (p *planner) savedOnlySinceFailover(item *coverage.Item, series []*skep.BackupSnapshot) bool {
@@ -95,6 +103,10 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 		}
 	}
 	precedes := func(series []*skep.BackupSnapshot) bool { return p.earlier(series, first) }
+	// Lost data that has replaced no other, as far as the records go, is the real one: any earlier data was given up.
+	mayHaveReplaced := func(series []*skep.BackupSnapshot) bool {
+		return precedes(series) && (len(known) > 1 || !item.Lost() || p.forgottenBetween(series, first))
+	}
 	switch {
 	case len(all) == 0:
 		return nil, fmt.Errorf("the repository has no good backup of %s", coverage.Title(name))
@@ -103,7 +115,7 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 	case first != nil && first[0].DataId == item.Id && p.savedOnlySinceFailover(item, first):
 	case first != nil && first[0].DataId != item.Id && p.request.Snapshot == "" && unusable(item) && len(p.series(name, item.Id)) > 0:
 		// The slot has lost its data twice, and may have filled the second volume for months.
-	case first != nil && !p.mixesReplicas(item) && (len(known) == 1 && item.Lost() || !slices.ContainsFunc(others, precedes)):
+	case first != nil && !p.mixesReplicas(item) && !slices.ContainsFunc(others, mayHaveReplaced):
 		return first, nil
 	}
 	var choices []string

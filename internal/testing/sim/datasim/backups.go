@@ -33,6 +33,8 @@ type version struct {
 	writes    map[int]bool
 	in        *volume
 	serviceID string
+	// unsaved means that a restore has made these the contents, and the repository does not show that yet.
+	unsaved bool
 }
 
 // unjudged replaces the origin of a slot once the swarm cannot know which data is the real one.
@@ -60,8 +62,13 @@ func slotsOf(i *coverage.Item) []slot {
 func (rs *restorer) saveAll() {
 	w := rs.w
 	w.Do(w, func(tx *store.Tx) error {
-		return collection.BackupPlans().Put(tx, &skep.BackupPlan{Location: "/backups", Schedule: &skep.JobSchedule{}})
+		return collection.BackupPlans().Put(tx, &skep.BackupPlan{
+			Location: "/backups", Schedule: &skep.JobSchedule{}, Forgotten: coverage.Plan(tx.Snapshot).GetForgotten(),
+		})
 	})
+	if s := w.Store.Read(); slices.ContainsFunc(claims.List(s), claims.Uncompared) {
+		w.Do(w, claims.NewIndex(s).Compared(s, rs.snapshots).Apply)
+	}
 	s := w.Store.Read()
 	saved := map[string]bool{}
 	for _, i := range coverage.Items(s) {
@@ -83,8 +90,7 @@ func (rs *restorer) save(i *coverage.Item, v *volume) {
 	w := rs.w
 	previous, claim := rs.latest[i.Id], i.Claims[0]
 	for _, write := range slices.Sorted(maps.Keys(previous.writes)) {
-		// The marks from which a restored swarm recovers a claim do not have the identity.
-		if discarded := previous.in.deleted && previous.serviceID != claim.ServiceId; !v.writes[write] && !discarded && !claim.Recovered {
+		if discarded := previous.in.deleted && previous.serviceID != claim.ServiceId; !v.writes[write] && !discarded {
 			w.Fatalf("volume %s on %s lacks write %d, but is saved as the data that has it", v.name, v.machine.id, write)
 		}
 	}
@@ -94,7 +100,7 @@ func (rs *restorer) save(i *coverage.Item, v *volume) {
 	}
 	rs.snapshots = append(rs.snapshots, snapshot)
 	fmt.Fprintf(&w.log, "  %s: %s on %s as %.6s\n", snapshot.Id, i.Name, v.machine.id, i.Id)
-	rs.contents[snapshot.Id], rs.latest[i.Id] = maps.Clone(v.writes), version{maps.Clone(v.writes), v, claim.ServiceId}
+	rs.contents[snapshot.Id], rs.latest[i.Id] = maps.Clone(v.writes), version{writes: maps.Clone(v.writes), in: v, serviceID: claim.ServiceId}
 	items := coverage.Items(w.Store.Read())
 	// A slot may be meant for data that was saved before it had a claim, such as a job's.
 	earlier := slices.ContainsFunc(rs.snapshots, func(s *skep.BackupSnapshot) bool {

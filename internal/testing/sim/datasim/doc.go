@@ -27,5 +27,6 @@
 //   - No task uses a volume from the exchange until the claims have moved and are confirmed.
 //   - A snapshot has every write of the previous one with its identity, unless that was restored. A move keeps the identity.
 //   - The default snapshot is never one of a volume with which a slot started after it had lost its data.
+//     This and the previous check also hold across a restore of the swarm.
 //   - After the loss of all machines, no replica starts before its data is restored or released, under either policy.
 package datasim

@@ -233,7 +233,7 @@ func (rs *restorer) commit(r *skep.VolumeRestore, a *attempt) {
 			continue
 		}
 		delete(rs.latest, d.Id) // the operator has replaced that data
-		latest := version{writes: maps.Clone(s.writes), in: s.in}
+		latest := version{writes: maps.Clone(s.writes), in: s.in, unsaved: true}
 		claimed := false
 		for _, c := range claims.List(w.Store.Read()) { // some have come to the data since the plan, or had no item
 			at := slot{c.Service, c.Slot, c.Volume}
@@ -349,14 +349,12 @@ func (rs *restorer) swarmRestored() {
 	for _, a := range rs.attempts {
 		a.committed, a.judged = true, true
 	}
-	for _, snapshot := range rs.snapshots {
-		rs.loseTrack(snapshot.Name)
-	}
 	for t := range w.Store.Read().Tasks.All() { // the restore of an earlier state has dropped their placements
 		if len(rs.snapshots) > 0 && t.NodeId != "" && w.placements[t.Id] == nil {
 			w.placements[t.Id] = &placement{}
 		}
 	}
+	maps.DeleteFunc(rs.latest, func(_ string, v version) bool { return v.unsaved })
 	clear(rs.awaited)
 	clear(rs.moving)
 }

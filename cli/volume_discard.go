@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"skep/api/skep"
+	"skep/internal/text/escape"
+)
+
+func newVolumeDiscardCommand(a *app) *cobra.Command {
+	var node string
+	var yes bool
+	c := &cobra.Command{
+		Use: "discard VOLUME --node NODE", Short: "Delete a copy of a volume that its service has left on a node", Args: arguments(1, 1),
+		Long: `Delete the copy of a volume that a move, a restore or a failover has left on a node,
+and the containers of the finished tasks that used it.
+
+After a move that loses nothing, as long as the node with the current copy confirms
+that it has it. Otherwise the command says what may be lost, and asks. It never
+deletes a volume that a service claims.`,
+		Example: "  swarmctl volume discard shop_data --node host-1",
+		RunE: func(c *cobra.Command, args []string) error {
+			if node == "" {
+				return usageError(c, errors.New("name the node with the copy with --node"))
+			}
+			return a.discardVolume(c.Context(), args[0], node, yes)
+		},
+	}
+	c.Flags().StringVar(&node, "node", "", "The `NODE` with the copy")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask, even if data may be lost")
+	return c
+}
+
+func (a *app) discardVolume(ctx context.Context, volume, node string, yes bool) error {
+	request := &skep.DiscardVolumeCopyRequest{Volume: volume, NodeId: node}
+	if err := a.nodeIDs(ctx, &request.NodeId); err != nil {
+		return err
+	}
+	loss, err := a.conn.discardLoss(ctx, volume, request.NodeId)
+	if err != nil {
+		return err
+	}
+	if loss != "" {
+		a.warn(loss)
+		if err := a.confirmData("Delete it?", "deleted", yes); err != nil {
+			return err
+		}
+		request.AcceptedLoss = loss
+	}
+	return a.withVolumeMoves(func(client skep.VolumeMovesClient) error {
+		if _, err := client.DiscardVolumeCopy(ctx, request); err != nil {
+			return err
+		}
+		fmt.Fprintln(a.Out, escape.Line(fmt.Sprintf("Deleted the outdated copy of volume %s on node %s.", volume, node)))
+		return nil
+	})
+}
+
+// discardLoss returns what discarding a volume may lose. It is empty if the manager is too old to say; such a manager
+// discards nothing that could be missed.
+func (c *connection) discardLoss(ctx context.Context, volume, nodeID string) (string, error) {
+	conn, err := c.dial()
+	if err != nil {
+		return "", err
+	}
+	listed, err := skep.NewLocalVolumesClient(retryingConn{conn, c.notices}).ListLocalVolumes(ctx, &skep.ListLocalVolumesRequest{})
+	if err != nil && !isUnimplemented(err) {
+		return "", err
+	}
+	for _, v := range listed.GetVolumes() {
+		if v.Name == volume && v.NodeId == nodeID {
+			return v.DiscardLoss, nil
+		}
+	}
+	return "", nil
+}
