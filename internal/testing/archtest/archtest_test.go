@@ -15,6 +15,7 @@ var rules = []struct {
 	{"no package has a generic name", Names},
 	{"only rpc creates a gRPC server", Servers},
 	{"only pairing code reads the pairing record", Machines},
+	{"only package claims interprets and writes claims", Claims},
 	{"no forbidden module is imported", Imports},
 	{"there are no init functions", Inits},
 	{"package variables hold no state", Variables},
