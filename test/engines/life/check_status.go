@@ -77,7 +77,8 @@ func (s *step) startedInTime(c *command) error {
 		return nil
 	}
 	for _, w := range s.db.client.writersAfter(c.ended) {
-		if w.version != s.version && !s.round.hides(w) {
+		leftByRestore := s.round.restores[s.db] != nil && w.hostname != s.round.after[s.db].hostname
+		if w.version != s.version && !leftByRestore {
 			return c.untrue(w.String() + " wrote after that")
 		}
 	}
@@ -93,9 +94,6 @@ func judgeCancelledDeploy(ctx context.Context, s *step) error {
 	return errors.Join(judgeAtomicDeploy(ctx, s), s.commands[1].prevented(s.deployed(), s.round.result(s.db)))
 }
 
-// hides reports whether the fault may have kept the leader from seeing or stopping a container.
-func (r *round) hides(w *writer) bool { return r.fault.harm.hidesTasks && w.hostname == r.victim.Name }
-
 // outlived reports whether the container with which the round began has written after a command's end.
 func (s *step) outlived(c *command) bool {
 	return slices.Contains(s.db.client.writersAfter(c.ended), s.round.before[s.db])
@@ -104,7 +102,8 @@ func (s *step) outlived(c *command) bool {
 // judgeStop judges a command that waits until the database has stopped.
 func judgeStop(_ context.Context, s *step) error {
 	c, old := s.commands[0], s.round.before[s.db]
-	if c.succeeded() && s.outlived(c) && !s.round.hides(old) {
+	hidden := s.round.fault.harm.hidesTasks || c.says("which is down")
+	if c.succeeded() && s.outlived(c) && !hidden {
 		return c.untrue(old.String() + " wrote after that")
 	}
 	if c.followed && !c.succeeded() && !c.undecided() && c.status != exitFailed {

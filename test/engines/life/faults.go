@@ -24,7 +24,7 @@ type harm struct {
 	inject func(context.Context, *node, *step) error
 	// repair is nil if the harm ends by itself.
 	repair func(context.Context, *node) error
-	// hidesTasks means that the node may be down while its containers run.
+	// hidesTasks means that a node may be down while its containers run: the victim, or one whose engine was connected to it.
 	hidesTasks bool
 }
 
@@ -51,7 +51,7 @@ func faults() []fault {
 		repair: func(ctx context.Context, n *node) error { return n.filter(ctx, "--delete") },
 	}
 	freeze := harm{
-		name:   "freeze swarmd on",
+		name: "freeze swarmd on", hidesTasks: true,
 		inject: func(_ context.Context, n *node, _ *step) error { return n.swarmd.Process.Signal(syscall.SIGSTOP) },
 		repair: func(_ context.Context, n *node) error { return n.swarmd.Process.Signal(syscall.SIGCONT) },
 	}
