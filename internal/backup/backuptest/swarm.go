@@ -151,6 +151,28 @@ func (s *Swarm) EditNode(id string, edit func(*api.Node)) {
 	})
 }
 
+// SetMemory sets the memory of a node, in GiB.
+func (s *Swarm) SetMemory(id string, gib int64) {
+	s.tb.Helper()
+	s.EditNode(id, func(n *api.Node) { n.Description.Resources = &api.Resources{MemoryBytes: gib << 30} })
+}
+
+// Reserve has every service and task reserve some memory, in GiB.
+func (s *Swarm) Reserve(gib int64) {
+	s.tb.Helper()
+	reserved, before := &api.ResourceRequirements{Reservations: &api.Resources{MemoryBytes: gib << 30}}, s.Store.Read()
+	for svc := range before.Services.All() {
+		svc = proto.CloneOf(svc)
+		svc.Spec.Task.Resources = reserved
+		s.Do(func(tx *store.Tx) error { return tx.Update(svc) })
+	}
+	for t := range before.Tasks.All() {
+		t = proto.CloneOf(t)
+		t.Spec.Resources = reserved
+		s.Do(func(tx *store.Tx) error { return tx.Update(t) })
+	}
+}
+
 // Lose marks both nodes of some machines as down.
 func (s *Swarm) Lose(machines ...string) {
 	s.tb.Helper()

@@ -12,7 +12,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/internal/observe/describe"
 	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/internal/state/pair"
@@ -122,60 +121,25 @@ func (p step) moveClaims(m *skep.VolumeMove, v *survey) {
 
 // arrive runs the phases after the claims have moved.
 func (p step) arrive(m *skep.VolumeMove, v *survey) {
-	waiting, failing := arrival(v, m, &p.Deadlines)
+	waiting := arrival(v, m, &p.Deadlines)
+	failure, over := waiting.Over(&p.Deadlines, m.PhaseSince.AsTime())
 	switch _, unusable := operation.MachineOf(p.Snapshot, m.To); {
-	case waiting != "" && unusable != nil:
+	case waiting.Text != "" && unusable != nil:
 		end(m, unusable.Error(), p.Now)
-	case waiting == "" && m.Phase == skep.VolumeMove_CONFIRMING:
+	case waiting.Text == "" && m.Phase == skep.VolumeMove_CONFIRMING:
 		enter(m, skep.VolumeMove_STARTING, p.Now)
-	case waiting == "", failing && p.Expired(m.PhaseSince.AsTime(), operation.FailTimeout):
-		end(m, waiting, p.Now)
-	case p.Expired(m.PhaseSince.AsTime(), operation.StartTimeout):
-		end(m, fmt.Sprintf("%s after %v", waiting, operation.StartTimeout), p.Now)
+	case over:
+		end(m, failure, p.Now)
 	}
 }
 
-// arrival says what a move whose claims have moved waits for, or "", and whether that seems to have failed.
-func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) (waiting string, failing bool) {
+// arrival says what a move whose claims have moved waits for.
+func arrival(v *survey, m *skep.VolumeMove, d *operation.Deadlines) operation.Wait {
 	g := v.groupOf(m.To.NodeId, operation.MovedNames(m)...)
 	if m.Phase == skep.VolumeMove_CONFIRMING {
-		return operation.Unconfirmed(v.s, m.To, g.claims), false
+		return operation.Unconfirmed(v.s, m.To, g.claims)
 	}
-	for _, c := range g.claims {
-		svc, exists := v.s.Services.Named(c.Service)
-		if !exists || c.Slot == 0 {
-			continue
-		}
-		text, failed := startOf(slices.SortedFunc(v.s.TasksInSlot(svc.Id, c.Slot), model.ByCreation), m, d)
-		if failed {
-			return text, true
-		}
-		waiting = cmp.Or(waiting, text)
-	}
-	return waiting, false
-}
-
-// startOf is [arrival] for the tasks of one replica, oldest first.
-func startOf(tasks []*api.Task, m *skep.VolumeMove, d *operation.Deadlines) (waiting string, failing bool) {
-	var failure string
-	for _, t := range tasks {
-		name, taskState := describe.TaskName(t), t.GetStatus().GetState()
-		recent := t.GetNodeId() == m.To.NodeId && model.StateChangedAt(t).After(m.PhaseSince.AsTime())
-		switch exited := recent && model.EndedByItself(t); {
-		case exited && taskState == api.TaskState_COMPLETE: // as a periodic script does
-			return "", false
-		case exited:
-			failure = fmt.Sprintf("%s failed on node %s: %s", name, m.To.Hostname, model.TaskCause(t))
-		case !wanted(t):
-		case taskState < api.TaskState_RUNNING:
-			waiting = name + " is not running"
-		case recent && d.Lasted(model.StateChangedAt(t)):
-			failure = ""
-		case recent:
-			waiting = name + " has only just started"
-		}
-	}
-	return cmp.Or(failure, waiting), failure != ""
+	return operation.Arrival{To: m.To, Since: m.PhaseSince.AsTime(), Claims: g.claims}.Wait(v.s, d)
 }
 
 // tidy does what is left of a move that has ended.

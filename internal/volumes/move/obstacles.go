@@ -9,7 +9,6 @@ import (
 	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/state/collection"
-	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
 	"skep/model"
@@ -112,9 +111,9 @@ func (v *survey) atDestination(g group, m *skep.VolumeMove) []string {
 				"cannot run on node %s: first deploy it with constraints that allow both nodes", store.NameOf(svc), host))
 		}
 	}
-	if svc := v.withoutRoom(g, m, machine); svc != nil {
-		obstacles = append(obstacles, fmt.Sprintf("node %s has no room for the reservations, host ports or replicas "+
-			"of service %s: make room, or choose another node", host, store.NameOf(svc)))
+	arriving := operation.Arriving(v.s, n.GetId(), v.moves, collection.VolumeRestores().All(v.s))
+	if svc := operation.WithoutRoom(v.s, machine, arriving, operation.Replicas(v.s, g.claims)); svc != nil {
+		obstacles = append(obstacles, operation.NoRoom(host, svc)+": make room, or choose another node")
 	}
 	return obstacles
 }
@@ -127,22 +126,6 @@ func suitsEarlierVersions(s *store.Snapshot, n *api.Node, svc *api.Service) bool
 		}
 	}
 	return svc.GetPreviousSpec() == nil || model.Suits(n, svc.GetPreviousSpec().GetTask())
-}
-
-// withoutRoom returns a service of g that does not fit beside the destination's tasks and those of other moves.
-func (v *survey) withoutRoom(g group, m *skep.VolumeMove, machine pair.Machine) *api.Service {
-	var arriving []*api.Task
-	for _, other := range v.moves {
-		if other.To.NodeId != m.To.NodeId || slices.Equal(operation.MovedNames(other), g.volumes) {
-			continue
-		}
-		at := other.From
-		if other.Moved {
-			at = other.To
-		}
-		arriving = append(arriving, operation.Replicas(v.s, v.groupOf(at.NodeId, operation.MovedNames(other)...).claims)...)
-	}
-	return operation.WithoutRoom(v.s, machine, arriving, operation.Replicas(v.s, g.claims))
 }
 
 // against returns why a move whose claims are still on the source must be given up, or "".

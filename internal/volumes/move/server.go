@@ -99,7 +99,7 @@ func (s *Server) ListVolumeMoves(context.Context, *skep.ListVolumeMovesRequest) 
 		switch {
 		case ended(m):
 		case m.Moved:
-			m.Waiting, _ = arrival(newSurvey(snapshot), m, &operation.Deadlines{Now: s.Now()})
+			m.Waiting = arrival(newSurvey(snapshot), m, &operation.Deadlines{Now: s.Now()}).Text
 		case m.Phase == skep.VolumeMove_COPYING && m.PhaseDone:
 			if t := runningJob(snapshot, m); t != nil {
 				m.Waiting = "task " + describe.TaskName(t) + " of a job has not finished"

@@ -12,26 +12,41 @@ import (
 
 // running is a move or a restore that has not ended. It holds the names of its data on every node.
 type running struct {
-	names   []string
-	to      *skep.MoveEndpoint
-	restore bool
+	names []string
+	// claimedOn is where its claims are now. It is nil for data that nothing claims.
+	to, claimedOn *skep.MoveEndpoint
+	restore       bool
 	// stopped means that it has stopped the users of the data, and has not let them start again.
 	stopped bool
 }
 
 func allRunning(s *store.Snapshot) []running {
+	return runningOf(collection.VolumeMoves().All(s), collection.VolumeRestores().All(s))
+}
+
+func runningOf(moves []*skep.VolumeMove, restores []*skep.VolumeRestore) []running {
 	var all []running
-	for _, r := range collection.VolumeRestores().All(s) {
-		if r.Phase != skep.VolumeRestore_ENDED {
-			stopped := r.Phase >= skep.VolumeRestore_STOPPING && r.Phase < skep.VolumeRestore_STARTING
-			all = append(all, running{names: RestoredNames(r), to: r.To, restore: true, stopped: stopped})
+	for _, r := range restores {
+		if r.Phase == skep.VolumeRestore_ENDED {
+			continue
 		}
+		o := running{names: RestoredNames(r), to: r.To, claimedOn: r.From, restore: true}
+		o.stopped = r.Phase >= skep.VolumeRestore_STOPPING && r.Phase < skep.VolumeRestore_STARTING
+		if r.Restored {
+			o.claimedOn = r.To
+		}
+		all = append(all, o)
 	}
-	for _, m := range collection.VolumeMoves().All(s) {
-		if m.Phase != skep.VolumeMove_ENDED {
-			stopped := m.Phase >= skep.VolumeMove_STOPPING && m.Phase < skep.VolumeMove_STARTING
-			all = append(all, running{names: MovedNames(m), to: m.To, stopped: stopped})
+	for _, m := range moves {
+		if m.Phase == skep.VolumeMove_ENDED {
+			continue
 		}
+		o := running{names: MovedNames(m), to: m.To, claimedOn: m.From}
+		o.stopped = m.Phase >= skep.VolumeMove_STOPPING && m.Phase < skep.VolumeMove_STARTING
+		if m.Moved {
+			o.claimedOn = m.To
+		}
+		all = append(all, o)
 	}
 	return all
 }

@@ -1,11 +1,13 @@
 package operation
 
 import (
+	"fmt"
 	"slices"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
 	"skep/internal/workload/fit"
 	"skep/model"
 	"skep/store"
@@ -36,8 +38,28 @@ func Replicas(s *store.Snapshot, claimed []*skep.VolumeClaim) []*api.Task {
 	return tasks
 }
 
+// ClaimsOn returns those of all claims that place tasks on a node, for some volumes and folders. at may be nil.
+func ClaimsOn(all []*skep.VolumeClaim, at *skep.MoveEndpoint, names []string) []*skep.VolumeClaim {
+	return slices.DeleteFunc(slices.Clone(all), func(c *skep.VolumeClaim) bool {
+		named := slices.ContainsFunc(names, func(name string) bool { return claims.Within(c.Volume, name) })
+		return !named || c.NodeId != at.GetNodeId() || !claims.StateOf(c).Places()
+	})
+}
+
+// Arriving returns the [Replicas] that some moves and restores bring to a node. They may be stored or only planned.
+func Arriving(s *store.Snapshot, nodeID string, moves []*skep.VolumeMove, restores []*skep.VolumeRestore) []*api.Task {
+	all := claims.List(s)
+	var claimed []*skep.VolumeClaim
+	for _, o := range runningOf(moves, restores) {
+		if o.to.GetNodeId() == nodeID {
+			claimed = append(claimed, ClaimsOn(all, o.claimedOn, o.names)...)
+		}
+	}
+	return Replicas(s, claimed)
+}
+
 // WithoutRoom returns the service of the first of some replicas that does not fit on a machine, or nil. They compete
-// with the machine's tasks, and with the arriving replicas of other operations. Both lists come from [Replicas].
+// with the machine's tasks, and with those that are [Arriving] by other operations.
 func WithoutRoom(s *store.Snapshot, machine pair.Machine, arriving, replicas []*api.Task) *api.Service {
 	var holders []*api.Task
 	for _, n := range machine.Nodes() {
@@ -48,7 +70,7 @@ func WithoutRoom(s *store.Snapshot, machine pair.Machine, arriving, replicas []*
 		}
 	}
 	for _, t := range arriving {
-		if !hasSlotOf(holders, t) {
+		if !hasSlotOf(holders, t) && !hasSlotOf(replicas, t) {
 			holders = append(holders, placedOn(machine.Engine, t))
 		}
 	}
@@ -60,6 +82,11 @@ func WithoutRoom(s *store.Snapshot, machine pair.Machine, arriving, replicas []*
 		holders = append(holders, placedOn(machine.Engine, t))
 	}
 	return nil
+}
+
+// NoRoom describes a result of [WithoutRoom].
+func NoRoom(hostname string, svc *api.Service) string {
+	return fmt.Sprintf("node %s has no room for the reservations, host ports or replicas of service %s", hostname, store.NameOf(svc))
 }
 
 func fits(n *api.Node, holders []*api.Task, t *api.Task) bool {

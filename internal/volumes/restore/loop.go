@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -10,7 +11,6 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
-	"skep/control/orchestrator"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
 	"skep/internal/state/collection"
@@ -231,64 +231,28 @@ func (p step) arrive(r *skep.VolumeRestore) {
 	readsOld := func(t *api.Task) bool {
 		return !claims.Possible(t.GetSpec()) && t.GetMeta().GetCreatedAt().AsTime().Before(r.PhaseSince.AsTime())
 	}
-	waiting, failing := arrival(p.Snapshot, r, &p.Deadlines)
+	waiting := arrival(p.Snapshot, r, &p.Deadlines)
 	if confirming && p.stop(r, readsOld) {
-		waiting = cmp.Or(waiting, "a task that reads the replaced data has not stopped")
+		waiting = cmp.Or(waiting, operation.Wait{Text: "a task that reads the replaced data has not stopped"})
 	}
-	switch {
-	case waiting == "" && confirming:
+	if confirming && waiting.Text == "" {
 		enter(r, skep.VolumeRestore_STARTING, p.Now)
-	case waiting == "", failing && p.Expired(r.PhaseSince.AsTime(), operation.FailTimeout), p.Expired(r.PhaseSince.AsTime(), operation.StartTimeout):
-		end(r, waiting, p.Now)
-	case failing: // the status of a service that has crashed changes with time
-		p.Expired(p.Now, time.Second)
+		return
+	}
+	if failure, over := waiting.Over(&p.Deadlines, r.PhaseSince.AsTime()); over {
+		end(r, failure, p.Now)
 	}
 }
 
-// arrival says what a restore in its last phases waits for, or "", and whether that seems to have failed.
-func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *operation.Deadlines) (waiting string, failing bool) {
+// arrival says what a restore in its last phases waits for.
+func arrival(s *store.Snapshot, r *skep.VolumeRestore, d *operation.Deadlines) operation.Wait {
+	claimed := operation.ClaimsOn(claims.List(s), r.To, operation.RestoredNames(r))
 	if r.Phase == skep.VolumeRestore_CONFIRMING {
-		restored := slices.DeleteFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
-			isVolume := slices.ContainsFunc(r.Data, func(data *skep.NodeData) bool { return data.Name == c.Volume && data.Path == "" })
-			return !isVolume || c.NodeId != r.To.NodeId || claims.StateOf(c).Left()
-		})
-		return operation.Unconfirmed(s, r.To, restored), false
+		toFolder := func(c *skep.VolumeClaim) bool { return path.IsAbs(c.Volume) } // a folder has no mark
+		return operation.Unconfirmed(s, r.To, slices.DeleteFunc(claimed, toFolder))
 	}
-	for _, name := range r.Services {
-		svc, exists := s.Services.Named(name)
-		if !exists || model.Job(svc.Spec) {
-			continue
-		}
-		c := orchestrator.ConvergenceAt(d.Now, svc, s.TasksOf(svc.Id), &s.Nodes)
-		switch text := fmt.Sprintf("service %s has %d of %d tasks running", name, c.Running, c.Desired); {
-		case completedSince(s, svc, r.PhaseSince.AsTime()) >= c.Desired:
-		case c.Running+c.Completed >= c.Desired && c.Restarts == 0:
-			if !d.Lasted(c.RunningSince.AsTime()) {
-				waiting = cmp.Or(waiting, "service "+name+" has only just started")
-			}
-		case c.Restarts > 0 || c.State == skep.ServiceConvergence_FAILED || c.State == skep.ServiceConvergence_STALLED:
-			return text + ": " + cmp.Or(c.Reason, "they keep exiting"), true
-		default:
-			waiting = cmp.Or(waiting, text)
-		}
-	}
-	return waiting, false
-}
-
-// completedSince counts the replicas of svc whose tasks have exited with success since some time, as periodic scripts
-// do. It is 0 if any task has failed since then.
-func completedSince(s *store.Snapshot, svc *api.Service, since time.Time) uint64 {
-	replicas := map[string]bool{}
-	for t := range s.TasksOf(svc.Id) {
-		switch {
-		case !model.EndedByItself(t) || !model.StateChangedAt(t).After(since):
-		case t.GetStatus().GetState() != api.TaskState_COMPLETE:
-			return 0
-		case model.IsGlobal(svc.Spec):
-			replicas[t.GetNodeId()] = true
-		default:
-			replicas[fmt.Sprint(t.GetSlot())] = true
-		}
-	}
-	return uint64(len(replicas))
+	return operation.Arrival{
+		To: r.To, Since: r.PhaseSince.AsTime(), Claims: claimed, Services: r.Services, Repairs: true,
+		Mounts: func(t *api.Task) bool { return claims.RestoredData(s, r, t) != "" },
+	}.Wait(s, d)
 }

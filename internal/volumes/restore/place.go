@@ -13,6 +13,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/backup/coverage"
 	"skep/internal/state"
+	"skep/internal/state/collection"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
 	"skep/internal/volumes/operation"
@@ -88,6 +89,7 @@ func (p *planner) destination(group []*coverage.Item, rest *coverage.Item, besid
 	suits := func(n *api.Node) bool {
 		return beside || n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE && unsuited(p.s, services, from, n) == nil
 	}
+	fits := func(n *api.Node) bool { return suits(n) && (beside || p.withoutRoom(group, n) == nil) }
 	var candidates []*api.Node
 	for _, m := range claims.Paired(p.s) {
 		if p.usable(m.Engine) && (beside || p.collision(group, m.Engine) == nil) {
@@ -99,7 +101,8 @@ func (p *planner) destination(group []*coverage.Item, rest *coverage.Item, besid
 	})
 	present := func(i *coverage.Item) bool { return !i.Lost() }
 	var chosen *api.Node
-	switch suited := slices.IndexFunc(candidates, suits); {
+	suited, fitting := slices.IndexFunc(candidates, suits), slices.IndexFunc(candidates, fits)
+	switch {
 	case p.request.To != "":
 		n, exists := p.s.Nodes.Get(p.request.To)
 		if !exists {
@@ -117,6 +120,9 @@ func (p *planner) destination(group []*coverage.Item, rest *coverage.Item, besid
 		if err := p.collision(group, chosen); err != nil {
 			return nil, err
 		}
+		if svc := p.withoutRoom(group, chosen); svc != nil && (fitting >= 0 || !model.NodeLost(home)) {
+			return nil, fmt.Errorf("%s: make room, or choose another node", operation.NoRoom(state.NodeName(chosen), svc))
+		}
 	case rest != nil && slices.Contains(candidates, rest.Node) && !slices.ContainsFunc(group, present):
 		chosen = rest.Node
 	case p.usable(home):
@@ -126,6 +132,8 @@ func (p *planner) destination(group []*coverage.Item, rest *coverage.Item, besid
 		return nil, fmt.Errorf("%w: repair that, or choose another node with --to", err)
 	case len(candidates) == 0:
 		return nil, errors.New("no node can take it: join a Docker Engine with swarmd that has no other data of that name")
+	case fitting >= 0:
+		chosen = candidates[fitting]
 	default:
 		chosen = candidates[max(suited, 0)]
 	}
@@ -145,7 +153,20 @@ func (p *planner) destination(group []*coverage.Item, rest *coverage.Item, besid
 		p.warn("service %s will wait, because node %s does not meet its constraints (%s): label the node, or change them",
 			store.NameOf(svc), state.NodeName(chosen), strings.Join(svc.Spec.Task.GetPlacement().GetConstraints(), ", "))
 	}
+	if svc := p.withoutRoom(group, chosen); svc != nil && !beside {
+		p.warn("%s, which will wait until you make room", operation.NoRoom(state.NodeName(chosen), svc))
+	}
 	return chosen, nil
+}
+
+// withoutRoom returns a service of a group that does not fit on n, or nil. They fit where they are.
+func (p *planner) withoutRoom(group []*coverage.Item, n *api.Node) *api.Service {
+	if len(group) == 0 || group[0].Node == n {
+		return nil
+	}
+	restores := append(collection.VolumeRestores().All(p.s), p.plan.Restores...)
+	arriving := operation.Arriving(p.s, n.GetId(), collection.VolumeMoves().All(p.s), restores)
+	return operation.WithoutRoom(p.s, pair.MachineOf(p.s.Nodes.Get, n), arriving, operation.Replicas(p.s, claimsOf(group)))
 }
 
 // collision returns an error if n has, or is about to get, other data with a name in the group.

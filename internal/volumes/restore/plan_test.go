@@ -68,6 +68,15 @@ func TestPlan(t *testing.T) {
 	availability := func(id string, a api.NodeSpec_Availability) func(swarm) {
 		return func(s swarm) { s.EditNode(id, func(n *api.Node) { n.Spec.Availability = a }) }
 	}
+	// memory loses a, and has each service reserve 4 GiB.
+	memory := func(b, c int64) func(swarm) {
+		return func(s swarm) {
+			loseA(s)
+			s.SetMemory("b", b)
+			s.SetMemory("c", c)
+			s.Reserve(4)
+		}
+	}
 	data, all := &request{Name: "data"}, &request{}
 	for name, c := range map[string]struct {
 		services  string // or "db a data"
@@ -117,6 +126,11 @@ func TestPlan(t *testing.T) {
 		"a node without swarmd": {snapshots: "data@a", request: &request{Name: "data", To: "plain"}, says: "not a Docker Engine with swarmd"},
 		"no node is left":       {arrange: func(s swarm) { s.Lose("a", "b", "c") }, snapshots: "data@a", request: all, says: "no node can take it"},
 		"pinned":                {services: "web a /p skep.backup.paths=/p node.id==a", arrange: loseA, snapshots: "/p@a", request: all, want: "b: /p=s0"},
+
+		"the node with room":      {arrange: memory(1, 16), snapshots: "data@a", request: all, want: "c: data=s0"},
+		"room for the whole plan": {services: "db a data; web a files; mail c spool", arrange: memory(4, 16), snapshots: "data@a files@a", request: all, want: "b: data=s0; c: files=s1"},
+		"no node has room":        {arrange: memory(1, 2), snapshots: "data@a", request: all, want: "b: data=s0", says: "will wait until you make room"},
+		"a node without room":     {arrange: memory(1, 16), snapshots: "data@a", request: &request{Name: "data", To: "b"}, says: "node b has no room"},
 
 		"a group in place":      {services: "db a data log", snapshots: "data@a log@a", request: data, want: "a: data=s0", says: "log stays as it is"},
 		"a group comes along":   {services: "db a data log", snapshots: "data@a log@a - data@a log@a", request: &request{Name: "data", Snapshot: "s0", To: "b"}, want: "b: data=s0 log=s1"},

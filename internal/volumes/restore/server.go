@@ -123,8 +123,7 @@ func (s *Server) waiting(snapshot *store.Snapshot, r *skep.VolumeRestore) string
 	case unusable != nil:
 		return unusable.Error()
 	case r.Phase == skep.VolumeRestore_CONFIRMING, r.Phase == skep.VolumeRestore_STARTING:
-		waiting, _ := arrival(snapshot, r, &operation.Deadlines{Now: s.Now()})
-		return waiting
+		return arrival(snapshot, r, &operation.Deadlines{Now: s.Now()}).Text
 	}
 	return s.Restorer.tracker.Get(r.Id, r.Phase.String()).Waiting
 }

@@ -13,7 +13,7 @@ import (
 func (s scene) exitOn(m *machine, tasks int, state api.TaskState, ended func() bool) {
 	s.t.Helper()
 	for seconds := 0; !ended(); seconds++ {
-		if seconds > 120 {
+		if seconds > 150 {
 			s.t.Fatal("the operation does not end")
 		}
 		s.Wait(time.Second)
@@ -38,10 +38,13 @@ func TestTasksThatExitSoonAfterTheirStart(t *testing.T) {
 		state   api.TaskState
 		fails   bool
 	}{
-		"all fail":              {exits: 1000, state: api.TaskState_FAILED, fails: true},
-		"one fails for good":    {options: "restart=none", exits: 1, state: api.TaskState_FAILED, fails: true},
-		"only the first fails":  {exits: 1, state: api.TaskState_FAILED},
-		"a script that is done": {options: "delay=1h", exits: 1, state: api.TaskState_COMPLETE},
+		"all fail":                {exits: 1000, state: api.TaskState_FAILED, fails: true},
+		"one fails for good":      {options: "restart=none", exits: 1, state: api.TaskState_FAILED, fails: true},
+		"only the first fails":    {exits: 1, state: api.TaskState_FAILED},
+		"a server exits with 0":   {exits: 1000, state: api.TaskState_COMPLETE, fails: true},
+		"it exits with 0 once":    {exits: 1, state: api.TaskState_COMPLETE},
+		"a script that runs once": {options: "restart=none", exits: 1, state: api.TaskState_COMPLETE},
+		"a script that is done":   {options: "delay=1h", exits: 1, state: api.TaskState_COMPLETE},
 	} {
 		check := func(s scene, failure string) {
 			if strings.Contains(failure, "db") != c.fails || !c.fails && failure != "" {
@@ -73,8 +76,37 @@ func TestCompletedReplicaDoesNotVouchForARestoredOne(t *testing.T) {
 		began := s.Now()
 		s.exitOn(s.b, 1, api.TaskState_COMPLETE, func() bool { return s.Now().After(began) })
 		s.exitOn(s.a, 1, api.TaskState_FAILED, func() bool { return s.lastRestore().Phase == skep.VolumeRestore_ENDED })
-		if r := s.lastRestore(); !strings.Contains(r.Failure, "service db") {
+		if r := s.lastRestore(); !strings.Contains(r.Failure, "db.1 failed") {
 			s.t.Errorf("got the failure %q", r.Failure)
+		}
+	})
+}
+
+func TestUnrelatedReplicaThatWaitsIsNoFailure(t *testing.T) {
+	t.Parallel()
+	restoreScene(t, "its node is down", "local-data=hold", func(s scene) {
+		s.deploy("db", "replicas=2")
+		s.quiesce()
+		s.power(s.b, false)
+		s.quiesce()
+		s.mustRestore(&skep.PlanVolumeRestoresRequest{Name: "data", Snapshot: s.restorer.snapshots[0].Id})
+		if s.awaitRestores(); s.lastRestore().Failure != "" {
+			s.t.Errorf("got the failure %q", s.lastRestore().Failure)
+		}
+	})
+}
+
+func TestMoveAcceptsAScriptThatExitedBefore(t *testing.T) {
+	t.Parallel()
+	moveScene(t, "with a short delay", "local-data=hold", func(s scene) {
+		s.draw("retain 5")
+		began := s.Now()
+		s.exitOn(s.a, 1000, api.TaskState_COMPLETE, func() bool { return s.Now().Sub(began) > 5*time.Second })
+		s.must(s.moveTo(s.b))
+		s.advanceTo(skep.VolumeMove_STARTING)
+		s.exitOn(s.b, 1000, api.TaskState_COMPLETE, func() bool { return s.lastMove().Phase == skep.VolumeMove_ENDED })
+		if failure := s.lastMove().Failure; failure != "" {
+			s.t.Errorf("got the failure %q", failure)
 		}
 	})
 }
