@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,8 @@ type Config struct {
 	Alongside func(ctx context.Context, conn grpc.ClientConnInterface)
 	// Hostname overrides the hostname that the executor reports.
 	Hostname string
+	// Plugins are added to those that the executor reports.
+	Plugins []*api.PluginDescription
 	// TLSInfo, if set, supplies the certificate details for the node description.
 	TLSInfo func() *api.NodeTLSInfo
 	// PluginDir is the directory of CSI driver sockets. VolumesDir is the absolute path under
@@ -344,6 +347,10 @@ func (a *Agent) describe(ctx context.Context) (*api.NodeDescription, error) {
 	}
 	if a.cfg.Hostname != "" {
 		description.Hostname = a.cfg.Hostname
+	}
+	if len(a.cfg.Plugins) > 0 {
+		description.Engine = model.Shallow(cmp.Or(description.Engine, &api.EngineDescription{}))
+		description.Engine.Plugins = slices.Concat(description.Engine.Plugins, a.cfg.Plugins)
 	}
 	if a.cfg.TLSInfo != nil {
 		description.TlsInfo = a.cfg.TLSInfo()

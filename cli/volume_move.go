@@ -5,19 +5,36 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state/pair"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/move"
 )
 
 func (a *app) withVolumeMoves(f func(skep.VolumeMovesClient) error) error {
 	return withClient(a.conn, skep.NewVolumeMovesClient, "volume moves", f)
+}
+
+// engineFinder is [nodeFinder] for a node with data. Until they are paired, a swarmd has the same name as its engine.
+func engineFinder(control api.ControlClient) finder[*api.Node] {
+	f := nodeFinder(control)
+	list := f.list
+	f.list = func(ctx context.Context, q query) ([]*api.Node, error) {
+		nodes, err := list(ctx, q)
+		if engines := slices.DeleteFunc(slices.Clone(nodes), pair.WantsEngine); len(engines) > 0 {
+			return engines, err
+		}
+		return nodes, err
+	}
+	return f
 }
 
 // nodeIDs replaces each reference to a node that is not empty with the node's ID.
@@ -30,7 +47,7 @@ func (a *app) nodeIDs(ctx context.Context, references ...*string) error {
 		if *reference == "" {
 			continue
 		}
-		n, err := nodeFinder(control).find(ctx, *reference)
+		n, err := engineFinder(control).find(ctx, *reference)
 		if err != nil {
 			return err
 		}

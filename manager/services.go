@@ -53,6 +53,7 @@ import (
 	"skep/rpc/recovery"
 	"skep/rpc/resourceapi"
 	"skep/rpc/watchapi"
+	"skep/store"
 	"skep/template"
 )
 
@@ -188,6 +189,14 @@ func (m *Manager) RegisterLocal(r grpc.ServiceRegistrar) {
 	skep.RegisterBackupServer(r, m.backupServer())
 }
 
+// oncePaired returns the state of the swarm with the current reports, including those of the nodes that are being paired.
+func (m *Manager) oncePaired(ctx context.Context) (*store.Snapshot, error) {
+	if err := pairserver.Await(ctx, m.store, m.cfg.Now); err != nil {
+		return nil, err
+	}
+	return m.services.inventory.Current(ctx)
+}
+
 // registerShared registers the services offered both over TCP and on the control socket.
 func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	s := m.services
@@ -196,10 +205,10 @@ func (m *Manager) registerShared(r grpc.ServiceRegistrar) {
 	skep.RegisterMaintenanceServer(r, s.control.Maintenance())
 	skep.RegisterVolumeClaimsServer(r, s.control.VolumeClaims())
 	skep.RegisterLocalVolumesServer(r, s.inventory)
-	skep.RegisterVolumeMovesServer(r, &move.Server{Store: m.store, Mover: s.mover, Current: s.inventory.Current, NewID: newID, Now: m.cfg.Now})
+	skep.RegisterVolumeMovesServer(r, &move.Server{Store: m.store, Mover: s.mover, Current: m.oncePaired, NewID: newID, Now: m.cfg.Now})
 	skep.RegisterDataBackupsServer(r, s.backups)
 	skep.RegisterVolumeRestoresServer(r, &restore.Server{
-		Store: m.store, Restorer: s.restorer, Current: s.inventory.Current, Snapshots: s.backups.Snapshots, NewID: newID, Now: m.cfg.Now,
+		Store: m.store, Restorer: s.restorer, Current: m.oncePaired, Snapshots: s.backups.Snapshots, NewID: newID, Now: m.cfg.Now,
 	})
 	schedules := &runner.Server{Store: m.store, Now: m.cfg.Now}
 	skep.RegisterSchedulesServer(r, schedules)

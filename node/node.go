@@ -21,6 +21,7 @@ import (
 	"skep/internal/docker/localengine"
 	"skep/internal/images/layers"
 	"skep/internal/observe/loghandler"
+	"skep/internal/state/pair"
 	"skep/internal/tunnel/responder"
 	"skep/rpc"
 )
@@ -268,8 +269,12 @@ func (n *node) newAgent() (close func() error, err error) {
 	}
 	close = func() error { return errors.Join(closeExecutor(), closeStorage()) }
 	n.tunnels = n.newResponder()
+	var plugins []*api.PluginDescription
+	if n.cfg.Engine != "" {
+		plugins = append(plugins, pair.EnginePlugin())
+	}
 	n.agent, err = agent.New(agent.Config{
-		NodeID: n.identity.NodeID(), Executor: executor, Storage: storage,
+		NodeID: n.identity.NodeID(), Executor: executor, Storage: storage, Plugins: plugins,
 		Connect: n.conn.connect, ManagerCount: n.conn.managerCount, Notify: n.notify, Hostname: n.cfg.Hostname, TLSInfo: n.tlsInfo,
 		PluginDir: n.cfg.PluginDir, PluginEngine: n.cfg.executorEngine(), VolumesDir: n.dir.join(volumesDir),
 		Alongside: n.tunnels.Listen, Now: n.cfg.Now, Log: n.cfg.Log,

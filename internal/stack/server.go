@@ -2,10 +2,12 @@ package stack
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/grpc"
 
 	"skep/api/skep"
+	"skep/internal/docker/pairserver"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
 	"skep/internal/stack/leader"
@@ -26,7 +28,7 @@ func (s *Server) History() skep.StackHistoryServer {
 
 // Plan reports what deploying a stack would do.
 func (s *Server) Plan(stream grpc.ClientStreamingServer[skep.StackPart, skep.StackPlan]) error {
-	r, err := apply.Receive(stream.Recv)
+	r, err := s.receive(stream.Context(), stream.Recv)
 	if err != nil {
 		return err
 	}
@@ -39,7 +41,7 @@ func (s *Server) Plan(stream grpc.ClientStreamingServer[skep.StackPart, skep.Sta
 
 // Apply writes part of a stack.
 func (s *Server) Apply(stream grpc.ClientStreamingServer[skep.StackPart, skep.ApplyStackResponse]) error {
-	r, err := apply.Receive(stream.Recv)
+	r, err := s.receive(stream.Context(), stream.Recv)
 	if err != nil {
 		return err
 	}
@@ -48,6 +50,18 @@ func (s *Server) Apply(stream grpc.ClientStreamingServer[skep.StackPart, skep.Ap
 		return err
 	}
 	return stream.SendAndClose(response)
+}
+
+// receive reads a request. Only a paired node serves loopback ports, so a stack with any waits for the pairing.
+func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, error)) (*apply.Request, error) {
+	r, err := apply.Receive(recv)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(r.Services, func(service *skep.StackService) bool { return service.LoopbackPorts != "" }) {
+		return r, nil
+	}
+	return r, pairserver.Await(ctx, s.Planner.Store, s.Planner.Now)
 }
 
 func (s *Server) apply(ctx context.Context, r *apply.Request) (*skep.ApplyStackResponse, error) {

@@ -9,6 +9,6 @@ func TestSlowBackups(t *testing.T) {
 	t.Parallel()
 	runBackupScripts(t, map[string]string{
 		"node_lost": "STORAGE=sftp", "all_lost": "STORAGE=s3", "consistency": "ROUNDS=20", "faults": "STORAGE=folder", "shipped": "STORAGE=folder",
-		"cutoff": "STORAGE=folder",
+		"cutoff": "STORAGE=folder", "pairing": "STORAGE=folder",
 	})
 }

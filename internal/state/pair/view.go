@@ -3,6 +3,7 @@ package pair
 import (
 	"cmp"
 	"iter"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -49,6 +50,18 @@ func Listed(n *api.Node) bool { return !Hidden(n) }
 
 // EngineID returns the node ID of the engine that a swarmd is paired with, or "".
 func EngineID(swarmd *api.Node) string { return RecordOf(swarmd).Engine }
+
+// EnginePlugin returns the entry in its description by which a swarmd says that it runs with --engine.
+func EnginePlugin() *api.PluginDescription {
+	return &api.PluginDescription{Type: "Pairing", Name: "docker"}
+}
+
+// WantsEngine reports whether n is a swarmd that runs with --engine. Release 0.4.0 does not say so.
+func WantsEngine(n *api.Node) bool {
+	return slices.ContainsFunc(n.GetDescription().GetEngine().GetPlugins(), func(p *api.PluginDescription) bool {
+		return p.GetType() == EnginePlugin().Type
+	})
+}
 
 // Problem returns why the swarmd of m cannot use its engine, or "".
 func (m Machine) Problem() string { return RecordOf(m.Swarmd).Problem }
