@@ -13,7 +13,7 @@ const pairPackage = "internal/state/pair"
 var machineView = []string{
 	"Machine", "MachineOf", "Machines", "Listed", "ID", "EngineID", "PublicID", "StoredIDs", "Role", "Ref",
 	"TaskView", "AsSeenByItself", "ServesReadSocket", "WithSpec", "LabelPrefix",
-	"ServesImages", "MayServeImages", "LacksImage", "WhyNoImages",
+	"ServesImages", "MayServeImages", "LacksImage", "WhyNoImages", "EnginePlugin", "WantsEngine",
 }
 
 // pairingCode lists the directories and files that create, verify or dissolve pairs.
