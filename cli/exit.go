@@ -92,7 +92,7 @@ func (c *connection) errorText(err error) string {
 			"Set --socket or SWARM_SOCKET to that socket, by default %s.", escape.Line(c.path), systemSocket)
 	}
 	// Keep the context that wrapping errors added.
-	prefix, _ := strings.CutSuffix(err.Error(), grpcErr.Error())
+	prefix, suffix, _ := strings.Cut(err.Error(), grpcErr.Error())
 	if reason, ok := state.DialFailure(s.Message()); ok && s.Code() == codes.Unavailable {
 		if c.remote {
 			return escape.Lines(fmt.Sprintf("%scannot connect to %s: %s", prefix, c.path, reason))
@@ -100,5 +100,5 @@ func (c *connection) errorText(err error) string {
 		return fmt.Sprintf("%scannot connect to swarmd at %s: %s\nIs swarmd running? Specify another socket with --socket or SWARM_SOCKET.",
 			prefix, c.path, reason)
 	}
-	return escape.Line(prefix + s.Message())
+	return escape.Line(prefix+s.Message()) + escape.Lines(suffix)
 }
