@@ -42,13 +42,11 @@ func (p *planner) confirmStop(nodeID string) {
 	}
 }
 
-// holdsBackDataTask reports whether a node has a task with local data that has yet to be told to start.
+// holdsBackDataTask reports whether a node has a task with local data that has yet to be assigned or told to start.
 func (p *planner) holdsBackDataTask(nodeID string) bool {
 	for t := range p.s.TasksOn(nodeID) {
-		if t.GetDesiredState() >= api.TaskState_RUNNING {
-			continue
-		}
-		if svc, _ := p.s.Services.Get(t.GetServiceId()); len(claims.Mounts(svc, t)) > 0 {
+		heldBack := t.GetDesiredState() < api.TaskState_RUNNING || pending(t)
+		if heldBack && claims.Guarded(p.s, t) {
 			return true
 		}
 	}

@@ -41,8 +41,7 @@ func (x *Index) EarlierWriter(s *store.Snapshot, n *api.Node, t *api.Task) *Task
 	if model.NodeLost(n) || !Possible(t.GetSpec()) {
 		return nil
 	}
-	svc, _ := s.Services.Get(t.GetServiceId())
-	for _, m := range Mounts(svc, t) {
+	for _, m := range guarded(s, t) {
 		for _, w := range writersByStatus(s, n, m) {
 			if o, _ := s.Tasks.Get(w.TaskID); precedes(s, o, t) {
 				w.Stopping = true
@@ -54,8 +53,7 @@ func (x *Index) EarlierWriter(s *store.Snapshot, n *api.Node, t *api.Task) *Task
 }
 
 func (x *Index) reportedEarlierWriter(s *store.Snapshot, n *api.Node, t *api.Task) *TaskWriter {
-	svc, _ := s.Services.Get(t.GetServiceId())
-	for _, m := range Mounts(svc, t) {
+	for _, m := range guarded(s, t) {
 		for _, w := range x.writersByReport(n, m) {
 			if o, known := s.Tasks.Get(w.TaskID); !known || precedes(s, o, t) {
 				return w
@@ -63,6 +61,24 @@ func (x *Index) reportedEarlierWriter(s *store.Snapshot, n *api.Node, t *api.Tas
 		}
 	}
 	return nil
+}
+
+// Guarded reports whether t can have to wait for an earlier writer.
+func Guarded(s *store.Snapshot, t *api.Task) bool { return len(guarded(s, t)) > 0 }
+
+// guarded returns the data of t that must have one writer. A global task has no claims, but its volumes are data too.
+func guarded(s *store.Snapshot, t *api.Task) []Mount {
+	svc, _ := s.Services.Get(t.GetServiceId())
+	if !model.IsGlobal(svc.GetSpec()) {
+		return Mounts(svc, t)
+	}
+	var mounts []Mount
+	for _, mount := range t.GetSpec().GetContainer().GetMounts() {
+		if m, lasting := expand(mount.GetSource(), svc, t); lasting && IsLocalVolume(mount) && !mount.GetReadonly() {
+			mounts = append(mounts, m)
+		}
+	}
+	return mounts
 }
 
 // EarlierWriterAnywhere is [Index.EarlierWriter] for a task that may go to any node. It looks on the nodes on which
