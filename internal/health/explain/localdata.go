@@ -37,7 +37,7 @@ func explainLocalData(
 	for _, h := range x.OutdatedFor(s, t) {
 		if reason := claims.WhyAvoided(h); reason == t.GetStatus().GetErr() {
 			e.Cause, e.Verdict = skep.TaskExplanation_LOCAL_DATA, fmt.Sprintf("The task does not start, because %s.", reason)
-			e.Next = x.Advice(s, h) + "; the task then starts with an empty volume"
+			e.Next = x.HowToStart(s, h)
 			return true
 		}
 	}

@@ -179,16 +179,26 @@ func (x *Index) follow(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount
 			continue
 		}
 		idle := owner.GetSpec().GetReplicated().GetReplicas() == 0
-		drawbacks := []bool{ofJob(c), excluded, idle, home.State.Contradicted(), owner.GetId() != svc.GetId()}
+		drawbacks := []bool{ofJob(c), excluded, idle, scaledAway(s, owner, c.Slot), home.State.Contradicted(), owner.GetId() != svc.GetId()}
 		candidates = append(candidates, candidate{home, drawbacks})
 	}
 	if len(candidates) == 0 {
 		return Copy{}, false
 	}
 	return slices.MinFunc(candidates, func(a, b candidate) int {
-		return cmp.Or(slices.CompareFunc(a.drawbacks, b.drawbacks, compareBool),
+		return cmp.Or(slices.CompareFunc(a.drawbacks, b.drawbacks, compareBool), cmp.Compare(a.Claim.Slot, b.Claim.Slot),
 			cmp.Compare(generation(b.Claim), generation(a.Claim)), compareClaims(a.Claim, b.Claim))
 	}).Copy, true
+}
+
+// scaledAway reports whether svc, which may be nil, no longer has a replica with this number.
+func scaledAway(s *store.Snapshot, svc *api.Service, slot uint64) bool {
+	for t := range s.TasksInSlot(svc.GetId(), slot) {
+		if t.GetDesiredState() != api.TaskState_REMOVE {
+			return false
+		}
+	}
+	return slot != 0
 }
 
 // Companions returns the nodes to which other services have moved from the home of t, so that

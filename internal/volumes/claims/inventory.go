@@ -108,7 +108,7 @@ func (x *Index) Witnesses(s *store.Snapshot, t *api.Task) []string {
 		case isBind(m.Source):
 		case claimed && !FromBackup(h.Claim) && !h.State.Contradicted():
 			nodes = append(nodes, h.Node)
-			if !model.Job(svc.GetSpec()) && x.own(svc, t, m) == nil {
+			if own := x.own(svc, t, m); own == nil || ofJob(own) {
 				nodes = append(nodes, x.Unheard(s)...) // their marks may rebuild a claim that a restore has dropped
 			}
 			if !canStart(s, h.Node, t) {

@@ -22,7 +22,8 @@ func (x *Index) Leftover(s *store.Snapshot, n *api.Node, volume string) (Copy, e
 		}
 		switch c := x.CopyOf(s, claim); {
 		case c.State.Places():
-			return Copy{}, fmt.Errorf("%s has its data in %s on node %s", SlotName(claim), DataName(volume), claim.Hostname)
+			return Copy{}, fmt.Errorf("%s has its data in %s on node %s; to give up that claim once no task uses it, run '%s'",
+				SlotName(claim), DataName(volume), claim.Hostname, ReleaseCommand(s, claim))
 		case x.deletable(c):
 			copies = append(copies, c)
 		}
@@ -38,7 +39,8 @@ func (x *Index) Leftover(s *store.Snapshot, n *api.Node, volume string) (Copy, e
 	if marks := x.Volume(n.GetId(), volume).GetRecord().GetMarks(); len(marks) > 0 { // its claims were released
 		return unrecordedCopy(s, n, Mount{Source: volume}, marks[0], evidence{record: true}), nil
 	}
-	return Copy{}, fmt.Errorf("node %s has no copy of volume %.200q that a service has left", state.NodeName(n), volume)
+	return Copy{}, fmt.Errorf("node %s has no copy of volume %.200q that a service has left; 'swarmctl volume ls' lists the volumes",
+		state.NodeName(n), volume)
 }
 
 // DeletableRecords returns the records that end when a leftover is deleted.

@@ -22,10 +22,13 @@ func (x *Index) OutdatedFor(s *store.Snapshot, t *api.Task) []Copy {
 		if !IsLocalVolume(mount) || !lasting || !global && x.Claims(s, svc, t, m) {
 			continue
 		}
-		for _, c := range x.supersededCopies(s, m) {
+		superseded := x.supersededCopies(s, m)
+		for _, c := range superseded {
 			// A slot that has released its later copy may return to its own. One that has discarded it starts empty.
-			sameSlot := !global && c.Claim.Service == store.NameOf(svc) && c.Claim.Slot == t.GetSlot()
-			mayReturn := sameSlot && x.own(svc, t, m) == nil
+			leftBySlot := func(o Copy) bool {
+				return o.Node == c.Node && o.Claim.Service == store.NameOf(svc) && o.Claim.Slot == t.GetSlot()
+			}
+			mayReturn := !global && x.own(svc, t, m) == nil && slices.ContainsFunc(superseded, leftBySlot)
 			if !mayReturn && c.Node != nil && !x.ClaimedOn(s, m.Source, c.Node) {
 				copies = append(copies, c)
 			}
@@ -100,4 +103,17 @@ func OutdatedCopy(listed []*skep.VolumeClaim, volume, nodeID string) *skep.Volum
 // WhyAvoided says why a task does not start on the node of c, which comes from [Index.OutdatedFor].
 func WhyAvoided(c Copy) string {
 	return fmt.Sprintf("volume %s on node %s is an outdated copy of the data of %s", c.Claim.Volume, c.Claim.Hostname, SlotName(c.Claim))
+}
+
+// HowToStart tells an operator how a task that avoids c can start.
+func (x *Index) HowToStart(s *store.Snapshot, c Copy) string {
+	useIt := fmt.Sprintf("to let the task use that copy, run '%s'", ReleaseCommand(s, c.Claim))
+	startEmpty := x.Advice(s, c) + ", and the task starts with an empty volume"
+	switch {
+	case !Stored(s, c.Claim):
+		return startEmpty
+	case c.State == SupersededByMove && !x.SafeToDelete(s, c):
+		return "that copy may be the last; " + useIt
+	}
+	return startEmpty + "; " + useIt
 }

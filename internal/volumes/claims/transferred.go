@@ -6,6 +6,7 @@ import (
 
 	"skep/api"
 	"skep/api/skep"
+	"skep/internal/state"
 	"skep/internal/state/collection"
 	"skep/store"
 )
@@ -52,9 +53,10 @@ func (x *Index) Restored(
 			w.remove = append(w.remove, record)
 		case sameData && c.State == Lost:
 			w.remove = append(w.remove, record)
-		case sameData && c.State != SupersededByMove:
+		case sameData && !coversMovedCopy(d.Snapshot, c):
 			superseded := edited(record)
-			superseded.Restored = true
+			superseded.Copied, superseded.Restored = false, true
+			superseded.MovedToNodeId, superseded.MovedToHostname = n.GetId(), state.NodeName(n)
 			w.put = append(w.put, superseded)
 		}
 	}
@@ -73,6 +75,25 @@ func (x *Index) Restored(
 		}
 	}
 	return w
+}
+
+// coversMovedCopy reports whether c is the copy that a move has left before a snapshot of its data was made, so that
+// the snapshot has all of its writes.
+func coversMovedCopy(snapshot *skep.BackupSnapshot, c Copy) bool {
+	madeElsewhere := snapshot.GetHostname() != c.Claim.Hostname
+	return c.State == SupersededByMove && madeElsewhere && snapshot.GetTime().AsTime().After(c.Claim.Since.AsTime())
+}
+
+// LaterCopy returns a copy that a move has left, and that has writes which a snapshot of the same data lacks.
+func (x *Index) LaterCopy(s *store.Snapshot, snapshot *skep.BackupSnapshot) (_ Copy, found bool) {
+	for _, record := range x.records() {
+		c := x.CopyOf(s, record)
+		sameData := c.State == SupersededByMove && DataID(record) == snapshot.GetDataId()
+		if sameData && !coversMovedCopy(snapshot, c) && !x.Gone(c) {
+			return c, true
+		}
+	}
+	return Copy{}, false
 }
 
 // NodesRemoved deletes the records of the copies that moves have left on nodes that are no longer in the swarm. It

@@ -25,7 +25,7 @@ func (s *Server) DiscardVolumeCopy(ctx context.Context, r *skep.DiscardVolumeCop
 	n, _ := current.Nodes.Get(at.NodeId)
 	leftover, err := x.Leftover(current, n, name)
 	if err != nil {
-		return nil, model.Errorf(model.Precondition, "nothing was deleted: %w; 'swarmctl volume ls' lists the volumes", err)
+		return nil, model.Errorf(model.Precondition, "nothing was deleted: %w", err)
 	}
 	if busy := operation.Busy(current, name); busy != nil {
 		return nil, model.Errorf(model.Precondition, "nothing was deleted: %w", busy)

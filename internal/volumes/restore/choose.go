@@ -39,6 +39,25 @@ func (p *planner) since(series []*skep.BackupSnapshot) time.Time {
 // earlier reports whether the data of a was backed up before that of b.
 func (p *planner) earlier(a, b []*skep.BackupSnapshot) bool { return p.since(a).Before(p.since(b)) }
 
+// leftWithOtherReplica returns the identity of saved data that a replica has left for an item, which may be nil, and that
+// another replica of its service still has. It is empty if there is none.
+func (p *planner) leftWithOtherReplica(item *coverage.Item) string {
+	for _, record := range p.claims {
+		id := claims.DataID(record)
+		if item == nil || !item.Replaces(record) || len(p.series(item.Name, id)) == 0 {
+			continue
+		}
+		sameService := func(c *skep.VolumeClaim) bool { return c.Service == record.Service }
+		hasIt := func(i *coverage.Item) bool {
+			return i != item && i.Id == id && slices.ContainsFunc(i.Claims, sameService)
+		}
+		if slices.ContainsFunc(p.items, hasIt) {
+			return id
+		}
+	}
+	return ""
+}
+
 // forgottenBetween reports whether a restore of the swarm has erased the record of how the data of later came to
 // follow that of earlier.
 func (p *planner) forgottenBetween(earlier, later []*skep.BackupSnapshot) bool {
@@ -87,12 +106,13 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 			known = append(known, claims.DataID(c))
 		}
 	}
+	shared := p.leftWithOtherReplica(item)
 	var first []*skep.BackupSnapshot
 	var all, others [][]*skep.BackupSnapshot // others is of data that nothing claims
 	for _, s := range p.snapshots {
 		listed := slices.ContainsFunc(all, func(series []*skep.BackupSnapshot) bool { return series[0].DataId == s.DataId })
 		isKnown := slices.Contains(known, s.DataId)
-		if s.Name != name || !good(s) || listed || !isKnown && p.belongsElsewhere(s.DataId, item) {
+		if s.Name != name || !good(s) || listed || !isKnown && s.DataId != shared && p.belongsElsewhere(s.DataId, item) {
 			continue
 		}
 		series := p.series(name, s.DataId)
@@ -110,6 +130,7 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 	switch {
 	case len(all) == 0:
 		return nil, fmt.Errorf("the repository has no good backup of %s", coverage.Title(name))
+	case shared != "": // the replica has left data that another one still uses
 	case len(all) == 1:
 		return all[0], nil
 	case first != nil && first[0].DataId == item.Id && p.savedOnlySinceFailover(item, first):

@@ -172,6 +172,10 @@ func (p *planner) warnAbout(chosen *skep.BackupSnapshot, item *coverage.Item) {
 	if !good(chosen) {
 		p.warn("snapshot %.*s was made while the data changed, so it may be inconsistent", shortID, chosen.Id)
 	}
+	if later, found := claims.NewIndex(p.s).LaterCopy(p.s, chosen); found && item != nil && item.Lost() {
+		p.warn("node %s still has %s as it was at its move, which is later than snapshot %.*s: consider returning to that copy",
+			later.Claim.Hostname, coverage.Title(item.Name), shortID, chosen.Id)
+	}
 	if item != nil && chosen.DataId != item.Id && p.request.As == "" {
 		var own string
 		if series := p.series(item.Name, item.Id); len(series) > 0 {

@@ -69,6 +69,32 @@ func TestLeftoverCopies(t *testing.T) {
 			s.t.Error(problems)
 		}
 	})
+	restoreScene(t, "a moved copy that is later than the restored backup", "local-data=hold", func(s scene) {
+		s.must(s.moveTo(s.b))
+		s.quiesce()
+		s.rebuild(s.b)
+		s.quiesce()
+		request := &skep.PlanVolumeRestoresRequest{Name: "data", To: s.b.id}
+		plan, err := s.restorer.server.PlanVolumeRestores(context.Background(), request)
+		if s.must(err); !strings.Contains(strings.Join(plan.Warnings, ""), "node a still has volume data as it was at its move") {
+			s.t.Errorf("got the warnings %q", plan.Warnings)
+		}
+		s.mustRestore(request)
+		s.expectRestored(s.b)
+		s.discardWithLoss(s.a, "may have writes that are nowhere else")
+	})
+	moveScene(t, "a renamed service returns to the copy that a move has left", "local-data=hold", func(s scene) {
+		s.removeService("db")
+		s.deploy("renamed", "local=data local-data=hold")
+		s.expectOn("renamed", s.a)
+		s.must(s.moveTo(s.b))
+		s.expectOn("renamed", s.b)
+		s.deploy("renamed", "replicas=0")
+		s.set(s.b, "drain")
+		s.releaseOn(s.b)
+		s.deploy("renamed", "replicas=1")
+		s.expectOn("renamed", s.a)
+	})
 	moveScene(t, "a copy that a failover has left", "", func(s scene) {
 		s.failOver()
 		s.discardWithLoss(s.a, "may be the only copy of what db.1 has written there")
@@ -108,6 +134,22 @@ func TestRenamedReplicasStayWithTheirData(t *testing.T) {
 			}
 			s.deploy("renamed", "replicas=2 local=data local-data=hold")
 			s.expectClaims("db.1 a VERIFIED", "db.2 a VERIFIED", "renamed.1 a VERIFIED", "renamed.2 a VERIFIED")
+		})
+	}
+}
+
+func TestNothingFollowsAReplicaThatWasScaledAway(t *testing.T) {
+	t.Parallel()
+	for name, options := range map[string]string{"job": "mode=job:1", "sharer": "", "renamed": ""} {
+		moveScene(t, name, "local-data=hold", func(s scene) {
+			s.deploy("db", "replicas=2")
+			s.expectClaims("db.1 a VERIFIED", "db.2 b VERIFIED")
+			s.deploy("db", "replicas=1")
+			if s.quiesce(); name == "renamed" {
+				s.removeService("db")
+			}
+			s.deploy(name, "local=data "+options)
+			s.expectOn(name, s.a)
 		})
 	}
 }

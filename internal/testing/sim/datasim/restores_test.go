@@ -38,6 +38,8 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"a volume that replaces a restored one is other data":          2158,
 		"a volume that replaces a moved one is other data":             6664,
 		"a surviving task does not outrank a later copy":               3741,
+		"a job asks new nodes before it follows its own claim":         20843,
+		"a replica that has left shared data gets no default":          20938,
 		"a slot asks new nodes before it follows a job":                1879,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
