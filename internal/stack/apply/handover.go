@@ -183,11 +183,11 @@ func nodesRunning(s *store.Snapshot, services []*api.Service) map[string]bool {
 	return nodes
 }
 
-// predecessor is a removed service whose tasks have yet to stop.
-type predecessor struct{ ID, Name string }
+// Predecessor is a removed service whose tasks have yet to stop.
+type Predecessor struct{ ID, Name string }
 
 // MakeWay prunes the predecessors of a service, and returns the removed ones that have yet to stop.
-func (d *Deployment) MakeWay(ctx context.Context, service *skep.StackService) (stopping []predecessor, _ error) {
+func (d *Deployment) MakeWay(ctx context.Context, service *skep.StackService) (stopping []Predecessor, _ error) {
 	if !d.Options.Handover {
 		return nil, nil
 	}
@@ -208,7 +208,7 @@ func (d *Deployment) MakeWay(ctx context.Context, service *skep.StackService) (s
 		}
 		s := d.store.Read()
 		if slices.ContainsFunc(slices.Collect(s.TasksOf(h.id)), func(t *api.Task) bool { return mayRun(s, t) }) {
-			stopping = append(stopping, predecessor{ID: h.id, Name: h.service})
+			stopping = append(stopping, Predecessor{ID: h.id, Name: h.service})
 		}
 	}
 	return stopping, nil

@@ -16,7 +16,7 @@ func Services(s *store.Snapshot, before, after *api.ServiceSpec) []*skep.FieldCh
 
 // NewService returns the fields that a new service sets.
 func NewService(s *store.Snapshot, spec *api.ServiceSpec) []*skep.FieldChange {
-	return diff(fields{}, withoutBoilerplate(ServiceFields(s, spec)))
+	return diff(Fields{}, withoutBoilerplate(ServiceFields(s, spec)))
 }
 
 // Networks returns the fields in which two specs differ.
@@ -26,7 +26,7 @@ func Networks(before, after *api.NetworkSpec) []*skep.FieldChange {
 
 // NewNetwork returns the fields that a new network sets.
 func NewNetwork(spec *api.NetworkSpec) []*skep.FieldChange {
-	return diff(fields{}, newNetworkFields(spec))
+	return diff(Fields{}, newNetworkFields(spec))
 }
 
 // Labels returns the labels in which two objects differ.
@@ -35,7 +35,7 @@ func Labels(before, after *api.Annotations) []*skep.FieldChange {
 }
 
 // diff returns the differences in the order of their keys.
-func diff(before, after fields) []*skep.FieldChange {
+func diff(before, after Fields) []*skep.FieldChange {
 	all := maps.Clone(before)
 	maps.Copy(all, after)
 	var changes []*skep.FieldChange

@@ -24,18 +24,18 @@ import (
 	"skep/store"
 )
 
-// fields is a spec as text, by Compose key. It omits zero values, so equivalent encodings are equal.
+// Fields is a spec as text, by Compose key. It omits zero values, so equivalent encodings are equal.
 // It is built by reflection, so that a field added to a spec cannot escape the comparison.
-type fields map[string]string
+type Fields map[string]string
 
 // withoutBoilerplate drops the fields of a new object that say nothing about it.
-func withoutBoilerplate(f fields) fields {
+func withoutBoilerplate(f Fields) Fields {
 	for _, path := range []string{"deploy.name", "deploy.labels." + model.StackLabel, "deploy.labels.com.docker.stack.image", "labels." + model.StackLabel} {
 		delete(f, path)
 	}
 	delete(f, "deploy.labels."+state.ComposeLabel)
 	delete(f, "deploy.labels."+state.LoopbackLabel)
-	defaults := fields{"deploy.mode": "replicated", "deploy.endpoint_mode": "vip", "deploy.restart_policy.max_attempts": "0", "isolation": "default"}
+	defaults := Fields{"deploy.mode": "replicated", "deploy.endpoint_mode": "vip", "deploy.restart_policy.max_attempts": "0", "isolation": "default"}
 	maps.DeleteFunc(f, func(path, text string) bool { return defaults[path] == text })
 	return f
 }
@@ -69,22 +69,22 @@ func SectionOf(path string) Section {
 	return SectionTask
 }
 
-func labelFields(a *api.Annotations) fields {
-	f := fields{}
+func labelFields(a *api.Annotations) Fields {
+	f := Fields{}
 	f.add("labels", reflect.ValueOf(a.GetLabels()))
 	return f
 }
 
-func networkFields(spec *api.NetworkSpec) fields {
+func networkFields(spec *api.NetworkSpec) Fields {
 	n := convert.Network(&api.Network{Spec: spec})
 	n.Driver, n.IPAM.Driver = cmp.Or(n.Driver, model.OverlayDriver), cmp.Or(n.IPAM.Driver, "default")
-	f := fields{}
+	f := Fields{}
 	f.add("", reflect.ValueOf(n))
 	return f
 }
 
 // newNetworkFields returns the settings in which a network differs from a default one.
-func newNetworkFields(spec *api.NetworkSpec) fields {
+func newNetworkFields(spec *api.NetworkSpec) Fields {
 	f, defaults := networkFields(spec), networkFields(&api.NetworkSpec{})
 	delete(f, "name")
 	maps.DeleteFunc(f, func(path, text string) bool { return defaults[path] == text })
@@ -92,8 +92,8 @@ func newNetworkFields(spec *api.NetworkSpec) fields {
 }
 
 // ServiceFields describes a spec with names in place of IDs.
-func ServiceFields(s *store.Snapshot, spec *api.ServiceSpec) fields {
-	f := fields{"deploy.mode": strings.ReplaceAll(model.ModeName(spec), " ", "-")}
+func ServiceFields(s *store.Snapshot, spec *api.ServiceSpec) Fields {
+	f := Fields{"deploy.mode": strings.ReplaceAll(model.ModeName(spec), " ", "-")}
 	docker := convert.ServiceSpec(spec)
 	task := &docker.TaskTemplate
 	task.Runtime = ""
@@ -145,7 +145,7 @@ func portsText(ports []swarm.PortConfig) string {
 }
 
 // set adds a field. A repeated key is numbered.
-func (f fields) set(path, text string) {
+func (f Fields) set(path, text string) {
 	key := path
 	for n := 2; f[key] != ""; n++ {
 		key = path + "#" + strconv.Itoa(n)
@@ -154,7 +154,7 @@ func (f fields) set(path, text string) {
 }
 
 // add adds v unless it is zero. A pointer to zero counts, because it overrides a default.
-func (f fields) add(path string, v reflect.Value) {
+func (f Fields) add(path string, v reflect.Value) {
 	if v.IsZero() {
 		return
 	}
@@ -182,12 +182,12 @@ func (f fields) add(path string, v reflect.Value) {
 }
 
 // addList adds a list as one field, or one field per element if the elements have an identity.
-func (f fields) addList(path string, list reflect.Value) {
+func (f Fields) addList(path string, list reflect.Value) {
 	var texts []string
 	for _, element := range list.Seq2() {
 		text, scalar := scalarText(path, element)
 		if !scalar {
-			inner := fields{}
+			inner := Fields{}
 			inner.add("", element)
 			if identity := identityOf(path); identity != "" {
 				key := inner[identity]
@@ -215,7 +215,7 @@ func identityOf(list string) string {
 	return ""
 }
 
-func (f fields) String() string {
+func (f Fields) String() string {
 	var pairs []string
 	for _, key := range slices.Sorted(maps.Keys(f)) {
 		pairs = append(pairs, strings.TrimPrefix(key+": ", ": ")+f[key])

@@ -155,13 +155,13 @@ func (a Arrival) judge(svc *api.Service, tasks []*api.Task, d *Deadlines) Wait {
 		}
 		return Wait{Text: fmt.Sprintf("%s %s", describe.TaskName(exit), a.describeExit(exit)), Failing: true}
 	}
-	name := describe.TaskName(newest)
+	name, finishedScript := describe.TaskName(newest), completed(newest) && meantToExit(svc)
 	switch {
 	case current.GetStatus().GetErr() != "":
 		return Wait{Text: name + " cannot start: " + model.TaskCause(current), Failing: true}
 	case current != nil:
 		return Wait{Text: name + " is not running"}
-	case a.Repairs && model.EndedByItself(newest) && !(completed(newest) && meantToExit(svc)):
+	case a.Repairs && model.EndedByItself(newest) && !finishedScript:
 		return Wait{Text: name + " has exited, and its restart policy does not start it again", Failing: true}
 	}
 	return Wait{}
