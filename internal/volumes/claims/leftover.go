@@ -36,8 +36,12 @@ func (x *Index) Leftover(s *store.Snapshot, n *api.Node, volume string) (Copy, e
 	if c, found := x.MarkedCopy(s, n, Mount{Source: volume}); found {
 		return c, nil
 	}
-	if marks := x.Volume(n.GetId(), volume).GetRecord().GetMarks(); len(marks) > 0 { // its claims were released
+	v := x.Volume(n.GetId(), volume)
+	if marks := v.GetRecord().GetMarks(); len(marks) > 0 { // its claims were released
 		return unrecordedCopy(s, n, Mount{Source: volume}, marks[0], evidence{record: true}), nil
+	}
+	if v.GetLeftByOtherSwarm() {
+		return unrecordedCopy(s, n, Mount{Source: volume}, &skep.VolumeMark{Service: "another swarm"}, evidence{record: true}), nil
 	}
 	return Copy{}, fmt.Errorf("node %s has no copy of volume %.200q that a service has left; 'swarmctl volume ls' lists the volumes",
 		state.NodeName(n), volume)

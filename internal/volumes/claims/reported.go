@@ -34,7 +34,7 @@ type Request struct {
 func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 	stored := x.Inventory(n.GetId())
 	r := Request{NodeID: n.GetId(), releases: stored.GetReleases(), requested: stored.GetRequested()}
-	r.Stamps = slices.Clone(r.releases)
+	r.Stamps = append(unsigned(stored.GetReport()), r.releases...)
 	for _, c := range x.all() {
 		if isBind(c.Source) || x.nodeOf(s, c) != n {
 			continue

@@ -47,6 +47,19 @@ func (w swarm) own(report *skep.VolumeReport) *skep.VolumeReport {
 	return report
 }
 
+// unsigned returns a stamp for each mark of release 0.4.0 in a stored report, so that it comes to name its swarm.
+func unsigned(report *skep.VolumeReport) []*skep.VolumeStamp {
+	var stamps []*skep.VolumeStamp
+	for _, v := range report.GetVolumes() {
+		for _, m := range v.GetRecord().GetMarks() {
+			if m.SwarmId == "" {
+				stamps = append(stamps, &skep.VolumeStamp{Volume: v.Name, VolumeId: v.Record.Id, Mark: m})
+			}
+		}
+	}
+	return stamps
+}
+
 // signed returns copies of stamps whose marks name this swarm.
 func (w swarm) signed(stamps []*skep.VolumeStamp) []*skep.VolumeStamp {
 	var signed []*skep.VolumeStamp

@@ -199,7 +199,7 @@ func (x *Index) DoubleWriters(s *store.Snapshot, svc *api.Service) [][]*TaskWrit
 		if !started(t) || stopping(t) || model.NodeLost(n) {
 			continue
 		}
-		for _, m := range Mounts(svc, t) {
+		for _, m := range guarded(s, t) {
 			if writers := x.writersOfSlot(s, n, t, m); len(writers) > 1 {
 				sets = append(sets, writers)
 				break

@@ -73,6 +73,8 @@ func list(s *store.Snapshot) *skep.ListLocalVolumesResponse {
 				e.rank = rankInUse
 			} else if c, left := x.MarkedCopy(s, n, claims.Mount{Source: v.Name}); left {
 				e.State = c.State.String()
+			} else if v.LeftByOtherSwarm {
+				e.State = claims.MarkedAsLeft.String()
 			}
 			volumes[volumeKey{v.Name, n.GetId()}] = e
 		}

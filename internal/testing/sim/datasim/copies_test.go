@@ -194,6 +194,11 @@ func TestMarksOfOtherSwarms(t *testing.T) {
 			if len(marks) != 1 || marks[0].SwarmId == "" || marks[0].SwarmId == "other" {
 				t.Errorf("want a mark that names this swarm, got %v", marks)
 			}
+			left := claims.NewIndex(s.Store.Read()).Volume(s.a.id, "data").Record.Marks
+			if c.own && left[0].SwarmId == "" {
+				t.Errorf("the mark on the outdated copy names no swarm: %v", left)
+			}
+			s.discardWithLoss(s.a, "may be the only copy")
 		})
 	}
 }
