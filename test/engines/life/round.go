@@ -89,7 +89,8 @@ func (r *round) newStep(ctx context.Context, planned plannedStep) (*step, error)
 	s.destination = r.swarm.nodesExcept(s.source)[planned.destinationChoice]
 	revisions, err := r.swarm.revisions(ctx, s.db)
 	for _, revision := range revisions {
-		if revision.Outcome == "SUCCEEDED" && revision.Message != current.version {
+		hasVersion := revision.Message != "" // the undo of a failed deploy has no message
+		if revision.Outcome == "SUCCEEDED" && hasVersion && (revision.Message != current.version || s.earlier.Number == "") {
 			s.earlier = revision
 		}
 	}

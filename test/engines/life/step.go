@@ -13,7 +13,7 @@ type step struct {
 	db    *database
 	// source has the database when the round begins. The client uses entry.
 	source, destination, entry *node
-	// earlier is the last good revision with another version than the current one.
+	// earlier is the last good revision with another version than the current one, if the history still has one.
 	earlier revision
 
 	// progress is closed when a command first prints progress, or the operation ends.
