@@ -170,7 +170,13 @@ func (x *Index) recoverMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolu
 
 	inDoubt := FromBackup(claim) || claim.Recovered || c.State == Outdated
 	if laterCopy := m.Generation > generation(claim); laterCopy && inDoubt {
-		if elsewhere && c.State != Discarded && x.leavesUnmarked(s, c) {
+		switch {
+		case !elsewhere || c.State == Discarded:
+		case x.failedOver(c, m, marked):
+			record := leftOn(claim, marked)
+			record.Lost = x.Gone(c)
+			return []*skep.VolumeClaim{marked, record}
+		case x.leavesUnmarked(s, c):
 			return []*skep.VolumeClaim{marked, leftOn(claim, marked)}
 		}
 		return []*skep.VolumeClaim{marked}
@@ -183,6 +189,14 @@ func (x *Index) recoverMark(s *store.Snapshot, n *api.Node, v *skep.ReportedVolu
 		return []*skep.VolumeClaim{leftOn(marked, claim)}
 	}
 	return nil
+}
+
+// failedOver reports whether the later mark m, from which the claim marked was rebuilt, shows that the slot has gone on
+// without the data of c, and no operator has released that. A mark of release 0.4.0 cannot show it.
+func (x *Index) failedOver(c Copy, m *skep.VolumeMark, marked *skep.VolumeClaim) bool {
+	released := markOf(x.Volume(c.NodeID(), c.volume()), c.Claim).GetReleased()
+	otherData := m.SwarmId != "" && c.Claim.VolumeId != "" && DataID(marked) != DataID(c.Claim)
+	return otherData && !released
 }
 
 // claimFromMark rebuilds the claim for which m was written.

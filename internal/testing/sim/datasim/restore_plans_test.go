@@ -135,10 +135,12 @@ func TestRestoreOfAllAfterAFailover(t *testing.T) {
 		s.quiesce()
 		s.mustRestore(&restoreRequest{})
 	})
-	restoreScene(t, "a restored swarm has no record of it", "", func(s scene) {
+	restoreScene(t, "a restored swarm learns of it from the marks", "", func(s scene) {
 		failOver(s)
 		s.restore(s.backups[0])
 		s.quiesce()
+		s.expectRefusal(&restoreRequest{}, "db.1 has started on node b without volume data of node a")
+		s.releaseOn(s.a)
 		plan, err := s.restorer.server.PlanVolumeRestores(s.t.Context(), &restoreRequest{})
 		s.must(err)
 		if len(plan.Restores) > 0 || !strings.Contains(strings.Join(plan.Warnings, ""), "if it has started empty") {

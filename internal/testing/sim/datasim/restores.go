@@ -232,6 +232,7 @@ func (rs *restorer) commit(r *skep.VolumeRestore, a *attempt) {
 		if r.Beside {
 			continue
 		}
+		rs.rollBack(d.Snapshot.GetDataId(), s.writes)
 		delete(rs.latest, d.Id) // the operator has replaced that data
 		latest := version{writes: maps.Clone(s.writes), in: s.in, unsaved: true}
 		claimed := false
@@ -264,6 +265,16 @@ func (rs *restorer) commit(r *skep.VolumeRestore, a *attempt) {
 	}
 }
 
+// rollBack ends the checks of the first writes that a restore has taken out of some data. A swarm that was restored
+// may not know all slots that had that data.
+func (rs *restorer) rollBack(dataID string, kept map[int]bool) {
+	for at, origin := range rs.origins {
+		if rs.latest[dataID].writes[origin] && !kept[origin] {
+			rs.origins[at] = unjudged
+		}
+	}
+}
+
 // judge compares the result of a restore with the volumes.
 func (rs *restorer) judge(s *store.Snapshot, r *skep.VolumeRestore, a *attempt) {
 	a.judged = true
@@ -273,6 +284,7 @@ func (rs *restorer) judge(s *store.Snapshot, r *skep.VolumeRestore, a *attempt) 
 		case r.Restored && staged.in.machine == nil: // it may have been deleted before it was ever reported
 			rs.loseTrack(name)
 		case r.Restored:
+		case staged.in.deleted: // the operator has removed what was exchanged, so it is true that nothing was restored
 		case strings.Contains(r.Failure, "may have been exchanged"):
 			rs.loseTrack(name)
 		default:

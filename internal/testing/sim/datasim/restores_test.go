@@ -40,6 +40,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"a surviving task does not outrank a later copy":               3741,
 		"a job asks new nodes before it follows its own claim":         20843,
 		"a replica that has left shared data gets no default":          20938,
+		"a forgotten failover leaves a record":                         6001443,
 		"a slot asks new nodes before it follows a job":                1879,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {

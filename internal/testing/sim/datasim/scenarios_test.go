@@ -209,7 +209,7 @@ var scenarios = map[string]func(scene){
 		s.failOver()
 		s.restore(s.backups[0])
 		s.expectOn("db", s.b)
-		s.expectClaims("db.1 b VERIFIED")
+		s.expectClaims("db.1 b VERIFIED", "db.1 a left")
 	},
 	"a restore waits while the current copy cannot be told": func(s scene) {
 		s.startDB("none")
@@ -260,7 +260,7 @@ var scenarios = map[string]func(scene){
 		s.failOver()
 		s.restore(s.backups[0])
 		s.expectOn("db", s.b)
-		s.expectClaims("db.1 b VERIFIED")
+		s.expectClaims("db.1 b VERIFIED", "db.1 a left")
 	},
 	"a slot without a claim asks the nodes that have not reported before it follows a job": func(s scene) {
 		s.set(s.b, "drain")
