@@ -49,6 +49,7 @@ func (x *Index) Restored(
 		c := x.CopyOf(s, record)
 		sameData := DataID(record) == dataID
 		switch {
+		case sameData && c.State.Abandoned() && x.staysAway(record, restored):
 		case c.Node == n: // the restore has replaced that copy
 			w.remove = append(w.remove, record)
 		case sameData && c.State == Lost:
@@ -75,6 +76,13 @@ func (x *Index) Restored(
 		}
 	}
 	return w
+}
+
+// staysAway reports whether a restore brings data back for other replicas only, and not for the one that has left it.
+func (x *Index) staysAway(record *skep.VolumeClaim, restored []*skep.VolumeClaim) bool {
+	sameService := func(c *skep.VolumeClaim) bool { return c.Service == record.Service }
+	sameSlot := func(c *skep.VolumeClaim) bool { return sameService(c) && c.Slot == record.Slot }
+	return x.current(record) != nil && slices.ContainsFunc(restored, sameService) && !slices.ContainsFunc(restored, sameSlot)
 }
 
 // coversMovedCopy reports whether c is the copy that a move has left before a snapshot of its data was made, so that

@@ -58,11 +58,12 @@ func (p *planner) leftWithOtherReplica(item *coverage.Item) string {
 	return ""
 }
 
-// forgottenBetween reports whether a restore of the swarm has erased the record of how the data of later came to
-// follow that of earlier.
-func (p *planner) forgottenBetween(earlier, later []*skep.BackupSnapshot) bool {
+// forgottenBetween reports whether a restore of the swarm has erased the record of how some other data relates to the
+// data of own: it was there before that restore, and the state that came back did not know both.
+func (p *planner) forgottenBetween(other, own []*skep.BackupSnapshot) bool {
 	return slices.ContainsFunc(coverage.Plan(p.s).GetForgotten(), func(period *skep.ForgottenPeriod) bool {
-		return p.since(earlier).Before(period.To.AsTime()) && p.since(later).After(period.From.AsTime())
+		from := period.From.AsTime()
+		return p.since(other).Before(period.To.AsTime()) && (p.since(own).After(from) || p.since(other).After(from))
 	})
 }
 
@@ -125,7 +126,7 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 	precedes := func(series []*skep.BackupSnapshot) bool { return p.earlier(series, first) }
 	// Lost data that has replaced no other, as far as the records go, is the real one: any earlier data was given up.
 	mayHaveReplaced := func(series []*skep.BackupSnapshot) bool {
-		return precedes(series) && (len(known) > 1 || !item.Lost() || p.forgottenBetween(series, first))
+		return p.forgottenBetween(series, first) || precedes(series) && (len(known) > 1 || !item.Lost())
 	}
 	switch {
 	case len(all) == 0:

@@ -113,6 +113,8 @@ func (rs *restorer) save(i *coverage.Item, v *volume) {
 			return i.Replaces(c) && at == slot{c.Service, c.Slot, c.Volume} && slices.ContainsFunc(items, ofJob)
 		})
 		switch {
+		case rs.discarded[at]: // its new volume may be saved before a task has started on it
+			rs.origins[at] = unjudged
 		case rs.origins[at] != 0:
 		case earlier || left || len(v.writes) == 0:
 			rs.origins[at] = unjudged

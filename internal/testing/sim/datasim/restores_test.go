@@ -41,6 +41,8 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"a job asks new nodes before it follows its own claim":         20843,
 		"a replica that has left shared data gets no default":          20938,
 		"a forgotten failover leaves a record":                         6001443,
+		"a restore for another replica keeps a record":                 7000782,
+		"a restored swarm asks about data that it does not know":       7001946,
 		"a slot asks new nodes before it follows a job":                1879,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
