@@ -123,6 +123,10 @@ func (p *planner) startWhenDue(s *slot, t *api.Task) {
 	if p.claims.EarlierWriter(p.s, p.nodeOf(t), t) != nil {
 		return // see writerKeys
 	}
+	if home, until := p.claims.UnknownWriter(p.s, t); home.NodeID() == t.GetNodeId() && until.After(p.env.Now) {
+		p.out.WakeAt(s.key, until)
+		return
+	}
 	if p.mayStart(s.svc, predecessors(t, s.others(t))) {
 		p.setDesired(t, goal(s.svc))
 		return

@@ -108,6 +108,9 @@ const stopMargin = 5 * time.Second
 // shows, and until when. The time is zero if there is none. A restored swarm lacks the tasks that started after its backup,
 // and an engine begins to stop them when it reconnects, which updates its node.
 func (x *Index) UnknownWriter(s *store.Snapshot, t *api.Task) (_ Home, until time.Time) {
+	if !Possible(t.GetSpec()) {
+		return Home{}, time.Time{}
+	}
 	grace := model.DefaultStopGrace
 	if period := t.GetSpec().GetContainer().GetStopGracePeriod(); period != nil {
 		grace = period.AsDuration()

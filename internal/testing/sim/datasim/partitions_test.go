@@ -20,6 +20,13 @@ func TestSeedsWithPartitions(t *testing.T) {
 	}
 }
 
+func TestPreparedTaskWaitsIfReportsEndInARestoredSwarm(t *testing.T) {
+	t.Parallel()
+	if err := RunWithPartitions(7001123, 150); err != nil {
+		t.Error(err)
+	}
+}
+
 // expectEarlierWriter checks that db does not start while little time passes, and why. It then lets it start.
 func (s scene) expectEarlierWriter(explanation string) {
 	s.t.Helper()
