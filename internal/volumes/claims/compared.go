@@ -45,8 +45,11 @@ func (x *Index) Compared(s *store.Snapshot, snapshots []*skep.BackupSnapshot) Wr
 			}
 			next := edited(x.current(c.Claim))
 			next.LastKnown = nil
-			if first := d.Copies[0]; earlier {
-				next.DataId = hashedID(d.ID, first.Claim.VolumeId, first.Claim.Hostname)
+			switch first := d.Copies[0].Claim; {
+			case earlier:
+				next.DataId = hashedID(d.ID, first.VolumeId, first.Hostname)
+			case d.ID != DataID(first): // the identity that the claim names was not compared, so it must not return
+				next.DataId = d.ID
 			}
 			w.put = append(w.put, next)
 		}

@@ -113,8 +113,6 @@ func (rs *restorer) save(i *coverage.Item, v *volume) {
 			return i.Replaces(c) && at == slot{c.Service, c.Slot, c.Volume} && slices.ContainsFunc(items, ofJob)
 		})
 		switch {
-		case rs.discarded[at]: // its new volume may be saved before a task has started on it
-			rs.origins[at] = unjudged
 		case rs.origins[at] != 0:
 		case earlier || left || len(v.writes) == 0:
 			rs.origins[at] = unjudged
@@ -138,8 +136,11 @@ func (rs *restorer) checkDefault(at slot, snapshot *skep.BackupSnapshot) {
 // observeDiscards notes the slots whose data the operator has deleted on purpose.
 func (rs *restorer) observeDiscards(s *store.Snapshot) {
 	for _, c := range claims.List(s) {
-		if c.Check == skep.VolumeClaim_DISCARDED {
-			rs.discarded[slot{c.Service, c.Slot, c.Volume}] = true
+		switch at, st := (slot{c.Service, c.Slot, c.Volume}), claims.StateOf(c); {
+		case st == claims.Discarded:
+			rs.discarded[at] = true
+		case rs.discarded[at] && st.Places() && claims.InUse(c): // the slot has begun with other data
+			rs.origins[at] = unjudged
 		}
 	}
 }

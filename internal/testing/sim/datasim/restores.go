@@ -359,6 +359,11 @@ func (rs *restorer) swarmRestored() {
 	w.must(restore.Close(context.Background(), w.Store))
 	w.must(runs.Suspend(context.Background(), w.Store))
 	for _, a := range rs.attempts {
+		for name, s := range a.stages {
+			if s.in != nil && !a.committed { // the operator has had that data replaced
+				rs.loseTrack(name)
+			}
+		}
 		a.committed, a.judged = true, true
 	}
 	for t := range w.Store.Read().Tasks.All() { // the restore of an earlier state has dropped their placements
