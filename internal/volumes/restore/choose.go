@@ -113,7 +113,10 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 	for _, s := range p.snapshots {
 		listed := slices.ContainsFunc(all, func(series []*skep.BackupSnapshot) bool { return series[0].DataId == s.DataId })
 		isKnown := slices.Contains(known, s.DataId)
-		if s.Name != name || !good(s) || listed || !isKnown && s.DataId != shared && p.belongsElsewhere(s.DataId, item) {
+		if s.Name != name || !good(s) || listed {
+			continue
+		}
+		if ofThisItem := isKnown || s.DataId == shared; !ofThisItem && p.belongsElsewhere(s.DataId, item) {
 			continue
 		}
 		series := p.series(name, s.DataId)

@@ -79,7 +79,7 @@ func (r *round) statuses() string {
 	return strings.Join(statuses, ", ")
 }
 
-// saveState writes what the swarm and the engines say about themselves to state.txt, for whoever debugs a failure.
+// saveState writes the output of swarmctl's and docker's status commands to state.txt, for debugging a failure.
 func (s *swarm) saveState(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()

@@ -22,7 +22,7 @@ type swarm struct {
 	databases []*database
 }
 
-// environment is that of the product's programs. It keeps them from the settings of whoever runs the test.
+// environment is the environment of swarmd and swarmctl. It isolates them from the user's settings.
 func (s *swarm) environment() []string {
 	return []string{"HOME=" + s.dir, "PATH=" + s.bin + string(os.PathListSeparator) + os.Getenv("PATH")}
 }
