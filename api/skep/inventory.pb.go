@@ -69,7 +69,7 @@ func (x TaskContainer_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TaskContainer_State.Descriptor instead.
 func (TaskContainer_State) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10, 0}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type ListLocalVolumesRequest struct {
@@ -612,6 +612,10 @@ type NodeTakeInventory struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Stamps []*VolumeStamp         `protobuf:"bytes,1,rep,name=stamps,proto3" json:"stamps,omitempty"`
 	Sizes  bool                   `protobuf:"varint,2,opt,name=sizes,proto3" json:"sizes,omitempty"`
+	// Report whether these have content.
+	Files []*VolumeFile `protobuf:"bytes,20,rep,name=files,proto3" json:"files,omitempty"`
+	// Create these volumes first, unless they exist.
+	NewFolders []*FolderLayout `protobuf:"bytes,21,rep,name=new_folders,json=newFolders,proto3" json:"new_folders,omitempty"`
 	// The node that the engine must be. Otherwise the swarmd writes and reports nothing.
 	EngineNodeId  string `protobuf:"bytes,3,opt,name=engine_node_id,json=engineNodeId,proto3" json:"engine_node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -662,9 +666,149 @@ func (x *NodeTakeInventory) GetSizes() bool {
 	return false
 }
 
+func (x *NodeTakeInventory) GetFiles() []*VolumeFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *NodeTakeInventory) GetNewFolders() []*FolderLayout {
+	if x != nil {
+		return x.NewFolders
+	}
+	return nil
+}
+
 func (x *NodeTakeInventory) GetEngineNodeId() string {
 	if x != nil {
 		return x.EngineNodeId
+	}
+	return ""
+}
+
+// VolumeFile is a path inside a volume.
+type VolumeFile struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Volume string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// Relative to the volume.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// In a report: the path has a file or a folder that is not empty.
+	HasContent    bool `protobuf:"varint,3,opt,name=has_content,json=hasContent,proto3" json:"has_content,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeFile) Reset() {
+	*x = VolumeFile{}
+	mi := &file_api_skep_inventory_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeFile) ProtoMessage() {}
+
+func (x *VolumeFile) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeFile.ProtoReflect.Descriptor instead.
+func (*VolumeFile) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *VolumeFile) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *VolumeFile) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *VolumeFile) GetHasContent() bool {
+	if x != nil {
+		return x.HasContent
+	}
+	return false
+}
+
+// FolderLayout is what the volume that stands for a project's folder starts with.
+type FolderLayout struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Volume string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// A directory comes before those in it.
+	Directories []*FolderLayout_Directory `protobuf:"bytes,2,rep,name=directories,proto3" json:"directories,omitempty"`
+	// The leader sets this to the stack that the volume belongs to.
+	Stack         string `protobuf:"bytes,3,opt,name=stack,proto3" json:"stack,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FolderLayout) Reset() {
+	*x = FolderLayout{}
+	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FolderLayout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FolderLayout) ProtoMessage() {}
+
+func (x *FolderLayout) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FolderLayout.ProtoReflect.Descriptor instead.
+func (*FolderLayout) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *FolderLayout) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *FolderLayout) GetDirectories() []*FolderLayout_Directory {
+	if x != nil {
+		return x.Directories
+	}
+	return nil
+}
+
+func (x *FolderLayout) GetStack() string {
+	if x != nil {
+		return x.Stack
 	}
 	return ""
 }
@@ -676,6 +820,8 @@ type VolumeReport struct {
 	Volumes []*ReportedVolume `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	// Some volumes were left out to keep the report below 256 KiB. Claimed ones are the last to go.
 	Incomplete bool `protobuf:"varint,2,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// Those of the requested files that the swarmd could examine. Release 0.4.0 reports none.
+	Files []*VolumeFile `protobuf:"bytes,20,rep,name=files,proto3" json:"files,omitempty"`
 	// The names of the first 100 bridge networks that users have created on the engine, sorted.
 	BridgeNetworks []string `protobuf:"bytes,3,rep,name=bridge_networks,json=bridgeNetworks,proto3" json:"bridge_networks,omitempty"`
 	// At most 200, sorted by project, path and service.
@@ -691,7 +837,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_api_skep_inventory_proto_msgTypes[9]
+	mi := &file_api_skep_inventory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +849,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[9]
+	mi := &file_api_skep_inventory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +862,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *VolumeReport) GetVolumes() []*ReportedVolume {
@@ -731,6 +877,13 @@ func (x *VolumeReport) GetIncomplete() bool {
 		return x.Incomplete
 	}
 	return false
+}
+
+func (x *VolumeReport) GetFiles() []*VolumeFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
 }
 
 func (x *VolumeReport) GetBridgeNetworks() []string {
@@ -778,7 +931,7 @@ type TaskContainer struct {
 
 func (x *TaskContainer) Reset() {
 	*x = TaskContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	mi := &file_api_skep_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -790,7 +943,7 @@ func (x *TaskContainer) String() string {
 func (*TaskContainer) ProtoMessage() {}
 
 func (x *TaskContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[10]
+	mi := &file_api_skep_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -803,7 +956,7 @@ func (x *TaskContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskContainer.ProtoReflect.Descriptor instead.
 func (*TaskContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TaskContainer) GetTaskId() string {
@@ -856,7 +1009,7 @@ type WritableMount struct {
 
 func (x *WritableMount) Reset() {
 	*x = WritableMount{}
-	mi := &file_api_skep_inventory_proto_msgTypes[11]
+	mi := &file_api_skep_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -868,7 +1021,7 @@ func (x *WritableMount) String() string {
 func (*WritableMount) ProtoMessage() {}
 
 func (x *WritableMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[11]
+	mi := &file_api_skep_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -881,7 +1034,7 @@ func (x *WritableMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WritableMount.ProtoReflect.Descriptor instead.
 func (*WritableMount) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WritableMount) GetSource() string {
@@ -923,7 +1076,7 @@ type ComposeFolder struct {
 
 func (x *ComposeFolder) Reset() {
 	*x = ComposeFolder{}
-	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	mi := &file_api_skep_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -935,7 +1088,7 @@ func (x *ComposeFolder) String() string {
 func (*ComposeFolder) ProtoMessage() {}
 
 func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[12]
+	mi := &file_api_skep_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -948,7 +1101,7 @@ func (x *ComposeFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeFolder.ProtoReflect.Descriptor instead.
 func (*ComposeFolder) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ComposeFolder) GetProject() string {
@@ -1015,7 +1168,7 @@ type ReportedVolume struct {
 
 func (x *ReportedVolume) Reset() {
 	*x = ReportedVolume{}
-	mi := &file_api_skep_inventory_proto_msgTypes[13]
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1027,7 +1180,7 @@ func (x *ReportedVolume) String() string {
 func (*ReportedVolume) ProtoMessage() {}
 
 func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[13]
+	mi := &file_api_skep_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1040,7 +1193,7 @@ func (x *ReportedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportedVolume.ProtoReflect.Descriptor instead.
 func (*ReportedVolume) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReportedVolume) GetName() string {
@@ -1112,7 +1265,7 @@ type OutsideContainer struct {
 
 func (x *OutsideContainer) Reset() {
 	*x = OutsideContainer{}
-	mi := &file_api_skep_inventory_proto_msgTypes[14]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1277,7 @@ func (x *OutsideContainer) String() string {
 func (*OutsideContainer) ProtoMessage() {}
 
 func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[14]
+	mi := &file_api_skep_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1290,7 @@ func (x *OutsideContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutsideContainer.ProtoReflect.Descriptor instead.
 func (*OutsideContainer) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *OutsideContainer) GetName() string {
@@ -1182,7 +1335,7 @@ type NodeInventory struct {
 
 func (x *NodeInventory) Reset() {
 	*x = NodeInventory{}
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1194,7 +1347,7 @@ func (x *NodeInventory) String() string {
 func (*NodeInventory) ProtoMessage() {}
 
 func (x *NodeInventory) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_inventory_proto_msgTypes[15]
+	mi := &file_api_skep_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1207,7 +1360,7 @@ func (x *NodeInventory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInventory.ProtoReflect.Descriptor instead.
 func (*NodeInventory) Descriptor() ([]byte, []int) {
-	return file_api_skep_inventory_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NodeInventory) GetNodeId() string {
@@ -1250,6 +1403,76 @@ func (x *NodeInventory) GetReleases() []*VolumeStamp {
 		return x.Releases
 	}
 	return nil
+}
+
+type FolderLayout_Directory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Relative to the volume, which is ".".
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// The permissions and the setgid and sticky bits, as in chmod.
+	Mode          uint32 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid           uint32 `protobuf:"varint,3,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid           uint32 `protobuf:"varint,4,opt,name=gid,proto3" json:"gid,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FolderLayout_Directory) Reset() {
+	*x = FolderLayout_Directory{}
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FolderLayout_Directory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FolderLayout_Directory) ProtoMessage() {}
+
+func (x *FolderLayout_Directory) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_inventory_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FolderLayout_Directory.ProtoReflect.Descriptor instead.
+func (*FolderLayout_Directory) Descriptor() ([]byte, []int) {
+	return file_api_skep_inventory_proto_rawDescGZIP(), []int{10, 0}
+}
+
+func (x *FolderLayout_Directory) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *FolderLayout_Directory) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *FolderLayout_Directory) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *FolderLayout_Directory) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
 }
 
 var File_api_skep_inventory_proto protoreflect.FileDescriptor
@@ -1298,16 +1521,35 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\vVolumeStamp\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
 	"\tvolume_id\x18\x02 \x01(\tR\bvolumeId\x12'\n" +
-	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"}\n" +
+	"\x04mark\x18\x03 \x01(\v2\x13.skep.v1.VolumeMarkR\x04mark\"\xe0\x01\n" +
 	"\x11NodeTakeInventory\x12,\n" +
 	"\x06stamps\x18\x01 \x03(\v2\x14.skep.v1.VolumeStampR\x06stamps\x12\x14\n" +
-	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12$\n" +
-	"\x0eengine_node_id\x18\x03 \x01(\tR\fengineNodeId\"\xb4\x02\n" +
+	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12)\n" +
+	"\x05files\x18\x14 \x03(\v2\x13.skep.v1.VolumeFileR\x05files\x126\n" +
+	"\vnew_folders\x18\x15 \x03(\v2\x15.skep.v1.FolderLayoutR\n" +
+	"newFolders\x12$\n" +
+	"\x0eengine_node_id\x18\x03 \x01(\tR\fengineNodeId\"Y\n" +
+	"\n" +
+	"VolumeFile\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1f\n" +
+	"\vhas_content\x18\x03 \x01(\bR\n" +
+	"hasContent\"\xd8\x01\n" +
+	"\fFolderLayout\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12A\n" +
+	"\vdirectories\x18\x02 \x03(\v2\x1f.skep.v1.FolderLayout.DirectoryR\vdirectories\x12\x14\n" +
+	"\x05stack\x18\x03 \x01(\tR\x05stack\x1aW\n" +
+	"\tDirectory\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
+	"\x03uid\x18\x03 \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\x04 \x01(\rR\x03gid\"\xdf\x02\n" +
 	"\fVolumeReport\x121\n" +
 	"\avolumes\x18\x01 \x03(\v2\x17.skep.v1.ReportedVolumeR\avolumes\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x02 \x01(\bR\n" +
-	"incomplete\x12'\n" +
+	"incomplete\x12)\n" +
+	"\x05files\x18\x14 \x03(\v2\x13.skep.v1.VolumeFileR\x05files\x12'\n" +
 	"\x0fbridge_networks\x18\x03 \x03(\tR\x0ebridgeNetworks\x12?\n" +
 	"\x0fcompose_folders\x18\x04 \x03(\v2\x16.skep.v1.ComposeFolderR\x0ecomposeFolders\x126\n" +
 	"\n" +
@@ -1381,7 +1623,7 @@ func file_api_skep_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_api_skep_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_api_skep_inventory_proto_goTypes = []any{
 	(TaskContainer_State)(0),         // 0: skep.v1.TaskContainer.State
 	(*ListLocalVolumesRequest)(nil),  // 1: skep.v1.ListLocalVolumesRequest
@@ -1393,41 +1635,48 @@ var file_api_skep_inventory_proto_goTypes = []any{
 	(*VolumeMark)(nil),               // 7: skep.v1.VolumeMark
 	(*VolumeStamp)(nil),              // 8: skep.v1.VolumeStamp
 	(*NodeTakeInventory)(nil),        // 9: skep.v1.NodeTakeInventory
-	(*VolumeReport)(nil),             // 10: skep.v1.VolumeReport
-	(*TaskContainer)(nil),            // 11: skep.v1.TaskContainer
-	(*WritableMount)(nil),            // 12: skep.v1.WritableMount
-	(*ComposeFolder)(nil),            // 13: skep.v1.ComposeFolder
-	(*ReportedVolume)(nil),           // 14: skep.v1.ReportedVolume
-	(*OutsideContainer)(nil),         // 15: skep.v1.OutsideContainer
-	(*NodeInventory)(nil),            // 16: skep.v1.NodeInventory
-	(*VolumeClaim)(nil),              // 17: skep.v1.VolumeClaim
-	(*DataSighting)(nil),             // 18: skep.v1.DataSighting
+	(*VolumeFile)(nil),               // 10: skep.v1.VolumeFile
+	(*FolderLayout)(nil),             // 11: skep.v1.FolderLayout
+	(*VolumeReport)(nil),             // 12: skep.v1.VolumeReport
+	(*TaskContainer)(nil),            // 13: skep.v1.TaskContainer
+	(*WritableMount)(nil),            // 14: skep.v1.WritableMount
+	(*ComposeFolder)(nil),            // 15: skep.v1.ComposeFolder
+	(*ReportedVolume)(nil),           // 16: skep.v1.ReportedVolume
+	(*OutsideContainer)(nil),         // 17: skep.v1.OutsideContainer
+	(*NodeInventory)(nil),            // 18: skep.v1.NodeInventory
+	(*FolderLayout_Directory)(nil),   // 19: skep.v1.FolderLayout.Directory
+	(*VolumeClaim)(nil),              // 20: skep.v1.VolumeClaim
+	(*DataSighting)(nil),             // 21: skep.v1.DataSighting
 }
 var file_api_skep_inventory_proto_depIdxs = []int32{
 	3,  // 0: skep.v1.ListLocalVolumesResponse.volumes:type_name -> skep.v1.LocalVolume
-	17, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
+	20, // 1: skep.v1.ConfirmClaimsResponse.confirmed:type_name -> skep.v1.VolumeClaim
 	7,  // 2: skep.v1.VolumeRecord.marks:type_name -> skep.v1.VolumeMark
-	18, // 3: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
+	21, // 3: skep.v1.VolumeMark.last_known:type_name -> skep.v1.DataSighting
 	7,  // 4: skep.v1.VolumeStamp.mark:type_name -> skep.v1.VolumeMark
 	8,  // 5: skep.v1.NodeTakeInventory.stamps:type_name -> skep.v1.VolumeStamp
-	14, // 6: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
-	13, // 7: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
-	11, // 8: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
-	0,  // 9: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
-	12, // 10: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
-	6,  // 11: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
-	15, // 12: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
-	10, // 13: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
-	8,  // 14: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
-	1,  // 15: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
-	4,  // 16: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
-	2,  // 17: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
-	5,  // 18: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
-	17, // [17:19] is the sub-list for method output_type
-	15, // [15:17] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	10, // 6: skep.v1.NodeTakeInventory.files:type_name -> skep.v1.VolumeFile
+	11, // 7: skep.v1.NodeTakeInventory.new_folders:type_name -> skep.v1.FolderLayout
+	19, // 8: skep.v1.FolderLayout.directories:type_name -> skep.v1.FolderLayout.Directory
+	16, // 9: skep.v1.VolumeReport.volumes:type_name -> skep.v1.ReportedVolume
+	10, // 10: skep.v1.VolumeReport.files:type_name -> skep.v1.VolumeFile
+	15, // 11: skep.v1.VolumeReport.compose_folders:type_name -> skep.v1.ComposeFolder
+	13, // 12: skep.v1.VolumeReport.containers:type_name -> skep.v1.TaskContainer
+	0,  // 13: skep.v1.TaskContainer.state:type_name -> skep.v1.TaskContainer.State
+	14, // 14: skep.v1.TaskContainer.mounts:type_name -> skep.v1.WritableMount
+	6,  // 15: skep.v1.ReportedVolume.record:type_name -> skep.v1.VolumeRecord
+	17, // 16: skep.v1.ReportedVolume.outsiders:type_name -> skep.v1.OutsideContainer
+	12, // 17: skep.v1.NodeInventory.report:type_name -> skep.v1.VolumeReport
+	8,  // 18: skep.v1.NodeInventory.releases:type_name -> skep.v1.VolumeStamp
+	1,  // 19: skep.v1.LocalVolumes.ListLocalVolumes:input_type -> skep.v1.ListLocalVolumesRequest
+	4,  // 20: skep.v1.LocalVolumes.ConfirmClaims:input_type -> skep.v1.ConfirmClaimsRequest
+	2,  // 21: skep.v1.LocalVolumes.ListLocalVolumes:output_type -> skep.v1.ListLocalVolumesResponse
+	5,  // 22: skep.v1.LocalVolumes.ConfirmClaims:output_type -> skep.v1.ConfirmClaimsResponse
+	21, // [21:23] is the sub-list for method output_type
+	19, // [19:21] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_inventory_proto_init() }
@@ -1437,14 +1686,14 @@ func file_api_skep_inventory_proto_init() {
 	}
 	file_api_skep_claims_proto_init()
 	file_api_skep_inventory_proto_msgTypes[2].OneofWrappers = []any{}
-	file_api_skep_inventory_proto_msgTypes[13].OneofWrappers = []any{}
+	file_api_skep_inventory_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_inventory_proto_rawDesc), len(file_api_skep_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

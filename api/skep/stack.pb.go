@@ -646,6 +646,10 @@ type StackService struct {
 	AwaitedToComplete bool `protobuf:"varint,3,opt,name=awaited_to_complete,json=awaitedToComplete,proto3" json:"awaited_to_complete,omitempty"`
 	// Kept in the revision, so that a rollback follows the same order.
 	DependsOn []*StackDependency `protobuf:"bytes,20,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`
+	// The sources of the service's bind mounts, requested or deployed, that are folders of a project without files.
+	EmptyFolders []string `protobuf:"bytes,40,rep,name=empty_folders,json=emptyFolders,proto3" json:"empty_folders,omitempty"`
+	// The layouts of the folder volumes that the service mounts. They apply only to a volume that is new.
+	FolderLayouts []*FolderLayout `protobuf:"bytes,41,rep,name=folder_layouts,json=folderLayouts,proto3" json:"folder_layouts,omitempty"`
 	// The TCP ports that a project binds to a loopback address, such as "127.0.0.1:8080:80,[::1]:9000:9000". The
 	// manager decides whether a node serves them, and says so in the warnings of the service.
 	LoopbackPorts string `protobuf:"bytes,30,opt,name=loopback_ports,json=loopbackPorts,proto3" json:"loopback_ports,omitempty"`
@@ -707,6 +711,20 @@ func (x *StackService) GetAwaitedToComplete() bool {
 func (x *StackService) GetDependsOn() []*StackDependency {
 	if x != nil {
 		return x.DependsOn
+	}
+	return nil
+}
+
+func (x *StackService) GetEmptyFolders() []string {
+	if x != nil {
+		return x.EmptyFolders
+	}
+	return nil
+}
+
+func (x *StackService) GetFolderLayouts() []*FolderLayout {
+	if x != nil {
+		return x.FolderLayouts
 	}
 	return nil
 }
@@ -1458,7 +1476,7 @@ var File_api_skep_stack_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
-	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\"\xb9\x01\n" +
+	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x18api/skep/inventory.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\"\xb9\x01\n" +
 	"\x14PreviewUpdateRequest\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x123\n" +
@@ -1501,13 +1519,15 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xe9\x01\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\xcc\x02\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
 	"\x13awaited_to_complete\x18\x03 \x01(\bR\x11awaitedToComplete\x127\n" +
 	"\n" +
-	"depends_on\x18\x14 \x03(\v2\x18.skep.v1.StackDependencyR\tdependsOn\x12%\n" +
+	"depends_on\x18\x14 \x03(\v2\x18.skep.v1.StackDependencyR\tdependsOn\x12#\n" +
+	"\rempty_folders\x18( \x03(\tR\femptyFolders\x12<\n" +
+	"\x0efolder_layouts\x18) \x03(\v2\x15.skep.v1.FolderLayoutR\rfolderLayouts\x12%\n" +
 	"\x0eloopback_ports\x18\x1e \x01(\tR\rloopbackPorts\"e\n" +
 	"\x0fStackDependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
@@ -1636,7 +1656,8 @@ var file_api_skep_stack_proto_goTypes = []any{
 	(*api.SecretSpec)(nil),                 // 22: docker.swarmkit.v1.SecretSpec
 	(*api.ConfigSpec)(nil),                 // 23: docker.swarmkit.v1.ConfigSpec
 	(*durationpb.Duration)(nil),            // 24: google.protobuf.Duration
-	(*api.Service)(nil),                    // 25: docker.swarmkit.v1.Service
+	(*FolderLayout)(nil),                   // 25: skep.v1.FolderLayout
+	(*api.Service)(nil),                    // 26: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
 	19, // 0: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
@@ -1653,27 +1674,28 @@ var file_api_skep_stack_proto_depIdxs = []int32{
 	24, // 11: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
 	19, // 12: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
 	8,  // 13: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	12, // 14: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	11, // 15: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	12, // 16: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	25, // 17: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	18, // 18: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	0,  // 19: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	13, // 20: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	14, // 21: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	14, // 22: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	15, // 23: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	3,  // 24: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	3,  // 25: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	1,  // 26: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	9,  // 27: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	10, // 28: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	2,  // 29: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	27, // [27:30] is the sub-list for method output_type
-	24, // [24:27] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	25, // 14: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
+	12, // 15: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	11, // 16: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	12, // 17: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	26, // 18: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	18, // 19: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	0,  // 20: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	13, // 21: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	14, // 22: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	14, // 23: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	15, // 24: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	3,  // 25: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	3,  // 26: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	1,  // 27: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	9,  // 28: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	10, // 29: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	2,  // 30: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	28, // [28:31] is the sub-list for method output_type
+	25, // [25:28] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -1681,6 +1703,7 @@ func file_api_skep_stack_proto_init() {
 	if File_api_skep_stack_proto != nil {
 		return
 	}
+	file_api_skep_inventory_proto_init()
 	file_api_skep_stack_proto_msgTypes[2].OneofWrappers = []any{
 		(*StackPart_Options)(nil),
 		(*StackPart_Network)(nil),
