@@ -1002,7 +1002,12 @@ type WritableMount struct {
 	// The path in the container.
 	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
 	// The engine has created the volume for this container, as for a VOLUME of its image.
-	Anonymous     bool `protobuf:"varint,3,opt,name=anonymous,proto3" json:"anonymous,omitempty"`
+	Anonymous bool `protobuf:"varint,3,opt,name=anonymous,proto3" json:"anonymous,omitempty"`
+	// For an anonymous volume that swarmd can read: its directory on the node.
+	Directory string `protobuf:"bytes,4,opt,name=directory,proto3" json:"directory,omitempty"`
+	// With directory: the container has written a substantial amount of data to it. It stays set, and is no size, so
+	// that further writes do not change the report.
+	HasData       bool `protobuf:"varint,5,opt,name=has_data,json=hasData,proto3" json:"has_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1054,6 +1059,20 @@ func (x *WritableMount) GetTarget() string {
 func (x *WritableMount) GetAnonymous() bool {
 	if x != nil {
 		return x.Anonymous
+	}
+	return false
+}
+
+func (x *WritableMount) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *WritableMount) GetHasData() bool {
+	if x != nil {
+		return x.HasData
 	}
 	return false
 }
@@ -1568,11 +1587,13 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x06EXITED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
 	"\n" +
-	"\x06PAUSED\x10\x02\"]\n" +
+	"\x06PAUSED\x10\x02\"\x96\x01\n" +
 	"\rWritableMount\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1c\n" +
-	"\tanonymous\x18\x03 \x01(\bR\tanonymous\"\xaa\x01\n" +
+	"\tanonymous\x18\x03 \x01(\bR\tanonymous\x12\x1c\n" +
+	"\tdirectory\x18\x04 \x01(\tR\tdirectory\x12\x19\n" +
+	"\bhas_data\x18\x05 \x01(\bR\ahasData\"\xaa\x01\n" +
 	"\rComposeFolder\x12\x18\n" +
 	"\aproject\x18\x01 \x01(\tR\aproject\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12!\n" +

@@ -650,6 +650,10 @@ type StackService struct {
 	EmptyFolders []string `protobuf:"bytes,40,rep,name=empty_folders,json=emptyFolders,proto3" json:"empty_folders,omitempty"`
 	// The layouts of the folder volumes that the service mounts. They apply only to a volume that is new.
 	FolderLayouts []*FolderLayout `protobuf:"bytes,41,rep,name=folder_layouts,json=folderLayouts,proto3" json:"folder_layouts,omitempty"`
+	// The leader sets this when it receives the stack, so that all steps of a deploy decide alike.
+	MountFacts *MountFacts `protobuf:"bytes,21,opt,name=mount_facts,json=mountFacts,proto3" json:"mount_facts,omitempty"`
+	// The sources of bind mounts that are missing, and that the client creates before it deploys.
+	CreatedFolders []string `protobuf:"bytes,22,rep,name=created_folders,json=createdFolders,proto3" json:"created_folders,omitempty"`
 	// The TCP ports that a project binds to a loopback address, such as "127.0.0.1:8080:80,[::1]:9000:9000". The
 	// manager decides whether a node serves them, and says so in the warnings of the service.
 	LoopbackPorts string `protobuf:"bytes,30,opt,name=loopback_ports,json=loopbackPorts,proto3" json:"loopback_ports,omitempty"`
@@ -725,6 +729,20 @@ func (x *StackService) GetEmptyFolders() []string {
 func (x *StackService) GetFolderLayouts() []*FolderLayout {
 	if x != nil {
 		return x.FolderLayouts
+	}
+	return nil
+}
+
+func (x *StackService) GetMountFacts() *MountFacts {
+	if x != nil {
+		return x.MountFacts
+	}
+	return nil
+}
+
+func (x *StackService) GetCreatedFolders() []string {
+	if x != nil {
+		return x.CreatedFolders
 	}
 	return nil
 }
@@ -1476,7 +1494,7 @@ var File_api_skep_stack_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
-	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x18api/skep/inventory.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\"\xb9\x01\n" +
+	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\"\xb9\x01\n" +
 	"\x14PreviewUpdateRequest\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x123\n" +
@@ -1519,7 +1537,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xcc\x02\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\xab\x03\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -1527,7 +1545,10 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
 	"depends_on\x18\x14 \x03(\v2\x18.skep.v1.StackDependencyR\tdependsOn\x12#\n" +
 	"\rempty_folders\x18( \x03(\tR\femptyFolders\x12<\n" +
-	"\x0efolder_layouts\x18) \x03(\v2\x15.skep.v1.FolderLayoutR\rfolderLayouts\x12%\n" +
+	"\x0efolder_layouts\x18) \x03(\v2\x15.skep.v1.FolderLayoutR\rfolderLayouts\x124\n" +
+	"\vmount_facts\x18\x15 \x01(\v2\x13.skep.v1.MountFactsR\n" +
+	"mountFacts\x12'\n" +
+	"\x0fcreated_folders\x18\x16 \x03(\tR\x0ecreatedFolders\x12%\n" +
 	"\x0eloopback_ports\x18\x1e \x01(\tR\rloopbackPorts\"e\n" +
 	"\x0fStackDependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
@@ -1657,7 +1678,8 @@ var file_api_skep_stack_proto_goTypes = []any{
 	(*api.ConfigSpec)(nil),                 // 23: docker.swarmkit.v1.ConfigSpec
 	(*durationpb.Duration)(nil),            // 24: google.protobuf.Duration
 	(*FolderLayout)(nil),                   // 25: skep.v1.FolderLayout
-	(*api.Service)(nil),                    // 26: docker.swarmkit.v1.Service
+	(*MountFacts)(nil),                     // 26: skep.v1.MountFacts
+	(*api.Service)(nil),                    // 27: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
 	19, // 0: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
@@ -1675,27 +1697,28 @@ var file_api_skep_stack_proto_depIdxs = []int32{
 	19, // 12: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
 	8,  // 13: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
 	25, // 14: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
-	12, // 15: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	11, // 16: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	12, // 17: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	26, // 18: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	18, // 19: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	0,  // 20: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	13, // 21: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	14, // 22: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	14, // 23: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	15, // 24: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	3,  // 25: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	3,  // 26: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	1,  // 27: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	9,  // 28: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	10, // 29: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	2,  // 30: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	28, // [28:31] is the sub-list for method output_type
-	25, // [25:28] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	26, // 15: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
+	12, // 16: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	11, // 17: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	12, // 18: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	27, // 19: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	18, // 20: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	0,  // 21: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	13, // 22: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	14, // 23: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	14, // 24: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	15, // 25: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	3,  // 26: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	3,  // 27: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	1,  // 28: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	9,  // 29: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	10, // 30: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	2,  // 31: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	29, // [29:32] is the sub-list for method output_type
+	26, // [26:29] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -1704,6 +1727,7 @@ func file_api_skep_stack_proto_init() {
 		return
 	}
 	file_api_skep_inventory_proto_init()
+	file_api_skep_mounts_proto_init()
 	file_api_skep_stack_proto_msgTypes[2].OneofWrappers = []any{
 		(*StackPart_Options)(nil),
 		(*StackPart_Network)(nil),

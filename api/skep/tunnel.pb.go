@@ -1353,6 +1353,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_Move
 	//	*ManagerMessage_MoveData
 	//	*ManagerMessage_Backup
+	//	*ManagerMessage_InspectMounts
 	Message isManagerMessage_Message `protobuf_oneof:"message"`
 	// Identifies the user whose share of the node's limits a request counts against. If empty, only the
 	// limits themselves apply.
@@ -1524,6 +1525,15 @@ func (x *ManagerMessage) GetBackup() *NodeBackupRequest {
 	return nil
 }
 
+func (x *ManagerMessage) GetInspectMounts() *NodeInspectMounts {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_InspectMounts); ok {
+			return x.InspectMounts
+		}
+	}
+	return nil
+}
+
 func (x *ManagerMessage) GetAccount() string {
 	if x != nil {
 		return x.Account
@@ -1592,6 +1602,10 @@ type ManagerMessage_Backup struct {
 	Backup *NodeBackupRequest `protobuf:"bytes,19,opt,name=backup,proto3,oneof"`
 }
 
+type ManagerMessage_InspectMounts struct {
+	InspectMounts *NodeInspectMounts `protobuf:"bytes,20,opt,name=inspect_mounts,json=inspectMounts,proto3,oneof"`
+}
+
 func (*ManagerMessage_Input) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Exec) isManagerMessage_Message() {}
@@ -1619,6 +1633,8 @@ func (*ManagerMessage_Move) isManagerMessage_Message() {}
 func (*ManagerMessage_MoveData) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Backup) isManagerMessage_Message() {}
+
+func (*ManagerMessage_InspectMounts) isManagerMessage_Message() {}
 
 type NodeExec struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1848,6 +1864,7 @@ type NodeMessage struct {
 	//	*NodeMessage_MoveData
 	//	*NodeMessage_MoveProgress
 	//	*NodeMessage_Backup
+	//	*NodeMessage_Mounts
 	Message       isNodeMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2016,6 +2033,15 @@ func (x *NodeMessage) GetBackup() *NodeBackupReply {
 	return nil
 }
 
+func (x *NodeMessage) GetMounts() *NodeMounts {
+	if x != nil {
+		if x, ok := x.Message.(*NodeMessage_Mounts); ok {
+			return x.Mounts
+		}
+	}
+	return nil
+}
+
 type isNodeMessage_Message interface {
 	isNodeMessage_Message()
 }
@@ -2079,6 +2105,10 @@ type NodeMessage_Backup struct {
 	Backup *NodeBackupReply `protobuf:"bytes,19,opt,name=backup,proto3,oneof"`
 }
 
+type NodeMessage_Mounts struct {
+	Mounts *NodeMounts `protobuf:"bytes,20,opt,name=mounts,proto3,oneof"`
+}
+
 func (*NodeMessage_Ticket) isNodeMessage_Message() {}
 
 func (*NodeMessage_Failure) isNodeMessage_Message() {}
@@ -2106,6 +2136,8 @@ func (*NodeMessage_MoveData) isNodeMessage_Message() {}
 func (*NodeMessage_MoveProgress) isNodeMessage_Message() {}
 
 func (*NodeMessage_Backup) isNodeMessage_Message() {}
+
+func (*NodeMessage_Mounts) isNodeMessage_Message() {}
 
 // NodeListVolumes asks a swarmd for NodeVolumes.
 type NodeListVolumes struct {
@@ -2347,7 +2379,7 @@ var File_api_skep_tunnel_proto protoreflect.FileDescriptor
 
 const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x18api/skep/inventory.proto\x1a\x1capi/skep/network_check.proto\x1a\x1aapi/skep/volume_move.proto\"I\n" +
+	"\x15api/skep/tunnel.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/engine_disk.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x1capi/skep/network_check.proto\x1a\x1aapi/skep/volume_move.proto\"I\n" +
 	"\fTaskSelector\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1a\n" +
@@ -2442,7 +2474,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x13.skep.v1.InvitationR\n" +
 	"invitation\"\x10\n" +
-	"\x0eInviteResponse\"\x82\x06\n" +
+	"\x0eInviteResponse\"\xc7\x06\n" +
 	"\x0eManagerMessage\x12,\n" +
 	"\x05input\x18\x01 \x01(\v2\x14.skep.v1.TunnelInputH\x00R\x05input\x12'\n" +
 	"\x04exec\x18\x02 \x01(\v2\x11.skep.v1.NodeExecH\x00R\x04exec\x12'\n" +
@@ -2459,7 +2491,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x0etake_inventory\x18\x0e \x01(\v2\x1a.skep.v1.NodeTakeInventoryH\x00R\rtakeInventory\x12.\n" +
 	"\x04move\x18\x10 \x01(\v2\x18.skep.v1.NodeMoveRequestH\x00R\x04move\x12\x1d\n" +
 	"\tmove_data\x18\x11 \x01(\fH\x00R\bmoveData\x124\n" +
-	"\x06backup\x18\x13 \x01(\v2\x1a.skep.v1.NodeBackupRequestH\x00R\x06backup\x12\x18\n" +
+	"\x06backup\x18\x13 \x01(\v2\x1a.skep.v1.NodeBackupRequestH\x00R\x06backup\x12C\n" +
+	"\x0einspect_mounts\x18\x14 \x01(\v2\x1a.skep.v1.NodeInspectMountsH\x00R\rinspectMounts\x12\x18\n" +
 	"\aaccount\x18\x0f \x01(\tR\aaccountB\t\n" +
 	"\amessage\"S\n" +
 	"\bNodeExec\x12\x17\n" +
@@ -2474,7 +2507,7 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x04port\x18\x02 \x01(\rR\x04port\"B\n" +
 	"\vNodeMeasure\x12\x19\n" +
 	"\btask_ids\x18\x01 \x03(\tR\ataskIds\x12\x18\n" +
-	"\amachine\x18\x02 \x01(\bR\amachine\"\x90\x05\n" +
+	"\amachine\x18\x02 \x01(\bR\amachine\"\xbf\x05\n" +
 	"\vNodeMessage\x12\x18\n" +
 	"\x06ticket\x18\x01 \x01(\tH\x00R\x06ticket\x120\n" +
 	"\afailure\x18\x02 \x01(\v2\x14.skep.v1.NodeFailureH\x00R\afailure\x12/\n" +
@@ -2490,7 +2523,8 @@ const file_api_skep_tunnel_proto_rawDesc = "" +
 	"\x04move\x18\x10 \x01(\v2\x16.skep.v1.NodeMoveReplyH\x00R\x04move\x12\x1d\n" +
 	"\tmove_data\x18\x11 \x01(\fH\x00R\bmoveData\x12%\n" +
 	"\rmove_progress\x18\x12 \x01(\x04H\x00R\fmoveProgress\x122\n" +
-	"\x06backup\x18\x13 \x01(\v2\x18.skep.v1.NodeBackupReplyH\x00R\x06backupB\t\n" +
+	"\x06backup\x18\x13 \x01(\v2\x18.skep.v1.NodeBackupReplyH\x00R\x06backup\x12-\n" +
+	"\x06mounts\x18\x14 \x01(\v2\x13.skep.v1.NodeMountsH\x00R\x06mountsB\t\n" +
 	"\amessage\"\x11\n" +
 	"\x0fNodeListVolumes\"'\n" +
 	"\vNodeVolumes\x12\x18\n" +
@@ -2573,12 +2607,14 @@ var file_api_skep_tunnel_proto_goTypes = []any{
 	(*NodeTakeInventory)(nil), // 33: skep.v1.NodeTakeInventory
 	(*NodeMoveRequest)(nil),   // 34: skep.v1.NodeMoveRequest
 	(*NodeBackupRequest)(nil), // 35: skep.v1.NodeBackupRequest
-	(*EngineDisk)(nil),        // 36: skep.v1.EngineDisk
-	(*NodePrune)(nil),         // 37: skep.v1.NodePrune
-	(*NodeProbed)(nil),        // 38: skep.v1.NodeProbed
-	(*VolumeReport)(nil),      // 39: skep.v1.VolumeReport
-	(*NodeMoveReply)(nil),     // 40: skep.v1.NodeMoveReply
-	(*NodeBackupReply)(nil),   // 41: skep.v1.NodeBackupReply
+	(*NodeInspectMounts)(nil), // 36: skep.v1.NodeInspectMounts
+	(*EngineDisk)(nil),        // 37: skep.v1.EngineDisk
+	(*NodePrune)(nil),         // 38: skep.v1.NodePrune
+	(*NodeProbed)(nil),        // 39: skep.v1.NodeProbed
+	(*VolumeReport)(nil),      // 40: skep.v1.VolumeReport
+	(*NodeMoveReply)(nil),     // 41: skep.v1.NodeMoveReply
+	(*NodeBackupReply)(nil),   // 42: skep.v1.NodeBackupReply
+	(*NodeMounts)(nil),        // 43: skep.v1.NodeMounts
 }
 var file_api_skep_tunnel_proto_depIdxs = []int32{
 	0,  // 0: skep.v1.ExecRequest.task:type_name -> skep.v1.TaskSelector
@@ -2606,38 +2642,40 @@ var file_api_skep_tunnel_proto_depIdxs = []int32{
 	33, // 22: skep.v1.ManagerMessage.take_inventory:type_name -> skep.v1.NodeTakeInventory
 	34, // 23: skep.v1.ManagerMessage.move:type_name -> skep.v1.NodeMoveRequest
 	35, // 24: skep.v1.ManagerMessage.backup:type_name -> skep.v1.NodeBackupRequest
-	2,  // 25: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
-	3,  // 26: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
-	29, // 27: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
-	7,  // 28: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
-	9,  // 29: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
-	36, // 30: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
-	37, // 31: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
-	26, // 32: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
-	38, // 33: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
-	28, // 34: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
-	39, // 35: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
-	40, // 36: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
-	41, // 37: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
-	1,  // 38: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
-	5,  // 39: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
-	8,  // 40: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
-	13, // 41: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
-	15, // 42: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
-	17, // 43: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
-	24, // 44: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
-	7,  // 45: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
-	7,  // 46: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
-	9,  // 47: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
-	14, // 48: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
-	16, // 49: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
-	18, // 50: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
-	19, // 51: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
-	45, // [45:52] is the sub-list for method output_type
-	38, // [38:45] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	36, // 25: skep.v1.ManagerMessage.inspect_mounts:type_name -> skep.v1.NodeInspectMounts
+	2,  // 26: skep.v1.NodeExec.command:type_name -> skep.v1.ExecCommand
+	3,  // 27: skep.v1.NodeAttach.streams:type_name -> skep.v1.TaskStreams
+	29, // 28: skep.v1.NodeMessage.failure:type_name -> skep.v1.NodeFailure
+	7,  // 29: skep.v1.NodeMessage.output:type_name -> skep.v1.TunnelOutput
+	9,  // 30: skep.v1.NodeMessage.measured:type_name -> skep.v1.StatsResponse
+	37, // 31: skep.v1.NodeMessage.disk:type_name -> skep.v1.EngineDisk
+	38, // 32: skep.v1.NodeMessage.pruned:type_name -> skep.v1.NodePrune
+	26, // 33: skep.v1.NodeMessage.volumes:type_name -> skep.v1.NodeVolumes
+	39, // 34: skep.v1.NodeMessage.probed:type_name -> skep.v1.NodeProbed
+	28, // 35: skep.v1.NodeMessage.check:type_name -> skep.v1.NodeCheck
+	40, // 36: skep.v1.NodeMessage.inventory:type_name -> skep.v1.VolumeReport
+	41, // 37: skep.v1.NodeMessage.move:type_name -> skep.v1.NodeMoveReply
+	42, // 38: skep.v1.NodeMessage.backup:type_name -> skep.v1.NodeBackupReply
+	43, // 39: skep.v1.NodeMessage.mounts:type_name -> skep.v1.NodeMounts
+	1,  // 40: skep.v1.Tunnel.Exec:input_type -> skep.v1.ExecRequest
+	5,  // 41: skep.v1.Tunnel.Forward:input_type -> skep.v1.ForwardRequest
+	8,  // 42: skep.v1.Tunnel.Stats:input_type -> skep.v1.StatsRequest
+	13, // 43: skep.v1.OneOff.Run:input_type -> skep.v1.RunRequest
+	15, // 44: skep.v1.NodeLink.Listen:input_type -> skep.v1.ListenRequest
+	17, // 45: skep.v1.NodeLink.Invite:input_type -> skep.v1.InviteRequest
+	24, // 46: skep.v1.NodeLink.Attach:input_type -> skep.v1.NodeMessage
+	7,  // 47: skep.v1.Tunnel.Exec:output_type -> skep.v1.TunnelOutput
+	7,  // 48: skep.v1.Tunnel.Forward:output_type -> skep.v1.TunnelOutput
+	9,  // 49: skep.v1.Tunnel.Stats:output_type -> skep.v1.StatsResponse
+	14, // 50: skep.v1.OneOff.Run:output_type -> skep.v1.RunResponse
+	16, // 51: skep.v1.NodeLink.Listen:output_type -> skep.v1.Invitation
+	18, // 52: skep.v1.NodeLink.Invite:output_type -> skep.v1.InviteResponse
+	19, // 53: skep.v1.NodeLink.Attach:output_type -> skep.v1.ManagerMessage
+	47, // [47:54] is the sub-list for method output_type
+	40, // [40:47] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_tunnel_proto_init() }
@@ -2648,6 +2686,7 @@ func file_api_skep_tunnel_proto_init() {
 	file_api_skep_data_backup_proto_init()
 	file_api_skep_engine_disk_proto_init()
 	file_api_skep_inventory_proto_init()
+	file_api_skep_mounts_proto_init()
 	file_api_skep_network_check_proto_init()
 	file_api_skep_volume_move_proto_init()
 	file_api_skep_tunnel_proto_msgTypes[6].OneofWrappers = []any{
@@ -2679,6 +2718,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*ManagerMessage_Move)(nil),
 		(*ManagerMessage_MoveData)(nil),
 		(*ManagerMessage_Backup)(nil),
+		(*ManagerMessage_InspectMounts)(nil),
 	}
 	file_api_skep_tunnel_proto_msgTypes[24].OneofWrappers = []any{
 		(*NodeMessage_Ticket)(nil),
@@ -2695,6 +2735,7 @@ func file_api_skep_tunnel_proto_init() {
 		(*NodeMessage_MoveData)(nil),
 		(*NodeMessage_MoveProgress)(nil),
 		(*NodeMessage_Backup)(nil),
+		(*NodeMessage_Mounts)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
