@@ -53,6 +53,9 @@ With --detach, the command waits only until every service is written. With both
 		if err != nil {
 			return err
 		}
+		if len(plan.Losses) > 0 {
+			return a.refuseLosses(plan)
+		}
 		if err := createFolders(r.Stack); err != nil {
 			return err
 		}

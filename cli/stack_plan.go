@@ -58,6 +58,9 @@ func printPlan(w io.Writer, plan *skep.StackPlan) {
 	line := func(format string, args ...any) { fmt.Fprintln(w, escape.Line(fmt.Sprintf(format, args...))) }
 	actions := map[skep.StackChange_Action]int{}
 	var restarted, started, stopped int
+	for _, loss := range lossLines(plan.Losses) {
+		line("! %s", loss)
+	}
 	shared := sharedNotes(plan)
 	for _, c := range plan.Changes {
 		notes := slices.DeleteFunc(changeNotes(c), func(text string) bool {
@@ -94,6 +97,9 @@ func printPlan(w io.Writer, plan *skep.StackPlan) {
 		if len(c.Unchangeable) > 0 {
 			line("The %s %s will still differ from the files after a deploy.", c.Kind, c.Name)
 		}
+	}
+	if len(plan.Losses) > 0 {
+		line("A deploy would be refused. %s", howToAccept(plan.Losses))
 	}
 }
 

@@ -24,6 +24,7 @@ type stackFlags struct {
 	resolveImage                             string
 	prune, preserveScale, sendLogin, showEnv bool
 	build                                    bool
+	acceptedLosses                           []string
 }
 
 func (f *stackFlags) register(c *cobra.Command) {
@@ -31,6 +32,7 @@ func (f *stackFlags) register(c *cobra.Command) {
 	set := c.Flags()
 	set.BoolVar(&f.build, "build", false, "With --compose, also build the services that name an image; a plan then builds and compares")
 	set.BoolVar(&f.prune, "prune", false, "Remove services that are no longer in the files")
+	set.StringArrayVar(&f.acceptedLosses, "accept-loss", nil, "With --compose, accept the loss that the plan calls `NAME`")
 	set.BoolVar(&f.preserveScale, "preserve-scale", false, "Keep the current replica counts")
 	set.StringVar(&f.resolveImage, "resolve-image", resolveAlways,
 		"`WHEN` to query the registry for image digests: always, required (always, or fail), changed or never")
@@ -108,7 +110,7 @@ func (r *stackRequest) deployedSpecs(ctx context.Context) (map[string]*api.Servi
 func (r *stackRequest) options() *skep.StackOptions {
 	return &skep.StackOptions{
 		Name: r.Name, PreserveScale: r.flags.preserveScale, ShowEnv: r.flags.showEnv,
-		Prune: r.flags.prune, Handover: true, Rollback: r.rollback,
+		Prune: r.flags.prune, Handover: true, Rollback: r.rollback, AcceptedLosses: r.flags.acceptedLosses,
 	}
 }
 

@@ -384,9 +384,11 @@ type StackDeploy struct {
 	Warnings []string       `protobuf:"bytes,21,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The stack is stored in this many resources of kind skep.deploy-files until the deploy ends. Together
 	// they form a DeployFiles message.
-	Pieces        uint32 `protobuf:"varint,22,opt,name=pieces,proto3" json:"pieces,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Pieces uint32 `protobuf:"varint,22,opt,name=pieces,proto3" json:"pieces,omitempty"`
+	// The names of the UnsetVariables of its services.
+	UnsetVariables []string `protobuf:"bytes,23,rep,name=unset_variables,json=unsetVariables,proto3" json:"unset_variables,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StackDeploy) Reset() {
@@ -573,6 +575,13 @@ func (x *StackDeploy) GetPieces() uint32 {
 	return 0
 }
 
+func (x *StackDeploy) GetUnsetVariables() []string {
+	if x != nil {
+		return x.UnsetVariables
+	}
+	return nil
+}
+
 // DeployedService is the part of a deploy that concerns one service.
 type DeployedService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -605,7 +614,9 @@ type DeployedService struct {
 	// It is about to be written.
 	Ready bool `protobuf:"varint,16,opt,name=ready,proto3" json:"ready,omitempty"`
 	// As in ServiceConvergence.
-	Reason        string `protobuf:"bytes,17,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,17,opt,name=reason,proto3" json:"reason,omitempty"`
+	// As in a StackChange.
+	Rerun         bool `protobuf:"varint,18,opt,name=rerun,proto3" json:"rerun,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -757,6 +768,13 @@ func (x *DeployedService) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *DeployedService) GetRerun() bool {
+	if x != nil {
+		return x.Rerun
+	}
+	return false
 }
 
 type DeployFiles struct {
@@ -915,7 +933,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
 	"\bremoving\x18\x03 \x01(\bR\bremoving\"\x16\n" +
-	"\x14CancelDeployResponse\"\xd0\b\n" +
+	"\x14CancelDeployResponse\"\xf9\b\n" +
 	"\vStackDeploy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x129\n" +
@@ -940,7 +958,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\tinherited\x18\x13 \x03(\tR\tinherited\x12.\n" +
 	"\achanges\x18\x14 \x03(\v2\x14.skep.v1.StackChangeR\achanges\x12\x1a\n" +
 	"\bwarnings\x18\x15 \x03(\tR\bwarnings\x12\x16\n" +
-	"\x06pieces\x18\x16 \x01(\rR\x06pieces\x1a;\n" +
+	"\x06pieces\x18\x16 \x01(\rR\x06pieces\x12'\n" +
+	"\x0funset_variables\x18\x17 \x03(\tR\x0eunsetVariables\x1a;\n" +
 	"\rUnprunedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"F\n" +
@@ -961,7 +980,7 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\aREFUSED\x10\x06\x12\r\n" +
 	"\tCANCELLED\x10\a\x12\x0e\n" +
 	"\n" +
-	"SUPERSEDED\x10\b\"\x9b\x04\n" +
+	"SUPERSEDED\x10\b\"\xb1\x04\n" +
 	"\x0fDeployedService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1b.skep.v1.StackChange.ActionR\x06action\x12\x18\n" +
@@ -984,7 +1003,8 @@ const file_api_skep_deploy_proto_rawDesc = "" +
 	"\x04text\x18\x0e \x01(\tR\x04text\x12\x1a\n" +
 	"\bfinished\x18\x0f \x01(\bR\bfinished\x12\x14\n" +
 	"\x05ready\x18\x10 \x01(\bR\x05ready\x12\x16\n" +
-	"\x06reason\x18\x11 \x01(\tR\x06reason\"7\n" +
+	"\x06reason\x18\x11 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05rerun\x18\x12 \x01(\bR\x05rerun\"7\n" +
 	"\vDeployFiles\x12(\n" +
 	"\x05parts\x18\x01 \x03(\v2\x12.skep.v1.StackPartR\x05parts\"\xa6\x02\n" +
 	"\vReturnPoint\x12\x14\n" +

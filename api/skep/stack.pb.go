@@ -10,6 +10,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	api "skep/api"
 	sync "sync"
@@ -87,7 +88,7 @@ func (x StackChange_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StackChange_Action.Descriptor instead.
 func (StackChange_Action) EnumDescriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{11, 0}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{13, 0}
 }
 
 // PreviewUpdateRequest is an UpdateServiceRequest without a version.
@@ -358,7 +359,13 @@ type StackOptions struct {
 	// Apply only: if one of these services lacks its revision, it is listed in the response and left alone.
 	Yielding []string `protobuf:"bytes,25,rep,name=yielding,proto3" json:"yielding,omitempty"`
 	// With prune: remove only the services in revisions, and only while they have that revision.
-	PruneListed   bool `protobuf:"varint,26,opt,name=prune_listed,json=pruneListed,proto3" json:"prune_listed,omitempty"`
+	PruneListed bool `protobuf:"varint,26,opt,name=prune_listed,json=pruneListed,proto3" json:"prune_listed,omitempty"`
+	// The names of the losses that the user accepts. See StackLoss.
+	AcceptedLosses []string `protobuf:"bytes,27,rep,name=accepted_losses,json=acceptedLosses,proto3" json:"accepted_losses,omitempty"`
+	// The services that a project declares under profiles that are not selected. Prune leaves them alone.
+	InactiveServices []string `protobuf:"bytes,28,rep,name=inactive_services,json=inactiveServices,proto3" json:"inactive_services,omitempty"`
+	// Apply only: the completed jobs that run again although their spec is the same.
+	Reruns        []string `protobuf:"bytes,29,rep,name=reruns,proto3" json:"reruns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -491,6 +498,27 @@ func (x *StackOptions) GetPruneListed() bool {
 	return false
 }
 
+func (x *StackOptions) GetAcceptedLosses() []string {
+	if x != nil {
+		return x.AcceptedLosses
+	}
+	return nil
+}
+
+func (x *StackOptions) GetInactiveServices() []string {
+	if x != nil {
+		return x.InactiveServices
+	}
+	return nil
+}
+
+func (x *StackOptions) GetReruns() []string {
+	if x != nil {
+		return x.Reruns
+	}
+	return nil
+}
+
 type DeployOptions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Undo the deploy unless all of its changes work.
@@ -502,7 +530,11 @@ type DeployOptions struct {
 	// The time for which tasks wait out a stop delay does not count towards the timeout.
 	ExemptStopDelays bool `protobuf:"varint,4,opt,name=exempt_stop_delays,json=exemptStopDelays,proto3" json:"exempt_stop_delays,omitempty"`
 	// How long new tasks without a health check must stay up.
-	Stable        *durationpb.Duration `protobuf:"bytes,5,opt,name=stable,proto3" json:"stable,omitempty"`
+	Stable *durationpb.Duration `protobuf:"bytes,5,opt,name=stable,proto3" json:"stable,omitempty"`
+	// The tasks of a new service must also stay up for as long as an update would monitor them.
+	MonitorNewServices bool `protobuf:"varint,6,opt,name=monitor_new_services,json=monitorNewServices,proto3" json:"monitor_new_services,omitempty"`
+	// Hashes of the notes that the client has about the files, so that the next deploy need not repeat them.
+	NoteHashes    []uint64 `protobuf:"fixed64,7,rep,packed,name=note_hashes,json=noteHashes,proto3" json:"note_hashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -568,6 +600,20 @@ func (x *DeployOptions) GetExemptStopDelays() bool {
 func (x *DeployOptions) GetStable() *durationpb.Duration {
 	if x != nil {
 		return x.Stable
+	}
+	return nil
+}
+
+func (x *DeployOptions) GetMonitorNewServices() bool {
+	if x != nil {
+		return x.MonitorNewServices
+	}
+	return false
+}
+
+func (x *DeployOptions) GetNoteHashes() []uint64 {
+	if x != nil {
+		return x.NoteHashes
 	}
 	return nil
 }
@@ -657,8 +703,12 @@ type StackService struct {
 	// The TCP ports that a project binds to a loopback address, such as "127.0.0.1:8080:80,[::1]:9000:9000". The
 	// manager decides whether a node serves them, and says so in the warnings of the service.
 	LoopbackPorts string `protobuf:"bytes,30,opt,name=loopback_ports,json=loopbackPorts,proto3" json:"loopback_ports,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The variables that the service uses without a default, and that are not set.
+	UnsetVariables []*UnsetVariable `protobuf:"bytes,31,rep,name=unset_variables,json=unsetVariables,proto3" json:"unset_variables,omitempty"`
+	// For a job: when a file last changed in the folders of the project that it mounts from a node.
+	FilesChangedAt *timestamppb.Timestamp `protobuf:"bytes,32,opt,name=files_changed_at,json=filesChangedAt,proto3" json:"files_changed_at,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StackService) Reset() {
@@ -754,6 +804,75 @@ func (x *StackService) GetLoopbackPorts() string {
 	return ""
 }
 
+func (x *StackService) GetUnsetVariables() []*UnsetVariable {
+	if x != nil {
+		return x.UnsetVariables
+	}
+	return nil
+}
+
+func (x *StackService) GetFilesChangedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.FilesChangedAt
+	}
+	return nil
+}
+
+// UnsetVariable is a variable that leaves a gap in one field of a service.
+type UnsetVariable struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the variable, or of an optional env_file that is missing.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The path of a FieldChange, or the start of one, such as "environment.TOKEN" or "command".
+	Field         string `protobuf:"bytes,2,opt,name=field,proto3" json:"field,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnsetVariable) Reset() {
+	*x = UnsetVariable{}
+	mi := &file_api_skep_stack_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnsetVariable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnsetVariable) ProtoMessage() {}
+
+func (x *UnsetVariable) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnsetVariable.ProtoReflect.Descriptor instead.
+func (*UnsetVariable) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *UnsetVariable) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UnsetVariable) GetField() string {
+	if x != nil {
+		return x.Field
+	}
+	return ""
+}
+
 // StackDependency is an entry of depends_on.
 type StackDependency struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -767,7 +886,7 @@ type StackDependency struct {
 
 func (x *StackDependency) Reset() {
 	*x = StackDependency{}
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -779,7 +898,7 @@ func (x *StackDependency) String() string {
 func (*StackDependency) ProtoMessage() {}
 
 func (x *StackDependency) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[7]
+	mi := &file_api_skep_stack_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -792,7 +911,7 @@ func (x *StackDependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackDependency.ProtoReflect.Descriptor instead.
 func (*StackDependency) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{7}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StackDependency) GetService() string {
@@ -831,13 +950,18 @@ type StackPlan struct {
 	NeedRoom []string `protobuf:"bytes,20,rep,name=need_room,json=needRoom,proto3" json:"need_room,omitempty"`
 	// The request has loopback_ports, and the manager knows that field.
 	LoopbackDecided bool `protobuf:"varint,30,opt,name=loopback_decided,json=loopbackDecided,proto3" json:"loopback_decided,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// What a project's deploy would take away and the request does not accept. The leader refuses such a
+	// deploy. Accepted losses, and those of a stack file, are warnings of their services instead.
+	Losses []*StackLoss `protobuf:"bytes,31,rep,name=losses,proto3" json:"losses,omitempty"`
+	// The manager knows the field losses.
+	LossesChecked bool `protobuf:"varint,32,opt,name=losses_checked,json=lossesChecked,proto3" json:"losses_checked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackPlan) Reset() {
 	*x = StackPlan{}
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +973,7 @@ func (x *StackPlan) String() string {
 func (*StackPlan) ProtoMessage() {}
 
 func (x *StackPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[8]
+	mi := &file_api_skep_stack_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +986,7 @@ func (x *StackPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackPlan.ProtoReflect.Descriptor instead.
 func (*StackPlan) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{8}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StackPlan) GetStack() string {
@@ -914,6 +1038,83 @@ func (x *StackPlan) GetLoopbackDecided() bool {
 	return false
 }
 
+func (x *StackPlan) GetLosses() []*StackLoss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
+func (x *StackPlan) GetLossesChecked() bool {
+	if x != nil {
+		return x.LossesChecked
+	}
+	return false
+}
+
+// StackLoss is something that a service has now, and that a deploy would take away.
+type StackLoss struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Accepts the loss in StackOptions.accepted_losses. Several services can have a loss of the same name.
+	Name    string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	// What is lost, the likely cause, and how to keep it.
+	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StackLoss) Reset() {
+	*x = StackLoss{}
+	mi := &file_api_skep_stack_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StackLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StackLoss) ProtoMessage() {}
+
+func (x *StackLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_api_skep_stack_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StackLoss.ProtoReflect.Descriptor instead.
+func (*StackLoss) Descriptor() ([]byte, []int) {
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *StackLoss) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *StackLoss) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *StackLoss) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 type ApplyStackResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without effects on tasks.
@@ -941,7 +1142,7 @@ type ApplyStackResponse struct {
 
 func (x *ApplyStackResponse) Reset() {
 	*x = ApplyStackResponse{}
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1154,7 @@ func (x *ApplyStackResponse) String() string {
 func (*ApplyStackResponse) ProtoMessage() {}
 
 func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[9]
+	mi := &file_api_skep_stack_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1167,7 @@ func (x *ApplyStackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyStackResponse.ProtoReflect.Descriptor instead.
 func (*ApplyStackResponse) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{9}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ApplyStackResponse) GetChanges() []*StackChange {
@@ -1037,7 +1238,7 @@ type StackProblem struct {
 
 func (x *StackProblem) Reset() {
 	*x = StackProblem{}
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1250,7 @@ func (x *StackProblem) String() string {
 func (*StackProblem) ProtoMessage() {}
 
 func (x *StackProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[10]
+	mi := &file_api_skep_stack_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1263,7 @@ func (x *StackProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackProblem.ProtoReflect.Descriptor instead.
 func (*StackProblem) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{10}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StackProblem) GetKind() string {
@@ -1106,14 +1307,20 @@ type StackChange struct {
 	// Identifies a service's spec: in a plan the one found, after Apply the one left.
 	Revision string `protobuf:"bytes,11,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The Compose keys in which the object differs from the stack, and which a deployment cannot change.
-	Unchangeable  []string `protobuf:"bytes,30,rep,name=unchangeable,proto3" json:"unchangeable,omitempty"`
+	Unchangeable []string `protobuf:"bytes,30,rep,name=unchangeable,proto3" json:"unchangeable,omitempty"`
+	// Those of the warnings that describe no change for the worse.
+	Neutral []string `protobuf:"bytes,31,rep,name=neutral,proto3" json:"neutral,omitempty"`
+	// Those of the warnings that every deploy of the same files would repeat.
+	Standing []string `protobuf:"bytes,32,rep,name=standing,proto3" json:"standing,omitempty"`
+	// The job has completed with this spec, and runs again.
+	Rerun         bool `protobuf:"varint,33,opt,name=rerun,proto3" json:"rerun,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StackChange) Reset() {
 	*x = StackChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1332,7 @@ func (x *StackChange) String() string {
 func (*StackChange) ProtoMessage() {}
 
 func (x *StackChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[11]
+	mi := &file_api_skep_stack_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1345,7 @@ func (x *StackChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackChange.ProtoReflect.Descriptor instead.
 func (*StackChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{11}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StackChange) GetKind() string {
@@ -1225,6 +1432,27 @@ func (x *StackChange) GetUnchangeable() []string {
 	return nil
 }
 
+func (x *StackChange) GetNeutral() []string {
+	if x != nil {
+		return x.Neutral
+	}
+	return nil
+}
+
+func (x *StackChange) GetStanding() []string {
+	if x != nil {
+		return x.Standing
+	}
+	return nil
+}
+
+func (x *StackChange) GetRerun() bool {
+	if x != nil {
+		return x.Rerun
+	}
+	return false
+}
+
 type FieldChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The Compose key, such as "deploy.replicas".
@@ -1241,7 +1469,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1481,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[12]
+	mi := &file_api_skep_stack_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1494,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{12}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FieldChange) GetPath() string {
@@ -1309,7 +1537,7 @@ type PlannedTask struct {
 
 func (x *PlannedTask) Reset() {
 	*x = PlannedTask{}
-	mi := &file_api_skep_stack_proto_msgTypes[13]
+	mi := &file_api_skep_stack_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1321,7 +1549,7 @@ func (x *PlannedTask) String() string {
 func (*PlannedTask) ProtoMessage() {}
 
 func (x *PlannedTask) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[13]
+	mi := &file_api_skep_stack_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1334,7 +1562,7 @@ func (x *PlannedTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedTask.ProtoReflect.Descriptor instead.
 func (*PlannedTask) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{13}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PlannedTask) GetId() string {
@@ -1369,7 +1597,7 @@ type UnplacedTasks struct {
 
 func (x *UnplacedTasks) Reset() {
 	*x = UnplacedTasks{}
-	mi := &file_api_skep_stack_proto_msgTypes[14]
+	mi := &file_api_skep_stack_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1381,7 +1609,7 @@ func (x *UnplacedTasks) String() string {
 func (*UnplacedTasks) ProtoMessage() {}
 
 func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[14]
+	mi := &file_api_skep_stack_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1394,7 +1622,7 @@ func (x *UnplacedTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnplacedTasks.ProtoReflect.Descriptor instead.
 func (*UnplacedTasks) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{14}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UnplacedTasks) GetCount() uint32 {
@@ -1427,7 +1655,7 @@ type StackSummary struct {
 
 func (x *StackSummary) Reset() {
 	*x = StackSummary{}
-	mi := &file_api_skep_stack_proto_msgTypes[15]
+	mi := &file_api_skep_stack_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1439,7 +1667,7 @@ func (x *StackSummary) String() string {
 func (*StackSummary) ProtoMessage() {}
 
 func (x *StackSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_api_skep_stack_proto_msgTypes[15]
+	mi := &file_api_skep_stack_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1452,7 +1680,7 @@ func (x *StackSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackSummary.ProtoReflect.Descriptor instead.
 func (*StackSummary) Descriptor() ([]byte, []int) {
-	return file_api_skep_stack_proto_rawDescGZIP(), []int{15}
+	return file_api_skep_stack_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StackSummary) GetName() string {
@@ -1494,7 +1722,7 @@ var File_api_skep_stack_proto protoreflect.FileDescriptor
 
 const file_api_skep_stack_proto_rawDesc = "" +
 	"\n" +
-	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\"\xb9\x01\n" +
+	"\x14api/skep/stack.proto\x12\askep.v1\x1a\x11api/control.proto\x1a\x11api/objects.proto\x1a\x10api/plugin.proto\x1a\x18api/skep/inventory.proto\x1a\x15api/skep/mounts.proto\x1a\x0fapi/specs.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb9\x01\n" +
 	"\x14PreviewUpdateRequest\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x123\n" +
@@ -1508,7 +1736,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06secret\x18\x03 \x01(\v2\x1e.docker.swarmkit.v1.SecretSpecH\x00R\x06secret\x128\n" +
 	"\x06config\x18\x04 \x01(\v2\x1e.docker.swarmkit.v1.ConfigSpecH\x00R\x06config\x121\n" +
 	"\aservice\x18\x05 \x01(\v2\x15.skep.v1.StackServiceH\x00R\aserviceB\x06\n" +
-	"\x04part\"\xa6\x04\n" +
+	"\x04part\"\x94\x05\n" +
 	"\fStackOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05prune\x18\x02 \x01(\bR\x05prune\x12%\n" +
@@ -1524,20 +1752,26 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\x06record\x18\x17 \x01(\v2\x14.skep.v1.StackRecordR\x06record\x12.\n" +
 	"\x06deploy\x18\x18 \x01(\v2\x16.skep.v1.DeployOptionsR\x06deploy\x12\x1a\n" +
 	"\byielding\x18\x19 \x03(\tR\byielding\x12!\n" +
-	"\fprune_listed\x18\x1a \x01(\bR\vpruneListed\x1a<\n" +
+	"\fprune_listed\x18\x1a \x01(\bR\vpruneListed\x12'\n" +
+	"\x0faccepted_losses\x18\x1b \x03(\tR\x0eacceptedLosses\x12+\n" +
+	"\x11inactive_services\x18\x1c \x03(\tR\x10inactiveServices\x12\x16\n" +
+	"\x06reruns\x18\x1d \x03(\tR\x06reruns\x1a<\n" +
 	"\x0eRevisionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd5\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x02\n" +
 	"\rDeployOptions\x12\x16\n" +
 	"\x06atomic\x18\x01 \x01(\bR\x06atomic\x12\x16\n" +
 	"\x06detach\x18\x02 \x01(\bR\x06detach\x123\n" +
 	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12,\n" +
 	"\x12exempt_stop_delays\x18\x04 \x01(\bR\x10exemptStopDelays\x121\n" +
-	"\x06stable\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06stable\"S\n" +
+	"\x06stable\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06stable\x120\n" +
+	"\x14monitor_new_services\x18\x06 \x01(\bR\x12monitorNewServices\x12\x1f\n" +
+	"\vnote_hashes\x18\a \x03(\x06R\n" +
+	"noteHashes\"S\n" +
 	"\vStackRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1a\n" +
-	"\brestores\x18\x03 \x01(\x04R\brestores\"\xab\x03\n" +
+	"\brestores\x18\x03 \x01(\x04R\brestores\"\xb2\x04\n" +
 	"\fStackService\x123\n" +
 	"\x04spec\x18\x01 \x01(\v2\x1f.docker.swarmkit.v1.ServiceSpecR\x04spec\x12\x14\n" +
 	"\x05stage\x18\x02 \x01(\rR\x05stage\x12.\n" +
@@ -1549,11 +1783,16 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\vmount_facts\x18\x15 \x01(\v2\x13.skep.v1.MountFactsR\n" +
 	"mountFacts\x12'\n" +
 	"\x0fcreated_folders\x18\x16 \x03(\tR\x0ecreatedFolders\x12%\n" +
-	"\x0eloopback_ports\x18\x1e \x01(\tR\rloopbackPorts\"e\n" +
+	"\x0eloopback_ports\x18\x1e \x01(\tR\rloopbackPorts\x12?\n" +
+	"\x0funset_variables\x18\x1f \x03(\v2\x16.skep.v1.UnsetVariableR\x0eunsetVariables\x12D\n" +
+	"\x10files_changed_at\x18  \x01(\v2\x1a.google.protobuf.TimestampR\x0efilesChangedAt\"9\n" +
+	"\rUnsetVariable\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05field\x18\x02 \x01(\tR\x05field\"e\n" +
 	"\x0fStackDependency\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\tR\tcondition\x12\x1a\n" +
-	"\boptional\x18\x03 \x01(\bR\boptional\"\x95\x02\n" +
+	"\boptional\x18\x03 \x01(\bR\boptional\"\xe8\x02\n" +
 	"\tStackPlan\x12\x14\n" +
 	"\x05stack\x18\x01 \x01(\tR\x05stack\x12\x1d\n" +
 	"\achanged\x18\x02 \x01(\bH\x00R\achanged\x88\x01\x01\x12.\n" +
@@ -1561,9 +1800,15 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\bproblems\x18\x04 \x03(\v2\x15.skep.v1.StackProblemR\bproblems\x12\x1c\n" +
 	"\ttruncated\x18\x05 \x01(\bR\ttruncated\x12\x1b\n" +
 	"\tneed_room\x18\x14 \x03(\tR\bneedRoom\x12)\n" +
-	"\x10loopback_decided\x18\x1e \x01(\bR\x0floopbackDecidedB\n" +
+	"\x10loopback_decided\x18\x1e \x01(\bR\x0floopbackDecided\x12*\n" +
+	"\x06losses\x18\x1f \x03(\v2\x12.skep.v1.StackLossR\x06losses\x12%\n" +
+	"\x0elosses_checked\x18  \x01(\bR\rlossesCheckedB\n" +
 	"\n" +
-	"\b_changed\"\x99\x03\n" +
+	"\b_changed\"S\n" +
+	"\tStackLoss\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\"\x99\x03\n" +
 	"\x12ApplyStackResponse\x12.\n" +
 	"\achanges\x18\x01 \x03(\v2\x14.skep.v1.StackChangeR\achanges\x127\n" +
 	"\bservices\x18\x02 \x03(\v2\x1b.docker.swarmkit.v1.ServiceR\bservices\x12B\n" +
@@ -1580,7 +1825,7 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\fStackProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"\xa7\x04\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\"\xf3\x04\n" +
 	"\vStackChange\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x123\n" +
@@ -1594,7 +1839,10 @@ const file_api_skep_stack_proto_rawDesc = "" +
 	"\bwarnings\x18\n" +
 	" \x03(\tR\bwarnings\x12\x1a\n" +
 	"\brevision\x18\v \x01(\tR\brevision\x12\"\n" +
-	"\funchangeable\x18\x1e \x03(\tR\funchangeable\"g\n" +
+	"\funchangeable\x18\x1e \x03(\tR\funchangeable\x12\x18\n" +
+	"\aneutral\x18\x1f \x03(\tR\aneutral\x12\x1a\n" +
+	"\bstanding\x18  \x03(\tR\bstanding\x12\x14\n" +
+	"\x05rerun\x18! \x01(\bR\x05rerun\"g\n" +
 	"\x06Action\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\b\n" +
 	"\x04NONE\x10\x01\x12\n" +
@@ -1650,7 +1898,7 @@ func file_api_skep_stack_proto_rawDescGZIP() []byte {
 }
 
 var file_api_skep_stack_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_api_skep_stack_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_api_skep_stack_proto_goTypes = []any{
 	(StackChange_Action)(0),                // 0: skep.v1.StackChange.Action
 	(*PreviewUpdateRequest)(nil),           // 1: skep.v1.PreviewUpdateRequest
@@ -1660,65 +1908,71 @@ var file_api_skep_stack_proto_goTypes = []any{
 	(*DeployOptions)(nil),                  // 5: skep.v1.DeployOptions
 	(*StackRecord)(nil),                    // 6: skep.v1.StackRecord
 	(*StackService)(nil),                   // 7: skep.v1.StackService
-	(*StackDependency)(nil),                // 8: skep.v1.StackDependency
-	(*StackPlan)(nil),                      // 9: skep.v1.StackPlan
-	(*ApplyStackResponse)(nil),             // 10: skep.v1.ApplyStackResponse
-	(*StackProblem)(nil),                   // 11: skep.v1.StackProblem
-	(*StackChange)(nil),                    // 12: skep.v1.StackChange
-	(*FieldChange)(nil),                    // 13: skep.v1.FieldChange
-	(*PlannedTask)(nil),                    // 14: skep.v1.PlannedTask
-	(*UnplacedTasks)(nil),                  // 15: skep.v1.UnplacedTasks
-	(*StackSummary)(nil),                   // 16: skep.v1.StackSummary
-	nil,                                    // 17: skep.v1.StackOptions.RevisionsEntry
-	nil,                                    // 18: skep.v1.ApplyStackResponse.WaitingEntry
-	(*api.ServiceSpec)(nil),                // 19: docker.swarmkit.v1.ServiceSpec
-	(api.UpdateServiceRequest_Rollback)(0), // 20: docker.swarmkit.v1.UpdateServiceRequest.Rollback
-	(*api.NetworkSpec)(nil),                // 21: docker.swarmkit.v1.NetworkSpec
-	(*api.SecretSpec)(nil),                 // 22: docker.swarmkit.v1.SecretSpec
-	(*api.ConfigSpec)(nil),                 // 23: docker.swarmkit.v1.ConfigSpec
-	(*durationpb.Duration)(nil),            // 24: google.protobuf.Duration
-	(*FolderLayout)(nil),                   // 25: skep.v1.FolderLayout
-	(*MountFacts)(nil),                     // 26: skep.v1.MountFacts
-	(*api.Service)(nil),                    // 27: docker.swarmkit.v1.Service
+	(*UnsetVariable)(nil),                  // 8: skep.v1.UnsetVariable
+	(*StackDependency)(nil),                // 9: skep.v1.StackDependency
+	(*StackPlan)(nil),                      // 10: skep.v1.StackPlan
+	(*StackLoss)(nil),                      // 11: skep.v1.StackLoss
+	(*ApplyStackResponse)(nil),             // 12: skep.v1.ApplyStackResponse
+	(*StackProblem)(nil),                   // 13: skep.v1.StackProblem
+	(*StackChange)(nil),                    // 14: skep.v1.StackChange
+	(*FieldChange)(nil),                    // 15: skep.v1.FieldChange
+	(*PlannedTask)(nil),                    // 16: skep.v1.PlannedTask
+	(*UnplacedTasks)(nil),                  // 17: skep.v1.UnplacedTasks
+	(*StackSummary)(nil),                   // 18: skep.v1.StackSummary
+	nil,                                    // 19: skep.v1.StackOptions.RevisionsEntry
+	nil,                                    // 20: skep.v1.ApplyStackResponse.WaitingEntry
+	(*api.ServiceSpec)(nil),                // 21: docker.swarmkit.v1.ServiceSpec
+	(api.UpdateServiceRequest_Rollback)(0), // 22: docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	(*api.NetworkSpec)(nil),                // 23: docker.swarmkit.v1.NetworkSpec
+	(*api.SecretSpec)(nil),                 // 24: docker.swarmkit.v1.SecretSpec
+	(*api.ConfigSpec)(nil),                 // 25: docker.swarmkit.v1.ConfigSpec
+	(*durationpb.Duration)(nil),            // 26: google.protobuf.Duration
+	(*FolderLayout)(nil),                   // 27: skep.v1.FolderLayout
+	(*MountFacts)(nil),                     // 28: skep.v1.MountFacts
+	(*timestamppb.Timestamp)(nil),          // 29: google.protobuf.Timestamp
+	(*api.Service)(nil),                    // 30: docker.swarmkit.v1.Service
 }
 var file_api_skep_stack_proto_depIdxs = []int32{
-	19, // 0: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	20, // 1: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
+	21, // 0: skep.v1.PreviewUpdateRequest.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	22, // 1: skep.v1.PreviewUpdateRequest.rollback:type_name -> docker.swarmkit.v1.UpdateServiceRequest.Rollback
 	4,  // 2: skep.v1.StackPart.options:type_name -> skep.v1.StackOptions
-	21, // 3: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
-	22, // 4: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
-	23, // 5: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
+	23, // 3: skep.v1.StackPart.network:type_name -> docker.swarmkit.v1.NetworkSpec
+	24, // 4: skep.v1.StackPart.secret:type_name -> docker.swarmkit.v1.SecretSpec
+	25, // 5: skep.v1.StackPart.config:type_name -> docker.swarmkit.v1.ConfigSpec
 	7,  // 6: skep.v1.StackPart.service:type_name -> skep.v1.StackService
-	17, // 7: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
+	19, // 7: skep.v1.StackOptions.revisions:type_name -> skep.v1.StackOptions.RevisionsEntry
 	6,  // 8: skep.v1.StackOptions.record:type_name -> skep.v1.StackRecord
 	5,  // 9: skep.v1.StackOptions.deploy:type_name -> skep.v1.DeployOptions
-	24, // 10: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
-	24, // 11: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
-	19, // 12: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
-	8,  // 13: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
-	25, // 14: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
-	26, // 15: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
-	12, // 16: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
-	11, // 17: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
-	12, // 18: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
-	27, // 19: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
-	18, // 20: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
-	0,  // 21: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
-	13, // 22: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
-	14, // 23: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
-	14, // 24: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
-	15, // 25: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
-	3,  // 26: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
-	3,  // 27: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
-	1,  // 28: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
-	9,  // 29: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
-	10, // 30: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
-	2,  // 31: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
-	29, // [29:32] is the sub-list for method output_type
-	26, // [26:29] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	26, // 10: skep.v1.DeployOptions.timeout:type_name -> google.protobuf.Duration
+	26, // 11: skep.v1.DeployOptions.stable:type_name -> google.protobuf.Duration
+	21, // 12: skep.v1.StackService.spec:type_name -> docker.swarmkit.v1.ServiceSpec
+	9,  // 13: skep.v1.StackService.depends_on:type_name -> skep.v1.StackDependency
+	27, // 14: skep.v1.StackService.folder_layouts:type_name -> skep.v1.FolderLayout
+	28, // 15: skep.v1.StackService.mount_facts:type_name -> skep.v1.MountFacts
+	8,  // 16: skep.v1.StackService.unset_variables:type_name -> skep.v1.UnsetVariable
+	29, // 17: skep.v1.StackService.files_changed_at:type_name -> google.protobuf.Timestamp
+	14, // 18: skep.v1.StackPlan.changes:type_name -> skep.v1.StackChange
+	13, // 19: skep.v1.StackPlan.problems:type_name -> skep.v1.StackProblem
+	11, // 20: skep.v1.StackPlan.losses:type_name -> skep.v1.StackLoss
+	14, // 21: skep.v1.ApplyStackResponse.changes:type_name -> skep.v1.StackChange
+	30, // 22: skep.v1.ApplyStackResponse.services:type_name -> docker.swarmkit.v1.Service
+	20, // 23: skep.v1.ApplyStackResponse.waiting:type_name -> skep.v1.ApplyStackResponse.WaitingEntry
+	0,  // 24: skep.v1.StackChange.action:type_name -> skep.v1.StackChange.Action
+	15, // 25: skep.v1.StackChange.fields:type_name -> skep.v1.FieldChange
+	16, // 26: skep.v1.StackChange.replaced:type_name -> skep.v1.PlannedTask
+	16, // 27: skep.v1.StackChange.stopped:type_name -> skep.v1.PlannedTask
+	17, // 28: skep.v1.StackChange.unplaced:type_name -> skep.v1.UnplacedTasks
+	3,  // 29: skep.v1.Stacks.Plan:input_type -> skep.v1.StackPart
+	3,  // 30: skep.v1.Stacks.Apply:input_type -> skep.v1.StackPart
+	1,  // 31: skep.v1.Previews.PreviewUpdate:input_type -> skep.v1.PreviewUpdateRequest
+	10, // 32: skep.v1.Stacks.Plan:output_type -> skep.v1.StackPlan
+	12, // 33: skep.v1.Stacks.Apply:output_type -> skep.v1.ApplyStackResponse
+	2,  // 34: skep.v1.Previews.PreviewUpdate:output_type -> skep.v1.PreviewUpdateResponse
+	32, // [32:35] is the sub-list for method output_type
+	29, // [29:32] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_api_skep_stack_proto_init() }
@@ -1735,16 +1989,16 @@ func file_api_skep_stack_proto_init() {
 		(*StackPart_Config)(nil),
 		(*StackPart_Service)(nil),
 	}
-	file_api_skep_stack_proto_msgTypes[8].OneofWrappers = []any{}
 	file_api_skep_stack_proto_msgTypes[9].OneofWrappers = []any{}
-	file_api_skep_stack_proto_msgTypes[12].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[11].OneofWrappers = []any{}
+	file_api_skep_stack_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_skep_stack_proto_rawDesc), len(file_api_skep_stack_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -87,8 +87,9 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 			c.Warnings = append(c.Warnings, note)
 		}
 	}
+	p.Plan.Losses = d.reviewLosses()
 	differs := func(c *skep.StackChange) bool { return isChange(c) || len(c.Unchangeable) > 0 }
-	p.Plan.Changed = new(slices.ContainsFunc(d.Changes, differs))
+	p.Plan.Changed = new(slices.ContainsFunc(d.Changes, differs) || len(p.Plan.Losses) > 0)
 	p.Plan.Changes, p.Plan.Truncated = d.Changes, sim.Truncated
 	return p, nil
 }

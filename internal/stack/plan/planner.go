@@ -42,6 +42,7 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	if err != nil {
 		return nil, err
 	}
+	p.Plan.LossesChecked = true
 	p.Plan.LoopbackDecided = slices.ContainsFunc(r.Services, func(s *skep.StackService) bool { return s.LoopbackPorts != "" })
 	for _, c := range p.Plan.Changes {
 		if service := p.services[c.Name]; service != nil && c.Kind == store.KindService.String() {
@@ -86,12 +87,15 @@ func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, e
 	return early, nil
 }
 
-// PredictValid is Predict with the first problem of the stack as an error.
+// PredictValid is Predict with the first problem of the stack, or its losses, as an error.
 func (s *Planner) PredictValid(ctx context.Context, r *apply.Request) (*Prediction, error) {
 	p, err := s.Predict(ctx, r)
 	if err == nil && len(p.Plan.Problems) > 0 {
 		first := p.Plan.Problems[0]
 		return nil, model.Errorf(model.Invalid, "%s %.80s: %s", first.Kind, first.Name, first.Message)
+	}
+	if err == nil && len(p.Plan.Losses) > 0 {
+		return nil, refusal(p.Plan.Losses)
 	}
 	return p, err
 }

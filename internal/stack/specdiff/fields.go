@@ -28,6 +28,9 @@ import (
 // It is built by reflection, so that a field added to a spec cannot escape the comparison.
 type Fields map[string]string
 
+// Unset is the text of an environment variable that has no value.
+const Unset = "(unset)"
+
 // withoutBoilerplate drops the fields of a new object that say nothing about it.
 func withoutBoilerplate(f Fields) Fields {
 	for _, path := range []string{"deploy.name", "deploy.labels." + model.StackLabel, "deploy.labels.com.docker.stack.image", "labels." + model.StackLabel} {
@@ -105,7 +108,7 @@ func ServiceFields(s *store.Snapshot, spec *api.ServiceSpec) Fields {
 	if c := task.ContainerSpec; c != nil {
 		for _, variable := range c.Env {
 			name, value, assigned := strings.Cut(variable, "=")
-			f.set("environment."+name, map[bool]string{true: quote(value), false: "(unset)"}[assigned])
+			f.set("environment."+name, map[bool]string{true: quote(value), false: Unset}[assigned])
 		}
 		c.Env = nil
 		for _, r := range c.Secrets {

@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api/skep"
+	"skep/internal/text/escape"
+)
+
+// lossLines returns one line for each loss, with the services that it concerns.
+func lossLines(losses []*skep.StackLoss) []string {
+	var notes []objectNote
+	for _, l := range losses {
+		notes = append(notes, objectNote{"service", l.Service, l.Message})
+	}
+	return noteLines(groupNotes(notes))
+}
+
+// howToAccept names the flags that accept all losses.
+func howToAccept(losses []*skep.StackLoss) string {
+	var flags []string
+	for _, l := range losses {
+		if flag := "--accept-loss " + escape.Argument(l.Name); !slices.Contains(flags, flag) {
+			flags = append(flags, flag)
+		}
+	}
+	return "To deploy anyway, add " + strings.Join(flags, " ")
+}
+
+// refuseLosses returns the error of a deploy that the leader would refuse.
+func (a *app) refuseLosses(plan *skep.StackPlan) error {
+	if a.format == "json" {
+		if err := a.printPlanJSON(plan); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%s\nNothing was changed. %s", strings.Join(lossLines(plan.Losses), "\n"), howToAccept(plan.Losses))
+}

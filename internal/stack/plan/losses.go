@@ -1,0 +1,67 @@
+package plan
+
+import (
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/text/escape"
+	"skep/model"
+	"skep/store"
+)
+
+// loss is something that a service has now, and that the deployment would take away.
+type loss struct {
+	// name is the argument of --accept-loss. It must be specific, so that it does not accept a later loss.
+	name string
+	// text follows "service NAME: ". It says what is lost, the likely cause, and how to keep it.
+	text string
+}
+
+// lossesOf returns the findings of all checks for one service. old is nil if the service is new.
+func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.Service) []loss {
+	return slices.Concat(
+		d.lostValues(declared, old, written),
+	)
+}
+
+// reviewLosses returns the losses that refuse the deployment, and adds the others to the warnings of their services.
+// A rollback or an undo has none.
+func (d *dryDeployment) reviewLosses() []*skep.StackLoss {
+	if d.Options.Rollback {
+		return nil
+	}
+	changes := serviceChanges(d.Changes)
+	var refusing []*skep.StackLoss
+	for _, declared := range d.Services {
+		name := declared.Spec.Annotations.Name
+		old, _ := d.sim.Before.Services.Named(name)
+		for _, l := range d.lossesOf(declared, old, d.written[name]) {
+			if state.FromCompose(declared.Spec) && !slices.Contains(d.Options.AcceptedLosses, l.name) {
+				refusing = append(refusing, &skep.StackLoss{Name: l.name, Service: name, Message: l.text})
+			} else {
+				changes[name].Warnings = append(changes[name].Warnings, l.text)
+			}
+		}
+	}
+	return refusing
+}
+
+// serviceChanges returns the changes to services by name.
+func serviceChanges(changes []*skep.StackChange) map[string]*skep.StackChange {
+	byName := map[string]*skep.StackChange{}
+	for _, c := range changes {
+		if c.Kind == store.KindService.String() {
+			byName[c.Name] = c
+		}
+	}
+	return byName
+}
+
+// refusal returns the error for a client that deploys despite the losses of its plan, or does not know that field.
+func refusal(losses []*skep.StackLoss) error {
+	first := losses[0]
+	return model.Errorf(model.Invalid, "service %.80s: %s; to deploy anyway, add --accept-loss %s, which needs a swarmctl later than 0.4",
+		first.Service, first.Message, escape.Argument(first.Name))
+}
