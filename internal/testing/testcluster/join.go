@@ -37,10 +37,11 @@ func (c *Cluster) JoinWorker(name string) *Machine {
 	return m
 }
 
-// Managers initializes a swarm with n managers named m1, m2, …
+// Managers initializes a swarm with n managers named m1, m2, …, and waits until they are ready for tasks.
 func (c *Cluster) Managers(n int) {
 	c.t.Helper()
 	c.Found("m1")
+	c.AwaitReady("m1")
 	for i := 2; i <= n; i++ {
 		c.JoinManager("m" + strconv.Itoa(i))
 	}
