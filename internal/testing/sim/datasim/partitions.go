@@ -25,7 +25,9 @@ func partitionEvents() []event {
 		{"stop slowly", 10, func(w *world, m *machine, _ string) { m.stopsSlowly = w.rand.IntN(5) > 0 }},
 		{"drain and activate", 3, func(w *world, m *machine, _ string) {
 			if _, member := w.Store.Read().Nodes.Get(m.id); member {
-				w.draw("node %s availability=drain\nsettle\nnode %[1]s availability=active", m.id)
+				w.draw("node %s availability=drain", m.id)
+				w.settle()
+				w.draw("node %s availability=active", m.id)
 			}
 		}},
 		{"wait a day", 1, func(w *world, _ *machine, _ string) { w.Wait(25 * time.Hour) }},
