@@ -1347,9 +1347,12 @@ type NodeInventory struct {
 	Requested uint64 `protobuf:"varint,4,opt,name=requested,proto3" json:"requested,omitempty"`
 	Answered  uint64 `protobuf:"varint,5,opt,name=answered,proto3" json:"answered,omitempty"`
 	// The releases that the node has yet to write.
-	Releases      []*VolumeStamp `protobuf:"bytes,6,rep,name=releases,proto3" json:"releases,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Releases []*VolumeStamp `protobuf:"bytes,6,rep,name=releases,proto3" json:"releases,omitempty"`
+	// The report was requested before the node had any claim of this generation or a higher one, so it cannot
+	// contradict such a claim. Release 0.4.0 leaves it 0, which says nothing.
+	UnknownGeneration uint64 `protobuf:"varint,7,opt,name=unknown_generation,json=unknownGeneration,proto3" json:"unknown_generation,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *NodeInventory) Reset() {
@@ -1422,6 +1425,13 @@ func (x *NodeInventory) GetReleases() []*VolumeStamp {
 		return x.Releases
 	}
 	return nil
+}
+
+func (x *NodeInventory) GetUnknownGeneration() uint64 {
+	if x != nil {
+		return x.UnknownGeneration
+	}
+	return 0
 }
 
 type FolderLayout_Directory struct {
@@ -1617,14 +1627,15 @@ const file_api_skep_inventory_proto_rawDesc = "" +
 	"\x10OutsideContainer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
 	"\x0fcompose_project\x18\x02 \x01(\tR\x0ecomposeProject\x12\x16\n" +
-	"\x06writes\x18\x03 \x01(\bR\x06writes\"\xd9\x01\n" +
+	"\x06writes\x18\x03 \x01(\bR\x06writes\"\x88\x02\n" +
 	"\rNodeInventory\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12-\n" +
 	"\x06report\x18\x02 \x01(\v2\x15.skep.v1.VolumeReportR\x06report\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\x1c\n" +
 	"\trequested\x18\x04 \x01(\x04R\trequested\x12\x1a\n" +
 	"\banswered\x18\x05 \x01(\x04R\banswered\x120\n" +
-	"\breleases\x18\x06 \x03(\v2\x14.skep.v1.VolumeStampR\breleases2\xe5\x01\n" +
+	"\breleases\x18\x06 \x03(\v2\x14.skep.v1.VolumeStampR\breleases\x12-\n" +
+	"\x12unknown_generation\x18\a \x01(\x04R\x11unknownGeneration2\xe5\x01\n" +
 	"\fLocalVolumes\x12n\n" +
 	"\x10ListLocalVolumes\x12 .skep.v1.ListLocalVolumesRequest\x1a!.skep.v1.ListLocalVolumesResponse\"\x15ʮ\xee\x98\x02\x0f\n" +
 	"\rswarm-manager\x12e\n" +

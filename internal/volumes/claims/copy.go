@@ -75,6 +75,9 @@ func (x *Index) observe(s *store.Snapshot, c Copy) evidence {
 		e.replaced = createdAgain(v, claim)
 		e.reported = x.Reports(c.Node) && (claim.Seen || v.Defined)
 	}
+	if (e.missing || e.replaced) && x.reportPrecedes(c) {
+		return evidence{doubted: e.doubted} // a move or a restore has brought the volume since
+	}
 	if serviceRemoved && (e.missing || e.replaced) {
 		e.deletedOnPurpose = claim.Discarded || !e.doubted
 	}
@@ -82,6 +85,12 @@ func (x *Index) observe(s *store.Snapshot, c Copy) evidence {
 	e.leftForLater = mark.GetLeftFor() != "" && mark.Generation >= generation(claim)
 	e.twin = claim.Recovered && x.twin(s, c) != nil
 	return e
+}
+
+// reportPrecedes reports whether the latest report of the node of c was requested before the slot came to that copy.
+func (x *Index) reportPrecedes(c Copy) bool {
+	unknown := x.Inventory(c.NodeID()).GetUnknownGeneration()
+	return unknown != 0 && generation(c.Claim) >= unknown && !c.rejoined()
 }
 
 // createdAgain reports whether the readable volume v is another one than c names.

@@ -29,7 +29,7 @@ func (x *Index) Confirmed(s *store.Snapshot, latest *Index, r *skep.ConfirmClaim
 				c.Claim.Hostname, ReleaseCommand(s, c.Claim))
 		}
 		next := x.movedTo(s, c.Claim, c.Node, now)
-		if latest.CopyOf(s, next).State.Contradicted() {
+		if latest.Gone(Copy{Claim: next, Node: c.Node}) {
 			return Writes{}, model.Errorf(model.Precondition,
 				"node %s has no volume %s: restore it first, or start without the data with '%s'",
 				next.Hostname, next.Volume, ReleaseCommand(s, c.Claim))

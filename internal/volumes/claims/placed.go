@@ -34,13 +34,22 @@ func (x *Index) SlotChanged(s *store.Snapshot, serviceID string, slot uint64, no
 			written := slices.ContainsFunc(u.put, func(c *skep.VolumeClaim) bool { return c.Source == m.Source })
 			decides := !decided[m.Source] || !written && x.replacesData(s, svc, t, m)
 			// A task on a lost node claims nothing, so that an operator can release its claim.
-			if decides && !model.NodeLost(n) && x.mayClaim(s, svc, t, m) {
+			if decides && !model.NodeLost(n) && x.mayClaim(s, svc, t, m) && !x.awaitsMarks(s, svc, t, m) {
 				x.claim(s, svc, t, m, now, &u)
 			}
 			decided[m.Source] = true
 		}
 	}
 	return u
+}
+
+// awaitsMarks reports whether the slot of t has no claim to m, and a node that has yet to report may have its current
+// copy. A restored swarm has tasks that ended long ago, and a new claim for one of them would outrank that copy.
+func (x *Index) awaitsMarks(s *store.Snapshot, svc *api.Service, t *api.Task, m Mount) bool {
+	if isBind(m.Source) || x.own(svc, t, m) != nil || x.startsOrRuns(s, t, m) {
+		return false
+	}
+	return len(x.Unheard(s)) > 0
 }
 
 // replacesData reports whether t is about to be prepared on the node that has lost the data of its slot. That

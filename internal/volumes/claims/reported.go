@@ -28,12 +28,14 @@ type Request struct {
 	claims    []*skep.VolumeClaim
 	releases  []*skep.VolumeStamp
 	requested uint64
+	// unknownGeneration is above the generations of claims.
+	unknownGeneration uint64
 }
 
 // Request returns the request that brings the records on n up to date, and answers the tasks that wait for it.
 func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 	stored := x.Inventory(n.GetId())
-	r := Request{NodeID: n.GetId(), releases: stored.GetReleases(), requested: stored.GetRequested()}
+	r := Request{NodeID: n.GetId(), releases: stored.GetReleases(), requested: stored.GetRequested(), unknownGeneration: 1}
 	r.Stamps = append(unsigned(stored.GetReport()), r.releases...)
 	for _, c := range x.all() {
 		if isBind(c.Source) || x.nodeOf(s, c) != n {
@@ -47,6 +49,7 @@ func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 		svc, _ := s.Services.Named(c.Service)
 		asked.ServiceId = svc.GetId()
 		r.Stamps, r.claims = append(r.Stamps, stamp), append(r.claims, asked)
+		r.unknownGeneration = max(r.unknownGeneration, generation(c)+1)
 	}
 	for _, v := range stored.GetReport().GetVolumes() {
 		for _, m := range v.GetRecord().GetMarks() {
@@ -77,6 +80,7 @@ func (r Request) Record(tx *store.Tx, report *skep.VolumeReport) error {
 	before := NewIndex(tx.Snapshot)
 	report = swarmOf(tx.Snapshot).own(report)
 	err := editInventory(tx, r.NodeID, func(i *skep.NodeInventory) {
+		i.UnknownGeneration = r.unknownGeneration
 		i.Report, i.Error, i.Answered = report, "", max(i.Answered, min(r.requested, i.Requested))
 		i.Releases = slices.DeleteFunc(i.Releases, func(pending *skep.VolumeStamp) bool {
 			sent := slices.ContainsFunc(r.releases, func(o *skep.VolumeStamp) bool { return proto.Equal(o, pending) })

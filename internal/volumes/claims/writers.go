@@ -49,10 +49,6 @@ func (x *Index) EarlierWriter(s *store.Snapshot, n *api.Node, t *api.Task) *Task
 			}
 		}
 	}
-	return x.reportedEarlierWriter(s, n, t)
-}
-
-func (x *Index) reportedEarlierWriter(s *store.Snapshot, n *api.Node, t *api.Task) *TaskWriter {
 	for _, m := range guarded(s, t) {
 		for _, w := range x.writersByReport(n, m) {
 			if o, known := s.Tasks.Get(w.TaskID); !known || precedes(s, o, t) {
@@ -82,7 +78,7 @@ func guarded(s *store.Snapshot, t *api.Task) []Mount {
 }
 
 // EarlierWriterAnywhere is [Index.EarlierWriter] for a task that may go to any node. It looks on the nodes on which
-// other tasks of the slot have yet to end, and in all reports.
+// other tasks of the slot have yet to end, and on all paired ones.
 func (x *Index) EarlierWriterAnywhere(s *store.Snapshot, t *api.Task) *TaskWriter {
 	for _, o := range slices.SortedFunc(s.TasksInSlot(t.GetServiceId(), t.GetSlot()), model.ByCreation) {
 		if !occupiesNode(o) {
@@ -93,8 +89,8 @@ func (x *Index) EarlierWriterAnywhere(s *store.Snapshot, t *api.Task) *TaskWrite
 			return w
 		}
 	}
-	for _, n := range x.reportingNodes(s) {
-		if w := x.reportedEarlierWriter(s, n, t); w != nil {
+	for _, m := range Paired(s) {
+		if w := x.EarlierWriter(s, m.Engine, t); w != nil {
 			return w
 		}
 	}

@@ -20,10 +20,16 @@ func TestSeedsWithPartitions(t *testing.T) {
 	}
 }
 
-func TestPreparedTaskWaitsIfReportsEndInARestoredSwarm(t *testing.T) {
+func TestPartitionSeedsThatFoundFaults(t *testing.T) {
 	t.Parallel()
-	if err := RunWithPartitions(7001123, 150); err != nil {
-		t.Error(err)
+	for name, seed := range map[string]uint64{
+		"a prepared task waits if the reports end in a restored swarm": 7001123,
+		"a task without a claim waits for that of a removed service":   8000882,
+		"a task from a backup claims nothing before the nodes report":  8000464,
+	} {
+		if err := RunWithPartitions(seed, 150); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
 
