@@ -155,8 +155,8 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 		coverage.Title(name), strings.Join(choices, "; "))
 }
 
-// mixesReplicas reports whether a replica has left its own data for an item that another replica uses too, or whether
-// the claims of two replicas name different data that has backups.
+// mixesReplicas reports whether a replica has left its own data for an item that another replica uses or has used,
+// or whether the claims of two replicas name different data that has backups.
 func (p *planner) mixesReplicas(item *coverage.Item) bool {
 	saved := slices.DeleteFunc(slices.Clone(item.Claims), func(c *skep.VolumeClaim) bool {
 		return len(p.series(item.Name, claims.DataID(c))) == 0
@@ -170,8 +170,14 @@ func (p *planner) mixesReplicas(item *coverage.Item) bool {
 		}
 	}
 	left := slices.DeleteFunc(slices.Clone(p.claims), func(c *skep.VolumeClaim) bool { return !item.Replaces(c) })
+	users := slices.Clone(item.Claims)
+	for _, c := range p.claims {
+		if claims.StateOf(c).Abandoned() && claims.DataID(c) == item.Id {
+			users = append(users, c)
+		}
+	}
 	for _, record := range left {
-		for _, c := range item.Claims {
+		for _, c := range users {
 			leftTheSame := slices.ContainsFunc(left, func(o *skep.VolumeClaim) bool {
 				return o.Service == c.Service && o.Slot == c.Slot && claims.DataID(o) == claims.DataID(record)
 			})

@@ -45,6 +45,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"a restored swarm asks about data that it does not know":       7001946,
 		"a clone keeps its identity when the original is lost":         8000914,
 		"an older report does not contradict a restored volume":        9001247,
+		"data that another replica has left is no default":             10001194,
 		"a slot asks new nodes before it follows a job":                1879,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
