@@ -143,10 +143,21 @@ func (r *stackRemoval) removed(kind, name string, err error) error {
 
 func (r *stackRemoval) removeServices(ctx context.Context) error {
 	services, err := stackServices(ctx, r.control, r.name)
-	return cmp.Or(err, removeAll(r, "service", services, func(id string) error {
+	if err != nil {
+		return err
+	}
+	keptVolumes, err := r.keptVolumeLines(ctx, services)
+	if err != nil {
+		return err
+	}
+	err = removeAll(r, "service", services, func(id string) error {
 		_, err := r.control.RemoveService(ctx, &api.RemoveServiceRequest{ServiceId: id})
 		return err
-	}))
+	})
+	for _, line := range keptVolumes {
+		fmt.Fprintln(r.Out, line)
+	}
+	return err
 }
 
 func (r *stackRemoval) removeSecrets(ctx context.Context) error {

@@ -140,6 +140,11 @@ func (r *stackRequest) parts() []sourcedPart {
 		name := s.Spec.Annotations.Name
 		service := &skep.StackService{Spec: s.Spec, Stage: stages[name], AwaitedToComplete: awaited[name]}
 		service.LoopbackPorts = state.FormatLoopbackPorts(s.Loopback)
+		for _, p := range s.LocalPaths {
+			if p.Missing {
+				service.CreatedFolders = append(service.CreatedFolders, p.Path)
+			}
+		}
 		for _, d := range s.DependsOn {
 			dependency := &skep.StackDependency{Service: d.Service, Condition: string(d.Condition), Optional: d.Optional}
 			service.DependsOn = append(service.DependsOn, dependency)

@@ -109,7 +109,7 @@ func (m *Manager) newServices(external *ca.External) services {
 	return services{
 		images:   images,
 		network:  network,
-		stacks:   m.newStacks(reports),
+		stacks:   m.newStacks(reports, registries, images),
 		notify:   notifications,
 		logins:   registries,
 		rejected: rejected,

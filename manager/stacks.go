@@ -3,22 +3,27 @@ package manager
 import (
 	"context"
 	"errors"
+	"log/slog"
 
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access/guard"
+	"skep/internal/docker/logins"
 	"skep/internal/feature"
+	"skep/internal/images/imageserver"
 	"skep/internal/observe/logstream"
 	"skep/internal/stack"
+	"skep/internal/stack/inspect"
 	"skep/internal/stack/leader"
 	"skep/internal/stack/plan"
+	"skep/internal/state"
 	"skep/internal/volumes/inventory"
 	"skep/internal/workload/converge"
 	"skep/store"
 )
 
 // newStacks returns the Stacks service, with the leader component that runs its deploys.
-func (m *Manager) newStacks(reports *inventory.Server) *stack.Server {
+func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server, images *imageserver.Server) *stack.Server {
 	planner := &plan.Planner{
 		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current,
 		Control: func(over *store.Store) api.ControlServer { return m.services.control.WithStore(over) },
@@ -33,7 +38,20 @@ func (m *Manager) newStacks(reports *inventory.Server) *stack.Server {
 		Tasks:        m.taskReader,
 		Log:          m.cfg.Log,
 	})
-	return &stack.Server{Planner: planner, Leader: deploys}
+	inspector := &inspect.Inspector{
+		Store: m.store, Ask: reports.Ask,
+		Read: func(ctx context.Context, c *api.ContainerSpec, mounted []string) *skep.ImageVolumes {
+			if state.IsShipped(c.Image) {
+				return images.Volumes(c.Image, mounted)
+			}
+			volumes, err := registries.ImageVolumes(ctx, c, mounted)
+			if err != nil {
+				m.cfg.Log.DebugContext(ctx, "failed to read the volumes of an image", slog.Any("error", err))
+			}
+			return volumes
+		},
+	}
+	return &stack.Server{Planner: planner, Leader: deploys, Inspect: inspector.Inspect}
 }
 
 func (m *Manager) taskReader(ctx context.Context) converge.Reader {

@@ -339,6 +339,14 @@ var courses = map[problem.Kind]course{
 		}, "two containers of one replica of service db write to volume data on node a", "task old still runs", "'docker stop db.1.old'"},
 		end: func(w *world) { w.writers("db.1.t1", "db.2.other") },
 	},
+	problem.AnonymousData: {
+		start: step{func(w *world) {
+			w.startDatabase()
+			w.anonymous(true)
+		}, "a task of service db on node a keeps data in an anonymous volume at /var/db", "the next update or crash empties it",
+			`'swarmctl service update --mount-add "type=volume,source=db.{{.Task.Slot}}.var.db,target=/var/db" db'`},
+		end: func(w *world) { w.anonymous(false) },
+	},
 
 	problem.LoginHelperFailing: {
 		start: step{refused(logins.Refusal{Scope: "ghcr.io", HelperError: errors.New("not installed")}),

@@ -32,6 +32,7 @@ func Evaluate(f Facts) *skep.ClusterHealthResponse {
 	h.checkImages()
 	h.checkLocalData()
 	h.checkWriters()
+	h.checkAnonymousData()
 	h.checkBackups()
 	h.checkSchedules()
 	h.checkVersions()

@@ -136,6 +136,15 @@ func (w *world) writers(names ...string) {
 	w.Do(w.t, func(tx *store.Tx) error { return claims.Request{NodeID: "a"}.Record(tx, report) })
 }
 
+// anonymous records a report of node a in which task t1 has an anonymous volume.
+func (w *world) anonymous(hasData bool) {
+	m := &skep.WritableMount{Source: "abc", Target: "/var/db", Anonymous: true, Directory: "/volumes/abc/_data", HasData: hasData}
+	report := &skep.VolumeReport{Volumes: []*skep.ReportedVolume{{Name: "data"}}, Containers: []*skep.TaskContainer{
+		{TaskId: "t1", Name: "db.1.t1", State: skep.TaskContainer_RUNNING, Mounts: []*skep.WritableMount{m}},
+	}}
+	w.Do(w.t, func(tx *store.Tx) error { return claims.Request{NodeID: "a"}.Record(tx, report) })
+}
+
 func (w *world) certificate(id string, left time.Duration) {
 	w.editNode(id, func(n *api.Node) { n.Certificate = &api.Certificate{Certificate: certificate(w.t, left)} })
 }

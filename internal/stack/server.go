@@ -14,11 +14,13 @@ import (
 	"skep/internal/stack/plan"
 )
 
-// Server serves Stacks. Both fields are required.
+// Server serves Stacks. Planner and Leader are required.
 type Server struct {
 	skep.UnimplementedStacksServer
 	Planner *plan.Planner
 	Leader  *leader.Leader
+	// Inspect, if set, gives services their MountFacts.
+	Inspect func(context.Context, []*skep.StackService)
 }
 
 // History returns the StackHistory service.
@@ -58,10 +60,15 @@ func (s *Server) receive(ctx context.Context, recv func() (*skep.StackPart, erro
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(r.Services, func(service *skep.StackService) bool { return service.LoopbackPorts != "" }) {
-		return r, nil
+	if slices.ContainsFunc(r.Services, func(service *skep.StackService) bool { return service.LoopbackPorts != "" }) {
+		if err := pairserver.Await(ctx, s.Planner.Store, s.Planner.Now); err != nil {
+			return nil, err
+		}
 	}
-	return r, pairserver.Await(ctx, s.Planner.Store, s.Planner.Now)
+	if s.Inspect != nil && !r.Options.Rollback {
+		s.Inspect(ctx, r.Services)
+	}
+	return r, ctx.Err()
 }
 
 func (s *Server) apply(ctx context.Context, r *apply.Request) (*skep.ApplyStackResponse, error) {

@@ -117,10 +117,21 @@ func (c *collector) addData(data *claims.Data) {
 		svc, _ := c.s.Services.Named(claimed.Claim.Service)
 		if !path.IsAbs(claimed.Claim.Volume) {
 			c.addVolume(data.ID, svc, claimed)
+		} else if c.neverAskedFor(data.ID, svc, claimed.Claim) {
+			continue
 		} else if i := c.addFolder(data.ID, svc, claimed.Claim); i != nil {
 			i.Claims = append(i.Claims, claimed.Claim)
 		}
 	}
+}
+
+// neverAskedFor reports whether a claim is to a folder that has no backup, and that its service no longer keeps as data.
+// No label is left that could list or exempt it. svc may be nil.
+func (c *collector) neverAskedFor(id string, svc *api.Service, claim *skep.VolumeClaim) bool {
+	_, hasList := state.BackupPaths(labelsOf(svc))
+	tracked := claims.Mounts(svc, &api.Task{ServiceId: svc.GetId(), Slot: claim.Slot, Spec: svc.GetSpec().GetTask()})
+	isData := slices.ContainsFunc(tracked, func(m claims.Mount) bool { return m.Source == claim.Source })
+	return !hasList && !isData && Result(c.s, id).SavedAt == nil
 }
 
 // addVolume adds a claimed volume. svc may be nil.

@@ -39,6 +39,9 @@ type Disk struct {
 
 	oomKilled sync.Map // the IDs of the task containers in which the kernel has killed a process for memory
 
+	anonymous  anonymousVolumes
+	imageFiles sync.Map // whether an imagePath has files
+
 	pruning atomic.Bool
 	low     sync.Map // the paths whose disk is low
 	// imageDirs is containerd's last answer. A low disk must not seem to recover while containerd is slow.

@@ -41,7 +41,9 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	}
 	var named []inventory.Volume
 	byName := map[string]*skep.ReportedVolume{}
+	mountpoints := map[string]string{}
 	for _, v := range list.Items {
+		mountpoints[v.Name] = v.Mountpoint
 		stamped := func(s *skep.VolumeStamp) bool { return s.Volume == v.Name }
 		if !anonymousName.MatchString(v.Name) || slices.ContainsFunc(request.GetStamps(), stamped) {
 			byName[v.Name] = &skep.ReportedVolume{Name: v.Name, Defined: volumes.Defined(v.Driver, v.Options)}
@@ -55,6 +57,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 		return nil, fmt.Errorf("its engine failed to list the containers: %w", err)
 	}
 	addUsers(byName, running)
+	d.anonymous.describe(tasks, running, mountpoints)
 	if request.GetSizes() {
 		usage, err := engine.DiskUsage(ctx, client.DiskUsageOptions{Volumes: true, Verbose: true})
 		if err != nil {

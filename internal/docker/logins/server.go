@@ -168,17 +168,27 @@ func (m *Server) ResolveImage(ctx context.Context, r *skep.ResolveImageRequest) 
 		return nil, model.Errorf(model.Precondition, "no login is stored for %s", name.Name())
 	}
 	var found *skep.ResolveImageResponse
-	login, given := registry.ParseLogin(r.RegistryAuth)
-	if given || stored == nil {
+	err = m.withLogins(ctx, r.RegistryAuth, stored, func(login registry.Login) (err error) {
 		found, err = m.client.Resolve(ctx, name, login, r.KnownDigest)
-	}
-	if stored != nil && (!given || model.KindOf(err) == model.Denied) {
-		if login, err = m.credentials(ctx, stored); !login.Empty() {
-			found, err = m.client.Resolve(ctx, name, login, r.KnownDigest)
-		}
-	}
+		return err
+	})
 	if err != nil {
 		found = &skep.ResolveImageResponse{Error: err.Error(), Unreachable: registry.Unreachable(err)}
 	}
 	return found, nil
+}
+
+// withLogins calls request with the encoded login, and with the stored one if that is empty or refused. stored may be nil.
+func (m *Server) withLogins(ctx context.Context, encoded string, stored *skep.StoredRegistryLogin, request func(registry.Login) error,
+) (err error) {
+	login, given := registry.ParseLogin(encoded)
+	if given || stored == nil {
+		err = request(login)
+	}
+	if stored != nil && (!given || model.KindOf(err) == model.Denied) {
+		if login, err = m.credentials(ctx, stored); !login.Empty() {
+			err = request(login)
+		}
+	}
+	return err
 }

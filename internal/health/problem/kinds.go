@@ -56,6 +56,7 @@ const (
 	DataUnconfirmed
 	OutsideWriter
 	TwoWriters
+	AnonymousData
 
 	NoBackups
 	BackupsSuspended
@@ -258,6 +259,10 @@ var declarations = [kindCount]declaration{
 		remedy: "list them with 'swarmctl volume ls'",
 	},
 	TwoWriters: {name: "two-writers", severity: critical, remedy: "list them with 'swarmctl volume ls'"},
+	AnonymousData: {
+		name: "anonymous-data", severity: warning,
+		remedy: "give those paths named volumes; this report then shows the next ones",
+	},
 
 	NoBackups: {
 		name: "no-backups", severity: note,

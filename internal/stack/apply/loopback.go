@@ -17,6 +17,7 @@ import (
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
@@ -147,6 +148,8 @@ func dataNodes(s *store.Snapshot, spec *api.ServiceSpec) []string {
 	var own, shared, reported []string
 	for _, c := range claims.List(s) {
 		switch {
+		case claims.StateOf(c).Places() && c.Service == spec.Annotations.Name && unnamed.IsClaim(c): // spec lacks its mount
+			own = append(own, index.CopyOf(s, c).NodeID())
 		case !claims.StateOf(c).Places() || !object.MountsSource(mounts, c.Volume):
 		case c.Service == spec.Annotations.Name:
 			own = append(own, index.CopyOf(s, c).NodeID())

@@ -21,13 +21,13 @@ type Request struct {
 	files    []object.File
 	Services []*skep.StackService
 	declared map[object.Key]bool
-	// serviceLabels holds the requested labels by the name of the service.
-	serviceLabels map[string]map[string]string
+	// byName holds the Services by name.
+	byName map[string]*skep.StackService
 }
 
 // NewRequest returns a stack without objects.
 func NewRequest(options *skep.StackOptions) *Request {
-	return &Request{Options: options, declared: map[object.Key]bool{}, serviceLabels: map[string]map[string]string{}}
+	return &Request{Options: options, declared: map[object.Key]bool{}, byName: map[string]*skep.StackService{}}
 }
 
 // RequestOf returns the stack that consists of parts.
@@ -93,7 +93,7 @@ func (r *Request) Add(part *skep.StackPart) error {
 	case *skep.StackPart_Service:
 		kind, annotations = store.KindService, p.Service.GetSpec().GetAnnotations()
 		r.Services = append(r.Services, p.Service)
-		r.serviceLabels[annotations.GetName()] = annotations.GetLabels()
+		r.byName[annotations.GetName()] = p.Service
 	default:
 		return model.Errorf(model.Invalid, "unexpected part of a stack: send a network, secret, config or service after the options")
 	}
@@ -119,6 +119,9 @@ func (r *Request) Specs() []*api.ServiceSpec {
 	}
 	return specs
 }
+
+// FactsOf returns what the leader has found out about the mounts of a service, or nil.
+func (r *Request) FactsOf(service string) *skep.MountFacts { return r.byName[service].GetMountFacts() }
 
 // Declares reports whether the stack has an object.
 func (r *Request) Declares(kind store.Kind, name string) bool {

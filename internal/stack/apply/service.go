@@ -96,7 +96,11 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		return nil, nil, err
 	}
 	sortPorts(spec)
+	d.keepImageVolumes(s, old, spec)
 	d.supplyStartPeriod(s, old, spec)
+	dataNotes := d.addImageVolumes(s, old, spec)
+	dataNotes = append(dataNotes, d.holdUnnamedData(s, old, spec)...)
+	dataNotes = append(dataNotes, d.avoidNodesWithoutPaths(s, old, spec)...)
 	change := &skep.StackChange{Kind: store.KindService.String(), Name: name, Action: skep.StackChange_CREATE, Warnings: model.ServiceWarnings(spec)}
 	if old != nil {
 		change.Fields = d.merge(s, old.GetSpec(), spec)
@@ -111,6 +115,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		change.Fields = specdiff.NewService(s, spec)
 	}
 	change.Warnings = append(change.Warnings, d.modeWarnings(old, spec)...)
+	change.Warnings, change.Neutral = append(change.Warnings, dataNotes...), append(change.Neutral, dataNotes...)
 	specdiff.Hide(change.Fields, d.confidentialValues(s, spec, old.GetSpec()), d.Options.ShowEnv)
 	if expected, ok := d.Options.Revisions[name]; ok && expected != d.Revision(old) && !d.outlivesRollback(old) {
 		if old == nil || len(change.Fields) > 0 {
@@ -226,7 +231,7 @@ func (d *Deployment) Revision(service *api.Service) string {
 	if d.Options.PreserveScale && spec.GetReplicated() != nil {
 		delete(set, "deploy.replicas")
 	}
-	declared := d.serviceLabels[spec.GetAnnotations().GetName()]
+	declared := d.byName[spec.GetAnnotations().GetName()].GetSpec().GetAnnotations().GetLabels()
 	for key := range spec.GetAnnotations().GetLabels() {
 		if _, ok := declared[key]; !ok {
 			delete(set, "deploy.labels."+key)

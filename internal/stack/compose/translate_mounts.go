@@ -64,8 +64,8 @@ func (s serviceTranslator) translateMounts() {
 			s.dropUnsupported(s.key+".volumes", "a swarm cannot mount an image")
 			continue
 		case v.Type == spec.VolumeTypeVolume && v.Source == "":
-			s.note("volumes", "the anonymous volume at %.200s is empty in every new task; name it to keep its data",
-				v.Target)
+			s.note("volumes", "the anonymous volume at %.200s is empty in every new task, unless the plan keeps it as a "+
+				"volume of the image; name it to keep its data", v.Target)
 		case v.Type == spec.VolumeTypeVolume:
 			s.useVolume(v.Source)
 		}

@@ -149,7 +149,17 @@ func (l *Leader) running(stack string) ([]*run, error) {
 // deploys reports whether r writes the same stack as a request, and has met no failure that it could retry.
 func (r *run) deploys(other *apply.Request) bool {
 	return r.record.Outcome == skep.StackDeploy_PENDING && r.record.Undoes == "" && proto.Equal(r.request.Options, other.Options) &&
-		slices.EqualFunc(r.request.Parts, other.Parts, func(a, b *skep.StackPart) bool { return proto.Equal(a, b) })
+		slices.EqualFunc(r.request.Parts, other.Parts, samePart)
+}
+
+// samePart ignores the facts about a service's mounts, which its deploy can change.
+func samePart(a, b *skep.StackPart) bool {
+	if a.GetService() == nil || b.GetService() == nil {
+		return proto.Equal(a, b)
+	}
+	x, y := proto.CloneOf(a.GetService()), proto.CloneOf(b.GetService())
+	x.MountFacts, x.CreatedFolders = y.MountFacts, y.CreatedFolders
+	return proto.Equal(x, y)
 }
 
 // overlaps reports whether a request has a say in a service that r writes, even if it would leave that as it is.

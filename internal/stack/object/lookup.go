@@ -37,6 +37,16 @@ func Live(t *api.Task) bool {
 	return model.Wanted(t.GetDesiredState()) && !model.Terminal(t.GetStatus().GetState())
 }
 
+// RunningTasks returns the tasks of v that run and are meant to. v may be nil.
+func RunningTasks(s *store.Snapshot, v *api.Service) []*api.Task {
+	if v == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Collect(s.TasksOf(v.Id)), func(t *api.Task) bool {
+		return !Live(t) || t.GetStatus().GetState() != api.TaskState_RUNNING
+	})
+}
+
 // Convergence returns how far the tasks of v are from its spec.
 func Convergence(s *store.Snapshot, v *api.Service) *skep.ServiceConvergence {
 	return orchestrator.Convergence(v, s.TasksOf(v.Id), s.Nodes)

@@ -77,6 +77,8 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 			c.Revision = d.Revision(old)
 			if old != nil || d.written[c.Name] != nil { // a rollback creates no job
 				sim.describe(c, old, d.written[c.Name])
+				c.Warnings = append(c.Warnings, sim.missingPathWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
+				c.Warnings = append(c.Warnings, sim.unmountedVolumeWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
 			}
 		}
 	}

@@ -30,6 +30,14 @@ func newSimulation(from *store.Snapshot, now time.Time) *simulation {
 	return &simulation{Run: dryrun.New(from, now)}
 }
 
+// index returns the claims and reports from before the simulation.
+func (s *simulation) index() *claims.Index {
+	if s.reports == nil {
+		s.reports = claims.NewIndex(s.Before)
+	}
+	return s.reports
+}
+
 // describe adds the effects on a service's tasks to its change. old is nil for a new service, and
 // written for a removed one.
 func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
@@ -66,6 +74,7 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
 	}
 	c.Started = uint32(len(started))
 	c.Warnings = append(c.Warnings, s.dataWarnings(service)...)
+	c.Warnings = append(c.Warnings, s.anonymousWarnings(old, written)...)
 	c.Warnings = append(c.Warnings, s.pullWarnings(service)...)
 	c.Warnings = append(c.Warnings, s.portWarnings(old, written, replaced)...)
 	for _, f := range c.Fields {

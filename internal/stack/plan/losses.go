@@ -23,6 +23,8 @@ type loss struct {
 func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.Service) []loss {
 	return slices.Concat(
 		d.lostValues(declared, old, written),
+		d.sim.lostAnonymousData(old, written),
+		d.sim.exchangedVolumes(old, written),
 	)
 }
 

@@ -69,7 +69,9 @@ type Prediction struct {
 // Predict prunes as late as possible, but early enough for tasks that need the room.
 func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, error) {
 	before, err := s.stateFor(ctx, r.Specs()...)
-	if err == nil && s.WithReports != nil && lacksNetwork(r, before) { // a node may have it as a bridge
+	mayHaveBridge := err == nil && lacksNetwork(r, before)
+	mayHaveData := err == nil && !slices.ContainsFunc(r.Specs(), hasData) && slices.ContainsFunc(r.Services, mayHaveUnnamedData)
+	if s.WithReports != nil && (mayHaveBridge || mayHaveData) {
 		before, err = s.WithReports(ctx)
 	}
 	if err != nil {

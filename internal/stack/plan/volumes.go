@@ -21,14 +21,15 @@ import (
 // stateFor returns the state from which a simulation of specs starts. It asks the nodes only if a spec has a volume,
 // or a folder of its project.
 func (s *Planner) stateFor(ctx context.Context, specs ...*api.ServiceSpec) (*store.Snapshot, error) {
-	hasData := func(spec *api.ServiceSpec) bool {
-		hasFolder := state.FromCompose(spec) && spec.GetAnnotations().GetLabels()[state.BackupPathsLabel] != ""
-		return hasFolder || slices.ContainsFunc(object.MountsOf(spec.GetTask()), isNamedVolume)
-	}
 	if s.WithReports == nil || !slices.ContainsFunc(specs, hasData) {
 		return s.Store.Read(), nil
 	}
 	return s.WithReports(ctx)
+}
+
+func hasData(spec *api.ServiceSpec) bool {
+	hasFolder := state.FromCompose(spec) && spec.GetAnnotations().GetLabels()[state.BackupPathsLabel] != ""
+	return hasFolder || slices.ContainsFunc(object.MountsOf(spec.GetTask()), isNamedVolume)
 }
 
 func isNamedVolume(m *api.Mount) bool { return m.GetType() == api.Mount_VOLUME && m.GetSource() != "" }
@@ -74,9 +75,7 @@ func (d *dryDeployment) checkVolumes() error {
 
 // volumeNotes returns the findings that apply whether or not the deployment changes svc.
 func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
-	if s.reports == nil {
-		s.reports = claims.NewIndex(s.Before)
-	}
+	s.index()
 	notes := append(s.abandonedFolders(svc), s.composeFolderNotes(svc)...)
 	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
 		if isExternal(svc, m) {

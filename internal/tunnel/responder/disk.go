@@ -13,6 +13,7 @@ type Disk interface {
 	Prune(context.Context, *skep.NodePruneImages) (*skep.NodePrune, error)
 	Volumes(context.Context) (*skep.NodeVolumes, error)
 	TakeInventory(context.Context, *skep.NodeTakeInventory) (*skep.VolumeReport, error)
+	InspectMounts(context.Context, *skep.NodeInspectMounts) *skep.NodeMounts
 }
 
 func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMessage) (*skep.NodeMessage, error) {
@@ -26,6 +27,9 @@ func (r *Responder) answerForDisk(ctx context.Context, request *skep.ManagerMess
 	if take := request.GetTakeInventory(); take != nil {
 		report, err := r.cfg.Disk.TakeInventory(ctx, take)
 		return &skep.NodeMessage{Message: &skep.NodeMessage_Inventory{Inventory: report}}, err
+	}
+	if inspect := request.GetInspectMounts(); inspect != nil {
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: r.cfg.Disk.InspectMounts(ctx, inspect)}}, nil
 	}
 	if request.GetListVolumes() != nil {
 		volumes, err := r.cfg.Disk.Volumes(ctx)

@@ -1,0 +1,87 @@
+package localengine
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+
+	"skep/api/skep"
+	"skep/internal/volumes/unnamed"
+)
+
+const (
+	// A volume with more than smallVolume entries is searched once in largeInterval, and any other for each report.
+	smallVolume, largeInterval = 1000, 10 * time.Minute
+	// searchTimeout applies to all volumes of a report, which must not be late.
+	searchTimeout = time.Second
+)
+
+// anonymousVolumes finds the anonymous volumes in which tasks keep data. The zero value is ready for use.
+type anonymousVolumes struct {
+	mu       sync.Mutex
+	searched map[string]search // by the volume's name
+}
+
+// search is what is known about one volume.
+type search struct {
+	hasData bool
+	// next is when it may be searched again.
+	next time.Time
+}
+
+// describe completes the anonymous mounts of tasks. mountpoints has the directories of the volumes by name.
+func (a *anonymousVolumes) describe(tasks []*skep.TaskContainer, running []container.Summary, mountpoints map[string]string) {
+	created := map[string]time.Time{}
+	for _, c := range running {
+		created[nameOf(c)] = time.Unix(c.Created, 0)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	before, now := a.searched, time.Now()
+	a.searched = map[string]search{}
+	for _, task := range tasks {
+		for _, m := range task.Mounts {
+			if !m.Anonymous {
+				continue
+			}
+			dir := mountpoints[m.Source]
+			if _, err := os.Stat(dir); err != nil { // swarmd may see other files than the engine
+				continue
+			}
+			s := before[m.Source]
+			if !s.hasData && !now.Before(s.next) {
+				s = searchVolume(dir, created[task.Name], now.Add(searchTimeout))
+			}
+			a.searched[m.Source] = s
+			m.Directory, m.HasData = dir, s.hasData
+		}
+	}
+}
+
+// searchVolume adds up the files that were modified since a container was created. Those that the engine has copied
+// from the image are older. The deadline applies only to a large volume.
+func searchVolume(dir string, created, deadline time.Time) search {
+	var entries int
+	var written int64
+	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error { // the task may be deleting files
+		entries++
+		if err == nil && entry.Type().IsRegular() {
+			if info, err := entry.Info(); err == nil && !info.ModTime().Before(created) {
+				written += info.Size()
+			}
+		}
+		if written >= unnamed.SubstantialBytes || entries > smallVolume && time.Now().After(deadline) {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	s := search{hasData: written >= unnamed.SubstantialBytes}
+	if entries > smallVolume {
+		s.next = time.Now().Add(largeInterval)
+	}
+	return s
+}

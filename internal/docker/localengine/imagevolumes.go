@@ -1,0 +1,91 @@
+package localengine
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"skep/api/skep"
+	"skep/internal/images/declared"
+)
+
+// imagePath is a path in the image with an ID.
+type imagePath struct{ id, path string }
+
+// InspectMounts describes the volumes of the requested images that the engine has, and the requested paths.
+func (d *Disk) InspectMounts(ctx context.Context, request *skep.NodeInspectMounts) *skep.NodeMounts {
+	reply := &skep.NodeMounts{Images: map[string]*skep.ImageVolumes{}, Paths: pathKinds(ctx, request.GetPaths())}
+	engine := d.Engine.client.Current(ctx)
+	inspected := map[string]client.ImageInspectResult{}
+	for _, query := range request.GetImages() {
+		image, known := inspected[query.Image]
+		if !known {
+			image, _ = engine.ImageInspect(ctx, query.Image) // the leader has other sources
+			inspected[query.Image] = image
+		}
+		if image.Config == nil {
+			continue
+		}
+		paths := slices.Collect(maps.Keys(image.Config.Volumes))
+		reply.Images[query.Service] = declared.Volumes(paths, query.Mounted, func(paths []string) []string {
+			return d.pathsWithFiles(ctx, engine, image.ID, paths)
+		})
+	}
+	return reply
+}
+
+// pathsWithFiles returns those of paths in which an image is known to have files.
+func (d *Disk) pathsWithFiles(ctx context.Context, engine *client.Client, imageID string, paths []string) []string {
+	unknown := slices.DeleteFunc(slices.Clone(paths), func(p string) bool {
+		_, known := d.imageFiles.Load(imagePath{imageID, p})
+		return known
+	})
+	if len(unknown) > 0 {
+		if err := d.findImageFiles(ctx, engine, imageID, unknown); err != nil {
+			d.Log.WarnContext(ctx, "failed to look for files in the volumes of an image", slog.String("image", imageID), slog.Any("error", err))
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(paths), func(p string) bool {
+		hasFiles, _ := d.imageFiles.Load(imagePath{imageID, p})
+		return hasFiles != true
+	})
+}
+
+// findImageFiles adds paths to imageFiles. An engine shows the files of an image only through a container, which is
+// never started.
+func (d *Disk) findImageFiles(ctx context.Context, engine *client.Client, imageID string, paths []string) error {
+	// A creation that is cancelled can still succeed, and nothing would remove that container.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	created, err := engine.ContainerCreate(ctx, client.ContainerCreateOptions{
+		Config:     &container.Config{Image: imageID, Entrypoint: []string{"skep-inspect"}},
+		HostConfig: &container.HostConfig{NetworkMode: "none"},
+	})
+	if err != nil {
+		return err
+	}
+	for _, p := range paths {
+		var hasFiles bool
+		if hasFiles, err = containerHasFiles(ctx, engine, created.ID, p); err != nil {
+			break
+		}
+		d.imageFiles.Store(imagePath{imageID, p}, hasFiles)
+	}
+	_, errRemove := engine.ContainerRemove(ctx, created.ID, client.ContainerRemoveOptions{RemoveVolumes: true})
+	return errors.Join(err, errRemove)
+}
+
+func containerHasFiles(ctx context.Context, engine *client.Client, id, dir string) (bool, error) {
+	copied, err := engine.CopyFromContainer(ctx, id, client.CopyFromContainerOptions{SourcePath: dir + "/."}) // follows a link
+	if err != nil {
+		return false, err
+	}
+	defer copied.Content.Close()
+	return declared.HasFiles(copied.Content)
+}

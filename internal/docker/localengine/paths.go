@@ -1,0 +1,81 @@
+package localengine
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"skep/api/skep"
+)
+
+// pathsTimeout ends the wait for a network share that hangs.
+const pathsTimeout = 2 * time.Second
+
+// pathKinds describes the paths of this machine. It leaves out those that it cannot examine.
+func pathKinds(ctx context.Context, paths []string) map[string]skep.NodePath_Kind {
+	ctx, cancel := context.WithTimeout(ctx, pathsTimeout)
+	defer cancel()
+	table, _ := os.ReadFile("/proc/self/mounts") // without it, every folder counts as local
+	results := make(chan *skep.NodePath, len(paths))
+	for _, p := range paths {
+		go func() { results <- &skep.NodePath{Path: p, Kind: pathKind(string(table), p)} }()
+	}
+	kinds := map[string]skep.NodePath_Kind{}
+	for range paths {
+		select {
+		case r := <-results:
+			if r.Kind != skep.NodePath_UNKNOWN {
+				kinds[r.Path] = r.Kind
+			}
+		case <-ctx.Done():
+			return kinds
+		}
+	}
+	return kinds
+}
+
+// pathKind describes a path, given the machine's table of mounts.
+func pathKind(table, path string) skep.NodePath_Kind {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return skep.NodePath_MISSING
+	}
+	resolved, errResolve := filepath.EvalSymlinks(path)
+	switch {
+	case err != nil || errResolve != nil:
+		return skep.NodePath_UNKNOWN
+	case !info.IsDir() || isNetworkFileSystem(fileSystemOf(table, resolved)):
+		return skep.NodePath_OTHER
+	}
+	return skep.NodePath_LOCAL_FOLDER
+}
+
+// fileSystemOf returns the type of the file system that has a path without symbolic links. Of the mounts above the
+// path, the last one hides the others.
+func fileSystemOf(table, path string) (kind string) {
+	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+	for line := range strings.Lines(table) {
+		fields := strings.Fields(line)
+		if len(fields) < 3 {
+			continue
+		}
+		dir := strings.TrimSuffix(unescape.Replace(fields[1]), "/")
+		isLateRoot := dir == "" && kind != "" // a table can list the root after the mounts on it
+		if strings.HasPrefix(path+"/", dir+"/") && !isLateRoot {
+			kind = fields[2]
+		}
+	}
+	return kind
+}
+
+func isNetworkFileSystem(kind string) bool {
+	return slices.Contains([]string{
+		"nfs", "nfs4", "cifs", "smb3", "ceph", "ceph-fuse", "glusterfs", "lustre", "beegfs", "gfs2", "ocfs2", "afs",
+		"sshfs", "rclone", "s3fs", "gcsfuse", "juicefs", "seaweedfs", "mfs",
+	}, strings.TrimPrefix(kind, "fuse."))
+}

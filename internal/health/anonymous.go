@@ -1,0 +1,57 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"skep/api"
+	"skep/internal/health/problem"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/internal/volumes/unnamed"
+	"skep/model"
+	"skep/store"
+)
+
+// checkAnonymousData reports the tasks that keep data in an anonymous volume. That of a job is meant to end with it.
+func (h *check) checkAnonymousData() {
+	s := h.Snapshot
+	if s == nil {
+		return
+	}
+	x := claims.NewIndex(s)
+	var found []finding
+	for _, m := range claims.Paired(s) {
+		for _, t := range slices.SortedFunc(s.TasksOn(m.Engine.GetId()), model.ByCreation) {
+			svc, exists := s.Services.Get(t.GetServiceId())
+			if !exists || model.Job(svc.GetSpec()) || !model.Wanted(t.GetDesiredState()) {
+				continue
+			}
+			volumes, _ := unnamed.AnonymousOf(s, x, t)
+			for _, v := range volumes {
+				if v.HasData {
+					found = append(found, anonymousData(svc, v))
+				}
+			}
+		}
+	}
+	h.reportSome(found, "more tasks keep data in anonymous volumes", "their next tasks start without it")
+}
+
+func anonymousData(svc *api.Service, v unnamed.Anonymous) finding {
+	about := ofService(svc)
+	about.object = fmt.Sprintf("%s/%s/%d%s", svc.GetId(), v.Node.GetId(), v.Task.GetSlot(), v.Target)
+	about.nodeID = v.Node.GetId()
+	volume := v.Expand(unnamed.SuggestedSource(svc.GetSpec(), v.Target))
+	next := fmt.Sprintf("to keep it, %s; then %s", v.HowToCopy(volume), unnamed.HowToMount(svc.GetSpec(), v.Target))
+	if _, inStack := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel]; inStack {
+		next += ", and deploy"
+	}
+	return finding{
+		kind: problem.AnonymousData, about: about,
+		what: fmt.Sprintf("a task of service %s on node %s keeps data in an anonymous volume at %.200s",
+			store.NameOf(svc), state.NodeName(v.Node), v.Target),
+		why:  "the next update or crash empties it, and no backup has it",
+		next: next + "; if it need not last, mount a tmpfs there",
+	}
+}

@@ -1,0 +1,62 @@
+package declared
+
+import (
+	"archive/tar"
+	"errors"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"skep/api/skep"
+)
+
+// An image is the user's input, and each of its paths can become a mount.
+const maxPaths, maxPathBytes = 64, 1000
+
+// Paths returns the sorted paths that can be the target of a mount.
+func Paths(declared []string) []string {
+	var paths []string
+	for _, p := range declared {
+		p = path.Clean(p)
+		isTemplate := strings.Contains(p, "{{") // an engine would expand it
+		if path.IsAbs(p) && p != "/" && len(p) <= maxPathBytes && !isTemplate {
+			paths = append(paths, p)
+		}
+	}
+	slices.Sort(paths)
+	paths = slices.Compact(paths)
+	return paths[:min(len(paths), maxPaths)]
+}
+
+// Volumes describes the declared paths of an image. It calls withFiles for those that are not mounted, if there are any.
+func Volumes(declared, mounted []string, withFiles func(paths []string) []string) *skep.ImageVolumes {
+	volumes := &skep.ImageVolumes{Paths: Paths(declared)}
+	unmounted := slices.DeleteFunc(slices.Clone(volumes.Paths), func(p string) bool { return slices.Contains(mounted, p) })
+	if len(unmounted) > 0 {
+		volumes.WithFiles = withFiles(unmounted)
+	}
+	return volumes
+}
+
+// HasFiles reports whether a tar archive has a file. It reads no further than the first.
+func HasFiles(archive io.Reader) (bool, error) {
+	r := tar.NewReader(archive)
+	for {
+		header, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		if isFile(header) {
+			return true, nil
+		}
+	}
+}
+
+func isFile(header *tar.Header) bool {
+	isPlaceholder := header.Size == 0 && strings.HasPrefix(path.Base(header.Name), ".")
+	return (header.Typeflag == tar.TypeReg || header.Typeflag == tar.TypeLink) && !isPlaceholder
+}

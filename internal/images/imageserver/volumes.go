@@ -1,0 +1,36 @@
+package imageserver
+
+import (
+	"encoding/json"
+	"io"
+	"maps"
+	"slices"
+
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"skep/api/skep"
+	"skep/internal/images/declared"
+	"skep/internal/images/oci"
+	"skep/internal/state"
+	"skep/internal/state/collection"
+)
+
+// Volumes returns the paths that a shipped image declares with VOLUME, or nil if the swarm does not have the image.
+func (s *Server) Volumes(name string, mounted []string) *skep.ImageVolumes {
+	image, _ := collection.ShippedImages().Get(s.Store.Read(), state.ShippedImageID(name))
+	variants := oci.Variants(image)
+	var config ocispec.Image
+	if len(variants) == 0 || json.Unmarshal(variants[0].Config, &config) != nil {
+		return nil
+	}
+	digests := variants[0].Layers
+	open := func(i int) (io.ReadCloser, error) {
+		r, w := io.Pipe()
+		go func() { w.CloseWithError(s.Layers.Copy(w, digests[i], 0)) }()
+		return r, nil
+	}
+	return declared.Volumes(slices.Collect(maps.Keys(config.Config.Volumes)), mounted, func(paths []string) []string {
+		found, _ := declared.InLayers(paths, len(digests), open) // see the comment of that package
+		return found
+	})
+}

@@ -1,0 +1,148 @@
+package apply
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/internal/volumes/unnamed"
+	"skep/model"
+	"skep/store"
+)
+
+// This file keeps a project's service with the data that its files do not declare as a volume.
+
+const nodeExclusion = "node.id!="
+
+// holdUnnamedData makes a service wait for the node with its image volumes and absolute folders, unless the files have
+// a policy. It returns the notes about that. old is nil for a new service.
+func (d *Deployment) holdUnnamedData(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
+	labels, mounts := spec.Annotations.Labels, object.MountsOf(spec.Task)
+	if _, hasPolicy := labels[state.LocalDataLabel]; hasPolicy || !state.FromCompose(spec) || model.IsGlobal(spec) {
+		return nil
+	}
+	var folders []string
+	for _, m := range mounts {
+		if mayBeDataFolder(m) && !d.Options.Rollback && d.holdsFolder(s, old, spec, m.Source) {
+			folders = append(folders, m.Source)
+		}
+	}
+	hasImageVolume := slices.ContainsFunc(mounts, func(m *api.Mount) bool { return unnamed.IsVolume(spec.Annotations.Name, m) })
+	if len(folders) == 0 && !hasImageVolume {
+		return nil
+	}
+	labels[state.LocalDataLabel] = string(state.LocalDataHold)
+	// The policy gives every writable bind mount a claim, and a backup fails for one that no list decides.
+	hasWritableBind := slices.ContainsFunc(mounts, func(m *api.Mount) bool {
+		return m.Type == api.Mount_BIND && !m.Readonly && !claims.SystemPath(m.Source)
+	})
+	if _, hasList := labels[state.BackupPathsLabel]; !hasList && hasWritableBind {
+		labels[state.BackupPathsLabel] = ""
+	}
+	if len(folders) == 0 || isHeld(old.GetSpec()) {
+		return nil
+	}
+	return []string{fmt.Sprintf("it writes to %.200s, so it stays on one node; a backup saves only the paths in %s",
+		strings.Join(folders, " and "), state.BackupPathsLabel)}
+}
+
+func isHeld(spec *api.ServiceSpec) bool {
+	return state.LocalDataPolicyOf(spec.GetAnnotations()) == state.LocalDataHold
+}
+
+// mayBeDataFolder reports whether m is a writable bind mount whose path does not belong to the system.
+func mayBeDataFolder(m *api.Mount) bool {
+	source := path.Clean(m.Source)
+	if m.Type != api.Mount_BIND || m.Readonly || unnamed.Temporary(source) || path.Ext(source) == ".sock" {
+		return false
+	}
+	for _, dir := range []string{"/bin", "/boot", "/lib", "/sbin", "/usr/bin", "/usr/lib", "/var/lib/docker", "/tmp/.X11-unix"} {
+		if strings.HasPrefix(source+"/", dir+"/") {
+			return false
+		}
+	}
+	return !slices.Contains([]string{
+		"/", "/etc", "/etc/group", "/etc/hosts", "/etc/localtime", "/etc/machine-id", "/etc/passwd", "/etc/resolv.conf",
+		"/etc/ssl/certs", "/etc/timezone", "/usr", "/usr/share/zoneinfo", "/var", "/var/log",
+	}, source)
+}
+
+// holdsFolder reports whether the source of a bind mount is data of one node. If no node can tell, it counts as that,
+// but only once the tasks change, so that a node which is silent for a while changes no deployed service.
+func (d *Deployment) holdsFolder(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec, source string) bool {
+	facts, nodes := d.FactsOf(spec.Annotations.Name), object.EligibleNodes(s, spec.Task)
+	someNodeSays := func(kind skep.NodePath_Kind) bool {
+		return slices.ContainsFunc(nodes, func(n *api.Node) bool { return object.PathKind(facts, n.GetId(), source) == kind })
+	}
+	wasHeld := isHeld(old.GetSpec()) && object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), source)
+	switch {
+	case model.Job(spec) && !d.changesTasks(s, old, spec): // any update makes a job run again
+		return wasHeld
+	case someNodeSays(skep.NodePath_OTHER):
+		return false
+	case wasHeld, someNodeSays(skep.NodePath_LOCAL_FOLDER):
+		return true
+	case object.MissingOnAll(facts, nodes, source): // a claim would decide where the user has to create it
+		return false
+	}
+	return d.changesTasks(s, old, spec)
+}
+
+// avoidNodesWithoutPaths keeps a held service off the nodes that lack the source of a bind mount, if another has them
+// all. Its first task would claim such a node, and every later one would fail there. A node stays excluded until it
+// has the paths.
+func (d *Deployment) avoidNodesWithoutPaths(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) (notes []string) {
+	hasBind := slices.ContainsFunc(object.MountsOf(spec.Task), func(m *api.Mount) bool {
+		return m.Type == api.Mount_BIND && !claims.SystemPath(m.Source)
+	})
+	if !hasBind || !state.FromCompose(spec) || !isHeld(spec) || model.IsGlobal(spec) || d.Options.Rollback {
+		return nil
+	}
+	complete, lacking := nodesByPaths(d.FactsOf(spec.Annotations.Name))
+	before := old.GetSpec().GetTask().GetPlacement().GetConstraints()
+	nodes := object.EligibleNodes(s, spec.Task)
+	hasAlternative := slices.ContainsFunc(nodes, func(n *api.Node) bool { return complete[n.GetId()] })
+	staysAsItIs := model.Job(spec) && !d.changesTasks(s, old, spec) // any update makes a job run again
+	mayChoose := hasAlternative && len(lacking) > 0 && !staysAsItIs && !isPlaced(s, old, spec)
+	for _, n := range slices.SortedFunc(s.Nodes.All(), func(a, b *api.Node) int { return cmp.Compare(a.Id, b.Id) }) {
+		constraint := nodeExclusion + n.Id
+		switch excluded := slices.Contains(before, constraint); {
+		case slices.Contains(spec.Task.GetPlacement().GetConstraints(), constraint):
+			continue
+		case excluded && (staysAsItIs || !complete[n.Id]):
+		case mayChoose && lacking[n.Id] != "" && slices.Contains(nodes, n):
+			notes = append(notes, fmt.Sprintf("it does not run on %s, which lacks %.200s", state.NodeName(n), lacking[n.Id]))
+		default:
+			continue
+		}
+		spec.Task.Placement = cmp.Or(spec.Task.Placement, &api.Placement{})
+		spec.Task.Placement.Constraints = append(spec.Task.Placement.Constraints, constraint)
+	}
+	return notes
+}
+
+// nodesByPaths returns the nodes that have reported no missing path, and a missing path for each of the others.
+func nodesByPaths(facts *skep.MountFacts) (complete map[string]bool, lacking map[string]string) {
+	complete, lacking = map[string]bool{}, map[string]string{}
+	for _, p := range facts.GetPaths() {
+		if p.Kind == skep.NodePath_MISSING {
+			lacking[p.NodeId] = p.Path
+		}
+		complete[p.NodeId] = lacking[p.NodeId] == ""
+	}
+	return complete, lacking
+}
+
+// isPlaced reports whether a service runs, or has claimed a node. old may be nil.
+func isPlaced(s *store.Snapshot, old *api.Service, spec *api.ServiceSpec) bool {
+	return len(object.RunningTasks(s, old)) > 0 || slices.ContainsFunc(claims.List(s), func(c *skep.VolumeClaim) bool {
+		return c.Service == spec.Annotations.Name && claims.StateOf(c).Places()
+	})
+}

@@ -1,0 +1,184 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/images/declared"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+	"skep/internal/volumes/claims"
+	"skep/internal/volumes/unnamed"
+	"skep/model"
+	"skep/store"
+)
+
+const (
+	// nodeTimeout leaves an engine the time to create a container.
+	nodeTimeout = 15 * time.Second
+	// maxReaders limits the images that one request reads at a time, and maxRemembered the results that are kept.
+	maxReaders, maxRemembered = 8, 1000
+)
+
+// Inspector inspects the images and paths of stacks. All exported fields are required.
+type Inspector struct {
+	Store *store.Store
+	// Ask sends a request to the swarmd of a machine and returns its reply.
+	Ask func(context.Context, pair.Machine, *skep.ManagerMessage) (*skep.NodeMessage, error)
+	// Read returns the volumes of an image that has a digest, from its registry or from the managers, or else nil.
+	Read func(ctx context.Context, c *api.ContainerSpec, mounted []string) *skep.ImageVolumes
+
+	mu sync.Mutex
+	// remembered holds the results of Read, by image and mounted paths.
+	remembered map[string]*skep.ImageVolumes
+}
+
+// answer is the reply of one node.
+type answer struct {
+	node *api.Node
+	*skep.NodeMounts
+}
+
+// Inspect sets the MountFacts of services. It inspects the images only of a project's services.
+func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService) {
+	s := in.Store.Read()
+	request, queries := &skep.NodeInspectMounts{}, map[string]*skep.ImageQuery{}
+	for _, service := range services {
+		request.Paths = append(request.Paths, boundPaths(service)...)
+		if query := queryOf(s, service.GetSpec()); query != nil {
+			request.Images, queries[query.Service] = append(request.Images, query), query
+		}
+	}
+	slices.Sort(request.Paths)
+	request.Paths = slices.Compact(request.Paths)
+	answers := in.askNodes(ctx, s, request)
+
+	var readers sync.WaitGroup
+	slots := make(chan struct{}, maxReaders)
+	for _, service := range services {
+		facts := factsFrom(answers, service)
+		service.MountFacts = facts
+		query := queries[service.GetSpec().GetAnnotations().GetName()]
+		if query == nil || facts.Image != nil || !strings.Contains(query.Image, "@") {
+			continue
+		}
+		slots <- struct{}{}
+		readers.Go(func() {
+			defer func() { <-slots }()
+			facts.Image = in.read(ctx, service.Spec.Task.GetContainer(), query.Mounted)
+		})
+	}
+	readers.Wait()
+}
+
+// boundPaths returns the sorted sources of the bind mounts that a node needs to have already.
+func boundPaths(service *skep.StackService) []string {
+	var paths []string
+	for _, m := range object.MountsOf(service.GetSpec().GetTask()) {
+		source := m.GetSource()
+		if m.GetType() != api.Mount_BIND || !path.IsAbs(source) || claims.SystemPath(source) || strings.Contains(source, "{{") {
+			continue
+		}
+		if !m.GetBindOptions().GetCreatemountpoint() && !slices.Contains(service.CreatedFolders, source) {
+			paths = append(paths, source)
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// queryOf returns the question about the image of spec, or nil. The files of a path that has an image volume no longer
+// matter, so it counts as mounted.
+func queryOf(s *store.Snapshot, spec *api.ServiceSpec) *skep.ImageQuery {
+	c := spec.GetTask().GetContainer()
+	if c.GetImage() == "" || !state.FromCompose(spec) || model.Job(spec) {
+		return nil
+	}
+	query := &skep.ImageQuery{Service: spec.GetAnnotations().GetName(), Image: c.Image}
+	for _, m := range c.Mounts {
+		if !unnamed.IsAnonymous(m) {
+			query.Mounted = append(query.Mounted, path.Clean(m.GetTarget()))
+		}
+	}
+	old, _ := s.Services.Named(query.Service)
+	for _, m := range object.MountsOf(old.GetSpec().GetTask()) {
+		if unnamed.IsVolume(query.Service, m) {
+			query.Mounted = append(query.Mounted, path.Clean(m.Target))
+		}
+	}
+	return query
+}
+
+// askNodes returns the answers by the ID of their nodes. It does not wait for a node that fails to report its volumes.
+func (in *Inspector) askNodes(ctx context.Context, s *store.Snapshot, request *skep.NodeInspectMounts) []answer {
+	if len(request.Images)+len(request.Paths) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	x := claims.NewIndex(s)
+	machines := slices.DeleteFunc(claims.Paired(s), func(m pair.Machine) bool {
+		return model.NodeLost(m.Engine) || x.Inventory(m.Engine.GetId()).GetError() != ""
+	})
+	answers := make([]answer, len(machines))
+	var calls sync.WaitGroup
+	for i, m := range machines {
+		calls.Go(func() {
+			reply, _ := in.Ask(ctx, m, &skep.ManagerMessage{Message: &skep.ManagerMessage_InspectMounts{InspectMounts: request}})
+			answers[i] = answer{m.Engine, reply.GetMounts()}
+		})
+	}
+	calls.Wait()
+	slices.SortFunc(answers, func(a, b answer) int { return cmp.Compare(a.node.GetId(), b.node.GetId()) })
+	return answers
+}
+
+// factsFrom returns what the nodes say about a service. Without a digest, each node may have another image of that
+// name, so only those that can run the service count.
+func factsFrom(answers []answer, service *skep.StackService) *skep.MountFacts {
+	facts, task := &skep.MountFacts{}, service.GetSpec().GetTask()
+	hasDigest, paths := strings.Contains(task.GetContainer().GetImage(), "@"), boundPaths(service)
+	for _, a := range answers {
+		image := a.GetImages()[service.GetSpec().GetAnnotations().GetName()]
+		sameImage := hasDigest || model.MeetsConstraints(a.node, task.GetPlacement())
+		if facts.Image == nil && image != nil && sameImage {
+			facts.Image = &skep.ImageVolumes{Paths: declared.Paths(image.Paths), WithFiles: declared.Paths(image.WithFiles)}
+		}
+		for _, p := range paths {
+			if kind, known := a.GetPaths()[p]; known {
+				facts.Paths = append(facts.Paths, &skep.NodePath{NodeId: a.node.GetId(), Path: p, Kind: kind})
+			}
+		}
+	}
+	return facts
+}
+
+// read remembers its results, because a deploy follows its plan and a registry may limit downloads.
+func (in *Inspector) read(ctx context.Context, c *api.ContainerSpec, mounted []string) *skep.ImageVolumes {
+	key := strings.Join(append([]string{c.Image}, mounted...), "\x00")
+	in.mu.Lock()
+	volumes := in.remembered[key]
+	in.mu.Unlock()
+	if volumes != nil {
+		return volumes
+	}
+	volumes = in.Read(ctx, c, mounted)
+	if ctx.Err() != nil { // the layers were not read to their end
+		return volumes
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.remembered == nil || len(in.remembered) >= maxRemembered {
+		in.remembered = map[string]*skep.ImageVolumes{}
+	}
+	in.remembered[key] = volumes
+	return volumes
+}

@@ -1,0 +1,56 @@
+package inspect_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/inspect"
+	"skep/internal/stack/stacktest"
+	"skep/internal/state"
+	"skep/internal/state/pair"
+)
+
+func TestNodesAreAskedBeforeARegistryWhichIsReadOnce(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.Report("n0")
+	ofNode, ofRegistry := &skep.ImageVolumes{Paths: []string{"/node"}}, &skep.ImageVolumes{Paths: []string{"/registry"}}
+	var read []string
+	in := &inspect.Inspector{
+		Store: f.Store,
+		Ask: func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+			if paths := m.GetInspectMounts().GetPaths(); !slices.Equal(paths, []string{"/srv"}) {
+				t.Errorf("the node was asked about %q", paths)
+			}
+			return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: &skep.NodeMounts{
+				Images: map[string]*skep.ImageVolumes{"pulled@digest": ofNode},
+				Paths:  map[string]skep.NodePath_Kind{"/srv": skep.NodePath_MISSING},
+			}}}, nil
+		},
+		Read: func(_ context.Context, c *api.ContainerSpec, _ []string) *skep.ImageVolumes {
+			read = append(read, c.Image)
+			return ofRegistry
+		},
+	}
+	for image, want := range map[string]*skep.ImageVolumes{"pulled@digest": ofNode, "new@digest": ofRegistry, "unresolved": nil} {
+		spec := stacktest.ContainerService(image, image, 1)
+		spec.Annotations.Labels[state.ComposeLabel] = "true"
+		spec.Task.GetContainer().Mounts = []*api.Mount{{Source: "/srv"}, {Source: "/project/new"}, {Source: "/run/docker.sock"}}
+		service := &skep.StackService{Spec: spec, CreatedFolders: []string{"/project/new"}}
+		for range 2 {
+			in.Inspect(t.Context(), []*skep.StackService{service})
+		}
+		paths := []*skep.NodePath{{NodeId: "n0", Path: "/srv", Kind: skep.NodePath_MISSING}}
+		if !proto.Equal(service.MountFacts, &skep.MountFacts{Image: want, Paths: paths}) {
+			t.Errorf("%s: got %v", image, service.MountFacts)
+		}
+	}
+	if !slices.Equal(read, []string{"new@digest"}) {
+		t.Errorf("read %q from a registry", read)
+	}
+}

@@ -1,0 +1,42 @@
+package object
+
+import (
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state/pair"
+	"skep/model"
+	"skep/store"
+)
+
+// EligibleNodes returns the active engines that meet the constraints of a task, sorted by ID.
+func EligibleNodes(s *store.Snapshot, task *api.TaskSpec) []*api.Node {
+	var nodes []*api.Node
+	for m := range pair.Machines(s.Nodes.Get, s.Nodes.All()) {
+		n := m.Engine
+		hasEngine := m.Paired() || !model.RunsSwarmd(n)
+		if hasEngine && n.GetSpec().GetAvailability() == api.NodeSpec_ACTIVE && model.MeetsConstraints(n, task.GetPlacement()) {
+			nodes = append(nodes, n)
+		}
+	}
+	slices.SortFunc(nodes, func(a, b *api.Node) int { return strings.Compare(a.GetId(), b.GetId()) })
+	return nodes
+}
+
+// PathKind returns what a node has said about the source of a bind mount.
+func PathKind(facts *skep.MountFacts, nodeID, source string) skep.NodePath_Kind {
+	for _, p := range facts.GetPaths() {
+		if p.NodeId == nodeID && p.Path == source {
+			return p.Kind
+		}
+	}
+	return skep.NodePath_UNKNOWN
+}
+
+// MissingOnAll reports whether there are nodes, and each has said that it lacks the source of a bind mount.
+func MissingOnAll(facts *skep.MountFacts, nodes []*api.Node, source string) bool {
+	mayHave := func(n *api.Node) bool { return PathKind(facts, n.GetId(), source) != skep.NodePath_MISSING }
+	return len(nodes) > 0 && !slices.ContainsFunc(nodes, mayHave)
+}

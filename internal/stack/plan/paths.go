@@ -1,0 +1,43 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/model"
+)
+
+// missingPathWarnings names the sources of bind mounts for which the nodes would reject the tasks of svc, which
+// may be nil.
+func (s *simulation) missingPathWarnings(svc *api.Service, facts *skep.MountFacts) []string {
+	if svc == nil || len(facts.GetPaths()) == 0 {
+		return nil
+	}
+	after := s.Store.Read()
+	eligible := object.EligibleNodes(after, svc.Spec.Task)
+	var warnings []string
+	for _, m := range object.MountsOf(svc.Spec.Task) {
+		if object.MissingOnAll(facts, eligible, m.Source) {
+			warnings = append(warnings, fmt.Sprintf("%.200s exists on no node that can run it, so no task can start; "+
+				"correct the path, or create it and deploy again", m.Source))
+			continue
+		}
+		var lacking []string
+		for t := range after.TasksOf(svc.Id) {
+			if model.Wanted(t.DesiredState) && object.PathKind(facts, t.NodeId, m.Source) == skep.NodePath_MISSING {
+				n, _ := after.Nodes.Get(t.NodeId)
+				lacking = append(lacking, state.NodeName(n))
+			}
+		}
+		if slices.Sort(lacking); len(lacking) > 0 {
+			warnings = append(warnings, fmt.Sprintf("%.200s does not exist on %s, where a task would fail to start; create it there",
+				m.Source, strings.Join(slices.Compact(lacking), " and ")))
+		}
+	}
+	return warnings
+}

@@ -1,0 +1,162 @@
+package plan
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/compose"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+	"skep/internal/volumes/unnamed"
+	"skep/model"
+	"skep/store"
+)
+
+// This file protects the data in the paths for which the files name no volume.
+
+// replacedTasks returns the running tasks of old whose slots get new ones. old may be nil.
+func (s *simulation) replacedTasks(old *api.Service) []*api.Task {
+	after := s.Store.Read()
+	tasks := slices.DeleteFunc(object.RunningTasks(s.Before, old), func(t *api.Task) bool {
+		now, exists := after.Tasks.Get(t.Id)
+		return !exists || model.Wanted(now.GetDesiredState()) || now.GetDesiredState() == api.TaskState_REMOVE
+	})
+	slices.SortFunc(tasks, bySlot)
+	return tasks
+}
+
+// lostAnonymousData returns a loss for each replaced task whose successor gets a lasting place that lacks its data.
+func (s *simulation) lostAnonymousData(old, written *api.Service) []loss {
+	if model.Job(written.GetSpec()) {
+		return nil
+	}
+	var losses []loss
+	for _, t := range s.replacedTasks(old) {
+		volumes, complete := unnamed.AnonymousOf(s.Before, s.index(), t)
+		for _, m := range object.MountsOf(written.GetSpec().GetTask()) {
+			if m.Source == "" {
+				continue
+			}
+			name := store.NameOf(old) + ":" + path.Clean(m.Target)
+			i := slices.IndexFunc(volumes, func(v unnamed.Anonymous) bool { return v.Target == path.Clean(m.Target) })
+			isNewImageVolume := unnamed.IsVolume(store.NameOf(old), m) && unnamed.MountAt(t.Spec, m.Target).GetSource() == ""
+			unmeasured := i < 0 && !complete || i >= 0 && volumes[i].Directory == ""
+			switch {
+			case unmeasured && isNewImageVolume:
+				losses = append(losses, loss{name, s.unmeasuredText(old, t, m)})
+			case i >= 0 && volumes[i].HasData && !s.wasCopied(volumes[i], m):
+				losses = append(losses, loss{name, s.anonymousText(old, volumes[i], m)})
+			}
+		}
+	}
+	return losses
+}
+
+// wasCopied reports whether the user has followed the advice to copy v to the source of m.
+func (s *simulation) wasCopied(v unnamed.Anonymous, m *api.Mount) bool {
+	exists := m.Type != api.Mount_VOLUME || s.index().Volume(v.Node.GetId(), v.Expand(m.Source)) != nil
+	return exists && v.Container.State == skep.TaskContainer_PAUSED
+}
+
+func (s *simulation) anonymousText(old *api.Service, v unnamed.Anonymous, m *api.Mount) string {
+	source := v.Expand(m.Source)
+	step := v.HowToCopy(source)
+	exists := s.index().Volume(v.Node.GetId(), source) != nil
+	isElsewhere := m.Type != api.Mount_BIND && (m.Type != api.Mount_VOLUME || m.GetVolumeOptions().GetDriverConfig() != nil)
+	if exists || isElsewhere || m.GetVolumeOptions().GetSubpath() != "" { // a copy must not mix two sets of files
+		step = fmt.Sprintf("run 'docker pause %s' on %s, give the volume there the content of %s",
+			v.Container.Name, state.NodeName(v.Node), v.Directory)
+	}
+	return fmt.Sprintf("%s has data in an anonymous volume at %.200s, and its next task would start with %s instead; "+
+		"to keep the data, %s, then deploy again", slotName(old, v.Task), v.Target, claims.DataName(source), step)
+}
+
+func (s *simulation) unmeasuredText(old *api.Service, t *api.Task, m *api.Mount) string {
+	n, _ := s.Before.Nodes.Get(t.NodeId)
+	return fmt.Sprintf("%s may have data in an anonymous volume at %.200s, and its next task would start with a new volume instead; "+
+		"node %s does not report that: run this release of swarmd with --engine there, and the plan will say how to keep the data",
+		slotName(old, t), m.Target, state.NodeName(n))
+}
+
+// anonymousWarnings names the data of replaced tasks whose successors get another anonymous volume.
+func (s *simulation) anonymousWarnings(old, written *api.Service) []string {
+	if written == nil || model.Job(written.GetSpec()) {
+		return nil
+	}
+	var warnings []string
+	for _, t := range s.replacedTasks(old) {
+		volumes, _ := unnamed.AnonymousOf(s.Before, s.index(), t)
+		for _, v := range volumes {
+			if m := unnamed.MountAt(written.GetSpec().GetTask(), v.Target); v.HasData && (m == nil || unnamed.IsAnonymous(m)) {
+				warnings = append(warnings, fmt.Sprintf("its new tasks start without what the old ones wrote to the anonymous volume "+
+					"at %.200s; until then, 'swarmctl cluster health' says how to keep it", v.Target))
+			}
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
+}
+
+// exchangedVolumes returns a loss for each volume of a service that gives way to an image volume, and for each image
+// volume that it gives up other than for a tmpfs.
+func (s *simulation) exchangedVolumes(old, written *api.Service) []loss {
+	name, spec := store.NameOf(written), written.GetSpec()
+	isImageVolume := func(m *api.Mount) bool { return unnamed.IsVolume(name, m) }
+	mounts := slices.Concat(object.MountsOf(old.GetSpec().GetTask()), object.MountsOf(spec.GetTask()))
+	if old == nil || written == nil || !slices.ContainsFunc(mounts, isImageVolume) {
+		return nil
+	}
+	stack := spec.GetAnnotations().GetLabels()[model.StackLabel]
+	var losses []loss
+	for _, c := range claims.List(s.Before) {
+		m := unnamed.ClaimedMount(old.Spec, c)
+		isGivenUp := claims.IsLocalVolume(m) && unnamed.ClaimedMount(spec, c) == nil && claims.StateOf(c).Places()
+		if !isGivenUp {
+			continue
+		}
+		var cause string
+		switch next := unnamed.MountAt(spec.GetTask(), m.Target); {
+		case next.GetType() == api.Mount_TMPFS, compose.IsFolderVolume(stack, m.Source):
+			continue
+		case isImageVolume(next):
+			cause = "the files no longer mount it; to keep the data, mount it again"
+		case !isImageVolume(m):
+			continue
+		case next.GetSource() != "":
+			cause = "the files mount something else there; to keep the data, remove that mount"
+		default:
+			cause = "nothing declares that volume any more; to keep the data, " + unnamed.HowToMount(spec, m.Target)
+		}
+		losses = append(losses, loss{c.Volume, fmt.Sprintf("%s would start without %s, which has its data in %.200s, because %s",
+			claims.SlotName(c), claims.DataName(c.Volume), m.Target, cause)})
+	}
+	return losses
+}
+
+// unmountedVolumeWarnings names the image volumes that a service has had, and lacks although its image declares them.
+// The rollback of a service to its previous spec has that result. svc may be nil.
+func (s *simulation) unmountedVolumeWarnings(svc *api.Service, facts *skep.MountFacts) []string {
+	var warnings []string
+	for _, target := range facts.GetImage().GetPaths() {
+		if m := unnamed.MountAt(svc.GetSpec().GetTask(), target); svc == nil || m != nil && !unnamed.IsAnonymous(m) {
+			continue
+		}
+		for _, c := range claims.List(s.Before) {
+			if unnamed.Matches(c, unnamed.Volume(svc.Spec, target)) && claims.StateOf(c).Places() {
+				warnings = append(warnings, fmt.Sprintf("it runs without %s, which has earlier data of %.200s; to use that, %s",
+					claims.DataName(c.Volume), target, unnamed.HowToMount(svc.Spec, target)))
+			}
+		}
+	}
+	return warnings
+}
+
+// mayHaveUnnamedData reports whether the tasks of a service can have an anonymous volume.
+func mayHaveUnnamedData(service *skep.StackService) bool {
+	return len(service.GetMountFacts().GetImage().GetPaths()) > 0 ||
+		slices.ContainsFunc(object.MountsOf(service.GetSpec().GetTask()), unnamed.IsAnonymous)
+}

@@ -1,0 +1,96 @@
+package unnamed
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/state"
+	"skep/internal/text/escape"
+	"skep/internal/volumes/claims"
+	"skep/model"
+	"skep/store"
+	"skep/template"
+)
+
+// SubstantialBytes is how much a task must have written to an anonymous volume for it to count as data.
+const SubstantialBytes = 256 << 10
+
+// Anonymous is an anonymous volume of a running task, as its node reports it.
+type Anonymous struct {
+	*skep.WritableMount
+	Container *skep.TaskContainer
+	Task      *api.Task
+	Node      *api.Node
+}
+
+// AnonymousOf returns the anonymous volumes of t outside of temporary paths. complete is false if t may have others.
+func AnonymousOf(s *store.Snapshot, x *claims.Index, t *api.Task) (found []Anonymous, complete bool) {
+	n, _ := s.Nodes.Get(t.GetNodeId())
+	if !x.Reports(n) {
+		return nil, false
+	}
+	report := x.Inventory(n.GetId()).GetReport()
+	for _, c := range report.Containers {
+		if c.TaskId != t.GetId() {
+			continue
+		}
+		for _, m := range c.Mounts {
+			if m.Anonymous && !Temporary(m.Target) && MountAt(t.GetSpec(), m.Target).GetSource() == "" {
+				found = append(found, Anonymous{WritableMount: m, Container: c, Task: t, Node: n})
+			}
+		}
+		return found, true
+	}
+	return nil, report.ContainersComplete
+}
+
+// Expand returns the name that the source of a mount has for the task.
+func (a Anonymous) Expand(source string) string {
+	name, _ := template.New(a.Task, template.NodeOf(a.Node.GetId(), a.Node.GetDescription())).Expand(source) // the spec was checked
+	return name
+}
+
+// HowToCopy returns the step that copies the data to a new volume, or to a folder if the name is an absolute path.
+// The container stays paused, so that it accepts no write that the copy lacks.
+func (a Anonymous) HowToCopy(name string) string {
+	steps, destination := []string{"docker pause " + a.Container.Name}, name
+	if a.Container.State == skep.TaskContainer_PAUSED {
+		steps = nil
+	}
+	if !path.IsAbs(name) {
+		steps = append(steps, "docker volume create "+escape.Argument(name))
+		volumes := path.Dir(path.Dir(a.Directory))
+		destination = path.Join(volumes, name, path.Base(a.Directory))
+	}
+	steps = append(steps, fmt.Sprintf("cp -a %s %s", escape.Argument(a.Directory+"/."), escape.Argument(destination)))
+	return fmt.Sprintf("run '%s' as root on %s", strings.Join(steps, " && "), state.NodeName(a.Node))
+}
+
+// SuggestedSource returns the name of the volume that [HowToMount] gives a path.
+func SuggestedSource(spec *api.ServiceSpec, target string) string {
+	name := spec.GetAnnotations().GetName()
+	if spec.GetReplicated() == nil {
+		return name + "." + keyOf(path.Clean(target))
+	}
+	return Source(name, target)
+}
+
+// HowToMount returns the step that gives a path of a service a named volume.
+func HowToMount(spec *api.ServiceSpec, target string) string {
+	name, source := spec.GetAnnotations().GetName(), SuggestedSource(spec, target)
+	stack, inStack := spec.GetAnnotations().GetLabels()[model.StackLabel]
+	if !inStack {
+		mount := fmt.Sprintf("type=volume,source=%s,target=%s", source, target)
+		return fmt.Sprintf("run 'swarmctl service update --mount-add %s %s'", escape.Argument(mount), name)
+	}
+	key := strings.TrimPrefix(name, stack+"_") + "-" + keyOf("/"+path.Base(target))
+	instead := ""
+	if m := MountAt(spec.GetTask(), target); m != nil && IsAnonymous(m) {
+		instead = " in place of the anonymous one"
+	}
+	return fmt.Sprintf(`add '- %s:%s' to the service's volumes%s and '%s: {name: "%s"}' to the top-level volumes`,
+		key, target, instead, key, source)
+}
