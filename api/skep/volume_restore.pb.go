@@ -124,7 +124,9 @@ type VolumeRestore struct {
 	// its exchange back.
 	AbandonedCopies bool `protobuf:"varint,17,opt,name=abandoned_copies,json=abandonedCopies,proto3" json:"abandoned_copies,omitempty"`
 	// What the operator must know about the result, such as a task that could not be stopped. It is not stored.
-	Warnings      []string `protobuf:"bytes,18,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,18,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The resource IDs of the claims to the data when the restore started.
+	ClaimIds      []string `protobuf:"bytes,19,rep,name=claim_ids,json=claimIds,proto3" json:"claim_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +283,13 @@ func (x *VolumeRestore) GetAbandonedCopies() bool {
 func (x *VolumeRestore) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *VolumeRestore) GetClaimIds() []string {
+	if x != nil {
+		return x.ClaimIds
 	}
 	return nil
 }
@@ -708,7 +717,7 @@ var File_api_skep_volume_restore_proto protoreflect.FileDescriptor
 
 const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd1\x06\n" +
+	"\x1dapi/skep/volume_restore.proto\x12\askep.v1\x1a\x10api/plugin.proto\x1a\x1aapi/skep/data_backup.proto\x1a\x1aapi/skep/volume_move.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xee\x06\n" +
 	"\rVolumeRestore\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x04from\x18\x02 \x01(\v2\x15.skep.v1.MoveEndpointR\x04from\x12%\n" +
@@ -732,7 +741,8 @@ const file_api_skep_volume_restore_proto_rawDesc = "" +
 	"\n" +
 	"volume_ids\x18\x10 \x03(\v2%.skep.v1.VolumeRestore.VolumeIdsEntryR\tvolumeIds\x12)\n" +
 	"\x10abandoned_copies\x18\x11 \x01(\bR\x0fabandonedCopies\x12\x1a\n" +
-	"\bwarnings\x18\x12 \x03(\tR\bwarnings\x1a<\n" +
+	"\bwarnings\x18\x12 \x03(\tR\bwarnings\x12\x1b\n" +
+	"\tclaim_ids\x18\x13 \x03(\tR\bclaimIds\x1a<\n" +
 	"\x0eVolumeIdsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n" +

@@ -39,23 +39,24 @@ func (p *planner) since(series []*skep.BackupSnapshot) time.Time {
 // earlier reports whether the data of a was backed up before that of b.
 func (p *planner) earlier(a, b []*skep.BackupSnapshot) bool { return p.since(a).Before(p.since(b)) }
 
-// leftWithOtherReplica returns the identity of saved data that a replica has left for an item, which may be nil, and that
-// another replica of its service still has. It is empty if there is none.
-func (p *planner) leftWithOtherReplica(item *coverage.Item) string {
+// leftAmongReplicas returns the identities of the saved data that replicas have left for an item, which may be nil, if
+// their service has or had other replicas with that volume. Each may have had data of its own, so the order of the
+// backups does not show which is the real one.
+func (p *planner) leftAmongReplicas(item *coverage.Item) []string {
+	var ids []string
 	for _, record := range p.claims {
 		id := claims.DataID(record)
-		if item == nil || !item.Replaces(record) || len(p.series(item.Name, id)) == 0 {
+		if item == nil || !item.Replaces(record) || id == item.Id || len(p.series(item.Name, id)) == 0 {
 			continue
 		}
-		sameService := func(c *skep.VolumeClaim) bool { return c.Service == record.Service }
-		hasIt := func(i *coverage.Item) bool {
-			return i != item && i.Id == id && slices.ContainsFunc(i.Claims, sameService)
+		ofOtherReplica := func(c *skep.VolumeClaim) bool {
+			return c.Volume == record.Volume && c.Service == record.Service && c.Slot != record.Slot
 		}
-		if slices.ContainsFunc(p.items, hasIt) {
-			return id
+		if slices.ContainsFunc(p.claims, ofOtherReplica) {
+			ids = append(ids, id)
 		}
 	}
-	return ""
+	return ids
 }
 
 // forgottenBetween reports whether a restore of the swarm has erased the record of how some other data relates to the
@@ -107,7 +108,7 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 			known = append(known, claims.DataID(c))
 		}
 	}
-	shared := p.leftWithOtherReplica(item)
+	undecided := p.leftAmongReplicas(item)
 	var first []*skep.BackupSnapshot
 	var all, others [][]*skep.BackupSnapshot // others is of data that nothing claims
 	for _, s := range p.snapshots {
@@ -116,7 +117,7 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 		if s.Name != name || !good(s) || listed {
 			continue
 		}
-		if ofThisItem := isKnown || s.DataId == shared; !ofThisItem && p.belongsElsewhere(s.DataId, item) {
+		if ofThisItem := isKnown || slices.Contains(undecided, s.DataId); !ofThisItem && p.belongsElsewhere(s.DataId, item) {
 			continue
 		}
 		series := p.series(name, s.DataId)
@@ -134,7 +135,7 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 	switch {
 	case len(all) == 0:
 		return nil, fmt.Errorf("the repository has no good backup of %s", coverage.Title(name))
-	case shared != "": // the replica has left data that another one still uses
+	case len(undecided) > 0:
 	case len(all) == 1:
 		return all[0], nil
 	case first != nil && first[0].DataId == item.Id && p.savedOnlySinceFailover(item, first):
@@ -155,8 +156,7 @@ func (p *planner) defaultSeries(name string, item *coverage.Item) ([]*skep.Backu
 		coverage.Title(name), strings.Join(choices, "; "))
 }
 
-// mixesReplicas reports whether a replica has left its own data for an item that another replica uses or has used,
-// or whether the claims of two replicas name different data that has backups.
+// mixesReplicas reports whether the claims of two replicas to an item name different data that has backups.
 func (p *planner) mixesReplicas(item *coverage.Item) bool {
 	saved := slices.DeleteFunc(slices.Clone(item.Claims), func(c *skep.VolumeClaim) bool {
 		return len(p.series(item.Name, claims.DataID(c))) == 0
@@ -167,23 +167,6 @@ func (p *planner) mixesReplicas(item *coverage.Item) bool {
 		}
 		if slices.ContainsFunc(saved, differs) {
 			return true
-		}
-	}
-	left := slices.DeleteFunc(slices.Clone(p.claims), func(c *skep.VolumeClaim) bool { return !item.Replaces(c) })
-	users := slices.Clone(item.Claims)
-	for _, c := range p.claims {
-		if claims.StateOf(c).Abandoned() && claims.DataID(c) == item.Id {
-			users = append(users, c)
-		}
-	}
-	for _, record := range left {
-		for _, c := range users {
-			leftTheSame := slices.ContainsFunc(left, func(o *skep.VolumeClaim) bool {
-				return o.Service == c.Service && o.Slot == c.Slot && claims.DataID(o) == claims.DataID(record)
-			})
-			if c.Service == record.Service && !leftTheSame && len(p.series(item.Name, claims.DataID(record))) > 0 {
-				return true
-			}
 		}
 	}
 	return false

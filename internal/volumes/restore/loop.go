@@ -195,16 +195,37 @@ func (p step) stop(r *skep.VolumeRestore, selected func(*api.Task) bool) (waits 
 	return waits
 }
 
+// claimIDs returns the IDs of the claims to the data that r replaces.
+func claimIDs(items []*coverage.Item, r *skep.VolumeRestore) []string {
+	var ids []string
+	for _, d := range r.Data {
+		if i := itemOf(items, r, d); i != nil {
+			for _, c := range i.Claims {
+				ids = append(ids, state.VolumeClaimID(c))
+			}
+		}
+	}
+	return ids
+}
+
 // claimsTo returns the claims that get the data of d. They include those that no item has, such as the claim of a
 // removed service whose volume is gone, which would otherwise lead its next deploy away from the restored data.
 func claimsTo(s *store.Snapshot, items []*coverage.Item, r *skep.VolumeRestore, d *skep.NodeData) (claimed []*skep.VolumeClaim) {
-	if i := itemOf(items, r, d); i != nil {
-		claimed = slices.Clone(i.Claims)
+	item := itemOf(items, r, d)
+	if item != nil {
+		claimed = slices.Clone(item.Claims)
 	}
 	x := claims.NewIndex(s)
 	for _, c := range claims.List(s) {
-		concerned := c.Volume == d.Name && (x.CopyOf(s, c).NodeID() == r.To.NodeId || claims.DataID(c) == d.Snapshot.GetDataId())
-		if concerned && !claims.StateOf(c).Left() && !slices.ContainsFunc(items, func(i *coverage.Item) bool { return i.Has(c) }) {
+		if c.Volume != d.Name || claims.StateOf(c).Left() || item != nil && item.Has(c) {
+			continue
+		}
+		at := x.CopyOf(s, c)
+		concerned := at.NodeID() == r.To.NodeId || claims.DataID(c) == d.Snapshot.GetDataId()
+		inNoItem := !slices.ContainsFunc(items, func(i *coverage.Item) bool { return i.Has(c) })
+		// While a machine that has joined again is down, each of its claims counts for the node ID that it names.
+		splitOff := slices.Contains(r.ClaimIds, state.VolumeClaimID(c)) && c.Hostname == r.From.GetHostname() && model.NodeLost(at.Node)
+		if concerned && inNoItem || splitOff {
 			claimed = append(claimed, c)
 		}
 	}

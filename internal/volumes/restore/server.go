@@ -89,9 +89,11 @@ func Start(tx *store.Tx, restores []*skep.VolumeRestore) error {
 			return model.Errorf(model.Precondition, "nothing was restored: %w", err)
 		}
 	}
+	items := coverage.Items(tx.Snapshot)
 	for _, r := range restores {
 		enter(r, skep.VolumeRestore_FETCHING, tx.Now())
 		r.StartedAt, r.Staged = r.PhaseSince, true
+		r.ClaimIds = claimIDs(items, r)
 		if err := collection.VolumeRestores().Put(tx, r); err != nil {
 			return err
 		}

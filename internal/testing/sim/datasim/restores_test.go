@@ -46,6 +46,8 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"a clone keeps its identity when the original is lost":         8000914,
 		"an older report does not contradict a restored volume":        9001247,
 		"data that another replica has left is no default":             10001194,
+		"replicas that fail over together have no default":             11000312,
+		"a restore keeps its replicas when a new node goes down":       11001787,
 		"a slot asks new nodes before it follows a job":                1879,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
