@@ -42,7 +42,7 @@ func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server
 		Store: m.store, Ask: reports.Ask,
 		Read: func(ctx context.Context, c *api.ContainerSpec, mounted []string) *skep.ImageVolumes {
 			if state.IsShipped(c.Image) {
-				return images.Volumes(c.Image, mounted)
+				return images.Volumes(ctx, c.Image, mounted)
 			}
 			volumes, err := registries.ImageVolumes(ctx, c, mounted)
 			if err != nil {

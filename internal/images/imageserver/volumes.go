@@ -1,6 +1,7 @@
 package imageserver
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"maps"
@@ -16,7 +17,7 @@ import (
 )
 
 // Volumes returns the paths that a shipped image declares with VOLUME, or nil if the swarm does not have the image.
-func (s *Server) Volumes(name string, mounted []string) *skep.ImageVolumes {
+func (s *Server) Volumes(ctx context.Context, name string, mounted []string) *skep.ImageVolumes {
 	image, _ := collection.ShippedImages().Get(s.Store.Read(), state.ShippedImageID(name))
 	variants := oci.Variants(image)
 	var config ocispec.Image
@@ -25,6 +26,9 @@ func (s *Server) Volumes(name string, mounted []string) *skep.ImageVolumes {
 	}
 	digests := variants[0].Layers
 	open := func(i int) (io.ReadCloser, error) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		r, w := io.Pipe()
 		go func() { w.CloseWithError(s.Layers.Copy(w, digests[i], 0)) }()
 		return r, nil
