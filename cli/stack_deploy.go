@@ -67,7 +67,7 @@ With --detach, the command waits only until every service is written. With both
 				return err
 			}
 		}
-		return a.deployStack(c.Context(), r, plan, running)
+		return r.withBuildAdvice(a.deployStack(c.Context(), r, plan, running))
 	}
 	return c
 }
@@ -75,7 +75,7 @@ With --detach, the command waits only until every service is written. With both
 // deployStack hands a stack to the leader, or deploys it from here if the leader cannot, and reports the result.
 func (a *app) deployStack(ctx context.Context, r *stackRequest, plan *skep.StackPlan, flags deployFlags) error {
 	w := a.newDeployWatch(r.Name, flags.waitFlags)
-	w.tagCaveat = r.tagCaveat()
+	w.caveat = r.caveat()
 	var history *skep.ListStackRevisionsResponse
 	if flags.atomic {
 		var err error

@@ -63,7 +63,7 @@ func (w *deployWatch) succeeded(d *skep.StackDeploy, detach bool) {
 	case d.Rollback:
 		w.say("Stack %s is back at %s", w.stack, restoredState(d.Restores))
 	default:
-		w.say("Stack %s has converged%s", w.stack, w.tagCaveat)
+		w.say("Stack %s has converged%s", w.stack, w.caveat)
 	}
 }
 

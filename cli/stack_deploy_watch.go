@@ -31,7 +31,7 @@ type deployWatch struct {
 	// began is when the command's timeout began. Unless that timeout is the watch's own, it moves with every answer.
 	began      time.Time
 	ownTimeout bool
-	tagCaveat  string
+	caveat     string
 	// local is set if this command runs the deploy.
 	local *localDeploy
 }

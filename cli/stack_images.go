@@ -133,18 +133,6 @@ func uncheckedTags(lookups map[string]*imageLookup) []string {
 	})
 }
 
-// tagCaveat qualifies a report of success if the registry was not asked about every tag.
-func (r *stackRequest) tagCaveat() string {
-	switch names := firstFew(r.uncheckedTags, strings.Clone); len(r.uncheckedTags) {
-	case 0:
-		return ""
-	case 1:
-		return ", but the tag of " + names + " was not checked"
-	default:
-		return ", but the tags of " + names + " were not checked"
-	}
-}
-
 func sameImageLabel(old, spec *api.ServiceSpec) bool {
 	return old.GetTask().GetContainer() != nil && old.GetAnnotations().GetLabels()[compose.ImageLabel] == spec.Annotations.Labels[compose.ImageLabel]
 }

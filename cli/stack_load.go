@@ -21,6 +21,8 @@ import (
 type loadFlags struct {
 	files, envFiles, profiles  []string
 	compose, ignoreUnsupported bool
+	// Only plan and deploy have these flags.
+	send, acceptedLosses []string
 	// offline is set for a command that needs no swarm.
 	offline bool
 }
@@ -52,6 +54,8 @@ func (a *app) loadStack(c *cobra.Command, args []string, f loadFlags) (*compose.
 		return nil, usageError(c, errors.New("specify a file and a name with -c FILE STACK, or add --compose for a Compose project"))
 	case f.ignoreUnsupported:
 		return nil, usageError(c, errors.New("--ignore-unsupported needs --compose"))
+	case len(f.send) > 0:
+		return nil, usageError(c, errors.New("--send needs --compose"))
 	}
 	var unreachable error
 	swarm := func(name string) (swarm compose.Swarm) {
@@ -63,6 +67,7 @@ func (a *app) loadStack(c *cobra.Command, args []string, f loadFlags) (*compose.
 	stack, err := compose.Load(c.Context(), compose.Options{
 		Name: cmp.Or(args...), Files: f.files, Stdin: a.In, Env: os.Environ(), EnvFiles: f.envFiles,
 		Profiles: f.profiles, Compose: f.compose, IgnoreUnsupported: f.ignoreUnsupported, Swarm: swarm,
+		Send: f.send, AcceptedLosses: f.acceptedLosses,
 	})
 	if unreachable != nil {
 		return nil, unreachable

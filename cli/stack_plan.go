@@ -37,7 +37,7 @@ network counts, although a deploy cannot apply it.`,
 		if a.format == "json" {
 			err = a.printPlanJSON(plan)
 		} else {
-			printPlan(a.Out, plan)
+			printPlan(a.Out, plan, r.caveat())
 		}
 		if err == nil && plan.GetChanged() {
 			return exitf(ExitChanges, "")
@@ -54,7 +54,8 @@ func (c *console) printPlanJSON(plan *skep.StackPlan) error {
 	return inspect(c, plan, nil)
 }
 
-func printPlan(w io.Writer, plan *skep.StackPlan) {
+// printPlan prints a plan. caveat continues a report of no changes, unless everything was compared.
+func printPlan(w io.Writer, plan *skep.StackPlan, caveat string) {
 	line := func(format string, args ...any) { fmt.Fprintln(w, escape.Line(fmt.Sprintf(format, args...))) }
 	actions := map[skep.StackChange_Action]int{}
 	var restarted, started, stopped int
@@ -85,7 +86,11 @@ func printPlan(w io.Writer, plan *skep.StackPlan) {
 		line("The stack has too many tasks to simulate: the numbers of tasks are incomplete.")
 	}
 	if !plan.GetChanged() {
-		line("No changes: stack %s matches its files.", plan.Stack)
+		if caveat == "" {
+			line("No changes: stack %s matches its files.", plan.Stack)
+		} else {
+			line("No changes to stack %s%s.", plan.Stack, caveat)
+		}
 		if actions[skep.StackChange_RETRY] > 0 {
 			line("A deploy would start its failed services again.")
 		}

@@ -11,9 +11,10 @@ import (
 )
 
 // fromLaptop runs plan or deploy on the project in stack.yml, as if the swarm were remote.
-func (s *stackSwarm) fromLaptop(verb string) result {
+func (s *stackSwarm) fromLaptop(verb string, flags ...string) result {
 	remote := &connection{grpc: s.Machine(s.via).Socket(), remote: true}
-	return offline(s.t, remote, "stack", verb, "--compose", "--resolve-image", "never", "-c", filepath.Join(s.dir, "stack.yml"), "app")
+	args := []string{"stack", verb, "--compose", "--resolve-image", "never", "-c", filepath.Join(s.dir, "stack.yml"), "app"}
+	return offline(s.t, remote, append(args, flags...)...)
 }
 
 func (s *stackSwarm) writeIn(name, content string) {
@@ -127,7 +128,7 @@ func TestNestedMountsAreNotAbandoned(t *testing.T) {
 		s.fromLaptop("deploy").expect(t, ExitError, refusal, "Nothing was changed")
 		s.ctl("stack", "rm", "app").expect(t, ExitOK)
 		s.write("stack.yml", strings.ReplaceAll(outer, "web:", "renamed:"))
-		s.fromLaptop("plan").expect(t, ExitError, refusal)
+		s.fromLaptop("plan").expect(t, ExitChanges, refusal, "--accept-loss app_folder.data.db")
 		s.Wait(time.Minute)
 		s.ctl("volume", "release", "app_folder.data.db").expect(t, ExitOK)
 		s.fromLaptop("deploy").expect(t, ExitOK)

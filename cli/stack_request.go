@@ -24,7 +24,6 @@ type stackFlags struct {
 	resolveImage                             string
 	prune, preserveScale, sendLogin, showEnv bool
 	build                                    bool
-	acceptedLosses                           []string
 }
 
 func (f *stackFlags) register(c *cobra.Command) {
@@ -33,6 +32,7 @@ func (f *stackFlags) register(c *cobra.Command) {
 	set.BoolVar(&f.build, "build", false, "With --compose, also build the services that name an image; a plan then builds and compares")
 	set.BoolVar(&f.prune, "prune", false, "Remove services that are no longer in the files")
 	set.StringArrayVar(&f.acceptedLosses, "accept-loss", nil, "With --compose, accept the loss that the plan calls `NAME`")
+	set.StringArrayVar(&f.send, "send", nil, "With --compose, send the files of the read-only mount `PATH` from now on")
 	set.BoolVar(&f.preserveScale, "preserve-scale", false, "Keep the current replica counts")
 	set.StringVar(&f.resolveImage, "resolve-image", resolveAlways,
 		"`WHEN` to query the registry for image digests: always, required (always, or fail), changed or never")
@@ -139,6 +139,7 @@ func (r *stackRequest) parts() []sourcedPart {
 	for _, s := range r.Services {
 		name := s.Spec.Annotations.Name
 		service := &skep.StackService{Spec: s.Spec, Stage: stages[name], AwaitedToComplete: awaited[name]}
+		service.EmptyFolders, service.FolderLayouts = s.EmptyFolders, s.FolderLayouts
 		service.LoopbackPorts = state.FormatLoopbackPorts(s.Loopback)
 		for _, p := range s.LocalPaths {
 			if p.Missing {

@@ -53,7 +53,7 @@ secrets stay as they are, and completed jobs do not run again.`,
 		if a.format == "json" {
 			err = a.printPlanJSON(proto.CloneOf(plan))
 		} else if plan.GetChanged() {
-			printPlan(a.Out, plan)
+			printPlan(a.Out, plan, "")
 		} else {
 			fmt.Fprintf(a.Out, "No changes: the stack matches %s.\n", r.rollbackTarget())
 		}

@@ -25,7 +25,7 @@ import (
 // newStacks returns the Stacks service, with the leader component that runs its deploys.
 func (m *Manager) newStacks(reports *inventory.Server, registries *logins.Server, images *imageserver.Server) *stack.Server {
 	planner := &plan.Planner{
-		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current,
+		Store: m.store, Now: m.cfg.Now, Screen: m.Screen, WithReports: reports.Current, AskNode: reports.AskNode,
 		Control: func(over *store.Store) api.ControlServer { return m.services.control.WithStore(over) },
 	}
 	deploys := leader.New(planner, leader.Config{

@@ -34,6 +34,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	if info.Swarm.NodeID != request.GetEngineNodeId() {
 		return nil, model.Errorf(model.Precondition, "its engine is starting, or has left the swarm")
 	}
+	d.createFolderVolumes(ctx, request.GetNewFolders())
 	engine := d.Engine.client.Current(ctx)
 	list, err := engine.VolumeList(ctx, client.VolumeListOptions{})
 	if err != nil {
@@ -73,6 +74,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	d.Engine.stamping.Lock()
 	defer d.Engine.stamping.Unlock()
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
+	inventory.AddFiles(report, named, request.GetFiles())
 	inventory.AddComposeFolders(report, d.composeFolders(ctx, ofCompose.Items))
 	inventory.AddBridges(report, bridges)
 	inventory.AddContainers(report, tasks)

@@ -11,6 +11,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/access"
+	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
@@ -98,8 +99,8 @@ func (d *Deployment) freeName(key object.Key, number int) string {
 	}
 }
 
-// Collect removes the stack's superseded versions that nothing uses. As in Docker, a secret or
-// config that merely left the stack file stays.
+// Collect removes the stack's superseded versions, and the files that a project no longer sends, if nothing uses
+// them. A revision has its own copy. As in Docker, a secret or config that merely left the stack file stays.
 func (d *Deployment) Collect(ctx context.Context) error {
 	s := d.store.Read()
 	// Another deploy may have yet to use a version, or return to one.
@@ -109,13 +110,15 @@ func (d *Deployment) Collect(ctx context.Context) error {
 		return nil
 	}
 	var superseded []object.File
+	isProject := slices.ContainsFunc(d.Specs(), state.FromCompose)
 	for key, versions := range object.VersionsIn(s) {
 		if d.Options.Rollback && key.Kind == store.KindSecret {
 			continue // a rollback declares none, and no revision could bring one back
 		}
+		wasSent := isProject && key.Kind == store.KindConfig && compose.IsSentFile(d.Options.Name, key.Name)
 		for _, v := range versions {
 			current := slices.ContainsFunc(d.matching[key], func(m object.File) bool { return m.ID == v.ID })
-			if d.owns(v.Annotations) && !current && (d.declared[key] || v.Name() != key.Name) {
+			if d.owns(v.Annotations) && !current && (d.declared[key] || wasSent || v.Name() != key.Name) {
 				superseded = append(superseded, v)
 			}
 		}

@@ -96,6 +96,7 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 		return nil, nil, err
 	}
 	sortPorts(spec)
+	d.keepFolderModes(s, old, spec)
 	d.keepImageVolumes(s, old, spec)
 	d.supplyStartPeriod(s, old, spec)
 	dataNotes := d.addImageVolumes(s, old, spec)

@@ -11,6 +11,7 @@ import (
 	"github.com/docker/cli/cli/compose/loader"
 	"github.com/docker/cli/cli/compose/types"
 
+	"skep/api/skep"
 	"skep/internal/state"
 	"skep/internal/text/userfile"
 )
@@ -42,6 +43,9 @@ type serviceExtras struct {
 	loopback   []state.LoopbackPort
 	keepsImage bool
 	node       string
+
+	emptyFolders  []string
+	folderLayouts []*skep.FolderLayout
 }
 
 func (r *reader) extrasOf(name string) *serviceExtras {

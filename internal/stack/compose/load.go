@@ -32,6 +32,7 @@ type reader struct {
 	inherited    map[string][]base         // the services that each one extends, by keys such as services.web
 	extras       map[string]*serviceExtras // by the service's key
 	mountsPWD    bool                      // an entry of volumes uses $PWD
+	unsent       []string                  // see Stack
 	values, size int                       // counted against the limits
 
 	warnings, problems []Warning

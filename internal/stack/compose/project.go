@@ -52,7 +52,7 @@ func (r *reader) readProject(ctx context.Context) ([]*document, error) {
 	}
 	d := r.newDocument("", nil)
 	d.translated = true
-	if d.root, err = r.translate(project); err != nil {
+	if d.root, err = r.translate(ctx, project); err != nil {
 		return nil, err
 	}
 	d.dropUnvalidated()

@@ -3,7 +3,6 @@ package compose
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,8 +15,7 @@ import (
 	"skep/internal/state"
 )
 
-// This file decides what each relative mount becomes. What the swarm already has decides first, so that neither the
-// content of a folder nor the machine that deploys it can separate a service from its data.
+// This file collects the relative mounts of a project, and writes what each has become into its services.
 
 // relativeMount is a path on this machine, with what it becomes for all services that mount it. If it has neither
 // bound, volume nor sent, it is a path of the node on this machine.
@@ -32,6 +30,8 @@ type relativeMount struct {
 	// deployed holds the bind mounts that its services have at its targets, and wasConfig is set for a config there.
 	deployed  []nodePath
 	wasConfig bool
+	// requested is set if the user has asked to send its files.
+	requested bool
 
 	// bound is where a deploy on a manager has put it.
 	bound nodePath
@@ -62,6 +62,7 @@ func (t *translator) planRelativeMounts(services map[string]serviceTranslator) {
 		}
 	}
 	bound := slices.DeleteFunc(t.swarm.boundPaths(names), func(p nodePath) bool { return slices.Contains(absolute, p.path) })
+	t.markRequested()
 	for _, path := range sortedKeys(t.relative) { // a folder comes before what is in it
 		m := t.relative[path]
 		if err := cmp.Or(t.chooseKind(m, bound), t.checkNesting(m)); err != nil {
@@ -80,13 +81,11 @@ func (s serviceTranslator) addRelativeMount(v spec.ServiceVolumeConfig) {
 	m.writable = m.writable || !v.ReadOnly
 	m.claimed = m.claimed || !strings.HasPrefix(valueOr(s.Deploy, spec.DeployConfig{}).Mode, "global")
 	for _, mounted := range old.GetTask().GetContainer().GetMounts() {
-		if mounted.Type == api.Mount_BIND && mounted.Target == filepath.Clean(v.Target) && pinOf(old) != "" {
-			m.deployed = append(m.deployed, nodePath{pinOf(old), mounted.Source})
+		if mounted.Type == api.Mount_BIND && mounted.Target == filepath.Clean(v.Target) && PinOf(old) != "" {
+			m.deployed = append(m.deployed, nodePath{PinOf(old), mounted.Source})
 		}
 	}
-	for _, c := range old.GetTask().GetContainer().GetConfigs() {
-		m.wasConfig = m.wasConfig || c.GetFile().GetName() == v.Target
-	}
+	m.wasConfig = m.wasConfig || hasConfigAt(old, v.Target)
 }
 
 // suffix returns how the path ends on any machine. It is "" for the project's folder and its parents.
@@ -130,62 +129,6 @@ func (t *translator) wasSent(m *relativeMount) bool {
 	return false
 }
 
-// existingVolume returns the key of the volume that m has in the swarm, or "".
-func (t *translator) existingVolume(m *relativeMount, has func(name string) bool) string {
-	for _, prefix := range []string{plainVolumePrefix, coveredVolumePrefix} {
-		if key := m.volumeKey(prefix); has(t.name + "_" + key) {
-			return key
-		}
-	}
-	return ""
-}
-
-func (t *translator) chooseKind(m *relativeMount, bound []nodePath) (err error) {
-	at := t.boundAt(m, bound)
-	if m.volume = t.existingVolume(m, t.swarm.mountsVolume); m.volume == "" && !slices.Contains(m.deployed, at) {
-		m.volume = t.existingVolume(m, t.swarm.hasVolume)
-	}
-	info, statErr := os.Stat(m.path)
-	m.isFile = statErr == nil && !info.IsDir()
-	m.sent = t.wasSent(m) || strings.HasPrefix(m.volume, coveredVolumePrefix)
-	switch {
-	case m.volume != "" && m.isFile:
-		return fmt.Errorf("%.200s is a file, but the swarm has it as the volume %s_%s; rename the file", m.path, t.name, m.volume)
-	case m.volume != "" && !m.sent:
-		if files, err := filesIn(m.path, false, t.isOtherMount); len(files) > 0 || err != nil {
-			t.warnf(t.at(m.key), "the files in %.200s are not sent, because the swarm keeps that folder in the volume %s_%s",
-				m.path, t.name, m.volume)
-		}
-		return nil
-	case !m.sent && !t.swarm.Remote:
-		return nil
-	case !m.sent && at.path != "" && (m.writable || !m.wasConfig):
-		m.bound = at
-		return nil
-	case m.inHome && (!m.isFile || !within(m.path, t.dir)):
-		return fmt.Errorf("%.200s is in this machine's home folder; mount an absolute path of a node, or deploy on a manager", m.path)
-	case statErr != nil && (m.sent || m.wasConfig || looksLikeFile(m.path)):
-		return fmt.Errorf("%w; create the file or folder, because its content is sent to the swarm", statErr)
-	}
-	if m.files, err = filesIn(m.path, m.writable, t.isOtherMount); err != nil {
-		return err
-	}
-	switch m.sent = m.sent || len(m.files) > 0; {
-	case m.writable && !m.isFile && !m.claimed && m.volume == "":
-		return fmt.Errorf("%.200s is written only by global services, for which the swarm does not record where the data is; "+
-			"use a named volume, add :ro, or deploy on a manager", m.path)
-	case (!m.sent || m.writable && !m.isFile) && len(t.name+"_"+m.volumeKey(plainVolumePrefix)) > maxVolumeName:
-		return fmt.Errorf("%.200s would become a volume with a name of more than %d characters; use a shorter path", m.path, maxVolumeName)
-	case !m.sent:
-		m.volume = m.volumeKey(plainVolumePrefix)
-		t.warnf(t.at(m.key), "%.200s becomes the new volume %s_%s, which starts with what the image has there; "+
-			"to use a folder that a server has already, make the first deploy on that server", m.path, t.name, m.volume)
-	case m.writable && !m.isFile:
-		m.volume = m.volumeKey(coveredVolumePrefix)
-	}
-	return nil
-}
-
 // isOtherMount reports whether path is a folder that is mounted by itself, and so decides about its own files.
 func (t *translator) isOtherMount(path string) bool {
 	info, err := os.Stat(path)
@@ -198,8 +141,8 @@ func (t *translator) checkNesting(m *relativeMount) error {
 		switch outer := t.relative[path]; {
 		case outer == m || !within(m.path, path) || m.isFile && m.sent:
 		case outer.isBind() != m.isBind() && (outer.writable || m.writable) && !m.isFile:
-			return errors.New(m.path + " is inside " + path + ", but only one of them is a folder of a node, so they " +
-				"cannot share data; mount the same path in both places, or deploy on the manager that has the folder")
+			return fmt.Errorf("%.200s is inside %.200s, but only one of them is a folder of a node, so they cannot share data; "+
+				"mount the same path in both places, or %s", m.path, path, t.howToBind(outer, m))
 		case m.volume != "" && outer.volume != "" && t.swarm.hasVolume(t.name+"_"+outer.volume) &&
 			!t.swarm.hasVolume(t.name+"_"+m.volume) && t.existingVolume(m, t.swarm.mountsVolume) == "":
 			return fmt.Errorf("%.200s would hide part of the data in the volume %s_%s; mount %.200s instead",
@@ -247,23 +190,19 @@ func (s serviceTranslator) mountSent(m *relativeMount, v spec.ServiceVolumeConfi
 		s.note("volumes", "the files sent from %.200s are read-only in the service", m.path)
 	}
 	if m.sent && m.volume != "" {
-		s.noteCoveredVolume(m, v)
+		s.noteOwner(m, v)
 	}
 	return mounts
 }
 
-// noteCoveredVolume says how a volume differs from a folder once the configs that lie over it have been added.
-func (s serviceTranslator) noteCoveredVolume(m *relativeMount, v spec.ServiceVolumeConfig) {
-	if !v.ReadOnly && s.existingVolume(m, s.swarm.mountsVolume) == "" {
-		s.note("volumes", "%.200s belongs to root in the service; if another user writes there, mount a folder "+
-			"that is missing or empty here for that, or change the owner with 'swarmctl service exec --user 0'", v.Target)
+// noteOwner says who can write to a new volume under sent files, for which the image supplies no owner.
+func (s serviceTranslator) noteOwner(m *relativeMount, v spec.ServiceVolumeConfig) {
+	info, err := os.Stat(m.path)
+	if err != nil || v.ReadOnly || info.Mode().Perm()&0o002 != 0 || s.swarm.hasVolume(s.name+"_"+m.volume) {
+		return
 	}
-	for _, c := range s.swarm.Services[s.serviceName(s.Name)].GetTask().GetContainer().GetConfigs() {
-		if at := c.GetFile().GetName(); within(at, v.Target) && !s.isCovered(at, v) { // its mount point stays
-			s.note("volumes", "%.200s is no longer sent, but stays as an empty file in the volume %s_%s; "+
-				"delete it there after the deploy", at, s.name, m.volume)
-		}
-	}
+	s.note("volumes", "%.200s gets the owner and mode of %.200s; if the service writes there as another user, "+
+		"change the owner with 'swarmctl service exec --user 0'", v.Target, m.path)
 }
 
 // isCovered reports whether another mount, config or secret of the service hides a path below the target of v.
@@ -288,6 +227,7 @@ func (s serviceTranslator) folderVolume(m *relativeMount, target string, readOnl
 	}
 	s.project.Volumes[m.volume] = spec.VolumeConfig{Name: s.name + "_" + m.volume}
 	s.useVolume(m.volume)
+	s.addLayout(m)
 	v := spec.ServiceVolumeConfig{Type: spec.VolumeTypeVolume, Source: m.volume, Target: target, ReadOnly: readOnly}
 	if m.sent || readOnly { // otherwise the image supplies the owner that lets the service write
 		v.Volume = &spec.ServiceVolumeVolume{NoCopy: true}
@@ -300,8 +240,6 @@ func (s serviceTranslator) useBoundPath(m *relativeMount) string {
 	if s.extras.node != "" && s.extras.node != m.bound.node {
 		s.failf(s.key+".volumes", "the service's folders are on different nodes; deploy on the manager that should have them")
 	}
-	s.note("volumes", "%.200s stays %.200s on its node, as it was first deployed on a manager; its files are not sent",
-		m.path, m.bound.path)
 	s.extras.local, s.extras.node = true, m.bound.node
 	return m.bound.path
 }

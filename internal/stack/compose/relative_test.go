@@ -3,6 +3,7 @@ package compose
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -63,35 +64,67 @@ func TestSpellingsOfAProjectFromAnotherMachine(t *testing.T) {
 	}
 }
 
-func TestVolumeUnderSentFilesDiffersFromAFolder(t *testing.T) {
-	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "shop")
-	write(t, dir, "compose.yaml", "services: {db: {image: db, volumes: [./conf:/conf]}}")
-	write(t, dir, "conf/kept.json", "{}")
-	write(t, dir, "conf/old.json", "{}")
-	swarm := Swarm{Remote: true}
-	deploy := func(owner, leftovers int) string {
-		t.Helper()
-		stack, err := Load(t.Context(), Options{
-			Compose: true, Files: []string{filepath.Join(dir, "compose.yaml")}, Swarm: func(string) Swarm { return swarm },
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		swarm.Services = map[string]*api.ServiceSpec{"shop_db": stack.Services[0].Spec}
-		notes := fmt.Sprint(stack.Warnings)
-		if strings.Count(notes, "/conf belongs to root") != owner || strings.Count(notes, "stays as an empty file") != leftovers {
-			t.Errorf("want %d notes about the owner and %d about leftovers, got %s", owner, leftovers, notes)
-		}
-		return notes
+// loadFromLaptop loads the project in dir for a remote swarm that has the given services.
+func loadFromLaptop(t *testing.T, dir string, deployed ...Service) *Stack {
+	t.Helper()
+	swarm := Swarm{Remote: true, Services: map[string]*api.ServiceSpec{}}
+	for _, s := range deployed {
+		swarm.Services[s.Spec.Annotations.Name] = s.Spec
 	}
-	deploy(1, 0)
-	deploy(0, 0)
-	if err := os.Remove(filepath.Join(dir, "conf/old.json")); err != nil {
+	stack, err := Load(t.Context(), Options{
+		Compose: true, Files: []string{filepath.Join(dir, "compose.yaml")}, Swarm: func(string) Swarm { return swarm },
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if notes := deploy(0, 1); !strings.Contains(notes, "/conf/old.json is no longer sent") {
-		t.Errorf("the removed file is not named in %s", notes)
+	return stack
+}
+
+func TestVolumeOfAFolderHasItsLayout(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "shop")
+	write(t, dir, "compose.yaml", "services: {db: {image: db, volumes: [./data:/data, ./src:/src, ./missing:/missing]}}")
+	write(t, dir, "data/uploads/.gitkeep", "")
+	write(t, dir, "src/__init__.py", "")
+	for name, mode := range map[string]os.FileMode{"data": 0o777 | os.ModeSticky, "data/uploads": 0o750, "src": 0o700} {
+		if err := os.Chmod(filepath.Join(dir, name), mode); err != nil {
+			t.Fatal(err)
+		}
 	}
-	deploy(0, 0)
+	stack := loadFromLaptop(t, dir)
+	var got []string
+	for _, layout := range stack.Services[0].FolderLayouts {
+		for _, d := range layout.Directories {
+			got = append(got, fmt.Sprintf("%s %s %o", layout.Volume, d.Path, d.Mode))
+		}
+	}
+	if want := "shop_folder.data . 1777, shop_folder.data uploads 750, shop_files.src . 700"; strings.Join(got, ", ") != want {
+		t.Errorf("got the layouts %q, want %s", got, want)
+	}
+	const owner = "/src gets the owner and mode"
+	if first, second := fmt.Sprint(stack.Warnings), fmt.Sprint(loadFromLaptop(t, dir, stack.Services...).Warnings); !strings.Contains(first, owner) ||
+		strings.Contains(second, owner) {
+		t.Errorf("only the first deploy must name the owner, got %s and then %s", first, second)
+	}
+}
+
+func TestPrivateFilesAreNamedBeforeTheyAreFirstSent(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "shop")
+	for name, content := range map[string]string{
+		"compose.yaml": "services: {db: {image: db, volumes: ['./conf:/conf:ro']}}", ".gitignore": "*.local\n",
+		"conf/app.conf": "x", "conf/app.local": "x", "conf/recovery.env": "x", "conf/tls.pem": "-----BEGIN EC PRIVATE KEY-----",
+	} {
+		write(t, dir, name, content)
+	}
+	if out, err := exec.CommandContext(t.Context(), "git", "init", dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	stack := loadFromLaptop(t, dir)
+	first, second := fmt.Sprint(stack.Warnings), fmt.Sprint(loadFromLaptop(t, dir, stack.Services...).Warnings)
+	for _, want := range []string{"git ignores " + dir + "/conf/app.local, which", "recovery.env would be sent", "tls.pem has a private key"} {
+		if !strings.Contains(first, want) || strings.Contains(second, want) {
+			t.Errorf("only the first deploy must warn that %q, got %s and then %s", want, first, second)
+		}
+	}
 }

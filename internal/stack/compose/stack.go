@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"skep/api"
+	"skep/api/skep"
 	"skep/internal/state"
 )
 
@@ -29,6 +30,10 @@ type Options struct {
 	Compose bool
 	// IgnoreUnsupported warns about the settings of a project that a swarm lacks, instead of failing.
 	IgnoreUnsupported bool
+	// Send names read-only relative mounts whose files are sent, although the swarm has them in another form.
+	Send []string
+	// AcceptedLosses can name the volume of a folder, which a deploy on a manager then replaces with the folder.
+	AcceptedLosses []string
 	// Swarm, if set, describes the destination of the project with the given name.
 	Swarm func(stack string) Swarm
 }
@@ -43,6 +48,8 @@ type Stack struct {
 	// External lists the objects that services use and the stack does not create.
 	External []External
 	Warnings []Warning
+	// Unsent lists the relative mounts with files on this machine that the services do not get.
+	Unsent []string
 
 	builder *builder
 }
@@ -81,6 +88,9 @@ type Service struct {
 	// LocalPaths or those of a service with which it shares a volume. Spec has no constraint for that.
 	Local      bool
 	LocalPaths []LocalPath
+	// EmptyFolders and FolderLayouts are those of a skep.StackService.
+	EmptyFolders  []string
+	FolderLayouts []*skep.FolderLayout
 	// Buildable is set if the service has a build section. Only a project then has Build.
 	Buildable bool
 	Build     *Build

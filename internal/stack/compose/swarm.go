@@ -43,11 +43,17 @@ func (w Swarm) mountsVolume(name string) bool {
 	return false
 }
 
+func hasConfigAt(spec *api.ServiceSpec, target string) bool {
+	return slices.ContainsFunc(spec.GetTask().GetContainer().GetConfigs(), func(c *api.ConfigReference) bool {
+		return c.GetFile().GetName() == target
+	})
+}
+
 // nodePath is a path on one node.
 type nodePath struct{ node, path string }
 
-// pinOf returns the node to which a project's service is pinned, or "".
-func pinOf(spec *api.ServiceSpec) string {
+// PinOf returns the node to which a project's service is pinned, or "".
+func PinOf(spec *api.ServiceSpec) string {
 	for _, constraint := range slices.Backward(spec.GetTask().GetPlacement().GetConstraints()) {
 		if id, pins := strings.CutPrefix(constraint, nodePin); pins && state.FromCompose(spec) {
 			return id
@@ -60,7 +66,7 @@ func pinOf(spec *api.ServiceSpec) string {
 func (w Swarm) boundPaths(services []string) []nodePath {
 	var found []nodePath
 	for _, name := range sortedKeys(w.Services) {
-		node := pinOf(w.Services[name])
+		node := PinOf(w.Services[name])
 		for _, m := range w.Services[name].GetTask().GetContainer().GetMounts() {
 			if m.Type == api.Mount_BIND && node != "" {
 				found = append(found, nodePath{node, m.Source})

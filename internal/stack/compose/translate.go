@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io/fs"
 	"maps"
@@ -27,6 +28,8 @@ type translator struct {
 	swarm   Swarm
 	// relative holds the sources of the relative mounts, by absolute path.
 	relative map[string]*relativeMount
+	// newlySent holds the files that a service does not have yet, each with the key of its first mount.
+	newlySent map[string]string
 }
 
 // serviceTranslator translates one service.
@@ -37,9 +40,9 @@ type serviceTranslator struct {
 	extras *serviceExtras
 }
 
-func (r *reader) translate(project *spec.Project) (mapping, error) {
+func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping, error) {
 	t := &translator{reader: r, project: project, awaited: map[string]bool{}, devices: map[string]string{}}
-	t.relative = map[string]*relativeMount{}
+	t.relative, t.newlySent = map[string]*relativeMount{}, map[string]string{}
 	if r.options.Swarm != nil {
 		t.swarm = r.options.Swarm(r.name)
 	}
@@ -60,6 +63,7 @@ func (r *reader) translate(project *spec.Project) (mapping, error) {
 	for _, name := range sortedKeys(services) {
 		services[name].translate()
 	}
+	t.warnOfPrivateFiles(ctx)
 	t.addLinkAliases(services)
 	t.translateNames()
 	keepWithLocalServices(services)

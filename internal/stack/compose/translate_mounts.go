@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -41,7 +42,7 @@ func (s serviceTranslator) translateMounts() {
 			m = s.relative[filepath.Clean(s.localPath(v.Source))]
 		}
 		switch {
-		case m != nil && m.bound.path == "" && s.mountAsConfig(v):
+		case m != nil && m.bound.path == "" && s.mountAsConfig(m, v):
 			continue
 		case m != nil && !m.isBind():
 			kept = append(kept, s.mountSent(m, v)...)
@@ -51,6 +52,7 @@ func (s serviceTranslator) translateMounts() {
 				v.Source = s.useBoundPath(m)
 			} else {
 				v.Source = s.useLocalPath(v.Source, bool(bind.CreateHostPath))
+				s.listEmptyFolders(m, v.Source)
 			}
 			if folders = append(folders, v.Source); !v.ReadOnly {
 				s.hold()
@@ -136,6 +138,20 @@ func (s serviceTranslator) useLocalPath(relative string, create bool) string {
 	return path
 }
 
+// listEmptyFolders tells the leader whether source, and the folders that it would replace, have no files. A deployed
+// folder that this machine lacks may be on another one.
+func (s serviceTranslator) listEmptyFolders(m *relativeMount, source string) {
+	noOther := func(string) bool { return false }
+	if !hasFiles(source, noOther) {
+		s.extras.emptyFolders = append(s.extras.emptyFolders, source)
+	}
+	for _, p := range m.deployed {
+		if _, err := os.Stat(p.path); err == nil && p.path != source && !hasFiles(p.path, noOther) {
+			s.extras.emptyFolders = append(s.extras.emptyFolders, p.path)
+		}
+	}
+}
+
 // keepWithLocalServices keeps every service that shares a local volume with a local one on the same machine.
 func keepWithLocalServices(services map[string]serviceTranslator) {
 	users := map[string][]serviceTranslator{} // by volume
@@ -166,15 +182,24 @@ func keepWithLocalServices(services map[string]serviceTranslator) {
 
 var notInName = regexp.MustCompile(`[^a-zA-Z0-9_.-]+`)
 
+var sentFileEnding = regexp.MustCompile(`-[0-9a-f]{8}$`)
+
+// IsSentFile reports whether the first version of a config has the name of a file that a relative mount has sent.
+func IsSentFile(stack, name string) bool {
+	return strings.HasPrefix(name, stack+"_") && sentFileEnding.MatchString(name)
+}
+
 // mountAsConfig replaces the mount of a small read-only file of the project with a config, if it is one.
-func (s serviceTranslator) mountAsConfig(v spec.ServiceVolumeConfig) bool {
+func (s serviceTranslator) mountAsConfig(m *relativeMount, v spec.ServiceVolumeConfig) bool {
 	path := s.localPath(v.Source)
 	relative, _ := filepath.Rel(s.dir, path)
 	info, err := os.Stat(path)
 	if err != nil || !v.ReadOnly || !filepath.IsLocal(relative) || !info.Mode().IsRegular() {
 		return false
 	}
-	if info.Size() == 0 || info.Size() > model.MaxConfigSize {
+	// An empty file keeps the kind that it was deployed with, and stays shared with a service that writes it.
+	keepsKind := info.Size() == 0 && (s.wasSent(m) || m.writable || len(m.deployed) > 0)
+	if keepsKind || info.Size() > model.MaxConfigSize {
 		return false
 	}
 	s.addFileConfig(path, v.Target)
@@ -199,6 +224,9 @@ func (s serviceTranslator) addFileConfig(path, target string) {
 		s.project.Configs[name] = spec.ConfigObjConfig{Content: `{{""}}`, TemplateDriver: "golang"}
 	}
 
+	if !hasConfigAt(s.swarm.Services[s.serviceName(s.Name)], target) {
+		s.newlySent[path] = cmp.Or(s.newlySent[path], s.key+".volumes")
+	}
 	reference := spec.ServiceConfigObjConfig{Source: name, Target: target}
 	// The owner and the umask differ between checkouts, so they count only for a private file.
 	perm := info.Mode().Perm()

@@ -87,6 +87,7 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request) (*skep.Appl
 		}
 	}
 	d := deploy.NewRecord(record.Id, deploy.Files{Options: whole.Options, Services: whole.Services}, r.Options.Deploy, p.Plan, l.planner.Now())
+	d.Warnings = l.planner.CreateFolders(ctx, whole, p)
 	if c := access.From(ctx); c != nil {
 		d.Caller = &skep.CallerMetadata{UserId: c.UserID, Name: c.Name, Rights: c.Rights}
 	}

@@ -24,6 +24,8 @@ type dryDeployment struct {
 	needRoom []string
 	written  map[string]*api.Service
 	planned  map[string]*skep.StackService
+	// writtenFiles is the result of findWrittenFiles.
+	writtenFiles map[volumeFile]bool
 }
 
 // newDryDeployment starts a simulation, which the caller must close.
@@ -89,6 +91,8 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 			c.Warnings = append(c.Warnings, note)
 		}
 	}
+	d.writtenFiles, p.newFolders = s.findWrittenFiles(ctx, d), d.newFolders()
+	d.noteFolders(p.newFolders)
 	p.Plan.Losses = d.reviewLosses()
 	differs := func(c *skep.StackChange) bool { return isChange(c) || len(c.Unchangeable) > 0 }
 	p.Plan.Changed = new(slices.ContainsFunc(d.Changes, differs) || len(p.Plan.Losses) > 0)

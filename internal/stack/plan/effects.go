@@ -22,8 +22,9 @@ import (
 // simulation describes what has happened in a dry run.
 type simulation struct {
 	*dryrun.Run
-	claims  *claimChanges // computed once the simulation has ended
-	reports *claims.Index // of before, computed when it is needed
+	claims  *claimChanges       // computed once the simulation has ended
+	reports *claims.Index       // of before, computed when it is needed
+	listed  []*skep.VolumeClaim // see claimsBefore
 }
 
 func newSimulation(from *store.Snapshot, now time.Time) *simulation {

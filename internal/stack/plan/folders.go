@@ -9,64 +9,172 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
-	"skep/internal/state"
 	"skep/internal/volumes/claims"
-	"skep/model"
 	"skep/store"
 )
 
-// abandonedFolders refuses a project's service that would exchange the data of a folder for a new, empty place.
-// swarmctl keeps the kind of a mount, but it cannot follow a renamed folder, a deploy user does not see the claims of
-// removed services, and an older swarmctl knows no folder volumes.
-func (s *simulation) abandonedFolders(svc *api.Service) []volumeNote {
-	if !state.FromCompose(svc.GetSpec()) {
-		return nil
-	}
-	stack, name := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel], store.NameOf(svc)
-	claimed := slices.DeleteFunc(claims.List(s.Before), func(c *skep.VolumeClaim) bool {
-		return c.Service != name || !claims.StateOf(c).Places()
-	})
-	mounts := object.MountsOf(svc.GetSpec().GetTask())
-	old, _ := s.Before.Services.Named(name)
-	notes := s.abandonedInnerFolders(svc)
-	for _, m := range mounts {
-		isBind := m.Type == api.Mount_BIND && !m.Readonly && !claims.SystemPath(m.Source)
-		known := object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), m.Source) ||
-			slices.ContainsFunc(claimed, func(c *skep.VolumeClaim) bool { return c.Volume == m.Source })
-		if known || !isBind && !compose.IsFolderVolume(stack, m.Source) {
-			continue
-		}
-		for _, c := range claimed {
-			ofFolder := compose.IsFolderVolume(stack, c.Volume) || !isBind && path.IsAbs(c.Volume)
-			if ofFolder && !object.MountsSource(mounts, c.Volume) {
-				notes = append(notes, volumeNote{fmt.Sprintf("it would start with %s and abandon its data in %s on %s; "+
-					"mount the folder that it had, or give that data up: remove the service and run '%s'",
-					claims.DataName(m.Source), claims.DataName(c.Volume), c.Hostname, claims.ReleaseCommand(s.Before, c)), true})
-			}
-		}
-	}
-	return notes
+// This file finds the data that a service would exchange for another volume or folder.
+
+// exchange is the data of a claim that a service would no longer mount, and a place that it gets instead.
+type exchange struct {
+	abandoned *skep.VolumeClaim
+	place     string
+	// prepared is set if the place may have the service's data.
+	prepared bool
 }
 
-// abandonedInnerFolders refuses a service that mounts a folder without the volume of a folder inside it. Under
-// Compose, that data would stay in its place when the inner mount is removed from the files.
-func (s *simulation) abandonedInnerFolders(svc *api.Service) []volumeNote {
-	stack, mounts := svc.GetSpec().GetAnnotations().GetLabels()[model.StackLabel], object.MountsOf(svc.GetSpec().GetTask())
-	var notes []volumeNote
-	for _, c := range claims.List(s.Before) {
+// dataOf returns the sources of the local data that svc, which may be nil, has in a slot.
+func dataOf(svc *api.Service, slot uint64) []string {
+	var sources []string
+	for _, m := range claims.Mounts(svc, &api.Task{ServiceId: svc.GetId(), Slot: slot, Spec: svc.GetSpec().GetTask()}) {
+		sources = append(sources, m.Source)
+	}
+	return sources
+}
+
+// exchanges compares the mounts of written with those of old, or with all its claims if the service was removed.
+func (d *dryDeployment) exchanges(old, written *api.Service) []exchange {
+	var claimed []*skep.VolumeClaim
+	for _, c := range d.sim.claimsBefore() {
+		if c.Service == store.NameOf(written) && claims.StateOf(c).Places() {
+			claimed = append(claimed, c)
+		}
+	}
+	mounts := object.MountsOf(written.GetSpec().GetTask())
+	var found []exchange
+	for _, c := range claimed {
+		before, after := dataOf(old, c.Slot), dataOf(written, c.Slot)
+		stillMounted := slices.Contains(after, c.Source) || object.MountsSource(mounts, c.Source)
+		if stillMounted || old != nil && !slices.Contains(before, c.Source) {
+			continue
+		}
+		for _, place := range d.newPlaces(old, written, c) {
+			usedBefore := slices.ContainsFunc(claimed, func(other *skep.VolumeClaim) bool { return other.Source == place })
+			if old == nil && usedBefore {
+				continue
+			}
+			found = append(found, exchange{abandoned: c, place: place, prepared: usedBefore || d.mayHaveData(written, place, c)})
+		}
+	}
+	return found
+}
+
+// newPlaces returns what could replace the data of c: the mount at its target if that is new, or else all new ones.
+func (d *dryDeployment) newPlaces(old, written *api.Service, c *skep.VolumeClaim) []string {
+	deployed, mounts := object.MountsOf(old.GetSpec().GetTask()), object.MountsOf(written.GetSpec().GetTask())
+	places := dataOf(written, c.Slot)
+	for _, m := range mounts { // without a policy, a bind mount is no local data
+		if m.Type == api.Mount_BIND && !m.Readonly && !claims.SystemPath(m.Source) && !slices.Contains(places, m.Source) {
+			places = append(places, m.Source)
+		}
+	}
+	had := dataOf(old, c.Slot)
+	places = slices.DeleteFunc(places, func(place string) bool { return slices.Contains(had, place) || object.MountsSource(deployed, place) })
+	for _, was := range deployed {
+		if m := object.MountAt(mounts, was.Target); was.Source == c.Source && slices.Contains(places, m.GetSource()) {
+			return []string{m.Source}
+		}
+	}
+	return places
+}
+
+// mayHaveData reports whether a user can have put the data of c in a place that is new to svc.
+func (d *dryDeployment) mayHaveData(svc *api.Service, place string, c *skep.VolumeClaim) bool {
+	if path.IsAbs(place) { // a project moves together with its folders; see emptiedFolders
+		return path.IsAbs(c.Volume)
+	}
+	if compose.IsFolderVolume(d.Options.Name, place) {
+		return false
+	}
+	return d.sim.hasVolume(place) || slices.ContainsFunc(object.MountsOf(svc.GetSpec().GetTask()), func(m *api.Mount) bool {
+		return m.Source == place && (isExternal(svc, m) || len(m.GetVolumeOptions().GetDriverConfig().GetOptions()) > 0)
+	})
+}
+
+// abandonedData returns a loss for the data that a service would exchange for a place that does not have it.
+func (d *dryDeployment) abandonedData(declared *skep.StackService, old, written *api.Service) []loss {
+	var losses []loss
+	for _, e := range d.exchanges(old, written) {
+		c := e.abandoned
+		// While the service exists, emptiedFolders compares its folders.
+		emptyFolder := old == nil && slices.Contains(declared.EmptyFolders, e.place)
+		if e.prepared && !emptyFolder || slices.ContainsFunc(losses, func(l loss) bool { return l.name == c.Volume }) {
+			continue
+		}
+		losses = append(losses, loss{name: c.Volume, text: fmt.Sprintf("it would start with %s and abandon its data in %s on %s; %s",
+			claims.DataName(e.place), claims.DataName(c.Volume), c.Hostname, d.howToKeepData(e))})
+	}
+	return losses
+}
+
+func (d *dryDeployment) howToKeepData(e exchange) string {
+	switch volume := e.abandoned.Volume; {
+	case path.IsAbs(volume):
+		return "to keep it, mount that path again"
+	case path.IsAbs(e.place) && compose.IsFolderVolume(d.Options.Name, volume):
+		return "to keep it, mount the relative path that it had, or copy the data first"
+	case path.IsAbs(e.place) || compose.IsFolderVolume(d.Options.Name, e.place) && !compose.IsFolderVolume(d.Options.Name, volume):
+		return "to keep it, mount that volume again"
+	case compose.IsFolderVolume(d.Options.Name, e.place):
+		return "to keep it, mount the folder that it had"
+	default:
+		return "to keep it, add 'name: " + volume + "' to the new volume under the top-level key volumes"
+	}
+}
+
+// exchangeWarnings names the data that a service leaves for a place that may have a copy.
+func (d *dryDeployment) exchangeWarnings(declared *skep.StackService, old, written *api.Service) []string {
+	var warnings []string
+	for _, e := range d.exchanges(old, written) {
+		if e.prepared && !slices.Contains(declared.EmptyFolders, e.place) {
+			warnings = append(warnings, fmt.Sprintf("it uses what is in %s instead of its data in %s on %s",
+				claims.DataName(e.place), claims.DataName(e.abandoned.Volume), e.abandoned.Hostname))
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
+}
+
+// abandonedInnerFolders returns a loss if a service would mount a folder without the volume of a folder inside it.
+// Under Compose, that data would stay in its place when the inner mount is removed from the files.
+func (d *dryDeployment) abandonedInnerFolders(old, written *api.Service) []loss {
+	stack, mounts := d.Options.Name, object.MountsOf(written.GetSpec().GetTask())
+	deployed := object.MountsOf(old.GetSpec().GetTask())
+	var losses []loss
+	for _, c := range d.sim.claimsBefore() {
 		outer := slices.IndexFunc(mounts, func(m *api.Mount) bool { return compose.IsInnerFolder(stack, c.Volume, m.Source) })
 		if outer < 0 || object.MountsSource(mounts, c.Volume) || !claims.StateOf(c).Places() {
 			continue
 		}
+		if object.MountsSource(deployed, mounts[outer].Source) && !object.MountsSource(deployed, c.Volume) {
+			continue // an earlier deploy has left it
+		}
 		uses := func(other *api.Service) bool {
 			return object.MountsSource(object.MountsOf(other.GetSpec().GetTask()), c.Volume)
 		}
-		if c.Service == store.NameOf(svc) || !slices.ContainsFunc(object.ServicesOf(s.Store.Read(), stack), uses) {
-			notes = append(notes, volumeNote{fmt.Sprintf("it would mount %s and abandon the inner folder in %s on %s; "+
-				"keep the mount of that folder, or give that data up: remove the service and run '%s'",
-				claims.DataName(mounts[outer].Source), claims.DataName(c.Volume), c.Hostname,
-				claims.ReleaseCommand(s.Before, c)), true})
+		if c.Service == store.NameOf(written) || !slices.ContainsFunc(object.ServicesOf(d.sim.Store.Read(), stack), uses) {
+			losses = append(losses, loss{name: c.Volume, text: fmt.Sprintf("it would mount %s and abandon the inner folder in %s on %s; "+
+				"to keep it, keep the mount of that folder", claims.DataName(mounts[outer].Source), claims.DataName(c.Volume), c.Hostname)})
 		}
 	}
-	return notes
+	return slices.Compact(losses)
+}
+
+// lostFolders returns the losses of all checks of a service's mounts and sent files.
+func (d *dryDeployment) lostFolders(declared *skep.StackService, old, written *api.Service) []loss {
+	return slices.Concat(d.abandonedData(declared, old, written), d.abandonedInnerFolders(old, written),
+		d.emptiedFolders(declared, old, written), d.coveredFiles(old, written))
+}
+
+// noteFolders adds the findings about mounts and sent files that are no losses to the changes of their services.
+func (d *dryDeployment) noteFolders(created []*skep.VolumeClaim) {
+	changes := serviceChanges(d.Changes)
+	for _, declared := range d.Services {
+		name := declared.Spec.Annotations.Name
+		old, _ := d.sim.Before.Services.Named(name)
+		if written := d.written[name]; written != nil {
+			changes[name].Warnings = slices.Concat(changes[name].Warnings,
+				d.exchangeWarnings(declared, old, written), d.sentFileWarnings(old, written), d.layoutWarnings(name, created))
+		}
+	}
 }

@@ -54,14 +54,25 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 
 // hasVolume reports whether a node has the volume, or a service has claimed it.
 func (s *simulation) hasVolume(name string) bool {
+	if s.reports == nil {
+		s.reports = claims.NewIndex(s.Before)
+	}
 	for n := range s.Before.Nodes.All() {
 		if s.reports.Volume(n.GetId(), name) != nil {
 			return true
 		}
 	}
-	return slices.ContainsFunc(claims.List(s.Before), func(c *skep.VolumeClaim) bool {
+	return slices.ContainsFunc(s.claimsBefore(), func(c *skep.VolumeClaim) bool {
 		return c.Volume == name && claims.StateOf(c) != claims.Discarded
 	})
+}
+
+// claimsBefore returns the claims and records from which the simulation has started. The caller must not modify them.
+func (s *simulation) claimsBefore() []*skep.VolumeClaim {
+	if s.listed == nil {
+		s.listed = append([]*skep.VolumeClaim{}, claims.List(s.Before)...)
+	}
+	return s.listed
 }
 
 func startsWithout(m *api.Mount, f *skep.ComposeFolder, n *api.Node) string {

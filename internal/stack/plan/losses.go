@@ -25,6 +25,7 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 		d.lostValues(declared, old, written),
 		d.sim.lostAnonymousData(old, written),
 		d.sim.exchangedVolumes(old, written),
+		d.lostFolders(declared, old, written),
 	)
 }
 

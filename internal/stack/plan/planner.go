@@ -25,6 +25,8 @@ type Planner struct {
 	Now     func() time.Time
 	// WithReports, if set, returns the state of Store with the volumes that the nodes have now.
 	WithReports func(context.Context) (*store.Snapshot, error)
+	// AskNode, if set, sends a request about volumes to the swarmd of an engine.
+	AskNode func(ctx context.Context, nodeID string, request *skep.NodeTakeInventory) (*skep.VolumeReport, error)
 	// Screen, if set, may refuse a service as it would refuse a request to create it.
 	Screen func(request proto.Message) error
 }
@@ -59,6 +61,8 @@ type Prediction struct {
 	Before, After *store.Snapshot
 	// services holds the declared services with their specs as written, by name.
 	services map[string]*skep.StackService
+	// newFolders holds the claims to the volumes that CreateFolders creates.
+	newFolders []*skep.VolumeClaim
 	// prunesLast is set if services are removed after all others have been deployed.
 	prunesLast bool
 	// unplaced counts the tasks without a node before that happens, and crowded names their services.

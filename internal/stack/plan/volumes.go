@@ -76,7 +76,7 @@ func (d *dryDeployment) checkVolumes() error {
 // volumeNotes returns the findings that apply whether or not the deployment changes svc.
 func (s *simulation) volumeNotes(svc *api.Service) []volumeNote {
 	s.index()
-	notes := append(s.abandonedFolders(svc), s.composeFolderNotes(svc)...)
+	notes := s.composeFolderNotes(svc)
 	for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
 		if isExternal(svc, m) {
 			notes = append(notes, s.missingExternal(svc, m.Source)...)

@@ -48,6 +48,15 @@ func Use(listed *skep.VolumeClaim) string {
 	return "idle"
 }
 
+// UsedLater reports whether a slot has come to one volume or path after the last slot came to another.
+func UsedLater(listed []*skep.VolumeClaim, volume, other string) bool {
+	latest := map[string]uint64{}
+	for _, c := range listed {
+		latest[c.Volume] = max(latest[c.Volume], generation(c))
+	}
+	return latest[volume] > latest[other]
+}
+
 // Stored reports whether s has a version of the claim or record c.
 func Stored(s *store.Snapshot, c *skep.VolumeClaim) bool {
 	_, exists := s.Resources.Get(state.VolumeClaimID(c))

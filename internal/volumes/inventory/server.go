@@ -48,6 +48,16 @@ func (s *Server) ask(
 	}
 }
 
+// AskNode sends a request to the swarmd of an engine and returns its report. It stores nothing.
+func (s *Server) AskNode(ctx context.Context, nodeID string, request *skep.NodeTakeInventory) (*skep.VolumeReport, error) {
+	for _, m := range claims.Paired(s.Store.Read()) {
+		if m.Engine.GetId() == nodeID && !model.NodeLost(m.Engine) {
+			return s.ask(ctx, m, request, currentTimeout)
+		}
+	}
+	return nil, model.Errorf(model.Unavailable, "it is down, or runs no swarmd")
+}
+
 // Current returns the state of the swarm with the reports that the nodes give now. It stores nothing.
 func (s *Server) Current(ctx context.Context) (*store.Snapshot, error) { return s.current(ctx, false) }
 

@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func (s *stackSwarm) remove(name string) {
+	s.t.Helper()
+	if err := os.RemoveAll(filepath.Join(s.dir, name)); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func TestDeployRefusesAFolderThatLostItsFiles(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", `services: {web: {image: web, volumes: ["./keys:/keys:ro", "./conf:/conf"]}}`)
+		for _, name := range []string{"keys/.gitignore", "keys/a.key", "keys/b.key", "conf/.gitkeep", "conf/app.conf"} {
+			s.writeIn(name, "x")
+		}
+		s.fromLaptop("deploy").expect(t, ExitOK)
+		s.remove("keys/b.key")
+		s.fromLaptop("deploy").expect(t, ExitOK)
+
+		s.remove("keys/a.key")
+		s.remove("conf/app.conf")
+		const refusal = "would lose all files in /keys (a.key)"
+		s.fromLaptop("plan").expect(t, ExitChanges, refusal, `--accept-loss "app_web:/conf" --accept-loss "app_web:/keys"`)
+		s.stack("deploy", "--compose", "--accept-loss", "app_web:/conf").expect(t, ExitError, refusal, "Nothing was changed")
+		s.fromLaptop("deploy", "--accept-loss", "app_web:/keys", "--accept-loss", "app_web:/conf").expect(t, ExitOK)
+		s.fromLaptop("plan").expect(t, ExitOK, "matches its files")
+		s.ctl("stack", "rollback", "app", "--yes").expect(t, ExitOK)
+	})
+}
+
+func TestDeployRefusesAFreshCloneOnTheManager(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = `services: {web: {image: web, volumes: ["./keys:/keys:ro", "./data:/data", "./logs:/logs", "./a.pem:/a.pem:ro"]}}`
+		for _, name := range []string{"keys/a.key", "data/rows", "a.pem"} {
+			s.writeIn(name, "x")
+		}
+		s.deploy(file, "--compose")
+		first := s.dir
+		s.dir = t.TempDir()
+		s.write("stack.yml", file)
+		s.stack("deploy", "--compose").expect(t, ExitError, "a.pem: no such file", "restore it")
+		s.write("a.pem", "x")
+		r := s.stack("deploy", "--compose")
+		r.expect(t, ExitError, "would replace "+first+"/keys", `--accept-loss "app_web:/keys" --accept-loss "app_web:/data"`)
+		r.lacks(t, "app_web:/logs")
+		s.writeIn("keys/a.key", "x")
+		s.writeIn("data/README", "x")
+		s.stack("plan", "--compose").expect(t, ExitChanges, "instead of its data in bind mount "+first+"/data")
+	})
+}
+
+func TestDeployRefusesToExchangeDataForAnEmptyPlace(t *testing.T) {
+	file := func(source string) string {
+		return `{services: {db: {image: db, volumes: ["` + source + `:/data"]}}, volumes: {data: , renamed: }}`
+	}
+	for _, c := range []struct {
+		from, to, loss string
+		remote         bool
+	}{
+		{"./data", "data", "app_folder.data", true},
+		{"data", "./data", "app_data", true},
+		{"./data", "data", "DIR/data", false},
+		{"data", "./data", "app_data", false},
+		{"data", "renamed", "app_data", false},
+	} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+				run := func(verb string, flags ...string) result { return s.stack(verb, append(flags, "--compose")...) }
+				if c.remote {
+					run = s.fromLaptop
+				}
+				loss := strings.Replace(c.loss, "DIR", s.dir, 1)
+				s.write("stack.yml", file(c.from))
+				run("deploy").expect(t, ExitOK)
+				s.write("stack.yml", file(c.to))
+				run("deploy").expect(t, ExitError, "abandon its data", "--accept-loss", loss)
+				s.ctl("stack", "rm", "app").expect(t, ExitOK)
+				run("plan").expect(t, ExitChanges, "abandon its data")
+				run("deploy", "--accept-loss", loss).expect(t, ExitOK)
+				run("plan").expect(t, ExitOK, "matches its files")
+				s.ctl("stack", "rm", "app").expect(t, ExitOK)
+				run("deploy").expect(t, ExitOK)
+			})
+		})
+	}
+}
+
+func TestPlanOfARenamedVolume(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy(`{services: {db: {image: db, volumes: ["data:/data"]}}, volumes: {data: }}`)
+		const renamed = `{services: {db: {image: db, volumes: ["renamed:/data", "logs:/logs"]}}, volumes: {logs: , renamed: %s}}`
+		s.write("stack.yml", fmt.Sprintf(renamed, "{}"))
+		r := s.stack("plan")
+		r.expect(t, ExitChanges, "start with volume app_renamed and abandon its data in volume app_data", "add 'name: app_data'")
+		r.lacks(t, "--accept-loss")
+		s.deploy(fmt.Sprintf(renamed, "{name: app_data}"), "--compose").lacks(t, "abandon")
+	})
+}
+
+func TestDeploySendsTheFolderOfAManagerOnRequest(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = `services: {web: {image: web, volumes: ["./site:/site:ro", "./data:/data"]}}`
+		s.writeIn("site/index.html", "old")
+		s.deploy(file, "--compose")
+		s.dir = t.TempDir()
+		s.write("stack.yml", file)
+		s.writeIn("site/index.html", "new")
+		r := s.fromLaptop("plan")
+		r.expect(t, ExitOK, "files in site are neither compared nor sent", "deploy once with --send site")
+		r.lacks(t, "matches its files")
+		s.fromLaptop("deploy").expect(t, ExitOK, "has converged, but this machine's files in site")
+
+		s.fromLaptop("deploy", "--send", "data").expect(t, ExitError, "add :ro")
+		s.fromLaptop("deploy", "--send", "sight").expect(t, ExitError, "no service mounts that path")
+		s.fromLaptop("deploy", "--send", "./site/").expect(t, ExitOK, "Created config app_index.html")
+		s.fromLaptop("plan").expect(t, ExitOK, "matches its files")
+	})
+}
+
+func TestDeployOnAManagerIsARemedy(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", `services: {web: {image: web, volumes: ["./site:/site:ro", "./conf:/conf", "./data:/data"]}}`)
+		s.writeIn("site/0", "x")
+		s.writeIn("conf/0", "x")
+		s.fromLaptop("deploy").expect(t, ExitOK, "deploy on a manager with --accept-loss app_folder.data,")
+		for i := range 101 {
+			s.writeIn(fmt.Sprint("site/", i), "x")
+			s.writeIn(fmt.Sprint("conf/", i), "x")
+		}
+		s.writeIn("data/rows", "x")
+		s.fromLaptop("plan").expect(t, ExitError, "deploy on a manager with --accept-loss app_files.conf,", "or deploy on a manager\n")
+		s.stack("deploy", "--compose", "--accept-loss", "app_files.conf", "--accept-loss", "app_folder.data").expect(t, ExitOK)
+		expectFolders := func() {
+			t.Helper()
+			r := s.ctl("service", "inspect", "app_web")
+			r.expect(t, ExitOK, s.dir+"/site", s.dir+"/conf", s.dir+"/data")
+			r.lacks(t, "app_folder.data", "app_files.conf")
+		}
+		expectFolders()
+		s.fromLaptop("plan").expect(t, ExitOK, "No changes")
+		s.ctl("stack", "rm", "app").expect(t, ExitOK)
+		s.stack("deploy", "--compose").expect(t, ExitOK)
+		expectFolders()
+	})
+}
+
+func TestDeployRemovesTheFilesThatItNoLongerSends(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", `services: {web: {image: web, volumes: ["./site:/site:ro"]}}`)
+		for i := range 4 {
+			s.remove("site")
+			s.writeIn(fmt.Sprint("site/app.", i), "x")
+			s.fromLaptop("deploy").expect(t, ExitOK)
+		}
+		configs := s.ctl("config", "ls")
+		configs.expect(t, ExitOK, "app_app.2-")
+		configs.lacks(t, "app_app.0-", "app_app.1-")
+		s.ctl("stack", "rollback", "app", "--to", "1", "--yes").expect(t, ExitOK)
+		s.ctl("service", "inspect", "app_web").expect(t, ExitOK, "app_app.0-")
+	})
+}
+
+func TestDeployOfAnEmptyFileOnAManager(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("custom.css", "")
+		s.deploy(`services: {web: {image: web, volumes: ["./custom.css:/custom.css:ro"]}}`, "--compose").lacks(t, "only on this machine")
+		s.fromLaptop("plan").expect(t, ExitOK, "matches its files")
+	})
+}
+
+func TestDeployNamesTheBuildFlag(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", `services: {web: {image: missing, build: .}}`)
+		s.stack("deploy", "--compose").expect(t, ExitFailed, "No such image", "to build it, add --build")
+		s.write("stack.yml", `services: {web: {image: crash, build: .}}`)
+		failed := s.stack("deploy", "--compose")
+		failed.expect(t, ExitFailed)
+		failed.lacks(t, "--build")
+		s.deploy(`services: {web: {image: web, build: .}}`, "--compose")
+		r := s.stack("plan", "--compose")
+		r.expect(t, ExitOK, "the source of web is compared only with --build")
+		r.lacks(t, "matches its files")
+	})
+}

@@ -1,0 +1,191 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/stack/compose"
+	"skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+)
+
+// This file compares the files that a project sends with those that its services have written to the same folders.
+
+// volumeFile is a path inside a volume.
+type volumeFile struct{ volume, path string }
+
+// overlay is a config that lies over the volume of a folder.
+type overlay struct {
+	volumeFile
+	target string
+}
+
+// overlaysOnlyIn returns the overlays that svc has and other lacks, in the volumes that exist. Both may be nil.
+func (d *dryDeployment) overlaysOnlyIn(svc, other *api.Service) []overlay {
+	list := func(svc *api.Service) (found []overlay) {
+		for _, m := range object.MountsOf(svc.GetSpec().GetTask()) {
+			if !compose.IsFolderVolume(d.Options.Name, m.Source) || !d.sim.hasVolume(m.Source) {
+				continue
+			}
+			for _, name := range object.ConfigsOver(svc.GetSpec().GetTask(), m) {
+				found = append(found, overlay{volumeFile{m.Source, name}, path.Join(m.Target, name)})
+			}
+		}
+		return found
+	}
+	others := list(other)
+	return slices.DeleteFunc(list(svc), func(o overlay) bool {
+		return slices.ContainsFunc(others, func(same overlay) bool { return same.volumeFile == o.volumeFile })
+	})
+}
+
+// findWrittenFiles asks the nodes what lies under the overlays that come or go. The result says whether a file has
+// content, and lacks those that some node with the volume could not examine.
+func (s *Planner) findWrittenFiles(ctx context.Context, d *dryDeployment) map[volumeFile]bool {
+	wanted := map[volumeFile]bool{}
+	for name, written := range d.written {
+		old, _ := d.sim.Before.Services.Named(name)
+		for _, o := range append(d.overlaysOnlyIn(written, old), d.overlaysOnlyIn(old, written)...) {
+			wanted[o.volumeFile] = true
+		}
+	}
+	if len(wanted) == 0 || s.AskNode == nil {
+		return nil
+	}
+	byNode := map[string]map[volumeFile]bool{}
+	for _, c := range claims.List(d.sim.Store.Read()) {
+		for f := range wanted {
+			if c.Volume != f.volume || !claims.StateOf(c).Places() {
+				continue
+			}
+			if byNode[c.NodeId] == nil {
+				byNode[c.NodeId] = map[volumeFile]bool{}
+			}
+			byNode[c.NodeId][f] = true
+		}
+	}
+	hasContent, unexamined := map[volumeFile]bool{}, map[volumeFile]bool{}
+	for id, files := range byNode {
+		request := &skep.NodeTakeInventory{}
+		for f := range files {
+			request.Files = append(request.Files, &skep.VolumeFile{Volume: f.volume, Path: f.path})
+		}
+		report, _ := s.AskNode(ctx, id, request) // the plan names the files that were not examined
+		for _, reported := range report.GetFiles() {
+			f := volumeFile{reported.Volume, reported.Path}
+			hasContent[f] = hasContent[f] || reported.HasContent
+			delete(files, f)
+		}
+		maps.Copy(unexamined, files)
+	}
+	maps.DeleteFunc(hasContent, func(f volumeFile, has bool) bool { return !has && unexamined[f] })
+	return hasContent
+}
+
+// coveredFiles returns a loss for each file of a volume that a new config would hide.
+func (d *dryDeployment) coveredFiles(old, written *api.Service) []loss {
+	var losses []loss
+	for _, o := range d.overlaysOnlyIn(written, old) {
+		if d.writtenFiles[o.volumeFile] {
+			losses = append(losses, loss{name: path.Join(o.volume, o.path), text: fmt.Sprintf(
+				"a sent file would hide %.200s, which was written to volume %s; a local run may have created it: "+
+					"remove or rename it in the project", o.target, o.volume)})
+		}
+	}
+	return losses
+}
+
+// sentFileWarnings says what the service finds where it no longer gets a file, and which new ones may hide its own.
+func (d *dryDeployment) sentFileWarnings(old, written *api.Service) []string {
+	var unexamined, empty, own, uncertain []string
+	for _, o := range d.overlaysOnlyIn(written, old) {
+		if _, examined := d.writtenFiles[o.volumeFile]; !examined {
+			unexamined = append(unexamined, o.target)
+		}
+	}
+	for _, o := range d.overlaysOnlyIn(old, written) {
+		switch hasContent, examined := d.writtenFiles[o.volumeFile]; {
+		case !object.MountsSource(object.MountsOf(written.GetSpec().GetTask()), o.volume):
+		case !examined:
+			uncertain = append(uncertain, o.target)
+		case hasContent:
+			own = append(own, o.target)
+		default:
+			empty = append(empty, o.target)
+		}
+	}
+	var warnings []string
+	add := func(files []string, format string) {
+		if len(files) > 0 {
+			warnings = append(warnings, fmt.Sprintf(format, firstOf(files)))
+		}
+	}
+	add(unexamined, "sending %s may hide what the service has written under that name: no swarmd could look into its volume")
+	add(own, "the project no longer sends %s, so the service finds what was written to its volume under that name again")
+	add(empty, "the project no longer sends %s; an empty file of that name stays in the volume, and can be deleted after the deploy")
+	add(uncertain, "the project no longer sends %s; the service finds its own file of that name again, or else an empty one")
+	return warnings
+}
+
+// firstOf names the first of some files, and counts the others.
+func firstOf(files []string) string {
+	if len(files) == 1 {
+		return fmt.Sprintf("%.200s", files[0])
+	}
+	return fmt.Sprintf("%.200s and %d more", files[0], len(files)-1)
+}
+
+// emptiedFolders returns a loss for each mount that has files now, and would have none.
+func (d *dryDeployment) emptiedFolders(declared *skep.StackService, old, written *api.Service) []loss {
+	var losses []loss
+	before, after := old.GetSpec().GetTask(), written.GetSpec().GetTask()
+	for _, was := range object.MountsOf(before) {
+		m := object.MountAt(object.MountsOf(after), was.Target)
+		if m == nil || len(object.ConfigsOver(after, m)) > 0 {
+			continue
+		}
+		name := declared.Spec.Annotations.Name + ":" + path.Clean(was.Target)
+		emptyBind := m.Type == api.Mount_BIND && slices.Contains(declared.EmptyFolders, m.Source)
+		standsForFolder := m.Type == api.Mount_TMPFS || compose.IsFolderVolume(d.Options.Name, m.Source)
+		if sent := sentFiles(old, was); len(sent) > 0 && (emptyBind || standsForFolder) {
+			losses = append(losses, loss{name: name, text: fmt.Sprintf("it would lose all files in %.200s (%s), because the folder "+
+				"that it mounts there has none; git may ignore them: copy them into this checkout", was.Target, firstOf(sent))})
+			continue
+		}
+		if was.Type != api.Mount_BIND {
+			continue
+		}
+		elsewhere := m.Source != was.Source || compose.PinOf(old.GetSpec()) != compose.PinOf(written.GetSpec()) && compose.PinOf(old.GetSpec()) != ""
+		wasEmpty := m.Source != was.Source && slices.Contains(declared.EmptyFolders, was.Source)
+		// abandonedData reports a writable folder that becomes a volume.
+		emptyVolume := was.Readonly && standsForFolder && m.Type == api.Mount_VOLUME && !d.sim.hasVolume(m.Source)
+		if emptyBind && elsewhere && !wasEmpty || emptyVolume {
+			losses = append(losses, loss{name: name, text: fmt.Sprintf("it would lose the files in %.200s, because %.200s has none "+
+				"and would replace %.200s%s; git may ignore them: deploy from the checkout that has them, or copy them",
+				was.Target, m.Source, was.Source, d.onPinnedNode(old))})
+		}
+	}
+	return losses
+}
+
+// sentFiles returns the files that a project has sent to the mount m of svc.
+func sentFiles(svc *api.Service, m *api.Mount) []string {
+	if svc.GetSpec().GetAnnotations().GetLabels()[state.SentPathsLabel] == "" || m.Type == api.Mount_BIND {
+		return nil
+	}
+	return object.ConfigsOver(svc.GetSpec().GetTask(), m)
+}
+
+// onPinnedNode returns " on NODE", or "" if svc can run on any.
+func (d *dryDeployment) onPinnedNode(svc *api.Service) string {
+	if n, exists := d.sim.Before.Nodes.Get(compose.PinOf(svc.GetSpec())); exists {
+		return " on " + state.NodeName(n)
+	}
+	return ""
+}

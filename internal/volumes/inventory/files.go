@@ -1,0 +1,60 @@
+package inventory
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"syscall"
+
+	"google.golang.org/protobuf/proto"
+
+	"skep/api/skep"
+)
+
+// AddFiles adds those of the requested files that it can examine to a report, as far as it has room.
+func AddFiles(report *skep.VolumeReport, volumes []Volume, requested []*skep.VolumeFile) {
+	const framing = 8
+	room := maxReportBytes - proto.Size(report)
+	for _, f := range requested {
+		found := &skep.VolumeFile{Volume: f.Volume, Path: f.Path}
+		var err error
+		if i := slices.IndexFunc(volumes, func(v Volume) bool { return v.Reported.Name == f.Volume }); i >= 0 {
+			if volumes[i].Reported.Defined {
+				continue
+			}
+			found.HasContent, err = hasContent(volumes[i].Mountpoint, f.Path)
+		}
+		if size := proto.Size(found) + framing; err == nil && size <= room {
+			report.Files, room = append(report.Files, found), room-size
+		}
+	}
+}
+
+// hasContent reports whether a path inside dir is anything but missing, an empty file or an empty folder.
+func hasContent(dir, name string) (bool, error) {
+	root, err := os.OpenRoot(dir) // a container can put links into its volume
+	if err != nil {
+		return false, err
+	}
+	defer root.Close()
+	info, err := root.Lstat(name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
+	case err != nil:
+		return false, err
+	case !info.IsDir():
+		return info.Size() > 0, nil
+	}
+	folder, err := root.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return false, err
+	}
+	defer folder.Close()
+	if _, err = folder.Readdirnames(1); errors.Is(err, io.EOF) {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -1,0 +1,34 @@
+package inventory
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"skep/api/skep"
+)
+
+func TestAddFiles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	in := func(name string) string { return filepath.Join(dir, name) }
+	if err := errors.Join(os.Mkdir(in("bare"), 0o700), os.Mkdir(in("full"), 0o700), os.WriteFile(in("full/empty"), nil, 0o600),
+		os.WriteFile(in("orders"), []byte("x"), 0o600), os.Symlink(t.TempDir(), in("outside"))); err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]bool{"bare": false, "full": true, "full/empty": false, "orders": true, "missing/file": false}
+	requested := []*skep.VolumeFile{{Volume: "v", Path: "outside/file"}}
+	for path := range want {
+		requested = append(requested, &skep.VolumeFile{Volume: "v", Path: path})
+	}
+	report, got := &skep.VolumeReport{}, map[string]bool{}
+	AddFiles(report, []Volume{{Reported: &skep.ReportedVolume{Name: "v"}, Mountpoint: dir}}, requested)
+	for _, f := range report.Files {
+		got[f.Path] = f.HasContent
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
