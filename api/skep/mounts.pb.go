@@ -81,7 +81,9 @@ type MountFacts struct {
 	// Absent if the image could not be inspected.
 	Image *ImageVolumes `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
 	// The sources of its bind mounts on the nodes that could tell, sorted by node and path.
-	Paths         []*NodePath `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
+	Paths []*NodePath `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
+	// If the image changes: the targets of the folder volumes into which an engine copies files of the deployed image.
+	SeededFolders []string `protobuf:"bytes,10,rep,name=seeded_folders,json=seededFolders,proto3" json:"seeded_folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -126,6 +128,13 @@ func (x *MountFacts) GetImage() *ImageVolumes {
 func (x *MountFacts) GetPaths() []*NodePath {
 	if x != nil {
 		return x.Paths
+	}
+	return nil
+}
+
+func (x *MountFacts) GetSeededFolders() []string {
+	if x != nil {
+		return x.SeededFolders
 	}
 	return nil
 }
@@ -304,7 +313,9 @@ type ImageQuery struct {
 	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Image   string                 `protobuf:"bytes,2,opt,name=image,proto3" json:"image,omitempty"`
 	// The targets of the service's mounts.
-	Mounted       []string `protobuf:"bytes,3,rep,name=mounted,proto3" json:"mounted,omitempty"`
+	Mounted []string `protobuf:"bytes,3,rep,name=mounted,proto3" json:"mounted,omitempty"`
+	// If there are any, the reply has only those of these paths in which the image has files, as with_files.
+	Folders       []string `protobuf:"bytes,10,rep,name=folders,proto3" json:"folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -356,6 +367,13 @@ func (x *ImageQuery) GetImage() string {
 func (x *ImageQuery) GetMounted() []string {
 	if x != nil {
 		return x.Mounted
+	}
+	return nil
+}
+
+func (x *ImageQuery) GetFolders() []string {
+	if x != nil {
+		return x.Folders
 	}
 	return nil
 }
@@ -418,11 +436,13 @@ var File_api_skep_mounts_proto protoreflect.FileDescriptor
 
 const file_api_skep_mounts_proto_rawDesc = "" +
 	"\n" +
-	"\x15api/skep/mounts.proto\x12\askep.v1\"b\n" +
+	"\x15api/skep/mounts.proto\x12\askep.v1\"\x89\x01\n" +
 	"\n" +
 	"MountFacts\x12+\n" +
 	"\x05image\x18\x01 \x01(\v2\x15.skep.v1.ImageVolumesR\x05image\x12'\n" +
-	"\x05paths\x18\x02 \x03(\v2\x11.skep.v1.NodePathR\x05paths\"C\n" +
+	"\x05paths\x18\x02 \x03(\v2\x11.skep.v1.NodePathR\x05paths\x12%\n" +
+	"\x0eseeded_folders\x18\n" +
+	" \x03(\tR\rseededFolders\"C\n" +
 	"\fImageVolumes\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x1d\n" +
 	"\n" +
@@ -438,12 +458,14 @@ const file_api_skep_mounts_proto_rawDesc = "" +
 	"\x05OTHER\x10\x03\"V\n" +
 	"\x11NodeInspectMounts\x12+\n" +
 	"\x06images\x18\x01 \x03(\v2\x13.skep.v1.ImageQueryR\x06images\x12\x14\n" +
-	"\x05paths\x18\x02 \x03(\tR\x05paths\"V\n" +
+	"\x05paths\x18\x02 \x03(\tR\x05paths\"p\n" +
 	"\n" +
 	"ImageQuery\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\tR\x05image\x12\x18\n" +
-	"\amounted\x18\x03 \x03(\tR\amounted\"\x9f\x02\n" +
+	"\amounted\x18\x03 \x03(\tR\amounted\x12\x18\n" +
+	"\afolders\x18\n" +
+	" \x03(\tR\afolders\"\x9f\x02\n" +
 	"\n" +
 	"NodeMounts\x127\n" +
 	"\x06images\x18\x01 \x03(\v2\x1f.skep.v1.NodeMounts.ImagesEntryR\x06images\x124\n" +

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
@@ -30,6 +31,10 @@ func (d *Disk) InspectMounts(ctx context.Context, request *skep.NodeInspectMount
 			inspected[query.Image] = image
 		}
 		if image.Config == nil {
+			continue
+		}
+		if len(query.Folders) > 0 {
+			reply.Images[query.Service] = &skep.ImageVolumes{WithFiles: d.pathsWithFiles(ctx, engine, image.ID, query.Folders)}
 			continue
 		}
 		paths := slices.Collect(maps.Keys(image.Config.Volumes))
@@ -83,7 +88,9 @@ func (d *Disk) findImageFiles(ctx context.Context, engine *client.Client, imageI
 
 func containerHasFiles(ctx context.Context, engine *client.Client, id, dir string) (bool, error) {
 	copied, err := engine.CopyFromContainer(ctx, id, client.CopyFromContainerOptions{SourcePath: dir + "/."}) // follows a link
-	if err != nil {
+	if errdefs.IsNotFound(err) {
+		return false, nil
+	} else if err != nil {
 		return false, err
 	}
 	defer copied.Content.Close()

@@ -56,6 +56,9 @@ func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService)
 		if query := queryOf(s, service.GetSpec()); query != nil {
 			request.Images, queries[query.Service] = append(request.Images, query), query
 		}
+		if query := seedQueryOf(s, service.GetSpec()); query != nil {
+			request.Images = append(request.Images, query)
+		}
 	}
 	slices.Sort(request.Paths)
 	request.Paths = slices.Compact(request.Paths)
@@ -65,6 +68,7 @@ func (in *Inspector) Inspect(ctx context.Context, services []*skep.StackService)
 	slots := make(chan struct{}, maxReaders)
 	for _, service := range services {
 		facts := factsFrom(answers, service)
+		facts.SeededFolders = seededFolders(answers, seedQueryOf(s, service.GetSpec()))
 		service.MountFacts = facts
 		query := queries[service.GetSpec().GetAnnotations().GetName()]
 		if query == nil || facts.Image != nil || !strings.Contains(query.Image, "@") {

@@ -54,3 +54,37 @@ func TestNodesAreAskedBeforeARegistryWhichIsReadOnce(t *testing.T) {
 		t.Errorf("read %q from a registry", read)
 	}
 }
+
+func TestFolderVolumesWithFilesOfTheDeployedImage(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	withImage := func(image string) *skep.StackPart {
+		spec := stacktest.ContainerService("app_web", image, 1)
+		for _, name := range []string{"data", "public"} {
+			c := spec.Task.GetContainer()
+			c.Mounts = append(c.Mounts, &api.Mount{Type: api.Mount_VOLUME, Source: "app_folder." + name, Target: "/" + name})
+		}
+		return stacktest.ServicePart(spec)
+	}
+	f.MustApply(withImage("web:1"))
+	f.Report("n0", &skep.ReportedVolume{Name: "app_folder.data"}, &skep.ReportedVolume{Name: "app_folder.public"})
+	in := &inspect.Inspector{Store: f.Store, Ask: func(_ context.Context, _ pair.Machine, m *skep.ManagerMessage) (*skep.NodeMessage, error) {
+		reply := &skep.NodeMounts{Images: map[string]*skep.ImageVolumes{}}
+		for _, query := range m.GetInspectMounts().GetImages() {
+			if query.Image == "web:1" {
+				reply.Images[query.Service] = &skep.ImageVolumes{WithFiles: []string{"/public"}}
+			}
+		}
+		return &skep.NodeMessage{Message: &skep.NodeMessage_Mounts{Mounts: reply}}, nil
+	}}
+	for image, want := range map[string][]string{"web:1": nil, "web:2": {"/public"}} {
+		part := withImage(image)
+		in.Inspect(t.Context(), []*skep.StackService{part.GetService()})
+		if got := part.GetService().MountFacts.SeededFolders; !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", image, got, want)
+		}
+		if want != nil {
+			stacktest.ExpectWarning(t, f.MustPlan(part), "volume app_folder.public keeps the files that an earlier image had")
+		}
+	}
+}

@@ -159,7 +159,7 @@ func samePart(a, b *skep.StackPart) bool {
 		return proto.Equal(a, b)
 	}
 	x, y := proto.CloneOf(a.GetService()), proto.CloneOf(b.GetService())
-	x.MountFacts, x.CreatedFolders = y.MountFacts, y.CreatedFolders
+	x.MountFacts, x.CreatedFolders, x.EmptyFolders = y.MountFacts, y.CreatedFolders, y.EmptyFolders
 	return proto.Equal(x, y)
 }
 

@@ -16,16 +16,6 @@ func MountsSource(mounts []*api.Mount, source string) bool {
 	return slices.ContainsFunc(mounts, func(m *api.Mount) bool { return m.Source == source })
 }
 
-// MountAt returns the mount whose target is a path of the container, or nil.
-func MountAt(mounts []*api.Mount, target string) *api.Mount {
-	for _, m := range mounts {
-		if path.Clean(m.Target) == path.Clean(target) {
-			return m
-		}
-	}
-	return nil
-}
-
 // ConfigsOver returns the configs of a container that lie directly over the mount m, as paths relative to it.
 func ConfigsOver(spec *api.TaskSpec, m *api.Mount) []string {
 	var names []string

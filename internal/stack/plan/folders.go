@@ -10,6 +10,7 @@ import (
 	"skep/internal/stack/compose"
 	"skep/internal/stack/object"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/unnamed"
 	"skep/store"
 )
 
@@ -48,6 +49,9 @@ func (d *dryDeployment) exchanges(old, written *api.Service) []exchange {
 		if stillMounted || old != nil && !slices.Contains(before, c.Source) {
 			continue
 		}
+		if old != nil && unnamed.IsClaim(c) { // see exchangedVolumes
+			continue
+		}
 		for _, place := range d.newPlaces(old, written, c) {
 			usedBefore := slices.ContainsFunc(claimed, func(other *skep.VolumeClaim) bool { return other.Source == place })
 			if old == nil && usedBefore {
@@ -70,12 +74,24 @@ func (d *dryDeployment) newPlaces(old, written *api.Service, c *skep.VolumeClaim
 	}
 	had := dataOf(old, c.Slot)
 	places = slices.DeleteFunc(places, func(place string) bool { return slices.Contains(had, place) || object.MountsSource(deployed, place) })
-	for _, was := range deployed {
-		if m := object.MountAt(mounts, was.Target); was.Source == c.Source && slices.Contains(places, m.GetSource()) {
-			return []string{m.Source}
+	if old == nil {
+		return places
+	}
+	// An image volume replaces only what was mounted at its target, and exchangedVolumes reports that for a named volume.
+	next := unnamed.MountAt(written.GetSpec().GetTask(), unnamed.ClaimedMount(old.GetSpec(), c).GetTarget())
+	if unnamed.IsVolume(c.Service, next) && !path.IsAbs(c.Volume) && !compose.IsFolderVolume(d.Options.Name, c.Volume) {
+		return nil
+	}
+	var others []string
+	for _, place := range places {
+		claim := &skep.VolumeClaim{Service: c.Service, Slot: c.Slot, Source: place}
+		if unnamed.Matches(claim, next) {
+			return []string{place}
+		} else if !unnamed.IsClaim(claim) {
+			others = append(others, place)
 		}
 	}
-	return places
+	return others
 }
 
 // mayHaveData reports whether a user can have put the data of c in a place that is new to svc.
@@ -108,18 +124,18 @@ func (d *dryDeployment) abandonedData(declared *skep.StackService, old, written 
 }
 
 func (d *dryDeployment) howToKeepData(e exchange) string {
-	switch volume := e.abandoned.Volume; {
-	case path.IsAbs(volume):
+	c := e.abandoned
+	toImageVolume := unnamed.IsClaim(&skep.VolumeClaim{Service: c.Service, Slot: c.Slot, Source: e.place})
+	toNamedVolume := !toImageVolume && !path.IsAbs(e.place) && !compose.IsFolderVolume(d.Options.Name, e.place)
+	switch {
+	case path.IsAbs(c.Volume):
 		return "to keep it, mount that path again"
-	case path.IsAbs(e.place) && compose.IsFolderVolume(d.Options.Name, volume):
-		return "to keep it, mount the relative path that it had, or copy the data first"
-	case path.IsAbs(e.place) || compose.IsFolderVolume(d.Options.Name, e.place) && !compose.IsFolderVolume(d.Options.Name, volume):
-		return "to keep it, mount that volume again"
-	case compose.IsFolderVolume(d.Options.Name, e.place):
-		return "to keep it, mount the folder that it had"
-	default:
-		return "to keep it, add 'name: " + volume + "' to the new volume under the top-level key volumes"
+	case compose.IsFolderVolume(d.Options.Name, c.Volume):
+		return "to keep it, mount the relative path that it had"
+	case toNamedVolume:
+		return "to keep it, add 'name: " + c.Volume + "' to the new volume under the top-level key volumes"
 	}
+	return "to keep it, mount that volume again"
 }
 
 // exchangeWarnings names the data that a service leaves for a place that may have a copy.
@@ -174,7 +190,8 @@ func (d *dryDeployment) noteFolders(created []*skep.VolumeClaim) {
 		old, _ := d.sim.Before.Services.Named(name)
 		if written := d.written[name]; written != nil {
 			changes[name].Warnings = slices.Concat(changes[name].Warnings,
-				d.exchangeWarnings(declared, old, written), d.sentFileWarnings(old, written), d.layoutWarnings(name, created))
+				d.exchangeWarnings(declared, old, written), d.sentFileWarnings(old, written), d.layoutWarnings(name, created),
+				hiddenImageFiles(declared, written))
 		}
 	}
 }

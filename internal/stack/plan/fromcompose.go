@@ -54,11 +54,8 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 
 // hasVolume reports whether a node has the volume, or a service has claimed it.
 func (s *simulation) hasVolume(name string) bool {
-	if s.reports == nil {
-		s.reports = claims.NewIndex(s.Before)
-	}
 	for n := range s.Before.Nodes.All() {
-		if s.reports.Volume(n.GetId(), name) != nil {
+		if s.index().Volume(n.GetId(), name) != nil {
 			return true
 		}
 	}

@@ -6,15 +6,18 @@ import (
 	"maps"
 	"slices"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/compose"
 	"skep/internal/state"
 	"skep/internal/state/pair"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/unnamed"
 )
 
-// This file creates the volumes of a project's folders before their tasks, which then go to the nodes that have them.
+// This file is about what the volumes of a project's folders start with. The leader creates them before their tasks,
+// which then go to the nodes that have them.
 
 // newFolders returns the claims to the volumes that have a layout and exist nowhere yet.
 func (d *dryDeployment) newFolders() []*skep.VolumeClaim {
@@ -74,6 +77,16 @@ func (s *Planner) CreateFolders(ctx context.Context, r *apply.Request, p *Predic
 				warnings = append(warnings, withoutLayout(volume, state.NodeName(n))+": "+reason)
 			}
 		}
+	}
+	return warnings
+}
+
+// hiddenImageFiles names the volumes of folders that keep the files of the image which the deployment replaces.
+func hiddenImageFiles(declared *skep.StackService, written *api.Service) []string {
+	var warnings []string
+	for _, target := range declared.GetMountFacts().GetSeededFolders() {
+		warnings = append(warnings, fmt.Sprintf("volume %s keeps the files that an earlier image had at %.200s, and hides those of "+
+			"the new one; to use the image's files, remove that mount", unnamed.MountAt(written.GetSpec().GetTask(), target).GetSource(), target))
 	}
 	return warnings
 }

@@ -13,6 +13,7 @@ import (
 	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/unnamed"
 )
 
 // This file compares the files that a project sends with those that its services have written to the same folders.
@@ -146,7 +147,7 @@ func (d *dryDeployment) emptiedFolders(declared *skep.StackService, old, written
 	var losses []loss
 	before, after := old.GetSpec().GetTask(), written.GetSpec().GetTask()
 	for _, was := range object.MountsOf(before) {
-		m := object.MountAt(object.MountsOf(after), was.Target)
+		m := unnamed.MountAt(after, was.Target)
 		if m == nil || len(object.ConfigsOver(after, m)) > 0 {
 			continue
 		}
