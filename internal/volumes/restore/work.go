@@ -47,9 +47,12 @@ func (rs *Restorer) perform(ctx context.Context, s *store.Snapshot, r *skep.Volu
 // clean removes what a restore that has ended has left on its destination.
 func (rs *Restorer) clean(ctx context.Context, s *store.Snapshot, r *skep.VolumeRestore) (func(*skep.VolumeRestore), error) {
 	if undoable(s, r) {
-		_, err := rs.ask(ctx, s, r, skep.NodeBackupRequest_UNDO)
+		reply, err := rs.ask(ctx, s, r, skep.NodeBackupRequest_UNDO)
 		if refused := err != nil && operation.Lasting(err); !refused { // an older swarmd refuses too
-			return func(r *skep.VolumeRestore) { r.AbandonedCopies = false }, err
+			return func(r *skep.VolumeRestore) {
+				r.AbandonedCopies = false
+				r.Replaced = reply.GetReplaced() // what could not be put back, because the volume is gone
+			}, err
 		}
 	}
 	reply, err := rs.ask(ctx, s, r, skep.NodeBackupRequest_CLEAN)

@@ -48,6 +48,7 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"data that another replica has left is no default":             10001194,
 		"replicas that fail over together have no default":             11000312,
 		"a restore keeps its replicas when a new node goes down":       11001787,
+		"an undo names the data that it could not put back":            12001419,
 		"a slot asks new nodes before it follows a job":                1879,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
