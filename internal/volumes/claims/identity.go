@@ -42,7 +42,7 @@ func (x *Index) Data(s *store.Snapshot) []*Data {
 		}
 		byPlace[at].Copies = append(byPlace[at].Copies, c)
 	}
-	x.separate(all)
+	x.separate(s, all)
 	return all
 }
 
@@ -88,12 +88,13 @@ func placeOf(c Copy) place {
 
 // separate gives an identity of its own to a volume that only has an earlier copy of some data, or is a clone of
 // another one. Otherwise its snapshots would push those of the real data out, and become the default restore.
-func (x *Index) separate(all []*Data) {
+func (x *Index) separate(s *store.Snapshot, all []*Data) {
 	records := x.records()
 	taken := map[string]bool{}
 	for _, d := range all {
 		for _, record := range records {
-			if record.DataId == d.ID && d.precedes(record) {
+			earlierCopy := record.DataId == d.ID && d.precedes(record)
+			if earlierCopy || d.supersededBy(x.CopyOf(s, record)) {
 				d.ID = hashedID(d.ID, fmt.Sprint(record.Generation))
 			}
 		}
@@ -120,13 +121,19 @@ func (d *Data) precedes(record *skep.VolumeClaim) bool {
 	return original && !broughtBack
 }
 
+// supersededBy reports whether the record left says that a backup of d was restored elsewhere. Other slots or a job may
+// still use d, but its identity has gone with the restore.
+func (d *Data) supersededBy(left Copy) bool {
+	return left.State == SupersededByRestore && DataID(left.Claim) == d.ID && placeOf(left) == placeOf(d.Copies[0])
+}
+
 // pinnedIdentities returns the claims that must store their identity before some records are deleted, because only
 // those records set them apart from other data.
 func (x *Index) pinnedIdentities(s *store.Snapshot, deleted []*skep.VolumeClaim) []*skep.VolumeClaim {
 	var pinned []*skep.VolumeClaim
 	for _, d := range x.Data(s) {
 		named := DataID(d.Copies[0].Claim)
-		separates := func(c *skep.VolumeClaim) bool { return isRecord(c) && c.DataId == named }
+		separates := func(c *skep.VolumeClaim) bool { return isRecord(c) && DataID(c) == named }
 		if d.ID == named || !slices.ContainsFunc(deleted, separates) {
 			continue
 		}

@@ -269,6 +269,9 @@ func (w *world) deliver(m *machine) {
 		return a.request.Record(tx, a.report)
 	})
 	m.lastAskFailed, w.unsettled = a.report == nil, true
+	if len(w.restorer.snapshots) > 0 {
+		w.restorer.observeDiscards(w.Store.Read()) // the loops may replace such a claim at once
+	}
 	for _, d := range w.dataOn(m) {
 		if slices.Contains(a.shows, d) {
 			d.reported, d.forgotten, d.engine = true, false, m.id

@@ -49,6 +49,8 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"replicas that fail over together have no default":             11000312,
 		"a restore keeps its replicas when a new node goes down":       11001787,
 		"an undo names the data that it could not put back":            12001419,
+		"a superseded copy that returns does not take the identity":    13001149,
+		"a job's copy gives its identity to the restored one":          13001476,
 		"a slot asks new nodes before it follows a job":                1879,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
