@@ -23,6 +23,7 @@ type waitFlags struct {
 	detach, quiet   bool
 	timeout, stable time.Duration
 	timeoutFlag     *pflag.Flag // nil if the command computes the timeout
+	stableFlag      *pflag.Flag // nil if the command lacks it
 }
 
 func (f *waitFlags) register(set *pflag.FlagSet) {
@@ -46,6 +47,7 @@ func (f *waitFlags) defaultTimeout() bool { return f.timeoutFlag != nil && !f.ti
 
 func (f *waitFlags) registerStable(set *pflag.FlagSet) {
 	set.DurationVar(&f.stable, "stable", time.Second, "`TIME` that new tasks without a health check must stay up")
+	f.stableFlag = set.Lookup("stable")
 }
 
 // operation is an asynchronous change that a command started and waits for.

@@ -16,6 +16,7 @@ import (
 	"skep/internal/images/oci"
 	"skep/internal/images/ship"
 	"skep/internal/stack/compose"
+	stackobject "skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/model"
 )
@@ -153,7 +154,7 @@ func (r *stackRequest) useBuild(b *stackBuild, image string, current map[string]
 func (r *stackRequest) markBuilds(plan *skep.StackPlan) {
 	for _, c := range plan.Changes {
 		if c.Kind == "service" && r.built[c.Name] && !r.flags.build {
-			c.Warnings = append(c.Warnings, "a deploy builds its image; add --build to build it now and compare it")
+			stackobject.AddNeutral(c, "a deploy builds its image; add --build to build it now and compare it")
 		}
 	}
 }

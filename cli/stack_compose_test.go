@@ -49,7 +49,7 @@ volumes: {data: }
 
 		s.write("site.conf", "two")
 		run("deploy").expect(t, ExitOK, ".v2", "Updated service app_web")
-		s.expectTaskCount("app_migrate", 1)
+		s.expectTaskCount("app_migrate", 2)
 		s.expectTaskCount("app_web", 2)
 		for _, task := range s.tasks("app_web") {
 			s.ctl("node", "inspect", task.NodeId).expect(t, ExitOK, s.via)
@@ -85,7 +85,7 @@ func TestLostIsolationIsSaidFirstAndLast(t *testing.T) {
 		const mark = "ISOLATION IS LOST: port "
 		expectFirstAndLast := func(r result, port string) {
 			t.Helper()
-			lines, want := strings.Split(strings.TrimSpace(r.errs), "\n"), "Warning: service app_db: "+mark+port
+			lines, want := strings.Split(strings.TrimSpace(r.errs), "\n")[1:], "Warning: service app_db: "+mark+port
 			if !strings.HasPrefix(lines[0], want) || lines[len(lines)-1] != lines[0] || strings.Count(r.errs, want) != 2 {
 				t.Errorf("want %q first and last in:\n%s", want, r.errs)
 			}
@@ -96,9 +96,7 @@ func TestLostIsolationIsSaidFirstAndLast(t *testing.T) {
 			t.Errorf("the plan does not mark the service:\n%s", r.out)
 		}
 		expectFirstAndLast(s.deploy(file), "5432")
-		if r := s.deploy(file); strings.Count(r.errs, mark) != 1 {
-			t.Errorf("want one warning about a port that is already open:\n%s", r.errs)
-		}
+		s.deploy(file).lacks(t, mark)
 		s.write("stack.yml", `services: {db: {image: missing, ports: ["127.0.0.1:6000:5432"]}}`)
 		failed := s.stack("deploy")
 		failed.expect(t, ExitFailed, "Error:")
@@ -115,7 +113,7 @@ func TestStackConfigNeedsNoSwarm(t *testing.T) {
 		args := []string{"stack", "config", "--socket", filepath.Join(s.dir, "none"), "-c", filepath.Join(s.dir, "stack.yml")}
 		return offline(t, &connection{}, append(args, flags...)...)
 	}
-	config().expect(t, ExitError, "Warning: ", "DATA is set only in .env", "empty section between colons", "$DATA, which is not set")
+	config().expect(t, ExitError, "Warning: ", "KEY is set only in .env", "(also DATA)", "empty section between colons", "$DATA, which is not set")
 	r := config("--env-file", filepath.Join(s.dir, ".env"))
 	r.expect(t, ExitOK, "source: "+s.dir+"/data")
 	r.lacks(t, "hidden")

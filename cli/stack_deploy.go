@@ -25,6 +25,7 @@ func (f deployFlags) options() *skep.DeployOptions {
 	return &skep.DeployOptions{
 		Atomic: f.atomic, Detach: f.detach && !f.atomic, ExemptStopDelays: f.defaultTimeout(),
 		Timeout: durationpb.New(max(f.timeout, 0)), Stable: durationpb.New(f.stable),
+		MonitorNewServices: f.stableFlag != nil && !f.stableFlag.Changed,
 	}
 }
 
@@ -46,6 +47,7 @@ With --detach, the command waits only until every service is written. With both
 	flags.register(c)
 	running.register(c.Flags())
 	running.timeoutFlag.Usage = "Write no more services after `TIME`, and stop waiting"
+	running.stableFlag.Usage += "; unless it is given, a new service is watched for its update_config.monitor"
 	c.Flags().StringVarP(&running.message, "message", "m", "", "Record `TEXT` with the revision")
 	c.Flags().BoolVar(&running.atomic, "atomic", false, "Undo the deploy if a service that it changes fails or the timeout expires")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
@@ -61,7 +63,7 @@ With --detach, the command waits only until every service is written. With both
 		}
 		r.markExposures(plan)
 		defer func() { err = a.repeatExposures(c.Context(), r, err) }()
-		a.warn(r.deployNotes(plan)...)
+		printNotes(a.Err, r.deployNotes(r.notes.withoutRepeats(plan)))
 		if a.format == "json" {
 			if err := a.printPlanJSON(plan); err != nil {
 				return err
@@ -110,6 +112,7 @@ func (w *deployWatch) submit(ctx context.Context, r *stackRequest, plan *skep.St
 ) (response *skep.ApplyStackResponse, _ error) {
 	options := r.options()
 	options.Record, options.Deploy = record, flags.options()
+	options.Deploy.NoteHashes = r.notes.current
 	if r.rollback { // the user has confirmed this plan
 		options.Revisions = map[string]string{}
 		for _, s := range deploy.NewRecord(record.Id, r.files(), options.Deploy, plan, w.began).Services {

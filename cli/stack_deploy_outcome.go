@@ -71,7 +71,7 @@ func (w *deployWatch) warnOf(d *skep.StackDeploy) {
 	var notes []objectNote
 	for _, s := range d.Services {
 		if s.Finished && s.Reason != "" {
-			notes = append(notes, objectNote{"service", s.Name, s.Reason})
+			notes = append(notes, serviceNote(s.Name, s.Reason))
 		}
 	}
 	w.warn(slices.Concat(d.Warnings, noteLines(groupNotes(notes)))...)

@@ -59,6 +59,8 @@ func (s *stackSwarm) script(t *api.Task) fake.Script {
 		return fake.Script{Stopping: 8 * time.Second}
 	case "once":
 		return fake.Script{Run: 10 * time.Second}
+	case "brief":
+		return fake.Script{Run: 3 * time.Second, ExitCode: 7}
 	case "missing":
 		return fake.Script{Fail: exec.Prepare, Err: errors.New("No such image: missing")}
 	case "crash", "flaky":

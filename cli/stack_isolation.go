@@ -8,21 +8,21 @@ import (
 	"skep/internal/stack/compose"
 )
 
-// exposureLines returns the selected cases of lost isolation, in the form of noteLines.
-func exposureLines(stack *compose.Stack, selected func(service string, e compose.Exposure) bool) []string {
+// exposureNotes returns the selected cases of lost isolation.
+func exposureNotes(stack *compose.Stack, selected func(service string, e compose.Exposure) bool) []objectNote {
 	var notes []objectNote
 	for _, s := range stack.Services {
 		for _, e := range s.Exposures {
 			if name := s.Spec.Annotations.Name; selected(name, e) {
-				notes = append(notes, objectNote{"service", name, e.String()})
+				notes = append(notes, serviceNote(name, e.String()))
 			}
 		}
 	}
-	return noteLines(groupNotes(notes))
+	return notes
 }
 
 // findNewExposures describes the isolation that a deploy would be the first to give up.
-func (r *stackRequest) findNewExposures(ctx context.Context) ([]string, error) {
+func (r *stackRequest) findNewExposures(ctx context.Context) ([]objectNote, error) {
 	if !slices.ContainsFunc(r.Services, func(s compose.Service) bool { return len(s.Exposures) > 0 }) {
 		return nil, nil
 	}
@@ -31,10 +31,11 @@ func (r *stackRequest) findNewExposures(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	isNew := func(service string, e compose.Exposure) bool { return e.IsNew(current[service]) }
-	return exposureLines(r.Stack, isNew), nil
+	return exposureNotes(r.Stack, isNew), nil
 }
 
-// markExposures adds lost isolation to the plan, as the first warnings of each service.
+// markExposures adds lost isolation to the plan, as the first warnings of each service. What was lost before is a
+// standing note.
 func (r *stackRequest) markExposures(plan *skep.StackPlan) {
 	marks := map[string][]string{}
 	for _, s := range r.Services {
@@ -43,17 +44,23 @@ func (r *stackRequest) markExposures(plan *skep.StackPlan) {
 		}
 	}
 	for _, c := range plan.GetChanges() {
-		if c.Kind == "service" {
-			c.Warnings = slices.Concat(marks[c.Name], c.Warnings)
+		if c.Kind != "service" {
+			continue
+		}
+		c.Warnings = slices.Concat(marks[c.Name], c.Warnings)
+		for _, text := range marks[c.Name] {
+			if slices.Contains(r.newExposures, serviceNote(c.Name, text)) {
+				r.notes.remember(c.Kind+" "+c.Name, text)
+			} else {
+				c.Neutral, c.Standing = append(c.Neutral, text), append(c.Standing, text)
+			}
 		}
 	}
 }
 
 // deployNotes returns the plan's notes, without those that a deploy has already printed.
-func (r *stackRequest) deployNotes(plan *skep.StackPlan) []string {
-	return slices.DeleteFunc(noteLines(groupNotes(notesOf(plan))), func(line string) bool {
-		return slices.Contains(r.newExposures, line)
-	})
+func (r *stackRequest) deployNotes(plan *skep.StackPlan) []objectNote {
+	return slices.DeleteFunc(notesOf(plan), func(n objectNote) bool { return slices.Contains(r.newExposures, n) })
 }
 
 // repeatExposures ends the output of a deploy with the isolation that it gave up, even after its error.
@@ -62,6 +69,6 @@ func (a *app) repeatExposures(ctx context.Context, r *stackRequest, err error) e
 		a.printError(err)
 		err = exitf(ExitStatus(err), "")
 	}
-	a.warn(r.newExposures...)
+	printNotes(a.Err, r.newExposures)
 	return err
 }

@@ -274,7 +274,7 @@ type freezing struct {
 }
 
 func (c *freezing) Invoke(ctx context.Context, method string, request, response any, o ...grpc.CallOption) error {
-	if method == skep.Deploys_ListDeploys_FullMethodName && !c.frozen {
+	if list, ok := request.(*skep.ListDeploysRequest); ok && list.Id != "" && !c.frozen {
 		c.frozen = true
 		<-ctx.Done()
 		return status.FromContextError(ctx.Err()).Err()

@@ -39,19 +39,62 @@ func (f *loadFlags) register(c *cobra.Command) {
 	set.BoolVar(&f.ignoreUnsupported, "ignore-unsupported", false,
 		"With --compose, drop the settings that a swarm lacks instead of failing")
 	c.Args = func(c *cobra.Command, args []string) error {
-		if len(args) == 0 && (f.compose || len(f.files) == 0) { // loadStack asks for one of them
+		if len(args) == 0 { // readStack asks for the name of a stack that is no project
 			return nil
 		}
 		return stackArguments(1)(c, args)
 	}
 }
 
+func (f *loadFlags) options(args []string) compose.Options {
+	return compose.Options{
+		Name: cmp.Or(args...), Files: f.files, Env: os.Environ(), EnvFiles: f.envFiles,
+		Profiles: f.profiles, Compose: f.compose, IgnoreUnsupported: f.ignoreUnsupported,
+		Send: f.send, AcceptedLosses: f.acceptedLosses,
+	}
+}
+
 // loadStack reads the files of a stack. If they are invalid, it prints their warnings.
 func (a *app) loadStack(c *cobra.Command, args []string, f loadFlags) (*compose.Stack, error) {
+	stack, err := a.readStack(c, args, f)
+	return stack, a.explainInvalid(err)
+}
+
+// explainInvalid prints the warnings that come with the faults of files, and returns err.
+func (a *app) explainInvalid(err error) error {
+	if invalid, ok := errors.AsType[*compose.Error](err); ok {
+		a.warn(fileWarnings(invalid.Warnings, firstFew)...)
+	}
+	return err
+}
+
+// loadDeployable is loadStack for plan and deploy. What is an error without --compose is read with it, if the stack
+// was deployed that way. flags then has it too.
+func (a *app) loadDeployable(c *cobra.Command, args []string, flags *stackFlags) (*compose.Stack, error) {
+	if flags.compose {
+		return a.loadStack(c, args, flags.loadFlags)
+	}
+	var stack *compose.Stack
+	err := usageError(c, errors.New("--build needs --compose"))
+	if !flags.build {
+		stack, err = a.readStack(c, args, flags.loadFlags)
+	}
+	_, wasRead := errors.AsType[*compose.Error](err)
+	inputIsGone := wasRead && slices.Contains(flags.files, "-")
+	if err == nil || inputIsGone || !a.deployedAsProject(c.Context(), flags.options(args)) {
+		return stack, a.explainInvalid(err)
+	}
+	flags.compose = true
+	return a.loadStack(c, args, flags.loadFlags)
+}
+
+func (a *app) readStack(c *cobra.Command, args []string, f loadFlags) (*compose.Stack, error) {
 	switch {
 	case f.compose:
 	case len(f.files) == 0:
 		return nil, usageError(c, errors.New("specify a file and a name with -c FILE STACK, or add --compose for a Compose project"))
+	case len(args) == 0:
+		return nil, stackArguments(1)(c, args)
 	case f.ignoreUnsupported:
 		return nil, usageError(c, errors.New("--ignore-unsupported needs --compose"))
 	case len(f.send) > 0:
@@ -64,28 +107,25 @@ func (a *app) loadStack(c *cobra.Command, args []string, f loadFlags) (*compose.
 		}
 		return swarm
 	}
-	stack, err := compose.Load(c.Context(), compose.Options{
-		Name: cmp.Or(args...), Files: f.files, Stdin: a.In, Env: os.Environ(), EnvFiles: f.envFiles,
-		Profiles: f.profiles, Compose: f.compose, IgnoreUnsupported: f.ignoreUnsupported, Swarm: swarm,
-		Send: f.send, AcceptedLosses: f.acceptedLosses,
-	})
+	options := f.options(args)
+	options.Stdin, options.Swarm = a.In, swarm
+	stack, err := compose.Load(c.Context(), options)
 	if unreachable != nil {
 		return nil, unreachable
-	}
-	if invalid, ok := errors.AsType[*compose.Error](err); ok {
-		a.warn(fileWarnings(invalid.Warnings)...)
 	}
 	return stack, err
 }
 
 // openStack loads a stack, prints its warnings and prepares it for the swarm.
 func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*stackRequest, error) {
-	stack, err := a.loadStack(c, args, flags.loadFlags)
+	stack, err := a.loadDeployable(c, args, &flags)
 	if err != nil {
 		return nil, err
 	}
 	r := &stackRequest{Stack: stack, flags: flags}
-	if r.control, err = a.conn.control(); err == nil && flags.deploys {
+	if r.control, err = a.conn.control(); err == nil {
+		a.nameSubject(stack.Name, stack.Files...)
+		r.notes = a.recallNotes(c.Context(), stack.Name)
 		r.newExposures, err = r.findNewExposures(c.Context())
 	}
 	if err == nil && a.conn.isRemote() {
@@ -93,8 +133,10 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 			return nil, err // the warnings would say that these services run on this machine
 		}
 	}
-	a.warn(r.newExposures...)
-	a.warn(fileWarnings(stack.Warnings)...)
+	if flags.deploys {
+		printNotes(a.Err, r.newExposures)
+	}
+	a.warn(fileWarnings(r.notes.newWarnings(stack.Warnings), firstFew)...)
 	if err != nil || !flags.compose {
 		return r, err
 	}
@@ -106,7 +148,7 @@ func (a *app) openStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 		return nil, err
 	}
 	warnings, err := stack.CheckEngines(nodes.Nodes)
-	a.warn(fileWarnings(warnings)...)
+	a.warn(fileWarnings(r.notes.newWarnings(warnings), firstFew)...)
 	return r, err
 }
 
@@ -181,18 +223,18 @@ The output has the values of environment variables, but not the content of secre
 		if err != nil {
 			return err
 		}
-		a.warn(fileWarnings(stack.Warnings)...)
+		a.warn(fileWarnings(stack.Warnings, every)...)
 		if err := (&stackRequest{Stack: stack}).checkAlone(c.Context()); err != nil {
 			return err
 		}
-		a.warn(exposureLines(stack, func(string, compose.Exposure) bool { return true })...)
+		printNotes(a.Err, append(exposureNotes(stack, func(string, compose.Exposure) bool { return true }), specNotes(stack)...))
 		for _, s := range stack.Services {
 			if b := s.Build; b != nil {
 				a.warn(fmt.Sprintf("%s: its build section is not part of the output; the image comes from 'docker build %s'",
 					s.Source, strings.Join(append(slices.Clone(b.Flags), b.Context), " ")))
 			}
 			if len(s.Loopback) > 0 {
-				a.warn(s.Source.String() + ": its loopback ports are not shown; 'swarmctl stack plan' says whether a node serves them")
+				a.warn(s.Source.String() + ": its loopback ports are not shown; swarmd serves them if a node with --engine can run the service")
 			}
 		}
 		encode := stack.YAML

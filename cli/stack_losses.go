@@ -13,7 +13,9 @@ import (
 func lossLines(losses []*skep.StackLoss) []string {
 	var notes []objectNote
 	for _, l := range losses {
-		notes = append(notes, objectNote{"service", l.Service, l.Message})
+		if note := serviceNote(l.Service, l.Message); !slices.Contains(notes, note) {
+			notes = append(notes, note)
+		}
 	}
 	return noteLines(groupNotes(notes))
 }

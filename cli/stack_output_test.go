@@ -16,7 +16,7 @@ func TestStackGroupsEqualWarnings(t *testing.T) {
 			file += fmt.Sprintf("  s%02d: {container_name: old, privileged: true, %s\n", i, unplaceable[1:])
 		}
 		s.write("stack.yml", file+"  z: {image: web, pid: host}\n")
-		r := s.stack("deploy", "--timeout", "5s")
+		r := s.stack("deploy", "--timeout", "10s")
 		r.expect(s.t, ExitTimeout, "stack.yml:2: services.s00.container_name: ignored: ",
 			"(also services.s01.container_name, services.s02.container_name, services.s03.container_name and 8 more)\n",
 			"services.s03.privileged and 8 more; services.z.pid)\n",
@@ -26,7 +26,7 @@ func TestStackGroupsEqualWarnings(t *testing.T) {
 			s.t.Errorf("got %d warnings, want 3:\n%s", n, r.errs)
 		}
 		r = s.stack("plan")
-		r.expect(s.t, ExitOK, "! services app_s00, app_s01, app_s02 and 9 more: 1 task cannot be placed")
+		r.expect(s.t, ExitOK, "# services app_s00, app_s01, app_s02 and 9 more: 1 task cannot be placed")
 		r.lacks(s.t, "= service")
 	})
 }

@@ -37,7 +37,8 @@ network counts, although a deploy cannot apply it.`,
 		if a.format == "json" {
 			err = a.printPlanJSON(plan)
 		} else {
-			printPlan(a.Out, plan, r.caveat())
+			r.markJobs(plan)
+			printPlan(a.Out, r.notes.withoutRepeats(plan), r.caveat())
 		}
 		if err == nil && plan.GetChanged() {
 			return exitf(ExitChanges, "")
@@ -64,9 +65,9 @@ func printPlan(w io.Writer, plan *skep.StackPlan, caveat string) {
 	}
 	shared := sharedNotes(plan)
 	for _, c := range plan.Changes {
-		notes := slices.DeleteFunc(changeNotes(c), func(text string) bool {
+		notes := slices.DeleteFunc(changeNotes(c), func(n objectNote) bool {
 			return slices.ContainsFunc(shared, func(same []objectNote) bool {
-				return same[0].kind == c.Kind && same[0].text == text
+				return same[0].kind == n.kind && same[0].text == n.text && same[0].neutral == n.neutral
 			})
 		})
 		if c.Action == skep.StackChange_NONE && len(notes) == 0 {
@@ -76,8 +77,8 @@ func printPlan(w io.Writer, plan *skep.StackPlan, caveat string) {
 		actions[c.Action]++
 		restarted, started, stopped = restarted+len(c.Replaced), started+int(c.Started), stopped+len(c.Stopped)
 	}
-	for _, note := range noteLines(shared) {
-		line("! %s", note)
+	for i, note := range noteLines(shared) {
+		line("%s %s", shared[i][0].sign(), note)
 	}
 	if len(actions)+len(shared) > 0 {
 		fmt.Fprintln(w)
@@ -108,7 +109,7 @@ func printPlan(w io.Writer, plan *skep.StackPlan, caveat string) {
 	}
 }
 
-func printChange(w io.Writer, c *skep.StackChange, notes []string) {
+func printChange(w io.Writer, c *skep.StackChange, notes []objectNote) {
 	sign, _ := actionWords(c.Action)
 	fmt.Fprintln(w, escape.Line(fmt.Sprintf("%s %s %s%s", sign, c.Kind, c.Name, changeEffects(c))))
 	newImage := slices.ContainsFunc(c.Fields, func(f *skep.FieldChange) bool { return f.Path == "image" })
@@ -119,8 +120,16 @@ func printChange(w io.Writer, c *skep.StackChange, notes []string) {
 		fmt.Fprintln(w, "    "+escape.Line(fieldText(f)))
 	}
 	for _, note := range notes {
-		fmt.Fprintln(w, "    ! "+escape.Line(note))
+		fmt.Fprintln(w, "    "+note.sign()+" "+escape.Line(note.text))
 	}
+}
+
+// sign marks a note in a plan. Only what the deploy makes worse stands out.
+func (n objectNote) sign() string {
+	if n.neutral {
+		return "#"
+	}
+	return "!"
 }
 
 // sharedNotes returns the groups of notes that are so large that a plan prints them once, at its end.
@@ -170,12 +179,20 @@ func changeEffects(c *skep.StackChange) string {
 }
 
 // changeNotes returns what the user should know about an object, whether it changes or not.
-func changeNotes(c *skep.StackChange) []string {
-	var notes []string
+func changeNotes(c *skep.StackChange) []objectNote {
+	var notes, neutral []objectNote
 	for _, u := range c.Unplaced {
-		notes = append(notes, fmt.Sprintf("%s cannot be placed: %s", taskCount(int(u.Count)), u.Reason))
+		text := fmt.Sprintf("%s cannot be placed: %s", taskCount(int(u.Count)), u.Reason)
+		notes = append(notes, objectNote{c.Kind, c.Name, text, c.Action == skep.StackChange_NONE})
 	}
-	return append(notes, c.Warnings...)
+	for _, text := range c.Warnings {
+		if slices.Contains(c.Neutral, text) {
+			neutral = append(neutral, objectNote{c.Kind, c.Name, text, true})
+		} else {
+			notes = append(notes, objectNote{c.Kind, c.Name, text, false})
+		}
+	}
+	return append(notes, neutral...)
 }
 
 func fieldText(f *skep.FieldChange) string {

@@ -51,7 +51,7 @@ func withProjectName(c *cobra.Command) *cobra.Command {
 	check, run, name := c.Args, c.RunE, ""
 	c.Args = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
-			if name = compose.ProjectName(os.Environ()); name != "" {
+			if name = compose.ProjectName(compose.Options{Env: os.Environ()}); name != "" {
 				return nil
 			}
 		}

@@ -33,6 +33,7 @@ secrets, configs, networks and history. Volumes and external objects stay.`,
 		}
 		var first error
 		for _, name := range args {
+			a.nameSubject(name)
 			r := stackRemoval{app: a, control: control, name: name, flags: waiting}
 			if err := r.run(c.Context()); first == nil {
 				first = err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"skep/api"
 	"skep/api/skep"
@@ -44,7 +45,8 @@ func (f *stackFlags) register(c *cobra.Command) {
 type stackRequest struct {
 	*compose.Stack
 	// newExposures describes the isolation that deploying it would be the first to give up.
-	newExposures []string
+	newExposures []objectNote
+	notes        noteMemory
 
 	flags   stackFlags
 	control api.ControlClient
@@ -68,9 +70,6 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 	if !slices.Contains(choices, flags.resolveImage) {
 		return nil, nil, usageError(c, fmt.Errorf("invalid --resolve-image %q: choose %s", flags.resolveImage, oneOf(choices)))
 	}
-	if flags.build && !flags.compose {
-		return nil, nil, usageError(c, errors.New("--build needs --compose"))
-	}
 	r, err := a.openStack(c, args, flags)
 	if err != nil {
 		return nil, nil, err
@@ -85,7 +84,29 @@ func (a *app) planStack(c *cobra.Command, args []string, flags stackFlags) (*sta
 			a.warn("service " + name + ": " + compose.UnservedLoopback(name, s.Loopback[0]))
 		}
 	}
+	if err == nil {
+		err = a.checkOlderLeader(r, plan)
+	}
 	return r, plan, err
+}
+
+// checkOlderLeader says what a leader of 0.4 or earlier does not do for a project.
+func (a *app) checkOlderLeader(r *stackRequest, plan *skep.StackPlan) error {
+	if plan.LossesChecked || !r.flags.compose {
+		return nil
+	}
+	updates := false
+	for _, c := range plan.Changes {
+		if c.Action == skep.StackChange_REMOVE && slices.Contains(r.Inactive, c.Name) {
+			return fmt.Errorf("the leader is an older manager, and would prune %s, whose profile is not selected; "+
+				"select the profile, or leave out --prune\nNothing was changed", c.Name)
+		}
+		updates = updates || c.Action == skep.StackChange_UPDATE
+	}
+	if updates {
+		a.warn("the leader is an older manager: it does not check what this deploy would lose, and runs no unchanged job again")
+	}
+	return nil
 }
 
 // plan has a manager validate and plan the stack.
@@ -111,6 +132,7 @@ func (r *stackRequest) options() *skep.StackOptions {
 	return &skep.StackOptions{
 		Name: r.Name, PreserveScale: r.flags.preserveScale, ShowEnv: r.flags.showEnv,
 		Prune: r.flags.prune, Handover: true, Rollback: r.rollback, AcceptedLosses: r.flags.acceptedLosses,
+		InactiveServices: r.Inactive,
 	}
 }
 
@@ -145,6 +167,12 @@ func (r *stackRequest) parts() []sourcedPart {
 			if p.Missing {
 				service.CreatedFolders = append(service.CreatedFolders, p.Path)
 			}
+		}
+		for _, v := range s.Unset {
+			service.UnsetVariables = append(service.UnsetVariables, &skep.UnsetVariable{Name: v.Name, Field: v.Field})
+		}
+		if !s.FilesChangedAt.IsZero() {
+			service.FilesChangedAt = timestamppb.New(s.FilesChangedAt)
 		}
 		for _, d := range s.DependsOn {
 			dependency := &skep.StackDependency{Service: d.Service, Condition: string(d.Condition), Optional: d.Optional}

@@ -42,6 +42,10 @@ secrets stay as they are, and completed jobs do not run again.`,
 		if set.Changed("to") && number == 0 {
 			return usageError(c, errors.New("invalid --to 0: revisions are numbered from 1"))
 		}
+		if _, err := a.conn.dial(); err != nil {
+			return err
+		}
+		a.nameSubject(args[0])
 		r, err := a.readRevision(c.Context(), &skep.ReadStackRevisionRequest{Stack: args[0], Number: number}, flags)
 		if err != nil {
 			return err
@@ -53,7 +57,8 @@ secrets stay as they are, and completed jobs do not run again.`,
 		if a.format == "json" {
 			err = a.printPlanJSON(proto.CloneOf(plan))
 		} else if plan.GetChanged() {
-			printPlan(a.Out, plan, "")
+			memory := a.recallNotes(c.Context(), r.Name)
+			printPlan(a.Out, memory.withoutRepeats(plan), "")
 		} else {
 			fmt.Fprintf(a.Out, "No changes: the stack matches %s.\n", r.rollbackTarget())
 		}

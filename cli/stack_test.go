@@ -51,7 +51,7 @@ services:
 			"1 to create, 1 to update, 1 to remove")
 		r.lacks(s.t, "first", "second")
 		s.stack("plan", "-o", "json").lacks(s.t, "first", "second", "revision", "REMOVE")
-		s.stack("plan").expect(s.t, ExitChanges, "= service app_old\n    ! it is not in the files and stays; --prune removes it")
+		s.stack("plan").expect(s.t, ExitChanges, "= service app_old\n    # it is not in the files and stays; --prune removes it")
 		s.stack("plan", "--show-env").expect(s.t, ExitChanges, "first -> second")
 	})
 }

@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"skep/api/skep"
 	"skep/internal/stack/compose"
+	"skep/internal/state"
+	"skep/model"
 )
 
 // groupBy splits items into groups with the same key, in the order of their first items.
@@ -26,24 +29,38 @@ func groupBy[T any, K comparable](items []T, key func(T) K) [][]T {
 // firstFew names the first items and counts the rest: "a, b, c and 12 more".
 func firstFew[T any](items []T, name func(T) string) string {
 	const shown = 3
-	var names []string
-	for _, item := range items[:min(len(items), shown)] {
-		names = append(names, name(item))
-	}
 	if len(items) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(items)-shown)
+		return fmt.Sprintf("%s and %d more", every(items[:shown], name), len(items)-shown)
+	}
+	return every(items, name)
+}
+
+// every names all items.
+func every[T any](items []T, name func(T) string) string {
+	var names []string
+	for _, item := range items {
+		names = append(names, name(item))
 	}
 	return strings.Join(names, ", ")
 }
 
 // fileWarnings returns one line for each distinct message. A message such as "not supported" does
-// not name its setting, so the line has an example of every setting that it applies to.
-func fileWarnings(warnings []compose.Warning) []string {
+// not name its setting, so the line has an example of every setting that it applies to. Variables with the
+// same fault share a line, on which listVariables names them.
+func fileWarnings(warnings []compose.Warning, listVariables func([]string, func(string) string) string) []string {
 	var lines []string
-	for _, same := range groupBy(warnings, func(w compose.Warning) string { return w.Message }) {
-		var others []string
+	for _, same := range groupBy(warnings, causeOfWarning) {
+		var others, variables []string
+		for _, w := range same[1:] {
+			if w.Variable != same[0].Variable && !slices.Contains(variables, w.Variable) {
+				variables = append(variables, w.Variable)
+			}
+		}
 		for _, ofSetting := range groupBy(same[1:], settingOf) {
 			others = append(others, firstFew(ofSetting, placeOf))
+		}
+		if len(variables) > 0 {
+			others = []string{listVariables(variables, strings.Clone)}
 		}
 		line := same[0].String()
 		if len(others) > 0 {
@@ -52,6 +69,14 @@ func fileWarnings(warnings []compose.Warning) []string {
 		lines = append(lines, line)
 	}
 	return lines
+}
+
+// causeOfWarning returns the message without the name of its variable.
+func causeOfWarning(w compose.Warning) string {
+	if w.Variable == "" {
+		return w.Message
+	}
+	return strings.Replace(w.Message, "variable "+w.Variable, "variable", 1)
 }
 
 // settingOf returns the last name in a warning's key: "ports" for services.web.ports.0.
@@ -68,22 +93,39 @@ func placeOf(w compose.Warning) string {
 }
 
 // objectNote is a remark about one object of a stack.
-type objectNote struct{ kind, name, text string }
+type objectNote struct {
+	kind, name, text string
+	// neutral is set if the deploy does not make this worse.
+	neutral bool
+}
+
+func serviceNote(name, text string) objectNote {
+	return objectNote{kind: "service", name: name, text: text}
+}
+
+// specNotes returns the standing warnings of a plan that follow from the files alone.
+func specNotes(stack *compose.Stack) []objectNote {
+	var notes []objectNote
+	for _, s := range stack.Services {
+		for _, text := range slices.Concat(model.ServiceWarnings(s.Spec), state.ScheduleWarnings(s.Spec, time.Now())) {
+			notes = append(notes, serviceNote(s.Spec.Annotations.Name, text))
+		}
+	}
+	return notes
+}
 
 // notesOf returns the notes of all objects in a plan.
 func notesOf(plan *skep.StackPlan) []objectNote {
 	var notes []objectNote
 	for _, c := range plan.Changes {
-		for _, text := range changeNotes(c) {
-			notes = append(notes, objectNote{c.Kind, c.Name, text})
-		}
+		notes = append(notes, changeNotes(c)...)
 	}
 	return notes
 }
 
 // groupNotes groups the notes that differ only in the name of their object.
 func groupNotes(notes []objectNote) [][]objectNote {
-	return groupBy(notes, func(n objectNote) objectNote { return objectNote{kind: n.kind, text: n.text} })
+	return groupBy(notes, func(n objectNote) objectNote { return objectNote{kind: n.kind, text: n.text, neutral: n.neutral} })
 }
 
 // noteLines returns one line for each group: "services a, b: TEXT".

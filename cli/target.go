@@ -18,6 +18,8 @@ type targetFlags struct {
 type target struct {
 	servers  []remote.Server // tried in order
 	certPath string
+	// context is empty unless the servers come from one.
+	context string
 }
 
 // resolve returns the target of the first setting that is present: flags, then the environment, the
@@ -51,7 +53,9 @@ func (f targetFlags) resolve(getenv func(string) string, load func() (*contextFi
 	if err != nil {
 		return target{}, err
 	}
-	return parseTarget(stored.Servers, cmp.Or(stored.CertPath, certPath))
+	t, err := parseTarget(stored.Servers, cmp.Or(stored.CertPath, certPath))
+	t.context = name
+	return t, err
 }
 
 // localTarget returns the given control socket or, for "", the default one.

@@ -216,6 +216,9 @@ func (d *Deployment) MakeWay(ctx context.Context, service *skep.StackService) (s
 
 // prunes reports whether the request removes a service that it lacks.
 func (d *Deployment) prunes(s *api.Service) bool {
+	if slices.Contains(d.Options.InactiveServices, store.NameOf(s)) {
+		return false
+	}
 	if !d.Options.Prune || !d.Options.PruneListed {
 		return d.Options.Prune
 	}
@@ -245,6 +248,6 @@ func (d *Deployment) remove(ctx context.Context, s *api.Service, notes ...string
 		return object.ErrorOf(store.KindService, store.NameOf(s), err)
 	}
 	d.Removed = append(d.Removed, s.Id)
-	d.Record(store.KindService, store.NameOf(s), skep.StackChange_REMOVE).Warnings = slices.Clone(notes)
+	object.AddNeutral(d.Record(store.KindService, store.NameOf(s), skep.StackChange_REMOVE), notes...)
 	return nil
 }

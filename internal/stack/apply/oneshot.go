@@ -28,7 +28,7 @@ func (d *Deployment) SkipsOneShot(s *skep.StackService) bool {
 		}
 		note = "it runs only once, and stays as it is"
 	}
-	d.Record(store.KindService, name, skep.StackChange_NONE).Warnings = []string{note}
+	object.AddNeutral(d.Record(store.KindService, name, skep.StackChange_NONE), note)
 	return true
 }
 
@@ -43,7 +43,7 @@ func runsAgain(s *store.Snapshot, v *api.Service) bool {
 // withoutRun changes what a rollback does to an existing job.
 func withoutRun(change *skep.StackChange) {
 	if change.Action == skep.StackChange_UPDATE {
-		change.Warnings = append(change.Warnings, "the job gets its earlier spec, and no new run starts")
+		object.AddNeutral(change, "the job gets its earlier spec, and no new run starts")
 	} else {
 		change.Action = skep.StackChange_NONE
 	}

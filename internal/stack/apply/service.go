@@ -49,8 +49,11 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 		if err != nil {
 			return nil, err
 		}
-		change.Warnings = append(change.Warnings, notes...)
-		written, err := d.write(ctx, old, spec, change.Action)
+		object.AddStanding(change, notes...)
+		if served.GetTask().GetContainer().GetLabels()[state.LoopbackPortsLabel] != "" {
+			change.Neutral = append(change.Neutral, notes...)
+		}
+		written, err := d.write(ctx, old, spec, change)
 		if model.KindOf(err) == model.Conflict && attempt < attempts {
 			continue
 		}
@@ -63,8 +66,8 @@ func (d *Deployment) Service(ctx context.Context, want *api.ServiceSpec) (*api.S
 	}
 }
 
-func (d *Deployment) write(ctx context.Context, old *api.Service, spec *api.ServiceSpec, action skep.StackChange_Action) (*api.Service, error) {
-	switch action {
+func (d *Deployment) write(ctx context.Context, old *api.Service, spec *api.ServiceSpec, change *skep.StackChange) (*api.Service, error) {
+	switch change.Action {
 	case skep.StackChange_NONE:
 		return model.RedactService(old), d.renewLogin(ctx, old, spec)
 	case skep.StackChange_CREATE:
@@ -74,7 +77,8 @@ func (d *Deployment) write(ctx context.Context, old *api.Service, spec *api.Serv
 		if d.Options.Rollback {
 			ctx = controlapi.WithoutRerun(ctx)
 		}
-		if !d.Options.Rollback || object.Convergence(d.store.Read(), old).Running == 0 { // a rollback interrupts no migration
+		interrupts := d.Options.Rollback && object.Convergence(d.store.Read(), old).Running > 0 // a rollback interrupts no migration
+		if !interrupts && !change.Rerun {
 			ctx = completion.WithReuse(ctx)
 		}
 		r, err := d.control.UpdateService(ctx, &api.UpdateServiceRequest{ServiceId: old.Id, ServiceVersion: old.GetMeta().GetVersion(), Spec: spec})
@@ -102,21 +106,25 @@ func (d *Deployment) decide(s *store.Snapshot, old *api.Service, want *api.Servi
 	dataNotes := d.addImageVolumes(s, old, spec)
 	dataNotes = append(dataNotes, d.holdUnnamedData(s, old, spec)...)
 	dataNotes = append(dataNotes, d.avoidNodesWithoutPaths(s, old, spec)...)
-	change := &skep.StackChange{Kind: store.KindService.String(), Name: name, Action: skep.StackChange_CREATE, Warnings: model.ServiceWarnings(spec)}
+	change := &skep.StackChange{Kind: store.KindService.String(), Name: name, Action: skep.StackChange_CREATE}
+	object.AddStanding(change, model.ServiceWarnings(spec)...)
 	if old != nil {
 		change.Fields = d.merge(s, old.GetSpec(), spec)
 		change.Action = actionFor(s, old, change.Fields)
 		change.Warnings = append(change.Warnings, unresolvedFailure(s, old, change.Action)...)
 		if d.Options.Rollback && model.Job(spec) {
 			withoutRun(change)
+		} else if slices.Contains(d.Options.Reruns, name) && object.Convergence(s, old).Running == 0 { // the request may be repeated
+			change.Action, change.Rerun = skep.StackChange_UPDATE, true
 		} else if _, done := completion.Find(spec, s.TasksOf(old.Id)); done && change.Action != skep.StackChange_NONE {
-			change.Warnings = append(change.Warnings, "the job does not run again, because its last successful run had this spec")
+			object.AddNeutral(change, "the job does not run again, because its last successful run had this spec")
 		}
 	} else {
 		change.Fields = specdiff.NewService(s, spec)
 	}
 	change.Warnings = append(change.Warnings, d.modeWarnings(old, spec)...)
-	change.Warnings, change.Neutral = append(change.Warnings, dataNotes...), append(change.Neutral, dataNotes...)
+	object.AddNeutral(change, dataNotes...)
+	change.Standing = append(change.Standing, dataNotes...)
 	specdiff.Hide(change.Fields, d.confidentialValues(s, spec, old.GetSpec()), d.Options.ShowEnv)
 	if expected, ok := d.Options.Revisions[name]; ok && expected != d.Revision(old) && !d.outlivesRollback(old) {
 		if old == nil || len(change.Fields) > 0 {

@@ -55,6 +55,7 @@ func (b *builder) build() *Stack {
 	for _, s := range b.config.Services {
 		b.addService(s)
 	}
+	b.dateJobFiles()
 	slices.Sort(b.usedNetworks)
 	for _, name := range slices.Compact(b.usedNetworks) {
 		b.addNetwork(name, b.config.Networks[name])

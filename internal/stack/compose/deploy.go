@@ -74,7 +74,7 @@ func (s serviceBuilder) restartPolicy() *swarm.RestartPolicy {
 			s.warnf(s.at(key), "ignored: deploy.restart_policy takes precedence")
 		}
 		return &swarm.RestartPolicy{
-			Condition: swarm.RestartPolicyCondition(p.Condition), MaxAttempts: p.MaxAttempts,
+			Condition: restartCondition(p.Condition), MaxAttempts: p.MaxAttempts,
 			Delay: types.ConvertDurationPtr(p.Delay), Window: types.ConvertDurationPtr(p.Window),
 		}
 	}
@@ -92,6 +92,14 @@ func (s serviceBuilder) restartPolicy() *swarm.RestartPolicy {
 		return &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionAny}
 	}
 	return nil
+}
+
+// restartCondition also accepts the policies of a container, as docker compose does.
+func restartCondition(name string) swarm.RestartPolicyCondition {
+	if name == "always" || name == "unless-stopped" {
+		return swarm.RestartPolicyConditionAny
+	}
+	return swarm.RestartPolicyCondition(name)
 }
 
 func updateConfig(u *types.UpdateConfig) *swarm.UpdateConfig {

@@ -34,6 +34,8 @@ type serviceExtras struct {
 	// network and bound hold the isolation that is lost with network_mode and with each port's address.
 	network *Exposure
 	bound   map[portID]*Exposure
+	// unset holds the gaps that env_file leaves.
+	unset []UnsetVariable
 
 	// These are set only for a project.
 	container  containerExtras
@@ -190,7 +192,7 @@ func (d *document) reduceService(name string, service mapping, t reflect.Type) {
 	delete(service, "profiles")
 	d.takeExtension(service, key, extras)
 	d.reportPassedVariables(service, key+".environment")
-	d.fail(d.takeEnvFiles(service, key))
+	d.fail(d.takeEnvFiles(service, key, extras))
 	d.coerce(service, t, key)
 	if d.failed[key+".ulimits"] { // Docker's loader panics on half a limit
 		delete(service, "ulimits")
@@ -230,7 +232,7 @@ func (d *document) reportPassedVariables(service mapping, key string) {
 
 // takeEnvFiles moves the variables of env_file into environment, which takes precedence. Docker's
 // loader would read the files without a limit, and with the process's own environment.
-func (d *document) takeEnvFiles(service mapping, key string) error {
+func (d *document) takeEnvFiles(service mapping, key string, extras *serviceExtras) error {
 	key += ".env_file"
 	files := list(service["env_file"])
 	delete(service, "env_file")
@@ -239,7 +241,7 @@ func (d *document) takeEnvFiles(service mapping, key string) error {
 	}
 	env := mapping{}
 	for _, file := range files {
-		entries, err := d.readEnvFile(file, key)
+		entries, err := d.readEnvFile(file, key, extras)
 		d.fail(err)
 		for _, entry := range entries {
 			if err := d.charge(key, 1, len(entry)); err != nil {
@@ -263,7 +265,7 @@ func (d *document) takeEnvFiles(service mapping, key string) error {
 	return nil
 }
 
-func (d *document) readEnvFile(file any, key string) ([]string, error) {
+func (d *document) readEnvFile(file any, key string, extras *serviceExtras) ([]string, error) {
 	path, required := text(file), true
 	if long, ok := file.(mapping); ok {
 		path = text(long["path"])
@@ -274,9 +276,12 @@ func (d *document) readEnvFile(file any, key string) ([]string, error) {
 			}
 		}
 	}
-	entries, warnings, err := userfile.ReadEnv(d.path(path), d.lookupEnv)
+	entries, warnings, err := userfile.ReadEnv(d.path(path), d.passThrough(extras))
 	if err != nil && (required || !errors.Is(err, fs.ErrNotExist)) {
 		return nil, d.at(key).errorf("%w", err)
+	}
+	if err != nil {
+		extras.addMissingEnvFile(path)
 	}
 	for _, warning := range warnings {
 		d.warnf(d.at(key), "%s", warning)

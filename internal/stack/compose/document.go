@@ -37,11 +37,13 @@ type document struct {
 	respelled map[string]bool
 	// rejected holds the keys whose values have an error.
 	rejected map[string]bool
+	// gaps holds the values that lack variables, by keys such as services.web.
+	gaps map[string][]gap
 }
 
 func (r *reader) newDocument(file string, env map[string]string) *document {
 	return &document{
-		reader: r, file: file, env: env, lines: map[string]int{},
+		reader: r, file: file, env: env, lines: map[string]int{}, gaps: map[string][]gap{},
 		interpolated: map[string]bool{}, respelled: map[string]bool{}, rejected: map[string]bool{},
 	}
 }

@@ -3,6 +3,7 @@ package compose
 import (
 	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
@@ -47,10 +48,10 @@ func (r *reader) readDotEnv(path string, outer, vars map[string]string) error {
 	}
 	for _, name := range plainVariables(text) {
 		if missed[name] {
-			r.warnf(at, "the variable %.80s is not set and expands to nothing; for a dollar sign, use single quotes",
-				name)
+			r.warnOfVariable(at, name, "is not set and expands to nothing; for a dollar sign, use single quotes")
 		}
 	}
+	r.dotEnvGaps[path] = gapsInDotEnv(text, missed)
 	return nil
 }
 
@@ -60,6 +61,14 @@ func (r *reader) withEnvFiles(env map[string]string, files []string) (map[string
 	for _, path := range files {
 		if err := r.readDotEnv(path, env, vars); err != nil {
 			return nil, err
+		}
+		for name, missing := range r.dotEnvGaps[path] {
+			if _, overridden := env[name]; !overridden {
+				r.incompleteVariables[name] = missing
+			}
+		}
+		if !slices.Contains(r.envFiles, path) {
+			r.envFiles = append(r.envFiles, path)
 		}
 	}
 	maps.Copy(vars, env)
@@ -81,8 +90,7 @@ func (r *reader) reportUnread(at Position, name string) {
 	_, set := r.env[name]
 	if _, inFile := r.unread[name]; inFile && !set && !r.reportedUnset[name] {
 		r.reportedUnset[name] = true
-		r.warnf(at, "the variable %s is set only in .env, which is not read; add --env-file %s, or --compose",
-			name, r.unreadPath)
+		r.warnOfVariable(at, name, "is set only in .env, which is not read; add --env-file "+r.unreadPath+", or --compose")
 	}
 }
 

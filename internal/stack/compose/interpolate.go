@@ -70,6 +70,7 @@ func (d *document) interpolate(text, key string) (any, error) {
 		}
 	}
 	d.reportUnset(text, key)
+	d.recordGap(key, text, out)
 	d.interpolated[key] = out != text
 	return out, nil
 }
@@ -83,7 +84,7 @@ func (d *document) reportUnset(text, key string) {
 		unset = append(unset, name)
 		if !d.reportedUnset[name] {
 			d.reportedUnset[name] = true
-			d.warnf(d.at(key), "the variable %s is not set and expands to nothing", name)
+			d.warnOfVariable(d.at(key), name, "is not set and expands to nothing")
 		}
 	}
 	d.unset[key] = unset

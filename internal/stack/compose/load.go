@@ -26,11 +26,18 @@ type reader struct {
 	// unread holds the variables of the file unreadPath, which only --compose reads by itself.
 	unread     map[string]string
 	unreadPath string
+	// envFiles lists the files that env comes from.
+	envFiles []string
+	// dotEnvGaps holds the unset variables that each definition in a file uses, by path and name.
+	// incompleteVariables holds the same for the definitions in env.
+	dotEnvGaps          map[string]map[string][]string
+	incompleteVariables map[string][]string
 
 	documents    []*document // those that are merged, in that order
 	fileOrder    map[string]int
 	inherited    map[string][]base         // the services that each one extends, by keys such as services.web
 	extras       map[string]*serviceExtras // by the service's key
+	inactive     []string                  // see Stack
 	mountsPWD    bool                      // an entry of volumes uses $PWD
 	unsent       []string                  // see Stack
 	values, size int                       // counted against the limits
@@ -70,6 +77,8 @@ func Load(ctx context.Context, o Options) (*Stack, error) {
 		return nil, &Error{Problems: r.sorted(r.problems), Warnings: r.sorted(r.warnings)}
 	}
 	stack.Warnings = r.sorted(r.warnings)
+	stack.Files = slices.SortedFunc(maps.Keys(r.fileOrder), func(a, b string) int { return r.fileOrder[a] - r.fileOrder[b] })
+	stack.Files, stack.Inactive = append(stack.Files, r.envFiles...), r.inactive
 	return stack, nil
 }
 
@@ -78,6 +87,7 @@ func newReader(o Options) *reader {
 		options: o, name: o.Name, env: map[string]string{}, fileOrder: map[string]int{},
 		inherited: map[string][]base{}, extras: map[string]*serviceExtras{}, failed: map[string]bool{},
 		unset: map[string][]string{}, reportedUnset: map[string]bool{}, setToFalse: map[string]bool{},
+		dotEnvGaps: map[string]map[string][]string{}, incompleteVariables: map[string][]string{},
 	}
 	for _, entry := range o.Env {
 		if name, value, ok := strings.Cut(entry, "="); ok {

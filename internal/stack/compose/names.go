@@ -13,9 +13,10 @@ import (
 	"skep/model"
 )
 
-// ProjectName returns the name of the project in the working directory, or "" if there is none.
-func ProjectName(env []string) string {
-	s := &scanner{reader: newReader(Options{Compose: true, Env: env})}
+// ProjectName returns the name that the files of a project give it, or "" if there are none.
+func ProjectName(o Options) string {
+	o.Compose = true
+	s := &scanner{reader: newReader(o)}
 	paths, err := s.locateProject()
 	if err != nil {
 		return ""

@@ -83,6 +83,12 @@ func (r *reader) warnf(at Position, format string, args ...any) {
 	r.warnings = append(r.warnings, Warning{Source: at, Message: fmt.Sprintf(format, args...)})
 }
 
+// warnOfVariable adds a warning that many variables can share. predicate follows the name.
+func (r *reader) warnOfVariable(at Position, name, predicate string) {
+	name = fmt.Sprintf("%.80s", name)
+	r.warnings = append(r.warnings, Warning{Source: at, Variable: name, Message: "the variable " + name + " " + predicate})
+}
+
 // sorted returns warnings or problems in the order of the files and their lines.
 func (r *reader) sorted(list []Warning) []Warning {
 	slices.SortStableFunc(list, func(a, b Warning) int {

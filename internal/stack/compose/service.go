@@ -58,6 +58,7 @@ func (b *builder) addService(config types.ServiceConfig) {
 		Exposures: s.exposures(), Local: s.extras.local, LocalPaths: s.extras.localPaths, Node: s.extras.node,
 		Loopback: s.extras.loopback, KeepsImage: s.extras.keepsImage,
 		EmptyFolders: s.extras.emptyFolders, FolderLayouts: s.extras.folderLayouts,
+		Unset: s.unsetVariables(spec.GetTask().GetContainer()),
 	})
 }
 

@@ -3,6 +3,7 @@ package compose
 import (
 	"fmt"
 	"io"
+	"time"
 
 	"skep/api"
 	"skep/api/skep"
@@ -50,6 +51,10 @@ type Stack struct {
 	Warnings []Warning
 	// Unsent lists the relative mounts with files on this machine that the services do not get.
 	Unsent []string
+	// Files lists the Compose files in the order in which they were read, and then the files with variables.
+	Files []string
+	// Inactive names the services of a project whose profiles are not selected.
+	Inactive []string
 
 	builder *builder
 }
@@ -100,6 +105,10 @@ type Service struct {
 	Loopback []state.LoopbackPort
 	// KeepsImage is set if pull_policy asks to keep the deployed digest.
 	KeepsImage bool
+	// Unset lists the variables that leave a gap in Spec.
+	Unset []UnsetVariable
+	// FilesChangedAt is when a file last changed in the LocalPaths of a job, or zero.
+	FilesChangedAt time.Time
 }
 
 // LocalPath is the source of a project's relative bind mount.
@@ -171,6 +180,10 @@ func (p Position) String() string {
 type Warning struct {
 	Source  Position
 	Message string
+	// Variable, if set, is the name in Message. Others may have the same message but for their names.
+	Variable string
+	// Always is set if the warning says what a deploy does, so it is news even if the last deploy had it too.
+	Always bool
 }
 
 func (w Warning) String() string {

@@ -47,6 +47,9 @@ func (r *reader) translate(ctx context.Context, project *spec.Project) (mapping,
 		t.swarm = r.options.Swarm(r.name)
 	}
 	t.checkProject()
+	for _, name := range sortedKeys(project.DisabledServices) {
+		r.inactive = append(r.inactive, r.serviceName(name))
+	}
 	services := map[string]serviceTranslator{}
 	for name, s := range project.Services {
 		services[name] = serviceTranslator{
@@ -146,15 +149,25 @@ func (s serviceTranslator) translateEnvironment() {
 		err := s.readEnvFile(f, outer, vars)
 		if err != nil && (bool(f.Required) || !errors.Is(err, fs.ErrNotExist)) {
 			s.failf(s.key+".env_file", "%w", err)
+		} else if err != nil {
+			s.extras.addMissingEnvFile(f.Path)
+		}
+		for name, missing := range s.dotEnvGaps[s.localPath(f.Path)] {
+			if own[name] == nil {
+				s.extras.addUnset(name, missing...)
+			}
 		}
 	}
 	s.Environment, s.EnvFiles = vars.ToMappingWithEquals().OverrideBy(own), nil
 	for name, value := range s.Environment {
-		if value != nil { // a swarm would expand a template
-			s.Environment[name] = new(strings.ReplaceAll(*value, "{{", `{{"{{"}}`))
+		if value != nil {
+			s.Environment[name] = new(escapeTemplate(*value))
 		}
 	}
 }
+
+// escapeTemplate keeps a swarm from expanding a value as a template.
+func escapeTemplate(value string) string { return strings.ReplaceAll(value, "{{", `{{"{{"}}`) }
 
 func (s serviceTranslator) readEnvFile(f spec.EnvFile, outer, vars spec.Mapping) error {
 	if s.stopped {
@@ -166,7 +179,7 @@ func (s serviceTranslator) readEnvFile(f spec.EnvFile, outer, vars spec.Mapping)
 	if f.Format != "raw" {
 		return errors.New("unknown format; remove it, or choose raw")
 	}
-	entries, _, err := userfile.ReadEnv(s.localPath(f.Path), s.lookupEnv)
+	entries, _, err := userfile.ReadEnv(s.localPath(f.Path), s.passThrough(s.extras))
 	for _, entry := range entries {
 		name, value, _ := strings.Cut(entry, "=")
 		vars[name], err = value, s.charge(s.at(s.key+".env_file"), 1, len(entry))

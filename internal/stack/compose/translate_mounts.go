@@ -130,7 +130,8 @@ func (s serviceTranslator) useLocalPath(relative string, create bool) string {
 	if missing && !create {
 		s.fail(at.errorf("%.200s does not exist; create it", path))
 	} else if missing {
-		s.warnf(at, "%.200s does not exist; a deploy creates it as a folder", path)
+		message := fmt.Sprintf("%.200s does not exist; a deploy creates it as a folder", path)
+		s.warnings = append(s.warnings, Warning{Source: at, Message: message, Always: true})
 	}
 	s.warnf(at, "the service runs only on this machine, because it mounts a relative path")
 	s.extras.local = true

@@ -30,7 +30,7 @@ func (r *Run) observe(now time.Time, statuses map[string]*skep.ServiceConvergenc
 			continue
 		}
 		if s.waiter == nil {
-			s.waiter = converge.NewWaiter(s.declared.Spec, s.ExpectsRollback, r.record.Options.GetStable().AsDuration())
+			s.waiter = converge.NewWaiter(s.declared.Spec, s.ExpectsRollback, s.stablePeriod(r.record.Options))
 		}
 		s.status = statuses[s.Id]
 		s.progress, failures[s] = s.waiter.Step(now, s.status)
@@ -161,6 +161,9 @@ func (r *Run) writing(selected []*service) *skep.StackOptions {
 	}
 	for _, s := range selected {
 		options.Services, options.PruneRest = append(options.Services, s.Name), options.PruneRest || s.NeedsRoom
+		if s.Rerun {
+			options.Reruns = append(options.Reruns, s.Name)
+		}
 	}
 	for _, s := range r.services {
 		if !s.watched() && !slices.Contains(selected, s) {

@@ -15,6 +15,12 @@ import (
 // CredentialsPath is the field of a plan that stands for the credentials of --with-registry-auth.
 const CredentialsPath = "registry credentials"
 
+// These limit the unset variables in a record, which must fit in a raft entry.
+const (
+	maxUnsetVariables = 1000
+	maxVariableName   = 200
+)
+
 // Files is what a run needs of the stack that it deploys.
 type Files struct {
 	// Options are those that the stack was planned with.
@@ -45,8 +51,13 @@ func NewRecord(id string, files Files, options *skep.DeployOptions, plan *skep.S
 		d.Services = append(d.Services, &skep.DeployedService{
 			Name: name, Action: c.GetAction(), Revision: c.GetRevision(), Changed: Changes(c),
 			NewSecret: c.GetAction() == skep.StackChange_UPDATE && slices.ContainsFunc(c.Fields, isSecret),
-			NeedsRoom: slices.Contains(plan.NeedRoom, name),
+			NeedsRoom: slices.Contains(plan.NeedRoom, name), Rerun: c.GetRerun(),
 		})
+		for _, v := range s.UnsetVariables {
+			if len(d.UnsetVariables) < maxUnsetVariables && !slices.Contains(d.UnsetVariables, v.Name) {
+				d.UnsetVariables = append(d.UnsetVariables, clip(v.Name, maxVariableName))
+			}
+		}
 	}
 	return d
 }

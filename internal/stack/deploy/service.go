@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"skep/api"
 	"skep/api/skep"
 	"skep/internal/workload/converge"
 	"skep/model"
@@ -33,6 +34,16 @@ type service struct {
 }
 
 func (s *service) job() bool { return model.Job(s.declared.Spec) }
+
+// stablePeriod returns how long the new tasks of s must stay up. Those of an existing service are also monitored by
+// its update.
+func (s *service) stablePeriod(options *skep.DeployOptions) time.Duration {
+	stable := options.GetStable().AsDuration()
+	if s.Action != skep.StackChange_CREATE || !options.GetMonitorNewServices() {
+		return stable
+	}
+	return max(stable, model.UpdateRules(&api.Service{Spec: s.declared.Spec}).GetMonitor().AsDuration())
+}
 
 // watched reports whether the run follows the status of s.
 func (s *service) watched() bool { return s.Id != "" && !s.Failed }

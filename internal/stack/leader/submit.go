@@ -62,7 +62,7 @@ func (l *Leader) submitInTurn(ctx context.Context, r *apply.Request) (*skep.Appl
 	}
 	whole := r.With(&skep.StackOptions{
 		Name: name, Prune: r.Options.Prune, PreserveScale: r.Options.PreserveScale, Rollback: r.Options.Rollback, Handover: true,
-		AcceptedLosses: r.Options.AcceptedLosses,
+		AcceptedLosses: r.Options.AcceptedLosses, InactiveServices: r.Options.InactiveServices,
 	})
 	p, err := l.planner.PredictValid(ctx, whole) // this applies the caller's rights
 	if err != nil {

@@ -78,15 +78,19 @@ func (s *Planner) simulate(ctx context.Context, r *apply.Request, before *store.
 			old, _ := before.Services.Named(c.Name)
 			c.Revision = d.Revision(old)
 			if old != nil || d.written[c.Name] != nil { // a rollback creates no job
-				sim.describe(c, old, d.written[c.Name])
 				c.Warnings = append(c.Warnings, sim.missingPathWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
 				c.Warnings = append(c.Warnings, sim.unmountedVolumeWarnings(d.written[c.Name], d.FactsOf(c.Name))...)
+				sim.describe(c, old, d.written[c.Name])
 			}
 		}
 	}
-	for _, left := range d.Undeclared() { // none is left after pruning
+	for _, left := range d.Undeclared() {
 		c := d.Record(store.KindService, store.NameOf(left), skep.StackChange_NONE)
-		c.Warnings = []string{"it is not in the files and stays; --prune removes it"}
+		if slices.Contains(r.Options.InactiveServices, c.Name) {
+			object.AddNeutral(c, "its profile is not selected, so it stays as it is")
+		} else {
+			object.AddNeutral(c, "it is not in the files and stays; --prune removes it")
+		}
 		if note, ok := d.Shared[c.Name]; ok {
 			c.Warnings = append(c.Warnings, note)
 		}

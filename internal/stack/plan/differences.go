@@ -7,6 +7,7 @@ import (
 	"skep/api"
 	"skep/api/skep"
 	"skep/internal/stack/compose"
+	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
 	"skep/internal/state"
 	"skep/internal/volumes/claims"
@@ -15,22 +16,22 @@ import (
 
 // This file says where a service behaves differently than under Compose.
 
-// addressWarnings says that the routing mesh hides the addresses of clients.
-func (s *simulation) addressWarnings(c *skep.StackChange, svc *api.Service) []string {
+// addAddressWarnings says that the routing mesh hides the addresses of clients.
+func (s *simulation) addAddressWarnings(c *skep.StackChange, svc *api.Service) {
 	const remedy = "publish the proxy's ports with mode: host"
 	if hasAllowList(svc) {
 		for other := range s.Store.Read().Services.All() {
 			if usesMesh(other) && strings.Contains(other.GetSpec().GetTask().GetContainer().GetImage(), "traefik") {
-				return []string{"ISOLATION IS LOST: Traefik gets its requests through the routing mesh, which gives every " +
-					"client a private address, so an allow list of private ranges admits everyone; " + remedy}
+				object.AddStanding(c, "ISOLATION IS LOST: Traefik gets its requests through the routing mesh, which gives every "+
+					"client a private address, so an allow list of private ranges admits everyone; "+remedy)
+				return
 			}
 		}
 	}
 	newPort := slices.ContainsFunc(c.Fields, func(f *skep.FieldChange) bool { return specdiff.SectionOf(f.Path) == specdiff.SectionEndpoint })
 	if newPort && usesMesh(svc) && state.FromCompose(svc.GetSpec()) {
-		return []string{"the routing mesh replaces the addresses of its clients; to keep them, publish its ports with mode: host"}
+		object.AddNeutral(c, "the routing mesh replaces the addresses of its clients; to keep them, publish its ports with mode: host")
 	}
-	return nil
 }
 
 func usesMesh(svc *api.Service) bool {
@@ -48,17 +49,16 @@ func hasAllowList(svc *api.Service) bool {
 	return false
 }
 
-// restartWarnings says if a service restarts although its files may not have changed. old is nil for a new service.
-func restartWarnings(c *skep.StackChange, old, svc *api.Service) []string {
+// addRestartWarnings says if a service restarts although its files may not have changed. old is nil for a new service.
+func addRestartWarnings(c *skep.StackChange, old, svc *api.Service) {
 	if old == nil {
-		return nil
+		return
 	}
-	var warnings []string
 	changed := slices.DeleteFunc(slices.Clone(c.Fields), func(f *skep.FieldChange) bool { return specdiff.SectionOf(f.Path) != specdiff.SectionTask })
 	before, after := old.GetSpec().GetTask().GetContainer(), svc.GetSpec().GetTask().GetContainer()
 	if len(changed) == 1 && state.FromCompose(svc.GetSpec()) && before.GetHealthcheck().GetStartPeriod().AsDuration() == 0 &&
 		after.GetHealthcheck().GetStartPeriod().AsDuration() == compose.DefaultStartPeriod {
-		warnings = append(warnings, "it restarts only to get a start period, which Skep now supplies where a health check "+
+		object.AddNeutral(c, "it restarts only to get a start period, which Skep now supplies where a health check "+
 			"has none; set healthcheck.start_period to 0s to do without")
 	}
 	oldTag, oldDigest, _ := strings.Cut(before.GetImage(), "@")
@@ -66,8 +66,7 @@ func restartWarnings(c *skep.StackChange, old, svc *api.Service) []string {
 	written := svc.GetSpec().GetAnnotations().GetLabels()[compose.ImageLabel]
 	moved := tag == oldTag && oldDigest != "" && digest != "" && digest != oldDigest && !strings.Contains(written, "@")
 	if moved && claims.Tracked(svc) && !model.Job(svc.GetSpec()) {
-		warnings = append(warnings, "the tag "+tag+" now names another image, which will run on the existing data; if that "+
+		c.Warnings = append(c.Warnings, "the tag "+tag+" now names another image, which will run on the existing data; if that "+
 			"may be a new major version, name a version in the tag, or set pull_policy: missing")
 	}
-	return warnings
 }

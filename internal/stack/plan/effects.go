@@ -47,7 +47,11 @@ func (s *simulation) describe(c *skep.StackChange, old, written *api.Service) {
 		c.Unplaced = s.unplacedTasks(service.Id)
 		c.Warnings = append(c.Warnings, s.networkWarnings(service)...)
 		c.Warnings = append(c.Warnings, s.volumeWarnings(written)...)
-		c.Warnings = slices.Concat(s.addressWarnings(c, written), c.Warnings, restartWarnings(c, old, written))
+		if c.Action == skep.StackChange_NONE {
+			c.Neutral = slices.Clone(c.Warnings) // these applied before the deployment
+		}
+		s.addAddressWarnings(c, written) // another service may be the cause
+		addRestartWarnings(c, old, written)
 	}
 	if c.Action == skep.StackChange_NONE {
 		return

@@ -43,7 +43,7 @@ func (d *dryDeployment) reviewLosses() []*skep.StackLoss {
 		for _, l := range d.lossesOf(declared, old, d.written[name]) {
 			if state.FromCompose(declared.Spec) && !slices.Contains(d.Options.AcceptedLosses, l.name) {
 				refusing = append(refusing, &skep.StackLoss{Name: l.name, Service: name, Message: l.text})
-			} else {
+			} else if !slices.Contains(changes[name].Warnings, l.text) {
 				changes[name].Warnings = append(changes[name].Warnings, l.text)
 			}
 		}

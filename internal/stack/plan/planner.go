@@ -11,6 +11,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/apply"
 	"skep/internal/stack/history"
+	"skep/internal/stack/object"
 	"skep/internal/state"
 	"skep/model"
 	"skep/store"
@@ -48,9 +49,10 @@ func (s *Planner) Plan(ctx context.Context, r *apply.Request) (*skep.StackPlan, 
 	p.Plan.LoopbackDecided = slices.ContainsFunc(r.Services, func(s *skep.StackService) bool { return s.LoopbackPorts != "" })
 	for _, c := range p.Plan.Changes {
 		if service := p.services[c.Name]; service != nil && c.Kind == store.KindService.String() {
-			c.Warnings = append(c.Warnings, state.ScheduleWarnings(service.Spec, s.Now())...)
+			object.AddStanding(c, state.ScheduleWarnings(service.Spec, s.Now())...)
 		}
 	}
+	warnOfNeighbours(ctx, r, p)
 	history.NoteDrift(p.Before, p.Plan)
 	return p.Plan, nil
 }
@@ -70,7 +72,7 @@ type Prediction struct {
 	crowded  []string
 }
 
-// Predict prunes as late as possible, but early enough for tasks that need the room.
+// Predict deploys the stack to a fork of the store. Which jobs run again depends on what happens without them.
 func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, error) {
 	before, err := s.stateFor(ctx, r.Specs()...)
 	mayHaveBridge := err == nil && lacksNetwork(r, before)
@@ -81,6 +83,24 @@ func (s *Planner) Predict(ctx context.Context, r *apply.Request) (*Prediction, e
 	if err != nil {
 		return nil, err
 	}
+	p, err := s.simulatePruning(ctx, r, before)
+	if err != nil {
+		return nil, err
+	}
+	due := dueJobs(r, p)
+	if names := reruns(r, due); len(names) > 0 {
+		options := proto.CloneOf(r.Options)
+		options.Reruns = names
+		if p, err = s.simulatePruning(ctx, r.With(options), before); err != nil {
+			return nil, err
+		}
+	}
+	explainJobs(p.Plan, due)
+	return p, nil
+}
+
+// simulatePruning prunes as late as possible, but early enough for tasks that need the room.
+func (s *Planner) simulatePruning(ctx context.Context, r *apply.Request, before *store.Snapshot) (*Prediction, error) {
 	late, err := s.simulate(ctx, r, before, nil)
 	if err != nil || late.unplaced == 0 || !late.prunesLast {
 		return late, err

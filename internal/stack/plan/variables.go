@@ -9,6 +9,7 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/object"
 	"skep/internal/stack/specdiff"
+	"skep/internal/state"
 )
 
 // lostValues finds the values of a running service that an unset variable would empty, shorten or remove.
@@ -19,24 +20,32 @@ func (d *dryDeployment) lostValues(declared *skep.StackService, old, written *ap
 	changed := specdiff.Services(d.sim.Store.Read(), old.Spec, written.Spec)
 	deploys := object.DeploysOf(d.sim.Before, d.Options.Name)
 	var losses []loss
+	var variables []string
 	for _, v := range declared.UnsetVariables {
 		wasUnset := ranWithout(deploys, v.Name)
-		loses := func(f *skep.FieldChange) bool { return losesValue(f, v, wasUnset) }
-		reported := slices.ContainsFunc(losses, func(l loss) bool { return l.name == v.Name })
-		if !reported && slices.ContainsFunc(changed, loses) {
-			losses = append(losses, loss{v.Name, lostValueText(v)})
+		switch {
+		case !slices.ContainsFunc(changed, func(f *skep.FieldChange) bool { return losesValue(f, v, wasUnset) }):
+		case isEnvFile(v):
+			losses = append(losses, loss{v.Name, fmt.Sprintf("it would lose variables, because its env_file %.200s "+
+				"is missing, as in a fresh clone; restore that file", v.Name)})
+		case !slices.Contains(variables, v.Name):
+			variables = append(variables, v.Name)
 		}
+	}
+	text := "it would lose the value of %s, which is not set here, as in a clone without .env; set it in .env or the environment"
+	if len(variables) > 1 {
+		text = "it would lose the values of %s, which are not set here, as in a clone without .env; set them in .env or the environment"
+	}
+	if !state.FromCompose(declared.Spec) { // .env is not read
+		text = strings.Replace(text, "in .env or", "with --env-file or in", 1)
+	}
+	for _, name := range variables {
+		losses = append(losses, loss{name, fmt.Sprintf(text, abridged(variables))})
 	}
 	return losses
 }
 
-func lostValueText(v *skep.UnsetVariable) string {
-	if v.Field == "environment" {
-		return fmt.Sprintf("it would lose variables, because its env_file %.200s is missing, as in a fresh clone; restore that file", v.Name)
-	}
-	return fmt.Sprintf("it would lose the value of %.200s, which is not set here, as in a clone without .env; "+
-		"set it in .env or the environment", v.Name)
-}
+func isEnvFile(v *skep.UnsetVariable) bool { return v.Field == "environment" }
 
 // losesValue reports whether v may be the cause of a change that takes something out of a field. If the variable was
 // already unset, the files have been edited around it, unless nothing is left of the field.
@@ -49,7 +58,9 @@ func losesValue(f *skep.FieldChange, v *skep.UnsetVariable, wasUnset bool) bool 
 		return true
 	case wasUnset:
 		return false
-	case strings.HasPrefix(f.Path, "configs."), strings.HasPrefix(f.Path, "secrets."): // the field names only a version
+	case isEnvFile(v):
+		return f.New == nil
+	case strings.HasPrefix(f.Path, "configs."): // the field names only a version
 		return true
 	}
 	return !isSubsequence(f.GetOld(), f.GetNew())

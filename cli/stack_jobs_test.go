@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const migratedStack = `
+services:
+  db: {image: db, volumes: ["%s:/data"]}
+  migrate: {image: once, deploy: {mode: replicated-job}, depends_on: [db]}
+  seed: {image: once, deploy: {mode: replicated-job}, depends_on: {migrate: {condition: service_completed_successfully}}}
+  web: {image: %s, depends_on: {seed: {condition: service_completed_successfully}}}
+  other: {image: %s}
+volumes: {%[1]s: {}}
+`
+
+// expectRuns checks how often the jobs of migratedStack have been started.
+func (s *stackSwarm) expectRuns(want uint64) {
+	s.t.Helper()
+	for _, name := range []string{"app_migrate", "app_seed"} {
+		tasks := s.tasks(name)
+		if got := tasks[len(tasks)-1].GetJobIteration().GetIndex() + 1; got != want {
+			s.t.Fatalf("%s has had %d runs, want %d", name, got, want)
+		}
+	}
+}
+
+func TestDeployRunsAwaitedJobsAgain(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("stack.yml", fmt.Sprintf(migratedStack, "one", "web:1", "other:1"))
+		s.stack("plan", "--compose").expect(t, ExitChanges, "# the job runs\n")
+		s.stack("deploy", "--compose").expect(t, ExitOK)
+		s.stack("plan", "--compose").expect(t, ExitOK, "= service app_migrate\n    # the job does not run again\n")
+		s.deploy(fmt.Sprintf(migratedStack, "one", "web:1", "other:2"), "--compose")
+		s.expectRuns(1)
+
+		s.write("stack.yml", fmt.Sprintf(migratedStack, "one", "web:2", "other:2"))
+		s.stack("plan", "--compose").expect(t, ExitChanges, "~ service app_migrate: starts 1 task",
+			"# the job runs again, because app_seed awaits it", "# the job runs again, because app_web awaits it")
+		s.stack("deploy", "--compose").expect(t, ExitOK)
+		s.expectRuns(2)
+		s.ctl("stack", "rollback", "--yes", "app").expect(t, ExitOK)
+		s.expectRuns(2)
+
+		s.write("stack.yml", fmt.Sprintf(migratedStack, "one", "crash", "other:2"))
+		s.stack("deploy", "--compose", "--atomic").expect(t, ExitFailed, "was rolled back")
+		s.expectRuns(3)
+
+		s.deploy(fmt.Sprintf(migratedStack, "two", "web:1", "other:2"), "--compose", "--accept-loss", "app_one").
+			expect(t, ExitOK, "because volume app_two is new")
+		s.expectRuns(4)
+		s.stack("plan", "--compose").expect(t, ExitOK, "No changes")
+	})
+}
+
+func TestDeployResumesAnOwedRun(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy(fmt.Sprintf(migratedStack, "one", "web", "other"), "--compose")
+		file := fmt.Sprintf(migratedStack, "two", "web", "other")
+		s.write("stack.yml", strings.Replace(file, "image: db", "image: missing", 1))
+		s.stack("deploy", "--compose", "--accept-loss", "app_one").expect(t, ExitFailed)
+		s.expectRuns(1)
+		s.deploy(file, "--compose").expect(t, ExitOK, "the last deploy ended before it had run")
+		s.expectRuns(2)
+	})
+}
+
+func TestStackFileWarnsOfASkippedJob(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.deploy(fmt.Sprintf(migratedStack, "one", "web:1", "other"))
+		s.deploy(fmt.Sprintf(migratedStack, "one", "web:2", "other")).expect(t, ExitOK,
+			"Warning: service app_seed: the job does not run again, although app_web awaits it", "'swarmctl job run app_seed'")
+		s.expectRuns(1)
+		s.ctl("job", "run", "app_migrate").expect(t, ExitOK)
+		s.ctl("job", "run", "app_seed").expect(t, ExitOK)
+		s.expectRuns(2)
+	})
+}

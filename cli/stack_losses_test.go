@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestDeployRefusesToLoseVariables(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write(".env", "DB_PASSWORD=one\nTOKEN=two\nLEVEL=debug\n")
+		s.deploy(`services: {web: {image: web, environment: ["DB_PASSWORD=${DB_PASSWORD}", TOKEN, "LEVEL=${LEVEL:-}"]}}`, "--compose")
+		s.remove(".env")
+		const lost = "service app_web: it would lose the values of DB_PASSWORD, TOKEN, which are not set here"
+		s.stack("plan", "--compose").expect(t, ExitChanges, "! "+lost, "add --accept-loss DB_PASSWORD --accept-loss TOKEN\n")
+		s.stack("deploy", "--compose").expect(t, ExitError, lost, "Nothing was changed")
+		s.stack("deploy", "--compose", "--accept-loss", "TOKEN").expect(t, ExitError, "add --accept-loss DB_PASSWORD\n")
+		s.expectTaskCount("app_web", 1)
+
+		s.write(".env", "DB_PASSWORD=\nTOKEN=\n")
+		s.stack("plan", "--compose").lacks(t, "lose", "Error")
+		s.remove(".env")
+		s.stack("deploy", "--compose", "--accept-loss", "TOKEN", "--accept-loss", "DB_PASSWORD").expect(t, ExitOK, "Warning: "+lost)
+		s.stack("plan", "--compose").expect(t, ExitOK, "No changes")
+
+		s.write(".env", "DB_PASSWORD=one\nTOKEN=two\n")
+		s.stack("deploy", "--compose").expect(t, ExitOK)
+		s.ctl("stack", "rollback", "--yes", "app").expect(t, ExitOK, "is back at")
+	})
+}
+
+func TestDeployFindsLostValuesInEveryField(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("base.yml", `services: {base: {image: web, environment: {A: "${INHERITED}"}}}`)
+		s.write("web.env", "FROM_FILE=x${IN_FILE}\nPASSED\n")
+		s.write("optional.env", "OPTIONAL=1\n")
+		s.write(".env", "KEPT=1\nURL=db://${INNER}\n")
+		lost := []string{"ARGUMENT", "CONTENT", "HOST", "INHERITED", "INNER", "IN_FILE", "PASSED", "PREFIX"}
+		s.write("secret.env", strings.Join(lost, "=v\n")+"=v\n")
+		envFiles := func(names ...string) []string {
+			flags := []string{"--compose"}
+			for _, name := range names {
+				flags = append(flags, "--env-file", filepath.Join(s.dir, name))
+			}
+			return flags
+		}
+		s.deploy(`
+services:
+  web:
+    extends: {file: base.yml, service: base}
+    command: serve --key=${ARGUMENT}
+    env_file: [web.env, {path: optional.env, required: false}]
+    environment: {URL: "${URL}", B: "${KEPT:-$ARGUMENT}"}
+    labels: ["host=${HOST}"]
+    configs: [settings]
+    volumes: ["data:/data"]
+configs: {settings: {content: "key=${CONTENT}"}}
+volumes: {data: {name: "${PREFIX}data"}}
+`, envFiles("secret.env", ".env")...)
+		s.remove("optional.env")
+		var got []string
+		for _, l := range s.plan(envFiles(".env")...).Losses {
+			got = append(got, l.Name)
+		}
+		if want := "optional.env " + strings.Join(lost, " ") + " vdata"; strings.Join(got, " ") != want {
+			t.Errorf("the losses are %q, want %s", got, want)
+		}
+	})
+}
+
+func TestDeployAllowsEditsAroundAnUnsetVariable(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = `services: {web: {image: web, command: "serve %s ${OPTIONS}"}}`
+		s.deploy(`services: {web: {image: web, command: "serve --one"}}`, "--compose")
+		s.deploy(fmt.Sprintf(file, "--one --two"), "--compose")
+		s.deploy(fmt.Sprintf(file, "--three"), "--compose")
+	})
+}
+
+func TestStackFileOnlyWarnsOfALoss(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		s.write("vars", "TOKEN=two\n")
+		const file = `services: {web: {image: web, environment: [TOKEN]}}`
+		s.deploy(file, "--env-file", filepath.Join(s.dir, "vars"))
+		s.deploy(file).expect(t, ExitOK, "Warning: service app_web: it would lose the value of TOKEN", "with --env-file")
+	})
+}
+
+func TestPlanWarnsOfOtherProjects(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const labels = "labels: {traefik.http.routers.%s.rule: 'Host(`a.example`)', traefik.http.routers.%[1]s.entrypoints: %s}"
+		const file = "services: {db: {image: db}, %s: {image: %[1]s, expose: [80], %s}}"
+		shop := fmt.Sprintf(file, "shop", fmt.Sprintf(labels, "shop", "web"))
+		s.deploy(shop, "--compose").lacks(t, "another project", "same rule")
+		planAsCopy := func() result {
+			return s.ctl("stack", "plan", "--compose", "--resolve-image", "never", "-c", filepath.Join(s.dir, "stack.yml"), "copy")
+		}
+		planAsCopy().expect(t, ExitChanges, "! its Traefik router shop has the same rule as the service app_shop")
+		s.write("stack.yml", fmt.Sprintf(file, "wiki", fmt.Sprintf(labels, "wiki", "internal")))
+		planAsCopy().lacks(t, "same rule")
+		s.stack("plan", "--compose").expect(t, ExitChanges, "! these files look like another project", "app_shop")
+		s.write("stack.yml", strings.Replace(shop, "image: db", "image: fork", 1))
+		s.stack("plan", "--compose").lacks(t, "another project", "same rule")
+	})
+}
+
+func TestPruneKeepsInactiveProfiles(t *testing.T) {
+	runStackSwarm(t, 1, 0, func(s *stackSwarm) {
+		const file = "services:\n  web: {image: web}\n  debug: {image: web, profiles: [debug]}\n"
+		s.deploy(file+"  old: {image: web}\n", "--compose", "--profile", "debug")
+		s.deploy(file, "--compose", "--prune").expect(t, ExitOK, "Removed service app_old", "app_debug: its profile is not selected")
+		s.expectNames("service", "app_debug", "app_web")
+		s.stack("plan", "--compose", "--prune").expect(t, ExitOK, "No changes")
+	})
+}

@@ -1,0 +1,125 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"slices"
+	"strings"
+
+	"skep/api/skep"
+	"skep/internal/stack/compose"
+	stackobject "skep/internal/stack/object"
+	"skep/internal/state"
+	"skep/internal/text/escape"
+	"skep/model"
+)
+
+// maxNoteHashes limits what a deploy stores. Further notes appear every time.
+const maxNoteHashes = 4000
+
+// noteMemory lets a note that every deploy would repeat appear only when it first applies. The zero value knows none.
+type noteMemory struct {
+	// known holds the hashes of the last successful deploy, and current those that the next one stores.
+	known   map[uint64]bool
+	current []uint64
+}
+
+// recallNotes returns the memory of a stack. If the leader cannot supply it, all notes appear.
+func (a *app) recallNotes(ctx context.Context, stack string) noteMemory {
+	memory := noteMemory{known: map[uint64]bool{}}
+	client, err := a.conn.deploys()
+	if err != nil {
+		return memory
+	}
+	var listed *skep.ListDeploysResponse
+	err = a.conn.promptly(ctx, func(ctx context.Context) (err error) {
+		listed, err = client.ListDeploys(ctx, &skep.ListDeploysRequest{Stack: stack})
+		return err
+	})
+	if err != nil {
+		return memory
+	}
+	for _, d := range slices.Backward(listed.GetDeploys()) {
+		if d.Outcome == skep.StackDeploy_SUCCEEDED && !d.Rollback {
+			for _, hash := range d.Options.GetNoteHashes() {
+				memory.known[hash] = true
+			}
+			break
+		}
+	}
+	return memory
+}
+
+// repeats remembers a note, and reports whether the last successful deploy had it too.
+func (m *noteMemory) repeats(subject, text string) bool { return m.known[m.remember(subject, text)] }
+
+// remember adds a note to those that the deploy stores, and returns its hash.
+func (m *noteMemory) remember(subject, text string) uint64 {
+	hash := fnv.New64a()
+	fmt.Fprintf(hash, "%s\x00%s", subject, text)
+	if len(m.current) < maxNoteHashes {
+		m.current = append(m.current, hash.Sum64())
+	}
+	return hash.Sum64()
+}
+
+// newWarnings returns the warnings about the files that are not repeated. Their lines may have moved.
+func (m *noteMemory) newWarnings(warnings []compose.Warning) []compose.Warning {
+	return slices.DeleteFunc(slices.Clone(warnings), func(w compose.Warning) bool {
+		subject := w.Source.Key
+		if w.Variable != "" { // its first use may be another one now
+			subject = ""
+		}
+		return !w.Always && m.repeats(subject, w.Message)
+	})
+}
+
+// withoutRepeats returns a copy of the plan without the standing warnings that are repeated.
+func (m *noteMemory) withoutRepeats(plan *skep.StackPlan) *skep.StackPlan {
+	shown := model.Shallow(plan)
+	shown.Changes = nil
+	for _, c := range plan.Changes {
+		change := model.Shallow(c)
+		change.Warnings = slices.DeleteFunc(slices.Clone(c.Warnings), func(text string) bool {
+			return slices.Contains(c.Standing, text) && m.repeats(c.Kind+" "+c.Name, text)
+		})
+		shown.Changes = append(shown.Changes, change)
+	}
+	return shown
+}
+
+// markJobs says of each job whether the deploy runs it, unless the leader has explained that.
+func (r *stackRequest) markJobs(plan *skep.StackPlan) {
+	jobs := map[string]bool{}
+	for _, s := range r.Services {
+		jobs[s.Spec.Annotations.Name] = model.Job(s.Spec) && !state.Scheduled(s.Spec)
+	}
+	for _, c := range plan.Changes {
+		if c.Kind != "service" || !jobs[c.Name] || slices.ContainsFunc(c.Warnings, isAboutRun) {
+			continue
+		}
+		if c.Started > 0 || len(c.Replaced) > 0 {
+			stackobject.AddNeutral(c, "the job runs")
+		} else {
+			stackobject.AddNeutral(c, "the job does not run again")
+		}
+	}
+}
+
+func isAboutRun(warning string) bool { return strings.HasPrefix(warning, "the job ") }
+
+// printNotes prints the notes of a deploy, the worst first.
+func printNotes(w io.Writer, notes []objectNote) {
+	for _, neutral := range []bool{false, true} {
+		label := "Warning:"
+		if neutral {
+			label = "Note:"
+		}
+		selected := slices.DeleteFunc(slices.Clone(notes), func(n objectNote) bool { return n.neutral != neutral })
+		for _, line := range noteLines(groupNotes(selected)) {
+			fmt.Fprintln(w, label, escape.Line(line))
+		}
+	}
+}

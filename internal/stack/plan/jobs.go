@@ -1,0 +1,183 @@
+package plan
+
+import (
+	"slices"
+	"time"
+
+	"skep/api"
+	"skep/api/skep"
+	"skep/internal/jobs/completion"
+	"skep/internal/stack/apply"
+	"skep/internal/stack/compose"
+	"skep/internal/stack/object"
+	"skep/internal/stack/specdiff"
+	"skep/internal/state"
+	"skep/internal/volumes/claims"
+)
+
+// This file decides which completed jobs have to run again, such as a migration whose spec is the same in each release.
+
+// jobReview looks at a prediction in which no job runs again.
+type jobReview struct {
+	*Prediction
+	stack    string
+	declared map[string]*skep.StackService
+	changes  map[string]*skep.StackChange
+	// awaiting holds the names of the services that wait for each job to complete.
+	awaiting map[string][]string
+	// due holds the reason why each job has to run again.
+	due map[string]string
+}
+
+// dueJobs returns the reason for each awaited job that has to run again, by name. A rollback or an undo runs none.
+func dueJobs(r *apply.Request, p *Prediction) map[string]string {
+	if r.Options.Rollback || len(p.Plan.Problems) > 0 {
+		return nil
+	}
+	j := jobReview{
+		Prediction: p, stack: r.Options.Name, changes: serviceChanges(p.Plan.Changes),
+		declared: map[string]*skep.StackService{}, awaiting: map[string][]string{}, due: map[string]string{},
+	}
+	for _, s := range r.Services {
+		j.declared[s.Spec.Annotations.Name] = s
+		for _, d := range s.DependsOn {
+			if d.Condition == string(compose.Completed) {
+				j.awaiting[d.Service] = append(j.awaiting[d.Service], s.Spec.Annotations.Name)
+			}
+		}
+	}
+	// A job that runs again is a reason for those that it awaits, which are in earlier stages.
+	lastFirst := slices.SortedStableFunc(slices.Values(r.Services), func(a, b *skep.StackService) int { return int(b.Stage) - int(a.Stage) })
+	for _, s := range lastFirst {
+		if reason := j.reason(s); reason != "" {
+			j.due[s.Spec.Annotations.Name] = reason
+		}
+	}
+	return j.due
+}
+
+// reason returns why a service is a job that has to run again, or "".
+func (j jobReview) reason(job *skep.StackService) string {
+	name := job.Spec.Annotations.Name
+	completedAt, skipped := j.skippedRun(name)
+	if !skipped || len(j.awaiting[name]) == 0 {
+		return ""
+	}
+	if volume := j.newVolume(name, map[string]bool{}); volume != "" {
+		return claims.DataName(volume) + " is new"
+	}
+	if job.FilesChangedAt != nil && job.FilesChangedAt.AsTime().After(completedAt) {
+		return "its mounted files have changed"
+	}
+	for _, other := range j.awaiting[name] {
+		if j.getsNewTasks(other) {
+			return other + " awaits it and gets new tasks"
+		}
+	}
+	if j.owesRun(name, completedAt) {
+		return "the last deploy ended before it had run"
+	}
+	return ""
+}
+
+// skippedRun returns when a job last completed, if the prediction lets that run stand for a new one.
+func (j jobReview) skippedRun(name string) (completedAt time.Time, skipped bool) {
+	old, exists := j.Before.Services.Named(name)
+	if !exists || j.services[name] == nil {
+		return completedAt, false
+	}
+	tasks := slices.Collect(j.Before.TasksOf(old.Id))
+	_, reused := completion.Find(j.services[name].Spec, slices.Values(tasks))
+	unchanged := j.changes[name].GetAction() == skep.StackChange_NONE
+	running := slices.ContainsFunc(tasks, object.Live)
+	run := completion.Last(old.Spec, slices.Values(tasks))
+	for _, t := range run {
+		if at := t.GetStatus().GetTimestamp().AsTime(); at.After(completedAt) {
+			completedAt = at
+		}
+	}
+	if unchanged { // after a rollback, the last run may have had another spec
+		return completedAt, len(run) > 0 && !running
+	}
+	return completedAt, reused
+}
+
+// getsNewTasks reports whether the deployment creates a service, replaces its tasks, or runs it again.
+func (j jobReview) getsNewTasks(name string) bool {
+	c := j.changes[name]
+	if _, skipped := j.skippedRun(name); skipped {
+		return j.due[name] != ""
+	}
+	changesTask := slices.ContainsFunc(c.GetFields(), func(f *skep.FieldChange) bool {
+		return specdiff.SectionOf(f.Path) == specdiff.SectionTask
+	})
+	return changesTask || len(c.GetReplaced()) > 0
+}
+
+// newVolume returns a volume or writable folder that is new to a service or to one that it depends on, or "".
+func (j jobReview) newVolume(name string, visited map[string]bool) string {
+	if visited[name] || j.services[name] == nil {
+		return ""
+	}
+	visited[name] = true
+	old, _ := j.Before.Services.Named(name)
+	for _, m := range object.MountsOf(j.services[name].Spec.GetTask()) {
+		holdsData := isNamedVolume(m) || m.Type == api.Mount_BIND && !m.Readonly
+		mounted := object.MountsSource(object.MountsOf(old.GetSpec().GetTask()), m.Source)
+		if holdsData && (!mounted || j.startsAfresh(name, m.Source)) {
+			return m.Source
+		}
+	}
+	for _, d := range j.declared[name].GetDependsOn() {
+		if volume := j.newVolume(d.Service, visited); volume != "" {
+			return volume
+		}
+	}
+	return ""
+}
+
+// startsAfresh reports whether new tasks of a service are the first to claim a volume, as after its removal.
+func (j jobReview) startsAfresh(service, volume string) bool {
+	places := func(c *skep.VolumeClaim) bool { return c.Volume == volume && claims.StateOf(c).Places() }
+	return j.changes[service].GetStarted() > 0 &&
+		!slices.ContainsFunc(claims.List(j.Before), places) && slices.ContainsFunc(claims.List(j.After), places)
+}
+
+// owesRun reports whether the last deploy meant to run a job again, and no run has completed since. Its reason may
+// be gone, because that deploy has written the service with the new volume.
+func (j jobReview) owesRun(name string, completedAt time.Time) bool {
+	deploys := object.DeploysOf(j.Before, j.stack)
+	if len(deploys) == 0 {
+		return false
+	}
+	last := deploys[len(deploys)-1]
+	pending := func(s *skep.DeployedService) bool {
+		return s.Name == name && s.Rerun && (!s.Written || s.Failed)
+	}
+	return slices.ContainsFunc(last.Services, pending) && completedAt.Before(last.StartedAt.AsTime())
+}
+
+// reruns returns the due jobs that the deployment runs. A stack file only gets a warning.
+func reruns(r *apply.Request, due map[string]string) []string {
+	var names []string
+	for _, spec := range r.Specs() {
+		if name := spec.Annotations.Name; due[name] != "" && state.FromCompose(spec) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// explainJobs adds the reasons of the due jobs to the plan.
+func explainJobs(plan *skep.StackPlan, due map[string]string) {
+	for name, c := range serviceChanges(plan.Changes) {
+		switch reason := due[name]; {
+		case reason == "":
+		case c.Rerun:
+			object.AddNeutral(c, "the job runs again, because "+reason)
+		default:
+			c.Warnings = append(c.Warnings, "the job does not run again, although "+reason+
+				"; to run it, use 'swarmctl job run "+name+"'")
+		}
+	}
+}
