@@ -49,7 +49,7 @@ func makeDirectories(dir string, directories []*skep.FolderLayout_Directory) err
 	if err != nil {
 		return err
 	}
-	defer root.Close()
+	defer func() { _ = root.Close() }()
 	for _, d := range directories {
 		mode := fs.FileMode(d.Mode).Perm()
 		if d.Mode&0o2000 != 0 {
