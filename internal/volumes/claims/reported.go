@@ -37,6 +37,7 @@ func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 	stored := x.Inventory(n.GetId())
 	r := Request{NodeID: n.GetId(), releases: stored.GetReleases(), requested: stored.GetRequested(), unknownGeneration: 1}
 	r.Stamps = append(unsigned(stored.GetReport()), r.releases...)
+	data := x.Data(s)
 	for _, c := range x.all() {
 		if isBind(c.Source) || x.nodeOf(s, c) != n {
 			continue
@@ -44,6 +45,9 @@ func (x *Index) Request(s *store.Snapshot, n *api.Node) Request {
 		stamp := &skep.VolumeStamp{Volume: Copy{Claim: c, Node: n}.volume(), VolumeId: c.VolumeId}
 		if !ofJob(c) { // its claim ends when a service takes over, and must not come back
 			stamp.Mark = markFor(c)
+			if id := identityAmong(data, c); id != DataID(c) { // a restored swarm may lack the record that has set it apart
+				stamp.Mark.DataId = id
+			}
 		}
 		asked := edited(c)
 		svc, _ := s.Services.Named(c.Service)

@@ -19,7 +19,7 @@ func (x *Index) Moved(s *store.Snapshot, moved []*skep.VolumeClaim, n *api.Node,
 	var w Writes
 	for _, record := range x.records() {
 		overwritten := slices.ContainsFunc(moved, func(c *skep.VolumeClaim) bool { return c.Volume == record.Volume })
-		if overwritten && record.Copied && record.NodeId == n.GetId() {
+		if c := x.CopyOf(s, record); overwritten && c.State.Superseded() && c.Node == n {
 			w.remove = append(w.remove, record)
 		}
 	}

@@ -51,6 +51,8 @@ func TestSeedsThatFoundFaults(t *testing.T) {
 		"an undo names the data that it could not put back":            12001419,
 		"a superseded copy that returns does not take the identity":    13001149,
 		"a job's copy gives its identity to the restored one":          13001476,
+		"a move ends the record of a superseded copy that is gone":     14000190,
+		"a mark keeps an earlier copy apart in a restored swarm":       14001276,
 		"a slot asks new nodes before it follows a job":                1879,
 	} {
 		if err := RunWithBackups(seed, 150); err != nil {
