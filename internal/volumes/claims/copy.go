@@ -172,8 +172,11 @@ func FromBackup(c *skep.VolumeClaim) bool { return c.GetDoubt() == skep.VolumeCl
 // InUse reports whether a task uses a claim that comes from [List].
 func InUse(listed *skep.VolumeClaim) bool { return listed.GetState() == skep.VolumeClaim_IN_USE }
 
+// ID returns what all versions of a claim or a record have in common.
+func ID(c *skep.VolumeClaim) string { return state.VolumeClaimID(c) }
+
 // Same reports whether a and b are versions of one claim or record.
-func Same(a, b *skep.VolumeClaim) bool { return state.VolumeClaimID(a) == state.VolumeClaimID(b) }
+func Same(a, b *skep.VolumeClaim) bool { return ID(a) == ID(b) }
 
 // isRecord reports whether c only records where a slot had its data before it moved.
 func isRecord(c *skep.VolumeClaim) bool { return c.GetState() == skep.VolumeClaim_LEFT_BEHIND }

@@ -201,7 +201,7 @@ func claimIDs(items []*coverage.Item, r *skep.VolumeRestore) []string {
 	for _, d := range r.Data {
 		if i := itemOf(items, r, d); i != nil {
 			for _, c := range i.Claims {
-				ids = append(ids, state.VolumeClaimID(c))
+				ids = append(ids, claims.ID(c))
 			}
 		}
 	}
@@ -224,7 +224,7 @@ func claimsTo(s *store.Snapshot, items []*coverage.Item, r *skep.VolumeRestore, 
 		concerned := at.NodeID() == r.To.NodeId || claims.DataID(c) == d.Snapshot.GetDataId()
 		inNoItem := !slices.ContainsFunc(items, func(i *coverage.Item) bool { return i.Has(c) })
 		// While a machine that has joined again is down, each of its claims counts for the node ID that it names.
-		splitOff := slices.Contains(r.ClaimIds, state.VolumeClaimID(c)) && c.Hostname == r.From.GetHostname() && model.NodeLost(at.Node)
+		splitOff := slices.Contains(r.ClaimIds, claims.ID(c)) && c.Hostname == r.From.GetHostname() && model.NodeLost(at.Node)
 		if concerned && inNoItem || splitOff {
 			claimed = append(claimed, c)
 		}

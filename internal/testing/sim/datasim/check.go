@@ -244,6 +244,15 @@ func (w *world) runsOnOtherCopy(s *store.Snapshot, at slot, d *datum) bool {
 	return false
 }
 
+// onlyRivalIsMarked reports whether no swarmd has seen d, and another machine has a copy with a mark of that volume. Once a
+// restore has dropped the claim of d, nothing shows that d is the later one.
+func (w *world) onlyRivalIsMarked(d *datum) bool {
+	if d.in.machine == nil || idOf(d.in.machine, d.in.name) != "" {
+		return false
+	}
+	return slices.ContainsFunc(w.machines, func(m *machine) bool { return idOf(m, d.in.name) != "" })
+}
+
 // checkNoWrongHold checks that no replica waits although its data is at hand. The world must be quiet.
 func (w *world) checkNoWrongHold() {
 	s := w.Store.Read()

@@ -179,6 +179,9 @@ func (w *world) restore(b backup) {
 	}
 	for at, d := range w.data {
 		d.forgotten, d.diverged = !b.known[d], d.diverged || w.runsOnOtherCopy(state, at, d)
+		if w.onlyRivalIsMarked(d) {
+			delete(w.data, at)
+		}
 	}
 	w.forgetOutdated("data", "twin") // their nodes may not have marked them yet
 	maps.Copy(w.placements, b.placements)
