@@ -60,14 +60,19 @@ func lastChange(root string, skipped []string) time.Time {
 		if isSkipped && entry.IsDir() {
 			return fs.SkipDir
 		}
-		var stat unix.Stat_t
-		if isSkipped || unix.Lstat(path, &stat) != nil {
-			return nil
-		}
-		if changed := time.Unix(stat.Ctim.Unix()); changed.After(last) {
+		if changed := changeTime(path); !isSkipped && changed.After(last) {
 			last = changed
 		}
 		return nil
 	})
 	return last
+}
+
+// changeTime returns zero for a file that cannot be examined.
+func changeTime(path string) time.Time {
+	var stat unix.Stat_t
+	if err := unix.Lstat(path, &stat); err != nil {
+		return time.Time{}
+	}
+	return time.Unix(stat.Ctim.Unix())
 }
