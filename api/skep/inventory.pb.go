@@ -1077,7 +1077,7 @@ func (x *WritableMount) GetHasData() bool {
 	return false
 }
 
-// ComposeFolder is a folder with files that a container of Docker Compose mounts, or once mounted.
+// ComposeFolder is a folder with files that a container of Docker Compose mounts, or once mounted. It may be an anonymous volume's.
 type ComposeFolder struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Project string                 `protobuf:"bytes,1,opt,name=project,proto3" json:"project,omitempty"`

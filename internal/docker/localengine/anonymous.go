@@ -20,7 +20,7 @@ const (
 	searchTimeout = time.Second
 )
 
-// anonymousVolumes finds the anonymous volumes in which tasks keep data. The zero value is ready for use.
+// anonymousVolumes finds the anonymous volumes in which containers keep data. The zero value is ready for use.
 type anonymousVolumes struct {
 	mu       sync.Mutex
 	searched map[string]search // by the volume's name
@@ -62,7 +62,30 @@ func (a *anonymousVolumes) describe(tasks []*skep.TaskContainer, running []conta
 	}
 }
 
-// searchVolume adds up the files that were modified since a container was created. Those that the engine has copied
+// withData returns those of the volumes' directories to which a substantial amount was written. Compose passes a volume
+// on to the next container, so what counts is the age of the volume.
+func (a *anonymousVolumes) withData(dirs []string) map[string]bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	before, now := a.searched, time.Now()
+	a.searched = map[string]search{}
+	found := map[string]bool{}
+	for _, dir := range dirs {
+		volume, err := os.Stat(filepath.Dir(dir)) // the engine modifies it only when it creates the volume
+		if err != nil {
+			continue
+		}
+		name := volume.Name()
+		s := before[name]
+		if !s.hasData && !now.Before(s.next) {
+			s = searchVolume(dir, volume.ModTime(), now.Add(searchTimeout))
+		}
+		a.searched[name], found[dir] = s, s.hasData
+	}
+	return found
+}
+
+// searchVolume adds up the files that were modified since a container or its volume was created. Those that the engine has copied
 // from the image are older. The deadline applies only to a large volume.
 func searchVolume(dir string, created, deadline time.Time) search {
 	var entries int

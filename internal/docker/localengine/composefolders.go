@@ -20,11 +20,13 @@ import (
 	"skep/api/skep"
 	"skep/internal/stack/compose"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/unnamed"
 )
 
 const (
 	composeServiceLabel = "com.docker.compose.service"
 	composePathLabel    = "com.docker.compose.project.working_dir"
+	composeOneOffLabel  = "com.docker.compose.oneoff"
 
 	maxComposeFolders = 200
 )
@@ -44,18 +46,20 @@ func (f ComposeFolder) compare(o ComposeFolder) int {
 		strings.Compare(f.Target, o.Target), strings.Compare(f.ProjectPath, o.ProjectPath))
 }
 
-// composeFolders returns the folders with files that the containers mount, or that earlier ones did.
-func (d *Disk) composeFolders(ctx context.Context, containers []container.Summary) []*skep.ComposeFolder {
+// composeFolders returns the folders with files that the containers mount, or that earlier ones did. mountpoints has
+// the directories of the volumes by name.
+func (d *Disk) composeFolders(ctx context.Context, containers []container.Summary, mountpoints map[string]string) []*skep.ComposeFolder {
 	var stored []ComposeFolder
 	err := d.EditFolders(func(folders *[]ComposeFolder) bool { stored = *folders; return false })
 	writers := mountedFolders(containers)
+	maps.Copy(writers, d.anonymousFolders(containers, mountpoints, stored))
 	// The folders that are mounted now come first, and so are the last to exceed the limit.
 	current := slices.DeleteFunc(slices.SortedFunc(maps.Keys(writers), ComposeFolder.compare), func(f ComposeFolder) bool {
 		empty, _ := holdsNothing(f.Path) // swarmd may see other files than the engine
 		return empty
 	})
 	for _, f := range stored {
-		if _, mounted := writers[f]; mounted {
+		if _, mounted := writers[f]; mounted || isReplacedVolume(f, containers) {
 			continue
 		}
 		if empty, err := holdsNothing(f.Path); !empty && !errors.Is(err, fs.ErrNotExist) {
@@ -92,18 +96,64 @@ func mountedFolders(containers []container.Summary) map[ComposeFolder]string {
 			if m.Type != mount.TypeBind || !strings.HasPrefix(m.Source+"/", around) || claims.SystemPath(m.Source) {
 				continue
 			}
-			f := ComposeFolder{
-				Project: c.Labels[composeProjectLabel], Service: c.Labels[composeServiceLabel],
-				ProjectPath: dir, Path: filepath.Clean(m.Source), Target: m.Destination,
-			}
-			writer := ""
-			if m.RW && c.State != container.StateExited && c.State != container.StateCreated && c.State != container.StateDead {
-				writer = nameOf(c)
-			}
-			writers[f] = max(writers[f], writer)
+			f := folderOf(c, m)
+			writers[f] = max(writers[f], writerOf(c, m))
 		}
 	}
 	return writers
+}
+
+// anonymousFolders returns the directories of the containers' anonymous volumes that have data, each with its running
+// writer or "". The stored ones are known to have some.
+func (d *Disk) anonymousFolders(containers []container.Summary, mountpoints map[string]string, stored []ComposeFolder) map[ComposeFolder]string {
+	writers := map[ComposeFolder]string{}
+	var unknown []string
+	for _, c := range containers {
+		if !isComposeService(c) {
+			continue
+		}
+		for _, m := range c.Mounts {
+			m.Source = mountpoints[m.Name] // a list of containers may lack it
+			if !unnamed.IsAnonymousDirectory(m.Source) || unnamed.Temporary(m.Destination) {
+				continue
+			}
+			f := folderOf(c, m)
+			writers[f] = max(writers[f], writerOf(c, m))
+			if !slices.Contains(stored, f) {
+				unknown = append(unknown, f.Path)
+			}
+		}
+	}
+	hasData := d.ofCompose.withData(unknown)
+	maps.DeleteFunc(writers, func(f ComposeFolder, _ string) bool { return !hasData[f.Path] && !slices.Contains(stored, f) })
+	return writers
+}
+
+// isReplacedVolume reports whether f, which no container mounts, is an anonymous volume that its service has given up.
+func isReplacedVolume(f ComposeFolder, containers []container.Summary) bool {
+	return unnamed.IsAnonymousDirectory(f.Path) && slices.ContainsFunc(containers, func(c container.Summary) bool {
+		return isComposeService(c) && c.Labels[composeProjectLabel] == f.Project && c.Labels[composeServiceLabel] == f.Service
+	})
+}
+
+// isComposeService reports whether "docker compose up" has created c.
+func isComposeService(c container.Summary) bool {
+	return c.Labels[composeOneOffLabel] != "True" && !IsTask(c.Labels, c.Names...)
+}
+
+func folderOf(c container.Summary, m container.MountPoint) ComposeFolder {
+	return ComposeFolder{
+		Project: c.Labels[composeProjectLabel], Service: c.Labels[composeServiceLabel],
+		ProjectPath: c.Labels[composePathLabel], Path: filepath.Clean(m.Source), Target: m.Destination,
+	}
+}
+
+// writerOf returns the name of c if it runs and can write to m, and otherwise "".
+func writerOf(c container.Summary, m container.MountPoint) string {
+	if !m.RW || c.State == container.StateExited || c.State == container.StateCreated || c.State == container.StateDead {
+		return ""
+	}
+	return nameOf(c)
 }
 
 // holdsNothing reports whether path is known to be no folder, or one with nothing but files such as .gitkeep.

@@ -12,6 +12,7 @@ import (
 
 	"skep/api/skep"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/unnamed"
 )
 
 // taskContainers describes the containers that belong in a report, given those that run. An engine lists everything
@@ -109,7 +110,7 @@ func writableMounts(mounts []container.MountPoint) []*skep.WritableMount {
 		case !m.RW:
 		case m.Type == mount.TypeVolume:
 			writable = append(writable, &skep.WritableMount{
-				Source: m.Name, Target: m.Destination, Anonymous: anonymousName.MatchString(m.Name),
+				Source: m.Name, Target: m.Destination, Anonymous: unnamed.IsAnonymousName(m.Name),
 			})
 		case m.Type == mount.TypeBind && !claims.SystemPath(m.Source):
 			writable = append(writable, &skep.WritableMount{Source: m.Source, Target: m.Destination})

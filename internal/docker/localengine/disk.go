@@ -39,7 +39,8 @@ type Disk struct {
 
 	oomKilled sync.Map // the IDs of the task containers in which the kernel has killed a process for memory
 
-	anonymous  anonymousVolumes
+	anonymous  anonymousVolumes // of tasks
+	ofCompose  anonymousVolumes
 	imageFiles sync.Map // whether an imagePath has files
 
 	pruning atomic.Bool

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,13 +15,12 @@ import (
 	"skep/api/skep"
 	"skep/internal/access/volumes"
 	"skep/internal/volumes/inventory"
+	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/vfs"
 )
 
 const composeProjectLabel = "com.docker.compose.project"
-
-var anonymousName = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
 // TakeInventory writes the requested stamps, and reports the engine's named volumes and their users, the
 // containers of its tasks, and the folders of its Compose projects.
@@ -46,7 +44,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	for _, v := range list.Items {
 		mountpoints[v.Name] = v.Mountpoint
 		stamped := func(s *skep.VolumeStamp) bool { return s.Volume == v.Name }
-		if !anonymousName.MatchString(v.Name) || slices.ContainsFunc(request.GetStamps(), stamped) {
+		if !unnamed.IsAnonymousName(v.Name) || slices.ContainsFunc(request.GetStamps(), stamped) {
 			byName[v.Name] = &skep.ReportedVolume{Name: v.Name, Defined: volumes.Defined(v.Driver, v.Options)}
 			named = append(named, inventory.Volume{Reported: byName[v.Name], Mountpoint: v.Mountpoint})
 		}
@@ -75,7 +73,7 @@ func (d *Disk) TakeInventory(ctx context.Context, request *skep.NodeTakeInventor
 	defer d.Engine.stamping.Unlock()
 	report := inventory.Take(vfs.OS(), named, request.GetStamps())
 	inventory.AddFiles(report, named, request.GetFiles())
-	inventory.AddComposeFolders(report, d.composeFolders(ctx, ofCompose.Items))
+	inventory.AddComposeFolders(report, d.composeFolders(ctx, ofCompose.Items, mountpoints))
 	inventory.AddBridges(report, bridges)
 	inventory.AddContainers(report, tasks)
 	return report, nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"skep/api"
 	"skep/api/skep"
@@ -13,11 +14,12 @@ import (
 	"skep/internal/state/pair"
 	"skep/internal/text/escape"
 	"skep/internal/volumes/claims"
+	"skep/internal/volumes/unnamed"
 	"skep/model"
 	"skep/store"
 )
 
-// This file protects the folders in which a project has kept its data under Docker Compose.
+// This file protects the folders and anonymous volumes in which a project has kept its data under Docker Compose.
 
 // composeFolderNotes compares the mounts that are new to svc with the folders that the nodes report.
 func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
@@ -35,6 +37,9 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 		for n := range s.Before.Nodes.All() {
 			writesThere := !m.Readonly && model.MeetsConstraints(n, svc.GetSpec().GetTask().GetPlacement())
 			for _, f := range s.reports.Inventory(n.GetId()).GetReport().GetComposeFolders() {
+				if unnamed.IsAnonymousDirectory(f.Path) {
+					continue
+				}
 				relative, _ := filepath.Rel(f.ProjectPath, f.Path) // both are absolute
 				sameMount := store.NameOf(svc) == stack+"_"+f.Service && m.Target == f.Target
 				switch samePath := compose.OverlapsFolder(stack, m.Source, relative); {
@@ -50,6 +55,55 @@ func (s *simulation) composeFolderNotes(svc *api.Service) []volumeNote {
 		}
 	}
 	return slices.Compact(notes)
+}
+
+// lostComposeVolumes returns a loss for each anonymous volume in which a new service has kept data under Docker Compose.
+func (s *simulation) lostComposeVolumes(old, written *api.Service) []loss {
+	if old != nil || written == nil || model.Job(written.Spec) {
+		return nil
+	}
+	name, stack := store.NameOf(written), written.Spec.GetAnnotations().GetLabels()[model.StackLabel]
+	var losses []loss
+	for n := range s.Before.Nodes.All() {
+		replicas := map[string]uint64{} // by target
+		for _, f := range s.reports.Inventory(n.GetId()).GetReport().GetComposeFolders() {
+			if !unnamed.IsAnonymousDirectory(f.Path) || f.Project != stack || name != stack+"_"+f.Service {
+				continue
+			}
+			replicas[f.Target]++
+			remedy := s.howToKeepVolume(written.Spec, f, replicas[f.Target])
+			if remedy == "" {
+				continue
+			}
+			text := fmt.Sprintf("it would start without the data that the Compose project %s has in an anonymous volume at %.200s on %s; "+
+				"to keep the data, %s, then deploy again", stack, f.Target, state.NodeName(n), remedy)
+			losses = append(losses, loss{name + ":" + f.Target, text})
+		}
+	}
+	slices.SortFunc(losses, func(a, b loss) int { return strings.Compare(a.text, b.text) })
+	return losses
+}
+
+// howToKeepVolume returns the step that gives a slot the data of the anonymous volume f. It returns "" if that has been
+// taken, or if the files choose a place that is no local volume.
+func (s *simulation) howToKeepVolume(spec *api.ServiceSpec, f *skep.ComposeFolder, slot uint64) string {
+	m := unnamed.MountAt(spec.GetTask(), f.Target)
+	if m == nil || unnamed.IsAnonymous(m) {
+		return unnamed.HowToMount(spec, f.Target)
+	}
+	if !claims.IsLocalVolume(m) {
+		return ""
+	}
+	volume, down := unnamed.SourceInSlot(m, slot), "docker compose -p "+f.Project+" down"
+	isShared := slot > 1 && volume == m.Source
+	exists := s.hasVolume(volume)
+	switch {
+	case exists && f.Writer == "":
+		return ""
+	case exists, isShared, strings.Contains(volume, "{{"), m.GetVolumeOptions().GetSubpath() != "": // a copy must not mix two sets of files
+		return fmt.Sprintf("run '%s' there, give volume %s the content of %s", down, volume, f.Path)
+	}
+	return fmt.Sprintf("run '%s && %s' as root there", down, unnamed.CopyCommand(f.Path, volume))
 }
 
 // hasVolume reports whether a node has the volume, or a service has claimed it.

@@ -1,6 +1,7 @@
 package plan_test
 
 import (
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -62,4 +63,39 @@ func TestPlanWithTheFoldersOfAComposeProject(t *testing.T) {
 		t.Fatal(err)
 	}
 	stacktest.ExpectRefusal(t, plan("app_db", api.Mount_VOLUME, "app_folder.data", "/data"), "if it is gone for good, remove it")
+}
+
+func TestPlanWithTheAnonymousVolumeOfAComposeProject(t *testing.T) {
+	t.Parallel()
+	f := stacktest.New(t, 1)
+	f.Report("n0")
+	dir := "/volumes/" + strings.Repeat("a", 64) + "/_data"
+	report := func(project, writer string, volumes ...*skep.ReportedVolume) {
+		t.Helper()
+		folder := &skep.ComposeFolder{Project: project, Service: "db", ProjectPath: "/srv/app", Path: dir, Target: "/var/db", Writer: writer}
+		if err := f.Store.Update(t.Context(), func(tx *store.Tx) error {
+			return claims.Request{NodeID: "n0"}.Record(tx, &skep.VolumeReport{Volumes: volumes, ComposeFolders: []*skep.ComposeFolder{folder}})
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	report("site", "")
+	expectDataLoss(t, f.MustPlan(imageDB()))
+
+	report("app", "")
+	expectDataLoss(t, f.MustPlan(imageDB()), "app_db:/var/db: it would start without the data that the Compose project app has",
+		"'docker compose -p app down && docker volume create app_db.1.var.db && cp -a "+dir+"/. /volumes/app_db.1.var.db/_data'")
+	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_VOLUME, "app_folder.db", "/var/db"))), "docker volume create app_folder.db")
+	expectDataLoss(t, f.MustPlan(imageDB(uninspected)), "add '- db-db:/var/db'")
+	expectDataLoss(t, f.MustPlan(imageDB(mounting(api.Mount_TMPFS, "", "/var/db"))))
+
+	copied := &skep.ReportedVolume{Name: "app_db.1.var.db"}
+	report("app", "app-db-1", copied)
+	expectDataLoss(t, f.MustPlan(imageDB()), "give volume app_db.1.var.db the content of "+dir)
+	report("app", "", copied)
+	expectDataLoss(t, f.MustPlan(imageDB()))
+
+	f.MustApply(imageDB())
+	report("app", "app-db-1")
+	expectDataLoss(t, f.MustPlan(imageDB()))
 }

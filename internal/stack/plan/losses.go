@@ -24,6 +24,7 @@ func (d *dryDeployment) lossesOf(declared *skep.StackService, old, written *api.
 	return slices.Concat(
 		d.lostValues(declared, old, written),
 		d.sim.lostAnonymousData(old, written),
+		d.sim.lostComposeVolumes(old, written),
 		d.sim.exchangedVolumes(old, written),
 		d.lostFolders(declared, old, written),
 	)

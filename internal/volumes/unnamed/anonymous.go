@@ -3,6 +3,7 @@ package unnamed
 import (
 	"fmt"
 	"path"
+	"regexp"
 	"strings"
 
 	"skep/api"
@@ -17,6 +18,16 @@ import (
 
 // SubstantialBytes is how much a task must have written to an anonymous volume for it to count as data.
 const SubstantialBytes = 256 << 10
+
+var anonymousName = regexp.MustCompile(`^[0-9a-f]{64}$`)
+
+// IsAnonymousName reports whether an engine has chosen the name of a volume.
+func IsAnonymousName(name string) bool { return anonymousName.MatchString(name) }
+
+// IsAnonymousDirectory reports whether an engine keeps the files of an anonymous volume in dir.
+func IsAnonymousDirectory(dir string) bool {
+	return path.Base(dir) == "_data" && IsAnonymousName(path.Base(path.Dir(dir)))
+}
 
 // Anonymous is an anonymous volume of a running task, as its node reports it.
 type Anonymous struct {
@@ -56,17 +67,22 @@ func (a Anonymous) Expand(source string) string {
 // HowToCopy returns the step that copies the data to a new volume, or to a folder if the name is an absolute path.
 // The container stays paused, so that it accepts no write that the copy lacks.
 func (a Anonymous) HowToCopy(name string) string {
-	steps, destination := []string{"docker pause " + a.Container.Name}, name
-	if a.Container.State == skep.TaskContainer_PAUSED {
-		steps = nil
+	command := CopyCommand(a.Directory, name)
+	if a.Container.State != skep.TaskContainer_PAUSED {
+		command = "docker pause " + a.Container.Name + " && " + command
 	}
+	return fmt.Sprintf("run '%s' as root on %s", command, state.NodeName(a.Node))
+}
+
+// CopyCommand returns the shell command that copies the directory of a volume to a new volume of the same engine, or
+// to a folder if the name is an absolute path.
+func CopyCommand(dir, name string) string {
+	create, destination := "", name
 	if !path.IsAbs(name) {
-		steps = append(steps, "docker volume create "+escape.Argument(name))
-		volumes := path.Dir(path.Dir(a.Directory))
-		destination = path.Join(volumes, name, path.Base(a.Directory))
+		create = "docker volume create " + escape.Argument(name) + " && "
+		destination = path.Join(path.Dir(path.Dir(dir)), name, path.Base(dir))
 	}
-	steps = append(steps, fmt.Sprintf("cp -a %s %s", escape.Argument(a.Directory+"/."), escape.Argument(destination)))
-	return fmt.Sprintf("run '%s' as root on %s", strings.Join(steps, " && "), state.NodeName(a.Node))
+	return fmt.Sprintf("%scp -a %s %s", create, escape.Argument(dir+"/."), escape.Argument(destination))
 }
 
 // SuggestedSource returns the name of the volume that [HowToMount] gives a path.

@@ -59,7 +59,12 @@ func IsClaim(c *skep.VolumeClaim) bool {
 
 // Matches reports whether m gives the slot of c the volume of c.
 func Matches(c *skep.VolumeClaim, m *api.Mount) bool {
-	return strings.ReplaceAll(m.GetSource(), slotTemplate, fmt.Sprint(c.GetSlot())) == c.GetSource()
+	return SourceInSlot(m, c.GetSlot()) == c.GetSource()
+}
+
+// SourceInSlot returns the source of m for one replica. Other templates stay as they are.
+func SourceInSlot(m *api.Mount, slot uint64) string {
+	return strings.ReplaceAll(m.GetSource(), slotTemplate, fmt.Sprint(slot))
 }
 
 // ClaimedMount returns the mount of a service to which c is a claim, or nil.
