@@ -1,0 +1,41 @@
+package engines
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+)
+
+// release4 is the commit of release 0.4.0.
+const release4 = "9888c0d3"
+
+// TestUpgrade runs the scripts that start with the programs of release 0.4.0, which are in $RELEASE.
+func TestUpgrade(t *testing.T) {
+	t.Parallel()
+	release := releasedBinaries(t, release4)
+	p := paramsWithEngines(t, must(filepath.Glob("testdata/upgrade/*.txtar")), 1)
+	withEngines := p.Setup
+	p.Setup = func(env *testscript.Env) error {
+		env.Setenv("RELEASE", release)
+		return withEngines(env)
+	}
+	testscript.Run(t, p)
+}
+
+// releasedBinaries returns a directory with the programs of a commit. It builds them unless "make test-upgrade" has.
+func releasedBinaries(t *testing.T, commit string) string {
+	t.Helper()
+	cached := filepath.Join(os.Getenv("SKEP_CACHE"), "release-"+commit)
+	if _, err := os.Stat(filepath.Join(cached, "api")); err == nil { // written last
+		return cached
+	}
+	dir := t.TempDir()
+	const build = `git -C ../.. archive "$1" | tar -x -C "$2" && go build -C "$2" -buildvcs=false -o bin/ ./cmd/swarmd ./cmd/swarmctl`
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", build, "sh", commit, dir).CombinedOutput(); err != nil {
+		t.Fatalf("build commit %s: %v\n%s", commit, err, out)
+	}
+	return filepath.Join(dir, "bin")
+}
